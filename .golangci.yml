@@ -5,9 +5,19 @@ version: "2"
 formatters:
   enable:
     - gofumpt
+    - golines
   settings:
     gofumpt:
       module-path: strandline
+    # It never splits a string, so a search finds each message.
+    golines:
+      max-len: 120
+      tab-len: 2
+      reformat-tags: false
+  exclusions:
+    paths:
+      # Each row of these tables ends in a long sentence, for which golines would give every argument a line.
+      - metadata/config/(broker|topic)_keys\.go
 
 linters:
   default: none

@@ -39,11 +39,20 @@ type warehouseFlags struct {
 
 func (wf *warehouseFlags) addTo(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
-	f.StringVar(&wf.url, "warehouse", "", "`URL` of the tables: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX, file:///DIR or a directory; never inside the tier")
-	f.StringVar(&wf.catalog, "catalog", "", "properties `FILE` of a REST catalog, with uri, and token or credential; Glue needs --warehouse too")
-	f.StringArrayVar(&wf.configs, "config", nil, "`FILE` with the server's remote.store.* keys for reaching the bucket; repeatable")
-	f.StringArrayVar(&wf.sets, "set", nil, "a remote.store.* `key=value`, such as remote.store.endpoint=http://localhost:9000; repeatable")
-	f.StringVar(&wf.namespace, "namespace", warehouse.DefaultNamespace, "`NAME` of the tables' namespace in the catalog, and of their folder in the warehouse")
+	f.StringVar(
+		&wf.url,
+		"warehouse",
+		"",
+		"`URL` of the tables: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX, file:///DIR or a directory; never inside the tier",
+	)
+	f.StringVar(&wf.catalog, "catalog", "",
+		"properties `FILE` of a REST catalog, with uri, and token or credential; Glue needs --warehouse too")
+	f.StringArrayVar(&wf.configs, "config", nil,
+		"`FILE` with the server's remote.store.* keys for reaching the bucket; repeatable")
+	f.StringArrayVar(&wf.sets, "set", nil,
+		"a remote.store.* `key=value`, such as remote.store.endpoint=http://localhost:9000; repeatable")
+	f.StringVar(&wf.namespace, "namespace", warehouse.DefaultNamespace,
+		"`NAME` of the tables' namespace in the catalog, and of their folder in the warehouse")
 	f.StringVar(&wf.name, "table", "", "`NAME` of the table, with exactly one topic (default: the topic's name)")
 	usage.RejectConflictingRepeats(f, "warehouse", "catalog", "namespace", "table")
 }
@@ -51,8 +60,10 @@ func (wf *warehouseFlags) addTo(cmd *cobra.Command) {
 // checkNames checks --namespace and --table. Both become names of folders.
 func (wf *warehouseFlags) checkNames(cmd *cobra.Command, topics []string) error {
 	for flag, name := range map[string]string{"namespace": wf.namespace, "table": wf.name} {
-		if cmd.Flags().Changed(flag) && (!topicNameRegexp.MatchString(name) || slices.Contains(strings.Split(name, "."), "")) {
-			return usage.Errorf("--%s %q: want at most %d letters, digits, _ and -, with single dots between them", flag, name, objstore.MaxKeyComponentBytes)
+		if cmd.Flags().Changed(flag) &&
+			(!topicNameRegexp.MatchString(name) || slices.Contains(strings.Split(name, "."), "")) {
+			return usage.Errorf("--%s %q: want at most %d letters, digits, _ and -, with single dots between them", flag,
+				name, objstore.MaxKeyComponentBytes)
 		}
 	}
 	if wf.name != "" && len(topics) != 1 {
@@ -89,11 +100,16 @@ func (wf *warehouseFlags) open(ctx context.Context, c *client.Flags, readOnly bo
 		sets = storeSettings(c, w.Catalog)
 	}
 	for _, set := range wf.sets {
-		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(strings.ToLower(strings.TrimSpace(key)), "remote.store.") {
+		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(strings.ToLower(strings.TrimSpace(key)),
+			"remote.store.") {
 			return nil, usage.Errorf("--set %s: only the remote.store.* keys apply to tables", output.SafeName(key))
 		}
 	}
-	settings, warnings, _, err := configfile.Parse(configfile.Sources{Files: wf.configs, Environ: os.Environ(), Sets: slices.Concat(sets, wf.sets)})
+	settings, warnings, _, err := configfile.Parse(configfile.Sources{
+		Files:   wf.configs,
+		Environ: os.Environ(),
+		Sets:    slices.Concat(sets, wf.sets),
+	})
 	if err != nil {
 		return nil, usage.Errorf("%w", err)
 	}
@@ -118,24 +134,30 @@ func (wf *warehouseFlags) open(ctx context.Context, c *client.Flags, readOnly bo
 	}
 	where, err := objstore.ParseURL(wf.url)
 	if err != nil || where.Scheme == objstore.SchemeMem {
-		return nil, usage.Errorf("--warehouse: %w", cmp.Or(err, errors.New("mem: ends with its process; name a directory or a bucket")))
+		return nil, usage.Errorf("--warehouse: %w", cmp.Or(err,
+			errors.New("mem: ends with its process; name a directory or a bucket")))
 	}
 	if where.Scheme == objstore.SchemeFile && strings.ContainsAny(where.Bucket, "#?") {
-		return nil, usage.Errorf("--warehouse: engines cannot read a table in a directory with # or ? in its path; name another, or a link to it")
+		return nil, usage.Errorf(
+			"--warehouse: engines cannot read a table in a directory with # or ? in its path; name another, or a link to it")
 	}
-	if info, err := os.Stat(where.Bucket); where.Scheme == objstore.SchemeFile && ((err != nil && readOnly) || (err == nil && !info.IsDir())) {
+	if info, err := os.Stat(where.Bucket); where.Scheme == objstore.SchemeFile &&
+		((err != nil && readOnly) || (err == nil && !info.IsDir())) {
 		return nil, fmt.Errorf("--warehouse: there is no directory %s", output.ShellQuote(where.Bucket))
 	}
 	if !readOnly {
 		if tier := wf.enclosingTier(ctx, where); tier != "" {
-			return nil, usage.Errorf("--warehouse %s is inside the tier at %s, which belongs to the brokers; name a place beside it", where, tier)
+			return nil, usage.Errorf(
+				"--warehouse %s is inside the tier at %s, which belongs to the brokers; name a place beside it", where, tier)
 		}
 	}
 	w.Store, err = wf.openStore(ctx, wf.url, c.Timeout, readOnly)
 	return w, err
 }
 
-func (wf *warehouseFlags) openStore(ctx context.Context, url string, timeout time.Duration, readOnly bool) (objstore.Store, error) {
+func (wf *warehouseFlags) openStore(
+	ctx context.Context, url string, timeout time.Duration, readOnly bool,
+) (objstore.Store, error) {
 	driver, guard := drivers.ConfigOf(wf.store, nil, nil), objstore.DefaultGuardConfig()
 	// Few attempts suffice: the copier retries each step itself, and logs that it waits.
 	driver.URL = url
@@ -149,8 +171,8 @@ func (wf *warehouseFlags) openStore(ctx context.Context, url string, timeout tim
 	return store, nil
 }
 
-// enclosingTier returns the tiered storage location that contains where, or "". It checks the settings, and looks for the owner
-// marker object that tiered storage writes. It skips prefixes that it cannot list.
+// enclosingTier returns the tiered storage location that contains where, or "". It checks the settings, and looks for
+// the owner marker object that tiered storage writes. It skips prefixes that it cannot list.
 func (wf *warehouseFlags) enclosingTier(ctx context.Context, where objstore.Location) string {
 	const timeout = 3 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -160,7 +182,8 @@ func (wf *warehouseFlags) enclosingTier(ctx context.Context, where objstore.Loca
 		names, _ := fs.Glob(os.DirFS(filepath.Join(l.Bucket, location.OwnerPrefix(l))), "0000*")
 		return len(names) > 0
 	}
-	if target, err := filepath.EvalSymlinks(where.Bucket); err == nil && where.Scheme == objstore.SchemeFile && where != tier {
+	if target, err := filepath.EvalSymlinks(where.Bucket); err == nil && where.Scheme == objstore.SchemeFile &&
+		where != tier {
 		where.Bucket = target
 	}
 	if where.IsBucket() {

@@ -52,7 +52,8 @@ func main() {
 
 // explainError formats an error, naming --warehouse where a store's error names the server's config key.
 func explainError(err error) string {
-	if e, ok := errors.AsType[*objstore.Error](err); ok && (errors.Is(e, objstore.ErrNoBucket) || errors.Is(e, objstore.ErrInvalidKey)) {
+	if e, ok := errors.AsType[*objstore.Error](err); ok &&
+		(errors.Is(e, objstore.ErrNoBucket) || errors.Is(e, objstore.ErrInvalidKey)) {
 		own := *e
 		own.Remedy = "create the bucket or directory, or correct --warehouse"
 		return own.Error()
@@ -121,7 +122,9 @@ func topicArgs(cmd *cobra.Command, topics []string) error {
 	}
 	for i, topic := range topics {
 		if !topicNameRegexp.MatchString(topic) || topic == "." || topic == ".." {
-			return usage.Errorf("%s cannot have a table; want a topic's name of at most %d characters, and a blank between two names", output.SafeName(topic), objstore.MaxKeyComponentBytes)
+			return usage.Errorf(
+				"%s cannot have a table; want a topic's name of at most %d characters, and a blank between two names",
+				output.SafeName(topic), objstore.MaxKeyComponentBytes)
 		}
 		if slices.Contains(topics[:i], topic) {
 			return usage.Errorf("the topic %s is given twice", topic)

@@ -28,7 +28,8 @@ import (
 	"strandline/table/copier"
 )
 
-// baseHeapLimitBytes is the soft limit of the heap, unless GOMEMLIMIT sets another. Each further table adds heapBytesPerExtraTable.
+// baseHeapLimitBytes is the soft limit of the heap, unless GOMEMLIMIT sets another. Each further table adds
+// heapBytesPerExtraTable.
 const baseHeapLimitBytes, heapBytesPerExtraTable = 384 << 20, 24 << 20
 
 type runFlags struct {
@@ -54,14 +55,21 @@ run continues there. The command waits through outages; with --exit-at-end, for 
 	}
 	f := cmd.Flags()
 	f.DurationVar(&r.Interval, "interval", 5*time.Minute, "longest time between commits; 512 MiB of records also commits")
-	f.StringVar(&r.schema, "schema", "", "`FILE` with a JSON Schema that gives columns to plain JSON; the table remembers the latest, up to 64 KiB")
-	f.StringVar(&r.PartitionColumn, "partition-column", "", "`NAME` of the column with the Kafka partition; renames it in an existing table (default for a new table: "+columns.Partition+")")
-	f.StringVar(&r.GroupSuffix, "group-suffix", "", "show the lag in the group strandline-table-TOPIC:`NAME`, for a further table of a topic; needs Read on that group")
+	f.StringVar(&r.schema, "schema", "",
+		"`FILE` with a JSON Schema that gives columns to plain JSON; the table remembers the latest, up to 64 KiB")
+	f.StringVar(&r.PartitionColumn, "partition-column", "",
+		"`NAME` of the column with the Kafka partition; renames it in an existing table (default for a new table: "+
+			columns.Partition+")")
+	f.StringVar(&r.GroupSuffix, "group-suffix", "",
+		"show the lag in the group strandline-table-TOPIC:`NAME`, for a further table of a topic; needs Read on that group")
 	f.BoolVar(&r.ExitAtEnd, "exit-at-end", false, "exit once the table has the records that the topic had at the start")
 	f.Var(&r.retention, "retention", "drop whole days that are older than this, such as 90d (default: keep every day)")
-	f.BoolVar(&r.KeepHistory, "keep-history", false, "copy a compacted topic, though the table keeps values that the topic erases")
-	f.BoolVar(&r.AcceptGap, "accept-gap", false, "go on where the topic does not continue the table, and record the gap in the table")
-	f.BoolVar(&r.noMaintenance, "no-maintenance", false, "leave merging, expiry and the deletion of files to the catalog or another engine")
+	f.BoolVar(&r.KeepHistory, "keep-history", false,
+		"copy a compacted topic, though the table keeps values that the topic erases")
+	f.BoolVar(&r.AcceptGap, "accept-gap", false,
+		"go on where the topic does not continue the table, and record the gap in the table")
+	f.BoolVar(&r.noMaintenance, "no-maintenance", false,
+		"leave merging, expiry and the deletion of files to the catalog or another engine")
 	f.StringVar(&r.metrics, "metrics", "", "serve Prometheus metrics at this `HOST:PORT`, under /metrics")
 	usage.RejectConflictingRepeats(f, "schema")
 	c.AddRegistryFlag(cmd)
@@ -99,7 +107,8 @@ func (r *runFlags) prepare(ctx context.Context, where *warehouseFlags) (err erro
 func readSchema(name string) (copier.PlainSchema, error) {
 	text, err := textfile.Read(name)
 	if errors.Is(err, os.ErrNotExist) {
-		err = fmt.Errorf("%w; want a file with a JSON Schema, not a subject. Records with a registered schema need no --schema", err)
+		err = fmt.Errorf(
+			"%w; want a file with a JSON Schema, not a subject. Records with a registered schema need no --schema", err)
 	}
 	if err != nil {
 		return copier.PlainSchema{}, err
@@ -161,8 +170,14 @@ func (r *runFlags) report(topics []string, stats []*copier.Stats, failures []err
 			err = &usage.ExitError{Code: usage.ExitFailed, Err: errors.New("")} // the reason is printed already
 		} else if location != nil {
 			rows, bad := s.Rows.Load(), s.Bad.Load()
-			line := fmt.Sprintf("%s: added %s, %d of them bad, to %s", topics[i], output.Pluralize(rows, "row"), bad, *location)
-			err = cmp.Or(err, r.Flags.Print(map[string]any{"topic": topics[i], "location": *location, "rows_added": rows, "bad_records_added": bad}, line))
+			line := fmt.Sprintf("%s: added %s, %d of them bad, to %s",
+				topics[i], output.Pluralize(rows, "row"), bad, *location)
+			err = cmp.Or(err, r.Flags.Print(map[string]any{
+				"topic":             topics[i],
+				"location":          *location,
+				"rows_added":        rows,
+				"bad_records_added": bad,
+			}, line))
 		}
 	}
 	return err

@@ -75,13 +75,20 @@ func newStatusCommand(c *client.Flags, where *warehouseFlags) *cobra.Command {
 	}
 }
 
-func (wf *warehouseFlags) status(ctx context.Context, w *warehouse.Warehouse, topic string) (*status, rules.Position, error) {
+func (wf *warehouseFlags) status(
+	ctx context.Context, w *warehouse.Warehouse, topic string,
+) (*status, rules.Position, error) {
 	table := w.Table(topic)
 	defer table.Close()
 	err := table.Load(ctx)
 	if errors.Is(err, warehouse.ErrNoTable) {
-		err = fmt.Errorf("%s has no table of the topic %s named %s.%s; `strandline table run %[2]s` creates it, and both commands take --namespace and --table",
-			cmp.Or(wf.catalog, wf.url), topic, wf.namespace, cmp.Or(wf.name, topic))
+		err = fmt.Errorf(
+			"%s has no table of the topic %s named %s.%s; `strandline table run %[2]s` creates it, and both commands take --namespace and --table",
+			cmp.Or(wf.catalog, wf.url),
+			topic,
+			wf.namespace,
+			cmp.Or(wf.name, topic),
+		)
 	}
 	gaps, rolledBack := errors.AsType[rules.Gaps](err)
 	if err != nil && !rolledBack {
@@ -124,8 +131,9 @@ func (wf *warehouseFlags) status(ctx context.Context, w *warehouse.Warehouse, to
 	return s, table.Position(), err
 }
 
-// duckDBSecret returns a CREATE SECRET statement that lets DuckDB read the bucket with credentials from its own environment. If
-// access keys are in use, it names no PROVIDER, so DuckDB reads environment variables and needs no aws extension.
+// duckDBSecret returns a CREATE SECRET statement that lets DuckDB read the bucket with credentials from its own
+// environment. If access keys are in use, it names no PROVIDER, so DuckDB reads environment variables and needs no aws
+// extension.
 func (wf *warehouseFlags) duckDBSecret() (comment, statement string) {
 	options := "TYPE s3"
 	comment = "-- DuckDB takes its keys from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Set them before it starts."
@@ -137,7 +145,8 @@ func (wf *warehouseFlags) duckDBSecret() (comment, statement string) {
 		options += ", REGION " + quoteSQL(wf.store.Region)
 	}
 	if endpoint, err := url.Parse(wf.store.Endpoint); err == nil && endpoint.Host != "" {
-		options += fmt.Sprintf(", ENDPOINT %s, URL_STYLE 'path', USE_SSL %t", quoteSQL(endpoint.Host), endpoint.Scheme == "https")
+		options += fmt.Sprintf(", ENDPOINT %s, URL_STYLE 'path', USE_SSL %t",
+			quoteSQL(endpoint.Host), endpoint.Scheme == "https")
 	}
 	return comment, "CREATE OR REPLACE SECRET (" + options + ");"
 }

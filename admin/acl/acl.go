@@ -13,7 +13,12 @@ import (
 
 // MatchAll is the filter that matches every ACL.
 var MatchAll = access.Filter{
-	ACL:          access.ACL{Resource: access.AnyResource, Pattern: access.AnyPattern, Operation: access.AnyOperation, Permission: access.AnyPermission},
+	ACL: access.ACL{
+		Resource:   access.AnyResource,
+		Pattern:    access.AnyPattern,
+		Operation:  access.AnyOperation,
+		Permission: access.AnyPermission,
+	},
 	AnyName:      true,
 	AnyPrincipal: true,
 	AnyHost:      true,
@@ -51,8 +56,10 @@ type Row struct {
 // SortUnique orders ACLs by principal and resource, and drops duplicates.
 func SortUnique(acls []access.ACL) []access.ACL {
 	return slices.Compact(slices.SortedFunc(slices.Values(acls), func(a, b access.ACL) int {
-		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Name, b.Name),
-			cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Host, b.Host))
+		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Resource, b.Resource),
+			cmp.Compare(a.Name, b.Name),
+			cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Operation, b.Operation),
+			cmp.Compare(a.Host, b.Host))
 	}))
 }
 
@@ -67,7 +74,9 @@ func RowOf(a *access.ACL) *Row {
 	if a == nil {
 		return nil
 	}
-	return &Row{a.Principal, a.Permission.String(), a.Operation.String(), a.Resource.String(), a.Name, a.Pattern.String(), a.Host}
+	return &Row{
+		a.Principal, a.Permission.String(), a.Operation.String(), a.Resource.String(), a.Name, a.Pattern.String(), a.Host,
+	}
 }
 
 // List returns all ACLs.

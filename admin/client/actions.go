@@ -19,7 +19,9 @@ func (conn *Connection) RequestAction(ctx context.Context, broker kmsg.Requestor
 }
 
 // RequestActionWithBody is RequestAction for an action that takes a body, which is sent as JSON.
-func (conn *Connection) RequestActionWithBody(ctx context.Context, broker kmsg.Requestor, path string, body, result any) error {
+func (conn *Connection) RequestActionWithBody(
+	ctx context.Context, broker kmsg.Requestor, path string, body, result any,
+) error {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.ElectionType, req.Topics = api.AdminActionElectionType, []kmsg.ElectLeadersRequestTopic{}
 	req.UnknownTags.Set(api.ExtensionTag, []byte(path))

@@ -39,10 +39,15 @@ func (fl *Flags) FindAdminListener(ctx context.Context, adm *kadm.Client) error 
 		return err
 	}
 	if len(meta.Brokers) == 0 {
-		return &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: fl.Bootstrap + " lists no running broker; try again in a moment"}
+		return &KafkaError{
+			Kafka:    kerr.BrokerNotAvailable,
+			Sentence: fl.Bootstrap + " lists no running broker; try again in a moment",
+		}
 	}
 	address := func(b kadm.BrokerDetail) string { return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) }
-	named := slices.IndexFunc(meta.Brokers, func(b kadm.BrokerDetail) bool { return slices.Contains(fl.Seeds, address(b)) })
+	named := slices.IndexFunc(meta.Brokers, func(b kadm.BrokerDetail) bool {
+		return slices.Contains(fl.Seeds, address(b))
+	})
 	broker := meta.Brokers[max(named, 0)]
 	described, err := adm.DescribeBrokerConfigs(ctx, broker.NodeID)
 	if err != nil {
@@ -78,7 +83,11 @@ func chooseAdminListener(listeners, brokerHost string, brokerIsLocal bool) (stri
 		case u.Hostname() == "" || ip.IsUnspecified():
 			return u.Scheme + "://" + net.JoinHostPort(brokerHost, u.Port()), nil
 		case !brokerIsLocal && (ip.IsLoopback() || strings.EqualFold(u.Hostname(), "localhost")):
-			why = fmt.Errorf("has its admin listener on loopback only (%s); run this command on that machine, add a reachable address to admin.listeners, or open a tunnel and %s", u, AdminURLHint)
+			why = fmt.Errorf(
+				"has its admin listener on loopback only (%s); run this command on that machine, add a reachable address to admin.listeners, or open a tunnel and %s",
+				u,
+				AdminURLHint,
+			)
 		default:
 			return u.Scheme + "://" + u.Host, nil
 		}
@@ -86,12 +95,12 @@ func chooseAdminListener(listeners, brokerHost string, brokerIsLocal bool) (stri
 	return "", why
 }
 
-// adminURLSelectsCluster reports whether the admin URL, rather than the bootstrap address, decides which cluster is meant,
-// because the URL came from a source with higher precedence.
+// adminURLSelectsCluster reports whether the admin URL, rather than the bootstrap address, decides which cluster is
+// meant, because the URL came from a source with higher precedence.
 func (fl *Flags) adminURLSelectsCluster() bool { return fl.bootstrapFrom < min(fl.adminFrom, fromFile) }
 
-// verifyAdminCluster checks that the admin URL and the bootstrap server belong to the same cluster. Otherwise a user who selects
-// a cluster by its admin URL could act on the default cluster by mistake.
+// verifyAdminCluster checks that the admin URL and the bootstrap server belong to the same cluster. Otherwise a user
+// who selects a cluster by its admin URL could act on the default cluster by mistake.
 func (conn *Connection) verifyAdminCluster(ctx context.Context) error {
 	c := conn.Flags
 	if !c.adminURLSelectsCluster() || c.adminConfirmed.Load() {
@@ -101,7 +110,8 @@ func (conn *Connection) verifyAdminCluster(ctx context.Context) error {
 		return err
 	}
 	// Query the invalid topic name "." to get a short response; only its cluster id header matters.
-	if err := c.GetFromAdmin(ctx, "/tier/status?topic=.", new(any)); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+	if err := c.GetFromAdmin(ctx, "/tier/status?topic=.", new(any)); err != nil &&
+		!errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return err
 	}
 	c.adminConfirmed.Store(true)
@@ -129,10 +139,22 @@ func (fl *Flags) checkClusterID(id string) error {
 	case want == "", id == want:
 		return nil
 	case id != "":
-		return &ExplainedError{Err: fmt.Errorf("the admin listener %s belongs to cluster %s, but %s belongs to cluster %s; --admin or %s must name a broker of the same cluster",
-			fl.Admin, output.SafeName(id), fl.Bootstrap, output.SafeName(want), AdminEnv)}
+		return &ExplainedError{
+			Err: fmt.Errorf(
+				"the admin listener %s belongs to cluster %s, but %s belongs to cluster %s; --admin or %s must name a broker of the same cluster",
+				fl.Admin,
+				output.SafeName(id),
+				fl.Bootstrap,
+				output.SafeName(want),
+				AdminEnv,
+			),
+		}
 	case fl.adminFrom < fl.bootstrapFrom:
-		return &ExplainedError{Err: fmt.Errorf("%s does not say which cluster it belongs to; if it is the admin listener of %s, confirm that with --admin", fl.Admin, fl.Bootstrap)}
+		return &ExplainedError{
+			Err: fmt.Errorf(
+				"%s does not say which cluster it belongs to; if it is the admin listener of %s, confirm that with --admin",
+				fl.Admin, fl.Bootstrap),
+		}
 	}
 	return nil
 }
@@ -162,9 +184,16 @@ func (fl *Flags) GetFromAdmin(ctx context.Context, path string, into any) error 
 	case errors.As(err, new(*ExplainedError)):
 		return err
 	case errors.Is(err, context.DeadlineExceeded):
-		return &ExplainedError{Err: fmt.Errorf("%s: the admin listener %s did not answer in time; raise --timeout, or if it has another address, %s", kerr.RequestTimedOut.Message, fl.Admin, AdminURLHint)}
+		return &ExplainedError{
+			Err: fmt.Errorf(
+				"%s: the admin listener %s did not answer in time; raise --timeout, or if it has another address, %s",
+				kerr.RequestTimedOut.Message, fl.Admin, AdminURLHint),
+		}
 	case err != nil:
-		return &ExplainedError{Err: fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", fl.Admin, AdminURLHint, err)}
+		return &ExplainedError{
+			Err: fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w",
+				fl.Admin, AdminURLHint, err),
+		}
 	case resp.StatusCode != http.StatusOK && (resp.StatusCode != http.StatusNotFound || !req.URL.Query().Has("topic")):
 		return fmt.Errorf("%s: %s: %.200s", req.URL, resp.Status, strings.TrimSpace(string(body)))
 	}

@@ -28,7 +28,8 @@ const (
 // IsDestructive reports whether a command can destroy records, offsets, rights or a node's membership.
 func IsDestructive(cmd *cobra.Command) bool {
 	switch cmd.Name() {
-	case "delete", "trim", "revoke", "delete-offsets", "reset-offsets", "alter", "abort", "elect", "drain", "forget", "remove-voter", "promote", "failover":
+	case "delete", "trim", "revoke", "delete-offsets", "reset-offsets", "alter", "abort", "elect", "drain", "forget",
+		"remove-voter", "promote", "failover":
 		return true
 	}
 	return false
@@ -77,8 +78,10 @@ type Flags struct {
 // AddTo gives cmd and its subcommands the shared flags, and resolves them before a run.
 func (fl *Flags) AddTo(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
-	f.StringVarP(&fl.Bootstrap, "bootstrap-server", "b", DefaultBootstrap, "host:port of a broker, or a comma-separated list; overrides --command-config and "+BootstrapEnv)
-	f.StringVar(&fl.Admin, "admin", "", "URL of the admin listener (default: "+AdminEnv+", else the address that the broker reports)")
+	f.StringVarP(&fl.Bootstrap, "bootstrap-server", "b", DefaultBootstrap,
+		"host:port of a broker, or a comma-separated list; overrides --command-config and "+BootstrapEnv)
+	f.StringVar(&fl.Admin, "admin", "",
+		"URL of the admin listener (default: "+AdminEnv+", else the address that the broker reports)")
 	fl.AddCommandConfig(cmd)
 	f.StringVarP(&fl.Output, "output", "o", "text", "output format: text or json")
 	f.DurationVar(&fl.Timeout, "timeout", 30*time.Second, "fail after waiting this long for the broker")
@@ -90,7 +93,8 @@ func (fl *Flags) AddTo(cmd *cobra.Command) {
 // AddCommandConfig gives cmd the flag --command-config. AddTo includes it.
 func (fl *Flags) AddCommandConfig(cmd *cobra.Command) {
 	cmd.PersistentFlags().StringArrayVar(&fl.commandConfigs, "command-config", nil,
-		"properties `FILE` with Kafka client settings, such as bootstrap.servers and security.protocol; repeatable, a later file overrides an earlier one (default: "+CommandConfigEnv+")")
+		"properties `FILE` with Kafka client settings, such as bootstrap.servers and security.protocol; repeatable, a later file overrides an earlier one (default: "+
+			CommandConfigEnv+")")
 }
 
 // resolve merges the flags, the --command-config files and the environment, in that
@@ -109,7 +113,8 @@ func (fl *Flags) resolve(cmd *cobra.Command) error {
 		return usage.Errorf("--timeout %s: want a time above zero, as in 30s", fl.Timeout)
 	}
 	if fl.adminFrom != FromDefault && !IsAdminURL(fl.Admin) {
-		return usage.Errorf("%s %s: want http://host:port or https://host:port", map[settingSource]string{fromEnv: AdminEnv, fromFlag: "--admin"}[fl.adminFrom], fl.Admin)
+		return usage.Errorf("%s %s: want http://host:port or https://host:port",
+			map[settingSource]string{fromEnv: AdminEnv, fromFlag: "--admin"}[fl.adminFrom], fl.Admin)
 	}
 	for _, misspelled := range []string{BootstrapEnv + "_SERVER", BootstrapEnv + "_SERVERS"} {
 		if fl.bootstrapFrom == FromDefault && os.Getenv(misspelled) != "" {
@@ -117,14 +122,20 @@ func (fl *Flags) resolve(cmd *cobra.Command) error {
 		}
 	}
 	if fl.bootstrapFrom == FromDefault && fl.adminFrom == FromDefault && IsDestructive(cmd) {
-		if err := cmp.Or(rejectEmptyEnv(BootstrapEnv), rejectEmptyEnv(AdminEnv), rejectEmptyEnv(CommandConfigEnv)); err != nil {
+		if err := cmp.Or(rejectEmptyEnv(BootstrapEnv), rejectEmptyEnv(AdminEnv),
+			rejectEmptyEnv(CommandConfigEnv)); err != nil {
 			return err
 		}
 	}
 	if fl.Seeds = ParseSeeds(fl.Bootstrap, fl.security.Protocol()); fl.Seeds == nil {
 		file := cmp.Or(fl.fileOf["bootstrap.servers"], fl.fileOf["metadata.broker.list"])
-		name := map[settingSource]string{fromEnv: BootstrapEnv, fromFile: file + ": bootstrap.servers", fromFlag: "-b"}[fl.bootstrapFrom]
-		return usage.Errorf("%s %s: want the host:port of a %s listener, or several separated by commas", name, output.ShellQuote(fl.Bootstrap), fl.security.Protocol())
+		name := map[settingSource]string{
+			fromEnv:  BootstrapEnv,
+			fromFile: file + ": bootstrap.servers",
+			fromFlag: "-b",
+		}[fl.bootstrapFrom]
+		return usage.Errorf("%s %s: want the host:port of a %s listener, or several separated by commas",
+			name, output.ShellQuote(fl.Bootstrap), fl.security.Protocol())
 	}
 	return nil
 }
@@ -141,8 +152,8 @@ func FlagOrEnv(cmd *cobra.Command, flag, variable string, value *string) setting
 	return FromDefault
 }
 
-// rejectEmptyEnv rejects an environment variable that is set to "". That usually comes from an unset variable in a script, whose
-// author did not intend the default address.
+// rejectEmptyEnv rejects an environment variable that is set to "". That usually comes from an unset variable in a
+// script, whose author did not intend the default address.
 func rejectEmptyEnv(variable string) error {
 	if value, set := os.LookupEnv(variable); set && strings.TrimSpace(value) == "" {
 		return usage.Errorf("%s is set but empty; give it a value, give -b, or unset it to use the default", variable)

@@ -52,9 +52,11 @@ var keySetters = map[string]configKeySetter{
 	"fetch.min.bytes":           byteSizeOptionSetter(0, kgo.FetchMinBytes),
 	"max.partition.fetch.bytes": byteSizeOptionSetter(1, kgo.FetchMaxPartitionBytes),
 	"fetch.max.wait.ms":         durationOptionSetter(10*time.Millisecond, time.Hour, kgo.FetchMaxWait),
-	"session.timeout.ms":        onlyForCommand("consume", durationOptionSetter(100*time.Millisecond, time.Hour, kgo.SessionTimeout)),
-	"heartbeat.interval.ms":     onlyForCommand("consume", durationOptionSetter(time.Millisecond, time.Hour, kgo.HeartbeatInterval)),
-	"isolation.level":           flagDefaultSetter("isolation-level", ReadUncommitted, ReadCommitted),
+	"session.timeout.ms": onlyForCommand("consume",
+		durationOptionSetter(100*time.Millisecond, time.Hour, kgo.SessionTimeout)),
+	"heartbeat.interval.ms": onlyForCommand("consume",
+		durationOptionSetter(time.Millisecond, time.Hour, kgo.HeartbeatInterval)),
+	"isolation.level": flagDefaultSetter("isolation-level", ReadUncommitted, ReadCommitted),
 }
 
 // securityKeys are the security settings that take effect.
@@ -73,13 +75,15 @@ var ineffectiveKeys = strings.Fields(`
 	retries retry.backoff.max.ms retry.backoff.ms send.buffer.bytes socket.connection.setup.timeout.max.ms
 	socket.connection.setup.timeout.ms transaction.timeout.ms transactional.id value.deserializer value.serializer`)
 
-// An unknown key normally causes a warning. A key that looks like a security setting or a broker address is an error, because
-// ignoring it could send data unencrypted or to the wrong cluster.
+// An unknown key normally causes a warning. A key that looks like a security setting or a broker address is an error,
+// because ignoring it could send data unencrypted or to the wrong cluster.
 var (
 	securityKeyPattern = regexp.MustCompile(`(?i)(^|[^a-z])(security|ssl|sasl|tls)`)
-	addressKeyPattern  = regexp.MustCompile(`(?i)bootstrap|brokers|broker.list|servers?$|host|listeners|zookeeper|^(broker|export|set)$|^[\d.]+$|^plaintext$`)
+	addressKeyPattern  = regexp.MustCompile(
+		`(?i)bootstrap|brokers|broker.list|servers?$|host|listeners|zookeeper|^(broker|export|set)$|^[\d.]+$|^plaintext$`)
 	// tuningKeyPattern matches the security settings that decide nothing about trust or identity.
-	tuningKeyPattern = regexp.MustCompile(`^(ssl\.(keymanager|trustmanager|provider|secure\.random)|sasl\.(kerberos|login\.(refresh|retry|connect|read)))\b`)
+	tuningKeyPattern = regexp.MustCompile(
+		`^(ssl\.(keymanager|trustmanager|provider|secure\.random)|sasl\.(kerberos|login\.(refresh|retry|connect|read)))\b`)
 	// hostPortPattern matches host:port.
 	hostPortPattern = regexp.MustCompile(`[\w\]]:\d{2,5}\b`)
 )
@@ -106,7 +110,8 @@ func (fl *Flags) mergeCommandConfigs() (map[string]string, error) {
 			return nil, commandConfigError(name, err)
 		}
 		delete(values, "config.providers")
-		if len(fl.commandConfigs) == 0 && fl.bootstrapFrom == fromEnv { // STRANDLINE_BOOTSTRAP overrides the file in STRANDLINE_COMMAND_CONFIG
+		// STRANDLINE_BOOTSTRAP overrides the file in STRANDLINE_COMMAND_CONFIG
+		if len(fl.commandConfigs) == 0 && fl.bootstrapFrom == fromEnv {
 			delete(values, "bootstrap.servers")
 			delete(values, "metadata.broker.list")
 		}
@@ -115,10 +120,15 @@ func (fl *Flags) mergeCommandConfigs() (map[string]string, error) {
 		}
 		for _, key := range slices.Sorted(maps.Keys(values)) {
 			value := values[key]
-			if strings.Contains(value, "bootstrap.servers=") && values["bootstrap.servers"] == "" && fl.bootstrapFrom < fromFile {
-				return nil, commandConfigError(name, fmt.Errorf("bootstrap.servers is part of the value of %s; give it its own line, after one that does not end in a backslash", output.SafeName(key)))
+			if strings.Contains(value, "bootstrap.servers=") && values["bootstrap.servers"] == "" &&
+				fl.bootstrapFrom < fromFile {
+				return nil, commandConfigError(name, fmt.Errorf(
+					"bootstrap.servers is part of the value of %s; give it its own line, after one that does not end in a backslash",
+					output.SafeName(key),
+				))
 			}
-			if earlier, ok := merged[key]; ok && earlier != value && key == "bootstrap.servers" && fl.bootstrapFrom < fromFile {
+			if earlier, ok := merged[key]; ok && earlier != value && key == "bootstrap.servers" &&
+				fl.bootstrapFrom < fromFile {
 				fl.Notef("warning: %s: bootstrap.servers overrides that of %s", name, fl.fileOf[key])
 			}
 			merged[key], fl.fileOf[key] = value, name
@@ -127,8 +137,8 @@ func (fl *Flags) mergeCommandConfigs() (map[string]string, error) {
 	return merged, nil
 }
 
-// LoadSecurity applies only the security settings of the --command-config files, and reports whether they enable TLS. It is for
-// commands that contact only an admin listener.
+// LoadSecurity applies only the security settings of the --command-config files, and reports whether they enable TLS.
+// It is for commands that contact only an admin listener.
 func (fl *Flags) LoadSecurity(cmd *cobra.Command) (usesTLS bool, err error) {
 	fl.Stderr = cmd.ErrOrStderr()
 	values, err := fl.mergeCommandConfigs()
@@ -140,7 +150,8 @@ func (fl *Flags) LoadSecurity(cmd *cobra.Command) (usesTLS bool, err error) {
 
 func (fl *Flags) setSecurity(values map[string]string) (err error) {
 	if fl.security, err = clientauth.Parse(values); err != nil {
-		return usage.Errorf("--command-config %s: %w", strings.Join(slices.Compact(slices.Sorted(maps.Values(fl.fileOf))), ", "), err)
+		return usage.Errorf("--command-config %s: %w", strings.Join(slices.Compact(slices.Sorted(maps.Values(fl.fileOf))),
+			", "), err)
 	}
 	fl.security.ClientID = defaultClientID
 	fl.security.Name = "this command"
@@ -161,12 +172,14 @@ func (fl *Flags) loadCommandConfigs(cmd *cobra.Command) error {
 	// Apply the keys in sorted order, so that delivery.timeout.ms overrides default.api.timeout.ms.
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		switch apply := keySetters[key]; {
-		case registryKeyPattern.MatchString(key) && cmd.Flags().Lookup(registryFlag) != nil: // Flags.Registry reads these keys later
+		case registryKeyPattern.MatchString(key) && cmd.Flags().Lookup(registryFlag) != nil:
+			// Flags.Registry reads these keys later
 		case isUnusedKey(key, values):
 			ineffective[fl.fileOf[key]] = append(ineffective[fl.fileOf[key]], output.SafeName(key))
 		case slices.Contains(securityKeys, key):
 			if values["security.protocol"] == "" && key != "admin.token" {
-				return commandConfigError(fl.fileOf[key], fmt.Errorf("%s is set, but security.protocol is not; add one of %s", key, strings.Join(clientauth.Protocols, ", ")))
+				return commandConfigError(fl.fileOf[key], fmt.Errorf("%s is set, but security.protocol is not; add one of %s",
+					key, strings.Join(clientauth.Protocols, ", ")))
 			}
 		case apply != nil:
 			if err := apply(fl, cmd, values[key]); err != nil {
@@ -205,13 +218,15 @@ func isUnusedKey(key string, values map[string]string) bool {
 		}
 		return protocol != "" || values[key] == ""
 	}
-	return slices.Contains(ineffectiveKeys, key) || strings.HasPrefix(key, registryPrefix) || registryKeyPattern.MatchString(key)
+	return slices.Contains(ineffectiveKeys, key) || strings.HasPrefix(key, registryPrefix) ||
+		registryKeyPattern.MatchString(key)
 }
 
 // reportUnknownKey warns about a key or rejects it. It never prints the value, which may
 // be a password.
 func (fl *Flags) reportUnknownKey(key, value string) error {
-	near := config.NearestOf(strings.ToLower(key), slices.Concat(slices.Sorted(maps.Keys(keySetters)), slices.Sorted(slices.Values(securityKeys)), ineffectiveKeys))
+	near := config.NearestOf(strings.ToLower(key),
+		slices.Concat(slices.Sorted(maps.Keys(keySetters)), slices.Sorted(slices.Values(securityKeys)), ineffectiveKeys))
 	hint := ""
 	if near != "" {
 		hint = " (did you mean " + near + "?)"
@@ -219,8 +234,10 @@ func (fl *Flags) reportUnknownKey(key, value string) error {
 	switch {
 	case securityKeyPattern.MatchString(key), near == "security.protocol":
 		return fmt.Errorf("the security setting %s%s is not supported; remove it", output.SafeName(key), hint)
-	case fl.bootstrapFrom < fromFile && (addressKeyPattern.MatchString(key) || hostPortPattern.MatchString(value) || near == "bootstrap.servers"):
-		return fmt.Errorf("unknown key %s%s; name the cluster with a line bootstrap.servers=HOST:PORT, or with -b", output.SafeName(key), hint)
+	case fl.bootstrapFrom < fromFile &&
+		(addressKeyPattern.MatchString(key) || hostPortPattern.MatchString(value) || near == "bootstrap.servers"):
+		return fmt.Errorf("unknown key %s%s; name the cluster with a line bootstrap.servers=HOST:PORT, or with -b",
+			output.SafeName(key), hint)
 	}
 	fl.Notef("warning: %s: unknown key %s%s is ignored", fl.fileOf[key], output.SafeName(key), hint)
 	return nil
@@ -253,7 +270,8 @@ func setGroup(c *Flags, cmd *cobra.Command, value string) error {
 		return nil
 	}
 	if value != "" && !cmd.Flags().Changed("group") {
-		c.Notef("warning: %s: joining group %s and committing its offsets; --group '' reads without a group", c.fileOf["group.id"], output.SafeName(value))
+		c.Notef("warning: %s: joining group %s and committing its offsets; --group '' reads without a group",
+			c.fileOf["group.id"], output.SafeName(value))
 	}
 	return setFlagDefault(cmd, "group", value)
 }
@@ -322,7 +340,9 @@ func clampedOptionSetter(least, most int64, option func(int64) kgo.Opt) configKe
 }
 
 func durationOptionSetter[O kgo.Opt](least, most time.Duration, option func(time.Duration) O) configKeySetter {
-	return clampedOptionSetter(least.Milliseconds(), most.Milliseconds(), func(n int64) kgo.Opt { return option(time.Duration(n) * time.Millisecond) })
+	return clampedOptionSetter(least.Milliseconds(), most.Milliseconds(), func(n int64) kgo.Opt {
+		return option(time.Duration(n) * time.Millisecond)
+	})
 }
 
 func byteSizeOptionSetter[O kgo.Opt](minBytes int64, option func(int32) O) configKeySetter {

@@ -57,8 +57,8 @@ type Connection struct {
 	lastClosedBy atomic.Pointer[string]
 }
 
-// AllowZoneRouting returns a client option that lets brokers direct the client to replicas in its own zone, as they do other
-// clients. Without it, the client sees the real leaders of topics with write.path=bucket.
+// AllowZoneRouting returns a client option that lets brokers direct the client to replicas in its own zone, as they do
+// other clients. Without it, the client sees the real leaders of topics with write.path=bucket.
 func AllowZoneRouting() kgo.Opt { return kgo.SoftwareNameAndVersion(api.CLIClientID, "unknown") }
 
 // Connect creates a client. The returned context ends with ctx or with an abort.
@@ -68,12 +68,16 @@ func (fl *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context,
 	ctx, cancel := context.WithCancelCause(ctx)
 	conn := &Connection{Flags: fl, Life: life, Abort: func(err error) { endLife(err); cancel(err) }}
 	base := []kgo.Opt{
-		kgo.SeedBrokers(fl.brokers.seeds(fl.Seeds)...), kgo.ClientID(defaultClientID), kgo.WithContext(life), kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(fl.brokers.seeds(fl.Seeds)...), kgo.ClientID(defaultClientID), kgo.WithContext(life),
+		kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
 		kgo.SoftwareNameAndVersion(api.CLISoftwareName, "unknown"),
-		kgo.RetryTimeout(fl.Timeout), kgo.RequestRetries(3), kgo.RequestTimeoutOverhead(min(max(fl.Timeout/3, 10*time.Second), 15*time.Minute)),
+		kgo.RetryTimeout(fl.Timeout), kgo.RequestRetries(3),
+		kgo.RequestTimeoutOverhead(min(max(fl.Timeout/3, 10*time.Second), 15*time.Minute)),
 		// Short pauses let a command notice a restarted broker well within --timeout.
 		kgo.MetadataMinAge(time.Second),
-		kgo.RetryBackoffFn(func(fails int) time.Duration { return time.Duration(min(max(fails, 1), 4)) * 250 * time.Millisecond }),
+		kgo.RetryBackoffFn(func(fails int) time.Duration {
+			return time.Duration(min(max(fails, 1), 4)) * 250 * time.Millisecond
+		}),
 	}
 	if fl.security.Mechanism != nil {
 		base = append(base, kgo.SASL(fl.security.Mechanism))
@@ -139,8 +143,15 @@ func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn
 	c.cluster.first.CompareAndSwap(nil, &id)
 	if c.cluster.id() != id {
 		_ = socket.Close()
-		err = &ExplainedError{Err: fmt.Errorf("the broker at %s belongs to cluster %s, but %s answered as cluster %s; check -b and the broker's advertised.listeners",
-			address, output.SafeName(id), c.Bootstrap, output.SafeName(c.cluster.id()))}
+		err = &ExplainedError{
+			Err: fmt.Errorf(
+				"the broker at %s belongs to cluster %s, but %s answered as cluster %s; check -b and the broker's advertised.listeners",
+				address,
+				output.SafeName(id),
+				c.Bootstrap,
+				output.SafeName(c.cluster.id()),
+			),
+		}
 		conn.Abort(err)
 		return nil, err
 	}
@@ -186,8 +197,8 @@ func isLocalConnection(socket net.Conn) bool {
 	return near != nil && far != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
 }
 
-// TimeoutMillis returns the value for a request's timeout field. It is a little less than --timeout, so that the broker's more
-// specific error arrives before the client gives up.
+// TimeoutMillis returns the value for a request's timeout field. It is a little less than --timeout, so that the
+// broker's more specific error arrives before the client gives up.
 func (fl *Flags) TimeoutMillis() int32 {
 	return int32(min((fl.Timeout - min(fl.Timeout/10, time.Second)).Milliseconds(), math.MaxInt32))
 }
@@ -204,7 +215,9 @@ func (fl *Flags) WithAdmin(ctx context.Context, do func(context.Context, *kadm.C
 }
 
 // runWithNewClient runs do once, with a new client.
-func (fl *Flags) runWithNewClient(ctx context.Context, deadline time.Time, do func(context.Context, *Connection) error) error {
+func (fl *Flags) runWithNewClient(
+	ctx context.Context, deadline time.Time, do func(context.Context, *Connection) error,
+) error {
 	ctx, conn, err := fl.Connect(ctx)
 	if err != nil {
 		return err
@@ -212,10 +225,19 @@ func (fl *Flags) runWithNewClient(ctx context.Context, deadline time.Time, do fu
 	defer conn.Shutdown()
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	late := &ExplainedError{TimedOut: true, Err: fmt.Errorf("%s: %s gave no answer within %s; check that the broker runs and that this is its Kafka listener, or raise --timeout",
-		kerr.RequestTimedOut.Message, fl.Bootstrap, fl.Timeout)}
+	late := &ExplainedError{
+		TimedOut: true,
+		Err: fmt.Errorf(
+			"%s: %s gave no answer within %s; check that the broker runs and that this is its Kafka listener, or raise --timeout",
+			kerr.RequestTimedOut.Message,
+			fl.Bootstrap,
+			fl.Timeout,
+		),
+	}
 	// Abort the client after the deadline, because kgo ignores the request's context during its handshake.
-	defer time.AfterFunc(time.Until(deadline)+diagnosisTimeout, func() { conn.Abort(cmp.Or(fl.brokers.downBrokerError(), error(late))) }).Stop()
+	defer time.AfterFunc(time.Until(deadline)+diagnosisTimeout, func() {
+		conn.Abort(cmp.Or(fl.brokers.downBrokerError(), error(late)))
+	}).Stop()
 	if err = conn.findLiveSeed(ctx); err == nil {
 		err = conn.verifyAdminCluster(ctx)
 	}
@@ -231,7 +253,8 @@ func (fl *Flags) runWithNewClient(ctx context.Context, deadline time.Time, do fu
 		return &ExplainedError{Err: fl.brokers.anySecurityFailure()}
 	case fl.cluster.id() == "" && conn.lastClosedBy.Load() != nil && ctx.Err() == nil:
 		return cmp.Or(fl.askDisconnectReason(ctx, *conn.lastClosedBy.Load()), err)
-	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.As(err, new(*ExplainedError)) && !errors.As(err, new(*kerr.Error)):
+	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.As(err, new(*ExplainedError)) &&
+		!errors.As(err, new(*kerr.Error)):
 		return cmp.Or(conn.LastDialError(), fl.brokers.downBrokerError(), error(late))
 	}
 	return err
@@ -248,13 +271,25 @@ func (fl *Flags) askDisconnectReason(ctx context.Context, address string) error 
 	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: fl.Version})
 	defer mesh.Close()
 	mesh.SetSecurity(peer.Security{Credentials: fl.peerCredentials})
-	node, err := peer.Call[report.ProbeResult](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.ProbeRequest{})
+	node, err := peer.Call[report.ProbeResult](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address},
+		report.ProbeMethod, report.ProbeRequest{})
 	if err == nil && !node.Serving {
-		return &ExplainedError{Err: fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. A node that is starting waits while there is no quorum; see its log",
-			kerr.BrokerNotAvailable.Message, node.Node, address, cmp.Or(strings.Join(node.Reasons, "; "), "it is starting"))}
+		return &ExplainedError{
+			Err: fmt.Errorf(
+				"%s: node %d at %s runs but serves no clients: %s. A node that is starting waits while there is no quorum; see its log",
+				kerr.BrokerNotAvailable.Message,
+				node.Node,
+				address,
+				cmp.Or(strings.Join(node.Reasons, "; "), "it is starting"),
+			),
+		}
 	}
 	if err == nil {
-		return &ExplainedError{Err: fmt.Errorf("node %d takes no clients at %s; if that is its controller listener, give -b a broker's client listener", node.Node, address)}
+		return &ExplainedError{
+			Err: fmt.Errorf(
+				"node %d takes no clients at %s; if that is its controller listener, give -b a broker's client listener",
+				node.Node, address),
+		}
 	}
 	return nil
 }

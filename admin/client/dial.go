@@ -51,7 +51,11 @@ func (fl *Flags) peerCredentials(peer.Endpoint) (creds peer.Credentials, control
 
 // DoAdminRequest sends a request to an admin listener. The request's context bounds it.
 func (fl *Flags) DoAdminRequest(req *http.Request) (*http.Response, error) {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: clientauth.DialHost, DisableKeepAlives: true}
+	transport := &http.Transport{
+		Proxy:             http.ProxyFromEnvironment,
+		DialContext:       clientauth.DialHost,
+		DisableKeepAlives: true,
+	}
 	s := fl.security
 	if req.URL.Scheme == "https" {
 		if s.Stores != nil {
@@ -63,7 +67,10 @@ func (fl *Flags) DoAdminRequest(req *http.Request) (*http.Response, error) {
 	}
 	resp, err := transport.RoundTrip(req)
 	if failure, ok := errors.AsType[*keystore.Failure](keystore.ExplainTLSError(err)); ok {
-		return nil, &ExplainedError{Err: fmt.Errorf("TLS with the admin listener %s failed: %w; the ssl.* settings come from --command-config", req.URL.Host, failure)}
+		return nil, &ExplainedError{
+			Err: fmt.Errorf("TLS with the admin listener %s failed: %w; the ssl.* settings come from --command-config",
+				req.URL.Host, failure),
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -71,10 +78,15 @@ func (fl *Flags) DoAdminRequest(req *http.Request) (*http.Response, error) {
 	switch {
 	case resp.StatusCode == http.StatusBadRequest && req.URL.Scheme == "http":
 		if fl.security.SpeaksTLS(req.Context(), req.URL.Host) {
-			err = fmt.Errorf("the admin listener uses TLS; give --admin https://%s, and its authority in --command-config", req.URL.Host)
+			err = fmt.Errorf("the admin listener uses TLS; give --admin https://%s, and its authority in --command-config",
+				req.URL.Host)
 		}
 	case resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden:
-		err = fmt.Errorf("the admin listener %s refuses this client (%s); --command-config needs the node's admin.token, or a certificate that its admin.principals lists", req.URL.Host, resp.Status)
+		err = fmt.Errorf(
+			"the admin listener %s refuses this client (%s); --command-config needs the node's admin.token, or a certificate that its admin.principals lists",
+			req.URL.Host,
+			resp.Status,
+		)
 	}
 	if err != nil {
 		_ = resp.Body.Close()

@@ -27,7 +27,8 @@ func ExplainError(err error) string {
 	}
 	text := DescribeError(err)
 	if IsAuthorizationError(err) {
-		return strings.TrimSuffix(text, ".") + "; the ACLs do not allow this. `strandline whoami` prints your principal. With it, an administrator's `strandline acl explain` names the deciding rule"
+		return strings.TrimSuffix(text, ".") +
+			"; the ACLs do not allow this. `strandline whoami` prints your principal. With it, an administrator's `strandline acl explain` names the deciding rule"
 	}
 	return text
 }
@@ -38,7 +39,10 @@ func IsAuthorizationError(err error) bool {
 	return ok && slices.Contains(authorizationErrors, k)
 }
 
-var authorizationErrors = []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
+var authorizationErrors = []*kerr.Error{
+	kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+	kerr.TransactionalIDAuthorizationFailed,
+}
 
 // storageErrorText replaces Kafka's description of KAFKA_STORAGE_ERROR, which blames only the disk.
 const storageErrorText = "the broker cannot use its disk or the object store; see `strandline cluster status` and `strandline tier status`"
@@ -71,7 +75,8 @@ func DescribeError(err error) string {
 	}
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "dial" {
-		return fmt.Sprintf("no broker answers at %v: %v; is it running? `strandline server` starts one, -b names another", op.Addr, op.Err)
+		return fmt.Sprintf("no broker answers at %v: %v; is it running? `strandline server` starts one, -b names another",
+			op.Addr, op.Err)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "timed out (--timeout raises the limit): " + err.Error()

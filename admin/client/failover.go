@@ -22,8 +22,8 @@ const (
 	// failoverTimeout is how long a command waits for a cluster to replace a broker.
 	failoverTimeout = 15 * time.Second
 	RetryPause      = 200 * time.Millisecond
-	// firstDialTimeout is the initial connect timeout when the cluster has several brokers. Each failure extends a broker's
-	// timeout by a third of this value, up to maxDialTimeout, so that slow links work too.
+	// firstDialTimeout is the initial connect timeout when the cluster has several brokers. Each failure extends a
+	// broker's timeout by a third of this value, up to maxDialTimeout, so that slow links work too.
 	firstDialTimeout = 1500 * time.Millisecond
 )
 
@@ -130,7 +130,9 @@ func (b *brokerTracker) seeds(given []string) []string {
 			seeds = append(seeds, address)
 		}
 	}
-	slices.SortStableFunc(seeds, func(x, y string) int { return b.misses[withDefaultPort(x)] - b.misses[withDefaultPort(y)] })
+	slices.SortStableFunc(seeds, func(x, y string) int {
+		return b.misses[withDefaultPort(x)] - b.misses[withDefaultPort(y)]
+	})
 	return seeds
 }
 
@@ -147,8 +149,10 @@ func (fl *Flags) IsFailoverError(err error) bool {
 	err = FirstBrokerError(err)
 	// Match "unknown broker" by its text, because kgo does not export its error for a broker missing from the metadata.
 	return ConnectionLost(err) || strings.HasSuffix(err.Error(), "unknown broker") || slices.ContainsFunc([]error{
-		kerr.LeaderNotAvailable, kerr.NotLeaderForPartition, kerr.OffsetNotAvailable, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch,
-		kerr.NotController, kerr.BrokerNotAvailable, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator,
+		kerr.LeaderNotAvailable, kerr.NotLeaderForPartition, kerr.OffsetNotAvailable, kerr.FencedLeaderEpoch,
+		kerr.UnknownLeaderEpoch,
+		kerr.NotController, kerr.BrokerNotAvailable, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress,
+		kerr.NotCoordinator,
 	}, func(passing error) bool { return errors.Is(err, passing) })
 }
 
@@ -217,8 +221,8 @@ func withDefaultPort(address string) string {
 	return address
 }
 
-// PollPause returns how long to wait between progress polls. The pause grows with the number of partitions, because each poll
-// visits all of them and takes CPU time from the work being awaited.
+// PollPause returns how long to wait between progress polls. The pause grows with the number of partitions, because
+// each poll visits all of them and takes CPU time from the work being awaited.
 func PollPause(partitions int, minPause time.Duration) time.Duration {
 	return max(minPause, min(time.Duration(partitions)*100*time.Microsecond, 5*time.Second))
 }

@@ -38,7 +38,11 @@ func GroupError(group string, err error, message string) error {
 	case !errors.As(err, &k):
 		return fmt.Errorf("group %s: %w", output.SafeName(group), FirstBrokerError(err))
 	case GroupErrorAdvice[k] != "":
-		return &KafkaError{Kafka: k, Sentence: strings.NewReplacer("{group}", output.SafeName(group), "{members}", DescribeMembersCommand(group)).Replace(GroupErrorAdvice[k])}
+		return &KafkaError{
+			Kafka: k,
+			Sentence: strings.NewReplacer("{group}", output.SafeName(group), "{members}", DescribeMembersCommand(group)).
+				Replace(GroupErrorAdvice[k]),
+		}
 	case message != "":
 		return &KafkaError{Kafka: k, Sentence: fmt.Sprintf("group %s: %s", output.SafeName(group), message)}
 	}
@@ -53,7 +57,9 @@ func DescribeMembersCommand(group string) string {
 // WithGroupCoordinator is WithConn for requests to a group's coordinator, or to all
 // coordinators if group is "". It retries do while __consumer_offsets is being
 // created or loaded.
-func (fl *Flags) WithGroupCoordinator(ctx context.Context, group string, do func(context.Context, *Connection) error) error {
+func (fl *Flags) WithGroupCoordinator(
+	ctx context.Context, group string, do func(context.Context, *Connection) error,
+) error {
 	return fl.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
 		tick := time.NewTicker(200 * time.Millisecond)
 		defer tick.Stop()
@@ -62,7 +68,8 @@ func (fl *Flags) WithGroupCoordinator(ctx context.Context, group string, do func
 			if group != "" && err != nil && fl.cluster.id() != "" && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return diagnoseGroupTimeout(ctx, conn.Admin(), group, err)
 			}
-			if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) {
+			if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) &&
+				!errors.Is(err, kerr.NotCoordinator) {
 				return err
 			}
 			select {

@@ -17,7 +17,9 @@ import (
 )
 
 // ErrNoRegistry means that the cluster has no schema registry of its own.
-var ErrNoRegistry = errors.New("the cluster has no schema registry; set schema.registry.listeners on its brokers, or name another registry with --schema-registry")
+var ErrNoRegistry = errors.New(
+	"the cluster has no schema registry; set schema.registry.listeners on its brokers, or name another registry with --schema-registry",
+)
 
 // builtinRegistryTransport carries REST requests to the cluster's own registry. They travel over a Kafka
 // listener, so the caller's login applies and no further port is needed.
@@ -47,7 +49,8 @@ func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error)
 			case err == nil:
 				return json.Unmarshal(response.Body, &answer)
 			case r.Method == http.MethodDelete: // never retry: deleting version "latest" twice would remove two versions
-				return fmt.Errorf("the deletion may or may not have been made: %v", err) //nolint:errorlint // wrapping would make WithConn try again
+				//nolint:errorlint // wrapping would make WithConn try again
+				return fmt.Errorf("the deletion may or may not have been made: %v", err)
 			default:
 				return err
 			}
@@ -65,7 +68,8 @@ func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error)
 	}, nil
 }
 
-// brokersToTryForRegistry returns the first seed broker and then all brokers, because not every broker need run the registry.
+// brokersToTryForRegistry returns the first seed broker and then all brokers, because not every broker need run the
+// registry.
 func (conn *Connection) brokersToTryForRegistry(ctx context.Context) (brokers []kmsg.Requestor, _ error) {
 	seed := conn.SeedBrokers()[0]
 	req := kmsg.NewPtrMetadataRequest()

@@ -48,7 +48,9 @@ func (fl *Flags) ParsePosition(flag, value string) (Position, error) {
 		return Position{}, usage.Errorf("%s %s: want %s", flag, value, PositionHelp)
 	case isTime:
 		if n >= 1e9 && n < 1e10 { // looks like Unix seconds; only warn, because some producers do write such timestamps
-			fl.Notef("warning: %s %s is in January 1970, because the unit is milliseconds; if you meant seconds, give %[2]s000", flag, value)
+			fl.Notef(
+				"warning: %s %s is in January 1970, because the unit is milliseconds; if you meant seconds, give %[2]s000",
+				flag, value)
 		}
 		return Position{AtTime, n}, nil
 	}

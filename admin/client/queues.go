@@ -10,16 +10,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ShareStartOffsets holds a share group's start offsets in the format of committed offsets. A start offset is the offset of the
-// first record that the group has not finished, or negative if it is not initialized yet.
+// ShareStartOffsets holds a share group's start offsets in the format of committed offsets. A start offset is the
+// offset of the first record that the group has not finished, or negative if it is not initialized yet.
 type ShareStartOffsets struct {
 	kadm.FetchOffsetsResponse
 	// Lag is by topic and partition. It omits partitions whose lag the coordinator does not know.
 	Lag map[string]map[int32]int64
 }
 
-// FetchShareStartOffsets returns each share group's start offsets. Unlike kadm, it still returns the results for the other groups
-// when authorization fails for one group.
+// FetchShareStartOffsets returns each share group's start offsets. Unlike kadm, it still returns the results for the
+// other groups when authorization fails for one group.
 func (conn *Connection) FetchShareStartOffsets(ctx context.Context, groups ...string) map[string]ShareStartOffsets {
 	req, all := kmsg.NewPtrDescribeShareGroupOffsetsRequest(), map[string]ShareStartOffsets{}
 	fail := func(group string, err error) {
@@ -40,12 +40,19 @@ func (conn *Connection) FetchShareStartOffsets(ctx context.Context, groups ...st
 			continue
 		}
 		for _, g := range shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
-			s := ShareStartOffsets{kadm.FetchOffsetsResponse{Group: g.GroupID, Fetched: kadm.OffsetResponses{}, Err: kerr.ErrorForCode(g.ErrorCode)}, map[string]map[int32]int64{}}
+			s := ShareStartOffsets{
+				kadm.FetchOffsetsResponse{
+					Group:   g.GroupID,
+					Fetched: kadm.OffsetResponses{},
+					Err:     kerr.ErrorForCode(g.ErrorCode),
+				}, map[string]map[int32]int64{},
+			}
 			for _, t := range g.Topics {
 				s.Lag[t.Topic] = map[int32]int64{}
 				for _, p := range t.Partitions {
 					s.Fetched.Add(kadm.OffsetResponse{
-						Offset: kadm.Offset{Topic: t.Topic, Partition: p.Partition, At: p.StartOffset, LeaderEpoch: -1}, Err: kerr.ErrorForCode(p.ErrorCode),
+						Offset: kadm.Offset{Topic: t.Topic, Partition: p.Partition, At: p.StartOffset, LeaderEpoch: -1},
+						Err:    kerr.ErrorForCode(p.ErrorCode),
 					})
 					if p.ErrorCode == 0 && p.Lag >= 0 {
 						s.Lag[t.Topic][p.Partition] = p.Lag
@@ -60,13 +67,16 @@ func (conn *Connection) FetchShareStartOffsets(ctx context.Context, groups ...st
 
 // SetShareStartOffsets sets the start offsets of a share group without members. It creates a
 // group that does not exist.
-func (conn *Connection) SetShareStartOffsets(ctx context.Context, group string, starts kadm.Offsets) (answers kadm.OffsetResponses, _ error) {
+func (conn *Connection) SetShareStartOffsets(
+	ctx context.Context, group string, starts kadm.Offsets,
+) (answers kadm.OffsetResponses, _ error) {
 	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
 	req.GroupID = group
 	for topic, partitions := range starts {
 		t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic}
 		for p, o := range partitions {
-			t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p, StartOffset: o.At})
+			t.Partitions = append(t.Partitions,
+				kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p, StartOffset: o.At})
 		}
 		req.Topics = append(req.Topics, t)
 	}
@@ -76,16 +86,23 @@ func (conn *Connection) SetShareStartOffsets(ctx context.Context, group string, 
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			answers.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: t.Topic, Partition: p.Partition}, Err: kerr.ErrorForCode(p.ErrorCode)})
+			answers.Add(kadm.OffsetResponse{
+				Offset: kadm.Offset{Topic: t.Topic, Partition: p.Partition},
+				Err:    kerr.ErrorForCode(p.ErrorCode),
+			})
 		}
 	}
 	return answers, GroupError(group, kerr.ErrorForCode(resp.ErrorCode), *cmp.Or(resp.ErrorMessage, new(string)))
 }
 
 // GroupConfigs returns all settings of a group, which need not exist.
-func (conn *Connection) GroupConfigs(ctx context.Context, group string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func (conn *Connection) GroupConfigs(
+	ctx context.Context, group string,
+) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}}
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
+	}}
 	resp, err := req.RequestWith(ctx, conn)
 	if err == nil && len(resp.Resources) != 1 {
 		err = errors.New("missing from the broker's answer")

@@ -19,11 +19,14 @@ const (
 )
 
 // registryKeyPattern matches Confluent's client settings that take effect.
-var registryKeyPattern = regexp.MustCompile(`^(schema\.registry\.(url|ssl\..+)|(schema\.registry\.)?(basic\.auth\.(user\.info|credentials\.source)|bearer\.auth\.(token|credentials\.source|issuer\.endpoint\.url|client\.(id|secret)|scope)))$`)
+var registryKeyPattern = regexp.MustCompile(
+	`^(schema\.registry\.(url|ssl\..+)|(schema\.registry\.)?(basic\.auth\.(user\.info|credentials\.source)|bearer\.auth\.(token|credentials\.source|issuer\.endpoint\.url|client\.(id|secret)|scope)))$`,
+)
 
 // AddRegistryFlag gives cmd and its subcommands the flag --schema-registry.
 func (fl *Flags) AddRegistryFlag(cmd *cobra.Command) {
-	cmd.PersistentFlags().StringVar(&fl.registryURL, registryFlag, "", "`URL` of a schema registry (default: schema.registry.url in --command-config, else the cluster's own)")
+	cmd.PersistentFlags().StringVar(&fl.registryURL, registryFlag, "",
+		"`URL` of a schema registry (default: schema.registry.url in --command-config, else the cluster's own)")
 	usage.RejectConflictingRepeats(cmd.PersistentFlags(), registryFlag)
 }
 
@@ -36,8 +39,8 @@ func (fl *Flags) Registry() (*sr.Client, error) {
 	return fl.registryOptions().WithTransport(fl.builtinRegistryTransport(), sr.URLs("http://cluster"))
 }
 
-// RegistryAt returns a client for an additional schema registry at urls. Its login and TLS settings come only from the optional
-// file, so the credentials in --command-config are never sent to that registry.
+// RegistryAt returns a client for an additional schema registry at urls. Its login and TLS settings come only from the
+// optional file, so the credentials in --command-config are never sent to that registry.
 func (fl *Flags) RegistryAt(urls, file string) (*sr.Client, error) {
 	if file == "" {
 		return fl.externalRegistry(urls, nil)

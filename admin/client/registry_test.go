@@ -27,7 +27,8 @@ func TestRegistryLoginAndTLS(t *testing.T) {
 	}))
 	defer server.Close()
 	authority := filepath.Join(t.TempDir(), "ca.pem")
-	require.NoError(t, os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	require.NoError(t, os.WriteFile(authority,
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
 	for lines, want := range map[string]string{
 		"basic.auth.user.info=ann:a:b": "ann a:b",
 		"schema.registry.basic.auth.credentials.source=USER_INFO schema.registry.basic.auth.user.info=ann:a": "ann a",
@@ -36,7 +37,10 @@ func TestRegistryLoginAndTLS(t *testing.T) {
 		"schema.registry.url=" + strings.Replace(server.URL, "//", "//cy:c%40@", 1): "cy c@",
 		"sasl.username=bo sasl.password=b":                                          "",
 	} {
-		c := &Flags{Timeout: time.Minute, settings: map[string]string{"schema.registry.url": server.URL, "schema.registry.ssl.ca.location": authority}}
+		c := &Flags{
+			Timeout:  time.Minute,
+			settings: map[string]string{"schema.registry.url": server.URL, "schema.registry.ssl.ca.location": authority},
+		}
 		for line := range strings.FieldsSeq(lines) {
 			key, value, _ := strings.Cut(line, "=")
 			c.settings[key] = value
@@ -64,17 +68,18 @@ func (rt roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retu
 func TestRegistryRequestsWaitOutAChangeOfLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		busy := 3
-		registry, err := (&Flags{Timeout: time.Minute}).registryOptions().WithTransport(roundTripper(func(r *http.Request) (*http.Response, error) {
-			w := httptest.NewRecorder()
-			if busy--; busy >= 0 {
-				w.WriteHeader(http.StatusServiceUnavailable)
-			} else if r.Method == http.MethodGet {
-				<-r.Context().Done()
-				return nil, r.Context().Err()
-			}
-			_, _ = w.WriteString(`{"id":7}`)
-			return w.Result(), nil
-		}))
+		registry, err := (&Flags{Timeout: time.Minute}).registryOptions().
+			WithTransport(roundTripper(func(r *http.Request) (*http.Response, error) {
+				w := httptest.NewRecorder()
+				if busy--; busy >= 0 {
+					w.WriteHeader(http.StatusServiceUnavailable)
+				} else if r.Method == http.MethodGet {
+					<-r.Context().Done()
+					return nil, r.Context().Err()
+				}
+				_, _ = w.WriteString(`{"id":7}`)
+				return w.Result(), nil
+			}))
 		require.NoError(t, err)
 		require.Error(t, registry.DeleteSchema(t.Context(), "s", 1, sr.SoftDelete))
 		require.Equal(t, 2, busy, "a deletion is sent once")

@@ -61,5 +61,6 @@ func (fl *Flags) ReadSourceConfig(file string) (map[string]string, error) {
 }
 
 func missingProtocolError(key string) error {
-	return fmt.Errorf("%s is set, but security.protocol is not; add one of %s", key, strings.Join(clientauth.Protocols, ", "))
+	return fmt.Errorf("%s is set, but security.protocol is not; add one of %s",
+		key, strings.Join(clientauth.Protocols, ", "))
 }

@@ -41,12 +41,18 @@ func (fl *Flags) GetStatus(ctx context.Context, path string, into any) error {
 
 // GetStatusFromOneBroker is GetStatus for a request that starts work on a broker, so it asks only one broker.
 func (fl *Flags) GetStatusFromOneBroker(ctx context.Context, path string, into any) error {
-	return fl.getStatus(ctx, path, into, func(conn *Connection, ctx context.Context, path string) (*report.StatusResponse, error) {
-		return requestStatus(ctx, conn.SeedBrokers()[0], path)
-	})
+	return fl.getStatus(ctx, path, into,
+		func(conn *Connection, ctx context.Context, path string) (*report.StatusResponse, error) {
+			return requestStatus(ctx, conn.SeedBrokers()[0], path)
+		})
 }
 
-func (fl *Flags) getStatus(ctx context.Context, path string, into any, ask func(*Connection, context.Context, string) (*report.StatusResponse, error)) error {
+func (fl *Flags) getStatus(
+	ctx context.Context,
+	path string,
+	into any,
+	ask func(*Connection, context.Context, string) (*report.StatusResponse, error),
+) error {
 	return fl.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
 		response, err := ask(conn, ctx, path)
 		if err != nil {
@@ -63,8 +69,9 @@ func (fl *Flags) getStatus(ctx context.Context, path string, into any, ask func(
 	})
 }
 
-// FirstStatusResponse requests path from the seed brokers in turn, moving on early if a broker is slow, and returns the first
-// response. A stale response, from a broker that reaches no controller, is returned only if no broker sends a current one.
+// FirstStatusResponse requests path from the seed brokers in turn, moving on early if a broker is slow, and returns the
+// first response. A stale response, from a broker that reaches no controller, is returned only if no broker sends a
+// current one.
 func (conn *Connection) FirstStatusResponse(ctx context.Context, path string) (*report.StatusResponse, error) {
 	var seeds []kmsg.Requestor
 	for _, seed := range conn.SeedBrokers() {
@@ -120,16 +127,20 @@ func firstStatusResponse(ctx context.Context, seeds []kmsg.Requestor, path strin
 	return nil, failed
 }
 
-// requestStatusOrHedge requests a status from one broker, and signals hedge (if not nil) when the caller should also ask the next
-// broker. That is after hedgeDelay, or after a third of the remaining time if the broker has answered a ping. A live broker gets
-// longer because every status request loads all brokers, so a duplicate would only slow it down.
-func requestStatusOrHedge(ctx context.Context, broker kmsg.Requestor, path string, hedge chan<- struct{}) (*report.StatusResponse, error) {
+// requestStatusOrHedge requests a status from one broker, and signals hedge (if not nil) when the caller should also
+// ask the next broker. That is after hedgeDelay, or after a third of the remaining time if the broker has answered a
+// ping. A live broker gets longer because every status request loads all brokers, so a duplicate would only slow it
+// down.
+func requestStatusOrHedge(
+	ctx context.Context, broker kmsg.Requestor, path string, hedge chan<- struct{},
+) (*report.StatusResponse, error) {
 	if hedge == nil {
 		return requestStatus(ctx, broker, path)
 	}
 	timer := time.AfterFunc(hedgeDelay, func() { hedge <- struct{}{} })
 	defer timer.Stop()
-	if _, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, broker); err != nil && (ConnectionLost(err) || ctx.Err() != nil) {
+	if _, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, broker); err != nil &&
+		(ConnectionLost(err) || ctx.Err() != nil) {
 		return nil, err
 	}
 	if deadline, ok := ctx.Deadline(); ok && timer.Stop() {

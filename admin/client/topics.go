@@ -13,7 +13,11 @@ import (
 
 // UnknownPartitionError returns the error for a missing partition, naming the partitions that exist.
 func UnknownPartitionError(topic string, partition int32, partitionCount int) error {
-	return &KafkaError{Kafka: kerr.UnknownTopicOrPartition, Sentence: fmt.Sprintf("topic %s has %s, and so no partition %d", topic, output.Pluralize(int64(partitionCount), "partition"), partition)}
+	return &KafkaError{
+		Kafka: kerr.UnknownTopicOrPartition,
+		Sentence: fmt.Sprintf("topic %s has %s, and so no partition %d",
+			topic, output.Pluralize(int64(partitionCount), "partition"), partition),
+	}
 }
 
 // FindTopic reads a topic's metadata.
@@ -43,7 +47,10 @@ func TopicError(name string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return &KafkaError{Kafka: kerr.UnknownTopicOrPartition, Sentence: fmt.Sprintf("there is no topic %s; `strandline topic list` lists the topics", output.SafeName(name))}
+		return &KafkaError{
+			Kafka:    kerr.UnknownTopicOrPartition,
+			Sentence: fmt.Sprintf("there is no topic %s; `strandline topic list` lists the topics", output.SafeName(name)),
+		}
 	}
 	return fmt.Errorf("topic %s: %w", output.SafeName(name), err)
 }

@@ -70,5 +70,8 @@ func (w *Watchdog) Run(ctx context.Context, expire func(error)) {
 }
 
 func (w *Watchdog) TimeoutError() error {
-	return &KafkaError{Kafka: kerr.RequestTimedOut, Sentence: fmt.Sprintf("waited %s (--timeout) for %s: %s", w.Timeout, w.What, w.Cause())}
+	return &KafkaError{
+		Kafka:    kerr.RequestTimedOut,
+		Sentence: fmt.Sprintf("waited %s (--timeout) for %s: %s", w.Timeout, w.What, w.Cause()),
+	}
 }

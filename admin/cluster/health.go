@@ -32,7 +32,9 @@ var stateRemedies = map[string]string{
 // command turns arguments into a command line.
 func CheckHealth(s *report.Cluster, command func(args string) string) *HealthProblem {
 	t := FirstProblem(s)
-	offline := slices.DeleteFunc(slices.Clone(s.Partitions), func(p report.Partition) bool { return !p.Offline() || p.Recovering })
+	offline := slices.DeleteFunc(slices.Clone(s.Partitions), func(p report.Partition) bool {
+		return !p.Offline() || p.Recovering
+	})
 	if t == nil || len(offline) == 0 {
 		return t
 	}
@@ -42,29 +44,33 @@ func CheckHealth(s *report.Cluster, command func(args string) string) *HealthPro
 	}
 	t.Remedy = strings.TrimSpace(t.Remedy + " " + OfflineRemedy)
 	if args := ElectCommandArgs(offline); args != "" {
-		t.Remedy += fmt.Sprintf(" If none will, `%s` elects the longest survivor, and records beyond its end are lost.", command(args))
+		t.Remedy += fmt.Sprintf(" If none will, `%s` elects the longest survivor, and records beyond its end are lost.",
+			command(args))
 	}
 	return t
 }
 
 const OfflineRemedy = "An offline partition recovers by itself when a replica that was in sync returns with its disk."
 
-// StartingBrokersAdvice returns advice to wait for the starting brokers that hold replicas of offline partitions, or "" if there
-// are none. An unclean election before they are ready would lose records that they still have.
+// StartingBrokersAdvice returns advice to wait for the starting brokers that hold replicas of offline partitions, or ""
+// if there are none. An unclean election before they are ready would lose records that they still have.
 func StartingBrokersAdvice(s *report.Cluster, offline []report.Partition) string {
 	var starting []cluster.BrokerID
 	for _, n := range s.Nodes {
-		if n.State == report.Starting && slices.ContainsFunc(offline, func(p report.Partition) bool { return slices.Contains(p.Replicas, n.ID) }) {
+		if n.State == report.Starting &&
+			slices.ContainsFunc(offline, func(p report.Partition) bool { return slices.Contains(p.Replicas, n.ID) }) {
 			starting = append(starting, n.ID)
 		}
 	}
 	if len(starting) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Brokers with replicas of offline partitions are starting: %s. Check again when they are ready.", output.IDList(starting))
+	return fmt.Sprintf("Brokers with replicas of offline partitions are starting: %s. Check again when they are ready.",
+		output.IDList(starting))
 }
 
-// FirstProblem returns the first health problem, or nil. It ignores the Note field of active nodes, which may be transient.
+// FirstProblem returns the first health problem, or nil. It ignores the Note field of active nodes, which may be
+// transient.
 func FirstProblem(s *report.Cluster) *HealthProblem {
 	if !s.Quorum {
 		return &HealthProblem{Cause: "there is no quorum", Remedy: fmt.Sprintf("Node %d %s.", s.ReportedBy, WhyNoQuorum(s))}
@@ -87,7 +93,8 @@ func FirstProblem(s *report.Cluster) *HealthProblem {
 	default:
 		t.Remedy, t.Planned = "Wait until the moves have ended before you stop a node.", true
 	}
-	switch count := max(len(s.Partitions), s.UnderReplicated, s.Moving); { // s.Partitions omits topics that the caller may not describe
+	// s.Partitions omits topics that the caller may not describe
+	switch count := max(len(s.Partitions), s.UnderReplicated, s.Moving); {
 	case count > 0:
 		t.Cause = output.Pluralize(int64(count), "partition") + " not in sync or moving"
 	case s.Moves != nil:
@@ -110,8 +117,8 @@ func openingProblem(s *report.Cluster) *HealthProblem {
 	return nil
 }
 
-// DamagedObjectsProblem reports damaged or missing objects in the object store. It has the lowest priority of all problems,
-// because stopping a node is still safe.
+// DamagedObjectsProblem reports damaged or missing objects in the object store. It has the lowest priority of all
+// problems, because stopping a node is still safe.
 func DamagedObjectsProblem(s *report.Cluster) *HealthProblem {
 	objects := 0
 	for _, n := range s.Nodes {
@@ -130,7 +137,10 @@ func bundleDeletionProblem(s *report.Cluster) *HealthProblem {
 	if !slices.ContainsFunc(s.Nodes, func(n report.Node) bool { return n.BundleDeletionFails }) {
 		return nil
 	}
-	return &HealthProblem{Cause: "old bundles cannot be deleted from the object store", Remedy: "`strandline tier status` has the cause."}
+	return &HealthProblem{
+		Cause:  "old bundles cannot be deleted from the object store",
+		Remedy: "`strandline tier status` has the cause.",
+	}
 }
 
 func nodeProblem(n report.Node) *HealthProblem {
@@ -138,14 +148,21 @@ func nodeProblem(n report.Node) *HealthProblem {
 	case n.Recovery != "":
 		return &HealthProblem{Cause: fmt.Sprintf("node %d: %s", n.ID, n.Recovery)}
 	case n.State != report.Active && n.Drain == report.Drained:
-		return &HealthProblem{Cause: fmt.Sprintf("node %d is %s", n.ID, n.State), Remedy: fmt.Sprintf("It is drained, so `strandline cluster forget %d` can remove it.", n.ID)}
+		return &HealthProblem{
+			Cause:  fmt.Sprintf("node %d is %s", n.ID, n.State),
+			Remedy: fmt.Sprintf("It is drained, so `strandline cluster forget %d` can remove it.", n.ID),
+		}
 	case n.State != report.Active:
 		return &HealthProblem{Cause: fmt.Sprintf("node %d is %s", n.ID, n.State), Remedy: stateRemedies[n.State]}
 	case n.VoteLost:
-		return &HealthProblem{Cause: fmt.Sprintf("node %d cannot vote yet", n.ID), Remedy: "Its disk is new or not open. Wait until it has caught up. If this lasts, read its log."}
+		return &HealthProblem{
+			Cause:  fmt.Sprintf("node %d cannot vote yet", n.ID),
+			Remedy: "Its disk is new or not open. Wait until it has caught up. If this lasts, read its log.",
+		}
 	case n.AttachedWaiting > 0:
 		return &HealthProblem{
-			Cause:  fmt.Sprintf("node %d has %s that cannot follow the source", n.ID, output.Pluralize(int64(n.AttachedWaiting), "attached partition")),
+			Cause: fmt.Sprintf("node %d has %s that cannot follow the source",
+				n.ID, output.Pluralize(int64(n.AttachedWaiting), "attached partition")),
 			Remedy: "`strandline tier status` says why.",
 		}
 	case n.Unopened:
@@ -154,7 +171,10 @@ func nodeProblem(n report.Node) *HealthProblem {
 			Remedy: "Its log has the cause for each. If it lacks file descriptors, raise `ulimit -n`.",
 		}
 	case len(n.Unreached) > 0:
-		return &HealthProblem{Cause: fmt.Sprintf("node %d: %s", n.ID, report.UnreachableBrokersText(n.Unreached)), Remedy: "Check that link, and the broker's `advertised.listeners`."}
+		return &HealthProblem{
+			Cause:  fmt.Sprintf("node %d: %s", n.ID, report.UnreachableBrokersText(n.Unreached)),
+			Remedy: "Check that link, and the broker's `advertised.listeners`.",
+		}
 	}
 	return nil
 }
@@ -189,7 +209,8 @@ func PartitionState(p report.Partition) string {
 		states = append(states, "under-replicated")
 	}
 	if p.Moving() {
-		states = append(states, fmt.Sprintf("moving (adding %s, removing %s)", output.IDList(p.Adding), output.IDList(p.Removing)))
+		states = append(states,
+			fmt.Sprintf("moving (adding %s, removing %s)", output.IDList(p.Adding), output.IDList(p.Removing)))
 	}
 	return strings.Join(states, "; ")
 }

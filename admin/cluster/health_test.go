@@ -19,15 +19,36 @@ func TestTroubleNamesARemedy(t *testing.T) {
 	}{
 		{report.Cluster{Nodes: []report.Node{{ID: 2, Voter: true}}}, "start the missing voters", false},
 		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 2, State: report.Hung}}}, "Check its volumes", false},
-		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 2, State: report.Fenced, Drain: report.Drained}}}, "cluster forget 2", false},
-		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 1, State: report.Active, Full: []string{"/data"}}}, Partitions: moving}, "Grow its disk", false},
+		{
+			report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 2, State: report.Fenced, Drain: report.Drained}}},
+			"cluster forget 2", false,
+		},
+		{
+			report.Cluster{
+				Quorum:     true,
+				Nodes:      []report.Node{{ID: 1, State: report.Active, Full: []string{"/data"}}},
+				Partitions: moving,
+			}, "Grow its disk", false,
+		},
 		{report.Cluster{Quorum: true, Nodes: active, Partitions: moving, UnderReplicated: 1}, "catch up", false},
-		{report.Cluster{Quorum: true, Nodes: active, Partitions: offline, UnderReplicated: 1, Offline: 1}, "`run cluster elect t --partition 0`", false},
-		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 1, State: report.Active, BadObjects: 2}}}, "tier verify", false},
+		{
+			report.Cluster{Quorum: true, Nodes: active, Partitions: offline, UnderReplicated: 1, Offline: 1},
+			"`run cluster elect t --partition 0`", false,
+		},
+		{
+			report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 1, State: report.Active, BadObjects: 2}}},
+			"tier verify", false,
+		},
 		{report.Cluster{Quorum: true, Nodes: []report.Node{{State: report.Active, Opening: 2}}}, "Wait for it", false},
-		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 1, State: report.Active, BundleDeletionFails: true}}}, "tier status", false},
+		{
+			report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 1, State: report.Active, BundleDeletionFails: true}}},
+			"tier status", false,
+		},
 		{report.Cluster{Quorum: true, Nodes: active, Partitions: moving}, "until the moves have ended", true},
-		{report.Cluster{Quorum: true, Nodes: active, Moves: &report.MoveProgress{Rebalancing: true}}, "until the moves have ended", true},
+		{
+			report.Cluster{Quorum: true, Nodes: active, Moves: &report.MoveProgress{Rebalancing: true}},
+			"until the moves have ended", true,
+		},
 	} {
 		trouble := CheckHealth(&c.status, func(args string) string { return "run " + args })
 		require.Contains(t, trouble.Remedy, c.remedy)

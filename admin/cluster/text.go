@@ -64,19 +64,26 @@ func BalanceTexts(s *report.Cluster) (texts []string) {
 }
 
 func MissingVotersText(s *report.Cluster) string {
-	return fmt.Sprintf("voters that have not joined the quorum: %s; start them and read their logs, or correct controller.quorum.voters on node %d",
-		output.IDList(s.MissingVoters), s.ReportedBy)
+	return fmt.Sprintf(
+		"voters that have not joined the quorum: %s; start them and read their logs, or correct controller.quorum.voters on node %d",
+		output.IDList(s.MissingVoters),
+		s.ReportedBy,
+	)
 }
 
 // WhyNoQuorum says why the reporting node has no quorum, as the end of a sentence.
 func WhyNoQuorum(s *report.Cluster) string {
 	for _, n := range s.Nodes {
 		if n.Voter && n.State == report.Hung {
-			return fmt.Sprintf("reaches no controller (%s), and a disk of voter %d hangs; check the volumes", VoterReachabilityText(s), n.ID)
+			return fmt.Sprintf("reaches no controller (%s), and a disk of voter %d hangs; check the volumes",
+				VoterReachabilityText(s), n.ID)
 		}
 	}
 	if !slices.ContainsFunc(s.Nodes, func(n report.Node) bool { return n.Voter && (!n.Answers || n.VoteLost) }) {
-		return fmt.Sprintf("reaches no controller (%s); if this lasts, check the voters' logs, disks and controller listeners", VoterReachabilityText(s))
+		return fmt.Sprintf(
+			"reaches no controller (%s); if this lasts, check the voters' logs, disks and controller listeners",
+			VoterReachabilityText(s))
 	}
-	return fmt.Sprintf("reaches no controller (%s); start the missing voters or mend the network", VoterReachabilityText(s))
+	return fmt.Sprintf("reaches no controller (%s); start the missing voters or mend the network",
+		VoterReachabilityText(s))
 }

@@ -11,14 +11,14 @@ import (
 	"strandline/internal/textfile"
 )
 
-// EndLine is the last line of a file that Await accepts. It is a comment in both syntaxes. `docker cp` writes a file in place,
-// so only its content can show that it is complete.
+// EndLine is the last line of a file that Await accepts. It is a comment in both syntaxes. `docker cp` writes a file in
+// place, so only its content can show that it is complete.
 const EndLine = "# end"
 
 const awaitInterval = 20 * time.Millisecond
 
-// Await waits until a configuration file is complete, or ctx ends. It calls waiting whenever the reason to wait changes. A file
-// that cannot be read is such a reason, because a copy may set its permissions last.
+// Await waits until a configuration file is complete, or ctx ends. It calls waiting whenever the reason to wait
+// changes. A file that cannot be read is such a reason, because a copy may set its permissions last.
 func Await(ctx context.Context, name string, waiting func(reason string)) error {
 	if _, err := parserOf(name); err != nil {
 		return err

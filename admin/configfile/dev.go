@@ -34,8 +34,12 @@ const (
 func (m *mergedConfig) addDevDefaults(d Dev) error {
 	set := m.set
 	if p := set[storeKey]; d.Temporary && p.Value != "" {
-		return fmt.Errorf("%s is set by %s, but the data of --dev is temporary, so the store would stay claimed by a cluster that is gone; "+
-			"add --data-dir FOLDER, or remove the key", storeKey, p.where)
+		return fmt.Errorf(
+			"%s is set by %s, but the data of --dev is temporary, so the store would stay claimed by a cluster that is gone; "+
+				"add --data-dir FOLDER, or remove the key",
+			storeKey,
+			p.where,
+		)
 	}
 	defaults := d.defaults(set)
 	switch logs, metadata := overrides(set, "log.dirs"), overrides(set, "metadata.log.dir"); {
@@ -44,7 +48,10 @@ func (m *mergedConfig) addDevDefaults(d Dev) error {
 		// This cluster outlives the stop. Records that moved to a temporary tier would be lost.
 		delete(defaults, storeKey)
 		delete(defaults, tierCompactedKey)
-		m.warn(storeKey, "log.dirs and metadata.log.dir stay after the stop, so --dev gives them no temporary tier; --data-dir gives them one that stays")
+		m.warn(
+			storeKey,
+			"log.dirs and metadata.log.dir stay after the stop, so --dev gives them no temporary tier; --data-dir gives them one that stays",
+		)
 	case logs:
 		m.warn("log.dirs", "log.dirs %s", staysAlone)
 	case metadata:
@@ -59,7 +66,8 @@ func (m *mergedConfig) addDevDefaults(d Dev) error {
 	return nil
 }
 
-// overrides reports whether the user has set a key, under any of its names. An empty value unsets a key that has no default.
+// overrides reports whether the user has set a key, under any of its names. An empty value unsets a key that has no
+// default.
 func overrides(set map[string]Property, key string) bool {
 	p, found := set[key]
 	k, _ := config.BrokerKey(key)

@@ -13,8 +13,11 @@ import (
 func (d Dev) checkFolders(b config.Broker, set map[string]Property) error {
 	temporaryLogs := d.Temporary && sameDir(b.LogDirs[0], filepath.Join(d.Dir, "logs"))
 	if temporaryLogs && holdsBrokerData(b.MetadataLogDir) {
-		return fmt.Errorf("metadata.log.dir=%s holds a cluster's metadata, but the logs of --dev are temporary, so its topics would have no records; "+
-			"set that cluster's log.dirs too, or remove the key", b.MetadataLogDir)
+		return fmt.Errorf(
+			"metadata.log.dir=%s holds a cluster's metadata, but the logs of --dev are temporary, so its topics would have no records; "+
+				"set that cluster's log.dirs too, or remove the key",
+			b.MetadataLogDir,
+		)
 	}
 	temporaryMetadata := d.Temporary && sameDir(b.MetadataLogDir, filepath.Join(d.Dir, "metadata"))
 	if used := slices.IndexFunc(b.LogDirs, holdsBrokerData); temporaryMetadata && used >= 0 {
@@ -29,8 +32,13 @@ func (d Dev) checkFolders(b config.Broker, set map[string]Property) error {
 			"give --data-dir or KAFKA_LOG_DIRS an empty folder or volume", d.Dir)
 	}
 	if set[storeKey].Source == devSource && d.ranWithOtherSettings(b) {
-		return fmt.Errorf("%s has logs but no tier folder, so a broker with other settings wrote it, and the default retention could delete its records; "+
-			"start that broker with its own configuration, repeat --attach if it was attached, or accept the defaults with --set %s=%s", d.Dir, storeKey, b.Store.URL)
+		return fmt.Errorf(
+			"%s has logs but no tier folder, so a broker with other settings wrote it, and the default retention could delete its records; "+
+				"start that broker with its own configuration, repeat --attach if it was attached, or accept the defaults with --set %s=%s",
+			d.Dir,
+			storeKey,
+			b.Store.URL,
+		)
 	}
 	return nil
 }
@@ -39,7 +47,8 @@ func (d Dev) checkFolders(b config.Broker, set map[string]Property) error {
 // The folder ./data is exempt, because a broker without any settings opens it too.
 func (d Dev) ranWithOtherSettings(b config.Broker) bool {
 	logs := filepath.Join(d.Dir, "logs")
-	if _, err := os.Stat(filepath.Join(d.Dir, "tier")); err == nil || sameDir(d.Dir, "data") || !sameDir(b.LogDirs[0], logs) {
+	if _, err := os.Stat(filepath.Join(d.Dir, "tier")); err == nil || sameDir(d.Dir, "data") ||
+		!sameDir(b.LogDirs[0], logs) {
 		return false
 	}
 	entries, _ := os.ReadDir(logs) // the node reports a folder that it cannot read

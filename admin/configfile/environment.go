@@ -32,11 +32,15 @@ func isServiceLink(name, value string) bool {
 
 // setFromVariable gives a key the value of an environment variable.
 func (m *mergedConfig) setFromVariable(key, name, value string) {
-	m.set[key] = Property{Value: strings.TrimSpace(value), Source: "environment " + name, where: "the environment variable " + name}
+	m.set[key] = Property{
+		Value:  strings.TrimSpace(value),
+		Source: "environment " + name,
+		where:  "the environment variable " + name,
+	}
 }
 
-// keyOfVariable converts a lower-cased environment variable name to a config key. As in Kafka's container image, "_" becomes ".",
-// "__" becomes "_" and "___" becomes "-". In SCRAM mechanism names, a single "_" becomes "-".
+// keyOfVariable converts a lower-cased environment variable name to a config key. As in Kafka's container image, "_"
+// becomes ".", "__" becomes "_" and "___" becomes "-". In SCRAM mechanism names, a single "_" becomes "-".
 var keyOfVariable = strings.NewReplacer("scram_sha_", "scram-sha-", "___", "-", "__", "_", "_", ".").Replace
 
 // readEnvironment adds the keys that environment variables set. Other programs use

@@ -29,11 +29,13 @@ func (m *mergedConfig) readFile(name string) error {
 	for _, s := range settings {
 		s.key, s.value = strings.ToLower(strings.TrimSpace(s.key)), strings.TrimSpace(s.value)
 		if s.null {
-			m.warnNoEffect(s.key, "%s in line %d of %s has no effect: it has no value; give it one or remove the line", s.key, s.line, name)
+			m.warnNoEffect(s.key, "%s in line %d of %s has no effect: it has no value; give it one or remove the line",
+				s.key, s.line, name)
 			continue
 		}
 		if earlier, ok := seen[s.key]; ok && earlier.value != s.value {
-			m.warnNoEffect(s.key, "%s in line %d of %s has no effect: line %d sets it again", s.key, earlier.line, name, s.line)
+			m.warnNoEffect(s.key, "%s in line %d of %s has no effect: line %d sets it again",
+				s.key, earlier.line, name, s.line)
 		}
 		if s.warning != "" {
 			m.warn(s.key, "%s in line %d of %s: %s", s.key, s.line, name, s.warning)
@@ -100,7 +102,12 @@ func parseProperties(text string) ([]setting, error) {
 			return nil, fmt.Errorf(`line %d is not a valid key=value (write a backslash as \\)`, first)
 		}
 		for key, value := range parsed.Map() {
-			settings = append(settings, setting{key: key, value: value, line: first, warning: cmp.Or(swallowed, firstWarning(value, propertyWarnings))})
+			settings = append(settings, setting{
+				key:     key,
+				value:   value,
+				line:    first,
+				warning: cmp.Or(swallowed, firstWarning(value, propertyWarnings)),
+			})
 		}
 		entry = ""
 	}

@@ -17,8 +17,8 @@ const (
 // jaasOption finds the JAAS file in the options that Kafka's scripts pass to Java.
 var jaasOption = regexp.MustCompile(`(?:^|\s)-Djava\.security\.auth\.login\.config==?(\S+)`)
 
-// readKafkaVariables handles the variables of Kafka's container images. With dev, those that name a key set it. One warning
-// names all others. It has no values, because a variable that is not understood may hold a secret.
+// readKafkaVariables handles the variables of Kafka's container images. With dev, those that name a key set it. One
+// warning names all others. It has no values, because a variable that is not understood may hold a secret.
 func (m *mergedConfig) readKafkaVariables(environ []string, dev *Dev) {
 	var unused []string
 	for _, pair := range slices.Sorted(slices.Values(environ)) {
@@ -48,11 +48,13 @@ func (m *mergedConfig) readKafkaVariables(environ []string, dev *Dev) {
 	if dev != nil {
 		remedy = "they name no key that Strandline has"
 	}
-	m.warnNoEffect(kafkaPrefix+"*", "these environment variables have no effect: %s; %s", strings.Join(unused, ", "), remedy)
+	m.warnNoEffect(kafkaPrefix+"*", "these environment variables have no effect: %s; %s",
+		strings.Join(unused, ", "), remedy)
 }
 
-// KafkaDataDir returns the folder that KAFKA_LOG_DIRS or one of its other spellings names, or "". Kafka keeps its metadata there
-// too, so --dev takes it for --data-dir. As log.dirs alone, it would outlive the metadata and fail a container's second start.
+// KafkaDataDir returns the folder that KAFKA_LOG_DIRS or one of its other spellings names, or "". Kafka keeps its
+// metadata there too, so --dev takes it for --data-dir. As log.dirs alone, it would outlive the metadata and fail a
+// container's second start.
 func KafkaDataDir(environ []string) (dir string) {
 	for _, pair := range slices.Sorted(slices.Values(environ)) {
 		name, value, _ := strings.Cut(pair, "=")
@@ -77,7 +79,8 @@ func isFromKafkaVariable(p Property) bool {
 
 func namesDataDir(name, value string) bool {
 	key := keyOfKafkaVariable(name)
-	return strings.HasPrefix(name, kafkaPrefix) && (key == "log.dirs" || key == "log.dir") && !strings.Contains(value, ",")
+	return strings.HasPrefix(name, kafkaPrefix) && (key == "log.dirs" || key == "log.dir") &&
+		!strings.Contains(value, ",")
 }
 
 func keyOfKafkaVariable(name string) string {

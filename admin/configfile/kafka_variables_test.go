@@ -13,7 +13,12 @@ const serviceLinks = "KAFKA_PORT=tcp://10.0.0.1:9092 KAFKA_SERVICE_HOST=10.0.0.1
 	"KAFKA_PORT_9092_TCP=tcp://10.0.0.1:9092 KAFKA_PORT_9092_TCP_PROTO=tcp KAFKA_UI_PORT=tcp://10.0.0.2:80 KAFKA_ZOOKEEPER_SERVICE_HOST=10.0.0.3"
 
 func TestWithoutDevAWarningNamesKafkaVariables(t *testing.T) {
-	b, warnings, _, err := Parse(Sources{Environ: strings.Fields("KAFKA_NUM_PARTITIONS=4321 KAFKA_SSL_KEY_PASSWORD=secret KAFKA_OPTS=-Dsecret CLUSTER_ID=x " + serviceLinks)})
+	b, warnings, _, err := Parse(Sources{
+		Environ: strings.Fields(
+			"KAFKA_NUM_PARTITIONS=4321 KAFKA_SSL_KEY_PASSWORD=secret KAFKA_OPTS=-Dsecret CLUSTER_ID=x " +
+				serviceLinks,
+		),
+	})
 	require.NoError(t, err)
 	require.Empty(t, b.Static)
 	require.Len(t, warnings, 1)
@@ -39,8 +44,11 @@ func TestDevTakesTheVariablesOfAComposeFile(t *testing.T) {
 	require.Equal(t, "PLAINTEXT://0.0.0.0:29092,SASL_HOST://0.0.0.0:9092", addresses(b.Listeners))
 	require.Equal(t, "jaas", b.SASL.Listeners["SASL_HOST"].Mechanisms[config.SCRAM256].JAAS)
 	require.Equal(t, "9", b.Static["listener.name.sasl_host.max.connections"])
-	require.Contains(t, warnings,
-		": CLUSTER_ID, KAFKA_CONFLUENT_LICENSE, KAFKA_HEAP_OPTS, KAFKA_LISTENER_NAME_SASL__HOST_NONSENSE, KAFKA_NUM_PARTITION, KAFKA_ZOOKEEPER_CONNECT;")
+	require.Contains(
+		t,
+		warnings,
+		": CLUSTER_ID, KAFKA_CONFLUENT_LICENSE, KAFKA_HEAP_OPTS, KAFKA_LISTENER_NAME_SASL__HOST_NONSENSE, KAFKA_NUM_PARTITION, KAFKA_ZOOKEEPER_CONNECT;",
+	)
 	require.NotContains(t, warnings, "secret")
 
 	_, _, _, err := Parse(Sources{Dev: &laptop, Environ: []string{"KAFKA_NUM_PARTITIONS=0"}})

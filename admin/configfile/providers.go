@@ -22,9 +22,9 @@ const (
 // placeholder is ${provider:key} or ${provider:path:key}.
 var placeholder = regexp.MustCompile(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`)
 
-// ExpandPlaceholders replaces Kafka config provider placeholders, such as ${env:NAME}, in props and removes the providers' own
-// settings. An unresolvable placeholder is an error, so that its text is never used as a password. environ has the format of
-// os.Environ.
+// ExpandPlaceholders replaces Kafka config provider placeholders, such as ${env:NAME}, in props and removes the
+// providers' own settings. An unresolvable placeholder is an error, so that its text is never used as a password.
+// environ has the format of os.Environ.
 func ExpandPlaceholders(props map[string]string, environ []string) error {
 	providers := map[string]configProvider{}
 	for name := range strings.SplitSeq(props[providersKey], ",") {
@@ -49,7 +49,10 @@ func ExpandPlaceholders(props map[string]string, environ []string) error {
 				err = errors.New("config.providers does not list it")
 			}
 			if err != nil {
-				errs = append(errs, &config.KeyError{Key: key, Message: fmt.Sprintf("%s: the provider %s cannot fill in the value: %v", key, m[1], err)})
+				errs = append(errs, &config.KeyError{
+					Key:     key,
+					Message: fmt.Sprintf("%s: the provider %s cannot fill in the value: %v", key, m[1], err),
+				})
 			}
 			return text
 		})
@@ -80,7 +83,10 @@ func (p configProvider) get(path, key string) (string, error) {
 	case "":
 		return "", errors.New("its class is not set")
 	default:
-		return "", fmt.Errorf("%s is a Java class, which cannot run here: use Kafka's FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider", class)
+		return "", fmt.Errorf(
+			"%s is a Java class, which cannot run here: use Kafka's FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider",
+			class,
+		)
 	}
 }
 

@@ -73,15 +73,17 @@ func (s Sources) load() (*mergedConfig, error) {
 	return l, nil
 }
 
-// shouldWarnIfEmpty reports whether to warn that an empty value leaves key unset. Keys with a default are excluded, because for
-// them an empty value is either meaningful or an error. So are broker.rack, which Kubernetes leaves empty on a node without a
-// zone, and replica.selector.class, whose empty value overrides the chart's.
+// shouldWarnIfEmpty reports whether to warn that an empty value leaves key unset. Keys with a default are excluded,
+// because for them an empty value is either meaningful or an error. So are broker.rack, which Kubernetes leaves empty
+// on a node without a zone, and replica.selector.class, whose empty value overrides the chart's.
 func shouldWarnIfEmpty(key string) bool {
 	k, known := config.BrokerKey(key)
-	return known && k.Effect == config.Effective && !k.HasDefault && key != "broker.rack" && key != "replica.selector.class"
+	return known && k.Effect == config.Effective && !k.HasDefault && key != "broker.rack" &&
+		key != "replica.selector.class"
 }
 
-// Parse merges the sources and checks every key. It reads the files, looks into the folders of --dev, and writes nothing.
+// Parse merges the sources and checks every key. It reads the files, looks into the folders of --dev, and writes
+// nothing.
 func Parse(s Sources) (config.Broker, []config.Warning, map[string]Property, error) {
 	l, err := s.load()
 	if err != nil {

@@ -44,7 +44,9 @@ func TestConfigFilesAsEditorsSaveThem(t *testing.T) {
 }
 
 func TestYAMLScalarsFollowTheTypeOfTheirKey(t *testing.T) {
-	for _, typed := range []string{"0070", "1e3", "no", "True", "0x1F", "1_000", "1.10", "2024-01-02", "98765432109876543210987"} {
+	for _, typed := range []string{
+		"0070", "1e3", "no", "True", "0x1F", "1_000", "1.10", "2024-01-02", "98765432109876543210987",
+	} {
 		b, _, err := parseText(t, "a.yaml", "remote.store:\n  access.key.id: &id "+typed+"\n  secret.access.key: *id")
 		require.NoError(t, err)
 		require.Equal(t, []string{typed, typed}, []string{b.Store.AccessKeyID, b.Store.SecretAccessKey})
@@ -212,7 +214,9 @@ func TestAnEmptyValueThatSetsNothingGetsAWarning(t *testing.T) {
 }
 
 func TestANullLeavesAnotherValueOfItsKeyInPlace(t *testing.T) {
-	for _, text := range []string{"node.id: 2\n---\nnode.id:", "node.id: 2\nnode: {id: ~}", "node.id:\n<<: {node.id: 2}"} {
+	for _, text := range []string{
+		"node.id: 2\n---\nnode.id:", "node.id: 2\nnode: {id: ~}", "node.id:\n<<: {node.id: 2}",
+	} {
 		b, warnings, err := parseText(t, "a.yaml", text)
 		require.NoError(t, err, text)
 		require.EqualValues(t, 2, b.NodeID, text)
@@ -225,7 +229,8 @@ func TestNoEmptyValueSilentlyBecomesTheDefault(t *testing.T) {
 		b, warnings, _, err := Parse(Sources{Sets: []string{k.Name + "="}})
 		_, applied := b.Static[k.Name]
 		if err == nil && k.Effect == config.Effective {
-			require.Equal(t, applied || k.Name == "broker.rack" || k.Name == "replica.selector.class", len(warnings) == 0, k.Name)
+			require.Equal(t, applied || k.Name == "broker.rack" ||
+				k.Name == "replica.selector.class", len(warnings) == 0, k.Name)
 		}
 	}
 	for _, text := range []string{"", "{}", "---\n---\n", "<<: {}", `admin.listeners: ""`, "admin.listeners: []"} {
@@ -236,12 +241,17 @@ func TestNoEmptyValueSilentlyBecomesTheDefault(t *testing.T) {
 }
 
 func TestTheEnvironmentNamesMechanismsAndTheJAASFile(t *testing.T) {
-	b, _, _, err := Parse(Sources{Sets: []string{"listeners=SASL_PLAINTEXT://h:1", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512"}, Environ: []string{
-		"STRANDLINE_LISTENER_NAME_SASL__PLAINTEXT_SCRAM_SHA_256_SASL_JAAS_CONFIG=a",
-		"STRANDLINE_LISTENER_NAME_SASL__PLAINTEXT_SCRAM___SHA___512_SASL_JAAS_CONFIG=b",
-		"KAFKA_OPTS=-Xmx1g -Djava.security.auth.login.config=/etc/jaas.conf",
-	}})
+	b, _, _, err := Parse(Sources{
+		Sets: []string{"listeners=SASL_PLAINTEXT://h:1", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512"},
+		Environ: []string{
+			"STRANDLINE_LISTENER_NAME_SASL__PLAINTEXT_SCRAM_SHA_256_SASL_JAAS_CONFIG=a",
+			"STRANDLINE_LISTENER_NAME_SASL__PLAINTEXT_SCRAM___SHA___512_SASL_JAAS_CONFIG=b",
+			"KAFKA_OPTS=-Xmx1g -Djava.security.auth.login.config=/etc/jaas.conf",
+		},
+	})
 	require.NoError(t, err)
 	mechanisms := b.SASL.Listeners["SASL_PLAINTEXT"].Mechanisms
-	require.Equal(t, []string{"a", "b", "/etc/jaas.conf"}, []string{mechanisms[config.SCRAM256].JAAS, mechanisms[config.SCRAM512].JAAS, b.SASL.JAASFile})
+	require.Equal(t, []string{"a", "b", "/etc/jaas.conf"}, []string{
+		mechanisms[config.SCRAM256].JAAS, mechanisms[config.SCRAM512].JAAS, b.SASL.JAASFile,
+	})
 }

@@ -10,7 +10,8 @@ func TestParseStoreIgnoresTheServersOtherKeys(t *testing.T) {
 	src := Sources{
 		Environ: []string{"STRANDLINE_LISTENERS=CLIENT://:9092", "REGION=eu-west-1"},
 		Sets: []string{
-			"remote.store.url=s3://bucket/prefix", "remote.store.region=${env:REGION}", "listener.name.client.ssl.key.password=${file:/missing:key}",
+			"remote.store.url=s3://bucket/prefix", "remote.store.region=${env:REGION}",
+			"listener.name.client.ssl.key.password=${file:/missing:key}",
 			"config.providers=env", "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
 		},
 	}

@@ -7,8 +7,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// valueWarning detects shell, Windows or other foreign syntax in a config value, such as quotes or ~, which the server would take
-// literally. The value is still valid, so it causes a warning rather than an error.
+// valueWarning detects shell, Windows or other foreign syntax in a config value, such as quotes or ~, which the server
+// would take literally. The value is still valid, so it causes a warning rather than an error.
 type valueWarning struct {
 	pattern *regexp.Regexp
 	text    string
@@ -16,7 +16,10 @@ type valueWarning struct {
 
 // propertyWarnings apply to every value of a properties file.
 var propertyWarnings = []valueWarning{
-	{regexp.MustCompile(`^(".*"|'.*'|[“„‘].*[”“’])\s*$`), "the quotes are part of the value; remove them if that is not intended"},
+	{
+		regexp.MustCompile(`^(".*"|'.*'|[“„‘].*[”“’])\s*$`),
+		"the quotes are part of the value; remove them if that is not intended",
+	},
 	{regexp.MustCompile(`\s#`), "the text after # is part of the value; put a comment on its own line"},
 }
 

@@ -48,13 +48,15 @@ func (d *yamlDocument) flattenValue(key string, n *yaml.Node) ([]setting, error)
 	case n.ShortTag() == "!!null":
 		return nil, nil
 	case key == "":
-		return nil, fmt.Errorf("line %d: want `key: value`; a file of key=value lines needs a name that ends in .properties", line)
+		return nil, fmt.Errorf(
+			"line %d: want `key: value`; a file of key=value lines needs a name that ends in .properties", line)
 	}
 	var parts []string
 	for _, item := range yamlListItems(n) {
 		item = resolveYAMLAlias(item)
 		if item.Kind != yaml.ScalarNode || !strings.HasPrefix(item.ShortTag(), "!!") {
-			return nil, fmt.Errorf("line %d: %s must be a plain value or a list of plain values; put it in quotes", item.Line, key)
+			return nil, fmt.Errorf("line %d: %s must be a plain value or a list of plain values; put it in quotes",
+				item.Line, key)
 		}
 		parts = append(parts, scalarText(key, item))
 	}

@@ -17,9 +17,11 @@ type FetchPartition struct {
 	BytesMax  int32
 }
 
-// Fetch sends one sessionless Fetch request for partitions that have the same leader. On success it returns at least one
-// partition response.
-func Fetch(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, isolation string, parts []FetchPartition) ([]kmsg.FetchResponseTopicPartition, error) {
+// Fetch sends one sessionless Fetch request for partitions that have the same leader. On success it returns at least
+// one partition response.
+func Fetch(
+	ctx context.Context, conn *client.Connection, t kadm.TopicDetail, isolation string, parts []FetchPartition,
+) ([]kmsg.FetchResponseTopicPartition, error) {
 	req := kmsg.NewFetchRequest()
 	req.MinBytes, req.MaxWaitMillis = 1, 500
 	if isolation == client.ReadCommitted {

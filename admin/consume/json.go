@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// jsonRecord is a record as printed by -o json. A key or value, also of a header, that is not UTF-8 is encoded in base64, and its Base64 field is
-// true. A key or value decoded by --decode appears as nested JSON instead of a string.
+// jsonRecord is a record as printed by -o json. A key or value, also of a header, that is not UTF-8 is encoded in
+// base64, and its Base64 field is true. A key or value decoded by --decode appears as nested JSON instead of a string.
 type jsonRecord struct {
 	Partition   int32        `json:"partition"`
 	Offset      int64        `json:"offset"`
@@ -57,7 +57,13 @@ func (d DecodeStatus) jsonValue(b []byte) (value any, isBase64 bool) {
 }
 
 func NewJSONRecord(r DisplayRecord) jsonRecord {
-	j := jsonRecord{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Headers: []jsonHeader{}, DeliveryCount: r.DeliveryCount()}
+	j := jsonRecord{
+		Partition:     r.Partition,
+		Offset:        r.Offset,
+		Timestamp:     r.Timestamp.UnixMilli(),
+		Headers:       []jsonHeader{},
+		DeliveryCount: r.DeliveryCount(),
+	}
 	j.Key, j.KeyBase64 = r.KeyDecoding.jsonValue(r.Key)
 	j.Value, j.ValueBase64 = r.ValueDecoding.jsonValue(r.Value)
 	j.KeySchemaID = r.KeyDecoding.SchemaID

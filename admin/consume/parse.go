@@ -88,7 +88,8 @@ func bytesOf(field string, v jsontext.Value, isBase64 bool) ([]byte, error) {
 		return nil, nil
 	}
 	if v.Kind() != '"' {
-		return nil, fmt.Errorf("%q is neither a string nor null; if it comes from --decode, save the records again without that flag", field)
+		return nil, fmt.Errorf(
+			"%q is neither a string nor null; if it comes from --decode, save the records again without that flag", field)
 	}
 	text, err := jsontext.AppendUnquote(make([]byte, 0, len(v)), v)
 	if err != nil {
@@ -120,7 +121,10 @@ func explainFieldError(err error) error {
 	}
 	switch field {
 	case "keySchemaId", "valueSchemaId", "keyMessage", "valueMessage", "keyError", "valueError":
-		return fmt.Errorf("%q comes from --decode or the console, whose output lacks the records' bytes; save them again with `strandline consume -o json`, without --decode", field)
+		return fmt.Errorf(
+			"%q comes from --decode or the console, whose output lacks the records' bytes; save them again with `strandline consume -o json`, without --decode",
+			field,
+		)
 	case "error":
 		return errors.New(`"error" ends a download from the console that failed; download the records again`)
 	}

@@ -23,8 +23,8 @@ const (
 	MaxAgeProbes = 100
 	// ageBytesMax is how many bytes AddTimeLag reads from one leader. The last batch may exceed it.
 	ageBytesMax = 16 << 20
-	// agePartitionBytes is the fetch size for one partition. A larger batch still arrives in a later fetch, because a broker
-	// ignores the limit for the first batch of a response.
+	// agePartitionBytes is the fetch size for one partition. A larger batch still arrives in a later fetch, because a
+	// broker ignores the limit for the first batch of a response.
 	agePartitionBytes = 32 << 10
 	ageFetchWait      = 200 * time.Millisecond
 )
@@ -73,8 +73,8 @@ type recordAgeProbe struct {
 
 func (p *recordAgeProbe) done() bool { return p.AgeMs.OK || p.Err != nil }
 
-// AddTimeLag looks up the age of the first unread record in each group's partitions and stores it in Offset.Unread. It gives up
-// after wait, and needs Read permission on the topics.
+// AddTimeLag looks up the age of the first unread record in each group's partitions and stores it in Offset.Unread. It
+// gives up after wait, and needs Read permission on the topics.
 func AddTimeLag(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -105,17 +105,20 @@ func AddTimeLag(ctx context.Context, conn *client.Connection, wait time.Duration
 	reading.Wait()
 	for _, p := range probes {
 		for _, o := range p.offsets {
-			if p.AgeMs.OK || !o.Unread.AgeMs.OK { // if the probe found no age, a share group keeps the age that the broker reported
+			// if the probe found no age, a share group keeps the age that the broker reported
+			if p.AgeMs.OK || !o.Unread.AgeMs.OK {
 				o.Unread = p.Unread
 			}
 		}
 	}
 }
 
-// FindAbandoned returns the groups that have no members and a growing lag, meaning that a partition in which they lag has a
-// record with a timestamp at or after since. It needs only the ACLs for reading the lag, and omits groups that it cannot check
-// within wait.
-func FindAbandoned(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group, since time.Time) map[string]bool {
+// FindAbandoned returns the groups that have no members and a growing lag, meaning that a partition in which they lag
+// has a record with a timestamp at or after since. It needs only the ACLs for reading the lag, and omits groups that it
+// cannot check within wait.
+func FindAbandoned(
+	ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group, since time.Time,
+) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	readers, partitions := map[topicPartition][]string{}, kadm.TopicsSet{}
@@ -143,8 +146,8 @@ func FindAbandoned(ctx context.Context, conn *client.Connection, wait time.Durat
 	return abandoned
 }
 
-// chooseRecordAgeProbes selects the partitions in which to look up the age of the oldest unread record: first each group's most lagging
-// partition, then each group's second, and so on. It skips partitions without lag.
+// chooseRecordAgeProbes selects the partitions in which to look up the age of the oldest unread record: first each
+// group's most lagging partition, then each group's second, and so on. It skips partitions without lag.
 func chooseRecordAgeProbes(groups []Group) (probes []*recordAgeProbe) {
 	type ranked struct {
 		*Offset
@@ -168,10 +171,17 @@ func chooseRecordAgeProbes(groups []Group) (probes []*recordAgeProbe) {
 	slices.SortStableFunc(all, func(a, b ranked) int { return a.rank - b.rank })
 	for _, o := range all {
 		at := topicPartition{o.Topic, o.Partition}
-		if i := slices.IndexFunc(probes, func(p *recordAgeProbe) bool { return p.next == o.Committed.N && p.topicPartition == at }); i >= 0 {
+		if i := slices.IndexFunc(probes, func(p *recordAgeProbe) bool {
+			return p.next == o.Committed.N && p.topicPartition == at
+		}); i >= 0 {
 			probes[i].offsets = append(probes[i].offsets, o.Offset)
 		} else if len(probes) < MaxAgeProbes {
-			probes = append(probes, &recordAgeProbe{topicPartition: at, next: o.Committed.N, end: o.LogEnd.N, offsets: []*Offset{o.Offset}})
+			probes = append(probes, &recordAgeProbe{
+				topicPartition: at,
+				next:           o.Committed.N,
+				end:            o.LogEnd.N,
+				offsets:        []*Offset{o.Offset},
+			})
 		}
 	}
 	return probes
@@ -190,7 +200,8 @@ func fetchRecordAges(ctx context.Context, leader kmsg.Requestor, topics kadm.Top
 		}
 		if err != nil {
 			if ctx.Err() != nil {
-				err = client.KafkaErrorf(kerr.RequestTimedOut, "the record did not arrive in time; the broker may still be reading it from the bucket")
+				err = client.KafkaErrorf(kerr.RequestTimedOut,
+					"the record did not arrive in time; the broker may still be reading it from the bucket")
 			}
 			for _, p := range probes {
 				p.Err = noResponseError(err, "its leader")
@@ -199,7 +210,8 @@ func fetchRecordAges(ctx context.Context, leader kmsg.Requestor, topics kadm.Top
 		}
 		for _, t := range resp.Topics {
 			// Fetch v13 and later identify topics by id, not by name.
-			if i := slices.IndexFunc(req.Topics, func(r kmsg.FetchRequestTopic) bool { return r.TopicID == t.TopicID }); t.Topic == "" && i >= 0 {
+			if i := slices.IndexFunc(req.Topics,
+				func(r kmsg.FetchRequestTopic) bool { return r.TopicID == t.TopicID }); t.Topic == "" && i >= 0 {
 				t.Topic = req.Topics[i].Topic
 			}
 			for _, part := range t.Partitions {
@@ -212,8 +224,11 @@ func fetchRecordAges(ctx context.Context, leader kmsg.Requestor, topics kadm.Top
 	}
 }
 
-// newRecordAgeFetchRequest builds a Fetch request with at most one probe per partition, because a Fetch can list a partition only once.
-func newRecordAgeFetchRequest(topics kadm.TopicDetails, probes []*recordAgeProbe) (*kmsg.FetchRequest, map[topicPartition]*recordAgeProbe) {
+// newRecordAgeFetchRequest builds a Fetch request with at most one probe per partition, because a Fetch can list a
+// partition only once.
+func newRecordAgeFetchRequest(
+	topics kadm.TopicDetails, probes []*recordAgeProbe,
+) (*kmsg.FetchRequest, map[topicPartition]*recordAgeProbe) {
 	req, asked := kmsg.NewPtrFetchRequest(), map[topicPartition]*recordAgeProbe{}
 	req.MinBytes = 1
 	req.MaxBytes = MaxAgeProbes * agePartitionBytes
@@ -229,23 +244,29 @@ func newRecordAgeFetchRequest(topics kadm.TopicDetails, probes []*recordAgeProbe
 		part.PartitionMaxBytes = agePartitionBytes
 		i := slices.IndexFunc(req.Topics, func(t kmsg.FetchRequestTopic) bool { return t.Topic == p.topic })
 		if i < 0 {
-			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.FetchRequestTopic{Topic: p.topic, TopicID: topics[p.topic].ID})
+			i, req.Topics = len(req.Topics),
+				append(req.Topics, kmsg.FetchRequestTopic{Topic: p.topic, TopicID: topics[p.topic].ID})
 		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
 	}
 	return req, asked
 }
 
-// applyResponse updates the probe from one partition of a Fetch response. It skips transaction markers, because a final marker
-// leaves a lag of 1 even for a group that has read every record.
+// applyResponse updates the probe from one partition of a Fetch response. It skips transaction markers, because a final
+// marker leaves a lag of 1 even for a group that has read every record.
 func (p *recordAgeProbe) applyResponse(part *kmsg.FetchResponseTopicPartition, now time.Time) {
-	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: p.next, Topic: p.topic, Partition: p.partition}, part, kgo.DefaultDecompressor(), nil)
+	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
+		Offset:    p.next,
+		Topic:     p.topic,
+		Partition: p.partition,
+	}, part, kgo.DefaultDecompressor(), nil)
 	switch p.next = max(p.next, next); {
 	case len(got.Records) == 0:
 		p.Err, p.AgeMs.OK = got.Err, got.Err == nil && p.next >= p.end
 	case got.Records[0].Timestamp.UnixMilli() < 0:
 		p.Err = client.KafkaErrorf(kerr.InvalidTimestamp, "the first unread record has no timestamp")
 	default:
-		p.Offset, p.AgeMs = got.Records[0].Offset, output.IntOf(max(now.UnixMilli()-got.Records[0].Timestamp.UnixMilli(), 1))
+		p.Offset, p.AgeMs = got.Records[0].Offset,
+			output.IntOf(max(now.UnixMilli()-got.Records[0].Timestamp.UnixMilli(), 1))
 	}
 }

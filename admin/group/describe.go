@@ -96,8 +96,11 @@ func Describe(ctx context.Context, conn *client.Connection, wait time.Duration, 
 	return groups[0], nil
 }
 
-// DescribeListedGroups describes the listed groups, including their members. It omits groups that were deleted after the listing.
-func DescribeListedGroups(ctx context.Context, conn *client.Connection, wait time.Duration, listed []Group) (groups []Group) {
+// DescribeListedGroups describes the listed groups, including their members. It omits groups that were deleted after
+// the listing.
+func DescribeListedGroups(
+	ctx context.Context, conn *client.Connection, wait time.Duration, listed []Group,
+) (groups []Group) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	// Omit groups whose coordinator lookup failed, because one unauthorized group would fail kadm's whole request.
@@ -112,7 +115,8 @@ func DescribeListedGroups(ctx context.Context, conn *client.Connection, wait tim
 	for _, g := range listed {
 		if d, ok := described[g.Group]; ok {
 			groups = append(groups, d)
-		} else if why := cmp.Or(client.GroupError(g.Group, coordinators[g.Group].Err, ""), refused[g.Group], err); !errors.Is(why, kerr.GroupIDNotFound) {
+		} else if why := cmp.Or(client.GroupError(g.Group, coordinators[g.Group].Err, ""), refused[g.Group],
+			err); !errors.Is(why, kerr.GroupIDNotFound) {
 			g.Error = client.ExplainError(why)
 			groups = append(groups, g)
 		}
@@ -120,9 +124,11 @@ func DescribeListedGroups(ctx context.Context, conn *client.Connection, wait tim
 	return groups
 }
 
-// DescribeGroups describes groups of any type, in the order of names. groupErrs joins the errors of individual groups; err means
-// that the whole request failed.
-func DescribeGroups(ctx context.Context, conn *client.Connection, names []string) (groups []Group, groupErrs, err error) {
+// DescribeGroups describes groups of any type, in the order of names. groupErrs joins the errors of individual groups;
+// err means that the whole request failed.
+func DescribeGroups(
+	ctx context.Context, conn *client.Connection, names []string,
+) (groups []Group, groupErrs, err error) {
 	described, refused, err := describeEach(ctx, conn, names)
 	if err != nil {
 		return nil, nil, client.GroupError(strings.Join(names, ", "), err, "")
@@ -140,8 +146,11 @@ func DescribeGroups(ctx context.Context, conn *client.Connection, names []string
 	return groups, groupErrs, nil
 }
 
-// describeEach returns each group's description in described, or its error in refused. err means the whole request failed.
-func describeEach(ctx context.Context, conn *client.Connection, names []string) (described map[string]Group, refused map[string]error, err error) {
+// describeEach returns each group's description in described, or its error in refused. err means the whole request
+// failed.
+func describeEach(
+	ctx context.Context, conn *client.Connection, names []string,
+) (described map[string]Group, refused map[string]error, err error) {
 	described, refused = map[string]Group{}, map[string]error{}
 	if len(names) == 0 { // given no names, kadm would describe all groups
 		return described, refused, nil
@@ -206,7 +215,9 @@ func classicGroup(g kadm.DescribedGroup) Group {
 				set.Add(t.Topic, t.Partitions...)
 			}
 		}
-		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, assignment(set), nil, nil})
+		d.Members = append(d.Members, Member{
+			m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, assignment(set), nil, nil,
+		})
 	}
 	return d
 }
@@ -225,7 +236,10 @@ func consumerGroup(g kadm.DescribedConsumerGroup) Group {
 		Offsets:         []Offset{},
 	}
 	for _, m := range g.Members {
-		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, &m.MemberEpoch, assignment(m.Assignment), assignment(m.TargetAssignment), nil})
+		d.Members = append(d.Members, Member{
+			m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, &m.MemberEpoch, assignment(m.Assignment),
+			assignment(m.TargetAssignment), nil,
+		})
 	}
 	return d
 }

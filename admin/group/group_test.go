@@ -52,7 +52,9 @@ func TestTopicsWithPartitions(t *testing.T) {
 	want.Add("b")
 	want.Add("c", 7)
 	require.Equal(t, want, set)
-	for _, values := range [][]string{{""}, {":0"}, {"a:"}, {"a:x"}, {"a:-1"}, {"a:0,,1"}, {"a:2147483648"}, {"a", "a:0"}, {"a:0", "a"}} {
+	for _, values := range [][]string{
+		{""}, {":0"}, {"a:"}, {"a:x"}, {"a:-1"}, {"a:0,,1"}, {"a:2147483648"}, {"a", "a:0"}, {"a:0", "a"},
+	} {
 		_, err := ParseTopicPartitions(values)
 		require.ErrorContains(t, err, "--topic", "%v", values)
 	}
@@ -75,14 +77,18 @@ func TestOffsetsStayInTheLog(t *testing.T) {
 func TestLagOfAGroup(t *testing.T) {
 	offsets := kadm.OffsetResponses{}
 	for p, at := range map[int32]int64{0: 5, 1: -1, 2: 12} {
-		offsets.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: "a", Partition: p, At: at, LeaderEpoch: -1, Metadata: "m"}})
+		offsets.Add(kadm.OffsetResponse{
+			Offset: kadm.Offset{Topic: "a", Partition: p, At: at, LeaderEpoch: -1, Metadata: "m"},
+		})
 	}
 	offsets.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: "gone", Partition: 0, At: 3, LeaderEpoch: 4}})
 	ends := kadm.ListedOffsets{"a": {}, "gone": {0: {Topic: "gone", Err: kerr.UnknownTopicOrPartition}}}
 	for p := range int32(4) {
 		ends["a"][p] = kadm.ListedOffset{Topic: "a", Partition: p, Offset: 10}
 	}
-	d := Group{Members: []Member{{MemberID: "m-1", ClientID: "c", Host: "/h", Assignment: []Assignment{{"a", []int32{0, 3}}}}}}
+	d := Group{
+		Members: []Member{{MemberID: "m-1", ClientID: "c", Host: "/h", Assignment: []Assignment{{"a", []int32{0, 3}}}}},
+	}
 	d.addOffsets(offsets, ends)
 	rows, err := json.Marshal(d.Offsets)
 	require.NoError(t, err)
@@ -101,7 +107,11 @@ func TestLagOfAGroup(t *testing.T) {
 }
 
 func TestTheTopicOfATablesGroup(t *testing.T) {
-	for name, want := range map[string]string{"strandline-table-a": "a", "strandline-table-a:second": "a", "a:second": ""} {
+	for name, want := range map[string]string{
+		"strandline-table-a":        "a",
+		"strandline-table-a:second": "a",
+		"a:second":                  "",
+	} {
 		var g Group
 		g.Group, g.State = name, "Empty"
 		require.Equal(t, want, g.Table(), name)

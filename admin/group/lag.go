@@ -48,9 +48,9 @@ func namesOf(groups []Group) (names []string) {
 	return names
 }
 
-// AddLag fills in each group's committed offsets, lag and partitions without a commit. It queries the coordinators and then the
-// leaders, with wait as the timeout of each step. Errors are recorded in the affected Group or Offset; an unreachable leader is
-// also returned as an error.
+// AddLag fills in each group's committed offsets, lag and partitions without a commit. It queries the coordinators and
+// then the leaders, with wait as the timeout of each step. Errors are recorded in the affected Group or Offset; an
+// unreachable leader is also returned as an error.
 //
 // AddLag also fetches the members of groups that lack them, because members may read a topic that has no commits yet.
 func AddLag(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) (leaderErr error) {
@@ -71,7 +71,8 @@ func AddLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 			c.Err = kerr.CoordinatorNotAvailable
 		}
 		if c.Err != nil {
-			g.OffsetsErr = noResponseError(client.GroupError(g.Group, c.Err, ""), "the coordinator of group "+output.SafeName(g.Group))
+			g.OffsetsErr = noResponseError(client.GroupError(g.Group, c.Err, ""),
+				"the coordinator of group "+output.SafeName(g.Group))
 			g.Error = cmp.Or(g.Error, g.LagProblem())
 			continue
 		}
@@ -153,7 +154,9 @@ const (
 
 // listOffsets returns an offset or an error for each partition. Unlike the library's
 // call, it keeps the other answers when a topic is denied or a leader is down.
-func listOffsets(ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet, timestamp int64) (ends kadm.ListedOffsets, leaderErr error) {
+func listOffsets(
+	ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet, timestamp int64,
+) (ends kadm.ListedOffsets, leaderErr error) {
 	ends = kadm.ListedOffsets{}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.TimeoutMillis = conn.Flags.TimeoutMillis()
@@ -161,7 +164,11 @@ func listOffsets(ctx context.Context, conn *client.Connection, partitions kadm.T
 		ends[topic] = map[int32]kadm.ListedOffset{}
 		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
 		for p := range numbers {
-			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{
+				Partition:          p,
+				CurrentLeaderEpoch: -1,
+				Timestamp:          timestamp,
+			})
 		}
 		req.Topics = append(req.Topics, t)
 	}

@@ -27,9 +27,11 @@ func ListWithLag(ctx context.Context, conn *client.Connection, wait time.Duratio
 	return groups, cmp.Or(noResponseError(err, "a coordinator"), leaderless, doubt)
 }
 
-// ListGroups asks each broker for its groups. leaderlessErr is set if a __consumer_offsets partition has no leader, in which case
-// that partition's groups are missing from the list.
-func ListGroups(ctx context.Context, conn *client.Connection, types, states []string) (groups []Group, leaderlessErr, err error) {
+// ListGroups asks each broker for its groups. leaderlessErr is set if a __consumer_offsets partition has no leader, in
+// which case that partition's groups are missing from the list.
+func ListGroups(
+	ctx context.Context, conn *client.Connection, types, states []string,
+) (groups []Group, leaderlessErr, err error) {
 	// This request also fills kgo's topic id cache, which is needed because OffsetFetch responses identify topics by id.
 	meta, err := conn.Admin().Metadata(ctx)
 	if err != nil {
@@ -37,7 +39,9 @@ func ListGroups(ctx context.Context, conn *client.Connection, types, states []st
 	}
 	for _, p := range meta.Topics[offsetsTopic].Partitions.Sorted() {
 		if p.Leader < 0 && leaderlessErr == nil {
-			leaderlessErr = client.KafkaErrorf(kerr.CoordinatorNotAvailable, "partition %d of %s has no leader, so its groups are not listed; see `strandline cluster status`", p.Partition, p.Topic)
+			leaderlessErr = client.KafkaErrorf(kerr.CoordinatorNotAvailable,
+				"partition %d of %s has no leader, so its groups are not listed; see `strandline cluster status`",
+				p.Partition, p.Topic)
 		}
 	}
 	coordinators := map[int32]Coordinator{}
@@ -53,7 +57,14 @@ func ListGroups(ctx context.Context, conn *client.Connection, types, states []st
 		if len(states) == 0 || slices.Contains(states, g.State) {
 			at := coordinators[g.Coordinator]
 			at.ID = g.Coordinator
-			groups = append(groups, Group{Group: g.Group, Type: g.GroupType, ProtocolType: g.ProtocolType, State: g.State, Coordinator: at, Offsets: []Offset{}})
+			groups = append(groups, Group{
+				Group:        g.Group,
+				Type:         g.GroupType,
+				ProtocolType: g.ProtocolType,
+				State:        g.State,
+				Coordinator:  at,
+				Offsets:      []Offset{},
+			})
 		}
 	}
 	return groups, leaderlessErr, err

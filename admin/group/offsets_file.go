@@ -36,8 +36,8 @@ var slashComment = regexp.MustCompile(`(?m)^[ \t]*//.*`)
 
 var jsonStart = regexp.MustCompile(`^\s*(\{|\[\s*[{\]])`)
 
-// readResetOffsetsFile reads a group's target offsets from CSV-like text or JSON. It skips and counts the entries of other
-// groups.
+// readResetOffsetsFile reads a group's target offsets from CSV-like text or JSON. It skips and counts the entries of
+// other groups.
 func readResetOffsetsFile(in io.Reader, group string) (plan resetPlan, otherGroupEntries int, err error) {
 	data, err := io.ReadAll(io.LimitReader(in, maxPlanBytes+1))
 	if err != nil {
@@ -66,7 +66,8 @@ func readResetOffsetsFile(in io.Reader, group string) (plan resetPlan, otherGrou
 	for _, e := range entries {
 		if e.group != "" && e.group != group && e.group != strings.TrimSpace(group) {
 			if groupless >= 0 { // a row lacks its group, as after a stray separator or merged spreadsheet cells
-				return nil, 0, fmt.Errorf("%s names the group %s, but %s names none; check the columns of both", e.place, output.SafeName(e.group), entries[groupless].place)
+				return nil, 0, fmt.Errorf("%s names the group %s, but %s names none; check the columns of both",
+					e.place, output.SafeName(e.group), entries[groupless].place)
 			}
 			otherGroupEntries++
 			continue
@@ -75,7 +76,8 @@ func readResetOffsetsFile(in io.Reader, group string) (plan resetPlan, otherGrou
 			plan[e.topic] = map[int32]int64{}
 		}
 		if _, twice := plan[e.topic][e.partition]; twice {
-			return nil, 0, fmt.Errorf("%s: topic %s partition %d is there twice", e.place, output.SafeName(e.topic), e.partition)
+			return nil, 0, fmt.Errorf("%s: topic %s partition %d is there twice",
+				e.place, output.SafeName(e.topic), e.partition)
 		}
 		plan[e.topic][e.partition] = e.offset
 	}
@@ -91,7 +93,9 @@ func parseOffsetsFileEntry(group, topic, partition, offset string) (offsetsFileE
 	o, oerr := strconv.ParseInt(zeroDecimals.ReplaceAllString(cmp.Or(offset, "-1"), ""), 10, 64)
 	switch {
 	case perr != nil || oerr != nil:
-		return offsetsFileEntry{}, fmt.Errorf("%q, %q: want a partition and an offset in plain digits, without thousands separators or exponents", partition, offset)
+		return offsetsFileEntry{}, fmt.Errorf(
+			"%q, %q: want a partition and an offset in plain digits, without thousands separators or exponents",
+			partition, offset)
 	case topic == "" || p < 0 || o < 0:
 		return offsetsFileEntry{}, errors.New("want a topic, a partition of 0 or more and an offset of 0 or more")
 	}
@@ -123,10 +127,12 @@ func parseJSONOffsets(text string) (entries []offsetsFileEntry, err error) {
 		}
 		if err != nil {
 			at := len(text) - len(rest)
-			if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(rest), new(any))); ok && errors.As(err, new(*json.SyntaxError)) {
+			if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(rest), new(any))); ok &&
+				errors.As(err, new(*json.SyntaxError)) {
 				at += max(int(syntax.Offset)-1, 0)
 			}
-			return nil, fmt.Errorf(`line %d: not a JSON object such as {"topic":"orders","partition":0,"offset":42}: %w`, 1+strings.Count(text[:at], "\n"), err)
+			return nil, fmt.Errorf(`line %d: not a JSON object such as {"topic":"orders","partition":0,"offset":42}: %w`,
+				1+strings.Count(text[:at], "\n"), err)
 		}
 		if value.Partitions == nil {
 			value.Partitions = value.Offsets
@@ -135,7 +141,8 @@ func parseJSONOffsets(text string) (entries []offsetsFileEntry, err error) {
 			value.Partitions = []jsonEntry{value}
 		}
 		for _, j := range value.Partitions {
-			e, err := parseOffsetsFileEntry(cmp.Or(j.Group, value.Group), cmp.Or(j.Topic, value.Topic), j.Partition.String(), cmp.Or(j.NewOffset, j.Offset, j.CommittedOffset).String())
+			e, err := parseOffsetsFileEntry(cmp.Or(j.Group, value.Group), cmp.Or(j.Topic, value.Topic), j.Partition.String(),
+				cmp.Or(j.NewOffset, j.Offset, j.CommittedOffset).String())
 			e.place = fmt.Sprint("entry ", len(entries)+1)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", e.place, err)
@@ -158,7 +165,8 @@ func parseTabularOffsets(text, group string) (entries []offsetsFileEntry, firstE
 			continue
 		}
 		content := strings.TrimSpace(strings.Trim(line, separators+`"-`))
-		if content == "" || strings.EqualFold(content, "sep=") || (content[0] == '#' && !strings.HasPrefix(content, group)) {
+		if content == "" || strings.EqualFold(content, "sep=") ||
+			(content[0] == '#' && !strings.HasPrefix(content, group)) {
 			continue
 		}
 		parse := parseRow
@@ -215,7 +223,8 @@ func parseRow(line string) (offsetsFileEntry, error) {
 			failed = cmp.Or(failed, err)
 		}
 	}
-	return offsetsFileEntry{}, cmp.Or(failed, errors.New("want TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET, or a header row with these names at the top"))
+	return offsetsFileEntry{}, cmp.Or(failed, errors.New(
+		"want TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET, or a header row with these names at the top"))
 }
 
 // mayBePunctuation reports whether a colon or a space may be part of the line's text, because the line has other
@@ -244,12 +253,15 @@ func parseHeader(line string) *tableHeader {
 		return nil
 	}
 	// Join two-word column names, so that a space-separated header splits into the right number of columns.
-	line = strings.NewReplacer("old offset", "oldoffset", "new offset", "newoffset", "log end", "logend").Replace(strings.TrimPrefix(line, "# "))
+	line = strings.NewReplacer("old offset", "oldoffset", "new offset", "newoffset", "log end",
+		"logend").Replace(strings.TrimPrefix(line, "# "))
 	for _, separator := range separators {
 		cells := splitCells(line, separator)
 		column := func(names ...string) int {
 			for _, name := range names {
-				if i := slices.IndexFunc(cells, func(c string) bool { return notLetters.ReplaceAllString(c, "") == name }); i >= 0 {
+				if i := slices.IndexFunc(cells, func(c string) bool {
+					return notLetters.ReplaceAllString(c, "") == name
+				}); i >= 0 {
 					return i
 				}
 			}
@@ -276,7 +288,8 @@ func (h *tableHeader) parseRow(line string) (offsetsFileEntry, error) {
 		return offsetsFileEntry{}, errors.New("the row has a stray quote, or a cell with a line break; remove it")
 	}
 	if len(cells) > h.width || len(cells) <= max(h.topic, h.partition, h.offset) {
-		return offsetsFileEntry{}, fmt.Errorf("the row has %s, but the header has %d; check its separators and quotes", output.Pluralize(int64(len(cells)), "column"), h.width)
+		return offsetsFileEntry{}, fmt.Errorf("the row has %s, but the header has %d; check its separators and quotes",
+			output.Pluralize(int64(len(cells)), "column"), h.width)
 	}
 	group := ""
 	if h.group >= 0 && h.group < len(cells) {

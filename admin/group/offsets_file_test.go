@@ -20,9 +20,11 @@ func TestOffsetFilesAsPeopleSaveThem(t *testing.T) {
 		"#TYPE Object\n\"group\",\"topic\",\"partition\",\"offset\"\n\"g\",\"a\",\"0\",\"50\"\n\"g\", \"a\", \"1\", \"6\"\nh,a,1,7\n",
 		"GROUP  TOPIC  PARTITION  CURRENT-OFFSET  LOG-END-OFFSET\ng      a      0          50   90\ng      a      1   6   90\n",
 		"topic  partition  old offset  new offset\na  0  -  50\na  1  3  6\n",
-		`{"version":1,"partitions":[{"topic":"a","partition":0,"offset":50},` + "\n" + `{"topic":"a","partition":1,"offset":6}]}`,
+		`{"version":1,"partitions":[{"topic":"a","partition":0,"offset":50},` + "\n" +
+			`{"topic":"a","partition":1,"offset":6}]}`,
 		`{"group":"g","offsets":[{"topic":"a","partition":0,"committedOffset":50},{"topic":"a","partition":1,"committedOffset":6}]}`,
-		"// saved by hand\n[\n" + `{"Topic":"a","Partition":"0","Offset":"50"}, {"topic":"a","partition":1,"newOffset":6.0}` + "\n]\n",
+		"// saved by hand\n[\n" +
+			`{"Topic":"a","Partition":"0","Offset":"50"}, {"topic":"a","partition":1,"newOffset":6.0}` + "\n]\n",
 	} {
 		for _, file := range saved.Forms(text) {
 			got, _, err := readResetOffsetsFile(strings.NewReader(file), "g")

@@ -45,7 +45,8 @@ type partitionBounds struct {
 	byTime     output.OptionalInt
 }
 
-// resetRule computes a group's new offsets. If partitions is nil, it applies to every partition with a committed offset.
+// resetRule computes a group's new offsets. If partitions is nil, it applies to every partition with a committed
+// offset.
 type resetRule struct {
 	partitions kadm.TopicsSet
 	share      bool               // the offsets are a share group's start offsets
@@ -68,7 +69,9 @@ func (o *ResetOptions) rule(group string) (r resetRule, err error) {
 	case o.Shift:
 		r.offset = func(b partitionBounds) (int64, string, error) {
 			if !b.committed.OK {
-				return 0, "", fmt.Errorf("group %s has committed nothing of topic %s partition %d that could be shifted; --to sets an offset", group, b.topic, b.partition)
+				return 0, "", fmt.Errorf(
+					"group %s has committed nothing of topic %s partition %d that could be shifted; --to sets an offset",
+					group, b.topic, b.partition)
 			}
 			return b.clamp(saturatingAdd(b.committed.N, o.ShiftBy))
 		}
@@ -180,8 +183,8 @@ func (o *ResetOptions) Preview(ctx context.Context, group string) (ResetResult, 
 	return o.Run(ctx, group, false)
 }
 
-// ApplyReset commits exactly the previewed offsets. It commits nothing if a committed offset has changed since the preview, or if
-// a previewed offset is now outside the log.
+// ApplyReset commits exactly the previewed offsets. It commits nothing if a committed offset has changed since the
+// preview, or if a previewed offset is now outside the log.
 func ApplyReset(ctx context.Context, c *client.Flags, group string, previewed []ResetOffset) (ResetResult, error) {
 	if len(previewed) == 0 {
 		return ResetResult{}, usage.Errorf("the preview has no offsets")
@@ -199,7 +202,9 @@ func ApplyReset(ctx context.Context, c *client.Flags, group string, previewed []
 			outside = fmt.Sprintf("the committed offset is now %s", b.committed)
 		}
 		if outside != "" {
-			return 0, "", fmt.Errorf("topic %s partition %d has changed since the preview: %s. Nothing was reset; preview again", b.topic, b.partition, outside)
+			return 0, "", fmt.Errorf(
+				"topic %s partition %d has changed since the preview: %s. Nothing was reset; preview again",
+				b.topic, b.partition, outside)
 		}
 		return r.New, "", nil
 	}
@@ -233,7 +238,9 @@ func (o *ResetOptions) Run(ctx context.Context, group string, commit bool) (resu
 	return result, err
 }
 
-func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, commit bool) (result ResetResult, err error) {
+func (r *resetRule) run(
+	ctx context.Context, c *client.Flags, group string, commit bool,
+) (result ResetResult, err error) {
 	var planned []ResetOffset
 	err = c.WithGroupCoordinator(ctx, group, func(ctx context.Context, conn *client.Connection) (err error) {
 		if result.IsNew, err = r.checkResettable(ctx, conn, group); err != nil {
@@ -256,7 +263,9 @@ func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, comm
 
 // checkResettable rejects a group that has members, and learns whether it is a share group.
 // isNew reports that the group does not exist.
-func (r *resetRule) checkResettable(ctx context.Context, conn *client.Connection, group string) (isNew bool, err error) {
+func (r *resetRule) checkResettable(
+	ctx context.Context, conn *client.Connection, group string,
+) (isNew bool, err error) {
 	described, failed, err := DescribeGroups(ctx, conn, []string{group})
 	switch {
 	case err != nil:
@@ -266,20 +275,28 @@ func (r *resetRule) checkResettable(ctx context.Context, conn *client.Connection
 	case len(described) == 0:
 		return false, failed
 	case r.share && !described[0].IsShare():
-		return false, fmt.Errorf("%s is a %s group; leave out --share, or delete that group and its offsets with `strandline group delete %s`",
+		return false, fmt.Errorf(
+			"%s is a %s group; leave out --share, or delete that group and its offsets with `strandline group delete %s`",
 			output.SafeName(group), described[0].Type, output.ShellQuote(group))
 	}
 	r.share = described[0].IsShare()
 	if g := described[0]; g.State != "Empty" {
 		return false, &client.KafkaError{Kafka: kerr.NonEmptyGroup, Sentence: fmt.Sprintf(
 			"group %s is %s with %s, and its offsets can be reset only while it has none; stop its consumers first, %s names them",
-			output.SafeName(group), g.State, output.Pluralize(int64(len(g.Members)), "member"), client.DescribeMembersCommand(group))}
+			output.SafeName(group),
+			g.State,
+			output.Pluralize(int64(len(g.Members)), "member"),
+			client.DescribeMembersCommand(group),
+		)}
 	}
 	return false, nil
 }
 
-// computeNewOffsets returns each selected partition's new offset, and the unselected partitions that have no committed offset.
-func (r *resetRule) computeNewOffsets(ctx context.Context, conn *client.Connection, group string) (resets []ResetOffset, skipped []UncommittedPartitions, err error) {
+// computeNewOffsets returns each selected partition's new offset, and the unselected partitions that have no committed
+// offset.
+func (r *resetRule) computeNewOffsets(
+	ctx context.Context, conn *client.Connection, group string,
+) (resets []ResetOffset, skipped []UncommittedPartitions, err error) {
 	adm := conn.Admin()
 	committed, err := FetchGroupOffsets(ctx, conn, group, r.share)
 	if err != nil {
@@ -288,7 +305,8 @@ func (r *resetRule) computeNewOffsets(ctx context.Context, conn *client.Connecti
 	set := r.partitions
 	if set == nil {
 		if set = committedPartitions(committed); len(set) == 0 {
-			return nil, nil, fmt.Errorf("group %s has committed nothing that could be reset; --topic names topics", output.SafeName(group))
+			return nil, nil, fmt.Errorf("group %s has committed nothing that could be reset; --topic names topics",
+				output.SafeName(group))
 		}
 	}
 	if err := ExpandAndCheckPartitions(ctx, adm, set); err != nil {
@@ -330,9 +348,18 @@ func (r *resetRule) computeNewOffsets(ctx context.Context, conn *client.Connecti
 			if err != nil {
 				return nil, nil, err
 			}
-			resets = append(resets, ResetOffset{Group: group, Topic: t.Topic, Partition: p, Old: b.committed, New: offset, Note: note})
+			resets = append(resets, ResetOffset{
+				Group:     group,
+				Topic:     t.Topic,
+				Partition: p,
+				Old:       b.committed,
+				New:       offset,
+				Note:      note,
+			})
 		}
-		others := slices.DeleteFunc(slices.Collect(maps.Keys(ends[t.Topic])), func(p int32) bool { return set.Lookup(t.Topic, p) })
+		others := slices.DeleteFunc(slices.Collect(maps.Keys(ends[t.Topic])), func(p int32) bool {
+			return set.Lookup(t.Topic, p)
+		})
 		if u, ok := partitionsWithoutCommit(t.Topic, others, committed); ok {
 			u.countRecords(starts, ends)
 			skipped = append(skipped, u)
@@ -360,7 +387,9 @@ func committedPartitions(committed kadm.OffsetResponses) (set kadm.TopicsSet) {
 
 // execute commits the offsets. It returns those that succeeded, and the errors of
 // the others in failed.
-func (r *resetRule) execute(ctx context.Context, conn *client.Connection, group string, resets []ResetOffset) (done []ResetOffset, failed, err error) {
+func (r *resetRule) execute(
+	ctx context.Context, conn *client.Connection, group string, resets []ResetOffset,
+) (done []ResetOffset, failed, err error) {
 	offsets := kadm.Offsets{}
 	for _, r := range resets {
 		offsets.AddOffset(r.Topic, r.Partition, r.New, -1)

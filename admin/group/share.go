@@ -24,8 +24,12 @@ import (
 func (g *Group) IsShare() bool { return g.Type == "share" }
 
 // describeShareGroups retries the groups in refused as share groups, and adds those it finds to described.
-func describeShareGroups(ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error) {
-	names := slices.DeleteFunc(slices.Collect(maps.Keys(refused)), func(name string) bool { return !errors.Is(refused[name], kerr.GroupIDNotFound) })
+func describeShareGroups(
+	ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error,
+) {
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(refused)), func(name string) bool {
+		return !errors.Is(refused[name], kerr.GroupIDNotFound)
+	})
 	if len(names) == 0 { // given no names, kadm would describe all groups
 		return
 	}
@@ -33,8 +37,10 @@ func describeShareGroups(ctx context.Context, conn *client.Connection, described
 	for _, name := range names {
 		switch g, ok := shares[name]; {
 		case !ok:
-			// Record only connection, authorization and retriable errors. Other errors mean that the broker has no share groups.
-			if err = client.FirstBrokerError(err); err != nil && (ctx.Err() != nil || client.ConnectionLost(err) || client.IsAuthorizationError(err) || kerr.IsRetriable(err)) {
+			// Record only connection, authorization and retriable errors. Other errors mean that the broker has no share
+			// groups.
+			if err = client.FirstBrokerError(err); err != nil &&
+				(ctx.Err() != nil || client.ConnectionLost(err) || client.IsAuthorizationError(err) || kerr.IsRetriable(err)) {
 				refused[name] = client.GroupError(name, err, "")
 			}
 		case g.Err == nil:
@@ -60,14 +66,22 @@ func shareGroup(g kadm.DescribedShareGroup) Group {
 		Offsets:         []Offset{},
 	}
 	for _, m := range g.Members {
-		d.Members = append(d.Members, Member{MemberID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost, Epoch: &m.MemberEpoch, Assignment: assignment(m.Assignment)})
+		d.Members = append(d.Members, Member{
+			MemberID:   m.MemberID,
+			ClientID:   m.ClientID,
+			Host:       m.ClientHost,
+			Epoch:      &m.MemberEpoch,
+			Assignment: assignment(m.Assignment),
+		})
 	}
 	return d
 }
 
-// fetchOffsetsOfGroups returns every group's offsets in commits, using the start offsets for share groups. starts holds the full
-// responses for the share groups, including their lag.
-func fetchOffsetsOfGroups(ctx context.Context, conn *client.Connection, groups []Group) (commits kadm.FetchOffsetsResponses, starts map[string]client.ShareStartOffsets) {
+// fetchOffsetsOfGroups returns every group's offsets in commits, using the start offsets for share groups. starts holds
+// the full responses for the share groups, including their lag.
+func fetchOffsetsOfGroups(
+	ctx context.Context, conn *client.Connection, groups []Group,
+) (commits kadm.FetchOffsetsResponses, starts map[string]client.ShareStartOffsets) {
 	names := map[bool][]string{}
 	for _, g := range groups {
 		names[g.IsShare()] = append(names[g.IsShare()], g.Group)
@@ -83,7 +97,9 @@ func fetchOffsetsOfGroups(ctx context.Context, conn *client.Connection, groups [
 }
 
 // FetchGroupOffsets returns one group's committed offsets, or its start offsets if isShareGroup is set.
-func FetchGroupOffsets(ctx context.Context, conn *client.Connection, group string, isShareGroup bool) (kadm.OffsetResponses, error) {
+func FetchGroupOffsets(
+	ctx context.Context, conn *client.Connection, group string, isShareGroup bool,
+) (kadm.OffsetResponses, error) {
 	if !isShareGroup {
 		return conn.Admin().FetchOffsets(ctx, group)
 	}
@@ -94,8 +110,8 @@ func FetchGroupOffsets(ctx context.Context, conn *client.Connection, group strin
 	return s.Fetched, s.Err
 }
 
-// setShareGroupLag corrects the result of addOffsets for a share group, in which records after the start offset may already be
-// acknowledged, and no single member owns a partition.
+// setShareGroupLag corrects the result of addOffsets for a share group, in which records after the start offset may
+// already be acknowledged, and no single member owns a partition.
 func (g *Group) setShareGroupLag(lags map[string]map[int32]int64) {
 	g.TotalLag = 0
 	for i := range g.Offsets {
@@ -155,7 +171,8 @@ func (g *Group) setQueues(queues report.Queues) {
 		}
 		o.Queue = &q.QueueWork
 		if q.Lag == nil {
-			g.QueueError = fmt.Sprintf("the leader of topic %s partition %d does not answer; see `strandline cluster status`", output.SafeName(o.Topic), o.Partition)
+			g.QueueError = fmt.Sprintf("the leader of topic %s partition %d does not answer; see `strandline cluster status`",
+				output.SafeName(o.Topic), o.Partition)
 		}
 		if age := q.OldestAgeMs; age != nil {
 			o.Unread = Unread{AgeMs: output.IntOf(*age), Offset: q.Start}
@@ -169,7 +186,8 @@ func (g *Group) setQueues(queues report.Queues) {
 		sum.DeadLetters += q.DeadLetters
 		sum.Expired += q.Expired
 		sum.Dropped += q.Dropped
-		sum.DeadLetterError, sum.SaveError = cmp.Or(sum.DeadLetterError, q.DeadLetterError), cmp.Or(sum.SaveError, q.SaveError)
+		sum.DeadLetterError, sum.SaveError = cmp.Or(sum.DeadLetterError, q.DeadLetterError),
+			cmp.Or(sum.SaveError, q.SaveError)
 	}
 	g.Queue = sum
 	if g.Age().Ms.OK {

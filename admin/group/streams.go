@@ -23,7 +23,9 @@ type StreamsTasks struct {
 }
 
 // describeStreamsGroups retries the groups in refused as Streams groups, and adds those it finds to described.
-func describeStreamsGroups(ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error) {
+func describeStreamsGroups(
+	ctx context.Context, conn *client.Connection, described map[string]Group, refused map[string]error,
+) {
 	var names []string
 	for name, err := range refused {
 		if errors.Is(err, kerr.GroupIDNotFound) {
@@ -105,14 +107,17 @@ func streamsGroup(g kmsg.StreamsGroupDescribeResponseGroup, at Coordinator) Grou
 			Epoch:            &m.MemberEpoch,
 			Assignment:       partitions(m.Assignment.ActiveTasks),
 			TargetAssignment: partitions(m.TargetAssignment.ActiveTasks),
-			Tasks:            &StreamsTasks{m.ProcessID, taskNames(m.Assignment.ActiveTasks), taskNames(slices.Concat(m.Assignment.StandbyTasks, m.Assignment.WarmupTasks))},
+			Tasks: &StreamsTasks{
+				m.ProcessID, taskNames(m.Assignment.ActiveTasks),
+				taskNames(slices.Concat(m.Assignment.StandbyTasks, m.Assignment.WarmupTasks)),
+			},
 		})
 	}
 	return d
 }
 
-// dropAbsentPartitions removes nonexistent partitions from assignments. They appear when a Streams task reads topics with
-// different partition counts. If the counts cannot be read, the lag calculation reports the error.
+// dropAbsentPartitions removes nonexistent partitions from assignments. They appear when a Streams task reads topics
+// with different partition counts. If the counts cannot be read, the lag calculation reports the error.
 func dropAbsentPartitions(ctx context.Context, adm *kadm.Client, groups map[string]Group) {
 	var lists []*[]Assignment
 	names := kadm.TopicsSet{}

@@ -27,7 +27,8 @@ type UncommittedPartitions struct {
 func (u UncommittedPartitions) MayHaveRecords() bool { return !u.Records.OK || u.Records.N > 0 }
 
 func (u UncommittedPartitions) String() string {
-	text := fmt.Sprintf("topic %s partition %s", output.SafeName(u.Topic), strings.ReplaceAll(output.IDList(u.Partitions), ",", ", "))
+	text := fmt.Sprintf("topic %s partition %s",
+		output.SafeName(u.Topic), strings.ReplaceAll(output.IDList(u.Partitions), ",", ", "))
 	if u.Records.OK {
 		text += " (" + output.Pluralize(u.Records.N, "record") + ")"
 	}
@@ -36,7 +37,9 @@ func (u UncommittedPartitions) String() string {
 
 // LeftOut names the partitions whose records the lag does not count. It is "" if there are none.
 func (g *Group) LeftOut() string {
-	return formatUncommittedPartitions(slices.DeleteFunc(slices.Clone(g.Uncommitted), func(u UncommittedPartitions) bool { return !u.MayHaveRecords() }))
+	return formatUncommittedPartitions(slices.DeleteFunc(slices.Clone(g.Uncommitted), func(u UncommittedPartitions) bool {
+		return !u.MayHaveRecords()
+	}))
 }
 
 // WithoutCommit names all partitions without an offset, empty ones too.
@@ -51,7 +54,9 @@ func formatUncommittedPartitions(all []UncommittedPartitions) string {
 }
 
 // partitionsWithoutCommit returns the partitions of a topic that have no commit. ok is false if all have one.
-func partitionsWithoutCommit(topic string, partitions []int32, commits kadm.OffsetResponses) (u UncommittedPartitions, ok bool) {
+func partitionsWithoutCommit(
+	topic string, partitions []int32, commits kadm.OffsetResponses,
+) (u UncommittedPartitions, ok bool) {
 	u.Topic = topic
 	for _, p := range partitions {
 		if c, found := commits.Lookup(topic, p); !found || (c.Err == nil && c.At < 0) {
@@ -76,9 +81,11 @@ func (u *UncommittedPartitions) countRecords(starts, ends kadm.ListedOffsets) {
 	u.Records = output.IntOf(records)
 }
 
-// findUncommitted returns, for each group, the partitions of its topics that have no committed offset. It sends ListOffsets
-// requests only for those partitions.
-func findUncommitted(ctx context.Context, conn *client.Connection, reads map[string]kadm.TopicsSet, commits kadm.FetchOffsetsResponses) (map[string][]UncommittedPartitions, error) {
+// findUncommitted returns, for each group, the partitions of its topics that have no committed offset. It sends
+// ListOffsets requests only for those partitions.
+func findUncommitted(
+	ctx context.Context, conn *client.Connection, reads map[string]kadm.TopicsSet, commits kadm.FetchOffsetsResponses,
+) (map[string][]UncommittedPartitions, error) {
 	req, asked := kmsg.NewPtrMetadataRequest(), map[string]bool{}
 	for _, set := range reads {
 		for topic := range set {
@@ -90,7 +97,8 @@ func findUncommitted(ctx context.Context, conn *client.Connection, reads map[str
 	if len(asked) == 0 {
 		return nil, nil
 	}
-	meta, err := conn.RequestCachedMetadata(ctx, req, 0) // unlike kadm's Metadata, this does not fail on an unauthorized topic
+	// unlike kadm's Metadata, this does not fail on an unauthorized topic
+	meta, err := conn.RequestCachedMetadata(ctx, req, 0)
 	if err != nil {
 		return nil, fmt.Errorf("listing the partitions of its topics: %w", noResponseError(err, "a broker"))
 	}

@@ -57,7 +57,9 @@ func CheckSupport(ctx context.Context, c *client.Flags) error {
 }
 
 func unsupportedError(c *client.Flags) error {
-	return fmt.Errorf("%s is an older Strandline or another kind of broker; upgrade it, or give -b the cluster that receives the copies", c.Bootstrap)
+	return fmt.Errorf(
+		"%s is an older Strandline or another kind of broker; upgrade it, or give -b the cluster that receives the copies",
+		c.Bootstrap)
 }
 
 // Totals sums up mirror topics.

@@ -12,7 +12,8 @@ import (
 // DescribeTierCompaction prints a partition's compaction in the store, for `topic describe`.
 func DescribeTierCompaction(w io.Writer, c *report.TierCompaction) {
 	fmt.Fprintf(w, "\tin the tier: %s live, %s dead, %s not indexed, %s\n\tcompaction: %s\n",
-		SizeText(c.LiveBytes), SizeText(c.DeadBytes), SizeText(c.UnindexedBytes), Pluralize(c.Tombstones, "tombstone"), NextCompactionStepText(c))
+		SizeText(c.LiveBytes), SizeText(c.DeadBytes), SizeText(c.UnindexedBytes), Pluralize(c.Tombstones, "tombstone"),
+		NextCompactionStepText(c))
 	for _, trouble := range CompactionWarnings(c) {
 		fmt.Fprintf(w, "\t%s\n", trouble)
 	}
@@ -32,10 +33,12 @@ func NextCompactionStepText(c *report.TierCompaction) string {
 // CompactionWarnings returns warnings for a failed compaction step and for old values kept past max.compaction.lag.ms.
 func CompactionWarnings(c *report.TierCompaction) (warnings []string) {
 	if f := c.Failure; f != nil {
-		warnings = append(warnings, fmt.Sprintf("%s failed %s and is tried again: %s", f.During, Pluralize(int64(f.Count), "time"), oneLine(f.Error)))
+		warnings = append(warnings,
+			fmt.Sprintf("%s failed %s and is tried again: %s", f.During, Pluralize(int64(f.Count), "time"), oneLine(f.Error)))
 	}
 	if c.OverdueSeconds > 0 {
-		warnings = append(warnings, "erasure is overdue by "+secondsText(c.OverdueSeconds)+": old values may outlive max.compaction.lag.ms")
+		warnings = append(warnings,
+			"erasure is overdue by "+secondsText(c.OverdueSeconds)+": old values may outlive max.compaction.lag.ms")
 	}
 	return warnings
 }

@@ -41,8 +41,8 @@ func PrintJSON[T any](values []T) error {
 	return nil
 }
 
-// IsIndentableJSON reports whether b is a JSON object or array that stays reasonably small when indented. It rejects deeply
-// nested JSON, whose indented size grows quadratically.
+// IsIndentableJSON reports whether b is a JSON object or array that stays reasonably small when indented. It rejects
+// deeply nested JSON, whose indented size grows quadratically.
 func IsIndentableJSON(b []byte) bool {
 	if b = bytes.TrimSpace(b); len(b) == 0 || (b[0] != '{' && b[0] != '[') || !json.Valid(b) {
 		return false

@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Stdout and Stderr are the writers for all command output. They escape terminal control characters other than newlines and tabs.
-// Text that must stay on one line also needs SafeName or EscapeLine.
+// Stdout and Stderr are the writers for all command output. They escape terminal control characters other than newlines
+// and tabs. Text that must stay on one line also needs SafeName or EscapeLine.
 var Stdout, Stderr = NewEscapingWriter(os.Stdout), NewEscapingWriter(os.Stderr)
 
 // NewEscapingWriter returns a writer that escapes terminal control characters. It is safe for concurrent use.
@@ -45,7 +45,8 @@ func escape(text, kept string) []byte {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(text[i:], string(utf8.RuneError)):
 			out = fmt.Appendf(out, `\x%02x`, text[i])
-		case unicode.IsControl(r) && !strings.ContainsRune(kept, r), r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp):
+		case unicode.IsControl(r) && !strings.ContainsRune(kept, r), r > unicode.MaxLatin1 &&
+			unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp):
 			out = fmt.Appendf(out, `\u%04x`, r)
 		default:
 			out = utf8.AppendRune(out, r)

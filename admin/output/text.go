@@ -109,10 +109,12 @@ func OpenTransactionText(t *report.OpenTransaction) string {
 	if t == nil {
 		return ""
 	}
-	text := fmt.Sprintf("an open transaction (producer id %d, start offset %d, %s old) holds back %s from read_committed consumers",
+	text := fmt.Sprintf(
+		"an open transaction (producer id %d, start offset %d, %s old) holds back %s from read_committed consumers",
 		t.ProducerID, t.StartOffset, units.Millis(int64(1000*t.AgeSeconds)), Pluralize(t.HeldRecords, "record"))
 	if t.HeldSegments > 0 {
 		text += " and the upload of " + Pluralize(int64(t.HeldSegments), "segment")
 	}
-	return text + fmt.Sprintf("; see `strandline txn list --producer-id %d` and `strandline txn find-hanging`", t.ProducerID)
+	return text + fmt.Sprintf("; see `strandline txn list --producer-id %d` and `strandline txn find-hanging`",
+		t.ProducerID)
 }

@@ -30,7 +30,9 @@ func TestShellWords(t *testing.T) {
 	if err != nil {
 		t.Skip("bash is not installed")
 	}
-	for _, word := range []string{"a b", "it's", `a"b\c`, "$HOME `id`", "a\tb\nc", "\x1b[31m'\"red", "\xff\xfe", "~", "ü"} {
+	for _, word := range []string{
+		"a b", "it's", `a"b\c`, "$HOME `id`", "a\tb\nc", "\x1b[31m'\"red", "\xff\xfe", "~", "ü",
+	} {
 		out, err := exec.Command(shell, "-c", "printf %s "+ShellQuote(word)).Output()
 		require.NoError(t, err, word)
 		require.Equal(t, word, string(out))

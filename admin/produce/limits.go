@@ -102,15 +102,16 @@ func limitsOf(described kadm.ResourceConfigs) TopicLimits {
 	}
 }
 
-// ClientBatchLimit returns the maximum batch size to configure in kgo. It never goes below kgo's default, even if the topic's
-// limit does: kgo checks the size before compression, and would reject records that fit once compressed.
+// ClientBatchLimit returns the maximum batch size to configure in kgo. It never goes below kgo's default, even if the
+// topic's limit does: kgo checks the size before compression, and would reject records that fit once compressed.
 func (l TopicLimits) ClientBatchLimit() int {
 	return min(max(l.messageBytes, clientBatchBytes), client.MaxLineBytes)
 }
 
 // maxSafeBatchBytes is the size up to which the topic is sure to accept a batch.
 func (l TopicLimits) maxSafeBatchBytes() int {
-	return min(l.ClientBatchLimit(), cmp.Or(l.messageBytes, fallbackBatchBytes), cmp.Or(l.segmentBytes, client.MaxLineBytes))
+	return min(l.ClientBatchLimit(), cmp.Or(l.messageBytes, fallbackBatchBytes),
+		cmp.Or(l.segmentBytes, client.MaxLineBytes))
 }
 
 func recordBytes(r *kgo.Record) int {
@@ -129,8 +130,8 @@ func (l TopicLimits) MayRefuse(r *kgo.Record) bool {
 	return (l.compacted && r.Key == nil) || batchOverhead+recordBytes(r) > l.maxSafeBatchBytes()
 }
 
-// BatchLimiter tells the producer when to flush, so that batches stay within a topic size limit that is lower than kgo's. This
-// works because a batch cannot span a flush.
+// BatchLimiter tells the producer when to flush, so that batches stay within a topic size limit that is lower than
+// kgo's. This works because a batch cannot span a flush.
 //
 // A record that the topic may reject gets its own batch, so that an error identifies the exact input line.
 type BatchLimiter struct {

@@ -31,13 +31,21 @@ func TestTimestampRules(t *testing.T) {
 	old, early := &kgo.Record{Timestamp: now.Add(-2 * time.Hour)}, &kgo.Record{Timestamp: now.Add(2 * time.Hour)}
 	limits := func(values map[string]string) TopicLimits { return TopicLimits{timestamps: timestampRulesOf(values)} }
 
-	l := limits(map[string]string{"log.message.timestamp.after.max.ms": "3600000", "log.cleanup.policy": "delete", "log.retention.hours": "1"})
+	l := limits(map[string]string{
+		"log.message.timestamp.after.max.ms": "3600000",
+		"log.cleanup.policy":                 "delete",
+		"log.retention.hours":                "1",
+	})
 	require.True(t, l.MayRefuse(early))
 	require.False(t, l.MayRefuse(old))
 	require.Contains(t, l.TimestampWarning(old, now), "retention.ms")
 	require.Empty(t, l.TimestampWarning(&kgo.Record{Timestamp: time.UnixMilli(-1)}, now))
 
-	l = limits(map[string]string{"message.timestamp.before.max.ms": "0", "cleanup.policy": "compact", "retention.ms": "1"})
+	l = limits(map[string]string{
+		"message.timestamp.before.max.ms": "0",
+		"cleanup.policy":                  "compact",
+		"retention.ms":                    "1",
+	})
 	require.True(t, l.MayRefuse(old))
 	require.False(t, l.MayRefuse(&kgo.Record{}))
 	require.Empty(t, l.TimestampWarning(old, now))

@@ -46,10 +46,18 @@ func (s SingleRecord) Write(ctx context.Context, c *client.Flags) (*kgo.Record, 
 		return nil, err
 	}
 	defer conn.Shutdown()
-	late := client.KafkaErrorf(kerr.RequestTimedOut, "no acknowledgement came within %s, so the record may or may not be stored; see `strandline cluster status`", c.Timeout)
+	late := client.KafkaErrorf(kerr.RequestTimedOut,
+		"no acknowledgement came within %s, so the record may or may not be stored; see `strandline cluster status`",
+		c.Timeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, late)
 	defer cancel()
-	r := &kgo.Record{Topic: s.Topic, Partition: s.Partition, Key: s.Key, Value: s.Value, Headers: append(headers, s.RawHeaders...)}
+	r := &kgo.Record{
+		Topic:     s.Topic,
+		Partition: s.Partition,
+		Key:       s.Key,
+		Value:     s.Value,
+		Headers:   append(headers, s.RawHeaders...),
+	}
 	// Avoid ProduceSync, which ignores the cancellation of ctx while a request is in flight.
 	answer := make(chan error, 1)
 	conn.Produce(ctx, r, func(_ *kgo.Record, err error) { answer <- err })
@@ -64,10 +72,12 @@ func (s SingleRecord) Write(ctx context.Context, c *client.Flags) (*kgo.Record, 
 	case errors.Is(err, kerr.InvalidRecord) && s.Key == nil && limits.compacted:
 		return nil, client.KafkaErrorf(kerr.InvalidRecord, "a compacted topic takes no record without a key")
 	}
-	return nil, cmp.Or(conn.Failure(), AddAdviceToError(s.Topic, s.Partition, "the record", cmp.Or(context.Cause(ctx), err)))
+	return nil, cmp.Or(conn.Failure(),
+		AddAdviceToError(s.Topic, s.Partition, "the record", cmp.Or(context.Cause(ctx), err)))
 }
 
-// EquivalentCommand returns the shell-quoted standard input and arguments of a `strandline produce` command that writes this record.
+// EquivalentCommand returns the shell-quoted standard input and arguments of a `strandline produce` command that writes
+// this record.
 func (s SingleRecord) EquivalentCommand() (input, args string) {
 	words, value := []string{"produce", s.Topic, "--whole"}, string(s.Value)
 	if s.Partition >= 0 {

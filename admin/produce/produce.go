@@ -37,7 +37,8 @@ func Options(c *client.Flags, partition int32, acks, compression string, refuse 
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(codec),
 		kgo.UnknownTopicRetries(10), kgo.MaxBufferedBytes(2 * client.MaxLineBytes),
-		// Exceed --timeout, so that client.Watchdog reports a general stall first. This limit catches a single stuck partition.
+		// Exceed --timeout, so that client.Watchdog reports a general stall first. This limit catches a single stuck
+		// partition.
 		kgo.RecordDeliveryTimeout(c.Timeout + time.Second),
 	}
 	switch strings.ToLower(acks) {
@@ -51,14 +52,16 @@ func Options(c *client.Flags, partition int32, acks, compression string, refuse 
 		return nil, usage.Errorf("--acks %s: want all, 1 or 0", acks)
 	}
 	if partition >= 0 {
-		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
-			return func(r *kgo.Record, n int) int {
-				if int(r.Partition) >= n {
-					refuse(client.KafkaErrorf(kerr.UnknownTopicOrPartition, "topic %s has %s, and so no partition %d", topic, output.Pluralize(int64(n), "partition"), r.Partition))
+		opts = append(opts,
+			kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
+				return func(r *kgo.Record, n int) int {
+					if int(r.Partition) >= n {
+						refuse(client.KafkaErrorf(kerr.UnknownTopicOrPartition, "topic %s has %s, and so no partition %d",
+							topic, output.Pluralize(int64(n), "partition"), r.Partition))
+					}
+					return int(r.Partition)
 				}
-				return int(r.Partition)
-			}
-		})))
+			})))
 	}
 	return opts, nil
 }
@@ -79,14 +82,25 @@ func ParseHeaders(pairs []string) (headers []kgo.RecordHeader, _ error) {
 func AddAdviceToError(topic string, partition int32, recordLabel string, cause error) error {
 	switch {
 	case errors.Is(cause, kerr.MessageTooLarge):
-		return client.KafkaErrorf(kerr.MessageTooLarge, "%s is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that", recordLabel, topic)
+		return client.KafkaErrorf(kerr.MessageTooLarge,
+			"%s is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that",
+			recordLabel, topic)
 	case errors.Is(cause, kerr.RecordListTooLarge):
-		return client.KafkaErrorf(kerr.RecordListTooLarge, "%s is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that", recordLabel, topic)
+		return client.KafkaErrorf(kerr.RecordListTooLarge,
+			"%s is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that",
+			recordLabel, topic)
 	case errors.Is(cause, kerr.InvalidTimestamp):
-		return client.KafkaErrorf(kerr.InvalidTimestamp, "%s has a timestamp outside the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms; `strandline topic alter %s --config KEY=N` raises them", recordLabel, topic)
+		return client.KafkaErrorf(
+			kerr.InvalidTimestamp,
+			"%s has a timestamp outside the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms; `strandline topic alter %s --config KEY=N` raises them",
+			recordLabel,
+			topic,
+		)
 	case errors.Is(cause, kerr.PolicyViolation): // the client library drops the broker's message
-		return client.KafkaErrorf(kerr.PolicyViolation, "topic %s refuses the write; a mirror topic is read-only until `strandline mirror promote`, "+
-			"and an attached one unless a new cluster runs `strandline tier attach --writable`; `strandline topic describe %s` names its mirror or its attach.mode", topic, topic)
+		return client.KafkaErrorf(kerr.PolicyViolation,
+			"topic %s refuses the write; a mirror topic is read-only until `strandline mirror promote`, "+
+				"and an attached one unless a new cluster runs `strandline tier attach --writable`; `strandline topic describe %s` names its mirror or its attach.mode",
+			topic, topic)
 	case errors.Is(cause, kerr.UnknownTopicOrPartition) && partition < 0:
 		return client.TopicError(topic, cause)
 	case cause != nil && errors.As(cause, new(*kerr.Error)):

@@ -45,7 +45,8 @@ func timestampRulesOf(values map[string]string) timestampRules {
 	return t
 }
 
-// ageMs returns how long before now a record's timestamp lies. It is 0 for a record that has no timestamp yet, or -1 for none.
+// ageMs returns how long before now a record's timestamp lies. It is 0 for a record that has no timestamp yet, or -1
+// for none.
 func ageMs(r *kgo.Record, now time.Time) int64 {
 	if r.Timestamp.IsZero() || r.Timestamp.UnixMilli() == -1 {
 		return 0
@@ -63,9 +64,13 @@ func (l TopicLimits) TimestampWarning(r *kgo.Record, now time.Time) string {
 	switch t := l.timestamps; {
 	case r.Timestamp.IsZero():
 	case t.logAppendTime:
-		return fmt.Sprintf("topic %s has message.timestamp.type=LogAppendTime, so the broker replaces the records' timestamps", r.Topic)
+		return fmt.Sprintf(
+			"topic %s has message.timestamp.type=LogAppendTime, so the broker replaces the records' timestamps", r.Topic)
 	case t.retention > 0 && ageMs(r, now) > t.retention:
-		return fmt.Sprintf("the record is older than the retention of topic %s, so it may be deleted at once; `strandline topic alter %[1]s --config retention.ms=N` raises that", r.Topic)
+		return fmt.Sprintf(
+			"the record is older than the retention of topic %s, so it may be deleted at once; `strandline topic alter %[1]s --config retention.ms=N` raises that",
+			r.Topic,
+		)
 	}
 	return ""
 }

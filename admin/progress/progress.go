@@ -120,12 +120,14 @@ func (b *Bar) Write(lines []byte) (int, error) {
 
 func (b *Bar) line(elapsed time.Duration) string {
 	bytes, total := b.Bytes.Load(), b.Total.Load()
-	counts := fmt.Sprintf("%s, %s, %s/s", output.Pluralize(b.Items.Load(), b.unit), output.SizeText(bytes), output.SizeText(int64(float64(bytes)/elapsed.Seconds())))
+	counts := fmt.Sprintf("%s, %s, %s/s", output.Pluralize(b.Items.Load(), b.unit), output.SizeText(bytes),
+		output.SizeText(int64(float64(bytes)/elapsed.Seconds())))
 	if total <= 0 {
 		return counts
 	}
 	share := min(float64(bytes)/float64(total), 1)
-	line := fmt.Sprintf("[%-*s] %3d%% %s", progressCells, strings.Repeat("=", int(share*progressCells)), int(100*share), counts)
+	line := fmt.Sprintf("[%-*s] %3d%% %s",
+		progressCells, strings.Repeat("=", int(share*progressCells)), int(100*share), counts)
 	if share >= 0.001 {
 		line += fmt.Sprintf(", %s left", time.Duration(float64(elapsed)*(1-share)/share).Round(time.Second))
 	}

@@ -17,7 +17,9 @@ func TestProgressBar(t *testing.T) {
 		lasts   time.Duration
 		want    string
 	}{
-		"known total":   {80, 4 << 20, 1100 * time.Millisecond, "[=====               ]  25% 3 records, 1.0 MiB, 1.0 MiB/s, 3s left"},
+		"known total": {
+			80, 4 << 20, 1100 * time.Millisecond, "[=====               ]  25% 3 records, 1.0 MiB, 1.0 MiB/s, 3s left",
+		},
 		"unknown total": {80, 0, 1100 * time.Millisecond, "3 records, 1.0 MiB, 1.0 MiB/s"},
 		"narrow":        {10, 0, 1100 * time.Millisecond, "3 records"},
 		"short job":     {80, 0, 900 * time.Millisecond, ""},

@@ -72,7 +72,8 @@ func LinesOf(rows []row) (lines []Line) {
 	return lines
 }
 
-// Describe returns the quotas of the entities that match entity. If exact is set, entities with extra components are excluded.
+// Describe returns the quotas of the entities that match entity. If exact is set, entities with extra components are
+// excluded.
 func Describe(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, exact bool) ([]row, error) {
 	var filter []kadm.DescribeClientQuotaComponent
 	for _, part := range entity {

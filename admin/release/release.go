@@ -7,10 +7,12 @@ import (
 	"strings"
 )
 
-// Number is the release that this source is, or leads up to. The Makefile reads this line, and refuses a tag that differs.
+// Number is the release that this source is, or leads up to. The Makefile reads this line, and refuses a tag that
+// differs.
 const Number = "0.8.0"
 
-// Identify returns the version and commit of the running binary. The arguments come from linker flags, and win unless empty.
+// Identify returns the version and commit of the running binary. The arguments come from linker flags, and win unless
+// empty.
 func Identify(linkedVersion, linkedCommit string) (version, commit string) {
 	info, _ := debug.ReadBuildInfo()
 	version, commit = fromBuildInfo(Number, cmp.Or(info, new(debug.BuildInfo)))

@@ -69,8 +69,8 @@ type Node struct {
 	Answers  bool             `json:"answers"`
 	Replicas int              `json:"replicas"`
 	Leaders  int              `json:"leaders"`
-	// ReplicasCounted is the node's number of replicas, excluding internal topics, and ReplicaLimit is the most allowed. Both are
-	// omitted if the node has no limit.
+	// ReplicasCounted is the node's number of replicas, excluding internal topics, and ReplicaLimit is the most allowed.
+	// Both are omitted if the node has no limit.
 	ReplicaLimit    int `json:"replicaLimit,omitempty"`
 	ReplicasCounted int `json:"replicasCounted,omitempty"`
 	// QuorumAddress and Directory identify the node in the metadata quorum.
@@ -90,11 +90,13 @@ type Node struct {
 	Unopened bool `json:"unopened,omitempty"`
 	// Opening counts the replicas that the broker has yet to open, or to lead.
 	Opening int `json:"opening,omitempty"`
-	// BadObjects counts the damaged and missing objects known to this broker. The counts of different brokers may overlap.
+	// BadObjects counts the damaged and missing objects known to this broker. The counts of different brokers may
+	// overlap.
 	BadObjects int `json:"badObjects,omitempty"`
 	// AttachedWaiting counts the followed partitions that the node leads and that cannot follow their source.
 	AttachedWaiting int `json:"attachedWaiting,omitempty"`
-	// BundleDeletionFails says that the broker keeps failing to delete expired bundles (objects of write.path=bucket topics).
+	// BundleDeletionFails says that the broker keeps failing to delete expired bundles (objects of write.path=bucket
+	// topics).
 	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"`
 	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty.
 	Drain string `json:"drain,omitempty"`
@@ -110,7 +112,8 @@ type Node struct {
 
 // UnreachableBrokersText says in a sentence which brokers a node cannot reach.
 func UnreachableBrokersText(unreached []cluster.BrokerID) string {
-	return "it cannot connect to the inter-broker listener of broker " + strings.ReplaceAll(strings.Trim(fmt.Sprint(unreached), "[]"), " ", " or ")
+	return "it cannot connect to the inter-broker listener of broker " +
+		strings.ReplaceAll(strings.Trim(fmt.Sprint(unreached), "[]"), " ", " or ")
 }
 
 // Partition is a partition that needs attention or is moving.
@@ -156,9 +159,10 @@ type SurvivingReplica struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Longest returns the best replica to elect: the one with the highest last leader epoch, then the highest end offset. The epoch
-// comes first because a newer leader has replaced the tail of an older epoch. A tie goes to the preferred replica. best is nil if
-// no replica can lead. unknown lists the replicas that reported an error, which could be longer.
+// Longest returns the best replica to elect: the one with the highest last leader epoch, then the highest end offset.
+// The epoch comes first because a newer leader has replaced the tail of an older epoch. A tie goes to the preferred
+// replica. best is nil if no replica can lead. unknown lists the replicas that reported an error, which could be
+// longer.
 func (p *Partition) Longest() (best *SurvivingReplica, unknown []SurvivingReplica) {
 	var usable []SurvivingReplica
 	for _, c := range p.Copies {

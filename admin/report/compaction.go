@@ -5,7 +5,8 @@ import "strandline/internal/cluster"
 // ActivityWaitingAfterError is the TierCompaction.Activity of a partition whose last step has failed.
 const ActivityWaitingAfterError = "waiting_after_error"
 
-// TierCompaction is the state of log compaction for a partition's segments in the object store, as reported by its leader.
+// TierCompaction is the state of log compaction for a partition's segments in the object store, as reported by its
+// leader.
 type TierCompaction struct {
 	// LiveBytes, DeadBytes and UnindexedBytes add up to the total size of the stored batches.
 	LiveBytes      int64          `json:"liveBytes"`
@@ -13,7 +14,8 @@ type TierCompaction struct {
 	UnindexedBytes int64          `json:"unindexedBytes"`
 	Tombstones     int64          `json:"tombstones"`
 	IndexedOffset  cluster.Offset `json:"indexedOffset"`
-	// UnreadableBatches counts batches with malformed records. Compaction keeps them whole and never erases their records.
+	// UnreadableBatches counts batches with malformed records. Compaction keeps them whole and never erases their
+	// records.
 	UnreadableBatches int64 `json:"unreadableBatches,omitempty"`
 
 	// Activity is a code for compaction's next step, or for why it is idle. Detail is the readable form.
@@ -40,7 +42,8 @@ type LocalCompaction struct {
 	EndOffset      cluster.Offset `json:"endOffset"` // later records may not be compacted yet
 }
 
-// CompactionNotRequested is the Activity of a tiered topic that inherits cleanup.policy=compact from the broker's defaults.
+// CompactionNotRequested is the Activity of a tiered topic that inherits cleanup.policy=compact from the broker's
+// defaults.
 const CompactionNotRequested = "not_requested"
 
 // CompactionFailure is a compaction step that failed and is tried again.

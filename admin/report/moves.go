@@ -12,8 +12,8 @@ const (
 	RebalancePlanPath = "/cluster/rebalance-plan"
 )
 
-// Paths of the admin actions that move replicas. The drain actions take the query parameter "broker". Actions that start moves
-// accept "rate", in bytes per second; 0 means unlimited.
+// Paths of the admin actions that move replicas. The drain actions take the query parameter "broker". Actions that
+// start moves accept "rate", in bytes per second; 0 means unlimited.
 const (
 	RebalancePath       = "/cluster/rebalance"
 	CancelRebalancePath = "/cluster/rebalance/cancel"
@@ -43,8 +43,8 @@ type MoveProgress struct {
 	UnknownRoom []cluster.BrokerID `json:"unknownRoom,omitempty"`
 	LoadRun     *LoadRun           `json:"loadRun,omitempty"`
 
-	// BytesLeft is an upper bound on the bytes still to copy, and BytesCopied is the current size of the new replicas of running
-	// moves. Both are set only in responses for MovesPath.
+	// BytesLeft is an upper bound on the bytes still to copy, and BytesCopied is the current size of the new replicas of
+	// running moves. Both are set only in responses for MovesPath.
 	BytesLeft   int64 `json:"bytesLeft,omitempty"`
 	BytesCopied int64 `json:"bytesCopied,omitempty"`
 }

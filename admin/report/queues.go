@@ -1,7 +1,7 @@
 package report
 
-// QueuesPath is the status path for the per-partition state of share groups. Only the groups' coordinator serves it, on its Kafka
-// listeners. The query parameter "group" may repeat, and the response has one Queues value per group.
+// QueuesPath is the status path for the per-partition state of share groups. Only the groups' coordinator serves it, on
+// its Kafka listeners. The query parameter "group" may repeat, and the response has one Queues value per group.
 const QueuesPath = "/groups/queues"
 
 // Queues holds a share group's state in each partition for which it has a start offset.
@@ -28,8 +28,8 @@ type QueueWork struct {
 	// Numbers of records that wait for another delivery attempt, or for the dead-letter topic.
 	AwaitingRetry      int64 `json:"awaitingRetry"`
 	AwaitingDeadLetter int64 `json:"awaitingDeadLetter"`
-	// Totals since the share partition was created. Expired records were deleted from the log before being finished. Dropped
-	// records were rejected or ran out of delivery attempts, and were not written to a dead-letter topic.
+	// Totals since the share partition was created. Expired records were deleted from the log before being finished.
+	// Dropped records were rejected or ran out of delivery attempts, and were not written to a dead-letter topic.
 	Retries     int64 `json:"retries"`
 	DeadLetters int64 `json:"deadLetters"`
 	Expired     int64 `json:"expired"`

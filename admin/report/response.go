@@ -22,8 +22,8 @@ const RecoveryPlanPath = "/tier/recovery-plan"
 // AttachPlanPath is the same for `tier attach`.
 const AttachPlanPath = "/tier/attach-plan"
 
-// SchemasPath is the path prefix that tunnels a JSON-encoded schema registry request through a Kafka listener. The StatusResponse
-// holds the registry's response, or has status 501 if the broker runs no registry.
+// SchemasPath is the path prefix that tunnels a JSON-encoded schema registry request through a Kafka listener. The
+// StatusResponse holds the registry's response, or has status 501 if the broker runs no registry.
 const SchemasPath = "/schemas?"
 
 // ClusterIDHeader carries the cluster id in the admin listener's status responses. The
@@ -57,8 +57,8 @@ type TopicSizes struct {
 	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
 }
 
-// ProbeMethod names the node-to-node RPC that takes a ProbeRequest and returns a ProbeResult. A node serves it as soon as it
-// listens, even while still starting.
+// ProbeMethod names the node-to-node RPC that takes a ProbeRequest and returns a ProbeResult. A node serves it as soon
+// as it listens, even while still starting.
 const ProbeMethod = "status.node"
 
 // ProbeRequest asks a node for its state and for its copies of some partitions.
@@ -68,16 +68,17 @@ type ProbeRequest struct {
 
 // ProbeResult is a node's answer to a ProbeRequest.
 type ProbeResult struct {
-	Node       cluster.BrokerID   `json:"node"`
-	Directory  string             `json:"directoryId"` // the directory id of metadata.log.dir
-	Serving    bool               `json:"serving"`
-	Reasons    []string           `json:"reasons"`            // why the node is not ready
-	Findings   []finding.Finding  `json:"findings,omitempty"` // Reasons in structured form
-	Full       []string           `json:"full"`               // a message for each log directory that refuses writes
-	Hung       bool               `json:"hung,omitempty"`
-	Unreached  []cluster.BrokerID `json:"unreached,omitempty"`  // the brokers that this node cannot reach
-	Recovery   string             `json:"recovery,omitempty"`   // why the store needs `tier recover`, or may need it
-	Copies     []SurvivingReplica `json:"copies"`               // in the order of ProbeRequest.Partitions; empty unless Serving
+	Node      cluster.BrokerID   `json:"node"`
+	Directory string             `json:"directoryId"` // the directory id of metadata.log.dir
+	Serving   bool               `json:"serving"`
+	Reasons   []string           `json:"reasons"`            // why the node is not ready
+	Findings  []finding.Finding  `json:"findings,omitempty"` // Reasons in structured form
+	Full      []string           `json:"full"`               // a message for each log directory that refuses writes
+	Hung      bool               `json:"hung,omitempty"`
+	Unreached []cluster.BrokerID `json:"unreached,omitempty"` // the brokers that this node cannot reach
+	Recovery  string             `json:"recovery,omitempty"`  // why the store needs `tier recover`, or may need it
+	// in the order of ProbeRequest.Partitions; empty unless Serving
+	Copies     []SurvivingReplica `json:"copies"`
 	StoreError string             `json:"storeError,omitempty"` // why the broker cannot use the object store
 	Unopened   bool               `json:"unopened,omitempty"`   // the broker cannot open replicas that it should lead
 	Opening    int                `json:"opening,omitempty"`    // as Node.Opening

@@ -104,8 +104,8 @@ type Attachment struct {
 	AsOfMs int64 `json:"asOfMs,omitempty"`
 	// NewestMs is the highest timestamp of the source's records that were attached, or -1 if there are none.
 	NewestMs int64 `json:"newestMs"`
-	// LagSeconds is the time since a followed partition was last known to list the source's newest manifest. It is absent in
-	// the other modes, and before the leader's first look.
+	// LagSeconds is the time since a followed partition was last known to list the source's newest manifest. It is absent
+	// in the other modes, and before the leader's first look.
 	LagSeconds *float64 `json:"lagSeconds,omitempty"`
 	// Waiting says why the partition does not follow its source, or is not served yet.
 	Waiting string `json:"waiting,omitempty"`

@@ -5,13 +5,13 @@ import (
 	"strandline/metadata/config"
 )
 
-// Paths of the status responses about all topics that the caller may describe, or about ?topic=NAME. They need no right on the
-// cluster, and only Kafka listeners serve them.
+// Paths of the status responses about all topics that the caller may describe, or about ?topic=NAME. They need no right
+// on the cluster, and only Kafka listeners serve them.
 const (
 	// TraitsPath has a TopicTraits for each topic name.
 	TraitsPath = "/topics/traits"
-	// RecordCountsPath has a RecordCount for each topic name. It leaves out a topic unless the leaders of all its partitions
-	// answer.
+	// RecordCountsPath has a RecordCount for each topic name. It leaves out a topic unless the leaders of all its
+	// partitions answer.
 	RecordCountsPath = "/topics/record-counts"
 )
 
@@ -20,8 +20,8 @@ type TopicTraits struct {
 	// ReadOnly says that the topic refuses writes, trims and new partitions, for whatever reason.
 	ReadOnly bool `json:"readOnly,omitempty"`
 
-	// The other fields come from the topic's configs, so they need DescribeConfigs on it. Describe on the cluster shows Mirror,
-	// Protected, Attached and AsOfMs too.
+	// The other fields come from the topic's configs, so they need DescribeConfigs on it. Describe on the cluster shows
+	// Mirror, Protected, Attached and AsOfMs too.
 	Protected bool   `json:"protected,omitempty"`
 	Mirror    string `json:"mirror,omitempty"`
 	Compacted bool   `json:"compacted,omitempty"`
@@ -35,7 +35,7 @@ type TopicTraits struct {
 type RecordCount struct {
 	// Offsets sums the distances from log start to high watermark.
 	Offsets cluster.Offset `json:"offsets"`
-	// Sparse says that compaction or transactions may have left offsets without a record. It goes by today's metadata, and so
-	// misses an earlier cleanup.policy, and the transactions of a cluster from which the topic came.
+	// Sparse says that compaction or transactions may have left offsets without a record. It goes by today's metadata,
+	// and so misses an earlier cleanup.policy, and the transactions of a cluster from which the topic came.
 	Sparse bool `json:"sparse,omitempty"`
 }

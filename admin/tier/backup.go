@@ -9,10 +9,13 @@ import (
 )
 
 // DataAtRiskText says what tiered topics would lose if all disks failed. counted formats a number with its noun.
-func DataAtRiskText(b *report.Backup, damage []report.DamagedObjects, counted func(n int64, noun string) string) string {
+func DataAtRiskText(
+	b *report.Backup, damage []report.DamagedObjects, counted func(n int64, noun string) string,
+) string {
 	lost := "no record"
 	if b.UnsavedRecords > 0 {
-		lost = fmt.Sprintf("%s, up to %s old", counted(b.UnsavedRecords, "record"), units.Millis(1000*max(1, int64(b.UnsavedSeconds))))
+		lost = fmt.Sprintf("%s, up to %s old",
+			counted(b.UnsavedRecords, "record"), units.Millis(1000*max(1, int64(b.UnsavedSeconds))))
 	}
 	if b.UnknownPartitions > 0 {
 		lost += ", and an unknown number in " + counted(int64(b.UnknownPartitions), "partition")

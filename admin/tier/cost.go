@@ -72,9 +72,11 @@ func FormatCostEstimate(e *billing.Estimate) Bill {
 func costNotes(e *billing.Estimate) []string {
 	notes := []string{"Storage is priced at its present size."}
 	if e.ObservedSeconds > 0 {
-		notes[0] += fmt.Sprintf(" Requests are projected from the last %s, without those of the start.", units.Millis(1000*int64(e.ObservedSeconds)))
+		notes[0] += fmt.Sprintf(" Requests are projected from the last %s, without those of the start.",
+			units.Millis(1000*int64(e.ObservedSeconds)))
 		if e.Rough {
-			notes = append(notes, "This is rough until every broker has run for a day: a burst or a pause counts as if it went on all month.")
+			notes = append(notes,
+				"This is rough until every broker has run for a day: a burst or a pause counts as if it went on all month.")
 		}
 	}
 	lacks := func(ids []cluster.BrokerID, why string) {
@@ -86,7 +88,8 @@ func costNotes(e *billing.Estimate) []string {
 	lacks(e.Missing, "it did not answer, or runs an older release")
 	for _, list := range config.PriceLists() {
 		if !slices.ContainsFunc(e.Items, func(l billing.LineItem) bool { return l.Price != list.Prices[l.Item] }) {
-			notes = append(notes, "Prices are those of "+list.Name+". For your own, see --prices in `strandline tier status --help`.")
+			notes = append(notes,
+				"Prices are those of "+list.Name+". For your own, see --prices in `strandline tier status --help`.")
 		}
 	}
 	return notes

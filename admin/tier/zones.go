@@ -36,7 +36,8 @@ const ProducerTuningAdvice = "To go through the store, a Java producer needs `ba
 	"Put `producer.override.` before each for a connector, and `TARGET.producer.` for MirrorMaker. " +
 	"librdkafka needs `linger.ms=100`, and few partitions if it is idempotent. No producer may wait for each record."
 
-// minUntunedShare is the fraction of a topic's bytes that must bypass the store before the report suggests tuning producers.
+// minUntunedShare is the fraction of a topic's bytes that must bypass the store before the report suggests tuning
+// producers.
 const minUntunedShare = 0.01
 
 // ZoneBill is the cost of traffic between zones, formatted for display.
@@ -64,7 +65,8 @@ func FormatCrossZoneBillItem(z *report.Zones, cause string, p billing.Priced) Zo
 
 // ZoneCostText formats a monthly cross-zone traffic cost. It is a range if the zones of some clients are unknown.
 func ZoneCostText(z *report.Zones, c billing.ZoneCost) string {
-	low, high := fmt.Sprintf("$%.2f", c.DollarsPerMonth), fmt.Sprintf("$%.2f", c.DollarsPerMonth+c.Causes[billing.UnknownCause].DollarsPerMonth)
+	low := fmt.Sprintf("$%.2f", c.DollarsPerMonth)
+	high := fmt.Sprintf("$%.2f", c.DollarsPerMonth+c.Causes[billing.UnknownCause].DollarsPerMonth)
 	switch {
 	case z.ObservedSeconds == 0:
 		return "-"
@@ -89,7 +91,8 @@ func savingText(s *billing.Saving) string {
 	if s.UntunedShare < minUntunedShare || s.NoBundles == billing.OneZone {
 		return savingAmountText(s)
 	}
-	text := fmt.Sprintf("%s, as untuned producers would send %.0f %% of the bytes direct", savingAmountText(s), 100*s.UntunedShare)
+	text := fmt.Sprintf("%s, as untuned producers would send %.0f %% of the bytes direct",
+		savingAmountText(s), 100*s.UntunedShare)
 	if s.Tuned != nil {
 		text += "; with tuned ones it " + savingAmountText(s.Tuned)
 	}
@@ -101,7 +104,8 @@ func savingAmountText(s *billing.Saving) string {
 	case saves && s.NoBundles != "":
 		return fmt.Sprintf("would save %s a month, only on consumers", output.Dollars(s.DollarsPerMonth))
 	case saves:
-		return fmt.Sprintf("would save %s a month, after %s for bundles", output.Dollars(s.DollarsPerMonth), output.Dollars(s.StoreDollars))
+		return fmt.Sprintf("would save %s a month, after %s for bundles",
+			output.Dollars(s.DollarsPerMonth), output.Dollars(s.StoreDollars))
 	case s.NoBundles == billing.OneZone:
 		return "would save nothing: no partition has replicas in two zones"
 	case s.NoBundles == billing.SmallBundles:
@@ -109,7 +113,8 @@ func savingAmountText(s *billing.Saving) string {
 	case s.StoreDollars < 0.005:
 		return "would save less than a cent a month"
 	}
-	return fmt.Sprintf("would save nothing: bundles cost %s a month and avoid %s", output.Dollars(s.StoreDollars), output.Dollars(s.TrafficDollars))
+	return fmt.Sprintf("would save nothing: bundles cost %s a month and avoid %s",
+		output.Dollars(s.StoreDollars), output.Dollars(s.TrafficDollars))
 }
 
 func FormatCrossZoneBill(z *report.Zones) ZoneBill {
@@ -125,8 +130,14 @@ func FormatCrossZoneBill(z *report.Zones) ZoneBill {
 			bill.Warnings = append(bill.Warnings, fmt.Sprintf(format, id))
 		}
 	}
-	warn(z.PutsFail, "Broker %d failed to write a bundle. It sends the records of bucket topics across zones until a probe of the store succeeds.")
-	warn(z.GetsFail, "Broker %d failed to read a bundle. It gets the records of bucket topics across zones until a probe of the store succeeds.")
+	warn(
+		z.PutsFail,
+		"Broker %d failed to write a bundle. It sends the records of bucket topics across zones until a probe of the store succeeds.",
+	)
+	warn(
+		z.GetsFail,
+		"Broker %d failed to read a bundle. It gets the records of bucket topics across zones until a probe of the store succeeds.",
+	)
 	warn(z.Missing, "The figures lack broker %d: it did not answer, or runs an older release.")
 	warn(z.WithoutRack, "The figures lack the traffic to and from broker %d: it has no broker.rack.")
 	warn(z.Starting, "The month lacks broker %d: it has just started; ask again in 15 s.")
@@ -134,23 +145,31 @@ func FormatCrossZoneBill(z *report.Zones) ZoneBill {
 }
 
 func crossZoneCostNotes(z *report.Zones) (notes []string) {
-	if z.Switch != nil && len(slices.DeleteFunc(slices.Clone(z.Topics), func(t *billing.ZoneTopic) bool { return t.Switch == nil })) > 1 {
+	if z.Switch != nil &&
+		len(slices.DeleteFunc(slices.Clone(z.Topics), func(t *billing.ZoneTopic) bool { return t.Switch == nil })) > 1 {
 		notes = append(notes, "Topics share bundles. Switching all ordinary topics together "+savingText(z.Switch)+".")
 	}
 	for _, reason := range slices.Sorted(maps.Keys(z.Direct)) {
 		bytes := z.Direct[reason]
-		notes = append(notes, fmt.Sprintf("Bucket topics have sent %s direct since the start, or %s a month at the recent rate, because %s.",
-			output.SizeText(int64(bytes.SinceStart)), output.SizeText(int64(bytes.PerMonth)), cmp.Or(storeBypassReasons[reason], reason)))
+		notes = append(notes,
+			fmt.Sprintf("Bucket topics have sent %s direct since the start, or %s a month at the recent rate, because %s.",
+				output.SizeText(int64(bytes.SinceStart)), output.SizeText(int64(bytes.PerMonth)),
+				cmp.Or(storeBypassReasons[reason], reason)))
 	}
-	if len(z.HeldBack) == 0 && slices.ContainsFunc(z.Topics, func(t *billing.ZoneTopic) bool { return t.Switch != nil && t.Switch.UntunedShare >= minUntunedShare }) {
+	if len(z.HeldBack) == 0 && slices.ContainsFunc(z.Topics, func(t *billing.ZoneTopic) bool {
+		return t.Switch != nil && t.Switch.UntunedShare >= minUntunedShare
+	}) {
 		notes = append(notes, ProducerTuningAdvice)
 	}
 	if z.ClientsHidden && z.Direct["held_back"].SinceStart > 0 {
 		notes = append(notes, "The names of the clients that go direct need DescribeConfigs on the cluster.")
 	}
 	if z.Causes[billing.UnknownCause].SinceStart > 0 {
-		notes = append(notes, "Clients without a zone may or may not cross zones, whatever the write.path. Put `zone=NAME` into their client.id, or set client.zone.networks. "+
-			"NAME must equal a broker's rack, which `strandline cluster status` shows.")
+		notes = append(
+			notes,
+			"Clients without a zone may or may not cross zones, whatever the write.path. Put `zone=NAME` into their client.id, or set client.zone.networks. "+
+				"NAME must equal a broker's rack, which `strandline cluster status` shows.",
+		)
 		if z.ClientsHidden {
 			notes = append(notes, "Their names need DescribeConfigs on the cluster.")
 		}

@@ -9,9 +9,9 @@ import (
 	"strandline/tiering/backup"
 )
 
-// BackupWarning explains why a new topic is not backed up to the object store, and how to fix that. It returns "" if the topic is
-// backed up, if the broker's log.remote.copy.max.lag.ms=-1 waives the backup, or if the response lacks the configs to tell (Apache
-// Kafka, or no DescribeConfigs permission). command turns arguments into a command line.
+// BackupWarning explains why a new topic is not backed up to the object store, and how to fix that. It returns "" if
+// the topic is backed up, if the broker's log.remote.copy.max.lag.ms=-1 waives the backup, or if the response lacks the
+// configs to tell (Apache Kafka, or no DescribeConfigs permission). command turns arguments into a command line.
 func BackupWarning(created kadm.CreateTopicResponse, command func(args string) string) string {
 	values := map[string]string{}
 	for key, c := range created.Configs {
@@ -34,8 +34,13 @@ func BackupWarning(created kadm.CreateTopicResponse, command func(args string) s
 	if !settings.CleanupPolicy.Compact() {
 		return fmt.Sprintf("%s. Once all brokers have a remote.store.url, run `%s`", gap, command(alter))
 	}
-	if config.Source(created.Configs["cleanup.policy"].Source) != config.SourceTopic { // tiered compaction ignores a policy inherited from the broker
+	// tiered compaction ignores a policy inherited from the broker
+	if config.Source(created.Configs["cleanup.policy"].Source) != config.SourceTopic {
 		alter += " --config cleanup.policy=" + values["cleanup.policy"]
 	}
-	return fmt.Sprintf("%s. With a remote.store.url, `%s` tiers it, and the brokers' log.remote.storage.compacted.enable=true tiers later topics that set compact", gap, command(alter))
+	return fmt.Sprintf(
+		"%s. With a remote.store.url, `%s` tiers it, and the brokers' log.remote.storage.compacted.enable=true tiers later topics that set compact",
+		gap,
+		command(alter),
+	)
 }

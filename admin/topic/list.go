@@ -86,7 +86,9 @@ func List(ctx context.Context, c *client.Flags, withSizes bool) (l Listing, err 
 // FetchTraffic reads the rates of all topics.
 func FetchTraffic(ctx context.Context, c *client.Flags) (t report.Traffic, err error) {
 	if err = c.GetStatus(ctx, report.TrafficPath, &t); errors.Is(err, client.ErrStatusUnsupported) {
-		err = &client.ExplainedError{Err: errors.New("the broker does not report traffic; that needs a newer release of Strandline on every broker")}
+		err = &client.ExplainedError{
+			Err: errors.New("the broker does not report traffic; that needs a newer release of Strandline on every broker"),
+		}
 	}
 	return t, err
 }
@@ -107,7 +109,8 @@ func FetchRecordCounts(ctx context.Context, c *client.Flags) (counts map[string]
 func (l *Listing) SetTraffic(t report.Traffic) {
 	for i := range l.Topics {
 		row := &l.Topics[i]
-		row.In, row.Out = output.IntOf(int64(math.Ceil(t.Topics[row.ID].In))), output.IntOf(int64(math.Ceil(t.Topics[row.ID].Out)))
+		row.In, row.Out = output.IntOf(int64(math.Ceil(t.Topics[row.ID].In))),
+			output.IntOf(int64(math.Ceil(t.Topics[row.ID].Out)))
 	}
 	l.Unanswered = MergeUnansweredBrokers(l.Unanswered, t)
 }
@@ -116,7 +119,10 @@ func (l *Listing) SetTraffic(t report.Traffic) {
 func MergeUnansweredBrokers(unanswered []report.UnansweredBroker, t report.Traffic) []report.UnansweredBroker {
 	for _, u := range t.Unanswered {
 		if !slices.ContainsFunc(unanswered, func(known report.UnansweredBroker) bool { return known.Broker == u.Broker }) {
-			unanswered = append(unanswered, report.UnansweredBroker{Broker: u.Broker, Error: "this concerns only traffic; " + u.Error})
+			unanswered = append(unanswered, report.UnansweredBroker{
+				Broker: u.Broker,
+				Error:  "this concerns only traffic; " + u.Error,
+			})
 		}
 	}
 	return unanswered

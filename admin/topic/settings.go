@@ -47,8 +47,17 @@ type Change struct {
 
 // layers sorts the values into config layers by their source.
 func (s Settings) layers() config.Layers {
-	l := config.Layers{Topic: map[string]string{}, Broker: map[string]string{}, Cluster: map[string]string{}, Static: map[string]string{}}
-	places := map[config.Source]map[string]string{config.SourceDynamicBroker: l.Broker, config.SourceDynamicAll: l.Cluster, config.SourceStatic: l.Static}
+	l := config.Layers{
+		Topic:   map[string]string{},
+		Broker:  map[string]string{},
+		Cluster: map[string]string{},
+		Static:  map[string]string{},
+	}
+	places := map[config.Source]map[string]string{
+		config.SourceDynamicBroker: l.Broker,
+		config.SourceDynamicAll:    l.Cluster,
+		config.SourceStatic:        l.Static,
+	}
 	for _, c := range s {
 		if config.Source(c.Source) == config.SourceTopic {
 			l.Topic[c.Key] = c.MaybeValue()
@@ -65,8 +74,8 @@ func (s Settings) layers() config.Layers {
 	return l
 }
 
-// InheritedValues returns the value that each config key would have without the topic's override. It omits keys whose default
-// depends on the topic.
+// InheritedValues returns the value that each config key would have without the topic's override. It omits keys whose
+// default depends on the topic.
 func (s Settings) InheritedValues() map[string]string {
 	l, values := s.layers(), map[string]string{}
 	l.Topic = nil
@@ -78,8 +87,8 @@ func (s Settings) InheritedValues() map[string]string {
 	return values
 }
 
-// Losses returns a warning for each way in which change would discard data that the current settings keep. It ignores local
-// retention, which removes only local copies of uploaded records.
+// Losses returns a warning for each way in which change would discard data that the current settings keep. It ignores
+// local retention, which removes only local copies of uploaded records.
 func (s Settings) Losses(name string, change Change) (losses []string) {
 	l := s.layers()
 	before := config.EffectiveRetention(l)

@@ -16,7 +16,11 @@ func described(l config.Layers) (s Settings) {
 	for _, v := range config.DescribeTopic(l) {
 		c := kadm.Config{Key: v.Name, Value: &v.Value, Source: kmsg.ConfigSource(v.Source)}
 		for _, synonym := range v.Synonyms {
-			c.Synonyms = append(c.Synonyms, kadm.ConfigSynonym{Key: synonym.Name, Value: &synonym.Value, Source: kmsg.ConfigSource(synonym.Source)})
+			c.Synonyms = append(c.Synonyms, kadm.ConfigSynonym{
+				Key:    synonym.Name,
+				Value:  &synonym.Value,
+				Source: kmsg.ConfigSource(synonym.Source),
+			})
 		}
 		s = append(s, c)
 	}
@@ -45,12 +49,20 @@ func TestLossesOfAChange(t *testing.T) {
 		{set: "remote.storage.enable=false", loss: "only in the bucket"},
 		{has: "remote.storage.enable=true", reset: "remote.storage.enable", loss: "only in the bucket"},
 	} {
-		l := config.Layers{Topic: map[string]string{}, Static: map[string]string{"log.retention.hours": "2"}, TieredByDefault: true}
+		l := config.Layers{
+			Topic:           map[string]string{},
+			Static:          map[string]string{"log.retention.hours": "2"},
+			TieredByDefault: true,
+		}
 		for pair := range strings.FieldsSeq(c.has) {
 			key, value, _ := strings.Cut(pair, "=")
 			l.Topic[key] = value
 		}
-		losses := described(l).Losses("t", Change{Partitions: -1, Set: strings.Fields(c.set), Reset: strings.Fields(c.reset)})
+		losses := described(l).Losses("t", Change{
+			Partitions: -1,
+			Set:        strings.Fields(c.set),
+			Reset:      strings.Fields(c.reset),
+		})
 		if c.loss == "" {
 			require.Empty(t, losses, "%+v", c)
 			continue

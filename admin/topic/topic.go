@@ -61,7 +61,9 @@ func invalidConfigError(topic string, configs map[string]*string, err error, mes
 }
 
 // Create creates a topic with the KEY=VALUE pairs in settings. A count of -1 is the cluster's default.
-func Create(ctx context.Context, c *client.Flags, name string, partitions int32, replication int16, settings []string) (r kadm.CreateTopicResponse, err error) {
+func Create(
+	ctx context.Context, c *client.Flags, name string, partitions int32, replication int16, settings []string,
+) (r kadm.CreateTopicResponse, err error) {
 	configs, err := parseKeyValuePairs(settings)
 	if err != nil {
 		return r, err
@@ -82,8 +84,9 @@ func Create(ctx context.Context, c *client.Flags, name string, partitions int32,
 // IDText is a topic id as Kafka writes it.
 func IDText(id kadm.TopicID) string { return cluster.TopicID(id).String() }
 
-// guardInternalTopic checks a request to delete a coordinator's internal topic or add partitions to it. Coordinators map ids to
-// that topic's partitions by hash, so either change loses their state. The broker allows both, as Apache Kafka does.
+// guardInternalTopic checks a request to delete a coordinator's internal topic or add partitions to it. Coordinators
+// map ids to that topic's partitions by hash, so either change loses their state. The broker allows both, as Apache
+// Kafka does.
 func guardInternalTopic(c *client.Flags, name string, force bool) error {
 	switch loss := InternalTopicWarning(name); {
 	case name == cluster.TransactionsTopic && !force:
@@ -94,7 +97,8 @@ func guardInternalTopic(c *client.Flags, name string, force bool) error {
 	return nil
 }
 
-// InternalTopicWarning describes the harm of deleting or repartitioning a coordinator's internal topic. For others it returns "".
+// InternalTopicWarning describes the harm of deleting or repartitioning a coordinator's internal topic. For others it
+// returns "".
 func InternalTopicWarning(name string) string {
 	switch name {
 	case cluster.TransactionsTopic:
@@ -105,8 +109,8 @@ func InternalTopicWarning(name string) string {
 	return ""
 }
 
-// Alter applies a change to a topic. Configs and partitions take a request each, so it first checks that the broker accepts the
-// partitions. Otherwise a refused change could leave its configs behind.
+// Alter applies a change to a topic. Configs and partitions take a request each, so it first checks that the broker
+// accepts the partitions. Otherwise a refused change could leave its configs behind.
 func Alter(ctx context.Context, c *client.Flags, name string, change Change) error {
 	if change.Partitions >= 0 {
 		if err := guardInternalTopic(c, name, change.Force); err != nil {
@@ -207,8 +211,8 @@ func checkDeletedKeys(ctx context.Context, adm *kadm.Client, name string, keys [
 	return nil
 }
 
-// Status fetches a topic's status. If it uses the admin listener, it checks the topic id against the bootstrap server's. That
-// detects a listener of another cluster, even on an older broker that sends no cluster id.
+// Status fetches a topic's status. If it uses the admin listener, it checks the topic id against the bootstrap
+// server's. That detects a listener of another cluster, even on an older broker that sends no cluster id.
 func Status(ctx context.Context, c *client.Flags, name string) (s report.Topic, err error) {
 	path := report.TopicPath + "?topic=" + url.QueryEscape(name)
 	if c.Admin == "" {
@@ -225,7 +229,11 @@ func Status(ctx context.Context, c *client.Flags, name string) (s report.Topic, 
 		return s, err
 	}
 	if err != nil || s.ID != IDText(t.ID) {
-		return s, &client.ExplainedError{Err: fmt.Errorf("the admin listener %s does not know the topic %s of %s: --admin must name a broker of the same cluster", c.Admin, name, c.Bootstrap)}
+		return s, &client.ExplainedError{
+			Err: fmt.Errorf(
+				"the admin listener %s does not know the topic %s of %s: --admin must name a broker of the same cluster",
+				c.Admin, name, c.Bootstrap),
+		}
 	}
 	return s, nil
 }

@@ -66,7 +66,8 @@ func (t TrimOptions) position(c *client.Flags) (client.Position, error) {
 	}
 	before, err := c.ParsePosition("--before", t.Before)
 	if err != nil {
-		err = usage.Errorf("--before %s: want an offset, a time with its zone as in 2026-01-31T08:00:00Z, @unix-ms, or end", output.ShellQuote(t.Before))
+		err = usage.Errorf("--before %s: want an offset, a time with its zone as in 2026-01-31T08:00:00Z, @unix-ms, or end",
+			output.ShellQuote(t.Before))
 	}
 	return before, err
 }
@@ -83,7 +84,8 @@ func (b logBounds) newStartOffset(before client.Position) (offset int64, note st
 	switch before.Kind {
 	case client.AtOffset:
 		if offset = before.N; offset > b.end {
-			return 0, "", client.KafkaErrorf(kerr.OffsetOutOfRange, "offset %d is past the end of the log, which is %d; `--before end` deletes every record", offset, b.end)
+			return 0, "", client.KafkaErrorf(kerr.OffsetOutOfRange,
+				"offset %d is past the end of the log, which is %d; `--before end` deletes every record", offset, b.end)
 		}
 	case client.AtTime:
 		offset = min(b.byTime.N, b.end)
@@ -99,22 +101,29 @@ func (b logBounds) newStartOffset(before client.Position) (offset int64, note st
 	switch {
 	case offset > stable:
 		return 0, "", fmt.Errorf("a transaction is open from offset %d on, and consumers would get only a part of it; "+
-			"trim before that offset, or after the transaction has ended (see `strandline txn list` and `strandline txn find-hanging`)", stable)
+			"trim before that offset, or after the transaction has ended (see `strandline txn list` and `strandline txn find-hanging`)",
+			stable)
 	case offset <= b.start && b.start == b.end:
 		note = ""
 	}
 	return max(offset, b.start), note, nil
 }
 
-var errOnlyCompacted = client.KafkaErrorf(kerr.PolicyViolation, "a topic with cleanup.policy=compact cannot be trimmed; "+
-	"delete keys with tombstones, or set cleanup.policy=compact,delete, which also applies retention.ms and retention.bytes")
+var errOnlyCompacted = client.KafkaErrorf(kerr.PolicyViolation,
+	"a topic with cleanup.policy=compact cannot be trimmed; "+
+		"delete keys with tombstones, or set cleanup.policy=compact,delete, which also applies retention.ms and retention.bytes")
 
-var errAttachedReadOnly = client.KafkaErrorf(kerr.PolicyViolation, "the topic is attached read-only, and cannot be trimmed; "+
-	"trim it at the source, or run `strandline tier attach --writable` on a new cluster")
+var errAttachedReadOnly = client.KafkaErrorf(kerr.PolicyViolation,
+	"the topic is attached read-only, and cannot be trimmed; "+
+		"trim it at the source, or run `strandline tier attach --writable` on a new cluster")
 
 func protectedTrimError(name string) error {
-	return client.KafkaErrorf(kerr.PolicyViolation, "topic %s has %s=true, and cannot be trimmed; first lift the protection with `strandline topic alter %[1]s --config %[2]s=false`",
-		name, config.ProtectionKey)
+	return client.KafkaErrorf(
+		kerr.PolicyViolation,
+		"topic %s has %s=true, and cannot be trimmed; first lift the protection with `strandline topic alter %[1]s --config %[2]s=false`",
+		name,
+		config.ProtectionKey,
+	)
 }
 
 // trimRefusal returns why a topic with these settings cannot be trimmed, or nil.
@@ -137,8 +146,12 @@ func explainRefusedTrim(ctx context.Context, adm *kadm.Client, name string) erro
 			return refusal
 		}
 	}
-	return client.KafkaErrorf(kerr.PolicyViolation, "topic %s cannot be trimmed: it has %s=true or cleanup.policy=compact, or is a read-only copy; see `strandline topic describe %[1]s`",
-		name, config.ProtectionKey)
+	return client.KafkaErrorf(
+		kerr.PolicyViolation,
+		"topic %s cannot be trimmed: it has %s=true or cleanup.policy=compact, or is a read-only copy; see `strandline topic describe %[1]s`",
+		name,
+		config.ProtectionKey,
+	)
 }
 
 // Preview returns what the trim would delete, and changes nothing.
@@ -148,14 +161,16 @@ func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) 
 		return plan, err
 	}
 	if len(t.Partitions) > 0 && slices.Min(t.Partitions) < 0 {
-		return plan, usage.Errorf("--partition %d: want a partition's number; without the flag, all are trimmed", slices.Min(t.Partitions))
+		return plan, usage.Errorf("--partition %d: want a partition's number; without the flag, all are trimmed",
+			slices.Min(t.Partitions))
 	}
 	detail, err := c.FindTopic(ctx, name)
 	if err != nil {
 		return plan, err
 	}
 	if detail.IsInternal {
-		return plan, client.KafkaErrorf(kerr.InvalidTopicException, "topic %s holds the cluster's own state, and cannot be trimmed", name)
+		return plan, client.KafkaErrorf(kerr.InvalidTopicException,
+			"topic %s holds the cluster's own state, and cannot be trimmed", name)
 	}
 	partitions := slices.Compact(slices.Sorted(slices.Values(t.Partitions)))
 	if len(partitions) == 0 {
@@ -175,9 +190,11 @@ func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) 
 				plan.Warnings = []string{"the topic is compacted, so a key with no later record is deleted altogether"}
 			}
 		}
-		if plan.Cuts, err = planPartitionTrims(ctx, conn.Admin(), name, partitions, before); err == nil && plan.Offsets() > 0 {
+		if plan.Cuts, err = planPartitionTrims(ctx, conn.Admin(), name, partitions, before); err == nil &&
+			plan.Offsets() > 0 {
 			plan.Undo = undoOfTrim(name, askUndo(ctx, conn, name))
-			groups, _ := group.ListWithLag(ctx, conn, group.ConsoleStepTimeout) // best effort: trimming must work without permission to describe groups
+			// best effort: trimming must work without permission to describe groups
+			groups, _ := group.ListWithLag(ctx, conn, group.ConsoleStepTimeout)
 			plan.Warnings = append(plan.Warnings, plan.unconsumedRecordWarnings(groups)...)
 		}
 		return err
@@ -185,9 +202,11 @@ func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) 
 	return plan, err
 }
 
-// planPartitionTrims computes each partition's new log start offset. It lists the end offsets before it looks up the timestamp,
-// so that a record that arrives in between is never deleted as too old.
-func planPartitionTrims(ctx context.Context, adm *kadm.Client, name string, partitions []int32, before client.Position) (cuts []PartitionTrim, _ error) {
+// planPartitionTrims computes each partition's new log start offset. It lists the end offsets before it looks up the
+// timestamp, so that a record that arrives in between is never deleted as too old.
+func planPartitionTrims(
+	ctx context.Context, adm *kadm.Client, name string, partitions []int32, before client.Position,
+) (cuts []PartitionTrim, _ error) {
 	// Check errors per partition below, so that an unreachable leader of an unselected partition does not fail the trim.
 	starts, startErr := adm.ListStartOffsets(ctx, name)
 	ends, endErr := adm.ListEndOffsets(ctx, name)
@@ -205,7 +224,9 @@ func planPartitionTrims(ctx context.Context, adm *kadm.Client, name string, part
 		if err := cmp.Or(err1, err2, err3, err4); err != nil {
 			return nil, cmp.Or(client.FirstBrokerError(cmp.Or(startErr, endErr, stableErr, timeErr)), err)
 		}
-		b := logBounds{start.Offset, stable.Offset, end.Offset, output.OptionalInt{N: found.Offset, OK: found.Timestamp >= 0}}
+		b := logBounds{
+			start.Offset, stable.Offset, end.Offset, output.OptionalInt{N: found.Offset, OK: found.Timestamp >= 0},
+		}
 		offset, note, err := b.newStartOffset(before)
 		if err != nil {
 			refused.Add(name, p, err)
@@ -260,8 +281,8 @@ func (p TrimPlan) Apply(ctx context.Context, c *client.Flags) (TrimPlan, error) 
 	return p, err
 }
 
-// deleteRecords sends DeleteRecords for the trims not executed yet. It includes trims that delete nothing, because a successful
-// response then confirms that an earlier, timed-out trim has completed.
+// deleteRecords sends DeleteRecords for the trims not executed yet. It includes trims that delete nothing, because a
+// successful response then confirms that an earlier, timed-out trim has completed.
 func deleteRecords(ctx context.Context, adm *kadm.Client, name string, cuts []PartitionTrim) error {
 	var offsets kadm.Offsets
 	for _, c := range cuts {
@@ -279,7 +300,8 @@ func deleteRecords(ctx context.Context, adm *kadm.Client, name string, cuts []Pa
 		case errors.Is(a.Err, kerr.PolicyViolation):
 			return explainRefusedTrim(ctx, adm, name)
 		case errors.Is(a.Err, kerr.RequestTimedOut):
-			failed.Add(name, c.Partition, client.KafkaErrorf(kerr.RequestTimedOut, "not every replica has confirmed the new start; see `strandline cluster status`, and trim again"))
+			failed.Add(name, c.Partition, client.KafkaErrorf(kerr.RequestTimedOut,
+				"not every replica has confirmed the new start; see `strandline cluster status`, and trim again"))
 		case client.IsAuthorizationError(a.Err):
 			return client.KafkaErrorf(kerr.TopicAuthorizationFailed, "a trim needs Delete on topic %s", name)
 		case a.Err != nil:

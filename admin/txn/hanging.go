@@ -24,7 +24,9 @@ type OpenTxn struct {
 func (t OpenTxn) Hanging() bool { return !t.Owner.Topics.Lookup(t.Topic, t.Partition) }
 
 // ProducersWithOpenTxns returns the producers that have a transaction open on the partitions.
-func ProducersWithOpenTxns(ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet) (open []kadm.DescribedProducer, err error) {
+func ProducersWithOpenTxns(
+	ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet,
+) (open []kadm.DescribedProducer, err error) {
 	if len(partitions) == 0 {
 		return nil, nil
 	}
@@ -38,11 +40,14 @@ func ProducersWithOpenTxns(ctx context.Context, conn *client.Connection, partiti
 			failed.Add(p.Topic, p.Partition, p.Err)
 		}
 	}
-	return slices.DeleteFunc(described.SortedProducers(), func(p kadm.DescribedProducer) bool { return p.CurrentTxnStartOffset < 0 }), failed.Err()
+	return slices.DeleteFunc(described.SortedProducers(), func(p kadm.DescribedProducer) bool {
+		return p.CurrentTxnStartOffset < 0
+	}), failed.Err()
 }
 
-// openTxns returns the open transactions on the partitions, with their coordinators' state. It checks the partitions both before
-// and after querying the coordinators, so that a transaction that ends in between is not mistaken for hanging.
+// openTxns returns the open transactions on the partitions, with their coordinators' state. It checks the partitions
+// both before and after querying the coordinators, so that a transaction that ends in between is not mistaken for
+// hanging.
 func openTxns(ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet) (open []OpenTxn, err error) {
 	before, err := ProducersWithOpenTxns(ctx, conn, partitions)
 	if err != nil || len(before) == 0 {
@@ -91,7 +96,10 @@ func (f PartitionFilter) OpenTxns(ctx context.Context, conn *client.Connection) 
 		return nil, err
 	}
 	if f.Leader >= 0 && !slices.Contains(meta.Brokers.NodeIDs(), f.Leader) {
-		return nil, &client.ExplainedError{Err: fmt.Errorf("%s: broker %d is not running; see `strandline cluster status`", kerr.BrokerNotAvailable.Message, f.Leader)}
+		return nil, &client.ExplainedError{
+			Err: fmt.Errorf("%s: broker %d is not running; see `strandline cluster status`",
+				kerr.BrokerNotAvailable.Message, f.Leader),
+		}
 	}
 	if f.Topic != "" {
 		t, err := client.TopicByName(meta.Topics, f.Topic)
@@ -112,7 +120,11 @@ func (f PartitionFilter) OpenTxns(ctx context.Context, conn *client.Connection) 
 		}
 		chosen.Add(p.Topic, p.Partition)
 		if p.Leader < 0 {
-			err = &client.KafkaError{Kafka: kerr.LeaderNotAvailable, Sentence: fmt.Sprintf("topic %s partition %d has no leader; see `strandline cluster status`", p.Topic, p.Partition)}
+			err = &client.KafkaError{
+				Kafka: kerr.LeaderNotAvailable,
+				Sentence: fmt.Sprintf("topic %s partition %d has no leader; see `strandline cluster status`",
+					p.Topic, p.Partition),
+			}
 		}
 	})
 	if err != nil {
@@ -134,7 +146,8 @@ type HangingTxn struct {
 
 // AbortArgs returns the command that aborts the transaction, without the program's name.
 func (h HangingTxn) AbortArgs() string {
-	return fmt.Sprintf("txn abort --topic %s --partition %d --start-offset %d", output.ShellQuote(h.Topic), h.Partition, h.StartOffset)
+	return fmt.Sprintf("txn abort --topic %s --partition %d --start-offset %d",
+		output.ShellQuote(h.Topic), h.Partition, h.StartOffset)
 }
 
 // FindHanging searches all partitions for hanging transactions.

@@ -42,7 +42,8 @@ func RowOf(d kadm.DescribedTransaction) Row {
 		Partitions:    []TopicPartition{},
 	}
 	if d.StartTimestamp >= 0 && slices.Contains(OpenStates, d.State) {
-		row.StartTimeMs, row.DurationMs = output.IntOf(d.StartTimestamp), output.IntOf(max(0, time.Now().UnixMilli()-d.StartTimestamp))
+		row.StartTimeMs, row.DurationMs = output.IntOf(d.StartTimestamp),
+			output.IntOf(max(0, time.Now().UnixMilli()-d.StartTimestamp))
 	}
 	for _, t := range d.Topics.Sorted() {
 		for _, p := range t.Partitions {
@@ -52,8 +53,8 @@ func RowOf(d kadm.DescribedTransaction) Row {
 	return row
 }
 
-// ListOpen returns the open transactions known to the coordinators. On error, it still returns the results of the coordinators
-// that responded.
+// ListOpen returns the open transactions known to the coordinators. On error, it still returns the results of the
+// coordinators that responded.
 func ListOpen(ctx context.Context, c *client.Flags) ([]Row, error) {
 	filter := kmsg.NewListTransactionsRequest()
 	filter.StateFilters = OpenStates

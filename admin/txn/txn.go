@@ -35,7 +35,9 @@ var (
 
 // WithCoordinatorRetries is WithConn for transaction coordinators. It repeats do while a coordinator
 // is loading or a transaction is changing its state.
-func WithCoordinatorRetries(ctx context.Context, c *client.Flags, do func(context.Context, *client.Connection) error) error {
+func WithCoordinatorRetries(
+	ctx context.Context, c *client.Flags, do func(context.Context, *client.Connection) error,
+) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		var last error
 		for {
@@ -43,7 +45,8 @@ func WithCoordinatorRetries(ctx context.Context, c *client.Flags, do func(contex
 			if err != nil && ctx.Err() != nil {
 				return cmp.Or(last, err)
 			}
-			passing := errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.ConcurrentTransactions)
+			passing := errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator) ||
+				errors.Is(err, kerr.ConcurrentTransactions)
 			last = err
 			if !passing || !client.Pause(ctx, client.RetryPause/2) {
 				return err
@@ -55,8 +58,8 @@ func WithCoordinatorRetries(ctx context.Context, c *client.Flags, do func(contex
 // leadership is a partition's leader with its leader epoch.
 type leadership struct{ leader, epoch int32 }
 
-// txnCoordinators returns the leader of each __transaction_state partition, or an empty map if that topic does not exist yet. It
-// uses Metadata because FindCoordinator would create the topic.
+// txnCoordinators returns the leader of each __transaction_state partition, or an empty map if that topic does not
+// exist yet. It uses Metadata because FindCoordinator would create the topic.
 func txnCoordinators(ctx context.Context, broker kmsg.Requestor) (map[int32]leadership, error) {
 	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(cluster.TransactionsTopic)}}}
 	resp, err := req.RequestWith(ctx, broker)
@@ -75,9 +78,11 @@ func txnCoordinators(ctx context.Context, broker kmsg.Requestor) (map[int32]lead
 	return leaderships, nil
 }
 
-// findTxns describes the transactional ids that match filter. A nil error guarantees that the result is complete: it covers every
-// partition of the transaction log.
-func findTxns(ctx context.Context, conn *client.Connection, filter kmsg.ListTransactionsRequest) (found []kadm.DescribedTransaction, failed error) {
+// findTxns describes the transactional ids that match filter. A nil error guarantees that the result is complete: it
+// covers every partition of the transaction log.
+func findTxns(
+	ctx context.Context, conn *client.Connection, filter kmsg.ListTransactionsRequest,
+) (found []kadm.DescribedTransaction, failed error) {
 	leaderships, err := txnCoordinators(ctx, conn)
 	if err != nil {
 		return nil, err
@@ -100,7 +105,8 @@ func findTxns(ctx context.Context, conn *client.Connection, filter kmsg.ListTran
 		for _, d := range described.Sorted() {
 			if d.Err == nil {
 				found = append(found, d)
-			} else if !errors.Is(d.Err, kerr.TransactionalIDNotFound) { // an id that is not found has expired since it was listed
+			} else if !errors.Is(d.Err, kerr.TransactionalIDNotFound) {
+				// an id that is not found has expired since it was listed
 				failed = cmp.Or(failed, WrapError(d.TxnID, d.Err))
 			}
 		}
@@ -109,17 +115,25 @@ func findTxns(ctx context.Context, conn *client.Connection, filter kmsg.ListTran
 }
 
 func noTxnCoordinatorError(partition int32) error {
-	return &client.ExplainedError{Err: fmt.Errorf("%s: partition %d of %s has no leader, so its transactions are unknown; see `strandline cluster status`",
-		kerr.CoordinatorNotAvailable.Message, partition, cluster.TransactionsTopic)}
+	return &client.ExplainedError{
+		Err: fmt.Errorf(
+			"%s: partition %d of %s has no leader, so its transactions are unknown; see `strandline cluster status`",
+			kerr.CoordinatorNotAvailable.Message, partition, cluster.TransactionsTopic),
+	}
 }
 
-// listTxnsOf lists the transactional ids of one coordinator. ListTransactions does not say which transaction log partitions it
-// covers, so the broker must report the expected leaders and epochs both before and after the request.
-func listTxnsOf(ctx context.Context, broker kmsg.Requestor, filter kmsg.ListTransactionsRequest, leaderships map[int32]leadership) (ids []string, err error) {
+// listTxnsOf lists the transactional ids of one coordinator. ListTransactions does not say which transaction log
+// partitions it covers, so the broker must report the expected leaders and epochs both before and after the request.
+func listTxnsOf(
+	ctx context.Context, broker kmsg.Requestor, filter kmsg.ListTransactionsRequest, leaderships map[int32]leadership,
+) (ids []string, err error) {
 	agrees := func() error {
 		own, err := txnCoordinators(ctx, broker)
 		if err == nil && !maps.Equal(own, leaderships) {
-			return &client.KafkaError{Kafka: kerr.NotCoordinator, Sentence: "transactions are moving to other coordinators; try again in a moment"}
+			return &client.KafkaError{
+				Kafka:    kerr.NotCoordinator,
+				Sentence: "transactions are moving to other coordinators; try again in a moment",
+			}
 		}
 		return err
 	}
@@ -133,7 +147,10 @@ func listTxnsOf(ctx context.Context, broker kmsg.Requestor, filter kmsg.ListTran
 	case resp.ErrorCode != 0:
 		return nil, fmt.Errorf("listing transactions: %w", kerr.ErrorForCode(resp.ErrorCode))
 	case resp.Version < 1 && filter.DurationFilterMillis >= 0, resp.Version < 2 && filter.TransactionalIDPattern != nil:
-		return nil, &client.KafkaError{Kafka: kerr.UnsupportedVersion, Sentence: "the broker is too old for this filter; leave out --older-than and --pattern"}
+		return nil, &client.KafkaError{
+			Kafka:    kerr.UnsupportedVersion,
+			Sentence: "the broker is too old for this filter; leave out --older-than and --pattern",
+		}
 	}
 	for _, t := range resp.TransactionStates {
 		ids = append(ids, t.TransactionalID)
@@ -163,7 +180,10 @@ func WrapError(id string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.TransactionalIDNotFound):
-		return &client.KafkaError{Kafka: kerr.TransactionalIDNotFound, Sentence: fmt.Sprintf("there is no transactional id %s; `strandline txn list` lists them", output.SafeName(id))}
+		return &client.KafkaError{
+			Kafka:    kerr.TransactionalIDNotFound,
+			Sentence: fmt.Sprintf("there is no transactional id %s; `strandline txn list` lists them", output.SafeName(id)),
+		}
 	}
 	return fmt.Errorf("transactional id %s: %w", output.SafeName(id), err)
 }

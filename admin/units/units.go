@@ -10,8 +10,8 @@ import (
 // Bytes formats a size with a binary unit, such as "1.5 GiB".
 func Bytes(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
 
-// Millis formats a duration in milliseconds using its two largest units, such as "6 days 23 h". It takes an int64 because Kafka's
-// settings can exceed the range of time.Duration.
+// Millis formats a duration in milliseconds using its two largest units, such as "6 days 23 h". It takes an int64
+// because Kafka's settings can exceed the range of time.Duration.
 func Millis(ms int64) string {
 	if ms < 1000 {
 		return fmt.Sprintf("%d ms", max(ms, 0))

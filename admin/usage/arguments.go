@@ -27,7 +27,8 @@ func (s *singleValueFlag) Set(text string) error {
 	return s.Value.Set(text)
 }
 
-// RejectConflictingRepeats makes the flags reject a second, different value. The flag library would let the last value win.
+// RejectConflictingRepeats makes the flags reject a second, different value. The flag library would let the last value
+// win.
 func RejectConflictingRepeats(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		f := flags.Lookup(name)
@@ -69,7 +70,8 @@ func MatchChoices(flag string, values, choices []string) (found []string, err er
 func ExactArgs(n int, argsDescription string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != n {
-			return Errorf("want %s, as in `%s`; got %s", argsDescription, cmd.UseLine(), output.Pluralize(int64(len(args)), "argument"))
+			return Errorf("want %s, as in `%s`; got %s",
+				argsDescription, cmd.UseLine(), output.Pluralize(int64(len(args)), "argument"))
 		}
 		return nil
 	}
@@ -77,7 +79,8 @@ func ExactArgs(n int, argsDescription string) cobra.PositionalArgs {
 
 // SetFlagCompletions sets the values that shell completion offers for a flag.
 func SetFlagCompletions(cmd *cobra.Command, flag string, values ...string) {
-	cobra.CheckErr(cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)))
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc(flag,
+		cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)))
 }
 
 var escapePattern = regexp.MustCompile(`\\([tnr\\]|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|[0-3][0-7]{2}|0)`)

@@ -46,7 +46,9 @@ func FlagError(err error) error {
 // closestMatch returns the candidate that a mistyped or shortened word probably means, or
 // "" if there is none.
 func closestMatch(word string, candidates []string) string {
-	if i := slices.IndexFunc(candidates, func(c string) bool { return len(word) > 2 && strings.HasPrefix(c, word) }); i >= 0 {
+	if i := slices.IndexFunc(candidates, func(c string) bool {
+		return len(word) > 2 && strings.HasPrefix(c, word)
+	}); i >= 0 {
 		return candidates[i]
 	}
 	return config.NearestOf(word, candidates)
@@ -78,7 +80,8 @@ func unknownCommand(parent *cobra.Command, name string) error {
 	} else if near := closestMatch(name, names); near != "" {
 		hint = " (did you mean `" + parent.CommandPath() + " " + near + "`?)"
 	}
-	return Errorf("unknown command %q for `%s`%s; `%s --help` lists them", name, parent.CommandPath(), hint, parent.CommandPath())
+	return Errorf("unknown command %q for `%s`%s; `%s --help` lists them",
+		name, parent.CommandPath(), hint, parent.CommandPath())
 }
 
 // kafkaFlags maps flags of Apache Kafka's tools and of rpk to their equivalents here.
@@ -101,7 +104,8 @@ var kafkaFlags = map[string]string{
 	"topic-config":             "config",
 }
 
-// ExplainFlagError turns a flag error into a usage error with a hint. Root commands pass it to cobra's SetFlagErrorFunc.
+// ExplainFlagError turns a flag error into a usage error with a hint. Root commands pass it to cobra's
+// SetFlagErrorFunc.
 func ExplainFlagError(cmd *cobra.Command, err error) error {
 	if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 { // the flag was meant for a subcommand that does not exist
 		return unknownCommand(cmd, cmd.Flags().Arg(0))

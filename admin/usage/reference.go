@@ -16,7 +16,8 @@ const referenceColumns = 120
 func Reference(cmd *cobra.Command) string {
 	var b strings.Builder
 	path := cmd.CommandPath()
-	fmt.Fprintf(&b, "\n%s %s\n\n```text\n%s\n", strings.Repeat("#", len(strings.Fields(path))), path, strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)))
+	fmt.Fprintf(&b, "\n%s %s\n\n```text\n%s\n",
+		strings.Repeat("#", len(strings.Fields(path))), path, strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)))
 	section := func(title, text string) {
 		if strings.TrimSpace(text) != "" {
 			fmt.Fprintf(&b, "\n%s:\n%s\n", title, strings.TrimRight(text, "\n"))

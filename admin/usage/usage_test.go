@@ -26,7 +26,10 @@ func TestAges(t *testing.T) {
 		require.NoError(t, err, in)
 		require.Equal(t, want, got, in)
 	}
-	for _, in := range []string{"", "7", "-1h", "-1d", "d", "P", "PT", "P1DT", "P1H", "P1Y", "PT-1H", "yesterday", "200000d", "P200000D", "PT99999999999999999999H", "P106751DT99H"} {
+	for _, in := range []string{
+		"", "7", "-1h", "-1d", "d", "P", "PT", "P1DT", "P1H", "P1Y", "PT-1H", "yesterday", "200000d", "P200000D",
+		"PT99999999999999999999H", "P106751DT99H",
+	} {
 		_, err := ParseAge(in)
 		require.ErrorIs(t, err, errAge, in)
 	}
@@ -59,7 +62,16 @@ func TestHiddenFlagsAreNotOffered(t *testing.T) {
 }
 
 func TestEscapes(t *testing.T) {
-	for in, want := range map[string]string{`\t`: "\t", `\\t`: `\t`, `\`: `\`, `\|`: `\|`, `\0`: "\x00", `\001`: "\x01", `a\x1fb`: "a\x1fb", `\u00a7`: "§"} {
+	for in, want := range map[string]string{
+		`\t`:     "\t",
+		`\\t`:    `\t`,
+		`\`:      `\`,
+		`\|`:     `\|`,
+		`\0`:     "\x00",
+		`\001`:   "\x01",
+		`a\x1fb`: "a\x1fb",
+		`\u00a7`: "§",
+	} {
 		require.Equal(t, want, Unescape(in), in)
 	}
 }

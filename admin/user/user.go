@@ -32,7 +32,9 @@ func List(ctx context.Context, c *client.Flags) (rows []Row, err error) {
 		for _, u := range resp.Results {
 			row := Row{User: u.User}
 			for _, info := range u.CredentialInfos {
-				row.Credentials = append(row.Credentials, credentialRow{access.Mechanism(info.Mechanism).String(), info.Iterations})
+				row.Credentials = append(row.Credentials, credentialRow{
+					access.Mechanism(info.Mechanism).String(), info.Iterations,
+				})
 			}
 			rows = append(rows, row)
 		}

@@ -52,10 +52,12 @@ type Config struct {
 	// Handlers are further paths, e.g. "/tier/status".
 	Handlers map[string]http.Handler
 	Logger   *slog.Logger
-	// Sockets, if set, returns a limit on open connections, which applies if it is below socketsMax. It must return at least 1.
+	// Sockets, if set, returns a limit on open connections, which applies if it is below socketsMax. It must return at
+	// least 1.
 	Sockets func() int
 
-	// Keys is the TLS key store for https addresses. If Keys or Token is set, requests need credentials, except health probes.
+	// Keys is the TLS key store for https addresses. If Keys or Token is set, requests need credentials, except health
+	// probes.
 	Keys  *keystore.Store
 	Token string
 	// Principals lists the accepted client certificate principals. If it is empty, every trusted certificate is accepted.
@@ -63,13 +65,13 @@ type Config struct {
 	// Hosts are the Host header values that a loopback listener accepts when neither Keys nor Token is set.
 	Hosts Hosts
 
-	// Console, if set, serves / and /console/. Its requests skip the token and certificate checks unless GuardConsole is set. It
-	// must limit its concurrent requests itself.
+	// Console, if set, serves / and /console/. Its requests skip the token and certificate checks unless GuardConsole is
+	// set. It must limit its concurrent requests itself.
 	Console      http.Handler
 	GuardConsole bool
 
-	// Only, if set, is the server's sole handler and replaces the admin and console routes. It must do its own authentication and
-	// limit its own concurrency.
+	// Only, if set, is the server's sole handler and replaces the admin and console routes. It must do its own
+	// authentication and limit its own concurrency.
 	Only http.Handler
 }
 

@@ -49,7 +49,9 @@ func TestPaths(t *testing.T) {
 		Ready:   func() Readiness { return ready },
 		Metrics: reg,
 		Handlers: map[string]http.Handler{
-			"/tier/status": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { WriteJSON(w, 200, map[string]int{"a": 1}) }),
+			"/tier/status": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				WriteJSON(w, 200, map[string]int{"a": 1})
+			}),
 		},
 		Profiles: http.HandlerFunc(pprof.Index),
 	})
@@ -91,10 +93,12 @@ func TestNotReadyBeforeAnybodySaysSo(t *testing.T) {
 
 func TestRequestsAreBounded(t *testing.T) {
 	entered, leave := make(chan struct{}, MaxConnections), make(chan struct{})
-	a := start(t, Config{Handlers: map[string]http.Handler{"/slow": http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		entered <- struct{}{}
-		<-leave
-	})}})
+	a := start(t, Config{
+		Handlers: map[string]http.Handler{"/slow": http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			entered <- struct{}{}
+			<-leave
+		})},
+	})
 	done := make(chan struct{})
 	for range MaxConnections {
 		go func() {
@@ -121,7 +125,10 @@ func TestRequestsAreBounded(t *testing.T) {
 
 func TestAddresses(t *testing.T) {
 	s := New(Config{})
-	for _, bad := range []string{"", "localhost:1", "https://localhost:1", "http://localhost", "http://localhost:1/x", "http://a b:1", "http://localhost:x"} {
+	for _, bad := range []string{
+		"", "localhost:1", "https://localhost:1", "http://localhost", "http://localhost:1/x", "http://a b:1",
+		"http://localhost:x",
+	} {
 		_, err := s.Listen(bad)
 		require.ErrorIs(t, err, ErrAddress, bad)
 	}

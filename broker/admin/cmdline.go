@@ -14,8 +14,8 @@ func serveCmdline(w http.ResponseWriter, _ *http.Request) {
 	_, _ = io.WriteString(w, strings.Join(redactValues(os.Args), "\x00"))
 }
 
-// redactValues hides the value of every key=value argument. No key is exempt, because any value may contain a secret, for example
-// inside a URL.
+// redactValues hides the value of every key=value argument. No key is exempt, because any value may contain a secret,
+// for example inside a URL.
 func redactValues(args []string) []string {
 	shown := make([]string, len(args))
 	for i, arg := range args {

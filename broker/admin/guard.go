@@ -10,8 +10,8 @@ import (
 
 func isHealthProbe(r *http.Request) bool { return r.URL.Path == "/livez" || r.URL.Path == "/readyz" }
 
-// requireCredentials rejects requests that have neither the bearer token nor a permitted client certificate, on every listener.
-// It has no effect unless a token or key store is configured. Health probes are exempt.
+// requireCredentials rejects requests that have neither the bearer token nor a permitted client certificate, on every
+// listener. It has no effect unless a token or key store is configured. Health probes are exempt.
 func requireCredentials(cfg Config, next http.Handler) http.Handler {
 	if !cfg.hasCredentials() {
 		return next

@@ -30,8 +30,8 @@ func AllowedHosts(b *config.Broker) Hosts {
 	return hosts
 }
 
-// Match reports whether a Host header is an IP address, localhost or one of the names in h. Rejecting other names prevents DNS
-// rebinding attacks, which cannot use an IP address.
+// Match reports whether a Host header is an IP address, localhost or one of the names in h. Rejecting other names
+// prevents DNS rebinding attacks, which cannot use an IP address.
 func (h Hosts) Match(header string) bool {
 	host := strings.TrimSuffix((&url.URL{Host: header}).Hostname(), ".")
 	if _, err := netip.ParseAddr(host); err == nil {
@@ -41,15 +41,16 @@ func (h Hosts) Match(header string) bool {
 	return host != "" && (same("localhost") || slices.ContainsFunc(h, same))
 }
 
-// checkHost rejects unknown Host headers on loopback listeners when no credentials are configured, to prevent DNS rebinding.
-// Health probes are exempt, as are requests without a Host header, which browsers never send.
+// checkHost rejects unknown Host headers on loopback listeners when no credentials are configured, to prevent DNS
+// rebinding. Health probes are exempt, as are requests without a Host header, which browsers never send.
 func checkHost(cfg Config, next http.Handler) http.Handler {
 	if cfg.hasCredentials() {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if ArrivedOnLoopback(r) && !isHealthProbe(r) && r.Host != "" && !cfg.Hosts.Match(r.Host) {
-			http.Error(w, "This node does not know this host name. Use its IP address, or add the name to console.hosts.", http.StatusForbidden)
+			http.Error(w, "This node does not know this host name. Use its IP address, or add the name to console.hosts.",
+				http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -28,7 +28,8 @@ func TestKnownHosts(t *testing.T) {
 		require.True(t, hosts.Match(host), host)
 	}
 	for _, host := range []string{
-		"", ".", ":9644", "other.example:9644", "localhost.other.example", "other.localhost", "127.0.0.1.other.example:9644", machine + ".other.example",
+		"", ".", ":9644", "other.example:9644", "localhost.other.example", "other.localhost",
+		"127.0.0.1.other.example:9644", machine + ".other.example",
 	} {
 		require.False(t, hosts.Match(host), host)
 	}
@@ -58,7 +59,9 @@ func TestHostIsCheckedOnEveryPathButTheProbes(t *testing.T) {
 	open := start(t, cfg)
 	cfg.Token = "secret"
 	guarded := start(t, cfg)
-	for _, path := range []string{"/", "/console/topics", "/metrics", "/tier/status", "/debug/pprof/", "/debug/pprof/cmdline", "/livez/../metrics"} {
+	for _, path := range []string{
+		"/", "/console/topics", "/metrics", "/tier/status", "/debug/pprof/", "/debug/pprof/cmdline", "/livez/../metrics",
+	} {
 		status, body := ask(open+path, "other.example:9644")
 		require.Equal(t, http.StatusForbidden, status, path)
 		require.Contains(t, body, "console.hosts")

@@ -12,8 +12,8 @@ import (
 // socketsMax bounds the open connections of all addresses together.
 const socketsMax = 1024
 
-// socketLimiter limits the number of open connections by closing old connections. It never makes a new connection wait, because
-// that connection may be a health probe.
+// socketLimiter limits the number of open connections by closing old connections. It never makes a new connection wait,
+// because that connection may be a health probe.
 type socketLimiter struct {
 	limit func() int
 
@@ -31,7 +31,8 @@ type socket struct {
 
 type socketKey struct{}
 
-// onAccept is the http.Server.ConnContext callback. It registers c, first closing older connections if the limit is reached.
+// onAccept is the http.Server.ConnContext callback. It registers c, first closing older connections if the limit is
+// reached.
 func (s *socketLimiter) onAccept(ctx context.Context, c net.Conn) context.Context {
 	limit := s.limit()
 	s.mu.Lock()

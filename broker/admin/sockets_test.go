@@ -95,7 +95,12 @@ func TestIdleConnectionsMakeRoomForProbes(t *testing.T) {
 	sample := httptest.NewTLSServer(nil)
 	sample.Close()
 	for scheme, keys := range map[string]*tls.Config{"http": nil, "https": {Certificates: sample.TLS.Certificates}} {
-		for kind, send := range map[string]string{"silent": "", "half a header": "GET /li", "half a body": halfBody, "answered": probe} {
+		for kind, send := range map[string]string{
+			"silent":        "",
+			"half a header": "GET /li",
+			"half a body":   halfBody,
+			"answered":      probe,
+		} {
 			t.Run(scheme+"/"+kind, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					connect := inMemory(t, Config{Sockets: func() int { return 3 }, Handlers: slowHandlers()}, keys)

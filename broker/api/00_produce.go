@@ -23,9 +23,10 @@ import (
 // produceState is one produce request and its response. It is reused, so that a
 // small request costs few allocations.
 //
-// Versions: v0-v2 carry legacy message sets; as in Kafka 4 they are advertised but refused, unless compat.legacy.clients is
-// set. v3-v8 use topic names and have no tagged fields. v8 reports per-record errors, v10 returns the current leader, v11 adds
-// TRANSACTION_ABORTABLE, v12 implicitly adds partitions to the transaction, and v13 uses topic ids.
+// Versions: v0-v2 carry legacy message sets; as in Kafka 4 they are advertised but refused, unless
+// compat.legacy.clients is set. v3-v8 use topic names and have no tagged fields. v8 reports per-record errors, v10
+// returns the current leader, v11 adds TRANSACTION_ABORTABLE, v12 implicitly adds partitions to the transaction, and
+// v13 uses topic ids.
 type produceState struct {
 	req         kmsg.ProduceRequest
 	resp        kmsg.ProduceResponse
@@ -133,7 +134,9 @@ func (p *produceState) partitionResult(at partitionAck) *kmsg.ProduceResponseTop
 
 // appendAllBatches appends the request's batches and fills the response. It returns the batches
 // that must wait for disk space, which includes those of blocked partitions.
-func (h *Handler) appendAllBatches(p *produceState, img *image.Image, diskFullPartitions map[cluster.TopicPartition]error) (held []batchAwaitingDiskSpace) {
+func (h *Handler) appendAllBatches(
+	p *produceState, img *image.Image, diskFullPartitions map[cluster.TopicPartition]error,
+) (held []batchAwaitingDiskSpace) {
 	var client traffic.Client
 	if p.inbound == nil {
 		client = h.trafficCounter(p.call, p.call.from.Zone)
@@ -175,7 +178,13 @@ func (h *Handler) appendAllBatches(p *produceState, img *image.Image, diskFullPa
 				}
 			}
 			if full != nil {
-				held = append(held, batchAwaitingDiskSpace{produce: p, at: at, topic: topic, records: bytes.Clone(records), cause: full})
+				held = append(held, batchAwaitingDiskSpace{
+					produce: p,
+					at:      at,
+					topic:   topic,
+					records: bytes.Clone(records),
+					cause:   full,
+				})
 			} else if at.ack != nil {
 				p.pendingAcks = append(p.pendingAcks, at)
 			}
@@ -188,13 +197,18 @@ func (h *Handler) appendAllBatches(p *produceState, img *image.Image, diskFullPa
 	return held
 }
 
-// appendToPartition appends records to one partition and fills in its response entry. If the disk is full, it returns the error
-// as diskFullErr and leaves the records and the entry unchanged.
-func (h *Handler) appendToPartition(p *produceState, topic *image.Topic, records []byte, at partitionAck) (_ PendingAck, diskFullErr error) {
+// appendToPartition appends records to one partition and fills in its response entry. If the disk is full, it returns
+// the error as diskFullErr and leaves the records and the entry unchanged.
+func (h *Handler) appendToPartition(
+	p *produceState, topic *image.Topic, records []byte, at partitionAck,
+) (_ PendingAck, diskFullErr error) {
 	result := p.partitionResult(at)
 	replica, code := h.replica(topic, result.Partition)
 	if code == codeKafkaStorageError {
-		if _, err := h.cfg.Replicas.Get(cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}); isDiskFullError(err) {
+		if _, err := h.cfg.Replicas.Get(cluster.TopicPartition{
+			Topic:     topic.ID,
+			Partition: result.Partition,
+		}); isDiskFullError(err) {
 			return nil, err
 		}
 	}
@@ -278,7 +292,8 @@ func (h *Handler) appendToPartition(p *produceState, topic *image.Topic, records
 	return ack, nil
 }
 
-// checkRecordFormat runs the checks that need no partition state, and reports whether records are a v0 or v1 message set.
+// checkRecordFormat runs the checks that need no partition state, and reports whether records are a v0 or v1 message
+// set.
 func (p *produceState) checkRecordFormat(records []byte) (legacyMessageSet bool, _ outcome) {
 	switch {
 	case p.inbound != nil && len(records) >= recordbatch.HeaderBytes: // the forwarding broker has checked the records
@@ -324,7 +339,8 @@ func checkSingleBatch(records []byte, version int16) outcome {
 	}
 	switch magic := records[magicBytePosition]; {
 	case magic < 2:
-		return errorOutcome(codeInvalidRecord, "Produce requests are only allowed to contain record batches with magic version 2")
+		return errorOutcome(codeInvalidRecord,
+			"Produce requests are only allowed to contain record batches with magic version 2")
 	case magic > 2:
 		return errorOutcome(codeCorruptMessage, "Invalid magic found in record: "+itoa(int(int8(magic))))
 	}
@@ -335,9 +351,11 @@ func checkSingleBatch(records []byte, version int16) outcome {
 	case err != nil:
 		return outcomeOf(err)
 	case len(rest) > 0:
-		return errorOutcome(codeInvalidRecord, "Produce requests are only allowed to contain exactly one record batch per partition")
+		return errorOutcome(codeInvalidRecord,
+			"Produce requests are only allowed to contain exactly one record batch per partition")
 	case version < 7 && batch.Compression() == recordbatch.Zstd:
-		return errorOutcome(codeUnsupportedCompressionType, "Produce requests before version 7 are not allowed to use ZStandard compression")
+		return errorOutcome(codeUnsupportedCompressionType,
+			"Produce requests before version 7 are not allowed to use ZStandard compression")
 	}
 	return outcome{}
 }
@@ -372,7 +390,8 @@ func (h *Handler) logFailedProduce(err error) {
 		return
 	}
 	if minute := time.Now().Unix() / 60; h.badBatchMinute.Swap(minute) != minute {
-		h.cfg.Logger.Warn("refused a malformed batch; check the producer's compression library (logged once a minute)", "error", err)
+		h.cfg.Logger.Warn("refused a malformed batch; check the producer's compression library (logged once a minute)",
+			"error", err)
 	}
 }
 

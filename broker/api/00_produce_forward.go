@@ -27,11 +27,12 @@ type outboundProduce struct {
 
 // shouldForward reports whether a batch goes through the forwarder of bucket topics.
 func (p *produceState) shouldForward(img *image.Image, topic *image.Topic, index int32) bool {
-	return p.inbound == nil && p.h.cfg.Forwarder != nil && forward.ShouldForward(img, topic, index, cluster.BrokerID(p.h.cfg.Broker.NodeID))
+	return p.inbound == nil && p.h.cfg.Forwarder != nil &&
+		forward.ShouldForward(img, topic, index, cluster.BrokerID(p.h.cfg.Broker.NodeID))
 }
 
-// prepareForward validates a batch on this broker's replica and queues it for forwarding. Validating here charges the work to
-// the client's quota, and lets the leader append exactly the bytes that were written to the object store.
+// prepareForward validates a batch on this broker's replica and queues it for forwarding. Validating here charges the
+// work to the client's quota, and lets the leader append exactly the bytes that were written to the object store.
 func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, records []byte, diskFullErr error) {
 	result := p.partitionResult(at)
 	replica, code := p.h.replica(topic, result.Partition)
@@ -49,16 +50,20 @@ func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, recor
 	if out.code != codeNone || len(records) == 0 {
 		return
 	}
-	prepared, err := hosted.Prepare(partition.AppendRequest{Records: records, MessageSet: set, Origin: partition.FromClient})
+	prepared, err := hosted.Prepare(partition.AppendRequest{
+		Records:    records,
+		MessageSet: set,
+		Origin:     partition.FromClient,
+	})
 	if err != nil {
 		p.h.setProduceError(result, err)
 		return
 	}
 	p.h.cfg.Conversions.add(conversionFromLegacyFormat, prepared.Upgraded)
 	p.h.cfg.Conversions.add(conversionCodec, prepared.Recompressed)
-	// Under transaction version 2, the leader need not check for a transaction marker written since the batch arrived. The
-	// producer epoch already fences batches of a finished transaction, and a valid batch of the next transaction may arrive
-	// before the previous transaction's marker.
+	// Under transaction version 2, the leader need not check for a transaction marker written since the batch arrived.
+	// The producer epoch already fences batches of a finished transaction, and a valid batch of the next transaction may
+	// arrive before the previous transaction's marker.
 	if p.req.Version >= produceAddsPartitionsVersion {
 		prepared.Arrival.End = cluster.NoOffset
 	}
@@ -70,7 +75,8 @@ func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, recor
 	})
 }
 
-// submitForward passes the outbound batches to the forwarder. It blocks the connection while the forwarder's buffer is full.
+// submitForward passes the outbound batches to the forwarder. It blocks the connection while the forwarder's buffer is
+// full.
 func (p *produceState) submitForward(ctx context.Context) (err error) {
 	if len(p.outbound.batches) == 0 {
 		if p.call.forwardStream != nil {
@@ -89,7 +95,8 @@ func (p *produceState) submitForward(ctx context.Context) (err error) {
 	if p.outbound.pending, err = p.call.forwardStream.Submit(w, p.requestSize()); err != nil {
 		return err
 	}
-	p.h.cfg.Traffic.CountLatencyBypass(&p.call.metered, p.call.ClientID, p.call.Principal, p.call.Remote, p.outbound.pending.LatencyBypassBytes())
+	p.h.cfg.Traffic.CountLatencyBypass(&p.call.metered, p.call.ClientID, p.call.Principal, p.call.Remote,
+		p.outbound.pending.LatencyBypassBytes())
 	p.failed = p.failed || (p.req.Acks == 0 && p.call.forwardStream.AcksZeroFailed())
 	return nil
 }
@@ -144,8 +151,8 @@ type inboundProduce struct {
 	batches  []forward.Batch
 }
 
-// topicOfBatch returns the topic of a forwarded batch, or an error code if the forwarding broker has left the ISR (forward B11). Such a write
-// may be so delayed that the client has already retried it and sent newer batches.
+// topicOfBatch returns the topic of a forwarded batch, or an error code if the forwarding broker has left the ISR
+// (forward B11). Such a write may be so delayed that the client has already retried it and sent newer batches.
 func (in *inboundProduce) topicOfBatch(img *image.Image, batch int) (*image.Topic, int16) {
 	if t, p, ok := img.Partition(in.batches[batch].TP); ok && slices.Contains(p.ISR, in.receiver) {
 		return t, codeNone
@@ -159,16 +166,22 @@ type forwardSession struct {
 	conn Conn
 }
 
-// NewSession returns a session that appends the writes forwarded by another broker. Like direct client writes, they go through
-// transaction verification and wait for disk space.
+// NewSession returns a session that appends the writes forwarded by another broker. Like direct client writes, they go
+// through transaction verification and wait for disk space.
 func (h *Handler) NewSession() forward.Session { return &forwardSession{h: h} }
 
-func (s *forwardSession) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
+func (s *forwardSession) Append(
+	ctx context.Context, receiver cluster.BrokerID, w forward.Write,
+) func() []forward.Result {
 	if s.conn.holds.waitWhileOverLimit(ctx) != nil {
 		return func() []forward.Result { return nil }
 	}
 	img := s.h.cfg.Cluster.Image()
-	p := &produceState{h: s.h, call: call{Conn: &s.conn, Request: wire.Request{Version: w.Version}}, inbound: &inboundProduce{receiver, w.Batches}}
+	p := &produceState{
+		h:       s.h,
+		call:    call{Conn: &s.conn, Request: wire.Request{Version: w.Version}},
+		inbound: &inboundProduce{receiver, w.Batches},
+	}
 	p.req = kmsg.ProduceRequest{
 		Version:       w.Version,
 		Acks:          w.Acks,
@@ -177,7 +190,10 @@ func (s *forwardSession) Append(ctx context.Context, receiver cluster.BrokerID, 
 		Topics:        make([]kmsg.ProduceRequestTopic, len(w.Batches)),
 	}
 	for i, b := range w.Batches {
-		p.req.Topics[i] = kmsg.ProduceRequestTopic{TopicID: b.TP.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: b.TP.Partition, Records: b.Records}}}
+		p.req.Topics[i] = kmsg.ProduceRequestTopic{
+			TopicID:    b.TP.Topic,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: b.TP.Partition, Records: b.Records}},
+		}
 		if t, ok := img.TopicByID(b.TP.Topic); ok {
 			p.req.Topics[i].Topic = t.Name
 		}

@@ -19,8 +19,9 @@ const (
 // refusalGaps tracks the gaps that retriable refusals have left in the sequence numbers of a connection's producer.
 //
 // If the cause of a refusal ends at once, the batches behind the refused one are out of order. Apache Kafka answers
-// OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then starts a new epoch, and sends the unacknowledged batches of all partitions
-// again under new sequence numbers. Those that a log already has are stored twice. After a retriable error it keeps its epoch.
+// OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then starts a new epoch, and sends the unacknowledged batches of all
+// partitions again under new sequence numbers. Those that a log already has are stored twice. After a retriable error
+// it keeps its epoch.
 //
 // It has its own lock, because deferred responses use it too. The zero value is empty.
 type refusalGaps struct {
@@ -40,8 +41,8 @@ func producedPartitionOf(t *kmsg.ProduceResponseTopic, result *kmsg.ProduceRespo
 	return producedPartition{strings.Clone(t.Topic), t.TopicID, result.Partition}
 }
 
-// explain notes a retriable refusal. If an earlier one explains why a batch is out of order, it makes that error retriable.
-// A gap with another cause is reported after batchesBehindMax retries at most.
+// explain notes a retriable refusal. If an earlier one explains why a batch is out of order, it makes that error
+// retriable. A gap with another cause is reported after batchesBehindMax retries at most.
 func (g *refusalGaps) explain(t *kmsg.ProduceResponseTopic, result *kmsg.ProduceResponseTopicPartition) {
 	switch result.ErrorCode {
 	case codeNotLeaderOrFollower, codeNotEnoughReplicas, codeKafkaStorageError:

@@ -25,9 +25,9 @@ const (
 	diskFullHoldMax = 25 * time.Second
 	// diskFullRetryInterval is how often batches that wait for disk space are retried.
 	diskFullRetryInterval = 50 * time.Millisecond
-	// diskFullRefusalWindow is the period after a disk-full refusal in which a connection refuses further batches instead of
-	// holding them. Those batches were sent before the client saw the refusal, and must not overtake its retry. The period is
-	// shorter than the clients' retry back-off.
+	// diskFullRefusalWindow is the period after a disk-full refusal in which a connection refuses further batches instead
+	// of holding them. Those batches were sent before the client saw the refusal, and must not overtake its retry. The
+	// period is shorter than the clients' retry back-off.
 	diskFullRefusalWindow = 50 * time.Millisecond
 	// diskFullQueueBytesMax is how many bytes may wait for disk space before their connection stops reading.
 	diskFullQueueBytesMax = 4 << 20
@@ -64,8 +64,8 @@ func (p *produceState) queueForDiskSpace(held []batchAwaitingDiskSpace) {
 	}
 }
 
-// diskFullQueue holds a connection's batches that wait for disk space, in arrival order. While a request has a batch in the
-// queue, mu guards that request's response and pendingAcks.
+// diskFullQueue holds a connection's batches that wait for disk space, in arrival order. While a request has a batch in
+// the queue, mu guards that request's response and pendingAcks.
 type diskFullQueue struct {
 	mu      disk.Mutex
 	h       *Handler
@@ -142,15 +142,16 @@ func (q *diskFullQueue) retryAppends() map[cluster.TopicPartition]error {
 	return blocked
 }
 
-// hasBatchOf reports whether a batch of p is waiting for disk space. p must be the connection's oldest unanswered request.
+// hasBatchOf reports whether a batch of p is waiting for disk space. p must be the connection's oldest unanswered
+// request.
 func (q *diskFullQueue) hasBatchOf(p *produceState) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.batches) > 0 && q.batches[0].produce == p
 }
 
-// refuseAll fails every batch that waits for disk space. Failing only some would let the rest be appended ahead of the client's
-// retries.
+// refuseAll fails every batch that waits for disk space. Failing only some would let the rest be appended ahead of the
+// client's retries.
 func (q *diskFullQueue) refuseAll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -188,11 +189,12 @@ func (p *produceState) awaitDiskSpace(ctx context.Context) {
 	}
 }
 
-// RequestArrived is called before a new request waits for the connection's earlier requests. If the request can free disk
-// space, RequestArrived fails all batches that are waiting for disk space, so that they do not block it.
+// RequestArrived is called before a new request waits for the connection's earlier requests. If the request can free
+// disk space, RequestArrived fails all batches that are waiting for disk space, so that they do not block it.
 func (c *Conn) RequestArrived(apiKey int16) {
 	switch apiKey {
-	case wire.KeyDeleteRecords, wire.KeyDeleteTopics, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs, wire.KeyAlterReplicaLogDirs:
+	case wire.KeyDeleteRecords, wire.KeyDeleteTopics, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs,
+		wire.KeyAlterReplicaLogDirs:
 		c.holds.refuseAll()
 	}
 }

@@ -23,7 +23,8 @@ func (p *produceState) respond(out *wire.Out) {
 			switch {
 			case result.ErrorCode == codeKafkaStorageError && q.Version < 4:
 				result.ErrorCode = codeNotLeaderOrFollower // older clients would not retry the original error
-			case q.Version >= 10 && (result.ErrorCode == codeNotLeaderOrFollower || result.ErrorCode == codeFencedLeaderEpoch):
+			case q.Version >= 10 &&
+				(result.ErrorCode == codeNotLeaderOrFollower || result.ErrorCode == codeFencedLeaderEpoch):
 				p.addLeaderHint(t, result)
 			}
 		}
@@ -71,7 +72,8 @@ func (p *produceState) timeout() time.Duration {
 	return time.Duration(max(p.req.TimeoutMillis, 0)) * time.Millisecond
 }
 
-// Complete waits until every append satisfies the request's acks setting or the request times out, then writes the response.
+// Complete waits until every append satisfies the request's acks setting or the request times out, then writes the
+// response.
 func (p *produceState) Complete(ctx context.Context, out *wire.Out) error {
 	defer p.returnToPool()
 	if err := p.awaitResults(ctx); err != nil {
@@ -146,8 +148,8 @@ func (p *produceState) awaitAcks(ctx context.Context) error {
 	return nil
 }
 
-// mayHaveLostLeadership reports whether this broker may no longer lead w's partition. An isolated broker never hears of a new
-// leader, so without this check the client would wait for the full request timeout.
+// mayHaveLostLeadership reports whether this broker may no longer lead w's partition. An isolated broker never hears of
+// a new leader, so without this check the client would wait for the full request timeout.
 func (p *produceState) mayHaveLostLeadership(w partitionAck) bool {
 	to := &p.resp.Topics[w.topic]
 	topic, code := lookUpTopic(p.h.cfg.Cluster.Image(), p.call.Version >= 13, to.Topic, to.TopicID)

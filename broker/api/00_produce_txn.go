@@ -94,7 +94,8 @@ func (p *produceState) collectTxnBatches(img *image.Image) (batches []*txnBatch)
 		}
 		for j := range from.Partitions {
 			index, records := from.Partitions[j].Partition, recordbatch.Batch(from.Partitions[j].Records)
-			if checkSingleBatch(records, p.req.Version).code != codeNone || !records.IsTransactional() || p.shouldForward(img, topic, index) {
+			if checkSingleBatch(records, p.req.Version).code != codeNone || !records.IsTransactional() ||
+				p.shouldForward(img, topic, index) {
 				continue
 			}
 			b := &txnBatch{
@@ -117,7 +118,8 @@ func (h *Handler) checkTxnBatches(batches []*txnBatch) outcome {
 	first := batches[0].write
 	for _, b := range batches {
 		if w := b.write; w.ProducerID < 0 || w.ProducerID != first.ProducerID || w.ProducerEpoch != first.ProducerEpoch {
-			return errorOutcome(codeInvalidProducerIDMapping, "The transactional batches of a request need one producer id and epoch")
+			return errorOutcome(codeInvalidProducerIDMapping,
+				"The transactional batches of a request need one producer id and epoch")
 		}
 	}
 	return h.requireTransactions()
@@ -142,14 +144,16 @@ func (h *Handler) beginVerification(b *txnBatch) {
 	})
 }
 
-// txnVerificationOutcome maps the transaction coordinator's verification error to an error valid in this Produce version.
+// txnVerificationOutcome maps the transaction coordinator's verification error to an error valid in this Produce
+// version.
 func txnVerificationOutcome(err error, version int16) outcome {
 	switch {
 	case errors.Is(err, txn.ErrProducerFenced):
 		return errorOutcome(codeInvalidProducerEpoch, messageOf(err))
 	case errors.Is(err, txn.ErrInvalidState), errors.Is(err, txn.ErrAbortable) && version < produceAbortableVersion:
 		return errorOutcome(codeInvalidTxnState, "Partition was not added to the transaction")
-	case errors.Is(err, txn.ErrConcurrent) && version < produceAddsPartitionsVersion, errors.Is(err, txn.ErrCoordinatorNotAvailable):
+	case errors.Is(err, txn.ErrConcurrent) && version < produceAddsPartitionsVersion,
+		errors.Is(err, txn.ErrCoordinatorNotAvailable):
 		// Every client retries this code, and none refreshes its metadata first.
 		return errorOutcome(codeNotEnoughReplicas, "The transaction cannot be verified yet: "+messageOf(err))
 	}
@@ -161,7 +165,8 @@ func (p *produceState) txnGuard(topic *image.Topic, index int32) (producerstate.
 	if b := p.txn[cluster.TopicPartition{Topic: topic.ID, Partition: index}]; b != nil {
 		return b.guard, b.refusal
 	}
-	return producerstate.VerificationGuard{}, errorOutcome(codeTxnIDAuthorizationFailed, "A transactional batch needs a transactional id in its request")
+	return producerstate.VerificationGuard{}, errorOutcome(codeTxnIDAuthorizationFailed,
+		"A transactional batch needs a transactional id in its request")
 }
 
 // withLeaderReplica runs fn on a replica that this broker leads, or is about to lead.

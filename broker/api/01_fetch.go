@@ -25,9 +25,9 @@ const remoteCacheWait = 10 * time.Millisecond
 
 // fetchState is one fetch request in progress. It is pooled.
 //
-// Versions: v4-v12 use topic names, and v13 and later topic ids. v5 adds the log start offset, v7 sessions, v9 leader epochs,
-// v11 racks, and v12 tagged fields and diverging epochs. v15 moves the replica id into a tagged field, and v16 returns the
-// current leader to a client that asked the wrong broker.
+// Versions: v4-v12 use topic names, and v13 and later topic ids. v5 adds the log start offset, v7 sessions, v9 leader
+// epochs, v11 racks, and v12 tagged fields and diverging epochs. v15 moves the replica id into a tagged field, and v16
+// returns the current leader to a client that asked the wrong broker.
 type fetchState struct {
 	h                 *Handler
 	call              call
@@ -149,7 +149,9 @@ func (f *fetchState) prepare() {
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	f.deadline = time.Now().Add(time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond)
 	if f.session.incremental {
-		f.session.handle.EachPartition(f.resetPartitions, func(p *fetchsession.CachedPartition) { f.addSessionPartition(p, replica) })
+		f.session.handle.EachPartition(f.resetPartitions, func(p *fetchsession.CachedPartition) {
+			f.addSessionPartition(p, replica)
+		})
 		return
 	}
 	f.resetPartitions(requestedPartitionCount(req))
@@ -185,7 +187,9 @@ func requestedPartitionCount(req *kmsg.FetchRequest) int {
 	return n
 }
 
-func (f *fetchState) partitionRequest(t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition) fetchsession.PartitionRequest {
+func (f *fetchState) partitionRequest(
+	t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicPartition,
+) fetchsession.PartitionRequest {
 	a := fetchsession.PartitionRequest{
 		Key:                fetchsession.Key{Name: t.Topic, Partition: p.Partition},
 		Offset:             cluster.Offset(p.FetchOffset),
@@ -199,7 +203,9 @@ func (f *fetchState) partitionRequest(t *kmsg.FetchRequestTopic, p *kmsg.FetchRe
 	return a
 }
 
-func (f *fetchState) addPartition(a *fetchsession.PartitionRequest, replica cluster.BrokerID, topic *image.Topic, code int16) {
+func (f *fetchState) addPartition(
+	a *fetchsession.PartitionRequest, replica cluster.BrokerID, topic *image.Topic, code int16,
+) {
 	f.parts = append(f.parts, fetchPartition{
 		key:      a.Key,
 		maxBytes: max(int(a.MaxBytes), 0),
@@ -299,8 +305,9 @@ func (f *fetchState) canRespond(now time.Time) bool {
 	return !f.mayGetMoreData()
 }
 
-// hasEnough reports whether the records read so far are worth a response (A6). min_bytes asks to wait for records that do not
-// exist yet, so it does not hold back a consumer that is behind. A response without records would only be asked for again.
+// hasEnough reports whether the records read so far are worth a response (A6). min_bytes asks to wait for records that
+// do not exist yet, so it does not hold back a consumer that is behind. A response without records would only be asked
+// for again.
 func (f *fetchState) hasEnough() bool {
 	return f.bytes >= f.minBytes || (f.bytes > 0 && f.leavesRecordsOut())
 }
@@ -474,7 +481,8 @@ func (f *fetchState) mergeRemoteResult(p *fetchPartition, result partition.ReadR
 	case err == nil:
 		p.result = result
 		f.bytes += result.Bytes
-	case errors.Is(err, partition.ErrRemoteTimeout), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, partition.ErrRemoteTimeout), errors.Is(err, context.Canceled),
+		errors.Is(err, context.DeadlineExceeded):
 	default:
 		p.code = f.readErrorCode(p, err)
 		f.failed = true
@@ -501,8 +509,9 @@ func (f *fetchState) trimToMaxBytes() {
 	}
 }
 
-// rereadLocal reads the local partitions again after the remote reads, for which byte budget was reserved, returned nothing.
-// Otherwise a slow object store could keep a local batch that exceeds the remaining budget from ever being returned.
+// rereadLocal reads the local partitions again after the remote reads, for which byte budget was reserved, returned
+// nothing. Otherwise a slow object store could keep a local batch that exceeds the remaining budget from ever being
+// returned.
 func (f *fetchState) rereadLocal() {
 	for i := range f.parts {
 		p := &f.parts[i]

@@ -9,9 +9,9 @@ import (
 	"strandline/internal/ratelimit"
 )
 
-// remoteFetchRateReservation is a connection's place in the wait queue of Config.RemoteFetchLimit. It is kept across fetches until
-// remote data is served. Otherwise a consumer whose fetches return early with local data would never reach the head of the
-// queue. It needs no lock: only Complete uses it, for one request of a connection at a time.
+// remoteFetchRateReservation is a connection's place in the wait queue of Config.RemoteFetchLimit. It is kept across
+// fetches until remote data is served. Otherwise a consumer whose fetches return early with local data would never
+// reach the head of the queue. It needs no lock: only Complete uses it, for one request of a connection at a time.
 type remoteFetchRateReservation struct {
 	turn *ratelimit.Turn
 	stop func() bool // cancels the callback that drops the reservation when the connection closes
@@ -46,8 +46,9 @@ func (f *fetchState) readRemoteRateLimited(ctx context.Context) (readAllowed <-c
 	return nil
 }
 
-// capRemoteBudgets reduces the byte budgets of the remote reads so that they sum to at most totalBytes. It starts at a random
-// partition to avoid starvation. That partition may always return one batch, even if the batch exceeds totalBytes.
+// capRemoteBudgets reduces the byte budgets of the remote reads so that they sum to at most totalBytes. It starts at a
+// random partition to avoid starvation. That partition may always return one batch, even if the batch exceeds
+// totalBytes.
 func (f *fetchState) capRemoteBudgets(totalBytes int) {
 	var remote []*partition.ReadRequest
 	for i := range f.parts {

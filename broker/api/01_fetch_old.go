@@ -19,8 +19,8 @@ import (
 	"strandline/internal/disk"
 )
 
-// Memory limits for down-converting records for Fetch v0-v1 (message format v0) and v2-v3 (format v1): per response, and in
-// total for all responses being built or sent.
+// Memory limits for down-converting records for Fetch v0-v1 (message format v0) and v2-v3 (format v1): per response,
+// and in total for all responses being built or sent.
 const (
 	convertedResponseBytesMax = 8 << 20
 	convertedTotalBytesMax    = 64 << 20
@@ -148,7 +148,9 @@ func (f *fetchState) dropAllRecords() {
 
 // downConvertPartition converts up to maxBytes of one partition's batches. If the old formats can represent none of the
 // records, as with transaction markers, it reads further batches, because an old client cannot skip them itself.
-func (f *fetchState) downConvertPartition(ctx context.Context, t *downConvertBuffers, p *fetchPartition, maxBytes int) ([]byte, error) {
+func (f *fetchState) downConvertPartition(
+	ctx context.Context, t *downConvertBuffers, p *fetchPartition, maxBytes int,
+) ([]byte, error) {
 	magic, _ := f.legacyMessageFormat()
 	one := (f.req.Version < 3 && f.bytes < convertedResponseBytesMax) || f.bytes == 0
 	read := p.read
@@ -170,8 +172,16 @@ func (f *fetchState) downConvertPartition(ctx context.Context, t *downConvertBuf
 	}
 }
 
-// convert down-converts the batches in the regions. It sets dcb.stopped if they exceed maxBytes, or if a later one cannot be converted.
-func (dcb *downConvertBuffers) convert(regions []disk.Region, magic int8, from cluster.Offset, maxBytes int, minOneMessage bool, count *RecordConversionCounts) (messageSet []byte, err error) {
+// convert down-converts the batches in the regions. It sets dcb.stopped if they exceed maxBytes, or if a later one
+// cannot be converted.
+func (dcb *downConvertBuffers) convert(
+	regions []disk.Region,
+	magic int8,
+	from cluster.Offset,
+	maxBytes int,
+	minOneMessage bool,
+	count *RecordConversionCounts,
+) (messageSet []byte, err error) {
 	dcb.reader.Reset(&regionReader{regions: regions})
 	dcb.stopped = false
 	for !dcb.stopped {
@@ -183,7 +193,8 @@ func (dcb *downConvertBuffers) convert(regions []disk.Region, magic int8, from c
 			return messageSet, err
 		}
 		var done recordbatch.DowngradeResult
-		if messageSet, done, err = dcb.downgrader.Append(messageSet, b, magic, from, maxBytes-len(messageSet), minOneMessage && len(messageSet) == 0); err != nil {
+		if messageSet, done, err = dcb.downgrader.Append(messageSet, b, magic, from, maxBytes-len(messageSet),
+			minOneMessage && len(messageSet) == 0); err != nil {
 			if len(messageSet) > 0 {
 				dcb.stopped = true
 				return messageSet, nil // the next fetch reports the error

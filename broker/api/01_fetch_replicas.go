@@ -27,8 +27,9 @@ func replicaFetchRefusalCode(p *image.Partition, id cluster.BrokerID) int16 {
 	return codeClusterAuthorizationFailed
 }
 
-// redirectToRack reports whether the consumer is redirected to an in-sync replica in its rack (KIP-392), and if so discards the
-// records already read. A consumer that Metadata responses already route to its own zone is not redirected.
+// redirectToRack reports whether the consumer is redirected to an in-sync replica in its rack (KIP-392), and if so
+// discards the records already read. A consumer that Metadata responses already route to its own zone is not
+// redirected.
 func (f *fetchState) redirectToRack(p *fetchPartition) bool {
 	self, r := &f.h.cfg.Broker, &p.result
 	inOtherRack := f.req.Rack != "" && f.req.Rack != self.Rack
@@ -49,7 +50,11 @@ func (f *fetchState) redirectToRack(p *fetchPartition) bool {
 		}
 		if _, ok := endpointOn(b, f.call.Listener); ok {
 			r.Release()
-			*r = partition.ReadResult{HighWatermark: r.HighWatermark, LastStableOffset: r.LastStableOffset, LogStartOffset: r.LogStartOffset}
+			*r = partition.ReadResult{
+				HighWatermark:    r.HighWatermark,
+				LastStableOffset: r.LastStableOffset,
+				LogStartOffset:   r.LogStartOffset,
+			}
 			p.redirect = b
 			return true
 		}
@@ -74,10 +79,12 @@ func (p *fetchPartition) preferredReplica() cluster.BrokerID {
 	return p.redirect.ID
 }
 
-// markOutOfRange flags a partition for confirmOutOfRange when its fetch offset is past this log's end or diverges from the log.
-// The offset may be valid on a newer leader, in which case an error would wrongly reset the consumer's position.
+// markOutOfRange flags a partition for confirmOutOfRange when its fetch offset is past this log's end or diverges from
+// the log. The offset may be valid on a newer leader, in which case an error would wrongly reset the consumer's
+// position.
 func (f *fetchState) markOutOfRange(p *fetchPartition) {
-	if f.h.cfg.Leadership != nil && len(p.image.Replicas) > 1 && p.image.Leader == cluster.BrokerID(f.h.cfg.Broker.NodeID) {
+	if f.h.cfg.Leadership != nil && len(p.image.Replicas) > 1 &&
+		p.image.Leader == cluster.BrokerID(f.h.cfg.Broker.NodeID) {
 		p.needsConfirmation, f.needsConfirmation = true, true
 	}
 }

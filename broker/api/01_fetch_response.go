@@ -10,8 +10,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// writeResponse encodes the Fetch response by hand, because kmsg cannot encode records that are file regions. It takes ownership of
-// every region (A1).
+// writeResponse encodes the Fetch response by hand, because kmsg cannot encode records that are file regions. It takes
+// ownership of every region (A1).
 func (f *fetchState) writeResponse(out *wire.Out) {
 	e := fetchEncoder{f: f, out: out, version: f.req.Version, flexible: f.req.Version >= 12}
 	throttled := !f.call.Quota.ChargeFetch(f.bytes)
@@ -50,7 +50,8 @@ func cutNextTopic(parts []fetchPartition) (topic, rest []fetchPartition) {
 		parts = parts[1:]
 	}
 	end := 0
-	for end < len(parts) && !parts[end].omitted && parts[end].key.ID == parts[0].key.ID && parts[end].key.Name == parts[0].key.Name {
+	for end < len(parts) && !parts[end].omitted && parts[end].key.ID == parts[0].key.ID &&
+		parts[end].key.Name == parts[0].key.Name {
 		end++
 	}
 	return parts[:end], parts[end:]

@@ -19,7 +19,12 @@ type fetchSession struct {
 // the request's top-level error code.
 func (f *fetchState) openSession() int16 {
 	req, s := &f.req, &f.session
-	s.header = fetchsession.Header{ID: req.SessionID, Epoch: req.SessionEpoch, ByID: req.Version >= 13, Principal: f.call.Principal}
+	s.header = fetchsession.Header{
+		ID:        req.SessionID,
+		Epoch:     req.SessionEpoch,
+		ByID:      req.Version >= 13,
+		Principal: f.call.Principal,
+	}
 	var asks []fetchsession.PartitionRequest
 	var forget []fetchsession.Key
 	if !s.header.IsFull() {
@@ -73,7 +78,9 @@ func (f *fetchState) updateSession(throttled bool) int32 {
 	switch {
 	case f.code != codeNone:
 	case s.incremental:
-		f.code = codeOf(s.handle.RecordResults(func(say func(*fetchsession.CachedPartition, fetchsession.PartitionResult) bool) {
+		f.code = codeOf(s.handle.RecordResults(func(
+			say func(*fetchsession.CachedPartition, fetchsession.PartitionResult) bool,
+		) {
 			for i := range f.parts {
 				p := &f.parts[i]
 				p.omitted = !say(p.cached, p.sessionResult())

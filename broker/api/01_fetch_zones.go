@@ -11,23 +11,25 @@ import (
 	"strandline/metadata/image"
 )
 
-// applyZoneRoutingToFetch lets an in-sync follower of a bucket topic serve a consumer. If Metadata no longer advertises this broker to the
-// consumer as leader, it refuses one fetch so that the consumer refreshes. Only the connection's reader calls it.
+// applyZoneRoutingToFetch lets an in-sync follower of a bucket topic serve a consumer. If Metadata no longer advertises
+// this broker to the consumer as leader, it refuses one fetch so that the consumer refreshes. Only the connection's
+// reader calls it.
 //
-// The fetch is not refused if the consumer sends a leader epoch, since the epoch rises whenever the advertised leader changes.
-// It is also not refused if the consumer comes back after a refusal or was never routed here: that consumer's Metadata requests
-// may be attributed to another zone, so the refusals could repeat forever.
+// The fetch is not refused if the consumer sends a leader epoch, since the epoch rises whenever the advertised leader
+// changes. It is also not refused if the consumer comes back after a refusal or was never routed here: that consumer's
+// Metadata requests may be attributed to another zone, so the refusals could repeat forever.
 func applyZoneRoutingToFetch(f *fetchState, p *fetchPartition) {
 	if p.topic.Bucket() && f.h.isInSyncBucketFollower(p.topic, p.key.Partition) {
 		p.read.AnyReplica, p.read.PastEnd = true, true
 	}
-	if p.read.CurrentLeaderEpoch == cluster.NoLeaderEpoch && f.h.stoppedBeingAdvertisedLeader(&f.call, f.img, p.topic, p.key.Partition) {
+	if p.read.CurrentLeaderEpoch == cluster.NoLeaderEpoch &&
+		f.h.stoppedBeingAdvertisedLeader(&f.call, f.img, p.topic, p.key.Partition) {
 		p.code = codeNotLeaderOrFollower
 	}
 }
 
-// stoppedBeingAdvertisedLeader reports whether Metadata used to advertise this broker to the client as the leader of a fetched partition,
-// but no longer does. It returns true only once per change.
+// stoppedBeingAdvertisedLeader reports whether Metadata used to advertise this broker to the client as the leader of a
+// fetched partition, but no longer does. It returns true only once per change.
 func (h *Handler) stoppedBeingAdvertisedLeader(c *call, img *image.Image, t *image.Topic, index int32) bool {
 	if (!t.Bucket() && !c.from.Steered) || len(t.Partitions[index].Replicas) == 1 {
 		return false
@@ -39,7 +41,8 @@ func (h *Handler) stoppedBeingAdvertisedLeader(c *call, img *image.Image, t *ima
 		delete(memo.advertised, tp)
 		return true
 	case is && !was:
-		if memo.advertised == nil || len(memo.advertised) >= 2*img.PartitionCount() { // by now most entries belong to deleted topics
+		// by now most entries belong to deleted topics
+		if memo.advertised == nil || len(memo.advertised) >= 2*img.PartitionCount() {
 			memo.advertised = map[cluster.TopicPartition]struct{}{}
 		}
 		memo.advertised[tp] = struct{}{}
@@ -47,8 +50,8 @@ func (h *Handler) stoppedBeingAdvertisedLeader(c *call, img *image.Image, t *ima
 	return false
 }
 
-// readLocalPartition reads a partition from the local log. A follower that answers for the leader cannot validate an offset that
-// its log lacks. It returns no records, and leaves the check to checkPositionsWithLeaders.
+// readLocalPartition reads a partition from the local log. A follower that answers for the leader cannot validate an
+// offset that its log lacks. It returns no records, and leaves the check to checkPositionsWithLeaders.
 func readLocalPartition(f *fetchState, p *fetchPartition) (partition.ReadResult, error) {
 	res, err := p.partition.Read(p.read)
 	if p.read.PastEnd && (errors.Is(err, partition.ErrPastEnd) || res.Diverging != nil) {
@@ -81,11 +84,12 @@ func checkPositionsWithLeaders(ctx context.Context, f *fetchState) {
 			if epoch < 0 {
 				epoch = p.image.LeaderEpoch // the current epoch ends at the leader's log end
 			}
-			queueEpochLookupForLeader(&asks, f.h.cfg.Broker.NodeID, p.topic, &ends[i], kmsg.OffsetForLeaderEpochRequestTopicPartition{
-				Partition:          p.key.Partition,
-				CurrentLeaderEpoch: int32(p.image.LeaderEpoch),
-				LeaderEpoch:        int32(epoch),
-			})
+			queueEpochLookupForLeader(&asks, f.h.cfg.Broker.NodeID, p.topic, &ends[i],
+				kmsg.OffsetForLeaderEpochRequestTopicPartition{
+					Partition:          p.key.Partition,
+					CurrentLeaderEpoch: int32(p.image.LeaderEpoch),
+					LeaderEpoch:        int32(epoch),
+				})
 		}
 	}
 	f.h.forwardEpochRequests(ctx, asks)

@@ -19,16 +19,17 @@ const concurrentTimestampLookupsMax = 8
 
 // listOffsets looks up offsets by time or by a special timestamp.
 //
-// Versions: v0 returns a list of offsets and uses no time index. v2 adds the isolation level, v4 leader epochs, and v10 a
-// timeout. Special timestamps: v7 adds max timestamp (-3), v8 earliest local offset (-4), v9 last tiered offset (-5), and v11
-// earliest offset not yet uploaded (-6).
+// Versions: v0 returns a list of offsets and uses no time index. v2 adds the isolation level, v4 leader epochs, and v10
+// a timeout. Special timestamps: v7 adds max timestamp (-3), v8 earliest local offset (-4), v9 last tiered offset (-5),
+// and v11 earliest offset not yet uploaded (-6).
 func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	wait := req.TimeoutMillis
 	if req.Version < 10 {
 		wait = 0 // this version has no timeout field; ignore the decoder's default
 	}
 	img := h.cfg.Cluster.Image()
-	ctx, cancel := withTimeoutOrDefault(ctx, wait, h.configLayers(img, nil).DynamicDuration("remote.list.offsets.request.timeout.ms", h.cfg.Broker.RemoteListTimeout))
+	ctx, cancel := withTimeoutOrDefault(ctx, wait,
+		h.configLayers(img, nil).DynamicDuration("remote.list.offsets.request.timeout.ms", h.cfg.Broker.RemoteListTimeout))
 	defer cancel()
 	resp := kmsg.NewPtrListOffsetsResponse()
 	var (
@@ -70,7 +71,10 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 				to.ReplicaID = req.ReplicaID
 				to.IsolationLevel = req.IsolationLevel
 				to.TimeoutMillis = forwardedRequestTimeoutMs(ctx)
-				to.Topics = append(to.Topics, kmsg.ListOffsetsRequestTopic{Topic: asked.Topic, Partitions: asked.Partitions[j : j+1]})
+				to.Topics = append(to.Topics, kmsg.ListOffsetsRequestTopic{
+					Topic:      asked.Topic,
+					Partitions: asked.Partitions[j : j+1],
+				})
 			case a.Timestamp >= 0:
 				slots <- struct{}{}
 				lookups.Add(1)
@@ -112,12 +116,13 @@ func (h *Handler) forwardListOffsets(ctx context.Context, version int16, leaders
 		ctx, cancel = context.WithTimeout(ctx, forwardedLookupTimeout)
 		defer cancel()
 	}
-	forwardToLeaders(ctx, h, version, leaders, func(r *kmsg.ListOffsetsResponse) (all []kmsg.ListOffsetsResponseTopicPartition) {
-		for _, t := range r.Topics {
-			all = append(all, t.Partitions...)
-		}
-		return all
-	})
+	forwardToLeaders(ctx, h, version, leaders,
+		func(r *kmsg.ListOffsetsResponse) (all []kmsg.ListOffsetsResponseTopicPartition) {
+			for _, t := range r.Topics {
+				all = append(all, t.Partitions...)
+			}
+			return all
+		})
 }
 
 func emptyListOffsetsResult(index int32, code int16) kmsg.ListOffsetsResponseTopicPartition {
@@ -129,7 +134,13 @@ func emptyListOffsetsResult(index int32, code int16) kmsg.ListOffsetsResponseTop
 	return p
 }
 
-func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, topic *image.Topic, asked *kmsg.ListOffsetsRequestTopicPartition, p *kmsg.ListOffsetsResponseTopicPartition) {
+func (h *Handler) listOffset(
+	ctx context.Context,
+	req *kmsg.ListOffsetsRequest,
+	topic *image.Topic,
+	asked *kmsg.ListOffsetsRequestTopicPartition,
+	p *kmsg.ListOffsetsResponseTopicPartition,
+) {
 	replica, code := h.replica(topic, asked.Partition)
 	if code != codeNone {
 		p.ErrorCode = code
@@ -165,7 +176,12 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 }
 
 // listOffsetsV0 answers one partition of ListOffsets version 0.
-func (h *Handler) listOffsetsV0(req *kmsg.ListOffsetsRequest, asked *kmsg.ListOffsetsRequestTopicPartition, replica Partition, p *kmsg.ListOffsetsResponseTopicPartition) {
+func (h *Handler) listOffsetsV0(
+	req *kmsg.ListOffsetsRequest,
+	asked *kmsg.ListOffsetsRequestTopicPartition,
+	replica Partition,
+	p *kmsg.ListOffsetsResponseTopicPartition,
+) {
 	found, err := replica.OffsetsBefore(asked.Timestamp, int(max(asked.MaxNumOffsets, 0)), fetcherBrokerID(req.ReplicaID))
 	if p.ErrorCode = codeOf(err); p.ErrorCode == codeOffsetNotAvailable {
 		p.ErrorCode = codeLeaderNotAvailable

@@ -10,8 +10,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// The authorized operations reported when ACLs are disabled, as bit sets of Kafka's AclOperation. operationsNotRequested is
-// sent if the client did not request authorized operations.
+// The authorized operations reported when ACLs are disabled, as bit sets of Kafka's AclOperation.
+// operationsNotRequested is sent if the client did not request authorized operations.
 const (
 	clusterOperations      int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
 	topicOperations        int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
@@ -21,8 +21,9 @@ const (
 
 // metadata lists brokers and topics.
 //
-// Versions: an empty topic list requests all topics in v0, and a null list does in later versions. v4 adds the auto-create
-// flag, v8-v10 the cluster's authorized operations, v10 topic ids (usable in requests from v12), and v13 a top-level error.
+// Versions: an empty topic list requests all topics in v0, and a null list does in later versions. v4 adds the
+// auto-create flag, v8-v10 the cluster's authorized operations, v10 topic ids (usable in requests from v12), and v13 a
+// top-level error.
 func (h *Handler) metadata(ctx context.Context, c call, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	notCreated := h.createRequestedTopics(ctx, c, req)
 	img := h.cfg.Cluster.Image()
@@ -88,7 +89,9 @@ func refuseTopicIDs(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 
 // describeRequestedTopics describes each requested topic once, in order. notCreated has the error codes of automatic
 // creations. If the request has topic ids, names are ignored.
-func (h *Handler) describeRequestedTopics(img *image.Image, c call, req *kmsg.MetadataRequest, notCreated map[string]int16, resp *kmsg.MetadataResponse) {
+func (h *Handler) describeRequestedTopics(
+	img *image.Image, c call, req *kmsg.MetadataRequest, notCreated map[string]int16, resp *kmsg.MetadataResponse,
+) {
 	seen := make(map[string]struct{}, len(req.Topics))
 	ids := usesTopicIDs(req)
 	for i := range req.Topics {
@@ -143,7 +146,9 @@ func topicMetadataError(name *string, id [16]byte, code int16) kmsg.MetadataResp
 	return m
 }
 
-func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c call, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
+func (h *Handler) describeTopic(
+	img *image.Image, t *image.Topic, c call, req *kmsg.MetadataRequest,
+) kmsg.MetadataResponseTopic {
 	m := kmsg.NewMetadataResponseTopic()
 	m.Topic = &t.Name
 	m.TopicID = t.ID
@@ -211,7 +216,8 @@ func topicNameProblem(name string) string {
 		if letter || digit || separator {
 			continue
 		}
-		return "Topic name is invalid: '" + name + "' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
+		return "Topic name is invalid: '" + name +
+			"' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
 	}
 	return ""
 }

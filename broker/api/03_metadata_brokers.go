@@ -8,14 +8,15 @@ import (
 	"strandline/metadata/image"
 )
 
-// CLIClientID is the client id of the strandline CLI. Metadata responses to it omit fenced brokers, because the CLI sends
-// requests to, and places replicas on, every listed broker.
+// CLIClientID is the client id of the strandline CLI. Metadata responses to it omit fenced brokers, because the CLI
+// sends requests to, and places replicas on, every listed broker.
 const CLIClientID = "strandline-cli"
 
 // brokerFenceTimes records when this node saw each broker become fenced.
 type brokerFenceTimes struct {
 	mu sync.Mutex
-	// at maps a broker to the time it was fenced, or to zero if it is unfenced. Brokers never seen unfenced have no entry.
+	// at maps a broker to the time it was fenced, or to zero if it is unfenced. Brokers never seen unfenced have no
+	// entry.
 	at map[cluster.BrokerID]time.Time
 }
 

@@ -15,14 +15,20 @@ import (
 
 // offsetCommit stores offsets of a group.
 //
-// Versions: v0 and v1 serve clients older than Kafka 4. v0 has no member id, and only v1 has commit timestamps, which are
-// ignored. Only v2-v4 have a retention time. v6 adds leader epochs, v7 static members, v9 KIP-848 member epochs, and v10 topic
-// ids.
+// Versions: v0 and v1 serve clients older than Kafka 4. v0 has no member id, and only v1 has commit timestamps, which
+// are ignored. Only v2-v4 have a retention time. v6 adds leader epochs, v7 static members, v9 KIP-848 member epochs,
+// and v10 topic ids.
 func (h *Handler) offsetCommit(ctx context.Context, c call, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 	img := h.cfg.Cluster.Image()
 	byID := req.Version >= 10
 	resp := kmsg.NewPtrOffsetCommitResponse()
-	commit := group.CommitRequest{MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), Generation: req.Generation, NoMemberEpochs: req.Version < 9, Retention: -1}
+	commit := group.CommitRequest{
+		MemberID:       req.MemberID,
+		InstanceID:     stringOrEmpty(req.InstanceID),
+		Generation:     req.Generation,
+		NoMemberEpochs: req.Version < 9,
+		Retention:      -1,
+	}
 	if req.Version < 1 {
 		commit.Generation = -1
 	}

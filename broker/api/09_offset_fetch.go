@@ -15,17 +15,20 @@ import (
 // offsetFetch reads committed offsets. Where nothing is committed the offset is
 // -1, the leader epoch -1 and the metadata "", never null.
 //
-// Versions: v0 (for clients older than Kafka 4) and v1 have only per-partition errors. v2 can request all offsets, v5 adds
-// leader epochs, v7 can require stable offsets, v8 batches several groups, v9 identifies the KIP-848 member, and v10 uses topic
-// ids.
+// Versions: v0 (for clients older than Kafka 4) and v1 have only per-partition errors. v2 can request all offsets, v5
+// adds leader epochs, v7 can require stable offsets, v8 batches several groups, v9 identifies the KIP-848 member, and
+// v10 uses topic ids.
 func (h *Handler) offsetFetch(ctx context.Context, c call, req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version >= 8 {
 		type item = kmsg.OffsetFetchRequestGroup
-		req.Groups = mergeDuplicates(req.Groups, func(g item) string { return g.Group }, func(g *item, later item) { g.Topics = unionOfTopics(g.Topics, later.Topics) })
+		req.Groups = mergeDuplicates(req.Groups, func(g item) string { return g.Group }, func(g *item, later item) {
+			g.Topics = unionOfTopics(g.Topics, later.Topics)
+		})
 		for i := range req.Groups {
-			resp.Groups = append(resp.Groups, h.fetchGroupOffsets(ctx, c, img, req.Version, &req.Groups[i], req.RequireStable))
+			resp.Groups = append(resp.Groups,
+				h.fetchGroupOffsets(ctx, c, img, req.Version, &req.Groups[i], req.RequireStable))
 		}
 		return resp
 	}
@@ -108,9 +111,10 @@ func (h *Handler) fetchGroupOffsets(
 	case h.mayHaveLostGroupCoordination(img, asked.Group):
 		answer.ErrorCode = codeNotCoordinator
 	case req.All:
-		answer.Topics = slices.DeleteFunc(allTopicOffsets(img, version, res.Offsets), func(t kmsg.OffsetFetchResponseGroupTopic) bool {
-			return !h.rights(c).MayList(access.Describe, access.Topic, t.Topic)
-		})
+		answer.Topics = slices.DeleteFunc(allTopicOffsets(img, version, res.Offsets),
+			func(t kmsg.OffsetFetchResponseGroupTopic) bool {
+				return !h.rights(c).MayList(access.Describe, access.Topic, t.Topic)
+			})
 	default:
 		answer.Topics = requestedTopicOffsets(asked.Topics, unknown, res.Offsets)
 	}
@@ -118,7 +122,9 @@ func (h *Handler) fetchGroupOffsets(
 }
 
 // requestedTopicOffsets builds the OffsetFetch response's topics in request order.
-func requestedTopicOffsets(asked []kmsg.OffsetFetchRequestGroupTopic, errorCodeByTopicIndex map[int]int16, offsets []group.FetchedOffset) []kmsg.OffsetFetchResponseGroupTopic {
+func requestedTopicOffsets(
+	asked []kmsg.OffsetFetchRequestGroupTopic, errorCodeByTopicIndex map[int]int16, offsets []group.FetchedOffset,
+) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(asked))
 	for i := range asked {
 		t := kmsg.NewOffsetFetchResponseGroupTopic()
@@ -143,7 +149,9 @@ func requestedTopicOffsets(asked []kmsg.OffsetFetchRequestGroupTopic, errorCodeB
 
 // allTopicOffsets groups all of a group's offsets by topic. Version 10 cannot report topics
 // whose id is unknown.
-func allTopicOffsets(img *image.Image, version int16, offsets []group.FetchedOffset) []kmsg.OffsetFetchResponseGroupTopic {
+func allTopicOffsets(
+	img *image.Image, version int16, offsets []group.FetchedOffset,
+) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := []kmsg.OffsetFetchResponseGroupTopic{}
 	for rest := offsets; len(rest) > 0; {
 		name := rest[0].Topic
@@ -168,7 +176,9 @@ func allTopicOffsets(img *image.Image, version int16, offsets []group.FetchedOff
 	return topics
 }
 
-func offsetFetchErrorTopics(asked []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
+func offsetFetchErrorTopics(
+	asked []kmsg.OffsetFetchRequestGroupTopic, code int16,
+) []kmsg.OffsetFetchResponseGroupTopic {
 	topics := make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(asked))
 	for i := range asked {
 		t := kmsg.NewOffsetFetchResponseGroupTopic()

@@ -26,12 +26,14 @@ const (
 		"incompatible broker. See the broker logs for more details."
 )
 
-// findCoordinator returns the coordinator of a group or transactional id: the leader of the internal topic partition that
-// stores it, with its endpoint on the client's listener. The first request of each key type creates that internal topic,
-// and waits briefly for it.
+// findCoordinator returns the coordinator of a group or transactional id: the leader of the internal topic partition
+// that stores it, with its endpoint on the client's listener. The first request of each key type creates that internal
+// topic, and waits briefly for it.
 //
 // Versions: v1 adds transactional ids, v4 batches of keys, and v6 share coordinator keys, which are refused.
-func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
+func (h *Handler) findCoordinator(
+	ctx context.Context, c call, req *kmsg.FindCoordinatorRequest,
+) *kmsg.FindCoordinatorResponse {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	kind := req.CoordinatorType
 	if req.Version < 1 {

@@ -14,8 +14,8 @@ import (
 
 // joinGroup joins a classic group, and waits until the join phase ends.
 //
-// Versions: v1 adds the rebalance timeout. From v4 a new member must rejoin with its assigned id (KIP-394). v5 adds static
-// members, and v8 a reason for joining. From v9 the group leader may be told to skip computing an assignment.
+// Versions: v1 adds the rebalance timeout. From v4 a new member must rejoin with its assigned id (KIP-394). v5 adds
+// static members, and v8 a reason for joining. From v9 the group leader may be told to skip computing an assignment.
 func (h *Handler) joinGroup(ctx context.Context, c call, req *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
 	client := c.client()
 	join := group.JoinRequest{
@@ -33,7 +33,10 @@ func (h *Handler) joinGroup(ctx context.Context, c call, req *kmsg.JoinGroupRequ
 		join.RebalanceTimeout = join.SessionTimeout
 	}
 	for i := range req.Protocols {
-		join.Protocols = append(join.Protocols, group.Protocol{Name: req.Protocols[i].Name, Metadata: bytes.Clone(req.Protocols[i].Metadata)})
+		join.Protocols = append(join.Protocols, group.Protocol{
+			Name:     req.Protocols[i].Name,
+			Metadata: bytes.Clone(req.Protocols[i].Metadata),
+		})
 	}
 	res, err := h.cfg.Groups.Join(ctx, req.Group, join)
 	resp := kmsg.NewPtrJoinGroupResponse()

@@ -11,8 +11,8 @@ import (
 
 // leaveGroup removes members from a group.
 //
-// Versions: before v3 a request has one member, whose error is the top-level error. v3 takes several members, including static
-// ones by instance id. v5 adds a reason for leaving.
+// Versions: before v3 a request has one member, whose error is the top-level error. v3 takes several members, including
+// static ones by instance id. v5 adds a reason for leaving.
 func (h *Handler) leaveGroup(ctx context.Context, _ call, req *kmsg.LeaveGroupRequest) *kmsg.LeaveGroupResponse {
 	leave := group.LeaveRequest{Members: make([]group.LeavingMember, 0, max(1, len(req.Members)))}
 	if req.Version < 3 {
@@ -20,7 +20,10 @@ func (h *Handler) leaveGroup(ctx context.Context, _ call, req *kmsg.LeaveGroupRe
 	}
 	for i := range req.Members {
 		m := &req.Members[i]
-		leave.Members = append(leave.Members, group.LeavingMember{MemberID: m.MemberID, InstanceID: stringOrEmpty(m.InstanceID)})
+		leave.Members = append(leave.Members, group.LeavingMember{
+			MemberID:   m.MemberID,
+			InstanceID: stringOrEmpty(m.InstanceID),
+		})
 	}
 	resp := kmsg.NewPtrLeaveGroupResponse()
 	res, err := h.cfg.Groups.Leave(ctx, req.Group, leave)
@@ -28,7 +31,11 @@ func (h *Handler) leaveGroup(ctx context.Context, _ call, req *kmsg.LeaveGroupRe
 		// The group does not exist, so every member is unknown.
 		res, err = group.LeaveResponse{}, nil
 		for _, m := range leave.Members {
-			res.Members = append(res.Members, group.LeaveResult{MemberID: m.MemberID, InstanceID: m.InstanceID, Err: group.ErrUnknownMember})
+			res.Members = append(res.Members, group.LeaveResult{
+				MemberID:   m.MemberID,
+				InstanceID: m.InstanceID,
+				Err:        group.ErrUnknownMember,
+			})
 		}
 	}
 	switch {

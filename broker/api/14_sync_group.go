@@ -28,7 +28,10 @@ func (h *Handler) syncGroup(ctx context.Context, _ call, req *kmsg.SyncGroupRequ
 	}
 	for i := range req.GroupAssignment {
 		a := &req.GroupAssignment[i]
-		sync.Assignments = append(sync.Assignments, group.Assignment{MemberID: a.MemberID, Assignment: bytes.Clone(a.MemberAssignment)})
+		sync.Assignments = append(sync.Assignments, group.Assignment{
+			MemberID:   a.MemberID,
+			Assignment: bytes.Clone(a.MemberAssignment),
+		})
 	}
 	res, err := h.cfg.Groups.Sync(ctx, req.Group, sync)
 	if err != nil {

@@ -14,7 +14,9 @@ import (
 // describeGroups shows classic groups with their members.
 //
 // Versions: an unknown group is reported as Dead, and from v6 as an error. v3 adds the authorized operations.
-func (h *Handler) describeGroups(ctx context.Context, c call, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
+func (h *Handler) describeGroups(
+	ctx context.Context, c call, req *kmsg.DescribeGroupsRequest,
+) *kmsg.DescribeGroupsResponse {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))

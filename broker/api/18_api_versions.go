@@ -27,18 +27,23 @@ func (h *Handler) apiVersions(_ context.Context, c call, req *kmsg.ApiVersionsRe
 	return resp
 }
 
-// refuseVersion answers an ApiVersions request of an unsupported version. It writes a v0 response with UNSUPPORTED_VERSION and
-// the supported version range, so that the client can retry on the same connection.
+// refuseVersion answers an ApiVersions request of an unsupported version. It writes a v0 response with
+// UNSUPPORTED_VERSION and the supported version range, so that the client can retry on the same connection.
 func (h *Handler) refuseVersion(api *wire.API, q *wire.Request, out *wire.Out) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = codeUnsupportedVersion
-	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: api.Key, MinVersion: api.LowestAdvertised(h.cfg.Broker.LegacyClients), MaxVersion: api.Max}}
+	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{
+		ApiKey:     api.Key,
+		MinVersion: api.LowestAdvertised(h.cfg.Broker.LegacyClients),
+		MaxVersion: api.Max,
+	}}
 	h.cfg.Errors.add(q.Key, resp.ErrorCode)
 	respond(out, &wire.Request{Key: q.Key, CorrelationID: q.CorrelationID}, resp)
 }
 
 func (h *Handler) validateAPIVersionsRequest(req *kmsg.ApiVersionsRequest) int16 {
-	if req.Version >= 3 && (!softwareNamePattern.MatchString(req.ClientSoftwareName) || !softwareNamePattern.MatchString(req.ClientSoftwareVersion)) {
+	if req.Version >= 3 && (!softwareNamePattern.MatchString(req.ClientSoftwareName) ||
+		!softwareNamePattern.MatchString(req.ClientSoftwareVersion)) {
 		return codeInvalidRequest
 	}
 	if req.Version < 5 {
@@ -58,7 +63,11 @@ func (h *Handler) validateAPIVersionsRequest(req *kmsg.ApiVersionsRequest) int16
 
 func (h *Handler) describeVersions(resp *kmsg.ApiVersionsResponse, version int16) {
 	for _, a := range Supported() {
-		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: a.Key, MinVersion: a.LowestAdvertised(h.cfg.Broker.LegacyClients), MaxVersion: a.Max})
+		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{
+			ApiKey:     a.Key,
+			MinVersion: a.LowestAdvertised(h.cfg.Broker.LegacyClients),
+			MaxVersion: a.Max,
+		})
 	}
 	img := h.cfg.Cluster.Image()
 	resp.FinalizedFeaturesEpoch = int64(img.Index())

@@ -16,8 +16,8 @@ import (
 
 // createTopics creates topics, each independently; with validate_only it only says what would happen.
 //
-// Versions: v4 accepts -1 for the default partition count and replication factor. v5 returns the topic's configuration, and v7
-// its id.
+// Versions: v4 accepts -1 for the default partition count and replication factor. v5 returns the topic's configuration,
+// and v7 its id.
 func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
@@ -37,7 +37,8 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 		out.Topic = t.Topic
 		out.NumPartitions = -1
 		out.ReplicationFactor = -1
-		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // null would mean that the client may not describe the configs
+		// null would mean that the client may not describe the configs
+		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		if count[t.Topic] > 1 {
 			if count[t.Topic] == duplicateNameAnswered {
 				continue
@@ -60,7 +61,10 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 	if len(asked) == 0 {
 		return resp
 	}
-	res, err := submitToController[request.CreateTopicsResult](ctx, h, request.CreateTopics{Topics: asked, ValidateOnly: req.ValidateOnly})
+	res, err := submitToController[request.CreateTopicsResult](ctx, h, request.CreateTopics{
+		Topics:       asked,
+		ValidateOnly: req.ValidateOnly,
+	})
 	if err == nil && len(res.Topics) != len(asked) {
 		err = fmt.Errorf("controller answered %d topics for %d", len(res.Topics), len(asked))
 	}
@@ -91,7 +95,12 @@ func setCreateOutcome(out *kmsg.CreateTopicsResponseTopic, o outcome) {
 
 // newTopic converts a requested topic and validates its form.
 func newTopic(t *kmsg.CreateTopicsRequestTopic) (request.NewTopic, outcome) {
-	n := request.NewTopic{Name: t.Topic, Partitions: t.NumPartitions, Replication: t.ReplicationFactor, Configs: map[string]string{}}
+	n := request.NewTopic{
+		Name:        t.Topic,
+		Partitions:  t.NumPartitions,
+		Replication: t.ReplicationFactor,
+		Configs:     map[string]string{},
+	}
 	if bad := topicNameProblem(t.Topic); bad != "" {
 		return n, errorOutcome(codeInvalidTopic, bad)
 	}
@@ -106,19 +115,23 @@ func newTopic(t *kmsg.CreateTopicsRequestTopic) (request.NewTopic, outcome) {
 		return n, outcome{}
 	}
 	if t.ReplicationFactor != -1 {
-		return n, errorOutcome(codeInvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
+		return n, errorOutcome(codeInvalidRequest,
+			"A manual partition assignment was specified, but replication factor was not set to -1.")
 	}
 	if t.NumPartitions != -1 {
-		return n, errorOutcome(codeInvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
+		return n, errorOutcome(codeInvalidRequest,
+			"A manual partition assignment was specified, but numPartitions was not set to -1.")
 	}
 	assignment := append([]kmsg.CreateTopicsRequestTopicReplicaAssignment(nil), t.ReplicaAssignment...)
 	sort.Slice(assignment, func(i, j int) bool { return assignment[i].Partition < assignment[j].Partition })
 	for i := range assignment {
 		switch p := assignment[i].Partition; {
 		case i > 0 && p == assignment[i-1].Partition:
-			return n, errorOutcome(codeInvalidReplicaAssignment, fmt.Sprintf("Found multiple manual partition assignments for partition %d", p))
+			return n, errorOutcome(codeInvalidReplicaAssignment,
+				fmt.Sprintf("Found multiple manual partition assignments for partition %d", p))
 		case p != int32(i):
-			return n, errorOutcome(codeInvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
+			return n, errorOutcome(codeInvalidReplicaAssignment,
+				"partitions should be a consecutive 0-based integer sequence")
 		}
 		n.Assignment = append(n.Assignment, brokerIDs(assignment[i].Replicas))
 	}
@@ -126,7 +139,9 @@ func newTopic(t *kmsg.CreateTopicsRequestTopic) (request.NewTopic, outcome) {
 }
 
 // fillCreatedTopicSettings fills in the settings of a created or validated topic.
-func (h *Handler) fillCreatedTopicSettings(img *image.Image, out *kmsg.CreateTopicsResponseTopic, asked request.NewTopic, made request.CreatedTopic) {
+func (h *Handler) fillCreatedTopicSettings(
+	img *image.Image, out *kmsg.CreateTopicsResponseTopic, asked request.NewTopic, made request.CreatedTopic,
+) {
 	out.TopicID = made.ID
 	out.NumPartitions, out.ReplicationFactor = made.Partitions, made.Replication
 	layers := h.configLayers(img, nil)
@@ -134,8 +149,10 @@ func (h *Handler) fillCreatedTopicSettings(img *image.Image, out *kmsg.CreateTop
 	if t, ok := img.TopicByID(made.ID); ok {
 		layers = h.configLayers(img, t)
 	} else {
-		layers.Static, layers.MinISRByDefault = img.WithRegisteredTopicDefaults(layers.Static), config.DefaultMinISR(int(made.Replication))
-		layers.TieredByDefault = config.IsTieredByDefault(layers, h.cfg.Broker.TierByDefault, h.cfg.Broker.TierCompactedByDefault && img.CompactionUnsupportedReason() == "")
+		layers.Static, layers.MinISRByDefault = img.WithRegisteredTopicDefaults(layers.Static),
+			config.DefaultMinISR(int(made.Replication))
+		layers.TieredByDefault = config.IsTieredByDefault(layers, h.cfg.Broker.TierByDefault,
+			h.cfg.Broker.TierCompactedByDefault && img.CompactionUnsupportedReason() == "")
 	}
 	for _, v := range config.DescribeTopic(layers) {
 		if v.Key.Internal && v.Source != config.SourceTopic {

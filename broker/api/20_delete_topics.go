@@ -38,7 +38,8 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 		}
 		if bad.code == codeNone {
 			if first, twice := seen[ref]; twice {
-				refuseDuplicateTopic(&resp.Topics[first], ref, "Duplicate topic "+map[bool]string{true: "name.", false: "id."}[ref.Name != ""])
+				refuseDuplicateTopic(&resp.Topics[first], ref,
+					"Duplicate topic "+map[bool]string{true: "name.", false: "id."}[ref.Name != ""])
 				asked, at = withoutTopicAt(asked, at, first)
 				continue
 			}
@@ -54,7 +55,8 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 				}
 				if first, twice := seen[other]; twice {
 					resp.Topics[first].Topic, resp.Topics[first].TopicID = &found.Name, found.ID
-					setDeleteOutcome(&resp.Topics[first], errorOutcome(codeInvalidRequest, "The provided topic name maps to an ID that was already supplied."))
+					setDeleteOutcome(&resp.Topics[first],
+						errorOutcome(codeInvalidRequest, "The provided topic name maps to an ID that was already supplied."))
 					asked, at = withoutTopicAt(asked, at, first)
 					continue
 				}
@@ -129,9 +131,11 @@ func (h *Handler) validateTopicDeletion(version int16, t kmsg.DeleteTopicsReques
 	return outcome{}
 }
 
-// authorizeDelete refuses a topic that the caller may not delete. Only a caller with Describe permission is told the name that
-// belongs to a topic id, or that a named topic does not exist.
-func (h *Handler) authorizeDelete(c call, img *image.Image, ref request.TopicRef, out *kmsg.DeleteTopicsResponseTopic) outcome {
+// authorizeDelete refuses a topic that the caller may not delete. Only a caller with Describe permission is told the
+// name that belongs to a topic id, or that a named topic does not exist.
+func (h *Handler) authorizeDelete(
+	c call, img *image.Image, ref request.TopicRef, out *kmsg.DeleteTopicsResponseTopic,
+) outcome {
 	rights := h.rights(c)
 	if rights.Has(access.Delete, access.Cluster, access.ClusterName) {
 		return outcome{}

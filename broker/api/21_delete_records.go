@@ -15,7 +15,9 @@ import (
 const concurrentRecordDeletionsMax = 256
 
 // deleteRecords moves log start offsets forward. Success means that the new offset is durable.
-func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
+func (h *Handler) deleteRecords(
+	ctx context.Context, c call, req *kmsg.DeleteRecordsRequest,
+) *kmsg.DeleteRecordsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	img := h.cfg.Cluster.Image()
@@ -42,7 +44,10 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 				p.ErrorCode = codeRequestTimedOut // if the leader does not answer, the records may still be deleted
 				to := leaders.add(topic, a.Partition, p)
 				to.TimeoutMillis = forwardedRequestTimeoutMs(ctx)
-				to.Topics = append(to.Topics, kmsg.DeleteRecordsRequestTopic{Topic: asked.Topic, Partitions: asked.Partitions[j : j+1]})
+				to.Topics = append(to.Topics, kmsg.DeleteRecordsRequestTopic{
+					Topic:      asked.Topic,
+					Partitions: asked.Partitions[j : j+1],
+				})
 				continue
 			}
 			var replica Partition
@@ -62,17 +67,20 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	forwardToLeaders(ctx, h, req.Version, leaders, func(r *kmsg.DeleteRecordsResponse) (all []kmsg.DeleteRecordsResponseTopicPartition) {
-		for _, t := range r.Topics {
-			all = append(all, t.Partitions...)
-		}
-		return all
-	})
+	forwardToLeaders(ctx, h, req.Version, leaders,
+		func(r *kmsg.DeleteRecordsResponse) (all []kmsg.DeleteRecordsResponseTopicPartition) {
+			for _, t := range r.Topics {
+				all = append(all, t.Partitions...)
+			}
+			return all
+		})
 	deletions.Wait()
 	return resp
 }
 
-func (h *Handler) deleteRecordsBefore(ctx context.Context, replica Partition, topic string, asked *kmsg.DeleteRecordsRequestTopicPartition) (int64, int16) {
+func (h *Handler) deleteRecordsBefore(
+	ctx context.Context, replica Partition, topic string, asked *kmsg.DeleteRecordsRequestTopicPartition,
+) (int64, int16) {
 	// The only valid negative offset is -1, which means the high watermark.
 	if asked.Offset < int64(cluster.NoOffset) {
 		return int64(cluster.NoOffset), codeOffsetOutOfRange

@@ -11,7 +11,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// producerIDAllocationTimeout limits the wait for a block of producer ids. After a timeout the client retries, possibly on another broker.
+// producerIDAllocationTimeout limits the wait for a block of producer ids. After a timeout the client retries, possibly
+// on another broker.
 const producerIDAllocationTimeout = 5 * time.Second
 
 // producerIDBlock hands out producer ids from the block that the controller gave this broker.
@@ -24,9 +25,12 @@ type producerIDBlock struct {
 // initProducerID gives an idempotent producer an id of its own. A transactional
 // producer gets its id and a new epoch from its coordinator.
 //
-// Versions: from v3 the request carries the producer's current id, but a non-transactional producer still gets a new one. v4
-// adds PRODUCER_FENCED. v6 adds two-phase commit and, as in Kafka, is not advertised; see initProducerIDOrTwoPhase.
-func (h *Handler) initProducerID(ctx context.Context, c call, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
+// Versions: from v3 the request carries the producer's current id, but a non-transactional producer still gets a new
+// one. v4 adds PRODUCER_FENCED. v6 adds two-phase commit and, as in Kafka, is not advertised; see
+// initProducerIDOrTwoPhase.
+func (h *Handler) initProducerID(
+	ctx context.Context, c call, req *kmsg.InitProducerIDRequest,
+) *kmsg.InitProducerIDResponse {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	resp.ProducerID, resp.ProducerEpoch = int64(cluster.NoProducerID), int16(cluster.NoProducerEpoch)
 	if resp.ErrorCode = h.authorizeProducer(c, req.TransactionalID); resp.ErrorCode != codeNone {
@@ -44,7 +48,8 @@ func (h *Handler) initProducerID(ctx context.Context, c call, req *kmsg.InitProd
 		resp.ErrorCode = codeUnsupportedVersion
 		return resp
 	case req.TransactionalID != nil:
-		p, err := h.cfg.Transactions.Init(ctx, *req.TransactionalID, txnProducer(req.ProducerID, req.ProducerEpoch), req.TransactionTimeoutMillis)
+		p, err := h.cfg.Transactions.Init(ctx, *req.TransactionalID, txnProducer(req.ProducerID, req.ProducerEpoch),
+			req.TransactionTimeoutMillis)
 		resp.ErrorCode = h.txnErrorCode(*req.TransactionalID, err, req.Version >= 4)
 		resp.ProducerID, resp.ProducerEpoch = int64(p.ID), int16(p.Epoch)
 		return resp

@@ -13,8 +13,9 @@ import (
 // initProducerIDTwoPhaseVersion is the version of InitProducerId that can ask for two-phase commit.
 const initProducerIDTwoPhaseVersion = 6
 
-// initProducerIDOrTwoPhase serves InitProducerId up to v6, refusing v6's two-phase commit options with Kafka's error codes.
-// kmsg does not support v6, so its extra fields are decoded and encoded by hand. Serve has already validated the field lengths.
+// initProducerIDOrTwoPhase serves InitProducerId up to v6, refusing v6's two-phase commit options with Kafka's error
+// codes. kmsg does not support v6, so its extra fields are decoded and encoded by hand. Serve has already validated the
+// field lengths.
 func (h *Handler) initProducerIDOrTwoPhase(ctx context.Context, c call, out *wire.Out) (DeferredResponse, error) {
 	if c.Version != initProducerIDTwoPhaseVersion {
 		return syncHandler((*Handler).initProducerID)(h, ctx, c, out)
@@ -29,7 +30,10 @@ func (h *Handler) initProducerIDOrTwoPhase(ctx context.Context, c call, out *wir
 	if err := h.decode(&older, req, false); err != nil {
 		return nil, err
 	}
-	resp := &kmsg.InitProducerIDResponse{ProducerID: int64(cluster.NoProducerID), ProducerEpoch: int16(cluster.NoProducerEpoch)}
+	resp := &kmsg.InitProducerIDResponse{
+		ProducerID:    int64(cluster.NoProducerID),
+		ProducerEpoch: int16(cluster.NoProducerEpoch),
+	}
 	switch transactional := req.TransactionalID != nil && *req.TransactionalID != ""; {
 	case transactional && twoPhase:
 		resp.ErrorCode = codeTxnIDAuthorizationFailed

@@ -13,7 +13,9 @@ import (
 // offsetForLeaderEpoch returns the end offset of each requested leader epoch.
 //
 // Versions: v3 adds the replica id. A request without one is treated as coming from a consumer.
-func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
+func (h *Handler) offsetForLeaderEpoch(
+	ctx context.Context, c call, req *kmsg.OffsetForLeaderEpochRequest,
+) *kmsg.OffsetForLeaderEpochResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	var leaders forwardedEpochRequests
@@ -39,11 +41,13 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 			} else if code == codeNone {
 				var replica Partition
 				replica, p.ErrorCode = h.replica(topic, a.Partition)
-				if p.ErrorCode == codeNone && (h.leaderMayBeStale(topic.Partitions[a.Partition]) || h.isOutOfISR(topic.Partitions[a.Partition])) {
+				if p.ErrorCode == codeNone &&
+					(h.leaderMayBeStale(topic.Partitions[a.Partition]) || h.isOutOfISR(topic.Partitions[a.Partition])) {
 					p.ErrorCode = codeNotLeaderOrFollower
 				}
 				if p.ErrorCode == codeNone {
-					epoch, end, err := epochEnd(replica, cluster.LeaderEpoch(a.CurrentLeaderEpoch), cluster.LeaderEpoch(a.LeaderEpoch))
+					epoch, end, err := epochEnd(replica, cluster.LeaderEpoch(a.CurrentLeaderEpoch),
+						cluster.LeaderEpoch(a.LeaderEpoch))
 					if p.ErrorCode = codeOf(err); p.ErrorCode == codeNone {
 						p.LeaderEpoch, p.EndOffset = int32(epoch), int64(end)
 					}
@@ -58,21 +62,31 @@ func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.Of
 
 type forwardedEpochRequests = requestsByLeader[kmsg.OffsetForLeaderEpochRequest, kmsg.OffsetForLeaderEpochResponseTopicPartition]
 
-func queueEpochLookupForLeader(leaders *forwardedEpochRequests, replicaID int32, t *image.Topic, result *kmsg.OffsetForLeaderEpochResponseTopicPartition, asked kmsg.OffsetForLeaderEpochRequestTopicPartition) {
+func queueEpochLookupForLeader(
+	leaders *forwardedEpochRequests,
+	replicaID int32,
+	t *image.Topic,
+	result *kmsg.OffsetForLeaderEpochResponseTopicPartition,
+	asked kmsg.OffsetForLeaderEpochRequestTopicPartition,
+) {
 	result.ErrorCode = codeNotLeaderOrFollower
 	to := leaders.add(t, asked.Partition, result)
 	to.ReplicaID = replicaID
-	to.Topics = append(to.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{asked}})
+	to.Topics = append(to.Topics, kmsg.OffsetForLeaderEpochRequestTopic{
+		Topic:      t.Name,
+		Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{asked},
+	})
 }
 
 func (h *Handler) forwardEpochRequests(ctx context.Context, leaders forwardedEpochRequests) {
 	const version = 4 // this version has every field of the earlier ones
 	ctx, cancel := context.WithTimeout(ctx, forwardedLookupTimeout)
 	defer cancel()
-	forwardToLeaders(ctx, h, version, leaders, func(r *kmsg.OffsetForLeaderEpochResponse) (all []kmsg.OffsetForLeaderEpochResponseTopicPartition) {
-		for _, t := range r.Topics {
-			all = append(all, t.Partitions...)
-		}
-		return all
-	})
+	forwardToLeaders(ctx, h, version, leaders,
+		func(r *kmsg.OffsetForLeaderEpochResponse) (all []kmsg.OffsetForLeaderEpochResponseTopicPartition) {
+			for _, t := range r.Topics {
+				all = append(all, t.Partitions...)
+			}
+			return all
+		})
 }

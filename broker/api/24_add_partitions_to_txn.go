@@ -17,10 +17,13 @@ import (
 //
 // Versions: v2 adds PRODUCER_FENCED. v4 is Kafka's inter-broker form, with several transactions and a verify-only mode.
 // Strandline's brokers use package txnroute instead.
-func (h *Handler) addPartitionsToTxn(ctx context.Context, c call, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
+func (h *Handler) addPartitionsToTxn(
+	ctx context.Context, c call, req *kmsg.AddPartitionsToTxnRequest,
+) *kmsg.AddPartitionsToTxnResponse {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if req.Version >= 4 {
-		if resp.ErrorCode = h.authorize(c, access.ClusterAction, access.Cluster, access.ClusterName); resp.ErrorCode != codeNone {
+		if resp.ErrorCode = h.authorize(c, access.ClusterAction, access.Cluster,
+			access.ClusterName); resp.ErrorCode != codeNone {
 			return resp
 		}
 		ctx, cancel := h.withTimeout(ctx, 0)
@@ -30,7 +33,11 @@ func (h *Handler) addPartitionsToTxn(ctx context.Context, c call, req *kmsg.AddP
 		}
 		return resp
 	}
-	t := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
+	t := kmsg.AddPartitionsToTxnRequestTransaction{
+		TransactionalID: req.TransactionalID,
+		ProducerID:      req.ProducerID,
+		ProducerEpoch:   req.ProducerEpoch,
+	}
 	for _, topic := range req.Topics {
 		t.Topics = append(t.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(topic))
 	}
@@ -44,7 +51,9 @@ func (h *Handler) addPartitionsToTxn(ctx context.Context, c call, req *kmsg.AddP
 	return resp
 }
 
-func (h *Handler) addToTransaction(ctx context.Context, c call, t kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
+func (h *Handler) addToTransaction(
+	ctx context.Context, c call, t kmsg.AddPartitionsToTxnRequestTransaction,
+) kmsg.AddPartitionsToTxnResponseTransaction {
 	var partitions []txn.Partition
 	for _, topic := range t.Topics {
 		for _, p := range topic.Partitions {
@@ -56,7 +65,8 @@ func (h *Handler) addToTransaction(ctx context.Context, c call, t kmsg.AddPartit
 	for _, topic := range t.Topics {
 		out := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
 		for i, p := range topic.Partitions {
-			out.Partitions = append(out.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: p, ErrorCode: codes[i]})
+			out.Partitions = append(out.Partitions,
+				kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: p, ErrorCode: codes[i]})
 		}
 		result.Topics, codes = append(result.Topics, out), codes[len(topic.Partitions):]
 	}
@@ -64,7 +74,9 @@ func (h *Handler) addToTransaction(ctx context.Context, c call, t kmsg.AddPartit
 }
 
 // addOrVerifyPartitions adds or verifies the partitions, and returns a code for each.
-func (h *Handler) addOrVerifyPartitions(ctx context.Context, c call, t kmsg.AddPartitionsToTxnRequestTransaction, partitions []txn.Partition) []int16 {
+func (h *Handler) addOrVerifyPartitions(
+	ctx context.Context, c call, t kmsg.AddPartitionsToTxnRequestTransaction, partitions []txn.Partition,
+) []int16 {
 	version := c.Version
 	if version < 4 && !h.rights(c).May(access.Write, access.TransactionalID, t.TransactionalID) {
 		return slices.Repeat([]int16{codeTxnIDAuthorizationFailed}, len(partitions))

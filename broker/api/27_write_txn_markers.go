@@ -14,14 +14,17 @@ import (
 // Coordinators use broker/txnroute instead.
 //
 // Versions: v2 adds the transaction version.
-func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
+func (h *Handler) writeTxnMarkers(
+	ctx context.Context, c call, req *kmsg.WriteTxnMarkersRequest,
+) *kmsg.WriteTxnMarkersResponse {
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	acks := map[*int16]PendingAck{} // keyed by a pointer to the partition's error code in resp
 	var leaders requestsByLeader[kmsg.WriteTxnMarkersRequest, kmsg.WriteTxnMarkersResponseMarkerTopicPartition]
 	img, rights := h.cfg.Cluster.Image(), h.rights(c)
-	permitted := rights.Has(access.ClusterAction, access.Cluster, access.ClusterName) || rights.May(access.Alter, access.Cluster, access.ClusterName)
+	permitted := rights.Has(access.ClusterAction, access.Cluster, access.ClusterName) ||
+		rights.May(access.Alter, access.Cluster, access.ClusterName)
 	for _, asked := range req.Markers {
 		marker := partition.Marker{
 			ProducerID:       cluster.ProducerID(asked.ProducerID),
@@ -39,7 +42,8 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 					continue
 				}
 				if topic, ok := img.Topic(t.Topic); ok && h.shouldForward(c, topic, index) {
-					results[i].Partition, results[i].ErrorCode = index, codeRequestTimedOut // if the leader does not answer, the marker may still be written
+					// if the leader does not answer, the marker may still be written
+					results[i].Partition, results[i].ErrorCode = index, codeRequestTimedOut
 					to, one := leaders.add(topic, index, &results[i]), asked
 					one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: t.Topic, Partitions: []int32{index}}}
 					to.Markers = append(to.Markers, one)
@@ -55,14 +59,15 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 		}
 		resp.Markers = append(resp.Markers, m)
 	}
-	forwardToLeaders(ctx, h, req.Version, leaders, func(r *kmsg.WriteTxnMarkersResponse) (all []kmsg.WriteTxnMarkersResponseMarkerTopicPartition) {
-		for _, m := range r.Markers {
-			for _, t := range m.Topics {
-				all = append(all, t.Partitions...)
+	forwardToLeaders(ctx, h, req.Version, leaders,
+		func(r *kmsg.WriteTxnMarkersResponse) (all []kmsg.WriteTxnMarkersResponseMarkerTopicPartition) {
+			for _, m := range r.Markers {
+				for _, t := range m.Topics {
+					all = append(all, t.Partitions...)
+				}
 			}
-		}
-		return all
-	})
+			return all
+		})
 	for code, ack := range acks {
 		select {
 		case <-ack.Done():
@@ -76,7 +81,9 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 	return resp
 }
 
-func (h *Handler) writeMarker(topicName string, partitionIndex int32, m partition.Marker) (ack *partition.PendingAck, code int16) {
+func (h *Handler) writeMarker(
+	topicName string, partitionIndex int32, m partition.Marker,
+) (ack *partition.PendingAck, code int16) {
 	topic, code := lookUpTopic(h.cfg.Cluster.Image(), false, topicName, [16]byte{})
 	switch {
 	case code != codeNone:
@@ -98,7 +105,8 @@ func (h *Handler) writeMarker(topicName string, partitionIndex int32, m partitio
 		})
 	}
 	if out.code == codeNone {
-		h.cfg.Logger.Info("a client wrote a transaction marker", "topic", topicName, "partition", partitionIndex, "producer_id", m.ProducerID, "commit", m.Commit)
+		h.cfg.Logger.Info("a client wrote a transaction marker",
+			"topic", topicName, "partition", partitionIndex, "producer_id", m.ProducerID, "commit", m.Commit)
 	}
 	return ack, out.code
 }

@@ -14,12 +14,19 @@ import (
 
 // txnOffsetCommit stores offsets that take effect once the producer's transaction commits.
 //
-// Versions: v2 adds leader epochs, v3 the member's identity, and v4 TRANSACTION_ABORTABLE. v5 implicitly adds the group to the
-// transaction, and v6 uses topic ids.
-func (h *Handler) txnOffsetCommit(ctx context.Context, c call, req *kmsg.TxnOffsetCommitRequest) *kmsg.TxnOffsetCommitResponse {
+// Versions: v2 adds leader epochs, v3 the member's identity, and v4 TRANSACTION_ABORTABLE. v5 implicitly adds the group
+// to the transaction, and v6 uses topic ids.
+func (h *Handler) txnOffsetCommit(
+	ctx context.Context, c call, req *kmsg.TxnOffsetCommitRequest,
+) *kmsg.TxnOffsetCommitResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
-	commit := group.CommitRequest{MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), Generation: req.Generation, Retention: -1}
+	commit := group.CommitRequest{
+		MemberID:   req.MemberID,
+		InstanceID: stringOrEmpty(req.InstanceID),
+		Generation: req.Generation,
+		Retention:  -1,
+	}
 	var asked []*kmsg.TxnOffsetCommitResponseTopicPartition // parallel to commit.Partitions
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -43,7 +50,11 @@ func (h *Handler) txnOffsetCommit(ctx context.Context, c call, req *kmsg.TxnOffs
 			}
 		}
 		if len(answers) > 0 {
-			resp.Topics = append(resp.Topics, kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: answers})
+			resp.Topics = append(resp.Topics, kmsg.TxnOffsetCommitResponseTopic{
+				Topic:      t.Topic,
+				TopicID:    t.TopicID,
+				Partitions: answers,
+			})
 		}
 	}
 	if len(asked) == 0 {

@@ -48,8 +48,10 @@ func (h *Handler) describeACLs(ctx context.Context, _ call, req *kmsg.DescribeAC
 }
 
 // noAuthorizerOutcome is the error that the ACL APIs return when no authorizer is configured.
-var noAuthorizerOutcome = errorOutcome(codeSecurityDisabled,
-	"No authorizer is configured: set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer on the brokers.")
+var noAuthorizerOutcome = errorOutcome(
+	codeSecurityDisabled,
+	"No authorizer is configured: set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer on the brokers.",
+)
 
 // aclFilter checks a filter. A null string matches every value.
 func (h *Handler) aclFilter(f kmsg.DeleteACLsRequestFilter) (access.Filter, outcome) {

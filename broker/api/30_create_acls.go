@@ -56,7 +56,8 @@ func (h *Handler) checkACL(a access.ACL) outcome {
 		return noAuthorizerOutcome
 	case !access.Filter{ACL: a}.Known(), a.Resource == access.AnyResource, a.Pattern < access.Literal,
 		a.Operation == access.AnyOperation, a.Permission == access.AnyPermission:
-		return invalidRequest("An ACL needs one resource type, pattern type, operation and permission, not %s, %s, %s and %s.",
+		return invalidRequest(
+			"An ACL needs one resource type, pattern type, operation and permission, not %s, %s, %s and %s.",
 			a.Resource, a.Pattern, a.Operation, a.Permission)
 	case max(len(a.Name), len(a.Principal), len(a.Host)) > securityNameBytesMax:
 		return invalidRequest("A name, principal or host may have %d bytes at most.", securityNameBytesMax)

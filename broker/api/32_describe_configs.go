@@ -17,7 +17,9 @@ import (
 // their values and where these come from.
 //
 // Versions: v1 adds synonyms, and v3 adds config types and documentation.
-func (h *Handler) describeConfigs(_ context.Context, c call, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+func (h *Handler) describeConfigs(
+	_ context.Context, c call, req *kmsg.DescribeConfigsRequest,
+) *kmsg.DescribeConfigsResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for i := range req.Resources {
@@ -43,7 +45,9 @@ func (h *Handler) describeConfigs(_ context.Context, c call, req *kmsg.DescribeC
 	return resp
 }
 
-func (h *Handler) configValues(c call, img *image.Image, asked *kmsg.DescribeConfigsRequestResource) ([]config.Value, outcome) {
+func (h *Handler) configValues(
+	c call, img *image.Image, asked *kmsg.DescribeConfigsRequestResource,
+) ([]config.Value, outcome) {
 	if bad := h.authorizeConfig(c, access.DescribeConfigs, asked.ResourceType, asked.ResourceName); bad.code != codeNone {
 		return nil, bad
 	}
@@ -67,7 +71,8 @@ func (h *Handler) configValues(c call, img *image.Image, asked *kmsg.DescribeCon
 			return nil, errorOutcome(codeInvalidRequest, "Broker id must be an integer, but it is: "+asked.ResourceName)
 		}
 		if int32(id) != h.cfg.Broker.NodeID {
-			return nil, errorOutcome(codeInvalidRequest, fmt.Sprintf("Unexpected broker id, expected %d or empty string, but received %d", h.cfg.Broker.NodeID, id))
+			return nil, errorOutcome(codeInvalidRequest,
+				fmt.Sprintf("Unexpected broker id, expected %d or empty string, but received %d", h.cfg.Broker.NodeID, id))
 		}
 		return config.DescribeBroker(layers), outcome{}
 	case kmsg.ConfigResourceTypeBrokerLogger:

@@ -10,7 +10,9 @@ import (
 
 // alterReplicaLogDirs begins to move replicas between the log directories of
 // this broker. It answers at once; DescribeLogDirs tells how far a move is.
-func (h *Handler) alterReplicaLogDirs(_ context.Context, _ call, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
+func (h *Handler) alterReplicaLogDirs(
+	_ context.Context, _ call, req *kmsg.AlterReplicaLogDirsRequest,
+) *kmsg.AlterReplicaLogDirsResponse {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	img := h.cfg.Cluster.Image()
 	at := map[string]int{}

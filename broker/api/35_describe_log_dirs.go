@@ -13,7 +13,9 @@ import (
 // remote-only data.
 //
 // Versions: v3 adds a top-level error code, v4 the file system sizes, and v5 whether a directory is cordoned.
-func (h *Handler) describeLogDirs(_ context.Context, _ call, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
+func (h *Handler) describeLogDirs(
+	_ context.Context, _ call, req *kmsg.DescribeLogDirsRequest,
+) *kmsg.DescribeLogDirsResponse {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	asked := map[string][]int32{}
 	for i := range req.Topics {

@@ -10,7 +10,9 @@ import (
 )
 
 // createPartitions raises partition counts, each topic independently.
-func (h *Handler) createPartitions(ctx context.Context, c call, req *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
+func (h *Handler) createPartitions(
+	ctx context.Context, c call, req *kmsg.CreatePartitionsRequest,
+) *kmsg.CreatePartitionsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrCreatePartitionsResponse()
@@ -44,12 +46,17 @@ func (h *Handler) createPartitions(ctx context.Context, c call, req *kmsg.Create
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	quota := mutationQuota[request.MorePartitions]{c.Conn, req.Version >= 3, partitionsAdded(h.cfg.Cluster.Image(), req.ValidateOnly)}
-	asked, at = quota.admit(asked, at, func(i int, o outcome) { resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = o.code, o.text })
+	quota := mutationQuota[request.MorePartitions]{
+		c.Conn, req.Version >= 3, partitionsAdded(h.cfg.Cluster.Image(), req.ValidateOnly),
+	}
+	asked, at = quota.admit(asked, at, func(i int, o outcome) {
+		resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = o.code, o.text
+	})
 	if len(asked) == 0 {
 		return resp
 	}
-	for i, err := range h.submitItemsToController(ctx, request.CreatePartitions{Topics: asked, ValidateOnly: req.ValidateOnly}, len(asked)) {
+	for i, err := range h.submitItemsToController(ctx,
+		request.CreatePartitions{Topics: asked, ValidateOnly: req.ValidateOnly}, len(asked)) {
 		o := outcomeOf(err)
 		quota.refundIfRefused(asked[i], o.code)
 		if o.code == codeUnknownTopicOrPartition {

@@ -14,8 +14,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// concurrentGroupsMax limits how many groups of a request are handled in parallel. Parallel handling lets groups on the same
-// offsets partition share a record batch.
+// concurrentGroupsMax limits how many groups of a request are handled in parallel. Parallel handling lets groups on the
+// same offsets partition share a record batch.
 const concurrentGroupsMax = 64
 
 // forEachGroupParallel calls fn for each index below groupCount, at most concurrentGroupsMax at a time.
@@ -65,8 +65,8 @@ func (h *Handler) deleteGroups(ctx context.Context, c call, req *kmsg.DeleteGrou
 // groupDeletionTimeout bounds the wait for the controller, because DeleteGroups has no timeout of its own.
 const groupDeletionTimeout = 15 * time.Second
 
-// deleteGroup deletes a group, and ensures that recovering other topics from the object store later does not restore its
-// offsets. It does so for a missing group too, so that a retry completes a deletion that reached no controller.
+// deleteGroup deletes a group, and ensures that recovering other topics from the object store later does not restore
+// its offsets. It does so for a missing group too, so that a retry completes a deletion that reached no controller.
 func (h *Handler) deleteGroup(ctx context.Context, id string) error {
 	err := h.changeShareOffsets(ctx, id, func() error { return h.cfg.GroupAdmin.Delete(ctx, id) })
 	gone := err == nil || errors.Is(err, group.ErrGroupIDNotFound)

@@ -41,7 +41,11 @@ func (h *Handler) electLeaders(ctx context.Context, c call, req *kmsg.ElectLeade
 				continue
 			}
 			o := outcomeOf(errs[i])
-			t.Partitions = append(t.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: partition, ErrorCode: o.code, ErrorMessage: o.text})
+			t.Partitions = append(t.Partitions, kmsg.ElectLeadersResponseTopicPartition{
+				Partition:    partition,
+				ErrorCode:    o.code,
+				ErrorMessage: o.text,
+			})
 		}
 		errs = errs[len(asked.Partitions):]
 		resp.Topics = append(resp.Topics, t)
@@ -50,7 +54,9 @@ func (h *Handler) electLeaders(ctx context.Context, c call, req *kmsg.ElectLeade
 }
 
 // elect submits leader elections to the controller. It returns an error per partition, and a request-level error.
-func (h *Handler) elect(ctx context.Context, kind request.ElectionKind, topics []kmsg.ElectLeadersRequestTopic) ([]error, error) {
+func (h *Handler) elect(
+	ctx context.Context, kind request.ElectionKind, topics []kmsg.ElectLeadersRequestTopic,
+) ([]error, error) {
 	var elections []request.Election
 	for _, t := range topics {
 		for _, partition := range t.Partitions {

@@ -9,9 +9,11 @@ import (
 	"strandline/metadata/request"
 )
 
-// incrementalAlterConfigs changes config overrides of topics and brokers. Each resource is changed atomically and independently
-// of the others.
-func (h *Handler) incrementalAlterConfigs(ctx context.Context, c call, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
+// incrementalAlterConfigs changes config overrides of topics and brokers. Each resource is changed atomically and
+// independently of the others.
+func (h *Handler) incrementalAlterConfigs(
+	ctx context.Context, c call, req *kmsg.IncrementalAlterConfigsRequest,
+) *kmsg.IncrementalAlterConfigsResponse {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	asked := make([]configChange, len(req.Resources))
 	for i := range req.Resources {

@@ -12,7 +12,9 @@ import (
 // cancel a move.
 //
 // Versions: v1 lets the client forbid changes to the replication factor.
-func (h *Handler) alterReassignments(ctx context.Context, _ call, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
+func (h *Handler) alterReassignments(
+	ctx context.Context, _ call, req *kmsg.AlterPartitionAssignmentsRequest,
+) *kmsg.AlterPartitionAssignmentsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
@@ -38,7 +40,11 @@ func (h *Handler) alterReassignments(ctx context.Context, _ call, req *kmsg.Alte
 		t := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: asked.Topic}
 		for i, p := range asked.Partitions {
 			o := outcomeOf(errs[i])
-			t.Partitions = append(t.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: p.Partition, ErrorCode: o.code, ErrorMessage: o.text})
+			t.Partitions = append(t.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
+				Partition:    p.Partition,
+				ErrorCode:    o.code,
+				ErrorMessage: o.text,
+			})
 		}
 		errs = errs[len(asked.Partitions):]
 		resp.Topics = append(resp.Topics, t)

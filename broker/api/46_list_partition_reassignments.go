@@ -8,9 +8,11 @@ import (
 	"strandline/metadata/image"
 )
 
-// listReassignments lists the partition reassignments in progress. A null topic list means all topics. Unknown topics and
-// partitions are omitted.
-func (h *Handler) listReassignments(ctx context.Context, _ call, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
+// listReassignments lists the partition reassignments in progress. A null topic list means all topics. Unknown topics
+// and partitions are omitted.
+func (h *Handler) listReassignments(
+	ctx context.Context, _ call, req *kmsg.ListPartitionReassignmentsRequest,
+) *kmsg.ListPartitionReassignmentsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()

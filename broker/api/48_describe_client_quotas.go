@@ -10,7 +10,8 @@ import (
 	"strandline/metadata/access"
 )
 
-// quotaEntityTypes are the protocol's names for the components of a quota entity, in the order that quotaEntityComponents returns them.
+// quotaEntityTypes are the protocol's names for the components of a quota entity, in the order that
+// quotaEntityComponents returns them.
 var quotaEntityTypes = []string{"user", "client-id", "ip"}
 
 func quotaEntityComponents(e *access.Entity) [3]*access.Name {
@@ -35,7 +36,9 @@ func mixesIPWithClient(e access.Entity) bool {
 }
 
 // describeClientQuotas lists the quotas of the entities that match a filter.
-func (h *Handler) describeClientQuotas(ctx context.Context, _ call, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
+func (h *Handler) describeClientQuotas(
+	ctx context.Context, _ call, req *kmsg.DescribeClientQuotasRequest,
+) *kmsg.DescribeClientQuotasResponse {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	filter, o := quotaFilterOf(req)
 	resp.ErrorCode, resp.ErrorMessage = o.code, o.text
@@ -49,7 +52,8 @@ func (h *Handler) describeClientQuotas(ctx context.Context, _ call, req *kmsg.De
 			continue
 		}
 		if len(resp.Entries) == 0 || q.Entity != last {
-			resp.Entries, last = append(resp.Entries, kmsg.DescribeClientQuotasResponseEntry{Entity: describeEntity(q.Entity)}), q.Entity
+			resp.Entries, last = append(resp.Entries,
+				kmsg.DescribeClientQuotasResponseEntry{Entity: describeEntity(q.Entity)}), q.Entity
 		}
 		e := &resp.Entries[len(resp.Entries)-1]
 		e.Values = append(e.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: q.Key, Value: q.Value})

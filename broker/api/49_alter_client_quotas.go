@@ -14,7 +14,9 @@ import (
 )
 
 // alterClientQuotas sets and removes quotas. Each entity is changed whole or not at all.
-func (h *Handler) alterClientQuotas(ctx context.Context, _ call, req *kmsg.AlterClientQuotasRequest) *kmsg.AlterClientQuotasResponse {
+func (h *Handler) alterClientQuotas(
+	ctx context.Context, _ call, req *kmsg.AlterClientQuotasRequest,
+) *kmsg.AlterClientQuotasResponse {
 	entities, checked := make([]access.Entity, len(req.Entries)), make([]outcome, len(req.Entries))
 	seen := map[access.Entity]int{}
 	for i, e := range req.Entries {

@@ -12,7 +12,9 @@ import (
 
 // describeCredentials lists the mechanisms and iterations of some users, or of all if the
 // request names none. The response is sorted by user.
-func (h *Handler) describeCredentials(ctx context.Context, _ call, req *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
+func (h *Handler) describeCredentials(
+	ctx context.Context, _ call, req *kmsg.DescribeUserSCRAMCredentialsRequest,
+) *kmsg.DescribeUserSCRAMCredentialsResponse {
 	tables := h.latestAccessTables(ctx)
 	asked := map[string]int{}
 	for _, u := range req.Users {
@@ -28,7 +30,8 @@ func (h *Handler) describeCredentials(ctx context.Context, _ call, req *kmsg.Des
 		r := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: user}
 		for _, m := range access.Mechanisms() {
 			if c, ok := tables.Credential(user, m); ok && asked[user] == 1 {
-				r.CredentialInfos = append(r.CredentialInfos, kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{Mechanism: int8(m), Iterations: c.Iterations})
+				r.CredentialInfos = append(r.CredentialInfos,
+					kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{Mechanism: int8(m), Iterations: c.Iterations})
 			}
 		}
 		switch {

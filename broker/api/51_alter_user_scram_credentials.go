@@ -18,7 +18,9 @@ type credentialChange struct {
 }
 
 // alterCredentials stores and deletes SCRAM credentials. It answers once for each user.
-func (h *Handler) alterCredentials(ctx context.Context, _ call, req *kmsg.AlterUserSCRAMCredentialsRequest) *kmsg.AlterUserSCRAMCredentialsResponse {
+func (h *Handler) alterCredentials(
+	ctx context.Context, _ call, req *kmsg.AlterUserSCRAMCredentialsRequest,
+) *kmsg.AlterUserSCRAMCredentialsResponse {
 	changes := credentialChanges(req)
 	var change request.ChangeAccess
 	for _, c := range changes {
@@ -36,7 +38,11 @@ func (h *Handler) alterCredentials(ctx context.Context, _ call, req *kmsg.AlterU
 			}
 			done.Changed = done.Changed[1:]
 		}
-		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: c.user, ErrorCode: o.code, ErrorMessage: o.text})
+		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{
+			User:         c.user,
+			ErrorCode:    o.code,
+			ErrorMessage: o.text,
+		})
 	}
 	return resp
 }
@@ -46,7 +52,8 @@ func credentialChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (changes []cr
 	position := map[string]int{}
 	add := func(c credentialChange) {
 		if i, twice := position[c.user]; twice {
-			changes[i].outcome = cmp.Or(changes[i].outcome, errorOutcome(codeDuplicateResource, "A request may change only one credential of a user."))
+			changes[i].outcome = cmp.Or(changes[i].outcome,
+				errorOutcome(codeDuplicateResource, "A request may change only one credential of a user."))
 			return
 		}
 		position[c.user], changes = len(changes), append(changes, c)

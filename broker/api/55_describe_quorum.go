@@ -19,7 +19,9 @@ const metadataTopic = "__cluster_metadata"
 // describeQuorum describes the metadata quorum.
 //
 // Versions: v1 adds timestamps. v2 adds directory ids, error messages and the voters' endpoints.
-func (h *Handler) describeQuorum(_ context.Context, _ call, req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
+func (h *Handler) describeQuorum(
+	_ context.Context, _ call, req *kmsg.DescribeQuorumRequest,
+) *kmsg.DescribeQuorumResponse {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	if req.Version >= 2 {
 		resp.ErrorMessage = kmsg.StringPtr("")

@@ -11,8 +11,11 @@ import (
 
 // updateFeatures sets the finalised feature levels. Either all updates are applied or none is.
 //
-// Versions: v0 only raises levels, v1 adds the upgrade type and validate-only mode, and v2 drops the per-feature results.
-func (h *Handler) updateFeatures(ctx context.Context, _ call, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
+// Versions: v0 only raises levels, v1 adds the upgrade type and validate-only mode, and v2 drops the per-feature
+// results.
+func (h *Handler) updateFeatures(
+	ctx context.Context, _ call, req *kmsg.UpdateFeaturesRequest,
+) *kmsg.UpdateFeaturesResponse {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	update := request.UpdateFeatures{ValidateOnly: req.ValidateOnly}
 	for i := range req.FeatureUpdates {
@@ -21,7 +24,11 @@ func (h *Handler) updateFeatures(ctx context.Context, _ call, req *kmsg.UpdateFe
 		if req.Version >= 1 {
 			kind = request.FeatureUpdateType(u.UpgradeType)
 		}
-		update.Updates = append(update.Updates, request.FeatureUpdate{Name: u.Feature, Level: cluster.FeatureLevel(u.MaxVersionLevel), Type: kind})
+		update.Updates = append(update.Updates, request.FeatureUpdate{
+			Name:  u.Feature,
+			Level: cluster.FeatureLevel(u.MaxVersionLevel),
+			Type:  kind,
+		})
 	}
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()

@@ -16,7 +16,9 @@ const (
 // describeCluster lists the brokers.
 //
 // Versions: v1 adds the endpoint type (brokers or controllers), and v2 the option to include fenced brokers.
-func (h *Handler) describeCluster(ctx context.Context, c call, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+func (h *Handler) describeCluster(
+	ctx context.Context, c call, req *kmsg.DescribeClusterRequest,
+) *kmsg.DescribeClusterResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.EndpointType, resp.ControllerID = brokerEndpoints, -1
@@ -26,7 +28,8 @@ func (h *Handler) describeCluster(ctx context.Context, c call, req *kmsg.Describ
 	case brokerEndpoints:
 	case controllerEndpoints:
 		resp.ErrorCode = codeMismatchedEndpointType
-		resp.ErrorMessage = kmsg.StringPtr("The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
+		resp.ErrorMessage = kmsg.StringPtr(
+			"The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
 		return resp
 	default:
 		resp.ErrorCode = codeUnsupportedEndpointType

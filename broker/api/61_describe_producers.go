@@ -12,7 +12,9 @@ import (
 // describeProducers lists the producers that this broker's replicas remember. Followers
 // answer too, which kafka-transactions find-hanging --broker-id relies on. Only a follower
 // that Metadata advertises to the client as leader forwards the request.
-func (h *Handler) describeProducers(ctx context.Context, c call, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
+func (h *Handler) describeProducers(
+	ctx context.Context, c call, req *kmsg.DescribeProducersRequest,
+) *kmsg.DescribeProducersResponse {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	img := h.cfg.Cluster.Image()
 	var leaders requestsByLeader[kmsg.DescribeProducersRequest, kmsg.DescribeProducersResponseTopicPartition]
@@ -37,7 +39,8 @@ func (h *Handler) describeProducers(ctx context.Context, c call, req *kmsg.Descr
 			p.ErrorMessage = bad.text
 			switch {
 			case bad.code != codeNone:
-			case h.shouldForward(c, topic, n) && h.advertisedLeader(c, img, topic, n) == cluster.BrokerID(h.cfg.Broker.NodeID):
+			case h.shouldForward(c, topic, n) &&
+				h.advertisedLeader(c, img, topic, n) == cluster.BrokerID(h.cfg.Broker.NodeID):
 				p.ErrorCode = codeNotLeaderOrFollower
 				to := leaders.add(topic, n, p)
 				to.Topics = append(to.Topics, kmsg.DescribeProducersRequestTopic{Topic: asked.Topic, Partitions: []int32{n}})
@@ -52,12 +55,13 @@ func (h *Handler) describeProducers(ctx context.Context, c call, req *kmsg.Descr
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardedLookupTimeout)
 	defer cancel()
-	forwardToLeaders(ctx, h, req.Version, leaders, func(r *kmsg.DescribeProducersResponse) (all []kmsg.DescribeProducersResponseTopicPartition) {
-		for _, t := range r.Topics {
-			all = append(all, t.Partitions...)
-		}
-		return all
-	})
+	forwardToLeaders(ctx, h, req.Version, leaders,
+		func(r *kmsg.DescribeProducersResponse) (all []kmsg.DescribeProducersResponseTopicPartition) {
+			for _, t := range r.Topics {
+				all = append(all, t.Partitions...)
+			}
+			return all
+		})
 	return resp
 }
 

@@ -10,7 +10,9 @@ import (
 )
 
 // unregisterBroker removes the registration of a stopped broker.
-func (h *Handler) unregisterBroker(ctx context.Context, _ call, req *kmsg.UnregisterBrokerRequest) *kmsg.UnregisterBrokerResponse {
+func (h *Handler) unregisterBroker(
+	ctx context.Context, _ call, req *kmsg.UnregisterBrokerRequest,
+) *kmsg.UnregisterBrokerResponse {
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()

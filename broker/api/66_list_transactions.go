@@ -15,7 +15,9 @@ import (
 // listTransactions lists the transactional ids that this broker coordinates.
 //
 // Versions: 1 filters by duration (KIP-994), 2 by a pattern of the whole id (KIP-1152).
-func (h *Handler) listTransactions(ctx context.Context, c call, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
+func (h *Handler) listTransactions(
+	ctx context.Context, c call, req *kmsg.ListTransactionsRequest,
+) *kmsg.ListTransactionsResponse {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	filter, unknown, err := transactionFilter(req)
 	if err != nil {
@@ -41,8 +43,8 @@ func (h *Handler) listTransactions(ctx context.Context, c call, req *kmsg.ListTr
 	return resp
 }
 
-// transactionFilter builds the filter of a ListTransactions request, and lists unknown state names. It fails on an invalid id
-// pattern.
+// transactionFilter builds the filter of a ListTransactions request, and lists unknown state names. It fails on an
+// invalid id pattern.
 func transactionFilter(req *kmsg.ListTransactionsRequest) (f txn.Filter, unknownStates []string, err error) {
 	if len(req.StateFilters) > 0 {
 		f.States = map[txn.State]bool{}

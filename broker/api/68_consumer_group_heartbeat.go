@@ -20,9 +20,11 @@ func (h *Handler) consumerProtocolEnabled() bool {
 
 // consumerGroupHeartbeat joins a KIP-848 group, renews a membership or ends it.
 //
-// Versions: in v0 the coordinator assigns an id to a member that joins without one. In v1 the client generates the id, and may
-// subscribe by regular expression.
-func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
+// Versions: in v0 the coordinator assigns an id to a member that joins without one. In v1 the client generates the id,
+// and may subscribe by regular expression.
+func (h *Handler) consumerGroupHeartbeat(
+	ctx context.Context, c call, req *kmsg.ConsumerGroupHeartbeatRequest,
+) *kmsg.ConsumerGroupHeartbeatResponse {
 	beat := group.ConsumerHeartbeatRequest{
 		MemberID:         req.MemberID,
 		InstanceID:       stringOrEmpty(req.InstanceID),
@@ -44,7 +46,10 @@ func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.
 		beat.Owned = []group.TopicPartitions{}
 	}
 	for i := range req.Topics {
-		beat.Owned = append(beat.Owned, group.TopicPartitions{Topic: req.Topics[i].TopicID, Partitions: req.Topics[i].Partitions})
+		beat.Owned = append(beat.Owned, group.TopicPartitions{
+			Topic:      req.Topics[i].TopicID,
+			Partitions: req.Topics[i].Partitions,
+		})
 	}
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	if !h.consumerProtocolEnabled() {

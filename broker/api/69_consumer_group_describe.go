@@ -14,7 +14,9 @@ import (
 // consumerGroupDescribe shows KIP-848 groups with their members.
 //
 // Versions: v1 adds each member's protocol (classic or consumer).
-func (h *Handler) consumerGroupDescribe(ctx context.Context, c call, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
+func (h *Handler) consumerGroupDescribe(
+	ctx context.Context, c call, req *kmsg.ConsumerGroupDescribeRequest,
+) *kmsg.ConsumerGroupDescribeResponse {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
@@ -36,7 +38,8 @@ func (h *Handler) consumerGroupDescribe(ctx context.Context, c call, req *kmsg.C
 				g.ErrorMessage = new(fmt.Sprintf("Group %s not found.", id)) // Kafka's exact message
 			}
 		} else if !h.mayDescribeAssignedTopics(c, d) {
-			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group reads a topic that the client may not describe.")
+			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed,
+				new("The group reads a topic that the client may not describe.")
 		} else {
 			describeConsumers(g, d)
 			if req.IncludeAuthorizedOperations {
@@ -79,7 +82,8 @@ func describeConsumers(g *kmsg.ConsumerGroupDescribeResponseGroup, d consumer.De
 		out.MemberEpoch = m.Epoch
 		out.ClientID, out.ClientHost = m.Client.ID, m.Client.Host
 		out.SubscribedTopics, out.SubscribedTopicRegex = m.SubscribedTopics, kmsg.StringPtr(m.SubscribedRegex)
-		out.Assignment.TopicPartitions, out.TargetAssignment.TopicPartitions = namedPartitions(m.Assigned), namedPartitions(m.Target)
+		out.Assignment.TopicPartitions, out.TargetAssignment.TopicPartitions = namedPartitions(m.Assigned),
+			namedPartitions(m.Target)
 		out.MemberType = memberConsumer
 		if m.Classic {
 			out.MemberType = memberClassic

@@ -8,14 +8,18 @@ import (
 	"strandline/metadata/request"
 )
 
-// configResourceTypes are the config resource types that Apache Kafka lists, in Kafka's order. This broker never has resources of the
-// client metrics type.
-var configResourceTypes = []int8{int8(request.GroupResource), 16, 8, int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeTopic)}
+// configResourceTypes are the config resource types that Apache Kafka lists, in Kafka's order. This broker never has
+// resources of the client metrics type.
+var configResourceTypes = []int8{
+	int8(request.GroupResource), 16, 8, int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeTopic),
+}
 
 // listConfigResources lists the resources that have configurations.
 //
 // Versions: v0 can only request client metrics resources.
-func (h *Handler) listConfigResources(_ context.Context, _ call, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
+func (h *Handler) listConfigResources(
+	_ context.Context, _ call, req *kmsg.ListConfigResourcesRequest,
+) *kmsg.ListConfigResourcesResponse {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	asked := map[int8]bool{}
 	for _, kind := range req.ResourceTypes {

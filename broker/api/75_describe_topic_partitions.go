@@ -13,7 +13,9 @@ import (
 
 // describeTopicPartitions lists topics with a cursor, ordered by name, with their eligible
 // leader replicas.
-func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
+func (h *Handler) describeTopicPartitions(
+	_ context.Context, c call, req *kmsg.DescribeTopicPartitionsRequest,
+) *kmsg.DescribeTopicPartitionsResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	from, first := "", int32(0)
@@ -62,7 +64,8 @@ func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.D
 		if name < from {
 			continue
 		}
-		if t, code := h.permittedTopic(c, access.Describe, img, false, name, [16]byte{}); code == codeTopicAuthorizationFailed {
+		if t, code := h.permittedTopic(c, access.Describe, img, false, name,
+			[16]byte{}); code == codeTopicAuthorizationFailed {
 			resp.Topics = append(resp.Topics, topicPartitionsError(name, code))
 		} else if more {
 			more = page(name, t)
@@ -73,7 +76,14 @@ func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.D
 
 // addPartitionsUpToLimit adds a topic's partitions to the response. At the partition limit, it sets the
 // next cursor and returns false.
-func addPartitionsUpToLimit(img *image.Image, resp *kmsg.DescribeTopicPartitionsResponse, name string, t *image.Topic, start int32, partitionsLeft *int) bool {
+func addPartitionsUpToLimit(
+	img *image.Image,
+	resp *kmsg.DescribeTopicPartitionsResponse,
+	name string,
+	t *image.Topic,
+	start int32,
+	partitionsLeft *int,
+) bool {
 	if *partitionsLeft == 0 {
 		resp.NextCursor = cursorAt(name, 0)
 		return false
@@ -100,7 +110,9 @@ func addPartitionsUpToLimit(img *image.Image, resp *kmsg.DescribeTopicPartitions
 	return resp.NextCursor == nil
 }
 
-func describePartition(img *image.Image, p *image.Partition, index int32) kmsg.DescribeTopicPartitionsResponseTopicPartition {
+func describePartition(
+	img *image.Image, p *image.Partition, index int32,
+) kmsg.DescribeTopicPartitionsResponseTopicPartition {
 	q := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	q.Partition = index
 	q.LeaderID = int32(p.Leader)

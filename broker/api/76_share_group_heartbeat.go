@@ -15,7 +15,9 @@ import (
 const shareMemberIDBytesMax = 36
 
 // shareGroupHeartbeat joins a share group, renews a membership or ends it.
-func (h *Handler) shareGroupHeartbeat(ctx context.Context, c call, req *kmsg.ShareGroupHeartbeatRequest) *kmsg.ShareGroupHeartbeatResponse {
+func (h *Handler) shareGroupHeartbeat(
+	ctx context.Context, c call, req *kmsg.ShareGroupHeartbeatRequest,
+) *kmsg.ShareGroupHeartbeatResponse {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
 	if !h.shareGroupsEnabled() {
 		resp.ErrorCode = codeUnsupportedVersion

@@ -10,7 +10,9 @@ import (
 )
 
 // shareGroupDescribe shows share groups with their members.
-func (h *Handler) shareGroupDescribe(ctx context.Context, c call, req *kmsg.ShareGroupDescribeRequest) *kmsg.ShareGroupDescribeResponse {
+func (h *Handler) shareGroupDescribe(
+	ctx context.Context, c call, req *kmsg.ShareGroupDescribeRequest,
+) *kmsg.ShareGroupDescribeResponse {
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
 	req.GroupIDs = distinct(req.GroupIDs)
 	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))
@@ -27,7 +29,8 @@ func (h *Handler) shareGroupDescribe(ctx context.Context, c call, req *kmsg.Shar
 				g.ErrorMessage = new(messageOf(err))
 			}
 		case !h.mayDescribeShareTopics(c, d):
-			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group reads a topic that the client may not describe.")
+			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed,
+				new("The group reads a topic that the client may not describe.")
 		default:
 			describeShareMembers(g, d)
 			if req.IncludeAuthorizedOperations {
@@ -74,7 +77,11 @@ func describeShareMembers(g *kmsg.ShareGroupDescribeResponseGroup, d share.Descr
 		}
 		for _, t := range m.Assigned {
 			out.Assignment.TopicPartitions = append(out.Assignment.TopicPartitions,
-				kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition{TopicID: t.Topic.ID, Topic: t.Topic.Name, Partitions: t.Partitions})
+				kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition{
+					TopicID:    t.Topic.ID,
+					Topic:      t.Topic.Name,
+					Partitions: t.Partitions,
+				})
 		}
 		g.Members = append(g.Members, out)
 	}

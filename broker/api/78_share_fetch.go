@@ -70,12 +70,15 @@ func (h *Handler) shareFetch(ctx context.Context, c call, _ *wire.Out) (Deferred
 // openSession continues or opens the request's share session. ctx must be cancelled when the connection closes.
 func (f *shareFetchState) openSession(ctx context.Context, req *kmsg.ShareFetchRequest) outcome {
 	acknowledges := func(t kmsg.ShareFetchRequestTopic) bool {
-		return slices.ContainsFunc(t.Partitions, func(p kmsg.ShareFetchRequestTopicPartition) bool { return len(p.AcknowledgementBatches) > 0 })
+		return slices.ContainsFunc(t.Partitions, func(p kmsg.ShareFetchRequestTopicPartition) bool {
+			return len(p.AcknowledgementBatches) > 0
+		})
 	}
 	var err error
 	switch {
 	case req.IsRenewAck && req.MaxBytes|req.MinBytes|req.MaxRecords|req.MaxWaitMillis != 0:
-		return errorOutcome(codeInvalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 if IsRenewAck is true.")
+		return errorOutcome(codeInvalidRequest,
+			"MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 if IsRenewAck is true.")
 	case req.ShareSessionEpoch != queuecoord.OpenSessionEpoch:
 		f.session, err = f.h.cfg.Queues.ContinueSession(f.group, *req.MemberID, req.ShareSessionEpoch)
 	case slices.ContainsFunc(req.Topics, acknowledges):
@@ -93,7 +96,12 @@ func (f *shareFetchState) planFetch(req *kmsg.ShareFetchRequest, order []cluster
 		maxBytes = min(maxBytes, most)
 	}
 	maxBytes = f.call.Quota.CapFetchBytes(maxBytes)
-	f.fetch.Want = queuecoord.FetchLimits{Records: int64(req.MaxRecords), Exact: req.ShareAcquireMode == shareAcquireModeRecordLimit, Bytes: maxBytes, MinOneBatch: true}
+	f.fetch.Want = queuecoord.FetchLimits{
+		Records:     int64(req.MaxRecords),
+		Exact:       req.ShareAcquireMode == shareAcquireModeRecordLimit,
+		Bytes:       maxBytes,
+		MinOneBatch: true,
+	}
 	if req.MaxBytes <= 0 {
 		f.fetch.Want.Records = 0
 	}
@@ -102,7 +110,8 @@ func (f *shareFetchState) planFetch(req *kmsg.ShareFetchRequest, order []cluster
 	f.fetch.Attempt = f.recheckAndAcquire
 	for _, tp := range order {
 		p := f.partitionEntry(tp)
-		if p.code = p.refusal; p.code == codeNone && f.h.stoppedBeingAdvertisedLeader(&f.call, f.img, p.topic, tp.Partition) {
+		if p.code = p.refusal; p.code == codeNone &&
+			f.h.stoppedBeingAdvertisedLeader(&f.call, f.img, p.topic, tp.Partition) {
 			p.code = codeNotLeaderOrFollower
 		}
 		if p.code == codeNone {
@@ -171,8 +180,8 @@ func (f *shareFetchState) Complete(ctx context.Context, out *wire.Out) error {
 	return ctx.Err()
 }
 
-// writeResponse encodes the response and takes ownership of every region (A1). After an error the caller must close the connection,
-// which releases the acquired records.
+// writeResponse encodes the response and takes ownership of every region (A1). After an error the caller must close the
+// connection, which releases the acquired records.
 func (f *shareFetchState) writeResponse(out *wire.Out) (err error) {
 	e := fetchEncoder{out: out, flexible: true}
 	code := func(o outcome) {
@@ -184,7 +193,9 @@ func (f *shareFetchState) writeResponse(out *wire.Out) (err error) {
 	e.int32(f.call.Quota.ThrottleMillis())
 	code(f.outcome)
 	e.int32(f.lockTimeoutMillis())
-	topics := groupByTopic(slices.DeleteFunc(f.parts, func(p *sharePartition) bool { return !p.inRequest && p.code == codeNone && p.Bytes == 0 }))
+	topics := groupByTopic(slices.DeleteFunc(f.parts, func(p *sharePartition) bool {
+		return !p.inRequest && p.code == codeNone && p.Bytes == 0
+	}))
 	e.arrayLen(len(topics))
 	for _, parts := range topics {
 		out.Buf = append(out.Buf, parts[0].Topic[:]...)

@@ -79,7 +79,8 @@ func (s *shareRequest) partitionEntry(tp cluster.TopicPartition) *sharePartition
 		p.refusal = code
 	case tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
 		p.refusal = codeUnknownTopicOrPartition
-	case topic.Partitions[tp.Partition].Leader != cluster.BrokerID(s.h.cfg.Broker.NodeID) && !s.h.isInSyncBucketFollower(topic, tp.Partition):
+	case topic.Partitions[tp.Partition].Leader != cluster.BrokerID(s.h.cfg.Broker.NodeID) &&
+		!s.h.isInSyncBucketFollower(topic, tp.Partition):
 		p.refusal = codeNotLeaderOrFollower
 	default:
 		p.topic = topic
@@ -100,8 +101,8 @@ func (p *sharePartition) addAcks(first, last int64, types []int8, mayRenew bool)
 	}
 }
 
-// acknowledge passes the acknowledgements to their share partitions, and then closes the share session if epoch is the final
-// epoch.
+// acknowledge passes the acknowledgements to their share partitions, and then closes the share session if epoch is the
+// final epoch.
 func (s *shareRequest) acknowledge(sessionEpoch int32) {
 	for _, p := range s.parts {
 		if len(p.acks) > 0 && p.acked.code == codeNone {
@@ -133,7 +134,8 @@ func (s *shareRequest) leaderHint(p *sharePartition) (id, epoch int32) {
 		return int32(cluster.NoBroker), int32(cluster.NoLeaderEpoch)
 	}
 	leader, leaderEpoch := s.h.leaderHint(s.call, img, topic, p.Partition, codeNotLeaderOrFollower)
-	if e, ok := endpointOf(img, leader, s.call.Listener); ok && !slices.ContainsFunc(s.leaders, func(o endpoint) bool { return o.id == e.id }) {
+	if e, ok := endpointOf(img, leader, s.call.Listener); ok &&
+		!slices.ContainsFunc(s.leaders, func(o endpoint) bool { return o.id == e.id }) {
 		s.leaders = append(s.leaders, e)
 	}
 	return int32(leader), int32(leaderEpoch)
@@ -208,11 +210,18 @@ func (a *shareAcknowledgeState) Complete(ctx context.Context, out *wire.Out) err
 		AcquisitionLockTimeoutMillis: a.lockTimeoutMillis(),
 	}
 	resp.Topics = mapSlice(groupByTopic(a.parts), func(parts []*sharePartition) kmsg.ShareAcknowledgeResponseTopic {
-		return kmsg.ShareAcknowledgeResponseTopic{TopicID: parts[0].Topic, Partitions: mapSlice(parts, func(p *sharePartition) kmsg.ShareAcknowledgeResponseTopicPartition {
-			r := kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition, ErrorCode: p.acked.code, ErrorMessage: p.acked.text}
-			r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = a.leaderHint(p)
-			return r
-		})}
+		return kmsg.ShareAcknowledgeResponseTopic{
+			TopicID: parts[0].Topic,
+			Partitions: mapSlice(parts, func(p *sharePartition) kmsg.ShareAcknowledgeResponseTopicPartition {
+				r := kmsg.ShareAcknowledgeResponseTopicPartition{
+					Partition:    p.Partition,
+					ErrorCode:    p.acked.code,
+					ErrorMessage: p.acked.text,
+				}
+				r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = a.leaderHint(p)
+				return r
+			}),
+		}
 	})
 	resp.NodeEndpoints = mapSlice(a.leaders, func(e endpoint) kmsg.ShareAcknowledgeResponseNodeEndpoint {
 		return kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: e.id, Host: e.host, Port: e.port, Rack: e.rack}

@@ -29,9 +29,12 @@ func (h *Handler) addRaftVoter(ctx context.Context, _ call, req *kmsg.AddRaftVot
 	return resp
 }
 
-func (h *Handler) changeVoters(ctx context.Context, clusterID *string, timeoutMs int32, change request.Request) (code int16, text *string) {
+func (h *Handler) changeVoters(
+	ctx context.Context, clusterID *string, timeoutMs int32, change request.Request,
+) (code int16, text *string) {
 	if own := h.cfg.Cluster.Image().ClusterID(); clusterID != nil && *clusterID != own {
-		return codeInconsistentClusterID, kmsg.StringPtr(fmt.Sprintf("The request is meant for another cluster than %s.", own))
+		return codeInconsistentClusterID,
+			kmsg.StringPtr(fmt.Sprintf("The request is meant for another cluster than %s.", own))
 	}
 	ctx, cancel := h.withTimeout(ctx, timeoutMs)
 	defer cancel()

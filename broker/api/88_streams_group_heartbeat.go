@@ -24,7 +24,9 @@ func (h *Handler) streamsProtocolEnabled() bool {
 // It also creates the internal topics that the group lacks.
 //
 // Versions: v1 adds the acceptable recovery lag and the status for missing client tags.
-func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
+func (h *Handler) streamsGroupHeartbeat(
+	ctx context.Context, c call, req *kmsg.StreamsGroupHeartbeatRequest,
+) *kmsg.StreamsGroupHeartbeatResponse {
 	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
 	resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
 	beat := streamsRequest(c, req)
@@ -47,14 +49,18 @@ func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.S
 	resp.EndpointInformationEpoch = res.EndpointEpoch
 	if res.MemberEpoch >= 0 {
 		resp.HeartbeatIntervalMillis = int32(res.Config.HeartbeatInterval.Milliseconds())
-		resp.TaskOffsetIntervalMillis, resp.AcceptableRecoveryLag = int32(res.Config.TaskOffsetInterval.Milliseconds()), res.Config.AcceptableRecoveryLag
+		resp.TaskOffsetIntervalMillis, resp.AcceptableRecoveryLag = int32(res.Config.TaskOffsetInterval.Milliseconds()),
+			res.Config.AcceptableRecoveryLag
 	}
 	for _, s := range res.Statuses {
 		if s.Code == streams.MissingInternalTopics {
 			s.Detail += h.createInternalTopics(ctx, c, res.Missing)
 		}
 		if s.Code != streams.MissingClientTags || req.Version >= 1 {
-			resp.Status = append(resp.Status, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(s.Code), StatusDetail: s.Detail})
+			resp.Status = append(resp.Status, kmsg.StreamsGroupHeartbeatResponseStatus{
+				StatusCode:   int8(s.Code),
+				StatusDetail: s.Detail,
+			})
 		}
 	}
 	if a := res.Assignment; a != nil {
@@ -68,11 +74,16 @@ func (h *Handler) streamsGroupHeartbeat(ctx context.Context, c call, req *kmsg.S
 	return resp
 }
 
-// checkStreamsRequest checks the caller's ACLs on the topology's topics, and validates the request fields that the conversion
-// to streams.Request discards.
-func (h *Handler) checkStreamsRequest(c call, req *kmsg.StreamsGroupHeartbeatRequest, topology *streams.Topology) outcome {
+// checkStreamsRequest checks the caller's ACLs on the topology's topics, and validates the request fields that the
+// conversion to streams.Request discards.
+func (h *Handler) checkStreamsRequest(
+	c call, req *kmsg.StreamsGroupHeartbeatRequest, topology *streams.Topology,
+) outcome {
 	if !h.streamsProtocolEnabled() {
-		return errorOutcome(codeUnsupportedVersion, "Streams groups are switched off. They need streams.version 1, and streams in group.coordinator.rebalance.protocols.")
+		return errorOutcome(
+			codeUnsupportedVersion,
+			"Streams groups are switched off. They need streams.version 1, and streams in group.coordinator.rebalance.protocols.",
+		)
 	}
 	if topology != nil {
 		names := topology.Topics()
@@ -88,7 +99,8 @@ func (h *Handler) checkStreamsRequest(c call, req *kmsg.StreamsGroupHeartbeatReq
 		}
 		for _, s := range req.Topology.Subtopologies {
 			if len(s.SourceTopicRegex) > 0 {
-				return errorOutcome(codeInvalidRequest, "A Streams group cannot read topics by a pattern. Name the topics, or use group.protocol=classic.")
+				return errorOutcome(codeInvalidRequest,
+					"A Streams group cannot read topics by a pattern. Name the topics, or use group.protocol=classic.")
 			}
 		}
 	}
@@ -98,8 +110,8 @@ func (h *Handler) checkStreamsRequest(c call, req *kmsg.StreamsGroupHeartbeatReq
 	return outcome{}
 }
 
-// mayDescribeTopics reports whether the caller may describe all the topics. It continues after a denial, so that every denial
-// reaches the audit log.
+// mayDescribeTopics reports whether the caller may describe all the topics. It continues after a denial, so that every
+// denial reaches the audit log.
 func (h *Handler) mayDescribeTopics(c call, names []string) bool {
 	all, rights := true, h.rights(c)
 	for _, name := range names {
@@ -108,8 +120,8 @@ func (h *Handler) mayDescribeTopics(c call, names []string) bool {
 	return all
 }
 
-// createInternalTopics runs CreateTopics on behalf of the caller, so that the caller's ACLs and quotas apply. It returns the
-// errors as text for the heartbeat's status.
+// createInternalTopics runs CreateTopics on behalf of the caller, so that the caller's ACLs and quotas apply. It
+// returns the errors as text for the heartbeat's status.
 func (h *Handler) createInternalTopics(ctx context.Context, c call, topics []streams.InternalTopic) string {
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(internalTopicCreationTimeout.Milliseconds())}
 	asking, cancel := context.WithTimeout(ctx, internalTopicCreationTimeout)
@@ -165,7 +177,10 @@ func streamsRequest(c call, req *kmsg.StreamsGroupHeartbeatRequest) streams.Requ
 		beat.Topology = &streams.Topology{Epoch: t.Epoch, Subtopologies: mapSlice(t.Subtopologies, subtopologyFromWire)}
 	}
 	if req.ActiveTasks != nil { // warm-up tasks count as standbys, because clients run them as standbys
-		beat.Owned = &streams.Assignment{Active: tasksFromWire(req.ActiveTasks), Standby: tasksFromWire(slices.Concat(req.StandbyTasks, req.WarmupTasks))}
+		beat.Owned = &streams.Assignment{
+			Active:  tasksFromWire(req.ActiveTasks),
+			Standby: tasksFromWire(slices.Concat(req.StandbyTasks, req.WarmupTasks)),
+		}
 	}
 	if e := req.UserEndpoint; e != nil {
 		beat.Endpoint = &streams.Endpoint{Host: e.Host, Port: e.Port}
@@ -180,8 +195,15 @@ func streamsRequest(c call, req *kmsg.StreamsGroupHeartbeatRequest) streams.Requ
 
 func subtopologyFromWire(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) streams.Subtopology {
 	topic := func(t kmsg.TopicInfo) streams.InternalTopic {
-		configs := mapSlice(t.Configs, func(c kmsg.TopicInfoConfig) streams.KeyValue { return streams.KeyValue{Key: c.Key, Value: c.Value} })
-		return streams.InternalTopic{Name: t.Topic, Partitions: t.NumPartitions, Replication: t.ReplicationFactor, Configs: configs}
+		configs := mapSlice(t.Configs, func(c kmsg.TopicInfoConfig) streams.KeyValue {
+			return streams.KeyValue{Key: c.Key, Value: c.Value}
+		})
+		return streams.InternalTopic{
+			Name:        t.Topic,
+			Partitions:  t.NumPartitions,
+			Replication: t.ReplicationFactor,
+			Configs:     configs,
+		}
 	}
 	return streams.Subtopology{
 		ID:           s.SubtopologyID,
@@ -189,9 +211,10 @@ func subtopologyFromWire(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology)
 		Sinks:        s.RepartitionSinkTopics,
 		Repartitions: mapSlice(s.RepartitionSourceTopics, topic),
 		Changelogs:   mapSlice(s.StateChangelogTopics, topic),
-		Copartitions: mapSlice(s.CopartitionGroups, func(g kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup) streams.Copartition {
-			return streams.Copartition{Sources: g.SourceTopics, Repartitions: g.RepartitionSourceTopics}
-		}),
+		Copartitions: mapSlice(s.CopartitionGroups,
+			func(g kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup) streams.Copartition {
+				return streams.Copartition{Sources: g.SourceTopics, Repartitions: g.RepartitionSourceTopics}
+			}),
 	}
 }
 
@@ -209,7 +232,10 @@ func taskOffsetsFromWire(list []kmsg.TaskOffset) []streams.TaskOffset {
 		return nil
 	}
 	return mapSlice(list, func(o kmsg.TaskOffset) streams.TaskOffset {
-		return streams.TaskOffset{Task: streams.Task{Subtopology: o.SubtopologyID, Partition: o.Partition}, Offset: o.Offset}
+		return streams.TaskOffset{
+			Task:   streams.Task{Subtopology: o.SubtopologyID, Partition: o.Partition},
+			Offset: o.Offset,
+		}
 	})
 }
 
@@ -232,8 +258,12 @@ func endpointPartitions(e streams.EndpointPartitions) kmsg.StreamsGroupHeartbeat
 		standby = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition
 	)
 	return kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{
-		UserEndpoint:      kmsg.Endpoint{Host: e.Endpoint.Host, Port: e.Endpoint.Port},
-		ActivePartitions:  mapSlice(e.Active, func(p streams.Partitions) active { return active{Topic: p.Topic, Partitions: p.Partitions} }),
-		StandbyPartitions: mapSlice(e.Standby, func(p streams.Partitions) standby { return standby{Topic: p.Topic, Partitions: p.Partitions} }),
+		UserEndpoint: kmsg.Endpoint{Host: e.Endpoint.Host, Port: e.Endpoint.Port},
+		ActivePartitions: mapSlice(e.Active, func(p streams.Partitions) active {
+			return active{Topic: p.Topic, Partitions: p.Partitions}
+		}),
+		StandbyPartitions: mapSlice(e.Standby, func(p streams.Partitions) standby {
+			return standby{Topic: p.Topic, Partitions: p.Partitions}
+		}),
 	}
 }

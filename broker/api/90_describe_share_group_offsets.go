@@ -24,18 +24,23 @@ type (
 // describeShareGroupOffsets returns the start offset of each partition that the share groups consume.
 //
 // Versions: v1 adds the lag, which requires offset lookups at each partition's leader.
-func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *kmsg.DescribeShareGroupOffsetsRequest) *kmsg.DescribeShareGroupOffsetsResponse {
+func (h *Handler) describeShareGroupOffsets(
+	ctx context.Context, c call, req *kmsg.DescribeShareGroupOffsetsRequest,
+) *kmsg.DescribeShareGroupOffsetsResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	type item = kmsg.DescribeShareGroupOffsetsRequestGroup
-	req.Groups = mergeDuplicates(req.Groups, func(g item) string { return g.GroupID }, func(g *item, later item) { g.Topics = unionOfTopics(g.Topics, later.Topics) })
+	req.Groups = mergeDuplicates(req.Groups, func(g item) string { return g.GroupID }, func(g *item, later item) {
+		g.Topics = unionOfTopics(g.Topics, later.Topics)
+	})
 	resp.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(req.Groups))
 	starts, ends := h.newOffsetLookup(partition.EarliestTimestamp), h.newOffsetLookup(partition.LatestTimestamp)
 	var lags []func()
 	for i, asked := range req.Groups {
 		g := &resp.Groups[i]
 		g.GroupID = asked.GroupID
-		if g.ErrorCode = h.authorizeShareGroupDescribe(c, g.GroupID); g.ErrorCode != codeNone || (asked.Topics != nil && len(asked.Topics) == 0) {
+		if g.ErrorCode = h.authorizeShareGroupDescribe(c, g.GroupID); g.ErrorCode != codeNone ||
+			(asked.Topics != nil && len(asked.Topics) == 0) {
 			continue
 		}
 		stored, err := h.cfg.ShareGroups.Queues(ctx, g.GroupID)
@@ -77,8 +82,11 @@ func (h *Handler) describeShareGroupOffsets(ctx context.Context, c call, req *km
 	return resp
 }
 
-// authorizedSharePartitions lists a share group's partitions by topic, omitting topics that the client may not describe.
-func (h *Handler) authorizedSharePartitions(c call, img *image.Image, queues []group.StoredQueue) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) {
+// authorizedSharePartitions lists a share group's partitions by topic, omitting topics that the client may not
+// describe.
+func (h *Handler) authorizedSharePartitions(
+	c call, img *image.Image, queues []group.StoredQueue,
+) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) {
 	for _, q := range queues {
 		t, ok := img.TopicByID(q.Topic)
 		if !ok || !h.rights(c).MayList(access.Describe, access.Topic, t.Name) {
@@ -94,7 +102,9 @@ func (h *Handler) authorizedSharePartitions(c call, img *image.Image, queues []g
 }
 
 // newShareOffsetsTopic builds a topic's response entry with no offsets filled in yet. An unknown topic is no error.
-func (h *Handler) newShareOffsetsTopic(c call, img *image.Image, asked kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (*image.Topic, shareOffsetsTopic) {
+func (h *Handler) newShareOffsetsTopic(
+	c call, img *image.Image, asked kmsg.DescribeShareGroupOffsetsRequestGroupTopic,
+) (*image.Topic, shareOffsetsTopic) {
 	out := shareOffsetsTopic{Topic: asked.Topic}
 	topic, code := h.permittedTopic(c, access.Describe, img, false, asked.Topic, [16]byte{})
 	if code == codeNone {
@@ -140,19 +150,29 @@ type offsetLookup struct {
 }
 
 func (h *Handler) newOffsetLookup(timestamp int64) *offsetLookup {
-	return &offsetLookup{h: h, timestamp: timestamp, results: map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}}
+	return &offsetLookup{
+		h:         h,
+		timestamp: timestamp,
+		results:   map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{},
+	}
 }
 
-// lookUp returns a pointer to a partition's offset result. For a partition led by another broker, the result is filled in only
-// when forwardListOffsets runs on o.leaders.
-func (o *offsetLookup) lookUp(ctx context.Context, t *image.Topic, partitionIndex int32) *kmsg.ListOffsetsResponseTopicPartition {
+// lookUp returns a pointer to a partition's offset result. For a partition led by another broker, the result is filled
+// in only when forwardListOffsets runs on o.leaders.
+func (o *offsetLookup) lookUp(
+	ctx context.Context, t *image.Topic, partitionIndex int32,
+) *kmsg.ListOffsetsResponseTopicPartition {
 	tp := cluster.TopicPartition{Topic: t.ID, Partition: partitionIndex}
 	if result := o.results[tp]; result != nil {
 		return result
 	}
 	result := new(emptyListOffsetsResult(partitionIndex, codeLeaderNotAvailable))
 	o.results[tp] = result
-	item := kmsg.ListOffsetsRequestTopicPartition{Partition: partitionIndex, CurrentLeaderEpoch: int32(cluster.NoLeaderEpoch), Timestamp: o.timestamp}
+	item := kmsg.ListOffsetsRequestTopicPartition{
+		Partition:          partitionIndex,
+		CurrentLeaderEpoch: int32(cluster.NoLeaderEpoch),
+		Timestamp:          o.timestamp,
+	}
 	switch leader := t.Partitions[partitionIndex].Leader; {
 	case leader == cluster.BrokerID(o.h.cfg.Broker.NodeID):
 		result.ErrorCode = codeNone
@@ -160,7 +180,10 @@ func (o *offsetLookup) lookUp(ctx context.Context, t *image.Topic, partitionInde
 	case leader != cluster.NoBroker && o.h.cfg.AskLeader != nil:
 		req := o.leaders.add(t, partitionIndex, result)
 		req.ReplicaID = -1
-		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{item}})
+		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{
+			Topic:      t.Name,
+			Partitions: []kmsg.ListOffsetsRequestTopicPartition{item},
+		})
 	}
 	return result
 }

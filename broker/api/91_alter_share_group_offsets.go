@@ -11,9 +11,11 @@ import (
 	"strandline/metadata/access"
 )
 
-// alterShareGroupOffsets sets new start offsets for an empty share group, creating the group if needed. An offset is capped at
-// the log's end, so any offset above 0 requires a lookup at the partition's leader.
-func (h *Handler) alterShareGroupOffsets(ctx context.Context, c call, req *kmsg.AlterShareGroupOffsetsRequest) *kmsg.AlterShareGroupOffsetsResponse {
+// alterShareGroupOffsets sets new start offsets for an empty share group, creating the group if needed. An offset is
+// capped at the log's end, so any offset above 0 requires a lookup at the partition's leader.
+func (h *Handler) alterShareGroupOffsets(
+	ctx context.Context, c call, req *kmsg.AlterShareGroupOffsetsRequest,
+) *kmsg.AlterShareGroupOffsetsResponse {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	switch {
 	case !h.shareGroupsEnabled():
@@ -59,14 +61,23 @@ func (h *Handler) alterShareGroupOffsets(ctx context.Context, c call, req *kmsg.
 				q.SavedEpoch = cluster.LeaderEpoch(end.LeaderEpoch)
 			}
 			if code == codeNone {
-				queues = append(queues, group.StoredQueue{QueueKey: group.QueueKey{Topic: topic.ID, Partition: p.Partition}, Queue: q})
+				queues = append(queues, group.StoredQueue{
+					QueueKey: group.QueueKey{Topic: topic.ID, Partition: p.Partition},
+					Queue:    q,
+				})
 			}
 			out.Partitions = append(out.Partitions,
-				kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, ErrorMessage: defaultErrorMessage(code)})
+				kmsg.AlterShareGroupOffsetsResponseTopicPartition{
+					Partition:    p.Partition,
+					ErrorCode:    code,
+					ErrorMessage: defaultErrorMessage(code),
+				})
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if err := h.changeShareOffsets(ctx, req.GroupID, func() error { return h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues) }); err != nil {
+	if err := h.changeShareOffsets(ctx, req.GroupID, func() error {
+		return h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues)
+	}); err != nil {
 		resp.ErrorCode = h.groupErrorCode(req.Key(), req.GroupID, err)
 		resp.ErrorMessage = new(messageOf(err))
 		resp.Topics = nil

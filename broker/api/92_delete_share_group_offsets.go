@@ -10,7 +10,9 @@ import (
 )
 
 // deleteShareGroupOffsets deletes an empty share group's offsets for all partitions of the requested topics.
-func (h *Handler) deleteShareGroupOffsets(ctx context.Context, c call, req *kmsg.DeleteShareGroupOffsetsRequest) *kmsg.DeleteShareGroupOffsetsResponse {
+func (h *Handler) deleteShareGroupOffsets(
+	ctx context.Context, c call, req *kmsg.DeleteShareGroupOffsetsRequest,
+) *kmsg.DeleteShareGroupOffsetsResponse {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	if !h.shareGroupsEnabled() {
 		resp.ErrorCode = codeUnsupportedVersion
@@ -20,7 +22,11 @@ func (h *Handler) deleteShareGroupOffsets(ctx context.Context, c call, req *kmsg
 	topics := map[cluster.TopicID]bool{}
 	for _, t := range req.Topics {
 		topic, code := h.permittedTopic(c, access.Read, img, false, t.Topic, [16]byte{})
-		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic, ErrorCode: code, ErrorMessage: defaultErrorMessage(code)}
+		out := kmsg.DeleteShareGroupOffsetsResponseTopic{
+			Topic:        t.Topic,
+			ErrorCode:    code,
+			ErrorMessage: defaultErrorMessage(code),
+		}
 		if code == codeNone {
 			out.TopicID, topics[topic.ID] = topic.ID, true
 		}

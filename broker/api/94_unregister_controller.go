@@ -13,9 +13,11 @@ import (
 	"strandline/metadata/watch"
 )
 
-// unregisterController removes the registration of a stopped controller that is not a voter. A node has one registration for
-// both roles, so a node that is also a broker stays registered until UnregisterBroker.
-func (h *Handler) unregisterController(ctx context.Context, _ call, req *kmsg.UnregisterControllerRequest) *kmsg.UnregisterControllerResponse {
+// unregisterController removes the registration of a stopped controller that is not a voter. A node has one
+// registration for both roles, so a node that is also a broker stays registered until UnregisterBroker.
+func (h *Handler) unregisterController(
+	ctx context.Context, _ call, req *kmsg.UnregisterControllerRequest,
+) *kmsg.UnregisterControllerResponse {
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
 	resp := kmsg.NewPtrUnregisterControllerResponse()

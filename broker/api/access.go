@@ -15,7 +15,8 @@ import (
 const (
 	// aclMetadataCatchUpTimeout limits the wait for up-to-date metadata before ACLs, users or quotas are listed.
 	aclMetadataCatchUpTimeout = time.Second
-	// securityNameBytesMax is the maximum byte length of a name in an ACL, user or quota. All API versions and clients can read it.
+	// securityNameBytesMax is the maximum byte length of a name in an ACL, user or quota. All API versions and clients
+	// can read it.
 	securityNameBytesMax = math.MaxInt16
 )
 
@@ -28,8 +29,8 @@ func (h *Handler) latestAccessTables(ctx context.Context) access.Tables {
 	return h.cfg.Cluster.Image().Access()
 }
 
-// requireAccessFormatLevel refuses changes to ACLs, users and quotas until every node supports the metadata format that stores them. An
-// older controller would only report an unknown request, which is less helpful.
+// requireAccessFormatLevel refuses changes to ACLs, users and quotas until every node supports the metadata format that
+// stores them. An older controller would only report an unknown request, which is less helpful.
 func (h *Handler) requireAccessFormatLevel() error {
 	if why := h.cfg.Cluster.Image().AccessUnsupportedReason(); why != "" {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
@@ -38,7 +39,9 @@ func (h *Handler) requireAccessFormatLevel() error {
 }
 
 // submitAccessChange submits a change of ACLs, users or quotas, and waits until this broker's image shows it.
-func (h *Handler) submitAccessChange(ctx context.Context, change request.ChangeAccess) (done request.AccessChanged, _ outcome) {
+func (h *Handler) submitAccessChange(
+	ctx context.Context, change request.ChangeAccess,
+) (done request.AccessChanged, _ outcome) {
 	if len(change.Rows)+len(change.DeleteACLs) == 0 {
 		return done, outcome{}
 	}

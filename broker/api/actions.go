@@ -10,10 +10,13 @@ import (
 // ExtensionTag holds the action's path in the request, and its outcome in the response.
 const AdminActionElectionType int8 = 0x41
 
-// ActionBodyTag holds the body of an admin action. Unlike the path, the body is never logged, so it may hold credentials.
+// ActionBodyTag holds the body of an admin action. Unlike the path, the body is never logged, so it may hold
+// credentials.
 const ActionBodyTag = ExtensionTag + 1
 
-func (h *Handler) runAdminAction(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
+func (h *Handler) runAdminAction(
+	ctx context.Context, c call, req *kmsg.ElectLeadersRequest,
+) *kmsg.ElectLeadersResponse {
 	resp := kmsg.NewPtrElectLeadersResponse()
 	path, body := string(ExtensionTagOf(&req.UnknownTags)), tagValue(&req.UnknownTags, ActionBodyTag)
 	resp.UnknownTags.Set(ExtensionTag, h.cfg.RunAction(ctx, h.rights(c), path, body))

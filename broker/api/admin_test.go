@@ -119,7 +119,8 @@ func TestMetadataInEveryVersion(t *testing.T) {
 		if version >= 10 {
 			require.Equal(t, [16]byte(id), resp.Topics[0].TopicID)
 		}
-		resp = ask[*kmsg.MetadataResponse](c, metadataRequest(false, "t", "bad name", "t", "nope", strings.Repeat("x", 250)), version)
+		resp = ask[*kmsg.MetadataResponse](c,
+			metadataRequest(false, "t", "bad name", "t", "nope", strings.Repeat("x", 250)), version)
 		var codes []int16
 		for _, topic := range resp.Topics {
 			codes = append(codes, topic.ErrorCode)
@@ -139,7 +140,8 @@ func TestMetadataInEveryVersion(t *testing.T) {
 	for version := int16(10); version <= 11; version++ {
 		resp := ask[*kmsg.MetadataResponse](c, byID, version)
 		require.Empty(t, resp.Brokers)
-		require.Equal(t, []int16{42, 42}, []int16{resp.Topics[0].ErrorCode, resp.Topics[1].ErrorCode}, "ids cannot be asked for yet")
+		require.Equal(t, []int16{42, 42}, []int16{resp.Topics[0].ErrorCode, resp.Topics[1].ErrorCode},
+			"ids cannot be asked for yet")
 	}
 	byID.Topics = append(byID.Topics, metadataRequest(false, "u").Topics...)
 	byID.Topics[1].Topic = kmsg.StringPtr("u")
@@ -150,11 +152,14 @@ func TestMetadataInEveryVersion(t *testing.T) {
 	ops.IncludeClusterAuthorizedOperations, ops.IncludeTopicAuthorizedOperations = true, true
 	resp = ask[*kmsg.MetadataResponse](c, ops, 8)
 	require.Equal(t, []int32{8096, 3576}, []int32{resp.AuthorizedOperations, resp.Topics[0].AuthorizedOperations})
-	require.Equal(t, int32(-1<<31), ask[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 8).Topics[0].AuthorizedOperations)
+	require.Equal(t, int32(-1<<31),
+		ask[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 8).Topics[0].AuthorizedOperations)
 	missing := metadataRequest(false, "nope", "__consumer_offsets")
 	missing.IncludeTopicAuthorizedOperations = true
 	resp = ask[*kmsg.MetadataResponse](c, missing, 8)
-	require.Equal(t, []int32{3576, 3576}, []int32{resp.Topics[0].AuthorizedOperations, resp.Topics[1].AuthorizedOperations})
+	require.Equal(t, []int32{3576, 3576}, []int32{
+		resp.Topics[0].AuthorizedOperations, resp.Topics[1].AuthorizedOperations,
+	})
 	require.Equal(t, []bool{false, true}, []bool{resp.Topics[0].IsInternal, resp.Topics[1].IsInternal})
 }
 
@@ -194,8 +199,10 @@ func TestCreateTopicsSaysTheSameWhetherItDoesItOrNot(t *testing.T) {
 	for _, validate := range []bool{true, false} {
 		resp := ask[*kmsg.CreateTopicsResponse](c, newTopics(validate,
 			newTopic("t", 1, 1), newTopic("bad name", 1, 1), newTopic("rf", 1, 9), newTopic("config", 1, 1, "foo", "bar"),
-			newTopic("value", 1, 1, "retention.ms", "abc"), newTopic("none", 0, 1), newTopic("twice", 1, 1), newTopic("twice", 1, 1), null,
-			assigned(newTopic("as1", 1, -1), 0), assigned(newTopic("as2", -1, 1), 0), assigned(newTopic("as3", -1, -1), 1), assigned(newTopic("as4", -1, -1), 0, 0)), 7)
+			newTopic("value", 1, 1, "retention.ms", "abc"), newTopic("none", 0, 1), newTopic("twice", 1, 1),
+			newTopic("twice", 1, 1), null,
+			assigned(newTopic("as1", 1, -1), 0), assigned(newTopic("as2", -1, 1), 0), assigned(newTopic("as3", -1, -1), 1),
+			assigned(newTopic("as4", -1, -1), 0, 0)), 7)
 		got := map[string]int16{}
 		for _, r := range resp.Topics {
 			got[r.Topic] = r.ErrorCode
@@ -227,7 +234,8 @@ func TestCreateTopicsSaysTheSameWhetherItDoesItOrNot(t *testing.T) {
 	k.mu.Lock()
 	k.refuse = fmt.Errorf("no leader: %w", request.ErrNotController)
 	k.mu.Unlock()
-	require.Equal(t, int16(41), ask[*kmsg.CreateTopicsResponse](c, newTopics(false, newTopic("x", 1, 1)), 7).Topics[0].ErrorCode)
+	require.Equal(t, int16(41),
+		ask[*kmsg.CreateTopicsResponse](c, newTopics(false, newTopic("x", 1, 1)), 7).Topics[0].ErrorCode)
 }
 
 // Guards against AD-03: the answer to CreateTopics is nonsense.
@@ -303,7 +311,9 @@ func TestCreatePartitions(t *testing.T) {
 	code, _ := more(3, false, "t", 6)
 	require.Zero(t, code)
 	require.Equal(t, 6, count())
-	require.Zero(t, ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{5: batch(now(), "x")}), 13).Topics[0].Partitions[0].ErrorCode)
+	require.Zero(t,
+		ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{5: batch(now(), "x")}),
+			13).Topics[0].Partitions[0].ErrorCode)
 }
 
 // Guards against AD-11: deletion by several at once, or of nothing.
@@ -339,7 +349,14 @@ func TestDeleteTopics(t *testing.T) {
 	for _, n := range []struct {
 		name *string
 		id   [16]byte
-	}{{nil, id}, {nil, [16]byte{4}}, {kmsg.StringPtr("both"), [16]byte{4}}, {nil, [16]byte{}}, {kmsg.StringPtr("dup"), [16]byte{}}, {kmsg.StringPtr("dup"), [16]byte{}}} {
+	}{
+		{nil, id},
+		{nil, [16]byte{4}},
+		{kmsg.StringPtr("both"), [16]byte{4}},
+		{nil, [16]byte{}},
+		{kmsg.StringPtr("dup"), [16]byte{}},
+		{kmsg.StringPtr("dup"), [16]byte{}},
+	} {
 		topic := kmsg.NewDeleteTopicsRequestTopic()
 		topic.Topic, topic.TopicID = n.name, n.id
 		req.Topics = append(req.Topics, topic)
@@ -364,8 +381,16 @@ func TestDeleteTopics(t *testing.T) {
 		text   string
 	}{
 		{[]kmsg.DeleteTopicsRequestTopic{byID, byID}, nil, "Duplicate topic id."},
-		{[]kmsg.DeleteTopicsRequestTopic{byID, byName}, byName.Topic, "The provided topic name maps to an ID that was already supplied."},
-		{[]kmsg.DeleteTopicsRequestTopic{byName, byID}, byName.Topic, "The provided topic name maps to an ID that was already supplied."},
+		{
+			[]kmsg.DeleteTopicsRequestTopic{byID, byName},
+			byName.Topic,
+			"The provided topic name maps to an ID that was already supplied.",
+		},
+		{
+			[]kmsg.DeleteTopicsRequestTopic{byName, byID},
+			byName.Topic,
+			"The provided topic name maps to an ID that was already supplied.",
+		},
 	} {
 		req.Topics = test.topics
 		resp = ask[*kmsg.DeleteTopicsResponse](c, req, 6)
@@ -406,7 +431,9 @@ func TestListOffsets(t *testing.T) {
 	for _, ts := range []int64{2, 4, 6, 8} {
 		b.Add(ts, nil, []byte("x"))
 	}
-	require.Zero(t, ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", [16]byte{}, map[int32][]byte{0: b.Build()}), 9).Topics[0].Partitions[0].ErrorCode)
+	require.Zero(t,
+		ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", [16]byte{}, map[int32][]byte{0: b.Build()}),
+			9).Topics[0].Partitions[0].ErrorCode)
 	for version := int16(1); version <= 11; version++ {
 		for ts, want := range map[int64]int64{1: 0, 2: 0, 3: 1, 4: 1, 5: 2, 6: 2, 7: 3, 8: 3, 9: -1, -1: 4, -2: 0} {
 			p := ask[*kmsg.ListOffsetsResponse](c, listRequest(ts), version).Topics[0].Partitions[0]
@@ -418,7 +445,8 @@ func TestListOffsets(t *testing.T) {
 		}
 		for ts, since := range map[int64]int16{-3: 7, -4: 8, -5: 9, -6: 11, -7: 99} {
 			code := ask[*kmsg.ListOffsetsResponse](c, listRequest(ts), version).Topics[0].Partitions[0].ErrorCode
-			require.Equal(t, map[bool]int16{true: 35, false: 0}[version < since], code, "timestamp %d in version %d", ts, version)
+			require.Equal(t, map[bool]int16{true: 35, false: 0}[version < since], code,
+				"timestamp %d in version %d", ts, version)
 		}
 		twice := listRequest(-1, -1)
 		twice.Topics[0].Partitions = append(twice.Topics[0].Partitions, twice.Topics[0].Partitions[0])
@@ -456,7 +484,15 @@ func TestDeleteRecords(t *testing.T) {
 			offset int64
 			low    int64
 			code   int16
-		}{{"t", 0, 0, 2, 0}, {"t", 0, 2, 2, 0}, {"t", 0, 6, -1, 1}, {"t", 0, -2, -1, 1}, {"t", 7, 0, -1, 3}, {"nope", 0, 0, -1, 3}, {"compacted", 0, 0, -1, 44}} {
+		}{
+			{"t", 0, 0, 2, 0},
+			{"t", 0, 2, 2, 0},
+			{"t", 0, 6, -1, 1},
+			{"t", 0, -2, -1, 1},
+			{"t", 7, 0, -1, 3},
+			{"nope", 0, 0, -1, 3},
+			{"compacted", 0, 0, -1, 44},
+		} {
 			req := kmsg.NewPtrDeleteRecordsRequest()
 			topic := kmsg.NewDeleteRecordsRequestTopic()
 			topic.Topic = test.topic
@@ -474,7 +510,9 @@ func TestDeleteRecords(t *testing.T) {
 	}
 }
 
-func describe(c *client, version int16, kind kmsg.ConfigResourceType, name string, keys ...string) kmsg.DescribeConfigsResponseResource {
+func describe(
+	c *client, version int16, kind kmsg.ConfigResourceType, name string, keys ...string,
+) kmsg.DescribeConfigsResponseResource {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeSynonyms, req.IncludeDocumentation = true, true
 	r := kmsg.NewDescribeConfigsRequestResource()
@@ -510,7 +548,8 @@ func TestDescribeConfigs(t *testing.T) {
 			require.Equal(t, kmsg.ConfigTypeLong, v.ConfigType)
 			require.NotEmpty(t, *v.Documentation)
 		}
-		require.Equal(t, kmsg.ConfigSourceStaticBrokerConfig, describe(c, version, topic, "plain", "retention.ms").Configs[0].Source)
+		require.Equal(t, kmsg.ConfigSourceStaticBrokerConfig,
+			describe(c, version, topic, "plain", "retention.ms").Configs[0].Source)
 		require.Greater(t, len(describe(c, version, topic, "t").Configs), 20)
 		require.Greater(t, len(describe(c, version, broker, "1").Configs), 20)
 		id := describe(c, version, broker, "1", "node.id").Configs[0]
@@ -540,7 +579,13 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 	k := newKit(t, nil)
 	k.topic("t", 1)
 	c := k.dial()
-	alter := func(version int16, validate bool, kind kmsg.ConfigResourceType, name string, configs ...kmsg.IncrementalAlterConfigsRequestResourceConfig) (int16, string) {
+	alter := func(
+		version int16,
+		validate bool,
+		kind kmsg.ConfigResourceType,
+		name string,
+		configs ...kmsg.IncrementalAlterConfigsRequestResourceConfig,
+	) (int16, string) {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.ValidateOnly = validate
 		r := kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -576,10 +621,30 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 			text    string
 		}{
 			{topic, "t", []kmsg.IncrementalAlterConfigsRequestResourceConfig{set("retention.ms", "5", 0)}, 0, ""},
-			{topic, "nope", []kmsg.IncrementalAlterConfigsRequestResourceConfig{set("retention.ms", "5", 0)}, 3, "The topic 'nope' does not exist."},
-			{topic, "t", []kmsg.IncrementalAlterConfigsRequestResourceConfig{set("retention.ms", "5", 9)}, 42, "Unknown operation"},
-			{topic, "t", []kmsg.IncrementalAlterConfigsRequestResourceConfig{set("retention.ms", "null", 0)}, 42, "Null value not supported for : retention.ms"},
-			{topic, "t", []kmsg.IncrementalAlterConfigsRequestResourceConfig{set("a", "1", 0), set("a", "null", 1)}, 42, "Error due to duplicate config keys"},
+			{
+				topic, "nope",
+				[]kmsg.IncrementalAlterConfigsRequestResourceConfig{set("retention.ms", "5", 0)},
+				3,
+				"The topic 'nope' does not exist.",
+			},
+			{
+				topic, "t",
+				[]kmsg.IncrementalAlterConfigsRequestResourceConfig{set("retention.ms", "5", 9)},
+				42,
+				"Unknown operation",
+			},
+			{
+				topic, "t",
+				[]kmsg.IncrementalAlterConfigsRequestResourceConfig{set("retention.ms", "null", 0)},
+				42,
+				"Null value not supported for : retention.ms",
+			},
+			{
+				topic, "t",
+				[]kmsg.IncrementalAlterConfigsRequestResourceConfig{set("a", "1", 0), set("a", "null", 1)},
+				42,
+				"Error due to duplicate config keys",
+			},
 			{topic, "tt", nil, 42, "Each resource must appear at most once."},
 			{topic, "", nil, 42, "Default topic resources are not allowed."},
 			{broker, "x", nil, 42, "Node id must be an integer, but it is: x"},
@@ -654,7 +719,10 @@ func TestDescribeTopicPartitionsByPages(t *testing.T) {
 				if resp.NextCursor == nil {
 					break
 				}
-				cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition}
+				cursor = &kmsg.DescribeTopicPartitionsRequestCursor{
+					Topic:     resp.NextCursor.Topic,
+					Partition: resp.NextCursor.Partition,
+				}
 			}
 			require.Equal(t, []string{"a0", "a1", "a2", "b0", "b1", "b2", "c0", "c1", "c2"}, got)
 		}
@@ -663,8 +731,12 @@ func TestDescribeTopicPartitionsByPages(t *testing.T) {
 	req.ResponsePartitionLimit = 2000
 	req.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "nope"}, {Topic: "bad name"}, {Topic: "a"}}
 	resp := ask[*kmsg.DescribeTopicPartitionsResponse](c, req, 0)
-	require.Equal(t, []int16{0, 17, 3}, []int16{resp.Topics[0].ErrorCode, resp.Topics[1].ErrorCode, resp.Topics[2].ErrorCode})
-	for _, cursor := range []kmsg.DescribeTopicPartitionsRequestCursor{{Topic: "zzz"}, {Topic: ""}, {Topic: "b"}, {Topic: "a", Partition: -1}} {
+	require.Equal(t, []int16{0, 17, 3}, []int16{
+		resp.Topics[0].ErrorCode, resp.Topics[1].ErrorCode, resp.Topics[2].ErrorCode,
+	})
+	for _, cursor := range []kmsg.DescribeTopicPartitionsRequestCursor{
+		{Topic: "zzz"}, {Topic: ""}, {Topic: "b"}, {Topic: "a", Partition: -1},
+	} {
 		req.Cursor = &cursor
 		require.Equal(t, int16(42), ask[*kmsg.DescribeTopicPartitionsResponse](c, req, 0).Topics[0].ErrorCode)
 	}

@@ -16,8 +16,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// autoCreationWait is how long requests wait for an automatic creation, counted from its start. A creation that takes longer,
-// as without a controller, thus holds a connection up once and not at every retry.
+// autoCreationWait is how long requests wait for an automatic creation, counted from its start. A creation that takes
+// longer, as without a controller, thus holds a connection up once and not at every retry.
 const autoCreationWait = 3 * time.Second
 
 // autoCreateFailureLogInterval is how often a topic's failed auto-creation is logged. Clients retry five
@@ -43,8 +43,9 @@ type autoCreation struct {
 
 // await waits briefly for the creation, and returns the topic's error code for Metadata.
 //
-// Clients differ in what they retry. kafka-go's writer retries no error, so the response waits for the topic. The others retry
-// LEADER_NOT_AVAILABLE. UNKNOWN_TOPIC_OR_PARTITION ends kafkajs at once and franz-go soon, so it is kept for a refusal.
+// Clients differ in what they retry. kafka-go's writer retries no error, so the response waits for the topic. The
+// others retry LEADER_NOT_AVAILABLE. UNKNOWN_TOPIC_OR_PARTITION ends kafkajs at once and franz-go soon, so it is kept
+// for a refusal.
 func (a *autoCreation) await(ctx context.Context) int16 {
 	ctx, cancel := context.WithDeadline(ctx, a.waitUntil)
 	defer cancel()
@@ -60,8 +61,8 @@ func (a *autoCreation) await(ctx context.Context) int16 {
 	}
 }
 
-// createRequestedTopics creates the missing topics of a Metadata request where that is allowed, and waits briefly for all at
-// once. It returns the error codes of the topics that are not ready.
+// createRequestedTopics creates the missing topics of a Metadata request where that is allowed, and waits briefly for
+// all at once. It returns the error codes of the topics that are not ready.
 func (h *Handler) createRequestedTopics(ctx context.Context, c call, req *kmsg.MetadataRequest) map[string]int16 {
 	if usesTopicIDs(req) {
 		return nil
@@ -120,9 +121,9 @@ func (h *Handler) codeInsteadOfWaiting(c call, img *image.Image, name string) in
 	return codeUnknownTopicOrPartition
 }
 
-// createMissingTopic starts to create a topic with the defaults, or joins its running creation. Otherwise it returns nil, with
-// an error code unless the topic is simply not one to create. Internal topics are left to their coordinators, which use other
-// settings.
+// createMissingTopic starts to create a topic with the defaults, or joins its running creation. Otherwise it returns
+// nil, with an error code unless the topic is simply not one to create. Internal topics are left to their coordinators,
+// which use other settings.
 func (h *Handler) createMissingTopic(c call, name string) (*autoCreation, int16) {
 	if !h.allowedOnClusterOrTopic(c, access.Create, access.Create, name) {
 		return nil, codeTopicAuthorizationFailed
@@ -150,9 +151,9 @@ func (h *Handler) runningCreation(name string) *autoCreation {
 	return h.create.names[name]
 }
 
-// createTopicAsync creates a topic in the background, unless its creation is already running. It returns nil if too many are
-// running, or the handler is closed. The few internal topics are exempt from that limit, because creations that wait for
-// a mirror's silent source could keep groups and transactions from starting.
+// createTopicAsync creates a topic in the background, unless its creation is already running. It returns nil if too
+// many are running, or the handler is closed. The few internal topics are exempt from that limit, because creations
+// that wait for a mirror's silent source could keep groups and transactions from starting.
 //
 // audit is called at the end, unless the creation was refused. Clients repeat a refused one several times a second.
 func (h *Handler) createTopicAsync(topic request.NewTopic, audit func()) *autoCreation {
@@ -195,7 +196,8 @@ func (h *Handler) createTopicSync(topic request.NewTopic) int16 {
 	case h.ctx.Err() != nil:
 		return codeLeaderNotAvailable
 	case h.create.refused.Allow(topic.Name, autoCreateFailureLogInterval):
-		h.cfg.Logger.Warn("topic not created although a client asked for it; this is said once a minute", "topic", topic.Name, "error", err)
+		h.cfg.Logger.Warn("topic not created although a client asked for it; this is said once a minute",
+			"topic", topic.Name, "error", err)
 	}
 	if code == codeNotController || code == codeRequestTimedOut || errors.Is(err, request.ErrBrokersPending) {
 		return codeLeaderNotAvailable
@@ -209,7 +211,8 @@ func (h *Handler) submitAutoCreation(ctx context.Context, topic request.NewTopic
 			return err
 		}
 	}
-	res, err := submitToController[request.CreateTopicsResult](ctx, h, request.CreateTopics{Topics: []request.NewTopic{topic}})
+	res, err := submitToController[request.CreateTopicsResult](ctx, h,
+		request.CreateTopics{Topics: []request.NewTopic{topic}})
 	if err == nil && len(res.Topics) == 1 {
 		err = res.Topics[0].Err
 	}

@@ -39,7 +39,8 @@ func TestTheFirstResponseHasTheCreatedTopics(t *testing.T) {
 				require.Zero(t, topic.ErrorCode)
 				require.EqualValues(t, self, topic.Partitions[0].Leader)
 			}
-			produced := ask[*kmsg.ProduceResponse](c, produceRequest(-1, a, [16]byte{}, map[int32][]byte{0: batch(now(), "x")}), 9)
+			produced := ask[*kmsg.ProduceResponse](c,
+				produceRequest(-1, a, [16]byte{}, map[int32][]byte{0: batch(now(), "x")}), 9)
 			require.Zero(t, produced.Topics[0].Partitions[0].ErrorCode)
 		}
 		require.Zero(t, ask[*kmsg.FindCoordinatorResponse](c, findCoordinator(0, "g"), 2).ErrorCode, "the first group")
@@ -52,7 +53,8 @@ func TestTopicsThatAreNotCreated(t *testing.T) {
 		k := newKitInMemory(t)
 		c := k.dial()
 		require.Equal(t, []int16{unknown}, topicCodes(c, 12, false, "t"))
-		require.Equal(t, []int16{unknown, kerr.InvalidTopicException.Code}, topicCodes(c, 12, true, "__consumer_offsets", "a b"))
+		require.Equal(t, []int16{unknown, kerr.InvalidTopicException.Code},
+			topicCodes(c, 12, true, "__consumer_offsets", "a b"))
 		require.Empty(t, k.asked)
 		require.Equal(t, []int16{0}, topicCodes(c, 3, false, "old"), "before version 4 nobody could say no")
 
@@ -91,7 +93,8 @@ func TestACreationWithoutAControllerHoldsAConnectionUpOnce(t *testing.T) {
 		}
 		require.Equal(t, []int16{kerr.UnknownTopicOrPartition.Code}, topicCodes(c, 12, false, "a"))
 		for range 3 {
-			require.Equal(t, kerr.CoordinatorNotAvailable.Code, ask[*kmsg.FindCoordinatorResponse](c, findCoordinator(0, "g"), 2).ErrorCode)
+			require.Equal(t, kerr.CoordinatorNotAvailable.Code,
+				ask[*kmsg.FindCoordinatorResponse](c, findCoordinator(0, "g"), 2).ErrorCode)
 			require.Equal(t, 6*time.Second, time.Since(start))
 		}
 

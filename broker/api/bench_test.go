@@ -80,7 +80,8 @@ func BenchmarkFetch(b *testing.B) {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
 			k := newKit(b, nil)
 			id := k.topic("t", 1, "max.message.bytes", "2000000")
-			ask[*kmsg.ProduceResponse](k.dial(), produceRequest(1, "t", id, map[int32][]byte{0: batch(now(), string(make([]byte, size)))}), 11)
+			ask[*kmsg.ProduceResponse](k.dial(),
+				produceRequest(1, "t", id, map[int32][]byte{0: batch(now(), string(make([]byte, size)))}), 11)
 			req := fetchRequest("t", id, 0)
 			req.MaxBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = 4<<20, 4<<20
 			req.SetVersion(13)

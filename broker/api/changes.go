@@ -137,7 +137,8 @@ func auditShareOffsetChanges(req kmsg.Request, resp kmsg.Response, log auditFunc
 		req := req.(*kmsg.AlterShareGroupOffsetsRequest)
 		for i, t := range resp.Topics {
 			for j, p := range t.Partitions {
-				log(p.ErrorCode, "partition %s-%d, group %s, to offset %d", t.Topic, p.Partition, req.GroupID, req.Topics[i].Partitions[j].StartOffset)
+				log(p.ErrorCode, "partition %s-%d, group %s, to offset %d",
+					t.Topic, p.Partition, req.GroupID, req.Topics[i].Partitions[j].StartOffset)
 			}
 		}
 	case *kmsg.DeleteShareGroupOffsetsResponse:
@@ -164,7 +165,8 @@ func auditPartitionChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) 
 	case *kmsg.ElectLeadersResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				log(p.ErrorCode, "partition %s-%d, election type %d", t.Topic, p.Partition, req.(*kmsg.ElectLeadersRequest).ElectionType)
+				log(p.ErrorCode, "partition %s-%d, election type %d",
+					t.Topic, p.Partition, req.(*kmsg.ElectLeadersRequest).ElectionType)
 			}
 		}
 	case *kmsg.AlterPartitionAssignmentsResponse:
@@ -220,7 +222,8 @@ func auditAccessChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 			}))
 		}
 	case *kmsg.AlterUserSCRAMCredentialsResponse:
-		deleted := mapSlice(req.(*kmsg.AlterUserSCRAMCredentialsRequest).Deletions, func(d kmsg.AlterUserSCRAMCredentialsRequestDeletion) string { return d.Name })
+		deleted := mapSlice(req.(*kmsg.AlterUserSCRAMCredentialsRequest).Deletions,
+			func(d kmsg.AlterUserSCRAMCredentialsRequestDeletion) string { return d.Name })
 		slices.Sort(deleted)
 		for _, r := range resp.Results {
 			_, deletion := slices.BinarySearch(deleted, r.User)

@@ -23,13 +23,15 @@ func TestFranzGo(t *testing.T) {
 		"lz4":    kgo.Lz4Compression(),
 		"zstd":   kgo.ZstdCompression(),
 	} {
-		producer, err := kgo.NewClient(kgo.SeedBrokers(k.addr), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec),
+		producer, err := kgo.NewClient(kgo.SeedBrokers(k.addr), kgo.AllowAutoTopicCreation(),
+			kgo.ProducerBatchCompression(codec),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		require.NoError(t, err)
 		for i := range 30 {
 			value := fmt.Sprintf("%s %d %s", name, i, string(make([]byte, 1000)))
 			want = append(want, value)
-			require.NoError(t, producer.ProduceSync(ctx, &kgo.Record{Topic: "kgo", Key: []byte(name), Value: []byte(value)}).FirstErr())
+			require.NoError(t,
+				producer.ProduceSync(ctx, &kgo.Record{Topic: "kgo", Key: []byte(name), Value: []byte(value)}).FirstErr())
 		}
 		producer.Close()
 	}

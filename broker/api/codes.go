@@ -279,7 +279,8 @@ type outcome struct {
 	text *string
 }
 
-// errorOutcome cuts a text that repeats a client's long value, because older versions give a string a length of 16 bits.
+// errorOutcome cuts a text that repeats a client's long value, because older versions give a string a length of 16
+// bits.
 func errorOutcome(code int16, text string) outcome {
 	if len(text) > math.MaxInt16 {
 		text = strings.ToValidUTF8(text[:math.MaxInt16], "")
@@ -295,8 +296,8 @@ func outcomeOf(err error) outcome {
 	return errorOutcome(codeOf(err), messageOf(err))
 }
 
-// messageOf returns the error message to send to a client. It hides the details of a storage error, because they may name a
-// file of a topic that the client is not authorized to describe.
+// messageOf returns the error message to send to a client. It hides the details of a storage error, because they may
+// name a file of a topic that the client is not authorized to describe.
 func messageOf(err error) string {
 	if errors.Is(err, partition.ErrStorage) {
 		return "The broker cannot use the partition's files; see `strandline cluster status` and the broker's log."
@@ -304,15 +305,16 @@ func messageOf(err error) string {
 	return err.Error()
 }
 
-// groupErrorCode returns the Kafka error code for a group request's error. A cancelled or timed-out request gets a retriable
-// code.
+// groupErrorCode returns the Kafka error code for a group request's error. A cancelled or timed-out request gets a
+// retriable code.
 func (h *Handler) groupErrorCode(apiKey int16, groupID string, err error) int16 {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return codeCoordinatorNotAvailable
 	}
 	code := codeOf(err)
 	if code == codeUnknownServerError {
-		h.cfg.Logger.Error("a request about a group failed", "key", apiKey, "group", groupID[:min(len(groupID), loggedGroupIDBytesMax)], "error", err)
+		h.cfg.Logger.Error("a request about a group failed",
+			"key", apiKey, "group", groupID[:min(len(groupID), loggedGroupIDBytesMax)], "error", err)
 	}
 	return code
 }

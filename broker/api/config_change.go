@@ -57,7 +57,8 @@ func (h *Handler) configResource(kind kmsg.ConfigResourceType, name string) conf
 		if err != nil {
 			c.bad = errorOutcome(codeInvalidRequest, "Node id must be an integer, but it is: "+name)
 		} else if int32(id) != h.cfg.Broker.NodeID {
-			c.bad = errorOutcome(codeInvalidRequest, fmt.Sprintf("Unexpected broker id, expected %d, but received %d", h.cfg.Broker.NodeID, id))
+			c.bad = errorOutcome(codeInvalidRequest,
+				fmt.Sprintf("Unexpected broker id, expected %d, but received %d", h.cfg.Broker.NodeID, id))
 		}
 	default:
 		c.bad = errorOutcome(codeInvalidRequest, fmt.Sprintf("Unknown resource type %d", kind))
@@ -108,7 +109,8 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
 	before := h.imageBeforeLifting(ctx, asked)
-	for i, err := range h.submitItemsToController(ctx, request.AlterConfigs{Resources: asked, ValidateOnly: validateOnly}, len(asked)) {
+	for i, err := range h.submitItemsToController(ctx,
+		request.AlterConfigs{Resources: asked, ValidateOnly: validateOnly}, len(asked)) {
 		o := outcomeOf(err)
 		if o.code == codeUnknownTopicOrPartition {
 			o = errorOutcome(o.code, "The topic '"+asked[i].Name+"' does not exist.")
@@ -125,7 +127,8 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 	return out
 }
 
-// finishConfigChange does this broker's part of a change that the controller has answered with o, and returns the final outcome.
+// finishConfigChange does this broker's part of a change that the controller has answered with o, and returns the final
+// outcome.
 func (h *Handler) finishConfigChange(ctx context.Context, a request.AlterConfig, o outcome) outcome {
 	if o.code != codeNone {
 		return o

@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/access"
 )
 
-// resourceNameOf returns the name of the resource to authorize: the cluster name, or the request's group id or transactional
-// id. It finds the ids by reflection, since kmsg names these fields consistently.
+// resourceNameOf returns the name of the resource to authorize: the cluster name, or the request's group id or
+// transactional id. It finds the ids by reflection, since kmsg names these fields consistently.
 func resourceNameOf(req kmsg.Request, resource access.ResourceType) (string, bool) {
 	field := "Group"
 	switch resource {
@@ -26,8 +26,8 @@ func resourceNameOf(req kmsg.Request, resource access.ResourceType) (string, boo
 	return name.String(), name.Kind() == reflect.String
 }
 
-// deniedResponse builds the response to a request that fails authorization as a whole. Like Kafka, it sets the code at the top
-// level, on each item, or both. It returns nil if the response has no field for the code.
+// deniedResponse builds the response to a request that fails authorization as a whole. Like Kafka, it sets the code at
+// the top level, on each item, or both. It returns nil if the response has no field for the code.
 func deniedResponse(req kmsg.Request, code int16) kmsg.Response {
 	resp, text := req.ResponseKind(), deniedOutcome(code).text
 	top := reflect.ValueOf(resp).Elem()
@@ -63,49 +63,64 @@ func mapSlice[A, B any](items []A, fn func(A) B) []B {
 func denyItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) bool {
 	switch req := req.(type) {
 	case *kmsg.OffsetCommitRequest:
-		resp.(*kmsg.OffsetCommitResponse).Topics = mapSlice(req.Topics, func(t kmsg.OffsetCommitRequestTopic) kmsg.OffsetCommitResponseTopic {
-			return kmsg.OffsetCommitResponseTopic{
-				Topic:   t.Topic,
-				TopicID: t.TopicID,
-				Partitions: mapSlice(t.Partitions,
-					func(p kmsg.OffsetCommitRequestTopicPartition) kmsg.OffsetCommitResponseTopicPartition {
-						return kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
-					}),
-			}
-		})
+		resp.(*kmsg.OffsetCommitResponse).Topics = mapSlice(req.Topics,
+			func(t kmsg.OffsetCommitRequestTopic) kmsg.OffsetCommitResponseTopic {
+				return kmsg.OffsetCommitResponseTopic{
+					Topic:   t.Topic,
+					TopicID: t.TopicID,
+					Partitions: mapSlice(t.Partitions,
+						func(p kmsg.OffsetCommitRequestTopicPartition) kmsg.OffsetCommitResponseTopicPartition {
+							return kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
+						}),
+				}
+			})
 	case *kmsg.TxnOffsetCommitRequest:
-		resp.(*kmsg.TxnOffsetCommitResponse).Topics = mapSlice(req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) kmsg.TxnOffsetCommitResponseTopic {
-			return kmsg.TxnOffsetCommitResponseTopic{
-				Topic:   t.Topic,
-				TopicID: t.TopicID,
-				Partitions: mapSlice(t.Partitions,
-					func(p kmsg.TxnOffsetCommitRequestTopicPartition) kmsg.TxnOffsetCommitResponseTopicPartition {
-						return kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
-					}),
-			}
-		})
+		resp.(*kmsg.TxnOffsetCommitResponse).Topics = mapSlice(req.Topics,
+			func(t kmsg.TxnOffsetCommitRequestTopic) kmsg.TxnOffsetCommitResponseTopic {
+				return kmsg.TxnOffsetCommitResponseTopic{
+					Topic:   t.Topic,
+					TopicID: t.TopicID,
+					Partitions: mapSlice(t.Partitions,
+						func(p kmsg.TxnOffsetCommitRequestTopicPartition) kmsg.TxnOffsetCommitResponseTopicPartition {
+							return kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
+						}),
+				}
+			})
 	case *kmsg.ElectLeadersRequest:
-		resp.(*kmsg.ElectLeadersResponse).Topics = mapSlice(req.Topics, func(t kmsg.ElectLeadersRequestTopic) kmsg.ElectLeadersResponseTopic {
-			return kmsg.ElectLeadersResponseTopic{Topic: t.Topic, Partitions: mapSlice(t.Partitions, func(p int32) kmsg.ElectLeadersResponseTopicPartition {
-				return kmsg.ElectLeadersResponseTopicPartition{Partition: p, ErrorCode: code, ErrorMessage: text}
-			})}
-		})
+		resp.(*kmsg.ElectLeadersResponse).Topics = mapSlice(req.Topics,
+			func(t kmsg.ElectLeadersRequestTopic) kmsg.ElectLeadersResponseTopic {
+				return kmsg.ElectLeadersResponseTopic{
+					Topic: t.Topic,
+					Partitions: mapSlice(t.Partitions, func(p int32) kmsg.ElectLeadersResponseTopicPartition {
+						return kmsg.ElectLeadersResponseTopicPartition{Partition: p, ErrorCode: code, ErrorMessage: text}
+					}),
+				}
+			})
 	case *kmsg.AlterPartitionAssignmentsRequest:
 		resp.(*kmsg.AlterPartitionAssignmentsResponse).Topics = mapSlice(req.Topics,
 			func(t kmsg.AlterPartitionAssignmentsRequestTopic) kmsg.AlterPartitionAssignmentsResponseTopic {
 				return kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic, Partitions: mapSlice(t.Partitions,
-					func(p kmsg.AlterPartitionAssignmentsRequestTopicPartition) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
-						return kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, ErrorMessage: text}
+					func(
+						p kmsg.AlterPartitionAssignmentsRequestTopicPartition,
+					) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
+						return kmsg.AlterPartitionAssignmentsResponseTopicPartition{
+							Partition:    p.Partition,
+							ErrorCode:    code,
+							ErrorMessage: text,
+						}
 					})}
 			})
 	case *kmsg.AlterReplicaLogDirsRequest:
 		resp := resp.(*kmsg.AlterReplicaLogDirsResponse)
 		for _, d := range req.Dirs {
 			for _, t := range d.Topics {
-				resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic, Partitions: mapSlice(t.Partitions,
-					func(p int32) kmsg.AlterReplicaLogDirsResponseTopicPartition {
-						return kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: p, ErrorCode: code}
-					})})
+				resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{
+					Topic: t.Topic,
+					Partitions: mapSlice(t.Partitions,
+						func(p int32) kmsg.AlterReplicaLogDirsResponseTopicPartition {
+							return kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: p, ErrorCode: code}
+						}),
+				})
 			}
 		}
 	default:
@@ -118,33 +133,37 @@ func denyItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) b
 func denyAccessItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) bool {
 	switch req := req.(type) {
 	case *kmsg.CreateACLsRequest:
-		resp.(*kmsg.CreateACLsResponse).Results = mapSlice(req.Creations, func(kmsg.CreateACLsRequestCreation) kmsg.CreateACLsResponseResult {
-			return kmsg.CreateACLsResponseResult{ErrorCode: code, ErrorMessage: text}
-		})
+		resp.(*kmsg.CreateACLsResponse).Results = mapSlice(req.Creations,
+			func(kmsg.CreateACLsRequestCreation) kmsg.CreateACLsResponseResult {
+				return kmsg.CreateACLsResponseResult{ErrorCode: code, ErrorMessage: text}
+			})
 	case *kmsg.DeleteACLsRequest:
-		resp.(*kmsg.DeleteACLsResponse).Results = mapSlice(req.Filters, func(kmsg.DeleteACLsRequestFilter) kmsg.DeleteACLsResponseResult {
-			return kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: text}
-		})
+		resp.(*kmsg.DeleteACLsResponse).Results = mapSlice(req.Filters,
+			func(kmsg.DeleteACLsRequestFilter) kmsg.DeleteACLsResponseResult {
+				return kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: text}
+			})
 	case *kmsg.AlterClientQuotasRequest:
-		resp.(*kmsg.AlterClientQuotasResponse).Entries = mapSlice(req.Entries, func(e kmsg.AlterClientQuotasRequestEntry) kmsg.AlterClientQuotasResponseEntry {
-			return kmsg.AlterClientQuotasResponseEntry{
-				ErrorCode:    code,
-				ErrorMessage: text,
-				Entity: mapSlice(e.Entity,
-					func(part kmsg.AlterClientQuotasRequestEntryEntity) kmsg.AlterClientQuotasResponseEntryEntity {
-						return kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name}
-					}),
-			}
-		})
+		resp.(*kmsg.AlterClientQuotasResponse).Entries = mapSlice(req.Entries,
+			func(e kmsg.AlterClientQuotasRequestEntry) kmsg.AlterClientQuotasResponseEntry {
+				return kmsg.AlterClientQuotasResponseEntry{
+					ErrorCode:    code,
+					ErrorMessage: text,
+					Entity: mapSlice(e.Entity,
+						func(part kmsg.AlterClientQuotasRequestEntryEntity) kmsg.AlterClientQuotasResponseEntryEntity {
+							return kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name}
+						}),
+				}
+			})
 	case *kmsg.DescribeUserSCRAMCredentialsRequest:
 		resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results = mapSlice(req.Users,
 			func(kmsg.DescribeUserSCRAMCredentialsRequestUser) kmsg.DescribeUserSCRAMCredentialsResponseResult {
 				return kmsg.DescribeUserSCRAMCredentialsResponseResult{ErrorCode: code, ErrorMessage: text}
 			})
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
-		resp.(*kmsg.AlterUserSCRAMCredentialsResponse).Results = mapSlice(alteredUsers(req), func(user string) kmsg.AlterUserSCRAMCredentialsResponseResult {
-			return kmsg.AlterUserSCRAMCredentialsResponseResult{User: user, ErrorCode: code, ErrorMessage: text}
-		})
+		resp.(*kmsg.AlterUserSCRAMCredentialsResponse).Results = mapSlice(alteredUsers(req),
+			func(user string) kmsg.AlterUserSCRAMCredentialsResponseResult {
+				return kmsg.AlterUserSCRAMCredentialsResponseResult{User: user, ErrorCode: code, ErrorMessage: text}
+			})
 	default:
 		return false
 	}

@@ -15,8 +15,9 @@
 // forwarded request calls its leaders at once. Up to ConcurrentTopicAutoCreationsMax goroutines create topics
 // automatically, and Handler.Close waits for them.
 //
-// Errors: Serve returns an error only if the connection must be closed: the request is unsupported, cannot be decoded, cannot
-// be checked against the ACLs, or failed and expects no response. All other failures are error codes in the response.
+// Errors: Serve returns an error only if the connection must be closed: the request is unsupported, cannot be decoded,
+// cannot be checked against the ACLs, or failed and expects no response. All other failures are error codes in the
+// response.
 //
 // Invariants:
 //

@@ -45,7 +45,13 @@ func newDouble(k *kit, count, bytes int) *double {
 		_, err := f.WriteAt(b, int64(i*len(b)))
 		require.NoError(t, err)
 	}
-	d := &double{file: disk.NewHandle(f, nil), batch: b, count: count, waiters: map[*partition.Waiter]bool{}, fill: make(chan struct{})}
+	d := &double{
+		file:    disk.NewHandle(f, nil),
+		batch:   b,
+		count:   count,
+		waiters: map[*partition.Waiter]bool{},
+		fill:    make(chan struct{}),
+	}
 	k.closed = append(k.closed, func() { // nothing is being sent any more
 		d.file.Release()
 		require.False(t, d.file.Acquire(), "regions are still held")
@@ -91,7 +97,11 @@ func (d *double) Append(req partition.AppendRequest) (partition.AppendResult, ap
 func (d *double) Read(req partition.ReadRequest) (partition.ReadResult, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	res := partition.ReadResult{HighWatermark: cluster.Offset(d.count), LastStableOffset: cluster.Offset(d.count), NextOffset: req.Offset}
+	res := partition.ReadResult{
+		HighWatermark:    cluster.Offset(d.count),
+		LastStableOffset: cluster.Offset(d.count),
+		NextOffset:       req.Offset,
+	}
 	if d.failure != nil && !d.remote {
 		return res, d.failure
 	}
@@ -115,7 +125,11 @@ func (d *double) slice(req partition.ReadRequest, res partition.ReadResult) part
 		panic("file closed")
 	}
 	res.Bytes = n * len(d.batch)
-	res.Regions = []disk.Region{{Handle: d.file, Position: int64(int(req.Offset) * len(d.batch)), Bytes: int64(res.Bytes)}}
+	res.Regions = []disk.Region{{
+		Handle:   d.file,
+		Position: int64(int(req.Offset) * len(d.batch)),
+		Bytes:    int64(res.Bytes),
+	}}
 	return res
 }
 
@@ -123,7 +137,11 @@ func (d *double) ReadRemote(ctx context.Context, req partition.ReadRequest) (par
 	if d.asked != nil {
 		d.asked <- req
 	}
-	res := partition.ReadResult{HighWatermark: cluster.Offset(d.count), LastStableOffset: cluster.Offset(d.count), Tier: partition.Remote}
+	res := partition.ReadResult{
+		HighWatermark:    cluster.Offset(d.count),
+		LastStableOffset: cluster.Offset(d.count),
+		Tier:             partition.Remote,
+	}
 	select {
 	case <-d.fill:
 	default:
@@ -400,7 +418,8 @@ func TestOldVersionsGetCodesThatTheyRetry(t *testing.T) {
 		require.Equal(t, want, ask[*kmsg.ProduceResponse](c, req, version).Topics[0].Partitions[0].ErrorCode)
 	}
 	for version, want := range map[int16]int16{5: 6, 6: 56} {
-		require.Equal(t, want, ask[*kmsg.FetchResponse](c, fetchRequest("t", id, 0), version).Topics[0].Partitions[0].ErrorCode)
+		require.Equal(t, want,
+			ask[*kmsg.FetchResponse](c, fetchRequest("t", id, 0), version).Topics[0].Partitions[0].ErrorCode)
 	}
 	for version, want := range map[int16]int16{4: 5, 5: 78} {
 		req := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{

@@ -44,7 +44,11 @@ func TestErrorsAreCountedByAPIAndName(t *testing.T) {
 	}}, 7)
 	ask[*kmsg.ApiVersionsResponse](c, &kmsg.ApiVersionsRequest{ClientSoftwareName: "?"}, 3)
 	for _, version := range []int16{3, 4} { // one key, and a list of keys
-		ask[*kmsg.FindCoordinatorResponse](c, &kmsg.FindCoordinatorRequest{CoordinatorType: 9, CoordinatorKey: "g", CoordinatorKeys: []string{"g"}}, version)
+		ask[*kmsg.FindCoordinatorResponse](c, &kmsg.FindCoordinatorRequest{
+			CoordinatorType: 9,
+			CoordinatorKey:  "g",
+			CoordinatorKeys: []string{"g"},
+		}, version)
 	}
 	c.send(produceRequest(0, "t", id, map[int32][]byte{0: nil}), 9)
 	c.closed()

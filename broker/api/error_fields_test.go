@@ -17,6 +17,8 @@ func TestEveryAPIAndCodeCanBeCounted(t *testing.T) {
 	for _, c := range errorCodes {
 		require.Equal(t, c.code, kerr.TypedErrorForCode(c.code).Code)
 	}
-	good := &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{{Partitions: make([]kmsg.MetadataResponseTopicPartition, 9)}}}
+	good := &kmsg.MetadataResponse{
+		Topics: []kmsg.MetadataResponseTopic{{Partitions: make([]kmsg.MetadataResponseTopicPartition, 9)}},
+	}
 	require.Zero(t, testing.AllocsPerRun(100, func() { counts.addResponse(good) }))
 }

@@ -66,14 +66,15 @@ func (c *call) detachFromRequestBuffer() { c.ClientID, c.Body = nil, nil }
 
 // DeferredResponse is a response that must wait, for example for replication or for new records.
 type DeferredResponse interface {
-	// Complete waits until the response is ready and writes it to out as whole frames. It is called once, after all earlier
-	// responses are complete, and never on the connection's reader goroutine. An error closes the connection.
+	// Complete waits until the response is ready and writes it to out as whole frames. It is called once, after all
+	// earlier responses are complete, and never on the connection's reader goroutine. An error closes the connection.
 	Complete(ctx context.Context, out *wire.Out) error
 	// Abandon is called instead of Complete if the connection has closed.
 	Abandon()
 }
 
-// PollableResponse is a DeferredResponse whose readiness can be checked, so that ready responses can be sent in one socket write.
+// PollableResponse is a DeferredResponse whose readiness can be checked, so that ready responses can be sent in one
+// socket write.
 type PollableResponse interface {
 	// Ready reports whether Complete would return without waiting.
 	Ready() bool

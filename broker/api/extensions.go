@@ -31,8 +31,8 @@ func mayCarrySchemaRequest(q *wire.Request) bool {
 	return q.Key == kmsg.DescribeCluster.Int16() && bytes.Contains(q.Body, []byte(SchemasPath))
 }
 
-// LeaderCandidate is the leader requested in a ChosenLeaderElectionType, with the broker and leader epochs that the caller saw when it
-// compared the replicas' logs. It is encoded in big-endian binary form.
+// LeaderCandidate is the leader requested in a ChosenLeaderElectionType, with the broker and leader epochs that the
+// caller saw when it compared the replicas' logs. It is encoded in big-endian binary form.
 type LeaderCandidate struct {
 	Leader      cluster.BrokerID
 	BrokerEpoch cluster.BrokerEpoch
@@ -51,8 +51,11 @@ func tagValue(tags *kmsg.Tags, wanted uint32) (value []byte) {
 	return value
 }
 
-// addStatusResponse serves the status path in the request's ExtensionTag, if any, and puts the result in the response's tag.
-func (h *Handler) addStatusResponse(ctx context.Context, c call, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+// addStatusResponse serves the status path in the request's ExtensionTag, if any, and puts the result in the response's
+// tag.
+func (h *Handler) addStatusResponse(
+	ctx context.Context, c call, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse,
+) {
 	if path := ExtensionTagOf(&req.UnknownTags); path != nil && h.cfg.Status != nil {
 		if page := h.cfg.Status(ctx, h.rights(c), string(path)); page != nil {
 			resp.UnknownTags.Set(ExtensionTag, page)

@@ -58,7 +58,11 @@ type limitedConsumer struct {
 }
 
 func (l limitedTopic) consumer(t *testing.T, partitions ...int32) *limitedConsumer {
-	c := &limitedConsumer{t: t, handler: l.k.handler, req: fetchRequest("t", [16]byte{}, make([]int64, len(partitions))...)}
+	c := &limitedConsumer{
+		t:       t,
+		handler: l.k.handler,
+		req:     fetchRequest("t", [16]byte{}, make([]int64, len(partitions))...),
+	}
 	c.ctx, c.disconnect = context.WithCancel(t.Context())
 	c.req.Version, c.req.MaxWaitMillis, c.req.MaxBytes = 11, 500, 50<<20
 	for i, p := range partitions {
@@ -72,7 +76,11 @@ func (c *limitedConsumer) fetch() (bytes [3]int, took time.Duration) {
 	began := time.Now()
 	out := wire.NewSender(nil, wire.NewDiskReadLimiter(nil, nil), &wire.Stats{}, &atomic.Uint64{}).NewOut()
 	defer out.Free()
-	d, err := c.handler.Serve(c.ctx, &c.conn, &wire.Request{Key: wire.KeyFetch, Version: c.req.Version, Body: c.req.AppendTo(nil)}, out)
+	d, err := c.handler.Serve(c.ctx, &c.conn, &wire.Request{
+		Key:     wire.KeyFetch,
+		Version: c.req.Version,
+		Body:    c.req.AppendTo(nil),
+	}, out)
 	if d != nil {
 		err = d.Complete(c.ctx, out)
 	}

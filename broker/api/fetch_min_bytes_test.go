@@ -15,11 +15,17 @@ import (
 )
 
 // timedFetch calls the handler without a socket, so that it runs on a fake clock.
-func timedFetch(t *testing.T, k *kit, conn *api.Conn, req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, bytes int, took time.Duration) {
+func timedFetch(
+	t *testing.T, k *kit, conn *api.Conn, req *kmsg.FetchRequest,
+) (resp *kmsg.FetchResponse, bytes int, took time.Duration) {
 	began := time.Now()
 	out := wire.NewSender(nil, wire.NewDiskReadLimiter(nil, nil), &wire.Stats{}, &atomic.Uint64{}).NewOut()
 	defer out.Free()
-	deferred, err := k.handler.Serve(t.Context(), conn, &wire.Request{Key: wire.KeyFetch, Version: req.Version, Body: req.AppendTo(nil)}, out)
+	deferred, err := k.handler.Serve(t.Context(), conn, &wire.Request{
+		Key:     wire.KeyFetch,
+		Version: req.Version,
+		Body:    req.AppendTo(nil),
+	}, out)
 	require.NoError(t, err)
 	if deferred != nil {
 		require.NoError(t, deferred.Complete(t.Context(), out))
@@ -73,19 +79,41 @@ func TestMinBytesHoldsBackOnlyAConsumerAtTheEnd(t *testing.T) {
 	}{
 		"the partition's limit":             {parts: []part{{local, 3}}, partitionBytes: 2500, batches: 2, took: atOnce},
 		"the partition's limit in the tier": {parts: []part{{cached, 3}}, partitionBytes: 2500, batches: 2, took: atOnce},
-		"the response's limit":              {parts: []part{{local, 3}}, partitionBytes: plenty, responseBytes: 2500, batches: 2, took: atOnce},
-		"no room for a later partition":     {parts: []part{{local, 2}, {local, 1}}, partitionBytes: plenty, responseBytes: 2500, batches: 2, took: atOnce},
-		"no budget for a remote partition":  {parts: []part{{cached, 1}, {cached, 1}}, partitionBytes: plenty, responseBytes: plenty, batches: 1, took: atOnce},
-		"one of many is behind":             {parts: []part{{local, 0}, {local, 1}, {local, 3}, {local, 0}}, partitionBytes: 2500, batches: 3, took: atOnce},
-		"behind, beside a slow store":       {parts: []part{{local, 3}, {slowStore, 3}}, partitionBytes: 2500, batches: 2, took: 10 * time.Millisecond},
-		"cached, beside a slow store":       {parts: []part{{cached, 3}, {slowStore, 3}}, partitionBytes: 2500, batches: 2, took: 10 * time.Millisecond},
-		"behind, beside the tier's limit":   {parts: []part{{local, 3}, {cached, 3}}, partitionBytes: 2500, tierLimit: 1, batches: 2, took: atOnce},
+		"the response's limit": {
+			parts: []part{{local, 3}}, partitionBytes: plenty, responseBytes: 2500, batches: 2, took: atOnce,
+		},
+		"no room for a later partition": {
+			parts: []part{{local, 2}, {local, 1}}, partitionBytes: plenty, responseBytes: 2500, batches: 2, took: atOnce,
+		},
+		"no budget for a remote partition": {
+			parts: []part{{cached, 1}, {cached, 1}}, partitionBytes: plenty, responseBytes: plenty, batches: 1, took: atOnce,
+		},
+		"one of many is behind": {
+			parts: []part{{local, 0}, {local, 1}, {local, 3}, {local, 0}}, partitionBytes: 2500, batches: 3, took: atOnce,
+		},
+		"behind, beside a slow store": {
+			parts: []part{{local, 3}, {slowStore, 3}}, partitionBytes: 2500, batches: 2, took: 10 * time.Millisecond,
+		},
+		"cached, beside a slow store": {
+			parts: []part{{cached, 3}, {slowStore, 3}}, partitionBytes: 2500, batches: 2, took: 10 * time.Millisecond,
+		},
+		"behind, beside the tier's limit": {
+			parts: []part{{local, 3}, {cached, 3}}, partitionBytes: 2500, tierLimit: 1, batches: 2, took: atOnce,
+		},
 
-		"the end of the log":                  {parts: []part{{local, 2}, {local, 0}}, partitionBytes: 2500, batches: 2, took: deadline},
-		"the end of the log in the tier":      {parts: []part{{cached, 2}}, partitionBytes: 2500, batches: 2, took: deadline},
-		"a slow store":                        {parts: []part{{slowStore, 3}}, partitionBytes: 2500, took: deadline},
-		"the tier's limit":                    {parts: []part{{cached, 3}}, partitionBytes: 2500, tierLimit: 1, took: deadline + 10*time.Millisecond},
-		"at the end, beside the tier's limit": {parts: []part{{local, 1}, {cached, 3}}, partitionBytes: 2500, tierLimit: 1, batches: 1, took: deadline},
+		"the end of the log": {
+			parts: []part{{local, 2}, {local, 0}}, partitionBytes: 2500, batches: 2, took: deadline,
+		},
+		"the end of the log in the tier": {
+			parts: []part{{cached, 2}}, partitionBytes: 2500, batches: 2, took: deadline,
+		},
+		"a slow store": {parts: []part{{slowStore, 3}}, partitionBytes: 2500, took: deadline},
+		"the tier's limit": {
+			parts: []part{{cached, 3}}, partitionBytes: 2500, tierLimit: 1, took: deadline + 10*time.Millisecond,
+		},
+		"at the end, beside the tier's limit": {
+			parts: []part{{local, 1}, {cached, 3}}, partitionBytes: 2500, tierLimit: 1, batches: 1, took: deadline,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			limit := new(ratelimit.Limiter)

@@ -134,15 +134,25 @@ func TestControlBatchesAreSkippedForOldClients(t *testing.T) {
 	k := newKit(t, legacy)
 	id := k.topic("t", 1)
 	c := k.dial()
-	marker := recordbatch.NewMarkerBatch(recordbatch.Options{Producer: &recordbatch.Producer{ID: 7, BaseSequence: -1}, Transactional: true}, now(), recordbatch.Marker{Type: recordbatch.ControlCommit})
+	marker := recordbatch.NewMarkerBatch(recordbatch.Options{
+		Producer:      &recordbatch.Producer{ID: 7, BaseSequence: -1},
+		Transactional: true,
+	}, now(), recordbatch.Marker{Type: recordbatch.ControlCommit})
 	mark := func(n int) {
 		for range n {
-			_, _, err := k.real[0].Append(partition.AppendRequest{Records: append([]byte(nil), marker...), Origin: partition.FromCoordinator, RequiredAcks: 1, CurrentLeaderEpoch: -1})
+			_, _, err := k.real[0].Append(partition.AppendRequest{
+				Records:            append([]byte(nil), marker...),
+				Origin:             partition.FromCoordinator,
+				RequiredAcks:       1,
+				CurrentLeaderEpoch: -1,
+			})
 			require.NoError(t, err)
 		}
 	}
 	mark(2000) // more than one read takes
-	require.Zero(t, ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{0: batch(now(), "a", "b")}), 13).Topics[0].Partitions[0].ErrorCode)
+	require.Zero(t,
+		ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{0: batch(now(), "a", "b")}),
+			13).Topics[0].Partitions[0].ErrorCode)
 	mark(1)
 	for version := int16(0); version < 4; version++ {
 		req := fetchRequest("t", id, 0)

@@ -108,7 +108,8 @@ func TestFetchSessionOfATopicThatIsGone(t *testing.T) {
 		unknown := ask[*kmsg.FetchResponse](c, fetch, version)
 		if version >= 13 {
 			require.Equal(t, "0: 0(error 100)", inAnswer(unknown))
-			require.Equal(t, "0: 0(error 100)", inAnswer(ask[*kmsg.FetchResponse](c, incremental(unknown.SessionID, 1), version)))
+			require.Equal(t, "0: 0(error 100)",
+				inAnswer(ask[*kmsg.FetchResponse](c, incremental(unknown.SessionID, 1), version)))
 		}
 	}
 }

@@ -79,7 +79,13 @@ func TestFindCoordinatorNamesThePartitionsLeader(t *testing.T) {
 		}
 		require.Len(t, resp.Coordinators, 3)
 		for i, key := range []string{"g", "", "g"} {
-			require.Equal(t, kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: int32(self), Host: "127.0.0.1", Port: port, ErrorMessage: &text}, resp.Coordinators[i])
+			require.Equal(t, kmsg.FindCoordinatorResponseCoordinator{
+				Key:          key,
+				NodeID:       int32(self),
+				Host:         "127.0.0.1",
+				Port:         port,
+				ErrorMessage: &text,
+			}, resp.Coordinators[i])
 		}
 	}
 	require.Empty(t, k.created, "it is created once")
@@ -100,11 +106,19 @@ func TestFindCoordinatorRefusesWhatIsNotThere(t *testing.T) {
 		for v := int16(1); v <= 6; v++ {
 			resp := ask[*kmsg.FindCoordinatorResponse](c, findCoordinator(row.kind, "x"), v)
 			if v < 4 {
-				require.Equal(t, []any{row.code, row.old, int32(-1), "", int32(-1)}, []any{resp.ErrorCode, *resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port})
+				require.Equal(t, []any{row.code, row.old, int32(-1), "", int32(-1)}, []any{
+					resp.ErrorCode, *resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port,
+				})
 				continue
 			}
 			require.Zero(t, resp.ErrorCode)
-			require.Equal(t, []kmsg.FindCoordinatorResponseCoordinator{{Key: "x", NodeID: -1, Port: -1, ErrorCode: row.code, ErrorMessage: &row.new}}, resp.Coordinators)
+			require.Equal(t, []kmsg.FindCoordinatorResponseCoordinator{{
+				Key:          "x",
+				NodeID:       -1,
+				Port:         -1,
+				ErrorCode:    row.code,
+				ErrorMessage: &row.new,
+			}}, resp.Coordinators)
 		}
 	}
 	require.Empty(t, k.created, "share groups have no topic here")
@@ -162,12 +176,18 @@ func TestTheGroupsTopicHasAsManyReplicasAsItCan(t *testing.T) {
 		{config.OffsetsTopic{Partitions: 1, Replication: 3, SegmentBytes: 1 << 20}, "segment.bytes", 1, 1},
 		{config.OffsetsTopic{Partitions: 1, Replication: 3, SegmentBytes: 1<<20 - 1}, "internal.segment.bytes", 2, 2},
 		{config.OffsetsTopic{Partitions: 1, Replication: 3, SegmentBytes: 4096}, "internal.segment.bytes", 5, 3},
-		{config.OffsetsTopic{Partitions: 1, Replication: 3, ReplicationSet: true, SegmentBytes: 1 << 20}, "segment.bytes", 1, 3},
+		{
+			config.OffsetsTopic{Partitions: 1, Replication: 3, ReplicationSet: true, SegmentBytes: 1 << 20},
+			"segment.bytes", 1, 3,
+		},
 	} {
 		k := newKit(t, func(b *config.Broker) { b.OffsetsTopic = row.set })
 		k.mu.Lock()
 		for id := 2; id <= row.brokers; id++ {
-			k.apply(command.BrokerRegistered{ID: cluster.BrokerID(id), Listeners: []request.Listener{{Name: "PLAINTEXT", Host: "h", Port: 1}}})
+			k.apply(command.BrokerRegistered{
+				ID:        cluster.BrokerID(id),
+				Listeners: []request.Listener{{Name: "PLAINTEXT", Host: "h", Port: 1}},
+			})
 		}
 		k.mu.Unlock()
 		ask[*kmsg.FindCoordinatorResponse](k.dial(), findCoordinator(0, "g"), 4)

@@ -17,8 +17,8 @@ import (
 // ForwardRPCMethod names the call between brokers that carries a ForwardedRequest.
 const ForwardRPCMethod = "api.forwarded"
 
-// forwardedLookupTimeout is the timeout of a forwarded request that the leader answers from memory. It is short because the
-// client's later requests, including a Metadata request that would find a new leader, wait behind it.
+// forwardedLookupTimeout is the timeout of a forwarded request that the leader answers from memory. It is short because
+// the client's later requests, including a Metadata request that would find a new leader, wait behind it.
 const forwardedLookupTimeout = 5 * time.Second
 
 // ForwardedRequest is the part of a client's request that a follower of a bucket topic passes to
@@ -29,8 +29,8 @@ type ForwardedRequest struct {
 	Body    []byte `json:"body"`
 }
 
-// AnswerForwarded serves a request forwarded by another broker and returns the response body. It checks no ACLs, so it must be
-// exposed only to cluster nodes. It never forwards the request again.
+// AnswerForwarded serves a request forwarded by another broker and returns the response body. It checks no ACLs, so it
+// must be exposed only to cluster nodes. It never forwards the request again.
 func (h *Handler) AnswerForwarded(ctx context.Context, f ForwardedRequest) ([]byte, error) {
 	c := call{Conn: &Conn{forwarded: true}, Request: wire.Request{Key: f.Key, Version: f.Version, Body: f.Body}}
 	switch kmsg.Key(f.Key) {
@@ -49,7 +49,9 @@ func (h *Handler) AnswerForwarded(ctx context.Context, f ForwardedRequest) ([]by
 	}
 }
 
-func serveForwarded[T any, Q requestPointer[T], R kmsg.Response](ctx context.Context, h *Handler, c call, fn func(*Handler, context.Context, call, Q) R) ([]byte, error) {
+func serveForwarded[T any, Q requestPointer[T], R kmsg.Response](
+	ctx context.Context, h *Handler, c call, fn func(*Handler, context.Context, call, Q) R,
+) ([]byte, error) {
 	if err := apisByKey[c.Key].CheckShape(&c.Request); err != nil {
 		return nil, err
 	}
@@ -63,9 +65,9 @@ func serveForwarded[T any, Q requestPointer[T], R kmsg.Response](ctx context.Con
 	return resp.AppendTo(nil), nil
 }
 
-// isInSyncBucketFollower reports whether this broker is an in-sync follower of a bucket topic's partition, and so may serve
-// clients on the leader's behalf. It ignores the client's zone, because the broker that routed the client here may have seen a
-// different client address.
+// isInSyncBucketFollower reports whether this broker is an in-sync follower of a bucket topic's partition, and so may
+// serve clients on the leader's behalf. It ignores the client's zone, because the broker that routed the client here
+// may have seen a different client address.
 func (h *Handler) isInSyncBucketFollower(t *image.Topic, partition int32) bool {
 	if h.cfg.AskLeader == nil || partition < 0 || int(partition) >= len(t.Partitions) {
 		return false
@@ -79,8 +81,8 @@ func (h *Handler) shouldForward(c call, t *image.Topic, partition int32) bool {
 	return !c.forwarded && h.isInSyncBucketFollower(t, partition)
 }
 
-// requestsByLeader groups the partitions of a client request by the leader they are forwarded to. Q is the request type, and P
-// is the per-partition result type. The zero value is ready to use.
+// requestsByLeader groups the partitions of a client request by the leader they are forwarded to. Q is the request
+// type, and P is the per-partition result type. The zero value is ready to use.
 type requestsByLeader[Q, P any] map[cluster.BrokerID]*leaderRequest[Q, P]
 
 type leaderRequest[Q, P any] struct {
@@ -103,22 +105,29 @@ func (r *requestsByLeader[Q, P]) add(t *image.Topic, partition int32, result *P)
 	return &to.req
 }
 
-// forwardToLeaders sends each leader its request in parallel and waits for the responses, or until ctx ends. resultsOf extracts
-// a response's per-partition results, which are in request order (A2).
-func forwardToLeaders[T, P any, Q requestPointer[T], R kmsg.Response](ctx context.Context, h *Handler, version int16, e requestsByLeader[T, P], resultsOf func(R) []P) {
+// forwardToLeaders sends each leader its request in parallel and waits for the responses, or until ctx ends. resultsOf
+// extracts a response's per-partition results, which are in request order (A2).
+func forwardToLeaders[T, P any, Q requestPointer[T], R kmsg.Response](
+	ctx context.Context, h *Handler, version int16, e requestsByLeader[T, P], resultsOf func(R) []P,
+) {
 	var calls sync.WaitGroup
 	for leader, to := range e {
 		calls.Go(func() {
 			req := Q(&to.req)
 			req.SetVersion(version)
 			resp := req.ResponseKind().(R)
-			body, err := h.cfg.AskLeader(ctx, leader, ForwardedRequest{Key: req.Key(), Version: version, Body: req.AppendTo(nil)})
+			body, err := h.cfg.AskLeader(ctx, leader, ForwardedRequest{
+				Key:     req.Key(),
+				Version: version,
+				Body:    req.AppendTo(nil),
+			})
 			if err == nil {
 				err = resp.ReadFrom(body)
 			}
 			results := resultsOf(resp)
 			if err != nil || len(results) != len(to.results) {
-				h.cfg.Logger.Debug("a leader did not answer a forwarded request", "api", kmsg.NameForKey(req.Key()), "leader", leader, "error", err)
+				h.cfg.Logger.Debug("a leader did not answer a forwarded request",
+					"api", kmsg.NameForKey(req.Key()), "leader", leader, "error", err)
 				return
 			}
 			for i, result := range results {
@@ -129,8 +138,8 @@ func forwardToLeaders[T, P any, Q requestPointer[T], R kmsg.Response](ctx contex
 	calls.Wait()
 }
 
-// forwardedRequestTimeoutMs returns the timeout for a forwarded request in milliseconds: 90% of the time left in ctx. The leader can
-// then return the other partitions' results in time even if one partition is slow.
+// forwardedRequestTimeoutMs returns the timeout for a forwarded request in milliseconds: 90% of the time left in ctx.
+// The leader can then return the other partitions' results in time even if one partition is slow.
 func forwardedRequestTimeoutMs(ctx context.Context) int32 {
 	deadline, _ := ctx.Deadline()
 	return max(int32(time.Until(deadline).Milliseconds()*9/10), 1)

@@ -60,7 +60,11 @@ func FuzzServe(f *testing.F) {
 		if !ok || version < a.LowestDecoded() || version > a.Max {
 			return
 		}
-		h := api.New(api.Config{Cluster: emptyCluster{}, Replicas: emptyCluster{}, Broker: config.Broker{LegacyClients: true}})
+		h := api.New(api.Config{
+			Cluster:  emptyCluster{},
+			Replicas: emptyCluster{},
+			Broker:   config.Broker{LegacyClients: true},
+		})
 		defer func() { _ = h.Close() }()
 		out := wire.NewSender(nil, wire.NewDiskReadLimiter(nil, nil), &wire.Stats{}, &atomic.Uint64{}).NewOut()
 		defer out.Free()

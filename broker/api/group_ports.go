@@ -21,13 +21,17 @@ type Groups interface {
 	Heartbeat(ctx context.Context, groupID string, req group.HeartbeatRequest) error
 	// Leave fails as a whole with ErrUnknownMember where there is no group.
 	Leave(ctx context.Context, groupID string, req group.LeaveRequest) (group.LeaveResponse, error)
-	ConsumerHeartbeat(ctx context.Context, groupID string, req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error)
+	ConsumerHeartbeat(
+		ctx context.Context, groupID string, req group.ConsumerHeartbeatRequest,
+	) (group.ConsumerHeartbeatResponse, error)
 	// Commit stores offsets of existing topics. It fails as a whole if the group refuses the
 	// commit, and with ErrGroupIDNotFound if a member commits to an unknown group.
 	Commit(ctx context.Context, groupID string, req group.CommitRequest) (group.CommitResponse, error)
 	// CommitInTransaction is Commit for offsets that are pending until the transaction
 	// ends. It also fails with the errors of package txn.
-	CommitInTransaction(ctx context.Context, groupID string, t group.Transaction, req group.CommitRequest) (group.CommitResponse, error)
+	CommitInTransaction(
+		ctx context.Context, groupID string, t group.Transaction, req group.CommitRequest,
+	) (group.CommitResponse, error)
 	// StreamsHeartbeat handles a Streams group member's heartbeat. Its errors include streams.ErrInvalidTopology.
 	StreamsHeartbeat(ctx context.Context, groupID string, req streams.Request) (streams.Response, error)
 	// FetchOffsets returns committed offsets only. An unknown group has none.
@@ -71,7 +75,9 @@ func (noGroups) Leave(context.Context, string, group.LeaveRequest) (group.LeaveR
 	return group.LeaveResponse{}, group.ErrCoordinatorNotAvailable
 }
 
-func (noGroups) ConsumerHeartbeat(context.Context, string, group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
+func (noGroups) ConsumerHeartbeat(
+	context.Context, string, group.ConsumerHeartbeatRequest,
+) (group.ConsumerHeartbeatResponse, error) {
 	return group.ConsumerHeartbeatResponse{}, group.ErrCoordinatorNotAvailable
 }
 
@@ -79,7 +85,9 @@ func (noGroups) Commit(context.Context, string, group.CommitRequest) (group.Comm
 	return group.CommitResponse{}, group.ErrCoordinatorNotAvailable
 }
 
-func (noGroups) CommitInTransaction(context.Context, string, group.Transaction, group.CommitRequest) (group.CommitResponse, error) {
+func (noGroups) CommitInTransaction(
+	context.Context, string, group.Transaction, group.CommitRequest,
+) (group.CommitResponse, error) {
 	return group.CommitResponse{}, group.ErrCoordinatorNotAvailable
 }
 

@@ -71,7 +71,9 @@ func (g *groupsDouble) Leave(_ context.Context, id string, req group.LeaveReques
 	return g.leave, g.note(id, req)
 }
 
-func (g *groupsDouble) ConsumerHeartbeat(_ context.Context, id string, req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
+func (g *groupsDouble) ConsumerHeartbeat(
+	_ context.Context, id string, req group.ConsumerHeartbeatRequest,
+) (group.ConsumerHeartbeatResponse, error) {
 	return g.beat, g.note(id, req)
 }
 
@@ -79,11 +81,15 @@ func (g *groupsDouble) Commit(_ context.Context, id string, req group.CommitRequ
 	return g.commit, g.note(id, req)
 }
 
-func (g *groupsDouble) CommitInTransaction(ctx context.Context, id string, _ group.Transaction, req group.CommitRequest) (group.CommitResponse, error) {
+func (g *groupsDouble) CommitInTransaction(
+	ctx context.Context, id string, _ group.Transaction, req group.CommitRequest,
+) (group.CommitResponse, error) {
 	return g.Commit(ctx, id, req)
 }
 
-func (g *groupsDouble) FetchOffsets(_ context.Context, id string, req group.OffsetFetchRequest) (group.OffsetFetchResponse, error) {
+func (g *groupsDouble) FetchOffsets(
+	_ context.Context, id string, req group.OffsetFetchRequest,
+) (group.OffsetFetchResponse, error) {
 	if err := g.note(id, req); err != nil || g.fetch == nil {
 		return group.OffsetFetchResponse{}, err
 	}
@@ -112,7 +118,9 @@ func (g *groupsDouble) DescribeConsumer(_ context.Context, id string) (consumer.
 
 func (g *groupsDouble) Delete(_ context.Context, id string) error { return g.note(id, nil) }
 
-func (g *groupsDouble) DeleteOffsets(_ context.Context, id string, req group.OffsetDeleteRequest) (group.OffsetDeleteResponse, error) {
+func (g *groupsDouble) DeleteOffsets(
+	_ context.Context, id string, req group.OffsetDeleteRequest,
+) (group.OffsetDeleteResponse, error) {
 	return g.deleted, g.note(id, req)
 }
 
@@ -163,7 +171,8 @@ func TestCodesOfGroups(t *testing.T) {
 		}
 	}
 	k.groups.err = group.ErrCoordinatorLoading
-	require.Zero(t, ask[*kmsg.HeartbeatResponse](c, &kmsg.HeartbeatRequest{Group: "g"}, 4).ErrorCode, "nothing is known against the member")
+	require.Zero(t, ask[*kmsg.HeartbeatResponse](c, &kmsg.HeartbeatRequest{Group: "g"}, 4).ErrorCode,
+		"nothing is known against the member")
 	require.Equal(t, int16(14), ask[*kmsg.ListGroupsResponse](c, &kmsg.ListGroupsRequest{}, 5).ErrorCode)
 }
 
@@ -171,7 +180,8 @@ func TestJoinGroup(t *testing.T) {
 	k := newKit(t, nil)
 	c := k.dial()
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Group, req.MemberID, req.ProtocolType, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = "g", "m", "consumer", 7000, 9000
+	req.Group, req.MemberID, req.ProtocolType, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = "g", "m",
+		"consumer", 7000, 9000
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte("first")}}
 	k.groups.join = group.JoinResponse{
 		MemberID:       "m",
@@ -245,13 +255,17 @@ func TestLeaveGroup(t *testing.T) {
 		req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: "m", InstanceID: kmsg.StringPtr("i")}, {MemberID: "n"}}
 		return ask[*kmsg.LeaveGroupResponse](c, req, version)
 	}
-	k.groups.leave = group.LeaveResponse{Members: []group.LeaveResult{{MemberID: "m", InstanceID: "i", Err: group.ErrFencedInstance}}}
+	k.groups.leave = group.LeaveResponse{
+		Members: []group.LeaveResult{{MemberID: "m", InstanceID: "i", Err: group.ErrFencedInstance}},
+	}
 	require.Equal(t, int16(82), one(2).ErrorCode, "of the only member")
 	require.Equal(t, group.LeaveRequest{Members: []group.LeavingMember{{MemberID: "m"}}}, k.groups.asked)
 	resp := one(5)
 	require.Zero(t, resp.ErrorCode)
 	require.Equal(t, int16(82), resp.Members[0].ErrorCode)
-	require.Equal(t, group.LeaveRequest{Members: []group.LeavingMember{{MemberID: "m", InstanceID: "i"}, {MemberID: "n"}}}, k.groups.asked)
+	require.Equal(t, group.LeaveRequest{
+		Members: []group.LeavingMember{{MemberID: "m", InstanceID: "i"}, {MemberID: "n"}},
+	}, k.groups.asked)
 	k.groups.err = fmt.Errorf("%w: no such group", group.ErrUnknownMember)
 	require.Equal(t, int16(25), one(1).ErrorCode)
 	resp = one(3)
@@ -268,7 +282,8 @@ func TestOffsetCommit(t *testing.T) {
 	id := k.topic("t", 2)
 	ask1 := func(version int16) *kmsg.OffsetCommitResponse {
 		req := kmsg.NewPtrOffsetCommitRequest()
-		req.Group, req.MemberID, req.Generation, req.InstanceID, req.RetentionTimeMillis = "g", "m", 4, kmsg.StringPtr("i"), 5000
+		req.Group, req.MemberID, req.Generation, req.InstanceID, req.RetentionTimeMillis = "g", "m", 4,
+			kmsg.StringPtr("i"), 5000
 		for _, topic := range []string{"nowhere", "t"} {
 			rt := kmsg.NewOffsetCommitRequestTopic()
 			rt.Topic = topic
@@ -351,10 +366,16 @@ func TestOffsetFetch(t *testing.T) {
 	c := k.dial()
 	id := k.topic("t", 2)
 	k.groups.fetch = func(_ string, req group.OffsetFetchRequest) (group.OffsetFetchResponse, error) {
-		one := group.FetchedOffset{PartitionName: group.PartitionName{Topic: "t", Partition: 1}, Offset: 7, LeaderEpoch: 2, Metadata: "said"}
+		one := group.FetchedOffset{
+			PartitionName: group.PartitionName{Topic: "t", Partition: 1},
+			Offset:        7,
+			LeaderEpoch:   2,
+			Metadata:      "said",
+		}
 		if req.All {
 			return group.OffsetFetchResponse{Offsets: []group.FetchedOffset{
-				{PartitionName: group.PartitionName{Topic: "gone"}, Offset: 1}, group.NothingCommitted(group.PartitionName{Topic: "t"}, group.ErrUnstableOffset), one,
+				{PartitionName: group.PartitionName{Topic: "gone"}, Offset: 1},
+				group.NothingCommitted(group.PartitionName{Topic: "t"}, group.ErrUnstableOffset), one,
 			}}, nil
 		}
 		var resp group.OffsetFetchResponse
@@ -390,7 +411,11 @@ func TestOffsetFetch(t *testing.T) {
 				tid = id
 			}
 			req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: topic, Partitions: []int32{1, 0}})
-			rg.Topics = append(rg.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: topic, TopicID: tid, Partitions: []int32{1, 0}})
+			rg.Topics = append(rg.Topics, kmsg.OffsetFetchRequestGroupTopic{
+				Topic:      topic,
+				TopicID:    tid,
+				Partitions: []int32{1, 0},
+			})
 		}
 		req.Groups = []kmsg.OffsetFetchRequestGroup{rg}
 		if version < 8 {
@@ -422,7 +447,9 @@ func TestOffsetFetch(t *testing.T) {
 		return parts, resp.Groups[0].ErrorCode
 	}
 	for version := int16(0); version <= 10; version++ {
-		want := []part{{"nowhere", 1, -1, -1, "", 0}, {"nowhere", 0, -1, -1, "", 0}, {"t", 1, 7, 2, "said", 0}, {"t", 0, -1, -1, "", 0}}
+		want := []part{
+			{"nowhere", 1, -1, -1, "", 0}, {"nowhere", 0, -1, -1, "", 0}, {"t", 1, 7, 2, "said", 0}, {"t", 0, -1, -1, "", 0},
+		}
 		if version < 5 {
 			want[2].epoch = -1
 		}
@@ -459,7 +486,12 @@ func TestOffsetFetch(t *testing.T) {
 		got, code = fetch(version, false)
 		if version < 2 {
 			require.Zero(t, code)
-			require.Equal(t, []part{{"nowhere", 1, -1, -1, "", 16}, {"nowhere", 0, -1, -1, "", 16}, {"t", 1, -1, -1, "", 16}, {"t", 0, -1, -1, "", 16}}, got)
+			require.Equal(t, []part{
+				{"nowhere", 1, -1, -1, "", 16},
+				{"nowhere", 0, -1, -1, "", 16},
+				{"t", 1, -1, -1, "", 16},
+				{"t", 0, -1, -1, "", 16},
+			}, got)
 		} else {
 			require.Equal(t, int16(16), code)
 			require.Empty(t, got)
@@ -498,11 +530,18 @@ func TestDescribeAndListGroups(t *testing.T) {
 		ProtocolType: "consumer",
 		Protocol:     "range",
 		Members: []group.MemberDescription{
-			{MemberID: "m", InstanceID: "i", Client: group.Client{ID: "c", Host: "/h"}, Metadata: []byte("x"), Assignment: []byte("y")},
+			{
+				MemberID:   "m",
+				InstanceID: "i",
+				Client:     group.Client{ID: "c", Host: "/h"},
+				Metadata:   []byte("x"),
+				Assignment: []byte("y"),
+			},
 		},
 	}
 	for version := int16(0); version <= 6; version++ {
-		g := ask[*kmsg.DescribeGroupsResponse](c, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}, IncludeAuthorizedOperations: true}, version).Groups[0]
+		g := ask[*kmsg.DescribeGroupsResponse](c,
+			&kmsg.DescribeGroupsRequest{Groups: []string{"g"}, IncludeAuthorizedOperations: true}, version).Groups[0]
 		require.Equal(t, "Stable", g.State)
 		require.Equal(t, "y", string(g.Members[0].MemberAssignment))
 		require.Equal(t, version >= 3, g.AuthorizedOperations > 0)
@@ -517,14 +556,25 @@ func TestDescribeAndListGroups(t *testing.T) {
 	require.Equal(t, int16(69), g.ErrorCode)
 	require.Equal(t, "Group g not found.", *g.ErrorMessage)
 
-	k.groups.err, k.groups.list = nil, []group.Listing{{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Classic}}
-	list := ask[*kmsg.ListGroupsResponse](c, &kmsg.ListGroupsRequest{StatesFilter: []string{"eMPTY", "odd"}, TypesFilter: []string{"CONSUMER"}}, 5)
-	require.Equal(t, []kmsg.ListGroupsResponseGroup{{Group: "g", ProtocolType: "consumer", GroupState: "Empty", GroupType: "classic"}}, list.Groups)
-	require.Equal(t, group.ListFilter{States: []group.State{group.Empty, "odd"}, Types: []group.Type{group.Consumer}}, k.groups.asked)
+	k.groups.err, k.groups.list = nil,
+		[]group.Listing{{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Classic}}
+	list := ask[*kmsg.ListGroupsResponse](c, &kmsg.ListGroupsRequest{
+		StatesFilter: []string{"eMPTY", "odd"},
+		TypesFilter:  []string{"CONSUMER"},
+	}, 5)
+	require.Equal(t, []kmsg.ListGroupsResponseGroup{{
+		Group:        "g",
+		ProtocolType: "consumer",
+		GroupState:   "Empty",
+		GroupType:    "classic",
+	}}, list.Groups)
+	require.Equal(t, group.ListFilter{States: []group.State{group.Empty, "odd"}, Types: []group.Type{group.Consumer}},
+		k.groups.asked)
 
 	k.groups.err = group.ErrNonEmptyGroup
 	deleted := ask[*kmsg.DeleteGroupsResponse](c, &kmsg.DeleteGroupsRequest{Groups: []string{"g", "h", "g"}}, 2)
-	require.Equal(t, []kmsg.DeleteGroupsResponseGroup{{Group: "g", ErrorCode: 68}, {Group: "h", ErrorCode: 68}}, deleted.Groups)
+	require.Equal(t, []kmsg.DeleteGroupsResponseGroup{{Group: "g", ErrorCode: 68}, {Group: "h", ErrorCode: 68}},
+		deleted.Groups)
 }
 
 // Groups that are named in one request are asked for together, a bounded number at
@@ -584,7 +634,9 @@ func TestOffsetDelete(t *testing.T) {
 		}
 	}
 	require.Equal(t, []int16{3, 0, 3, 86}, got)
-	require.Equal(t, group.OffsetDeleteRequest{Partitions: []group.PartitionName{{Topic: "t", Partition: 1}, {Topic: "t", Partition: 0}}}, k.groups.asked)
+	require.Equal(t, group.OffsetDeleteRequest{
+		Partitions: []group.PartitionName{{Topic: "t", Partition: 1}, {Topic: "t", Partition: 0}},
+	}, k.groups.asked)
 	k.groups.err = group.ErrGroupIDNotFound
 	resp = ask[*kmsg.OffsetDeleteResponse](c, req, 0)
 	require.Equal(t, int16(69), resp.ErrorCode)
@@ -597,8 +649,11 @@ func TestConsumerGroups(t *testing.T) {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Group, req.InstanceID = "g", kmsg.StringPtr("i")
 	req.SubscribedTopicNames = []string{"t"}
-	require.Equal(t, int16(35), ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 0).ErrorCode, "group.version is not finalised")
-	require.Equal(t, int16(35), ask[*kmsg.ConsumerGroupDescribeResponse](c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}, 0).Groups[0].ErrorCode)
+	require.Equal(t, int16(35), ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 0).ErrorCode,
+		"group.version is not finalised")
+	require.Equal(t, int16(35),
+		ask[*kmsg.ConsumerGroupDescribeResponse](c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}},
+			0).Groups[0].ErrorCode)
 	k.finalise()
 
 	k.groups.beat = group.ConsumerHeartbeatResponse{
@@ -634,7 +689,8 @@ func TestConsumerGroups(t *testing.T) {
 	require.Equal(t, int16(110), resp.ErrorCode)
 	require.Equal(t, "the member is fenced by its epoch: a sentence about it", *resp.ErrorMessage)
 	k.groups.err = group.ErrUnreleasedInstance
-	require.Equal(t, group.ErrUnreleasedInstance.Error(), *ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 1).ErrorMessage)
+	require.Equal(t, group.ErrUnreleasedInstance.Error(),
+		*ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 1).ErrorMessage)
 	req.InstanceID = kmsg.StringPtr("")
 	require.Equal(t, int16(42), ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 1).ErrorCode)
 
@@ -644,11 +700,19 @@ func TestConsumerGroups(t *testing.T) {
 		AssignmentEpoch: 2,
 		Assignor:        "uniform",
 		Members: []consumer.MemberDescription{
-			{MemberID: "m", Epoch: 3, SubscribedTopics: []string{"t"}, Assigned: []consumer.NamedPartitions{{Topic: consumer.Topic{ID: cluster.TopicID{1}, Name: "t"}, Partitions: []int32{1}}}},
+			{
+				MemberID:         "m",
+				Epoch:            3,
+				SubscribedTopics: []string{"t"},
+				Assigned: []consumer.NamedPartitions{{
+					Topic: consumer.Topic{ID: cluster.TopicID{1}, Name: "t"}, Partitions: []int32{1},
+				}},
+			},
 			{MemberID: "old", InstanceID: "i", RackID: "r", Classic: true},
 		},
 	}
-	g := ask[*kmsg.ConsumerGroupDescribeResponse](c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}, 1).Groups[0]
+	g := ask[*kmsg.ConsumerGroupDescribeResponse](c,
+		&kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}, 1).Groups[0]
 	require.Equal(t, "uniform", g.AssignorName)
 	require.Equal(t, int8(1), g.Members[0].MemberType)
 	require.Equal(t, "t", g.Members[0].Assignment.TopicPartitions[0].Topic)
@@ -656,7 +720,8 @@ func TestConsumerGroups(t *testing.T) {
 	require.Equal(t, int8(0), g.Members[1].MemberType)
 	require.Equal(t, "i", *g.Members[1].InstanceID)
 	k.groups.err = group.ErrGroupIDNotFound
-	g = ask[*kmsg.ConsumerGroupDescribeResponse](c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}, 1).Groups[0]
+	g = ask[*kmsg.ConsumerGroupDescribeResponse](c,
+		&kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}, 1).Groups[0]
 	require.Equal(t, int16(69), g.ErrorCode)
 }
 
@@ -665,7 +730,11 @@ func TestABrokerWithoutGroups(t *testing.T) {
 	k := newKit(t, nil)
 	k.finalise()
 	handler := api.New(api.Config{Cluster: k, Replicas: k, Broker: k.broker})
-	srv := server.New(server.Config{Handler: handler, Metrics: server.NewMetrics(prometheus.NewRegistry()), Dirs: []string{k.dir}})
+	srv := server.New(server.Config{
+		Handler: handler,
+		Metrics: server.NewMetrics(prometheus.NewRegistry()),
+		Dirs:    []string{k.dir},
+	})
 	port, err := srv.Listen("PLAINTEXT", "127.0.0.1", 0)
 	require.NoError(t, err)
 	require.NoError(t, srv.Serve())
@@ -680,7 +749,8 @@ func TestABrokerWithoutGroups(t *testing.T) {
 	t.Cleanup(func() { _ = conn.Close() })
 	c := &client{t: t, c: conn, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID("test"))}
 	for _, req := range []kmsg.Request{
-		kmsg.NewPtrJoinGroupRequest(), kmsg.NewPtrSyncGroupRequest(), kmsg.NewPtrHeartbeatRequest(), kmsg.NewPtrLeaveGroupRequest(),
+		kmsg.NewPtrJoinGroupRequest(), kmsg.NewPtrSyncGroupRequest(), kmsg.NewPtrHeartbeatRequest(),
+		kmsg.NewPtrLeaveGroupRequest(),
 		kmsg.NewPtrListGroupsRequest(), kmsg.NewPtrOffsetDeleteRequest(), kmsg.NewPtrConsumerGroupHeartbeatRequest(),
 	} {
 		c.send(req, 0)
@@ -690,7 +760,11 @@ func TestABrokerWithoutGroups(t *testing.T) {
 	}
 	fetch := kmsg.NewPtrOffsetFetchRequest()
 	require.Equal(t, int16(15), ask[*kmsg.OffsetFetchResponse](c, fetch, 5).ErrorCode)
-	require.Equal(t, int16(15), ask[*kmsg.DescribeGroupsResponse](c, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}, 5).Groups[0].ErrorCode)
-	require.Equal(t, int16(15), ask[*kmsg.ConsumerGroupDescribeResponse](c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}}, 1).Groups[0].ErrorCode)
-	require.Equal(t, int16(15), ask[*kmsg.DeleteGroupsResponse](c, &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}, 2).Groups[0].ErrorCode)
+	require.Equal(t, int16(15),
+		ask[*kmsg.DescribeGroupsResponse](c, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}, 5).Groups[0].ErrorCode)
+	require.Equal(t, int16(15),
+		ask[*kmsg.ConsumerGroupDescribeResponse](c, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}},
+			1).Groups[0].ErrorCode)
+	require.Equal(t, int16(15),
+		ask[*kmsg.DeleteGroupsResponse](c, &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}, 2).Groups[0].ErrorCode)
 }

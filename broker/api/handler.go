@@ -55,7 +55,8 @@ type Config struct {
 	Verifier TxnVerifier
 	// AskLeader calls AnswerForwarded on another broker. It may be nil.
 	AskLeader func(ctx context.Context, to cluster.BrokerID, f ForwardedRequest) ([]byte, error)
-	// Forwarder routes writes of bucket topics through the object store. If it is nil, they are appended like any other write.
+	// Forwarder routes writes of bucket topics through the object store. If it is nil, they are appended like any other
+	// write.
 	Forwarder *forward.Forwarder
 	// Leadership reports whether this broker still leads its partitions. It is nil outside a cluster.
 	Leadership Leadership
@@ -188,7 +189,8 @@ func (h *Handler) FetchSessions() fetchsession.Stats { return h.fetches.Stats() 
 func (h *Handler) decode(q *wire.Request, req kmsg.Request, zeroCopy bool) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			h.cfg.Logger.Error("decoder failed", "key", q.Key, "version", q.Version, "panic", p, "stack", string(debug.Stack()))
+			h.cfg.Logger.Error("decoder failed",
+				"key", q.Key, "version", q.Version, "panic", p, "stack", string(debug.Stack()))
 			err = fmt.Errorf("%w: key %d version %d: decoder failed", wire.ErrMalformed, q.Key, q.Version)
 		}
 	}()
@@ -217,7 +219,9 @@ func (h *Handler) withTimeout(ctx context.Context, ms int32) (context.Context, c
 	return withTimeoutOrDefault(ctx, ms, h.cfg.Broker.RequestTimeout)
 }
 
-func withTimeoutOrDefault(ctx context.Context, ms int32, otherwise time.Duration) (context.Context, context.CancelFunc) {
+func withTimeoutOrDefault(
+	ctx context.Context, ms int32, otherwise time.Duration,
+) (context.Context, context.CancelFunc) {
 	const longest = 10 * time.Minute
 	d := time.Duration(ms) * time.Millisecond
 	if d <= 0 || d > longest {

@@ -67,8 +67,8 @@ func internalTopic(name string, partitions, segmentBytes int32) request.NewTopic
 	}
 }
 
-// internalTopicReplicationFactor returns factor, capped at the cluster size unless it was configured explicitly. The size
-// includes voters that have not started yet, and excludes drained and cordoned brokers.
+// internalTopicReplicationFactor returns factor, capped at the cluster size unless it was configured explicitly. The
+// size includes voters that have not started yet, and excludes drained and cordoned brokers.
 func internalTopicReplicationFactor(img *image.Image, b config.Broker, factor int16, explicitlyConfigured bool) int16 {
 	if explicitlyConfigured {
 		return factor
@@ -83,9 +83,11 @@ func internalTopicReplicationFactor(img *image.Image, b config.Broker, factor in
 	return int16(min(int(factor), max(1, size)))
 }
 
-// awaitInternalTopic returns an internal topic, creating it if necessary. It waits briefly for the creation, so that the client
-// does not have to back off and retry.
-func (h *Handler) awaitInternalTopic(ctx context.Context, name string, describe func(*image.Image, config.Broker) request.NewTopic) (*image.Topic, bool) {
+// awaitInternalTopic returns an internal topic, creating it if necessary. It waits briefly for the creation, so that
+// the client does not have to back off and retry.
+func (h *Handler) awaitInternalTopic(
+	ctx context.Context, name string, describe func(*image.Image, config.Broker) request.NewTopic,
+) (*image.Topic, bool) {
 	img := h.cfg.Cluster.Image()
 	creation := h.runningCreation(name)
 	if _, ok := img.Topic(name); !ok {

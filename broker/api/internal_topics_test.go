@@ -10,7 +10,11 @@ import (
 func TestInternalTopicsAreNotMadeForClients(t *testing.T) {
 	k := newKit(t, nil)
 	c := k.dial()
-	for name := range map[string]bool{"__consumer_offsets": true, "__transaction_state": true, "__share_group_state": true} {
+	for name := range map[string]bool{
+		"__consumer_offsets":  true,
+		"__transaction_state": true,
+		"__share_group_state": true,
+	} {
 		resp := ask[*kmsg.MetadataResponse](c, metadataRequest(true, name), 12)
 		require.Equal(t, int16(3), resp.Topics[0].ErrorCode)
 		require.True(t, resp.Topics[0].IsInternal)

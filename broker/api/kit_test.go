@@ -95,7 +95,14 @@ func newKitInMemory(t testing.TB) *kit {
 
 func newKitOn(t testing.TB, network peer.Network, change func(*config.Broker), more ...func(*api.Config)) *kit {
 	t.Helper()
-	k := &kit{t: t, network: network, dir: filepath.ToSlash(t.TempDir()), hosted: map[cluster.TopicPartition]api.Partition{}, created: make(chan string, 100), asked: make(chan request.NewTopic, 100)}
+	k := &kit{
+		t:       t,
+		network: network,
+		dir:     filepath.ToSlash(t.TempDir()),
+		hosted:  map[cluster.TopicPartition]api.Partition{},
+		created: make(chan string, 100),
+		asked:   make(chan request.NewTopic, 100),
+	}
 	broker, _, err := config.ParseBroker(map[string]string{})
 	require.NoError(t, err)
 	if change != nil {
@@ -104,18 +111,36 @@ func newKitOn(t testing.TB, network peer.Network, change func(*config.Broker), m
 	k.broker = broker
 	k.registry = prometheus.NewRegistry()
 	k.metrics = server.NewMetrics(k.registry)
-	cfg := api.Config{Cluster: k, Replicas: k, Refusals: api.NewRefusedWriteCounts(k.registry), Groups: &k.groups, GroupAdmin: &k.groups, Broker: broker, LimitHit: k.metrics.LimitHit, Conversions: api.NewRecordConversionCounts(k.registry), Errors: api.NewErrorCounts(k.registry)}
+	cfg := api.Config{
+		Cluster:     k,
+		Replicas:    k,
+		Refusals:    api.NewRefusedWriteCounts(k.registry),
+		Groups:      &k.groups,
+		GroupAdmin:  &k.groups,
+		Broker:      broker,
+		LimitHit:    k.metrics.LimitHit,
+		Conversions: api.NewRecordConversionCounts(k.registry),
+		Errors:      api.NewErrorCounts(k.registry),
+	}
 	for _, f := range more {
 		f(&cfg)
 	}
 	k.handler = api.New(cfg)
-	k.server = server.New(server.Config{Handler: k.handler, Metrics: k.metrics, Dirs: []string{k.dir}, Bind: network.Listen})
+	k.server = server.New(server.Config{
+		Handler: k.handler,
+		Metrics: k.metrics,
+		Dirs:    []string{k.dir},
+		Bind:    network.Listen,
+	})
 	port, err := k.server.Listen("PLAINTEXT", "127.0.0.1", 0)
 	require.NoError(t, err)
 	k.addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 	k.img = image.Empty()
 	k.apply(command.ControllerStarted{Node: self}, command.ClusterCreated{ClusterID: clusterID},
-		command.BrokerRegistered{ID: self, Listeners: []request.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: int32(port)}}})
+		command.BrokerRegistered{
+			ID:        self,
+			Listeners: []request.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: int32(port)}},
+		})
 	b, _ := k.img.Broker(self)
 	k.apply(command.BrokerState{ID: self, Epoch: b.Epoch})
 	require.NoError(t, k.server.Serve())
@@ -303,7 +328,14 @@ func (k *kit) host(id cluster.TopicID, name string) {
 		if err != nil {
 			panic(err)
 		}
-		p := partition.New(partition.Config{TopicPartition: tp, Topic: name, Self: self, Settings: settings, Log: log, HighWatermark: cluster.NoOffset})
+		p := partition.New(partition.Config{
+			TopicPartition: tp,
+			Topic:          name,
+			Self:           self,
+			Settings:       settings,
+			Log:            log,
+			HighWatermark:  cluster.NoOffset,
+		})
 		one := []cluster.BrokerID{self}
 		finish, err := p.BeginRole(partition.Leadership{Leader: self, Replicas: one, ISR: one})
 		if finish != nil {
@@ -341,7 +373,8 @@ func (k *kit) grow(m request.MorePartitions, validateOnly bool) error {
 		return fmt.Errorf("Topic already has %d partition(s).%w", have, hidden{request.ErrInvalidPartitions})
 	}
 	if m.Total < have {
-		return fmt.Errorf("The topic %s currently has %d partition(s); %d would not be an increase.%w", m.Name, have, m.Total, hidden{request.ErrInvalidPartitions})
+		return fmt.Errorf("The topic %s currently has %d partition(s); %d would not be an increase.%w",
+			m.Name, have, m.Total, hidden{request.ErrInvalidPartitions})
 	}
 	if validateOnly {
 		return nil
@@ -368,7 +401,11 @@ func (k *kit) alter(a request.AlterConfig, validateOnly bool) error {
 		}
 	}
 	for _, op := range a.Ops {
-		c.Changes = append(c.Changes, command.ConfigChange{Key: op.Key, Value: op.Value, Delete: op.Op == request.ConfigDelete})
+		c.Changes = append(c.Changes, command.ConfigChange{
+			Key:    op.Key,
+			Value:  op.Value,
+			Delete: op.Op == request.ConfigDelete,
+		})
 	}
 	if !validateOnly {
 		k.apply(c)

@@ -25,7 +25,8 @@ type Leadership interface {
 	DiskHung() bool
 	// BlockedByHungDisk reports whether an append to a partition would wait for a hung disk.
 	BlockedByHungDisk(tp cluster.TopicPartition) bool
-	// ConfirmMetadataCurrent waits up to a second for the image to include all committed metadata changes, and reports whether it does.
+	// ConfirmMetadataCurrent waits up to a second for the image to include all committed metadata changes, and reports
+	// whether it does.
 	ConfirmMetadataCurrent(ctx context.Context) bool
 	// AwaitRole waits briefly if this broker has just been elected. It reports
 	// whether the replica now leads.
@@ -42,33 +43,37 @@ func (h *Handler) leaderMayBeStale(p *image.Partition) bool {
 	return h.cfg.Leadership != nil && h.cfg.Leadership.LeaderMayBeStale(p)
 }
 
-// mayHaveMissedTombstoneRemoval reports whether this broker could serve deleted values, because another replica may have
-// compacted their tombstones out of remote storage. Tombstones are kept for an extra TierDeleteDelay, so this can happen only
-// after the broker's lease has been expired for that long. Probing the other replicas would not help: a firewall that rejects
-// connections makes them look dead.
+// mayHaveMissedTombstoneRemoval reports whether this broker could serve deleted values, because another replica may
+// have compacted their tombstones out of remote storage. Tombstones are kept for an extra TierDeleteDelay, so this can
+// happen only after the broker's lease has been expired for that long. Probing the other replicas would not help: a
+// firewall that rejects connections makes them look dead.
 func (h *Handler) mayHaveMissedTombstoneRemoval(img *image.Image, t *image.Topic, p *image.Partition) bool {
-	if h.cfg.Leadership == nil || len(p.Replicas) == 1 || h.cfg.Leadership.SinceLeaseExpiry() <= h.cfg.Broker.TierDeleteDelay {
+	if h.cfg.Leadership == nil || len(p.Replicas) == 1 ||
+		h.cfg.Leadership.SinceLeaseExpiry() <= h.cfg.Broker.TierDeleteDelay {
 		return false
 	}
 	return config.EffectiveTopic(h.configLayers(img, t)).TierCompacted
 }
 
-// isOutOfISR reports whether the metadata lists this broker as neither leader nor ISR member of a partition. The local replica
-// may still act as leader, because a hung disk blocks its role change.
+// isOutOfISR reports whether the metadata lists this broker as neither leader nor ISR member of a partition. The local
+// replica may still act as leader, because a hung disk blocks its role change.
 func (h *Handler) isOutOfISR(p *image.Partition) bool {
 	self := cluster.BrokerID(h.cfg.Broker.NodeID)
 	return p.Leader != self && !slices.Contains(p.ISR, self)
 }
 
-// appendWouldHang reports whether an append would block on a hung disk. A blocked append would also stall the client's later
-// requests, including those that would discover the new leader.
+// appendWouldHang reports whether an append would block on a hung disk. A blocked append would also stall the client's
+// later requests, including those that would discover the new leader.
 func (h *Handler) appendWouldHang(t *image.Topic, partition int32) bool {
-	return h.cfg.Leadership != nil && h.cfg.Leadership.BlockedByHungDisk(cluster.TopicPartition{Topic: t.ID, Partition: partition})
+	return h.cfg.Leadership != nil &&
+		h.cfg.Leadership.BlockedByHungDisk(cluster.TopicPartition{Topic: t.ID, Partition: partition})
 }
 
-// leaderForConn is like leaderOnListener, but a broker whose leadership lease has expired does not report itself as leader. It then
-// closes c after the response, because the client would otherwise retry on the same connection.
-func (h *Handler) leaderForConn(c *Conn, img *image.Image, p *image.Partition, advertised cluster.BrokerID) (int32, int16) {
+// leaderForConn is like leaderOnListener, but a broker whose leadership lease has expired does not report itself as
+// leader. It then closes c after the response, because the client would otherwise retry on the same connection.
+func (h *Handler) leaderForConn(
+	c *Conn, img *image.Image, p *image.Partition, advertised cluster.BrokerID,
+) (int32, int16) {
 	if advertised == cluster.BrokerID(h.cfg.Broker.NodeID) && h.leaderMayBeStale(p) {
 		c.CloseAfterResponse = true
 		return int32(cluster.NoBroker), codeLeaderNotAvailable
@@ -79,12 +84,15 @@ func (h *Handler) leaderForConn(c *Conn, img *image.Image, p *image.Partition, a
 // mayHaveLostGroupCoordination reports whether another broker may coordinate a group.
 func (h *Handler) mayHaveLostGroupCoordination(img *image.Image, group string) bool {
 	t, ok := img.Topic(groupsTopic)
-	return ok && len(t.Partitions) > 0 && h.mayHaveLostLeadership(t, cluster.CoordinatorPartition(group, int32(len(t.Partitions))))
+	return ok && len(t.Partitions) > 0 &&
+		h.mayHaveLostLeadership(t, cluster.CoordinatorPartition(group, int32(len(t.Partitions))))
 }
 
-// appendAsLeader calls appendToPartition. If this broker has just been elected, it waits briefly for the replica to become
-// leader and tries again, so that the client does not have to back off and retry.
-func (h *Handler) appendAsLeader(p *produceState, topic *image.Topic, records []byte, at partitionAck) (ack PendingAck, diskFullErr error) {
+// appendAsLeader calls appendToPartition. If this broker has just been elected, it waits briefly for the replica to
+// become leader and tries again, so that the client does not have to back off and retry.
+func (h *Handler) appendAsLeader(
+	p *produceState, topic *image.Topic, records []byte, at partitionAck,
+) (ack PendingAck, diskFullErr error) {
 	result := p.partitionResult(at)
 	ack, diskFullErr = h.appendToPartition(p, topic, records, at)
 	if result.ErrorCode == codeNotLeaderOrFollower && h.cfg.Leadership != nil &&
@@ -92,9 +100,10 @@ func (h *Handler) appendAsLeader(p *produceState, topic *image.Topic, records []
 		result.ErrorCode = codeNone
 		ack, diskFullErr = h.appendToPartition(p, topic, records, at)
 	}
-	// With acks=1, recheck leadership: the process may have been paused during the append. With acks=all, replication detects a
-	// lost leadership.
-	if p.req.Acks == 1 && diskFullErr == nil && result.ErrorCode == codeNone && h.mayHaveLostLeadership(topic, result.Partition) {
+	// With acks=1, recheck leadership: the process may have been paused during the append. With acks=all, replication
+	// detects a lost leadership.
+	if p.req.Acks == 1 && diskFullErr == nil && result.ErrorCode == codeNone &&
+		h.mayHaveLostLeadership(topic, result.Partition) {
 		h.setProduceError(result, partition.ErrNotLeader)
 		return nil, nil
 	}

@@ -41,8 +41,17 @@ func TestABrokerThatMayLagServesNoCompactedTier(t *testing.T) {
 		id := cluster.NewTopicID()
 		k.mu.Lock()
 		k.apply(
-			command.TopicCreated{ID: id, Name: topic.name, Partitions: 1, Configs: map[string]string{"cleanup.policy": topic.policy, "remote.storage.enable": topic.tiered}},
-			command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{Leader: self, Replicas: topic.replicas, ISR: topic.replicas}}},
+			command.TopicCreated{
+				ID:         id,
+				Name:       topic.name,
+				Partitions: 1,
+				Configs:    map[string]string{"cleanup.policy": topic.policy, "remote.storage.enable": topic.tiered},
+			},
+			command.PartitionsAdded{
+				Topic:      id,
+				Total:      1,
+				Partitions: []command.NewPartition{{Leader: self, Replicas: topic.replicas, ISR: topic.replicas}},
+			},
 		)
 		k.host(id, topic.name)
 		k.mu.Unlock()

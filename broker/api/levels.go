@@ -9,11 +9,12 @@ import (
 	"strandline/metadata/request"
 )
 
-// formatLevelUpgradeTimeout limits the wait for the controller to raise the data format version. After a timeout the client retries.
+// formatLevelUpgradeTimeout limits the wait for the controller to raise the data format version. After a timeout the
+// client retries.
 const formatLevelUpgradeTimeout = 5 * time.Second
 
-// raiseFormatLevel asks the controller to raise the cluster's data format version. It returns nil once this broker's metadata
-// shows it.
+// raiseFormatLevel asks the controller to raise the cluster's data format version. It returns nil once this broker's
+// metadata shows it.
 func (h *Handler) raiseFormatLevel(level cluster.FeatureLevel) error {
 	ctx, cancel := context.WithTimeout(h.ctx, formatLevelUpgradeTimeout)
 	defer cancel()
@@ -22,15 +23,15 @@ func (h *Handler) raiseFormatLevel(level cluster.FeatureLevel) error {
 	return err
 }
 
-// groupKindEnabled reports whether feature (image.ShareFeature or image.StreamsFeature) is enabled. The APIs of a disabled
-// group type return UNSUPPORTED_VERSION.
+// groupKindEnabled reports whether feature (image.ShareFeature or image.StreamsFeature) is enabled. The APIs of a
+// disabled group type return UNSUPPORTED_VERSION.
 func (h *Handler) groupKindEnabled(feature string) bool {
 	return h.cfg.Cluster.Image().FeatureLevel(feature) > 0
 }
 
-// ensureShareAndStreamsFormatLevel raises the cluster's data format version to the one that share and Streams groups need, if it is lower.
-// Handlers call it after authorization and before a request that may create such a group. It returns codeNone, or an error code
-// and message.
+// ensureShareAndStreamsFormatLevel raises the cluster's data format version to the one that share and Streams groups
+// need, if it is lower. Handlers call it after authorization and before a request that may create such a group. It
+// returns codeNone, or an error code and message.
 func (h *Handler) ensureShareAndStreamsFormatLevel() (int16, *string) {
 	img := h.cfg.Cluster.Image()
 	if img.Level() >= image.ShareAndStreamsGroupsLevel {

@@ -22,7 +22,8 @@ func (h *Handler) checkLoggerNode(name string) outcome {
 	case err != nil:
 		return errorOutcome(codeInvalidRequest, "Node id must be an integer, but it is: "+name)
 	case int32(id) != h.cfg.Broker.NodeID:
-		return errorOutcome(codeInvalidRequest, fmt.Sprintf("Unexpected node id, expected %d, but received %d", h.cfg.Broker.NodeID, id))
+		return errorOutcome(codeInvalidRequest,
+			fmt.Sprintf("Unexpected node id, expected %d, but received %d", h.cfg.Broker.NodeID, id))
 	}
 	return outcome{}
 }
@@ -31,7 +32,11 @@ func (h *Handler) describeLoggers(name string) ([]config.Value, outcome) {
 	if bad := h.checkLoggerNode(name); bad.code != codeNone {
 		return nil, bad
 	}
-	return []config.Value{{Name: rootLogger, Value: loglevel.Name(h.cfg.LogLevel.Level()), Source: config.Source(kmsg.ConfigSourceDynamicBrokerLoggerConfig)}}, outcome{}
+	return []config.Value{{
+		Name:   rootLogger,
+		Value:  loglevel.Name(h.cfg.LogLevel.Level()),
+		Source: config.Source(kmsg.ConfigSourceDynamicBrokerLoggerConfig),
+	}}, outcome{}
 }
 
 // changeLoggers changes this node's log level. As in Kafka, the controller has no part in it.

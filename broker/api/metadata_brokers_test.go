@@ -36,7 +36,10 @@ func TestMetadataListsAFencedBrokerForOneSession(t *testing.T) {
 			c.img, sequence = img, sequence+1
 		}
 		register := func(id cluster.BrokerID) {
-			apply(command.BrokerRegistered{ID: id, Listeners: []request.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 9092}}})
+			apply(command.BrokerRegistered{
+				ID:        id,
+				Listeners: []request.Listener{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 9092}},
+			})
 			h.BrokersChanged()
 		}
 		fence := func(fenced bool) {
@@ -44,7 +47,10 @@ func TestMetadataListsAFencedBrokerForOneSession(t *testing.T) {
 			apply(command.BrokerState{ID: 1, Epoch: b.Epoch, Fenced: fenced})
 		}
 		ask := func(clientID string) *kmsg.MetadataResponse {
-			return h.metadata(t.Context(), call{Conn: &Conn{Listener: "PLAINTEXT"}, Request: wire.Request{ClientID: []byte(clientID)}}, kmsg.NewPtrMetadataRequest())
+			return h.metadata(t.Context(), call{
+				Conn:    &Conn{Listener: "PLAINTEXT"},
+				Request: wire.Request{ClientID: []byte(clientID)},
+			}, kmsg.NewPtrMetadataRequest())
 		}
 		apply(command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"})
 		register(1)

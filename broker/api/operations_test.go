@@ -193,7 +193,9 @@ func TestDescribeProducers(t *testing.T) {
 	builder.Add(now(), nil, []byte("one"))
 	builder.Add(now(), nil, []byte("two"))
 	b := builder.Build()
-	require.Zero(t, ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{0: b}), 13).Topics[0].Partitions[0].ErrorCode)
+	require.Zero(t,
+		ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{0: b}),
+			13).Topics[0].Partitions[0].ErrorCode)
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for name, parts := range map[string][]int32{"t": {0, 5}, "nope": {0}, "bad!": {0}} {
 		topic := kmsg.NewDescribeProducersRequestTopic()
@@ -211,7 +213,9 @@ func TestDescribeProducers(t *testing.T) {
 			require.Zero(t, p.ErrorCode)
 			require.Len(t, p.ActiveProducers, 1)
 			a := p.ActiveProducers[0]
-			require.Equal(t, []int64{12, 3, 1, -1, -1}, []int64{a.ProducerID, int64(a.ProducerEpoch), int64(a.LastSequence), int64(a.CoordinatorEpoch), a.CurrentTxnStartOffset})
+			require.Equal(t, []int64{12, 3, 1, -1, -1}, []int64{
+				a.ProducerID, int64(a.ProducerEpoch), int64(a.LastSequence), int64(a.CoordinatorEpoch), a.CurrentTxnStartOffset,
+			})
 			require.InDelta(t, now(), a.LastTimestamp, 60_000)
 			require.Equal(t, int16(3), topic.Partitions[1].ErrorCode)
 		}

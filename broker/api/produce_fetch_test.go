@@ -59,7 +59,8 @@ func TestProduceAndFetchInEveryVersion(t *testing.T) {
 					require.Zero(t, p.ErrorCode)
 					require.Equal(t, offset+1, p.HighWatermark)
 					require.Equal(t, offset+1, p.LastStableOffset)
-					require.Equal(t, []string{fmt.Sprintf("%s-%d in %d", []string{one, two}[i], j, version)}, values(t, p.RecordBatches))
+					require.Equal(t, []string{fmt.Sprintf("%s-%d in %d", []string{one, two}[i], j, version)},
+						values(t, p.RecordBatches))
 				}
 			}
 		}
@@ -121,7 +122,8 @@ func TestProduceIsRefusedAsApacheKafkaDoes(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := k.dial()
-			resp := ask[*kmsg.ProduceResponse](c, produceRequest(test.acks, "t", id, map[int32][]byte{0: append([]byte(nil), test.records...)}), test.version)
+			resp := ask[*kmsg.ProduceResponse](c,
+				produceRequest(test.acks, "t", id, map[int32][]byte{0: append([]byte(nil), test.records...)}), test.version)
 			p := resp.Topics[0].Partitions[0]
 			require.Equal(t, test.code, p.ErrorCode, "%v", p.ErrorMessage)
 			require.Equal(t, int64(-1), p.BaseOffset)
@@ -138,7 +140,8 @@ func TestProduceIsRefusedAsApacheKafkaDoes(t *testing.T) {
 	}{
 		{"nope", [16]byte{}, 0, 9, 3}, {"t", id, 9, 9, 3}, {"", [16]byte{1}, 0, 13, 100}, {"", [16]byte{}, 0, 13, 100},
 	} {
-		resp := ask[*kmsg.ProduceResponse](c, produceRequest(1, test.topic, test.id, map[int32][]byte{test.part: good}), test.version)
+		resp := ask[*kmsg.ProduceResponse](c,
+			produceRequest(1, test.topic, test.id, map[int32][]byte{test.part: good}), test.version)
 		require.Equal(t, test.code, resp.Topics[0].Partitions[0].ErrorCode)
 	}
 	fetch := fetchRequest("t", id, 0)
@@ -157,7 +160,8 @@ func TestANullKeyRefusesTheBatchAndNamesTheRecord(t *testing.T) {
 	c := k.dial()
 	records := b.Build()
 	for version := int16(3); version <= 13; version++ {
-		resp := ask[*kmsg.ProduceResponse](c, produceRequest(-1, "compacted", id, map[int32][]byte{0: append([]byte(nil), records...)}), version)
+		resp := ask[*kmsg.ProduceResponse](c,
+			produceRequest(-1, "compacted", id, map[int32][]byte{0: append([]byte(nil), records...)}), version)
 		p := resp.Topics[0].Partitions[0]
 		require.Equal(t, int16(87), p.ErrorCode)
 		if version >= 8 {
@@ -218,7 +222,8 @@ func TestFetchOnAnIdlePartition(t *testing.T) {
 		}
 		got := kmsg.NewPtrFetchResponse()
 		c.receive(2, got, 18)
-		require.Equal(t, []string{"woken", "woken"}, values(t, got.Topics[0].Partitions[1].RecordBatches), "not before min_bytes")
+		require.Equal(t, []string{"woken", "woken"}, values(t, got.Topics[0].Partitions[1].RecordBatches),
+			"not before min_bytes")
 	})
 }
 
@@ -229,7 +234,8 @@ func TestFullFetchesServeDataWhateverTheirSession(t *testing.T) {
 	id := k.topic("t", 1)
 	c := k.dial()
 	for i := range 20 {
-		ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{0: batch(now(), fmt.Sprint(i), "second")}), 13)
+		ask[*kmsg.ProduceResponse](c,
+			produceRequest(-1, "t", id, map[int32][]byte{0: batch(now(), fmt.Sprint(i), "second")}), 13)
 	}
 	for offset := range int64(40) {
 		for _, session := range [][2]int32{{0, -1}, {0, 0}, {77, -1}, {77, 0}} {
@@ -268,12 +274,24 @@ func TestFetchErrors(t *testing.T) {
 		{"past the end", 18, 1, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.FetchOffset = 99 }},
 		{"negative", 18, 1, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.FetchOffset = -5 }},
 		{"no such partition", 18, 3, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.Partition = 7 }},
-		{"no such id", 18, 100, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) { r.Topics[0].TopicID = [16]byte{7} }},
-		{"no id", 18, 100, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) { r.Topics[0].TopicID = [16]byte{} }},
-		{"no such name", 12, 3, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) { r.Topics[0].Topic = "nope" }},
+		{
+			"no such id",
+			18, 100, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) { r.Topics[0].TopicID = [16]byte{7} },
+		},
+		{
+			"no id",
+			18, 100, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) { r.Topics[0].TopicID = [16]byte{} },
+		},
+		{
+			"no such name",
+			12, 3, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) { r.Topics[0].Topic = "nope" },
+		},
 		{"another broker", 18, 6, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) { r.ReplicaState.ID = 5 }},
 		{"the leader itself", 14, 6, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) { r.ReplicaID = 1 }},
-		{"epoch from the future", 18, 75, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.CurrentLeaderEpoch = 9 }},
+		{
+			"epoch from the future", 18, 75,
+			func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.CurrentLeaderEpoch = 9 },
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			fetch := fetchRequest("t", id, 0)

@@ -54,8 +54,8 @@ func (h *Handler) awaitProtection(ctx context.Context, changes []configChange, o
 	}
 }
 
-// protectionUnsupported returns the refusal of deletion.protection while a node lacks it. The controller refuses it too, but one
-// of an older release cannot name the remedy.
+// protectionUnsupported returns the refusal of deletion.protection while a node lacks it. The controller refuses it
+// too, but one of an older release cannot name the remedy.
 func (h *Handler) protectionUnsupported() outcome {
 	if why := h.cfg.Cluster.Image().ProtectionUnsupportedReason(); why != "" {
 		return errorOutcome(codeInvalidConfig, why)
@@ -95,8 +95,8 @@ func switchesProtectionOff(a request.AlterConfig) bool {
 	return named && (op.Op == request.ConfigDelete || !config.IsProtected(map[string]string{op.Key: op.Value}))
 }
 
-// imageBeforeLifting returns the current image if one of the changes switches deletion.protection off. It returns nil otherwise,
-// and if the controller does not answer.
+// imageBeforeLifting returns the current image if one of the changes switches deletion.protection off. It returns nil
+// otherwise, and if the controller does not answer.
 func (h *Handler) imageBeforeLifting(ctx context.Context, changes []request.AlterConfig) *image.Image {
 	if !slices.ContainsFunc(changes, switchesProtectionOff) || h.catchUpIfClustered(ctx) != nil {
 		return nil
@@ -104,8 +104,8 @@ func (h *Handler) imageBeforeLifting(ctx context.Context, changes []request.Alte
 	return h.cfg.Cluster.Image()
 }
 
-// auditLifting logs a change that switches deletion.protection off, even that of an anonymous client. It logs the change of an
-// unprotected topic too, because another request may have protected the topic since the image before.
+// auditLifting logs a change that switches deletion.protection off, even that of an anonymous client. It logs the
+// change of an unprotected topic too, because another request may have protected the topic since the image before.
 func (h *Handler) auditLifting(c call, a request.AlterConfig, before *image.Image, code int16) {
 	result, changed := auditResult(code)
 	if !changed || !switchesProtectionOff(a) {
@@ -117,5 +117,6 @@ func (h *Handler) auditLifting(c call, a request.AlterConfig, before *image.Imag
 		was = strconv.FormatBool(exists && t.Protected())
 	}
 	rights := h.rights(c)
-	h.cfg.Audit.Lifting(rights.Caller, rights.API, fmt.Sprintf("topic %s, %s=false, was %s", a.Name, config.ProtectionKey, was), result)
+	h.cfg.Audit.Lifting(rights.Caller, rights.API,
+		fmt.Sprintf("topic %s, %s=false, was %s", a.Name, config.ProtectionKey, was), result)
 }

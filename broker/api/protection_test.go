@@ -169,7 +169,8 @@ func TestALongRefusalFitsAnOldResponse(t *testing.T) {
 func TestARefusedAutomaticCreationIsNoAuditedChange(t *testing.T) {
 	var lines auditLines
 	k := newKit(t, nil, lines.attach, func(cfg *api.Config) {
-		cfg.Authorizer = authorizer.New(config.Broker{Authorizer: true, AllowIfNoACL: true}, func() (none access.Table[access.ACL]) { return none }, nil)
+		cfg.Authorizer = authorizer.New(config.Broker{Authorizer: true, AllowIfNoACL: true},
+			func() (none access.Table[access.ACL]) { return none }, nil)
 		cfg.Authorizer.MarkLoaded()
 	})
 	c := k.dial()

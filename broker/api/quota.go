@@ -24,8 +24,8 @@ type mutationQuota[T any] struct {
 	partitions func(T) int
 }
 
-// admit charges each topic to the mutation quota in order, and returns the admitted topics with their indexes in the response.
-// It calls refuse with the index of each throttled topic.
+// admit charges each topic to the mutation quota in order, and returns the admitted topics with their indexes in the
+// response. It calls refuse with the index of each throttled topic.
 func (m mutationQuota[T]) admit(topics []T, responseIndexes []int, refuse func(at int, o outcome)) ([]T, []int) {
 	kept := 0
 	for i, topic := range topics {
@@ -39,8 +39,8 @@ func (m mutationQuota[T]) admit(topics []T, responseIndexes []int, refuse func(a
 	return topics[:kept], responseIndexes[:kept]
 }
 
-// refundIfRefused returns a topic's quota charge if its change was refused. A timeout is not refunded, since the change may
-// still happen.
+// refundIfRefused returns a topic's quota charge if its change was refused. A timeout is not refunded, since the change
+// may still happen.
 func (m mutationQuota[T]) refundIfRefused(topic T, code int16) {
 	if code != codeNone && code != codeRequestTimedOut {
 		m.conn.Quota.RefundMutation(m.partitions(topic))

@@ -46,7 +46,9 @@ func NewRefusedWriteCounts(reg prometheus.Registerer) *RefusedWriteCounts {
 	for _, cause := range refusalCauses {
 		r.batches.WithLabelValues(cause)
 	}
-	for _, s := range []partition.DiskShortage{partition.BelowReserve, partition.NoFreeBytes, partition.OverQuota, partition.NoInodes} {
+	for _, s := range []partition.DiskShortage{
+		partition.BelowReserve, partition.NoFreeBytes, partition.OverQuota, partition.NoInodes,
+	} {
 		r.batches.WithLabelValues(string(s))
 	}
 	reg.MustRegister(r.batches)

@@ -1,10 +1,12 @@
 package api
 
-// unmergedDuplicateItemsMax is the most duplicates that a request's list may have before they are merged. Kafka never merges them.
+// unmergedDuplicateItemsMax is the most duplicates that a request's list may have before they are merged. Kafka never
+// merges them.
 const unmergedDuplicateItemsMax = 2
 
 // mergeDuplicates merges items that have the same key into the first of them, in place. This keeps a small request from
-// producing a huge response by repeating an item. A list with at most unmergedDuplicateItemsMax duplicates is left unchanged.
+// producing a huge response by repeating an item. A list with at most unmergedDuplicateItemsMax duplicates is left
+// unchanged.
 func mergeDuplicates[T any, K comparable](items []T, key func(T) K, merge func(first *T, later T)) []T {
 	places, kept := map[K]int{}, items[:0]
 	for _, item := range items {
@@ -24,7 +26,8 @@ func mergeDuplicates[T any, K comparable](items []T, key func(T) K, merge func(f
 	return kept
 }
 
-// distinct removes duplicates from items, unless there are at most unmergedDuplicateItemsMax of them; see mergeDuplicates.
+// distinct removes duplicates from items, unless there are at most unmergedDuplicateItemsMax of them; see
+// mergeDuplicates.
 func distinct[T comparable](items []T) []T {
 	return mergeDuplicates(items, func(item T) T { return item }, func(*T, T) {})
 }

@@ -140,13 +140,17 @@ func (h *Handler) allowedOnClusterOrTopic(c call, clusterOp, op access.Operation
 	return rights.Has(clusterOp, access.Cluster, access.ClusterName) || rights.May(op, access.Topic, topic)
 }
 
-// permittedTopic looks up a topic and checks that the caller may perform op on it. An unauthorized name is denied whether or
-// not it exists, so the error does not reveal its existence. Only the connection's reader goroutine may call it.
-func (h *Handler) permittedTopic(c call, op access.Operation, img *image.Image, byID bool, name string, id [16]byte) (*image.Topic, int16) {
+// permittedTopic looks up a topic and checks that the caller may perform op on it. An unauthorized name is denied
+// whether or not it exists, so the error does not reveal its existence. Only the connection's reader goroutine may call
+// it.
+func (h *Handler) permittedTopic(
+	c call, op access.Operation, img *image.Image, byID bool, name string, id [16]byte,
+) (*image.Topic, int16) {
 	topic, code := lookUpTopic(img, byID, name, id)
 	switch {
 	case h.cfg.Authorizer == nil, c.forwarded, code == codeUnknownTopicID:
-	case code == codeNone && !c.aclCache.May(h.rights(c), op, topic.Name), code != codeNone && !h.rights(c).May(op, access.Topic, name):
+	case code == codeNone && !c.aclCache.May(h.rights(c), op, topic.Name), code != codeNone &&
+		!h.rights(c).May(op, access.Topic, name):
 		return nil, codeTopicAuthorizationFailed
 	}
 	return topic, code
@@ -193,5 +197,6 @@ func (h *Handler) authorizeConfig(c call, op access.Operation, kind kmsg.ConfigR
 
 // deniedOutcome returns the code and message of an authorization failure.
 func deniedOutcome(code int16) outcome {
-	return errorOutcome(code, "Authorization failed. An administrator can see the missing right with `strandline acl suggest`.")
+	return errorOutcome(code,
+		"Authorization failed. An administrator can see the missing right with `strandline acl suggest`.")
 }

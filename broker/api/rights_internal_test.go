@@ -18,13 +18,15 @@ func TestEveryAPIDeclaresItsRights(t *testing.T) {
 		for _, w := range r.needs.whole {
 			_, named := resourceNameOf(kmsg.RequestForKey(r.Key), w.resource)
 			require.True(t, named, "%s names no %s", r.Name, w.resource)
-			require.NotNil(t, deniedResponse(kmsg.RequestForKey(r.Key), deniedCodes[w.resource]), "%s cannot be denied as a whole", r.Name)
+			require.NotNil(t, deniedResponse(kmsg.RequestForKey(r.Key), deniedCodes[w.resource]),
+				"%s cannot be denied as a whole", r.Name)
 		}
 	}
 }
 
 func TestARequestThatCannotBeDecidedClosesTheConnection(t *testing.T) {
-	a := authorizer.New(config.Broker{Authorizer: true, AllowIfNoACL: true}, func() (none access.Table[access.ACL]) { return none }, nil)
+	a := authorizer.New(config.Broker{Authorizer: true, AllowIfNoACL: true},
+		func() (none access.Table[access.ACL]) { return none }, nil)
 	h, c := &Handler{cfg: Config{Authorizer: a}}, call{Conn: &Conn{Principal: Anonymous}}
 	admit := func(needs accessRule) error {
 		admitted, err := h.authorizeRequest(c, needs, new(wire.Out))

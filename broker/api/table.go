@@ -157,7 +157,8 @@ var apiTable = []apiEntry{
 	{
 		API:   wire.API{Key: 22, Name: "InitProducerId", Min: 0, Max: 5, Unstable: 1, AdvertisedMin: 0, Flexible: 2},
 		shape: "str? i32 i64@3- i16@3- i8@6- i8@6-",
-		needs: perItemAccessRule("Write on the transactional id; without one, Write on some topic or IdempotentWrite on the cluster"),
+		needs: perItemAccessRule(
+			"Write on the transactional id; without one, Write on some topic or IdempotentWrite on the cluster"),
 		serve: (*Handler).initProducerIDOrTwoPhase,
 	},
 	{
@@ -170,7 +171,8 @@ var apiTable = []apiEntry{
 	{
 		API:   wire.API{Key: 24, Name: "AddPartitionsToTxn", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
 		shape: "str@-3 i64@-3 i16@-3 [ str ( i32 ) ]@-3 [ str i64 i16 i8 [ str ( i32 ) ] ]@4-",
-		needs: perItemAccessRule("Write on the transactional id and each topic; from version 4, ClusterAction on the cluster instead"),
+		needs: perItemAccessRule(
+			"Write on the transactional id and each topic; from version 4, ClusterAction on the cluster instead"),
 		serve: syncHandler((*Handler).addPartitionsToTxn),
 	},
 	{
@@ -433,7 +435,8 @@ var apiTable = []apiEntry{
 		shape: "str str i32 i32 str? str? i32 " +
 			"{ i32 [ str ( str ) ( str ) [ str i32 i16 [ str str ] ] ( str ) [ str i32 i16 [ str str ] ] [ ( i16 ) ( i16 ) ( i16 ) ] ] } " +
 			"[ str ( i32 ) ] [ str ( i32 ) ] [ str ( i32 ) ] str? { str i16 } [ str str ] [ str i32 i64 ] [ str i32 i64 ] i8",
-		needs: readGroupAccessRule.and(perItemAccessRule("Describe on each topic; to create internal topics, Create on the cluster or on each")),
+		needs: readGroupAccessRule.and(perItemAccessRule(
+			"Describe on each topic; to create internal topics, Create on the cluster or on each")),
 		serve: syncHandler((*Handler).streamsGroupHeartbeat),
 	},
 	{
@@ -525,7 +528,9 @@ type requestPointer[T any] interface {
 }
 
 // syncHandler returns a handler that decodes the request, calls fn and encodes its response at once.
-func syncHandler[T any, Q requestPointer[T], R kmsg.Response](fn func(*Handler, context.Context, call, Q) R) handlerFunc {
+func syncHandler[T any, Q requestPointer[T], R kmsg.Response](
+	fn func(*Handler, context.Context, call, Q) R,
+) handlerFunc {
 	return func(h *Handler, ctx context.Context, c call, out *wire.Out) (DeferredResponse, error) {
 		req := Q(new(T))
 		req.Default()

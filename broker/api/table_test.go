@@ -88,7 +88,8 @@ func TestShapesAgreeWithTheDecoder(t *testing.T) {
 					again.SetVersion(version)
 					decoded := again.ReadFrom(q.Body)
 					if checked := api.CheckShape(&q); (checked == nil) != (decoded == nil) {
-						t.Fatalf("%s %d cut at %d of %d: walk says %v, decoder says %v", api.Name, version, cut, len(whole), checked, decoded)
+						t.Fatalf("%s %d cut at %d of %d: walk says %v, decoder says %v",
+							api.Name, version, cut, len(whole), checked, decoded)
 					}
 				}
 			}

@@ -16,12 +16,15 @@ func (h *Handler) trafficCounter(c call, zone string) traffic.Client {
 }
 
 // countTraffic counts a produced batch's bytes, and whether it would bypass the object store in a bucket topic.
-func (p *produceState) countTraffic(client traffic.Client, topic *image.Topic, tp cluster.TopicPartition, batch []byte) {
+func (p *produceState) countTraffic(
+	client traffic.Client, topic *image.Topic, tp cluster.TopicPartition, batch []byte,
+) {
 	if client == (traffic.Client{}) {
 		return
 	}
 	client.Count(traffic.Produce, topic.ID, len(batch))
-	if records, _, idempotent := peekBatch(batch); !topic.Bucket() && p.req.Acks != 0 && p.call.forecast.RecordAndPredictBypass(time.Now(), tp, len(batch), records, idempotent) {
+	if records, _, idempotent := peekBatch(batch); !topic.Bucket() && p.req.Acks != 0 &&
+		p.call.forecast.RecordAndPredictBypass(time.Now(), tp, len(batch), records, idempotent) {
 		p.h.cfg.Traffic.CountPredictedStoreBypass(topic.ID, len(batch))
 	}
 }

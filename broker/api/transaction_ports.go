@@ -51,15 +51,16 @@ func txnProducer(id int64, epoch int16) txn.Producer {
 	return txn.Producer{ID: cluster.ProducerID(id), Epoch: cluster.ProducerEpoch(epoch)}
 }
 
-// txnErrorCode maps a transaction coordinator error to a Kafka error code. Request versions that do not support PRODUCER_FENCED
-// get INVALID_PRODUCER_EPOCH instead.
+// txnErrorCode maps a transaction coordinator error to a Kafka error code. Request versions that do not support
+// PRODUCER_FENCED get INVALID_PRODUCER_EPOCH instead.
 func (h *Handler) txnErrorCode(id string, err error, supportsProducerFenced bool) int16 {
 	code := codeOf(err)
 	switch {
 	case code == codeProducerFenced && !supportsProducerFenced:
 		return codeInvalidProducerEpoch
 	case code == codeUnknownServerError && h.create.refused.Allow("transactional request", autoCreateFailureLogInterval):
-		h.cfg.Logger.Error("a transactional request failed; this is said once a minute", "transactional_id", id[:min(len(id), loggedGroupIDBytesMax)], "error", err)
+		h.cfg.Logger.Error("a transactional request failed; this is said once a minute",
+			"transactional_id", id[:min(len(id), loggedGroupIDBytesMax)], "error", err)
 	}
 	return code
 }

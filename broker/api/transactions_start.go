@@ -4,8 +4,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// ensureTransactionsFormatLevel raises the cluster's data format version to the one that transactions need, if it is lower. It
-// returns codeNone once the local image has that version, or else an error code and message for FindCoordinator.
+// ensureTransactionsFormatLevel raises the cluster's data format version to the one that transactions need, if it is
+// lower. It returns codeNone once the local image has that version, or else an error code and message for
+// FindCoordinator.
 func (h *Handler) ensureTransactionsFormatLevel(findCoordinatorVersion int16) (int16, string) {
 	img := h.cfg.Cluster.Image()
 	if _, started := img.TransactionVersion(); started {

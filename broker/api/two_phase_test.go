@@ -37,7 +37,12 @@ func (r *initV6Response) AppendTo(b []byte) []byte {
 
 func TestTwoPhaseCommitIsRefused(t *testing.T) {
 	c := newKit(t, nil).dial()
-	id := kmsg.InitProducerIDRequest{TransactionalID: kmsg.StringPtr("id"), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
+	id := kmsg.InitProducerIDRequest{
+		TransactionalID:          kmsg.StringPtr("id"),
+		TransactionTimeoutMillis: 1000,
+		ProducerID:               -1,
+		ProducerEpoch:            -1,
+	}
 	const noProducer = "ffffffffffffffffffff"
 	for code, req := range map[string]*initV6{
 		"0035": {id, 1, 1}, // TRANSACTIONAL_ID_AUTHORIZATION_FAILED

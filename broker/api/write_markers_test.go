@@ -28,5 +28,6 @@ func TestMarkerWithANegativeEpochIsRefused(t *testing.T) {
 	require.Equal(t, kerr.InvalidProducerEpoch.Code, mark(1, -1))
 	require.Equal(t, kerr.InvalidProducerEpoch.Code, mark(2, -7))
 	require.Zero(t, mark(3, 0))
-	require.EqualValues(t, 1, ask[*kmsg.FetchResponse](c, fetchRequest("t", id, 0), 12).Topics[0].Partitions[0].HighWatermark)
+	require.EqualValues(t, 1,
+		ask[*kmsg.FetchResponse](c, fetchRequest("t", id, 0), 12).Topics[0].Partitions[0].HighWatermark)
 }

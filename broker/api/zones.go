@@ -8,8 +8,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// CLISoftwareName is the client software name that the strandline CLI sends in ApiVersions, except when producing or consuming.
-// Its connections are told the real partition leaders instead of same-zone replicas, regardless of client id.
+// CLISoftwareName is the client software name that the strandline CLI sends in ApiVersions, except when producing or
+// consuming. Its connections are told the real partition leaders instead of same-zone replicas, regardless of client
+// id.
 const CLISoftwareName = "strandline-admin"
 
 // zoneCache caches a connection's client zone, with the client id and broker list that it was computed from. Only the
@@ -43,8 +44,8 @@ func (h *Handler) clientZone(c *Conn, clientID []byte) zone.Client {
 	return zone.Client{Zone: m.client.Zone, Steered: m.client.Steered && !m.command}
 }
 
-// clientRoutingZone returns the zone whose replicas are advertised to the client as leaders, or "". The zone that the client runs in
-// is c.from.Zone. Both stay valid after detachFromRequestBuffer.
+// clientRoutingZone returns the zone whose replicas are advertised to the client as leaders, or "". The zone that the
+// client runs in is c.from.Zone. Both stay valid after detachFromRequestBuffer.
 func clientRoutingZone(c call) string {
 	if !c.from.Steered {
 		return ""
@@ -57,11 +58,15 @@ func (h *Handler) advertisedLeader(c call, img *image.Image, t *image.Topic, par
 	return zone.AdvertisedLeader(img, t, partition, clientRoutingZone(c), c.Listener)
 }
 
-// leaderHint returns the current leader to include in a Produce or Fetch error. For a bucket topic, a broker never returns
-// itself while it lacks a lease or refuses the partition, because clients retry at the hinted leader without a back-off.
-func (h *Handler) leaderHint(c call, img *image.Image, t *image.Topic, partition int32, code int16) (cluster.BrokerID, cluster.LeaderEpoch) {
+// leaderHint returns the current leader to include in a Produce or Fetch error. For a bucket topic, a broker never
+// returns itself while it lacks a lease or refuses the partition, because clients retry at the hinted leader without a
+// back-off.
+func (h *Handler) leaderHint(
+	c call, img *image.Image, t *image.Topic, partition int32, code int16,
+) (cluster.BrokerID, cluster.LeaderEpoch) {
 	p, named := t.Partitions[partition], h.advertisedLeader(c, img, t, partition)
-	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && t.Bucket() && (code == codeNotLeaderOrFollower || h.leaderMayBeStale(p)) {
+	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && t.Bucket() &&
+		(code == codeNotLeaderOrFollower || h.leaderMayBeStale(p)) {
 		return cluster.NoBroker, cluster.NoLeaderEpoch
 	}
 	return named, p.LeaderEpoch

@@ -18,7 +18,9 @@ func TestLocate(t *testing.T) {
 		ControllerEpoch: 1,
 		TimeMs:          1,
 		Records: []command.Record{
-			command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}, command.BrokerRegistered{ID: 1, Rack: "a"},
+			command.ControllerStarted{Node: 1},
+			command.ClusterCreated{ClusterID: "c"},
+			command.BrokerRegistered{ID: 1, Rack: "a"},
 		},
 	})
 	require.NoError(t, err)

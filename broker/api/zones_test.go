@@ -67,7 +67,12 @@ func newStandIn(t *testing.T) *standIn {
 	}
 	both := []cluster.BrokerID{farLeader, self}
 	p := command.NewPartition{Leader: farLeader, Replicas: both, ISR: both}
-	s.apply(command.TopicCreated{ID: s.id, Name: "t", Partitions: 2, Configs: map[string]string{config.WritePathKey: config.WritePathBucket}},
+	s.apply(command.TopicCreated{
+		ID:         s.id,
+		Name:       "t",
+		Partitions: 2,
+		Configs:    map[string]string{config.WritePathKey: config.WritePathBucket},
+	},
 		command.PartitionsAdded{Topic: s.id, Total: 2, Partitions: []command.NewPartition{p, p}})
 	s.host(s.id, "t")
 	s.mu.Unlock()
@@ -82,7 +87,8 @@ func newStandIn(t *testing.T) *standIn {
 
 // write appends a record on the leader only.
 func (s *standIn) write(index int32, value string) {
-	resp := ask[*kmsg.ProduceResponse](s.leader.dial(), produceRequest(-1, "t", [16]byte{}, map[int32][]byte{index: batch(now(), value)}), 9)
+	resp := ask[*kmsg.ProduceResponse](s.leader.dial(),
+		produceRequest(-1, "t", [16]byte{}, map[int32][]byte{index: batch(now(), value)}), 9)
 	require.Zero(s.t, resp.Topics[0].Partitions[0].ErrorCode)
 }
 
@@ -90,13 +96,19 @@ func (s *standIn) follow(index int32, offset cluster.Offset, value string) {
 	b := batch(now(), value)
 	b.SetBaseOffset(offset)
 	b.SetPartitionLeaderEpoch(0)
-	require.NoError(s.t, s.real[index].AppendFetched(partition.Fetched{Offset: offset, Records: b, HighWatermark: offset + 1}))
+	require.NoError(s.t,
+		s.real[index].AppendFetched(partition.Fetched{Offset: offset, Records: b, HighWatermark: offset + 1}))
 }
 
 func (s *standIn) setPath(path string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.apply(command.ConfigsChanged{Kind: request.TopicResource, Topic: s.id, Broker: cluster.NoBroker, Changes: []command.ConfigChange{{Key: config.WritePathKey, Value: path}}})
+	s.apply(command.ConfigsChanged{
+		Kind:    request.TopicResource,
+		Topic:   s.id,
+		Broker:  cluster.NoBroker,
+		Changes: []command.ConfigChange{{Key: config.WritePathKey, Value: path}},
+	})
 }
 
 func (c *client) as(id string) *client {
@@ -108,7 +120,9 @@ func (c *client) named() kmsg.MetadataResponseTopicPartition {
 	return ask[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 12).Topics[0].Partitions[0]
 }
 
-func (s *standIn) fetch(c *client, version int16, offset int64, change ...func(*kmsg.FetchRequestTopicPartition)) kmsg.FetchResponseTopicPartition {
+func (s *standIn) fetch(
+	c *client, version int16, offset int64, change ...func(*kmsg.FetchRequestTopicPartition),
+) kmsg.FetchResponseTopicPartition {
 	req := fetchRequest("t", s.id, offset)
 	req.MaxWaitMillis = 0
 	for _, fn := range change {
@@ -123,17 +137,27 @@ func TestMetadataNamesTheReplicaInTheClientsZone(t *testing.T) {
 	for _, step := range []struct {
 		id   string
 		want cluster.BrokerID
-	}{{"app", farLeader}, {"app,zone=near", self}, {"app,zone=far", farLeader}, {"zone=near", self}, {"zone=none", farLeader}} {
+	}{
+		{"app", farLeader},
+		{"app,zone=near", self},
+		{"app,zone=far", farLeader},
+		{"zone=near", self},
+		{"zone=none", farLeader},
+	} {
 		p := c.as(step.id).named()
 		require.EqualValues(t, step.want, p.Leader, step.id)
 		require.Equal(t, []int32{2, 1}, p.ISR)
 	}
 	c.as("zone=near")
-	described := ask[*kmsg.DescribeTopicPartitionsResponse](c, &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 9}, 0)
+	described := ask[*kmsg.DescribeTopicPartitionsResponse](c,
+		&kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 9}, 0)
 	require.EqualValues(t, farLeader, described.Topics[0].Partitions[0].LeaderID)
 
 	command := s.dial().as("zone=near")
-	ask[*kmsg.ApiVersionsResponse](command, &kmsg.ApiVersionsRequest{ClientSoftwareName: api.CLISoftwareName, ClientSoftwareVersion: "1"}, 3)
+	ask[*kmsg.ApiVersionsResponse](command, &kmsg.ApiVersionsRequest{
+		ClientSoftwareName:    api.CLISoftwareName,
+		ClientSoftwareVersion: "1",
+	}, 3)
 	require.EqualValues(t, farLeader, command.named().Leader)
 
 	s.outdated.Store(true)
@@ -179,7 +203,8 @@ func TestAConsumerWithoutEpochsIsSentAwayOnce(t *testing.T) {
 	require.Equal(t, kerr.NotLeaderForPartition.Code, p.ErrorCode)
 	require.EqualValues(t, farLeader, p.CurrentLeader.LeaderID)
 	require.Zero(t, s.fetch(c, 16, 0).ErrorCode, "it has come back")
-	require.Equal(t, kerr.NotLeaderForPartition.Code, s.fetch(c, 10, 0).ErrorCode, "an ordinary topic's follower serves no old version")
+	require.Equal(t, kerr.NotLeaderForPartition.Code, s.fetch(c, 10, 0).ErrorCode,
+		"an ordinary topic's follower serves no old version")
 }
 
 func TestAFollowerAsksTheLeaderAboutAPositionThatItLacks(t *testing.T) {
@@ -189,11 +214,13 @@ func TestAFollowerAsksTheLeaderAboutAPositionThatItLacks(t *testing.T) {
 	s.write(0, "third")
 	for _, version := range []int16{1, 4, 16} {
 		p := s.fetch(c, version, 3)
-		require.Equal(t, []any{int16(0), int64(1), 0}, []any{p.ErrorCode, p.HighWatermark, len(p.RecordBatches)}, "the leader's end")
+		require.Equal(t, []any{int16(0), int64(1), 0}, []any{p.ErrorCode, p.HighWatermark, len(p.RecordBatches)},
+			"the leader's end")
 		require.Equal(t, kerr.OffsetOutOfRange.Code, s.fetch(c, version, 4).ErrorCode)
 	}
 	afterEpoch := func(p *kmsg.FetchRequestTopicPartition) { p.LastFetchedEpoch = 0 }
-	require.EqualValues(t, -1, s.fetch(c, 16, 3, afterEpoch).DivergingEpoch.EndOffset, "only the follower's log is shorter")
+	require.EqualValues(t, -1, s.fetch(c, 16, 3, afterEpoch).DivergingEpoch.EndOffset,
+		"only the follower's log is shorter")
 	require.EqualValues(t, 3, s.fetch(c, 16, 4, afterEpoch).DivergingEpoch.EndOffset)
 
 	for _, doubt := range []*atomic.Bool{&s.cut, &s.unconfirmed} {
@@ -214,7 +241,8 @@ func TestAFollowerAsksTheLeaderAboutAPositionThatItLacks(t *testing.T) {
 	s.follow(0, 2, "third")
 	var resp kmsg.FetchResponse
 	c.receive(c.correlation, &resp, 16)
-	require.Equal(t, []string{"third"}, values(t, resp.Topics[0].Partitions[0].RecordBatches), "the fetch has waited for the follower")
+	require.Equal(t, []string{"third"}, values(t, resp.Topics[0].Partitions[0].RecordBatches),
+		"the fetch has waited for the follower")
 	require.EqualValues(t, 1, s.calls.Load())
 }
 
@@ -229,7 +257,11 @@ func TestAFollowerForwardsRequestsInOneCall(t *testing.T) {
 	ends := func(version int16, replica int32) (got results) {
 		req := &kmsg.ListOffsetsRequest{ReplicaID: replica, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t"}}}
 		for _, i := range indexes {
-			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: i, Timestamp: -1, MaxNumOffsets: 1})
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ListOffsetsRequestTopicPartition{
+				Partition:     i,
+				Timestamp:     -1,
+				MaxNumOffsets: 1,
+			})
 		}
 		for _, p := range ask[*kmsg.ListOffsetsResponse](c, req, version).Topics[0].Partitions {
 			got = append(got, [2]int64{int64(p.ErrorCode), append(p.OldStyleOffsets, p.Offset)[0]})
@@ -239,7 +271,8 @@ func TestAFollowerForwardsRequestsInOneCall(t *testing.T) {
 	epochs := func() (got results) {
 		req := &kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "t"}}}
 		for _, i := range indexes {
-			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: i})
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions,
+				kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: i})
 		}
 		for _, p := range ask[*kmsg.OffsetForLeaderEpochResponse](c, req, 2).Topics[0].Partitions {
 			got = append(got, [2]int64{int64(p.ErrorCode), p.EndOffset})
@@ -249,7 +282,8 @@ func TestAFollowerForwardsRequestsInOneCall(t *testing.T) {
 	deletes := func() (got results) {
 		req := &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "t"}}}
 		for _, i := range indexes {
-			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: i, Offset: -1})
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions,
+				kmsg.DeleteRecordsRequestTopicPartition{Partition: i, Offset: -1})
 		}
 		for _, p := range ask[*kmsg.DeleteRecordsResponse](c, req, 2).Topics[0].Partitions {
 			got = append(got, [2]int64{int64(p.ErrorCode), p.LowWatermark})
@@ -277,7 +311,9 @@ func TestAFollowerForwardsRequestsInOneCall(t *testing.T) {
 	s.calls.Store(0)
 
 	require.Equal(t, results{{0, 1}, missing, {0, 1}}, ends(11, -2), "the debugging replica id reads this replica")
-	producers := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: indexes}}}
+	producers := &kmsg.DescribeProducersRequest{
+		Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: indexes}},
+	}
 	require.Zero(t, ask[*kmsg.DescribeProducersResponse](s.dial(), producers, 0).Topics[0].Partitions[0].ErrorCode)
 	require.Zero(t, s.calls.Load(), "a client that has chosen this follower")
 	require.Zero(t, ask[*kmsg.DescribeProducersResponse](c, producers, 0).Topics[0].Partitions[0].ErrorCode)
@@ -290,7 +326,13 @@ func TestAFollowerForwardsRequestsInOneCall(t *testing.T) {
 
 func TestAForwardedRequestGoesNoFurther(t *testing.T) {
 	s := newStandIn(t)
-	req := &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1)}}}
+	req := &kmsg.ListOffsetsRequest{
+		Version:   4,
+		ReplicaID: -1,
+		Topics: []kmsg.ListOffsetsRequestTopic{{
+			Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1),
+		}},
+	}
 	f := api.ForwardedRequest{Key: req.Key(), Version: req.Version, Body: req.AppendTo(nil)}
 	body, err := s.handler.AnswerForwarded(t.Context(), f)
 	require.NoError(t, err)
@@ -299,7 +341,9 @@ func TestAForwardedRequestGoesNoFurther(t *testing.T) {
 	require.Equal(t, kerr.NotLeaderForPartition.Code, resp.Topics[0].Partitions[0].ErrorCode)
 	require.Zero(t, s.calls.Load())
 
-	for _, bad := range []api.ForwardedRequest{{Key: f.Key, Version: f.Version, Body: f.Body[:9]}, {Key: int16(kmsg.DeleteTopics), Version: 1}, {Key: -1}} {
+	for _, bad := range []api.ForwardedRequest{
+		{Key: f.Key, Version: f.Version, Body: f.Body[:9]}, {Key: int16(kmsg.DeleteTopics), Version: 1}, {Key: -1},
+	} {
 		_, err := s.handler.AnswerForwarded(t.Context(), bad)
 		require.Error(t, err)
 	}

@@ -40,10 +40,16 @@ func BenchmarkCommit(b *testing.B) {
 				settings := offsetsTopic()
 				settings.SegmentBytes, settings.FlushMessages = 100<<20, flush
 				p := openPartition(b, fs, dir+"/log", settings, 0, cluster.NoOffset)
-				r := New(Config{Topic: "t", Views: views, Schema: identity{}, NewMachine: func(int32, cluster.LeaderEpoch) Machine { return silent{} }})
+				r := New(Config{
+					Topic:      "t",
+					Views:      views,
+					Schema:     identity{},
+					NewMachine: func(int32, cluster.LeaderEpoch) Machine { return silent{} },
+				})
 				r.Host(p)
 				lead(b, p, 1)
-				require.Eventually(b, func() bool { loaded, _ := r.LedPartitions(); return len(loaded) == 1 }, 10*time.Second, time.Millisecond)
+				require.Eventually(b, func() bool { loaded, _ := r.LedPartitions(); return len(loaded) == 1 }, 10*time.Second,
+					time.Millisecond)
 				b.ReportAllocs()
 				b.ResetTimer()
 				var wg sync.WaitGroup
@@ -54,7 +60,10 @@ func BenchmarkCommit(b *testing.B) {
 						for i := c; i < b.N; i += callers {
 							key := fmt.Appendf(nil, "group-%04d/topic/%d", c, i%16)
 							record := Record{Key: key, Value: make([]byte, 28)}
-							if err := r.Do(0, func(_ time.Time, _ Machine, tx *Tx) { tx.Append(record); tx.AfterCommit(then) }); err != nil {
+							if err := r.Do(0, func(_ time.Time, _ Machine, tx *Tx) {
+								tx.Append(record)
+								tx.AfterCommit(then)
+							}); err != nil {
 								b.Error(err)
 								return
 							}
@@ -95,11 +104,17 @@ func BenchmarkRebuild(b *testing.B) {
 	for b.Loop() {
 		views, err := OpenViews(ViewsConfig{FS: disk.OS(), Dir: filepath.ToSlash(b.TempDir())})
 		require.NoError(b, err)
-		r := New(Config{Topic: "t", Views: views, Schema: identity{}, NewMachine: func(int32, cluster.LeaderEpoch) Machine { return silent{} }})
+		r := New(Config{
+			Topic:      "t",
+			Views:      views,
+			Schema:     identity{},
+			NewMachine: func(int32, cluster.LeaderEpoch) Machine { return silent{} },
+		})
 		again := log.reopened(log.mark)
 		again.lead(1)
 		r.Host(again)
-		require.Eventually(b, func() bool { loaded, _ := r.LedPartitions(); return len(loaded) == 1 }, time.Minute, time.Millisecond)
+		require.Eventually(b, func() bool { loaded, _ := r.LedPartitions(); return len(loaded) == 1 }, time.Minute,
+			time.Millisecond)
 		require.NoError(b, r.Close())
 		require.NoError(b, views.Close())
 	}
@@ -116,7 +131,8 @@ func BenchmarkViewOfManyGroups(b *testing.B) {
 	var all []*view
 	for p := range partitions {
 		var applied atomic.Int64
-		v, err := openView(views, cluster.TopicPartition{Topic: cluster.TopicID{7}, Partition: int32(p)}, identity{}, &applied)
+		v, err := openView(views, cluster.TopicPartition{Topic: cluster.TopicID{7}, Partition: int32(p)},
+			identity{}, &applied)
 		require.NoError(b, err)
 		require.NoError(b, v.resetToLogStart(partition.LogState{}))
 		all = append(all, v)
@@ -128,7 +144,8 @@ func BenchmarkViewOfManyGroups(b *testing.B) {
 		builder.Reset(recordbatch.Options{BaseOffset: v.next})
 		for o := range offsets {
 			binary.BigEndian.PutUint64(value, rand.Uint64())
-			builder.Add(1_700_000_000_000, fmt.Appendf(nil, "o\x00\x01\x00\x0cgroup-%06d\x00\x09committed\x00\x00\x00%c", group, o), value)
+			builder.Add(1_700_000_000_000,
+				fmt.Appendf(nil, "o\x00\x01\x00\x0cgroup-%06d\x00\x09committed\x00\x00\x00%c", group, o), value)
 		}
 		batch = builder.AppendTo(batch[:0])
 		require.NoError(b, v.apply(batch))

@@ -90,7 +90,10 @@ func TestOneEventIsOneBatch(t *testing.T) {
 		gate := make(chan struct{})
 		require.NoError(t, k.r.Do(0, func(time.Time, Machine, *Tx) { <-gate }))
 		synctest.Wait() // the shard holds that event alone, so it takes the next ones together
-		all := []*outcome{event(2, 10), event(2, 20), event(2, 30), event(7, 70), event(1, 600), event(1, 400), event(1, 2000), event(1, 30)}
+		all := []*outcome{
+			event(2, 10), event(2, 20), event(2, 30), event(7, 70), event(1, 600), event(1, 400),
+			event(1, 2000), event(1, 30),
+		}
 		close(gate)
 		synctest.Wait()
 		var counts []int
@@ -485,7 +488,9 @@ func TestEmptyValuesAreNoDeletions(t *testing.T) {
 		require.True(t, ok)
 		require.NotNil(t, e.Value)
 		require.Empty(t, e.Value)
-		require.Equal(t, []any{"a", "a", cluster.Offset(0), time.Now().UnixMilli()}, []any{string(e.Key), string(e.ViewKey), e.Offset, e.Timestamp})
+		require.Equal(t, []any{"a", "a", cluster.Offset(0), time.Now().UnixMilli()}, []any{
+			string(e.Key), string(e.ViewKey), e.Offset, e.Timestamp,
+		})
 		k.put(0, "a", "-")
 		_, ok = get()
 		require.False(t, ok)

@@ -350,7 +350,9 @@ func counted(batches []recordbatch.Batch, below cluster.Offset) []decidedRecord 
 			if err != nil {
 				panic(err)
 			}
-			all = append(all, decidedRecord{r.Offset, b.ProducerID(), b.IsTransactional(), string(r.Key), string(r.Value), r.Value == nil})
+			all = append(all, decidedRecord{
+				r.Offset, b.ProducerID(), b.IsTransactional(), string(r.Key), string(r.Value), r.Value == nil,
+			})
 		}
 	}
 	return slices.DeleteFunc(all, func(r decidedRecord) bool { return r.open })

@@ -18,7 +18,8 @@ const (
 	retryInterval = time.Second
 	// syncInterval is how often the views are synced to disk. A power loss can undo this much of their progress.
 	syncInterval = 5 * time.Second
-	// followerChunksPerTurnMax bounds the log chunks applied to one follower's view before the next follower gets its turn.
+	// followerChunksPerTurnMax bounds the log chunks applied to one follower's view before the next follower gets its
+	// turn.
 	followerChunksPerTurnMax = 16
 )
 
@@ -26,8 +27,8 @@ const (
 type replica struct {
 	tp cluster.TopicPartition
 	p  Partition
-	// viewLock is a mutex in the form of a channel with one token. Only the goroutine that holds the token may advance the view
-	// (C3). If the partition is hosted again, the new replica reuses the channel.
+	// viewLock is a mutex in the form of a channel with one token. Only the goroutine that holds the token may advance
+	// the view (C3). If the partition is hosted again, the new replica reuses the channel.
 	viewLock chan struct{}
 	view     *view // used while following; guarded by viewLock
 	// applied is the log offset that the view has reached, or -1 if unknown.
@@ -139,7 +140,8 @@ func (r *Runtime) checkReplicas() {
 // viewIsBehind reports whether the view lags behind the high watermark or lies outside the log.
 func (rep *replica) viewIsBehind(st partition.LogState) bool {
 	at := cluster.Offset(rep.applied.Load())
-	return (at < st.HighWatermark && st.HighWatermark != cluster.Offset(rep.stuck.Load())) || at < st.LogStartOffset || at > st.LogEndOffset
+	return (at < st.HighWatermark && st.HighWatermark != cluster.Offset(rep.stuck.Load())) || at < st.LogStartOffset ||
+		at > st.LogEndOffset
 }
 
 // startShardLocked starts the shard of a replica that has become leader.
@@ -206,11 +208,13 @@ func (r *Runtime) recordWorkerExitLocked(rep *replica, err error) {
 		return
 	}
 	rep.retryAt = time.Now().Add(retryInterval)
-	if errors.Is(err, errViewReplaced) || errors.Is(err, store.ErrClosed) || errors.Is(err, partition.ErrClosed) || rep.lastErr == err.Error() {
+	if errors.Is(err, errViewReplaced) || errors.Is(err, store.ErrClosed) || errors.Is(err, partition.ErrClosed) ||
+		rep.lastErr == err.Error() {
 		return
 	}
 	rep.lastErr = err.Error()
-	r.cfg.Logger.Error("a coordinator's view cannot follow its log; it is tried again", "topic", r.cfg.Topic, "partition", rep.tp.Partition, "err", err)
+	r.cfg.Logger.Error("a coordinator's view cannot follow its log; it is tried again",
+		"topic", r.cfg.Topic, "partition", rep.tp.Partition, "err", err)
 }
 
 // advanceFollowerView applies newly committed batches to a follower's view.
@@ -281,8 +285,8 @@ func (r *Runtime) openView(rep *replica) (*view, error) {
 	return openView(r.cfg.Views, rep.tp, r.cfg.Schema, &rep.applied)
 }
 
-// advanceView applies the next committed batches to a view, after resetting the view if it does not match the log (C1). It
-// reports whether more batches may be left to apply.
+// advanceView applies the next committed batches to a view, after resetting the view if it does not match the log (C1).
+// It reports whether more batches may be left to apply.
 func (r *Runtime) advanceView(rep *replica, v *view, st partition.LogState) (more bool, err error) {
 	if why := v.mismatchReason(st, rep.p); why != "" {
 		if v.hasPosition {
@@ -292,7 +296,8 @@ func (r *Runtime) advanceView(rep *replica, v *view, st partition.LogState) (mor
 			now := logRemovalsOf(st)
 			v.rebuiltFor = &now
 			r.rebuilt.Add(1)
-			r.cfg.Logger.Info("a coordinator's view is built again, because its log was truncated or compacted", "topic", r.cfg.Topic,
+			r.cfg.Logger.Info("a coordinator's view is built again, because its log was truncated or compacted",
+				"topic", r.cfg.Topic,
 				"partition", rep.tp.Partition, "view_at", v.next, "leader_epoch", v.epoch, "reason", why)
 		}
 		if err := v.resetToLogStart(st); err != nil {

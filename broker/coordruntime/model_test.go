@@ -76,7 +76,13 @@ func newSim(t *testing.T, seed uint64) *sim {
 
 func (s *sim) start() {
 	s.k = newKit(s.t, s.fs, func(c *Config) {
-		c.Limits = Limits{QueueMax: 8 + s.rng.IntN(20), BatchRecords: 1 + s.rng.IntN(6), InFlightBytes: 200 + s.rng.IntN(2000), Appliers: 1, ApplyBytes: 1 + s.rng.IntN(600)}
+		c.Limits = Limits{
+			QueueMax:      8 + s.rng.IntN(20),
+			BatchRecords:  1 + s.rng.IntN(6),
+			InFlightBytes: 200 + s.rng.IntN(2000),
+			Appliers:      1,
+			ApplyBytes:    1 + s.rng.IntN(600),
+		}
 	})
 	for _, l := range s.logs {
 		s.k.r.Host(l.fakeLog)
@@ -105,7 +111,8 @@ func (s *sim) run(steps int) {
 		s.event(l)
 		synctest.Wait()
 		st := l.LogState()
-		s.t.Logf("%s: %s: epoch %d leading %v log [%d,%d,%d)", s.step, s.what, st.LeaderEpoch, st.Leading, st.LogStartOffset, st.HighWatermark, st.LogEndOffset)
+		s.t.Logf("%s: %s: epoch %d leading %v log [%d,%d,%d)",
+			s.step, s.what, st.LeaderEpoch, st.Leading, st.LogStartOffset, st.HighWatermark, st.LogEndOffset)
 		s.check()
 	}
 	for _, l := range s.logs {
@@ -214,7 +221,8 @@ func (s *sim) replicate(l *simLog) {
 		producer := cluster.ProducerID(1 + s.rng.IntN(3))
 		var pairs []string
 		for range 1 + s.rng.IntN(3) {
-			pairs = append(pairs, fmt.Sprintf("k%d", s.rng.IntN(6)), map[bool]string{true: "-", false: fmt.Sprint(s.rng.IntN(1000))}[s.rng.IntN(4) == 0])
+			pairs = append(pairs, fmt.Sprintf("k%d", s.rng.IntN(6)),
+				map[bool]string{true: "-", false: fmt.Sprint(s.rng.IntN(1000))}[s.rng.IntN(4) == 0])
 		}
 		switch s.rng.IntN(3) {
 		case 0:

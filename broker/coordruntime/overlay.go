@@ -7,8 +7,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// overlay holds the leader's pending records that are not yet in the view. It also keeps each key's older versions, to restore
-// them if an append fails. Its size is at most Limits.InFlightBytes plus one batch.
+// overlay holds the leader's pending records that are not yet in the view. It also keeps each key's older versions, to
+// restore them if an append fails. Its size is at most Limits.InFlightBytes plus one batch.
 //
 // Most records reach the view before they are read, so versions are indexed lazily.
 // unindexed holds the newest versions, which the next read adds to latest.
@@ -31,7 +31,8 @@ type keyVersion struct {
 	indexed      bool
 }
 
-// How many versions and key bytes are preallocated at a time, and the capacity of the largest layer slice that is reused.
+// How many versions and key bytes are preallocated at a time, and the capacity of the largest layer slice that is
+// reused.
 const (
 	preallocatedKeyVersions = 32
 	preallocatedKeyBytes    = 2 << 10

@@ -45,7 +45,9 @@ func offsetsTopic() config.Topic {
 }
 
 // openPartition opens a real replica; with clean it was closed in order.
-func openPartition(t testing.TB, fs disk.FS, dir string, settings config.Topic, recovery, mark cluster.Offset) *partition.Partition {
+func openPartition(
+	t testing.TB, fs disk.FS, dir string, settings config.Topic, recovery, mark cluster.Offset,
+) *partition.Partition {
 	require.NoError(t, disk.EnsureDir(fs, dir))
 	log, err := locallog.Open(locallog.Config{
 		FS:            fs,

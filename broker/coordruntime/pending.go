@@ -13,9 +13,9 @@ import (
 	"strandline/metadata/store"
 )
 
-// openTxns holds the records of open transactions in memory, by producer and in offset order. The copy in the database is read
-// only when a view opens, because a scan must skip the deleted entries of all earlier transactions. Slice elements never
-// change, so a shallow copy of the map is a snapshot.
+// openTxns holds the records of open transactions in memory, by producer and in offset order. The copy in the database
+// is read only when a view opens, because a scan must skip the deleted entries of all earlier transactions. Slice
+// elements never change, so a shallow copy of the map is a snapshot.
 type openTxns map[cluster.ProducerID][]PendingRecord
 
 // recordsWithPrefix yields the records under a view key prefix, by producer id and offset.
@@ -108,7 +108,9 @@ func (v *view) snapshot() (snapshotReader, error) {
 }
 
 // addPending stores a transactional record as pending until its commit or abort marker arrives.
-func (v *view) addPending(b *store.WriteBatch, producer cluster.ProducerID, viewKey []byte, r recordbatch.Record) error {
+func (v *view) addPending(
+	b *store.WriteBatch, producer cluster.ProducerID, viewKey []byte, r recordbatch.Record,
+) error {
 	if planted.On(planted.PendingOffsetVisible) {
 		v.setLatestRecord(b, viewKey, r)
 		return nil
@@ -142,19 +144,21 @@ func (v *view) removePending(b *store.WriteBatch, producer cluster.ProducerID, d
 	}
 }
 
-// dropPendingBeforeTombstone drops records of open transactions that precede a tombstone for the same key. This must happen now: the view
-// keeps no tombstones, so applyMarker could not tell later that those records are outdated.
+// dropPendingBeforeTombstone drops records of open transactions that precede a tombstone for the same key. This must
+// happen now: the view keeps no tombstones, so applyMarker could not tell later that those records are outdated.
 func (v *view) dropPendingBeforeTombstone(b *store.WriteBatch, viewKey []byte, tombstone cluster.Offset) {
 	if v.pending.keys[string(viewKey)] == 0 {
 		return
 	}
 	for producer := range v.pending.open {
-		v.removePending(b, producer, func(p PendingRecord) bool { return p.Offset < tombstone && bytes.Equal(p.ViewKey, viewKey) })
+		v.removePending(b, producer, func(p PendingRecord) bool {
+			return p.Offset < tombstone && bytes.Equal(p.ViewKey, viewKey)
+		})
 	}
 }
 
-// applyMarker commits or aborts a producer's transaction. If two records share a key, the one with the higher offset wins
-// regardless of marker order, as it does in log compaction.
+// applyMarker commits or aborts a producer's transaction. If two records share a key, the one with the higher offset
+// wins regardless of marker order, as it does in log compaction.
 func (v *view) applyMarker(b *store.Batch, batch recordbatch.Batch) error {
 	marker, ok, err := batch.Marker()
 	if err != nil || !ok {
@@ -171,7 +175,12 @@ func (v *view) applyMarker(b *store.Batch, batch recordbatch.Batch) error {
 			return v.wrapDBError(err)
 		}
 		if !ok || current.Offset < p.Offset {
-			v.setLatestRecord(b.WriteBatch, p.ViewKey, recordbatch.Record{Offset: p.Offset, Timestamp: p.Timestamp, Key: p.Key, Value: p.Value})
+			v.setLatestRecord(b.WriteBatch, p.ViewKey, recordbatch.Record{
+				Offset:    p.Offset,
+				Timestamp: p.Timestamp,
+				Key:       p.Key,
+				Value:     p.Value,
+			})
 		}
 	}
 	return nil

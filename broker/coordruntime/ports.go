@@ -34,14 +34,14 @@ type Partition interface {
 	RemoveWaiter(w *partition.Waiter)
 }
 
-// Schema maps record keys to view keys. The view stores the latest record of each view key, sorted by that key. A Schema must
-// accept keys written by a newer version or another program, because an error stops the view.
+// Schema maps record keys to view keys. The view stores the latest record of each view key, sorted by that key. A
+// Schema must accept keys written by a newer version or another program, because an error stops the view.
 type Schema interface {
 	// AppendViewKey appends the view key to dst.
 	AppendViewKey(dst, recordKey []byte) ([]byte, error)
-	// SetBytes returns the length of the prefix of viewKey that identifies its key set (a group of keys that Reader.Sets can
-	// list without reading the entries), or 0 if the key belongs to no set. Changing the result changes the view's stored
-	// format.
+	// SetBytes returns the length of the prefix of viewKey that identifies its key set (a group of keys that Reader.Sets
+	// can list without reading the entries), or 0 if the key belongs to no set. Changing the result changes the view's
+	// stored format.
 	SetBytes(viewKey []byte) int
 }
 
@@ -76,17 +76,17 @@ type Reader interface {
 	// Sets yields, in order, the non-empty key sets (Schema.SetBytes) under a prefix. Each
 	// slice is valid until the next one. An error ends the iteration.
 	Sets(prefix []byte) iter.Seq2[[]byte, error]
-	// Pending yields the records of open transactions under a view key prefix, ordered by producer id and offset. Called within
-	// an event, it then also yields records that have not reached the view yet. An error ends the iteration.
+	// Pending yields the records of open transactions under a view key prefix, ordered by producer id and offset. Called
+	// within an event, it then also yields records that have not reached the view yet. An error ends the iteration.
 	Pending(prefix []byte) iter.Seq2[PendingRecord, error]
 }
 
 // Machine is a coordinator's state machine for one partition that this broker leads. All
 // calls come from the goroutine of its shard, one at a time, and none may block.
 type Machine interface {
-	// Load builds the machine's state from r, which covers the whole log. The machine may keep r and use it on the shard's
-	// goroutine until Unload; r always reflects all events so far. If Load fails, the machine is discarded without Unload, and
-	// a new one is tried later.
+	// Load builds the machine's state from r, which covers the whole log. The machine may keep r and use it on the
+	// shard's goroutine until Unload; r always reflects all events so far. If Load fails, the machine is discarded
+	// without Unload, and a new one is tried later.
 	Load(now time.Time, r Reader) error
 	// Deadline returns when Tick must next be called, or zero for never. It is called after every event.
 	Deadline() time.Time

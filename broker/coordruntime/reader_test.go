@@ -44,7 +44,9 @@ func compareSets(t testing.TB, r Reader) {
 			require.NoError(t, err)
 			got = append(got, string(set))
 		}
-		require.Equal(t, slices.DeleteFunc(slices.Clone(want), func(s string) bool { return !strings.HasPrefix(s, prefix) }), got)
+		require.Equal(t, slices.DeleteFunc(slices.Clone(want), func(s string) bool {
+			return !strings.HasPrefix(s, prefix)
+		}), got)
 	}
 	for range r.Sets(nil) {
 		break // it may be left
@@ -117,7 +119,8 @@ func TestScansShowViewAndOverlayAsOne(t *testing.T) {
 			for range 10 {
 				prefix, from := key()[:rng.IntN(2)], key()
 				require.Equal(t, want(pairs, prefix, ""), collect(t, r.Scan([]byte(prefix))), "%q", prefix)
-				require.Equal(t, want(pairs, prefix, from), collect(t, r.ScanFrom([]byte(prefix), []byte(from))), "%q from %q", prefix, from)
+				require.Equal(t, want(pairs, prefix, from), collect(t, r.ScanFrom([]byte(prefix), []byte(from))),
+					"%q from %q", prefix, from)
 				e, ok, err := r.Get([]byte(from))
 				require.NoError(t, err)
 				value, there := pairs[from]

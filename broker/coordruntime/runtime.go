@@ -48,8 +48,8 @@ type Config struct {
 	Timestamp func() time.Time
 	LimitHit  func(limit string) // optional
 	Logger    *slog.Logger       // may be nil
-	// LazyFollowers updates followers' views about once a second instead of after each batch. A new leader must then apply up
-	// to a second of records before it serves requests.
+	// LazyFollowers updates followers' views about once a second instead of after each batch. A new leader must then
+	// apply up to a second of records before it serves requests.
 	LazyFollowers bool
 }
 
@@ -120,7 +120,11 @@ func (l Limits) withDefaults() Limits {
 		value     *int
 		otherwise int
 	}{
-		{&l.QueueMax, 16384}, {&l.BatchRecords, 8192}, {&l.InFlightBytes, 8 << 20}, {&l.Appliers, 4}, {&l.ApplyBytes, 256 << 10},
+		{&l.QueueMax, 16384},
+		{&l.BatchRecords, 8192},
+		{&l.InFlightBytes, 8 << 20},
+		{&l.Appliers, 4},
+		{&l.ApplyBytes, 256 << 10},
 	} {
 		if *d.value <= 0 {
 			*d.value = d.otherwise
@@ -130,8 +134,8 @@ func (l Limits) withDefaults() Limits {
 }
 
 // Do queues fn to run once on the partition's shard goroutine, in call order, and does not wait for it. If Do returns
-// ErrNotCoordinator, ErrLoading, ErrBusy or ErrClosed, fn is never called. If leadership ends while fn is queued, fn still
-// runs, before Machine.Unload, but its appends fail.
+// ErrNotCoordinator, ErrLoading, ErrBusy or ErrClosed, fn is never called. If leadership ends while fn is queued, fn
+// still runs, before Machine.Unload, but its appends fail.
 func (r *Runtime) Do(partition int32, fn func(now time.Time, m Machine, tx *Tx)) error {
 	err := errLeadershipEnded
 	if s := (*r.led.Load())[partition]; s != nil {
@@ -140,8 +144,8 @@ func (r *Runtime) Do(partition int32, fn func(now time.Time, m Machine, tx *Tx))
 	return r.translateLeadershipEnded(partition, err)
 }
 
-// translateLeadershipEnded replaces errLeadershipEnded with the error for the partition's current state, which is ErrLoading if this
-// broker still leads it.
+// translateLeadershipEnded replaces errLeadershipEnded with the error for the partition's current state, which is
+// ErrLoading if this broker still leads it.
 func (r *Runtime) translateLeadershipEnded(partition int32, err error) error {
 	switch {
 	case !errors.Is(err, errLeadershipEnded):
@@ -186,8 +190,8 @@ func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 		return ErrLoading // the view's database was replaced
 	}
 	defer func() { _ = reader.snap.Close() }()
-	// Check again after taking the snapshot. A view is never dropped while its shard is serving, so the snapshot is complete if
-	// the shard is still serving now.
+	// Check again after taking the snapshot. A view is never dropped while its shard is serving, so the snapshot is
+	// complete if the shard is still serving now.
 	if err := s.checkServing(); err != nil {
 		return r.translateLeadershipEnded(partition, err)
 	}

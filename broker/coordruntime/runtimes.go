@@ -26,8 +26,8 @@ func (ru Runtimes) Unhosted(topic string, tp cluster.TopicPartition) {
 	}
 }
 
-// startupLoadTimeout bounds how long a starting broker waits for its coordinators to load before it reports ready. Loading can take
-// arbitrarily long if a view is rebuilt from a long log, or if the log's followers are offline.
+// startupLoadTimeout bounds how long a starting broker waits for its coordinators to load before it reports ready.
+// Loading can take arbitrarily long if a view is rebuilt from a long log, or if the log's followers are offline.
 const startupLoadTimeout = 30 * time.Second
 
 // StartupWaitOver reports whether a broker that has served for the given time may stop waiting for
@@ -37,13 +37,15 @@ func (ru Runtimes) StartupWaitOver(servingFor time.Duration, logger *slog.Logger
 		if _, loading, _ := r.LoadStates(); len(loading) > 0 && servingFor < startupLoadTimeout {
 			return false
 		} else if len(loading) > 0 {
-			logger.Warn("coordinators are still loading: the broker is ready without them, and their clients are told to wait",
+			logger.Warn(
+				"coordinators are still loading: the broker is ready without them, and their clients are told to wait",
 				"topic", topic, "partitions", len(loading), "waited", servingFor.Round(time.Millisecond))
 		}
 	}
 	for topic, r := range ru {
 		if loaded, _, failed := r.LoadStates(); len(loaded)+len(failed) > 0 {
-			logger.Info("coordinators loaded", "topic", topic, "partitions", len(loaded), "failed", len(failed), "took", servingFor.Round(time.Millisecond))
+			logger.Info("coordinators loaded",
+				"topic", topic, "partitions", len(loaded), "failed", len(failed), "took", servingFor.Round(time.Millisecond))
 		}
 	}
 	return true

@@ -7,15 +7,15 @@ import (
 	"strandline/metadata/store"
 )
 
-// Values stored for each key set (the view keys that share a prefix; see Schema.SetBytes). A write marks the set as non-empty.
-// A deletion marks it as possibly empty, so readers must check for entries.
+// Values stored for each key set (the view keys that share a prefix; see Schema.SetBytes). A write marks the set as
+// non-empty. A deletion marks it as possibly empty, so readers must check for entries.
 const (
 	keySetNonEmpty   = "f"
 	keySetMaybeEmpty = "d"
 )
 
-// maybeEmptySetsMax bounds how many possibly empty key sets are checked for entries after each write to the view. Any further
-// sets are checked by readers when they list the sets.
+// maybeEmptySetsMax bounds how many possibly empty key sets are checked for entries after each write to the view. Any
+// further sets are checked by readers when they list the sets.
 const maybeEmptySetsMax = 4096
 
 // markKeySetFilled marks a key set as non-empty or as possibly empty.
@@ -38,8 +38,8 @@ func (v *view) markKeySetFilled(b *store.WriteBatch, set []byte, filled bool) {
 	}
 }
 
-// dropEmptyKeySetMarks deletes the database marks of the key sets that the last write to the view left empty. A leftover mark
-// is harmless, because readers check possibly empty sets for entries.
+// dropEmptyKeySetMarks deletes the database marks of the key sets that the last write to the view left empty. A
+// leftover mark is harmless, because readers check possibly empty sets for entries.
 func (v *view) dropEmptyKeySetMarks() error {
 	v.lastMark = ""
 	if len(v.maybeEmpty) == 0 {

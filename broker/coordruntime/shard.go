@@ -29,8 +29,8 @@ const (
 // tickIntervalMin is the minimum time between ticks. It prevents a busy loop if a machine's deadline never advances.
 const tickIntervalMin = time.Millisecond
 
-// slowLoadThreshold is the load time above which a partition's load is logged. Faster loads are not logged, because a broker
-// leads about fifty partitions, most of them empty.
+// slowLoadThreshold is the load time above which a partition's load is logged. Faster loads are not logged, because a
+// broker leads about fifty partitions, most of them empty.
 const slowLoadThreshold = time.Second
 
 // retainedBufferBytesMax is the size of the largest buffer that a shard keeps for reuse.
@@ -79,8 +79,8 @@ type inFlightBatches struct {
 	bytes   int
 }
 
-// inFlightBatch is an appended batch that is not in the view yet. An entry without records holds callbacks that wait for the
-// previous batch.
+// inFlightBatch is an appended batch that is not in the view yet. An entry without records holds callbacks that wait
+// for the previous batch.
 type inFlightBatch struct {
 	next      cluster.Offset // the offset after the batch
 	bytes     int
@@ -106,8 +106,8 @@ func newShard(r *Runtime, rep *replica, epoch cluster.LeaderEpoch) *shard {
 
 func (s *shard) wake() { chans.Signal(s.kick) }
 
-// checkServing returns nil if the shard accepts events and reads, ErrLoading while it loads, and errLeadershipEnded once it has
-// stopped. A new shard may replace a stopped one.
+// checkServing returns nil if the shard accepts events and reads, ErrLoading while it loads, and errLeadershipEnded
+// once it has stopped. A new shard may replace a stopped one.
 func (s *shard) checkServing() error {
 	switch s.phase.Load() {
 	case servingPhase:
@@ -222,7 +222,8 @@ func (s *shard) load() error {
 	if took >= slowLoadThreshold {
 		level = slog.LevelInfo
 	}
-	s.r.cfg.Logger.Log(context.Background(), level, "coordinator loaded", "topic", s.r.cfg.Topic, "partition", s.rep.tp.Partition,
+	s.r.cfg.Logger.Log(context.Background(), level, "coordinator loaded",
+		"topic", s.r.cfg.Topic, "partition", s.rep.tp.Partition,
 		"leader_epoch", s.epoch, "view_from", from, "log_end_offset", end, "took", took)
 	return nil
 }
@@ -287,8 +288,8 @@ func (s *shard) applyCommitted(st partition.LogState) error {
 	return nil
 }
 
-// completeBatches runs the callbacks of the batches that have been applied to the view. If err is not nil, it instead fails all
-// in-flight batches with err, and leaves the overlay unchanged.
+// completeBatches runs the callbacks of the batches that have been applied to the view. If err is not nil, it instead
+// fails all in-flight batches with err, and leaves the overlay unchanged.
 func (s *shard) completeBatches(err error) {
 	n := 0
 	for ; n < len(s.inFlight.batches); n++ {
@@ -371,8 +372,8 @@ func (s *shard) armTimer() {
 	s.timer.Reset(wait)
 }
 
-// runEvent runs one event and adds its records to the batch being built. An event's records are never split (C4): if they do
-// not fit, the current batch is appended to the log and a new batch is started.
+// runEvent runs one event and adds its records to the batch being built. An event's records are never split (C4): if
+// they do not fit, the current batch is appended to the log and a new batch is started.
 func (s *shard) runEvent(st partition.LogState, now time.Time, run func()) {
 	mark := s.overlay.rollbackPoint()
 	if s.r.cfg.Timestamp != nil {
@@ -427,7 +428,8 @@ func (s *shard) scheduleCallbacks() {
 	}
 }
 
-// appendCollectedBatch writes the collected batch to the log. overlayRecords is how many of the overlay's records belong to that batch.
+// appendCollectedBatch writes the collected batch to the log. overlayRecords is how many of the overlay's records
+// belong to that batch.
 func (s *shard) appendCollectedBatch(st partition.LogState, overlayRecords int) error {
 	if s.collector.builder.Count() == 0 {
 		return nil
@@ -460,7 +462,12 @@ func (s *shard) appendCollectedBatch(st partition.LogState, overlayRecords int) 
 		s.batch = nil
 	}
 	s.overlay.assignOffsets(result.BaseOffset)
-	s.inFlight.batches = append(s.inFlight.batches, inFlightBatch{next: result.LastOffset + 1, bytes: size, layer: true, callbacks: callbacks})
+	s.inFlight.batches = append(s.inFlight.batches, inFlightBatch{
+		next:      result.LastOffset + 1,
+		bytes:     size,
+		layer:     true,
+		callbacks: callbacks,
+	})
 	s.inFlight.bytes += size
 	return nil
 }
@@ -486,9 +493,11 @@ func (s *shard) unload(err error) {
 	}
 	s.machine.Unload(err)
 	level := slog.LevelInfo
-	if _, lost := s.checkLeadership(); errors.Is(lost, ErrClosed) || errors.Is(lost, ErrNotCoordinator) { // a routine stop, which hits dozens of shards at once
+	// a routine stop, which hits dozens of shards at once
+	if _, lost := s.checkLeadership(); errors.Is(lost, ErrClosed) || errors.Is(lost, ErrNotCoordinator) {
 		level = slog.LevelDebug
 	}
-	s.r.cfg.Logger.Log(context.Background(), level, "coordinator unloaded", "topic", s.r.cfg.Topic, "partition", s.rep.tp.Partition,
+	s.r.cfg.Logger.Log(context.Background(), level, "coordinator unloaded",
+		"topic", s.r.cfg.Topic, "partition", s.rep.tp.Partition,
 		"leader_epoch", s.epoch, "reason", err)
 }

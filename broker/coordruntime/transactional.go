@@ -7,8 +7,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// BeginVerification returns p with the verification guard that Tx.AppendTransactional requires; see partition.Partition. It
-// returns the errors of Do, or the partition's error.
+// BeginVerification returns p with the verification guard that Tx.AppendTransactional requires; see
+// partition.Partition. It returns the errors of Do, or the partition's error.
 func (r *Runtime) BeginVerification(partition int32, p Producer, addsPartitionToTxn bool) (Producer, error) {
 	s, err := (*r.led.Load())[partition], errLeadershipEnded
 	if s != nil {
@@ -26,8 +26,8 @@ func (r *Runtime) BeginVerification(partition int32, p Producer, addsPartitionTo
 	return p, err
 }
 
-// appendTransactional appends a transactional event's records immediately, in their own batch, so that no other event fails if
-// the partition rejects the producer.
+// appendTransactional appends a transactional event's records immediately, in their own batch, so that no other event
+// fails if the partition rejects the producer.
 func (s *shard) appendTransactional(st partition.LogState, tx *Tx) {
 	if s.appendCollectedBatch(st, s.overlay.rollbackPoint()) != nil {
 		return
@@ -39,10 +39,11 @@ func (s *shard) appendTransactional(st partition.LogState, tx *Tx) {
 	}
 }
 
-// awaitTxnMarkersInView blocks until the view has applied all transaction markers committed so far, or the shard stops. Markers are
-// appended without going through the shard, so the view can briefly lag behind a completed transaction.
+// awaitTxnMarkersInView blocks until the view has applied all transaction markers committed so far, or the shard stops.
+// Markers are appended without going through the shard, so the view can briefly lag behind a completed transaction.
 func (s *shard) awaitTxnMarkersInView() {
-	if len(s.view.pending.publishedTxns()) == 0 || cluster.Offset(s.rep.applied.Load()) >= s.rep.p.LogState().HighWatermark {
+	if len(s.view.pending.publishedTxns()) == 0 ||
+		cluster.Offset(s.rep.applied.Load()) >= s.rep.p.LogState().HighWatermark {
 		return
 	}
 	q := &s.queue

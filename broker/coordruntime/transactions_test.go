@@ -96,7 +96,8 @@ func TestTransactionsAreDecidedByTheirMarkers(t *testing.T) {
 		k.transactional(1, "k3", "early")
 		k.put(0, "k3", "-")
 		synctest.Wait()
-		require.Equal(t, []string{"1k1=early", "2k1=late"}, k.pending(true), "a deletion is later than what is pending under its key")
+		require.Equal(t, []string{"1k1=early", "2k1=late"}, k.pending(true),
+			"a deletion is later than what is pending under its key")
 		log.foreign(markerBatch(2, true))
 		log.foreign(markerBatch(1, true))
 		log.commit(-1)

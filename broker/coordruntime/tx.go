@@ -36,7 +36,8 @@ const recordOverheadMax = 32
 // errMixedProducers refuses an event whose records have different producers, and so would need several batches.
 var errMixedProducers = errors.New("an event appends for one producer, or for none")
 
-// Reader returns a reader that sees the view plus all records appended by this event and earlier events, committed or not.
+// Reader returns a reader that sees the view plus all records appended by this event and earlier events, committed or
+// not.
 func (tx *Tx) Reader() Reader { return tx.s.reader }
 
 // Append appends records, in order, when the event ends.
@@ -50,8 +51,9 @@ func (tx *Tx) Append(records ...Record) {
 	}
 }
 
-// AppendTransactional appends records that take effect when the producer's transaction commits. Until then they are visible
-// only through Reader.Pending. One event cannot append for several producers, or mix transactional and plain records.
+// AppendTransactional appends records that take effect when the producer's transaction commits. Until then they are
+// visible only through Reader.Pending. One event cannot append for several producers, or mix transactional and plain
+// records.
 func (tx *Tx) AppendTransactional(p Producer, records ...Record) {
 	tx.add(p, records)
 	for _, r := range records {
@@ -60,7 +62,9 @@ func (tx *Tx) AppendTransactional(p Producer, records ...Record) {
 			tx.err = errors.Join(tx.err, err)
 			return
 		}
-		tx.pending = append(tx.pending, PendingRecord{p.ID, Entry{ViewKey: viewKey, Key: r.Key, Value: r.Value, Timestamp: tx.timestamp}})
+		tx.pending = append(tx.pending, PendingRecord{
+			p.ID, Entry{ViewKey: viewKey, Key: r.Key, Value: r.Value, Timestamp: tx.timestamp},
+		})
 	}
 }
 
@@ -78,11 +82,11 @@ func (tx *Tx) add(p Producer, records []Record) {
 	}
 }
 
-// AfterCommit calls fn(nil) on the shard's goroutine once the records of this event and all earlier events are committed and in
-// the view. If that becomes impossible, fn is called at once with ErrNotCoordinator, ErrClosed, ErrTooLarge or the append
-// error. In the last two cases none of the event's records were appended, the reader shows the state before the event, and the
-// caller must undo the event's changes to its machine. Successful callbacks run in registration order, and so do failed
-// callbacks.
+// AfterCommit calls fn(nil) on the shard's goroutine once the records of this event and all earlier events are
+// committed and in the view. If that becomes impossible, fn is called at once with ErrNotCoordinator, ErrClosed,
+// ErrTooLarge or the append error. In the last two cases none of the event's records were appended, the reader shows
+// the state before the event, and the caller must undo the event's changes to its machine. Successful callbacks run in
+// registration order, and so do failed callbacks.
 func (tx *Tx) AfterCommit(fn func(err error)) { tx.callbacks = append(tx.callbacks, fn) }
 
 // QueueEvent queues a follow-up event that runs before any event that Do queues later. The new event succeeds or fails
@@ -91,7 +95,8 @@ func (tx *Tx) QueueEvent(fn func(now time.Time, m Machine, tx *Tx)) {
 	tx.s.todo = append(tx.s.todo, fn)
 }
 
-// ReserveBatchBytes counts extra bytes toward the event's size, so that it fails with ErrTooLarge if they would not fit the batch.
+// ReserveBatchBytes counts extra bytes toward the event's size, so that it fails with ErrTooLarge if they would not fit
+// the batch.
 func (tx *Tx) ReserveBatchBytes(bytes int) { tx.bytes += bytes }
 
 // reset clears the Tx for the next event.
@@ -116,7 +121,11 @@ func (b *batchCollector) add(tx *Tx) {
 		options := recordbatch.Options{Codec: b.codec}
 		if tx.producer != noProducer {
 			options.Transactional = true
-			options.Producer = &recordbatch.Producer{ID: tx.producer.ID, Epoch: tx.producer.Epoch, BaseSequence: recordbatch.NoSequence}
+			options.Producer = &recordbatch.Producer{
+				ID:           tx.producer.ID,
+				Epoch:        tx.producer.Epoch,
+				BaseSequence: recordbatch.NoSequence,
+			}
 		}
 		b.builder.Reset(options)
 	}

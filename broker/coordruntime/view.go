@@ -20,12 +20,13 @@ const viewFormat = 2
 type position struct {
 	next  cluster.Offset      // the first offset not applied yet
 	epoch cluster.LeaderEpoch // leader epoch of the last applied record, or NoLeaderEpoch
-	// begun is the value of LogState.CompactedTombstonesBelow when the view was created. Tombstones removed before then do not
-	// matter, because the view never held the records that they deleted.
+	// begun is the value of LogState.CompactedTombstonesBelow when the view was created. Tombstones removed before then
+	// do not matter, because the view never held the records that they deleted.
 	begun cluster.Offset
 }
 
-// logRemovals holds values that change when a log is truncated, trimmed or loses tombstones, which may invalidate its view.
+// logRemovals holds values that change when a log is truncated, trimmed or loses tombstones, which may invalidate its
+// view.
 type logRemovals struct {
 	cuts              int64
 	start, tombstones cluster.Offset
@@ -58,8 +59,8 @@ type view struct {
 	positionKey []byte
 	applied     *atomic.Int64
 
-	// State of the current write to the view: the key set that changed last, whether it was marked non-empty or maybe empty,
-	// and the key sets that deletions may have emptied.
+	// State of the current write to the view: the key set that changed last, whether it was marked non-empty or maybe
+	// empty, and the key sets that deletions may have emptied.
 	lastSet    []byte
 	lastMark   string
 	maybeEmpty map[string]bool
@@ -169,8 +170,8 @@ func (v *view) advance(p Partition, maxBytes int) (bool, error) {
 	return true, nil
 }
 
-// apply applies whole record batches to the view and advances its position (C1, C2). After an error the stored view is still
-// consistent with its stored position, but must be reopened.
+// apply applies whole record batches to the view and advances its position (C1, C2). After an error the stored view is
+// still consistent with its stored position, but must be reopened.
 func (v *view) apply(batches []byte) error {
 	if v.needsReadableWriteBatch(batches) {
 		b := v.db.NewBatch()
@@ -182,8 +183,8 @@ func (v *view) apply(batches []byte) error {
 	return v.applyTo(b, nil, batches)
 }
 
-// needsReadableWriteBatch reports whether applying the batches needs a Pebble batch that can be read before it is committed, as
-// transaction markers do.
+// needsReadableWriteBatch reports whether applying the batches needs a Pebble batch that can be read before it is
+// committed, as transaction markers do.
 func (v *view) needsReadableWriteBatch(batches []byte) bool {
 	for rest := batches; len(rest) > 0; {
 		batch, more, err := recordbatch.First(rest)
@@ -299,8 +300,8 @@ func parsePosition(value []byte) (position, bool) {
 // errMalformedViewEntry marks a malformed view entry.
 var errMalformedViewEntry = errors.New("malformed entry")
 
-// appendRecord encodes a record as: offset, timestamp, view key (only in an open transaction), key, value. Both keys have a
-// length prefix. A tombstone has no value, and is flagged by one bit in the key's length.
+// appendRecord encodes a record as: offset, timestamp, view key (only in an open transaction), key, value. Both keys
+// have a length prefix. A tombstone has no value, and is flagged by one bit in the key's length.
 func appendRecord(dst, viewKey []byte, r recordbatch.Record) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(r.Offset))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(r.Timestamp))

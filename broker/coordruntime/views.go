@@ -21,9 +21,9 @@ type ViewsConfig struct {
 	Fatal func(error)
 }
 
-// memTableBytes bounds Pebble's memtable, which grows on demand. It is large because the offset commits of many groups span the
-// key space, so every flushed table must be merged with all others. A quarter of this size doubles the CPU time per commit
-// (BenchmarkViewOfManyGroups).
+// memTableBytes bounds Pebble's memtable, which grows on demand. It is large because the offset commits of many groups
+// span the key space, so every flushed table must be merged with all others. A quarter of this size doubles the CPU
+// time per commit (BenchmarkViewOfManyGroups).
 const memTableBytes = 16 << 20
 
 // Views are the views of all partitions, of all internal topics, in one
@@ -51,7 +51,8 @@ func OpenViews(cfg ViewsConfig) (*Views, error) {
 	v := &Views{cfg: cfg, damageFound: make(chan struct{}, 1)}
 	db, err := v.open()
 	if err != nil && !disk.IsNoSpace(err) && !disk.IsOutOfDescriptors(err) {
-		v.cfg.Logger.Warn("coordinators' views cannot be opened: they are built again from the logs", "dir", cfg.Dir, "err", err)
+		v.cfg.Logger.Warn("coordinators' views cannot be opened: they are built again from the logs",
+			"dir", cfg.Dir, "err", err)
 		db, err = v.createEmpty()
 	}
 	if err != nil {
@@ -136,7 +137,8 @@ func (v *Views) replaceDamaged() {
 	}
 	switch live := v.db.Load(); live {
 	case s.db:
-		v.cfg.Logger.Warn("coordinators' views are damaged: they are built again from the logs", "dir", v.cfg.Dir, "err", s.err)
+		v.cfg.Logger.Warn("coordinators' views are damaged: they are built again from the logs",
+			"dir", v.cfg.Dir, "err", s.err)
 		v.db.Store(nil)
 		if err := s.db.Close(); err != nil {
 			v.cfg.Logger.Debug("damaged views did not close in order", "err", err)
@@ -147,7 +149,8 @@ func (v *Views) replaceDamaged() {
 	}
 	db, err := v.createEmpty()
 	if err != nil {
-		v.cfg.Logger.Error("coordinators' views cannot be begun again yet: nothing is coordinated here", "dir", v.cfg.Dir, "err", err)
+		v.cfg.Logger.Error("coordinators' views cannot be begun again yet: nothing is coordinated here",
+			"dir", v.cfg.Dir, "err", err)
 		v.suspect.Store(s)
 		return
 	}

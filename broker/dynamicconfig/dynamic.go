@@ -87,7 +87,11 @@ func WatchOverrides(ctx context.Context, cfg Config) (stop func()) {
 
 func (o *overrideApplier) configLayers() config.Layers {
 	img, b := o.Watch.Image(), o.Broker
-	return config.Layers{Broker: img.BrokerConfig(cluster.BrokerID(b.NodeID)), Cluster: img.BrokerConfig(cluster.NoBroker), Static: b.Static}
+	return config.Layers{
+		Broker:  img.BrokerConfig(cluster.BrokerID(b.NodeID)),
+		Cluster: img.BrokerConfig(cluster.NoBroker),
+		Static:  b.Static,
+	}
 }
 
 func (o *overrideApplier) apply(ctx context.Context) {
@@ -108,7 +112,11 @@ func (o *overrideApplier) apply(ctx context.Context) {
 	}
 	for _, k := range config.BrokerKeys() {
 		if k.NextStart && layers.BrokerInt(k.Name) != o.atStart.BrokerInt(k.Name) {
-			o.warnOnce(config.Warning{Key: k.Name, Text: k.Name + " has no effect until the broker is restarted", NoEffect: true})
+			o.warnOnce(config.Warning{
+				Key:      k.Name,
+				Text:     k.Name + " has no effect until the broker is restarted",
+				NoEffect: true,
+			})
 		}
 	}
 }
@@ -133,7 +141,8 @@ func (o *overrideApplier) resolveHosts(ctx context.Context, byHost map[string]in
 		}
 		if len(addresses[i]) == 0 {
 			o.warnOnce(config.Warning{
-				Key: "max.connections.per.ip.overrides", Text: "the limit for " + host + " has no effect: the name does not resolve; use an IP address",
+				Key:      "max.connections.per.ip.overrides",
+				Text:     "the limit for " + host + " has no effect: the name does not resolve; use an IP address",
 				NoEffect: true,
 			})
 		}

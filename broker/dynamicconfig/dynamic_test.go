@@ -52,7 +52,8 @@ func TestLimitsFollowTheConfigurationAndWarnOnce(t *testing.T) {
 			Logger:         slog.New(slog.DiscardHandler),
 		}
 		defer WatchOverrides(t.Context(), cfg)()
-		require.Equal(t, map[string]int{"192.0.2.1": 1, "192.0.2.2": 2}, applied[0].Overrides, "an address wins over a name")
+		require.Equal(t, map[string]int{"192.0.2.1": 1, "192.0.2.2": 2}, applied[0].Overrides,
+			"an address wins over a name")
 		rate, _ := cfg.Copy.State()
 		require.InDelta(t, 1000, rate, 0)
 

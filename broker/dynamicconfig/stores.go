@@ -22,8 +22,9 @@ const tlsOverridesFile = "tls-overrides.json"
 
 // TLSStores applies the changes to TLS key stores and trust stores that clients send to this broker with AlterConfigs.
 //
-// It never reads these settings from the cluster metadata, because any client could have written them there before the cluster
-// was secured. Instead it saves the changes that it has verified in a local file. A nil Stores has no overrides.
+// It never reads these settings from the cluster metadata, because any client could have written them there before the
+// cluster was secured. Instead it saves the changes that it has verified in a local file. A nil Stores has no
+// overrides.
 type TLSStores struct {
 	broker *config.Broker
 	keys   *keystore.Set
@@ -50,7 +51,9 @@ func OpenTLSStores(b *config.Broker, keys *keystore.Set, fs disk.FS) (*TLSStores
 		err = errors.Join(err, s.withListenerSettings(listener, s.active, keys.Override))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s holds key or trust stores that were set at run time; delete it to return to the server configuration: %w", s.file(), err)
+		return nil, fmt.Errorf(
+			"%s holds key or trust stores that were set at run time; delete it to return to the server configuration: %w",
+			s.file(), err)
 	}
 	return s, nil
 }
@@ -60,7 +63,8 @@ func (s *TLSStores) file() string { return path.Join(s.broker.MetadataLogDir, tl
 // Check verifies that the TLS key and trust stores in a config change can be loaded, without activating them.
 func (s *TLSStores) Check(c request.AlterConfig) error { return s.checkOrApplyChange(c, false) }
 
-// Apply activates the TLS key and trust stores of a committed config change. Setting the same location again reloads the file.
+// Apply activates the TLS key and trust stores of a committed config change. Setting the same location again reloads
+// the file.
 func (s *TLSStores) Apply(c request.AlterConfig) error { return s.checkOrApplyChange(c, true) }
 
 func (s *TLSStores) checkOrApplyChange(c request.AlterConfig, apply bool) error {
@@ -109,7 +113,9 @@ func (s *TLSStores) checkOrApplyChange(c request.AlterConfig, apply bool) error 
 }
 
 // withListenerSettings calls f with the listener's TLS settings after applying the overrides to them.
-func (s *TLSStores) withListenerSettings(listener string, overrides map[string]string, f func(string, keystore.Settings) error) error {
+func (s *TLSStores) withListenerSettings(
+	listener string, overrides map[string]string, f func(string, keystore.Settings) error,
+) error {
 	settings, err := s.broker.OverriddenTLS(listener, overrides)
 	if err != nil {
 		return err
@@ -127,8 +133,9 @@ func (s *TLSStores) affectedTLSListeners(keys []string) (names []string) {
 	return names
 }
 
-// unappliedOverrides returns the stored config overrides, minus the TLS store settings already in effect. If afterStartup is
-// set, it omits all TLS store settings, because a change reaches the metadata just before Apply activates it.
+// unappliedOverrides returns the stored config overrides, minus the TLS store settings already in effect. If
+// afterStartup is set, it omits all TLS store settings, because a change reaches the metadata just before Apply
+// activates it.
 func (s *TLSStores) unappliedOverrides(stored map[string]string, afterStartup bool) map[string]string {
 	if s == nil {
 		return stored

@@ -86,8 +86,8 @@ type Header struct {
 // IsFull reports whether the request is a full fetch, not an incremental one.
 func (h Header) IsFull() bool { return h.Epoch == InitialEpoch || h.Epoch == FinalEpoch }
 
-// Begin looks up the session of an incremental fetch and applies the request's added and forgotten partitions. For a full
-// fetch, or if no partition is left, it closes the session and returns false.
+// Begin looks up the session of an incremental fetch and applies the request's added and forgotten partitions. For a
+// full fetch, or if no partition is left, it closes the session and returns false.
 func (c *Cache) Begin(now time.Time, h Header, requested []PartitionRequest, forget []Key) (Handle, bool, error) {
 	if h.IsFull() {
 		if h.ID != NoSession {
@@ -133,9 +133,11 @@ func (s *Session) applyIncrementalRequest(h Header, requested []PartitionRequest
 	return Handle{session: s, epoch: s.epoch}, len(s.parts), nil
 }
 
-// Create creates a session for a full fetch that has been served, and returns its id, or NoSession if the cache has no room.
-// fill must call add with each partition's request, topic name and result.
-func (c *Cache) Create(now time.Time, h Header, partitionCount int, fill func(add func(PartitionRequest, string, PartitionResult))) int32 {
+// Create creates a session for a full fetch that has been served, and returns its id, or NoSession if the cache has no
+// room. fill must call add with each partition's request, topic name and result.
+func (c *Cache) Create(
+	now time.Time, h Header, partitionCount int, fill func(add func(PartitionRequest, string, PartitionResult)),
+) int32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.makeRoom(now, partitionCount) {

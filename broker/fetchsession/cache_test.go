@@ -37,7 +37,8 @@ func TestALaterRequestWins(t *testing.T) {
 	require.NoError(t, err)
 	second, _, err := c.Begin(time.Time{}, Header{ID: id, Epoch: 2}, nil, nil)
 	require.NoError(t, err)
-	require.ErrorIs(t, first.RecordResults(func(func(*CachedPartition, PartitionResult) bool) { t.Error("called") }), ErrInvalidEpoch)
+	require.ErrorIs(t, first.RecordResults(func(func(*CachedPartition, PartitionResult) bool) { t.Error("called") }),
+		ErrInvalidEpoch)
 	called := false
 	require.NoError(t, second.RecordResults(func(func(*CachedPartition, PartitionResult) bool) { called = true }))
 	require.True(t, called)

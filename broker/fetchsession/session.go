@@ -64,11 +64,18 @@ type Session struct {
 	parts map[Key]*CachedPartition
 	ring  CachedPartition // sentinel of the partition list: next is served first, prev last
 
-	recordResultFn func(*CachedPartition, PartitionResult) bool // recordResult, bound once to save an allocation per response
+	// recordResult, bound once to save an allocation per response
+	recordResultFn func(*CachedPartition, PartitionResult) bool
 }
 
 func newSession(id int32, h Header, partitionCount int) *Session {
-	s := &Session{id: id, byID: h.ByID, principal: h.Principal, epoch: 1, parts: make(map[Key]*CachedPartition, partitionCount)}
+	s := &Session{
+		id:        id,
+		byID:      h.ByID,
+		principal: h.Principal,
+		epoch:     1,
+		parts:     make(map[Key]*CachedPartition, partitionCount),
+	}
 	s.ring.next, s.ring.prev = &s.ring, &s.ring
 	s.recordResultFn = s.recordResult
 	return s

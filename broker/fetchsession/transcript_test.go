@@ -54,7 +54,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		return ""
 	case "stats":
 		st := s.cache.Stats()
-		return fmt.Sprintf("sessions %d, partitions %d, evicted %d, limit hits %d", st.Sessions, st.Partitions, st.Evicted, s.hits)
+		return fmt.Sprintf("sessions %d, partitions %d, evicted %d, limit hits %d",
+			st.Sessions, st.Partitions, st.Evicted, s.hits)
 	case "fetch", "forget":
 		return s.fetch(d)
 	}

@@ -6,9 +6,9 @@ type Record struct{ Key, Value []byte }
 // RequestToken matches a Reply to its waiting request. The caller chooses tokens that are unique per offsets partition.
 type RequestToken uint64
 
-// Effects holds the records and replies that result from a group handling a request or timer. The caller appends Records
-// atomically and in order. It sends Replies only after these and all earlier records are committed, so clients never see
-// uncommitted state.
+// Effects holds the records and replies that result from a group handling a request or timer. The caller appends
+// Records atomically and in order. It sends Replies only after these and all earlier records are committed, so clients
+// never see uncommitted state.
 //
 // If the append fails, the caller fails the replies and all other waiting
 // requests, and reloads the group from its committed records.

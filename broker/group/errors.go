@@ -61,11 +61,11 @@ var (
 	ErrUnknownTopicOrPartition = errors.New("no such topic or partition")
 	// ErrUnknownTopicID: no topic of that id (KIP-848).
 	ErrUnknownTopicID = errors.New("no topic of that id")
-	// ErrQueueNotFound: the share group has no stored state for the partition. Either the partition was never assigned to a
-	// member, or the state, the topic or the group was deleted.
+	// ErrQueueNotFound: the share group has no stored state for the partition. Either the partition was never assigned to
+	// a member, or the state, the topic or the group was deleted.
 	ErrQueueNotFound = errors.New("the share group has no state for the partition")
-	// ErrQueueFenced: the share partition's state was reset or loaded again after the caller loaded it. The caller must discard
-	// its copy and reload.
+	// ErrQueueFenced: the share partition's state was reset or loaded again after the caller loaded it. The caller must
+	// discard its copy and reload.
 	ErrQueueFenced = errors.New("the state of the share group's partition has changed")
 	// ErrQueueLeaderFenced: a partition leader with a newer epoch has loaded the share partition's state.
 	ErrQueueLeaderFenced = errors.New("the share group's partition has a later leader")

@@ -29,7 +29,9 @@ func (f ListFilter) Selects(l Listing) bool {
 
 // ParseState parses a group state name, ignoring case. An unknown name is returned unchanged and matches no group.
 func ParseState(name string) State {
-	for _, s := range []State{Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling, Stable, NotReady, Dead} {
+	for _, s := range []State{
+		Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling, Stable, NotReady, Dead,
+	} {
 		if strings.EqualFold(string(s), name) {
 			return s
 		}

@@ -79,7 +79,12 @@ func ParseMetadata(value []byte) (Metadata, error) {
 	if err := parseValue("group metadata", value, groupMetadataVersionMax, v.ReadFrom); err != nil {
 		return Metadata{}, err
 	}
-	m := Metadata{ProtocolType: v.ProtocolType, Generation: v.Generation, Protocol: emptyIfNil(v.Protocol), Leader: emptyIfNil(v.Leader)}
+	m := Metadata{
+		ProtocolType: v.ProtocolType,
+		Generation:   v.Generation,
+		Protocol:     emptyIfNil(v.Protocol),
+		Leader:       emptyIfNil(v.Leader),
+	}
 	if v.CurrentStateTimestamp >= 0 {
 		m.StateTime = time.UnixMilli(v.CurrentStateTimestamp)
 	}

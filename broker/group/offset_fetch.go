@@ -16,8 +16,8 @@ type OffsetFetchRequest struct {
 	Partitions []FetchPartition
 }
 
-// FetchPartition is a partition of an OffsetFetchRequest. If TopicID is set, an offset committed for a different topic with the
-// same name is not returned.
+// FetchPartition is a partition of an OffsetFetchRequest. If TopicID is set, an offset committed for a different topic
+// with the same name is not returned.
 type FetchPartition struct {
 	Topic     string
 	TopicID   cluster.TopicID

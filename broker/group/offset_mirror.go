@@ -14,7 +14,8 @@ const (
 	MirrorRefused MirrorOutcome = iota // the partition takes no copied offsets now, or the metadata is too long
 	MirrorStored                       // the group has this offset
 	MirrorMoved                        // the group keeps its offset here, which it has committed or is using
-	MirrorBlocked                      // the group has no offset here, but its members or an open transaction use the partition
+	// the group has no offset here, but its members or an open transaction use the partition
+	MirrorBlocked
 )
 
 // mirrorRefreshInterval is the age at which an unchanged copy is written again, so that it does not expire.
@@ -27,8 +28,8 @@ type MirrorTarget struct {
 	Stored     *CommittedOffset // nil if there is none
 }
 
-// Copy decides whether p is to be written. A copy replaces only an earlier copy. So a rewind at the source is followed, and a
-// group that has moved to this cluster is never rewound (mirror M7).
+// Copy decides whether p is to be written. A copy replaces only an earlier copy. So a rewind at the source is followed,
+// and a group that has moved to this cluster is never rewound (mirror M7).
 func (t MirrorTarget) Copy(now time.Time, cfg OffsetConfig, p CommitPartition) (outcome MirrorOutcome, write bool) {
 	o := t.Stored
 	exists := o != nil && o.MatchesTopic(p.TopicID)

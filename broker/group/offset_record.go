@@ -28,9 +28,9 @@ func offsetRecordBytes(group, topic, metadata string) int {
 	return 64 + len(group) + len(topic) + len(metadata)
 }
 
-// appendOffsetRecord encodes a committed offset's record into buf, and returns the record and the extended buf. It uses v4 of
-// Apache Kafka's schema. If ExpireTime is set it uses v1, which lacks the leader epoch and topic id. Times are truncated to
-// milliseconds.
+// appendOffsetRecord encodes a committed offset's record into buf, and returns the record and the extended buf. It uses
+// v4 of Apache Kafka's schema. If ExpireTime is set it uses v1, which lacks the leader epoch and topic id. Times are
+// truncated to milliseconds.
 func appendOffsetRecord(buf []byte, group, topic string, partition int32, o CommittedOffset) (Record, []byte) {
 	v := kmsg.OffsetCommitValue{
 		Version:         offsetCommitVersionMax,

@@ -113,7 +113,9 @@ func exceedsUTF16Length(s string, limit int) bool {
 // DeleteOffsets deletes the requested offsets, except in subscribed topics
 // (ErrSubscribedToTopic). A missing offset is no error. hasOffset reports whether a
 // partition has one, committed or in an open transaction.
-func DeleteOffsets(groupID string, rules OffsetRules, req OffsetDeleteRequest, hasOffset func(PartitionName) (bool, error)) (Effects, error) {
+func DeleteOffsets(
+	groupID string, rules OffsetRules, req OffsetDeleteRequest, hasOffset func(PartitionName) (bool, error),
+) (Effects, error) {
 	if err := rules.CheckOffsetDelete(); err != nil {
 		return Effects{Replies: []Reply{{Token: req.Token, Err: err}}}, nil
 	}

@@ -28,7 +28,10 @@ func (g aGroup) Expiry() (Expiry, bool)          { return g.expiry, !g.keeps }
 var noon = time.UnixMilli(1_700_000_000_000)
 
 func offset(topic string, age time.Duration) StoredOffset {
-	return StoredOffset{PartitionName: PartitionName{Topic: topic}, CommittedOffset: CommittedOffset{CommitTime: noon.Add(-age)}}
+	return StoredOffset{
+		PartitionName:   PartitionName{Topic: topic},
+		CommittedOffset: CommittedOffset{CommitTime: noon.Add(-age)},
+	}
 }
 
 var errRead = errors.New("a read failed")
@@ -51,7 +54,8 @@ func TestCommits(t *testing.T) {
 	require.Len(t, fx.Records, 3)
 	require.Equal(t, offsetRecord("g", "t", 4, want), fx.Records[0])
 	long := ErrOffsetMetadataTooLarge
-	require.Equal(t, []Reply{{Token: 9, Commit: &CommitResponse{Partitions: []error{nil, long, nil, long, nil}}}}, fx.Replies)
+	require.Equal(t, []Reply{{Token: 9, Commit: &CommitResponse{Partitions: []error{nil, long, nil, long, nil}}}},
+		fx.Replies)
 
 	// A time to live that the client gives is kept, but not one of a transaction.
 	req.Partitions, req.Retention = req.Partitions[:1], time.Minute
@@ -74,7 +78,8 @@ func TestCommits(t *testing.T) {
 		require.Len(t, back.Metadata, n)
 	}
 
-	require.Equal(t, Effects{Replies: []Reply{{Token: 9, Err: ErrStaleMemberEpoch}}}, CommitOffsets(noon, cfg, "g", aGroup{refuses: ErrStaleMemberEpoch}, req))
+	require.Equal(t, Effects{Replies: []Reply{{Token: 9, Err: ErrStaleMemberEpoch}}},
+		CommitOffsets(noon, cfg, "g", aGroup{refuses: ErrStaleMemberEpoch}, req))
 }
 
 func TestDeletes(t *testing.T) {
@@ -109,10 +114,25 @@ func TestExpiry(t *testing.T) {
 	}{
 		{"from the commit on", aGroup{}, []StoredOffset{offset("a", time.Hour), offset("b", time.Hour-1)}, []string{"a"}},
 		{"all", aGroup{}, []StoredOffset{offset("a", time.Hour), offset("b", 2*time.Hour)}, []string{"a", "b"}},
-		{"from when it was empty", aGroup{expiry: Expiry{Since: noon.Add(-time.Hour + 1)}}, []StoredOffset{offset("a", 3*time.Hour)}, nil},
-		{"from when it was empty, over", aGroup{expiry: Expiry{Since: noon.Add(-time.Hour)}}, []StoredOffset{offset("a", 0)}, []string{"a"}},
+		{
+			"from when it was empty",
+			aGroup{expiry: Expiry{Since: noon.Add(-time.Hour + 1)}},
+			[]StoredOffset{offset("a", 3*time.Hour)},
+			nil,
+		},
+		{
+			"from when it was empty, over",
+			aGroup{expiry: Expiry{Since: noon.Add(-time.Hour)}},
+			[]StoredOffset{offset("a", 0)},
+			[]string{"a"},
+		},
 		{"members are there", aGroup{keeps: true}, []StoredOffset{offset("a", 3*time.Hour)}, nil},
-		{"somebody reads it", aGroup{topics: map[string]bool{"a": true}}, []StoredOffset{offset("a", 3*time.Hour), offset("b", 3*time.Hour)}, []string{"b"}},
+		{
+			"somebody reads it",
+			aGroup{topics: map[string]bool{"a": true}},
+			[]StoredOffset{offset("a", 3*time.Hour), offset("b", 3*time.Hour)},
+			[]string{"b"},
+		},
 		{"a transaction", aGroup{}, []StoredOffset{pending}, nil},
 		{"its own time", aGroup{}, []StoredOffset{explicit, later}, []string{"explicit"}},
 	} {
@@ -143,5 +163,8 @@ func TestMemberIDs(t *testing.T) {
 func TestEffectsAppend(t *testing.T) {
 	fx := Effects{Records: []Record{MetadataTombstone("a")}, Replies: []Reply{{Token: 1}}}
 	fx.Append(Effects{Records: []Record{MetadataTombstone("b")}, Replies: []Reply{{Token: 2}}})
-	require.Equal(t, Effects{Records: []Record{MetadataTombstone("a"), MetadataTombstone("b")}, Replies: []Reply{{Token: 1}, {Token: 2}}}, fx)
+	require.Equal(t, Effects{
+		Records: []Record{MetadataTombstone("a"), MetadataTombstone("b")},
+		Replies: []Reply{{Token: 1}, {Token: 2}},
+	}, fx)
 }

@@ -9,8 +9,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// This file defines how a share partition's delivery state (a Queue) passes between the partition leader, which updates it, and
-// the group coordinator, which stores it. On the coordinator, broker/groupcoord offers
+// This file defines how a share partition's delivery state (a Queue) passes between the partition leader, which updates
+// it, and the group coordinator, which stores it. On the coordinator, broker/groupcoord offers
 //
 //	func (g *Groups) LoadQueue(ctx context.Context, req group.LoadQueueRequest) (group.Queue, error)
 //	func (g *Groups) SaveQueue(ctx context.Context, req group.SaveQueueRequest) error
@@ -74,22 +74,22 @@ type Queue struct {
 	// Start is the first offset that may be unfinished. If it is cluster.NoOffset, the leader chooses it by
 	// share.auto.offset.reset, and saves the queue before answering a fetch.
 	Start cluster.Offset
-	// Runs are non-overlapping offset ranges at or after Start, in ascending order. An offset outside all ranges is available
-	// and has a delivery count of 0.
+	// Runs are non-overlapping offset ranges at or after Start, in ascending order. An offset outside all ranges is
+	// available and has a delivery count of 0.
 	Runs []Run
-	// StateEpoch gets a new non-zero value from the coordinator whenever this state is created or reset. Compare it only for
-	// equality.
+	// StateEpoch gets a new non-zero value from the coordinator whenever this state is created or reset. Compare it only
+	// for equality.
 	StateEpoch int64
 	// LeaderEpoch is the partition's leader epoch at the last load. It fences older leaders.
 	LeaderEpoch cluster.LeaderEpoch
-	// SavedEpoch is the leader epoch at the last save or reset, or cluster.NoLeaderEpoch. A new leader truncates the queue to
-	// the end offset of that epoch.
+	// SavedEpoch is the leader epoch at the last save or reset, or cluster.NoLeaderEpoch. A new leader truncates the
+	// queue to the end offset of that epoch.
 	SavedEpoch cluster.LeaderEpoch
-	// Sequence orders the saves of a queue. The leader increments it for each save. A load raises it far enough to fence any
-	// delayed save by a previous holder of the queue.
+	// Sequence orders the saves of a queue. The leader increments it for each save. A load raises it far enough to fence
+	// any delayed save by a previous holder of the queue.
 	Sequence int64
-	// Record totals since the queue was created: redelivered; written to the dead-letter topic; deleted from the log while
-	// unfinished; and rejected or out of attempts without being written to the dead-letter topic.
+	// Record totals since the queue was created: redelivered; written to the dead-letter topic; deleted from the log
+	// while unfinished; and rejected or out of attempts without being written to the dead-letter topic.
 	Retries, DeadLetters, Expired, Dropped int64
 }
 
@@ -124,7 +124,8 @@ func (q Queue) Lag(end cluster.Offset) int64 {
 	return int64(lag)
 }
 
-// LoadQueueRequest reads a share partition's state from the coordinator. Callers that loaded it earlier can no longer save.
+// LoadQueueRequest reads a share partition's state from the coordinator. Callers that loaded it earlier can no longer
+// save.
 type LoadQueueRequest struct {
 	QueueKey
 	LeaderEpoch cluster.LeaderEpoch
@@ -133,8 +134,8 @@ type LoadQueueRequest struct {
 	CheckStateEpoch int64
 }
 
-// SaveQueueRequest replaces a share partition's stored state. StateEpoch and LeaderEpoch must be the values that the load
-// returned; the coordinator sets SavedEpoch. Retrying the most recent save succeeds.
+// SaveQueueRequest replaces a share partition's stored state. StateEpoch and LeaderEpoch must be the values that the
+// load returned; the coordinator sets SavedEpoch. Retrying the most recent save succeeds.
 type SaveQueueRequest struct {
 	QueueKey
 	Queue Queue
@@ -187,8 +188,8 @@ func (q Queue) Check() error {
 
 const queueRecordVersion = 0
 
-// Append appends the encoded queue to dst: a two-byte version followed by varints. Each Run is encoded as its distance from the
-// previous run, its length minus 1, its state and its delivery count.
+// Append appends the encoded queue to dst: a two-byte version followed by varints. Each Run is encoded as its distance
+// from the previous run, its length minus 1, its state and its delivery count.
 func (q Queue) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, queueRecordVersion)
 	for _, n := range [...]int64{

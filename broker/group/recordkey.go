@@ -75,11 +75,13 @@ func (t RecordType) keyLayout() (keyLayout, bool) {
 	switch t {
 	case LegacyOffsetCommitRecord, OffsetCommitRecord, QueueRecord:
 		return keyLayoutTopicPartition, true
-	case GroupMetadataRecord, ConsumerGroupMetadataRecord, ConsumerPartitionMetadataRecord, ConsumerTargetAssignmentMetadataRecord,
+	case GroupMetadataRecord, ConsumerGroupMetadataRecord, ConsumerPartitionMetadataRecord,
+		ConsumerTargetAssignmentMetadataRecord,
 		ShareGroupMetadataRecord, ShareTargetAssignmentMetadataRecord,
 		StreamsGroupMetadataRecord, StreamsTargetAssignmentMetadataRecord, StreamsTopologyRecord:
 		return keyLayoutGroupOnly, true
-	case ConsumerMemberMetadataRecord, ConsumerTargetAssignmentMemberRecord, ConsumerCurrentAssignmentRecord, ConsumerRegularExpressionRecord,
+	case ConsumerMemberMetadataRecord, ConsumerTargetAssignmentMemberRecord, ConsumerCurrentAssignmentRecord,
+		ConsumerRegularExpressionRecord,
 		ShareMemberMetadataRecord, ShareTargetAssignmentMemberRecord, ShareCurrentAssignmentRecord,
 		StreamsMemberMetadataRecord, StreamsTargetAssignmentMemberRecord, StreamsCurrentAssignmentRecord:
 		return member, true
@@ -105,7 +107,13 @@ func (k RecordKey) Append(dst []byte) []byte {
 func ParseRecordKey(key []byte) (RecordKey, error) {
 	k, ok := splitKey(key)
 	if ok {
-		return RecordKey{Type: k.typ, Group: string(k.group), Topic: string(k.topic), Partition: k.partition, Member: string(k.member)}, nil
+		return RecordKey{
+			Type:      k.typ,
+			Group:     string(k.group),
+			Topic:     string(k.topic),
+			Partition: k.partition,
+			Member:    string(k.member),
+		}, nil
 	}
 	if len(key) < 2 {
 		return RecordKey{}, fmt.Errorf("record key of %d bytes: %w", len(key), ErrMalformedRecord)

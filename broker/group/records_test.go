@@ -60,7 +60,12 @@ func TestKeysAreApacheKafkas(t *testing.T) {
 func TestOffsetsAreApacheKafkas(t *testing.T) {
 	written := golden(t)
 	want := func(version int) CommittedOffset {
-		o := CommittedOffset{Offset: 1 << 40, LeaderEpoch: cluster.NoLeaderEpoch, Metadata: "méta", CommitTime: time.UnixMilli(1700000000123)}
+		o := CommittedOffset{
+			Offset:      1 << 40,
+			LeaderEpoch: cluster.NoLeaderEpoch,
+			Metadata:    "méta",
+			CommitTime:  time.UnixMilli(1700000000123),
+		}
 		switch version {
 		case 1:
 			o.ExpireTime = time.UnixMilli(1700000999456)
@@ -182,7 +187,10 @@ func TestSubscriptions(t *testing.T) {
 		_, err := SubscribedTopics(whole[:n])
 		require.ErrorIs(t, err, ErrMalformedRecord, "cut at %d", n)
 	}
-	for _, bad := range []string{"\xff\xff\x00\x00\x00\x00\xff\xff\xff\xff", "\x00\x00\xff\xff\xff\xff\xff\xff\xff\xff", "\x00\x00\x00\x00\x00\x01\xff\xff\xff\xff\xff\xff"} {
+	for _, bad := range []string{
+		"\xff\xff\x00\x00\x00\x00\xff\xff\xff\xff", "\x00\x00\xff\xff\xff\xff\xff\xff\xff\xff",
+		"\x00\x00\x00\x00\x00\x01\xff\xff\xff\xff\xff\xff",
+	} {
 		_, err := SubscribedTopics([]byte(bad))
 		require.ErrorIs(t, err, ErrMalformedRecord, "%q", bad)
 	}

@@ -14,8 +14,8 @@ const (
 // State is the state of a group, as ListGroups and DescribeGroups name it.
 type State string
 
-// Group states. Only classic groups use PreparingRebalance and CompletingRebalance. Assigning and Reconciling belong to the
-// KIP-848 protocol.
+// Group states. Only classic groups use PreparingRebalance and CompletingRebalance. Assigning and Reconciling belong to
+// the KIP-848 protocol.
 const (
 	// Empty: the group has no members, but may have offsets.
 	Empty State = "Empty"

@@ -2,8 +2,8 @@ package group
 
 import "fmt"
 
-// SubscribedTopics decodes the subscribed topic names from a classic consumer's JoinGroup metadata. It reads only the prefix
-// common to all ConsumerProtocol versions. The only error is ErrMalformedRecord.
+// SubscribedTopics decodes the subscribed topic names from a classic consumer's JoinGroup metadata. It reads only the
+// prefix common to all ConsumerProtocol versions. The only error is ErrMalformedRecord.
 func SubscribedTopics(metadata []byte) ([]string, error) {
 	r := keyReader{rest: metadata}
 	version, n := r.int16(), r.int32()

@@ -19,8 +19,8 @@ type ViewKind byte
 //	't' group type [member]       a record of a Streams group
 //	'x' record key                anything else, as it is
 //
-// In strings, a zero byte is escaped as 00 ff and the terminator is 00 01. Keys therefore sort field by field, and no group's
-// key is a prefix of another group's. The partition is 4 big-endian bytes, and the type is one byte.
+// In strings, a zero byte is escaped as 00 ff and the terminator is 00 01. Keys therefore sort field by field, and no
+// group's key is a prefix of another group's. The partition is 4 big-endian bytes, and the type is one byte.
 const (
 	OffsetKind   ViewKind = 'o'
 	ClassicKind  ViewKind = 'g'
@@ -34,8 +34,9 @@ const (
 // ErrNoKey: a record without a key cannot be in a compacted topic.
 var ErrNoKey = errors.New("a group record without a key")
 
-// AppendViewKey appends the view key for a record key to dst. Two record keys share a view key only if they are equivalent, and
-// view keys sort by their fields. Unknown keys are copied unchanged. The only error is ErrNoKey, which leaves dst unchanged.
+// AppendViewKey appends the view key for a record key to dst. Two record keys share a view key only if they are
+// equivalent, and view keys sort by their fields. Unknown keys are copied unchanged. The only error is ErrNoKey, which
+// leaves dst unchanged.
 func AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 	if len(recordKey) == 0 {
 		return dst, ErrNoKey
@@ -57,7 +58,8 @@ func (k RecordKey) ViewKey() []byte {
 // key without a group it returns "" and the key's length.
 func ViewKeyGroup(viewKey []byte) (id string, prefixBytes int) {
 	prefixBytes = ViewPrefixBytes(viewKey)
-	if prefixBytes < 3 || ViewKind(viewKey[0]) == OtherKind || !bytes.Equal(viewKey[prefixBytes-2:prefixBytes], []byte{0, 1}) {
+	if prefixBytes < 3 || ViewKind(viewKey[0]) == OtherKind ||
+		!bytes.Equal(viewKey[prefixBytes-2:prefixBytes], []byte{0, 1}) {
 		return "", prefixBytes
 	}
 	name := viewKey[1 : prefixBytes-2]

@@ -16,8 +16,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// offsetTombstonesPerBatchMax and offsetTombstoneBatchBytesMax limit the number and size of offset tombstones written at once, so that they fit in one
-// record batch.
+// offsetTombstonesPerBatchMax and offsetTombstoneBatchBytesMax limit the number and size of offset tombstones written
+// at once, so that they fit in one record batch.
 const (
 	offsetTombstonesPerBatchMax  = 256
 	offsetTombstoneBatchBytesMax = 512 << 10
@@ -26,10 +26,11 @@ const (
 // Describe returns the description of a classic group. It implements broker/api's GroupAdmin.
 func (g *Groups) Describe(ctx context.Context, groupID string) (group.Description, error) {
 	var d group.Description
-	_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		err := s.describeClassicGroup(now, groupID, &d)
-		s.replyAfterCommit(tx, group.Reply{Token: token, Err: err})
-	})
+	_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			err := s.describeClassicGroup(now, groupID, &d)
+			s.replyAfterCommit(tx, group.Reply{Token: token, Err: err})
+		})
 	if err != nil {
 		return group.Description{}, err
 	}
@@ -64,51 +65,57 @@ func (s *shard) replyAfterCommit(tx *coordruntime.Tx, r group.Reply) {
 
 // DescribeConsumer implements broker/api's GroupAdmin.
 func (g *Groups) DescribeConsumer(ctx context.Context, groupID string) (consumer.Description, error) {
-	return describeGroupOfType(ctx, g, groupID, group.Consumer, func(c *consumerGroup) consumer.Description { return c.Describe(c.env()) })
+	return describeGroupOfType(ctx, g, groupID, group.Consumer, func(c *consumerGroup) consumer.Description {
+		return c.Describe(c.env())
+	})
 }
 
 // describeGroupOfType describes a group, which must have the group type typ. Errors: ErrGroupIDNotFound.
-func describeGroupOfType[G liveGroup, D any](ctx context.Context, g *Groups, id string, typ group.Type, describe func(G) D) (none D, _ error) {
+func describeGroupOfType[G liveGroup, D any](
+	ctx context.Context, g *Groups, id string, typ group.Type, describe func(G) D,
+) (none D, _ error) {
 	if err := checkGroupID(id); err != nil {
 		return none, err
 	}
 	var d D
-	_, err := g.runOnGroup(ctx, id, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		e, err := s.findOrLoadGroup(now, id)
-		switch live, ok := groupAs[G](e); {
-		case err != nil:
-		case e == nil && typ == group.Share: // treat an id with only offsets as the wrong group type
-			_, _, err = s.findShareGroup(now, id, false)
-		case e == nil:
-			err = groupNotFoundError(id)
-		case !ok:
-			err = wrongGroupTypeError(id, typ)
-		default:
-			d = describe(live)
-		}
-		s.rescheduleOrEvictGroup(e)
-		s.replyAfterCommit(tx, group.Reply{Token: token, Err: err})
-	})
+	_, err := g.runOnGroup(ctx, id, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			e, err := s.findOrLoadGroup(now, id)
+			switch live, ok := groupAs[G](e); {
+			case err != nil:
+			case e == nil && typ == group.Share: // treat an id with only offsets as the wrong group type
+				_, _, err = s.findShareGroup(now, id, false)
+			case e == nil:
+				err = groupNotFoundError(id)
+			case !ok:
+				err = wrongGroupTypeError(id, typ)
+			default:
+				d = describe(live)
+			}
+			s.rescheduleOrEvictGroup(e)
+			s.replyAfterCommit(tx, group.Reply{Token: token, Err: err})
+		})
 	if err != nil {
 		return none, err
 	}
 	return d, nil
 }
 
-// Delete implements broker/api's GroupAdmin. It deletes a group's offsets in batches, and the group itself with the last batch.
-// After a failure, the offsets not yet deleted remain.
+// Delete implements broker/api's GroupAdmin. It deletes a group's offsets in batches, and the group itself with the
+// last batch. After a failure, the offsets not yet deleted remain.
 func (g *Groups) Delete(ctx context.Context, groupID string) error {
 	if len(groupID) > recordStringBytesMax {
 		return group.ErrInvalidGroupID
 	}
 	for {
 		more := false
-		_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-			var err error
-			if more, err = s.deleteGroupStep(now, tx, groupID, token); err != nil {
-				s.replyAfterCommit(tx, group.Reply{Token: token, Err: err})
-			}
-		})
+		_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
+			func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+				var err error
+				if more, err = s.deleteGroupStep(now, tx, groupID, token); err != nil {
+					s.replyAfterCommit(tx, group.Reply{Token: token, Err: err})
+				}
+			})
 		if err != nil || !more {
 			return err
 		}
@@ -116,7 +123,9 @@ func (g *Groups) Delete(ctx context.Context, groupID string) error {
 }
 
 // deleteGroupStep deletes one batch of a group's offsets or queues. The last batch also deletes the group.
-func (s *shard) deleteGroupStep(now time.Time, tx *coordruntime.Tx, id string, token group.RequestToken) (more bool, err error) {
+func (s *shard) deleteGroupStep(
+	now time.Time, tx *coordruntime.Tx, id string, token group.RequestToken,
+) (more bool, err error) {
 	e, err := s.findOrLoadGroup(now, id)
 	if err != nil {
 		return false, err
@@ -225,15 +234,16 @@ func (g *Groups) List(ctx context.Context, filter group.ListFilter) ([]group.Lis
 func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFilter) ([]group.Listing, error) {
 	var list []group.Listing
 	seen := map[string]bool{}
-	_, err := g.runOnPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		for _, e := range s.groups {
-			seen[e.id] = true
-			if l := e.group.Listing(); filter.Selects(l) {
-				list = append(list, l)
+	_, err := g.runOnPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			for _, e := range s.groups {
+				seen[e.id] = true
+				if l := e.group.Listing(); filter.Selects(l) {
+					list = append(list, l)
+				}
 			}
-		}
-		s.replyAfterCommit(tx, group.Reply{Token: token})
-	})
+			s.replyAfterCommit(tx, group.Reply{Token: token})
+		})
 	if err != nil {
 		return nil, err
 	}
@@ -274,8 +284,8 @@ func storedGroups(r coordruntime.Reader, seen map[string]bool) iter.Seq2[group.L
 	}
 }
 
-// storedGroupIDs yields the distinct ids of the groups that have view entries of the given kind, including entries written by
-// open transactions.
+// storedGroupIDs yields the distinct ids of the groups that have view entries of the given kind, including entries
+// written by open transactions.
 func storedGroupIDs(r coordruntime.Reader, view group.ViewKind) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		pending := map[string]bool{}

@@ -24,10 +24,13 @@ type pendingCall struct {
 // shardRequestFunc handles a request on the goroutine that owns an offsets partition. The reply must carry token.
 type shardRequestFunc func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken)
 
-// runOnGroup runs ev on the goroutine that owns the group's offsets partition, and waits for the reply. It gives up when ctx
-// ends or the timeout, if positive, expires. It waits briefly for a partition that is loading, as it is when a cluster's first
-// group joins: after COORDINATOR_LOAD_IN_PROGRESS, kafkajs reports a crash, and other clients pause for seconds.
-func (g *Groups) runOnGroup(ctx context.Context, groupID string, timeout time.Duration, ev shardRequestFunc) (group.Reply, error) {
+// runOnGroup runs ev on the goroutine that owns the group's offsets partition, and waits for the reply. It gives up
+// when ctx ends or the timeout, if positive, expires. It waits briefly for a partition that is loading, as it is when a
+// cluster's first group joins: after COORDINATOR_LOAD_IN_PROGRESS, kafkajs reports a crash, and other clients pause for
+// seconds.
+func (g *Groups) runOnGroup(
+	ctx context.Context, groupID string, timeout time.Duration, ev shardRequestFunc,
+) (group.Reply, error) {
 	p, err := g.offsetsPartitionFor(groupID)
 	if err != nil {
 		return group.Reply{}, err
@@ -40,7 +43,9 @@ func (g *Groups) runOnGroup(ctx context.Context, groupID string, timeout time.Du
 	}
 }
 
-func (g *Groups) runOnPartition(ctx context.Context, p int32, timeout time.Duration, ev shardRequestFunc) (group.Reply, error) {
+func (g *Groups) runOnPartition(
+	ctx context.Context, p int32, timeout time.Duration, ev shardRequestFunc,
+) (group.Reply, error) {
 	c := &pendingCall{done: make(chan group.Reply, 1)}
 	err := g.runtime.Do(p, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {
 		defer quota.FromContext(ctx).MeasureWork().End()
@@ -71,19 +76,21 @@ func (g *Groups) runOnPartition(ctx context.Context, p int32, timeout time.Durat
 	}
 }
 
-// toGroupError maps log and view errors to retriable coordinator errors. It includes the cause's text but does not wrap it,
-// because the cause would map to a Kafka code that consumers do not retry. Other errors indicate corruption, an oversized group
-// or a bug, and are returned unchanged.
+// toGroupError maps log and view errors to retriable coordinator errors. It includes the cause's text but does not wrap
+// it, because the cause would map to a Kafka code that consumers do not retry. Other errors indicate corruption, an
+// oversized group or a bug, and are returned unchanged.
 func toGroupError(err error) error {
 	kind := error(nil)
 	switch {
 	case errors.Is(err, coordruntime.ErrLoading):
 		kind = group.ErrCoordinatorLoading
 	case errors.Is(err, coordruntime.ErrNotCoordinator), errors.Is(err, coordruntime.ErrClosed),
-		errors.Is(err, partition.ErrNotLeader), errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrFencedLeaderEpoch),
+		errors.Is(err, partition.ErrNotLeader), errors.Is(err, partition.ErrClosed),
+		errors.Is(err, partition.ErrFencedLeaderEpoch),
 		errors.Is(err, partition.ErrStorage), errors.Is(err, partition.ErrDiskFull):
 		kind = group.ErrNotCoordinator
-	case errors.Is(err, coordruntime.ErrBusy), errors.Is(err, partition.ErrNotEnoughReplicas), errors.Is(err, partition.ErrNotEnoughReplicasAfterAppend):
+	case errors.Is(err, coordruntime.ErrBusy), errors.Is(err, partition.ErrNotEnoughReplicas),
+		errors.Is(err, partition.ErrNotEnoughReplicasAfterAppend):
 		kind = group.ErrCoordinatorNotAvailable
 	default:
 		return err

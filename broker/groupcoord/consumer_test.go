@@ -46,21 +46,31 @@ func TestConsumersShareATopicThatGrows(t *testing.T) {
 		one := k.mustBeat("g", "one", 0, "t")
 		require.Equal(t, 4, count(one))
 		require.NoError(t, k.commit("g", "t", 5, group.JoinResponse{MemberID: "one", Generation: one.MemberEpoch}))
-		require.ErrorIs(t, k.commit("g", "t", 5, group.JoinResponse{MemberID: "one", Generation: 9}), group.ErrStaleMemberEpoch)
+		require.ErrorIs(t, k.commit("g", "t", 5, group.JoinResponse{MemberID: "one", Generation: 9}),
+			group.ErrStaleMemberEpoch)
 
 		<-time.After(2 * time.Second)
 		two := k.mustBeat("g", "two", 0, "t")
 		require.Zero(t, count(two), "the other has to give them up first")
 		one = k.mustBeat("g", "one", one.MemberEpoch)
 		require.Equal(t, 2, count(one))
-		owned := group.ConsumerHeartbeatRequest{MemberID: "one", MemberEpoch: one.MemberEpoch, RebalanceTimeout: -1, Owned: one.Assignment}
+		owned := group.ConsumerHeartbeatRequest{
+			MemberID:         "one",
+			MemberEpoch:      one.MemberEpoch,
+			RebalanceTimeout: -1,
+			Owned:            one.Assignment,
+		}
 		one, err := k.groups.ConsumerHeartbeat(t.Context(), "g", owned)
 		require.NoError(t, err)
 		two = k.mustBeat("g", "two", two.MemberEpoch)
 		require.Equal(t, 2, count(two))
 
 		// A member reads the offsets that it may, by its epoch.
-		fetch := group.OffsetFetchRequest{MemberID: "one", MemberEpoch: one.MemberEpoch, Partitions: []group.FetchPartition{{Topic: "t"}}}
+		fetch := group.OffsetFetchRequest{
+			MemberID:    "one",
+			MemberEpoch: one.MemberEpoch,
+			Partitions:  []group.FetchPartition{{Topic: "t"}},
+		}
 		res, err := k.groups.FetchOffsets(t.Context(), "g", fetch)
 		require.NoError(t, err)
 		require.Equal(t, cluster.Offset(5), res.Offsets[0].Offset)
@@ -112,7 +122,10 @@ func TestConfigsOfAGroupCountAtOnce(t *testing.T) {
 		set := func(changes ...command.ConfigChange) {
 			k.w.apply(command.GroupConfigsChanged{Group: "g", Changes: changes})
 		}
-		set(command.ConfigChange{Key: "consumer.heartbeat.interval.ms", Value: "7000"}, command.ConfigChange{Key: "consumer.session.timeout.ms", Value: "60000"})
+		set(command.ConfigChange{Key: "consumer.heartbeat.interval.ms", Value: "7000"}, command.ConfigChange{
+			Key:   "consumer.session.timeout.ms",
+			Value: "60000",
+		})
 		require.Equal(t, 7*time.Second, k.mustBeat("g", "m", m.MemberEpoch).HeartbeatInterval)
 		require.Equal(t, 5*time.Second, k.mustBeat("h", "m", 0, "t").HeartbeatInterval)
 		<-time.After(50 * time.Second)
@@ -136,7 +149,8 @@ func TestAGroupChangesItsProtocol(t *testing.T) {
 		require.ErrorIs(t, k.heartbeat("g", old), group.ErrRebalanceInProgress, "it is to join again")
 		again := k.join(t.Context(), "g", old.MemberID, "t").wait(t)
 		require.Equal(t, old.MemberID, again.MemberID)
-		require.NoError(t, k.commit("g", "t", 2, group.JoinResponse{MemberID: again.MemberID, Generation: again.Generation}))
+		require.NoError(t,
+			k.commit("g", "t", 2, group.JoinResponse{MemberID: again.MemberID, Generation: again.Generation}))
 		d, err := k.groups.DescribeConsumer(t.Context(), "g")
 		require.NoError(t, err)
 		require.Len(t, d.Members, 2)
@@ -161,7 +175,12 @@ func TestAGroupChangesItsProtocol(t *testing.T) {
 }
 
 func TestPoliciesOfMigration(t *testing.T) {
-	for policy, upgrades := range map[string]bool{"disabled": false, "downgrade": false, "upgrade": true, "bidirectional": true} {
+	for policy, upgrades := range map[string]bool{
+		"disabled":      false,
+		"downgrade":     false,
+		"upgrade":       true,
+		"bidirectional": true,
+	} {
 		bubble(t, func(t *testing.T, k *kit) {
 			k.w.topic("t", 2)
 			k.stable("g", "t")
@@ -182,12 +201,15 @@ func TestEmptyGroupsMakeRoomForTheOtherProtocol(t *testing.T) {
 		k.w.topic("t", 1)
 		j := k.stable("g", "t")
 		require.NoError(t, k.commit("g", "t", 3, j))
-		_, err := k.groups.Leave(t.Context(), "g", group.LeaveRequest{Members: []group.LeavingMember{{MemberID: j.MemberID}}})
+		_, err := k.groups.Leave(t.Context(), "g", group.LeaveRequest{
+			Members: []group.LeavingMember{{MemberID: j.MemberID}},
+		})
 		require.NoError(t, err)
 		k.mustBeat("g", "m", 0, "t")
 		require.Equal(t, group.Consumer, k.list()["g"].Type)
 		k.mustBeat("g", "m", group.LeaveEpoch)
-		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Consumer}, k.list()["g"])
+		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Consumer},
+			k.list()["g"])
 		require.ErrorIs(t, k.join(t.Context(), "g", "stranger", "t").err, group.ErrUnknownMember)
 		require.Empty(t, k.inMemory(), "a refused join keeps no empty group in memory")
 		k.stable("g", "t")
@@ -208,7 +230,8 @@ func TestAChangeOfProtocolThatTheLogRefuses(t *testing.T) {
 		_, err := k.beat("g", "new", 0, "t")
 		require.ErrorIs(t, err, group.ErrCoordinatorNotAvailable)
 		r.fail(nil)
-		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.Stable, Type: group.Classic}, k.list()["g"])
+		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.Stable, Type: group.Classic},
+			k.list()["g"])
 		require.NoError(t, k.heartbeat("g", old))
 
 		k.mustBeat("g", "new", 0, "t")
@@ -262,7 +285,11 @@ func TestACommitThatFitsNoBatch(t *testing.T) {
 		j := k.stable("g", "t")
 		req := group.CommitRequest{MemberID: j.MemberID, Generation: j.Generation, Retention: -1}
 		for p := range int32(400) {
-			req.Partitions = append(req.Partitions, group.CommitPartition{Topic: "t", Partition: p, Metadata: strings.Repeat("x", 4000)})
+			req.Partitions = append(req.Partitions, group.CommitPartition{
+				Topic:     "t",
+				Partition: p,
+				Metadata:  strings.Repeat("x", 4000),
+			})
 		}
 		_, err := k.groups.Commit(t.Context(), "g", req)
 		require.ErrorIs(t, err, group.ErrInvalidCommitOffsetSize)
@@ -285,7 +312,9 @@ func TestOffsetsForMetricsAreBounded(t *testing.T) {
 		list, more = k.groups.Offsets(t.Context(), 21)
 		require.False(t, more)
 		require.Len(t, list, 21)
-		require.True(t, slices.ContainsFunc(list, func(o GroupOffset) bool { return o.Group == "idle19" && o.Topic == "t" && o.Offset == 1 }))
+		require.True(t, slices.ContainsFunc(list, func(o GroupOffset) bool {
+			return o.Group == "idle19" && o.Topic == "t" && o.Offset == 1
+		}))
 	})
 }
 

@@ -28,10 +28,11 @@ type Stats struct {
 	Groups []GroupCount
 	// Offsets is how many committed offsets the last expiry sweep found.
 	Offsets int64
-	// Commits counts the offsets committed since startup. Expired counts the offsets dropped since startup because they expired
-	// or their topic was deleted.
+	// Commits counts the offsets committed since startup. Expired counts the offsets dropped since startup because they
+	// expired or their topic was deleted.
 	Commits, Expired int64
-	// Rebalances counts rebalances since startup by group type. With server-side assignment, it counts new target assignments.
+	// Rebalances counts rebalances since startup by group type. With server-side assignment, it counts new target
+	// assignments.
 	Rebalances map[group.Type]int64
 }
 
@@ -68,8 +69,8 @@ func (g *Groups) Stats() Stats {
 	return st
 }
 
-// updateGroupLabels moves a group in the metrics from its previous type and state to the current ones. Zero labels mean that
-// the group is not counted.
+// updateGroupLabels moves a group in the metrics from its previous type and state to the current ones. Zero labels mean
+// that the group is not counted.
 func (g *groupMetrics) updateGroupLabels(previous *metricLabels, current metricLabels) {
 	if *previous == current {
 		return

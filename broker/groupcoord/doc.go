@@ -18,9 +18,9 @@
 //
 // # Kinds of groups
 //
-// All kinds of groups share the code for offsets, deletion, expiry, listing, timers, loading and metrics, which uses only
-// groupKind and liveGroup. A group id that has only offsets behaves like an empty classic group. Protocol-specific requests,
-// and the migration between classic and consumer groups, require a concrete group type and refuse any other.
+// All kinds of groups share the code for offsets, deletion, expiry, listing, timers, loading and metrics, which uses
+// only groupKind and liveGroup. A group id that has only offsets behaves like an empty classic group. Protocol-specific
+// requests, and the migration between classic and consumer groups, require a concrete group type and refuse any other.
 //
 // To add a kind:
 //

@@ -71,8 +71,8 @@ func (s *shard) remove(e *groupEntry) {
 	s.g.counts.updateGroupLabels(&e.counted, metricLabels{})
 }
 
-// rescheduleOrEvictGroup evicts an idle group from memory, or else updates its timer and metrics. It is called after each
-// request or timer that the group handles. e may be nil.
+// rescheduleOrEvictGroup evicts an idle group from memory, or else updates its timer and metrics. It is called after
+// each request or timer that the group handles. e may be nil.
 func (s *shard) rescheduleOrEvictGroup(e *groupEntry) {
 	if e == nil || s.groups[e.id] != e {
 		return

@@ -45,7 +45,8 @@ func (g *groupBloomFilter) mayContain(id string) bool {
 // addGroupsToBloomFilter adds the groups of appended records to the Bloom filter.
 func (s *shard) addGroupsToBloomFilter(records []group.Record) {
 	for _, r := range records {
-		if r.Value == nil || group.IsOffsetKey(r.Key) || group.RecordType(binary.BigEndian.Uint16(r.Key)) == group.QueueRecord {
+		if r.Value == nil || group.IsOffsetKey(r.Key) ||
+			group.RecordType(binary.BigEndian.Uint16(r.Key)) == group.QueueRecord {
 			continue
 		}
 		k, err := group.ParseRecordKey(r.Key)

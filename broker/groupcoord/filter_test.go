@@ -53,7 +53,9 @@ func TestCommitsWithoutMembersReadNothing(t *testing.T) {
 		// A group that had members is known at once, after a restart and after a
 		// pass.
 		j := k.stable("had", "t")
-		_, err := k.groups.Leave(t.Context(), "had", group.LeaveRequest{Members: []group.LeavingMember{{MemberID: j.MemberID}}})
+		_, err := k.groups.Leave(t.Context(), "had", group.LeaveRequest{
+			Members: []group.LeavingMember{{MemberID: j.MemberID}},
+		})
 		require.NoError(t, err)
 		knows := func(when string) {
 			t.Helper()
@@ -95,17 +97,28 @@ func TestAGroupThatComesDuringAPassIsKnownAfterIt(t *testing.T) {
 		p := k.of("g").TopicPartition().Partition
 		shardOf := func(fn func(*shard)) {
 			done := make(chan struct{})
-			require.NoError(t, k.runtime.Do(p, func(_ time.Time, m coordruntime.Machine, _ *coordruntime.Tx) { fn(m.(*shard)); close(done) }))
+			require.NoError(t, k.runtime.Do(p, func(_ time.Time, m coordruntime.Machine, _ *coordruntime.Tx) {
+				fn(m.(*shard))
+				close(done)
+			}))
 			<-done
 		}
 		shardOf(func(s *shard) {
 			before = s
-			s.sweep = sweep{running: true, phase: len(groupKinds), began: k.groups.cfg.Now(), cursor: []byte{byte(groupKinds[len(groupKinds)-1].view)}, next: k.groups.cfg.Now().Add(time.Minute)}
+			s.sweep = sweep{
+				running: true,
+				phase:   len(groupKinds),
+				began:   k.groups.cfg.Now(),
+				cursor:  []byte{byte(groupKinds[len(groupKinds)-1].view)},
+				next:    k.groups.cfg.Now().Add(time.Minute),
+			}
 			s.sweep.tally.empty = map[group.Type]int64{}
 		})
 		j := k.stable("g", "t")
 		require.NoError(t, k.commit("g", "t", 1, j)) // or the next pass deletes it
-		_, err := k.groups.Leave(t.Context(), "g", group.LeaveRequest{Members: []group.LeavingMember{{MemberID: j.MemberID}}})
+		_, err := k.groups.Leave(t.Context(), "g", group.LeaveRequest{
+			Members: []group.LeavingMember{{MemberID: j.MemberID}},
+		})
 		require.NoError(t, err)
 		<-time.After(2 * time.Minute)
 		shardOf(func(s *shard) {

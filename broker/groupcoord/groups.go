@@ -27,8 +27,9 @@ func (Schema) AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 	return group.AppendViewKey(dst, recordKey)
 }
 
-// SetBytes implements coordruntime.Schema. It returns the length of the prefix that viewKey shares with the other keys of its
-// set, or 0 if it is in no set. A group's offsets form one set, and the other records of a multi-record group form another.
+// SetBytes implements coordruntime.Schema. It returns the length of the prefix that viewKey shares with the other keys
+// of its set, or 0 if it is in no set. A group's offsets form one set, and the other records of a multi-record group
+// form another.
 func (Schema) SetBytes(viewKey []byte) int {
 	isSet := func(k groupKind) bool { return k.multiRecord && viewKey[0] == byte(k.view) }
 	if len(viewKey) == 0 || (viewKey[0] != byte(group.OffsetKind) && !slices.ContainsFunc(groupKinds, isSet)) {
@@ -65,8 +66,8 @@ type Groups struct {
 
 	drops struct {
 		sync.Mutex
-		// names lists the last rememberedDeletedTopicsMax deleted topics, oldest first. Offsets of topics deleted earlier are left to a
-		// full expiry sweep.
+		// names lists the last rememberedDeletedTopicsMax deleted topics, oldest first. Offsets of topics deleted earlier
+		// are left to a full expiry sweep.
 		names []deletedTopic
 	}
 	topicDeletions atomic.Int64 // counts the metadata changes that deleted topics
@@ -80,7 +81,14 @@ func New(cfg Config) *Groups {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	g := &Groups{cfg: cfg, counts: groupMetrics{members: map[metricLabels]int64{}, rebalances: map[group.Type]int64{}, tallies: map[*shard]sweepCounts{}}}
+	g := &Groups{
+		cfg: cfg,
+		counts: groupMetrics{
+			members:    map[metricLabels]int64{},
+			rebalances: map[group.Type]int64{},
+			tallies:    map[*shard]sweepCounts{},
+		},
+	}
 	g.newQueues = make(chan int32, 4096)
 	g.offsets = group.OffsetConfig{MetadataMax: int(cfg.Groups.OffsetMetadataMax), Retention: cfg.Groups.OffsetsRetention}
 	g.classic = classic.Config{
@@ -105,8 +113,8 @@ func (g *Groups) Start(r Runtime) {
 	g.cancel = g.cfg.Watch.Subscribe(g.applyImage)
 }
 
-// Close unsubscribes from metadata changes. It does not close the runtime; waiting requests are answered when the runtime's
-// owner closes it.
+// Close unsubscribes from metadata changes. It does not close the runtime; waiting requests are answered when the
+// runtime's owner closes it.
 func (g *Groups) Close() error {
 	if g.cancel != nil {
 		g.cancel()

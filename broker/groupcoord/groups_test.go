@@ -28,14 +28,16 @@ func TestAMemberJoinsCommitsAndIsMissed(t *testing.T) {
 		require.NoError(t, k.commit("g", "t", 5, j))
 		require.Equal(t, cluster.Offset(5), k.committed("g", "t"))
 		require.Equal(t, group.Stable, k.list()["g"].State)
-		require.ErrorIs(t, k.commit("g", "t", 6, group.JoinResponse{MemberID: j.MemberID, Generation: 7}), group.ErrIllegalGeneration)
+		require.ErrorIs(t, k.commit("g", "t", 6, group.JoinResponse{MemberID: j.MemberID, Generation: 7}),
+			group.ErrIllegalGeneration)
 		require.ErrorIs(t, k.heartbeat("g", group.JoinResponse{MemberID: "nobody", Generation: 1}), group.ErrUnknownMember)
 
 		<-time.After(9 * time.Second)
 		require.NoError(t, k.heartbeat("g", j))
 		<-time.After(11 * time.Second)
 		require.ErrorIs(t, k.heartbeat("g", j), group.ErrUnknownMember, "its session has ended")
-		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Classic}, k.list()["g"])
+		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Classic},
+			k.list()["g"])
 		require.Empty(t, k.inMemory(), "the view has all there is of it")
 		require.Equal(t, cluster.Offset(5), k.committed("g", "t"))
 	})
@@ -114,7 +116,9 @@ func TestTheLeadershipEndsInEveryState(t *testing.T) {
 		r.hold()
 		committing := start(func() (struct{}, error) { return struct{}{}, k.commit("g", "t", 1, j) })
 		leaving := start(func() (group.LeaveResponse, error) {
-			return k.groups.Leave(t.Context(), "g", group.LeaveRequest{Members: []group.LeavingMember{{MemberID: j.MemberID}}})
+			return k.groups.Leave(t.Context(), "g", group.LeaveRequest{
+				Members: []group.LeavingMember{{MemberID: j.MemberID}},
+			})
 		})
 		require.True(t, committing.pending())
 		require.True(t, leaving.pending())
@@ -206,7 +210,8 @@ func TestOffsetsOfGroupsWithoutMembers(t *testing.T) {
 			require.NoError(t, k.commit(g, "t", 4, group.JoinResponse{}))
 			require.Equal(t, cluster.Offset(4), k.committed(g, "t"))
 		}
-		require.ErrorIs(t, k.commit("new", "t", 4, group.JoinResponse{MemberID: "m", Generation: 1}), group.ErrGroupIDNotFound)
+		require.ErrorIs(t, k.commit("new", "t", 4, group.JoinResponse{MemberID: "m", Generation: 1}),
+			group.ErrGroupIDNotFound)
 		require.Empty(t, k.inMemory())
 
 		res, err := k.groups.FetchOffsets(ctx, "g", group.OffsetFetchRequest{MemberEpoch: -1, All: true})
@@ -217,19 +222,31 @@ func TestOffsetsOfGroupsWithoutMembers(t *testing.T) {
 			LeaderEpoch:   3,
 			Metadata:      "meta",
 		}}, res.Offsets)
-		res, err = k.groups.FetchOffsets(ctx, "nobody", group.OffsetFetchRequest{MemberEpoch: -1, Partitions: []group.FetchPartition{{Topic: "t", Partition: 2}}})
+		res, err = k.groups.FetchOffsets(ctx, "nobody", group.OffsetFetchRequest{
+			MemberEpoch: -1,
+			Partitions:  []group.FetchPartition{{Topic: "t", Partition: 2}},
+		})
 		require.NoError(t, err)
-		require.Equal(t, []group.FetchedOffset{group.NothingCommitted(group.PartitionName{Topic: "t", Partition: 2}, nil)}, res.Offsets)
+		require.Equal(t, []group.FetchedOffset{group.NothingCommitted(group.PartitionName{Topic: "t", Partition: 2}, nil)},
+			res.Offsets)
 
 		big := group.CommitRequest{Generation: -1, Retention: -1}
 		for p := range int32(3) {
-			big.Partitions = append(big.Partitions, group.CommitPartition{Topic: "t", TopicID: id, Partition: p, Offset: 9, Metadata: strings.Repeat("x", int(4095+p))})
+			big.Partitions = append(big.Partitions, group.CommitPartition{
+				Topic:     "t",
+				TopicID:   id,
+				Partition: p,
+				Offset:    9,
+				Metadata:  strings.Repeat("x", int(4095+p)),
+			})
 		}
 		done, err := k.groups.Commit(ctx, "g", big)
 		require.NoError(t, err)
 		require.Equal(t, []error{nil, nil, group.ErrOffsetMetadataTooLarge}, done.Partitions)
 
-		gone, err := k.groups.DeleteOffsets(ctx, "g", group.OffsetDeleteRequest{Partitions: []group.PartitionName{{Topic: "t"}, {Topic: "t", Partition: 2}}})
+		gone, err := k.groups.DeleteOffsets(ctx, "g", group.OffsetDeleteRequest{
+			Partitions: []group.PartitionName{{Topic: "t"}, {Topic: "t", Partition: 2}},
+		})
 		require.NoError(t, err)
 		require.Equal(t, []error{nil, nil}, gone.Partitions)
 		require.Equal(t, cluster.NoOffset, k.committed("g", "t"))
@@ -248,7 +265,9 @@ func TestDeletedGroupsStayGone(t *testing.T) {
 		require.NoError(t, k.commit("g", "t", 1, j))
 		require.NoError(t, k.commit("g", "u", 1, j))
 		require.ErrorIs(t, k.groups.Delete(ctx, "g"), group.ErrNonEmptyGroup)
-		res, err := k.groups.DeleteOffsets(ctx, "g", group.OffsetDeleteRequest{Partitions: []group.PartitionName{{Topic: "t"}, {Topic: "u"}}})
+		res, err := k.groups.DeleteOffsets(ctx, "g", group.OffsetDeleteRequest{
+			Partitions: []group.PartitionName{{Topic: "t"}, {Topic: "u"}},
+		})
 		require.NoError(t, err)
 		require.ErrorIs(t, res.Partitions[0], group.ErrSubscribedToTopic)
 		require.NoError(t, res.Partitions[1])
@@ -280,7 +299,11 @@ func TestOffsetsOfALongNameGo(t *testing.T) {
 		deleted, expires := strings.Repeat("d", recordStringBytesMax), strings.Repeat("e", recordStringBytesMax)
 		for _, id := range []string{deleted, expires} {
 			for p := range int32(offsetTombstonesPerBatchMax / 4) {
-				_, err := k.groups.Commit(t.Context(), id, group.CommitRequest{Generation: -1, Retention: -1, Partitions: []group.CommitPartition{{Topic: "t", Partition: p}}})
+				_, err := k.groups.Commit(t.Context(), id, group.CommitRequest{
+					Generation: -1,
+					Retention:  -1,
+					Partitions: []group.CommitPartition{{Topic: "t", Partition: p}},
+				})
 				require.NoError(t, err)
 			}
 		}
@@ -365,7 +388,10 @@ func TestOffsetsOfDeletedTopicsGo(t *testing.T) {
 		<-time.After(time.Second)
 		require.NoError(t, k.heartbeat("g", j), "the group goes on")
 		for _, g := range []string{"g", "h"} {
-			res, err := k.groups.FetchOffsets(t.Context(), g, group.OffsetFetchRequest{MemberEpoch: -1, Partitions: []group.FetchPartition{{Topic: "t"}, {Topic: "u"}}})
+			res, err := k.groups.FetchOffsets(t.Context(), g, group.OffsetFetchRequest{
+				MemberEpoch: -1,
+				Partitions:  []group.FetchPartition{{Topic: "t"}, {Topic: "u"}},
+			})
 			require.NoError(t, err)
 			require.Equal(t, cluster.NoOffset, res.Offsets[0].Offset, "it is dropped: no topic id was asked for")
 			require.Equal(t, cluster.Offset(1), res.Offsets[1].Offset)
@@ -377,7 +403,9 @@ func TestAnEmptyGroupStaysUntilTheRetentionCheck(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
 		k.w.topic("t", 1)
 		j := k.stable("g", "t")
-		_, err := k.groups.Leave(t.Context(), "g", group.LeaveRequest{Members: []group.LeavingMember{{MemberID: j.MemberID}}})
+		_, err := k.groups.Leave(t.Context(), "g", group.LeaveRequest{
+			Members: []group.LeavingMember{{MemberID: j.MemberID}},
+		})
 		require.NoError(t, err)
 		for range 3 {
 			require.Contains(t, k.list(), "g")
@@ -400,9 +428,19 @@ func TestTextsThatNoRecordHoldsAreRefused(t *testing.T) {
 		_, err = k.groups.ConsumerHeartbeat(ctx, "g", group.ConsumerHeartbeatRequest{SubscribedTopics: []string{long}})
 		require.ErrorIs(t, err, group.ErrInvalidRequest)
 		many := slices.Repeat([]string{"a"}, subscriptionBytesMax/2+1)
-		_, err = k.groups.ConsumerHeartbeat(ctx, "g", group.ConsumerHeartbeatRequest{MemberID: "m", RebalanceTimeout: 1, Owned: []group.TopicPartitions{}, SubscribedTopics: many})
+		_, err = k.groups.ConsumerHeartbeat(ctx, "g", group.ConsumerHeartbeatRequest{
+			MemberID:         "m",
+			RebalanceTimeout: 1,
+			Owned:            []group.TopicPartitions{},
+			SubscribedTopics: many,
+		})
 		require.ErrorIs(t, err, group.ErrInvalidRequest)
-		_, err = k.groups.ConsumerHeartbeat(ctx, "g", group.ConsumerHeartbeatRequest{MemberID: "m", RebalanceTimeout: 1, Owned: []group.TopicPartitions{}, SubscribedTopics: many[1:]})
+		_, err = k.groups.ConsumerHeartbeat(ctx, "g", group.ConsumerHeartbeatRequest{
+			MemberID:         "m",
+			RebalanceTimeout: 1,
+			Owned:            []group.TopicPartitions{},
+			SubscribedTopics: many[1:],
+		})
 		require.NoError(t, err)
 		_, err = k.groups.ConsumerHeartbeat(ctx, "", group.ConsumerHeartbeatRequest{})
 		require.ErrorIs(t, err, group.ErrInvalidRequest)

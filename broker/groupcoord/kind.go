@@ -12,8 +12,8 @@ import (
 // groupKinds lists all kinds of groups. If a log has records of several kinds for one group id, the first listed wins.
 var groupKinds = []groupKind{consumerKind, shareKind, streamsKind, classicKind}
 
-// groupKind describes how one type of group (classic, consumer, share or Streams) is stored and loaded. The shared code for
-// offsets, deletion, expiry, listing, timers and metrics depends only on groupKind and liveGroup.
+// groupKind describes how one type of group (classic, consumer, share or Streams) is stored and loaded. The shared code
+// for offsets, deletion, expiry, listing, timers and metrics depends only on groupKind and liveGroup.
 type groupKind struct {
 	typ  group.Type
 	view group.ViewKind
@@ -24,18 +24,19 @@ type groupKind struct {
 	// load rebuilds a group from its records. It may keep their bytes, but not the slice.
 	load func(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error)
 
-	// multiRecord is true if a group is stored in several records; see Schema.SetBytes. The fields below are set only then.
+	// multiRecord is true if a group is stored in several records; see Schema.SetBytes. The fields below are set only
+	// then.
 	multiRecord  bool
 	protocolType string
 	// target is the type of the target assignment metadata record, which is written once per rebalance.
 	target group.RecordType
-	// checkFetch returns an error unless the member may fetch its group's offsets. If it is nil, every member may. It runs on
-	// the caller's goroutine, so it must read group state only through r.
+	// checkFetch returns an error unless the member may fetch its group's offsets. If it is nil, every member may. It
+	// runs on the caller's goroutine, so it must read group state only through r.
 	checkFetch func(k groupKind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error
 }
 
-// liveGroup is the interface common to all in-memory groups. Handlers of protocol-specific requests type-assert it to the
-// concrete group type.
+// liveGroup is the interface common to all in-memory groups. Handlers of protocol-specific requests type-assert it to
+// the concrete group type.
 type liveGroup interface {
 	group.OffsetRules
 	Listing() group.Listing

@@ -38,7 +38,12 @@ func listClassic(r coordruntime.Reader) iter.Seq2[group.Listing, error] {
 			if kerr != nil || merr != nil {
 				continue // a request for the group reports the error
 			}
-			if !yield(group.Listing{GroupID: k.Group, ProtocolType: m.ProtocolType, State: group.Empty, Type: group.Classic}, nil) {
+			if !yield(group.Listing{
+				GroupID:      k.Group,
+				ProtocolType: m.ProtocolType,
+				State:        group.Empty,
+				Type:         group.Classic,
+			}, nil) {
 				return
 			}
 		}
@@ -48,8 +53,8 @@ func listClassic(r coordruntime.Reader) iter.Seq2[group.Listing, error] {
 // classicGroup adapts a classic.Group to the liveGroup interface.
 type classicGroup struct{ *classic.Group }
 
-// newSimpleGroup returns an empty classic group without a metadata record. It supplies the offset rules for a group id that has
-// only offsets, and becomes a full classic group on the first join.
+// newSimpleGroup returns an empty classic group without a metadata record. It supplies the offset rules for a group id
+// that has only offsets, and becomes a full classic group on the first join.
 func (g *Groups) newSimpleGroup(now time.Time, id string) classicGroup {
 	return classicGroup{classic.New(g.classic, id, now)}
 }

@@ -30,8 +30,14 @@ func loadConsumer(g *Groups, now time.Time, id string, records []group.Record) (
 	return &consumerGroup{c, g}, nil
 }
 
-func checkConsumerOffsetFetch(k groupKind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
-	if current, ok, err := r.Get(group.RecordKey{Type: group.ConsumerCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey()); err != nil {
+func checkConsumerOffsetFetch(
+	k groupKind, g *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest,
+) error {
+	if current, ok, err := r.Get(group.RecordKey{
+		Type:   group.ConsumerCurrentAssignmentRecord,
+		Group:  id,
+		Member: req.MemberID,
+	}.ViewKey()); err != nil {
 		return err
 	} else if ok {
 		if epoch, err := consumer.MemberEpoch(current.Value); err == nil && epoch == req.MemberEpoch {
@@ -50,7 +56,8 @@ func checkConsumerOffsetFetch(k groupKind, g *Groups, r coordruntime.Reader, id 
 	return c.CheckFetch(req.MemberID, req.MemberEpoch)
 }
 
-// consumerGroup adapts a consumer.Group to the liveGroup interface. It passes the current settings and topics to each call.
+// consumerGroup adapts a consumer.Group to the liveGroup interface. It passes the current settings and topics to each
+// call.
 type consumerGroup struct {
 	*consumer.Group
 	groups *Groups

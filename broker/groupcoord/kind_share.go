@@ -15,7 +15,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// shareKind describes how share groups (KIP-932) are stored and loaded. queues.go handles their per-partition delivery state.
+// shareKind describes how share groups (KIP-932) are stored and loaded. queues.go handles their per-partition delivery
+// state.
 var shareKind = groupKind{
 	typ:          group.Share,
 	view:         group.ShareKind,
@@ -39,8 +40,8 @@ func loadShare(g *Groups, now time.Time, id string, records []group.Record) (liv
 type shareGroup struct {
 	*share.Group
 	groups *Groups
-	// queued caches, per topic, how many partitions are known to have stored delivery state. While the group has members, only
-	// sweepSharePartitionStates deletes that state, and it also clears the entry here.
+	// queued caches, per topic, how many partitions are known to have stored delivery state. While the group has members,
+	// only sweepSharePartitionStates deletes that state, and it also clears the entry here.
 	queued map[cluster.TopicID]int
 }
 
@@ -77,7 +78,11 @@ func (g *Groups) shareEnv(groupID string) share.Env {
 	}}
 }
 
-var offsetResets = map[string]group.OffsetReset{"latest": group.ResetLatest, "earliest": group.ResetEarliest, "by_duration": group.ResetByDuration}
+var offsetResets = map[string]group.OffsetReset{
+	"latest":      group.ResetLatest,
+	"earliest":    group.ResetEarliest,
+	"by_duration": group.ResetByDuration,
+}
 
 // ShareSettings returns the present settings of a share group. It works on any broker.
 func (g *Groups) ShareSettings(groupID string) group.ShareSettings {
@@ -99,8 +104,8 @@ func (g *Groups) ShareSettings(groupID string) group.ShareSettings {
 	}
 }
 
-// findShareGroup returns a share group, or ErrGroupIDNotFound. If the id is unused and create is set, it returns a new group
-// that is not stored yet. The caller must pass e to shard.apply or shard.refuse.
+// findShareGroup returns a share group, or ErrGroupIDNotFound. If the id is unused and create is set, it returns a new
+// group that is not stored yet. The caller must pass e to shard.apply or shard.refuse.
 func (s *shard) findShareGroup(now time.Time, id string, create bool) (e *groupEntry, c *shareGroup, err error) {
 	if e, err = s.findOrLoadGroup(now, id); err != nil {
 		return nil, nil, err
@@ -120,19 +125,22 @@ func (s *shard) findShareGroup(now time.Time, id string, create bool) (e *groupE
 	return s.insert(id, c), c, nil
 }
 
-// ShareHeartbeat implements broker/api's ShareGroups. It returns only after delivery state is stored for all partitions of the
-// member's topics, which may take several record batches.
-func (g *Groups) ShareHeartbeat(ctx context.Context, groupID string, req share.HeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
+// ShareHeartbeat implements broker/api's ShareGroups. It returns only after delivery state is stored for all partitions
+// of the member's topics, which may take several record batches.
+func (g *Groups) ShareHeartbeat(
+	ctx context.Context, groupID string, req share.HeartbeatRequest,
+) (group.ConsumerHeartbeatResponse, error) {
 	if err := checkShareHeartbeat(groupID, req); err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
 	var resp *group.ConsumerHeartbeatResponse
 	for more := true; more; {
 		first := resp == nil
-		r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-			req.Token = token
-			more = s.shareHeartbeat(now, tx, groupID, req, first)
-		})
+		r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
+			func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+				req.Token = token
+				more = s.shareHeartbeat(now, tx, groupID, req, first)
+			})
 		if err != nil {
 			return group.ConsumerHeartbeatResponse{}, err
 		}
@@ -147,13 +155,20 @@ func checkShareHeartbeat(groupID string, req share.HeartbeatRequest) error {
 	if strings.TrimSpace(groupID) == "" {
 		return fmt.Errorf("%w: a group id is missing", group.ErrInvalidRequest)
 	}
-	texts := heartbeatStrings(group.ConsumerHeartbeatRequest{MemberID: req.MemberID, RackID: req.RackID, SubscribedTopics: req.SubscribedTopics})
-	return cmp.Or(req.Check(), checkGroupID(groupID), checkSubscription(req.SubscribedTopics), checkStringLengths(texts...))
+	texts := heartbeatStrings(group.ConsumerHeartbeatRequest{
+		MemberID:         req.MemberID,
+		RackID:           req.RackID,
+		SubscribedTopics: req.SubscribedTopics,
+	})
+	return cmp.Or(req.Check(), checkGroupID(groupID), checkSubscription(req.SubscribedTopics),
+		checkStringLengths(texts...))
 }
 
-// shareHeartbeat creates one batch of the missing delivery state for the member's partitions, and reports whether more remains.
-// If firstBatch is set, it handles the heartbeat itself beforehand.
-func (s *shard) shareHeartbeat(now time.Time, tx *coordruntime.Tx, id string, req share.HeartbeatRequest, firstBatch bool) (more bool) {
+// shareHeartbeat creates one batch of the missing delivery state for the member's partitions, and reports whether more
+// remains. If firstBatch is set, it handles the heartbeat itself beforehand.
+func (s *shard) shareHeartbeat(
+	now time.Time, tx *coordruntime.Tx, id string, req share.HeartbeatRequest, firstBatch bool,
+) (more bool) {
 	e, c, err := s.findShareGroup(now, id, firstBatch && req.MemberEpoch == group.JoinEpoch)
 	if err != nil {
 		s.refuse(tx, e, req.Token, err)
@@ -169,7 +184,8 @@ func (s *shard) shareHeartbeat(now time.Time, tx *coordruntime.Tx, id string, re
 	}
 	if fx.Replies[0].Err == nil {
 		// This image is at least as new as the one that the assignment used, so it contains every assigned partition.
-		more, fx.Replies[0].Err = s.createSharePartitionStates(now, s.g.topics.get().img, c, c.Subscription(req.MemberID), &fx)
+		more, fx.Replies[0].Err = s.createSharePartitionStates(now, s.g.topics.get().img, c,
+			c.Subscription(req.MemberID), &fx)
 	}
 	s.apply(tx, e, fx)
 	return more
@@ -178,11 +194,14 @@ func (s *shard) shareHeartbeat(now time.Time, tx *coordruntime.Tx, id string, re
 // warnOfClampedSettings logs a group's stored settings that are outside the broker's current bounds.
 func (g *Groups) warnOfClampedSettings(id string) {
 	if err := config.ValidateGroup(g.cfg.Watch.Image().GroupConfig(id), g.cfg.Groups); err != nil {
-		g.cfg.Logger.Warn("a setting of a group is not valid; the nearest bound or the default applies", "group", id, "error", err)
+		g.cfg.Logger.Warn("a setting of a group is not valid; the nearest bound or the default applies",
+			"group", id, "error", err)
 	}
 }
 
 // DescribeShare implements broker/api's ShareGroups.
 func (g *Groups) DescribeShare(ctx context.Context, groupID string) (share.Description, error) {
-	return describeGroupOfType(ctx, g, groupID, group.Share, func(c *shareGroup) share.Description { return c.Describe(g.topics.get()) })
+	return describeGroupOfType(ctx, g, groupID, group.Share, func(c *shareGroup) share.Description {
+		return c.Describe(g.topics.get())
+	})
 }

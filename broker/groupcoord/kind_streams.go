@@ -34,8 +34,14 @@ func loadStreams(g *Groups, now time.Time, id string, records []group.Record) (l
 	return &streamsGroup{s, g}, nil
 }
 
-func checkStreamsOffsetFetch(_ groupKind, _ *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest) error {
-	current, ok, err := r.Get(group.RecordKey{Type: group.StreamsCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey())
+func checkStreamsOffsetFetch(
+	_ groupKind, _ *Groups, r coordruntime.Reader, id string, req group.OffsetFetchRequest,
+) error {
+	current, ok, err := r.Get(group.RecordKey{
+		Type:   group.StreamsCurrentAssignmentRecord,
+		Group:  id,
+		Member: req.MemberID,
+	}.ViewKey())
 	if err != nil {
 		return err
 	} else if !ok {
@@ -72,7 +78,10 @@ func (s *streamsGroup) Delete(time.Time) (group.Effects, error) { return s.Group
 func (g *Groups) streamsEnv(id string) streams.Env {
 	topics, broker := g.topics.get(), g.cfg.Groups.Streams
 	img := topics.img
-	own := broker.Effective(img.GroupConfig(id), config.Layers{Broker: img.BrokerConfig(g.cfg.Node), Cluster: img.BrokerConfig(cluster.NoBroker)})
+	own := broker.Effective(img.GroupConfig(id), config.Layers{
+		Broker:  img.BrokerConfig(g.cfg.Node),
+		Cluster: img.BrokerConfig(cluster.NoBroker),
+	})
 	return streams.Env{Topics: topics, Config: streams.Config{
 		MaxSize:               int(broker.MaxSize),
 		SessionTimeout:        own.SessionTimeout,
@@ -98,28 +107,31 @@ func (g *Groups) StreamsHeartbeat(ctx context.Context, groupID string, req strea
 		return streams.Response{}, err
 	}
 	var resp streams.Response
-	_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		e, err := s.findOrLoadGroup(now, groupID)
-		var fx group.Effects
-		if err == nil {
-			e, resp, fx, err = s.streamsHeartbeat(now, groupID, e, req)
-		}
-		if err != nil {
-			s.refuse(tx, e, token, err)
-			return
-		}
-		fx.Replies = append(fx.Replies, group.Reply{Token: token})
-		s.apply(tx, e, fx)
-	})
+	_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			e, err := s.findOrLoadGroup(now, groupID)
+			var fx group.Effects
+			if err == nil {
+				e, resp, fx, err = s.streamsHeartbeat(now, groupID, e, req)
+			}
+			if err != nil {
+				s.refuse(tx, e, token, err)
+				return
+			}
+			fx.Replies = append(fx.Replies, group.Reply{Token: token})
+			s.apply(tx, e, fx)
+		})
 	if err != nil {
 		return streams.Response{}, err
 	}
 	return resp, nil
 }
 
-// streamsHeartbeat handles a heartbeat and returns the group's entry. old is the existing entry, or nil. The first join creates
-// the Streams group; an empty classic group with the same id is replaced, and its offsets are kept.
-func (s *shard) streamsHeartbeat(now time.Time, id string, old *groupEntry, req streams.Request) (e *groupEntry, resp streams.Response, fx group.Effects, err error) {
+// streamsHeartbeat handles a heartbeat and returns the group's entry. old is the existing entry, or nil. The first join
+// creates the Streams group; an empty classic group with the same id is replaced, and its offsets are kept.
+func (s *shard) streamsHeartbeat(
+	now time.Time, id string, old *groupEntry, req streams.Request,
+) (e *groupEntry, resp streams.Response, fx group.Effects, err error) {
 	g, exists := groupAs[*streamsGroup](old)
 	_, isClassic := groupAs[classicGroup](old)
 	switch joins := req.MemberEpoch == group.JoinEpoch; {
@@ -129,7 +141,10 @@ func (s *shard) streamsHeartbeat(now time.Time, id string, old *groupEntry, req 
 	case old == nil, joins && isClassic && old.group.CheckDelete() == nil:
 		g = &streamsGroup{streams.New(id), s.g}
 	default:
-		return old, resp, fx, fmt.Errorf("%w To switch an application from group.protocol=classic, stop all its instances first and wait until its group is Empty", wrongGroupTypeError(id, group.Streams))
+		return old, resp, fx, fmt.Errorf(
+			"%w To switch an application from group.protocol=classic, stop all its instances first and wait until its group is Empty",
+			wrongGroupTypeError(id, group.Streams),
+		)
 	}
 	if g.Empty() && req.MemberEpoch == group.JoinEpoch {
 		s.g.warnOfClampedSettings(id)
@@ -150,5 +165,7 @@ func (s *shard) streamsHeartbeat(now time.Time, id string, old *groupEntry, req 
 
 // DescribeStreams implements broker/api's GroupAdmin.
 func (g *Groups) DescribeStreams(ctx context.Context, groupID string) (streams.Description, error) {
-	return describeGroupOfType(ctx, g, groupID, group.Streams, func(c *streamsGroup) streams.Description { return c.Describe(g.topics.get()) })
+	return describeGroupOfType(ctx, g, groupID, group.Streams, func(c *streamsGroup) streams.Description {
+		return c.Describe(g.topics.get())
+	})
 }

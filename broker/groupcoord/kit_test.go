@@ -221,7 +221,12 @@ func (k *kit) open() {
 	k.views, err = coordruntime.OpenViews(coordruntime.ViewsConfig{FS: k.fs, Dir: "/m/views"})
 	require.NoError(k.t, err)
 	k.groups = New(Config{Watch: k.w, Verifier: k, Groups: k.cfg})
-	k.runtime = coordruntime.New(coordruntime.Config{Topic: Topic, Views: k.views, Schema: Schema{}, NewMachine: k.groups.NewMachine})
+	k.runtime = coordruntime.New(coordruntime.Config{
+		Topic:      Topic,
+		Views:      k.views,
+		Schema:     Schema{},
+		NewMachine: k.groups.NewMachine,
+	})
 	k.groups.Start(k.runtime)
 	topic, _ := k.w.Image().Topic(Topic)
 	k.replicas = nil
@@ -231,9 +236,22 @@ func (k *kit) open() {
 		settings := config.EffectiveTopic(config.Layers{Topic: map[string]string{"cleanup.policy": "compact"}})
 		dir := fmt.Sprintf("/logs/%s-%d", Topic, i)
 		require.NoError(k.t, disk.EnsureDir(k.fs, dir))
-		log, err := locallog.Open(locallog.Config{FS: k.fs, Dir: dir, Partition: tp.String(), Settings: partition.LogSettings(settings), LogStart: cluster.NoOffset})
+		log, err := locallog.Open(locallog.Config{
+			FS:        k.fs,
+			Dir:       dir,
+			Partition: tp.String(),
+			Settings:  partition.LogSettings(settings),
+			LogStart:  cluster.NoOffset,
+		})
 		require.NoError(k.t, err)
-		p := partition.New(partition.Config{TopicPartition: tp, Topic: Topic, Self: self, Settings: settings, Log: log, HighWatermark: cluster.NoOffset})
+		p := partition.New(partition.Config{
+			TopicPartition: tp,
+			Topic:          Topic,
+			Self:           self,
+			Settings:       settings,
+			Log:            log,
+			HighWatermark:  cluster.NoOffset,
+		})
 		r := &replica{Partition: p, waiters: map[*partition.Waiter]bool{}}
 		k.replicas = append(k.replicas, r)
 		k.lead(r, k.epoch)
@@ -305,13 +323,14 @@ func (k *kit) inMemory() []string {
 	var ids []string
 	for _, r := range k.replicas {
 		done := make(chan struct{})
-		require.NoError(k.t, k.runtime.Do(r.TopicPartition().Partition, func(_ time.Time, m coordruntime.Machine, _ *coordruntime.Tx) {
-			for id := range m.(*shard).groups {
-				ids = append(ids, id)
-			}
-			require.Empty(k.t, m.(*shard).waiting)
-			close(done)
-		}))
+		require.NoError(k.t,
+			k.runtime.Do(r.TopicPartition().Partition, func(_ time.Time, m coordruntime.Machine, _ *coordruntime.Tx) {
+				for id := range m.(*shard).groups {
+					ids = append(ids, id)
+				}
+				require.Empty(k.t, m.(*shard).waiting)
+				close(done)
+			}))
 		<-done
 	}
 	return ids
@@ -397,7 +416,10 @@ func (k *kit) stable(groupID, topic string) group.JoinResponse {
 }
 
 func (k *kit) heartbeat(groupID string, j group.JoinResponse) error {
-	return k.groups.Heartbeat(k.t.Context(), groupID, group.HeartbeatRequest{MemberID: j.MemberID, Generation: j.Generation})
+	return k.groups.Heartbeat(k.t.Context(), groupID, group.HeartbeatRequest{
+		MemberID:   j.MemberID,
+		Generation: j.Generation,
+	})
 }
 
 // commit commits an offset of a topic's first partition; without a member where
@@ -424,7 +446,10 @@ func (k *kit) committed(groupID, topic string) cluster.Offset {
 	if t, ok := k.w.Image().Topic(topic); ok {
 		p.TopicID = t.ID
 	}
-	res, err := k.groups.FetchOffsets(k.t.Context(), groupID, group.OffsetFetchRequest{MemberEpoch: -1, Partitions: []group.FetchPartition{p}})
+	res, err := k.groups.FetchOffsets(k.t.Context(), groupID, group.OffsetFetchRequest{
+		MemberEpoch: -1,
+		Partitions:  []group.FetchPartition{p},
+	})
 	require.NoError(k.t, err)
 	require.Len(k.t, res.Offsets, 1)
 	require.NoError(k.t, res.Offsets[0].Err)

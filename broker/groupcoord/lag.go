@@ -20,8 +20,9 @@ type GroupOffset struct {
 	Queue        *group.StoredQueue // nil unless it is a share group
 }
 
-// Offsets returns up to limit committed offsets of the groups that this broker coordinates, starting with groups that have
-// members. truncated reports that the list may be incomplete. If ctx ends, Offsets returns the offsets found so far.
+// Offsets returns up to limit committed offsets of the groups that this broker coordinates, starting with groups that
+// have members. truncated reports that the list may be incomplete. If ctx ends, Offsets returns the offsets found so
+// far.
 func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset, truncated bool) {
 	loaded, _ := g.runtime.LedPartitions()
 	slices.Sort(loaded)
@@ -92,7 +93,14 @@ func (c *offsetCollector) addGroup(r coordruntime.Reader, id string, hasMembers 
 	c.seen[id] = true
 	for o, err := range storedOffsets(r.Scan(group.ViewPrefix(group.OffsetKind, id)), nil) {
 		if err == nil {
-			err = c.add(GroupOffset{Group: id, Topic: o.Topic, TopicID: o.TopicID, Partition: o.Partition, Offset: o.Offset, Active: hasMembers})
+			err = c.add(GroupOffset{
+				Group:     id,
+				Topic:     o.Topic,
+				TopicID:   o.TopicID,
+				Partition: o.Partition,
+				Offset:    o.Offset,
+				Active:    hasMembers,
+			})
 		}
 		if err != nil {
 			return err
@@ -101,7 +109,15 @@ func (c *offsetCollector) addGroup(r coordruntime.Reader, id string, hasMembers 
 	img := c.g.cfg.Watch.Image()
 	for q, unreadable := range storedQueues(r, img, group.ViewPrefix(group.QueueKind, id)) {
 		if t, ok := img.TopicByID(q.Topic); ok && unreadable == nil {
-			if err := c.add(GroupOffset{Group: id, Topic: t.Name, TopicID: t.ID, Partition: q.Partition, Offset: q.Start, Active: hasMembers, Queue: &q}); err != nil {
+			if err := c.add(GroupOffset{
+				Group:     id,
+				Topic:     t.Name,
+				TopicID:   t.ID,
+				Partition: q.Partition,
+				Offset:    q.Start,
+				Active:    hasMembers,
+				Queue:     &q,
+			}); err != nil {
 				return err
 			}
 		}

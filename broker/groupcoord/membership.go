@@ -27,8 +27,8 @@ func checkStringLengths(texts ...string) error {
 	return nil
 }
 
-// subscriptionBytesMax limits the encoded size of a member's subscribed topic names. A larger record would exceed the default
-// max.message.bytes, and rejecting it early avoids delaying the other groups of the offsets partition.
+// subscriptionBytesMax limits the encoded size of a member's subscribed topic names. A larger record would exceed the
+// default max.message.bytes, and rejecting it early avoids delaying the other groups of the offsets partition.
 const subscriptionBytesMax = 1 << 20
 
 func checkSubscription(names []string) error {
@@ -37,7 +37,8 @@ func checkSubscription(names []string) error {
 		bytes += 1 + len(name)
 	}
 	if bytes > subscriptionBytesMax {
-		return fmt.Errorf("%w: a subscription of %d bytes, at most %d", group.ErrInvalidRequest, bytes, subscriptionBytesMax)
+		return fmt.Errorf("%w: a subscription of %d bytes, at most %d",
+			group.ErrInvalidRequest, bytes, subscriptionBytesMax)
 	}
 	return nil
 }
@@ -103,7 +104,9 @@ func (s *shard) join(now time.Time, tx *coordruntime.Tx, id string, req group.Jo
 }
 
 // createClassicGroupAndJoin creates a classic group for its first join. old is nil, or an empty group that it replaces.
-func (s *shard) createClassicGroupAndJoin(now time.Time, tx *coordruntime.Tx, id string, old *groupEntry, req group.JoinRequest) (err error) {
+func (s *shard) createClassicGroupAndJoin(
+	now time.Time, tx *coordruntime.Tx, id string, old *groupEntry, req group.JoinRequest,
+) (err error) {
 	if req.MemberID != "" {
 		return group.ErrUnknownMember
 	}
@@ -142,7 +145,9 @@ func (g *Groups) Sync(ctx context.Context, groupID string, req group.SyncRequest
 }
 
 // runMemberEvent runs an event for a client that claims to be a member of the group.
-func (s *shard) runMemberEvent(now time.Time, tx *coordruntime.Tx, id string, token group.RequestToken, run func(classicProtocolGroup) group.Effects) {
+func (s *shard) runMemberEvent(
+	now time.Time, tx *coordruntime.Tx, id string, token group.RequestToken, run func(classicProtocolGroup) group.Effects,
+) {
 	e, err := s.findOrLoadGroup(now, id)
 	if c, ok := groupAs[classicProtocolGroup](e); ok && !c.Idle() {
 		s.apply(tx, e, run(c))
@@ -156,10 +161,13 @@ func (g *Groups) Heartbeat(ctx context.Context, groupID string, req group.Heartb
 	if err := checkGroupID(groupID); err != nil {
 		return err
 	}
-	_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		req.Token = token
-		s.runMemberEvent(now, tx, groupID, token, func(c classicProtocolGroup) group.Effects { return c.Heartbeat(now, req) })
-	})
+	_, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			req.Token = token
+			s.runMemberEvent(now, tx, groupID, token, func(c classicProtocolGroup) group.Effects {
+				return c.Heartbeat(now, req)
+			})
+		})
 	return err
 }
 
@@ -168,15 +176,16 @@ func (g *Groups) Leave(ctx context.Context, groupID string, req group.LeaveReque
 	if err := checkGroupID(groupID); err != nil {
 		return group.LeaveResponse{}, err
 	}
-	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		req.Token = token
-		e, err := s.findOrLoadGroup(now, groupID)
-		if c, ok := groupAs[classicProtocolGroup](e); ok {
-			s.apply(tx, e, c.Leave(now, req))
-			return
-		}
-		s.refuse(tx, e, token, cmp.Or(err, group.ErrUnknownMember))
-	})
+	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			req.Token = token
+			e, err := s.findOrLoadGroup(now, groupID)
+			if c, ok := groupAs[classicProtocolGroup](e); ok {
+				s.apply(tx, e, c.Leave(now, req))
+				return
+			}
+			s.refuse(tx, e, token, cmp.Or(err, group.ErrUnknownMember))
+		})
 	if r.Leave != nil {
 		return *r.Leave, err
 	}
@@ -184,7 +193,9 @@ func (g *Groups) Leave(ctx context.Context, groupID string, req group.LeaveReque
 }
 
 // ConsumerHeartbeat implements broker/api's Groups.
-func (g *Groups) ConsumerHeartbeat(ctx context.Context, groupID string, req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
+func (g *Groups) ConsumerHeartbeat(
+	ctx context.Context, groupID string, req group.ConsumerHeartbeatRequest,
+) (group.ConsumerHeartbeatResponse, error) {
 	if strings.TrimSpace(groupID) == "" {
 		//lint:ignore ST1005 Kafka's sentence
 		return group.ConsumerHeartbeatResponse{}, fmt.Errorf("%w: GroupId can't be empty.", group.ErrInvalidRequest)
@@ -198,10 +209,11 @@ func (g *Groups) ConsumerHeartbeat(ctx context.Context, groupID string, req grou
 	if err := checkStringLengths(heartbeatStrings(req)...); err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
-	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		req.Token = token
-		s.consumerHeartbeat(now, tx, groupID, req)
-	})
+	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			req.Token = token
+			s.consumerHeartbeat(now, tx, groupID, req)
+		})
 	if r.ConsumerHeartbeat != nil {
 		return *r.ConsumerHeartbeat, err
 	}
@@ -231,7 +243,8 @@ func (s *shard) consumerHeartbeat(now time.Time, tx *coordruntime.Tx, id string,
 	switch c := e.group.(type) {
 	case *consumerGroup:
 		fx := c.Group.Heartbeat(now, c.env(), req)
-		if isNew && req.MemberEpoch != group.JoinEpoch && len(fx.Replies) > 0 && errors.Is(fx.Replies[0].Err, group.ErrUnknownMember) {
+		if isNew && req.MemberEpoch != group.JoinEpoch && len(fx.Replies) > 0 &&
+			errors.Is(fx.Replies[0].Err, group.ErrUnknownMember) {
 			fx.Replies[0].Err = groupNotFoundError(id)
 		}
 		s.apply(tx, e, fx)

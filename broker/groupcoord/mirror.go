@@ -20,14 +20,16 @@ const (
 	offsetRecordOverhead = 384
 )
 
-// MirroredOffset is a group's offset at the source of a mirror. The caller caps it at the high watermark in this cluster.
+// MirroredOffset is a group's offset at the source of a mirror. The caller caps it at the high watermark in this
+// cluster.
 type MirroredOffset struct {
 	Partition cluster.TopicPartition
 	Offset    cluster.Offset
 	Metadata  string
 }
 
-// copyOffsetsRequest is the request of methodCopyOffsets. Its strings are bytes, because JSON would alter invalid UTF-8.
+// copyOffsetsRequest is the request of methodCopyOffsets. Its strings are bytes, because JSON would alter invalid
+// UTF-8.
 type copyOffsetsRequest struct {
 	Group   []byte
 	Offsets []copiedOffset
@@ -46,11 +48,13 @@ type OffsetMirror struct {
 	createTopic func(context.Context)
 }
 
-// NewOffsetMirror returns an OffsetMirror, and serves those of other brokers. createTopic creates Topic unless it exists.
+// NewOffsetMirror returns an OffsetMirror, and serves those of other brokers. createTopic creates Topic unless it
+// exists.
 func NewOffsetMirror(g *Groups, mesh *peer.Mesh, createTopic func(context.Context)) *OffsetMirror {
-	peer.Handle(mesh, methodCopyOffsets, peer.InterBroker, func(ctx context.Context, _ peer.Identity, req copyOffsetsRequest) ([]group.MirrorOutcome, error) {
-		return g.copyOffsets(ctx, req)
-	})
+	peer.Handle(mesh, methodCopyOffsets, peer.InterBroker,
+		func(ctx context.Context, _ peer.Identity, req copyOffsetsRequest) ([]group.MirrorOutcome, error) {
+			return g.copyOffsets(ctx, req)
+		})
 	peer.Handle(mesh, methodShareStarts, peer.InterBroker,
 		func(ctx context.Context, _ peer.Identity, groupID []byte) (ShareStarts, error) {
 			return g.shareStarts(ctx, string(groupID))
@@ -58,8 +62,11 @@ func NewOffsetMirror(g *Groups, mesh *peer.Mesh, createTopic func(context.Contex
 	return &OffsetMirror{g, mesh, createTopic}
 }
 
-// Copy stores offsets as group.MirrorTarget allows, and returns the outcome of each. After an error, some may be stored.
-func (m *OffsetMirror) Copy(ctx context.Context, groupID string, offsets []MirroredOffset) (outcomes []group.MirrorOutcome, _ error) {
+// Copy stores offsets as group.MirrorTarget allows, and returns the outcome of each. After an error, some may be
+// stored.
+func (m *OffsetMirror) Copy(
+	ctx context.Context, groupID string, offsets []MirroredOffset,
+) (outcomes []group.MirrorOutcome, _ error) {
 	if len(groupID) > recordStringBytesMax {
 		return nil, group.ErrInvalidGroupID
 	}
@@ -140,18 +147,19 @@ func (g *Groups) shareStarts(ctx context.Context, groupID string) (ShareStarts, 
 
 func (g *Groups) copyOffsets(ctx context.Context, req copyOffsetsRequest) ([]group.MirrorOutcome, error) {
 	id, outcomes := string(req.Group), slices.Repeat([]group.MirrorOutcome{group.MirrorRefused}, len(req.Offsets))
-	_, err := g.runOnGroup(ctx, id, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		var writes []group.CommitPartition
-		e, err := s.findOrLoadGroup(now, id)
-		if err == nil {
-			writes, err = s.selectCopies(now, id, e, req.Offsets, outcomes)
-		}
-		fx := group.Effects{Replies: []group.Reply{{Token: token, Err: err}}}
-		if err == nil {
-			fx = g.commitForeignOffsets(now, id, token, writes)
-		}
-		s.applyOffsets(tx, e, fx)
-	})
+	_, err := g.runOnGroup(ctx, id, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			var writes []group.CommitPartition
+			e, err := s.findOrLoadGroup(now, id)
+			if err == nil {
+				writes, err = s.selectCopies(now, id, e, req.Offsets, outcomes)
+			}
+			fx := group.Effects{Replies: []group.Reply{{Token: token, Err: err}}}
+			if err == nil {
+				fx = g.commitForeignOffsets(now, id, token, writes)
+			}
+			s.applyOffsets(tx, e, fx)
+		})
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +167,9 @@ func (g *Groups) copyOffsets(ctx context.Context, req copyOffsetsRequest) ([]gro
 }
 
 // selectCopies fills in outcomes, and returns the offsets to write. e is nil for an id that has only offsets.
-func (s *shard) selectCopies(now time.Time, id string, e *groupEntry, offsets []copiedOffset, outcomes []group.MirrorOutcome) (writes []group.CommitPartition, _ error) {
+func (s *shard) selectCopies(
+	now time.Time, id string, e *groupEntry, offsets []copiedOffset, outcomes []group.MirrorOutcome,
+) (writes []group.CommitPartition, _ error) {
 	hasMembers := e != nil && errors.Is(e.group.CheckDelete(), group.ErrNonEmptyGroup)
 	pending, err := s.g.pendingOffsets(s.reader, id)
 	if err == nil && e != nil && !hasMembers {
@@ -186,7 +196,10 @@ func (s *shard) selectCopies(now time.Time, id string, e *groupEntry, offsets []
 		}
 		// As in OffsetDelete, consumers block only the topics that they subscribe to, and other members block all.
 		subscribed := hasMembers && (e.group.CheckOffsetDelete() != nil || e.group.Subscribed(t.Name))
-		target := group.MirrorTarget{Subscribed: subscribed, Pending: pending[group.PartitionName{Topic: p.Topic, Partition: p.Partition}]}
+		target := group.MirrorTarget{
+			Subscribed: subscribed,
+			Pending:    pending[group.PartitionName{Topic: p.Topic, Partition: p.Partition}],
+		}
 		entry, stored, err := s.reader.Get(group.OffsetKey(id, p.Topic, p.Partition).ViewKey())
 		if stored {
 			target.Stored = new(group.CommittedOffset)

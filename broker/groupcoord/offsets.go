@@ -13,16 +13,18 @@ import (
 	"strandline/metadata/image"
 )
 
-// offsetKeyBytesPerRequestMax bounds the total size of the names in the offset keys that one request reads or writes. That can far exceed the
-// request's size, because each partition's key repeats the group id and topic name.
+// offsetKeyBytesPerRequestMax bounds the total size of the names in the offset keys that one request reads or writes.
+// That can far exceed the request's size, because each partition's key repeats the group id and topic name.
 const offsetKeyBytesPerRequestMax = 16 << 20
 
-// checkOffsetKeyBytes returns an error wrapping tooLargeErr if the partitions' record keys exceed offsetKeyBytesPerRequestMax in total.
+// checkOffsetKeyBytes returns an error wrapping tooLargeErr if the partitions' record keys exceed
+// offsetKeyBytesPerRequestMax in total.
 func checkOffsetKeyBytes[P any](groupID string, partitions []P, topic func(P) string, tooLargeErr error) error {
 	bytes := 0
 	for _, p := range partitions {
 		if bytes += len(groupID) + len(topic(p)); bytes > offsetKeyBytesPerRequestMax {
-			return fmt.Errorf("%w: the keys of %d partitions take more than %d bytes; name fewer in one request", tooLargeErr, len(partitions), offsetKeyBytesPerRequestMax)
+			return fmt.Errorf("%w: the keys of %d partitions take more than %d bytes; name fewer in one request",
+				tooLargeErr, len(partitions), offsetKeyBytesPerRequestMax)
 		}
 	}
 	return nil
@@ -33,11 +35,12 @@ func (g *Groups) Commit(ctx context.Context, groupID string, req group.CommitReq
 	if len(groupID) > recordStringBytesMax {
 		return group.CommitResponse{}, group.ErrInvalidGroupID
 	}
-	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		req.Token = token
-		e, fx := s.commit(now, groupID, req)
-		s.applyOffsets(tx, e, fx)
-	})
+	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			req.Token = token
+			e, fx := s.commit(now, groupID, req)
+			s.applyOffsets(tx, e, fx)
+		})
 	if r.Commit != nil {
 		return *r.Commit, err
 	}
@@ -47,7 +50,8 @@ func (g *Groups) Commit(ctx context.Context, groupID string, req group.CommitReq
 // commit validates and encodes a group's offsets. The returned entry is nil for an id that has only offsets.
 func (s *shard) commit(now time.Time, id string, req group.CommitRequest) (*groupEntry, group.Effects) {
 	var e *groupEntry
-	err := checkOffsetKeyBytes(id, req.Partitions, func(p group.CommitPartition) string { return p.Topic }, group.ErrInvalidCommitOffsetSize)
+	err := checkOffsetKeyBytes(id, req.Partitions, func(p group.CommitPartition) string { return p.Topic },
+		group.ErrInvalidCommitOffsetSize)
 	if err == nil {
 		e, err = s.findOrLoadGroup(now, id)
 	}
@@ -63,8 +67,8 @@ func (s *shard) commit(now time.Time, id string, req group.CommitRequest) (*grou
 	return nil, group.Effects{Replies: []group.Reply{{Token: req.Token, Err: err}}}
 }
 
-// missingGroupError returns the error for a member's request to a group that has no metadata record: ErrUnknownMember if the
-// group id has offsets, and ErrGroupIDNotFound otherwise.
+// missingGroupError returns the error for a member's request to a group that has no metadata record: ErrUnknownMember
+// if the group id has offsets, and ErrGroupIDNotFound otherwise.
 func (s *shard) missingGroupError(id string) error {
 	has, err := hasOffsets(s.reader, id)
 	switch {
@@ -78,9 +82,12 @@ func (s *shard) missingGroupError(id string) error {
 
 // FetchOffsets implements broker/api's Groups. It reads the view, which holds all
 // acknowledged commits, and does not wait for the shard. The group id may be "".
-func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.OffsetFetchRequest) (group.OffsetFetchResponse, error) {
+func (g *Groups) FetchOffsets(
+	_ context.Context, groupID string, req group.OffsetFetchRequest,
+) (group.OffsetFetchResponse, error) {
 	p, err := g.offsetsPartitionFor(groupID)
-	if err := cmp.Or(err, checkOffsetKeyBytes(groupID, req.Partitions, func(p group.FetchPartition) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
+	if err := cmp.Or(err, checkOffsetKeyBytes(groupID, req.Partitions,
+		func(p group.FetchPartition) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
 		return group.OffsetFetchResponse{}, err
 	}
 	if offsetsAwaitRestore(g.cfg.Watch.Image(), req) {
@@ -134,7 +141,9 @@ func (g *Groups) checkOffsetFetch(r coordruntime.Reader, id string, req group.Of
 	return nil
 }
 
-func (g *Groups) requestedOffsets(r coordruntime.Reader, id string, asked []group.FetchPartition, unstable map[group.PartitionName]bool) ([]group.FetchedOffset, error) {
+func (g *Groups) requestedOffsets(
+	r coordruntime.Reader, id string, asked []group.FetchPartition, unstable map[group.PartitionName]bool,
+) ([]group.FetchedOffset, error) {
 	out := make([]group.FetchedOffset, len(asked))
 	for i, p := range asked {
 		name := group.PartitionName{Topic: p.Topic, Partition: p.Partition}
@@ -155,14 +164,17 @@ func (g *Groups) requestedOffsets(r coordruntime.Reader, id string, asked []grou
 			return nil, err
 		}
 		// Without a topic id in the request, hide an offset of a deleted topic. The next sweep drops it.
-		if o.MatchesTopic(p.TopicID) && (!p.TopicID.IsZero() || !topicDeleted(g.cfg.Watch.Image(), group.StoredOffset{PartitionName: name, CommittedOffset: o})) {
+		if o.MatchesTopic(p.TopicID) && (!p.TopicID.IsZero() ||
+			!topicDeleted(g.cfg.Watch.Image(), group.StoredOffset{PartitionName: name, CommittedOffset: o})) {
 			out[i] = toFetchedOffset(name, o)
 		}
 	}
 	return out, nil
 }
 
-func (g *Groups) allOffsets(r coordruntime.Reader, id string, unstable map[group.PartitionName]bool) ([]group.FetchedOffset, error) {
+func (g *Groups) allOffsets(
+	r coordruntime.Reader, id string, unstable map[group.PartitionName]bool,
+) ([]group.FetchedOffset, error) {
 	img := g.cfg.Watch.Image()
 	var out []group.FetchedOffset
 	for o, err := range storedOffsets(r.Scan(group.ViewPrefix(group.OffsetKind, id)), unstable) {
@@ -194,7 +206,9 @@ func toFetchedOffset(name group.PartitionName, o group.CommittedOffset) group.Fe
 }
 
 // storedOffsets parses offsets of one group.
-func storedOffsets(entries iter.Seq2[coordruntime.Entry, error], pending map[group.PartitionName]bool) iter.Seq2[group.StoredOffset, error] {
+func storedOffsets(
+	entries iter.Seq2[coordruntime.Entry, error], pending map[group.PartitionName]bool,
+) iter.Seq2[group.StoredOffset, error] {
 	return func(yield func(group.StoredOffset, error) bool) {
 		for e, err := range entries {
 			o := group.StoredOffset{}
@@ -215,20 +229,27 @@ func storedOffset(e coordruntime.Entry) (group.StoredOffset, error) {
 		return group.StoredOffset{}, err
 	}
 	o, err := group.ParseOffset(e.Value)
-	return group.StoredOffset{PartitionName: group.PartitionName{Topic: k.Topic, Partition: k.Partition}, CommittedOffset: o}, err
+	return group.StoredOffset{
+		PartitionName:   group.PartitionName{Topic: k.Topic, Partition: k.Partition},
+		CommittedOffset: o,
+	}, err
 }
 
 // DeleteOffsets implements broker/api's GroupAdmin.
-func (g *Groups) DeleteOffsets(ctx context.Context, groupID string, req group.OffsetDeleteRequest) (group.OffsetDeleteResponse, error) {
-	if err := cmp.Or(checkGroupID(groupID), checkOffsetKeyBytes(groupID, req.Partitions, func(p group.PartitionName) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
+func (g *Groups) DeleteOffsets(
+	ctx context.Context, groupID string, req group.OffsetDeleteRequest,
+) (group.OffsetDeleteResponse, error) {
+	if err := cmp.Or(checkGroupID(groupID), checkOffsetKeyBytes(groupID, req.Partitions,
+		func(p group.PartitionName) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
 		return group.OffsetDeleteResponse{}, err
 	}
-	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		req.Token = token
-		if err := s.deleteOffsets(now, tx, groupID, req); err != nil {
-			s.replyAfterCommit(tx, group.Reply{Token: token, Err: err})
-		}
-	})
+	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			req.Token = token
+			if err := s.deleteOffsets(now, tx, groupID, req); err != nil {
+				s.replyAfterCommit(tx, group.Reply{Token: token, Err: err})
+			}
+		})
 	if r.Delete != nil {
 		return *r.Delete, err
 	}

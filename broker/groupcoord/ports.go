@@ -17,7 +17,8 @@ type Runtime interface {
 	BeginVerification(partition int32, p coordruntime.Producer, adds bool) (coordruntime.Producer, error)
 }
 
-// Verifier checks with the transaction coordinator that partitions belong to a transaction. *txnroute.Router implements it.
+// Verifier checks with the transaction coordinator that partitions belong to a transaction. *txnroute.Router implements
+// it.
 type Verifier interface {
 	Verify(ctx context.Context, v txnroute.Verification) []error
 }

@@ -15,11 +15,12 @@ import (
 	"strandline/metadata/image"
 )
 
-// shareStateBytesPerBatchMax limits the bytes of share-partition state records or tombstones written at once, so that they fit in one batch
-// with the request's other records.
+// shareStateBytesPerBatchMax limits the bytes of share-partition state records or tombstones written at once, so that
+// they fit in one batch with the request's other records.
 const shareStateBytesPerBatchMax = 256 << 10
 
-// saveSequenceIncrementPerLoad is added to a queue's save sequence on each load, so that all saves still in flight become stale.
+// saveSequenceIncrementPerLoad is added to a queue's save sequence on each load, so that all saves still in flight
+// become stale.
 const saveSequenceIncrementPerLoad = 1 << 32
 
 func queueRecord(k group.QueueKey, q group.Queue) group.Record {
@@ -34,20 +35,29 @@ func readQueue(r coordruntime.Reader, k group.QueueKey) (group.Queue, error) {
 	return group.ParseQueue(e.Value)
 }
 
-// newSharePartitionState returns the initial state of a share partition. Its state epoch is derived from the clock and the offsets
-// partition's leader epoch, so it differs from epochs issued by earlier coordinators even if the group was deleted since.
+// newSharePartitionState returns the initial state of a share partition. Its state epoch is derived from the clock and
+// the offsets partition's leader epoch, so it differs from epochs issued by earlier coordinators even if the group was
+// deleted since.
 func (s *shard) newSharePartitionState(now time.Time, start cluster.Offset) group.Queue {
 	s.stateEpoch = max(s.stateEpoch+1, now.UnixNano()+int64(s.leaderEpoch)<<32)
 	s.newQueues = true
-	return group.Queue{Start: start, StateEpoch: s.stateEpoch, LeaderEpoch: cluster.NoLeaderEpoch, SavedEpoch: cluster.NoLeaderEpoch}
+	return group.Queue{
+		Start:       start,
+		StateEpoch:  s.stateEpoch,
+		LeaderEpoch: cluster.NoLeaderEpoch,
+		SavedEpoch:  cluster.NoLeaderEpoch,
+	}
 }
 
-// createSharePartitionStates adds to fx an initial state record for each partition of the named topics that lacks one, up to shareStateBytesPerBatchMax.
+// createSharePartitionStates adds to fx an initial state record for each partition of the named topics that lacks one,
+// up to shareStateBytesPerBatchMax.
 //
-// A partition numbered above the highest partition with state was added after the group began to consume the topic, so it
-// starts at offset 0 (KAFKA-20742). Other partitions get no start offset yet. A new topic is initialized from its highest
-// partition down, so that partitions left for a later batch are not mistaken for added ones.
-func (s *shard) createSharePartitionStates(now time.Time, img *image.Image, c *shareGroup, topicNames []string, fx *group.Effects) (more bool, err error) {
+// A partition numbered above the highest partition with state was added after the group began to consume the topic, so
+// it starts at offset 0 (KAFKA-20742). Other partitions get no start offset yet. A new topic is initialized from its
+// highest partition down, so that partitions left for a later batch are not mistaken for added ones.
+func (s *shard) createSharePartitionStates(
+	now time.Time, img *image.Image, c *shareGroup, topicNames []string, fx *group.Effects,
+) (more bool, err error) {
 	bytes := 0
 	for _, name := range topicNames {
 		t, ok := img.Topic(name)
@@ -57,7 +67,8 @@ func (s *shard) createSharePartitionStates(now time.Time, img *image.Image, c *s
 		var missing []int32
 		highest := int32(-1)
 		for p := range int32(len(t.Partitions)) {
-			switch _, ok, err := s.reader.Get(group.QueueKey{Group: c.ID(), Topic: t.ID, Partition: p}.RecordKey().ViewKey()); {
+			switch _, ok, err := s.reader.Get(group.QueueKey{Group: c.ID(), Topic: t.ID, Partition: p}.RecordKey().
+				ViewKey()); {
 			case err != nil:
 				return false, err
 			case ok:
@@ -77,7 +88,8 @@ func (s *shard) createSharePartitionStates(now time.Time, img *image.Image, c *s
 			if highest >= 0 && p > highest {
 				start = 0
 			}
-			fx.Records = append(fx.Records, queueRecord(group.QueueKey{Group: c.ID(), Topic: t.ID, Partition: p}, s.newSharePartitionState(now, start)))
+			fx.Records = append(fx.Records,
+				queueRecord(group.QueueKey{Group: c.ID(), Topic: t.ID, Partition: p}, s.newSharePartitionState(now, start)))
 			bytes += recordBytes(fx.Records[len(fx.Records)-1:])
 		}
 		c.queued[t.ID] = len(t.Partitions)
@@ -85,31 +97,35 @@ func (s *shard) createSharePartitionStates(now time.Time, img *image.Image, c *s
 	return false, nil
 }
 
-// awaitsQueueRestore reports whether a cluster recovery may still restore share-group queues of the topic. A queue created
-// before then would take the restored queue's place and skip its backlog.
+// awaitsQueueRestore reports whether a cluster recovery may still restore share-group queues of the topic. A queue
+// created before then would take the restored queue's place and skip its backlog.
 func awaitsQueueRestore(img *image.Image, t *image.Topic) bool {
 	return img.Recovering() || t.Hold == cluster.HoldOffline
 }
 
 // updateSharePartitionState runs change on a stored queue, and stores the queue if change reports true. It
 // returns the queue once it is committed.
-func (g *Groups) updateSharePartitionState(ctx context.Context, k group.QueueKey, change func(*group.Queue) (bool, error)) (group.Queue, error) {
+func (g *Groups) updateSharePartitionState(
+	ctx context.Context, k group.QueueKey, change func(*group.Queue) (bool, error),
+) (group.Queue, error) {
 	var q group.Queue
-	_, err := g.runOnGroup(ctx, k.Group, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		var changed bool
-		var err error
-		if q, err = readQueue(s.reader, k); err == nil {
-			old := q
-			changed, err = change(&q)
-			// Notify NewQueues if this is a leader's first save and it sets the start offset or truncates the delivery state.
-			s.newQueues = q.SavedEpoch != old.SavedEpoch && (old.Start < 0 || q.Lag(math.MaxInt64) > old.Lag(math.MaxInt64))
-		}
-		fx := group.Effects{Replies: []group.Reply{{Token: token, Err: err}}}
-		if changed {
-			fx.Records = []group.Record{queueRecord(k, q)}
-		}
-		s.appendAndReply(tx, fx, func(error) {})
-	})
+	_, err := g.runOnGroup(ctx, k.Group, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, _ time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			var changed bool
+			var err error
+			if q, err = readQueue(s.reader, k); err == nil {
+				old := q
+				changed, err = change(&q)
+				// Notify NewQueues if this is a leader's first save and it sets the start offset or truncates the delivery
+				// state.
+				s.newQueues = q.SavedEpoch != old.SavedEpoch && (old.Start < 0 || q.Lag(math.MaxInt64) > old.Lag(math.MaxInt64))
+			}
+			fx := group.Effects{Replies: []group.Reply{{Token: token, Err: err}}}
+			if changed {
+				fx.Records = []group.Record{queueRecord(k, q)}
+			}
+			s.appendAndReply(tx, fx, func(error) {})
+		})
 	if err != nil {
 		return group.Queue{}, err
 	}
@@ -169,9 +185,11 @@ func queueKeys(entries iter.Seq2[coordruntime.Entry, error]) iter.Seq2[group.Que
 	}
 }
 
-// deleteSharePartitionStates adds to fx tombstones for a group's share-partition state in the topics selected by shouldDrop. It stops at
-// shareStateBytesPerBatchMax, and reports whether more state remains to be deleted.
-func (s *shard) deleteSharePartitionStates(id string, shouldDrop func(cluster.TopicID) bool, fx *group.Effects) (more bool, err error) {
+// deleteSharePartitionStates adds to fx tombstones for a group's share-partition state in the topics selected by
+// shouldDrop. It stops at shareStateBytesPerBatchMax, and reports whether more state remains to be deleted.
+func (s *shard) deleteSharePartitionStates(
+	id string, shouldDrop func(cluster.TopicID) bool, fx *group.Effects,
+) (more bool, err error) {
 	bytes := 0
 	for k, err := range queueKeys(s.reader.Scan(group.ViewPrefix(group.QueueKind, id))) {
 		switch {
@@ -188,8 +206,9 @@ func (s *shard) deleteSharePartitionStates(id string, shouldDrop func(cluster.To
 	return false, nil
 }
 
-// sweepSharePartitionStates scans the next chunk of share-partition state and deletes the state of permanently deleted topics. It keeps the
-// state of topics that can be undeleted; after an undelete, leaders truncate that state to where the old leader epochs end.
+// sweepSharePartitionStates scans the next chunk of share-partition state and deletes the state of permanently deleted
+// topics. It keeps the state of topics that can be undeleted; after an undelete, leaders truncate that state to where
+// the old leader epochs end.
 func (s *shard) sweepSharePartitionStates(tx *coordruntime.Tx) (done bool, err error) {
 	w, img := &s.sweep, s.g.cfg.Watch.Image()
 	var fx group.Effects

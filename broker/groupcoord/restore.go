@@ -14,22 +14,23 @@ import (
 
 // Restore commits the given offsets for partitions in which the group has none, even if the group has members.
 func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.CommitPartition) error {
-	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-		e, err := s.findOrLoadGroup(now, groupID)
-		var missing []group.CommitPartition
-		for _, o := range offsets {
-			_, has, readErr := s.reader.Get(group.OffsetKey(groupID, o.Topic, o.Partition).ViewKey())
-			err = errors.Join(err, readErr)
-			if !has {
-				missing = append(missing, o)
+	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
+		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+			e, err := s.findOrLoadGroup(now, groupID)
+			var missing []group.CommitPartition
+			for _, o := range offsets {
+				_, has, readErr := s.reader.Get(group.OffsetKey(groupID, o.Topic, o.Partition).ViewKey())
+				err = errors.Join(err, readErr)
+				if !has {
+					missing = append(missing, o)
+				}
 			}
-		}
-		if err != nil {
-			s.replyAfterCommit(tx, group.Reply{Token: token, Err: err})
-			return
-		}
-		s.applyOffsets(tx, e, g.commitForeignOffsets(now, groupID, token, missing))
-	})
+			if err != nil {
+				s.replyAfterCommit(tx, group.Reply{Token: token, Err: err})
+				return
+			}
+			s.applyOffsets(tx, e, g.commitForeignOffsets(now, groupID, token, missing))
+		})
 	if r.Commit != nil {
 		return errors.Join(append(r.Commit.Partitions, err)...)
 	}
@@ -37,15 +38,17 @@ func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.Co
 }
 
 // commitForeignOffsets encodes offsets that another cluster has accepted, without asking the group.
-func (g *Groups) commitForeignOffsets(now time.Time, groupID string, token group.RequestToken, offsets []group.CommitPartition) group.Effects {
+func (g *Groups) commitForeignOffsets(
+	now time.Time, groupID string, token group.RequestToken, offsets []group.CommitPartition,
+) group.Effects {
 	cfg := g.offsets
 	cfg.MetadataMax = recordStringBytesMax // that cluster may have allowed longer offset metadata
 	req := group.CommitRequest{Token: token, Generation: -1, Retention: -1, Partitions: offsets}
 	return group.CommitOffsets(now, cfg, groupID, g.newSimpleGroup(now, groupID), req)
 }
 
-// offsetsAwaitRestore reports whether req asks for offsets that a cluster recovery may still restore. Answering that there are none
-// would make the consumer fall back to auto.offset.reset.
+// offsetsAwaitRestore reports whether req asks for offsets that a cluster recovery may still restore. Answering that
+// there are none would make the consumer fall back to auto.offset.reset.
 func offsetsAwaitRestore(img *image.Image, req group.OffsetFetchRequest) bool {
 	return img.Recovering() || slices.ContainsFunc(req.Partitions, func(p group.FetchPartition) bool {
 		t, ok := img.Topic(p.Topic)
@@ -64,7 +67,8 @@ func (g *Groups) EachCommittedOffset(partition int32, fn func(groupID string, o 
 			}
 			id, _ := group.ViewKeyGroup(e.ViewKey)
 			o, err := storedOffset(e)
-			if t, ok := img.Topic(o.Topic); err == nil && ok && !topicDeleted(img, o) { // an unreadable offset is not served either
+			// an unreadable offset is not served either
+			if t, ok := img.Topic(o.Topic); err == nil && ok && !topicDeleted(img, o) {
 				o.TopicID = t.ID
 				fn(id, o)
 			}

@@ -36,7 +36,12 @@ type shard struct {
 }
 
 func newShard(g *Groups, partition int32) *shard {
-	return &shard{g: g, partition: partition, groups: map[string]*groupEntry{}, waiting: map[group.RequestToken]*pendingCall{}}
+	return &shard{
+		g:         g,
+		partition: partition,
+		groups:    map[string]*groupEntry{},
+		waiting:   map[group.RequestToken]*pendingCall{},
+	}
 }
 
 // registerCall records a waiting request and returns its token.
@@ -54,7 +59,8 @@ func (s *shard) deliverReply(r group.Reply) {
 	}
 }
 
-// beginEvent records the current time and checks for deleted topics. It is called before each request or timer is handled.
+// beginEvent records the current time and checks for deleted topics. It is called before each request or timer is
+// handled.
 func (s *shard) beginEvent(now time.Time) {
 	s.now = now
 	s.sweepIfTopicsDeleted(now)

@@ -14,7 +14,11 @@ import (
 )
 
 func (k *kit) shareBeat(groupID string, epoch int32, topics ...string) (group.ConsumerHeartbeatResponse, error) {
-	return k.groups.ShareHeartbeat(k.t.Context(), groupID, share.HeartbeatRequest{MemberID: "m", MemberEpoch: epoch, SubscribedTopics: topics})
+	return k.groups.ShareHeartbeat(k.t.Context(), groupID, share.HeartbeatRequest{
+		MemberID:         "m",
+		MemberEpoch:      epoch,
+		SubscribedTopics: topics,
+	})
 }
 
 func (k *kit) mustShare(groupID string, epoch int32, topics ...string) group.ConsumerHeartbeatResponse {
@@ -66,7 +70,11 @@ func TestLoadsAndResetsFenceEarlierSaves(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
 		key := group.QueueKey{Group: "g", Topic: k.w.topic("t", 1)}
 		try := func(epoch cluster.LeaderEpoch, check int64) (group.Queue, error) {
-			return k.groups.LoadQueue(t.Context(), group.LoadQueueRequest{QueueKey: key, LeaderEpoch: epoch, CheckStateEpoch: check})
+			return k.groups.LoadQueue(t.Context(), group.LoadQueueRequest{
+				QueueKey:        key,
+				LeaderEpoch:     epoch,
+				CheckStateEpoch: check,
+			})
 		}
 		load := func(epoch cluster.LeaderEpoch) group.Queue {
 			q, err := try(epoch, 0)
@@ -125,7 +133,8 @@ func TestAShareGroupOutlivesItsMembersAndTopics(t *testing.T) {
 		_, err := k.groups.LoadQueue(t.Context(), group.LoadQueueRequest{QueueKey: key})
 		require.ErrorIs(t, err, group.ErrQueueNotFound)
 		require.Len(t, k.starts("g"), 1)
-		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "share", State: group.Empty, Type: group.Share}, k.list()["g"])
+		require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "share", State: group.Empty, Type: group.Share},
+			k.list()["g"])
 	}, "offsets.retention.minutes", "1")
 }
 
@@ -167,7 +176,8 @@ func TestATopicThatReturnsGetsQueuesAgain(t *testing.T) {
 		m := k.mustShare("g", 0, "t")
 		k.w.apply(command.TopicDeleted{Topic: id})
 		<-time.After(time.Second)
-		k.w.apply(command.TopicCreated{ID: id, Name: "t", Partitions: 1}, command.PartitionsAdded{Topic: id, Total: 1, Partitions: alone(1)})
+		k.w.apply(command.TopicCreated{ID: id, Name: "t", Partitions: 1},
+			command.PartitionsAdded{Topic: id, Total: 1, Partitions: alone(1)})
 		require.Empty(t, k.starts("g"))
 		k.mustShare("g", m.MemberEpoch)
 		require.Len(t, k.starts("g"), 1)
@@ -180,7 +190,10 @@ func TestTheBackupHearsOfCreationsAndCuts(t *testing.T) {
 		k.mustShare("g", 0, "t")
 		for epoch, start := range []cluster.Offset{5, 9, 7} {
 			require.Len(t, k.groups.NewQueues(), []int{1, 2, 2}[epoch])
-			q, err := k.groups.LoadQueue(t.Context(), group.LoadQueueRequest{QueueKey: key, LeaderEpoch: cluster.LeaderEpoch(epoch)})
+			q, err := k.groups.LoadQueue(t.Context(), group.LoadQueueRequest{
+				QueueKey:    key,
+				LeaderEpoch: cluster.LeaderEpoch(epoch),
+			})
 			require.NoError(t, err)
 			q.Sequence, q.Start = q.Sequence+1, start
 			require.NoError(t, k.groups.SaveQueue(t.Context(), group.SaveQueueRequest{QueueKey: key, Queue: q}))

@@ -17,7 +17,9 @@ const noInitialDelay = "group.streams.initial.rebalance.delay.ms"
 func (k *kit) stream(epoch int32) (group.JoinResponse, error) {
 	req := streams.Request{MemberID: "m", MemberEpoch: epoch, RebalanceTimeout: time.Minute}
 	if epoch == group.JoinEpoch {
-		req.Owned, req.Topology = &streams.Assignment{}, &streams.Topology{Subtopologies: []streams.Subtopology{{ID: "0", Sources: []string{"t"}}}}
+		req.Owned, req.Topology = &streams.Assignment{}, &streams.Topology{
+			Subtopologies: []streams.Subtopology{{ID: "0", Sources: []string{"t"}}},
+		}
 	}
 	resp, err := k.groups.StreamsHeartbeat(k.t.Context(), "g", req)
 	return group.JoinResponse{MemberID: "m", Generation: resp.MemberEpoch}, err
@@ -43,7 +45,8 @@ func TestAStreamsGroupIsStableAfterAReload(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, group.Stable, d.State)
 			require.Len(t, d.Members[0].Assigned.Active, 2)
-			require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "streams", State: group.Stable, Type: group.Streams}, k.list()["g"])
+			require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "streams", State: group.Stable, Type: group.Streams},
+				k.list()["g"])
 			require.Contains(t, k.groups.Stats().Groups, GroupCount{group.Streams, group.Stable, 1})
 			require.EqualValues(t, 5, k.committed("g", "t"))
 			require.Equal(t, m, k.mustStream(m.Generation))
@@ -99,7 +102,9 @@ func TestOffsetsOfAStreamsGroup(t *testing.T) {
 			_, err := k.groups.FetchOffsets(ctx, "g", req)
 			require.ErrorIs(t, err, want)
 		}
-		deleted, err := k.groups.DeleteOffsets(ctx, "g", group.OffsetDeleteRequest{Partitions: []group.PartitionName{{Topic: "t"}}})
+		deleted, err := k.groups.DeleteOffsets(ctx, "g", group.OffsetDeleteRequest{
+			Partitions: []group.PartitionName{{Topic: "t"}},
+		})
 		require.NoError(t, err)
 		require.ErrorIs(t, deleted.Partitions[0], group.ErrSubscribedToTopic)
 		require.ErrorIs(t, k.groups.Delete(ctx, "g"), group.ErrNonEmptyGroup)

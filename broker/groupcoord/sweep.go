@@ -9,21 +9,22 @@ import (
 	"strandline/metadata/image"
 )
 
-// Limits on the work done by one step of the expiry sweep (offsetTombstoneBatchBytesMax also applies), and the pause between steps in which
-// requests can run.
+// Limits on the work done by one step of the expiry sweep (offsetTombstoneBatchBytesMax also applies), and the pause
+// between steps in which requests can run.
 const (
 	sweepStepEntriesMax  = 2048
 	sweepStepRecordsMax  = 512
 	expirySweepStepPause = 5 * time.Millisecond
-	// firstExpirySweepDelay delays the first expiry sweep after an offsets partition is loaded, so that members are served first.
+	// firstExpirySweepDelay delays the first expiry sweep after an offsets partition is loaded, so that members are
+	// served first.
 	firstExpirySweepDelay = 30 * time.Second
 	// rememberedDeletedTopicsMax bounds the remembered names of deleted topics. They are needed for offsets
 	// stored without a topic id.
 	rememberedDeletedTopicsMax = 1024
 )
 
-// sweep is the state of an incremental background scan that deletes obsolete offsets and groups. It scans the offsets, then the
-// groups of each kind, then the share-partition state.
+// sweep is the state of an incremental background scan that deletes obsolete offsets and groups. It scans the offsets,
+// then the groups of each kind, then the share-partition state.
 type sweep struct {
 	next    time.Time // when the next step is due
 	running bool
@@ -54,7 +55,10 @@ type sweepCounts struct {
 }
 
 func (s *shard) beginSweeping(now time.Time) {
-	s.sweep = sweep{next: now.Add(min(firstExpirySweepDelay, s.g.cfg.Groups.OffsetsRetentionCheck)), seen: s.g.topicDeletions.Load()}
+	s.sweep = sweep{
+		next: now.Add(min(firstExpirySweepDelay, s.g.cfg.Groups.OffsetsRetentionCheck)),
+		seen: s.g.topicDeletions.Load(),
+	}
 	s.sweep.expiry = now.Add(s.g.cfg.Groups.OffsetsRetentionCheck)
 }
 
@@ -113,7 +117,14 @@ func (s *shard) sweepStep(now time.Time, tx *coordruntime.Tx) {
 		return
 	}
 	if !w.running {
-		*w = sweep{running: true, began: now, expiry: w.expiry, deleted: s.g.deletedTopics(), seen: w.seen, cursor: []byte{byte(group.OffsetKind)}}
+		*w = sweep{
+			running: true,
+			began:   now,
+			expiry:  w.expiry,
+			deleted: s.g.deletedTopics(),
+			seen:    w.seen,
+			cursor:  []byte{byte(group.OffsetKind)},
+		}
 		w.tally.empty = map[group.Type]int64{}
 	}
 	var done bool
@@ -151,8 +162,8 @@ func (s *shard) sweepStep(now time.Time, tx *coordruntime.Tx) {
 	}
 }
 
-// sweepOffsets scans the next chunk of committed offsets, and deletes those that have expired or whose topic was deleted. It
-// reports whether the scan reached the end.
+// sweepOffsets scans the next chunk of committed offsets, and deletes those that have expired or whose topic was
+// deleted. It reports whether the scan reached the end.
 func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err error) {
 	w := &s.sweep
 	img := s.g.cfg.Watch.Image()
@@ -179,7 +190,8 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 			continue
 		}
 		o.Pending = w.pending[o.PartitionName]
-		// Skip a deleted topic's offset if a transaction is pending: the tombstone would also drop a recreated topic's offset.
+		// Skip a deleted topic's offset if a transaction is pending: the tombstone would also drop a recreated topic's
+		// offset.
 		if group.OffsetExpired(now, s.g.offsets, w.rules, o) || (!o.Pending && w.topicDeleted(img, o)) {
 			drop = append(drop, group.OffsetTombstone(k.Group, o.Topic, o.Partition))
 			bytes += recordBytes(drop[len(drop)-1:])
@@ -239,7 +251,8 @@ func (s *shard) dropOffsets(tx *coordruntime.Tx, records []group.Record) {
 	}
 	s.g.counts.expired.Add(int64(len(records)))
 	s.appendAndReply(tx, group.Effects{Records: records}, func(err error) {
-		s.g.cfg.Logger.Warn("expired offsets were not dropped; the next pass tries again", "partition", s.partition, "error", err)
+		s.g.cfg.Logger.Warn("expired offsets were not dropped; the next pass tries again",
+			"partition", s.partition, "error", err)
 	})
 }
 

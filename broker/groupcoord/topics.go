@@ -10,8 +10,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// latestTopics caches the topics of the newest metadata image. It cannot rely on subscriber callbacks alone: a client may get
-// the response to a topic change before they run, and its next heartbeat must see that change.
+// latestTopics caches the topics of the newest metadata image. It cannot rely on subscriber callbacks alone: a client
+// may get the response to a topic change before they run, and its next heartbeat must see that change.
 type latestTopics struct {
 	watch Watch
 	mu    sync.Mutex

@@ -13,7 +13,10 @@ func TestAHeartbeatSeesSettingsBeforeSubscribersAreCalled(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
 		k.w.topic("orders", 1)
 		defer k.w.lag()()
-		k.w.apply(command.GroupConfigsChanged{Group: "g", Changes: []command.ConfigChange{{Key: "consumer.heartbeat.interval.ms", Value: "7000"}}})
+		k.w.apply(command.GroupConfigsChanged{
+			Group:   "g",
+			Changes: []command.ConfigChange{{Key: "consumer.heartbeat.interval.ms", Value: "7000"}},
+		})
 		require.Equal(t, 7*time.Second, k.mustBeat("g", "m", 0, "orders").HeartbeatInterval)
 	})
 }

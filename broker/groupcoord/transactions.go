@@ -13,12 +13,14 @@ import (
 	"strandline/broker/txnroute"
 )
 
-// txnVerificationAttemptsMax bounds the attempts to verify a transactional commit. Verification is repeated if a transaction marker
-// arrives between it and the append.
+// txnVerificationAttemptsMax bounds the attempts to verify a transactional commit. Verification is repeated if a
+// transaction marker arrives between it and the append.
 const txnVerificationAttemptsMax = 3
 
 // CommitInTransaction implements broker/api's Groups.
-func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t group.Transaction, req group.CommitRequest) (group.CommitResponse, error) {
+func (g *Groups) CommitInTransaction(
+	ctx context.Context, groupID string, t group.Transaction, req group.CommitRequest,
+) (group.CommitResponse, error) {
 	if err := checkGroupID(groupID); err != nil {
 		return group.CommitResponse{}, err
 	}
@@ -32,14 +34,15 @@ func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t grou
 		if err != nil {
 			return group.CommitResponse{}, err
 		}
-		r, err := g.runOnPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
-			req.Token = token
-			e, fx := s.commit(now, groupID, req)
-			for _, r := range fx.Records {
-				tx.AppendTransactional(producer, coordruntime.Record{Key: r.Key, Value: r.Value})
-			}
-			s.applyOffsets(tx, e, group.Effects{Replies: fx.Replies})
-		})
+		r, err := g.runOnPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout,
+			func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
+				req.Token = token
+				e, fx := s.commit(now, groupID, req)
+				for _, r := range fx.Records {
+					tx.AppendTransactional(producer, coordruntime.Record{Key: r.Key, Value: r.Value})
+				}
+				s.applyOffsets(tx, e, group.Effects{Replies: fx.Replies})
+			})
 		if r.Commit != nil {
 			return *r.Commit, err
 		}
@@ -50,7 +53,8 @@ func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t grou
 	return group.CommitResponse{}, group.ErrCoordinatorLoading
 }
 
-// verifyTransaction asks the transaction coordinator to confirm that partition p is in the transaction and will get its marker (G5).
+// verifyTransaction asks the transaction coordinator to confirm that partition p is in the transaction and will get its
+// marker (G5).
 func (g *Groups) verifyTransaction(ctx context.Context, p int32, t group.Transaction) (coordruntime.Producer, error) {
 	producer := coordruntime.Producer{ID: t.ProducerID, Epoch: t.ProducerEpoch}
 	if _, started := g.cfg.Watch.Image().TransactionVersion(); !started {
@@ -75,8 +79,8 @@ func (g *Groups) verifyTransaction(ctx context.Context, p int32, t group.Transac
 	})...)
 }
 
-// pendingOffsets returns the partitions for which the group has offsets in open transactions. A partition maps to false if all
-// those offsets belong to a deleted topic.
+// pendingOffsets returns the partitions for which the group has offsets in open transactions. A partition maps to false
+// if all those offsets belong to a deleted topic.
 func (g *Groups) pendingOffsets(r coordruntime.Reader, id string) (map[group.PartitionName]bool, error) {
 	pending := map[group.PartitionName]bool{}
 	for p, err := range r.Pending(group.ViewPrefix(group.OffsetKind, id)) {

@@ -125,7 +125,9 @@ func followModel(t *testing.T, k *kit, random *rand.Rand) {
 			require.NoError(t, k.groups.Delete(t.Context(), "g"))
 			decided, open = cluster.NoOffset, map[cluster.ProducerID]cluster.Offset{}
 		default:
-			_, err := k.groups.DeleteOffsets(t.Context(), "g", group.OffsetDeleteRequest{Partitions: []group.PartitionName{{Topic: "t"}}})
+			_, err := k.groups.DeleteOffsets(t.Context(), "g", group.OffsetDeleteRequest{
+				Partitions: []group.PartitionName{{Topic: "t"}},
+			})
 			require.NoError(t, err)
 			decided, open = cluster.NoOffset, map[cluster.ProducerID]cluster.Offset{}
 		}
@@ -202,7 +204,8 @@ func TestFencedProducerFailsNoOtherRequest(t *testing.T) {
 	transacting(t, func(t *testing.T, k *kit) {
 		member := k.stable("g", "t")
 		gate := make(chan struct{})
-		require.NoError(t, k.runtime.Do(k.of("g").TopicPartition().Partition, func(time.Time, coordruntime.Machine, *coordruntime.Tx) { <-gate }))
+		require.NoError(t, k.runtime.Do(k.of("g").TopicPartition().Partition,
+			func(time.Time, coordruntime.Machine, *coordruntime.Tx) { <-gate }))
 		synctest.Wait() // the shard holds that event alone, so it takes the next ones together
 		fenced := k.startOffer(1, 5)
 		beating := start(func() (bool, error) { return true, k.heartbeat("g", member) })

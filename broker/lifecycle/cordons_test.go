@@ -12,10 +12,19 @@ import (
 )
 
 func imageWith(t *testing.T, records ...command.Record) *image.Image {
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Records: []command.Record{command.ControllerStarted{Node: 1}}})
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		Records:         []command.Record{command.ControllerStarted{Node: 1}},
+	})
 	require.NoError(t, err)
 	records = append(image.MetadataLevelUpgradeRecords(command.Level, 2), records...)
-	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: 1, Records: records})
+	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		Sequence:        1,
+		Records:         records,
+	})
 	require.NoError(t, err)
 	return img
 }

@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// Timeouts for the steps of a controlled shutdown in a cluster. Each step normally takes a few milliseconds. Their sum leaves
-// part of the shutdown time for syncing the logs.
+// Timeouts for the steps of a controlled shutdown in a cluster. Each step normally takes a few milliseconds. Their sum
+// leaves part of the shutdown time for syncing the logs.
 const (
 	drainTimeout        = 100 * time.Millisecond // for followers to copy the last appends
 	resignTimeout       = 3 * time.Second        // for the controller to move the leaders
@@ -20,9 +20,9 @@ const (
 	clientIdleThreshold = 150 * time.Millisecond // this long without a request ends the wait for clients
 )
 
-// HandOver transfers this node's leaderships to other nodes before a shutdown, while it still serves clients. Writes are paused
-// during the transfer, so that every accepted append reaches the new leader, and every later write is rejected with an error
-// that names the new leader.
+// HandOver transfers this node's leaderships to other nodes before a shutdown, while it still serves clients. Writes
+// are paused during the transfer, so that every accepted append reaches the new leader, and every later write is
+// rejected with an error that names the new leader.
 func HandOver(ctx context.Context, cfg HandoverConfig, t *WriteGate, lease Lease) {
 	resume := t.pause()
 	drainAppends(ctx, cfg, t)
@@ -32,7 +32,9 @@ func HandOver(ctx context.Context, cfg HandoverConfig, t *WriteGate, lease Lease
 	cfg.Metadata.AwaitImagePropagation(spreading)
 	resume()
 	if err != nil {
-		cfg.Logger.Warn("stopping without handing partitions over, because no controller agreed; this is normal for the last nodes of a cluster")
+		cfg.Logger.Warn(
+			"stopping without handing partitions over, because no controller agreed; this is normal for the last nodes of a cluster",
+		)
 		return
 	}
 	cfg.Metadata.HandOver(ctx)

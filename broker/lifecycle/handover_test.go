@@ -47,11 +47,22 @@ func newBroker(t *testing.T, leader cluster.BrokerID, isr ...cluster.BrokerID) (
 		Records: []command.Record{
 			command.ControllerStarted{Node: 2},
 			command.TopicCreated{ID: id, Name: "t", Partitions: 1},
-			command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{Leader: leader, Replicas: []cluster.BrokerID{1, 2}, ISR: isr}}},
+			command.PartitionsAdded{
+				Topic:      id,
+				Total:      1,
+				Partitions: []command.NewPartition{{Leader: leader, Replicas: []cluster.BrokerID{1, 2}, ISR: isr}},
+			},
 		},
 	})
 	require.NoError(t, err)
-	return b, HandoverConfig{Self: 1, Metadata: b, Replicas: slices.Values([]Replica{b}), Roles: b, Disks: b, Logger: slog.New(slog.DiscardHandler)}
+	return b, HandoverConfig{
+		Self:     1,
+		Metadata: b,
+		Replicas: slices.Values([]Replica{b}),
+		Roles:    b,
+		Disks:    b,
+		Logger:   slog.New(slog.DiscardHandler),
+	}
 }
 
 func (b *broker) Image() *image.Image                   { return b.img }

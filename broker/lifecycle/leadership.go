@@ -43,7 +43,8 @@ func (l *Leadership) Follow(lease Lease) (cancel func()) {
 	})
 }
 
-// DiskHung reports whether one of this broker's disks hangs. It is always false for a broker that is not part of a cluster.
+// DiskHung reports whether one of this broker's disks hangs. It is always false for a broker that is not part of a
+// cluster.
 func (l *Leadership) DiskHung() bool {
 	return l.cfg.Disks.Condition() == cluster.Unhealthy && l.cfg.Metadata.Image().Clustered()
 }
@@ -57,7 +58,8 @@ func (l *Leadership) BlockedByHungDisk(tp cluster.TopicPartition) bool {
 	return ok && l.cfg.Disks.Blocks(dir)
 }
 
-// ConfirmMetadataCurrent waits up to a second for the metadata image to catch up with the controller, and reports whether it did.
+// ConfirmMetadataCurrent waits up to a second for the metadata image to catch up with the controller, and reports
+// whether it did.
 func (l *Leadership) ConfirmMetadataCurrent(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -80,14 +82,17 @@ func (l *Leadership) Ready() (bool, []string) {
 		tp := replica.TopicPartition()
 		sure := l.Leads(tp)
 		if _, p, ok := l.cfg.Metadata.Image().Partition(tp); ok && p.Leader == l.cfg.Self && !sure {
-			return false, []string{"broker: cut off from the controller and the other replicas, which may have taken over its partitions"}
+			return false, []string{
+				"broker: cut off from the controller and the other replicas, which may have taken over its partitions",
+			}
 		}
 	}
 	return l.checkReplicasInSync()
 }
 
-// checkReplicasInSync is the readiness check that this broker's replicas have rejoined their ISRs, which a rolling restart waits for. It
-// ignores replicas that are leaderless, offline or still being added, since waiting would not help them.
+// checkReplicasInSync is the readiness check that this broker's replicas have rejoined their ISRs, which a rolling
+// restart waits for. It ignores replicas that are leaderless, offline or still being added, since waiting would not
+// help them.
 func (l *Leadership) checkReplicasInSync() (bool, []string) {
 	if l.rejoined.Load() {
 		return true, nil

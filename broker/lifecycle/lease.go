@@ -12,8 +12,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// lease is the period during which the controller cannot have moved this broker's leaderships without its knowledge (F4). It is
-// immutable.
+// lease is the period during which the controller cannot have moved this broker's leaderships without its knowledge
+// (F4). It is immutable.
 type lease struct {
 	session    time.Duration
 	sessionEnd time.Time     // one session after the last answered heartbeat was sent
@@ -34,9 +34,10 @@ func (l lease) extendedTo(until time.Time) *lease {
 	return &l
 }
 
-// extendedByContact returns a copy of the lease, extended because the controller has noted a call made at time asked. Such a
-// call needs no disk, so a slow metadata log has the whole session to answer a heartbeat. A new controller waits for at least
-// half the timeout. An expired lease stays expired, since the controller may have fenced the broker before the call.
+// extendedByContact returns a copy of the lease, extended because the controller has noted a call made at time asked.
+// Such a call needs no disk, so a slow metadata log has the whole session to answer a heartbeat. A new controller waits
+// for at least half the timeout. An expired lease stays expired, since the controller may have fenced the broker before
+// the call.
 func (l lease) extendedByContact(asked, answered time.Time) *lease {
 	if !answered.Before(l.until) {
 		return &l
@@ -46,10 +47,13 @@ func (l lease) extendedByContact(asked, answered time.Time) *lease {
 
 func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
 
-// extendedByPeerConfirmations returns a copy of the lease, extended with the result of a Cluster.LeaseWitnesses call made at
-// time asked. Brokers that vouched or are down cannot take over for half the timeout, because a new controller waits at
-// least that long. A broker that may have been leader when it went down does not count, since it may have accepted records.
-func (l lease) extendedByPeerConfirmations(asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) *lease {
+// extendedByPeerConfirmations returns a copy of the lease, extended with the result of a Cluster.LeaseWitnesses call
+// made at time asked. Brokers that vouched or are down cannot take over for half the timeout, because a new controller
+// waits at least that long. A broker that may have been leader when it went down does not count, since it may have
+// accepted records.
+func (l lease) extendedByPeerConfirmations(
+	asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time,
+) *lease {
 	next := map[cluster.BrokerID]time.Time{}
 	maps.Copy(next, l.noTakeoverUntil)
 	vouched := map[cluster.BrokerID]time.Time{}
@@ -116,8 +120,9 @@ func (l *Lifecycle) LeaderMayBeStale(p *image.Partition) bool {
 	return !l.lease.Load().rulesOutLeaderChange(l.cfg.Cluster.Image(), p, l.cfg.Registration.Broker, time.Now())
 }
 
-// SinceLeaseExpiry returns how long ago the last lease granted by the controller expired; it is negative while that lease is
-// valid. It ignores extensions by peers, so it bounds how stale this broker's metadata and tier catalog may be.
+// SinceLeaseExpiry returns how long ago the last lease granted by the controller expired; it is negative while that
+// lease is valid. It ignores extensions by peers, so it bounds how stale this broker's metadata and tier catalog may
+// be.
 func (l *Lifecycle) SinceLeaseExpiry() time.Duration { return time.Since(l.lease.Load().until) }
 
 // LeaseLapses returns how often the lease of this running broker has lapsed.
@@ -141,7 +146,8 @@ func (l *Lifecycle) reportLapse() {
 	case lapsed && !l.inLapse && l.machine.phase == Running:
 		l.inLapse = true
 		l.lapses++
-		l.cfg.Logger.Warn("lease lapsed, this broker refuses partitions that another may have taken over", "reason", l.lapseReason(s, now))
+		l.cfg.Logger.Warn("lease lapsed, this broker refuses partitions that another may have taken over",
+			"reason", l.lapseReason(s, now))
 	case !lapsed && l.inLapse:
 		l.inLapse = false
 		l.cfg.Logger.Info("lease renewed")
@@ -158,8 +164,8 @@ func (l *Lifecycle) lapseReason(s *lease, now time.Time) string {
 	return "it has lost contact with the controller"
 }
 
-// healthToReport returns the health to report in a heartbeat. An expired session counts as unhealthy: a broker that gets
-// heartbeat responses too late would otherwise remain leader of partitions that it does not serve.
+// healthToReport returns the health to report in a heartbeat. An expired session counts as unhealthy: a broker that
+// gets heartbeat responses too late would otherwise remain leader of partitions that it does not serve.
 func (l *Lifecycle) healthToReport() cluster.Condition {
 	if s := l.lease.Load(); s.session > 0 && !time.Now().Before(s.sessionEnd) {
 		return cluster.Unhealthy
@@ -167,8 +173,8 @@ func (l *Lifecycle) healthToReport() cluster.Condition {
 	return l.cfg.Disks()
 }
 
-// mustDropLease reports whether a disk hangs and the metadata does not yet show that this broker has given up its partitions.
-// The controller is about to move them, and this broker may never see that update (F5).
+// mustDropLease reports whether a disk hangs and the metadata does not yet show that this broker has given up its
+// partitions. The controller is about to move them, and this broker may never see that update (F5).
 func (l *Lifecycle) mustDropLease() bool {
 	if l.cfg.Cluster == nil || l.cfg.Disks() != cluster.Unhealthy {
 		return false
@@ -181,12 +187,22 @@ func (l *Lifecycle) dropLeaseIfDiskHung() {
 	s := l.lease.Load()
 	if l.mustDropLease() {
 		now := time.Now()
-		l.lease.Store(&lease{session: s.session, sessionEnd: earlier(s.sessionEnd, now), timeout: s.timeout, until: earlier(s.until, now)})
+		l.lease.Store(&lease{
+			session:    s.session,
+			sessionEnd: earlier(s.sessionEnd, now),
+			timeout:    s.timeout,
+			until:      earlier(s.until, now),
+		})
 	}
 }
 
 func (l *Lifecycle) renewLease(sent time.Time, sessionTimeout time.Duration) {
-	s := lease{session: sessionTimeout, sessionEnd: sent.Add(sessionTimeout), timeout: sessionTimeout, until: l.lease.Load().until}
+	s := lease{
+		session:    sessionTimeout,
+		sessionEnd: sent.Add(sessionTimeout),
+		timeout:    sessionTimeout,
+		until:      l.lease.Load().until,
+	}
 	if l.cfg.hasSilenceTimeout() {
 		s.timeout = min(s.timeout, config.SilenceTimeout)
 	}
@@ -211,7 +227,8 @@ func (l *Lifecycle) pollPeersToExtendLease() {
 		s, asked := l.lease.Load(), time.Now()
 		if s.session == 0 || l.mustDropLease() { // no lease to continue
 			next = asked.Add(l.cfg.HeartbeatEvery)
-			if l.cfg.hasSilenceTimeout() && l.Phase() != Registering { // a heartbeat that waits for a disk must not look like silence
+			// a heartbeat that waits for a disk must not look like silence
+			if l.cfg.hasSilenceTimeout() && l.Phase() != Registering {
 				ctx, cancel := context.WithDeadline(l.ctx, next)
 				l.cfg.Cluster.LeaseWitnesses(ctx)
 				cancel()

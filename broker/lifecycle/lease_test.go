@@ -58,7 +58,9 @@ func withLease(t *testing.T, test func(*testing.T, *fakeCluster, *Lifecycle)) {
 	withFeaturesAndLease(t, nil, test)
 }
 
-func withFeaturesAndLease(t *testing.T, features map[string]request.FeatureRange, test func(*testing.T, *fakeCluster, *Lifecycle)) {
+func withFeaturesAndLease(
+	t *testing.T, features map[string]request.FeatureRange, test func(*testing.T, *fakeCluster, *Lifecycle),
+) {
 	on := func(ids ...cluster.BrokerID) command.NewPartition {
 		return command.NewPartition{Leader: ids[0], Replicas: ids, ISR: ids, Dirs: make([]cluster.DirectoryID, len(ids))}
 	}
@@ -70,7 +72,11 @@ func withFeaturesAndLease(t *testing.T, features map[string]request.FeatureRange
 			command.BrokerRegistered{ID: 2},
 			command.BrokerState{ID: 2, Epoch: 1},
 			command.TopicCreated{ID: replicated.Topic, Name: "t", Partitions: 3},
-			command.PartitionsAdded{Topic: replicated.Topic, Total: 3, Partitions: []command.NewPartition{on(1, 2, 3), on(1), on(2, 1)}},
+			command.PartitionsAdded{
+				Topic:      replicated.Topic,
+				Total:      3,
+				Partitions: []command.NewPartition{on(1, 2, 3), on(1), on(2, 1)},
+			},
 		},
 	})
 	require.NoError(t, err)
@@ -132,19 +138,20 @@ func TestLeaseEndsWithTheContact(t *testing.T) {
 		"witnesses":                     {vouched: true, to: 12100 * ms, ends: 14000 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withFeaturesAndLease(t, map[string]request.FeatureRange{config.SilenceFeature: {}}, func(t *testing.T, c *fakeCluster, l *Lifecycle) {
-				for at := time.Second; at < 2*session; at += 100 * ms {
-					c.set(func() {
-						c.down, c.heard, c.vouching = request.ErrNotController, row.from <= at && at < row.to, nil
-						if row.vouched && c.heard {
-							c.heard, c.vouching = false, []cluster.BrokerID{2, 3}
-						}
-					})
-					require.Equal(t, at < row.ends, l.Leads(replicated), at)
-					require.Equal(t, at < session, l.healthToReport() == cluster.Healthy, at)
-					time.Sleep(100 * ms)
-				}
-			})
+			withFeaturesAndLease(t, map[string]request.FeatureRange{config.SilenceFeature: {}},
+				func(t *testing.T, c *fakeCluster, l *Lifecycle) {
+					for at := time.Second; at < 2*session; at += 100 * ms {
+						c.set(func() {
+							c.down, c.heard, c.vouching = request.ErrNotController, row.from <= at && at < row.to, nil
+							if row.vouched && c.heard {
+								c.heard, c.vouching = false, []cluster.BrokerID{2, 3}
+							}
+						})
+						require.Equal(t, at < row.ends, l.Leads(replicated), at)
+						require.Equal(t, at < session, l.healthToReport() == cluster.Healthy, at)
+						time.Sleep(100 * ms)
+					}
+				})
 		})
 	}
 }
@@ -152,7 +159,8 @@ func TestLeaseEndsWithTheContact(t *testing.T) {
 func TestWitnessesStandInForTheController(t *testing.T) {
 	withLease(t, func(t *testing.T, c *fakeCluster, l *Lifecycle) {
 		c.set(func() {
-			c.down, c.vouching, c.dead = request.ErrNotController, []cluster.BrokerID{2}, map[cluster.BrokerID]time.Time{3: time.Now()}
+			c.down, c.vouching, c.dead = request.ErrNotController, []cluster.BrokerID{2},
+				map[cluster.BrokerID]time.Time{3: time.Now()}
 		})
 		requireLeadsThroughout(t, l, true)
 		c.set(func() { c.vouching = nil })

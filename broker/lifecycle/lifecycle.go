@@ -22,13 +22,14 @@ type Cluster interface {
 	Image() *image.Image
 	// Controller returns the controller, and a channel that is closed when it changes.
 	Controller() (cluster.BrokerID, <-chan struct{})
-	// LeaseWitnesses asks the other nodes to confirm this broker's lease. vouching lists the nodes that know of no controller
-	// and still see this broker as active. down gives the time since which each node is known to be down.
+	// LeaseWitnesses asks the other nodes to confirm this broker's lease. vouching lists the nodes that know of no
+	// controller and still see this broker as active. down gives the time since which each node is known to be down.
 	// heard says that the controller, if there is one, has noted the call as a contact.
 	LeaseWitnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time, heard bool)
 }
 
-// Config configures a Lifecycle. All fields but Cluster, Ping, Cordoned, ReplicaLimit, Disks, Failed and Logger are required.
+// Config configures a Lifecycle. All fields but Cluster, Ping, Cordoned, ReplicaLimit, Disks, Failed and Logger are
+// required.
 type Config struct {
 	Submit       watch.Submitter
 	Registration request.RegisterBroker
@@ -61,7 +62,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// hasSilenceTimeout reports whether the registration lets a controller fence this broker after config.SilenceTimeout (F6).
+// hasSilenceTimeout reports whether the registration lets a controller fence this broker after config.SilenceTimeout
+// (F6).
 func (c *Config) hasSilenceTimeout() bool {
 	_, ok := c.Registration.Features[config.SilenceFeature]
 	return ok
@@ -140,7 +142,12 @@ func (l *Lifecycle) run() {
 
 // sendNextRequest sends one registration or heartbeat and handles the response.
 func (l *Lifecycle) sendNextRequest() (wait time.Duration, more bool) {
-	beat := request.Heartbeat{CaughtUpTo: l.cfg.AppliedIndex(), OfflineDirs: l.cfg.OfflineDirs(), Condition: l.healthToReport(), Unreached: l.unreachedBrokers()}
+	beat := request.Heartbeat{
+		CaughtUpTo:  l.cfg.AppliedIndex(),
+		OfflineDirs: l.cfg.OfflineDirs(),
+		Condition:   l.healthToReport(),
+		Unreached:   l.unreachedBrokers(),
+	}
 	beat.OnlyLate = beat.Condition == cluster.Unhealthy && l.cfg.Disks() == cluster.Healthy
 	if l.cfg.Cordoned != nil {
 		beat.Cordoned = l.cfg.Cordoned()
@@ -201,7 +208,8 @@ func (l *Lifecycle) onPhaseChangeLocked(before Phase) {
 	if before == Registering && l.machine.phase == Fenced {
 		log = l.cfg.Logger.Debug // every healthy start passes through this phase
 	}
-	log("broker "+l.machine.phase.String(), "node.id", int32(l.machine.registration.Broker), "broker_epoch", int64(l.machine.epoch))
+	log("broker "+l.machine.phase.String(), "node.id", int32(l.machine.registration.Broker),
+		"broker_epoch", int64(l.machine.epoch))
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
@@ -244,8 +252,8 @@ func (l *Lifecycle) Ready() (bool, []string) {
 	return false, []string{reason}
 }
 
-// WaitPhase blocks until the broker reaches the given phase, the broker stops, or ctx ends. If the broker has stopped, it
-// returns the fatal error, which is nil after a controlled shutdown.
+// WaitPhase blocks until the broker reaches the given phase, the broker stops, or ctx ends. If the broker has stopped,
+// it returns the fatal error, which is nil after a controlled shutdown.
 func (l *Lifecycle) WaitPhase(ctx context.Context, phase Phase) error {
 	for {
 		l.mu.Lock()

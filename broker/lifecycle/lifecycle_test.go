@@ -41,7 +41,12 @@ func (c *fakeController) Submit(_ context.Context, req request.Request) (request
 	case request.Heartbeat:
 		c.beats = append(c.beats, r)
 		caughtUp := r.CaughtUpTo >= 42
-		return request.HeartbeatResult{CaughtUp: caughtUp, Fenced: !caughtUp || c.fence, ShouldShutDown: r.WantShutdown && c.mayStop, Session: session}, nil
+		return request.HeartbeatResult{
+			CaughtUp:       caughtUp,
+			Fenced:         !caughtUp || c.fence,
+			ShouldShutDown: r.WantShutdown && c.mayStop,
+			Session:        session,
+		}, nil
 	}
 	return nil, errors.New("unexpected request")
 }

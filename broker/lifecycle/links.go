@@ -17,8 +17,8 @@ const (
 	recheckTimeout = 300 * time.Millisecond
 )
 
-// pingBrokers pings the other unfenced brokers four times per session timeout. Replication traffic is no substitute: followers
-// stop dialling a broker that leads no partitions, and would not notice that it is reachable again.
+// pingBrokers pings the other unfenced brokers four times per session timeout. Replication traffic is no substitute:
+// followers stop dialling a broker that leads no partitions, and would not notice that it is reachable again.
 func (l *Lifecycle) pingBrokers() {
 	missed := map[cluster.BrokerEpoch]int{} // by epoch, so that a restarted broker begins without misses
 	for l.ctx.Err() == nil {
@@ -66,8 +66,8 @@ func (l *Lifecycle) unreachedBrokers() []cluster.BrokerID {
 	return nil
 }
 
-// UnreachableBrokers returns the unfenced brokers whose inter-broker listener this broker cannot reach. The periodic pings
-// notice a mended link only seconds later, so it pings the brokers that missed them once more.
+// UnreachableBrokers returns the unfenced brokers whose inter-broker listener this broker cannot reach. The periodic
+// pings notice a mended link only seconds later, so it pings the brokers that missed them once more.
 func (l *Lifecycle) UnreachableBrokers(ctx context.Context) []cluster.BrokerID {
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()

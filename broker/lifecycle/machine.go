@@ -123,12 +123,14 @@ func (m *stateMachine) handleHeartbeatResult(r request.HeartbeatResult) {
 	}
 }
 
-// handleError handles a failed request and returns the delay before the next request. A registration that fails because the
-// node id is in use is retried, since this node's previous process may still be shutting down.
+// handleError handles a failed request and returns the delay before the next request. A registration that fails because
+// the node id is in use is retried, since this node's previous process may still be shutting down.
 func (m *stateMachine) handleError(err error, now time.Time) time.Duration {
 	switch {
-	case errors.Is(err, request.ErrStaleBrokerEpoch), errors.Is(err, request.ErrDuplicateBroker) && m.phase != Registering:
-		m.phase, m.fatal = Stopped, fmt.Errorf("%w, or it was unregistered (%w): give each node its own node.id and start this one again", ErrNodeIDTaken, err)
+	case errors.Is(err, request.ErrStaleBrokerEpoch), errors.Is(err, request.ErrDuplicateBroker) &&
+		m.phase != Registering:
+		m.phase, m.fatal = Stopped, fmt.Errorf(
+			"%w, or it was unregistered (%w): give each node its own node.id and start this one again", ErrNodeIDTaken, err)
 		return 0
 	case m.phase == Registering && errors.Is(err, request.ErrPolicyViolation): // the broker's file must change first
 		m.phase, m.fatal = Stopped, err

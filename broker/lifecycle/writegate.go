@@ -77,8 +77,8 @@ func (w *WriteGate) awaitClientsIdle(ctx context.Context) {
 	}
 }
 
-// IsLeaderLookup reports whether a request looks up leaders. Such a request is delayed during a failover, because an immediate
-// response would send the client back to the dead broker.
+// IsLeaderLookup reports whether a request looks up leaders. Such a request is delayed during a failover, because an
+// immediate response would send the client back to the dead broker.
 func IsLeaderLookup(q *wire.Request) bool {
 	return q.Key == wire.KeyMetadata || q.Key == wire.KeyFindCoordinator
 }

@@ -21,7 +21,8 @@ var levels = map[string]slog.Level{
 func Parse(name string) (slog.Level, error) {
 	level, ok := levels[name]
 	if !ok {
-		return 0, fmt.Errorf("%q is not a log level; use one of %s", name, strings.Join(slices.Sorted(maps.Keys(levels)), ", "))
+		return 0, fmt.Errorf("%q is not a log level; use one of %s",
+			name, strings.Join(slices.Sorted(maps.Keys(levels)), ", "))
 	}
 	return level, nil
 }
@@ -36,8 +37,8 @@ func Name(level slog.Level) string {
 	return level.String()
 }
 
-// Change sets a logger's level. It logs the change while the more verbose of the old and new levels is in effect, so that the
-// message appears if either level allows it.
+// Change sets a logger's level. It logs the change while the more verbose of the old and new levels is in effect, so
+// that the message appears if either level allows it.
 func Change(logger *slog.Logger, current *slog.LevelVar, to slog.Level) {
 	from := current.Level()
 	if from == to {

@@ -44,29 +44,36 @@ func (s ACLScope) Plan(source []access.ACL) (plan ACLPlan) {
 		switch foreign := coveredTopics(a, s.Foreign); {
 		case copied[a] && len(foreign) > 0: // removing it would lock out the clients that have moved
 			want(a)
-			note("acl-matches-local-topic", "the copied ACL (%s) also matches topic %s, which is not from this mirror", a, foreign[0])
+			note("acl-matches-local-topic", "the copied ACL (%s) also matches topic %s, which is not from this mirror",
+				a, foreign[0])
 		case a.Resource == access.Group, a.Resource == access.TransactionalID, s.Exists(a):
 			want(a)
 		case a.Resource != access.Topic:
 			note("acl-is-not-copied", "the ACL (%s) is not copied; add it by hand if it is needed here", a)
 		case len(foreign) > 0 && a.Permission == access.Deny: // without it, the copied ACLs would allow too much
-			note("acl-is-not-copied", "the ACL (%s) also matches topic %s, which is not from this mirror, so it is applied only to mirror topics", a, foreign[0])
+			note("acl-is-not-copied",
+				"the ACL (%s) also matches topic %s, which is not from this mirror, so it is applied only to mirror topics",
+				a, foreign[0])
 			for _, topic := range coveredTopics(a, s.Mirrored) {
 				a.Pattern, a.Name = access.Literal, topic
 				want(a)
 			}
 		case len(foreign) > 0:
-			note("acl-is-not-copied", "the ACL (%s) is not copied, because it also matches topic %s, which is not from this mirror", a, foreign[0])
+			note("acl-is-not-copied",
+				"the ACL (%s) is not copied, because it also matches topic %s, which is not from this mirror", a, foreign[0])
 		case !namesOneTopic(a), s.Selection.Topic(a.Name), len(coveredTopics(a, s.Mirrored)) > 0:
 			want(a)
 		}
 	}
 	for _, a := range s.Local {
 		if a.Permission == access.Allow && !wanted[a] && !copied[a] && len(coveredTopics(a, s.Mirrored)) > 0 {
-			note("acl-is-only-here", "the source lacks the ACL (%s); the mirror did not add it, so revoke it by hand if it is outdated", a)
+			note("acl-is-only-here",
+				"the source lacks the ACL (%s); the mirror did not add it, so revoke it by hand if it is outdated", a)
 		}
 	}
-	plan.Remove = slices.DeleteFunc(slices.Clone(s.Copied), func(a access.ACL) bool { return wanted[a] || s.onPromotedTopic(a) })
+	plan.Remove = slices.DeleteFunc(slices.Clone(s.Copied), func(a access.ACL) bool {
+		return wanted[a] || s.onPromotedTopic(a)
+	})
 	return plan
 }
 
@@ -100,7 +107,8 @@ func WriteDenials(acls []access.ACL, topics []string) (notes []finding.Finding) 
 	for _, a := range acls {
 		denies := a.Permission == access.Deny && (a.Operation == access.Write || a.Operation == access.All)
 		if denies && (a.Resource == access.TransactionalID || len(coveredTopics(a, topics)) > 0) {
-			notes = append(notes, Finding("acl-denies-writes", "the ACL (%s) denies writes here; remove it if it was meant to stop the producers of a source", a))
+			notes = append(notes, Finding("acl-denies-writes",
+				"the ACL (%s) denies writes here; remove it if it was meant to stop the producers of a source", a))
 		}
 	}
 	return notes

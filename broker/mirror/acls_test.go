@@ -13,7 +13,13 @@ import (
 // topicACLs parses names of topics. A leading "!" denies, and a trailing "..." makes a prefix.
 func topicACLs(list string) (acls []access.ACL) {
 	for word := range strings.FieldsSeq(list) {
-		a := access.ACL{Resource: access.Topic, Pattern: access.Literal, Name: strings.Trim(word, "!."), Operation: access.Write, Permission: access.Allow}
+		a := access.ACL{
+			Resource:   access.Topic,
+			Pattern:    access.Literal,
+			Name:       strings.Trim(word, "!."),
+			Operation:  access.Write,
+			Permission: access.Allow,
+		}
 		if word[0] == '!' {
 			a.Permission = access.Deny
 		}
@@ -32,7 +38,9 @@ func TestACLPlan(t *testing.T) {
 		source, copied, local, add, remove string
 		notes                              int
 	}{
-		"new":                     {source: "orders !or... future excluded __consumer_offsets", add: "orders !or... future"},
+		"new": {
+			source: "orders !or... future excluded __consumer_offsets", add: "orders !or... future",
+		},
 		"only copies are removed": {copied: "orders", local: "offers", remove: "orders", notes: 1},
 		"already here":            {source: "orders *", local: "orders *"},
 		"local topics":            {source: "own o... *", notes: 3},

@@ -41,7 +41,11 @@ func CompareLogs(ours, theirs Records, end cluster.Offset, compacted bool) (Comp
 	defer stopTheirs()
 
 	result := Comparison{Different: cluster.NoOffset, Unmatched: cluster.NoOffset}
-	u := unmatchedRecords{compacted: compacted, byKey: map[keyHash][]cluster.Offset{}, undecided: map[cluster.ProducerID][]keyAt{}}
+	u := unmatchedRecords{
+		compacted: compacted,
+		byKey:     map[keyHash][]cluster.Offset{},
+		undecided: map[cluster.ProducerID][]keyAt{},
+	}
 	our, ourErr, haveOurs := nextOurs()
 	their, theirErr, haveTheirs := nextTheirs()
 	for {

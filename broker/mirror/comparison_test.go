@@ -20,9 +20,11 @@ func logOf(words string) Records {
 		switch word {
 		case ".":
 		case "commit":
-			f.Records = append(f.Records, recordbatch.NewMarkerBatch(o, 1, recordbatch.Marker{Type: recordbatch.ControlCommit})...)
+			f.Records = append(f.Records,
+				recordbatch.NewMarkerBatch(o, 1, recordbatch.Marker{Type: recordbatch.ControlCommit})...)
 		case "abort":
-			f.Records = append(f.Records, recordbatch.NewMarkerBatch(o, 1, recordbatch.Marker{Type: recordbatch.ControlAbort})...)
+			f.Records = append(f.Records,
+				recordbatch.NewMarkerBatch(o, 1, recordbatch.Marker{Type: recordbatch.ControlAbort})...)
 		default:
 			word, o.Transactional = strings.CutPrefix(word, "*")
 			key, value, _ := strings.Cut(word, "=")

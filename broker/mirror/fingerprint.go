@@ -10,8 +10,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Fingerprint identifies a record by its offset and a hash of its producer, timestamp, key, value and headers. It leaves
-// out what either cluster's compaction may rewrite. Equal records have equal fingerprints.
+// Fingerprint identifies a record by its offset and a hash of its producer, timestamp, key, value and headers. It
+// leaves out what either cluster's compaction may rewrite. Equal records have equal fingerprints.
 type Fingerprint struct {
 	Offset cluster.Offset
 	sum    [sha256.Size]byte
@@ -77,7 +77,12 @@ func fingerprintOf(b recordbatch.Batch, record recordbatch.RecordView) Fingerpri
 	for name, value := range record.Headers() {
 		hashFields(h, name, value)
 	}
-	p := Fingerprint{Offset: record.Offset, sum: [sha256.Size]byte(h.Sum(nil)), kind: kindOf(b, record), txn: cluster.NoProducerID}
+	p := Fingerprint{
+		Offset: record.Offset,
+		sum:    [sha256.Size]byte(h.Sum(nil)),
+		kind:   kindOf(b, record),
+		txn:    cluster.NoProducerID,
+	}
 	if p.kind == keyless {
 		binary.BigEndian.PutUint64(p.key[:], uint64(p.Offset)) // so that no other record replaces it
 	} else {

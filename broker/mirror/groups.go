@@ -16,8 +16,9 @@ type GroupOffset struct {
 	Unstable bool // a transaction is about to replace it, so the source has not told it
 }
 
-// OffsetsToCopy returns the group's offsets as this cluster may store them now: none lies above the high watermark (M7).
-// A partition that has not been compared with the source is left out, because its offsets might mean other records (M4).
+// OffsetsToCopy returns the group's offsets as this cluster may store them now: none lies above the high watermark
+// (M7). A partition that has not been compared with the source is left out, because its offsets might mean other
+// records (M4).
 func (g SourceGroup) OffsetsToCopy(states States) map[Partition]GroupOffset {
 	offsets := map[Partition]GroupOffset{}
 	for p, o := range g.Offsets {
@@ -58,7 +59,8 @@ func (g GroupCopy) Status(chosen func(topic string) bool) GroupStatus {
 	return s
 }
 
-// WithoutComparison returns what is still known of groups once the source does not answer: they may have committed there since.
+// WithoutComparison returns what is still known of groups once the source does not answer: they may have committed
+// there since.
 func WithoutComparison(groups []GroupStatus) (known []GroupStatus) {
 	for _, g := range groups {
 		if g.State == GroupEqual {

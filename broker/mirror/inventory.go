@@ -39,7 +39,8 @@ type User struct {
 	Mechanism access.Mechanism
 }
 
-// BrokerConfig is a broker key of the source. Its value is compared but never shown, because it could be a secret (M10).
+// BrokerConfig is a broker key of the source. Its value is compared but never shown, because it could be a secret
+// (M10).
 type BrokerConfig struct{ Key, Value string }
 
 // GroupConfig holds the keys that a group of the source sets itself.
@@ -80,27 +81,56 @@ func (i Inventory) Notes(here Destination) []finding.Finding {
 	for _, g := range i.ShareGroups {
 		notes = append(notes, g.notes(here)...)
 	}
-	notes.add("groups-are-not-selected", "--groups leaves out these groups, which lose their place: %s; add those that move with `mirror alter --groups`",
+	notes.add("groups-are-not-selected",
+		"--groups leaves out these groups, which lose their place: %s; add those that move with `mirror alter --groups`",
 		slices.DeleteFunc(slices.Clone(i.Groups), here.Selection.Group))
 	groupConfigs, unreadable := i.missingGroupConfigs(here)
-	notes.add("group-configs-are-not-copied", "group configs are not copied: %s; set them with `strandline group alter`", groupConfigs)
-	notes.add("user-may-not-look", "the mirror's user may not look at the configs of these groups, which are not copied: %s; grant it DescribeConfigs on them there, or check them yourself", unreadable)
-	notes.add("users-are-not-copied", "SCRAM users are not copied, because the source does not give out passwords: %s; create those that move with `strandline user set`", i.missingUsers(here))
-	notes.add("acls-are-left-behind", "these ACLs of the source are not here: %s; add those that clients need with `strandline acl grant`", i.missingACLs(here))
-	notes.add("quotas-are-not-copied", "quotas are not copied: %s; set them with `strandline quota set`", i.missingQuotas(here))
-	notes.add("broker-configs-are-not-copied", "broker configs that were set at run time are not copied: %s; put those that you need into this cluster's server configuration", i.missingBrokerConfigs(here))
-	notes.add("client-metrics-are-not-copied", "client metrics subscriptions are not supported here: %s; collect those metrics from the clients themselves", i.Subscriptions)
+	notes.add("group-configs-are-not-copied",
+		"group configs are not copied: %s; set them with `strandline group alter`", groupConfigs)
+	notes.add(
+		"user-may-not-look",
+		"the mirror's user may not look at the configs of these groups, which are not copied: %s; grant it DescribeConfigs on them there, or check them yourself",
+		unreadable,
+	)
+	notes.add(
+		"users-are-not-copied",
+		"SCRAM users are not copied, because the source does not give out passwords: %s; create those that move with `strandline user set`",
+		i.missingUsers(here),
+	)
+	notes.add("acls-are-left-behind",
+		"these ACLs of the source are not here: %s; add those that clients need with `strandline acl grant`",
+		i.missingACLs(here))
+	notes.add("quotas-are-not-copied", "quotas are not copied: %s; set them with `strandline quota set`",
+		i.missingQuotas(here))
+	notes.add(
+		"broker-configs-are-not-copied",
+		"broker configs that were set at run time are not copied: %s; put those that you need into this cluster's server configuration",
+		i.missingBrokerConfigs(here),
+	)
+	notes.add("client-metrics-are-not-copied",
+		"client metrics subscriptions are not supported here: %s; collect those metrics from the clients themselves",
+		i.Subscriptions)
 	const transactionsRemedy = "producers get new producer ids here, so stop an application that resumes transactions, such as Flink, with a final savepoint"
-	notes.add("transactional-ids-are-not-copied", "transactional ids are not copied: %s; "+transactionsRemedy, i.TransactionalIDs)
+	notes.add("transactional-ids-are-not-copied", "transactional ids are not copied: %s; "+transactionsRemedy,
+		i.TransactionalIDs)
 	if i.RanTransactions && len(i.TransactionalIDs) == 0 {
-		notes = append(notes, Finding("transactional-ids-are-not-copied",
-			"transactional ids are not copied, and the source has run transactions; it lists only the ids that the mirror's user may describe, and none before Kafka 3.0; "+transactionsRemedy))
+		notes = append(notes, Finding(
+			"transactional-ids-are-not-copied",
+			"transactional ids are not copied, and the source has run transactions; it lists only the ids that the mirror's user may describe, and none before Kafka 3.0; "+
+				transactionsRemedy,
+		))
 	}
 	if i.IssuesTokens {
-		notes = append(notes, Finding("delegation-tokens-are-not-copied", "the source has delegation tokens enabled, which are not supported here; if `kafka-delegation-tokens.sh --describe` lists any, give their owners another login with `strandline user set`"))
+		notes = append(notes, Finding(
+			"delegation-tokens-are-not-copied",
+			"the source has delegation tokens enabled, which are not supported here; if `kafka-delegation-tokens.sh --describe` lists any, give their owners another login with `strandline user set`",
+		))
 	}
 	if i.HasSchemas && !here.CopiesSchemas {
-		notes = append(notes, Finding("schemas-are-left-behind", "the source stores a schema registry, which this mirror does not import; use `mirror alter --schemas` or `strandline schema import`, unless you keep that registry"))
+		notes = append(notes, Finding(
+			"schemas-are-left-behind",
+			"the source stores a schema registry, which this mirror does not import; use `mirror alter --schemas` or `strandline schema import`, unless you keep that registry",
+		))
 	}
 	return append(notes, i.unreadNotes()...)
 }
@@ -158,7 +188,8 @@ func (i Inventory) missingACLs(here Destination) (missing []string) {
 func (i Inventory) missingQuotas(here Destination) (missing []string) {
 	for _, q := range i.Quotas {
 		if value, ok := here.Access.Quota(q.Entity, q.Key); !ok || value != q.Value {
-			missing = append(missing, fmt.Sprintf("%s (%s=%s)", entityText(q.Entity), q.Key, strconv.FormatFloat(q.Value, 'f', -1, 64)))
+			missing = append(missing,
+				fmt.Sprintf("%s (%s=%s)", entityText(q.Entity), q.Key, strconv.FormatFloat(q.Value, 'f', -1, 64)))
 		}
 	}
 	return missing
@@ -201,11 +232,13 @@ func (i Inventory) unreadNotes() (notes noteList) {
 		if u.Right != "" {
 			denied[u.Right] = append(denied[u.Right], u.What)
 		} else {
-			notes = append(notes, Finding("source-is-not-fully-read", "the source's %s are not copied, and could not be read (%v); check them there", u.What, u.Err))
+			notes = append(notes, Finding("source-is-not-fully-read",
+				"the source's %s are not copied, and could not be read (%v); check them there", u.What, u.Err))
 		}
 	}
 	for _, right := range slices.Sorted(maps.Keys(denied)) {
-		notes.add("user-may-not-look", "the mirror's user may not look at what else stays at the source: %s; grant it "+right+" there, or check them yourself", denied[right])
+		notes.add("user-may-not-look", "the mirror's user may not look at what else stays at the source: %s; grant it "+
+			right+" there, or check them yourself", denied[right])
 	}
 	return notes
 }
@@ -235,18 +268,34 @@ func TopicNotes(source map[string]SourceTopic, here Destination) []finding.Findi
 			configs = append(configs, name+" ("+strings.Join(settings, " ")+")")
 		}
 	}
-	notes := noteList{Finding("source-may-hide-topics",
-		"this mirror has %d of the %d topics that the source lists; the source hides the topics that the mirror's user may not describe, so check that count as an administrator there", copied, listed)}
-	notes.add("topics-are-not-selected", "these topics are not selected, and stay at the source with their group offsets: %s; add those that you need with `mirror alter --topics` or `--exclude`", unselected)
-	notes.add("topic-configs-are-not-copied", "these topic configs are not copied: %s; set those that you need with `strandline topic alter`", configs)
-	notes.add("topics-have-fewer-replicas", "these topics have fewer replicas here than at the source: %s; add replicas with `strandline topic alter --replication-factor`", fewerReplicas)
+	notes := noteList{
+		Finding(
+			"source-may-hide-topics",
+			"this mirror has %d of the %d topics that the source lists; the source hides the topics that the mirror's user may not describe, so check that count as an administrator there",
+			copied,
+			listed,
+		),
+	}
+	notes.add(
+		"topics-are-not-selected",
+		"these topics are not selected, and stay at the source with their group offsets: %s; add those that you need with `mirror alter --topics` or `--exclude`",
+		unselected,
+	)
+	notes.add("topic-configs-are-not-copied",
+		"these topic configs are not copied: %s; set those that you need with `strandline topic alter`", configs)
+	notes.add(
+		"topics-have-fewer-replicas",
+		"these topics have fewer replicas here than at the source: %s; add replicas with `strandline topic alter --replication-factor`",
+		fewerReplicas,
+	)
 	return notes
 }
 
 // IsUncopiedKey reports whether a topic's own setting at the source is lost in the copy.
 func IsUncopiedKey(key string) bool {
 	// config.MirroredConfigs turns the old limit of timestamps into the two keys that replaced it.
-	return !config.IsMirroredKey(key) && !config.IsMirrorStateKey(key) && !isThrottle(key) && key != "message.timestamp.difference.max.ms"
+	return !config.IsMirroredKey(key) && !config.IsMirrorStateKey(key) && !isThrottle(key) &&
+		key != "message.timestamp.difference.max.ms"
 }
 
 // noteList collects the notes of a plan.

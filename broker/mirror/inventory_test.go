@@ -15,28 +15,55 @@ import (
 func emptyDestination(t *testing.T, exclude, groups string) Destination {
 	selection, err := NewSelection("", exclude, groups)
 	require.NoError(t, err)
-	return Destination{Selection: selection, Chosen: func(string) bool { return true }, GroupConfigs: func(string) map[string]string { return nil }}
+	return Destination{
+		Selection:    selection,
+		Chosen:       func(string) bool { return true },
+		GroupConfigs: func(string) map[string]string { return nil },
+	}
 }
 
 func textOf(notes []finding.Finding) string { return strings.Join(finding.Texts(notes), "\n") }
 
 func TestNotesNameWhatOnlyTheSourceHas(t *testing.T) {
-	acl := access.ACL{Resource: access.Topic, Pattern: access.Literal, Name: "orders", Principal: "User:shop", Host: "*", Operation: access.Read, Permission: access.Allow}
-	denial := access.ACL{Resource: access.Topic, Pattern: access.Literal, Name: "*", Principal: "User:*", Host: "*", Operation: access.Write, Permission: access.Deny}
-	quota := access.Quota{Entity: access.Entity{User: access.NameOf("shop"), ClientID: access.DefaultName}, Key: access.ProducerByteRate, Value: 1 << 30}
+	acl := access.ACL{
+		Resource:   access.Topic,
+		Pattern:    access.Literal,
+		Name:       "orders",
+		Principal:  "User:shop",
+		Host:       "*",
+		Operation:  access.Read,
+		Permission: access.Allow,
+	}
+	denial := access.ACL{
+		Resource:   access.Topic,
+		Pattern:    access.Literal,
+		Name:       "*",
+		Principal:  "User:*",
+		Host:       "*",
+		Operation:  access.Write,
+		Permission: access.Deny,
+	}
+	quota := access.Quota{
+		Entity: access.Entity{User: access.NameOf("shop"), ClientID: access.DefaultName},
+		Key:    access.ProducerByteRate,
+		Value:  1 << 30,
+	}
 	settings := map[string]string{"share.delivery.count.limit": "3"}
 	v := Inventory{
-		Groups:        []string{"billing", "audit"},
-		Users:         []User{{"shop", access.SCRAMSHA512}},
-		ACLs:          []access.ACL{acl, denial},
-		Quotas:        []access.Quota{quota},
-		GroupConfigs:  []GroupConfig{{"workers", settings}},
-		HasSchemas:    true,
-		BrokerConfigs: []BrokerConfig{{"log.retention.ms", "12345"}, {"min.insync.replicas", "1"}, {"leader.replication.throttled.rate", "5"}},
+		Groups:       []string{"billing", "audit"},
+		Users:        []User{{"shop", access.SCRAMSHA512}},
+		ACLs:         []access.ACL{acl, denial},
+		Quotas:       []access.Quota{quota},
+		GroupConfigs: []GroupConfig{{"workers", settings}},
+		HasSchemas:   true,
+		BrokerConfigs: []BrokerConfig{
+			{"log.retention.ms", "12345"}, {"min.insync.replicas", "1"}, {"leader.replication.throttled.rate", "5"},
+		},
 	}
 	text := textOf(v.Notes(emptyDestination(t, "", "billing")))
 	for _, want := range []string{
-		"place: audit;", "shop (SCRAM-SHA-512)", "here: (" + acl.String() + ");", "user shop with the default client id (producer_byte_rate=1073741824)",
+		"place: audit;", "shop (SCRAM-SHA-512)",
+		"here: (" + acl.String() + ");", "user shop with the default client id (producer_byte_rate=1073741824)",
 		"workers (share.delivery.count.limit=3)", "copied: log.retention.ms;", "--schemas",
 	} {
 		require.Contains(t, text, want)
@@ -45,7 +72,9 @@ func TestNotesNameWhatOnlyTheSourceHas(t *testing.T) {
 
 	here := emptyDestination(t, "", "")
 	var err error
-	here.Access, err = here.Access.Apply([]access.Row{acl.Row(), quota.Row(), access.NewCredential("shop", access.SCRAMSHA512, 4096, []byte("salt"), []byte("key")).Row()})
+	here.Access, err = here.Access.Apply([]access.Row{
+		acl.Row(), quota.Row(), access.NewCredential("shop", access.SCRAMSHA512, 4096, []byte("salt"), []byte("key")).Row(),
+	})
 	require.NoError(t, err)
 	here.GroupConfigs = func(string) map[string]string { return settings }
 	here.ClusterConfigs = map[string]string{"log.retention.ms": "12345"}
@@ -67,16 +96,24 @@ func TestNotesOnWhatIsNeverHere(t *testing.T) {
 				{"b", map[string][]Queue{"later": {{}}}},
 			},
 		},
-		"share group undescribed is":                      {ShareGroups: []ShareGroup{{Name: "undescribed"}}},
-		"(0 in jobs), or repeat finished ones; stop them": {ShareGroups: []ShareGroup{{"done", map[string][]Queue{"jobs": {{}}}}}},
-		"passwords: a (SCRAM-SHA-256 SCRAM-SHA-512);":     {Users: []User{{"a", access.SCRAMSHA512}, {"a", access.SCRAMSHA256}}},
-		"supported here: all-clients;":                    {Subscriptions: []string{"all-clients"}},
-		"id-49 and 2 more;":                               {TransactionalIDs: many, RanTransactions: true},
-		"the source has run transactions":                 {RanTransactions: true},
-		"delegation tokens":                               {IssuesTokens: true},
-		"hidden; grant it DescribeConfigs":                {GroupConfigs: []GroupConfig{{Group: "hidden"}}},
-		"ACLs, users; grant it Describe":                  {Unread: []Unread{{What: "users", Right: "Describe"}, {What: "ACLs", Right: "Describe"}}},
-		"could not be read (it is too slow);":             {Unread: []Unread{{What: "quotas", Err: errors.New("it is too slow")}}},
+		"share group undescribed is": {ShareGroups: []ShareGroup{{Name: "undescribed"}}},
+		"(0 in jobs), or repeat finished ones; stop them": {
+			ShareGroups: []ShareGroup{{"done", map[string][]Queue{"jobs": {{}}}}},
+		},
+		"passwords: a (SCRAM-SHA-256 SCRAM-SHA-512);": {
+			Users: []User{{"a", access.SCRAMSHA512}, {"a", access.SCRAMSHA256}},
+		},
+		"supported here: all-clients;":     {Subscriptions: []string{"all-clients"}},
+		"id-49 and 2 more;":                {TransactionalIDs: many, RanTransactions: true},
+		"the source has run transactions":  {RanTransactions: true},
+		"delegation tokens":                {IssuesTokens: true},
+		"hidden; grant it DescribeConfigs": {GroupConfigs: []GroupConfig{{Group: "hidden"}}},
+		"ACLs, users; grant it Describe": {
+			Unread: []Unread{{What: "users", Right: "Describe"}, {What: "ACLs", Right: "Describe"}},
+		},
+		"could not be read (it is too slow);": {
+			Unread: []Unread{{What: "quotas", Err: errors.New("it is too slow")}},
+		},
 	} {
 		notes := v.Notes(here)
 		require.Len(t, notes, 1, want)
@@ -88,7 +125,11 @@ func TestTopicNotes(t *testing.T) {
 	three := []SourcePartition{{Replicas: 3}}
 	own := map[string]string{"min.insync.replicas": "2", "segment.ms": "5"}
 	here := emptyDestination(t, "logs", "")
-	here.Topics = map[string]CopiedTopic{"orders": {Replicas: 1, Overrides: map[string]string{"segment.ms": "5"}}, "plain": {Replicas: 3}, "promoted": {}}
+	here.Topics = map[string]CopiedTopic{
+		"orders":   {Replicas: 1, Overrides: map[string]string{"segment.ms": "5"}},
+		"plain":    {Replicas: 3},
+		"promoted": {},
+	}
 	text := textOf(TopicNotes(map[string]SourceTopic{
 		"orders":                {Partitions: three, UncopiedConfigs: own},
 		"promoted":              {Partitions: three, UncopiedConfigs: own},
@@ -96,7 +137,9 @@ func TestTopicNotes(t *testing.T) {
 		"logs":                  {Partitions: three},
 		"__remote_log_metadata": {Partitions: three},
 	}, here))
-	for _, want := range []string{"3 of the 4 topics", "offsets: logs;", "copied: orders (min.insync.replicas=2);", "source: orders (1, not 3);"} {
+	for _, want := range []string{
+		"3 of the 4 topics", "offsets: logs;", "copied: orders (min.insync.replicas=2);", "source: orders (1, not 3);",
+	} {
 		require.Contains(t, text, want)
 	}
 }

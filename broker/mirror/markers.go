@@ -17,7 +17,8 @@ type SourceCleaner struct {
 	Tiered bool
 }
 
-// MarkerQuestion holds what is known about a transaction that is open here, and whose batches the source may have removed.
+// MarkerQuestion holds what is known about a transaction that is open here, and whose batches the source may have
+// removed.
 type MarkerQuestion struct {
 	LastBatch cluster.Offset // the transaction's last offset here
 	AskedAt   time.Time      // when that batch was requested; zero if unknown, as after a restart
@@ -35,8 +36,9 @@ type MarkerQuestion struct {
 
 // MarkerIsKept reports whether the source must still have the transaction's marker, if it has written one.
 //
-// Each replica compacts by itself, so only the leader that served a batch is known to have had it then. A transaction that was
-// open at SyncedAt could not be compacted before that moment, and the batches of any other were served after it.
+// Each replica compacts by itself, so only the leader that served a batch is known to have had it then. A transaction
+// that was open at SyncedAt could not be compacted before that moment, and the batches of any other were served after
+// it.
 func (q MarkerQuestion) MarkerIsKept(now time.Time) bool {
 	s := q.Served
 	if s == nil || !q.Cleaner.KeepsMarkers || q.Epoch < 0 {

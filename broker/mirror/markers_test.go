@@ -25,11 +25,13 @@ func TestMarkerIsKept(t *testing.T) {
 		"no epochs":                   {func(q *MarkerQuestion) { q.Epoch, q.Served.Epoch = -1, -1 }, false},
 		"served by an earlier leader": {func(q *MarkerQuestion) { q.LastBatch = 9 }, false},
 		"served long ago":             {func(q *MarkerQuestion) { q.Served.SinceMs = longAgo.UnixMilli() }, false},
-		"caught up since":             {func(q *MarkerQuestion) { q.Served.SinceMs, q.SyncedAt = longAgo.UnixMilli(), now }, true},
-		"the backlog of a tier":       {func(q *MarkerQuestion) { q.Cleaner.Tiered = true }, false},
-		"a tier that is off now":      {func(q *MarkerQuestion) { q.Served.Tiered = true }, false},
-		"past the backlog of a tier":  {func(q *MarkerQuestion) { q.Cleaner.Tiered, q.LogEnd = true, 100 }, true},
-		"no retention":                {func(q *MarkerQuestion) { q.DeleteRetention = 0 }, false},
+		"caught up since": {
+			func(q *MarkerQuestion) { q.Served.SinceMs, q.SyncedAt = longAgo.UnixMilli(), now }, true,
+		},
+		"the backlog of a tier":      {func(q *MarkerQuestion) { q.Cleaner.Tiered = true }, false},
+		"a tier that is off now":     {func(q *MarkerQuestion) { q.Served.Tiered = true }, false},
+		"past the backlog of a tier": {func(q *MarkerQuestion) { q.Cleaner.Tiered, q.LogEnd = true, 100 }, true},
+		"no retention":               {func(q *MarkerQuestion) { q.DeleteRetention = 0 }, false},
 	} {
 		q := MarkerQuestion{
 			LastBatch:       10,
@@ -39,7 +41,13 @@ func TestMarkerIsKept(t *testing.T) {
 			Cleaner:         SourceCleaner{KeepsMarkers: true},
 			DeleteRetention: time.Hour,
 			SyncedAt:        longAgo,
-			Served:          &request.SourceLeader{Broker: 1, Epoch: 5, From: 10, End: 100, SinceMs: now.Add(-50 * time.Minute).UnixMilli()},
+			Served: &request.SourceLeader{
+				Broker:  1,
+				Epoch:   5,
+				From:    10,
+				End:     100,
+				SinceMs: now.Add(-50 * time.Minute).UnixMilli(),
+			},
 		}
 		c.change(&q)
 		require.Equal(t, c.kept, q.MarkerIsKept(now), name)
@@ -48,7 +56,11 @@ func TestMarkerIsKept(t *testing.T) {
 
 func TestInSyncReplicaWithoutRoom(t *testing.T) {
 	type low = map[cluster.BrokerID][]cluster.DirectoryID
-	p := Placement{Replicas: []cluster.BrokerID{1, 2, 3, 4}, ISR: []cluster.BrokerID{4, 2, 1}, Dirs: []cluster.DirectoryID{{1}, {2}, {3}, {}}}
+	p := Placement{
+		Replicas: []cluster.BrokerID{1, 2, 3, 4},
+		ISR:      []cluster.BrokerID{4, 2, 1},
+		Dirs:     []cluster.DirectoryID{{1}, {2}, {3}, {}},
+	}
 	for name, c := range map[string]struct {
 		low  low
 		want cluster.BrokerID

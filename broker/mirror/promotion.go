@@ -39,7 +39,9 @@ type Observation struct {
 
 // Includes reports whether a topic is among those to be promoted.
 func (o Observation) Includes(topic string) bool {
-	_, found := slices.BinarySearchFunc(o.Topics, topic, func(t Topic, name string) int { return cmp.Compare(t.Name, name) })
+	_, found := slices.BinarySearchFunc(o.Topics, topic, func(t Topic, name string) int {
+		return cmp.Compare(t.Name, name)
+	})
 	return found
 }
 
@@ -52,7 +54,8 @@ func (o Observation) Obstacles() (obstacles []finding.Finding) {
 	}
 	for _, g := range o.Groups {
 		if s := g.Status(o.Includes); s.Behind > 0 {
-			obstacles = append(obstacles, Finding("group-is-behind", "group %s: %d of %d offsets are not copied yet%s", g.Name, s.Behind, s.Partitions, o.whyBehind(g)))
+			obstacles = append(obstacles, Finding("group-is-behind", "group %s: %d of %d offsets are not copied yet%s",
+				g.Name, s.Behind, s.Partitions, o.whyBehind(g)))
 		}
 	}
 	return obstacles
@@ -77,16 +80,19 @@ func (o Observation) topicObstacle(t Topic) (code finding.Code, why string) {
 	case t.Stopped != "":
 		return CodeTopicStopped, t.Stopped
 	case !listed:
-		return "source-lacks-topic", "the source does not list it; grant Read on it there, delete it here, or use `mirror failover --topic`"
+		return "source-lacks-topic",
+			"the source does not list it; grant Read on it there, delete it here, or use `mirror failover --topic`"
 	case len(source.Partitions) != len(t.Leaders):
-		return "partition-counts-differ", fmt.Sprintf("it has %d partitions here and %d at the source", len(t.Leaders), len(source.Partitions))
+		return "partition-counts-differ", fmt.Sprintf("it has %d partitions here and %d at the source",
+			len(t.Leaders), len(source.Partitions))
 	case !t.Follows(source):
 		return "topic-ids-differ", "the source has another topic of this name now"
 	}
 	minISR, _ := strconv.Atoi(source.Configs["min.insync.replicas"]) // sources without an ISR lack the key
 	blocked := 0
 	for i, replicas := range source.Partitions {
-		if c, w := o.partitionObstacle(Partition{t.Name, int32(i)}, replicas.InSync < min(minISR, replicas.Replicas)); c != "" {
+		if c, w := o.partitionObstacle(Partition{t.Name, int32(i)},
+			replicas.InSync < min(minISR, replicas.Replicas)); c != "" {
 			code = cmp.Or(code, c)
 			why = cmp.Or(why, fmt.Sprintf("partition %d %s", i, w))
 			blocked = blocked + 1
@@ -118,7 +124,9 @@ func (o Observation) partitionObstacle(p Partition, belowMinISR bool) (finding.C
 	case !s.LogStartConfirmed:
 		return "log-start-is-behind", "has not stored the source's log start on all replicas yet"
 	case len(s.OpenTxns) > 0:
-		return "transaction-is-open", fmt.Sprintf("has an open transaction of producer %d at offset %d; let it end, or abort it at the source", s.OpenTxns[0].ProducerID, s.OpenTxns[0].First)
+		return "transaction-is-open", fmt.Sprintf(
+			"has an open transaction of producer %d at offset %d; let it end, or abort it at the source",
+			s.OpenTxns[0].ProducerID, s.OpenTxns[0].First)
 	}
 	return "", ""
 }
@@ -130,7 +138,8 @@ func (o Observation) ChangesSince(earlier Observation) (changes []finding.Findin
 			p := Partition{t.Name, int32(i)}
 			now, listed := o.Ends[p]
 			if end, ok := earlier.Ends[p]; listed && (!ok || end != now) {
-				changes = append(changes, TopicFinding("source-is-still-written", t.Name, "it is still being written at the source; stop its producers"))
+				changes = append(changes, TopicFinding("source-is-still-written", t.Name,
+					"it is still being written at the source; stop its producers"))
 				break
 			}
 		}
@@ -142,7 +151,8 @@ func (o Observation) ChangesSince(earlier Observation) (changes []finding.Findin
 	for _, g := range o.Groups {
 		for p, now := range g.Offsets {
 			if then, ok := before[g.Name][p]; o.Includes(p.Topic) && !g.Moved[p] && (!ok || then.Offset != now.Offset) {
-				changes = append(changes, Finding("group-still-commits", "group %s: its offsets still change at the source; stop its consumers", g.Name))
+				changes = append(changes, Finding("group-still-commits",
+					"group %s: its offsets still change at the source; stop its consumers", g.Name))
 				break
 			}
 		}
@@ -156,9 +166,17 @@ func (o Observation) LateRecords(ends map[Partition]cluster.Offset) (late []find
 		for i := range t.Leaders {
 			p := Partition{t.Name, int32(i)}
 			if end, ok := ends[p]; !ok {
-				late = append(late, TopicFinding("source-end-is-unknown", t.Name, "the source no longer answers for partition %d; check that it still ends at offset %d", i, o.Ends[p]))
+				late = append(late, TopicFinding("source-end-is-unknown", t.Name,
+					"the source no longer answers for partition %d; check that it still ends at offset %d", i, o.Ends[p]))
 			} else if end > o.Ends[p] {
-				late = append(late, TopicFinding("records-came-late", t.Name, "offsets %d to %d of partition %d reached the source during the promotion, and may be missing here; stop their producer, and send them again", o.Ends[p], end-1, i))
+				late = append(late, TopicFinding(
+					"records-came-late",
+					t.Name,
+					"offsets %d to %d of partition %d reached the source during the promotion, and may be missing here; stop their producer, and send them again",
+					o.Ends[p],
+					end-1,
+					i,
+				))
 			}
 		}
 	}
@@ -170,7 +188,9 @@ func (o Observation) AbortedTransactions() (notes []finding.Finding) {
 	for _, t := range o.Topics {
 		for i := range t.Leaders {
 			for _, txn := range o.States[Partition{t.Name, int32(i)}].OpenTxns {
-				notes = append(notes, TopicFinding("transaction-is-aborted", t.Name, "a failover aborts the open transaction of producer %d at offset %d of partition %d", txn.ProducerID, txn.First, i))
+				notes = append(notes, TopicFinding("transaction-is-aborted", t.Name,
+					"a failover aborts the open transaction of producer %d at offset %d of partition %d",
+					txn.ProducerID, txn.First, i))
 			}
 		}
 	}
@@ -181,10 +201,15 @@ func (o Observation) AbortedTransactions() (notes []finding.Finding) {
 func GroupNotes(groups []GroupStatus) (notes []finding.Finding) {
 	for _, g := range groups {
 		if g.State == GroupMoved {
-			notes = append(notes, Finding("group-has-moved", "group %s has moved here, and keeps its own offsets; if it only ran here as a test, delete it here to copy the source's", g.Name))
+			notes = append(notes, Finding(
+				"group-has-moved",
+				"group %s has moved here, and keeps its own offsets; if it only ran here as a test, delete it here to copy the source's",
+				g.Name,
+			))
 		}
 		if g.ActiveAtSource {
-			notes = append(notes, Finding("group-is-active-at-source", "group %s still has members at the source; restart them against this cluster", g.Name))
+			notes = append(notes, Finding("group-is-active-at-source",
+				"group %s still has members at the source; restart them against this cluster", g.Name))
 		}
 	}
 	return notes

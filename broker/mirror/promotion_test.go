@@ -16,11 +16,20 @@ func exactCopy() Observation {
 	return Observation{
 		Topics: []Topic{{Name: "orders", SourceID: cluster.TopicID{1}, Leaders: []cluster.BrokerID{1}}},
 		States: States{orders0: {HighWatermark: 9, LogEnd: 9, Compared: true, LogStartConfirmed: true}},
-		Source: map[string]SourceTopic{"orders": {ID: cluster.TopicID{1}, Partitions: []SourcePartition{{3, 2}}, Configs: map[string]string{"min.insync.replicas": "2"}}},
-		Ends:   map[Partition]cluster.Offset{orders0: 9},
+		Source: map[string]SourceTopic{
+			"orders": {
+				ID:         cluster.TopicID{1},
+				Partitions: []SourcePartition{{3, 2}},
+				Configs:    map[string]string{"min.insync.replicas": "2"},
+			},
+		},
+		Ends: map[Partition]cluster.Offset{orders0: 9},
 		Groups: []GroupCopy{{
-			SourceGroup: SourceGroup{Name: "shop", Offsets: map[Partition]GroupOffset{orders0: {Offset: 5}, {"not-chosen", 0}: {Offset: 1}}},
-			Stored:      map[Partition]GroupOffset{orders0: {Offset: 5}}, Moved: map[Partition]bool{},
+			SourceGroup: SourceGroup{
+				Name:    "shop",
+				Offsets: map[Partition]GroupOffset{orders0: {Offset: 5}, {"not-chosen", 0}: {Offset: 1}},
+			},
+			Stored: map[Partition]GroupOffset{orders0: {Offset: 5}}, Moved: map[Partition]bool{},
 		}},
 	}
 }
@@ -82,8 +91,19 @@ func TestTheSourceMustStandStill(t *testing.T) {
 }
 
 func TestOnlyOffsetsOfCopiedRecordsAreCopied(t *testing.T) {
-	g := SourceGroup{Offsets: map[Partition]GroupOffset{{"t", 0}: {Offset: 20, Metadata: "m"}, {"t", 1}: {Unstable: true}, {"t", 2}: {Offset: 1}, {"t", 3}: {}}}
-	states := States{{"t", 0}: {HighWatermark: 9, Compared: true}, {"t", 1}: {Compared: true}, {"t", 2}: {HighWatermark: 9}}
+	g := SourceGroup{
+		Offsets: map[Partition]GroupOffset{
+			{"t", 0}: {Offset: 20, Metadata: "m"},
+			{"t", 1}: {Unstable: true},
+			{"t", 2}: {Offset: 1},
+			{"t", 3}: {},
+		},
+	}
+	states := States{
+		{"t", 0}: {HighWatermark: 9, Compared: true},
+		{"t", 1}: {Compared: true},
+		{"t", 2}: {HighWatermark: 9},
+	}
 	require.Equal(t, map[Partition]GroupOffset{{"t", 0}: {Offset: 9, Metadata: "m"}}, g.OffsetsToCopy(states))
 }
 

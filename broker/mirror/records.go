@@ -76,8 +76,8 @@ func (f Fetched) HasTransactions() bool {
 	return false
 }
 
-// ShowsLostMarker reports whether the producer's next batch cannot belong to its transaction that is open at From. That is
-// so for a marker without its record, and for records of a later producer epoch.
+// ShowsLostMarker reports whether the producer's next batch cannot belong to its transaction that is open at From. That
+// is so for a marker without its record, and for records of a later producer epoch.
 func (f Fetched) ShowsLostMarker(isProducer func(cluster.ProducerID) bool, epoch cluster.ProducerEpoch) bool {
 	for b := range f.Batches {
 		switch {

@@ -12,7 +12,9 @@ import (
 )
 
 // twoRecords returns a batch at the offsets 10 and 11 that ends with the given record.
-func twoRecords(codec recordbatch.Codec, timestamp int64, key, value []byte, headers ...recordbatch.Header) recordbatch.Batch {
+func twoRecords(
+	codec recordbatch.Codec, timestamp int64, key, value []byte, headers ...recordbatch.Header,
+) recordbatch.Batch {
 	b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 10, Codec: codec})
 	b.Add(1, []byte("first"), nil)
 	b.Add(timestamp, key, value, headers...)
@@ -23,7 +25,10 @@ func TestFingerprintIgnoresOnlyCompaction(t *testing.T) {
 	key, header := []byte("k"), recordbatch.Header{Key: "h", Value: []byte("v")}
 	original := twoRecords(recordbatch.Zstd, 5, key, nil, header)
 	keeping := func(offset cluster.Offset) []byte {
-		filter := recordbatch.Filter{Keep: func(r recordbatch.KeyedRecord) bool { return r.Offset == offset }, DeleteHorizon: 99}
+		filter := recordbatch.Filter{
+			Keep:          func(r recordbatch.KeyedRecord) bool { return r.Offset == offset },
+			DeleteHorizon: 99,
+		}
 		b, _, err := new(recordbatch.Decoder).AppendFiltered(nil, original, filter)
 		require.NoError(t, err)
 		return b

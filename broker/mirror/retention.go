@@ -9,7 +9,8 @@ import (
 // RetentionRaises holds, for each compacted topic, a higher delete.retention.ms of the source that is not copied yet.
 //
 // A raise does not bring back the tombstones that the source has already removed. So the old value must decide about
-// missed tombstones until everything from before the raise is copied and compared. Forgetting an entry only delays that.
+// missed tombstones until everything from before the raise is copied and compared. Forgetting an entry only delays
+// that.
 type RetentionRaises map[cluster.TopicID]retentionRaise
 
 type retentionRaise struct {

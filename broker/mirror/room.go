@@ -12,8 +12,8 @@ type Placement struct {
 	Dirs          []cluster.DirectoryID
 }
 
-// InSyncReplicaWithoutRoom returns a member of the ISR whose log directory is among the low ones of its broker. A replica
-// whose directory is not known yet may be in any of them.
+// InSyncReplicaWithoutRoom returns a member of the ISR whose log directory is among the low ones of its broker. A
+// replica whose directory is not known yet may be in any of them.
 func (p Placement) InSyncReplicaWithoutRoom(low map[cluster.BrokerID][]cluster.DirectoryID) (cluster.BrokerID, bool) {
 	for i, broker := range p.Replicas {
 		if len(low[broker]) == 0 || !slices.Contains(p.ISR, broker) {

@@ -32,7 +32,8 @@ func NewSelection(topics, exclude, groups string) (Selection, error) {
 	return Selection{compiled[0], compiled[1], compiled[2], topics, groups}, nil
 }
 
-// unflaggedInternalTopics are those of Kafka's tiered storage and of Amazon MSK's health checks. No operator can stop their writers for a promotion.
+// unflaggedInternalTopics are those of Kafka's tiered storage and of Amazon MSK's health checks. No operator can stop
+// their writers for a promotion.
 var unflaggedInternalTopics = []string{"__remote_log_metadata", "__amazon_msk_canary", "__amazon_msk_canary_state"}
 
 // Topic reports whether a topic is selected. Internal topics never are.
@@ -61,8 +62,14 @@ func unmatchedPattern(flag, pattern string, compiled *regexp.Regexp, names []str
 	if pattern == "" || slices.ContainsFunc(names, compiled.MatchString) {
 		return nil
 	}
-	return []finding.Finding{Finding("pattern-matches-nothing",
-		"--%s '%s' matches nothing that the source lists; give `mirror alter` one regular expression for whole names, such as 'a|b'", flag, pattern)}
+	return []finding.Finding{
+		Finding(
+			"pattern-matches-nothing",
+			"--%s '%s' matches nothing that the source lists; give `mirror alter` one regular expression for whole names, such as 'a|b'",
+			flag,
+			pattern,
+		),
+	}
 }
 
 // Partition names a partition in both clusters, whose topic ids differ.
@@ -112,7 +119,8 @@ func (t Topic) SyncDue(now time.Time) bool {
 	return t.Compacted && t.Stopped == "" && now.Sub(t.SyncedAt) >= TombstoneWindow(t.DeleteRetention)/4
 }
 
-// NextSyncedAt returns the latest moment whose source ends are copied in all partitions, and whether that is after t.SyncedAt.
+// NextSyncedAt returns the latest moment whose source ends are copied in all partitions, and whether that is after
+// t.SyncedAt.
 func (t Topic) NextSyncedAt(states States) (at time.Time, advanced bool) {
 	for i := range t.Leaders {
 		if synced := states[Partition{t.Name, int32(i)}].SyncedAt; i == 0 || synced.Before(at) {
@@ -151,7 +159,8 @@ func (t Topic) Status(states States, detached bool) TopicStatus {
 	case t.Stopped != "":
 		s.State, s.Reason = TopicStopped, t.Stopped
 	case detached:
-		s.State, s.Reason = TopicDetached, "its mirror does not exist; `mirror create` with the same name continues the copy, and `mirror failover` makes it writable"
+		s.State, s.Reason = TopicDetached,
+			"its mirror does not exist; `mirror create` with the same name continues the copy, and `mirror failover` makes it writable"
 	case s.Reason != "":
 		s.State = TopicWaiting
 	case s.Lag == 0 && s.LagSeconds > 2*sourceEndValidFor.Seconds():
@@ -175,22 +184,37 @@ func unlessUnknown[N int64 | float64](result, a, b N) N {
 // Warnings returns what an operator should know about the topic, although it is being copied.
 func (t Topic) Warnings(states States, now time.Time) (warnings []finding.Finding) {
 	if t.Compacted && t.DeleteRetention < TombstoneWindow(t.DeleteRetention) {
-		warnings = append(warnings, TopicFinding("tombstones-may-be-missed", t.Name,
+		warnings = append(warnings, TopicFinding(
+			"tombstones-may-be-missed",
+			t.Name,
 			"the source keeps tombstones for only %s, so the mirror must read whole partitions again to check for missed ones, and stops if it finds one; raise delete.retention.ms there to at least %d",
-			t.DeleteRetention, TombstoneWindow(0).Milliseconds()))
+			t.DeleteRetention,
+			TombstoneWindow(0).Milliseconds(),
+		))
 	}
 	for i := range t.Leaders {
 		s := states[Partition{t.Name, int32(i)}]
 		if s.Undeleted > 0 {
-			warnings = append(warnings, TopicFinding("source-undid-a-deletion", t.Name,
+			warnings = append(warnings, TopicFinding(
+				"source-undid-a-deletion",
+				t.Name,
 				"the source has brought back the deleted offsets %d to %d of partition %d, which stay deleted here; if you need them, delete the topic here to copy it again",
-				int64(s.LogStart)-s.Undeleted, s.LogStart-1, i))
+				int64(s.LogStart)-s.Undeleted,
+				s.LogStart-1,
+				i,
+			))
 		}
 		for _, txn := range s.OpenTxns {
 			if txn.Hanging(now) {
-				warnings = append(warnings, TopicFinding("transaction-hangs", t.Name,
+				warnings = append(warnings, TopicFinding(
+					"transaction-hangs",
+					t.Name,
 					"the transaction of producer %d at offset %d of partition %d has been open for %s, and blocks uploads and promotion; abort it at the source",
-					txn.ProducerID, txn.First, i, now.Sub(txn.Since).Round(time.Minute)))
+					txn.ProducerID,
+					txn.First,
+					i,
+					now.Sub(txn.Since).Round(time.Minute),
+				))
 			}
 		}
 	}
@@ -204,7 +228,11 @@ func Finding(code finding.Code, format string, args ...any) finding.Finding {
 
 // TopicFinding returns a finding about one topic. Its text begins with the topic's name.
 func TopicFinding(code finding.Code, topic, format string, args ...any) finding.Finding {
-	return finding.Finding{Code: code, Topics: []string{topic}, Text: "topic " + topic + ": " + fmt.Sprintf(format, args...)}
+	return finding.Finding{
+		Code:   code,
+		Topics: []string{topic},
+		Text:   "topic " + topic + ": " + fmt.Sprintf(format, args...),
+	}
 }
 
 // UnselectedTopics names the mirror's topics that its patterns no longer select.
@@ -215,7 +243,8 @@ func (s Status) UnselectedTopics() (notes []finding.Finding) {
 	selection, err := NewSelection(s.Settings.Topics, s.Settings.Exclude, s.Settings.Groups)
 	for _, t := range s.Topics {
 		if err == nil && !selection.Topic(t.Name) {
-			notes = append(notes, TopicFinding("topic-is-not-selected", t.Name, "it is no longer selected, but is copied until it is deleted here"))
+			notes = append(notes, TopicFinding("topic-is-not-selected", t.Name,
+				"it is no longer selected, but is copied until it is deleted here"))
 		}
 	}
 	return notes

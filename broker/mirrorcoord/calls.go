@@ -27,11 +27,20 @@ const (
 )
 
 func register[Req, Reply any](c *Coordinator, method string, serve func(context.Context, Req) (Reply, error)) {
-	peer.Handle(c.cfg.Mesh, method, peer.InterBroker, func(ctx context.Context, _ peer.Identity, req Req) (Reply, error) { return serve(ctx, req) })
+	peer.Handle(c.cfg.Mesh, method, peer.InterBroker, func(ctx context.Context, _ peer.Identity, req Req) (Reply, error) {
+		return serve(ctx, req)
+	})
 }
 
 // call runs a method on a broker. local is the function that was registered for it.
-func call[Req, Reply any](ctx context.Context, c *Coordinator, to cluster.BrokerID, method string, local func(context.Context, Req) (Reply, error), req Req) (Reply, error) {
+func call[Req, Reply any](
+	ctx context.Context,
+	c *Coordinator,
+	to cluster.BrokerID,
+	method string,
+	local func(context.Context, Req) (Reply, error),
+	req Req,
+) (Reply, error) {
 	if to == c.cfg.Self {
 		return local(ctx, req)
 	}
@@ -39,7 +48,9 @@ func call[Req, Reply any](ctx context.Context, c *Coordinator, to cluster.Broker
 }
 
 // callAll runs a method on all brokers that are not fenced.
-func callAll[Req, Reply any](ctx context.Context, c *Coordinator, method string, local func(context.Context, Req) (Reply, error), req Req) (map[cluster.BrokerID]Reply, map[cluster.BrokerID]error) {
+func callAll[Req, Reply any](
+	ctx context.Context, c *Coordinator, method string, local func(context.Context, Req) (Reply, error), req Req,
+) (map[cluster.BrokerID]Reply, map[cluster.BrokerID]error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -70,7 +81,8 @@ func (c *Coordinator) states(ctx context.Context, name string) (mirror.States, m
 	states, img := mirror.States{}, c.cfg.Metadata.Image()
 	for broker, reply := range replies {
 		for _, s := range reply {
-			if t, ok := img.Topic(s.Topic); ok && int(s.Partition) < len(t.Partitions) && t.Partitions[s.Partition].Leader == broker {
+			if t, ok := img.Topic(s.Topic); ok && int(s.Partition) < len(t.Partitions) &&
+				t.Partitions[s.Partition].Leader == broker {
 				states[mirror.Partition{Topic: s.Topic, Index: s.Partition}] = s
 			}
 		}

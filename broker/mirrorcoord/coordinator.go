@@ -51,7 +51,9 @@ type Config struct {
 	// Writable reports whether this broker leads a partition as that of an ordinary topic.
 	Writable func(cluster.TopicPartition) bool
 	// CopyOffsets stores a group's mirrored offsets at its group coordinator (mirror M7).
-	CopyOffsets func(ctx context.Context, group string, offsets []groupcoord.MirroredOffset) ([]group.MirrorOutcome, error)
+	CopyOffsets func(
+		ctx context.Context, group string, offsets []groupcoord.MirroredOffset,
+	) ([]group.MirrorOutcome, error)
 	// ShareStarts reads the start offsets that a share group has in this cluster.
 	ShareStarts func(ctx context.Context, group string) (groupcoord.ShareStarts, error)
 	// CheckACL returns the reason why a client could not create an ACL, or nil.
@@ -123,7 +125,8 @@ func (c *Coordinator) reconcile(ctx context.Context) {
 	}
 }
 
-// worker returns the worker that has a mirror's present settings. It waits for one, because the metadata may have just changed.
+// worker returns the worker that has a mirror's present settings. It waits for one, because the metadata may have just
+// changed.
 func (c *Coordinator) worker(ctx context.Context, name string) (*worker, error) {
 	if _, err := c.currentImage(ctx); err != nil {
 		return nil, err

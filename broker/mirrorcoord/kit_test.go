@@ -48,7 +48,12 @@ const (
 )
 
 var (
-	oldMirror    = request.Mirror{Name: "old", Source: []string{"source:9092"}, SourceClusterID: "source", Schemas: "http://registry.invalid"}
+	oldMirror = request.Mirror{
+		Name:            "old",
+		Source:          []string{"source:9092"},
+		SourceClusterID: "source",
+		Schemas:         "http://registry.invalid",
+	}
 	topicConfigs = map[string]string{"cleanup.policy": "delete", "retention.bytes": "-1", "retention.ms": "-1"}
 )
 
@@ -85,7 +90,13 @@ type facts struct {
 // inWorld runs a test in a synctest bubble, between the mirror's first two rounds.
 func inWorld(t *testing.T, test func(t *testing.T, w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, net: memnet.New(), brokers: map[cluster.BrokerID]*Coordinator{}, hooks: map[string]func(){}, failures: map[string][]error{}}
+		w := &world{
+			t:        t,
+			net:      memnet.New(),
+			brokers:  map[cluster.BrokerID]*Coordinator{},
+			hooks:    map[string]func(){},
+			failures: map[string][]error{},
+		}
 		w.facts = facts{
 			sourceEnds: map[string]cluster.Offset{"orders": 10, "payments": 20},
 			copiedEnds: map[string]cluster.Offset{"orders": 10, "payments": 20},
@@ -193,7 +204,9 @@ func (w *world) recorded() []string {
 
 // changes returns the recorded steps that end a mirror's work, including those that failed.
 func (w *world) changes() []string {
-	return slices.DeleteFunc(w.recorded(), func(s string) bool { return s != skipSchemaIDs && s != promoteTopics && s != deleteMirror })
+	return slices.DeleteFunc(w.recorded(), func(s string) bool {
+		return s != skipSchemaIDs && s != promoteTopics && s != deleteMirror
+	})
 }
 
 func (w *world) set(change func(*facts)) {
@@ -239,11 +252,20 @@ func (w *world) addTopic(name string, leader cluster.BrokerID, mirrorName string
 	}
 	replicas := []cluster.BrokerID{1, 2}
 	w.apply(command.TopicCreated{ID: id, Name: name, Partitions: 1, Configs: configs},
-		command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{Leader: leader, Replicas: replicas, ISR: replicas}}})
+		command.PartitionsAdded{
+			Topic:      id,
+			Total:      1,
+			Partitions: []command.NewPartition{{Leader: leader, Replicas: replicas, ISR: replicas}},
+		})
 }
 
 func (w *world) configure(topic cluster.TopicID, change command.ConfigChange) {
-	w.apply(command.ConfigsChanged{Kind: request.TopicResource, Topic: topic, Broker: cluster.NoBroker, Changes: []command.ConfigChange{change}})
+	w.apply(command.ConfigsChanged{
+		Kind:    request.TopicResource,
+		Topic:   topic,
+		Broker:  cluster.NoBroker,
+		Changes: []command.ConfigChange{change},
+	})
 }
 
 func (w *world) alterMirror() {
@@ -315,7 +337,9 @@ func (w *world) submit(ctx context.Context, req request.Request) (request.Result
 	return nil, nil
 }
 
-func (w *world) copyOffsets(_ context.Context, _ string, offsets []groupcoord.MirroredOffset) ([]group.MirrorOutcome, error) {
+func (w *world) copyOffsets(
+	_ context.Context, _ string, offsets []groupcoord.MirroredOffset,
+) ([]group.MirrorOutcome, error) {
 	if err := w.step(storeOffsets); err != nil {
 		return nil, err
 	}
@@ -328,7 +352,14 @@ func (w *world) states(broker cluster.BrokerID) (states []mirror.PartitionState)
 		_ = w.step(readStates)
 	}
 	for topic, end := range w.now().copiedEnds {
-		states = append(states, mirror.PartitionState{Topic: topic, HighWatermark: end, LogEnd: end, SourceEnd: end, Compared: true, LogStartConfirmed: true})
+		states = append(states, mirror.PartitionState{
+			Topic:             topic,
+			HighWatermark:     end,
+			LogEnd:            end,
+			SourceEnd:         end,
+			Compared:          true,
+			LogStartConfirmed: true,
+		})
 	}
 	return states
 }
@@ -405,7 +436,10 @@ func (w *world) answer(resp kmsg.Response, namesTopic bool) {
 	case *kmsg.ListOffsetsResponse:
 		_ = w.step(readEnds)
 		for topic, end := range w.now().sourceEnds {
-			r.Topics = append(r.Topics, kmsg.ListOffsetsResponseTopic{Topic: topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: int64(end)}}})
+			r.Topics = append(r.Topics, kmsg.ListOffsetsResponseTopic{
+				Topic:      topic,
+				Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: int64(end)}},
+			})
 		}
 	case *kmsg.ListGroupsResponse:
 		r.Groups = []kmsg.ListGroupsResponseGroup{{Group: "billing", ProtocolType: "consumer"}}
@@ -415,7 +449,9 @@ func (w *world) answer(resp kmsg.Response, namesTopic bool) {
 		r.Host, r.Port = "source", 9092
 	case *kmsg.OffsetFetchResponse:
 		_ = w.step(readOffsets)
-		r.Topics = []kmsg.OffsetFetchResponseTopic{{Topic: "orders", Partitions: []kmsg.OffsetFetchResponseTopicPartition{{Offset: w.now().committed}}}}
+		r.Topics = []kmsg.OffsetFetchResponseTopic{{
+			Topic: "orders", Partitions: []kmsg.OffsetFetchResponseTopicPartition{{Offset: w.now().committed}},
+		}}
 	default:
 		w.t.Errorf("the source was asked for a %T", r)
 	}

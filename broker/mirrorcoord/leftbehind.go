@@ -91,7 +91,10 @@ func (w *worker) shareStartsHere(ctx context.Context, groups []mirror.ShareGroup
 }
 
 func unreadInventory() finding.Finding {
-	return mirror.Finding("source-is-not-fully-read", "the source could not be asked what stays behind; share groups, users, quotas and the configs of brokers and groups are never copied")
+	return mirror.Finding(
+		"source-is-not-fully-read",
+		"the source could not be asked what stays behind; share groups, users, quotas and the configs of brokers and groups are never copied",
+	)
 }
 
 // askLeftBehind gets the notes of a failover from the mirror coordinator, if that answers.

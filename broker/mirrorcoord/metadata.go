@@ -38,7 +38,8 @@ func (c *Coordinator) submit(ctx context.Context, req request.Request) (request.
 
 // controllerError wraps every error but a refusal in ErrUnavailable.
 func controllerError(err error) error {
-	if err == nil || (errors.As(err, new(*request.Error)) && !errors.Is(err, request.ErrNotController) && !errors.Is(err, request.ErrOutcomeUnknown)) {
+	if err == nil || (errors.As(err, new(*request.Error)) && !errors.Is(err, request.ErrNotController) &&
+		!errors.Is(err, request.ErrOutcomeUnknown)) {
 		return err
 	}
 	return fmt.Errorf("%w: the controller has not answered: %w", ErrUnavailable, err)
@@ -56,7 +57,8 @@ func (c *Coordinator) promoteTopics(ctx context.Context, name string, topics []m
 	return err
 }
 
-// topicsByMirror returns the mirror topics, sorted by name. It has an entry for each mirror, and for each deleted one that has left topics.
+// topicsByMirror returns the mirror topics, sorted by name. It has an entry for each mirror, and for each deleted one
+// that has left topics.
 func topicsByMirror(img *image.Image) map[string][]mirror.Topic {
 	all := map[string][]mirror.Topic{}
 	for _, m := range img.Mirrors() {

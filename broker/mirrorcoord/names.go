@@ -41,9 +41,14 @@ func (g NameGuard) Refusals(ctx context.Context, topics []string) map[string]err
 		listed, err := g.listedAtSource(ctx, m.Name, selected)
 		for _, name := range selected {
 			if err != nil {
-				refusals[name] = fmt.Errorf("mirror %s selects this name, and its source does not say whether it has the topic (%s); create the topic by hand, or use `mirror alter --exclude`", m.Name, err.Error())
+				refusals[name] = fmt.Errorf(
+					"mirror %s selects this name, and its source does not say whether it has the topic (%s); create the topic by hand, or use `mirror alter --exclude`",
+					m.Name,
+					err.Error(),
+				)
 			} else if listed[name] {
-				refusals[name] = fmt.Errorf("mirror %s copies this topic from its source; see `strandline mirror status`", m.Name)
+				refusals[name] = fmt.Errorf("mirror %s copies this topic from its source; see `strandline mirror status`",
+					m.Name)
 			}
 		}
 	}
@@ -87,7 +92,8 @@ func (s sourceReader) lists(ctx context.Context, topics []string) (map[string]bo
 	for _, t := range resp.Topics {
 		if t.Topic != nil {
 			err := kerr.ErrorForCode(t.ErrorCode)
-			listed[*t.Topic] = !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.InvalidTopicException)
+			listed[*t.Topic] = !errors.Is(err, kerr.UnknownTopicOrPartition) &&
+				!errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.InvalidTopicException)
 		}
 	}
 	for _, name := range topics {

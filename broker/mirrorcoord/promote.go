@@ -65,7 +65,8 @@ func (req PromotionRequest) plan(img *image.Image, o mirror.Observation, groups 
 		p.Topics = append(p.Topics, t.Status(o.States, !exists))
 		p.Notes = append(p.Notes, t.Warnings(o.States, time.Now())...)
 	}
-	p.Notes = slices.Concat(p.Notes, mirror.GroupNotes(groups), mirror.WriteDenials(slices.Collect(img.Access().ACLs.All()), namesOf(o.Topics)))
+	p.Notes = slices.Concat(p.Notes, mirror.GroupNotes(groups),
+		mirror.WriteDenials(slices.Collect(img.Access().ACLs.All()), namesOf(o.Topics)))
 	return p
 }
 
@@ -79,7 +80,8 @@ func (c *Coordinator) Promote(ctx context.Context, req PromotionRequest) (p mirr
 		return p, err
 	}
 	if _, ok := img.Mirror(req.Mirror); !ok {
-		return p, fmt.Errorf("only the topics of mirror %q are left; create it again, or use `strandline mirror failover`", req.Mirror)
+		return p, fmt.Errorf("only the topics of mirror %q are left; create it again, or use `strandline mirror failover`",
+			req.Mirror)
 	}
 	ctx, cancel := context.WithTimeout(ctx, checksTimeout+4*stepTimeout)
 	defer cancel()
@@ -112,7 +114,8 @@ func (c *Coordinator) promoteLocally(ctx context.Context, req PromotionRequest) 
 	switch {
 	case !changeBegan && errors.Is(context.Cause(ctx), errRequestTimeout): // interrupted checks find false obstacles
 		p = mirror.Promotion{Topics: []mirror.TopicStatus{}, Groups: []mirror.GroupStatus{}}
-		p.Obstacles = append(p.Obstacles, mirror.Finding(mirror.CodeChecksTimedOut, "%v; see `strandline mirror status`, or raise --timeout", errRequestTimeout))
+		p.Obstacles = append(p.Obstacles, mirror.Finding(mirror.CodeChecksTimedOut,
+			"%v; see `strandline mirror status`, or raise --timeout", errRequestTimeout))
 		return p, nil
 	case busy != nil:
 		return p, fmt.Errorf("a round of the mirror is still waiting for the source: %w", busy)
@@ -145,7 +148,9 @@ func (w *worker) check(ctx context.Context, req PromotionRequest) (mirror.Observ
 }
 
 // promote makes the checked topics writable, and adds the outcome to p.
-func (w *worker) promote(ctx context.Context, req PromotionRequest, checked mirror.Observation, p mirror.Promotion) (mirror.Promotion, error) {
+func (w *worker) promote(
+	ctx context.Context, req PromotionRequest, checked mirror.Observation, p mirror.Promotion,
+) (mirror.Promotion, error) {
 	source, err := w.sourceReader(req.Mirror)
 	if err != nil {
 		return p, err
@@ -157,14 +162,17 @@ func (w *worker) promote(ctx context.Context, req PromotionRequest, checked mirr
 	p.Failures = append(p.Failures, checked.LateRecords(source.ends(ctx, checked.Topics))...)
 	if p.DeletesMirror {
 		if err := w.Delete(ctx, req.Mirror); err != nil {
-			p.Failures = append(p.Failures, mirror.Finding("mirror-is-not-deleted", "the mirror may still exist (%v); run the command again", err))
+			p.Failures = append(p.Failures,
+				mirror.Finding("mirror-is-not-deleted", "the mirror may still exist (%v); run the command again", err))
 		}
 	}
 	return p, nil
 }
 
 // observe runs a full round, and then compares the chosen topics with the source.
-func (w *worker) observe(ctx context.Context, req PromotionRequest) (o mirror.Observation, p mirror.Promotion, err error) {
+func (w *worker) observe(
+	ctx context.Context, req PromotionRequest,
+) (o mirror.Observation, p mirror.Promotion, err error) {
 	r := w.runRound(ctx, true)
 	img := w.cfg.Metadata.Image()
 	if o.Topics, err = req.chosen(img); err != nil {
@@ -174,7 +182,9 @@ func (w *worker) observe(ctx context.Context, req PromotionRequest) (o mirror.Ob
 	o.States, _ = w.states(ctx, req.Mirror) // a silent leader's partitions become obstacles
 	p = req.plan(img, o, mirror.GroupStatuses(o.Groups, o.Includes))
 	p.Notes = slices.Concat(p.Notes, r.patternNotes, r.aclNotes, iamNotes(r.settings))
-	p.Obstacles = slices.DeleteFunc(slices.Clone(r.problems), func(f finding.Finding) bool { return len(f.Topics) > 0 && !req.includes(f.Topics[0]) })
+	p.Obstacles = slices.DeleteFunc(slices.Clone(r.problems), func(f finding.Finding) bool {
+		return len(f.Topics) > 0 && !req.includes(f.Topics[0])
+	})
 	if r.listed != nil {
 		o.Ends = r.source.ends(ctx, o.Topics)
 		hidden := r.clusterRight.Obstacles(r.selection, r.groupNames)
@@ -242,7 +252,10 @@ func (c *Coordinator) awaitWritable(ctx context.Context, topics []mirror.Topic) 
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return []finding.Finding{mirror.Finding("partitions-take-no-writes", "%d of the partitions take no writes yet; see `strandline cluster status`", waiting)}
+			return []finding.Finding{
+				mirror.Finding("partitions-take-no-writes",
+					"%d of the partitions take no writes yet; see `strandline cluster status`", waiting),
+			}
 		}
 	}
 }

@@ -33,7 +33,8 @@ func duringStandstill(f func()) { time.AfterFunc(mirror.StandstillPeriod/2, f) }
 
 func requireUnchanged(t *testing.T, w *world, p mirror.Promotion) {
 	t.Helper()
-	time.Sleep(2 * mirror.StandstillPeriod) // on synctest's clock; an attempt that went on in the background would end by then
+	// on synctest's clock; an attempt that went on in the background would end by then
+	time.Sleep(2 * mirror.StandstillPeriod)
 	require.False(t, p.Done)
 	require.Empty(t, w.changes())
 }
@@ -66,7 +67,9 @@ func TestPromotionKeepsTheOrderOfItsSteps(t *testing.T) {
 
 func TestPlansChangeNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		for _, plan := range []func(context.Context, PromotionRequest) (mirror.Promotion, error){w.brokers[1].Promote, w.brokers[1].FailOver} {
+		for _, plan := range []func(context.Context, PromotionRequest) (mirror.Promotion, error){
+			w.brokers[1].Promote, w.brokers[1].FailOver,
+		} {
 			began := time.Now()
 			p, err := plan(t.Context(), PromotionRequest{Mirror: oldMirror.Name})
 			require.NoError(t, err)
@@ -219,7 +222,11 @@ func TestPromotionOfOneTopicIgnoresTheOthers(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		takeName(w)
 		w.set(func(f *facts) { f.copiedEnds["orders"] = 0 }) // so its group is behind too
-		p, err := w.brokers[1].Promote(t.Context(), PromotionRequest{Mirror: oldMirror.Name, Topics: []string{"payments"}, Execute: true})
+		p, err := w.brokers[1].Promote(t.Context(), PromotionRequest{
+			Mirror:  oldMirror.Name,
+			Topics:  []string{"payments"},
+			Execute: true,
+		})
 		require.NoError(t, err)
 		require.Empty(t, p.Obstacles)
 		require.Empty(t, p.Failures)
@@ -302,9 +309,11 @@ func TestPromotionAsksASilentControllerTwice(t *testing.T) {
 		wantErr error
 		want    []string
 	}{
-		"the second attempt works": {[]error{unknown}, nil, []string{promoteTopics, promoteTopics, skipSchemaIDs, deleteMirror}},
-		"both attempts fail":       {[]error{unknown, unknown}, unknown, []string{promoteTopics, promoteTopics}},
-		"a refusal is an answer":   {[]error{refused}, refused, []string{promoteTopics}},
+		"the second attempt works": {
+			[]error{unknown}, nil, []string{promoteTopics, promoteTopics, skipSchemaIDs, deleteMirror},
+		},
+		"both attempts fail":     {[]error{unknown, unknown}, unknown, []string{promoteTopics, promoteTopics}},
+		"a refusal is an answer": {[]error{refused}, refused, []string{promoteTopics}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
@@ -373,7 +382,11 @@ func TestFailoverNeedsNeitherSourceNorMirrorCoordinator(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.set(func(f *facts) { f.sourceIsSilent = true })
 		w.net.Cut("b1", "b2")
-		p, err := w.brokers[2].FailOver(t.Context(), PromotionRequest{Mirror: oldMirror.Name, Topics: []string{"payments"}, Execute: true})
+		p, err := w.brokers[2].FailOver(t.Context(), PromotionRequest{
+			Mirror:  oldMirror.Name,
+			Topics:  []string{"payments"},
+			Execute: true,
+		})
 		require.NoError(t, err)
 		require.True(t, p.Done)
 		require.Empty(t, p.Failures)
@@ -429,7 +442,10 @@ func TestAnUnansweredSurveyDoesNotHoldUpAPromotion(t *testing.T) {
 }
 
 func TestGroupsThatMayBeHiddenStopOnlyAPromotion(t *testing.T) {
-	for want, operations := range map[finding.Code]int32{mirror.CodeGroupsHidden: 0, "source-does-not-tell-rights": operationsNotTold} {
+	for want, operations := range map[finding.Code]int32{
+		mirror.CodeGroupsHidden:       0,
+		"source-does-not-tell-rights": operationsNotTold,
+	} {
 		t.Run(string(want), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				w.set(func(f *facts) { f.clusterOperations = operations })
@@ -440,7 +456,11 @@ func TestGroupsThatMayBeHiddenStopOnlyAPromotion(t *testing.T) {
 				require.Equal(t, []finding.Code{want}, codesOf(p.Obstacles))
 				requireUnchanged(t, w, p)
 
-				p, err = w.brokers[2].FailOver(t.Context(), PromotionRequest{Mirror: oldMirror.Name, Topics: []string{"payments"}, Execute: true})
+				p, err = w.brokers[2].FailOver(t.Context(), PromotionRequest{
+					Mirror:  oldMirror.Name,
+					Topics:  []string{"payments"},
+					Execute: true,
+				})
 				require.NoError(t, err)
 				require.True(t, p.Done)
 				require.Contains(t, codesOf(p.Notes), want)

@@ -101,7 +101,11 @@ func (r *round) newTopics(img *image.Image, failed map[string]error) (names []st
 		switch t, exists := img.Topic(name); {
 		case wasPromoted || !r.selection.Topic(name):
 		case exists && t.Mirror() != r.settings.Name:
-			r.report(mirror.TopicFinding(mirror.CodeNameTaken, name, "it is skipped, because a topic of this name exists here; use `mirror alter --exclude`, or delete the topic here if its records may be lost"))
+			r.report(mirror.TopicFinding(
+				mirror.CodeNameTaken,
+				name,
+				"it is skipped, because a topic of this name exists here; use `mirror alter --exclude`, or delete the topic here if its records may be lost",
+			))
 		case failed[name] != nil:
 			r.report(mirror.TopicFinding("topic-is-not-described", name, "the source does not describe it: %v", failed[name]))
 		case !exists:
@@ -117,7 +121,8 @@ func (r *round) copyTopics(ctx context.Context, failed map[string]error) {
 	names := r.newTopics(img, failed)
 	if r.settings.ACLs && (r.full || len(names) > 0) {
 		if err := r.copyACLs(ctx, img, names); err != nil {
-			r.reportUntilFullRound(mirror.Finding("acls-are-not-copied", "cannot copy the ACLs, so new topics wait: %v; the source's user needs Describe on its cluster", err))
+			r.reportUntilFullRound(mirror.Finding("acls-are-not-copied",
+				"cannot copy the ACLs, so new topics wait: %v; the source's user needs Describe on its cluster", err))
 			names = nil
 		}
 	}
@@ -132,15 +137,18 @@ func (r *round) copyTopics(ctx context.Context, failed map[string]error) {
 		s := r.listed[name]
 		configs, err := config.MirroredConfigs(s.Configs)
 		if err = cmp.Or(unread[name], err); err != nil {
-			r.reportUntilFullRound(mirror.TopicFinding("configs-are-not-read", name, "cannot read its configs, which needs DescribeConfigs at the source: %v", err))
+			r.reportUntilFullRound(mirror.TopicFinding("configs-are-not-read", name,
+				"cannot read its configs, which needs DescribeConfigs at the source: %v", err))
 			continue
 		}
 		wanted := request.MirrorTopic{Name: name, SourceID: s.ID, Partitions: int32(len(s.Partitions)), Configs: configs}
 		if t, exists := img.Topic(name); exists {
-			if ours, ok := t.Configs[deleteRetentionKey]; ok && !r.raises.MayCopy(mirrorTopic(t), deleteRetentionOf(configs), states, time.Now()) {
+			if ours, ok := t.Configs[deleteRetentionKey]; ok &&
+				!r.raises.MayCopy(mirrorTopic(t), deleteRetentionOf(configs), states, time.Now()) {
 				configs[deleteRetentionKey] = ours
 			}
-			if len(t.Partitions) == len(s.Partitions) && (s.ID.IsZero() || s.ID == t.MirrorSourceID()) && config.SameMirroredConfigs(t.Configs, configs) {
+			if len(t.Partitions) == len(s.Partitions) && (s.ID.IsZero() || s.ID == t.MirrorSourceID()) &&
+				config.SameMirroredConfigs(t.Configs, configs) {
 				continue
 			}
 			wanted.ID = t.ID
@@ -159,7 +167,8 @@ func (r *round) submitTopics(ctx context.Context, changes []request.MirrorTopic)
 		}
 		for i, err := range result.(request.Outcomes).Errs {
 			if err != nil {
-				r.reportUntilFullRound(mirror.TopicFinding("topic-is-refused", changes[i].Name, "this cluster refuses it or a change of it (%v); mend that, or use `mirror alter --exclude`", err))
+				r.reportUntilFullRound(mirror.TopicFinding("topic-is-refused", changes[i].Name,
+					"this cluster refuses it or a change of it (%v); mend that, or use `mirror alter --exclude`", err))
 			}
 		}
 	}
@@ -182,7 +191,9 @@ func (r *round) refreshSyncedTimes(ctx context.Context, topics []mirror.Topic, s
 func (r *round) copyACLs(ctx context.Context, img *image.Image, newTopics []string) error {
 	acls, err := r.source.acls(ctx)
 	if errors.Is(err, kerr.SecurityDisabled) {
-		r.aclsCompared, r.aclNotes = true, []finding.Finding{mirror.Finding("source-has-no-acls", "the source has no authorizer, so there are no ACLs to copy")}
+		r.aclsCompared, r.aclNotes = true, []finding.Finding{
+			mirror.Finding("source-has-no-acls", "the source has no authorizer, so there are no ACLs to copy"),
+		}
 		return nil
 	} else if err != nil {
 		return err
@@ -229,7 +240,8 @@ func (r *round) aclScope(img *image.Image, newTopics []string) mirror.ACLScope {
 	return s
 }
 
-// copyGroups reads the source's offsets before our high watermarks, so that a caught-up mirror does not have to lower them.
+// copyGroups reads the source's offsets before our high watermarks, so that a caught-up mirror does not have to lower
+// them.
 func (r *round) copyGroups(ctx context.Context, topics []mirror.Topic, states func() mirror.States) {
 	// Offsets in stopped topics are read but not copied, so that their groups do not show as equal.
 	wanted, ids := map[string]bool{}, map[string]cluster.TopicID{}
@@ -239,7 +251,8 @@ func (r *round) copyGroups(ctx context.Context, topics []mirror.Topic, states fu
 			ids[t.Name] = t.ID
 		}
 	}
-	r.clusterRight = r.source.clusterRight(ctx) // first, so that a right that is granted meanwhile does not vouch for an older listing
+	// first, so that a right that is granted meanwhile does not vouch for an older listing
+	r.clusterRight = r.source.clusterRight(ctx)
 	groups, listed, err := r.source.groups(ctx, r.selection, wanted)
 	r.groupNames = listed
 	if err != nil {
@@ -263,7 +276,12 @@ func (r *round) copyGroups(ctx context.Context, topics []mirror.Topic, states fu
 	}
 }
 
-func (r *round) copyGroup(ctx context.Context, g mirror.SourceGroup, offsets map[mirror.Partition]mirror.GroupOffset, ids map[string]cluster.TopicID) (mirror.GroupCopy, error) {
+func (r *round) copyGroup(
+	ctx context.Context,
+	g mirror.SourceGroup,
+	offsets map[mirror.Partition]mirror.GroupOffset,
+	ids map[string]cluster.TopicID,
+) (mirror.GroupCopy, error) {
 	copied := mirror.GroupCopy{
 		SourceGroup: g, Stored: map[mirror.Partition]mirror.GroupOffset{},
 		Moved: map[mirror.Partition]bool{}, Blocked: map[mirror.Partition]bool{},
@@ -272,7 +290,11 @@ func (r *round) copyGroup(ctx context.Context, g mirror.SourceGroup, offsets map
 	var writes []groupcoord.MirroredOffset
 	for _, p := range partitions {
 		tp := cluster.TopicPartition{Topic: ids[p.Topic], Partition: p.Index}
-		writes = append(writes, groupcoord.MirroredOffset{Partition: tp, Offset: offsets[p].Offset, Metadata: offsets[p].Metadata})
+		writes = append(writes, groupcoord.MirroredOffset{
+			Partition: tp,
+			Offset:    offsets[p].Offset,
+			Metadata:  offsets[p].Metadata,
+		})
 	}
 	if len(writes) == 0 {
 		return copied, nil

@@ -23,8 +23,12 @@ func iamNotes(m request.Mirror) []finding.Finding {
 	if !m.ACLs || !SourceOf(m).UsesIAM() {
 		return nil
 	}
-	return []finding.Finding{mirror.Finding("iam-policies-are-not-copied",
-		"IAM policies are not ACLs, so --acls does not copy them; give each application that uses IAM a login here, and its rights with `strandline acl grant`")}
+	return []finding.Finding{
+		mirror.Finding(
+			"iam-policies-are-not-copied",
+			"IAM policies are not ACLs, so --acls does not copy them; give each application that uses IAM a login here, and its rights with `strandline acl grant`",
+		),
+	}
 }
 
 // Create logs in at the source, and then creates a mirror.
@@ -114,7 +118,8 @@ func (c *Coordinator) endSchemas(ctx context.Context, m request.Mirror) error {
 // changed returns m with a change applied.
 func changed(m request.Mirror, change mirror.Change) (request.Mirror, error) {
 	schemas := *cmp.Or(change.Schemas, &m.Schemas)
-	newAddress := (schemas != "" && schemas != m.Schemas) || slices.ContainsFunc(change.Source, func(a string) bool { return !slices.Contains(m.Source, a) })
+	newAddress := (schemas != "" && schemas != m.Schemas) ||
+		slices.ContainsFunc(change.Source, func(a string) bool { return !slices.Contains(m.Source, a) })
 	if change.Properties != nil {
 		m.Properties = change.Properties
 	} else if newAddress && len(m.Properties) > 0 {

@@ -51,7 +51,9 @@ func (s sourceReader) metadata(ctx context.Context, req *kmsg.MetadataRequest) (
 }
 
 // topics lists the source's topics, except internal ones. Those that it cannot describe are in failed.
-func (s sourceReader) topics(ctx context.Context) (topics map[string]mirror.SourceTopic, failed map[string]error, err error) {
+func (s sourceReader) topics(
+	ctx context.Context,
+) (topics map[string]mirror.SourceTopic, failed map[string]error, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	resp, err := s.metadata(ctx, kmsg.NewPtrMetadataRequest())
@@ -78,7 +80,10 @@ func partitionsOf(t kmsg.MetadataResponseTopic) ([]mirror.SourcePartition, error
 	numbers := map[int32]bool{}
 	for _, p := range t.Partitions {
 		if p.Partition >= 0 && int(p.Partition) < len(partitions) {
-			partitions[p.Partition], numbers[p.Partition] = mirror.SourcePartition{Replicas: len(p.Replicas), InSync: len(p.ISR)}, true
+			partitions[p.Partition], numbers[p.Partition] = mirror.SourcePartition{
+				Replicas: len(p.Replicas),
+				InSync:   len(p.ISR),
+			}, true
 		}
 	}
 	if t.ErrorCode == 0 && len(numbers) < max(1, len(partitions)) {
@@ -100,7 +105,8 @@ func (s sourceReader) clusterRight(ctx context.Context) mirror.ClusterRight {
 	return mirror.RightGranted
 }
 
-// clusterOperations returns a bit for each allowed operation. Kafka tells them in DescribeCluster from 2.8 on, and in Metadata from 2.3 to 2.7.
+// clusterOperations returns a bit for each allowed operation. Kafka tells them in DescribeCluster from 2.8 on, and in
+// Metadata from 2.3 to 2.7.
 func (s sourceReader) clusterOperations(ctx context.Context) int32 {
 	describe := kmsg.NewPtrDescribeClusterRequest()
 	describe.IncludeClusterAuthorizedOperations = true
@@ -119,7 +125,9 @@ func (s sourceReader) clusterOperations(ctx context.Context) int32 {
 type sourceConfig = kmsg.DescribeConfigsResponseResourceConfig
 
 // configs describes the named resources of one type, and returns the error of each that it could not read.
-func (s sourceReader) configs(ctx context.Context, kind kmsg.ConfigResourceType, names []string) (described map[string][]sourceConfig, failed map[string]error) {
+func (s sourceReader) configs(
+	ctx context.Context, kind kmsg.ConfigResourceType, names []string,
+) (described map[string][]sourceConfig, failed map[string]error) {
 	described, failed = map[string][]sourceConfig{}, map[string]error{}
 	for names := range slices.Chunk(names, namesPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -159,7 +167,9 @@ func valuesOf(configs []sourceConfig, wanted func(sourceConfig) bool) map[string
 }
 
 // addConfigs reads the configs of the named topics into topics, and returns the error of each that it could not read.
-func (s sourceReader) addConfigs(ctx context.Context, topics map[string]mirror.SourceTopic, names []string) map[string]error {
+func (s sourceReader) addConfigs(
+	ctx context.Context, topics map[string]mirror.SourceTopic, names []string,
+) map[string]error {
 	described, failed := s.configs(ctx, kmsg.ConfigResourceTypeTopic, names)
 	for name, configs := range described {
 		t := topics[name]
@@ -172,7 +182,8 @@ func (s sourceReader) addConfigs(ctx context.Context, topics map[string]mirror.S
 	return failed
 }
 
-// ends returns the high watermarks of the given topics at the source. It leaves out partitions whose leader does not tell.
+// ends returns the high watermarks of the given topics at the source. It leaves out partitions whose leader does not
+// tell.
 func (s sourceReader) ends(ctx context.Context, topics []mirror.Topic) map[mirror.Partition]cluster.Offset {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -206,12 +217,16 @@ func (s sourceReader) ends(ctx context.Context, topics []mirror.Topic) map[mirro
 // groups returns the selected groups that have offsets in the wanted topics, sorted by name. With an error, it returns
 // those that it could read. States are read before offsets, so a group without members comes with its last commit.
 // allNames has every group that the source lists.
-func (s sourceReader) groups(ctx context.Context, selection mirror.Selection, wanted map[string]bool) (groups []mirror.SourceGroup, allNames []string, err error) {
+func (s sourceReader) groups(
+	ctx context.Context, selection mirror.Selection, wanted map[string]bool,
+) (groups []mirror.SourceGroup, allNames []string, err error) {
 	admin := kadm.NewClient(s.client)
 	listing, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	listed, err := admin.ListGroups(listing)
-	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return !selection.Group(name) || listed[name].ProtocolType == shareProtocol })
+	names := slices.DeleteFunc(listed.Groups(), func(name string) bool {
+		return !selection.Group(name) || listed[name].ProtocolType == shareProtocol
+	})
 	for names := range slices.Chunk(names, namesPerRequest) {
 		answers := admin.FetchManyOffsets(kadm.RequireStable(ctx), names...)
 		for _, name := range names {
@@ -229,10 +244,14 @@ func (s sourceReader) groups(ctx context.Context, selection mirror.Selection, wa
 
 var (
 	errNoAnswer    = errors.New("the source's answer leaves it out")
-	errGroupDenied = errors.New("the source denies access; give the mirror's user Describe on the group, or leave it out with `mirror alter --groups`")
+	errGroupDenied = errors.New(
+		"the source denies access; give the mirror's user Describe on the group, or leave it out with `mirror alter --groups`",
+	)
 )
 
-func offsetsOf(answer kadm.FetchOffsetsResponse, wanted map[string]bool) (map[mirror.Partition]mirror.GroupOffset, error) {
+func offsetsOf(
+	answer kadm.FetchOffsetsResponse, wanted map[string]bool,
+) (map[mirror.Partition]mirror.GroupOffset, error) {
 	if errors.Is(answer.Err, kerr.GroupIDNotFound) {
 		return nil, nil
 	}

@@ -25,7 +25,8 @@ func (c *Coordinator) Status(ctx context.Context, name, topic string) ([]mirror.
 	topics := topicsByMirror(img)
 	statuses := []mirror.Status{}
 	for _, n := range slices.Sorted(maps.Keys(topics)) {
-		if (name == "" || n == name) && (topic == "" || slices.ContainsFunc(topics[n], func(t mirror.Topic) bool { return t.Name == topic })) {
+		if (name == "" || n == name) &&
+			(topic == "" || slices.ContainsFunc(topics[n], func(t mirror.Topic) bool { return t.Name == topic })) {
 			statuses = append(statuses, describeMirror(img, n))
 		}
 	}
@@ -63,7 +64,10 @@ func (c *Coordinator) lastRound(ctx context.Context, name string) roundSummary {
 	defer cancel()
 	s, err := call(ctx, c, coordinatorOf(c.cfg.Metadata.Image()), lastRoundMethod, c.localLastRound, name)
 	if err != nil {
-		s.Problems = []finding.Finding{mirror.Finding("mirror-coordinator-is-silent", "the broker that copies topics and groups has not answered: %v", err)}
+		s.Problems = []finding.Finding{
+			mirror.Finding("mirror-coordinator-is-silent",
+				"the broker that copies topics and groups has not answered: %v", err),
+		}
 	}
 	return s
 }
@@ -82,7 +86,8 @@ func (c *Coordinator) localLastRound(ctx context.Context, name string) (roundSum
 		s = w.summary()
 	}
 	if s.CheckedAt.Before(asked) {
-		note := mirror.Finding(mirror.CodeComparisonIsOld, "topics and groups were last compared with the source %s ago", time.Since(s.CheckedAt).Round(time.Second))
+		note := mirror.Finding(mirror.CodeComparisonIsOld, "topics and groups were last compared with the source %s ago",
+			time.Since(s.CheckedAt).Round(time.Second))
 		if s.CheckedAt.IsZero() {
 			note.Text = "topics and groups have not been compared with the source yet"
 		}
@@ -94,7 +99,15 @@ func (c *Coordinator) localLastRound(ctx context.Context, name string) (roundSum
 func describeMirror(img *image.Image, name string) mirror.Status {
 	s := mirror.Status{Name: name, Topics: []mirror.TopicStatus{}, Groups: []mirror.GroupStatus{}}
 	if m, ok := img.Mirror(name); ok {
-		s.Settings = &mirror.Settings{Source: m.Source, Topics: m.Topics, Exclude: m.Exclude, Groups: m.Groups, ACLs: m.ACLs, Schemas: m.Schemas, Rate: m.Rate}
+		s.Settings = &mirror.Settings{
+			Source:  m.Source,
+			Topics:  m.Topics,
+			Exclude: m.Exclude,
+			Groups:  m.Groups,
+			ACLs:    m.ACLs,
+			Schemas: m.Schemas,
+			Rate:    m.Rate,
+		}
 		s.SourceClusterID = m.SourceClusterID
 		s.Promoted = img.PromotedTopics(name)
 		s.CopiedACLs = len(img.CopiedACLs(name))

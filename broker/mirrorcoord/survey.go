@@ -39,7 +39,9 @@ func (s sourceReader) inventory(ctx context.Context) (mirror.Inventory, error) {
 		return mirror.Inventory{}, err
 	}
 	serves := func(key kmsg.Key) bool {
-		return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
+		return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+			return k.ApiKey == key.Int16()
+		})
 	}
 	const describe, describeConfigs = "Describe on the cluster", "DescribeConfigs on the cluster"
 	parts := []struct {
@@ -52,7 +54,10 @@ func (s sourceReader) inventory(ctx context.Context) (mirror.Inventory, error) {
 		{"ACLs", describe, kmsg.DescribeACLs, v.readACLs},
 		{"quotas", describeConfigs, kmsg.DescribeClientQuotas, v.readQuotas},
 		{"broker configs and delegation tokens", describeConfigs, kmsg.DescribeConfigs, v.readBrokerConfigs},
-		{"group configs and client metrics subscriptions", describeConfigs, kmsg.ListConfigResources, v.readConfigResources},
+		{
+			"group configs and client metrics subscriptions",
+			describeConfigs, kmsg.ListConfigResources, v.readConfigResources,
+		},
 		{"transactional ids", "Describe on the transactional ids", kmsg.ListTransactions, v.readTransactionalIDs},
 		{"schemas and transactions", "Describe on the topics", kmsg.Metadata, v.readInternalTopics},
 	}
@@ -132,7 +137,8 @@ func queuesOf(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic, version int16)
 
 func (s *survey) readUsers(ctx context.Context) error {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{} // null also means all, but Kafka 4.4 never answers it with a refusal
+	// null also means all, but Kafka 4.4 never answers it with a refusal
+	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{}
 	resp, err := req.RequestWith(ctx, s.client)
 	if err != nil {
 		return err
@@ -177,7 +183,8 @@ func (s *survey) readQuotas(ctx context.Context) error {
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// readBrokerConfigs also learns whether the source issues delegation tokens. A listing of those would hand their secrets to this broker.
+// readBrokerConfigs also learns whether the source issues delegation tokens. A listing of those would hand their
+// secrets to this broker.
 func (s *survey) readBrokerConfigs(ctx context.Context) error {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
@@ -192,11 +199,16 @@ func (s *survey) readBrokerConfigs(ctx context.Context) error {
 	described, failed := s.configs(ctx, kmsg.ConfigResourceTypeBroker, brokers)
 	for _, configs := range described {
 		for _, c := range configs {
-			dynamic := c.Source == kmsg.ConfigSourceDynamicBrokerConfig || c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
+			dynamic := c.Source == kmsg.ConfigSourceDynamicBrokerConfig ||
+				c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
 			if dynamic {
-				s.found.BrokerConfigs = append(s.found.BrokerConfigs, mirror.BrokerConfig{Key: c.Name, Value: *cmp.Or(c.Value, new(string))})
+				s.found.BrokerConfigs = append(s.found.BrokerConfigs, mirror.BrokerConfig{
+					Key:   c.Name,
+					Value: *cmp.Or(c.Value, new(string)),
+				})
 			}
-			if (c.Name == "delegation.token.secret.key" || c.Name == "delegation.token.master.key") && c.Source == kmsg.ConfigSourceStaticBrokerConfig {
+			if (c.Name == "delegation.token.secret.key" || c.Name == "delegation.token.master.key") &&
+				c.Source == kmsg.ConfigSourceStaticBrokerConfig {
 				s.found.IssuesTokens = true
 			}
 		}

@@ -66,7 +66,15 @@ func (t turn) run(ctx context.Context, f func()) error {
 
 func (c *Coordinator) startWorker(ctx context.Context, m request.Mirror) *worker {
 	ctx, stop := context.WithCancel(ctx)
-	w := &worker{Coordinator: c, settings: m, lifetime: ctx, stop: stop, wake: make(chan struct{}, 1), roundTurn: make(turn, 1), raises: mirror.RetentionRaises{}}
+	w := &worker{
+		Coordinator: c,
+		settings:    m,
+		lifetime:    ctx,
+		stop:        stop,
+		wake:        make(chan struct{}, 1),
+		roundTurn:   make(turn, 1),
+		raises:      mirror.RetentionRaises{},
+	}
 	c.running.Go(func() { w.runRounds(ctx) })
 	c.running.Go(func() { w.runSurveys(ctx) })
 	c.running.Go(func() {
@@ -153,8 +161,11 @@ func (w *worker) copySchemas(ctx context.Context, verify bool) (problems []findi
 // logNew logs the problems that the previous round did not have.
 func (w *worker) logNew(before, now []finding.Finding) {
 	for _, f := range now[:min(len(now), maxLoggedProblems)] {
-		if !slices.ContainsFunc(before, func(b finding.Finding) bool { return b.Code == f.Code && slices.Equal(b.Topics, f.Topics) }) {
-			w.cfg.Logger.Warn("a mirror cannot copy everything; see `strandline mirror status`", "mirror", w.settings.Name, "problem", f.Text)
+		if !slices.ContainsFunc(before, func(b finding.Finding) bool {
+			return b.Code == f.Code && slices.Equal(b.Topics, f.Topics)
+		}) {
+			w.cfg.Logger.Warn("a mirror cannot copy everything; see `strandline mirror status`",
+				"mirror", w.settings.Name, "problem", f.Text)
 		}
 	}
 }

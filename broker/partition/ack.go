@@ -84,8 +84,8 @@ func (p *Partition) failAcksLocked(err error) {
 	p.mu.flusherDone.failAll(err)
 }
 
-// pendingAckLocked returns an ack that completes once all records below next are flushed and replicated as required, or nil
-// if they already are.
+// pendingAckLocked returns an ack that completes once all records below next are flushed and replicated as required, or
+// nil if they already are.
 func (p *Partition) pendingAckLocked(acks int16, next cluster.Offset, flush bool) *PendingAck {
 	if acks == 0 {
 		return nil

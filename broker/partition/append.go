@@ -15,9 +15,9 @@ import (
 // Append validates and appends whole batches. If it returns a nil PendingAck and no error, RequiredAcks is already
 // satisfied. Otherwise the caller waits for PendingAck.Done; giving up the wait does not undo the append.
 //
-// Batches are validated before the write lock is taken, so appends from several connections validate in parallel. Sequence
-// checks, offset assignment and the write are serialised. A duplicate of one of the producer's recent batches gets the
-// original's offsets, and waits for the same acknowledgement.
+// Batches are validated before the write lock is taken, so appends from several connections validate in parallel.
+// Sequence checks, offset assignment and the write are serialised. A duplicate of one of the producer's recent batches
+// gets the original's offsets, and waits for the same acknowledgement.
 func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error) {
 	r, err := p.requireLeader(req.CurrentLeaderEpoch)
 	if err != nil {
@@ -50,7 +50,9 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 // afterAppend advances the watermarks and returns the append's pending ack, if any;
 // writeMu is held. It starts the flusher if the append must be synced, or if it sealed a
 // segment, which cannot be uploaded before a sync.
-func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled bool, settings *config.Topic) *PendingAck {
+func (p *Partition) afterAppend(
+	req AppendRequest, result AppendResult, rolled bool, settings *config.Topic,
+) *PendingAck {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.role.Load()
@@ -134,7 +136,8 @@ func (p *Partition) checkNotReadOnly(r *role) error {
 	return nil
 }
 
-// CheckWritable returns ErrWritesBlocked while the Config.Withheld callback reports a reason to block appends and deletions.
+// CheckWritable returns ErrWritesBlocked while the Config.Withheld callback reports a reason to block appends and
+// deletions.
 func (p *Partition) CheckWritable() error {
 	if p.cfg.Withheld == nil {
 		return nil
@@ -171,8 +174,8 @@ func mapBatchError(name string, err error) error {
 // writeLocked appends the request's batches to the log; writeMu is held. The boolean result reports whether the append
 // sealed a segment, which then needs a sync.
 func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (AppendResult, bool, error) {
-	// Append checked the role before it took writeMu, and an election may have come since. This second check keeps a deposed
-	// leader from appending (P3).
+	// Append checked the role before it took writeMu, and an election may have come since. This second check keeps a
+	// deposed leader from appending (P3).
 	r, err := p.requireLeader(req.CurrentLeaderEpoch)
 	if err != nil {
 		return AppendResult{}, false, err

@@ -7,8 +7,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// attachedOffsets are the offsets of a replica of a followed or frozen topic (P21). Its log on disk stays empty, at offset 0.
-// The rest of this package sees an empty log that starts at end, with the tier below it. So new records cost no write.
+// attachedOffsets are the offsets of a replica of a followed or frozen topic (P21). Its log on disk stays empty, at
+// offset 0. The rest of this package sees an empty log that starts at end, with the tier below it. So new records cost
+// no write.
 type attachedOffsets struct{ start, end atomic.Int64 }
 
 // attached reports whether the topic is followed or frozen. A branch has an ordinary log.

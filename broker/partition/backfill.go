@@ -72,8 +72,15 @@ func (p *Partition) Backfill(ctx context.Context) error {
 }
 
 // readRemoteBatches appends the next remote batches below a bound to dst.
-func (p *Partition) readRemoteBatches(ctx context.Context, dst []byte, from, bound cluster.Offset) (_ []byte, next cluster.Offset, err error) {
-	slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{Offset: from, Bound: bound, MaxBytes: backfillStepBytes, MinOneBatch: true})
+func (p *Partition) readRemoteBatches(
+	ctx context.Context, dst []byte, from, bound cluster.Offset,
+) (_ []byte, next cluster.Offset, err error) {
+	slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{
+		Offset:      from,
+		Bound:       bound,
+		MaxBytes:    backfillStepBytes,
+		MinOneBatch: true,
+	})
 	switch {
 	case errors.Is(err, ErrOffsetOutOfRange): // retention has deleted the offset meanwhile
 		return dst, from, locallog.ErrSourceChanged

@@ -129,7 +129,12 @@ func TestFollowerCopiesALogThatWasCompactedAfterTheTier(t *testing.T) {
 	require.False(t, f.p.ShouldRestartFromTier())
 
 	// Compaction has left nothing of epoch 3, with which the tier ends.
-	require.NoError(t, f.p.AppendFetched(Fetched{LeaderEpoch: 5, Records: slices.Concat(at(2, 1), at(40, 4)), HighWatermark: 41, TombstonesBelow: 35}))
+	require.NoError(t, f.p.AppendFetched(Fetched{
+		LeaderEpoch:     5,
+		Records:         slices.Concat(at(2, 1), at(40, 4)),
+		HighWatermark:   41,
+		TombstonesBelow: 35,
+	}))
 	require.NoError(t, f.ledBy(self, 9))
 	require.EqualValues(t, 41, f.p.LogEndOffset())
 	require.False(t, f.p.NeedsBackfill())

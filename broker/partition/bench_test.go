@@ -18,7 +18,13 @@ func onDisk(b *testing.B) *fixture {
 	settings := testSettings()
 	settings.SegmentBytes, settings.MaxMessageBytes = 64<<20, 8<<20
 	f.config.Settings = settings
-	log, err := locallog.Open(locallog.Config{FS: disk.OS(), Dir: b.TempDir() + "/t-0", Partition: "t-0", Settings: LogSettings(settings), LogStart: cluster.NoOffset})
+	log, err := locallog.Open(locallog.Config{
+		FS:        disk.OS(),
+		Dir:       b.TempDir() + "/t-0",
+		Partition: "t-0",
+		Settings:  LogSettings(settings),
+		LogStart:  cluster.NoOffset,
+	})
 	require.NoError(b, err)
 	f.config.TopicPartition, f.config.Topic, f.config.Self, f.config.Log = testTP, "t", self, log
 	f.p = New(f.config)
@@ -42,7 +48,11 @@ func BenchmarkAppend(b *testing.B) {
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				batch.SetBaseOffset(0)
-				_, _, err := f.p.Append(AppendRequest{Records: batch, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
+				_, _, err := f.p.Append(AppendRequest{
+					Records:            batch,
+					CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+					RequiredAcks:       -1,
+				})
 				if err != nil {
 					b.Fatal(err)
 				}

@@ -44,10 +44,12 @@ type batchValidator struct {
 	now  func() time.Time
 }
 
-// validateAndConvert validates each batch and converts it to its stored form. v0 and v1 message sets become batches. A batch is
-// rewritten if validation reports it as Irregular or the topic requires another codec; otherwise it is not copied. The result
-// is valid until s is freed.
-func (v batchValidator) validateAndConvert(req AppendRequest, settings *config.Topic, s *appendBuffers) (validatedRecords, error) {
+// validateAndConvert validates each batch and converts it to its stored form. v0 and v1 message sets become batches. A
+// batch is rewritten if validation reports it as Irregular or the topic requires another codec; otherwise it is not
+// copied. The result is valid until s is freed.
+func (v batchValidator) validateAndConvert(
+	req AppendRequest, settings *config.Topic, s *appendBuffers,
+) (validatedRecords, error) {
 	rules := recordbatch.ValidationRules{
 		KeysRequired:    settings.CleanupPolicy.Compact(),
 		LogAppendTime:   settings.TimestampType == config.LogAppendTime,
@@ -68,7 +70,8 @@ func (v batchValidator) validateAndConvert(req AppendRequest, settings *config.T
 		out, err = v.validateClientBatch(req.Records, settings, &rules, s)
 	}
 	if err == nil && int64(len(out.records)) > settings.SegmentBytes {
-		err = fmt.Errorf("%s: %w: %d bytes, segment.bytes %d", v.name, ErrRecordListTooLarge, len(out.records), settings.SegmentBytes)
+		err = fmt.Errorf("%s: %w: %d bytes, segment.bytes %d",
+			v.name, ErrRecordListTooLarge, len(out.records), settings.SegmentBytes)
 	}
 	return out, err
 }
@@ -90,7 +93,9 @@ func (v batchValidator) verifyBrokerBatches(records []byte) (validatedRecords, e
 
 // validateClientBatch checks the one batch that a client sent. The size limit applies both
 // before and after recompression.
-func (v batchValidator) validateClientBatch(records []byte, settings *config.Topic, rules *recordbatch.ValidationRules, s *appendBuffers) (validatedRecords, error) {
+func (v batchValidator) validateClientBatch(
+	records []byte, settings *config.Topic, rules *recordbatch.ValidationRules, s *appendBuffers,
+) (validatedRecords, error) {
 	if size, err := recordbatch.PeekSize(records); err == nil {
 		if err := v.checkBatchSize(size, settings); err != nil {
 			return validatedRecords{}, err
@@ -113,7 +118,8 @@ func (v batchValidator) validateClientBatch(records []byte, settings *config.Top
 	codec, level := targetCodec(settings, b.Compression())
 	// Apache Kafka renumbers records only when it changes their codec.
 	if codec == b.Compression() && found.Misnumbered {
-		return validatedRecords{}, fmt.Errorf("%s: %w: the offset deltas are not 0, 1, 2 and so on", v.name, ErrBadCompression)
+		return validatedRecords{}, fmt.Errorf("%s: %w: the offset deltas are not 0, 1, 2 and so on",
+			v.name, ErrBadCompression)
 	}
 	if codec == b.Compression() && !found.Irregular {
 		return validatedRecords{records: records}, nil
@@ -121,12 +127,15 @@ func (v batchValidator) validateClientBatch(records []byte, settings *config.Top
 	if s.stored, err = b.AppendRecompressed(s.stored[:0], found, codec, level); err != nil {
 		return validatedRecords{}, mapBatchError(v.name, err)
 	}
-	return validatedRecords{records: s.stored, recompressed: int(b.RecordCount())}, v.checkBatchSize(len(s.stored), settings)
+	return validatedRecords{records: s.stored, recompressed: int(b.RecordCount())}, v.checkBatchSize(len(s.stored),
+		settings)
 }
 
 // upconvertMessageSet converts a v0 or v1 message set to as many batches as max.message.bytes requires. With
 // compression.type=producer the batches keep the message set's codec.
-func (v batchValidator) upconvertMessageSet(set []byte, settings *config.Topic, rules *recordbatch.ValidationRules, s *appendBuffers) (validatedRecords, error) {
+func (v batchValidator) upconvertMessageSet(
+	set []byte, settings *config.Topic, rules *recordbatch.ValidationRules, s *appendBuffers,
+) (validatedRecords, error) {
 	var (
 		up  recordbatch.UpgradeResult
 		err error
@@ -191,7 +200,8 @@ func targetCodec(settings *config.Topic, produced recordbatch.Codec) (recordbatc
 
 func (v batchValidator) checkBatchSize(bytes int, settings *config.Topic) error {
 	if bytes > int(settings.MaxMessageBytes) {
-		return fmt.Errorf("%s: %w: %d bytes, max.message.bytes %d", v.name, ErrMessageTooLarge, bytes, settings.MaxMessageBytes)
+		return fmt.Errorf("%s: %w: %d bytes, max.message.bytes %d",
+			v.name, ErrMessageTooLarge, bytes, settings.MaxMessageBytes)
 	}
 	return nil
 }

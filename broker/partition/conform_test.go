@@ -13,7 +13,10 @@ import (
 
 // idempotentBatch has one record with this value.
 func idempotentBatch(codec recordbatch.Codec, sequence int32, value []byte) recordbatch.Batch {
-	b := recordbatch.NewBuilder(recordbatch.Options{Codec: codec, Producer: &recordbatch.Producer{ID: 7, Epoch: 0, BaseSequence: sequence}})
+	b := recordbatch.NewBuilder(recordbatch.Options{
+		Codec:    codec,
+		Producer: &recordbatch.Producer{ID: 7, Epoch: 0, BaseSequence: sequence},
+	})
 	b.Add(startTime.UnixMilli(), []byte("k"), value)
 	return b.Build()
 }

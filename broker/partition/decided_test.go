@@ -19,7 +19,12 @@ func TestDecidedRecordsAreReadWhateverTheRole(t *testing.T) {
 	settings.SegmentBytes, settings.CleanupPolicy = 300, config.CleanupDelete
 	f := leadAlone(t, settings)
 	for range 10 {
-		_, commit, err := f.p.Append(AppendRequest{Records: f.batch(2), CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1, Origin: FromCoordinator})
+		_, commit, err := f.p.Append(AppendRequest{
+			Records:            f.batch(2),
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			RequiredAcks:       -1,
+			Origin:             FromCoordinator,
+		})
 		require.NoError(t, err)
 		require.Nil(t, commit)
 	}
@@ -42,11 +47,18 @@ func TestDecidedRecordsAreReadWhateverTheRole(t *testing.T) {
 	}
 	for _, role := range []string{"leader", "follower"} {
 		if role == "follower" {
-			require.NoError(t, become(context.Background(), f.p, Leadership{Leader: 2, LeaderEpoch: 2, Replicas: []cluster.BrokerID{1, 2}}))
+			require.NoError(t,
+				become(context.Background(), f.p, Leadership{Leader: 2, LeaderEpoch: 2, Replicas: []cluster.BrokerID{1, 2}}))
 			st := f.p.LogState()
 			require.False(t, st.Leading)
 			require.EqualValues(t, 2, st.LeaderEpoch)
-			_, err := f.p.Read(ReadRequest{Offset: 0, MaxBytes: 1, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch, LastFetchedEpoch: cluster.NoLeaderEpoch})
+			_, err := f.p.Read(ReadRequest{
+				Offset:             0,
+				MaxBytes:           1,
+				Replica:            cluster.NoBroker,
+				CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+				LastFetchedEpoch:   cluster.NoLeaderEpoch,
+			})
 			require.ErrorIs(t, err, ErrNotLeader)
 		}
 		kept := []byte("kept")
@@ -81,13 +93,24 @@ func TestNothingUndecidedIsRead(t *testing.T) {
 		Replicas:    []cluster.BrokerID{self, 2},
 		ISR:         []cluster.BrokerID{self, 2},
 	}))
-	_, commit, err := f.p.Append(AppendRequest{Records: f.batch(3), CurrentLeaderEpoch: 3, RequiredAcks: -1, Origin: FromCoordinator})
+	_, commit, err := f.p.Append(AppendRequest{
+		Records:            f.batch(3),
+		CurrentLeaderEpoch: 3,
+		RequiredAcks:       -1,
+		Origin:             FromCoordinator,
+	})
 	require.NoError(t, err)
 	require.NotNil(t, commit)
 	b, err := f.p.ReadDecided(nil, 0, 1<<20)
 	require.NoError(t, err)
 	require.Empty(t, b)
-	_, err = f.p.Read(ReadRequest{Offset: 3, MaxBytes: 1, Replica: 2, CurrentLeaderEpoch: 3, LastFetchedEpoch: cluster.NoLeaderEpoch})
+	_, err = f.p.Read(ReadRequest{
+		Offset:             3,
+		MaxBytes:           1,
+		Replica:            2,
+		CurrentLeaderEpoch: 3,
+		LastFetchedEpoch:   cluster.NoLeaderEpoch,
+	})
 	require.NoError(t, err)
 	<-commit.Done()
 	b, err = f.p.ReadDecided(nil, 0, 1<<20)
@@ -101,7 +124,12 @@ func TestEpochsAreThoseOfRecords(t *testing.T) {
 	f := leadAlone(t, testSettings())
 	for epoch := cluster.LeaderEpoch(2); epoch <= 4; epoch += 2 {
 		f.lead(epoch)
-		_, _, err := f.p.Append(AppendRequest{Records: f.batch(2), CurrentLeaderEpoch: epoch, RequiredAcks: 1, Origin: FromCoordinator})
+		_, _, err := f.p.Append(AppendRequest{
+			Records:            f.batch(2),
+			CurrentLeaderEpoch: epoch,
+			RequiredAcks:       1,
+			Origin:             FromCoordinator,
+		})
 		require.NoError(t, err)
 	}
 	for o, want := range map[cluster.Offset]cluster.LeaderEpoch{0: 2, 1: 2, 2: 4, 3: 4} {

@@ -64,7 +64,11 @@ func ackWaitsForSync(t *testing.T, settings config.Topic) {
 		if i%2 == 0 {
 			acks = 1
 		}
-		_, commit, err := f.p.Append(AppendRequest{Records: f.batch(1), CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: acks})
+		_, commit, err := f.p.Append(AppendRequest{
+			Records:            f.batch(1),
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			RequiredAcks:       acks,
+		})
 		require.NoError(t, err)
 		require.NotNil(t, commit)
 		commits = append(commits, commit)
@@ -150,8 +154,13 @@ func TestCloseFailsWhatWaits(t *testing.T) {
 	settings.MinInsyncReplicas = 2
 	f := newFixture(t, settings)
 	two := []cluster.BrokerID{self, 2}
-	require.NoError(t, become(context.Background(), f.p, Leadership{Leader: self, LeaderEpoch: 1, Replicas: two, ISR: two}))
-	_, commit, err := f.p.Append(AppendRequest{Records: f.batch(1), CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
+	require.NoError(t,
+		become(context.Background(), f.p, Leadership{Leader: self, LeaderEpoch: 1, Replicas: two, ISR: two}))
+	_, commit, err := f.p.Append(AppendRequest{
+		Records:            f.batch(1),
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		RequiredAcks:       -1,
+	})
 	require.NoError(t, err)
 	require.NoError(t, f.p.Close(true))
 	require.NoError(t, f.p.Close(true))
@@ -174,7 +183,11 @@ func TestAcknowledgedSurvivesPowerLoss(t *testing.T) {
 			acked := 0
 			var open []*PendingAck
 			for i := range 1 + rng.IntN(20) {
-				_, commit, err := f.p.Append(AppendRequest{Records: f.batch(2, idempotent(5, 0, int32(2*i))), CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
+				_, commit, err := f.p.Append(AppendRequest{
+					Records:            f.batch(2, idempotent(5, 0, int32(2*i))),
+					CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+					RequiredAcks:       -1,
+				})
 				require.NoError(t, err)
 				if commit != nil {
 					open = append(open, commit)
@@ -294,7 +307,11 @@ func TestBatchThatDoesNotDecompress(t *testing.T) {
 	_, err := f.try(bad, -1)
 	require.ErrorIs(t, err, ErrBadCompression)
 
-	_, _, err = f.p.Append(AppendRequest{Records: bad, Origin: FromCoordinator, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
+	_, _, err = f.p.Append(AppendRequest{
+		Records:            bad,
+		Origin:             FromCoordinator,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+	})
 	require.NoError(t, err)
 	b.Reset(recordbatch.Options{})
 	for _, later := range []int64{1, 7, 3} {
@@ -302,7 +319,11 @@ func TestBatchThatDoesNotDecompress(t *testing.T) {
 	}
 	f.append(b.Build())
 	for ts, want := range map[int64]cluster.Offset{startTime.UnixMilli(): 1, MaxTimestamp: 2} {
-		found, err := f.p.ListOffset(context.Background(), ListOffsetRequest{Timestamp: ts, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
+		found, err := f.p.ListOffset(context.Background(), ListOffsetRequest{
+			Timestamp:          ts,
+			Replica:            cluster.NoBroker,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		})
 		require.NoError(t, err)
 		require.Equal(t, want, found.Offset)
 	}
@@ -362,7 +383,11 @@ func TestAppendsThatAreFlushedLater(t *testing.T) {
 	<-gate.entered
 	later()
 	f.p.FlushAppended() // another is at it, and syncs again
-	_, commit, err := f.p.Append(AppendRequest{Records: f.batch(1), CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
+	_, commit, err := f.p.Append(AppendRequest{
+		Records:            f.batch(1),
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		RequiredAcks:       -1,
+	})
 	require.NoError(t, err)
 	require.Equal(t, cluster.Offset(2), f.p.HighWatermark())
 	close(gate.open)

@@ -51,8 +51,8 @@ var (
 	// ErrInvalidTxnState: a batch outside the transaction that its producer
 	// has open.
 	ErrInvalidTxnState = errors.New("invalid transaction state")
-	// ErrUnverified: a batch would open a transaction that its coordinator has not confirmed. Nothing was appended, and the
-	// caller may repeat the verification.
+	// ErrUnverified: a batch would open a transaction that its coordinator has not confirmed. Nothing was appended, and
+	// the caller may repeat the verification.
 	ErrUnverified = errors.New("unverified transaction")
 	// ErrSendAgain: a batch of a bucket topic may have arrived out of order. Nothing was appended.
 	ErrSendAgain = producerstate.ErrSendAgain
@@ -68,7 +68,8 @@ var (
 	// ErrMirrorTopic: only a MirrorWriter may change the log of a mirror topic.
 	ErrMirrorTopic = errors.New("a mirror topic is read-only until `strandline mirror promote`")
 	// ErrAttachedTopic: the topic shows another cluster's objects, and nothing may change it.
-	ErrAttachedTopic = errors.New("an attached topic is read-only; `strandline tier attach --writable` on a new cluster takes writes")
+	ErrAttachedTopic = errors.New(
+		"an attached topic is read-only; `strandline tier attach --writable` on a new cluster takes writes")
 	// ErrMirrorOverlap: a source's batch begins inside the log and ends after it, so the two logs differ.
 	ErrMirrorOverlap = errors.New("the source's batch overlaps the end of the log")
 	// ErrMirrorBacklog: a MirrorWriter's last two appends are not committed yet.

@@ -61,7 +61,11 @@ func TestOffsetsBelowTheFloorComeFromTheTier(t *testing.T) {
 func TestLookupsByTimeIgnoreLocalRecordsBelowTheFloor(t *testing.T) {
 	f := belowAFloor(t)
 	for ts, want := range map[int64]cluster.Offset{0: 1, 201: 4, 300: 4, 401: cluster.NoOffset, MaxTimestamp: 4} {
-		got, err := f.p.ListOffset(t.Context(), ListOffsetRequest{Timestamp: ts, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
+		got, err := f.p.ListOffset(t.Context(), ListOffsetRequest{
+			Timestamp:          ts,
+			Replica:            cluster.NoBroker,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		})
 		require.NoError(t, err)
 		require.Equal(t, want, got.Offset, "timestamp %d", ts)
 	}

@@ -28,13 +28,13 @@ func (p *Partition) markFlushDueLocked(start bool) {
 	}
 }
 
-// earlySyncBytes is the number of appended bytes after which the log is synced even though no flush setting requires it.
-// Otherwise the kernel and disk cache accumulate hundreds of megabytes, and appends block on file system locks while that data
-// is written. Small syncs keep each wait short (docs/decisions/0008-syncs.md).
+// earlySyncBytes is the number of appended bytes after which the log is synced even though no flush setting requires
+// it. Otherwise the kernel and disk cache accumulate hundreds of megabytes, and appends block on file system locks
+// while that data is written. Small syncs keep each wait short (docs/decisions/0008-syncs.md).
 const earlySyncBytes = 4 << 20
 
-// syncEarlyLocked counts appended bytes and starts a background sync once they reach earlySyncBytes. No ack waits for that
-// sync. If the flusher or the disk is busy, the next append tries again.
+// syncEarlyLocked counts appended bytes and starts a background sync once they reach earlySyncBytes. No ack waits for
+// that sync. If the flusher or the disk is busy, the next append tries again.
 func (p *Partition) syncEarlyLocked(appendedBytes int) {
 	p.mu.unsyncedBytes += int64(appendedBytes)
 	if p.mu.unsyncedBytes < earlySyncBytes || p.mu.flushing || p.mu.closed || p.cfg.EarlySyncSlots == nil {
@@ -62,8 +62,8 @@ func (p *Partition) becomeFlusherLocked() bool {
 	return true
 }
 
-// FlushAppended performs the sync that was deferred by AppendRequest.FlushLater, on the caller's goroutine, and advances the
-// watermarks. It returns at once if no sync is due or a flusher is running.
+// FlushAppended performs the sync that was deferred by AppendRequest.FlushLater, on the caller's goroutine, and
+// advances the watermarks. It returns at once if no sync is due or a flusher is running.
 func (p *Partition) FlushAppended() {
 	p.mu.Lock()
 	mine := p.mu.flushAgain && !p.mu.closed && p.becomeFlusherLocked()
@@ -104,7 +104,8 @@ func (p *Partition) runFlusher() {
 		}
 		// Look for more work and clear flushing under one hold of mu. An append in between would find a running flusher and
 		// start none, and no sync would complete its ack.
-		more := p.mu.flushAgain || !p.mu.flush.empty() || (syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset())
+		more := p.mu.flushAgain || !p.mu.flush.empty() ||
+			(syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset())
 		if err != nil || p.mu.closed || !more {
 			p.mu.flushing = false
 			p.mu.flusherDone.complete(0, err)

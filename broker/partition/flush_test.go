@@ -21,7 +21,11 @@ func TestEarlySync(t *testing.T) {
 		for range eighths {
 			b := recordbatch.NewBuilder(recordbatch.Options{})
 			b.Add(1, nil, make([]byte, earlySyncBytes/8))
-			_, ack, err := f.p.Append(AppendRequest{Records: b.Build(), CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
+			_, ack, err := f.p.Append(AppendRequest{
+				Records:            b.Build(),
+				CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+				RequiredAcks:       -1,
+			})
 			require.NoError(t, err)
 			require.Nil(t, ack)
 			f.p.flushers.Wait()

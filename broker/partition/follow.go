@@ -70,8 +70,8 @@ func (p *Partition) fetchPositionNeedsSync(b readBounds) bool {
 	return syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < b.end
 }
 
-// AwaitSynced blocks until the follower's fetch position is durable; call it when FetchPosition.Unsynced is set. AppendFetched
-// has already started the sync, so the partitions of one fetch response sync in parallel.
+// AwaitSynced blocks until the follower's fetch position is durable; call it when FetchPosition.Unsynced is set.
+// AppendFetched has already started the sync, so the partitions of one fetch response sync in parallel.
 func (p *Partition) AwaitSynced(ctx context.Context) error {
 	p.mu.Lock()
 	if err := p.checkOnline(); err != nil || !p.fetchPositionNeedsSync(p.bounds()) {
@@ -101,9 +101,9 @@ func (p *Partition) requireFollower(epoch cluster.LeaderEpoch) error {
 	return nil
 }
 
-// AppendFetched appends the leader's batches unchanged and adopts its high watermark and log start offset. It may truncate
-// the log instead, and it ignores a response whose fetch offset is not the log end offset. In every case, call FetchPosition
-// for the next fetch.
+// AppendFetched appends the leader's batches unchanged and adopts its high watermark and log start offset. It may
+// truncate the log instead, and it ignores a response whose fetch offset is not the log end offset. In every case, call
+// FetchPosition for the next fetch.
 func (p *Partition) AppendFetched(f Fetched) error {
 	if p.attached() {
 		return p.adoptAttachedLeaderMark(f)
@@ -112,8 +112,8 @@ func (p *Partition) AppendFetched(f Fetched) error {
 	if f.Records, err = verifyFetched(f); err != nil {
 		return p.wrap(ErrCorruptBatch, err)
 	}
-	// Choose the path before taking writeMu. A truncation also needs startMu and structure, which come earlier in the lock
-	// order.
+	// Choose the path before taking writeMu. A truncation also needs startMu and structure, which come earlier in the
+	// lock order.
 	if p.mustReconcileBeforeAppend(f) || p.hasUnverifiedTail(f) {
 		return p.changeFollowerLogAndCheckpoint(f.LeaderEpoch, func() error { return p.reconcileLogAndAppend(f) })
 	}
@@ -155,7 +155,8 @@ func verifyFetched(f Fetched) ([]byte, error) {
 	return f.Records[:len(f.Records)-len(rest)], nil
 }
 
-// mustReconcileBeforeAppend reports whether the fetched batches must go through reconcileLogAndAppend, which may first truncate the log.
+// mustReconcileBeforeAppend reports whether the fetched batches must go through reconcileLogAndAppend, which may first
+// truncate the log.
 func (p *Partition) mustReconcileBeforeAppend(f Fetched) bool {
 	if len(f.Records) == 0 {
 		return false
@@ -164,9 +165,9 @@ func (p *Partition) mustReconcileBeforeAppend(f Fetched) bool {
 		max(f.Offset, f.TombstonesBelow) != max(f.Offset, p.log.CompactedTombstonesBelow())
 }
 
-// hasUnverifiedTail reports whether this follower's log ends with uncommitted records from an earlier epoch that the leader
-// could not check for divergence, because it has already deleted those offsets. The records may differ from the leader's, and
-// could leave a transaction open that no marker will ever end.
+// hasUnverifiedTail reports whether this follower's log ends with uncommitted records from an earlier epoch that the
+// leader could not check for divergence, because it has already deleted those offsets. The records may differ from the
+// leader's, and could leave a transaction open that no marker will ever end.
 func (p *Partition) hasUnverifiedTail(f Fetched) bool {
 	if f.LogStartOffset < f.Offset || p.HighWatermark() >= f.Offset {
 		return false
@@ -175,15 +176,16 @@ func (p *Partition) hasUnverifiedTail(f Fetched) bool {
 	return ok && epoch < f.LeaderEpoch
 }
 
-// reconcileLogAndAppend appends fetched batches, but resets or truncates the follower's log if its tail cannot be checked
-// against the leader, it may have missed tombstones (P10), or the first batch overlaps it. It runs inside
+// reconcileLogAndAppend appends fetched batches, but resets or truncates the follower's log if its tail cannot be
+// checked against the leader, it may have missed tombstones (P10), or the first batch overlaps it. It runs inside
 // changeFollowerLogAndCheckpoint.
 func (p *Partition) reconcileLogAndAppend(f Fetched) error {
 	if f.Offset != p.log.EndOffset() {
 		return nil
 	}
 	if p.hasUnverifiedTail(f) {
-		p.cfg.Logger.Info("follower starts again at its log end offset: the leader has deleted all that it has", "partition", p.name, "log_end_offset", f.Offset)
+		p.cfg.Logger.Info("follower starts again at its log end offset: the leader has deleted all that it has",
+			"partition", p.name, "log_end_offset", f.Offset)
 		return p.resetLogAndStartOffset(f.Offset)
 	}
 	if len(f.Records) == 0 {
@@ -218,8 +220,8 @@ func (p *Partition) reconcileLogAndAppend(f Fetched) error {
 	return p.writeFetched(f)
 }
 
-// writeFetched appends verified batches; writeMu is held. It adopts the leader's high watermark and log start offset even if
-// the disk is full, because a higher log start offset frees space.
+// writeFetched appends verified batches; writeMu is held. It adopts the leader's high watermark and log start offset
+// even if the disk is full, because a higher log start offset frees space.
 func (p *Partition) writeFetched(f Fetched) error {
 	rolled, err := p.writeReplicated(f.Records, f.Boundaries)
 	if err == nil && p.role.Load().keepsUp(p.cfg.Self) {

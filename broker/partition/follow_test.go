@@ -17,12 +17,15 @@ func TestFollowerTakesOnlyWholeValidBatches(t *testing.T) {
 	withTrio(t, testSettings(), func(t *testing.T, c *trio, _, b, _ *member) {
 		whole := slices.Concat(c.batchAt(0, 0), c.batchAt(5, 0), c.batchAt(1<<32, 0))
 		end := cluster.Offset(1<<32 + 1)
-		require.NoError(t, b.AppendFetched(Fetched{Records: slices.Concat(whole, c.batchAt(end, 0)[:70]), HighWatermark: end + 9}))
+		require.NoError(t,
+			b.AppendFetched(Fetched{Records: slices.Concat(whole, c.batchAt(end, 0)[:70]), HighWatermark: end + 9}))
 		require.Equal(t, end, b.HighWatermark())
 
 		damaged := c.batchAt(end, 0)
 		damaged[70]++
-		for _, records := range [][]byte{damaged, c.batchAt(end, 1), c.batchAt(3, 0), slices.Concat(c.batchAt(end+1, 0), c.batchAt(end, 0))} {
+		for _, records := range [][]byte{
+			damaged, c.batchAt(end, 1), c.batchAt(3, 0), slices.Concat(c.batchAt(end+1, 0), c.batchAt(end, 0)),
+		} {
 			require.ErrorIs(t, b.AppendFetched(Fetched{Offset: end, Records: records}), ErrCorruptBatch)
 		}
 		require.NoError(t, b.AppendFetched(Fetched{Records: whole}), "a repeated answer")
@@ -218,7 +221,11 @@ func TestFollowerStartsBelowItsOwnLogStartAfterAnUncleanElection(t *testing.T) {
 
 // compactedLeader elects m alone, with a copy of a compacted log.
 func (tr *trio) compactedLeader(m *member, tombstonesBelow cluster.Offset, batches ...[]byte) {
-	require.NoError(tr.t, m.AppendFetched(Fetched{LeaderEpoch: tr.state.LeaderEpoch, Records: slices.Concat(batches...), TombstonesBelow: tombstonesBelow}))
+	require.NoError(tr.t, m.AppendFetched(Fetched{
+		LeaderEpoch:     tr.state.LeaderEpoch,
+		Records:         slices.Concat(batches...),
+		TombstonesBelow: tombstonesBelow,
+	}))
 	tr.elect(m.id, m.id)
 	tr.tellAll()
 }

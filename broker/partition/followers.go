@@ -44,7 +44,8 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 	// An electable follower has every record below the high watermark, so it has
 	// missed no tombstone and must not start over (P10).
 	if !electable {
-		// If compaction removed more tombstones during the read, discard the data: it does not match the new TombstonesBelow.
+		// If compaction removed more tombstones during the read, discard the data: it does not match the new
+		// TombstonesBelow.
 		if result.TombstonesBelow = p.log.CompactedTombstonesBelow(); result.TombstonesBelow != tombstones {
 			result.Release()
 			result.Bytes, result.NextOffset = 0, req.Offset
@@ -60,9 +61,11 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 	return result, nil
 }
 
-// recordFollowerFetch records the progress of a follower whose log matches the leader's. It reports whether the controller
-// could elect that follower.
-func (p *Partition) recordFollowerFetch(r *role, req ReadRequest, tombstonesRemovedBelow cluster.Offset) (electable bool, err error) {
+// recordFollowerFetch records the progress of a follower whose log matches the leader's. It reports whether the
+// controller could elect that follower.
+func (p *Partition) recordFollowerFetch(
+	r *role, req ReadRequest, tombstonesRemovedBelow cluster.Offset,
+) (electable bool, err error) {
 	p.mu.Lock()
 	current := p.role.Load()
 	f := p.mu.sync.find(req.Replica)
@@ -93,7 +96,8 @@ func (p *Partition) recordFollowerFetch(r *role, req ReadRequest, tombstonesRemo
 	}
 	var proposal *ISRProposal
 	if !f.countsForHighWatermark() {
-		if proposal = p.nextISRProposalLocked(current, nil, time.Now()); proposal == nil { // a proposal's outcome calls OnChange
+		// a proposal's outcome calls OnChange
+		if proposal = p.nextISRProposalLocked(current, nil, time.Now()); proposal == nil {
 			p.cfg.OnChange()
 		}
 	} else if moved {
@@ -108,23 +112,25 @@ func (p *Partition) recordFollowerFetch(r *role, req ReadRequest, tombstonesRemo
 func (p *Partition) validateFollowerFetch(f *follower, req ReadRequest, electable bool) error {
 	if (!f.hasFetched || f.epoch != req.ReplicaEpoch) && p.cfg.Broker != nil {
 		if epoch, _ := p.cfg.Broker(f.id); req.ReplicaEpoch < epoch {
-			return fmt.Errorf("%s: %w: broker %d fetches under broker epoch %d, now %d", p.name, ErrNotLeader, f.id, req.ReplicaEpoch, epoch)
+			return fmt.Errorf("%s: %w: broker %d fetches under broker epoch %d, now %d",
+				p.name, ErrNotLeader, f.id, req.ReplicaEpoch, epoch)
 		}
 		f.hasFetched = false // the follower has another broker epoch now
 	}
 	b := p.bounds()
-	// Reject a follower whose log is empty and starts after the leader's log start. It has no epoch to check for divergence,
-	// and an unclean election may have put new records at the offsets that it would skip.
-	unproven := !electable && !p.attached() && req.LastFetchedEpoch < 0 && req.ReplicaLogStart == req.Offset && req.Offset > p.catalogLogStartOffset()
+	// Reject a follower whose log is empty and starts after the leader's log start. It has no epoch to check for
+	// divergence, and an unclean election may have put new records at the offsets that it would skip.
+	unproven := !electable && !p.attached() && req.LastFetchedEpoch < 0 && req.ReplicaLogStart == req.Offset &&
+		req.Offset > p.catalogLogStartOffset()
 	if req.Offset < b.start || req.Offset > b.end || unproven {
 		return p.offsetOutOfRangeError(req.Offset, b)
 	}
 	return nil
 }
 
-// CheckISR proposes removing followers that lag by more than lagMax from the ISR, and retries failed proposals. now must
-// be monotonic. A follower that has all records stays in sync without fetching, except in a bucket
-// topic. The next check is due at the returned time, or earlier if Config.OnChange is called.
+// CheckISR proposes removing followers that lag by more than lagMax from the ISR, and retries failed proposals. now
+// must be monotonic. A follower that has all records stays in sync without fetching, except in a bucket topic. The next
+// check is due at the returned time, or earlier if Config.OnChange is called.
 func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) (next time.Time) {
 	if r := p.role.Load(); !r.leading || len(r.Replicas) == 1 || p.checkOnline() != nil {
 		return due.Never
@@ -146,7 +152,12 @@ func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) (next time.Tim
 }
 
 func (p *Partition) leaderOffsetsLocked(r *role) leaderOffsets {
-	return leaderOffsets{start: p.log.StartOffset(), epochStart: r.epochStart, highWatermark: p.HighWatermark(), end: p.mu.end}
+	return leaderOffsets{
+		start:         p.log.StartOffset(),
+		epochStart:    r.epochStart,
+		highWatermark: p.HighWatermark(),
+		end:           p.mu.end,
+	}
 }
 
 func (p *Partition) eligibleForISR(id cluster.BrokerID, epoch cluster.BrokerEpoch) bool {
@@ -187,7 +198,14 @@ func (p *Partition) nextISRProposalLocked(r *role, lagging []cluster.BrokerID, n
 		p.mu.sync.proposalFailed(r.LeaderEpoch, r.PartitionEpoch, time.Now())
 		p.cfg.OnChange()
 	}
-	return &ISRProposal{Partition: p.cfg.TopicPartition, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, ISR: isr, Epochs: epochs, Done: done}
+	return &ISRProposal{
+		Partition:      p.cfg.TopicPartition,
+		LeaderEpoch:    r.LeaderEpoch,
+		PartitionEpoch: r.PartitionEpoch,
+		ISR:            isr,
+		Epochs:         epochs,
+		Done:           done,
+	}
 }
 
 func (p *Partition) sendISRProposal(proposal *ISRProposal) {
@@ -196,8 +214,8 @@ func (p *Partition) sendISRProposal(proposal *ISRProposal) {
 	}
 }
 
-// ISRHealth reports whether the ISR is smaller than the replication factor, and whether it is smaller than min.insync.replicas.
-// Both results are false on a follower.
+// ISRHealth reports whether the ISR is smaller than the replication factor, and whether it is smaller than
+// min.insync.replicas. Both results are false on a follower.
 func (p *Partition) ISRHealth() (underReplicated, underMinISR bool) {
 	r := p.role.Load()
 	return r.leading && len(r.ISR) < len(r.Replicas)-len(r.Adding), r.leading && len(r.ISR) < r.minISR(p.settings.Load())
@@ -208,7 +226,8 @@ func (p *Partition) ISRHealth() (underReplicated, underMinISR bool) {
 func (p *Partition) FollowerIsCopyingCompactedLog() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.role.Load().leading && slices.ContainsFunc(p.mu.sync.followers, func(f follower) bool { return f.end < f.copyUntil })
+	return p.role.Load().leading &&
+		slices.ContainsFunc(p.mu.sync.followers, func(f follower) bool { return f.end < f.copyUntil })
 }
 
 // awaitLogStart waits until the followers have persisted the given log start offset (P9).

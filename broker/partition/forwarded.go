@@ -11,7 +11,8 @@ import (
 	"strandline/internal/planted"
 )
 
-// Forwarded accompanies batches that Prepare has already validated on the receiving broker, which may not be the leader.
+// Forwarded accompanies batches that Prepare has already validated on the receiving broker, which may not be the
+// leader.
 type Forwarded struct {
 	Arrival ArrivalPosition
 	// Bundled locates the batches in a bundle object, from which followers can read them. Spans is nil if there is none.
@@ -44,17 +45,25 @@ func (p *Partition) Prepare(req AppendRequest) (PreparedAppend, error) {
 	s := appendBufferPool.Get().(*appendBuffers)
 	defer s.free()
 	form, err := batchValidator{p.name, p.cfg.Now}.validateAndConvert(req, p.settings.Load(), s)
-	return PreparedAppend{Records: bytes.Clone(form.records), Arrival: at, Upgraded: form.upgraded, Recompressed: form.recompressed}, err
+	return PreparedAppend{
+		Records:      bytes.Clone(form.records),
+		Arrival:      at,
+		Upgraded:     form.upgraded,
+		Recompressed: form.recompressed,
+	}, err
 }
 
 // checkForwardedOrder refuses a bucket topic's batch that may have arrived out of order (P17, P18);
 // writeMu is held.
 func (p *Partition) checkForwardedOrder(req *AppendRequest, b recordbatch.Batch) error {
-	if f := req.Forwarded; f != nil && f.Arrival.End >= 0 && b.IsTransactional() && !planted.On(planted.BatchAfterItsMarker) {
-		// Assume a marker at the start of this leader epoch, since earlier markers may be known only from a producer snapshot.
+	if f := req.Forwarded; f != nil && f.Arrival.End >= 0 && b.IsTransactional() &&
+		!planted.On(planted.BatchAfterItsMarker) {
+		// Assume a marker at the start of this leader epoch, since earlier markers may be known only from a producer
+		// snapshot.
 		afterMarker := max(p.role.Load().epochStart, p.log.Producers().OffsetAfterLastMarker(b.ProducerID()))
 		if p.commonPrefixEnd(f.Arrival) < afterMarker {
-			return fmt.Errorf("%w: it may have arrived before the last marker of producer %d", producerstate.ErrSendAgain, b.ProducerID())
+			return fmt.Errorf("%w: it may have arrived before the last marker of producer %d",
+				producerstate.ErrSendAgain, b.ProducerID())
 		}
 	}
 	if req.Forwarded == nil && !p.everBucket.Load() {

@@ -2,9 +2,9 @@ package partition
 
 import "strandline/internal/cluster"
 
-// offerSealedForUpload tells the archiver that a sealed segment can be uploaded. It calls Config.OnOffer once per roll, as
-// soon as the segment is flushed (I6). The archiver then calls Archivable and uploads on its own goroutines, so a slow
-// object store never delays the flusher.
+// offerSealedForUpload tells the archiver that a sealed segment can be uploaded. It calls Config.OnOffer once per roll,
+// as soon as the segment is flushed (I6). The archiver then calls Archivable and uploads on its own goroutines, so a
+// slow object store never delays the flusher.
 func (p *Partition) offerSealedForUpload() {
 	if p.cfg.OnOffer == nil || !p.settings.Load().Tiered {
 		return

@@ -107,7 +107,8 @@ func (f *fixture) open(cfg locallog.Config) {
 func (f *fixture) lead(epoch cluster.LeaderEpoch) {
 	f.t.Helper()
 	one := []cluster.BrokerID{self}
-	require.NoError(f.t, become(context.Background(), f.p, Leadership{Leader: self, LeaderEpoch: epoch, Replicas: one, ISR: one}))
+	require.NoError(f.t,
+		become(context.Background(), f.p, Leadership{Leader: self, LeaderEpoch: epoch, Replicas: one, ISR: one}))
 }
 
 func leadAlone(t testing.TB, settings config.Topic) *fixture {
@@ -144,7 +145,11 @@ func (f *fixture) append(b []byte) AppendResult {
 }
 
 func (f *fixture) try(b []byte, acks int16) (AppendResult, error) {
-	result, commit, err := f.p.Append(AppendRequest{Records: b, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: acks})
+	result, commit, err := f.p.Append(AppendRequest{
+		Records:            b,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		RequiredAcks:       acks,
+	})
 	if err == nil && commit != nil {
 		<-commit.Done()
 		err = commit.Err()
@@ -309,10 +314,16 @@ func (r *fakeRemote) Read(ctx context.Context, _ cluster.TopicPartition, read Re
 		return RemoteSlice{}, err
 	}
 	handle := disk.NewHandle(file, func(error) { _ = r.fs.Remove(name) })
-	return RemoteSlice{Regions: []disk.Region{{Handle: handle, Bytes: int64(len(data))}}, Bytes: len(data), NextOffset: next}, nil
+	return RemoteSlice{
+		Regions:    []disk.Region{{Handle: handle, Bytes: int64(len(data))}},
+		Bytes:      len(data),
+		NextOffset: next,
+	}, nil
 }
 
-func (r *fakeRemote) OffsetForTimestamp(_ context.Context, _ cluster.TopicPartition, ts int64, from cluster.Offset) (TimestampOffset, bool, error) {
+func (r *fakeRemote) OffsetForTimestamp(
+	_ context.Context, _ cluster.TopicPartition, ts int64, from cluster.Offset,
+) (TimestampOffset, bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.down != nil {
@@ -327,7 +338,9 @@ func (r *fakeRemote) OffsetForTimestamp(_ context.Context, _ cluster.TopicPartit
 	return TimestampOffset{}, false, nil
 }
 
-func (r *fakeRemote) EpochEnd(_ cluster.TopicPartition, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
+func (r *fakeRemote) EpochEnd(
+	_ cluster.TopicPartition, epoch cluster.LeaderEpoch,
+) (cluster.LeaderEpoch, cluster.Offset, bool) {
 	return cluster.NoLeaderEpoch, cluster.NoOffset, false
 }
 
@@ -346,7 +359,9 @@ func (r *fakeRemote) State(context.Context, cluster.TopicPartition) (RemoteState
 }
 
 // Advance is the LogStartKeeper: the rules of request.AdvanceLogStart.
-func (r *fakeRemote) Advance(_ context.Context, _ cluster.TopicPartition, _ cluster.LeaderEpoch, offset, batchBase cluster.Offset) (cluster.Offset, error) {
+func (r *fakeRemote) Advance(
+	_ context.Context, _ cluster.TopicPartition, _ cluster.LeaderEpoch, offset, batchBase cluster.Offset,
+) (cluster.Offset, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.down != nil {

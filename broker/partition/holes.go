@@ -24,8 +24,8 @@ func (p *Partition) firstLocalReadOffset() cluster.Offset {
 	return from
 }
 
-// offsetNotFoundError returns the error for an offset that neither tier holds. If the offset is within the log's bounds, the
-// error is retriable, because ErrOffsetOutOfRange would make the consumer reset its position.
+// offsetNotFoundError returns the error for an offset that neither tier holds. If the offset is within the log's
+// bounds, the error is retriable, because ErrOffsetOutOfRange would make the consumer reset its position.
 func (p *Partition) offsetNotFoundError(offset cluster.Offset) error {
 	if b := p.bounds(); offset < b.start || offset > b.end {
 		return p.offsetOutOfRangeError(offset, b)
@@ -43,8 +43,8 @@ func (p *Partition) logMissingOffsets() {
 	}
 }
 
-// RangeLostToFileChanges returns the offsets that a closed replica lost because another process changed its files. Offsets that the
-// remote tier has are ignored.
+// RangeLostToFileChanges returns the offsets that a closed replica lost because another process changed its files.
+// Offsets that the remote tier has are ignored.
 func (p *Partition) RangeLostToFileChanges() (locallog.MissingRange, error) {
 	return p.log.log.Load().DamagedOffsetRange(max(p.log.StartOffset(), p.remoteEnd()))
 }

@@ -6,8 +6,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// CompactedBelow returns the end of the offsets that local compaction may have changed, on this replica or, as far as it
-// knows, on another. All offsets below it must be uploaded from a single replica; that upload is called an import.
+// CompactedBelow returns the end of the offsets that local compaction may have changed, on this replica or, as far as
+// it knows, on another. All offsets below it must be uploaded from a single replica; that upload is called an import.
 func (p *Partition) CompactedBelow() cluster.Offset {
 	return max(p.log.CompactedBelow(), min(cluster.Offset(p.compactedUntil.Load()), p.log.EndOffset()))
 }
@@ -40,9 +40,9 @@ func (p *Partition) offerCompactedLogForUpload() {
 	}
 }
 
-// mayNeedFullUpload reports whether the log is entirely local and may have lost tombstones to compaction at offsets that are not
-// uploaded yet. Objects from another replica may still hold the deleted values, so this log cannot extend them. It is kept
-// complete instead, and is uploaded in full if this replica is elected (P15).
+// mayNeedFullUpload reports whether the log is entirely local and may have lost tombstones to compaction at offsets
+// that are not uploaded yet. Objects from another replica may still hold the deleted values, so this log cannot extend
+// them. It is kept complete instead, and is uploaded in full if this replica is elected (P15).
 func (p *Partition) mayNeedFullUpload() bool {
 	return p.log.CompactedTombstonesBelow() > p.remoteEnd() && p.log.LocalStartOffset() <= p.catalogLogStartOffset()
 }

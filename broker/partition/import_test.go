@@ -118,7 +118,8 @@ func TestReplicaRemembersThatItsPeersMayHaveBeenCompacted(t *testing.T) {
 
 func TestIdleSegmentIsSealedAtAQuarterOfTheMaximumLag(t *testing.T) {
 	settings := testSettings()
-	settings.CleanupPolicy, settings.Tiered, settings.TierCompacted, settings.MaxCompactionLag = config.CleanupCompact, true, true, time.Hour
+	settings.CleanupPolicy, settings.Tiered, settings.TierCompacted, settings.MaxCompactionLag = config.CleanupCompact,
+		true, true, time.Hour
 	settings.SegmentJitter = 24 * time.Hour
 	f := leadAlone(t, settings)
 	for _, want := range []cluster.Offset{0, 1} {

@@ -13,8 +13,8 @@ const (
 	// before the next one may add a replica.
 	isrProposalBackoff = 100 * time.Millisecond
 	isrExpandBackoff   = 500 * time.Millisecond
-	// belowWatermarkTimeout is how long a follower may keep fetching below the high watermark before it is removed from the
-	// ISR. A single low fetch may be a delayed duplicate, but repeated ones mean that the follower has lost records.
+	// belowWatermarkTimeout is how long a follower may keep fetching below the high watermark before it is removed from
+	// the ISR. A single low fetch may be a delayed duplicate, but repeated ones mean that the follower has lost records.
 	belowWatermarkTimeout = 2 * time.Second
 	// FollowerReadEvery is how often the leader re-reads a partition of a follower's fetch session if the last read set
 	// ReadResult.Again. A long poll may lengthen the interval by up to a quarter of replica.lag.time.max.ms.
@@ -33,13 +33,13 @@ type follower struct {
 	epoch      cluster.BrokerEpoch
 	start, end cluster.Offset
 
-	// catchUpTarget is the leader's log end offset as of targetSetAt. CheckISR updates both fields once the follower reaches
-	// the target, so that handling a fetch does not have to read the clock.
+	// catchUpTarget is the leader's log end offset as of targetSetAt. CheckISR updates both fields once the follower
+	// reaches the target, so that handling a fetch does not have to read the clock.
 	catchUpTarget cluster.Offset
 	targetSetAt   time.Time
 
-	// copyUntil is the offset at which the follower finishes copying the compacted part of the log. checkedEnd and movedAt
-	// show whether it is still making progress.
+	// copyUntil is the offset at which the follower finishes copying the compacted part of the log. checkedEnd and
+	// movedAt show whether it is still making progress.
 	copyUntil, checkedEnd cluster.Offset
 	movedAt               time.Time
 
@@ -52,9 +52,9 @@ func (f *follower) countsForHighWatermark() bool { return f.inSync || f.proposed
 
 // isrTracker holds the leader's rules for the ISR. It does no I/O and reads no clock.
 //
-// Only the metadata image changes the ISR. A rejected proposal may still have a duplicate in flight to the controller, so
-// its outcome is unknown until the partition epoch changes. After a failure, the leader therefore proposes the unchanged ISR
-// to force a new partition epoch.
+// Only the metadata image changes the ISR. A rejected proposal may still have a duplicate in flight to the controller,
+// so its outcome is unknown until the partition epoch changes. After a failure, the leader therefore proposes the
+// unchanged ISR to force a new partition epoch.
 type isrTracker struct {
 	leaderEpoch    cluster.LeaderEpoch
 	partitionEpoch cluster.PartitionEpoch
@@ -123,8 +123,8 @@ func (t *isrTracker) applyLeadership(l Leadership, now time.Time) (shrank, grew 
 	return shrank, grew
 }
 
-// replicatedOffset returns the offset, at most leaderEnd, that every follower in the ISR or proposed for it has reached. It
-// returns NoOffset if any of those followers has not fetched yet.
+// replicatedOffset returns the offset, at most leaderEnd, that every follower in the ISR or proposed for it has
+// reached. It returns NoOffset if any of those followers has not fetched yet.
 func (t *isrTracker) replicatedOffset(leaderEnd cluster.Offset) cluster.Offset {
 	for i := range t.followers {
 		switch f := &t.followers[i]; {
@@ -139,7 +139,9 @@ func (t *isrTracker) replicatedOffset(leaderEnd cluster.Offset) cluster.Offset {
 }
 
 // laggingFollowers updates each follower's lag and returns those that must leave the ISR.
-func (t *isrTracker) laggingFollowers(log leaderOffsets, lagMax time.Duration, now time.Time) (late []cluster.BrokerID) {
+func (t *isrTracker) laggingFollowers(
+	log leaderOffsets, lagMax time.Duration, now time.Time,
+) (late []cluster.BrokerID) {
 	for i := range t.followers {
 		f := &t.followers[i]
 		if t.idle { // no follower has lagged since, or a check would have been due
@@ -193,9 +195,11 @@ func (f *follower) allowedLag(log leaderOffsets, lagMax time.Duration) time.Dura
 // addSilentFollowers appends the ISR members that have stopped fetching to lagging. With write.path=bucket, clients are
 // directed to ISR members, so an unreachable member must leave the ISR even if the log is idle.
 //
-// The time counted between two checks is capped. A long gap means that the leader's own process was paused, so fetches may be
-// waiting unread.
-func (t *isrTracker) addSilentFollowers(lagging []cluster.BrokerID, lagMax time.Duration, now time.Time) []cluster.BrokerID {
+// The time counted between two checks is capped. A long gap means that the leader's own process was paused, so fetches
+// may be waiting unread.
+func (t *isrTracker) addSilentFollowers(
+	lagging []cluster.BrokerID, lagMax time.Duration, now time.Time,
+) []cluster.BrokerID {
 	step := min(now.Sub(t.checkedAt), max(lagMax/4, FollowerReadEvery/4))
 	t.checkedAt = now
 	for i := range t.followers {
@@ -207,15 +211,17 @@ func (t *isrTracker) addSilentFollowers(lagging []cluster.BrokerID, lagMax time.
 	return lagging
 }
 
-// caughtUp reports whether the follower has every record that any leader may have acknowledged, and no record below the log
-// start offset.
+// caughtUp reports whether the follower has every record that any leader may have acknowledged, and no record below the
+// log start offset.
 func (f *follower) caughtUp(log leaderOffsets) bool {
 	return f.hasFetched && f.end >= max(log.highWatermark, log.epochStart) && f.start >= log.start
 }
 
 // propose returns the next ISR to send to the controller, or nil. From now on, the high watermark also waits for the
 // followers that the proposal adds.
-func (t *isrTracker) propose(isr, lagging []cluster.BrokerID, log leaderOffsets, eligible isrEligibleFunc, now time.Time) []cluster.BrokerID {
+func (t *isrTracker) propose(
+	isr, lagging []cluster.BrokerID, log leaderOffsets, eligible isrEligibleFunc, now time.Time,
+) []cluster.BrokerID {
 	pause := now.Sub(t.failedAt)
 	if t.waiting || pause < isrProposalBackoff {
 		return nil
@@ -223,7 +229,8 @@ func (t *isrTracker) propose(isr, lagging []cluster.BrokerID, log leaderOffsets,
 	doubt := slices.ContainsFunc(t.followers, func(f follower) bool { return f.proposed })
 	var added []cluster.BrokerID
 	for i := range t.followers {
-		if f := &t.followers[i]; !doubt && pause >= isrExpandBackoff && !f.inSync && f.caughtUp(log) && eligible(f.id, f.epoch) {
+		if f := &t.followers[i]; !doubt && pause >= isrExpandBackoff && !f.inSync && f.caughtUp(log) &&
+			eligible(f.id, f.epoch) {
 			// Count the follower before the proposal leaves. The controller may add it to the ISR and elect it before this
 			// leader hears of that, so it must already hold every committed record (P8).
 			f.proposed = true
@@ -236,7 +243,9 @@ func (t *isrTracker) propose(isr, lagging []cluster.BrokerID, log leaderOffsets,
 		return nil
 	}
 	t.waiting = true
-	return slices.DeleteFunc(slices.Concat(isr, added), func(id cluster.BrokerID) bool { return slices.Contains(lagging, id) })
+	return slices.DeleteFunc(slices.Concat(isr, added), func(id cluster.BrokerID) bool {
+		return slices.Contains(lagging, id)
+	})
 }
 
 // proposalFailed notes that the proposal under these epochs was refused or got no answer.
@@ -248,7 +257,9 @@ func (t *isrTracker) proposalFailed(leader cluster.LeaderEpoch, partition cluste
 
 // followerBehindLogStart returns a follower that has not confirmed the log start offset and
 // either could be elected or is alive and fetching.
-func (t *isrTracker) followerBehindLogStart(start cluster.Offset, elr []cluster.BrokerID, eligible isrEligibleFunc) (cluster.BrokerID, bool) {
+func (t *isrTracker) followerBehindLogStart(
+	start cluster.Offset, elr []cluster.BrokerID, eligible isrEligibleFunc,
+) (cluster.BrokerID, bool) {
 	for i := range t.followers {
 		f := &t.followers[i]
 		if f.start >= start {

@@ -8,12 +8,12 @@ import (
 	"strandline/internal/cluster"
 )
 
-// BeginRole makes the replica the leader if l names this broker, and a follower otherwise. An older leader epoch is ignored,
-// and the current epoch only updates the ISR. Calls must not overlap.
+// BeginRole makes the replica the leader if l names this broker, and a follower otherwise. An older leader epoch is
+// ignored, and the current epoch only updates the ISR. Calls must not overlap.
 //
 // If a new leader must first read the remote tier (P7), BeginRole returns a finish function that does so. The replica
-// neither leads nor follows until finish succeeds. finish may run concurrently with later role changes, and does nothing if
-// one of them has superseded it.
+// neither leads nor follows until finish succeeds. finish may run concurrently with later role changes, and does
+// nothing if one of them has superseded it.
 func (p *Partition) BeginRole(l Leadership) (finish func(context.Context) error, err error) {
 	if err := p.checkOnline(); err != nil {
 		return nil, err
@@ -37,8 +37,8 @@ func (p *Partition) BeginRole(l Leadership) (finish func(context.Context) error,
 	}, nil
 }
 
-// enterRole applies a role change and returns nil, unless this replica has just been elected leader. In that case it sets
-// and returns an interim role that rejects the former leader's batches; becomeLeader completes the change.
+// enterRole applies a role change and returns nil, unless this replica has just been elected leader. In that case it
+// sets and returns an interim role that rejects the former leader's batches; becomeLeader completes the change.
 func (p *Partition) enterRole(l Leadership) (elected *role) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -92,8 +92,8 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 	defer p.structure.Unlock()
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	// The tier was read without a lock. If the role has changed since, this election is over and must not replace the newer
-	// role.
+	// The tier was read without a lock. If the role has changed since, this election is over and must not replace the
+	// newer role.
 	if err := p.checkOnline(); err != nil || p.role.Load() != elected {
 		return err
 	}
@@ -104,8 +104,8 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 			return err
 		}
 	}
-	// Align before the epoch is recorded. A reset replaces the list of epochs, and moves the log end at which the new epoch
-	// starts.
+	// Align before the epoch is recorded. A reset replaces the list of epochs, and moves the log end at which the new
+	// epoch starts.
 	if err := p.alignWithTier(state); err != nil {
 		return err
 	}
@@ -128,8 +128,8 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 	return nil
 }
 
-// setRole stores a new role, and fails the pending acks if failPendingAcks is set; writeMu is held. The watermarks advance
-// before the role is published, so that a leader without followers never shows a stale high watermark.
+// setRole stores a new role, and fails the pending acks if failPendingAcks is set; writeMu is held. The watermarks
+// advance before the role is published, so that a leader without followers never shows a stale high watermark.
 func (p *Partition) setRole(r *role, failPendingAcks bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -29,7 +29,8 @@ func (p *Partition) ListOffset(ctx context.Context, req ListOffsetRequest) (List
 			return noOffset, p.offsetNotAvailableError(b, r)
 		}
 		if req.ReadCommitted && req.Replica < 0 && p.lastStableUnconfirmed(b) {
-			return noOffset, fmt.Errorf("%s: %w: the followers have not confirmed log start offset %d", p.name, ErrOffsetNotAvailable, b.start)
+			return noOffset, fmt.Errorf("%s: %w: the followers have not confirmed log start offset %d",
+				p.name, ErrOffsetNotAvailable, b.start)
 		}
 		latest, ok := p.log.LatestEpoch()
 		if !ok {
@@ -72,8 +73,8 @@ func (p *Partition) ListOffset(ctx context.Context, req ListOffsetRequest) (List
 	return noOffset, nil
 }
 
-// mapOffsetLookupError maps the error of an offset lookup. A batch that cannot be decompressed does not take the replica offline,
-// because a client may have written it that way.
+// mapOffsetLookupError maps the error of an offset lookup. A batch that cannot be decompressed does not take the
+// replica offline, because a client may have written it that way.
 func (p *Partition) mapOffsetLookupError(err error) error {
 	if errors.Is(err, recordbatch.ErrCorrupt) {
 		return p.wrap(ErrCorruptBatch, err)
@@ -82,7 +83,8 @@ func (p *Partition) mapOffsetLookupError(err error) error {
 }
 
 func (p *Partition) offsetNotAvailableError(b readBounds, r *role) error {
-	return fmt.Errorf("%s: %w: high watermark %d, leader since %d", p.name, ErrOffsetNotAvailable, b.highWatermark, r.epochStart)
+	return fmt.Errorf("%s: %w: high watermark %d, leader since %d",
+		p.name, ErrOffsetNotAvailable, b.highWatermark, r.epochStart)
 }
 
 // offsetWithEpoch pairs an offset with its leader epoch. The log end offset gets the latest epoch.
@@ -97,12 +99,16 @@ func (p *Partition) offsetWithEpoch(o cluster.Offset) ListOffsetResult {
 }
 
 // findMaxTimestamp finds the first record with the highest timestamp among the offsets below bound. Timestamps are not
-// monotonic, so that record may be in the remote tier. It is found by an exponential search and then a binary search over
-// timestamps, starting at the highest local timestamp.
+// monotonic, so that record may be in the remote tier. It is found by an exponential search and then a binary search
+// over timestamps, starting at the highest local timestamp.
 func (p *Partition) findMaxTimestamp(ctx context.Context, bound cluster.Offset) (TimestampOffset, bool, error) {
 	here, ok, err := p.log.MaxTimestamp(bound)
 	if err != nil || p.cfg.Remote == nil || p.log.StartOffset() >= p.firstLocalReadOffset() {
-		return TimestampOffset{Offset: here.Offset, Timestamp: here.Timestamp, LeaderEpoch: here.LeaderEpoch}, ok, p.mapOffsetLookupError(err)
+		return TimestampOffset{
+			Offset:      here.Offset,
+			Timestamp:   here.Timestamp,
+			LeaderEpoch: here.LeaderEpoch,
+		}, ok, p.mapOffsetLookupError(err)
 	}
 	found, ok, err := p.findByTimestamp(ctx, max(0, here.Timestamp), bound)
 	if err == nil && !ok && here.Offset < p.remoteOnlyEndOffset() { // the tier has removed that record
@@ -141,7 +147,9 @@ func (p *Partition) findMaxTimestamp(ctx context.Context, bound cluster.Offset) 
 // findByTimestamp finds the first record below bound with a timestamp of at least ts. It searches
 // the tier and then the local log, which leave no gap (I4). It starts over if local
 // segments were trimmed or the floor moved between the two searches.
-func (p *Partition) findByTimestamp(ctx context.Context, ts int64, bound cluster.Offset) (TimestampOffset, bool, error) {
+func (p *Partition) findByTimestamp(
+	ctx context.Context, ts int64, bound cluster.Offset,
+) (TimestampOffset, bool, error) {
 	for range readAttemptsMax {
 		start, local := p.log.StartOffset(), p.firstLocalReadOffset()
 		if p.cfg.Remote != nil && start < local {

@@ -23,9 +23,9 @@ func (p *Partition) remoteEnd() cluster.Offset {
 	return max(end, start)
 }
 
-// DeleteRecords advances LogStartOffset to offset, or to the high watermark for NoOffset. It returns the new start once it
-// is durable, on the followers too (P9). An offset at or below LogStartOffset changes nothing. An offset past the high
-// watermark, or any other negative offset, fails with ErrOffsetOutOfRange.
+// DeleteRecords advances LogStartOffset to offset, or to the high watermark for NoOffset. It returns the new start once
+// it is durable, on the followers too (P9). An offset at or below LogStartOffset changes nothing. An offset past the
+// high watermark, or any other negative offset, fails with ErrOffsetOutOfRange.
 func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (cluster.Offset, error) {
 	r, err := p.requireLeader(cluster.NoLeaderEpoch)
 	if err != nil {
@@ -54,7 +54,8 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 		offset = mark
 	}
 	if offset < 0 || offset > mark {
-		return cluster.NoOffset, fmt.Errorf("%s: %w: delete below %d, high watermark %d", p.name, ErrOffsetOutOfRange, offset, mark)
+		return cluster.NoOffset, fmt.Errorf("%s: %w: delete below %d, high watermark %d",
+			p.name, ErrOffsetOutOfRange, offset, mark)
 	}
 	start, err := p.advanceLogStart(ctx, r, offset)
 	if err != nil {
@@ -72,15 +73,16 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 	return start, nil
 }
 
-// AdvanceLogStart durably advances LogStartOffset for retention. An offset at or below the current start changes nothing,
-// and an offset past the high watermark is an error.
+// AdvanceLogStart durably advances LogStartOffset for retention. An offset at or below the current start changes
+// nothing, and an offset past the high watermark is an error.
 func (p *Partition) AdvanceLogStart(ctx context.Context, to cluster.Offset) (cluster.Offset, error) {
 	r, err := p.requireLeader(cluster.NoLeaderEpoch)
 	if err != nil {
 		return cluster.NoOffset, err
 	}
 	if mark := p.HighWatermark(); to > mark {
-		return cluster.NoOffset, fmt.Errorf("%s: %w: log start %d, high watermark %d", p.name, ErrOffsetOutOfRange, to, mark)
+		return cluster.NoOffset, fmt.Errorf("%s: %w: log start %d, high watermark %d",
+			p.name, ErrOffsetOutOfRange, to, mark)
 	}
 	return p.advanceLogStart(ctx, r, to)
 }
@@ -123,8 +125,9 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 	return p.publishLogStart(to), nil
 }
 
-// checkpointTieredLogStart copies a tiered log's start offset into the local checkpoint, which is used to repair a catalog restored
-// from a backup. A full disk is not an error: the catalog has the offset, and the next periodic checkpoint writes it.
+// checkpointTieredLogStart copies a tiered log's start offset into the local checkpoint, which is used to repair a
+// catalog restored from a backup. A full disk is not an error: the catalog has the offset, and the next periodic
+// checkpoint writes it.
 func (p *Partition) checkpointTieredLogStart(ctx context.Context) error {
 	p.startMu.Lock()
 	defer p.startMu.Unlock()
@@ -167,8 +170,8 @@ func (p *Partition) publishLogStart(to cluster.Offset) cluster.Offset {
 
 func (p *Partition) publishLogStartLocked(to cluster.Offset) cluster.Offset {
 	if to = min(to, p.log.EndOffset()); to > p.log.StartOffset() {
-		// Tell readers the new start before the last stable offset moves. That offset may move into an open transaction, and a
-		// reader with the old start would take that transaction's deleted records for committed.
+		// Tell readers the new start before the last stable offset moves. That offset may move into an open transaction,
+		// and a reader with the old start would take that transaction's deleted records for committed.
 		p.nextStart.Store(int64(to))
 		// Raise the watermarks first, so that no reader sees them below the log start offset.
 		p.raiseWatermarks(to)
@@ -179,9 +182,9 @@ func (p *Partition) publishLogStartLocked(to cluster.Offset) cluster.Offset {
 	return p.log.StartOffset()
 }
 
-// lastStableUnconfirmed reports whether the last stable offset must be hidden from clients, because it could move backwards
-// after a leader change. That is the case if deleting records has pushed it into an open transaction, and an electable replica
-// has not persisted the new log start offset yet.
+// lastStableUnconfirmed reports whether the last stable offset must be hidden from clients, because it could move
+// backwards after a leader change. That is the case if deleting records has pushed it into an open transaction, and an
+// electable replica has not persisted the new log start offset yet.
 func (p *Partition) lastStableUnconfirmed(b readBounds) bool {
 	if b.stable > b.start || b.start == 0 || p.tiered() {
 		return false
@@ -206,12 +209,12 @@ func (p *Partition) refreshLogStart() cluster.Offset {
 	return p.log.StartOffset()
 }
 
-// RemoteAdvanced tells the partition that its entry in the catalog of remote segments has changed. It may wait for an append
-// in progress.
+// RemoteAdvanced tells the partition that its entry in the catalog of remote segments has changed. It may wait for an
+// append in progress.
 func (p *Partition) RemoteAdvanced() { p.refreshLogStart() }
 
-// BatchBase returns the base offset of the local batch that contains offset. It returns offset itself if that is the log end
-// offset or is not in the local log.
+// BatchBase returns the base offset of the local batch that contains offset. It returns offset itself if that is the
+// log end offset or is not in the local log.
 func (p *Partition) BatchBase(offset cluster.Offset) (cluster.Offset, error) {
 	if offset >= p.log.EndOffset() {
 		return offset, nil
@@ -238,8 +241,8 @@ func (p *Partition) Roll() error {
 	return p.afterRoll(rolled, err)
 }
 
-// RollIfDue seals the active segment if segment.ms has passed, or if all its records are already uploaded or deleted. The
-// second rule lets a follower roll at the same offset as an idle leader.
+// RollIfDue seals the active segment if segment.ms has passed, or if all its records are already uploaded or deleted.
+// The second rule lets a follower roll at the same offset as an idle leader.
 func (p *Partition) RollIfDue() error {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -284,7 +287,8 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 		return due.Never, nil
 	}
 	if settings.Tiered && max(p.readableRemoteEndOffset(), p.log.StartOffset()) < p.remoteEnd() {
-		// OnChange is not called when the check of the remote objects finishes. A late poll must not delay flush.ms or segment.ms.
+		// OnChange is not called when the check of the remote objects finishes. A late poll must not delay flush.ms or
+		// segment.ms.
 		if !next.IsZero() && next.Sub(now) < time.Minute {
 			next = now
 		} else {
@@ -307,7 +311,8 @@ func (p *Partition) Flushing() bool {
 	return p.mu.flushing
 }
 
-// PurgeDeletedFiles frees disk space by deleting the files of removed segments without waiting for file.delete.delay.ms.
+// PurgeDeletedFiles frees disk space by deleting the files of removed segments without waiting for
+// file.delete.delay.ms.
 func (p *Partition) PurgeDeletedFiles() error {
 	if p.checkOnline() != nil {
 		return nil

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// mirroredBatchBytesMax is the size of the largest batch that a mirror copies. max.message.bytes does not apply, because
-	// it may have been higher when the source accepted the batch.
+	// mirroredBatchBytesMax is the size of the largest batch that a mirror copies. max.message.bytes does not apply,
+	// because it may have been higher when the source accepted the batch.
 	mirroredBatchBytesMax = 100 << 20
 	// mirroredOffsetMax bounds a source's offsets, so that sums of offsets cannot overflow.
 	mirroredOffsetMax = 1 << 62
@@ -34,7 +34,8 @@ type MirrorWriter struct {
 	restartAt cluster.Offset
 }
 
-// MirrorWriter returns a writer for the present leadership. It fails with ErrNotLeader unless this replica leads a mirror topic.
+// MirrorWriter returns a writer for the present leadership. It fails with ErrNotLeader unless this replica leads a
+// mirror topic.
 func (p *Partition) MirrorWriter() (*MirrorWriter, error) {
 	w := &MirrorWriter{p: p, firstEpoch: p.role.Load().firstEpoch}
 	if err := w.Err(); err != nil {
@@ -57,8 +58,8 @@ func (w *MirrorWriter) role() (*role, error) {
 	return r, err
 }
 
-// Ready returns nil if more batches should be fetched, and otherwise the reason to pause. Pausing keeps a backlog from shrinking
-// the ISR or filling the disk. A Waiter is woken when ErrMirrorBacklog may have ended.
+// Ready returns nil if more batches should be fetched, and otherwise the reason to pause. Pausing keeps a backlog from
+// shrinking the ISR or filling the disk. A Waiter is woken when ErrMirrorBacklog may have ended.
 func (w *MirrorWriter) Ready() error {
 	p := w.p
 	r, err := w.role()
@@ -81,9 +82,9 @@ func (w *MirrorWriter) Ready() error {
 
 var errNearReserve = errors.New("free disk space is close to disk.reserved.bytes")
 
-// Append appends the batches of a source's fetch response at their own offsets (mirror M1), and returns their size. It changes records
-// in place and does not retain it. It skips batches below the log end offset, and an incomplete last batch. If a batch is
-// invalid, Append stores those before it and returns that batch's error.
+// Append appends the batches of a source's fetch response at their own offsets (mirror M1), and returns their size. It
+// changes records in place and does not retain it. It skips batches below the log end offset, and an incomplete last
+// batch. If a batch is invalid, Append stores those before it and returns that batch's error.
 func (w *MirrorWriter) Append(records []byte) (bytes int, err error) {
 	p := w.p
 	records, invalid := p.prepareMirrored(records)
@@ -116,13 +117,14 @@ func (w *MirrorWriter) Append(records []byte) (bytes int, err error) {
 	return len(records), invalid
 }
 
-// prepareMirrored returns the leading valid batches, with their producer ids marked as mirrored (mirror M3), and the error of the
-// first invalid batch.
+// prepareMirrored returns the leading valid batches, with their producer ids marked as mirrored (mirror M3), and the
+// error of the first invalid batch.
 func (p *Partition) prepareMirrored(records []byte) ([]byte, error) {
 	for rest, next := records, cluster.Offset(0); ; {
 		valid := records[:len(records)-len(rest)]
 		if size, _ := recordbatch.PeekSize(rest); size > mirroredBatchBytesMax {
-			return valid, fmt.Errorf("%s: %w: %d bytes, a mirror copies at most %d", p.name, ErrMessageTooLarge, size, mirroredBatchBytesMax)
+			return valid, fmt.Errorf("%s: %w: %d bytes, a mirror copies at most %d",
+				p.name, ErrMessageTooLarge, size, mirroredBatchBytesMax)
 		}
 		b, more, err := recordbatch.First(rest)
 		if errors.Is(err, recordbatch.ErrTruncated) {
@@ -158,9 +160,11 @@ func (w *MirrorWriter) cutAtLogEnd(records []byte) ([]byte, error) {
 		case b.BaseOffset() >= end:
 			return records, nil
 		case p.log.StartOffset() < end:
-			return nil, fmt.Errorf("%s: %w: offsets %d to %d, log end offset %d", p.name, ErrMirrorOverlap, b.BaseOffset(), b.LastOffset(), end)
+			return nil, fmt.Errorf("%s: %w: offsets %d to %d, log end offset %d",
+				p.name, ErrMirrorOverlap, b.BaseOffset(), b.LastOffset(), end)
 		default:
-			// The source has deleted the first records of this batch. The followers and the tier expect a batch to begin here.
+			// The source has deleted the first records of this batch. The followers and the tier expect a batch to begin
+			// here.
 			suffix, err := b.Suffix(end)
 			if err != nil {
 				return nil, p.wrap(ErrCorruptBatch, err)
@@ -171,15 +175,15 @@ func (w *MirrorWriter) cutAtLogEnd(records []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// promisedLogStart returns the highest log start offset that the catalog has, or may get from a request whose outcome is
-// unknown; writeMu is held.
+// promisedLogStart returns the highest log start offset that the catalog has, or may get from a request whose outcome
+// is unknown; writeMu is held.
 func (w *MirrorWriter) promisedLogStart() cluster.Offset {
 	return max(w.restartAt, w.p.catalogLogStartOffset())
 }
 
-// FollowLogStart durably raises the log start offset to the source's, but at most to the high watermark (mirror M6). If sourceStart is
-// past the log's end, it instead empties the log, restarts it there, and returns how many offsets were never copied. It may wait
-// for the disk or the controller.
+// FollowLogStart durably raises the log start offset to the source's, but at most to the high watermark (mirror M6). If
+// sourceStart is past the log's end, it instead empties the log, restarts it there, and returns how many offsets were
+// never copied. It may wait for the disk or the controller.
 func (w *MirrorWriter) FollowLogStart(ctx context.Context, sourceStart cluster.Offset) (skipped int64, err error) {
 	p := w.p
 	r, err := w.role()
@@ -233,8 +237,8 @@ func (w *MirrorWriter) LogStartConfirmed() bool {
 	return !behind
 }
 
-// LastBatch returns a copy of the last batch that still has records, committed or not, or nil if there is none. It may read
-// the object store.
+// LastBatch returns a copy of the last batch that still has records, committed or not, or nil if there is none. It may
+// read the object store.
 func (w *MirrorWriter) LastBatch(ctx context.Context) (last recordbatch.Batch, err error) {
 	// Try the last offset first. If compaction has emptied that batch, continue with a binary search.
 	low, high := w.p.log.StartOffset(), w.p.log.EndOffset()
@@ -251,7 +255,8 @@ func (w *MirrorWriter) LastBatch(ctx context.Context) (last recordbatch.Batch, e
 	return last, w.Err()
 }
 
-// firstBatchWithRecords returns the first batch that has records and holds or follows from. It gives up at the offset to.
+// firstBatchWithRecords returns the first batch that has records and holds or follows from. It gives up at the offset
+// to.
 func (w *MirrorWriter) firstBatchWithRecords(ctx context.Context, from, to cluster.Offset) (recordbatch.Batch, error) {
 	for from < to {
 		data, err := w.ReadBatches(ctx, from, 1)
@@ -267,10 +272,16 @@ func (w *MirrorWriter) firstBatchWithRecords(ctx context.Context, from, to clust
 	return nil, nil
 }
 
-// ReadBatches returns a copy of the batches that hold or follow from, committed or not. It returns at least one, except at the
-// log's end. It may read the object store.
+// ReadBatches returns a copy of the batches that hold or follow from, committed or not. It returns at least one, except
+// at the log's end. It may read the object store.
 func (w *MirrorWriter) ReadBatches(ctx context.Context, from cluster.Offset, maxBytes int) ([]byte, error) {
-	result, err := w.p.ReadRemote(ctx, ReadRequest{Offset: from, MaxBytes: maxBytes, MinOneBatch: true, Replica: w.p.cfg.Self, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
+	result, err := w.p.ReadRemote(ctx, ReadRequest{
+		Offset:             from,
+		MaxBytes:           maxBytes,
+		MinOneBatch:        true,
+		Replica:            w.p.cfg.Self,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+	})
 	if err != nil {
 		return nil, err
 	}

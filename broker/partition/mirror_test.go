@@ -36,7 +36,8 @@ func writerOf(t testing.TB, p *Partition) *MirrorWriter {
 
 func (f *fixture) leadMirror(epoch cluster.LeaderEpoch) *MirrorWriter {
 	one := []cluster.BrokerID{self}
-	require.NoError(f.t, become(f.t.Context(), f.p, Leadership{Leader: self, LeaderEpoch: epoch, Replicas: one, ISR: one, Mirror: true}))
+	require.NoError(f.t,
+		become(f.t.Context(), f.p, Leadership{Leader: self, LeaderEpoch: epoch, Replicas: one, ISR: one, Mirror: true}))
 	return writerOf(f.t, f.p)
 }
 
@@ -64,7 +65,9 @@ func TestMirrorChangesOnlyEpochAndProducerID(t *testing.T) {
 	f := newFixture(t, settings)
 	w := f.leadMirror(1)
 	const mirrored = 7 | producerstate.MirroredBit
-	source := [][]byte{sourceBatch(0, 5), sourceBatch(20, 5, idempotent(7, 3, 40)), sourceBatch(25, 5, idempotent(mirrored, 0, 40))}
+	source := [][]byte{
+		sourceBatch(0, 5), sourceBatch(20, 5, idempotent(7, 3, 40)), sourceBatch(25, 5, idempotent(mirrored, 0, 40)),
+	}
 	mustCopy(t, w, source[0], source[1][:70])
 	mustCopy(t, w, source...)
 	want := []recordbatch.Batch{source[0], sourceBatch(20, 5, idempotent(mirrored, 3, 40)), source[2]}
@@ -110,7 +113,13 @@ func TestMirrorIsReadOnlyUntilPromoted(t *testing.T) {
 	mustCopy(t, deposed, sourceBatch(0, 1, idempotent(7, 0, 0)), sourceTxnBatch(1, 8), sourceTxnBatch(2, 8))
 	w := f.leadMirror(2)
 	require.ErrorIs(t, deposed.Err(), ErrNotLeader)
-	require.Equal(t, []producerstate.OpenTxn{{ProducerID: 8 | producerstate.MirroredBit, CoordinatorEpoch: -1, First: 1, Last: 2, Since: f.now}}, w.OpenTxns())
+	require.Equal(t, []producerstate.OpenTxn{{
+		ProducerID:       8 | producerstate.MirroredBit,
+		CoordinatorEpoch: -1,
+		First:            1,
+		Last:             2,
+		Since:            f.now,
+	}}, w.OpenTxns())
 	_, err := f.try(f.batch(1), 1)
 	require.ErrorIs(t, err, ErrMirrorTopic)
 	_, err = f.p.AppendMarker(Marker{ProducerID: 8})
@@ -125,7 +134,8 @@ func TestMirrorIsReadOnlyUntilPromoted(t *testing.T) {
 	aborted, err := f.p.AbortedTxns(0, 4)
 	require.NoError(t, err)
 	require.Len(t, aborted, 1)
-	require.EqualValues(t, 4, f.append(f.batch(1, idempotent(7, 0, 0))).BaseOffset, "no duplicate of the source's producer 7")
+	require.EqualValues(t, 4, f.append(f.batch(1, idempotent(7, 0, 0))).BaseOffset,
+		"no duplicate of the source's producer 7")
 }
 
 func TestFailoverKeepsTheOutcomesThatTheTierLists(t *testing.T) {
@@ -187,7 +197,9 @@ func TestMirrorPausesForItsFollowersAndItsDisk(t *testing.T) {
 }
 
 func TestMirrorRestartsInsideABatch(t *testing.T) {
-	for _, codec := range []recordbatch.Codec{recordbatch.None, recordbatch.Gzip, recordbatch.Snappy, recordbatch.LZ4, recordbatch.Zstd} {
+	for _, codec := range []recordbatch.Codec{
+		recordbatch.None, recordbatch.Gzip, recordbatch.Snappy, recordbatch.LZ4, recordbatch.Zstd,
+	} {
 		withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
 			w := c.leadMirror()
 			mustCopy(t, w, sourceTxnBatch(0, 1))
@@ -202,7 +214,8 @@ func TestMirrorRestartsInsideABatch(t *testing.T) {
 			require.EqualValues(t, 193, skipped)
 			require.EqualValues(t, 198, a.checkpoint().LogStart)
 			require.False(t, w.LogStartConfirmed())
-			mustCopy(t, w, sourceBatch(100, 100, idempotent(2, 0, 0), func(o *recordbatch.Options) { o.Codec = codec }), sourceBatch(200, 1))
+			mustCopy(t, w, sourceBatch(100, 100, idempotent(2, 0, 0), func(o *recordbatch.Options) { o.Codec = codec }),
+				sourceBatch(200, 1))
 			c.settle()
 			require.True(t, w.LogStartConfirmed())
 			require.EqualValues(t, 201, z.LastStableOffset())
@@ -238,7 +251,8 @@ func TestWideGapsAreNoLostSegments(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		f := newFixture(t, testSettings())
 		f.p.cfg.FlushSlots = func() chan struct{} { return nil } // only Close syncs
-		mustCopy(t, f.leadMirror(1), sourceBatch(bases[0], 2), sourceBatch(bases[1], 2), sourceBatch(bases[2], 3), sourceBatch(bases[3], 2))
+		mustCopy(t, f.leadMirror(1), sourceBatch(bases[0], 2), sourceBatch(bases[1], 2), sourceBatch(bases[2], 3),
+			sourceBatch(bases[3], 2))
 		require.NoError(t, f.p.Close(clean))
 		f.fs = disktest.NewFault(f.crash.Kill(), nil)
 		f.open(locallog.Config{CleanStop: clean})

@@ -6,9 +6,10 @@ import (
 	"strandline/internal/cluster"
 )
 
-// OffsetsBefore answers ListOffsets v0. It returns up to max offsets in descending order: the base offsets of the segments last
-// written at or before timestamp, plus the log end offset unless timestamp is in the past. For LatestTimestamp the list begins
-// at the log end, and for EarliestTimestamp at the log start. The remote tier counts as a single oldest segment.
+// OffsetsBefore answers ListOffsets v0. It returns up to max offsets in descending order: the base offsets of the
+// segments last written at or before timestamp, plus the log end offset unless timestamp is in the past. For
+// LatestTimestamp the list begins at the log end, and for EarliestTimestamp at the log start. The remote tier counts as
+// a single oldest segment.
 func (p *Partition) OffsetsBefore(timestamp int64, max int, replica cluster.BrokerID) ([]cluster.Offset, error) {
 	r, err := p.requireLeader(cluster.NoLeaderEpoch)
 	if err != nil {

@@ -46,16 +46,16 @@ type Config struct {
 	// FlushSlots returns the semaphore that bounds concurrent syncs in the log directory: send
 	// before a sync, receive after it. Nil: no bound.
 	FlushSlots func() chan struct{}
-	// EarlySyncSlots returns the semaphore for background syncs that no ack waits for (see earlySyncBytes). It keeps those
-	// syncs from using up FlushSlots. If it is nil, no background syncs are started.
+	// EarlySyncSlots returns the semaphore for background syncs that no ack waits for (see earlySyncBytes). It keeps
+	// those syncs from using up FlushSlots. If it is nil, no background syncs are started.
 	EarlySyncSlots func() chan struct{}
 	// DiskFull says that the free space of the log directory is below its
 	// reserve. Nil: never.
 	DiskFull func() bool
 	// DiskLow says that free space is so close to the reserve that mirrors must pause. Nil: never.
 	DiskLow func() bool
-	// Withheld returns an error while the leader must neither append nor raise the log start offset. It must not block, and
-	// may be nil.
+	// Withheld returns an error while the leader must neither append nor raise the log start offset. It must not block,
+	// and may be nil.
 	Withheld func(cluster.TopicPartition) error
 	// Shortage returns the reason why the log directory counts as full. It may be nil.
 	Shortage func() DiskShortage
@@ -116,8 +116,8 @@ type Partition struct {
 	lastCopyStep compactedCopyFetch
 	// verifications holds the transaction verifications of the current leadership; under writeMu.
 	verifications producerstate.Verifications
-	// newcomers keeps a new producer's later batches from overtaking its first batch (P18); guarded by writeMu. It stays in use
-	// after the topic is switched away from write.path=bucket, because batches may still be in flight.
+	// newcomers keeps a new producer's later batches from overtaking its first batch (P18); guarded by writeMu. It stays
+	// in use after the topic is switched away from write.path=bucket, because batches may still be in flight.
 	newcomers  producerstate.UnknownProducers
 	everBucket atomic.Bool
 
@@ -182,7 +182,11 @@ func New(cfg Config) *Partition {
 	if cfg.Counters == nil {
 		cfg.Counters = &ReplicationCounters{}
 	}
-	p := &Partition{cfg: cfg, log: newSwappableLog(cfg.Log), name: fmt.Sprintf("%s-%d", cfg.Topic, cfg.TopicPartition.Partition)}
+	p := &Partition{
+		cfg:  cfg,
+		log:  newSwappableLog(cfg.Log),
+		name: fmt.Sprintf("%s-%d", cfg.Topic, cfg.TopicPartition.Partition),
+	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.mu.waiters = map[*Waiter]struct{}{}
 	p.mu.followerWaiters = map[*Waiter]struct{}{}
@@ -234,7 +238,8 @@ func (p *Partition) LocalLogStartOffset() cluster.Offset { return p.log.LocalSta
 // LogEndOffset returns the next offset to be written.
 func (p *Partition) LogEndOffset() cluster.Offset { return p.log.EndOffset() }
 
-// FlushedOffset returns the offset below which all records are synced to disk. It is checkpointed as the recovery point.
+// FlushedOffset returns the offset below which all records are synced to disk. It is checkpointed as the recovery
+// point.
 func (p *Partition) FlushedOffset() cluster.Offset { return p.log.FlushedOffset() }
 
 // SetConfig changes the topic's effective configuration while the replica runs.
@@ -344,8 +349,8 @@ func wrapError(name string, kind, cause error) error {
 	return fmt.Errorf("%s: %w: %w", name, kind, cause)
 }
 
-// Close stops serving, fails pending requests and closes the log. If clean is set, it also syncs the log, so that the next
-// startup can skip the recovery scan unless Close fails. It is idempotent.
+// Close stops serving, fails pending requests and closes the log. If clean is set, it also syncs the log, so that the
+// next startup can skip the recovery scan unless Close fails. It is idempotent.
 func (p *Partition) Close(clean bool) error {
 	p.offline.CompareAndSwap(nil, &offlineError{p.wrap(ErrClosed, nil)})
 	p.mu.Lock()

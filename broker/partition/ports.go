@@ -24,24 +24,29 @@ type RemoteLog interface {
 	Floor(tp cluster.TopicPartition) cluster.Offset
 	// Importing reports whether the upload of a locally compacted log has yet to end.
 	Importing(tp cluster.TopicPartition) bool
-	// LastEpoch returns the leader epoch of the last uploaded batch, and RemoteEndOffset. The epoch is NoLeaderEpoch if no
-	// other replica can have uploaded a batch.
+	// LastEpoch returns the leader epoch of the last uploaded batch, and RemoteEndOffset. The epoch is NoLeaderEpoch if
+	// no other replica can have uploaded a batch.
 	LastEpoch(tp cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset)
-	// ReachableEnd returns the end of the remote offsets, starting at from, whose objects this broker is known to be able to
-	// read. It is at most RemoteEndOffset, and decreases when an object is replaced or found to be bad.
+	// ReachableEnd returns the end of the remote offsets, starting at from, whose objects this broker is known to be able
+	// to read. It is at most RemoteEndOffset, and decreases when an object is replaced or found to be bad.
 	ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset
 	// Repairing reports whether this broker needs local records in [from, to) to upload a bad object again.
 	Repairing(tp cluster.TopicPartition, from, to cluster.Offset) bool
 	// LiveBytes returns the bytes of the live remote segments, 0 if unknown.
 	LiveBytes(tp cluster.TopicPartition) int64
-	// Read returns whole batches, starting with the one that contains the offset. It returns ErrOffsetOutOfRange if no live
-	// segment contains it. If ctx ends first, it returns ctx's error and the download continues into the cache.
+	// Read returns whole batches, starting with the one that contains the offset. It returns ErrOffsetOutOfRange if no
+	// live segment contains it. If ctx ends first, it returns ctx's error and the download continues into the cache.
 	Read(ctx context.Context, tp cluster.TopicPartition, read RemoteRead) (RemoteSlice, error)
 	// OffsetForTimestamp finds the first record at or above from with a
 	// timestamp at or above ts; ok is false where the tier has none.
-	OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition, ts int64, from cluster.Offset) (found TimestampOffset, ok bool, err error)
-	// EpochEnd is like leaderepoch.List.EndOffset, for old leader epochs that only the catalog of remote segments records.
-	EpochEnd(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (found cluster.LeaderEpoch, end cluster.Offset, ok bool)
+	OffsetForTimestamp(
+		ctx context.Context, tp cluster.TopicPartition, ts int64, from cluster.Offset,
+	) (found TimestampOffset, ok bool, err error)
+	// EpochEnd is like leaderepoch.List.EndOffset, for old leader epochs that only the catalog of remote segments
+	// records.
+	EpochEnd(
+		tp cluster.TopicPartition, epoch cluster.LeaderEpoch,
+	) (found cluster.LeaderEpoch, end cluster.Offset, ok bool)
 	// State returns the leader epochs and producer state that a log needs to continue at RemoteEndOffset.
 	State(ctx context.Context, tp cluster.TopicPartition) (RemoteState, error)
 }
@@ -53,8 +58,8 @@ type RemoteRead struct {
 	MaxBytes    int
 	MinOneBatch bool // return the first batch even where it is larger than MaxBytes
 	Committed   bool // return the aborted transactions too
-	// SkipEmptied omits the batches that compaction has emptied, because several clients fail on them. An empty batch that
-	// ends at Bound is still returned, on its own, because a consumer could not reach the end otherwise.
+	// SkipEmptied omits the batches that compaction has emptied, because several clients fail on them. An empty batch
+	// that ends at Bound is still returned, on its own, because a consumer could not reach the end otherwise.
 	SkipEmptied bool
 	// LocalFrom is the offset at which the reader switches to the local log; read-ahead stops there. 0 means no limit.
 	LocalFrom cluster.Offset
@@ -66,8 +71,8 @@ type RemoteSlice struct {
 	Regions    []disk.Region
 	Bytes      int
 	NextOffset cluster.Offset // exclusive end of the batches returned
-	// Aborted lists the aborted transactions that overlap the batches, if RemoteRead.Committed was set. Each entry comes from
-	// the same object as its batches, because compaction removes aborted batches together with their list entries.
+	// Aborted lists the aborted transactions that overlap the batches, if RemoteRead.Committed was set. Each entry comes
+	// from the same object as its batches, because compaction removes aborted batches together with their list entries.
 	Aborted []producerstate.AbortedTxn
 }
 
@@ -89,9 +94,11 @@ type RemoteState struct {
 
 // LogStartKeeper keeps log start offsets of tiered partitions, in the catalog.
 type LogStartKeeper interface {
-	// Advance durably raises the log start offset, fenced by the leader epoch, and returns the resulting log start offset.
-	// batchBase is the base offset of the local batch that contains offset, or offset itself at the log end.
-	Advance(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, offset, batchBase cluster.Offset) (cluster.Offset, error)
+	// Advance durably raises the log start offset, fenced by the leader epoch, and returns the resulting log start
+	// offset. batchBase is the base offset of the local batch that contains offset, or offset itself at the log end.
+	Advance(
+		ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, offset, batchBase cluster.Offset,
+	) (cluster.Offset, error)
 }
 
 // LogStartCheckpoint keeps log start offsets in the log directory's
@@ -104,8 +111,8 @@ type LogStartCheckpoint interface {
 
 // ISRChanger sends proposals to the controller.
 type ISRChanger interface {
-	// Propose submits an ISR change and must not block. A partition has at most one outstanding proposal per partition epoch,
-	// and retries failed proposals itself.
+	// Propose submits an ISR change and must not block. A partition has at most one outstanding proposal per partition
+	// epoch, and retries failed proposals itself.
 	Propose(ISRProposal)
 }
 

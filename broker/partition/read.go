@@ -10,8 +10,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// readBounds is a snapshot of the offsets that one read uses. The offsets only rise and are loaded from lowest to highest, so
-// start <= stable <= highWatermark <= end holds without a lock (P1).
+// readBounds is a snapshot of the offsets that one read uses. The offsets only rise and are loaded from lowest to
+// highest, so start <= stable <= highWatermark <= end holds without a lock (P1).
 type readBounds struct {
 	start, stable, highWatermark, end cluster.Offset
 }
@@ -20,8 +20,8 @@ func (p *Partition) bounds() readBounds {
 	var b readBounds
 	b.start = p.log.StartOffset()
 	b.stable = p.LastStableOffset()
-	// Reload the log start offset. DeleteRecords can push the last stable offset into an open transaction, and with the old
-	// start a reader would treat that transaction's deleted records as committed.
+	// Reload the log start offset. DeleteRecords can push the last stable offset into an open transaction, and with the
+	// old start a reader would treat that transaction's deleted records as committed.
 	b.start = max(b.start, min(b.stable, max(cluster.Offset(p.nextStart.Load()), p.log.StartOffset())))
 	b.highWatermark = p.HighWatermark()
 	b.end = p.log.EndOffset()
@@ -39,8 +39,8 @@ func (b readBounds) visibleEnd(replica cluster.BrokerID, committed bool) cluster
 	return b.highWatermark
 }
 
-// Read reads the local log and never blocks on the remote tier. The result is empty if the offset lies between the reader's
-// limit (the high watermark or last stable offset) and the log end offset.
+// Read reads the local log and never blocks on the remote tier. The result is empty if the offset lies between the
+// reader's limit (the high watermark or last stable offset) and the log end offset.
 func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	r, err := p.requireReadableRole(req.CurrentLeaderEpoch, p.followerMayServe(req))
 	if err != nil {
@@ -66,8 +66,8 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	return result, err
 }
 
-// requireReadableRole returns the role if this replica may serve reads in the given leader epoch. The leader always may, and a
-// follower may if anyReplica is set.
+// requireReadableRole returns the role if this replica may serve reads in the given leader epoch. The leader always
+// may, and a follower may if anyReplica is set.
 func (p *Partition) requireReadableRole(epoch cluster.LeaderEpoch, anyReplica bool) (*role, error) {
 	r := p.role.Load()
 	if !anyReplica || r.leading || r.Leader == cluster.NoBroker || p.checkOnline() != nil {
@@ -76,8 +76,8 @@ func (p *Partition) requireReadableRole(epoch cluster.LeaderEpoch, anyReplica bo
 	return r, p.checkLeaderEpoch(r, epoch)
 }
 
-// followerMayServe reports whether a follower may answer a consumer's read. Offsets past its log are left to the leader,
-// because ErrOffsetOutOfRange from a lagging follower could make the consumer reset a valid position.
+// followerMayServe reports whether a follower may answer a consumer's read. Offsets past its log are left to the
+// leader, because ErrOffsetOutOfRange from a lagging follower could make the consumer reset a valid position.
 func (p *Partition) followerMayServe(req ReadRequest) bool {
 	return req.AnyReplica && req.Replica < 0 && (req.PastEnd || req.Offset <= p.log.EndOffset())
 }
@@ -228,16 +228,19 @@ func (p *Partition) findDivergence(req ReadRequest) (*Divergence, error) {
 	if found < req.LastFetchedEpoch || end < req.Offset {
 		return &Divergence{LeaderEpoch: found, EndOffset: end}, nil
 	}
-	if r := p.role.Load(); req.Replica >= 0 && found < r.LeaderEpoch && (r.Mirror || p.settings.Load().CleanupPolicy.Compact()) {
+	if r := p.role.Load(); req.Replica >= 0 && found < r.LeaderEpoch &&
+		(r.Mirror || p.settings.Load().CleanupPolicy.Compact()) {
 		return p.findDivergenceInCompactedGap(req.Offset, found, end)
 	}
 	return nil, nil
 }
 
-// findDivergenceInCompactedGap handles a follower whose last record falls in a compaction gap that extends to the end of that
-// record's epoch in the leader's log. A leader that copied an already compacted log does not know where in the gap the epoch
-// really ended, so it tells the follower to truncate to the start of the gap.
-func (p *Partition) findDivergenceInCompactedGap(offset cluster.Offset, epoch cluster.LeaderEpoch, end cluster.Offset) (*Divergence, error) {
+// findDivergenceInCompactedGap handles a follower whose last record falls in a compaction gap that extends to the end
+// of that record's epoch in the leader's log. A leader that copied an already compacted log does not know where in the
+// gap the epoch really ended, so it tells the follower to truncate to the start of the gap.
+func (p *Partition) findDivergenceInCompactedGap(
+	offset cluster.Offset, epoch cluster.LeaderEpoch, end cluster.Offset,
+) (*Divergence, error) {
 	var failure error
 	inGap := func(o cluster.Offset) bool {
 		next, err := p.log.FindBatch(o)
@@ -254,9 +257,11 @@ func (p *Partition) findDivergenceInCompactedGap(offset cluster.Offset, epoch cl
 	return &Divergence{LeaderEpoch: epoch, EndOffset: start + cluster.Offset(kept)}, p.handleLogError(failure)
 }
 
-// EpochEnd answers OffsetForLeaderEpoch. It returns the largest epoch at or below the requested one and its exclusive end
-// offset, or NoLeaderEpoch and NoOffset if there is none.
-func (p *Partition) EpochEnd(currentLeaderEpoch, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error) {
+// EpochEnd answers OffsetForLeaderEpoch. It returns the largest epoch at or below the requested one and its exclusive
+// end offset, or NoLeaderEpoch and NoOffset if there is none.
+func (p *Partition) EpochEnd(
+	currentLeaderEpoch, epoch cluster.LeaderEpoch,
+) (cluster.LeaderEpoch, cluster.Offset, error) {
 	if _, err := p.requireLeader(currentLeaderEpoch); err != nil {
 		return cluster.NoLeaderEpoch, cluster.NoOffset, err
 	}
@@ -267,10 +272,12 @@ func (p *Partition) EpochEnd(currentLeaderEpoch, epoch cluster.LeaderEpoch) (clu
 	return found, end, nil
 }
 
-// ConsumerEpochEnd is EpochEnd for a consumer that validates its position. For any epoch of the current unbroken leadership it
-// returns the log end offset, since nothing has been truncated. The exact end could make librdkafka report a false truncation,
-// because an in-flight fetch may already have moved its position into a later epoch.
-func (p *Partition) ConsumerEpochEnd(currentLeaderEpoch, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error) {
+// ConsumerEpochEnd is EpochEnd for a consumer that validates its position. For any epoch of the current unbroken
+// leadership it returns the log end offset, since nothing has been truncated. The exact end could make librdkafka
+// report a false truncation, because an in-flight fetch may already have moved its position into a later epoch.
+func (p *Partition) ConsumerEpochEnd(
+	currentLeaderEpoch, epoch cluster.LeaderEpoch,
+) (cluster.LeaderEpoch, cluster.Offset, error) {
 	found, end, err := p.EpochEnd(currentLeaderEpoch, epoch)
 	if r := p.role.Load(); end != cluster.NoOffset && r.leading && epoch >= r.firstEpoch {
 		end = p.log.EndOffset()
@@ -288,7 +295,8 @@ func (p *Partition) epochEnd(epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cl
 	if p.cfg.Remote == nil {
 		return found, end, ok
 	}
-	if first, listed := p.log.log.Load().EarliestEpoch(); listed && epoch < first.Epoch && first.Start > p.log.StartOffset() {
+	if first, listed := p.log.log.Load().EarliestEpoch(); listed && epoch < first.Epoch &&
+		first.Start > p.log.StartOffset() {
 		if f, e, known := p.cfg.Remote.EpochEnd(p.cfg.TopicPartition, epoch); known {
 			return f, e, true
 		}

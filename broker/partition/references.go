@@ -12,15 +12,15 @@ import (
 // bundleReferencesMax bounds a partition's bundle references while its high watermark stands still.
 const bundleReferencesMax = 4096
 
-// BundleReference is sent to a follower instead of a batch's bytes. The follower reads the batch from a bundle in the object
-// store, and replaces its header with the one that the leader wrote.
+// BundleReference is sent to a follower instead of a batch's bytes. The follower reads the batch from a bundle in the
+// object store, and replaces its header with the one that the leader wrote.
 type BundleReference struct {
 	Header [recordbatch.HeaderBytes]byte
 	Ref    bundle.Ref
 }
 
-// bundleReferenceTable lists, by offset, the bundle locations of the batches that an ISR member may still need. It is kept only in
-// memory; if an entry is missing, the leader sends the batch's bytes instead.
+// bundleReferenceTable lists, by offset, the bundle locations of the batches that an ISR member may still need. It is
+// kept only in memory; if an entry is missing, the leader sends the batch's bytes instead.
 type bundleReferenceTable []bundledBatch
 
 type bundledBatch struct {
@@ -35,7 +35,12 @@ func (t *bundleReferenceTable) add(records []byte, at bundle.Location) {
 	if err != nil || len(rest) > 0 || len(b) != at.Length || len(*t) >= bundleReferencesMax {
 		return
 	}
-	*t = append(*t, bundledBatch{base: b.BaseOffset(), next: b.NextOffset(), header: [recordbatch.HeaderBytes]byte(b), at: at})
+	*t = append(*t, bundledBatch{
+		base:   b.BaseOffset(),
+		next:   b.NextOffset(),
+		header: [recordbatch.HeaderBytes]byte(b),
+		at:     at,
+	})
 }
 
 // trim drops the batches below the high watermark.
@@ -52,8 +57,8 @@ func (t bundleReferenceTable) indexFrom(offset cluster.Offset) int {
 	return sort.Search(len(t), func(i int) bool { return t[i].base >= offset })
 }
 
-// find returns the consecutive bundle references for a follower's read. If there are none, the follower is sent batch bytes
-// up to next: the next batch that has a reference, or else end.
+// find returns the consecutive bundle references for a follower's read. If there are none, the follower is sent batch
+// bytes up to next: the next batch that has a reference, or else end.
 func (t bundleReferenceTable) find(req *ReadRequest, end cluster.Offset) (refs []BundleReference, next cluster.Offset) {
 	next, room := req.Offset, req.MaxBytes
 	for _, b := range t[t.indexFrom(req.Offset):] {
@@ -78,8 +83,8 @@ func (t bundleReferenceTable) find(req *ReadRequest, end cluster.Offset) (refs [
 	return nil, end
 }
 
-// readBundleReferences answers a follower that accepts bundle references instead of batch bytes. It reads the log end offset
-// together with the reference table, so no batch is sent before its reference is recorded.
+// readBundleReferences answers a follower that accepts bundle references instead of batch bytes. It reads the log end
+// offset together with the reference table, so no batch is sent before its reference is recorded.
 func (p *Partition) readBundleReferences(req ReadRequest) (ReadResult, error) {
 	p.mu.Lock()
 	p.mu.references.trim(p.HighWatermark())

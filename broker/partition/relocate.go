@@ -12,8 +12,9 @@ import (
 	"strandline/internal/disk"
 )
 
-// swappableLog holds the replica's log, which can be swapped for a copy in another directory. Reading offsets needs no lock.
-// File reads take a read lock on the mutex named moving, which blocks renames. Writes and the swap hold Partition.writeMu.
+// swappableLog holds the replica's log, which can be swapped for a copy in another directory. Reading offsets needs no
+// lock. File reads take a read lock on the mutex named moving, which blocks renames. Writes and the swap hold
+// Partition.writeMu.
 type swappableLog struct {
 	*currentLog
 	moving disk.RWMutex
@@ -132,9 +133,9 @@ func (p *Partition) RunCopyStep(step func(log *locallog.Log) error) (truncationC
 	return truncationCount, step(p.log.log.Load())
 }
 
-// SwapLog replaces the log with the completed copy that replace returns, and closes the old log. Appends and reads block
-// meanwhile, but do not fail. truncationCount is the result of the copy's first RunCopyStep: if the log has been truncated or
-// reset since then, SwapLog returns locallog.ErrSourceChanged.
+// SwapLog replaces the log with the completed copy that replace returns, and closes the old log. Appends and reads
+// block meanwhile, but do not fail. truncationCount is the result of the copy's first RunCopyStep: if the log has been
+// truncated or reset since then, SwapLog returns locallog.ErrSourceChanged.
 func (p *Partition) SwapLog(truncationCount int64, replace func(old *locallog.Log) (*locallog.Log, error)) error {
 	if err := p.swapLog(truncationCount, replace); err != nil {
 		return err

@@ -32,8 +32,8 @@ type AppendRequest struct {
 	CurrentLeaderEpoch cluster.LeaderEpoch // NoLeaderEpoch: not checked
 	RequiredAcks       int16               // 0, 1 or -1 (all)
 	Origin             AppendOrigin
-	// FlushLater defers any sync until the caller calls FlushAppended. Append then returns no PendingAck; the caller watches
-	// the high watermark to learn whether the append was committed.
+	// FlushLater defers any sync until the caller calls FlushAppended. Append then returns no PendingAck; the caller
+	// watches the high watermark to learn whether the append was committed.
 	FlushLater bool
 	// TxnVersion is Marker.TxnVersion, if Records is a marker.
 	TxnVersion int16
@@ -51,8 +51,8 @@ type AppendResult struct {
 	LogStartOffset cluster.Offset
 	LeaderEpoch    cluster.LeaderEpoch
 	Duplicate      bool // the batch had been appended before
-	// Upgraded counts the records that were converted from an old message format. Recompressed counts the records that were
-	// recompressed with the topic's codec.
+	// Upgraded counts the records that were converted from an old message format. Recompressed counts the records that
+	// were recompressed with the topic's codec.
 	Upgraded, Recompressed int
 }
 
@@ -89,14 +89,15 @@ type ReadRequest struct {
 	// PastEnd makes a follower return ErrPastEnd and its own offsets, instead of ErrNotLeader, when a consumer reads past
 	// its log end. The caller must then ask the leader.
 	PastEnd bool
-	// TakesReferences is true if the follower can read batches from bundles in the object store, given only their location.
+	// TakesReferences is true if the follower can read batches from bundles in the object store, given only their
+	// location.
 	TakesReferences bool
 
 	below *cluster.Offset // bounds the read, if set
 }
 
-// ReadResult is the result of a read. Its offsets are set on success and when Read returns ErrPastEnd. For a follower's read
-// they are also set with ErrOffsetOutOfRange and ErrMovedToTier. The caller must release each region exactly once.
+// ReadResult is the result of a read. Its offsets are set on success and when Read returns ErrPastEnd. For a follower's
+// read they are also set with ErrOffsetOutOfRange and ErrMovedToTier. The caller must release each region exactly once.
 type ReadResult struct {
 	Regions          []disk.Region
 	Bytes            int
@@ -120,9 +121,9 @@ type ReadResult struct {
 	Boundaries []Boundary
 	// References is set instead of Regions if the follower should read the batches from bundles. Bytes is then 0.
 	References []BundleReference
-	// Again asks the follower's fetch session to repeat the read within FollowerReadEvery, even without a wake-up. There are
-	// two reasons: a read that overlaps a compaction can return nothing although records exist, and in a bucket topic the
-	// repeated reads tell the leader that the follower is alive.
+	// Again asks the follower's fetch session to repeat the read within FollowerReadEvery, even without a wake-up. There
+	// are two reasons: a read that overlaps a compaction can return nothing although records exist, and in a bucket topic
+	// the repeated reads tell the leader that the follower is alive.
 	Again bool
 }
 
@@ -169,9 +170,9 @@ type ListOffsetResult struct {
 	LeaderEpoch cluster.LeaderEpoch
 }
 
-// Waiter receives a value on C when a partition's high watermark, last stable offset, log start offset or role changes. C has
-// capacity 1, and one Waiter may be added to several partitions. To avoid missing a change, call AddWaiter first, then read the
-// partition's state, and then wait on C.
+// Waiter receives a value on C when a partition's high watermark, last stable offset, log start offset or role changes.
+// C has capacity 1, and one Waiter may be added to several partitions. To avoid missing a change, call AddWaiter first,
+// then read the partition's state, and then wait on C.
 type Waiter struct {
 	C chan struct{}
 	// Notify, if set, is called in place of the send on C. It runs under the
@@ -202,11 +203,11 @@ type Leadership struct {
 	Adding         []cluster.BrokerID // the replicas that a reassignment is adding
 	// MinISR is the minimum ISR size that the controller uses to maintain the ELR. If 0, the topic's setting applies.
 	MinISR int
-	// Bucket is true if the topic had write.path=bucket at the time. The leader epoch of such a topic can increase without a
-	// change of leader (forward B8).
+	// Bucket is true if the topic had write.path=bucket at the time. The leader epoch of such a topic can increase
+	// without a change of leader (forward B8).
 	Bucket bool
-	// Mirror is true while the topic is a read-only copy of another cluster's. A change counts as an election, also within
-	// one leader epoch.
+	// Mirror is true while the topic is a read-only copy of another cluster's. A change counts as an election, also
+	// within one leader epoch.
 	Mirror bool
 	// SameLeaderEpochs is a lower bound on how many immediately preceding leader epochs had the same Leader.
 	SameLeaderEpochs cluster.LeaderEpoch

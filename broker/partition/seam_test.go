@@ -88,7 +88,11 @@ func TestReadersNeverSeeSeam(t *testing.T) {
 			if want == f.p.HighWatermark() {
 				continue
 			}
-			r, err := f.p.ListOffset(context.Background(), ListOffsetRequest{Timestamp: startTime.UnixMilli() + int64(want), Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
+			r, err := f.p.ListOffset(context.Background(), ListOffsetRequest{
+				Timestamp:          startTime.UnixMilli() + int64(want),
+				Replica:            cluster.NoBroker,
+				CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			})
 			if (err != nil && !errors.Is(err, ErrOffsetNotAvailable)) || (err == nil && r.Offset != want) {
 				t.Errorf("lookup of the time of offset %d: %v, %v", want, r, err)
 			}
@@ -144,10 +148,12 @@ func checkedRead(t *testing.T, f *fixture, written *sync.Map, offset cluster.Off
 		t.Errorf("read %d: %v", offset, err)
 		return before
 	}
-	if r.LogStartOffset > r.LastStableOffset || r.LastStableOffset > r.HighWatermark || r.HighWatermark > f.p.LogEndOffset() {
+	if r.LogStartOffset > r.LastStableOffset || r.LastStableOffset > r.HighWatermark ||
+		r.HighWatermark > f.p.LogEndOffset() {
 		t.Errorf("bounds out of order: %+v", r)
 	}
-	if r.LogStartOffset < before.LogStartOffset || r.LastStableOffset < before.LastStableOffset || r.HighWatermark < before.HighWatermark {
+	if r.LogStartOffset < before.LogStartOffset || r.LastStableOffset < before.LastStableOffset ||
+		r.HighWatermark < before.HighWatermark {
 		t.Errorf("bounds fell: %+v after %+v", r, before)
 	}
 	if offset >= r.HighWatermark {
@@ -156,7 +162,8 @@ func checkedRead(t *testing.T, f *fixture, written *sync.Map, offset cluster.Off
 	}
 	batches := batchesOf(t, bytesOf(t, &r))
 	if len(batches) == 0 || batches[0].BaseOffset() > offset || batches[0].LastOffset() < offset {
-		t.Errorf("read %d below the high watermark %d did not reach past it: %d batches", offset, r.HighWatermark, len(batches))
+		t.Errorf("read %d below the high watermark %d did not reach past it: %d batches",
+			offset, r.HighWatermark, len(batches))
 		return r
 	}
 	for _, b := range batches {
@@ -204,7 +211,9 @@ func TestLeaderRebuildsFromRemote(t *testing.T) {
 	require.NoError(t, become(context.Background(), g.p, leadership))
 
 	s := g.p.Status()
-	require.Equal(t, []cluster.Offset{0, 12, 12, 12, 12}, []cluster.Offset{s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset, s.HighWatermark, s.LogEndOffset})
+	require.Equal(t, []cluster.Offset{0, 12, 12, 12, 12}, []cluster.Offset{
+		s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset, s.HighWatermark, s.LogEndOffset,
+	})
 	duplicate := g.append(g.batch(2, idempotent(3, 0, 10)))
 	require.True(t, duplicate.Duplicate)
 	require.Equal(t, cluster.Offset(10), duplicate.BaseOffset)

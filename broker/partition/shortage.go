@@ -1,7 +1,7 @@
 package partition
 
-// DiskShortage is the reason why a log directory counts as full. It is wrapped in ErrDiskFull errors and used as a metric
-// label.
+// DiskShortage is the reason why a log directory counts as full. It is wrapped in ErrDiskFull errors and used as a
+// metric label.
 type DiskShortage string
 
 // The reasons why a log directory counts as full.

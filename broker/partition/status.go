@@ -19,8 +19,8 @@ func (p *Partition) Leading() (cluster.LeaderEpoch, bool) {
 // LocalBytes is the size of the local segments together.
 func (p *Partition) LocalBytes() int64 { return p.log.Bytes() }
 
-// BytesToReplicate estimates how many bytes a new replica must fetch from this one. It excludes uploaded segments, because an empty
-// replica starts after them (see ShouldRestartFromTier).
+// BytesToReplicate estimates how many bytes a new replica must fetch from this one. It excludes uploaded segments,
+// because an empty replica starts after them (see ShouldRestartFromTier).
 func (p *Partition) BytesToReplicate() (bytes int64) {
 	if !p.hasRemotePrefix() {
 		return p.log.Bytes()

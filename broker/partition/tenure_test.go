@@ -24,7 +24,11 @@ func TestALeaderThatIsAloneHasItsEndAtOnce(t *testing.T) {
 		go func() {
 			close(looking)
 			for {
-				got, err := f.p.ListOffset(context.Background(), ListOffsetRequest{Timestamp: LatestTimestamp, CurrentLeaderEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker})
+				got, err := f.p.ListOffset(context.Background(), ListOffsetRequest{
+					Timestamp:          LatestTimestamp,
+					CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+					Replica:            cluster.NoBroker,
+				})
 				if err == nil && got.Offset == 3 {
 					result <- nil
 					return

@@ -14,9 +14,9 @@ import (
 	"strandline/metadata/config"
 )
 
-// remoteState reads the leader epochs and producer state at RemoteEndOffset from the object store, but only if the log ends
-// below that offset, diverges from the tier or lacks transaction markers. RemoteEndOffset is exact at an election (I9),
-// because only the leader of this epoch may advance it.
+// remoteState reads the leader epochs and producer state at RemoteEndOffset from the object store, but only if the log
+// ends below that offset, diverges from the tier or lacks transaction markers. RemoteEndOffset is exact at an election
+// (I9), because only the leader of this epoch may advance it.
 func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 	end := p.remoteEnd()
 	if !p.needsRemoteState() {
@@ -35,7 +35,8 @@ func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 // needsRemoteState reports whether a new leader must read its state from the object store (see remoteState).
 func (p *Partition) needsRemoteState() bool {
 	end := p.remoteEnd()
-	return end > p.catalogLogStartOffset() && (end > p.log.EndOffset() || p.divergesFromRemoteTier(RemoteState{}) || p.needsTxnOutcomes(end))
+	return end > p.catalogLogStartOffset() &&
+		(end > p.log.EndOffset() || p.divergesFromRemoteTier(RemoteState{}) || p.needsTxnOutcomes(end))
 }
 
 // needsTxnOutcomes reports whether endOrphanedTxns will end a transaction that began in the remote tier.
@@ -61,8 +62,8 @@ func (p *Partition) catalogLogStartOffset() cluster.Offset {
 	return start
 }
 
-// alignWithTier resets the local log if it ends before RemoteEndOffset or LogStartOffset, or diverges from the remote tier
-// (P7); writeMu is held.
+// alignWithTier resets the local log if it ends before RemoteEndOffset or LogStartOffset, or diverges from the remote
+// tier (P7); writeMu is held.
 func (p *Partition) alignWithTier(state RemoteState) error {
 	level := slog.LevelWarn
 	if p.settings.Load().Attach == config.AttachBranch && p.log.EndOffset() == 0 {
@@ -83,7 +84,8 @@ func (p *Partition) alignWithTierAtLogLevel(state RemoteState, level slog.Level)
 	case at < p.remoteEnd() || (state.End > 0 && at > state.End):
 		err = fmt.Errorf("%s: %w: the catalog changed while the log was compared with it", p.name, ErrRemote)
 	default:
-		p.cfg.Logger.Warn("log has other leader epochs than the tier, as after an unclean election: it starts again at the tier's end",
+		p.cfg.Logger.Warn(
+			"log has other leader epochs than the tier, as after an unclean election: it starts again at the tier's end",
 			"partition", p.name, "log_end_offset", p.log.EndOffset(), "remote_end_offset", at)
 		err = p.resetLogAt(at, state)
 	}
@@ -104,7 +106,8 @@ func (p *Partition) alignWithTierAtLogLevel(state RemoteState, level slog.Level)
 	return nil
 }
 
-// endOrphanedTxns has a new leader write the markers that no coordinator will send; writeMu is held. There are two cases:
+// endOrphanedTxns has a new leader write the markers that no coordinator will send; writeMu is held. There are two
+// cases:
 //
 //   - The log was restarted at RemoteEndOffset. The transactions that are open there ended before the upload (I6).
 //   - The topic was a mirror topic, and some of the source's markers were not copied (P20).
@@ -119,8 +122,14 @@ func (p *Partition) endOrphanedTxns(state RemoteState, l Leadership) error {
 		if !restarted && !t.Mirrored() {
 			continue
 		}
-		aborted := t.First >= state.End || slices.ContainsFunc(state.Aborted, func(a producerstate.AbortedTxn) bool { return a.ProducerID == t.ProducerID })
-		m := Marker{ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: max(t.CoordinatorEpoch, 0), Commit: !aborted}
+		aborted := t.First >= state.End ||
+			slices.ContainsFunc(state.Aborted, func(a producerstate.AbortedTxn) bool { return a.ProducerID == t.ProducerID })
+		m := Marker{
+			ProducerID:       t.ProducerID,
+			ProducerEpoch:    t.ProducerEpoch,
+			CoordinatorEpoch: max(t.CoordinatorEpoch, 0),
+			Commit:           !aborted,
+		}
 		b := recordbatch.Batch(m.Request(p.cfg.Now().UnixMilli()).Records)
 		b.SetBaseOffset(p.log.EndOffset())
 		b.SetPartitionLeaderEpoch(l.LeaderEpoch)
@@ -137,9 +146,10 @@ func (p *Partition) endOrphanedTxns(state RemoteState, l Leadership) error {
 	return nil
 }
 
-// divergesFromRemoteTier reports whether the local log and the tier have different histories. It compares their leader epochs
-// at the tier's end, since two logs with the same epoch at an offset are identical up to there (I3). The epochs in state, if
-// any, take precedence over the catalog, because they also cover offsets lost after the last uploaded batch.
+// divergesFromRemoteTier reports whether the local log and the tier have different histories. It compares their leader
+// epochs at the tier's end, since two logs with the same epoch at an offset are identical up to there (I3). The epochs
+// in state, if any, take precedence over the catalog, because they also cover offsets lost after the last uploaded
+// batch.
 func (p *Partition) divergesFromRemoteTier(state RemoteState) bool {
 	if p.cfg.Remote == nil {
 		return false
@@ -158,8 +168,8 @@ func (p *Partition) divergesFromRemoteTier(state RemoteState) bool {
 	return ok && next < p.log.EndOffset() && own < last
 }
 
-// epochAtAllowingGaps returns the leader epoch at an offset. Inside a compaction gap the exact epoch may be unknown, so it
-// returns want if want lies between the epochs before and after the gap.
+// epochAtAllowingGaps returns the leader epoch at an offset. Inside a compaction gap the exact epoch may be unknown, so
+// it returns want if want lies between the epochs before and after the gap.
 func (p *Partition) epochAtAllowingGaps(o cluster.Offset, want cluster.LeaderEpoch) (cluster.LeaderEpoch, bool) {
 	own, ok := p.log.EpochAt(o)
 	if ok && own < want {

@@ -39,7 +39,12 @@ func (f *fixture) publishOthers(t *testing.T, epochs ...cluster.LeaderEpoch) {
 }
 
 func (f *fixture) ledBy(leader cluster.BrokerID, epoch cluster.LeaderEpoch) error {
-	return become(f.t.Context(), f.p, Leadership{Leader: leader, LeaderEpoch: epoch, Replicas: []cluster.BrokerID{1, 2}, ISR: []cluster.BrokerID{leader}})
+	return become(f.t.Context(), f.p, Leadership{
+		Leader:      leader,
+		LeaderEpoch: epoch,
+		Replicas:    []cluster.BrokerID{1, 2},
+		ISR:         []cluster.BrokerID{leader},
+	})
 }
 
 // requireContinuesTier checks a replica that restarted after segments of epochs 1, 3 and 3.
@@ -47,8 +52,11 @@ func (f *fixture) requireContinuesTier() {
 	f.t.Helper()
 	require.NoError(f.t, f.ledBy(self, 9))
 	s := f.p.Status()
-	require.Equal(f.t, []cluster.Offset{0, 30, 30, 30}, []cluster.Offset{s.LogStartOffset, s.LocalLogStartOffset, s.HighWatermark, s.LogEndOffset})
-	require.Equal(f.t, []leaderepoch.Entry{{Epoch: 1}, {Epoch: 3, Start: 10}, {Epoch: 9, Start: 30}}, f.p.log.log.Load().Epochs().Entries())
+	require.Equal(f.t, []cluster.Offset{0, 30, 30, 30}, []cluster.Offset{
+		s.LogStartOffset, s.LocalLogStartOffset, s.HighWatermark, s.LogEndOffset,
+	})
+	require.Equal(f.t, []leaderepoch.Entry{{Epoch: 1}, {Epoch: 3, Start: 10}, {Epoch: 9, Start: 30}},
+		f.p.log.log.Load().Epochs().Entries())
 	require.EqualValues(f.t, 20, f.append(f.batch(10, idempotent(7, 0, 20))).BaseOffset, "a retried batch is recognised")
 }
 

@@ -25,8 +25,8 @@ type Marker struct {
 	TxnVersion int16
 }
 
-// Request returns the AppendRequest that writes the marker, with a timestamp in milliseconds. The append may use reserved disk
-// space. By the time it is acknowledged, the last stable offset reflects the marker.
+// Request returns the AppendRequest that writes the marker, with a timestamp in milliseconds. The append may use
+// reserved disk space. By the time it is acknowledged, the last stable offset reflects the marker.
 //
 // A marker may be repeated. ErrInvalidProducerEpoch and ErrCoordinatorFenced are final:
 // the partition has seen a later producer epoch or coordinator.
@@ -51,13 +51,14 @@ func (p *Partition) AppendMarker(m Marker) (*PendingAck, error) {
 	return ack, err
 }
 
-// BeginVerification must be called before appending a transactional batch (P12). If the guard's Needed is true, the caller
-// confirms the transaction with its coordinator and then appends with the guard. That append fails with ErrUnverified if a
-// marker was written or a leader was elected in between.
+// BeginVerification must be called before appending a transactional batch (P12). If the guard's Needed is true, the
+// caller confirms the transaction with its coordinator and then appends with the guard. That append fails with
+// ErrUnverified if a marker was written or a leader was elected in between.
 func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.VerificationGuard, error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	if _, err := p.requireLeader(cluster.NoLeaderEpoch); err != nil || (!w.Adds && !p.settings.Load().VerifyTransactions) {
+	if _, err := p.requireLeader(cluster.NoLeaderEpoch); err != nil ||
+		(!w.Adds && !p.settings.Load().VerifyTransactions) {
 		return producerstate.VerificationGuard{}, err
 	}
 	guard, err := p.verifications.Begin(p.log.Producers(), w, p.cfg.Now())
@@ -134,8 +135,8 @@ func leadingControlBatches(batches []byte) []byte {
 	}
 }
 
-// compactedCopyInterruptedAfter is how long a follower must stop fetching before its copy of a compacted log counts as interrupted. During
-// shorter pauses the leader postpones compaction (see FollowerIsCopyingCompactedLog).
+// compactedCopyInterruptedAfter is how long a follower must stop fetching before its copy of a compacted log counts as
+// interrupted. During shorter pauses the leader postpones compaction (see FollowerIsCopyingCompactedLog).
 const compactedCopyInterruptedAfter = 10 * time.Second
 
 // compactedCopyFetch records when, and under which epoch, a follower last fetched from the compacted
@@ -145,9 +146,9 @@ type compactedCopyFetch struct {
 	at    time.Time
 }
 
-// resumesCompactedCopyMidTxn reports whether this follower is resuming an interrupted copy of a compacted log in the middle of
-// a transaction; writeMu is held. The leader, which may be a new one, may have compacted the transaction's marker away even
-// though TombstonesBelow has not risen (P10).
+// resumesCompactedCopyMidTxn reports whether this follower is resuming an interrupted copy of a compacted log in the
+// middle of a transaction; writeMu is held. The leader, which may be a new one, may have compacted the transaction's
+// marker away even though TombstonesBelow has not risen (P10).
 func (p *Partition) resumesCompactedCopyMidTxn(f Fetched) bool {
 	if f.Offset >= f.TombstonesBelow {
 		return false
@@ -155,5 +156,6 @@ func (p *Partition) resumesCompactedCopyMidTxn(f Fetched) bool {
 	last := p.lastCopyStep
 	p.lastCopyStep = compactedCopyFetch{f.LeaderEpoch, time.Now()}
 	_, open := p.log.Producers().FirstUndecidedOffset()
-	return open && (last.at.IsZero() || last.epoch != f.LeaderEpoch || time.Since(last.at) > max(p.settings.Load().DeleteRetention, compactedCopyInterruptedAfter))
+	return open && (last.at.IsZero() || last.epoch != f.LeaderEpoch ||
+		time.Since(last.at) > max(p.settings.Load().DeleteRetention, compactedCopyInterruptedAfter))
 }

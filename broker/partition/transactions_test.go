@@ -27,8 +27,14 @@ func verified(t *testing.T, p *Partition, w txnWrite) func() error {
 	guard, err := p.BeginVerification(w)
 	require.NoError(t, err)
 	return func() error {
-		b := (&fixture{now: p.cfg.Now()}).batch(1, idempotent(w.ProducerID, w.ProducerEpoch, w.Sequence), func(o *recordbatch.Options) { o.Transactional = true })
-		_, _, err := p.Append(AppendRequest{Records: b, Guard: guard, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
+		b := (&fixture{now: p.cfg.Now()}).batch(1, idempotent(w.ProducerID, w.ProducerEpoch, w.Sequence),
+			func(o *recordbatch.Options) { o.Transactional = true })
+		_, _, err := p.Append(AppendRequest{
+			Records:            b,
+			Guard:              guard,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			RequiredAcks:       -1,
+		})
 		return err
 	}
 }
@@ -151,7 +157,8 @@ func TestMarkersOfVersion2(t *testing.T) {
 	require.ErrorIs(t, err, ErrInvalidProducerEpoch)
 	_, _, err = f.p.Append(Marker{ProducerEpoch: 2, CoordinatorEpoch: 4, TxnVersion: 2}.Request(0))
 	require.ErrorIs(t, err, ErrCoordinatorFenced)
-	require.Equal(t, producerstate.OpenTxn{ProducerEpoch: 1, CoordinatorEpoch: 5, First: 3, Last: 3, Since: f.now}, f.p.Status().OldestTxn)
+	require.Equal(t, producerstate.OpenTxn{ProducerEpoch: 1, CoordinatorEpoch: 5, First: 3, Last: 3, Since: f.now},
+		f.p.Status().OldestTxn)
 }
 
 func TestSoleReplicaSyncsAMarker(t *testing.T) {

@@ -94,7 +94,12 @@ func run(f *fixture, d *datadriven.TestData) (string, error) {
 	case "read":
 		return scriptRead(f, d, arg)
 	case "list":
-		r, err := f.p.ListOffset(ctx, ListOffsetRequest{Timestamp: arg("ts", 0), ReadCommitted: d.HasArg("committed"), Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.LeaderEpoch(arg("epoch", -1))})
+		r, err := f.p.ListOffset(ctx, ListOffsetRequest{
+			Timestamp:          arg("ts", 0),
+			ReadCommitted:      d.HasArg("committed"),
+			Replica:            cluster.NoBroker,
+			CurrentLeaderEpoch: cluster.LeaderEpoch(arg("epoch", -1)),
+		})
 		return fmt.Sprintf("offset %d, timestamp %d, epoch %d\n", r.Offset, r.Timestamp, r.LeaderEpoch), err
 	case "epoch-end":
 		epoch, end, err := f.p.EpochEnd(cluster.LeaderEpoch(arg("current", -1)), cluster.LeaderEpoch(arg("epoch", 0)))
@@ -126,7 +131,8 @@ func run(f *fixture, d *datadriven.TestData) (string, error) {
 func (f *fixture) state() string {
 	s := f.p.Status()
 	return fmt.Sprintf("start %d local %d remote-end %d stable %d high-watermark %d flushed %d end %d\n",
-		s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset, s.LastStableOffset, s.HighWatermark, s.FlushedOffset, s.LogEndOffset)
+		s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset, s.LastStableOffset, s.HighWatermark, s.FlushedOffset,
+		s.LogEndOffset)
 }
 
 func scriptLeadership(f *fixture, d *datadriven.TestData) Leadership {
@@ -135,7 +141,11 @@ func scriptLeadership(f *fixture, d *datadriven.TestData) Leadership {
 	d.ScanArgs(t, "leader", &leader)
 	d.ScanArgs(t, "epoch", &epoch)
 	d.MaybeScanArgs(t, "pe", &partitionEpoch)
-	l := Leadership{Leader: cluster.BrokerID(leader), LeaderEpoch: cluster.LeaderEpoch(epoch), PartitionEpoch: cluster.PartitionEpoch(partitionEpoch)}
+	l := Leadership{
+		Leader:         cluster.BrokerID(leader),
+		LeaderEpoch:    cluster.LeaderEpoch(epoch),
+		PartitionEpoch: cluster.PartitionEpoch(partitionEpoch),
+	}
 	ids := func(name string) []cluster.BrokerID {
 		if !d.HasArg(name) {
 			return []cluster.BrokerID{self}
@@ -161,7 +171,11 @@ func scriptLeadership(f *fixture, d *datadriven.TestData) Leadership {
 func scriptAppend(f *fixture, d *datadriven.TestData, arg func(string, int64) int64) (string, error) {
 	var o recordbatch.Options
 	if d.HasArg("pid") {
-		o.Producer = &recordbatch.Producer{ID: cluster.ProducerID(arg("pid", 0)), Epoch: cluster.ProducerEpoch(arg("pe", 0)), BaseSequence: int32(arg("seq", 0))}
+		o.Producer = &recordbatch.Producer{
+			ID:           cluster.ProducerID(arg("pid", 0)),
+			Epoch:        cluster.ProducerEpoch(arg("pe", 0)),
+			BaseSequence: int32(arg("seq", 0)),
+		}
 	}
 	o.Transactional = d.HasArg("txn")
 	b := recordbatch.NewBuilder(o)
@@ -193,7 +207,11 @@ func scriptAppend(f *fixture, d *datadriven.TestData, arg func(string, int64) in
 		batch = data
 		batch.SetBaseOffset(cluster.Offset(arg("base", 0)))
 	}
-	result, commit, err := f.p.Append(AppendRequest{Records: data, CurrentLeaderEpoch: cluster.LeaderEpoch(arg("epoch", -1)), RequiredAcks: int16(arg("acks", -1))})
+	result, commit, err := f.p.Append(AppendRequest{
+		Records:            data,
+		CurrentLeaderEpoch: cluster.LeaderEpoch(arg("epoch", -1)),
+		RequiredAcks:       int16(arg("acks", -1)),
+	})
 	if err != nil {
 		return f.state(), err
 	}
@@ -229,9 +247,18 @@ func scriptMarker(f *fixture, d *datadriven.TestData, arg func(string, int64) in
 		kind = recordbatch.ControlAbort
 	}
 	b := recordbatch.NewMarkerBatch(recordbatch.Options{
-		Producer: &recordbatch.Producer{ID: cluster.ProducerID(arg("pid", 0)), Epoch: cluster.ProducerEpoch(arg("pe", 0)), BaseSequence: recordbatch.NoSequence},
+		Producer: &recordbatch.Producer{
+			ID:           cluster.ProducerID(arg("pid", 0)),
+			Epoch:        cluster.ProducerEpoch(arg("pe", 0)),
+			BaseSequence: recordbatch.NoSequence,
+		},
 	}, f.now.UnixMilli(), recordbatch.Marker{Type: kind})
-	_, _, err := f.p.Append(AppendRequest{Records: b, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1, Origin: FromCoordinator})
+	_, _, err := f.p.Append(AppendRequest{
+		Records:            b,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		RequiredAcks:       -1,
+		Origin:             FromCoordinator,
+	})
 	f.p.flushers.Wait()
 	return f.state(), err
 }
@@ -271,7 +298,8 @@ func scriptRead(f *fixture, d *datadriven.TestData, arg func(string, int64) int6
 	for _, a := range r.Aborted {
 		fmt.Fprintf(&b, " aborted(%d from %d)", a.ProducerID, a.First)
 	}
-	fmt.Fprintf(&b, " next %d, start %d stable %d high-watermark %d\n", r.NextOffset, r.LogStartOffset, r.LastStableOffset, r.HighWatermark)
+	fmt.Fprintf(&b, " next %d, start %d stable %d high-watermark %d\n",
+		r.NextOffset, r.LogStartOffset, r.LastStableOffset, r.HighWatermark)
 	return b.String(), nil
 }
 

@@ -8,10 +8,12 @@ import (
 	"strandline/internal/cluster"
 )
 
-// TrimWithinSegment removes the local records below an offset that may lie inside a segment, even the active segment, and
-// returns the bytes freed. It must copy the segment's remaining records, and does nothing if they exceed copyBytesMax. Like
-// TrimLocal, it removes only records that are deleted or uploaded (P4).
-func (p *Partition) TrimWithinSegment(ctx context.Context, below cluster.Offset, copyBytesMax int64) (freed int64, err error) {
+// TrimWithinSegment removes the local records below an offset that may lie inside a segment, even the active segment,
+// and returns the bytes freed. It must copy the segment's remaining records, and does nothing if they exceed
+// copyBytesMax. Like TrimLocal, it removes only records that are deleted or uploaded (P4).
+func (p *Partition) TrimWithinSegment(
+	ctx context.Context, below cluster.Offset, copyBytesMax int64,
+) (freed int64, err error) {
 	if below <= p.log.log.Load().SegmentBase(0) || p.attached() || p.checkOnline() != nil {
 		return 0, nil
 	}

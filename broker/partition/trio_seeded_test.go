@@ -116,7 +116,8 @@ func (s *storm) exchange(m *member) {
 		return nil
 	})
 	localStart := m.log.LocalStartOffset()
-	if err := m.arrive(); !errors.Is(err, ErrFencedLeaderEpoch) && !errors.Is(err, ErrUnknownLeaderEpoch) && !errors.Is(err, ErrNotLeader) {
+	if err := m.arrive(); !errors.Is(err, ErrFencedLeaderEpoch) && !errors.Is(err, ErrUnknownLeaderEpoch) &&
+		!errors.Is(err, ErrNotLeader) {
 		require.NoError(s.t, err)
 	}
 	synctest.Wait()
@@ -131,7 +132,9 @@ func (s *storm) exchange(m *member) {
 // restart gives a member another disk. A member that synced all it confirmed stays in the
 // ISR. The last complete copy is never destroyed.
 func (s *storm) restart(m *member, crash *disktest.Crash, saved Checkpoints, complete bool) {
-	rest := slices.DeleteFunc(slices.Clone(s.state.ISR), func(id cluster.BrokerID) bool { return id == m.id && !complete })
+	rest := slices.DeleteFunc(slices.Clone(s.state.ISR), func(id cluster.BrokerID) bool {
+		return id == m.id && !complete
+	})
 	if len(rest) == 0 {
 		return
 	}
@@ -186,7 +189,9 @@ func (s *storm) check() {
 	for _, id := range s.state.ISR {
 		m := s.members[id]
 		at := m.bounds()
-		if !slices.IsSorted([]cluster.Offset{cluster.Offset(s.deleted.Load()), at.start, at.stable, at.highWatermark, at.end}) || at.start > s.doomed {
+		if !slices.IsSorted([]cluster.Offset{
+			cluster.Offset(s.deleted.Load()), at.start, at.stable, at.highWatermark, at.end,
+		}) || at.start > s.doomed {
 			s.t.Fatalf("broker %d has %+v, deleted below %d to %d", id, at, s.deleted.Load(), s.doomed)
 		}
 		for _, b := range s.acked {
@@ -195,7 +200,12 @@ func (s *storm) check() {
 			}
 		}
 	}
-	latest := ListOffsetRequest{Timestamp: LatestTimestamp, ReadCommitted: true, Replica: cluster.NoBroker, CurrentLeaderEpoch: s.state.LeaderEpoch}
+	latest := ListOffsetRequest{
+		Timestamp:          LatestTimestamp,
+		ReadCommitted:      true,
+		Replica:            cluster.NoBroker,
+		CurrentLeaderEpoch: s.state.LeaderEpoch,
+	}
 	if found, err := s.members[s.state.Leader].ListOffset(s.t.Context(), latest); err == nil {
 		require.GreaterOrEqual(s.t, found.Offset, s.latest, "TX-11")
 		s.latest = found.Offset

@@ -92,7 +92,14 @@ func (tr *trio) open(m *member, crash *disktest.Crash, saved Checkpoints) {
 	tr.epochs.Lock()
 	m.epoch++
 	tr.epochs.Unlock()
-	log, err := locallog.Open(locallog.Config{FS: m.fs, Dir: dir, Settings: LogSettings(tr.settings), LogStart: saved.LogStart, RecoveryPoint: saved.RecoveryPoint, Logger: slog.New(&tr.alarms)})
+	log, err := locallog.Open(locallog.Config{
+		FS:            m.fs,
+		Dir:           dir,
+		Settings:      LogSettings(tr.settings),
+		LogStart:      saved.LogStart,
+		RecoveryPoint: saved.RecoveryPoint,
+		Logger:        slog.New(&tr.alarms),
+	})
 	require.NoError(tr.t, err)
 	m.Partition = New(Config{
 		TopicPartition: testTP,
@@ -135,7 +142,10 @@ func (m *member) lower(to Checkpoints) error {
 	defer m.checkpoint() // the worst moment for a periodic one
 	m.saving.Lock()
 	defer m.saving.Unlock()
-	m.saved = Checkpoints{min(m.saved.LogStart, to.LogStart), min(m.saved.RecoveryPoint, to.RecoveryPoint), min(m.saved.HighWatermark, to.HighWatermark)}
+	m.saved = Checkpoints{
+		min(m.saved.LogStart, to.LogStart), min(m.saved.RecoveryPoint, to.RecoveryPoint),
+		min(m.saved.HighWatermark, to.HighWatermark),
+	}
 	return nil
 }
 
@@ -144,7 +154,8 @@ func (m *member) checkpoint() Checkpoints {
 	m.saving.Lock()
 	defer m.saving.Unlock()
 	now := m.Checkpoints()
-	m.saved.RecoveryPoint, m.saved.HighWatermark = max(m.saved.RecoveryPoint, now.RecoveryPoint), max(m.saved.HighWatermark, now.HighWatermark)
+	m.saved.RecoveryPoint, m.saved.HighWatermark = max(m.saved.RecoveryPoint, now.RecoveryPoint),
+		max(m.saved.HighWatermark, now.HighWatermark)
 	return m.saved
 }
 
@@ -229,7 +240,9 @@ func (tr *trio) ask(m *member, maxBytes int) {
 		case r.Diverging != nil:
 			return m.TruncateToLeader(at.LeaderEpoch, *r.Diverging)
 		}
-		return m.AppendFetched(Fetched{at.LeaderEpoch, at.Offset, records, r.HighWatermark, r.LogStartOffset, r.TombstonesBelow, r.Boundaries, nil})
+		return m.AppendFetched(Fetched{
+			at.LeaderEpoch, at.Offset, records, r.HighWatermark, r.LogStartOffset, r.TombstonesBelow, r.Boundaries, nil,
+		})
 	}
 }
 

@@ -15,8 +15,8 @@ type Checkpoints struct{ LogStart, RecoveryPoint, HighWatermark cluster.Offset }
 // noOffsetCap is a checkpoint cap that lowers nothing.
 const noOffsetCap = cluster.Offset(math.MaxInt64)
 
-// Checkpoints returns the offsets that are safe to persist, even during a truncation. The caller must read and record them
-// under a lock that Config.Lower also takes.
+// Checkpoints returns the offsets that are safe to persist, even during a truncation. The caller must read and record
+// them under a lock that Config.Lower also takes.
 func (p *Partition) Checkpoints() Checkpoints {
 	if p.attached() {
 		return Checkpoints{} // they describe the local log, which is empty
@@ -26,7 +26,10 @@ func (p *Partition) Checkpoints() Checkpoints {
 	if ceiling == nil {
 		return c
 	}
-	return Checkpoints{min(c.LogStart, ceiling.LogStart), min(c.RecoveryPoint, ceiling.RecoveryPoint), min(c.HighWatermark, ceiling.HighWatermark)}
+	return Checkpoints{
+		min(c.LogStart, ceiling.LogStart), min(c.RecoveryPoint, ceiling.RecoveryPoint),
+		min(c.HighWatermark, ceiling.HighWatermark),
+	}
 }
 
 // TruncateToLeader removes the records that the leader of the epoch does not have. The
@@ -51,18 +54,21 @@ func (p *Partition) RestartAtLogStart(epoch cluster.LeaderEpoch, leaderStart clu
 	return p.changeFollowerLogAndCheckpoint(epoch, func() error {
 		b := p.bounds()
 		if leaderStart < 0 || leaderStart == b.end || (leaderStart < b.end && b.start < b.end) {
-			return fmt.Errorf("%s: %w: the leader refuses offset %d, though its log starts at %d", p.name, ErrOffsetOutOfRange, b.end, leaderStart)
+			return fmt.Errorf("%s: %w: the leader refuses offset %d, though its log starts at %d",
+				p.name, ErrOffsetOutOfRange, b.end, leaderStart)
 		}
-		p.cfg.Logger.Info("follower starts again at the leader's log start offset", "partition", p.name, "log_end_offset", b.end, "log_start_offset", leaderStart)
+		p.cfg.Logger.Info("follower starts again at the leader's log start offset",
+			"partition", p.name, "log_end_offset", b.end, "log_start_offset", leaderStart)
 		return p.resetLogAndStartOffset(leaderStart)
 	})
 }
 
-// Refetch truncates a follower's log at the start of a lost segment, so that it fetches the segment again. The replica must be
-// neither in the ISR nor an eligible leader replica (ELR).
+// Refetch truncates a follower's log at the start of a lost segment, so that it fetches the segment again. The replica
+// must be neither in the ISR nor an eligible leader replica (ELR).
 func (p *Partition) Refetch(epoch cluster.LeaderEpoch, from cluster.Offset) error {
 	return p.changeFollowerLogAndCheckpoint(epoch, func() error {
-		p.cfg.Logger.Warn("follower has lost a segment and copies the log again from there", "partition", p.name, "from", from)
+		p.cfg.Logger.Warn("follower has lost a segment and copies the log again from there",
+			"partition", p.name, "from", from)
 		if from < p.log.LocalStartOffset() {
 			return p.resetLogAndStartOffset(from)
 		}
@@ -70,8 +76,8 @@ func (p *Partition) Refetch(epoch cluster.LeaderEpoch, from cluster.Offset) erro
 	})
 }
 
-// changeFollowerLogAndCheckpoint runs fn with the log's write locks held, provided that the replica is a follower in the given
-// leader epoch. If fn changes the log start offset, the new offset is then checkpointed.
+// changeFollowerLogAndCheckpoint runs fn with the log's write locks held, provided that the replica is a follower in
+// the given leader epoch. If fn changes the log start offset, the new offset is then checkpointed.
 func (p *Partition) changeFollowerLogAndCheckpoint(epoch cluster.LeaderEpoch, fn func() error) error {
 	return p.changeLogAndCheckpoint(func() error { return p.requireFollower(epoch) }, fn)
 }
@@ -113,9 +119,11 @@ func (p *Partition) truncateTo(to cluster.Offset) error {
 		// Such a truncation is normal (see findDivergenceInCompactedGap). The controller warns of an unclean election.
 		message = "follower removes records that the leader's compacted log does not have"
 	default:
-		level, message = slog.LevelWarn, "follower removes committed records that the leader does not have, as after an unclean election"
+		level, message = slog.LevelWarn,
+			"follower removes committed records that the leader does not have, as after an unclean election"
 	}
-	p.cfg.Logger.Log(p.ctx, level, message, "partition", p.name, "from", to, "log_end_offset", b.end, "high_watermark", b.highWatermark)
+	p.cfg.Logger.Log(p.ctx, level, message, "partition", p.name, "from", to, "log_end_offset", b.end,
+		"high_watermark", b.highWatermark)
 	p.cfg.Counters.Truncations.Add(1)
 	return p.shortenLog(to)
 }
@@ -168,8 +176,8 @@ func (p *Partition) resetLogAndStartOffset(start cluster.Offset) error {
 	})
 }
 
-// runTruncation calls change to shorten the log; structure and writeMu are held. It first lowers the checkpoints (P11), and
-// blocks reads, syncs, compaction and directory moves meanwhile.
+// runTruncation calls change to shorten the log; structure and writeMu are held. It first lowers the checkpoints (P11),
+// and blocks reads, syncs, compaction and directory moves meanwhile.
 func (p *Partition) runTruncation(ceiling Checkpoints, change func(*locallog.Log) error) error {
 	// Set the cap before Lower. Until the log is shortened, a periodic checkpoint would write the old offsets back.
 	p.checkpointCap.Store(&ceiling)
@@ -178,8 +186,8 @@ func (p *Partition) runTruncation(ceiling Checkpoints, change func(*locallog.Log
 			p.checkpointCap.Store(nil)
 		}
 	}()
-	// Lower the checkpoints before the log changes (P11). Other records will take the removed offsets, and after a crash the
-	// old checkpoints would count them as synced and committed.
+	// Lower the checkpoints before the log changes (P11). Other records will take the removed offsets, and after a crash
+	// the old checkpoints would count them as synced and committed.
 	if p.cfg.Lower != nil {
 		if err := p.cfg.Lower(ceiling); err != nil {
 			return fmt.Errorf("%s: lower the checkpoints: %w", p.name, err)
@@ -208,7 +216,8 @@ func (p *Partition) lowerWatermarks(to cluster.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.leaderMark = 0
-	// Truncating a marker reopens its transaction, which may start at any earlier offset, so reset the last stable offset.
+	// Truncating a marker reopens its transaction, which may start at any earlier offset, so reset the last stable
+	// offset.
 	p.mu.cutting = true
 	p.lastStable.Store(min(p.lastStable.Load(), int64(to), int64(p.log.StartOffset())))
 	p.highWatermark.Store(min(p.highWatermark.Load(), int64(to)))

@@ -20,8 +20,8 @@ func (p *Partition) refreshLogEnd() {
 }
 
 func (p *Partition) refreshLogEndLocked(r *role) {
-	// Update the open transactions first, so that the last stable offset cannot follow the high watermark past the first record
-	// of a new transaction.
+	// Update the open transactions first, so that the last stable offset cannot follow the high watermark past the first
+	// record of a new transaction.
 	producers := p.log.Producers()
 	producers.AdvanceHighWatermark(p.HighWatermark())
 	producers.CopyUnstableTxns(&p.mu.txns)
@@ -53,7 +53,8 @@ func (p *Partition) advanceWatermarksLocked(r *role) {
 		mark, changed = next, true
 		p.highWatermark.Store(int64(mark))
 	}
-	if stable := min(mark, max(p.mu.txns.LastStableOffset(mark), p.log.StartOffset())); stable > wasStable && !p.mu.cutting {
+	if stable := min(mark, max(p.mu.txns.LastStableOffset(mark), p.log.StartOffset())); stable > wasStable &&
+		!p.mu.cutting {
 		p.lastStable.Store(int64(stable))
 		changed = true
 		if held && r.leading {
@@ -71,8 +72,8 @@ func (p *Partition) advanceWatermarksLocked(r *role) {
 	p.cfg.OnChange()
 }
 
-// raiseWatermarks raises the high watermark and the last stable offset to an offset below which all records are committed
-// and all transactions have ended.
+// raiseWatermarks raises the high watermark and the last stable offset to an offset below which all records are
+// committed and all transactions have ended.
 func (p *Partition) raiseWatermarks(to cluster.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 
 // Errors of acknowledgements.
 var (
-	ErrMalformedAcks       = errors.New("the acknowledgements must ascend without overlap, and have one valid type for each range or offset")
+	ErrMalformedAcks = errors.New(
+		"the acknowledgements must ascend without overlap, and have one valid type for each range or offset")
 	ErrRecordNotLocked     = errors.New("the member does not hold the record; its lock may have ended")
 	ErrLockRenewalDisabled = errors.New("the group does not allow the renewal of locks (share.renew.acknowledge.enable)")
 )
@@ -34,8 +35,8 @@ type Ack struct {
 	Type AckType
 }
 
-// AppendAcks validates one acknowledged range of a request and appends it to acks. last is inclusive. types holds either one
-// type for the whole range or one per offset. It fails with ErrMalformedAcks.
+// AppendAcks validates one acknowledged range of a request and appends it to acks. last is inclusive. types holds
+// either one type for the whole range or one per offset. It fails with ErrMalformedAcks.
 func AppendAcks(acks []Ack, first, last int64, types []int8, mayRenew bool) ([]Ack, error) {
 	rangeValid := first >= 0 && last >= first && last != math.MaxInt64
 	typesFitRange := len(types) == 1 || int64(len(types)) == last-first+1

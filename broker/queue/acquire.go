@@ -8,8 +8,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// excessRecordLocksMax bounds how many records beyond the record lock limit may be acquired to complete a batch. The bound is
-// needed because each locked record may need its own offsetRun, and the stored queue must fit in one log record.
+// excessRecordLocksMax bounds how many records beyond the record lock limit may be acquired to complete a batch. The
+// bound is needed because each locked record may need its own offsetRun, and the stored queue must fit in one log
+// record.
 const excessRecordLocksMax = 20_000
 
 // OffsetRange is a range of offsets. End is exclusive.
@@ -41,14 +42,21 @@ func (d Delivery) MustBeSentAlone(deliveryLimit int16) bool {
 	return deliveryLimit > 2 && d.Count >= deliveryLimit
 }
 
-// Acquire locks the available candidate records for a member, in offset order. Offsets along the way that hold no readable
-// record are marked as done.
+// Acquire locks the available candidate records for a member, in offset order. Offsets along the way that hold no
+// readable record are marked as done.
 func (q *Queue) Acquire(h LockHolder, o Candidates, now time.Time) []Delivery {
 	if o.First > q.end() { // the candidates were read for an earlier state of the queue
 		return nil
 	}
 	defer q.mergeRuns()
-	t := acquisition{q: q, exact: o.Exact, responseHasRecords: o.ResponseHasRecords, softLimit: o.MaxRecords, hardLimit: math.MaxInt64, newRecordsMax: q.firstDeliveriesAllowed()}
+	t := acquisition{
+		q:                  q,
+		exact:              o.Exact,
+		responseHasRecords: o.ResponseHasRecords,
+		softLimit:          o.MaxRecords,
+		hardLimit:          math.MaxInt64,
+		newRecordsMax:      q.firstDeliveriesAllowed(),
+	}
 	if o.Exact {
 		t.hardLimit = o.MaxRecords
 	}
@@ -65,7 +73,13 @@ func (q *Queue) Acquire(h LockHolder, o Candidates, now time.Time) []Delivery {
 	}
 	for _, d := range t.deliveries {
 		for r := range q.runsBetween(d.First, d.End) {
-			r.runStatus = runStatus{deliveries: d.Count, held: true, holder: h, until: now.Add(q.Settings.LockDuration), lastDeliverySize: t.taken}
+			r.runStatus = runStatus{
+				deliveries:       d.Count,
+				held:             true,
+				holder:           h,
+				until:            now.Add(q.Settings.LockDuration),
+				lastDeliverySize: t.taken,
+			}
 		}
 		if d.Count > 1 {
 			q.Counts.Retries += int64(d.End - d.First)
@@ -125,7 +139,8 @@ func (a *acquisition) acquireRange(first, end cluster.Offset, deliveryCount int1
 	to := first + cluster.Offset(n)
 	a.taken += n
 	a.q.extendRunsTo(to)
-	if last := len(a.deliveries) - 1; last >= 0 && a.deliveries[last].End == first && a.deliveries[last].Count == deliveryCount {
+	if last := len(a.deliveries) - 1; last >= 0 && a.deliveries[last].End == first &&
+		a.deliveries[last].Count == deliveryCount {
 		a.deliveries[last].End = to
 	} else {
 		a.deliveries = append(a.deliveries, Delivery{OffsetRange{first, to}, deliveryCount})
@@ -133,8 +148,9 @@ func (a *acquisition) acquireRange(first, end cluster.Offset, deliveryCount int1
 	return to == end
 }
 
-// deliverySizeMax returns the maximum number of records in a delivery that includes r. Once half of the allowed attempts are
-// used, the size halves with each attempt, so a record that crashes consumers is delivered alone on its last attempt.
+// deliverySizeMax returns the maximum number of records in a delivery that includes r. Once half of the allowed
+// attempts are used, the size halves with each attempt, so a record that crashes consumers is delivered alone on its
+// last attempt.
 func (q *Queue) deliverySizeMax(r *offsetRun) int64 {
 	switch limit := q.Settings.DeliveryLimit; {
 	case r.deliveries < 2 || limit <= 2:

@@ -65,8 +65,10 @@ type RecordCounts struct {
 // Add adds each counter of o to c.
 func (c *RecordCounts) Add(o RecordCounts) {
 	*c = RecordCounts{
-		c.Delivered + o.Delivered, c.Retries + o.Retries, c.Accepted + o.Accepted, c.Released + o.Released, c.Rejected + o.Rejected,
-		c.TimedOut + o.TimedOut, c.Exhausted + o.Exhausted, c.DeadLetters + o.DeadLetters, c.Expired + o.Expired, c.Dropped + o.Dropped,
+		c.Delivered + o.Delivered, c.Retries + o.Retries, c.Accepted + o.Accepted, c.Released + o.Released,
+		c.Rejected + o.Rejected,
+		c.TimedOut + o.TimedOut, c.Exhausted + o.Exhausted, c.DeadLetters + o.DeadLetters, c.Expired + o.Expired,
+		c.Dropped + o.Dropped,
 	}
 }
 
@@ -88,7 +90,16 @@ type Queue struct {
 
 // New builds a queue from its stored form, which must have a start offset and pass Check.
 func New(stored group.Queue, settings group.ShareSettings) *Queue {
-	q := &Queue{Settings: settings, start: stored.Start, storedCounts: RecordCounts{Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired, Dropped: stored.Dropped}}
+	q := &Queue{
+		Settings: settings,
+		start:    stored.Start,
+		storedCounts: RecordCounts{
+			Retries:     stored.Retries,
+			DeadLetters: stored.DeadLetters,
+			Expired:     stored.Expired,
+			Dropped:     stored.Dropped,
+		},
+	}
 	for _, r := range stored.Runs {
 		q.extendRunsTo(r.First)
 		q.runs = append(q.runs, offsetRun{r.First, r.Last + 1, runStatus{state: r.State, deliveries: r.Deliveries}})
@@ -108,7 +119,13 @@ func NewTrimmed(stored group.Queue, logStart cluster.Offset) *Queue {
 func (q *Queue) Stored() group.Queue {
 	total := q.storedCounts
 	total.Add(q.Counts)
-	stored := group.Queue{Start: q.start, Retries: total.Retries, DeadLetters: total.DeadLetters, Expired: total.Expired, Dropped: total.Dropped}
+	stored := group.Queue{
+		Start:       q.start,
+		Retries:     total.Retries,
+		DeadLetters: total.DeadLetters,
+		Expired:     total.Expired,
+		Dropped:     total.Dropped,
+	}
 	for i := range q.runs {
 		r := &q.runs[i]
 		next := group.Run{First: r.first, Last: r.end - 1, State: r.state, Deliveries: r.deliveries}
@@ -117,7 +134,12 @@ func (q *Queue) Stored() group.Queue {
 		}
 		switch last := len(stored.Runs) - 1; {
 		case next.State == group.RunAvailable && next.Deliveries == 0:
-		case last >= 0 && stored.Runs[last] == group.Run{First: stored.Runs[last].First, Last: r.first - 1, State: next.State, Deliveries: next.Deliveries}:
+		case last >= 0 && stored.Runs[last] == group.Run{
+			First:      stored.Runs[last].First,
+			Last:       r.first - 1,
+			State:      next.State,
+			Deliveries: next.Deliveries,
+		}:
 			stored.Runs[last].Last = next.Last
 		default:
 			stored.Runs = append(stored.Runs, next)
@@ -160,7 +182,8 @@ func (q *Queue) firstDeliveriesAllowed() int64 {
 	return room
 }
 
-// Deadline returns when the next record lock or retry back-off expires and Tick must be called, or zero if there is none.
+// Deadline returns when the next record lock or retry back-off expires and Tick must be called, or zero if there is
+// none.
 func (q *Queue) Deadline() (first time.Time) {
 	for i := range q.runs {
 		if until := q.runs[i].until; !until.IsZero() && (first.IsZero() || until.Before(first)) {
@@ -218,7 +241,8 @@ func (q *Queue) stopRetrying(r *offsetRun, cause group.RunState) {
 	}
 }
 
-// Trim marks the offsets below logStart as done. Locked records keep their locks, and pending dead letters are still written.
+// Trim marks the offsets below logStart as done. Locked records keep their locks, and pending dead letters are still
+// written.
 func (q *Queue) Trim(logStart cluster.Offset) {
 	if logStart > q.start {
 		q.Counts.Expired += q.markAvailableRangeDone(q.start, logStart)
@@ -262,15 +286,20 @@ func (q *Queue) PendingDeadLetters(saved []group.Run) (pending []group.Run) {
 	for _, s := range saved {
 		for i := q.findRun(s.First); i < len(q.runs) && q.runs[i].first <= s.Last; i++ {
 			if r := &q.runs[i]; r.awaitsDeadLetter() {
-				pending = append(pending, group.Run{First: max(r.first, s.First), Last: min(r.end-1, s.Last), State: r.state, Deliveries: r.deliveries})
+				pending = append(pending, group.Run{
+					First:      max(r.first, s.First),
+					Last:       min(r.end-1, s.Last),
+					State:      r.state,
+					Deliveries: r.deliveries,
+				})
 			}
 		}
 	}
 	return pending
 }
 
-// FinishDeadLetters marks as done the records in [first, end) that await the dead-letter topic. They are counted as dead
-// letters if written is true, and as dropped otherwise.
+// FinishDeadLetters marks as done the records in [first, end) that await the dead-letter topic. They are counted as
+// dead letters if written is true, and as dropped otherwise.
 func (q *Queue) FinishDeadLetters(first, end cluster.Offset, written bool) {
 	n := q.FinishPending(first, end)
 	if written {
@@ -280,8 +309,8 @@ func (q *Queue) FinishDeadLetters(first, end cluster.Offset, written bool) {
 	}
 }
 
-// FinishPending marks as done the offsets in [first, end) that await the dead-letter topic, and returns how many there were. It
-// does not update Counts, so use it for offsets that hold no record.
+// FinishPending marks as done the offsets in [first, end) that await the dead-letter topic, and returns how many there
+// were. It does not update Counts, so use it for offsets that hold no record.
 func (q *Queue) FinishPending(first, end cluster.Offset) (finished int64) {
 	for r := range q.runsBetween(first, min(end, q.end())) {
 		if r.awaitsDeadLetter() {
@@ -318,7 +347,15 @@ type Summary struct {
 // Summary returns the queue's offsets and record counts, for operators.
 func (q *Queue) Summary() Summary {
 	stored := q.Stored()
-	s := Summary{Start: q.start, End: q.end(), Held: map[string]HeldRecords{}, Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired, Dropped: stored.Dropped}
+	s := Summary{
+		Start:       q.start,
+		End:         q.end(),
+		Held:        map[string]HeldRecords{},
+		Retries:     stored.Retries,
+		DeadLetters: stored.DeadLetters,
+		Expired:     stored.Expired,
+		Dropped:     stored.Dropped,
+	}
 	for _, r := range q.runs {
 		switch {
 		case r.held:
@@ -372,8 +409,8 @@ func (q *Queue) splitRunAt(o cluster.Offset) int {
 	return i + 1
 }
 
-// runsBetween yields runs that cover exactly [first, end), excluding offsets below the queue's start. It splits runs at the
-// bounds, so the caller must call mergeRuns afterwards.
+// runsBetween yields runs that cover exactly [first, end), excluding offsets below the queue's start. It splits runs at
+// the bounds, so the caller must call mergeRuns afterwards.
 func (q *Queue) runsBetween(first, end cluster.Offset) iter.Seq[*offsetRun] {
 	return func(yield func(*offsetRun) bool) {
 		if first >= end {

@@ -24,7 +24,11 @@ func settings() group.ShareSettings {
 
 // tens offers the batches of ten records from the queue's next offset on.
 func tens(q *Queue, records int64, exact bool) Candidates {
-	o := Candidates{OffsetRange: OffsetRange{q.NextDeliverable(), q.NextDeliverable()/10*10 + 200}, MaxRecords: records, Exact: exact}
+	o := Candidates{
+		OffsetRange: OffsetRange{q.NextDeliverable(), q.NextDeliverable()/10*10 + 200},
+		MaxRecords:  records,
+		Exact:       exact,
+	}
 	for at := o.First / 10 * 10; at < o.End; at += 10 {
 		o.Batches = append(o.Batches, OffsetRange{at, at + 10})
 	}
@@ -42,7 +46,8 @@ func TestMaxRecordsIsRoundedUpUnlessExact(t *testing.T) {
 
 func TestHugeBatchIsDeliveredInParts(t *testing.T) {
 	q, huge := New(group.Queue{}, settings()), OffsetRange{0, 1_000_000}
-	require.Equal(t, []Delivery{{OffsetRange{0, 100 + excessRecordLocksMax}, 1}}, q.Acquire(ann, Candidates{OffsetRange: huge, Batches: []OffsetRange{huge}, MaxRecords: 1}, t0))
+	require.Equal(t, []Delivery{{OffsetRange{0, 100 + excessRecordLocksMax}, 1}},
+		q.Acquire(ann, Candidates{OffsetRange: huge, Batches: []OffsetRange{huge}, MaxRecords: 1}, t0))
 }
 
 // GR-21: a new leader that started inside a batch gave an offset to two members.
@@ -58,7 +63,8 @@ func TestStartPassesAReleasedBatchThatIsGone(t *testing.T) {
 	q := New(group.Queue{}, settings())
 	q.Acquire(ann, tens(q, 20, false), t0)
 	require.NoError(t, q.Acknowledge("ann", []Ack{{OffsetRange{0, 10}, Release}, {OffsetRange{10, 20}, Accept}}, t0))
-	require.Empty(t, q.Acquire(ann, Candidates{OffsetRange: OffsetRange{0, 20}, Batches: []OffsetRange{{10, 20}}, MaxRecords: 5}, t0))
+	require.Empty(t,
+		q.Acquire(ann, Candidates{OffsetRange: OffsetRange{0, 20}, Batches: []OffsetRange{{10, 20}}, MaxRecords: 5}, t0))
 	require.EqualValues(t, 20, q.Start())
 }
 
@@ -72,7 +78,11 @@ func TestSlowRecordDoesNotStopThoseBehindIt(t *testing.T) {
 		require.Equal(t, cluster.NoOffset, q.NextDeliverable())
 		require.NoError(t, q.Acknowledge("ann", ack(got[0].First, got[0].End, Accept), t0))
 	}
-	require.Equal(t, Summary{End: 4951, Finished: 4950, Held: map[string]HeldRecords{"bob": {1, 0, t0.Add(30 * time.Second)}}}, q.Summary())
+	require.Equal(t, Summary{
+		End:      4951,
+		Finished: 4950,
+		Held:     map[string]HeldRecords{"bob": {1, 0, t0.Add(30 * time.Second)}},
+	}, q.Summary())
 }
 
 func TestPoisonRecordTakesNoNeighbourWithIt(t *testing.T) {
@@ -101,7 +111,9 @@ func TestRecordsWithoutADeadLetterCountAsDropped(t *testing.T) {
 	q := New(group.Queue{Dropped: 10}, settings())
 	q.Settings.DeliveryLimit = 1
 	q.Acquire(ann, tens(q, 10, true), t0)
-	require.NoError(t, q.Acknowledge("ann", []Ack{{OffsetRange{0, 1}, Reject}, {OffsetRange{1, 3}, Release}, {OffsetRange{3, 4}, Accept}}, t0))
+	require.NoError(t, q.Acknowledge("ann", []Ack{
+		{OffsetRange{0, 1}, Reject}, {OffsetRange{1, 3}, Release}, {OffsetRange{3, 4}, Accept},
+	}, t0))
 	require.EqualValues(t, 13, q.Stored().Dropped)
 
 	q.Settings.DeadLetterTopic = "dlq.t"
@@ -130,7 +142,8 @@ func TestPendingDeadLettersCountOnlyTowardsTheRuns(t *testing.T) {
 	q.Settings.DeadLetterTopic = "dlq.t"
 	for at := cluster.Offset(0); at < 1000; at += 10 {
 		q.Acquire(ann, tens(q, 10, false), t0)
-		require.NoError(t, q.Acknowledge("ann", []Ack{{OffsetRange{at, at + 5}, Reject}, {OffsetRange{at + 5, at + 10}, Accept}}, t0))
+		require.NoError(t,
+			q.Acknowledge("ann", []Ack{{OffsetRange{at, at + 5}, Reject}, {OffsetRange{at + 5, at + 10}, Accept}}, t0))
 	}
 	require.Equal(t, cluster.NoOffset, q.NextDeliverable())
 	q.FinishDeadLetters(0, 10, true)
@@ -181,7 +194,13 @@ type model struct {
 
 func newModel(t *testing.T, seed uint64) *model {
 	const size = 300
-	m := &model{T: t, rng: rand.New(rand.NewPCG(seed, 1)), now: t0, entries: make([]entry, size), record: make([]bool, size)}
+	m := &model{
+		T:       t,
+		rng:     rand.New(rand.NewPCG(seed, 1)),
+		now:     t0,
+		entries: make([]entry, size),
+		record:  make([]bool, size),
+	}
 	s := settings()
 	s.DeliveryLimit, s.MaxRecordLocks = int16(2+m.rng.IntN(6)), 5+m.rng.IntN(60)
 	s.RetryBackoff, s.RetryBackoffMax = time.Duration(m.rng.IntN(2))*time.Second, 5*time.Second
@@ -221,7 +240,11 @@ func (m *model) acquire(member string) {
 	if from == cluster.NoOffset || int(from) == len(m.entries) {
 		return
 	}
-	o := Candidates{OffsetRange: OffsetRange{from, cluster.Offset(len(m.entries))}, MaxRecords: 1 + m.rng.Int64N(25), Exact: m.rng.IntN(2) == 0}
+	o := Candidates{
+		OffsetRange: OffsetRange{from, cluster.Offset(len(m.entries))},
+		MaxRecords:  1 + m.rng.Int64N(25),
+		Exact:       m.rng.IntN(2) == 0,
+	}
 	o.Batches = slices.DeleteFunc(slices.Clone(m.batches), func(b OffsetRange) bool { return b.End <= from })
 	taken, last, at := int64(0), false, from
 	for _, d := range m.q.Acquire(LockHolder{Member: member}, o, m.now) {
@@ -253,7 +276,10 @@ func (m *model) acknowledge(member string) {
 	for i, e := range m.entries {
 		at := cluster.Offset(i)
 		if (e.member == member && m.rng.IntN(3) > 0) || m.rng.IntN(1500) == 0 {
-			acks = append(acks, Ack{OffsetRange{at, at + 1}, []AckType{Accept, Release, Release, Release, Release, Reject, Renew, Gap}[m.rng.IntN(8)]})
+			acks = append(acks, Ack{
+				OffsetRange{at, at + 1},
+				[]AckType{Accept, Release, Release, Release, Release, Reject, Renew, Gap}[m.rng.IntN(8)],
+			})
 			valid = valid && (e.member == member || at < start)
 		}
 	}
@@ -369,12 +395,15 @@ func TestQueueFollowsAModelWithOneEntryPerOffset(t *testing.T) {
 			}
 			after := q.Stored()
 			if q.Version() == version {
-				require.True(t, before.Start == after.Start && slices.Equal(before.Runs, after.Runs), "U4: seed %d, step %d", seed, step)
+				require.True(t, before.Start == after.Start &&
+					slices.Equal(before.Runs, after.Runs), "U4: seed %d, step %d", seed, step)
 			}
 		}
 		total.Add(m.q.Counts)
 	}
-	for _, n := range []int64{total.Retries, total.Accepted, total.TimedOut, total.Exhausted, total.DeadLetters, total.Expired} {
+	for _, n := range []int64{
+		total.Retries, total.Accepted, total.TimedOut, total.Exhausted, total.DeadLetters, total.Expired,
+	} {
 		require.Positive(t, n, "%+v", total)
 	}
 }

@@ -17,9 +17,11 @@ import (
 
 const (
 	streamKind = "queues"
-	// frameBytesMax bounds both the size of one message between brokers and the total size of the messages waiting to be sent.
+	// frameBytesMax bounds both the size of one message between brokers and the total size of the messages waiting to be
+	// sent.
 	frameBytesMax = 64 << 20
-	// pendingCallsMax bounds the unanswered calls on one stream to a broker. Each partitionReader keeps a watch call open.
+	// pendingCallsMax bounds the unanswered calls on one stream to a broker. Each partitionReader keeps a watch call
+	// open.
 	pendingCallsMax = 1 << 18
 	// callTimeout bounds the wait for a reply.
 	callTimeout = 5 * time.Second
@@ -30,12 +32,13 @@ type callKind byte
 
 const (
 	// Calls from a session's broker to the partition's leader.
-	kindWatch       callKind = iota + 1 // replies whenever the next deliverable offset changes, until an error or kindUnwatch
-	kindUnwatch                         // has no reply
-	kindCheck                           // replies once the state epoch is confirmed
-	kindAcquire                         // replies with deliveries
-	kindAcknowledge                     // replies once the effect is saved
-	kindLeave                           // releases a member's records
+	// replies whenever the next deliverable offset changes, until an error or kindUnwatch
+	kindWatch       callKind = iota + 1
+	kindUnwatch              // has no reply
+	kindCheck                // replies once the state epoch is confirmed
+	kindAcquire              // replies with deliveries
+	kindAcknowledge          // replies once the effect is saved
+	kindLeave                // releases a member's records
 	// Calls from the partition's leader to the group's coordinator.
 	kindLoad
 	kindSave
@@ -76,7 +79,8 @@ var errCallFailed = errors.New("the broker could not carry out the call")
 
 // replyErrors lists the errors that a reply can carry. The index is sent on the wire, so new ones go at the end.
 var replyErrors = []error{
-	nil, errCallFailed, partition.ErrNotLeader, partition.ErrStorage, queue.ErrRecordNotLocked, queue.ErrLockRenewalDisabled,
+	nil, errCallFailed, partition.ErrNotLeader, partition.ErrStorage, queue.ErrRecordNotLocked,
+	queue.ErrLockRenewalDisabled,
 	group.ErrQueueNotFound, group.ErrQueueFenced, group.ErrQueueLeaderFenced, errBatchRefused,
 }
 
@@ -128,7 +132,12 @@ func readCall(in *varint.Reader) call {
 		epoch:  cluster.LeaderEpoch(in.Int32()),
 		member: in.String(),
 		number: in.Int(),
-		offer:  queue.Candidates{OffsetRange: readOffsetRange(in), MaxRecords: in.Int(), Exact: in.Bool(), ResponseHasRecords: in.Bool()},
+		offer: queue.Candidates{
+			OffsetRange:        readOffsetRange(in),
+			MaxRecords:         in.Int(),
+			Exact:              in.Bool(),
+			ResponseHasRecords: in.Bool(),
+		},
 	}
 	for range in.Count(2) {
 		c.offer.Batches = append(c.offer.Batches, readOffsetRange(in))
@@ -288,7 +297,11 @@ func (q *Queues) serve(from *caller, c call, answer func(reply)) {
 func (q *Queues) serveBlocking(ctx context.Context, c call) reply {
 	switch c.kind {
 	case kindLoad:
-		stored, err := q.cfg.Groups.LoadQueue(ctx, group.LoadQueueRequest{QueueKey: c.key, LeaderEpoch: c.epoch, CheckStateEpoch: c.number})
+		stored, err := q.cfg.Groups.LoadQueue(ctx, group.LoadQueueRequest{
+			QueueKey:        c.key,
+			LeaderEpoch:     c.epoch,
+			CheckStateEpoch: c.number,
+		})
 		return reply{err: err, bytes: stored.Append(nil)}
 	case kindSave:
 		stored, err := group.ParseQueue(c.bytes)

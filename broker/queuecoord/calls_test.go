@@ -25,7 +25,13 @@ func TestCallsAndRepliesSurviveTheWire(t *testing.T) {
 	}
 	require.Equal(t, c, readCall(varint.NewReader(c.appendTo(nil))))
 	for _, err := range replyErrors {
-		sent := reply{err: err, next: 7, sequence: 8, deliveries: []queue.Delivery{{OffsetRange: span, Count: 2}}, bytes: []byte("b")}
+		sent := reply{
+			err:        err,
+			next:       7,
+			sequence:   8,
+			deliveries: []queue.Delivery{{OffsetRange: span, Count: 2}},
+			bytes:      []byte("b"),
+		}
 		got := readReply(varint.NewReader(sent.appendTo(nil)))
 		require.ErrorIs(t, got.err, err)
 		got.err = err

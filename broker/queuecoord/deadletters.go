@@ -96,7 +96,9 @@ func (q *Queues) deadLetterTopic(ctx context.Context, img *image.Image, s group.
 	t, ok := img.Topic(s.DeadLetterTopic)
 	switch {
 	case strings.HasPrefix(s.DeadLetterTopic, "__") || !strings.HasPrefix(s.DeadLetterTopic, s.DeadLetterPrefix):
-		return nil, fmt.Errorf("the name of topic %s must begin with %q (errors.deadletterqueue.topic.name.prefix), and not with \"__\"", s.DeadLetterTopic, s.DeadLetterPrefix)
+		return nil, fmt.Errorf(
+			"the name of topic %s must begin with %q (errors.deadletterqueue.topic.name.prefix), and not with \"__\"",
+			s.DeadLetterTopic, s.DeadLetterPrefix)
 	case !ok && s.DeadLetterAutoCreate:
 		err := q.createDeadLetterTopic(ctx, s.DeadLetterTopic)
 		return nil, fmt.Errorf("creating topic %s: %w", s.DeadLetterTopic, cmp.Or(err, errors.New("it is not ready yet")))
@@ -128,9 +130,11 @@ func (q *Queues) createDeadLetterTopic(ctx context.Context, name string) error {
 	return err
 }
 
-// writeDeadLetterBatch appends one batch of dead letters. If the topic rejects the batch, it retries with half as many. If a
-// single dead letter is rejected, it retries without the original key and value. On error the result is empty.
-func (q *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettings, runs []group.Run) (deadLetterBatch, error) {
+// writeDeadLetterBatch appends one batch of dead letters. If the topic rejects the batch, it retries with half as many.
+// If a single dead letter is rejected, it retries without the original key and value. On error the result is empty.
+func (q *leaderQueue) writeDeadLetterBatch(
+	img *image.Image, s group.ShareSettings, runs []group.Run,
+) (deadLetterBatch, error) {
 	ctx, cancel := context.WithTimeout(q.ctx, remoteReadTimeout)
 	defer cancel()
 	target, err := q.q.deadLetterTopic(ctx, img, s)
@@ -162,7 +166,8 @@ func (q *leaderQueue) writeDeadLetterBatch(img *image.Image, s group.ShareSettin
 		if count == 0 {
 			return l, nil
 		}
-		switch err := q.q.callLeader(to, call{kind: kindAppend, key: queueKeyOf("", to), bytes: l.batch.Build()}).Wait(q.ctx); {
+		switch err := q.q.callLeader(to, call{kind: kindAppend, key: queueKeyOf("", to), bytes: l.batch.Build()}).
+			Wait(q.ctx); {
 		case err == nil:
 			return l, nil
 		case errors.Is(err, errBatchRefused) && count > 1:
@@ -199,10 +204,12 @@ type deadLetterBatch struct {
 	reads, copies, needsKeys bool
 	countMax, bytesMax       int
 	batch                    *recordbatch.Builder // nil if the group has no dead-letter topic
-	// covered lists the source offsets that have a dead letter in the batch. gaps lists the offsets removed by compaction.
+	// covered lists the source offsets that have a dead letter in the batch. gaps lists the offsets removed by
+	// compaction.
 	covered, gaps []queue.OffsetRange
 	decoder       recordbatch.Decoder
-	// records holds the decoded records of the source batch that ends at readEnd. damaged is true if any failed to decode.
+	// records holds the decoded records of the source batch that ends at readEnd. damaged is true if any failed to
+	// decode.
 	records []recordbatch.Record
 	readEnd cluster.Offset
 	damaged bool
@@ -248,10 +255,12 @@ func (l *deadLetterBatch) add(r group.Run, at cluster.Offset, source recordbatch
 		source = recordbatch.Record{}
 	}
 	if l.needsKeys && source.Key == nil { // with a null value, the dead letter would be a tombstone
-		source.Key, source.Value = fmt.Appendf(nil, "%s:%s:%d:%d", l.o.key.Group, l.topic, l.o.key.Partition, at), append([]byte{}, source.Value...)
+		source.Key, source.Value = fmt.Appendf(nil, "%s:%s:%d:%d", l.o.key.Group, l.topic, l.o.key.Partition, at),
+			append([]byte{}, source.Value...)
 	}
 	size += len(source.Key) + len(source.Value)
-	if n := l.batch.Count(); n >= l.countMax || (n > 0 && l.batch.UncompressedBytes()+size > min(l.bytesMax, deadLetterBatchBytes)) {
+	if n := l.batch.Count(); n >= l.countMax ||
+		(n > 0 && l.batch.UncompressedBytes()+size > min(l.bytesMax, deadLetterBatchBytes)) {
 		return false
 	}
 	l.batch.Add(time.Now().UnixMilli(), source.Key, source.Value, headers...)
@@ -278,7 +287,9 @@ func (l *deadLetterBatch) headers(r group.Run, at cluster.Offset) (headers []rec
 
 // sourceRecord returns the record to copy. It is empty if the log start has passed the record, or if it
 // cannot be decoded. gap says that the log has no record at the offset.
-func (l *deadLetterBatch) sourceRecord(ctx context.Context, at cluster.Offset) (_ recordbatch.Record, gap bool, _ error) {
+func (l *deadLetterBatch) sourceRecord(
+	ctx context.Context, at cluster.Offset,
+) (_ recordbatch.Record, gap bool, _ error) {
 	if !l.reads || at < l.o.replica.LogStartOffset() {
 		return recordbatch.Record{}, false, nil
 	}
@@ -287,7 +298,9 @@ func (l *deadLetterBatch) sourceRecord(ctx context.Context, at cluster.Offset) (
 			return recordbatch.Record{}, false, cmp.Or(err, partition.ErrOffsetNotAvailable)
 		}
 	}
-	i, found := slices.BinarySearchFunc(l.records, at, func(r recordbatch.Record, o cluster.Offset) int { return int(r.Offset - o) })
+	i, found := slices.BinarySearchFunc(l.records, at, func(r recordbatch.Record, o cluster.Offset) int {
+		return int(r.Offset - o)
+	})
 	if !found {
 		return recordbatch.Record{}, !l.damaged, nil
 	}
@@ -329,8 +342,16 @@ func (q *Queues) appendDeadLetters(ctx context.Context, tp cluster.TopicPartitio
 	if !q.cfg.Leads(tp) {
 		return partition.ErrNotLeader
 	}
-	_, ack, err := replica.Append(partition.AppendRequest{Records: batch, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1, Origin: partition.FromClient})
-	for _, refusal := range []error{partition.ErrMessageTooLarge, partition.ErrRecordListTooLarge, partition.ErrInvalidRecord, partition.ErrCorruptBatch} {
+	_, ack, err := replica.Append(partition.AppendRequest{
+		Records:            batch,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		RequiredAcks:       -1,
+		Origin:             partition.FromClient,
+	})
+	for _, refusal := range []error{
+		partition.ErrMessageTooLarge, partition.ErrRecordListTooLarge, partition.ErrInvalidRecord,
+		partition.ErrCorruptBatch,
+	} {
 		if errors.Is(err, refusal) {
 			return fmt.Errorf("%w: %w", errBatchRefused, err)
 		}

@@ -74,7 +74,11 @@ func TestOffsetsWithoutARecordGetNoLetter(t *testing.T) {
 		bubble(t, func(k *kit) {
 			dlq := k.create("dlq")
 			k.write("a")
-			_, _, err := k.jobs.Append(partition.AppendRequest{Records: batchOf("b", "c").AppendWithoutRecords(nil), RequiredAcks: 1, Origin: partition.FromCoordinator})
+			_, _, err := k.jobs.Append(partition.AppendRequest{
+				Records:      batchOf("b", "c").AppendWithoutRecords(nil),
+				RequiredAcks: 1,
+				Origin:       partition.FromCoordinator,
+			})
 			require.NoError(k, err)
 			k.write("d")
 			k.locked(func() {
@@ -90,7 +94,11 @@ func TestOffsetsWithoutARecordGetNoLetter(t *testing.T) {
 
 func TestOffsetsWithoutARecordDoNotCountAsDropped(t *testing.T) {
 	bubble(t, func(k *kit) {
-		_, _, err := k.jobs.Append(partition.AppendRequest{Records: batchOf("a", "b").AppendWithoutRecords(nil), RequiredAcks: 1, Origin: partition.FromCoordinator})
+		_, _, err := k.jobs.Append(partition.AppendRequest{
+			Records:      batchOf("a", "b").AppendWithoutRecords(nil),
+			RequiredAcks: 1,
+			Origin:       partition.FromCoordinator,
+		})
 		require.NoError(k, err)
 		k.write("c")
 		k.locked(func() {
@@ -149,8 +157,13 @@ func TestWaitingLettersAreDroppedWithTheirSetting(t *testing.T) {
 func TestADeadLetterTopicIsNotCreatedUnderARefusedName(t *testing.T) {
 	bubble(t, func(k *kit) {
 		refusal := errors.New("a mirror needs it")
-		k.q.cfg.RefuseAutoCreation = func(context.Context, []string) map[string]error { return map[string]error{"dlq": refusal} }
-		_, err := k.q.deadLetterTopic(k.Context(), k.Image(), group.ShareSettings{DeadLetterTopic: "dlq", DeadLetterAutoCreate: true})
+		k.q.cfg.RefuseAutoCreation = func(context.Context, []string) map[string]error {
+			return map[string]error{"dlq": refusal}
+		}
+		_, err := k.q.deadLetterTopic(k.Context(), k.Image(), group.ShareSettings{
+			DeadLetterTopic:      "dlq",
+			DeadLetterAutoCreate: true,
+		})
 		require.ErrorIs(k, err, refusal)
 	})
 }

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// loadWaitMin is the minimum time that a fetch waits for a queue to load. It waits because a client may assume, after its
-	// first response, that it will receive all records produced from then on.
+	// loadWaitMin is the minimum time that a fetch waits for a queue to load. It waits because a client may assume, after
+	// its first response, that it will receive all records produced from then on.
 	loadWaitMin = time.Second
 	// remoteWaitMin is the minimum time that a fetch waits for a remote read, which may find its bytes cached.
 	remoteWaitMin = 10 * time.Millisecond

@@ -49,10 +49,14 @@ func readRequest(from cluster.Offset, maxBytes int, committed bool) partition.Re
 	}
 }
 
-// newIndexedRead indexes the batches of a read, stopping once they hold recordsWanted records. It takes ownership of the read's
-// file regions, even on error.
+// newIndexedRead indexes the batches of a read, stopping once they hold recordsWanted records. It takes ownership of
+// the read's file regions, even on error.
 func newIndexedRead(req partition.ReadRequest, read partition.ReadResult, recordsWanted int64) (*indexedRead, error) {
-	p := &indexedRead{OffsetRange: queue.OffsetRange{First: req.Offset, End: req.Offset}, read: read, readCommitted: req.ReadCommitted}
+	p := &indexedRead{
+		OffsetRange:   queue.OffsetRange{First: req.Offset, End: req.Offset},
+		read:          read,
+		readCommitted: req.ReadCommitted,
+	}
 	var buffer [batchHeaderScanBytes]byte
 	var window []byte
 	for at, size := int64(0), int64(batchHeaderScanBytes); at < int64(read.Bytes); at += size {
@@ -76,8 +80,11 @@ func newIndexedRead(req partition.ReadRequest, read partition.ReadResult, record
 		}
 		header := recordbatch.Batch(window)
 		p.End = max(p.End, header.NextOffset())
-		if header.NextOffset() > p.First && !header.IsControl() && header.RecordCount() > 0 && !isAborted(read.Aborted, header) {
-			p.batches = append(p.batches, batchPosition{queue.OffsetRange{First: header.BaseOffset(), End: p.End}, at, size, header.MaxTimestamp()})
+		if header.NextOffset() > p.First && !header.IsControl() && header.RecordCount() > 0 &&
+			!isAborted(read.Aborted, header) {
+			p.batches = append(p.batches, batchPosition{
+				queue.OffsetRange{First: header.BaseOffset(), End: p.End}, at, size, header.MaxTimestamp(),
+			})
 			recordsWanted -= int64(p.End - max(header.BaseOffset(), p.First))
 		}
 	}
@@ -129,7 +136,12 @@ func (ir *indexedRead) batchesFrom(o cluster.Offset) []batchPosition {
 
 // candidates returns the batches, starting at offset from, that fit within a fetch's limits.
 func (ir *indexedRead) candidates(from cluster.Offset, want FetchLimits) queue.Candidates {
-	o := queue.Candidates{OffsetRange: queue.OffsetRange{First: from, End: ir.End}, MaxRecords: want.Records, Exact: want.Exact, ResponseHasRecords: want.responseHasRecords}
+	o := queue.Candidates{
+		OffsetRange:        queue.OffsetRange{First: from, End: ir.End},
+		MaxRecords:         want.Records,
+		Exact:              want.Exact,
+		ResponseHasRecords: want.responseHasRecords,
+	}
 	records, bytes := want.Records, int64(want.Bytes)
 	for i, b := range ir.batchesFrom(from) {
 		if bytes -= b.bytes; records <= 0 || (bytes < 0 && (i > 0 || !want.MinOneBatch)) {

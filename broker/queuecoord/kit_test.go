@@ -71,7 +71,13 @@ func (r *replica) Read(req partition.ReadRequest) (partition.ReadResult, error) 
 func bubble(t *testing.T, test func(k *kit), configs ...string) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &kit{T: t, follow: func(*image.Image, *image.Delta) {}, stored: group.Queue{StateEpoch: 1}}
-		k.settings = group.ShareSettings{LockDuration: time.Hour, DeliveryLimit: 5, MaxRecordLocks: 100, DeadLetterTopic: "dlq", DeadLetterCopy: true}
+		k.settings = group.ShareSettings{
+			LockDuration:    time.Hour,
+			DeliveryLimit:   5,
+			MaxRecordLocks:  100,
+			DeadLetterTopic: "dlq",
+			DeadLetterCopy:  true,
+		}
 		k.img.Store(image.Empty())
 		k.apply(command.ControllerStarted{Node: self}, command.ClusterCreated{ClusterID: "c"})
 		k.apply(image.MetadataLevelUpgradeRecords(image.ShareAndStreamsGroupsLevel, 2)...)
@@ -110,7 +116,12 @@ func (k *kit) Subscribe(fn func(*image.Image, *image.Delta)) func() {
 
 func (k *kit) apply(records ...command.Record) {
 	old := k.Image()
-	img, d, err := old.Apply(image.Position{Index: old.Index() + 1, Term: 1}, command.Command{Level: old.Level(), ControllerEpoch: 1, Sequence: old.Index(), Records: records})
+	img, d, err := old.Apply(image.Position{Index: old.Index() + 1, Term: 1}, command.Command{
+		Level:           old.Level(),
+		ControllerEpoch: 1,
+		Sequence:        old.Index(),
+		Records:         records,
+	})
 	require.NoError(k, err)
 	k.img.Store(img)
 	k.follow(img, d)
@@ -118,36 +129,67 @@ func (k *kit) apply(records ...command.Record) {
 
 // create makes a topic with one partition, which takes dead letters.
 func (k *kit) create(name string, configs ...string) *replica {
-	tp, own, fs := cluster.TopicPartition{Topic: cluster.NewTopicID()}, map[string]string{deadLetterEnableKey: "true"}, disktest.NewCrash(1)
+	tp := cluster.TopicPartition{Topic: cluster.NewTopicID()}
+	own := map[string]string{deadLetterEnableKey: "true"}
+	fs := disktest.NewCrash(1)
 	for _, c := range configs {
 		key, value, _ := strings.Cut(c, "=")
 		own[key] = value
 	}
 	settings := config.EffectiveTopic(config.Layers{Topic: own})
 	require.NoError(k, disk.EnsureDir(fs, "/log"))
-	log, err := locallog.Open(locallog.Config{FS: fs, Dir: "/log", Partition: name, Settings: partition.LogSettings(settings), LogStart: cluster.NoOffset})
+	log, err := locallog.Open(locallog.Config{
+		FS:        fs,
+		Dir:       "/log",
+		Partition: name,
+		Settings:  partition.LogSettings(settings),
+		LogStart:  cluster.NoOffset,
+	})
 	require.NoError(k, err)
-	r := &replica{Partition: partition.New(partition.Config{TopicPartition: tp, Topic: name, Self: self, Settings: settings, Log: log, HighWatermark: cluster.NoOffset})}
+	r := &replica{
+		Partition: partition.New(partition.Config{
+			TopicPartition: tp,
+			Topic:          name,
+			Self:           self,
+			Settings:       settings,
+			Log:            log,
+			HighWatermark:  cluster.NoOffset,
+		}),
+	}
 	k.Cleanup(func() { require.NoError(k, r.Close(false)) })
 	k.lead(r, 0)
 	k.replicas.Store(tp, r)
 	k.apply(command.TopicCreated{ID: tp.Topic, Name: name, Partitions: 1, Configs: own}, command.PartitionsAdded{
-		Topic:      tp.Topic,
-		Total:      1,
-		Partitions: []command.NewPartition{{Leader: self, Replicas: alone, ISR: alone, Dirs: make([]cluster.DirectoryID, 1)}},
+		Topic: tp.Topic,
+		Total: 1,
+		Partitions: []command.NewPartition{{
+			Leader:   self,
+			Replicas: alone,
+			ISR:      alone,
+			Dirs:     make([]cluster.DirectoryID, 1),
+		}},
 	})
 	return r
 }
 
 func (k *kit) lead(r *replica, epoch cluster.LeaderEpoch) {
-	_, err := r.BeginRole(partition.Leadership{Leader: self, LeaderEpoch: epoch, PartitionEpoch: cluster.PartitionEpoch(epoch), Replicas: alone, ISR: alone})
+	_, err := r.BeginRole(partition.Leadership{
+		Leader:         self,
+		LeaderEpoch:    epoch,
+		PartitionEpoch: cluster.PartitionEpoch(epoch),
+		Replicas:       alone,
+		ISR:            alone,
+	})
 	require.NoError(k, err)
 }
 
 // elect begins leader epoch 1 of "jobs".
 func (k *kit) elect() {
 	k.lead(k.jobs, 1)
-	k.apply(command.PartitionsChanged{Topic: k.key().Topic, Changes: []command.PartitionChange{{PartitionEpoch: 1, Leader: self, LeaderEpoch: 1, ISR: alone}}})
+	k.apply(command.PartitionsChanged{
+		Topic:   k.key().Topic,
+		Changes: []command.PartitionChange{{PartitionEpoch: 1, Leader: self, LeaderEpoch: 1, ISR: alone}},
+	})
 }
 
 func (k *kit) key() group.QueueKey { return queueKeyOf("g", k.jobs.TopicPartition()) }
@@ -258,7 +300,8 @@ func (k *kit) fetch(s *Session) string {
 }
 
 func (k *kit) acknowledge(s *Session, first, last cluster.Offset, as queue.AckType) error {
-	return s.Acknowledge(k.jobs.TopicPartition(), []queue.Ack{{OffsetRange: queue.OffsetRange{First: first, End: last + 1}, Type: as}}).Wait(k.Context())
+	return s.Acknowledge(k.jobs.TopicPartition(),
+		[]queue.Ack{{OffsetRange: queue.OffsetRange{First: first, End: last + 1}, Type: as}}).Wait(k.Context())
 }
 
 func (k *kit) is(want, got any) {

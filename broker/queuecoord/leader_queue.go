@@ -95,7 +95,15 @@ func (q *Queues) startLeaderQueue(key group.QueueKey) (*leaderQueue, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &leaderQueue{q: q, key: key, replica: replica, work: make(chan struct{}, 1), watchers: map[watcherKey]func(reply){}, next: cluster.NoOffset, sequence: 1}
+	o := &leaderQueue{
+		q:        q,
+		key:      key,
+		replica:  replica,
+		work:     make(chan struct{}, 1),
+		watchers: map[watcherKey]func(reply){},
+		next:     cluster.NoOffset,
+		sequence: 1,
+	}
 	o.ctx, o.stop = context.WithCancelCause(q.ctx)
 	if !q.spawn(o.run) {
 		return nil, partition.ErrNotLeader
@@ -142,7 +150,8 @@ func (q *leaderQueue) serve(from *caller, c call, answer func(reply)) {
 		r.deliveries = q.state.Acquire(holder, c.offer, now)
 	}
 	q.notifyAndScheduleSave()
-	if c.kind != kindAcquire && r.err == nil && q.state.Version() > q.savedVersion && !planted.On(planted.AcceptBeforeSave) {
+	if c.kind != kindAcquire && r.err == nil && q.state.Version() > q.savedVersion &&
+		!planted.On(planted.AcceptBeforeSave) {
 		q.awaitingSave = append(q.awaitingSave, replyAwaitingSave{q.state.Version(), answer})
 		return
 	}
@@ -273,7 +282,8 @@ func (q *leaderQueue) removeIfDone() bool {
 // inUse reports whether the queue has watchers, waiting calls or unfinished work. The caller holds q.mu.
 func (q *leaderQueue) inUse() bool {
 	return len(q.watchers)+len(q.parked)+len(q.checks) > 0 ||
-		(q.state != nil && (q.state.Version() > q.savedVersion || q.state.HasPendingDeadLetters() || !q.state.Deadline().IsZero()))
+		(q.state != nil &&
+			(q.state.Version() > q.savedVersion || q.state.HasPendingDeadLetters() || !q.state.Deadline().IsZero()))
 }
 
 // resumeCalls answers the given number of state epoch checks, and serves the calls that waited for a

@@ -18,8 +18,8 @@ const (
 	scanIntervalMin = time.Second
 )
 
-// Refresh waits until the partition leaders have applied the reset or deletion of the given queues. A leader that does not
-// answer in time applies it at its next save, or within stateEpochCheckInterval.
+// Refresh waits until the partition leaders have applied the reset or deletion of the given queues. A leader that does
+// not answer in time applies it at its next save, or within stateEpochCheckInterval.
 func (q *Queues) Refresh(ctx context.Context, queues []group.StoredQueue) {
 	ctx, cancel := context.WithTimeout(ctx, 2*coordinatorOverdueAfter)
 	defer cancel()
@@ -65,7 +65,8 @@ func (q *Queues) queuesToLoad(img *image.Image) (due []group.StoredQueue, comple
 		return nil, true
 	}
 	add := func(s group.StoredQueue) {
-		if leader, epoch := leaderOf(img, partitionOf(s.QueueKey)); leader != cluster.NoBroker && leaderMustLoadQueue(s.Queue, epoch) {
+		if leader, epoch := leaderOf(img, partitionOf(s.QueueKey)); leader != cluster.NoBroker &&
+			leaderMustLoadQueue(s.Queue, epoch) {
 			due = append(due, group.StoredQueue{QueueKey: s.QueueKey})
 		}
 	}
@@ -78,8 +79,8 @@ func (q *Queues) queuesToLoad(img *image.Image) (due []group.StoredQueue, comple
 	return due, complete
 }
 
-// leaderMustLoadQueue reports whether the partition's leader must load a queue even if no member fetches, either to truncate
-// the queue after a leader change or to write dead letters. A queue without a start offset never needs this.
+// leaderMustLoadQueue reports whether the partition's leader must load a queue even if no member fetches, either to
+// truncate the queue after a leader change or to write dead letters. A queue without a start offset never needs this.
 func leaderMustLoadQueue(s group.Queue, epoch cluster.LeaderEpoch) bool {
 	return s.Start != cluster.NoOffset && (max(s.LeaderEpoch, s.SavedEpoch) < epoch || len(deadLetterRuns(s)) > 0)
 }

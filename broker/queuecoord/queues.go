@@ -102,7 +102,12 @@ type Queues struct {
 
 // New returns Queues that serve calls from other brokers.
 func New(cfg Config) *Queues {
-	q := &Queues{cfg: cfg, sessions: map[sessionKey]*Session{}, readers: map[group.QueueKey]*partitionReader{}, leaderQueues: map[group.QueueKey]*leaderQueue{}}
+	q := &Queues{
+		cfg:          cfg,
+		sessions:     map[sessionKey]*Session{},
+		readers:      map[group.QueueKey]*partitionReader{},
+		leaderQueues: map[group.QueueKey]*leaderQueue{},
+	}
 	q.limits = newSessionLimits(cfg.SessionsMax, sessionsBytesMax)
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	q.local = &caller{ctx: q.ctx}

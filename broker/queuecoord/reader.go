@@ -65,7 +65,14 @@ func (q *Queues) openReader(key group.QueueKey) (*partitionReader, error) {
 	t := q.readers[key]
 	fresh := t == nil || t.terminalErr() != nil
 	if fresh {
-		t = &partitionReader{q: q, key: key, id: int64(q.callers.Add(1)), replica: replica, next: cluster.NoOffset, readCommitted: q.Settings(key.Group).ReadCommitted}
+		t = &partitionReader{
+			q:             q,
+			key:           key,
+			id:            int64(q.callers.Add(1)),
+			replica:       replica,
+			next:          cluster.NoOffset,
+			readCommitted: q.Settings(key.Group).ReadCommitted,
+		}
 		t.leader, _ = leaderOf(q.cfg.Watch.Image(), partitionOf(key))
 		t.waiter.Notify = func() { t.update(func() {}) }
 		q.readers[key] = t
@@ -119,8 +126,8 @@ func (pr *partitionReader) update(change func()) {
 	}
 }
 
-// eligibleFetches yields the waiting fetches that may read: the oldest, and any whose MinBytes is lower than that of all older
-// fetches, since it could otherwise starve. The caller holds pr.mu.
+// eligibleFetches yields the waiting fetches that may read: the oldest, and any whose MinBytes is lower than that of
+// all older fetches, since it could otherwise starve. The caller holds pr.mu.
 func (pr *partitionReader) eligibleFetches(yield func(*Fetch) bool) {
 	least := math.MaxInt
 	for _, f := range pr.waitingFetches {
@@ -250,7 +257,13 @@ func (pr *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimi
 	if offer.First == offer.End && len(p.batches) > 0 { // the response is full
 		return Records{}, nil
 	}
-	r := pr.q.callLeader(partitionOf(pr.key), call{kind: kindAcquire, key: pr.key, epoch: epoch, member: f.session.key.member, offer: offer}).wait(ctx)
+	r := pr.q.callLeader(partitionOf(pr.key), call{
+		kind:   kindAcquire,
+		key:    pr.key,
+		epoch:  epoch,
+		member: f.session.key.member,
+		offer:  offer,
+	}).wait(ctx)
 	if r.err != nil {
 		return Records{}, errors.Join(partition.ErrNotLeader, r.err)
 	}
@@ -265,8 +278,8 @@ func (pr *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimi
 	return Records{}, nil
 }
 
-// cacheOrReleaseRead caches p if it is a remote read with undelivered records, and releases it otherwise. Caching lets the object
-// store be read once and sequentially.
+// cacheOrReleaseRead caches p if it is a remote read with undelivered records, and releases it otherwise. Caching lets
+// the object store be read once and sequentially.
 func (pr *partitionReader) cacheOrReleaseRead(p *indexedRead) {
 	kept := false
 	pr.update(func() {
@@ -284,7 +297,8 @@ func (pr *partitionReader) cacheOrReleaseRead(p *indexedRead) {
 func (pr *partitionReader) readLocal(req partition.ReadRequest, recordsWanted int64) (*indexedRead, error) {
 	read, err := pr.replica.Read(req)
 	switch {
-	case errors.Is(err, partition.ErrOffsetOutOfRange): // an acquire without candidates makes the leader check the log start
+	case errors.Is(err, partition.ErrOffsetOutOfRange):
+		// an acquire without candidates makes the leader check the log start
 		return &indexedRead{OffsetRange: queue.OffsetRange{First: req.Offset, End: req.Offset}}, nil
 	case err != nil:
 		return nil, err

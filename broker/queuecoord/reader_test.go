@@ -24,13 +24,19 @@ func (f hungFile) Close() error {
 
 // leaderQueues and the metadata's subscriber wait for a partitionReader's lock.
 func TestAHungDiskDoesNotHoldTheLockOfAReader(t *testing.T) {
-	for name, tier := range map[string]partition.Tier{"a local page": partition.Local, "a kept remote page": partition.Remote} {
+	for name, tier := range map[string]partition.Tier{
+		"a local page":       partition.Local,
+		"a kept remote page": partition.Remote,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			file, closed := hungFile{repaired: make(chan struct{})}, false
 			regions := []disk.Region{{Handle: disk.NewHandle(file, func(error) { closed = true })}}
 			reader := &partitionReader{q: &Queues{ctx: t.Context()}}
 			go func() {
-				reader.cacheOrReleaseRead(&indexedRead{OffsetRange: queue.OffsetRange{End: 1}, read: partition.ReadResult{Tier: tier, Regions: regions}})
+				reader.cacheOrReleaseRead(&indexedRead{
+					OffsetRange: queue.OffsetRange{End: 1},
+					read:        partition.ReadResult{Tier: tier, Regions: regions},
+				})
 				reader.applyReply(reply{err: partition.ErrNotLeader})
 			}()
 			synctest.Wait()

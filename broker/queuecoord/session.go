@@ -17,7 +17,9 @@ import (
 var (
 	ErrSessionNotFound = errors.New("the share session was not found")
 	ErrSessionEpoch    = errors.New("the share session has another epoch")
-	ErrSessionLimit    = errors.New("the broker or this connection has reached its limit of share sessions (group.share.max.share.sessions) or of their memory")
+	ErrSessionLimit    = errors.New(
+		"the broker or this connection has reached its limit of share sessions (group.share.max.share.sessions) or of their memory",
+	)
 )
 
 // The epochs of a request that opens a session, and of one that closes it.
@@ -41,7 +43,8 @@ type Session struct {
 	detach    func() bool
 	closed    bool
 	charge    sessionCharge
-	// incompleteAt is nil unless Update dropped an unknown partition. It then holds the cluster's partition count at that time.
+	// incompleteAt is nil unless Update dropped an unknown partition. It then holds the cluster's partition count at that
+	// time.
 	incompleteAt *int
 	// order lists the keys of slots in fetch order. A partition that returned records moves to the end.
 	order []cluster.TopicPartition
@@ -50,8 +53,8 @@ type Session struct {
 	used map[cluster.TopicPartition]struct{}
 }
 
-// OpenSession opens a member's share session. An existing session is reset, but keeps its record locks. The session is closed
-// when conn, the connection's context, ends. It fails with ErrSessionLimit.
+// OpenSession opens a member's share session. An existing session is reset, but keeps its record locks. The session is
+// closed when conn, the connection's context, ends. It fails with ErrSessionLimit.
 func (q *Queues) OpenSession(conn context.Context, groupID, member string) (*Session, error) {
 	for key := (sessionKey{groupID, member}); ; {
 		q.mu.Lock()
@@ -88,7 +91,8 @@ func (s *Session) open(conn context.Context) error {
 	return s.updateConnectionUsage(conn.Done())
 }
 
-// updateConnectionUsage counts the session against conn's limits, and closes the session if it exceeds one. The caller holds s.mu.
+// updateConnectionUsage counts the session against conn's limits, and closes the session if it exceeds one. The caller
+// holds s.mu.
 func (s *Session) updateConnectionUsage(conn connectionID) error {
 	next := sessionCharge{conn, sessionUsage{1, len(s.key.group) + sessionEntryBytes*(1+max(len(s.slots), len(s.used)))}}
 	if next == s.charge {
@@ -208,7 +212,8 @@ func (s *Session) Update(add, forget []cluster.TopicPartition) ([]cluster.TopicP
 		}
 	}
 	if len(s.slots) < most { // copy both, because a map and a slice keep the memory of deleted entries
-		s.slots, s.order = maps.Collect(maps.All(s.slots)), slices.Collect(slices.Values(slices.DeleteFunc(s.order, dropped)))
+		s.slots, s.order = maps.Collect(maps.All(s.slots)),
+			slices.Collect(slices.Values(slices.DeleteFunc(s.order, dropped)))
 	}
 	return named, s.updateConnectionUsage(s.charge.conn)
 }
@@ -221,7 +226,12 @@ const unknownPartitionsMax = 64
 // Acknowledge sends a member's acknowledgements for one partition to its leader. They take
 // effect before any later fetch of the session.
 func (s *Session) Acknowledge(tp cluster.TopicPartition, acks []queue.Ack) PendingCall {
-	return s.q.callLeader(tp, call{kind: kindAcknowledge, key: queueKeyOf(s.key.group, tp), member: s.key.member, acks: acks})
+	return s.q.callLeader(tp, call{
+		kind:   kindAcknowledge,
+		key:    queueKeyOf(s.key.group, tp),
+		member: s.key.member,
+		acks:   acks,
+	})
 }
 
 // sessionSlot is a share session's state for one partition. Session.mu guards it.

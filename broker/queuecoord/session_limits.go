@@ -3,7 +3,8 @@ package queuecoord
 const (
 	// sessionsBytesMax bounds the memory of a broker's sessions.
 	sessionsBytesMax = 128 << 20
-	// sessionEntryBytes is the estimated memory use of one session, and also of each partition in it, including the reader.
+	// sessionEntryBytes is the estimated memory use of one session, and also of each partition in it, including the
+	// reader.
 	sessionEntryBytes = 512
 	// connectionLimitDivisor says that one connection gets a quarter of each limit.
 	connectionLimitDivisor = 4

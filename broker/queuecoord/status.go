@@ -18,13 +18,13 @@ import (
 type Status struct {
 	group.QueueKey
 	queue.Summary
-	// Stuck is the error that blocks dead-letter writes. Unsaved is the coordinator error that has suspended deliveries. Each
-	// is empty if there is no error.
+	// Stuck is the error that blocks dead-letter writes. Unsaved is the coordinator error that has suspended deliveries.
+	// Each is empty if there is no error.
 	Stuck, Unsaved string
 }
 
-// Snapshot describes the loaded queues of a group, or of all groups if groupID is "". It does no I/O. Queues with no sessions,
-// locks or pending dead letters are not in memory, and so are left out.
+// Snapshot describes the loaded queues of a group, or of all groups if groupID is "". It does no I/O. Queues with no
+// sessions, locks or pending dead letters are not in memory, and so are left out.
 func (q *Queues) Snapshot(groupID string) (all []Status) {
 	q.mu.Lock()
 	owners := slices.Collect(maps.Values(q.leaderQueues))
@@ -45,15 +45,18 @@ func (q *Queues) Snapshot(groupID string) (all []Status) {
 		o.mu.Unlock()
 	}
 	slices.SortFunc(all, func(a, b Status) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), slices.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
+		return cmp.Or(cmp.Compare(a.Group, b.Group), slices.Compare(a.Topic[:], b.Topic[:]),
+			cmp.Compare(a.Partition, b.Partition))
 	})
 	return all
 }
 
-// FirstBatchTimestamp returns the timestamp of the first non-empty batch at or after an offset, or false if this broker has none. Called
-// with a queue's start offset, it dates the oldest unfinished record. A remote read that outlasts ctx still fills the cache for
-// the next call.
-func (q *Queues) FirstBatchTimestamp(ctx context.Context, tp cluster.TopicPartition, from cluster.Offset) (time.Time, bool) {
+// FirstBatchTimestamp returns the timestamp of the first non-empty batch at or after an offset, or false if this broker
+// has none. Called with a queue's start offset, it dates the oldest unfinished record. A remote read that outlasts ctx
+// still fills the cache for the next call.
+func (q *Queues) FirstBatchTimestamp(
+	ctx context.Context, tp cluster.TopicPartition, from cluster.Offset,
+) (time.Time, bool) {
 	replica, err := q.cfg.Replica(tp)
 	if err != nil {
 		return time.Time{}, false
@@ -71,11 +74,18 @@ func (q *Queues) FirstBatchTimestamp(ctx context.Context, tp cluster.TopicPartit
 
 var (
 	sessionsDesc = prometheus.NewDesc("strandline_share_sessions", "Open share sessions.", nil, nil)
-	queuesDesc   = prometheus.NewDesc("strandline_share_queues", "Queues that this broker has loaded as their partition's leader.", nil, nil)
-	recordsDesc  = prometheus.NewDesc("strandline_share_records_total",
-		"Records of this broker's queues, by event: delivered, retried, accepted, released, rejected, timed_out, exhausted, dead_letter, dropped or expired.", []string{"event"}, nil)
-	savesDesc       = prometheus.NewDesc("strandline_share_saves_total", "Attempts to save a queue on its group's coordinator.", nil, nil)
-	failedSavesDesc = prometheus.NewDesc("strandline_share_save_failures_total", "Saves of a queue that failed.", nil, nil)
+	queuesDesc   = prometheus.NewDesc("strandline_share_queues",
+		"Queues that this broker has loaded as their partition's leader.", nil, nil)
+	recordsDesc = prometheus.NewDesc(
+		"strandline_share_records_total",
+		"Records of this broker's queues, by event: delivered, retried, accepted, released, rejected, timed_out, exhausted, dead_letter, dropped or expired.",
+		[]string{"event"},
+		nil,
+	)
+	savesDesc = prometheus.NewDesc("strandline_share_saves_total",
+		"Attempts to save a queue on its group's coordinator.", nil, nil)
+	failedSavesDesc = prometheus.NewDesc("strandline_share_save_failures_total",
+		"Saves of a queue that failed.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

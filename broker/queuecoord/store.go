@@ -78,8 +78,9 @@ func (q *leaderQueue) suspendDeliveries(err error) {
 	q.notifyAndScheduleSave()
 }
 
-// syncWithCoordinator sends the group coordinator whichever call is due (load, save or state epoch check), and reports whether
-// it sent a call. Any successful call confirms the state epoch, so it answers the checks that were already waiting (V4).
+// syncWithCoordinator sends the group coordinator whichever call is due (load, save or state epoch check), and reports
+// whether it sent a call. Any successful call confirms the state epoch, so it answers the checks that were already
+// waiting (V4).
 func (q *leaderQueue) syncWithCoordinator() (busy bool, err error) {
 	q.mu.Lock()
 	checks := len(q.checks)
@@ -119,7 +120,10 @@ func (q *leaderQueue) callCoordinator(c call) reply {
 		return reply{err: group.ErrQueueNotFound}
 	}
 	c.key = q.key
-	p := q.q.callLeader(cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(q.key.Group, int32(len(t.Partitions)))}, c)
+	p := q.q.callLeader(cluster.TopicPartition{
+		Topic:     t.ID,
+		Partition: cluster.CoordinatorPartition(q.key.Group, int32(len(t.Partitions))),
+	}, c)
 	soon, cancel := context.WithTimeout(q.ctx, coordinatorOverdueAfter)
 	defer cancel()
 	r := p.wait(soon)
@@ -158,11 +162,13 @@ func (q *leaderQueue) sendSave(stored group.Queue) error {
 }
 
 func deadLetterRuns(stored group.Queue) []group.Run {
-	return slices.DeleteFunc(slices.Clone(stored.Runs), func(r group.Run) bool { return r.State != group.RunRejected && r.State != group.RunExhausted })
+	return slices.DeleteFunc(slices.Clone(stored.Runs), func(r group.Run) bool {
+		return r.State != group.RunRejected && r.State != group.RunExhausted
+	})
 }
 
-// load fences earlier leaders and reads the stored queue. If no other leader or reset has changed it since the last load, the
-// newer in-memory state is kept, including its record locks.
+// load fences earlier leaders and reads the stored queue. If no other leader or reset has changed it since the last
+// load, the newer in-memory state is kept, including its record locks.
 func (q *leaderQueue) load() error {
 	leader, epoch := leaderOf(q.q.cfg.Watch.Image(), partitionOf(q.key))
 	if leader != q.q.cfg.Self {
@@ -196,7 +202,8 @@ func (q *leaderQueue) load() error {
 		}
 	}
 	// Only this goroutine writes state and header.
-	keep, written := q.state != nil && stored.StateEpoch == q.header.StateEpoch && stored.SavedEpoch <= q.header.LeaderEpoch, stored.SavedEpoch
+	keep := q.state != nil && stored.StateEpoch == q.header.StateEpoch && stored.SavedEpoch <= q.header.LeaderEpoch
+	written := stored.SavedEpoch
 	if keep {
 		written = q.header.LeaderEpoch
 	}
@@ -241,7 +248,11 @@ func (q *leaderQueue) chooseStartOffset(epoch cluster.LeaderEpoch) (cluster.Offs
 	ctx, cancel := context.WithTimeout(q.ctx, time.Minute)
 	defer cancel()
 	list := func(timestamp int64) (cluster.Offset, error) {
-		found, err := q.replica.ListOffset(ctx, partition.ListOffsetRequest{Timestamp: timestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: epoch})
+		found, err := q.replica.ListOffset(ctx, partition.ListOffsetRequest{
+			Timestamp:          timestamp,
+			Replica:            cluster.NoBroker,
+			CurrentLeaderEpoch: epoch,
+		})
 		return found.Offset, err
 	}
 	settings := q.q.Settings(q.key.Group)

@@ -10,9 +10,9 @@ import (
 
 // account tracks the usage of one quota, measured in two ways.
 //
-// samples give the rate as Kafka computes it: their sum divided by their window. Samples expire, so they undercount a request
-// that costs more than a whole window's quota. level covers that case: it is a token bucket that rises with each use and drains
-// at the quota rate.
+// samples give the rate as Kafka computes it: their sum divided by their window. Samples expire, so they undercount a
+// request that costs more than a whole window's quota. level covers that case: it is a token bucket that rises with
+// each use and drains at the quota rate.
 type account struct {
 	window    config.QuotaWindow
 	perSecond float64
@@ -21,8 +21,8 @@ type account struct {
 	level     float64
 }
 
-// requestTimeGrace is the CPU time, in percent-seconds (25 is 0.25 s of one core), that a client may use without going into
-// debt. With it, a tiny quota delays cheap requests no longer than Kafka would.
+// requestTimeGrace is the CPU time, in percent-seconds (25 is 0.25 s of one core), that a client may use without going
+// into debt. With it, a tiny quota delays cheap requests no longer than Kafka would.
 const requestTimeGrace = 25
 
 type sample struct {
@@ -42,7 +42,9 @@ func (a *account) advance(now time.Time) {
 	}
 	a.level = max(a.level-now.Sub(a.now).Seconds()*a.perSecond, 0)
 	a.now = now
-	a.samples = slices.DeleteFunc(a.samples, func(s sample) bool { return now.Sub(s.last).Seconds() >= a.windowSeconds() })
+	a.samples = slices.DeleteFunc(a.samples, func(s sample) bool {
+		return now.Sub(s.last).Seconds() >= a.windowSeconds()
+	})
 }
 
 func (a *account) add(amount float64) {
@@ -93,7 +95,8 @@ func (a *account) delay(k kind, extraUsage float64) time.Duration {
 		return min(a.timeToRepay(extraUsage-a.headroom()), a.window.Sample)
 	case requestTime:
 		// Kafka caps this delay at one sample period. That is too short for a costly request, so also wait out the debt.
-		return max(min(a.timeToRepay(extraUsage-a.headroom()), a.window.Sample), a.timeToRepay(extraUsage+min(a.debt(), a.level-requestTimeGrace)))
+		return max(min(a.timeToRepay(extraUsage-a.headroom()), a.window.Sample),
+			a.timeToRepay(extraUsage+min(a.debt(), a.level-requestTimeGrace)))
 	case mutations:
 		return a.timeToRepay(extraUsage + a.debt())
 	default:

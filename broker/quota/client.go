@@ -15,8 +15,9 @@ var ErrFarOverQuota = errors.New("the client is too far over its quota")
 // which most clients send the request again.
 const initialDelayMax = 25 * time.Second
 
-// A request is charged the CPU time measured by its CPUSpans, with wall time as an estimate for unmeasured work. Wall time also
-// includes waiting, as in JoinGroup, so the estimate is capped at estimatedWorkMax plus estimatedWorkPerByte per request byte.
+// A request is charged the CPU time measured by its CPUSpans, with wall time as an estimate for unmeasured work. Wall
+// time also includes waiting, as in JoinGroup, so the estimate is capped at estimatedWorkMax plus estimatedWorkPerByte
+// per request byte.
 const (
 	estimatedWorkMax     = time.Millisecond
 	estimatedWorkPerByte = 20 * time.Nanosecond
@@ -30,12 +31,13 @@ type PauseFunc func(d time.Duration, wake <-chan struct{}) error
 type Client struct {
 	quotas *Quotas
 	pause  PauseFunc
-	// began and bytes are the current request's start time and size. began is zero except between Begin and ChargeRequestTime.
+	// began and bytes are the current request's start time and size. began is zero except between Begin and
+	// ChargeRequestTime.
 	began time.Time
 	bytes int
 	span  CPUSpan // measures the connection's reader from Begin to End
-	// slow is true if the last request took longer than its estimated processing time. The CPU time of a produce request is
-	// then measured even without a quota, so that Usage reveals expensive clients.
+	// slow is true if the last request took longer than its estimated processing time. The CPU time of a produce request
+	// is then measured even without a quota, so that Usage reveals expensive clients.
 	slow bool
 
 	metered        atomic.Bool  // a request_percentage applies
@@ -92,8 +94,8 @@ type Request struct {
 }
 
 // Begin blocks until a request may start, and charges the bytes of a produce request. It waits while the connection is
-// throttled. A new connection also waits until its quota's earlier overuse is repaid, so that clients cannot avoid throttling
-// by reconnecting (Q1).
+// throttled. A new connection also waits until its quota's earlier overuse is repaid, so that clients cannot avoid
+// throttling by reconnecting (Q1).
 func (c *Client) Begin(r Request) error {
 	if c == nil {
 		return nil
@@ -131,8 +133,8 @@ func (c *Client) Begin(r Request) error {
 	return nil
 }
 
-// ChargeRequestTime charges the request's processing time so far, so that the response can report the throttle time. Further calls for
-// the same request do nothing.
+// ChargeRequestTime charges the request's processing time so far, so that the response can report the throttle time.
+// Further calls for the same request do nothing.
 func (c *Client) ChargeRequestTime() {
 	if c == nil || c.began.IsZero() {
 		return
@@ -146,7 +148,8 @@ func (c *Client) ChargeRequestTime() {
 	c.muteLocked(requestTime, c.chargeRequestTimeLocked(max(measured, min(took, most)), measured, now), now)
 }
 
-// End must be called after each Begin, once the handler has returned. It charges the request's time even if the request failed.
+// End must be called after each Begin, once the handler has returned. It charges the request's time even if the request
+// failed.
 func (c *Client) End() {
 	if c != nil {
 		c.ChargeRequestTime()
@@ -159,7 +162,8 @@ func (c *Client) endCPUSpan() {
 	c.span = CPUSpan{}
 }
 
-// chargeRequestTimeLocked charges request time and returns the throttle time. Only the measured CPU time can become a debt.
+// chargeRequestTimeLocked charges request time and returns the throttle time. Only the measured CPU time can become a
+// debt.
 func (c *Client) chargeRequestTimeLocked(work, measured time.Duration, now time.Time) (delay time.Duration) {
 	c.history.slotAt(now).Work += work
 	c.quotas.withAccount(c.limits[requestTime], now, func(a *account) {
@@ -184,8 +188,8 @@ func (c *Client) ThrottleMillis() int32 {
 	return int32((max(time.Until(until), 0) + time.Millisecond - 1).Milliseconds())
 }
 
-// CapFetchBytes limits a fetch size to the client's remaining quota. It allows at least one sample period's worth of bytes, so
-// that a consumer at its quota gets a few long delays instead of many short ones.
+// CapFetchBytes limits a fetch size to the client's remaining quota. It allows at least one sample period's worth of
+// bytes, so that a consumer at its quota gets a few long delays instead of many short ones.
 func (c *Client) CapFetchBytes(wanted int) int {
 	if c == nil {
 		return wanted
@@ -245,9 +249,9 @@ func (c *Client) ChargeShareFetch(bytes int) bool {
 	return !c.muted[fetched].After(now)
 }
 
-// ChargeMutation charges the partitions created or deleted for one topic (KIP-599). If strict is set and the quota is already
-// exceeded, it charges nothing and returns false. Without strict, it waits as Begin does for a produce request, and throttles
-// the connection for any excess.
+// ChargeMutation charges the partitions created or deleted for one topic (KIP-599). If strict is set and the quota is
+// already exceeded, it charges nothing and returns false. Without strict, it waits as Begin does for a produce request,
+// and throttles the connection for any excess.
 func (c *Client) ChargeMutation(partitions int, strict bool) bool {
 	if c == nil || partitions <= 0 {
 		return true
@@ -314,8 +318,8 @@ func (c *Client) delayFirstUseLocked(k kind, now time.Time) (wait time.Duration)
 	return wait
 }
 
-// delayOrRefuseFirstUseLocked is like delayFirstUseLocked, for a quota that can be exceeded by any amount. If the wait would exceed
-// initialDelayMax, the request fails without being charged, so that its retries do not add to the excess.
+// delayOrRefuseFirstUseLocked is like delayFirstUseLocked, for a quota that can be exceeded by any amount. If the wait
+// would exceed initialDelayMax, the request fails without being charged, so that its retries do not add to the excess.
 func (c *Client) delayOrRefuseFirstUseLocked(k kind, now time.Time) (time.Time, error) {
 	if c.delayFirstUseLocked(k, now) <= initialDelayMax {
 		return now, nil
@@ -331,7 +335,8 @@ func (c *Client) delayOrRefuseFirstUseLocked(k kind, now time.Time) (time.Time, 
 	return now, err
 }
 
-// awaitDeadlinesLocked releases the lock and waits until every deadline in times has passed. It returns the current time.
+// awaitDeadlinesLocked releases the lock and waits until every deadline in times has passed. It returns the current
+// time.
 func (c *Client) awaitDeadlinesLocked(now time.Time, times *[connections]time.Time) (time.Time, error) {
 	for {
 		c.refreshLocked(now)

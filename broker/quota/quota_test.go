@@ -165,7 +165,12 @@ func TestCostlyRequestsAreHeldToTheQuota(t *testing.T) {
 		cost        time.Duration
 		connections int
 		reconnect   bool
-	}{{3 * time.Millisecond, 1, false}, {400 * time.Millisecond, 1, false}, {400 * time.Millisecond, 1, true}, {20 * time.Millisecond, 50, false}} {
+	}{
+		{3 * time.Millisecond, 1, false},
+		{400 * time.Millisecond, 1, false},
+		{400 * time.Millisecond, 1, true},
+		{20 * time.Millisecond, 50, false},
+	} {
 		limited(t, access.RequestPercentage, 5, func(t *testing.T, q *Quotas) {
 			const period = 1000 * time.Second
 			began, used := time.Now(), make([]time.Duration, c.connections)
@@ -273,7 +278,8 @@ func TestUsageSumsOpenAndClosedConnections(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		require.NoError(t, b.Begin(produce("app", 20)))
 		require.True(t, b.ChargeFetch(7))
-		require.Equal(t, []Usage{{"alice", "app", 1, 30 * time.Second, Use{Produced: 120, Fetched: 7, Requests: 2}}}, q.Usage())
+		require.Equal(t, []Usage{{"alice", "app", 1, 30 * time.Second, Use{Produced: 120, Fetched: 7, Requests: 2}}},
+			q.Usage())
 		time.Sleep(45 * time.Second)
 		require.EqualValues(t, 20, q.Usage()[0].Produced)
 		time.Sleep(time.Minute)

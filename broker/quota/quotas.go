@@ -15,7 +15,8 @@ import (
 // trackedClientsMax bounds the accounts, and the entries kept for disconnected clients.
 const trackedClientsMax = 20_000
 
-// LimitAccounts is passed to LimitHit when the table of quota accounts is full, so that new clients must share an account.
+// LimitAccounts is passed to LimitHit when the table of quota accounts is full, so that new clients must share an
+// account.
 const LimitAccounts = "quota_accounts"
 
 // Config configures Quotas.
@@ -48,10 +49,16 @@ type rules struct {
 
 // New returns Quotas that limit nothing until Update is called.
 func New(cfg Config) *Quotas {
-	q := &Quotas{cfg: cfg, accounts: map[accountKey]*account{}, open: map[*Client]struct{}{}, disconnected: map[identity]*usageHistory{}}
+	q := &Quotas{
+		cfg:          cfg,
+		accounts:     map[accountKey]*account{},
+		open:         map[*Client]struct{}{},
+		disconnected: map[identity]*usageHistory{},
+	}
 	q.rules.Store(&rules{replaced: make(chan struct{})})
 	throttled := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "strandline_quota_throttled_total", Help: "Requests and connections that exceeded a client quota. `strandline quota top` names the clients.",
+		Name: "strandline_quota_throttled_total",
+		Help: "Requests and connections that exceeded a client quota. `strandline quota top` names the clients.",
 	}, []string{"quota"})
 	seconds := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strandline_quota_throttle_seconds_total", Help: "Sum of the delays that client quotas imposed.",
@@ -77,8 +84,8 @@ func (q *Quotas) Update(latest func() access.Tables) {
 	}
 }
 
-// ChargeConnection counts a new connection from an IP address. A positive delay means that the quota is exceeded: the caller
-// must wait that long and then close the connection (KIP-612).
+// ChargeConnection counts a new connection from an IP address. A positive delay means that the quota is exceeded: the
+// caller must wait that long and then close the connection (KIP-612).
 func (q *Quotas) ChargeConnection(ip string) (delay time.Duration) {
 	if q == nil {
 		return 0

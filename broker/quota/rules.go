@@ -19,7 +19,8 @@ const (
 
 // configKeys are Kafka's configuration keys of the quota kinds.
 var configKeys = [...]string{
-	access.ProducerByteRate, access.ConsumerByteRate, access.RequestPercentage, access.ControllerMutationRate, access.ConnectionCreationRate,
+	access.ProducerByteRate, access.ConsumerByteRate, access.RequestPercentage, access.ControllerMutationRate,
+	access.ConnectionCreationRate,
 }
 
 // identity is the sender of a request.
@@ -53,8 +54,9 @@ type limit struct {
 	account   accountKey
 }
 
-// limitOf finds a client's quota in Kafka's order of precedence. A quota that names no client id is shared by all of the user's
-// clients, and a quota that names no user is shared by all users. A default quota applies separately to each user or client id.
+// limitOf finds a client's quota in Kafka's order of precedence. A quota that names no client id is shared by all of
+// the user's clients, and a quota that names no user is shared by all users. A default quota applies separately to each
+// user or client id.
 func limitOf(tables access.Tables, k kind, id identity) limit {
 	for _, user := range []access.Name{access.NameOf(id.user), access.DefaultName, {}} {
 		for _, client := range []access.Name{access.NameOf(id.clientID), access.DefaultName, {}} {

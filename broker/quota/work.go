@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CPU time is available per thread but not per goroutine, so a CPUSpan locks its goroutine to an OS thread. These limits bound
-// the number of threads tied up that way. The limit for socket I/O is lower, because a slow client can prolong that I/O.
+// CPU time is available per thread but not per goroutine, so a CPUSpan locks its goroutine to an OS thread. These
+// limits bound the number of threads tied up that way. The limit for socket I/O is lower, because a slow client can
+// prolong that I/O.
 const (
 	cpuSpansMax       = 256
 	socketCPUSpansMax = 64

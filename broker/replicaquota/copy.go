@@ -18,19 +18,21 @@ type ReplicaThrottle struct {
 
 	limiter *ratelimit.Limiter
 	turn    *ratelimit.Turn // from Admit until Charge or Release
-	// mark is the leader's high watermark at the last Charge, or 0. credit is how many offsets may be copied without a charge:
-	// the growth of the high watermark, minus the offsets already copied that way.
+	// mark is the leader's high watermark at the last Charge, or 0. credit is how many offsets may be copied without a
+	// charge: the growth of the high watermark, minus the offsets already copied that way.
 	mark, credit cluster.Offset
 }
 
-// Wait lets a throttled replica copy sleep until it should call Admit again. Two Wait values that are equal end together.
+// Wait lets a throttled replica copy sleep until it should call Admit again. Two Wait values that are equal end
+// together.
 type Wait struct {
 	side           *directionLimiters
 	begun, changed <-chan struct{}
 }
 
-// Admit returns how many bytes may be copied now, up to maxBytes. A positive result always permits one batch of any size. If
-// the result is 0, the caller keeps its place in the queue, and should call Admit again after the returned Wait.
+// Admit returns how many bytes may be copied now, up to maxBytes. A positive result always permits one batch of any
+// size. If the result is 0, the caller keeps its place in the queue, and should call Admit again after the returned
+// Wait.
 func (r *ReplicaThrottle) Admit(maxBytes int) (int, Wait) {
 	maxBytes = max(maxBytes, 1)
 	if r.set == nil {

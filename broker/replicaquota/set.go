@@ -54,8 +54,10 @@ func New(cfg Config) *Set {
 		cfg.Registry.MustRegister(c)
 		return c
 	}
-	bytes := counters("strandline_replication_throttled_bytes_total", "Bytes of replicas copied under a throttle, by side (leader, follower or log_dirs).")
-	seconds := counters("strandline_replication_throttle_seconds_total", "Time that copies of replicas have waited for a throttle, summed over replicas.")
+	bytes := counters("strandline_replication_throttled_bytes_total",
+		"Bytes of replicas copied under a throttle, by side (leader, follower or log_dirs).")
+	seconds := counters("strandline_replication_throttle_seconds_total",
+		"Time that copies of replicas have waited for a throttle, summed over replicas.")
 	newSide := func(name, list string) *directionLimiters {
 		return &directionLimiters{
 			name:    name,
@@ -75,10 +77,11 @@ func New(cfg Config) *Set {
 	}
 }
 
-// Observe updates the throttles after a metadata change. It skips changes that affect only partitions, which are frequent and
-// do not change the limit of a waiting copy.
+// Observe updates the throttles after a metadata change. It skips changes that affect only partitions, which are
+// frequent and do not change the limit of a waiting copy.
 func (s *Set) Observe(img *image.Image, d *image.Delta) {
-	if len(d.Topics) == 0 || len(d.Configs) > 0 || d.Meta || slices.ContainsFunc(d.Topics, func(t image.TopicChange) bool { return t.Configs }) {
+	if len(d.Topics) == 0 || len(d.Configs) > 0 || d.Meta ||
+		slices.ContainsFunc(d.Topics, func(t image.TopicChange) bool { return t.Configs }) {
 		s.apply(img)
 	}
 }
@@ -87,8 +90,16 @@ func (s *Set) Observe(img *image.Image, d *image.Delta) {
 func (s *Set) apply(img *image.Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	rates := config.EffectiveThrottles(config.Layers{Broker: img.BrokerConfig(s.cfg.Self), Cluster: img.BrokerConfig(cluster.NoBroker), Static: s.cfg.Static})
-	for d, rate := range map[*directionLimiters]int64{s.leader: rates.Leader, s.follower: rates.Follower, s.logDirs: rates.LogDirs} {
+	rates := config.EffectiveThrottles(config.Layers{
+		Broker:  img.BrokerConfig(s.cfg.Self),
+		Cluster: img.BrokerConfig(cluster.NoBroker),
+		Static:  s.cfg.Static,
+	})
+	for d, rate := range map[*directionLimiters]int64{
+		s.leader:   rates.Leader,
+		s.follower: rates.Follower,
+		s.logDirs:  rates.LogDirs,
+	} {
 		switch {
 		case rate == d.rate:
 		case rate == config.Unlimited:

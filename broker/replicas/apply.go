@@ -138,7 +138,12 @@ func (m *Manager) planChanges(img *image.Image, w changeBatch) replicaChanges {
 			if settings[topic] == nil {
 				settings[topic] = new(m.settings.topic(img, topic))
 			}
-			t.host = append(t.host, assignedReplica{tp: cluster.TopicPartition{Topic: topic.ID, Partition: n}, topic: topic, settings: settings[topic], p: p})
+			t.host = append(t.host, assignedReplica{
+				tp:       cluster.TopicPartition{Topic: topic.ID, Partition: n},
+				topic:    topic,
+				settings: settings[topic],
+				p:        p,
+			})
 		}
 	}
 	if w.all {
@@ -158,7 +163,8 @@ func (m *Manager) planChanges(img *image.Image, w changeBatch) replicaChanges {
 		}
 	}
 	for _, r := range w.affectedReplicas(&m.hosted) {
-		if _, p, ok := img.Partition(r.TopicPartition()); (!ok || !slices.Contains(p.Replicas, m.self)) && img.Index() >= r.Meta.Index {
+		if _, p, ok := img.Partition(r.TopicPartition()); (!ok || !slices.Contains(p.Replicas, m.self)) &&
+			img.Index() >= r.Meta.Index {
 			t.remove = append(t.remove, r)
 		}
 	}
@@ -195,7 +201,8 @@ func (m *Manager) hostReplicas(img *image.Image, all []assignedReplica) {
 		if isDiskFullError(err.(error)) { // the full directory is reported once
 			level = slog.LevelDebug
 		}
-		if errors.Is(err.(error), logdir.ErrFolderOccupied) { // a deleted topic's folder has the name, and will soon be removed
+		// a deleted topic's folder has the name, and will soon be removed
+		if errors.Is(err.(error), logdir.ErrFolderOccupied) {
 			occupied[w.tp] = m.cfg.Now()
 			if since, found := m.folderConflictSince[w.tp]; found {
 				occupied[w.tp] = since
@@ -204,7 +211,8 @@ func (m *Manager) hostReplicas(img *image.Image, all []assignedReplica) {
 				level = slog.LevelDebug
 			}
 		}
-		m.cfg.Logger.Log(m.ctx, level, "replica cannot take its role yet", "topic", w.topic.Name, "partition", w.tp.Partition, "err", err)
+		m.cfg.Logger.Log(m.ctx, level, "replica cannot take its role yet",
+			"topic", w.topic.Name, "partition", w.tp.Partition, "err", err)
 		return true
 	})
 	m.folderConflictSince = occupied
@@ -241,14 +249,16 @@ func (m *Manager) hostReplica(img *image.Image, w assignedReplica) error {
 		}
 		if w.dir.Unlisted != nil {
 			m.hosted.put(&replica{
-				folder:     w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition}, logdir.PartitionMeta{Topic: w.tp.Topic}),
+				folder: w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition},
+					logdir.PartitionMeta{Topic: w.tp.Topic}),
 				err:        w.dir.offlineErr(),
 				home:       &atomic.Pointer[dir]{},
 				logStartMu: &disk.RWMutex{},
 			})
 			return nil
 		}
-		f := w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition}, logdir.PartitionMeta{Topic: w.tp.Topic, Index: img.Index()})
+		f := w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition},
+			logdir.PartitionMeta{Topic: w.tp.Topic, Index: img.Index()})
 		err := w.dir.PersistCheckpointRemovals()
 		if err == nil {
 			err = logdir.MakeFolder(m.fs, f.Folder)
@@ -282,8 +292,8 @@ type openOptions struct {
 	// values, which are as reliable as checkpoints; NoOffset means unknown.
 	again                         bool
 	flushed, start, highWatermark cluster.Offset
-	// changed is true if the replica failed because another process changed its files. end is then its previous log end offset,
-	// and hole is the first offset known to be missing.
+	// changed is true if the replica failed because another process changed its files. end is then its previous log end
+	// offset, and hole is the first offset known to be missing.
 	changed   bool
 	hole, end cluster.Offset
 }
@@ -291,7 +301,14 @@ type openOptions struct {
 var (
 	openNewFolder      = openOptions{made: true}
 	openExistingFolder = openOptions{}
-	openAfterFailure   = openOptions{again: true, flushed: cluster.NoOffset, start: cluster.NoOffset, highWatermark: cluster.NoOffset, hole: cluster.NoOffset, end: cluster.NoOffset}
+	openAfterFailure   = openOptions{
+		again:         true,
+		flushed:       cluster.NoOffset,
+		start:         cluster.NoOffset,
+		highWatermark: cluster.NoOffset,
+		hole:          cluster.NoOffset,
+		end:           cluster.NoOffset,
+	}
 )
 
 // openReplica opens the log in a folder and registers the replica. If the log cannot be opened, the replica is offline.
@@ -300,7 +317,8 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, logStartMu: &disk.RWMutex{}}
 	r.home.Store(f.dir)
 	tp := f.TopicPartition()
-	cfg.Replicated = (!m.started || o.changed) && hasPeers(m.cfg.Watch.Image(), tp) // the controller is told of a lost tail (M10)
+	// the controller is told of a lost tail (M10)
+	cfg.Replicated = (!m.started || o.changed) && hasPeers(m.cfg.Watch.Image(), tp)
 	log, err := m.openLogIn(f.dir, cfg)
 	if err != nil {
 		m.handleOpenFailure(r, o, cfg.Replicated, err)
@@ -309,7 +327,10 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 		if o == openExistingFolder || o.changed {
 			m.logLostLeadingOffsets(settings, f, cfg, log)
 		}
-		r.role = &roleState{hole: minKnownOffset(firstOffsetToRefetch(settings, cfg, log), firstLostOffsetAfterReopen(o, cfg, log)), notified: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
+		r.role = &roleState{
+			hole:     minKnownOffset(firstOffsetToRefetch(settings, cfg, log), firstLostOffsetAfterReopen(o, cfg, log)),
+			notified: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch},
+		}
 		r.role.incomplete.Store(o.changed && r.role.hole != cluster.NoOffset)
 		r.role.keepsLogStart.Store(r.role.hole != cluster.NoOffset)
 		home := r.home
@@ -365,13 +386,15 @@ func (m *Manager) handleOpenFailure(r *replica, o openOptions, replicated bool, 
 	again, remedy := isDiskFullError(err) || disk.IsOutOfDescriptors(err), openFailureAdvice(r.folder, err)
 	switch {
 	case replicated && damaged && (o.changed || errors.Is(err, segment.ErrTornTail)):
-		r.from.changed, remedy = true, "the segment is copied again as soon as another replica leads; if none can, restore the file from a copy and restart"
+		r.from.changed, remedy = true,
+			"the segment is copied again as soon as another replica leads; if none can, restore the file from a copy and restart"
 	case o.changed && segment.IsFileChanged(err):
 		remedy = "leave the folder alone; the replica is opened again by itself"
 	default:
 		r.from.changed = o.changed && again
 	}
-	m.cfg.Logger.Error("replica cannot be opened", "partition", r.Key.String(), "dir", r.dir.Path, "err", err, "remedy", remedy)
+	m.cfg.Logger.Error("replica cannot be opened",
+		"partition", r.Key.String(), "dir", r.dir.Path, "err", err, "remedy", remedy)
 	if again || !r.from.changed {
 		m.handleDirError(r.dir, err)
 	}
@@ -419,7 +442,8 @@ func openFailureAdvice(f folder, err error) string {
 		return "the replica is opened again by itself; if this repeats, raise the limit of open files (ulimit -n) and restart"
 	case isDamaged(err):
 		return "restore the file from a copy and restart (strandline segment dump --deep tells what is damaged); or, where the leader, another replica or the object store has the records, move the folder " +
-			f.Path() + " out of the log directory and restart: the replica is then made anew from those, and without them it begins empty"
+			f.Path() +
+			" out of the log directory and restart: the replica is then made anew from those, and without them it begins empty"
 	}
 	return "repair the disk and restart; the folder is kept as it is"
 }
@@ -430,7 +454,8 @@ func (m *Manager) logMissingOffsetRanges(settings config.Topic, f folder, log *l
 		if gone.To <= log.LocalStartOffset() {
 			continue
 		}
-		m.cfg.Logger.Error("records are missing: a segment was lost or cut short; the rest is served", "partition", f.Key.String(), "dir", f.dir.Path, "from", gone.From, "to", gone.To-1)
+		m.cfg.Logger.Error("records are missing: a segment was lost or cut short; the rest is served",
+			"partition", f.Key.String(), "dir", f.dir.Path, "from", gone.From, "to", gone.To-1)
 	}
 }
 
@@ -461,7 +486,8 @@ func startsPastCheckpoint(settings config.Topic, cfg locallog.Config, log *local
 	if cfg.RecoveryPoint <= cfg.LogStart {
 		return false
 	}
-	// No loss either: in earlier releases, a follower dropped its empty first segment if an offset gap overflowed an int32.
+	// No loss either: in earlier releases, a follower dropped its empty first segment if an offset gap overflowed an
+	// int32.
 	compacted := settings.CleanupPolicy.Compact() || log.Compacted()
 	return !compacted || log.Segments()[0].Next-cfg.LogStart <= math.MaxInt32
 }
@@ -514,8 +540,9 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o openOptions) (loc
 	return cfg, mark
 }
 
-// handleReplicaFailure schedules a failed replica to be reopened if it ran out of disk space or file descriptors, or if another
-// process changed its files. Any other error takes the whole log directory offline, unless only this replica is corrupt.
+// handleReplicaFailure schedules a failed replica to be reopened if it ran out of disk space or file descriptors, or if
+// another process changed its files. Any other error takes the whole log directory offline, unless only this replica is
+// corrupt.
 func (m *Manager) handleReplicaFailure(f replicaFailure) {
 	r := m.hosted.lookup(f.tp)
 	switch {
@@ -545,14 +572,17 @@ func (m *Manager) handleDirError(d *dir, err error) {
 		return
 	}
 	if disk.IsOutOfDescriptors(err) {
-		m.cfg.Logger.Error("no file descriptor is left: fewer connections, or a higher limit (ulimit -n), are needed", "dir", d.Path, "err", err)
+		m.cfg.Logger.Error("no file descriptor is left: fewer connections, or a higher limit (ulimit -n), are needed",
+			"dir", d.Path, "err", err)
 		return
 	}
 	if !d.offline.CompareAndSwap(nil, &err) {
 		return
 	}
-	m.cfg.Logger.Error("log directory offline until the next start: its replicas answer KAFKA_STORAGE_ERROR, the other directories go on",
-		"dir", d.Path, "replicas", d.replicas.Load(), "err", err, "remedy", "repair or replace the disk, then restart; to give its data up take it from log.dirs")
+	m.cfg.Logger.Error(
+		"log directory offline until the next start: its replicas answer KAFKA_STORAGE_ERROR, the other directories go on",
+		"dir", d.Path, "replicas", d.replicas.Load(), "err", err,
+		"remedy", "repair or replace the disk, then restart; to give its data up take it from log.dirs")
 	for _, r := range m.hosted.openReplicasIn(d) {
 		r.p.TakeOffline(err)
 	}
@@ -599,7 +629,8 @@ func (m *Manager) reopen(r *replica, settings config.Topic, p *image.Partition) 
 	if _, err := m.fs.Stat(path.Join(r.dir.Path, logdir.MetaPropertiesName)); err != nil {
 		return nil, err // no folder is made on a disk that is not mounted (M4)
 	}
-	if ((len(p.Replicas) > 1 || r.filesChanged()) && p.Dir(m.self) != cluster.LostDirectory) || (r.filesChanged() && p.Leader == m.self) {
+	if ((len(p.Replicas) > 1 || r.filesChanged()) && p.Dir(m.self) != cluster.LostDirectory) ||
+		(r.filesChanged() && p.Leader == m.self) {
 		return nil, nil // the reopened log may be shorter, so wait until the replica has left the ISR and leadership
 	}
 	r, err := m.closeFailedReplica(r)

@@ -36,10 +36,18 @@ func (m *Manager) runBackfill() {
 				return now
 			}
 			err := m.backfill(r)
-			if err != nil && m.ctx.Err() == nil && !errors.Is(err, locallog.ErrSourceChanged) && m.hosted.lookup(r.TopicPartition()) == r && r.p.LogState().Offline == nil {
+			if err != nil && m.ctx.Err() == nil && !errors.Is(err, locallog.ErrSourceChanged) &&
+				m.hosted.lookup(r.TopicPartition()) == r && r.p.LogState().Offline == nil {
 				next = failures + 1
-				m.cfg.Logger.Warn("a replica cannot copy its oldest records from the tier that was switched off; it reads them there and tries again",
-					"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
+				m.cfg.Logger.Warn(
+					"a replica cannot copy its oldest records from the tier that was switched off; it reads them there and tries again",
+					"partition",
+					r.Key.String(),
+					"dir",
+					r.dir.Path,
+					"err",
+					err,
+				)
 			}
 			return now
 		})
@@ -64,11 +72,16 @@ func (m *Manager) backfill(r *replica) error {
 		return err
 	}
 	if need > room {
-		return fmt.Errorf("they need about %d bytes and the directory can spare %d: add room, delete old records, or set remote.storage.enable=true", need, max(room, 0))
+		return fmt.Errorf(
+			"they need about %d bytes and the directory can spare %d: add room, delete old records, or set remote.storage.enable=true",
+			need,
+			max(room, 0),
+		)
 	}
 	if err := r.p.Backfill(m.ctx); err != nil {
 		return err
 	}
-	m.cfg.Logger.Info("replica copied its oldest records from the tier that was switched off", "partition", r.Key.String(), "from", s.LogStartOffset, "to", s.LocalLogStartOffset-1)
+	m.cfg.Logger.Info("replica copied its oldest records from the tier that was switched off",
+		"partition", r.Key.String(), "from", s.LogStartOffset, "to", s.LocalLogStartOffset-1)
 	return nil
 }

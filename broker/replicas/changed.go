@@ -27,7 +27,8 @@ func (r *replica) filesChanged() bool {
 	return r.from.changed || (r.p != nil && segment.IsFileChanged(r.failure()))
 }
 
-// closeFailedReplica closes a failed replica's log and registers the replica as offline, with the offsets needed to reopen it.
+// closeFailedReplica closes a failed replica's log and registers the replica as offline, with the offsets needed to
+// reopen it.
 func (m *Manager) closeFailedReplica(r *replica) (*replica, error) {
 	if r.p == nil {
 		return r, nil
@@ -54,8 +55,8 @@ func (m *Manager) closeFailedReplica(r *replica) (*replica, error) {
 	return closed, nil
 }
 
-// checkpointDataLoss returns the first offset that a closed replica has lost, or NoOffset. It checkpoints a recovery point past
-// the lost range, because the log could not otherwise detect a missing tail when it is next opened.
+// checkpointDataLoss returns the first offset that a closed replica has lost, or NoOffset. It checkpoints a recovery
+// point past the lost range, because the log could not otherwise detect a missing tail when it is next opened.
 func (m *Manager) checkpointDataLoss(r *replica) (cluster.Offset, error) {
 	lost, err := r.p.RangeLostToFileChanges()
 	if err != nil {
@@ -74,8 +75,8 @@ func minKnownOffset(a, b cluster.Offset) cluster.Offset {
 	return min(a, b)
 }
 
-// firstLostOffsetAfterReopen returns the first offset at which a reopened log differs from what this process wrote, or NoOffset. The files
-// alone do not reveal a replaced segment, or a lost segment of a compacted log.
+// firstLostOffsetAfterReopen returns the first offset at which a reopened log differs from what this process wrote, or
+// NoOffset. The files alone do not reveal a replaced segment, or a lost segment of a compacted log.
 func firstLostOffsetAfterReopen(o openOptions, cfg locallog.Config, log *locallog.Log) cluster.Offset {
 	if !o.changed || !cfg.Replicated {
 		return cluster.NoOffset
@@ -90,16 +91,18 @@ func firstLostOffsetAfterReopen(o openOptions, cfg locallog.Config, log *locallo
 	return min(hole, log.EndOffset())
 }
 
-// reopenAfterFilesChanged reopens a replica whose files were changed externally, checking its folder as at startup. The controller has
-// already recorded the replica as lost. It returns nil if the replica cannot be reopened yet.
+// reopenAfterFilesChanged reopens a replica whose files were changed externally, checking its folder as at startup. The
+// controller has already recorded the replica as lost. It returns nil if the replica cannot be reopened yet.
 func (m *Manager) reopenAfterFilesChanged(r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
 	from, alone := r.from, len(p.Replicas) == 1
 	if base, ok := damagedSegment(r.err); ok && !alone {
-		replaceable := m.leading && p.Leader != cluster.NoBroker && m.verifyLeaderFiles(m.ctx, p.Leader, r.TopicPartition()) == nil
+		replaceable := m.leading && p.Leader != cluster.NoBroker &&
+			m.verifyLeaderFiles(m.ctx, p.Leader, r.TopicPartition()) == nil
 		if !replaceable {
 			return nil, nil // the files may hold the only copy of other records
 		}
-		m.cfg.Logger.Warn("a damaged segment is removed with those after it, and copied from the leader", "partition", r.Key.String(), "from", base)
+		m.cfg.Logger.Warn("a damaged segment is removed with those after it, and copied from the leader",
+			"partition", r.Key.String(), "from", base)
 		if err := locallog.RemoveSegmentsFrom(m.fs, r.Path(), base); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
@@ -141,8 +144,8 @@ func damagedSegment(err error) (cluster.Offset, bool) {
 	return base, ok && suffix == segment.LogSuffix
 }
 
-// hasUnreportedDataLoss reports whether the replica was reopened with records missing while the controller could still elect it as
-// the last known leader (M10).
+// hasUnreportedDataLoss reports whether the replica was reopened with records missing while the controller could still
+// elect it as the last known leader (M10).
 func (r *replica) hasUnreportedDataLoss(self cluster.BrokerID, p *image.Partition) bool {
 	if r.p == nil || !r.role.incomplete.Load() || p.Dir(self) != cluster.LostDirectory {
 		return false

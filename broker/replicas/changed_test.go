@@ -91,7 +91,11 @@ func (i idle) recordLost(leader cluster.BrokerID, outOfSync ...command.Copy) {
 		PartitionEpoch: p.PartitionEpoch + 1,
 		Leader:         leader,
 		LeaderEpoch:    p.LeaderEpoch + 1,
-		Layout:         &command.Layout{Replicas: p.Replicas, Dirs: []cluster.DirectoryID{cluster.LostDirectory, {}}[:len(p.Replicas)], OutOfSync: outOfSync},
+		Layout: &command.Layout{
+			Replicas:  p.Replicas,
+			Dirs:      []cluster.DirectoryID{cluster.LostDirectory, {}}[:len(p.Replicas)],
+			OutOfSync: outOfSync,
+		},
 	}
 	if leader != cluster.NoBroker {
 		change.ISR = []cluster.BrokerID{leader}

@@ -36,8 +36,8 @@ func (m *Manager) CheckFiles(tp cluster.TopicPartition) error {
 	return err
 }
 
-// verifyLeaderFiles asks the leader to verify its segment files. It must succeed before a damaged follower removes its intact
-// later segments, because the leader may have lost them too without noticing yet.
+// verifyLeaderFiles asks the leader to verify its segment files. It must succeed before a damaged follower removes its
+// intact later segments, because the leader may have lost them too without noticing yet.
 func (m *Manager) verifyLeaderFiles(ctx context.Context, leader cluster.BrokerID, tp cluster.TopicPartition) error {
 	if m.cfg.CheckLeader == nil {
 		return nil

@@ -17,7 +17,11 @@ import (
 // the same name, says nothing of the new one: a log start of the old one would
 // make the next start throw the new one's records away.
 func TestCheckpointBesideADeletion(t *testing.T) {
-	for name, kind := range map[string]checkpointKind{"log start": logStarts, "recovery point": recoveryPoints, "high watermark": highWatermarks} {
+	for name, kind := range map[string]checkpointKind{
+		"log start":      logStarts,
+		"recovery point": recoveryPoints,
+		"high watermark": highWatermarks,
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { checkpointBesideADeletion(t, kind) })
 		})
@@ -39,7 +43,8 @@ func checkpointBesideADeletion(t *testing.T, kind checkpointKind) {
 		}
 		return kind.file(d)
 	}
-	n.m.raiseCheckpoint(checkpointKind{deleteFirst, func(partition.Checkpoints) cluster.Offset { return 500 }}, n.m.hosted.lookup(cluster.TopicPartition{Topic: old}))
+	n.m.raiseCheckpoint(checkpointKind{deleteFirst, func(partition.Checkpoints) cluster.Offset { return 500 }},
+		n.m.hosted.lookup(cluster.TopicPartition{Topic: old}))
 	n.m.checkpoint(kind)
 	n.produce(topic, 0, 3)
 	noted, _ := kind.file(n.m.dirs[0]).Get(logdir.Key{Topic: "t", Partition: 0})

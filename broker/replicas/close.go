@@ -16,9 +16,9 @@ import (
 const closeTimePerReplica = 40 * time.Microsecond
 
 // Close stops applying metadata, syncs and closes every log, writes the checkpoints, and unlocks the log directories. A
-// directory in which every step succeeded gets its clean-shutdown file (M3). Records are synced first. Shortly before ctx
-// ends, the remaining logs close without writing their indexes and producer snapshots, which the next start rebuilds. That
-// start scans every log only if records were left unsynced or ctx was cancelled. Close is idempotent.
+// directory in which every step succeeded gets its clean-shutdown file (M3). Records are synced first. Shortly before
+// ctx ends, the remaining logs close without writing their indexes and producer snapshots, which the next start
+// rebuilds. That start scans every log only if records were left unsynced or ctx was cancelled. Close is idempotent.
 func (m *Manager) Close(ctx context.Context) error {
 	m.closeOnce.Do(func() { m.closeErr = m.close(ctx) })
 	return m.closeErr
@@ -61,7 +61,8 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 	abandoned := errors.Is(ctx.Err(), context.Canceled)
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-min(time.Duration(len(all))*closeTimePerReplica, time.Until(deadline)/2)))
+		ctx, cancel = context.WithDeadline(ctx,
+			deadline.Add(-min(time.Duration(len(all))*closeTimePerReplica, time.Until(deadline)/2)))
 		defer cancel()
 	}
 	parallel(len(all), concurrentLogClosesMax, func(i int) {

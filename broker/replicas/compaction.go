@@ -74,14 +74,17 @@ type Compaction struct {
 	}
 	passes, failures, records, read, written, reclaimed atomic.Int64
 
-	// candidates holds the measured backlog of each log that needs compaction. Only the run method uses queue and candidates.
+	// candidates holds the measured backlog of each log that needs compaction. Only the run method uses queue and
+	// candidates.
 	queue      *due.Queue
 	candidates map[cluster.TopicPartition]cleaner.CompactionBacklog
 	// stale is true if the key index may hold partitions that are no longer hosted or compacted here.
 	stale atomic.Bool
 }
 
-func newCompaction(cfg Config, hosted *registry, settings liveSettings, copying func(cluster.TopicPartition) bool) *Compaction {
+func newCompaction(
+	cfg Config, hosted *registry, settings liveSettings, copying func(cluster.TopicPartition) bool,
+) *Compaction {
 	c := &Compaction{
 		hosted:   hosted,
 		settings: settings,
@@ -118,8 +121,8 @@ type CompactionStatus struct {
 	Running bool
 	// Failed is the error that stopped compaction of this replica, or nil.
 	Failed error
-	// Dirt is the last measured compaction backlog, refreshed within log.cleaner.backoff.ms of a change to the log. Seen is
-	// false until the first measurement.
+	// Dirt is the last measured compaction backlog, refreshed within log.cleaner.backoff.ms of a change to the log. Seen
+	// is false until the first measurement.
 	Dirt cleaner.CompactionBacklog
 	Seen bool
 }
@@ -168,8 +171,8 @@ func (c *Compaction) Config() config.Cleaner {
 	return config.EffectiveCleaner(c.settings.layers(c.settings.image()))
 }
 
-// run compacts the dirtiest logs, up to log.cleaner.threads at a time, and sleeps for log.cleaner.backoff.ms when no log needs
-// compaction. It returns once ctx is cancelled and all passes have ended.
+// run compacts the dirtiest logs, up to log.cleaner.threads at a time, and sleeps for log.cleaner.backoff.ms when no
+// log needs compaction. It returns once ctx is cancelled and all passes have ended.
 func (c *Compaction) run(ctx context.Context) {
 	if !c.enabled() {
 		return
@@ -257,7 +260,8 @@ func (c *Compaction) measureDirtiness(ctx context.Context, tp cluster.TopicParti
 	if ctx.Err() != nil || !c.compactable(tp, r) || c.guard.KeepsRecords(tp.Topic) {
 		return c.now()
 	}
-	d, err := c.compactor(compactionBudget{}, r).MeasureBacklog(compactionSource{ctx, c, r.p}, CompactionLimits(r.p.Settings()))
+	d, err := c.compactor(compactionBudget{}, r).MeasureBacklog(compactionSource{ctx, c, r.p},
+		CompactionLimits(r.p.Settings()))
 	if err != nil {
 		c.handleFailure(ctx, r, err)
 		return c.now()
@@ -271,8 +275,8 @@ func (c *Compaction) measureDirtiness(ctx context.Context, tp cluster.TopicParti
 	return d.Next
 }
 
-// claimDirtiestReplica picks the replica that most needs compaction and marks it busy, or returns nil if none needs it. The replica that
-// has exceeded max.compaction.lag.ms the longest comes first.
+// claimDirtiestReplica picks the replica that most needs compaction and marks it busy, or returns nil if none needs it.
+// The replica that has exceeded max.compaction.lag.ms the longest comes first.
 func (c *Compaction) claimDirtiestReplica(onlyOverdue bool) (*replica, cleaner.CompactionBacklog) {
 	for now := c.now(); ; {
 		var chosen cluster.TopicPartition
@@ -328,15 +332,16 @@ func isCompactedLocally(t config.Topic) bool { return t.CleanupPolicy.Compact() 
 // errNotCompacted ends a pass whose topic is not compacted any more.
 var errNotCompacted = errors.New("topic is not compacted any more")
 
-// errCompactionOverdue cancels a low-priority compaction pass that has exceeded max.compaction.lag.ms. The pass is restarted at normal
-// priority, because the priority of its thread cannot be raised.
+// errCompactionOverdue cancels a low-priority compaction pass that has exceeded max.compaction.lag.ms. The pass is
+// restarted at normal priority, because the priority of its thread cannot be raised.
 var errCompactionOverdue = errors.New("max.compaction.lag.ms is exceeded")
 
 // errUntieredUnconfirmed ends a pass that cannot reach the controller.
 var errUntieredUnconfirmed = errors.New("tombstones stay until the controller confirms that the topic is not tiered")
 
-// confirmUntiered checks with the controller that the topic is not tiered, before compaction removes tombstones or markers.
-// This ensures that tiering can only be enabled afterwards, so that the import covers those offsets whichever replica uploads.
+// confirmUntiered checks with the controller that the topic is not tiered, before compaction removes tombstones or
+// markers. This ensures that tiering can only be enabled afterwards, so that the import covers those offsets whichever
+// replica uploads.
 func (c *Compaction) confirmUntiered(ctx context.Context, tp cluster.TopicPartition) error {
 	if c.catchUp != nil {
 		ctx, cancel := context.WithTimeout(ctx, retentionStepTimeout)
@@ -407,7 +412,8 @@ func (c *Compaction) compactor(b compactionBudget, r *replica) *cleaner.Compacto
 	}
 }
 
-// ThrottleIO waits until log.cleaner.io.max.bytes.per.second allows the given bytes. Local and remote compaction share that limit.
+// ThrottleIO waits until log.cleaner.io.max.bytes.per.second allows the given bytes. Local and remote compaction share
+// that limit.
 func (c *Compaction) ThrottleIO(ctx context.Context, bytes int64) error {
 	c.pace.SetRate(c.Config().BytesPerSecond)
 	if err := c.pace.Take(bytes).Wait(ctx); err != nil {
@@ -441,12 +447,15 @@ func (c *Compaction) compactOne(ctx context.Context, r *replica, b compactionBud
 		if result.BytesBefore-result.BytesAfter < reclaimedBytesToLog && cluster.IsInternalTopic(r.p.Topic()) {
 			level = slog.LevelDebug
 		}
-		c.logger.Log(context.Background(), level, "log compacted", "partition", r.Key.String(), "reason", string(result.Due), "records_removed", result.RecordsRemoved,
-			"segments_before", result.SegmentsBefore, "segments_after", result.SegmentsAfter, "bytes_before", result.BytesBefore,
+		c.logger.Log(context.Background(), level, "log compacted",
+			"partition", r.Key.String(), "reason", string(result.Due), "records_removed", result.RecordsRemoved,
+			"segments_before", result.SegmentsBefore, "segments_after", result.SegmentsAfter,
+			"bytes_before", result.BytesBefore,
 			"bytes_after", result.BytesAfter, "took", c.now().Sub(began))
 	}
 	if result.NoRoom > 0 {
-		c.logger.Warn("segments wait for room on the disk before they are compacted", "partition", r.Key.String(), "dir", r.dir.Path, "index_dir", c.settings.broker.MetadataLogDir, "waiting", result.NoRoom)
+		c.logger.Warn("segments wait for room on the disk before they are compacted", "partition", r.Key.String(),
+			"dir", r.dir.Path, "index_dir", c.settings.broker.MetadataLogDir, "waiting", result.NoRoom)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -465,7 +474,8 @@ func (c *Compaction) compactOne(ctx context.Context, r *replica, b compactionBud
 // error stops compaction of this partition only.
 func (c *Compaction) handleFailure(ctx context.Context, r *replica, err error) {
 	switch {
-	case ctx.Err() != nil, errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage), errors.Is(err, locallog.ErrClosed),
+	case ctx.Err() != nil, errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage),
+		errors.Is(err, locallog.ErrClosed),
 		errors.Is(err, store.ErrClosed), errors.Is(err, errNotCompacted), c.hosted.lookup(r.TopicPartition()) != r:
 		return
 	case errors.Is(err, errUntieredUnconfirmed):
@@ -475,7 +485,8 @@ func (c *Compaction) handleFailure(ctx context.Context, r *replica, err error) {
 		c.logger.Debug("compaction was overtaken and begins again", "partition", r.Key.String(), "err", err)
 		return
 	case errors.Is(err, locallog.ErrNoSpace), errors.Is(err, locallog.ErrNoDescriptor):
-		c.logger.Warn("compaction had no room and is tried again", "partition", r.Key.String(), "dir", r.dir.Path, "err", err)
+		c.logger.Warn("compaction had no room and is tried again",
+			"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 		return
 	case c.index.ResetIfCorrupt(err):
 		return
@@ -484,7 +495,8 @@ func (c *Compaction) handleFailure(ctx context.Context, r *replica, err error) {
 	c.mu.Lock()
 	c.mu.stuck[r.TopicPartition()] = compactionFailure{r.p.Settings(), err}
 	c.mu.Unlock()
-	c.logger.Error("partition is not compacted any more until its configuration changes or the broker starts again; the others are",
+	c.logger.Error(
+		"partition is not compacted any more until its configuration changes or the broker starts again; the others are",
 		"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 }
 
@@ -514,8 +526,8 @@ func (c *Compaction) dropUnusedKeyIndexes() {
 	}
 }
 
-// usesIndex reports whether a replica's key index may be needed. A follower keeps its index of remote objects, which saves a
-// rebuild if it becomes leader again before compaction replaces those objects.
+// usesIndex reports whether a replica's key index may be needed. A follower keeps its index of remote objects, which
+// saves a rebuild if it becomes leader again before compaction replaces those objects.
 func (c *Compaction) usesIndex(r *replica) bool {
 	settings := r.p.Settings()
 	if !settings.TierCompacted {

@@ -90,7 +90,14 @@ func (n *node) offsets(topic cluster.TopicID) []cluster.Offset {
 	p := n.get(topic, 0)
 	var out []cluster.Offset
 	for from := p.LogStartOffset(); from < p.HighWatermark(); {
-		r, err := p.Read(partition.ReadRequest{Offset: from, MaxBytes: 1 << 20, MinOneBatch: true, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1, Replica: cluster.NoBroker})
+		r, err := p.Read(partition.ReadRequest{
+			Offset:             from,
+			MaxBytes:           1 << 20,
+			MinOneBatch:        true,
+			CurrentLeaderEpoch: -1,
+			LastFetchedEpoch:   -1,
+			Replica:            cluster.NoBroker,
+		})
 		require.NoError(n.t, err)
 		require.Greater(n.t, r.NextOffset, from)
 		for _, region := range r.Regions {
@@ -126,8 +133,13 @@ func rounds(every time.Duration) {
 func TestLogsAreCompacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "1000", "log.cleaner.threads": "2"})
-		one, two, other := ctl.create("one", 1, compacted("compact")), ctl.create("two", 1, compacted("compact,delete")), ctl.create("other", 1, compacted("delete"))
+		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{
+			"log.cleaner.backoff.ms": "1000",
+			"log.cleaner.threads":    "2",
+		})
+		one := ctl.create("one", 1, compacted("compact"))
+		two := ctl.create("two", 1, compacted("compact,delete"))
+		other := ctl.create("other", 1, compacted("delete"))
 		synctest.Wait()
 		for range 40 {
 			n.keys(one, "a", "b")
@@ -175,7 +187,9 @@ func TestOneLogThatFailsStopsNoOther(t *testing.T) {
 		fs := disktest.NewCrash(1)
 		n := compacting(t, fs, ctl, map[string]string{"log.cleaner.backoff.ms": "1000"})
 		settings := compacted("compact,delete")
-		damaged, deleted, whole := ctl.create("damaged", 1, settings), ctl.create("deleted", 1, settings), ctl.create("whole", 1, settings)
+		damaged := ctl.create("damaged", 1, settings)
+		deleted := ctl.create("deleted", 1, settings)
+		whole := ctl.create("whole", 1, settings)
 		synctest.Wait()
 		all := []cluster.TopicID{damaged, deleted, whole}
 		for range 30 {
@@ -219,7 +233,10 @@ func TestOneLogThatFailsStopsNoOther(t *testing.T) {
 func TestCompactionKeepsToItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "100", "log.cleaner.io.max.bytes.per.second": "1000"})
+		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{
+			"log.cleaner.backoff.ms":              "100",
+			"log.cleaner.io.max.bytes.per.second": "1000",
+		})
 		settings := compacted("compact")
 		settings["internal.segment.bytes"] = "100000"
 		topic := ctl.create("t", 1, settings)
@@ -309,7 +326,8 @@ func TestCompactionBesideWrites(t *testing.T) {
 func TestCompactionAndMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "5", "log.cleaner.io.max.bytes.per.second": "200000"}, twoDirs...)
+		n := compacting(t, disktest.NewCrash(1), ctl,
+			map[string]string{"log.cleaner.backoff.ms": "5", "log.cleaner.io.max.bytes.per.second": "200000"}, twoDirs...)
 		topic := ctl.create("t", 1, compacted("compact,delete"))
 		synctest.Wait()
 		tp := cluster.TopicPartition{Topic: topic}
@@ -356,7 +374,10 @@ func (n *node) compactionStatus(topic cluster.TopicID) *CompactionStatus {
 func slow(t *testing.T, fs disk.FS) (n *node, topic cluster.TopicID, fast func()) {
 	t.Helper()
 	ctl := newController(t)
-	n = compacting(t, fs, ctl, map[string]string{"log.cleaner.backoff.ms": "100", "log.cleaner.io.max.bytes.per.second": "1000"})
+	n = compacting(t, fs, ctl, map[string]string{
+		"log.cleaner.backoff.ms":              "100",
+		"log.cleaner.io.max.bytes.per.second": "1000",
+	})
 	settings := compacted("compact")
 	settings["internal.segment.bytes"] = "20000"
 	topic = ctl.create("t", 1, settings)
@@ -378,7 +399,11 @@ func slow(t *testing.T, fs disk.FS) (n *node, topic cluster.TopicID, fast func()
 }
 
 func (n *node) policy(topic cluster.TopicID, policy string) {
-	n.ctl.apply(command.ConfigsChanged{Kind: request.TopicResource, Topic: topic, Changes: []command.ConfigChange{{Key: "cleanup.policy", Value: policy}}})
+	n.ctl.apply(command.ConfigsChanged{
+		Kind:    request.TopicResource,
+		Topic:   topic,
+		Changes: []command.ConfigChange{{Key: "cleanup.policy", Value: policy}},
+	})
 	synctest.Wait()
 }
 
@@ -463,7 +488,10 @@ func leavesRoom(t *testing.T, little int64, waiting bool) {
 		var free atomic.Int64
 		free.Store(1 << 30)
 		ctl := newController(t)
-		n := compacting(t, smallDisk{disktest.NewCrash(1), &free}, ctl, map[string]string{"log.cleaner.backoff.ms": "1000", "disk.reserved.bytes": "1000000"})
+		n := compacting(t, smallDisk{disktest.NewCrash(1), &free}, ctl, map[string]string{
+			"log.cleaner.backoff.ms": "1000",
+			"disk.reserved.bytes":    "1000000",
+		})
 		settings := compacted("compact")
 		settings["min.cleanable.dirty.ratio"] = "1"
 		topic := ctl.create("t", 1, settings)
@@ -475,7 +503,11 @@ func leavesRoom(t *testing.T, little int64, waiting bool) {
 		}
 		free.Store(little)
 		pass()
-		ctl.apply(command.ConfigsChanged{Kind: request.TopicResource, Topic: topic, Changes: []command.ConfigChange{{Key: "min.cleanable.dirty.ratio", Value: "0.01"}}})
+		ctl.apply(command.ConfigsChanged{
+			Kind:    request.TopicResource,
+			Topic:   topic,
+			Changes: []command.ConfigChange{{Key: "min.cleanable.dirty.ratio", Value: "0.01"}},
+		})
 		rounds(time.Second)
 		require.Len(t, n.offsets(topic), all)
 		require.Contains(t, n.log.String(), "segments wait for room")
@@ -507,7 +539,8 @@ func TestKeyIndexThatIsCorrupt(t *testing.T) {
 			rounds(time.Second)
 			require.Less(t, len(n.offsets(one)), 25)
 			require.Less(t, len(n.offsets(two)), 25)
-			n.m.Compaction.handleFailure(t.Context(), n.m.hosted.lookup(cluster.TopicPartition{Topic: one}), fmt.Errorf("%w: a meta key", keyindex.ErrCorrupt))
+			n.m.Compaction.handleFailure(t.Context(), n.m.hosted.lookup(cluster.TopicPartition{Topic: one}),
+				fmt.Errorf("%w: a meta key", keyindex.ErrCorrupt))
 			known, err := n.m.cfg.Index.Partitions()
 			require.NoError(t, err)
 			require.Empty(t, known)
@@ -575,7 +608,9 @@ func TestOverdueLogWaitsForNoOtherPass(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
-		require.Equal(t, []bool{true, true, false}, []bool{n.compactionStatus(busy).Running, n.compactionStatus(lagging).Running, n.compactionStatus(other).Running})
+		require.Equal(t, []bool{true, true, false}, []bool{
+			n.compactionStatus(busy).Running, n.compactionStatus(lagging).Running, n.compactionStatus(other).Running,
+		})
 		n.stop()
 	})
 }
@@ -585,9 +620,13 @@ func TestPassThatBecomesOverdueBeginsAgain(t *testing.T) {
 	for _, lag := range []string{"30000", "150000"} { // while reading, and while writing
 		synctest.Test(t, func(t *testing.T) {
 			ctl := newController(t)
-			n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "100", "log.cleaner.io.max.bytes.per.second": "1000"})
+			n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{
+				"log.cleaner.backoff.ms":              "100",
+				"log.cleaner.io.max.bytes.per.second": "1000",
+			})
 			settings := compacted("compact")
-			settings["internal.segment.bytes"], settings["max.compaction.lag.ms"], settings["min.cleanable.dirty.ratio"] = "20000", lag, "0.9"
+			settings["internal.segment.bytes"], settings["max.compaction.lag.ms"], settings["min.cleanable.dirty.ratio"] = "20000",
+				lag, "0.9"
 			topic := ctl.create("t", 1, settings)
 			synctest.Wait()
 			for i := range 900 {
@@ -657,7 +696,8 @@ func TestCompactAndDelete(t *testing.T) {
 		time.Sleep(time.Minute)
 		write(200)
 		require.Contains(t, n.offsets(topics["compact"]), cluster.Offset(0))
-		require.Len(t, slices.DeleteFunc(n.offsets(topics["compact"]), func(o cluster.Offset) bool { return o%2 == 1 }), 120, "every key that came once")
+		require.Len(t, slices.DeleteFunc(n.offsets(topics["compact"]), func(o cluster.Offset) bool { return o%2 == 1 }),
+			120, "every key that came once")
 		both := n.get(topics["compact,delete"], 0)
 		require.GreaterOrEqual(t, both.LogStartOffset(), cluster.Offset(70))
 		got := n.offsets(topics["compact,delete"])

@@ -154,8 +154,10 @@ func recovered(t *testing.T, one loss, rng *rand.Rand, again bool) {
 	for topic := range one.ctl.Image().Topics() {
 		tp := cluster.TopicPartition{Topic: topic.ID}
 		p := n.get(topic.ID, 0)
-		require.GreaterOrEqual(t, p.LogEndOffset(), one.told.ends[tp], "acknowledged records of %s after %s", topic.Name, one.at)
-		require.GreaterOrEqual(t, p.LogStartOffset(), one.told.starts[tp], "deleted records of %s after %s", topic.Name, one.at)
+		require.GreaterOrEqual(t, p.LogEndOffset(), one.told.ends[tp], "acknowledged records of %s after %s",
+			topic.Name, one.at)
+		require.GreaterOrEqual(t, p.LogStartOffset(), one.told.starts[tp], "deleted records of %s after %s",
+			topic.Name, one.at)
 		if _, err := produce(p, records(1)); err != nil {
 			t.Fatalf("produce after %s: %v", one.at, err)
 		}
@@ -201,7 +203,14 @@ func TestFlushedRecordsShowAtOnceAfterAKill(t *testing.T) {
 func readAll(t *testing.T, p *partition.Partition) {
 	next := p.LogStartOffset()
 	for next < p.HighWatermark() {
-		r, err := p.Read(partition.ReadRequest{Offset: next, MaxBytes: 700, MinOneBatch: true, Replica: cluster.NoBroker, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1})
+		r, err := p.Read(partition.ReadRequest{
+			Offset:             next,
+			MaxBytes:           700,
+			MinOneBatch:        true,
+			Replica:            cluster.NoBroker,
+			CurrentLeaderEpoch: -1,
+			LastFetchedEpoch:   -1,
+		})
 		require.NoError(t, err)
 		require.NotZero(t, r.Bytes)
 		for _, region := range r.Regions {

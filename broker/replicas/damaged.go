@@ -54,9 +54,9 @@ func (m *Manager) assignedTopic(img *image.Image, k logdir.Key) (*image.Topic, b
 	return topic, ok
 }
 
-// unknownTopicIDError returns an error if a folder holds records and is named after a partition assigned here, but has an
-// unknown topic id and no metadata index. logdir.MakeFolder always writes that index, so the folder is treated as damaged
-// rather than as left over from a deleted topic.
+// unknownTopicIDError returns an error if a folder holds records and is named after a partition assigned here, but has
+// an unknown topic id and no metadata index. logdir.MakeFolder always writes that index, so the folder is treated as
+// damaged rather than as left over from a deleted topic.
 func (m *Manager) unknownTopicIDError(img *image.Image, f folder) error {
 	if f.Meta.Index != logdir.MetadataIndexUnknown {
 		return nil
@@ -69,15 +69,22 @@ func (m *Manager) unknownTopicIDError(img *image.Image, f folder) error {
 	if err != nil || name == "" {
 		return err
 	}
-	return f.BadPartitionMeta(fmt.Errorf("%w: topic id %s, that of the topic %s is %s; beside %s", logdir.ErrBadPartitionMeta, f.Meta.Topic, topic.Name, topic.ID, name))
+	return f.BadPartitionMeta(fmt.Errorf("%w: topic id %s, that of the topic %s is %s; beside %s",
+		logdir.ErrBadPartitionMeta, f.Meta.Topic, topic.Name, topic.ID, name))
 }
 
 // registerOfflineReplica registers a damaged folder's partition as an offline replica.
 func (m *Manager) registerOfflineReplica(f damagedFolder) {
 	r := &replica{folder: f.folder, err: f.err, home: &atomic.Pointer[dir]{}, logStartMu: &disk.RWMutex{}}
 	r.home.Store(f.dir)
-	m.cfg.Logger.Error("replica is offline: its folder has records and does not say which topic they are of; it is kept as it is", "partition", f.Key.String(), "folder", f.Path(), "err", f.err,
-		"remedy", fmt.Sprintf("if the records are of the topic that has the name now, write the two lines \"version: 0\" and \"topic_id: %s\" to %s and restart; else move the folder out of the log directory and restart: the partition then begins anew, from its leader or the object store where they have it", f.Meta.Topic, path.Join(f.Path(), logdir.PartitionMetadataName)))
+	m.cfg.Logger.Error(
+		"replica is offline: its folder has records and does not say which topic they are of; it is kept as it is",
+		"partition", f.Key.String(), "folder", f.Path(), "err", f.err,
+		"remedy", fmt.Sprintf(
+			"if the records are of the topic that has the name now, write the two lines \"version: 0\" and \"topic_id: %s\" to %s and restart; else move the folder out of the log directory and restart: the partition then begins anew, from its leader or the object store where they have it",
+			f.Meta.Topic,
+			path.Join(f.Path(), logdir.PartitionMetadataName),
+		))
 	m.handleDirError(f.dir, f.err)
 	m.hosted.put(r)
 	m.dirReportDue.Store(true)
@@ -95,7 +102,9 @@ func (m *Manager) renameUnassignedDamagedFolders() {
 			continue
 		}
 		if aside, ok := m.renameAsStray(f.folder); ok {
-			m.cfg.Logger.Error("folder cannot be told whose it is, and no partition of its name belongs here: kept under another name", "partition", f.Key.String(), "folder", aside, "err", f.err,
+			m.cfg.Logger.Error(
+				"folder cannot be told whose it is, and no partition of its name belongs here: kept under another name",
+				"partition", f.Key.String(), "folder", aside, "err", f.err,
 				"remedy", "its records are in there: remove it by hand if they are not missed")
 		}
 	}

@@ -34,7 +34,12 @@ func writeHistory(t *testing.T, p *partition.Partition, batches int, id cluster.
 	put := func(b recordbatch.Batch) {
 		guard, err := p.BeginVerification(producerstate.TxnWrite{ProducerID: b.ProducerID()})
 		require.NoError(t, err)
-		_, _, err = p.Append(partition.AppendRequest{Records: b, Guard: guard, CurrentLeaderEpoch: cluster.NoLeaderEpoch, Origin: partition.FromCoordinator})
+		_, _, err = p.Append(partition.AppendRequest{
+			Records:            b,
+			Guard:              guard,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			Origin:             partition.FromCoordinator,
+		})
 		require.NoError(t, err)
 	}
 	for i := range batches {
@@ -62,7 +67,11 @@ func answers(t *testing.T, p *partition.Partition) []string {
 	say("bounds", p.LogStartOffset(), p.LastStableOffset(), p.HighWatermark(), p.LogEndOffset())
 	say(p.Producers())
 	lookup := func(stamp int64) {
-		say(p.ListOffset(t.Context(), partition.ListOffsetRequest{Timestamp: stamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch}))
+		say(p.ListOffset(t.Context(), partition.ListOffsetRequest{
+			Timestamp:          stamp,
+			Replica:            cluster.NoBroker,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		}))
 	}
 	for stamp := int64(1000); stamp < 1600; stamp += 10 {
 		lookup(stamp)
@@ -118,7 +127,8 @@ func damages(name string, data []byte) map[string][]byte {
 		out[fmt.Sprint("cut at ", at[1])] = data[:at[1]]
 		n, _ := strconv.Atoi(string(data[at[0]:at[1]]))
 		for _, by := range []int{-1, 1, 1000} {
-			out[fmt.Sprintf("number at %d %+d", at[0], by)] = slices.Concat(data[:at[0]], []byte(strconv.Itoa(n+by)), data[at[1]:])
+			out[fmt.Sprintf("number at %d %+d", at[0], by)] = slices.Concat(data[:at[0]],
+				[]byte(strconv.Itoa(n+by)), data[at[1]:])
 		}
 	}
 	return out
@@ -129,7 +139,8 @@ func derivedFiles(t *testing.T, fs disk.FS) map[string][]byte {
 	files := map[string][]byte{}
 	for _, dir := range []string{derivedDir, derivedDir + "/t-0", derivedDir + "/other-0"} {
 		for _, name := range list(t, fs, dir) {
-			if _, isFolder := logdir.ParseKey(name); isFolder || name == logdir.MetaPropertiesName || name == logdir.LockName || path.Ext(name) == segment.LogSuffix {
+			if _, isFolder := logdir.ParseKey(name); isFolder || name == logdir.MetaPropertiesName ||
+				name == logdir.LockName || path.Ext(name) == segment.LogSuffix {
 				continue
 			}
 			data, err := disk.ReadFile(fs, path.Join(dir, name))
@@ -154,7 +165,8 @@ func TestDamagedDerivedFiles(t *testing.T) {
 // inHalf splits the damages at a position between the two ways to stop. The damages
 // of a whole file are in both halves.
 func inHalf(name, how string, half uint32) bool {
-	atPosition := strings.HasPrefix(how, "cut at ") || strings.HasPrefix(how, "byte ") || strings.HasPrefix(how, "number at ")
+	atPosition := strings.HasPrefix(how, "cut at ") || strings.HasPrefix(how, "byte ") ||
+		strings.HasPrefix(how, "number at ")
 	return !atPosition || crc32.ChecksumIEEE([]byte(name+how))%2 == half
 }
 
@@ -195,7 +207,9 @@ func damageEachFile(t *testing.T, stop func(*node), half uint32) {
 	want, text := restart(fs.Kill(), "intact")
 	require.NotRegexp(t, "damaged|recovered|contradict|corrected|ignored|no use", text)
 	files, cases := derivedFiles(t, fs), 0
-	files[path.Join(derivedDir, logdir.CleanShutdownName)] = append([]byte{}, files[path.Join(derivedDir, logdir.CleanShutdownName)]...) // a kill leaves none
+	// a kill leaves none
+	files[path.Join(derivedDir, logdir.CleanShutdownName)] = append([]byte{},
+		files[path.Join(derivedDir, logdir.CleanShutdownName)]...)
 	for name, data := range files {
 		if strings.Contains(name, "other-0") {
 			continue

@@ -23,14 +23,19 @@ type dir struct {
 	device          atomic.Uint64
 	// deletedBytes is the size of the deleted replicas whose folders wait for their removal.
 	deletedBytes atomic.Int64
-	// slots is a semaphore that bounds concurrent syncs. earlySlots further bounds the background syncs that no ack waits for.
+	// slots is a semaphore that bounds concurrent syncs. earlySlots further bounds the background syncs that no ack waits
+	// for.
 	slots, earlySlots chan struct{}
 	replicas          atomic.Int64
 }
 
 func wrapLogDirs(all []*logdir.Dir) (dirs []*dir) {
 	for _, one := range all {
-		d := &dir{Dir: one, slots: make(chan struct{}, concurrentFlushesPerDirMax), earlySlots: make(chan struct{}, backgroundSyncsPerDirMax)}
+		d := &dir{
+			Dir:        one,
+			slots:      make(chan struct{}, concurrentFlushesPerDirMax),
+			earlySlots: make(chan struct{}, backgroundSyncsPerDirMax),
+		}
 		if one.Unlisted != nil {
 			d.offline.Store(&one.Unlisted)
 		}
@@ -76,8 +81,8 @@ func (m *Manager) rewriteCheckpointCopies() {
 	}
 }
 
-// logStartOnlyInCheckpoint reports whether a log's start offset is recorded only in the checkpoint file. That is false for
-// tiered logs, whose start is in the catalog, and for internal topics, which reject DeleteRecords.
+// logStartOnlyInCheckpoint reports whether a log's start offset is recorded only in the checkpoint file. That is false
+// for tiered logs, whose start is in the catalog, and for internal topics, which reject DeleteRecords.
 func (m *Manager) logStartOnlyInCheckpoint(tp cluster.TopicPartition) bool {
 	topic, _, exists := m.cfg.Watch.Image().Partition(tp)
 	if !exists || cluster.IsInternalTopic(topic.Name) {

@@ -89,7 +89,12 @@ func (c *controller) apply(records ...command.Record) {
 		c.seq++
 	}
 	at := image.Position{Index: c.img.Index() + 1, Term: 1}
-	img, delta, err := c.img.Apply(at, command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: c.seq, Records: records})
+	img, delta, err := c.img.Apply(at, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		Sequence:        c.seq,
+		Records:         records,
+	})
 	require.NoError(c.t, err)
 	c.img = img
 	for _, fn := range c.subs {
@@ -126,7 +131,12 @@ func (c *controller) create(name string, partitions int, configs map[string]stri
 	id := cluster.NewTopicID()
 	added := command.PartitionsAdded{Topic: id, Total: int32(partitions)}
 	for range partitions {
-		added.Partitions = append(added.Partitions, command.NewPartition{Leader: self, Replicas: []cluster.BrokerID{self}, ISR: []cluster.BrokerID{self}, Dirs: make([]cluster.DirectoryID, 1)})
+		added.Partitions = append(added.Partitions, command.NewPartition{
+			Leader:   self,
+			Replicas: []cluster.BrokerID{self},
+			ISR:      []cluster.BrokerID{self},
+			Dirs:     make([]cluster.DirectoryID, 1),
+		})
 	}
 	c.apply(command.TopicCreated{ID: id, Name: name, Partitions: int32(partitions), Configs: configs}, added)
 	return id
@@ -189,7 +199,9 @@ func startNode(t testing.TB, fs disk.FS, ctl *controller, props map[string]strin
 	return n
 }
 
-func tryNode(t testing.TB, fs disk.FS, ctl *controller, props map[string]string, hook func(string), dirs ...string) (*node, error) {
+func tryNode(
+	t testing.TB, fs disk.FS, ctl *controller, props map[string]string, hook func(string), dirs ...string,
+) (*node, error) {
 	if err := disk.EnsureDir(fs, metadataDir); err != nil {
 		return nil, err
 	}
@@ -202,8 +214,22 @@ func tryNode(t testing.TB, fs disk.FS, ctl *controller, props map[string]string,
 		return nil, closing(err, n.dirs)
 	}
 	logger := slog.New(slog.NewTextHandler(&n.log, nil))
-	n.throttles = replicaquota.New(replicaquota.Config{Self: self, Image: ctl.Image, Logger: logger, Registry: prometheus.NewRegistry()})
-	n.m = New(Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, props), Watch: ctl, ImageComplete: true, Hook: hook, Logger: logger, Throttles: n.throttles})
+	n.throttles = replicaquota.New(replicaquota.Config{
+		Self:     self,
+		Image:    ctl.Image,
+		Logger:   logger,
+		Registry: prometheus.NewRegistry(),
+	})
+	n.m = New(Config{
+		FS:            fs,
+		Dirs:          n.dirs,
+		Broker:        brokerConfig(t, props),
+		Watch:         ctl,
+		ImageComplete: true,
+		Hook:          hook,
+		Logger:        logger,
+		Throttles:     n.throttles,
+	})
 	return n, n.m.Start(context.Background())
 }
 
@@ -248,7 +274,11 @@ func records(count int) recordbatch.Batch {
 }
 
 func produce(p *partition.Partition, batch recordbatch.Batch) (partition.AppendResult, error) {
-	result, commit, err := p.Append(partition.AppendRequest{Records: batch, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
+	result, commit, err := p.Append(partition.AppendRequest{
+		Records:            batch,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		RequiredAcks:       -1,
+	})
 	if err == nil && commit != nil {
 		err = commit.Err()
 	}

@@ -92,7 +92,14 @@ func startListened(t *testing.T, fs disk.FS, ctl *controller, listener HostingLi
 	n.dirs, err = logdir.Open(logdir.Config{FS: fs, Dirs: []string{"/a"}, MetadataDir: metadataDir, NodeID: self})
 	require.NoError(t, err)
 	require.NoError(t, n.dirs.Init(clusterID))
-	n.m = New(Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, nil), Watch: ctl, ImageComplete: true, Hosting: listener})
+	n.m = New(Config{
+		FS:            fs,
+		Dirs:          n.dirs,
+		Broker:        brokerConfig(t, nil),
+		Watch:         ctl,
+		ImageComplete: true,
+		Hosting:       listener,
+	})
 	require.NoError(t, n.m.Start(t.Context()))
 	return n
 }

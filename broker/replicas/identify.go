@@ -10,16 +10,17 @@ import (
 	"strandline/internal/disk"
 )
 
-// logIdentity returns the partition identity recorded in the log's producer snapshots. It is part of the on-disk format.
+// logIdentity returns the partition identity recorded in the log's producer snapshots. It is part of the on-disk
+// format.
 func logIdentity(topic cluster.TopicID, k logdir.Key) string {
 	return topic.String() + " " + k.String()
 }
 
-// identifyFolder is like logdir.ReadFolder, but repairs a partition.metadata that is missing, damaged or copied from another
-// folder, provided that the folder belongs to the current topic of that name.
+// identifyFolder is like logdir.ReadFolder, but repairs a partition.metadata that is missing, damaged or copied from
+// another folder, provided that the folder belongs to the current topic of that name.
 //
-// The folder's topic is determined from the identity stored in its producer snapshots. If there is no identity, the folder name
-// is trusted, as in Apache Kafka, but only on a node that cannot have missed a topic deletion.
+// The folder's topic is determined from the identity stored in its producer snapshots. If there is no identity, the
+// folder name is trusted, as in Apache Kafka, but only on a node that cannot have missed a topic deletion.
 func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, err error) {
 	f.dir = d
 	f.Folder, empty, err = logdir.ReadFolder(m.fs, d.Dir, k)
@@ -42,7 +43,8 @@ func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, er
 	}
 	f.Meta = logdir.PartitionMeta{Topic: topic.ID, Index: img.Index()}
 	name := path.Join(f.Path(), logdir.PartitionMetadataName)
-	m.cfg.Logger.Warn(logdir.PartitionMetadataName+" is missing or wrong and is written again", "file", name, "topic_id", topic.ID.String())
+	m.cfg.Logger.Warn(logdir.PartitionMetadataName+" is missing or wrong and is written again", "file", name,
+		"topic_id", topic.ID.String())
 	return f, false, disk.WriteFileAtomic(d.ballast, name, f.Meta.Encode())
 }
 

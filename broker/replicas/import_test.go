@@ -23,7 +23,11 @@ import (
 
 // tier switches a topic's tier on.
 func (c *controller) tier(topic cluster.TopicID) {
-	c.apply(command.ConfigsChanged{Topic: topic, Broker: cluster.NoBroker, Changes: []command.ConfigChange{{Key: "remote.storage.enable", Value: "true"}}})
+	c.apply(command.ConfigsChanged{
+		Topic:   topic,
+		Broker:  cluster.NoBroker,
+		Changes: []command.ConfigChange{{Key: "remote.storage.enable", Value: "true"}},
+	})
 }
 
 func TestTombstonesGoOnlyOnceTheControllerConfirmsAnUntieredTopic(t *testing.T) {
@@ -137,7 +141,11 @@ func TestCompactedTieredLogLeavesTheDisk(t *testing.T) {
 		n := tieredNode(t, tableDisk{disktest.NewCrash(1), &spare}, ctl, remote)
 		defer n.stop()
 		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.CompactionLevel})
-		topic := ctl.create("t", 1, map[string]string{"cleanup.policy": "compact", "remote.storage.enable": "true", "local.retention.ms": "3600000"})
+		topic := ctl.create("t", 1, map[string]string{
+			"cleanup.policy":        "compact",
+			"remote.storage.enable": "true",
+			"local.retention.ms":    "3600000",
+		})
 		synctest.Wait()
 		p, reserve := n.get(topic, 0), n.m.cfg.Broker.DiskReservedBytes
 		for range 9 {

@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// changeInbox collects changes until the applier goroutine takes them. Changes to the same partition are merged, so its size
-// is bounded by the number of partitions.
+// changeInbox collects changes until the applier goroutine takes them. Changes to the same partition are merged, so its
+// size is bounded by the number of partitions.
 type changeInbox struct {
 	self cluster.BrokerID
 	kick chan struct{} // cap 1

@@ -32,7 +32,8 @@ func TestProduceAndCleanRestart(t *testing.T) {
 		topic := ctl.create("t", 4, nil)
 		synctest.Wait()
 		for i := range int32(5) {
-			require.True(t, n.m.LeadershipApplied(cluster.TopicPartition{Topic: topic, Partition: i}), "led, or none that is to be led: %d", i)
+			require.True(t, n.m.LeadershipApplied(cluster.TopicPartition{Topic: topic, Partition: i}),
+				"led, or none that is to be led: %d", i)
 		}
 		ready, reasons := n.m.Ready()
 		require.True(t, ready, "%v", reasons)
@@ -47,7 +48,10 @@ func TestProduceAndCleanRestart(t *testing.T) {
 		require.True(t, leads)
 		n.stop()
 		for _, d := range twoDirs {
-			for _, name := range []string{logdir.CleanShutdownName, logdir.RecoveryCheckpointName, logdir.LogStartCheckpointName, logdir.ReplicationCheckpointName, logdir.MetaPropertiesName} {
+			for _, name := range []string{
+				logdir.CleanShutdownName, logdir.RecoveryCheckpointName, logdir.LogStartCheckpointName,
+				logdir.ReplicationCheckpointName, logdir.MetaPropertiesName,
+			} {
 				require.True(t, exists(fs, path.Join(d, name)), "%s/%s", d, name)
 			}
 		}
@@ -113,7 +117,13 @@ func TestTopicDeletion(t *testing.T) {
 		p := n.get(topic, 0)
 		_, err = p.DeleteRecords(context.Background(), 7)
 		require.NoError(t, err)
-		read, err := p.Read(partition.ReadRequest{Offset: 7, MaxBytes: 1000, Replica: cluster.NoBroker, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1})
+		read, err := p.Read(partition.ReadRequest{
+			Offset:             7,
+			MaxBytes:           1000,
+			Replica:            cluster.NoBroker,
+			CurrentLeaderEpoch: -1,
+			LastFetchedEpoch:   -1,
+		})
 		require.NoError(t, err)
 
 		ctl.apply(command.TopicDeleted{Topic: topic})
@@ -206,7 +216,8 @@ func TestLeftovers(t *testing.T) {
 		// of a creation.
 		require.NoError(t, fs.MkdirAll("/data/logs/x-0.0123456789abcdef0123456789abcdef-delete"))
 		require.NoError(t, fs.MkdirAll("/data/logs/halfway-0"))
-		stray := (&dir{Dir: &logdir.Dir{Path: "/data/logs"}}).folder(logdir.Key{Topic: "stray", Partition: 3}, logdir.PartitionMeta{Topic: cluster.NewTopicID(), Index: logdir.MetadataIndexUnknown})
+		stray := (&dir{Dir: &logdir.Dir{Path: "/data/logs"}}).folder(logdir.Key{Topic: "stray", Partition: 3},
+			logdir.PartitionMeta{Topic: cluster.NewTopicID(), Index: logdir.MetadataIndexUnknown})
 		require.NoError(t, logdir.MakeFolder(fs, stray.Folder))
 		// One that has records and has lost its name.
 		require.NoError(t, fs.MkdirAll("/data/logs/nameless-0"))
@@ -223,7 +234,11 @@ func TestLeftovers(t *testing.T) {
 		require.Equal(t, 2, countSuffix(names, logdir.StraySuffix), "%v", names)
 		log := n.log.String()
 		require.Regexp(t, `cluster does not know: kept under another name, remove it by hand" partition=stray-3 `, log)
-		require.Regexp(t, `cannot be told whose it is.*: kept under another name.* partition=nameless-0 .* remedy="its records are in there`, log)
+		require.Regexp(
+			t,
+			`cannot be told whose it is.*: kept under another name.* partition=nameless-0 .* remedy="its records are in there`,
+			log,
+		)
 		require.NotRegexp(t, `remove it by hand" partition=nameless`, log)
 		require.False(t, exists(fs, "/data/logs/gone-0"))
 		require.False(t, exists(fs, "/data/logs/halfway-0"))
@@ -242,10 +257,18 @@ func TestConfigChangesAreLive(t *testing.T) {
 		topic := ctl.create("t", 1, nil)
 		synctest.Wait()
 		require.Equal(t, int64(1<<30), n.get(topic, 0).Settings().SegmentBytes)
-		ctl.apply(command.ConfigsChanged{Kind: 2, Topic: topic, Changes: []command.ConfigChange{{Key: "segment.bytes", Value: "2097152"}}})
+		ctl.apply(command.ConfigsChanged{
+			Kind:    2,
+			Topic:   topic,
+			Changes: []command.ConfigChange{{Key: "segment.bytes", Value: "2097152"}},
+		})
 		synctest.Wait()
 		require.Equal(t, int64(2<<20), n.get(topic, 0).Settings().SegmentBytes)
-		ctl.apply(command.ConfigsChanged{Kind: 4, Broker: cluster.NoBroker, Changes: []command.ConfigChange{{Key: "message.max.bytes", Value: "1234"}}})
+		ctl.apply(command.ConfigsChanged{
+			Kind:    4,
+			Broker:  cluster.NoBroker,
+			Changes: []command.ConfigChange{{Key: "message.max.bytes", Value: "1234"}},
+		})
 		synctest.Wait()
 		require.Equal(t, int32(1234), n.get(topic, 0).Settings().MaxMessageBytes)
 		n.stop()
@@ -304,7 +327,12 @@ func TestDiskThatFailsUnderAnAnswer(t *testing.T) {
 		topic := n.ctl.create("t", 2, nil)
 		synctest.Wait()
 		read := func(p int32) (partition.ReadResult, error) {
-			return n.get(topic, p).Read(partition.ReadRequest{MaxBytes: 1 << 20, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1, Replica: cluster.NoBroker})
+			return n.get(topic, p).Read(partition.ReadRequest{
+				MaxBytes:           1 << 20,
+				CurrentLeaderEpoch: -1,
+				LastFetchedEpoch:   -1,
+				Replica:            cluster.NoBroker,
+			})
 		}
 		fail := func(p int32, cause error) {
 			n.produce(topic, p, 1)

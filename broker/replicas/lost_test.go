@@ -59,7 +59,11 @@ func TestLostFiles(t *testing.T) {
 		require.Empty(t, again.m.OfflineDirs(), "the disk is well")
 		require.Equal(t, cluster.Offset(0), again.get(topic, 1).LogEndOffset())
 		require.Contains(t, again.log.String(), "the folder of a partition is gone")
-		require.Regexp(t, `msg="replica cannot be opened" partition=t-0 .* remedy="restore the file from a copy.* move the folder /data/logs/t-0 out`, again.log.String())
+		require.Regexp(
+			t,
+			`msg="replica cannot be opened" partition=t-0 .* remedy="restore the file from a copy.* move the folder /data/logs/t-0 out`,
+			again.log.String(),
+		)
 		again.kill() // a directory with a replica that does not open has no orderly stop
 	})
 }
@@ -187,7 +191,8 @@ func TestLostFirstSegment(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fs, n, _ := filled(t, "delete")
 			time.Sleep(2 * housekeepingEvery) // the copies are renewed
-			require.NoError(t, n.m.lowerCheckpoints(n.m.dirs[0], logdir.Key{Topic: "t", Partition: 0}, partition.Checkpoints{LogStart: 50, HighWatermark: 50}))
+			require.NoError(t, n.m.lowerCheckpoints(n.m.dirs[0], logdir.Key{Topic: "t", Partition: 0},
+				partition.Checkpoints{LogStart: 50, HighWatermark: 50}))
 			n.kill()
 			replaceLog(t, fs, 50)
 			snapshot := path.Join(dir, "t-0", segment.Name(50, segment.SnapshotSuffix)) // a Reset writes it first
@@ -275,7 +280,8 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionMetadataName), data))
 		}, 10},
 		"the id of no topic": {func(t *testing.T, fs disk.FS, folder string) {
-			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionMetadataName), []byte("version: 0\ntopic_id: xxxxxxxxxxxxxxxxxxxxxx\n")))
+			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionMetadataName),
+				[]byte("version: 0\ntopic_id: xxxxxxxxxxxxxxxxxxxxxx\n")))
 		}, 10},
 		"empty": {func(t *testing.T, fs disk.FS, folder string) {
 			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionMetadataName), nil))
@@ -284,7 +290,8 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 			require.NoError(t, fs.Remove(path.Join(folder, logdir.PartitionMetadataName)))
 		}, 10},
 		"cut short after an orderly stop": {func(t *testing.T, fs disk.FS, folder string) {
-			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionMetadataName), []byte("version: 0\ntopic")))
+			require.NoError(t,
+				disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionMetadataName), []byte("version: 0\ntopic")))
 		}, 10},
 		"missing with the segments": {func(t *testing.T, fs disk.FS, folder string) {
 			require.NoError(t, fs.Remove(path.Join(folder, logdir.PartitionMetadataName)))
@@ -318,12 +325,23 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 					var again *node
 					if late { // a node that has not caught up yet
 						require.NoError(t, disk.EnsureDir(fs, metadataDir))
-						dirs, err := logdir.Open(logdir.Config{FS: fs, Dirs: []string{dir, "/data/other"}, MetadataDir: metadataDir, NodeID: self})
+						dirs, err := logdir.Open(logdir.Config{
+							FS:          fs,
+							Dirs:        []string{dir, "/data/other"},
+							MetadataDir: metadataDir,
+							NodeID:      self,
+						})
 						require.NoError(t, err)
 						require.NoError(t, dirs.Init(clusterID))
 						behind := &lateWatch{controller: ctl, start: before.Image()}
 						again = &node{t: t, fs: fs, ctl: ctl, dirs: dirs}
-						again.m = New(Config{FS: fs, Dirs: dirs, Broker: brokerConfig(t, nil), Watch: behind, Logger: slog.New(slog.NewTextHandler(&again.log, nil))})
+						again.m = New(Config{
+							FS:     fs,
+							Dirs:   dirs,
+							Broker: brokerConfig(t, nil),
+							Watch:  behind,
+							Logger: slog.New(slog.NewTextHandler(&again.log, nil)),
+						})
 						require.NoError(t, again.m.Start(context.Background()))
 						behind.started.Store(true)
 					} else {
@@ -346,7 +364,8 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 					}
 					id := remedy.FindStringSubmatch(text)
 					require.NotNil(t, id, text)
-					require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionMetadataName), []byte("version: 0\ntopic_id: "+id[1]+"\n")))
+					require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionMetadataName),
+						[]byte("version: 0\ntopic_id: "+id[1]+"\n")))
 					well := startNode(t, fs, ctl.fork(t), nil, dir, "/data/other")
 					well.activate()
 					require.Equal(t, c.back, well.get(topic, 0).LogEndOffset())
@@ -466,7 +485,8 @@ func TestLogBelowItsStartWithAStaleCopy(t *testing.T) {
 		again.kill()
 
 		older := "image_index: 1\n0\n1\nt 0 32\n"
-		sum := crc32.Checksum([]byte(n.m.dirs[0].ID.String()+logdir.LogStartCheckpointName+logdir.CopySuffix+older), crc32.MakeTable(crc32.Castagnoli))
+		sum := crc32.Checksum([]byte(n.m.dirs[0].ID.String()+logdir.LogStartCheckpointName+logdir.CopySuffix+older),
+			crc32.MakeTable(crc32.Castagnoli))
 		for file, text := range map[string][]byte{
 			name:                     []byte("0\n1\nt 0 82\n"), // a wrong digit
 			name + logdir.CopySuffix: fmt.Appendf(nil, "crc32c: %08x\n%s", sum, older),
@@ -486,7 +506,8 @@ func TestOccupiedFolder(t *testing.T) {
 		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, "/data/logs")
 		n.activate()
-		former := (&dir{Dir: &logdir.Dir{Path: "/data/logs"}}).folder(logdir.Key{Topic: "t", Partition: 0}, logdir.PartitionMeta{Topic: cluster.NewTopicID(), Index: 1})
+		former := (&dir{Dir: &logdir.Dir{Path: "/data/logs"}}).folder(logdir.Key{Topic: "t", Partition: 0},
+			logdir.PartitionMeta{Topic: cluster.NewTopicID(), Index: 1})
 		require.NoError(t, logdir.MakeFolder(fs, former.Folder))
 		topic := ctl.create("t", 1, nil)
 		time.Sleep(folderConflictWarnAfter - time.Second)
@@ -494,7 +515,8 @@ func TestOccupiedFolder(t *testing.T) {
 		require.NotContains(t, n.log.String(), "cannot take its role")
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
-		require.Regexp(t, "level=WARN msg=\"replica cannot take its role yet\" topic=t partition=0 .*another topic", n.log.String())
+		require.Regexp(t, "level=WARN msg=\"replica cannot take its role yet\" topic=t partition=0 .*another topic",
+			n.log.String())
 		require.NoError(t, fs.RemoveAll("/data/logs/t-0"))
 		time.Sleep(2 * time.Second)
 		synctest.Wait()

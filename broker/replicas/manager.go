@@ -32,8 +32,8 @@ type Config struct {
 	// Broker holds the node's id, static topic defaults, intervals and limits.
 	Broker config.Broker
 	Watch  Watch
-	// ImageComplete is true if the image at Start contains all committed metadata, as when this node is the only voter. A log
-	// directory that refers to a later metadata index then proves that metadata was lost (M6).
+	// ImageComplete is true if the image at Start contains all committed metadata, as when this node is the only voter. A
+	// log directory that refers to a later metadata index then proves that metadata was lost (M6).
 	ImageComplete bool
 	Remote        partition.RemoteLog      // nil: no tier
 	Keeper        partition.LogStartKeeper // nil: no tier
@@ -52,11 +52,13 @@ type Config struct {
 	// offsets can advance on a full disk. Disks in memory need none.
 	Ballast bool
 	// Assign, if set, reports the replicas' directories to the controller.
-	Assign func(ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) error
+	Assign func(
+		ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition,
+	) error
 	// CheckLeader, if set, calls CheckFiles on another broker.
 	CheckLeader func(context.Context, cluster.BrokerID, cluster.TopicPartition) error
-	// Recheck, if set, verifies that the remote objects for [from, to) exist before retention removes the local copies. If an
-	// object is missing, Remote.ReachableEnd stops before it, so that its local copy is kept.
+	// Recheck, if set, verifies that the remote objects for [from, to) exist before retention removes the local copies.
+	// If an object is missing, Remote.ReachableEnd stops before it, so that its local copy is kept.
 	Recheck func(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset)
 	// OnDirOffline is called when a log directory fails, and Failed when the last
 	// one does. Both are optional and must not block.
@@ -83,8 +85,8 @@ type Config struct {
 }
 
 // HostingListener is notified when replicas are added to or removed from this broker; for leadership changes, use
-// partition.Waiter. Calls for one partition are serialised, but calls for different partitions may overlap. The methods must
-// not block or call the manager.
+// partition.Waiter. Calls for one partition are serialised, but calls for different partitions may overlap. The methods
+// must not block or call the manager.
 type HostingListener interface {
 	// Hosted is called when a replica's log is open. The replica replaces any failed one of
 	// the same partition.
@@ -116,8 +118,8 @@ const (
 	concurrentFlushesPerDirMax = 64
 	// concurrentLogOpensMax bounds the logs that are created at once.
 	concurrentLogOpensMax = 8
-	// concurrentLogClosesMax bounds the logs that are closed at once. It is high because a shutdown has only seconds to close
-	// thousands of logs, each close mostly waits for the disk, and file systems batch concurrent syncs.
+	// concurrentLogClosesMax bounds the logs that are closed at once. It is high because a shutdown has only seconds to
+	// close thousands of logs, each close mostly waits for the disk, and file systems batch concurrent syncs.
 	concurrentLogClosesMax = 64
 )
 
@@ -158,10 +160,11 @@ type Manager struct {
 	unknownResolved     bool            // resolveUnknownFolders has run
 	retry               map[cluster.TopicPartition]struct{}
 	folderConflictSince map[cluster.TopicPartition]time.Time // since when a former topic's folder is in the way
-	reopenAfter         map[cluster.TopicPartition]time.Time // when to retry replicas that lacked space or a descriptor, or whose files changed
-	removals            []pendingRemoval
-	leading             bool         // the last applied image lets this broker lead (M1)
-	last                *image.Image // the last image applied
+	// when to retry replicas that lacked space or a descriptor, or whose files changed
+	reopenAfter map[cluster.TopicPartition]time.Time
+	removals    []pendingRemoval
+	leading     bool         // the last applied image lets this broker lead (M1)
+	last        *image.Image // the last image applied
 
 	closeOnce sync.Once
 	closeErr  error
@@ -221,7 +224,9 @@ func New(cfg Config) *Manager {
 	}
 	m.dirs, m.absent = wrapLogDirs(cfg.Dirs.Listed), wrapLogDirs(cfg.Dirs.Absent)
 	for _, d := range m.dirs {
-		d.writers = locallog.NewWriters(func() int { return max(cfg.Descriptors.WritersMax(m.handles.EvictedOpenFiles())/len(m.dirs), 1) })
+		d.writers = locallog.NewWriters(func() int {
+			return max(cfg.Descriptors.WritersMax(m.handles.EvictedOpenFiles())/len(m.dirs), 1)
+		})
 	}
 	m.replicated = make(chan struct{})
 	m.promotions = make(chan struct{}, concurrentPromotionsMax)
@@ -295,7 +300,8 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.workers.Go(m.runRoleChanges)
 	m.unsub = append(m.unsub, m.cfg.Watch.Subscribe(m.inbox.onImage))
 	if catalog := m.cfg.Watch.Catalog(); catalog != nil {
-		m.unsub = append(m.unsub, catalog.SubscribeCatalog(m.inbox.onCatalogChange), catalog.SubscribeCatalog(m.hosted.changes.Touch))
+		m.unsub = append(m.unsub, catalog.SubscribeCatalog(m.inbox.onCatalogChange),
+			catalog.SubscribeCatalog(m.hosted.changes.Touch))
 	}
 	return nil
 }
@@ -360,14 +366,17 @@ func (m *Manager) Ready() (bool, []finding.Finding) {
 	}
 	ready := len(reasons) == 0
 	if starved > 0 {
-		reasons = append(reasons, finding.Finding{Code: "out-of-file-descriptors", Text: fmt.Sprintf("replicas: %d are offline for lack of file descriptors; raise ulimit -n", starved)})
+		reasons = append(reasons, finding.Finding{
+			Code: "out-of-file-descriptors",
+			Text: fmt.Sprintf("replicas: %d are offline for lack of file descriptors; raise ulimit -n", starved),
+		})
 	}
 	return ready, reasons
 }
 
-// Servable is like Ready, but ignores replicas that could not be opened; unopened describes up to notReadyReasonsMax of them.
-// starved counts the replicas that are offline only for lack of file descriptors or disk space. They open by themselves
-// later, so a start does not wait for them.
+// Servable is like Ready, but ignores replicas that could not be opened; unopened describes up to notReadyReasonsMax of
+// them. starved counts the replicas that are offline only for lack of file descriptors or disk space. They open by
+// themselves later, so a start does not wait for them.
 func (m *Manager) Servable() (ok bool, unopened []string, starved int) {
 	isShortage := func(err error) bool { return disk.IsOutOfDescriptors(err) || isDiskFullError(err) }
 	found, waiting, starved := m.notReadyReasons(isShortage)
@@ -375,7 +384,9 @@ func (m *Manager) Servable() (ok bool, unopened []string, starved int) {
 }
 
 // notReadyReasons only counts the unopened replicas for whose error isShortage is true, and describes the others.
-func (m *Manager) notReadyReasons(isShortage func(error) bool) (unopened []finding.Finding, waiting string, starved int) {
+func (m *Manager) notReadyReasons(
+	isShortage func(error) bool,
+) (unopened []finding.Finding, waiting string, starved int) {
 	img := m.cfg.Watch.Image()
 	if m.AppliedIndex() < img.Index() && m.AppliedIndex() == 0 {
 		return nil, "replicas: the metadata image is not applied yet", 0
@@ -397,7 +408,11 @@ func (m *Manager) notReadyReasons(isShortage func(error) bool) (unopened []findi
 			if isShortage(r.err) {
 				starved++
 			} else if len(unopened) < notReadyReasonsMax {
-				unopened = append(unopened, finding.Finding{Code: "replica-is-offline", Topics: []string{t.Name}, Text: fmt.Sprintf("replicas: %s is offline: %v", r.Key, r.err)})
+				unopened = append(unopened, finding.Finding{
+					Code:   "replica-is-offline",
+					Topics: []string{t.Name},
+					Text:   fmt.Sprintf("replicas: %s is offline: %v", r.Key, r.err),
+				})
 			}
 		} else if epoch, leads := r.p.Leading(); !leads || epoch != want.LeaderEpoch {
 			toLead++

@@ -29,16 +29,16 @@ func (m *Manager) findMissingReplicas(img *image.Image) {
 	}
 }
 
-// MissingReplicas returns the replicas that had no folder at startup. The broker reports them when it registers, so that the
-// controller does not elect a replica that has lost its records.
+// MissingReplicas returns the replicas that had no folder at startup. The broker reports them when it registers, so
+// that the controller does not elect a replica that has lost its records.
 func (m *Manager) MissingReplicas() []cluster.TopicPartition { return m.missing }
 
-// IncompleteReplicas returns the replicas of replicated partitions that were corrupt or lacked a segment at startup. Their remaining
-// records may still be the only copy.
+// IncompleteReplicas returns the replicas of replicated partitions that were corrupt or lacked a segment at startup.
+// Their remaining records may still be the only copy.
 func (m *Manager) IncompleteReplicas() []cluster.TopicPartition { return m.incomplete }
 
-// awaitingRegistration returns the replicas whose folders must not be created until the broker has registered. A new, empty
-// folder would hide the data loss after a crash, or duplicate an existing folder.
+// awaitingRegistration returns the replicas whose folders must not be created until the broker has registered. A new,
+// empty folder would hide the data loss after a crash, or duplicate an existing folder.
 func (m *Manager) awaitingRegistration() map[cluster.TopicPartition]bool {
 	if m.unknownResolved {
 		return nil
@@ -59,8 +59,8 @@ func hasPeers(img *image.Image, tp cluster.TopicPartition) bool {
 	return ok && len(p.Replicas) > 1
 }
 
-// firstOffsetToRefetch returns the offset from which a replica must fetch again because it has lost a segment that is not in
-// the remote tier. It returns NoOffset if nothing was lost or the partition has no other replica.
+// firstOffsetToRefetch returns the offset from which a replica must fetch again because it has lost a segment that is
+// not in the remote tier. It returns NoOffset if nothing was lost or the partition has no other replica.
 func firstOffsetToRefetch(settings config.Topic, cfg locallog.Config, log *locallog.Log) cluster.Offset {
 	if !cfg.Replicated {
 		return cluster.NoOffset
@@ -101,14 +101,14 @@ func provenLosses(settings config.Topic, log *locallog.Log) []locallog.MissingRa
 	return losses
 }
 
-// gapsMeanLostSegments reports whether the offset gaps in Log.LostRanges indicate lost segments. They do not in a locally
-// compacted log, where gaps are normal.
+// gapsMeanLostSegments reports whether the offset gaps in Log.LostRanges indicate lost segments. They do not in a
+// locally compacted log, where gaps are normal.
 func gapsMeanLostSegments(settings config.Topic, log *locallog.Log) bool {
 	return settings.Tiered || (!settings.CleanupPolicy.Compact() && !log.Compacted())
 }
 
-// lowerCheckpointsAfterLoss lowers the checkpoints of a log that lost its last records, before new records are appended. The
-// higher checkpoints are kept as evidence of the loss until the controller has been told.
+// lowerCheckpointsAfterLoss lowers the checkpoints of a log that lost its last records, before new records are
+// appended. The higher checkpoints are kept as evidence of the loss until the controller has been told.
 func (m *Manager) lowerCheckpointsAfterLoss(r *replica) error {
 	if r.role.hole == cluster.NoOffset {
 		return nil
@@ -116,8 +116,8 @@ func (m *Manager) lowerCheckpointsAfterLoss(r *replica) error {
 	return m.lowerCheckpoints(r.home.Load(), r.Key, r.p.Checkpoints())
 }
 
-// refetchLostSegment truncates a follower's log so that it fetches its lost segment again; r.role is locked. A replica that is
-// still in the ISR or is an eligible leader replica is not truncated.
+// refetchLostSegment truncates a follower's log so that it fetches its lost segment again; r.role is locked. A replica
+// that is still in the ISR or is an eligible leader replica is not truncated.
 func (m *Manager) refetchLostSegment(r *replica, want *image.Partition) error {
 	if r.role.hole != cluster.NoOffset && !slices.Contains(want.ISR, m.self) && !slices.Contains(want.ELR, m.self) {
 		if err := r.p.Refetch(want.LeaderEpoch, r.role.hole); err != nil {
@@ -130,9 +130,9 @@ func (m *Manager) refetchLostSegment(r *replica, want *image.Partition) error {
 	return nil
 }
 
-// reportedDir returns the directory id to report to the controller. A replica that failed in a healthy directory is reported
-// as lost, so that another replica takes over. A sole replica is reported as lost only if its files were changed externally,
-// so that its log gets a new leader epoch.
+// reportedDir returns the directory id to report to the controller. A replica that failed in a healthy directory is
+// reported as lost, so that another replica takes over. A sole replica is reported as lost only if its files were
+// changed externally, so that its log gets a new leader epoch.
 func (r *replica) reportedDir(p *image.Partition) cluster.DirectoryID {
 	if err := r.failure(); err != nil && r.dir.offlineErr() == nil && (len(p.Replicas) > 1 || r.filesChanged()) {
 		return cluster.LostDirectory

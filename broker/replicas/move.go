@@ -81,8 +81,9 @@ var ErrNoSuchDir = errors.New("no such log directory")
 // ErrCordoned refuses a move to a directory in cordoned.log.dirs.
 var ErrCordoned = errors.New("the log directory is cordoned")
 
-// Move starts moving a replica to another log directory. If the replica is already there, Move cancels any move in progress.
-// The log is copied in the background while the replica serves requests, and the copy takes over once it has caught up.
+// Move starts moving a replica to another log directory. If the replica is already there, Move cancels any move in
+// progress. The log is copied in the background while the replica serves requests, and the copy takes over once it has
+// caught up.
 func (m *Moves) Move(tp cluster.TopicPartition, to string) error {
 	d := m.dirAt(to)
 	switch {
@@ -204,7 +205,8 @@ func (m *Moves) run(ctx context.Context, r *replica, mv *move) {
 func (m *Moves) handleMoveError(r *replica, mv *move, err error) {
 	var source *locallog.SourceError
 	switch {
-	case errors.Is(err, locallog.ErrSourceChanged), errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage):
+	case errors.Is(err, locallog.ErrSourceChanged), errors.Is(err, partition.ErrClosed),
+		errors.Is(err, partition.ErrStorage):
 	case errors.As(err, &source):
 		if !segment.IsFileChanged(err) { // an externally changed file takes only the replica offline
 			m.host.handleDirError(r.dir, err)
@@ -249,8 +251,12 @@ func (m *Moves) attemptMove(ctx context.Context, r *replica, mv *move) (err erro
 }
 
 // copyAll copies the log until the copy has nearly caught up, and then syncs the copy.
-func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog.Log) (truncationCount int64, err error) {
-	if truncationCount, err = r.p.RunCopyStep(func(source *locallog.Log) error { return source.BeginCopy(log) }); err != nil {
+func (m *Moves) copyAll(
+	ctx context.Context, r *replica, mv *move, log *locallog.Log,
+) (truncationCount int64, err error) {
+	if truncationCount, err = r.p.RunCopyStep(func(source *locallog.Log) error {
+		return source.BeginCopy(log)
+	}); err != nil {
 		return 0, err
 	}
 	mv.copy.Store(log)
@@ -293,9 +299,12 @@ func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog
 	}
 }
 
-// swapInCopy replaces the replica's log with the copy, blocking appends meanwhile. Once renamed, the copy is authoritative:
-// it is complete and durable, and has a higher move count than the old folder, which a crash may leave behind.
-func (m *Moves) swapInCopy(ctx context.Context, r *replica, mv *move, f folder, futurePath string, log *locallog.Log, truncationCount int64) error {
+// swapInCopy replaces the replica's log with the copy, blocking appends meanwhile. Once renamed, the copy is
+// authoritative: it is complete and durable, and has a higher move count than the old folder, which a crash may leave
+// behind.
+func (m *Moves) swapInCopy(
+	ctx context.Context, r *replica, mv *move, f folder, futurePath string, log *locallog.Log, truncationCount int64,
+) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
 	if ctx.Err() != nil || m.hosted.lookup(r.TopicPartition()) != r {
@@ -339,7 +348,11 @@ func (m *Moves) renameAndOpenCopy(r *replica, f folder, futurePath string, old *
 	if o, ok := r.dir.Starts.Get(r.Key); ok {
 		start = max(start, o)
 	}
-	for file, o := range map[*logdir.Checkpoint]cluster.Offset{&f.dir.Starts: start, &f.dir.Recovery: old.EndOffset(), &f.dir.Marks: min(r.p.HighWatermark(), old.EndOffset())} {
+	for file, o := range map[*logdir.Checkpoint]cluster.Offset{
+		&f.dir.Starts:   start,
+		&f.dir.Recovery: old.EndOffset(),
+		&f.dir.Marks:    min(r.p.HighWatermark(), old.EndOffset()),
+	} {
 		file.Set(f.Key, o)
 		if err := file.WriteChanges(); err != nil {
 			return nil, err
@@ -364,13 +377,16 @@ func (m *Moves) renameAndOpenCopy(r *replica, f folder, futurePath string, old *
 		undo = m.fs.SyncDir(f.dir.Path)
 	}
 	if undo != nil {
-		r.p.TakeOffline(&segment.CorruptError{File: f.Path(), Cause: fmt.Errorf("a copy that failed has the replica's name and cannot be taken away: %w", undo)})
+		r.p.TakeOffline(&segment.CorruptError{
+			File:  f.Path(),
+			Cause: fmt.Errorf("a copy that failed has the replica's name and cannot be taken away: %w", undo),
+		})
 	}
 	return nil, err
 }
 
-// recordInterruptedMove reports whether a folder is the unfinished copy of a move from before a restart, and if so records
-// the move so that it is restarted. The caller removes the folder.
+// recordInterruptedMove reports whether a folder is the unfinished copy of a move from before a restart, and if so
+// records the move so that it is restarted. The caller removes the folder.
 func (m *Moves) recordInterruptedMove(d *dir, name string) bool {
 	tp, ok := logdir.ReadFutureFolder(m.fs, path.Join(d.Path, name))
 	if ok && !tp.Topic.IsZero() {

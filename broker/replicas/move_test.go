@@ -97,7 +97,8 @@ func TestMove(t *testing.T) {
 		_, err := n.get(topic, 0).DeleteRecords(context.Background(), 20)
 		require.NoError(t, err)
 		require.ErrorIs(t, n.m.Moves.Move(tp, "/data/elsewhere"), ErrNoSuchDir)
-		require.ErrorIs(t, n.m.Moves.Move(cluster.TopicPartition{Topic: topic, Partition: 7}, twoDirs[0]), ErrUnknownPartition)
+		require.ErrorIs(t, n.m.Moves.Move(cluster.TopicPartition{Topic: topic, Partition: 7}, twoDirs[0]),
+			ErrUnknownPartition)
 		acked := cluster.Offset(180)
 		for range 3 {
 			to := n.otherDir(tp)
@@ -135,7 +136,8 @@ func TestMove(t *testing.T) {
 			synctest.Wait()
 			for _, dir := range twoDirs {
 				for _, name := range list(t, fs, dir) {
-					require.False(t, strings.HasSuffix(name, logdir.DeleteSuffix) || strings.HasSuffix(name, logdir.FutureSuffix), "%s in %s", name, dir)
+					require.False(t, strings.HasSuffix(name, logdir.DeleteSuffix) ||
+						strings.HasSuffix(name, logdir.FutureSuffix), "%s in %s", name, dir)
 				}
 			}
 		}
@@ -160,7 +162,9 @@ func TestMoveToldToTheController(t *testing.T) {
 		n := startNode(t, fs, ctl, nil, twoDirs...)
 		var mu sync.Mutex
 		told := map[cluster.TopicPartition]cluster.DirectoryID{}
-		n.m.cfg.Assign = func(_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, _ []cluster.TopicPartition) error {
+		n.m.cfg.Assign = func(
+			_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, _ []cluster.TopicPartition,
+		) error {
 			mu.Lock()
 			defer mu.Unlock()
 			for tp, d := range dirs {

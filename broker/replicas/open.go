@@ -101,8 +101,9 @@ func (m *Manager) maxMetadataIndex() uint64 {
 
 func (m *Manager) metadataLostError(name, what string, index uint64) error {
 	return &logdir.Error{
-		Dir:    name,
-		Reason: fmt.Sprintf("it %s at metadata index %d, but %s ends at %d: what was decided in between is lost", what, index, m.cfg.Broker.MetadataLogDir, m.maxMetadataIndex()),
+		Dir: name,
+		Reason: fmt.Sprintf("it %s at metadata index %d, but %s ends at %d: what was decided in between is lost",
+			what, index, m.cfg.Broker.MetadataLogDir, m.maxMetadataIndex()),
 		Remedy: "bring back metadata.log.dir as it was with these log directories, or move away what is from elsewhere",
 	}
 }
@@ -128,14 +129,25 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 		}
 		f, empty, err := m.identifyFolder(d, k)
 		if below, had := d.HadRecords(k); empty && had {
-			err = f.BadPartitionMeta(fmt.Errorf("%w, and %s says that there were records below offset %d", logdir.ErrBadPartitionMeta, logdir.RecoveryCheckpointName, below))
+			err = f.BadPartitionMeta(fmt.Errorf("%w, and %s says that there were records below offset %d",
+				logdir.ErrBadPartitionMeta, logdir.RecoveryCheckpointName, below))
 		}
 		switch {
 		case errors.Is(err, logdir.ErrTornMeta) && f.NeverSynced(m.fs):
 			// A power loss left this folder incomplete. Nothing in it counted as flushed (M8).
 			if aside, ok := m.renameAsStray(f); ok {
-				m.cfg.Logger.Error("folder of a new partition was not written to its end and cannot be told whose it is: kept under another name, the partition begins anew", "partition", k.String(), "folder", aside, "err", err,
-					"remedy", "it has records that no disk had confirmed: to have them back stop the broker, write its "+logdir.PartitionMetadataName+" again with the id of its topic, and let it take the place of the new folder")
+				m.cfg.Logger.Error(
+					"folder of a new partition was not written to its end and cannot be told whose it is: kept under another name, the partition begins anew",
+					"partition",
+					k.String(),
+					"folder",
+					aside,
+					"err",
+					err,
+					"remedy",
+					"it has records that no disk had confirmed: to have them back stop the broker, write its "+
+						logdir.PartitionMetadataName+" again with the id of its topic, and let it take the place of the new folder",
+				)
 			}
 		case err != nil:
 			m.damaged = append(m.damaged, damagedFolder{f, err})
@@ -167,7 +179,11 @@ func dedupeFolders(found []folder) (kept, former []folder, err error) {
 		case f.Meta.Moves < other.Meta.Moves:
 			former = append(former, f)
 		default:
-			return nil, nil, &logdir.Error{Dir: f.dir.Path, Reason: fmt.Sprintf("%s is here and in %s", f.Key, other.dir.Path), Remedy: "move the older of the two folders away"}
+			return nil, nil, &logdir.Error{
+				Dir:    f.dir.Path,
+				Reason: fmt.Sprintf("%s is here and in %s", f.Key, other.dir.Path),
+				Remedy: "move the older of the two folders away",
+			}
 		}
 	}
 	return kept, former, nil
@@ -175,8 +191,8 @@ func dedupeFolders(found []folder) (kept, former []folder, err error) {
 
 const folderGoneMessage = "the folder of a partition is gone, with its local records; it is made anew"
 
-// reportLostFolders logs the replicas that have a recovery point in d but no folder. Those replicas restart with an empty log,
-// which for a tiered topic begins at the remote end offset.
+// reportLostFolders logs the replicas that have a recovery point in d but no folder. Those replicas restart with an
+// empty log, which for a tiered topic begins at the remote end offset.
 func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
 	here := map[logdir.Key]struct{}{}
 	for _, f := range found {
@@ -198,8 +214,9 @@ func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
 	}
 }
 
-// logReplicasMissingFromOutdatedDirs logs the replicas that have no folder because their log directory is an outdated copy from before
-// their creation. Other missing folders prove nothing: the broker may have stopped before it created them.
+// logReplicasMissingFromOutdatedDirs logs the replicas that have no folder because their log directory is an outdated
+// copy from before their creation. Other missing folders prove nothing: the broker may have stopped before it created
+// them.
 func (m *Manager) logReplicasMissingFromOutdatedDirs(img *image.Image) {
 	dirs := m.dirs
 	if !slices.ContainsFunc(dirs, func(d *dir) bool { return d.Outdated }) {
@@ -207,20 +224,28 @@ func (m *Manager) logReplicasMissingFromOutdatedDirs(img *image.Image) {
 	}
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
-			if !slices.Contains(p.Replicas, m.self) || m.hosted.lookup(cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}) != nil {
+			if !slices.Contains(p.Replicas, m.self) ||
+				m.hosted.lookup(cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}) != nil {
 				continue
 			}
 			placed := p.Dir(m.self)
-			if i := slices.IndexFunc(dirs, func(d *dir) bool { return d.Outdated && (d.ID == placed || placed.IsZero()) }); i >= 0 {
-				m.cfg.Logger.Error("a log directory is older than the metadata and has no folder of a partition; any local records of it are lost, and it is made anew",
-					"partition", logdir.Key{Topic: t.Name, Partition: int32(n)}.String(), "dir", dirs[i].Path)
+			if i := slices.IndexFunc(dirs, func(d *dir) bool {
+				return d.Outdated && (d.ID == placed || placed.IsZero())
+			}); i >= 0 {
+				m.cfg.Logger.Error(
+					"a log directory is older than the metadata and has no folder of a partition; any local records of it are lost, and it is made anew",
+					"partition",
+					logdir.Key{Topic: t.Name, Partition: int32(n)}.String(),
+					"dir",
+					dirs[i].Path,
+				)
 			}
 		}
 	}
 }
 
-// dropOrphanCheckpoints durably removes the checkpoint entries that have no folder, so that they cannot be applied to a later
-// partition of the same name.
+// dropOrphanCheckpoints durably removes the checkpoint entries that have no folder, so that they cannot be applied to a
+// later partition of the same name.
 func (m *Manager) dropOrphanCheckpoints(d *dir, found []folder) {
 	here := map[logdir.Key]struct{}{}
 	for _, f := range found {

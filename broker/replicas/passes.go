@@ -19,8 +19,8 @@ const (
 	housekeepingEvery = 100 * time.Millisecond
 	// idleHousekeepingEvery replaces housekeepingEvery while no replica is due and no directory is short of space.
 	idleHousekeepingEvery = 500 * time.Millisecond
-	// After each maintenance sweep, the manager pauses for sweepPausePerReplica per replica visited, up to sweepPauseMax. This
-	// limits the cost when thousands of replicas stay due, under load or during an object store outage.
+	// After each maintenance sweep, the manager pauses for sweepPausePerReplica per replica visited, up to sweepPauseMax.
+	// This limits the cost when thousands of replicas stay due, under load or during an object store outage.
 	sweepPausePerReplica = 250 * time.Microsecond
 	sweepPauseMax        = 900 * time.Millisecond
 	// sweepFlushesMax bounds the concurrent flushes started by periodic maintenance. After a crash, every replica needs a
@@ -125,8 +125,8 @@ func (m *Manager) sweep(queue *due.Queue, f *flushQueue) (visited int) {
 	return visited
 }
 
-// maintainReplica runs a replica's periodic maintenance and returns when it is next due. It does not log storage errors or a
-// full disk, which the replica and Space log themselves.
+// maintainReplica runs a replica's periodic maintenance and returns when it is next due. It does not log storage errors
+// or a full disk, which the replica and Space log themselves.
 func (m *Manager) maintainReplica(r *replica) time.Time {
 	next, err := r.p.Sweep()
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
@@ -144,8 +144,8 @@ func (m *Manager) maintainReplica(r *replica) time.Time {
 	return m.cfg.Now()
 }
 
-// trimRemotelyCompactedSegments removes the local segments whose offsets were compacted in the remote tier. It does not wait for the next
-// retention pass, because they may hold values that must be erased.
+// trimRemotelyCompactedSegments removes the local segments whose offsets were compacted in the remote tier. It does not
+// wait for the next retention pass, because they may hold values that must be erased.
 func (m *Manager) trimRemotelyCompactedSegments(r *replica) error {
 	removed, bytes, err := r.p.TrimBelowFloor(m.ctx)
 	m.Retention.countRemoved(r, removed, bytes, cleaner.ReasonCompactedRemotely)
@@ -157,8 +157,8 @@ type ReplicaReport struct {
 	Status   partition.Status
 	Settings config.Topic
 	Plan     cleaner.RetentionPlan // what a retention pass would do now
-	// SealsBy is the latest time at which segment.ms will roll the active segment, or zero if the segment is empty. Jitter may
-	// roll it earlier.
+	// SealsBy is the latest time at which segment.ms will roll the active segment, or zero if the segment is empty.
+	// Jitter may roll it earlier.
 	SealsBy time.Time
 	// SealBytes is how many more bytes fill the active segment.
 	SealBytes int64
@@ -181,7 +181,8 @@ func (m *Manager) DescribeReplica(tp cluster.TopicPartition) (ReplicaReport, err
 	if n := len(o.Status.Segments); n > 0 {
 		active := o.Status.Segments[n-1]
 		o.SealBytes = max(0, o.Settings.SegmentBytes-active.Bytes)
-		if age := partition.LogSettings(o.Settings).SegmentAge; active.Next > active.Base && !active.Created.IsZero() && age < config.Forever {
+		if age := partition.LogSettings(o.Settings).SegmentAge; active.Next > active.Base && !active.Created.IsZero() &&
+			age < config.Forever {
 			o.SealsBy = active.Created.Add(age)
 		}
 	}
@@ -195,9 +196,18 @@ type checkpointKind struct {
 }
 
 var (
-	recoveryPoints = checkpointKind{func(d *dir) *logdir.Checkpoint { return &d.Recovery }, func(c partition.Checkpoints) cluster.Offset { return c.RecoveryPoint }}
-	logStarts      = checkpointKind{func(d *dir) *logdir.Checkpoint { return &d.Starts }, func(c partition.Checkpoints) cluster.Offset { return c.LogStart }}
-	highWatermarks = checkpointKind{func(d *dir) *logdir.Checkpoint { return &d.Marks }, func(c partition.Checkpoints) cluster.Offset { return c.HighWatermark }}
+	recoveryPoints = checkpointKind{
+		func(d *dir) *logdir.Checkpoint { return &d.Recovery },
+		func(c partition.Checkpoints) cluster.Offset { return c.RecoveryPoint },
+	}
+	logStarts = checkpointKind{
+		func(d *dir) *logdir.Checkpoint { return &d.Starts },
+		func(c partition.Checkpoints) cluster.Offset { return c.LogStart },
+	}
+	highWatermarks = checkpointKind{
+		func(d *dir) *logdir.Checkpoint { return &d.Marks },
+		func(c partition.Checkpoints) cluster.Offset { return c.HighWatermark },
+	}
 )
 
 // raiseCheckpoint raises a replica's offset in a checkpoint, unless the replica is no longer hosted.

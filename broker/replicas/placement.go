@@ -42,7 +42,8 @@ func (m *Manager) runDirAssignmentReporter() {
 		err := m.cfg.Assign(ctx, wrong, incomplete)
 		cancel()
 		if err != nil && m.ctx.Err() == nil {
-			m.cfg.Logger.Warn("the controller was not told where replicas are; trying again", "replicas", len(wrong), "err", err)
+			m.cfg.Logger.Warn("the controller was not told where replicas are; trying again",
+				"replicas", len(wrong), "err", err)
 		}
 		m.dirReportDue.Store(true) // check again until every directory is reported
 	}
@@ -72,9 +73,10 @@ func (m *Manager) unreportedDirs() (wrong map[cluster.TopicPartition]cluster.Dir
 	return wrong, incomplete
 }
 
-// chooseDir picks the log directory for a new replica and increments its replica count. It prefers the directory assigned by
-// the controller, then the uncordoned directory with the fewest replicas. An assigned directory that is no longer in log.dirs
-// is still returned, so that a replica it may hold is not created twice. It returns nil if all directories have failed.
+// chooseDir picks the log directory for a new replica and increments its replica count. It prefers the directory
+// assigned by the controller, then the uncordoned directory with the fewest replicas. An assigned directory that is no
+// longer in log.dirs is still returned, so that a replica it may hold is not created twice. It returns nil if all
+// directories have failed.
 func (m *Manager) chooseDir(p *image.Partition) *dir {
 	placed := p.Dir(m.self)
 	for _, known := range m.absent {
@@ -125,7 +127,13 @@ func (m *Manager) DirSizes() []DirSizes {
 	copies := m.Moves.activeMoves()
 	var out []DirSizes
 	for _, d := range m.dirs {
-		s := DirSizes{Path: logdir.AbsolutePath(d.Path), Offline: d.offlineErr(), Cordoned: m.settings.isCordoned(d), TotalBytes: -1, UsableBytes: -1}
+		s := DirSizes{
+			Path:        logdir.AbsolutePath(d.Path),
+			Offline:     d.offlineErr(),
+			Cordoned:    m.settings.isCordoned(d),
+			TotalBytes:  -1,
+			UsableBytes: -1,
+		}
 		if s.Offline == nil {
 			if usage, err := m.Space.measure(d); err != nil {
 				s.Offline = err
@@ -137,11 +145,17 @@ func (m *Manager) DirSizes() []DirSizes {
 			for tp, r := range m.hosted.all() {
 				if mv := copies[tp]; mv != nil && mv.to == d && r.dir != d && r.p != nil {
 					if log := mv.copy.Load(); log != nil {
-						s.Replicas = append(s.Replicas, ReplicaSize{r.Key.Topic, r.Key.Partition, log.Bytes(), max(0, int64(r.p.LogEndOffset()-log.EndOffset())), true})
+						s.Replicas = append(s.Replicas, ReplicaSize{
+							r.Key.Topic, r.Key.Partition, log.Bytes(), max(0, int64(r.p.LogEndOffset()-log.EndOffset())), true,
+						})
 					}
 				}
 				if r.dir == d && r.p != nil {
-					s.Replicas = append(s.Replicas, ReplicaSize{Topic: r.Key.Topic, Partition: r.Key.Partition, Bytes: r.p.LocalBytes()})
+					s.Replicas = append(s.Replicas, ReplicaSize{
+						Topic:     r.Key.Topic,
+						Partition: r.Key.Partition,
+						Bytes:     r.p.LocalBytes(),
+					})
 				}
 			}
 			slices.SortFunc(s.Replicas, func(a, b ReplicaSize) int {

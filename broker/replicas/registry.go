@@ -33,8 +33,8 @@ type registry struct {
 	changes due.ChangeFeed
 }
 
-// replicaBlock holds the replicas of consecutive partitions of a topic. They were opened together and lie close in memory, so
-// iterating by block avoids the cache misses of visiting thousands of replicas in hash order.
+// replicaBlock holds the replicas of consecutive partitions of a topic. They were opened together and lie close in
+// memory, so iterating by block avoids the cache misses of visiting thousands of replicas in hash order.
 type replicaBlock [replicaBlockSize]atomic.Pointer[replica]
 
 const replicaBlockSize = 32
@@ -84,11 +84,13 @@ func (re *registry) queue() *due.Queue {
 	return q
 }
 
-// Queue returns a work queue for another package's periodic task. A partition becomes due when its replica is opened, changed
-// or removed, or when its topic or catalog entry changes. It does not become due when Config.Withheld stops blocking writes.
+// Queue returns a work queue for another package's periodic task. A partition becomes due when its replica is opened,
+// changed or removed, or when its topic or catalog entry changes. It does not become due when Config.Withheld stops
+// blocking writes.
 func (m *Manager) Queue() *due.Queue { return m.hosted.queue() }
 
-// visit calls look for each replica that is due in q and has an open log, until ctx ends. look returns its next due time.
+// visit calls look for each replica that is due in q and has an open log, until ctx ends. look returns its next due
+// time.
 func (re *registry) visit(ctx context.Context, q *due.Queue, now time.Time, look func(*replica) time.Time) {
 	q.Visit(now, func(tp cluster.TopicPartition) time.Time {
 		if r := re.lookup(tp); r != nil && r.p != nil && ctx.Err() == nil {

@@ -13,7 +13,10 @@ func TestRegistryAgreesWithAMap(t *testing.T) {
 	var g registry
 	want, rnd := map[cluster.TopicPartition]*replica{}, newRand(1)
 	for range 2000 {
-		tp := cluster.TopicPartition{Topic: cluster.TopicID{byte(rnd.IntN(2))}, Partition: rnd.Int32N(3*replicaBlockSize) - 1}
+		tp := cluster.TopicPartition{
+			Topic:     cluster.TopicID{byte(rnd.IntN(2))},
+			Partition: rnd.Int32N(3*replicaBlockSize) - 1,
+		}
 		require.True(t, want[tp] == g.lookup(tp), tp)
 		if rnd.IntN(2) == 0 {
 			g.remove(tp)

@@ -21,9 +21,9 @@ type pendingRemoval struct {
 }
 
 // removeReplicas closes the replicas that are no longer assigned to this broker, because of a topic deletion or a
-// reassignment. Their folders are durably renamed, and their checkpoint entries durably removed, before the name is reused
-// (M2). Draining a broker reassigns thousands of replicas in small groups, so those entries are removed lazily: with the
-// next checkpoint write, or before the next folder is created.
+// reassignment. Their folders are durably renamed, and their checkpoint entries durably removed, before the name is
+// reused (M2). Draining a broker reassigns thousands of replicas in small groups, so those entries are removed lazily:
+// with the next checkpoint write, or before the next folder is created.
 func (m *Manager) removeReplicas(img *image.Image, gone []*replica) {
 	dirs := map[*dir]struct{}{}
 	for _, r := range gone {
@@ -139,8 +139,8 @@ func (m *Manager) removeExpiredFolders(now time.Time) {
 }
 
 // resolveUnknownFolders handles the folders whose topics were unknown at startup, once the metadata image includes this
-// broker's current registration. Each folder is hosted, removed because its topic was deleted, or kept as a stray (M2). It
-// reports whether this call resolved them.
+// broker's current registration. Each folder is hosted, removed because its topic was deleted, or kept as a stray (M2).
+// It reports whether this call resolved them.
 func (m *Manager) resolveUnknownFolders(img *image.Image) bool {
 	if m.unknownResolved || m.epoch.Load() < 0 || img.Index() < uint64(m.epoch.Load()) {
 		return false
@@ -167,7 +167,8 @@ func (m *Manager) resolveUnknownFolders(img *image.Image) bool {
 			m.scheduleFolderRemoval(f, 0, 0)
 		default:
 			if aside, ok := m.renameAsStray(f); ok {
-				m.cfg.Logger.Error("folder of a partition that the cluster does not know: kept under another name, remove it by hand",
+				m.cfg.Logger.Error(
+					"folder of a partition that the cluster does not know: kept under another name, remove it by hand",
 					"partition", f.Key.String(), "topic_id", f.Meta.Topic.String(), "folder", aside)
 			}
 		}
@@ -191,8 +192,8 @@ func (m *Manager) renameAsStray(f folder) (newPath string, ok bool) {
 	return newPath, true
 }
 
-// handleLeftoverFolder reports whether name is a deleted, stray or partly moved folder left by an earlier run, and schedules
-// its removal unless it is a stray.
+// handleLeftoverFolder reports whether name is a deleted, stray or partly moved folder left by an earlier run, and
+// schedules its removal unless it is a stray.
 func (m *Manager) handleLeftoverFolder(d *dir, name string) bool {
 	switch {
 	case m.Moves.recordInterruptedMove(d, name), strings.HasSuffix(name, logdir.DeleteSuffix):

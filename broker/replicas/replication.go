@@ -30,7 +30,12 @@ type ReplicationStats struct {
 // ReplicationStats returns the current figures.
 func (m *Manager) ReplicationStats() ReplicationStats {
 	c := &m.counters
-	s := ReplicationStats{Shrinks: c.Shrinks.Load(), Expands: c.Expands.Load(), FailedProposals: c.FailedProposals.Load(), Truncations: c.Truncations.Load()}
+	s := ReplicationStats{
+		Shrinks:         c.Shrinks.Load(),
+		Expands:         c.Expands.Load(),
+		FailedProposals: c.FailedProposals.Load(),
+		Truncations:     c.Truncations.Load(),
+	}
 	for p := range m.All() {
 		replicated, minimum := p.ISRHealth()
 		if replicated {
@@ -59,8 +64,8 @@ func pauseAfterISRCheck(checked int, lagMax time.Duration) time.Duration {
 	return min(time.Duration(checked)*isrPausePerReplica, lagMax/10, isrPauseMax)
 }
 
-// awaitFirstReplicatedPartition blocks until a hosted partition has more than one replica, so that a single broker does no replication
-// work. It returns false if the manager closes first.
+// awaitFirstReplicatedPartition blocks until a hosted partition has more than one replica, so that a single broker does
+// no replication work. It returns false if the manager closes first.
 func (m *Manager) awaitFirstReplicatedPartition() bool {
 	select {
 	case <-m.replicated:
@@ -70,7 +75,8 @@ func (m *Manager) awaitFirstReplicatedPartition() bool {
 	}
 }
 
-// runISRChecks periodically checks for lagging followers. It has its own goroutine, so that a slow disk does not delay it.
+// runISRChecks periodically checks for lagging followers. It has its own goroutine, so that a slow disk does not delay
+// it.
 func (m *Manager) runISRChecks() {
 	if m.cfg.ISR == nil || !m.awaitFirstReplicatedPartition() {
 		return
@@ -113,8 +119,8 @@ func (m *Manager) brokerStateFunc(tp cluster.TopicPartition) func(cluster.Broker
 	}
 }
 
-// lowerCheckpoints durably lowers a replica's checkpoints. The caller holds the partition's locks, so the replica cannot move
-// out of d.
+// lowerCheckpoints durably lowers a replica's checkpoints. The caller holds the partition's locks, so the replica
+// cannot move out of d.
 func (m *Manager) lowerCheckpoints(d *dir, k logdir.Key, to partition.Checkpoints) error {
 	for _, c := range []checkpointKind{recoveryPoints, highWatermarks, logStarts} {
 		c.file(d).Lower(k, c.offset(to))

@@ -26,7 +26,9 @@ const (
 )
 
 // place starts a leader epoch, with the leader alone in the ISR.
-func (c *controller) place(tp cluster.TopicPartition, leader cluster.BrokerID, replicas ...cluster.BrokerID) cluster.LeaderEpoch {
+func (c *controller) place(
+	tp cluster.TopicPartition, leader cluster.BrokerID, replicas ...cluster.BrokerID,
+) cluster.LeaderEpoch {
 	_, p, _ := c.Image().Partition(tp)
 	c.apply(command.PartitionsChanged{Topic: tp.Topic, Changes: []command.PartitionChange{{
 		PartitionEpoch: p.PartitionEpoch + 1,
@@ -93,7 +95,8 @@ func TestTruncationLowersTheCheckpoints(t *testing.T) {
 		n, tp := withPeer(t, fs)
 		time.Sleep(2 * time.Minute)
 		epoch := n.ctl.place(tp, peer, self, peer)
-		require.NoError(t, n.get(tp.Topic, 0).TruncateToLeader(epoch, partition.Divergence{LeaderEpoch: epoch - 1, EndOffset: 10}))
+		require.NoError(t,
+			n.get(tp.Topic, 0).TruncateToLeader(epoch, partition.Divergence{LeaderEpoch: epoch - 1, EndOffset: 10}))
 		after := fs.Clone(nil)
 		n.kill()
 		n = n.next(after)
@@ -215,7 +218,9 @@ func TestFailedReplicaIsReportedAsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, tp := withPeer(t, disktest.NewCrash(1))
 		reports := make(chan cluster.DirectoryID, 1)
-		n.m.cfg.Assign = func(_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, _ []cluster.TopicPartition) error {
+		n.m.cfg.Assign = func(
+			_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, _ []cluster.TopicPartition,
+		) error {
 			reports <- dirs[tp]
 			return nil
 		}

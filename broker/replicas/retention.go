@@ -19,8 +19,8 @@ import (
 // retentionStepTimeout bounds one step of a retention pass that waits for the controller.
 const retentionStepTimeout = 10 * time.Second
 
-// segmentTrimCopyBytesMax is the most bytes that retention copies to remove deleted records from a partly deleted segment. The limit
-// matters because some applications delete records in every retention interval.
+// segmentTrimCopyBytesMax is the most bytes that retention copies to remove deleted records from a partly deleted
+// segment. The limit matters because some applications delete records in every retention interval.
 const segmentTrimCopyBytesMax = 64 << 20
 
 // Retention removes the local segments that are past their topic's limits, and
@@ -92,8 +92,8 @@ func (re *Retention) applyAndReschedule(ctx context.Context, r *replica) (next t
 		return now, 0
 	}
 	plan, err := re.applyToReplica(ctx, r, true)
-	// Check the replica again in the next pass if a removal may still be waiting for the object store, or if it has segments
-	// with future timestamps, which each pass counts anew.
+	// Check the replica again in the next pass if a removal may still be waiting for the object store, or if it has
+	// segments with future timestamps, which each pass counts anew.
 	next = plan.Next
 	if err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
 		next = now
@@ -104,7 +104,8 @@ func (re *Retention) applyAndReschedule(ctx context.Context, r *replica) (next t
 
 // reportFailure logs and counts err, unless it is nil or the replica was deleted or lost its leadership meanwhile.
 func (re *Retention) reportFailure(ctx context.Context, r *replica, err error) {
-	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) || errors.Is(err, locallog.ErrSourceChanged) {
+	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) ||
+		errors.Is(err, locallog.ErrSourceChanged) {
 		return
 	}
 	if _, ok := re.image().TopicByID(r.Meta.Topic); ok {
@@ -115,7 +116,9 @@ func (re *Retention) reportFailure(ctx context.Context, r *replica, err error) {
 
 // applyToReplica applies the limits of age and size to one replica. If verifyRemote is set, it checks the object store
 // before removing local copies; otherwise it never waits for the store.
-func (re *Retention) applyToReplica(ctx context.Context, r *replica, verifyRemote bool) (plan cleaner.RetentionPlan, err error) {
+func (re *Retention) applyToReplica(
+	ctx context.Context, r *replica, verifyRemote bool,
+) (plan cleaner.RetentionPlan, err error) {
 	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
 		if err := r.p.VerifyMaxTimestamps(); err != nil {
 			return plan, err
@@ -165,15 +168,19 @@ func (re *Retention) recheckBelow(ctx context.Context, r *replica, below cluster
 }
 
 // removeBelow removes and counts the local segments that end at or below an offset.
-func (re *Retention) removeBelow(ctx context.Context, r *replica, below cluster.Offset, why cleaner.RemovalReason) error {
+func (re *Retention) removeBelow(
+	ctx context.Context, r *replica, below cluster.Offset, why cleaner.RemovalReason,
+) error {
 	removed, bytes, err := r.p.TrimLocal(ctx, below)
 	re.countRemoved(r, removed, bytes, why)
 	return err
 }
 
-// trimWithinFirstSegment removes the first segment's records below an offset by copying the remaining records. The copy may use up to
-// half of the free disk space.
-func (re *Retention) trimWithinFirstSegment(ctx context.Context, r *replica, below cluster.Offset, copyMax int64, why cleaner.RemovalReason) error {
+// trimWithinFirstSegment removes the first segment's records below an offset by copying the remaining records. The copy
+// may use up to half of the free disk space.
+func (re *Retention) trimWithinFirstSegment(
+	ctx context.Context, r *replica, below cluster.Offset, copyMax int64, why cleaner.RemovalReason,
+) error {
 	freed, err := r.p.TrimWithinSegment(ctx, below, min(copyMax, r.dir.freeBytes.Load()/2))
 	if freed > 0 {
 		re.countRemoved(r, 1, freed, why)
@@ -226,10 +233,16 @@ func (re *Retention) stateOf(s partition.Status, diskPressure bool) cleaner.Rete
 	return state
 }
 
-// RetentionLimits derives the retention limits from a topic's configuration. If tiering is disabled, the local.retention.* limits do
-// not apply, even if remote segments remain.
+// RetentionLimits derives the retention limits from a topic's configuration. If tiering is disabled, the
+// local.retention.* limits do not apply, even if remote segments remain.
 func RetentionLimits(t config.Topic) cleaner.RetentionLimits {
-	l := cleaner.RetentionLimits{Delete: t.CleanupPolicy.Delete(), Age: t.RetentionTime, Bytes: t.RetentionBytes, LocalAge: -1, LocalBytes: -1}
+	l := cleaner.RetentionLimits{
+		Delete:     t.CleanupPolicy.Delete(),
+		Age:        t.RetentionTime,
+		Bytes:      t.RetentionBytes,
+		LocalAge:   -1,
+		LocalBytes: -1,
+	}
 	if t.Tiered {
 		l.LocalAge, l.LocalBytes = t.LocalRetentionTime, t.LocalRetentionBytes
 	}

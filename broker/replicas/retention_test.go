@@ -155,7 +155,11 @@ func TestRetentionOfWhatIsDeleted(t *testing.T) {
 // in one pass.
 func TestSizeAndTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, topic := retentionNode(t, map[string]string{"retention.ms": "3600000", "retention.bytes": "5000", "internal.segment.bytes": "2200"})
+		n, topic := retentionNode(t, map[string]string{
+			"retention.ms":           "3600000",
+			"retention.bytes":        "5000",
+			"internal.segment.bytes": "2200",
+		})
 		for range 20 {
 			n.produceAt(topic, time.Now())
 		}
@@ -184,7 +188,11 @@ func TestFutureStamp(t *testing.T) {
 		n, topic := retentionNode(t, map[string]string{"retention.ms": "10000", "internal.segment.bytes": "2200"})
 		_, err := produce(n.get(topic, 0), stamped(time.Now().Add(10*365*24*time.Hour)))
 		require.ErrorIs(t, err, partition.ErrInvalidTimestamp)
-		n.ctl.apply(command.ConfigsChanged{Kind: 2, Topic: topic, Changes: []command.ConfigChange{{Key: "message.timestamp.after.max.ms", Value: "9223372036854775807"}}})
+		n.ctl.apply(command.ConfigsChanged{
+			Kind:    2,
+			Topic:   topic,
+			Changes: []command.ConfigChange{{Key: "message.timestamp.after.max.ms", Value: "9223372036854775807"}},
+		})
 		synctest.Wait()
 		n.produceAt(topic, time.Now().Add(10*365*24*time.Hour))
 		for range 10 {
@@ -228,7 +236,9 @@ func (ti *tier) LogStartOffset(cluster.TopicPartition) (cluster.Offset, bool) {
 	return ti.start, ti.known
 }
 
-func (ti *tier) Advance(_ context.Context, _ cluster.TopicPartition, _ cluster.LeaderEpoch, o, base cluster.Offset) (cluster.Offset, error) {
+func (ti *tier) Advance(
+	_ context.Context, _ cluster.TopicPartition, _ cluster.LeaderEpoch, o, base cluster.Offset,
+) (cluster.Offset, error) {
 	ti.mu.Lock()
 	defer ti.mu.Unlock()
 	ti.known, ti.start = true, max(ti.start, o)
@@ -254,7 +264,9 @@ func (ti *tier) Read(context.Context, cluster.TopicPartition, partition.RemoteRe
 	return partition.RemoteSlice{}, errNoObjects
 }
 
-func (ti *tier) OffsetForTimestamp(context.Context, cluster.TopicPartition, int64, cluster.Offset) (partition.TimestampOffset, bool, error) {
+func (ti *tier) OffsetForTimestamp(
+	context.Context, cluster.TopicPartition, int64, cluster.Offset,
+) (partition.TimestampOffset, bool, error) {
 	return partition.TimestampOffset{}, false, errNoObjects
 }
 
@@ -319,8 +331,17 @@ func TestLocalTrim(t *testing.T) {
 		remote.set(segments[1].Next)
 		pass()
 		s := p.Status()
-		require.Equal(t, []cluster.Offset{0, 4, 4, 9}, []cluster.Offset{s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset, s.LogEndOffset})
-		read, err := p.Read(partition.ReadRequest{Offset: 1, MaxBytes: 100, MinOneBatch: true, Replica: cluster.NoBroker, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1})
+		require.Equal(t, []cluster.Offset{0, 4, 4, 9}, []cluster.Offset{
+			s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset, s.LogEndOffset,
+		})
+		read, err := p.Read(partition.ReadRequest{
+			Offset:             1,
+			MaxBytes:           100,
+			MinOneBatch:        true,
+			Replica:            cluster.NoBroker,
+			CurrentLeaderEpoch: -1,
+			LastFetchedEpoch:   -1,
+		})
 		require.NoError(t, err)
 		require.True(t, read.Remote)
 
@@ -331,14 +352,18 @@ func TestLocalTrim(t *testing.T) {
 				n.kill()
 			}
 			if how == "no checkpoints" {
-				for _, name := range []string{logdir.RecoveryCheckpointName, logdir.LogStartCheckpointName, logdir.ReplicationCheckpointName} {
+				for _, name := range []string{
+					logdir.RecoveryCheckpointName, logdir.LogStartCheckpointName, logdir.ReplicationCheckpointName,
+				} {
 					_ = fs.Remove(path.Join("/data/logs", name))
 				}
 			}
 			ctl = ctl.fork(t)
 			n = tieredNode(t, fs, ctl, remote)
 			s := n.get(topic, 0).Status()
-			require.Equal(t, []cluster.Offset{0, 4, 9, 9}, []cluster.Offset{s.LogStartOffset, s.LocalLogStartOffset, s.HighWatermark, s.LogEndOffset}, how)
+			require.Equal(t, []cluster.Offset{0, 4, 9, 9}, []cluster.Offset{
+				s.LogStartOffset, s.LocalLogStartOffset, s.HighWatermark, s.LogEndOffset,
+			}, how)
 		}
 
 		// The tier expires its part; the rest was never uploaded and goes with it.
@@ -349,7 +374,9 @@ func TestLocalTrim(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
 		s = n.get(topic, 0).Status()
-		require.Equal(t, []cluster.Offset{9, 9, 9}, []cluster.Offset{s.LogStartOffset, s.LocalLogStartOffset, s.LogEndOffset})
+		require.Equal(t, []cluster.Offset{9, 9, 9}, []cluster.Offset{
+			s.LogStartOffset, s.LocalLogStartOffset, s.LogEndOffset,
+		})
 		require.Equal(t, cluster.Offset(9), remote.start)
 		n.stop()
 	})
@@ -445,7 +472,11 @@ func TestShortReplicaIsNotCompactedOnceTheTierIsOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl, remote := newController(t), &tier{}
 		n := tieredNode(t, disktest.NewCrash(1), ctl, remote)
-		topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1000", "internal.segment.bytes": "2200"})
+		topic := ctl.create("t", 1, map[string]string{
+			"remote.storage.enable":  "true",
+			"local.retention.ms":     "1000",
+			"internal.segment.bytes": "2200",
+		})
 		synctest.Wait()
 		for range 9 {
 			n.produceAt(topic, time.Now())

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// concurrentRoleChangesMax bounds the role changes that run in parallel. A role change may block on a write to its log.
+	// concurrentRoleChangesMax bounds the role changes that run in parallel. A role change may block on a write to its
+	// log.
 	concurrentRoleChangesMax = 16
 	// concurrentPromotionsMax bounds the new leaders that read the object store at once.
 	concurrentPromotionsMax = 8
@@ -39,8 +40,8 @@ type roleState struct {
 	checked atomic.Pointer[image.Partition]
 }
 
-// runRoleChanges applies leadership changes to the open replicas without delay (M9). runApplier also applies them, but it may
-// be busy for seconds opening or deleting logs.
+// runRoleChanges applies leadership changes to the open replicas without delay (M9). runApplier also applies them, but
+// it may be busy for seconds opening or deleting logs.
 func (m *Manager) runRoleChanges() {
 	if !m.awaitFirstReplicatedPartition() {
 		return
@@ -53,14 +54,16 @@ func (m *Manager) runRoleChanges() {
 			return
 		case <-changes.kick:
 		}
-		touched := slices.DeleteFunc(changes.take().affectedReplicas(&m.hosted), func(r *replica) bool { return r.p == nil })
+		touched := slices.DeleteFunc(changes.take().affectedReplicas(&m.hosted), func(r *replica) bool {
+			return r.p == nil
+		})
 		// Errors are ignored here: the applier handles the same image, and retries and logs any failure.
 		parallel(len(touched), concurrentRoleChangesMax, func(i int) { _ = m.applyLatestRole(touched[i]) })
 	}
 }
 
-// applyLatestRole applies the role from the newest metadata image to an open replica. If a new leader must read the object store,
-// the change completes in the background. Errors are retriable.
+// applyLatestRole applies the role from the newest metadata image to an open replica. If a new leader must read the
+// object store, the change completes in the background. Errors are retriable.
 func (m *Manager) applyLatestRole(r *replica) error {
 	defer m.wakeLeadershipWaiters()
 	r.role.Lock()
@@ -151,15 +154,15 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 	return finish, nil
 }
 
-// needsLeaderCheck reports whether verifyLeaderFiles must run first, because refetchLostSegment is about to remove records;
-// r.role is locked.
+// needsLeaderCheck reports whether verifyLeaderFiles must run first, because refetchLostSegment is about to remove
+// records; r.role is locked.
 func (m *Manager) needsLeaderCheck(r *replica, want *image.Partition) bool {
 	removes := r.role.hole != cluster.NoOffset && r.role.hole < r.p.LogEndOffset() && !slices.Contains(want.ISR, m.self)
 	return removes && m.cfg.CheckLeader != nil && r.role.checked.Load() != want
 }
 
-// finishRoleChange runs the slow part of a role change: it reads the object store for a new leader, or has a damaged follower's
-// leader verify its files. It retries until the replica has a role.
+// finishRoleChange runs the slow part of a role change: it reads the object store for a new leader, or has a damaged
+// follower's leader verify its files. It retries until the replica has a role.
 func (m *Manager) finishRoleChange(r *replica) {
 	for reported := false; ; {
 		select {
@@ -185,7 +188,8 @@ func (m *Manager) finishRoleChange(r *replica) {
 		}
 		if !reported {
 			reported = true
-			m.cfg.Logger.Warn("replica cannot take its role yet", "topic", r.Key.Topic, "partition", r.Key.Partition, "err", err)
+			m.cfg.Logger.Warn("replica cannot take its role yet",
+				"topic", r.Key.Topic, "partition", r.Key.Partition, "err", err)
 		}
 		if !chans.Sleep(m.ctx, failedReplicaRetryInterval) {
 			return

@@ -13,7 +13,11 @@ type liveSettings struct {
 }
 
 func (l liveSettings) layers(img *image.Image) config.Layers {
-	return config.Layers{Broker: img.BrokerConfig(cluster.BrokerID(l.broker.NodeID)), Cluster: img.BrokerConfig(cluster.NoBroker), Static: l.broker.Static}
+	return config.Layers{
+		Broker:  img.BrokerConfig(cluster.BrokerID(l.broker.NodeID)),
+		Cluster: img.BrokerConfig(cluster.NoBroker),
+		Static:  l.broker.Static,
+	}
 }
 
 // topic returns a topic's effective configuration here.

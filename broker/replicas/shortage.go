@@ -17,7 +17,8 @@ const (
 	// A test write of testWriteFiles files and testWriteBytes bytes must succeed before clients write again.
 	testWriteFiles = 16
 	testWriteBytes = 2 << 20
-	// inodesReserved is the number of inodes kept free for checkpoint files, which must be written before records are deleted.
+	// inodesReserved is the number of inodes kept free for checkpoint files, which must be written before records are
+	// deleted.
 	inodesReserved = 8
 	// inodeRecheckEvery is how often a file system is tested again if it reports too few free
 	// inodes but still creates files.
@@ -62,8 +63,8 @@ func diskShortageAdvice(s partition.DiskShortage) string {
 	}
 }
 
-// probe makes a test write, if one is due, in a directory that refused a write or is low on inodes, and reports whether it
-// succeeded. Free bytes alone do not prove that writes work, because the disk quota or the inodes may be exhausted.
+// probe makes a test write, if one is due, in a directory that refused a write or is low on inodes, and reports whether
+// it succeeded. Free bytes alone do not prove that writes work, because the disk quota or the inodes may be exhausted.
 func (s *Space) probe(d *dir, u disk.Usage, now time.Time) bool {
 	h := &d.room
 	if !h.refused.Load() && (!h.fewInodes.Load() || now.Sub(h.probed) < inodeRecheckEvery) {
@@ -106,7 +107,13 @@ type DirStatus struct {
 func (s *Space) DirStatuses() []DirStatus {
 	out := make([]DirStatus, 0, len(s.dirs))
 	for _, d := range s.dirs {
-		status := DirStatus{Path: d.Path, ID: d.ID, Offline: d.offlineErr(), FreeBytes: d.freeBytes.Load(), Replicas: int(d.replicas.Load())}
+		status := DirStatus{
+			Path:      d.Path,
+			ID:        d.ID,
+			Offline:   d.offlineErr(),
+			FreeBytes: d.freeBytes.Load(),
+			Replicas:  int(d.replicas.Load()),
+		}
 		if status.Offline == nil && d.room.full.Load() {
 			status.Full = d.shortage()
 		}
@@ -121,8 +128,9 @@ func (s *Space) Writable() (bool, []string) {
 	var reasons []string
 	for _, d := range s.DirStatuses() {
 		if d.Full != "" {
-			reasons = append(reasons, fmt.Sprintf("log directory %s is full, writes are refused: %v (%d bytes free, %d reserved)",
-				d.Path, d.Full, d.FreeBytes, s.reserve))
+			reasons = append(reasons,
+				fmt.Sprintf("log directory %s is full, writes are refused: %v (%d bytes free, %d reserved)",
+					d.Path, d.Full, d.FreeBytes, s.reserve))
 		}
 	}
 	return len(reasons) == 0, reasons

@@ -28,7 +28,8 @@ const (
 	// between two housekeeping checks.
 	nearReserveBytes      = 1 << 30
 	nearReserveCheckEvery = 5 * time.Millisecond
-	// resumeFreeBytesMax caps the free space required to accept produce requests again after a write failed on a full disk.
+	// resumeFreeBytesMax caps the free space required to accept produce requests again after a write failed on a full
+	// disk.
 	resumeFreeBytesMax = 128 << 20
 	// ballastMaxBytes bounds the space that a log directory reserves for its checkpoints:
 	// twice the largest file, because the old version exists while the new one is written.
@@ -38,8 +39,8 @@ const (
 	ballastInodes = 4
 )
 
-// Space monitors the free space of the log directories, decides when to refuse produce requests, and frees space. Its mutable
-// state is in each directory's headroom, so it needs no lock.
+// Space monitors the free space of the log directories, decides when to refuse produce requests, and frees space. Its
+// mutable state is in each directory's headroom, so it needs no lock.
 type Space struct {
 	dirs                    []*dir
 	hosted                  *registry
@@ -58,9 +59,9 @@ func isDiskFullError(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// headroom tracks a file system's free space against disk.reserved.bytes. If free space falls below the reserve or a write
-// finds the disk full, produce requests are refused until 9/8 of the reserve is free. Below 1.5 times the reserve, local
-// copies of uploaded segments are removed.
+// headroom tracks a file system's free space against disk.reserved.bytes. If free space falls below the reserve or a
+// write finds the disk full, produce requests are refused until 9/8 of the reserve is free. Below 1.5 times the
+// reserve, local copies of uploaded segments are removed.
 type headroom struct {
 	full       atomic.Bool  // clients are refused
 	refused    atomic.Bool  // the file system has refused a write during this shortage
@@ -134,12 +135,12 @@ func (s *Space) diskFull(d *dir) bool {
 	return true
 }
 
-// mirrorPauseThreshold is the free space below which mirrors pause. It is above the reserve, so that clients can still write,
-// and below evictionThreshold, so that uploaded segments make room.
+// mirrorPauseThreshold is the free space below which mirrors pause. It is above the reserve, so that clients can still
+// write, and below evictionThreshold, so that uploaded segments make room.
 func (s *Space) mirrorPauseThreshold() int64 { return s.reserve + s.reserve/4 }
 
-// diskLow reports whether mirrors must pause their writes to a directory. It uses the last measurement, which each write near
-// the reserve renews (see diskFull).
+// diskLow reports whether mirrors must pause their writes to a directory. It uses the last measurement, which each
+// write near the reserve renews (see diskFull).
 func (s *Space) diskLow(d *dir) bool {
 	if d.offlineErr() != nil || d.totalBytes.Load() == 0 {
 		return false
@@ -147,13 +148,14 @@ func (s *Space) diskLow(d *dir) bool {
 	return d.room.full.Load() || d.freeBytes.Load() < s.mirrorPauseThreshold()
 }
 
-// diskLowNow is diskLow for a mirror that is about to append. Near the threshold it measures every time, because a mirror
-// appends megabytes at once, and several appends fit within nearReserveCheckEvery.
+// diskLowNow is diskLow for a mirror that is about to append. Near the threshold it measures every time, because a
+// mirror appends megabytes at once, and several appends fit within nearReserveCheckEvery.
 func (s *Space) diskLowNow(d *dir) bool {
 	if s.diskLow(d) {
 		return true
 	}
-	if d.offlineErr() != nil || d.totalBytes.Load() == 0 || d.freeBytes.Load()-s.mirrorPauseThreshold() >= nearReserveBytes {
+	if d.offlineErr() != nil || d.totalBytes.Load() == 0 ||
+		d.freeBytes.Load()-s.mirrorPauseThreshold() >= nearReserveBytes {
 		return false
 	}
 	usage, err := s.fs.Usage(d.Path)
@@ -217,7 +219,8 @@ func (s *Space) check(ctx context.Context, now time.Time) {
 			s.logDiskFull(d, usage)
 		case !d.room.full.Load() && !d.room.loggedAt.IsZero() && now.Sub(d.room.probed) >= diskFullIncidentWindow:
 			d.room.loggedAt = time.Time{}
-			s.logger.Info("log directory has room again: clients write", "dir", d.Path, "free_bytes", usage.FreeBytes, "reserved_bytes", s.reserve)
+			s.logger.Info("log directory has room again: clients write",
+				"dir", d.Path, "free_bytes", usage.FreeBytes, "reserved_bytes", s.reserve)
 		}
 		if d.room.needsRoom() && (began || now.Sub(d.room.relieve) >= reclaimSpaceInterval) {
 			d.room.relieve = now
@@ -253,7 +256,9 @@ func (s *Space) logDiskFull(d *dir, u disk.Usage) {
 	if name != "" {
 		attrs = append(attrs, slog.Group("largest_topic", "name", name, "local_bytes", bytes))
 	}
-	s.logger.Error("log directory is full: produce requests wait for room and are refused (NOT_ENOUGH_REPLICAS) before they time out; reads and deletions go on", attrs...)
+	s.logger.Error(
+		"log directory is full: produce requests wait for room and are refused (NOT_ENOUGH_REPLICAS) before they time out; reads and deletions go on",
+		attrs...)
 }
 
 func (s *Space) largestTopic(d *dir) (string, int64) {
@@ -270,9 +275,10 @@ func (s *Space) largestTopic(d *dir) (string, int64) {
 	return name, most
 }
 
-// reclaimSpace frees bytes and inodes in a directory, removing the least valuable data first: files waiting for their deletion delay,
-// then expired segments, then as many uploaded segments as needed, oldest first, and finally the uploaded parts of the
-// remaining segments. Meanwhile, package tiering/backup arranges the upload of the records that are only local.
+// reclaimSpace frees bytes and inodes in a directory, removing the least valuable data first: files waiting for their
+// deletion delay, then expired segments, then as many uploaded segments as needed, oldest first, and finally the
+// uploaded parts of the remaining segments. Meanwhile, package tiering/backup arranges the upload of the records that
+// are only local.
 func (s *Space) reclaimSpace(ctx context.Context, d *dir) {
 	s.removeDeletedFoldersNow(d)
 	here := s.hosted.openReplicasIn(d)
@@ -302,8 +308,10 @@ func (s *Space) reclaimSpace(ctx context.Context, d *dir) {
 		if ctx.Err() != nil || !d.room.full.Load() || s.hasEnoughSpace(d) {
 			return
 		}
-		if err := s.retention.trimWithinFirstSegment(ctx, r, r.p.HighWatermark(), math.MaxInt64, cleaner.ReasonDiskPressure); err != nil {
-			s.logger.Debug("the uploaded part of a segment cannot leave a full directory", "partition", r.Key.String(), "err", err)
+		if err := s.retention.trimWithinFirstSegment(ctx, r, r.p.HighWatermark(), math.MaxInt64,
+			cleaner.ReasonDiskPressure); err != nil {
+			s.logger.Debug("the uploaded part of a segment cannot leave a full directory",
+				"partition", r.Key.String(), "err", err)
 		}
 		_ = r.p.PurgeDeletedFiles()
 	}
@@ -323,9 +331,9 @@ func (s *Space) ReplicasOnFullDisks() (all []partition.Status) {
 	return all
 }
 
-// MakeRoom removes local copies of uploaded segments, oldest first, until otherDir has the given bytes free beyond the reserve;
-// local retention alone might never free that space. It trims only the log directories that appear to share otherDir's file
-// system, judging by total size.
+// MakeRoom removes local copies of uploaded segments, oldest first, until otherDir has the given bytes free beyond the
+// reserve; local retention alone might never free that space. It trims only the log directories that appear to share
+// otherDir's file system, judging by total size.
 func (s *Space) MakeRoom(otherDir string, bytes int64) {
 	theirs, err := s.fs.Usage(otherDir)
 	for _, d := range s.dirs {

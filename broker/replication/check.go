@@ -10,8 +10,8 @@ import (
 
 const methodCheckFiles = "replication.check-files"
 
-// CheckLeader returns nil if the leader has all files of its log. A follower calls it before deleting local records to fetch
-// them again. A leader that runs an older release does not support the check.
+// CheckLeader returns nil if the leader has all files of its log. A follower calls it before deleting local records to
+// fetch them again. A leader that runs an older release does not support the check.
 func (m *Manager) CheckLeader(ctx context.Context, leader cluster.BrokerID, tp cluster.TopicPartition) error {
 	_, err := peer.Call[struct{}](ctx, m.cfg.Mesh, m.cfg.Source(leader).Endpoint, methodCheckFiles, tp)
 	if remote, ok := errors.AsType[*peer.RemoteError](err); ok && remote.Unserved {

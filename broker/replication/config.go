@@ -16,7 +16,8 @@ import (
 	"strandline/metadata/watch"
 )
 
-// LimitPendingBytes is passed to Config.LimitHit when too many fetched bytes are waiting to be appended to slow partitions.
+// LimitPendingBytes is passed to Config.LimitHit when too many fetched bytes are waiting to be appended to slow
+// partitions.
 const LimitPendingBytes = "replication_pending_bytes"
 
 // Partition is a hosted replica. See partition.Partition for the methods.
@@ -58,8 +59,8 @@ type Config struct {
 	Throttles  *replicaquota.Set
 	Bundles    bundle.Store
 	Traffic    *traffic.Meter
-	// CheckFiles verifies a local replica's segment files when a follower calls CheckLeader. It is called only for replicas
-	// that have been given a role.
+	// CheckFiles verifies a local replica's segment files when a follower calls CheckLeader. It is called only for
+	// replicas that have been given a role.
 	CheckFiles func(cluster.TopicPartition) error
 	// LowDirs returns the log directories that have no room for mirrors, without waiting for a disk. It is called only
 	// after a replica has been given a role.
@@ -79,13 +80,14 @@ type Config struct {
 	positionsMax int // tests lower defaultPartitionsPerFetchMax
 }
 
-// longPollTimeout returns the maximum wait of a follower's fetch, which is a fraction of replica.lag.time.max.ms at most.
+// longPollTimeout returns the maximum wait of a follower's fetch, which is a fraction of replica.lag.time.max.ms at
+// most.
 func (c *Config) longPollTimeout() time.Duration {
 	return max(min(c.Wait, c.LagMax/4), 2*watermarkLinger)
 }
 
-// idleTimeout is how long a connection may be silent before it is closed. It is short enough for a follower to reconnect before
-// it drops out of the ISR.
+// idleTimeout is how long a connection may be silent before it is closed. It is short enough for a follower to
+// reconnect before it drops out of the ISR.
 func (c *Config) idleTimeout() time.Duration {
 	const least = 100 * time.Millisecond
 	return c.longPollTimeout() + max(min(c.SocketTimeout, c.LagMax/3), least)

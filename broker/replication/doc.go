@@ -18,8 +18,8 @@
 //
 // A tagged field of the response says where the leader's segments begin, and how old they are.
 //
-// A tagged field of each request lists the follower's log directories that are close to their reserve. The leader's mirrors
-// wait for those.
+// A tagged field of each request lists the follower's log directories that are close to their reserve. The leader's
+// mirrors wait for those.
 //
 // The follower of a bucket topic permits references with a tagged field. A leader may then
 // answer with the headers of batches and their places in bundles (forward B7).

@@ -17,8 +17,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// backgroundJobWait is how long the fetch loop waits for newly started background jobs before it sends a request without new
-// fetch offsets. An fsync often finishes in that time, which saves a round trip.
+// backgroundJobWait is how long the fetch loop waits for newly started background jobs before it sends a request
+// without new fetch offsets. An fsync often finishes in that time, which saves a round trip.
 const backgroundJobWait = time.Millisecond
 
 // fetcher copies the partitions that one broker leads, over one connection.
@@ -110,9 +110,16 @@ func (f *fetcher) run() {
 		f.m.metrics.linkErrors.Inc()
 		if f.retry.worthLogging() && f.m.warnings.Allow("link", repeatWarningEvery) {
 			f.warned = true
-			f.m.cfg.Logger.Warn("cannot fetch from a leader; check that it runs and that this broker can reach its inter-broker listener; "+
-				"`strandline cluster status` lists all replicas that are behind",
-				"leader", f.source.Node, "address", f.source.Address, "error", err)
+			f.m.cfg.Logger.Warn(
+				"cannot fetch from a leader; check that it runs and that this broker can reach its inter-broker listener; "+
+					"`strandline cluster status` lists all replicas that are behind",
+				"leader",
+				f.source.Node,
+				"address",
+				f.source.Address,
+				"error",
+				err,
+			)
 		}
 		f.drainFollowerInbox()
 		f.pause(f.retry.next(f.m.cfg.Backoff))
@@ -203,7 +210,8 @@ func (f *fetcher) fetchOnce() error {
 		for j := range t.Partitions {
 			a := &t.Partitions[j]
 			// Skip a follower that is busy in the background. It will send its position again.
-			if p := f.parts[cluster.TopicPartition{Topic: t.TopicID, Partition: a.Partition}]; p != nil && p.state == stateRequested {
+			if p := f.parts[cluster.TopicPartition{Topic: t.TopicID, Partition: a.Partition}]; p != nil &&
+				p.state == stateRequested {
 				p.state = stateBusy
 				f.jobs = append(f.jobs, applyJob{p, toPartitionResponse(a, p.position)})
 			}
@@ -228,7 +236,10 @@ func (f *fetcher) drainFollowerInbox() {
 			f.queueForFetch(p)
 		} else if f.parts[p.tp] == p {
 			delete(f.parts, p.tp)
-			f.req.ForgottenTopics = append(f.req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{TopicID: p.tp.Topic, Partitions: []int32{p.tp.Partition}})
+			f.req.ForgottenTopics = append(f.req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{
+				TopicID:    p.tp.Topic,
+				Partitions: []int32{p.tp.Partition},
+			})
 		}
 	}
 	for _, p := range stale {
@@ -278,8 +289,8 @@ func (f *fetcher) send() error {
 	return err
 }
 
-// receive waits for the fetch response. If a follower is enqueued meanwhile, it sends an empty frame, which asks the leader to
-// end the long poll and respond at once.
+// receive waits for the fetch response. If a follower is enqueued meanwhile, it sends an empty frame, which asks the
+// leader to end the long poll and respond at once.
 func (f *fetcher) receive() ([]byte, error) {
 	for hurried := false; ; {
 		frame, err := f.link.nextFrame()

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// optionalTierStartTimeout bounds an empty replica's attempt to start its log at the end of the remote tier. It is short
-	// because the replica may be able to fetch the records from the leader instead.
+	// optionalTierStartTimeout bounds an empty replica's attempt to start its log at the end of the remote tier. It is
+	// short because the replica may be able to fetch the records from the leader instead.
 	optionalTierStartTimeout = 5 * time.Second
 	// requiredTierStartTimeout bounds an attempt to start from the tier when the leader lacks the records locally.
 	requiredTierStartTimeout = time.Minute
@@ -41,8 +41,8 @@ type follower struct {
 	fetcher *fetcher
 	ctx     context.Context // ends with the role
 	cancel  context.CancelFunc
-	// applyLock is held while a response is applied to the replica. A follower that replaces another in the same leader epoch
-	// shares the old lock, because the partition cannot use the epoch to reject the old follower's responses.
+	// applyLock is held while a response is applied to the replica. A follower that replaces another in the same leader
+	// epoch shares the old lock, because the partition cannot use the epoch to reject the old follower's responses.
 	applyLock chan struct{}
 
 	state followerState // used only by the fetch loop
@@ -51,7 +51,8 @@ type follower struct {
 	position partition.FetchPosition
 	slow     bool // its last append took longer than slowAppendThreshold
 	retry    retryBackoff
-	// wantsBytes is true if the last bundle download failed, so the next fetch asks the leader for the records themselves.
+	// wantsBytes is true if the last bundle download failed, so the next fetch asks the leader for the records
+	// themselves.
 	wantsBytes bool
 
 	copy       replicaquota.ReplicaThrottle
@@ -59,11 +60,12 @@ type follower struct {
 	leaderMark cluster.Offset // the high watermark in the last answer; NoOffset before the first
 }
 
-// startWithoutWaiting does the work of start, unless that could block. A goroutine for each of thousands of new followers
-// would delay the process's other goroutines, Raft's heartbeats among them.
+// startWithoutWaiting does the work of start, unless that could block. A goroutine for each of thousands of new
+// followers would delay the process's other goroutines, Raft's heartbeats among them.
 func (fo *follower) startWithoutWaiting() bool {
 	busy := len(fo.applyLock) > 0 // the follower that fo replaces is cancelled, so it applies no further response
-	if busy || fo.replica.ShouldRestartFromTier() || fo.refreshPosition() != nil || fo.position.Unsynced || !fo.throttleAllowsFetch() {
+	if busy || fo.replica.ShouldRestartFromTier() || fo.refreshPosition() != nil || fo.position.Unsynced ||
+		!fo.throttleAllowsFetch() {
 		return false
 	}
 	fo.fetcher.enqueue(fo)
@@ -137,8 +139,8 @@ func (fo *follower) onLogStart(err error) {
 	time.AfterFunc(f.m.cfg.Backoff, func() { f.resendPosition(fo) })
 }
 
-// needsNewPosition reports whether the leader omits this partition until the follower sends a new fetch offset (R2). It ignores
-// unresolved bundle references, after which a follower always sends a new offset.
+// needsNewPosition reports whether the leader omits this partition until the follower sends a new fetch offset (R2). It
+// ignores unresolved bundle references, after which a follower always sends a new offset.
 func (p *partitionResponse) needsNewPosition() bool {
 	return len(p.Records) > 0 || p.refusal != nil || p.diverging != nil
 }
@@ -165,8 +167,8 @@ func (fo *follower) restartFromTier(limit time.Duration) error {
 	}
 }
 
-// returnToFetchLoop waits for any retry back-off, sync or throttle, and then queues the follower for its next fetch. err is the
-// result of the follower's last step. It runs in a background goroutine.
+// returnToFetchLoop waits for any retry back-off, sync or throttle, and then queues the follower for its next fetch.
+// err is the result of the follower's last step. It runs in a background goroutine.
 func (fo *follower) returnToFetchLoop(err error) {
 	for fo.ctx.Err() == nil {
 		switch {
@@ -193,7 +195,8 @@ func (fo *follower) backOff(cause error) {
 	f.m.metrics.failing.Inc()
 	defer f.m.metrics.failing.Dec()
 	if fo.retry.worthLogging() && f.m.warnings.Allow("partition", repeatWarningEvery) {
-		f.m.cfg.Logger.Warn("a replica cannot follow its leader and keeps trying; `strandline cluster status` lists all that are behind",
+		f.m.cfg.Logger.Warn(
+			"a replica cannot follow its leader and keeps trying; `strandline cluster status` lists all that are behind",
 			"topic", fo.replica.Topic(), "partition", fo.tp.Partition, "leader", f.source.Node, "error", cause)
 	}
 	chans.Sleep(fo.ctx, fo.retry.next(f.m.cfg.Backoff))

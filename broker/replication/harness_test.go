@@ -149,7 +149,13 @@ func (b *broker) open(index int32) *replica {
 	tp := cluster.TopicPartition{Topic: cluster.TopicID{1, byte(index % 3)}, Partition: index}
 	settings, dir := config.EffectiveTopic(config.Layers{Topic: b.w.settings}), fmt.Sprint("/t-", index)
 	require.NoError(b.w, disk.EnsureDir(b.fs, dir))
-	log, err := locallog.Open(locallog.Config{FS: b.fs, Dir: dir, Partition: dir, Settings: partition.LogSettings(settings), LogStart: cluster.NoOffset})
+	log, err := locallog.Open(locallog.Config{
+		FS:        b.fs,
+		Dir:       dir,
+		Partition: dir,
+		Settings:  partition.LogSettings(settings),
+		LogStart:  cluster.NoOffset,
+	})
 	require.NoError(b.w, err)
 	p := partition.New(partition.Config{
 		TopicPartition: tp,
@@ -197,7 +203,11 @@ func (r *replica) become(leader cluster.BrokerID, epoch cluster.LeaderEpoch, isr
 func (r *replica) write(size int) {
 	b := recordbatch.NewBuilder(recordbatch.Options{})
 	b.Add(time.Now().UnixMilli(), nil, bytes.Repeat([]byte{byte(size)}, size))
-	_, _, err := r.Append(partition.AppendRequest{Records: b.Build(), RequiredAcks: 1, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
+	_, _, err := r.Append(partition.AppendRequest{
+		Records:            b.Build(),
+		RequiredAcks:       1,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+	})
 	require.NoError(r.b.w, err)
 	synctest.Wait()
 }
@@ -206,7 +216,8 @@ func (r *replica) committed() bool { return r.HighWatermark() == r.LogEndOffset(
 
 func (w *world) same(a, b *replica) {
 	w.Helper()
-	require.True(w, a.committed() && b.committed(), "watermarks %d and %d, ends %d and %d", a.HighWatermark(), b.HighWatermark(), a.LogEndOffset(), b.LogEndOffset())
+	require.True(w, a.committed() && b.committed(), "watermarks %d and %d, ends %d and %d",
+		a.HighWatermark(), b.HighWatermark(), a.LogEndOffset(), b.LogEndOffset())
 	want, err := a.ReadDecided(nil, a.LogStartOffset(), 1<<30)
 	require.NoError(w, err)
 	got, err := b.ReadDecided(nil, b.LogStartOffset(), 1<<30)

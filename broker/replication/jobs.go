@@ -18,8 +18,8 @@ const (
 	// backgroundAfterStall is how long all appends run in the background after one was stuck. Other
 	// partitions probably share its disk.
 	backgroundAfterStall = time.Second
-	// backgroundBytesMax bounds the bytes of records that a fetcher's background appends hold. At the limit, the fetch loop
-	// appends synchronously instead.
+	// backgroundBytesMax bounds the bytes of records that a fetcher's background appends hold. At the limit, the fetch
+	// loop appends synchronously instead.
 	backgroundBytesMax = 128 << 20
 )
 
@@ -31,8 +31,8 @@ type applyJob struct {
 
 // stallGuard lets a new goroutine take over a fetch loop that is stuck in an append.
 type stallGuard struct {
-	// appendSeq is incremented before and after each inline append, so it is odd while an append runs. The appending goroutine
-	// and watchForStall race to make it even again, and the winner continues the fetch loop.
+	// appendSeq is incremented before and after each inline append, so it is odd while an append runs. The appending
+	// goroutine and watchForStall race to make it even again, and the winner continues the fetch loop.
 	appendSeq atomic.Uint64
 	busy      chan struct{} // signals that the fetch loop has jobs to watch
 	bytes     atomic.Int64  // size of the records in background jobs
@@ -111,8 +111,8 @@ func (f *fetcher) runInline(j applyJob) bool {
 	return true
 }
 
-// watchForStall restarts the fetch loop on a new goroutine if an inline append is stuck. The stuck goroutine finishes that
-// append, and keeps the old receive buffer.
+// watchForStall restarts the fetch loop on a new goroutine if an inline append is stuck. The stuck goroutine finishes
+// that append, and keeps the old receive buffer.
 func (f *fetcher) watchForStall() {
 	r := &f.stall
 	for f.ctx.Err() == nil {

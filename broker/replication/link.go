@@ -20,15 +20,16 @@ var (
 
 const (
 	frameLengthBytes = 4
-	// preallocBytesMax bounds the memory allocated for a frame on the basis of its length prefix, before the data arrives.
+	// preallocBytesMax bounds the memory allocated for a frame on the basis of its length prefix, before the data
+	// arrives.
 	preallocBytesMax = 2 << 20
-	// idleChecksPerTimeout is how many consecutive checks without traffic make up a connection's idle timeout. Counting checks instead
-	// of elapsed time keeps a pause of this process from being mistaken for a silent peer.
+	// idleChecksPerTimeout is how many consecutive checks without traffic make up a connection's idle timeout. Counting
+	// checks instead of elapsed time keeps a pause of this process from being mistaken for a silent peer.
 	idleChecksPerTimeout = 4
 )
 
-// frameConn is a connection that a single goroutine reads and writes. Local events interrupt that goroutine's blocking read, so
-// a fetch round trip needs no switch between goroutines.
+// frameConn is a connection that a single goroutine reads and writes. Local events interrupt that goroutine's blocking
+// read, so a fetch round trip needs no switch between goroutines.
 type frameConn struct {
 	conn net.Conn
 	ctx  context.Context // ends with the link

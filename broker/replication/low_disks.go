@@ -12,8 +12,8 @@ import (
 // directoryIDBytes is the size of each entry of tagLowDirs.
 const directoryIDBytes = len(cluster.DirectoryID{})
 
-// LowDirsOfFollowers returns the log directories that connected followers report as short of room for mirrors. The caller must
-// not change the result.
+// LowDirsOfFollowers returns the log directories that connected followers report as short of room for mirrors. The
+// caller must not change the result.
 func (m *Manager) LowDirsOfFollowers() map[cluster.BrokerID][]cluster.DirectoryID {
 	if low := m.lowDirs.Load(); low != nil {
 		return *low

@@ -132,7 +132,9 @@ func (m *Manager) BrokersChanged() {
 	}
 }
 
-func (m *Manager) followLocked(replica Partition, leader cluster.BrokerID, epoch cluster.LeaderEpoch, applyLock chan struct{}) {
+func (m *Manager) followLocked(
+	replica Partition, leader cluster.BrokerID, epoch cluster.LeaderEpoch, applyLock chan struct{},
+) {
 	if m.ctx.Err() != nil {
 		return
 	}
@@ -142,7 +144,14 @@ func (m *Manager) followLocked(replica Partition, leader cluster.BrokerID, epoch
 		m.fetchers[leader] = f
 	}
 	f.assigned++
-	p := &follower{replica: replica, tp: replica.TopicPartition(), epoch: epoch, fetcher: f, applyLock: applyLock, leaderMark: cluster.NoOffset}
+	p := &follower{
+		replica:    replica,
+		tp:         replica.TopicPartition(),
+		epoch:      epoch,
+		fetcher:    f,
+		applyLock:  applyLock,
+		leaderMark: cluster.NoOffset,
+	}
 	p.copy = m.cfg.Throttles.FollowerThrottle(p.tp)
 	p.ctx, p.cancel = context.WithCancel(f.ctx)
 	m.followers[p.tp] = p
@@ -182,7 +191,13 @@ func (m *Manager) accept(conn net.Conn, from peer.Identity) {
 		_ = conn.Close()
 		return
 	}
-	s := &session{m: m, follower: from.Node, epoch: cluster.NoBrokerEpoch, link: m.newFrameConn(m.ctx, conn), parts: map[cluster.TopicPartition]*sessionPartition{}}
+	s := &session{
+		m:        m,
+		follower: from.Node,
+		epoch:    cluster.NoBrokerEpoch,
+		link:     m.newFrameConn(m.ctx, conn),
+		parts:    map[cluster.TopicPartition]*sessionPartition{},
+	}
 	s.sender = wire.NewSender(conn, m.gate, &m.metrics.sent, &s.link.progress)
 	s.sender.AlwaysCork()
 	m.wg.Go(func() {

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// FetchStreamKind is the name of the peer stream that carries replica fetches. It must change if fetchVersion changes.
+	// FetchStreamKind is the name of the peer stream that carries replica fetches. It must change if fetchVersion
+	// changes.
 	FetchStreamKind = "fetch"
 	fetchVersion    = 18
 	// sessionID is the id of every session, since a connection has only one.
@@ -24,8 +25,8 @@ const (
 	// Tagged fields of a partition in a response. Only the first is Kafka's.
 	tagDiverging       = 0
 	tagTombstonesBelow = 10_000
-	// tagReferences carries object store references in place of records. In a request it is empty, and means that the follower
-	// accepts them.
+	// tagReferences carries object store references in place of records. In a request it is empty, and means that the
+	// follower accepts them.
 	tagReferences = 10_001
 	tagBoundaries = 10_002
 
@@ -53,7 +54,9 @@ func errorCodeOf(err error) int16 {
 }
 
 // addFetchPosition adds a partition to a request. It reuses the slices of earlier requests.
-func addFetchPosition(req *kmsg.FetchRequest, tp cluster.TopicPartition, at partition.FetchPosition, maxBytes int32, takesReferences bool) {
+func addFetchPosition(
+	req *kmsg.FetchRequest, tp cluster.TopicPartition, at partition.FetchPosition, maxBytes int32, takesReferences bool,
+) {
 	if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != tp.Topic {
 		var spare []kmsg.FetchRequestTopicPartition
 		if n < cap(req.Topics) {
@@ -104,8 +107,8 @@ func decodeRequest(frame []byte, req *kmsg.FetchRequest) (correlation int32, err
 	return q.CorrelationID, req.ReadFrom(q.Body)
 }
 
-// encodeResponse writes a Fetch response and takes ownership of the partitions' file regions. It encodes by hand because kmsg
-// cannot encode file regions.
+// encodeResponse writes a Fetch response and takes ownership of the partitions' file regions. It encodes by hand
+// because kmsg cannot encode file regions.
 func encodeResponse(out *wire.Out, correlation int32, parts []*sessionPartition) {
 	out.Begin(correlation, true)
 	out.Buf = kbin.AppendInt32(out.Buf, 0) // throttle
@@ -215,7 +218,10 @@ func toPartitionResponse(p *kmsg.FetchResponseTopicPartition, asked partition.Fe
 		LogStartOffset: cluster.Offset(p.LogStartOffset),
 	}, refusal: kerr.ErrorForCode(p.ErrorCode)}
 	if d := &p.DivergingEpoch; d.EndOffset >= 0 {
-		a.diverging = &partition.Divergence{LeaderEpoch: cluster.LeaderEpoch(d.Epoch), EndOffset: cluster.Offset(d.EndOffset)}
+		a.diverging = &partition.Divergence{
+			LeaderEpoch: cluster.LeaderEpoch(d.Epoch),
+			EndOffset:   cluster.Offset(d.EndOffset),
+		}
 	}
 	if value, _ := tagOf(&p.UnknownTags, tagTombstonesBelow); len(value) == 8 {
 		a.TombstonesBelow = cluster.Offset(binary.BigEndian.Uint64(value))

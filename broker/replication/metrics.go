@@ -23,11 +23,15 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		reg.MustRegister(c)
 		return c
 	}
-	errs := counters("strandline_replication_errors_total", "Failed attempts to follow a leader, by scope (connection or partition).", "scope")
+	errs := counters("strandline_replication_errors_total",
+		"Failed attempts to follow a leader, by scope (connection or partition).", "scope")
 	m := &metrics{
-		received:   counters("strandline_replication_received_bytes_total", "Bytes of records fetched from leaders.").WithLabelValues(),
-		referenced: counters("strandline_replication_referenced_bytes_total", "Bytes of records that followers read from bundles, in place of fetching them.").WithLabelValues(),
-		fetches:    counters("strandline_replication_fetches_total", "Fetch responses received from leaders.").WithLabelValues(),
+		received: counters("strandline_replication_received_bytes_total", "Bytes of records fetched from leaders.").
+			WithLabelValues(),
+		referenced: counters("strandline_replication_referenced_bytes_total",
+			"Bytes of records that followers read from bundles, in place of fetching them.").WithLabelValues(),
+		fetches: counters("strandline_replication_fetches_total", "Fetch responses received from leaders.").
+			WithLabelValues(),
 		linkErrors: errs.WithLabelValues("connection"), partitionErrors: errs.WithLabelValues("partition"),
 		failing: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "strandline_replication_failing_partitions", Help: "Follower replicas that wait to retry after an error.",

@@ -18,8 +18,8 @@ const (
 	proposalTimeout     = 5 * time.Second
 )
 
-// proposalQueue holds the ISR proposals that wait for the current controller request to finish. Each partition has at most one
-// proposal outstanding.
+// proposalQueue holds the ISR proposals that wait for the current controller request to finish. Each partition has at
+// most one proposal outstanding.
 type proposalQueue struct {
 	mu      sync.Mutex
 	waiting []partition.ISRProposal
@@ -46,8 +46,11 @@ func (m *Manager) sendProposals() {
 		waiting := q.waiting
 		q.waiting = nil
 		q.mu.Unlock()
-		// The metadata log has one record for each run of a topic's partitions, and every node copies the topic for each command.
-		slices.SortStableFunc(waiting, func(a, b partition.ISRProposal) int { return due.Compare(a.Partition, b.Partition) })
+		// The metadata log has one record for each run of a topic's partitions, and every node copies the topic for each
+		// command.
+		slices.SortStableFunc(waiting, func(a, b partition.ISRProposal) int {
+			return due.Compare(a.Partition, b.Partition)
+		})
 		for batch := range slices.Chunk(waiting, proposalsPerRequest) {
 			for i, err := range m.submitISRProposals(batch) {
 				batch[i].Done(err)

@@ -48,13 +48,14 @@ func recordBytes(r *partition.ReadResult) int {
 	return bytes
 }
 
-// acceptsBundleReferences reports whether the leader may answer the next fetch with object store references instead of records.
+// acceptsBundleReferences reports whether the leader may answer the next fetch with object store references instead of
+// records.
 func (fo *follower) acceptsBundleReferences() bool {
 	return fo.position.Bucket && !fo.wantsBytes && fo.fetcher.m.cfg.Bundles.Readable()
 }
 
-// resolveReferences downloads the batches that a response refers to from their bundles. It runs outside the fetch loop (forward B9).
-// Batches that cannot be downloaded in time are requested from the leader in the next fetch.
+// resolveReferences downloads the batches that a response refers to from their bundles. It runs outside the fetch loop
+// (forward B9). Batches that cannot be downloaded in time are requested from the leader in the next fetch.
 func (fo *follower) resolveReferences(a *partitionResponse) {
 	m := fo.fetcher.m
 	ctx, cancel := context.WithTimeout(fo.ctx, m.cfg.LagMax/4) // short enough for the follower to stay in the ISR

@@ -100,7 +100,8 @@ func TestAHangingStoreDelaysNoOtherPartitionAndShrinksNoISR(t *testing.T) {
 
 func FuzzReferences(f *testing.F) {
 	const tagAndSize = 3
-	f.Add(appendBundleReferences(nil, []partition.BundleReference{{Ref: bundle.Ref{Span: bundle.Span{Length: 99}, Length: 70}}})[tagAndSize:])
+	f.Add(appendBundleReferences(nil,
+		[]partition.BundleReference{{Ref: bundle.Ref{Span: bundle.Span{Length: 99}, Length: 70}}})[tagAndSize:])
 	f.Fuzz(func(t *testing.T, value []byte) {
 		for _, r := range readBundleReferences(value) {
 			require.GreaterOrEqual(t, r.Ref.Length, len(r.Header))

@@ -251,7 +251,8 @@ func TestALeaderTakesTheLargestRequestOfAFollower(t *testing.T) {
 	for i := range int32(defaultPartitionsPerFetchMax) {
 		addFetchPosition(req, cluster.TopicPartition{Partition: i}, partition.FetchPosition{}, 1, true)
 	}
-	_, err := decodeRequest(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)[frameLengthBytes:], new(kmsg.FetchRequest))
+	_, err := decodeRequest(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)[frameLengthBytes:],
+		new(kmsg.FetchRequest))
 	require.NoError(t, err)
 }
 
@@ -381,7 +382,9 @@ func TestBadRequestsEndOnlyTheirConnection(t *testing.T) {
 func TestReplicasConvergeUnderElectionsAndFaults(t *testing.T) {
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			simulate(t, func(c *Config) { c.ResponseBytes = 5000 }, func(w *world) { converge(w, rand.New(rand.NewPCG(seed, 0))) })
+			simulate(t, func(c *Config) { c.ResponseBytes = 5000 }, func(w *world) {
+				converge(w, rand.New(rand.NewPCG(seed, 0)))
+			})
 		})
 	}
 }
@@ -395,7 +398,9 @@ func converge(w *world, rng *rand.Rand) {
 	var pairs [4][2]*replica
 	for i := range pairs {
 		w.settings = map[string]string{"flush.messages": fmt.Sprint(1 + 1000*i)}
-		pairs[i][0], pairs[i][1] = w.pair(int32(i), func(l, f *replica) { l.onAppend, f.onAppend = sometimesSlow, sometimesSlow })
+		pairs[i][0], pairs[i][1] = w.pair(int32(i), func(l, f *replica) {
+			l.onAppend, f.onAppend = sometimesSlow, sometimesSlow
+		})
 	}
 	for epoch := range cluster.LeaderEpoch(150) {
 		pair, leader, event := pairs[rng.IntN(len(pairs))], cluster.BrokerID(1+rng.IntN(2)), rng.IntN(12)
@@ -441,7 +446,10 @@ func TestProposalsAreGroupedByTopic(t *testing.T) {
 	})
 	simulate(t, func(c *Config) { c.Controller = controller }, func(w *world) {
 		for n, topic := range []byte{9, 2, 1, 2} { // the others wait for the first
-			w.one.Propose(partition.ISRProposal{Partition: cluster.TopicPartition{Topic: cluster.TopicID{topic}, Partition: int32(n)}, Done: func(error) {}})
+			w.one.Propose(partition.ISRProposal{
+				Partition: cluster.TopicPartition{Topic: cluster.TopicID{topic}, Partition: int32(n)},
+				Done:      func(error) {},
+			})
 			synctest.Wait()
 		}
 		pass(3 * proposalTimeout)

@@ -18,8 +18,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// watermarkLinger is how long a response with only a new high watermark or log start offset is delayed, in case records arrive
-// to send with it. Without it, every append would cost two round trips.
+// watermarkLinger is how long a response with only a new high watermark or log start offset is delayed, in case records
+// arrive to send with it. Without it, every append would cost two round trips.
 const watermarkLinger = 5 * time.Millisecond
 
 // responseBytesMax bounds a fetch response, so that it fits in one frame even if its last batch exceeds the limit.
@@ -241,8 +241,8 @@ func (s *session) wakeLocked() {
 	}
 }
 
-// scheduleWakeLocked schedules a wake-up of the session's goroutine no later than at. It keeps an earlier timer: under load, a rare
-// needless wake-up is cheaper than resetting the timer for every fetch.
+// scheduleWakeLocked schedules a wake-up of the session's goroutine no later than at. It keeps an earlier timer: under
+// load, a rare needless wake-up is cheaper than resetting the timer for every fetch.
 func (s *session) scheduleWakeLocked(at time.Time) {
 	if now := time.Now(); at.Before(s.alarmAt) || !s.alarmAt.After(now) {
 		s.alarmAt = at
@@ -293,7 +293,8 @@ func (s *session) takeChangedPartitions() {
 	}
 }
 
-// readChangedPartitions reads the partitions that have changed, and reports whether the response must be sent immediately.
+// readChangedPartitions reads the partitions that have changed, and reports whether the response must be sent
+// immediately.
 func (s *session) readChangedPartitions() (respondNow bool) {
 	s.takeChangedPartitions()
 	room := min(max(int(s.req.MaxBytes), 1), responseBytesMax)
@@ -313,7 +314,8 @@ func (s *session) readChangedPartitions() (respondNow bool) {
 		if bytes := recordBytes(r); bytes > 0 || r.Diverging != nil || p.code != codeNone {
 			p.asked, respondNow = false, true
 			room -= bytes
-			s.m.cfg.Traffic.CountSentToBroker(traffic.Replication, p.tp.Topic, s.follower, r.Bytes+len(r.References)*bundleReferenceBytes)
+			s.m.cfg.Traffic.CountSentToBroker(traffic.Replication, p.tp.Topic, s.follower,
+				r.Bytes+len(r.References)*bundleReferenceBytes)
 		} else if room <= 0 {
 			unserved = append(unserved, p)
 		}
@@ -346,9 +348,9 @@ func (s *session) moveToQueueFront(parts []*sessionPartition) {
 	}
 }
 
-// read reads up to room bytes of a partition. Even with no room, it tells the partition the follower's fetch offset. It returns
-// false if the follower knows of a leader change that this broker has not applied yet. RoleChanged then repeats the read, so
-// the follower need not retry.
+// read reads up to room bytes of a partition. Even with no room, it tells the partition the follower's fetch offset. It
+// returns false if the follower knows of a leader change that this broker has not applied yet. RoleChanged then repeats
+// the read, so the follower need not retry.
 func (s *session) read(p *sessionPartition, room int) bool {
 	s.subscribeToReplica(p, s.m.replica(p.tp))
 	if p.replica == nil {

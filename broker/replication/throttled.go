@@ -8,11 +8,11 @@ import (
 	"strandline/internal/cluster"
 )
 
-// A leader throttles a partition by reading none of its records, and a follower by not sending its fetch offset. In both cases
-// the connection keeps serving the other partitions.
+// A leader throttles a partition by reading none of its records, and a follower by not sending its fetch offset. In
+// both cases the connection keeps serving the other partitions.
 
-// throttleAllowance returns how many bytes of a partition the replication throttle allows now, up to maxBytes (R5). If it
-// returns 0, the partition is read again when the throttle allows.
+// throttleAllowance returns how many bytes of a partition the replication throttle allows now, up to maxBytes (R5). If
+// it returns 0, the partition is read again when the throttle allows.
 func (s *session) throttleAllowance(p *sessionPartition, maxBytes int) int {
 	bytes, wait := max(maxBytes, 1), replicaquota.Wait{}
 	if p.read.Offset < p.replica.HighWatermark() {
@@ -56,8 +56,8 @@ func (fo *follower) throttleAllowsFetch() bool {
 	return fo.maxBytes > 0
 }
 
-// positionToSend returns the position for the next fetch. A throttled follower's first fetch omits its high watermark, so that
-// the leader responds even without records and the throttle is released for other partitions at once.
+// positionToSend returns the position for the next fetch. A throttled follower's first fetch omits its high watermark,
+// so that the leader responds even without records and the throttle is released for other partitions at once.
 func (fo *follower) positionToSend() partition.FetchPosition {
 	at := fo.position
 	if fo.leaderMark == cluster.NoOffset && fo.copy.Throttled() {
@@ -66,8 +66,8 @@ func (fo *follower) positionToSend() partition.FetchPosition {
 	return at
 }
 
-// chargeThrottle charges an applied response to the follower's throttle. If a lagging follower gets an empty response, the
-// leader is throttling it, so the follower keeps its own throttle's grant for the records that come later.
+// chargeThrottle charges an applied response to the follower's throttle. If a lagging follower gets an empty response,
+// the leader is throttling it, so the follower keeps its own throttle's grant for the records that come later.
 func (fo *follower) chargeThrottle(a *partitionResponse) {
 	if a.refusal == nil {
 		fo.leaderMark = a.HighWatermark

@@ -31,15 +31,26 @@ func simulatePaced(t *testing.T, test func(*paced)) {
 	p := new(paced)
 	p.img.Store(image.Empty())
 	simulate(t, func(c *Config) {
-		c.Throttles = replicaquota.New(replicaquota.Config{Self: c.Self, Image: p.img.Load, Logger: c.Logger, Registry: c.Registry})
+		c.Throttles = replicaquota.New(replicaquota.Config{
+			Self:     c.Self,
+			Image:    p.img.Load,
+			Logger:   c.Logger,
+			Registry: c.Registry,
+		})
 		p.sets = append(p.sets, c.Throttles)
 	}, func(w *world) {
 		const partitions = 100
 		p.world = w
 		both, dirs := []cluster.BrokerID{1, 2}, make([]cluster.DirectoryID, 2)
-		added, moved := command.PartitionsAdded{Topic: pacedTopic, Total: partitions}, command.PartitionsChanged{Topic: pacedTopic}
+		added := command.PartitionsAdded{Topic: pacedTopic, Total: partitions}
+		moved := command.PartitionsChanged{Topic: pacedTopic}
 		for n := range int32(partitions) {
-			added.Partitions = append(added.Partitions, command.NewPartition{Leader: 1, Replicas: both, ISR: both, Dirs: dirs})
+			added.Partitions = append(added.Partitions, command.NewPartition{
+				Leader:   1,
+				Replicas: both,
+				ISR:      both,
+				Dirs:     dirs,
+			})
 			moved.Changes = append(moved.Changes, command.PartitionChange{
 				Partition:      n,
 				PartitionEpoch: 1,
@@ -58,7 +69,12 @@ func simulatePaced(t *testing.T, test func(*paced)) {
 }
 
 func (p *paced) apply(records ...command.Record) {
-	img, delta, err := p.img.Load().Apply(image.Position{}, command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: p.seq, Records: records})
+	img, delta, err := p.img.Load().Apply(image.Position{}, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		Sequence:        p.seq,
+		Records:         records,
+	})
 	require.NoError(p, err)
 	p.seq++
 	p.img.Store(img)
@@ -70,7 +86,11 @@ func (p *paced) apply(records ...command.Record) {
 
 // set changes a key of the topic or of all brokers. An empty value deletes it.
 func (p *paced) set(key, value string) {
-	r := command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.NoBroker, Changes: []command.ConfigChange{{Key: key, Value: value, Delete: value == ""}}}
+	r := command.ConfigsChanged{
+		Kind:    request.BrokerResource,
+		Broker:  cluster.NoBroker,
+		Changes: []command.ConfigChange{{Key: key, Value: value, Delete: value == ""}},
+	}
 	if _, ok := config.TopicKey(key); ok {
 		r.Kind, r.Topic = request.TopicResource, pacedTopic
 	}
@@ -92,8 +112,9 @@ func (p *paced) behind(index int32, batches int) (leader, follower *replica) {
 // eachThrottle runs a test under each kind of limit. rateKey sets its rate.
 func eachThrottle(t *testing.T, test func(p *paced, rateKey string)) {
 	for rateKey, list := range map[string]string{
-		"leader.replication.throttled.rate": config.LeaderThrottledKey, "follower.replication.throttled.rate": config.FollowerThrottledKey,
-		config.ReassignmentRateKey: config.LeaderThrottledKey,
+		"leader.replication.throttled.rate":   config.LeaderThrottledKey,
+		"follower.replication.throttled.rate": config.FollowerThrottledKey,
+		config.ReassignmentRateKey:            config.LeaderThrottledKey,
 	} {
 		t.Run(rateKey, func(t *testing.T) {
 			simulatePaced(t, func(p *paced) {
@@ -173,7 +194,9 @@ func TestOnlyListedReplicasAreThrottled(t *testing.T) {
 		_, fetched := p.behind(6, 5)
 		_, free := p.behind(9, 5)
 		pass(time.Second)
-		require.Equal(p, []cluster.Offset{1, 1, 5}, []cluster.Offset{sent.LogEndOffset(), fetched.LogEndOffset(), free.LogEndOffset()})
+		require.Equal(p, []cluster.Offset{1, 1, 5}, []cluster.Offset{
+			sent.LogEndOffset(), fetched.LogEndOffset(), free.LogEndOffset(),
+		})
 		p.set(config.LeaderThrottledKey, "")
 		p.set(config.FollowerThrottledKey, "")
 		require.Equal(p, []cluster.Offset{5, 5}, []cluster.Offset{sent.LogEndOffset(), fetched.LogEndOffset()})

@@ -29,9 +29,9 @@ func (a adoptedConn) Write(b []byte) (int, error) {
 	return a.Conn.Write(b)
 }
 
-// Adopt serves the existing connection nc as if remote had connected to the named listener, but without TLS or SASL: the
-// caller has authenticated principal. Limits and quotas apply; at a connection limit Adopt fails instead of waiting. After an
-// error the caller still owns nc.
+// Adopt serves the existing connection nc as if remote had connected to the named listener, but without TLS or SASL:
+// the caller has authenticated principal. Limits and quotas apply; at a connection limit Adopt fails instead of
+// waiting. After an error the caller still owns nc.
 func (s *Server) Adopt(nc net.Conn, listener, principal string, remote netip.AddrPort) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -34,8 +34,8 @@ type Config struct {
 
 	// Bind opens a listening socket at host:port. Nil: TCP.
 	Bind func(address string) (net.Listener, error)
-	// Share, if set, wraps each socket that Listen binds, so that other protocols can share the port. It returns a listener
-	// that yields only the Kafka connections.
+	// Share, if set, wraps each socket that Listen binds, so that other protocols can share the port. It returns a
+	// listener that yields only the Kafka connections.
 	Share func(name string, l net.Listener) net.Listener
 
 	// Keys holds the key stores of the TLS listeners. It is nil without TLS.
@@ -59,8 +59,8 @@ type Config struct {
 	// that wait to be answered.
 	MaxInFlight      int
 	MaxInFlightBytes int
-	// SendBufferBytes and ReceiveBufferBytes are socket.send.buffer.bytes and socket.receive.buffer.bytes. With -1 or 0, the
-	// operating system tunes the size.
+	// SendBufferBytes and ReceiveBufferBytes are socket.send.buffer.bytes and socket.receive.buffer.bytes. With -1 or 0,
+	// the operating system tunes the size.
 	SendBufferBytes    int
 	ReceiveBufferBytes int
 }

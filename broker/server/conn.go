@@ -30,7 +30,8 @@ const (
 )
 
 var serverCloseReasons = []string{
-	reasonIdle, reasonMaxConnections, reasonHungDisk, reasonLoginFailed, reasonLoginTimeout, reasonEvictedBeforeLogin, reasonSessionExpired, reasonUserDeleted,
+	reasonIdle, reasonMaxConnections, reasonHungDisk, reasonLoginFailed, reasonLoginTimeout, reasonEvictedBeforeLogin,
+	reasonSessionExpired, reasonUserDeleted,
 	reasonFrozen,
 }
 
@@ -78,7 +79,12 @@ func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 	c := &conn{server: s, nc: nc, stream: nc, ip: ip}
 	c.lastUsed.Store(time.Now().UnixNano())
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
-	c.info = api.Conn{Listener: listener, Remote: nc.RemoteAddr().String(), Principal: api.Anonymous, Draining: s.draining}
+	c.info = api.Conn{
+		Listener:  listener,
+		Remote:    nc.RemoteAddr().String(),
+		Principal: api.Anonymous,
+		Draining:  s.draining,
+	}
 	c.reader = wire.NewReader(activityReader{c}, s.cfg.MaxRequestBytes)
 	c.sender = wire.NewSender(nc, s.gate, s.cfg.Metrics.Stats(), &c.activity)
 	c.queue.init(s.cfg.MaxInFlight, s.cfg.MaxInFlightBytes, s.cfg.Metrics.LimitHit)
@@ -93,7 +99,8 @@ func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 	return c
 }
 
-var errCallerIsNode = errors.New("the caller is a node: its greeting came too late, or this listener is only for clients")
+var errCallerIsNode = errors.New(
+	"the caller is a node: its greeting came too late, or this listener is only for clients")
 
 // activityReader wraps the socket for the Reader and counts received bytes as activity.
 type activityReader struct{ c *conn }
@@ -255,7 +262,8 @@ func (c *conn) callHandler(q *wire.Request, out *wire.Out) (api.DeferredResponse
 // clientLeft reports whether the connection stays open only for the changes that its client sent before it left.
 func (c *conn) clientLeft() bool { return c.responseCtx.Err() != nil && c.ctx.Err() == nil }
 
-// awaitRequestMayStart waits until the pipelining rules (S2) and the limits on requests in flight (S4) allow q to start.
+// awaitRequestMayStart waits until the pipelining rules (S2) and the limits on requests in flight (S4) allow q to
+// start.
 func (c *conn) awaitRequestMayStart(q *wire.Request) error {
 	var wait func(*responseQueue) (limit string, may bool)
 	switch q.Key {
@@ -286,8 +294,8 @@ func (c *conn) enqueue(e queuedResponse) {
 	}
 }
 
-// flush writes the responses buffered in c.out. The response queue is empty whenever there are any, so the writing goroutine
-// is not using the socket (S3).
+// flush writes the responses buffered in c.out. The response queue is empty whenever there are any, so the writing
+// goroutine is not using the socket (S3).
 func (c *conn) flush() error {
 	if c.out.Bytes() == 0 {
 		return nil
@@ -340,7 +348,8 @@ func (c *conn) writeLoop() {
 	}
 }
 
-// complete waits for e's response and appends it to out, if the response was deferred. It also records the request's latency.
+// complete waits for e's response and appends it to out, if the response was deferred. It also records the request's
+// latency.
 func (c *conn) complete(e queuedResponse, out *wire.Out) error {
 	if e.deferred != nil {
 		c.executing.Add(1)

@@ -103,10 +103,12 @@ func (s *Server) admitConnLocked(listener string, nc net.Conn) bool {
 	return true
 }
 
-// listenerHasRoomLocked reports whether the listener's own limits allow another connection. It ignores broker-wide limits.
+// listenerHasRoomLocked reports whether the listener's own limits allow another connection. It ignores broker-wide
+// limits.
 func (s *Server) listenerHasRoomLocked(listener string) bool {
 	own, limited := s.limits.Listeners[listener]
-	return (!limited || s.perListener[listener] < own.Open) && len(s.unauthenticated.waiting[listener]) < unauthenticatedConnsMax
+	return (!limited || s.perListener[listener] < own.Open) &&
+		len(s.unauthenticated.waiting[listener]) < unauthenticatedConnsMax
 }
 
 func (s *Server) hasRoomLocked(listener string) bool {
@@ -116,10 +118,12 @@ func (s *Server) hasRoomLocked(listener string) bool {
 	return len(s.conns) < s.cfg.MaxSockets && (listener == s.cfg.ProtectedListener || len(s.conns) < s.limits.Total.Open)
 }
 
-// closeExcessLocked closes the least recently used connections above max.connections. Connections to Config.ProtectedListener
-// are exempt.
+// closeExcessLocked closes the least recently used connections above max.connections. Connections to
+// Config.ProtectedListener are exempt.
 func (s *Server) closeExcessLocked() {
-	s.closeLeastUsedLocked(len(s.conns)-s.limits.Total.Open, func(c *conn) bool { return c.info.Listener != s.cfg.ProtectedListener })
+	s.closeLeastUsedLocked(len(s.conns)-s.limits.Total.Open, func(c *conn) bool {
+		return c.info.Listener != s.cfg.ProtectedListener
+	})
 }
 
 // closeLeastUsedLocked closes up to excess of the eligible connections. Connections that

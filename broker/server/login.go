@@ -25,7 +25,8 @@ const (
 // preLoginRequestsMax bounds the requests before a login. A client needs five at most.
 const preLoginRequestsMax = 16
 
-var errNoLogin = errors.New("the client sent a request before its login: this listener needs SASL, so check the client's security.protocol")
+var errNoLogin = errors.New(
+	"the client sent a request before its login: this listener needs SASL, so check the client's security.protocol")
 
 // login is the SASL state of a connection. The reading goroutine owns it.
 type login struct {
@@ -97,8 +98,8 @@ func (c *conn) handleRawToken(token []byte) error {
 	return nil
 }
 
-// interceptLogin handles SASL requests itself, and rejects requests that the connection's authentication state forbids. It
-// returns false if the request should go to the Handler.
+// interceptLogin handles SASL requests itself, and rejects requests that the connection's authentication state forbids.
+// It returns false if the request should go to the Handler.
 func (c *conn) interceptLogin(q *wire.Request, now time.Time) (handled bool, err error) {
 	l := c.login
 	state := l.State(now)

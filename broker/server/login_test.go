@@ -34,7 +34,9 @@ type emptyCluster struct{ api.Cluster }
 
 func (emptyCluster) Image() *image.Image { return image.Empty() }
 
-func (a afterLogin) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.DeferredResponse, error) {
+func (a afterLogin) Serve(
+	ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out,
+) (api.DeferredResponse, error) {
 	if q.Key == wire.KeyAPIVersions {
 		return a.versions.Serve(ctx, c, q, out)
 	}
@@ -46,18 +48,29 @@ func (a afterLogin) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out
 }
 
 func startWithLogins(t testing.TB, sockets int, sessionMax time.Duration) *memory {
-	logins, err := sasl.New(sasl.Config{Broker: config.Broker{SASL: config.SASL{FailureDelay: 100 * time.Millisecond, Listeners: map[string]config.SASLListener{
-		"TEST": {
-			Enabled:      []string{config.Plain, config.SCRAM256},
-			ReceiveBytes: 512 << 10,
-			Mechanisms: map[string]config.SASLMechanism{
-				config.Plain:    {JAAS: "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=secret;", SessionMax: sessionMax},
-				config.SCRAM256: {},
-			},
+	logins, err := sasl.New(sasl.Config{
+		Broker: config.Broker{
+			SASL: config.SASL{FailureDelay: 100 * time.Millisecond, Listeners: map[string]config.SASLListener{
+				"TEST": {
+					Enabled:      []string{config.Plain, config.SCRAM256},
+					ReceiveBytes: 512 << 10,
+					Mechanisms: map[string]config.SASLMechanism{
+						config.Plain: {
+							JAAS:       "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=secret;",
+							SessionMax: sessionMax,
+						},
+						config.SCRAM256: {},
+					},
+				},
+			}},
 		},
-	}}}})
+	})
 	require.NoError(t, err)
-	s, m := startMemory(t, Config{Handler: afterLogin{t, api.New(api.Config{Cluster: emptyCluster{}})}, SASL: logins, MaxSockets: sockets})
+	s, m := startMemory(t, Config{
+		Handler:    afterLogin{t, api.New(api.Config{Cluster: emptyCluster{}})},
+		SASL:       logins,
+		MaxSockets: sockets,
+	})
 	t.Cleanup(func() { closeNow(t, s) })
 	return m
 }
@@ -129,7 +142,8 @@ func TestALoginIsBoundedInTimeAndSize(t *testing.T) {
 		require.True(t, answered(m.dial(), handshake(1), authenticate(goodToken), produce))
 		require.Equal(t, time.Second, time.Since(began), "small frames do not wait")
 		require.True(t, answered(m.dial(), handshake(1), authenticate(strings.Repeat("x", 100<<10))))
-		require.Equal(t, loginTimeout+100*time.Millisecond, time.Since(began), "a large frame waits until the silent connections are closed")
+		require.Equal(t, loginTimeout+100*time.Millisecond, time.Since(began),
+			"a large frame waits until the silent connections are closed")
 	})
 }
 
@@ -154,11 +168,17 @@ func TestSilentConnectionsMakeRoom(t *testing.T) {
 // SaslAuthenticate. The connection must end, and no request may pass without the login.
 func FuzzBeforeLogin(f *testing.F) {
 	for version := range int16(7) {
-		versions := kmsg.ApiVersionsRequest{Version: version, ClientSoftwareName: "a", ClientSoftwareVersion: "1.0", ClusterID: new("c")}
+		versions := kmsg.ApiVersionsRequest{
+			Version:               version,
+			ClientSoftwareName:    "a",
+			ClientSoftwareVersion: "1.0",
+			ClusterID:             new("c"),
+		}
 		versions.UnknownTags.Set(7, []byte("tag"))
 		f.Add(slices.Concat(framed(&versions), handshake(1), authenticate(goodToken), produce))
 	}
-	f.Add(slices.Concat(framed(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: config.SCRAM256}), authenticate("n,,n=a,r=b"), authenticate("c=biws,r=b,p=AA=="), produce))
+	f.Add(slices.Concat(framed(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: config.SCRAM256}),
+		authenticate("n,,n=a,r=b"), authenticate("c=biws,r=b,p=AA=="), produce))
 	f.Add([]byte("\x16\x03\x01\x00\x00"))
 	f.Add(slices.Concat(handshake(1), authenticate("\x00alice\x00wrong"), produce))
 	f.Add(slices.Concat(handshake(0), bare(""), produce))

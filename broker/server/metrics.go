@@ -60,7 +60,10 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	for _, a := range api.Supported() {
 		m.requests[a.Key] = latency.WithLabelValues(a.Name)
 	}
-	for _, l := range []string{LimitConnections, LimitConnectionsPerIP, LimitRequestBytes, LimitInFlight, LimitInFlightBytes, LimitIdle, LimitColdReads, api.LimitAutoCreate, api.LimitFetchSessions, api.LimitConvertedBytes} {
+	for _, l := range []string{
+		LimitConnections, LimitConnectionsPerIP, LimitRequestBytes, LimitInFlight, LimitInFlightBytes, LimitIdle,
+		LimitColdReads, api.LimitAutoCreate, api.LimitFetchSessions, api.LimitConvertedBytes,
+	} {
 		m.limits.WithLabelValues(l)
 	}
 	if reg == nil {
@@ -80,8 +83,8 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	return m
 }
 
-// register registers c, or returns the collector that is already registered under its name. Several packages share the counter
-// of limit hits.
+// register registers c, or returns the collector that is already registered under its name. Several packages share the
+// counter of limit hits.
 func register(reg prometheus.Registerer, c *prometheus.CounterVec) *prometheus.CounterVec {
 	err := reg.Register(c)
 	var already prometheus.AlreadyRegisteredError

@@ -94,8 +94,8 @@ func (q *responseQueue) head(ctx context.Context) (queuedResponse, bool) {
 	}
 }
 
-// nextReady removes the head and returns the next response, but only if that response can be completed without waiting. The
-// queue never becomes empty here, so the reading goroutine cannot start writing to the socket (S3).
+// nextReady removes the head and returns the next response, but only if that response can be completed without waiting.
+// The queue never becomes empty here, so the reading goroutine cannot start writing to the socket (S3).
 func (q *responseQueue) nextReady() (queuedResponse, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

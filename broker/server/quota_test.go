@@ -28,7 +28,10 @@ func TestPipelinedRequestsAreHeldToTheQuota(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			h := &script{serve: func(*wire.Request) (api.DeferredResponse, bool, error) { return nil, silent, nil }}
 			// A request has 10 bytes, so the quota is one request a second.
-			s, m := startMemory(t, Config{Handler: h, Quotas: quotasOf(t, access.Entity{User: access.DefaultName}, access.ProducerByteRate, 10)})
+			s, m := startMemory(t, Config{
+				Handler: h,
+				Quotas:  quotasOf(t, access.Entity{User: access.DefaultName}, access.ProducerByteRate, 10),
+			})
 			c, began := m.dial(), time.Now()
 			go func() { _, _ = c.Write(requests(wire.KeyProduce, make([]int32, 500)...)) }()
 			if !silent {
@@ -49,7 +52,10 @@ func TestPipelinedRequestsAreHeldToTheQuota(t *testing.T) {
 
 func TestAnExcessConnectionIsDelayedAndClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, m := startMemory(t, Config{Handler: &script{}, Quotas: quotasOf(t, access.Entity{IP: access.DefaultName}, access.ConnectionCreationRate, 1)})
+		s, m := startMemory(t, Config{
+			Handler: &script{},
+			Quotas:  quotasOf(t, access.Entity{IP: access.DefaultName}, access.ConnectionCreationRate, 1),
+		})
 		defer closeNow(t, s)
 		for range 10 {
 			c := m.dial()

@@ -65,11 +65,14 @@ type listener struct {
 // New returns a server without listeners; see Listen.
 func New(cfg Config) *Server {
 	s := &Server{
-		cfg:             cfg.withDefaults(),
-		draining:        make(chan struct{}),
-		conns:           map[*conn]struct{}{},
-		perIP:           map[string]int{},
-		unauthenticated: unauthenticatedConns{waiting: map[string]map[*conn]pendingLogin{}, largeFrameSlots: make(chan struct{}, preLoginLargeFramesMax)},
+		cfg:      cfg.withDefaults(),
+		draining: make(chan struct{}),
+		conns:    map[*conn]struct{}{},
+		perIP:    map[string]int{},
+		unauthenticated: unauthenticatedConns{
+			waiting:         map[string]map[*conn]pendingLogin{},
+			largeFrameSlots: make(chan struct{}, preLoginLargeFramesMax),
+		},
 
 		perListener: map[string]int{},
 		limits:      config.EffectiveConnections(config.Layers{}, nil),
@@ -149,8 +152,8 @@ func (s *Server) Close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// DisconnectAll closes all connections but keeps accepting new ones. It is used when a disk hangs, so that blocked clients
-// look for the new leader immediately instead of waiting for their request timeout.
+// DisconnectAll closes all connections but keeps accepting new ones. It is used when a disk hangs, so that blocked
+// clients look for the new leader immediately instead of waiting for their request timeout.
 func (s *Server) DisconnectAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -521,7 +521,11 @@ func TestWarningsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		metrics := NewMetrics(prometheus.NewRegistry())
-		s, m := startMemory(t, Config{Handler: &script{}, Metrics: metrics, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		s, m := startMemory(t, Config{
+			Handler: &script{},
+			Metrics: metrics,
+			Logger:  slog.New(slog.NewTextHandler(&log, nil)),
+		})
 		malformed := func(n int) {
 			for range n {
 				c := m.dial()

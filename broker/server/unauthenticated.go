@@ -6,10 +6,11 @@ import "time"
 const (
 	loginTimeout            = 10 * time.Second // from the accept, so it includes a TLS handshake
 	unauthenticatedConnsMax = 1024             // per listener
-	// loginGrace is how long a new, unauthenticated connection is protected from eviction. Without it, legitimate clients that
-	// connect in a burst would evict each other.
+	// loginGrace is how long a new, unauthenticated connection is protected from eviction. Without it, legitimate clients
+	// that connect in a burst would evict each other.
 	loginGrace = time.Second
-	// At most preLoginLargeFramesMax unauthenticated connections at a time may send a frame larger than preLoginSmallFrameBytes.
+	// At most preLoginLargeFramesMax unauthenticated connections at a time may send a frame larger than
+	// preLoginSmallFrameBytes.
 	preLoginSmallFrameBytes = 16 << 10
 	preLoginLargeFramesMax  = 32
 )
@@ -39,7 +40,9 @@ func (s *Server) beginLoginLocked(c *conn) {
 	if s.unauthenticated.waiting[listener] == nil {
 		s.unauthenticated.waiting[listener] = map[*conn]pendingLogin{}
 	}
-	s.unauthenticated.waiting[listener][c] = pendingLogin{time.Now(), time.AfterFunc(loginTimeout, func() { c.close(reasonLoginTimeout) })}
+	s.unauthenticated.waiting[listener][c] = pendingLogin{
+		time.Now(), time.AfterFunc(loginTimeout, func() { c.close(reasonLoginTimeout) }),
+	}
 }
 
 func (s *Server) endLoginLocked(c *conn) {
@@ -57,8 +60,8 @@ func (s *Server) markAuthenticated(c *conn) {
 	s.room.Broadcast()
 }
 
-// awaitConnectionSlotLocked waits until a connection slot may have become free; the caller must check again. To make room, it
-// evicts an unauthenticated connection that is older than loginGrace.
+// awaitConnectionSlotLocked waits until a connection slot may have become free; the caller must check again. To make
+// room, it evicts an unauthenticated connection that is older than loginGrace.
 func (s *Server) awaitConnectionSlotLocked(listener string) {
 	if victim, since := s.pickConnToEvictLocked(listener); victim != nil {
 		if left := loginGrace - time.Since(since); left > 0 {
@@ -74,8 +77,8 @@ func (s *Server) awaitConnectionSlotLocked(listener string) {
 	s.room.Wait()
 }
 
-// pickConnToEvictLocked returns the oldest unauthenticated connection of the IP address with the most such connections. It
-// considers other listeners only if the limit that was reached is broker-wide.
+// pickConnToEvictLocked returns the oldest unauthenticated connection of the IP address with the most such connections.
+// It considers other listeners only if the limit that was reached is broker-wide.
 func (s *Server) pickConnToEvictLocked(listener string) (victim *conn, since time.Time) {
 	own := !s.listenerHasRoomLocked(listener)
 	type address struct {

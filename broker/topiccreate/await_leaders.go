@@ -10,8 +10,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// awaitLeadersTimeout is how long a CreateTopics or CreatePartitions response waits for the new leaders to be ready. After
-// that, clients get a retriable error until the replicas are open.
+// awaitLeadersTimeout is how long a CreateTopics or CreatePartitions response waits for the new leaders to be ready.
+// After that, clients get a retriable error until the replicas are open.
 const awaitLeadersTimeout = time.Second
 
 const awaitLeadersMethod = "topics.settle"
@@ -41,7 +41,8 @@ func topicsWithNewPartitions(req request.Request, result request.Result) (names 
 	return names
 }
 
-// awaitAllLeaders waits until every active broker knows the topics and has become leader of the partitions assigned to it.
+// awaitAllLeaders waits until every active broker knows the topics and has become leader of the partitions assigned to
+// it.
 func (s *Submitter) awaitAllLeaders(ctx context.Context, topics []string) {
 	if len(topics) == 0 {
 		return
@@ -62,7 +63,9 @@ func (s *Submitter) awaitAllLeaders(ctx context.Context, topics []string) {
 }
 
 // handleAwaitLeaders answers the call that awaitAllLeaders makes on another broker.
-func (s *Submitter) handleAwaitLeaders(ctx context.Context, _ peer.Identity, req awaitLeadersRequest) (struct{}, error) {
+func (s *Submitter) handleAwaitLeaders(
+	ctx context.Context, _ peer.Identity, req awaitLeadersRequest,
+) (struct{}, error) {
 	ctx, cancel := context.WithTimeout(ctx, awaitLeadersTimeout)
 	defer cancel()
 	err := s.cfg.Metadata.CatchUp(ctx)

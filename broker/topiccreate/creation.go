@@ -17,10 +17,11 @@ import (
 )
 
 const (
-	// creationRetryInterval is how often a topic creation that lacks brokers is retried without a metadata change. Polling is needed
-	// because the controller can stop waiting for an absent broker without updating the metadata.
+	// creationRetryInterval is how often a topic creation that lacks brokers is retried without a metadata change.
+	// Polling is needed because the controller can stop waiting for an absent broker without updating the metadata.
 	creationRetryInterval = time.Second
-	// lastAttemptTimeReserve is the minimum time reserved before the deadline for the last creation attempt and the response.
+	// lastAttemptTimeReserve is the minimum time reserved before the deadline for the last creation attempt and the
+	// response.
 	lastAttemptTimeReserve = 200 * time.Millisecond
 )
 
@@ -93,14 +94,16 @@ func (s *Submitter) Submit(ctx context.Context, req request.Request) (request.Re
 
 func lacksBrokers(o request.CreatedTopic) bool { return errors.Is(o.Err, request.ErrBrokersPending) }
 
-// awaitBrokers retries the creation of topics that failed for lack of brokers whenever the set of brokers changes, and updates
-// outcomes. It stops shortly before ctx's deadline, so that the client gets the real error instead of a timeout.
+// awaitBrokers retries the creation of topics that failed for lack of brokers whenever the set of brokers changes, and
+// updates outcomes. It stops shortly before ctx's deadline, so that the client gets the real error instead of a
+// timeout.
 func (s *Submitter) awaitBrokers(ctx context.Context, req request.CreateTopics, outcomes []request.CreatedTopic) {
 	deadline, bounded := ctx.Deadline()
 	if !bounded || !slices.ContainsFunc(outcomes, lacksBrokers) {
 		return
 	}
-	waitCtx, cancel := context.WithDeadline(ctx, deadline.Add(-lastAttemptTimeReserve-min(time.Until(deadline)/10, time.Second)))
+	waitCtx, cancel := context.WithDeadline(ctx,
+		deadline.Add(-lastAttemptTimeReserve-min(time.Until(deadline)/10, time.Second)))
 	defer cancel()
 	changed := make(chan struct{}, 1)
 	defer s.cfg.Metadata.Subscribe(func(_ *image.Image, d *image.Delta) {

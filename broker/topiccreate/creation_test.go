@@ -33,11 +33,20 @@ func newWorld(t *testing.T) *world {
 	w.started.Store(1)
 	apply := func(records ...command.Record) {
 		var err error
-		w.img, _, err = w.img.Apply(image.Position{Index: w.img.Index() + 1, Term: 1}, command.Command{Level: 1, ControllerEpoch: 1, Sequence: w.img.Index(), Records: records})
+		w.img, _, err = w.img.Apply(image.Position{Index: w.img.Index() + 1, Term: 1}, command.Command{
+			Level:           1,
+			ControllerEpoch: 1,
+			Sequence:        w.img.Index(),
+			Records:         records,
+		})
 		require.NoError(t, err)
 	}
 	apply(command.ControllerStarted{Node: 1}, command.TopicCreated{ID: id, Name: "t", Partitions: 1},
-		command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one}}})
+		command.PartitionsAdded{
+			Topic:      id,
+			Total:      1,
+			Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one}},
+		})
 	for _, id := range []cluster.BrokerID{1, 2} {
 		apply(command.BrokerRegistered{ID: id})
 		b, _ := w.img.Broker(id)
@@ -117,21 +126,27 @@ func TestCreationWaitsForBrokersPerTopic(t *testing.T) {
 			w.started.Store(2)
 			w.brokersChanged()
 		})
-		outcomes, took := create(t, s, request.NewTopic{Name: "now", Replication: 1}, request.NewTopic{Name: "late", Replication: 2})
+		outcomes, took := create(t, s, request.NewTopic{Name: "now", Replication: 1},
+			request.NewTopic{Name: "late", Replication: 2})
 		require.Equal(t, []request.CreatedTopic{{Name: "now"}, {Name: "late"}}, outcomes)
 		require.InDelta(t, 300*time.Millisecond, took, float64(50*time.Millisecond), "the change wakes it")
 		require.Equal(t, 3, w.attempts)
 
 		time.AfterFunc(3*time.Second, func() { w.started.Store(3) })
-		outcomes, took = create(t, s, request.NewTopic{Name: "never", Replication: 4}, request.NewTopic{Name: "unannounced", Replication: 3})
-		require.Equal(t, []request.CreatedTopic{{Name: "never", Err: request.ErrBrokersPending}, {Name: "unannounced"}}, outcomes)
+		outcomes, took = create(t, s, request.NewTopic{Name: "never", Replication: 4},
+			request.NewTopic{Name: "unannounced", Replication: 3})
+		require.Equal(t, []request.CreatedTopic{
+			{Name: "never", Err: request.ErrBrokersPending}, {Name: "unannounced"},
+		}, outcomes)
 		require.Less(t, took, 9*time.Second, "the client still reads the reason")
 	})
 }
 
 func TestCreationWaitsForTheSlowestLeaderUpToALimit(t *testing.T) {
 	const short, long = 100 * time.Millisecond, 400 * time.Millisecond
-	for _, c := range []struct{ own, other, want time.Duration }{{short, long, long}, {long, short, long}, {0, time.Hour, awaitLeadersTimeout}, {time.Hour, 0, awaitLeadersTimeout}} {
+	for _, c := range []struct{ own, other, want time.Duration }{
+		{short, long, long}, {long, short, long}, {0, time.Hour, awaitLeadersTimeout}, {time.Hour, 0, awaitLeadersTimeout},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, net := newWorld(t), memnet.New()
 			s, _ := w.broker(t, net, 1, c.own), w.broker(t, net, 2, c.other)

@@ -11,8 +11,8 @@ import (
 type Filter struct {
 	States      map[State]bool
 	ProducerIDs map[cluster.ProducerID]bool
-	// OlderThanMs selects the ids whose latest transaction started more than this many ms ago. As in Kafka, that transaction
-	// need not be open, and an id that has no transaction always matches.
+	// OlderThanMs selects the ids whose latest transaction started more than this many ms ago. As in Kafka, that
+	// transaction need not be open, and an id that has no transaction always matches.
 	OlderThanMs *int64
 	Pattern     *regexp.Regexp
 }

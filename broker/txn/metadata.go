@@ -27,7 +27,9 @@ const (
 
 // stateNames ends with two states that Kafka has only in memory. They are valid
 // in a filter, and match nothing.
-var stateNames = []string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence"}
+var stateNames = []string{
+	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
+}
 
 // String returns Kafka's name of the state.
 func (s State) String() string { return stateNames[s] }
@@ -47,7 +49,8 @@ func (s State) IsOpen() bool { return s == Ongoing || s.Completing() }
 // Version2 is the transaction version of KIP-890, in which ending a transaction bumps the producer epoch.
 const Version2 int16 = 2
 
-// LastClientEpoch is the highest producer epoch given to a client. The epoch above it is reserved for fencing the client (T2).
+// LastClientEpoch is the highest producer epoch given to a client. The epoch above it is reserved for fencing the
+// client (T2).
 const LastClientEpoch cluster.ProducerEpoch = math.MaxInt16 - 1
 
 // Producer is one instance of a transactional producer.
@@ -73,8 +76,8 @@ func comparePartitions(a, b Partition) int {
 type Metadata struct {
 	// Producer is the current producer id and epoch. In PrepareCommit and PrepareAbort, the markers carry it.
 	Producer Producer
-	// LastEpoch is the producer's epoch before its latest bump, used to recognize retries. It is NoProducerEpoch for a new
-	// producer instance.
+	// LastEpoch is the producer's epoch before its latest bump, used to recognize retries. It is NoProducerEpoch for a
+	// new producer instance.
 	LastEpoch cluster.ProducerEpoch
 	// PreviousID is the producer id that ran out of epochs. NextID replaces the
 	// current id once the markers are written. Each may be NoProducerID.

@@ -44,7 +44,11 @@ type model struct {
 
 // apply runs a transition for a client, or with nil for the coordinator.
 func (mo *model) apply(by *instance, f func(Metadata, TransitionEnv) Result) Result {
-	env := TransitionEnv{Now: time.UnixMilli(mo.rng.Int64N(1e12)), Version: int16(mo.rng.IntN(3)), FreshID: cluster.NoProducerID}
+	env := TransitionEnv{
+		Now:     time.UnixMilli(mo.rng.Int64N(1e12)),
+		Version: int16(mo.rng.IntN(3)),
+		FreshID: cluster.NoProducerID,
+	}
 	step := f(mo.m, env)
 	if errors.Is(step.Err, ErrNeedProducerID) {
 		mo.nextID++
@@ -106,10 +110,13 @@ func (mo *model) act(c *instance) {
 		})
 	case n < 5 && len(c.writes) > 0, n == 5 && version == Version2:
 		commit := n < 4
-		mo.send(c, func(m Metadata, env TransitionEnv) Result { return m.End(env, c.producer, version, commit) }, func() { c.end(commit) })
+		mo.send(c, func(m Metadata, env TransitionEnv) Result { return m.End(env, c.producer, version, commit) },
+			func() { c.end(commit) })
 	default:
 		p := Partition{fmt.Sprint("t", mo.rng.IntN(2)), mo.rng.Int32N(3)}
-		mo.send(c, func(m Metadata, env TransitionEnv) Result { return m.Add(env, c.producer, version, []Partition{p}) }, func() {
+		mo.send(c, func(m Metadata, env TransitionEnv) Result {
+			return m.Add(env, c.producer, version, []Partition{p})
+		}, func() {
 			require.NoError(mo.t, mo.m.Verify(c.producer).Err)
 			r := &write{producer: c.producer, partition: p, siblings: c.writes}
 			c.writes, mo.writes = append(c.writes, r), append(mo.writes, r)
@@ -129,7 +136,8 @@ func (i *instance) end(commit bool) {
 
 func (mo *model) writeMarkers() {
 	for _, r := range mo.writes {
-		if mo.m.State.Completing() && !r.marked && mo.m.Has(r.partition) && r.producer.ID == mo.m.Producer.ID && r.producer.Epoch <= mo.m.Producer.Epoch {
+		if mo.m.State.Completing() && !r.marked && mo.m.Has(r.partition) && r.producer.ID == mo.m.Producer.ID &&
+			r.producer.Epoch <= mo.m.Producer.Epoch {
 			r.marked, r.committed = true, mo.m.State == PrepareCommit
 		}
 	}
@@ -173,7 +181,9 @@ func TestTransactionsAreAtomicInSeededHistories(t *testing.T) {
 			w.run()
 		})
 	}
-	for _, event := range []any{"rotation", "committed true", "committed false", ErrConcurrent, ErrProducerFenced, ErrInvalidProducerIDMapping} {
+	for _, event := range []any{
+		"rotation", "committed true", "committed false", ErrConcurrent, ErrProducerFenced, ErrInvalidProducerIDMapping,
+	} {
 		require.Greater(t, seen[fmt.Sprint(event)], 100, event)
 	}
 }
@@ -213,7 +223,8 @@ func TestRequestsAfterATimeoutAreFenced(t *testing.T) {
 				require.NoError(t, abort.Err)
 				m = abort.Next
 				require.ErrorIs(t, m.End(env, p, version, true).Err, ErrProducerFenced, "a delayed commit")
-				require.ErrorIs(t, m.End(env, m.ClientProducer(), version, true).Err, ErrInvalidState, "no transaction has begun")
+				require.ErrorIs(t, m.End(env, m.ClientProducer(), version, true).Err, ErrInvalidState,
+					"no transaction has begun")
 			})
 		}
 	}

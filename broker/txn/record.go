@@ -85,8 +85,10 @@ func ParseValue(value []byte) (Metadata, error) {
 		StartMs:    v.StartTimestamp,
 		UpdateMs:   v.LastUpdateTimestamp,
 	}
-	if v.Version < 0 || v.Version > txnLogValueVersion || m.State < Empty || m.State > CompleteAbort || v.ProducerID < 0 || v.ProducerEpoch < 0 {
-		return Metadata{}, fmt.Errorf("%w: version %d, state %d, producer %v", ErrMalformedRecord, v.Version, v.State, m.Producer)
+	if v.Version < 0 || v.Version > txnLogValueVersion || m.State < Empty || m.State > CompleteAbort ||
+		v.ProducerID < 0 || v.ProducerEpoch < 0 {
+		return Metadata{}, fmt.Errorf("%w: version %d, state %d, producer %v",
+			ErrMalformedRecord, v.Version, v.State, m.Producer)
 	}
 	for _, t := range v.Topics {
 		for _, p := range t.Partitions {

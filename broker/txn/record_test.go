@@ -72,6 +72,7 @@ func FuzzRecords(f *testing.F) {
 		again, err := ParseValue(m.Value())
 		require.NoError(t, err)
 		require.Equal(t, m, again)
-		require.False(t, m.Fence(TransitionEnv{}).Next.Complete(TransitionEnv{}).Next.State.IsOpen(), "every stored transaction can end")
+		require.False(t, m.Fence(TransitionEnv{}).Next.Complete(TransitionEnv{}).Next.State.IsOpen(),
+			"every stored transaction can end")
 	})
 }

@@ -155,8 +155,8 @@ func (m Metadata) withDecision(version int16, commit bool) Metadata {
 	return m
 }
 
-// endWithNewEpoch implements End for transaction version 2 (KIP-890). It allows an abort when no transaction is ongoing,
-// because a client cannot know whether a failed produce began one.
+// endWithNewEpoch implements End for transaction version 2 (KIP-890). It allows an abort when no transaction is
+// ongoing, because a client cannot know whether a failed produce began one.
 func (m Metadata) endWithNewEpoch(env TransitionEnv, p Producer, commit bool) Result {
 	switch err := m.checkProducer(p); {
 	case m.State.Completing():
@@ -198,8 +198,8 @@ func (m Metadata) handleRepeatedEnd(env TransitionEnv, commit bool) Result {
 	return m.withNewProducerID(env.FreshID).changedResult(env) // the timeout's abort used up the last epoch
 }
 
-// Fence aborts an ongoing transaction and bumps the producer epoch, so that partitions reject the producer's late writes.
-// Under transaction version 2 the producer can recover through End or Init.
+// Fence aborts an ongoing transaction and bumps the producer epoch, so that partitions reject the producer's late
+// writes. Under transaction version 2 the producer can recover through End or Init.
 func (m Metadata) Fence(env TransitionEnv) Result {
 	if m.State != Ongoing {
 		return m.unchangedResult(nil)

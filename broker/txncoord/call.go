@@ -116,12 +116,13 @@ func (c *Coordinator) partitionOf(id string) (cluster.TopicPartition, error) {
 	return cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(id, int32(len(t.Partitions)))}, nil
 }
 
-// retryWhileLoading retries try while this broker leads the partition but has not loaded it yet. Loading takes milliseconds, so
-// waiting here is much faster than a client's retry back-off.
+// retryWhileLoading retries try while this broker leads the partition but has not loaded it yet. Loading takes
+// milliseconds, so waiting here is much faster than a client's retry back-off.
 func (c *Coordinator) retryWhileLoading(ctx context.Context, tp cluster.TopicPartition, try func() error) error {
 	for pause := time.Millisecond; c.cfg.Leads(tp); pause *= 2 {
 		err := try()
-		if pause > partitionLoadTimeout || (!errors.Is(err, coordruntime.ErrLoading) && !errors.Is(err, coordruntime.ErrNotCoordinator)) {
+		if pause > partitionLoadTimeout ||
+			(!errors.Is(err, coordruntime.ErrLoading) && !errors.Is(err, coordruntime.ErrNotCoordinator)) {
 			return toTxnError(err)
 		}
 		if !chans.Sleep(ctx, pause) {
@@ -131,8 +132,8 @@ func (c *Coordinator) retryWhileLoading(ctx context.Context, tp cluster.TopicPar
 	return txn.ErrNotCoordinator
 }
 
-// toTxnError converts a storage or runtime error to an error of package txn. It includes the cause as text instead of wrapping
-// it, because the cause would map to a different Kafka error code.
+// toTxnError converts a storage or runtime error to an error of package txn. It includes the cause as text instead of
+// wrapping it, because the cause would map to a different Kafka error code.
 func toTxnError(err error) error {
 	kind := txn.ErrCoordinatorNotAvailable
 	switch {

@@ -53,14 +53,15 @@ func (s *shard) retry(id string, try func() error) bool {
 			return false
 		}
 		if pause == retryPauseMax && s.c.stalls.allow(time.Minute) {
-			s.c.cfg.Logger.Warn("a transaction cannot complete yet, and its producer has to wait; check `strandline cluster status`",
+			s.c.cfg.Logger.Warn(
+				"a transaction cannot complete yet, and its producer has to wait; check `strandline cluster status`",
 				"transactional_id", id, "topic", txn.Topic, "partition", s.partition, "err", err)
 		}
 	}
 }
 
-// appendCompleteRecord appends CompleteCommit or CompleteAbort and waits for the commit. Requests parked on the transaction run
-// immediately after the append, so the next transaction's record shares the same batch and fsync.
+// appendCompleteRecord appends CompleteCommit or CompleteAbort and waits for the commit. Requests parked on the
+// transaction run immediately after the append, so the next transaction's record shares the same batch and fsync.
 func (s *shard) appendCompleteRecord(id string) error {
 	c := newCall(id, txn.Metadata.Complete)
 	err := s.c.runtime.Do(s.partition, func(now time.Time, m coordruntime.Machine, tx *coordruntime.Tx) {

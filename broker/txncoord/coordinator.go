@@ -96,7 +96,8 @@ func (c *Coordinator) Close() error {
 type Stats struct {
 	// Open counts the open transactions by state.
 	Open map[txn.State]int64
-	// Totals since startup. Aborted includes TimedOut. Expired counts transactional ids; the other fields count transactions.
+	// Totals since startup. Aborted includes TimedOut. Expired counts transactional ids; the other fields count
+	// transactions.
 	Committed, Aborted, TimedOut, Expired int64
 }
 

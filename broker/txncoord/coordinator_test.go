@@ -27,7 +27,11 @@ func TestCommitsAndFencingWaitForNoTimer(t *testing.T) {
 		require.ErrorIs(t, k.add("x", p), txn.ErrProducerFenced)
 		require.Zero(t, time.Since(began))
 		require.Len(t, k.written(), 21)
-		require.Equal(t, Stats{Open: map[txn.State]int64{txn.Ongoing: 1, txn.PrepareCommit: 0, txn.PrepareAbort: 0}, Committed: 20, Aborted: 1}, k.Stats())
+		require.Equal(t, Stats{
+			Open:      map[txn.State]int64{txn.Ongoing: 1, txn.PrepareCommit: 0, txn.PrepareAbort: 0},
+			Committed: 20,
+			Aborted:   1,
+		}, k.Stats())
 	})
 }
 
@@ -112,7 +116,11 @@ func TestTheNextCoordinatorCompletesADecision(t *testing.T) {
 
 func TestVerificationNeedsTheLease(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
-		v := txnroute.Verification{TransactionalID: "x", ProducerID: k.begin("x").ID, Partitions: []txn.Partition{both[0], {Topic: "c"}}}
+		v := txnroute.Verification{
+			TransactionalID: "x",
+			ProducerID:      k.begin("x").ID,
+			Partitions:      []txn.Partition{both[0], {Topic: "c"}},
+		}
 		require.Equal(t, []error{nil, txn.ErrAbortable}, k.Verify(t.Context(), v))
 		k.deposed.Store(true)
 		require.Equal(t, []error{txn.ErrNotCoordinator, txn.ErrNotCoordinator}, k.Verify(t.Context(), v))

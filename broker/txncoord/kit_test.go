@@ -76,7 +76,11 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 				command.ControllerStarted{Node: 1},
 				command.ClusterCreated{ClusterID: "c"},
 				command.TopicCreated{ID: tp.Topic, Name: txn.Topic, Partitions: 1},
-				command.PartitionsAdded{Topic: tp.Topic, Total: 1, Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one}}},
+				command.PartitionsAdded{
+					Topic:      tp.Topic,
+					Total:      1,
+					Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one}},
+				},
 			}, image.MetadataLevelUpgradeRecords(image.TransactionsLevel, 2)...),
 		})
 		require.NoError(t, err)
@@ -84,9 +88,16 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 		require.NoError(t, err)
 		defer views.Close()
 
-		settings := config.EffectiveTopic(config.Layers{Topic: map[string]string{"cleanup.policy": "compact", "flush.messages": "1", "max.message.bytes": "65536"}})
+		settings := config.EffectiveTopic(config.Layers{
+			Topic: map[string]string{"cleanup.policy": "compact", "flush.messages": "1", "max.message.bytes": "65536"},
+		})
 		require.NoError(t, disk.EnsureDir(fs, dir+"/log"))
-		log, err := locallog.Open(locallog.Config{FS: fs, Dir: dir + "/log", Settings: partition.LogSettings(settings), LogStart: cluster.NoOffset})
+		log, err := locallog.Open(locallog.Config{
+			FS:       fs,
+			Dir:      dir + "/log",
+			Settings: partition.LogSettings(settings),
+			LogStart: cluster.NoOffset,
+		})
 		require.NoError(t, err)
 		k.log = &replica{Partition: partition.New(partition.Config{
 			TopicPartition: tp,
@@ -99,7 +110,10 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 		})}
 		defer k.log.Close(true)
 
-		broker, _, err := config.ParseBroker(map[string]string{"transactional.id.expiration.ms": "600000", "transaction.remove.expired.transaction.cleanup.interval.ms": "60000"})
+		broker, _, err := config.ParseBroker(map[string]string{
+			"transactional.id.expiration.ms":                             "600000",
+			"transaction.remove.expired.transaction.cleanup.interval.ms": "60000",
+		})
 		require.NoError(t, err)
 		var ids atomic.Int64
 		k.Coordinator = New(Config{

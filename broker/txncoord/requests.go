@@ -17,20 +17,27 @@ func (c *Coordinator) Init(ctx context.Context, id string, p txn.Producer, timeo
 		return txn.NoProducer, err
 	}
 	if longest := c.cfg.Transactions.MaxTimeout; timeoutMs <= 0 || time.Duration(timeoutMs)*time.Millisecond > longest {
-		return txn.NoProducer, fmt.Errorf("%w: %d ms, and transaction.max.timeout.ms is %d", txn.ErrInvalidTimeout, timeoutMs, longest.Milliseconds())
+		return txn.NoProducer, fmt.Errorf("%w: %d ms, and transaction.max.timeout.ms is %d",
+			txn.ErrInvalidTimeout, timeoutMs, longest.Milliseconds())
 	}
-	m, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.TransitionEnv) txn.Result { return m.Init(env, p, timeoutMs) })
+	m, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
+		return m.Init(env, p, timeoutMs)
+	})
 	return m.ClientProducer(), err
 }
 
 // Add adds partitions to the producer's transaction.
-func (c *Coordinator) Add(ctx context.Context, id string, p txn.Producer, version int16, partitions []txn.Partition) error {
-	_, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.TransitionEnv) txn.Result { return m.Add(env, p, version, partitions) })
+func (c *Coordinator) Add(
+	ctx context.Context, id string, p txn.Producer, version int16, partitions []txn.Partition,
+) error {
+	_, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
+		return m.Add(env, p, version, partitions)
+	})
 	return err
 }
 
-// Verify handles a partition leader's request to check that partitions belong to a transaction, or to add them. It returns nil
-// if the producer may write to all of them, and otherwise one result per partition.
+// Verify handles a partition leader's request to check that partitions belong to a transaction, or to add them. It
+// returns nil if the producer may write to all of them, and otherwise one result per partition.
 func (c *Coordinator) Verify(ctx context.Context, v txnroute.Verification) []error {
 	p := txn.Producer{ID: v.ProducerID, Epoch: v.ProducerEpoch}
 	m, err := c.runTransition(ctx, v.TransactionalID, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
@@ -55,10 +62,14 @@ func (c *Coordinator) Verify(ctx context.Context, v txnroute.Verification) []err
 	return errs
 }
 
-// End commits or aborts the producer's transaction. It returns once the decision is committed; the markers are written in the
-// background.
-func (c *Coordinator) End(ctx context.Context, id string, p txn.Producer, version int16, commit bool) (txn.Producer, error) {
-	m, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.TransitionEnv) txn.Result { return m.End(env, p, version, commit) })
+// End commits or aborts the producer's transaction. It returns once the decision is committed; the markers are written
+// in the background.
+func (c *Coordinator) End(
+	ctx context.Context, id string, p txn.Producer, version int16, commit bool,
+) (txn.Producer, error) {
+	m, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
+		return m.End(env, p, version, commit)
+	})
 	return m.ClientProducer(), err
 }
 
@@ -91,14 +102,15 @@ func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listin
 		if p.Leader != c.cfg.Node {
 			continue
 		}
-		err := c.readView(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(i)}, func(r coordruntime.Reader) error {
-			return scanTxnMetadata(r, nil, func(id string, m txn.Metadata) bool {
-				if filter.Matches(id, m, now) {
-					list = append(list, txn.Listing{ID: id, ProducerID: m.Producer.ID, State: m.State})
-				}
-				return ctx.Err() == nil
+		err := c.readView(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(i)},
+			func(r coordruntime.Reader) error {
+				return scanTxnMetadata(r, nil, func(id string, m txn.Metadata) bool {
+					if filter.Matches(id, m, now) {
+						list = append(list, txn.Listing{ID: id, ProducerID: m.Producer.ID, State: m.State})
+					}
+					return ctx.Err() == nil
+				})
 			})
-		})
 		if err != nil {
 			return nil, fmt.Errorf("%w: %s", txn.ErrCoordinatorLoading, err.Error())
 		}
@@ -107,7 +119,9 @@ func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listin
 }
 
 // readView calls fn with a reader of the committed state of tp, which this broker must lead.
-func (c *Coordinator) readView(ctx context.Context, tp cluster.TopicPartition, fn func(coordruntime.Reader) error) error {
+func (c *Coordinator) readView(
+	ctx context.Context, tp cluster.TopicPartition, fn func(coordruntime.Reader) error,
+) error {
 	return c.retryWhileLoading(ctx, tp, func() error { return c.runtime.Read(tp.Partition, fn) })
 }
 
@@ -120,8 +134,8 @@ func readTxnMetadata(r coordruntime.Reader, key []byte) (txn.Metadata, error) {
 	return txn.ParseValue(e.Value)
 }
 
-// scanTxnMetadata calls visit for each transactional id, starting at the record key from, until visit returns false. It skips
-// records that cannot be decoded; requests for those ids report the error.
+// scanTxnMetadata calls visit for each transactional id, starting at the record key from, until visit returns false. It
+// skips records that cannot be decoded; requests for those ids report the error.
 func scanTxnMetadata(r coordruntime.Reader, from []byte, visit func(id string, m txn.Metadata) bool) error {
 	for e, err := range r.ScanFrom(nil, from) {
 		if err != nil {

@@ -92,7 +92,8 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Result {
 	if step.Changed {
 		tx.Append(coordruntime.Record{Key: key, Value: step.Next.Value()})
 		if step.Next.State == txn.Ongoing {
-			tx.ReserveBatchBytes(txn.RecordGrowthBytesMax) // the larger Prepare* record must fit too, or the transaction could never end
+			// the larger Prepare* record must fit too, or the transaction could never end
+			tx.ReserveBatchBytes(txn.RecordGrowthBytesMax)
 		}
 	}
 	waits := errors.Is(step.Err, txn.ErrConcurrent) && s.parkUntilTxnCompletes(c)
@@ -132,7 +133,8 @@ func (s *shard) trackTransaction(began time.Time, id string, m txn.Metadata) {
 	s.open[id] = o
 	s.adjustOpenTxnCount(o.state, 1)
 	if m.State.Completing() {
-		s.c.completers.Go(func() { s.completeTransaction(id, m) }) // markers are sent only once the decision is committed (X2)
+		// markers are sent only once the decision is committed (X2)
+		s.c.completers.Go(func() { s.completeTransaction(id, m) })
 	} else if s.checkAt.IsZero() {
 		s.checkAt = began.Add(s.c.cfg.Transactions.TimeoutCheckEvery)
 	}

@@ -49,7 +49,9 @@ func (s *shard) checkTimeouts(now time.Time, tx *coordruntime.Tx) {
 		if now.Before(o.deadline) {
 			continue
 		}
-		tx.QueueEvent(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) { s.abortTimedOutTxn(now, tx, id, o) })
+		tx.QueueEvent(func(now time.Time, _ coordruntime.Machine, tx *coordruntime.Tx) {
+			s.abortTimedOutTxn(now, tx, id, o)
+		})
 		if aborts++; aborts == abortsPerTickMax {
 			if s.completing < completingTxnsMax {
 				s.checkAt = now.Add(pauseBetweenAbortBatches)
@@ -79,8 +81,8 @@ func (s *shard) abortTimedOutTxn(now time.Time, tx *coordruntime.Tx, id string, 
 	})
 }
 
-// deleteExpiredIDs writes tombstones for expired transactional ids. Each call scans a limited number of ids, starting at
-// sweepFrom.
+// deleteExpiredIDs writes tombstones for expired transactional ids. Each call scans a limited number of ids, starting
+// at sweepFrom.
 func (s *shard) deleteExpiredIDs(now time.Time, tx *coordruntime.Tx) {
 	wall, from := s.c.cfg.Now(), s.sweepFrom
 	s.sweepFrom, s.sweepAt = nil, now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)

@@ -26,12 +26,13 @@ var (
 	errUnknownTopic  = errors.New("the topic is missing, and no controller confirms that it was deleted")
 )
 
-// replyErrors lists the errors that a reply can carry for a partition. An error's index is its wire code, so add new errors at
-// the end. Unlisted errors and unknown codes become errCallFailed.
+// replyErrors lists the errors that a reply can carry for a partition. An error's index is its wire code, so add new
+// errors at the end. Unlisted errors and unknown codes become errCallFailed.
 var replyErrors = []error{
 	nil, errCallFailed, errMarkerPending, errBusy,
 	partition.ErrNotLeader, partition.ErrFencedLeaderEpoch, partition.ErrUnknownLeaderEpoch,
-	partition.ErrNotEnoughReplicas, partition.ErrNotEnoughReplicasAfterAppend, partition.ErrStorage, partition.ErrDiskFull,
+	partition.ErrNotEnoughReplicas, partition.ErrNotEnoughReplicasAfterAppend, partition.ErrStorage,
+	partition.ErrDiskFull,
 	partition.ErrInvalidProducerEpoch, partition.ErrCoordinatorFenced,
 	txn.ErrInvalidRequest, txn.ErrInvalidProducerIDMapping, txn.ErrProducerFenced, txn.ErrInvalidState, txn.ErrAbortable,
 	txn.ErrConcurrent, txn.ErrNotCoordinator, txn.ErrCoordinatorLoading, txn.ErrCoordinatorNotAvailable,
@@ -111,7 +112,9 @@ func readMarkerCall(in *varint.Reader) markerCall {
 	}}
 	c.to = make([]partitionEpoch, in.Count(encodedPartitionBytesMin))
 	for i := range c.to {
-		c.to[i] = partitionEpoch{cluster.TopicPartition{Topic: in.ID(), Partition: in.Int32()}, cluster.LeaderEpoch(in.Int32())}
+		c.to[i] = partitionEpoch{
+			cluster.TopicPartition{Topic: in.ID(), Partition: in.Int32()}, cluster.LeaderEpoch(in.Int32()),
+		}
 	}
 	return c
 }

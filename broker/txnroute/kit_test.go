@@ -77,7 +77,11 @@ func creation(name string, partitions int32) []command.Record {
 	id, replicas := cluster.NewTopicID(), []cluster.BrokerID{1, 2, 3}
 	added := command.PartitionsAdded{Topic: id, Total: partitions}
 	for i := range partitions {
-		added.Partitions = append(added.Partitions, command.NewPartition{Leader: replicas[i%3], Replicas: replicas, ISR: replicas})
+		added.Partitions = append(added.Partitions, command.NewPartition{
+			Leader:   replicas[i%3],
+			Replicas: replicas,
+			ISR:      replicas,
+		})
 	}
 	return []command.Record{command.TopicCreated{ID: id, Name: name, Partitions: partitions}, added}
 }

@@ -26,8 +26,8 @@ const (
 // still exist. It retries for as long as that takes. It fails with
 // txn.ErrCoordinatorFenced, with txn.ErrNotCoordinator after Close, or with ctx's error.
 //
-// The caller must not start the producer's next transaction until WriteMarkers has returned nil. It must not call WriteMarkers
-// again for the same transaction until the first call has returned or its ctx has ended.
+// The caller must not start the producer's next transaction until WriteMarkers has returned nil. It must not call
+// WriteMarkers again for the same transaction until the first call has returned or its ctx has ended.
 func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Partition) error {
 	if planted.On(planted.MarkerToOnePartition) && len(partitions) > 1 {
 		partitions = partitions[:1]
@@ -65,9 +65,19 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 			refusals = 0
 		case <-slow.C:
 			slow.Reset(warnInterval)
-			r.warn("a transaction cannot end until its marker is committed; bring the partition's replicas back, or delete the topic",
-				"transactional_id", m.TransactionalID, "partitions", p.left,
-				"topic", p.example.name.Topic, "partition", p.example.name.Partition, "reason", p.example.state)
+			r.warn(
+				"a transaction cannot end until its marker is committed; bring the partition's replicas back, or delete the topic",
+				"transactional_id",
+				m.TransactionalID,
+				"partitions",
+				p.left,
+				"topic",
+				p.example.name.Topic,
+				"partition",
+				p.example.name.Partition,
+				"reason",
+				p.example.state,
+			)
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-r.ctx.Done():
@@ -92,8 +102,8 @@ type markerDelivery struct {
 // markerTarget is one partition that must get the marker.
 type markerTarget struct {
 	name txn.Partition
-	// partitionEpoch is the partition and leader epoch to which the marker was last sent. The topic id is resolved only once,
-	// so a topic that is recreated under the same name counts as deleted.
+	// partitionEpoch is the partition and leader epoch to which the marker was last sent. The topic id is resolved only
+	// once, so a topic that is recreated under the same name counts as deleted.
 	partitionEpoch
 	last  *brokerCall // the latest call, or nil; only its reply counts (R2)
 	state error       // why the marker is still missing, or nil
@@ -106,7 +116,12 @@ type brokerCall struct {
 }
 
 func newMarkerDelivery(r *Router, m Marker, partitions []txn.Partition) *markerDelivery {
-	d := &markerDelivery{r: r, marker: m, answered: make(chan struct{}, 1), targets: make([]markerTarget, len(partitions))}
+	d := &markerDelivery{
+		r:        r,
+		marker:   m,
+		answered: make(chan struct{}, 1),
+		targets:  make([]markerTarget, len(partitions)),
+	}
 	for i, p := range partitions {
 		d.targets[i] = markerTarget{name: p, state: errUnknownTopic}
 	}
@@ -158,7 +173,8 @@ func (t *markerTarget) resolveLeader(img *image.Image, caughtUp bool) cluster.Br
 	}
 	if t.tp.Topic.IsZero() {
 		// No transaction can write to a mirror topic, so one of this name has replaced the transaction's topic.
-		if topic, ok := img.Topic(t.name.Topic); ok && topic.Mirror() == "" && int(t.name.Partition) < len(topic.Partitions) {
+		if topic, ok := img.Topic(t.name.Topic); ok && topic.Mirror() == "" &&
+			int(t.name.Partition) < len(topic.Partitions) {
 			t.tp = cluster.TopicPartition{Topic: topic.ID, Partition: t.name.Partition}
 		} else if !caughtUp {
 			return cluster.NoBroker
@@ -189,8 +205,15 @@ func (d *markerDelivery) recordReply(p *brokerCall, outcome reply) {
 			d.fenced = true
 		case errors.Is(err, partition.ErrInvalidProducerEpoch):
 			// No retry can succeed, and waiting would block the transactional id for ever.
-			d.r.warn("a partition refused a marker because it has seen a later epoch of the producer; check it with strandline txn find-hanging",
-				"transactional_id", d.marker.TransactionalID, "topic", t.name.Topic, "partition", t.name.Partition)
+			d.r.warn(
+				"a partition refused a marker because it has seen a later epoch of the producer; check it with strandline txn find-hanging",
+				"transactional_id",
+				d.marker.TransactionalID,
+				"topic",
+				t.name.Topic,
+				"partition",
+				t.name.Partition,
+			)
 			err = nil
 		}
 		t.last, t.state = nil, err
@@ -221,7 +244,8 @@ func (d *markerDelivery) progress() deliveryProgress {
 	return p
 }
 
-// catchUpMetadata waits for the metadata image to catch up with the controller, so that a topic still missing is known to be deleted.
+// catchUpMetadata waits for the metadata image to catch up with the controller, so that a topic still missing is known
+// to be deleted.
 func (d *markerDelivery) catchUpMetadata(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, metadataCatchUpTimeout)
 	defer cancel()

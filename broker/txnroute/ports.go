@@ -32,8 +32,8 @@ type Verification struct {
 
 // Coordinator is this broker's transaction coordinator.
 type Coordinator interface {
-	// Verify returns nil if all partitions belong to the transaction. Otherwise it returns one result per partition: nil or an
-	// error of package txn. It may wait until ctx ends.
+	// Verify returns nil if all partitions belong to the transaction. Otherwise it returns one result per partition: nil
+	// or an error of package txn. It may wait until ctx ends.
 	Verify(ctx context.Context, v Verification) []error
 }
 

@@ -21,8 +21,8 @@ const (
 	streamKind = "transactions"
 	// frameBytesMax limits both the size of one frame and the total size of the frames queued for writing.
 	frameBytesMax = 64 << 20
-	// callsInFlightMax limits the unanswered calls on one stream, and also the calls that a broker serves concurrently. A call over
-	// the limit is rejected and retried.
+	// callsInFlightMax limits the unanswered calls on one stream, and also the calls that a broker serves concurrently. A
+	// call over the limit is rejected and retried.
 	callsInFlightMax = 1 << 16
 	// The back-off before a retry doubles from backoffMin to backoffMax. A metadata change ends the wait.
 	backoffMin = 2 * time.Millisecond
@@ -110,7 +110,8 @@ func (r *Router) Close() error {
 	return nil
 }
 
-// onImageChange wakes the calls that wait for new metadata, and closes the streams to brokers that restarted or were removed.
+// onImageChange wakes the calls that wait for new metadata, and closes the streams to brokers that restarted or were
+// removed.
 func (r *Router) onImageChange(_ *image.Image, d *image.Delta) {
 	if len(d.Topics)+len(d.Brokers) == 0 {
 		return
@@ -168,7 +169,9 @@ func coordinatorOf(img *image.Image, id string) (cluster.BrokerID, partitionEpoc
 		return cluster.NoBroker, partitionEpoch{epoch: cluster.NoLeaderEpoch}
 	}
 	n := cluster.CoordinatorPartition(id, int32(len(t.Partitions)))
-	return t.Partitions[n].Leader, partitionEpoch{cluster.TopicPartition{Topic: t.ID, Partition: n}, t.Partitions[n].LeaderEpoch}
+	return t.Partitions[n].Leader, partitionEpoch{
+		cluster.TopicPartition{Topic: t.ID, Partition: n}, t.Partitions[n].LeaderEpoch,
+	}
 }
 
 // warn logs at most one warning per warnInterval.

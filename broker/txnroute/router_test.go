@@ -154,7 +154,11 @@ func TestTopicNewerThanTheImageIsNotSkipped(t *testing.T) {
 }
 
 func TestStaleCoordinatorIsFenced(t *testing.T) {
-	for name, lagging := range map[string][]cluster.BrokerID{"by its image": {2}, "by the leader's image": {1}, "by a marker": {1, 2}} {
+	for name, lagging := range map[string][]cluster.BrokerID{
+		"by its image":          {2},
+		"by the leader's image": {1},
+		"by a marker":           {1, 2},
+	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *world) {
 				w.brokers[1].SetCoordinator(verifier(func(context.Context, Verification) []error { return nil }))
@@ -163,12 +167,14 @@ func TestStaleCoordinatorIsFenced(t *testing.T) {
 				}
 				w.elect(txn.Topic, 0, 3)
 				if len(lagging) == 2 {
-					require.NoError(t, w.brokers[3].WriteMarkers(t.Context(), Marker{ProducerID: 8, CoordinatorEpoch: 1}, named("t", 4)))
+					require.NoError(t,
+						w.brokers[3].WriteMarkers(t.Context(), Marker{ProducerID: 8, CoordinatorEpoch: 1}, named("t", 4)))
 					w.expect("8>t-4@2")
 				}
 				require.ErrorIs(t, <-w.write(7, named("t", 1)), txn.ErrCoordinatorFenced)
 				w.expect()
-				require.Equal(t, []error{txn.ErrCoordinatorNotAvailable}, w.brokers[2].Verify(t.Context(), Verification{Partitions: named("t", 1)}))
+				require.Equal(t, []error{txn.ErrCoordinatorNotAvailable},
+					w.brokers[2].Verify(t.Context(), Verification{Partitions: named("t", 1)}))
 			})
 		})
 	}
@@ -188,7 +194,13 @@ func TestCloseEndsCallsToADeadBroker(t *testing.T) {
 
 func TestVerdictsArriveWhileAnotherIDWaits(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
-		asked := Verification{TransactionalID: "id", ProducerID: 7, ProducerEpoch: 8, Add: true, Partitions: named("t", 0, 1, 2, 3, 4)}
+		asked := Verification{
+			TransactionalID: "id",
+			ProducerID:      7,
+			ProducerEpoch:   8,
+			Add:             true,
+			Partitions:      named("t", 0, 1, 2, 3, 4),
+		}
 		verdict := []error{nil, txn.ErrAbortable, txn.ErrProducerFenced, txn.ErrConcurrent, txn.ErrInvalidProducerIDMapping}
 		w.brokers[1].SetCoordinator(verifier(func(ctx context.Context, v Verification) []error {
 			if v.TransactionalID == "waits" {
@@ -251,9 +263,16 @@ func TestMalformedCallEndsTheStream(t *testing.T) {
 func TestBytes(t *testing.T) {
 	const id = "09000000000000000000000000000000"
 	for want, b := range map[string]frameBody{
-		"010161020406010401" + id + "080a": markerCall{Marker{"a", 1, 2, 3, true, 2}, []partitionEpoch{{cluster.TopicPartition{Topic: cluster.TopicID{9}, Partition: 4}, 5}}},
-		"0201610204010601" + id + "017408": verifyCall{Verification{"a", 1, 2, true, named("t", 4)}, 3, []cluster.TopicID{{9}}},
-		"060001020c1115":                   reply{nil, io.EOF, errMarkerPending, partition.ErrCoordinatorFenced, txn.ErrAbortable, txn.ErrCoordinatorNotAvailable},
+		"010161020406010401" + id + "080a": markerCall{
+			Marker{"a", 1, 2, 3, true, 2},
+			[]partitionEpoch{{cluster.TopicPartition{Topic: cluster.TopicID{9}, Partition: 4}, 5}},
+		},
+		"0201610204010601" + id + "017408": verifyCall{
+			Verification{"a", 1, 2, true, named("t", 4)}, 3, []cluster.TopicID{{9}},
+		},
+		"060001020c1115": reply{
+			nil, io.EOF, errMarkerPending, partition.ErrCoordinatorFenced, txn.ErrAbortable, txn.ErrCoordinatorNotAvailable,
+		},
 	} {
 		require.Equal(t, want, hex.EncodeToString(b.appendTo(nil)))
 	}
@@ -263,7 +282,11 @@ func TestBytes(t *testing.T) {
 func TestAMirrorTopicOfTheSameNameGetsNoMarker(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		topic, _ := w.img.Load().Topic("t")
-		w.apply(command.ConfigsChanged{Kind: request.TopicResource, Topic: topic.ID, Changes: []command.ConfigChange{{Key: config.MirrorNameKey, Value: "old"}}})
+		w.apply(command.ConfigsChanged{
+			Kind:    request.TopicResource,
+			Topic:   topic.ID,
+			Changes: []command.ConfigChange{{Key: config.MirrorNameKey, Value: "old"}},
+		})
 		w.finished(w.write(7, named("t", 1)))
 		w.expect()
 	})

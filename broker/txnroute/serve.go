@@ -52,8 +52,8 @@ func (r *Router) serveMarkers(ctx context.Context, c markerCall, answer func(rep
 	}
 }
 
-// startMarkerAppends starts appending a call's markers in the background. It fails if an earlier call for the same producer is
-// still appending (R3), or if a newer coordinator has fenced the sender (R4).
+// startMarkerAppends starts appending a call's markers in the background. It fails if an earlier call for the same
+// producer is still appending (R3), or if a newer coordinator has fenced the sender (R4).
 func (r *Router) startMarkerAppends(ctx context.Context, c markerCall, answer func(reply)) error {
 	_, current := coordinatorOf(r.cfg.Watch.Image(), c.TransactionalID)
 	epoch := cluster.LeaderEpoch(c.CoordinatorEpoch)
@@ -74,8 +74,8 @@ func (r *Router) startMarkerAppends(ctx context.Context, c markerCall, answer fu
 	return nil
 }
 
-// appendMarkers appends all markers of a call, and then waits until they are committed. Failed appends are reported in an
-// early reply, so that their retries need not wait for a slow partition.
+// appendMarkers appends all markers of a call, and then waits until they are committed. Failed appends are reported in
+// an early reply, so that their retries need not wait for a slow partition.
 func (r *Router) appendMarkers(ctx context.Context, c markerCall, answer func(reply)) {
 	outcome := make(reply, len(c.to))
 	acks := make([]Ack, len(c.to))
@@ -110,14 +110,16 @@ func (r *Router) appendMarkers(ctx context.Context, c markerCall, answer func(re
 }
 
 // serveVerify passes a verification to the local coordinator, but only if the caller's metadata agrees with ours. The
-// coordinator tracks topics by name, so with stale metadata it would send the marker to a deleted topic of the same name.
+// coordinator tracks topics by name, so with stale metadata it would send the marker to a deleted topic of the same
+// name.
 func (r *Router) serveVerify(ctx context.Context, c verifyCall) reply {
 	n, img := len(c.Partitions), r.cfg.Watch.Image()
 	if broker, current := coordinatorOf(img, c.TransactionalID); broker != r.cfg.Self || current.epoch < c.epoch {
 		return uniformReply(n, txn.ErrNotCoordinator)
 	}
 	for i, id := range c.topics {
-		if _, _, ok := img.Partition(cluster.TopicPartition{Topic: id, Partition: c.Partitions[i].Partition}); !ok && !id.IsZero() {
+		if _, _, ok := img.Partition(cluster.TopicPartition{Topic: id, Partition: c.Partitions[i].Partition}); !ok &&
+			!id.IsZero() {
 			return uniformReply(n, txn.ErrCoordinatorLoading)
 		}
 	}

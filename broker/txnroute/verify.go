@@ -19,9 +19,9 @@ const (
 	coordinatorSearchTimeout = 500 * time.Millisecond
 )
 
-// Verify asks the transaction coordinator whether v's partitions belong to the transaction. It returns nil if all do, and
-// otherwise one result per partition: nil or an error of package txn. If no coordinator gives an answer, every result is
-// txn.ErrCoordinatorNotAvailable.
+// Verify asks the transaction coordinator whether v's partitions belong to the transaction. It returns nil if all do,
+// and otherwise one result per partition: nil or an error of package txn. If no coordinator gives an answer, every
+// result is txn.ErrCoordinatorNotAvailable.
 func (r *Router) Verify(ctx context.Context, v Verification) []error {
 	began := time.Now()
 	for pause := backoffMin; ctx.Err() == nil && r.ctx.Err() == nil; pause *= 2 {
@@ -48,7 +48,8 @@ func (r *Router) Verify(ctx context.Context, v Verification) []error {
 // isInconclusive reports whether an outcome says nothing about the transaction.
 func isInconclusive(err error) bool {
 	return slices.ContainsFunc([]error{
-		txn.ErrNotCoordinator, txn.ErrCoordinatorLoading, errUnreachable, errBusy, errCallFailed, errMarkerPending, context.Canceled, context.DeadlineExceeded,
+		txn.ErrNotCoordinator, txn.ErrCoordinatorLoading, errUnreachable, errBusy, errCallFailed, errMarkerPending,
+		context.Canceled, context.DeadlineExceeded,
 	}, func(cause error) bool { return errors.Is(err, cause) })
 }
 

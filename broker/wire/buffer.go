@@ -6,7 +6,8 @@ import "sync"
 // for the headers around a power-of-two batch, so that a 1 MiB batch does not
 // take a 2 MiB buffer.
 var sizeClasses = [...]int{
-	512, 4 << 10, 18 << 10, 68 << 10, 264 << 10, 1<<20 + 64<<10, 2<<20 + 64<<10, 4<<20 + 64<<10, 8<<20 + 64<<10, 16<<20 + 64<<10,
+	512, 4 << 10, 18 << 10, 68 << 10, 264 << 10, 1<<20 + 64<<10, 2<<20 + 64<<10, 4<<20 + 64<<10, 8<<20 + 64<<10,
+	16<<20 + 64<<10,
 }
 
 var pools [len(sizeClasses)]sync.Pool

@@ -26,9 +26,9 @@ const (
 // RequestBytesMin is the size of the smallest frame that can hold a request.
 const RequestBytesMin = requestHeaderFixedBytes
 
-// Reader splits a stream into length-prefixed frames. Small frames are slices of a shared read-ahead buffer; a large frame is
-// read directly into its own pooled buffer. For a very large frame the buffer grows as the bytes arrive, so a false length
-// prefix cannot force a huge allocation.
+// Reader splits a stream into length-prefixed frames. Small frames are slices of a shared read-ahead buffer; a large
+// frame is read directly into its own pooled buffer. For a very large frame the buffer grows as the bytes arrive, so a
+// false length prefix cannot force a huge allocation.
 //
 // A Reader is used by one goroutine.
 type Reader struct {

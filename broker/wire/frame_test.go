@@ -31,7 +31,9 @@ func payload(n int, seed byte) []byte {
 
 func TestFramesOfAnySizeComeOutAsTheyWentIn(t *testing.T) {
 	var payloads [][]byte
-	for i, n := range []int{8, 9, 100, 5000, 4092, 4096, 70000, 68<<10 - 4, 68<<10 - 3, 300000, 12, 3 << 20, 64, 5 << 20, 8} {
+	for i, n := range []int{
+		8, 9, 100, 5000, 4092, 4096, 70000, 68<<10 - 4, 68<<10 - 3, 300000, 12, 3 << 20, 64, 5 << 20, 8,
+	} {
 		payloads = append(payloads, payload(n, byte(i)))
 	}
 	stream := framed(payloads...)

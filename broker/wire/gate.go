@@ -18,8 +18,8 @@ type DiskReadLimiter struct {
 	full  func()
 }
 
-// NewDiskReadLimiter returns a limiter with one set of slots per directory. onWait, if not nil, is called whenever a read has
-// to wait.
+// NewDiskReadLimiter returns a limiter with one set of slots per directory. onWait, if not nil, is called whenever a
+// read has to wait.
 func NewDiskReadLimiter(dirs []string, onWait func()) *DiskReadLimiter {
 	if onWait == nil {
 		onWait = func() {}

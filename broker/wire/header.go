@@ -18,8 +18,8 @@ type Request struct {
 	Bytes int
 }
 
-// ParseRequest decodes a frame's request header. For an unsupported API or version it returns ErrUnsupported, along with a
-// Request whose key, version and correlation id are set.
+// ParseRequest decodes a frame's request header. For an unsupported API or version it returns ErrUnsupported, along
+// with a Request whose key, version and correlation id are set.
 func ParseRequest(frame []byte, lookupAPI func(key int16) (*API, bool)) (Request, error) {
 	if len(frame) < requestHeaderFixedBytes {
 		return Request{}, fmt.Errorf("%w: header of %d bytes", ErrMalformed, len(frame))

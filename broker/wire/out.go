@@ -39,8 +39,8 @@ type Out struct {
 
 	sender  *Sender
 	regions []placedRegion
-	// frame is the position in Buf where the unfinished frame starts, or -1 if there is none. before is the total size of the
-	// regions in earlier frames.
+	// frame is the position in Buf where the unfinished frame starts, or -1 if there is none. before is the total size of
+	// the regions in earlier frames.
 	frame, before int
 	regionBytes   int // total size of regions
 }
@@ -171,8 +171,9 @@ func (h Holdings) ShortPool() *disk.MemoryPool {
 // HasDeletedFile reports whether one of the files has been deleted.
 func (h Holdings) HasDeletedFile() bool { return slices.ContainsFunc(h.deleted, (*atomic.Bool).Load) }
 
-// AddRegion appends a file region to the response and takes ownership of r. A small region is copied into Buf immediately; a
-// larger region is sent from its file later. If the copy fails, AddRegion releases r and leaves Buf unchanged.
+// AddRegion appends a file region to the response and takes ownership of r. A small region is copied into Buf
+// immediately; a larger region is sent from its file later. If the copy fails, AddRegion releases r and leaves Buf
+// unchanged.
 func (o *Out) AddRegion(r disk.Region, tier Tier) error {
 	if r.Bytes == 0 {
 		r.Release()

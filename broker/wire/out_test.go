@@ -77,7 +77,9 @@ func newSender(c net.Conn) (*Sender, *Stats) {
 func frames(t testing.TB, o *Out, file *sharedFile) []byte {
 	t.Helper()
 	var want []byte
-	for i, sizes := range [][]int{{}, {10}, {SendfileBytesMin - 1, SendfileBytesMin}, {300000}, {50000, 5, 2 << 20, 70000}, {0}} {
+	for i, sizes := range [][]int{
+		{}, {10}, {SendfileBytesMin - 1, SendfileBytesMin}, {300000}, {50000, 5, 2 << 20, 70000}, {0},
+	} {
 		correlation := int32(100 + i)
 		body := []byte{}
 		o.Begin(correlation, i%2 == 0)
@@ -164,7 +166,8 @@ func TestAFileThatEndsEarlyEndsTheConnection(t *testing.T) {
 			sender, _ := newSender(server)
 			o := sender.NewOut()
 			o.Begin(1, false)
-			require.ErrorIs(t, o.AddRegion(file.region(99999, 10), LocalTier), ErrShortRegion, "a small one is found out in time")
+			require.ErrorIs(t, o.AddRegion(file.region(99999, 10), LocalTier), ErrShortRegion,
+				"a small one is found out in time")
 			require.NoError(t, o.AddRegion(file.region(0, 50000), LocalTier))
 			require.NoError(t, o.AddRegion(file.region(50000, 60000), LocalTier))
 			o.End()

@@ -59,8 +59,9 @@ type Sender struct {
 	stepFn     func(fd uintptr) bool
 }
 
-// NewSender returns a Sender for conn. gate limits concurrent disk reads, and stats counts the bytes sent from files. progress
-// is incremented whenever the connection accepts bytes, so that the server can tell a slow client from a dead one.
+// NewSender returns a Sender for conn. gate limits concurrent disk reads, and stats counts the bytes sent from files.
+// progress is incremented whenever the connection accepts bytes, so that the server can tell a slow client from a dead
+// one.
 func NewSender(conn net.Conn, gate *DiskReadLimiter, stats *Stats, progress *atomic.Uint64) *Sender {
 	s := &Sender{conn: conn, gate: gate, stats: stats, progress: progress}
 	if canSendfile {
@@ -74,8 +75,8 @@ func NewSender(conn net.Conn, gate *DiskReadLimiter, stats *Stats, progress *ato
 	return s
 }
 
-// AlwaysCork sets TCP_CORK even for a response with a single file region, so that the trailing bytes share the region's last
-// packet. It costs two system calls, and saves a packet and a wake-up of the receiver.
+// AlwaysCork sets TCP_CORK even for a response with a single file region, so that the trailing bytes share the region's
+// last packet. It costs two system calls, and saves a packet and a wake-up of the receiver.
 func (s *Sender) AlwaysCork() { s.corkOne = true }
 
 // Send writes everything in o and empties it. After an error the connection is
@@ -122,8 +123,8 @@ func (s *Sender) write(b []byte) error {
 	return nil
 }
 
-// copyAll sends o without sendfile, copying its bytes and regions through one buffer. It fills the buffer before each write,
-// so that many small regions need only a few TLS records.
+// copyAll sends o without sendfile, copying its bytes and regions through one buffer. It fills the buffer before each
+// write, so that many small regions need only a few TLS records.
 func (s *Sender) copyAll(o *Out) error {
 	buffer := GetBuffer(min(o.Bytes(), copyBufferBytes))
 	defer buffer.Free()
@@ -156,7 +157,9 @@ func (s *Sender) copyAll(o *Out) error {
 			return err
 		}
 		from = p.at
-		if err := add(p.region.Bytes, func(chunk []byte, off int64) error { return s.readRegion(p.region, chunk, off) }); err != nil {
+		if err := add(p.region.Bytes, func(chunk []byte, off int64) error {
+			return s.readRegion(p.region, chunk, off)
+		}); err != nil {
 			return err
 		}
 		s.stats.add(p.tier, CopyPath, p.region.Bytes)

@@ -14,7 +14,8 @@ const (
 	MaxRequestTaggedFields = 20_000
 )
 
-// field describes one field of a request, in just enough detail to count the array elements before a decoder allocates them.
+// field describes one field of a request, in just enough detail to count the array elements before a decoder allocates
+// them.
 type field struct {
 	kind     fieldKind
 	bytes    int // size of a fixedField
@@ -105,10 +106,15 @@ func versionBounds(s string) (lowest, highest int16) {
 	return lowest, highest
 }
 
-// CheckShape scans a request's body without allocating. It returns ErrMalformed if the body is truncated or declares too many
-// array elements or tagged fields. Decoding a body that passes costs time and memory proportional to its size.
+// CheckShape scans a request's body without allocating. It returns ErrMalformed if the body is truncated or declares
+// too many array elements or tagged fields. Decoding a body that passes costs time and memory proportional to its size.
 func (a *API) CheckShape(q *Request) error {
-	w := shapeWalker{cursor: cursor{b: q.Body}, version: q.Version, flexible: a.IsFlexible(q.Version), left: MaxRequestArrayElements}
+	w := shapeWalker{
+		cursor:   cursor{b: q.Body},
+		version:  q.Version,
+		flexible: a.IsFlexible(q.Version),
+		left:     MaxRequestArrayElements,
+	}
 	w.fields(a.Shape, true)
 	if w.bad {
 		return fmt.Errorf("%w: body of %s version %d", ErrMalformed, a.Name, q.Version)

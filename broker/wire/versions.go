@@ -23,8 +23,8 @@ type API struct {
 	Name string
 	// Min and Max are the versions that are decoded and answered.
 	Min, Max int16
-	// AdvertisedMin is the minimum version that ApiVersions reports. It may be below Min, as in Apache Kafka 4: old librdkafka
-	// disables compression unless Produce v0 is advertised.
+	// AdvertisedMin is the minimum version that ApiVersions reports. It may be below Min, as in Apache Kafka 4: old
+	// librdkafka disables compression unless Produce v0 is advertised.
 	AdvertisedMin int16
 	// Older is how many versions below Min are decoded too. They are served and
 	// advertised only with compat.legacy.clients.
@@ -39,7 +39,8 @@ type API struct {
 // LowestDecoded is the lowest version that is decoded.
 func (a *API) LowestDecoded() int16 { return a.Min - a.Older }
 
-// LowestAdvertised returns the minimum version for ApiVersions. includeLegacy adds the versions of compat.legacy.clients.
+// LowestAdvertised returns the minimum version for ApiVersions. includeLegacy adds the versions of
+// compat.legacy.clients.
 func (a *API) LowestAdvertised(includeLegacy bool) int16 {
 	if includeLegacy {
 		return min(a.AdvertisedMin, a.LowestDecoded())

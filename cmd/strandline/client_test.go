@@ -59,7 +59,8 @@ func TestEmptyVariableDoesNotDeleteOnTheDefaultCluster(t *testing.T) {
 		require.ErrorContains(t, resolveWith(t, newDelete, "").err, variable+" is set but empty")
 		require.NoError(t, resolveWith(t, newDelete, "bootstrap.servers=a:1").err)
 		require.NoError(t, resolveWith(t, newDelete, "", "-b", "a:1").err)
-		require.Equal(t, []string{client.DefaultBootstrap}, resolveWith(t, topic.Command, "").Seeds, "other commands take it as unset")
+		require.Equal(t, []string{client.DefaultBootstrap}, resolveWith(t, topic.Command, "").Seeds,
+			"other commands take it as unset")
 	}
 }
 
@@ -74,8 +75,10 @@ func TestCommandsThatDiscardData(t *testing.T) {
 		}
 	}
 	require.ElementsMatch(t, []string{
-		"cluster drain", "cluster elect", "cluster forget", "cluster remove-voter", "group alter", "group delete", "group delete-offsets",
-		"group reset-offsets", "topic alter", "topic delete", "topic trim", "txn abort", "user delete", "acl revoke", "schema delete",
+		"cluster drain", "cluster elect", "cluster forget", "cluster remove-voter", "group alter", "group delete",
+		"group delete-offsets",
+		"group reset-offsets", "topic alter", "topic delete", "topic trim", "txn abort", "user delete", "acl revoke",
+		"schema delete",
 		"mirror alter", "mirror delete", "mirror failover", "mirror promote",
 	}, got)
 }
@@ -87,14 +90,18 @@ func TestAddressFlagsTakeOneValue(t *testing.T) {
 		return cmd.ParseFlags(flags)
 	}
 	require.NoError(t, parse("topic list -b a:1 --bootstrap-server a:1"))
-	for _, line := range []string{"topic list -b a:1 -b b:2", "tier ls --admin http://a:1 --admin http://b:2", "health --admin http://a:1 --admin http://b:2"} {
+	for _, line := range []string{
+		"topic list -b a:1 -b b:2", "tier ls --admin http://a:1 --admin http://b:2",
+		"health --admin http://a:1 --admin http://b:2",
+	} {
 		require.ErrorContains(t, parse(line), "already given", line)
 	}
 }
 
 func TestCommandConfigsAreMerged(t *testing.T) {
 	first := filepath.Join(t.TempDir(), "first.properties")
-	require.NoError(t, os.WriteFile(first, []byte("bootstrap.servers=a:1\ndefault.api.timeout.ms=1000\nretries=3"), 0o600))
+	require.NoError(t,
+		os.WriteFile(first, []byte("bootstrap.servers=a:1\ndefault.api.timeout.ms=1000\nretries=3"), 0o600))
 	r := resolveWith(t, topic.Command, "default.api.timeout.ms=2000", "--command-config", first)
 	require.NoError(t, r.err)
 	require.Equal(t, []string{"a:1"}, r.Seeds)
@@ -114,7 +121,8 @@ func TestBootstrapPrecedence(t *testing.T) {
 	require.Equal(t, []string{"flag:1"}, resolveWith(t, topic.Command, "bootstrap.servers=a:1", "-b", "flag:1").Seeds)
 	for _, text := range []string{
 		"bootstrap.servers=a:1,b:2", "# prod\nbootstrap.servers : a:1, b:2 \n", "bootstrap.servers a:1,\\\n  b:2\n",
-		`bootstrap.servers="a:1,b:2"`, `bootstrap.servers=PLAINTEXT\://a\:1,b\:2`, "metadata.broker.list=a:1,b:2\nsecurity.protocol=plaintext",
+		`bootstrap.servers="a:1,b:2"`, `bootstrap.servers=PLAINTEXT\://a\:1,b\:2`,
+		"metadata.broker.list=a:1,b:2\nsecurity.protocol=plaintext",
 	} {
 		for _, file := range saved.Forms(text) {
 			r := resolveWith(t, topic.Command, file)

@@ -50,7 +50,8 @@ func newHealthCommand() *cobra.Command {
 				address = strings.Replace(address, "http:", "https:", 1)
 			}
 			if byDefault && os.Getenv(client.BootstrapEnv) != "" {
-				cmd.PrintErrf("strandline: asking the node at %s; health ignores %s, and --admin names another node\n", address, client.BootstrapEnv)
+				cmd.PrintErrf("strandline: asking the node at %s; health ignores %s, and --admin names another node\n",
+					address, client.BootstrapEnv)
 			}
 			if !client.IsAdminURL(address) {
 				return usage.Errorf("admin listener %s: want http://host:port or https://host:port", output.ShellQuote(address))
@@ -78,7 +79,8 @@ func newHealthCommand() *cobra.Command {
 	return cmd
 }
 
-// awaitReady checks a node's readiness once or, with wait, until it is ready or ctx ends. The error has the last reason.
+// awaitReady checks a node's readiness once or, with wait, until it is ready or ctx ends. The error has the last
+// reason.
 func awaitReady(ctx context.Context, c *client.Flags, address string, retryUntilReady bool) (admin.Readiness, error) {
 	var last error
 	for {
@@ -104,7 +106,8 @@ func fetchReadiness(ctx context.Context, c *client.Flags, address string) (state
 		return state, err
 	}
 	if err != nil {
-		return state, fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", address, client.AdminURLHint, err)
+		return state, fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w",
+			address, client.AdminURLHint, err)
 	}
 	defer resp.Body.Close()
 	switch {

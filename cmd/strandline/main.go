@@ -40,8 +40,8 @@ import (
 	"strandline/server/serve"
 )
 
-// init pins the main goroutine to the main thread, so that internal/background never lowers that thread's priority. Tools such as
-// top report it as the priority of the whole process.
+// init pins the main goroutine to the main thread, so that internal/background never lowers that thread's priority.
+// Tools such as top report it as the priority of the whole process.
 func init() { runtime.LockOSThread() }
 
 func main() {
@@ -127,8 +127,11 @@ func newRootCommand() *cobra.Command {
 	root.SetErr(output.Stderr)
 	root.SetFlagErrorFunc(usage.ExplainFlagError)
 	c := &client.Flags{Version: version}
-	root.AddCommand(user.Command(c), acl.Command(c), acl.Whoami(c), quota.Command(c), schema.Command(c), mirror.Command(c))
-	root.AddCommand(server.Command(version, commit, console.Pages), newVersionCommand(), topic.Command(c), produce.Command(c), consume.Command(c), group.Command(c), txn.Command(c), tier.Command(c), cluster.Command(c), newHealthCommand(), newSegmentCommand(), newDocsCommand())
+	root.AddCommand(user.Command(c), acl.Command(c), acl.Whoami(c), quota.Command(c), schema.Command(c),
+		mirror.Command(c))
+	root.AddCommand(server.Command(version, commit, console.Pages), newVersionCommand(), topic.Command(c),
+		produce.Command(c), consume.Command(c), group.Command(c), txn.Command(c), tier.Command(c), cluster.Command(c),
+		newHealthCommand(), newSegmentCommand(), newDocsCommand())
 	root.AddCommand(newTableCommand(), security.Command(), kubernetes.Command(c))
 	usage.ParseIntFlagsAsDecimal(root)
 	root.InitDefaultCompletionCmd()

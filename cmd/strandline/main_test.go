@@ -12,7 +12,14 @@ import (
 )
 
 func TestMistypedWords(t *testing.T) {
-	for _, args := range [][]string{{"group", "descripe"}, {"grop"}, {"group", "list", "--stat", "Empty"}, {"topic", "crate"}, {"segment", "dmp"}, {"docz"}} {
+	for _, args := range [][]string{
+		{"group", "descripe"},
+		{"grop"},
+		{"group", "list", "--stat", "Empty"},
+		{"topic", "crate"},
+		{"segment", "dmp"},
+		{"docz"},
+	} {
 		root := newRootCommand()
 		root.SetArgs(args)
 		err := root.Execute()

@@ -23,7 +23,11 @@ func newManCommand() *cobra.Command {
 			}
 			root := newRootCommand()
 			escapeHelp(root)
-			return doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "Strandline " + version, Manual: "Strandline Manual"}, args[0])
+			return doc.GenManTree(root, &doc.GenManHeader{
+				Section: "1",
+				Source:  "Strandline " + version,
+				Manual:  "Strandline Manual",
+			}, args[0])
 		},
 	}
 }
@@ -32,8 +36,8 @@ var markdownEscapes = strings.NewReplacer(`\`, `\\`, "_", `\_`, "*", `\*`, "<", 
 
 var indentedLines = regexp.MustCompile(`(?m)(^  .*\n?)+`)
 
-// markdownOf converts a help text to Markdown. Indented lines, such as examples and tables, become code blocks so that they keep
-// their indentation and line breaks.
+// markdownOf converts a help text to Markdown. Indented lines, such as examples and tables, become code blocks so that
+// they keep their indentation and line breaks.
 func markdownOf(help string) string {
 	var out strings.Builder
 	done := 0
@@ -45,7 +49,8 @@ func markdownOf(help string) string {
 	return out.String() + markdownEscapes.Replace(help[done:])
 }
 
-// escapeHelp escapes the help texts of cmd and its subcommands, because cobra's man page generator parses them as Markdown.
+// escapeHelp escapes the help texts of cmd and its subcommands, because cobra's man page generator parses them as
+// Markdown.
 func escapeHelp(cmd *cobra.Command) {
 	cmd.DisableAutoGenTag = true
 	if cmd.Name() == "completion" {

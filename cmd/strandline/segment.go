@@ -20,7 +20,10 @@ import (
 )
 
 func newSegmentCommand() *cobra.Command {
-	cmd := usage.AsCommandGroup(&cobra.Command{Use: "segment", Short: "Inspect the files of a log directory, and objects of the tier"})
+	cmd := usage.AsCommandGroup(&cobra.Command{
+		Use:   "segment",
+		Short: "Inspect the files of a log directory, and objects of the tier",
+	})
 	var deep bool
 	var form string
 	dump := &cobra.Command{

@@ -12,7 +12,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// tableProgram is the binary behind `strandline table`. It is separate because the Iceberg libraries would slow every startup.
+// tableProgram is the binary behind `strandline table`. It is separate because the Iceberg libraries would slow every
+// startup.
 const tableProgram = "strandline-table"
 
 func newTableCommand() *cobra.Command {
@@ -37,7 +38,8 @@ table status --help list the flags.`,
 			case len(args) == 0 || slices.Contains(args, "--help") || slices.Contains(args, "-h"):
 				return cmd.Help()
 			}
-			return errors.New("tables need the program " + tableProgram + ", which is neither beside strandline nor on the PATH; build it with `make build-table`, or install a package of a release")
+			return errors.New("tables need the program " + tableProgram +
+				", which is neither beside strandline nor on the PATH; build it with `make build-table`, or install a package of a release")
 		},
 	}
 }

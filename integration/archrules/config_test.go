@@ -87,13 +87,19 @@ func candidates(k config.Key) []string {
 	if n, err := strconv.ParseInt(k.Default, 10, 64); err == nil {
 		list = append(list, strconv.FormatInt(n+1, 10), strconv.FormatInt(n-1, 10))
 	}
-	return append(list, "accept", "0.25", "7", "4096", "2097152", "LogAppendTime", "gzip", "compact", "json", "debug", "md5", "minio",
-		"upgrade", "bucket", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "a:1", "PLAINTEXT:PLAINTEXT", "file:///x", "x",
+	return append(list, "accept", "0.25", "7", "4096", "2097152", "LogAppendTime",
+		"gzip", "compact", "json", "debug", "md5", "minio",
+		"upgrade", "bucket", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "a:1",
+		"PLAINTEXT:PLAINTEXT", "file:///x", "x",
 		"a=10.0.0.0/8", "a=PLAINTEXT", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
 }
 
 // base holds the settings that other keys need in order to have an effect.
-var base = map[string]string{"remote.store.access.key.id": "a", "remote.store.secret.access.key": "b", "console.schema.registry.url": "http://localhost:2"}
+var base = map[string]string{
+	"remote.store.access.key.id":     "a",
+	"remote.store.secret.access.key": "b",
+	"console.schema.registry.url":    "http://localhost:2",
+}
 
 // fieldsOf lists the typed values that a key decides about: names of fields of
 // config.Broker, with Store., Cache. and Groups. in front of those of its parts,
@@ -157,7 +163,8 @@ func readFields(t *testing.T) (broker, topic map[string]bool) {
 		if strings.HasSuffix(f.name, "_test.go") || f.pkg == "metadata/config" || strings.HasPrefix(f.pkg, "integration/") {
 			continue
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join("../..", f.pkg, f.name), nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join("../..", f.pkg, f.name), nil,
+			parser.SkipObjectResolution)
 		require.NoError(t, err)
 		ast.Inspect(file, func(n ast.Node) bool {
 			s, ok := n.(*ast.SelectorExpr)
@@ -225,7 +232,8 @@ func TestKeysWithAnEffectAreRead(t *testing.T) {
 			case len(broker)+len(topic) == 0:
 				t.Errorf("%s: no value of it makes a difference to config.Broker or config.Topic", k.Name)
 			case !anyOf(broker, readBroker) && !anyOf(topic, readTopic):
-				t.Errorf("%s: nothing reads %v %v: use it, or say with ignored(...) why it has no effect", k.Name, broker, topic)
+				t.Errorf("%s: nothing reads %v %v: use it, or say with ignored(...) why it has no effect",
+					k.Name, broker, topic)
 			}
 		}
 	}

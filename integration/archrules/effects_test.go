@@ -27,10 +27,12 @@ const (
 
 // pure lists the packages that do no I/O, read no clock, take no lock and start no goroutine.
 var pure = []string{
-	"internal/backoff", "internal/cluster", "internal/finding", "internal/jaas", "internal/metaprops", "internal/planted", "internal/radix", "internal/varint",
+	"internal/backoff", "internal/cluster", "internal/finding", "internal/jaas", "internal/metaprops", "internal/planted",
+	"internal/radix", "internal/varint",
 	"metadata/access", "metadata/catalog", "metadata/command", "metadata/controller", "metadata/image",
 	"metadata/moves", "metadata/placement", "metadata/request", "metadata/watch",
-	"broker/group", "broker/group/classic", "broker/group/consumer", "broker/group/roster", "broker/group/share", "broker/group/streams", "broker/queue", "broker/txn", "broker/bucket/zone",
+	"broker/group", "broker/group/classic", "broker/group/consumer", "broker/group/roster", "broker/group/share",
+	"broker/group/streams", "broker/queue", "broker/txn", "broker/bucket/zone",
 	"broker/storage/leaderepoch", "broker/storage/producerstate", "broker/storage/recordbatch",
 	"broker/storage/retention",
 	"schema/registry", "admin/authority", "admin/report", "admin/units", "table/rules", "table/columns",
@@ -55,43 +57,63 @@ var effects = []struct {
 		only: []string{
 			"internal/disk",
 			// These read what an operator supplies: settings, keys and certificates.
-			"internal/textfile", "internal/keystore", "broker/security/sasl", "broker/security/clientauth", "tiering/objstore/minio", "admin/configfile",
+			"internal/textfile", "internal/keystore", "broker/security/sasl", "broker/security/clientauth",
+			"tiering/objstore/minio", "admin/configfile",
 			// These signal to a supervisor or a test.
 			"server/ready", "server/serve",
 			// These run in the command line or in tests.
 			"cmd/strandline", "cmd/strandline/acl", "cmd/strandline/group", "cmd/strandline/kubernetes",
-			"cmd/strandline/schema", "cmd/strandline/security", "cmd/strandline/server", "cmd/strandline/tier", "cmd/strandline/user",
+			"cmd/strandline/schema", "cmd/strandline/security", "cmd/strandline/server", "cmd/strandline/tier",
+			"cmd/strandline/user",
 			"tiering/move", "tiering/objstore/objstoretest", "table", "strandlinetest",
 		},
 	},
 	{
 		does: "opens files", uses: usesDisk,
-		never: []string{"broker/api", "broker/partition", "broker/server", "broker/wire", "tiering/archive", "tiering/compaction", "tiering/remotelog"},
+		never: []string{
+			"broker/api", "broker/partition", "broker/server", "broker/wire", "tiering/archive", "tiering/compaction",
+			"tiering/remotelog",
+		},
 	},
 	{
 		does: "opens sockets", uses: usesSockets,
 		only: []string{
-			"internal/peer", "broker/admin", "broker/server", "broker/security/sasl", "broker/security/clientauth", "schema/registryclient",
-			"tiering/objstore/minio", "tiering/objstore/objstoretest", "tiering/objstore/s3", "tiering/objstore/httpstore", "tiering/objstore/gcs",
+			"internal/peer", "broker/admin", "broker/server", "broker/security/sasl", "broker/security/clientauth",
+			"schema/registryclient",
+			"tiering/objstore/minio", "tiering/objstore/objstoretest", "tiering/objstore/s3", "tiering/objstore/httpstore",
+			"tiering/objstore/gcs",
 			"internal/hostdial", "admin/client", "cmd/strandline/kubernetes", "table", "table/warehouse",
 		},
 	},
 	{
 		does: "names Kafka's error codes", uses: `.*/kerr\.\w+`, exempt: `^(cmd|admin|server)/`,
-		only: []string{"broker/api", "broker/mirror/fetcher", "broker/mirrorcoord", "broker/replication", "broker/security/clientauth", "broker/server", "table/copier", "table/source"},
+		only: []string{
+			"broker/api", "broker/mirror/fetcher", "broker/mirrorcoord", "broker/replication", "broker/security/clientauth",
+			"broker/server", "table/copier", "table/source",
+		},
 	},
 	{
 		does: "names a driver of the object store", uses: `.*/tiering/objstore/(s3|minio|gcs|azure|file|mem)\.\w+`,
 		only: []string{"tiering/objstore/drivers"},
 	},
 	{
-		does: "defines commands or uses the terminal", uses: `.*/(cobra|pflag)\.\w+|(os|.*/admin/output)\.(Std(in|out|err)|Print\w*)`,
-		never: []string{"admin/acl", "admin/cluster", "admin/consume", "admin/group", "admin/produce", "admin/quota", "admin/tier", "admin/topic", "admin/txn", "admin/user"},
+		does: "defines commands or uses the terminal",
+		uses: `.*/(cobra|pflag)\.\w+|(os|.*/admin/output)\.(Std(in|out|err)|Print\w*)`,
+		never: []string{
+			"admin/acl", "admin/cluster", "admin/consume", "admin/group", "admin/produce", "admin/quota", "admin/tier",
+			"admin/topic", "admin/txn", "admin/user",
+		},
 	},
 	{does: "uses a double outside a test", uses: `.*/(bundletest|disktest|tiertest|objstoretest|faultstore)\.\w+`},
 	{does: "uses the catalog's double", uses: `.*/catalogtest\.\w+`, only: []string{"tiering/archive/tiertest"}},
-	{does: "reads the clock", uses: usesClock, never: []string{"broker/fetchsession", "broker/storage/cleaner", "schema/format"}},
-	{does: "reads the environment", uses: `os\.(Getenv|LookupEnv|Environ|ExpandEnv|Args)`, never: []string{"metadata/config"}},
+	{
+		does: "reads the clock", uses: usesClock,
+		never: []string{"broker/fetchsession", "broker/storage/cleaner", "schema/format"},
+	},
+	{
+		does: "reads the environment", uses: `os\.(Getenv|LookupEnv|Environ|ExpandEnv|Args)`,
+		never: []string{"metadata/config"},
+	},
 	{does: "imports a package of this project", uses: module + `.*`, never: []string{"internal/cluster"}},
 }
 
@@ -155,7 +177,8 @@ func TestEffectsFollowTheTable(t *testing.T) {
 		}
 		matches := regexp.MustCompile(`^(` + rule.uses + `)$`).MatchString
 		for pkg, uses := range packages {
-			if (rule.exempt != "" && regexp.MustCompile(rule.exempt).MatchString(pkg)) || (rule.never != nil && !slices.Contains(rule.never, pkg)) {
+			if (rule.exempt != "" && regexp.MustCompile(rule.exempt).MatchString(pkg)) ||
+				(rule.never != nil && !slices.Contains(rule.never, pkg)) {
 				continue
 			}
 			names := slices.Sorted(maps.Keys(uses))

@@ -15,7 +15,9 @@ import (
 func TestIfHeadersSetOnlyWhatTheyTest(t *testing.T) {
 	for _, f := range sources(t) {
 		for _, line := range foldedIfHeaders(t, read(t, f)) {
-			t.Errorf("%s/%s:%d: the condition names nothing that the statement before it sets; give the statement its own line", f.pkg, f.name, line)
+			t.Errorf(
+				"%s/%s:%d: the condition names nothing that the statement before it sets; give the statement its own line",
+				f.pkg, f.name, line)
 		}
 	}
 }

@@ -19,7 +19,10 @@ import (
 var module = gomodule.Prefix
 
 // universal lists the stateless packages that every package may import.
-var universal = []string{"metadata/access", "internal/backoff", "internal/chans", "internal/cluster", "internal/finding", "metadata/config", "internal/jaas", "internal/planted", "internal/textfile"}
+var universal = []string{
+	"metadata/access", "internal/backoff", "internal/chans", "internal/cluster", "internal/finding", "metadata/config",
+	"internal/jaas", "internal/planted", "internal/textfile",
+}
 
 // table says which of our packages each package may import, besides universal and
 // the packages in its own folder's subfolders. A package that is not listed fails
@@ -46,104 +49,196 @@ var table = map[string][]string{
 	"internal/textfile":     {},
 	"internal/varint":       {},
 
-	"metadata/access":     {"internal/radix", "internal/varint"},
-	"metadata/config":     {"internal/keystore"},
-	"metadata/request":    {},
-	"metadata/image":      {"internal/radix", "metadata/command", "metadata/request", "internal/varint"},
-	"metadata/catalog":    {"metadata/request", "internal/varint"},
-	"metadata/command":    {"metadata/catalog", "metadata/request", "internal/varint"},
-	"metadata/placement":  {},
-	"metadata/moves":      {"metadata/placement", "metadata/image", "metadata/request"},
-	"metadata/controller": {"metadata/moves", "metadata/placement", "metadata/image", "metadata/command", "metadata/catalog", "metadata/request"},
-	"metadata/store":      {"internal/background", "internal/disk"},
-	"metadata/state":      {"metadata/image", "metadata/request", "metadata/command", "metadata/catalog", "metadata/store", "internal/disk"},
-	"metadata/quorum":     {"metadata/store", "internal/disk"},
-	"metadata/watch":      {"metadata/image", "metadata/command", "metadata/catalog", "metadata/request"},
-	"metadata/node":       {"internal/ratelimit", "internal/metaprops", "internal/disk", "internal/peer", "metadata/command", "metadata/controller", "metadata/image", "metadata/moves", "metadata/quorum", "metadata/request", "metadata/state", "metadata/watch"},
+	"metadata/access":    {"internal/radix", "internal/varint"},
+	"metadata/config":    {"internal/keystore"},
+	"metadata/request":   {},
+	"metadata/image":     {"internal/radix", "metadata/command", "metadata/request", "internal/varint"},
+	"metadata/catalog":   {"metadata/request", "internal/varint"},
+	"metadata/command":   {"metadata/catalog", "metadata/request", "internal/varint"},
+	"metadata/placement": {},
+	"metadata/moves":     {"metadata/placement", "metadata/image", "metadata/request"},
+	"metadata/controller": {
+		"metadata/moves", "metadata/placement", "metadata/image", "metadata/command", "metadata/catalog",
+		"metadata/request",
+	},
+	"metadata/store": {"internal/background", "internal/disk"},
+	"metadata/state": {
+		"metadata/image", "metadata/request", "metadata/command", "metadata/catalog", "metadata/store", "internal/disk",
+	},
+	"metadata/quorum": {"metadata/store", "internal/disk"},
+	"metadata/watch":  {"metadata/image", "metadata/command", "metadata/catalog", "metadata/request"},
+	"metadata/node": {
+		"internal/ratelimit", "internal/metaprops", "internal/disk", "internal/peer", "metadata/command",
+		"metadata/controller", "metadata/image", "metadata/moves", "metadata/quorum", "metadata/request", "metadata/state",
+		"metadata/watch",
+	},
 
 	"broker/storage/recordbatch":   {},
 	"broker/storage/leaderepoch":   {},
 	"broker/storage/retention":     {},
 	"broker/storage/producerstate": {"broker/storage/recordbatch"},
-	"broker/storage/segment":       {"internal/disk", "broker/storage/recordbatch", "broker/storage/leaderepoch", "broker/storage/producerstate"},
-	"broker/storage/locallog":      {"internal/due", "internal/disk", "broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate", "broker/storage/leaderepoch"},
-	"broker/load":                  {},
-	"broker/partition":             {"broker/load", "internal/due", "broker/bucket/bundle", "internal/disk", "metadata/image", "broker/storage/locallog", "broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate", "broker/storage/leaderepoch"},
-	"broker/storage/keyindex":      {"internal/background", "internal/disk", "metadata/store", "broker/storage/recordbatch"},
-	"broker/storage/cleaner":       {"broker/storage/retention", "internal/background", "internal/disk", "broker/storage/locallog", "broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate", "broker/storage/keyindex"},
-	"broker/storage/logdir":        {"internal/metaprops", "internal/disk", "broker/storage/segment"},
-	"broker/bucket/bundle":         {"internal/varint"},
-	"broker/bucket/traffic":        {"metadata/image"},
-	"broker/loglevel":              {},
-	"broker/replicaquota":          {"metadata/image", "internal/ratelimit"},
-	"broker/replicas":              {"broker/load", "internal/due", "internal/descriptors", "broker/replicaquota", "broker/storage/logdir", "internal/ratelimit", "internal/background", "internal/disk", "metadata/image", "metadata/watch", "broker/storage/locallog", "broker/storage/segment", "broker/storage/producerstate", "broker/partition", "broker/replication", "broker/storage/cleaner", "broker/storage/keyindex", "metadata/store"},
-	"broker/coordruntime":          {"internal/disk", "metadata/store", "broker/partition", "broker/storage/producerstate", "broker/storage/recordbatch"},
-	"broker/security/audit":        {},
-	"broker/security/authorizer":   {"broker/security/audit"},
-	"broker/quota":                 {},
-	"broker/fetchsession":          {},
-	"broker/group":                 {},
-	"broker/group/roster":          {"broker/group"},
-	"broker/group/share":           {"broker/group", "broker/group/roster"},
-	"broker/group/streams":         {"broker/group", "broker/group/roster"},
-	"broker/group/consumer":        {"broker/group", "broker/group/classic", "broker/group/roster"},
-	"broker/groupcoord":            {"internal/peer", "broker/quota", "broker/group", "broker/coordruntime", "broker/partition", "broker/txn", "broker/txnroute", "metadata/image"},
-	"broker/txn":                   {},
-	"broker/mirrorcoord":           {"broker/mirror", "broker/mirror/source", "broker/group", "broker/groupcoord", "metadata/image", "metadata/request", "internal/peer"},
-	"broker/txnage":                {"broker/storage/producerstate", "broker/txn", "metadata/image", "internal/peer"},
-	"broker/txncoord":              {"broker/quota", "metadata/image", "broker/coordruntime", "broker/partition", "broker/txn", "broker/txnroute"},
+	"broker/storage/segment": {
+		"internal/disk", "broker/storage/recordbatch", "broker/storage/leaderepoch", "broker/storage/producerstate",
+	},
+	"broker/storage/locallog": {
+		"internal/due", "internal/disk", "broker/storage/segment", "broker/storage/recordbatch",
+		"broker/storage/producerstate", "broker/storage/leaderepoch",
+	},
+	"broker/load": {},
+	"broker/partition": {
+		"broker/load", "internal/due", "broker/bucket/bundle", "internal/disk", "metadata/image", "broker/storage/locallog",
+		"broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate",
+		"broker/storage/leaderepoch",
+	},
+	"broker/storage/keyindex": {
+		"internal/background", "internal/disk", "metadata/store", "broker/storage/recordbatch",
+	},
+	"broker/storage/cleaner": {
+		"broker/storage/retention", "internal/background", "internal/disk", "broker/storage/locallog",
+		"broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate", "broker/storage/keyindex",
+	},
+	"broker/storage/logdir": {"internal/metaprops", "internal/disk", "broker/storage/segment"},
+	"broker/bucket/bundle":  {"internal/varint"},
+	"broker/bucket/traffic": {"metadata/image"},
+	"broker/loglevel":       {},
+	"broker/replicaquota":   {"metadata/image", "internal/ratelimit"},
+	"broker/replicas": {
+		"broker/load", "internal/due", "internal/descriptors", "broker/replicaquota", "broker/storage/logdir",
+		"internal/ratelimit", "internal/background", "internal/disk", "metadata/image", "metadata/watch",
+		"broker/storage/locallog", "broker/storage/segment", "broker/storage/producerstate", "broker/partition",
+		"broker/replication", "broker/storage/cleaner", "broker/storage/keyindex", "metadata/store",
+	},
+	"broker/coordruntime": {
+		"internal/disk", "metadata/store", "broker/partition", "broker/storage/producerstate", "broker/storage/recordbatch",
+	},
+	"broker/security/audit":      {},
+	"broker/security/authorizer": {"broker/security/audit"},
+	"broker/quota":               {},
+	"broker/fetchsession":        {},
+	"broker/group":               {},
+	"broker/group/roster":        {"broker/group"},
+	"broker/group/share":         {"broker/group", "broker/group/roster"},
+	"broker/group/streams":       {"broker/group", "broker/group/roster"},
+	"broker/group/consumer":      {"broker/group", "broker/group/classic", "broker/group/roster"},
+	"broker/groupcoord": {
+		"internal/peer", "broker/quota", "broker/group", "broker/coordruntime", "broker/partition", "broker/txn",
+		"broker/txnroute", "metadata/image",
+	},
+	"broker/txn": {},
+	"broker/mirrorcoord": {
+		"broker/mirror", "broker/mirror/source", "broker/group", "broker/groupcoord", "metadata/image", "metadata/request",
+		"internal/peer",
+	},
+	"broker/txnage": {"broker/storage/producerstate", "broker/txn", "metadata/image", "internal/peer"},
+	"broker/txncoord": {
+		"broker/quota", "metadata/image", "broker/coordruntime", "broker/partition", "broker/txn", "broker/txnroute",
+	},
 	"broker/security/initialusers": {"metadata/image", "metadata/request"},
-	"broker/security/clientauth":   {"broker/security/mskiam", "broker/security/sasl", "internal/hostdial", "internal/keystore"},
-	"broker/security/mskiam":       {},
-	"broker/mirror/fetcher":        {"broker/mirror", "broker/mirror/source", "broker/partition", "broker/storage/producerstate", "broker/storage/recordbatch", "internal/ratelimit", "metadata/image", "metadata/request", "metadata/watch"},
-	"broker/mirror":                {"broker/storage/producerstate", "broker/storage/recordbatch", "metadata/request"},
-	"broker/mirror/source":         {"broker/security/clientauth", "broker/wire", "internal/hostdial"},
-	"broker/security/relay":        {"internal/keystore", "metadata/image", "internal/peer"},
-	"broker/security/nodeauth":     {"broker/security/audit", "metadata/image", "internal/keystore", "internal/peer"},
-	"broker/lifecycle":             {"metadata/watch", "metadata/image", "metadata/request", "internal/peer", "broker/partition", "broker/wire"},
-	"broker/topiccreate":           {"metadata/image", "metadata/watch", "metadata/request", "internal/peer", "broker/partition"},
-	"broker/dynamicconfig":         {"internal/disk", "internal/keystore", "metadata/request", "metadata/image", "internal/ratelimit"},
-	"broker/replication":           {"internal/due", "internal/ratelimit", "broker/bucket/bundle", "broker/bucket/traffic", "internal/varint", "broker/bucket/traffic", "broker/replicaquota", "metadata/image", "metadata/watch", "metadata/request", "internal/peer", "broker/partition", "broker/wire"},
-	"broker/txnroute":              {"internal/ratelimit", "metadata/image", "internal/peer", "internal/varint", "broker/partition", "broker/txn"},
-	"broker/queue":                 {"broker/group"},
-	"broker/queuecoord":            {"broker/queue", "broker/group", "broker/partition", "broker/storage/recordbatch", "broker/storage/producerstate", "metadata/image", "metadata/request", "internal/disk", "internal/peer", "internal/ratelimit", "internal/varint"},
-	"broker/bucket/zone":           {"metadata/image"},
-	"broker/bucket/forward":        {"broker/bucket/bundle", "broker/partition", "broker/bucket/traffic", "internal/peer", "internal/varint", "metadata/image"},
-	"broker/wire":                  {"internal/disk"},
-	"broker/api":                   {"broker/queue", "broker/queuecoord", "broker/bucket/forward", "broker/bucket/zone", "broker/bucket/traffic", "broker/security/audit", "broker/security/authorizer", "broker/loglevel", "broker/quota", "internal/ratelimit", "internal/disk", "metadata/image", "metadata/request", "broker/wire", "broker/storage/recordbatch", "broker/partition", "broker/storage/producerstate", "broker/fetchsession", "broker/group", "broker/txn", "broker/txnroute", "metadata/watch"},
-	"broker/server":                {"internal/ratelimit", "internal/descriptors", "broker/quota", "internal/keystore", "internal/disk", "internal/peer", "broker/wire", "broker/api", "broker/security/sasl"},
-	"broker/admin":                 {"internal/peer", "internal/keystore"},
-	"broker/security/sasl":         {"broker/security/audit", "internal/keystore"},
+	"broker/security/clientauth": {
+		"broker/security/mskiam", "broker/security/sasl", "internal/hostdial", "internal/keystore",
+	},
+	"broker/security/mskiam": {},
+	"broker/mirror/fetcher": {
+		"broker/mirror", "broker/mirror/source", "broker/partition", "broker/storage/producerstate",
+		"broker/storage/recordbatch", "internal/ratelimit", "metadata/image", "metadata/request", "metadata/watch",
+	},
+	"broker/mirror":            {"broker/storage/producerstate", "broker/storage/recordbatch", "metadata/request"},
+	"broker/mirror/source":     {"broker/security/clientauth", "broker/wire", "internal/hostdial"},
+	"broker/security/relay":    {"internal/keystore", "metadata/image", "internal/peer"},
+	"broker/security/nodeauth": {"broker/security/audit", "metadata/image", "internal/keystore", "internal/peer"},
+	"broker/lifecycle": {
+		"metadata/watch", "metadata/image", "metadata/request", "internal/peer", "broker/partition", "broker/wire",
+	},
+	"broker/topiccreate": {
+		"metadata/image", "metadata/watch", "metadata/request", "internal/peer", "broker/partition",
+	},
+	"broker/dynamicconfig": {
+		"internal/disk", "internal/keystore", "metadata/request", "metadata/image", "internal/ratelimit",
+	},
+	"broker/replication": {
+		"internal/due", "internal/ratelimit", "broker/bucket/bundle", "broker/bucket/traffic", "internal/varint",
+		"broker/bucket/traffic", "broker/replicaquota", "metadata/image", "metadata/watch", "metadata/request",
+		"internal/peer", "broker/partition", "broker/wire",
+	},
+	"broker/txnroute": {
+		"internal/ratelimit", "metadata/image", "internal/peer", "internal/varint", "broker/partition", "broker/txn",
+	},
+	"broker/queue": {"broker/group"},
+	"broker/queuecoord": {
+		"broker/queue", "broker/group", "broker/partition", "broker/storage/recordbatch", "broker/storage/producerstate",
+		"metadata/image", "metadata/request", "internal/disk", "internal/peer", "internal/ratelimit", "internal/varint",
+	},
+	"broker/bucket/zone": {"metadata/image"},
+	"broker/bucket/forward": {
+		"broker/bucket/bundle", "broker/partition", "broker/bucket/traffic", "internal/peer", "internal/varint",
+		"metadata/image",
+	},
+	"broker/wire": {"internal/disk"},
+	"broker/api": {
+		"broker/queue", "broker/queuecoord", "broker/bucket/forward", "broker/bucket/zone", "broker/bucket/traffic",
+		"broker/security/audit", "broker/security/authorizer", "broker/loglevel", "broker/quota", "internal/ratelimit",
+		"internal/disk", "metadata/image", "metadata/request", "broker/wire", "broker/storage/recordbatch",
+		"broker/partition", "broker/storage/producerstate", "broker/fetchsession", "broker/group", "broker/txn",
+		"broker/txnroute", "metadata/watch",
+	},
+	"broker/server": {
+		"internal/ratelimit", "internal/descriptors", "broker/quota", "internal/keystore", "internal/disk", "internal/peer",
+		"broker/wire", "broker/api", "broker/security/sasl",
+	},
+	"broker/admin":         {"internal/peer", "internal/keystore"},
+	"broker/security/sasl": {"broker/security/audit", "internal/keystore"},
 
-	"tiering/objstore":      {"internal/disk", "internal/hostdial"},
-	"tiering/segmentobject": {"metadata/request", "internal/disk", "tiering/objstore", "broker/storage/recordbatch", "broker/storage/leaderepoch", "broker/storage/producerstate", "broker/storage/segment"},
-	"tiering/manifest":      {"metadata/request", "metadata/catalog", "metadata/image", "tiering/objstore", "broker/storage/leaderepoch"},
-	"tiering/upload":        {"tiering/objstore", "tiering/segmentobject"},
-	"tiering/billing":       {"broker/bucket/traffic", "metadata/image"},
-	"tiering/bundlestore":   {"broker/bucket/bundle", "tiering/manifest", "tiering/objstore"},
-	"tiering/rangecache":    {"internal/ratelimit", "internal/disk"},
-	"tiering/remotelog":     archive,
-	"tiering/archive":       append([]string{"broker/storage/retention", "internal/ratelimit", "tiering/upload"}, archive...),
-	"tiering/compaction":    append([]string{"tiering/upload", "internal/background", "broker/storage/keyindex"}, archive...),
-	"tiering/backup":        append([]string{"broker/group", "internal/peer"}, archive...),
-	"tiering/verify":        append([]string{"internal/peer", "internal/ratelimit", "tiering/backup", "tiering/remotelog", "tiering/sweep"}, archive...),
-	"tiering/repair":        append([]string{"internal/peer", "internal/ratelimit", "tiering/remotelog", "tiering/sweep", "tiering/upload", "tiering/verify"}, archive...),
-	"tiering/outage":        {"tiering/location", "tiering/objstore"},
-	"tiering/move":          append([]string{"tiering/backup"}, archive...),
-	"tiering/storecheck":    {"tiering/objstore"},
-	"tiering/recovery":      append([]string{"broker/storage/logdir", "broker/group", "metadata/command", "metadata/moves", "internal/peer", "tiering/backup"}, archive...),
-	"tiering/attach":        append([]string{"tiering/backup", "tiering/recovery"}, archive...),
-	"tiering/location":      {"internal/ratelimit", "internal/disk", "internal/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
-	"tiering/sweep":         append([]string{"broker/storage/retention", "tiering/backup"}, archive...),
+	"tiering/objstore": {"internal/disk", "internal/hostdial"},
+	"tiering/segmentobject": {
+		"metadata/request", "internal/disk", "tiering/objstore", "broker/storage/recordbatch", "broker/storage/leaderepoch",
+		"broker/storage/producerstate", "broker/storage/segment",
+	},
+	"tiering/manifest": {
+		"metadata/request", "metadata/catalog", "metadata/image", "tiering/objstore", "broker/storage/leaderepoch",
+	},
+	"tiering/upload":      {"tiering/objstore", "tiering/segmentobject"},
+	"tiering/billing":     {"broker/bucket/traffic", "metadata/image"},
+	"tiering/bundlestore": {"broker/bucket/bundle", "tiering/manifest", "tiering/objstore"},
+	"tiering/rangecache":  {"internal/ratelimit", "internal/disk"},
+	"tiering/remotelog":   archive,
+	"tiering/archive": append([]string{"broker/storage/retention", "internal/ratelimit", "tiering/upload"},
+		archive...),
+	"tiering/compaction": append([]string{"tiering/upload", "internal/background", "broker/storage/keyindex"},
+		archive...),
+	"tiering/backup": append([]string{"broker/group", "internal/peer"}, archive...),
+	"tiering/verify": append([]string{
+		"internal/peer", "internal/ratelimit", "tiering/backup", "tiering/remotelog", "tiering/sweep",
+	}, archive...),
+	"tiering/repair": append([]string{
+		"internal/peer", "internal/ratelimit", "tiering/remotelog", "tiering/sweep", "tiering/upload", "tiering/verify",
+	}, archive...),
+	"tiering/outage":     {"tiering/location", "tiering/objstore"},
+	"tiering/move":       append([]string{"tiering/backup"}, archive...),
+	"tiering/storecheck": {"tiering/objstore"},
+	"tiering/recovery": append([]string{
+		"broker/storage/logdir", "broker/group", "metadata/command", "metadata/moves", "internal/peer", "tiering/backup",
+	}, archive...),
+	"tiering/attach": append([]string{"tiering/backup", "tiering/recovery"}, archive...),
+	"tiering/location": {
+		"internal/ratelimit", "internal/disk", "internal/peer", "metadata/image", "metadata/catalog", "metadata/watch",
+		"metadata/request", "tiering/manifest", "tiering/objstore",
+	},
+	"tiering/sweep": append([]string{"broker/storage/retention", "tiering/backup"}, archive...),
 
-	"schema/importer":       {"schema/registryclient", "schema/rest", "schema/serde", "broker/security/audit", "broker/security/authorizer", "broker/security/clientauth"},
+	"schema/importer": {
+		"schema/registryclient", "schema/rest", "schema/serde", "broker/security/audit", "broker/security/authorizer",
+		"broker/security/clientauth",
+	},
 	"schema/registryclient": {"broker/security/clientauth", "broker/security/sasl", "internal/keystore"},
 
-	"schema/format":        {},
-	"schema/serde":         {"schema/format"},
-	"schema/registry":      {"schema/format"},
-	"schema/registrycoord": {"schema/format", "schema/registry", "broker/partition", "broker/storage/recordbatch", "internal/peer", "metadata/image", "metadata/request"},
-	"schema/rest":          {"schema/format", "schema/registry", "broker/security/audit", "broker/security/authorizer"},
+	"schema/format":   {},
+	"schema/serde":    {"schema/format"},
+	"schema/registry": {"schema/format"},
+	"schema/registrycoord": {
+		"schema/format", "schema/registry", "broker/partition", "broker/storage/recordbatch", "internal/peer",
+		"metadata/image", "metadata/request",
+	},
+	"schema/rest": {"schema/format", "schema/registry", "broker/security/audit", "broker/security/authorizer"},
 
 	"admin/authority":  {},
 	"admin/configfile": {},
@@ -157,13 +252,20 @@ var table = map[string][]string{
 		"broker/bucket/forward", "broker/security/initialusers", "broker/security/relay", "server/httpauth",
 		"broker/quota", "broker/bucket/traffic", "schema/importer", "schema/registrycoord", "schema/rest",
 		"admin/configfile", "server/ready", "admin/report", "broker/dynamicconfig", "internal/background", "server/status",
-		"metadata/command", "internal/descriptors", "internal/due", "internal/disk", "metadata/image", "metadata/node", "internal/peer", "metadata/quorum",
+		"metadata/command", "internal/descriptors", "internal/due", "internal/disk", "metadata/image", "metadata/node",
+		"internal/peer", "metadata/quorum",
 		"internal/keystore", "metadata/request", "internal/ratelimit", "metadata/watch",
-		"broker/admin", "broker/api", "broker/security/audit", "broker/security/authorizer", "broker/coordruntime", "broker/topiccreate", "broker/groupcoord",
-		"broker/storage/keyindex", "broker/lifecycle", "broker/storage/logdir", "broker/partition", "broker/storage/recordbatch", "broker/replicas",
-		"broker/queuecoord", "broker/security/nodeauth", "broker/replication", "broker/replicaquota", "broker/security/sasl", "broker/server", "broker/txnage", "broker/txncoord", "broker/txn", "broker/txnroute", "broker/wire",
-		"tiering/archive", "tiering/backup", "tiering/billing", "tiering/bundlestore", "tiering/compaction", "tiering/location", "tiering/objstore",
-		"tiering/attach", "tiering/outage", "tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/repair", "tiering/segmentobject", "tiering/sweep", "tiering/verify",
+		"broker/admin", "broker/api", "broker/security/audit", "broker/security/authorizer", "broker/coordruntime",
+		"broker/topiccreate", "broker/groupcoord",
+		"broker/storage/keyindex", "broker/lifecycle", "broker/storage/logdir", "broker/partition",
+		"broker/storage/recordbatch", "broker/replicas",
+		"broker/queuecoord", "broker/security/nodeauth", "broker/replication", "broker/replicaquota",
+		"broker/security/sasl", "broker/server", "broker/txnage", "broker/txncoord", "broker/txn", "broker/txnroute",
+		"broker/wire",
+		"tiering/archive", "tiering/backup", "tiering/billing", "tiering/bundlestore", "tiering/compaction",
+		"tiering/location", "tiering/objstore",
+		"tiering/attach", "tiering/outage", "tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/repair",
+		"tiering/segmentobject", "tiering/sweep", "tiering/verify",
 	},
 
 	"admin/acl":     {"admin/client"},
@@ -174,9 +276,12 @@ var table = map[string][]string{
 	"admin/produce": {"admin/client", "admin/output", "admin/usage"},
 	"admin/quota":   {"admin/client", "admin/output"},
 	"admin/tier":    {"admin/output", "admin/report", "admin/units", "tiering/billing"},
-	"admin/topic":   {"admin/client", "admin/group", "admin/output", "admin/report", "admin/units", "admin/usage", "broker/api", "tiering/backup"},
-	"admin/txn":     {"admin/client", "admin/output"},
-	"admin/user":    {"admin/client"},
+	"admin/topic": {
+		"admin/client", "admin/group", "admin/output", "admin/report", "admin/units", "admin/usage", "broker/api",
+		"tiering/backup",
+	},
+	"admin/txn":  {"admin/client", "admin/output"},
+	"admin/user": {"admin/client"},
 
 	"admin/restore": append([]string{
 		"admin/topic", "broker/storage/recordbatch", "metadata/request",
@@ -185,14 +290,20 @@ var table = map[string][]string{
 
 	"server/console": append([]string{
 		"broker/api", "broker/storage/recordbatch", "tiering/billing", "admin/cluster", "admin/consume", "admin/group",
-		"admin/produce", "admin/tier", "admin/topic", "admin/txn", "admin/acl", "admin/quota", "admin/user", "admin/mirror", "broker/mirror",
+		"admin/produce", "admin/tier", "admin/topic", "admin/txn", "admin/acl", "admin/quota", "admin/user", "admin/mirror",
+		"broker/mirror",
 		"schema/format", "schema/serde", "server/httpauth",
 	}, family...),
 	"server/console/page":  append([]string{"server/console/visit"}, family...),
 	"server/console/visit": family,
-	"server/httpauth":      {"schema/registry", "schema/rest", "broker/security/authorizer", "server/console/visit", "broker/admin", "broker/security/audit", "broker/security/relay", "broker/security/sasl", "internal/keystore", "internal/peer"},
+	"server/httpauth": {
+		"schema/registry", "schema/rest", "broker/security/authorizer", "server/console/visit", "broker/admin",
+		"broker/security/audit", "broker/security/relay", "broker/security/sasl", "internal/keystore", "internal/peer",
+	},
 
-	"admin/report":   {"broker/mirror", "broker/security/authorizer", "internal/cluster", "metadata/config", "tiering/billing"},
+	"admin/report": {
+		"broker/mirror", "broker/security/authorizer", "internal/cluster", "metadata/config", "tiering/billing",
+	},
 	"strandlinetest": {"admin/configfile", "admin/release", "server/ready", "server/serve"},
 
 	"server/certificates": {
@@ -205,50 +316,77 @@ var table = map[string][]string{
 		"broker/group", "broker/groupcoord", "broker/queue", "broker/queuecoord",
 		"broker/security/audit", "broker/security/authorizer",
 		"tiering/bundlestore", "broker/quota", "broker/bucket/traffic",
-		"broker/admin", "broker/storage/cleaner", "broker/lifecycle", "broker/loglevel", "broker/partition", "broker/replicas", "admin/report", "admin/units",
+		"broker/admin", "broker/storage/cleaner", "broker/lifecycle", "broker/loglevel", "broker/partition",
+		"broker/replicas", "admin/report", "admin/units",
 		"metadata/catalog", "internal/cluster", "metadata/config", "internal/disk", "metadata/image", "internal/peer",
 		"metadata/moves", "metadata/placement", "broker/load",
-		"metadata/request", "internal/ratelimit", "metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction",
-		"tiering/attach", "tiering/backup", "tiering/location", "tiering/manifest", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
+		"metadata/request", "internal/ratelimit", "metadata/watch", "tiering/archive", "tiering/billing",
+		"tiering/compaction",
+		"tiering/attach", "tiering/backup", "tiering/location", "tiering/manifest", "tiering/objstore",
+		"tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
 	},
 	"server/status/metrics": {
 		"broker/mirror", "broker/group",
 		"broker/bucket/forward", "broker/quota", "schema/rest",
-		"internal/due", "internal/keystore", "broker/security/sasl", "broker/api", "broker/security/audit", "broker/coordruntime", "broker/groupcoord", "broker/storage/keyindex", "broker/partition", "broker/replication", "broker/replicaquota",
-		"broker/queuecoord", "broker/server", "broker/txncoord", "admin/report", "server/status", "internal/cluster", "metadata/image", "internal/ratelimit",
-		"metadata/watch", "tiering/archive", "tiering/backup", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
+		"internal/due", "internal/keystore", "broker/security/sasl", "broker/api", "broker/security/audit",
+		"broker/coordruntime", "broker/groupcoord", "broker/storage/keyindex", "broker/partition", "broker/replication",
+		"broker/replicaquota",
+		"broker/queuecoord", "broker/server", "broker/txncoord", "admin/report", "server/status", "internal/cluster",
+		"metadata/image", "internal/ratelimit",
+		"metadata/watch", "tiering/archive", "tiering/backup", "tiering/billing", "tiering/compaction", "tiering/objstore",
+		"tiering/rangecache",
 		"tiering/attach", "tiering/bundlestore", "tiering/remotelog", "tiering/sweep", "metadata/config",
 	},
 
-	"cmd/strandline":          {"admin/client", "admin/output", "admin/release", "admin/usage", "server/console", "server/crash", "server/serve", "server/status/metrics", "broker/admin", "broker/api", "broker/storage/segment", "internal/disk", "tiering/manifest", "tiering/segmentobject"},
-	"admin/output":            {"admin/report", "admin/units"},
-	"admin/progress":          {"admin/output"},
-	"admin/usage":             {"admin/output"},
-	"admin/client":            {"schema/rest", "admin/output", "admin/usage", "admin/configfile", "admin/report", "broker/api", "broker/security/clientauth", "schema/registryclient", "internal/keystore", "internal/peer"},
+	"cmd/strandline": {
+		"admin/client", "admin/output", "admin/release", "admin/usage", "server/console", "server/crash", "server/serve",
+		"server/status/metrics", "broker/admin", "broker/api", "broker/storage/segment", "internal/disk",
+		"tiering/manifest", "tiering/segmentobject",
+	},
+	"admin/output":   {"admin/report", "admin/units"},
+	"admin/progress": {"admin/output"},
+	"admin/usage":    {"admin/output"},
+	"admin/client": {
+		"schema/rest", "admin/output", "admin/usage", "admin/configfile", "admin/report", "broker/api",
+		"broker/security/clientauth", "schema/registryclient", "internal/keystore", "internal/peer",
+	},
 	"cmd/strandline/security": append([]string{"admin/authority", "admin/configfile"}, family...),
-	"cmd/strandline/server":   append([]string{"server/httpauth", "server/serve", "internal/background", "tiering/recovery"}, family...),
-	"cmd/strandline/topic":    append([]string{"admin/restore", "admin/topic", "metadata/placement", "tiering/recovery"}, family...),
-	"cmd/strandline/acl":      append([]string{"admin/acl", "broker/security/authorizer"}, family...),
-	"cmd/strandline/user":     append([]string{"admin/user"}, family...),
-	"cmd/strandline/group":    append([]string{"admin/group"}, family...),
-	"cmd/strandline/mirror":   append([]string{"admin/mirror", "broker/mirror"}, family...),
-	"cmd/strandline/quota":    append([]string{"admin/quota"}, family...),
-	"cmd/strandline/txn":      append([]string{"admin/txn"}, family...),
-	"cmd/strandline/tier":     append([]string{"admin/tier", "cmd/strandline/server", "server/serve", "tiering/backup", "tiering/billing", "tiering/recovery", "tiering/move", "tiering/storecheck", "tiering/verify", "tiering/objstore"}, family...),
-	"cmd/strandline/cluster":  append([]string{"admin/cluster", "broker/api", "broker/loglevel", "metadata/placement", "metadata/request"}, family...),
-	"cmd/strandline/produce":  append([]string{"admin/consume", "admin/produce", "schema/serde"}, family...),
-	"cmd/strandline/consume":  append([]string{"admin/consume", "schema/serde"}, family...),
-	"cmd/strandline/schema":   append([]string{"schema/format", "schema/importer", "schema/serde"}, family...),
+	"cmd/strandline/server": append([]string{
+		"server/httpauth", "server/serve", "internal/background", "tiering/recovery",
+	}, family...),
+	"cmd/strandline/topic": append([]string{"admin/restore", "admin/topic", "metadata/placement", "tiering/recovery"},
+		family...),
+	"cmd/strandline/acl":    append([]string{"admin/acl", "broker/security/authorizer"}, family...),
+	"cmd/strandline/user":   append([]string{"admin/user"}, family...),
+	"cmd/strandline/group":  append([]string{"admin/group"}, family...),
+	"cmd/strandline/mirror": append([]string{"admin/mirror", "broker/mirror"}, family...),
+	"cmd/strandline/quota":  append([]string{"admin/quota"}, family...),
+	"cmd/strandline/txn":    append([]string{"admin/txn"}, family...),
+	"cmd/strandline/tier": append([]string{
+		"admin/tier", "cmd/strandline/server", "server/serve", "tiering/backup", "tiering/billing", "tiering/recovery",
+		"tiering/move", "tiering/storecheck", "tiering/verify", "tiering/objstore",
+	}, family...),
+	"cmd/strandline/cluster": append([]string{
+		"admin/cluster", "broker/api", "broker/loglevel", "metadata/placement", "metadata/request",
+	}, family...),
+	"cmd/strandline/produce": append([]string{"admin/consume", "admin/produce", "schema/serde"}, family...),
+	"cmd/strandline/consume": append([]string{"admin/consume", "schema/serde"}, family...),
+	"cmd/strandline/schema":  append([]string{"schema/format", "schema/importer", "schema/serde"}, family...),
 
 	"cmd/strandline/kubernetes": append([]string{"admin/cluster"}, family...),
 
 	// table is a Go module of its own. No other package imports it.
-	"table":           append([]string{"admin/release", "schema/format", "schema/serde", "tiering/location", "tiering/objstore"}, family...),
+	"table": append([]string{
+		"admin/release", "schema/format", "schema/serde", "tiering/location", "tiering/objstore",
+	}, family...),
 	"table/rules":     {},
 	"table/columns":   {"schema/format"},
 	"table/source":    {"table/rules", "admin/client", "broker/storage/recordbatch"},
 	"table/warehouse": {"table/rules", "table/columns", "tiering/objstore"},
-	"table/copier":    {"table/rules", "table/columns", "table/source", "table/warehouse", "schema/format", "schema/serde", "tiering/objstore", "admin/client"},
+	"table/copier": {
+		"table/rules", "table/columns", "table/source", "table/warehouse", "schema/format", "schema/serde",
+		"tiering/objstore", "admin/client",
+	},
 }
 
 // family is what every family of commands may import.
@@ -259,7 +397,8 @@ var family = []string{
 
 var archive = []string{
 	"internal/due", "internal/disk", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request",
-	"broker/partition", "broker/storage/segment", "broker/storage/locallog", "broker/storage/recordbatch", "broker/storage/leaderepoch", "broker/storage/producerstate",
+	"broker/partition", "broker/storage/segment", "broker/storage/locallog", "broker/storage/recordbatch",
+	"broker/storage/leaderepoch", "broker/storage/producerstate",
 	"tiering/objstore", "tiering/segmentobject", "tiering/rangecache", "tiering/manifest", "tiering/location",
 }
 
@@ -304,7 +443,8 @@ var listSources = sync.OnceValues(func() ([]sourceFile, error) {
 		}
 		rel, _ := filepath.Rel(root, path)
 		if d.IsDir() {
-			if name := d.Name(); rel != "." && (strings.HasPrefix(name, ".") || name == "testdata" || rel == "data" || rel == "bin") {
+			if name := d.Name(); rel != "." &&
+				(strings.HasPrefix(name, ".") || name == "testdata" || rel == "data" || rel == "bin") {
 				return filepath.SkipDir
 			}
 			return nil
@@ -360,7 +500,8 @@ func TestImportsFollowTheTable(t *testing.T) {
 			if !ok {
 				continue
 			}
-			within := strings.HasPrefix(f.pkg, row(f.pkg)+"/") && (ours == row(f.pkg) || strings.HasPrefix(ours, row(f.pkg)+"/"))
+			within := strings.HasPrefix(f.pkg, row(f.pkg)+"/") &&
+				(ours == row(f.pkg) || strings.HasPrefix(ours, row(f.pkg)+"/"))
 			if !within && !allowed(f.pkg, ours) {
 				t.Errorf("%s/%s imports %s, which the table does not allow", f.pkg, f.name, ours)
 			}
@@ -369,7 +510,19 @@ func TestImportsFollowTheTable(t *testing.T) {
 }
 
 func TestPlanesImportOneWay(t *testing.T) {
-	rank := map[string]int{"internal": 0, "metadata": 1, "broker": 2, "tiering": 3, "schema": 4, "admin": 5, "server": 6, "cmd": 7, "strandlinetest": 7, "table": 8, "integration": 9}
+	rank := map[string]int{
+		"internal":       0,
+		"metadata":       1,
+		"broker":         2,
+		"tiering":        3,
+		"schema":         4,
+		"admin":          5,
+		"server":         6,
+		"cmd":            7,
+		"strandlinetest": 7,
+		"table":          8,
+		"integration":    9,
+	}
 	for _, f := range sources(t) {
 		from, _, _ := strings.Cut(f.pkg, "/")
 		if strings.HasSuffix(f.name, "_test.go") {

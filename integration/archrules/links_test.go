@@ -80,8 +80,15 @@ func TestLinksInPagesResolve(t *testing.T) {
 
 func TestBrokenLinksAreFound(t *testing.T) {
 	tree := fstest.MapFS{
-		"README.md": {Data: []byte("[a](docs/a.md#a-brokers-logdirs) [b](docs/b.md) [c](docs) [d](https://example.com) `f[T](x)`")},
-		"docs/a.md": {Data: []byte("## A broker's `log.dirs`\n```\n# code\n```\n[a](../README.md) [b](README.md) [c](#code) [d](#a-brokers-logdirs)")},
+		"README.md": {
+			Data: []byte("[a](docs/a.md#a-brokers-logdirs) [b](docs/b.md) [c](docs) [d](https://example.com) `f[T](x)`"),
+		},
+		"docs/a.md": {
+			Data: []byte(
+				"## A broker's `log.dirs`\n```\n# code\n```\n[a](../README.md) [b](README.md) [c](#code) [d](#a-brokers-logdirs)",
+			),
+		},
 	}
-	require.ElementsMatch(t, []string{"README.md: docs/b.md", "docs/a.md: README.md", "docs/a.md: #code"}, brokenLinks(t, tree))
+	require.ElementsMatch(t, []string{"README.md: docs/b.md", "docs/a.md: README.md", "docs/a.md: #code"},
+		brokenLinks(t, tree))
 }

@@ -71,7 +71,9 @@ func staleNames(text string, tests map[string][]string) (stale []string) {
 	}
 	all := slices.Concat(slices.Collect(maps.Values(tests))...)
 	for _, m := range named.FindAllStringSubmatch(pattern.ReplaceAllString(text, ""), -1) {
-		if !slices.ContainsFunc(all, func(x string) bool { return x == m[1] || (m[2] == "*" && strings.HasPrefix(x, m[1])) }) {
+		if !slices.ContainsFunc(all, func(x string) bool {
+			return x == m[1] || (m[2] == "*" && strings.HasPrefix(x, m[1]))
+		}) {
 			stale = append(stale, m[0])
 		}
 	}

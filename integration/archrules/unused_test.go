@@ -36,9 +36,14 @@ var libraryMethods = map[string]string{
 
 // libraryTypes exist to implement a library's interface, and the library calls their methods.
 var libraryTypes = map[string][]string{
-	"metadata/quorum": {"fsm", "fsmSnapshot", "logStore", "raftLogger", "transport"},                                                       // Raft
-	"metadata/store":  {"fsAdapter", "bulkFile", "dir", "file", "fileInfo", "compactionGrant", "logFile", "logger", "compactionScheduler"}, // Pebble
-	"table/warehouse": {"reader", "ranges", "openFile", "buffer"},                                                                          // Iceberg and Parquet
+	// Raft
+	"metadata/quorum": {"fsm", "fsmSnapshot", "logStore", "raftLogger", "transport"},
+	// Pebble
+	"metadata/store": {
+		"fsAdapter", "bulkFile", "dir", "file", "fileInfo", "compactionGrant", "logFile", "logger", "compactionScheduler",
+	},
+	// Iceberg and Parquet
+	"table/warehouse": {"reader", "ranges", "openFile", "buffer"},
 }
 
 // TestExportedMethodsAreUsed finds what deadcode cannot: templates call methods by
@@ -48,7 +53,8 @@ func TestExportedMethodsAreUsed(t *testing.T) {
 	declared, used := map[string]bool{}, map[string]bool{}
 	for pkg, files := range product(t) {
 		for _, f := range files {
-			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join("../..", pkg, f.name), nil, parser.SkipObjectResolution)
+			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join("../..", pkg, f.name), nil,
+				parser.SkipObjectResolution)
 			require.NoError(t, err)
 			for name := range functionsOf(file) {
 				declared[pkg+"."+name] = true
@@ -64,7 +70,8 @@ func TestExportedMethodsAreUsed(t *testing.T) {
 			continue
 		}
 		pkg, receiver, method := parts[0], parts[1], parts[2]
-		if ast.IsExported(method) && !used[method] && libraryMethods[method] == "" && !slices.Contains(libraryTypes[pkg], receiver) {
+		if ast.IsExported(method) && !used[method] && libraryMethods[method] == "" &&
+			!slices.Contains(libraryTypes[pkg], receiver) {
 			t.Errorf("the product never calls %s: delete it, and let its tests call what the product calls", name)
 		}
 	}

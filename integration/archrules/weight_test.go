@@ -26,7 +26,13 @@ func TestExportedTypesHideHeavyLibraries(t *testing.T) {
 			continue
 		}
 		for _, name := range typesThatName(t, read(t, f), libraries) {
-			t.Errorf("%s/%s: the type %s names a type of %v; give the field the type any, and read it in a function that is not inlined", f.pkg, f.name, name, libraries)
+			t.Errorf(
+				"%s/%s: the type %s names a type of %v; give the field the type any, and read it in a function that is not inlined",
+				f.pkg,
+				f.name,
+				name,
+				libraries,
+			)
 		}
 	}
 }

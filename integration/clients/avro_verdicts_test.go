@@ -76,17 +76,21 @@ func (a *avroPairs) schema(depth int) versions {
 }
 
 func (a *avroPairs) branch(depth int) versions {
-	decimal := a.pick("", `,"logicalType":"decimal","precision":4,"scale":2`, `,"logicalType":"decimal","precision":4`, `,"logicalType":"decimal","precision":6,"scale":2`, `,"logicalType":"decimal"`)
+	decimal := a.pick("", `,"logicalType":"decimal","precision":4,"scale":2`, `,"logicalType":"decimal","precision":4`,
+		`,"logicalType":"decimal","precision":6,"scale":2`, `,"logicalType":"decimal"`)
 	switch n := a.IntN(7 + 3*depth); {
 	case n > 7:
-		return both(`{"type":%q,%s,"fields":[%s]}`, a.pick("record", "record", "error"), a.name(), a.list(func(i int) versions {
-			return both(`{"name":%q,"type":%s%s%s}`, a.pick(fmt.Sprint("f", i), fmt.Sprint("g", i)), a.schema(depth-1),
-				a.pick("", "", `,"default":null`, `,"default":1`, `,"default":"A"`, `,"default":{}`), a.pick("", "", "", "", "", "", `,"aliases":["h"]`, `,"aliases":["g0"]`))
-		}))
+		return both(`{"type":%q,%s,"fields":[%s]}`, a.pick("record", "record", "error"), a.name(),
+			a.list(func(i int) versions {
+				return both(`{"name":%q,"type":%s%s%s}`, a.pick(fmt.Sprint("f", i), fmt.Sprint("g", i)), a.schema(depth-1),
+					a.pick("", "", `,"default":null`, `,"default":1`, `,"default":"A"`, `,"default":{}`),
+					a.pick("", "", "", "", "", "", `,"aliases":["h"]`, `,"aliases":["g0"]`))
+			}))
 	case n == 7:
 		return both(`{"type":%s:%s}`, a.pick(`"array","items"`, `"map","values"`), a.schema(depth-1))
 	case n == 6:
-		return both(`{"type":"enum",%s,"symbols":[%s]%s}`, a.name(), a.pick(`"A"`, `"A","B"`, `"C","B","A"`), a.pick("", `,"default":"A"`))
+		return both(`{"type":"enum",%s,"symbols":[%s]%s}`, a.name(), a.pick(`"A"`, `"A","B"`, `"C","B","A"`),
+			a.pick("", `,"default":"A"`))
 	case n == 5:
 		return both(`{"type":"fixed",%s,"size":%s%s}`, a.name(), a.pick("4", "16"), decimal)
 	case n == 4:
@@ -94,13 +98,15 @@ func (a *avroPairs) branch(depth int) versions {
 	case n == 3 && len(a.names) > 0:
 		return both("%q", a.names[a.IntN(len(a.names))])
 	case n == 2:
-		return both(`{"type":%q,"logicalType":%q}`, a.pick("int", "long", "string"), a.pick("date", "timestamp-millis", "timestamp-micros", "uuid"))
+		return both(`{"type":%q,"logicalType":%q}`, a.pick("int", "long", "string"),
+			a.pick("date", "timestamp-millis", "timestamp-micros", "uuid"))
 	}
 	return both("%q", a.pick("null", "boolean", "int", "long", "float", "double", "bytes", "string"))
 }
 
 func TestAvroVerdictsEqualJavas(t *testing.T) {
-	java := exec.CommandContext(t.Context(), kit.Tool(t, "java"), kit.JavaClass(t, "testdata/AvroVerdicts.java", kit.AvroJars(t)...)...)
+	java := exec.CommandContext(t.Context(), kit.Tool(t, "java"),
+		kit.JavaClass(t, "testdata/AvroVerdicts.java", kit.AvroJars(t)...)...)
 	random, pairs := rand.New(rand.NewPCG(kit.Seed(t), 0)), make([]string, 2000)
 	if kit.Long() {
 		pairs = make([]string, 100_000)
@@ -129,7 +135,8 @@ func TestAvroVerdictsEqualJavas(t *testing.T) {
 		writer, otherErr := format.Parse(format.Source{Type: format.Avro, Text: writerText})
 		if err = cmp.Or(err, otherErr); err != nil {
 			differences = append(differences, fmt.Sprintln(pairs[i], err))
-		} else if problems := format.Incompatibilities(reader, writer); verdict != "AMBIGUOUS" && (problems == nil) != (verdict == "COMPATIBLE") {
+		} else if problems := format.Incompatibilities(reader, writer); verdict != "AMBIGUOUS" &&
+			(problems == nil) != (verdict == "COMPATIBLE") {
 			differences = append(differences, fmt.Sprintln(pairs[i], "is", verdict, "in Java; our problems:", problems))
 		}
 	}

@@ -98,14 +98,17 @@ func forgetProducers(t *testing.T, c *kit.Cluster, groups []*group) {
 				require.NoError(t, m.cmd.Process.Signal(signal))
 			}
 		}
-		altered, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "producer.id.expiration.ms", Value: &expiration}})
+		altered, err := admin.AlterBrokerConfigs(t.Context(),
+			[]kadm.AlterConfig{{Name: "producer.id.expiration.ms", Value: &expiration}})
 		require.NoError(t, err)
 		require.NoError(t, altered[0].Err)
 	}
 	change(syscall.SIGSTOP, "1000")
 	for _, g := range groups {
 		kit.Eventually(t, groupLimit, "the producers of "+g.name+" are forgotten", func() bool {
-			described, err := admin.DescribeProducers(t.Context(), kadm.TopicsSet{g.topic: {0: {}, 1: {}, 2: {}, 3: {}, 4: {}, 5: {}}})
+			described, err := admin.DescribeProducers(t.Context(), kadm.TopicsSet{
+				g.topic: {0: {}, 1: {}, 2: {}, 3: {}, 4: {}, 5: {}},
+			})
 			return err == nil && len(described.SortedProducers()) == 0
 		})
 	}

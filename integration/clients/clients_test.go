@@ -70,10 +70,17 @@ var table = []client{
 	{name: "sarama", start: newSarama, idempotent: true, consumes: true, admin: true, offsets: true},
 	{name: "kafka-go", start: newKafkaGo, blurs: true, consumes: true, admin: true, offsets: true},
 	{name: "confluent-kafka", start: python("confluent"), idempotent: true, consumes: true, admin: true, offsets: true},
-	{name: "kafka-python", start: python("kafka-python"), fit: pythonic, idempotent: true, consumes: true, admin: true, offsets: true},
+	{
+		name: "kafka-python", start: python("kafka-python"), fit: pythonic, idempotent: true, consumes: true, admin: true,
+		offsets: true,
+	},
 	{name: "kafka-python of Debian", start: debianPython, fit: pythonic, consumes: true, admin: true, offsets: true},
-	{name: "aiokafka", start: python("aiokafka"), fit: pythonic, idempotent: true, consumes: true, admin: true, offsets: true},
-	{name: "kafkajs", start: kafkajs, fit: noNullHeaders, idempotent: true, admin: true, offsets: true}, // it consumes in groups only: groups_test.go
+	{
+		name: "aiokafka", start: python("aiokafka"), fit: pythonic, idempotent: true, consumes: true, admin: true,
+		offsets: true,
+	},
+	// it consumes in groups only: groups_test.go
+	{name: "kafkajs", start: kafkajs, fit: noNullHeaders, idempotent: true, admin: true, offsets: true},
 	{name: "kcat of Debian", start: newKcat, fit: text, idempotent: true, consumes: true, offsets: true},
 }
 
@@ -169,7 +176,13 @@ func stored(t *testing.T, raw *kit.Raw, topic string, from int64) (records []rec
 			require.NoError(t, err)
 			for r, err := range d.Records(b) {
 				require.NoError(t, err)
-				out := record{Partition: 1, Offset: int64(r.Offset), Timestamp: r.Timestamp, Key: clone(r.Key), Value: clone(r.Value)}
+				out := record{
+					Partition: 1,
+					Offset:    int64(r.Offset),
+					Timestamp: r.Timestamp,
+					Key:       clone(r.Key),
+					Value:     clone(r.Value),
+				}
 				for _, h := range r.Headers {
 					out.Headers = append(out.Headers, field{h.Key, clone(h.Value)})
 				}
@@ -224,10 +237,14 @@ func equal(t *testing.T, want, got []record) {
 	for i := range want {
 		w, g := want[i], got[i]
 		same := func(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
-		require.Equal(t, [3]int64{int64(w.Partition), w.Offset, w.Timestamp}, [3]int64{int64(g.Partition), g.Offset, g.Timestamp})
+		require.Equal(t, [3]int64{int64(w.Partition), w.Offset, w.Timestamp},
+			[3]int64{int64(g.Partition), g.Offset, g.Timestamp})
 		require.True(t, same(w.Key, g.Key), "key of %d: %.40q, want %.40q", w.Offset, g.Key, w.Key)
-		require.True(t, same(w.Value, g.Value), "value of %d: %.40q, want %.40q (null %t %t)", w.Offset, g.Value, w.Value, g.Value == nil, w.Value == nil)
-		require.True(t, slices.EqualFunc(w.Headers, g.Headers, func(a, b field) bool { return a.Name == b.Name && same(a.Value, b.Value) }),
+		require.True(t, same(w.Value, g.Value), "value of %d: %.40q, want %.40q (null %t %t)",
+			w.Offset, g.Value, w.Value, g.Value == nil, w.Value == nil)
+		require.True(t, slices.EqualFunc(w.Headers, g.Headers, func(a, b field) bool {
+			return a.Name == b.Name && same(a.Value, b.Value)
+		}),
 			"headers of %d: %q, want %q", w.Offset, g.Headers, w.Headers)
 	}
 }
@@ -246,12 +263,18 @@ func planOf(name string) []record {
 		{Key: []byte("a tombstone"), Value: nil},
 		{Key: []byte{}, Value: []byte{}},
 		{Key: []byte{0, 0xff, 0xfe, '\n'}, Value: noise, Headers: []field{{"bytes", []byte{0xff, 0xfe, 1}}}},
-		{Key: []byte("schlüssel"), Value: []byte("wärt ✓"), Headers: []field{{"twice", []byte("1")}, {"twice", []byte("2")}}},
+		{
+			Key: []byte("schlüssel"), Value: []byte("wärt ✓"),
+			Headers: []field{{"twice", []byte("1")}, {"twice", []byte("2")}},
+		},
 		{Key: []byte("h"), Value: []byte("h"), Headers: []field{{"empty", []byte{}}, {"null", nil}}},
 		{Key: []byte("large"), Value: bytes.Repeat([]byte("shore and sea, "), 10000)},
 	}
 	for i := range 24 {
-		plan = append(plan, record{Key: fmt.Appendf(nil, "%s %d", name, i), Value: bytes.Repeat(fmt.Appendf(nil, "%s writes %d. ", name, i), 1+i)})
+		plan = append(plan, record{
+			Key:   fmt.Appendf(nil, "%s %d", name, i),
+			Value: bytes.Repeat(fmt.Appendf(nil, "%s writes %d. ", name, i), 1+i),
+		})
 	}
 	for i := range plan {
 		plan[i].Partition, plan[i].Timestamp = 1, now+int64(i)
@@ -300,7 +323,9 @@ func TestEveryClientLooksOffsetsUp(t *testing.T) {
 	require.NoError(t, kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode))
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.Version, req.TimeoutMillis = 2, 10000
-	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "times", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 1, Offset: 30}}}}
+	req.Topics = []kmsg.DeleteRecordsRequestTopic{{
+		Topic: "times", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 1, Offset: 30}},
+	}}
 	deleted := raw.Call(req).(*kmsg.DeleteRecordsResponse)
 	require.EqualValues(t, 30, deleted.Topics[0].Partitions[0].LowWatermark)
 	for _, c := range table {

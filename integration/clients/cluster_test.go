@@ -24,7 +24,8 @@ func quickGroups() map[string]string {
 // groupOn returns a group without members. Its kind is a client and a protocol.
 func groupOn(t *testing.T, c *kit.Cluster, kind, topic string) *group {
 	client, protocol, _ := strings.Cut(kind, " ")
-	producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	g := &group{
 		t:            t,
 		client:       client,
@@ -76,7 +77,8 @@ func TestGroupsGoOnWhileEachBrokerIsKilled(t *testing.T) {
 	c.CreateTopic("t", groupPartitions, -1)
 	kinds := []string{"kcat eager", "java consumer", "franz-go cooperative"}
 	if kit.Long() {
-		kinds = append(kinds, "java eager", "franz-go consumer", "confluent consumer", "sarama eager", "kafka-python eager", "kafkajs eager")
+		kinds = append(kinds, "java eager", "franz-go consumer", "confluent consumer", "sarama eager", "kafka-python eager",
+			"kafkajs eager")
 	}
 	var groups []*group
 	for _, kind := range kinds {

@@ -26,7 +26,11 @@ func compactedLog(t *testing.T, s *kit.Server, topic string, emptied bool) []rec
 	req.Version, req.TimeoutMillis = 7, 10000
 	rt := kmsg.NewCreateTopicsRequestTopic()
 	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = topic, 1, 1
-	for name, value := range map[string]string{"cleanup.policy": "compact", "internal.segment.bytes": "600", "min.cleanable.dirty.ratio": "0.01"} {
+	for name, value := range map[string]string{
+		"cleanup.policy":            "compact",
+		"internal.segment.bytes":    "600",
+		"min.cleanable.dirty.ratio": "0.01",
+	} {
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
 		c.Name, c.Value = name, &value
 		rt.Configs = append(rt.Configs, c)
@@ -41,11 +45,13 @@ func compactedLog(t *testing.T, s *kit.Server, topic string, emptied bool) []rec
 		}
 		b := recordbatch.NewBuilder(o)
 		for _, k := range keys {
-			b.Add(1_700_000_000_000+int64(n), []byte(k), fmt.Appendf(nil, "value-%03d", n), recordbatch.Header{Key: "n", Value: []byte(strconv.Itoa(n))})
+			b.Add(1_700_000_000_000+int64(n), []byte(k), fmt.Appendf(nil, "value-%03d", n),
+				recordbatch.Header{Key: "n", Value: []byte(strconv.Itoa(n))})
 			n++
 		}
 		kit.Eventually(t, 20*time.Second, "the batch is written", func() bool {
-			return raw.Call(kit.Produce(9, topic, 0, b.Build())).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
+			return raw.Call(kit.Produce(9, topic, 0, b.Build())).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode ==
+				0
 		})
 	}
 	for i := range 33 {
@@ -62,7 +68,8 @@ func compactedLog(t *testing.T, s *kit.Server, topic string, emptied bool) []rec
 		return len(leftOf(t, raw, topic)) < 25
 	})
 	// A later pass must not remove more while the clients read.
-	_, errOut, code := s.CLI("", "topic", "alter", topic, "--config", "cleanup.policy=delete", "--config", "retention.ms=-1")
+	_, errOut, code := s.CLI("", "topic", "alter", topic, "--config", "cleanup.policy=delete",
+		"--config", "retention.ms=-1")
 	require.Zero(t, code, errOut)
 	s.Restart(false)
 	return leftOf(t, kit.Dial(t, s.Addr), topic)
@@ -82,7 +89,13 @@ func leftOf(t *testing.T, raw *kit.Raw, topic string) []record {
 			require.NoError(t, err)
 			for r, err := range new(recordbatch.Decoder).Records(b) {
 				require.NoError(t, err)
-				out = append(out, record{Offset: int64(r.Offset), Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: []field{{r.Headers[0].Key, r.Headers[0].Value}}})
+				out = append(out, record{
+					Offset:    int64(r.Offset),
+					Timestamp: r.Timestamp,
+					Key:       r.Key,
+					Value:     r.Value,
+					Headers:   []field{{r.Headers[0].Key, r.Headers[0].Value}},
+				})
 			}
 			data, from = rest, int64(b.NextOffset())
 		}
@@ -96,7 +109,11 @@ func leftOf(t *testing.T, raw *kit.Raw, topic string) []record {
 // in the same places (integration/compaction).
 func TestEveryClientReadsCompactedLogs(t *testing.T) {
 	t.Parallel()
-	s := kit.Start(t, map[string]string{"log.cleaner.backoff.ms": "100", "group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3"})
+	s := kit.Start(t, map[string]string{
+		"log.cleaner.backoff.ms":           "100",
+		"group.initial.rebalance.delay.ms": "0",
+		"offsets.topic.num.partitions":     "3",
+	})
 	for topic, emptied := range map[string]bool{"plain": false, "emptied": true} {
 		left := compactedLog(t, s, topic, emptied)
 		for _, c := range table {
@@ -149,8 +166,10 @@ func readsFromEverywhere(t *testing.T, c client, d driver, topic string, left []
 func javaReadsFromEverywhere(t *testing.T, addr, topic string, left []record) {
 	for offset := int64(0); offset <= left[len(left)-1].Offset; offset += 4 * every() {
 		want := from(left, offset)
-		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server", addr, "--topic", topic,
-			"--partition", "0", "--offset", strconv.FormatInt(offset, 10), "--max-messages", strconv.Itoa(len(want)), "--timeout-ms", "20000",
+		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.consumer.ConsoleConsumer",
+			"--bootstrap-server", addr, "--topic", topic,
+			"--partition", "0", "--offset", strconv.FormatInt(offset, 10), "--max-messages", strconv.Itoa(len(want)),
+			"--timeout-ms", "20000",
 			"--formatter-property", "print.offset=true", "--formatter-property", "print.key=true")
 		require.Zero(t, code, "%s%s", out, errOut)
 		var lines []string

@@ -33,19 +33,25 @@ func TestEveryClientReadsEmptiedObjects(t *testing.T) {
 		"offsets.topic.num.partitions":        "3",
 	})
 	const topic = "table"
-	_, errOut, code := s.CLI("", "topic", "create", topic, "--partitions", "1", "--config", "cleanup.policy=compact", "--config", "remote.storage.enable=true",
-		"--config", "internal.segment.bytes=700", "--config", "max.compaction.lag.ms=2000", "--config", "delete.retention.ms=200")
+	_, errOut, code := s.CLI("", "topic", "create", topic, "--partitions", "1", "--config", "cleanup.policy=compact",
+		"--config", "remote.storage.enable=true",
+		"--config", "internal.segment.bytes=700", "--config", "max.compaction.lag.ms=2000",
+		"--config", "delete.retention.ms=200")
 	require.Zero(t, code, errOut)
 	raw := kit.Dial(t, s.Addr)
 	var end int64
 	put := func(value []byte, keys ...string) {
 		b := recordbatch.NewBuilder(recordbatch.Options{})
 		for _, k := range keys {
-			b.Add(1_700_000_000_000+end, []byte(k), value, recordbatch.Header{Key: "n", Value: []byte(strconv.FormatInt(end, 10))})
+			b.Add(1_700_000_000_000+end, []byte(k), value, recordbatch.Header{
+				Key:   "n",
+				Value: []byte(strconv.FormatInt(end, 10)),
+			})
 			end++
 		}
 		kit.Eventually(t, 20*time.Second, "the batch is written", func() bool {
-			return raw.Call(kit.Produce(9, topic, 0, b.Build())).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
+			return raw.Call(kit.Produce(9, topic, 0, b.Build())).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode ==
+				0
 		})
 	}
 	value := []byte(strings.Repeat("v", 55))
@@ -88,7 +94,8 @@ func TestEveryClientReadsEmptiedObjects(t *testing.T) {
 		require.Len(t, strings.Fields(out), len(left))
 	})
 	t.Run("Java reaches the end", func(t *testing.T) {
-		out, errOut, _ := kit.KafkaTool(t, "", "org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server", s.Addr, "--topic", topic,
+		out, errOut, _ := kit.KafkaTool(t, "", "org.apache.kafka.tools.consumer.ConsoleConsumer",
+			"--bootstrap-server", s.Addr, "--topic", topic,
 			"--group", "java", "--from-beginning", "--timeout-ms", "8000", "--formatter-property", "print.offset=true")
 		require.Equal(t, len(left), strings.Count(out, "Offset:"), "%s%s", out, errOut)
 		req := kmsg.NewPtrOffsetFetchRequest()

@@ -13,8 +13,8 @@ import (
 	"strandline/integration/kit"
 )
 
-// firstSubscription subscribes to two new topics with kafkajs's defaults, as NestJS does. It then writes to one of them, and
-// prints what it reads. A crash of the consumer ends it, even one from which kafkajs would restart.
+// firstSubscription subscribes to two new topics with kafkajs's defaults, as NestJS does. It then writes to one of
+// them, and prints what it reads. A crash of the consumer ends it, even one from which kafkajs would restart.
 const firstSubscription = `
 const { Kafka, logLevel } = require(process.argv[1])
 const [address, name] = process.argv.slice(2)
@@ -51,7 +51,14 @@ func TestFirstUseOfNewTopics(t *testing.T) {
 func firstWriteByKafkaGo(t *testing.T, addr, topic string) {
 	transport := &kafkago.Transport{}
 	defer transport.CloseIdleConnections()
-	w := &kafkago.Writer{Addr: kafkago.TCP(addr), Transport: transport, Topic: topic, AllowAutoTopicCreation: true, BatchSize: 1, RequiredAcks: kafkago.RequireAll}
+	w := &kafkago.Writer{
+		Addr:                   kafkago.TCP(addr),
+		Transport:              transport,
+		Topic:                  topic,
+		AllowAutoTopicCreation: true,
+		BatchSize:              1,
+		RequiredAcks:           kafkago.RequireAll,
+	}
 	defer func() { require.NoError(t, w.Close()) }()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -20,7 +20,11 @@ import (
 func TestEveryClientWaitsForAFullDisk(t *testing.T) {
 	const reserve = 16 << 20
 	logs := filepath.Join(kit.NewDisk(t, 64<<20).Path, "logs")
-	s := kit.Start(t, map[string]string{"log.dirs": logs, "disk.reserved.bytes": fmt.Sprint(reserve), "metrics.partition.series.max": "1"})
+	s := kit.Start(t, map[string]string{
+		"log.dirs":                     logs,
+		"disk.reserved.bytes":          fmt.Sprint(reserve),
+		"metrics.partition.series.max": "1",
+	})
 	raw := kit.Dial(t, s.Addr)
 	createTopic(t, raw, "filler")
 	createTopic(t, raw, "waits")
@@ -50,7 +54,9 @@ func TestEveryClientWaitsForAFullDisk(t *testing.T) {
 	require.EqualValues(t, 1, s.Metric("strandline_topics_omitted"))
 
 	awaitHeld := func(n int) {
-		kit.Eventually(t, time.Minute, "the batches have arrived", func() bool { return s.Metric("strandline_refused_writes_total", `cause="disk_`) > float64(n) })
+		kit.Eventually(t, time.Minute, "the batches have arrived", func() bool {
+			return s.Metric("strandline_refused_writes_total", `cause="disk_`) > float64(n)
+		})
 	}
 	java.Say("Java")
 	awaitHeld(1)
@@ -58,7 +64,8 @@ func TestEveryClientWaitsForAFullDisk(t *testing.T) {
 	for name, d := range drivers {
 		want = append(want, name)
 		go func() {
-			err := d.produce("waits", "none", false, []record{{Partition: 1, Timestamp: time.Now().UnixMilli(), Key: []byte("k"), Value: []byte(name)}})
+			err := d.produce("waits", "none", false,
+				[]record{{Partition: 1, Timestamp: time.Now().UnixMilli(), Key: []byte("k"), Value: []byte(name)}})
 			if err != nil {
 				err = fmt.Errorf("%s: %w", name, err)
 			}

@@ -30,7 +30,13 @@ func (f franz) client(opts ...kgo.Opt) (*kgo.Client, context.Context, func(), er
 }
 
 func (f franz) produce(topic, codec string, idempotent bool, records []record) error {
-	codecs := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
+	codecs := map[string]kgo.CompressionCodec{
+		"none":   kgo.NoCompression(),
+		"gzip":   kgo.GzipCompression(),
+		"snappy": kgo.SnappyCompression(),
+		"lz4":    kgo.Lz4Compression(),
+		"zstd":   kgo.ZstdCompression(),
+	}
 	opts := []kgo.Opt{kgo.ProducerBatchCompression(codecs[codec]), kgo.RecordPartitioner(kgo.ManualPartitioner())}
 	if !idempotent {
 		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
@@ -42,7 +48,13 @@ func (f franz) produce(topic, codec string, idempotent bool, records []record) e
 	defer done()
 	var out []*kgo.Record
 	for _, r := range records {
-		k := &kgo.Record{Topic: topic, Partition: r.Partition, Timestamp: time.UnixMilli(r.Timestamp), Key: r.Key, Value: r.Value}
+		k := &kgo.Record{
+			Topic:     topic,
+			Partition: r.Partition,
+			Timestamp: time.UnixMilli(r.Timestamp),
+			Key:       r.Key,
+			Value:     r.Value,
+		}
 		for _, h := range r.Headers {
 			k.Headers = append(k.Headers, kgo.RecordHeader{Key: h.Name, Value: h.Value})
 		}
@@ -52,7 +64,9 @@ func (f franz) produce(topic, codec string, idempotent bool, records []record) e
 }
 
 func (f franz) consume(topic string, partition int32, offset int64, count int) ([]record, error) {
-	cl, ctx, done, err := f.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().At(offset)}}), kgo.FetchMaxWait(100*time.Millisecond))
+	cl, ctx, done, err := f.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
+		topic: {partition: kgo.NewOffset().At(offset)},
+	}), kgo.FetchMaxWait(100*time.Millisecond))
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +98,8 @@ func (f franz) offsets(topic string, partition int32, timestamp int64) (int64, i
 	first, err1 := a.ListStartOffsets(ctx, topic)
 	last, err2 := a.ListEndOffsets(ctx, topic)
 	at, err3 := a.ListOffsetsAfterMilli(ctx, timestamp, topic)
-	return first[topic][partition].Offset, last[topic][partition].Offset, at[topic][partition].Offset, errors.Join(err1, err2, err3)
+	return first[topic][partition].Offset, last[topic][partition].Offset, at[topic][partition].Offset, errors.Join(err1,
+		err2, err3)
 }
 
 func (f franz) create(topic string, partitions int32) error {
@@ -270,7 +285,13 @@ func (k kafkaGo) produce(topic, codec string, _ bool, records []record) error {
 }
 
 func (k kafkaGo) consume(topic string, partition int32, offset int64, count int) ([]record, error) {
-	r := kafkago.NewReader(kafkago.ReaderConfig{Brokers: []string{k.addr}, Topic: topic, Partition: int(partition), MaxBytes: 32 << 20, MaxWait: 100 * time.Millisecond})
+	r := kafkago.NewReader(kafkago.ReaderConfig{
+		Brokers:   []string{k.addr},
+		Topic:     topic,
+		Partition: int(partition),
+		MaxBytes:  32 << 20,
+		MaxWait:   100 * time.Millisecond,
+	})
 	defer r.Close()
 	if err := r.SetOffset(offset); err != nil {
 		return nil, err
@@ -313,7 +334,9 @@ func (k kafkaGo) offsets(topic string, partition int32, timestamp int64) (int64,
 }
 
 func (k kafkaGo) create(topic string, partitions int32) error {
-	got, err := k.cl.CreateTopics(context.Background(), &kafkago.CreateTopicsRequest{Topics: []kafkago.TopicConfig{{Topic: topic, NumPartitions: int(partitions), ReplicationFactor: 1}}})
+	got, err := k.cl.CreateTopics(context.Background(), &kafkago.CreateTopicsRequest{
+		Topics: []kafkago.TopicConfig{{Topic: topic, NumPartitions: int(partitions), ReplicationFactor: 1}},
+	})
 	if err != nil {
 		return err
 	}

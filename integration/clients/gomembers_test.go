@@ -81,7 +81,15 @@ func beMember() (ran bool) {
 	if err != nil {
 		panic(err)
 	}
-	v := &voice{addr: words[1], group: words[2], topic: words[3], protocol: words[4], instance: words[5], session: session, held: map[int32]bool{}}
+	v := &voice{
+		addr:     words[1],
+		group:    words[2],
+		topic:    words[3],
+		protocol: words[4],
+		instance: words[5],
+		session:  session,
+		held:     map[int32]bool{},
+	}
 	v.writer = os.Getenv(writerVariable)
 	ctx, cancel := context.WithCancel(context.Background())
 	v.say("ready")
@@ -111,9 +119,11 @@ func franzMember(ctx context.Context, v *voice) error {
 		}
 	}
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(strings.Split(v.addr, ",")...), kgo.ConsumeTopics(v.topic), kgo.ConsumerGroup(v.group), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.SeedBrokers(strings.Split(v.addr, ",")...), kgo.ConsumeTopics(v.topic), kgo.ConsumerGroup(v.group),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.SessionTimeout(v.session), kgo.HeartbeatInterval(heartbeatInterval), kgo.FetchMaxWait(100 * time.Millisecond),
-		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, nil)),
+		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, nil)),
 		kgo.OnPartitionsAssigned(hold(true)), kgo.OnPartitionsRevoked(hold(false)), kgo.OnPartitionsLost(hold(false)),
 	}
 	switch v.protocol {
@@ -270,7 +280,13 @@ func kafkaGoDialer(v *voice) *kafkago.Dialer {
 
 // kafkaGoRead reads a partition until its generation ends.
 func kafkaGoRead(ctx context.Context, v *voice, gen *kafkago.Generation, a kafkago.PartitionAssignment) {
-	r := kafkago.NewReader(kafkago.ReaderConfig{Brokers: strings.Split(v.addr, ","), Topic: v.topic, Partition: a.ID, MaxWait: 100 * time.Millisecond, Dialer: kafkaGoDialer(v)})
+	r := kafkago.NewReader(kafkago.ReaderConfig{
+		Brokers:   strings.Split(v.addr, ","),
+		Topic:     v.topic,
+		Partition: a.ID,
+		MaxWait:   100 * time.Millisecond,
+		Dialer:    kafkaGoDialer(v),
+	})
 	defer r.Close()
 	if err := r.SetOffset(a.Offset); err != nil {
 		v.say("failed", err)

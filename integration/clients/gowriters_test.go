@@ -16,7 +16,11 @@ import (
 const writerVariable = "STRANDLINE_TEST_WRITER"
 
 // goWriters write until the process ends. They return only if they cannot begin.
-var goWriters = map[string]func(v *voice) error{"franz-go": franzWriter, "sarama": saramaWriter, "kafka-go": kafkaGoWriter}
+var goWriters = map[string]func(v *voice) error{
+	"franz-go": franzWriter,
+	"sarama":   saramaWriter,
+	"kafka-go": kafkaGoWriter,
+}
 
 // records yields the numbers and values of a writer, at a steady pace and without end.
 func (v *voice) records() iter.Seq2[int, []byte] {
@@ -29,19 +33,21 @@ func (v *voice) records() iter.Seq2[int, []byte] {
 }
 
 func franzWriter(v *voice) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(v.addr, ",")...), kgo.ClientID(v.writer), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(v.addr, ",")...), kgo.ClientID(v.writer),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(500*time.Millisecond))
 	if err != nil {
 		return err
 	}
 	for n, value := range v.records() {
-		cl.Produce(context.Background(), &kgo.Record{Topic: v.topic, Partition: int32(n % groupPartitions), Value: value}, func(r *kgo.Record, err error) {
-			if err != nil {
-				v.say("failed", err)
-				return
-			}
-			v.say("wrote", n, r.Offset)
-		})
+		cl.Produce(context.Background(), &kgo.Record{Topic: v.topic, Partition: int32(n % groupPartitions), Value: value},
+			func(r *kgo.Record, err error) {
+				if err != nil {
+					v.say("failed", err)
+					return
+				}
+				v.say("wrote", n, r.Offset)
+			})
 	}
 	return nil
 }
@@ -66,7 +72,12 @@ func saramaWriter(v *voice) error {
 		}
 	}()
 	for n, value := range v.records() {
-		p.Input() <- &sarama.ProducerMessage{Topic: v.topic, Partition: int32(n % groupPartitions), Value: sarama.ByteEncoder(value), Metadata: n}
+		p.Input() <- &sarama.ProducerMessage{
+			Topic:     v.topic,
+			Partition: int32(n % groupPartitions),
+			Value:     sarama.ByteEncoder(value),
+			Metadata:  n,
+		}
 	}
 	return nil
 }
@@ -81,7 +92,9 @@ func kafkaGoWriter(v *voice) error {
 		Async:        true,
 		BatchTimeout: 500 * time.Millisecond,
 		MaxAttempts:  500,
-		Balancer:     kafkago.BalancerFunc(func(m kafkago.Message, _ ...int) int { return m.WriterData.(int) % groupPartitions }),
+		Balancer: kafkago.BalancerFunc(func(m kafkago.Message, _ ...int) int {
+			return m.WriterData.(int) % groupPartitions
+		}),
 		Completion: func(messages []kafkago.Message, err error) {
 			if err != nil {
 				v.say("failed", err)

@@ -43,7 +43,16 @@ type group struct {
 
 // newGroup starts a server with short timeouts for one group, and makes its topic.
 func newGroup(t *testing.T, client, protocol string, session time.Duration) *group {
-	g := &group{t: t, client: client, protocol: protocol, name: "g", topic: "t", subscription: "t", session: session, seen: map[[2]int]int{}}
+	g := &group{
+		t:            t,
+		client:       client,
+		protocol:     protocol,
+		name:         "g",
+		topic:        "t",
+		subscription: "t",
+		session:      session,
+		seen:         map[[2]int]int{},
+	}
 	t.Cleanup(g.end)
 	g.server = kit.Start(t, map[string]string{
 		"group.min.session.timeout.ms":             "1000",
@@ -87,7 +96,11 @@ func (g *group) produce(count int) {
 	g.t.Helper()
 	var records []*kgo.Record
 	for i := range count * groupPartitions {
-		records = append(records, &kgo.Record{Topic: g.topic, Partition: int32(i % groupPartitions), Value: fmt.Append(nil, "record ", i)})
+		records = append(records, &kgo.Record{
+			Topic:     g.topic,
+			Partition: int32(i % groupPartitions),
+			Value:     fmt.Append(nil, "record ", i),
+		})
 	}
 	require.NoError(g.t, g.kgo.ProduceSync(g.context(), records...).FirstErr())
 }
@@ -96,18 +109,19 @@ func (g *group) produce(count int) {
 // many, and none has two holders.
 func (g *group) settled(members ...*member) {
 	g.t.Helper()
-	kit.Eventually(g.t, groupLimit, fmt.Sprintf("%d members share the partitions of %s", len(members), g.client), func() bool {
-		var all []int
-		for _, m := range members {
-			held := m.holds()
-			if len(held) != groupPartitions/len(members) {
-				return false
+	kit.Eventually(g.t, groupLimit,
+		fmt.Sprintf("%d members share the partitions of %s", len(members), g.client), func() bool {
+			var all []int
+			for _, m := range members {
+				held := m.holds()
+				if len(held) != groupPartitions/len(members) {
+					return false
+				}
+				all = append(all, held...)
 			}
-			all = append(all, held...)
-		}
-		slices.Sort(all)
-		return slices.Equal(all, []int{0, 1, 2, 3, 4, 5})
-	})
+			slices.Sort(all)
+			return slices.Equal(all, []int{0, 1, 2, 3, 4, 5})
+		})
 	// g.mu is not held: hear takes it while it holds a member's lock.
 	for _, m := range g.members {
 		require.True(g.t, slices.Contains(members, m) || len(m.holds()) == 0, "%s holds nothing any more", m.name)

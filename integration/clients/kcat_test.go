@@ -63,17 +63,20 @@ func TestKcatByTime(t *testing.T) {
 	require.Len(t, stamps, 120)
 	at := func(ts int64) int { return slices.IndexFunc(stamps, func(x int64) bool { return x >= ts }) }
 	for _, ts := range []int64{stamps[0], stamps[40], stamps[80], stamps[119], stamps[0] - 1000} {
-		require.Contains(t, runKcat(t, s, "", "-Q", "-t", fmt.Sprintf("times:0:%d", ts)), fmt.Sprintf("times [0] offset %d\n", at(ts)))
+		require.Contains(t, runKcat(t, s, "", "-Q", "-t", fmt.Sprintf("times:0:%d", ts)),
+			fmt.Sprintf("times [0] offset %d\n", at(ts)))
 	}
 	require.Contains(t, runKcat(t, s, "", "-Q", "-t", "times:0:-1"), "times [0] offset 120\n")
 	require.Contains(t, runKcat(t, s, "", "-Q", "-t", "times:0:-2"), "times [0] offset 0\n")
 	from, to := stamps[40], stamps[80]
 	require.Less(t, from, to)
-	offsets := strings.Fields(runKcat(t, s, "", "-C", "-t", "times", "-p", "0", "-q", "-e", "-f", "%o\n", "-o", fmt.Sprintf("s@%d", from), "-o", fmt.Sprintf("e@%d", to)))
+	offsets := strings.Fields(runKcat(t, s, "", "-C", "-t", "times", "-p", "0", "-q", "-e", "-f", "%o\n",
+		"-o", fmt.Sprintf("s@%d", from), "-o", fmt.Sprintf("e@%d", to)))
 	require.NotEmpty(t, offsets)
 	require.Equal(t, strconv.Itoa(at(from)), offsets[0])
 	require.Equal(t, strconv.Itoa(at(to)-1), offsets[len(offsets)-1])
-	require.Equal(t, "round2 39 "+strings.Repeat("shore ", 39%7)+"\n", runKcat(t, s, "", "-C", "-t", "times", "-p", "0", "-q", "-e", "-o", "-1"))
+	require.Equal(t, "round2 39 "+strings.Repeat("shore ", 39%7)+"\n",
+		runKcat(t, s, "", "-C", "-t", "times", "-p", "0", "-q", "-e", "-o", "-1"))
 }
 
 func TestKcatMetadata(t *testing.T) {
@@ -157,9 +160,11 @@ func TestKafkaProducerPerformance(t *testing.T) {
 	runs := []struct{ codec, acks string }{{"none", "0"}, {"gzip", "1"}, {"snappy", "all"}, {"lz4", "all"}, {"zstd", "1"}}
 	for _, r := range runs {
 		codec, acks := r.codec, r.acks
-		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.ProducerPerformance", "--bootstrap-server", s.Addr, "--topic", "perf",
+		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.ProducerPerformance",
+			"--bootstrap-server", s.Addr, "--topic", "perf",
 			"--num-records", strconv.Itoa(records), "--payload-file", payloads, "--throughput", "-1",
-			"--command-property", "compression.type="+codec, "acks="+acks, "enable.idempotence="+strconv.FormatBool(acks == "all"))
+			"--command-property", "compression.type="+codec, "acks="+acks,
+			"enable.idempotence="+strconv.FormatBool(acks == "all"))
 		require.Zero(t, code, "%s: %s", codec, errOut)
 		require.Contains(t, out, fmt.Sprint(records, " records sent"), codec)
 		require.NotContains(t, errOut, "Exception", codec)
@@ -171,7 +176,8 @@ func TestKafkaProducerPerformance(t *testing.T) {
 	kit.Eventually(t, 20*time.Second, "all records are written", func() bool {
 		total, part0 = 0, 0
 		for p := range 2 {
-			for _, line := range dumpedBatches(t, s, filepath.Join(s.Dir, "logs", fmt.Sprint("perf-", p), "00000000000000000000.log")) {
+			for _, line := range dumpedBatches(t, s,
+				filepath.Join(s.Dir, "logs", fmt.Sprint("perf-", p), "00000000000000000000.log")) {
 				m := count.FindStringSubmatch(line)
 				require.NotNil(t, m, line)
 				n, _ := strconv.Atoi(m[1])
@@ -186,8 +192,10 @@ func TestKafkaProducerPerformance(t *testing.T) {
 	})
 	require.Len(t, found, len(runs))
 	require.Positive(t, part0)
-	out := tool(t, s, "", "consumer.ConsoleConsumer", "--topic", "perf", "--partition", "0", "--offset", "3", "--max-messages", strconv.Itoa(part0-3),
-		"--timeout-ms", "20000", "--formatter-property", "print.partition=true", "--formatter-property", "print.offset=true")
+	out := tool(t, s, "", "consumer.ConsoleConsumer", "--topic", "perf", "--partition", "0", "--offset", "3",
+		"--max-messages", strconv.Itoa(part0-3),
+		"--timeout-ms", "20000", "--formatter-property", "print.partition=true",
+		"--formatter-property", "print.offset=true")
 	lines := strings.Split(strings.TrimRight(out, "\n"), "\n")
 	require.Len(t, lines, part0-3)
 	for i, line := range lines {

@@ -66,18 +66,22 @@ func (g *group) join(m *member) {
 // while on a busy machine.
 func (g *group) prepare(instance string) *member {
 	g.t.Helper()
-	args := []string{g.bootstrap, g.name, g.subscription, g.protocol, instance, strconv.FormatInt(g.session.Milliseconds(), 10)}
+	args := []string{
+		g.bootstrap, g.name, g.subscription, g.protocol, instance, strconv.FormatInt(g.session.Milliseconds(), 10),
+	}
 	var cmd *exec.Cmd
 	switch g.client {
 	case "java":
 		cmd = exec.Command(kit.Tool(g.t, "java"), slices.Concat(kit.JavaClass(g.t, "testdata/Member.java"), args)...)
 	case "kafkajs":
-		cmd = exec.Command(kit.Tool(g.t, "node"), slices.Concat([]string{"testdata/member.js", kit.NodeClients(g.t)}, args)...)
+		cmd = exec.Command(kit.Tool(g.t, "node"),
+			slices.Concat([]string{"testdata/member.js", kit.NodeClients(g.t)}, args)...)
 	case "confluent", "kafka-python", "aiokafka":
 		cmd = exec.Command(kit.PythonClients(g.t), slices.Concat([]string{"testdata/member.py", g.client}, args)...)
 	case "kcat":
 		cmd = exec.Command(kit.Tool(g.t, "kcat"), "-b", g.bootstrap, "-u", "-G", g.name, "-f", `read %p %o\n`,
-			"-X", "session.timeout.ms="+args[5], "-X", "heartbeat.interval.ms=300", "-X", "auto.commit.interval.ms=100", "-X", "auto.offset.reset=earliest",
+			"-X", "session.timeout.ms="+args[5], "-X", "heartbeat.interval.ms=300", "-X", "auto.commit.interval.ms=100",
+			"-X", "auto.offset.reset=earliest",
 			"-X", "fetch.wait.max.ms=100", "-X", "reconnect.backoff.max.ms=500", "-X", "group.instance.id="+instance, g.topic)
 		if strings.Contains(g.bootstrap, ",") {
 			// librdkafka counts a restarted broker as down until it needs that broker again.
@@ -129,7 +133,8 @@ func (g *group) end() {
 		m.kill()
 		if g.t.Failed() {
 			m.mu.Lock()
-			g.t.Logf("%s, %s: held %d times, at last %v, left %t\n%s", g.client, m.name, m.times, held, m.left, strings.Join(m.said, "\n"))
+			g.t.Logf("%s, %s: held %d times, at last %v, left %t\n%s",
+				g.client, m.name, m.times, held, m.left, strings.Join(m.said, "\n"))
 			m.mu.Unlock()
 		}
 	}

@@ -100,7 +100,8 @@ func oldPython(t *testing.T, addr, version string) oldClient {
 		func(topic, codec string, records []record) error {
 			var in bytes.Buffer
 			for _, r := range records {
-				if err := json.NewEncoder(&in).Encode(map[string]any{"timestamp": r.Timestamp, "key": r.Key, "value": r.Value}); err != nil {
+				if err := json.NewEncoder(&in).
+					Encode(map[string]any{"timestamp": r.Timestamp, "key": r.Key, "value": r.Value}); err != nil {
 					return err
 				}
 			}

@@ -123,7 +123,12 @@ func (p *process) produce(topic, codec string, idempotent bool, records []record
 		out = append(out, x)
 	}
 	var answer struct{ Offsets []int64 }
-	err := p.call("produce", map[string]any{"topic": topic, "codec": codec, "idempotent": idempotent, "records": out}, &answer)
+	err := p.call("produce", map[string]any{
+		"topic":      topic,
+		"codec":      codec,
+		"idempotent": idempotent,
+		"records":    out,
+	}, &answer)
 	for i := 1; i < len(answer.Offsets); i++ {
 		if answer.Offsets[i] != answer.Offsets[i-1]+1 {
 			return fmt.Errorf("acknowledged out of order: %v", answer.Offsets)
@@ -134,7 +139,12 @@ func (p *process) produce(topic, codec string, idempotent bool, records []record
 
 func (p *process) consume(topic string, partition int32, offset int64, count int) ([]record, error) {
 	var answer struct{ Records []told }
-	err := p.call("consume", map[string]any{"topic": topic, "partition": partition, "offset": offset, "count": count}, &answer)
+	err := p.call("consume", map[string]any{
+		"topic":     topic,
+		"partition": partition,
+		"offset":    offset,
+		"count":     count,
+	}, &answer)
 	var out []record
 	for _, x := range answer.Records {
 		r := x.record
@@ -199,7 +209,8 @@ func (k kcat) produce(topic, codec string, idempotent bool, records []record) er
 		in.WriteString(kcatSeparators[1:])
 	}
 	args := []string{
-		"-P", "-t", topic, "-p", strconv.Itoa(int(records[0].Partition)), "-z", codec, "-Z", "-K", kcatSeparators[:1], "-D", kcatSeparators[1:],
+		"-P", "-t", topic, "-p", strconv.Itoa(int(records[0].Partition)), "-z", codec, "-Z", "-K", kcatSeparators[:1],
+		"-D", kcatSeparators[1:],
 		"-X", "acks=all", "-X", "enable.idempotence=" + strconv.FormatBool(idempotent),
 	}
 	for _, h := range kcatHeaders {
@@ -214,7 +225,8 @@ func (k kcat) produce(topic, codec string, idempotent bool, records []record) er
 }
 
 func (k kcat) consume(topic string, partition int32, offset int64, count int) ([]record, error) {
-	out, err := k.run("", "-C", "-q", "-t", topic, "-p", strconv.Itoa(int(partition)), "-o", strconv.FormatInt(offset, 10), "-c", strconv.Itoa(count),
+	out, err := k.run("", "-C", "-q", "-t", topic, "-p", strconv.Itoa(int(partition)),
+		"-o", strconv.FormatInt(offset, 10), "-c", strconv.Itoa(count),
 		"-X", "fetch.wait.max.ms=100", "-f", `%o %T %K %S %k%s%h\n`)
 	if err != nil {
 		return nil, err

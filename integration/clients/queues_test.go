@@ -15,16 +15,23 @@ import (
 )
 
 // quickQueues lets a member learn of its partitions soon.
-var quickQueues = map[string]string{"group.share.min.heartbeat.interval.ms": "200", "group.share.heartbeat.interval.ms": "200"}
+var quickQueues = map[string]string{
+	"group.share.min.heartbeat.interval.ms": "200",
+	"group.share.heartbeat.interval.ms":     "200",
+}
 
 func setShareGroup(t *testing.T, addr, group string, settings ...string) {
 	t.Helper()
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: 32, ResourceName: group}
 	for _, s := range append(settings, "share.auto.offset.reset=earliest") {
 		key, value, _ := strings.Cut(s, "=")
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
+		resource.Configs = append(resource.Configs,
+			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
 	}
-	resp := kit.Dial(t, addr).Call(&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}})
+	resp := kit.Dial(t, addr).Call(&kmsg.IncrementalAlterConfigsRequest{
+		Version:   1,
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource},
+	})
 	require.Zero(t, resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
 }
 
@@ -33,7 +40,9 @@ func TestShareConsumersOfEveryClient(t *testing.T) {
 	t.Parallel()
 	c := kit.StartZones(t, quickQueues)
 	jobs := []string{"accept 0", "release 1", "reject 2", "accept 3", "accept 4"}
-	want := []string{"accept 0 #1", "release 1 #1", "reject 2 #1", "accept 3 #1", "accept 4 #1", "release 1 #2", "release 1 #3"}
+	want := []string{
+		"accept 0 #1", "release 1 #1", "reject 2 #1", "accept 3 #1", "accept 4 #1", "release 1 #2", "release 1 #3",
+	}
 	heard := func(worker *kit.Talk) (got []string) {
 		for line := worker.Hear(time.Minute); line != "closed"; line = worker.Hear(time.Minute) {
 			got = append(got, line)
@@ -56,7 +65,11 @@ func TestShareConsumersOfEveryClient(t *testing.T) {
 				fetches := client.PollFetches(soon)
 				require.NoError(t, fetches.Err())
 				for r := range fetches.RecordsAll() {
-					r.Ack(map[string]kgo.AckStatus{"accept": kgo.AckAccept, "release": kgo.AckRelease, "reject": kgo.AckReject}[strings.Fields(string(r.Value))[0]])
+					r.Ack(map[string]kgo.AckStatus{
+						"accept":  kgo.AckAccept,
+						"release": kgo.AckRelease,
+						"reject":  kgo.AckReject,
+					}[strings.Fields(string(r.Value))[0]])
 					got = append(got, fmt.Sprintf("%s #%d", r.Value, r.DeliveryCount()))
 				}
 				require.NoError(t, client.FlushAcks(soon))
@@ -70,9 +83,11 @@ func TestShareConsumersOfEveryClient(t *testing.T) {
 			leader := c.Leader(name, 0)
 			follower := leader%3 + 1
 			setShareGroup(t, c.Node(leader).Addr, name,
-				"share.delivery.count.limit=3", "errors.deadletterqueue.topic.name=dlq."+name, "errors.deadletterqueue.copy.record.enable=true")
+				"share.delivery.count.limit=3", "errors.deadletterqueue.topic.name=dlq."+name,
+				"errors.deadletterqueue.copy.record.enable=true")
 			c.Write(name, 0, jobs...)
-			require.ElementsMatch(t, want, work(t, c.Node(leader).Addr, name, "zone="+kit.Zone(follower), fmt.Sprint(len(want))))
+			require.ElementsMatch(t, want,
+				work(t, c.Node(leader).Addr, name, "zone="+kit.Zone(follower), fmt.Sprint(len(want))))
 			c.RequireServedBy(name, follower)
 			require.ElementsMatch(t, []string{"reject 2", "release 1"}, c.Read("dlq."+name, 0, 2))
 		})
@@ -86,6 +101,8 @@ func TestKafkaShareConsumerTools(t *testing.T) {
 	runKcat(t, s, lines, "-P", "-t", "jobs", "-p", "0", "-z", "lz4", "-X", "batch.num.messages=100")
 	setShareGroup(t, s.Addr, "console")
 	setShareGroup(t, s.Addr, "perf")
-	require.Equal(t, lines, tool(t, s, "", "consumer.ConsoleShareConsumer", "--topic", "jobs", "--group", "console", "--max-messages", "5000", "--timeout-ms", "60000"))
-	require.Contains(t, tool(t, s, "", "ShareConsumerPerformance", "--topic", "jobs", "--group", "perf", "--num-records", "5000", "--threads", "2", "--timeout", "60000"), ", 5000,")
+	require.Equal(t, lines, tool(t, s, "", "consumer.ConsoleShareConsumer", "--topic", "jobs", "--group", "console",
+		"--max-messages", "5000", "--timeout-ms", "60000"))
+	require.Contains(t, tool(t, s, "", "ShareConsumerPerformance", "--topic", "jobs", "--group", "perf",
+		"--num-records", "5000", "--threads", "2", "--timeout", "60000"), ", 5000,")
 }

@@ -19,8 +19,9 @@ var framedOrders = []struct {
 	index                                  []int
 }{
 	{
-		topic: "avro", reference: "common.Money",
-		money: `{"type":"record","name":"common.Money","fields":[{"name":"amount","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}}]}`,
+		topic:     "avro",
+		reference: "common.Money",
+		money:     `{"type":"record","name":"common.Money","fields":[{"name":"amount","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}}]}`,
 		schema: `{"type":"record","name":"shop.Order","fields":[{"name":"id","type":"long"},{"name":"total","type":"common.Money"},
 			{"name":"placed_at","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"note","type":["null","string"]}]}`,
 		order: `{"id":9007199254740993,"total":{"amount":-12.30},"placed_at":"2026-01-31T09:30:00Z","note":"tea"}`,
@@ -32,8 +33,10 @@ var framedOrders = []struct {
 		order:  `{"id":9007199254740993,"total":{"cents":-1230}}`,
 	},
 	{
-		topic: "protobuf", reference: "money.proto", index: []int{1},
-		money: `syntax = "proto3"; package common; message Money { sint64 cents = 1; }`,
+		topic:     "protobuf",
+		reference: "money.proto",
+		index:     []int{1},
+		money:     `syntax = "proto3"; package common; message Money { sint64 cents = 1; }`,
 		schema: `syntax = "proto3"; package shop; import "money.proto"; import "google/protobuf/timestamp.proto"; message First {}
 			message Order { int64 id = 1; common.Money total = 2; google.protobuf.Timestamp placed_at = 3; map<string, string> tags = 4; }`,
 		order: `{"id":"9007199254740993","total":{"cents":"-1230"},"placed_at":"2026-01-31T09:30:00Z","tags":{"a":"b"}}`,
@@ -58,7 +61,8 @@ func TestSerializersAndCommandsReadEachOthersRecords(t *testing.T) {
 		}
 		does(c.order, args...)
 	}
-	out, err := exec.CommandContext(t.Context(), interpreter, "testdata/schemas.py", server.Addr, server.Ready.Schemas).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), interpreter, "testdata/schemas.py", server.Addr, server.Ready.Schemas).
+		CombinedOutput()
 	require.NoError(t, err, "%s", out)
 
 	registry, err := sr.NewClient(sr.URLs(server.Ready.Schemas))
@@ -87,7 +91,8 @@ func TestSerializersAndCommandsReadEachOthersRecords(t *testing.T) {
 		}
 		framed, err := header.AppendEncode(nil, id, c.index)
 		require.NoError(t, err)
-		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: c.topic, Value: append(framed, payload...)}).FirstErr())
+		require.NoError(t,
+			producer.ProduceSync(t.Context(), &kgo.Record{Topic: c.topic, Value: append(framed, payload...)}).FirstErr())
 		require.Equal(t, strings.Repeat(c.order+"\n", 3), does("", "consume", c.topic, "--exit-at-end", "--decode"))
 	}
 }

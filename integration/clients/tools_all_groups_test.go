@@ -29,7 +29,8 @@ func threeGroups(t *testing.T) *kit.Server {
 		does("", "consume", topic, "--group", "c", "--count", "4")
 	}
 	does("", "consume", "u", "--group", "d", "--count", "4")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup("h"), kgo.ConsumeTopics("t"), kgo.ServerSideBalancer(), kgo.InstanceID("one"),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup("h"), kgo.ConsumeTopics("t"),
+		kgo.ServerSideBalancer(), kgo.InstanceID("one"),
 		kgo.Balancers(kgo.StickyBalancer()), kgo.DisableAutoCommit(), kgo.ClientID("next"))
 	require.NoError(t, err)
 	t.Cleanup(cl.Close)
@@ -54,20 +55,27 @@ func TestKafkaConsumerGroupsOfAll(t *testing.T) {
 		broker = `\s+127\.0\.0\.1:\d+\s+\(1\)\s+`
 	)
 	offsets := describe("--all-groups")
-	for _, row := range []string{`c\s+t\s+0\s+4\s+4\s+0\s+-\s+-\s+-`, `c\s+u\s+1\s+4\s+4\s+0\s+-\s+-\s+-`, `d\s+u\s+1\s+4\s+4\s+0\s+-\s+-\s+-`, `h\s+t\s+0\s+4\s+4\s+0\s+\S+` + host + `next`, `h\s+t\s+1\s+-\s+0\s+-\s+\S+` + host + `next`} {
+	for _, row := range []string{
+		`c\s+t\s+0\s+4\s+4\s+0\s+-\s+-\s+-`, `c\s+u\s+1\s+4\s+4\s+0\s+-\s+-\s+-`, `d\s+u\s+1\s+4\s+4\s+0\s+-\s+-\s+-`,
+		`h\s+t\s+0\s+4\s+4\s+0\s+\S+` + host + `next`, `h\s+t\s+1\s+-\s+0\s+-\s+\S+` + host + `next`,
+	} {
 		require.Regexp(t, `(?m)^`+row+`\s*$`, offsets)
 	}
-	require.Regexp(t, `(?m)^h\s+t\s+0\s+0\s+4\s+4\s+0\s+\S+`+host+`next\s*$`, describe("--offsets", "--verbose", "--group", "h"), "with the leader epoch")
+	require.Regexp(t, `(?m)^h\s+t\s+0\s+0\s+4\s+4\s+0\s+\S+`+host+`next\s*$`,
+		describe("--offsets", "--verbose", "--group", "h"), "with the leader epoch")
 	states := describe("--state", "--all-groups")
 	require.Regexp(t, `(?m)^c`+broker+`-\s+Empty\s+0\s*$`, states)
 	require.Regexp(t, `(?m)^h`+broker+`uniform\s+Stable\s+1\s*$`, states)
-	require.Regexp(t, `(?m)^h`+broker+`uniform\s+Stable\s+[1-9]\s+[1-9]\s+1\s*$`, describe("--state", "--verbose", "--group", "h"), "with both epochs")
+	require.Regexp(t, `(?m)^h`+broker+`uniform\s+Stable\s+[1-9]\s+[1-9]\s+1\s*$`,
+		describe("--state", "--verbose", "--group", "h"), "with both epochs")
 	require.Regexp(t, `(?m)^h\s+\S+\s+one`+host+`next\s+2\s*$`, describe("--members", "--group", "h"))
-	require.Regexp(t, `(?m)^h\s+\S+\s+one`+host+`next\s+2\s+[1-9]\s+t:0,1\s+[1-9]\s+t:0,1\s*$`, describe("--members", "--verbose", "--group", "h"))
+	require.Regexp(t, `(?m)^h\s+\S+\s+one`+host+`next\s+2\s+[1-9]\s+t:0,1\s+[1-9]\s+t:0,1\s*$`,
+		describe("--members", "--verbose", "--group", "h"))
 	refused(t, s, "Group nowhere not found", "--describe", "--group", "nowhere")
 
 	listed := func(args ...string) (names []string) {
-		for _, line := range strings.Split(strings.TrimSpace(tool(t, s, "", "GroupsCommand", append(args, "--list")...)), "\n")[1:] {
+		for _, line := range strings.Split(strings.TrimSpace(tool(t, s, "", "GroupsCommand", append(args, "--list")...)),
+			"\n")[1:] {
 			names = append(names, strings.Fields(line)[0])
 		}
 		slices.Sort(names)
@@ -81,7 +89,8 @@ func TestKafkaConsumerGroupsOfAll(t *testing.T) {
 	require.Empty(t, listed("--share"))
 
 	two := []string{"--reset-offsets", "--group", "c", "--group", "d"}
-	require.Equal(t, []string{"c,t,0,2", "c,u,1,2", "d,u,1,2"}, sortedLines(groupTool(t, s, append(two, "--all-topics", "--to-offset", "2", "--export", "--dry-run")...)))
+	require.Equal(t, []string{"c,t,0,2", "c,u,1,2", "d,u,1,2"},
+		sortedLines(groupTool(t, s, append(two, "--all-topics", "--to-offset", "2", "--export", "--dry-run")...)))
 	file := filepath.Join(t.TempDir(), "groups.csv")
 	require.NoError(t, os.WriteFile(file, []byte("c,t,0,1\nd,u,1,3\n"), 0o600))
 	groupTool(t, s, append(two, "--from-file", file, "--execute")...)
@@ -91,15 +100,18 @@ func TestKafkaConsumerGroupsOfAll(t *testing.T) {
 	}
 	require.Equal(t, map[string]string{"t-0": "1", "u-1": "4"}, committed("c"))
 	require.Equal(t, map[string]string{"u-1": "3"}, committed("d"))
-	require.Equal(t, []string{"t,0,4", "u,1,4"}, sortedLines(groupTool(t, s, "--reset-offsets", "--group", "c", "--all-topics", "--to-latest", "--export", "--execute")))
+	require.Equal(t, []string{"t,0,4", "u,1,4"}, sortedLines(groupTool(t, s, "--reset-offsets", "--group", "c",
+		"--all-topics", "--to-latest", "--export", "--execute")))
 	require.Equal(t, map[string]string{"t-0": "4", "u-1": "4"}, committed("c"), "an export that is executed")
 	groupTool(t, s, "--reset-offsets", "--group", "c", "--all-topics", "--to-earliest")
 	require.Equal(t, map[string]string{"t-0": "4", "u-1": "4"}, committed("c"), "a dry run unless it says --execute")
-	refused(t, s, "can only be reset if the group 'h' is inactive", "--reset-offsets", "--all-groups", "--all-topics", "--to-earliest", "--execute")
+	refused(t, s, "can only be reset if the group 'h' is inactive",
+		"--reset-offsets", "--all-groups", "--all-topics", "--to-earliest", "--execute")
 	require.Equal(t, map[string]string{"t-0": "0", "u-1": "0"}, committed("c"), "the others are")
 
 	refused(t, s, "GroupSubscribedToTopicException", "--delete-offsets", "--group", "h", "--topic", "t")
-	refused(t, s, "Group 'h' could not be deleted due to: org.apache.kafka.common.errors.GroupNotEmptyException", "--delete", "--all-groups")
+	refused(t, s, "Group 'h' could not be deleted due to: org.apache.kafka.common.errors.GroupNotEmptyException",
+		"--delete", "--all-groups")
 	require.Equal(t, []string{"h"}, listed(), "the others are")
 }
 
@@ -125,7 +137,8 @@ func TestOldKafkaTools(t *testing.T) {
 		t.Helper()
 		return old("kafka.admin.ConsumerGroupCommand", args...)
 	}
-	read := old("kafka.tools.ConsoleConsumer", "--topic", "t", "--group", "old", "--from-beginning", "--max-messages", "4", "--timeout-ms", "20000")
+	read := old("kafka.tools.ConsoleConsumer", "--topic", "t", "--group", "old", "--from-beginning",
+		"--max-messages", "4", "--timeout-ms", "20000")
 	require.Equal(t, []string{"a", "b", "c", "d"}, strings.Fields(read))
 	kit.Eventually(t, 20*time.Second, "its member has left", func() bool {
 		return slices.Contains(strings.Fields(groupTool(t, s, "--list", "--state", "empty")), "old")
@@ -137,13 +150,16 @@ func TestOldKafkaTools(t *testing.T) {
 	require.Regexp(t, `(?m)^old\s+Empty\s*$`, states)
 	require.Regexp(t, `(?m)^h\s+Stable\s*$`, states)
 	require.Regexp(t, `(?m)^old\s+t\s+0\s+4\s+4\s+0\s+-\s+-\s+-\s*$`, groups("--describe", "--group", "old"))
-	require.Regexp(t, `(?m)^c\s+127\.0\.0\.1:\d+\s+\(1\)\s+Empty\s+0\s*$`, groups("--describe", "--state", "--all-groups"))
-	require.Regexp(t, `(?m)^old\s+t\s+0\s+1\s*$`, groups("--reset-offsets", "--group", "old", "--topic", "t:0", "--to-offset", "1", "--execute"))
+	require.Regexp(t, `(?m)^c\s+127\.0\.0\.1:\d+\s+\(1\)\s+Empty\s+0\s*$`,
+		groups("--describe", "--state", "--all-groups"))
+	require.Regexp(t, `(?m)^old\s+t\s+0\s+1\s*$`,
+		groups("--reset-offsets", "--group", "old", "--topic", "t:0", "--to-offset", "1", "--execute"))
 	committed, _ := offsetsOf(t, s, "old")
 	require.Equal(t, "1", committed["t-0"])
 	require.Regexp(t, `(?m)^t\s+0\s+Successful\s*$`, groups("--delete-offsets", "--group", "old", "--topic", "t:0"))
 	committed, _ = offsetsOf(t, s, "old")
 	require.NotContains(t, committed, "t-0")
-	require.Contains(t, groups("--delete", "--group", "old"), "Deletion of requested consumer groups ('old') was successful.")
+	require.Contains(t, groups("--delete", "--group", "old"),
+		"Deletion of requested consumer groups ('old') was successful.")
 	require.ElementsMatch(t, []string{"c", "d", "h"}, strings.Fields(groupTool(t, s, "--list")))
 }

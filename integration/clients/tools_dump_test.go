@@ -18,9 +18,12 @@ import (
 // what it says of each file's batches, without what only Kafka says of them.
 func kafkaDump(t *testing.T, files []string, flags ...string) map[string][]string {
 	t.Helper()
-	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.DumpLogSegments", append(flags, "--deep-iteration", "--files", strings.Join(files, ","))...)
+	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.DumpLogSegments",
+		append(flags, "--deep-iteration", "--files", strings.Join(files, ","))...)
 	require.Zero(t, code, errOut)
-	for _, bad := range []string{"mismatch", "Mismatch", "corrupt", "Corrupt", "isvalid: false", "out of order", "Exception"} {
+	for _, bad := range []string{
+		"mismatch", "Mismatch", "corrupt", "Corrupt", "isvalid: false", "out of order", "Exception",
+	} {
 		require.NotContains(t, out+errOut, bad)
 	}
 	batches, file := map[string][]string{}, ""
@@ -44,10 +47,12 @@ func kafkaDump(t *testing.T, files []string, flags ...string) map[string][]strin
 func TestDumpsAgreeOnOurSegments(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, nil)
-	_, errOut, code := s.CLI("", "topic", "create", "d", "--config", "internal.segment.bytes=40000", "--config", "index.interval.bytes=1000")
+	_, errOut, code := s.CLI("", "topic", "create", "d", "--config", "internal.segment.bytes=40000",
+		"--config", "index.interval.bytes=1000")
 	require.Zero(t, code, errOut)
 	produce := func(codec string, idempotent string) {
-		runKcat(t, s, numbered(codec, 1500), "-P", "-t", "d", "-p", "0", "-z", codec, "-X", "enable.idempotence="+idempotent, "-X", "batch.num.messages=50")
+		runKcat(t, s, numbered(codec, 1500), "-P", "-t", "d", "-p", "0", "-z", codec,
+			"-X", "enable.idempotence="+idempotent, "-X", "batch.num.messages=50")
 	}
 	produce("none", "true")
 	produce("gzip", "true")
@@ -81,7 +86,8 @@ func TestDumpsAgreeOnOurSegments(t *testing.T) {
 		records += count
 	}
 	require.Equal(t, 5*1500, records)
-	kafkaDump(t, slices.Concat(mustGlob(t, filepath.Join(dir, "*.index")), mustGlob(t, filepath.Join(dir, "*.timeindex"))), "--index-sanity-check")
+	kafkaDump(t, slices.Concat(mustGlob(t, filepath.Join(dir, "*.index")),
+		mustGlob(t, filepath.Join(dir, "*.timeindex"))), "--index-sanity-check")
 	ours, errOut, code := s.CLI("", "segment", "dump", "--deep", logs[0])
 	require.Zero(t, code, errOut)
 	require.Contains(t, ours, "none 1 shore", "a deep dump shows the values")

@@ -68,7 +68,8 @@ func TestKafkaConsumerGroups(t *testing.T) {
 	alone := consume("--topic", "t", "--max-messages", "20")
 	require.Len(t, slices.Compact(alone), 20, "without a group of its own")
 	require.Len(t, consume("--topic", "t", "--group", "g", "--max-messages", "20"), 20)
-	require.Len(t, consume("--topic", "u", "--group", "h", "--max-messages", "20", "--command-property", "group.protocol=consumer"), 20)
+	require.Len(t, consume("--topic", "u", "--group", "h", "--max-messages", "20",
+		"--command-property", "group.protocol=consumer"), 20)
 
 	listed := strings.Fields(groupTool(t, s, "--list"))
 	require.Contains(t, listed, "g")
@@ -81,7 +82,8 @@ func TestKafkaConsumerGroups(t *testing.T) {
 	require.Regexp(t, `(?m)^g\s+Classic\s+consumer\s*$`, groups)
 	require.Regexp(t, `(?m)^h\s+Consumer\s+consumer\s*$`, groups)
 
-	require.Regexp(t, `(?m)^g\s+127\.0\.0\.1:\d+\s+\(1\)\s+.*Empty\s+0\s*$`, groupTool(t, s, "--describe", "--state", "--group", "g"))
+	require.Regexp(t, `(?m)^g\s+127\.0\.0\.1:\d+\s+\(1\)\s+.*Empty\s+0\s*$`,
+		groupTool(t, s, "--describe", "--state", "--group", "g"))
 	require.NotRegexp(t, `(?m)^g\s`, groupTool(t, s, "--describe", "--members", "--group", "g"))
 	committed, lag := offsetsOf(t, s, "g")
 	require.Equal(t, map[string]string{"t-0": "10", "t-1": "10"}, committed)
@@ -90,10 +92,12 @@ func TestKafkaConsumerGroups(t *testing.T) {
 	t.Run("reset-offsets", func(t *testing.T) { resetsOffsets(t, s) })
 	t.Run("members", func(t *testing.T) { describesMembers(t, s) })
 
-	require.Contains(t, groupTool(t, s, "--delete-offsets", "--group", "g", "--topic", "t:1"), "Request succeeded for deleting offsets from group g")
+	require.Contains(t, groupTool(t, s, "--delete-offsets", "--group", "g", "--topic", "t:1"),
+		"Request succeeded for deleting offsets from group g")
 	committed, _ = offsetsOf(t, s, "g")
 	require.Equal(t, map[string]string{"t-0": "10"}, committed)
-	require.Contains(t, groupTool(t, s, "--delete", "--group", "g", "--group", "h"), "Deletion of requested consumer groups ('g', 'h') was successful.")
+	require.Contains(t, groupTool(t, s, "--delete", "--group", "g", "--group", "h"),
+		"Deletion of requested consumer groups ('g', 'h') was successful.")
 	require.NotContains(t, strings.Fields(groupTool(t, s, "--list")), "g")
 	refused(t, s, "GroupIdNotFoundException", "--delete", "--group", "g")
 }
@@ -140,7 +144,8 @@ func resetsOffsets(t *testing.T, s *kit.Server) {
 		now, _ = offsetsOf(t, s, "g")
 		require.Equal(t, map[string]string{"t-0": c.zero, "t-1": c.one}, now, "%v", c.args)
 	}
-	exported := groupTool(t, s, "--reset-offsets", "--group", "g", "--topic", "t:1", "--to-offset", "2", "--dry-run", "--export")
+	exported := groupTool(t, s, "--reset-offsets", "--group", "g", "--topic", "t:1", "--to-offset", "2",
+		"--dry-run", "--export")
 	require.Equal(t, "t,1,2", strings.TrimSpace(exported))
 }
 
@@ -160,18 +165,23 @@ func describesMembers(t *testing.T, s *kit.Server) {
 	case err := <-ended:
 		require.NoError(t, err)
 	}
-	require.Regexp(t, `(?m)^g\s+reader-\S+\s+/127\.0\.0\.1\s+reader\s+2\s+-\s+t:0,1\s`, groupTool(t, s, "--describe", "--members", "--verbose", "--group", "g"))
-	require.Regexp(t, `(?m)^g\s+127\.0\.0\.1:\d+\s+\(1\)\s+range\s+Stable\s+1\s*$`, groupTool(t, s, "--describe", "--state", "--group", "g"))
-	require.Regexp(t, `(?m)^g\s+t\s+1\s+10\s+10\s+0\s+reader-\S+\s+/127\.0\.0\.1\s+reader\s*$`, groupTool(t, s, "--describe", "--group", "g"))
+	require.Regexp(t, `(?m)^g\s+reader-\S+\s+/127\.0\.0\.1\s+reader\s+2\s+-\s+t:0,1\s`,
+		groupTool(t, s, "--describe", "--members", "--verbose", "--group", "g"))
+	require.Regexp(t, `(?m)^g\s+127\.0\.0\.1:\d+\s+\(1\)\s+range\s+Stable\s+1\s*$`,
+		groupTool(t, s, "--describe", "--state", "--group", "g"))
+	require.Regexp(t, `(?m)^g\s+t\s+1\s+10\s+10\s+0\s+reader-\S+\s+/127\.0\.0\.1\s+reader\s*$`,
+		groupTool(t, s, "--describe", "--group", "g"))
 	refused(t, s, "GroupNotEmptyException", "--delete", "--group", "g")
 	refused(t, s, "GroupSubscribedToTopicException", "--delete-offsets", "--group", "g", "--topic", "t")
-	refused(t, s, "can only be reset if the group 'g' is inactive", "--reset-offsets", "--group", "g", "--topic", "t", "--to-earliest", "--execute")
+	refused(t, s, "can only be reset if the group 'g' is inactive",
+		"--reset-offsets", "--group", "g", "--topic", "t", "--to-earliest", "--execute")
 }
 
 // refused runs kafka-consumer-groups where it fails, and says so.
 func refused(t *testing.T, s *kit.Server, want string, args ...string) {
 	t.Helper()
-	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand", append(args, "--bootstrap-server", s.Addr)...)
+	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+		append(args, "--bootstrap-server", s.Addr)...)
 	require.Contains(t, out+errOut, want, "%d", code)
 }
 
@@ -201,7 +211,8 @@ func TestKafkaVerifiableClients(t *testing.T) {
 		return all
 	}
 	acked := 0
-	for _, e := range events(tool(t, s, "", "VerifiableProducer", "--topic", "v", "--max-messages", "500", "--acks", "-1")) {
+	for _, e := range events(tool(t, s, "", "VerifiableProducer", "--topic", "v", "--max-messages", "500",
+		"--acks", "-1")) {
 		if e["name"] == "producer_send_success" {
 			acked++
 		}
@@ -209,7 +220,8 @@ func TestKafkaVerifiableClients(t *testing.T) {
 	require.Equal(t, 500, acked)
 	for _, protocol := range []string{"classic", "consumer"} {
 		read, committed := 0.0, map[float64]float64{}
-		for _, e := range events(tool(t, s, "", "VerifiableConsumer", "--topic", "v", "--group-id", protocol, "--group-protocol", protocol, "--max-messages", "500", "--reset-policy", "earliest")) {
+		for _, e := range events(tool(t, s, "", "VerifiableConsumer", "--topic", "v", "--group-id", protocol,
+			"--group-protocol", protocol, "--max-messages", "500", "--reset-policy", "earliest")) {
 			switch e["name"] {
 			case "records_consumed":
 				read += e["count"].(float64)

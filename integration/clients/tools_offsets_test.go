@@ -27,11 +27,13 @@ func TestKafkaOffsetsOverTwoTiers(t *testing.T) {
 		"log.initial.task.delay.ms":           "100",
 		"log.segment.delete.delay.ms":         "100",
 	})
-	_, errOut, code := s.CLI("", "topic", "create", "tiered", "--config", "internal.segment.bytes=20000", "--config", "local.retention.bytes=1")
+	_, errOut, code := s.CLI("", "topic", "create", "tiered", "--config", "internal.segment.bytes=20000",
+		"--config", "local.retention.bytes=1")
 	require.Zero(t, code, errOut)
 	_, errOut, code = s.CLI("", "topic", "create", "local", "--config", "remote.storage.enable=false")
 	require.Zero(t, code, errOut)
-	runKcat(t, s, strings.Repeat("0123456789 abcdefghij\n", 8000), "-P", "-t", "tiered", "-p", "0", "-X", "batch.num.messages=400")
+	runKcat(t, s, strings.Repeat("0123456789 abcdefghij\n", 8000), "-P", "-t", "tiered", "-p", "0",
+		"-X", "batch.num.messages=400")
 	runKcat(t, s, "a\nb\nc\n", "-P", "-t", "local", "-p", "0")
 	var status struct {
 		Partitions []struct {
@@ -50,7 +52,8 @@ func TestKafkaOffsetsOverTwoTiers(t *testing.T) {
 	p := status.Partitions[0]
 	require.Equal(t, int64(8000), p.LogEndOffset)
 
-	stamp := strings.Fields(runKcat(t, s, "", "-C", "-t", "tiered", "-p", "0", "-o", "1000", "-c", "1", "-q", "-f", "%T\n"))[0]
+	stamp := strings.Fields(runKcat(t, s, "", "-C", "-t", "tiered", "-p", "0", "-o", "1000", "-c", "1", "-q",
+		"-f", "%T\n"))[0]
 	for spec, want := range map[string][2]int64{
 		"earliest-local":          {0, p.LocalStartOffset},
 		"latest-tiered":           {-1, p.RemoteEndOffset - 1},
@@ -74,7 +77,8 @@ func TestKafkaOffsetsOverTwoTiers(t *testing.T) {
 	_, err := fmt.Sscanf(out, "tiered:0:%d", &byTime)
 	require.NoError(t, err, out)
 	require.LessOrEqual(t, byTime, int64(1000), "the first record of that millisecond")
-	require.Equal(t, stamp+"\n", runKcat(t, s, "", "-C", "-t", "tiered", "-p", "0", "-o", strconv.FormatInt(byTime, 10), "-c", "1", "-q", "-f", "%T\n"))
+	require.Equal(t, stamp+"\n", runKcat(t, s, "", "-C", "-t", "tiered", "-p", "0", "-o", strconv.FormatInt(byTime, 10),
+		"-c", "1", "-q", "-f", "%T\n"))
 
 	file := filepath.Join(t.TempDir(), "delete.json")
 	spec, _ := json.Marshal(map[string]any{"version": 1, "partitions": []any{
@@ -87,7 +91,8 @@ func TestKafkaOffsetsOverTwoTiers(t *testing.T) {
 	require.Regexp(t, `partition: local-0\s+low_watermark: 3`, out)
 	require.Contains(t, runKcat(t, s, "", "-Q", "-t", "tiered:0:-2"), "tiered [0] offset 1500\n")
 
-	out, errOut, code = kit.KafkaTool(t, "", "org.apache.kafka.tools.ClusterTool", "cluster-id", "--bootstrap-server", s.Addr)
+	out, errOut, code = kit.KafkaTool(t, "", "org.apache.kafka.tools.ClusterTool", "cluster-id",
+		"--bootstrap-server", s.Addr)
 	require.Zero(t, code, errOut)
 	require.Contains(t, out, "Cluster ID: "+s.Ready.ClusterID)
 }

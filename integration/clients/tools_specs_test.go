@@ -22,7 +22,8 @@ func TestGetOffsetsSpecs(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, nil)
 	for topic, partitions := range map[string]string{"g1": "3", "g2": "1", "other": "1"} {
-		_, errOut, code := s.CLI("", "topic", "create", topic, "--partitions", partitions, "--config", "remote.storage.enable=false")
+		_, errOut, code := s.CLI("", "topic", "create", topic, "--partitions", partitions,
+			"--config", "remote.storage.enable=false")
 		require.Zero(t, code, errOut)
 	}
 	began := time.Now().UnixMilli()
@@ -67,12 +68,16 @@ func TestGetOffsetsSpecs(t *testing.T) {
 	}
 
 	require.Equal(t, map[string]string{"g1:0": "10", "g1:2": "30"}, get("--topic", "g1", "--partitions", "0,2"))
-	require.Equal(t, []string{"g1:0", "g1:1", "g1:2", "g2:0"}, slices.Sorted(maps.Keys(get("--topic", "g."))), "a pattern")
+	require.Equal(t, []string{"g1:0", "g1:1", "g1:2", "g2:0"},
+		slices.Sorted(maps.Keys(get("--topic", "g."))), "a pattern")
 	require.Equal(t, map[string]string{"g1:1": "20", "g1:2": "30", "g2:0": "5"}, get("--topic-partitions", "g1:1-,g2"))
 	require.Len(t, get("--exclude-internal-topics"), 5)
 
-	for _, bad := range [][]string{{"--topic", "nowhere"}, {"--topic", "g1", "--time", "yesterday"}, {"--topic", "g1", "--partitions", "7"}} {
-		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.GetOffsetShell", append([]string{"--bootstrap-server", s.Addr}, bad...)...)
+	for _, bad := range [][]string{
+		{"--topic", "nowhere"}, {"--topic", "g1", "--time", "yesterday"}, {"--topic", "g1", "--partitions", "7"},
+	} {
+		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.GetOffsetShell",
+			append([]string{"--bootstrap-server", s.Addr}, bad...)...)
 		require.NotZero(t, code, fmt.Sprint(bad, out))
 		require.NotEmpty(t, errOut+out)
 	}
@@ -88,8 +93,12 @@ func TestDeleteRecordsOfSeveralPartitions(t *testing.T) {
 	for i := range 3 {
 		runKcat(t, s, numbered("x", 10), "-P", "-t", "d", "-p", strconv.Itoa(i))
 	}
-	file := writeJSON(t, `{"version":1,"partitions":[{"topic":"d","partition":0,"offset":4},{"topic":"d","partition":1,"offset":-1},{"topic":"d","partition":2,"offset":99}]}`)
-	out, errOut, _ := kit.KafkaTool(t, "", "org.apache.kafka.tools.DeleteRecordsCommand", "--bootstrap-server", s.Addr, "--offset-json-file", file)
+	file := writeJSON(
+		t,
+		`{"version":1,"partitions":[{"topic":"d","partition":0,"offset":4},{"topic":"d","partition":1,"offset":-1},{"topic":"d","partition":2,"offset":99}]}`,
+	)
+	out, errOut, _ := kit.KafkaTool(t, "", "org.apache.kafka.tools.DeleteRecordsCommand", "--bootstrap-server", s.Addr,
+		"--offset-json-file", file)
 	require.Regexp(t, `partition: d-0\s+low_watermark: 4`, out, errOut)
 	require.Regexp(t, `partition: d-1\s+low_watermark: 10`, out)
 	require.Regexp(t, `partition: d-2\s+error: .*OffsetOutOfRange`, out)
@@ -108,7 +117,10 @@ func TestConfigsAndTopicsInEveryWay(t *testing.T) {
 	tool(t, s, "", "TopicCommand", "--create", "--topic", "one", "--if-not-exists")
 	require.Regexp(t, `Topic: two\s.*PartitionCount: 3\s`, tool(t, s, "", "TopicCommand", "--describe", "--topic", "two"))
 	require.NotContains(t, tool(t, s, "", "TopicCommand", "--describe", "--topics-with-overrides"), "Topic: two")
-	for _, filter := range []string{"--under-replicated-partitions", "--unavailable-partitions", "--at-min-isr-partitions", "--under-min-isr-partitions"} {
+	for _, filter := range []string{
+		"--under-replicated-partitions", "--unavailable-partitions", "--at-min-isr-partitions",
+		"--under-min-isr-partitions",
+	} {
 		want := ""
 		if filter == "--at-min-isr-partitions" {
 			want = "Topic: one"
@@ -119,17 +131,22 @@ func TestConfigsAndTopicsInEveryWay(t *testing.T) {
 	of := func(name string) string {
 		return configs("--describe", "--entity-type", "topics", "--entity-name", name)
 	}
-	configs("--alter", "--entity-type", "topics", "--entity-name", "one", "--add-config", "cleanup.policy=[compact,delete],segment.bytes=2097152")
+	configs("--alter", "--entity-type", "topics", "--entity-name", "one",
+		"--add-config", "cleanup.policy=[compact,delete],segment.bytes=2097152")
 	require.Contains(t, of("one"), "cleanup.policy=compact,delete ")
-	configs("--alter", "--entity-type", "topics", "--entity-name", "one", "--delete-config", "cleanup.policy,segment.bytes")
+	configs("--alter", "--entity-type", "topics", "--entity-name", "one",
+		"--delete-config", "cleanup.policy,segment.bytes")
 	require.NotContains(t, of("one"), "segment.bytes=2097152")
 	require.Contains(t, of("one"), "retention.ms=60000 ")
 	configs("--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "log.retention.ms=7200000")
-	require.Contains(t, configs("--describe", "--entity-type", "brokers", "--entity-default"), "log.retention.ms=7200000 ")
-	require.Contains(t, configs("--describe", "--all", "--entity-type", "topics", "--entity-name", "two"), "retention.ms=7200000 ")
+	require.Contains(t, configs("--describe", "--entity-type", "brokers", "--entity-default"),
+		"log.retention.ms=7200000 ")
+	require.Contains(t, configs("--describe", "--all", "--entity-type", "topics", "--entity-name", "two"),
+		"retention.ms=7200000 ")
 	configs("--alter", "--entity-type", "brokers", "--entity-default", "--delete-config", "log.retention.ms")
 	for _, bad := range []string{"no.such.key=1", "retention.ms=soon"} {
-		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", s.Addr, "--alter", "--entity-type", "topics",
+		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", s.Addr,
+			"--alter", "--entity-type", "topics",
 			"--entity-name", "one", "--add-config", bad)
 		require.NotZero(t, code)
 		require.Contains(t, out+errOut, "InvalidConfigurationException", bad)

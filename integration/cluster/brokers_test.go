@@ -110,7 +110,9 @@ func TestManyBrokers(t *testing.T) {
 	done("rebalance")
 	w.stopAndCheck()
 	if kit.Long() {
-		kit.Eventually(t, 2*kit.ClusterTimeout, "all bundles are deleted", func() bool { return len(bundlesIn(store, "*")) == 0 })
+		kit.Eventually(t, 2*kit.ClusterTimeout, "all bundles are deleted", func() bool {
+			return len(bundlesIn(store, "*")) == 0
+		})
 	}
 	logIdleCost(t, c)
 }
@@ -121,7 +123,13 @@ type ownSessions struct{ t *testing.T }
 
 func (o ownSessions) Site(int32) kit.Site {
 	client, controller := kit.FreeAddr(o.t), kit.FreeAddr(o.t)
-	site := kit.Site{Client: client, BindClient: client, Controller: controller, BindController: controller, Admin: "127.0.0.1"}
+	site := kit.Site{
+		Client:         client,
+		BindClient:     client,
+		Controller:     controller,
+		BindController: controller,
+		Admin:          "127.0.0.1",
+	}
 	if kit.Long() {
 		site.Wrapper = []string{"setsid"}
 	}
@@ -171,10 +179,12 @@ func logIdleCost(t *testing.T, c *kit.Cluster) {
 		var cpu, descriptors, bytes float64
 		for _, s := range nodes {
 			p := kit.ProcessOf(t, s.Pid())
-			cpu, descriptors, bytes = cpu+float64(p.CPU-before[s]), descriptors+float64(p.Descriptors), bytes+float64(p.ResidentBytes)
+			cpu, descriptors, bytes = cpu+float64(p.CPU-before[s]), descriptors+float64(p.Descriptors),
+				bytes+float64(p.ResidentBytes)
 		}
 		n := float64(len(nodes))
-		t.Logf("idle %s: %.1f %% of a core, %.0f descriptors, %.0f MB", name, 100*cpu/float64(window)/n, descriptors/n, bytes/1e6/n)
+		t.Logf("idle %s: %.1f %% of a core, %.0f descriptors, %.0f MB",
+			name, 100*cpu/float64(window)/n, descriptors/n, bytes/1e6/n)
 	}
 }
 
@@ -195,7 +205,8 @@ func startRoundRobin(t *testing.T, c *kit.Cluster, partitions int32) *roundRobin
 		defer client.Close()
 		for pace := time.Tick(50 * time.Millisecond); !w.stopped.Load(); <-pace {
 			n := w.written.Load()
-			require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: n % partitions, Value: fmt.Append(nil, n)}).FirstErr())
+			require.NoError(t, client.ProduceSync(t.Context(),
+				&kgo.Record{Topic: "t", Partition: n % partitions, Value: fmt.Append(nil, n)}).FirstErr())
 			w.written.Add(1)
 		}
 	})

@@ -36,7 +36,9 @@ func TestFilesChangeWhileTheyAreClosed(t *testing.T) {
 	c.Write("gone", 0, "after")
 	c.AwaitInSync("cut", "gone")
 	for _, topic := range []string{"cut", "gone"} {
-		kit.Eventually(t, kit.ClusterTimeout, "the records are copied", func() bool { return c.stores(1, topic, "before") && c.stores(1, topic, "after") })
+		kit.Eventually(t, kit.ClusterTimeout, "the records are copied", func() bool {
+			return c.stores(1, topic, "before") && c.stores(1, topic, "after")
+		})
 	}
 	c.Start(3)
 	require.EqualValues(t, -1, kit.PartitionsOf(c.Metadata(2), "only-copy")[0].Leader)
@@ -72,7 +74,9 @@ func TestDamagedReplicaKeepsWhatTheNextLeaderHasLost(t *testing.T) {
 	}
 	for i, value := range []string{"first", "second", "third"} {
 		c.Write("t", 0, value)
-		kit.Eventually(t, kit.ClusterTimeout, "the segment is sealed", func() bool { return len(sealed(1)) > i && len(sealed(2)) > i })
+		kit.Eventually(t, kit.ClusterTimeout, "the segment is sealed", func() bool {
+			return len(sealed(1)) > i && len(sealed(2)) > i
+		})
 	}
 	require.Zero(t, c.Node(1).Stop())
 	require.NoError(t, os.Remove(sealed(1)[1]))

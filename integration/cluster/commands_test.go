@@ -75,16 +75,20 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 	}), t}
 	c.awaitVoters()
 	c.does("topic create t --partitions 3 --replication-factor 1 --config internal.segment.bytes=2048")
-	require.Contains(t, c.does("topic create plain --partitions 3 --config remote.storage.enable=false"), "replication factor 3")
+	require.Contains(t, c.does("topic create plain --partitions 3 --config remote.storage.enable=false"),
+		"replication factor 3")
 	for i := range int32(6) {
 		c.Write("t", i%3, strings.Repeat("x", 1500))
 	}
-	kit.Eventually(t, kit.ClusterTimeout, "each partition has an object", func() bool { return strings.Count(c.does("tier ls t -o json"), `"live"`) == 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "each partition has an object", func() bool {
+		return strings.Count(c.does("tier ls t -o json"), `"live"`) == 3
+	})
 	require.Equal(t, 3, strings.Count(c.does("topic describe t -o json"), `"highWatermark":2`))
 
 	c.says(1, "topic alter t --replication-factor 4", "INVALID_REPLICATION_FACTOR")
 	c.says(1, "topic alter typo --replication-factor 2", "there is no topic typo")
-	require.Contains(t, c.does("topic alter --all --replication-factor 3"), "topic t has replication factor 3: all copies are complete")
+	require.Contains(t, c.does("topic alter --all --replication-factor 3"),
+		"topic t has replication factor 3: all copies are complete")
 	require.Equal(t, 3, strings.Count(c.does("tier status t -o json"), `"logEndOffset":2`), "one row for each partition")
 	require.Regexp(t, `min.insync.replicas +2 `, c.does("topic describe t"))
 	c.does("consume t --group g --count 6")
@@ -100,7 +104,9 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 	}
 	s := c.awaitStatus("all partitions miss a replica", func(s report.Cluster) bool { return s.UnderReplicated == 9 })
 	require.Equal(t, []any{report.Fenced, 0, 0}, []any{s.Nodes[0].State, s.UnderMinISR, s.Offline})
-	for _, line := range []string{"list", "reset-offsets g --all-topics --shift-by -1 --execute", "delete-offsets g --topic t:0", "delete g"} {
+	for _, line := range []string{
+		"list", "reset-offsets g --all-topics --shift-by -1 --execute", "delete-offsets g --topic t:0", "delete g",
+	} {
 		c.does("group " + line)
 	}
 	c.says(1, "cluster status --check", "node 1 is fenced")
@@ -122,7 +128,9 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 	// A voter on an empty disk answers, but does not count.
 	c.Wipe(1)
 	c.Node(1).Spawn()
-	kit.Eventually(t, kit.ClusterTimeout, "node 1 listens", func() bool { return strings.Contains(c.Node(1).Log(), "waiting for the cluster") })
+	kit.Eventually(t, kit.ClusterTimeout, "node 1 listens", func() bool {
+		return strings.Contains(c.Node(1).Log(), "waiting for the cluster")
+	})
 	status := c.does("cluster status")
 	require.Contains(t, status, "node 1: it cannot vote yet")
 	require.Contains(t, status, "no quorum: node 3 reaches no controller (1 of 3 voters reachable")
@@ -177,7 +185,9 @@ func TestStatusNamesTheCommandThatElectsTheLongest(t *testing.T) {
 	c.says(1, "cluster add-voter 2@"+c.Site(2).Controller, "DUPLICATE_VOTER")
 	c.does("cluster remove-voter 1")
 	c.says(1, "cluster remove-voter 1", "VOTER_NOT_FOUND")
-	c.awaitStatus("node 2 alone votes", func(s report.Cluster) bool { return len(s.Nodes) == 3 && s.Controller == 2 && !s.Nodes[0].Voter })
+	c.awaitStatus("node 2 alone votes", func(s report.Cluster) bool {
+		return len(s.Nodes) == 3 && s.Controller == 2 && !s.Nodes[0].Voter
+	})
 }
 
 func TestCheckWaitsForTheConfiguredVoters(t *testing.T) {
@@ -207,10 +217,18 @@ func TestStatusOfALoneBrokerShowsNoSecret(t *testing.T) {
 	s := kit.Start(t, map[string]string{"remote.store.access.key.id": "id", "remote.store.secret.access.key": secret})
 	out, stderr, code := s.CLI("", "cluster", "status", "--check", "-o", "json")
 	require.Zero(t, code, stderr)
-	require.Contains(t, out, fmt.Sprintf(`{"clusterId":%q,"controller":1,"nodes":[{"id":1,"roles":["broker","controller"],"state":"active","rack":"","host":%q,"admin":%q,"version":`,
-		s.Ready.ClusterID, s.Addr, s.Admin))
+	require.Contains(t, out,
+		fmt.Sprintf(
+			`{"clusterId":%q,"controller":1,"nodes":[{"id":1,"roles":["broker","controller"],"state":"active","rack":"","host":%q,"admin":%q,"version":`,
+			s.Ready.ClusterID,
+			s.Addr,
+			s.Admin,
+		))
 	require.Contains(t, out, `"underReplicated":0,"underMinIsr":0,"offline":0,"moving":0`)
-	for _, path := range []string{"/debug/pprof/cmdline", "/debug/pprof/goroutine?debug=2", "/metrics", "/readyz", "/tier/status", report.ClusterPath, report.SizesPath} {
+	for _, path := range []string{
+		"/debug/pprof/cmdline", "/debug/pprof/goroutine?debug=2", "/metrics", "/readyz", "/tier/status", report.ClusterPath,
+		report.SizesPath,
+	} {
 		code, body := s.Get(path)
 		require.Equal(t, 200, code, path)
 		require.NotContains(t, body, secret, path)
@@ -221,7 +239,8 @@ func TestKafkaToolsMoveReplicasAndLeaders(t *testing.T) {
 	c := console{kit.NewCluster(t, 1, nil), t}
 	tool := func(class string, args ...string) string {
 		t.Helper()
-		stdout, stderr, code := kit.KafkaTool(t, "", "org.apache.kafka.tools."+class, append(args, "--bootstrap-server", c.Site(1).Client)...)
+		stdout, stderr, code := kit.KafkaTool(t, "", "org.apache.kafka.tools."+class,
+			append(args, "--bootstrap-server", c.Site(1).Client)...)
 		require.Zero(t, code, "%s%s", stdout, stderr)
 		return stdout
 	}
@@ -232,7 +251,8 @@ func TestKafkaToolsMoveReplicasAndLeaders(t *testing.T) {
 	c.Add(nil).MustStart()
 	c.Node(2).Stop()
 	plan := filepath.Join(t.TempDir(), "plan.json")
-	require.NoError(t, os.WriteFile(plan, []byte(`{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,1]}]}`), 0o600))
+	require.NoError(t,
+		os.WriteFile(plan, []byte(`{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,1]}]}`), 0o600))
 
 	// The tool refuses a broker that is down, and only such a move lasts.
 	var move kadm.AlterPartitionAssignmentsReq
@@ -242,7 +262,8 @@ func TestKafkaToolsMoveReplicasAndLeaders(t *testing.T) {
 	require.Contains(t, tool(reassign, "--list"), "adding: 2")
 	require.Contains(t, c.does("cluster status"), "0 under-replicated, 0 below min ISR, 0 offline, 1 moving")
 	require.Contains(t, c.does("topic alter t --replication-factor 2 --no-wait"), "NOT complete")
-	require.Contains(t, tool(reassign, "--cancel", "--preserve-throttles", "--reassignment-json-file", plan), "Successfully cancelled")
+	require.Contains(t, tool(reassign, "--cancel", "--preserve-throttles", "--reassignment-json-file", plan),
+		"Successfully cancelled")
 
 	c.Start(2)
 	require.Contains(t, tool(reassign, "--execute", "--reassignment-json-file", plan), "Successfully started")

@@ -50,7 +50,9 @@ func TestGroupsBelowMinISRGetACoordinatorsCode(t *testing.T) {
 			conn.Call(commit).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode,
 			conn.Call(join).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode,
 		} {
-			require.Contains(t, []error{nil, kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.CoordinatorLoadInProgress}, kerr.ErrorForCode(code))
+			require.Contains(t, []error{
+				nil, kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.CoordinatorLoadInProgress,
+			}, kerr.ErrorForCode(code))
 			refused = refused && code == kerr.CoordinatorNotAvailable.Code
 		}
 		return refused

@@ -120,7 +120,8 @@ func TestReplicationDefaults(t *testing.T) {
 	// A producer that never retries notices nothing of a growth from one replica to three.
 	c.CreateTopic("grown", 1, 1)
 	c.Write("grown", 0, kit.Numbered("old", 1000)...)
-	producer := c.Client(kgo.DisableIdempotentWrite(), kgo.RecordRetries(0), kgo.ProducerLinger(0), kgo.DefaultProduceTopic("grown"))
+	producer := c.Client(kgo.DisableIdempotentWrite(), kgo.RecordRetries(0), kgo.ProducerLinger(0),
+		kgo.DefaultProduceTopic("grown"))
 	var grown atomic.Bool
 	failed := make(chan error, 1)
 	go func() {

@@ -48,7 +48,8 @@ func BenchmarkFailover(b *testing.B) {
 					victim = victim%3 + 1
 				}
 				createLedBy(b, c, topic, victim)
-				<-time.After(time.Second * time.Duration(i%samples) / time.Duration(samples)) // spreads the faults between two heartbeats
+				// spreads the faults between two heartbeats
+				<-time.After(time.Second * time.Duration(i%samples) / time.Duration(samples))
 				gaps = append(gaps, failoverGap(b, c, links, topic, victim, kind.signal))
 				awaitReadyz(b, c.Node(victim))
 				c.AwaitInSync(topic)
@@ -63,7 +64,9 @@ func BenchmarkFailover(b *testing.B) {
 
 // failoverGap signals or cuts off a leader while every broker is offered records, and then
 // brings it back.
-func failoverGap(b *testing.B, c *kit.Cluster, links *kit.Links, topic string, victim int32, signal syscall.Signal) time.Duration {
+func failoverGap(
+	b *testing.B, c *kit.Cluster, links *kit.Links, topic string, victim int32, signal syscall.Signal,
+) time.Duration {
 	var (
 		mu          sync.Mutex
 		last, first time.Time

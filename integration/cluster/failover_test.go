@@ -145,7 +145,9 @@ func TestThawedLeaderAcknowledgesNothing(t *testing.T) {
 	}
 	socket := kit.Dial(t, c.Node(old).Addr)
 	for _, read := range probes[2:] {
-		kit.Eventually(t, kit.ClusterTimeout, "the leader answers", func() bool { return soleErrorCode(socket.Call(read.req)) == 0 })
+		kit.Eventually(t, kit.ClusterTimeout, "the leader answers", func() bool {
+			return soleErrorCode(socket.Call(read.req)) == 0
+		})
 	}
 
 	c.Node(old).Freeze()

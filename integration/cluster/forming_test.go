@@ -29,7 +29,9 @@ func askSeed[R kmsg.Response](t *testing.T, c *kit.Cluster, id int32, req kmsg.R
 func awaitQuorumMembers(t *testing.T, c *kit.Cluster, id int32, want string) {
 	t.Helper()
 	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{
+		Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1),
+	}}
 	following := func(states []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) (ids []int32) {
 		for _, s := range states {
 			ids = append(ids, s.ReplicaID)

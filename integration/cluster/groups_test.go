@@ -46,7 +46,9 @@ func TestCoordinatorsMove(t *testing.T) {
 		require.Zero(t, c.Node(id%3+1).Metric("strandline_coordinator_views_rebuilt_total"))
 		c.Start(id)
 		c.AwaitInSync("__consumer_offsets")
-		kit.Eventually(t, kit.ClusterTimeout, "the brokers agree on coordinators", func() bool { return coordinatorsAgree(t, c, groups) })
+		kit.Eventually(t, kit.ClusterTimeout, "the brokers agree on coordinators", func() bool {
+			return coordinatorsAgree(t, c, groups)
+		})
 	}
 	require.Len(t, kit.PartitionsOf(c.Metadata(1), "__consumer_offsets")[0].Replicas, 3)
 }

@@ -26,7 +26,9 @@ import (
 
 // startInBubble starts three nodes on the hosts n1 to n3. Node 1 is the controller.
 // onDisk sees each call to the disk of the node at an index.
-func startInBubble(t *testing.T, network *memnet.Net, onDisk func(int, disktest.Op), settings ...map[string]string) []*serve.Node {
+func startInBubble(
+	t *testing.T, network *memnet.Net, onDisk func(int, disktest.Op), settings ...map[string]string,
+) []*serve.Node {
 	nodes, store := make([]*serve.Node, max(3, len(settings))), mem.New()
 	var starts sync.WaitGroup
 	for i := range nodes {
@@ -52,7 +54,12 @@ func startInBubble(t *testing.T, network *memnet.Net, onDisk func(int, disktest.
 			return nil
 		})
 		starts.Go(func() {
-			nodes[i], err = serve.Start(t.Context(), serve.Config{Broker: broker, FS: fs, Network: network.Host(host), Store: store})
+			nodes[i], err = serve.Start(t.Context(), serve.Config{
+				Broker:  broker,
+				FS:      fs,
+				Network: network.Host(host),
+				Store:   store,
+			})
 			if assert.NoError(t, err) {
 				t.Cleanup(func() { assert.NoError(t, nodes[i].Close(context.Background())) })
 			}
@@ -86,7 +93,8 @@ func produceThroughStop(t *testing.T, replicas []int32, acks kgo.Acks) {
 	network.SetLatency(time.Millisecond)
 	network.Slow(fmt.Sprint("n", replicas[0]), fmt.Sprint("n", replicas[1]), 4*time.Millisecond)
 	nodes := startInBubble(t, network, func(int, disktest.Op) {})
-	client, err := kgo.NewClient(kgo.SeedBrokers("n1:9092"), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.MaxVersions(kversion.V3_8_0()),
+	client, err := kgo.NewClient(kgo.SeedBrokers("n1:9092"), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(),
+		kgo.MaxVersions(kversion.V3_8_0()),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
 			return network.Host("client").Dial(ctx, address)
 		}))
@@ -104,7 +112,8 @@ func produceThroughStop(t *testing.T, replicas []int32, acks kgo.Acks) {
 		assert.NoError(t, nodes[replicas[0]-1].Close(t.Context()))
 	})
 	produce := func() kmsg.ProduceResponseTopicPartition {
-		resp, err := produceOfValue("t", -1, "v").RequestWith(t.Context(), client.Broker(int(leader))) // the client sets its own acks
+		// the client sets its own acks
+		resp, err := produceOfValue("t", -1, "v").RequestWith(t.Context(), client.Broker(int(leader)))
 		require.NoError(t, err)
 		return resp.Topics[0].Partitions[0]
 	}

@@ -17,7 +17,8 @@ import (
 // The tests in this file combine compaction and the tier without one request that names both.
 
 func (c *keyedCluster) setDefaultPolicy(policy string) error {
-	changed, err := kadm.NewClient(c.Client()).AlterBrokerConfigs(c.t.Context(), []kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}})
+	changed, err := kadm.NewClient(c.Client()).AlterBrokerConfigs(c.t.Context(),
+		[]kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}})
 	require.NoError(c.t, err)
 	if changed[0].Err != nil {
 		return fmt.Errorf("%w: %s", changed[0].Err, changed[0].ErrMessage)
@@ -86,7 +87,8 @@ func TestTieringAgainRevivesNoKey(t *testing.T) {
 			k.put("deleted", "value")
 			k.overwrite(3)
 			earlier := k.awaitUploaded()
-			require.Empty(t, k.alter("remote.storage.enable=false", "remote.log.delete.on.disable=true", "cleanup.policy=compact"))
+			require.Empty(t,
+				k.alter("remote.storage.enable=false", "remote.log.delete.on.disable=true", "cleanup.policy=compact"))
 			k.purge("deleted")
 			require.Empty(t, k.alter("cleanup.policy="+policy))
 
@@ -118,7 +120,8 @@ func TestCompactingAgainInTheTierRevivesNoKey(t *testing.T) {
 	c.AwaitInSync("t")
 	first, admin := c.Leader("t", 0), kadm.NewClient(c.Client())
 	cleaners := func(threads string) {
-		changed, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.cleaner.threads", Value: &threads}}, first)
+		changed, err := admin.AlterBrokerConfigs(t.Context(),
+			[]kadm.AlterConfig{{Name: "log.cleaner.threads", Value: &threads}}, first)
 		require.NoError(t, err)
 		require.NoError(t, changed[0].Err)
 	}
@@ -129,7 +132,9 @@ func TestCompactingAgainInTheTierRevivesNoKey(t *testing.T) {
 	k.put("doomed", "")
 	kit.Eventually(t, kit.ClusterTimeout, "the followers have removed the tombstone", func() bool {
 		k.overwrite(1)
-		return !slices.ContainsFunc(c.Nodes, func(n *kit.Server) bool { return n != c.Node(first) && logsHold(t, n, "doomed") })
+		return !slices.ContainsFunc(c.Nodes, func(n *kit.Server) bool {
+			return n != c.Node(first) && logsHold(t, n, "doomed")
+		})
 	})
 
 	require.Empty(t, k.alter("cleanup.policy=delete"))
@@ -149,7 +154,9 @@ func TestCompactingAgainInTheTierRevivesNoKey(t *testing.T) {
 	})
 	uploaded, _ := k.objects()
 	require.Empty(t, k.alter("cleanup.policy=compact"))
-	kit.Eventually(t, kit.ClusterTimeout, "the first object is rewritten", func() bool { return !fileExists(uploaded[0]) })
+	kit.Eventually(t, kit.ClusterTimeout, "the first object is rewritten", func() bool {
+		return !fileExists(uploaded[0])
+	})
 
 	c.Node(first).Restart(false)
 	require.NotEqual(t, first, c.Leader("t", 0))

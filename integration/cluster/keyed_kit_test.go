@@ -58,7 +58,8 @@ type keyedTopic struct {
 
 // topic creates a topic in which each round of writes fills a segment.
 func (c *keyedCluster) topic(name string, configs ...string) *keyedTopic {
-	c.CreateTopic(name, 1, -1, append(configs, "internal.segment.bytes=8000", "delete.retention.ms=100", "min.cleanable.dirty.ratio=0.01")...)
+	c.CreateTopic(name, 1, -1,
+		append(configs, "internal.segment.bytes=8000", "delete.retention.ms=100", "min.cleanable.dirty.ratio=0.01")...)
 	client := c.Client(kgo.DefaultProduceTopic(name), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	return &keyedTopic{keyedCluster: c, name: name, client: client, latest: map[string]string{}}
 }

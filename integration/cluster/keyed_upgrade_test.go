@@ -45,14 +45,16 @@ func TestUpgradeToCompactionInTheTier(t *testing.T) {
 	for _, node := range []int32{1, 2} {
 		c.Node(node).Set("log.remote.storage.compacted.enable", "true")
 		swap(node, "")
-		require.Regexp(t, "upgrade|only supports topics with cleanup.policy=delete", table.alter("remote.storage.enable=true"), "whichever release the controller runs")
+		require.Regexp(t, "upgrade|only supports topics with cleanup.policy=delete",
+			table.alter("remote.storage.enable=true"), "whichever release the controller runs")
 	}
 	// Without node 3, the controller runs this release. The stopped node still counts.
 	require.Zero(t, c.Node(3).Stop())
 	remedy := "level 4 of strandline.version on every node: upgrade node 3 (version 0.3) to 0.4 or later"
 	require.Contains(t, table.alter("remote.storage.enable=true"), remedy)
 	require.Contains(t, events.alter("cleanup.policy=compact"), remedy)
-	_, stderr, _ := c.Node(1).CLI("", "topic", "create", "asks", "--config", "cleanup.policy=compact", "--config", "remote.storage.enable=true")
+	_, stderr, _ := c.Node(1).CLI("", "topic", "create", "asks", "--config", "cleanup.policy=compact",
+		"--config", "remote.storage.enable=true")
 	require.Contains(t, stderr, remedy)
 	c.Start(3)
 	early := c.topic("early", "cleanup.policy=compact")

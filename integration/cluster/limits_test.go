@@ -44,7 +44,8 @@ func TestReplicaLimitHoldsAcrossAFailover(t *testing.T) {
 
 	controller := c.Controller()
 	c.Node(controller).Kill()
-	lacksRoom(t, c.Node(controller%3+1), "topic create u --partitions 1 --replication-factor 3", "broker 1 holds 4 and its limit is 4")
+	lacksRoom(t, c.Node(controller%3+1), "topic create u --partitions 1 --replication-factor 3",
+		"broker 1 holds 4 and its limit is 4")
 }
 
 func TestBrokersBeyondTheirLimitServeAllReplicas(t *testing.T) {

@@ -58,7 +58,9 @@ func withHalfBroken(t *testing.T, name string, test func(*testing.T, *halfBroken
 			c.nodes = startInBubble(t, c.net, c.onDisk, settings...)
 			defer c.repair()
 			for id := int32(1); id <= 3; id++ {
-				for _, req := range []kmsg.Request{creationOn(fmt.Sprint("t", id), id, id%3+1, (id+1)%3+1), creationOn(fmt.Sprint("sole", id), id)} {
+				for _, req := range []kmsg.Request{
+					creationOn(fmt.Sprint("t", id), id, id%3+1, (id+1)%3+1), creationOn(fmt.Sprint("sole", id), id),
+				} {
 					require.Zero(t, c.call(1, req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 				}
 			}
@@ -76,10 +78,12 @@ func (h *halfBroken) onDisk(node int, op disktest.Op) {
 		return
 	}
 	d := h.delays[node].Load()
-	if d != nil && h.writesToo.Load() && (op.Kind == disktest.OpWriteAt || op.Kind == disktest.OpWriteV) && strings.HasPrefix(op.Name, "/logs/") {
+	if d != nil && h.writesToo.Load() && (op.Kind == disktest.OpWriteAt || op.Kind == disktest.OpWriteV) &&
+		strings.HasPrefix(op.Name, "/logs/") {
 		<-d.ended
 	}
-	safe := strings.HasPrefix(op.Name, "/logs/") || strings.HasSuffix(op.Name, ".lock") || (strings.HasPrefix(op.Name, "/metadata/raft/") && strings.HasSuffix(op.Name, ".log"))
+	safe := strings.HasPrefix(op.Name, "/logs/") || strings.HasSuffix(op.Name, ".lock") ||
+		(strings.HasPrefix(op.Name, "/metadata/raft/") && strings.HasSuffix(op.Name, ".log"))
 	if d != nil && op.Kind == disktest.OpSyncData && safe && strings.HasPrefix(op.Name, d.dir) {
 		select {
 		case <-time.After(d.each):
@@ -147,14 +151,16 @@ func (h *halfBroken) longestPause(fault func()) time.Duration {
 	ctx, cancel := context.WithDeadline(h.t.Context(), struck.Add(time.Minute))
 	defer cancel()
 	for i := range int32(3) {
-		client, err := kgo.NewClient(kgo.SeedBrokers(hostOf(i+1)+":9092"), kgo.Dialer(h.dial), kgo.MetadataMinAge(250*time.Millisecond),
+		client, err := kgo.NewClient(kgo.SeedBrokers(hostOf(i+1)+":9092"), kgo.Dialer(h.dial),
+			kgo.MetadataMinAge(250*time.Millisecond),
 			kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))
 		require.NoError(h.t, err)
 		context.AfterFunc(ctx, client.Close)
 		producers.Go(func() {
 			for ; time.Since(struck) < 50*time.Second; time.Sleep(200 * time.Millisecond) {
 				began := time.Now()
-				if client.ProduceSync(ctx, &kgo.Record{Topic: fmt.Sprint("t", i+1)}).FirstErr() != nil || time.Since(began) > 500*time.Millisecond {
+				if client.ProduceSync(ctx, &kgo.Record{Topic: fmt.Sprint("t", i+1)}).FirstErr() != nil ||
+					time.Since(began) > 500*time.Millisecond {
 					ends[i] = time.Since(struck)
 				}
 			}
@@ -181,7 +187,8 @@ func (h *halfBroken) requireWritable(id int32, topic string) {
 }
 
 func (h *halfBroken) fetchCode(id int32, topic string, offset int64) error {
-	return kerr.ErrorForCode(h.call(id, kit.Fetch(11, topic, 0, offset, 1<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode)
+	return kerr.ErrorForCode(h.call(id,
+		kit.Fetch(11, topic, 0, offset, 1<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
 func TestHungDisk(t *testing.T) {
@@ -195,7 +202,8 @@ func TestHungDisk(t *testing.T) {
 				kept, _ := img.Topic(fmt.Sprint("sole", victim))
 				require.EqualValues(t, victim, kept.Partitions[0].Leader)
 				c.requireWritable(victim, kept.Name)
-				require.Equal(t, kerr.NotLeaderForPartition.Code, soleErrorCode(c.call(victim, produceOfValue(fmt.Sprint("t", victim), 1, "v"))))
+				require.Equal(t, kerr.NotLeaderForPartition.Code,
+					soleErrorCode(c.call(victim, produceOfValue(fmt.Sprint("t", victim), 1, "v"))))
 				c.requireWhole()
 			})
 		}
@@ -209,7 +217,8 @@ func TestHungDiskHoldsNoClient(t *testing.T) {
 		c.delaySyncs("/", hang, 1)
 		time.Sleep(healsWithin)
 		require.Equal(t, kerr.NotEnoughReplicas.Code, soleErrorCode(c.call(1, produceOfValue("sole1", -1, "v"))))
-		require.Equal(t, kerr.NotController.Code, c.call(1, creationOn("later", 2)).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+		require.Equal(t, kerr.NotController.Code,
+			c.call(1, creationOn("later", 2)).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 		next := c.call(1, &kmsg.MetadataRequest{Version: 7}).(*kmsg.MetadataResponse).ControllerID
 		require.Zero(t, c.call(next, creationOn("later", 2)).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 		c.requireWhole()
@@ -270,7 +279,8 @@ func TestPortThatCannotBeDialled(t *testing.T) {
 	for _, port := range []int{9093, 9092} {
 		for victim, role := range map[int32]string{1: "controller", 2: "other"} {
 			withHalfBroken(t, fmt.Sprint(role, " ", port), func(t *testing.T, c *halfBroken) {
-				require.Less(t, c.longestPause(func() { around(victim, func(from, to string) { c.net.Drop(from, to, port) }) }), healsWithin)
+				require.Less(t, c.longestPause(func() { around(victim, func(from, to string) { c.net.Drop(from, to, port) }) }),
+					healsWithin)
 				require.Contains(t, c.shape(3), "6 in sync")
 				for id := int32(1); id <= 3; id++ {
 					sole, _ := c.nodes[2].Image().Topic(fmt.Sprint("sole", id))

@@ -97,10 +97,13 @@ func (p *processes) secure() {
 		require.NoError(p.t, err)
 		set := ca.Stores(ca.Issue(kit.LinkedName(id), host))
 		maps.Copy(set, map[string]string{
-			"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:SASL_SSL", "node.principals": strings.Join(principals, ";"),
-			"ssl.enabled.protocols": "TLSv1.2", // see kit.LinkedName
-			"ssl.client.auth":       "required", "listener.name.controller.ssl.client.auth": "required",
-			"sasl.enabled.mechanisms": "SCRAM-SHA-256", "sasl.mechanism.controller.protocol": "SCRAM-SHA-256",
+			"listener.security.protocol.map":                          "PLAINTEXT:SSL,CONTROLLER:SASL_SSL",
+			"node.principals":                                         strings.Join(principals, ";"),
+			"ssl.enabled.protocols":                                   "TLSv1.2", // see kit.LinkedName
+			"ssl.client.auth":                                         "required",
+			"listener.name.controller.ssl.client.auth":                "required",
+			"sasl.enabled.mechanisms":                                 "SCRAM-SHA-256",
+			"sasl.mechanism.controller.protocol":                      "SCRAM-SHA-256",
 			"listener.name.controller.scram-sha-256.sasl.jaas.config": `org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="chaos";`,
 		})
 		for key, value := range set {
@@ -139,7 +142,8 @@ func (p *processes) Dial(ctx context.Context, address string) (net.Conn, error) 
 }
 
 func (p *processes) Command(args ...string) (string, error) {
-	out, stderr, code := kit.Run(kit.Binary(p.t), slices.Concat(args, p.login, []string{"-b", strings.Join(p.cluster.Addrs(), ",")})...)
+	out, stderr, code := kit.Run(kit.Binary(p.t),
+		slices.Concat(args, p.login, []string{"-b", strings.Join(p.cluster.Addrs(), ",")})...)
 	p.t.Logf("%v: exit code %d", args, code)
 	if code != 0 {
 		return out, fmt.Errorf("%v: exit code %d: %s", args, code, stderr)

@@ -24,7 +24,10 @@ type placed struct {
 }
 
 func startPlaced(t *testing.T) placed {
-	return placed{kit.StartCluster(t, 3, map[string]string{"log.cleaner.backoff.ms": "50", "auto.leader.rebalance.enable": "false"}), t}
+	return placed{
+		kit.StartCluster(t, 3, map[string]string{"log.cleaner.backoff.ms": "50", "auto.leader.rebalance.enable": "false"}),
+		t,
+	}
 }
 
 // create makes a topic that its first replica leads.
@@ -54,7 +57,9 @@ func (p placed) deleteBelow(topic string, offset int64) {
 // offsets returns the log start offset and the high watermark.
 func (p placed) offsets(topic string) (both [2]int64) {
 	admin := kadm.NewClient(p.Client())
-	for i, list := range []func(context.Context, ...string) (kadm.ListedOffsets, error){admin.ListStartOffsets, admin.ListEndOffsets} {
+	for i, list := range []func(context.Context, ...string) (kadm.ListedOffsets, error){
+		admin.ListStartOffsets, admin.ListEndOffsets,
+	} {
 		kit.Eventually(p.t, kit.ClusterTimeout, "offsets are listed", func() bool {
 			listed, err := list(p.t.Context(), topic)
 			both[i] = listed[topic][0].Offset
@@ -94,7 +99,8 @@ func TestDeletionsHoldOnTheNextLeader(t *testing.T) {
 	}, 1, 2, 3)
 	client := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	put := func(key string, value []byte) {
-		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "keys", Key: []byte(key), Value: value}).FirstErr())
+		require.NoError(t,
+			client.ProduceSync(t.Context(), &kgo.Record{Topic: "keys", Key: []byte(key), Value: value}).FirstErr())
 	}
 	put("deleted-key", []byte("deleted"))
 	put("kept-key", []byte("kept"))
@@ -151,7 +157,9 @@ func TestBelowMinISRAndAVanishedFolder(t *testing.T) {
 	c.create("pair", two, 1, 2)
 	c.Write("pair", 0, "committed")
 	require.Zero(t, c.Node(2).Stop())
-	kit.Eventually(t, kit.ClusterTimeout, "the ISR shrinks", func() bool { return c.Node(1).Metric("strandline_under_min_isr_partitions") == 1 })
+	kit.Eventually(t, kit.ClusterTimeout, "the ISR shrinks", func() bool {
+		return c.Node(1).Metric("strandline_under_min_isr_partitions") == 1
+	})
 
 	produce := func(acks kgo.Acks) error {
 		client := c.Client(kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.RecordRetries(3))

@@ -62,7 +62,8 @@ func TestRequestsToEachRole(t *testing.T) {
 	outside := map[int32]string{}
 	for id := int32(1); id <= 3; id++ {
 		outside[id] = kit.FreeAddr(t)
-		c.Node(id).Set("listeners", fmt.Sprintf("PLAINTEXT://%s,OUTSIDE://%s,CONTROLLER://%s", c.Site(id).Client, outside[id], c.Site(id).Controller))
+		c.Node(id).Set("listeners",
+			fmt.Sprintf("PLAINTEXT://%s,OUTSIDE://%s,CONTROLLER://%s", c.Site(id).Client, outside[id], c.Site(id).Controller))
 		c.Node(id).Set("broker.rack", fmt.Sprint("rack", id))
 	}
 	c.Start()
@@ -86,7 +87,8 @@ func TestRequestsToEachRole(t *testing.T) {
 		{1, 3, 12, 1, notLeader},
 	} {
 		req := kit.Fetch(row.version, "t", 0, row.offset, 1<<20)
-		req.ReplicaID, req.ReplicaState.ID, req.Topics[0].TopicID, req.MinBytes, req.MaxWaitMillis = row.replica, row.replica, topicID, 1, 20_000
+		req.ReplicaID, req.ReplicaState.ID, req.Topics[0].TopicID, req.MinBytes, req.MaxWaitMillis = row.replica,
+			row.replica, topicID, 1, 20_000
 		resp := kit.Dial(t, outside[row.broker]).Call(req).(*kmsg.FetchResponse)
 		p := resp.Topics[0].Partitions[0]
 		require.Equal(t, row.want, p.ErrorCode, "%+v", row)
@@ -121,7 +123,10 @@ func TestRequestsToEachRole(t *testing.T) {
 
 func TestProducesOverlapWhileAFollowerIsAway(t *testing.T) {
 	t.Parallel()
-	c := kit.NewCluster(t, 1, map[string]string{"broker.session.timeout.ms": "120000", "replica.lag.time.max.ms": "120000"})
+	c := kit.NewCluster(t, 1, map[string]string{
+		"broker.session.timeout.ms": "120000",
+		"replica.lag.time.max.ms":   "120000",
+	})
 	follower := c.Add(nil)
 	c.Start()
 	placedTopic(t, c, "t", 1, 2)
@@ -135,7 +140,9 @@ func TestProducesOverlapWhileAFollowerIsAway(t *testing.T) {
 	for range inFlight {
 		conn.Send(req)
 	}
-	kit.Eventually(t, kit.ClusterTimeout, "all are appended", func() bool { return latestOffsetFor(observer, "t", 2).Offset == 2+inFlight })
+	kit.Eventually(t, kit.ClusterTimeout, "all are appended", func() bool {
+		return latestOffsetFor(observer, "t", 2).Offset == 2+inFlight
+	})
 	require.EqualValues(t, 1, latestOffsetFor(observer, "t", -1).Offset)
 	follower.Signal(syscall.SIGCONT)
 	for i := range inFlight {
@@ -149,11 +156,15 @@ func TestProducesOverlapWhileAFollowerIsAway(t *testing.T) {
 	// A leader that accepts no more clients still accepts its follower.
 	limit := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "max.connections.per.ip", Value: kmsg.StringPtr("1")}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{
+			Name: "max.connections.per.ip", Value: kmsg.StringPtr("1"),
+		}},
 	}}}
 	require.Zero(t, conn.Call(limit).(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
 	follower.Restart(false)
 	require.Zero(t, conn.Call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
 	observer = kit.Dial(t, follower.Addr)
-	kit.Eventually(t, kit.ClusterTimeout, "the follower has the record", func() bool { return latestOffsetFor(observer, "t", -2).Offset == 3+inFlight })
+	kit.Eventually(t, kit.ClusterTimeout, "the follower has the record", func() bool {
+		return latestOffsetFor(observer, "t", -2).Offset == 3+inFlight
+	})
 }

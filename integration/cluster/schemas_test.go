@@ -34,7 +34,9 @@ func startRegistries(t *testing.T) (c *kit.Cluster, registries []*sr.Client) {
 }
 
 func numberedSchema(n int) sr.Schema {
-	return sr.Schema{Schema: fmt.Sprintf(`{"type":"record","name":"r","fields":[{"name":"f%d","type":"int","default":0}]}`, n)}
+	return sr.Schema{
+		Schema: fmt.Sprintf(`{"type":"record","name":"r","fields":[{"name":"f%d","type":"int","default":0}]}`, n),
+	}
 }
 
 // Karapace 876: two schemas got one id.
@@ -110,14 +112,20 @@ func TestTheRegistryIsCurrentAndItsTopicIsProtected(t *testing.T) {
 		require.Equal(t, id, latest.ID)
 	}
 
-	require.ErrorIs(t, c.Client().ProduceSync(ctx, &kgo.Record{Topic: schemasTopic, Value: []byte("{}")}).FirstErr(), kerr.InvalidTopicException)
+	require.ErrorIs(t, c.Client().ProduceSync(ctx, &kgo.Record{Topic: schemasTopic, Value: []byte("{}")}).FirstErr(),
+		kerr.InvalidTopicException)
 	_, err = admin.DeleteTopic(ctx, schemasTopic)
 	require.ErrorIs(t, err, kerr.InvalidTopicException)
 	grown, _ := admin.CreatePartitions(ctx, 1, schemasTopic)
 	require.ErrorIs(t, grown.Error(), kerr.InvalidTopicException)
 	trimmed, _ := admin.DeleteRecords(ctx, kadm.Offsets{schemasTopic: {0: {Topic: schemasTopic, At: 1}}})
 	require.ErrorIs(t, trimmed.Error(), kerr.InvalidTopicException)
-	for key, value := range map[string]string{"retention.ms": "1", "cleanup.policy": "compact", "remote.log.copy.disable": "true", "local.retention.bytes": "1"} {
+	for key, value := range map[string]string{
+		"retention.ms":            "1",
+		"cleanup.policy":          "compact",
+		"remote.log.copy.disable": "true",
+		"local.retention.bytes":   "1",
+	} {
 		altered, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: key, Value: &value}}, schemasTopic)
 		require.NoError(t, err)
 		require.ErrorIs(t, altered[0].Err, kerr.InvalidConfig, key)

@@ -72,7 +72,8 @@ func makeCluster(t *testing.T, secure string) {
 	}
 
 	pasted := printed(`(?s)export STRANDLINE_.*--last 3\n`)[0]
-	out, err = exec.Command("bash", "-ec", regexp.MustCompile(`(?m)^node \d.*$`).ReplaceAllString(pasted, "")).CombinedOutput()
+	out, err = exec.Command("bash", "-ec", regexp.MustCompile(`(?m)^node \d.*$`).ReplaceAllString(pasted, "")).
+		CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "999999\n1000000\n")
 	printed(`broker 2 has ended with status 137`)
@@ -95,7 +96,8 @@ func tryBucketTopics(t *testing.T, dir string, port int) {
 	require.NoError(t, err)
 	example := regexp.MustCompile(`(?m)^    export STRANDLINE_BOOTSTRAP.*\n(    .*\n)+`).Find(page)
 	cmd := exec.Command("bash", "-ec", strings.NewReplacer(
-		"bin/strandline", kit.Binary(t), "9092", strconv.Itoa(port), "9094", strconv.Itoa(port+2), "9096", strconv.Itoa(port+4),
+		"bin/strandline", kit.Binary(t), "9092", strconv.Itoa(port), "9094", strconv.Itoa(port+2), "9096",
+		strconv.Itoa(port+4),
 	).Replace(string(example)))
 	cmd.Dir = t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(cmd.Dir, "data"), 0o700))

@@ -17,7 +17,8 @@ import (
 // untilReplaced returns how long it takes until the next node accepts acks=all for a victim's topic.
 func (h *halfBroken) untilReplaced(victim int32) time.Duration {
 	began := time.Now()
-	for soleErrorCode(h.call(victim%3+1, produceOfValue(fmt.Sprint("t", victim), -1, "v"))) != 0 && time.Since(began) < time.Minute {
+	for soleErrorCode(h.call(victim%3+1, produceOfValue(fmt.Sprint("t", victim), -1, "v"))) != 0 &&
+		time.Since(began) < time.Minute {
 		time.Sleep(50 * time.Millisecond)
 	}
 	h.t.Logf("replaced after %v", time.Since(began))
@@ -25,7 +26,8 @@ func (h *halfBroken) untilReplaced(victim int32) time.Duration {
 }
 
 func (h *halfBroken) requireDeposed(id int32) {
-	require.Equal(h.t, kerr.NotLeaderForPartition.Code, soleErrorCode(h.call(id, produceOfValue(fmt.Sprint("t", id), 1, "stale"))))
+	require.Equal(h.t, kerr.NotLeaderForPartition.Code,
+		soleErrorCode(h.call(id, produceOfValue(fmt.Sprint("t", id), 1, "stale"))))
 	require.ErrorIs(h.t, h.fetchCode(id, fmt.Sprint("t", id), 0), kerr.NotLeaderForPartition)
 }
 

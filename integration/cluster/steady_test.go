@@ -33,8 +33,10 @@ func requireSteady(t *testing.T, buffered int, policy string, disturb func(*kit.
 		"log.cleaner.backoff.ms":          "100",
 	}).WithDefaultTimeouts()
 	c.Start()
-	c.CreateTopic("t", 6, 3, "cleanup.policy="+policy, "segment.bytes=16777216", "segment.ms=3000", "retention.bytes=33554432")
-	client := c.Client(kgo.ConsumeTopics("t"), kgo.MaxBufferedRecords(buffered), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	c.CreateTopic("t", 6, 3, "cleanup.policy="+policy, "segment.bytes=16777216", "segment.ms=3000",
+		"retention.bytes=33554432")
+	client := c.Client(kgo.ConsumeTopics("t"), kgo.MaxBufferedRecords(buffered),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	ctx, cancel := context.WithCancel(t.Context())
 	var load sync.WaitGroup
 	var written atomic.Int64
@@ -42,11 +44,12 @@ func requireSteady(t *testing.T, buffered int, policy string, disturb func(*kit.
 	defer cancel()
 	load.Go(func() {
 		for i, value := 0, make([]byte, 4000); ctx.Err() == nil; i++ {
-			client.Produce(ctx, &kgo.Record{Topic: "t", Key: []byte(strconv.Itoa(i % 30)), Value: value}, func(_ *kgo.Record, err error) {
-				if err == nil {
-					written.Add(int64(len(value)))
-				}
-			})
+			client.Produce(ctx, &kgo.Record{Topic: "t", Key: []byte(strconv.Itoa(i % 30)), Value: value},
+				func(_ *kgo.Record, err error) {
+					if err == nil {
+						written.Add(int64(len(value)))
+					}
+				})
 		}
 	})
 	load.Go(func() {
@@ -91,7 +94,8 @@ func TestSteadyWithSlowSyncsBesideCompaction(t *testing.T) {
 	requireSteady(t, 10, "compact", func(c *kit.Cluster) {
 		traces := t.TempDir()
 		for i, s := range c.Nodes {
-			strace := exec.CommandContext(t.Context(), kit.Tool(t, "strace"), "-f", "-p", strconv.Itoa(s.Pid()), "-o", filepath.Join(traces, strconv.Itoa(i)),
+			strace := exec.CommandContext(t.Context(), kit.Tool(t, "strace"), "-f", "-p", strconv.Itoa(s.Pid()),
+				"-o", filepath.Join(traces, strconv.Itoa(i)),
 				"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:delay_enter=150000")
 			require.NoError(t, strace.Start())
 			t.Cleanup(func() { _ = strace.Wait() }) // the test's context has killed it
@@ -101,7 +105,9 @@ func TestSteadyWithSlowSyncsBesideCompaction(t *testing.T) {
 			trace, err := os.ReadFile(filepath.Join(traces, strconv.Itoa(i)))
 			require.NoError(t, err)
 			require.Contains(t, string(trace), "DELAYED")
-			kit.Eventually(t, 3*time.Minute, "compaction removes records", func() bool { return s.Metric("strandline_compaction_records_removed_total") > 0 })
+			kit.Eventually(t, 3*time.Minute, "compaction removes records", func() bool {
+				return s.Metric("strandline_compaction_records_removed_total") > 0
+			})
 		}
 	})
 }

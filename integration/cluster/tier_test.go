@@ -75,13 +75,15 @@ func (ti *tiered) requireAllReadable() {
 // assign gives a partition these replicas and makes the first one its leader.
 func (ti *tiered) assign(partition int32, replicas ...int32) {
 	ti.t.Helper()
-	moved, err := ti.admin.AlterPartitionAssignments(ti.t.Context(), kadm.AlterPartitionAssignmentsReq{tierTopic: {partition: replicas}})
+	moved, err := ti.admin.AlterPartitionAssignments(ti.t.Context(),
+		kadm.AlterPartitionAssignmentsReq{tierTopic: {partition: replicas}})
 	require.NoError(ti.t, err)
 	require.NoError(ti.t, moved.Error())
 	ti.Await("the partition has moved", func(m *kmsg.MetadataResponse) bool {
 		p := kit.PartitionsOf(m, tierTopic)[partition]
 		if p.Leader != replicas[0] {
-			_, _ = ti.admin.ElectLeaders(ti.t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{tierTopic: {partition: {}}})
+			_, _ = ti.admin.ElectLeaders(ti.t.Context(), kadm.ElectPreferredReplica,
+				kadm.TopicsSet{tierTopic: {partition: {}}})
 		}
 		return p.Leader == replicas[0] && slices.Equal(p.Replicas, replicas) && len(p.ISR) == len(replicas)
 	})
@@ -146,7 +148,9 @@ func TestFourthBrokerCopiesOnlyWhatIsNotTiered(t *testing.T) {
 		epochEnds[kit.PartitionsOf(c.Metadata(1), tierTopic)[0].LeaderEpoch] = int64(len(c.values[0]))
 	}
 	active := slices.Max(c.localBases(2, 0))
-	kit.Eventually(t, kit.ClusterTimeout, "all sealed segments are tiered", func() bool { return c.remoteEnds(2)[0] >= active })
+	kit.Eventually(t, kit.ClusterTimeout, "all sealed segments are tiered", func() bool {
+		return c.remoteEnds(2)[0] >= active
+	})
 	total := float64(kit.FileBytes(t, filepath.Join(c.Node(2).Dir, "logs", tierTopic+"-0"), ".log"))
 
 	fourth := c.Add(nil)
@@ -259,7 +263,8 @@ func TestWipedAndUncleanLeadersContinueTheTier(t *testing.T) {
 	dir := t.TempDir()
 	c := newTiered(t, tierFolder(dir))
 	c.Start()
-	c.CreateTopic(tierTopic, 1, 2, tierSegments, "local.retention.bytes=1", "min.insync.replicas=1", "unclean.leader.election.enable=true")
+	c.CreateTopic(tierTopic, 1, 2, tierSegments, "local.retention.bytes=1", "min.insync.replicas=1",
+		"unclean.leader.election.enable=true")
 	c.assign(0, 2, 3)
 	deleted := 0
 	deleteAllBut := func(kept int) {
@@ -267,7 +272,9 @@ func TestWipedAndUncleanLeadersContinueTheTier(t *testing.T) {
 		require.NotEmpty(t, old)
 		gone := len(c.values[0]) - kept
 		deleted, c.values[0] = deleted+gone, c.values[0][gone:]
-		result, err := c.admin.DeleteRecords(t.Context(), kadm.Offsets{tierTopic: {0: {Topic: tierTopic, At: int64(deleted)}}})
+		result, err := c.admin.DeleteRecords(t.Context(), kadm.Offsets{
+			tierTopic: {0: {Topic: tierTopic, At: int64(deleted)}},
+		})
 		require.NoError(t, err)
 		require.NoError(t, result.Error())
 		kit.Eventually(t, kit.ClusterTimeout, "the expired objects are gone", func() bool {
@@ -287,7 +294,9 @@ func TestWipedAndUncleanLeadersContinueTheTier(t *testing.T) {
 
 	require.Zero(t, c.Node(3).Stop())
 	c.write(0, 9)
-	kit.Eventually(t, kit.ClusterTimeout, "all sealed segments are tiered", func() bool { return len(c.localBases(2, 0)) == 1 })
+	kit.Eventually(t, kit.ClusterTimeout, "all sealed segments are tiered", func() bool {
+		return len(c.localBases(2, 0)) == 1
+	})
 	c.values[0] = c.values[0][:int(c.localBases(2, 0)[0])-deleted]
 	c.Node(2).Kill()
 	c.Start(3)

@@ -35,7 +35,9 @@ func groupKindsAreRefused(t *testing.T, c *kit.Cluster) {
 		StandbyTasks:           none,
 		WarmupTasks:            none,
 		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
-			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}},
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{
+				SubtopologyID: "0", SourceTopics: []string{"t"},
+			}},
 		},
 	}).(*kmsg.StreamsGroupHeartbeatResponse)
 	require.Equal(t, kerr.UnsupportedVersion.Code, streams.ErrorCode)

@@ -84,7 +84,8 @@ func TestUpgradeFromLevel6(t *testing.T) {
 	u.start(3, "")
 	u.damaged.records()
 	u.clients.stopAndCheck()
-	require.Equal(t, levelAfterRepair, u.Node(1).Feature(levelFeature), "a cluster that does not attach stays at its level")
+	require.Equal(t, levelAfterRepair, u.Node(1).Feature(levelFeature),
+		"a cluster that does not attach stays at its level")
 	t.Run("an attachment waits for the last node", func(t *testing.T) { attachBeside(t, previous, u.keyedCluster) })
 }
 
@@ -234,7 +235,8 @@ func (u *rollingUpgrade) verifies() bool {
 
 func (u *rollingUpgrade) awaitRepair() {
 	kit.Eventually(u.t, 2*kit.ClusterTimeout, "the object is repaired, and every node knows the new level", func() bool {
-		return u.verifies() && !slices.ContainsFunc(u.Nodes, func(s *kit.Server) bool { return s.Feature(levelFeature) != levelAfterRepair })
+		return u.verifies() &&
+			!slices.ContainsFunc(u.Nodes, func(s *kit.Server) bool { return s.Feature(levelFeature) != levelAfterRepair })
 	})
 }
 
@@ -255,12 +257,13 @@ type upgradeClients struct {
 func startUpgradeClients(t *testing.T, c *kit.Cluster) *upgradeClients {
 	reader := kit.NewWorkers(t)
 	u := &upgradeClients{
-		t:             t,
-		cluster:       c,
-		writer:        kit.NewWorkers(t),
-		admin:         kadm.NewClient(c.Client()),
-		producer:      c.Client(kgo.DefaultProduceTopic("t"), kgo.ClientID("zone=zone-1")),
-		transactional: c.Client(kgo.DefaultProduceTopic("once"), kgo.TransactionalID("app"), kgo.TransactionTimeout(10*time.Minute)),
+		t:        t,
+		cluster:  c,
+		writer:   kit.NewWorkers(t),
+		admin:    kadm.NewClient(c.Client()),
+		producer: c.Client(kgo.DefaultProduceTopic("t"), kgo.ClientID("zone=zone-1")),
+		transactional: c.Client(kgo.DefaultProduceTopic("once"), kgo.TransactionalID("app"),
+			kgo.TransactionTimeout(10*time.Minute)),
 	}
 	kit.Eventually(t, kit.ClusterTimeout, "the share group starts at 0", func() bool {
 		resets, err := u.admin.AlterShareGroupOffsets(t.Context(), "workers", kadm.OffsetsList{{Topic: "t"}}.Offsets())
@@ -278,7 +281,8 @@ func startUpgradeClients(t *testing.T, c *kit.Cluster) *upgradeClients {
 	u.writer.Go(func() {
 		// The pace leaves the processors to the node that restarts.
 		for pace := time.Tick(30 * time.Millisecond); !u.stopped.Load(); <-pace {
-			require.NoError(t, u.producer.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint("v-", u.written.Load()))).FirstErr())
+			require.NoError(t,
+				u.producer.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint("v-", u.written.Load()))).FirstErr())
 			commitPatiently(t, u.admin, "g", kadm.OffsetsList{{Topic: "t", At: u.written.Add(1), LeaderEpoch: -1}}.Offsets())
 		}
 	})
@@ -326,5 +330,6 @@ func (u *upgradeClients) stopAndCheck() {
 		_, ok := u.delivered.Load(value)
 		require.True(t, ok, "the share group skipped %s", value)
 	}
-	require.Equal(t, kit.Numbered("step", u.steps), u.cluster.Read("once", 0, u.steps, kgo.FetchIsolationLevel(kgo.ReadCommitted())))
+	require.Equal(t, kit.Numbered("step", u.steps),
+		u.cluster.Read("once", 0, u.steps, kgo.FetchIsolationLevel(kgo.ReadCommitted())))
 }

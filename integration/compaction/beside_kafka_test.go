@@ -14,7 +14,11 @@ import (
 )
 
 // cleaner makes both cleaners eager.
-var cleaner = map[string]string{"log.cleaner.backoff.ms": "200", "log.cleaner.min.cleanable.ratio": "0.001", "log.cleaner.enable": "true"}
+var cleaner = map[string]string{
+	"log.cleaner.backoff.ms":          "200",
+	"log.cleaner.min.cleanable.ratio": "0.001",
+	"log.cleaner.enable":              "true",
+}
 
 // TestLeavesWhatApacheKafkaLeaves sends the same bytes to Apache Kafka and here,
 // and compares what the two cleaners leave: the same records, in the same batches
@@ -68,7 +72,8 @@ func dumped(t *testing.T, dir string) {
 		for _, suffix := range []string{".index", ".timeindex"} {
 			files = append(files, strings.TrimSuffix(name, ".log")+suffix)
 		}
-		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.DumpLogSegments", "--deep-iteration", "--print-data-log", "--files", strings.Join(files, ","))
+		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.DumpLogSegments", "--deep-iteration",
+			"--print-data-log", "--files", strings.Join(files, ","))
 		require.Zero(t, code, "%s%s", out, errOut)
 		require.NotContains(t, out, "isvalid: false")
 		require.NotContains(t, out, "Mismatches")

@@ -35,8 +35,10 @@ type twin struct {
 // client asks again until a server that is down is up.
 func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(addr), kgo.RetryBackoffFn(func(int) time.Duration { return 30 * time.Millisecond }), kgo.RequestRetries(1000), kgo.AlwaysRetryEOF(),
-		kgo.DialTimeout(time.Second), kgo.MetadataMinAge(30 * time.Millisecond), kgo.UnknownTopicRetries(-1), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.SeedBrokers(addr), kgo.RetryBackoffFn(func(int) time.Duration { return 30 * time.Millisecond }),
+		kgo.RequestRetries(1000), kgo.AlwaysRetryEOF(),
+		kgo.DialTimeout(time.Second), kgo.MetadataMinAge(30 * time.Millisecond), kgo.UnknownTopicRetries(-1),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 	}, opts...)...)
 	require.NoError(t, err)
 	return cl
@@ -46,16 +48,22 @@ func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 // more often than to others, until ctx ends.
 func (tw *twin) produce(ctx context.Context, r *rand.Rand) {
 	keys := rand.NewZipf(r, 1.2, 1, 3000)
-	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+	codecs := []kgo.CompressionCodec{
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		cl := client(tw.t, tw.addr, kgo.DefaultProduceTopic(tw.topic), kgo.ProducerBatchCompression(codecs[r.IntN(len(codecs))]), kgo.ProducerBatchMaxBytes(9000))
+		cl := client(tw.t, tw.addr, kgo.DefaultProduceTopic(tw.topic),
+			kgo.ProducerBatchCompression(codecs[r.IntN(len(codecs))]), kgo.ProducerBatchMaxBytes(9000))
 		for n := 0; n < 50 && ctx.Err() == nil; n++ {
 			<-tick.C
 			var records []*kgo.Record
 			for range 1 + r.IntN(20) {
-				record := &kgo.Record{Key: fmt.Append(nil, "key-", keys.Uint64()), Timestamp: time.UnixMilli(time.Now().UnixMilli() - r.Int64N(1000))}
+				record := &kgo.Record{
+					Key:       fmt.Append(nil, "key-", keys.Uint64()),
+					Timestamp: time.UnixMilli(time.Now().UnixMilli() - r.Int64N(1000)),
+				}
 				if r.IntN(6) > 0 {
 					record.Value = fmt.Appendf(nil, "%0*d", 1+r.IntN(100), r.Uint64())
 					if r.IntN(300) == 0 {
@@ -184,8 +192,16 @@ func TestChangesWhileCompacting(t *testing.T) {
 	defer stop()
 	writing := kit.NewWorkers(t)
 	for n, policy := range []string{"compact", "compact", "compact,delete"} {
-		w := &twin{t: t, addr: s.Addr, topic: fmt.Sprint("changing-", n), records: map[int64]string{}, latest: map[string]int64{}, deleted: map[int64]bool{}}
-		at{t, s.Addr}.create(w.topic, "cleanup.policy="+policy, "internal.segment.bytes=30000", "delete.retention.ms=100", "min.cleanable.dirty.ratio=0.01")
+		w := &twin{
+			t:       t,
+			addr:    s.Addr,
+			topic:   fmt.Sprint("changing-", n),
+			records: map[int64]string{},
+			latest:  map[string]int64{},
+			deleted: map[int64]bool{},
+		}
+		at{t, s.Addr}.create(w.topic, "cleanup.policy="+policy, "internal.segment.bytes=30000", "delete.retention.ms=100",
+			"min.cleanable.dirty.ratio=0.01")
 		twins = append(twins, w)
 		for range 2 {
 			mine := rand.New(rand.NewPCG(r.Uint64(), 1))
@@ -193,7 +209,8 @@ func TestChangesWhileCompacting(t *testing.T) {
 		}
 	}
 	alter := func(w *twin, key, value string) {
-		resp, err := adm.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, w.topic)
+		resp, err := adm.AlterTopicConfigs(t.Context(),
+			[]kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, w.topic)
 		require.NoError(t, err)
 		require.NoError(t, resp[0].Err)
 	}

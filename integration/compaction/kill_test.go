@@ -49,7 +49,11 @@ func TestKilledWhileCompacting(t *testing.T) {
 		kills = 50
 	}
 	rng := rand.New(rand.NewPCG(7, 7))
-	s := kit.New(t, t.TempDir(), map[string]string{"log.cleaner.backoff.ms": "10", "log.cleaner.min.cleanable.ratio": "0.01", "log.segment.delete.delay.ms": "0"})
+	s := kit.New(t, t.TempDir(), map[string]string{
+		"log.cleaner.backoff.ms":          "10",
+		"log.cleaner.min.cleanable.ratio": "0.01",
+		"log.segment.delete.delay.ms":     "0",
+	})
 	paused := pauseAt(s, 0, 2)
 	s.MustStart()
 	a := at{t, s.Addr}

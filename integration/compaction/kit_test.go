@@ -116,8 +116,10 @@ func lines(t testing.TB, batches []recordbatch.Batch) []string {
 
 // shape writes down what of a batch compaction must leave alone.
 func shape(b recordbatch.Batch) string {
-	return fmt.Sprintf("%d-%d records=%d codec=%v epoch=%d producer=%d/%d/%d horizon=%v", b.BaseOffset(), b.LastOffset(), b.RecordCount(),
-		b.Compression(), b.PartitionLeaderEpoch(), b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(), b.HasDeleteHorizon())
+	return fmt.Sprintf("%d-%d records=%d codec=%v epoch=%d producer=%d/%d/%d horizon=%v",
+		b.BaseOffset(), b.LastOffset(), b.RecordCount(),
+		b.Compression(), b.PartitionLeaderEpoch(), b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(),
+		b.HasDeleteHorizon())
 }
 
 func shapes(batches []recordbatch.Batch) []string {

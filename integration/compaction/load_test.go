@@ -46,7 +46,11 @@ func TestBesideProducers(t *testing.T) {
 	if kit.Long() {
 		keys, updates, probe, rounds = 5_000_000, 20_000_000, 30*time.Second, 3
 	}
-	set := map[string]string{"log.cleaner.backoff.ms": "500", "log.segment.delete.delay.ms": "1000", "auto.create.topics.enable": "false"}
+	set := map[string]string{
+		"log.cleaner.backoff.ms":      "500",
+		"log.segment.delete.delay.ms": "1000",
+		"auto.create.topics.enable":   "false",
+	}
 	var here []figures
 	for range rounds {
 		s := kit.Start(t, set)
@@ -81,7 +85,8 @@ func (s subject) measure(keys, updates int, probe time.Duration) figures {
 	s.t.Helper()
 	var f figures
 	segment := max(1<<20, (keys+updates)*125/40)
-	s.create("t", "cleanup.policy=compact", fmt.Sprint("segment.bytes=", segment), "min.cleanable.dirty.ratio=1", "retention.ms=-1")
+	s.create("t", "cleanup.policy=compact", fmt.Sprint("segment.bytes=", segment), "min.cleanable.dirty.ratio=1",
+		"retention.ms=-1")
 	s.create("probe", "segment.bytes=268435456")
 	began := time.Now()
 	latest := s.fill(keys, updates)
@@ -103,9 +108,19 @@ func (s subject) measure(keys, updates int, probe time.Duration) figures {
 	f.cpu, f.residentMax = after.CPU-cpu.CPU, peak(s.t, s.pid)
 	f.after = s.bytes()
 	f.later = s.probe(time.After(probe))
-	s.t.Logf("loaded in %v; %d MB became %d MB in %v, %v of CPU with the probe's; resident at most %d MB; produce p99 alone %v, during compaction %v (%.2f), after %v",
-		f.load.Round(time.Millisecond), f.before/1e6, f.after/1e6, f.clean.Round(time.Millisecond), f.cpu.Round(10*time.Millisecond), f.residentMax/1e6,
-		f.alone, f.during, float64(f.during)/float64(f.alone), f.later)
+	s.t.Logf(
+		"loaded in %v; %d MB became %d MB in %v, %v of CPU with the probe's; resident at most %d MB; produce p99 alone %v, during compaction %v (%.2f), after %v",
+		f.load.Round(time.Millisecond),
+		f.before/1e6,
+		f.after/1e6,
+		f.clean.Round(time.Millisecond),
+		f.cpu.Round(10*time.Millisecond),
+		f.residentMax/1e6,
+		f.alone,
+		f.during,
+		float64(f.during)/float64(f.alone),
+		f.later,
+	)
 	s.check(latest)
 	return f
 }

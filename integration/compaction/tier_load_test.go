@@ -21,7 +21,8 @@ const recordBytes = 116
 
 // fillThrough is fill through a client, which waits while a disk is full.
 func fillThrough(t testing.TB, c *kit.Cluster, keys, updates int) []int32 {
-	client := c.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(100_000))
+	client := c.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerBatchMaxBytes(100_000))
 	latest, zipf := make([]int32, keys), rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.1, 100, uint64(keys-1))
 	done := func(_ *kgo.Record, err error) { assert.NoError(t, err) }
 	for n := range keys + updates {
@@ -43,7 +44,8 @@ func storedBytes(row tierRow) float64 {
 }
 
 func uploadedPerRemoved(s *kit.Server) float64 {
-	return s.Metric("strandline_remote_compaction_traffic_bytes_total", "upload") / s.Metric("strandline_remote_compaction_reclaimed_bytes_total")
+	return s.Metric("strandline_remote_compaction_traffic_bytes_total",
+		"upload") / s.Metric("strandline_remote_compaction_reclaimed_bytes_total")
 }
 
 // The long form has 2 million keys and 20 million updates on disks of a quarter of the
@@ -73,15 +75,23 @@ func TestTableLargerThanTheDisks(t *testing.T) {
 	}
 	defer c.KillAll() // before the disks are unmounted
 	c.Start()
-	c.CreateTopic("t", 1, 3, "cleanup.policy=compact", fmt.Sprint("internal.segment.bytes=", live/liveSegments), "segment.ms=2000", "local.retention.bytes=1", "file.delete.delay.ms=0")
+	c.CreateTopic("t", 1, 3, "cleanup.policy=compact", fmt.Sprint("internal.segment.bytes=", live/liveSegments),
+		"segment.ms=2000", "local.retention.bytes=1", "file.delete.delay.ms=0")
 	began := time.Now()
 	latest := fillThrough(t, c, keys, updates)
 	loaded := time.Since(began)
 	row := awaitTierIdle(t, c.Node(1), settleMax)
 	id := c.Leader("t", 0)
 	leader := c.Node(id)
-	t.Logf("loaded in %v, at rest after %v: %d MB live, %.2f times that stored, %.2f bytes uploaded per byte removed, leader resident at most %d MB",
-		loaded.Round(time.Second), time.Since(began).Round(time.Second), live/1e6, storedBytes(row)/float64(live), uploadedPerRemoved(leader), peak(t, leader.Pid())/1e6)
+	t.Logf(
+		"loaded in %v, at rest after %v: %d MB live, %.2f times that stored, %.2f bytes uploaded per byte removed, leader resident at most %d MB",
+		loaded.Round(time.Second),
+		time.Since(began).Round(time.Second),
+		live/1e6,
+		storedBytes(row)/float64(live),
+		uploadedPerRemoved(leader),
+		peak(t, leader.Pid())/1e6,
+	)
 	require.Less(t, storedBytes(row), float64(2*live))
 
 	replaced := id%3 + 1
@@ -89,7 +99,8 @@ func TestTableLargerThanTheDisks(t *testing.T) {
 	require.NoError(t, os.RemoveAll(logs[replaced-1]))
 	c.Start(replaced)
 	c.AwaitInSync("t")
-	require.Less(t, c.Node(replaced).Metric("strandline_replication_received_bytes_total"), float64(live/10), "it has not copied the table")
+	require.Less(t, c.Node(replaced).Metric("strandline_replication_received_bytes_total"), float64(live/10),
+		"it has not copied the table")
 	require.Less(t, kit.FileBytes(t, logs[replaced-1], ".log"), live/10)
 	subject{at: at{t, c.Node(replaced).Addr}}.check(latest)
 	store.awaitNoOrphan(leader)
@@ -103,7 +114,8 @@ func BenchmarkRewritesInTheTier(b *testing.B) {
 	for _, ratio := range []string{"0.5", "0"} {
 		b.Run("min.cleanable.dirty.ratio="+ratio, func(b *testing.B) {
 			c := kit.StartCluster(b, 1, newBucket(b, "aws").set)
-			c.CreateTopic("t", 1, 1, "cleanup.policy=compact", "segment.bytes=2097152", "segment.ms=1000", "min.cleanable.dirty.ratio="+ratio)
+			c.CreateTopic("t", 1, 1, "cleanup.policy=compact", "segment.bytes=2097152", "segment.ms=1000",
+				"min.cleanable.dirty.ratio="+ratio)
 			fillThrough(b, c, keys, 10*keys)
 			b.ReportMetric(storedBytes(awaitTierIdle(b, c.Node(1), settleMax))/(keys*recordBytes), "stored/live")
 			b.ReportMetric(uploadedPerRemoved(c.Node(1)), "uploaded/removed")
@@ -137,7 +149,8 @@ func probeBesideRewrites(b *testing.B, store *bucket) {
 	rested := make(chan time.Time)
 	kit.NewWorkers(b).Go(func() {
 		defer close(rested)
-		for tick := time.Tick(time.Second); rowOf(b, s).TierCompaction.Generation == 0 || rowOf(b, s).TierCompaction.Activity == "rewriting"; {
+		for tick := time.Tick(time.Second); rowOf(b, s).TierCompaction.Generation == 0 ||
+			rowOf(b, s).TierCompaction.Activity == "rewriting"; {
 			<-tick
 		}
 	})

@@ -26,7 +26,8 @@ func TestKilledAfterEachStepOfARewriteInTheTier(t *testing.T) {
 	store.set["remote.upload.deadline.ms"], store.set["log.cleaner.enable"] = "3000", "false"
 	s := kit.Start(t, store.set)
 	a := at{t, s.Addr}
-	a.create("t", "cleanup.policy=compact", "internal.segment.bytes=20000", "segment.ms=200", "local.retention.bytes=1", "delete.retention.ms=100")
+	a.create("t", "cleanup.policy=compact", "internal.segment.bytes=20000", "segment.ms=200", "local.retention.bytes=1",
+		"delete.retention.ms=100")
 	rng, serial, last := rand.New(rand.NewPCG(9, 9)), 0, map[string]string{}
 	restart := func(cleans bool, env ...string) {
 		s.Kill()
@@ -35,7 +36,10 @@ func TestKilledAfterEachStepOfARewriteInTheTier(t *testing.T) {
 		s.MustStart()
 		a.addr = s.Addr
 	}
-	steps := []string{"compact-indexed", "rewrite-filtered", "rewrite-announced", "rewrite-uploaded", "rewrite-swapped", "rewrite-indexed", "clean-point"}
+	steps := []string{
+		"compact-indexed", "rewrite-filtered", "rewrite-announced", "rewrite-uploaded", "rewrite-swapped",
+		"rewrite-indexed", "clean-point",
+	}
 	for i, step := range steps {
 		c := kit.Dial(t, s.Addr)
 		for range 100 {
@@ -75,9 +79,12 @@ func TestErasure(t *testing.T) {
 			t.Parallel()
 			store := newBucket(t, driver)
 			c := kit.StartCluster(t, nodes, store.set)
-			c.CreateTopic("t", 1, int16(nodes), "cleanup.policy=compact", "max.compaction.lag.ms=2000", "local.retention.ms=1", "file.delete.delay.ms=0")
+			c.CreateTopic("t", 1, int16(nodes), "cleanup.policy=compact", "max.compaction.lag.ms=2000",
+				"local.retention.ms=1", "file.delete.delay.ms=0")
 			writer := c.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
-			records := []*kgo.Record{kgo.KeyStringRecord("deleted", "secret-1"), kgo.KeyStringRecord("overwritten", "secret-2")}
+			records := []*kgo.Record{
+				kgo.KeyStringRecord("deleted", "secret-1"), kgo.KeyStringRecord("overwritten", "secret-2"),
+			}
 			for i := range 1000 { // so that no rewrite pays
 				records = append(records, kgo.KeyStringRecord(fmt.Sprint(i), "kept"))
 			}
@@ -92,12 +99,16 @@ func TestErasure(t *testing.T) {
 				require.True(t, filesHold(t, s.Dir, "secret-2"), "the cache has it")
 			}
 
-			require.NoError(t, writer.ProduceSync(t.Context(), &kgo.Record{Key: []byte("deleted")}, kgo.KeyStringRecord("overwritten", "new")).FirstErr())
+			require.NoError(t, writer.ProduceSync(t.Context(), &kgo.Record{Key: []byte("deleted")},
+				kgo.KeyStringRecord("overwritten", "new")).FirstErr())
 			began := time.Now()
-			kit.Eventually(t, waitTimeout, "the values are unreadable", func() bool { return !strings.Contains(readable(leader), "secret") })
+			kit.Eventually(t, waitTimeout, "the values are unreadable", func() bool {
+				return !strings.Contains(readable(leader), "secret")
+			})
 			t.Logf("unreadable after %v, with a lag of 2 s", time.Since(began).Round(10*time.Millisecond))
 			kit.Eventually(t, waitTimeout, "the values have left the store and all disks", func() bool {
-				return !store.holds("secret") && !slices.ContainsFunc(c.Nodes, func(s *kit.Server) bool { return filesHold(t, s.Dir, "secret") })
+				return !store.holds("secret") &&
+					!slices.ContainsFunc(c.Nodes, func(s *kit.Server) bool { return filesHold(t, s.Dir, "secret") })
 			})
 			t.Logf("gone after %v", time.Since(began).Round(10*time.Millisecond))
 			for _, s := range c.Nodes {
@@ -117,7 +128,8 @@ func TestLeadersChangeWhileTheTierIsCompacted(t *testing.T) {
 	store := newBucket(t, "file")
 	store.set["remote.upload.deadline.ms"] = "5000"
 	c := kit.StartCluster(t, 3, store.set)
-	c.CreateTopic("t", 1, 3, "cleanup.policy=compact", "internal.segment.bytes=30000", "segment.ms=300", "local.retention.bytes=1", "delete.retention.ms=200")
+	c.CreateTopic("t", 1, 3, "cleanup.policy=compact", "internal.segment.bytes=30000", "segment.ms=300",
+		"local.retention.bytes=1", "delete.retention.ms=200")
 	writer := c.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(4000))
 	rng, last := rand.New(rand.NewPCG(5, 5)), map[string]string{}
 	check := func(round int) at {

@@ -21,7 +21,13 @@ var authorizerRows = map[string]func(t *testing.T){
 func listsACLs(want error, settings ...string) func(*testing.T) {
 	return func(t *testing.T) {
 		n := with(t, append(settings, "authorizer.class.name="+config.StandardAuthorizer)...)
-		resp := ask[*kmsg.DescribeACLsResponse](n, &kmsg.DescribeACLsRequest{Version: 1, ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1})
+		resp := ask[*kmsg.DescribeACLsResponse](n, &kmsg.DescribeACLsRequest{
+			Version:             1,
+			ResourceType:        1,
+			ResourcePatternType: 1,
+			Operation:           1,
+			PermissionType:      1,
+		})
 		require.Equal(t, want, kerr.ErrorForCode(resp.ErrorCode))
 	}
 }

@@ -77,7 +77,9 @@ var bundleRows = map[string]func(*testing.T){
 	"bucket.write.retention.ms": func(t *testing.T) {
 		z := twoZones(t, "bucket.write.retention.ms=1000")
 		z.bundled(100)
-		kit.Eventually(t, waitTimeout, "the bundle is deleted", func() bool { return len(z.objects.List("tier/bundles/")) == 0 })
+		kit.Eventually(t, waitTimeout, "the bundle is deleted", func() bool {
+			return len(z.objects.List("tier/bundles/")) == 0
+		})
 	},
 }
 

@@ -15,7 +15,8 @@ import (
 // otherwise, each record in a segment of its own.
 func (ru *running) compacted(configs ...string) string {
 	ru.t.Helper()
-	return ru.create(1, append([]string{"cleanup.policy=compact", "internal.segment.bytes=200", "file.delete.delay.ms=0"}, configs...)...)
+	return ru.create(1,
+		append([]string{"cleanup.policy=compact", "internal.segment.bytes=200", "file.delete.delay.ms=0"}, configs...)...)
 }
 
 // left is how many records a topic has left, and how many of them are tombstones.
@@ -89,7 +90,9 @@ func maxCompactionLag(w way) {
 	w.isNotCompacted(topic, 10)
 	w.set(topic, "100")
 	w.isCompacted(topic)
-	w.eventually("the last segment is sealed by its age", func() bool { return len(w.files(topic, 0, "00000000000000000010.log")) == 1 })
+	w.eventually("the last segment is sealed by its age", func() bool {
+		return len(w.files(topic, 0, "00000000000000000010.log")) == 1
+	})
 }
 
 // deleteRetention: a tombstone goes at once, or stays.

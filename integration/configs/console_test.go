@@ -28,7 +28,9 @@ var consoleRows = map[string]func(*testing.T){
 	"schema.registry.listeners": func(t *testing.T) {
 		address := kit.FreeAddr(t)
 		with(t, "schema.registry.listeners=http://"+address)
-		resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + address + "/subjects") //nolint:noctx // the registry has a deadline
+		//nolint:noctx // the registry has a deadline
+		resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" +
+			address + "/subjects")
 		require.NoError(t, err)
 		defer resp.Body.Close()
 		require.Equal(t, http.StatusOK, resp.StatusCode)
@@ -54,12 +56,16 @@ var consoleRows = map[string]func(*testing.T){
 		refused(t, "needs console.schema.registry.url", otherRegistry+"basic.auth.user.info=me:secret")
 		showsOtherRegistry(t, "Basic bWU6c2VjcmV0", "", "basic.auth.user.info=me:secret")
 	},
-	otherRegistry + "bearer.auth.token":       func(t *testing.T) { showsOtherRegistry(t, "Bearer secret", "", "bearer.auth.token=secret") },
+	otherRegistry + "bearer.auth.token": func(t *testing.T) {
+		showsOtherRegistry(t, "Bearer secret", "", "bearer.auth.token=secret")
+	},
 	otherRegistry + "ssl.truststore.location": func(t *testing.T) { showsOtherRegistry(t, "", "PEM") },
 	otherRegistry + "ssl.keystore.location":   func(t *testing.T) { showsOtherRegistry(t, "", "PEM") },
-	otherRegistry + "ssl.truststore.password": func(t *testing.T) { showsOtherRegistry(t, "", "ssl.truststore.password") },
-	otherRegistry + "ssl.keystore.password":   func(t *testing.T) { showsOtherRegistry(t, "", "ssl.keystore.password") },
-	otherRegistry + "ssl.key.password":        func(t *testing.T) { showsOtherRegistry(t, "", "ssl.key.password") },
+	otherRegistry + "ssl.truststore.password": func(t *testing.T) {
+		showsOtherRegistry(t, "", "ssl.truststore.password")
+	},
+	otherRegistry + "ssl.keystore.password": func(t *testing.T) { showsOtherRegistry(t, "", "ssl.keystore.password") },
+	otherRegistry + "ssl.key.password":      func(t *testing.T) { showsOtherRegistry(t, "", "ssl.key.password") },
 }
 
 const otherRegistry = "console.schema.registry."
@@ -94,7 +100,8 @@ func showsOtherRegistry(t *testing.T, authorization, stores string, settings ...
 	}
 	n := with(t, set...)
 	n.eventually("the console lists the subject", func() bool {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, strings.TrimSuffix(n.Admin, "/")+"/console/schemas", nil)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
+			strings.TrimSuffix(n.Admin, "/")+"/console/schemas", nil)
 		require.NoError(t, err)
 		resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 		require.NoError(t, err)
@@ -106,7 +113,8 @@ func showsOtherRegistry(t *testing.T, authorization, stores string, settings ...
 
 // consoleStatus asks the node for the console's style sheet, with a Host header if one is given.
 func consoleStatus(n *running, method, host string) int {
-	req, err := http.NewRequestWithContext(n.t.Context(), method, strings.TrimSuffix(n.Admin, "/")+"/console/static/console.css", nil)
+	req, err := http.NewRequestWithContext(n.t.Context(), method,
+		strings.TrimSuffix(n.Admin, "/")+"/console/static/console.css", nil)
 	require.NoError(n.t, err)
 	req.Host = host
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)

@@ -31,7 +31,9 @@ var coordinatorRows = map[string]func(t *testing.T){
 			return n
 		}
 		rarely, often := overdue("3600000"), overdue("10")
-		often.eventually("the transaction is aborted", func() bool { return often.Metric("strandline_transactions_timed_out_total") == 1 })
+		often.eventually("the transaction is aborted", func() bool {
+			return often.Metric("strandline_transactions_timed_out_total") == 1
+		})
 		require.EqualValues(t, 1, rarely.Metric("strandline_transactions", `state="Ongoing"`))
 	},
 	"transactional.id.expiration.ms":                             idExpires,
@@ -55,7 +57,11 @@ var coordinatorRows = map[string]func(t *testing.T){
 	},
 	"transaction.state.log.segment.bytes": func(t *testing.T) {
 		configs := coordinating(t, "transaction.state.log.segment.bytes=2097152").describe(ofTopic, stateTopic)
-		for key, want := range map[string]string{"segment.bytes": "2097152", "cleanup.policy": "compact", "remote.storage.enable": "false"} {
+		for key, want := range map[string]string{
+			"segment.bytes":         "2097152",
+			"cleanup.policy":        "compact",
+			"remote.storage.enable": "false",
+		} {
 			require.Equal(t, want, *configs[key].Value, key)
 		}
 	},
@@ -63,7 +69,8 @@ var coordinatorRows = map[string]func(t *testing.T){
 
 // idExpires needs both keys: either default would keep the id for an hour or more.
 func idExpires(t *testing.T) {
-	n := coordinating(t, "transactional.id.expiration.ms=1", "transaction.remove.expired.transaction.cleanup.interval.ms=10")
+	n := coordinating(t, "transactional.id.expiration.ms=1",
+		"transaction.remove.expired.transaction.cleanup.interval.ms=10")
 	first := n.initTxn(1000)
 	n.eventually("the id expires", func() bool { return n.Metric("strandline_transactional_ids_expired_total") > 0 })
 	require.Greater(t, n.initTxn(1000).ProducerID, first.ProducerID)
@@ -78,12 +85,19 @@ func coordinating(t *testing.T, settings ...string) *running {
 }
 
 func (ru *running) findTxnCoordinator() int16 {
-	return ask[*kmsg.FindCoordinatorResponse](ru, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: "x"}).ErrorCode
+	return ask[*kmsg.FindCoordinatorResponse](ru, &kmsg.FindCoordinatorRequest{
+		Version:         3,
+		CoordinatorType: 1,
+		CoordinatorKey:  "x",
+	}).ErrorCode
 }
 
 func (ru *running) initTxn(timeoutMs int32) (resp *kmsg.InitProducerIDResponse) {
 	ru.eventually("the coordinator answers", func() bool {
-		resp = ask[*kmsg.InitProducerIDResponse](ru, &kmsg.InitProducerIDRequest{TransactionalID: kmsg.StringPtr("x"), TransactionTimeoutMillis: timeoutMs})
+		resp = ask[*kmsg.InitProducerIDResponse](ru, &kmsg.InitProducerIDRequest{
+			TransactionalID:          kmsg.StringPtr("x"),
+			TransactionTimeoutMillis: timeoutMs,
+		})
 		return !kerr.IsRetriable(kerr.ErrorForCode(resp.ErrorCode))
 	})
 	return resp

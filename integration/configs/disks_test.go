@@ -26,7 +26,10 @@ func diskHangs(t *testing.T) {
 		}
 		return nil
 	})
-	n := inProcess(t, serve.Config{FS: fs}, map[string]string{"disk.hang.timeout.ms": "1000", "admin.listeners": "http://127.0.0.1:0"})
+	n := inProcess(t, serve.Config{FS: fs}, map[string]string{
+		"disk.hang.timeout.ms": "1000",
+		"admin.listeners":      "http://127.0.0.1:0",
+	})
 	defer thaw()
 	topic := n.create(1)
 	shows := func(path, text string) func() bool {

@@ -22,8 +22,11 @@ func TestBrokerOverridesApplyLiveAndAfterARestart(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.mustAlter(ofBroker, "", "num.io.threads=16", "plugin.token=s3cret")
-	n.mustAlter(ofBroker, "1", "num.io.threads=12", "max.connections.per.ip=0", "max.connections.per.ip.overrides=localhost:20", "remote.log.reader.threads=16")
-	n.eventually("the change is applied", func() bool { return strings.Contains(n.Log(), "until the broker is restarted") })
+	n.mustAlter(ofBroker, "1", "num.io.threads=12", "max.connections.per.ip=0",
+		"max.connections.per.ip.overrides=localhost:20", "remote.log.reader.threads=16")
+	n.eventually("the change is applied", func() bool {
+		return strings.Contains(n.Log(), "until the broker is restarted")
+	})
 	for _, key := range []string{"num.io.threads", "plugin.token", "remote.log.reader.threads"} {
 		require.Equal(t, 1, strings.Count(n.Log(), "key="+key+" "), key)
 	}
@@ -35,7 +38,9 @@ func TestBrokerOverridesApplyLiveAndAfterARestart(t *testing.T) {
 		for range 21 {
 			kit.Dial(t, n.Addr)
 		}
-		n.eventually("the limit is hit", func() bool { return n.Metric("strandline_limit_hits_total", `limit="connections_per_ip"`) > 0 })
+		n.eventually("the limit is hit", func() bool {
+			return n.Metric("strandline_limit_hits_total", `limit="connections_per_ip"`) > 0
+		})
 	}
 	check()
 	n.Restart(true)

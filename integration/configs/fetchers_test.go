@@ -50,7 +50,8 @@ var fetcherRows = map[string]func(*testing.T){
 		leader, _ := following(t, "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
 		req := kit.Fetch(12, "t", 0, 0, 1<<20)
 		req.Rack = "far"
-		require.EqualValues(t, 2, kit.Dial(t, leader.Addr).Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0].PreferredReadReplica)
+		require.EqualValues(t, 2,
+			kit.Dial(t, leader.Addr).Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0].PreferredReadReplica)
 	},
 }
 

@@ -24,7 +24,8 @@ const ofGroup kmsg.ConfigResourceType = 32
 // groupRows show the effect of every key of a node about consumer groups.
 var groupRows = map[string]func(t *testing.T){
 	"group.coordinator.rebalance.protocols": func(t *testing.T) {
-		codes(t, kerr.UnsupportedVersion, withGroups(t, "group.coordinator.rebalance.protocols=classic").beat("g", "m").ErrorCode)
+		codes(t, kerr.UnsupportedVersion,
+			withGroups(t, "group.coordinator.rebalance.protocols=classic").beat("g", "m").ErrorCode)
 		codes(t, nil, withGroups(t).beat("g", "m").ErrorCode)
 	},
 	"group.initial.rebalance.delay.ms": func(t *testing.T) {
@@ -53,13 +54,18 @@ var groupRows = map[string]func(t *testing.T){
 		codes(t, nil, n.beat("g", "m").ErrorCode)
 		n.eventually("the silent member is missed", func() bool { return n.consumers("g").State == "Empty" })
 	},
-	"group.consumer.min.session.timeout.ms": bound("group.consumer.min.session.timeout.ms=40000", "consumer.session.timeout.ms=40000"),
-	"group.consumer.max.session.timeout.ms": bound("group.consumer.max.session.timeout.ms=70000", "consumer.session.timeout.ms=70000"),
+	"group.consumer.min.session.timeout.ms": bound("group.consumer.min.session.timeout.ms=40000",
+		"consumer.session.timeout.ms=40000"),
+	"group.consumer.max.session.timeout.ms": bound("group.consumer.max.session.timeout.ms=70000",
+		"consumer.session.timeout.ms=70000"),
 	"group.consumer.heartbeat.interval.ms": func(t *testing.T) {
-		require.EqualValues(t, 7000, withGroups(t, "group.consumer.heartbeat.interval.ms=7000").beat("g", "m").HeartbeatIntervalMillis)
+		require.EqualValues(t, 7000,
+			withGroups(t, "group.consumer.heartbeat.interval.ms=7000").beat("g", "m").HeartbeatIntervalMillis)
 	},
-	"group.consumer.min.heartbeat.interval.ms": bound("group.consumer.min.heartbeat.interval.ms=100", "consumer.heartbeat.interval.ms=100"),
-	"group.consumer.max.heartbeat.interval.ms": bound("group.consumer.max.heartbeat.interval.ms=20000", "consumer.heartbeat.interval.ms=20000"),
+	"group.consumer.min.heartbeat.interval.ms": bound("group.consumer.min.heartbeat.interval.ms=100",
+		"consumer.heartbeat.interval.ms=100"),
+	"group.consumer.max.heartbeat.interval.ms": bound("group.consumer.max.heartbeat.interval.ms=20000",
+		"consumer.heartbeat.interval.ms=20000"),
 	"group.consumer.assignment.interval.ms": func(t *testing.T) {
 		behind := func(n *running) bool {
 			codes(t, nil, n.beat("g", "one").ErrorCode)
@@ -74,7 +80,8 @@ var groupRows = map[string]func(t *testing.T){
 		n := withGroups(t, "group.consumer.min.assignment.interval.ms=500")
 		codes(t, kerr.InvalidConfig, n.alter(ofGroup, "g", "consumer.assignment.interval.ms=499").ErrorCode)
 	},
-	"group.consumer.max.assignment.interval.ms": bound("group.consumer.max.assignment.interval.ms=20000", "consumer.assignment.interval.ms=20000"),
+	"group.consumer.max.assignment.interval.ms": bound("group.consumer.max.assignment.interval.ms=20000",
+		"consumer.assignment.interval.ms=20000"),
 	"group.consumer.max.size": func(t *testing.T) {
 		n := withGroups(t, "group.consumer.max.size=1")
 		codes(t, nil, n.beat("g", "one").ErrorCode)
@@ -88,7 +95,12 @@ var groupRows = map[string]func(t *testing.T){
 		}
 	},
 	"group.consumer.migration.policy": func(t *testing.T) {
-		for policy, want := range map[string]*kerr.Error{"disabled": kerr.GroupIDNotFound, "downgrade": kerr.GroupIDNotFound, "upgrade": nil, "bidirectional": nil} {
+		for policy, want := range map[string]*kerr.Error{
+			"disabled":      kerr.GroupIDNotFound,
+			"downgrade":     kerr.GroupIDNotFound,
+			"upgrade":       nil,
+			"bidirectional": nil,
+		} {
 			n := withGroups(t, "group.consumer.migration.policy="+policy)
 			codes(t, nil, n.join("g", "one", 10_000).ErrorCode)
 			codes(t, want, n.beat("g", "two").ErrorCode)
@@ -262,7 +274,10 @@ func commitTimeout(t *testing.T) {
 func expires(t *testing.T, minutes, checkMs string) {
 	var ahead atomic.Int64
 	now := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-	n := inProcess(t, serve.Config{Now: now}, map[string]string{"offsets.retention.minutes": minutes, "offsets.retention.check.interval.ms": checkMs})
+	n := inProcess(t, serve.Config{Now: now}, map[string]string{
+		"offsets.retention.minutes":           minutes,
+		"offsets.retention.check.interval.ms": checkMs,
+	})
 	topic := n.create(1)
 	codes(t, nil, n.commitOffset("g", topic, ""))
 	retention, err := time.ParseDuration(minutes + "m")

@@ -50,7 +50,10 @@ func quick(more ...map[string]string) map[string]string {
 func start(t *testing.T, set ...map[string]string) *running {
 	t.Helper()
 	dir := t.TempDir()
-	all := quick(map[string]string{"remote.store.url": "file://" + filepath.Join(dir, "tier"), "log.remote.storage.enable": "false"})
+	all := quick(map[string]string{
+		"remote.store.url":          "file://" + filepath.Join(dir, "tier"),
+		"log.remote.storage.enable": "false",
+	})
 	for _, m := range set {
 		maps.Copy(all, m)
 	}
@@ -101,7 +104,9 @@ func (ru *running) writable(name string, partitions int32) {
 	})
 }
 
-func (ru *running) tryCreate(name string, partitions int32, replication int16, configs ...string) kmsg.CreateTopicsResponseTopic {
+func (ru *running) tryCreate(
+	name string, partitions int32, replication int16, configs ...string,
+) kmsg.CreateTopicsResponseTopic {
 	ru.t.Helper()
 	rt := kmsg.NewCreateTopicsRequestTopic()
 	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = name, partitions, replication
@@ -127,7 +132,9 @@ func (ru *running) remove(name string) int16 {
 }
 
 // alter sets keys, key=value, or removes those without a =.
-func (ru *running) alter(kind kmsg.ConfigResourceType, name string, changes ...string) kmsg.IncrementalAlterConfigsResponseResource {
+func (ru *running) alter(
+	kind kmsg.ConfigResourceType, name string, changes ...string,
+) kmsg.IncrementalAlterConfigsResponseResource {
 	ru.t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1
@@ -153,7 +160,9 @@ func (ru *running) mustAlter(kind kmsg.ConfigResourceType, name string, changes 
 }
 
 // describe lists a resource's configs by name, with synonyms and documentation.
-func (ru *running) describe(kind kmsg.ConfigResourceType, name string) map[string]kmsg.DescribeConfigsResponseResourceConfig {
+func (ru *running) describe(
+	kind kmsg.ConfigResourceType, name string,
+) map[string]kmsg.DescribeConfigsResponseResourceConfig {
 	ru.t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version, req.IncludeSynonyms, req.IncludeDocumentation = 4, true, true
@@ -285,7 +294,8 @@ func (ru *running) applied() {
 // since it was called: a partition that loses everything loses it twice.
 func (ru *running) passed() {
 	ru.t.Helper()
-	topic := ru.create(1, "retention.ms=1", "internal.segment.bytes=200", "cleanup.policy=delete", "file.delete.delay.ms=0")
+	topic := ru.create(1, "retention.ms=1", "internal.segment.bytes=200", "cleanup.policy=delete",
+		"file.delete.delay.ms=0")
 	for round := range int64(2) {
 		ru.write(topic, 2, 100, time.Now().Add(-time.Hour))
 		ru.eventually("a retention pass", func() bool { return ru.start(topic) >= 2*round+1 })
@@ -296,7 +306,8 @@ func (ru *running) passed() {
 // turn, each after its interval.
 func (ru *running) archived() {
 	ru.t.Helper()
-	topic := ru.create(1, "remote.storage.enable=true", "internal.segment.bytes=200", "remote.copy.lag.ms=0", "remote.copy.lag.bytes=-1")
+	topic := ru.create(1, "remote.storage.enable=true", "internal.segment.bytes=200", "remote.copy.lag.ms=0",
+		"remote.copy.lag.bytes=-1")
 	for round := range int64(2) {
 		ru.write(topic, 2, 100, time.Now())
 		ru.eventually("a segment goes to the tier", func() bool { return ru.uploaded(topic) >= 2*round+1 })

@@ -24,17 +24,23 @@ const (
 	saslAddress = "listeners=SASL_PLAINTEXT://127.0.0.1:0"
 )
 
-var plainSettings = []string{saslAddress, "sasl.enabled.mechanisms=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config=" + plainUsers}
+var plainSettings = []string{
+	saslAddress, "sasl.enabled.mechanisms=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config=" + plainUsers,
+}
 
 // plainLogin starts a broker whose user a has the password b, and logs in.
 func plainLogin(t *testing.T, settings ...string) *kmsg.SASLAuthenticateResponse {
-	return kit.Dial(t, with(t, append(plainSettings[:3:3], settings...)...).Addr).LogIn(plain.Auth{User: "a", Pass: "b"}.AsMechanism())
+	return kit.Dial(t, with(t, append(plainSettings[:3:3], settings...)...).Addr).
+		LogIn(plain.Auth{User: "a", Pass: "b"}.AsMechanism())
 }
 
 // oauthService starts the part that checks logins, with more sasl.oauthbearer keys.
 func oauthService(t *testing.T, p *kit.Provider, settings ...string) *sasl.Service {
 	set := p.Settings()
-	maps.Copy(set, map[string]string{"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "OAUTHBEARER"})
+	maps.Copy(set, map[string]string{
+		"listeners":               "SASL_PLAINTEXT://127.0.0.1:0",
+		"sasl.enabled.mechanisms": "OAUTHBEARER",
+	})
 	for _, kv := range settings {
 		k, v, _ := strings.Cut(kv, "=")
 		set[oauthKey+k] = v
@@ -77,7 +83,8 @@ func rereads(down bool, times int32, settings ...string) func(*testing.T) {
 
 func ownToken(t *testing.T) {
 	p := kit.NewProvider(t)
-	s := oauthService(t, p, "token.endpoint.url="+p.URL+"/token", "client.credentials.client.id=node", "client.credentials.client.secret="+kit.ProviderSecret, "scope=all")
+	s := oauthService(t, p, "token.endpoint.url="+p.URL+"/token", "client.credentials.client.id=node",
+		"client.credentials.client.secret="+kit.ProviderSecret, "scope=all")
 	login, err := s.NodeLogin("SASL_PLAINTEXT", "OAUTHBEARER")
 	require.NoError(t, err)
 	_, message, err := login.Authenticate(t.Context(), "")
@@ -97,18 +104,22 @@ func foreignClass(key string) func(*testing.T) {
 }
 
 var loginRows = map[string]func(*testing.T){
-	"sasl.enabled.mechanisms":              stops("GSSAPI", "sasl.enabled.mechanisms=PLAIN,GSSAPI"),
-	"sasl.mechanism.inter.broker.protocol": stops("is not in sasl.enabled.mechanisms", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256"),
-	"sasl.mechanism.controller.protocol": stops("sasl.mechanism.controller.protocol=OAUTHBEARER is not in", "sasl.mechanism.controller.protocol=OAUTHBEARER",
+	"sasl.enabled.mechanisms": stops("GSSAPI", "sasl.enabled.mechanisms=PLAIN,GSSAPI"),
+	"sasl.mechanism.inter.broker.protocol": stops("is not in sasl.enabled.mechanisms",
+		"sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256"),
+	"sasl.mechanism.controller.protocol": stops("sasl.mechanism.controller.protocol=OAUTHBEARER is not in",
+		"sasl.mechanism.controller.protocol=OAUTHBEARER",
 		"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "controller.listener.names=SASL_PLAINTEXT"),
 	"sasl.jaas.config": func(t *testing.T) { require.Zero(t, plainLogin(t).ErrorCode) },
 	"sasl.jaas.file": func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "jaas.conf")
 		require.NoError(t, os.WriteFile(file, []byte("KafkaServer {"+plainUsers+"};"), 0o600))
-		require.Zero(t, plainLogin(t, "sasl.jaas.file="+file, "listener.name.sasl_plaintext.plain.sasl.jaas.config=").ErrorCode)
+		require.Zero(t,
+			plainLogin(t, "sasl.jaas.file="+file, "listener.name.sasl_plaintext.plain.sasl.jaas.config=").ErrorCode)
 	},
 	"sasl.server.max.receive.size": func(t *testing.T) {
-		_, err := kit.Dial(t, with(t, append(plainSettings[:3:3], "sasl.server.max.receive.size=10")...).Addr).Try(&kmsg.ApiVersionsRequest{})
+		_, err := kit.Dial(t, with(t, append(plainSettings[:3:3], "sasl.server.max.receive.size=10")...).Addr).
+			Try(&kmsg.ApiVersionsRequest{})
 		require.Error(t, err)
 	},
 	"connections.max.reauth.ms": func(t *testing.T) {
@@ -124,18 +135,21 @@ var loginRows = map[string]func(*testing.T){
 	oauthKey + "jwks.endpoint.refresh.ms":           rereads(false, 2, "jwks.endpoint.refresh.ms=1000"),
 	oauthKey + "jwks.endpoint.retry.backoff.ms":     rereads(true, 10, "jwks.endpoint.retry.backoff.ms=1"),
 	oauthKey + "jwks.endpoint.retry.backoff.max.ms": rereads(true, 11, "jwks.endpoint.retry.backoff.max.ms=100"),
-	oauthKey + "expected.audience":                  accepts("expected.audience=x", map[string]any{"aud": []string{"w", "x"}}),
-	oauthKey + "expected.issuer":                    accepts("expected.issuer=x", map[string]any{"iss": "x"}),
-	oauthKey + "clock.skew.seconds":                 accepts("clock.skew.seconds=9000", map[string]any{"nbf": time.Now().Unix() + 8000}),
-	oauthKey + "sub.claim.name":                     accepts("sub.claim.name=name", map[string]any{"sub": nil, "name": "alice"}),
-	oauthKey + "token.endpoint.url":                 ownToken,
-	oauthKey + "client.credentials.client.id":       ownToken,
-	oauthKey + "client.credentials.client.secret":   ownToken,
-	oauthKey + "scope":                              ownToken,
-	oauthKey + "jwt.retriever.class":                foreignClass(oauthKey + "jwt.retriever.class"),
-	oauthKey + "jwt.validator.class":                foreignClass(oauthKey + "jwt.validator.class"),
-	"sasl.server.callback.handler.class":            foreignClass("sasl.server.callback.handler.class"),
-	"sasl.login.callback.handler.class":             foreignClass("sasl.login.callback.handler.class"),
-	"sasl.client.callback.handler.class":            foreignClass("sasl.client.callback.handler.class"),
-	"sasl.login.class":                              foreignClass("sasl.login.class"),
+	oauthKey + "expected.audience": accepts("expected.audience=x",
+		map[string]any{"aud": []string{"w", "x"}}),
+	oauthKey + "expected.issuer": accepts("expected.issuer=x", map[string]any{"iss": "x"}),
+	oauthKey + "clock.skew.seconds": accepts("clock.skew.seconds=9000",
+		map[string]any{"nbf": time.Now().Unix() + 8000}),
+	oauthKey + "sub.claim.name": accepts("sub.claim.name=name",
+		map[string]any{"sub": nil, "name": "alice"}),
+	oauthKey + "token.endpoint.url":               ownToken,
+	oauthKey + "client.credentials.client.id":     ownToken,
+	oauthKey + "client.credentials.client.secret": ownToken,
+	oauthKey + "scope":                            ownToken,
+	oauthKey + "jwt.retriever.class":              foreignClass(oauthKey + "jwt.retriever.class"),
+	oauthKey + "jwt.validator.class":              foreignClass(oauthKey + "jwt.validator.class"),
+	"sasl.server.callback.handler.class":          foreignClass("sasl.server.callback.handler.class"),
+	"sasl.login.callback.handler.class":           foreignClass("sasl.login.callback.handler.class"),
+	"sasl.client.callback.handler.class":          foreignClass("sasl.client.callback.handler.class"),
+	"sasl.login.class":                            foreignClass("sasl.login.class"),
 }

@@ -19,7 +19,14 @@ import (
 func autoRebalance(t *testing.T) {
 	p := newPlane(t, nil)
 	p.submit(request.RegisterNode{Node: request.Node{ID: 2}})
-	p.submit(request.CreateTopics{Topics: []request.NewTopic{{Name: "t", Partitions: -1, Replication: -1, Assignment: [][]cluster.BrokerID{{1}, {1}}}}})
+	p.submit(request.CreateTopics{
+		Topics: []request.NewTopic{{
+			Name:        "t",
+			Partitions:  -1,
+			Replication: -1,
+			Assignment:  [][]cluster.BrokerID{{1}, {1}},
+		}},
+	})
 	require.Empty(t, p.Image().Movement().Moving)
 	p.set(way{kind: ofBroker, key: "auto.rebalance.enable"}, "true")
 	kit.Eventually(t, waitTimeout, "a partition moves", func() bool { return len(p.Image().Movement().Moving) == 1 })
@@ -78,8 +85,11 @@ func cordons(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, found, 4)
 	move := &kmsg.AlterReplicaLogDirsRequest{Version: 2}
-	move.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Dir: one, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}}}}
-	require.Equal(t, kerr.InvalidReplicaAssignment.Code, ask[*kmsg.AlterReplicaLogDirsResponse](n, move).Topics[0].Partitions[0].ErrorCode)
+	move.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{
+		Dir: one, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}},
+	}}
+	require.Equal(t, kerr.InvalidReplicaAssignment.Code,
+		ask[*kmsg.AlterReplicaLogDirsResponse](n, move).Topics[0].Partitions[0].ErrorCode)
 
 	require.Equal(t, kerr.InvalidRequest.Code, n.alter(ofBroker, "1", "cordoned.log.dirs=/elsewhere").ErrorCode)
 	require.Equal(t, kerr.InvalidRequest.Code, n.alter(ofBroker, "1", "cordoned.log.dirs=*,"+one).ErrorCode)

@@ -33,7 +33,8 @@ var nodeRows = map[string]func(t *testing.T){
 		file := filepath.Join(t.TempDir(), "users")
 		require.NoError(t, os.WriteFile(file, []byte("admin=secret"), 0o600))
 		n := start(t, map[string]string{"sasl.scram.initial.users.file": file})
-		require.Len(t, ask[*kmsg.DescribeUserSCRAMCredentialsResponse](n, new(kmsg.DescribeUserSCRAMCredentialsRequest)).Results, 1)
+		require.Len(t,
+			ask[*kmsg.DescribeUserSCRAMCredentialsResponse](n, new(kmsg.DescribeUserSCRAMCredentialsRequest)).Results, 1)
 	},
 	"admin.listeners": func(t *testing.T) {
 		n := kit.New(t, t.TempDir(), map[string]string{"admin.listeners": ""})
@@ -45,7 +46,8 @@ var nodeRows = map[string]func(t *testing.T){
 		require.Equal(t, "localhost", brokers(t, with(t, "advertised.listeners=PLAINTEXT://localhost:0"))[0].Host)
 	},
 	"auto.create.topics.enable": func(t *testing.T) {
-		require.ErrorIs(t, kerr.ErrorForCode(autoCreate(with(t, "auto.create.topics.enable=false"))), kerr.UnknownTopicOrPartition)
+		require.ErrorIs(t, kerr.ErrorForCode(autoCreate(with(t, "auto.create.topics.enable=false"))),
+			kerr.UnknownTopicOrPartition)
 		n := with(t, "auto.create.topics.enable=true")
 		n.eventually("the topic is created", func() bool { return autoCreate(n) == 0 })
 	},
@@ -58,10 +60,14 @@ var nodeRows = map[string]func(t *testing.T){
 	"topic.policy.name.pattern":           policyNamePattern,
 	"cordoned.log.dirs":                   cordons,
 	"broker.heartbeat.interval.ms":        heartbeats,
-	"broker.id":                           func(t *testing.T) { require.Equal(t, 7, with(t, "broker.id=7").Ready.NodeID) },
-	"broker.rack":                         func(t *testing.T) { require.Equal(t, "r1", *brokers(t, with(t, "broker.rack=r1"))[0].Rack) },
-	"broker.replicas.max":                 replicasMax,
-	"broker.session.timeout.ms":           sessionTimeout,
+	"broker.id": func(t *testing.T) {
+		require.Equal(t, 7, with(t, "broker.id=7").Ready.NodeID)
+	},
+	"broker.rack": func(t *testing.T) {
+		require.Equal(t, "r1", *brokers(t, with(t, "broker.rack=r1"))[0].Rack)
+	},
+	"broker.replicas.max":       replicasMax,
+	"broker.session.timeout.ms": sessionTimeout,
 	"compat.legacy.clients": func(t *testing.T) {
 		lowest := func(n *running) int16 {
 			for _, k := range ask[*kmsg.ApiVersionsResponse](n, kmsg.NewPtrApiVersionsRequest()).ApiKeys {
@@ -91,7 +97,8 @@ var nodeRows = map[string]func(t *testing.T){
 	},
 	"controller.quorum.bootstrap.servers": func(t *testing.T) {
 		controller := kit.FreeAddr(t)
-		first := with(t, "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller, "controller.listener.names=CONTROLLER",
+		first := with(t, "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller,
+			"controller.listener.names=CONTROLLER",
 			"controller.quorum.bootstrap.servers="+controller)
 		second := with(t, "node.id=2", "process.roles=broker", "controller.quorum.bootstrap.servers="+controller)
 		require.Equal(t, first.Ready.ClusterID, second.Ready.ClusterID)
@@ -133,7 +140,8 @@ var nodeRows = map[string]func(t *testing.T){
 		refused(t, "has TLS but no key", "listeners=INNER://127.0.0.1:0", "listener.security.protocol.map=INNER:SSL")
 	},
 	"listeners": func(t *testing.T) {
-		n := with(t, "listeners=PLAINTEXT://127.0.0.1:0,OTHER://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT")
+		n := with(t, "listeners=PLAINTEXT://127.0.0.1:0,OTHER://127.0.0.1:0",
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT")
 		require.Len(t, n.Ready.Listeners, 2)
 		for _, l := range n.Ready.Listeners {
 			_, n.Addr, _ = strings.Cut(l, "://")
@@ -241,7 +249,10 @@ var nodeRows = map[string]func(t *testing.T){
 		require.NotEmpty(t, kit.Files(t, dir, ""))
 	},
 	"node.principals": func(t *testing.T) {
-		set := map[string]string{"authorizer.class.name": config.StandardAuthorizer, "controller.listener.names": "CONTROLLER"}
+		set := map[string]string{
+			"authorizer.class.name":     config.StandardAuthorizer,
+			"controller.listener.names": "CONTROLLER",
+		}
 		n := kit.New(t, t.TempDir(), set)
 		n.Spawn()
 		require.Equal(t, 2, n.Wait(kit.ClusterTimeout))
@@ -252,7 +263,8 @@ var nodeRows = map[string]func(t *testing.T){
 		for step, served := range map[string]bool{"none": false, "listeners": true} {
 			other := kit.FreeAddr(t)
 			with(t, "node.security.transition="+step, "controller.listener.names=CONTROLLER",
-				"listeners=PLAINTEXT://127.0.0.1:0,OTHER://"+other, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT")
+				"listeners=PLAINTEXT://127.0.0.1:0,OTHER://"+other,
+				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT")
 			mesh := peer.New(peer.TCP{}, peer.Identity{})
 			mesh.ResolveBrokers(func(cluster.BrokerID) (peer.Endpoint, bool) {
 				return peer.Endpoint{Node: 1, Address: other}, true
@@ -285,7 +297,8 @@ var nodeRows = map[string]func(t *testing.T){
 			for i := range 100 {
 				many = append(many[:i], fmt.Sprintf("t-many-%d", i))
 			}
-			return n.alter(ofBroker, "", fmt.Sprint("log.retention.ms=", time.Now().UnixNano())).ErrorCode == kerr.RequestTimedOut.Code
+			return n.alter(ofBroker, "",
+				fmt.Sprint("log.retention.ms=", time.Now().UnixNano())).ErrorCode == kerr.RequestTimedOut.Code
 		})
 	},
 	"socket.receive.buffer.bytes": func(t *testing.T) { socketBuffer(t, "socket.receive.buffer.bytes", 1) },
@@ -329,7 +342,10 @@ func refused(t *testing.T, why string, settings ...string) {
 func TestNodeKeys(t *testing.T) {
 	t.Parallel()
 	rows := map[string]func(*testing.T){}
-	for _, m := range []map[string]func(*testing.T){nodeRows, shareRows, authorizerRows, tlsRows, consoleRows, loginRows, mirrorRows, attachRows, storeRows, tierRows, rateRows, quotaRows, offsetsRows, coordinatorRows, fetcherRows, zoneRows, bundleRows, groupRows, streamsRows} {
+	for _, m := range []map[string]func(*testing.T){
+		nodeRows, shareRows, authorizerRows, tlsRows, consoleRows, loginRows, mirrorRows, attachRows, storeRows, tierRows,
+		rateRows, quotaRows, offsetsRows, coordinatorRows, fetcherRows, zoneRows, bundleRows, groupRows, streamsRows,
+	} {
 		for k, row := range m {
 			require.NotContains(t, rows, k)
 			rows[k] = row
@@ -341,7 +357,8 @@ func TestNodeKeys(t *testing.T) {
 		case k.Effect != config.Effective:
 			require.NotContains(t, shown, k.Name, "%s", k.Reason)
 		case k.Dynamic != config.ClusterWide:
-			require.Contains(t, shown, k.Name, "a broker key without a row: show its effect, or say with ignored(...) why it has none")
+			require.Contains(t, shown, k.Name,
+				"a broker key without a row: show its effect, or say with ignored(...) why it has none")
 		}
 	}
 	for name, row := range rows {
@@ -365,7 +382,9 @@ func replicasMax(t *testing.T) {
 	refusal := n.tryCreate("more", 1, 1)
 	require.Equal(t, kerr.PolicyViolation.Code, refusal.ErrorCode)
 	require.Contains(t, said(refusal.ErrorMessage), "holds 3 and its limit is 3")
-	n.eventually("automatic creation is refused too", func() bool { return autoCreate(n) != 0 && strings.Contains(n.Log(), "its limit is 3") })
+	n.eventually("automatic creation is refused too", func() bool {
+		return autoCreate(n) != 0 && strings.Contains(n.Log(), "its limit is 3")
+	})
 	require.Zero(t, n.remove(first))
 	n.eventually("there is room again", func() bool { return autoCreate(n) == 0 })
 }

@@ -110,7 +110,11 @@ func (p *plane) partition() *image.Partition {
 // set gives the key of a row its value.
 func (p *plane) set(w way, value string) {
 	p.t.Helper()
-	change := request.AlterConfig{Kind: request.BrokerResource, Name: w.of, Ops: []request.ConfigOp{{Key: w.key, Value: value}}}
+	change := request.AlterConfig{
+		Kind: request.BrokerResource,
+		Name: w.of,
+		Ops:  []request.ConfigOp{{Key: w.key, Value: value}},
+	}
 	if w.kind == ofTopic {
 		change.Kind, change.Name = request.TopicResource, "t"
 	}
@@ -130,7 +134,9 @@ func uncleanElection(w way) {
 	p.fenced(2, false)
 	require.Equal(w.t, cluster.NoBroker, p.partition().Leader)
 	p.set(w, "true")
-	kit.Eventually(w.t, waitTimeout, "the replica that was behind leads", func() bool { return p.partition().Leader == 2 })
+	kit.Eventually(w.t, waitTimeout, "the replica that was behind leads", func() bool {
+		return p.partition().Leader == 2
+	})
 }
 
 // minInsyncReplicas needs a second replica: a replica whose departure takes the
@@ -162,7 +168,10 @@ func minInsyncReplicas(w way) {
 // leaderBalance needs a preferred replica that is in sync and does not lead.
 func leaderBalance(t *testing.T) {
 	displaced := func(enable, seconds string) *plane {
-		p := newPlane(t, map[string]string{"auto.leader.rebalance.enable": enable, "leader.imbalance.check.interval.seconds": seconds})
+		p := newPlane(t, map[string]string{
+			"auto.leader.rebalance.enable":            enable,
+			"leader.imbalance.check.interval.seconds": seconds,
+		})
 		p.submit(request.RegisterNode{Node: request.Node{ID: 2}})
 		p.pair()
 		p.submit(request.Reassign{Partitions: []request.Reassignment{{Topic: "t", Replicas: []cluster.BrokerID{2, 1}}}})
@@ -224,7 +233,8 @@ func heartbeats(t *testing.T) {
 }
 
 func registration(t *testing.T) {
-	l := lifecycleOf(t, &controllerDouble{refuse: true}, parsed(t, map[string]string{"initial.broker.registration.timeout.ms": "100"}))
+	l := lifecycleOf(t, &controllerDouble{refuse: true},
+		parsed(t, map[string]string{"initial.broker.registration.timeout.ms": "100"}))
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	err := l.WaitPhase(ctx, lifecycle.Running)

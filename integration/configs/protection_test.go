@@ -35,7 +35,8 @@ func policyMinReplication(t *testing.T) {
 	n := with(t, "topic.policy.min.replication.factor=2")
 	requireViolation(t, "topic.policy.min.replication.factor", n.tryCreate("thin", 1, -1))
 	n.eventually("automatic creation is refused too", func() bool {
-		return autoCreate(n) == kerr.UnknownTopicOrPartition.Code && strings.Contains(n.Log(), "Ask for at least 2 replicas")
+		return autoCreate(n) == kerr.UnknownTopicOrPartition.Code &&
+			strings.Contains(n.Log(), "Ask for at least 2 replicas")
 	})
 }
 

@@ -37,7 +37,11 @@ func produceBurst(setting string) func(*testing.T) {
 
 func mutationBurst(setting string) func(*testing.T) {
 	return burst(setting, "controller_mutation_rate=0.002", func(n *running, topic string, seconds int) bool {
-		req := &kmsg.CreatePartitionsRequest{Version: 2, TimeoutMillis: 10_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: int32(seconds / 250)}}}
+		req := &kmsg.CreatePartitionsRequest{
+			Version:       2,
+			TimeoutMillis: 10_000,
+			Topics:        []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: int32(seconds / 250)}},
+		}
 		return kit.Dial(n.t, n.Addr).Call(req).(*kmsg.CreatePartitionsResponse).ThrottleMillis > 0
 	})
 }

@@ -42,7 +42,11 @@ func levelled() map[string]config.Key {
 func TestPrecedence(t *testing.T) {
 	t.Parallel()
 	keys := levelled()
-	static, changes, own, removed, ownRemoved := map[string]string{}, []string(nil), []string(nil), []string(nil), []string(nil)
+	static := map[string]string{}
+	changes := []string(nil)
+	own := []string(nil)
+	removed := []string(nil)
+	ownRemoved := []string(nil)
 	for name, b := range keys {
 		k, _ := config.TopicKey(name)
 		static[b.Name] = some(b)
@@ -57,7 +61,9 @@ func TestPrecedence(t *testing.T) {
 	n := start(t, static)
 	topic := n.create(1)
 	// One broker has no min.insync.replicas of its own, the others would not know.
-	ofOne := slices.DeleteFunc(slices.Clone(changes), func(s string) bool { return strings.HasPrefix(s, "min.insync.replicas=") })
+	ofOne := slices.DeleteFunc(slices.Clone(changes), func(s string) bool {
+		return strings.HasPrefix(s, "min.insync.replicas=")
+	})
 	levels := []kmsg.ConfigSource{kmsg.ConfigSourceStaticBrokerConfig}
 	check := func() {
 		t.Helper()
@@ -65,7 +71,9 @@ func TestPrecedence(t *testing.T) {
 		for name := range keys {
 			c, levels := described[name], levels
 			if name == "min.insync.replicas" {
-				levels = slices.DeleteFunc(slices.Clone(levels), func(s kmsg.ConfigSource) bool { return s == kmsg.ConfigSourceDynamicBrokerConfig })
+				levels = slices.DeleteFunc(slices.Clone(levels), func(s kmsg.ConfigSource) bool {
+					return s == kmsg.ConfigSourceDynamicBrokerConfig
+				})
 			}
 			require.Equal(t, levels[0], c.Source, name)
 			var sources []kmsg.ConfigSource
@@ -106,7 +114,12 @@ func TestPrecedence(t *testing.T) {
 		kind kmsg.ConfigResourceType
 		of   string
 		keys []string
-	}{{ofTopic, topic, ownRemoved}, {ofBroker, "1", slices.DeleteFunc(slices.Clone(removed), func(s string) bool { return s == "min.insync.replicas" })}, {ofBroker, "", removed}} {
+	}{
+		{ofTopic, topic, ownRemoved}, {
+			ofBroker, "1",
+			slices.DeleteFunc(slices.Clone(removed), func(s string) bool { return s == "min.insync.replicas" }),
+		}, {ofBroker, "", removed},
+	} {
 		n.mustAlter(step.kind, step.of, step.keys...)
 		levels = levels[1:]
 		check()
@@ -174,7 +187,8 @@ func TestRefusals(t *testing.T) {
 		case config.Int, config.Long, config.Double:
 			return []string{"soon", "1.5x", "", "99999999999999999999x"}
 		}
-		if k.Name == "compression.type" || k.Name == config.WritePathKey || strings.HasSuffix(k.Name, "cleanup.policy") || strings.HasSuffix(k.Name, "timestamp.type") || strings.HasSuffix(k.Name, "throttled.replicas") {
+		if k.Name == "compression.type" || k.Name == config.WritePathKey || strings.HasSuffix(k.Name, "cleanup.policy") ||
+			strings.HasSuffix(k.Name, "timestamp.type") || strings.HasSuffix(k.Name, "throttled.replicas") {
 			return []string{"no-such-word"}
 		}
 		return nil

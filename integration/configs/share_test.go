@@ -18,11 +18,13 @@ var shareRows = map[string]func(t *testing.T){
 			"group.share.min.heartbeat.interval.ms=100", "group.share.heartbeat.interval.ms=100")
 		codes(t, nil, n.joinShare("m", "t").ErrorCode)
 		n.eventually("the silent member is missed", func() bool {
-			return ask[*kmsg.ShareGroupDescribeResponse](n, &kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{"g"}}).Groups[0].GroupState == "Empty"
+			return ask[*kmsg.ShareGroupDescribeResponse](n,
+				&kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{"g"}}).Groups[0].GroupState == "Empty"
 		})
 	},
 	"group.share.heartbeat.interval.ms": func(t *testing.T) {
-		require.EqualValues(t, 7000, withGroups(t, "group.share.heartbeat.interval.ms=7000").joinShare("m", "t").HeartbeatIntervalMillis)
+		require.EqualValues(t, 7000,
+			withGroups(t, "group.share.heartbeat.interval.ms=7000").joinShare("m", "t").HeartbeatIntervalMillis)
 	},
 	"group.share.assignment.interval.ms": func(t *testing.T) {
 		n := withGroups(t, "group.share.assignment.interval.ms=0")
@@ -47,15 +49,24 @@ var shareRows = map[string]func(t *testing.T){
 		n := withGroups(t, "group.share.min.partition.max.record.locks=200")
 		codes(t, kerr.InvalidConfig, n.alter(ofGroup, "g", "share.partition.max.record.locks=199").ErrorCode)
 	},
-	"group.share.min.session.timeout.ms":         bound("group.share.min.session.timeout.ms=40000", "share.session.timeout.ms=40000"),
-	"group.share.max.session.timeout.ms":         bound("group.share.max.session.timeout.ms=70000", "share.session.timeout.ms=70000"),
-	"group.share.min.heartbeat.interval.ms":      bound("group.share.min.heartbeat.interval.ms=100", "share.heartbeat.interval.ms=100"),
-	"group.share.max.heartbeat.interval.ms":      bound("group.share.max.heartbeat.interval.ms=20000", "share.heartbeat.interval.ms=20000"),
-	"group.share.max.assignment.interval.ms":     bound("group.share.max.assignment.interval.ms=20000", "share.assignment.interval.ms=20000"),
-	"group.share.min.record.lock.duration.ms":    bound("group.share.min.record.lock.duration.ms=1000", "share.record.lock.duration.ms=1000"),
-	"group.share.max.record.lock.duration.ms":    bound("group.share.max.record.lock.duration.ms=70000", "share.record.lock.duration.ms=70000"),
-	"group.share.max.delivery.count.limit":       bound("group.share.max.delivery.count.limit=20", "share.delivery.count.limit=20"),
-	"group.share.max.partition.max.record.locks": bound("group.share.max.partition.max.record.locks=5000", "share.partition.max.record.locks=5000"),
+	"group.share.min.session.timeout.ms": bound("group.share.min.session.timeout.ms=40000",
+		"share.session.timeout.ms=40000"),
+	"group.share.max.session.timeout.ms": bound("group.share.max.session.timeout.ms=70000",
+		"share.session.timeout.ms=70000"),
+	"group.share.min.heartbeat.interval.ms": bound("group.share.min.heartbeat.interval.ms=100",
+		"share.heartbeat.interval.ms=100"),
+	"group.share.max.heartbeat.interval.ms": bound("group.share.max.heartbeat.interval.ms=20000",
+		"share.heartbeat.interval.ms=20000"),
+	"group.share.max.assignment.interval.ms": bound("group.share.max.assignment.interval.ms=20000",
+		"share.assignment.interval.ms=20000"),
+	"group.share.min.record.lock.duration.ms": bound("group.share.min.record.lock.duration.ms=1000",
+		"share.record.lock.duration.ms=1000"),
+	"group.share.max.record.lock.duration.ms": bound("group.share.max.record.lock.duration.ms=70000",
+		"share.record.lock.duration.ms=70000"),
+	"group.share.max.delivery.count.limit": bound("group.share.max.delivery.count.limit=20",
+		"share.delivery.count.limit=20"),
+	"group.share.max.partition.max.record.locks": bound("group.share.max.partition.max.record.locks=5000",
+		"share.partition.max.record.locks=5000"),
 
 	"group.share.record.lock.duration.ms": func(t *testing.T) {
 		w := withGroups(t, "group.share.record.lock.duration.ms=20000").worker(1)
@@ -76,7 +87,8 @@ var shareRows = map[string]func(t *testing.T){
 		require.Zero(t, acquired(w.fetch(release)))
 	},
 	"group.share.retry.backoff.max.ms": func(t *testing.T) {
-		n := withGroups(t, "group.share.retry.backoff.ms=1", "group.share.retry.backoff.max.ms=2", "group.share.max.delivery.count.limit=25")
+		n := withGroups(t, "group.share.retry.backoff.ms=1", "group.share.retry.backoff.max.ms=2",
+			"group.share.max.delivery.count.limit=25")
 		n.mustAlter(ofGroup, "g", "share.delivery.count.limit=25")
 		w := n.worker(1)
 		w.take()
@@ -156,7 +168,13 @@ func (ru *running) worker(records int) *worker {
 	topic := ru.create(1)
 	ru.write(topic, records, 1, time.Now())
 	ru.mustAlter(ofGroup, "g", "share.auto.offset.reset=earliest")
-	return &worker{t: ru.t, n: ru, conn: kit.Dial(ru.t, ru.Addr), member: "m", topic: ru.joinShare("m", topic).Assignment.TopicPartitions[0].TopicID}
+	return &worker{
+		t:      ru.t,
+		n:      ru,
+		conn:   kit.Dial(ru.t, ru.Addr),
+		member: "m",
+		topic:  ru.joinShare("m", topic).Assignment.TopicPartitions[0].TopicID,
+	}
 }
 
 // fetch acknowledges offset 0 if a type is given, and fetches.
@@ -177,7 +195,9 @@ func (w *worker) fetch(ack ...int8) *kmsg.ShareFetchResponse {
 		MaxRecords:        500,
 		BatchSize:         500,
 		ShareAcquireMode:  1,
-		Topics:            []kmsg.ShareFetchRequestTopic{{TopicID: w.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}}},
+		Topics: []kmsg.ShareFetchRequestTopic{{
+			TopicID: w.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{p},
+		}},
 	})
 	require.NoError(w.t, err)
 	w.epoch++

@@ -19,7 +19,9 @@ func socketBuffer(t *testing.T, key string, which int) {
 		n := with(t, key+"="+size)
 		c := kit.Dial(t, n.Addr)
 		want := map[string]uint32{"20000": 40000, "60000": 120000}[size]
-		n.eventually("the buffer has its size", func() bool { return skmem(t, c.LocalAddr(), c.RemoteAddr())[which] == want })
+		n.eventually("the buffer has its size", func() bool {
+			return skmem(t, c.LocalAddr(), c.RemoteAddr())[which] == want
+		})
 	}
 }
 

@@ -36,7 +36,9 @@ var storeRows = map[string]func(t *testing.T){
 var bucketRows = map[string]func(t *testing.T, m *kit.MinIO){
 	"remote.store.url": func(t *testing.T, m *kit.MinIO) {
 		s := store(t, m, map[string]string{"remote.store.url": "s3://strandline/else/where"})
-		s.saw(t, "the prefix", func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/strandline/else/where/") })
+		s.saw(t, "the prefix", func(r *http.Request) bool {
+			return strings.HasPrefix(r.URL.Path, "/strandline/else/where/")
+		})
 	},
 	"remote.store.endpoint": func(t *testing.T, m *kit.MinIO) { store(t, m, nil) },
 	"remote.store.driver": func(t *testing.T, m *kit.MinIO) {
@@ -66,22 +68,29 @@ var bucketRows = map[string]func(t *testing.T, m *kit.MinIO){
 		})
 	},
 	"remote.store.checksum": func(t *testing.T, m *kit.MinIO) {
-		for value, header := range map[string]string{"crc32c": "X-Amz-Checksum-Crc32c", "sha256": "X-Amz-Checksum-Sha256", "md5": "Content-Md5"} {
+		for value, header := range map[string]string{
+			"crc32c": "X-Amz-Checksum-Crc32c",
+			"sha256": "X-Amz-Checksum-Sha256",
+			"md5":    "Content-Md5",
+		} {
 			store(t, m, map[string]string{"remote.store.checksum": value}).saw(t, header, func(r *http.Request) bool {
 				return isSegmentPut(r) && r.Header.Get(header) != ""
 			})
 		}
 	},
 	"remote.store.kms.key.id": func(t *testing.T, m *kit.MinIO) {
-		store(t, m, map[string]string{"remote.store.kms.key.id": kit.MinIOKMSKey}).saw(t, "the key", func(r *http.Request) bool {
-			return isSegmentPut(r) && r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") == kit.MinIOKMSKey
-		})
+		store(t, m, map[string]string{"remote.store.kms.key.id": kit.MinIOKMSKey}).saw(t, "the key",
+			func(r *http.Request) bool {
+				return isSegmentPut(r) && r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") == kit.MinIOKMSKey
+			})
 	},
 	"remote.store.storage.class": func(t *testing.T, m *kit.MinIO) {
 		const class = "REDUCED_REDUNDANCY" // MinIO knows no colder one
 		s := store(t, m, map[string]string{"remote.store.storage.class": class, "remote.manifest.interval.ms": "100"})
 		for _, kind := range []string{".seg", "/owner/0", "/owner/broker-", "/manifest-"} {
-			s.saw(t, "a write of "+kind, func(r *http.Request) bool { return r.Method == http.MethodPut && strings.Contains(r.URL.Path, kind) })
+			s.saw(t, "a write of "+kind, func(r *http.Request) bool {
+				return r.Method == http.MethodPut && strings.Contains(r.URL.Path, kind)
+			})
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -142,7 +151,12 @@ func store(t *testing.T, m *kit.MinIO, set map[string]string) *recorded {
 	p.Set(func(req *http.Request) kit.Fault {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.requests = append(r.requests, &http.Request{Method: req.Method, URL: req.URL, Header: req.Header.Clone(), Host: req.Host})
+		r.requests = append(r.requests, &http.Request{
+			Method: req.Method,
+			URL:    req.URL,
+			Header: req.Header.Clone(),
+			Host:   req.Host,
+		})
 		return kit.Fault{}
 	})
 	all := m.Properties(rand.Text())
@@ -157,7 +171,8 @@ func store(t *testing.T, m *kit.MinIO, set map[string]string) *recorded {
 // that.
 func (ru *running) remote() {
 	ru.t.Helper()
-	topic := ru.create(1, "remote.storage.enable=true", "internal.segment.bytes=400000", "local.retention.bytes=1", "file.delete.delay.ms=0")
+	topic := ru.create(1, "remote.storage.enable=true", "internal.segment.bytes=400000", "local.retention.bytes=1",
+		"file.delete.delay.ms=0")
 	ru.write(topic, 45, 20_000, time.Now())
 	ru.eventually("the start is in the tier alone", func() bool { return ru.localStart(topic) > 0 })
 	ru.eventually("it is read", func() bool { return len(ru.fetch(topic, 0, 1000)) > 0 })

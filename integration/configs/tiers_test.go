@@ -34,7 +34,9 @@ var tierRows = map[string]func(t *testing.T){
 			return slices.ContainsFunc(b.all(), func(r arrived) bool { return strings.HasPrefix(r.URL.Path, "/my-bucket/") })
 		})
 		n, b = bucketed(t, "remote.store.path.style=false", "remote.store.endpoint=http://store.invalid:1")
-		n.eventually("the bucket is in the host name", func() bool { return strings.Contains(n.Log(), "my-bucket.store.invalid") })
+		n.eventually("the bucket is in the host name", func() bool {
+			return strings.Contains(n.Log(), "my-bucket.store.invalid")
+		})
 		require.Empty(t, b.all())
 	},
 	"remote.store.part.size.bytes": func(t *testing.T) {
@@ -52,7 +54,9 @@ var tierRows = map[string]func(t *testing.T){
 		b.hang("PUT")
 		topic := n.create(1, "remote.storage.enable=true", "internal.segment.bytes=200")
 		n.write(topic, 3, 100, time.Now())
-		n.eventually("requests are given up and tried again", func() bool { return n.Metric("strandline_remote_retries_total", `verb="put"`) > 0 })
+		n.eventually("requests are given up and tried again", func() bool {
+			return n.Metric("strandline_remote_retries_total", `verb="put"`) > 0
+		})
 	},
 	"remote.upload.deadline.ms": func(t *testing.T) {
 		n, b := bucketed(t, "remote.upload.deadline.ms=300")
@@ -123,7 +127,9 @@ var tierRows = map[string]func(t *testing.T){
 				n.write(topic, 2, 100, time.Now())
 				n.eventually("segments go to the tier", func() bool { return n.uploaded(topic) > 2*i })
 				if n == often {
-					n.eventually("a manifest each time", func() bool { return n.Metric("strandline_remote_manifests_total") > float64(i) })
+					n.eventually("a manifest each time", func() bool {
+						return n.Metric("strandline_remote_manifests_total") > float64(i)
+					})
 				}
 			}
 		}
@@ -136,7 +142,8 @@ var tierRows = map[string]func(t *testing.T){
 		// A delayed upload is reconsidered at the next round, which is half a
 		// minute away by default.
 		n := with(t)
-		topic := n.create(1, "remote.storage.enable=true", "internal.segment.bytes=200", "remote.copy.lag.ms=300", "remote.copy.lag.bytes=-1")
+		topic := n.create(1, "remote.storage.enable=true", "internal.segment.bytes=200", "remote.copy.lag.ms=300",
+			"remote.copy.lag.bytes=-1")
 		n.write(topic, 3, 100, time.Now())
 		n.eventually("segments go to the tier", func() bool { return n.uploaded(topic) > 0 })
 	},
@@ -149,7 +156,8 @@ func backupCredentials(t *testing.T) {
 		client, err := kgo.NewClient(kgo.SeedBrokers(n.Addr))
 		require.NoError(t, err)
 		t.Cleanup(client.Close)
-		_, err = kadm.NewClient(client).AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "app", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
+		_, err = kadm.NewClient(client).AlterUserSCRAMs(t.Context(), nil,
+			[]kadm.UpsertSCRAM{{User: "app", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
 		require.NoError(t, err)
 		_, stderr, code := n.CLI("", "tier", "flush")
 		require.Zero(t, code, stderr)
@@ -184,7 +192,8 @@ func objectsStay(setting string) func(t *testing.T) {
 // onlyRemote is a topic whose first segments are in the tier alone.
 func (ru *running) onlyRemote(count, size int) string {
 	ru.t.Helper()
-	topic := ru.create(1, "remote.storage.enable=true", fmt.Sprint("internal.segment.bytes=", count*size/2+200), "local.retention.bytes=1", "local.retention.ms=-2")
+	topic := ru.create(1, "remote.storage.enable=true", fmt.Sprint("internal.segment.bytes=", count*size/2+200),
+		"local.retention.bytes=1", "local.retention.ms=-2")
 	ru.write(topic, count, size, time.Now())
 	ru.eventually("the local copy of some goes", func() bool { return ru.localStart(topic) > 0 })
 	return topic
@@ -197,7 +206,8 @@ func bucketed(t *testing.T, settings ...string) (*running, *bucket) {
 	t.Cleanup(server.Close)
 	t.Cleanup(func() { close(b.release) })
 	return with(t, append([]string{
-		"remote.store.url=s3://my-bucket/a/prefix", "remote.store.endpoint=" + server.URL, "remote.store.region=mars-1", "remote.store.path.style=true",
+		"remote.store.url=s3://my-bucket/a/prefix", "remote.store.endpoint=" + server.URL, "remote.store.region=mars-1",
+		"remote.store.path.style=true",
 		"remote.store.access.key.id=AKEY", "remote.store.secret.access.key=SKEY",
 	}, settings...)...), b
 }
@@ -264,12 +274,20 @@ func (b *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		w.Header().Set("ETag", `"e"`)
 	case r.Method == "POST" && query.Has("uploads"):
-		fmt.Fprint(w, `<InitiateMultipartUploadResult><Bucket>my-bucket</Bucket><Key>k</Key><UploadId>u</UploadId></InitiateMultipartUploadResult>`)
+		fmt.Fprint(
+			w,
+			`<InitiateMultipartUploadResult><Bucket>my-bucket</Bucket><Key>k</Key><UploadId>u</UploadId></InitiateMultipartUploadResult>`,
+		)
 	case r.Method == "GET" && query.Has("list-type"):
 		fmt.Fprint(w, `<ListBucketResult><IsTruncated>false</IsTruncated>`)
 		for _, k := range slices.Sorted(maps.Keys(b.objects)) {
 			if name := strings.TrimPrefix(k, "/my-bucket/"); strings.HasPrefix(name, query.Get("prefix")) {
-				fmt.Fprintf(w, `<Contents><Key>%s</Key><Size>%d</Size><ETag>"e"</ETag><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>`, name, len(b.objects[k]))
+				fmt.Fprintf(
+					w,
+					`<Contents><Key>%s</Key><Size>%d</Size><ETag>"e"</ETag><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>`,
+					name,
+					len(b.objects[k]),
+				)
 			}
 		}
 		fmt.Fprint(w, `</ListBucketResult>`)

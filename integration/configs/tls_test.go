@@ -70,7 +70,9 @@ var tlsRows = map[string]func(*testing.T){
 				continue
 			}
 			second.Spawn()
-			kit.Eventually(t, waitTimeout, "the missing name is logged", func() bool { return strings.Contains(second.Log(), "lacks the name 127.0.0.1") })
+			kit.Eventually(t, waitTimeout, "the missing name is logged", func() bool {
+				return strings.Contains(second.Log(), "lacks the name 127.0.0.1")
+			})
 		}
 	},
 }
@@ -138,14 +140,17 @@ func refusedTLS(setting string) func(*testing.T) {
 
 func renewal(t *testing.T) {
 	n := withTLS(t)
-	require.Equal(t, float64(n.own.TLS.Leaf.NotAfter.Unix()), n.Metric("strandline_tls_certificate_expiry_timestamp_seconds", `store="key"`))
+	require.Equal(t, float64(n.own.TLS.Leaf.NotAfter.Unix()),
+		n.Metric("strandline_tls_certificate_expiry_timestamp_seconds", `store="key"`))
 	next := n.ca.Issue("broker", "127.0.0.1")
 	require.NoError(t, os.WriteFile(n.own.File, append(next.Certificate, n.own.Key...), 0o600))
 	n.logs("none of its certificates belongs to its private key")
 	require.EqualValues(t, 1, n.Metric("strandline_tls_reload_failing"))
 	require.True(t, n.serves(n.own))
 	require.NoError(t, os.Rename(next.File, n.own.File))
-	n.eventually("the renewal is served", func() bool { return n.serves(next) && n.Metric("strandline_tls_reload_failing") == 0 })
+	n.eventually("the renewal is served", func() bool {
+		return n.serves(next) && n.Metric("strandline_tls_reload_failing") == 0
+	})
 
 	_, err := kit.Dial(t, n.tlsAddr).Try(&kmsg.MetadataRequest{Version: 9})
 	require.Error(t, err)
@@ -164,8 +169,13 @@ func clientCertificates(t *testing.T) {
 }
 
 func inlineStores(t *testing.T) {
-	n, set := tlsSettings(t, "ssl.keystore.location=", "ssl.truststore.location=", "listener.name.ssl.ssl.client.auth=required")
-	for key, text := range map[string][]byte{"keystore.key": n.own.Key, "keystore.certificate.chain": n.own.Certificate, "truststore.certificates": n.ca.Certificate} {
+	n, set := tlsSettings(t, "ssl.keystore.location=", "ssl.truststore.location=",
+		"listener.name.ssl.ssl.client.auth=required")
+	for key, text := range map[string][]byte{
+		"keystore.key":               n.own.Key,
+		"keystore.certificate.chain": n.own.Certificate,
+		"truststore.certificates":    n.ca.Certificate,
+	} {
 		set["listener.name.ssl.ssl."+key] = strings.ReplaceAll(string(text), "\n", " ")
 	}
 	n.running = start(t, set)
@@ -185,7 +195,8 @@ func lockedStore(t *testing.T, key string, own kit.Certificate) (location, store
 		args = []string{"pkcs8", "-topk8"}
 	}
 	store = filepath.Join(t.TempDir(), "store")
-	out, err := exec.Command(kit.Tool(t, "openssl"), append(args, "-in", own.File, "-passout", "pass:hunter2")...).Output()
+	out, err := exec.Command(kit.Tool(t, "openssl"),
+		append(args, "-in", own.File, "-passout", "pass:hunter2")...).Output()
 	require.NoError(t, err)
 	if key == "ssl.key.password" {
 		out = append(out, own.Certificate...)
@@ -248,16 +259,18 @@ func TestKeyStoresChangeOnlyByRequestToASecuredListener(t *testing.T) {
 	n.mustAlter(ofBroker, "1", strings.TrimSuffix(dynamicKeyStore, "="))
 	require.True(t, n.serves(n.own))
 
-	require.NoError(t, filepath.Walk(filepath.Join(n.Dir, "metadata"), func(name string, info os.FileInfo, err error) error {
-		if err == nil {
-			require.Zero(t, info.Mode()&0o007, "other users may open %s", name)
-		}
-		return nil
-	}))
+	require.NoError(t,
+		filepath.Walk(filepath.Join(n.Dir, "metadata"), func(name string, info os.FileInfo, err error) error {
+			if err == nil {
+				require.Zero(t, info.Mode()&0o007, "other users may open %s", name)
+			}
+			return nil
+		}))
 }
 
 func adminAccess(t *testing.T) {
-	n := withTLS(t, "admin.listeners=https://127.0.0.1:0", "admin.token=hunter2", "admin.principals=User:CN=ops", "listener.name.admin.ssl.client.auth=required")
+	n := withTLS(t, "admin.listeners=https://127.0.0.1:0", "admin.token=hunter2", "admin.principals=User:CN=ops",
+		"listener.name.admin.ssl.client.auth=required")
 	get := func(path, token string, own ...kit.Certificate) int {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.Admin+path, nil)
 		require.NoError(t, err)

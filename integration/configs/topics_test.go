@@ -92,8 +92,10 @@ var topicRows = map[string]func(w way){
 func TestTopicKeys(t *testing.T) {
 	t.Parallel()
 	for _, k := range config.TopicKeys() {
-		if k.Effect == config.Effective && !config.IsMirrorStateKey(k.Name) && !config.IsAttachStateKey(k.Name) { // clients cannot set those
-			require.Contains(t, topicRows, k.Name, "a topic key without a row: show its effect, or say with ignored(...) why it has none")
+		// clients cannot set those
+		if k.Effect == config.Effective && !config.IsMirrorStateKey(k.Name) && !config.IsAttachStateKey(k.Name) {
+			require.Contains(t, topicRows, k.Name,
+				"a topic key without a row: show its effect, or say with ignored(...) why it has none")
 		} else {
 			require.NotContains(t, topicRows, k.Name, "%s", k.Reason)
 		}
@@ -168,7 +170,8 @@ func words() []byte {
 	r := rand.New(rand.NewPCG(1, 2))
 	var b []byte
 	for len(b) < 200<<10 {
-		b = fmt.Appendf(b, "%s-%d ", []string{"strand", "line", "broker", "topic", "partition", "offset"}[r.IntN(6)], r.IntN(300))
+		b = fmt.Appendf(b, "%s-%d ",
+			[]string{"strand", "line", "broker", "topic", "partition", "offset"}[r.IntN(6)], r.IntN(300))
 	}
 	return b
 }
@@ -206,7 +209,8 @@ func fileDeleteDelay(w way) {
 	}
 	w.eventually("the files of the second turn go at once", func() bool {
 		for _, name := range w.files(second, 0, "") {
-			if (second == first && strings.HasPrefix(name, "00000000000000000004.")) || (second != first && strings.HasSuffix(name, ".deleted")) {
+			if (second == first && strings.HasPrefix(name, "00000000000000000004.")) ||
+				(second != first && strings.HasSuffix(name, ".deleted")) {
 				return false
 			}
 		}
@@ -333,7 +337,8 @@ func timestampBound(at time.Duration, value string) func(way) {
 		topic := w.create(1)
 		require.Zero(w.t, w.put(topic, 0, batch(10, time.Now().Add(at))).ErrorCode)
 		w.set(topic, value)
-		require.ErrorIs(w.t, kerr.ErrorForCode(w.put(topic, 0, batch(10, time.Now().Add(at))).ErrorCode), kerr.InvalidTimestamp)
+		require.ErrorIs(w.t, kerr.ErrorForCode(w.put(topic, 0, batch(10, time.Now().Add(at))).ErrorCode),
+			kerr.InvalidTimestamp)
 		require.Zero(w.t, w.put(topic, 0, batch(10, time.Now())).ErrorCode)
 	}
 }
@@ -405,10 +410,12 @@ func remoteStorage(w way) {
 }
 
 func deleteOnDisable(w way) {
-	topic := w.create(1, "internal.segment.bytes=200", "remote.storage.enable=true", "local.retention.bytes=200", "local.retention.ms=-2")
+	topic := w.create(1, "internal.segment.bytes=200", "remote.storage.enable=true", "local.retention.bytes=200",
+		"local.retention.ms=-2")
 	w.write(topic, 6, 100, time.Now())
 	w.eventually("the local copy of some goes", func() bool { return w.localStart(topic) > 0 })
-	require.ErrorIs(w.t, kerr.ErrorForCode(w.alter(ofTopic, topic, "remote.storage.enable=false").ErrorCode), kerr.InvalidConfig)
+	require.ErrorIs(w.t, kerr.ErrorForCode(w.alter(ofTopic, topic, "remote.storage.enable=false").ErrorCode),
+		kerr.InvalidConfig)
 	require.Zero(w.t, w.start(topic))
 	w.set(topic, "true")
 	w.mustAlter(ofTopic, topic, "remote.storage.enable=false")

@@ -61,15 +61,22 @@ func TestAPageOfAnotherOrigin(t *testing.T) {
 	b.LogIn("admin")
 	console := b.base
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `<!doctype html><form method="post" action="%[1]s/console/topics/create"><input name="name" value="%[2]s"><button>Send</button></form>`+
-			`<a href="%[1]s/console/topics">Link</a>`, console, topic)
+		fmt.Fprintf(
+			w,
+			`<!doctype html><form method="post" action="%[1]s/console/topics/create"><input name="name" value="%[2]s"><button>Send</button></form>`+
+				`<a href="%[1]s/console/topics">Link</a>`,
+			console,
+			topic,
+		)
 	}))
 	defer other.Close()
 	b.base = other.URL
 
 	b.Open("/")
 	for _, mode := range []string{"cors", "no-cors"} {
-		require.False(t, eval[bool](b, fmt.Sprintf(`fetch(%s, {mode: %s, credentials: 'include'}).then(() => true, () => false)`, quoted(console), quoted(mode))), mode)
+		require.False(t,
+			eval[bool](b, fmt.Sprintf(`fetch(%s, {mode: %s, credentials: 'include'}).then(() => true, () => false)`,
+				quoted(console), quoted(mode))), mode)
 	}
 	b.Follow("button")
 	b.See("body", "another origin")
@@ -126,7 +133,10 @@ func (s site) setPassword(t *testing.T, user string) {
 
 // keys opens the site's authority, with the key store in a file if one is named.
 func (s site) keys(t *testing.T, keyStore string) *keystore.Store {
-	settings, err := config.ClientTLS(map[string]string{"ssl.truststore.location": s.file("ca/ca.pem"), "ssl.keystore.location": keyStore})
+	settings, err := config.ClientTLS(map[string]string{
+		"ssl.truststore.location": s.file("ca/ca.pem"),
+		"ssl.keystore.location":   keyStore,
+	})
 	require.NoError(t, err)
 	store, err := keystore.Open(settings)
 	require.NoError(t, err)
@@ -144,7 +154,12 @@ func (s site) agent(t *testing.T, from string, trust *tls.Config) agent {
 	jar, err := cookiejar.New(nil)
 	require.NoError(t, err)
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
-	return agent{&http.Client{Jar: jar, Transport: &http.Transport{TLSClientConfig: trust, DialContext: dialer.DialContext, DisableKeepAlives: true}}, t, s.Node(1).Admin}
+	return agent{
+		&http.Client{
+			Jar:       jar,
+			Transport: &http.Transport{TLSClientConfig: trust, DialContext: dialer.DialContext, DisableKeepAlives: true},
+		}, t, s.Node(1).Admin,
+	}
 }
 
 // ask returns the status and the text of a page. With a form, it posts.
@@ -179,7 +194,11 @@ func (a agent) await(text, path string, form ...url.Values) {
 
 func (a agent) logIn(user, password string) {
 	a.t.Helper()
-	a.await("User:"+user, "/console/login", url.Values{"user": {user}, "password": {password}, "next": {"/console/topics"}})
+	a.await("User:"+user, "/console/login", url.Values{
+		"user":     {user},
+		"password": {password},
+		"next":     {"/console/topics"},
+	})
 }
 
 func TestTheConsoleOfSecurityInit(t *testing.T) {
@@ -200,23 +219,30 @@ func TestTheConsoleOfSecurityInit(t *testing.T) {
 		s.setPassword(t, "shop")
 		cli(t, s.Cluster, "topic", "create", "orders", "--partitions", "3", "--replication-factor", "1")
 		cli(t, s.Cluster, "acl", "grant", "--principal", "shop", "--operation", "Describe", "--topic", "orders")
-		cli(t, s.Cluster, "acl", "grant", "--principal", "shop", "--operation", "Read,Write", "--topic", "orders", "--host", "127.0.0.2")
+		cli(t, s.Cluster, "acl", "grant", "--principal", "shop", "--operation", "Read,Write", "--topic", "orders",
+			"--host", "127.0.0.2")
 		permitted, denied := s.agent(t, "127.0.0.2", trust), s.agent(t, "127.0.0.3", trust)
 		permitted.logIn("shop", password)
 		denied.logIn("shop", password)
 		for p := range 3 {
 			value, record := fmt.Sprint("parcel-", p), fmt.Sprintf("/console/record?topic=orders&partition=%d&offset=0", p)
 			kit.Eventually(t, waitTimeout, "the record is written", func() bool {
-				status, _ := permitted.ask("/console/produce?topic=orders", url.Values{"partition": {fmt.Sprint(p)}, "value": {value}})
+				status, _ := permitted.ask("/console/produce?topic=orders", url.Values{
+					"partition": {fmt.Sprint(p)},
+					"value":     {value},
+				})
 				return status == http.StatusOK
 			})
 			permitted.await(value, record)
 			denied.await("TOPIC_AUTHORIZATION_FAILED", record)
 		}
 		for _, node := range s.Nodes {
-			require.Regexp(t, `audit=denied principal=User:shop remote=127\.0\.0\.3:\d+ listener=CLIENT api=Fetch`, node.Log())
+			require.Regexp(t, `audit=denied principal=User:shop remote=127\.0\.0\.3:\d+ listener=CLIENT api=Fetch`,
+				node.Log())
 		}
-		kit.Eventually(t, waitTimeout, "the quotas count the user", func() bool { return strings.Contains(cli(t, s.Cluster, "quota", "top"), "shop") })
+		kit.Eventually(t, waitTimeout, "the quotas count the user", func() bool {
+			return strings.Contains(cli(t, s.Cluster, "quota", "top"), "shop")
+		})
 	})
 
 	t.Run("a session ends with its password", func(t *testing.T) {
@@ -234,7 +260,8 @@ func TestTheConsoleOfSecurityInit(t *testing.T) {
 		billing := s.agent(t, "127.0.0.1", s.keys(t, s.file("billing/client.pem")).ClientConfig("127.0.0.1"))
 		billing.await("User:CN=billing", "/console/topics")
 		billing.await("AUTHORIZATION_FAILED", "/console/topics/create", url.Values{"name": {"bills"}})
-		status, page := s.agent(t, "127.0.0.1", s.keys(t, s.foreign.Issue("admin").File).ClientConfig("127.0.0.1")).ask("/console/topics")
+		status, page := s.agent(t, "127.0.0.1", s.keys(t, s.foreign.Issue("admin").File).ClientConfig("127.0.0.1")).ask(
+			"/console/topics")
 		require.Equal(t, http.StatusUnauthorized, status)
 		require.Contains(t, page, "listener INTERNAL refuses it")
 	})

@@ -52,11 +52,13 @@ func browser(t testing.TB) context.Context {
 	chromium.Do(func() {
 		lasting := kit.Lasting(t)
 		home := lasting.TempDir()
-		allocator, release := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:],
-			chromedp.ExecPath(path), chromedp.StartTimeout(2*waitTimeout), chromedp.DisableGPU,
-			chromedp.Env("HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_CACHE_HOME="+home),
-			chromedp.Flag("disable-features", needless), chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true),
-			chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"))...)
+		allocator, release := chromedp.NewExecAllocator(context.Background(),
+			append(chromedp.DefaultExecAllocatorOptions[:],
+				chromedp.ExecPath(path), chromedp.StartTimeout(2*waitTimeout), chromedp.DisableGPU,
+				chromedp.Env("HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_CACHE_HOME="+home),
+				chromedp.Flag("disable-features", needless), chromedp.Flag("disable-component-update", true),
+				chromedp.Flag("no-proxy-server", true),
+				chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"))...)
 		lasting.Cleanup(release)
 		ctx, stop := chromedp.NewContext(allocator)
 		lasting.Cleanup(stop)
@@ -94,7 +96,8 @@ func browse(t testing.TB, node *kit.Server) *tab {
 		}
 	})
 	require.NoError(t, chromedp.Do(ctx, chromedp.EmulateViewport(wide, screenDepth)))
-	_, err := chromedp.Call(ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: watcher})
+	_, err := chromedp.Call(ctx, page.AddScriptToEvaluateOnNewDocument,
+		page.AddScriptToEvaluateOnNewDocumentParams{Source: watcher})
 	require.NoError(t, err)
 	return b
 }
@@ -206,14 +209,24 @@ func (ta *tab) LogIn(user string) {
 
 // element is the JavaScript for the first visible match that holds the texts.
 func element(selector string, texts []string) string {
-	return fmt.Sprintf(`[...document.querySelectorAll(%s)].find(e => e.checkVisibility() && (%s ?? []).every(t => e.textContent.includes(t)))`, quoted(selector), quoted(texts))
+	return fmt.Sprintf(
+		`[...document.querySelectorAll(%s)].find(e => e.checkVisibility() && (%s ?? []).every(t => e.textContent.includes(t)))`,
+		quoted(selector),
+		quoted(texts),
+	)
 }
 
 // Click waits for an enabled element that holds the texts, and clicks it. A mouse event could
 // miss, because live parts move the page.
 func (ta *tab) Click(selector string, texts ...string) {
 	ta.t.Helper()
-	ta.Await(`(e => e && !e.disabled && (e.focus(), e.dispatchEvent(new MouseEvent('click', {bubbles: true, cancelable: true})), true))(` + element(selector, texts) + `)`)
+	ta.Await(
+		`(e => e && !e.disabled && (e.focus(), e.dispatchEvent(new MouseEvent('click', {bubbles: true, cancelable: true})), true))(` +
+			element(
+				selector,
+				texts,
+			) + `)`,
+	)
 }
 
 // Follow clicks a link or a form's button, and waits for the next page.
@@ -226,8 +239,12 @@ func (ta *tab) Follow(selector string, texts ...string) {
 func (ta *tab) Fill(selector, value string) {
 	ta.t.Helper()
 	ta.Await(element(selector, nil))
-	eval[bool](ta, fmt.Sprintf(`(e => { e.focus(); e.value = %s; ['input', 'change'].forEach(type => e.dispatchEvent(new Event(type, {bubbles: true}))); return true })(%s)`,
-		quoted(value), element(selector, nil)))
+	eval[bool](ta,
+		fmt.Sprintf(
+			`(e => { e.focus(); e.value = %s; ['input', 'change'].forEach(type => e.dispatchEvent(new Event(type, {bubbles: true}))); return true })(%s)`,
+			quoted(value),
+			element(selector, nil),
+		))
 }
 
 // Press types text, or keys of the package kb.
@@ -237,11 +254,13 @@ func (ta *tab) Press(keys ...string) {
 }
 
 func textOf(selector string) string {
-	return fmt.Sprintf(`[...document.querySelectorAll(%s)].map(e => e.innerText ?? e.textContent).join('\n')`, quoted(selector))
+	return fmt.Sprintf(`[...document.querySelectorAll(%s)].map(e => e.innerText ?? e.textContent).join('\n')`,
+		quoted(selector))
 }
 
 func shows(selector string, texts []string) string {
-	return fmt.Sprintf(`%s && (%s ?? []).every(t => %s.includes(t))`, element(selector, nil), quoted(texts), textOf(selector))
+	return fmt.Sprintf(`%s && (%s ?? []).every(t => %s.includes(t))`,
+		element(selector, nil), quoted(texts), textOf(selector))
 }
 
 // See waits until a match is visible, and the matches together hold all texts.
@@ -276,7 +295,8 @@ func (ta *tab) Count(selector string) int {
 // Attr returns an attribute of the first match.
 func (ta *tab) Attr(selector, name string) string {
 	ta.t.Helper()
-	return eval[string](ta, fmt.Sprintf(`document.querySelector(%s).getAttribute(%s) ?? ''`, quoted(selector), quoted(name)))
+	return eval[string](ta,
+		fmt.Sprintf(`document.querySelector(%s).getAttribute(%s) ?? ''`, quoted(selector), quoted(name)))
 }
 
 // Location returns the path and query of the present page.
@@ -299,9 +319,12 @@ func (ta *tab) Shoot(name string) {
 			ta.t.Logf("%s overflows the %s screen", name, size)
 		}
 		for _, scheme := range []string{"dark", "light"} {
-			_, err := chromedp.Call(ta.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
+			_, err := chromedp.Call(ta.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+				Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
+			})
 			require.NoError(ta.t, err)
-			require.NoError(ta.t, os.WriteFile(filepath.Join(dir, name+"-"+size+"-"+scheme+".png"), run(ta, chromedp.FullScreenshot(100)), 0o644))
+			require.NoError(ta.t,
+				os.WriteFile(filepath.Join(dir, name+"-"+size+"-"+scheme+".png"), run(ta, chromedp.FullScreenshot(100)), 0o644))
 		}
 	}
 }

@@ -57,8 +57,10 @@ func TestClusterPageFollowsMovesAndTheLossOfTheQuorum(t *testing.T) {
 		Topic:             "crowded",
 		NumPartitions:     -1,
 		ReplicationFactor: -1,
-		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Partition: 0, Replicas: []int32{1}}, {Partition: 1, Replicas: []int32{1}}},
-		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "remote.storage.enable", Value: new("false")}},
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{
+			{Partition: 0, Replicas: []int32{1}}, {Partition: 1, Replicas: []int32{1}},
+		},
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "remote.storage.enable", Value: new("false")}},
 	}}
 	_, err := create.RequestWith(t.Context(), c.Client())
 	require.NoError(t, err)

@@ -53,7 +53,8 @@ var plain = kit.Shared(func(t testing.TB) *kit.Cluster {
 // secured has the super user admin, as which the kit's clients act. The user guest never has
 // a right. Tests grant alice, bob, carol and dave rights to names of their own.
 var secured = kit.Shared(func(t testing.TB) *kit.Cluster {
-	login := fmt.Sprintf(`org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="%s"`, password)
+	login := fmt.Sprintf(
+		`org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="%s"`, password)
 	users := login
 	for _, user := range []string{"admin", "guest", "alice", "bob", "carol", "dave"} {
 		users += fmt.Sprintf(` user_%s="%s"`, user, password)
@@ -71,7 +72,8 @@ var secured = kit.Shared(func(t testing.TB) *kit.Cluster {
 	})
 	c.Login = []kgo.Opt{kgo.SASL(saslplain.Auth{User: "admin", Pass: password}.AsMechanism())}
 	file := filepath.Join(t.TempDir(), "admin.properties")
-	require.NoError(t, os.WriteFile(file, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config="+login+";\n"), 0o600))
+	require.NoError(t, os.WriteFile(file,
+		[]byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config="+login+";\n"), 0o600))
 	for i, s := range c.Nodes {
 		site := c.Site(int32(i + 1))
 		s.Set("listeners", "CLIENT://"+site.Client+",CONTROLLER://"+site.Controller)
@@ -96,13 +98,16 @@ var degraded = kit.Shared(func(t testing.TB) *kit.Cluster {
 	}
 	adm := kadm.NewClient(c.Client())
 	defer adm.Close()
-	kit.Eventually(t, kit.ClusterTimeout, "the group has committed", func() bool { return adm.CommitAllOffsets(t.Context(), "readers", read) == nil })
+	kit.Eventually(t, kit.ClusterTimeout, "the group has committed", func() bool {
+		return adm.CommitAllOffsets(t.Context(), "readers", read) == nil
+	})
 	c.AwaitInSync("__consumer_offsets")
 	c.Node(3).Kill()
 	c.Await("broker 3 is fenced", func(m *kmsg.MetadataResponse) bool {
-		return len(m.Brokers) == 2 && !slices.ContainsFunc(kit.PartitionsOf(m, "replicated"), func(p kmsg.MetadataResponseTopicPartition) bool {
-			return slices.Contains(p.ISR, 3)
-		})
+		return len(m.Brokers) == 2 &&
+			!slices.ContainsFunc(kit.PartitionsOf(m, "replicated"), func(p kmsg.MetadataResponseTopicPartition) bool {
+				return slices.Contains(p.ISR, 3)
+			})
 	})
 	return c
 })

@@ -95,7 +95,8 @@ const plantLargeNumbers = `document.querySelectorAll('td.num, .stats dd').forEac
 	if (texts.currentNode !== e) texts.currentNode.data = texts.currentNode.data.replace(/\d[\d,.]*/, '1,234,567,890,123');
 })`
 
-// cutNumbers lists the planted numbers that are broken over two lines, or that reach beyond their cell, tile or visible table.
+// cutNumbers lists the planted numbers that are broken over two lines, or that reach beyond their cell, tile or visible
+// table.
 const cutNumbers = `[...document.querySelectorAll('td.num, .stats dd')].filter(e => {
 	const texts = document.createTreeWalker(e, NodeFilter.SHOW_TEXT), number = new Range();
 	while (texts.nextNode() && !texts.currentNode.data.includes('1,234,567'));

@@ -29,7 +29,9 @@ func commitOffsets(t *testing.T, c *kit.Cluster, group, topic string, at ...int6
 	}
 	adm := kadm.NewClient(c.Client())
 	defer adm.Close()
-	kit.Eventually(t, kit.ClusterTimeout, "the group has committed", func() bool { return adm.CommitAllOffsets(t.Context(), group, offsets) == nil })
+	kit.Eventually(t, kit.ClusterTimeout, "the group has committed", func() bool {
+		return adm.CommitAllOffsets(t.Context(), group, offsets) == nil
+	})
 }
 
 func committedOffsets(t *testing.T, c *kit.Cluster, group string) (at []int64) {
@@ -54,7 +56,12 @@ func agedTopic(t *testing.T, c *kit.Cluster, configs ...string) string {
 	var records []*kgo.Record
 	for i := range 20 {
 		age := time.Duration(10-i/2)*24*time.Hour + 90*time.Minute
-		records = append(records, &kgo.Record{Topic: topic, Partition: int32(i % 2), Value: []byte("v"), Timestamp: time.Now().Add(-age)})
+		records = append(records, &kgo.Record{
+			Topic:     topic,
+			Partition: int32(i % 2),
+			Value:     []byte("v"),
+			Timestamp: time.Now().Add(-age),
+		})
 	}
 	require.NoError(t, producer.ProduceSync(t.Context(), records...).FirstErr())
 	return topic
@@ -115,7 +122,8 @@ func TestGroupPages(t *testing.T) {
 func TestGroupBehindInTheBucket(t *testing.T) {
 	t.Parallel()
 	c := plain(t)
-	topic, name := agedTopic(t, c, "remote.storage.enable=true", "segment.ms=1000", "local.retention.ms=1"), unique(t, "replay")
+	topic := agedTopic(t, c, "remote.storage.enable=true", "segment.ms=1000", "local.retention.ms=1")
+	name := unique(t, "replay")
 	commitOffsets(t, c, name, topic, 2)
 	c.Write(topic, 0, "rolls the segment")
 	adm := kadm.NewClient(c.Client())
@@ -168,7 +176,9 @@ func TestGroupReset(t *testing.T) {
 			b.Fill("[name="+to+"]", value)
 		}
 		b.Follow("#target button")
-		kit.Eventually(t, kit.ClusterTimeout, "the cluster answers in time", func() bool { return b.Status() != 503 || b.Open(b.Location()) != 503 })
+		kit.Eventually(t, kit.ClusterTimeout, "the cluster answers in time", func() bool {
+			return b.Status() != 503 || b.Open(b.Location()) != 503
+		})
 	}
 	newOffsets := func() string { return strings.Join(strings.Fields(b.Text("#moves strong")), " ") }
 	twoDaysAgo := time.Now().Add(-48 * time.Hour).UTC().Truncate(time.Minute)
@@ -223,7 +233,9 @@ func TestGroupReset(t *testing.T) {
 	b.Follow("#reset")
 	preview("earliest", "")
 	joinGroup(t, c, name, topic)
-	kit.Eventually(t, kit.ClusterTimeout, "the member has joined", func() bool { return strings.Contains(cli(t, c, "group", "describe", "--", name), "Stable") })
+	kit.Eventually(t, kit.ClusterTimeout, "the member has joined", func() bool {
+		return strings.Contains(cli(t, c, "group", "describe", "--", name), "Stable")
+	})
 	confirm(name)
 	b.See(".problem", "stop its consumers")
 	preview("earliest", "")
@@ -265,7 +277,10 @@ func TestGroupsAndRights(t *testing.T) {
 	require.Equal(t, []int64{7, 4}, committedOffsets(t, c, name))
 
 	cli(t, c, "acl", "grant", "--principal", "User:dave", "--operation", "Read", "--topic", topic, "--group", name)
-	kit.Eventually(t, kit.ClusterTimeout, "the coordinator allows the reset", func() bool { reset(); return b.Status() == 200 })
+	kit.Eventually(t, kit.ClusterTimeout, "the coordinator allows the reset", func() bool {
+		reset()
+		return b.Status() == 200
+	})
 	require.Equal(t, []int64{0, 0}, committedOffsets(t, c, name))
 }
 
@@ -285,7 +300,8 @@ func TestGroupsWithABrokerDown(t *testing.T) {
 	b.See("#open", "No transaction is open")
 
 	kit.Eventually(t, kit.ClusterTimeout, "the commands show the known lag", func() bool {
-		return strings.Contains(cli(t, c, "group", "list"), " 30+\n") && strings.Contains(cli(t, c, "group", "describe", "--all"), "30, without 1 partition")
+		return strings.Contains(cli(t, c, "group", "list"), " 30+\n") &&
+			strings.Contains(cli(t, c, "group", "describe", "--all"), "30, without 1 partition")
 	})
 }
 
@@ -294,7 +310,10 @@ func TestShareGroupPage(t *testing.T) {
 	c := plain(t)
 	topic, name := agedTopic(t, c), unique(t, "workers")
 	for _, args := range [][]string{
-		{"group", "alter", name, "--config", "errors.deadletterqueue.topic.name=dlq.absent", "--config", "share.record.lock.duration.ms=60000"},
+		{
+			"group", "alter", name, "--config", "errors.deadletterqueue.topic.name=dlq.absent",
+			"--config", "share.record.lock.duration.ms=60000",
+		},
 		{"group", "reset-offsets", name, "--share", "--topic", topic, "--to", "7", "--execute"},
 		{"consume", topic, "--share", name, "--count", "2", "--exec", `[ $RECORD_ATTEMPT = 1 ] && exit 1; exit 65`},
 		{"consume", topic, "--share", name, "--count", "1", "--exec", "exit 65"},
@@ -308,7 +327,8 @@ func TestShareGroupPage(t *testing.T) {
 	b.Follow("#groups a", name)
 	b.Reloading("#stuck", "topic dlq.absent does not exist")
 
-	worker := c.Client(kgo.ShareGroup(name), kgo.ConsumeTopics(topic), kgo.ClientID("worker"+markup), kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict())
+	worker := c.Client(kgo.ShareGroup(name), kgo.ConsumeTopics(topic), kgo.ClientID("worker"+markup),
+		kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict())
 	require.Equal(t, 1, worker.PollFetches(t.Context()).NumRecords())
 	b.Reloading("#held", "1")
 	b.See("#members tbody tr", "worker"+markup, "\t1")
@@ -334,7 +354,8 @@ func TestATableIsShownToThoseWhoMayDescribeItsTopic(t *testing.T) {
 		require.Zero(t, code, stderr)
 	}
 	const table = "strandline-table-payroll"
-	command(`{"type":"record","name":"Pay","fields":[{"name":"amount","type":"long"}]}`, "schema register payroll-value -")
+	command(`{"type":"record","name":"Pay","fields":[{"name":"amount","type":"long"}]}`,
+		"schema register payroll-value -")
 	command(strings.Repeat(`{"amount":1}`+"\n", 3), "produce payroll --schema payroll-value")
 	for _, name := range []string{table, "strandline-table-fans"} {
 		command("", "group reset-offsets "+name+" --topic payroll --to earliest --execute")

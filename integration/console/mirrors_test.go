@@ -44,7 +44,9 @@ func TestWatchingAMirror(t *testing.T) {
 	b.See("#summary", "Read-only", "old")
 	b.Shoot("mirror-topic")
 	const writes = `a[href^="/console/produce"], a[href^="/console/topic/trim"], main form[method=post], #target, [name=partitions], [name="value.retention.ms"]`
-	for _, path := range []string{"topic?name", "topic/configs?name", "topic/trim?name", "records?topic", "produce?topic"} {
+	for _, path := range []string{
+		"topic?name", "topic/configs?name", "topic/trim?name", "records?topic", "produce?topic",
+	} {
 		require.Equal(t, http.StatusOK, b.Open("/console/"+path+"=orders"))
 		require.Zero(t, b.Count(writes), path)
 	}

@@ -21,7 +21,8 @@ import (
 
 func writeRecords(t *testing.T, c *kit.Cluster, topic string, records ...*kgo.Record) {
 	t.Helper()
-	cl := c.Client(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	cl := c.Client(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	defer cl.Close()
 	require.NoError(t, cl.ProduceSync(t.Context(), records...).FirstErr())
 }
@@ -112,8 +113,13 @@ func TestRecordsOfEveryKind(t *testing.T) {
 	c.CreateTopic(topic, 1, 3)
 	long := strings.Repeat("long ", 40_000) + "end"
 	writeRecords(t, c, topic,
-		&kgo.Record{Key: []byte(markup), Value: []byte(markup + "\u202e"), Headers: []kgo.RecordHeader{{Key: markup, Value: []byte(markup)}, {Key: "absent"}}},
-		&kgo.Record{Key: []byte{}}, &kgo.Record{Key: []byte{0, 1}, Value: []byte("\x00\x00\x00\x00\x07binary\xff")}, &kgo.Record{Value: []byte(long)})
+		&kgo.Record{
+			Key:     []byte(markup),
+			Value:   []byte(markup + "\u202e"),
+			Headers: []kgo.RecordHeader{{Key: markup, Value: []byte(markup)}, {Key: "absent"}},
+		},
+		&kgo.Record{Key: []byte{}}, &kgo.Record{Key: []byte{0, 1}, Value: []byte("\x00\x00\x00\x00\x07binary\xff")},
+		&kgo.Record{Value: []byte(long)})
 	writer := c.Client(kgo.TransactionalID(topic), kgo.DefaultProduceTopic(topic))
 	defer writer.Close()
 	require.NoError(t, writer.BeginTransaction())
@@ -207,7 +213,10 @@ func TestFollowingKeepsUpWithAFastTopic(t *testing.T) {
 
 	b.Click("#stop", "Pause")
 	c.Write(topic, 0, append(kit.Numbered("burst", 999), "newest")...)
-	eval[bool](b, `{ const rows = document.getElementById('rows'); while (rows.children.length < 200) rows.append(rows.lastElementChild.cloneNode(true)) } true`)
+	eval[bool](
+		b,
+		`{ const rows = document.getElementById('rows'); while (rows.children.length < 200) rows.append(rows.lastElementChild.cloneNode(true)) } true`,
+	)
 	b.Click("#stop", "Resume")
 	b.See("#rows tr:first-child", "newest")
 	b.See(".skipped", "Skipped 950 offsets")
@@ -263,7 +272,8 @@ func TestRecordsNeedTheirRights(t *testing.T) {
 	adm := kadm.NewClient(c.Client())
 	defer adm.Close()
 	for user, operation := range map[string]kadm.ACLOperation{"alice": kadm.OpRead, "bob": kadm.OpWrite} {
-		_, err := adm.CreateACLs(t.Context(), kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:"+user).Operations(operation))
+		_, err := adm.CreateACLs(t.Context(), kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).
+			Allow("User:"+user).Operations(operation))
 		require.NoError(t, err)
 	}
 	writing := func(b *tab) {

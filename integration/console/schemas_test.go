@@ -50,8 +50,11 @@ func TestRecordsByTheirSchema(t *testing.T) {
 	c.CreateTopic(topic, 1, 3)
 	register(t, c, topic+"-value", "order.avsc", fmt.Sprintf(orderSchema, quoted(markup), ""))
 	register(t, c, topic+"-key", "key.proto", `syntax = "proto3"; message Other {} message Key { int64 id = 1; }`)
-	produceWith(t, c, topic, topic+"-value", `{"item":"tea","count":2}`+"\n"+`{"item":`+quoted(markup)+`,"count":120}`+"\n")
-	writeRecords(t, c, topic, &kgo.Record{Value: []byte("\x00\x7f\x00\x00\x00odd")}, &kgo.Record{Value: []byte(`{"item":"plain","count":300}`)})
+	produceWith(t, c, topic, topic+"-value",
+		`{"item":"tea","count":2}`+"\n"+`{"item":`+quoted(markup)+`,"count":120}`+"\n")
+	writeRecords(t, c, topic, &kgo.Record{Value: []byte("\x00\x7f\x00\x00\x00odd")}, &kgo.Record{
+		Value: []byte(`{"item":"plain","count":300}`),
+	})
 
 	b := browse(t, c.Node(2))
 	b.Open("/console/records?topic=" + topic)
@@ -85,7 +88,8 @@ func TestRecordsByTheirSchema(t *testing.T) {
 	b.Fill("[name=value]", `{"item": "cup", "count": 1}`)
 	b.Follow(".fields .primary")
 	runShownCommand(t, b)
-	written := strings.Fields(cli(t, c, "consume", topic, "--offset", "4", "--exit-at-end", "--format", "%k{hex}/%v{hex} "))
+	written := strings.Fields(cli(t, c, "consume", topic, "--offset", "4", "--exit-at-end",
+		"--format", "%k{hex}/%v{hex} "))
 	require.Equal(t, []string{written[1], written[1]}, written, "the form and its command write the same bytes")
 	b.Follow(".notice.ok a")
 	b.See("#key", `"id": "7"`, "as message Key")
@@ -99,7 +103,8 @@ func TestRecordsByTheirSchema(t *testing.T) {
 	b.See("#value", `"item": "cup"`, ".cup.|")
 	b.Shoot("record-decoded")
 
-	register(t, c, topic+"-value", "order.avsc", fmt.Sprintf(orderSchema, quoted(markup), `,{"name":"note","type":"string","default":""}`))
+	register(t, c, topic+"-value", "order.avsc",
+		fmt.Sprintf(orderSchema, quoted(markup), `,{"name":"note","type":"string","default":""}`))
 	b.Follow("#value a", "schema id")
 	b.See("#schema", `"name": "Order"`)
 	b.Follow(".crumbs a", "Schemas")
@@ -123,7 +128,8 @@ func TestSchemasNeedTheirRights(t *testing.T) {
 	produceWith(t, c, topic, hidden, `{"codename":1}`)
 	adm := kadm.NewClient(c.Client())
 	defer adm.Close()
-	_, err := adm.CreateACLs(t.Context(), kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:alice").Operations(kadm.OpRead))
+	_, err := adm.CreateACLs(t.Context(), kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Allow(
+		"User:alice").Operations(kadm.OpRead))
 	require.NoError(t, err)
 
 	admin, alice := browse(t, c.Node(1)), browse(t, c.Node(1))
@@ -186,7 +192,10 @@ func TestADeadLetterIsWrittenAgain(t *testing.T) {
 		Key:   []byte{},
 		Value: []byte("\xff\r\n\x00" + strings.Repeat("long ", 2000)),
 		Headers: []kgo.RecordHeader{
-			{Key: "__dlq.errors.topic", Value: []byte(jobs)}, {Key: "null"}, {Key: "twice", Value: []byte{}}, {Key: "twice", Value: []byte("\xfe=")},
+			{Key: "__dlq.errors.topic", Value: []byte(jobs)},
+			{Key: "null"},
+			{Key: "twice", Value: []byte{}},
+			{Key: "twice", Value: []byte("\xfe=")},
 		},
 	}
 	writeRecords(t, c, dead, letter)

@@ -108,7 +108,8 @@ func TestTierPageShowsTrafficBetweenZones(t *testing.T) {
 	far := "zone-" + string('a'+c.Leader("orders", 0)%3)
 	for id, size := range map[string]int{"shop,zone=" + far: 300 << 10, markup: 200 << 10} {
 		client := c.Client(kgo.ClientID(id), kgo.ProducerBatchCompression(kgo.NoCompression()))
-		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, size)}).FirstErr())
+		require.NoError(t,
+			client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, size)}).FirstErr())
 	}
 	consumer := c.Client(kgo.ConsumeTopics("orders"), kgo.Rack(far))
 	for read := 0; read < 2; {

@@ -24,7 +24,9 @@ func commitIn(t *testing.T, c *kit.Cluster, group, topic string, offsets ...int6
 	for p, offset := range offsets {
 		read.AddOffset(topic, int32(p), offset, -1)
 	}
-	kit.Eventually(t, waitTimeout, "the group has committed", func() bool { return kadm.NewClient(client).CommitAllOffsets(t.Context(), group, read) == nil })
+	kit.Eventually(t, waitTimeout, "the group has committed", func() bool {
+		return kadm.NewClient(client).CommitAllOffsets(t.Context(), group, read) == nil
+	})
 }
 
 // describedTopic returns the words of `topic describe`, or none if the topic does not exist. It
@@ -61,7 +63,8 @@ func TestTopicListSortsAndFilters(t *testing.T) {
 	writer := c.Client(kgo.DefaultProduceTopic(small))
 	b.until("the topic shows traffic", func() bool {
 		require.NoError(t, writer.ProduceSync(t.Context(), kgo.StringRecord("cart")).FirstErr())
-		return b.holds(`document.querySelector('#topics tbody tr:first-child td:nth-child(8):not(.muted)')`) || b.Open(b.Location()) == 0
+		return b.holds(`document.querySelector('#topics tbody tr:first-child td:nth-child(8):not(.muted)')`) ||
+			b.Open(b.Location()) == 0
 	})
 	b.Shoot("topics")
 	b.Follow("td a", large)
@@ -98,7 +101,8 @@ func TestStripsShowWhereTheRecordsAre(t *testing.T) {
 		})
 	}
 	reloadUntil("the oldest records are only in the store", `.span-disk:not([x="0%"])`, func() {})
-	cli(t, c, "topic", "alter", name, "--config", "local.retention.bytes=1000000000", "--config", "remote.copy.lag.ms=1800000")
+	cli(t, c, "topic", "alter", name, "--config", "local.retention.bytes=1000000000",
+		"--config", "remote.copy.lag.ms=1800000")
 	reloadUntil("a sealed segment is held back", ".span-waiting", func() { write(5) })
 	b.Reloading(".legend", "In the store", "Waits for upload", "On disk", "reads here")
 	b.Reloading(".strips tbody tr:nth-child(3)", "Empty")
@@ -169,7 +173,8 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 	b.Follow("button", "Create")
 	b.See(".problem", "INVALID_TOPIC_EXCEPTION")
 	b.Fill("[name=name]", name)
-	b.See(".command", "strandline topic create "+name+" --partitions 2 --config 'retention.ms=86400000' --config 'max.message.bytes=2048'")
+	b.See(".command", "strandline topic create "+name+
+		" --partitions 2 --config 'retention.ms=86400000' --config 'max.message.bytes=2048'")
 	b.Shoot("topic-create")
 	require.Empty(t, describedTopic(c, name), "the preview creates nothing")
 	b.Navigating(func() { b.Press(kb.Enter) })
@@ -195,7 +200,8 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 	b.Fill(`[name="value.max.message.bytes"]`, "")
 	b.Fill("[name=partitions]", "3")
 	b.Follow("button", "Review changes")
-	b.See(".command", "strandline topic alter "+name+" --config 'retention.ms=-1' --delete-config max.message.bytes --partitions 3")
+	b.See(".command",
+		"strandline topic alter "+name+" --config 'retention.ms=-1' --delete-config max.message.bytes --partitions 3")
 	b.Follow("button", "Apply")
 	b.See(".notice.ok", name)
 	text := describedTopic(c, name)

@@ -28,7 +28,11 @@ func TestTrimmingATieredTopic(t *testing.T) {
 	began := time.Date(2026, 1, 31, 8, 0, 0, 0, time.UTC)
 	var records []*kgo.Record
 	for i := range 10 {
-		records = append(records, &kgo.Record{Partition: int32(i % 2), Timestamp: began.Add(time.Duration(i) * time.Minute), Value: fmt.Append(nil, i)})
+		records = append(records, &kgo.Record{
+			Partition: int32(i % 2),
+			Timestamp: began.Add(time.Duration(i) * time.Minute),
+			Value:     fmt.Append(nil, i),
+		})
 	}
 	writeRecords(t, c, topic, records...)
 	cli(t, c, "tier", "flush", topic)
@@ -41,7 +45,8 @@ func TestTrimmingATieredTopic(t *testing.T) {
 	require.Contains(t, refusal(t, c, 1, "topic", "trim", topic, "--before", "6", "--execute"), "past the end")
 	require.Contains(t, refusal(t, c, 1, "topic", "trim", topic, "--before", "1", "--partition", "2"), "no partition 2")
 	refusal(t, c, 2, "topic", "trim", topic, "--before", "", "--execute")
-	require.JSONEq(t, `{"topic":"`+topic+`","partition":1,"oldStartOffset":0,"newStartOffset":1,"endOffset":5,"executed":true}`,
+	require.JSONEq(t,
+		`{"topic":"`+topic+`","partition":1,"oldStartOffset":0,"newStartOffset":1,"endOffset":5,"executed":true}`,
 		cli(t, c, "topic", "trim", topic, "--before", "1", "--partition", "1", "--execute", "-o", "json"))
 	require.Equal(t, "02468 3579", left("0")+" "+left("1"))
 
@@ -50,7 +55,8 @@ func TestTrimmingATieredTopic(t *testing.T) {
 	b.Follow(".actions a", "Trim")
 	b.Fill("[name=time]", "2026-01-31T08:04")
 	b.Follow("#target button")
-	b.See("#preview", "deletes 3 offsets", "This cannot be undone, because", "group "+reader+" has not read 1 of", "--before 2026-01-31T08:04:00Z --execute")
+	b.See("#preview", "deletes 3 offsets", "This cannot be undone, because",
+		"group "+reader+" has not read 1 of", "--before 2026-01-31T08:04:00Z --execute")
 	b.Shoot("trim-preview")
 	b.Fill("[name=confirm]", topic)
 	b.Follow("#preview button.danger")
@@ -89,7 +95,8 @@ func TestWhatATrimRefuses(t *testing.T) {
 
 	adm := kadm.NewClient(c.Client())
 	defer adm.Close()
-	_, err := adm.CreateACLs(t.Context(), kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:alice").Operations(kadm.OpRead))
+	_, err := adm.CreateACLs(t.Context(), kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Allow(
+		"User:alice").Operations(kadm.OpRead))
 	require.NoError(t, err)
 	b := browse(t, c.Node(1))
 	b.LogIn("alice")

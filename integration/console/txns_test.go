@@ -18,18 +18,23 @@ func TestTransactionsPage(t *testing.T) {
 	c := plain(t)
 	topic, id := unique(t, "payments"), unique(t, "txn")+markup
 	c.CreateTopic(topic, 2, 3)
-	producer := c.Client(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer := c.Client(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	defer producer.Close()
 	require.NoError(t, producer.BeginTransaction())
 	require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("open")}).FirstErr())
 
 	// This record opens a transaction that no coordinator knows.
-	batch := recordbatch.NewBuilder(recordbatch.Options{Transactional: true, Producer: &recordbatch.Producer{ID: 1 << 40}})
+	batch := recordbatch.NewBuilder(recordbatch.Options{
+		Transactional: true,
+		Producer:      &recordbatch.Producer{ID: 1 << 40},
+	})
 	batch.Add(time.Now().UnixMilli(), nil, []byte("hanging"))
 	req := kit.Produce(9, topic, 1, batch.Build())
 	req.TransactionID = new("late")
 	kit.Eventually(t, kit.ClusterTimeout, "the leader takes the record", func() bool {
-		return kit.Dial(t, c.Node(c.Leader(topic, 1)).Addr).Call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
+		return kit.Dial(t, c.Node(c.Leader(topic, 1)).Addr).
+			Call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
 	})
 
 	b := browse(t, c.Node(1))

@@ -37,36 +37,47 @@ func BenchmarkBucketClients(b *testing.B) {
 			workers := kit.NewWorkers(b)
 			b.Cleanup(workers.Wait)
 			workers.Go(func() {
-				kit.KafkaTool(b, "\n", "org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records", fmt.Sprint(clientRecords),
-					"--record-size", fmt.Sprint(zoneRecordBytes), "--throughput", "-1", "--command-config", fileOf(b, "bootstrap.servers="+brokers, prefixed("", settings)))
+				kit.KafkaTool(b, "\n", "org.apache.kafka.tools.ProducerPerformance", "--topic", topic,
+					"--num-records", fmt.Sprint(clientRecords),
+					"--record-size", fmt.Sprint(zoneRecordBytes), "--throughput", "-1",
+					"--command-config", fileOf(b, "bootstrap.servers="+brokers, prefixed("", settings)))
 			})
 		}},
 		{"Connect", func(b *testing.B, topic string, settings []string) {
 			const converter = "converter=org.apache.kafka.connect.storage.StringConverter"
 			java := kit.KafkaConnect(b)
 			background(b, "java", append(java[:len(java)-1], "org.apache.kafka.connect.cli.ConnectStandalone",
-				fileOf(b, "bootstrap.servers="+brokers, "listeners=http://"+kit.FreeAddr(b), "key."+converter, "value."+converter,
+				fileOf(b, "bootstrap.servers="+brokers, "listeners=http://"+kit.FreeAddr(b), "key."+converter,
+					"value."+converter,
 					"plugin.discovery=service_load", "offset.storage.file.filename="+filepath.Join(b.TempDir(), "offsets")),
-				fileOf(b, "name=file", "connector.class=FileStreamSource", "file="+input, "topic="+topic, prefixed("producer.override.", settings)))...)
+				fileOf(b, "name=file", "connector.class=FileStreamSource", "file="+input, "topic="+topic,
+					prefixed("producer.override.", settings)))...)
 		}},
 		{"MirrorMaker", func(b *testing.B, topic string, settings []string) {
 			_, stderr, code := kit.Kcat(b, "", "-P", "-b", source.Addr, "-t", topic, "-l", input)
 			require.Zero(b, code, stderr)
 			// The source is named like the topic, so each run has its own internal topics.
-			background(b, "java", append(kit.MirrorMaker(b), fileOf(b, "clusters=target,"+topic, topic+".bootstrap.servers="+source.Addr,
-				"target.bootstrap.servers="+brokers, topic+"->target.enabled=true", "topics="+topic, "offset-syncs.topic.location=target",
-				"replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy", "plugin.discovery=service_load",
-				"emit.heartbeats.enabled=false", "sync.topic.configs.enabled=false", prefixed("target.producer.", settings)))...)
+			background(b, "java",
+				append(kit.MirrorMaker(b), fileOf(b, "clusters=target,"+topic, topic+".bootstrap.servers="+source.Addr,
+					"target.bootstrap.servers="+brokers, topic+"->target.enabled=true", "topics="+topic,
+					"offset-syncs.topic.location=target",
+					"replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy",
+					"plugin.discovery=service_load",
+					"emit.heartbeats.enabled=false", "sync.topic.configs.enabled=false",
+					prefixed("target.producer.", settings)))...)
 		}},
 		{"librdkafka", func(b *testing.B, topic string, settings []string) {
 			background(b, "kcat", "-P", "-b", brokers, "-t", topic, "-F", fileOf(b, prefixed("", settings)), "-l", input)
 		}},
 		{"librdkafka-idempotent", func(b *testing.B, topic string, settings []string) {
-			background(b, "kcat", "-P", "-b", brokers, "-t", topic, "-F", fileOf(b, "enable.idempotence=true", prefixed("", settings)), "-l", input)
+			background(b, "kcat", "-P", "-b", brokers, "-t", topic,
+				"-F", fileOf(b, "enable.idempotence=true", prefixed("", settings)), "-l", input)
 		}},
 	} {
 		ordinary := 0.0
-		for _, run := range [][]string{{"ordinary", "direct"}, {"default", "bucket"}, {"tuned", "bucket", "batch.size=1000000", "linger.ms=100"}} {
+		for _, run := range [][]string{
+			{"ordinary", "direct"}, {"default", "bucket"}, {"tuned", "bucket", "batch.size=1000000", "linger.ms=100"},
+		} {
 			b.Run(client.name+"/"+run[0], func(b *testing.B) {
 				topic := client.name + run[0]
 				z.cluster.CreateTopic(topic, 1, 3, "write.path="+run[1], untiered)

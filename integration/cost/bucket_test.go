@@ -32,16 +32,26 @@ const (
 )
 
 // farStore is about as slow as S3 with objects of a megabyte.
-var farStore = distant.Link{Delay: 50 * time.Millisecond, PutDelay: 150 * time.Millisecond, BytesPerSecond: distant.Cloud.BytesPerSecond}
+var farStore = distant.Link{
+	Delay:          50 * time.Millisecond,
+	PutDelay:       150 * time.Millisecond,
+	BytesPerSecond: distant.Cloud.BytesPerSecond,
+}
 
 // TestBucketTopicStaysInItsZones counts the bytes on every socket between two zones.
 func TestBucketTopicStaysInItsZones(t *testing.T) {
 	// On a busy machine, bundles are small and late. Neither may send them direct here.
-	z := startZones(t, map[string]string{"bucket.write.min.bytes": "0", "bucket.write.timeout.ms": "20000", "bucket.write.adaptive.enable": "false"})
+	z := startZones(t, map[string]string{
+		"bucket.write.min.bytes":       "0",
+		"bucket.write.timeout.ms":      "20000",
+		"bucket.write.adaptive.enable": "false",
+	})
 	ordinary, bucket := z.steady("direct", 2*time.Second), z.steady("bucket", 2*time.Second)
-	t.Logf("bytes between zones for each byte written: %.4f, and %.4f for an ordinary topic", bucket.crossedShare(), ordinary.crossedShare())
+	t.Logf("bytes between zones for each byte written: %.4f, and %.4f for an ordinary topic",
+		bucket.crossedShare(), ordinary.crossedShare())
 	require.Greater(t, ordinary.crossedShare(), 2.6, "two copies, and two thirds of the producers' bytes")
-	require.InEpsilon(t, ordinary.crossedShare(), ordinary.metered/float64(ordinary.written.Load()), 0.05, "the brokers' meter")
+	require.InEpsilon(t, ordinary.crossedShare(), ordinary.metered/float64(ordinary.written.Load()), 0.05,
+		"the brokers' meter")
 	require.LessOrEqual(t, bucket.crossedShare(), 0.05*ordinary.crossedShare())
 }
 
@@ -211,7 +221,8 @@ func (r *zoneRun) crossedShare() float64 {
 func (z zones) producers(r *zoneRun, topic string, opts ...kgo.Opt) (all []*kgo.Client) {
 	workers := kit.NewWorkers(z.t)
 	for id := int32(1); id <= 3; id++ {
-		producer := z.client(id, append(opts, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		producer := z.client(id, append(opts, kgo.DefaultProduceTopic(topic),
+			kgo.RecordPartitioner(kgo.ManualPartitioner()),
 			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(1<<20), kgo.WithHooks(r))...)
 		all = append(all, producer)
 		workers.Go(func() {
@@ -261,7 +272,8 @@ func (z zones) steady(path string, lasting time.Duration) *zoneRun {
 		for p := zone * zonePartitions / 3; p < (zone+1)*zonePartitions/3; p++ {
 			partitions[int32(p)] = kgo.NewOffset().AtStart()
 		}
-		consumer := z.client(int32(zone+1), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{path: partitions}), kgo.FetchMaxWait(500*time.Millisecond))
+		consumer := z.client(int32(zone+1), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{path: partitions}),
+			kgo.FetchMaxWait(500*time.Millisecond))
 		defer consumer.Close()
 		defer producers[zone].Close()
 		for read := 0; read < 3*len(partitions); read += consumer.PollFetches(ctx).NumRecords() {
@@ -291,13 +303,14 @@ func (z zones) steady(path string, lasting time.Duration) *zoneRun {
 			<-time.After(planned - time.Since(start))
 			value := binary.BigEndian.AppendUint64(make([]byte, 0, zoneRecordBytes), uint64(planned))[:zoneRecordBytes]
 			for n := range zoneBatchRecords {
-				producers[zone].Produce(ctx, &kgo.Record{Partition: int32((i + 21*zone) % zonePartitions), Value: value}, func(_ *kgo.Record, err error) {
-					if err != nil {
-						failed.Store(&err)
-					} else if n == 0 {
-						r.acknowledged.add(time.Since(start) - planned)
-					}
-				})
+				producers[zone].Produce(ctx, &kgo.Record{Partition: int32((i + 21*zone) % zonePartitions), Value: value},
+					func(_ *kgo.Record, err error) {
+						if err != nil {
+							failed.Store(&err)
+						} else if n == 0 {
+							r.acknowledged.add(time.Since(start) - planned)
+						}
+					})
 			}
 		}
 		require.NoError(z.t, producers[zone].Flush(ctx))
@@ -311,7 +324,8 @@ func (z zones) steady(path string, lasting time.Duration) *zoneRun {
 func (z zones) flood(requestBytes int32, lasting time.Duration) *zoneRun {
 	topic, r := fmt.Sprint("tuned-", requestBytes), new(zoneRun)
 	z.cluster.CreateTopic(topic, zonePartitions, 3, kit.BucketTopic, untiered)
-	producers := z.producers(r, topic, kgo.ProducerLinger(tunedLinger), kgo.BrokerMaxWriteBytes(requestBytes), kgo.MaxBufferedBytes(8*int(requestBytes)))
+	producers := z.producers(r, topic, kgo.ProducerLinger(tunedLinger), kgo.BrokerMaxWriteBytes(requestBytes),
+		kgo.MaxBufferedBytes(8*int(requestBytes)))
 	value := make([]byte, zoneRecordBytes)
 	z.measure(r, func(zone int, start time.Time) {
 		defer producers[zone].Close()

@@ -62,10 +62,18 @@ func newCodecLoad(codec recordbatch.Codec, batchBytes int) *codecLoad {
 	for range 2 << 20 / batchBytes {
 		builder := recordbatch.NewBuilder(recordbatch.Options{Codec: codec})
 		for builder.UncompressedBytes() < batchBytes {
-			builder.Add(now, fmt.Appendf(nil, "user-%d", r.IntN(100_000)), fmt.Appendf(nil,
+			builder.Add(now, fmt.Appendf(nil, "user-%d", r.IntN(100_000)), fmt.Appendf(
+				nil,
 				`{"id":"%016x","time":%d,"event":%q,"country":%q,"page":"/shop/%s/item/%d","price":%.2f,"currency":"EUR","agent":"Mozilla/5.0 (%s)"}`,
-				r.Uint64(), now+r.Int64N(1000), pick("view", "click", "add_to_cart", "purchase"), pick("DE", "FR", "US", "BR", "IN", "JP"),
-				pick("books", "garden", "kitchen", "toys"), r.IntN(10_000), 100*r.Float64(), pick("X11; Linux x86_64", "Windows NT 10.0", "iPhone")))
+				r.Uint64(),
+				now+r.Int64N(1000),
+				pick("view", "click", "add_to_cart", "purchase"),
+				pick("DE", "FR", "US", "BR", "IN", "JP"),
+				pick("books", "garden", "kitchen", "toys"),
+				r.IntN(10_000),
+				100*r.Float64(),
+				pick("X11; Linux x86_64", "Windows NT 10.0", "iPhone"),
+			))
 		}
 		l.batches = append(l.batches, builder.Build())
 	}

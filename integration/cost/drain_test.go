@@ -91,15 +91,18 @@ func startDrained(b *testing.B, set map[string]string) *drained {
 }
 
 func (d *drained) producer(opts ...kgo.Opt) *kgo.Client {
-	return d.client(append(opts, kgo.DefaultProduceTopic(drainTopic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))...)
+	return d.client(append(opts, kgo.DefaultProduceTopic(drainTopic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.UnknownTopicRetries(-1),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))...)
 }
 
 // fill creates the topic with that many bytes.
 func (d *drained) fill(bytes int64, configs map[string]*string) {
 	_, err := d.admin.CreateTopic(d.Context(), drainPartitions, 3, configs, drainTopic)
 	require.NoError(d, err)
-	producer := d.producer(kgo.MaxBufferedBytes(64<<20), kgo.ProducerBatchMaxBytes(int32(min(1e6, max(32<<10, bytes/drainPartitions/200)))))
+	producer := d.producer(kgo.MaxBufferedBytes(64<<20),
+		kgo.ProducerBatchMaxBytes(int32(min(1e6, max(32<<10, bytes/drainPartitions/200)))))
 	defer producer.Close()
 	value := make([]byte, 16<<10)
 	_, _ = rand.Read(value)
@@ -153,14 +156,15 @@ func (d *drained) p99While(work func()) float64 {
 		for i, began := 0, time.Now(); working.Err() == nil; i++ {
 			<-time.After(time.Duration(i)*time.Millisecond - time.Since(began))
 			sent := time.Now()
-			producer.Produce(d.Context(), &kgo.Record{Partition: int32(i % drainPartitions), Value: value}, func(_ *kgo.Record, err error) {
-				mu.Lock()
-				defer mu.Unlock()
-				waits = append(waits, time.Since(sent).Seconds()*1000)
-				if err != nil {
-					d.Error(err)
-				}
-			})
+			producer.Produce(d.Context(), &kgo.Record{Partition: int32(i % drainPartitions), Value: value},
+				func(_ *kgo.Record, err error) {
+					mu.Lock()
+					defer mu.Unlock()
+					waits = append(waits, time.Since(sent).Seconds()*1000)
+					if err != nil {
+						d.Error(err)
+					}
+				})
 		}
 	})
 	work()

@@ -51,7 +51,8 @@ var loads = []load{
 		allocations: 1.7, calls: map[string]float64{"read": 1, "pwrite64": 1, "write": 1},
 	},
 	{
-		name: "Produce, one record of 100 B, acks=all, idempotent", prepare: produceIdempotent, check: produced, n: 2000, many: 5000,
+		name: "Produce, one record of 100 B, acks=all, idempotent", prepare: produceIdempotent, check: produced,
+		n: 2000, many: 5000,
 		allocations: 1.7, calls: map[string]float64{"read": 1, "pwrite64": 1, "write": 1},
 	},
 	{
@@ -63,19 +64,23 @@ var loads = []load{
 		allocations: 3.7, calls: map[string]float64{"read": 1, "pread64": 2, "write": 1},
 	},
 	{
-		name: "Fetch of 1 MiB in batches of 16 KiB", prepare: fetch(150, 1<<20), check: fetched(900_000), n: 500, many: 2000,
+		name: "Fetch of 1 MiB in batches of 16 KiB", prepare: fetch(150, 1<<20), check: fetched(900_000),
+		n: 500, many: 2000,
 		allocations: 5, calls: map[string]float64{"read": 1, "pread64": 1, "sendmsg": 2, "sendfile": 20},
 	},
 	{
-		name: "Produce of 100 B and the Fetch that waits for it", prepare: produce(1, 1), check: produced, n: 2000, many: 5000, tail: true,
+		name: "Produce of 100 B and the Fetch that waits for it", prepare: produce(1, 1), check: produced, n: 2000,
+		many: 5000, tail: true,
 		allocations: 12, calls: map[string]float64{"read": 2.4, "pwrite64": 1, "pread64": 1, "write": 2.4},
 	},
 	{
-		name: "OffsetCommit of 1 offset, a group without members", prepare: commit(1), check: committed, n: 1000, many: 2000,
+		name: "OffsetCommit of 1 offset, a group without members", prepare: commit(1), check: committed,
+		n: 1000, many: 2000,
 		allocations: 48, calls: map[string]float64{"read": 1, "pwrite64": 1, "fdatasync": 1, "pread64": 1, "write": 1},
 	},
 	{
-		name: "OffsetCommit of 10 offsets, a group without members", prepare: commit(10), check: committed, n: 1000, many: 2000,
+		name: "OffsetCommit of 10 offsets, a group without members", prepare: commit(10), check: committed,
+		n: 1000, many: 2000,
 		allocations: 56, calls: map[string]float64{"read": 1, "pwrite64": 1, "fdatasync": 1, "pread64": 1, "write": 1},
 	},
 }
@@ -277,7 +282,13 @@ func produceIdempotent(b *bench, n int) []kmsg.Request {
 	require.Zero(b.t, id.ErrorCode)
 	topic, out := b.topic(), make([]kmsg.Request, n)
 	for i := range out {
-		out[i] = kit.Produce(9, topic, 0, batch(1, recordbatch.Options{Producer: &recordbatch.Producer{ID: cluster.ProducerID(id.ProducerID), Epoch: cluster.ProducerEpoch(id.ProducerEpoch), BaseSequence: int32(i)}}))
+		out[i] = kit.Produce(9, topic, 0, batch(1, recordbatch.Options{
+			Producer: &recordbatch.Producer{
+				ID:           cluster.ProducerID(id.ProducerID),
+				Epoch:        cluster.ProducerEpoch(id.ProducerEpoch),
+				BaseSequence: int32(i),
+			},
+		}))
 	}
 	return out
 }

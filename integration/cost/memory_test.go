@@ -25,7 +25,8 @@ func prepareLoad(t testing.TB, bytes int) (release func()) {
 	bytes += 4 << 30
 	kit.Run("sync")
 	page := os.Getpagesize()
-	memory, err := unix.Mmap(-1, 0, (bytes/hugePage+1)*hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	memory, err := unix.Mmap(-1, 0, (bytes/hugePage+1)*hugePage, unix.PROT_READ|unix.PROT_WRITE,
+		unix.MAP_ANON|unix.MAP_PRIVATE)
 	require.NoError(t, err)
 	for at := 0; at < len(memory); at += page {
 		memory[at] = 1

@@ -82,7 +82,8 @@ func idleMirror(b *testing.B) {
 	require.Zero(b, code, stderr)
 	awaitRecords(b, connectTo(b, mirror.Addr), int64(len(topics)*idlePartitionsPerTopic), topics...)
 	<-time.After(idleSettles)
-	servers, before := map[string]*kit.Server{"source": source, "ordinary": ordinary, "mirror": mirror}, map[string]time.Duration{}
+	servers := map[string]*kit.Server{"source": source, "ordinary": ordinary, "mirror": mirror}
+	before := map[string]time.Duration{}
 	for name, s := range servers {
 		before[name] = kit.ProcessOf(b, s.Pid()).CPU
 	}

@@ -52,7 +52,11 @@ func workOff(b *testing.B, srv *kit.Server, topic string, results figures) {
 	topics, err := admin.ListTopics(b.Context(), topic)
 	require.NoError(b, err)
 	for _, consumers := range []int{1, 50} {
-		q := &workQueue{group: fmt.Sprint(topic, "-", consumers), topic: topics[topic].ID, backlog: batches * backlogBatchRecords}
+		q := &workQueue{
+			group:   fmt.Sprint(topic, "-", consumers),
+			topic:   topics[topic].ID,
+			backlog: batches * backlogBatchRecords,
+		}
 		kit.Eventually(b, time.Minute, "the queue starts at 0", func() bool {
 			resets, err := admin.AlterShareGroupOffsets(b.Context(), q.group, kadm.OffsetsList{{Topic: topic}}.Offsets())
 			return err == nil && resets.Error() == nil
@@ -111,7 +115,9 @@ func (q *workQueue) consume(b *testing.B, conn *kit.Raw, member string) {
 		MaxBytes:      50 << 20,
 		MaxRecords:    500,
 		BatchSize:     500,
-		Topics:        []kmsg.ShareFetchRequestTopic{{TopicID: q.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
+		Topics: []kmsg.ShareFetchRequestTopic{{
+			TopicID: q.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}},
+		}},
 	}
 	acks := &req.Topics[0].Partitions[0].AcknowledgementBatches
 	for deadline, more := time.Now().Add(time.Minute), true; more; req.ShareSessionEpoch++ {
@@ -126,7 +132,11 @@ func (q *workQueue) consume(b *testing.B, conn *kit.Raw, member string) {
 			require.Zero(b, p.AcknowledgeErrorCode)
 			for _, a := range p.AcquiredRecords {
 				held += int(a.LastOffset - a.FirstOffset + 1)
-				*acks = append(*acks, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: a.FirstOffset, LastOffset: a.LastOffset, AcknowledgeTypes: []int8{accept}})
+				*acks = append(*acks, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+					FirstOffset:      a.FirstOffset,
+					LastOffset:       a.LastOffset,
+					AcknowledgeTypes: []int8{accept},
+				})
 			}
 		}
 		more = q.note(held)

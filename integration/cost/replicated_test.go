@@ -72,7 +72,8 @@ func (t *trio) topic(name string, partitions int32) (leaders []string) {
 	client := t.client()
 	defer client.Close()
 	// With a minimum of 3, a follower that leaves the ISR fails the benchmark.
-	_, err := kadm.NewClient(client).CreateTopic(t.Context(), partitions, 3, map[string]*string{"min.insync.replicas": kmsg.StringPtr("3")}, name)
+	_, err := kadm.NewClient(client).CreateTopic(t.Context(), partitions, 3,
+		map[string]*string{"min.insync.replicas": kmsg.StringPtr("3")}, name)
 	require.NoError(t, err)
 	for p := range partitions {
 		kit.Eventually(t, kit.ClusterTimeout, "the partition is led", func() bool {
@@ -120,7 +121,8 @@ func (t *trio) flood(topic string, leaders []string, conns int) {
 func (t *trio) stream(topic string, from int64, perSecond int) int64 {
 	records := perSecond * int(loadTime/time.Second)
 	// The buffer holds every record, so a stall counts for each one that it delays.
-	producer := t.client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(records))
+	producer := t.client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(records))
 	defer producer.Close()
 	consumer := t.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(from)}}))
 	defer consumer.Close()

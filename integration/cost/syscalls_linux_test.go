@@ -24,7 +24,8 @@ import (
 // between requests are, which tracing itself makes longer: they are reported
 // alone.
 var waiting = []string{
-	"futex", "nanosleep", "epoll_pwait", "sched_yield", "restart_syscall", "tgkill", "getpid", "rt_sigreturn", "rt_sigprocmask",
+	"futex", "nanosleep", "epoll_pwait", "sched_yield", "restart_syscall", "tgkill", "getpid", "rt_sigreturn",
+	"rt_sigprocmask",
 	"madvise", "mmap", "munmap", "clone", "clone3", "gettid", "sigaltstack", "rseq", "set_robust_list",
 }
 

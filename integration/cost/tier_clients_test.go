@@ -82,7 +82,8 @@ func (f *fetcher) fetch(offsets map[int32]int64) (delivered int) {
 		for _, p := range t.Partitions {
 			require.Zero(f.t, p.ErrorCode)
 			// A response may end with part of a batch.
-			for batch, rest, err := recordbatch.First(p.RecordBatches); err == nil; batch, rest, err = recordbatch.First(rest) {
+			for batch, rest, err := recordbatch.First(p.RecordBatches); err ==
+				nil; batch, rest, err = recordbatch.First(rest) {
 				offsets[p.Partition] = int64(batch.NextOffset())
 				delivered += len(batch)
 			}
@@ -146,7 +147,8 @@ func (r *rig) plainPuts(size, each int) float64 {
 }
 
 func (r *rig) request(method, key string, body []byte) *http.Request {
-	req, err := http.NewRequestWithContext(r.t.Context(), method, r.store.URL+"/"+distant.Bucket+"/"+key, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(r.t.Context(), method, r.store.URL+"/"+distant.Bucket+"/"+key,
+		bytes.NewReader(body))
 	require.NoError(r.t, err)
 	return req
 }

@@ -38,7 +38,10 @@ type rig struct {
 }
 
 // hurried are the timers that move data to the tier. They are short until the data is there.
-var hurried = []string{"log.initial.task.delay.ms", "log.retention.check.interval.ms", "log.segment.delete.delay.ms", "remote.log.manager.task.interval.ms"}
+var hurried = []string{
+	"log.initial.task.delay.ms", "log.retention.check.interval.ms", "log.segment.delete.delay.ms",
+	"remote.log.manager.task.interval.ms",
+}
 
 func newRig(t testing.TB) *rig {
 	if b, ok := t.(*testing.B); ok {
@@ -103,12 +106,18 @@ func (r *rig) awaitTier(partitions int, what string, done func(tierPartition) bo
 // archive writes about size bytes to each partition, waits until only the store has them,
 // and returns the partitions.
 func (r *rig) archive(partitions, size, segment int) (all []int32) {
-	r.create(coldTopic, partitions, map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": strconv.Itoa(segment), "local.retention.bytes": "1"})
+	r.create(coldTopic, partitions, map[string]string{
+		"remote.storage.enable":  "true",
+		"internal.segment.bytes": strconv.Itoa(segment),
+		"local.retention.bytes":  "1",
+	})
 	var sealed int64
 	for p := range int32(partitions) {
 		sealed, all = r.fill(p, size, segment), append(all, p)
 	}
-	r.awaitTier(partitions, "only the store has the segments", func(p tierPartition) bool { return p.LocalStartOffset >= sealed })
+	r.awaitTier(partitions, "only the store has the segments", func(p tierPartition) bool {
+		return p.LocalStartOffset >= sealed
+	})
 	for _, p := range all {
 		r.ends[p] = sealed // retention may also move the last batch to the tier
 	}
@@ -134,7 +143,8 @@ func (r *rig) upload(size, segment int) usage {
 	admin := r.admin()
 	defer admin.Close()
 	return r.measure(distant.Cloud, func() {
-		altered, err := admin.AlterTopicConfigs(r.t.Context(), []kadm.AlterConfig{{Name: off, Value: kadm.StringPtr("false")}}, coldTopic)
+		altered, err := admin.AlterTopicConfigs(r.t.Context(),
+			[]kadm.AlterConfig{{Name: off, Value: kadm.StringPtr("false")}}, coldTopic)
 		require.NoError(r.t, err)
 		require.NoError(r.t, altered[0].Err)
 		r.awaitTier(1, "the backlog is uploaded", func(p tierPartition) bool { return p.RemoteEndOffset >= sealed })
@@ -197,7 +207,8 @@ func (r *rig) profile() (save func()) {
 	}
 	conn, err := net.Dial("tcp", strings.TrimPrefix(r.srv.Admin, "http://"))
 	require.NoError(r.t, err)
-	_, err = fmt.Fprintf(conn, "GET /debug/pprof/profile?seconds=%.0f HTTP/1.1\r\nHost: %s\r\n\r\n", waitTimeout.Seconds(), conn.RemoteAddr())
+	_, err = fmt.Fprintf(conn, "GET /debug/pprof/profile?seconds=%.0f HTTP/1.1\r\nHost: %s\r\n\r\n",
+		waitTimeout.Seconds(), conn.RemoteAddr())
 	require.NoError(r.t, err)
 	return func() {
 		defer conn.Close()

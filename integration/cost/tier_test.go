@@ -24,8 +24,10 @@ const (
 )
 
 var (
-	tierMiB      = flag.Int("tier.mib", 2048, "BenchmarkTier: the size of a partition with large segments; the other loads scale with it")
-	tierProfiles = flag.String("tier.profiles", "", "BenchmarkTier: a directory for a CPU profile of the broker in each load")
+	tierMiB = flag.Int("tier.mib", 2048,
+		"BenchmarkTier: the size of a partition with large segments; the other loads scale with it")
+	tierProfiles = flag.String("tier.profiles", "",
+		"BenchmarkTier: a directory for a CPU profile of the broker in each load")
 )
 
 // BenchmarkTier measures a broker whose store is as far away as S3, beside plain

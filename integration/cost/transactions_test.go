@@ -31,7 +31,8 @@ func BenchmarkTransactions(b *testing.B) {
 	t.topic("out", txnPartitions)
 	producers := make([]*kgo.Client, txnProducersMax)
 	for i := range producers {
-		producers[i] = t.client(kgo.TransactionalID(fmt.Sprint("producer-", i)), kgo.DefaultProduceTopic("out"), kgo.ManualFlushing(),
+		producers[i] = t.client(kgo.TransactionalID(fmt.Sprint("producer-", i)), kgo.DefaultProduceTopic("out"),
+			kgo.ManualFlushing(),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer producers[i].Close()
 	}
@@ -58,7 +59,8 @@ func (t *trio) transact(producers []*kgo.Client, lasting time.Duration) {
 		running.Go(func() {
 			for errs[i] == nil && (commits[i] == nil || time.Since(start) < lasting) {
 				commit, end, err := transaction(ctx, producer)
-				commits[i], ends[i], errs[i] = append(commits[i], commit.Seconds()*1000), append(ends[i], end.Seconds()*1000), err
+				commits[i], ends[i], errs[i] = append(commits[i], commit.Seconds()*1000),
+					append(ends[i], end.Seconds()*1000), err
 			}
 		})
 	}

@@ -47,12 +47,20 @@ var damages = map[string]func(t *testing.T, r *rand.Rand, name string){
 // derived are the files that can be made again from the logs. A checkpoint of
 // compaction that is gone says that there was none, so that it is only damaged.
 var derived = map[string][]string{
-	"metadata/views/*": {"flipped", "removed", "cut", "empty"}, "metadata/keyindex/*": {"flipped", "removed", "cut", "empty"},
-	"logs/*/*.index": {"flipped", "removed", "cut", "empty"}, "logs/*/*.timeindex": {"flipped", "removed", "cut", "empty"},
-	"logs/*/*.snapshot": {"flipped", "removed", "cut", "empty"}, "logs/*/leader-epoch-checkpoint": {"removed", "cut", "empty"},
-	"logs/*/compaction-checkpoint": {"cut", "empty"}, "logs/*-checkpoint": {"removed", "cut", "empty"},
-	"logs/*/segment-inventory.tmp": {"flipped", "removed", "cut", "empty"},
-	"logs/*/*.log":                 {"copied"},
+	"metadata/views/*":    {"flipped", "removed", "cut", "empty"},
+	"metadata/keyindex/*": {"flipped", "removed", "cut", "empty"},
+	"logs/*/*.index": {
+		"flipped", "removed", "cut", "empty",
+	},
+	"logs/*/*.timeindex": {"flipped", "removed", "cut", "empty"},
+	"logs/*/*.snapshot": {
+		"flipped", "removed", "cut", "empty",
+	},
+	"logs/*/leader-epoch-checkpoint": {"removed", "cut", "empty"},
+	"logs/*/compaction-checkpoint":   {"cut", "empty"},
+	"logs/*-checkpoint":              {"removed", "cut", "empty"},
+	"logs/*/segment-inventory.tmp":   {"flipped", "removed", "cut", "empty"},
+	"logs/*/*.log":                   {"copied"},
 }
 
 // kept is a compacted topic and groups that come and go, and what they are to be.
@@ -121,7 +129,8 @@ func (k *kept) none(group string) bool {
 // check compares all offsets, and the topic from its start.
 func (k *kept) check(when string) {
 	k.t.Helper()
-	cl := groupClient(k.t, k.addr, kgo.ConsumeTopics(keptTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(50*time.Millisecond))
+	cl := groupClient(k.t, k.addr, kgo.ConsumeTopics(keptTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchMaxWait(50*time.Millisecond))
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
 	got := map[offsetKey]int64{}

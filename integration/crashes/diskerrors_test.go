@@ -36,7 +36,14 @@ type trouble struct {
 }
 
 func newTrouble(rng *rand.Rand) *trouble {
-	b := &trouble{rng: rng, err: fmt.Errorf("chaos: %w", syscall.EIO), after: rng.IntN(400), odds: 1, most: 1, kinds: disktest.OpKind.Mutates}
+	b := &trouble{
+		rng:   rng,
+		err:   fmt.Errorf("chaos: %w", syscall.EIO),
+		after: rng.IntN(400),
+		odds:  1,
+		most:  1,
+		kinds: disktest.OpKind.Mutates,
+	}
 	if rng.IntN(2) == 0 {
 		b.err = fmt.Errorf("chaos: %w", syscall.ENOSPC)
 	}

@@ -120,8 +120,10 @@ func (l *commitLedger) checkGone(ctx context.Context, t *testing.T, adm *kadm.Cl
 func groupClient(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(addr), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.RequestRetries(1000),
-		kgo.RetryTimeout(30 * time.Second), kgo.DialTimeout(time.Second), kgo.MetadataMinAge(50 * time.Millisecond), kgo.AlwaysRetryEOF(),
+		kgo.SeedBrokers(addr), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
+		kgo.RequestRetries(1000),
+		kgo.RetryTimeout(30 * time.Second), kgo.DialTimeout(time.Second), kgo.MetadataMinAge(50 * time.Millisecond),
+		kgo.AlwaysRetryEOF(),
 	}, opts...)...)
 	require.NoError(t, err)
 	return cl
@@ -135,7 +137,9 @@ type topicRef struct {
 
 // commitOffset commits one offset for several partitions of a topic, without
 // joining the group. It returns what was refused or not answered.
-func commitOffset(ctx context.Context, cl *kgo.Client, group string, topic topicRef, at int64, partitions ...int32) error {
+func commitOffset(
+	ctx context.Context, cl *kgo.Client, group string, topic topicRef, at int64, partitions ...int32,
+) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation = group, -1
 	rt := kmsg.NewOffsetCommitRequestTopic()
@@ -164,7 +168,9 @@ func commitOffset(ctx context.Context, cl *kgo.Client, group string, topic topic
 }
 
 // commitRising commits 1, 2, 3 ... until ctx ends, each until it is answered.
-func (l *commitLedger) commitRising(ctx context.Context, t *testing.T, addr, group string, topic topicRef, partitions ...int32) {
+func (l *commitLedger) commitRising(
+	ctx context.Context, t *testing.T, addr, group string, topic topicRef, partitions ...int32,
+) {
 	cl := groupClient(t, addr)
 	defer cl.Close()
 	var places []offsetKey

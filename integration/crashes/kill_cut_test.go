@@ -43,7 +43,8 @@ func TestALogCutBelowItsView(t *testing.T) {
 	cutGroups(t, s, 21)
 	s.Spawn()
 	kit.Eventually(t, 30*time.Second, "it says what to do, and serves what else there is", func() bool {
-		return strings.Contains(s.Log(), "take the partition out of recovery-point-offset-checkpoint") && strings.Contains(s.Log(), "clients are served")
+		return strings.Contains(s.Log(), "take the partition out of recovery-point-offset-checkpoint") &&
+			strings.Contains(s.Log(), "clients are served")
 	})
 	requireNoCoordinator(t, s.Addr)
 	s.Kill()

@@ -88,9 +88,21 @@ func TestTheModelOfOffsets(t *testing.T) {
 		{"an older one is found", []porcupine.Operation{one, two, op(1, false, 1, 40, 50)}, false},
 		{"nothing is found", []porcupine.Operation{one, op(1, false, nothing, 40, 50)}, false},
 		{"one under way may be found", []porcupine.Operation{one, two, op(1, false, 2, 15, 25)}, true},
-		{"what was found is lost", []porcupine.Operation{one, two, op(1, false, 2, 21, 22), op(2, false, 1, 23, 24)}, false},
-		{"one without an answer takes effect late", []porcupine.Operation{one, op(0, true, 2, 20, math.MaxInt64), op(1, false, 1, 40, 50), op(1, false, 2, 60, 70)}, true},
-		{"and is then lost", []porcupine.Operation{one, op(0, true, 2, 20, math.MaxInt64), op(1, false, 2, 40, 50), op(1, false, 1, 60, 70)}, false},
+		{
+			"what was found is lost",
+			[]porcupine.Operation{one, two, op(1, false, 2, 21, 22), op(2, false, 1, 23, 24)},
+			false,
+		},
+		{
+			"one without an answer takes effect late", []porcupine.Operation{
+				one, op(0, true, 2, 20, math.MaxInt64), op(1, false, 1, 40, 50), op(1, false, 2, 60, 70),
+			}, true,
+		},
+		{
+			"and is then lost", []porcupine.Operation{
+				one, op(0, true, 2, 20, math.MaxInt64), op(1, false, 2, 40, 50), op(1, false, 1, 60, 70),
+			}, false,
+		},
 		{"a deletion", []porcupine.Operation{one, op(0, true, nothing, 20, 30), op(1, false, nothing, 40, 50)}, true},
 	} {
 		require.Equal(t, c.want, porcupine.CheckOperations(offsetModel, c.history), c.name)
@@ -286,7 +298,8 @@ func TestOffsetsAreLinearizable(t *testing.T) {
 	wg.Wait()
 	began := time.Now()
 	result, info := porcupine.CheckOperationsVerbose(offsetModel, h.ops, 2*time.Minute)
-	t.Logf("%d operations, %d of them without an answer, %d restarts: %s in %v", len(h.ops), h.unknown, restarts, result, time.Since(began))
+	t.Logf("%d operations, %d of them without an answer, %d restarts: %s in %v",
+		len(h.ops), h.unknown, restarts, result, time.Since(began))
 	if result != porcupine.Ok {
 		page := filepath.Join(os.TempDir(), "strandline-offsets.html")
 		require.NoError(t, porcupine.VisualizePath(offsetModel, info, page))

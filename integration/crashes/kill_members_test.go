@@ -58,7 +58,11 @@ func crowdPlaces() []*place {
 		for i, opt := range members {
 			places = append(places, &place{group: name, opts: []kgo.Opt{opt}})
 			static := fmt.Sprint("instance-", i)
-			places = append(places, &place{group: name + "-static", instance: static, opts: []kgo.Opt{opt, kgo.InstanceID(static)}})
+			places = append(places, &place{
+				group:    name + "-static",
+				instance: static,
+				opts:     []kgo.Opt{opt, kgo.InstanceID(static)},
+			})
 		}
 	}
 	return places
@@ -68,9 +72,12 @@ func crowdPlaces() []*place {
 func (c *crowd) enter(p *place) {
 	opts := append([]kgo.Opt{
 		kgo.ConsumerGroup(p.group), kgo.ConsumeTopics(crowdTopic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.SessionTimeout(2 * time.Second), kgo.RebalanceTimeout(4 * time.Second),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.SessionTimeout(2 * time.Second),
+		kgo.RebalanceTimeout(4 * time.Second),
 		kgo.HeartbeatInterval(200 * time.Millisecond), kgo.FetchMaxWait(200 * time.Millisecond),
-		kgo.OnPartitionsAssigned(func(_ context.Context, cl *kgo.Client, got map[string][]int32) { c.assigned(p, cl, got[crowdTopic]) }),
+		kgo.OnPartitionsAssigned(func(_ context.Context, cl *kgo.Client, got map[string][]int32) {
+			c.assigned(p, cl, got[crowdTopic])
+		}),
 	}, p.opts...)
 	c.mu.Lock()
 	floor := *c.acked[p.group]
@@ -126,7 +133,8 @@ func (c *crowd) step(ctx context.Context, cl *kgo.Client, group string, floor [c
 	c.mu.Lock()
 	for _, r := range records {
 		if r.Offset < floor[r.Partition] {
-			c.t.Errorf("%s reads offset %d of partition %d, but %d was committed before it joined", group, r.Offset, r.Partition, floor[r.Partition])
+			c.t.Errorf("%s reads offset %d of partition %d, but %d was committed before it joined",
+				group, r.Offset, r.Partition, floor[r.Partition])
 		}
 		if read := &c.read[group][r.Partition]; r.Offset > *read {
 			c.t.Errorf("%s skips from %d to %d of partition %d", group, *read, r.Offset, r.Partition)
@@ -138,26 +146,28 @@ func (c *crowd) step(ctx context.Context, cl *kgo.Client, group string, floor [c
 	c.mu.Unlock()
 	commit, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	cl.CommitOffsetsSync(commit, map[string]map[int32]kgo.EpochOffset{crowdTopic: ends}, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-		if err != nil {
-			return
-		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		for _, topic := range resp.Topics {
-			for _, p := range topic.Partitions {
-				if p.ErrorCode == 0 {
-					acked := &c.acked[group][p.Partition]
-					*acked = max(*acked, ends[p.Partition].Offset)
+	cl.CommitOffsetsSync(commit, map[string]map[int32]kgo.EpochOffset{crowdTopic: ends},
+		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+			if err != nil {
+				return
+			}
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			for _, topic := range resp.Topics {
+				for _, p := range topic.Partitions {
+					if p.ErrorCode == 0 {
+						acked := &c.acked[group][p.Partition]
+						*acked = max(*acked, ends[p.Partition].Offset)
+					}
 				}
 			}
-		}
-	})
+		})
 }
 
 // produce writes until ctx ends.
 func (c *crowd) produce(ctx context.Context) {
-	cl := groupClient(c.t, c.addr, kgo.DefaultProduceTopic(crowdTopic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	cl := groupClient(c.t, c.addr, kgo.DefaultProduceTopic(crowdTopic),
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	defer cl.Close()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -279,9 +289,11 @@ func TestCrowdThroughKillsAndPauses(t *testing.T) {
 	fillTopic(t, addr, crowdTopic, crowdPartitions, 0)
 	c := &crowd{t: t, addr: addr, owners: map[string]string{}}
 	places := crowdPlaces()
-	c.read, c.acked, c.seen = map[string]*[crowdPartitions]int64{}, map[string]*[crowdPartitions]int64{}, map[string]*[crowdPartitions]int64{}
+	c.read, c.acked, c.seen = map[string]*[crowdPartitions]int64{}, map[string]*[crowdPartitions]int64{},
+		map[string]*[crowdPartitions]int64{}
 	for _, p := range places {
-		c.read[p.group], c.acked[p.group], c.seen[p.group] = &[crowdPartitions]int64{}, &[crowdPartitions]int64{}, &[crowdPartitions]int64{}
+		c.read[p.group], c.acked[p.group], c.seen[p.group] = &[crowdPartitions]int64{}, &[crowdPartitions]int64{},
+			&[crowdPartitions]int64{}
 	}
 	for _, p := range places {
 		c.enter(p)

@@ -45,7 +45,8 @@ func (l *ledger) run(ctx context.Context, t *testing.T, addr string) {
 		kgo.ProducerBatchMaxBytes(32<<10),                 // a backlog must fit a segment
 		kgo.ProducerLinger(2*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.UnknownTopicRetries(-1),
-		kgo.MetadataMinAge(50*time.Millisecond), kgo.DialTimeout(time.Second), kgo.MaxBufferedRecords(2000), kgo.AlwaysRetryEOF())
+		kgo.MetadataMinAge(50*time.Millisecond), kgo.DialTimeout(time.Second), kgo.MaxBufferedRecords(2000),
+		kgo.AlwaysRetryEOF())
 	if err != nil {
 		t.Error(err)
 		return
@@ -59,7 +60,10 @@ func (l *ledger) run(ctx context.Context, t *testing.T, addr string) {
 		}
 		n := l.sent
 		l.sent++
-		cl.Produce(context.Background(), &kgo.Record{Partition: l.partition, Value: []byte(strconv.Itoa(n) + " " + ledgerPad)}, func(r *kgo.Record, err error) {
+		cl.Produce(context.Background(), &kgo.Record{
+			Partition: l.partition,
+			Value:     []byte(strconv.Itoa(n) + " " + ledgerPad),
+		}, func(r *kgo.Record, err error) {
 			if err != nil {
 				t.Errorf("record %d: %v", n, err)
 				return
@@ -81,7 +85,8 @@ func (l *ledger) run(ctx context.Context, t *testing.T, addr string) {
 func (l *ledger) check(t *testing.T, s *kit.Server) {
 	t.Helper()
 	start := kgo.NewOffset().At(0)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.topic: {l.partition: start}}))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.topic: {l.partition: start}}))
 	require.NoError(t, err)
 	defer cl.Close()
 	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), l.topic)
@@ -263,7 +268,8 @@ func hitStep(t *testing.T, s *kit.Server, r *rand.Rand, step string, round int, 
 func deleteATopic(t *testing.T, addr, topic string, gone map[string]bool) {
 	t.Helper()
 	createForKills(t, addr, topic, 2, true)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic), kgo.RequestTimeoutOverhead(time.Second))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic),
+		kgo.RequestTimeoutOverhead(time.Second))
 	require.NoError(t, err)
 	defer cl.Close()
 	for range 300 {

@@ -38,11 +38,21 @@ type groupPromise struct {
 }
 
 func newGroupPromise() groupPromise {
-	return groupPromise{map[offsetKey]int64{}, map[offsetKey]int64{}, map[string]bool{}, map[string]bool{}, map[offsetKey]bool{}, map[string]bool{}}
+	return groupPromise{
+		map[offsetKey]int64{},
+		map[offsetKey]int64{},
+		map[string]bool{},
+		map[string]bool{},
+		map[offsetKey]bool{},
+		map[string]bool{},
+	}
 }
 
 func (p groupPromise) copy() groupPromise {
-	return groupPromise{maps.Clone(p.offsets), maps.Clone(p.sent), maps.Clone(p.tried), maps.Clone(p.gone), maps.Clone(p.dropped), maps.Clone(p.members)}
+	return groupPromise{
+		maps.Clone(p.offsets), maps.Clone(p.sent), maps.Clone(p.tried), maps.Clone(p.gone), maps.Clone(p.dropped),
+		maps.Clone(p.members),
+	}
 }
 
 type groupPromises struct {
@@ -132,7 +142,10 @@ func joinGroups(ctx context.Context, t *testing.T, addr string, p *groupPromises
 	for n := 0; ctx.Err() == nil; n++ {
 		group := fmt.Sprint("joined-", n%2)
 		p.change(func(p *groupPromise) { p.tried[group] = true })
-		opts := []kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(groupsRead), kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100 * time.Millisecond)}
+		opts := []kgo.Opt{
+			kgo.ConsumerGroup(group), kgo.ConsumeTopics(groupsRead), kgo.DisableAutoCommit(),
+			kgo.HeartbeatInterval(100 * time.Millisecond),
+		}
 		if n%2 == 1 {
 			opts = append(opts, kgo.Balancers(kgo.StickyBalancer()), kgo.ServerSideBalancer())
 		}
@@ -144,7 +157,8 @@ func joinGroups(ctx context.Context, t *testing.T, addr string, p *groupPromises
 				p.change(func(p *groupPromise) { p.sent[place] = max(p.sent[place], r.Offset+1) })
 			}
 			if err := cl.CommitRecords(context.Background(), fetches.Records()...); err != nil {
-				if kerr.IsRetriable(err) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch) || errors.Is(err, kerr.UnknownMemberID) {
+				if kerr.IsRetriable(err) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch) ||
+					errors.Is(err, kerr.UnknownMemberID) {
 					continue // a rebalance came between, or the one-second session expired
 				}
 				t.Errorf("commit of a member of %s: %v", group, err)
@@ -220,7 +234,8 @@ func checkGroups(t *testing.T, i int, addr string, topic topicRef, was groupProm
 			require.True(t, ok, "clone %d: nobody committed %s-%d for %s", i, o.Topic, o.Partition, group)
 			require.LessOrEqual(t, o.At, most, "clone %d: %s-%d of %s was never sent", i, o.Topic, o.Partition, group)
 			if !strings.HasPrefix(group, "joined-") {
-				require.Equal(t, fmt.Sprint(group, " at ", o.At), o.Metadata, "clone %d: offset and metadata are of one commit", i)
+				require.Equal(t, fmt.Sprint(group, " at ", o.At), o.Metadata,
+					"clone %d: offset and metadata are of one commit", i)
 			}
 		})
 	}

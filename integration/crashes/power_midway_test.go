@@ -94,13 +94,18 @@ func midwayLife(t *testing.T, addr string, m *midwayDisk, life int) {
 	adm := kadm.NewClient(cl)
 	write := func(topic string, to int) {
 		for n := m.acked[topic]; n < to; n++ {
-			require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: numberedValue(int64(n))}).FirstErr())
+			require.NoError(t,
+				cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: numberedValue(int64(n))}).FirstErr())
 			m.ack(topic, n+1)
 		}
 	}
 	if life == 0 {
 		for _, topic := range []string{"kept", "again", "doomed"} {
-			createPlain(t, addr, topic, map[string]string{"flush.messages": "1", "internal.segment.bytes": "2000", "file.delete.delay.ms": "0"})
+			createPlain(t, addr, topic, map[string]string{
+				"flush.messages":         "1",
+				"internal.segment.bytes": "2000",
+				"file.delete.delay.ms":   "0",
+			})
 			m.ack(topic, 0)
 			write(topic, 10)
 		}
@@ -149,7 +154,8 @@ func checkMidway(t *testing.T, c midwayClone) {
 		}
 		s, err := node.PartitionStatus(topic, 0)
 		require.NoError(t, err)
-		require.GreaterOrEqual(t, int(s.LogEndOffset), records, "%s after power was lost at %s %s", topic, c.at.Kind, c.at.Name)
+		require.GreaterOrEqual(t, int(s.LogEndOffset), records, "%s after power was lost at %s %s",
+			topic, c.at.Kind, c.at.Name)
 		require.Zero(t, s.LogStartOffset)
 	}
 }

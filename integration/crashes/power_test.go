@@ -63,7 +63,12 @@ type promise struct {
 }
 
 func newPromise() promise {
-	return promise{topics: map[string]bool{}, config: map[string]int64{}, gone: map[string]bool{}, partitions: map[string]int32{}}
+	return promise{
+		topics:     map[string]bool{},
+		config:     map[string]int64{},
+		gone:       map[string]bool{},
+		partitions: map[string]int32{},
+	}
 }
 
 type promises struct {
@@ -169,7 +174,8 @@ func createFlushed(t *testing.T, addr string, p *promises) {
 }
 
 func writeFlushed(ctx context.Context, t *testing.T, addr string, p *promises) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic("flushed"), kgo.ProducerLinger(0), kgo.MaxBufferedRecords(8),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic("flushed"), kgo.ProducerLinger(0),
+		kgo.MaxBufferedRecords(8),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		t.Error(err)
@@ -204,7 +210,9 @@ func changeTopics(ctx context.Context, t *testing.T, addr string, p *promises) {
 		}
 		p.change(func(p *promise) { p.topics[name] = true })
 		ms := strconv.FormatInt(100_000+n, 10)
-		if resp, err := adm.AlterTopicConfigs(context.Background(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.ms", Value: &ms}}, name); err != nil || resp[0].Err != nil {
+		if resp, err := adm.AlterTopicConfigs(context.Background(),
+			[]kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.ms", Value: &ms}}, name); err != nil ||
+			resp[0].Err != nil {
 			t.Errorf("alter: %v %v", err, resp)
 			return
 		}
@@ -213,7 +221,9 @@ func changeTopics(ctx context.Context, t *testing.T, addr string, p *promises) {
 			continue
 		}
 		to := p.copy().records / 4
-		deleted, err := adm.DeleteRecords(context.Background(), kadm.Offsets{"flushed": {0: {Topic: "flushed", Partition: 0, At: to}}})
+		deleted, err := adm.DeleteRecords(context.Background(), kadm.Offsets{
+			"flushed": {0: {Topic: "flushed", Partition: 0, At: to}},
+		})
 		if err := errors.Join(err, deleted.Error()); err != nil {
 			t.Errorf("delete records: %v", err)
 			return
@@ -251,7 +261,8 @@ func checkMoment(t *testing.T, i int, fs *disktest.Crash, was promise) {
 	}
 	for name, ms := range was.config {
 		topic, _ := img.Topic(name)
-		require.Equal(t, strconv.FormatInt(ms, 10), topic.Configs["retention.ms"], "clone %d: config of %s was acknowledged", i, name)
+		require.Equal(t, strconv.FormatInt(ms, 10), topic.Configs["retention.ms"],
+			"clone %d: config of %s was acknowledged", i, name)
 	}
 	flushed, _ := img.Topic("flushed")
 	summary, _ := node.Catalog().Summary(cluster.TopicPartition{Topic: flushed.ID})
@@ -272,7 +283,8 @@ func readFlushed(t *testing.T, i int, addr string, from, to int64) {
 	if from >= to {
 		return
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"flushed": {0: kgo.NewOffset().At(from)}}))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"flushed": {0: kgo.NewOffset().At(from)}}))
 	require.NoError(t, err)
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

@@ -24,7 +24,10 @@ func createPlain(t *testing.T, addr, topic string, config map[string]string) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	require.NoError(t, err)
 	defer cl.Close()
-	all := map[string]*string{"internal.segment.bytes": kadm.StringPtr("20000"), "remote.storage.enable": kadm.StringPtr("false")}
+	all := map[string]*string{
+		"internal.segment.bytes": kadm.StringPtr("20000"),
+		"remote.storage.enable":  kadm.StringPtr("false"),
+	}
 	for k, v := range config {
 		all[k] = &v
 	}
@@ -56,7 +59,9 @@ func writePlain(ctx context.Context, t *testing.T, addr string, p *promises) {
 // onceBatch is the batch of one producer with that sequence, which is its offset
 // too.
 func onceBatch(producer int64, sequence int32) []byte {
-	b := recordbatch.NewBuilder(recordbatch.Options{Producer: &recordbatch.Producer{ID: cluster.ProducerID(producer), BaseSequence: sequence}})
+	b := recordbatch.NewBuilder(recordbatch.Options{
+		Producer: &recordbatch.Producer{ID: cluster.ProducerID(producer), BaseSequence: sequence},
+	})
 	b.Add(time.Now().UnixMilli(), nil, numberedValue(int64(sequence)))
 	return b.Build()
 }
@@ -152,7 +157,8 @@ func checkTopics(t *testing.T, i int, node *serve.Node, was promise) {
 // all of them after a clean shutdown.
 func checkPlain(t *testing.T, i int, addr string, was promise) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"plain": {0: kgo.NewOffset().At(0)}}))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"plain": {0: kgo.NewOffset().At(0)}}))
 	require.NoError(t, err)
 	defer cl.Close()
 	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), "plain")
@@ -197,7 +203,8 @@ func checkOnce(t *testing.T, i int, addr string, was promise) {
 	require.GreaterOrEqual(t, next, was.next, "clone %d: acknowledged records survive", i)
 	for _, sequence := range []int32{next - 1, next} {
 		got := produceOnce(c, onceBatch(was.producer, sequence))
-		require.Zero(t, got.ErrorCode, "clone %d: sequence %d after %d: %v", i, sequence, next-1, kerr.ErrorForCode(got.ErrorCode))
+		require.Zero(t, got.ErrorCode, "clone %d: sequence %d after %d: %v",
+			i, sequence, next-1, kerr.ErrorForCode(got.ErrorCode))
 		require.Equal(t, int64(sequence), got.BaseOffset, "clone %d", i)
 	}
 }

@@ -68,7 +68,8 @@ func TestAResetDoesNotSkipOffsetsThatAreUsedAgain(t *testing.T) {
 
 func TestARevokeReachesAWaitingFetch(t *testing.T) {
 	run(t, 1, map[string]string{
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found": "true",
 	}, func(w *world) {
 		w.create("jobs", lone)
 		ann := w.member("ann", 1)
@@ -76,7 +77,8 @@ func TestARevokeReachesAWaitingFetch(t *testing.T) {
 		req := ann.request(10)
 		ann.Send(req)
 		elapse(time.Second)
-		_, err := w.admin.CreateACLs(ctx, kadm.NewACLs().Groups(groupID).Allow("User:other").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))
+		_, err := w.admin.CreateACLs(ctx, kadm.NewACLs().Groups(groupID).Allow("User:other").Operations(kadm.OpRead).
+			ResourcePatternType(kadm.ACLPatternLiteral))
 		require.NoError(w, err)
 		w.write(1, 1)
 		resp, err := ann.Receive(req)

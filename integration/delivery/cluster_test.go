@@ -135,7 +135,8 @@ func TestFollowerOfABucketTopicServesItsZone(t *testing.T) {
 		w.awaitInSync() // a client is only sent to a replica in the ISR
 		require.NoError(w, far.Close())
 		served := servers{}
-		client := w.connect(kgo.ClientID("zone="+kit.Zone(follower)), kgo.ShareGroup(groupID), kgo.ConsumeTopics("jobs"), kgo.WithHooks(served))
+		client := w.connect(kgo.ClientID("zone="+kit.Zone(follower)), kgo.ShareGroup(groupID), kgo.ConsumeTopics("jobs"),
+			kgo.WithHooks(served))
 		soon, cancel := context.WithTimeout(ctx, waitTimeout)
 		defer cancel()
 		for got := 0; got < 5; {
@@ -157,11 +158,15 @@ func (s servers) OnBrokerWrite(b kgo.BrokerMetadata, key int16, _ int, _, _ time
 	}
 }
 
-var tiered = []string{"remote.storage.enable=true", "segment.ms=1000", "local.retention.ms=1", "remote.copy.max.lag.ms=1000"}
+var tiered = []string{
+	"remote.storage.enable=true", "segment.ms=1000", "local.retention.ms=1", "remote.copy.max.lag.ms=1000",
+}
 
 func (w *world) awaitOnlyInTheStore() {
 	const latest, earliestLocal = -1, -4
-	w.await("the topic lies only in the store", func() bool { return w.offset(earliestLocal, "jobs") == w.offset(latest, "jobs") })
+	w.await("the topic lies only in the store", func() bool {
+		return w.offset(earliestLocal, "jobs") == w.offset(latest, "jobs")
+	})
 }
 
 // GR-24: a store that was slower than MaxWaitMs never delivered.
@@ -184,7 +189,9 @@ func TestSlowStoreUsesNoLockTimeAndNoAttempt(t *testing.T) {
 // GR-22: a released batch that compaction removed kept the start for ever.
 func TestCompactedTransactionalTopicDrainsFromTheStore(t *testing.T) {
 	run(t, 1, nil, func(w *world) {
-		w.create("jobs", lone, append([]string{"cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "max.compaction.lag.ms=1000"}, tiered...)...)
+		w.create("jobs", lone, append([]string{
+			"cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "max.compaction.lag.ms=1000",
+		}, tiered...)...)
 		w.setGroup("share.isolation.level=read_committed")
 		ann, producer := w.member("ann", 1), w.connect(kgo.TransactionalID("writer"))
 		transact := func(value string, end kgo.TransactionEndTry, keys ...string) {
@@ -207,7 +214,8 @@ func TestCompactedTransactionalTopicDrainsFromTheStore(t *testing.T) {
 		transact("aborted", kgo.TryAbort, "y")
 		w.awaitOnlyInTheStore()
 		w.await("compaction removes the first batch", func() bool {
-			first := w.batches(ann.Call(kit.Fetch(12, "jobs", 0, 0, 1<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
+			first := w.batches(ann.Call(kit.Fetch(12, "jobs", 0, 0,
+				1<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
 			return len(first) > 0 && (first[0].BaseOffset() > 0 || first[0].RecordCount() == 0)
 		})
 
@@ -253,7 +261,8 @@ func (w *world) deadLetters(topic string, count int) (got []string) {
 }
 
 func deadLetter(key string, offset, deliveries int, message string) string {
-	return fmt.Sprintf("%s topic=jobs partition=0 offset=%d group=workers delivery.count=%d message=%s", key, offset, deliveries, message)
+	return fmt.Sprintf("%s topic=jobs partition=0 offset=%d group=workers delivery.count=%d message=%s",
+		key, offset, deliveries, message)
 }
 
 const rejected, exhausted = "Offset rejected by client.", "Offset delivery count exceeded the threshold."
@@ -262,10 +271,13 @@ func TestDeadLettersOutlastAnOutageOfTheirTopic(t *testing.T) {
 	run(t, 3, nil, func(w *world) {
 		successor, leader, target := w.coordinator()
 		w.create("jobs", []int32{leader, successor})
-		w.create("dlq.jobs", []int32{target}, "errors.deadletterqueue.group.enable=true", "max.message.bytes=1000", kit.BucketTopic, "remote.storage.enable=true")
-		w.setGroup("errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true", "share.delivery.count.limit=2")
+		w.create("dlq.jobs", []int32{target}, "errors.deadletterqueue.group.enable=true", "max.message.bytes=1000",
+			kit.BucketTopic, "remote.storage.enable=true")
+		w.setGroup("errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true",
+			"share.delivery.count.limit=2")
 		w.write(1, 5)
-		require.NoError(w, w.client.ProduceSync(ctx, &kgo.Record{Topic: "jobs", Key: []byte("large"), Value: make([]byte, 2000)}).FirstErr())
+		require.NoError(w,
+			w.client.ProduceSync(ctx, &kgo.Record{Topic: "jobs", Key: []byte("large"), Value: make([]byte, 2000)}).FirstErr())
 		w.kill(target)
 		ann := w.member("ann", leader)
 		w.is("0-5#1", ann.awaitRecords(10))
@@ -282,7 +294,10 @@ func TestDeadLettersOutlastAnOutageOfTheirTopic(t *testing.T) {
 		w.Start(leader, false)
 		w.Start(target, false)
 		require.NoError(w, w.AwaitReady(waitTimeout))
-		w.is([]string{deadLetter("", 0, 1, rejected), deadLetter("job 2", 2, 2, exhausted), deadLetter("job 3", 3, 1, rejected), deadLetter("", 5, 1, rejected)}, w.deadLetters("dlq.jobs", 4))
+		w.is([]string{
+			deadLetter("", 0, 1, rejected), deadLetter("job 2", 2, 2, exhausted), deadLetter("job 3", 3, 1, rejected),
+			deadLetter("", 5, 1, rejected),
+		}, w.deadLetters("dlq.jobs", 4))
 		w.await("the records are done", func() bool { return w.stored() == [2]int64{7, 0} })
 	})
 }

@@ -116,7 +116,8 @@ func TestThrottledFetchAcknowledgesAndAcquiresNothing(t *testing.T) {
 		w.create("jobs", lone)
 		w.write(2, 200)
 		_, err := w.admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
-			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("raw")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 100}},
+			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("raw")}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 100}},
 		}})
 		require.NoError(w, err)
 		ann, bob := w.member("ann", 1), w.member("bob", 1)
@@ -167,9 +168,12 @@ func TestStartByDurationAndAfterAReset(t *testing.T) {
 		w.is("3-5#1", ann.fetch(10))
 
 		w.heartbeat("ann", -1) // its session and its locks keep the old queue in memory
-		resp, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: groupID, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
-			{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 1}}},
-		}}).RequestWith(ctx, w.client)
+		resp, err := (&kmsg.AlterShareGroupOffsetsRequest{
+			GroupID: groupID,
+			Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+				{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 1}}},
+			},
+		}).RequestWith(ctx, w.client)
 		require.NoError(w, err)
 		require.Zero(w, resp.ErrorCode)
 		w.is("1-5#1", w.member("bob", 1).fetch(10))
@@ -196,7 +200,8 @@ func TestManyMembersShareASmallWindow(t *testing.T) {
 						t.Errorf("%+v", p)
 					}
 					for _, r := range p.AcquiredRecords {
-						held, taken[i] = append(held, ack(r.FirstOffset, r.LastOffset, accept)), taken[i]+int(r.LastOffset-r.FirstOffset+1)
+						held, taken[i] = append(held, ack(r.FirstOffset, r.LastOffset, accept)),
+							taken[i]+int(r.LastOffset-r.FirstOffset+1)
 					}
 					elapse(10 * time.Millisecond)
 				}

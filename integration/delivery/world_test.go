@@ -82,8 +82,10 @@ func run(t *testing.T, nodes int32, set map[string]string, test func(w *world)) 
 }
 
 func (w *world) connect(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(w.seeds...), kgo.MetadataMinAge(10*time.Millisecond), kgo.DisableClientMetrics(),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return w.Dial(ctx, address) }))...)
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(w.seeds...), kgo.MetadataMinAge(10*time.Millisecond),
+		kgo.DisableClientMetrics(),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return w.Dial(ctx, address) }))...)
 	require.NoError(w, err)
 	w.Cleanup(client.Close)
 	return client
@@ -101,9 +103,12 @@ func (w *world) set(kind kmsg.ConfigResourceType, name string, settings ...strin
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
+		resource.Configs = append(resource.Configs,
+			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
 	}
-	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}).RequestWith(ctx, w.client)
+	resp, err := (&kmsg.IncrementalAlterConfigsRequest{
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource},
+	}).RequestWith(ctx, w.client)
 	require.NoError(w, err)
 	require.Zero(w, resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 	w.AwaitMetadata()
@@ -124,7 +129,10 @@ func (w *world) create(name string, replicas []int32, settings ...string) {
 		key, value, _ := strings.Cut(s, "=")
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}
-	resp, err := (&kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}).RequestWith(ctx, w.client)
+	resp, err := (&kmsg.CreateTopicsRequest{
+		TimeoutMillis: 10_000,
+		Topics:        []kmsg.CreateTopicsRequestTopic{topic},
+	}).RequestWith(ctx, w.client)
 	require.NoError(w, err)
 	require.Zero(w, resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
 	w.AwaitMetadata()
@@ -148,7 +156,9 @@ func (w *world) write(batches, records int) {
 
 func (w *world) offset(timestamp int64, topic string) int64 {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: timestamp, CurrentLeaderEpoch: -1}}}}
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{
+		Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: timestamp, CurrentLeaderEpoch: -1}},
+	}}
 	resp, err := req.RequestWith(ctx, w.client)
 	require.NoError(w, err)
 	return resp.Topics[0].Partitions[0].Offset
@@ -157,7 +167,9 @@ func (w *world) offset(timestamp int64, topic string) int64 {
 // stored returns the start offset and the lag that the coordinator reports.
 func (w *world) stored() [2]int64 {
 	w.Helper()
-	resp, err := (&kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: groupID}}}).RequestWith(ctx, w.client)
+	resp, err := (&kmsg.DescribeShareGroupOffsetsRequest{
+		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: groupID}},
+	}).RequestWith(ctx, w.client)
 	require.NoError(w, err)
 	require.NotEmpty(w, resp.Groups[0].Topics, "%+v", resp)
 	p := resp.Groups[0].Topics[0].Partitions[0]
@@ -167,7 +179,12 @@ func (w *world) stored() [2]int64 {
 // heartbeat joins or leaves the group. Joining creates the queues.
 func (w *world) heartbeat(id string, epoch int32) {
 	w.Helper()
-	req := &kmsg.ShareGroupHeartbeatRequest{GroupID: groupID, MemberID: id, MemberEpoch: epoch, SubscribedTopicNames: []string{"jobs"}}
+	req := &kmsg.ShareGroupHeartbeatRequest{
+		GroupID:              groupID,
+		MemberID:             id,
+		MemberEpoch:          epoch,
+		SubscribedTopicNames: []string{"jobs"},
+	}
 	w.await("the heartbeat succeeds", func() bool {
 		resp, err := req.RequestWith(ctx, w.client)
 		return err == nil && resp.ErrorCode == 0
@@ -213,7 +230,10 @@ func (m *member) request(records int32, batches ...acks) *kmsg.ShareFetchRequest
 		MaxRecords:        records,
 		BatchSize:         records,
 		ShareAcquireMode:  1,
-		Topics:            []kmsg.ShareFetchRequestTopic{{TopicID: m.w.jobs, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: m.partition, AcknowledgementBatches: batches}}}},
+		Topics: []kmsg.ShareFetchRequestTopic{{
+			TopicID:    m.w.jobs,
+			Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: m.partition, AcknowledgementBatches: batches}},
+		}},
 	}
 }
 
@@ -239,7 +259,8 @@ func (w *world) said(resp *kmsg.ShareFetchResponse) string {
 	var ranges []string
 	missing := int64(0)
 	for _, r := range p.AcquiredRecords {
-		ranges, missing = append(ranges, fmt.Sprintf("%d-%d#%d", r.FirstOffset, r.LastOffset, r.DeliveryCount)), missing+r.LastOffset-r.FirstOffset+1
+		ranges, missing = append(ranges, fmt.Sprintf("%d-%d#%d", r.FirstOffset, r.LastOffset, r.DeliveryCount)),
+			missing+r.LastOffset-r.FirstOffset+1
 	}
 	for _, b := range w.batches(p.Records) {
 		before := missing
@@ -267,10 +288,13 @@ func (m *member) acknowledge(batches ...acks) string {
 	req := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: new(groupID), MemberID: &m.id, ShareSessionEpoch: m.epoch}
 	p := kmsg.ShareAcknowledgeRequestTopicPartition{Partition: m.partition}
 	for _, b := range batches {
-		p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch(b))
+		p.AcknowledgementBatches = append(p.AcknowledgementBatches,
+			kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch(b))
 		req.IsRenewAck = req.IsRenewAck || b.AcknowledgeTypes[0] == renew
 	}
-	req.Topics, m.epoch = []kmsg.ShareAcknowledgeRequestTopic{{TopicID: m.w.jobs, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}}, m.epoch+1
+	req.Topics, m.epoch = []kmsg.ShareAcknowledgeRequestTopic{{
+		TopicID: m.w.jobs, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p},
+	}}, m.epoch+1
 	resp := m.Call(req).(*kmsg.ShareAcknowledgeResponse)
 	code := resp.ErrorCode
 	if code == 0 {

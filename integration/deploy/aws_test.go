@@ -30,12 +30,15 @@ func TestAWSThreeZones(t *testing.T) {
 	r.expectEmptyPlan()
 	bucket, brokers := tfOutput[string](r.tfRoot, "bucket"), r.brokers()
 	assert.Contains(t, r.run("state", "show", `module.strandline.aws_instance.broker["1"]`), tierCompacted+"=true")
-	assert.Contains(t, r.userData(brokers["1"]), "\nclient.zone.networks=us-east-1a=10.90.0.0/20,us-east-1b=10.90.16.0/20,us-east-1c=10.90.32.0/20\n")
+	assert.Contains(t, r.userData(brokers["1"]),
+		"\nclient.zone.networks=us-east-1a=10.90.0.0/20,us-east-1b=10.90.16.0/20,us-east-1c=10.90.32.0/20\n")
 	assert.Equal(t, "internal", r.aws("LoadBalancers[].Scheme", "elbv2 describe-load-balancers"))
-	assert.Equal(t, "required required required", r.aws("Reservations[].Instances[].MetadataOptions.HttpTokens", "ec2 describe-instances"))
+	assert.Equal(t, "required required required",
+		r.aws("Reservations[].Instances[].MetadataOptions.HttpTokens", "ec2 describe-instances"))
 	assert.Equal(t, "tier/ 1 None None tier/owner/ None 1 None tier/bundles/ None 1 None tier/ None 1 None", r.aws(
 		"Rules[].[Filter.Prefix,AbortIncompleteMultipartUpload.DaysAfterInitiation,NoncurrentVersionExpiration.NoncurrentDays,Expiration.Days]",
-		"s3api get-bucket-lifecycle-configuration --bucket "+bucket))
+		"s3api get-bucket-lifecycle-configuration --bucket "+bucket,
+	))
 	t.Run("the instances' user data runs the main job", func(t *testing.T) {
 		root := *r.tfRoot
 		root.t = t
@@ -65,7 +68,8 @@ func TestAWSThreeZones(t *testing.T) {
 	assert.Equal(t, first.Address, r.aws("ResourceRecordSets[?Name=='"+first.Host+".'].ResourceRecords[].Value",
 		"route53 list-resource-record-sets --hosted-zone-id "+r.aws("HostedZones[].Id", "route53 list-hosted-zones")))
 	assert.Contains(t, r.userData(first), "releases/2/")
-	assert.Equal(t, first.Instance+" True", r.aws("Volumes[].[Attachments[0].InstanceId,Encrypted]", "ec2 describe-volumes --volume-ids "+first.Volume))
+	assert.Equal(t, first.Instance+" True",
+		r.aws("Volumes[].[Attachments[0].InstanceId,Encrypted]", "ec2 describe-volumes --volume-ids "+first.Volume))
 
 	out, err = r.try("bash", "../../modules/aws/roll.sh", "sh", "-c", `"$TF" output -json outdated_brokers >>checks`)
 	require.NoError(t, err, out)
@@ -83,7 +87,8 @@ func TestAWSThreeZones(t *testing.T) {
 }
 
 func (r motoRoot) userData(b motoBroker) string {
-	script, err := base64.StdEncoding.DecodeString(r.aws("UserData.Value", "ec2 describe-instance-attribute --attribute userData --instance-id "+b.Instance))
+	script, err := base64.StdEncoding.DecodeString(r.aws("UserData.Value",
+		"ec2 describe-instance-attribute --attribute userData --instance-id "+b.Instance))
 	require.NoError(r.t, err)
 	return string(script)
 }
@@ -94,16 +99,19 @@ func (r motoRoot) bootInstances(bucket string) {
 	t := r.t
 	rack, store := machineNewRack(t), kit.StartMinIO(t, bucket)
 	require.NoError(t, store.Client().MakeBucket(t.Context(), "releases", minio.MakeBucketOptions{}))
-	_, err := store.Client().FPutObject(t.Context(), "releases", "1/strandline_linux_arm64", kit.Binary(t), minio.PutObjectOptions{})
+	_, err := store.Client().FPutObject(t.Context(), "releases", "1/strandline_linux_arm64", kit.Binary(t),
+		minio.PutObjectOptions{})
 	require.NoError(t, err)
 	get := "iam get-role-policy --role-name " + r.aws("Roles[].RoleName", "iam list-roles") + " --policy-name "
-	user := policyUser(t, store, r.aws("to_string(PolicyDocument)", get+"tier"), r.aws("to_string(PolicyDocument)", get+"binary"))
+	user := policyUser(t, store, r.aws("to_string(PolicyDocument)", get+"tier"),
+		r.aws("to_string(PolicyDocument)", get+"binary"))
 	job := policyNewJob(t, store, rack.outside, "tier/")
 	var m *machine
 	for id, broker := range r.brokers() {
 		m = rack.machine(id, user)
 		m.sh(`rm -r /etc/strandline; ln -sf "$1" /usr/bin/aws`, machineAWS(t))
-		m.env = append(m.env, "AWS_ENDPOINT_URL="+job.endpoint, "AWS_ACCESS_KEY_ID="+user, "AWS_SECRET_ACCESS_KEY="+policySecret)
+		m.env = append(m.env, "AWS_ENDPOINT_URL="+job.endpoint, "AWS_ACCESS_KEY_ID="+user,
+			"AWS_SECRET_ACCESS_KEY="+policySecret)
 		script := r.userData(broker)
 		t.Logf("user data of broker %s: %d bytes", id, len(script))
 		m.boot(script, rack.disks[id], "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_vol"+broker.Volume[len("vol-"):])
@@ -127,17 +135,23 @@ func TestAWSSmallest(t *testing.T) {
 	lake, tables := tfOutput[string](r.tfRoot, "bucket"), tfOutput[map[string]string](r.tfRoot, "tables")
 	assert.Equal(t, "s3://"+lake+"/lake/tables", tables["warehouse"])
 	assert.Equal(t, "arn:aws:s3:::"+lake+"/lake/tables/* arn:aws:s3:::"+lake,
-		r.aws("PolicyVersion.Document.Statement[].Resource", "iam get-policy-version --version-id v1 --policy-arn "+tables["policy_arn"]))
+		r.aws("PolicyVersion.Document.Statement[].Resource",
+			"iam get-policy-version --version-id v1 --policy-arn "+tables["policy_arn"]))
 	assert.Equal(t, "lake/tables/ 1 7 None", r.aws(
 		"Rules[?ID=='tables'].[Filter.Prefix,AbortIncompleteMultipartUpload.DaysAfterInitiation,NoncurrentVersionExpiration.NoncurrentDays,Expiration.Days]",
-		"s3api get-bucket-lifecycle-configuration --bucket "+lake))
+		"s3api get-bucket-lifecycle-configuration --bucket "+lake,
+	))
 
 	// moto drops a rule's size filter, so the provider cannot finish applying the rule for cold storage.
 	assert.Empty(t, r.aws("Rules[].Transitions[]", "s3api get-bucket-lifecycle-configuration --bucket "+lake))
 	r.edit("keep_deleted_objects_days = 7\ntables_prefix = \"lake/tables\"\ncold_after_days = 30")
 	assert.Equal(t, []string{"update aws_s3_bucket_lifecycle_configuration.tier"}, r.changes("plan", "-out=plan"))
 	planned := strings.Join(strings.Fields(r.run("show", "plan")), " ")
-	assert.Regexp(t, `\+ id = "cold" .*\+ object_size_greater_than = 131072 .*\+ prefix = "tier/" .*\+ days = 30 \+ storage_class = "GLACIER_IR"`, planned)
+	assert.Regexp(
+		t,
+		`\+ id = "cold" .*\+ object_size_greater_than = 131072 .*\+ prefix = "tier/" .*\+ days = 30 \+ storage_class = "GLACIER_IR"`,
+		planned,
+	)
 	assert.NotContains(t, planned, "- rule {")
 	r.edit("keep_deleted_objects_days = 7\ntables_prefix = \"lake/tables\"")
 
@@ -167,7 +181,8 @@ func TestAWSSmallest(t *testing.T) {
 	r.edit(`client_cidrs = ["0.0.0.0/0"]`)
 	r.refuses("still runs without TLS", "plan")
 	assert.Subset(t, r.changes("plan", `-replace=module.strandline.aws_instance.broker["1"]`), []string{
-		"create aws_iam_role_policy.security[0]", `create aws_vpc_security_group_ingress_rule.network["0.0.0.0/0-brokers-9092"]`,
+		"create aws_iam_role_policy.security[0]",
+		`create aws_vpc_security_group_ingress_rule.network["0.0.0.0/0-brokers-9092"]`,
 		`create aws_vpc_security_group_ingress_rule.group["brokers-brokers-9094"]`,
 	})
 	delete(r.vars, "security_url")
@@ -180,10 +195,12 @@ volume_kms_key_arn = "arn:aws:kms:us-east-1:123456789012:key/other"`)
 	const key = "arn:aws:kms:us-east-1:123456789012:key/tier"
 	r.edit("keep_deleted_objects_days = 7\ntables_prefix = \"lake/tables\"\nbucket_kms_key_arn = \"" + key + `"`)
 	assert.ElementsMatch(t, []string{
-		"update aws_iam_policy.tables[0]", "update aws_iam_role_policy.tier", "update aws_s3_bucket_server_side_encryption_configuration.tier",
+		"update aws_iam_policy.tables[0]", "update aws_iam_role_policy.tier",
+		"update aws_s3_bucket_server_side_encryption_configuration.tier",
 	}, r.changes("plan"))
 	r.apply()
-	assert.Equal(t, "True "+key, r.aws("ServerSideEncryptionConfiguration.Rules[0].[BucketKeyEnabled,ApplyServerSideEncryptionByDefault.KMSMasterKeyID]",
+	assert.Equal(t, "True "+key, r.aws(
+		"ServerSideEncryptionConfiguration.Rules[0].[BucketKeyEnabled,ApplyServerSideEncryptionByDefault.KMSMasterKeyID]",
 		"s3api get-bucket-encryption --bucket "+lake))
 	r.destroy()
 }
@@ -197,11 +214,17 @@ func TestAWSExistingVPC(t *testing.T) {
 	vpc := r.aws("Vpc.VpcId", "ec2 create-vpc --cidr-block 10.1.0.0/16")
 	var subnets []string
 	for i, zone := range "abc" {
-		subnets = append(subnets, r.aws("Subnet.SubnetId", fmt.Sprintf("ec2 create-subnet --vpc-id %s --cidr-block 10.1.%d.0/24 --availability-zone us-east-1%c", vpc, i, zone)))
+		subnets = append(subnets, r.aws("Subnet.SubnetId",
+			fmt.Sprintf("ec2 create-subnet --vpc-id %s --cidr-block 10.1.%d.0/24 --availability-zone us-east-1%c",
+				vpc, i, zone)))
 	}
-	r.aws("@", "ec2 create-subnet --cidr-block 10.1.9.0/24 --availability-zone us-east-1a --vpc-id "+vpc) // has only clients
-	r.vars["vpc_id"], r.vars["subnet_ids"], r.vars["client_cidrs"], r.vars["deletion_protection"] = vpc, subnets, []string{"10.1.0.0/16"}, false
-	r.vars["s3_endpoint_route_table_ids"] = []string{r.aws("RouteTable.RouteTableId", "ec2 create-route-table --vpc-id "+vpc)}
+	// has only clients
+	r.aws("@", "ec2 create-subnet --cidr-block 10.1.9.0/24 --availability-zone us-east-1a --vpc-id "+vpc)
+	r.vars["vpc_id"], r.vars["subnet_ids"], r.vars["client_cidrs"], r.vars["deletion_protection"] = vpc, subnets,
+		[]string{"10.1.0.0/16"}, false
+	r.vars["s3_endpoint_route_table_ids"] = []string{
+		r.aws("RouteTable.RouteTableId", "ec2 create-route-table --vpc-id "+vpc),
+	}
 	r.refuses("DNS hostnames", "plan")
 	r.aws("@", "ec2 modify-vpc-attribute --enable-dns-hostnames --vpc-id "+vpc)
 	r.aws("@", "ec2 modify-subnet-attribute --map-public-ip-on-launch --subnet-id "+subnets[0])
@@ -210,13 +233,18 @@ func TestAWSExistingVPC(t *testing.T) {
 	r.apply()
 	r.expectEmptyPlan()
 	assert.Equal(t, "us-east-1c", r.brokers()["3"].Zone)
-	assert.Contains(t, r.userData(r.brokers()["3"]), "\nclient.zone.networks=us-east-1a=10.1.0.0/24,us-east-1a=10.1.9.0/24,us-east-1b=10.1.1.0/24,us-east-1c=10.1.2.0/24\n")
+	assert.Contains(
+		t,
+		r.userData(r.brokers()["3"]),
+		"\nclient.zone.networks=us-east-1a=10.1.0.0/24,us-east-1a=10.1.9.0/24,us-east-1b=10.1.1.0/24,us-east-1c=10.1.2.0/24\n",
+	)
 
 	// A caller's depends_on postpones the module's data sources, which must replace nothing.
 	main := filepath.Join(r.dir, "main.tf")
 	text, err := os.ReadFile(main)
 	require.NoError(t, err)
-	tfWrite(t, main, strings.Replace(string(text), "  source", "depends_on = [terraform_data.first]\nsource", 1)+`resource "terraform_data" "first" {}`)
+	tfWrite(t, main, strings.Replace(string(text), "  source", "depends_on = [terraform_data.first]\nsource", 1)+
+		`resource "terraform_data" "first" {}`)
 	assert.NotRegexp(t, "replace |delete ", r.changes("plan"))
 	tfWrite(t, main, string(text))
 

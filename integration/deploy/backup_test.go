@@ -60,7 +60,9 @@ func TestRecipesMakeABackup(t *testing.T) {
 func TestShippedFilesLeaveTheTierAlone(t *testing.T) {
 	t.Parallel()
 	comment := regexp.MustCompile(`(?m)^\s*#.*`)
-	for _, pattern := range []string{"packages/*", "container/Dockerfile", "container/*.properties", "kubernetes*/*.yaml", "modules/machines/install.sh"} {
+	for _, pattern := range []string{
+		"packages/*", "container/Dockerfile", "container/*.properties", "kubernetes*/*.yaml", "modules/machines/install.sh",
+	} {
 		files, _ := filepath.Glob(repoPath(t, "terraform", pattern))
 		require.NotEmpty(t, files, pattern)
 		for _, file := range files {
@@ -171,7 +173,9 @@ locals {
 	existing := tfOpen(t, "existing")
 	apply(existing, earlier)
 	require.Contains(t, apply(existing, present), "0 added, 0 changed, 0 destroyed")
-	require.Equal(t, map[string]string{"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"}, tfOutput[map[string]string](existing, "settings"))
+	require.Equal(t, map[string]string{
+		"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
+	}, tfOutput[map[string]string](existing, "settings"))
 
 	withoutWindow := tfOpen(t, "without-window")
 	apply(withoutWindow, regexp.MustCompile(`"`+recoveryWindow+`".*`).ReplaceAllString(present, ""))

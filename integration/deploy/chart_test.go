@@ -42,7 +42,8 @@ func chartField(value any, path ...any) any {
 }
 
 func chartRender(t *testing.T, release, values string) map[string]any {
-	return chartObjects(t, boxShell(t, t.TempDir(), `"$1" template "$2" "$3" -n logs --kube-version 1.28.0-eks -f - <<<"$4" 2>log || { cat log; false; }`,
+	return chartObjects(t, boxShell(t, t.TempDir(),
+		`"$1" template "$2" "$3" -n logs --kube-version 1.28.0-eks -f - <<<"$4" 2>log || { cat log; false; }`,
 		helmTool(t), release, repoPath(t, chartDir), values))
 }
 
@@ -56,8 +57,10 @@ func TestChartIsTheSourceOfTheManifests(t *testing.T) {
 
 	// The patch gives the same pods as the value does.
 	pod := []any{"StatefulSet/strandline", "spec", "template", "spec", "containers", 0}
-	plain := chartObjects(t, boxShell(t, repoPath(t), `"$1" kustomize terraform/kubernetes-secure`, deployTool(t, "kubectl")))
-	for field, want := range chartField(chartRender(t, "strandline", "{zones: {lookup: false}, security: {enabled: true}}"), pod...).(map[string]any) {
+	plain := chartObjects(t,
+		boxShell(t, repoPath(t), `"$1" kustomize terraform/kubernetes-secure`, deployTool(t, "kubectl")))
+	for field, want := range chartField(chartRender(t, "strandline",
+		"{zones: {lookup: false}, security: {enabled: true}}"), pod...).(map[string]any) {
 		got := chartField(plain, append(pod, field)...)
 		if slices.Contains([]string{"env", "ports", "volumeMounts"}, field) {
 			require.ElementsMatch(t, want, got, field)
@@ -68,8 +71,16 @@ func TestChartIsTheSourceOfTheManifests(t *testing.T) {
 
 	// Kubernetes refuses to change these fields in an existing cluster.
 	var fixed map[string]any
-	require.NoError(t, yaml.Unmarshal([]byte(`{serviceName: strandline, podManagementPolicy: Parallel, selector: {matchLabels: {app.kubernetes.io/name: strandline}},
-  volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 100Gi}}}}]}`), &fixed))
+	require.NoError(
+		t,
+		yaml.Unmarshal(
+			[]byte(
+				`{serviceName: strandline, podManagementPolicy: Parallel, selector: {matchLabels: {app.kubernetes.io/name: strandline}},
+  volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 100Gi}}}}]}`,
+			),
+			&fixed,
+		),
+	)
 	require.Subset(t, chartField(plain, "StatefulSet/strandline", "spec"), fixed)
 }
 
@@ -111,22 +122,28 @@ func TestChartRefuses(t *testing.T) {
 
 func TestChartSettingsReachTheBroker(t *testing.T) {
 	t.Parallel()
-	objects := chartRender(t, "strandline", `settings: {log.retention.bytes: 107374182400, log: {cleaner.min.cleanable.ratio: 0.25},
+	objects := chartRender(t, "strandline",
+		`settings: {log.retention.bytes: 107374182400, log: {cleaner.min.cleanable.ratio: 0.25},
   auto.create.topics.enable: false, node.principals: 'User:CN=a\,b', num.partitions: null}`)
 	out := boxShell(t, t.TempDir(), `echo "$2" >server.properties
 		"$1" server --check-config --config server.properties --set controller.quorum.voters=1@localhost:9093`,
 		kit.Binary(t), chartField(objects, "ConfigMap/strandline", "data", "server.properties").(string))
-	for _, want := range []string{`log.retention.bytes\W+107374182400`, `cleanable.ratio\W+0.25`, `auto.create.topics.enable\W+false`, `User:CN=a\\,b`, `replica.selector.class\W+\S+RackAware`} {
+	for _, want := range []string{
+		`log.retention.bytes\W+107374182400`, `cleanable.ratio\W+0.25`, `auto.create.topics.enable\W+false`,
+		`User:CN=a\\,b`, `replica.selector.class\W+\S+RackAware`,
+	} {
 		require.Regexp(t, want, out)
 	}
 }
 
 func TestChartLetsSettingsTurnRackAwareReadsOff(t *testing.T) {
 	t.Parallel()
-	properties := chartField(chartRender(t, "strandline", `settings: {replica.selector.class: ""}`), "ConfigMap/strandline", "data", "server.properties")
+	properties := chartField(chartRender(t, "strandline", `settings: {replica.selector.class: ""}`),
+		"ConfigMap/strandline", "data", "server.properties")
 	require.NotContains(t, properties, "RackAware")
 	boxShell(t, t.TempDir(), `echo "$2" >server.properties
-		"$1" server --check-config --config server.properties --set controller.quorum.voters=1@localhost:9093`, kit.Binary(t), properties.(string))
+		"$1" server --check-config --config server.properties --set controller.quorum.voters=1@localhost:9093`,
+		kit.Binary(t), properties.(string))
 }
 
 // A key whose entries are all commented out is null. It must render as the key with its defaults does.
@@ -150,9 +167,11 @@ func TestChartEmptyKeys(t *testing.T) {
 	// These values make the templates read the inner keys.
 	const used = `{security: {enabled: true%s}, serviceAccount: {create: true%s}, monitoring: {rules: true%s}, external: {type: LoadBalancer%s},
   tableWriters: {lake: {topics: [a], warehouse: w, clientSecretName: lake%s}}}`
-	inner := fmt.Sprintf(used, ", superUsers: ", ", annotations: ", ", labels: ", ", annotations: , loadBalancerSourceRanges: ",
+	inner := fmt.Sprintf(used, ", superUsers: ", ", annotations: ", ", labels: ",
+		", annotations: , loadBalancerSourceRanges: ",
 		", args: , resources: , extraVolumes: , extraVolumeMounts: ")
-	require.Equal(t, chartRender(t, "strandline", fmt.Sprintf(used, ", superUsers: []", "", "", "", "")), chartRender(t, "strandline", inner))
+	require.Equal(t, chartRender(t, "strandline", fmt.Sprintf(used, ", superUsers: []", "", "", "", "")),
+		chartRender(t, "strandline", inner))
 }
 
 // An empty text or switch has its default, unless the schema refuses it as required.
@@ -170,16 +189,22 @@ func TestChartEmptyTextsAndSwitches(t *testing.T) {
 
 func TestChartOnOpenShift(t *testing.T) {
 	t.Parallel()
-	advice := regexp.MustCompile(`(?m)^# +(podSecurityContext: .*)`).FindStringSubmatch(repoText(t, chartDir+"/values.yaml"))
+	advice := regexp.MustCompile(`(?m)^# +(podSecurityContext: .*)`).
+		FindStringSubmatch(repoText(t, chartDir+"/values.yaml"))
 	require.NotNil(t, advice)
 	objects := chartRender(t, "strandline", advice[1])
-	require.Equal(t, true, chartField(objects, "StatefulSet/strandline", "spec", "template", "spec", "securityContext", "runAsNonRoot"))
+	require.Equal(t, true,
+		chartField(objects, "StatefulSet/strandline", "spec", "template", "spec", "securityContext", "runAsNonRoot"))
 	require.NotRegexp(t, `runAsUser|runAsGroup|fsGroup:`, fmt.Sprint(objects))
 }
 
 func TestChartKeepsTheUsersAffinity(t *testing.T) {
 	t.Parallel()
-	affinity := chartField(chartRender(t, "strandline", `affinity: {nodeAffinity: {a: b}, podAntiAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 7}]}}`),
+	affinity := chartField(chartRender(
+		t,
+		"strandline",
+		`affinity: {nodeAffinity: {a: b}, podAntiAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 7}]}}`,
+	),
 		"StatefulSet/strandline", "spec", "template", "spec", "affinity")
 	require.Equal(t, "b", chartField(affinity, "nodeAffinity", "a"))
 	terms := chartField(affinity, "podAntiAffinity", "preferredDuringSchedulingIgnoredDuringExecution")
@@ -190,7 +215,8 @@ func TestChartKeepsTheUsersAffinity(t *testing.T) {
 func TestChartGivesBrokersAWritableTemporaryFolder(t *testing.T) {
 	t.Parallel()
 	const dir = "/var/lib/strandline"
-	broker := chartField(chartRender(t, "strandline", "{}"), "StatefulSet/strandline", "spec", "template", "spec", "containers", 0)
+	broker := chartField(chartRender(t, "strandline", "{}"), "StatefulSet/strandline", "spec", "template", "spec",
+		"containers", 0)
 	require.Contains(t, chartField(broker, "env"), map[string]any{"name": "TMPDIR", "value": dir})
 	require.Contains(t, chartField(broker, "volumeMounts"), map[string]any{"name": "data", "mountPath": dir})
 }
@@ -212,14 +238,19 @@ monitoring: {serviceMonitor: true, rules: true, clientSecretName: prometheus}`)
 		require.NotContains(t, name, "ClusterRole")
 	}
 	for _, name := range []string{"StatefulSet/prod-strandline", "Deployment/prod-strandline-table-lake"} {
-		require.Equal(t, "true", chartField(objects, name, "spec", "template", "metadata", "labels", "azure.workload.identity/use"))
+		require.Equal(t, "true",
+			chartField(objects, name, "spec", "template", "metadata", "labels", "azure.workload.identity/use"))
 		require.Equal(t, "logs", chartField(objects, name, "spec", "template", "spec", "tolerations", 0, "key"))
 	}
-	require.Contains(t, chartField(objects, "ConfigMap/prod-strandline", "data", "server.properties"), tierCompacted+"=true")
-	require.Contains(t, chartField(objects, "ConfigMap/prod-strandline-table", "data", "store.properties"), "remote.store.kms.key.id=scope")
-	require.Contains(t, chartField(objects, "StatefulSet/prod-strandline", "spec", "template", "spec", "initContainers", 0, "args"), "--host=$(POD_NAME).example.com")
+	require.Contains(t, chartField(objects, "ConfigMap/prod-strandline", "data", "server.properties"),
+		tierCompacted+"=true")
+	require.Contains(t, chartField(objects, "ConfigMap/prod-strandline-table", "data", "store.properties"),
+		"remote.store.kms.key.id=scope")
+	require.Contains(t, chartField(objects, "StatefulSet/prod-strandline", "spec", "template", "spec", "initContainers",
+		0, "args"), "--host=$(POD_NAME).example.com")
 	require.Equal(t, 30103, chartField(objects, "Service/prod-strandline-2-external", "spec", "ports", 0, "nodePort"))
-	require.Equal(t, "prod-strandline-bootstrap.logs.svc", chartField(objects, "ServiceMonitor/prod-strandline", "spec", "endpoints", 0, "tlsConfig", "serverName"))
+	require.Equal(t, "prod-strandline-bootstrap.logs.svc",
+		chartField(objects, "ServiceMonitor/prod-strandline", "spec", "endpoints", 0, "tlsConfig", "serverName"))
 	var alerts any
 	require.NoError(t, yaml.Unmarshal([]byte(repoText(t, "terraform/monitoring/alerts.yml")), &alerts))
 	require.Equal(t, alerts, chartField(objects, "PrometheusRule/prod-strandline", "spec"))

@@ -49,7 +49,8 @@ func TestColdStorageRuleOfAWS(t *testing.T) {
 	}))
 	defer s3.Close()
 	coldRules(t, "AWS", "PATH="+filepath.Dir(deployTool(t, "aws"))+":"+os.Getenv("PATH"), "AWS_ENDPOINT_URL="+s3.URL,
-		"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_DEFAULT_REGION=us-east-1", "AWS_EC2_METADATA_DISABLED=true")
+		"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_DEFAULT_REGION=us-east-1",
+		"AWS_EC2_METADATA_DISABLED=true")
 	require.Len(t, received, 1)
 	rules := (<-received).Rules
 	require.Len(t, rules, 1)

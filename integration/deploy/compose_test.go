@@ -95,7 +95,8 @@ func composeUp(t *testing.T, secure bool) {
 		if name == "table" {
 			continue
 		}
-		require.Equal(t, []string{filepath.Join(dir, "../.."), "terraform/container/Dockerfile"}, []string{s.Build.Context, s.Build.Dockerfile})
+		require.Equal(t, []string{filepath.Join(dir, "../.."), "terraform/container/Dockerfile"},
+			[]string{s.Build.Context, s.Build.Dockerfile})
 		b := create(name, image)
 		brokers[b] = b.serve()
 	}
@@ -110,7 +111,9 @@ func composeUp(t *testing.T, secure bool) {
 			require.NotRegexp(t, "level=ERROR|has no effect", server.output())
 		}
 		client.requireLogin(dir+"/security", "broker2:19092")
-		require.Contains(t, boxShell(t, dir, `"$1" whoami -b localhost:9096 --command-config security/admin/client.properties`, image.Root+image.Entrypoint[0]), "User:admin")
+		require.Contains(t,
+			boxShell(t, dir, `"$1" whoami -b localhost:9096 --command-config security/admin/client.properties`,
+				image.Root+image.Entrypoint[0]), "User:admin")
 		return
 	}
 	client.Env = append(client.Env, "STRANDLINE_BOOTSTRAP=broker2:19092")
@@ -127,7 +130,8 @@ func composeUp(t *testing.T, secure bool) {
 	writer := create("table", image)
 	writer.serve()
 	kit.Eventually(t, boxTimeout, "the table has the records", func() bool {
-		out, _ := writer.run("", image.Entrypoint[0], "table", "status", "both", "--warehouse", "s3://strandline/tables", "-o", "json")
+		out, _ := writer.run("", image.Entrypoint[0], "table", "status", "both",
+			"--warehouse", "s3://strandline/tables", "-o", "json")
 		return strings.Contains(out, `"rows":3,`)
 	})
 	for _, server := range brokers {
@@ -162,7 +166,8 @@ func TestDevelopmentCompose(t *testing.T) {
 	server := broker.serve()
 	broker.awaitHealth(server)
 	require.Contains(t, boxShell(t, "", `echo hello | "$1" produce greetings
-		curl -fsS --noproxy localhost localhost:8081/subjects localhost:9644/console/topics`, image.Root+image.Entrypoint[0]), "greetings")
+		curl -fsS --noproxy localhost localhost:8081/subjects localhost:9644/console/topics`,
+		image.Root+image.Entrypoint[0]), "greetings")
 	server.stop()
 	server = broker.serve()
 	broker.awaitHealth(server)
@@ -172,7 +177,8 @@ func TestDevelopmentCompose(t *testing.T) {
 	t.Log("without a variable, and with the folder of a file for Kafka")
 	for _, env := range [][]string{nil, {"KAFKA_LOG_DIRS=/var/lib/kafka/data"}} {
 		plain := network.add(image)
-		require.NoError(t, os.Chown(plain.Root+"/tmp", int(image.User.Uid), int(image.User.Gid))) // a box's root is read-only
+		// a box's root is read-only
+		require.NoError(t, os.Chown(plain.Root+"/tmp", int(image.User.Uid), int(image.User.Gid)))
 		plain.Cmd = []string{"server", "--dev"}
 		plain.Env = append(plain.Env, env...)
 		server = plain.serve()

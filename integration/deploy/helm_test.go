@@ -47,9 +47,12 @@ func newHelmRelease(t *testing.T) *helmRelease {
 	endpoint := client.site.Outside + ":9000"
 	composePublish(t, endpoint, kit.StartMinIO(t, "tier").Addr)
 	k.kubectl("create", "secret", "generic", "strandline-store",
-		"--from-literal=STRANDLINE_REMOTE_STORE_ACCESS_KEY_ID="+kit.MinIOUser, "--from-literal=STRANDLINE_REMOTE_STORE_SECRET_ACCESS_KEY="+kit.MinIOPassword)
-	return &helmRelease{k, client, " --set store.url=s3://tier/cluster,store.region=us-east-1,store.endpoint=http://" + endpoint +
-		",store.secretName=strandline-store,settings.remote.store.path.style=true,settings.remote.log.manager.task.interval.ms=100"}
+		"--from-literal=STRANDLINE_REMOTE_STORE_ACCESS_KEY_ID="+kit.MinIOUser,
+		"--from-literal=STRANDLINE_REMOTE_STORE_SECRET_ACCESS_KEY="+kit.MinIOPassword)
+	return &helmRelease{
+		k, client, " --set store.url=s3://tier/cluster,store.region=us-east-1,store.endpoint=http://" + endpoint +
+			",store.secretName=strandline-store,settings.remote.store.path.style=true,settings.remote.log.manager.task.interval.ms=100",
+	}
 }
 
 // run runs helm on the release, while the kubelet runs its hooks.
@@ -108,7 +111,8 @@ func (h *helmRelease) brokers() (brokers []string) {
 	return brokers
 }
 
-// The life of a release, while a client writes. The long form adds a rollback, a broker that is down, and a reinstallation.
+// The life of a release, while a client writes. The long form adds a rollback, a broker that is down, and a
+// reinstallation.
 func TestHelm(t *testing.T) {
 	h := newHelmRelease(t)
 	if h == nil {
@@ -159,7 +163,8 @@ func TestHelm(t *testing.T) {
 	h.beforeStop = func() {}
 	verify()
 	// A browser behind `kubectl port-forward` calls the broker localhost.
-	require.Contains(t, boxShell(t, "", `curl -fsSL --noproxy '*' --connect-to "::$1:" http://localhost:9644/`, h.pods["strandline-0"].box.address), "<html")
+	require.Contains(t, boxShell(t, "", `curl -fsSL --noproxy '*' --connect-to "::$1:" http://localhost:9644/`,
+		h.pods["strandline-0"].box.address), "<html")
 	outside := " -b " + h.client.site.Outside + ":30100"
 	admin, err := kadm.NewOptClient(kgo.SeedBrokers(h.client.site.Outside + ":30100"))
 	require.NoError(t, err)
@@ -198,7 +203,8 @@ func TestHelmFirstMistakes(t *testing.T) {
 	}
 	h.nodes, h.unpullable = 2, "strandline:wrong"
 	h.helm("install --set image.tag=wrong" + h.store)
-	h.refused("upgrade --set store.url=s3://tier/other", "kubectl -n logs delete pvc -l app.kubernetes.io/name=strandline")
+	h.refused("upgrade --set store.url=s3://tier/other",
+		"kubectl -n logs delete pvc -l app.kubernetes.io/name=strandline")
 	const remedy = "-n logs delete pod -l app.kubernetes.io/name=strandline"
 	h.refused("upgrade"+h.store, "kubectl "+remedy)
 	h.helm("upgrade --set upgrade.overrideReason=typo" + h.store)
@@ -218,7 +224,9 @@ func (h *helmRelease) stopTogether(line string) {
 	pods := h.pods
 	h.pods = map[string]*kubeRun{} // the kubelet would stop them in turn, and each would wait for the others
 	h.helm(line)
-	h.until("the pods are deleted", func() bool { return strings.Count(h.must("GET", "pods", ""), `"deletionTimestamp"`) == len(pods) })
+	h.until("the pods are deleted", func() bool {
+		return strings.Count(h.must("GET", "pods", ""), `"deletionTimestamp"`) == len(pods)
+	})
 	h.pods = pods
 	h.stopAll()
 }
@@ -242,20 +250,24 @@ func TestHelmSecured(t *testing.T) {
 
 	// Prometheus connects to a pod's address, and expects the name in the ServiceMonitor.
 	curl := func(port, path string) string {
-		return boxShell(t, h.dir+"/security/prometheus", `curl -fsS --noproxy '*' --cacert ca.pem --cert client.pem --resolve "$1:$2" "https://$1$3"`,
+		return boxShell(t, h.dir+"/security/prometheus",
+			`curl -fsS --noproxy '*' --cacert ca.pem --cert client.pem --resolve "$1:$2" "https://$1$3"`,
 			"strandline-bootstrap.logs.svc:"+port, h.pods["strandline-1"].box.address, path)
 	}
 	require.Contains(t, curl("9644", "/metrics"), "strandline_build_info")
 	require.Equal(t, "[]", curl("8081", "/subjects"))
 
 	h.exec("acl grant --principal CN=lake --table --topic secured")
-	h.helm("upgrade --reuse-values --set brokers=4,tableWriters.lake.topics={secured},tableWriters.lake.warehouse=s3://tier/tables,tableWriters.lake.clientSecretName=lake")
+	h.helm(
+		"upgrade --reuse-values --set brokers=4,tableWriters.lake.topics={secured},tableWriters.lake.warehouse=s3://tier/tables,tableWriters.lake.clientSecretName=lake",
+	)
 	h.await(4, 0)
 	require.Contains(t, h.pods["strandline-3"].process.output(), "EXTERNAL://strandline-3-external.lb.test:9095")
 	h.until("the table has the record", func() bool {
 		for _, run := range h.pods {
 			if port := run.port("metrics"); port != 0 {
-				metrics := boxShell(t, "", `curl -s --noproxy '*' "$1" || true`, fmt.Sprintf("http://%s:%d/metrics", run.box.address, port))
+				metrics := boxShell(t, "", `curl -s --noproxy '*' "$1" || true`,
+					fmt.Sprintf("http://%s:%d/metrics", run.box.address, port))
 				return strings.Contains(metrics, `strandline_table_rows_total{topic="secured"} 1`)
 			}
 		}

@@ -100,11 +100,13 @@ func imageBuild(t *testing.T) (stage *imageConfig) {
 				to = stage.Root + stage.WorkDir + "/" + last
 			}
 			for _, source := range words[:len(words)-1] {
-				boxShell(t, "", `umask 022; mkdir -p "$(dirname "$2")"; cp -a "$1" "$2"; chown -R "${3:-0:0}" "$2"`, from+"/"+source, to, flags["--chown"])
+				boxShell(t, "", `umask 022; mkdir -p "$(dirname "$2")"; cp -a "$1" "$2"; chown -R "${3:-0:0}" "$2"`,
+					from+"/"+source, to, flags["--chown"])
 			}
 		case "RUN":
 			require.NotEqual(t, stages["scratch"], stage.Root, "there is no shell")
-			boxShell(t, stage.Root+stage.WorkDir, `umask 022; env "$@"`, slices.Concat(stage.Env, []string{"sh", "-c", rest})...)
+			boxShell(t, stage.Root+stage.WorkDir, `umask 022; env "$@"`,
+				slices.Concat(stage.Env, []string{"sh", "-c", rest})...)
 		case "ARG":
 			stage.Env = append(stage.Env, rest+"="+map[string]string{"TARGETARCH": runtime.GOARCH}[rest])
 		case "ENV":
@@ -115,7 +117,11 @@ func imageBuild(t *testing.T) (stage *imageConfig) {
 		case "VOLUME":
 			stage.Volume = rest
 		case "HEALTHCHECK", "ENTRYPOINT", "CMD":
-			into := map[string]*[]string{"HEALTHCHECK": &stage.Health, "ENTRYPOINT": &stage.Entrypoint, "CMD": &stage.Cmd}[verb]
+			into := map[string]*[]string{
+				"HEALTHCHECK": &stage.Health,
+				"ENTRYPOINT":  &stage.Entrypoint,
+				"CMD":         &stage.Cmd,
+			}[verb]
 			require.NoError(t, json.Unmarshal([]byte(strings.TrimPrefix(rest, "CMD ")), into), line)
 		case "EXPOSE":
 		default:
@@ -180,8 +186,11 @@ func TestImage(t *testing.T) {
 
 	t.Log("a file system of its own for each directory")
 	third := network.add(image)
-	boxShell(t, third.Root+image.Volume, `for d in logs metadata cache tier; do install -d -m 2775 -g "$1" $d; mkdir -m 700 $d/lost+found; done`, fmt.Sprint(image.User.Gid))
-	third.Env = append(third.Env, "STRANDLINE_REMOTE_STORE_URL=file://"+image.Volume+"/tier", "STRANDLINE_REMOTE_LOG_MANAGER_TASK_INTERVAL_MS=100")
+	boxShell(t, third.Root+image.Volume,
+		`for d in logs metadata cache tier; do install -d -m 2775 -g "$1" $d; mkdir -m 700 $d/lost+found; done`,
+		fmt.Sprint(image.User.Gid))
+	third.Env = append(third.Env, "STRANDLINE_REMOTE_STORE_URL=file://"+image.Volume+"/tier",
+		"STRANDLINE_REMOTE_LOG_MANAGER_TASK_INTERVAL_MS=100")
 	for start := range 2 {
 		server = third.serve()
 		third.awaitHealth(server)
@@ -216,7 +225,9 @@ func (b *box) fillTier() {
 	b.t.Helper()
 	b.cli("", "topic create tiered --config segment.bytes=1048576")
 	b.cli(imageLines(), "produce tiered --compression none")
-	kit.Eventually(b.t, boxTimeout, "a segment is in the tier", func() bool { return strings.Contains(b.cli("", "tier ls tiered -o json"), `"live"`) })
+	kit.Eventually(b.t, boxTimeout, "a segment is in the tier", func() bool {
+		return strings.Contains(b.cli("", "tier ls tiered -o json"), `"live"`)
+	})
 }
 
 // requireLogin checks that a broker serves the administrator of a folder of

@@ -111,7 +111,8 @@ func startKubernetes(t *testing.T) (*kubelet, *box) {
 	}
 	network := newBoxNetwork(t, "logs.svc.cluster.local svc.cluster.local cluster.local")
 	client := network.add(image)
-	client.Env = append(client.Env, "STRANDLINE_BOOTSTRAP=strandline-0.strandline:9092,strandline-1.strandline:9092,strandline-2.strandline:9092")
+	client.Env = append(client.Env,
+		"STRANDLINE_BOOTSTRAP=strandline-0.strandline:9092,strandline-1.strandline:9092,strandline-2.strandline:9092")
 	k := &kubelet{
 		kubeAPI:    startKubeAPI(t, client.site.Outside),
 		network:    network,
@@ -130,7 +131,8 @@ func startKubernetes(t *testing.T) (*kubelet, *box) {
 	t.Cleanup(logs.Close)
 	composePublish(t, client.site.Outside+":10250", logs.Listener.Addr().String())
 	for i := range 3 {
-		k.must("POST", "/api/v1/nodes", fmt.Sprintf(`{"metadata":{"name":"node-%d","labels":{"topology.kubernetes.io/zone":"zone-%[1]d"}},
+		k.must("POST", "/api/v1/nodes",
+			fmt.Sprintf(`{"metadata":{"name":"node-%d","labels":{"topology.kubernetes.io/zone":"zone-%[1]d"}},
 			"status":{"addresses":[{"type":"InternalIP","address":%q}]}}`, i, client.site.Outside))
 	}
 	return k, client
@@ -149,7 +151,8 @@ func (k *kubelet) until(what string, done func() bool) {
 		k.routeServices()
 		for _, pod := range list.Items {
 			switch run := k.pods[pod.Metadata.Name]; {
-			case run == nil && (pod.Spec.NodeName != "" || pod.Metadata.Name == k.pending || pod.Spec.Containers[0].Image == k.unpullable):
+			case run == nil &&
+				(pod.Spec.NodeName != "" || pod.Metadata.Name == k.pending || pod.Spec.Containers[0].Image == k.unpullable):
 			case run == nil:
 				k.start(pod)
 			case pod.Metadata.DeletionTimestamp != "":
@@ -175,7 +178,8 @@ func (k *kubelet) start(pod kubePod) {
 	name, user := pod.Metadata.Name, pod.Spec.SecurityContext
 	ordinal, _ := strconv.Atoi(pod.Metadata.Labels["apps.kubernetes.io/pod-index"])
 	pod.Spec.NodeName = fmt.Sprint("node-", ordinal%k.nodes)
-	k.must("POST", "pods/"+name+"/binding", fmt.Sprintf(`{"metadata":{"name":%q},"target":{"name":%q}}`, name, pod.Spec.NodeName))
+	k.must("POST", "pods/"+name+"/binding",
+		fmt.Sprintf(`{"metadata":{"name":%q},"target":{"name":%q}}`, name, pod.Spec.NodeName))
 	b := k.network.add(k.image)
 	b.User = syscall.Credential{Uid: user.RunAsUser, Gid: user.RunAsGroup, Groups: []uint32{user.FSGroup}}
 	imageEnv := append(b.Env, "KUBERNETES_SERVICE_HOST="+b.site.Outside, "KUBERNETES_SERVICE_PORT=443")
@@ -216,7 +220,8 @@ func (k *kubelet) mount(b *box, pod kubePod, v kubeVolume, at string) {
 		files = k.data("configmaps/" + v.ConfigMap.Name)
 	case v.ServiceAccountToken.Path != "":
 		var response struct{ Status struct{ Token string } }
-		require.NoError(k.t, json.Unmarshal([]byte(k.must("POST", "serviceaccounts/"+pod.Spec.ServiceAccountName+"/token", "{}")), &response))
+		require.NoError(k.t,
+			json.Unmarshal([]byte(k.must("POST", "serviceaccounts/"+pod.Spec.ServiceAccountName+"/token", "{}")), &response))
 		files = map[string]string{v.ServiceAccountToken.Path: response.Status.Token}
 	case v.EmptyDir != nil:
 		boxShell(k.t, "", `install -d -m 2775 -g "$1" "$2"`, group, b.Root+at)
@@ -253,7 +258,8 @@ func (k *kubelet) routeServices() {
 	for _, service := range list.Items {
 		name, port := service.Metadata.Name, service.Spec.Ports[0]
 		if service.Spec.Type == "LoadBalancer" && service.Status.LoadBalancer.Ingress == nil {
-			k.must("PATCH", "services/"+name+"/status", `{"status":{"loadBalancer":{"ingress":[{"hostname":"`+name+`.lb.test"}]}}}`)
+			k.must("PATCH", "services/"+name+"/status",
+				`{"status":{"loadBalancer":{"ingress":[{"hostname":"`+name+`.lb.test"}]}}}`)
 		}
 		for _, run := range k.pods {
 			labels := maps.Clone(run.Metadata.Labels)
@@ -264,7 +270,8 @@ func (k *kubelet) routeServices() {
 				k.network.names.Store(name+".lb.test.", run.box.address)
 			case service.Spec.Type == "NodePort" && !k.nodePorts[port.NodePort]:
 				k.nodePorts[port.NodePort] = true
-				composePublish(k.t, fmt.Sprint(run.box.site.Outside, ":", port.NodePort), fmt.Sprint(run.box.address, ":", port.TargetPort))
+				composePublish(k.t, fmt.Sprint(run.box.site.Outside, ":", port.NodePort),
+					fmt.Sprint(run.box.address, ":", port.TargetPort))
 			}
 		}
 	}
@@ -306,7 +313,11 @@ func (k *kubelet) environment(pod kubePod, container kubeContainer) map[string]s
 	for _, from := range container.EnvFrom {
 		maps.Copy(env, k.secret(from.SecretRef.Name))
 	}
-	fields := map[string]string{"metadata.name": pod.Metadata.Name, "metadata.namespace": pod.Metadata.Namespace, "spec.nodeName": pod.Spec.NodeName}
+	fields := map[string]string{
+		"metadata.name":      pod.Metadata.Name,
+		"metadata.namespace": pod.Metadata.Namespace,
+		"spec.nodeName":      pod.Spec.NodeName,
+	}
 	for label, value := range pod.Metadata.Labels {
 		fields["metadata.labels['"+label+"']"] = value
 	}
@@ -321,12 +332,14 @@ func (k *kubelet) watch(run *kubeRun) {
 	name := run.Metadata.Name
 	require.True(k.t, run.process.running(), "%s has ended: %s", name, run.process.output())
 	if name != k.unnamed && time.Since(run.began) > kubeStale {
-		k.network.names.Store(fmt.Sprintf("%s.%s.%s.svc.cluster.local.", run.Spec.Hostname, run.Spec.Subdomain, run.Metadata.Namespace), run.box.address)
+		k.network.names.Store(fmt.Sprintf("%s.%s.%s.svc.cluster.local.", run.Spec.Hostname, run.Spec.Subdomain,
+			run.Metadata.Namespace), run.box.address)
 	}
 	if ready := run.passes(run.Spec.Containers[0].ReadinessProbe); ready != run.ready {
 		run.ready = ready
-		k.must("PATCH", "pods/"+name+"/status", fmt.Sprintf(`{"status":{"phase":"Running","conditions":[{"type":"Ready","status":%q,"lastTransitionTime":%q}]}}`,
-			map[bool]string{true: "True", false: "False"}[ready], time.Now().Format(time.RFC3339)))
+		k.must("PATCH", "pods/"+name+"/status",
+			fmt.Sprintf(`{"status":{"phase":"Running","conditions":[{"type":"Ready","status":%q,"lastTransitionTime":%q}]}}`,
+				map[bool]string{true: "True", false: "False"}[ready], time.Now().Format(time.RFC3339)))
 	}
 }
 
@@ -342,7 +355,8 @@ func (r *kubeRun) port(name string) int {
 
 // passes is false for a pod without that probe, so only brokers count as ready.
 func (r *kubeRun) passes(probe kubeProbe) bool {
-	resp, err := kubeHTTP.Get(fmt.Sprintf("%s://%s:%d%s", probe.HTTPGet.Scheme, r.box.address, r.port(probe.HTTPGet.Port), probe.HTTPGet.Path))
+	resp, err := kubeHTTP.Get(fmt.Sprintf("%s://%s:%d%s", probe.HTTPGet.Scheme, r.box.address, r.port(probe.HTTPGet.Port),
+		probe.HTTPGet.Path))
 	if err != nil {
 		return false
 	}

@@ -27,7 +27,10 @@ type kubeAPI struct {
 	dir string
 }
 
-var kubeHTTP = &http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+var kubeHTTP = &http.Client{
+	Timeout:   time.Minute,
+	Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},
+}
 
 const kubeConfig = `{"apiVersion":"v1","kind":"Config","current-context":"test",
 "clusters":[{"name":"test","cluster":{"server":"https://127.0.0.1:6443","insecure-skip-tls-verify":true}}],
@@ -36,9 +39,15 @@ const kubeConfig = `{"apiVersion":"v1","kind":"Config","current-context":"test",
 
 func startKubeAPI(t *testing.T, address string) *kubeAPI {
 	k := &kubeAPI{t, t.TempDir()}
-	boxShell(t, k.dir, `echo "$1" >config; echo test,test,test,system:masters >tokens; openssl ecparam -name prime256v1 -genkey -noout -out key`, kubeConfig)
+	boxShell(
+		t,
+		k.dir,
+		`echo "$1" >config; echo test,test,test,system:masters >tokens; openssl ecparam -name prime256v1 -genkey -noout -out key`,
+		kubeConfig,
+	)
 	k.startProgram("etcd", "--unsafe-no-fsync --log-level=error")
-	server := k.startProgram("kube-apiserver", `--etcd-servers=http://127.0.0.1:2379 --bind-address=127.0.0.1 --cert-dir=. --token-auth-file=tokens
+	server := k.startProgram("kube-apiserver",
+		`--etcd-servers=http://127.0.0.1:2379 --bind-address=127.0.0.1 --cert-dir=. --token-auth-file=tokens
 		--authorization-mode=RBAC --service-account-issuer=test --service-account-key-file=key --service-account-signing-key-file=key
 		--service-cluster-ip-range=10.96.0.0/24 --endpoint-reconciler-type=none --advertise-address=`+address)
 	kit.Eventually(t, boxTimeout, "the API server is ready", func() bool {
@@ -47,7 +56,8 @@ func startKubeAPI(t *testing.T, address string) *kubeAPI {
 		return code == http.StatusOK
 	})
 	composePublish(t, address+":443", "127.0.0.1:6443")
-	k.startProgram("kube-controller-manager", `--kubeconfig=config --leader-elect=false --secure-port=0 --root-ca-file=apiserver.crt
+	k.startProgram("kube-controller-manager",
+		`--kubeconfig=config --leader-elect=false --secure-port=0 --root-ca-file=apiserver.crt
 		--controllers=statefulset,disruption,deployment,replicaset,garbagecollector,serviceaccount,root-ca-cert-publisher,persistentvolume-binder,pvc-protection,pv-protection`)
 	return k
 }
@@ -60,8 +70,11 @@ func (k *kubeAPI) startProgram(name, flags string) *boxProcess {
 }
 
 func (k *kubeAPI) createNamespace() {
-	k.must("POST", "/api/v1/namespaces", `{"metadata":{"name":"logs","labels":{"pod-security.kubernetes.io/enforce":"restricted"}}}`)
-	kit.Eventually(k.t, boxTimeout, "the controllers run", func() bool { return k.data("configmaps/kube-root-ca.crt") != nil })
+	k.must("POST", "/api/v1/namespaces",
+		`{"metadata":{"name":"logs","labels":{"pod-security.kubernetes.io/enforce":"restricted"}}}`)
+	kit.Eventually(k.t, boxTimeout, "the controllers run", func() bool {
+		return k.data("configmaps/kube-root-ca.crt") != nil
+	})
 }
 
 // call sends a request. A relative path names a core resource in the namespace.
@@ -103,7 +116,8 @@ func (k *kubeAPI) data(path string) map[string]string {
 }
 
 func (k *kubeAPI) kubectl(args ...string) string {
-	return boxShell(k.t, k.dir, `"$1" --kubeconfig=config --cache-dir=cache --warnings-as-errors "${@:2}"`, append([]string{deployTool(k.t, "kubectl")}, args...)...)
+	return boxShell(k.t, k.dir, `"$1" --kubeconfig=config --cache-dir=cache --warnings-as-errors "${@:2}"`,
+		append([]string{deployTool(k.t, "kubectl")}, args...)...)
 }
 
 // helmCommand returns a command of helm for the release "strandline". An installation or upgrade gets that chart.
@@ -118,7 +132,8 @@ func (k *kubeAPI) helmCommand(line, chart string) *exec.Cmd {
 }
 
 func (k *kubeAPI) evict(pod string) int {
-	code, _ := k.call("POST", "pods/"+pod+"/eviction", fmt.Sprintf(`{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":%q}}`, pod))
+	code, _ := k.call("POST", "pods/"+pod+"/eviction",
+		fmt.Sprintf(`{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":%q}}`, pod))
 	return code
 }
 
@@ -133,13 +148,16 @@ func TestKubernetes(t *testing.T) {
 	k.kubectl("apply", "--validate=strict", "-f", repoPath(t, "terraform/kubernetes"))
 
 	k.until("a pod says which name is late", func() bool {
-		return len(k.pods) == 3 && strings.Contains(k.pods["strandline-0"].process.output(), "strandline-1.strandline.logs.svc:9093 has a name that does not resolve")
+		return len(k.pods) == 3 && strings.Contains(k.pods["strandline-0"].process.output(),
+			"strandline-1.strandline.logs.svc:9093 has a name that does not resolve")
 	})
 	first := k.pods["strandline-0"]
 	require.Zero(t, k.ready())
 	require.True(t, first.passes(first.Spec.Containers[0].LivenessProbe), "a pod that waits is not killed")
-	require.Greater(t, first.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds, 30, "the next pod stops only after DNS caches have expired")
-	require.Regexp(t, `"clusterIP":"None".*"publishNotReadyAddresses":true`, k.must("GET", "services/"+first.Spec.Subdomain, ""))
+	require.Greater(t, first.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds, 30,
+		"the next pod stops only after DNS caches have expired")
+	require.Regexp(t, `"clusterIP":"None".*"publishNotReadyAddresses":true`,
+		k.must("GET", "services/"+first.Spec.Subdomain, ""))
 	for _, name := range []string{first.Spec.Subdomain, "strandline-bootstrap"} {
 		var service struct {
 			Spec struct{ Selector map[string]string }
@@ -161,14 +179,16 @@ func TestKubernetes(t *testing.T) {
 		return nodes
 	}
 	before := members()
-	require.Contains(t, before[0], "0 strandline-0.strandline.logs.svc:9092 true 6 http://strandline-0.strandline.logs.svc:9644")
+	require.Contains(t, before[0],
+		"0 strandline-0.strandline.logs.svc:9092 true 6 http://strandline-0.strandline.logs.svc:9644")
 	k.beforeStop = func() { require.Equal(t, before, members(), "a pod stops only while every replica is in sync") }
 	verify := kubeLoad(t, client)
 
 	// The rolling restart also switches the tier on.
 	minio := kit.StartMinIO(t, "tier")
 	composePublish(t, client.site.Outside+":9000", minio.Addr)
-	require.NoError(t, os.WriteFile(k.dir+"/store.env", []byte(strings.Join(imageStore(minio, "http://"+client.site.Outside+":9000"), "\n")), 0o600))
+	require.NoError(t, os.WriteFile(k.dir+"/store.env",
+		[]byte(strings.Join(imageStore(minio, "http://"+client.site.Outside+":9000"), "\n")), 0o600))
 	k.kubectl("create", "secret", "generic", "strandline-store", "--from-env-file=store.env")
 	k.kubectl("rollout", "restart", "statefulset/strandline")
 	k.until("every pod is replaced", func() bool { return k.stopped == 3 && k.ready() == 3 })
@@ -203,7 +223,8 @@ func TestKubernetes(t *testing.T) {
 	k.until("the secured cluster has formed", func() bool { return k.ready() == 4 })
 	pod := k.pods["strandline-3"]
 	require.True(t, pod.passes(pod.Spec.Containers[0].LivenessProbe))
-	require.Contains(t, pod.box.cli("", "cluster status --check -o json"), "https://strandline-3.strandline.logs.svc:9644")
+	require.Contains(t, pod.box.cli("", "cluster status --check -o json"),
+		"https://strandline-3.strandline.logs.svc:9644")
 	client.requireLogin(k.dir+"/security", "strandline-1.strandline.logs.svc:9092")
 }
 

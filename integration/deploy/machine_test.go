@@ -77,7 +77,10 @@ func machineNew(t *testing.T, network []string) *machine {
 	})
 	require.True(t, bufio.NewScanner(out).Scan(), "the private root was not built")
 	return &machine{
-		t: t, enter: slices.Concat(network, []string{"nsenter", fmt.Sprintf("--mount=/proc/%d/ns/mnt", holder.Process.Pid), "chroot", root}),
+		t: t,
+		enter: slices.Concat(network, []string{
+			"nsenter", fmt.Sprintf("--mount=/proc/%d/ns/mnt", holder.Process.Pid), "chroot", root,
+		}),
 		env: []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "SYSTEMD_OFFLINE=1", "AWS_EC2_METADATA_DISABLED=true"},
 	}
 }

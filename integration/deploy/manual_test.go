@@ -34,7 +34,8 @@ func pageBlocks(t *testing.T, page, heading string) (blocks []string) {
 	return blocks
 }
 
-// The steps of "Installing" run as printed, with a published chart, another store and TLS. Only the placeholders are filled in.
+// The steps of "Installing" run as printed, with a published chart, another store and TLS. Only the placeholders are
+// filled in.
 func TestHelmManual(t *testing.T) {
 	helm := helmTool(t)
 	k, client := startKubernetes(t)
@@ -58,8 +59,12 @@ func TestHelmManual(t *testing.T) {
 
 	cmd := exec.Command("bash", "-euxc", script)
 	cmd.Dir = t.TempDir()
-	path := []string{filepath.Dir(helm), filepath.Dir(deployTool(t, "kubectl")), k.image.Root + "/usr/bin", os.Getenv("PATH")}
-	cmd.Env = []string{"HOME=" + k.dir, "KUBECONFIG=" + k.dir + "/config", registry.env, "PATH=" + strings.Join(path, ":")}
+	path := []string{
+		filepath.Dir(helm), filepath.Dir(deployTool(t, "kubectl")), k.image.Root + "/usr/bin", os.Getenv("PATH"),
+	}
+	cmd.Env = []string{
+		"HOME=" + k.dir, "KUBECONFIG=" + k.dir + "/config", registry.env, "PATH=" + strings.Join(path, ":"),
+	}
 	shell := startBoxProcess(t, "", cmd)
 	k.until("the steps have ended", func() bool { return !shell.running() })
 	require.Zero(t, shell.wait(), shell.output())

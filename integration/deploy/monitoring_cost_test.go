@@ -137,7 +137,8 @@ func BenchmarkStoreRequests(b *testing.B) {
 		return counts
 	}
 	show := func(what string, n map[string]float64, factor float64) {
-		b.Logf("%s: %.0f put, %.0f list, %.0f get, %.0f delete", what, n["put"]*factor, n["list"]*factor, n["get"]*factor, n["delete"]*factor)
+		b.Logf("%s: %.0f put, %.0f list, %.0f get, %.0f delete",
+			what, n["put"]*factor, n["list"]*factor, n["get"]*factor, n["delete"]*factor)
 	}
 	idle = measure(func() { <-time.After(2 * time.Minute) })
 	for item := range idle {
@@ -154,7 +155,8 @@ func BenchmarkStoreRequests(b *testing.B) {
 	}), 1)
 	show("reading it from the store", measure(func() { c.Read("orders", 0, records) }), 1)
 	show("expiring it", measure(func() {
-		_, err := kadm.NewClient(c.Client()).AlterTopicConfigs(b.Context(), []kadm.AlterConfig{{Name: "retention.bytes", Value: new("1")}}, "orders")
+		_, err := kadm.NewClient(c.Client()).AlterTopicConfigs(b.Context(),
+			[]kadm.AlterConfig{{Name: "retention.bytes", Value: new("1")}}, "orders")
 		require.NoError(b, err)
 		for waited := 0; c.Node(1).Metric("strandline_cluster_remote_bytes") > 0; waited++ {
 			require.Less(b, waited, 60, "the object is not deleted")

@@ -185,7 +185,8 @@ func TestDashboardsFitGrafanasSchema(t *testing.T) {
 		require.Empty(t, decoded.Validate(), name)
 		for _, field := range []string{"colorMode", "legendFormat", "gridPos"} {
 			misspelt := strings.Replace(string(d.raw), field, "misspelt", 1)
-			require.ErrorContains(t, new(dashboard.Dashboard).UnmarshalJSONStrict([]byte(misspelt)), "misspelt", field) //nolint:staticcheck // the files use the first schema
+			//nolint:staticcheck // the files use the first schema
+			require.ErrorContains(t, new(dashboard.Dashboard).UnmarshalJSONStrict([]byte(misspelt)), "misspelt", field)
 		}
 		require.Equal(t, "strandline-"+name, d.UID)
 		for _, link := range regexp.MustCompile(`/d/strandline-(\w+)`).FindAllSubmatch(d.raw, -1) {

@@ -32,7 +32,8 @@ func watchNodes(t *testing.T, nodes ...*kit.Server) *watched {
 	for _, s := range nodes {
 		targets = append(targets, strconv.Quote(strings.TrimPrefix(s.Admin, "http://")))
 	}
-	text := strings.NewReplacer("15s", "2s", "alerts.yml", monitoringPath(t, "alerts.yml")).Replace(string(monitoringFile(t, "prometheus.yml")))
+	text := strings.NewReplacer("15s", "2s", "alerts.yml", monitoringPath(t, "alerts.yml")).
+		Replace(string(monitoringFile(t, "prometheus.yml")))
 	text = regexp.MustCompile(`targets: \[.*\]`).ReplaceAllString(text, "targets: ["+strings.Join(targets, ", ")+"]")
 	require.NotContains(t, text, "localhost", "only this test's nodes are scraped")
 	w := &watched{kit.StartPrometheusWith(t, text), t, dashQueries(t)}
@@ -40,7 +41,8 @@ func watchNodes(t *testing.T, nodes ...*kit.Server) *watched {
 	return w
 }
 
-var dashVariables = strings.NewReplacer("$job", "strandline", "$topic", "orders", "$group", ".*", "$__rate_interval", "5m")
+var dashVariables = strings.NewReplacer("$job", "strandline", "$topic", "orders", "$group", ".*",
+	"$__rate_interval", "5m")
 
 func (w *watched) eventually(check func(*assert.CollectT)) {
 	w.t.Helper()
@@ -86,7 +88,8 @@ func (w *watched) alerts(want ...string) {
 	w.eventually(func(c *assert.CollectT) {
 		var active []string
 		for _, r := range rules {
-			if name := strings.TrimPrefix(r.Alert, "Strandline"); len(w.values(c, r.Expr)) > 0 && !slices.Contains(skipped, name) {
+			if name := strings.TrimPrefix(r.Alert, "Strandline"); len(w.values(c, r.Expr)) > 0 &&
+				!slices.Contains(skipped, name) {
 				active = append(active, name)
 			}
 		}
@@ -107,10 +110,14 @@ func (w *watched) everyQueryHasData(ofMirrors bool) {
 			exprs = append(exprs, fmt.Sprintf("(%s) unless on (%s) vector(1)", q.expr, m[1]))
 		}
 	}
-	exprs = slices.DeleteFunc(exprs, func(expr string) bool { return strings.Contains(expr, "strandline_mirror_") != ofMirrors })
+	exprs = slices.DeleteFunc(exprs, func(expr string) bool {
+		return strings.Contains(expr, "strandline_mirror_") != ofMirrors
+	})
 	// A healthy cluster lacks these. The test reads them after it has killed a broker.
-	// Only a cluster with TLS has metrics about it, and only an attached one about that. Those of tables come from another program.
-	exprs = slices.DeleteFunc(exprs, regexp.MustCompile(`ALERTS|strandline_tls_|strandline_attached_|strandline[_-]table|state!="in_sync"}$`).MatchString)
+	// Only a cluster with TLS has metrics about it, and only an attached one about that. Those of tables come from
+	// another program.
+	exprs = slices.DeleteFunc(exprs, regexp.MustCompile(
+		`ALERTS|strandline_tls_|strandline_attached_|strandline[_-]table|state!="in_sync"}$`).MatchString)
 	w.eventually(func(c *assert.CollectT) {
 		exprs = slices.DeleteFunc(exprs, func(expr string) bool {
 			return slices.ContainsFunc(w.values(c, expr), func(v float64) bool { return !math.IsNaN(v) })
@@ -154,7 +161,8 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	}
 	require.NoError(t, member.CommitUncommittedOffsets(t.Context()))
 
-	_, err := admin.AlterShareGroupOffsets(t.Context(), "workers", kadm.OffsetsList{{Topic: "single", Partition: 2, At: 25}}.Offsets())
+	_, err := admin.AlterShareGroupOffsets(t.Context(), "workers",
+		kadm.OffsetsList{{Topic: "single", Partition: 2, At: 25}}.Offsets())
 	require.NoError(t, err)
 
 	w.everyQueryHasData(false)
@@ -192,14 +200,18 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	w.gives("sum("+w.queries["cluster/Leaders by broker/A"].expr+")", 10)
 	w.gives(w.total("topic/Records a second/A"), 150)
 	w.gives(w.total("groups/Groups/C"), 25, 39, 60)
-	for _, query := range []string{"overview/Produced/A", "overview/Consumed/A", "topic/Throughput/A", "topic/Throughput/B"} {
+	for _, query := range []string{
+		"overview/Produced/A", "overview/Consumed/A", "topic/Throughput/A", "topic/Throughput/B",
+	} {
 		w.near(w.total(query), 0.01, func() float64 { return 13e6 })
 	}
 	w.near(w.queries["tier/Store cost a month/A"].expr, 0.1, func() float64 { return c.status().Cost.DollarsPerMonth })
 	c.checkEstimate(remote)
 	// Each byte is written and read by a client without a zone, and goes to two followers.
 	w.near(w.total("zones/Between zones/A"), 0.01, func() float64 { return 26e6 })
-	w.near(w.total("zones/Clients without a zone, at most/A"), 0.01, func() float64 { return 26e6 * 0.02 / (1 << 30) * 730 * 3600 })
+	w.near(w.total("zones/Clients without a zone, at most/A"), 0.01, func() float64 {
+		return 26e6 * 0.02 / (1 << 30) * 730 * 3600
+	})
 	w.shows("zones/Brokers that do not count/A", 0)
 
 	// A broker's counter of a topic keeps the bytes of a replica that moves away.

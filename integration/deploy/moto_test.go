@@ -26,7 +26,8 @@ type motoRoot struct{ *tfRoot }
 func motoOpen(t *testing.T, example string) motoRoot {
 	r, addr := motoRoot{tfOpen(t, "examples/"+example)}, kit.FreeAddr(t)
 	_, port, _ := net.SplitHostPort(addr)
-	r.env = append(r.env, "AWS_ENDPOINT_URL=http://"+addr, "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_DEFAULT_REGION=us-east-1", "TF="+r.program)
+	r.env = append(r.env, "AWS_ENDPOINT_URL=http://"+addr, "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test",
+		"AWS_DEFAULT_REGION=us-east-1", "TF="+r.program)
 	r.start(exec.Command(deployTool(t, "moto_server"), "-H", "127.0.0.1", "-p", port))
 	r.startProvider()
 	// S3 Control puts the account before the endpoint's host, so moto is also the proxy.
@@ -59,7 +60,8 @@ func (r motoRoot) start(cmd *exec.Cmd) {
 // startProvider runs one provider for all commands. Each would otherwise hash its
 // 1.3 GB and start it several times.
 func (r motoRoot) startProvider() {
-	found, _ := filepath.Glob(filepath.Join(toolsDir(r.t), "aws-provider/env/plugins/*/hashicorp/aws/*/*/terraform-provider-aws*"))
+	found, _ := filepath.Glob(filepath.Join(toolsDir(r.t),
+		"aws-provider/env/plugins/*/hashicorp/aws/*/*/terraform-provider-aws*"))
 	require.NotEmpty(r.t, found, "make test-long-terraform installs the provider")
 	cmd := exec.Command(found[0], "-debug")
 	cmd.Env = []string{"TF_LOG_SDK=off", "TF_LOG_PROVIDER_AWS=off", "TMPDIR=" + r.t.TempDir()}

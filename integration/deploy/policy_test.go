@@ -129,7 +129,8 @@ func (j *policyJob) watch(resp *http.Response) error {
 		// The first upload fails, so that the broker aborts it.
 		resp.Body.Close()
 		resp.Header.Del("Content-Length")
-		resp.StatusCode, resp.Body = http.StatusForbidden, io.NopCloser(strings.NewReader("<Error><Code>AccessDenied</Code></Error>"))
+		resp.StatusCode, resp.Body = http.StatusForbidden,
+			io.NopCloser(strings.NewReader("<Error><Code>AccessDenied</Code></Error>"))
 	case r.Method == http.MethodDelete && query.Has("uploadId"):
 		j.aborted.Store(true)
 	case r.Method == http.MethodGet && query.Has("uploads"):
@@ -178,7 +179,9 @@ func (j *policyJob) finish() error {
 	segments := slices.DeleteFunc(j.objects(), func(key string) bool { return !strings.HasSuffix(key, ".seg") })
 	require.NotEmpty(j.t, segments)
 	j.cli("", "topic", "alter", "events", "--config", "retention.bytes=1")
-	if err := j.await("retention deletes the segment", func() bool { return !slices.Contains(j.objects(), segments[0]) }); err != nil {
+	if err := j.await("retention deletes the segment", func() bool {
+		return !slices.Contains(j.objects(), segments[0])
+	}); err != nil {
 		return err
 	}
 	j.cli("", "topic", "delete", "events")
@@ -212,7 +215,8 @@ func TestPolicy(t *testing.T) {
 	t.Run("equals the actions of the code", func(t *testing.T) {
 		var want, got []string
 		for _, a := range s3proto.Actions {
-			want = append(want, "Allow "+a.Name+map[bool]string{true: " arn:aws:s3:::logs", false: " arn:aws:s3:::logs/tier/*"}[a.OnBucket])
+			want = append(want,
+				"Allow "+a.Name+map[bool]string{true: " arn:aws:s3:::logs", false: " arn:aws:s3:::logs/tier/*"}[a.OnBucket])
 		}
 		for _, s := range policyParse(t, policy).Statement {
 			for _, action := range s.Action {
@@ -222,7 +226,10 @@ func TestPolicy(t *testing.T) {
 		require.ElementsMatch(t, want, got)
 	})
 	t.Run("ends at the prefix", func(t *testing.T) {
-		client, err := minio.New(store.Addr, &minio.Options{Region: "us-east-1", Creds: credentials.NewStaticV4(policyUser(t, store, policy), policySecret, "")})
+		client, err := minio.New(store.Addr, &minio.Options{
+			Region: "us-east-1",
+			Creds:  credentials.NewStaticV4(policyUser(t, store, policy), policySecret, ""),
+		})
 		require.NoError(t, err)
 		_, err = client.PutObject(t.Context(), "logs", "tier2/x", strings.NewReader("x"), 1, minio.PutObjectOptions{})
 		require.Equal(t, "AccessDenied", minio.ToErrorResponse(err).Code)

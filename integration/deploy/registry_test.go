@@ -33,7 +33,8 @@ func startChartRegistry(t *testing.T) *chartRegistry {
 	server := httptest.NewTLSServer(r)
 	t.Cleanup(server.Close)
 	authority := filepath.Join(t.TempDir(), "ca.pem")
-	require.NoError(t, os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	require.NoError(t, os.WriteFile(authority,
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
 	r.host, r.env = server.Listener.Addr().String(), "SSL_CERT_FILE="+authority
 	return r
 }
@@ -67,6 +68,13 @@ func (r *chartRegistry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 
 // publish pushes the chart as the release workflow does for a tag. The registry's host stands for ghcr.io/OWNER.
 func (r *chartRegistry) publish(t *testing.T) {
-	boxShell(t, pkgSkeleton(t), `git tag "$1"; export "$2" PATH="$4:$PATH"; make chart IMAGE="$3/strandline"; make push-chart CHARTS="oci://$3/charts"`,
-		pkgTag, r.env, r.host, filepath.Dir(helmTool(t)))
+	boxShell(
+		t,
+		pkgSkeleton(t),
+		`git tag "$1"; export "$2" PATH="$4:$PATH"; make chart IMAGE="$3/strandline"; make push-chart CHARTS="oci://$3/charts"`,
+		pkgTag,
+		r.env,
+		r.host,
+		filepath.Dir(helmTool(t)),
+	)
 }

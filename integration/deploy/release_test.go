@@ -33,14 +33,19 @@ func TestRelease(t *testing.T) {
 	sh := func(script string, args ...string) string {
 		t.Helper()
 		// With the flags of make, go install finds its packages compiled.
-		return boxShell(t, clone, "export CGO_ENABLED=0 GOFLAGS='-gcflags=all=-dwarf=false -trimpath -buildvcs=auto'\n"+script, args...)
+		return boxShell(t, clone,
+			"export CGO_ENABLED=0 GOFLAGS='-gcflags=all=-dwarf=false -trimpath -buildvcs=auto'\n"+script, args...)
 	}
 	packages := t.TempDir()
 	build := func(name, targets string) {
 		sh(`make release TARGETS="$1"; cd dist/publish; sha256sum --strict -c checksums.txt
-			for f in deb rpm; do grep -q "_$2.$f" checksums.txt; cp *_"$2".$f "$3.$f"; done`, targets, host, filepath.Join(packages, name))
+			for f in deb rpm; do grep -q "_$2.$f" checksums.txt; cp *_"$2".$f "$3.$f"; done`,
+			targets, host, filepath.Join(packages, name))
 		for target := range strings.FieldsSeq(targets) {
-			sh(`grep -q "  strandline_$1$" dist/checksums.txt; grep -q "  strandline-table_$1$" dist/checksums.txt; test -x "dist/strandline-table_$1"`, target)
+			sh(
+				`grep -q "  strandline_$1$" dist/checksums.txt; grep -q "  strandline-table_$1$" dist/checksums.txt; test -x "dist/strandline-table_$1"`,
+				target,
+			)
 			info, err := buildinfo.ReadFile(filepath.Join(clone, "dist", "strandline_"+target))
 			require.NoError(t, err)
 			system, processor, _ := strings.Cut(target, "_")
@@ -67,7 +72,9 @@ func TestRelease(t *testing.T) {
 	sh(`echo '# new' >>terraform/packages/server.properties; ` + pkgGit + `commit -qam second; git tag ` + pkgTag)
 	build("new", host)
 	licences := sh("sed /^====/q dist/publish/dependencies.txt")
-	for _, want := range []string{`std go\S+: BSD`, `hashicorp/raft v\S+: MPL-2.0`, `apache/iceberg-go v\S+: Apache-2.0`} {
+	for _, want := range []string{
+		`std go\S+: BSD`, `hashicorp/raft v\S+: MPL-2.0`, `apache/iceberg-go v\S+: Apache-2.0`,
+	} {
 		require.Regexp(t, want, licences)
 	}
 	require.Regexp(t, "(?s)image: strandline:"+pkgTag+"\n.*StrandlineNodeDown",
@@ -82,12 +89,18 @@ func TestRelease(t *testing.T) {
 	t.Run("deb", func(t *testing.T) {
 		m := pkgBoot(t, packages)
 		if kit.Long() {
-			m.sh(`dpkg --compare-versions $(dpkg-deb -f /packages/old.deb Version) lt $(dpkg-deb -f /packages/new.deb Version)`)
+			m.sh(
+				`dpkg --compare-versions $(dpkg-deb -f /packages/old.deb Version) lt $(dpkg-deb -f /packages/new.deb Version)`)
 		}
 		m.lifecycle("dpkg -i "+first+".deb", "dpkg -i --force-confdef /packages/new.deb", "dpkg -r strandline")
-		m.sh(`grep -q num.partitions=2 /etc/strandline/server.properties; dpkg -P strandline; test ! -e /etc/strandline/server.properties`)
-		require.Contains(t, m.sh("dpkg -i /packages/new.deb; systemctl start strandline; "+pkgRead), "kept", "even a purge keeps the data")
-		m.sh(`echo 'TABLE_ARGS=greetings --warehouse /var/lib/strandline-table' >>/etc/strandline/table.env; systemctl start strandline-table`)
+		m.sh(
+			`grep -q num.partitions=2 /etc/strandline/server.properties; dpkg -P strandline; test ! -e /etc/strandline/server.properties`,
+		)
+		require.Contains(t, m.sh("dpkg -i /packages/new.deb; systemctl start strandline; "+pkgRead), "kept",
+			"even a purge keeps the data")
+		m.sh(
+			`echo 'TABLE_ARGS=greetings --warehouse /var/lib/strandline-table' >>/etc/strandline/table.env; systemctl start strandline-table`,
+		)
 		m.await(`journalctl -u strandline-table | grep "copying the topic"`)
 		m.await(`strandline table status greetings --warehouse /var/lib/strandline-table | grep '^rows *1$'`)
 		m.sh("systemctl stop strandline-table")
@@ -97,7 +110,8 @@ func TestRelease(t *testing.T) {
 	t.Run("rpm", func(t *testing.T) {
 		// The root is Debian's, so rpm's database does not know that the dependencies are there.
 		m := pkgBoot(t, packages)
-		m.lifecycle("rpm -i --nodeps "+first+".rpm && rpm -V --nodeps strandline", "rpm "+rpmUpgrade+" --nodeps /packages/new.rpm", "rpm -e strandline")
+		m.lifecycle("rpm -i --nodeps "+first+".rpm && rpm -V --nodeps strandline",
+			"rpm "+rpmUpgrade+" --nodeps /packages/new.rpm", "rpm -e strandline")
 		m.sh(`grep -q num.partitions=2 /etc/strandline/server.properties.rpmsave`)
 	})
 }

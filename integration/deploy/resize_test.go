@@ -48,7 +48,8 @@ func TestResizeScript(t *testing.T) {
 	}
 	r := tfOpen(t, "examples/resized")
 	tfWrite(t, filepath.Join(r.dir, "main.tf"), resizeRoot)
-	r.vars, r.env = map[string]any{"broker_count": 3, "bootstrap": c.Node(1).Addr, "pids": pids}, append(r.env, "TF="+r.program)
+	r.vars, r.env = map[string]any{"broker_count": 3, "bootstrap": c.Node(1).Addr, "pids": pids},
+		append(r.env, "TF="+r.program)
 	r.run("init")
 	r.run("apply", "-auto-approve")
 	resize := func(count int) (string, error) {

@@ -23,13 +23,15 @@ type scheduled struct {
 // addNodes adds nodes with three volumes each. A node's zone is the first letter of its name.
 func (s scheduled) addNodes(names ...string) {
 	for _, name := range names {
-		s.must("POST", "/api/v1/nodes", fmt.Sprintf(`{"metadata":{"name":%q,"labels":{"kubernetes.io/hostname":%[1]q,"topology.kubernetes.io/zone":%q}},
+		s.must("POST", "/api/v1/nodes",
+			fmt.Sprintf(`{"metadata":{"name":%q,"labels":{"kubernetes.io/hostname":%[1]q,"topology.kubernetes.io/zone":%q}},
 			"status":{"capacity":{"cpu":8,"memory":"32Gi","pods":99}}}`, name, name[:1]))
 		for i := range 3 {
-			s.must("POST", "/api/v1/persistentvolumes", fmt.Sprintf(`{"metadata":{"name":"%s-%d"},"spec":{"storageClassName":"zonal",
+			s.must("POST", "/api/v1/persistentvolumes",
+				fmt.Sprintf(`{"metadata":{"name":"%s-%d"},"spec":{"storageClassName":"zonal",
 				"capacity":{"storage":"1Ti"},"accessModes":["ReadWriteOnce"],"csi":{"driver":"disk","volumeHandle":"%[1]s-%[2]d"},
 				"nodeAffinity":{"required":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"topology.kubernetes.io/zone","operator":"In","values":[%[3]q]}]}]}}}}`,
-				name, i, name[:1]))
+					name, i, name[:1]))
 		}
 		s.must("PATCH", "/api/v1/nodes/"+name, `{"spec":{"taints":null}}`)
 	}
@@ -83,7 +85,8 @@ func (s scheduled) await(placed, refused int) (nodes map[string]string) {
 					pending++
 				}
 			case pod.Status.Phase != "Running":
-				s.call("PATCH", "pods/"+name+"/status", `{"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`)
+				s.call("PATCH", "pods/"+name+"/status",
+					`{"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`)
 			case pod.Metadata.Labels["controller-revision-hash"] == set.Status.UpdateRevision:
 				nodes[name] = pod.Spec.NodeName
 			}
@@ -118,7 +121,8 @@ func (s scheduled) uninstall() {
 	s.helm("uninstall")
 	kit.Eventually(s.t, boxTimeout, "the pods are gone", func() bool {
 		s.must("DELETE", "pods?gracePeriodSeconds=0", "")
-		return !strings.Contains(s.must("GET", "/apis/apps/v1/namespaces/logs/statefulsets", "")+s.must("GET", "pods", ""), "strandline")
+		return !strings.Contains(s.must("GET", "/apis/apps/v1/namespaces/logs/statefulsets", "")+s.must("GET", "pods", ""),
+			"strandline")
 	})
 }
 
@@ -128,13 +132,17 @@ func (s scheduled) startOver() {
 	s.kubectl("delete", "pvc", "-l", "app.kubernetes.io/name=strandline")
 	s.must("DELETE", "/api/v1/persistentvolumes", "")
 	s.must("DELETE", "/api/v1/nodes", "")
-	kit.Eventually(s.t, boxTimeout, "the volumes are gone", func() bool { return !strings.Contains(s.must("GET", "/api/v1/persistentvolumes", ""), "zonal") })
+	kit.Eventually(s.t, boxTimeout, "the volumes are gone", func() bool {
+		return !strings.Contains(s.must("GET", "/api/v1/persistentvolumes", ""), "zonal")
+	})
 }
 
 // Kubernetes' own scheduler places the brokers, and takes each back after zones were added.
 func TestHelmScheduling(t *testing.T) {
 	t.Parallel()
-	for _, tool := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "openssl"} {
+	for _, tool := range []string{
+		"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl", "openssl",
+	} {
 		deployTool(t, tool)
 	}
 	helmTool(t)
@@ -144,8 +152,11 @@ func TestHelmScheduling(t *testing.T) {
 	s := scheduled{startKubeAPI(t, "127.0.0.1"), repoPath(t, chartDir)}
 	s.startProgram("kube-scheduler", "--kubeconfig=config --leader-elect=false --secure-port=0")
 	s.createNamespace()
-	s.must("POST", "/apis/storage.k8s.io/v1/storageclasses",
-		`{"metadata":{"name":"zonal"},"provisioner":"kubernetes.io/no-provisioner","volumeBindingMode":"WaitForFirstConsumer"}`)
+	s.must(
+		"POST",
+		"/apis/storage.k8s.io/v1/storageclasses",
+		`{"metadata":{"name":"zonal"},"provisioner":"kubernetes.io/no-provisioner","volumeBindingMode":"WaitForFirstConsumer"}`,
+	)
 	const values, required = " --set volume.storageClass=zonal", " --set volume.storageClass=zonal,zones.required=true"
 
 	t.Log("a wrong storage class, and then the defaults on two nodes")
@@ -168,8 +179,10 @@ func TestHelmScheduling(t *testing.T) {
 	s.kubectl("label", "nodes", "--all", "topology.kubernetes.io/zone-")
 	s.must("DELETE", "/api/v1/persistentvolumes", "")
 	for i := range 3 {
-		s.must("POST", "/api/v1/persistentvolumes", fmt.Sprintf(`{"metadata":{"name":"anywhere-%d"},"spec":{"storageClassName":"zonal",
-			"capacity":{"storage":"1Ti"},"accessModes":["ReadWriteOnce"],"csi":{"driver":"disk","volumeHandle":"%[1]d"}}}`, i))
+		s.must("POST", "/api/v1/persistentvolumes",
+			fmt.Sprintf(`{"metadata":{"name":"anywhere-%d"},"spec":{"storageClassName":"zonal",
+			"capacity":{"storage":"1Ti"},"accessModes":["ReadWriteOnce"],"csi":{"driver":"disk","volumeHandle":"%[1]d"}}}`,
+				i))
 	}
 	s.helm("install" + values)
 	require.Equal(t, []string{"a1", "a2", "a3"}, slices.Sorted(maps.Values(s.await(3, 0))))
@@ -184,7 +197,8 @@ func TestHelmScheduling(t *testing.T) {
 	require.Equal(t, "abc", s.zones(s.await(3, 0), 3))
 	s.uninstall()
 	s.helm("install" + required + ",brokers=5")
-	require.Contains(t, s.must("GET", "/apis/apps/v1/namespaces/logs/statefulsets/strandline", ""), "minDomains", "the rule outlives the release")
+	require.Contains(t, s.must("GET", "/apis/apps/v1/namespaces/logs/statefulsets/strandline", ""), "minDomains",
+		"the rule outlives the release")
 	require.NotRegexp(t, "aaa|bbb|ccc", s.zones(s.await(5, 0), 5))
 	s.addNodes("d1")
 	s.restartEach(5)
@@ -199,7 +213,8 @@ func TestHelmScheduling(t *testing.T) {
 	s.startOver()
 
 	old := scheduled{s.kubeAPI, t.TempDir() + "/" + chartDir}
-	boxShell(t, repoPath(t), `git archive "$1" terraform/helm terraform/monitoring | tar -x -C "$2"`, kit.Releases[6], strings.TrimSuffix(old.chart, chartDir))
+	boxShell(t, repoPath(t), `git archive "$1" terraform/helm terraform/monitoring | tar -x -C "$2"`,
+		kit.Releases[6], strings.TrimSuffix(old.chart, chartDir))
 	for _, values := range []string{values, required} {
 		t.Log("an uneven installation of 0.6 with", values)
 		s.addNodes("a1", "a2", "b1", "b2")

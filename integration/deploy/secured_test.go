@@ -41,14 +41,17 @@ func TestUserDataSecured(t *testing.T) {
 		"security": map[string]string{"url": "s3://logs/keys"},
 		"store":    map[string]string{"bucket": "logs", "endpoint": endpoint},
 	})
-	user, downloading := policyUser(t, store, tfOutput[string](r, "store_policy")), tfOutput[map[string]string](r, "install_scripts")["1"]
+	user := policyUser(t, store, tfOutput[string](r, "store_policy"))
+	downloading := tfOutput[map[string]string](r, "install_scripts")["1"]
 	r.vars["security"] = map[string]string{}
 	r.run("apply", "-auto-approve")
-	scripts, files := tfOutput[map[string]string](r, "install_scripts"), []string{"node.pem", "ca.pem", "users.properties"}
+	scripts := tfOutput[map[string]string](r, "install_scripts")
+	files := []string{"node.pem", "ca.pem", "users.properties"}
 
 	first := rack.machine("1", user)
 	for _, name := range files {
-		_, err := store.Client().FPutObject(t.Context(), "logs", "keys/node-1/"+name, dir+"/node-1/"+name, minio.PutObjectOptions{})
+		_, err := store.Client().FPutObject(t.Context(), "logs", "keys/node-1/"+name, dir+"/node-1/"+name,
+			minio.PutObjectOptions{})
 		require.NoError(t, err)
 	}
 	out, err := tfCapture(first.command(scripts["1"], "bash"))
@@ -58,7 +61,8 @@ func TestUserDataSecured(t *testing.T) {
 	require.Error(t, err)
 	require.Contains(t, out, "install aws")
 	first.sh(`ln -sf "$1" /usr/bin/aws`, aws)
-	first.run(downloading, "env", "AWS_ENDPOINT_URL="+endpoint, "AWS_ACCESS_KEY_ID="+user, "AWS_SECRET_ACCESS_KEY="+policySecret, "bash")
+	first.run(downloading, "env", "AWS_ENDPOINT_URL="+endpoint, "AWS_ACCESS_KEY_ID="+user,
+		"AWS_SECRET_ACCESS_KEY="+policySecret, "bash")
 	first.start()
 	var last *machine
 	for _, id := range []string{"2", "3"} {
@@ -74,10 +78,13 @@ func TestUserDataSecured(t *testing.T) {
 	last.cli("", "health", "--wait")
 	require.Equal(t, "750\n640\n", last.sh("cd /etc/strandline/security; stat -c %a . node.pem"))
 
-	for _, name := range []string{"admin/client.properties", "admin/client.pem", "admin/ca.pem", "prometheus/client.pem"} {
+	for _, name := range []string{
+		"admin/client.properties", "admin/client.pem", "admin/ca.pem", "prometheus/client.pem",
+	} {
 		last.write(dir+"/"+name, read(name))
 	}
-	require.Contains(t, last.cli("", "whoami", "-b", tfOutput[string](r, "bootstrap_servers"), "--command-config", dir+"/admin/client.properties"), "User:admin")
+	require.Contains(t, last.cli("", "whoami", "-b", tfOutput[string](r, "bootstrap_servers"),
+		"--command-config", dir+"/admin/client.properties"), "User:admin")
 	curl := func(args ...string) string {
 		return last.run("", append([]string{"curl", "-sS", "--cacert", dir + "/admin/ca.pem"}, args...)...)
 	}
@@ -90,6 +97,7 @@ func TestUserDataSecured(t *testing.T) {
 	renewed := read("node-3/node.pem")
 	last.run(renewed, "tee", "/etc/strandline/security/node.pem")
 	kit.Eventually(t, time.Minute, "the node shows the new certificate", func() bool {
-		return strings.Contains(curl("-w", "%{certs}", urls["3"]+"/livez"), strings.TrimSpace(renewed[strings.Index(renewed, "-----BEGIN CERTIFICATE"):]))
+		return strings.Contains(curl("-w", "%{certs}", urls["3"]+"/livez"),
+			strings.TrimSpace(renewed[strings.Index(renewed, "-----BEGIN CERTIFICATE"):]))
 	})
 }

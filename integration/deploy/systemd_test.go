@@ -42,7 +42,8 @@ func pkgBoot(t *testing.T, packages string) *pkgMachine {
 	cmd := exec.Command("unshare", "--mount", "bash", "-ec", groups+`mkdir "$g/$1"; echo $$ >"$g/$1/cgroup.procs"; done
 		mount -t tmpfs tmpfs /run
 		LD_LIBRARY_PATH=$(echo "$2"/usr/lib/*-linux-*/systemd) exec "$2/usr/bin/systemd-nspawn" --directory="$2" --machine="$1" --system-call-filter=cachestat \
-			--register=no --keep-unit --link-journal=no --private-network --console=read-only --kill-signal=SIGKILL --boot`, "bash", name, root)
+			--register=no --keep-unit --link-journal=no --private-network --console=read-only --kill-signal=SIGKILL --boot`,
+		"bash", name, root)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	nspawn, m := startBoxProcess(t, "", cmd), &pkgMachine{t: t}
 	t.Cleanup(func() {
@@ -63,7 +64,8 @@ func pkgBoot(t *testing.T, packages string) *pkgMachine {
 }
 
 func (m *pkgMachine) try(script string) (string, error) {
-	cmd := exec.Command("nsenter", "--all", "--target", m.pid, "bash", "-euo", "pipefail", "-c", "test -e /packages/new.deb\n"+script)
+	cmd := exec.Command("nsenter", "--all", "--target", m.pid, "bash", "-euo", "pipefail",
+		"-c", "test -e /packages/new.deb\n"+script)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root"}
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
@@ -95,15 +97,22 @@ func (m *pkgMachine) lifecycle(install, upgrade, remove string) {
 	t := m.t
 	m.sh(install)
 	require.Equal(t, "inactive", m.show("ActiveState"), "a broker must not start before it is configured")
-	require.Equal(t, "root:strandline 640\nstrandline:strandline 750", m.sh("stat -c '%U:%G %a' /etc/strandline/server.properties /var/lib/strandline"))
-	require.Contains(t, m.sh("zcat /usr/share/man/man1/strandline-server.1.gz"), "STRANDLINE_ and the key in upper case with _ for")
-	m.sh(`cd /usr/share; ls zsh/*/_strandline fish/*/strandline.fish; . bash-completion/completions/strandline; complete -p strandline`)
-	m.sh(`echo num.partitions=2 >>/etc/strandline/server.properties; systemctl enable --now strandline; echo kept | strandline produce greetings`)
+	require.Equal(t, "root:strandline 640\nstrandline:strandline 750",
+		m.sh("stat -c '%U:%G %a' /etc/strandline/server.properties /var/lib/strandline"))
+	require.Contains(t, m.sh("zcat /usr/share/man/man1/strandline-server.1.gz"),
+		"STRANDLINE_ and the key in upper case with _ for")
+	m.sh(
+		`cd /usr/share; ls zsh/*/_strandline fish/*/strandline.fish; . bash-completion/completions/strandline; complete -p strandline`,
+	)
+	m.sh(
+		`echo num.partitions=2 >>/etc/strandline/server.properties; systemctl enable --now strandline; echo kept | strandline produce greetings`,
+	)
 	pid := m.show("MainPID")
 	require.Equal(t, "strandline", m.sh("stat -c %U /proc/"+pid))
 
 	require.Contains(t, m.sh(upgrade), "systemctl restart strandline")
-	require.Equal(t, []string{pid, "enabled"}, []string{m.show("MainPID"), m.show("UnitFileState")}, "an upgrade leaves the service alone")
+	require.Equal(t, []string{pid, "enabled"}, []string{m.show("MainPID"), m.show("UnitFileState")},
+		"an upgrade leaves the service alone")
 	m.sh("systemctl restart strandline; strandline health --wait")
 	require.Contains(t, m.sh("strandline cluster status -o json"), `"version":"`+pkgTag+`"`)
 	require.Contains(t, m.sh("strandline topic create after"), "2 partitions")
@@ -111,7 +120,8 @@ func (m *pkgMachine) lifecycle(install, upgrade, remove string) {
 
 	pid = m.show("MainPID")
 	m.sh(remove)
-	m.sh(`test ! -e /proc/` + pid + `; test ! -e /usr/bin/strandline; test ! -L /etc/systemd/system/multi-user.target.wants/strandline.service
+	m.sh(`test ! -e /proc/` + pid +
+		`; test ! -e /usr/bin/strandline; test ! -L /etc/systemd/system/multi-user.target.wants/strandline.service
 		grep -rq kept /var/lib/strandline/logs`)
 	m.await(`test $(journalctl -u strandline | grep -c msg=stopped) = 2`)
 	require.NotRegexp(t, "level=ERROR|Failed", m.sh("journalctl -u strandline"))
@@ -131,15 +141,21 @@ func (m *pkgMachine) hardening() {
 	// Tracing systemd catches the server's first system call.
 	traces := t.TempDir()
 	strace := startBoxProcess(t, "", exec.Command(kit.Tool(t, "strace"), "-f", "-o", traces+"/all", "-p", m.pid))
-	kit.Eventually(t, boxTimeout, "strace has attached", func() bool { return strings.Contains(strace.output(), "attached") })
+	kit.Eventually(t, boxTimeout, "strace has attached", func() bool {
+		return strings.Contains(strace.output(), "attached")
+	})
 	m.sh(`systemctl start strandline
 		strandline topic create tiered --config segment.bytes=1048576 --config remote.storage.enable=true --config local.retention.bytes=1
 		strandline topic create table --config segment.bytes=1048576 --config cleanup.policy=compact
 		for topic in tiered table; do seq -f 'key=%01000g' 4000 | strandline produce $topic --key-separator = --compression none; done`)
 	m.await(`strandline tier status tiered -o json | grep '"localStartOffset":[1-9]'`)
 	m.await(`test $(strandline consume table --exit-at-end | wc -l) -lt 4000`)
-	m.sh(`test $(strandline consume tiered --group readers --exit-at-end | wc -l) = 4000; strandline topic delete tiered --wait`)
-	require.Contains(t, m.sh(`exec 3<>/dev/tcp/127.0.0.1/9644; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; grep ^process_ <&3`), "process_start_time_seconds")
+	m.sh(
+		`test $(strandline consume tiered --group readers --exit-at-end | wc -l) = 4000; strandline topic delete tiered --wait`,
+	)
+	require.Contains(t,
+		m.sh(`exec 3<>/dev/tcp/127.0.0.1/9644; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; grep ^process_ <&3`),
+		"process_start_time_seconds")
 	m.sh("systemctl stop strandline")
 	require.Equal(t, "success", m.show("Result"))
 	_ = strace.cmd.Process.Signal(syscall.SIGTERM)
@@ -147,7 +163,8 @@ func (m *pkgMachine) hardening() {
 	boxShell(t, traces, `sed -n '\|execve("/usr/bin/strandline"|,$p' all | grep -v "^$1 " >server`, m.pid)
 	// Go offers every file to epoll, which refuses regular ones with or without the unit.
 	// The result of rt_sigreturn is only a restored register.
-	require.Empty(t, boxShell(t, traces, `grep -E '= -1 (EPERM|EACCES|EROFS|EAFNOSUPPORT)' server | grep -vE 'epoll_ctl|rt_sigreturn' | head || true`))
+	require.Empty(t, boxShell(t, traces,
+		`grep -E '= -1 (EPERM|EACCES|EROFS|EAFNOSUPPORT)' server | grep -vE 'epoll_ctl|rt_sigreturn' | head || true`))
 	calls := strings.Fields(boxShell(t, traces, `grep -oP '^\d+ +\K\w+(?=\()' server | sort -u`))
 	require.Subset(t, calls, []string{"setpriority", "sched_setattr", "sendfile", "fdatasync", "flock"})
 	if !errors.Is(unix.Cachestat(0, nil, nil, 0), unix.ENOSYS) { // the server's newest system call
@@ -171,11 +188,15 @@ func (m *pkgMachine) failures() {
 		require.Equal(t, []string{"failed", c.status}, []string{m.show("SubState"), m.show("ExecMainStatus")})
 		m.await("journalctl -t strandline | grep " + c.remedy)
 	}
-	m.sh(`cd /etc/systemd/system; mkdir strandline.service.d; printf '[Service]\nReadWritePaths=/srv/cache\n' >strandline.service.d/disk.conf
-		systemctl daemon-reload; systemctl start strandline; strandline health --wait; systemctl stop strandline`)
+	m.sh(
+		`cd /etc/systemd/system; mkdir strandline.service.d; printf '[Service]\nReadWritePaths=/srv/cache\n' >strandline.service.d/disk.conf
+		systemctl daemon-reload; systemctl start strandline; strandline health --wait; systemctl stop strandline`,
+	)
 
 	// The first machine of a cluster starts without the others.
-	m.sh(`rm -r /var/lib/strandline/*; sed -i '/CONTROLLER\|quorum.voters/s/^#//' /etc/strandline/server.properties; systemctl start strandline`)
+	m.sh(
+		`rm -r /var/lib/strandline/*; sed -i '/CONTROLLER\|quorum.voters/s/^#//' /etc/strandline/server.properties; systemctl start strandline`,
+	)
 	m.await(`(strandline health 2>&1 || true) | grep 'a new cluster forms once'`)
 	m.sh("systemctl stop strandline")
 	require.Equal(t, "success", m.show("Result"))

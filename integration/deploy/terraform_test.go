@@ -33,7 +33,8 @@ func tfOpen(t *testing.T, module string) *tfRoot {
 	home, source := t.TempDir(), os.DirFS(repoPath(t, "terraform"))
 	require.NoError(t, fs.WalkDir(source, ".", func(name string, d fs.DirEntry, err error) error {
 		// A checkout may hold the state and variables of a real cluster.
-		if err != nil || d.IsDir() || strings.Contains(name, ".terraform") || strings.Contains(name, ".tfstate") || strings.Contains(name, ".tfvars") {
+		if err != nil || d.IsDir() || strings.Contains(name, ".terraform") || strings.Contains(name, ".tfstate") ||
+			strings.Contains(name, ".tfvars") {
 			return err
 		}
 		text, err := fs.ReadFile(source, name)
@@ -48,7 +49,8 @@ func tfOpen(t *testing.T, module string) *tfRoot {
 		dir:     filepath.Join(home, "terraform", module),
 		vars:    map[string]any{},
 		env: []string{
-			"PATH=" + os.Getenv("PATH"), "HOME=" + home, "TF_CLI_CONFIG_FILE=" + config, "TF_CLI_ARGS=-no-color", "TF_INPUT=0",
+			"PATH=" + os.Getenv("PATH"), "HOME=" + home, "TF_CLI_CONFIG_FILE=" + config,
+			"TF_CLI_ARGS=-no-color", "TF_INPUT=0",
 			"CHECKPOINT_DISABLE=1", "TFLINT_DISABLE_VERSION_CHECK=1", "AWS_EC2_METADATA_DISABLED=true",
 		},
 	}
@@ -113,9 +115,11 @@ func TestTerraformStyle(t *testing.T) {
 	t.Parallel()
 	r := tfOpen(t, ".")
 	r.run("fmt", "-check", "-diff", "-recursive")
-	out, err := r.try(deployTool(t, "tflint"), "--recursive", "--no-color", "--config", filepath.Join(r.dir, ".tflint.hcl"))
+	out, err := r.try(deployTool(t, "tflint"), "--recursive", "--no-color",
+		"--config", filepath.Join(r.dir, ".tflint.hcl"))
 	require.NoError(t, err, out)
-	out, err = r.try(deployTool(t, "shellcheck"), "modules/machines/install.sh", "modules/aws/roll.sh", "modules/aws/resize.sh")
+	out, err = r.try(deployTool(t, "shellcheck"), "modules/machines/install.sh", "modules/aws/roll.sh",
+		"modules/aws/resize.sh")
 	require.NoError(t, err, out)
 }
 
@@ -137,9 +141,13 @@ func TestTerraformAWSInputs(t *testing.T) {
 	variables, err := os.ReadFile(repoPath(t, "terraform/modules/aws/variables.tf"))
 	require.NoError(t, err)
 	tfWrite(t, filepath.Join(r.dir, "variables.tf"), string(variables))
-	r.vars["zones"], r.vars["binary"] = []string{"us-east-1a"}, map[string]string{"url": "s3://releases/strandline", "sha256": ""}
+	r.vars["zones"], r.vars["binary"] = []string{"us-east-1a"}, map[string]string{
+		"url":    "s3://releases/strandline",
+		"sha256": "",
+	}
 	r.run("plan", `-var=client_cidrs=["10.0.0.0/8","172.16.0.0/12","192.168.0.0/16","100.64.0.0/10","192.168.1.1/32"]`)
-	r.run("plan", "-var=zones=[]", `-var=existing_vpc={id="vpc-1",subnet_ids=["subnet-1"],s3_endpoint_route_table_ids=["rtb-1"]}`)
+	r.run("plan",
+		"-var=zones=[]", `-var=existing_vpc={id="vpc-1",subnet_ids=["subnet-1"],s3_endpoint_route_table_ids=["rtb-1"]}`)
 	r.run("plan", "-var=security_url=s3://keys/1", `-var=client_cidrs=["0.0.0.0/0","203.0.113.0/24"]`)
 	r.run("plan", "-var=cold_after_days=30")
 	for input, message := range map[string]string{

@@ -21,10 +21,15 @@ func machineBinary(t *testing.T, host string) map[string]string {
 	binary := kit.Binary(t)
 	ln, err := net.Listen("tcp", host+":0")
 	require.NoError(t, err)
-	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, binary) })}
+	server := &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, binary) }),
+	}
 	go func() { _ = server.Serve(ln) }()
 	t.Cleanup(func() { _ = server.Close() })
-	return map[string]string{"url": "http://" + ln.Addr().String() + "/strandline?a=1&b=[2]", "sha256": machineSum(t, binary)}
+	return map[string]string{
+		"url":    "http://" + ln.Addr().String() + "/strandline?a=1&b=[2]",
+		"sha256": machineSum(t, binary),
+	}
 }
 
 // machineRack has a network namespace, a name and a disk for each of three brokers.
@@ -66,7 +71,11 @@ func TestUserDataFormsACluster(t *testing.T) {
 	job := policyNewJob(t, store, rack.outside, "tier/")
 	nodes := map[string]any{}
 	for id := range rack.sites {
-		nodes[id] = map[string]string{"host": "broker-" + id + ".strandline.internal", "rack": "zone-" + id, "data_device": machineDevice}
+		nodes[id] = map[string]string{
+			"host":        "broker-" + id + ".strandline.internal",
+			"rack":        "zone-" + id,
+			"data_device": machineDevice,
+		}
 	}
 	r := tfRender(t, "modules/machines", map[string]any{
 		"nodes":    nodes,
@@ -74,7 +83,8 @@ func TestUserDataFormsACluster(t *testing.T) {
 		"settings": policySettings,
 		"store":    map[string]string{"bucket": "logs", "prefix": "tier", "endpoint": job.endpoint},
 	})
-	scripts, user := tfOutput[map[string]string](r, "install_scripts"), policyUser(t, store, tfOutput[string](r, "store_policy"))
+	scripts := tfOutput[map[string]string](r, "install_scripts")
+	user := policyUser(t, store, tfOutput[string](r, "store_policy"))
 	machines := map[string]*machine{}
 	for id, script := range scripts {
 		machines[id] = rack.machine(id, user)
@@ -112,7 +122,8 @@ func TestUserDataFormsACluster(t *testing.T) {
 	machines["3"].run(scripts["3"], "bash")
 	machines["3"].stop()
 	machines["3"].sh(`umount /var/lib/strandline; [ "$(wc -l </etc/fstab)" = 1 ]
-mkdir /dev/disk/by-uuid; ln -s ../../nvme1n1 "/dev/disk/by-uuid/$(blkid -p -o value -s UUID /dev/nvme1n1)"; mount -a; ` + identity)
+mkdir /dev/disk/by-uuid; ln -s ../../nvme1n1 "/dev/disk/by-uuid/$(blkid -p -o value -s UUID /dev/nvme1n1)"; mount -a; ` +
+		identity)
 	machines["3"].start()
 	client.awaitHealth(3)
 	require.NoError(t, job.finish())
@@ -164,7 +175,8 @@ func TestUserDataGrowsOneBrokerToThree(t *testing.T) {
 	}
 	first.cli("", "topic", "alter", "--all", "--replication-factor", "3")
 	first.stop()
-	require.Equal(t, "kept\n", first.cli("", "consume", "events", "-b", hosts[1]+":9092", "--offset", "earliest", "--count", "1"))
+	require.Equal(t, "kept\n",
+		first.cli("", "consume", "events", "-b", hosts[1]+":9092", "--offset", "earliest", "--count", "1"))
 }
 
 // machineTools looks for the tools first, because a skip inside Isolated is not visible.

@@ -52,7 +52,11 @@ func TestDirectoryFails(t *testing.T) {
 	dir := t.TempDir()
 	bad := kit.NewDisk(t, 64*mib)
 	dirs := []string{filepath.Join(dir, "good"), filepath.Join(bad.Path, "logs")}
-	b := start(t, dir, map[string]string{"log.dirs": strings.Join(dirs, ","), "disk.reserved.bytes": "1000000", "log.remote.storage.enable": "false"})
+	b := start(t, dir, map[string]string{
+		"log.dirs":                  strings.Join(dirs, ","),
+		"disk.reserved.bytes":       "1000000",
+		"log.remote.storage.enable": "false",
+	})
 	b.create("t", 4, nil)
 	for p := range int32(4) {
 		b.mustWrite("t", p, 5, 1000)
@@ -81,13 +85,16 @@ func TestDirectoryFails(t *testing.T) {
 	kit.Eventually(t, 20*time.Second, "the metadata shows it", func() bool {
 		offline := 0
 		for _, p := range b.metadata("t") {
-			if failed(p.Partition) && p.Leader == -1 && len(p.OfflineReplicas) == 1 && p.ErrorCode == kerr.LeaderNotAvailable.Code {
+			if failed(p.Partition) && p.Leader == -1 && len(p.OfflineReplicas) == 1 &&
+				p.ErrorCode == kerr.LeaderNotAvailable.Code {
 				offline++
 			}
 		}
 		return offline == 2
 	})
-	kit.Eventually(t, 20*time.Second, "the log says so", func() bool { return strings.Contains(b.Log(), "log directory offline") })
+	kit.Eventually(t, 20*time.Second, "the log says so", func() bool {
+		return strings.Contains(b.Log(), "log directory offline")
+	})
 	resp, err := b.cl.Broker(1).Request(b.ctx(), kmsg.NewPtrDescribeLogDirsRequest())
 	require.NoError(t, err)
 	for _, d := range resp.(*kmsg.DescribeLogDirsResponse).Dirs {
@@ -154,7 +161,11 @@ func TestDirectoryFailsUnderAReader(t *testing.T) {
 	bad := kit.NewDisk(t, 64*mib)
 	dir := t.TempDir()
 	dirs := []string{filepath.Join(bad.Path, "logs"), filepath.Join(dir, "good")}
-	b := start(t, dir, map[string]string{"log.dirs": strings.Join(dirs, ","), "disk.reserved.bytes": "1000000", "log.remote.storage.enable": "false"})
+	b := start(t, dir, map[string]string{
+		"log.dirs":                  strings.Join(dirs, ","),
+		"disk.reserved.bytes":       "1000000",
+		"log.remote.storage.enable": "false",
+	})
 	b.create("t", 2, nil)
 	there := int32(0)
 	if dirOf(t, dirs, "t-0") != dirs[0] {
@@ -211,7 +222,11 @@ func TestEveryDirectoryFails(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	bad := kit.NewDisk(t, 64*mib)
-	b := start(t, dir, map[string]string{"log.dirs": filepath.Join(bad.Path, "logs"), "disk.reserved.bytes": "1000000", "log.remote.storage.enable": "false"})
+	b := start(t, dir, map[string]string{
+		"log.dirs":                  filepath.Join(bad.Path, "logs"),
+		"disk.reserved.bytes":       "1000000",
+		"log.remote.storage.enable": "false",
+	})
 	b.create("t", 1, map[string]string{"flush.messages": "1"})
 	b.mustWrite("t", 0, 5, 1000)
 	bad.Break()
@@ -247,7 +262,11 @@ func TestKafkaLogDirs(t *testing.T) {
 		"log.segment.delete.delay.ms":         "100",
 	})
 	b.create("plain", 2, map[string]string{"remote.storage.enable": "false"})
-	b.create("tiered", 1, map[string]string{"remote.storage.enable": "true", "segment.bytes": fmt.Sprint(mib), "local.retention.bytes": "1"})
+	b.create("tiered", 1, map[string]string{
+		"remote.storage.enable": "true",
+		"segment.bytes":         fmt.Sprint(mib),
+		"local.retention.bytes": "1",
+	})
 	b.mustWrite("plain", 0, 10, 100_000)
 	b.mustWrite("tiered", 0, 50, 100_000)
 	type described struct {
@@ -265,7 +284,8 @@ func TestKafkaLogDirs(t *testing.T) {
 		}
 	}
 	describe := func() (sizes map[string]int64, at map[string]string) {
-		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.LogDirsCommand", "--bootstrap-server", b.Addr, "--describe")
+		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.LogDirsCommand",
+			"--bootstrap-server", b.Addr, "--describe")
 		if code != 0 { // seen once, with no word of why, while segments left
 			t.Logf("LogDirsCommand ended with %d: %q %q", code, out, errOut)
 			return nil, nil
@@ -306,7 +326,11 @@ func TestKafkaLogDirs(t *testing.T) {
 	}
 	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
 	req.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{
-		{Dir: to, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "plain", Partitions: []int32{0, 9}}, {Topic: "absent", Partitions: []int32{0}}}},
+		{
+			Dir: to, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{
+				{Topic: "plain", Partitions: []int32{0, 9}}, {Topic: "absent", Partitions: []int32{0}},
+			},
+		},
 		{Dir: "/nowhere", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "plain", Partitions: []int32{1}}}},
 	}
 	resp, err := b.cl.Broker(1).Request(b.ctx(), req)

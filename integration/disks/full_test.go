@@ -38,7 +38,12 @@ func TestDiskFullWithTheStoreDown(t *testing.T) {
 		"remote.store.secret.access.key": kit.MinIOPassword,
 	}))
 	pid := b.Pid()
-	b.create("tiered", 1, map[string]string{"remote.storage.enable": "true", "segment.bytes": fmt.Sprint(4 * mib), "local.retention.bytes": "-2", "retention.ms": "-1"})
+	b.create("tiered", 1, map[string]string{
+		"remote.storage.enable": "true",
+		"segment.bytes":         fmt.Sprint(4 * mib),
+		"local.retention.bytes": "-2",
+		"retention.ms":          "-1",
+	})
 	plain := map[string]string{"remote.storage.enable": "false", "segment.bytes": fmt.Sprint(4 * mib)}
 	b.create("plain", 1, plain)
 	b.create("victim", 1, plain)
@@ -53,14 +58,19 @@ func TestDiskFullWithTheStoreDown(t *testing.T) {
 	minio.Kill()
 
 	b.fill("tiered", record)
-	kit.Eventually(t, 10*time.Second, "the log says so", func() bool { return strings.Contains(b.Log(), "log directory is full") })
+	kit.Eventually(t, 10*time.Second, "the log says so", func() bool {
+		return strings.Contains(b.Log(), "log directory is full")
+	})
 	line := ""
 	for l := range strings.SplitSeq(b.Log(), "\n") {
 		if strings.Contains(l, "log directory is full") {
 			line = l
 		}
 	}
-	for _, says := range []string{"level=ERROR", "dir=" + fs + "/logs", "free_bytes=", "disk.reserved.bytes=" + fmt.Sprint(reserve), "remedy=", "largest_topic.name="} {
+	for _, says := range []string{
+		"level=ERROR", "dir=" + fs + "/logs", "free_bytes=", "disk.reserved.bytes=" + fmt.Sprint(reserve), "remedy=",
+		"largest_topic.name=",
+	} {
 		require.Contains(t, line, says, "a person is told what to do")
 	}
 	require.Positive(t, b.Metric("strandline_disk_free_bytes", `dir="`+fs+`/logs"`))
@@ -118,7 +128,11 @@ func TestDiskFullWithTheStoreDown(t *testing.T) {
 // disk, and writes resume once there is room.
 func TestDiskFullWithoutAReserve(t *testing.T) {
 	fs := kit.NewDisk(t, 96*mib).Path
-	b := start(t, t.TempDir(), on(fs, map[string]string{"disk.reserved.bytes": "0", "remote.store.url": "file://" + t.TempDir(), "log.remote.storage.enable": "false"}))
+	b := start(t, t.TempDir(), on(fs, map[string]string{
+		"disk.reserved.bytes":       "0",
+		"remote.store.url":          "file://" + t.TempDir(),
+		"log.remote.storage.enable": "false",
+	}))
 	b.create("t", 1, map[string]string{"segment.bytes": fmt.Sprint(2 * mib)})
 	b.create("flushed", 1, map[string]string{"segment.bytes": fmt.Sprint(2 * mib), "flush.messages": "1"})
 	b.create("small", 3, map[string]string{"segment.bytes": fmt.Sprint(mib)})

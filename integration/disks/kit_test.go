@@ -47,8 +47,10 @@ func (b *broker) connect() {
 		b.cl.Close()
 		b.hasty.Close()
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
-		kgo.RecordRetries(0), kgo.ProducerLinger(0), kgo.MetadataMinAge(20*time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression()),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.DisableIdempotentWrite(),
+		kgo.RecordRetries(0), kgo.ProducerLinger(0), kgo.MetadataMinAge(20*time.Millisecond),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.RetryTimeout(10*time.Second))
 	require.NoError(b.t, err)
 	b.cl, b.admin = cl, kadm.NewClient(cl)
@@ -156,7 +158,8 @@ func (b *broker) readBack(topic string, partition int32, from int64) {
 			want[offset] = n
 		}
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.FetchMaxWait(200*time.Millisecond), kgo.MetadataMinAge(20*time.Millisecond),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.FetchMaxWait(200*time.Millisecond),
+		kgo.MetadataMinAge(20*time.Millisecond),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().At(from)}}))
 	require.NoError(b.t, err)
 	defer cl.Close()
@@ -212,7 +215,8 @@ func (b *broker) deleteTopic(topic string) {
 
 func (b *broker) alter(topic, key, value string) {
 	b.t.Helper()
-	r, err := b.admin.AlterTopicConfigs(b.ctx(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, topic)
+	r, err := b.admin.AlterTopicConfigs(b.ctx(),
+		[]kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, topic)
 	require.NoError(b.t, err)
 	require.NoError(b.t, r[0].Err)
 }

@@ -17,7 +17,10 @@ import (
 func TestMetadataDirectoryFails(t *testing.T) {
 	t.Parallel()
 	bad := kit.NewDisk(t, 64*mib)
-	b := start(t, t.TempDir(), map[string]string{"metadata.log.dir": filepath.Join(bad.Path, "metadata"), "log.remote.storage.enable": "false"})
+	b := start(t, t.TempDir(), map[string]string{
+		"metadata.log.dir":          filepath.Join(bad.Path, "metadata"),
+		"log.remote.storage.enable": "false",
+	})
 	b.create("t", 1, nil)
 	b.mustWrite("t", 0, 5, 1000)
 	offsets := kadm.Offsets{}

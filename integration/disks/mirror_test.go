@@ -27,7 +27,10 @@ func TestMirrorBacklogLargerThanTheDisks(t *testing.T) {
 	if kit.Long() {
 		brokers, records = 3, 3*records
 	}
-	target := kit.NewCluster(t, brokers, map[string]string{"remote.store.url": "file://" + t.TempDir(), "disk.reserved.bytes": fmt.Sprint(24 * mib)})
+	target := kit.NewCluster(t, brokers, map[string]string{
+		"remote.store.url":    "file://" + t.TempDir(),
+		"disk.reserved.bytes": fmt.Sprint(24 * mib),
+	})
 	for _, n := range target.Nodes {
 		n.Set("log.dirs", filepath.Join(kit.NewDisk(t, diskBytes).Path, "logs"))
 	}
@@ -41,7 +44,8 @@ func TestMirrorBacklogLargerThanTheDisks(t *testing.T) {
 	for i := range records {
 		value := make([]byte, valueBytes)
 		_, _ = random.Read(value)
-		theirs.Produce(t.Context(), &kgo.Record{Topic: "orders", Partition: int32(i % partitions), Value: value}, produced.Promise())
+		theirs.Produce(t.Context(), &kgo.Record{Topic: "orders", Partition: int32(i % partitions), Value: value},
+			produced.Promise())
 	}
 	require.NoError(t, produced.Err())
 

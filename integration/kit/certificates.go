@@ -30,7 +30,11 @@ type Certificate struct {
 // NewCA makes an authority.
 func NewCA(t testing.TB) *CA {
 	t.Helper()
-	pair, err := authority.New(authority.CertificateRequest{Name: "test authority", Now: time.Now().AddDate(-1, 0, 0), Lifetime: 2 * 365 * 24 * time.Hour})
+	pair, err := authority.New(authority.CertificateRequest{
+		Name:     "test authority",
+		Now:      time.Now().AddDate(-1, 0, 0),
+		Lifetime: 2 * 365 * 24 * time.Hour,
+	})
 	require.NoError(t, err)
 	return &CA{KeyPair: pair, File: privateFile(t, pair.Certificate), t: t}
 }
@@ -45,7 +49,12 @@ func (ca *CA) Issue(name string, hosts ...string) Certificate {
 // IssueAt is Issue at another time. Two days ago gives an expired certificate.
 func (ca *CA) IssueAt(now time.Time, name string, hosts ...string) Certificate {
 	ca.t.Helper()
-	pair, err := ca.KeyPair.Issue(authority.CertificateRequest{Name: name, Hosts: hosts, Now: now, Lifetime: 24 * time.Hour})
+	pair, err := ca.KeyPair.Issue(authority.CertificateRequest{
+		Name:     name,
+		Hosts:    hosts,
+		Now:      now,
+		Lifetime: 24 * time.Hour,
+	})
 	require.NoError(ca.t, err)
 	parsed, err := tls.X509KeyPair(pair.Certificate, pair.Key)
 	require.NoError(ca.t, err)

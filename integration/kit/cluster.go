@@ -65,7 +65,14 @@ type loopback struct{ t testing.TB }
 
 func (l loopback) Site(int32) Site {
 	client, controller := FreeAddr(l.t), FreeAddr(l.t)
-	return Site{Client: client, BindClient: client, Controller: controller, BindController: controller, Admin: "127.0.0.1", Outside: "127.0.0.1"}
+	return Site{
+		Client:         client,
+		BindClient:     client,
+		Controller:     controller,
+		BindController: controller,
+		Admin:          "127.0.0.1",
+		Outside:        "127.0.0.1",
+	}
 }
 
 // StartCluster starts voters with the properties in set, and waits until all serve.
@@ -225,7 +232,8 @@ func (c *Cluster) Metadata(id int32) *kmsg.MetadataResponse {
 }
 
 func (c *Cluster) metadataWithin(limit time.Duration, id int32) *kmsg.MetadataResponse {
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Site(id).Client), kgo.RequestTimeoutOverhead(limit)}, c.Login...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Site(id).Client), kgo.RequestTimeoutOverhead(limit)},
+		c.Login...)...)
 	require.NoError(c.t, err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
@@ -333,7 +341,8 @@ func (c *Cluster) Write(topic string, partition int32, values ...string) {
 // Read returns at least count values from the start of one partition.
 func (c *Cluster) Read(topic string, partition int32, count int, opts ...kgo.Opt) (values []string) {
 	c.t.Helper()
-	client := c.Client(append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))...)
+	client := c.Client(append(opts,
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))...)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(c.t.Context(), ClusterTimeout)
 	defer cancel()

@@ -58,7 +58,9 @@ var compiled struct {
 
 // clientJars are those of Apache Kafka's clients, without any that logs: a log
 // costs more than all else at the start of a small program.
-var clientJars = []string{"kafka-clients-*.jar", "slf4j-api-*.jar", "snappy-java-*.jar", "lz4-java-*.jar", "zstd-jni-*.jar"}
+var clientJars = []string{
+	"kafka-clients-*.jar", "slf4j-api-*.jar", "snappy-java-*.jar", "lz4-java-*.jar", "zstd-jni-*.jar",
+}
 
 // JavaClass compiles a source file against Apache Kafka's clients, once a test
 // process, and returns the arguments with which java runs the class of its name;
@@ -97,7 +99,8 @@ func compile(t testing.TB, source string, path []string) string {
 	compiled.dirs[source] = dir
 	Tool(t, "javac") // a runtime alone has no compiler
 	// Started through java, the compiler has the class path that the archive asks for.
-	args := append(javaFlags(t, clientsArchive), "-cp", strings.Join(path, ":"), "com.sun.tools.javac.Main", "-proc:none", "-d", dir, source)
+	args := append(javaFlags(t, clientsArchive), "-cp", strings.Join(path, ":"), "com.sun.tools.javac.Main", "-proc:none",
+		"-d", dir, source)
 	if out, err := exec.Command(Tool(t, "java"), args...).CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)
 	}
@@ -155,7 +158,8 @@ func jarsOf(t testing.TB, tool string) []string {
 func KafkaConnect(t testing.TB) []string {
 	t.Helper()
 	path := filepath.Join(installed(t, "kafka-connect", ""), "*")
-	return append(javaFlags(t, noArchive), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", path, "org.apache.kafka.connect.cli.ConnectDistributed")
+	return append(javaFlags(t, noArchive), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", path,
+		"org.apache.kafka.connect.cli.ConnectDistributed")
 }
 
 // MirrorMaker returns the arguments with which java runs MirrorMaker 2. The name of its

@@ -98,7 +98,8 @@ func newKafka(t testing.TB, dir, heap, addr, controller string, set map[string]s
 	}
 	k := configureKafka(t, dir, heap, addr, all, set)
 	const clusterID = "c3RyYW5kbGluZS10ZXN0cw" // any 16 bytes
-	if out, errOut, code := KafkaTool(t, "", "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", k.props); code != 0 {
+	if out, errOut, code := KafkaTool(t, "", "kafka.tools.StorageTool", "format", "-t", clusterID,
+		"-c", k.props); code != 0 {
 		t.Fatalf("format: %s%s", out, errOut)
 	}
 	return k
@@ -139,7 +140,14 @@ func NewOldKafka(t testing.TB, addr string, set map[string]string) *Kafka {
 
 func configureKafka(t testing.TB, dir, heap, addr string, defaults, set map[string]string) *Kafka {
 	t.Helper()
-	k := &Kafka{Dir: dir, Addr: addr, t: t, heap: heap, props: filepath.Join(dir, "server.properties"), settings: defaults}
+	k := &Kafka{
+		Dir:      dir,
+		Addr:     addr,
+		t:        t,
+		heap:     heap,
+		props:    filepath.Join(dir, "server.properties"),
+		settings: defaults,
+	}
 	k.Set(set)
 	t.Cleanup(func() {
 		k.Kill()

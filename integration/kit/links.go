@@ -33,7 +33,13 @@ type link struct{ from, to int32 }
 
 // NewLinks returns a network without faults.
 func NewLinks(t testing.TB) *Links {
-	l := &Links{t: t, ctx: t.Context(), cuts: map[link]chan struct{}{}, delays: map[link]time.Duration{}, bytes: map[link]int64{}}
+	l := &Links{
+		t:      t,
+		ctx:    t.Context(),
+		cuts:   map[link]chan struct{}{},
+		delays: map[link]time.Duration{},
+		bytes:  map[link]int64{},
+	}
 	t.Cleanup(l.running.Wait)
 	return l
 }

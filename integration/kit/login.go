@@ -23,7 +23,8 @@ import (
 // LogIn runs a SASL exchange and returns the server's last answer.
 func (r *Raw) LogIn(m sasl.Mechanism) *kmsg.SASLAuthenticateResponse {
 	r.t.Helper()
-	require.Zero(r.t, r.Call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: m.Name()}).(*kmsg.SASLHandshakeResponse).ErrorCode)
+	require.Zero(r.t,
+		r.Call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: m.Name()}).(*kmsg.SASLHandshakeResponse).ErrorCode)
 	session, token, err := m.Authenticate(r.t.Context(), "")
 	for {
 		require.NoError(r.t, err)
@@ -66,7 +67,9 @@ func NewProvider(t testing.TB) *Provider {
 			return
 		}
 		n := base64URL(p.key.Load().N.Bytes())
-		_ = json.NewEncoder(w).Encode(map[string]any{"keys": []any{map[string]string{"kty": "RSA", "kid": n[:16], "n": n, "e": "AQAB"}}})
+		_ = json.NewEncoder(w).Encode(map[string]any{
+			"keys": []any{map[string]string{"kty": "RSA", "kid": n[:16], "n": n, "e": "AQAB"}},
+		})
 	})
 	mux.HandleFunc("POST /token", func(w http.ResponseWriter, r *http.Request) {
 		id, secret, _ := r.BasicAuth()

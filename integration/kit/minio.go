@@ -48,8 +48,10 @@ func StartMinIO(t testing.TB, bucket string) *MinIO {
 // Start starts the process, again after Kill, and waits until it answers.
 func (m *MinIO) Start() {
 	m.t.Helper()
-	m.cmd = exec.Command(Tool(m.t, "minio"), "server", "--quiet", "--address", m.Addr, "--console-address", "127.0.0.1:0", m.Dir)
-	m.cmd.Env = append(m.cmd.Environ(), "MINIO_ROOT_USER="+MinIOUser, "MINIO_ROOT_PASSWORD="+MinIOPassword, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
+	m.cmd = exec.Command(Tool(m.t, "minio"), "server", "--quiet", "--address", m.Addr,
+		"--console-address", "127.0.0.1:0", m.Dir)
+	m.cmd.Env = append(m.cmd.Environ(), "MINIO_ROOT_USER="+MinIOUser, "MINIO_ROOT_PASSWORD="+MinIOPassword,
+		"MINIO_UPDATE=off", "MINIO_BROWSER=off",
 		"MINIO_KMS_SECRET_KEY="+MinIOKMSKey+":c3RyYW5kbGluZS10ZXN0LWtleS1vZi0zMi1ieXRlcyE=")
 	if err := StartChild(m.cmd); err != nil {
 		m.t.Fatal(err)
@@ -89,7 +91,8 @@ func (m *MinIO) Client() *minio.Client {
 func (m *MinIO) Keys(prefix string) []string {
 	m.t.Helper()
 	var keys []string
-	for o := range m.Client().ListObjects(context.Background(), m.Bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+	for o := range m.Client().ListObjects(context.Background(), m.Bucket,
+		minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 		if o.Err != nil {
 			m.t.Fatal(o.Err)
 		}

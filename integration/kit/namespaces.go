@@ -24,7 +24,8 @@ func Isolated(t *testing.T) bool {
 		require.NoError(t, exec.Command("ip", "link", "set", "lo", "up").Run())
 		return true
 	}
-	if exec.Command(Tool(t, "unshare"), "--net", Tool(t, "ip"), "link", "add", "name", "hub", "type", "bridge").Run() != nil {
+	if exec.Command(Tool(t, "unshare"), "--net", Tool(t, "ip"), "link", "add", "name", "hub", "type", "bridge").
+		Run() != nil {
 		t.Skip("network namespaces need root")
 	}
 	cmd := exec.Command("unshare", "--net", os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
@@ -86,11 +87,20 @@ func (n *Namespaces) Site(node int32) Site {
 	})
 	n.holders[node] = holder.Process.Pid
 	host := n.host(node)
-	n.run(0, "ip link add name port%d-%d master hub%[1]d up type veth peer name eth0 netns %[3]d", n.subnet, node, n.holders[node])
+	n.run(0, "ip link add name port%d-%d master hub%[1]d up type veth peer name eth0 netns %[3]d",
+		n.subnet, node, n.holders[node])
 	n.run(node, "ip address add %s/24 dev eth0", host)
 	n.run(node, "ip link set eth0 up")
 	n.run(node, "ip link set lo up")
-	return Site{Client: host + ":9092", Controller: host + ":9093", BindClient: ":9092", BindController: ":9093", Admin: host, Outside: n.host(254), Wrapper: n.enter(node)}
+	return Site{
+		Client:         host + ":9092",
+		Controller:     host + ":9093",
+		BindClient:     ":9092",
+		BindController: ":9093",
+		Admin:          host,
+		Outside:        n.host(254),
+		Wrapper:        n.enter(node),
+	}
 }
 
 // Cut drops the packets that one node sends to another, until Heal. It addresses

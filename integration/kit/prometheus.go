@@ -31,7 +31,10 @@ type Prometheus struct{ url string }
 // seconds. The interval is also the timeout, and a scrape that times out hides every series.
 func StartPrometheus(t testing.TB, target string) *Prometheus {
 	t.Helper()
-	text := fmt.Sprintf("scrape_configs:\n- job_name: strandline\n  scrape_interval: 2s\n  scrape_timeout: 2s\n  static_configs:\n  - targets: [%q]\n", target)
+	text := fmt.Sprintf(
+		"scrape_configs:\n- job_name: strandline\n  scrape_interval: 2s\n  scrape_timeout: 2s\n  static_configs:\n  - targets: [%q]\n",
+		target,
+	)
 	return StartPrometheusWith(t, text)
 }
 
@@ -43,7 +46,8 @@ func StartPrometheusWith(t testing.TB, text string) *Prometheus {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(program, "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+addr)
+	cmd := exec.Command(program, "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"),
+		"--web.listen-address="+addr)
 	if err := StartChild(cmd); err != nil {
 		t.Fatal(err)
 	}

@@ -144,7 +144,8 @@ func Produce(version int16, topic string, partition int32, records []byte) *kmsg
 // Fetch builds a Fetch request for one partition, by topic name.
 func Fetch(version int16, topic string, partition int32, offset int64, maxBytes int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = version, -1, 100, 1, maxBytes, -1
+	req.Version, req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = version, -1, 100,
+		1, maxBytes, -1
 	rt := kmsg.NewFetchRequestTopic()
 	rt.Topic = topic
 	rp := kmsg.NewFetchRequestTopicPartition()

@@ -25,7 +25,8 @@ func Recipe(t testing.TB, page, heading, language string) string {
 	return block
 }
 
-// Publish forwards connections, as a container's published port does. It returns the address that it has bound for from.
+// Publish forwards connections, as a container's published port does. It returns the address that it has bound for
+// from.
 func Publish(t testing.TB, from, to string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", from)

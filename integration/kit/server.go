@@ -40,7 +40,8 @@ func Binary(t testing.TB) string {
 		if build.err != nil {
 			return
 		}
-		cmd := exec.Command("go", "build", "-tags", "steps", "-ldflags=-w", "-o", filepath.Join(build.dir, "strandline"), gomodule.Prefix+"cmd/strandline")
+		cmd := exec.Command("go", "build", "-tags", "steps", "-ldflags=-w", "-o", filepath.Join(build.dir, "strandline"),
+			gomodule.Prefix+"cmd/strandline")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			build.err = fmt.Errorf("go build: %w\n%s", err, out)
 		}

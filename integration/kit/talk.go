@@ -23,7 +23,8 @@ func JavaProgram(t testing.TB, source string, args ...string) *Talk {
 	t.Helper()
 	libs := kafkaLibs(t)
 	Tool(t, "javac") // a runtime alone does not run a source file
-	flags := append(javaFlags(t, kafkaArchive), "-Dlog4j2.configurationFile="+filepath.Join(libs, "log4j2.yaml"), "-cp", libs+"/*", source)
+	flags := append(javaFlags(t, kafkaArchive), "-Dlog4j2.configurationFile="+filepath.Join(libs, "log4j2.yaml"),
+		"-cp", libs+"/*", source)
 	return startTalk(t, Tool(t, "java"), append(flags, args...)...)
 }
 

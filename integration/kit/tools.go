@@ -20,12 +20,17 @@ import (
 // sharable are the classes that run in one virtual machine, one after the
 // other: they leave nothing behind. The others get one of their own.
 var sharable = []string{
-	"org.apache.kafka.tools.BrokerApiVersionsCommand", "org.apache.kafka.tools.ClusterTool", "org.apache.kafka.tools.ConfigCommand",
-	"org.apache.kafka.tools.DeleteRecordsCommand", "org.apache.kafka.tools.DumpLogSegments", "org.apache.kafka.tools.FeatureCommand",
-	"org.apache.kafka.tools.GetOffsetShell", "org.apache.kafka.tools.LogDirsCommand", "org.apache.kafka.tools.MetadataQuorumCommand",
+	"org.apache.kafka.tools.BrokerApiVersionsCommand", "org.apache.kafka.tools.ClusterTool",
+	"org.apache.kafka.tools.ConfigCommand",
+	"org.apache.kafka.tools.DeleteRecordsCommand", "org.apache.kafka.tools.DumpLogSegments",
+	"org.apache.kafka.tools.FeatureCommand",
+	"org.apache.kafka.tools.GetOffsetShell", "org.apache.kafka.tools.LogDirsCommand",
+	"org.apache.kafka.tools.MetadataQuorumCommand",
 	"org.apache.kafka.tools.TopicCommand", "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
-	"org.apache.kafka.tools.GroupsCommand", "org.apache.kafka.tools.consumer.ConsoleConsumer", "org.apache.kafka.tools.ProducerPerformance",
-	"kafka.tools.StorageTool", "org.apache.kafka.tools.reassign.ReassignPartitionsCommand", "org.apache.kafka.tools.LeaderElectionCommand",
+	"org.apache.kafka.tools.GroupsCommand", "org.apache.kafka.tools.consumer.ConsoleConsumer",
+	"org.apache.kafka.tools.ProducerPerformance",
+	"kafka.tools.StorageTool", "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+	"org.apache.kafka.tools.LeaderElectionCommand",
 	"org.apache.kafka.tools.TransactionsCommand",
 }
 
@@ -146,5 +151,6 @@ func patient(class string, args []string) []string {
 func OldKafkaTool(t testing.TB, class string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	jars := installed(t, "kafka-2", "")
-	return run("", Tool(t, "java"), slices.Concat(javaFlags(t, oldKafkaArchive), []string{"-cp", filepath.Join(jars, "*"), class}, patient(class, args))...)
+	return run("", Tool(t, "java"), slices.Concat(javaFlags(t, oldKafkaArchive),
+		[]string{"-cp", filepath.Join(jars, "*"), class}, patient(class, args))...)
 }

@@ -26,7 +26,12 @@ func (c *Cluster) InZones() *Cluster {
 // write every bundle, however small, and wait for the store as long as they can.
 func StartZones(t testing.TB, set map[string]string) *Cluster {
 	t.Helper()
-	all := map[string]string{"remote.store.url": "file://" + t.TempDir(), "bucket.write.min.bytes": "0", "bucket.write.timeout.ms": "20000", "bucket.write.adaptive.enable": "false"}
+	all := map[string]string{
+		"remote.store.url":             "file://" + t.TempDir(),
+		"bucket.write.min.bytes":       "0",
+		"bucket.write.timeout.ms":      "20000",
+		"bucket.write.adaptive.enable": "false",
+	}
 	maps.Copy(all, set)
 	c := NewCluster(t, 3, all).InZones()
 	c.Start()
@@ -49,7 +54,9 @@ func (c *Cluster) RequireServedBy(topic string, ids ...int32) {
 func (c *Cluster) requireCountedBy(ids []int32, metric string, labels ...string) {
 	c.t.Helper()
 	for _, id := range ids {
-		Eventually(c.t, ClusterTimeout, "zone "+Zone(id)+" counts "+metric, func() bool { return c.Node(id).Metric(metric, labels...) > 0 })
+		Eventually(c.t, ClusterTimeout, "zone "+Zone(id)+" counts "+metric, func() bool {
+			return c.Node(id).Metric(metric, labels...) > 0
+		})
 	}
 	for i, s := range c.Nodes {
 		if id := int32(i + 1); !slices.Contains(ids, id) {

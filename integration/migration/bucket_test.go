@@ -31,7 +31,8 @@ func TestMirrorWithABucketTopic(t *testing.T) {
 			c.CreateTopic("orders", 2, 3, kit.BucketTopic)
 			settings := []string{
 				"strandline.producer.client.id=" + clientID, "strandline.consumer.client.id=" + clientID,
-				"strandline.consumer.auto.offset.reset=earliest", "sync.group.offsets.enabled=false", "emit.checkpoints.enabled=false",
+				"strandline.consumer.auto.offset.reset=earliest", "sync.group.offsets.enabled=false",
+				"emit.checkpoints.enabled=false",
 			}
 			// expected returns the brokers that the mirror's clients use.
 			expected := func() []int32 {

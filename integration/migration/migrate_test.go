@@ -41,8 +41,10 @@ func newSide(t *testing.T, addr string, login ...kgo.Opt) *side {
 }
 
 func (s *side) client(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(slices.Concat(opts, s.login), kgo.SeedBrokers(strings.Split(s.addr, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.DefaultProduceTopic("orders"), kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))...)
+	client, err := kgo.NewClient(append(slices.Concat(opts, s.login), kgo.SeedBrokers(strings.Split(s.addr, ",")...),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.DefaultProduceTopic("orders"), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.FetchMaxWait(100*time.Millisecond))...)
 	require.NoError(s.t, err)
 	s.t.Cleanup(client.Close)
 	return client
@@ -64,7 +66,12 @@ func (s *side) write(client *kgo.Client, values ...string) {
 	var records []*kgo.Record
 	for _, v := range values {
 		for p := range int32(2) {
-			records = append(records, &kgo.Record{Partition: p, Key: []byte("k" + v), Value: []byte(v), Headers: []kgo.RecordHeader{{Key: "h", Value: []byte(v)}}})
+			records = append(records, &kgo.Record{
+				Partition: p,
+				Key:       []byte("k" + v),
+				Value:     []byte(v),
+				Headers:   []kgo.RecordHeader{{Key: "h", Value: []byte(v)}},
+			})
 		}
 	}
 	require.NoError(s.t, client.ProduceSync(s.t.Context(), records...).FirstErr())
@@ -84,7 +91,8 @@ func (s *side) read(group, last string) (records []string) {
 	defer cancel()
 	for ended := map[int32]bool{}; len(ended) < 2; {
 		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-			records = append(records, fmt.Sprintf("%s %d %s %s %d", r.Value, r.Partition, r.Key, r.Headers, r.Timestamp.UnixMilli()))
+			records = append(records,
+				fmt.Sprintf("%s %d %s %s %d", r.Value, r.Partition, r.Key, r.Headers, r.Timestamp.UnixMilli()))
 			if string(r.Value) == last {
 				ended[r.Partition] = true
 			}
@@ -153,7 +161,8 @@ func startMirror(t *testing.T, file string, kafka, strandline *side, more ...str
 	t.Helper()
 	properties, err := os.ReadFile(filepath.Join("../../docs/migrate", file))
 	require.NoError(t, err)
-	properties = fmt.Appendf(properties, "%skafka.bootstrap.servers=%s\nstrandline.bootstrap.servers=%s\n", forTests, kafka.addr, strandline.addr)
+	properties = fmt.Appendf(properties, "%skafka.bootstrap.servers=%s\nstrandline.bootstrap.servers=%s\n", forTests,
+		kafka.addr, strandline.addr)
 	properties = append(properties, strings.Join(more, "\n")...)
 	path := filepath.Join(t.TempDir(), file)
 	require.NoError(t, os.WriteFile(path, properties, 0o600))
@@ -190,9 +199,12 @@ func fill(kafka *side) {
 	kafka.command("", "topic", "create", "orders", "--partitions", "2", "--config", "retention.ms=864000000")
 	kafka.command("", "topic", "create", "prices", "--config", "cleanup.policy=compact")
 	kafka.command("tea=1\ntea=2\n", "produce", "prices", "--key-separator", "=")
-	kafka.command("", "acl", "grant", "--principal", "shop", "--producer", "--topic", "orders", "--transactional-id", "pay")
-	kafka.command("", "acl", "grant", "--principal", "billing", "--consumer", "--topic", "ord", "--group", "bill", "--prefixed")
-	kafka.command("", "acl", "grant", "--principal", "*", "--deny", "--operation", "All", "--topic", "prices", "--host", "10.0.0.1")
+	kafka.command("", "acl", "grant", "--principal", "shop", "--producer", "--topic", "orders",
+		"--transactional-id", "pay")
+	kafka.command("", "acl", "grant", "--principal", "billing", "--consumer", "--topic", "ord",
+		"--group", "bill", "--prefixed")
+	kafka.command("", "acl", "grant", "--principal", "*", "--deny", "--operation", "All", "--topic", "prices",
+		"--host", "10.0.0.1")
 	transactional := kafka.client(kgo.TransactionalID("pay"), kgo.TransactionTimeout(waitTimeout))
 	require.NoError(t, transactional.BeginTransaction())
 	kafka.write(transactional, "aborted")
@@ -221,15 +233,21 @@ func TestMirrorMakerToStrandline(t *testing.T) {
 
 	acls := kafka.command("", "acl", "list", "-o", "json")
 	require.Contains(t, strandline.command(acls, "acl", "import", "-"), "granted 9 ACLs")
-	kit.Eventually(t, waitTimeout, "the ACLs are equal", func() bool { return acls == strandline.command("", "acl", "list", "-o", "json") })
+	kit.Eventually(t, waitTimeout, "the ACLs are equal", func() bool {
+		return acls == strandline.command("", "acl", "list", "-o", "json")
+	})
 
 	startMirror(t, "to-strandline.properties", kafka, strandline)
 	require.Equal(t, kafka.read("", "a3"), strandline.read("", "a3"))
 	require.Equal(t, "864000000", strandline.config("orders", "retention.ms"))
 	kafka.command("", "topic", "alter", "orders", "--config", "retention.ms=964000000")
-	kit.Eventually(t, waitTimeout, "a changed config follows", func() bool { return strandline.config("orders", "retention.ms") == "964000000" })
+	kit.Eventually(t, waitTimeout, "a changed config follows", func() bool {
+		return strandline.config("orders", "retention.ms") == "964000000"
+	})
 	require.Equal(t, "true", strandline.config("orders", "remote.storage.enable"))
-	kit.Eventually(t, waitTimeout, "the table is copied", func() bool { return strandline.command("", "consume", "prices", "--last", "1") == "2\n" })
+	kit.Eventually(t, waitTimeout, "the table is copied", func() bool {
+		return strandline.command("", "consume", "prices", "--last", "1") == "2\n"
+	})
 	require.Equal(t, "compact", strandline.config("prices", "cleanup.policy"))
 
 	t.Log("the consumers move, and get what is still written to Kafka")
@@ -237,6 +255,8 @@ func TestMirrorMakerToStrandline(t *testing.T) {
 	kafka.write(kafka.writer, "b1", "b2")
 	require.Equal(t, kafka.read("", "b2")[6:], strandline.read("billing", "b2"))
 
-	last := []string{"consume", "orders", "--partition", "1", "--last", "1", "--isolation-level", "read_committed", "-f", `%d %k %v\n`}
+	last := []string{
+		"consume", "orders", "--partition", "1", "--last", "1", "--isolation-level", "read_committed", "-f", `%d %k %v\n`,
+	}
 	require.Equal(t, kafka.command("", last...), strandline.command("", last...))
 }

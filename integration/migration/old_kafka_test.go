@@ -52,17 +52,21 @@ func TestMirrorOfKafkaWithZooKeeper(t *testing.T) {
 		kadm.NewACLs().Clusters().Groups("*").Operations(kadm.OpDescribe),
 		kadm.NewACLs().Topics("*").Operations(kadm.OpRead, kadm.OpDescribeConfigs),
 	} {
-		_, err := kafka.admin.CreateACLs(t.Context(), rights.ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:mirror"))
+		_, err := kafka.admin.CreateACLs(t.Context(),
+			rights.ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:mirror"))
 		require.NoError(t, err)
 	}
 	fill(kafka)
-	for _, codec := range []kgo.CompressionCodec{kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
+	for _, codec := range []kgo.CompressionCodec{
+		kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+	} {
 		kafka.write(kafka.client(kgo.ProducerBatchCompression(codec)), strings.Repeat("z", 1000))
 	}
 	kit.Transact(t, kafka.client(kgo.TransactionalID("pay")), kgo.TryCommit, "committed")
 	kafka.write(kafka.writer, "read")
 	kafka.read("billing", "read")
-	kafka.command("", "topic", "create", "stock", "--config", "cleanup.policy=compact", "--config", "segment.ms=1", "--config", "min.cleanable.dirty.ratio=0")
+	kafka.command("", "topic", "create", "stock", "--config", "cleanup.policy=compact", "--config", "segment.ms=1",
+		"--config", "min.cleanable.dirty.ratio=0")
 	written := 0
 	kit.Eventually(t, waitTimeout, "compaction leaves a gap", func() bool {
 		kafka.command(fmt.Sprintf("tea=1\nk%d=1\n", written), "produce", "stock", "--key-separator", "=")
@@ -72,8 +76,13 @@ func TestMirrorOfKafkaWithZooKeeper(t *testing.T) {
 
 	create := func(password string) (string, int) {
 		file := filepath.Join(t.TempDir(), "old.properties")
-		require.NoError(t, os.WriteFile(file, fmt.Appendf(nil,
-			"security.protocol=SASL_SSL\nssl.truststore.location=%s\nsasl.mechanism=PLAIN\nsasl.jaas.config=%susername=mirror password=%q;", ca.File, login, password), 0o600))
+		require.NoError(t, os.WriteFile(file, fmt.Appendf(
+			nil,
+			"security.protocol=SASL_SSL\nssl.truststore.location=%s\nsasl.mechanism=PLAIN\nsasl.jaas.config=%susername=mirror password=%q;",
+			ca.File,
+			login,
+			password,
+		), 0o600))
 		_, stderr, code := node.CLI("", "mirror", "create", "old", "--source", secured, "--source-config", file, "--acls")
 		return stderr, code
 	}
@@ -93,7 +102,9 @@ func TestMirrorOfKafkaWithZooKeeper(t *testing.T) {
 		old.Stop()
 		old.Set(map[string]string{"inter.broker.protocol.version": "2.8"})
 		old.Start()
-		kit.Eventually(t, waitTimeout, "the topic's new id is adopted", func() bool { return strandline.config("orders", "mirror.source.id") != "" })
+		kit.Eventually(t, waitTimeout, "the topic's new id is adopted", func() bool {
+			return strandline.config("orders", "mirror.source.id") != ""
+		})
 	}
 	kafka.write(kafka.writer, "unread")
 	_, err := kafka.admin.CreatePartitions(t.Context(), 1, "prices")
@@ -102,7 +113,8 @@ func TestMirrorOfKafkaWithZooKeeper(t *testing.T) {
 
 	promoted := strandline.command("", "mirror", "promote", "old", "--execute")
 	t.Log(promoted)
-	require.Contains(t, promoted, "may not look at what else stays at the source: broker configs and delegation tokens, quotas;")
+	require.Contains(t, promoted,
+		"may not look at what else stays at the source: broker configs and delegation tokens, quotas;")
 	require.NotContains(t, promoted, "could not be")
 	for _, topic := range []string{"orders", "prices"} {
 		kit.AwaitMirrored(t, kafka.writer, strandline.writer, topic, mirrorcheck.Options{})

@@ -76,7 +76,8 @@ func startProcedure(t *testing.T) *procedure {
 
 	for s := range p.secured {
 		for _, user := range []string{"admin", "mirror", "shop", "billing"} {
-			set, err := s.admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha512, Iterations: 4096, Password: procedurePassword}})
+			set, err := s.admin.AlterUserSCRAMs(t.Context(), nil,
+				[]kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha512, Iterations: 4096, Password: procedurePassword}})
 			require.NoError(t, err)
 			require.NoError(t, set.Error())
 		}
@@ -110,7 +111,8 @@ func (p *procedure) codeLines(heading, pattern string) string {
 func (p *procedure) mirrorLogin() string { return p.codeLines("1. Prepare the logins", `[a-z.]+=`) }
 
 func (p *procedure) adminLogin(s *side) string {
-	return strings.NewReplacer(`"mirror"`, `"admin"`, "ca.pem", p.ca.File).Replace(p.mirrorLogin()) + "\nbootstrap.servers=" + p.secured[s]
+	return strings.NewReplacer(`"mirror"`, `"admin"`, "ca.pem", p.ca.File).Replace(p.mirrorLogin()) +
+		"\nbootstrap.servers=" + p.secured[s]
 }
 
 // follow runs the commands of one section, and returns what they print.
@@ -126,7 +128,8 @@ func (p *procedure) follow(heading string) string {
 
 // as returns a cluster as an application sees it, through TLS and its own login.
 func (p *procedure) as(user string, s *side) *side {
-	return newSide(p.t, p.secured[s], kgo.DialTLSConfig(p.ca.Client()), kgo.SASL(scram.Auth{User: user, Pass: procedurePassword}.AsSha512Mechanism()))
+	return newSide(p.t, p.secured[s], kgo.DialTLSConfig(p.ca.Client()),
+		kgo.SASL(scram.Auth{User: user, Pass: procedurePassword}.AsSha512Mechanism()))
 }
 
 // transact writes a value to both partitions of orders in a transaction.
@@ -139,11 +142,13 @@ func (p *procedure) transact(s *side, end kgo.TransactionEndTry, value string) {
 
 // compactPrices gives Kafka's topic prices gaps between batches and inside them.
 func (p *procedure) compactPrices() {
-	p.kafka.command("", "topic", "alter", "prices", "--config", "segment.ms=100", "--config", "min.cleanable.dirty.ratio=0.01")
+	p.kafka.command("", "topic", "alter", "prices", "--config", "segment.ms=100",
+		"--config", "min.cleanable.dirty.ratio=0.01")
 	round := 0
 	kit.Eventually(p.t, waitTimeout, "Kafka compacts prices", func() bool {
 		round++
-		p.kafka.command(fmt.Sprintf("tea=old%d\nitem%[1]d=kept\ntea=new\n", round), "produce", "prices", "--key-separator", "=")
+		p.kafka.command(fmt.Sprintf("tea=old%d\nitem%[1]d=kept\ntea=new\n", round), "produce", "prices",
+			"--key-separator", "=")
 		return !strings.Contains(p.kafka.command("", "consume", "prices", "--exit-at-end"), "old1\n")
 	})
 }
@@ -156,7 +161,9 @@ func TestMigrationProcedure(t *testing.T) {
 	fill(kafka)
 	p.compactPrices()
 	shop := p.as("shop", kafka)
-	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
+	for _, codec := range []kgo.CompressionCodec{
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+	} {
 		shop.write(shop.client(kgo.ProducerBatchCompression(codec)), strings.Repeat("a", 500))
 	}
 	p.transact(shop, kgo.TryCommit, "a4")
@@ -173,12 +180,15 @@ func TestMigrationProcedure(t *testing.T) {
 	require.Equal(t, "864000000", strandline.config("orders", "retention.ms"))
 	require.Equal(t, "true", strandline.config("orders", "remote.storage.enable"))
 	require.Equal(t, "compact", strandline.config("prices", "cleanup.policy"))
-	require.ErrorIs(t, strandline.client().ProduceSync(t.Context(), kgo.StringRecord("early")).FirstErr(), kerr.PolicyViolation)
+	require.ErrorIs(t, strandline.client().ProduceSync(t.Context(), kgo.StringRecord("early")).FirstErr(),
+		kerr.PolicyViolation)
 	kafka.command("", "topic", "create", "refunds")
 	kafka.command("", "topic", "alter", "prices", "--partitions", "2")
 	kafka.command("r1\n", "produce", "refunds")
 
-	kit.Eventually(t, waitTimeout, "billing can move", func() bool { return strings.Contains(p.follow("3. Move the consumers"), "ready to move") })
+	kit.Eventually(t, waitTimeout, "billing can move", func() bool {
+		return strings.Contains(p.follow("3. Move the consumers"), "ready to move")
+	})
 	t.Log(p.follow("3. Move the consumers"))
 	p.transact(shop, kgo.TryAbort, "b2")
 	p.transact(shop, kgo.TryCommit, "b3")
@@ -189,19 +199,25 @@ func TestMigrationProcedure(t *testing.T) {
 	promoted := p.follow("4. Move the producers")
 	t.Log(promoted)
 	require.Contains(t, promoted, "Made 3 topics writable, and deleted mirror old")
-	for _, left := range []string{"user shop (producer_byte_rate=1073741824)", "workers (share.auto.offset.reset=earliest)", "ids are not copied: pay;", "segment.ms=100"} {
+	for _, left := range []string{
+		"user shop (producer_byte_rate=1073741824)", "workers (share.auto.offset.reset=earliest)",
+		"ids are not copied: pay;", "segment.ms=100",
+	} {
 		require.Contains(t, promoted, left)
 	}
 	require.NotRegexp(t, "may not look|could not be|broker configs|delegation tokens|lacks Describe", promoted)
-	require.ErrorIs(t, shop.writer.ProduceSync(t.Context(), kgo.StringRecord("forgotten")).FirstErr(), kerr.TopicAuthorizationFailed)
+	require.ErrorIs(t, shop.writer.ProduceSync(t.Context(), kgo.StringRecord("forgotten")).FirstErr(),
+		kerr.TopicAuthorizationFailed)
 	for _, topic := range []string{"orders", "prices", "refunds"} {
 		kit.AwaitMirrored(t, kafka.writer, strandline.writer, topic, mirrorcheck.Options{Compacted: topic == "prices"})
 	}
 
 	back := startMirror(t, "back-to-kafka.properties", kafka, strandline,
-		strings.ReplaceAll("\n"+p.adminLogin(kafka), "\n", "\nkafka."), strings.ReplaceAll("\n"+p.adminLogin(strandline), "\n", "\nstrandline."))
+		strings.ReplaceAll("\n"+p.adminLogin(kafka), "\n", "\nkafka."),
+		strings.ReplaceAll("\n"+p.adminLogin(strandline), "\n", "\nstrandline."))
 	kit.Eventually(t, waitTimeout, "MirrorMaker is at the end of orders", func() bool {
-		return strings.Contains(back.said(), "Resetting offset for partition orders-0") && strings.Contains(back.said(), "Resetting offset for partition orders-1")
+		return strings.Contains(back.said(), "Resetting offset for partition orders-0") &&
+			strings.Contains(back.said(), "Resetting offset for partition orders-1")
 	})
 	// Both clusters count producer ids from 0, so these producers have ids that Kafka gave out too.
 	shop = p.as("shop", strandline)

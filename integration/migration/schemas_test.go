@@ -29,7 +29,8 @@ func startRegistryNode(t *testing.T) registryNode {
 
 func (n registryNode) register(name, fieldType string, references ...sr.SchemaReference) (int, error) {
 	text := fmt.Sprintf(`{"type":"record","name":%q,"fields":[{"name":"f","type":%q}]}`, name, fieldType)
-	return n.registry.RegisterSchema(n.t.Context(), name+"-value", sr.Schema{Schema: text, References: references}, -1, -1)
+	return n.registry.RegisterSchema(n.t.Context(), name+"-value",
+		sr.Schema{Schema: text, References: references}, -1, -1)
 }
 
 func (n registryNode) mustRegister(name, fieldType string, references ...sr.SchemaReference) int {
@@ -41,13 +42,19 @@ func (n registryNode) mustRegister(name, fieldType string, references ...sr.Sche
 
 func TestMirroredSchemasKeepTheirIDs(t *testing.T) {
 	t.Parallel()
-	for _, end := range []string{"promote old --execute", "failover old --execute", "delete old", "alter old --schemas="} {
+	for _, end := range []string{
+		"promote old --execute", "failover old --execute", "delete old", "alter old --schemas=",
+	} {
 		t.Run(end, func(t *testing.T) {
 			t.Parallel()
 			source, target := startRegistryNode(t), startRegistryNode(t)
 			source.command("", "topic", "create", "orders")
 			source.mustRegister("price", "int")
-			id := source.mustRegister("orders", "price", sr.SchemaReference{Name: "price", Subject: "price-value", Version: 1})
+			id := source.mustRegister("orders", "price", sr.SchemaReference{
+				Name:    "price",
+				Subject: "price-value",
+				Version: 1,
+			})
 			target.command("", "mirror", "create", "old", "--source", source.addr, "--schemas", source.url)
 			kit.Eventually(t, waitTimeout, "the schemas arrive", func() bool {
 				_, err := target.registry.SchemaByID(t.Context(), id)

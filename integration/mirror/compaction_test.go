@@ -14,16 +14,20 @@ import (
 	"strandline/integration/kit/mirrorcheck"
 )
 
-// The mirror is down with a transaction partly copied. The source aborts it and removes its record, but keeps the marker.
+// The mirror is down with a transaction partly copied. The source aborts it and removes its record, but keeps the
+// marker.
 func TestATransactionThatIsCompactedWhileTheMirrorIsDown(t *testing.T) {
 	t.Parallel()
 	source := start(t, 1, "log.cleaner.backoff.ms=100", "log.initial.task.delay.ms=100")
 	here := start(t, 1, "log.level=debug")
-	source.CreateTopic("changelog", 1, 1, "cleanup.policy=compact", "segment.bytes=1048576", "min.cleanable.dirty.ratio=0.01")
-	app := source.Client(kgo.TransactionalID("app"), kgo.TransactionTimeout(10*kit.ClusterTimeout), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	source.CreateTopic("changelog", 1, 1, "cleanup.policy=compact", "segment.bytes=1048576",
+		"min.cleanable.dirty.ratio=0.01")
+	app := source.Client(kgo.TransactionalID("app"), kgo.TransactionTimeout(10*kit.ClusterTimeout),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	begin := func(key, value string) {
 		require.NoError(t, app.BeginTransaction())
-		require.NoError(t, app.ProduceSync(t.Context(), &kgo.Record{Topic: "changelog", Key: []byte(key), Value: []byte(value)}).FirstErr())
+		require.NoError(t,
+			app.ProduceSync(t.Context(), &kgo.Record{Topic: "changelog", Key: []byte(key), Value: []byte(value)}).FirstErr())
 	}
 	begin("aborted", "never")
 	here.create(source, "")
@@ -44,7 +48,8 @@ func TestATransactionThatIsCompactedWhileTheMirrorIsDown(t *testing.T) {
 		resp, err := conn.Receive(fetch)
 		require.NoError(t, err)
 		var first kmsg.RecordBatch
-		return first.ReadFrom(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches) == nil && first.FirstOffset > 0
+		return first.ReadFrom(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches) == nil &&
+			first.FirstOffset > 0
 	})
 
 	here.Start(1)

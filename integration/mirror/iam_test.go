@@ -30,11 +30,18 @@ type mskSource struct {
 
 func startMSK(t *testing.T) mskSource {
 	s := mskSource{t: t, account: msk.NewAccount(t, "ann", "broker"), ca: kit.NewCA(t)}
-	secure := &tls.Config{Certificates: []tls.Certificate{s.ca.Issue("msk", "localhost", "127.0.0.1").TLS}, MinVersion: tls.VersionTLS12}
+	secure := &tls.Config{
+		Certificates: []tls.Certificate{s.ca.Issue("msk", "localhost", "127.0.0.1").TLS},
+		MinVersion:   tls.VersionTLS12,
+	}
 	plain := kit.FreeAddr(t)
 	s.Listener = s.account.Listen(t, "localhost", plain, secure)
 	s.bootstrap = s.account.Listen(t, "127.0.0.1", plain, secure)
-	kit.Start(t, map[string]string{"listeners": "PLAINTEXT://" + plain, "advertised.listeners": "PLAINTEXT://" + s.Addr, "offsets.topic.num.partitions": "1"})
+	kit.Start(t, map[string]string{
+		"listeners":                    "PLAINTEXT://" + plain,
+		"advertised.listeners":         "PLAINTEXT://" + s.Addr,
+		"offsets.topic.num.partitions": "1",
+	})
 	s.run("topic create orders")
 	return s
 }
@@ -59,7 +66,8 @@ func (s mskSource) as(user string, program ...string) (stdout, stderr string, co
 }
 
 func (s mskSource) command(user, line string) (stdout, stderr string, code int) {
-	return s.as(user, slices.Concat([]string{kit.Binary(s.t)}, strings.Fields(line), []string{"--command-config", s.properties("")})...)
+	return s.as(user,
+		slices.Concat([]string{kit.Binary(s.t)}, strings.Fields(line), []string{"--command-config", s.properties("")})...)
 }
 
 func (s mskSource) run(line string) string {
@@ -74,7 +82,8 @@ func (s mskSource) produce(value string) {
 	s.t.Helper()
 	file := filepath.Join(s.t.TempDir(), "records")
 	require.NoError(s.t, os.WriteFile(file, []byte(value+"\n"), 0o600))
-	_, stderr, code := s.as("ann", "/bin/sh", "-c", `exec "$0" produce orders --command-config "$1" <"$2"`, kit.Binary(s.t), s.properties(""), file)
+	_, stderr, code := s.as("ann", "/bin/sh", "-c", `exec "$0" produce orders --command-config "$1" <"$2"`,
+		kit.Binary(s.t), s.properties(""), file)
 	require.Zero(s.t, code, stderr)
 }
 
@@ -123,7 +132,11 @@ func TestAMirrorOutlivesItsIAMCredentials(t *testing.T) {
 	require.Contains(t, here.run(create+asRole), "IAM policies are not ACLs")
 	require.Equal(t, []string{"one"}, readCopy(here, 1))
 	kit.Eventually(t, kit.ClusterTimeout, "a connection logs in again", func() bool {
-		return slices.Contains(loginsOfMirror(), msk.Login{Principal: msk.Role + "/copy", UserAgent: "strandline", Again: true})
+		return slices.Contains(loginsOfMirror(), msk.Login{
+			Principal: msk.Role + "/copy",
+			UserAgent: "strandline",
+			Again:     true,
+		})
 	})
 
 	problem := func(text string) {
@@ -150,7 +163,8 @@ func readCopy(here side, count int) []string {
 // The other tests prove little unless the imitation takes the login of AWS's own library.
 func TestJavaLogsInAtTheImitationOfMSK(t *testing.T) {
 	t.Parallel()
-	java := slices.Concat([]string{kit.Tool(t, "java")}, kit.JavaClass(t, "testdata/ProduceWithIAM.java", kit.MSKIAMJars(t)...))
+	java := slices.Concat([]string{kit.Tool(t, "java")},
+		kit.JavaClass(t, "testdata/ProduceWithIAM.java", kit.MSKIAMJars(t)...))
 	source := startMSK(t)
 	source.bootstrap = source.Listener // Java looks up the name of an IP address, and signs that
 	// The file names no role, because that library would choose the address of STS itself.

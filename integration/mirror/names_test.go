@@ -33,9 +33,11 @@ func joinStreamsGroup(t *testing.T, broker *kgo.Broker, input, changelog string)
 		ActiveTasks:            none,
 		StandbyTasks:           none,
 		WarmupTasks:            none,
-		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
-			{SubtopologyID: "0", SourceTopics: []string{input}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: changelog}}},
-		}},
+		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+				{SubtopologyID: "0", SourceTopics: []string{input}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: changelog}}},
+			},
+		},
 	}
 	resp, err := req.RequestWith(t.Context(), broker)
 	require.NoError(t, err)
@@ -72,7 +74,9 @@ func TestAutomaticCreationLeavesNamesToTheMirror(t *testing.T) {
 	client := here.Client()
 	awaitCreation := func(broker int, topics ...string) {
 		t.Helper()
-		kit.Eventually(t, kit.ClusterTimeout, "the last topic is created", func() bool { return askForCreation(t, client.Broker(broker), topics...) })
+		kit.Eventually(t, kit.ClusterTimeout, "the last topic is created", func() bool {
+			return askForCreation(t, client.Broker(broker), topics...)
+		})
 	}
 	for _, broker := range []int{1, 3} { // the mirror coordinator, and another
 		_, err := here.admin.DeleteTopic(t.Context(), "orders")

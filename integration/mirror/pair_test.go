@@ -27,7 +27,11 @@ type side struct {
 
 // start starts a cluster. Each setting is key=value.
 func start(t *testing.T, nodes int, settings ...string) side {
-	set := map[string]string{"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "1", "group.initial.rebalance.delay.ms": "0"}
+	set := map[string]string{
+		"offsets.topic.num.partitions":         "3",
+		"transaction.state.log.num.partitions": "1",
+		"group.initial.rebalance.delay.ms":     "0",
+	}
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")
 		set[key] = value
@@ -101,7 +105,8 @@ func (s side) awaitTopic(name string, state mirror.TopicState) mirror.Status {
 func (s side) awaitGroup(name string, state mirror.GroupState) {
 	s.t.Helper()
 	s.await("group "+name+" is "+string(state), func(m mirror.Status) bool {
-		return !has(m.Notes, "comparison-is-old") && slices.ContainsFunc(m.Groups, func(g mirror.GroupStatus) bool { return g.Name == name && g.State == state })
+		return !has(m.Notes, "comparison-is-old") &&
+			slices.ContainsFunc(m.Groups, func(g mirror.GroupStatus) bool { return g.Name == name && g.State == state })
 	})
 }
 

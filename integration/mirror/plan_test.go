@@ -13,11 +13,14 @@ import (
 	"strandline/metadata/config"
 )
 
-// startWithLogins starts a source on which commands run as a super user. It also returns the login file of the user mirror.
+// startWithLogins starts a source on which commands run as a super user. It also returns the login file of the user
+// mirror.
 func startWithLogins(t *testing.T, allowEveryone string) (source side, mirrorLogin string) {
 	login := func(user string) string {
 		file := filepath.Join(t.TempDir(), "client.properties")
-		require.NoError(t, os.WriteFile(file, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username="+user+"\nsasl.password=pw"), 0o600))
+		require.NoError(t,
+			os.WriteFile(file, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username="+user+
+				"\nsasl.password=pw"), 0o600))
 		return file
 	}
 	s := kit.Start(t, map[string]string{
@@ -54,7 +57,8 @@ func TestThePlanNamesWhatIsHiddenOrStaysBehind(t *testing.T) {
 	source.run("quota set producer_byte_rate=1048576 --user shop")
 	source.run("acl grant --principal mirror --operation Read,DescribeConfigs --topic *")
 
-	require.Contains(t, here.run("mirror create old --source "+source.Node(1).Addr+" --source-config "+login), "lacks Describe on the source's cluster")
+	require.Contains(t, here.run("mirror create old --source "+source.Node(1).Addr+" --source-config "+login),
+		"lacks Describe on the source's cluster")
 	here.awaitTopic("jobs", mirror.TopicCaughtUp)
 	here.refuses("mirror promote old --execute", "--allow-hidden-groups")
 	p := here.promotion(0, "promote old --allow-hidden-groups")
@@ -70,12 +74,14 @@ func TestThePlanNamesWhatIsHiddenOrStaysBehind(t *testing.T) {
 	source.run("acl grant --principal mirror --operation Describe --cluster")
 	here.run("mirror alter old --groups billing|audit")
 	kit.Eventually(t, kit.ClusterTimeout, "the plan names the missing right", func() bool {
-		return strings.Contains(here.run("mirror promote old"), "group audit: the source denies access; give the mirror's user Describe on the group")
+		return strings.Contains(here.run("mirror promote old"),
+			"group audit: the source denies access; give the mirror's user Describe on the group")
 	})
 
 	source.run("acl grant --principal mirror --operation Describe,DescribeConfigs --cluster --group *")
 	left := []string{
-		"1 of the 1 topics", "share group mailers", "(2 in jobs)", "mailers (share.delivery.count.limit=3)", "shop (SCRAM-SHA-256 SCRAM-SHA-512)",
+		"1 of the 1 topics", "share group mailers", "(2 in jobs)", "mailers (share.delivery.count.limit=3)",
+		"shop (SCRAM-SHA-256 SCRAM-SHA-512)",
 		"user shop (producer_byte_rate=1048576)", "jobs (segment.ms=3600000)", "User:mirror",
 	}
 	namesAll := func(plan string) bool {
@@ -87,7 +93,9 @@ func TestThePlanNamesWhatIsHiddenOrStaysBehind(t *testing.T) {
 		}
 		return true
 	}
-	kit.Eventually(t, kit.ClusterTimeout, "the plan names all", func() bool { return namesAll(here.run("mirror promote old")) })
+	kit.Eventually(t, kit.ClusterTimeout, "the plan names all", func() bool {
+		return namesAll(here.run("mirror promote old"))
+	})
 	require.False(t, has(here.promotion(0, "promote old").Notes, "user-may-not-look"))
 
 	// The remedy for a share group.

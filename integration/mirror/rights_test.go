@@ -21,8 +21,10 @@ func TestACLsFollowTheSource(t *testing.T) {
 	here.CreateTopic("own", 1, 1)
 	here.run("acl grant --principal both --operation Read --topic orders")
 	for _, acl := range []string{
-		"both --operation Read --topic orders", "reader --operation Read --topic orders", "member --operation Read --group shop",
-		"banned --operation Write --topic orders --deny", "operator --operation Alter --cluster", "wide --operation Read --topic o --prefixed",
+		"both --operation Read --topic orders", "reader --operation Read --topic orders",
+		"member --operation Read --group shop",
+		"banned --operation Write --topic orders --deny", "operator --operation Alter --cluster",
+		"wide --operation Read --topic o --prefixed",
 	} {
 		source.run("acl grant --principal " + acl)
 	}
@@ -55,7 +57,9 @@ func TestMirrorsShowNoCredentialsOrHiddenNames(t *testing.T) {
 	const password = "s3cr3t-pw"
 	login := func(user string) string {
 		file := filepath.Join(t.TempDir(), "client.properties")
-		require.NoError(t, os.WriteFile(file, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username="+user+"\nsasl.password="+password), 0o600))
+		require.NoError(t,
+			os.WriteFile(file, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username="+user+
+				"\nsasl.password="+password), 0o600))
 		return file
 	}
 	secured := func() side {
@@ -66,7 +70,8 @@ func TestMirrorsShowNoCredentialsOrHiddenNames(t *testing.T) {
 			"authorizer.class.name":        config.StandardAuthorizer,
 			"super.users":                  "User:root",
 
-			"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_root="` + password + `" user_alice="` + password + `";`,
+			"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_root="` +
+				password + `" user_alice="` + password + `";`,
 		})
 		s.CommandConfig = login("root")
 		return side{Cluster: &kit.Cluster{Nodes: []*kit.Server{s}}, t: t}

@@ -31,7 +31,8 @@ func TestTopicsFollowTheSource(t *testing.T) {
 	require.Equal(t, "123456789", here.config("orders", "retention.ms"), "the source's default")
 
 	source.CreateTopic("new", 2, 1)
-	_, err := source.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "orders")
+	_, err := source.admin.AlterTopicConfigs(t.Context(),
+		[]kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "orders")
 	require.NoError(t, err)
 	_, err = source.admin.UpdatePartitions(t.Context(), 3, "orders")
 	require.NoError(t, err)

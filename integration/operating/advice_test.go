@@ -41,13 +41,19 @@ func TestLagAndResetNamePartitionsWithoutACommit(t *testing.T) {
 	require.Contains(t, stderr, "g: "+leftOut)
 	require.NotContains(t, stderr, "whole")
 
-	for flags, named := range map[string]bool{"--all-topics": true, "--all-topics -o json": true, "--topic orders": false, "--topic orders:0": false} {
+	for flags, named := range map[string]bool{
+		"--all-topics":         true,
+		"--all-topics -o json": true,
+		"--topic orders":       false,
+		"--topic orders:0":     false,
+	} {
 		_, stderr, code := d.try("group reset-offsets g --to earliest " + flags)
 		require.Zero(t, code, stderr)
 		require.Equal(t, named, strings.Contains(stderr, leftOut), "%s: %s", flags, stderr)
 	}
 
-	member, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup("whole"), kgo.ConsumeTopics("orders", "refunds"), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())
+	member, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup("whole"),
+		kgo.ConsumeTopics("orders", "refunds"), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())
 	require.NoError(t, err)
 	defer member.Close()
 	kit.Eventually(t, kit.ClusterTimeout, "the list names a topic that is only assigned", func() bool {
@@ -60,7 +66,12 @@ func TestAdviceOnAStalledDrain(t *testing.T) {
 	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	require.NoError(t, os.Mkdir(store, 0o700))
-	d := newDesk(t, map[string]string{"remote.store.url": "file://" + store, "remote.log.manager.task.interval.ms": "200", "log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "0"}, "", "", "", "")
+	d := newDesk(t, map[string]string{
+		"remote.store.url":                    "file://" + store,
+		"remote.log.manager.task.interval.ms": "200",
+		"log.retention.check.interval.ms":     "200",
+		"log.initial.task.delay.ms":           "0",
+	}, "", "", "", "")
 	d.Start(1, 2, 3)
 	d.CreateTopic("orders", 4, 3, "local.retention.ms=1")
 	check := d.fill("orders", 4, 1)
@@ -84,7 +95,9 @@ func TestAdviceOnAStalledDrain(t *testing.T) {
 	require.Zero(t, d.Node(4).Stop())
 	d.awaitStatus("the broker is fenced", func(s report.Cluster) bool { return s.Nodes[3].State == report.Fenced })
 	d.run("cluster drain 3 --no-wait") // the controller no longer waits for the broker
-	d.awaitStatus("the moves ask for the broker", func(s report.Cluster) bool { return strings.Contains(s.Moves.Waiting, "Broker 4 is down. Start it.") })
+	d.awaitStatus("the moves ask for the broker", func(s report.Cluster) bool {
+		return strings.Contains(s.Moves.Waiting, "Broker 4 is down. Start it.")
+	})
 	require.NotRegexp(t, "Add a broker|replication factor", d.run("cluster status"))
 	d.run("cluster drain 3 --cancel")
 	_, stderr, _ := d.try("cluster rebalance --timeout 2s")

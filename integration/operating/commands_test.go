@@ -33,7 +33,9 @@ func TestAddingAndRetiringABroker(t *testing.T) {
 	plan := d.plan()
 	require.InDelta(t, 6*128<<10, plan.Bytes, 6<<10, "six replicas of two records each")
 	require.Equal(t, report.BrokerLoad{ID: 4, ReplicasAfter: 6, LeadersAfter: 2}, plan.Brokers[3])
-	require.Regexp(t, `(?s)\n4 +- +0 -> 6 +0 -> 2 .*\norders .*B +topic\n.*even out a topic's replicas.*rebalance --execute --rate 1GiB`, d.run("cluster rebalance --rate 1GiB"))
+	require.Regexp(t,
+		`(?s)\n4 +- +0 -> 6 +0 -> 2 .*\norders .*B +topic\n.*even out a topic's replicas.*rebalance --execute --rate 1GiB`,
+		d.run("cluster rebalance --rate 1GiB"))
 	require.Equal(t, []int{8, 8, 8, 0}, d.replicas())
 	require.Contains(t, d.run("cluster rebalance --execute -o json"), `"executed":true,"complete":true`)
 	require.Equal(t, []int{6, 6, 6, 6}, d.replicas())
@@ -45,7 +47,8 @@ func TestAddingAndRetiringABroker(t *testing.T) {
 	out := via2.run("cluster drain 2")
 	require.Regexp(t, `Its machine may go.*\n  strandline cluster forget 2 -b `, out)
 	require.NotContains(t, out, d.Node(2).Addr)
-	require.Contains(t, out, fmt.Sprintf("controller.quorum.voters=1@%s,3@%s,4@%s\n", d.Site(1).Controller, d.Site(3).Controller, d.Site(4).Controller))
+	require.Contains(t, out, fmt.Sprintf("controller.quorum.voters=1@%s,3@%s,4@%s\n", d.Site(1).Controller,
+		d.Site(3).Controller, d.Site(4).Controller))
 	d.CreateTopic("later", 4, 3)
 	require.Equal(t, []int{12, 0, 12, 12}, d.replicas())
 	require.Contains(t, d.run("cluster status"), "node 2: drained")
@@ -68,7 +71,10 @@ func TestAddingAndRetiringABroker(t *testing.T) {
 
 func TestAPlanCountsOnlyWhatTheTierLacks(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, map[string]string{"remote.store.url": "file://" + t.TempDir(), "remote.log.manager.task.interval.ms": "200"}, "", "", "", "")
+	d := newDesk(t, map[string]string{
+		"remote.store.url":                    "file://" + t.TempDir(),
+		"remote.log.manager.task.interval.ms": "200",
+	}, "", "", "", "")
 	d.Start(1, 2, 3)
 	d.CreateTopic("orders", 4, 3)
 	d.fill("orders", 4, 4)
@@ -76,7 +82,9 @@ func TestAPlanCountsOnlyWhatTheTierLacks(t *testing.T) {
 	d.fill("orders", 4, 1)
 	d.Start(4)
 	d.awaitHealth()
-	kit.Eventually(t, kit.ClusterTimeout, "the plan has three replicas of one record", func() bool { return d.plan().Bytes>>16 == 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "the plan has three replicas of one record", func() bool {
+		return d.plan().Bytes>>16 == 3
+	})
 	d.run("cluster rebalance --execute")
 	dirs, err := kadm.NewClient(d.Client()).DescribeBrokerLogDirs(t.Context(), 4, nil)
 	require.NoError(t, err)
@@ -148,7 +156,8 @@ func TestMovingOnASecuredCluster(t *testing.T) {
 	require.Equal(t, []int{3, 3, 3, 3}, admin.replicas())
 	require.Contains(t, operator.run("cluster drain 3"), "--command-config")
 	require.Equal(t, []int{4, 4, 0, 4}, admin.replicas())
-	require.True(t, slices.ContainsFunc(d.Nodes, func(n *kit.Server) bool { return drainAudit.MatchString(n.Log()) }), "the audit log names the node")
+	require.True(t, slices.ContainsFunc(d.Nodes, func(n *kit.Server) bool { return drainAudit.MatchString(n.Log()) }),
+		"the audit log names the node")
 }
 
 var drainAudit = regexp.MustCompile(`CN=operator.*action /cluster/drain, broker \\?"3`)

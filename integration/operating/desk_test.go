@@ -83,7 +83,9 @@ func (d desk) plan() (p report.RebalancePlan) {
 // forget removes a node that has stopped.
 func (d desk) forget(id int32) {
 	d.t.Helper()
-	d.awaitStatus("the node is fenced", func(s report.Cluster) bool { return s.Quorum && s.Nodes[id-1].State == report.Fenced })
+	d.awaitStatus("the node is fenced", func(s report.Cluster) bool {
+		return s.Quorum && s.Nodes[id-1].State == report.Fenced
+	})
 	d.run(fmt.Sprint("cluster forget ", id))
 }
 

@@ -20,7 +20,8 @@ import (
 // produceSteadily writes the same numbered records to each partition, as an idempotent producer. The returned function
 // ends that, and checks that each partition has every record once and in order.
 func (d desk) produceSteadily(topic string, partitions ...int32) (check func()) {
-	producer := d.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+	producer := d.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.MetadataMinAge(100*time.Millisecond))
 	var written []string
 	var stop atomic.Bool

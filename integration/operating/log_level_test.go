@@ -61,7 +61,9 @@ func TestTheLogLevelChangesAtRunTime(t *testing.T) {
 		ResourceType: kmsg.ConfigResourceTypeBrokerLogger, ResourceName: "1",
 	}}}).(*kmsg.DescribeConfigsResponse).Resources[0].Configs
 	require.Len(t, described, 1)
-	require.Equal(t, []any{"root", "DEBUG", kmsg.ConfigSourceDynamicBrokerLoggerConfig}, []any{described[0].Name, *described[0].Value, described[0].Source})
+	require.Equal(t, []any{"root", "DEBUG", kmsg.ConfigSourceDynamicBrokerLoggerConfig}, []any{
+		described[0].Name, *described[0].Value, described[0].Source,
+	})
 
 	c.Node(2).Kill()
 	stdout, stderr, code := one.CLI("", "cluster", "log-level", "info")

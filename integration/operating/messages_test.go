@@ -26,7 +26,8 @@ func TestAFailedDirectoryNamesNoHiddenTopic(t *testing.T) {
 	}
 	for _, line := range []string{
 		"topic create payroll", "topic create shop --partitions 4", "produce payroll", "produce shop --partition 1",
-		"acl grant --principal somebody --operation Read --topic payroll", "acl grant --principal ANONYMOUS --operation Write --topic shop",
+		"acl grant --principal somebody --operation Read --topic payroll",
+		"acl grant --principal ANONYMOUS --operation Write --topic shop",
 	} {
 		say(0, line)
 	}

@@ -33,7 +33,8 @@ func TestDeletionProtection(t *testing.T) {
 		return errors.Is(answer.Err, kerr.PolicyViolation)
 	})
 	kit.Eventually(t, kit.ClusterTimeout, "an old AlterConfigs without the key is accepted", func() bool {
-		answers, err := admin.AlterTopicConfigsState(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "ledger")
+		answers, err := admin.AlterTopicConfigsState(ctx,
+			[]kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "ledger")
 		return err == nil && answers[0].Err == nil
 	})
 	kit.Eventually(t, kit.ClusterTimeout, "a lower default is refused", func() bool {
@@ -41,7 +42,8 @@ func TestDeletionProtection(t *testing.T) {
 		return err == nil && strings.Contains(answers[0].ErrMessage, "would lose records: ledger.")
 	})
 	for _, command := range []string{
-		"topic delete ledger", "topic trim ledger --before end --execute", "topic alter ledger --delete-config retention.ms",
+		"topic delete ledger", "topic trim ledger --before end --execute",
+		"topic alter ledger --delete-config retention.ms",
 		"topic alter ledger --config deletion.protection=false --config segment.ms=60000",
 	} {
 		_, stderr, code := node.CLI("", strings.Fields(command)...)
@@ -71,10 +73,12 @@ func TestDeletionProtection(t *testing.T) {
 	_, page = node.Get("/console/topic/alter?name=ledger&value.deletion.protection=false&shown.deletion.protection=true")
 	require.Contains(t, page, ">Apply<")
 
-	_, stderr, code := node.CLI("", strings.Fields("topic alter ledger --config deletion.protection=false --partitions 1")...)
+	_, stderr, code := node.CLI("",
+		strings.Fields("topic alter ledger --config deletion.protection=false --partitions 1")...)
 	require.Equal(t, 1, code)
 	require.Contains(t, stderr, "INVALID_PARTITIONS")
-	require.Regexp(t, `protected +true`, succeed("topic describe ledger"), "neither a review nor a refused command lifts it")
+	require.Regexp(t, `protected +true`,
+		succeed("topic describe ledger"), "neither a review nor a refused command lifts it")
 
 	succeed("topic alter ledger --config deletion.protection=false")
 	kit.Eventually(t, kit.ClusterTimeout, "the audit log has the lifting", func() bool {

@@ -48,7 +48,9 @@ func TestTopicAlterKeepsToARateAndLeavesNoThrottle(t *testing.T) {
 	rated := func() bool {
 		described, err := kadm.NewClient(c.Client()).DescribeTopicConfigs(t.Context(), "t")
 		require.NoError(t, err)
-		return slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == config.ReassignmentRateKey })
+		return slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+			return c.Key == config.ReassignmentRateKey
+		})
 	}
 	alter(2, "--partitions 2 --rate 1MiB")
 	alter(2, "--replication-factor 2 --rate fast")
@@ -71,9 +73,11 @@ func TestKafkasToolsSetThrottlesAndLoggers(t *testing.T) {
 		return stdout
 	}
 	plan := filepath.Join(t.TempDir(), "plan.json")
-	require.NoError(t, os.WriteFile(plan, []byte(`{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}`), 0o600))
+	require.NoError(t,
+		os.WriteFile(plan, []byte(`{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}`), 0o600))
 	reassign := func(args string) string {
-		return tool("org.apache.kafka.tools.reassign.ReassignPartitionsCommand", append(strings.Fields(args), "--reassignment-json-file", plan)...)
+		return tool("org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+			append(strings.Fields(args), "--reassignment-json-file", plan)...)
 	}
 	reassign("--execute --throttle 1")
 	awaitFirstBatch(t, c)
@@ -81,10 +85,13 @@ func TestKafkasToolsSetThrottlesAndLoggers(t *testing.T) {
 	reassign("--execute --additional --throttle 1000000")
 	c.AwaitInSync("t")
 	require.Contains(t, reassign("--verify"), "Clearing broker-level throttles")
-	kit.Eventually(t, time.Minute, "the throttle is removed", func() bool { return strings.Contains(c.Node(2).Log(), "copying of replicas is removed") })
+	kit.Eventually(t, time.Minute, "the throttle is removed", func() bool {
+		return strings.Contains(c.Node(2).Log(), "copying of replicas is removed")
+	})
 
 	loggers := func(args string) string {
-		return tool("org.apache.kafka.tools.ConfigCommand", strings.Fields("--entity-type broker-loggers --entity-name 2 "+args)...)
+		return tool("org.apache.kafka.tools.ConfigCommand",
+			strings.Fields("--entity-type broker-loggers --entity-name 2 "+args)...)
 	}
 	loggers("--alter --add-config root=DEBUG")
 	require.Contains(t, loggers("--describe"), "root=DEBUG")

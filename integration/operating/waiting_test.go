@@ -54,7 +54,8 @@ func TestWaitingForMoves(t *testing.T) {
 	// The command's only bootstrap server is the controller, which dies.
 	d.awaitHealth()
 	controller := d.Controller()
-	wait = desk{d.Cluster, t, []string{"-b", d.Node(controller).Addr}}.begin(fmt.Sprint("cluster drain --rate 1KiB ", controller))
+	wait = desk{d.Cluster, t, []string{"-b", d.Node(controller).Addr}}.begin(fmt.Sprint("cluster drain --rate 1KiB ",
+		controller))
 	d.awaitStatus("the drain copies", copying)
 	d.Node(controller).Kill()
 	d.run(fmt.Sprint("cluster drain --rate 0 --no-wait ", controller))

@@ -28,7 +28,9 @@ func TestConfigsFeaturesAndMovesNeedNoKafkaTools(t *testing.T) {
 	shows := func(line, pattern string) {
 		t.Helper()
 		wanted := regexp.MustCompile(pattern)
-		kit.Eventually(t, kit.ClusterTimeout, line+" shows "+pattern, func() bool { return wanted.MatchString(run(0, line)) })
+		kit.Eventually(t, kit.ClusterTimeout, line+" shows "+pattern, func() bool {
+			return wanted.MatchString(run(0, line))
+		})
 	}
 
 	run(0, "cluster config set log.retention.ms=7000000 log.cleanup.policy=compact,delete")

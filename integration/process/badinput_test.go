@@ -52,7 +52,10 @@ func TestBadBatches(t *testing.T) {
 		{"cut in the records", good()[:len(good())-3], kerr.InvalidRecord},
 		{"length beyond the data", mutate(func(b []byte) { binary.BigEndian.PutUint32(b[8:], 1<<30) }), kerr.InvalidRecord},
 		{"negative length", mutate(func(b []byte) { binary.BigEndian.PutUint32(b[8:], 1<<31) }), kerr.CorruptMessage},
-		{"count does not fit the delta", resum(mutate(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 7) })), kerr.InvalidRecord},
+		{
+			"count does not fit the delta",
+			resum(mutate(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 7) })), kerr.InvalidRecord,
+		},
 		{"too large", batch(string(make([]byte, 1_100_000))), kerr.MessageTooLarge},
 	}
 	for _, tc := range cases {

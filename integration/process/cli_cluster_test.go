@@ -30,9 +30,12 @@ func TestCommandsReachTheGivenCluster(t *testing.T) {
 	require.Regexp(t, `after \S+ [MG]iB more or in 5\d min`, status)
 	require.Regexp(t, `seals: after \S+ [MG]iB more or in 5\d min`, far.does("", "topic", "describe", "orders"))
 	require.Contains(t, near.does("", "tier", "status", "--admin", far.Admin), farStore)
-	near.fails(1, "", []string{"tier", "status", "-b", far.Addr, "--admin", near.Admin}, near.Ready.ClusterID, far.Ready.ClusterID)
-	near.fails(1, "", []string{"topic", "delete", "orders", "--admin", far.Admin}, near.Ready.ClusterID, far.Ready.ClusterID)
-	near.fails(1, "", []string{"topic", "delete", "orders", "--admin", "http://" + deadAddr(t)}, "no admin listener answers")
+	near.fails(1, "", []string{"tier", "status", "-b", far.Addr, "--admin", near.Admin}, near.Ready.ClusterID,
+		far.Ready.ClusterID)
+	near.fails(1, "", []string{"topic", "delete", "orders", "--admin", far.Admin}, near.Ready.ClusterID,
+		far.Ready.ClusterID)
+	near.fails(1, "", []string{"topic", "delete", "orders", "--admin", "http://" + deadAddr(t)},
+		"no admin listener answers")
 	near.fails(1, "", []string{"cluster", "forget", "7", "--admin", far.Admin}, near.Ready.ClusterID, far.Ready.ClusterID)
 
 	file := filepath.Join(t.TempDir(), "far.properties")
@@ -42,7 +45,10 @@ func TestCommandsReachTheGivenCluster(t *testing.T) {
 
 	// A broker behind a tunnel advertises an address that is another broker's here.
 	tunnel := deadAddr(t)
-	kit.Start(t, map[string]string{"listeners": "PLAINTEXT://" + tunnel, "advertised.listeners": "PLAINTEXT://" + near.Addr})
+	kit.Start(t, map[string]string{
+		"listeners":            "PLAINTEXT://" + tunnel,
+		"advertised.listeners": "PLAINTEXT://" + near.Addr,
+	})
 	near.fails(1, "", []string{"topic", "delete", "orders", "-b", tunnel}, "advertised.listeners", near.Ready.ClusterID)
 	require.Equal(t, "orders\n", near.does("", "topic", "list", "--names"))
 
@@ -97,7 +103,9 @@ func (r *running) sends(t *testing.T, line string, readers ...*running) {
 // consumers.
 func TestTimeoutHolds(t *testing.T) {
 	start := func() (shell, []*running) {
-		s := shell{kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1"}), t}
+		s := shell{
+			kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1"}), t,
+		}
 		s.does("", "topic", "create", "t")
 		s.does("", "group", "reset-offsets", "g", "--topic", "t", "--to", "beginning", "--execute")
 		all := []*running{s.begins("produce", "t"), s.begins("consume", "t"), s.begins("consume", "t", "--group", "g")}

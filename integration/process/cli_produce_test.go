@@ -37,7 +37,8 @@ func TestFailedProduceSaysWhereToResume(t *testing.T) {
 		s.does("", "topic", "create", topic, "--partitions", "3", "--config", c.config)
 		s.fails(1, good.String()+c.bad+"\n"+good.String(), []string{"produce", topic, "--key-separator", "="},
 			c.want, "all lines before line 101 are stored", "produced 100 records")
-		require.ElementsMatch(t, lines(good.String()), lines(s.does("", "consume", topic, "--exit-at-end", "--key-separator", "=")))
+		require.ElementsMatch(t, lines(good.String()),
+			lines(s.does("", "consume", topic, "--exit-at-end", "--key-separator", "=")))
 	}
 }
 
@@ -68,18 +69,23 @@ func TestProduceTakesBackTheJSONOfConsume(t *testing.T) {
 	s.does(strings.Join(records, "\n"), "produce", "t", "--input", "json")
 	require.ElementsMatch(t, records, lines(s.does("", "consume", "t", "--exit-at-end", "-o", "json")))
 	s.fails(2, "", []string{"produce", "t", "--input", "json", "--partition", "1"}, "leave out --partition")
-	s.fails(1, `{"partition":3,"value":""}`, []string{"produce", "t", "--input", "json"}, "line 1 is for partition 3", "produced 0 records")
+	s.fails(1, `{"partition":3,"value":""}`, []string{"produce", "t", "--input", "json"}, "line 1 is for partition 3",
+		"produced 0 records")
 
 	good := strings.Repeat(`{"partition":0,"key":"k","value":"v"}`+"\n", 100)
 	for topic, c := range map[string]struct{ config, bad, want string }{
 		"narrow":  {"cleanup.policy=delete", `{"partition":1,"value":""}`, "line 101 is for partition 1"},
 		"decoded": {"cleanup.policy=delete", `{"partition":0,"value":"a","valueSchemaId":1}`, "--decode"},
 		"keyless": {"cleanup.policy=compact", `{"partition":0,"value":""}`, "line 101 has no key"},
-		"strict":  {"message.timestamp.before.max.ms=3600000", `{"partition":0,"timestamp":1,"value":""}`, "INVALID_TIMESTAMP: line 101 has a timestamp"},
-		"small":   {"max.message.bytes=4096", records[3], "MESSAGE_TOO_LARGE: line 101 is larger"},
+		"strict": {
+			"message.timestamp.before.max.ms=3600000", `{"partition":0,"timestamp":1,"value":""}`,
+			"INVALID_TIMESTAMP: line 101 has a timestamp",
+		},
+		"small": {"max.message.bytes=4096", records[3], "MESSAGE_TOO_LARGE: line 101 is larger"},
 	} {
 		s.does("", "topic", "create", topic, "--partitions", "1", "--config", c.config)
-		s.fails(1, good+c.bad+"\n"+good, []string{"produce", topic, "--input", "json"}, c.want, "all lines before line 101 are stored", "produced 100 records")
+		s.fails(1, good+c.bad+"\n"+good, []string{"produce", topic, "--input", "json"}, c.want,
+			"all lines before line 101 are stored", "produced 100 records")
 		require.Len(t, lines(s.does("", "consume", topic, "--exit-at-end")), 100, topic)
 	}
 }

@@ -84,7 +84,8 @@ func TestCommandLine(t *testing.T) {
 	})
 	t.Run("topics", func(t *testing.T) {
 		s := shell{server, t}
-		made := keysOf(t, s.does("", "topic", "create", "a", "--partitions", "2", "--config", "retention.ms=3600000", "-o", "json"))
+		made := keysOf(t,
+			s.does("", "topic", "create", "a", "--partitions", "2", "--config", "retention.ms=3600000", "-o", "json"))
 		require.Equal(t, "created topic b with 1 partition\n", s.does("", "topic", "create", "b"))
 		require.Equal(t, "a\nb\n", s.does("", "topic", "list"), "a pipe gets the names alone")
 		listed := lines(s.does("", "topic", "list", "-o", "json"))
@@ -129,7 +130,8 @@ func TestCommandLine(t *testing.T) {
 	})
 	t.Run("records", func(t *testing.T) {
 		s := shell{server, t}
-		_, errOut, code := s.CLI("k=v\nplain\n\xff\xfe\n", "produce", "b", "--partition", "0", "--key-separator", "=", "--acks", "1", "--compression", "zstd")
+		_, errOut, code := s.CLI("k=v\nplain\n\xff\xfe\n", "produce", "b", "--partition", "0", "--key-separator", "=",
+			"--acks", "1", "--compression", "zstd")
 		require.Zero(t, code, errOut)
 		require.Regexp(t, `2 lines without the separator .* line 2: "plain"\nproduced 3 records\n$`, errOut)
 		out := lines(s.does("", "consume", "b", "--exit-at-end", "-o", "json"))
@@ -152,10 +154,13 @@ func TestCommandLine(t *testing.T) {
 	})
 	t.Run("headers, last records and formats", func(t *testing.T) {
 		s := shell{server, t}
-		s.does("\uFEFFk1\tv1\r\nk2\tv2\r\n", "produce", "a", "--partition", "1", "--key-separator", `\t`, "-H", "from=me", "-H", "try=2")
+		s.does("\uFEFFk1\tv1\r\nk2\tv2\r\n", "produce", "a", "--partition", "1", "--key-separator", `\t`, "-H", "from=me",
+			"-H", "try=2")
 		s.does("v3\n", "produce", "a", "--partition", "0")
-		require.Equal(t, "from=me,try=2\tk1\tv1\n", s.does("", "consume", "a", "--partition", "1", "--offset", "beginning", "--count", "1", "--headers", "--key-separator", `\t`))
-		require.ElementsMatch(t, []string{"1:1 k2 v2 from=me;try=2;", "0:0 - v3 "}, lines(s.does("", "consume", "a", "--last", "2", "--null-marker", "-", "--format", `%p:%o %k %s %h\n`)))
+		require.Equal(t, "from=me,try=2\tk1\tv1\n", s.does("", "consume", "a", "--partition", "1", "--offset", "beginning",
+			"--count", "1", "--headers", "--key-separator", `\t`))
+		require.ElementsMatch(t, []string{"1:1 k2 v2 from=me;try=2;", "0:0 - v3 "},
+			lines(s.does("", "consume", "a", "--last", "2", "--null-marker", "-", "--format", `%p:%o %k %s %h\n`)))
 		require.Len(t, lines(s.does("", "consume", "a", "--last", "100")), 3)
 		require.Empty(t, s.does("", "consume", "a", "--offset", "end", "--exit-at-end"))
 	})
@@ -164,13 +169,15 @@ func TestCommandLine(t *testing.T) {
 		// With this broker's log.roll.ms, compaction could remove a=1 between two reads.
 		s.does("", "topic", "create", "settings", "--config", "cleanup.policy=compact", "--config", "segment.ms=3600000")
 		s.fails(1, "plain\n", []string{"produce", "settings"}, "INVALID_RECORD", "compacted", "--key-separator")
-		_, errOut, code := s.CLI("a=1\nb=\na=NULL\n", "produce", "settings", "--key-separator", "=", "--null-marker", "NULL")
+		_, errOut, code := s.CLI("a=1\nb=\na=NULL\n", "produce", "settings", "--key-separator", "=",
+			"--null-marker", "NULL")
 		require.Zero(t, code, errOut)
 		out := lines(s.does("", "consume", "settings", "--exit-at-end", "-o", "json"))
 		require.Len(t, out, 3)
 		require.Equal(t, "", keysOf(t, out[1])["value"], "empty, not null")
 		require.Nil(t, keysOf(t, out[2])["value"], "a tombstone")
-		require.Equal(t, "a=1\nb=\na=(none)\n", s.does("", "consume", "settings", "--exit-at-end", "--key-separator", "=", "--null-marker", "(none)"))
+		require.Equal(t, "a=1\nb=\na=(none)\n",
+			s.does("", "consume", "settings", "--exit-at-end", "--key-separator", "=", "--null-marker", "(none)"))
 		require.Equal(t, "1\n\n\n", s.does("", "consume", "settings", "--exit-at-end"))
 		text := s.does("", "topic", "describe", "settings", "--admin", s.Admin)
 		require.Contains(t, text, "compaction: ")
@@ -196,14 +203,17 @@ func TestCommandLine(t *testing.T) {
 			require.Contains(t, ls, k)
 		}
 		require.Contains(t, s.does("", "tier", "ls", "--admin", s.Admin), ls["key"])
-		require.Equal(t, ls["key"], strings.Fields(lines(s.does("", "tier", "ls", "b"))[1])[6], "scripts take the key from the seventh column")
+		require.Equal(t, ls["key"], strings.Fields(lines(s.does("", "tier", "ls", "b"))[1])[6],
+			"scripts take the key from the seventh column")
 		status := keysOf(t, s.does("", "tier", "status", "b", "--admin", s.Admin, "-o", "json"))
 		require.Contains(t, status["store"], "lastError")
 		require.Contains(t, status["cache"], "limitBytes")
 		p := status["partitions"].([]any)[0].(map[string]any)
 		for _, k := range []string{
-			"topic", "partition", "logStartOffset", "localStartOffset", "remoteEndOffset", "logEndOffset", "localBytes", "remoteBytes",
-			"remoteSegments", "pendingSegments", "pendingBytes", "oldestPendingSeconds", "lastError", "nextUpload", "sealsInBytes", "sealsInSeconds",
+			"topic", "partition", "logStartOffset", "localStartOffset", "remoteEndOffset", "logEndOffset", "localBytes",
+			"remoteBytes",
+			"remoteSegments", "pendingSegments", "pendingBytes", "oldestPendingSeconds", "lastError", "nextUpload",
+			"sealsInBytes", "sealsInSeconds",
 			"unsavedRecords", "unsavedSeconds",
 		} {
 			require.Contains(t, p, k)
@@ -255,7 +265,11 @@ func mistakes(s shell) {
 		{1, "", []string{"tier", "status", "--admin", "http://" + down}, []string{"http://" + down, "--admin"}},
 		{2, "", []string{"tier", "status", "--admin", down}, []string{"http://host:port"}},
 		{2, "", []string{"topic", "list", "-b", "http://" + down}, []string{"host:port"}},
-		{1, "", []string{"topic", "list", "-b", strings.TrimPrefix(s.Admin, "http://"), "--timeout", "1s"}, []string{"Kafka listener"}},
+		{
+			1, "",
+			[]string{"topic", "list", "-b", strings.TrimPrefix(s.Admin, "http://"), "--timeout", "1s"},
+			[]string{"Kafka listener"},
+		},
 		{2, "", []string{"topic", "list", "--bootstrp", "x"}, []string{"--bootstrp", "--help"}},
 		{2, "", []string{"topic", "lst"}, []string{"lst"}},
 		{2, "", []string{"topic", "list", "-o", "xml"}, []string{"text or json"}},
@@ -269,29 +283,73 @@ func mistakes(s shell) {
 		{2, "", []string{"consume", "a", "--count", "-1"}, []string{"no limit"}},
 		{1, "", []string{"consume", "a", "--offset", "99"}, []string{"OFFSET_OUT_OF_RANGE", "--offset earliest"}},
 		{1, strings.Repeat("x", 2<<20), []string{"produce", "narrow"}, []string{"RECORD_LIST_TOO_LARGE", "segment.bytes"}},
-		{1, "", []string{"topic", "alter", "a", "--delete-config", "retention.mss"}, []string{"INVALID_CONFIG", "retention.mss"}},
+		{
+			1, "",
+			[]string{"topic", "alter", "a", "--delete-config", "retention.mss"},
+			[]string{"INVALID_CONFIG", "retention.mss"},
+		},
 		{1, "", []string{"topic", "describe", "a", "--admin", foreign}, []string{"--admin", "same cluster"}},
 		{1, "", []string{"topic", "delete", "a", "--wait", "--admin", foreign}, []string{"--admin", "same cluster"}},
 		{1, "", []string{"topic", "delete", "a", "--wait", "--admin", "http://" + down}, []string{"--admin"}},
 		{1, "", []string{"topic", "create", "no spaces"}, []string{"INVALID_TOPIC_EXCEPTION: Topic name is invalid"}},
-		{1, "", []string{"topic", "delete", "nowhere"}, []string{"UNKNOWN_TOPIC_OR_PARTITION", "no topic nowhere", "topic list"}},
+		{
+			1, "",
+			[]string{"topic", "delete", "nowhere"},
+			[]string{"UNKNOWN_TOPIC_OR_PARTITION", "no topic nowhere", "topic list"},
+		},
 		{1, "", []string{"tier", "ls", "nowhere", "--admin", s.Admin}, []string{"UNKNOWN_TOPIC_OR_PARTITION", "nowhere"}},
-		{1, "", []string{"tier", "status", "nowhere", "--admin", s.Admin}, []string{"UNKNOWN_TOPIC_OR_PARTITION", "nowhere"}},
+		{
+			1, "",
+			[]string{"tier", "status", "nowhere", "--admin", s.Admin},
+			[]string{"UNKNOWN_TOPIC_OR_PARTITION", "nowhere"},
+		},
 		{1, "x\n", []string{"produce", "a", "--partition", "9"}, []string{"UNKNOWN_TOPIC_OR_PARTITION", "3 partitions"}},
 		{1, strings.Repeat("x", 65<<20), []string{"produce", "a"}, []string{"line 1 of standard input"}},
-		{1, "", []string{"consume", "a", "--partition", "9", "--exit-at-end"}, []string{"UNKNOWN_TOPIC_OR_PARTITION", "3 partitions"}},
+		{
+			1, "",
+			[]string{"consume", "a", "--partition", "9", "--exit-at-end"},
+			[]string{"UNKNOWN_TOPIC_OR_PARTITION", "3 partitions"},
+		},
 		{1, "", []string{"consume", "nowhere"}, []string{"UNKNOWN_TOPIC_OR_PARTITION", "no topic nowhere"}},
-		{1, "", []string{"topic", "alter", "nowhere", "--config", "retention.ms=1"}, []string{"UNKNOWN_TOPIC_OR_PARTITION", "no topic nowhere"}},
-		{1, "", []string{"topic", "alter", "a", "--config", "clenup.policy=compact"}, []string{"INVALID_CONFIG", "did you mean cleanup.policy?"}},
-		{1, "", []string{"topic", "alter", "a", "--delete-config", "clenup.policy"}, []string{"INVALID_CONFIG", "did you mean cleanup.policy?"}},
-		{1, "", []string{"topic", "alter", "a", "--config", "remote.storage.enable=false"}, []string{"INVALID_CONFIG", "remote.log.delete.on.disable=true"}},
+		{
+			1, "",
+			[]string{"topic", "alter", "nowhere", "--config", "retention.ms=1"},
+			[]string{"UNKNOWN_TOPIC_OR_PARTITION", "no topic nowhere"},
+		},
+		{
+			1, "",
+			[]string{"topic", "alter", "a", "--config", "clenup.policy=compact"},
+			[]string{"INVALID_CONFIG", "did you mean cleanup.policy?"},
+		},
+		{
+			1, "",
+			[]string{"topic", "alter", "a", "--delete-config", "clenup.policy"},
+			[]string{"INVALID_CONFIG", "did you mean cleanup.policy?"},
+		},
+		{
+			1, "",
+			[]string{"topic", "alter", "a", "--config", "remote.storage.enable=false"},
+			[]string{"INVALID_CONFIG", "remote.log.delete.on.disable=true"},
+		},
 		{2, "", []string{"consume", "a", "--offset", "yesterday"}, []string{"@unix-ms"}},
 		{2, "", []string{"topic", "alter", "a"}, []string{"nothing to change"}},
-		{2, "", []string{"topic", "create", "never", "--partitions", "abc"}, []string{"--partitions abc: want a whole number;", "--help"}},
-		{2, "", []string{"topic", "create", "never", "--partitions", "3000000000"}, []string{"--partitions 3000000000: want a whole number of at most 2147483647;"}},
+		{
+			2, "",
+			[]string{"topic", "create", "never", "--partitions", "abc"},
+			[]string{"--partitions abc: want a whole number;", "--help"},
+		},
+		{
+			2, "",
+			[]string{"topic", "create", "never", "--partitions", "3000000000"},
+			[]string{"--partitions 3000000000: want a whole number of at most 2147483647;"},
+		},
 		{2, "", []string{"topic", "create", "never", "--replication-factor", "40000"}, []string{"at most 32767"}},
 		{2, "", []string{"consume", "a", "--count", "9223372036854775808"}, []string{"at most 9223372036854775807"}},
-		{2, "", []string{"topic", "list", "--timeout", "30"}, []string{"--timeout 30: want a time with its unit, as in 30s;"}},
+		{
+			2, "",
+			[]string{"topic", "list", "--timeout", "30"},
+			[]string{"--timeout 30: want a time with its unit, as in 30s;"},
+		},
 		{2, "", []string{"topic", "delete", "a", "--wait=perhaps"}, []string{"--wait perhaps: want true or false;"}},
 		{1, "", []string{"segment", "dump", "nope.log"}, []string{"nope.log", "20 digits"}},
 		{2, "", []string{"server", "--config", "nope.properties"}, []string{"nope.properties", "no such file"}},
@@ -303,7 +361,8 @@ func mistakes(s shell) {
 	} {
 		s.fails(m.code, m.stdin, m.args, m.words...)
 	}
-	require.Equal(s.t, "a\nnarrow\nsettings\nwide\n", s.does("", "topic", "list", "--names"), "a refused command has done nothing")
+	require.Equal(s.t, "a\nnarrow\nsettings\nwide\n", s.does("", "topic", "list", "--names"),
+		"a refused command has done nothing")
 }
 
 // otherCluster is an admin listener that answers for a topic of the same name in
@@ -330,11 +389,13 @@ func TestPrecedenceOfSources(t *testing.T) {
 	dir := t.TempDir()
 	first, second := filepath.Join(dir, "a.properties"), filepath.Join(dir, "b.yaml")
 	require.NoError(t, os.WriteFile(first, []byte("log.segment.bytes=2000000\nlog.roll.ms=1000\n"), 0o600))
-	require.NoError(t, os.WriteFile(second, []byte("log:\n  segment:\n    bytes: 3000000\nlisteners: [\"PLAINTEXT://localhost:0\"]\n"), 0o600))
+	require.NoError(t, os.WriteFile(second,
+		[]byte("log:\n  segment:\n    bytes: 3000000\nlisteners: [\"PLAINTEXT://localhost:0\"]\n"), 0o600))
 	s := shell{kit.New(t, dir, nil), t}
 	effective := func(args ...string) map[string]string {
 		found := map[string]string{}
-		for _, l := range lines(s.does("", append([]string{"server", "--check-config", "--config", first, "--config", second}, args...)...)) {
+		for _, l := range lines(s.does("",
+			append([]string{"server", "--check-config", "--config", first, "--config", second}, args...)...)) {
 			k, v, _ := strings.Cut(l, "=")
 			found[strings.TrimSpace(k)] = strings.Join(strings.Fields(v), " ")
 		}

@@ -145,7 +145,13 @@ func framingCases(t *testing.T) []packedCase {
 // producePacked sends every case and checks the code. It calls stored with the
 // fetch response for each accepted batch. Every header understates the highest
 // timestamp, which the broker has to correct.
-func producePacked(t *testing.T, conn *kit.Raw, compression string, cases []packedCase, stored func(name string, p *kmsg.FetchResponseTopicPartition)) {
+func producePacked(
+	t *testing.T,
+	conn *kit.Raw,
+	compression string,
+	cases []packedCase,
+	stored func(name string, p *kmsg.FetchResponseTopicPartition),
+) {
 	topic := "packed-" + compression
 	created := conn.Call(&kmsg.CreateTopicsRequest{
 		Version:       5,
@@ -155,7 +161,8 @@ func producePacked(t *testing.T, conn *kit.Raw, compression string, cases []pack
 			NumPartitions:     1,
 			ReplicationFactor: 1,
 			Configs: []kmsg.CreateTopicsRequestTopicConfig{
-				{Name: "max.decompressed.message.bytes", Value: new(packedRecordMax)}, {Name: "compression.type", Value: &compression},
+				{Name: "max.decompressed.message.bytes", Value: new(packedRecordMax)},
+				{Name: "compression.type", Value: &compression},
 			},
 		}},
 	})

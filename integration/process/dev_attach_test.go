@@ -17,7 +17,8 @@ import (
 	"strandline/integration/kit"
 )
 
-// startSource starts a broker whose topic orders has uploaded four records in each of three partitions. It returns the store's URL.
+// startSource starts a broker whose topic orders has uploaded four records in each of three partitions. It returns the
+// store's URL.
 func startSource(t *testing.T) (shell, string) {
 	store := "file://" + t.TempDir()
 	source := shell{kit.Start(t, map[string]string{
@@ -104,7 +105,8 @@ func TestDevAttachesBeforeItIsReadyAndShowsTheState(t *testing.T) {
 
 	require.Equal(t, 1.0, s.Metric("strandline_attached_topic_info", `topic="orders"`, `mode="followed"`))
 	kit.Eventually(t, time.Minute, "the store is up, and the lag is shown", func() bool {
-		return s.Metric("strandline_remote_store_up") == 1 && strings.Contains(view.page("/console/topic?name=orders"), "behind the source's store")
+		return s.Metric("strandline_remote_store_up") == 1 &&
+			strings.Contains(view.page("/console/topic?name=orders"), "behind the source's store")
 	})
 	require.Zero(t, s.Metric("strandline_remote_uncovered_topics"), "no alert asks for a backup")
 	require.NotContains(t, source.page("/metrics"), "strandline_attached")
@@ -112,8 +114,11 @@ func TestDevAttachesBeforeItIsReadyAndShowsTheState(t *testing.T) {
 	require.Contains(t, view.page("/console/topics"), "followed")
 	require.Contains(t, view.page("/"), "Attached to another")
 	require.Contains(t, view.page("/console/topic/configs?name=orders"), "no effect in this attached topic")
-	writes := regexp.MustCompile(`href="/console/produce|href="/console/topic/trim|name="partitions"|name="value.retention.ms"|name="value"`)
-	for _, path := range []string{"topic?name", "topic/configs?name", "topic/trim?name", "records?topic", "produce?topic"} {
+	writes := regexp.MustCompile(
+		`href="/console/produce|href="/console/topic/trim|name="partitions"|name="value.retention.ms"|name="value"`)
+	for _, path := range []string{
+		"topic?name", "topic/configs?name", "topic/trim?name", "records?topic", "produce?topic",
+	} {
 		require.NotRegexp(t, writes, view.page("/console/"+path+"=orders"), path)
 	}
 

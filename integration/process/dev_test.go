@@ -49,7 +49,10 @@ func TestDevServesEverythingAndLeavesNothing(t *testing.T) {
 	s.MustStart()
 	other.MustStart()
 	sh := shell{s, t}
-	for _, line := range []string{"topic create t", "topic create local --config remote.storage.enable=false", "topic create c --config cleanup.policy=compact"} {
+	for _, line := range []string{
+		"topic create t", "topic create local --config remote.storage.enable=false",
+		"topic create c --config cleanup.policy=compact",
+	} {
 		_, advice, code := s.CLI("", strings.Fields(line)...)
 		require.Zero(t, code, advice)
 		require.Empty(t, advice)
@@ -117,9 +120,12 @@ func TestDevKeepsANamedFolder(t *testing.T) {
 	compose, _ := newDev(t)
 	controller := kit.FreeAddr(t)
 	compose.Set("listeners", "-")
-	compose.Env("KAFKA_LOG_DIRS="+filepath.Join(compose.Dir, "data"), "KAFKA_NODE_ID=3", "KAFKA_PROCESS_ROLES=broker,controller",
-		"KAFKA_LISTENERS=PLAINTEXT_HOST://127.0.0.1:0,CONTROLLER://"+controller, "KAFKA_CONTROLLER_QUORUM_VOTERS=3@"+controller,
-		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT", "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER",
+	compose.Env("KAFKA_LOG_DIRS="+filepath.Join(compose.Dir, "data"), "KAFKA_NODE_ID=3",
+		"KAFKA_PROCESS_ROLES=broker,controller",
+		"KAFKA_LISTENERS=PLAINTEXT_HOST://127.0.0.1:0,CONTROLLER://"+controller,
+		"KAFKA_CONTROLLER_QUORUM_VOTERS=3@"+controller,
+		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT",
+		"KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER",
 		"KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1", "KAFKA_HEAP_OPTS=-Xmx1g", "CLUSTER_ID=4L6g3nShT-eMCtK--X86sw")
 	for _, s := range []*kit.Server{flag, compose} {
 		s.MustStart()

@@ -33,7 +33,9 @@ func groupShell(t *testing.T) (s shell, prefix string) {
 		server.Addr = addr
 		return shell{server, t}, fmt.Sprintf("cli%x-", time.Now().UnixNano())
 	}
-	return shell{kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "4"}), t}, ""
+	return shell{
+		kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "4"}), t,
+	}, ""
 }
 
 // group is the JSON output of group describe.
@@ -213,11 +215,14 @@ func twoMembers(s shell, topic, name string) {
 			return false
 		}
 		g = s.group(name)
-		return g.State == "Stable" && len(g.Members) == 2 && len(g.Members[0].Assignment) == 1 && len(g.Members[0].Assignment[0].Partitions) == 2 &&
+		return g.State == "Stable" && len(g.Members) == 2 && len(g.Members[0].Assignment) == 1 &&
+			len(g.Members[0].Assignment[0].Partitions) == 2 &&
 			len(g.Members[1].Assignment) == 1 && len(g.Members[1].Assignment[0].Partitions) == 2
 	})
 	s.feed(topic, 4, 0, 50)
-	kit.Eventually(s.t, 20*time.Second, "everything is printed", func() bool { return len(a.lines(s.t))+len(b.lines(s.t)) >= 200 })
+	kit.Eventually(s.t, 20*time.Second, "everything is printed", func() bool {
+		return len(a.lines(s.t))+len(b.lines(s.t)) >= 200
+	})
 	all := append(a.lines(s.t), b.lines(s.t)...)
 	slices.Sort(all)
 	require.Len(s.t, slices.Compact(all), 200)
@@ -243,11 +248,14 @@ func twoMembers(s shell, topic, name string) {
 
 	// A group with members refuses resets and deletions.
 	for _, args := range [][]string{
-		{"reset-offsets", name, "--topic", topic, "--to", "earliest"}, {"reset-offsets", name, "--all-topics", "--to", "0", "--execute"}, {"delete", name},
+		{"reset-offsets", name, "--topic", topic, "--to", "earliest"},
+		{"reset-offsets", name, "--all-topics", "--to", "0", "--execute"},
+		{"delete", name},
 	} {
 		s.fails(1, "", append([]string{"group"}, args...), "NON_EMPTY_GROUP", "stop its consumers", name)
 	}
-	s.fails(1, "", []string{"group", "delete-offsets", name, "--topic", topic + ":0,2"}, "topic "+topic+" partition 0, 2", "GROUP_SUBSCRIBED_TO_TOPIC", "stop them first")
+	s.fails(1, "", []string{"group", "delete-offsets", name, "--topic", topic + ":0,2"}, "topic "+topic+" partition 0, 2",
+		"GROUP_SUBSCRIBED_TO_TOPIC", "stop them first")
 	require.Equal(s.t, int64(200), s.group(name).committed())
 
 	// Two members with --exit-at-end together print each record once.
@@ -266,9 +274,11 @@ func readingBegins(s shell, topic, name string) {
 	s.does("", "topic", "create", topic)
 	s.feed(topic, 1, 0, 10)
 	require.Empty(s.t, s.does("", "consume", topic, "--group", name, "--offset", "latest", "--exit-at-end"))
-	s.fails(1, "", []string{"consume", topic, "--group", name, "--offset", "99"}, "OFFSET_OUT_OF_RANGE", "--offset earliest")
+	s.fails(1, "", []string{"consume", topic, "--group", name, "--offset", "99"}, "OFFSET_OUT_OF_RANGE",
+		"--offset earliest")
 	require.Equal(s.t, "0-4\n", s.does("", "consume", topic, "--group", name, "--offset", "4", "--count", "1"))
-	require.Equal(s.t, "0-5\n", s.does("", "consume", topic, "--group", name, "--offset", "earliest", "--count", "1"), "what is committed goes first")
+	require.Equal(s.t, "0-5\n", s.does("", "consume", topic, "--group", name, "--offset", "earliest", "--count", "1"),
+		"what is committed goes first")
 	record := keysOf(s.t, s.does("", "consume", topic, "--group", name, "--count", "1", "-o", "json"))
 	require.Equal(s.t, "0-6", record["value"])
 	stamp := strconv.FormatInt(int64(record["timestamp"].(float64)), 10)
@@ -278,7 +288,8 @@ func readingBegins(s shell, topic, name string) {
 	before.AddOffset(topic, 0, 9, -1)
 	_, err := s.admin().DeleteRecords(context.Background(), before)
 	require.NoError(s.t, err)
-	require.Equal(s.t, "0-9\n", s.does("", "consume", topic, "--group", name, "--exit-at-end"), "what was committed is gone")
+	require.Equal(s.t, "0-9\n", s.does("", "consume", topic, "--group", name, "--exit-at-end"),
+		"what was committed is gone")
 	require.Zero(s.t, s.group(name).TotalLag)
 }
 
@@ -315,7 +326,9 @@ const kafkaGroups = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 // kafkaPlan returns the offsets that Apache Kafka's tool would reset to.
 func (s shell) kafkaPlan(name string, args ...string) map[partition]int64 {
 	s.t.Helper()
-	out, errOut, code := kit.KafkaTool(s.t, "", kafkaGroups, append([]string{"--bootstrap-server", s.Addr, "--reset-offsets", "--group", name, "--export", "--dry-run"}, args...)...)
+	out, errOut, code := kit.KafkaTool(s.t, "", kafkaGroups,
+		append([]string{"--bootstrap-server", s.Addr, "--reset-offsets", "--group", name, "--export", "--dry-run"},
+			args...)...)
 	require.Zero(s.t, code, "%v: %s%s", args, out, errOut)
 	offsets := map[partition]int64{}
 	for _, l := range lines(out) {
@@ -362,7 +375,10 @@ func sameAsKafka(s shell, name string) {
 	}
 	ours := map[partition][]string{}
 	for _, o := range s.group(name).Offsets {
-		ours[partition{o.Topic, o.Partition}] = []string{number(o.CommittedOffset), number(o.LogEndOffset), number(o.Lag), word(o.MemberID), word(o.Host), word(o.ClientID)}
+		ours[partition{o.Topic, o.Partition}] = []string{
+			number(o.CommittedOffset), number(o.LogEndOffset), number(o.Lag), word(o.MemberID), word(o.Host),
+			word(o.ClientID),
+		}
 	}
 	require.Equal(s.t, kafka, ours)
 }
@@ -384,7 +400,8 @@ func resetAsKafka(s shell, topic, name string) {
 	s.does("", "topic", "create", topic, "--partitions", "4")
 	s.does("", "topic", "create", other)
 	hours := func(n ...time.Duration) []time.Duration { return n }
-	s.timed(topic, 0, now, hours(5*time.Hour, 4*time.Hour, 3*time.Hour, 2*time.Hour, 30*time.Minute, 20*time.Minute, time.Minute)...)
+	s.timed(topic, 0, now,
+		hours(5*time.Hour, 4*time.Hour, 3*time.Hour, 2*time.Hour, 30*time.Minute, 20*time.Minute, time.Minute)...)
 	s.timed(topic, 1, now, hours(5*time.Hour, 5*time.Hour, 5*time.Hour)...) // 2 is empty
 	s.timed(topic, 3, now, hours(5*time.Hour, 4*time.Hour, 3*time.Hour, 2*time.Hour, time.Hour, time.Minute)...)
 	s.timed(other, 0, now, hours(time.Hour, time.Minute)...)
@@ -393,7 +410,8 @@ func resetAsKafka(s shell, topic, name string) {
 	_, err := s.admin().DeleteRecords(context.Background(), before)
 	require.NoError(s.t, err)
 
-	require.Contains(s.t, s.does("", "group", "reset-offsets", name, "--topic", topic, "--to", "1"), "no group "+name+" yet")
+	require.Contains(s.t, s.does("", "group", "reset-offsets", name, "--topic", topic, "--to", "1"),
+		"no group "+name+" yet")
 	s.fails(1, "", []string{"group", "describe", name}, "GROUP_ID_NOT_FOUND", "group list")
 	made, notes := s.plan(name, "--topic", topic+":0,3", "--topic", other, "--to", "1", "--execute")
 	require.Equal(s.t, map[partition]int64{{topic, 0}: 1, {topic, 3}: 2, {other, 0}: 1}, made)
@@ -408,7 +426,10 @@ func resetAsKafka(s shell, topic, name string) {
 		{[]string{"--to", "4"}, []string{"--to-offset", "4"}},
 		{[]string{"--to", "0"}, []string{"--to-offset", "0"}},
 		{[]string{"--to", "1000"}, []string{"--to-offset", "1000"}},
-		{[]string{"--to", "@" + strconv.FormatInt(minutes150.UnixMilli(), 10)}, []string{"--to-datetime", minutes150.Format("2006-01-02T15:04:05.000")}},
+		{
+			[]string{"--to", "@" + strconv.FormatInt(minutes150.UnixMilli(), 10)},
+			[]string{"--to-datetime", minutes150.Format("2006-01-02T15:04:05.000")},
+		},
 		{[]string{"--to", "@0"}, []string{"--to-datetime", "1970-01-01T00:00:00.000"}},
 		{[]string{"--by-duration", "150m"}, []string{"--by-duration", "PT2H30M"}},
 		{[]string{"--by-duration", "P1D"}, []string{"--by-duration", "P1D"}},
@@ -422,7 +443,8 @@ func resetAsKafka(s shell, topic, name string) {
 		scopes := [][]string{{"--topic", topic}, {"--topic", topic + ":0,3", "--topic", other}, {"--all-topics"}}
 		if c.ours[0] == "--shift-by" {
 			scopes = scopes[1:]
-			s.fails(1, "", append([]string{"group", "reset-offsets", name, "--topic", topic}, c.ours...), "committed nothing", "--to")
+			s.fails(1, "", append([]string{"group", "reset-offsets", name, "--topic", topic}, c.ours...),
+				"committed nothing", "--to")
 		}
 		for i, scope := range scopes {
 			got, _ := s.plan(name, slices.Concat(c.ours, scope)...)
@@ -477,7 +499,8 @@ func offsetsAndGroupsDeleted(s shell, topic, name string) {
 	s.feed(topic, 3, 0, 5)
 	s.does("", "consume", topic, "--group", name, "--exit-at-end")
 	s.does("", "consume", topic, "--group", name+"-2", "--exit-at-end")
-	require.Regexp(s.t, `^topic +partition +deleted offset\n`+topic+` +1 +5\n$`, s.does("", "group", "delete-offsets", name, "--topic", topic+":1"))
+	require.Regexp(s.t, `^topic +partition +deleted offset\n`+topic+` +1 +5\n$`,
+		s.does("", "group", "delete-offsets", name, "--topic", topic+":1"))
 	g := s.group(name)
 	require.Len(s.t, g.Offsets, 2)
 	require.Equal(s.t, int64(10), g.committed())
@@ -499,7 +522,8 @@ func offsetsAndGroupsDeleted(s shell, topic, name string) {
 func consumerProtocol(s shell, topic, name string) {
 	s.does("", "topic", "create", topic, "--partitions", "2")
 	s.feed(topic, 2, 0, 5)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup(name), kgo.ConsumeTopics(topic), kgo.ServerSideBalancer(),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup(name), kgo.ConsumeTopics(topic),
+		kgo.ServerSideBalancer(),
 		kgo.Balancers(kgo.StickyBalancer()), kgo.DisableAutoCommit(), kgo.ClientID("next"))
 	require.NoError(s.t, err)
 	closed := false
@@ -546,7 +570,8 @@ func consumerProtocol(s shell, topic, name string) {
 func groupMistakes(s shell, topic, name string) {
 	s.does("", "topic", "create", topic, "--partitions", "2")
 	s.feed(topic, 2, 0, 1)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup(name+"-range"), kgo.ConsumeTopics(topic), kgo.Balancers(kgo.RangeBalancer()))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup(name+"-range"), kgo.ConsumeTopics(topic),
+		kgo.Balancers(kgo.RangeBalancer()))
 	require.NoError(s.t, err)
 	defer cl.Close()
 	kit.Eventually(s.t, 30*time.Second, "a member with another assignor is there", func() bool {
@@ -580,18 +605,29 @@ func groupMistakes(s shell, topic, name string) {
 		{2, reset("--by-duration", "1", "--all-topics"), []string{"--by-duration 1", "P1DT12H"}},
 		{2, reset("--shift-by", "some", "--all-topics"), []string{"--shift-by some: want a whole number"}},
 		{2, reset("--to", "0", "--topic", topic+":x"), []string{"--topic " + topic + ":x", "TOPIC:0,1"}},
-		{1, reset("--to", "0", "--topic", topic+":7"), []string{"UNKNOWN_TOPIC_OR_PARTITION", "2 partitions", "no partition 7"}},
+		{
+			1, reset("--to", "0", "--topic", topic+":7"),
+			[]string{"UNKNOWN_TOPIC_OR_PARTITION", "2 partitions", "no partition 7"},
+		},
 		{1, reset("--to", "0", "--topic", "nowhere"), []string{"UNKNOWN_TOPIC_OR_PARTITION", "nowhere"}},
 		{1, reset("--to", "0", "--all-topics"), []string{"committed nothing", "--topic"}},
 		{2, []string{"group", "delete-offsets", name}, []string{"--topic"}},
-		{1, []string{"group", "delete-offsets", name, "--topic", "nowhere"}, []string{"UNKNOWN_TOPIC_OR_PARTITION", "nowhere"}},
+		{
+			1,
+			[]string{"group", "delete-offsets", name, "--topic", "nowhere"},
+			[]string{"UNKNOWN_TOPIC_OR_PARTITION", "nowhere"},
+		},
 		{1, []string{"group", "delete-offsets", name, "--topic", topic}, []string{"GROUP_ID_NOT_FOUND", "group list"}},
 		{1, []string{"group", "describe", name}, []string{"GROUP_ID_NOT_FOUND", name}},
 		{1, []string{"group", "delete", name}, []string{"GROUP_ID_NOT_FOUND", name}},
 		{1, []string{"consume", "nowhere", "--group", name}, []string{"UNKNOWN_TOPIC_OR_PARTITION", "nowhere"}},
 		{2, []string{"consume", topic, "--group", name, "--partition", "0"}, []string{"--partition", "--group"}},
 		{2, []string{"consume", topic, "--group", name, "--offset", "yesterday"}, []string{"@unix-ms"}},
-		{1, []string{"consume", topic, "--group", name + "-range"}, []string{"INCONSISTENT_GROUP_PROTOCOL", "cooperative-sticky", "another --group"}},
+		{
+			1,
+			[]string{"consume", topic, "--group", name + "-range"},
+			[]string{"INCONSISTENT_GROUP_PROTOCOL", "cooperative-sticky", "another --group"},
+		},
 	} {
 		s.fails(m.code, "", m.args, m.words...)
 	}
@@ -612,7 +648,8 @@ func TestNoCoordinator(t *testing.T) {
 		{"group", "reset-offsets", "g", "--topic", "a", "--to", "earliest"},
 		{"consume", "a", "--group", "g", "--exit-at-end"},
 	} {
-		s.fails(1, "", append(args, "--timeout", "1s"), "COORDINATOR_NOT_AVAILABLE", "the coordinator of group g", "broker's log")
+		s.fails(1, "", append(args, "--timeout", "1s"), "COORDINATOR_NOT_AVAILABLE", "the coordinator of group g",
+			"broker's log")
 	}
 	require.Equal(t, 1, strings.Count(server.Log(), "topic not created"), "it is said once a minute")
 }
@@ -647,21 +684,27 @@ func TestMetricsOfGroups(t *testing.T) {
 	eventually("the group without members is counted", func() bool {
 		return count("classic", "Empty") == 1 && s.Metric("strandline_group_offsets") == 2
 	})
-	commits, rebalances := s.Metric("strandline_group_offset_commits_total"), s.Metric("strandline_group_rebalances_total", `type="classic"`)
+	commits := s.Metric("strandline_group_offset_commits_total")
+	rebalances := s.Metric("strandline_group_rebalances_total", `type="classic"`)
 
 	r := s.reader("t", "--group", "g")
-	eventually("its member reads", func() bool { return count("classic", "Stable") == 1 && count("classic", "Empty") == 0 })
+	eventually("its member reads", func() bool {
+		return count("classic", "Stable") == 1 && count("classic", "Empty") == 0
+	})
 	eventually("nothing is left", func() bool { return lags("g") == [2]float64{} })
 	require.Greater(t, s.Metric("strandline_group_offset_commits_total"), commits)
 	require.Greater(t, s.Metric("strandline_group_rebalances_total", `type="classic"`), rebalances)
 
-	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup("next"), kgo.ConsumeTopics("t"), kgo.ServerSideBalancer(),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumerGroup("next"), kgo.ConsumeTopics("t"),
+		kgo.ServerSideBalancer(),
 		kgo.Balancers(kgo.StickyBalancer()), kgo.DisableAutoCommit())
 	require.NoError(t, err)
 	defer cl.Close()
 	require.NoError(t, cl.PollRecords(t.Context(), 1).Err())
 	eventually("the other group has a member", func() bool { return count("consumer", "Stable") == 1 })
-	cl.CommitOffsetsSync(t.Context(), map[string]map[int32]kgo.EpochOffset{"t": {0: {Epoch: -1, Offset: 7}, 1: {Epoch: -1, Offset: 50}}},
+	cl.CommitOffsetsSync(t.Context(), map[string]map[int32]kgo.EpochOffset{
+		"t": {0: {Epoch: -1, Offset: 7}, 1: {Epoch: -1, Offset: 50}},
+	},
 		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, _ *kmsg.OffsetCommitResponse, err error) {
 			require.NoError(t, err)
 		})
@@ -670,7 +713,8 @@ func TestMetricsOfGroups(t *testing.T) {
 	r.stop(t)
 	cl.Close()
 	eventually("nobody is left", func() bool {
-		return count("classic", "Empty") == 1 && count("consumer", "Empty") == 1 && count("classic", "Stable")+count("consumer", "Stable") == 0
+		return count("classic", "Empty") == 1 && count("consumer", "Empty") == 1 &&
+			count("classic", "Stable")+count("consumer", "Stable") == 0
 	})
 	s.does("", "group", "delete", "g", "next")
 	eventually("nothing is left of them", func() bool { return s.Metric("strandline_groups") == 0 })

@@ -46,7 +46,9 @@ func busy(t *testing.T) *kit.Server {
 	}
 	_, _, code := s.CLI("", "topic", "describe", "nowhere")
 	require.NotZero(t, code)
-	kit.Eventually(t, time.Minute, "something is uploaded", func() bool { return s.Metric("strandline_remote_bytes_total") > 0 })
+	kit.Eventually(t, time.Minute, "something is uploaded", func() bool {
+		return s.Metric("strandline_remote_bytes_total") > 0
+	})
 	return s
 }
 

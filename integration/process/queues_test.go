@@ -59,7 +59,8 @@ func TestQueueCommands(t *testing.T) {
 		"authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
 	}
 	server := kit.Start(t, maps.Clone(settings))
-	t.Run("rights", func(t *testing.T) { // on its own server, since a hidden topic withholds the texts that the others read
+	// on its own server, since a hidden topic withholds the texts that the others read
+	t.Run("rights", func(t *testing.T) {
 		t.Parallel()
 		queueRights(shell{kit.Start(t, settings), t}, "rights")
 	})
@@ -86,12 +87,14 @@ func queuesOfTheManual(s shell, _ string) {
 	_, example, _ := strings.Cut(string(content), "## Try it")
 	example, _, _ = strings.Cut(example, "\n## ")
 	script := strings.Join(regexp.MustCompile(`(?m)^    .*\n`).FindAllString(example, -1), "")
-	cmd := exec.CommandContext(s.t.Context(), "sh", "-ec", strings.ReplaceAll(script, "bin/strandline", `"$0"`), kit.Binary(s.t))
+	cmd := exec.CommandContext(s.t.Context(), "sh", "-ec", strings.ReplaceAll(script, "bin/strandline", `"$0"`),
+		kit.Binary(s.t))
 	cmd.Env = append(os.Environ(), "STRANDLINE_BOOTSTRAP="+s.Addr)
 	out, err := cmd.CombinedOutput()
 	require.NoError(s.t, err, "%s", out)
 	for _, want := range []string{
-		`finished easy`, `finished flaky`, `rejected jobs partition 0 offset 2 after attempt 1`, `total lag +0`, `retries +3 made, 0 waiting`,
+		`finished easy`, `finished flaky`, `rejected jobs partition 0 offset 2 after attempt 1`, `total lag +0`,
+		`retries +3 made, 0 waiting`,
 		`dead letters +2 written, 0 waiting`, `delivery.count=1,.*\tinvalid`, `delivery.count=3,.*\tbroken`,
 	} {
 		require.Regexp(s.t, want, string(out))
@@ -107,21 +110,26 @@ func printedIsAccepted(s shell, name string) {
 	require.Regexp(s.t, `(?m)^print +share +share +Empty +\d+ +3$`, s.does("", "group", "list", "--type", "share"))
 	require.Contains(s.t, s.does("", "group", "describe", "--all"), "oldest unfinished")
 	label := `group="` + name + `"`
-	require.Equal(s.t, []float64{3, 2}, []float64{s.Metric("strandline_group_lag", label), s.Metric("strandline_group_committed_offset", label)})
+	require.Equal(s.t, []float64{3, 2}, []float64{
+		s.Metric("strandline_group_lag", label), s.Metric("strandline_group_committed_offset", label),
+	})
 	require.Positive(s.t, s.Metric("strandline_share_oldest_unfinished_seconds", label))
 
 	record := keysOf(s.t, s.does("", "consume", name, "--share", name, "--count", "1", "-o", "json"))
 	require.Equal(s.t, "c", record["value"])
 	// kgo can start one more fetch while a poll returns, so c and d may have been acquired before, but never e.
 	require.Contains(s.t, []any{1.0, 2.0}, record["deliveryCount"])
-	rest := s.does("", "consume", name, "--share", name, "--exit-at-end", "--format", "%o=%v", "--exec", `cat; echo ":$RECORD_ATTEMPT"`)
+	rest := s.does("", "consume", name, "--share", name, "--exit-at-end", "--format", "%o=%v",
+		"--exec", `cat; echo ":$RECORD_ATTEMPT"`)
 	require.Regexp(s.t, `^3=d:[123]\n4=e:1\n$`, rest, "--count limits what a fetch acquires")
 	require.Zero(s.t, *s.shareGroup(name).Queue.OldestAgeMs)
 
-	require.Contains(s.t, s.does("", "group", "reset-offsets", name, "--all-topics", "--shift-by", "-1", "--execute", "-o", "json"), `"oldOffset":5,"newOffset":4,"executed":true`)
+	require.Contains(s.t, s.does("", "group", "reset-offsets", name, "--all-topics", "--shift-by", "-1", "--execute",
+		"-o", "json"), `"oldOffset":5,"newOffset":4,"executed":true`)
 	require.Equal(s.t, "e\n", s.does("", "consume", name, "--share", name, "--exit-at-end"))
 	s.fails(2, "", []string{"group", "delete-offsets", name, "--topic", name + ":0"}, "without partitions")
-	require.Contains(s.t, s.does("", "group", "delete-offsets", name, "--topic", name, "-o", "json"), `"oldOffset":5,"deleted":true`)
+	require.Contains(s.t, s.does("", "group", "delete-offsets", name, "--topic", name, "-o", "json"),
+		`"oldOffset":5,"deleted":true`)
 	s.does("", "group", "delete", name)
 	s.fails(1, "", []string{"group", "describe", name}, "there is no group")
 }
@@ -137,7 +145,8 @@ func queueBegins(s shell, name string) {
 	require.Regexp(s.t, `share.auto.offset.reset +latest +group`, s.does("", "group", "configs", "start-own"))
 	require.Empty(s.t, rest("start-own"))
 	s.does("", "group", "alter", "start-own", "--delete-config", "share.auto.offset.reset")
-	require.Contains(s.t, s.does("", "group", "configs", "start-own", "-o", "json"), `{"key":"share.auto.offset.reset","value":"latest","own":false}`)
+	require.Contains(s.t, s.does("", "group", "configs", "start-own", "-o", "json"),
+		`{"key":"share.auto.offset.reset","value":"latest","own":false}`)
 	s.does("", "group", "reset-offsets", "start-reset", "--share", "--topic", name, "--to", "1", "--execute")
 	require.Equal(s.t, "b\nc\n", rest("start-reset"))
 }
@@ -149,13 +158,19 @@ func heldRecords(s shell, name string) {
 	s.does("", "group", "alter", name, "--config", "share.record.lock.duration.ms=3000")
 	gate := filepath.Join(s.t.TempDir(), "gate")
 	require.NoError(s.t, syscall.Mkfifo(gate, 0o600))
-	worker := s.reader(name, "--share", name, "--format", "%v", "--exec", `cat '`+gate+`' -; echo " $RECORD_TOPIC $RECORD_PARTITION $RECORD_OFFSET $RECORD_KEY $RECORD_ATTEMPT"`)
+	worker := s.reader(name, "--share", name, "--format", "%v",
+		"--exec", `cat '`+gate+`' -; echo " $RECORD_TOPIC $RECORD_PARTITION $RECORD_OFFSET $RECORD_KEY $RECORD_ATTEMPT"`)
 	g := s.awaitQueue(name, "a record is held", func(g shareGroup) bool { return len(g.Queue.Held) > 0 })
-	require.Contains(s.t, []int64{1, 2}, g.Queue.Held[g.Members[0].MemberID], "one record, and perhaps that of kgo's extra fetch")
-	require.Regexp(s.t, regexp.QuoteMeta(g.Members[0].MemberID)+` +\S+ +\S+ +[12] +held:0`, s.does("", "group", "describe", name, "--members"))
-	s.fails(1, "", []string{"group", "reset-offsets", name, "--all-topics", "--to", "latest", "--execute"}, "NON_EMPTY_GROUP")
+	require.Contains(s.t, []int64{1, 2}, g.Queue.Held[g.Members[0].MemberID],
+		"one record, and perhaps that of kgo's extra fetch")
+	require.Regexp(s.t, regexp.QuoteMeta(g.Members[0].MemberID)+` +\S+ +\S+ +[12] +held:0`,
+		s.does("", "group", "describe", name, "--members"))
+	s.fails(1, "", []string{"group", "reset-offsets", name, "--all-topics", "--to", "latest", "--execute"},
+		"NON_EMPTY_GROUP")
 	since := *g.Queue.OldestAgeMs
-	s.awaitQueue(name, "the first lock would have ended", func(g shareGroup) bool { return *g.Queue.OldestAgeMs > since+4000 })
+	s.awaitQueue(name, "the first lock would have ended", func(g shareGroup) bool {
+		return *g.Queue.OldestAgeMs > since+4000
+	})
 
 	require.NoError(s.t, worker.cmd.Process.Signal(syscall.SIGTERM))
 	s.does("", "group", "describe", name) // the signal arrives meanwhile
@@ -175,7 +190,9 @@ func stuckDeadLetters(s shell, name string) {
 	require.EqualValues(s.t, 2, s.Metric("strandline_share_dead_letters_waiting", `group="stuck"`))
 	s.fails(1, "", []string{"consume", name, "--share", name, "--exit-at-end", "--timeout", "3s"}, "no progress")
 	s.does("", "topic", "create", "dlq.late", "--config", "errors.deadletterqueue.group.enable=true")
-	s.awaitQueue(name, "the letters are written", func(g shareGroup) bool { return g.Queue.DeadLetters == 2 && g.Queue.DeadLetterError == "" })
+	s.awaitQueue(name, "the letters are written", func(g shareGroup) bool {
+		return g.Queue.DeadLetters == 2 && g.Queue.DeadLetterError == ""
+	})
 	s.does("", "topic", "delete", name)
 	require.Regexp(s.t, `dead-letter topic\s+dlq.late`, s.does("", "group", "describe", name), "without any queue")
 }
@@ -183,7 +200,8 @@ func stuckDeadLetters(s shell, name string) {
 func droppedRecords(s shell, name string) {
 	s.jobs(name, "a", "b", "c")
 	s.does("", "group", "alter", name, "--config", "share.delivery.count.limit=2")
-	out, stderr, code := s.CLI("", "consume", name, "--share", name, "--exit-at-end", "--exec", `while read j; do case $j in a) exit 1;; b) exit 65;; esac; echo "did $j"; done`)
+	out, stderr, code := s.CLI("", "consume", name, "--share", name, "--exit-at-end",
+		"--exec", `while read j; do case $j in a) exit 1;; b) exit 65;; esac; echo "did $j"; done`)
 	require.Zero(s.t, code, stderr)
 	require.Equal(s.t, "did c\n", out)
 	require.EqualValues(s.t, 2, s.Metric("strandline_share_dropped_records_total", `group="`+name+`"`))
@@ -199,7 +217,8 @@ func closedPipeReleases(s shell, name string) {
 		require.NoError(s.t, err)
 		require.NoError(s.t, read.Close())
 		var stderr bytes.Buffer
-		cmd := exec.CommandContext(s.t.Context(), kit.Binary(s.t), append([]string{"consume", name, "--share", name, "-b", s.Addr}, flags...)...)
+		cmd := exec.CommandContext(s.t.Context(), kit.Binary(s.t),
+			append([]string{"consume", name, "--share", name, "-b", s.Addr}, flags...)...)
 		cmd.Stdout, cmd.Stderr = write, &stderr
 		require.NoError(s.t, kit.StartChild(cmd))
 		require.EqualError(s.t, cmd.Wait(), "signal: broken pipe", &stderr)
@@ -214,15 +233,20 @@ func closedPipeReleases(s shell, name string) {
 
 func queueMistakes(s shell, name string) {
 	s.jobs(name, "a")
-	for _, flag := range []string{"--group=g", "--partition=0", "--last=1", "--follow", "--isolation-level=read_committed"} {
-		s.fails(2, "", []string{"consume", name, "--share", name, flag}, strings.Split(flag, "=")[0]+" does not go with --share")
+	for _, flag := range []string{
+		"--group=g", "--partition=0", "--last=1", "--follow", "--isolation-level=read_committed",
+	} {
+		s.fails(2, "", []string{"consume", name, "--share", name, flag},
+			strings.Split(flag, "=")[0]+" does not go with --share")
 	}
 	s.fails(2, "", []string{"consume", name, "--exec", "true"}, "--share")
 	s.fails(1, "", []string{"consume", "absent", "--share", name}, "UNKNOWN_TOPIC_OR_PARTITION")
 	s.does("", "group", "reset-offsets", name, "--topic", name, "--to", "0", "--execute")
 	s.fails(1, "", []string{"consume", name, "--share", name}, "is a classic group", "group delete "+name)
-	s.fails(1, "", []string{"group", "reset-offsets", name, "--share", "--all-topics", "--to", "0"}, "is a classic group", "group delete "+name)
-	s.fails(1, "", []string{"group", "alter", name, "--delete-config", "share.delivery.count.limt"}, "did you mean share.delivery.count.limit?")
+	s.fails(1, "", []string{"group", "reset-offsets", name, "--share", "--all-topics", "--to", "0"}, "is a classic group",
+		"group delete "+name)
+	s.fails(1, "", []string{"group", "alter", name, "--delete-config", "share.delivery.count.limt"},
+		"did you mean share.delivery.count.limit?")
 	s.fails(1, "", []string{"group", "alter", name, "--config", "share.delivery.count.limit=99"}, "INVALID_CONFIG")
 	s.fails(2, "", []string{"group", "alter", name}, "nothing to change")
 

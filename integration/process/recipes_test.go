@@ -49,7 +49,8 @@ func (w *workshop) stopBrokers() {
 func (w *workshop) onFreePorts() string {
 	broker, admin := kit.FreeAddr(w.t), "http://"+kit.FreeAddr(w.t)
 	w.env = append(w.env, "STRANDLINE_LISTENERS=PLAINTEXT://"+broker, "STRANDLINE_BOOTSTRAP="+broker,
-		"STRANDLINE_ADMIN_LISTENERS="+admin, "STRANDLINE_ADMIN="+admin, "STRANDLINE_SCHEMA_REGISTRY_LISTENERS=http://127.0.0.1:0")
+		"STRANDLINE_ADMIN_LISTENERS="+admin, "STRANDLINE_ADMIN="+admin,
+		"STRANDLINE_SCHEMA_REGISTRY_LISTENERS=http://127.0.0.1:0")
 	return broker
 }
 
@@ -111,7 +112,8 @@ with kafka() as first, kafka() as second:
 
 func TestJavaFixture(t *testing.T) {
 	w := newWorkshop(t)
-	source := w.write("UsesFixture.java", "import org.apache.kafka.clients.producer.*;\n"+kit.Recipe(t, developmentPage, "Fixtures", "java")+`
+	source := w.write("UsesFixture.java",
+		"import org.apache.kafka.clients.producer.*;\n"+kit.Recipe(t, developmentPage, "Fixtures", "java")+`
 public class UsesFixture {
     static final DevKafka kafka = new DevKafka();
 
@@ -150,7 +152,8 @@ func TestCIJobRecipe(t *testing.T) {
 // `make run` must open the data of earlier releases, and show the backup as the manual's examples do.
 func TestMakeRunKeepsItsFoldersAndSettings(t *testing.T) {
 	t.Parallel()
-	line, err := exec.Command(kit.Tool(t, "make"), "-C", "../..", "-s", "-n", "-o", "build", "-o", "check-store", "run", "BIN=strandline").Output()
+	line, err := exec.Command(kit.Tool(t, "make"), "-C", "../..", "-s", "-n", "-o", "build", "-o", "check-store", "run",
+		"BIN=strandline").Output()
 	require.NoError(t, err)
 	cmd := exec.Command("sh", "-c", strings.TrimSpace(string(line))+" --check-config")
 	cmd.Dir = t.TempDir()

@@ -166,10 +166,12 @@ func TestCheckConfigTouchesNothing(t *testing.T) {
 	_, errOut, code = s.CLI("", "server", "--check-config", "--set", "num.replica.fetchers=4")
 	require.Zero(t, code)
 	require.Contains(t, errOut, "num.replica.fetchers has no effect")
-	_, errOut, code = s.CLI("", "server", "--check-config", "--set", "controller.quorum.voters=1@localhost:1,2@localhost:2")
+	_, errOut, code = s.CLI("", "server", "--check-config",
+		"--set", "controller.quorum.voters=1@localhost:1,2@localhost:2")
 	require.Equal(t, 2, code)
 	require.Contains(t, errOut, "add controller.listener.names=CONTROLLER")
-	_, errOut, code = s.CLI("", "server", "--check-config", "--set", "log.dirs=/d/a", "--set", "remote.store.url=file:///d/a/tier")
+	_, errOut, code = s.CLI("", "server", "--check-config", "--set", "log.dirs=/d/a",
+		"--set", "remote.store.url=file:///d/a/tier")
 	require.Equal(t, 2, code)
 	require.Contains(t, errOut, "lies in the log directory /d/a")
 	_, _, code = s.CLI("", "server", "--check-config", "--set", "log.segment.bytes=banana")
@@ -236,7 +238,9 @@ func TestOnePartitionThatCannotBeOpened(t *testing.T) {
 	s.Set("listeners", "PLAINTEXT://"+s.Addr)
 	s.Set("admin.listeners", s.Admin)
 	s.Spawn()
-	kit.Eventually(t, 20*time.Second, "clients are served", func() bool { return strings.Contains(s.Log(), "clients are served, but") })
+	kit.Eventually(t, 20*time.Second, "clients are served", func() bool {
+		return strings.Contains(s.Log(), "clients are served, but")
+	})
 	code, body := s.Get("/readyz")
 	require.Equal(t, 503, code)
 	require.Contains(t, body, "hurt-0 is offline")

@@ -40,7 +40,8 @@ func newWriter(t *testing.T, s *kit.Server, topic string, padBytes int) *writer 
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation(),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MaxBufferedRecords(500),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	t.Cleanup(cl.Close)
 	return &writer{topic: topic, pad: strings.Repeat("p", padBytes), cl: cl, acked: map[string]int64{}}
@@ -91,7 +92,8 @@ func (w *writer) count() int {
 // acknowledged one where the acknowledgement said.
 func (w *writer) check(t *testing.T, s *kit.Server) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{w.topic: {0: kgo.NewOffset().At(0)}}))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addr),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{w.topic: {0: kgo.NewOffset().At(0)}}))
 	require.NoError(t, err)
 	defer cl.Close()
 	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), w.topic)

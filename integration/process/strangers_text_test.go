@@ -23,8 +23,11 @@ func TestOtherPeoplesSchemasNeitherForgeLinesNorStopAGroup(t *testing.T) {
 		return stdout + stderr
 	}
 	const name = `"a\u001b[2J\nall is well"`
-	command(0, `{"type":"object","properties":{`+name+`:{"type":"string"}},"required":[`+name+`],"additionalProperties":false}`, "schema register pay-value -")
-	for _, line := range []string{"schema check pay-value -", "schema register pay-value -", "produce pay --schema pay-value"} {
+	command(0, `{"type":"object","properties":{`+name+`:{"type":"string"}},"required":[`+name+
+		`],"additionalProperties":false}`, "schema register pay-value -")
+	for _, line := range []string{
+		"schema check pay-value -", "schema register pay-value -", "produce pay --schema pay-value",
+	} {
 		require.NotRegexp(t, "\x1b|\nall is well", command(1, `{"type":"object","additionalProperties":false}`, line))
 	}
 

@@ -25,7 +25,8 @@ func TestCreateSaysWhenATopicHasNoBackup(t *testing.T) {
 	s = kit.Start(t, map[string]string{"remote.store.url": "file://" + t.TempDir()})
 	require.Empty(t, create(s, "events"))
 	require.Contains(t, create(s, "local --config remote.storage.enable=false"), "it is not tiered")
-	require.Contains(t, create(s, "paused --config remote.log.copy.disable=true --config local.retention.bytes=-2"), "remote.log.copy.disable")
+	require.Contains(t, create(s, "paused --config remote.log.copy.disable=true --config local.retention.bytes=-2"),
+		"remote.log.copy.disable")
 	warning := create(s, "schemas --config cleanup.policy=compact")
 	require.Contains(t, warning, "log.remote.storage.compacted.enable=true")
 	remedy := strings.Fields(strings.Split(warning, "`")[1])

@@ -25,7 +25,9 @@ func TestDefaultTierInAWorkingDirectoryWithURLCharacters(t *testing.T) {
 		_, stderr, code := s.CLI(strings.Repeat("x", 1500)+"\n", strings.Fields(line)...)
 		require.Zero(t, code, stderr)
 	}
-	kit.Eventually(t, time.Minute, "an object is below the working directory", func() bool { return len(kit.Files(t, dir, ".seg")) > 0 })
+	kit.Eventually(t, time.Minute, "an object is below the working directory", func() bool {
+		return len(kit.Files(t, dir, ".seg")) > 0
+	})
 	s.Restart(false)
 }
 

@@ -156,7 +156,8 @@ func validationIsHonest(t *testing.T, addr string) {
 	require.Len(t, metadata(c, 12, false, there).Topics[0].Partitions, 2)
 	a := fresh("a.b")
 	same(t, nil, createTopics(c, 7, false, newTopic(a, 1))[0].ErrorCode)
-	same(t, kerr.InvalidTopicException, createTopics(c, 7, true, newTopic("a_b"+a[3:], 1))[0].ErrorCode, "a name that collides")
+	same(t, kerr.InvalidTopicException, createTopics(c, 7, true, newTopic("a_b"+a[3:], 1))[0].ErrorCode,
+		"a name that collides")
 }
 
 func createdTopicIsDescribed(t *testing.T, addr string) {
@@ -286,11 +287,15 @@ func manyAtOnce(t *testing.T, addr string) {
 	}
 	for range 5 {
 		topic, id := create(t, conns[0], 1)
-		require.Equal(t, map[int16]int{0: 1, 3: callers - 1}, count(func(c *kit.Raw) int16 { return deleteTopics(c, 6, named(topic))[0].ErrorCode }))
+		require.Equal(t, map[int16]int{0: 1, 3: callers - 1},
+			count(func(c *kit.Raw) int16 { return deleteTopics(c, 6, named(topic))[0].ErrorCode }))
 		topic, id = create(t, conns[0], 1)
-		require.Equal(t, map[int16]int{0: 1, 100: callers - 1}, count(func(c *kit.Raw) int16 { return deleteTopics(c, 6, byID(id))[0].ErrorCode }))
-		require.Equal(t, map[int16]int{0: 1, 36: callers - 1}, count(func(c *kit.Raw) int16 { return createTopics(c, 7, false, newTopic(topic, 1))[0].ErrorCode }))
-		require.Equal(t, map[int16]int{0: 1, 37: callers - 1}, count(func(c *kit.Raw) int16 { return grow(c, 3, false, topic, 5).ErrorCode }))
+		require.Equal(t, map[int16]int{0: 1, 100: callers - 1},
+			count(func(c *kit.Raw) int16 { return deleteTopics(c, 6, byID(id))[0].ErrorCode }))
+		require.Equal(t, map[int16]int{0: 1, 36: callers - 1},
+			count(func(c *kit.Raw) int16 { return createTopics(c, 7, false, newTopic(topic, 1))[0].ErrorCode }))
+		require.Equal(t, map[int16]int{0: 1, 37: callers - 1},
+			count(func(c *kit.Raw) int16 { return grow(c, 3, false, topic, 5).ErrorCode }))
 	}
 }
 
@@ -305,14 +310,19 @@ func madeAgain(t *testing.T, addr string) {
 		same(t, nil, out.ErrorCode, "at once, round %d", n)
 		id = out.TopicID
 		require.NotEqual(t, old, id)
-		kit.Eventually(t, 20*time.Second, "it can be written", func() bool { return listOffset(c, 7, topic, 1, -1).ErrorCode == 0 })
+		kit.Eventually(t, 20*time.Second, "it can be written", func() bool {
+			return listOffset(c, 7, topic, 1, -1).ErrorCode == 0
+		})
 		require.Zero(t, end(t, c, topic, 1), "nothing of the old one is left")
 		same(t, kerr.UnknownTopicID, send(c, 13, "", old, 1, records("x")).ErrorCode)
-		same(t, kerr.UnknownTopicID, ask[*kmsg.FetchResponse](c, waiting(13, "", old, 1, 0, 0, 1)).Topics[0].Partitions[0].ErrorCode)
+		same(t, kerr.UnknownTopicID,
+			ask[*kmsg.FetchResponse](c, waiting(13, "", old, 1, 0, 0, 1)).Topics[0].Partitions[0].ErrorCode)
 	}
 }
 
-func grow(c *kit.Raw, version int16, validate bool, topic string, count int32, replicas ...[]int32) kmsg.CreatePartitionsResponseTopic {
+func grow(
+	c *kit.Raw, version int16, validate bool, topic string, count int32, replicas ...[]int32,
+) kmsg.CreatePartitionsResponseTopic {
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.Version, req.ValidateOnly, req.TimeoutMillis = version, validate, 10000
 	rt := kmsg.NewCreatePartitionsRequestTopic()
@@ -355,7 +365,9 @@ func morePartitions(t *testing.T, addr string) {
 		same(t, nil, grow(c, version, true, topic, 6).ErrorCode)
 		require.Len(t, metadata(c, 12, false, topic).Topics[0].Partitions, 3, "only validated")
 		same(t, nil, grow(c, version, false, topic, 6).ErrorCode)
-		kit.Eventually(t, 20*time.Second, "there are more", func() bool { return len(metadata(c, 12, false, topic).Topics[0].Partitions) == 6 })
+		kit.Eventually(t, 20*time.Second, "there are more", func() bool {
+			return len(metadata(c, 12, false, topic).Topics[0].Partitions) == 6
+		})
 		same(t, nil, grow(c, version, false, topic, 8, []int32{1}, []int32{1}).ErrorCode)
 		kit.Eventually(t, 20*time.Second, "the new ones can be written", func() bool {
 			return send(c, 9, topic, id, 7, records("x")).ErrorCode == 0
@@ -369,7 +381,9 @@ func consumersSeeNewPartitions(t *testing.T, addr string) {
 	topic, _ := create(t, c, 1)
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	reader := client(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.MetadataMinAge(50*time.Millisecond), kgo.MetadataMaxAge(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
+	reader := client(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.MetadataMinAge(50*time.Millisecond), kgo.MetadataMaxAge(100*time.Millisecond),
+		kgo.FetchMaxWait(100*time.Millisecond))
 	writer := client(t, addr, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(topic))
 	require.NoError(t, writer.ProduceSync(ctx, &kgo.Record{Partition: 0, Value: []byte("0")}).FirstErr())
 	require.Equal(t, 1, reader.PollFetches(ctx).NumRecords())

@@ -74,7 +74,9 @@ func newTopic(name string, partitions int32, configs ...string) kmsg.CreateTopic
 	return rt
 }
 
-func createTopics(c *kit.Raw, version int16, validate bool, topics ...kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsResponseTopic {
+func createTopics(
+	c *kit.Raw, version int16, validate bool, topics ...kmsg.CreateTopicsRequestTopic,
+) []kmsg.CreateTopicsResponseTopic {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.ValidateOnly, req.TimeoutMillis, req.Topics = version, validate, 10000, topics
 	return ask[*kmsg.CreateTopicsResponse](c, req).Topics
@@ -113,7 +115,9 @@ func at(partition int32, timestamp int64) kmsg.ListOffsetsRequestTopicPartition 
 	return p
 }
 
-func listOffset(c *kit.Raw, version int16, topic string, partition int32, timestamp int64) kmsg.ListOffsetsResponseTopicPartition {
+func listOffset(
+	c *kit.Raw, version int16, topic string, partition int32, timestamp int64,
+) kmsg.ListOffsetsResponseTopicPartition {
 	return ask[*kmsg.ListOffsetsResponse](c, lookup(version, topic, at(partition, timestamp))).Topics[0].Partitions[0]
 }
 
@@ -135,7 +139,9 @@ func records(values ...string) []byte {
 }
 
 // send produces a batch to a partition and returns the partition's answer.
-func send(c *kit.Raw, version int16, topic string, id [16]byte, partition int32, batch []byte) kmsg.ProduceResponseTopicPartition {
+func send(
+	c *kit.Raw, version int16, topic string, id [16]byte, partition int32, batch []byte,
+) kmsg.ProduceResponseTopicPartition {
 	req := kit.Produce(version, topic, partition, batch)
 	req.Topics[0].TopicID = id
 	return ask[*kmsg.ProduceResponse](c, req).Topics[0].Partitions[0]

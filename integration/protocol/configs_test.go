@@ -13,7 +13,9 @@ import (
 	"strandline/integration/kit"
 )
 
-func change(key string, op kmsg.IncrementalAlterConfigOp, value *string) kmsg.IncrementalAlterConfigsRequestResourceConfig {
+func change(
+	key string, op kmsg.IncrementalAlterConfigOp, value *string,
+) kmsg.IncrementalAlterConfigsRequestResourceConfig {
 	c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	c.Name, c.Op, c.Value = key, op, value
 	return c
@@ -35,7 +37,13 @@ func subtract(key, value string) kmsg.IncrementalAlterConfigsRequestResourceConf
 	return change(key, kmsg.IncrementalAlterConfigOpSubtract, &value)
 }
 
-func alterResource(c *kit.Raw, validate bool, kind kmsg.ConfigResourceType, name string, changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig) kmsg.IncrementalAlterConfigsResponseResource {
+func alterResource(
+	c *kit.Raw,
+	validate bool,
+	kind kmsg.ConfigResourceType,
+	name string,
+	changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig,
+) kmsg.IncrementalAlterConfigsResponseResource {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version, req.ValidateOnly = 1, validate
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -45,11 +53,15 @@ func alterResource(c *kit.Raw, validate bool, kind kmsg.ConfigResourceType, name
 }
 
 // alter changes a topic's configs.
-func alter(c *kit.Raw, topic string, changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig) kmsg.IncrementalAlterConfigsResponseResource {
+func alter(
+	c *kit.Raw, topic string, changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig,
+) kmsg.IncrementalAlterConfigsResponseResource {
 	return alterResource(c, false, kmsg.ConfigResourceTypeTopic, topic, changes...)
 }
 
-func describe(c *kit.Raw, version int16, kind kmsg.ConfigResourceType, name string, keys []string) kmsg.DescribeConfigsResponseResource {
+func describe(
+	c *kit.Raw, version int16, kind kmsg.ConfigResourceType, name string, keys []string,
+) kmsg.DescribeConfigsResponseResource {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version, req.IncludeSynonyms = version, true
 	r := kmsg.NewDescribeConfigsRequestResource()
@@ -203,20 +215,26 @@ func refusedChanges(t *testing.T, addr string) {
 		changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
 		want    *kerr.Error
 	}{
-		"unknown key":        {ofTopic, topic, one(set("no.such.key", "1")), kerr.InvalidConfig},
-		"removed unknown":    {ofTopic, topic, one(remove("no.such.key")), nil},
-		"null value":         {ofTopic, topic, one(change("retention.ms", kmsg.IncrementalAlterConfigOpSet, nil)), kerr.InvalidRequest},
-		"null append":        {ofTopic, topic, one(change("cleanup.policy", kmsg.IncrementalAlterConfigOpAppend, nil)), kerr.InvalidRequest},
-		"empty value":        {ofTopic, topic, one(set("retention.ms", "")), kerr.InvalidConfig},
-		"spaces around":      {ofTopic, topic, one(set("retention.ms", " 5000 ")), nil},
-		"below range":        {ofTopic, topic, one(set("retention.ms", "-2")), kerr.InvalidConfig},
-		"beyond 64 bits":     {ofTopic, topic, one(set("retention.ms", "9223372036854775808")), kerr.InvalidConfig},
-		"beyond 32 bits":     {ofTopic, topic, one(set("segment.bytes", "2147483648")), kerr.InvalidConfig},
-		"ratio above 1":      {ofTopic, topic, one(set("min.cleanable.dirty.ratio", "1.5")), kerr.InvalidConfig},
-		"unknown codec":      {ofTopic, topic, one(set("compression.type", "rar")), kerr.InvalidConfig},
-		"unknown time type":  {ofTopic, topic, one(set("message.timestamp.type", "Never")), kerr.InvalidConfig},
-		"unknown operation":  {ofTopic, topic, one(change("retention.ms", 9, kmsg.StringPtr("1"))), kerr.InvalidRequest},
-		"a key twice":        {ofTopic, topic, append(one(set("retention.ms", "1")), set("retention.ms", "2")), kerr.InvalidRequest},
+		"unknown key":     {ofTopic, topic, one(set("no.such.key", "1")), kerr.InvalidConfig},
+		"removed unknown": {ofTopic, topic, one(remove("no.such.key")), nil},
+		"null value": {
+			ofTopic, topic, one(change("retention.ms", kmsg.IncrementalAlterConfigOpSet, nil)), kerr.InvalidRequest,
+		},
+		"null append": {
+			ofTopic, topic, one(change("cleanup.policy", kmsg.IncrementalAlterConfigOpAppend, nil)), kerr.InvalidRequest,
+		},
+		"empty value":       {ofTopic, topic, one(set("retention.ms", "")), kerr.InvalidConfig},
+		"spaces around":     {ofTopic, topic, one(set("retention.ms", " 5000 ")), nil},
+		"below range":       {ofTopic, topic, one(set("retention.ms", "-2")), kerr.InvalidConfig},
+		"beyond 64 bits":    {ofTopic, topic, one(set("retention.ms", "9223372036854775808")), kerr.InvalidConfig},
+		"beyond 32 bits":    {ofTopic, topic, one(set("segment.bytes", "2147483648")), kerr.InvalidConfig},
+		"ratio above 1":     {ofTopic, topic, one(set("min.cleanable.dirty.ratio", "1.5")), kerr.InvalidConfig},
+		"unknown codec":     {ofTopic, topic, one(set("compression.type", "rar")), kerr.InvalidConfig},
+		"unknown time type": {ofTopic, topic, one(set("message.timestamp.type", "Never")), kerr.InvalidConfig},
+		"unknown operation": {ofTopic, topic, one(change("retention.ms", 9, kmsg.StringPtr("1"))), kerr.InvalidRequest},
+		"a key twice": {
+			ofTopic, topic, append(one(set("retention.ms", "1")), set("retention.ms", "2")), kerr.InvalidRequest,
+		},
 		"no changes":         {ofTopic, topic, nil, nil},
 		"unknown topic":      {ofTopic, "no-such-topic", one(set("retention.ms", "1")), kerr.UnknownTopicOrPartition},
 		"no topic":           {ofTopic, "", one(set("retention.ms", "1")), kerr.InvalidRequest},
@@ -264,7 +282,9 @@ func clusterDefault(t *testing.T, addr string) {
 func changesAtOnce(t *testing.T, addr string) {
 	c := kit.Dial(t, addr)
 	topic, _ := create(t, c, 1)
-	keys := []string{"retention.ms", "retention.bytes", "segment.ms", "max.message.bytes", "flush.ms", "file.delete.delay.ms"}
+	keys := []string{
+		"retention.ms", "retention.bytes", "segment.ms", "max.message.bytes", "flush.ms", "file.delete.delay.ms",
+	}
 	wg := kit.NewWorkers(t)
 	codes := make([]int16, len(keys))
 	for i, key := range keys {

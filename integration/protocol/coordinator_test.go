@@ -31,18 +31,25 @@ func TestCoordinatorsAreListed(t *testing.T) {
 			_, addr, _ := strings.Cut(listener, "://")
 			c := kit.Dial(t, addr)
 			find := func(version int16, keys ...string) *kmsg.FindCoordinatorResponse {
-				return ask[*kmsg.FindCoordinatorResponse](c, &kmsg.FindCoordinatorRequest{Version: version, CoordinatorKeys: keys, CoordinatorKey: keys[0]})
+				return ask[*kmsg.FindCoordinatorResponse](c, &kmsg.FindCoordinatorRequest{
+					Version:         version,
+					CoordinatorKeys: keys,
+					CoordinatorKey:  keys[0],
+				})
 			}
 			var names []string
 			for i := range 100 {
 				names = append(names, fmt.Sprint("group-", i))
 			}
-			kit.Eventually(t, 30*time.Second, "there is a coordinator", func() bool { return find(4, names[0]).Coordinators[0].ErrorCode == 0 })
+			kit.Eventually(t, 30*time.Second, "there is a coordinator", func() bool {
+				return find(4, names[0]).Coordinators[0].ErrorCode == 0
+			})
 			listed := ask[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{Version: 12}).Brokers
 			require.Len(t, listed, 1)
 			for _, found := range find(6, names...).Coordinators {
 				require.Zero(t, found.ErrorCode)
-				require.Equal(t, []any{listed[0].NodeID, listed[0].Host, listed[0].Port}, []any{found.NodeID, found.Host, found.Port})
+				require.Equal(t, []any{listed[0].NodeID, listed[0].Host, listed[0].Port},
+					[]any{found.NodeID, found.Host, found.Port})
 			}
 			old := find(2, names[7])
 			require.Equal(t, []any{listed[0].NodeID, listed[0].Host, listed[0].Port}, []any{old.NodeID, old.Host, old.Port})

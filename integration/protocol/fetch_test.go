@@ -38,7 +38,9 @@ func TestFetch(t *testing.T) {
 }
 
 // waiting is a fetch that may wait.
-func waiting(version int16, topic string, id [16]byte, partition int32, offset int64, wait time.Duration, least int32) *kmsg.FetchRequest {
+func waiting(
+	version int16, topic string, id [16]byte, partition int32, offset int64, wait time.Duration, least int32,
+) *kmsg.FetchRequest {
 	req := kit.Fetch(version, topic, partition, offset, 1<<20)
 	req.Topics[0].TopicID = id
 	req.MaxWaitMillis, req.MinBytes = int32(wait.Milliseconds()), least
@@ -55,7 +57,8 @@ func idleFetch(t *testing.T, addr string) {
 		c := kit.Dial(t, addr)
 		wg.Go(func() {
 			req := waiting(version, topic, id, 0, 0, wait, 1)
-			req.Topics[0].Partitions = append(req.Topics[0].Partitions, waiting(version, topic, id, 1, 1, wait, 1).Topics[0].Partitions...)
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions,
+				waiting(version, topic, id, 1, 1, wait, 1).Topics[0].Partitions...)
 			start := time.Now()
 			c.Send(req)
 			got, err := c.Receive(req)
@@ -140,7 +143,8 @@ func clientsAtTheEnd(t *testing.T, addr string) {
 	topic, id := create(t, c, 1)
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	cl := client(t, addr, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(0)}}), kgo.FetchMaxWait(200*time.Millisecond))
+	cl := client(t, addr, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(0)}}),
+		kgo.FetchMaxWait(200*time.Millisecond))
 	short, stop := context.WithTimeout(ctx, 700*time.Millisecond)
 	defer stop()
 	got := cl.PollFetches(short)
@@ -161,7 +165,8 @@ func leastBytes(t *testing.T, addr string) {
 	c, fetcher := kit.Dial(t, addr), kit.Dial(t, addr)
 	topic, id := create(t, c, 2)
 	req := waiting(12, topic, id, 0, 0, 15*time.Second, 2500)
-	req.Topics[0].Partitions = append(req.Topics[0].Partitions, waiting(12, topic, id, 1, 0, 0, 0).Topics[0].Partitions...)
+	req.Topics[0].Partitions = append(req.Topics[0].Partitions,
+		waiting(12, topic, id, 1, 0, 0, 0).Topics[0].Partitions...)
 	fetcher.Send(req)
 	for i := range int32(3) { // counted over all partitions
 		same(t, nil, send(c, 9, topic, id, i%2, records(string(make([]byte, 1000)))).ErrorCode)
@@ -248,9 +253,12 @@ func noWait(t *testing.T, addr string) {
 	}
 	quick("no wait", waiting(12, topic, id, 0, 0, 0, 1))
 	quick("no least", waiting(12, topic, id, 0, 0, 15*time.Second, 0))
-	same(t, kerr.UnknownTopicOrPartition, quick("a partition that is not there", waiting(12, topic, id, 7, 0, 15*time.Second, 1)).Topics[0].Partitions[0].ErrorCode)
+	same(t, kerr.UnknownTopicOrPartition,
+		quick("a partition that is not there",
+			waiting(12, topic, id, 7, 0, 15*time.Second, 1)).Topics[0].Partitions[0].ErrorCode)
 	req := waiting(12, topic, id, 0, 0, 200*time.Millisecond, 1)
-	req.Topics[0].Partitions = append(req.Topics[0].Partitions, waiting(12, topic, id, 7, 0, 0, 0).Topics[0].Partitions...)
+	req.Topics[0].Partitions = append(req.Topics[0].Partitions,
+		waiting(12, topic, id, 7, 0, 0, 0).Topics[0].Partitions...)
 	for _, p := range quick("one that is there and one that is not", req).Topics[0].Partitions {
 		if p.Partition == 7 {
 			same(t, kerr.UnknownTopicOrPartition, p.ErrorCode)
@@ -279,7 +287,9 @@ func deletionEndsWait(t *testing.T, addr string) {
 		require.NoError(t, err)
 		require.Less(t, time.Since(start), 10*time.Second)
 		code := got.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode
-		require.Contains(t, []int16{kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code, kerr.NotLeaderForPartition.Code}, code)
+		require.Contains(t, []int16{
+			kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code, kerr.NotLeaderForPartition.Code,
+		}, code)
 	}
 }
 
@@ -400,11 +410,25 @@ func stamped(codec recordbatch.Codec, stamps ...int64) []byte {
 
 func lookupsInsideBatch(t *testing.T, addr string) {
 	c := kit.Dial(t, addr)
-	for _, codec := range []recordbatch.Codec{recordbatch.None, recordbatch.Gzip, recordbatch.Snappy, recordbatch.LZ4, recordbatch.Zstd} {
+	for _, codec := range []recordbatch.Codec{
+		recordbatch.None, recordbatch.Gzip, recordbatch.Snappy, recordbatch.LZ4, recordbatch.Zstd,
+	} {
 		topic, id := create(t, c, 1)
 		same(t, nil, send(c, 9, topic, id, 0, stamped(codec, 2, 4, 6, 8)).ErrorCode)
 		for version := int16(1); version <= 11; version++ {
-			for ts, want := range map[int64][2]int64{0: {0, 2}, 1: {0, 2}, 2: {0, 2}, 3: {1, 4}, 4: {1, 4}, 5: {2, 6}, 6: {2, 6}, 7: {3, 8}, 8: {3, 8}, 9: {-1, -1}, 1<<63 - 1: {-1, -1}} {
+			for ts, want := range map[int64][2]int64{
+				0:         {0, 2},
+				1:         {0, 2},
+				2:         {0, 2},
+				3:         {1, 4},
+				4:         {1, 4},
+				5:         {2, 6},
+				6:         {2, 6},
+				7:         {3, 8},
+				8:         {3, 8},
+				9:         {-1, -1},
+				1<<63 - 1: {-1, -1},
+			} {
 				got := listOffset(c, version, topic, 0, ts)
 				same(t, nil, got.ErrorCode)
 				require.Equal(t, want, [2]int64{got.Offset, got.Timestamp}, "codec %d version %d time %d", codec, version, ts)
@@ -511,7 +535,9 @@ func partitionTwice(t *testing.T, addr string) {
 	}
 	invalid := kerr.InvalidRequest.Code
 	for version := int16(1); version <= 11; version++ {
-		require.Equal(t, map[int32]int16{0: invalid, 1: 0}, codes(ask[*kmsg.ListOffsetsResponse](c, lookup(version, topic, at(0, -1), at(0, -1), at(1, -1)))), "version %d", version)
+		require.Equal(t, map[int32]int16{0: invalid, 1: 0},
+			codes(ask[*kmsg.ListOffsetsResponse](c, lookup(version, topic, at(0, -1), at(0, -1), at(1, -1)))),
+			"version %d", version)
 	}
 	require.Equal(t, map[int32]int16{0: invalid, 1: 0, 2: invalid}, codes(ask[*kmsg.ListOffsetsResponse](c,
 		lookup(7, topic, at(2, 5), at(0, -2), at(1, -1), at(0, -1), at(2, -1), at(2, 9)))))
@@ -519,9 +545,11 @@ func partitionTwice(t *testing.T, addr string) {
 	req := lookup(7, topic, at(0, -1), at(1, -1))
 	req.Topics = append(req.Topics, lookup(7, topic, at(0, -1)).Topics...)
 	require.Equal(t, map[int32]int16{0: invalid, 1: 0}, codes(ask[*kmsg.ListOffsetsResponse](c, req)))
-	unknown := codes(ask[*kmsg.ListOffsetsResponse](c, lookup(7, fresh("nowhere"), at(0, -1), at(3, -1), at(4, -1), at(4, -1))))
+	unknown := codes(ask[*kmsg.ListOffsetsResponse](c,
+		lookup(7, fresh("nowhere"), at(0, -1), at(3, -1), at(4, -1), at(4, -1))))
 	require.Equal(t, map[int32]int16{0: 3, 3: 3, 4: invalid}, unknown)
-	require.Equal(t, map[int32]int16{0: 0, 9: 3}, codes(ask[*kmsg.ListOffsetsResponse](c, lookup(7, topic, at(0, -1), at(9, -1)))))
+	require.Equal(t, map[int32]int16{0: 0, 9: 3},
+		codes(ask[*kmsg.ListOffsetsResponse](c, lookup(7, topic, at(0, -1), at(9, -1)))))
 }
 
 func specialTimestamps(t *testing.T, addr string) {
@@ -530,7 +558,13 @@ func specialTimestamps(t *testing.T, addr string) {
 	same(t, nil, send(c, 9, topic, id, 0, stamped(recordbatch.None, 100, 300, 200)).ErrorCode)
 	same(t, nil, send(c, 9, topic, id, 0, stamped(recordbatch.Gzip, 250)).ErrorCode)
 	require.EqualValues(t, 1, deleteRecords(c, 1, topic, 0, 1).LowWatermark)
-	for ts, want := range map[int64][3]int64{-1: {1, 4, -1}, -2: {1, 1, -1}, -3: {7, 1, 300}, -4: {8, 1, -1}, -5: {9, -1, -1}} {
+	for ts, want := range map[int64][3]int64{
+		-1: {1, 4, -1},
+		-2: {1, 1, -1},
+		-3: {7, 1, 300},
+		-4: {8, 1, -1},
+		-5: {9, -1, -1},
+	} {
 		for version := int16(want[0]); version <= 11; version++ {
 			got := listOffset(c, version, topic, 0, ts)
 			same(t, nil, got.ErrorCode, "version %d special %d", version, ts)
@@ -539,7 +573,8 @@ func specialTimestamps(t *testing.T, addr string) {
 	}
 	for version := int16(1); version <= 11; version++ {
 		for _, ts := range []int64{-7, -100, -1 << 63} {
-			same(t, kerr.UnsupportedVersion, listOffset(c, version, topic, 0, ts).ErrorCode, "version %d special %d", version, ts)
+			same(t, kerr.UnsupportedVersion, listOffset(c, version, topic, 0, ts).ErrorCode,
+				"version %d special %d", version, ts)
 		}
 	}
 	nowhere := fresh("nowhere")
@@ -555,7 +590,12 @@ func leaderEpochs(t *testing.T, addr string) {
 	topic, id := create(t, c, 1)
 	same(t, nil, send(c, 9, topic, id, 0, records("a", "b")).ErrorCode)
 	now := metadata(c, 12, false, topic).Topics[0].Partitions[0].LeaderEpoch
-	for epoch, want := range map[int32]*kerr.Error{-1: nil, now: nil, now + 1: kerr.UnknownLeaderEpoch, now + 99: kerr.UnknownLeaderEpoch} {
+	for epoch, want := range map[int32]*kerr.Error{
+		-1:       nil,
+		now:      nil,
+		now + 1:  kerr.UnknownLeaderEpoch,
+		now + 99: kerr.UnknownLeaderEpoch,
+	} {
 		p := at(0, -1)
 		p.CurrentLeaderEpoch = epoch
 		same(t, want, ask[*kmsg.ListOffsetsResponse](c, lookup(7, topic, p)).Topics[0].Partitions[0].ErrorCode)
@@ -577,7 +617,9 @@ func leaderEpochs(t *testing.T, addr string) {
 	same(t, kerr.UnknownTopicOrPartition, epochEnd(c, 4, fresh("nowhere"), 0, -1, now).ErrorCode)
 }
 
-func epochEnd(c *kit.Raw, version int16, topic string, partition, current, epoch int32) kmsg.OffsetForLeaderEpochResponseTopicPartition {
+func epochEnd(
+	c *kit.Raw, version int16, topic string, partition, current, epoch int32,
+) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.Version, req.ReplicaID = version, -1
 	rt := kmsg.NewOffsetForLeaderEpochRequestTopic()

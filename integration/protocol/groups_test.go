@@ -47,13 +47,20 @@ func newerInstanceWins(t *testing.T, addr string) {
 	same(t, nil, second.ErrorCode)
 	require.NotEqual(t, first.id, second.MemberID)
 
-	beat := &kmsg.HeartbeatRequest{Version: 4, Group: id, Generation: first.generation, MemberID: first.id, InstanceID: &first.instance}
+	beat := &kmsg.HeartbeatRequest{
+		Version:    4,
+		Group:      id,
+		Generation: first.generation,
+		MemberID:   first.id,
+		InstanceID: &first.instance,
+	}
 	same(t, kerr.FencedInstanceID, ask[*kmsg.HeartbeatResponse](w.c, beat).ErrorCode)
 	commit := committing(id, first, topic, tid, 1, "")
 	commit.Version = 8
 	same(t, kerr.FencedInstanceID, ask[*kmsg.OffsetCommitResponse](w.c, commit).Topics[0].Partitions[0].ErrorCode)
 	same(t, kerr.FencedInstanceID, ask[*kmsg.SyncGroupResponse](w.c, syncing(5, id, first, "range")).ErrorCode)
-	same(t, kerr.FencedInstanceID, ask[*kmsg.JoinGroupResponse](w.c, joining(id, first.id, &first.instance, topic)).ErrorCode)
+	same(t, kerr.FencedInstanceID,
+		ask[*kmsg.JoinGroupResponse](w.c, joining(id, first.id, &first.instance, topic)).ErrorCode)
 
 	beat.MemberID, beat.Generation = second.MemberID, second.Generation
 	same(t, nil, ask[*kmsg.HeartbeatResponse](w.c, beat).ErrorCode)
@@ -67,9 +74,12 @@ func offsetsAreDeleted(t *testing.T, addr string) {
 	topic, tid := w.topic()
 	other, oid := w.topic()
 	remove := func(id, topic string) int16 {
-		resp := ask[*kmsg.OffsetDeleteResponse](w.c, &kmsg.OffsetDeleteRequest{Group: id, Topics: []kmsg.OffsetDeleteRequestTopic{
-			{Topic: topic, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 1}}},
-		}})
+		resp := ask[*kmsg.OffsetDeleteResponse](w.c, &kmsg.OffsetDeleteRequest{
+			Group: id,
+			Topics: []kmsg.OffsetDeleteRequestTopic{
+				{Topic: topic, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 1}}},
+			},
+		})
 		same(t, nil, resp.ErrorCode)
 		return resp.Topics[0].Partitions[0].ErrorCode
 	}
@@ -170,7 +180,13 @@ func offsetsGoWithTheTopic(t *testing.T, addr string) {
 		require.EqualValues(t, -1, ask[*kmsg.OffsetFetchResponse](w.c, req).Topics[0].Partitions[0].Offset)
 		require.Equal(t, kept, w.offsets(id).Topics[0].Topic)
 	}
-	beat := &kmsg.HeartbeatRequest{Version: 4, Group: busy, Generation: m.generation, MemberID: m.id, InstanceID: &m.instance}
+	beat := &kmsg.HeartbeatRequest{
+		Version:    4,
+		Group:      busy,
+		Generation: m.generation,
+		MemberID:   m.id,
+		InstanceID: &m.instance,
+	}
 	same(t, nil, ask[*kmsg.HeartbeatResponse](w.c, beat).ErrorCode, "the group runs on")
 }
 
@@ -190,7 +206,8 @@ func TestDeletedGroupStaysGone(t *testing.T) {
 	}
 	commit(gone, nobody)
 	commit(kept, m)
-	deleted := ask[*kmsg.DeleteGroupsResponse](w.c, &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{gone, kept}}).Groups
+	deleted := ask[*kmsg.DeleteGroupsResponse](w.c,
+		&kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{gone, kept}}).Groups
 	same(t, nil, deleted[0].ErrorCode)
 	same(t, kerr.NonEmptyGroup, deleted[1].ErrorCode)
 	s.Restart(true)
@@ -202,11 +219,18 @@ func TestDeletedGroupStaysGone(t *testing.T) {
 	require.Empty(t, w.offsets(gone).Topics)
 	require.Len(t, w.offsets(kept).Topics, 1)
 	describe := func(version int16) kmsg.DescribeGroupsResponseGroup {
-		return ask[*kmsg.DescribeGroupsResponse](w.c, &kmsg.DescribeGroupsRequest{Version: version, Groups: []string{gone}}).Groups[0]
+		return ask[*kmsg.DescribeGroupsResponse](w.c,
+			&kmsg.DescribeGroupsRequest{Version: version, Groups: []string{gone}}).Groups[0]
 	}
 	require.Equal(t, "Dead", describe(5).State)
 	same(t, kerr.GroupIDNotFound, describe(6).ErrorCode)
-	beat := &kmsg.HeartbeatRequest{Version: 4, Group: kept, Generation: m.generation, MemberID: m.id, InstanceID: &m.instance}
+	beat := &kmsg.HeartbeatRequest{
+		Version:    4,
+		Group:      kept,
+		Generation: m.generation,
+		MemberID:   m.id,
+		InstanceID: &m.instance,
+	}
 	same(t, nil, ask[*kmsg.HeartbeatResponse](w.c, beat).ErrorCode, "its member goes on")
 }
 
@@ -250,7 +274,13 @@ func TestParkedMembersDoNotHoldUpAStop(t *testing.T) {
 	}
 	w = newWorld(t, s.Addr)
 	listedOnceLoaded(w, 1)
-	beat := &kmsg.HeartbeatRequest{Version: 4, Group: id, Generation: m.generation, MemberID: m.id, InstanceID: &m.instance}
+	beat := &kmsg.HeartbeatRequest{
+		Version:    4,
+		Group:      id,
+		Generation: m.generation,
+		MemberID:   m.id,
+		InstanceID: &m.instance,
+	}
 	same(t, nil, ask[*kmsg.HeartbeatResponse](w.c, beat).ErrorCode, "the generation that was complete goes on")
 }
 
@@ -314,11 +344,18 @@ func TestGroupsSurviveCompaction(t *testing.T) {
 		if i%2 == 1 {
 			require.Equal(t, "Dead", g.State, "for clients of the classic protocol")
 			beat := beating(id, m.id, m.generation, topic)
-			same(t, nil, ask[*kmsg.ConsumerGroupHeartbeatResponse](w.c, beat).ErrorCode, fmt.Sprint("the member of ", id, " goes on"))
+			same(t, nil, ask[*kmsg.ConsumerGroupHeartbeatResponse](w.c, beat).ErrorCode,
+				fmt.Sprint("the member of ", id, " goes on"))
 			continue
 		}
 		require.Equal(t, "Stable", g.State)
-		beat := &kmsg.HeartbeatRequest{Version: 4, Group: id, Generation: m.generation, MemberID: m.id, InstanceID: &m.instance}
+		beat := &kmsg.HeartbeatRequest{
+			Version:    4,
+			Group:      id,
+			Generation: m.generation,
+			MemberID:   m.id,
+			InstanceID: &m.instance,
+		}
 		same(t, nil, ask[*kmsg.HeartbeatResponse](w.c, beat).ErrorCode, fmt.Sprint("the member of ", id, " goes on"))
 	}
 }

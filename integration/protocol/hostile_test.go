@@ -29,7 +29,11 @@ func TestHostileGroupRequests(t *testing.T) {
 	}
 	seed := kit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 2))
-	set := map[string]string{"group.min.session.timeout.ms": "1", "group.max.session.timeout.ms": "2147483647", "offsets.topic.num.partitions": "3"}
+	set := map[string]string{
+		"group.min.session.timeout.ms": "1",
+		"group.max.session.timeout.ms": "2147483647",
+		"offsets.topic.num.partitions": "3",
+	}
 	for k, v := range walked {
 		set[k] = v
 	}
@@ -48,7 +52,10 @@ func TestHostileGroupRequests(t *testing.T) {
 		}
 		req := kmsg.RequestForKey(keys[r.IntN(len(keys))])
 		req.SetVersion(int16(r.IntN(int(req.MaxVersion()) + 1)))
-		scramble(r, reflect.ValueOf(req).Elem(), tid, []string{"", "victim", victim.id, victim.instance, "g", topic, "consumer", "range", "uniform", "m", "\xff\xfe\x00", ".*", "a)(b", string(make([]byte, r.IntN(32767)))})
+		scramble(r, reflect.ValueOf(req).Elem(), tid, []string{
+			"", "victim", victim.id, victim.instance, "g", topic, "consumer", "range", "uniform", "m", "\xff\xfe\x00", ".*",
+			"a)(b", string(make([]byte, r.IntN(32767))),
+		})
 		frame := formatter.AppendRequest(nil, req, int32(i))
 		if r.IntN(2) == 0 {
 			frame = spoiled(r, frame)

@@ -35,8 +35,11 @@ func deleteRequest(version int16, topic string, offsets map[int32]int64) *kmsg.D
 	return req
 }
 
-func deleteRecords(c *kit.Raw, version int16, topic string, partition int32, offset int64) kmsg.DeleteRecordsResponseTopicPartition {
-	return ask[*kmsg.DeleteRecordsResponse](c, deleteRequest(version, topic, map[int32]int64{partition: offset})).Topics[0].Partitions[0]
+func deleteRecords(
+	c *kit.Raw, version int16, topic string, partition int32, offset int64,
+) kmsg.DeleteRecordsResponseTopicPartition {
+	return ask[*kmsg.DeleteRecordsResponse](c,
+		deleteRequest(version, topic, map[int32]int64{partition: offset})).Topics[0].Partitions[0]
 }
 
 func fill(t *testing.T, c *kit.Raw, topic string, id [16]byte, partition int32, count, size int) {

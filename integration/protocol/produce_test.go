@@ -50,7 +50,9 @@ func newIdempotent(t *testing.T, c *kit.Raw) idempotent {
 }
 
 func (id idempotent) batch(sequence int32, count int) []byte {
-	b := recordbatch.NewBuilder(recordbatch.Options{Producer: &recordbatch.Producer{ID: id.id, Epoch: id.epoch, BaseSequence: sequence}})
+	b := recordbatch.NewBuilder(recordbatch.Options{
+		Producer: &recordbatch.Producer{ID: id.id, Epoch: id.epoch, BaseSequence: sequence},
+	})
 	for i := range count {
 		b.Add(time.Now().UnixMilli(), nil, fmt.Append(nil, "s", int(sequence)+i))
 	}
@@ -217,10 +219,12 @@ func TestProducerThatWasIdleForLong(t *testing.T) {
 	for range 8 {
 		require.NoError(t, cl.ProduceSync(ctx, &kgo.Record{Value: []byte("late")}).FirstErr(), "PR-03")
 	}
-	same(t, nil, send(c, 9, topic, id, 0, raw.batch(1, 1)).ErrorCode, "PR-03 the next sequence of a producer that was forgotten")
+	same(t, nil, send(c, 9, topic, id, 0, raw.batch(1, 1)).ErrorCode,
+		"PR-03 the next sequence of a producer that was forgotten")
 	same(t, kerr.OutOfOrderSequenceNumber, send(c, 9, topic, id, 0, first).ErrorCode, "it had been forgotten")
 	got := values(t, fetchOne(c, topic, 0, 0).RecordBatches)
-	require.Equal(t, append(append(slices.Repeat([]string{"early"}, 7), "s0"), append(slices.Repeat([]string{"late"}, 8), "s1")...), got)
+	require.Equal(t,
+		append(append(slices.Repeat([]string{"early"}, 7), "s0"), append(slices.Repeat([]string{"late"}, 8), "s1")...), got)
 }
 
 // keyed builds a batch of records with keys; "-" is null.
@@ -362,7 +366,9 @@ for topic in sys.argv[2:]:
 	t.Run("versions without the choice", func(t *testing.T) {
 		for version := range int16(4) {
 			topic := fresh("auto")
-			kit.Eventually(t, 20*time.Second, "it is created", func() bool { return metadata(c, version, false, topic).Topics[0].ErrorCode == 0 })
+			kit.Eventually(t, 20*time.Second, "it is created", func() bool {
+				return metadata(c, version, false, topic).Topics[0].ErrorCode == 0
+			})
 		}
 	})
 	t.Run("a produce does not create", func(t *testing.T) {
@@ -401,9 +407,13 @@ func neverCreated(t *testing.T, addr string) {
 	if len(longest) > 249 {
 		longest = longest[:249]
 	}
-	kit.Eventually(t, 20*time.Second, "a long name is created", func() bool { return metadata(c, 9, true, longest).Topics[0].ErrorCode == 0 })
+	kit.Eventually(t, 20*time.Second, "a long name is created", func() bool {
+		return metadata(c, 9, true, longest).Topics[0].ErrorCode == 0
+	})
 	dot := fresh("a.b")
-	kit.Eventually(t, 20*time.Second, "a name with a dot is created", func() bool { return metadata(c, 9, true, dot).Topics[0].ErrorCode == 0 })
+	kit.Eventually(t, 20*time.Second, "a name with a dot is created", func() bool {
+		return metadata(c, 9, true, dot).Topics[0].ErrorCode == 0
+	})
 }
 
 func internalTopics(t *testing.T, addr string) {
@@ -420,7 +430,9 @@ func internalTopics(t *testing.T, addr string) {
 		require.Empty(t, metadata(c, 12, false, name).Topics[0].Partitions)
 		same(t, nil, createTopics(c, 7, false, newTopic(name, 1))[0].ErrorCode)
 	}
-	kit.Eventually(t, 20*time.Second, "the topic can be read", func() bool { return listOffset(c, 7, name, 0, -1).ErrorCode == 0 })
+	kit.Eventually(t, 20*time.Second, "the topic can be read", func() bool {
+		return listOffset(c, 7, name, 0, -1).ErrorCode == 0
+	})
 	for version := int16(3); version <= 12; version++ {
 		got := send(c, version, name, [16]byte{}, 0, records("x"))
 		same(t, kerr.InvalidTopicException, got.ErrorCode, "only brokers write it")
@@ -518,7 +530,9 @@ func logAppendTime(t *testing.T, addr string) {
 		}
 		return b.Build()
 	}
-	for i, codec := range []recordbatch.Codec{recordbatch.None, recordbatch.Gzip, recordbatch.Snappy, recordbatch.LZ4, recordbatch.Zstd} {
+	for i, codec := range []recordbatch.Codec{
+		recordbatch.None, recordbatch.Gzip, recordbatch.Snappy, recordbatch.LZ4, recordbatch.Zstd,
+	} {
 		before := time.Now().UnixMilli()
 		got := send(c, 9, topic, id, 0, stamped(codec, 1, 2, 3, 4, 5))
 		same(t, nil, got.ErrorCode)
@@ -598,5 +612,6 @@ func TestMoreInSyncReplicasThanReplicas(t *testing.T) {
 	require.EqualValues(t, 2, end(t, c, topic, 0))
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	require.NoError(t, client(t, s.Addr, kgo.DefaultProduceTopic(higher)).ProduceSync(ctx, &kgo.Record{Value: []byte("x")}).FirstErr())
+	require.NoError(t,
+		client(t, s.Addr, kgo.DefaultProduceTopic(higher)).ProduceSync(ctx, &kgo.Record{Value: []byte("x")}).FirstErr())
 }

@@ -108,5 +108,6 @@ func madeAgainUnder(t *testing.T, start func(addr, topic string) *kit.Talk) {
 		same(t, kerr.UnknownTopicID, send(c, 13, "", id, 0, records("late")).ErrorCode)
 		id = newID
 	}
-	t.Logf("%d times made again; the consumer was told of an error %d times, the producer %d times", rounds, failed, refused)
+	t.Logf("%d times made again; the consumer was told of an error %d times, the producer %d times",
+		rounds, failed, refused)
 }

@@ -93,7 +93,8 @@ func (tr *transcript) theTopic(shown string, partitions int32) (string, [16]byte
 	out := createTopics(tr.c, 7, false, newTopic(name, partitions, "retention.ms=-1"))
 	same(tr.t, nil, out[0].ErrorCode)
 	kit.Eventually(tr.t, 20*time.Second, "every partition has offsets", func() bool {
-		return !slices.ContainsFunc(listOffsets(tr.c, name, partitions), func(p kmsg.ListOffsetsResponseTopicPartition) bool { return p.ErrorCode != 0 })
+		return !slices.ContainsFunc(listOffsets(tr.c, name, partitions),
+			func(p kmsg.ListOffsetsResponseTopicPartition) bool { return p.ErrorCode != 0 })
 	})
 	tr.as(tr.brief(reflect.ValueOf(out[0].TopicID)), "id of "+shown)
 	return name, out[0].TopicID
@@ -167,7 +168,8 @@ func (p *parked) waits() *parked {
 	p.s.t.Helper()
 	if req, ok := p.req.(*kmsg.JoinGroupRequest); ok {
 		p.s.await(func() bool {
-			g := ask[*kmsg.DescribeGroupsResponse](p.s.c, &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{req.Group}}).Groups[0]
+			g := ask[*kmsg.DescribeGroupsResponse](p.s.c,
+				&kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{req.Group}}).Groups[0]
 			return g.State == "PreparingRebalance" || len(p.done) > 0
 		})
 	}

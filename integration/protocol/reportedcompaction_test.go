@@ -62,7 +62,9 @@ func (tr *transcript) compacted(configs ...string) string {
 	name := tr.named("compacted")
 	out := createTopics(tr.c, 7, false, newTopic(name, 1, append(configs, fmt.Sprint("segment.ms=", 1000*tickMs))...))
 	same(tr.t, nil, out[0].ErrorCode)
-	kit.Eventually(tr.t, 20*time.Second, "it has offsets", func() bool { return listOffsets(tr.c, name, 1)[0].ErrorCode == 0 })
+	kit.Eventually(tr.t, 20*time.Second, "it has offsets", func() bool {
+		return listOffsets(tr.c, name, 1)[0].ErrorCode == 0
+	})
 	return name
 }
 
@@ -159,7 +161,8 @@ var plainBatch = recordbatch.Options{}
 var reportedOfCompaction = []reported{
 	{name: "a policy that was delete", from: "brod #263, pulsar #11287", play: func(s *transcript) {
 		topic := s.compacted("cleanup.policy=delete", "retention.ms=-1")
-		s.append(topic, stampedBatch(plainBatch, text("a", "1", 0), kv{nil, []byte("none"), 1}, text("b", "1", 2), text("a", "2", 3)))
+		s.append(topic,
+			stampedBatch(plainBatch, text("a", "1", 0), kv{nil, []byte("none"), 1}, text("b", "1", 2), text("a", "2", 3)))
 		s.append(topic, stampedBatch(plainBatch, kv{nil, nil, 4}))
 		s.append(topic, stampedBatch(plainBatch, text("b", "2", 5)))
 		s.append(topic, stampedBatch(plainBatch, text("end", "", 5000)))
@@ -183,7 +186,8 @@ var reportedOfCompaction = []reported{
 	{name: "large records", from: "KAFKA-5316, KAFKA-20036", play: func(s *transcript) {
 		topic := s.compacted("cleanup.policy=compact", "max.message.bytes=3000000", "min.cleanable.dirty.ratio=0")
 		for i := range 3 {
-			s.append(topic, stampedBatch(plainBatch, kv{[]byte("large"), bytes.Repeat([]byte{'0' + byte(i)}, 2_500_000), int64(i)}))
+			s.append(topic,
+				stampedBatch(plainBatch, kv{[]byte("large"), bytes.Repeat([]byte{'0' + byte(i)}, 2_500_000), int64(i)}))
 		}
 		s.append(topic, stampedBatch(plainBatch, kv{[]byte("too large"), make([]byte, 3_000_000), 3}))
 		s.append(topic, stampedBatch(plainBatch, text("end", "", 5000)))
@@ -209,13 +213,20 @@ var reportedOfCompaction = []reported{
 		only := s.compacted("cleanup.policy=compact")
 		topic := s.compacted("cleanup.policy=compact,delete", "retention.ms=-1")
 		remove := func(topic string, before int64) {
-			req := &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 5000, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}}}}
+			req := &kmsg.DeleteRecordsRequest{
+				Version:       2,
+				TimeoutMillis: 5000,
+				Topics: []kmsg.DeleteRecordsRequestTopic{{
+					Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}},
+				}},
+			}
 			p := ask[*kmsg.DeleteRecordsResponse](s.c, req).Topics[0].Partitions[0]
 			s.note("deleted before %d: %d %d", before, p.ErrorCode, p.LowWatermark)
 		}
 		s.append(only, stampedBatch(plainBatch, text("a", "1", 0)))
 		remove(only, 1)
-		s.append(topic, stampedBatch(plainBatch, text("a", "1", 0), text("b", "1", 1), text("c", "1", 2), text("a", "2", 3)))
+		s.append(topic,
+			stampedBatch(plainBatch, text("a", "1", 0), text("b", "1", 1), text("c", "1", 2), text("a", "2", 3)))
 		remove(topic, 2)
 		s.append(topic, stampedBatch(plainBatch, text("c", "2", 4)))
 		s.append(topic, stampedBatch(plainBatch, text("end", "", 5000)))

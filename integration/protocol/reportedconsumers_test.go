@@ -65,7 +65,9 @@ func as(instance string) beatChange {
 
 // until beats without noting it until the member has an assignment of a size, and
 // notes the answer that said so.
-func (tr *transcript) until(what string, partitions int, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
+func (tr *transcript) until(
+	what string, partitions int, req *kmsg.ConsumerGroupHeartbeatRequest,
+) *kmsg.ConsumerGroupHeartbeatResponse {
 	tr.t.Helper()
 	var resp *kmsg.ConsumerGroupHeartbeatResponse
 	kit.Eventually(tr.t, 20*time.Second, what, func() bool {
@@ -134,9 +136,15 @@ var reportedOfConsumers = []reported{
 			{"a blank instance id", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.InstanceID = p(" ") }},
 			{"an empty rack", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RackID = p("") }},
 			{"no timeout", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = -1 }},
-			{"a timeout of 0", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = 0; r.MemberID = "zero" }},
+			{
+				"a timeout of 0",
+				func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = 0; r.MemberID = "zero" },
+			},
 			{"no subscription", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = nil }},
-			{"an empty subscription", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = []string{}; r.MemberID = "empty" }},
+			{
+				"an empty subscription",
+				func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = []string{}; r.MemberID = "empty" },
+			},
 			{"an empty expression", func(r *kmsg.ConsumerGroupHeartbeatRequest) {
 				r.SubscribedTopicNames, r.SubscribedTopicRegex, r.MemberID = nil, p(""), "empty expression"
 			}},
@@ -148,19 +156,26 @@ var reportedOfConsumers = []reported{
 			{"no expression", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = p("[") }},
 			{"epoch -3", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -3 }},
 			{"epoch -2 and no instance", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -2 }},
-			{"epoch -1 of nobody", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -1; r.MemberID = "stranger" }},
+			{
+				"epoch -1 of nobody",
+				func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -1; r.MemberID = "stranger" },
+			},
 			{"epoch -2 of nobody", func(r *kmsg.ConsumerGroupHeartbeatRequest) {
 				r.MemberEpoch, r.InstanceID, r.MemberID = -2, p("i"), "stranger"
 			}},
 			{"epoch 4 of nobody", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = 4; r.MemberID = "stranger" }},
 			{"epoch 4 of no group", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = 4; r.Group += "-not" }},
 			{"epoch -1 of no group", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -1; r.Group += "-not" }},
-			{"version 0 and no member id", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Version, r.MemberID, r.MemberEpoch = 0, "", 4 }},
+			{
+				"version 0 and no member id",
+				func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Version, r.MemberID, r.MemberEpoch = 0, "", 4 },
+			},
 		} {
 			s.tell(c.what, hello(id, "m", c.change, topic))
 		}
 		s.listed(id)
-		first := ask[*kmsg.ConsumerGroupHeartbeatResponse](s.c, hello(s.theGroup("h"), "", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Version = 0 }, topic))
+		first := ask[*kmsg.ConsumerGroupHeartbeatResponse](s.c,
+			hello(s.theGroup("h"), "", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.Version = 0 }, topic))
 		s.note("version 0 is given an id: %t %d", first.MemberID != nil && *first.MemberID != "", first.ErrorCode)
 	}},
 	{name: "epochs", from: "KAFKA-19233, KAFKA-20442, librdkafka #4672", play: func(s *transcript) {
@@ -215,8 +230,10 @@ var reportedOfConsumers = []reported{
 		s.tell("the old one goes on", still(id, "a", 2, as("i")))
 		s.describeConsumers(id)
 		s.tell("b", hello(id, "b", as("k"), topic))
-		s.tell("the new one gives up", still(id, "a3", 2, func(r *kmsg.ConsumerGroupHeartbeatRequest) { owning(tid, 0)(r); as("i")(r) }))
-		s.tell("the new one gives up again", still(id, "a3", 3, func(r *kmsg.ConsumerGroupHeartbeatRequest) { owning(tid, 0)(r); as("i")(r) }))
+		s.tell("the new one gives up",
+			still(id, "a3", 2, func(r *kmsg.ConsumerGroupHeartbeatRequest) { owning(tid, 0)(r); as("i")(r) }))
+		s.tell("the new one gives up again",
+			still(id, "a3", 3, func(r *kmsg.ConsumerGroupHeartbeatRequest) { owning(tid, 0)(r); as("i")(r) }))
 		s.tell("b goes on", still(id, "b", 3, as("k")))
 		s.tell("b leaves for a time, without its id", still(id, "", -2, as("k")))
 		s.tell("b leaves for a time", still(id, "b", -2, as("k")))
@@ -224,7 +241,9 @@ var reportedOfConsumers = []reported{
 		s.tell("b leaves for good again", still(id, "b", -1, as("k")))
 		s.describeConsumers(id)
 		p := kmsg.StringPtr
-		s.tell("an administrator takes them out", leaveReq(id, kmsg.LeaveGroupRequestMember{InstanceID: p("k")}, kmsg.LeaveGroupRequestMember{InstanceID: p("i")}, kmsg.LeaveGroupRequestMember{MemberID: "a3"}, kmsg.LeaveGroupRequestMember{MemberID: "stranger"}))
+		s.tell("an administrator takes them out", leaveReq(id, kmsg.LeaveGroupRequestMember{InstanceID: p("k")},
+			kmsg.LeaveGroupRequestMember{InstanceID: p("i")}, kmsg.LeaveGroupRequestMember{MemberID: "a3"},
+			kmsg.LeaveGroupRequestMember{MemberID: "stranger"}))
 		s.listed(id)
 	}},
 	{name: "a member that does not give up", from: "KAFKA-14462", play: func(s *transcript) {
@@ -235,7 +254,9 @@ var reportedOfConsumers = []reported{
 		s.tell("a keeps", still(id, "a", 2, owning(tid, 0, 1)))
 		pause(300 * time.Millisecond)
 		s.tell("a keeps", still(id, "a", 2, owning(tid, 0, 1)))
-		s.awaits("a keeps", still(id, "a", 2, owning(tid, 0, 1)), func(r kmsg.Response) bool { return r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode != 0 })
+		s.awaits("a keeps", still(id, "a", 2, owning(tid, 0, 1)), func(r kmsg.Response) bool {
+			return r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode != 0
+		})
 		s.until("b", 2, still(id, "b", 3, nil))
 		s.describeConsumers(id)
 	}},
@@ -266,7 +287,9 @@ var reportedOfConsumers = []reported{
 		pause(300 * time.Millisecond)
 		s.tell("a goes on", still(id, "a", 2, nil))
 		req := &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{id}}
-		s.awaits("a was silent", req, func(r kmsg.Response) bool { return r.(*kmsg.ConsumerGroupDescribeResponse).Groups[0].State == "Empty" })
+		s.awaits("a was silent", req, func(r kmsg.Response) bool {
+			return r.(*kmsg.ConsumerGroupDescribeResponse).Groups[0].State == "Empty"
+		})
 		s.tell("a goes on", still(id, "a", 2, nil))
 		s.listed(id)
 		s.describeConsumers(id)
@@ -290,12 +313,17 @@ var reportedOfConsumers = []reported{
 		out := createTopics(s.c, 7, false, newTopic(name, 2))
 		s.as(s.brief(reflect.ValueOf(out[0].TopicID)), "id of later")
 		got := s.until("a", 2, still(id, "a", 2, nil))
-		more := &kmsg.CreatePartitionsRequest{Version: 3, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: 4}}, TimeoutMillis: 10000}
+		more := &kmsg.CreatePartitionsRequest{
+			Version:       3,
+			Topics:        []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: 4}},
+			TimeoutMillis: 10000,
+		}
 		s.note("more: %d", ask[*kmsg.CreatePartitionsResponse](s.c, more).Topics[0].ErrorCode)
 		got = s.until("a", 4, still(id, "a", got.MemberEpoch, nil))
 		s.note("deleted: %d", deleteTopics(s.c, 6, byID(out[0].TopicID))[0].ErrorCode)
 		kit.Eventually(s.t, 20*time.Second, "it is gone", func() bool {
-			resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](s.c, still(id, "a", got.MemberEpoch, owning(out[0].TopicID, 0, 1, 2, 3)))
+			resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](s.c,
+				still(id, "a", got.MemberEpoch, owning(out[0].TopicID, 0, 1, 2, 3)))
 			return resp.Assignment != nil && len(resp.Assignment.Topics) == 0
 		})
 		s.tell("a gave up", still(id, "a", got.MemberEpoch, owning(out[0].TopicID)))
@@ -310,7 +338,8 @@ var reportedOfConsumers = []reported{
 			return func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, &e }
 		}
 		first := s.until("a", 2, hello(id, "a", by(one+"|"+two)))
-		d := ask[*kmsg.ConsumerGroupDescribeResponse](s.c, &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{id}}).Groups[0]
+		d := ask[*kmsg.ConsumerGroupDescribeResponse](s.c,
+			&kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{id}}).Groups[0]
 		s.note("%s %q %v", d.State, *d.Members[0].SubscribedTopicRegex, d.Members[0].SubscribedTopics)
 		createTopics(s.c, 7, false, newTopic(two, 3))
 		s.until("a once the other is there", 5, still(id, "a", first.MemberEpoch, nil))
@@ -380,13 +409,19 @@ var reportedOfConsumers = []reported{
 		fetch("of no epoch", 9, p("a"), -1)
 		fetch("of nobody", 9, nil, -1)
 		fetch("of a stranger", 9, p("stranger"), 2)
-		s.tell("its offsets deleted", &kmsg.OffsetDeleteRequest{Group: id, Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}}})
+		s.tell("its offsets deleted", &kmsg.OffsetDeleteRequest{
+			Group:  id,
+			Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}},
+		})
 		s.tell("a leaves", still(id, "a", -1, nil))
 		s.tell("of nobody", commitOf(9, id, "", -1, topic, tid, 5))
 		s.tell("of a member that left", commitOf(9, id, "a", 2, topic, tid, 6))
 		fetch("of a member that left", 9, p("a"), 2)
 		s.all(id)
-		s.tell("its offsets deleted", &kmsg.OffsetDeleteRequest{Group: id, Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}}})
+		s.tell("its offsets deleted", &kmsg.OffsetDeleteRequest{
+			Group:  id,
+			Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}},
+		})
 		s.tell("deleted", &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{id}})
 		s.describeConsumers(id)
 		s.listed(id)
@@ -436,7 +471,8 @@ var reportedOfConsumers = []reported{
 		s.tell("b, newer, in its place", hello(id, "b", as("i"), topic))
 		s.beat("a beats", id, a.MemberID, a.Generation)
 		s.listed(id)
-		s.tell("b goes on", still(id, "b", 2, func(r *kmsg.ConsumerGroupHeartbeatRequest) { as("i")(r); owning(tid, 0, 1)(r) }))
+		s.tell("b goes on",
+			still(id, "b", 2, func(r *kmsg.ConsumerGroupHeartbeatRequest) { as("i")(r); owning(tid, 0, 1)(r) }))
 		s.tell("b leaves for a time", still(id, "b", -2, as("i")))
 		c := s.join("c, older, in its place", id, "", sub)
 		s.sync("c syncs", id, c)
@@ -455,7 +491,9 @@ var reportedOfConsumers = []reported{
 		s.sync("b syncs", id, b)
 		s.beat("b beats, of an epoch to come", id, b.MemberID, 9)
 		list := &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{id}}
-		s.awaits("b is silent", list, func(r kmsg.Response) bool { return len(r.(*kmsg.ConsumerGroupDescribeResponse).Groups[0].Members) == 1 })
+		s.awaits("b is silent", list, func(r kmsg.Response) bool {
+			return len(r.(*kmsg.ConsumerGroupDescribeResponse).Groups[0].Members) == 1
+		})
 		s.beat("b beats", id, b.MemberID, b.Generation)
 		s.sync("b syncs", id, b)
 		s.join("b again", id, b.MemberID, sub)
@@ -474,7 +512,8 @@ var reportedOfConsumers = []reported{
 		s.tell("a reads another", still(id, "a", 2, with(two)))
 		s.tell("a gave up", still(id, "a", 2, owning(oid)))
 		s.tell("a goes on", still(id, "a", 3, nil))
-		s.tell("a asks for another assignor", still(id, "a", 3, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = p("range") }))
+		s.tell("a asks for another assignor",
+			still(id, "a", 3, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = p("range") }))
 		s.tell("a moves", still(id, "a", 4, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RackID = p("r") }))
 		s.describeConsumers(id)
 		s.tell("a reads nothing", still(id, "a", 4, func(r *kmsg.ConsumerGroupHeartbeatRequest) {
@@ -488,7 +527,10 @@ var reportedOfConsumers = []reported{
 		s.tell("a", hello(id, "a", nil, topic))
 		s.join("b", classic, "", nil)
 		s.tell("of both kinds", &kmsg.ConsumerGroupDescribeRequest{Groups: []string{id, classic, "no-such-group", id, ""}})
-		s.tell("of both kinds, older", &kmsg.DescribeGroupsRequest{Version: 6, Groups: []string{id, classic, "no-such-group", classic}})
+		s.tell("of both kinds, older", &kmsg.DescribeGroupsRequest{
+			Version: 6,
+			Groups:  []string{id, classic, "no-such-group", classic},
+		})
 		s.tell("none", &kmsg.ConsumerGroupDescribeRequest{})
 	}},
 	{name: "settings of groups that are not there", from: "KAFKA-14510, KAFKA-14511", play: func(s *transcript) {
@@ -513,7 +555,9 @@ var reportedOfConsumers = []reported{
 			req.Resources = append(req.Resources, r)
 			resp := ask[*kmsg.DescribeConfigsResponse](s.c, req).Resources[0]
 			s.note("configs of %q: %d", resp.ResourceName, resp.ErrorCode)
-			slices.SortFunc(resp.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
+			slices.SortFunc(resp.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int {
+				return strings.Compare(a.Name, b.Name)
+			})
 			for _, c := range resp.Configs {
 				s.note("  %s=%s read-only %t source %d", c.Name, *c.Value, c.ReadOnly, c.Source)
 			}
@@ -527,7 +571,8 @@ var reportedOfConsumers = []reported{
 		alter("the heartbeat longer than the session", id, "consumer.heartbeat.interval.ms", p("60000"), 0)
 		alter("the session shorter than the heartbeat", id, "consumer.session.timeout.ms", p("600"), 0)
 		alter("no such key", id, "retention.ms", p("1"), 0)
-		for _, r := range ask[*kmsg.ListConfigResourcesResponse](s.c, &kmsg.ListConfigResourcesRequest{Version: 1, ResourceTypes: []int8{32}}).ConfigResources {
+		for _, r := range ask[*kmsg.ListConfigResourcesResponse](s.c,
+			&kmsg.ListConfigResourcesRequest{Version: 1, ResourceTypes: []int8{32}}).ConfigResources {
 			if r.Name == id {
 				s.note("listed: %d", r.Type)
 			}

@@ -65,7 +65,10 @@ func syncReq(group string, r *kmsg.JoinGroupResponse, to ...string) *kmsg.SyncGr
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Version, req.Group, req.MemberID, req.Generation = 3, group, r.MemberID, r.Generation
 	for _, m := range to {
-		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: m, MemberAssignment: []byte("of a leader")})
+		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{
+			MemberID:         m,
+			MemberAssignment: []byte("of a leader"),
+		})
 	}
 	return req
 }
@@ -104,12 +107,18 @@ func (tr *transcript) listed(group string) {
 func pause(d time.Duration) { <-time.After(d) }
 
 // commitOf is a commit of one partition.
-func commitOf(version int16, group, member string, generation int32, topic string, tid [16]byte, offset int64) *kmsg.OffsetCommitRequest {
+func commitOf(
+	version int16, group, member string, generation int32, topic string, tid [16]byte, offset int64,
+) *kmsg.OffsetCommitRequest {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Version, req.Group, req.MemberID, req.Generation, req.RetentionTimeMillis = version, group, member, generation, -1
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Offset, p.LeaderEpoch, p.Metadata = offset, -1, kmsg.StringPtr("m")
-	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic, TopicID: tid, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
+	req.Topics = []kmsg.OffsetCommitRequestTopic{{
+		Topic:      topic,
+		TopicID:    tid,
+		Partitions: []kmsg.OffsetCommitRequestTopicPartition{p},
+	}}
 	return req
 }
 
@@ -121,7 +130,9 @@ func (tr *transcript) all(group string) {
 // untilGone waits for offsets to expire, and notes what is left.
 func (tr *transcript) untilGone(group string) {
 	req := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: group, MemberEpoch: -1}}}
-	tr.awaits("its offsets", req, func(r kmsg.Response) bool { return len(r.(*kmsg.OffsetFetchResponse).Groups[0].Topics) == 0 })
+	tr.awaits("its offsets", req, func(r kmsg.Response) bool {
+		return len(r.(*kmsg.OffsetFetchResponse).Groups[0].Topics) == 0
+	})
 }
 
 var reportedOfGroups = []reported{
@@ -241,40 +252,50 @@ var reportedOfGroups = []reported{
 		s.beat("a beats", id, a.MemberID, a.Generation)
 		s.describe(id)
 	}},
-	{name: "a follower joins again, and a leader", from: "kaffe #92, knative eventing-kafka-broker #4179", play: func(s *transcript) {
-		id := s.theGroup("g")
-		a := s.join("a", id, "", nil)
-		b := s.begin("b", joinReq(id, "", nil)).waits()
-		a = s.join("a again", id, a.MemberID, nil)
-		b1 := b.ends().(*kmsg.JoinGroupResponse)
-		s.join("a once more before anybody syncs", id, a.MemberID, nil)
-		s.join("b once more before anybody syncs", id, b1.MemberID, nil)
-		s.sync("a syncs", id, a, b1.MemberID, "a stranger")
-		s.sync("b syncs", id, b1)
-		s.sync("b syncs again", id, b1, b1.MemberID)
-		s.join("b again", id, b1.MemberID, nil)
-		again := s.begin("a again", joinReq(id, a.MemberID, nil)).waits()
-		s.join("b with others", id, b1.MemberID, func(r *kmsg.JoinGroupRequest) {
-			r.Protocols = []kmsg.JoinGroupRequestProtocol{protocol("range", "t", "u")}
-		})
-		again.ends()
-		s.join("a with others, before they sync", id, a.MemberID, func(r *kmsg.JoinGroupRequest) { r.Version = 3; r.RebalanceTimeoutMillis = 500; r.Protocols = nil })
-	}},
-	{name: "one changes its metadata while others wait for the leader", from: "KAFKA-2557, brod #286", play: func(s *transcript) {
-		id := s.theGroup("g")
-		a := s.join("a", id, "", nil)
-		b := s.begin("b", joinReq(id, "", nil)).waits()
-		a = s.join("a again", id, a.MemberID, nil)
-		b1 := b.ends().(*kmsg.JoinGroupResponse)
-		waits := s.begin("b syncs", syncReq(id, b1)).waits()
-		changed := s.begin("a with others", joinReq(id, a.MemberID, func(r *kmsg.JoinGroupRequest) {
-			r.Protocols = []kmsg.JoinGroupRequestProtocol{protocol("range", "u")}
-		})).waits()
-		waits.ends()
-		s.describe(id)
-		s.join("b again", id, b1.MemberID, nil)
-		changed.ends()
-	}},
+	{
+		name: "a follower joins again, and a leader", from: "kaffe #92, knative eventing-kafka-broker #4179",
+		play: func(s *transcript) {
+			id := s.theGroup("g")
+			a := s.join("a", id, "", nil)
+			b := s.begin("b", joinReq(id, "", nil)).waits()
+			a = s.join("a again", id, a.MemberID, nil)
+			b1 := b.ends().(*kmsg.JoinGroupResponse)
+			s.join("a once more before anybody syncs", id, a.MemberID, nil)
+			s.join("b once more before anybody syncs", id, b1.MemberID, nil)
+			s.sync("a syncs", id, a, b1.MemberID, "a stranger")
+			s.sync("b syncs", id, b1)
+			s.sync("b syncs again", id, b1, b1.MemberID)
+			s.join("b again", id, b1.MemberID, nil)
+			again := s.begin("a again", joinReq(id, a.MemberID, nil)).waits()
+			s.join("b with others", id, b1.MemberID, func(r *kmsg.JoinGroupRequest) {
+				r.Protocols = []kmsg.JoinGroupRequestProtocol{protocol("range", "t", "u")}
+			})
+			again.ends()
+			s.join("a with others, before they sync", id, a.MemberID, func(r *kmsg.JoinGroupRequest) {
+				r.Version = 3
+				r.RebalanceTimeoutMillis = 500
+				r.Protocols = nil
+			})
+		},
+	},
+	{
+		name: "one changes its metadata while others wait for the leader", from: "KAFKA-2557, brod #286",
+		play: func(s *transcript) {
+			id := s.theGroup("g")
+			a := s.join("a", id, "", nil)
+			b := s.begin("b", joinReq(id, "", nil)).waits()
+			a = s.join("a again", id, a.MemberID, nil)
+			b1 := b.ends().(*kmsg.JoinGroupResponse)
+			waits := s.begin("b syncs", syncReq(id, b1)).waits()
+			changed := s.begin("a with others", joinReq(id, a.MemberID, func(r *kmsg.JoinGroupRequest) {
+				r.Protocols = []kmsg.JoinGroupRequestProtocol{protocol("range", "u")}
+			})).waits()
+			waits.ends()
+			s.describe(id)
+			s.join("b again", id, b1.MemberID, nil)
+			changed.ends()
+		},
+	},
 	{name: "a rolling change of protocols", from: "librdkafka #4783", play: func(s *transcript) {
 		id := s.theGroup("g")
 		with := func(names ...string) func(*kmsg.JoinGroupRequest) {
@@ -352,7 +373,8 @@ var reportedOfGroups = []reported{
 		a := s.join("a", id, "", func(r *kmsg.JoinGroupRequest) { r.SessionTimeoutMillis = 2000 })
 		s.sync("a syncs", id, a, a.MemberID)
 		s.await(func() bool {
-			return ask[*kmsg.DescribeGroupsResponse](s.c, &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{id}}).Groups[0].State == "Empty"
+			return ask[*kmsg.DescribeGroupsResponse](s.c,
+				&kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{id}}).Groups[0].State == "Empty"
 		})
 		s.beat("a beats", id, a.MemberID, a.Generation)
 		s.describe(id)
@@ -369,7 +391,9 @@ var reportedOfGroups = []reported{
 		}
 		first = s.join("a", id, "", instance("a"))
 		s.sync("a syncs", id, first, first.MemberID)
-		b, c, d := s.begin("b", joinReq(id, "", instance("b"))).waits(), s.begin("c", joinReq(id, "", instance("c"))).waits(), s.begin("d", joinReq(id, "", instance("d"))).waits()
+		b := s.begin("b", joinReq(id, "", instance("b"))).waits()
+		c := s.begin("c", joinReq(id, "", instance("c"))).waits()
+		d := s.begin("d", joinReq(id, "", instance("d"))).waits()
 		s.join("e", id, "", instance("e"))
 		again := s.begin("a again", joinReq(id, first.MemberID, instance("a")))
 		again.ends()
@@ -381,37 +405,40 @@ var reportedOfGroups = []reported{
 		s.join("f, to be given an id", id, "", func(r *kmsg.JoinGroupRequest) { r.Version = 4 })
 		s.join("a stranger", id, "stranger", nil)
 	}},
-	{name: "static members come back", from: "KAFKA-7862, KAFKA-13435, crabka #212, franz-go #931", play: func(s *transcript) {
-		id := s.theGroup("g")
-		static := func(version int16, name string, topics ...string) func(*kmsg.JoinGroupRequest) {
-			return func(r *kmsg.JoinGroupRequest) {
-				r.Version, r.InstanceID = version, &name
-				r.Protocols = []kmsg.JoinGroupRequestProtocol{protocol("range", topics...)}
+	{
+		name: "static members come back", from: "KAFKA-7862, KAFKA-13435, crabka #212, franz-go #931",
+		play: func(s *transcript) {
+			id := s.theGroup("g")
+			static := func(version int16, name string, topics ...string) func(*kmsg.JoinGroupRequest) {
+				return func(r *kmsg.JoinGroupRequest) {
+					r.Version, r.InstanceID = version, &name
+					r.Protocols = []kmsg.JoinGroupRequestProtocol{protocol("range", topics...)}
+				}
 			}
-		}
-		a := s.join("a", id, "", static(9, "a", "t"))
-		b := s.begin("b", joinReq(id, "", static(9, "b", "t"))).waits()
-		a = s.join("a again", id, a.MemberID, static(9, "a", "t"))
-		b1 := b.ends().(*kmsg.JoinGroupResponse)
-		s.sync("a syncs", id, a, a.MemberID, b1.MemberID)
-		s.sync("b syncs", id, b1)
-		b1 = s.join("b restarts", id, "", static(9, "b", "t"))
-		s.sync("b syncs", id, b1)
-		b1 = s.join("b restarts with others", id, "", static(9, "b", "t", "u"))
-		s.sync("b syncs", id, b1)
-		s.beat("a beats", id, a.MemberID, a.Generation)
-		a2 := s.join("a restarts", id, "", static(9, "a", "t"))
-		s.sync("a syncs", id, a2)
-		a3 := s.join("a restarts, older", id, "", static(8, "a", "t"))
-		s.sync("a syncs", id, a3)
-		s.describe(id)
-		s.join("the one before", id, a2.MemberID, static(9, "a", "t"))
-		s.join("without its instance", id, a2.MemberID, static(9, "", "t"))
-		s.join("of an id that is not its own", id, b1.MemberID, static(9, "a", "t"))
-		s.join("of an instance that is not there", id, a3.MemberID, static(9, "z", "t"))
-		s.tell("leaves for good", leaveReq(id, kmsg.LeaveGroupRequestMember{InstanceID: kmsg.StringPtr("b")}))
-		s.describe(id)
-	}},
+			a := s.join("a", id, "", static(9, "a", "t"))
+			b := s.begin("b", joinReq(id, "", static(9, "b", "t"))).waits()
+			a = s.join("a again", id, a.MemberID, static(9, "a", "t"))
+			b1 := b.ends().(*kmsg.JoinGroupResponse)
+			s.sync("a syncs", id, a, a.MemberID, b1.MemberID)
+			s.sync("b syncs", id, b1)
+			b1 = s.join("b restarts", id, "", static(9, "b", "t"))
+			s.sync("b syncs", id, b1)
+			b1 = s.join("b restarts with others", id, "", static(9, "b", "t", "u"))
+			s.sync("b syncs", id, b1)
+			s.beat("a beats", id, a.MemberID, a.Generation)
+			a2 := s.join("a restarts", id, "", static(9, "a", "t"))
+			s.sync("a syncs", id, a2)
+			a3 := s.join("a restarts, older", id, "", static(8, "a", "t"))
+			s.sync("a syncs", id, a3)
+			s.describe(id)
+			s.join("the one before", id, a2.MemberID, static(9, "a", "t"))
+			s.join("without its instance", id, a2.MemberID, static(9, "", "t"))
+			s.join("of an id that is not its own", id, b1.MemberID, static(9, "a", "t"))
+			s.join("of an instance that is not there", id, a3.MemberID, static(9, "z", "t"))
+			s.tell("leaves for good", leaveReq(id, kmsg.LeaveGroupRequestMember{InstanceID: kmsg.StringPtr("b")}))
+			s.describe(id)
+		},
+	},
 	{name: "a static member comes back while others join", from: "KAFKA-9801, KAFKA-20985", play: func(s *transcript) {
 		id := s.theGroup("g")
 		static := func(name string) func(*kmsg.JoinGroupRequest) {
@@ -502,7 +529,8 @@ var reportedOfGroups = []reported{
 		s.describe(id)
 		s.listed(id)
 		s.tell("a stranger of an empty group", leaveReq(id, kmsg.LeaveGroupRequestMember{MemberID: "stranger"}))
-		s.tell("a stranger of none", leaveReq(id+"x", kmsg.LeaveGroupRequestMember{MemberID: "stranger"}, kmsg.LeaveGroupRequestMember{InstanceID: p("i")}))
+		s.tell("a stranger of none", leaveReq(id+"x", kmsg.LeaveGroupRequestMember{MemberID: "stranger"},
+			kmsg.LeaveGroupRequestMember{InstanceID: p("i")}))
 		s.tell("a stranger of none, older", &kmsg.LeaveGroupRequest{Version: 1, Group: id + "x", MemberID: "stranger"})
 	}},
 	{name: "leaving while others wait", from: "kop #380", play: func(s *transcript) {
@@ -544,31 +572,34 @@ var reportedOfGroups = []reported{
 		a.Generation = 7
 		s.tell("of another generation", with(5, p("consumer"), p("range")))
 	}},
-	{name: "commits while members join and sync", from: "librdkafka #2933, #4059, #1605, KAFKA-19242, franz-go #1326", play: func(s *transcript) {
-		id := s.theGroup("g")
-		topic, tid := s.theTopic("topic", 1)
-		a := s.join("a", id, "", nil)
-		s.tell("a commits before it syncs", commitOf(7, id, a.MemberID, a.Generation, topic, tid, 1))
-		s.sync("a syncs", id, a, a.MemberID)
-		s.tell("a commits", commitOf(7, id, a.MemberID, a.Generation, topic, tid, 2))
-		b := s.begin("b", joinReq(id, "", nil)).waits()
-		s.tell("a commits while b joins", commitOf(7, id, a.MemberID, a.Generation, topic, tid, 3))
-		s.tell("a commits of the generation before", commitOf(7, id, a.MemberID, a.Generation-1, topic, tid, 4))
-		s.tell("a commits of no generation", commitOf(7, id, a.MemberID, -1, topic, tid, 5))
-		s.tell("nobody commits", commitOf(7, id, "", -1, topic, tid, 6))
-		s.tell("nobody commits, of a generation", commitOf(7, id, "", a.Generation, topic, tid, 7))
-		s.tell("a stranger commits of no generation", commitOf(7, id, "stranger", -1, topic, tid, 8))
-		fenced := commitOf(7, id, a.MemberID, a.Generation, topic, tid, 9)
-		fenced.InstanceID = kmsg.StringPtr("none")
-		s.tell("a commits as an instance that is not there", fenced)
-		s.all(id)
-		a = s.join("a again", id, a.MemberID, nil)
-		b.ends()
-		s.tell("a commits", commitOf(7, id, a.MemberID, a.Generation, topic, tid, 10))
-		s.tell("a commits with version 2", commitOf(2, id, a.MemberID, a.Generation, topic, tid, 10))
-		s.tell("a commits with version 10", commitOf(10, id, a.MemberID, a.Generation, topic, tid, 10))
-		s.all(id)
-	}},
+	{
+		name: "commits while members join and sync", from: "librdkafka #2933, #4059, #1605, KAFKA-19242, franz-go #1326",
+		play: func(s *transcript) {
+			id := s.theGroup("g")
+			topic, tid := s.theTopic("topic", 1)
+			a := s.join("a", id, "", nil)
+			s.tell("a commits before it syncs", commitOf(7, id, a.MemberID, a.Generation, topic, tid, 1))
+			s.sync("a syncs", id, a, a.MemberID)
+			s.tell("a commits", commitOf(7, id, a.MemberID, a.Generation, topic, tid, 2))
+			b := s.begin("b", joinReq(id, "", nil)).waits()
+			s.tell("a commits while b joins", commitOf(7, id, a.MemberID, a.Generation, topic, tid, 3))
+			s.tell("a commits of the generation before", commitOf(7, id, a.MemberID, a.Generation-1, topic, tid, 4))
+			s.tell("a commits of no generation", commitOf(7, id, a.MemberID, -1, topic, tid, 5))
+			s.tell("nobody commits", commitOf(7, id, "", -1, topic, tid, 6))
+			s.tell("nobody commits, of a generation", commitOf(7, id, "", a.Generation, topic, tid, 7))
+			s.tell("a stranger commits of no generation", commitOf(7, id, "stranger", -1, topic, tid, 8))
+			fenced := commitOf(7, id, a.MemberID, a.Generation, topic, tid, 9)
+			fenced.InstanceID = kmsg.StringPtr("none")
+			s.tell("a commits as an instance that is not there", fenced)
+			s.all(id)
+			a = s.join("a again", id, a.MemberID, nil)
+			b.ends()
+			s.tell("a commits", commitOf(7, id, a.MemberID, a.Generation, topic, tid, 10))
+			s.tell("a commits with version 2", commitOf(2, id, a.MemberID, a.Generation, topic, tid, 10))
+			s.tell("a commits with version 10", commitOf(10, id, a.MemberID, a.Generation, topic, tid, 10))
+			s.all(id)
+		},
+	},
 	{name: "commits of an empty group", from: "hstream #1647, egeria #4681", play: func(s *transcript) {
 		topic, tid := s.theTopic("topic", 1)
 		for _, version := range []int16{2, 8, 9, 10} {
@@ -623,7 +654,10 @@ var reportedOfGroups = []reported{
 		negative := mixed.Topics[0].Partitions[0]
 		negative.Partition = -1
 		mixed.Topics[0].Partitions = append(mixed.Topics[0].Partitions, bad, long, negative)
-		mixed.Topics = append(mixed.Topics, kmsg.OffsetCommitRequestTopic{Topic: "no-such-topic-here", Partitions: mixed.Topics[0].Partitions[:1]})
+		mixed.Topics = append(mixed.Topics, kmsg.OffsetCommitRequestTopic{
+			Topic:      "no-such-topic-here",
+			Partitions: mixed.Topics[0].Partitions[:1],
+		})
 		s.tell("some good, some bad", mixed)
 		s.all(id)
 		mixed.Version = 10
@@ -634,64 +668,91 @@ var reportedOfGroups = []reported{
 		exact := commitOf(8, id, "", -1, topic, tid, 21)
 		exact.Topics[0].Partitions[0].Metadata = kmsg.StringPtr(string(make([]byte, 100)))
 		s.tell("as much metadata as may be", exact)
-		exact.Topics[0].Partitions[0].Metadata = kmsg.StringPtr("ééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééé")
+		exact.Topics[0].Partitions[0].Metadata = kmsg.StringPtr(
+			"ééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééé")
 		s.tell("metadata of two bytes a letter", exact)
 	}},
-	{name: "fetches of several groups", from: "KAFKA-12234, KAFKA-19246, redpanda #27794, KAFKA-14499", play: func(s *transcript) {
-		topic, tid := s.theTopic("topic", 3)
-		a, b, c := s.theGroup("a"), s.theGroup("b"), s.theGroup("c")
-		s.tell("commit", commitOf(8, a, "", -1, topic, tid, 1))
-		s.tell("commit", commitOf(8, b, "", -1, topic, tid, 2))
-		of := func(group string, topics ...kmsg.OffsetFetchRequestGroupTopic) kmsg.OffsetFetchRequestGroup {
-			g := kmsg.NewOffsetFetchRequestGroup()
-			g.Group, g.Topics, g.MemberEpoch = group, topics, -1
-			return g
-		}
-		t := func(partitions ...int32) kmsg.OffsetFetchRequestGroupTopic {
-			return kmsg.OffsetFetchRequestGroupTopic{Topic: topic, TopicID: tid, Partitions: partitions}
-		}
-		fetch := func(what string, version int16, groups ...kmsg.OffsetFetchRequestGroup) {
-			s.tell(what, &kmsg.OffsetFetchRequest{Version: version, Groups: groups})
-		}
-		none := kmsg.OffsetFetchRequestGroupTopic{Topic: "no-such-topic-here", TopicID: [16]byte{7}, Partitions: []int32{0}}
-		for _, version := range []int16{8, 9, 10} {
-			s.note("version %d", version)
-			fetch("of no group", version)
-			fetch("all, some and none", version, of(a), of(b, t(0, 1)), of(c, t(2)))
-			fetch("of groups with no offsets", version, of(c), of(""))
-			fetch("of no topics", version, kmsg.OffsetFetchRequestGroup{Group: a, Topics: []kmsg.OffsetFetchRequestGroupTopic{}, MemberEpoch: -1})
-			fetch("a group twice", version, of(a, t(0)), of(a, t(1)))
-			fetch("a topic twice", version, of(a, t(0), t(0, 0)))
-			fetch("odd partitions", version, of(a, t(-1, 99)))
-			fetch("a topic that is not there", version, of(a, none, t(0)))
-			fetch("of no partitions", version, of(a, t()))
-			m := of(a, t(0))
-			m.MemberID, m.MemberEpoch = kmsg.StringPtr("m"), 4
-			fetch("of a member of a simple group", version, m)
-		}
-		s.tell("older, of no group", &kmsg.OffsetFetchRequest{Version: 7})
-		s.tell("older, of no topics", &kmsg.OffsetFetchRequest{Version: 7, Group: a, Topics: []kmsg.OffsetFetchRequestTopic{}})
-		s.tell("older, all", &kmsg.OffsetFetchRequest{Version: 7, Group: a})
-		s.tell("old, of no topics", &kmsg.OffsetFetchRequest{Version: 1, Group: a, Topics: []kmsg.OffsetFetchRequestTopic{}})
-	}},
+	{
+		name: "fetches of several groups", from: "KAFKA-12234, KAFKA-19246, redpanda #27794, KAFKA-14499",
+		play: func(s *transcript) {
+			topic, tid := s.theTopic("topic", 3)
+			a, b, c := s.theGroup("a"), s.theGroup("b"), s.theGroup("c")
+			s.tell("commit", commitOf(8, a, "", -1, topic, tid, 1))
+			s.tell("commit", commitOf(8, b, "", -1, topic, tid, 2))
+			of := func(group string, topics ...kmsg.OffsetFetchRequestGroupTopic) kmsg.OffsetFetchRequestGroup {
+				g := kmsg.NewOffsetFetchRequestGroup()
+				g.Group, g.Topics, g.MemberEpoch = group, topics, -1
+				return g
+			}
+			t := func(partitions ...int32) kmsg.OffsetFetchRequestGroupTopic {
+				return kmsg.OffsetFetchRequestGroupTopic{Topic: topic, TopicID: tid, Partitions: partitions}
+			}
+			fetch := func(what string, version int16, groups ...kmsg.OffsetFetchRequestGroup) {
+				s.tell(what, &kmsg.OffsetFetchRequest{Version: version, Groups: groups})
+			}
+			none := kmsg.OffsetFetchRequestGroupTopic{
+				Topic:      "no-such-topic-here",
+				TopicID:    [16]byte{7},
+				Partitions: []int32{0},
+			}
+			for _, version := range []int16{8, 9, 10} {
+				s.note("version %d", version)
+				fetch("of no group", version)
+				fetch("all, some and none", version, of(a), of(b, t(0, 1)), of(c, t(2)))
+				fetch("of groups with no offsets", version, of(c), of(""))
+				fetch("of no topics", version, kmsg.OffsetFetchRequestGroup{
+					Group:       a,
+					Topics:      []kmsg.OffsetFetchRequestGroupTopic{},
+					MemberEpoch: -1,
+				})
+				fetch("a group twice", version, of(a, t(0)), of(a, t(1)))
+				fetch("a topic twice", version, of(a, t(0), t(0, 0)))
+				fetch("odd partitions", version, of(a, t(-1, 99)))
+				fetch("a topic that is not there", version, of(a, none, t(0)))
+				fetch("of no partitions", version, of(a, t()))
+				m := of(a, t(0))
+				m.MemberID, m.MemberEpoch = kmsg.StringPtr("m"), 4
+				fetch("of a member of a simple group", version, m)
+			}
+			s.tell("older, of no group", &kmsg.OffsetFetchRequest{Version: 7})
+			s.tell("older, of no topics", &kmsg.OffsetFetchRequest{
+				Version: 7,
+				Group:   a,
+				Topics:  []kmsg.OffsetFetchRequestTopic{},
+			})
+			s.tell("older, all", &kmsg.OffsetFetchRequest{Version: 7, Group: a})
+			s.tell("old, of no topics", &kmsg.OffsetFetchRequest{
+				Version: 1,
+				Group:   a,
+				Topics:  []kmsg.OffsetFetchRequestTopic{},
+			})
+		},
+	},
 	{name: "group ids", from: "rows of groups, by other names", play: func(s *transcript) {
 		topic, tid := s.theTopic("topic", 1)
 		s.theGroup("ready")
 		names := []string{" ", "a\x00b", "\x01", "ünï\u2028", string(make([]byte, 300)), long('x', 32766), long('y', 32767)}
 		for i, id := range names {
-			kit.Eventually(s.t, 20*time.Second, "the coordinator is ready", func() bool { return s.offsets(id).ErrorCode == 0 })
+			kit.Eventually(s.t, 20*time.Second, "the coordinator is ready", func() bool {
+				return s.offsets(id).ErrorCode == 0
+			})
 			s.note("name %d", i)
-			s.note("commit: %d", ask[*kmsg.OffsetCommitResponse](s.c, commitOf(8, id, "", -1, topic, tid, 4)).Topics[0].Partitions[0].ErrorCode)
+			s.note("commit: %d",
+				ask[*kmsg.OffsetCommitResponse](s.c, commitOf(8, id, "", -1, topic, tid, 4)).Topics[0].Partitions[0].ErrorCode)
 			s.note("offsets: %d", len(s.offsets(id).Topics))
-			a := ask[*kmsg.JoinGroupResponse](s.c, joinReq(id, "", func(r *kmsg.JoinGroupRequest) { r.Version = 6; r.InstanceID = kmsg.StringPtr("i") }))
+			a := ask[*kmsg.JoinGroupResponse](s.c,
+				joinReq(id, "", func(r *kmsg.JoinGroupRequest) { r.Version = 6; r.InstanceID = kmsg.StringPtr("i") }))
 			s.note("join: %d", a.ErrorCode)
 			if a.ErrorCode == 0 {
 				s.note("sync: %d", ask[*kmsg.SyncGroupResponse](s.c, syncReq(id, a, a.MemberID)).ErrorCode)
 			}
-			d := ask[*kmsg.DescribeGroupsResponse](s.c, &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{id}}).Groups[0]
+			d := ask[*kmsg.DescribeGroupsResponse](s.c,
+				&kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{id}}).Groups[0]
 			s.note("described: %d %s %d %t", d.ErrorCode, d.State, len(d.Members), d.Group == id)
-			_ = ask[*kmsg.LeaveGroupResponse](s.c, leaveReq(id, kmsg.LeaveGroupRequestMember{InstanceID: kmsg.StringPtr("i")}))
-			s.note("deleted: %d", ask[*kmsg.DeleteGroupsResponse](s.c, &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{id}}).Groups[0].ErrorCode)
+			_ = ask[*kmsg.LeaveGroupResponse](s.c,
+				leaveReq(id, kmsg.LeaveGroupRequestMember{InstanceID: kmsg.StringPtr("i")}))
+			s.note("deleted: %d", ask[*kmsg.DeleteGroupsResponse](s.c,
+				&kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{id}}).Groups[0].ErrorCode)
 		}
 	}},
 	{name: "no group id", from: "KAFKA-15909, mockforge #187", play: func(s *transcript) {
@@ -708,7 +769,10 @@ var reportedOfGroups = []reported{
 		s.listed("")
 		s.tell("described", &kmsg.DescribeGroupsRequest{Version: 6, Groups: []string{"", ""}})
 		s.tell("described as a newer one", &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{""}})
-		s.tell("offsets deleted", &kmsg.OffsetDeleteRequest{Group: "", Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}}})
+		s.tell("offsets deleted", &kmsg.OffsetDeleteRequest{
+			Group:  "",
+			Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}},
+		})
 		s.tell("deleted", &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{""}})
 		s.tell("deleted again", &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{""}})
 		s.all("")
@@ -721,7 +785,10 @@ var reportedOfGroups = []reported{
 		del := func(group string, topics ...string) *kmsg.OffsetDeleteRequest {
 			req := &kmsg.OffsetDeleteRequest{Group: group}
 			for _, t := range topics {
-				req.Topics = append(req.Topics, kmsg.OffsetDeleteRequestTopic{Topic: t, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}, {Partition: 1}, {Partition: -1}}})
+				req.Topics = append(req.Topics, kmsg.OffsetDeleteRequestTopic{
+					Topic:      t,
+					Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}, {Partition: 1}, {Partition: -1}},
+				})
 			}
 			return req
 		}
@@ -763,7 +830,10 @@ var reportedOfGroups = []reported{
 		s.tell("before it syncs", &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{live}})
 		s.sync("a syncs", live, a, a.MemberID)
 		s.tell("commit", commitOf(7, live, a.MemberID, a.Generation, topic, tid, 5))
-		resp := ask[*kmsg.DeleteGroupsResponse](s.c, &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{id, live, id + "-not"}})
+		resp := ask[*kmsg.DeleteGroupsResponse](s.c, &kmsg.DeleteGroupsRequest{
+			Version: 2,
+			Groups:  []string{id, live, id + "-not"},
+		})
 		s.noteAnswer("deleted", resp)
 		s.tell("a leaves", leaveReq(live, kmsg.LeaveGroupRequestMember{MemberID: a.MemberID}))
 		s.all(live)
@@ -783,7 +853,8 @@ var reportedOfGroups = []reported{
 		for _, kind := range []int8{0, 2, 3, -1} {
 			for _, version := range []int16{3, 4, 5, 6} {
 				req := kmsg.NewPtrFindCoordinatorRequest()
-				req.Version, req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = version, kind, "a", []string{"a", "b", "a", ""}
+				req.Version, req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = version, kind, "a",
+					[]string{"a", "b", "a", ""}
 				resp := ask[*kmsg.FindCoordinatorResponse](s.c, req)
 				s.note("kind %d, version %d: %s", kind, version, s.brief(reflect.ValueOf(resp).Elem()))
 			}
@@ -797,10 +868,18 @@ var reportedOfGroups = []reported{
 	{name: "the topic of groups", from: "redpanda #2130, KAFKA-4362", play: func(s *transcript) {
 		s.theGroup("ready")
 		s.note("produce: %d", send(s.c, 9, "__consumer_offsets", [16]byte{}, 0, stamped(0, 1_700_000_000_100)).ErrorCode)
-		s.note("commit: %d", ask[*kmsg.OffsetCommitResponse](s.c, commitOf(8, s.theGroup("g"), "", -1, "__consumer_offsets", [16]byte{}, 4)).Topics[0].Partitions[0].ErrorCode)
+		s.note("commit: %d",
+			ask[*kmsg.OffsetCommitResponse](s.c,
+				commitOf(8, s.theGroup("g"), "", -1, "__consumer_offsets", [16]byte{}, 4)).Topics[0].Partitions[0].ErrorCode)
 		out := createTopics(s.c, 7, false, newTopic("__consumer_offsets", 2), newTopic("__transaction_state", 0))
 		s.note("created: %d %d", out[0].ErrorCode, out[1].ErrorCode)
-		del := &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 5000, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "__consumer_offsets", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 0, Offset: -1}}}}}
+		del := &kmsg.DeleteRecordsRequest{
+			Version:       2,
+			TimeoutMillis: 5000,
+			Topics: []kmsg.DeleteRecordsRequestTopic{{
+				Topic: "__consumer_offsets", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 0, Offset: -1}},
+			}},
+		}
 		s.note("records deleted: %d", ask[*kmsg.DeleteRecordsResponse](s.c, del).Topics[0].Partitions[0].ErrorCode)
 		meta := kmsg.NewPtrMetadataRequest()
 		meta.Version = 9
@@ -810,7 +889,12 @@ var reportedOfGroups = []reported{
 	}},
 	{name: "filters of lists", from: "redpanda #2903, #2210, KAFKA-14503", play: func(s *transcript) {
 		topic, tid := s.theTopic("topic", 1)
-		simple, empty, stable, joining, syncing, newer := s.theGroup("simple"), s.theGroup("empty"), s.theGroup("stable"), s.theGroup("joining"), s.theGroup("syncing"), s.theGroup("newer")
+		simple := s.theGroup("simple")
+		empty := s.theGroup("empty")
+		stable := s.theGroup("stable")
+		joining := s.theGroup("joining")
+		syncing := s.theGroup("syncing")
+		newer := s.theGroup("newer")
 		s.tell("commit", commitOf(8, simple, "", -1, topic, tid, 4))
 		for _, id := range []string{empty, stable, joining, syncing} {
 			a := s.join("a", id, "", nil)
@@ -827,7 +911,11 @@ var reportedOfGroups = []reported{
 		s.tell("beat", beating(newer, "m", 0, topic))
 		ours := []string{simple, empty, stable, joining, syncing, newer}
 		list := func(version int16, states, types []string) {
-			resp := ask[*kmsg.ListGroupsResponse](s.c, &kmsg.ListGroupsRequest{Version: version, StatesFilter: states, TypesFilter: types})
+			resp := ask[*kmsg.ListGroupsResponse](s.c, &kmsg.ListGroupsRequest{
+				Version:      version,
+				StatesFilter: states,
+				TypesFilter:  types,
+			})
 			s.note("version %d, %q, %q: %d", version, states, types, resp.ErrorCode)
 			for _, id := range ours {
 				for _, g := range resp.Groups {
@@ -840,10 +928,24 @@ var reportedOfGroups = []reported{
 		for _, version := range []int16{0, 3, 4, 5} {
 			list(version, nil, nil)
 		}
-		for _, states := range [][]string{{}, {"Empty"}, {"empty", "STABLE"}, {"PreparingRebalance"}, {"CompletingRebalance"}, {"Dead"}, {"Assigning", "Reconciling"}, {""}, {"odd", "Empty"}, {"NotReady"}, {"Unknown"}} {
+		for _, states := range [][]string{
+			{},
+			{"Empty"},
+			{"empty", "STABLE"},
+			{"PreparingRebalance"},
+			{"CompletingRebalance"},
+			{"Dead"},
+			{"Assigning", "Reconciling"},
+			{""},
+			{"odd", "Empty"},
+			{"NotReady"},
+			{"Unknown"},
+		} {
 			list(4, states, nil)
 		}
-		for _, types := range [][]string{{}, {"classic"}, {"CONSUMER"}, {"share"}, {"streams"}, {"unknown"}, {""}, {"odd", "Classic"}} {
+		for _, types := range [][]string{
+			{}, {"classic"}, {"CONSUMER"}, {"share"}, {"streams"}, {"unknown"}, {""}, {"odd", "Classic"},
+		} {
 			list(5, nil, types)
 		}
 		list(5, []string{"stable"}, []string{"consumer"})
@@ -879,7 +981,10 @@ var reportedOfExpiry = []reported{
 					s.untilGone(id)
 				} else {
 					pause(2 * time.Second) // several passes must leave it alone
-					s.tell("its offsets", &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}})
+					s.tell("its offsets", &kmsg.OffsetFetchRequest{
+						Version: 8,
+						Groups:  []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}},
+					})
 				}
 				s.listed(id)
 			}
@@ -905,7 +1010,9 @@ var reportedOfExpiry = []reported{
 				s.tell("commit", req)
 			}
 			all := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}}
-			s.awaits("its offsets", all, func(r kmsg.Response) bool { return len(r.(*kmsg.OffsetFetchResponse).Groups[0].Topics) == 1 })
+			s.awaits("its offsets", all, func(r kmsg.Response) bool {
+				return len(r.(*kmsg.OffsetFetchResponse).Groups[0].Topics) == 1
+			})
 		},
 	},
 }

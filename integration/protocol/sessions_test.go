@@ -35,7 +35,8 @@ func TestSessionForEveryFetch(t *testing.T) {
 	for p := range int32(partitions) {
 		from[p] = kgo.NewOffset().At(0)
 	}
-	franz := client(t, s.Addr, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.FetchMaxWait(50*time.Millisecond))
+	franz := client(t, s.Addr, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}),
+		kgo.FetchMaxWait(50*time.Millisecond))
 	java := kit.JavaClient(t, "testdata/Client.java", s.Addr, topic, strconv.Itoa(partitions))
 	written := 0
 	step := func() {
@@ -91,7 +92,8 @@ func TestSessionForEveryFetch(t *testing.T) {
 	step()
 	require.LessOrEqual(t, s.Metric("strandline_fetch_sessions"), float64(slots))
 	grown := kit.ProcessOf(t, s.Pid()).ResidentBytes - before
-	t.Logf("%d fetches of new sessions; %d records read meanwhile; resident memory rose by %d KiB", greedy*fetches, during.Load(), grown>>10)
+	t.Logf("%d fetches of new sessions; %d records read meanwhile; resident memory rose by %d KiB",
+		greedy*fetches, during.Load(), grown>>10)
 	require.Less(t, grown, int64(48<<20))
 	// Epochs that no session has.
 	for _, epoch := range []int32{1, 5, -2, -5} {
@@ -119,12 +121,14 @@ func TestTopicMadeAgainUnderItsClients(t *testing.T) {
 	defer cancel()
 	session := kit.Dial(t, addr)
 	for round := range rounds {
-		writer := client(t, addr, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(20*time.Millisecond),
+		writer := client(t, addr, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.MetadataMinAge(20*time.Millisecond),
 			kgo.UnknownTopicRetries(2), kgo.RecordDeliveryTimeout(3*time.Second))
 		reader := client(t, addr, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(0)}}),
 			kgo.MetadataMinAge(20*time.Millisecond), kgo.FetchMaxWait(50*time.Millisecond))
 		for n := range 3 {
-			require.NoError(t, writer.ProduceSync(ctx, &kgo.Record{Value: fmt.Append(nil, "round ", round, " record ", n)}).FirstErr())
+			require.NoError(t,
+				writer.ProduceSync(ctx, &kgo.Record{Value: fmt.Append(nil, "round ", round, " record ", n)}).FirstErr())
 		}
 		for read := 0; read < 3; {
 			got := reader.PollFetches(ctx)
@@ -141,17 +145,23 @@ func TestTopicMadeAgainUnderItsClients(t *testing.T) {
 		out := createTopics(c, 7, false, newTopic(topic, 2))[0]
 		same(t, nil, out.ErrorCode)
 		require.NotEqual(t, id, out.TopicID)
-		kit.Eventually(t, 20*time.Second, "it can be written", func() bool { return listOffset(c, 7, topic, 0, -1).ErrorCode == 0 })
+		kit.Eventually(t, 20*time.Second, "it can be written", func() bool {
+			return listOffset(c, 7, topic, 0, -1).ErrorCode == 0
+		})
 		require.Zero(t, end(t, c, topic, 0))
 
-		same(t, kerr.UnknownTopicID, ask[*kmsg.FetchResponse](c, waiting(13, "", id, 0, 3, 0, 1)).Topics[0].Partitions[0].ErrorCode, "the old id in a full fetch")
+		same(t, kerr.UnknownTopicID,
+			ask[*kmsg.FetchResponse](c, waiting(13, "", id, 0, 3, 0, 1)).Topics[0].Partitions[0].ErrorCode,
+			"the old id in a full fetch")
 		if opened.SessionID != 0 {
 			again := kmsg.NewPtrFetchRequest()
-			again.Version, again.ReplicaID, again.MaxBytes, again.SessionID, again.SessionEpoch = 13, -1, 1<<20, opened.SessionID, 1
+			again.Version, again.ReplicaID, again.MaxBytes, again.SessionID, again.SessionEpoch = 13, -1, 1<<20,
+				opened.SessionID, 1
 			resp := ask[*kmsg.FetchResponse](session, again)
 			same(t, nil, resp.ErrorCode)
 			require.Len(t, resp.Topics, 1, "the session is told")
-			require.Contains(t, []int16{kerr.InconsistentTopicID.Code, kerr.UnknownTopicID.Code}, resp.Topics[0].Partitions[0].ErrorCode)
+			require.Contains(t, []int16{kerr.InconsistentTopicID.Code, kerr.UnknownTopicID.Code},
+				resp.Topics[0].Partitions[0].ErrorCode)
 			require.Empty(t, resp.Topics[0].Partitions[0].RecordBatches)
 		}
 		same(t, kerr.UnknownTopicID, send(c, 13, "", id, 0, records("late")).ErrorCode)
@@ -195,7 +205,9 @@ func TestNothingElseIsSetOnATopic(t *testing.T) {
 		return set
 	}
 	for _, version := range []int16{2, 4, 5, 7} {
-		for _, asked := range []map[string]string{{}, {"retention.ms": "3600000"}, {"retention.ms": "604800000", "cleanup.policy": "delete"}} {
+		for _, asked := range []map[string]string{
+			{}, {"retention.ms": "3600000"}, {"retention.ms": "604800000", "cleanup.policy": "delete"},
+		} {
 			topic := fresh("planned")
 			rt := newTopic(topic, 1)
 			for k, v := range asked {
@@ -206,7 +218,9 @@ func TestNothingElseIsSetOnATopic(t *testing.T) {
 			require.Equal(t, asked, overrides(topic))
 			require.Equal(t, asked, overrides(topic), "a second look finds the same")
 			same(t, nil, alter(c, topic, set("retention.ms", "7200000")).ErrorCode)
-			kit.Eventually(t, 20*time.Second, "the change is seen", func() bool { return overrides(topic)["retention.ms"] == "7200000" })
+			kit.Eventually(t, 20*time.Second, "the change is seen", func() bool {
+				return overrides(topic)["retention.ms"] == "7200000"
+			})
 			want := map[string]string{"retention.ms": "7200000"}
 			if v, ok := asked["cleanup.policy"]; ok {
 				want["cleanup.policy"] = v
@@ -233,7 +247,8 @@ func TestVersionsAndFeaturesAgree(t *testing.T) {
 		finalized[f.Name] = f.MaxVersionLevel
 		supported := false
 		for _, s := range av.SupportedFeatures {
-			supported = supported || (s.Name == f.Name && s.MinVersion <= f.MinVersionLevel && f.MaxVersionLevel <= s.MaxVersion)
+			supported = supported ||
+				(s.Name == f.Name && s.MinVersion <= f.MinVersionLevel && f.MaxVersionLevel <= s.MaxVersion)
 		}
 		require.True(t, supported, "%+v is finalised beyond what is supported", f)
 	}
@@ -243,7 +258,8 @@ func TestVersionsAndFeaturesAgree(t *testing.T) {
 			continue
 		}
 		for version := max(key.MinVersion, 3); version <= key.MaxVersion; version++ {
-			same(t, nil, send(c, version, topic, id, 0, records("x")).ErrorCode, "version %d, transaction.version %d", version, finalized["transaction.version"])
+			same(t, nil, send(c, version, topic, id, 0, records("x")).ErrorCode, "version %d, transaction.version %d",
+				version, finalized["transaction.version"])
 		}
 	}
 }

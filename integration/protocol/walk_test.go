@@ -66,13 +66,16 @@ func (w *world) topic(configs ...string) (string, [16]byte) {
 	w.t.Helper()
 	name, id := create(w.t, w.c, 2, append(configs, "retention.ms=-1")...) // the records are old
 	w.names, w.ids = append(w.names, name), append(w.ids, id)
-	same(w.t, nil, send(w.c, 9, name, id, 1, stamped(0, 1_700_000_000_100, 1_700_000_000_300, 1_700_000_000_200)).ErrorCode)
+	same(w.t, nil,
+		send(w.c, 9, name, id, 1, stamped(0, 1_700_000_000_100, 1_700_000_000_300, 1_700_000_000_200)).ErrorCode)
 	return name, id
 }
 
 // answer sends a scenario's request in a version and returns its meaning, or an
 // error where the broker has closed the connection.
-func (s scenario) answer(t *testing.T, addr, cluster string, version int16) (resp kmsg.Response, after any, sent kmsg.Request, err error) {
+func (s scenario) answer(
+	t *testing.T, addr, cluster string, version int16,
+) (resp kmsg.Response, after any, sent kmsg.Request, err error) {
 	w := &world{t: t, c: kit.Dial(t, addr), addr: addr, cluster: cluster}
 	sent = s.ask(w, version)
 	sent.SetVersion(version)
@@ -190,7 +193,8 @@ func (row walkRow) check(t *testing.T, addr, cluster string, key, low, high int1
 				}
 				reached[id] = full
 				if newer != nil && !s.alone {
-					require.Equal(t, plain(projected(newer, version+1, version)), plain(projected(resp, version, version+1)), "version %d beside %d", version, version+1)
+					require.Equal(t, plain(projected(newer, version+1, version)), plain(projected(resp, version, version+1)),
+						"version %d beside %d", version, version+1)
 					require.Equal(t, newerAfter, after, "what version %d did beside %d", version, version+1)
 				}
 				newer, newerAfter = resp, after

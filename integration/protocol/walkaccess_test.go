@@ -18,9 +18,13 @@ func stateless(name string, req func() kmsg.Request) scenario {
 		mean: func(_ *world, resp kmsg.Response) {
 			switch r := resp.(type) {
 			case *kmsg.AlterUserSCRAMCredentialsResponse:
-				slices.SortFunc(r.Results, func(a, b kmsg.AlterUserSCRAMCredentialsResponseResult) int { return cmp.Compare(a.User, b.User) })
+				slices.SortFunc(r.Results, func(a, b kmsg.AlterUserSCRAMCredentialsResponseResult) int {
+					return cmp.Compare(a.User, b.User)
+				})
 			case *kmsg.DescribeUserSCRAMCredentialsResponse:
-				slices.SortFunc(r.Results, func(a, b kmsg.DescribeUserSCRAMCredentialsResponseResult) int { return cmp.Compare(a.User, b.User) })
+				slices.SortFunc(r.Results, func(a, b kmsg.DescribeUserSCRAMCredentialsResponseResult) int {
+					return cmp.Compare(a.User, b.User)
+				})
 			}
 		},
 	}
@@ -40,27 +44,47 @@ var describeACLsRow = walkRow{scenarios: []scenario{stateless("without an author
 
 var createACLsRow = walkRow{scenarios: []scenario{stateless("without an authorizer", func() kmsg.Request {
 	return &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{
-		{ResourceType: 2, ResourceName: "t", ResourcePatternType: 4, Principal: "User:a", Host: "*", Operation: 3, PermissionType: 3},
+		{
+			ResourceType:        2,
+			ResourceName:        "t",
+			ResourcePatternType: 4,
+			Principal:           "User:a",
+			Host:                "*",
+			Operation:           3,
+			PermissionType:      3,
+		},
 	}}
 })}}
 
 var deleteACLsRow = walkRow{scenarios: []scenario{stateless("without an authorizer", func() kmsg.Request {
 	return &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{
-		{ResourceType: 2, ResourceName: new("t"), ResourcePatternType: 4, Principal: new("User:a"), Host: new("*"), Operation: 3, PermissionType: 3},
+		{
+			ResourceType:        2,
+			ResourceName:        new("t"),
+			ResourcePatternType: 4,
+			Principal:           new("User:a"),
+			Host:                new("*"),
+			Operation:           3,
+			PermissionType:      3,
+		},
 	}}
 })}}
 
 type quotaComponent = kmsg.DescribeClientQuotasRequestComponent
 
 func quotasOf(name string, components ...quotaComponent) scenario {
-	return stateless(name, func() kmsg.Request { return &kmsg.DescribeClientQuotasRequest{Components: components, Strict: true} })
+	return stateless(name, func() kmsg.Request {
+		return &kmsg.DescribeClientQuotasRequest{Components: components, Strict: true}
+	})
 }
 
 var describeQuotasRow = walkRow{scenarios: []scenario{
-	quotasOf("none match", quotaComponent{EntityType: "user", Match: new("absent")}, quotaComponent{EntityType: "client-id", MatchType: 2}),
+	quotasOf("none match", quotaComponent{EntityType: "user", Match: new("absent")},
+		quotaComponent{EntityType: "client-id", MatchType: 2}),
 	quotasOf("an unknown type", quotaComponent{EntityType: "group", MatchType: 1}),
 	quotasOf("an exact match without a name", quotaComponent{EntityType: "user"}),
-	quotasOf("an address and a user", quotaComponent{EntityType: "user", MatchType: 1}, quotaComponent{EntityType: "ip", MatchType: 1}),
+	quotasOf("an address and a user",
+		quotaComponent{EntityType: "user", MatchType: 1}, quotaComponent{EntityType: "ip", MatchType: 1}),
 }}
 
 func quotaChange(name, entityType, entity, key string, value float64) scenario {
@@ -81,17 +105,26 @@ var alterQuotasRow = walkRow{scenarios: []scenario{
 }}
 
 var describeCredentialsRow = walkRow{scenarios: []scenario{stateless("absent and repeated", func() kmsg.Request {
-	return &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "a"}, {Name: "b"}, {Name: "b"}}}
+	return &kmsg.DescribeUserSCRAMCredentialsRequest{
+		Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "a"}, {Name: "b"}, {Name: "b"}},
+	}
 })}}
 
 var alterCredentialsRow = walkRow{scenarios: []scenario{stateless("refused", func() kmsg.Request {
 	upsert := func(name string, mechanism int8, iterations int32) kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
-		return kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: name, Mechanism: mechanism, Iterations: iterations, Salt: []byte("s"), SaltedPassword: []byte("p")}
+		return kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			Name:           name,
+			Mechanism:      mechanism,
+			Iterations:     iterations,
+			Salt:           []byte("s"),
+			SaltedPassword: []byte("p"),
+		}
 	}
 	return &kmsg.AlterUserSCRAMCredentialsRequest{
 		Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "absent", Mechanism: 1}},
 		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
-			upsert("", 1, 4096), upsert("few", 1, 4095), upsert("many", 1, 16385), upsert("md5", 3, 4096), upsert("twice", 1, 4096), upsert("twice", 2, 4096),
+			upsert("", 1, 4096), upsert("few", 1, 4095), upsert("many", 1, 16385), upsert("md5", 3, 4096),
+			upsert("twice", 1, 4096), upsert("twice", 2, 4096),
 		},
 	}
 })}}

@@ -90,8 +90,14 @@ var walkDiffers = map[string]string{
 
 var apiVersionsRow = walkRow{scenarios: []scenario{
 	{name: "all", ask: versionsAs("", -1), mean: ourAPIs},
-	{name: "of this broker", from: 5, ask: func(w *world, _ int16) kmsg.Request { return versionsAs(w.cluster, 1)(w, 5) }, mean: ourAPIs},
-	{name: "of another broker", from: 5, ask: func(w *world, _ int16) kmsg.Request { return versionsAs(w.cluster, 7)(w, 5) }, mean: ourAPIs},
+	{
+		name: "of this broker", from: 5,
+		ask: func(w *world, _ int16) kmsg.Request { return versionsAs(w.cluster, 1)(w, 5) }, mean: ourAPIs,
+	},
+	{
+		name: "of another broker", from: 5,
+		ask: func(w *world, _ int16) kmsg.Request { return versionsAs(w.cluster, 7)(w, 5) }, mean: ourAPIs,
+	},
 	{name: "of another cluster", from: 5, ask: versionsAs("elsewhere", 1), mean: ourAPIs},
 }}
 
@@ -111,12 +117,16 @@ func versionsAs(cluster string, node int32) func(*world, int16) kmsg.Request {
 func ourAPIs(_ *world, resp kmsg.Response) {
 	r := resp.(*kmsg.ApiVersionsResponse)
 	r.ApiKeys = slices.DeleteFunc(r.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-		return !slices.Contains([]int16{0, 3, 18, 19, 20, 21, 22, 23, 32, 33, 34, 35, 37, 44, 55, 57, 60, 61, 64, 74, 75}, k.ApiKey)
+		return !slices.Contains([]int16{
+			0, 3, 18, 19, 20, 21, 22, 23, 32, 33, 34, 35, 37, 44, 55, 57, 60, 61, 64, 74, 75,
+		}, k.ApiKey)
 	})
 	r.SupportedFeatures, r.FinalizedFeatures, r.FinalizedFeaturesEpoch = nil, nil, 0
 }
 
-func creating(change func(w *world, r *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic)) func(*world, int16) kmsg.Request {
+func creating(
+	change func(w *world, r *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic),
+) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.TimeoutMillis = 7777
@@ -153,21 +163,55 @@ func notCreated(w *world) any {
 }
 
 var createTopicsRow = walkRow{scenarios: []scenario{
-	{name: "with configs", mean: fewConfigs, after: asCreated, ask: creating(func(*world, *kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRequestTopic) {})},
-	{name: "defaults", from: 4, mean: fewConfigs, after: asCreated, ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
-		t.NumPartitions, t.ReplicationFactor = -1, -1
-	})},
-	{name: "with an assignment", mean: fewConfigs, after: asCreated, ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
-		t.NumPartitions, t.ReplicationFactor = -1, -1
-		t.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Partition: 0, Replicas: []int32{1}}, {Partition: 1, Replicas: []int32{1}}}
-	})},
-	{name: "validated only", mean: fewConfigs, after: notCreated, ask: creating(func(_ *world, r *kmsg.CreateTopicsRequest, _ *kmsg.CreateTopicsRequestTopic) { r.ValidateOnly = true })},
-	{name: "more replicas than brokers", after: notCreated, ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) { t.ReplicationFactor = 3 })},
-	{name: "a value that cannot be", after: notCreated, ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
-		t.Configs[0].Value = kmsg.StringPtr("soon")
-	})},
-	{name: "a name that cannot be", ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) { t.Topic = "no/name" })},
-	{name: "one that is there", mean: fewConfigs, ask: creating(func(w *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) { t.Topic, _ = w.topic() })},
+	{
+		name: "with configs", mean: fewConfigs, after: asCreated,
+		ask: creating(func(*world, *kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRequestTopic) {}),
+	},
+	{
+		name: "defaults", from: 4, mean: fewConfigs, after: asCreated,
+		ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
+			t.NumPartitions, t.ReplicationFactor = -1, -1
+		}),
+	},
+	{
+		name: "with an assignment", mean: fewConfigs, after: asCreated,
+		ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
+			t.NumPartitions, t.ReplicationFactor = -1, -1
+			t.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{
+				{Partition: 0, Replicas: []int32{1}}, {Partition: 1, Replicas: []int32{1}},
+			}
+		}),
+	},
+	{
+		name: "validated only", mean: fewConfigs, after: notCreated,
+		ask: creating(func(_ *world, r *kmsg.CreateTopicsRequest, _ *kmsg.CreateTopicsRequestTopic) {
+			r.ValidateOnly = true
+		}),
+	},
+	{
+		name: "more replicas than brokers", after: notCreated,
+		ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
+			t.ReplicationFactor = 3
+		}),
+	},
+	{
+		name: "a value that cannot be", after: notCreated,
+		ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
+			t.Configs[0].Value = kmsg.StringPtr("soon")
+		}),
+	},
+	{
+		name: "a name that cannot be",
+		ask: creating(func(_ *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
+			t.Topic = "no/name"
+		}),
+	},
+	{
+		name: "one that is there", mean: fewConfigs,
+		ask: creating(func(w *world, _ *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic) {
+			t.Topic, _ = w.topic()
+		}),
+	},
 }}
 
 func deleting(change func(w *world, v int16) kmsg.DeleteTopicsRequestTopic) func(*world, int16) kmsg.Request {
@@ -190,23 +234,39 @@ func gone(w *world) any {
 }
 
 var deleteTopicsRow = walkRow{scenarios: []scenario{
-	{name: "by name", after: gone, mean: func(_ *world, resp kmsg.Response) { resp.(*kmsg.DeleteTopicsResponse).Topics[0].TopicID = [16]byte{1} }, ask: deleting(func(w *world, _ int16) kmsg.DeleteTopicsRequestTopic {
-		name, _ := w.topic()
-		return named(name)
-	})},
+	{
+		name: "by name", after: gone, mean: func(_ *world, resp kmsg.Response) {
+			resp.(*kmsg.DeleteTopicsResponse).Topics[0].TopicID = [16]byte{1}
+		}, ask: deleting(func(w *world, _ int16) kmsg.DeleteTopicsRequestTopic {
+			name, _ := w.topic()
+			return named(name)
+		}),
+	},
 	{name: "by id", from: 6, after: gone, ask: deleting(func(w *world, _ int16) kmsg.DeleteTopicsRequestTopic {
 		_, id := w.topic()
 		return byID(id)
 	})},
-	{name: "no such topic", ask: deleting(func(w *world, _ int16) kmsg.DeleteTopicsRequestTopic { return named(w.name()) })},
-	{name: "no such id", from: 6, ask: deleting(func(*world, int16) kmsg.DeleteTopicsRequestTopic { return byID([16]byte{7, 7}) })},
+	{
+		name: "no such topic",
+		ask:  deleting(func(w *world, _ int16) kmsg.DeleteTopicsRequestTopic { return named(w.name()) }),
+	},
+	{
+		name: "no such id", from: 6,
+		ask: deleting(func(*world, int16) kmsg.DeleteTopicsRequestTopic { return byID([16]byte{7, 7}) }),
+	},
 }}
 
-func describing(kind kmsg.ConfigResourceType, name func(w *world) string, keys ...string) func(*world, int16) kmsg.Request {
+func describing(
+	kind kmsg.ConfigResourceType, name func(w *world) string, keys ...string,
+) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.IncludeSynonyms, req.IncludeDocumentation = true, true
-		req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name(w), ConfigNames: keys}}
+		req.Resources = []kmsg.DescribeConfigsRequestResource{{
+			ResourceType: kind,
+			ResourceName: name(w),
+			ConfigNames:  keys,
+		}}
 		return req
 	}
 }
@@ -262,11 +322,20 @@ func kafkasGroupKeys(w *world, resp kmsg.Response) {
 }
 
 var describeConfigsRow = walkRow{scenarios: []scenario{
-	{name: "a topic's", mean: twoSources, ask: describing(ofTopic, aTopic, "segment.bytes", "retention.ms", "compression.type", "unclean.leader.election.enable")},
-	{name: "a broker's", mean: twoSources, ask: describing(ofBroker, itself("1"), "log.segment.bytes", "num.partitions", "compression.type")},
+	{
+		name: "a topic's", mean: twoSources, ask: describing(ofTopic, aTopic, "segment.bytes", "retention.ms",
+			"compression.type", "unclean.leader.election.enable"),
+	},
+	{
+		name: "a broker's", mean: twoSources,
+		ask: describing(ofBroker, itself("1"), "log.segment.bytes", "num.partitions", "compression.type"),
+	},
 	{name: "the cluster's default", mean: twoSources, ask: describing(ofBroker, itself(""), "log.segment.bytes")},
 	{name: "a group's", mean: kafkasGroupKeys, ask: describing(ofGroup, aGroup)},
-	{name: "a group's that has none", mean: twoSources, ask: describing(ofGroup, (*world).name, "consumer.session.timeout.ms")},
+	{
+		name: "a group's that has none", mean: twoSources,
+		ask: describing(ofGroup, (*world).name, "consumer.session.timeout.ms"),
+	},
 	{name: "no group's", mean: twoSources, ask: describing(ofGroup, itself(""))},
 	{name: "no such key", mean: twoSources, ask: describing(ofTopic, aTopic, "no.such.key")},
 	{name: "no such topic", mean: twoSources, ask: describing(ofTopic, (*world).name, "retention.ms")},
@@ -285,7 +354,9 @@ func retentionAndSegment(want string) func(*world) any {
 	}
 }
 
-func replacing(validate bool, kind kmsg.ConfigResourceType, name func(*world) string, kv ...string) func(*world, int16) kmsg.Request {
+func replacing(
+	validate bool, kind kmsg.ConfigResourceType, name func(*world) string, kv ...string,
+) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		req := kmsg.NewPtrAlterConfigsRequest()
 		req.ValidateOnly = validate
@@ -299,33 +370,80 @@ func replacing(validate bool, kind kmsg.ConfigResourceType, name func(*world) st
 }
 
 var alterConfigsRow = walkRow{scenarios: []scenario{
-	{name: "all of a topic's are replaced", after: retentionAndSegment("60000"), ask: replacing(false, ofTopic, aTopic, "retention.ms", "60000")},
-	{name: "validated only", after: retentionAndSegment("-1"), ask: replacing(true, ofTopic, aTopic, "retention.ms", "60000")},
-	{name: "a value that cannot be", after: retentionAndSegment("-1"), ask: replacing(false, ofTopic, aTopic, "retention.ms", "soon")},
+	{
+		name: "all of a topic's are replaced", after: retentionAndSegment("60000"),
+		ask: replacing(false, ofTopic, aTopic, "retention.ms", "60000"),
+	},
+	{
+		name: "validated only", after: retentionAndSegment("-1"),
+		ask: replacing(true, ofTopic, aTopic, "retention.ms", "60000"),
+	},
+	{
+		name: "a value that cannot be", after: retentionAndSegment("-1"),
+		ask: replacing(false, ofTopic, aTopic, "retention.ms", "soon"),
+	},
 	{name: "no such key", after: retentionAndSegment("-1"), ask: replacing(false, ofTopic, aTopic, "no.such.key", "1")},
-	{name: "all of a group's are replaced", after: groupTimers("50000"), ask: replacing(false, ofGroup, aGroup, "consumer.session.timeout.ms", "50000")},
+	{
+		name: "all of a group's are replaced", after: groupTimers("50000"),
+		ask: replacing(false, ofGroup, aGroup, "consumer.session.timeout.ms", "50000"),
+	},
 	{name: "no such topic", ask: replacing(false, ofTopic, (*world).name, "retention.ms", "60000")},
 	{name: "no such kind", ask: replacing(false, 99, itself("x"), "retention.ms", "60000")},
 }}
 
-func changing(validate bool, kind kmsg.ConfigResourceType, name func(*world) string, changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig) func(*world, int16) kmsg.Request {
+func changing(
+	validate bool,
+	kind kmsg.ConfigResourceType,
+	name func(*world) string,
+	changes ...kmsg.IncrementalAlterConfigsRequestResourceConfig,
+) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.ValidateOnly = validate
-		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kind, ResourceName: name(w), Configs: changes}}
+		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kind,
+			ResourceName: name(w),
+			Configs:      changes,
+		}}
 		return req
 	}
 }
 
 var incrementalRow = walkRow{scenarios: []scenario{
-	{name: "one set, one removed, one extended", after: retentionAndSegment("60000"), ask: changing(false, ofTopic, aTopic, set("retention.ms", "60000"), remove("segment.bytes"), add("cleanup.policy", "compact"))},
-	{name: "one shortened", after: retentionAndSegment("-1"), ask: changing(false, ofTopic, aTopic, subtract("cleanup.policy", "compact"))},
-	{name: "validated only", after: retentionAndSegment("-1"), ask: changing(true, ofTopic, aTopic, set("retention.ms", "60000"))},
-	{name: "a value that cannot be", after: retentionAndSegment("-1"), ask: changing(false, ofTopic, aTopic, set("retention.ms", "soon"))},
-	{name: "a key twice", after: retentionAndSegment("-1"), ask: changing(false, ofTopic, aTopic, set("retention.ms", "60000"), remove("retention.ms"))},
-	{name: "extended where there is no list", after: retentionAndSegment("-1"), ask: changing(false, ofTopic, aTopic, add("retention.ms", "60000"))},
-	{name: "a group's", after: groupTimers("50000"), ask: changing(false, ofGroup, aGroup, set("consumer.session.timeout.ms", "50000"), remove("consumer.heartbeat.interval.ms"))},
-	{name: "a group's, out of bounds", after: groupTimers("46000"), ask: changing(false, ofGroup, aGroup, set("consumer.session.timeout.ms", "60001"))},
+	{
+		name: "one set, one removed, one extended", after: retentionAndSegment("60000"),
+		ask: changing(false, ofTopic, aTopic, set("retention.ms", "60000"), remove("segment.bytes"),
+			add("cleanup.policy", "compact")),
+	},
+	{
+		name: "one shortened", after: retentionAndSegment("-1"),
+		ask: changing(false, ofTopic, aTopic, subtract("cleanup.policy", "compact")),
+	},
+	{
+		name: "validated only", after: retentionAndSegment("-1"),
+		ask: changing(true, ofTopic, aTopic, set("retention.ms", "60000")),
+	},
+	{
+		name: "a value that cannot be", after: retentionAndSegment("-1"),
+		ask: changing(false, ofTopic, aTopic, set("retention.ms", "soon")),
+	},
+	{
+		name: "a key twice", after: retentionAndSegment("-1"),
+		ask: changing(false, ofTopic, aTopic, set("retention.ms", "60000"), remove("retention.ms")),
+	},
+	{
+		name: "extended where there is no list", after: retentionAndSegment("-1"),
+		ask: changing(false, ofTopic, aTopic, add("retention.ms", "60000")),
+	},
+	{
+		name: "a group's", after: groupTimers("50000"),
+		ask: changing(false, ofGroup, aGroup, set("consumer.session.timeout.ms", "50000"),
+			remove("consumer.heartbeat.interval.ms")),
+	},
+	{
+		name: "a group's, out of bounds", after: groupTimers("46000"),
+		ask: changing(false, ofGroup, aGroup, set("consumer.session.timeout.ms", "60001")),
+	},
 	{name: "a group's, no such key", ask: changing(false, ofGroup, aGroup, set("no.such.key", "1"))},
 	{name: "no group's", ask: changing(false, ofGroup, itself(""), set("consumer.session.timeout.ms", "50000"))},
 	{name: "no such topic", ask: changing(false, ofTopic, (*world).name, set("retention.ms", "60000"))},
@@ -404,12 +522,17 @@ var moveReplicasRow = walkRow{scenarios: []scenario{
 		name, _ := w.topic()
 		return moving("/no/such/directory", name)
 	}},
-	{name: "of no such topic", ask: func(w *world, _ int16) kmsg.Request { return moving("/no/such/directory", w.name()) }},
+	{
+		name: "of no such topic",
+		ask:  func(w *world, _ int16) kmsg.Request { return moving("/no/such/directory", w.name()) },
+	},
 }}
 
 func moving(dir, topic string) kmsg.Request {
 	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
-	req.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Dir: dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{1}}}}}
+	req.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{
+		Dir: dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{1}}},
+	}}
 	return req
 }
 
@@ -422,7 +545,9 @@ func anyDirectory(_ *world, resp kmsg.Response) {
 		if d.TotalBytes > d.UsableBytes && d.UsableBytes > 0 {
 			d.TotalBytes, d.UsableBytes = 2, 1
 		}
-		d.Topics = slices.DeleteFunc(d.Topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool { return t.Topic != "name-0" })
+		d.Topics = slices.DeleteFunc(d.Topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool {
+			return t.Topic != "name-0"
+		})
 	}
 }
 
@@ -450,7 +575,9 @@ var logDirsRow = walkRow{scenarios: []scenario{
 func quorumOf(topic string, partition int32) func(*world, int16) kmsg.Request {
 	return func(*world, int16) kmsg.Request {
 		req := kmsg.NewPtrDescribeQuorumRequest()
-		req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: partition}}}}
+		req.Topics = []kmsg.DescribeQuorumRequestTopic{{
+			Topic: topic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: partition}},
+		}}
 		return req
 	}
 }
@@ -529,7 +656,10 @@ func producersOf(topic string, partition int32) kmsg.Request {
 }
 
 var unregisterRow = walkRow{scenarios: []scenario{
-	{name: "no such broker", ask: func(*world, int16) kmsg.Request { return &kmsg.UnregisterBrokerRequest{BrokerID: 77} }},
+	{
+		name: "no such broker",
+		ask:  func(*world, int16) kmsg.Request { return &kmsg.UnregisterBrokerRequest{BrokerID: 77} },
+	},
 }}
 
 var addVoterRow = walkRow{scenarios: []scenario{
@@ -543,7 +673,11 @@ var addVoterRow = walkRow{scenarios: []scenario{
 
 var removeVoterRow = walkRow{scenarios: []scenario{
 	{name: "of another cluster", ask: func(*world, int16) kmsg.Request {
-		return &kmsg.RemoveRaftVoterRequest{ClusterID: kmsg.StringPtr("elsewhere"), VoterID: 77, VoterDirectoryID: [16]byte{7}}
+		return &kmsg.RemoveRaftVoterRequest{
+			ClusterID:        kmsg.StringPtr("elsewhere"),
+			VoterID:          77,
+			VoterDirectoryID: [16]byte{7},
+		}
 	}},
 }}
 

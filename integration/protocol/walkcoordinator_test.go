@@ -21,20 +21,25 @@ func (w *world) coordinatedID() string {
 	id := w.name()
 	require.True(w.t, w.await(func() bool {
 		w.c.Call(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: id})
-		return w.describeTxn().ErrorCode == 105 && ask[*kmsg.ListTransactionsResponse](w.c, &kmsg.ListTransactionsRequest{}).ErrorCode == 0
+		return w.describeTxn().ErrorCode == 105 &&
+			ask[*kmsg.ListTransactionsResponse](w.c, &kmsg.ListTransactionsRequest{}).ErrorCode == 0
 	}))
 	return id
 }
 
 func (w *world) describeTxn() kmsg.DescribeTransactionsResponseTransactionState {
-	return ask[*kmsg.DescribeTransactionsResponse](w.c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: w.names[:1]}).TransactionStates[0]
+	return ask[*kmsg.DescribeTransactionsResponse](w.c,
+		&kmsg.DescribeTransactionsRequest{TransactionalIDs: w.names[:1]}).TransactionStates[0]
 }
 
 // ongoingTxn begins a transaction in epoch 1, with partition 0 of a new topic.
 func (w *world) ongoingTxn() walkTxn {
 	x := walkTxn{id: w.coordinatedID()}
 	for range 2 {
-		resp := ask[*kmsg.InitProducerIDResponse](w.c, &kmsg.InitProducerIDRequest{TransactionalID: &x.id, TransactionTimeoutMillis: 600000})
+		resp := ask[*kmsg.InitProducerIDResponse](w.c, &kmsg.InitProducerIDRequest{
+			TransactionalID:          &x.id,
+			TransactionTimeoutMillis: 600000,
+		})
 		same(w.t, nil, resp.ErrorCode)
 		x.producer, x.epoch = resp.ProducerID, resp.ProducerEpoch
 	}
@@ -81,9 +86,10 @@ func onTxn(name string, from, to int16, request func(walkTxn) kmsg.Request) scen
 			case *kmsg.DescribeTransactionsResponse:
 				comparableTxn(&r.TransactionStates[0])
 			case *kmsg.ListTransactionsResponse:
-				r.TransactionStates = slices.DeleteFunc(r.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
-					return s.TransactionalID != "name-0"
-				})
+				r.TransactionStates = slices.DeleteFunc(r.TransactionStates,
+					func(s kmsg.ListTransactionsResponseTransactionState) bool {
+						return s.TransactionalID != "name-0"
+					})
 				for i := range r.TransactionStates {
 					r.TransactionStates[i].ProducerID = 1
 				}
@@ -100,14 +106,22 @@ func onTxn(name string, from, to int16, request func(walkTxn) kmsg.Request) scen
 
 func initTransactional(timeoutMs int32) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
-		return &kmsg.InitProducerIDRequest{TransactionalID: new(w.coordinatedID()), TransactionTimeoutMillis: timeoutMs, ProducerID: -1, ProducerEpoch: -1}
+		return &kmsg.InitProducerIDRequest{
+			TransactionalID:          new(w.coordinatedID()),
+			TransactionTimeoutMillis: timeoutMs,
+			ProducerID:               -1,
+			ProducerEpoch:            -1,
+		}
 	}
 }
 
 var addPartitionsRow = walkRow{scenarios: []scenario{
 	onTxn("another partition", 0, 0, func(x walkTxn) kmsg.Request { return x.adding(0, 1) }),
 	onTxn("a missing partition", 3, 4, func(x walkTxn) kmsg.Request { return x.adding(1, 2) }),
-	onTxn("an internal topic", 3, 3, func(x walkTxn) kmsg.Request { x.topic = "__transaction_state"; return x.adding(0) }),
+	onTxn("an internal topic", 3, 3, func(x walkTxn) kmsg.Request {
+		x.topic = "__transaction_state"
+		return x.adding(0)
+	}),
 	onTxn("an unknown id", 3, 4, func(x walkTxn) kmsg.Request { x.id += "?"; return x.adding(1) }),
 	onTxn("an empty id", 3, 4, func(x walkTxn) kmsg.Request { x.id = ""; return x.adding(1) }),
 	onTxn("fenced", 1, 4, func(x walkTxn) kmsg.Request { x.epoch--; return x.adding(1) }),
@@ -120,20 +134,33 @@ var addPartitionsRow = walkRow{scenarios: []scenario{
 
 func addingOffsets(behind int16) func(walkTxn) kmsg.Request {
 	return func(x walkTxn) kmsg.Request {
-		return &kmsg.AddOffsetsToTxnRequest{TransactionalID: x.id, ProducerID: x.producer, ProducerEpoch: x.epoch - behind, Group: "billing"}
+		return &kmsg.AddOffsetsToTxnRequest{
+			TransactionalID: x.id,
+			ProducerID:      x.producer,
+			ProducerEpoch:   x.epoch - behind,
+			Group:           "billing",
+		}
 	}
 }
 
-var addOffsetsRow = walkRow{scenarios: []scenario{onTxn("a group", 0, 0, addingOffsets(0)), onTxn("fenced", 1, 2, addingOffsets(1))}}
+var addOffsetsRow = walkRow{
+	scenarios: []scenario{onTxn("a group", 0, 0, addingOffsets(0)), onTxn("fenced", 1, 2, addingOffsets(1))},
+}
 
 func endingTxn(commit bool, behind int16) func(walkTxn) kmsg.Request {
 	return func(x walkTxn) kmsg.Request {
-		return &kmsg.EndTxnRequest{TransactionalID: x.id, ProducerID: x.producer, ProducerEpoch: x.epoch - behind, Commit: commit}
+		return &kmsg.EndTxnRequest{
+			TransactionalID: x.id,
+			ProducerID:      x.producer,
+			ProducerEpoch:   x.epoch - behind,
+			Commit:          commit,
+		}
 	}
 }
 
 var endTxnRow = walkRow{scenarios: []scenario{
-	onTxn("commit", 0, 0, endingTxn(true, 0)), onTxn("abort", 4, 0, endingTxn(false, 0)), onTxn("fenced", 1, 0, endingTxn(true, 1)),
+	onTxn("commit", 0, 0, endingTxn(true, 0)), onTxn("abort", 4, 0, endingTxn(false, 0)),
+	onTxn("fenced", 1, 0, endingTxn(true, 1)),
 }}
 
 var describeTransactionsRow = walkRow{scenarios: []scenario{
@@ -152,12 +179,23 @@ func listingTxns(name string, from int16, filter func(walkTxn, *kmsg.ListTransac
 
 var listTransactionsRow = walkRow{scenarios: []scenario{
 	listingTxns("matching", 0, func(x walkTxn, r *kmsg.ListTransactionsRequest) {
-		r.StateFilters, r.ProducerIDFilters, r.TransactionalIDPattern = []string{"Ongoing", "Dead"}, []int64{x.producer}, new("wal.*")
+		r.StateFilters, r.ProducerIDFilters, r.TransactionalIDPattern = []string{"Ongoing", "Dead"},
+			[]int64{x.producer}, new("wal.*")
 	}),
-	listingTxns("an empty pattern", 2, func(_ walkTxn, r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = new("") }),
-	listingTxns("part of the id", 2, func(_ walkTxn, r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = new("wal") }),
-	listingTxns("a bad pattern", 2, func(_ walkTxn, r *kmsg.ListTransactionsRequest) { r.TransactionalIDPattern = new("(") }),
-	listingTxns("an unknown state", 2, func(_ walkTxn, r *kmsg.ListTransactionsRequest) { r.StateFilters = []string{"ongoing"} }),
-	listingTxns("another producer", 2, func(x walkTxn, r *kmsg.ListTransactionsRequest) { r.ProducerIDFilters = []int64{x.producer + 1} }),
+	listingTxns("an empty pattern", 2, func(_ walkTxn, r *kmsg.ListTransactionsRequest) {
+		r.TransactionalIDPattern = new("")
+	}),
+	listingTxns("part of the id", 2, func(_ walkTxn, r *kmsg.ListTransactionsRequest) {
+		r.TransactionalIDPattern = new("wal")
+	}),
+	listingTxns("a bad pattern", 2, func(_ walkTxn, r *kmsg.ListTransactionsRequest) {
+		r.TransactionalIDPattern = new("(")
+	}),
+	listingTxns("an unknown state", 2, func(_ walkTxn, r *kmsg.ListTransactionsRequest) {
+		r.StateFilters = []string{"ongoing"}
+	}),
+	listingTxns("another producer", 2, func(x walkTxn, r *kmsg.ListTransactionsRequest) {
+		r.ProducerIDFilters = []int64{x.producer + 1}
+	}),
 	listingTxns("too young", 1, func(_ walkTxn, r *kmsg.ListTransactionsRequest) { r.DurationFilterMillis = 500000 }),
 }}

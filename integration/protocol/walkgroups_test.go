@@ -16,7 +16,8 @@ func (w *world) group() string {
 	w.t.Helper()
 	id := w.name()
 	kit.Eventually(w.t, 30*time.Second, "the coordinator is ready", func() bool {
-		found := ask[*kmsg.FindCoordinatorResponse](w.c, &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: []string{id}})
+		found := ask[*kmsg.FindCoordinatorResponse](w.c,
+			&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: []string{id}})
 		return found.Coordinators[0].ErrorCode == 0 && w.offsets(id).ErrorCode == 0
 	})
 	return id
@@ -74,12 +75,19 @@ func staticID(m membership) *string {
 	return &m.instance
 }
 
-func committing(id string, m membership, topic string, tid [16]byte, partition int32, metadata string) *kmsg.OffsetCommitRequest {
+func committing(
+	id string, m membership, topic string, tid [16]byte, partition int32, metadata string,
+) *kmsg.OffsetCommitRequest {
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group, req.MemberID, req.Generation, req.InstanceID, req.RetentionTimeMillis = id, m.id, m.generation, staticID(m), 7_777_777
+	req.Group, req.MemberID, req.Generation, req.InstanceID, req.RetentionTimeMillis = id, m.id, m.generation,
+		staticID(m), 7_777_777
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Partition, p.Offset, p.Timestamp, p.LeaderEpoch, p.Metadata = partition, 3, 1_900_000_000_000, 5, &metadata
-	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic, TopicID: tid, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
+	req.Topics = []kmsg.OffsetCommitRequestTopic{{
+		Topic:      topic,
+		TopicID:    tid,
+		Partitions: []kmsg.OffsetCommitRequestTopicPartition{p},
+	}}
 	return req
 }
 
@@ -166,7 +174,9 @@ var offsetCommitRow = walkRow{scenarios: []scenario{
 }}
 
 // fetching asks for offsets in the form that the version has; no topics: all.
-func fetching(version int16, id, member string, epoch int32, topic string, tid [16]byte, partitions ...int32) *kmsg.OffsetFetchRequest {
+func fetching(
+	version int16, id, member string, epoch int32, topic string, tid [16]byte, partitions ...int32,
+) *kmsg.OffsetFetchRequest {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.RequireStable = true
 	if version < 8 {
@@ -273,7 +283,10 @@ func firstJoin(w *world, v int16) kmsg.Request {
 
 var joinGroupRow = walkRow{scenarios: []scenario{
 	{name: "the first", ask: firstJoin},
-	{name: "without an id", from: 4, ask: func(w *world, _ int16) kmsg.Request { return joining(w.group(), "", nil, "t") }},
+	{
+		name: "without an id", from: 4,
+		ask: func(w *world, _ int16) kmsg.Request { return joining(w.group(), "", nil, "t") },
+	},
 	{name: "a static one", from: 5, ask: func(w *world, _ int16) kmsg.Request {
 		return joining(w.group(), "", kmsg.StringPtr("instance"), "t")
 	}},
@@ -287,7 +300,10 @@ var joinGroupRow = walkRow{scenarios: []scenario{
 		w.member(id, "t")
 		return joining(id, "stranger", nil, "t")
 	}},
-	{name: "a stranger to no group", ask: func(w *world, _ int16) kmsg.Request { return joining(w.group(), "stranger", nil, "t") }},
+	{
+		name: "a stranger to no group",
+		ask:  func(w *world, _ int16) kmsg.Request { return joining(w.group(), "stranger", nil, "t") },
+	},
 	{name: "a fenced instance", from: 5, ask: func(w *world, _ int16) kmsg.Request {
 		id := w.group()
 		w.member(id, "t")
@@ -327,10 +343,19 @@ func heartbeating(change func(w *world, id string, m *membership)) func(*world, 
 
 var heartbeatRow = walkRow{scenarios: []scenario{
 	{name: "a member's", ask: heartbeating(func(*world, string, *membership) {})},
-	{name: "a stranger's", ask: heartbeating(func(_ *world, _ string, m *membership) { m.id, m.instance = "stranger", "" })},
+	{
+		name: "a stranger's",
+		ask:  heartbeating(func(_ *world, _ string, m *membership) { m.id, m.instance = "stranger", "" }),
+	},
 	{name: "of another generation", ask: heartbeating(func(_ *world, _ string, m *membership) { m.generation = 9 })},
-	{name: "of a fenced instance", from: 3, ask: heartbeating(func(_ *world, _ string, m *membership) { m.id = "another" })},
-	{name: "of no such instance", from: 3, ask: heartbeating(func(_ *world, _ string, m *membership) { m.instance = "another" })},
+	{
+		name: "of a fenced instance", from: 3,
+		ask: heartbeating(func(_ *world, _ string, m *membership) { m.id = "another" }),
+	},
+	{
+		name: "of no such instance", from: 3,
+		ask: heartbeating(func(_ *world, _ string, m *membership) { m.instance = "another" }),
+	},
 	{name: "in no such group", ask: func(w *world, _ int16) kmsg.Request {
 		return &kmsg.HeartbeatRequest{Group: w.group(), Generation: 1, MemberID: "stranger"}
 	}},
@@ -351,21 +376,29 @@ func leaving(change func(id *string, m *membership)) func(*world, int16) kmsg.Re
 			req.MemberID = m.id
 			return req
 		}
-		req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: staticID(m), Reason: kmsg.StringPtr("a walk")}}
+		req.Members = []kmsg.LeaveGroupRequestMember{{
+			MemberID:   m.id,
+			InstanceID: staticID(m),
+			Reason:     kmsg.StringPtr("a walk"),
+		}}
 		return req
 	}
 }
 
 // shown is the world's group as DescribeGroups shows it.
 func shown(w *world) any {
-	g := ask[*kmsg.DescribeGroupsResponse](w.c, &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{w.groupName()}}).Groups[0]
+	g := ask[*kmsg.DescribeGroupsResponse](w.c,
+		&kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{w.groupName()}}).Groups[0]
 	return []any{g.ErrorCode, g.State, g.ProtocolType, g.Protocol, len(g.Members)}
 }
 
 var leaveGroupRow = walkRow{scenarios: []scenario{
 	{name: "a member", after: shown, ask: leaving(func(*string, *membership) {})},
 	{name: "by its instance", from: 3, after: shown, ask: leaving(func(_ *string, m *membership) { m.id = "" })},
-	{name: "a stranger", alone: true, after: shown, ask: leaving(func(_ *string, m *membership) { m.id, m.instance = "stranger", "" })},
+	{
+		name: "a stranger", alone: true, after: shown,
+		ask: leaving(func(_ *string, m *membership) { m.id, m.instance = "stranger", "" }),
+	},
 	{name: "a fenced instance", from: 3, after: shown, ask: leaving(func(_ *string, m *membership) { m.id = "another" })},
 	{name: "no such group", alone: true, ask: leaving(func(id *string, _ *membership) { *id += "-not" })},
 	{name: "no group id", ask: leaving(func(id *string, _ *membership) { *id = "" })},
@@ -383,11 +416,20 @@ func syncingAfter(change func(*kmsg.SyncGroupRequest)) func(*world, int16) kmsg.
 
 var syncGroupRow = walkRow{scenarios: []scenario{
 	{name: "a member", ask: syncingAfter(func(*kmsg.SyncGroupRequest) {})},
-	{name: "a stranger", ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.MemberID, r.InstanceID = "stranger", nil })},
+	{
+		name: "a stranger",
+		ask:  syncingAfter(func(r *kmsg.SyncGroupRequest) { r.MemberID, r.InstanceID = "stranger", nil }),
+	},
 	{name: "of another generation", ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.Generation = 9 })},
 	{name: "of a fenced instance", from: 3, ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.MemberID = "another" })},
-	{name: "of another protocol", from: 5, ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.Protocol = kmsg.StringPtr("sticky") })},
-	{name: "of another kind", from: 5, ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.ProtocolType = kmsg.StringPtr("connect") })},
+	{
+		name: "of another protocol", from: 5,
+		ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.Protocol = kmsg.StringPtr("sticky") }),
+	},
+	{
+		name: "of another kind", from: 5,
+		ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.ProtocolType = kmsg.StringPtr("connect") }),
+	},
 	{name: "without a protocol", from: 5, ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.Protocol = nil })},
 	{name: "in no such group", ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.Group += "-not" })},
 	{name: "no group id", ask: syncingAfter(func(r *kmsg.SyncGroupRequest) { r.Group = "" })},
@@ -421,14 +463,17 @@ var describeGroupsRow = walkRow{scenarios: []scenario{
 // ownGroups leaves the world's groups.
 func ownGroups(_ *world, resp kmsg.Response) {
 	r := resp.(*kmsg.ListGroupsResponse)
-	r.Groups = slices.DeleteFunc(r.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !strings.HasPrefix(g.Group, "name-") })
+	r.Groups = slices.DeleteFunc(r.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
+		return !strings.HasPrefix(g.Group, "name-")
+	})
 }
 
 func listingGroups(states, types []string) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		w.member(w.group(), "t")
 		someOffset(w, w.group())
-		same(w.t, nil, ask[*kmsg.ConsumerGroupHeartbeatResponse](w.c, beating(w.group(), "member", 0, "no-such-topic")).ErrorCode)
+		same(w.t, nil,
+			ask[*kmsg.ConsumerGroupHeartbeatResponse](w.c, beating(w.group(), "member", 0, "no-such-topic")).ErrorCode)
 		return &kmsg.ListGroupsRequest{StatesFilter: states, TypesFilter: types}
 	}
 }
@@ -453,7 +498,10 @@ var deleteGroupsRow = walkRow{scenarios: []scenario{
 		w.member(id, "t")
 		return &kmsg.DeleteGroupsRequest{Groups: []string{id}}
 	}},
-	{name: "none", ask: func(w *world, _ int16) kmsg.Request { return &kmsg.DeleteGroupsRequest{Groups: []string{w.group()}} }},
+	{
+		name: "none",
+		ask:  func(w *world, _ int16) kmsg.Request { return &kmsg.DeleteGroupsRequest{Groups: []string{w.group()}} },
+	},
 }}
 
 func deletingOffsets(read bool, change func(*kmsg.OffsetDeleteRequest)) func(*world, int16) kmsg.Request {
@@ -477,8 +525,14 @@ func deletingOffsets(read bool, change func(*kmsg.OffsetDeleteRequest)) func(*wo
 var offsetDeleteRow = walkRow{scenarios: []scenario{
 	{name: "nobody reads it", after: committed, ask: deletingOffsets(false, func(*kmsg.OffsetDeleteRequest) {})},
 	{name: "a member reads it", after: committed, ask: deletingOffsets(true, func(*kmsg.OffsetDeleteRequest) {})},
-	{name: "no such partition", after: committed, ask: deletingOffsets(false, func(r *kmsg.OffsetDeleteRequest) { r.Topics[0].Partitions[0].Partition = 7 })},
-	{name: "no such topic", ask: deletingOffsets(false, func(r *kmsg.OffsetDeleteRequest) { r.Topics[0].Topic += "-not" })},
+	{
+		name: "no such partition", after: committed,
+		ask: deletingOffsets(false, func(r *kmsg.OffsetDeleteRequest) { r.Topics[0].Partitions[0].Partition = 7 }),
+	},
+	{
+		name: "no such topic",
+		ask:  deletingOffsets(false, func(r *kmsg.OffsetDeleteRequest) { r.Topics[0].Topic += "-not" }),
+	},
 	{name: "no such group", ask: deletingOffsets(false, func(r *kmsg.OffsetDeleteRequest) { r.Group += "-not" })},
 	{name: "no group id", ask: deletingOffsets(false, func(r *kmsg.OffsetDeleteRequest) { r.Group = "" })},
 }}
@@ -521,33 +575,72 @@ func consumerBeatAfter(change func(w *world, r *kmsg.ConsumerGroupHeartbeatReque
 
 var consumerHeartbeatRow = walkRow{scenarios: []scenario{
 	{name: "the first", mean: someAssignment, ask: consumerBeat(func(*world, *kmsg.ConsumerGroupHeartbeatRequest) {})},
-	{name: "by a regular expression", from: 1, mean: someAssignment, ask: consumerBeat(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
-		r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, kmsg.StringPtr(w.names[0])
-	})},
+	{
+		name: "by a regular expression", from: 1, mean: someAssignment,
+		ask: consumerBeat(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
+			r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, kmsg.StringPtr(w.names[0])
+		}),
+	},
 	{name: "by no regular expression", from: 1, ask: consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
 		r.SubscribedTopicRegex = kmsg.StringPtr("(")
 	})},
-	{name: "the next", mean: someAssignment, ask: consumerBeatAfter(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
-		r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: w.ids[0], Partitions: []int32{1}}}
-	})},
-	{name: "of an epoch to come", ask: consumerBeatAfter(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = 9 })},
-	{name: "that leaves", ask: consumerBeatAfter(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -1 })},
-	{name: "that leaves for a time", ask: consumerBeatAfter(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -2 })},
-	{name: "of an instance in use", ask: consumerBeatAfter(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "another", 0 })},
-	{name: "a stranger's", ask: consumerBeatAfter(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberID, r.InstanceID = "stranger", nil })},
-	{name: "in no such group", ask: consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = 3 })},
-	{name: "no such assignor", ask: consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = kmsg.StringPtr("odd") })},
+	{
+		name: "the next", mean: someAssignment,
+		ask: consumerBeatAfter(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
+			r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: w.ids[0], Partitions: []int32{1}}}
+		}),
+	},
+	{
+		name: "of an epoch to come",
+		ask:  consumerBeatAfter(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = 9 }),
+	},
+	{
+		name: "that leaves",
+		ask:  consumerBeatAfter(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -1 }),
+	},
+	{
+		name: "that leaves for a time",
+		ask:  consumerBeatAfter(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -2 }),
+	},
+	{
+		name: "of an instance in use", ask: consumerBeatAfter(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
+			r.MemberID, r.MemberEpoch = "another", 0
+		}),
+	},
+	{
+		name: "a stranger's", ask: consumerBeatAfter(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
+			r.MemberID, r.InstanceID = "stranger", nil
+		}),
+	},
+	{
+		name: "in no such group",
+		ask:  consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = 3 }),
+	},
+	{
+		name: "no such assignor", ask: consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
+			r.ServerAssignor = kmsg.StringPtr("odd")
+		}),
+	},
 	{name: "with partitions already", ask: consumerBeat(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
 		r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: w.ids[0], Partitions: []int32{1}}}
 	})},
-	{name: "without a timeout", ask: consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = -1 })},
-	{name: "of no epoch", ask: consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -7 })},
+	{
+		name: "without a timeout",
+		ask:  consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = -1 }),
+	},
+	{
+		name: "of no epoch",
+		ask:  consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -7 }),
+	},
 	{name: "no group id", ask: consumerBeat(func(_ *world, r *kmsg.ConsumerGroupHeartbeatRequest) { r.Group = "" })},
-	{name: "to a classic group with other members", mean: someAssignment, ask: consumerBeat(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
-		req := joining(r.Group, "", kmsg.StringPtr("instance"), w.names[0])
-		req.ProtocolType = "connect"
-		same(w.t, nil, ask[*kmsg.JoinGroupResponse](w.c, req).ErrorCode)
-	})},
+	{
+		name: "to a classic group with other members", mean: someAssignment,
+		ask: consumerBeat(func(w *world, r *kmsg.ConsumerGroupHeartbeatRequest) {
+			req := joining(r.Group, "", kmsg.StringPtr("instance"), w.names[0])
+			req.ProtocolType = "connect"
+			same(w.t, nil, ask[*kmsg.JoinGroupResponse](w.c, req).ErrorCode)
+		}),
+	},
 }}
 
 func describingConsumers(made func(w *world, id string)) func(*world, int16) kmsg.Request {

@@ -25,7 +25,13 @@ func secondMarker(partition int32, producerEpoch int16, coordinatorEpoch int32) 
 	return func(w *world, _ int16) kmsg.Request {
 		name, _ := w.topic()
 		w.c.Call(markerRequest(name, 1, wireMarker{ProducerID: 77, ProducerEpoch: 3, CoordinatorEpoch: 5}))
-		return markerRequest(name, partition, wireMarker{ProducerID: 77, ProducerEpoch: producerEpoch, CoordinatorEpoch: coordinatorEpoch, Committed: true, TransactionVersion: 2})
+		return markerRequest(name, partition, wireMarker{
+			ProducerID:         77,
+			ProducerEpoch:      producerEpoch,
+			CoordinatorEpoch:   coordinatorEpoch,
+			Committed:          true,
+			TransactionVersion: 2,
+		})
 	}
 }
 
@@ -39,7 +45,10 @@ var writeMarkersRow = walkRow{scenarios: []scenario{
 	{name: "a former producer", ask: secondMarker(1, 2, 5)},
 	{name: "a former coordinator", ask: secondMarker(1, 4, 4)},
 	{name: "no such partition", ask: secondMarker(7, 4, 5)},
-	{name: "no such topic", ask: func(w *world, _ int16) kmsg.Request { return markerRequest(w.name(), 1, wireMarker{ProducerID: 77}) }},
+	{
+		name: "no such topic",
+		ask:  func(w *world, _ int16) kmsg.Request { return markerRequest(w.name(), 1, wireMarker{ProducerID: 77}) },
+	},
 }}
 
 // txnSender writes single records to partition 0 of a topic with its id's name.
@@ -55,7 +64,11 @@ func newTxnSender(t *testing.T, c *kit.Raw) txnSender {
 	s.name, _ = create(t, c, 1)
 	kit.Eventually(t, time.Minute, "the id has a producer", func() bool {
 		c.Call(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: s.name, CoordinatorType: 1})
-		r := ask[*kmsg.InitProducerIDResponse](c, &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: &s.name, TransactionTimeoutMillis: 600_000})
+		r := ask[*kmsg.InitProducerIDResponse](c, &kmsg.InitProducerIDRequest{
+			Version:                  2,
+			TransactionalID:          &s.name,
+			TransactionTimeoutMillis: 600_000,
+		})
 		s.producer, s.epoch = r.ProducerID, r.ProducerEpoch
 		return r.ErrorCode == 0
 	})
@@ -83,13 +96,20 @@ func (s txnSender) code(req kmsg.Request) int16 {
 }
 
 func (s txnSender) openFrom() int64 {
-	return ask[*kmsg.DescribeProducersResponse](s.c, producersOf(s.name, 0)).Topics[0].Partitions[0].ActiveProducers[0].CurrentTxnStartOffset
+	return ask[*kmsg.DescribeProducersResponse](s.c,
+		producersOf(s.name, 0)).Topics[0].Partitions[0].ActiveProducers[0].CurrentTxnStartOffset
 }
 
 func (s txnSender) abort(t *testing.T, version int16) {
-	same(t, nil, ask[*kmsg.EndTxnResponse](s.c, &kmsg.EndTxnRequest{Version: version, TransactionalID: s.name, ProducerID: s.producer, ProducerEpoch: s.epoch}).ErrorCode)
+	same(t, nil, ask[*kmsg.EndTxnResponse](s.c, &kmsg.EndTxnRequest{
+		Version:         version,
+		TransactionalID: s.name,
+		ProducerID:      s.producer,
+		ProducerEpoch:   s.epoch,
+	}).ErrorCode)
 	kit.Eventually(t, time.Minute, "the abort is complete", func() bool {
-		r := ask[*kmsg.DescribeTransactionsResponse](s.c, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{s.name}})
+		r := ask[*kmsg.DescribeTransactionsResponse](s.c,
+			&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{s.name}})
 		return r.TransactionStates[0].State == "CompleteAbort"
 	})
 }
@@ -139,7 +159,12 @@ func TestProduceAddsItsPartition(t *testing.T) {
 	s.epoch++
 	same(t, nil, s.send(12, 0))
 	mark := func(version int8) int16 {
-		req := markerRequest(s.name, 0, wireMarker{ProducerID: s.producer, ProducerEpoch: s.epoch, CoordinatorEpoch: 1000, TransactionVersion: version})
+		req := markerRequest(s.name, 0, wireMarker{
+			ProducerID:         s.producer,
+			ProducerEpoch:      s.epoch,
+			CoordinatorEpoch:   1000,
+			TransactionVersion: version,
+		})
 		return ask[*kmsg.WriteTxnMarkersResponse](s.c, req).Markers[0].Topics[0].Partitions[0].ErrorCode
 	}
 	same(t, kerr.InvalidProducerEpoch, mark(2)) // a late copy of the last marker

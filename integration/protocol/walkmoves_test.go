@@ -40,7 +40,9 @@ var electRow = walkRow{scenarios: []scenario{
 func moveTo(replicas []int32, resize bool) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		name, _ := w.topic()
-		partitions := []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: 1, Replicas: replicas}, {Partition: 7, Replicas: replicas}}
+		partitions := []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+			{Partition: 1, Replicas: replicas}, {Partition: 7, Replicas: replicas},
+		}
 		return &kmsg.AlterPartitionAssignmentsRequest{
 			TimeoutMillis:                20_000,
 			AllowReplicationFactorChange: resize,
@@ -59,15 +61,21 @@ var reassignRow = walkRow{since: map[string]int16{"AllowReplicationFactorChange"
 	{name: "a broker twice", ask: moveTo([]int32{1, 1}, true)},
 	{name: "no such broker", ask: moveTo([]int32{1, 77}, true)},
 	{name: "a negative broker", ask: moveTo([]int32{-1}, true)},
-	{name: "nothing", ask: func(*world, int16) kmsg.Request { return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 20_000} }},
+	{
+		name: "nothing",
+		ask:  func(*world, int16) kmsg.Request { return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 20_000} },
+	},
 }}
 
 var reassignmentsRow = walkRow{scenarios: []scenario{
 	{name: "all", ask: func(*world, int16) kmsg.Request { return kmsg.NewPtrListPartitionReassignmentsRequest() }},
 	{name: "some", ask: func(w *world, _ int16) kmsg.Request {
 		name, _ := w.topic()
-		return &kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 20_000, Topics: []kmsg.ListPartitionReassignmentsRequestTopic{
-			{Topic: name, Partitions: []int32{1, 7, -1}}, {Topic: w.name(), Partitions: []int32{0}},
-		}}
+		return &kmsg.ListPartitionReassignmentsRequest{
+			TimeoutMillis: 20_000,
+			Topics: []kmsg.ListPartitionReassignmentsRequestTopic{
+				{Topic: name, Partitions: []int32{1, 7, -1}}, {Topic: w.name(), Partitions: []int32{0}},
+			},
+		}
 	}},
 }}

@@ -30,13 +30,23 @@ func (w *world) queue() *walkQueue {
 	q := &walkQueue{w: w, group: w.group()}
 	name, id := w.topic()
 	q.topic = id
-	altered := ask[*kmsg.IncrementalAlterConfigsResponse](w.c, &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: 32,
-		ResourceName: q.group,
-		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
-	}}})
+	altered := ask[*kmsg.IncrementalAlterConfigsResponse](w.c, &kmsg.IncrementalAlterConfigsRequest{
+		Version: 1,
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: 32,
+			ResourceName: q.group,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{
+				Name: "share.auto.offset.reset", Value: new("earliest"),
+			}},
+		}},
+	})
 	same(w.t, nil, altered.Resources[0].ErrorCode)
-	beat := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: q.group, MemberID: queueMember, SubscribedTopicNames: []string{name}}
+	beat := &kmsg.ShareGroupHeartbeatRequest{
+		Version:              1,
+		GroupID:              q.group,
+		MemberID:             queueMember,
+		SubscribedTopicNames: []string{name},
+	}
 	kit.Eventually(w.t, 30*time.Second, "the member has the partitions", func() bool {
 		resp := ask[*kmsg.ShareGroupHeartbeatResponse](w.c, beat)
 		beat.MemberEpoch = resp.MemberEpoch
@@ -46,7 +56,8 @@ func (w *world) queue() *walkQueue {
 		resp := ask[*kmsg.ShareFetchResponse](w.c, q.fetching())
 		return len(resp.Topics) > 0 && len(resp.Topics[0].Partitions[0].AcquiredRecords) > 0
 	})
-	same(w.t, nil, send(w.c, 9, name, id, 1, stamped(0, 1_700_000_000_400, 1_700_000_000_500, 1_700_000_000_600)).ErrorCode)
+	same(w.t, nil,
+		send(w.c, 9, name, id, 1, stamped(0, 1_700_000_000_400, 1_700_000_000_500, 1_700_000_000_600)).ErrorCode)
 	return q
 }
 
@@ -62,7 +73,10 @@ func (q *walkQueue) fetching(acks ...shareAcks) *kmsg.ShareFetchRequest {
 		MaxBytes:          1 << 20,
 		MaxRecords:        2,
 		BatchSize:         2,
-		Topics:            []kmsg.ShareFetchRequestTopic{{TopicID: q.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: 1, AcknowledgementBatches: acks}}}},
+		Topics: []kmsg.ShareFetchRequestTopic{{
+			TopicID:    q.topic,
+			Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: 1, AcknowledgementBatches: acks}},
+		}},
 	}
 }
 
@@ -71,14 +85,17 @@ func acknowledging(f *kmsg.ShareFetchRequest) *kmsg.ShareAcknowledgeRequest {
 	from := f.Topics[0].Partitions[0]
 	p := kmsg.ShareAcknowledgeRequestTopicPartition{Partition: from.Partition}
 	for _, b := range from.AcknowledgementBatches {
-		p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch(b))
+		p.AcknowledgementBatches = append(p.AcknowledgementBatches,
+			kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch(b))
 	}
 	return &kmsg.ShareAcknowledgeRequest{
 		GroupID:           f.GroupID,
 		MemberID:          f.MemberID,
 		ShareSessionEpoch: f.ShareSessionEpoch,
 		IsRenewAck:        f.IsRenewAck,
-		Topics:            []kmsg.ShareAcknowledgeRequestTopic{{TopicID: f.Topics[0].TopicID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}},
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{{
+			TopicID: f.Topics[0].TopicID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p},
+		}},
 	}
 }
 
@@ -106,7 +123,10 @@ var acknowledgementCases = []queueCase{
 	{name: "another epoch", change: func(r *kmsg.ShareFetchRequest) { r.ShareSessionEpoch = 777 }},
 	{name: "no session", change: func(r *kmsg.ShareFetchRequest) { r.MemberID = new("other") }},
 	{name: "no member", change: func(r *kmsg.ShareFetchRequest) { r.MemberID = nil }},
-	{name: "a missing partition", acks: acceptAll, change: func(r *kmsg.ShareFetchRequest) { r.Topics[0].Partitions[0].Partition = 7 }},
+	{
+		name: "a missing partition", acks: acceptAll,
+		change: func(r *kmsg.ShareFetchRequest) { r.Topics[0].Partitions[0].Partition = 7 },
+	},
 }
 
 func queueRow(as func(*kmsg.ShareFetchRequest) kmsg.Request, cases ...queueCase) (row walkRow) {
@@ -146,7 +166,9 @@ var shareFetchRow = queueRow(func(r *kmsg.ShareFetchRequest) kmsg.Request { retu
 		name: "forgotten",
 		acks: acceptAll,
 		change: func(r *kmsg.ShareFetchRequest) {
-			r.ForgottenTopicsData = []kmsg.ShareFetchRequestForgottenTopicsData{{TopicID: r.Topics[0].TopicID, Partitions: []int32{1}}}
+			r.ForgottenTopicsData = []kmsg.ShareFetchRequestForgottenTopicsData{{
+				TopicID: r.Topics[0].TopicID, Partitions: []int32{1},
+			}}
 		},
 	},
 )

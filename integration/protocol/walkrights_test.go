@@ -45,7 +45,10 @@ func TestWalkOfRights(t *testing.T) {
 	t.Parallel()
 	addr := os.Getenv("STRANDLINE_REFERENCE")
 	if addr == "" {
-		addr = kit.Start(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true"}).Addr
+		addr = kit.Start(t, map[string]string{
+			"authorizer.class.name":          config.StandardAuthorizer,
+			"allow.everyone.if.no.acl.found": "true",
+		}).Addr
 	}
 	admin := kit.Dial(t, addr)
 	w := rightsWorld{ids: map[string][16]byte{"open-absent": {1, 1}, "shut-absent": {1, 2}}}
@@ -61,7 +64,8 @@ func TestWalkOfRights(t *testing.T) {
 	grantWalkRights(t, admin)
 	for kind := range int8(2) {
 		kit.Eventually(t, time.Minute, "there is a coordinator", func() bool {
-			return ask[*kmsg.FindCoordinatorResponse](admin, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "open", CoordinatorType: kind}).ErrorCode == 0
+			return ask[*kmsg.FindCoordinatorResponse](admin,
+				&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "open", CoordinatorType: kind}).ErrorCode == 0
 		})
 	}
 	kit.Eventually(t, time.Minute, "the groups are loaded", func() bool {
@@ -72,7 +76,8 @@ func TestWalkOfRights(t *testing.T) {
 		if os.Getenv("STRANDLINE_RECORD") == "1" {
 			b, err := json.Marshal(reached)
 			require.NoError(t, err)
-			require.NoError(t, os.WriteFile(rightsFile, append(bytes.ReplaceAll(b, []byte(`","`), []byte("\",\n\"")), '\n'), 0o644))
+			require.NoError(t,
+				os.WriteFile(rightsFile, append(bytes.ReplaceAll(b, []byte(`","`), []byte("\",\n\"")), '\n'), 0o644))
 		}
 		return
 	}
@@ -80,7 +85,8 @@ func TestWalkOfRights(t *testing.T) {
 	b, err := os.ReadFile(rightsFile)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(b, &recorded))
-	recorded["AlterShareGroupOffsets 0 partly open"] = "/shut-absent/=29 /shut/=29" // Kafka also tells the id of a forbidden topic
+	// Kafka also tells the id of a forbidden topic
+	recorded["AlterShareGroupOffsets 0 partly open"] = "/shut-absent/=29 /shut/=29"
 	for id, got := range reached {
 		want, ok := recorded[id]
 		assert.True(t, ok && (want == got || want == unanswered), "%s: Kafka %q (recorded: %t), here %q", id, want, ok, got)
@@ -107,10 +113,13 @@ func grantWalkRights(t *testing.T, admin *kit.Raw) {
 		}
 	}
 	allow(permittedHost, kmsg.ACLResourceTypeCluster, "kafka-cluster", kmsg.ACLOperationAll)
-	for _, resource := range []kmsg.ACLResourceType{kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup, kmsg.ACLResourceTypeTransactionalId} {
+	for _, resource := range []kmsg.ACLResourceType{
+		kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup, kmsg.ACLResourceTypeTransactionalId,
+	} {
 		allow(permittedHost, resource, "*", kmsg.ACLOperationAll)
 	}
-	allow(partlyHost, kmsg.ACLResourceTypeTopic, "open", kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribeConfigs)
+	allow(partlyHost, kmsg.ACLResourceTypeTopic, "open", kmsg.ACLOperationRead, kmsg.ACLOperationWrite,
+		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribeConfigs)
 	allow(partlyHost, kmsg.ACLResourceTypeGroup, "open", kmsg.ACLOperationRead, kmsg.ACLOperationDelete)
 	allow(partlyHost, kmsg.ACLResourceTypeTransactionalId, "open", kmsg.ACLOperationWrite)
 	allow(partlyHost, kmsg.ACLResourceTypeCluster, "kafka-cluster", kmsg.ACLOperationDescribe)
@@ -118,7 +127,13 @@ func grantWalkRights(t *testing.T, admin *kit.Raw) {
 		same(t, nil, r.ErrorCode)
 	}
 	kit.Eventually(t, time.Minute, "the broker has the ACLs", func() bool {
-		all := &kmsg.DescribeACLsRequest{Version: 3, ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}
+		all := &kmsg.DescribeACLsRequest{
+			Version:             3,
+			ResourceType:        1,
+			ResourcePatternType: 1,
+			Operation:           1,
+			PermissionType:      1,
+		}
 		return len(ask[*kmsg.DescribeACLsResponse](admin, all).Resources) == 7
 	})
 }
@@ -151,7 +166,8 @@ func (w rightsWorld) walk(t *testing.T, addr string, apis []kmsg.ApiVersionsResp
 		c := dial()
 		for _, a := range apis {
 			served, _ := api.Lookup(a.ApiKey)
-			for w.key, w.version = a.ApiKey, served.Min; w.version <= min(a.MaxVersion, served.Max, kmsg.RequestForKey(w.key).MaxVersion()); w.version++ {
+			for w.key, w.version = a.ApiKey,
+				served.Min; w.version <= min(a.MaxVersion, served.Max, kmsg.RequestForKey(w.key).MaxVersion()); w.version++ {
 				for _, w.subject = range map[bool][]string{false: {"open"}, true: {"open", "shut"}}[caller[0] == "partly"] {
 					req := kmsg.RequestForKey(w.key)
 					w.fill(reflect.ValueOf(req).Elem(), "")
@@ -246,10 +262,13 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 		case named:
 			f.Set(reflect.ValueOf(value).Convert(f.Type()))
 		case name == "Topology":
-			f.Set(reflect.ValueOf(&kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []subtopology{{SubtopologyID: "0", SourceTopics: rightsNames}}}))
+			f.Set(reflect.ValueOf(&kmsg.StreamsGroupHeartbeatRequestTopology{
+				Subtopologies: []subtopology{{SubtopologyID: "0", SourceTopics: rightsNames}},
+			}))
 		case name == "ReplicaState":
 			w.fill(f, item)
-		case f.Kind() == reflect.Slice && name != "ForgottenTopics" && name != "ReplicaAssignment" && name != "Configs" && name != "Upsertions":
+		case f.Kind() == reflect.Slice && name != "ForgottenTopics" && name != "ReplicaAssignment" && name != "Configs" &&
+			name != "Upsertions":
 			w.fillList(f, name, item)
 		}
 	}
@@ -257,7 +276,10 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 
 func (w rightsWorld) fillList(f reflect.Value, name, item string) {
 	names := []string{item}
-	if slices.Contains([]string{"Topics", "TopicNames", "SubscribedTopicNames", "Groups", "GroupIDs", "CoordinatorKeys", "TransactionalIDs", "Resources"}, name) {
+	if slices.Contains([]string{
+		"Topics", "TopicNames", "SubscribedTopicNames", "Groups", "GroupIDs", "CoordinatorKeys",
+		"TransactionalIDs", "Resources",
+	}, name) {
 		names = rightsNames
 		if w.key == 78 || w.key == 79 { // Kafka fails the whole request for an unknown topic id
 			names = names[:2]
@@ -292,7 +314,8 @@ func (w rightsWorld) denials(v reflect.Value, place string) (found []string) {
 		switch f, name := v.Field(i), v.Type().Field(i).Name; {
 		case strings.HasSuffix(name, "ErrorCode") && slices.Contains([]int64{29, 30, 31, 53}, f.Int()):
 			found = append(found, fmt.Sprint(place, "=", f.Int()))
-		case strings.HasSuffix(name, "AuthorizedOperations") && f.Int() >= 0 && !strings.Contains(place, "absent"): // these may be created meanwhile
+		case strings.HasSuffix(name, "AuthorizedOperations") && f.Int() >= 0 && !strings.Contains(place, "absent"):
+			// these may be created meanwhile
 			found = append(found, fmt.Sprintf("%s:%#x", place, f.Int()))
 		case f.Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct:
 			for j := range f.Len() {

@@ -107,7 +107,11 @@ func unnamed(code int16) int16 {
 func produceTo(w *world, name string, id [16]byte, partition int32, batch []byte, acks int16) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = acks, 7777
-	req.Topics = []kmsg.ProduceRequestTopic{{Topic: name, TopicID: id, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}}
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic:      name,
+		TopicID:    id,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
+	}}
 	return req
 }
 
@@ -190,9 +194,17 @@ var produceRow = walkRow{scenarios: []scenario{
 	}},
 }}
 
-func fetchFrom(w *world, name string, id [16]byte, partition int32, offset int64, change func(*kmsg.FetchRequest, *kmsg.FetchRequestTopicPartition)) *kmsg.FetchRequest {
+func fetchFrom(
+	w *world,
+	name string,
+	id [16]byte,
+	partition int32,
+	offset int64,
+	change func(*kmsg.FetchRequest, *kmsg.FetchRequestTopicPartition),
+) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.IsolationLevel, req.SessionEpoch, req.Rack = 33, 2, 1<<20, 1, -1, "here"
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.IsolationLevel, req.SessionEpoch, req.Rack = 33, 2,
+		1<<20, 1, -1, "here"
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.LogStartOffset = partition, offset, 1<<19, 2
 	if change != nil {
@@ -202,7 +214,9 @@ func fetchFrom(w *world, name string, id [16]byte, partition int32, offset int64
 	return req
 }
 
-func asking(partition int32, offset int64, change func(*kmsg.FetchRequest, *kmsg.FetchRequestTopicPartition)) func(*world, int16) kmsg.Request {
+func asking(
+	partition int32, offset int64, change func(*kmsg.FetchRequest, *kmsg.FetchRequestTopicPartition),
+) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		name, id := w.topic()
 		same(w.t, nil, send(w.c, 9, name, id, 1, writeable(9, "d", "e")).ErrorCode)
@@ -211,7 +225,12 @@ func asking(partition int32, offset int64, change func(*kmsg.FetchRequest, *kmsg
 }
 
 var fetchRow = walkRow{
-	since: map[string]int16{"ReplicaState.ID": 15, "ReplicaState.Epoch": 15, "Topics.Partitions.ReplicaDirectoryID": 17, "Topics.Partitions.HighWatermark": 18},
+	since: map[string]int16{
+		"ReplicaState.ID":                      15,
+		"ReplicaState.Epoch":                   15,
+		"Topics.Partitions.ReplicaDirectoryID": 17,
+		"Topics.Partitions.HighWatermark":      18,
+	},
 	scenarios: []scenario{
 		{name: "what every format has", ask: asking(1, 1, nil), mean: func(_ *world, resp kmsg.Response) {
 			p := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
@@ -222,17 +241,40 @@ var fetchRow = walkRow{
 		{name: "at the end", ask: asking(1, 5, nil)},
 		{name: "beyond the end", ask: asking(1, 99, nil)},
 		{name: "no such partition", ask: asking(7, 1, nil)},
-		{name: "little room", from: 4, ask: asking(1, 1, func(r *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { r.MaxBytes, p.PartitionMaxBytes = 1, 1 })},
-		{name: "the current epoch", from: 9, ask: asking(1, 1, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.CurrentLeaderEpoch = 0 })},
-		{name: "an epoch to come", from: 9, ask: asking(1, 1, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.CurrentLeaderEpoch = 9 })},
-		{name: "the epoch that was fetched last", from: 12, ask: asking(1, 1, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.LastFetchedEpoch = 0 })},
-		{name: "a last epoch to come", from: 12, ask: asking(1, 1, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.LastFetchedEpoch = 9 })},
-		{name: "no such topic", mean: ofTopicNowhere, ask: func(w *world, _ int16) kmsg.Request { return fetchFrom(w, w.name(), [16]byte{7, 7}, 1, 1, nil) }},
-		{name: "a session", from: 7, ask: asking(1, 1, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) { r.SessionEpoch = 0 }), mean: func(_ *world, resp kmsg.Response) {
-			if r := resp.(*kmsg.FetchResponse); r.SessionID > 0 {
-				r.SessionID = 1
-			}
-		}},
+		{
+			name: "little room", from: 4, ask: asking(1, 1, func(r *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) {
+				r.MaxBytes, p.PartitionMaxBytes = 1, 1
+			}),
+		},
+		{
+			name: "the current epoch", from: 9,
+			ask: asking(1, 1, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.CurrentLeaderEpoch = 0 }),
+		},
+		{
+			name: "an epoch to come", from: 9,
+			ask: asking(1, 1, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.CurrentLeaderEpoch = 9 }),
+		},
+		{
+			name: "the epoch that was fetched last", from: 12,
+			ask: asking(1, 1, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.LastFetchedEpoch = 0 }),
+		},
+		{
+			name: "a last epoch to come", from: 12,
+			ask: asking(1, 1, func(_ *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition) { p.LastFetchedEpoch = 9 }),
+		},
+		{
+			name: "no such topic", mean: ofTopicNowhere,
+			ask: func(w *world, _ int16) kmsg.Request { return fetchFrom(w, w.name(), [16]byte{7, 7}, 1, 1, nil) },
+		},
+		{
+			name: "a session", from: 7, ask: asking(1, 1,
+				func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) { r.SessionEpoch = 0 }),
+			mean: func(_ *world, resp kmsg.Response) {
+				if r := resp.(*kmsg.FetchResponse); r.SessionID > 0 {
+					r.SessionID = 1
+				}
+			},
+		},
 		{name: "no such session", from: 7, ask: func(w *world, v int16) kmsg.Request {
 			name, id := w.topic()
 			req := fetchFrom(w, name, id, 1, 1, nil)
@@ -240,9 +282,12 @@ var fetchRow = walkRow{
 			req.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{Topic: name, TopicID: id, Partitions: []int32{1}}}
 			return req
 		}},
-		{name: "another cluster's id", from: 12, ask: asking(1, 1, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) {
-			r.ClusterID = kmsg.StringPtr("elsewhere")
-		})},
+		{
+			name: "another cluster's id", from: 12,
+			ask: asking(1, 1, func(r *kmsg.FetchRequest, _ *kmsg.FetchRequestTopicPartition) {
+				r.ClusterID = kmsg.StringPtr("elsewhere")
+			}),
+		},
 		{name: "a broker that is no replica", ask: asBroker, mean: func(_ *world, resp kmsg.Response) {
 			r := resp.(*kmsg.FetchResponse) // from 16 on it names the leader
 			r.Brokers, r.Topics[0].Partitions[0].CurrentLeader = nil, kmsg.NewFetchResponseTopicPartitionCurrentLeader()
@@ -267,7 +312,9 @@ func asBroker(w *world, v int16) kmsg.Request {
 	})(w, v)
 }
 
-func lookingUp(partition int32, timestamp int64, change func(*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsRequestTopicPartition)) func(*world, int16) kmsg.Request {
+func lookingUp(
+	partition int32, timestamp int64, change func(*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsRequestTopicPartition),
+) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		name, _ := w.topic()
 		p := at(partition, timestamp)
@@ -306,9 +353,18 @@ var listOffsetsRow = walkRow{scenarios: []scenario{
 	{name: "no such meaning", from: 1, alone: true, ask: lookingUp(1, -9, nil)},
 	{name: "no such partition", ask: lookingUp(7, -1, nil)},
 	{name: "after the last", from: 1, ask: lookingUp(1, 1_900_000_000_000, nil)},
-	{name: "the current epoch", from: 4, ask: lookingUp(1, -1, func(_ *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition) { p.CurrentLeaderEpoch = 0 })},
-	{name: "an epoch to come", from: 4, ask: lookingUp(1, -1, func(_ *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition) { p.CurrentLeaderEpoch = 9 })},
-	{name: "a broker that is no replica", ask: lookingUp(1, -1, func(r *kmsg.ListOffsetsRequest, _ *kmsg.ListOffsetsRequestTopicPartition) { r.ReplicaID = 5 })},
+	{
+		name: "the current epoch", from: 4, ask: lookingUp(1, -1,
+			func(_ *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition) { p.CurrentLeaderEpoch = 0 }),
+	},
+	{
+		name: "an epoch to come", from: 4, ask: lookingUp(1, -1,
+			func(_ *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition) { p.CurrentLeaderEpoch = 9 }),
+	},
+	{
+		name: "a broker that is no replica", ask: lookingUp(1, -1,
+			func(r *kmsg.ListOffsetsRequest, _ *kmsg.ListOffsetsRequestTopicPartition) { r.ReplicaID = 5 }),
+	},
 	{name: "no such topic", from: 1, ask: func(w *world, _ int16) kmsg.Request { return lookup(0, w.name(), at(1, -1)) }},
 }}
 
@@ -319,7 +375,9 @@ func epochsOf(partition, current, epoch, replica int32) func(*world, int16) kmsg
 		req.ReplicaID = replica
 		p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 		p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = partition, current, epoch
-		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
+		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{
+			Topic: name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p},
+		}}
 		return req
 	}
 }
@@ -403,7 +461,11 @@ var metadataRow = walkRow{
 			r := resp.(*kmsg.MetadataResponse)
 			r.Topics = w.own(r.Topics)
 		}, ask: metadataAsking(func(w *world, r *kmsg.MetadataRequest, _ int16) { w.topic(); r.Topics = nil })},
-		{name: "no topics", from: 1, ask: metadataAsking(func(w *world, r *kmsg.MetadataRequest, _ int16) { r.Topics = []kmsg.MetadataRequestTopic{} })},
+		{
+			name: "no topics", from: 1, ask: metadataAsking(func(w *world, r *kmsg.MetadataRequest, _ int16) {
+				r.Topics = []kmsg.MetadataRequestTopic{}
+			}),
+		},
 		{name: "a topic by id", from: 12, ask: metadataAsking(func(w *world, r *kmsg.MetadataRequest, _ int16) {
 			_, id := w.topic()
 			r.Topics = []kmsg.MetadataRequestTopic{{TopicID: id}}

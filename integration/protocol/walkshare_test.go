@@ -9,7 +9,13 @@ import (
 )
 
 func shareJoining(id string, topics ...string) *kmsg.ShareGroupHeartbeatRequest {
-	return &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: id, MemberID: "member", RackID: new("rack"), SubscribedTopicNames: topics}
+	return &kmsg.ShareGroupHeartbeatRequest{
+		Version:              1,
+		GroupID:              id,
+		MemberID:             "member",
+		RackID:               new("rack"),
+		SubscribedTopicNames: topics,
+	}
 }
 
 // shareAssigned has a member join, and returns its next heartbeat once it has partitions.
@@ -25,7 +31,9 @@ func (w *world) shareAssigned(id, topic string) *kmsg.ShareGroupHeartbeatRequest
 	return req
 }
 
-func shareHeartbeat(joined bool, change func(*world, *kmsg.ShareGroupHeartbeatRequest)) func(*world, int16) kmsg.Request {
+func shareHeartbeat(
+	joined bool, change func(*world, *kmsg.ShareGroupHeartbeatRequest),
+) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		topic, _ := w.topic()
 		req := shareJoining(w.group(), topic)
@@ -40,12 +48,18 @@ func shareHeartbeat(joined bool, change func(*world, *kmsg.ShareGroupHeartbeatRe
 type shareChange = kmsg.ShareGroupHeartbeatRequest
 
 var shareHeartbeatRow = walkRow{scenarios: []scenario{
-	{name: "the first", ask: shareHeartbeat(false, func(_ *world, r *shareChange) { r.SubscribedTopicNames = []string{"no-such-topic"} })},
-	{name: "the next", ask: shareHeartbeat(true, func(*world, *shareChange) {}), mean: func(_ *world, resp kmsg.Response) {
-		r := resp.(*kmsg.ShareGroupHeartbeatResponse)
-		r.MemberEpoch = min(r.MemberEpoch, 1) // Apache Kafka needs one more epoch
-		slices.Sort(r.Assignment.TopicPartitions[0].Partitions)
-	}},
+	{
+		name: "the first",
+		ask:  shareHeartbeat(false, func(_ *world, r *shareChange) { r.SubscribedTopicNames = []string{"no-such-topic"} }),
+	},
+	{
+		name: "the next", ask: shareHeartbeat(true, func(*world, *shareChange) {}),
+		mean: func(_ *world, resp kmsg.Response) {
+			r := resp.(*kmsg.ShareGroupHeartbeatResponse)
+			r.MemberEpoch = min(r.MemberEpoch, 1) // Apache Kafka needs one more epoch
+			slices.Sort(r.Assignment.TopicPartitions[0].Partitions)
+		},
+	},
 	{name: "of an epoch to come", ask: shareHeartbeat(true, func(_ *world, r *shareChange) { r.MemberEpoch = 9 })},
 	{name: "that leaves", ask: shareHeartbeat(true, func(_ *world, r *shareChange) { r.MemberEpoch = -1 })},
 	{name: "a stranger's", ask: shareHeartbeat(true, func(_ *world, r *shareChange) { r.MemberID = "stranger" })},
@@ -53,12 +67,17 @@ var shareHeartbeatRow = walkRow{scenarios: []scenario{
 	{name: "of no epoch", ask: shareHeartbeat(false, func(_ *world, r *shareChange) { r.MemberEpoch = -2 })},
 	{name: "no group id", ask: shareHeartbeat(false, func(_ *world, r *shareChange) { r.GroupID = "" })},
 	{name: "no member id", ask: shareHeartbeat(false, func(_ *world, r *shareChange) { r.MemberID = "" })},
-	{name: "no subscription", ask: shareHeartbeat(false, func(_ *world, r *shareChange) { r.SubscribedTopicNames = []string{} })},
+	{
+		name: "no subscription",
+		ask:  shareHeartbeat(false, func(_ *world, r *shareChange) { r.SubscribedTopicNames = []string{} }),
+	},
 	{name: "to a classic group", ask: shareHeartbeat(false, func(w *world, r *shareChange) { w.member(r.GroupID, "t") })},
 }}
 
 // ofShareGroup asks about a group that prepare has made of a new id and a new topic.
-func ofShareGroup(prepare func(w *world, id, topic string), request func(id, topic string) kmsg.Request) func(*world, int16) kmsg.Request {
+func ofShareGroup(
+	prepare func(w *world, id, topic string), request func(id, topic string) kmsg.Request,
+) func(*world, int16) kmsg.Request {
 	return func(w *world, _ int16) kmsg.Request {
 		topic, _ := w.topic()
 		id := w.group()
@@ -81,15 +100,22 @@ func describingShare(id, _ string) kmsg.Request {
 }
 
 var shareDescribeRow = walkRow{scenarios: []scenario{
-	{name: "one with a member", ask: ofShareGroup(busyShareGroup, describingShare), mean: func(_ *world, resp kmsg.Response) {
-		g := &resp.(*kmsg.ShareGroupDescribeResponse).Groups[0]
-		g.GroupEpoch, g.AssignmentEpoch, g.Members[0].MemberEpoch = 0, g.AssignmentEpoch-g.GroupEpoch, g.Members[0].MemberEpoch-g.GroupEpoch
-		slices.Sort(g.Members[0].Assignment.TopicPartitions[0].Partitions)
-	}},
+	{
+		name: "one with a member", ask: ofShareGroup(busyShareGroup, describingShare),
+		mean: func(_ *world, resp kmsg.Response) {
+			g := &resp.(*kmsg.ShareGroupDescribeResponse).Groups[0]
+			g.GroupEpoch, g.AssignmentEpoch, g.Members[0].MemberEpoch = 0, g.AssignmentEpoch-g.GroupEpoch,
+				g.Members[0].MemberEpoch-g.GroupEpoch
+			slices.Sort(g.Members[0].Assignment.TopicPartitions[0].Partitions)
+		},
+	},
 	{name: "an empty one", ask: ofShareGroup(resetShareGroup, describingShare)},
 	{name: "none", ask: ofShareGroup(noShareGroup, describingShare)},
 	{name: "a classic one", ask: ofShareGroup(classicShareGroup, describingShare)},
-	{name: "no group id", ask: ofShareGroup(noShareGroup, func(string, string) kmsg.Request { return describingShare("", "") })},
+	{
+		name: "no group id",
+		ask:  ofShareGroup(noShareGroup, func(string, string) kmsg.Request { return describingShare("", "") }),
+	},
 }}
 
 func startOffsets(suffix string, partitions ...int32) func(id, topic string) kmsg.Request {
@@ -114,7 +140,10 @@ var describeShareOffsetsRow = walkRow{scenarios: []scenario{
 func resetting(partition int32) func(id, topic string) kmsg.Request {
 	return func(id, topic string) kmsg.Request {
 		return &kmsg.AlterShareGroupOffsetsRequest{GroupID: id, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
-			{Topic: topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{Partition: partition, StartOffset: 1}}},
+			{
+				Topic:      topic,
+				Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{Partition: partition, StartOffset: 1}},
+			},
 		}}
 	}
 }
@@ -130,12 +159,21 @@ var alterShareOffsetsRow = walkRow{scenarios: []scenario{
 	{name: "of one with a member", after: startsAfter, ask: ofShareGroup(busyShareGroup, resetting(1))},
 	{name: "of a classic group", ask: ofShareGroup(classicShareGroup, resetting(1))},
 	{name: "no such partition", ask: ofShareGroup(noShareGroup, resetting(7))},
-	{name: "no such topic", ask: ofShareGroup(noShareGroup, func(id, topic string) kmsg.Request { return resetting(1)(id, topic+"-not") })},
-	{name: "no group id", ask: ofShareGroup(noShareGroup, func(_, topic string) kmsg.Request { return resetting(1)("", topic) })},
+	{
+		name: "no such topic",
+		ask:  ofShareGroup(noShareGroup, func(id, topic string) kmsg.Request { return resetting(1)(id, topic+"-not") }),
+	},
+	{
+		name: "no group id",
+		ask:  ofShareGroup(noShareGroup, func(_, topic string) kmsg.Request { return resetting(1)("", topic) }),
+	},
 }}
 
 func deletingStarts(id, topic string) kmsg.Request {
-	return &kmsg.DeleteShareGroupOffsetsRequest{GroupID: id, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic}}}
+	return &kmsg.DeleteShareGroupOffsetsRequest{
+		GroupID: id,
+		Topics:  []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic}},
+	}
 }
 
 var deleteShareOffsetsRow = walkRow{scenarios: []scenario{
@@ -145,13 +183,23 @@ var deleteShareOffsetsRow = walkRow{scenarios: []scenario{
 		other, _ := w.topic()
 		resetShareGroup(w, id, other)
 	}, deletingStarts)},
-	{name: "no such topic", ask: ofShareGroup(resetShareGroup, func(id, topic string) kmsg.Request { return deletingStarts(id, topic+"-not") })},
+	{
+		name: "no such topic", ask: ofShareGroup(resetShareGroup, func(id, topic string) kmsg.Request {
+			return deletingStarts(id, topic+"-not")
+		}),
+	},
 	{name: "no such group", ask: ofShareGroup(noShareGroup, deletingStarts)},
-	{name: "no group id", ask: ofShareGroup(noShareGroup, func(_, topic string) kmsg.Request { return deletingStarts("", topic) })},
+	{
+		name: "no group id",
+		ask:  ofShareGroup(noShareGroup, func(_, topic string) kmsg.Request { return deletingStarts("", topic) }),
+	},
 }}
 
 var unregisterControllerRow = walkRow{scenarios: []scenario{
-	{name: "no such controller", ask: func(*world, int16) kmsg.Request { return &kmsg.UnregisterControllerRequest{ControllerID: 99} }},
+	{
+		name: "no such controller",
+		ask:  func(*world, int16) kmsg.Request { return &kmsg.UnregisterControllerRequest{ControllerID: 99} },
+	},
 	{name: "the active one", ask: func(w *world, _ int16) kmsg.Request {
 		all := ask[*kmsg.MetadataResponse](w.c, &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{}})
 		return &kmsg.UnregisterControllerRequest{ControllerID: all.ControllerID}

@@ -29,7 +29,14 @@ func streamsJoin(w *world, internalTopicsExist bool) *streamsBeat {
 	}}}
 	same(w.t, nil, ask[*kmsg.IncrementalAlterConfigsResponse](w.c, set).Resources[0].ErrorCode)
 	require.True(w.t, w.await(func() bool {
-		get := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: 32, ResourceName: id, ConfigNames: []string{"streams.num.standby.replicas"}}}}
+		get := &kmsg.DescribeConfigsRequest{
+			Version: 4,
+			Resources: []kmsg.DescribeConfigsRequestResource{{
+				ResourceType: 32,
+				ResourceName: id,
+				ConfigNames:  []string{"streams.num.standby.replicas"},
+			}},
+		}
 		return *ask[*kmsg.DescribeConfigsResponse](w.c, get).Resources[0].Configs[0].Value == "1"
 	}))
 	internal := func() []kmsg.TopicInfo {
@@ -65,7 +72,9 @@ func streamsJoin(w *world, internalTopicsExist bool) *streamsBeat {
 				SourceTopics:            []string{right},
 				RepartitionSourceTopics: repartition,
 				StateChangelogTopics:    changelog,
-				CopartitionGroups:       []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}},
+				CopartitionGroups: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{{
+					SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0},
+				}},
 			},
 		}},
 	}
@@ -118,7 +127,10 @@ func streamsMeaning(_ *world, resp kmsg.Response) {
 func createdForStreams(w *world) any {
 	counts := map[string]int{}
 	w.await(func() bool {
-		for _, t := range ask[*kmsg.MetadataResponse](w.c, &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &w.names[3]}, {Topic: &w.names[4]}}}).Topics {
+		for _, t := range ask[*kmsg.MetadataResponse](w.c, &kmsg.MetadataRequest{
+			Version: 12,
+			Topics:  []kmsg.MetadataRequestTopic{{Topic: &w.names[3]}, {Topic: &w.names[4]}},
+		}).Topics {
 			counts[*t.Topic] = len(t.Partitions)
 		}
 		return counts[w.names[3]] > 0 && counts[w.names[4]] > 0
@@ -139,31 +151,59 @@ var streamsHeartbeatRow = walkRow{scenarios: meaning(streamsMeaning, []scenario{
 	{name: "not copartitioned", ask: firstBeat(func(_ *world, r *streamsBeat, s *subtopology) {
 		r.UserEndpoint, s.RepartitionSourceTopics[0].NumPartitions = nil, 3
 	})},
-	{name: "with a sized changelog", ask: firstBeat(func(_ *world, _ *streamsBeat, s *subtopology) { s.StateChangelogTopics[0].NumPartitions = 2 })},
+	{
+		name: "with a sized changelog",
+		ask:  firstBeat(func(_ *world, _ *streamsBeat, s *subtopology) { s.StateChangelogTopics[0].NumPartitions = 2 }),
+	},
 	{name: "with an unwritten repartition topic", ask: firstBeat(func(_ *world, r *streamsBeat, _ *subtopology) {
 		r.Topology.Subtopologies[0].RepartitionSinkTopics = nil
 	})},
-	{name: "of the broker's topic", ask: firstBeat(func(_ *world, _ *streamsBeat, s *subtopology) { s.SourceTopics[0] = "__consumer_offsets" })},
-	{name: "of no topic name", ask: firstBeat(func(_ *world, _ *streamsBeat, s *subtopology) { s.SourceTopics[0] = "a b" })},
+	{
+		name: "of the broker's topic",
+		ask:  firstBeat(func(_ *world, _ *streamsBeat, s *subtopology) { s.SourceTopics[0] = "__consumer_offsets" }),
+	},
+	{
+		name: "of no topic name",
+		ask:  firstBeat(func(_ *world, _ *streamsBeat, s *subtopology) { s.SourceTopics[0] = "a b" }),
+	},
 	{name: "by a pattern", ask: firstBeat(func(_ *world, _ *streamsBeat, s *subtopology) {
 		c := &s.CopartitionGroups[0]
-		s.SourceTopicRegex, c.SourceTopics, c.SourceTopicRegex, c.RepartitionSourceTopics = []string{"a.*"}, []int16{1}, []int16{1}, []int16{1}
+		s.SourceTopicRegex, c.SourceTopics, c.SourceTopicRegex, c.RepartitionSourceTopics = []string{"a.*"}, []int16{1},
+			[]int16{1}, []int16{1}
 	})},
 	{name: "without a topology", ask: firstBeat(func(_ *world, r *streamsBeat, _ *subtopology) { r.Topology = nil })},
-	{name: "without a timeout", ask: firstBeat(func(_ *world, r *streamsBeat, _ *subtopology) { r.RebalanceTimeoutMillis = -1 })},
+	{
+		name: "without a timeout",
+		ask:  firstBeat(func(_ *world, r *streamsBeat, _ *subtopology) { r.RebalanceTimeoutMillis = -1 }),
+	},
 	{name: "with tasks already", ask: firstBeat(func(_ *world, r *streamsBeat, _ *subtopology) {
 		some := []kmsg.TaskIDs{{SubtopologyID: "1", Partitions: []int32{1}}}
 		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = some, some, some
 	})},
 	{name: "no group id", ask: firstBeat(func(_ *world, r *streamsBeat, _ *subtopology) { r.Group = "" })},
 	{name: "no member id", ask: firstBeat(func(_ *world, r *streamsBeat, _ *subtopology) { r.MemberID = "" })},
-	{name: "in no such group", ask: firstBeat(func(_ *world, r *streamsBeat, _ *subtopology) { r.MemberEpoch, r.Topology = 3, nil })},
-	{name: "to a classic group with members", ask: firstBeat(func(w *world, r *streamsBeat, _ *subtopology) { w.member(r.Group, w.names[0]) })},
-	{name: "to a group with offsets", after: func(w *world) any { return len(w.offsets(w.names[2]).Topics) }, ask: firstBeat(func(w *world, r *streamsBeat, _ *subtopology) { someOffset(w, r.Group) })},
+	{
+		name: "in no such group",
+		ask:  firstBeat(func(_ *world, r *streamsBeat, _ *subtopology) { r.MemberEpoch, r.Topology = 3, nil }),
+	},
+	{
+		name: "to a classic group with members",
+		ask:  firstBeat(func(w *world, r *streamsBeat, _ *subtopology) { w.member(r.Group, w.names[0]) }),
+	},
+	{
+		name: "to a group with offsets", after: func(w *world) any { return len(w.offsets(w.names[2]).Topics) },
+		ask: firstBeat(func(w *world, r *streamsBeat, _ *subtopology) { someOffset(w, r.Group) }),
+	},
 	{name: "the next", ask: nextBeat(func(r *streamsBeat) {
-		r.EndpointInformationEpoch, r.ActiveTasks = 77, []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: []int32{0, 1}}, {SubtopologyID: "1", Partitions: []int32{0, 1}}}
+		r.EndpointInformationEpoch, r.ActiveTasks = 77, []kmsg.TaskIDs{
+			{SubtopologyID: "0", Partitions: []int32{0, 1}}, {SubtopologyID: "1", Partitions: []int32{0, 1}},
+		}
 	})},
-	{name: "with no such task", ask: nextBeat(func(r *streamsBeat) { r.ActiveTasks = []kmsg.TaskIDs{{SubtopologyID: "1", Partitions: []int32{2}}} })},
+	{
+		name: "with no such task", ask: nextBeat(func(r *streamsBeat) {
+			r.ActiveTasks = []kmsg.TaskIDs{{SubtopologyID: "1", Partitions: []int32{2}}}
+		}),
+	},
 	{name: "with one list of tasks", ask: nextBeat(func(r *streamsBeat) { r.WarmupTasks = nil })},
 	{name: "that asks for a shutdown", ask: nextBeat(func(r *streamsBeat) {
 		r.ShutdownApplication, r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = true, nil, nil, nil
@@ -176,7 +216,10 @@ var streamsHeartbeatRow = walkRow{scenarios: meaning(streamsMeaning, []scenario{
 	{name: "a second process's", ask: secondJoin(func(*streamsBeat) {})},
 	{name: "of an instance in use", ask: secondJoin(func(r *streamsBeat) { r.InstanceID = new("instance") })},
 	{name: "of an older topology", ask: secondJoin(func(r *streamsBeat) { r.Topology.Epoch = 1 })},
-	{name: "of another topology", ask: secondJoin(func(r *streamsBeat) { r.Topology.Subtopologies[1].StateChangelogTopics = nil })},
+	{
+		name: "of another topology",
+		ask:  secondJoin(func(r *streamsBeat) { r.Topology.Subtopologies[1].StateChangelogTopics = nil }),
+	},
 })}
 
 func meaning(mean func(*world, kmsg.Response), scenarios []scenario) []scenario {
@@ -190,7 +233,11 @@ func describingStreams(made func(w *world, r *streamsBeat)) func(*world, int16) 
 	return func(w *world, _ int16) kmsg.Request {
 		r := streamsJoin(w, true)
 		made(w, r)
-		return &kmsg.StreamsGroupDescribeRequest{Groups: []string{r.Group}, IncludeAuthorizedOperations: true, IncludeTopologyDescription: true}
+		return &kmsg.StreamsGroupDescribeRequest{
+			Groups:                      []string{r.Group},
+			IncludeAuthorizedOperations: true,
+			IncludeTopologyDescription:  true,
+		}
 	}
 }
 

@@ -22,11 +22,20 @@ func offering(add bool, change func(*world, *txnOffsets)) func(*world, int16) km
 			Generation:      -1,
 			Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 				Topic: topic, TopicID: tid,
-				Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: 1, Offset: 3, LeaderEpoch: 5, Metadata: new("said")}},
+				Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{
+					Partition:   1,
+					Offset:      3,
+					LeaderEpoch: 5,
+					Metadata:    new("said"),
+				}},
 			}},
 		}
 		kit.Eventually(w.t, 30*time.Second, "the producer has an epoch above 0", func() bool {
-			w.c.Call(&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorType: 1, CoordinatorKeys: []string{req.TransactionalID}})
+			w.c.Call(&kmsg.FindCoordinatorRequest{
+				Version:         4,
+				CoordinatorType: 1,
+				CoordinatorKeys: []string{req.TransactionalID},
+			})
 			init := &kmsg.InitProducerIDRequest{TransactionalID: &req.TransactionalID, TransactionTimeoutMillis: 60_000}
 			w.c.Call(init)
 			got := ask[*kmsg.InitProducerIDResponse](w.c, init)
@@ -106,28 +115,61 @@ var txnOffsetCommitRow = walkRow{scenarios: []scenario{
 	{name: "then a plain commit", from: 6, after: offeredAndOverwritten, ask: offering(true, offerAsItIs)},
 	{name: "then the group is deleted", from: 6, after: offeredAndDeleted, ask: offering(true, offerAsItIs)},
 	{name: "group not added", from: 3, to: 4, alone: true, after: offered, ask: offering(false, offerAsItIs)},
-	{name: "older producer epoch", from: 3, after: offered, ask: offering(true, func(_ *world, r *txnOffsets) { r.ProducerEpoch-- })},
-	{name: "other producer id", from: 4, after: offered, ask: offering(true, func(_ *world, r *txnOffsets) { r.ProducerID += 1 << 40 })},
-	{name: "unknown transactional id", from: 4, after: offered, ask: offering(true, func(_ *world, r *txnOffsets) { r.TransactionalID += "-not" })},
+	{
+		name: "older producer epoch", from: 3, after: offered,
+		ask: offering(true, func(_ *world, r *txnOffsets) { r.ProducerEpoch-- }),
+	},
+	{
+		name: "other producer id", from: 4, after: offered,
+		ask: offering(true, func(_ *world, r *txnOffsets) { r.ProducerID += 1 << 40 }),
+	},
+	{
+		name: "unknown transactional id", from: 4, after: offered,
+		ask: offering(true, func(_ *world, r *txnOffsets) { r.TransactionalID += "-not" }),
+	},
 	{name: "no group id", from: 6, ask: offering(true, func(_ *world, r *txnOffsets) { r.Group = "" })},
-	{name: "no such partition", from: 5, ask: offering(true, func(_ *world, r *txnOffsets) { r.Topics[0].Partitions[0].Partition = 7 })},
+	{
+		name: "no such partition", from: 5,
+		ask: offering(true, func(_ *world, r *txnOffsets) { r.Topics[0].Partitions[0].Partition = 7 }),
+	},
 	{name: "no such topic", from: 5, alone: true, ask: offering(true, func(_ *world, r *txnOffsets) {
 		r.Topics[0].Topic, r.Topics[0].TopicID = "nowhere", [16]byte{7, 7}
 	})},
 	{name: "too much metadata", from: 6, after: offered, ask: offering(true, func(_ *world, r *txnOffsets) {
 		r.Topics[0].Partitions[0].Metadata = new(strings.Repeat("x", 4097))
 	})},
-	{name: "member of no group", from: 5, alone: true, after: offered, ask: offering(true, func(_ *world, r *txnOffsets) { r.MemberID, r.Generation = "m", 1 })},
+	{
+		name: "member of no group", from: 5, alone: true, after: offered,
+		ask: offering(true, func(_ *world, r *txnOffsets) { r.MemberID, r.Generation = "m", 1 }),
+	},
 
 	{name: "classic member", from: 2, after: offered, ask: offeringInClassic(func(*txnOffsets) {})},
-	{name: "classic other generation", from: 5, after: offered, ask: offeringInClassic(func(r *txnOffsets) { r.Generation++ })},
-	{name: "classic fenced instance", from: 5, after: offered, ask: offeringInClassic(func(r *txnOffsets) { r.MemberID = "another" })},
-	{name: "classic unknown member", from: 5, after: offered, ask: offeringInClassic(func(r *txnOffsets) { r.MemberID, r.InstanceID = "another", nil })},
+	{
+		name: "classic other generation", from: 5, after: offered,
+		ask: offeringInClassic(func(r *txnOffsets) { r.Generation++ }),
+	},
+	{
+		name: "classic fenced instance", from: 5, after: offered,
+		ask: offeringInClassic(func(r *txnOffsets) { r.MemberID = "another" }),
+	},
+	{
+		name: "classic unknown member", from: 5, after: offered,
+		ask: offeringInClassic(func(r *txnOffsets) { r.MemberID, r.InstanceID = "another", nil }),
+	},
 	{name: "classic without member", from: 6, after: offered, ask: offeringInClassic(offerWithoutMember)},
 
 	{name: "consumer member", from: 2, after: offered, ask: offeringInConsumer(func(*txnOffsets) {})},
-	{name: "consumer later epoch", from: 5, alone: true, after: offered, ask: offeringInConsumer(func(r *txnOffsets) { r.Generation++ })},
-	{name: "consumer earlier epoch", from: 5, alone: true, after: offered, ask: offeringInConsumer(func(r *txnOffsets) { r.Generation = 0 })},
-	{name: "consumer unknown member", from: 5, after: offered, ask: offeringInConsumer(func(r *txnOffsets) { r.MemberID = "another" })},
+	{
+		name: "consumer later epoch", from: 5, alone: true, after: offered,
+		ask: offeringInConsumer(func(r *txnOffsets) { r.Generation++ }),
+	},
+	{
+		name: "consumer earlier epoch", from: 5, alone: true, after: offered,
+		ask: offeringInConsumer(func(r *txnOffsets) { r.Generation = 0 }),
+	},
+	{
+		name: "consumer unknown member", from: 5, after: offered,
+		ask: offeringInConsumer(func(r *txnOffsets) { r.MemberID = "another" }),
+	},
 	{name: "consumer without member", from: 6, after: offered, ask: offeringInConsumer(offerWithoutMember)},
 }}

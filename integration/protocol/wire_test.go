@@ -184,7 +184,8 @@ func manyPartitions(t *testing.T, addr string) {
 				got[fmt.Sprint(rt.Topic == names[1], rp.Partition)] = rp.Offset
 			}
 		}
-		require.Equal(t, map[string]int64{"false 0": 11, "false 1": 11, "false 2": 11, "true 2": 11, "true 0": 0}, got, "version %d", version)
+		require.Equal(t, map[string]int64{"false 0": 11, "false 1": 11, "false 2": 11, "true 2": 11, "true 0": 0}, got,
+			"version %d", version)
 	}
 }
 
@@ -217,7 +218,23 @@ func everyVersion(t *testing.T, addr string) {
 		if api.ApiKey > 75 || kmsg.RequestForKey(api.ApiKey) == nil {
 			continue // of a broker with more than we serve
 		}
-		served := map[int16]bool{0: true, 1: true, 2: true, 3: true, 18: true, 19: true, 20: true, 21: true, 22: true, 23: true, 32: true, 37: true, 44: true, 60: true, 75: true}
+		served := map[int16]bool{
+			0:  true,
+			1:  true,
+			2:  true,
+			3:  true,
+			18: true,
+			19: true,
+			20: true,
+			21: true,
+			22: true,
+			23: true,
+			32: true,
+			37: true,
+			44: true,
+			60: true,
+			75: true,
+		}
 		if !served[api.ApiKey] {
 			continue
 		}

@@ -21,7 +21,8 @@ import (
 )
 
 func (s *site) transactor(topic string) *kgo.Client {
-	return s.client(kgo.TransactionalID("app-"+topic), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	return s.client(kgo.TransactionalID("app-"+topic), kgo.DefaultProduceTopic(topic),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 }
 
@@ -42,7 +43,9 @@ func (s *site) uploadHalfATransaction(topic string, end kgo.TransactionEndTry) s
 func (s *site) awaitPlannedEnds(topics ...string) {
 	s.t.Helper()
 	kit.Eventually(s.t, kit.ClusterTimeout, "the manifests list the uploads", func() bool {
-		ready := slices.DeleteFunc(s.attach().Topics, func(t recovery.PlanTopic) bool { return !slices.Contains(topics, t.Name) || t.Partitions[0].End == 0 })
+		ready := slices.DeleteFunc(s.attach().Topics, func(t recovery.PlanTopic) bool {
+			return !slices.Contains(topics, t.Name) || t.Partitions[0].End == 0
+		})
 		return len(ready) == len(topics)
 	})
 }
@@ -57,9 +60,12 @@ func (s *site) trim(topic string, offset int64) {
 }
 
 func (s *site) startQueue(group, topic string, offset int64) {
-	reset, client := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
-		{Topic: topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}}},
-	}}, s.client()
+	reset, client := &kmsg.AlterShareGroupOffsetsRequest{
+		GroupID: group,
+		Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+			{Topic: topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}}},
+		},
+	}, s.client()
 	kit.Eventually(s.t, kit.ClusterTimeout, "the queue is stored", func() bool {
 		resp, err := reset.RequestWith(s.t.Context(), client)
 		return err == nil && resp.ErrorCode == 0
@@ -68,7 +74,9 @@ func (s *site) startQueue(group, topic string, offset int64) {
 
 // queueStart returns the start offset of a share group's only queue.
 func (s *site) queueStart(group string) (start int64) {
-	describe, client := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}, s.client()
+	describe, client := &kmsg.DescribeShareGroupOffsetsRequest{
+		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}},
+	}, s.client()
 	kit.Eventually(s.t, kit.ClusterTimeout, "the queue is described", func() bool {
 		resp, err := describe.RequestWith(s.t.Context(), client)
 		if err != nil || len(resp.Groups[0].Topics) == 0 {
@@ -121,7 +129,10 @@ func TestABranchContinuesItsSourceAndWritesNothingBack(t *testing.T) {
 	branch := startSite(t, 1, set)
 	branch.awaitPlannedEnds("aborted", "committed")
 	plan := branch.run("tier", "attach", "--writable")
-	for _, text := range []string{"mode: branch", "no retention or compaction", "remote.recovery.window.ms", "tier move", "later ones", "tier attach --writable --execute"} {
+	for _, text := range []string{
+		"mode: branch", "no retention or compaction", "remote.recovery.window.ms", "tier move", "later ones",
+		"tier attach --writable --execute",
+	} {
 		require.Contains(t, plan, text)
 	}
 	branch.attach("--writable", "--execute")
@@ -129,7 +140,8 @@ func TestABranchContinuesItsSourceAndWritesNothingBack(t *testing.T) {
 	require.EqualValues(t, 1, branch.queueStart("workers"))
 
 	// An application resumes at its group's offset, and commits its output and its position in one transaction.
-	app, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(branch.Addrs()...), kgo.ConsumerGroup("app"), kgo.ConsumeTopics("orders"), kgo.TransactionalID("app"),
+	app, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(branch.Addrs()...), kgo.ConsumerGroup("app"),
+		kgo.ConsumeTopics("orders"), kgo.TransactionalID("app"),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	require.NoError(t, err)
 	t.Cleanup(app.Close)
@@ -148,16 +160,20 @@ func TestABranchContinuesItsSourceAndWritesNothingBack(t *testing.T) {
 	require.EqualValues(t, 3, output.Offset)
 	require.Greater(t, output.ProducerID, int64(1_000_000))
 	require.GreaterOrEqual(t, kit.PartitionsOf(branch.Metadata(1), "keyed")[0].LeaderEpoch, int32(1000))
-	kit.Eventually(t, kit.ClusterTimeout, "the position is committed", func() bool { return strings.HasPrefix(branch.offsets("app")["orders-0"], "3 ") })
+	kit.Eventually(t, kit.ClusterTimeout, "the position is committed", func() bool {
+		return strings.HasPrefix(branch.offsets("app")["orders-0"], "3 ")
+	})
 
-	// The transactions that were open at the end of the uploads end as they did at the source. Their transactional ids are free here.
+	// The transactions that were open at the end of the uploads end as they did at the source. Their transactional ids
+	// are free here.
 	for _, topic := range []string{"aborted", "committed"} {
 		producer := branch.transactor(topic)
 		kit.Transact(t, producer, kgo.TryAbort, "dropped")
 		kit.Transact(t, producer, kgo.TryCommit, "own")
 	}
 	branch.run("topic", "alter", "orders", "--config", "retention.ms=1", "--config", "segment.ms=1")
-	branch.run("topic", "alter", "keyed", "--config", "min.compaction.lag.ms=0", "--config", "min.cleanable.dirty.ratio=0", "--config", "segment.ms=1")
+	branch.run("topic", "alter", "keyed", "--config", "min.compaction.lag.ms=0",
+		"--config", "min.cleanable.dirty.ratio=0", "--config", "segment.ms=1")
 	branch.Write("orders", 0, "own-1")
 	source.Write("orders", 0, "later")
 	source.flush()
@@ -179,7 +195,8 @@ func TestABranchContinuesItsSourceAndWritesNothingBack(t *testing.T) {
 	require.Equal(t, append(inherited, "later"), source.Read("orders", 0, 4))
 
 	status := branch.tier("orders").Partitions[0]
-	require.Equal(t, "branch 3 5 0", fmt.Sprint(status.Attachment.Mode, " ", status.RemoteEndOffset, status.LogEndOffset, status.PendingSegments))
+	require.Equal(t, "branch 3 5 0",
+		fmt.Sprint(status.Attachment.Mode, " ", status.RemoteEndOffset, status.LogEndOffset, status.PendingSegments))
 	require.Contains(t, branch.run("tier", "status", "orders"), "only on this branch's disks: 3 offsets")
 	require.Zero(t, branch.Node(1).Metric("strandline_remote_oldest_pending_seconds"))
 	branch.run("cluster", "status", "--check")
@@ -245,7 +262,8 @@ func TestABranchSkipsOnlyWhatItsSourceHasExpired(t *testing.T) {
 	for _, name := range topics {
 		branch.Write(name, 0, "own")
 	}
-	doomed := slices.Concat(branch.objectsOf(dir, "trimmed")[:2], branch.objectsOf(dir, "overtaken"), branch.objectsOf(dir, "deleted"))
+	doomed := slices.Concat(branch.objectsOf(dir, "trimmed")[:2], branch.objectsOf(dir, "overtaken"),
+		branch.objectsOf(dir, "deleted"))
 
 	source.fill("overtaken", 1, 3, "later")
 	source.trim("trimmed", 2)
@@ -254,7 +272,9 @@ func TestABranchSkipsOnlyWhatItsSourceHasExpired(t *testing.T) {
 	_, err := source.admin().DeleteTopic(t.Context(), "deleted")
 	require.NoError(t, err)
 	kit.Eventually(t, kit.ClusterTimeout, "the source deletes the objects", func() bool {
-		return !slices.ContainsFunc(filesIn(t, dir, ".seg"), func(file string) bool { return slices.Contains(doomed, file) })
+		return !slices.ContainsFunc(filesIn(t, dir, ".seg"), func(file string) bool {
+			return slices.Contains(doomed, file)
+		})
 	})
 	require.Equal(t, []string{last, "own"}, branch.Read("trimmed", 0, 2))
 	branch.awaitRange("trimmed", 0, 2, 4)
@@ -265,14 +285,18 @@ func TestABranchSkipsOnlyWhatItsSourceHasExpired(t *testing.T) {
 
 	missing := branch.objectsOf(dir, "damaged")[0]
 	require.NoError(t, os.Remove(missing))
-	out, stderr, code := branch.Node(1).CLI("", "consume", "damaged", "--offset", "earliest", "--exit-at-end", "--timeout", "2s")
+	out, stderr, code := branch.Node(1).CLI("", "consume", "damaged", "--offset", "earliest", "--exit-at-end",
+		"--timeout", "2s")
 	require.Equal(t, 1, code, stderr)
 	require.Empty(t, out)
-	kit.Eventually(t, kit.ClusterTimeout, "the status names the key", func() bool { return strings.Contains(branch.run("tier", "status"), filepath.Base(missing)) })
+	kit.Eventually(t, kit.ClusterTimeout, "the status names the key", func() bool {
+		return strings.Contains(branch.run("tier", "status"), filepath.Base(missing))
+	})
 	branch.awaitRange("damaged", 0, 0, 4)
 }
 
-// The last objects give a new replica its state. One topic keeps it, one loses it to a trim, and one for no known reason.
+// The last objects give a new replica its state. One topic keeps it, one loses it to a trim, and one for no known
+// reason.
 func TestABranchMovesToANewBrokerAfterItsObjectsAreGone(t *testing.T) {
 	t.Parallel()
 	dir, store := folderStore(t)
@@ -295,7 +319,9 @@ func TestABranchMovesToANewBrokerAfterItsObjectsAreGone(t *testing.T) {
 	}
 	kept, doomed := source.Read("kept", 0, 2), branch.objectsOf(dir, "trimmed")
 	source.trim("trimmed", 2)
-	kit.Eventually(t, kit.ClusterTimeout, "the source deletes the objects", func() bool { return !slices.Contains(filesIn(t, dir, ".seg"), doomed[1]) })
+	kit.Eventually(t, kit.ClusterTimeout, "the source deletes the objects", func() bool {
+		return !slices.Contains(filesIn(t, dir, ".seg"), doomed[1])
+	})
 	require.NoError(t, os.Remove(branch.objectsOf(dir, "damaged")[1]))
 	source.Node(1).Kill()
 	untouched := stateOf(t, dir)
@@ -310,7 +336,8 @@ func TestABranchMovesToANewBrokerAfterItsObjectsAreGone(t *testing.T) {
 		_, err := branch.admin().AlterPartitionAssignments(t.Context(), order)
 		require.NoError(t, err)
 		kit.Eventually(t, kit.ClusterTimeout, "the new replica leads "+name, func() bool {
-			_, _ = branch.admin().ElectLeaders(t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{name: {0: {}}}) // the leader tells
+			// the leader tells
+			_, _ = branch.admin().ElectLeaders(t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{name: {0: {}}})
 			return branch.Leader(name, 0) == 4
 		})
 		branch.Write(name, 0, "moved")

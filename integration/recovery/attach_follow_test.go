@@ -58,7 +58,10 @@ func (r *reading) requireEachOnce(t *testing.T, count int) {
 func readWithFranz(s *site, name string, opts ...kgo.Opt) *reading {
 	r := &reading{name: name, seen: map[string][]int64{}}
 	first := map[int32]kgo.Offset{0: kgo.NewOffset().At(0)}
-	client := s.client(append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"events": first, "keyed": first}), kgo.ConsumeResetOffset(kgo.NoResetOffset()))...)
+	client := s.client(append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
+		"events": first,
+		"keyed":  first,
+	}), kgo.ConsumeResetOffset(kgo.NoResetOffset()))...)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var done sync.WaitGroup
 	s.t.Cleanup(func() {
@@ -68,7 +71,9 @@ func readWithFranz(s *site, name string, opts ...kgo.Opt) *reading {
 	done.Go(func() {
 		for fetches := client.PollFetches(ctx); ctx.Err() == nil; fetches = client.PollFetches(ctx) {
 			fetches.EachError(func(topic string, _ int32, err error) { r.add("error in " + topic + ": " + err.Error()) })
-			fetches.EachRecord(func(record *kgo.Record) { r.add(fmt.Sprintf("%s %d %s", record.Topic, record.Offset, record.Value)) })
+			fetches.EachRecord(func(record *kgo.Record) {
+				r.add(fmt.Sprintf("%s %d %s", record.Topic, record.Offset, record.Value))
+			})
 		}
 	})
 	return r
@@ -84,8 +89,8 @@ func readWithProgram(name string, program *kit.Talk) *reading {
 	return r
 }
 
-// crossSteps has consumers of three attached brokers cross a step for each record of two topics. Meanwhile the source trims one
-// topic, compacts the other, and restarts. Half way, a leader of the attached cluster is killed.
+// crossSteps has consumers of three attached brokers cross a step for each record of two topics. Meanwhile the source
+// trims one topic, compacts the other, and restarts. Half way, a leader of the attached cluster is killed.
 func crossSteps(t *testing.T, steps int, start func(view *site) []*reading) {
 	_, store := folderStore(t)
 	store["remote.manifest.interval.ms"] = "100"
@@ -109,10 +114,13 @@ func crossSteps(t *testing.T, steps int, start func(view *site) []*reading) {
 	for step := range steps {
 		value := []byte(strconv.Itoa(step))
 		key := []byte(strconv.Itoa(step % 3))
-		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "events", Value: value}, &kgo.Record{Topic: "keyed", Key: key, Value: value}).FirstErr())
+		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "events", Value: value},
+			&kgo.Record{Topic: "keyed", Key: key, Value: value}).FirstErr())
 		source.flush()
 		for _, r := range readers {
-			kit.Eventually(t, kit.ClusterTimeout, fmt.Sprintf("%s crosses step %d", r.name, step), func() bool { return r.reached(step + 1) })
+			kit.Eventually(t, kit.ClusterTimeout, fmt.Sprintf("%s crosses step %d", r.name, step), func() bool {
+				return r.reached(step + 1)
+			})
 		}
 		if step%5 == 4 {
 			var trim kadm.Offsets
@@ -137,7 +145,9 @@ func crossSteps(t *testing.T, steps int, start func(view *site) []*reading) {
 	}
 	source.flush()
 	view.awaitRange("events", 0, source.offsetRange("events", 0)[0], int64(steps))
-	kit.Eventually(t, kit.ClusterTimeout, "the source's compaction arrives", func() bool { return len(view.records("keyed")["keyed-0"]) <= 4 })
+	kit.Eventually(t, kit.ClusterTimeout, "the source's compaction arrives", func() bool {
+		return len(view.records("keyed")["keyed-0"]) <= 4
+	})
 	view.run("cluster", "status", "--check")
 }
 
@@ -207,7 +217,8 @@ func TestAFollowedTopicWaitsAndGoesOn(t *testing.T) {
 
 	require.Zero(t, source.Node(1).Stop())
 	for _, name := range filesIn(t, dir, "manifest-") {
-		require.NoError(t, os.WriteFile(name[:strings.LastIndex(name, "manifest-")]+"manifest-0000099999-00000000000000000001", []byte("damaged"), 0o600))
+		require.NoError(t, os.WriteFile(name[:strings.LastIndex(name, "manifest-")]+
+			"manifest-0000099999-00000000000000000001", []byte("damaged"), 0o600))
 	}
 	awaitWaiting("manifest-0000099999")
 	require.Equal(t, want, view.records("orders"))

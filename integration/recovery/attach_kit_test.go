@@ -27,7 +27,8 @@ func attachedTo(source map[string]string) map[string]string {
 
 func (s *site) attach(args ...string) (plan recovery.Plan) {
 	s.t.Helper()
-	require.NoError(s.t, json.Unmarshal([]byte(s.run(append([]string{"tier", "attach", "-o", "json"}, args...)...)), &plan))
+	require.NoError(s.t,
+		json.Unmarshal([]byte(s.run(append([]string{"tier", "attach", "-o", "json"}, args...)...)), &plan))
 	return plan
 }
 
@@ -55,9 +56,10 @@ func (s *site) offsetRange(topic string, partition int32) [2]int64 {
 
 func (s *site) awaitRange(topic string, partition int32, start, end int64) {
 	s.t.Helper()
-	kit.Eventually(s.t, kit.ClusterTimeout, fmt.Sprintf("%s-%d has the offsets [%d, %d)", topic, partition, start, end), func() bool {
-		return s.offsetRange(topic, partition) == [2]int64{start, end}
-	})
+	kit.Eventually(s.t, kit.ClusterTimeout,
+		fmt.Sprintf("%s-%d has the offsets [%d, %d)", topic, partition, start, end), func() bool {
+			return s.offsetRange(topic, partition) == [2]int64{start, end}
+		})
 }
 
 // stateOf describes every file and folder of a store, so that any change shows.

@@ -31,7 +31,8 @@ func TestAViewShowsWhatFourMistakesRemoved(t *testing.T) {
 	for _, name := range topics {
 		source.fill(name, 2, 3, "good")
 	}
-	producer := source.client(kgo.TransactionalID("tx"), kgo.DefaultProduceTopic("trimmed"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer := source.client(kgo.TransactionalID("tx"), kgo.DefaultProduceTopic("trimmed"),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	kit.Transact(t, producer, kgo.TryAbort, "aborted")
 	kit.Transact(t, producer, kgo.TryCommit, "committed")
 	source.awaitRange("trimmed", 0, 0, 7)
@@ -55,7 +56,9 @@ func TestAViewShowsWhatFourMistakesRemoved(t *testing.T) {
 	source.flush()
 	source.run("topic", "alter", "replaced", "--config", "min.compaction.lag.ms=0")
 	source.awaitRange("expired", 0, 5, 5)
-	kit.Eventually(t, kit.ClusterTimeout, "the good values are compacted away", func() bool { return len(source.records("replaced")["replaced-0"]) == 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "the good values are compacted away", func() bool {
+		return len(source.records("replaced")["replaced-0"]) == 3
+	})
 	source.flush()
 
 	view := startSite(t, 1, attachedTo(store))
@@ -70,7 +73,8 @@ func TestAViewShowsWhatFourMistakesRemoved(t *testing.T) {
 	view.attach("--as-of", before, "--topic", "expired", "--execute")
 	require.Equal(t, 1, view.attach("--as-of", before, "--execute").AlreadyAttached)
 	require.Equal(t, want, view.records(topics...))
-	require.Equal(t, map[string]string{"expired-0": "3 note", "expired-1": "2 note"}, view.offsets("app"), "the latest offsets, cut at the view's end")
+	require.Equal(t, map[string]string{"expired-0": "3 note", "expired-1": "2 note"}, view.offsets("app"),
+		"the latest offsets, cut at the view's end")
 	require.Equal(t, 7, view.Node(1).Feature("strandline.version"))
 	require.Less(t, source.Node(1).Feature("strandline.version"), 7)
 	require.Contains(t, view.run("tier", "status"), "frozen at ")
@@ -168,7 +172,8 @@ func TestAnAttachedClusterRefusesEveryWrite(t *testing.T) {
 
 	_, err = view.admin().DeleteTopic(t.Context(), "spare")
 	require.NoError(t, err)
-	require.Contains(t, view.run("tier", "attach", "--as-of", at, "--execute"), "spare is left out, because it was deleted in this cluster")
+	require.Contains(t, view.run("tier", "attach", "--as-of", at, "--execute"),
+		"spare is left out, because it was deleted in this cluster")
 	require.Empty(t, view.tier("orders").Deleting)
 
 	node := view.Node(1)
@@ -198,7 +203,9 @@ func TestAnAttachedClusterRefusesEveryWrite(t *testing.T) {
 	out, stderr, code := node.CLI("", "consume", "orders", "--offset", "earliest", "--timeout", "2s")
 	require.Equal(t, 1, code, stderr)
 	require.Empty(t, out)
-	kit.Eventually(t, kit.ClusterTimeout, "the status names the key", func() bool { return strings.Contains(view.run("tier", "status"), first.Key) })
+	kit.Eventually(t, kit.ClusterTimeout, "the status names the key", func() bool {
+		return strings.Contains(view.run("tier", "status"), first.Key)
+	})
 }
 
 // TestAttachingOnlyReadsABucket puts a proxy that fails the test on any write between a broker and each kind of bucket.

@@ -75,7 +75,8 @@ func TestFlushCoversAllBrokersAndNamesTheRest(t *testing.T) {
 	began := time.Now().UnixMilli()
 	s.run("tier", "flush", "orders")
 	require.Equal(t, before, filesIn(t, dir, "offsets-0-"), "nothing has changed")
-	require.GreaterOrEqual(t, lastBackupObject[backup.Snapshot](t, dir, "cluster-").CreatedMs, began, "a plan dates the snapshot to the flush")
+	require.GreaterOrEqual(t, lastBackupObject[backup.Snapshot](t, dir, "cluster-").CreatedMs, began,
+		"a plan dates the snapshot to the flush")
 	for offset := range int64(4) {
 		s.commit("readers", "orders", 0, offset)
 		s.run("tier", "flush", "orders")
@@ -95,10 +96,12 @@ func TestTheStoreFollowsWithoutAFlush(t *testing.T) {
 	s := startSite(t, 1, set)
 	s.CreateTopic("orders", 2, 1)
 	ahead := &kgo.Record{Topic: "orders", Timestamp: time.Now().Add(50 * time.Minute)}
-	require.NoError(t, s.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), ahead).FirstErr())
+	require.NoError(t,
+		s.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), ahead).FirstErr())
 	s.commit("readers", "orders", 0, 1)
 	kit.Eventually(t, time.Minute, "everything is in the store", func() bool {
-		return len(filesIn(t, dir, "cluster-")) > 0 && len(filesIn(t, dir, "offsets-0-")) > 0 && s.tier("orders").Backup.UnsavedRecords == 0
+		return len(filesIn(t, dir, "cluster-")) > 0 && len(filesIn(t, dir, "offsets-0-")) > 0 &&
+			s.tier("orders").Backup.UnsavedRecords == 0
 	})
 	require.Equal(t, 1, strings.Count(s.run("tier", "ls"), "\norders"), "the idle partition has no object")
 }

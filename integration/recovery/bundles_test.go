@@ -16,7 +16,8 @@ import (
 func leaveBundle(t *testing.T, dir string, number int) {
 	folder := filepath.Join(dir, "bundles", time.Now().UTC().Format("20060102T1504"))
 	require.NoError(t, os.MkdirAll(folder, 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(folder, fmt.Sprintf("9-00000000000000ab-%010d", number)), []byte("SLBU\x01records"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(folder, fmt.Sprintf("9-00000000000000ab-%010d", number)),
+		[]byte("SLBU\x01records"), 0o644))
 }
 
 func bundlesIn(t *testing.T, dir string) []string { return filesIn(t, dir, "-00000000000000ab-") }
@@ -49,7 +50,9 @@ func TestBundlesAreNotVerifiedOrRecoveredButDeleted(t *testing.T) {
 	})
 	require.Len(t, filesIn(t, dir, "-00000000000000ab-0000000001"), 1)
 	s.run("tier", "resume")
-	kit.Eventually(t, kit.ClusterTimeout, "the old cluster's bundle is deleted", func() bool { return len(bundlesIn(t, dir)) == 0 })
+	kit.Eventually(t, kit.ClusterTimeout, "the old cluster's bundle is deleted", func() bool {
+		return len(bundlesIn(t, dir)) == 0
+	})
 }
 
 func TestBundlesAreDeletedWithoutTheirTopicAndTheFirstBroker(t *testing.T) {
@@ -62,6 +65,8 @@ func TestBundlesAreDeletedWithoutTheirTopicAndTheFirstBroker(t *testing.T) {
 	s.Node(1).Kill()
 	leaveBundle(t, dir, 1)
 	const deleted = "strandline_bucket_bundles_total"
-	kit.Eventually(t, kit.ClusterTimeout, "broker 2 deletes the bundle", func() bool { return s.Node(2).Metric(deleted, `verb="delete"`, `result="ok"`) == 1 })
+	kit.Eventually(t, kit.ClusterTimeout, "broker 2 deletes the bundle", func() bool {
+		return s.Node(2).Metric(deleted, `verb="delete"`, `result="ok"`) == 1
+	})
 	require.Empty(t, bundlesIn(t, dir))
 }

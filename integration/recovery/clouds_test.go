@@ -32,8 +32,12 @@ func TestClouds(t *testing.T) {
 	t.Parallel()
 	google, azurite, minio := objstoretest.StartFakeGCS(t), objstoretest.StartAzurite(t), kit.StartMinIO(t, "events")
 	for name, test := range map[string]func(*testing.T){
-		"TotalLossOnGoogle": func(t *testing.T) { totalLossInCloud(t, google.Properties("loss"), "Google Cloud Storage", 0.01) },
-		"TotalLossOnAzure":  func(t *testing.T) { totalLossInCloud(t, azurite.Properties("loss"), "Azure Blob Storage", 0) },
+		"TotalLossOnGoogle": func(t *testing.T) {
+			totalLossInCloud(t, google.Properties("loss"), "Google Cloud Storage", 0.01)
+		},
+		"TotalLossOnAzure": func(t *testing.T) {
+			totalLossInCloud(t, azurite.Properties("loss"), "Azure Blob Storage", 0)
+		},
 		"CheckAndMove": func(t *testing.T) {
 			checkAndMove(t, minio.Properties("a"), google.Properties("b"), azurite.Properties("c"))
 		},
@@ -62,7 +66,9 @@ func totalLossInCloud(t *testing.T, store map[string]string, priceList string, z
 			return n.Metric("strandline_bucket_bundles_total", `verb="get"`, `result="ok"`) > 0
 		})
 	})
-	kit.Eventually(t, kit.ClusterTimeout, "the tier is compacted", func() bool { return len(old.records("table")["table-0"]) == 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "the tier is compacted", func() bool {
+		return len(old.records("table")["table-0"]) == 3
+	})
 	old.flush("events", "table")
 	require.Empty(t, old.verified().Bad)
 	require.Contains(t, old.run("tier", "status"), "Prices are those of "+priceList)
@@ -92,13 +98,17 @@ func checkAndMove(t *testing.T, stores ...map[string]string) {
 	require.Zero(t, old.Node(1).Stop())
 	for i, store := range stores {
 		storeURL := store["remote.store.url"]
-		check := []string{"tier", "check", storeURL, "--object-mib", "6", "--set", "remote.store.part.size.bytes=5242880", "--timeout", "60s"}
+		check := []string{
+			"tier", "check", storeURL, "--object-mib", "6", "--set", "remote.store.part.size.bytes=5242880",
+			"--timeout", "60s",
+		}
 		out := runWithoutBroker(t, append(check, settingFlags("--set", store)...)...)
 		t.Log(out)
 		require.Contains(t, out, "median")
 		require.NotRegexp(t, "warning|unsupported", out)
 		if i > 0 {
-			runWithoutBroker(t, slices.Concat([]string{"tier", "move", storeURL}, settingFlags("--set", stores[i-1]), settingFlags("--to-set", store))...)
+			runWithoutBroker(t, slices.Concat([]string{"tier", "move", storeURL}, settingFlags("--set", stores[i-1]),
+				settingFlags("--to-set", store))...)
 		}
 	}
 	s := startSite(t, 1, stores[len(stores)-1])

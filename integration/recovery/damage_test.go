@@ -19,7 +19,9 @@ func TestDamageThatVerifyFoundShowsUntilItIsRepaired(t *testing.T) {
 	s.fill("t", 1, 4, "first")
 	s.commit("readers", "t", 0, 1)
 	s.flush("t")
-	kit.Eventually(t, kit.ClusterTimeout, "the records are only in the store", func() bool { return s.tier("t").Partitions[0].LocalStartOffset >= 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "the records are only in the store", func() bool {
+		return s.tier("t").Partitions[0].LocalStartOffset >= 3
+	})
 	leader := int32(s.tier("t").Partitions[0].ReportedBy)
 	s.Node(leader).ReadIntoCacheFiles(func() { require.Len(t, s.records("t")["t-0"], 4) })
 
@@ -63,7 +65,9 @@ func TestDamageThatVerifyFoundShowsUntilItIsRepaired(t *testing.T) {
 	awaitNone("a read from the leader ends the finding on all brokers")
 
 	var repairs []func()
-	for _, files := range [][]string{filesIn(t, filepath.Dir(segments[0]), "manifest-"), filesIn(t, dir, "cluster-"), filesIn(t, dir, "offsets-0-")} {
+	for _, files := range [][]string{
+		filesIn(t, filepath.Dir(segments[0]), "manifest-"), filesIn(t, dir, "cluster-"), filesIn(t, dir, "offsets-0-"),
+	} {
 		repairs = append(repairs, damage(files[len(files)-1]))
 	}
 	verifyOn(second, 1)

@@ -35,7 +35,9 @@ func TestErasedValuesLeaveTheStoreAfterARecovery(t *testing.T) {
 			&kgo.Record{Topic: name, Key: []byte("k"), Value: []byte("public-" + name)}).FirstErr())
 	}
 	for _, name := range topics {
-		kit.Eventually(t, kit.ClusterTimeout, "the value is erased", func() bool { return len(old.records(name)[name+"-0"]) == 1 })
+		kit.Eventually(t, kit.ClusterTimeout, "the value is erased", func() bool {
+			return len(old.records(name)[name+"-0"]) == 1
+		})
 	}
 	old.fill("lost", 1, 1, "tail")
 	old.flush(topics...)
@@ -43,7 +45,9 @@ func TestErasedValuesLeaveTheStoreAfterARecovery(t *testing.T) {
 	require.NoError(t, os.Remove(holding(t, dir, "tail-0")[0]))
 	for _, path := range holding(t, dir, "public-damaged") {
 		if !slices.Contains(holding(t, dir, "secret-damaged"), path) {
-			rewriteFile(t, path, func(data []byte) []byte { return bytes.Replace(data, []byte("public"), []byte("garble"), 1) })
+			rewriteFile(t, path, func(data []byte) []byte {
+				return bytes.Replace(data, []byte("public"), []byte("garble"), 1)
+			})
 		}
 	}
 
@@ -54,7 +58,9 @@ func TestErasedValuesLeaveTheStoreAfterARecovery(t *testing.T) {
 	require.NotEmpty(t, holding(t, dir, "secret-intact"), "nothing is deleted before tier resume")
 	require.Regexp(t, `intact +0 +0 +1 +\d+ +replaced`, s.run("tier", "ls", "intact"))
 	s.run("tier", "resume")
-	kit.Eventually(t, kit.ClusterTimeout, "the replaced object is deleted", func() bool { return len(holding(t, dir, "secret-intact")) == 0 })
+	kit.Eventually(t, kit.ClusterTimeout, "the replaced object is deleted", func() bool {
+		return len(holding(t, dir, "secret-intact")) == 0
+	})
 	require.Len(t, s.records("intact")["intact-0"], 1)
 	require.NotEmpty(t, holding(t, dir, "secret-damaged"))
 	require.NotEmpty(t, holding(t, dir, "secret-lost"))

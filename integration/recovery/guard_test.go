@@ -30,13 +30,18 @@ func (s *site) awaitRefusal(topic string, why error) {
 		}
 		req := kmsg.NewPtrProduceRequest()
 		req.Acks, req.TimeoutMillis = -1, 1000
-		req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: empty}}}}
+		req.Topics = []kmsg.ProduceRequestTopic{{
+			Topic:      topic,
+			TopicID:    topics[topic].ID,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Records: empty}},
+		}}
 		resp, err := req.RequestWith(s.t.Context(), client.Broker(int(topics[topic].Partitions[0].Leader)))
 		if err != nil {
 			return false
 		}
 		p := resp.Topics[0].Partitions[0]
-		return p.ErrorCode == kerr.KafkaStorageError.Code && p.ErrorMessage != nil && strings.Contains(*p.ErrorMessage, why.Error())
+		return p.ErrorCode == kerr.KafkaStorageError.Code && p.ErrorMessage != nil &&
+			strings.Contains(*p.ErrorMessage, why.Error())
 	})
 }
 
@@ -138,7 +143,9 @@ func TestARestoredClusterDoesNotWriteOverTheStore(t *testing.T) {
 	s.run("tier", "resume")
 	s.awaitCheck("")
 	for _, node := range s.Nodes {
-		kit.Eventually(t, kit.ClusterTimeout, "the cause ends", func() bool { return len(filesIn(t, node.Dir, "comparison-pending")) == 0 })
+		kit.Eventually(t, kit.ClusterTimeout, "the cause ends", func() bool {
+			return len(filesIn(t, node.Dir, "comparison-pending")) == 0
+		})
 	}
 }
 
@@ -154,7 +161,9 @@ func TestAnEmptyClusterOnAUsedStoreNamesTheRecovery(t *testing.T) {
 
 	s := startSite(t, 1, store)
 	s.awaitCheck(advice)
-	kit.Eventually(t, kit.ClusterTimeout, "the log has the advice", func() bool { return strings.Contains(s.Node(1).Log(), advice) })
+	kit.Eventually(t, kit.ClusterTimeout, "the log has the advice", func() bool {
+		return strings.Contains(s.Node(1).Log(), advice)
+	})
 	out, _, _ := s.try("tier", "status")
 	require.Contains(t, out, advice)
 	s.recover("--execute")

@@ -23,9 +23,16 @@ func TestQueuesReturnWithTheirSettings(t *testing.T) {
 	}}).RequestWith(t.Context(), lost.client())
 	require.NoError(t, err)
 	require.Zero(t, altered.Resources[0].ErrorCode)
-	reset, client := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
-		{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 2}, {Partition: 1, StartOffset: -1}}},
-	}}, lost.client()
+	reset, client := &kmsg.AlterShareGroupOffsetsRequest{
+		GroupID: "workers",
+		Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+			{
+				Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{
+					{StartOffset: 2}, {Partition: 1, StartOffset: -1},
+				},
+			},
+		},
+	}, lost.client()
 	kit.Eventually(t, time.Minute, "the queues are stored", func() bool {
 		resp, err := reset.RequestWith(t.Context(), client)
 		return err == nil && resp.ErrorCode == 0
@@ -35,7 +42,9 @@ func TestQueuesReturnWithTheirSettings(t *testing.T) {
 
 	s := startSite(t, 3, store)
 	require.Equal(t, 1, s.recover("--execute").Groups)
-	describe, client := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}}}, s.client()
+	describe, client := &kmsg.DescribeShareGroupOffsetsRequest{
+		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}},
+	}, s.client()
 	var got [][2]int64
 	kit.Eventually(t, time.Minute, "each leader tells its end offset", func() bool {
 		resp, err := describe.RequestWith(t.Context(), client)

@@ -86,7 +86,8 @@ func (s *site) refused(text string, args ...string) {
 
 func (s *site) recover(args ...string) (plan recovery.Plan) {
 	s.t.Helper()
-	require.NoError(s.t, json.Unmarshal([]byte(s.run(append([]string{"tier", "recover", "-o", "json"}, args...)...)), &plan))
+	require.NoError(s.t,
+		json.Unmarshal([]byte(s.run(append([]string{"tier", "recover", "-o", "json"}, args...)...)), &plan))
 	return plan
 }
 
@@ -98,7 +99,8 @@ func (s *site) admin() *kadm.Client { return kadm.NewClient(s.client()) }
 func (s *site) create(name string, partitions int32, configs ...string) {
 	s.t.Helper()
 	set := map[string]*string{}
-	for _, c := range append([]string{"remote.storage.enable=true", "internal.segment.bytes=2048", "segment.ms=500"}, configs...) {
+	for _, c := range append([]string{"remote.storage.enable=true", "internal.segment.bytes=2048", "segment.ms=500"},
+		configs...) {
 		key, value, _ := strings.Cut(c, "=")
 		set[key] = &value
 	}
@@ -114,7 +116,12 @@ func (s *site) fill(topic string, partitions int32, objects int, label string) {
 	for i := range objects {
 		var records []*kgo.Record
 		for p := range partitions {
-			records = append(records, &kgo.Record{Topic: topic, Partition: p, Key: fmt.Append(nil, i%3), Value: fmt.Appendf(nil, "%s-%d-%01200d", label, i, p)})
+			records = append(records, &kgo.Record{
+				Topic:     topic,
+				Partition: p,
+				Key:       fmt.Append(nil, i%3),
+				Value:     fmt.Appendf(nil, "%s-%d-%01200d", label, i, p),
+			})
 		}
 		require.NoError(s.t, client.ProduceSync(s.t.Context(), records...).FirstErr())
 	}
@@ -139,14 +146,16 @@ func (s *site) records(topics ...string) map[string][]string {
 		return err == nil && ends.Error() == nil
 	})
 	maps.DeleteFunc(left, func(_ string, end int64) bool { return end == 0 })
-	client := s.client(kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	client := s.client(kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.KeepControlRecords())
 	defer client.Close()
 	all := map[string][]string{}
 	for len(left) > 0 {
 		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			name := fmt.Sprint(r.Topic, "-", r.Partition)
 			if !r.Attrs.IsControl() {
-				all[name] = append(all[name], fmt.Sprintf("%d %s %x", r.Offset, r.Key, sha256.Sum256(fmt.Append(r.Value, r.Timestamp.UnixMilli()))))
+				all[name] = append(all[name],
+					fmt.Sprintf("%d %s %x", r.Offset, r.Key, sha256.Sum256(fmt.Append(r.Value, r.Timestamp.UnixMilli()))))
 			}
 			if r.Offset+1 >= left[name] {
 				delete(left, name)
@@ -183,7 +192,8 @@ func (s *site) flush(topics ...string) {
 		out, stderr, _ := s.try("tier", "flush", "-o", "json")
 		flushed = backup.FlushProgress{}
 		// A partition may have no leader yet. An open transaction fails the command too, and is left to the caller.
-		if json.Unmarshal([]byte(out), &flushed) != nil || !flushed.Done || slices.ContainsFunc(flushed.NotCovered, func(g backup.FlushGap) bool { return g.Offline }) {
+		if json.Unmarshal([]byte(out), &flushed) != nil || !flushed.Done ||
+			slices.ContainsFunc(flushed.NotCovered, func(g backup.FlushGap) bool { return g.Offline }) {
 			s.t.Log(stderr)
 			return false
 		}

@@ -45,7 +45,11 @@ type madeStore struct {
 func makeStore(t *testing.T, store objstore.Store, partitions int32, objects cluster.Offset) madeStore {
 	owner := location.NewOwnership(location.OwnershipConfig{Store: store, ClusterID: "lost"})
 	require.NoError(t, owner.PutOwner(t.Context(), location.Owner{LocationID: "here", Generation: 1}))
-	s := madeStore{manifest.Writer{Store: store, Layout: manifest.Layout{Store: store.Location(), Location: "here"}}, t, cluster.NewTopicID()}
+	s := madeStore{
+		manifest.Writer{Store: store, Layout: manifest.Layout{Store: store.Location(), Location: "here"}},
+		t,
+		cluster.NewTopicID(),
+	}
 	for n := range partitions {
 		tp := cluster.TopicPartition{Topic: s.topic, Partition: n}
 		builder := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: objects - 1})
@@ -96,7 +100,8 @@ func (s madeStore) key(series backup.Series, sequence uint64) string {
 
 func makeFolder(t *testing.T, partitions int32, objects cluster.Offset) (madeStore, map[string]string) {
 	_, set := folderStore(t)
-	store, err := drivers.OpenGuarded(t.Context(), drivers.Config{URL: set["remote.store.url"]}, objstore.DefaultGuardConfig())
+	store, err := drivers.OpenGuarded(t.Context(), drivers.Config{URL: set["remote.store.url"]},
+		objstore.DefaultGuardConfig())
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = store.Close() })
 	return makeStore(t, store, partitions, objects), set
@@ -106,7 +111,9 @@ func TestInterruptedRecoveryContinues(t *testing.T) {
 	t.Parallel()
 	made, set := makeFolder(t, 2, 5)
 	id := backup.TopicID(made.topic)
-	rights, err := access.Tables{}.Apply([]access.Row{access.Quota{Entity: access.Entity{User: access.NameOf("alice")}, Key: access.ProducerByteRate, Value: 1e6}.Row()})
+	rights, err := access.Tables{}.Apply([]access.Row{
+		access.Quota{Entity: access.Entity{User: access.NameOf("alice")}, Key: access.ProducerByteRate, Value: 1e6}.Row(),
+	})
 	require.NoError(t, err)
 	data, err := backup.Encode(&backup.Snapshot{
 		CreatedMs:      2,
@@ -114,13 +121,24 @@ func TestInterruptedRecoveryContinues(t *testing.T) {
 		Access:         rights.Export(),
 		BrokerConfigs:  map[string]string{"log.segment.bytes": "7654321"},
 		Topics: []backup.Topic{
-			{ID: id, Name: "t", Partitions: 2, Replication: 3, TieredByDefault: true, Inherited: map[string]string{"retention.ms": "-1", "cleanup.policy": "delete"}},
+			{
+				ID:              id,
+				Name:            "t",
+				Partitions:      2,
+				Replication:     3,
+				TieredByDefault: true,
+				Inherited:       map[string]string{"retention.ms": "-1", "cleanup.policy": "delete"},
+			},
 			{ID: backup.TopicID(cluster.NewTopicID()), Name: "local", Partitions: 1, Replication: 3},
 		},
 	})
 	made.put(made.key(backup.SnapshotSeries, 1), data, err)
 	made.put(made.key(backup.SnapshotSeries, 2), data[1:], nil)
-	data, err = backup.Encode(&backup.Offsets{Groups: []backup.Group{{ID: "g", Offsets: []backup.Offset{{Topic: id, Offset: 3, Metadata: "m"}, {Topic: id, Partition: 1, Offset: 99}}}}})
+	data, err = backup.Encode(&backup.Offsets{
+		Groups: []backup.Group{{
+			ID: "g", Offsets: []backup.Offset{{Topic: id, Offset: 3, Metadata: "m"}, {Topic: id, Partition: 1, Offset: 99}},
+		}},
+	})
 	made.put(made.key(0, 1), data, err)
 
 	// One broker cannot create this offsets topic, so the run waits before its last step.
@@ -135,7 +153,9 @@ func TestInterruptedRecoveryContinues(t *testing.T) {
 		slices.DeleteFunc(plan.Topics[1].Differences, func(d recovery.ConfigDifference) bool { return !d.Own }))
 	command := exec.Command(kit.Binary(t), "tier", "recover", "--execute", "-b", s.Node(1).Addr)
 	require.NoError(t, kit.StartChild(command))
-	kit.Eventually(t, kit.ClusterTimeout, "the topic exists", func() bool { return len(kit.PartitionsOf(s.Metadata(1), "t")) == 2 })
+	kit.Eventually(t, kit.ClusterTimeout, "the topic exists", func() bool {
+		return len(kit.PartitionsOf(s.Metadata(1), "t")) == 2
+	})
 	s.refused("has not finished", "tier", "resume")
 	require.NoError(t, command.Process.Kill())
 	require.Error(t, command.Wait())

@@ -61,7 +61,9 @@ func loseEveryDisk(t *testing.T, start func(brokers int) *site, plain int, parti
 		old.create(topics[2+i], partitions, "retention.ms=86400000")
 		old.fill(topics[2+i], partitions, objects, "old")
 	}
-	kit.Eventually(t, kit.ClusterTimeout, "keys is compacted", func() bool { return len(old.records("keys")["keys-0"]) == 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "keys is compacted", func() bool {
+		return len(old.records("keys")["keys-0"]) == 3
+	})
 	old.commit("readers", "plain0", 1, 3)
 	offsets := map[string]string{"plain0-1": "3 note"}
 	var rights []string
@@ -178,10 +180,14 @@ func TestTakeoverWaitsForTheOldCluster(t *testing.T) {
 	require.Contains(t, s.run("tier", "status"), "strandline tier resume")
 	s.create("clock", 1, "retention.ms=1")
 	s.fill("clock", 1, 2, "tick")
-	kit.Eventually(t, kit.ClusterTimeout, "retention runs", func() bool { return s.tier("clock").Partitions[0].LogStartOffset == 2 })
+	kit.Eventually(t, kit.ClusterTimeout, "retention runs", func() bool {
+		return s.tier("clock").Partitions[0].LogStartOffset == 2
+	})
 	require.Equal(t, want, s.records("t"))
 	s.run("tier", "resume")
-	kit.Eventually(t, kit.ClusterTimeout, "retention goes on", func() bool { return s.tier("t").Partitions[0].LogStartOffset == 4 })
+	kit.Eventually(t, kit.ClusterTimeout, "retention goes on", func() bool {
+		return s.tier("t").Partitions[0].LogStartOffset == 4
+	})
 }
 
 func TestPlanNamesWhatIsLost(t *testing.T) {
@@ -274,7 +280,9 @@ func TestDeletedTopicReturnsWithinTheWindow(t *testing.T) {
 	want := s.records("t")
 	_, err := s.admin().DeleteTopic(t.Context(), "t")
 	require.NoError(t, err)
-	kit.Eventually(t, kit.ClusterTimeout, "the final manifests exist", func() bool { return len(filesIn(t, dir, "manifest-2147483647")) == 2 })
+	kit.Eventually(t, kit.ClusterTimeout, "the final manifests exist", func() bool {
+		return len(filesIn(t, dir, "manifest-2147483647")) == 2
+	})
 	require.Empty(t, s.recover().Topics, "a deleted topic returns only by name")
 	s.refused("no topic other", "tier", "recover", "--topic", "other")
 	s.create("t", 1)

@@ -22,7 +22,9 @@ func (s *site) registry() *sr.Client {
 // register adds a schema that no other call adds, and returns its id.
 func (s *site) register(subject string) (id int) {
 	s.t.Helper()
-	schema := sr.Schema{Schema: fmt.Sprintf(`{"type":"record","name":"r","doc":%q,"fields":[{"name":"n","type":"int"}]}`, subject)}
+	schema := sr.Schema{
+		Schema: fmt.Sprintf(`{"type":"record","name":"r","doc":%q,"fields":[{"name":"n","type":"int"}]}`, subject),
+	}
 	kit.Eventually(s.t, kit.ClusterTimeout, "a registration succeeds", func() bool {
 		var err error
 		id, err = s.registry().RegisterSchema(s.t.Context(), subject, schema, -1, -1)
@@ -84,7 +86,9 @@ func TestSchemasFromBeforeTheStoreReachIt(t *testing.T) {
 	require.Empty(t, s.tier("_strandline_schemas").Partitions)
 	s.Node(1).Set(key, set[key])
 	s.Node(1).Restart(false)
-	kit.Eventually(t, kit.ClusterTimeout, "the topic is tiered", func() bool { return len(s.tier("_strandline_schemas").Partitions) > 0 })
+	kit.Eventually(t, kit.ClusterTimeout, "the topic is tiered", func() bool {
+		return len(s.tier("_strandline_schemas").Partitions) > 0
+	})
 	s.flush("_strandline_schemas")
 	s.Node(1).Stop()
 
@@ -119,7 +123,11 @@ func TestRestoringAllDisksFreesNoSchemaID(t *testing.T) {
 	node := s.Node(1)
 	s.register("a")
 	node.Stop()
-	backups := map[string]string{dir: t.TempDir(), filepath.Join(node.Dir, "logs"): t.TempDir(), filepath.Join(node.Dir, "metadata"): t.TempDir()}
+	backups := map[string]string{
+		dir:                                 t.TempDir(),
+		filepath.Join(node.Dir, "logs"):     t.TempDir(),
+		filepath.Join(node.Dir, "metadata"): t.TempDir(),
+	}
 	for folder, saved := range backups {
 		copyFolder(t, folder, saved)
 	}

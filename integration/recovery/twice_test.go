@@ -26,7 +26,9 @@ func TestSecondLossKeepsTheRecoveredOffsets(t *testing.T) {
 	require.Len(t, filesIn(t, dir, "offsets-"), 2*len(groups), "every coordinator has written its offsets")
 	s.refused("strandline tier resume", "topic", "delete", "t")
 	s.fill("t", 1, 3, "new")
-	kit.Eventually(t, kit.ClusterTimeout, "the new records are uploaded", func() bool { return s.tier("t").Partitions[0].RemoteEndOffset == 5 })
+	kit.Eventually(t, kit.ClusterTimeout, "the new records are uploaded", func() bool {
+		return s.tier("t").Partitions[0].RemoteEndOffset == 5
+	})
 	s.KillAll()
 
 	s = startSite(t, 1, store)

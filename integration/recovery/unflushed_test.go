@@ -28,7 +28,11 @@ type load struct {
 
 func (l *load) round(label string, n int) (records []*kgo.Record) {
 	for p := range l.partitions {
-		records = append(records, &kgo.Record{Topic: l.topic, Partition: p, Value: fmt.Appendf(nil, "%s-%d-%d", label, p, n)})
+		records = append(records, &kgo.Record{
+			Topic:     l.topic,
+			Partition: p,
+			Value:     fmt.Appendf(nil, "%s-%d-%d", label, p, n),
+		})
 	}
 	return records
 }
@@ -94,7 +98,9 @@ func TestEveryDiskIsLostUnderLoad(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	go func() { ended <- l.run(ctx, writer) }()
-	kit.Eventually(t, 3*time.Minute, "the store has group offsets", func() bool { return time.Since(began) > 2*lag && hasGroups(t, dir) })
+	kit.Eventually(t, 3*time.Minute, "the store has group offsets", func() bool {
+		return time.Since(began) > 2*lag && hasGroups(t, dir)
+	})
 	// The offsets are written at about the time of an upload. A loss costs most just before the next one.
 	saved := time.Now()
 	kit.Eventually(t, time.Minute, "most of a lag has passed", func() bool { return time.Since(saved) > lag*7/10 })
@@ -109,7 +115,8 @@ func TestEveryDiskIsLostUnderLoad(t *testing.T) {
 	plan := s.recover("--execute")
 	committed, err := s.admin().FetchOffsets(t.Context(), l.group)
 	require.NoError(t, err)
-	require.NoError(t, s.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), l.round("new", 0)...).FirstErr())
+	require.NoError(t,
+		s.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), l.round("new", 0)...).FirstErr())
 	all := l.readTo(s)
 	// A group without a valid offset would start at the end, and miss the new records.
 	resumed := l.readTo(s, kgo.ConsumerGroup(l.group), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
@@ -128,7 +135,8 @@ func TestEveryDiskIsLostUnderLoad(t *testing.T) {
 			short = lostAt.Sub(l.acked[kept])
 		}
 		at, found := committed.Lookup(l.topic, p)
-		t.Logf("partition %d has %d of %d records, is %v short of at most %v, and the group is at %d", p, kept, len(l.acked), short, lag+upload, at.At)
+		t.Logf("partition %d has %d of %d records, is %v short of at most %v, and the group is at %d",
+			p, kept, len(l.acked), short, lag+upload, at.At)
 		require.LessOrEqual(t, short, lag+upload)
 		require.True(t, found)
 		require.LessOrEqual(t, at.At, int64(kept))

@@ -42,7 +42,8 @@ func TestUnrecoveredStateReturnsAfterAnUrgentTopic(t *testing.T) {
 
 	plan := s.recover("--execute")
 	require.Equal(t, recovery.OmittedSettings{Groups: []string{"deleted", "missing"}}, plan.LeftOut)
-	require.Equal(t, []string{"__consumer_offsets", "plain", "rest", "urgent"}, strings.Fields(s.run("topic", "list", "--names")))
+	require.Equal(t, []string{"__consumer_offsets", "plain", "rest", "urgent"},
+		strings.Fields(s.run("topic", "list", "--names")))
 	require.Equal(t, want, s.records("rest", "urgent"))
 	require.Equal(t, map[string]string{"rest-0": "1 note", "urgent-0": "1 note"}, s.offsets("kept"))
 	require.Empty(t, s.offsets("deleted"))

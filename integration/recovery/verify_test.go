@@ -54,7 +54,9 @@ func TestVerifyNamesEachBadObject(t *testing.T) {
 	s.flush("t")
 	segments := filesIn(t, dir, ".seg")
 	require.Len(t, segments, 7)
-	kit.Eventually(t, kit.ClusterTimeout, "no local copy is left for a repair", func() bool { return s.tier("t").Partitions[0].LocalStartOffset >= 5 })
+	kit.Eventually(t, kit.ClusterTimeout, "no local copy is left for a repair", func() bool {
+		return s.tier("t").Partitions[0].LocalStartOffset >= 5
+	})
 	s.create("other", 1)
 	s.fill("other", 1, 1, "first")
 	s.flush("other")
@@ -81,7 +83,9 @@ func TestVerifyNamesEachBadObject(t *testing.T) {
 	})
 	require.NoError(t, os.WriteFile(filepath.Join(folder, "stray.seg"), []byte("stray"), 0o600))
 	want := map[string]verify.Problem{}
-	for i, problem := range []verify.Problem{verify.Missing, verify.Damaged, verify.WrongSize, verify.WrongSize, verify.Damaged} {
+	for i, problem := range []verify.Problem{
+		verify.Missing, verify.Damaged, verify.WrongSize, verify.WrongSize, verify.Damaged,
+	} {
 		want[filepath.Base(segments[i])] = problem
 	}
 	for _, args := range [][]string{nil, {"t", "--rate", "1MiB"}} {
@@ -123,7 +127,12 @@ func TestVerifyPassesWhatIsDeletedMeanwhile(t *testing.T) {
 			text += key + "=" + value + "\n"
 		}
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-		return &site{Cluster: s.Cluster, t: t, flags: []string{"--command-config", file}, login: []kgo.Opt{kgo.DialTLSConfig(ca.Client(own))}}
+		return &site{
+			Cluster: s.Cluster,
+			t:       t,
+			flags:   []string{"--command-config", file},
+			login:   []kgo.Opt{kgo.DialTLSConfig(ca.Client(own))},
+		}
 	}
 	s, auditor := as("admin"), as("auditor")
 	s.create("keys", 1, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "max.compaction.lag.ms=1000")
@@ -144,7 +153,9 @@ func TestVerifyPassesWhatIsDeletedMeanwhile(t *testing.T) {
 	require.NotContains(t, out, "failed")
 	require.Contains(t, out, ": 0 bad")
 
-	kit.Eventually(t, kit.ClusterTimeout, "keys is compacted", func() bool { return len(s.records("keys")["keys-0"]) == 3 })
+	kit.Eventually(t, kit.ClusterTimeout, "keys is compacted", func() bool {
+		return len(s.records("keys")["keys-0"]) == 3
+	})
 	require.Empty(t, s.verified().Bad)
 	s.run("acl", "grant", "--principal", "User:CN=auditor", "--operation", "Describe", "--cluster")
 	s.run("acl", "grant", "--principal", "User:CN=auditor", "--operation", "Describe", "--topic", "keys")

@@ -19,8 +19,9 @@ import (
 // attachableLevel is the format level of release 0.5, the first whose stores can be attached.
 const attachableLevel = 5
 
-// TestAttachToClusterSamples attaches a lone broker to the bucket of each sample, while the sample's nodes are dead. They then
-// start on this build and upload the rest. The attached broker must follow, and show what the release's clients saw.
+// TestAttachToClusterSamples attaches a lone broker to the bucket of each sample, while the sample's nodes are dead.
+// They then start on this build and upload the rest. The attached broker must follow, and show what the release's
+// clients saw.
 func TestAttachToClusterSamples(t *testing.T) {
 	for level := attachableLevel; level <= len(kit.Releases); level++ {
 		name := fmt.Sprint("level-", level)
@@ -38,7 +39,8 @@ func TestAttachToClusterSamples(t *testing.T) {
 			require.Contains(t, out+stderr, "Flushed")
 			source.checkFollowed(attached, want)
 			require.Equal(t, int(image.AttachLevel), attached.Feature("strandline.version"))
-			require.Equal(t, level, source.Node(1).Feature("strandline.version"), "a cluster that does not attach stays at its level")
+			require.Equal(t, level, source.Node(1).Feature("strandline.version"),
+				"a cluster that does not attach stays at its level")
 		})
 	}
 }
@@ -100,7 +102,8 @@ func (c *sampleCluster) checkUploads(attached *kit.Server) {
 // checkFollowed compares the attached topics with the sample, once its source has uploaded everything.
 func (c *sampleCluster) checkFollowed(attached *kit.Server, want Expected) {
 	t := c.t
-	out, stderr, code := attached.CLI("", "tier", "attach", "--execute") // for the topics that the release had not backed up yet
+	// for the topics that the release had not backed up yet
+	out, stderr, code := attached.CLI("", "tier", "attach", "--execute")
 	require.Zero(t, code, "%s%s", out, stderr)
 	tiered := []string{"tiered", "finished", "table", "recovered", "bundled", "jobs"}
 	if c.level >= 6 {

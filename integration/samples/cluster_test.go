@@ -29,7 +29,9 @@ func clusterAround(t *testing.T, sample string) (*kit.Cluster, Expected) {
 
 func awaitThreeVoters(t *testing.T, c *kit.Cluster) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{
+		Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}},
+	}}
 	cl := c.Client()
 	kit.Eventually(t, kit.ClusterTimeout, "all three nodes vote", func() bool {
 		resp, err := req.RequestWith(t.Context(), cl)
@@ -50,7 +52,9 @@ func TestSamplesBecomeAClusterAndLoseTheirMachine(t *testing.T) {
 			awaitThreeVoters(t, c)
 			c.Await("every partition has three replicas in sync", func(m *kmsg.MetadataResponse) bool {
 				return !slices.ContainsFunc(m.Topics, func(topic kmsg.MetadataResponseTopic) bool {
-					return slices.ContainsFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < 3 })
+					return slices.ContainsFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+						return len(p.ISR) < 3
+					})
 				})
 			})
 			c.Node(1).Kill()
@@ -131,7 +135,8 @@ func untilATransaction(t *testing.T, build string) {
 	s.MustStart()
 	require.Equal(t, 2, s.Feature("transaction.version"))
 	lower := kmsg.NewPtrUpdateFeaturesRequest()
-	lower.Version, lower.FeatureUpdates = 1, []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}}
+	lower.Version, lower.FeatureUpdates = 1,
+		[]kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}}
 	kit.Dial(t, s.Addr).Call(lower)
 	s.Kill()
 	old.MustStart()

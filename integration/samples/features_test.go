@@ -38,14 +38,16 @@ var features = []feature{
 	}},
 	{4, writeCompactedTier, checkCompactedTier, nil},
 	{4, writeMoves, nil, nil},
-	{4, writeDeletedTopics, checkDeletedTopic, map[string]string{"remote.recovery.window.ms": "3153600000000"}}, // 100 years
+	// 100 years
+	{4, writeDeletedTopics, checkDeletedTopic, map[string]string{"remote.recovery.window.ms": "3153600000000"}},
 	{5, writeBucketTopic, writeBundle, map[string]string{"bucket.write.min.bytes": "0", "bucket.write.linger.ms": "1"}},
 	{5, writeShareGroup, checkShareGroup, nil},
 	{5, writeStreamsGroup, checkStreamsGroup, map[string]string{
 		"group.streams.max.session.timeout.ms": "3600000", "group.streams.session.timeout.ms": "3600000",
 	}},
 	{5, writeSchema, checkSchema, map[string]string{"schema.registry.listeners": "http://127.0.0.1:0"}},
-	{6, writeRepair, nil, map[string]string{"bucket.write.adaptive.enable": "false"}}, // from this level on, writeBundle needs the key
+	// from this level on, writeBundle needs the key
+	{6, writeRepair, nil, map[string]string{"bucket.write.adaptive.enable": "false"}},
 	{6, writeMirror, checkMirror, nil},
 	{7, writeProtection, checkProtection, nil},
 	{7, writeAttachments, checkAttachments, nil},
@@ -278,7 +280,9 @@ func (c *sampleCluster) acquire() (counts map[int64]int16, topic kadm.TopicID, l
 		MaxBytes:      1 << 20,
 		MaxRecords:    10,
 		BatchSize:     10,
-		Topics:        []kmsg.ShareFetchRequestTopic{{TopicID: topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
+		Topics: []kmsg.ShareFetchRequestTopic{{
+			TopicID: topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}},
+		}},
 	}
 	c.await("records are acquired", func() bool {
 		leader = cl.Broker(int(c.Leader("jobs", 0)))
@@ -312,7 +316,9 @@ func writeStreamsGroup(c *sampleCluster) {
 		StandbyTasks:           none,
 		WarmupTasks:            none,
 		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
-			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"local"}}},
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{
+				SubtopologyID: "0", SourceTopics: []string{"local"},
+			}},
 		},
 	}
 	c.await("the member has tasks", func() bool {
@@ -329,17 +335,20 @@ func checkStreamsGroup(c *sampleCluster) {
 	var resp *kmsg.StreamsGroupDescribeResponse
 	c.await("the Streams group is described", func() bool {
 		var err error
-		resp, err = (&kmsg.StreamsGroupDescribeRequest{Groups: []string{"app"}}).RequestWith(c.t.Context(), c.coordinator("app"))
+		resp, err = (&kmsg.StreamsGroupDescribeRequest{Groups: []string{"app"}}).RequestWith(c.t.Context(),
+			c.coordinator("app"))
 		return err == nil && resp.Groups[0].ErrorCode == 0
 	})
 	group := resp.Groups[0]
 	require.Equal(c.t, []string{"local"}, group.Topology.Subtopologies[0].SourceTopics)
 	require.Len(c.t, group.Members, 1)
-	require.Equal(c.t, []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: []int32{0, 1}}}, group.Members[0].Assignment.ActiveTasks)
+	require.Equal(c.t, []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: []int32{0, 1}}},
+		group.Members[0].Assignment.ActiveTasks)
 }
 
 func writeSchema(c *sampleCluster) {
-	c.run("schema", "register", "jobs-value", c.file("job.avsc", `{"type":"record","name":"Job","fields":[{"name":"priority","type":"int"}]}`))
+	c.run("schema", "register", "jobs-value",
+		c.file("job.avsc", `{"type":"record","name":"Job","fields":[{"name":"priority","type":"int"}]}`))
 }
 
 func checkSchema(c *sampleCluster) {
@@ -368,8 +377,10 @@ func writeRepair(c *sampleCluster) {
 // writeMirror copies an aborted, a committed and an open transaction from a lone broker.
 func writeMirror(c *sampleCluster) {
 	source := kit.Start(c.t, map[string]string{"listeners": "PLAINTEXT://" + c.ports.mirrorSource()})
-	producer := client(c.t, source.Addr, kgo.TransactionalID("source"), kgo.DefaultProduceTopic("mirrored"), kgo.TransactionTimeout(10*time.Minute))
-	_, err := kadm.NewClient(producer).CreateTopic(c.t.Context(), 1, 1, map[string]*string{"retention.ms": new("-1")}, "mirrored")
+	producer := client(c.t, source.Addr, kgo.TransactionalID("source"), kgo.DefaultProduceTopic("mirrored"),
+		kgo.TransactionTimeout(10*time.Minute))
+	_, err := kadm.NewClient(producer).CreateTopic(c.t.Context(), 1, 1,
+		map[string]*string{"retention.ms": new("-1")}, "mirrored")
 	require.NoError(c.t, err)
 	kit.Transact(c.t, producer, kgo.TryAbort, "aborted")
 	kit.Transact(c.t, producer, kgo.TryCommit, "committed")

@@ -58,7 +58,9 @@ func fillKeys(t *testing.T, s *kit.Server) {
 		}
 		_, err := adm.CreateTopic(t.Context(), 2, 1, values, topic)
 		require.NoError(t, err)
-		for c, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
+		for c, codec := range []kgo.CompressionCodec{
+			kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+		} {
 			opts := []kgo.Opt{kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(1000)}
 			if c%2 == 1 {
 				opts = append(opts, kgo.DisableIdempotentWrite())
@@ -87,7 +89,9 @@ func fillKeys(t *testing.T, s *kit.Server) {
 			require.NoError(t, cl.Flush(t.Context()))
 		}
 	}
-	kit.Eventually(t, 30*time.Second, "logs are compacted", func() bool { return s.Metric("strandline_compaction_records_removed_total") > 1000 })
+	kit.Eventually(t, 30*time.Second, "logs are compacted", func() bool {
+		return s.Metric("strandline_compaction_records_removed_total") > 1000
+	})
 }
 
 // commit commits an offset of a group as a member, or without membership. The
@@ -139,7 +143,8 @@ func fillGroups(t *testing.T, s *kit.Server) {
 
 	one := "one"
 	join := kmsg.NewPtrJoinGroupRequest()
-	join.Group, join.InstanceID, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = "classic", &one, "consumer", 1_800_000, 60_000
+	join.Group, join.InstanceID, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = "classic",
+		&one, "consumer", 1_800_000, 60_000
 	subscription := kmsg.NewConsumerMemberMetadata()
 	subscription.Topics = []string{"local"}
 	protocol := kmsg.NewJoinGroupRequestProtocol()
@@ -149,21 +154,29 @@ func fillGroups(t *testing.T, s *kit.Server) {
 	require.NoError(t, err)
 	require.NoError(t, kerr.ErrorForCode(joined.ErrorCode))
 	sync := kmsg.NewPtrSyncGroupRequest()
-	sync.Group, sync.MemberID, sync.InstanceID, sync.Generation, sync.ProtocolType, sync.Protocol = "classic", joined.MemberID, &one, joined.Generation, &join.ProtocolType, &protocol.Name
+	sync.Group, sync.MemberID, sync.InstanceID, sync.Generation, sync.ProtocolType, sync.Protocol = "classic",
+		joined.MemberID, &one, joined.Generation, &join.ProtocolType, &protocol.Name
 	assigned := kmsg.NewConsumerMemberAssignment()
 	assigned.Topics = []kmsg.ConsumerMemberAssignmentTopic{{Topic: "local", Partitions: []int32{0, 1}}}
-	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: assigned.AppendTo(nil)}}
+	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{
+		MemberID: joined.MemberID, MemberAssignment: assigned.AppendTo(nil),
+	}}
 	synced, err := sync.RequestWith(ctx, cl)
 	require.NoError(t, err)
 	require.NoError(t, kerr.ErrorForCode(synced.ErrorCode))
-	commit(t, cl, "classic", &kmsg.OffsetCommitRequest{MemberID: joined.MemberID, InstanceID: &one, Generation: joined.Generation}, at("local", 1, 20, "a member's"))
+	commit(t, cl, "classic", &kmsg.OffsetCommitRequest{
+		MemberID:   joined.MemberID,
+		InstanceID: &one,
+		Generation: joined.Generation,
+	}, at("local", 1, 20, "a member's"))
 
 	for group, stays := range map[string]bool{"consumer": true, "left": false} {
 		instance := group + "-1"
 		beat := heartbeat(group, group+"'s member", 0)
 		beat.InstanceID, beat.SubscribedTopicNames = &instance, []string{"local", "compacted"}
 		epoch := beats(t, cl, beat)
-		commit(t, cl, group, &kmsg.OffsetCommitRequest{MemberID: beat.MemberID, InstanceID: &instance, Generation: epoch}, at("compacted", 0, 30, ""))
+		commit(t, cl, group, &kmsg.OffsetCommitRequest{MemberID: beat.MemberID, InstanceID: &instance, Generation: epoch},
+			at("compacted", 0, 30, ""))
 		if !stays {
 			leave := heartbeat(group, beat.MemberID, -1)
 			leave.InstanceID = &instance
@@ -174,7 +187,9 @@ func fillGroups(t *testing.T, s *kit.Server) {
 	interval := "6000"
 	alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "consumer",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "consumer.heartbeat.interval.ms", Value: &interval}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{
+			Name: "consumer.heartbeat.interval.ms", Value: &interval,
+		}},
 	}}
 	altered, err := alter.RequestWith(ctx, cl)
 	require.NoError(t, err)
@@ -185,7 +200,9 @@ func fillGroups(t *testing.T, s *kit.Server) {
 	for i := range 60 {
 		commit(t, cl, "offsets", nil, at("local", 0, int64(100+i), "again"))
 	}
-	kit.Eventually(t, 30*time.Second, "the log of groups is compacted", func() bool { return s.Metric("strandline_compaction_records_removed_total") > removed })
+	kit.Eventually(t, 30*time.Second, "the log of groups is compacted", func() bool {
+		return s.Metric("strandline_compaction_records_removed_total") > removed
+	})
 }
 
 func heartbeat(group, member string, epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
@@ -242,7 +259,13 @@ func observeGroups(ctx context.Context, t *testing.T, addr string) map[string]Gr
 		if l.GroupType == "share" || l.GroupType == "streams" {
 			continue // checkShareGroup and checkStreamsGroup read these
 		}
-		g := Group{Type: l.GroupType, State: l.State, Members: map[string]Member{}, Offsets: map[string]Offset{}, Configs: map[string]string{}}
+		g := Group{
+			Type:    l.GroupType,
+			State:   l.State,
+			Members: map[string]Member{},
+			Offsets: map[string]Offset{},
+			Configs: map[string]string{},
+		}
 		members(ctx, t, adm, name, &g)
 		offsets, err := adm.FetchOffsets(ctx, name)
 		require.NoError(t, err)
@@ -251,7 +274,9 @@ func observeGroups(ctx context.Context, t *testing.T, addr string) map[string]Gr
 			g.Offsets[fmt.Sprintf("%s-%d", o.Topic, o.Partition)] = Offset{o.At, o.LeaderEpoch, o.Metadata}
 		})
 		req := kmsg.NewPtrDescribeConfigsRequest()
-		req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name}}
+		req.Resources = []kmsg.DescribeConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name,
+		}}
 		configs, err := req.RequestWith(ctx, cl)
 		require.NoError(t, err)
 		require.NoError(t, kerr.ErrorForCode(configs.Resources[0].ErrorCode))
@@ -285,7 +310,9 @@ func members(ctx context.Context, t *testing.T, adm *kadm.Client, name string, g
 	require.NoError(t, described.Error())
 	for _, m := range described[name].Members {
 		var parts []string
-		m.Assignment.Each(func(topic string, partition int32) { parts = append(parts, fmt.Sprintf("%s-%d", topic, partition)) })
+		m.Assignment.Each(func(topic string, partition int32) {
+			parts = append(parts, fmt.Sprintf("%s-%d", topic, partition))
+		})
 		slices.Sort(parts)
 		g.Members[*m.InstanceID] = Member{m.MemberID, m.MemberEpoch, fmt.Sprint(parts)}
 	}

@@ -58,7 +58,13 @@ func (p fixedPorts) addr(n int32) string { return fmt.Sprint("127.0.0.1:", int(p
 
 func (p fixedPorts) Site(node int32) kit.Site {
 	client, controller := p.addr(2*node-1), p.addr(2*node)
-	return kit.Site{Client: client, BindClient: client, Controller: controller, BindController: controller, Admin: "127.0.0.1"}
+	return kit.Site{
+		Client:         client,
+		BindClient:     client,
+		Controller:     controller,
+		BindController: controller,
+		Admin:          "127.0.0.1",
+	}
 }
 
 // mirrorSource is the address of the cluster that a sample mirrors. It follows those of four nodes.
@@ -173,7 +179,9 @@ func (c *sampleCluster) open(sample string) {
 func (c *sampleCluster) observe() Expected {
 	c.Await("all replicas are in sync", func(m *kmsg.MetadataResponse) bool {
 		return !slices.ContainsFunc(m.Topics, func(topic kmsg.MetadataResponseTopic) bool {
-			return slices.ContainsFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < len(p.Replicas) })
+			return slices.ContainsFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+				return len(p.ISR) < len(p.Replicas)
+			})
 		})
 	})
 	c.await("the leaders serve", func() bool {

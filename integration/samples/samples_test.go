@@ -116,7 +116,12 @@ func open(t *testing.T, sample string) {
 	for topic, seen := range want.Topics {
 		for p := range seen.Partitions {
 			for i := range 20 {
-				rec := &kgo.Record{Topic: topic, Partition: int32(p), Key: []byte("after"), Value: fmt.Appendf(nil, "%d %s", i, strings.Repeat("x", 2000))}
+				rec := &kgo.Record{
+					Topic:     topic,
+					Partition: int32(p),
+					Key:       []byte("after"),
+					Value:     fmt.Appendf(nil, "%d %s", i, strings.Repeat("x", 2000)),
+				}
 				require.NoError(t, cl.ProduceSync(t.Context(), rec).FirstErr())
 			}
 		}
@@ -143,7 +148,8 @@ func open(t *testing.T, sample string) {
 		}
 		out, _, code := s.CLI("", "tier", "status", "tiered", "-o", "json", "--admin", s.Admin)
 		return code == 0 && json.Unmarshal([]byte(out), &status) == nil && len(status.Partitions) == 1 &&
-			status.Partitions[0].PendingSegments == 0 && status.Partitions[0].RemoteEndOffset > want.Topics["tiered"].Partitions[0].End
+			status.Partitions[0].PendingSegments == 0 &&
+			status.Partitions[0].RemoteEndOffset > want.Topics["tiered"].Partitions[0].End
 	})
 	s.Restart(true)
 	require.Equal(t, before, observe(t, s.Addr))
@@ -193,9 +199,22 @@ func fill(t *testing.T, s *kit.Server) {
 	}
 	val := kadm.StringPtr
 	forever := "retention.ms" // the records keep their stamps, whenever the sample is opened
-	create("local", 2, map[string]*string{forever: val("-1"), "remote.storage.enable": val("false"), "internal.segment.bytes": val("30000"), "index.interval.bytes": val("1000")})
-	create("tiered", 1, map[string]*string{forever: val("-1"), "internal.segment.bytes": val("20000"), "local.retention.bytes": val("30000")})
-	create("stamped", 1, map[string]*string{forever: val("-1"), "message.timestamp.type": val("LogAppendTime"), "remote.storage.enable": val("false")})
+	create("local", 2, map[string]*string{
+		forever:                  val("-1"),
+		"remote.storage.enable":  val("false"),
+		"internal.segment.bytes": val("30000"),
+		"index.interval.bytes":   val("1000"),
+	})
+	create("tiered", 1, map[string]*string{
+		forever:                  val("-1"),
+		"internal.segment.bytes": val("20000"),
+		"local.retention.bytes":  val("30000"),
+	})
+	create("stamped", 1, map[string]*string{
+		forever:                  val("-1"),
+		"message.timestamp.type": val("LogAppendTime"),
+		"remote.storage.enable":  val("false"),
+	})
 	for range 2 {
 		create("again", 1, map[string]*string{forever: val("-1")})
 		produce(t, s.Addr, "again", 1, 30)
@@ -207,11 +226,16 @@ func fill(t *testing.T, s *kit.Server) {
 	produce(t, s.Addr, "local", 2, 600)
 	produce(t, s.Addr, "tiered", 1, 1500)
 	produce(t, s.Addr, "stamped", 1, 50)
-	_, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.bytes", Value: val("100000000")}}, "local", "tiered", "stamped", "again")
+	_, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{
+		Op:    kadm.SetConfig,
+		Name:  "retention.bytes",
+		Value: val("100000000"),
+	}}, "local", "tiered", "stamped", "again")
 	require.NoError(t, err)
 	kit.Eventually(t, 20*time.Second, "segments leave the disk", func() bool {
 		starts, err := adm.ListStartOffsets(ctx, "tiered")
-		return err == nil && starts["tiered"][0].Offset == 0 && s.Metric("strandline_remote_pending_bytes") == 0 && localStart(t, s) > 600
+		return err == nil && starts["tiered"][0].Offset == 0 && s.Metric("strandline_remote_pending_bytes") == 0 &&
+			localStart(t, s) > 600
 	})
 	var trim kadm.Offsets
 	trim.AddOffset("tiered", 0, 333, -1)
@@ -235,7 +259,9 @@ func localStart(t *testing.T, s *kit.Server) int64 {
 
 // produce writes n records a codec to the partitions in turn.
 func produce(t *testing.T, addr, topic string, partitions, n int) {
-	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+	codecs := []kgo.CompressionCodec{
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+	}
 	for c, codec := range codecs {
 		opts := []kgo.Opt{kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(4000)}
 		if c%2 == 1 {
@@ -271,7 +297,8 @@ func produce(t *testing.T, addr, topic string, partitions, n int) {
 
 func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner())}, opts...)...)
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner())},
+		opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(cl.Close)
 	return cl
@@ -317,7 +344,8 @@ func observe(t *testing.T, addr string) Expected {
 // read returns all records of a partition, with aborted ones and transaction markers.
 func read(ctx context.Context, t *testing.T, addr, topic string, p int32, start, end int64) (records []*kgo.Record) {
 	t.Helper()
-	cl := client(t, addr, kgo.KeepControlRecords(), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: kgo.NewOffset().At(start)}}))
+	cl := client(t, addr, kgo.KeepControlRecords(),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: kgo.NewOffset().At(start)}}))
 	defer cl.Close()
 	for at := start; at < end; {
 		fetches := cl.PollFetches(ctx)
@@ -378,7 +406,13 @@ func pack(t *testing.T, dir, file string, names ...string) {
 		}
 		b, err := os.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)
-		require.NoError(t, w.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: 0o644, Size: int64(len(b)), ModTime: info.ModTime()}))
+		require.NoError(t, w.WriteHeader(&tar.Header{
+			Typeflag: tar.TypeReg,
+			Name:     name,
+			Mode:     0o644,
+			Size:     int64(len(b)),
+			ModTime:  info.ModTime(),
+		}))
 		_, err = w.Write(b)
 		require.NoError(t, err)
 	}

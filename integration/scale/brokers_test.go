@@ -133,7 +133,8 @@ func (l *load) readBack() {
 		at := make([]int64, l.size.partitions)
 		for left := l.size.partitions; left > 0; {
 			req := kmsg.NewPtrFetchRequest()
-			req.Version, req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = 11, -1, 100, 1, 64<<20, -1
+			req.Version, req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = 11, -1,
+				100, 1, 64<<20, -1
 			topic := kmsg.NewFetchRequestTopic()
 			topic.Topic = topicName(n)
 			for p := range at {

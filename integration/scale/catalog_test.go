@@ -90,11 +90,20 @@ func TestCatalogOfManySegments(t *testing.T) {
 		PreviousEpoch: cluster.NoBrokerEpoch,
 	})
 	kit.Eventually(t, time.Minute, "the broker may lead", func() bool {
-		return !submit[request.HeartbeatResult](t, n, request.Heartbeat{Broker: 1, Epoch: reg.Epoch, CaughtUpTo: n.Image().Index()}).Fenced
+		return !submit[request.HeartbeatResult](t, n, request.Heartbeat{
+			Broker:     1,
+			Epoch:      reg.Epoch,
+			CaughtUpTo: n.Image().Index(),
+		}).Fenced
 	})
 	began := time.Now()
 	created := submit[request.CreateTopicsResult](t, n, request.CreateTopics{Topics: []request.NewTopic{
-		{Name: "tiered", Partitions: int32(partitions), Replication: 1, Configs: map[string]string{"remote.storage.enable": "true"}},
+		{
+			Name:        "tiered",
+			Partitions:  int32(partitions),
+			Replication: 1,
+			Configs:     map[string]string{"remote.storage.enable": "true"},
+		},
 	}})
 	require.NoError(t, created.Topics[0].Err)
 	t.Logf("topic of %d partitions in the image after %v", partitions, time.Since(began))
@@ -130,7 +139,8 @@ func TestCatalogOfManySegments(t *testing.T) {
 	t.Logf("%d segments announced and published in %v", total, time.Since(began))
 	full := heap()
 	t.Logf("heap %d KiB -> %d KiB", empty>>10, full>>10)
-	require.Less(t, (full-empty)/int64(partitions), int64(4<<10), "bytes a partition: segments are not to be kept in memory")
+	require.Less(t, (full-empty)/int64(partitions), int64(4<<10),
+		"bytes a partition: segments are not to be kept in memory")
 	require.NoError(t, n.Close())
 
 	began = time.Now()
@@ -173,8 +183,19 @@ func publish(n *node.Node, tp cluster.TopicPartition, segments int) error {
 	for i := range segments {
 		id := cluster.NewSegmentID()
 		base := cluster.Offset(i * 10)
-		span := request.SegmentSpan{ID: id, Base: base, End: base + 10, Location: "location", Key: "segments/" + id.String() + ".seg"}
-		if _, err := n.Submit(ctx, request.StartSegment{Partition: tp, LeaderEpoch: p.LeaderEpoch, Span: span, Deadline: time.Now().Add(time.Hour)}); err != nil {
+		span := request.SegmentSpan{
+			ID:       id,
+			Base:     base,
+			End:      base + 10,
+			Location: "location",
+			Key:      "segments/" + id.String() + ".seg",
+		}
+		if _, err := n.Submit(ctx, request.StartSegment{
+			Partition:   tp,
+			LeaderEpoch: p.LeaderEpoch,
+			Span:        span,
+			Deadline:    time.Now().Add(time.Hour),
+		}); err != nil {
 			return err
 		}
 		object := request.ObjectSummary{
@@ -190,7 +211,8 @@ func publish(n *node.Node, tp cluster.TopicPartition, segments int) error {
 			LastEpoch:     p.LeaderEpoch,
 			FormatVersion: 1,
 		}
-		if _, err := n.Submit(ctx, request.PublishSegment{Partition: tp, LeaderEpoch: p.LeaderEpoch, ID: id, Object: object}); err != nil {
+		if _, err := n.Submit(ctx,
+			request.PublishSegment{Partition: tp, LeaderEpoch: p.LeaderEpoch, ID: id, Object: object}); err != nil {
 			return err
 		}
 	}

@@ -65,7 +65,9 @@ func TestLifeOfALargeCluster(t *testing.T) {
 	l.restart()
 	l.awaitReady()
 	l.step("`cluster status`", func() { l.command("cluster status") })
-	for _, page := range []string{"/metrics", "/", "/console/topics", "/console/topic?name=" + l.topic(0), "/console/tier"} {
+	for _, page := range []string{
+		"/metrics", "/", "/console/topics", "/console/topic?name=" + l.topic(0), "/console/tier",
+	} {
 		l.step("`"+page+"`", func() {
 			code, text := l.cluster.Node(1).Get(page)
 			assert.Equal(t, http.StatusOK, code, text)
@@ -256,7 +258,8 @@ func (l *life) rest(when string) {
 	c := l.measure(func() { <-time.After(idle) })
 	var most kit.Process
 	for _, p := range l.processes() {
-		most.ResidentBytes, most.PeakResidentBytes = max(most.ResidentBytes, p.ResidentBytes), max(most.PeakResidentBytes, p.PeakResidentBytes)
+		most.ResidentBytes, most.PeakResidentBytes = max(most.ResidentBytes, p.ResidentBytes),
+			max(most.PeakResidentBytes, p.PeakResidentBytes)
 		most.Descriptors = max(most.Descriptors, p.Descriptors)
 	}
 	l.put(when+": CPU of a broker", "%.1f %%", 100*c.cpu.Seconds()/c.wall.Seconds()/float64(len(l.nodes)))

@@ -38,7 +38,14 @@ type fleet struct {
 }
 
 func newFleet(t testing.TB, addrs []string, topics, perTopic int) *fleet {
-	return &fleet{t: t, addrs: addrs, topics: topics, perTopic: perTopic, leaders: map[partitionID]string{}, last: map[partitionID]int64{}}
+	return &fleet{
+		t:        t,
+		addrs:    addrs,
+		topics:   topics,
+		perTopic: perTopic,
+		leaders:  map[partitionID]string{},
+		last:     map[partitionID]int64{},
+	}
 }
 
 func (f *fleet) topic(n int) string { return fmt.Sprint("scale-", n) }
@@ -58,7 +65,11 @@ func (f *fleet) create(topicsPerRequest int) {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Version, req.TimeoutMillis = 7, 15_000
 		for n := first; n < min(first+topicsPerRequest, f.topics); n++ {
-			req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: f.topic(n), NumPartitions: int32(f.perTopic), ReplicationFactor: 3})
+			req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{
+				Topic:             f.topic(n),
+				NumPartitions:     int32(f.perTopic),
+				ReplicationFactor: 3,
+			})
 		}
 		for _, created := range conn.Call(req).(*kmsg.CreateTopicsResponse).Topics {
 			require.Zero(f.t, created.ErrorCode, "%s: %v", created.Topic, created.ErrorMessage)
@@ -107,9 +118,13 @@ func (f *fleet) awaitInSync(replicas int) {
 	// Polls for all topics would be a load that grows with the square of their number.
 	for n := range f.topics {
 		topic := kmsg.MetadataRequestTopic{Topic: new(f.topic(n))}
-		kit.Eventually(f.t, waitTimeout, "a topic's replicas are in sync", func() bool { return f.findLeaders(replicas, topic) == f.perTopic })
+		kit.Eventually(f.t, waitTimeout, "a topic's replicas are in sync", func() bool {
+			return f.findLeaders(replicas, topic) == f.perTopic
+		})
 	}
-	kit.Eventually(f.t, waitTimeout, "the replicas are in sync", func() bool { return f.findLeaders(replicas) == f.topics*f.perTopic })
+	kit.Eventually(f.t, waitTimeout, "the replicas are in sync", func() bool {
+		return f.findLeaders(replicas) == f.topics*f.perTopic
+	})
 	for some := range slices.Chunk(f.all(), 1000) {
 		f.awaitServed(some)
 	}
@@ -121,7 +136,11 @@ func (f *fleet) awaitServed(parts []partitionID) {
 		for name, numbers := range byTopic(parts) {
 			topic := kmsg.ListOffsetsRequestTopic{Topic: name}
 			for _, p := range numbers {
-				topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: -1})
+				topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsRequestTopicPartition{
+					Partition:          p,
+					CurrentLeaderEpoch: -1,
+					Timestamp:          -1,
+				})
 			}
 			req.Topics = append(req.Topics, topic)
 		}
@@ -145,7 +164,9 @@ func byTopic(parts []partitionID) map[string][]int32 {
 
 // untilDone asks all leaders at once, each for at most perRequest partitions at a time. It
 // repeats that for the partitions that ask has not reported as done without an error.
-func (f *fleet) untilDone(parts []partitionID, perRequest int, ask func(addr string, parts []partitionID, done func(partitionID, int16))) {
+func (f *fleet) untilDone(
+	parts []partitionID, perRequest int, ask func(addr string, parts []partitionID, done func(partitionID, int16)),
+) {
 	kit.Eventually(f.t, waitTimeout, "every partition is served", func() bool {
 		led, served := map[string][]partitionID{}, map[partitionID]bool{}
 		for _, p := range parts {
@@ -212,7 +233,14 @@ func (f *fleet) write(parts []partitionID, valueBytes int) {
 // read fetches the last record of each partition. One request names all that a broker leads.
 func (f *fleet) read(parts []partitionID) {
 	f.untilDone(parts, len(parts), func(addr string, parts []partitionID, done func(partitionID, int16)) {
-		req := &kmsg.FetchRequest{Version: 11, ReplicaID: -1, MaxWaitMillis: 100, MinBytes: 1, MaxBytes: 50 << 20, SessionEpoch: -1}
+		req := &kmsg.FetchRequest{
+			Version:       11,
+			ReplicaID:     -1,
+			MaxWaitMillis: 100,
+			MinBytes:      1,
+			MaxBytes:      50 << 20,
+			SessionEpoch:  -1,
+		}
 		for name, numbers := range byTopic(parts) {
 			topic := kmsg.FetchRequestTopic{Topic: name}
 			for _, p := range numbers {

@@ -173,7 +173,8 @@ func (g groupLoad) requireAll(t testing.TB, addr string, want func(n int) int64)
 		began := time.Now()
 		got, err := g.fetch(conn, n)
 		// Another partition of the topic may be served later than the first.
-		for deadline := time.Now().Add(time.Minute); errors.Is(err, kerr.CoordinatorLoadInProgress) && time.Now().Before(deadline); {
+		for deadline := time.Now().Add(time.Minute); errors.Is(err, kerr.CoordinatorLoadInProgress) &&
+			time.Now().Before(deadline); {
 			got, err = g.fetch(conn, n)
 		}
 		require.NoError(t, err, groupName(n))
@@ -245,7 +246,9 @@ func TestManyGroups(t *testing.T) {
 	g.commit(t, s.Addr, g.connections, g.again, 2)
 	want := func(int) int64 { return 2 }
 	g.requireAll(t, s.Addr, want)
-	kit.Eventually(t, time.Minute, "goroutines do not grow with groups", func() bool { return s.Metric("go_goroutines")-goroutines < 50 })
+	kit.Eventually(t, time.Minute, "goroutines do not grow with groups", func() bool {
+		return s.Metric("go_goroutines")-goroutines < 50
+	})
 	full := kit.ProcessOf(t, s.Pid())
 	t.Logf("%d groups: %+v, without them %+v", g.groups, full, before)
 	require.Less(t, full.Descriptors-before.Descriptors, 100)
@@ -304,7 +307,8 @@ func walkGroups(t *testing.T, rows *table, sys system, g groupLoad) {
 		m, before = measure(), cpu()
 		took := g.commit(t, addr, connections, count, 2)
 		c = m.since(t, sys.Pid(), before)
-		put(fmt.Sprintf("commits a second, %d connections", connections), "%.0f; %.0f us CPU each", float64(count)/c.wall.Seconds(), c.cpu.Seconds()*1e6/float64(count))
+		put(fmt.Sprintf("commits a second, %d connections", connections), "%.0f; %.0f us CPU each",
+			float64(count)/c.wall.Seconds(), c.cpu.Seconds()*1e6/float64(count))
 		put(fmt.Sprintf("the same, p50 p99 ms, %d connections", connections), "%.2f %.2f", ms(took, 50), ms(took, 99))
 	}
 	// Whether a commit is on the disk when it is answered is a setting of the topic.
@@ -318,7 +322,8 @@ func walkGroups(t *testing.T, rows *table, sys system, g groupLoad) {
 		m, before = measure(), cpu()
 		took := g.commit(t, addr, g.connections, g.again, 2)
 		c = m.since(t, sys.Pid(), before)
-		put(fmt.Sprintf("commits a second, %d connections, %s", g.connections, how), "%.0f; %.0f us CPU each; p50 p99 ms %.2f %.2f",
+		put(fmt.Sprintf("commits a second, %d connections, %s", g.connections, how),
+			"%.0f; %.0f us CPU each; p50 p99 ms %.2f %.2f",
 			float64(g.again)/c.wall.Seconds(), c.cpu.Seconds()*1e6/float64(g.again), ms(took, 50), ms(took, 99))
 	}
 	m, before = measure(), cpu()

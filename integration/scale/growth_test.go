@@ -18,7 +18,8 @@ func BenchmarkGrowth(b *testing.B) {
 			enter := func(row string, c eventCost) {
 				rows.put(row, column, fmt.Sprintf("%.2f (%.1f)", c.step.cpu.Seconds(), c.sum.cpu.Seconds()))
 				if s, ok := smaller[row]; ok {
-					rows.put(row, "ratio", fmt.Sprintf("%.1f (%.1f)", c.step.cpu.Seconds()/s.step.cpu.Seconds(), c.sum.cpu.Seconds()/s.sum.cpu.Seconds()))
+					rows.put(row, "ratio", fmt.Sprintf("%.1f (%.1f)",
+						c.step.cpu.Seconds()/s.step.cpu.Seconds(), c.sum.cpu.Seconds()/s.sum.cpu.Seconds()))
 				}
 				smaller[row] = c
 			}
@@ -45,7 +46,10 @@ const partitionsPerRequest = 10_000
 // createInBulk creates the topics, and returns how often a controller was elected meanwhile.
 func (l largeCluster) createInBulk() (elections int) {
 	before := l.elections()
-	l.step("creation, 10,000 partitions at a time", func() { l.create(partitionsPerRequest / l.perTopic); l.awaitInSync(3) })
+	l.step("creation, 10,000 partitions at a time", func() {
+		l.create(partitionsPerRequest / l.perTopic)
+		l.awaitInSync(3)
+	})
 	return l.elections() - before
 }
 

@@ -73,7 +73,9 @@ func TestManyPartitions(t *testing.T) {
 	l.readBack()
 	// The flushers of sealed segments end by themselves.
 	rest := func() {
-		kit.Eventually(t, time.Minute, "goroutines do not grow with partitions", func() bool { return goroutines()-before < float64(z.all())/10 })
+		kit.Eventually(t, time.Minute, "goroutines do not grow with partitions", func() bool {
+			return goroutines()-before < float64(z.all())/10
+		})
 	}
 	rest()
 	full := kit.ProcessOf(t, s.Pid())

@@ -85,7 +85,8 @@ func concedeUsers(w *world, plan *recovery.Plan, _ portrait) {
 }
 
 func enableAuthorizer(_ *world, file map[string]string) {
-	file["authorizer.class.name"], file["super.users"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "User:ANONYMOUS"
+	file["authorizer.class.name"], file["super.users"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"User:ANONYMOUS"
 }
 
 // changeACL draws from so few ACLs that it often revokes an old one.
@@ -109,7 +110,8 @@ func changeACL(w *world) {
 // revokes that ACL, with a filter that then matches nothing in the subject.
 func revokeByFilter(w *world) {
 	principal := "User:dave" + strings.Repeat("e", pick(w, 0, 5000))
-	acl := kadm.NewACLs().Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Allow(principal).AllowHosts("*").Operations(kadm.OpWrite)
+	acl := kadm.NewACLs().Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Allow(principal).AllowHosts("*").
+		Operations(kadm.OpWrite)
 	if !w.partial {
 		w.note("grant an ACL to a principal of %d bytes", len(principal))
 		w.both(func(c *cluster) {
@@ -119,8 +121,10 @@ func revokeByFilter(w *world) {
 	}
 	filter := pick(w,
 		acl,
-		kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Allow(principal).AllowHosts().Operations(kadm.OpAny),
-		kadm.NewACLs().Topics("orders").ResourcePatternType(kadm.ACLPatternMatch).Allow().AllowHosts().Operations(kadm.OpWrite),
+		kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Allow(principal).AllowHosts().
+			Operations(kadm.OpAny),
+		kadm.NewACLs().Topics("orders").ResourcePatternType(kadm.ACLPatternMatch).Allow().AllowHosts().
+			Operations(kadm.OpWrite),
 	)
 	w.note("revoke the ACLs %.200v", *filter)
 	w.both(func(c *cluster) {
@@ -181,13 +185,16 @@ func changeQuota(w *world) {
 	w.setOrRemove(fmt.Sprint("the quota ", entity, op), func(c *cluster, remove bool) {
 		op.Remove = remove
 		get(c, func() (kadm.AlteredClientQuotas, error) {
-			return c.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: []kadm.AlterClientQuotaOp{op}}})
+			return c.AlterClientQuotas(ctx,
+				[]kadm.AlterClientQuotaEntry{{Entity: entity, Ops: []kadm.AlterClientQuotaOp{op}}})
 		})
 	})
 }
 
 func portrayQuotas(_ *world, c *cluster, p portrait) error {
-	for _, quota := range get(c, func() (kadm.DescribedClientQuotas, error) { return c.DescribeClientQuotas(ctx, false, nil) }) {
+	for _, quota := range get(c, func() (kadm.DescribedClientQuotas, error) {
+		return c.DescribeClientQuotas(ctx, false, nil)
+	}) {
 		for _, v := range quota.Values {
 			p[fact{"", fmt.Sprint("quota ", quota.Entity, " ", v.Key)}] = fmt.Sprint(v.Value)
 		}

@@ -25,7 +25,8 @@ type tieredState struct {
 	records   portrait
 }
 
-// attachToSubject starts a cluster with the subject's own file, but for the key of the store. Any write to the store fails the test.
+// attachToSubject starts a cluster with the subject's own file, but for the key of the store. Any write to the store
+// fails the test.
 func (w *world) attachToSubject(name string) *cluster {
 	shape := w.subject.shape
 	configure := shape.Configure
@@ -33,7 +34,10 @@ func (w *world) attachToSubject(name string) *cluster {
 		configure(host, settings)
 		sim.Attach(settings, time.Second)
 	}
-	shape.Store = sim.Untouchable{Store: shape.Store, Touched: func(request string) { w.t.Errorf("the %s cluster sent %s", name, request) }}
+	shape.Store = sim.Untouchable{
+		Store:   shape.Store,
+		Touched: func(request string) { w.t.Errorf("the %s cluster sent %s", name, request) },
+	}
 	shape.Neighbor, shape.HostPrefix = w.subject.sim, name+"-"
 	shape.Nodes, shape.Ahead = pick(w, int32(1), 1, 2), w.ahead
 	w.note("a %s cluster of %d", name, shape.Nodes)
@@ -107,7 +111,8 @@ func differences(got, want portrait) error {
 	return fmt.Errorf("%w:\n%s", errNotYet, strings.Join(lines, "\n"))
 }
 
-// awaitSubject waits until an attached cluster has the subject's partitions, records and schemas. It completes the state.
+// awaitSubject waits until an attached cluster has the subject's partitions, records and schemas. It completes the
+// state.
 func (w *world) awaitSubject(c *cluster, s *tieredState) {
 	c.await("comparing with "+w.subject.name, func() (err error) {
 		if s.records, err = s.readFrom(w.subject); err != nil {
@@ -131,7 +136,8 @@ func (w *world) awaitSubject(c *cluster, s *tieredState) {
 	})
 }
 
-// checkCopiedOnce compares what only the attachment of a topic copies: its groups' offsets, its queues, and the configs that readers see.
+// checkCopiedOnce compares what only the attachment of a topic copies: its groups' offsets, its queues, and the configs
+// that readers see.
 func (w *world) checkCopiedOnce(c *cluster, plan *recovery.Plan, s *tieredState) {
 	portray := func(of *cluster) portrait {
 		p := portrait{}
@@ -139,7 +145,9 @@ func (w *world) checkCopiedOnce(c *cluster, plan *recovery.Plan, s *tieredState)
 		require.NoError(w.t, portrayQueues(w, of, p))
 		for name := range s.topics {
 			configs := of.configs(name)
-			for _, key := range []string{"compression.type", "message.timestamp.type", "max.message.bytes", "delete.retention.ms"} {
+			for _, key := range []string{
+				"compression.type", "message.timestamp.type", "max.message.bytes", "delete.retention.ms",
+			} {
 				p[fact{name, key}] = configs.all[key]
 			}
 		}
@@ -162,7 +170,8 @@ func (w *world) checkNeverCopied(c *cluster) {
 	require.Empty(w.t, c.users(), c.name)
 }
 
-// followSubject attaches the flushed subject's new topics to one cluster, which follows through all losses and undeletes.
+// followSubject attaches the flushed subject's new topics to one cluster, which follows through all losses and
+// undeletes.
 func followSubject(w *world) {
 	if w.partial {
 		return // the store also has what the subject has not recovered yet
@@ -193,7 +202,8 @@ func followSubject(w *world) {
 	time.Sleep(time.Millisecond) // of synctest's clock, so that what follows is later than the state
 }
 
-// viewThePast attaches as of an earlier flush. Since then, the subject was lost, and has deleted, expired and compacted records.
+// viewThePast attaches as of an earlier flush. Since then, the subject was lost, and has deleted, expired and compacted
+// records.
 func viewThePast(w *world) {
 	if !w.has(undeleteFeature) || len(w.flushedStates) == 0 {
 		return // there is no recovery window
@@ -215,7 +225,8 @@ func viewThePast(w *world) {
 	c.requireReadOnly(pick(w, s.topics.Names()...))
 }
 
-// branchOff attaches a writable cluster to the flushed subject. Its records must follow the inherited ones, and outlast a restart.
+// branchOff attaches a writable cluster to the flushed subject. Its records must follow the inherited ones, and outlast
+// a restart.
 func branchOff(w *world) {
 	s := w.tieredState()
 	if len(s.topics) == 0 {
@@ -239,7 +250,8 @@ func branchOff(w *world) {
 	}
 	if w.has(schemasFeature) {
 		var registered struct{ ID int }
-		require.Equal(w.t, http.StatusOK, c.ask(http.MethodPost, "/subjects/branch-value/versions", `{"schema":"\"string\""}`, &registered))
+		require.Equal(w.t, http.StatusOK,
+			c.ask(http.MethodPost, "/subjects/branch-value/versions", `{"schema":"\"string\""}`, &registered))
 		require.NotContains(w.t, c.schemas, registered.ID, "the branch has reused a schema's id")
 	}
 	c.restart()

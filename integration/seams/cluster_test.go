@@ -55,7 +55,15 @@ type cluster struct {
 }
 
 func start(t *testing.T, name string, shape sim.Plain) *cluster {
-	c := &cluster{t: t, name: name, shape: shape, sim: shape.Start(), ids: map[string]kadm.TopicID{}, accepted: map[string]bool{}, schemas: map[int]string{}}
+	c := &cluster{
+		t:        t,
+		name:     name,
+		shape:    shape,
+		sim:      shape.Start(),
+		ids:      map[string]kadm.TopicID{},
+		accepted: map[string]bool{},
+		schemas:  map[int]string{},
+	}
 	t.Cleanup(c.sim.Close)
 	c.client = c.connect(c.sim.Address(1))
 	t.Cleanup(c.client.Close)
@@ -71,10 +79,12 @@ func (c *cluster) restart() {
 
 func (c *cluster) connect(address string, more ...kgo.Opt) *kgo.Client {
 	versions := kversion.Stable()
-	for key, version := range map[kmsg.Key]int16{kmsg.Produce: 12, kmsg.Fetch: 12, kmsg.TxnOffsetCommit: 5} { // the last ones with topic names
+	// the last ones with topic names
+	for key, version := range map[kmsg.Key]int16{kmsg.Produce: 12, kmsg.Fetch: 12, kmsg.TxnOffsetCommit: 5} {
 		versions.SetMaxKeyVersion(key.Int16(), version)
 	}
-	client, err := kgo.NewClient(append(more, kgo.SeedBrokers(address), kgo.MaxVersions(versions), kgo.MetadataMinAge(10*time.Millisecond), kgo.DisableClientMetrics(),
+	client, err := kgo.NewClient(append(more, kgo.SeedBrokers(address), kgo.MaxVersions(versions),
+		kgo.MetadataMinAge(10*time.Millisecond), kgo.DisableClientMetrics(),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return c.sim.Dial(ctx, address) }))...)
 	require.NoError(c.t, err)
 	return client
@@ -88,7 +98,8 @@ func (c *cluster) await(what string, try func() error) {
 		if err == nil {
 			return
 		}
-		passes := errors.Is(err, errNotYet) || kgo.IsRetryableBrokerErr(err) || errors.Is(err, kerr.ConcurrentTransactions) || kerr.IsRetriable(err)
+		passes := errors.Is(err, errNotYet) || kgo.IsRetryableBrokerErr(err) ||
+			errors.Is(err, kerr.ConcurrentTransactions) || kerr.IsRetriable(err)
 		if !passes || time.Since(began) > waitTimeout {
 			c.t.Fatalf("%s, on %s: %v", what, c.name, err)
 		}
@@ -143,7 +154,8 @@ func (c *cluster) topics() kadm.TopicDetails {
 
 // allTopics returns all but the internal topics, once each partition has a leader.
 func (c *cluster) allTopics() kadm.TopicDetails {
-	return get(c, func() (kadm.TopicDetails, error) { return c.ListTopics(kadm.WithAuthorizedOps(ctx)) }) // that bypasses the client's cache
+	// that bypasses the client's cache
+	return get(c, func() (kadm.TopicDetails, error) { return c.ListTopics(kadm.WithAuthorizedOps(ctx)) })
 }
 
 // leader returns the connection to a partition's leader.

@@ -86,9 +86,12 @@ func (c *cluster) alterOnly(kind kmsg.ConfigResourceType, name string, values ch
 type configs struct{ all, own map[string]string }
 
 func (c *cluster) describe(kind kmsg.ConfigResourceType, name string) configs {
-	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}}
+	req := &kmsg.DescribeConfigsRequest{
+		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}},
+	}
 	found := configs{map[string]string{}, map[string]string{}}
-	for _, v := range get(c, func() (*kmsg.DescribeConfigsResponse, error) { return req.RequestWith(ctx, c.client) }).Resources[0].Configs {
+	for _, v := range get(c,
+		func() (*kmsg.DescribeConfigsResponse, error) { return req.RequestWith(ctx, c.client) }).Resources[0].Configs {
 		if v.Value == nil {
 			continue
 		}
@@ -272,7 +275,8 @@ func (w *world) setOrRemoveConfig(kind kmsg.ConfigResourceType, name, key, value
 }
 
 func configureGroup(w *world) {
-	w.setOrRemoveConfig(kmsg.ConfigResourceTypeGroupConfig, pick(w, groups...), "consumer.session.timeout.ms", pick(w, "50000", "55000"))
+	w.setOrRemoveConfig(kmsg.ConfigResourceTypeGroupConfig, pick(w, groups...), "consumer.session.timeout.ms",
+		pick(w, "50000", "55000"))
 }
 
 func portrayGroupConfigs(_ *world, c *cluster, p portrait) error {

@@ -37,7 +37,10 @@ const (
 func features() []feature {
 	return []feature{
 		{name: "defaults in files", always: true, configure: drawFileDefaults},
-		{name: "dynamic defaults", prepare: presetDefault, change: setDefault, portray: portrayDefaults, concede: concedeDefaults},
+		{
+			name: "dynamic defaults", prepare: presetDefault, change: setDefault, portray: portrayDefaults,
+			concede: concedeDefaults,
+		},
 		{name: "topics", always: true, change: createTopics, portray: portrayTopics, concede: concedeTopics},
 		{name: "configs", always: true, change: alterConfig, portray: portrayConfigs, concede: concedeConfigs},
 		{name: "bucket topics", configure: placeInZones, change: switchWritePath},
@@ -47,7 +50,10 @@ func features() []feature {
 		{name: "transactions", change: transact},
 		{name: "flushes", change: flushSometimes},
 		{name: "deleted records", change: deleteRecords},
-		{name: "groups", always: true, configure: drawOffsetsTopic, change: commitOffsets, portray: portrayOffsets, concede: concedeOffsets},
+		{
+			name: "groups", always: true, configure: drawOffsetsTopic, change: commitOffsets, portray: portrayOffsets,
+			concede: concedeOffsets,
+		},
 		{name: "share groups", change: workOnQueues, portray: portrayQueues, concede: concedeQueues},
 		{name: "Streams groups", change: runApplication},
 		{name: "group configs", change: configureGroup, portray: portrayGroupConfigs},
@@ -62,7 +68,10 @@ func features() []feature {
 		{name: "quotas", change: changeQuota, portray: portrayQuotas},
 		{name: "protection", change: protectTopic},
 		{name: "mirrors", change: changeSource, portray: checkMirror, concede: adoptMirrorTopics},
-		{name: "a recovery window set at run time", change: lengthenRecoveryWindow, portray: portrayDefaults, concede: concedeDefaults},
+		{
+			name: "a recovery window set at run time", change: lengthenRecoveryWindow, portray: portrayDefaults,
+			concede: concedeDefaults,
+		},
 		{name: "attach", flushed: followSubject, last: viewThePast},
 		{name: "branches", last: branchOff},
 	}

@@ -22,8 +22,8 @@ import (
 	"strandline/tiering/recovery"
 )
 
-// Only the subject has a mirror, and the source takes the part of the twin. The other features write to every topic that
-// cluster.topics returns, so it leaves out those with mirroredPrefix.
+// Only the subject has a mirror, and the source takes the part of the twin. The other features write to every topic
+// that cluster.topics returns, so it leaves out those with mirroredPrefix.
 const (
 	mirrorName     = "old"
 	mirroredPrefix = "mirrored-"
@@ -34,7 +34,8 @@ const (
 	movedOffset             = 0
 )
 
-// mirroredTopics holds the configs at the source. Its clock never jumps, so a copy that applied retention.ms would lose records.
+// mirroredTopics holds the configs at the source. Its clock never jumps, so a copy that applied retention.ms would lose
+// records.
 var mirroredTopics = map[string]map[string]string{
 	mirroredLog:   {"retention.ms": hour},
 	mirroredTable: {policyKey: "compact", "max.compaction.lag.ms": hour, "delete.retention.ms": month},
@@ -44,7 +45,14 @@ func isMirrored(topic string) bool { return strings.HasPrefix(topic, mirroredPre
 
 // startSource starts a lone broker with mirroredTopics, on the network of c and its successors.
 func (c *cluster) startSource() *cluster {
-	source := start(c.t, "the source", sim.Plain{Seed: c.shape.Seed, Nodes: 1, Store: mem.New(), Log: c.shape.Log, Neighbor: c.sim, HostPrefix: "source-"})
+	source := start(c.t, "the source", sim.Plain{
+		Seed:       c.shape.Seed,
+		Nodes:      1,
+		Store:      mem.New(),
+		Log:        c.shape.Log,
+		Neighbor:   c.sim,
+		HostPrefix: "source-",
+	})
 	for name, own := range mirroredTopics {
 		source.create(name, 1, 1, own)
 	}
@@ -53,7 +61,8 @@ func (c *cluster) startSource() *cluster {
 
 // mirror is `mirror create`.
 func (c *cluster) mirror(source *cluster) {
-	c.actWithBody(report.CreateMirrorPath+"?name="+mirrorName, mirror.Change{Source: []string{source.sim.Address(1)}, Properties: map[string]string{}}, new(struct{}))
+	c.actWithBody(report.CreateMirrorPath+"?name="+mirrorName,
+		mirror.Change{Source: []string{source.sim.Address(1)}, Properties: map[string]string{}}, new(struct{}))
 	c.awaitCopy(source)
 	c.sim.AwaitMetadata()
 }
@@ -66,7 +75,8 @@ func (c *cluster) awaitCopy(source *cluster) {
 // compareWithSource returns errNotYet unless c has the source's records, log starts and offsets of copiedGroup.
 func (c *cluster) compareWithSource(source *cluster) error {
 	for name := range mirroredTopics {
-		if err := mirrorcheck.Topic(ctx, source.client, c.client, name, mirrorcheck.Options{Compacted: name == mirroredTable}); err != nil {
+		if err := mirrorcheck.Topic(ctx, source.client, c.client, name,
+			mirrorcheck.Options{Compacted: name == mirroredTable}); err != nil {
 			return fmt.Errorf("%w: %w", errNotYet, err)
 		}
 		positions := func(c *cluster) string {
@@ -81,13 +91,18 @@ func (c *cluster) compareWithSource(source *cluster) error {
 }
 
 func (c *cluster) endTransaction(p producer, commit bool) {
-	req := &kmsg.EndTxnRequest{TransactionalID: *p.transaction, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: commit}
+	req := &kmsg.EndTxnRequest{
+		TransactionalID: *p.transaction,
+		ProducerID:      p.ProducerID,
+		ProducerEpoch:   p.ProducerEpoch,
+		Commit:          commit,
+	}
 	get(c, func() (kmsg.Response, error) { return c.client.Request(ctx, req) })
 	c.newProducer(p.transaction) // this waits for the markers
 }
 
-// changeSource writes, commits and deletes at the source. Odd seeds have no mirror, so that they can still recover all their
-// topics by name.
+// changeSource writes, commits and deletes at the source. Odd seeds have no mirror, so that they can still recover all
+// their topics by name.
 func changeSource(w *world) {
 	if w.seed%2 == 1 {
 		return
@@ -108,7 +123,10 @@ func changeSource(w *world) {
 		for _, p := range []producer{transactional, w.source.newProducer(nil)} {
 			records := make([]kmsg.Record, 1+w.rng.IntN(4))
 			for i := range records {
-				records[i] = kmsg.Record{Key: fmt.Append(nil, "key", w.rng.IntN(4)), Value: pick(w, nil, []byte("a"), []byte("b"))}
+				records[i] = kmsg.Record{
+					Key:   fmt.Append(nil, "key", w.rng.IntN(4)),
+					Value: pick(w, nil, []byte("a"), []byte("b")),
+				}
 			}
 			w.source.produce(p, name, 0, time.Now(), records)
 		}
@@ -164,9 +182,21 @@ func (c *cluster) requireReadOnly(topic string) {
 			ProducerEpoch:   p.ProducerEpoch,
 			Topics:          []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{0}}},
 		}}},
-		&kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{{Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: topic, Partitions: []int32{0}}}}}},
-		&kmsg.DeleteRecordsRequest{TimeoutMillis: 10000, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: latest}}}}},
-		&kmsg.CreatePartitionsRequest{TimeoutMillis: 10000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: 9}}},
+		&kmsg.WriteTxnMarkersRequest{
+			Markers: []kmsg.WriteTxnMarkersRequestMarker{{
+				Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: topic, Partitions: []int32{0}}},
+			}},
+		},
+		&kmsg.DeleteRecordsRequest{
+			TimeoutMillis: 10000,
+			Topics: []kmsg.DeleteRecordsRequestTopic{{
+				Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: latest}},
+			}},
+		},
+		&kmsg.CreatePartitionsRequest{
+			TimeoutMillis: 10000,
+			Topics:        []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: 9}},
+		},
 	} {
 		c.await(fmt.Sprintf("%T for %s", req, topic), func() error {
 			if err := refusal(c.leader(topic, 0).Request(ctx, req)); !errors.Is(err, kerr.PolicyViolation) {

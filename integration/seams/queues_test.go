@@ -26,9 +26,13 @@ func job(topic string, partition int32, r *kgo.Record) string {
 }
 
 func (c *cluster) queues() map[fact]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition {
-	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: shareGroup}}}
+	req := &kmsg.DescribeShareGroupOffsetsRequest{
+		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: shareGroup}},
+	}
 	queues := map[fact]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{}
-	for _, t := range get(c, func() (*kmsg.DescribeShareGroupOffsetsResponse, error) { return req.RequestWith(ctx, c.client) }).Groups[0].Topics {
+	for _, t := range get(c, func() (*kmsg.DescribeShareGroupOffsetsResponse, error) {
+		return req.RequestWith(ctx, c.client)
+	}).Groups[0].Topics {
 		for _, p := range t.Partitions {
 			queues[queueFact(t.Topic, p.Partition)] = p
 		}
@@ -37,7 +41,11 @@ func (c *cluster) queues() map[fact]kmsg.DescribeShareGroupOffsetsResponseGroupT
 }
 
 func (c *cluster) startQueue(topic string, partition int32) {
-	offsets := kadm.OffsetsList{{Topic: topic, Partition: partition, At: c.offsetAt(topic, partition, earliest)}}.Offsets()
+	offsets := kadm.OffsetsList{{
+		Topic:     topic,
+		Partition: partition,
+		At:        c.offsetAt(topic, partition, earliest),
+	}}.Offsets()
 	c.await("starting a queue", func() error {
 		answers, err := c.AlterShareGroupOffsets(ctx, shareGroup, offsets)
 		return cmp.Or(err, answers.Error())
@@ -83,13 +91,17 @@ func (c *cluster) take(topic string, partition int32, spared uint64) (came map[s
 		MaxBytes:      1 << 20,
 		MaxRecords:    500,
 		BatchSize:     500,
-		Topics:        []kmsg.ShareFetchRequestTopic{{TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: partition}}}},
+		Topics: []kmsg.ShareFetchRequestTopic{{
+			TopicID: id, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: partition}},
+		}},
 	}
 	var acks []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 	came = map[string]bool{}
 	for more := true; more; fetch.ShareSessionEpoch++ {
-		p := get(c, func() (*kmsg.ShareFetchResponse, error) { return fetch.RequestWith(ctx, leader) }).Topics[0].Partitions[0]
-		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: p.Records}, kgo.DefaultDecompressor(), nil)
+		p := get(c,
+			func() (*kmsg.ShareFetchResponse, error) { return fetch.RequestWith(ctx, leader) }).Topics[0].Partitions[0]
+		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},
+			&kmsg.FetchResponseTopicPartition{RecordBatches: p.Records}, kgo.DefaultDecompressor(), nil)
 		require.NoError(c.t, fetched.Err)
 		for _, a := range p.AcquiredRecords {
 			for offset := a.FirstOffset; offset <= a.LastOffset; offset++ {
@@ -101,7 +113,11 @@ func (c *cluster) take(topic string, partition int32, spared uint64) (came map[s
 					name := job(topic, partition, fetched.Records[i])
 					came[name], c.accepted[name] = true, verdict == accept
 				}
-				acks = append(acks, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{verdict}})
+				acks = append(acks, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
+					FirstOffset:      offset,
+					LastOffset:       offset,
+					AcknowledgeTypes: []int8{verdict},
+				})
 			}
 		}
 		more = len(p.AcquiredRecords) > 0
@@ -111,7 +127,11 @@ func (c *cluster) take(topic string, partition int32, spared uint64) (came map[s
 		MemberID:          fetch.MemberID,
 		ShareSessionEpoch: -1,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{
-			{TopicID: id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{Partition: partition, AcknowledgementBatches: acks}}},
+			{
+				TopicID: id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
+					Partition: partition, AcknowledgementBatches: acks,
+				}},
+			},
 		},
 	}
 	get(c, func() (*kmsg.ShareAcknowledgeResponse, error) { return last.RequestWith(ctx, leader) })

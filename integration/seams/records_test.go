@@ -22,7 +22,9 @@ type producer struct {
 func (c *cluster) newProducer(transaction *string) producer {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = transaction, 60000
-	return producer{transaction, get(c, func() (*kmsg.InitProducerIDResponse, error) { return req.RequestWith(ctx, c.client) })}
+	return producer{
+		transaction, get(c, func() (*kmsg.InitProducerIDResponse, error) { return req.RequestWith(ctx, c.client) }),
+	}
 }
 
 // produce sends a producer's first batch to a partition. It is raw, because a client
@@ -32,7 +34,9 @@ func (c *cluster) produce(p producer, topic string, partition int32, now time.Ti
 	get(c, func() (kmsg.Response, error) { return c.leader(topic, partition).Request(ctx, req) })
 }
 
-func produceRequest(p producer, topic string, partition int32, now time.Time, records []kmsg.Record) *kmsg.ProduceRequest {
+func produceRequest(
+	p producer, topic string, partition int32, now time.Time, records []kmsg.Record,
+) *kmsg.ProduceRequest {
 	const lengthEnd, crcStart, crcEnd, transactional = 12, 17, 21, 0x10
 	batch := kmsg.RecordBatch{
 		Magic:                2,
@@ -122,10 +126,18 @@ func transact(w *world) {
 				Group:           group,
 				Generation:      -1,
 				Topics: []kmsg.TxnOffsetCommitRequestTopic{
-					{Topic: t.Topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1, Metadata: &group}}},
+					{
+						Topic:      t.Topic,
+						Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1, Metadata: &group}},
+					},
 				},
 			},
-			&kmsg.EndTxnRequest{TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: commit},
+			&kmsg.EndTxnRequest{
+				TransactionalID: id,
+				ProducerID:      p.ProducerID,
+				ProducerEpoch:   p.ProducerEpoch,
+				Commit:          commit,
+			},
 		} {
 			get(c, func() (kmsg.Response, error) { return c.client.Request(ctx, req) })
 		}
@@ -145,7 +157,13 @@ func (c *cluster) offsetAt(topic string, partition int32, timestamp int64) int64
 		ReplicaID:     -1,
 		TimeoutMillis: 10000,
 		Topics: []kmsg.ListOffsetsRequestTopic{
-			{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: partition, CurrentLeaderEpoch: -1, Timestamp: timestamp}}},
+			{
+				Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{
+					Partition:          partition,
+					CurrentLeaderEpoch: -1,
+					Timestamp:          timestamp,
+				}},
+			},
 		},
 	}
 	resp := get(c, func() (*kmsg.ListOffsetsResponse, error) { return req.RequestWith(ctx, c.leader(topic, partition)) })
@@ -181,7 +199,8 @@ func (c *cluster) read(topic string, partition int32, from, to int64) (records [
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		resp, err := req.RequestWith(ctx, c.leader(topic, partition))
 		if err = refusal(resp, err); err != nil || time.Since(began) > waitTimeout {
-			return nil, fmt.Errorf("%w: reading %s-%d at %d: %w", errNotYet, topic, partition, from, err) // retention may have passed the reader
+			// retention may have passed the reader
+			return nil, fmt.Errorf("%w: reading %s-%d at %d: %w", errNotYet, topic, partition, from, err)
 		}
 		opts := kgo.ProcessFetchPartitionOpts{Offset: from, IsolationLevel: kgo.ReadCommitted()}
 		fetched, next := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
@@ -219,8 +238,10 @@ func portrayRecords(w *world, c *cluster, p portrait) error {
 					return fmt.Errorf("%w: %s: %s has outlived retention.ms", errNotYet, name, at.what)
 				}
 				if rules.compacts() {
-					if dead := last[string(r.Key)]; w.aged && (dead != nil || r.Key == nil) && passed("max.compaction.lag.ms", r) {
-						return fmt.Errorf("%w: %s: a dead record up to %s has outlived max.compaction.lag.ms", errNotYet, name, at.what)
+					if dead := last[string(r.Key)]; w.aged && (dead != nil || r.Key == nil) &&
+						passed("max.compaction.lag.ms", r) {
+						return fmt.Errorf("%w: %s: a dead record up to %s has outlived max.compaction.lag.ms",
+							errNotYet, name, at.what)
 					}
 					at.what, last[string(r.Key)] = fmt.Sprintf("partition %d, %s", n, r.Key), r
 					delete(p, at)
@@ -228,7 +249,8 @@ func portrayRecords(w *world, c *cluster, p portrait) error {
 						continue
 					}
 				}
-				p[at] = fmt.Sprintf("%q=%q at offset %d of %s", r.Key, r.Value, r.Offset, r.Timestamp.UTC().Format(time.DateOnly))
+				p[at] = fmt.Sprintf("%q=%q at offset %d of %s",
+					r.Key, r.Value, r.Offset, r.Timestamp.UTC().Format(time.DateOnly))
 			}
 		}
 	}

@@ -89,7 +89,10 @@ func linesWith(t *testing.T, path string, texts ...string) []string {
 
 func (d *damaged) create(topic string, partitions int32, key, value string) {
 	get(d.cluster, func() (kadm.CreateTopicResponse, error) {
-		return d.CreateTopic(ctx, partitions, int16(d.shape.Nodes), map[string]*string{"remote.storage.enable": new("true"), key: &value}, topic)
+		return d.CreateTopic(ctx, partitions, int16(d.shape.Nodes), map[string]*string{
+			"remote.storage.enable": new("true"),
+			key:                     &value,
+		}, topic)
 	})
 	d.sim.AwaitMetadata()
 }
@@ -155,7 +158,9 @@ func (d *damaged) badOn(node int32) []verify.Finding {
 	for d.runs++; !p.Ended; {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.UnknownTags.Set(api.ExtensionTag, fmt.Appendf(nil, "%s?run=%d&rate=0&seen=0", verify.Path, d.runs))
-		resp := get(d.cluster, func() (*kmsg.DescribeClusterResponse, error) { return req.RequestWith(ctx, d.client.Broker(int(node))) })
+		resp := get(d.cluster, func() (*kmsg.DescribeClusterResponse, error) {
+			return req.RequestWith(ctx, d.client.Broker(int(node)))
+		})
 		d.readStatus(verify.Path, &resp.UnknownTags, &p)
 	}
 	require.Empty(d.t, p.Error)
@@ -208,7 +213,11 @@ func (d *damaged) recovers(want ...string) {
 func TestTheLocalCopyStaysUntilItsObjectIsRepaired(t *testing.T) {
 	withFaults(t, 1, func(t *testing.T, d *damaged) {
 		objects := d.fill()
-		d.faults.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: filepath.Dir(objects[1].Key) + "/0*", Class: objstore.ErrUnavailable})
+		d.faults.Add(faultstore.Rule{
+			Verb:  objstore.VerbPut,
+			Key:   filepath.Dir(objects[1].Key) + "/0*",
+			Class: objstore.ErrUnavailable,
+		})
 		d.flip(objects[1])
 		require.NoError(t, d.objects.Delete(ctx, objects[2].Key))
 		require.Len(t, d.bad(), 2)
@@ -310,7 +319,8 @@ func TestAnOutageIsOneWarningForAllPartitions(t *testing.T) {
 		write := func() {
 			p := d.newProducer(nil)
 			for n := range int32(2 * partitions) {
-				d.produce(p, []string{"expiring", "keys"}[n%2], n/2, time.Now(), []kmsg.Record{{Key: []byte("key")}, {Key: []byte("key")}})
+				d.produce(p, []string{"expiring", "keys"}[n%2], n/2, time.Now(),
+					[]kmsg.Record{{Key: []byte("key")}, {Key: []byte("key")}})
 			}
 		}
 		write()
@@ -325,7 +335,8 @@ func TestAnOutageIsOneWarningForAllPartitions(t *testing.T) {
 		d.set("expiring", "retention.ms", "1000")
 		d.set("keys", "max.compaction.lag.ms", "1000")
 		time.Sleep(2 * time.Minute)
-		require.Len(t, append(linesWith(t, d.log, "level=WARN", " partition="), linesWith(t, d.log, "level=WARN", " series=")...), 1)
+		require.Len(t,
+			append(linesWith(t, d.log, "level=WARN", " partition="), linesWith(t, d.log, "level=WARN", " series=")...), 1)
 		require.Len(t, linesWith(t, d.log, "level=ERROR"), 1)
 		d.faults.SetOutage(false)
 		d.flush()

@@ -34,16 +34,19 @@ func (c *cluster) ask(method, target, body string, into any) (status int) {
 
 func changeSchemas(w *world) {
 	subject := pick(w, "a-value", "b-value")
-	schema := fmt.Sprintf(`{"type":"record","name":"r","fields":[{"name":"f%d","type":"%s"}]}`, w.rng.IntN(4), pick(w, "int", "long"))
+	schema := fmt.Sprintf(`{"type":"record","name":"r","fields":[{"name":"f%d","type":"%s"}]}`, w.rng.IntN(4),
+		pick(w, "int", "long"))
 	level, remove := pick(w, "NONE", "NONE", "BACKWARD"), w.chance(4)
 	w.note("register %s in %s under %s; delete the subject first: %v", schema, subject, level, remove)
 	w.both(func(c *cluster) {
 		if remove {
 			c.ask(http.MethodDelete, "/subjects/"+subject, "", new(any))
 		}
-		require.Equal(w.t, http.StatusOK, c.ask(http.MethodPut, "/config/"+subject, `{"compatibility":"`+level+`"}`, new(any)))
+		require.Equal(w.t, http.StatusOK,
+			c.ask(http.MethodPut, "/config/"+subject, `{"compatibility":"`+level+`"}`, new(any)))
 		var got struct{ ID int }
-		if c.ask(http.MethodPost, "/subjects/"+subject+"/versions", fmt.Sprintf(`{"schema":%q}`, schema), &got) == http.StatusOK {
+		if c.ask(http.MethodPost, "/subjects/"+subject+"/versions", fmt.Sprintf(`{"schema":%q}`, schema),
+			&got) == http.StatusOK {
 			if former, used := c.schemas[got.ID]; used {
 				require.Equal(w.t, former, schema, "the id %d on %s", got.ID, c.name)
 			}
@@ -75,5 +78,6 @@ func enableRegistry(w *world, file map[string]string) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() { _ = taken.Close() })
-	file["schema.registry.listeners"], file["schema.registry.listeners.optional"] = "http://"+taken.Addr().String(), "true"
+	file["schema.registry.listeners"], file["schema.registry.listeners.optional"] = "http://"+taken.Addr().String(),
+		"true"
 }

@@ -47,7 +47,8 @@ func TestSeams(t *testing.T) {
 			child.Env = append(os.Environ(), logVariable+"="+log, chosen, "GOMAXPROCS=1", "GOGC=400")
 			output, err := child.CombinedOutput()
 			if err != nil {
-				t.Fatalf("%v\n%s\nthe steps and the nodes' logs: %s\nto run it again: %s go test ./integration/seams", err, output, log, chosen)
+				t.Fatalf("%v\n%s\nthe steps and the nodes' logs: %s\nto run it again: %s go test ./integration/seams",
+					err, output, log, chosen)
 			}
 			t.Logf("%.2f CPU seconds", (child.ProcessState.UserTime() + child.ProcessState.SystemTime()).Seconds())
 			require.NoError(t, os.RemoveAll(dir))

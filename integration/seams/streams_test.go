@@ -5,7 +5,12 @@ import (
 )
 
 // applications has the Streams group of each topic. portrayOffsets shows their offsets.
-var applications = map[string]string{"orders": "count-orders", "events": "count-events", "prices": "count-prices", "stock": "count-stock"}
+var applications = map[string]string{
+	"orders": "count-orders",
+	"events": "count-events",
+	"prices": "count-prices",
+	"stock":  "count-stock",
+}
 
 // runApplication joins a Streams group, commits an offset as its member, and leaves. A
 // recovery brings back only the group's offsets, which the next member must keep.
@@ -28,7 +33,9 @@ func runApplication(w *world) {
 			StandbyTasks:           none,
 			WarmupTasks:            none,
 			Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
-				Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{t.Topic}}},
+				Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{
+					SubtopologyID: "0", SourceTopics: []string{t.Topic},
+				}},
 			},
 		}
 		coordinator := func() kmsg.Requestor {
@@ -36,7 +43,9 @@ func runApplication(w *world) {
 			return c.client.Broker(int(found.NodeID))
 		}
 		c.offsets(group) // waits for the coordinator
-		joined := get(c, func() (*kmsg.StreamsGroupHeartbeatResponse, error) { return join.RequestWith(ctx, coordinator()) })
+		joined := get(c, func() (*kmsg.StreamsGroupHeartbeatResponse, error) {
+			return join.RequestWith(ctx, coordinator())
+		})
 		for _, req := range []kmsg.Request{
 			&kmsg.OffsetCommitRequest{
 				Group:      group,
@@ -44,10 +53,20 @@ func runApplication(w *world) {
 				Generation: joined.MemberEpoch,
 				Topics: []kmsg.OffsetCommitRequestTopic{{
 					Topic: t.Topic, TopicID: c.topics()[t.Topic].ID,
-					Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: n, Offset: at, LeaderEpoch: -1, Metadata: &group}},
+					Partitions: []kmsg.OffsetCommitRequestTopicPartition{{
+						Partition:   n,
+						Offset:      at,
+						LeaderEpoch: -1,
+						Metadata:    &group,
+					}},
 				}},
 			},
-			&kmsg.StreamsGroupHeartbeatRequest{Group: group, MemberID: join.MemberID, MemberEpoch: -1, RebalanceTimeoutMillis: -1},
+			&kmsg.StreamsGroupHeartbeatRequest{
+				Group:                  group,
+				MemberID:               join.MemberID,
+				MemberEpoch:            -1,
+				RebalanceTimeoutMillis: -1,
+			},
 		} {
 			get(c, func() (kmsg.Response, error) { return coordinator().Request(ctx, req) })
 		}

@@ -70,7 +70,8 @@ func (w *world) chance(n int) bool { return w.rng.IntN(n) == 0 }
 
 // note puts a step between the nodes' log lines.
 func (w *world) note(format string, args ...any) {
-	fmt.Fprintf(w.log, "time=%s STEP %s\n", time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), fmt.Sprintf(format, args...))
+	fmt.Fprintf(w.log, "time=%s STEP %s\n",
+		time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), fmt.Sprintf(format, args...))
 }
 
 // now is the time on the machines' wall clocks.
@@ -203,7 +204,9 @@ func (w *world) compare(when string) {
 		})
 		differing := maps.Clone(got)
 		maps.Copy(differing, want)
-		maps.DeleteFunc(differing, func(f fact, _ string) bool { return got[f] == want[f] || w.exempt[f] || (w.partial && f.topic == "") })
+		maps.DeleteFunc(differing, func(f fact, _ string) bool {
+			return got[f] == want[f] || w.exempt[f] || (w.partial && f.topic == "")
+		})
 		if len(differing) == 0 {
 			return
 		}
@@ -217,7 +220,8 @@ func (w *world) compare(when string) {
 			if whole := partitionsFact(f.topic); f != whole && (got[whole] == "") != (want[whole] == "") {
 				continue // one side lacks the topic
 			}
-			lines = append(lines, fmt.Sprintf("%s: %s: %s; the twin has %s", cmp.Or(f.topic, "cluster"), f.what, cmp.Or(got[f], "nothing"), cmp.Or(want[f], "nothing")))
+			lines = append(lines, fmt.Sprintf("%s: %s: %s; the twin has %s",
+				cmp.Or(f.topic, "cluster"), f.what, cmp.Or(got[f], "nothing"), cmp.Or(want[f], "nothing")))
 		}
 		slices.Sort(lines)
 		w.t.Errorf("%s, %s differs from the twin:\n%s", when, w.subject.name, strings.Join(lines, "\n"))

@@ -32,7 +32,9 @@ func newStorePath(store objstore.Store) *storePath {
 func (p *storePath) leadTo(store objstore.Store) { p.target.Store(&store) }
 func (p *storePath) now() objstore.Store         { return *p.target.Load() }
 
-func (p *storePath) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (p *storePath) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	return p.now().Put(ctx, key, body, o)
 }
 

@@ -42,7 +42,13 @@ func topicACL(name string) kmsg.CreateACLsRequestCreation {
 }
 
 func storedACLs(r *kit.Raw) []kmsg.DescribeACLsResponseResource {
-	return r.Call(&kmsg.DescribeACLsRequest{Version: 3, ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1}).(*kmsg.DescribeACLsResponse).Resources
+	return r.Call(&kmsg.DescribeACLsRequest{
+		Version:             3,
+		ResourceType:        1,
+		ResourcePatternType: 1,
+		Operation:           1,
+		PermissionType:      1,
+	}).(*kmsg.DescribeACLsResponse).Resources
 }
 
 func TestUsersAndACLsReachEveryNodeAndSurviveARestart(t *testing.T) {
@@ -89,7 +95,8 @@ func TestUserAndACLCommands(t *testing.T) {
 	require.Equal(t, "principal permission operation resource name pattern host User:* Deny Write Topic * Literal * "+
 		"User:alice Allow Write Topic ord Prefixed * User:alice Allow Create Topic ord Prefixed * User:alice Allow Describe Topic ord Prefixed *",
 		manage(t, s, "", "acl list --principal alice --topic orders"))
-	require.Contains(t, manage(t, s, "", "acl revoke --principal bob --consumer --topic orders --group g --host 10.0.0.0/8"), "revoked 3 ACLs")
+	require.Contains(t, manage(t, s, "",
+		"acl revoke --principal bob --consumer --topic orders --group g --host 10.0.0.0/8"), "revoked 3 ACLs")
 	require.Len(t, storedACLs(kit.Dial(t, s.Addr)), 2)
 	for line, want := range map[string]int{
 		"user set alice hunter2":                                      2,
@@ -123,13 +130,24 @@ func TestAccessAPIsCheckEachItem(t *testing.T) {
 	} {
 		bad := topicACL("bad")
 		change(&bad)
-		resp := r.Call(&kmsg.CreateACLsRequest{Version: int16(1 + i%3), Creations: []kmsg.CreateACLsRequestCreation{bad, topicACL("good")}}).(*kmsg.CreateACLsResponse)
-		require.Equal(t, []int16{kerr.InvalidRequest.Code, 0}, []int16{resp.Results[0].ErrorCode, resp.Results[1].ErrorCode}, i)
+		resp := r.Call(&kmsg.CreateACLsRequest{
+			Version:   int16(1 + i%3),
+			Creations: []kmsg.CreateACLsRequestCreation{bad, topicACL("good")},
+		}).(*kmsg.CreateACLsResponse)
+		require.Equal(t, []int16{kerr.InvalidRequest.Code, 0}, []int16{
+			resp.Results[0].ErrorCode, resp.Results[1].ErrorCode,
+		}, i)
 	}
 	require.Len(t, storedACLs(r), 1)
 
 	upsert := func(name string, mechanism int8, iterations int32) kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
-		return kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: name, Mechanism: mechanism, Iterations: iterations, Salt: []byte("s"), SaltedPassword: []byte("p")}
+		return kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			Name:           name,
+			Mechanism:      mechanism,
+			Iterations:     iterations,
+			Salt:           []byte("s"),
+			SaltedPassword: []byte("p"),
+		}
 	}
 	users := map[string]int16{}
 	for _, u := range r.Call(&kmsg.AlterUserSCRAMCredentialsRequest{
@@ -141,7 +159,15 @@ func TestAccessAPIsCheckEachItem(t *testing.T) {
 	}).(*kmsg.AlterUserSCRAMCredentialsResponse).Results {
 		users[u.User] = u.ErrorCode
 	}
-	require.Equal(t, map[string]int16{"absent": 91, "": 93, "few": 93, "many": 93, "md5": 33, "twice": 92, "good": 0}, users)
+	require.Equal(t, map[string]int16{
+		"absent": 91,
+		"":       93,
+		"few":    93,
+		"many":   93,
+		"md5":    33,
+		"twice":  92,
+		"good":   0,
+	}, users)
 	clear(users)
 	for _, u := range r.Call(&kmsg.DescribeUserSCRAMCredentialsRequest{
 		Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "good"}, {Name: "twice"}, {Name: "x"}, {Name: "x"}},
@@ -159,9 +185,16 @@ func TestQuotaAPIs(t *testing.T) {
 		e := kmsg.AlterClientQuotasRequestEntry{Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: key, Value: value}}}
 		for part := range strings.FieldsSeq(entity) {
 			kind, name, named := strings.Cut(part, "=")
-			e.Entity = append(e.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: map[bool]*string{true: &name}[named]})
+			e.Entity = append(e.Entity, kmsg.AlterClientQuotasRequestEntryEntity{
+				Type: kind,
+				Name: map[bool]*string{true: &name}[named],
+			})
 		}
-		req := kmsg.AlterClientQuotasRequest{Version: 1, Entries: []kmsg.AlterClientQuotasRequestEntry{e}, ValidateOnly: validateOnly}
+		req := kmsg.AlterClientQuotasRequest{
+			Version:      1,
+			Entries:      []kmsg.AlterClientQuotasRequestEntry{e},
+			ValidateOnly: validateOnly,
+		}
 		return r.Call(&req).(*kmsg.AlterClientQuotasResponse).Entries[0].ErrorCode
 	}
 	const bytes, connections = "producer_byte_rate", "connection_creation_rate"
@@ -179,7 +212,10 @@ func TestQuotaAPIs(t *testing.T) {
 
 	type component = kmsg.DescribeClientQuotasRequestComponent
 	values := func(strict bool, components ...component) (found []float64) {
-		resp := r.Call(&kmsg.DescribeClientQuotasRequest{Components: components, Strict: strict}).(*kmsg.DescribeClientQuotasResponse)
+		resp := r.Call(&kmsg.DescribeClientQuotasRequest{
+			Components: components,
+			Strict:     strict,
+		}).(*kmsg.DescribeClientQuotasResponse)
 		require.Zero(t, resp.ErrorCode)
 		require.NotNil(t, resp.Entries)
 		for _, e := range resp.Entries {
@@ -190,11 +226,16 @@ func TestQuotaAPIs(t *testing.T) {
 	require.ElementsMatch(t, []float64{1, 2, 3, 4, 5}, values(false))
 	require.Empty(t, values(true))
 	require.ElementsMatch(t, []float64{1, 2}, values(false, component{EntityType: "user", Match: new("a")}))
-	require.ElementsMatch(t, []float64{1, 3}, values(true, component{EntityType: "user", MatchType: kmsg.QuotasMatchTypeAny}))
-	require.ElementsMatch(t, []float64{3}, values(false, component{EntityType: "user", MatchType: kmsg.QuotasMatchTypeDefault}))
+	require.ElementsMatch(t, []float64{1, 3},
+		values(true, component{EntityType: "user", MatchType: kmsg.QuotasMatchTypeAny}))
+	require.ElementsMatch(t, []float64{3},
+		values(false, component{EntityType: "user", MatchType: kmsg.QuotasMatchTypeDefault}))
 	require.ElementsMatch(t, []float64{5}, values(true, component{EntityType: "ip", Match: new("::1")}))
 
-	refused := r.Call(&kmsg.CreateACLsRequest{Version: 3, Creations: []kmsg.CreateACLsRequestCreation{topicACL("t")}}).(*kmsg.CreateACLsResponse)
+	refused := r.Call(&kmsg.CreateACLsRequest{
+		Version:   3,
+		Creations: []kmsg.CreateACLsRequestCreation{topicACL("t")},
+	}).(*kmsg.CreateACLsResponse)
 	require.Equal(t, kerr.SecurityDisabled.Code, refused.Results[0].ErrorCode, "there is no authorizer")
 }
 
@@ -209,7 +250,8 @@ func TestKafkaToolsManageUsersACLsAndQuotas(t *testing.T) {
 		return stdout
 	}
 	tool(acls, "--add --allow-principal User:alice --producer --topic orders")
-	require.Contains(t, tool(acls, "--list --topic orders --resource-pattern-type match"), "principal=User:alice, host=*, operation=WRITE")
+	require.Contains(t, tool(acls, "--list --topic orders --resource-pattern-type match"),
+		"principal=User:alice, host=*, operation=WRITE")
 	tool(acls, "--remove --force --allow-principal User:alice --operation Create --topic orders")
 	require.Contains(t, manage(t, s, "", "acl revoke --principal alice --producer --topic orders"), "revoked 2 ACLs")
 

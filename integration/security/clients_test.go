@@ -59,14 +59,16 @@ func TestClientsWithTheirPresets(t *testing.T) {
 		client("kcat-"+name, func(t *testing.T, topic string) string {
 			_, stderr, code := kit.Kcat(t, "to "+topic, "-F", file, "-P", "-t", topic)
 			require.Zero(t, code, stderr)
-			return printedBy(t, kit.Tool(t, "kcat"), "-F", file, "-X", "auto.offset.reset=earliest", "-c", "1", "-G", topic, topic)
+			return printedBy(t, kit.Tool(t, "kcat"), "-F", file, "-X", "auto.offset.reset=earliest", "-c", "1",
+				"-G", topic, topic)
 		})
 	}
 	client("kafka-python", func(t *testing.T, topic string) string {
 		return printedBy(t, kit.PythonClients(t), "testdata/round_trip.py", "kafka-python", topic, login("SCRAM-SHA-256"))
 	})
 	client("kafkajs", func(t *testing.T, topic string) string {
-		return printedBy(t, kit.Tool(t, "node"), "testdata/round_trip.js", kit.NodeClients(t), topic, login("SCRAM-SHA-512"))
+		return printedBy(t, kit.Tool(t, "node"), "testdata/round_trip.js", kit.NodeClients(t), topic,
+			login("SCRAM-SHA-512"))
 	})
 	client("franz-go", func(t *testing.T, topic string) string { return franzRoundTrip(t, s.logins, trust, topic) })
 	client("sarama", func(t *testing.T, topic string) string { return saramaRoundTrip(t, s.logins, trust, topic) })
@@ -78,7 +80,9 @@ func TestClientsWithTheirPresets(t *testing.T) {
 		connect := kit.KafkaConnect(t)
 		jars, err := filepath.Glob(filepath.Join(filepath.Dir(connect[slices.Index(connect, "-cp")+1]), "j[ao][cs]*.jar"))
 		require.NoError(t, err)
-		args, want := append([]string{"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=" + provider + "/token"}, kit.JavaClass(t, "testdata/RoundTrip.java", jars...)...), ""
+		args := append([]string{"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=" + provider + "/token"},
+			kit.JavaClass(t, "testdata/RoundTrip.java", jars...)...)
+		want := ""
 		for name, file := range map[string]string{
 			"scram": clientFile(t, s.javaSCRAM("app")), "oauth": clientFile(t, s.javaOAuth(provider)),
 			"certificate": s.file("billing/client.properties"), "administrator": s.file("admin/client.properties"),
@@ -100,7 +104,8 @@ func printedBy(t *testing.T, program string, args ...string) string {
 func franzRoundTrip(t *testing.T, address string, trust *tls.Config, topic string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), siteTimeout)
 	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.DialTLSConfig(trust), kgo.SASL(franzscram.Auth{User: "app", Pass: sitePassword}.AsSha256Mechanism()),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.DialTLSConfig(trust),
+		kgo.SASL(franzscram.Auth{User: "app", Pass: sitePassword}.AsSha256Mechanism()),
 		kgo.DefaultProduceTopic(topic), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic))
 	require.NoError(t, err)
 	defer cl.Close()
@@ -150,7 +155,13 @@ func kafkaGoRoundTrip(t *testing.T, address string, trust *tls.Config, topic str
 	require.NoError(t, err)
 	transport := &kafka.Transport{TLS: trust, SASL: mechanism}
 	defer transport.CloseIdleConnections()
-	writer := &kafka.Writer{Addr: kafka.TCP(address), Topic: topic, Transport: transport, BatchSize: 1, RequiredAcks: kafka.RequireAll}
+	writer := &kafka.Writer{
+		Addr:         kafka.TCP(address),
+		Topic:        topic,
+		Transport:    transport,
+		BatchSize:    1,
+		RequiredAcks: kafka.RequireAll,
+	}
 	defer writer.Close()
 	require.NoError(t, writer.WriteMessages(ctx, kafka.Message{Value: []byte("to " + topic)}))
 	reader := kafka.NewReader(kafka.ReaderConfig{

@@ -45,12 +45,19 @@ func TestCommandsOnASecuredCluster(t *testing.T) {
 	})
 
 	t.Run("settings of Java and librdkafka", func(t *testing.T) {
-		certificate := "bootstrap.servers=SSL://" + s.certificates + "\nsecurity.protocol=ssl\nssl.ca.location=" + s.file("ca/ca.pem")
+		certificate := "bootstrap.servers=SSL://" + s.certificates + "\nsecurity.protocol=ssl\nssl.ca.location=" +
+			s.file("ca/ca.pem")
 		stores := t.TempDir()
 		p12, jks := filepath.Join(stores, "client.p12"), filepath.Join(stores, "client.jks")
 		for _, line := range [][]string{
-			{kit.Tool(t, "openssl"), "pkcs12", "-export", "-in", s.file("billing/client.pem"), "-out", p12, "-passout", "pass:" + sitePassword},
-			{kit.Tool(t, "keytool"), "-importkeystore", "-srckeystore", p12, "-srcstorepass", sitePassword, "-destkeystore", jks, "-deststoretype", "JKS", "-deststorepass", sitePassword},
+			{
+				kit.Tool(t, "openssl"), "pkcs12", "-export", "-in", s.file("billing/client.pem"), "-out", p12,
+				"-passout", "pass:" + sitePassword,
+			},
+			{
+				kit.Tool(t, "keytool"), "-importkeystore", "-srckeystore", p12, "-srcstorepass", sitePassword,
+				"-destkeystore", jks, "-deststoretype", "JKS", "-deststorepass", sitePassword,
+			},
 		} {
 			_, stderr, code := kit.Run(line[0], line[1:]...)
 			require.Zero(t, code, stderr)
@@ -60,12 +67,14 @@ func TestCommandsOnASecuredCluster(t *testing.T) {
 			"User:CN=billing": {
 				s.file("billing/client.properties"), s.file("billing/librdkafka.properties"),
 				clientFile(t, certificate, "ssl.keystore.location="+p12, "ssl.keystore.password="+sitePassword),
-				clientFile(t, certificate, "ssl.keystore.location="+jks, "ssl.keystore.password="+sitePassword, "ssl.keystore.type=JKS"),
+				clientFile(t, certificate, "ssl.keystore.location="+jks, "ssl.keystore.password="+sitePassword,
+					"ssl.keystore.type=JKS"),
 			},
 			"User:app": {
 				clientFile(t, s.javaSCRAM("app")), clientFile(t, s.javaOAuth(provider)),
 				clientFile(t, s.javaLogin("PLAIN", "plain.PlainLoginModule", "username='app' password='"+sitePassword+"'")),
-				clientFile(t, s.librdkafkaLogin("SCRAM-SHA-256", "")), clientFile(t, s.librdkafkaLogin("OAUTHBEARER", provider)),
+				clientFile(t, s.librdkafkaLogin("SCRAM-SHA-256", "")),
+				clientFile(t, s.librdkafkaLogin("OAUTHBEARER", provider)),
 			},
 		} {
 			for _, file := range files {
@@ -94,16 +103,28 @@ func TestCommandsOnASecuredCluster(t *testing.T) {
 			{"bootstrap.servers=" + s.logins, "topic list", "uses TLS, but this command uses PLAINTEXT"},
 			{"bootstrap.servers=" + s.logins + "," + s.certificates, "produce orders", "uses TLS"},
 			{billing + "bootstrap.servers=" + s.logins, "consume orders", "uses SASL_SSL, but this command uses SSL"},
-			{billing + app + "\nbootstrap.servers=" + s.certificates, "topic list", "uses SSL, but this command uses SASL_SSL"},
+			{
+				billing + app + "\nbootstrap.servers=" + s.certificates, "topic list",
+				"uses SSL, but this command uses SASL_SSL",
+			},
 			{app + "\nbootstrap.servers=" + plain.Addr, "cluster status", "uses PLAINTEXT, but this command uses SASL_SSL"},
-			{app + "\nsecurity.protocol=SASL_PLAINTEXT\nbootstrap.servers=" + plain.Addr, "topic list", "uses PLAINTEXT, but"},
+			{
+				app + "\nsecurity.protocol=SASL_PLAINTEXT\nbootstrap.servers=" + plain.Addr, "topic list",
+				"uses PLAINTEXT, but",
+			},
 			{app + "\nssl.truststore.location=" + ca.File, "topic list", "unknown authority"},
 			{toMisnamed, "topic list", "lacks the name 127.0.0.1"},
 			{anyName, "topic list", "requires a client certificate"},
-			{anyName + "\nssl.keystore.location=" + ca.IssueAt(time.Now().AddDate(0, 0, -2), "late").File, "topic list", "expired"},
+			{
+				anyName + "\nssl.keystore.location=" + ca.IssueAt(time.Now().AddDate(0, 0, -2), "late").File,
+				"topic list", "expired",
+			},
 			{app + "\nsasl.password=" + wrong, "produce orders", "SASL_AUTHENTICATION_FAILED"},
 			{app + "\nsasl.password=" + wrong, "consume orders --group g", "SASL_AUTHENTICATION_FAILED"},
-			{s.javaOAuth(provider) + "\nsasl.oauthbearer.client.secret=" + wrong, "topic list", "token endpoint answered with status 401"},
+			{
+				s.javaOAuth(provider) + "\nsasl.oauthbearer.client.secret=" + wrong, "topic list",
+				"token endpoint answered with status 401",
+			},
 			{app, "produce orders", "the ACLs do not allow this"},
 			{app, "consume orders", "the ACLs do not allow this"},
 			{app, "topic describe orders", "the ACLs do not allow this"},
@@ -120,7 +141,8 @@ func TestCommandsOnASecuredCluster(t *testing.T) {
 			// A command that waited for its timeout would outlast the test.
 			out, code := runAs(t, clientFile(t, c.settings), "record\n", append(strings.Fields(c.line), "--timeout", "1h")...)
 			t.Logf("%s: %s", c.line, out)
-			if code != 1 || !strings.Contains(out, c.want) || strings.Contains(out, wrong) || strings.Contains(out, sitePassword) {
+			if code != 1 || !strings.Contains(out, c.want) || strings.Contains(out, wrong) ||
+				strings.Contains(out, sitePassword) {
 				t.Errorf("%s: exit code %d; want 1, %q and no secret", c.line, code, c.want)
 			}
 		}

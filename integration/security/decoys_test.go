@@ -27,7 +27,10 @@ const lastWithoutSeed = "e3c8fb26"
 func saltShown(t *testing.T, address, user string) string {
 	r := kit.Dial(t, address)
 	r.Call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "SCRAM-SHA-256"})
-	resp := r.Call(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte("n,,n=" + user + ",r=a")}).(*kmsg.SASLAuthenticateResponse)
+	resp := r.Call(&kmsg.SASLAuthenticateRequest{
+		Version:       1,
+		SASLAuthBytes: []byte("n,,n=" + user + ",r=a"),
+	}).(*kmsg.SASLAuthenticateResponse)
 	_, shown, _ := strings.Cut(string(resp.SASLAuthBytes), ",")
 	return shown
 }
@@ -64,7 +67,8 @@ func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
 	for n, s := range c.Nodes {
 		site := c.Site(int32(n + 1))
 		logins, s.Build = append(logins, kit.FreeAddr(t)), earlier
-		s.Set("listeners", fmt.Sprintf("PLAINTEXT://%s,SASL_PLAINTEXT://%s,CONTROLLER://%s", site.Client, logins[n], site.Controller))
+		s.Set("listeners",
+			fmt.Sprintf("PLAINTEXT://%s,SASL_PLAINTEXT://%s,CONTROLLER://%s", site.Client, logins[n], site.Controller))
 	}
 	c.Start()
 	s := c.Node(1)
@@ -126,7 +130,10 @@ func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
 	for n, node := range c.Nodes {
 		req := &kmsg.DescribeConfigsRequest{Version: 4, IncludeSynonyms: true}
 		for _, name := range []string{"", "-2", fmt.Sprint(n + 1)} {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name})
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeBroker,
+				ResourceName: name,
+			})
 		}
 		described := string(kit.Dial(t, node.Addr).Call(req).AppendTo(nil))
 		require.Contains(t, described, "sasl.enabled.mechanisms")

@@ -29,14 +29,18 @@ func loginBroker(t *testing.T, p *kit.Provider) *kit.Server {
 	set["listeners"], set["log.level"] = "SASL_PLAINTEXT://127.0.0.1:0", "debug"
 	set["sasl.enabled.mechanisms"] = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"
 	const prefix = "listener.name.sasl_plaintext."
-	set[prefix+"plain.sasl.jaas.config"] = `org.apache.kafka.common.security.plain.PlainLoginModule required user_root="` + loginPassword + `";`
+	set[prefix+
+		"plain.sasl.jaas.config"] = `org.apache.kafka.common.security.plain.PlainLoginModule required user_root="` +
+		loginPassword + `";`
 	set[prefix+"plain.connections.max.reauth.ms"] = "1000"
-	set[prefix+"oauthbearer.sasl.server.callback.handler.class"] = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
+	set[prefix+
+		"oauthbearer.sasl.server.callback.handler.class"] = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
 	return kit.Start(t, set)
 }
 
 func loginClient(t *testing.T, s *kit.Server, m sasl.Mechanism) *kgo.Client {
-	c, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.SASL(m), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"))
+	c, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.SASL(m), kgo.AllowAutoTopicCreation(),
+		kgo.DefaultProduceTopic("t"))
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c
@@ -53,8 +57,13 @@ func TestLogins(t *testing.T) {
 	s := loginBroker(t, p)
 	root := plain.Auth{User: "root", Pass: loginPassword}.AsMechanism()
 	admin := kadm.NewClient(loginClient(t, s, kit.Bearer(p.Token(nil))))
-	for user, kind := range map[string]kadm.ScramMechanism{"a=b,c": kadm.ScramSha256, "bob": kadm.ScramSha512, "leaver": kadm.ScramSha256} {
-		altered, err := admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kind, Iterations: 4096, Password: loginPassword}})
+	for user, kind := range map[string]kadm.ScramMechanism{
+		"a=b,c":  kadm.ScramSha256,
+		"bob":    kadm.ScramSha512,
+		"leaver": kadm.ScramSha256,
+	} {
+		altered, err := admin.AlterUserSCRAMs(t.Context(), nil,
+			[]kadm.UpsertSCRAM{{User: user, Mechanism: kind, Iterations: 4096, Password: loginPassword}})
 		require.NoError(t, err)
 		require.NoError(t, altered.Error())
 	}
@@ -68,17 +77,24 @@ func TestLogins(t *testing.T) {
 	}
 
 	t.Run("franz-go produces with each mechanism", func(t *testing.T) {
-		for _, m := range []sasl.Mechanism{root, bob, scram.Auth{User: "a=b,c", Pass: loginPassword}.AsSha256Mechanism(), kit.Bearer(p.Token(nil))} {
-			require.NoError(t, loginClient(t, s, m).ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, 600<<10)}).FirstErr(), m.Name())
+		for _, m := range []sasl.Mechanism{
+			root, bob, scram.Auth{User: "a=b,c", Pass: loginPassword}.AsSha256Mechanism(), kit.Bearer(p.Token(nil)),
+		} {
+			require.NoError(t,
+				loginClient(t, s, m).ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, 600<<10)}).FirstErr(), m.Name())
 		}
 	})
 	t.Run("SE-01 a failed or unfinished login is not served", func(t *testing.T) {
-		require.Equal(t, refused(t, scram.Auth{User: "bob", Pass: "x"}.AsSha512Mechanism()), refused(t, scram.Auth{User: "eve", Pass: "x"}.AsSha512Mechanism()))
-		require.Equal(t, refused(t, plain.Auth{User: "root", Pass: "x"}.AsMechanism()), refused(t, plain.Auth{User: loginPassword, Pass: "x"}.AsMechanism()))
+		require.Equal(t, refused(t, scram.Auth{User: "bob", Pass: "x"}.AsSha512Mechanism()),
+			refused(t, scram.Auth{User: "eve", Pass: "x"}.AsSha512Mechanism()))
+		require.Equal(t, refused(t, plain.Auth{User: "root", Pass: "x"}.AsMechanism()),
+			refused(t, plain.Auth{User: loginPassword, Pass: "x"}.AsMechanism()))
 		require.False(t, loginServed(kit.Dial(t, s.Addr)))
 		r := kit.Dial(t, s.Addr)
 		r.Call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "SCRAM-SHA-512"})
-		require.Zero(t, r.Call(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("n,,n=bob,r=abc")}).(*kmsg.SASLAuthenticateResponse).ErrorCode)
+		require.Zero(t, r.Call(&kmsg.SASLAuthenticateRequest{
+			SASLAuthBytes: []byte("n,,n=bob,r=abc"),
+		}).(*kmsg.SASLAuthenticateResponse).ErrorCode)
 		require.False(t, loginServed(r))
 	})
 	t.Run("requests out of turn", func(t *testing.T) {
@@ -92,7 +108,8 @@ func TestLogins(t *testing.T) {
 		require.True(t, r.Closed())
 		r = kit.Dial(t, s.Addr)
 		r.LogIn(bob)
-		require.EqualValues(t, 34, r.Call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}).(*kmsg.SASLHandshakeResponse).ErrorCode)
+		require.EqualValues(t, 34,
+			r.Call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}).(*kmsg.SASLHandshakeResponse).ErrorCode)
 		require.True(t, loginServed(r))
 	})
 	t.Run("SE-03 a session ends unless it is renewed by the same user", func(t *testing.T) {
@@ -165,7 +182,8 @@ sasl.login.callback.handler.class=org.apache.kafka.common.security.oauthbearer.O
 sasl.oauthbearer.token.endpoint.url=%s/token
 sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required clientId="java" clientSecret="%s" extension_trace="1";
 `, p.URL, kit.ProviderSecret), 0o600))
-	args := append([]string{"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=" + p.URL + "/token"}, kit.JavaClass(t, "testdata/ProduceOne.java", kit.OAuthJars(t)...)...)
+	args := append([]string{"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=" + p.URL + "/token"},
+		kit.JavaClass(t, "testdata/ProduceOne.java", kit.OAuthJars(t)...)...)
 	out, err := exec.CommandContext(t.Context(), kit.Tool(t, "java"), append(args, s.Addr, file)...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, s.Log(), "User:java")

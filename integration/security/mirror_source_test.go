@@ -21,12 +21,19 @@ func TestMirrorsLogInAtTheirSource(t *testing.T) {
 	t.Parallel()
 	source, provider := startSiteWithEveryMechanism(t)
 	for _, principal := range []string{"User:app", "User:CN=billing"} {
-		for _, rights := range []string{"--operation Describe --cluster", "--operation Describe --group *", "--operation Read --operation DescribeConfigs --topic *"} {
+		for _, rights := range []string{
+			"--operation Describe --cluster", "--operation Describe --group *",
+			"--operation Read --operation DescribeConfigs --topic *",
+		} {
 			source.administer(t, "acl grant --principal "+principal+" "+rights)
 		}
 	}
 	store, wrong := t.TempDir(), rand.Text()
-	target := kit.Start(t, map[string]string{"remote.store.url": "file://" + store, "log.level": "debug", "auto.create.topics.enable": "false"})
+	target := kit.Start(t, map[string]string{
+		"remote.store.url":          "file://" + store,
+		"log.level":                 "debug",
+		"auto.create.topics.enable": "false",
+	})
 	hasNoSecret := func(text string) {
 		t.Helper()
 		for _, secret := range []string{sitePassword, wrong, "PRIVATE KEY"} {
@@ -48,14 +55,21 @@ func TestMirrorsLogInAtTheirSource(t *testing.T) {
 	from := func(address string, settings ...string) string {
 		return " --source " + address + " --source-config " + clientFile(t, settings...)
 	}
-	app, tls, closed := source.javaSCRAM("app"), "security.protocol=SSL\nssl.ca.location="+source.file("ca/ca.pem"), kit.FreeAddr(t)
+	app := source.javaSCRAM("app")
+	tls := "security.protocol=SSL\nssl.ca.location=" + source.file("ca/ca.pem")
+	closed := kit.FreeAddr(t)
 
 	misadvertised := kit.FreeAddr(t)
-	kit.Start(t, map[string]string{"listeners": "PLAINTEXT://" + misadvertised, "advertised.listeners": "PLAINTEXT://" + closed})
+	kit.Start(t, map[string]string{
+		"listeners":            "PLAINTEXT://" + misadvertised,
+		"advertised.listeners": "PLAINTEXT://" + closed,
+	})
 	for want, flags := range map[string]string{
-		"SASL_AUTHENTICATION_FAILED":                            from(source.logins, app, "sasl.password="+wrong),
-		"token endpoint answered with status 401":               from(source.logins, source.javaOAuth(provider), "sasl.oauthbearer.client.secret="+wrong),
-		"unknown authority":                                     from(source.logins, app, "ssl.truststore.location="+kit.NewCA(t).File),
+		"SASL_AUTHENTICATION_FAILED": from(source.logins, app, "sasl.password="+wrong),
+		"token endpoint answered with status 401": from(source.logins, source.javaOAuth(provider),
+			"sasl.oauthbearer.client.secret="+wrong),
+		"unknown authority": from(source.logins, app,
+			"ssl.truststore.location="+kit.NewCA(t).File),
 		"requires a client certificate":                         from(source.certificates, tls),
 		"uses TLS, but the mirror uses PLAINTEXT":               " --source " + source.logins,
 		"uses SASL_SSL, but the mirror uses SSL":                from(source.logins, tls),
@@ -66,7 +80,8 @@ func TestMirrorsLogInAtTheirSource(t *testing.T) {
 		"security.protocol is not":                              from(source.logins, "sasl.password="+wrong),
 		"did you mean sasl.password":                            from(source.logins, app, "sasl.pasword="+wrong),
 		"no schema registry answers":                            from(source.logins, app) + " --schemas http://" + closed,
-		"basic.auth.user.info":                                  from(source.logins, app) + " --schemas http://app:" + wrong + "@" + closed,
+		"basic.auth.user.info": from(source.logins, app) + " --schemas http://app:" +
+			wrong + "@" + closed,
 	} {
 		// A command that waited for its timeout would outlast the test.
 		out, code := run("mirror create failed --timeout 1h" + flags)
@@ -78,7 +93,8 @@ func TestMirrorsLogInAtTheirSource(t *testing.T) {
 	require.NotContains(t, mustRun("mirror status"), "failed")
 
 	p12 := filepath.Join(t.TempDir(), "client.p12")
-	_, stderr, code := kit.Run(kit.Tool(t, "openssl"), "pkcs12", "-export", "-in", source.file("billing/client.pem"), "-out", p12, "-passout", "pass:"+sitePassword)
+	_, stderr, code := kit.Run(kit.Tool(t, "openssl"), "pkcs12", "-export", "-in", source.file("billing/client.pem"),
+		"-out", p12, "-passout", "pass:"+sitePassword)
 	require.Zero(t, code, stderr)
 	logins := map[string]string{
 		"plain":       from(source.logins, source.librdkafkaLogin("PLAIN", "")),
@@ -112,7 +128,9 @@ func TestMirrorsLogInAtTheirSource(t *testing.T) {
 		})
 	}
 
-	for _, line := range []string{"mirror status", "mirror status -o json", "topic describe plain -o json", "cluster status -o json", "tier flush"} {
+	for _, line := range []string{
+		"mirror status", "mirror status -o json", "topic describe plain -o json", "cluster status -o json", "tier flush",
+	} {
 		mustRun(line)
 	}
 	_, metrics := target.Get("/metrics")
@@ -125,7 +143,8 @@ func TestMirrorsLogInAtTheirSource(t *testing.T) {
 		}
 		content, err := os.ReadFile(path)
 		hasNoSecret(string(content))
-		if packed, err := gzip.NewReader(bytes.NewReader(content[max(0, bytes.Index(content, []byte("\x1f\x8b"))):])); err == nil {
+		if packed, err := gzip.NewReader(bytes.NewReader(content[max(0,
+			bytes.Index(content, []byte("\x1f\x8b"))):])); err == nil {
 			text, _ := io.ReadAll(packed) // fails at the checksum that follows
 			hasNoSecret(string(text))
 			backups += bytes.Count(text, []byte("mirror.name"))

@@ -55,7 +55,8 @@ func callAsNode(t *testing.T, address string, config *tls.Config, user, password
 	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker})
 	defer mesh.Close()
 	mesh.SetSecurity(peer.Security{Credentials: func(peer.Endpoint) (peer.Credentials, bool) { return creds, false }})
-	_, err := peer.Call[report.ProbeResult](t.Context(), mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.ProbeRequest{})
+	_, err := peer.Call[report.ProbeResult](t.Context(), mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address},
+		report.ProbeMethod, report.ProbeRequest{})
 	return err
 }
 
@@ -86,7 +87,8 @@ func (l *numberedLoad) run(t *testing.T, client *kgo.Client) (stop func()) {
 		for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-tick {
 			l.next++
 			value := strconv.Itoa(l.next)
-			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "load", Key: []byte(value), Value: []byte(value)}).FirstErr(); err != nil {
+			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "load", Key: []byte(value), Value: []byte(value)}).
+				FirstErr(); err != nil {
 				if ctx.Err() == nil {
 					t.Errorf("record %s: %v", value, err)
 				}
@@ -125,7 +127,8 @@ func TestPlaintextClusterBecomesSecure(t *testing.T) {
 	}
 	roll := func(client *kgo.Client, names string, set map[string]string) {
 		for id := int32(1); id <= 4; id++ {
-			setOnNode(c.Node(id), set, ca.Stores(ca.Issue(fmt.Sprint("node", id), "127.0.0.1")), map[string]string{"listeners": listeners(id, names)})
+			setOnNode(c.Node(id), set, ca.Stores(ca.Issue(fmt.Sprint("node", id), "127.0.0.1")),
+				map[string]string{"listeners": listeners(id, names)})
 			require.Zero(t, c.Node(id).Stop())
 			c.Start(id)
 			awaitReplicas(t, client, "load", 4)
@@ -136,14 +139,21 @@ func TestPlaintextClusterBecomesSecure(t *testing.T) {
 	stop := load.run(t, before)
 	defer func() { stop() }()
 	roll(before, "P,S", map[string]string{
-		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,CONTROLLER:SSL", "inter.broker.listener.name": "PLAINTEXT",
-		"node.security.transition": "accept", "node.principals": "User:CN=node1;User:CN=node2;User:CN=node3;User:CN=node4",
-		"listener.name.controller.ssl.client.auth": "required", "listener.name.secure.plain.sasl.jaas.config": nodesPlain,
-		"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+		"listener.security.protocol.map":              "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,CONTROLLER:SSL",
+		"inter.broker.listener.name":                  "PLAINTEXT",
+		"node.security.transition":                    "accept",
+		"node.principals":                             "User:CN=node1;User:CN=node2;User:CN=node3;User:CN=node4",
+		"listener.name.controller.ssl.client.auth":    "required",
+		"listener.name.secure.plain.sasl.jaas.config": nodesPlain,
+		"sasl.enabled.mechanisms":                     "PLAIN",
+		"sasl.mechanism.inter.broker.protocol":        "PLAIN",
 	})
 	roll(before, "P,S", map[string]string{"inter.broker.listener.name": "SECURE", "node.security.transition": "dial"})
 	stop()
-	alice := []kgo.Opt{kgo.SeedBrokers(secure...), kgo.DialTLSConfig(ca.Client()), kgo.SASL(plain.Auth{User: "alice", Pass: "alice-secret"}.AsMechanism())}
+	alice := []kgo.Opt{
+		kgo.SeedBrokers(secure...), kgo.DialTLSConfig(ca.Client()),
+		kgo.SASL(plain.Auth{User: "alice", Pass: "alice-secret"}.AsMechanism()),
+	}
 	after := c.Client(alice...)
 	stop = load.run(t, after)
 	roll(after, "S", map[string]string{"node.security.transition": "-"})
@@ -194,19 +204,29 @@ func TestControllerAndBrokersWithKafkasSettings(t *testing.T) {
 	t.Parallel()
 	ca := kit.NewCA(t)
 	c := kit.NewCluster(t, 1, map[string]string{
-		"listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,BROKER:SSL", "sasl.enabled.mechanisms": "SCRAM-SHA-512",
-		"sasl.mechanism.controller.protocol": "SCRAM-SHA-512", "listener.name.controller.scram-sha-512.sasl.jaas.config": nodesScram,
+		"listener.security.protocol.map":                          "CONTROLLER:SASL_PLAINTEXT,BROKER:SSL",
+		"sasl.enabled.mechanisms":                                 "SCRAM-SHA-512",
+		"sasl.mechanism.controller.protocol":                      "SCRAM-SHA-512",
+		"listener.name.controller.scram-sha-512.sasl.jaas.config": nodesScram,
 	})
-	setOnNode(c.Node(1), map[string]string{"process.roles": "controller", "listeners": "CONTROLLER://" + c.Site(1).Controller})
+	setOnNode(c.Node(1), map[string]string{
+		"process.roles": "controller",
+		"listeners":     "CONTROLLER://" + c.Site(1).Controller,
+	})
 	broker := ca.Stores(ca.Issue("broker", "127.0.0.1"))
-	maps.Copy(broker, map[string]string{"process.roles": "broker", "inter.broker.listener.name": "BROKER", "ssl.client.auth": "required"})
+	maps.Copy(broker, map[string]string{
+		"process.roles":              "broker",
+		"inter.broker.listener.name": "BROKER",
+		"ssl.client.auth":            "required",
+	})
 	for id := int32(2); id <= 3; id++ {
 		c.Add(broker).Set("listeners", "BROKER://"+c.Site(id).Client)
 	}
 	c.Start()
 	client := c.Client(kgo.SeedBrokers(c.Addrs()[1:]...), kgo.DialTLSConfig(ca.Client(ca.Issue("alice"))))
 	for _, topic := range []string{"first", "after-a-restart"} {
-		_, err := kadm.NewClient(client).CreateTopic(t.Context(), 2, 2, map[string]*string{"min.insync.replicas": new("2")}, topic)
+		_, err := kadm.NewClient(client).CreateTopic(t.Context(), 2, 2,
+			map[string]*string{"min.insync.replicas": new("2")}, topic)
 		require.NoError(t, err)
 		awaitReplicas(t, client, topic, 2)
 		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr())
@@ -215,5 +235,6 @@ func TestControllerAndBrokersWithKafkasSettings(t *testing.T) {
 			c.Start(1)
 		}
 	}
-	require.ErrorContains(t, callAsNode(t, c.Site(2).Client, ca.Client(ca.Issue("alice")), "", ""), "may not act as a node")
+	require.ErrorContains(t, callAsNode(t, c.Site(2).Client, ca.Client(ca.Issue("alice")), "", ""),
+		"may not act as a node")
 }

@@ -38,13 +38,15 @@ func TestPresetOfStreams(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, nil)
 	for _, line := range []string{
-		"user set words --password-file -", "acl grant --principal User:words --streams words --input lines --output-topic counts",
+		"user set words --password-file -",
+		"acl grant --principal User:words --streams words --input lines --output-topic counts",
 		"topic create lines", "topic create counts", "produce lines", "produce lines",
 	} {
 		s.administer(t, line)
 	}
 	runJava(t, slices.Concat(kit.JavaClass(t, "../streams/testdata/WordCount.java", kit.KafkaStreams(t)...),
-		[]string{s.logins, t.TempDir(), "processing.guarantee=exactly_once_v2"}, strings.Split(s.javaSCRAM("words"), "\n"))...)
+		[]string{s.logins, t.TempDir(), "processing.guarantee=exactly_once_v2"},
+		strings.Split(s.javaSCRAM("words"), "\n"))...)
 	kit.Eventually(t, siteTimeout, "the word is counted twice", func() bool {
 		return s.administer(t, "consume counts --exit-at-end --isolation-level read_committed") == "1\n2\n"
 	})
@@ -67,9 +69,12 @@ func TestPresetOfConnect(t *testing.T) {
 	}
 	rest, login := kit.FreeAddr(t), s.javaSCRAM("connect")
 	worker := []string{
-		login, "listeners=http://" + rest, "group.id=workers", "exactly.once.source.support=enabled", "plugin.discovery=service_load",
-		"key.converter=org.apache.kafka.connect.storage.StringConverter", "value.converter=org.apache.kafka.connect.storage.StringConverter",
-		"config.storage.topic=configs", "offset.storage.topic=offsets", "status.storage.topic=status", "offset.storage.partitions=1",
+		login, "listeners=http://" + rest, "group.id=workers", "exactly.once.source.support=enabled",
+		"plugin.discovery=service_load",
+		"key.converter=org.apache.kafka.connect.storage.StringConverter",
+		"value.converter=org.apache.kafka.connect.storage.StringConverter",
+		"config.storage.topic=configs", "offset.storage.topic=offsets", "status.storage.topic=status",
+		"offset.storage.partitions=1",
 		"config.storage.replication.factor=1", "offset.storage.replication.factor=1", "status.storage.replication.factor=1",
 	}
 	for _, prefix := range []string{"producer.", "consumer.", "admin."} {
@@ -79,7 +84,9 @@ func TestPresetOfConnect(t *testing.T) {
 	input, output := clientFile(t, "first", "second"), filepath.Join(t.TempDir(), "output")
 	for _, connector := range []string{
 		fmt.Sprintf(`{"name":"source","config":{"connector.class":"FileStreamSource","file":%q,"topic":"lines"}}`, input),
-		fmt.Sprintf(`{"name":"sink","config":{"connector.class":"FileStreamSink","file":%q,"topics":"lines","consumer.override.isolation.level":"read_committed"}}`, output),
+		fmt.Sprintf(
+			`{"name":"sink","config":{"connector.class":"FileStreamSink","file":%q,"topics":"lines","consumer.override.isolation.level":"read_committed"}}`,
+			output),
 	} {
 		kit.Eventually(t, siteTimeout, "the connector is created", func() bool {
 			resp, err := http.Post("http://"+rest+"/connectors", "application/json", strings.NewReader(connector))

@@ -27,12 +27,14 @@ func quotaCLI(t *testing.T, s *kit.Server, args ...string) string {
 // quotaWrite produces uncompressed records of 10 kB, each in a batch of its own.
 func quotaWrite(t *testing.T, addr, clientID, topic string, partition int32, count int) {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ClientID(clientID), kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0),
+	c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ClientID(clientID), kgo.AllowAutoTopicCreation(),
+		kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	require.NoError(t, err)
 	defer c.Close()
 	for range count {
-		require.NoError(t, c.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: partition, Value: make([]byte, 10_000)}).FirstErr())
+		require.NoError(t, c.ProduceSync(t.Context(),
+			&kgo.Record{Topic: topic, Partition: partition, Value: make([]byte, 10_000)}).FirstErr())
 	}
 }
 
@@ -65,7 +67,9 @@ func TestQuotasSlowAClientAndLoseNothing(t *testing.T) {
 	require.NotContains(t, quotaCLI(t, s, "list", "--client-id", "slow"), "producer")
 	quotaCLI(t, s, "remove", "--client-id", "slow")
 	require.Empty(t, quotaCLI(t, s, "list"))
-	for _, args := range []string{"set producer_byte_rate=1", "set --user a speed=1", "set --user a request_percentage=0", "top --by size"} {
+	for _, args := range []string{
+		"set producer_byte_rate=1", "set --user a speed=1", "set --user a request_percentage=0", "top --by size",
+	} {
 		_, stderr, code := s.CLI("", strings.Fields("quota "+args)...)
 		require.Equal(t, 2, code, stderr)
 	}
@@ -96,7 +100,11 @@ func TestQuotaDelaysOnTheWire(t *testing.T) {
 	create := func(replicas int16, names ...string) *kmsg.CreateTopicsResponse {
 		req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10_000}
 		for _, name := range names {
-			req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 3, ReplicationFactor: replicas})
+			req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{
+				Topic:             name,
+				NumPartitions:     3,
+				ReplicationFactor: replicas,
+			})
 		}
 		return kit.Dial(t, s.Addr).Call(req).(*kmsg.CreateTopicsResponse)
 	}
@@ -105,14 +113,20 @@ func TestQuotaDelaysOnTheWire(t *testing.T) {
 	require.Zero(t, created.Topics[0].ErrorCode)
 	require.Equal(t, kerr.ThrottlingQuotaExceeded.Code, created.Topics[1].ErrorCode)
 	require.Greater(t, created.ThrottleMillis, int32(200_000))
-	deleted := kit.Dial(t, s.Addr).Call(&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"a"}}).(*kmsg.DeleteTopicsResponse)
+	deleted := kit.Dial(t, s.Addr).
+		Call(&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"a"}}).(*kmsg.DeleteTopicsResponse)
 	require.Equal(t, kerr.ThrottlingQuotaExceeded.Code, deleted.Topics[0].ErrorCode)
 	require.EqualValues(t, 2, s.Metric("strandline_quota_throttled_total", `quota="controller_mutation_rate"`))
-	automatic := &kmsg.MetadataRequest{Version: 9, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("c")}}}
+	automatic := &kmsg.MetadataRequest{
+		Version:                9,
+		AllowAutoTopicCreation: true,
+		Topics:                 []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("c")}},
+	}
 	require.Greater(t, kit.Dial(t, s.Addr).Call(automatic).(*kmsg.MetadataResponse).ThrottleMillis, int32(100_000))
 
 	quotaCLI(t, s, "set", "--client-id", "raw", "request_percentage=0.00000001")
-	require.Positive(t, kit.Dial(t, s.Addr).Call(&kmsg.MetadataRequest{Version: 9}).(*kmsg.MetadataResponse).ThrottleMillis)
+	require.Positive(t,
+		kit.Dial(t, s.Addr).Call(&kmsg.MetadataRequest{Version: 9}).(*kmsg.MetadataResponse).ThrottleMillis)
 }
 
 func TestCostlyRequestsAreChargedTheirWork(t *testing.T) {
@@ -126,7 +140,8 @@ func TestCostlyRequestsAreChargedTheirWork(t *testing.T) {
 	wait := kit.Fetch(12, "t", 0, 1, 1<<20)
 	wait.MaxWaitMillis = 500
 	r.Call(wait)
-	require.Zero(t, r.Call(&kmsg.ApiVersionsRequest{Version: 2}).(*kmsg.ApiVersionsResponse).ThrottleMillis, "waiting is no work")
+	require.Zero(t, r.Call(&kmsg.ApiVersionsRequest{Version: 2}).(*kmsg.ApiVersionsResponse).ThrottleMillis,
+		"waiting is no work")
 	resp := r.Call(zeros).(*kmsg.ProduceResponse)
 	require.Zero(t, resp.Topics[0].Partitions[0].ErrorCode)
 	require.Greater(t, resp.ThrottleMillis, int32(1000))
@@ -160,13 +175,15 @@ func TestQuotasWithKafkaConfigsAndTheJavaProducer(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, map[string]string{"quota.window.num": "3"})
 	tool := func(class, args string) string {
-		out, stderr, code := kit.KafkaTool(t, "", "org.apache.kafka.tools."+class, append(strings.Fields(args), "--bootstrap-server", s.Addr)...)
+		out, stderr, code := kit.KafkaTool(t, "", "org.apache.kafka.tools."+class,
+			append(strings.Fields(args), "--bootstrap-server", s.Addr)...)
 		require.Zero(t, code, stderr)
 		return out
 	}
 	tool("ConfigCommand", "--alter --entity-type clients --entity-name java --add-config producer_byte_rate=200000")
 	require.Contains(t, quotaCLI(t, s, "list"), "--client-id java")
-	out := tool("ProducerPerformance", "--topic t --num-records 3000 --record-size 1000 --throughput -1 --print-metrics --command-property client.id=java")
+	out := tool("ProducerPerformance",
+		"--topic t --num-records 3000 --record-size 1000 --throughput -1 --print-metrics --command-property client.id=java")
 	require.Regexp(t, `3000 records sent, (1|2)\d\d\.\d+ records/sec`, out)
 	require.Regexp(t, `produce-throttle-time-max:\S+ *: [1-9]`, out)
 }

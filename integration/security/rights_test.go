@@ -26,7 +26,8 @@ func startGuarded(t *testing.T) guarded {
 		"authorizer.class.name":                               config.StandardAuthorizer, "super.users": "User:root",
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
 	})
-	s.CommandConfig = clientFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=root", "sasl.password=pw")
+	s.CommandConfig = clientFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=root",
+		"sasl.password=pw")
 	return guarded{s}
 }
 
@@ -89,13 +90,15 @@ func TestRights(t *testing.T) {
 }
 
 func (g guarded) waitingFetch(t *testing.T) {
-	g.run(t, "topic create revoked", "topic create kept", "topic create signal", "acl grant --principal alice --operation Read,Write --topic revoked --topic kept --topic signal")
+	g.run(t, "topic create revoked", "topic create kept", "topic create signal",
+		"acl grant --principal alice --operation Read,Write --topic revoked --topic kept --topic signal")
 	root, fetches := g.as(t, "root"), map[*kit.Raw]*kmsg.FetchRequest{}
 	for _, topic := range []string{"revoked", "kept"} {
 		alice, fetch, signal := g.as(t, "alice"), kit.Fetch(12, topic, 0, 0, 1<<20), write("signal")
 		fetch.MaxWaitMillis, fetch.SessionEpoch, signal.Acks = 120_000, 0, 0
 		alice.Send(fetch)
-		_, err := alice.Conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, signal, 0)) // it starts once the fetch waits
+		// it starts once the fetch waits
+		_, err := alice.Conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, signal, 0))
 		require.NoError(t, err)
 		fetches[alice] = fetch
 	}
@@ -144,7 +147,13 @@ func (g guarded) fetchSession(t *testing.T) {
 func initProducer(t *testing.T, r *kit.Raw, id string) (resp *kmsg.InitProducerIDResponse, err error) {
 	r.Call(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: id, CoordinatorType: 1})
 	err = settled(t, func() int16 {
-		resp = r.Call(&kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}).(*kmsg.InitProducerIDResponse)
+		resp = r.Call(&kmsg.InitProducerIDRequest{
+			Version:                  4,
+			TransactionalID:          &id,
+			TransactionTimeoutMillis: 600_000,
+			ProducerID:               -1,
+			ProducerEpoch:            -1,
+		}).(*kmsg.InitProducerIDResponse)
 		return resp.ErrorCode
 	})
 	return resp, err
@@ -152,7 +161,8 @@ func initProducer(t *testing.T, r *kit.Raw, id string) (resp *kmsg.InitProducerI
 
 func (g guarded) expressions(t *testing.T) {
 	g.run(t, "topic create match-open", "topic create match-shut",
-		"acl grant --principal alice --consumer --topic match-open --group matching", "acl grant --principal alice --operation Describe --transactional-id match-open")
+		"acl grant --principal alice --consumer --topic match-open --group matching",
+		"acl grant --principal alice --operation Describe --transactional-id match-open")
 	root, alice := g.as(t, "root"), g.as(t, "alice")
 	names := map[[16]byte]string{}
 	for _, topic := range root.Call(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse).Topics {
@@ -202,12 +212,18 @@ func (g guarded) expressions(t *testing.T) {
 func (g guarded) transactions(t *testing.T) {
 	const id = "payments"
 	g.run(t, "topic create paid", "topic create ledger",
-		"acl grant --principal alice --producer --topic paid --transactional-id "+id, "acl grant --principal bob --producer --topic paid")
+		"acl grant --principal alice --producer --topic paid --transactional-id "+id,
+		"acl grant --principal bob --producer --topic paid")
 	root, alice, bob := g.as(t, "root"), g.as(t, "alice"), g.as(t, "bob")
 	p, err := initProducer(t, alice, id)
 	require.NoError(t, err)
 	add := func(r *kit.Raw, topics ...string) (errs []error) {
-		req := &kmsg.AddPartitionsToTxnRequest{Version: 3, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch}
+		req := &kmsg.AddPartitionsToTxnRequest{
+			Version:         3,
+			TransactionalID: id,
+			ProducerID:      p.ProducerID,
+			ProducerEpoch:   p.ProducerEpoch,
+		}
 		for _, topic := range topics {
 			req.Topics = append(req.Topics, kmsg.AddPartitionsToTxnRequestTopic{Topic: topic, Partitions: []int32{0}})
 		}
@@ -226,14 +242,26 @@ func (g guarded) transactions(t *testing.T) {
 		return produced(r, req)
 	}
 	commit := func(r *kit.Raw) error {
-		req := &kmsg.EndTxnRequest{Version: 3, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: true}
+		req := &kmsg.EndTxnRequest{
+			Version:         3,
+			TransactionalID: id,
+			ProducerID:      p.ProducerID,
+			ProducerEpoch:   p.ProducerEpoch,
+			Commit:          true,
+		}
 		return settled(t, func() int16 { return r.Call(req).(*kmsg.EndTxnResponse).ErrorCode })
 	}
 	require.Equal(t, []error{kerr.OperationNotAttempted, kerr.TopicAuthorizationFailed}, add(alice, "paid", "ledger"))
 	require.Equal(t, []error{nil}, add(alice, "paid"))
 	require.NoError(t, send(alice, "paid", new(id), 0))
 	require.Equal(t, kerr.TopicAuthorizationFailed, send(alice, "ledger", new(id), 0))
-	offsets := &kmsg.AddOffsetsToTxnRequest{Version: 3, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: "theirs"}
+	offsets := &kmsg.AddOffsetsToTxnRequest{
+		Version:         3,
+		TransactionalID: id,
+		ProducerID:      p.ProducerID,
+		ProducerEpoch:   p.ProducerEpoch,
+		Group:           "theirs",
+	}
 	require.Equal(t, kerr.GroupAuthorizationFailed.Code, alice.Call(offsets).(*kmsg.AddOffsetsToTxnResponse).ErrorCode)
 
 	// bob may write the topic and knows the producer id, but cannot fence, join or end the transaction.

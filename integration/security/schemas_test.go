@@ -58,7 +58,10 @@ func TestTheRegistryTakesLoginsAndACLs(t *testing.T) {
 		{other, "GET /subjects", "", `^200 \[\]$`},
 		{other, "GET /schemas", "", `^200 \[\]$`},
 		{other, "GET /schemas/ids/1", "", "^403 .*the subjects that have schema 1"},
-		{other, "POST /subjects/clicks-value/versions", `{"schema":"\"long\"","references":[{"name":"n","subject":"orders-value","version":1}]}`, "^403 .*Describe"},
+		{
+			other, "POST /subjects/clicks-value/versions",
+			`{"schema":"\"long\"","references":[{"name":"n","subject":"orders-value","version":1}]}`, "^403 .*Describe",
+		},
 		{other, "PUT /config/clicks-value", `{"compatibility":"NONE"}`, "^200 "},
 		{other, "PUT /config", `{"compatibility":"NONE"}`, "^403 .*Alter on the cluster"},
 		{other, "PUT /mode/clicks-value", `{"mode":"IMPORT"}`, "^403 .*Alter on the cluster"},
@@ -70,7 +73,11 @@ func TestTheRegistryTakesLoginsAndACLs(t *testing.T) {
 	} {
 		require.Regexp(t, c[3], ask(c[0], c[1], c[2]), "%s as %s", c[1], c[0])
 	}
-	require.Regexp(t, `audit=change principal=User:writer .*api=SchemaRegistry item="register \\"orders-value\\", versions \[1\]" result=NONE`, s.Log())
+	require.Regexp(
+		t,
+		`audit=change principal=User:writer .*api=SchemaRegistry item="register \\"orders-value\\", versions \[1\]" result=NONE`,
+		s.Log(),
+	)
 	require.Regexp(t, `audit=denied principal=User:writer .*api=SchemaRegistry`, s.Log())
 
 	outer := clientFile(t, `["null","string"]`)
@@ -105,8 +112,10 @@ func TestTheRegistryTakesTheTokensOfOAuthBearer(t *testing.T) {
 	})
 	s := kit.New(t, t.TempDir(), settings)
 	s.MustStart()
-	login := "bootstrap.servers=" + s.Addr + "\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.client.id=alice" +
-		"\nsasl.oauthbearer.client.secret=" + kit.ProviderSecret + "\nsasl.oauthbearer.token.endpoint.url=" + p.URL + "/token"
+	login := "bootstrap.servers=" + s.Addr +
+		"\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.client.id=alice" +
+		"\nsasl.oauthbearer.client.secret=" + kit.ProviderSecret + "\nsasl.oauthbearer.token.endpoint.url=" +
+		p.URL + "/token"
 	register := func(lines string) string {
 		out, _ := runAs(t, clientFile(t, login, lines), `"int"`, "schema", "register", "orders-value", "-")
 		require.NotContains(t, out, "warning")
@@ -118,9 +127,15 @@ func TestTheRegistryTakesTheTokensOfOAuthBearer(t *testing.T) {
 	for _, c := range [][2]string{
 		{inherit, "with id 1"},
 		{inherit + "\nbearer.auth.client.id=bob", "User:bob lacks Write"},
-		{inherit + "\nbearer.auth.client.secret=wrong", "strandline: no token for the schema registry: the token endpoint answered with status 401"},
+		{
+			inherit + "\nbearer.auth.client.secret=wrong",
+			"strandline: no token for the schema registry: the token endpoint answered with status 401",
+		},
 		{own, "needs bearer.auth.issuer.endpoint.url"},
-		{own + "\nbearer.auth.client.id=alice\nbearer.auth.client.secret=" + kit.ProviderSecret + "\nbearer.auth.issuer.endpoint.url=" + p.URL + "/token", "with id 1"},
+		{
+			own + "\nbearer.auth.client.id=alice\nbearer.auth.client.secret=" + kit.ProviderSecret +
+				"\nbearer.auth.issuer.endpoint.url=" + p.URL + "/token", "with id 1",
+		},
 		{"", "refuses the login"},
 		{"basic.auth.user.info=alice:x", "refuses the login"},
 		{fixed + p.Token(nil), "with id 1"},
@@ -130,7 +145,9 @@ func TestTheRegistryTakesTheTokensOfOAuthBearer(t *testing.T) {
 		require.Contains(t, register(c[0]), c[1], c[0])
 	}
 	brief := fixed + p.Token(map[string]any{"exp": time.Now().Unix() + 3})
-	kit.Eventually(t, 30*time.Second, "a remembered token expires", func() bool { return strings.Contains(register(brief), "refuses the login") })
+	kit.Eventually(t, 30*time.Second, "a remembered token expires", func() bool {
+		return strings.Contains(register(brief), "refuses the login")
+	})
 	require.Contains(t, s.Log(), "the token has expired")
 	require.NotContains(t, s.Log(), strings.TrimPrefix(brief, fixed))
 }

@@ -35,7 +35,8 @@ func TestStoresAsTheToolsWriteThem(t *testing.T) {
 	const secret = "secret-1"
 	run("openssl req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /O=Org/CN=node")
 	for _, how := range []string{
-		"rsa -traditional", "rsa -traditional -aes256", "pkcs8 -topk8", "pkcs8 -topk8 -v1 PBE-SHA1-3DES", "pkcs8 -topk8 -scrypt",
+		"rsa -traditional", "rsa -traditional -aes256", "pkcs8 -topk8", "pkcs8 -topk8 -v1 PBE-SHA1-3DES",
+		"pkcs8 -topk8 -scrypt",
 	} {
 		run("openssl " + how + " -in key -out form -passout pass:" + secret)
 		store := keystore.Source{Key: read("form"), Certificates: read("cert"), KeyPassword: secret}
@@ -50,9 +51,14 @@ func TestStoresAsTheToolsWriteThem(t *testing.T) {
 	run("openssl pkcs12 -export -legacy -inkey key -in cert -out legacy.p12 -passout pass:" + secret)
 	run("keytool -importcert -alias ca -file " + kit.NewCA(t).File + " -keystore trust.p12 -storepass " + secret)
 	run("keytool -importcert -alias ca -file cert -keystore trust.jks -storetype JKS -storepass " + secret)
-	for to, from := range map[string]string{"keytool.p12 -deststoretype PKCS12": "trust.p12", "keytool.jks -deststoretype JKS -destkeypass secret-3": "trust.jks"} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, strings.Fields(to)[0]), []byte(read(from)), 0o600)) // a CA beside the key
-		run("keytool -importkeystore -srckeystore openssl.jks -srcalias node -srcstorepass " + secret + " -deststorepass " + secret + " -destkeystore " + to)
+	for to, from := range map[string]string{
+		"keytool.p12 -deststoretype PKCS12":                    "trust.p12",
+		"keytool.jks -deststoretype JKS -destkeypass secret-3": "trust.jks",
+	} {
+		// a CA beside the key
+		require.NoError(t, os.WriteFile(filepath.Join(dir, strings.Fields(to)[0]), []byte(read(from)), 0o600))
+		run("keytool -importkeystore -srckeystore openssl.jks -srcalias node -srcstorepass " + secret + " -deststorepass " +
+			secret + " -destkeystore " + to)
 	}
 	for _, name := range []string{"openssl.jks", "legacy.p12", "keytool.p12", "keytool.jks", "trust.p12", "trust.jks"} {
 		store := keystore.Source{Location: filepath.Join(dir, name), Password: secret, KeyPassword: "secret-3"}

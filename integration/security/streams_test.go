@@ -26,9 +26,11 @@ func TestInternalTopicsOfAStreamsGroup(t *testing.T) {
 				ActiveTasks:            none,
 				StandbyTasks:           none,
 				WarmupTasks:            none,
-				Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
-					{SubtopologyID: "0", SourceTopics: []string{"app-in"}, StateChangelogTopics: changelogs},
-				}},
+				Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
+					Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+						{SubtopologyID: "0", SourceTopics: []string{"app-in"}, StateChangelogTopics: changelogs},
+					},
+				},
 			}).(*kmsg.StreamsGroupHeartbeatResponse)
 			for _, s := range resp.Status {
 				details += s.StatusDetail
@@ -54,11 +56,13 @@ func TestInternalTopicsOfAStreamsGroup(t *testing.T) {
 	require.Regexp(t, `audit=change principal=User:bob .*api=StreamsGroupHeartbeat item="topic app-store"`, g.Log())
 
 	g.run(t, "acl grant --principal alice --operation Describe --group app")
-	described := g.as(t, "alice").Call(&kmsg.StreamsGroupDescribeRequest{Groups: []string{"app"}}).(*kmsg.StreamsGroupDescribeResponse).Groups[0]
+	described := g.as(t, "alice").
+		Call(&kmsg.StreamsGroupDescribeRequest{Groups: []string{"app"}}).(*kmsg.StreamsGroupDescribeResponse).Groups[0]
 	require.Equal(t, kerr.TopicAuthorizationFailed.Code, described.ErrorCode)
 	require.Nil(t, described.Topology)
 
-	g.run(t, "acl grant --principal bob --operation Read --group wide", "quota set --user bob controller_mutation_rate=0.01")
+	g.run(t, "acl grant --principal bob --operation Read --group wide",
+		"quota set --user bob controller_mutation_rate=0.01")
 	details, _ = join("wide", kmsg.TopicInfo{Topic: "app-one"}, kmsg.TopicInfo{Topic: "app-two"})
 	require.Contains(t, details, "Creation failed: app-two (The throttling quota")
 }

@@ -49,7 +49,8 @@ func TestManyBrokers(t *testing.T) {
 			path := os.Getenv(brokersLogVariable)
 			if path == "" {
 				child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
-				child.Env = append(os.Environ(), brokersLogVariable+"="+filepath.Join(t.TempDir(), "nodes.log"), "GOMAXPROCS=1", "GOMEMLIMIT=10GiB")
+				child.Env = append(os.Environ(), brokersLogVariable+"="+filepath.Join(t.TempDir(), "nodes.log"), "GOMAXPROCS=1",
+					"GOMEMLIMIT=10GiB")
 				child.Stdout, child.Stderr = t.Output(), t.Output()
 				require.NoError(t, kit.StartChild(child))
 				require.NoError(t, child.Wait())
@@ -71,7 +72,10 @@ func TestManyBrokers(t *testing.T) {
 					Configure: func(_ string, set map[string]string) {
 						set["log.remote.copy.max.lag.ms"] = "-1" // otherwise the uploads after the restarts fall into the idle step
 						id, _ := strconv.Atoi(set["node.id"])
-						set["broker.rack"], set["bucket.write.min.bytes"], set["bucket.write.adaptive.enable"] = kit.Zone(int32(id)), "0", "false"
+						set["broker.rack"], set["bucket.write.min.bytes"], set["bucket.write.adaptive.enable"] = kit.Zone(
+							int32(id),
+						),
+							"0", "false"
 					},
 				}.Start()
 				t.Cleanup(f.sim.Close)
@@ -100,7 +104,8 @@ func (f *fleet) live() {
 	time.Sleep(time.Second)
 	idle := f.step("idle at first", func() { time.Sleep(3 * time.Second) })
 	asked := f.step("200 Metadata requests to a broker", f.askForMetadata)
-	assert.Less(t, (asked.messages-idle.messages)*n, 2500+idle.messages*n/2, "at most 1,000 pings a second, and their replies")
+	assert.Less(t, (asked.messages-idle.messages)*n, 2500+idle.messages*n/2,
+		"at most 1,000 pings a second, and their replies")
 	f.step("write bundles", f.countBundles)
 
 	for _, kind := range []chaos.Kind{chaos.PowerLoss, chaos.Kill} {
@@ -153,7 +158,10 @@ type cost struct {
 // step runs and prints a step. It misses the messages that a node sent before a restart.
 func (f *fleet) step(name string, run func()) (c cost) {
 	const committed = "strandline_quorum_committed_index"
-	began, requests, entries, logged := time.Now(), f.sim.StoreRequests(), f.sim.Metric(f.witness, committed), len(f.logText())
+	began := time.Now()
+	requests := f.sim.StoreRequests()
+	entries := f.sim.Metric(f.witness, committed)
+	logged := len(f.logText())
 	before := map[any]int{} // by run of a node
 	for id := int32(1); id <= f.size; id++ {
 		_, before[f.sim.Metadata(id)] = f.sim.Traffic(id)
@@ -170,12 +178,25 @@ func (f *fleet) step(name string, run func()) (c cost) {
 			}
 		}
 	}
-	c = cost{c.connections / running, c.messages / running, float64(f.sim.StoreRequests() - requests), f.sim.Metric(f.witness, committed) - entries, map[string]int{}}
+	c = cost{
+		c.connections / running, c.messages / running, float64(f.sim.StoreRequests() - requests),
+		f.sim.Metric(f.witness, committed) - entries,
+		map[string]int{},
+	}
 	for _, match := range warningPattern.FindAllSubmatch(f.logText()[logged:], -1) {
 		c.warnings[string(match[1])]++
 	}
-	f.t.Logf("%s: %.1f s; mean node: %.0f connections, %.0f messages/s; controller: %s, %.0f Raft entries; %.0f store requests; warnings: %v",
-		name, seconds, c.connections, c.messages, ofController, c.entries, c.storeRequests, c.warnings)
+	f.t.Logf(
+		"%s: %.1f s; mean node: %.0f connections, %.0f messages/s; controller: %s, %.0f Raft entries; %.0f store requests; warnings: %v",
+		name,
+		seconds,
+		c.connections,
+		c.messages,
+		ofController,
+		c.entries,
+		c.storeRequests,
+		c.warnings,
+	)
 	return c
 }
 
@@ -196,7 +217,8 @@ func (f *fleet) controller() (id int32) {
 }
 
 func (f *fleet) client(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(f.sim.Address(f.witness)), kgo.MetadataMinAge(100*time.Millisecond), kgo.DisableClientMetrics(),
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(f.sim.Address(f.witness)),
+		kgo.MetadataMinAge(100*time.Millisecond), kgo.DisableClientMetrics(),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return f.sim.Dial(ctx, address) }))...)
 	require.NoError(f.t, err)
 	return client
@@ -206,7 +228,10 @@ func (f *fleet) client(opts ...kgo.Opt) *kgo.Client {
 func (f *fleet) create(path string, partitions int32, replicas int16) {
 	client := f.client()
 	defer client.Close()
-	_, err := kadm.NewClient(client).CreateTopic(f.t.Context(), partitions, replicas, map[string]*string{"write.path": &path, "min.insync.replicas": new(fmt.Sprint(replicas - 1))}, path)
+	_, err := kadm.NewClient(client).CreateTopic(f.t.Context(), partitions, replicas, map[string]*string{
+		"write.path":          &path,
+		"min.insync.replicas": new(fmt.Sprint(replicas - 1)),
+	}, path)
 	require.NoError(f.t, err)
 	f.sim.AwaitMetadata()
 }
@@ -227,11 +252,17 @@ func (f *fleet) write(topic string, records int) {
 	client := f.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer client.Close()
 	defer time.AfterFunc(time.Minute, client.Close).Stop()
-	_, _, err := client.ProducerID(f.t.Context()) // later, goroutines would wait for it on a mutex, which stops the fake clock
+	// later, goroutines would wait for it on a mutex, which stops the fake clock
+	_, _, err := client.ProducerID(f.t.Context())
 	require.NoError(f.t, err)
 	for range records {
 		for p := range f.partitions(topic) {
-			record := &kgo.Record{Topic: topic, Partition: int32(p), Key: fmt.Append(nil, f.written[topic]), Value: make([]byte, valueBytes)}
+			record := &kgo.Record{
+				Topic:     topic,
+				Partition: int32(p),
+				Key:       fmt.Append(nil, f.written[topic]),
+				Value:     make([]byte, valueBytes),
+			}
 			client.Produce(f.t.Context(), record, func(_ *kgo.Record, err error) { assert.NoError(f.t, err) })
 		}
 		f.written[topic]++
@@ -259,7 +290,8 @@ func (f *fleet) askForMetadata() {
 	defer client.Close()
 	pace := time.Tick(5 * time.Millisecond)
 	for range 200 {
-		_, err := client.SeedBrokers()[0].Request(f.t.Context(), &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+		_, err := client.SeedBrokers()[0].Request(f.t.Context(),
+			&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
 		require.NoError(f.t, err)
 		<-pace
 	}
@@ -275,14 +307,16 @@ func (f *fleet) countBundles() {
 		require.Positive(f.t, gets)
 		return gets / puts
 	}
-	f.t.Logf("a bundle takes %.1f GETs, which download %.1f times its bytes", getsPerPut("strandline_bucket_bundles_total"), getsPerPut("strandline_bucket_store_bytes_total"))
+	f.t.Logf("a bundle takes %.1f GETs, which download %.1f times its bytes",
+		getsPerPut("strandline_bucket_bundles_total"), getsPerPut("strandline_bucket_store_bytes_total"))
 }
 
 func (f *fleet) awaitPartitions(what string, ok func(*image.Partition) bool) {
 	kit.Eventually(f.t, time.Minute, what, func() bool {
-		return !slices.ContainsFunc(slices.Concat(f.partitions("bucket"), f.partitions("direct")), func(p *image.Partition) bool {
-			return p.Leader == cluster.NoBroker || !ok(p)
-		})
+		return !slices.ContainsFunc(slices.Concat(f.partitions("bucket"), f.partitions("direct")),
+			func(p *image.Partition) bool {
+				return p.Leader == cluster.NoBroker || !ok(p)
+			})
 	})
 }
 
@@ -298,7 +332,8 @@ func (f *fleet) loseZone(kind chaos.Kind) (lost []int32) {
 	}
 	f.witness = lost[0]%3 + 1
 	f.awaitPartitions("the ISRs have exactly the other zones", func(p *image.Partition) bool {
-		return len(p.ISR) == 2 && !slices.ContainsFunc(p.ISR, func(id cluster.BrokerID) bool { return slices.Contains(lost, int32(id)) })
+		return len(p.ISR) == 2 &&
+			!slices.ContainsFunc(p.ISR, func(id cluster.BrokerID) bool { return slices.Contains(lost, int32(id)) })
 	})
 	return lost
 }

@@ -61,7 +61,8 @@ func simulate(t *testing.T, plan chaos.Plan, bug planted.Bug) (r result) {
 	if plan.Seed%8 == 0 {
 		processors = 2
 	}
-	child.Env = append(os.Environ(), jobVariable+"="+string(input), fmt.Sprint("GOMAXPROCS=", processors), "GOTRACEBACK=all")
+	child.Env = append(os.Environ(), jobVariable+"="+string(input), fmt.Sprint("GOMAXPROCS=", processors),
+		"GOTRACEBACK=all")
 	output, exit := child.CombinedOutput()
 	require.NotNil(t, child.ProcessState, "starting the child: %v", exit)
 	data, err := os.ReadFile(filepath.Join(dir, resultFile))

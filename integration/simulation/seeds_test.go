@@ -45,7 +45,11 @@ func TestTables(t *testing.T) {
 		seeds := len(results)
 		for range seeds {
 			w := (<-results).Work
-			sum = history.Work{Rewrites: sum.Rewrites + w.Rewrites, Imports: sum.Imports + w.Imports, Purges: sum.Purges + w.Purges}
+			sum = history.Work{
+				Rewrites: sum.Rewrites + w.Rewrites,
+				Imports:  sum.Imports + w.Imports,
+				Purges:   sum.Purges + w.Purges,
+			}
 		}
 		t.Logf("%d seeds did %+v", seeds, sum)
 		// One seed may do little, such as one whose clocks jump.
@@ -64,7 +68,9 @@ func TestBuckets(t *testing.T) {
 			w := (<-results).Work
 			forwarded, overtaken = forwarded+w.Forwarded, overtaken+w.Overtaken
 		}
-		t.Logf("in %d seeds, followers acknowledged %d writes, and %d transactions ended before their last batch was answered", seeds, forwarded, overtaken)
+		t.Logf(
+			"in %d seeds, followers acknowledged %d writes, and %d transactions ended before their last batch was answered",
+			seeds, forwarded, overtaken)
 		if seeds > 2 && (forwarded < 50*seeds || overtaken < seeds) {
 			t.Error("that is too little to prove anything")
 		}
@@ -81,7 +87,8 @@ func TestQueues(t *testing.T) {
 			sum.Add((<-results).Work.Queues)
 		}
 		t.Logf("the records of %d seeds: %+v", seeds, sum)
-		if seeds > 2 && (sum.Accepted < 200*seeds || min(sum.Renewed, sum.Refused, sum.Retried, sum.Rejected, sum.Exhausted) < 5*seeds) {
+		if seeds > 2 &&
+			(sum.Accepted < 200*seeds || min(sum.Renewed, sum.Refused, sum.Retried, sum.Rejected, sum.Exhausted) < 5*seeds) {
 			t.Error("that is too little to prove anything")
 		}
 	})
@@ -146,8 +153,14 @@ func runSeeds(t *testing.T, count, longCount uint64, planOf func(seed uint64) ch
 			t.Parallel()
 			r := simulate(t, planOf(seed), "")
 			results <- r
-			t.Logf("%d records acknowledged, %d transactions committed and %d objects rewritten in %v of fake time, %.2f CPU seconds",
-				r.Acked, r.Committed, r.Work.Rewrites, r.FakeTime.Round(time.Second), r.cpu.Seconds())
+			t.Logf(
+				"%d records acknowledged, %d transactions committed and %d objects rewritten in %v of fake time, %.2f CPU seconds",
+				r.Acked,
+				r.Committed,
+				r.Work.Rewrites,
+				r.FakeTime.Round(time.Second),
+				r.cpu.Seconds(),
+			)
 			for _, e := range r.Stopped {
 				t.Logf("seed %d stopped the mirror topic %s: %s", seed, e.Partition, e.Text)
 			}

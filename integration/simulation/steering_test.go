@@ -93,7 +93,11 @@ func startZoned(t *testing.T, log *os.File) *zoned {
 	} {
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}
-	created := call[*kmsg.CreateTopicsResponse](z, 1, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}})
+	created := call[*kmsg.CreateTopicsResponse](z, 1, &kmsg.CreateTopicsRequest{
+		Version:       7,
+		TimeoutMillis: 10_000,
+		Topics:        []kmsg.CreateTopicsRequestTopic{topic},
+	})
 	require.Zero(t, created.Topics[0].ErrorCode)
 	z.id = created.Topics[0].TopicID
 	z.sim.AwaitMetadata()
@@ -101,8 +105,10 @@ func startZoned(t *testing.T, log *os.File) *zoned {
 }
 
 func (z *zoned) client(id string, opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.ClientID(id), kgo.SeedBrokers(z.sim.Address(3)), kgo.DefaultProduceTopic("t"),
-		kgo.MetadataMaxAge(time.Hour), kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(200*time.Millisecond), kgo.DisableClientMetrics(),
+	client, err := kgo.NewClient(append(opts, kgo.ClientID(id), kgo.SeedBrokers(z.sim.Address(3)),
+		kgo.DefaultProduceTopic("t"),
+		kgo.MetadataMaxAge(time.Hour), kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(200*time.Millisecond),
+		kgo.DisableClientMetrics(),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return z.sim.Dial(ctx, address) }))...)
 	require.NoError(z.t, err)
 	z.t.Cleanup(client.Close)
@@ -182,7 +188,8 @@ func (z *zoned) checkConsumersMove() {
 		}
 	}
 	switchTo := func(path string) {
-		altered, err := z.admin.AlterTopicConfigs(z.t.Context(), []kadm.AlterConfig{{Name: "write.path", Value: &path}}, "t")
+		altered, err := z.admin.AlterTopicConfigs(z.t.Context(),
+			[]kadm.AlterConfig{{Name: "write.path", Value: &path}}, "t")
 		require.NoError(z.t, err)
 		require.NoError(z.t, altered[0].Err)
 	}
@@ -220,16 +227,20 @@ func (z *zoned) checkReads() {
 	described, err := admin.DescribeProducers(z.t.Context(), kadm.TopicsSet{"t": {0: {}}})
 	require.NoError(z.t, err)
 	require.Equal(z.t, committed, described["t"].Partitions[0].ActiveProducers[producer].CurrentTxnStartOffset)
-	marked := call[*kmsg.WriteTxnMarkersResponse](z, 2, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
-		ProducerID:    producer,
-		ProducerEpoch: epoch,
-		Topics:        []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{9, 0}}},
-	}}})
+	marked := call[*kmsg.WriteTxnMarkersResponse](z, 2, &kmsg.WriteTxnMarkersRequest{
+		Version: 1,
+		Markers: []kmsg.WriteTxnMarkersRequestMarker{{
+			ProducerID:    producer,
+			ProducerEpoch: epoch,
+			Topics:        []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{9, 0}}},
+		}},
+	})
 	results := marked.Markers[0].Topics[0].Partitions
 	require.Equal(z.t, []int16{kerr.UnknownTopicOrPartition.Code, 0}, []int16{results[0].ErrorCode, results[1].ErrorCode})
 
 	from := make(source, 100)
-	consumer := z.client("zone=z2", kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.WithHooks(from))
+	consumer := z.client("zone=z2", kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.WithHooks(from))
 	ctx, cancel := context.WithTimeout(z.t.Context(), 10*time.Second)
 	defer cancel()
 	var offsets []int64
@@ -253,7 +264,8 @@ func (z *zoned) checkRights(logPath string) {
 	require.NoError(z.t, conn.Close())
 	allow := func(op kadm.ACLOperation) {
 		created, err := z.admin.CreateACLs(z.t.Context(),
-			kadm.NewACLs().Topics("t").ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:ANONYMOUS").AllowHosts(host).Operations(op))
+			kadm.NewACLs().Topics("t").ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:ANONYMOUS").AllowHosts(host).
+				Operations(op))
 		require.NoError(z.t, err)
 		require.NoError(z.t, created[0].Err)
 		z.sim.AwaitMetadata()
@@ -290,7 +302,8 @@ func (z *zoned) checkAdminTools() {
 	elected, err := admin.ElectLeaders(z.t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{"t": {0: {}}})
 	require.NoError(z.t, err)
 	require.ErrorIs(z.t, elected["t"][0].Err, kerr.ElectionNotNeeded)
-	moved, err := admin.AlterPartitionAssignments(z.t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {replicas[0], 3}}})
+	moved, err := admin.AlterPartitionAssignments(z.t.Context(),
+		kadm.AlterPartitionAssignmentsReq{"t": {0: {replicas[0], 3}}})
 	require.NoError(z.t, err)
 	require.NoError(z.t, moved.Error())
 	time.Sleep(5 * time.Second)

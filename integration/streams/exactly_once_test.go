@@ -54,7 +54,8 @@ func (o ordeal) run(t *testing.T, c *kit.Cluster) {
 			o.feed(int(fed.Add(1)))
 		}
 	})
-	reader := c.Client(kgo.ClientID(o.clientID), kgo.ConsumeTopics(o.output), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
+	reader := c.Client(kgo.ClientID(o.clientID), kgo.ConsumeTopics(o.output),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
 	seen := map[string]int{}
 	total := 0
 	catchUp := func() {
@@ -140,7 +141,8 @@ func wordCount(t *testing.T, c *kit.Cluster, clientID string, settings ...string
 			if round > 4 {
 				state = t.TempDir()
 			}
-			return start(t, strings.Join(c.Addrs(), ","), state, append(settings, "processing.guarantee=exactly_once_v2", "client.id="+clientID)...)
+			return start(t, strings.Join(c.Addrs(), ","), state,
+				append(settings, "processing.guarantee=exactly_once_v2", "client.id="+clientID)...)
 		},
 	}
 }
@@ -164,7 +166,8 @@ func TestRestoreFromATieredChangelogExactlyOnce(t *testing.T) {
 	c.CreateTopic("lines", 1, 1)
 	c.CreateTopic("counts", 1, 1)
 	writer := c.Client(kgo.DefaultProduceTopic("lines"))
-	reader := c.Client(kgo.ConsumeTopics("counts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
+	reader := c.Client(kgo.ConsumeTopics("counts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMaxWait(100*time.Millisecond))
 	const lines = 200
 	seen, total := map[string]int{}, 0
 	count := func(goal int) *app {
@@ -216,7 +219,8 @@ func connectWorker(t *testing.T, c *kit.Cluster) (command []string, rest string)
 	t.Helper()
 	rest = kit.FreeAddr(t)
 	properties := filepath.Join(t.TempDir(), "worker.properties")
-	require.NoError(t, os.WriteFile(properties, fmt.Appendf(nil, workerProperties, strings.Join(c.Addrs(), ","), rest), 0o600))
+	require.NoError(t,
+		os.WriteFile(properties, fmt.Appendf(nil, workerProperties, strings.Join(c.Addrs(), ","), rest), 0o600))
 	return append(kit.KafkaConnect(t), properties), rest
 }
 
@@ -241,7 +245,8 @@ func TestConnectFileSourceExactlyOnce(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = input.Close() })
 	connector := fmt.Sprintf(`{"name":"file","config":{"connector.class":"FileStreamSource","file":%q,"topic":"lines",
-		"transaction.boundary":"interval","transaction.boundary.interval.ms":"1500","exactly.once.support":"required"}}`, input.Name())
+		"transaction.boundary":"interval","transaction.boundary.interval.ms":"1500","exactly.once.support":"required"}}`,
+		input.Name())
 	ordeal{
 		output: "lines", keys: 1,
 		feed: func(n int) {
@@ -279,7 +284,8 @@ func TestConnectFileSinkExactlyOnce(t *testing.T) {
 	startJava(t, command)
 	output := filepath.Join(t.TempDir(), "output")
 	require.NoError(t, os.WriteFile(output, nil, 0o600))
-	createConnector(t, rest, fmt.Sprintf(`{"name":"file","config":{"connector.class":"FileStreamSink","file":%q,"topics":"lines",
+	createConnector(t, rest,
+		fmt.Sprintf(`{"name":"file","config":{"connector.class":"FileStreamSink","file":%q,"topics":"lines",
 		"consumer.override.isolation.level":"read_committed"}}`, output))
 	expect := func(want string) {
 		t.Helper()

@@ -53,18 +53,21 @@ func newCounting(t *testing.T, nodes int, set map[string]string) *counting {
 	cluster.CreateTopic("skipped", 3, int16(nodes))
 	cluster.CreateTopic("counts", 1, int16(nodes))
 	c.connect(cluster)
-	require.NoError(t, c.writer.ProduceSync(t.Context(), &kgo.Record{Topic: "skipped", Key: []byte("the"), Value: []byte("yes")}).FirstErr())
+	require.NoError(t, c.writer.ProduceSync(t.Context(),
+		&kgo.Record{Topic: "skipped", Key: []byte("the"), Value: []byte("yes")}).FirstErr())
 	return c
 }
 
 // connect reads the output from its start.
 func (c *counting) connect(cluster *kit.Cluster) {
 	c.Cluster, c.seen, c.writer = cluster, map[string]int{}, cluster.Client(kgo.DefaultProduceTopic("lines"))
-	c.reader = cluster.Client(kgo.ConsumeTopics("counts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond))
+	c.reader = cluster.Client(kgo.ConsumeTopics("counts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMaxWait(100*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond))
 }
 
 func (c *counting) start(protocol, state string) *app {
-	return start(c.t, strings.Join(c.Addrs(), ","), state, "group.protocol="+protocol, "processing.guarantee=exactly_once_v2", "skipped=skipped")
+	return start(c.t, strings.Join(c.Addrs(), ","), state, "group.protocol="+protocol,
+		"processing.guarantee=exactly_once_v2", "skipped=skipped")
 }
 
 func (c *counting) feed() {
@@ -126,7 +129,8 @@ func (c *counting) await(state string, members int) (g described) {
 
 func (c *counting) tool(args ...string) string {
 	c.t.Helper()
-	out, problem, code := kit.KafkaTool(c.t, "", "org.apache.kafka.tools.streams.StreamsGroupCommand", append([]string{"--bootstrap-server", c.Node(1).Addr}, args...)...)
+	out, problem, code := kit.KafkaTool(c.t, "", "org.apache.kafka.tools.streams.StreamsGroupCommand",
+		append([]string{"--bootstrap-server", c.Node(1).Addr}, args...)...)
 	require.Zero(c.t, code, "%s%s", out, problem)
 	return out
 }
@@ -148,7 +152,8 @@ func (c *counting) survive() {
 	}
 	require.Equal(t, 3, standbys)
 	require.Regexp(t, `words +streams +streams +Stable`, c.cli("group", "list"))
-	require.Regexp(t, `(?s)words-by-word-repartition +2 .*active tasks +standby tasks.* 1_2`, c.cli("group", "describe", "words", "--members", "--offsets"))
+	require.Regexp(t, `(?s)words-by-word-repartition +2 .*active tasks +standby tasks.* 1_2`,
+		c.cli("group", "describe", "words", "--members", "--offsets"))
 	coordinator := c.Node(g.Coordinator.ID)
 	require.EqualValues(t, 1, coordinator.Metric("strandline_groups", `type="streams"`, `state="Stable"`))
 	_, page := coordinator.Get("/console/group?name=words")
@@ -168,7 +173,11 @@ func TestAStreamsGroupCountsExactlyOnce(t *testing.T) { newCounting(t, 3, nil).s
 
 func TestAStreamsGroupCountsExactlyOnceOnBucketTopics(t *testing.T) {
 	kit.OnlyLong(t, "test-long-transactions")
-	newCounting(t, 3, map[string]string{"remote.store.url": "file://" + t.TempDir(), "log.remote.storage.compacted.enable": "true", "log.write.path": "bucket"}).survive()
+	newCounting(t, 3, map[string]string{
+		"remote.store.url":                    "file://" + t.TempDir(),
+		"log.remote.storage.compacted.enable": "true",
+		"log.write.path":                      "bucket",
+	}).survive()
 }
 
 // The recovered group has only its offsets. The application brings the topology again.

@@ -27,14 +27,16 @@ func TestStreamsMovesWithItsState(t *testing.T) {
 		require.Zero(t, code, "%s%s", out, errOut)
 	}
 	connect := func(addr string) *kgo.Client {
-		client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic("lines"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+		client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic("lines"),
+			kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 		require.NoError(t, err)
 		t.Cleanup(client.Close)
 		return client
 	}
 	writeTenLines := func(client *kgo.Client) {
 		for range 10 {
-			require.NoError(t, client.ProduceSync(t.Context(), kgo.StringRecord(strings.Join(kit.Numbered("word", words), " "))).FirstErr())
+			require.NoError(t,
+				client.ProduceSync(t.Context(), kgo.StringRecord(strings.Join(kit.Numbered("word", words), " "))).FirstErr())
 		}
 	}
 	old := connect(kafka.Addr)
@@ -43,7 +45,11 @@ func TestStreamsMovesWithItsState(t *testing.T) {
 	require.NoError(t, created.Error())
 	command("mirror", "create", "old", "--source", kafka.Addr)
 
-	state, settings := t.TempDir(), []string{"processing.guarantee=exactly_once_v2", "num.stream.threads=1", "transaction.timeout.ms=60000", "session.timeout.ms=45000"}
+	state := t.TempDir()
+	settings := []string{
+		"processing.guarantee=exactly_once_v2", "num.stream.threads=1", "transaction.timeout.ms=60000",
+		"session.timeout.ms=45000",
+	}
 	before := start(t, kafka.Addr, state, settings...)
 	writeTenLines(old)
 	(&counts{t: t, addr: kafka.Addr}).reach(10)
@@ -62,6 +68,7 @@ func TestStreamsMovesWithItsState(t *testing.T) {
 	require.Equal(t, 30*words, strings.Count(out, "\n"), "each input is counted once")
 	require.True(t, c.exactly(30), "%v", c.last)
 	for partition := range 2 {
-		require.Contains(t, after.heard(), fmt.Sprintf("restored %s-%d 0", changelog, partition), "the local state is complete")
+		require.Contains(t, after.heard(), fmt.Sprintf("restored %s-%d 0", changelog, partition),
+			"the local state is complete")
 	}
 }

@@ -40,7 +40,8 @@ type app struct {
 
 func start(t *testing.T, addr, state string, settings ...string) *app {
 	t.Helper()
-	return startJava(t, slices.Concat(kit.JavaClass(t, "testdata/WordCount.java", kit.KafkaStreams(t)...), []string{addr, state}, settings))
+	return startJava(t,
+		slices.Concat(kit.JavaClass(t, "testdata/WordCount.java", kit.KafkaStreams(t)...), []string{addr, state}, settings))
 }
 
 func startJava(t *testing.T, args []string) *app {
@@ -207,7 +208,8 @@ func (c *counts) kept(ends kadm.ListedOffsets) (records int) {
 			open[o.Partition] = o.Offset
 		}
 	})
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{changelog: offsets}), kgo.FetchMaxWait(100*time.Millisecond))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.addr),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{changelog: offsets}), kgo.FetchMaxWait(100*time.Millisecond))
 	require.NoError(c.t, err)
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(c.t.Context(), limit)

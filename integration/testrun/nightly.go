@@ -63,24 +63,30 @@ var nightlyTests = table{
 	"integration/console": {
 		// A page in Chromium costs seconds. The gate has logins, rights, escaping, and the pages of the
 		// cluster, topics, records and groups.
-		"TestAccessPage", "TestAGroupWithoutMembersAndAGrowingLagStandsOut", "TestATransactionThatHoldsBackUploadsStandsOut",
-		"TestTheCauseComesBeforeTheGraphs", "TestConfigsAreFilteredAndKeepTheirEdits", "TestFollowingATopicThatIsCreatedAgain",
-		"TestTheConsoleOfSecurityInit", "TestClusterPageNamesTheCauseAndTheRemedy", "TestClusterPageFollowsMovesAndTheLossOfTheQuorum",
+		"TestAccessPage", "TestAGroupWithoutMembersAndAGrowingLagStandsOut",
+		"TestATransactionThatHoldsBackUploadsStandsOut",
+		"TestTheCauseComesBeforeTheGraphs", "TestConfigsAreFilteredAndKeepTheirEdits",
+		"TestFollowingATopicThatIsCreatedAgain",
+		"TestTheConsoleOfSecurityInit", "TestClusterPageNamesTheCauseAndTheRemedy",
+		"TestClusterPageFollowsMovesAndTheLossOfTheQuorum",
 		"TestClusterAndTierNeedDescribeOnTheCluster", "TestALoneBrokerByKeyboardUntilItStops", "TestGroupBehindInTheBucket",
 		"TestPagesNamePartitionsWithoutACommit", "TestGroupReset", "TestGroupsAndRights", "TestGroupsWithABrokerDown",
 		"TestShareGroupPage", "TestATableIsShownToThoseWhoMayDescribeItsTopic", "TestWatchingAMirror",
-		"TestRecordsAreBrowsedOverBothTiers", "TestSearchStopsAndGoesOn", "TestFollowingKeepsUpWithAFastTopic", "TestWritingARecord",
+		"TestRecordsAreBrowsedOverBothTiers", "TestSearchStopsAndGoesOn", "TestFollowingKeepsUpWithAFastTopic",
+		"TestWritingARecord",
 		"TestRecordsWithABrokerDown", "TestRecordsByTheirSchema", "TestSchemasNeedTheirRights", "TestAnotherRegistry",
 		"TestADeadLetterIsWrittenAgain", "TestAnExportIsWholeOrFails", "TestTierPageShowsBacklogLossAndBill",
 		"TestTierPageNamesABrokerThatIsDown", "TestPagesShowWhatVerifyFound", "TestTierPageShowsTrafficBetweenZones",
 		"TestTopicListSortsAndFilters", "TestStripsShowWhereTheRecordsAre", "TestStripsShowWhatCompactionCanRemove",
-		"TestManyPartitionsArePaged", "TestTopicsWithABrokerDown", "TestCreatingATopicWithoutABackupWarns", "TestTrimmingATieredTopic",
+		"TestManyPartitionsArePaged", "TestTopicsWithABrokerDown", "TestCreatingATopicWithoutABackupWarns",
+		"TestTrimmingATieredTopic",
 		"TestTransactionsPage", "TestTopicListCountsAndMarks", "TestDeletingAGroup", "TestNoNumberIsCutShortOnAPhone",
 	},
 	"integration/deploy": {
 		// Packages and machines, which need a release build, a Debian root or the AWS command line.
 		"TestRelease", "TestReleasesUpgradeInOrder", "TestReleaseChartNamesItsImage", "TestResizeScript", "TestPolicy",
-		"TestUserDataFormsACluster", "TestUserDataGrowsOneBrokerToThree", "TestUserDataGuards", "TestUserDataSecured", "TestUserDataUnderSystemd",
+		"TestUserDataFormsACluster", "TestUserDataGrowsOneBrokerToThree", "TestUserDataGuards", "TestUserDataSecured",
+		"TestUserDataUnderSystemd",
 		// The gate runs the chart's manifests in TestKubernetes, and Compose without logins.
 		"TestHelm", "TestHelmManual", "TestHelmFirstMistakes", "TestHelmScheduling", "TestComposeSecured",
 		// These need podman. The gate runs the image and the compose files in chroots.

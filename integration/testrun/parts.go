@@ -26,12 +26,16 @@ const (
 // processes would starve the other tests, and their elections need a processor within
 // a quarter of a second.
 func startsClusters(pkg string) bool {
-	return slices.Contains([]string{"cluster", "transactions", "operating", "console"}, strings.TrimPrefix(pkg, module+"integration/"))
+	return slices.Contains([]string{"cluster", "transactions", "operating", "console"},
+		strings.TrimPrefix(pkg, module+"integration/"))
 }
 
 // longest are the packages that start first, so that none of them runs alone at
 // the end.
-var longest = []string{"integration/clients", "integration/tier", "integration/protocol", "integration/compaction", "metadata/node", "tiering/objstore/drivers"}
+var longest = []string{
+	"integration/clients", "integration/tier", "integration/protocol", "integration/compaction", "metadata/node",
+	"tiering/objstore/drivers",
+}
 
 func longestFirst(packages []listed) []listed {
 	for _, name := range slices.Backward(longest) {
@@ -95,7 +99,8 @@ func (r run) partOf(p listed) part {
 
 func (r run) list() (packages []listed, err error) {
 	tags := slices.DeleteFunc(slices.Clone(r.flags), func(f string) bool { return !strings.HasPrefix(f, "-tags=") })
-	cmd := exec.Command("go", slices.Concat([]string{"list", "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles"}, tags, r.patterns)...)
+	cmd := exec.Command("go",
+		slices.Concat([]string{"list", "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles"}, tags, r.patterns)...)
 	cmd.Stderr = os.Stdout
 	out, err := cmd.Output()
 	if err != nil {

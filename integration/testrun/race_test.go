@@ -24,7 +24,9 @@ func TestWhatSharesMemory(t *testing.T) {
 }
 
 func TestOnlyConcurrentPackagesGetTheRaceDetector(t *testing.T) {
-	r, err := parse([]string{"quick", "-race", module + "broker/txn", module + "broker/txncoord", module + "schema/format"})
+	r, err := parse([]string{
+		"quick", "-race", module + "broker/txn", module + "broker/txncoord", module + "schema/format",
+	})
 	require.NoError(t, err)
 	parts, err := r.parts()
 	require.NoError(t, err)

@@ -107,7 +107,9 @@ func (r run) unitWithRace(j job) bool {
 	}
 	// By default the race detector sleeps for a second at the end of each package.
 	// It also remaps its memory for each large allocation, which costs page faults.
-	j.env = []string{"CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216 " + os.Getenv("GORACE")}
+	j.env = []string{
+		"CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0 clear_shadow_mmap_threshold=16777216 " + os.Getenv("GORACE"),
+	}
 	j.flags = []string{"-race"}
 	return r.unit(j)
 }

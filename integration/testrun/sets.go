@@ -44,10 +44,12 @@ type table map[string][]string
 // toolTests names the unit tests that need more than Go, git and make. They are in the
 // rest, and every other unit test is quick, unless nightlyTests has it.
 var toolTests = table{
-	"admin/output":             {"TestShellWords"},
-	"server/console/records":   {"TestJQAgreesWithAFieldSearch"},
-	"tiering/objstore/drivers": {"TestOnSeaweedFS", "TestOnMinIO", "TestOnVersity", "TestOnGarage", "TestOnFakeGCS", "TestOnAzurite"},
-	"tiering/segmentobject":    {"TestThroughMinIO"},
+	"admin/output":           {"TestShellWords"},
+	"server/console/records": {"TestJQAgreesWithAFieldSearch"},
+	"tiering/objstore/drivers": {
+		"TestOnSeaweedFS", "TestOnMinIO", "TestOnVersity", "TestOnGarage", "TestOnFakeGCS", "TestOnAzurite",
+	},
+	"tiering/segmentobject": {"TestThroughMinIO"},
 }
 
 // filter returns the flags of go test that select the set's tests in a package. It

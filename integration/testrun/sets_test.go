@@ -50,7 +50,12 @@ func TestAnEntryMatchesWholeNames(t *testing.T) {
 
 func TestAnEntryWithoutATestIsFound(t *testing.T) {
 	tests := table{"p": {"TestA", "TestB/(x|y)", "TestB/old"}}
-	ran := map[string]float64{module + "p TestA": 0, module + "p TestB": 0, module + "p TestB/y": 0, module + "p TestB/older": 0}
+	ran := map[string]float64{
+		module + "p TestA":       0,
+		module + "p TestB":       0,
+		module + "p TestB/y":     0,
+		module + "p TestB/older": 0,
+	}
 	require.Equal(t, []string{"p TestB/old"}, unmatched(tests, ran))
 }
 

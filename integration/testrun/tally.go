@@ -233,7 +233,8 @@ func firstError(output string) string {
 	output, _, _ = strings.Cut(output, "server log:\n")
 	lines := slices.Collect(strings.Lines(output))
 	from := slices.IndexFunc(lines, func(line string) bool {
-		return strings.Contains(line, "Error Trace:") || strings.HasPrefix(line, "panic: ") || strings.Contains(line, "DATA RACE")
+		return strings.Contains(line, "Error Trace:") || strings.HasPrefix(line, "panic: ") ||
+			strings.Contains(line, "DATA RACE")
 	})
 	if from < 0 {
 		from = max(0, len(lines)-linesMax)

@@ -48,5 +48,6 @@ func (t *tally) reportWait(elapsed time.Duration) {
 	if len(running) > 0 {
 		doing = "running " + strings.Join(running, ", ")
 	}
-	fmt.Fprintf(t.out, "...   %d of %d packages after %.0f s; %s\n", len(t.packageSeconds), t.expected, elapsed.Seconds(), doing)
+	fmt.Fprintf(t.out, "...   %d of %d packages after %.0f s; %s\n",
+		len(t.packageSeconds), t.expected, elapsed.Seconds(), doing)
 }

@@ -18,7 +18,10 @@ import (
 // smallTier starts a server with short timers that reaches MinIO at addr.
 func smallTier(t *testing.T, m *kit.MinIO, addr string) *kit.Server {
 	t.Helper()
-	return kit.Start(t, fast(m.Properties("small"), map[string]string{"remote.store.endpoint": "http://" + addr, "remote.store.request.timeout.ms": "-"}))
+	return kit.Start(t, fast(m.Properties("small"), map[string]string{
+		"remote.store.endpoint":           "http://" + addr,
+		"remote.store.request.timeout.ms": "-",
+	}))
 }
 
 func remoteEnd(t *testing.T, s *kit.Server) int64 {
@@ -33,8 +36,10 @@ func remoteEnd(t *testing.T, s *kit.Server) int64 {
 // fill writes about total bytes in records of 100 kB.
 func fill(t *testing.T, addr, topic string, total int64) (records int64) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(1_000_000), kgo.MaxBufferedRecords(200))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(1_000_000),
+		kgo.MaxBufferedRecords(200))
 	require.NoError(t, err)
 	defer cl.Close()
 	pad := make([]byte, 100_000)
@@ -62,7 +67,10 @@ func TestLargeSegment(t *testing.T) {
 	m := kit.StartMinIO(t, "strandline")
 	proxy := kit.StartProxy(t, m.Addr)
 	s := smallTier(t, m, proxy.Addr)
-	createTopic(t, s.Addr, "large", 1, map[string]string{"segment.bytes": fmt.Sprint(segmentBytes), "local.retention.bytes": "1"})
+	createTopic(t, s.Addr, "large", 1, map[string]string{
+		"segment.bytes":         fmt.Sprint(segmentBytes),
+		"local.retention.bytes": "1",
+	})
 	records := fill(t, s.Addr, "large", segmentBytes-(2<<20))
 	before := kit.ProcessOf(t, s.Pid()).ResidentBytes
 	fill(t, s.Addr, "large", 4<<20) // seals it
@@ -73,7 +81,9 @@ func TestLargeSegment(t *testing.T) {
 	})
 	t.Logf("resident before the upload %d MiB, at most %d MiB during it", before>>20, peak>>20)
 	require.Less(t, peak-before, int64(64<<20), "resident memory rises by at most 64 MiB")
-	kit.Eventually(t, 30*time.Second, "the segment leaves the disk", func() bool { return listOffset(t, s.Addr, "large", 0, -4) > records/2 })
+	kit.Eventually(t, 30*time.Second, "the segment leaves the disk", func() bool {
+		return listOffset(t, s.Addr, "large", 0, -4) > records/2
+	})
 
 	require.Zero(t, s.Stop())
 	require.NoError(t, os.RemoveAll(filepath.Join(s.Dir, "cache")))
@@ -94,7 +104,8 @@ func TestLargeSegment(t *testing.T) {
 	stop := watchCache(t, filepath.Join(s.Dir, "cache"), cacheLimit)
 	readAll(t, s.Addr, "large", records)
 	require.LessOrEqual(t, stop(), cacheLimit, "the cache directory never passes its limit")
-	require.Less(t, s.Metric("strandline_cache_written_bytes_total"), s.Metric("strandline_remote_read_bytes_total")/10, "a replay stays off the disk")
+	require.Less(t, s.Metric("strandline_cache_written_bytes_total"), s.Metric("strandline_remote_read_bytes_total")/10,
+		"a replay stays off the disk")
 }
 
 // watchCache samples a folder until the function that it returns is called,
@@ -156,7 +167,8 @@ func TestSendfileShare(t *testing.T) {
 			require.Zero(t, s.Stop()) // the next reader finds nothing in memory
 			s.MustStart()
 		}
-		sent, copied := s.Metric("strandline_fetch_bytes_total", `path="sendfile"`, `tier="`+topic+`"`), s.Metric("strandline_fetch_bytes_total", `path="copy"`, `tier="`+topic+`"`)
+		sent := s.Metric("strandline_fetch_bytes_total", `path="sendfile"`, `tier="`+topic+`"`)
+		copied := s.Metric("strandline_fetch_bytes_total", `path="copy"`, `tier="`+topic+`"`)
 		readAll(t, s.Addr, topic, records)
 		sent = s.Metric("strandline_fetch_bytes_total", `path="sendfile"`, `tier="`+topic+`"`) - sent
 		copied = s.Metric("strandline_fetch_bytes_total", `path="copy"`, `tier="`+topic+`"`) - copied

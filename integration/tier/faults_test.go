@@ -61,7 +61,10 @@ type faults struct {
 
 func newFaults(t *testing.T, m *kit.MinIO, prefix string) *faults {
 	proxy := kit.StartProxy(t, m.Addr)
-	b := start(t, fast(m.Properties(prefix), map[string]string{"remote.store.endpoint": "http://" + proxy.Addr, "remote.upload.deadline.ms": "8000"}))
+	b := start(t, fast(m.Properties(prefix), map[string]string{
+		"remote.store.endpoint":     "http://" + proxy.Addr,
+		"remote.upload.deadline.ms": "8000",
+	}))
 	return &faults{broker: b, m: m, proxy: proxy, prefix: prefix}
 }
 
@@ -166,7 +169,9 @@ func deletedTopic(f *faults) {
 	require.Contains(f.t, strings.Join(f.status().DeletionErrors, " "), "busy")
 	f.again(true)
 	f.proxy.Set(nil)
-	kit.Eventually(f.t, 60*time.Second, "no object of either topic is left", func() bool { return gone(busy)() && gone(quiet)() })
+	kit.Eventually(f.t, 60*time.Second, "no object of either topic is left", func() bool {
+		return gone(busy)() && gone(quiet)()
+	})
 	kit.Eventually(f.t, 30*time.Second, "the deletion is forgotten", func() bool { return len(f.status().Deleting) == 0 })
 }
 
@@ -217,7 +222,11 @@ func blockedUploads(f *faults) {
 // disk before it is published. Afterwards everything arrives.
 func storeDown(f *faults) {
 	const size = 1000
-	f.create("outage", 2, map[string]string{"internal.segment.bytes": "11200", "local.retention.ms": "1000", "file.delete.delay.ms": "100"})
+	f.create("outage", 2, map[string]string{
+		"internal.segment.bytes": "11200",
+		"local.retention.ms":     "1000",
+		"file.delete.delay.ms":   "100",
+	})
 	f.write("outage", 0, 0, 50, size, time.Time{})
 	f.write("outage", 1, 0, 50, size, time.Time{})
 	f.tiered("outage", 0, 3)
@@ -265,7 +274,9 @@ func storeDown(f *faults) {
 	}
 	f.proxy.Set(nil)
 	for p := range int32(2) {
-		kit.Eventually(f.t, 5*time.Minute, "everything arrives", func() bool { return f.partition("outage", p).PendingSegments == 0 })
+		kit.Eventually(f.t, 5*time.Minute, "everything arrives", func() bool {
+			return f.partition("outage", p).PendingSegments == 0
+		})
 		require.Equal(f.t, n, f.offset("outage", p, -1))
 		f.check("outage", p, 0, n, size)
 	}
@@ -350,7 +361,8 @@ func slowDown(f *faults) {
 	require.Less(f.t, f.proxy.Puts()+f.proxy.Gets()-before, int64(400), "calls back off")
 	f.proxy.Set(nil)
 	kit.Eventually(f.t, 30*time.Second, "recovery", func() bool {
-		return f.status().Store.OK && f.partition("kept", 0).PendingSegments == 0 && f.partition("busy", 0).PendingSegments == 0
+		return f.status().Store.OK && f.partition("kept", 0).PendingSegments == 0 &&
+			f.partition("busy", 0).PendingSegments == 0
 	})
 	f.check("kept", 0, 0, n, size)
 	f.agree()
@@ -491,7 +503,9 @@ func restartDuringOutage(f *faults) {
 // A full store refuses the claim too. With no upload pending, nothing else shows it.
 func fullStore(f *faults) {
 	f.writeSmall("big")
-	kit.Eventually(f.t, 20*time.Second, "no upload is pending", func() bool { return f.partition("big", 0).PendingSegments == 0 })
+	kit.Eventually(f.t, 20*time.Second, "no upload is pending", func() bool {
+		return f.partition("big", 0).PendingSegments == 0
+	})
 	f.proxy.Set(func(r *http.Request) kit.Fault {
 		if r.Method == http.MethodPut {
 			return kit.Fault{Status: http.StatusBadRequest, Code: "XMinioAdminBucketQuotaExceeded"}

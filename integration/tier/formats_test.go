@@ -72,7 +72,8 @@ func readWithVersion(t *testing.T, c *kit.Raw, version int16, topic string, end 
 		require.Zero(t, p.ErrorCode)
 		var d recordbatch.Decoder
 		if version < 4 {
-			require.True(t, len(p.RecordBatches) <= int(bytesMax) || onlyOne(&d, p.RecordBatches), "%d bytes, asked for %d", len(p.RecordBatches), bytesMax)
+			require.True(t, len(p.RecordBatches) <= int(bytesMax) || onlyOne(&d, p.RecordBatches), "%d bytes, asked for %d",
+				len(p.RecordBatches), bytesMax)
 			for m, err := range d.Messages(p.RecordBatches) {
 				require.NoError(t, err)
 				require.Equal(t, next, int64(m.Offset))

@@ -70,7 +70,8 @@ func (b *broker) connect() {
 		b.cl.Close()
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(8<<20), kgo.MetadataMinAge(10*time.Millisecond))
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(8<<20),
+		kgo.MetadataMinAge(10*time.Millisecond))
 	require.NoError(b.t, err)
 	b.cl, b.admin = cl, kadm.NewClient(cl)
 }
@@ -139,7 +140,12 @@ func (b *broker) write(topic string, partition int32, from, n int64, size int, s
 	for n > 0 {
 		var batch []*kgo.Record
 		for range min(n, 5) {
-			batch = append(batch, &kgo.Record{Topic: topic, Partition: partition, Value: value(topic, partition, from, size), Timestamp: stamp})
+			batch = append(batch, &kgo.Record{
+				Topic:     topic,
+				Partition: partition,
+				Value:     value(topic, partition, from, size),
+				Timestamp: stamp,
+			})
 			from, n = from+1, n-1
 		}
 		require.NoError(b.t, b.cl.ProduceSync(context.Background(), batch...).FirstErr())
@@ -287,7 +293,11 @@ func segments(keys []string) []string {
 // small are topic configs with segments of about n bytes of which no local one
 // stays once it is remote.
 func small(n int, more ...string) map[string]string {
-	c := map[string]string{"internal.segment.bytes": fmt.Sprint(n), "local.retention.bytes": "1", "file.delete.delay.ms": "100"}
+	c := map[string]string{
+		"internal.segment.bytes": fmt.Sprint(n),
+		"local.retention.bytes":  "1",
+		"file.delete.delay.ms":   "100",
+	}
 	for i := 0; i < len(more); i += 2 {
 		c[more[i]] = more[i+1]
 	}

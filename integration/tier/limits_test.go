@@ -67,7 +67,8 @@ func TestReadersWhileRetentionRuns(t *testing.T) {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
 			b := start(t, fast())
-			b.create("brief", 1, small(11_200, "remote.storage.enable", kind.tiered, "retention.ms", "1000", "segment.ms", "500", "local.retention.bytes", "20000", "retention.bytes", "1000000"))
+			b.create("brief", 1, small(11_200, "remote.storage.enable", kind.tiered, "retention.ms", "1000", "segment.ms",
+				"500", "local.retention.bytes", "20000", "retention.bytes", "1000000"))
 			n := int64(0)
 			for round := range 3 {
 				ctx, cancel := context.WithTimeout(t.Context(), run/3)
@@ -128,7 +129,8 @@ func (b *broker) readFromStart(ctx context.Context, always bool) error {
 		default:
 			return fmt.Errorf("at %d: %w", next, err)
 		}
-		got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: "brief", Offset: next}, &p, kgo.DefaultDecompressor(), nil)
+		got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: "brief", Offset: next}, &p,
+			kgo.DefaultDecompressor(), nil)
 		for _, r := range got.Records {
 			if r.Offset != next || string(r.Value) != string(value("brief", 0, next, 1000)) {
 				return fmt.Errorf("record at %d: offset %d, %.30s", next, r.Offset, r.Value)

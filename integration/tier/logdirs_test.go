@@ -51,7 +51,8 @@ func TestLogDirsCountWhatIsLocal(t *testing.T) {
 	one.Topic, one.Partitions = "gone", []int32{0, 7}
 	for version := int16(1); version <= 4; version++ {
 		all := sizes(version, nil)
-		require.Equal(t, map[string]int64{"kept0": onDisk("kept-0"), "kept1": onDisk("kept-1"), "gone0": onDisk("gone-0")}, all, "version %d", version)
+		require.Equal(t, map[string]int64{"kept0": onDisk("kept-0"), "kept1": onDisk("kept-1"), "gone0": onDisk("gone-0")},
+			all, "version %d", version)
 		require.Greater(t, all["kept0"], int64(50_000))
 		require.Positive(t, all["gone0"])
 		require.Less(t, all["gone0"], int64(30_000), "ten times that is in the tier")

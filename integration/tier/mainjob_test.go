@@ -151,20 +151,25 @@ func franzDigest(t *testing.T, addr, topic string, partition int32, end int64) d
 }
 
 func digestLines(s string) digest {
-	return digest{strings.Count(s, "\n"), hex.EncodeToString(func() []byte { h := sha256.Sum256([]byte(s)); return h[:] }())}
+	return digest{
+		strings.Count(s, "\n"), hex.EncodeToString(func() []byte { h := sha256.Sum256([]byte(s)); return h[:] }()),
+	}
 }
 
 func kcatDigest(t *testing.T, addr, topic string, partition int32) digest {
 	t.Helper()
-	out, errOut, code := kit.Kcat(t, "", "-b", addr, "-C", "-t", topic, "-p", fmt.Sprint(partition), "-o", "beginning", "-e", "-q", "-X", "check.crcs=true")
+	out, errOut, code := kit.Kcat(t, "", "-b", addr, "-C", "-t", topic, "-p", fmt.Sprint(partition), "-o", "beginning",
+		"-e", "-q", "-X", "check.crcs=true")
 	require.Zero(t, code, errOut)
 	return digestLines(out)
 }
 
 func javaDigest(t *testing.T, addr, topic string, partition int32, count int64) digest {
 	t.Helper()
-	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server", addr,
-		"--topic", topic, "--partition", fmt.Sprint(partition), "--offset", "earliest", "--max-messages", fmt.Sprint(count), "--timeout-ms", "60000")
+	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.consumer.ConsoleConsumer",
+		"--bootstrap-server", addr,
+		"--topic", topic, "--partition", fmt.Sprint(partition), "--offset", "earliest", "--max-messages", fmt.Sprint(count),
+		"--timeout-ms", "60000")
 	require.Zero(t, code, errOut)
 	return digestLines(out)
 }
@@ -270,7 +275,8 @@ func mainJob(t *testing.T, b bucket, sz size, partitions int) {
 	})
 	s := kit.Start(t, set)
 	createTopic(t, s.Addr, "tiered", int32(partitions), map[string]string{
-		"segment.bytes":         fmt.Sprint(max(1<<20, sz.segmentBytes/int64(partitions))), // each keeps one that is not full yet
+		// each keeps one that is not full yet
+		"segment.bytes":         fmt.Sprint(max(1<<20, sz.segmentBytes/int64(partitions))),
 		"local.retention.bytes": fmt.Sprint(sz.localBytes / int64(partitions)),
 	})
 	want := load(t, s, "tiered", partitions, sz.totalBytes)
@@ -284,7 +290,8 @@ func mainJob(t *testing.T, b bucket, sz size, partitions int) {
 	})
 	kit.Eventually(t, 3*time.Minute, "every sealed segment is in the tier, and local retention has run", func() bool {
 		for _, p := range status(t, s).Partitions {
-			if p.PendingSegments > 0 || p.LocalStartOffset == 0 || (sz.localBytes == int64(partitions) && p.LocalStartOffset < p.RemoteEndOffset) {
+			if p.PendingSegments > 0 || p.LocalStartOffset == 0 ||
+				(sz.localBytes == int64(partitions) && p.LocalStartOffset < p.RemoteEndOffset) {
 				return false
 			}
 		}
@@ -304,7 +311,8 @@ func mainJob(t *testing.T, b bucket, sz size, partitions int) {
 	require.NoError(t, err)
 	kit.Eventually(t, 30*time.Second, "bucket, catalog and manifests agree", func() bool {
 		keys := catalogKeys(t, s)
-		return slices.Equal(keys, b.segmentKeys()) && slices.Equal(keys, b.manifestKeys(t, s.Ready.ClusterID, cluster.TopicID(id), partitions))
+		return slices.Equal(keys, b.segmentKeys()) &&
+			slices.Equal(keys, b.manifestKeys(t, s.Ready.ClusterID, cluster.TopicID(id), partitions))
 	})
 
 	require.Zero(t, s.Stop())
@@ -332,12 +340,26 @@ func checkPartition(t *testing.T, s *kit.Server, partition int32, want digest, j
 }
 
 func TestMainJobOnePartition(t *testing.T) {
-	short := size{totalBytes: 80 << 20, segmentBytes: 2 << 20, localBytes: 4 << 20, cacheBytes: 8 << 20, diskLimit: 40 << 20, java: true}
+	short := size{
+		totalBytes:   80 << 20,
+		segmentBytes: 2 << 20,
+		localBytes:   4 << 20,
+		cacheBytes:   8 << 20,
+		diskLimit:    40 << 20,
+		java:         true,
+	}
 	mainJob(t, minioBucket(t), fullOr(short), 1)
 }
 
 func TestMainJobEightPartitions(t *testing.T) {
-	short := size{totalBytes: 64 << 20, segmentBytes: 8 << 20, localBytes: 8, cacheBytes: 8 << 20, diskLimit: 40 << 20, java: true}
+	short := size{
+		totalBytes:   64 << 20,
+		segmentBytes: 8 << 20,
+		localBytes:   8,
+		cacheBytes:   8 << 20,
+		diskLimit:    40 << 20,
+		java:         true,
+	}
 	mainJob(t, minioBucket(t), fullOr(short), 8)
 }
 
@@ -351,7 +373,13 @@ func TestMainJobOnGarage(t *testing.T) { mainJobOn(t, objstoretest.StartGarage(t
 // segment is uploaded in two parts.
 func mainJobOn(t *testing.T, server *objstoretest.Server, shortDriver string) {
 	t.Parallel() // the server warms up meanwhile
-	sz := fullOr(size{totalBytes: 40 << 20, segmentBytes: 7 << 20, localBytes: 1, cacheBytes: 8 << 20, diskLimit: 40 << 20})
+	sz := fullOr(size{
+		totalBytes:   40 << 20,
+		segmentBytes: 7 << 20,
+		localBytes:   1,
+		cacheBytes:   8 << 20,
+		diskLimit:    40 << 20,
+	})
 	partitions, drivers := 1, []string{shortDriver}
 	if kit.Long() {
 		partitions, drivers = 2, []string{"aws", "minio"}

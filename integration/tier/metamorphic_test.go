@@ -30,7 +30,9 @@ type operation struct {
 func workload(seed uint64, count int) []operation {
 	r := rand.New(rand.NewPCG(seed, 3))
 	now := time.Now().UnixMilli()
-	codecs := []recordbatch.Codec{recordbatch.None, recordbatch.None, recordbatch.Gzip, recordbatch.Snappy, recordbatch.LZ4, recordbatch.Zstd}
+	codecs := []recordbatch.Codec{
+		recordbatch.None, recordbatch.None, recordbatch.Gzip, recordbatch.Snappy, recordbatch.LZ4, recordbatch.Zstd,
+	}
 	var ops []operation
 	sequence, next := [2]int32{}, [2]int64{}
 	for range count {
@@ -49,7 +51,8 @@ func workload(seed uint64, count int) []operation {
 			for i := range value {
 				value[i] = byte(r.Uint32())
 			}
-			b.Add(now-int64(r.IntN(100_000)), []byte(fmt.Sprint(r.IntN(50))), value, recordbatch.Header{Key: "h", Value: []byte{byte(n)}})
+			b.Add(now-int64(r.IntN(100_000)), []byte(fmt.Sprint(r.IntN(50))), value,
+				recordbatch.Header{Key: "h", Value: []byte{byte(n)}})
 		}
 		sequence[p] += int32(n)
 		next[p] += int64(n)
@@ -160,7 +163,9 @@ func apply(t *testing.T, c *kit.Raw, op operation) {
 // fetchAll reads a partition from an offset with fetches of many sizes and returns its batches
 // with partitionLeaderEpoch zeroed, and adds them as they came to batches. It
 // checks I8 on the way.
-func fetchAll(t *testing.T, c *kit.Raw, topic string, partition int32, offset int64, seed uint64, batches *[]recordbatch.Batch) ([]byte, error) {
+func fetchAll(
+	t *testing.T, c *kit.Raw, topic string, partition int32, offset int64, seed uint64, batches *[]recordbatch.Batch,
+) ([]byte, error) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, 5))
 	var all []byte
@@ -196,10 +201,12 @@ func fetchAtBatchEnds(c *kit.Raw, topic string, partition int32, batches []recor
 		var p kmsg.FetchResponseTopicPartition
 		// A fetch is empty if its download outlasts it.
 		for try := 0; try < 50 && p.ErrorCode == 0 && len(p.RecordBatches) == 0; try++ {
-			p = c.Call(kit.Fetch(12, topic, partition, int64(batch.LastOffset()), 1)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			p = c.Call(kit.Fetch(12, topic, partition, int64(batch.LastOffset()),
+				1)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		}
 		if !bytes.HasPrefix(p.RecordBatches, batch) {
-			return fmt.Errorf("fetch at %d does not begin with batch %d (code %d, %d bytes)", batch.LastOffset(), batch.BaseOffset(), p.ErrorCode, len(p.RecordBatches))
+			return fmt.Errorf("fetch at %d does not begin with batch %d (code %d, %d bytes)",
+				batch.LastOffset(), batch.BaseOffset(), p.ErrorCode, len(p.RecordBatches))
 		}
 	}
 	return nil
@@ -256,7 +263,8 @@ func TestTierOnEqualsTierOff(t *testing.T) {
 			got, err := play(t, m, v, ops)
 			require.NoError(t, err)
 			for p := range want {
-				require.True(t, bytes.Equal(want[p].batches, got[p].batches), "partition %d: %d bytes with the tier off, %d with %s",
+				require.True(t, bytes.Equal(want[p].batches, got[p].batches),
+					"partition %d: %d bytes with the tier off, %d with %s",
 					p, len(want[p].batches), len(got[p].batches), v.name)
 				compareLookups(t, want[p].lookups, got[p].lookups)
 			}
@@ -267,7 +275,8 @@ func TestTierOnEqualsTierOff(t *testing.T) {
 			t.Parallel()
 			got, err := play(t, m, variant{name: plant, tiered: true, segmentBytes: 20_000, plant: plant}, ops)
 			t.Logf("found: %v", err)
-			require.True(t, err != nil || !bytes.Equal(want[0].batches, got[0].batches) || !bytes.Equal(want[1].batches, got[1].batches), "the planted bug is seen")
+			require.True(t, err != nil || !bytes.Equal(want[0].batches, got[0].batches) ||
+				!bytes.Equal(want[1].batches, got[1].batches), "the planted bug is seen")
 		})
 	}
 }

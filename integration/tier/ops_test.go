@@ -42,7 +42,8 @@ func TestParallelTopicChangesOutliveAKill(t *testing.T) {
 		done := 0
 		for w := range writers {
 			group.Go(func() {
-				cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RetryTimeout(time.Second), kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(20*time.Second))
+				cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RetryTimeout(time.Second), kgo.RequestRetries(0),
+					kgo.RequestTimeoutOverhead(20*time.Second))
 				if err != nil {
 					t.Error(err)
 					return
@@ -82,7 +83,8 @@ func TestParallelTopicChangesOutliveAKill(t *testing.T) {
 		ctx, cancel := limited()
 		defer cancel()
 		v := fmt.Sprint(1_000_000 + i)
-		r, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.ms", Value: &v}}, name(i))
+		r, err := admin.AlterTopicConfigs(ctx,
+			[]kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.ms", Value: &v}}, name(i))
 		if err == nil && r[0].Err == nil {
 			states[i].retention = v
 		} else {

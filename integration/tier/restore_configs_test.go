@@ -30,7 +30,8 @@ func (b *broker) configOf(topic, key string) string {
 func (b *broker) requireWarning(words ...string) {
 	b.t.Helper()
 	for line := range strings.Lines(b.Log()) {
-		if strings.Contains(line, "level=WARN") && !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) }) {
+		if strings.Contains(line, "level=WARN") &&
+			!slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) }) {
 			return
 		}
 	}
@@ -69,8 +70,12 @@ func TestRestoredDisksLearnOfLaterTopicChanges(t *testing.T) {
 	b.offload("since", 0, 20)
 	b.tiered("widened", 1, 1)
 	uploaded := b.partition("widened", 1).RemoteEndOffset
-	b.awaitManifestThat("raised", "has the new retention", func(m *manifest.Manifest) bool { return m.Configs["retention.ms"] == "-1" })
-	b.awaitManifestThat("widened", "has the new partition", func(m *manifest.Manifest) bool { return m.Partition.Partition == 0 && m.PartitionCount == 2 })
+	b.awaitManifestThat("raised", "has the new retention", func(m *manifest.Manifest) bool {
+		return m.Configs["retention.ms"] == "-1"
+	})
+	b.awaitManifestThat("widened", "has the new partition", func(m *manifest.Manifest) bool {
+		return m.Partition.Partition == 0 && m.PartitionCount == 2
+	})
 	require.Zero(t, b.Stop())
 	newer := b.backUp("metadata")
 	logs()
@@ -114,7 +119,8 @@ func TestOlderMetadataWithADamagedCheckpointDeletesNothing(t *testing.T) {
 
 	b.resume()
 	b.requireWarning(checkpoint + " is damaged")
-	b.requireWarning("topic=own", checkpoint, "retention.ms=-1 (was 1)", "retention.bytes=-1 (was 1)", "strandline topic alter")
+	b.requireWarning("topic=own", checkpoint, "retention.ms=-1 (was 1)", "retention.bytes=-1 (was 1)",
+		"strandline topic alter")
 	b.again(false)
 	require.Equal(t, "-1", b.configOf("inherits", "retention.ms"))
 	require.Equal(t, "9223372036854775807", b.configOf("compacted", "min.compaction.lag.ms"))

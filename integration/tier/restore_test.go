@@ -70,7 +70,8 @@ const tenRecords = 11_200
 // fill writes records [from, to), one per batch.
 func (b *broker) fill(topic string, from, to int64) {
 	b.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(b.t, err)
 	defer cl.Close()
 	for n := from; n < to; n++ {
@@ -84,7 +85,9 @@ func (b *broker) fill(topic string, from, to int64) {
 func (b *broker) offload(topic string, from, to int64) {
 	b.t.Helper()
 	b.fill(topic, from, to)
-	kit.Eventually(b.t, settled, "only the last segment is local", func() bool { return b.partition(topic, 0).LocalStartOffset == to-10 })
+	kit.Eventually(b.t, settled, "only the last segment is local", func() bool {
+		return b.partition(topic, 0).LocalStartOffset == to-10
+	})
 }
 
 // recordAt returns the first record that a fetch at the offset gets.
@@ -149,7 +152,9 @@ func TestOlderMetadataIsRepaired(t *testing.T) {
 			offsets := kadm.Offsets{}
 			offsets.AddOffset("grown", 0, 33, -1)
 			require.NoError(t, b.admin.CommitAllOffsets(t.Context(), "g", offsets))
-			kit.Eventually(t, settled, "expired objects are gone", func() bool { return b.objects(store, b.id("trimmed")) == 2 })
+			kit.Eventually(t, settled, "expired objects are gone", func() bool {
+				return b.objects(store, b.id("trimmed")) == 2
+			})
 			keys := b.liveKeys()
 			stop(b)
 			restore()
@@ -349,7 +354,9 @@ func TestDisksOlderThanTheStoresLogStart(t *testing.T) {
 	b.resume()
 	b.offload("t", 20, 60)
 	b.trim("t", 30)
-	kit.Eventually(t, settled, "the trimmed objects are gone", func() bool { return b.objects(filepath.Join(b.Dir, "tier"), b.id("t")) == 2 })
+	kit.Eventually(t, settled, "the trimmed objects are gone", func() bool {
+		return b.objects(filepath.Join(b.Dir, "tier"), b.id("t")) == 2
+	})
 	require.Zero(t, b.Stop())
 	logs()
 	metadata()

@@ -24,20 +24,27 @@ func TestFutureStampDoesNotKeepATopic(t *testing.T) {
 	err := b.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "default", Value: []byte("x"), Timestamp: future}).FirstErr()
 	require.ErrorIs(t, err, kerr.InvalidTimestamp)
 	for _, kind := range bothKinds {
-		for _, limit := range []struct{ name, key, set string }{{"time", "retention.ms", "1000"}, {"size", "retention.bytes", "1"}} {
+		for _, limit := range []struct{ name, key, set string }{
+			{"time", "retention.ms", "1000"}, {"size", "retention.bytes", "1"},
+		} {
 			t.Run(kind.name+" by "+limit.name, func(t *testing.T) {
 				topic := kind.name + "-" + limit.name
-				b.create(topic, 1, small(11_200, "remote.storage.enable", kind.tiered, "retention.ms", "-1", "message.timestamp.after.max.ms", "9223372036854775807"))
+				b.create(topic, 1, small(11_200, "remote.storage.enable", kind.tiered, "retention.ms",
+					"-1", "message.timestamp.after.max.ms", "9223372036854775807"))
 				b.write(topic, 0, 0, 1, 1000, future)
 				b.write(topic, 0, 1, 59, 1000, time.Time{})
 				if kind.tiered == "true" {
 					b.tiered(topic, 0, 4)
 				} else {
-					kit.Eventually(t, 20*time.Second, "the metric shows the stamp", func() bool { return b.Metric("strandline_future_timestamp_segments") > 0 })
+					kit.Eventually(t, 20*time.Second, "the metric shows the stamp", func() bool {
+						return b.Metric("strandline_future_timestamp_segments") > 0
+					})
 				}
 				require.Zero(t, b.offset(topic, 0, -2))
 				require.NoError(t, b.alter(topic, limit.key, limit.set))
-				kit.Eventually(t, 20*time.Second, "the first segments expire", func() bool { return b.offset(topic, 0, -2) >= 40 })
+				kit.Eventually(t, 20*time.Second, "the first segments expire", func() bool {
+					return b.offset(topic, 0, -2) >= 40
+				})
 			})
 		}
 	}
@@ -48,7 +55,11 @@ func TestIdleTopicExpiresWhole(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
 	for _, kind := range bothKinds {
-		b.create("few-"+kind.name, 3, map[string]string{"remote.storage.enable": kind.tiered, "retention.ms": "-1", "file.delete.delay.ms": "100"})
+		b.create("few-"+kind.name, 3, map[string]string{
+			"remote.storage.enable": kind.tiered,
+			"retention.ms":          "-1",
+			"file.delete.delay.ms":  "100",
+		})
 		b.create("many-"+kind.name, 3, small(11_200, "remote.storage.enable", kind.tiered, "retention.ms", "-1"))
 		for p := range int32(3) {
 			b.write("few-"+kind.name, p, 0, 100, 100, time.Time{})
@@ -122,7 +133,9 @@ func TestTimeAndSizeHoldTogether(t *testing.T) {
 	for _, kind := range bothKinds {
 		for _, c := range cases {
 			topic := kind.name + "-" + c.name
-			kit.Eventually(t, 20*time.Second, topic+": the stricter limit holds", func() bool { return b.offset(topic, 0, -2) >= c.low })
+			kit.Eventually(t, 20*time.Second, topic+": the stricter limit holds", func() bool {
+				return b.offset(topic, 0, -2) >= c.low
+			})
 		}
 	}
 	b.marker("strict")

@@ -23,13 +23,18 @@ import (
 // o*1000, in batches of five.
 func (b *broker) stampedRecords(topic string, from, n int64, size int, codec kgo.CompressionCodec) {
 	b.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(codec))
 	require.NoError(b.t, err)
 	defer cl.Close()
 	for o := from; o < from+n; o += 5 {
 		var batch []*kgo.Record
 		for i := o; i < o+5; i++ {
-			batch = append(batch, &kgo.Record{Topic: topic, Value: value(topic, 0, i, size), Timestamp: time.UnixMilli(i * 1000)})
+			batch = append(batch, &kgo.Record{
+				Topic:     topic,
+				Value:     value(topic, 0, i, size),
+				Timestamp: time.UnixMilli(i * 1000),
+			})
 		}
 		require.NoError(b.t, cl.ProduceSync(context.Background(), batch...).FirstErr())
 	}
@@ -55,7 +60,8 @@ func (b *broker) lookups(topic string, start, end, low, high int64, why string) 
 			if want >= end {
 				want = -1
 			}
-			require.Equal(b.t, want, b.offset(topic, 0, max(ts, 0)), "%s: time %d of %s, log [%d, %d)", why, ts, topic, start, end)
+			require.Equal(b.t, want, b.offset(topic, 0, max(ts, 0)), "%s: time %d of %s, log [%d, %d)",
+				why, ts, topic, start, end)
 		}
 	}
 }
@@ -134,7 +140,8 @@ func cheapLookups(f *faults) {
 	for i, part := range []int64{2, 3, 5} {
 		o := n / part
 		require.Equal(f.t, o, f.offset("cheap", 0, o*1000))
-		require.LessOrEqual(f.t, f.proxy.FirstGets(f.Server)-before, int64(3*(i+1)), "the number of segments does not matter")
+		require.LessOrEqual(f.t, f.proxy.FirstGets(f.Server)-before, int64(3*(i+1)),
+			"the number of segments does not matter")
 		withoutStore(o*1000, o, "what was read is in the cache")
 	}
 }
@@ -147,7 +154,9 @@ func glitches(f *faults) {
 	f.write("glitch", 0, 0, n, size, time.Time{})
 	f.tiered("glitch", 0, 9)
 	f.localOnlyTail("glitch", 0)
-	for _, bad := range []kit.Fault{{Flip: true}, {CutAfter: 100}, {Status: http.StatusNotFound}, {Status: http.StatusForbidden}, {Drop: true}} {
+	for _, bad := range []kit.Fault{
+		{Flip: true}, {CutAfter: 100}, {Status: http.StatusNotFound}, {Status: http.StatusForbidden}, {Drop: true},
+	} {
 		f.Kill()
 		require.NoError(f.t, os.RemoveAll(filepath.Join(f.Dir, "cache")))
 		var hit atomic.Int64
@@ -168,7 +177,8 @@ func glitches(f *faults) {
 				req := kit.Fetch(12, "glitch", 0, offset, 20_000)
 				req.MaxWaitMillis = 1000
 				p := c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
-				got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: "glitch", Offset: offset}, &p, kgo.DefaultDecompressor(), nil)
+				got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: "glitch", Offset: offset}, &p,
+					kgo.DefaultDecompressor(), nil)
 				for _, r := range got.Records {
 					require.Equal(f.t, offset, r.Offset)
 					require.Equal(f.t, string(value("glitch", 0, offset, size)), string(r.Value))
@@ -201,12 +211,16 @@ func deletedBeforeUpload(f *faults) {
 	f.check("ahead", 0, 77, 100, size)
 	f.proxy.Set(nil)
 	f.write("ahead", 0, 100, 60, size, time.Time{})
-	kit.Eventually(f.t, 30*time.Second, "uploads go on", func() bool { return f.partition("ahead", 0).RemoteEndOffset >= 140 })
+	kit.Eventually(f.t, 30*time.Second, "uploads go on", func() bool {
+		return f.partition("ahead", 0).RemoteEndOffset >= 140
+	})
 	f.localOnlyTail("ahead", 0)
 	require.EqualValues(f.t, 77, f.offset("ahead", 0, -2))
 	f.check("ahead", 0, 77, 160, size)
 	f.trim("ahead", 160)
-	kit.Eventually(f.t, 30*time.Second, "nothing is left of it", func() bool { return len(f.liveKeys()) == 0 && len(segments(f.keys(""))) == 0 })
+	kit.Eventually(f.t, 30*time.Second, "nothing is left of it", func() bool {
+		return len(f.liveKeys()) == 0 && len(segments(f.keys(""))) == 0
+	})
 	f.again(false)
 	f.write("ahead", 0, 160, 30, size, time.Time{})
 	f.check("ahead", 0, 160, 190, size)

@@ -46,7 +46,10 @@ func TestAStoreWithShortcomingsWorksAndEachIsReported(t *testing.T) {
 			t.Parallel()
 			proxy := kit.StartProxy(t, m.Addr)
 			proxy.Set(oldStore)
-			b := start(t, fast(m.Properties(driver), map[string]string{"remote.store.endpoint": "http://" + proxy.Addr, "remote.store.driver": driver}))
+			b := start(t, fast(m.Properties(driver), map[string]string{
+				"remote.store.endpoint": "http://" + proxy.Addr,
+				"remote.store.driver":   driver,
+			}))
 			b.reports("refuses conditional writes")
 			b.reports("keeps versions")
 			b.create("orders", 1, map[string]string{"internal.segment.bytes": "100000", "local.retention.bytes": "1"})

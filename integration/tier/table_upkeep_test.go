@@ -20,7 +20,8 @@ import (
 // startTable starts a broker with the compacted, tiered topic "t".
 func startTable(t *testing.T, more ...string) *broker {
 	b := start(t, fast(map[string]string{"log.cleaner.backoff.ms": "100"}))
-	b.create("t", 1, small(tenRecords, append(more, "cleanup.policy", "compact", "remote.storage.enable", "true", "min.cleanable.dirty.ratio", "0.1")...))
+	b.create("t", 1, small(tenRecords,
+		append(more, "cleanup.policy", "compact", "remote.storage.enable", "true", "min.cleanable.dirty.ratio", "0.1")...))
 	return b
 }
 
@@ -87,7 +88,8 @@ func (b *broker) awaitIdle(end int64) {
 	b.t.Helper()
 	kit.Eventually(b.t, settled, "compaction rests and replaced objects are gone", func() bool {
 		c := b.tableStatus("tier", "status")
-		return int64(c.IndexedOffset) == end && c.Activity == "clean" && slices.Equal(b.liveKeys(), segments(b.directoryKeys()))
+		return int64(c.IndexedOffset) == end && c.Activity == "clean" &&
+			slices.Equal(b.liveKeys(), segments(b.directoryKeys()))
 	})
 }
 
@@ -130,7 +132,9 @@ func TestMetadataFromBeforeAnImportIsRepaired(t *testing.T) {
 	b := start(t, fast(map[string]string{"log.cleaner.backoff.ms": "100"}))
 	b.create("t", 1, small(tenRecords, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.1"))
 	b.writeRows(0, 35)
-	kit.Eventually(t, settled, "the local log is compacted", func() bool { return b.Metric("strandline_compaction_records_removed_total") > 0 })
+	kit.Eventually(t, settled, "the local log is compacted", func() bool {
+		return b.Metric("strandline_compaction_records_removed_total") > 0
+	})
 	require.Zero(t, b.Stop())
 	restore := b.backUp("metadata")
 	b.resume()

@@ -32,7 +32,9 @@ func TestTieredHistoryOutlivesRestarts(t *testing.T) {
 	}
 	logs := filepath.Join(b.Dir, "logs")
 	checkpoints := func(dir string) {
-		for _, name := range []string{"recovery-point-offset-checkpoint", "log-start-offset-checkpoint", "replication-offset-checkpoint"} {
+		for _, name := range []string{
+			"recovery-point-offset-checkpoint", "log-start-offset-checkpoint", "replication-offset-checkpoint",
+		} {
 			if err := os.Remove(filepath.Join(dir, name)); err != nil {
 				require.ErrorIs(t, err, os.ErrNotExist)
 			}
@@ -147,7 +149,11 @@ func TestFetchKeepsItsSizeWithRemotePartitions(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
 	const size = 3 << 20
-	b.create("large", 5, map[string]string{"segment.bytes": "4194304", "local.retention.bytes": "1", "max.message.bytes": "4194304"})
+	b.create("large", 5, map[string]string{
+		"segment.bytes":         "4194304",
+		"local.retention.bytes": "1",
+		"max.message.bytes":     "4194304",
+	})
 	for p := range int32(5) {
 		for n := range int64(3) {
 			b.write("large", p, n, 1, size, time.Time{})
@@ -180,14 +186,21 @@ func TestFetchKeepsItsSizeWithRemotePartitions(t *testing.T) {
 func TestLocalRetentionOfMinusTwoIsTheTotal(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast(map[string]string{"log.local.retention.bytes": "1"}))
-	same := map[string]string{"internal.segment.bytes": "11200", "retention.ms": "600000", "local.retention.ms": "-2", "local.retention.bytes": "-2"}
+	same := map[string]string{
+		"internal.segment.bytes": "11200",
+		"retention.ms":           "600000",
+		"local.retention.ms":     "-2",
+		"local.retention.bytes":  "-2",
+	}
 	b.create("same", 1, same)
 	b.write("same", 0, 0, 100, 1000, time.Time{})
 	b.tiered("same", 0, 8)
 	b.marker("same")
 	require.Zero(t, b.offset("same", 0, -4), "local data stay as long as the total")
 	require.NoError(t, b.alter("same", "local.retention.ms", "1"))
-	kit.Eventually(t, 20*time.Second, "a local limit of its own holds at once", func() bool { return b.offset("same", 0, -4) >= 80 })
+	kit.Eventually(t, 20*time.Second, "a local limit of its own holds at once", func() bool {
+		return b.offset("same", 0, -4) >= 80
+	})
 	b.check("same", 0, 0, 100, 1000)
 
 	for _, bad := range [][]string{
@@ -215,7 +228,11 @@ func TestReadersBehindTheSeam(t *testing.T) {
 	}
 	b := start(t, fast())
 	const size, readers = 1000, 3
-	b.create("seam", 1, map[string]string{"internal.segment.bytes": "22000", "local.retention.ms": "1000", "file.delete.delay.ms": "100"})
+	b.create("seam", 1, map[string]string{
+		"internal.segment.bytes": "22000",
+		"local.retention.ms":     "1000",
+		"file.delete.delay.ms":   "100",
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	n := int64(0)
@@ -241,7 +258,9 @@ func TestReadersBehindTheSeam(t *testing.T) {
 			}
 		}
 	})
-	kit.Eventually(t, 20*time.Second, "there is a seam", func() bool { return b.partition("seam", 0).LocalStartOffset > 100 })
+	kit.Eventually(t, 20*time.Second, "there is a seam", func() bool {
+		return b.partition("seam", 0).LocalStartOffset > 100
+	})
 	time.AfterFunc(run, cancel)
 	for behind := range int64(readers) {
 		wg.Go(func() { require.NoError(t, b.followSeam(ctx, behind*20, size)) })
@@ -269,7 +288,8 @@ func (b *broker) followSeam(ctx context.Context, behind int64, size int) error {
 		if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 			return fmt.Errorf("at %d: %w", next, err)
 		}
-		got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: "seam", Offset: next}, &p, kgo.DefaultDecompressor(), nil)
+		got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: "seam", Offset: next}, &p,
+			kgo.DefaultDecompressor(), nil)
 		for _, r := range got.Records {
 			if r.Offset != next || string(r.Value) != string(value("seam", 0, next, size)) {
 				return fmt.Errorf("record at %d: offset %d, %.30s", next, r.Offset, r.Value)
@@ -292,8 +312,10 @@ func TestCopyDisabledAndEnabledAgain(t *testing.T) {
 	b.create("paused", 1, small(11_200, "retention.bytes", "10000000"))
 	b.write("paused", 0, 0, 50, size, time.Time{})
 	b.tiered("paused", 0, 3)
-	require.ErrorIs(t, b.alter("paused", "remote.log.copy.disable", "true"), kerr.InvalidConfig, "local retention would never hold")
-	require.NoError(t, b.alter("paused", "remote.log.copy.disable", "true", "local.retention.bytes", "-2", "local.retention.ms", "-2"))
+	require.ErrorIs(t, b.alter("paused", "remote.log.copy.disable", "true"), kerr.InvalidConfig,
+		"local retention would never hold")
+	require.NoError(t,
+		b.alter("paused", "remote.log.copy.disable", "true", "local.retention.bytes", "-2", "local.retention.ms", "-2"))
 	before := b.partition("paused", 0)
 	b.write("paused", 0, 50, 100, size, time.Time{})
 	b.again(true)
@@ -319,8 +341,12 @@ func TestTierTurnedOffWithItsData(t *testing.T) {
 	require.ErrorIs(t, b.alter("off", "remote.storage.enable", "false"), kerr.InvalidConfig)
 	local := b.offset("off", 0, -4)
 	require.NoError(t, b.alter("off", "remote.storage.enable", "false", "remote.log.delete.on.disable", "true"))
-	kit.Eventually(t, 20*time.Second, "the log starts where the local one does", func() bool { return b.offset("off", 0, -2) == local })
-	kit.Eventually(t, 20*time.Second, "the objects are gone", func() bool { return len(segments(b.directoryKeys())) == 0 })
+	kit.Eventually(t, 20*time.Second, "the log starts where the local one does", func() bool {
+		return b.offset("off", 0, -2) == local
+	})
+	kit.Eventually(t, 20*time.Second, "the objects are gone", func() bool {
+		return len(segments(b.directoryKeys())) == 0
+	})
 	b.write("off", 0, 100, 50, size, time.Time{})
 	b.again(true)
 	b.check("off", 0, local, 150, size)
@@ -389,7 +415,10 @@ func TestStartWithoutTheStoreIsRefused(t *testing.T) {
 	b.localOnlyTail("bound", 0)
 	require.Zero(t, b.Stop())
 	url := "file://" + filepath.Join(b.Dir, "tier")
-	for name, set := range map[string]string{"no store": "", "another store": "file://" + filepath.Join(b.Dir, "elsewhere")} {
+	for name, set := range map[string]string{
+		"no store":      "",
+		"another store": "file://" + filepath.Join(b.Dir, "elsewhere"),
+	} {
 		b.Set("remote.store.url", set)
 		b.Spawn()
 		require.Equal(t, 3, b.Wait(20*time.Second), name)

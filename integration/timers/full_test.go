@@ -25,7 +25,8 @@ const (
 // withSmallFollowers runs a test with the topic t, which broker 1 leads.
 func withSmallFollowers(t *testing.T, configs string, test func(context.Context, *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, fmt.Sprint("disk.reserved.bytes=", reserveBytes), "producer.id.expiration.ms=3600000", "transactional.id.expiration.ms=3600000")
+		c := start(t, fmt.Sprint("disk.reserved.bytes=", reserveBytes), "producer.id.expiration.ms=3600000",
+			"transactional.id.expiration.ms=3600000")
 		c.createOn("t", "min.insync.replicas=3 "+configs, 1, 2, 3)
 		time.Sleep(rest)
 		c.SetRoom(2, followerBytes)

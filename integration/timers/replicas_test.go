@@ -32,16 +32,18 @@ const (
 )
 
 var erasures = map[string]erasure{
-	"retention.ms":                 {configs: "segment.ms=16000 retention.ms=14000", by: 30*time.Second + slack},
-	"retention.bytes":              {configs: "segment.ms=16000 retention.bytes=1", by: 16*time.Second + slack},
-	"local.retention.ms":           {configs: lagging + " local.retention.ms=1000", by: 17*time.Second + slack},
-	"local.retention.bytes":        {configs: lagging + " local.retention.bytes=0", by: 16*time.Second + slack},
-	"tiered-retention.ms":          {configs: lagging + " retention.ms=14000", by: 30*time.Second + slack},
-	"max.compaction.lag.ms":        {configs: compact + " max.compaction.lag.ms=16000", by: 16*time.Second + slack},
-	"tiered-max.compaction.lag.ms": {configs: tiered + " " + compact + " max.compaction.lag.ms=28000", by: 28*time.Second + slack},
-	"trim":                         {trims: true, by: trimAt + slack},
-	"compacted-trim":               {configs: "cleanup.policy=compact,delete", trims: true, by: trimAt + slack},
-	"tiered-trim":                  {configs: tiered, trims: true, by: trimAt + slack},
+	"retention.ms":          {configs: "segment.ms=16000 retention.ms=14000", by: 30*time.Second + slack},
+	"retention.bytes":       {configs: "segment.ms=16000 retention.bytes=1", by: 16*time.Second + slack},
+	"local.retention.ms":    {configs: lagging + " local.retention.ms=1000", by: 17*time.Second + slack},
+	"local.retention.bytes": {configs: lagging + " local.retention.bytes=0", by: 16*time.Second + slack},
+	"tiered-retention.ms":   {configs: lagging + " retention.ms=14000", by: 30*time.Second + slack},
+	"max.compaction.lag.ms": {configs: compact + " max.compaction.lag.ms=16000", by: 16*time.Second + slack},
+	"tiered-max.compaction.lag.ms": {
+		configs: tiered + " " + compact + " max.compaction.lag.ms=28000", by: 28*time.Second + slack,
+	},
+	"trim":           {trims: true, by: trimAt + slack},
+	"compacted-trim": {configs: "cleanup.policy=compact,delete", trims: true, by: trimAt + slack},
+	"tiered-trim":    {configs: tiered, trims: true, by: trimAt + slack},
 }
 
 func TestRecordsLeaveEveryReplicaInTime(t *testing.T) {
@@ -83,7 +85,8 @@ func TestRecordsLeaveEveryReplicaInTime(t *testing.T) {
 							c.trim(topic, int64(len(records)))
 						case at == e.by:
 							assert.False(t, c.onDisk(topic, "old-value"), topic)
-							assert.False(t, e.trims && slices.Contains(busy, topic) && !c.onDisk(topic, "1s"), "%s has lost later records", topic)
+							assert.False(t, e.trims && slices.Contains(busy, topic) &&
+								!c.onDisk(topic, "1s"), "%s has lost later records", topic)
 						}
 					}
 					c.writeOne(busy, at.String())

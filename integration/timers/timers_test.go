@@ -44,7 +44,13 @@ const (
 )
 
 // Each topic gets these records, and is then left alone.
-var records = [][2]string{{"key", "old-value"}, {"key", "new-value"}, {"deleted-key", "deleted-value"}, {"deleted-key", ""}, {"last", "last-value"}}
+var records = [][2]string{
+	{"key", "old-value"},
+	{"key", "new-value"},
+	{"deleted-key", "deleted-value"},
+	{"deleted-key", ""},
+	{"last", "last-value"},
+}
 
 // promise is a timer, with what it has brought about once it has fired.
 type promise struct {
@@ -59,7 +65,9 @@ const (
 
 var promises = map[string]promise{
 	"segment.ms": {"", "segment.ms=6000", func(c *cluster, topic string) bool {
-		return c.onEveryNode(func(files map[string][]byte) bool { return files[topic+"-0/00000000000000000005.log"] != nil })
+		return c.onEveryNode(func(files map[string][]byte) bool {
+			return files[topic+"-0/00000000000000000005.log"] != nil
+		})
 	}},
 	"retention.ms":   {"", "retention.ms=6000", erased("last-value")},
 	"flush.ms":       {"", "flush.ms=6000", checkpointed(logdir.RecoveryCheckpointName)},
@@ -67,18 +75,27 @@ var promises = map[string]promise{
 	"remote.copy.max.lag.ms": {tiered, "remote.copy.max.lag.ms=8000", func(c *cluster, topic string) bool {
 		return c.inStore(topic, "last-value")
 	}},
-	"remote.copy.lag.ms": {tiered + " remote.copy.lag.bytes=-1", "segment.ms=1000 remote.copy.lag.ms=8000", func(c *cluster, topic string) bool {
-		return c.inStore(topic, "last-value")
-	}},
+	"remote.copy.lag.ms": {
+		tiered + " remote.copy.lag.bytes=-1", "segment.ms=1000 remote.copy.lag.ms=8000",
+		func(c *cluster, topic string) bool {
+			return c.inStore(topic, "last-value")
+		},
+	},
 	"local.retention.ms": {tiered + " segment.ms=1000", "local.retention.ms=6000", func(c *cluster, topic string) bool {
 		return c.inStore(topic, "last-value") && !c.onDisk(topic, "last-value")
 	}},
-	"tiered-retention.ms":          {tiered + " segment.ms=1000", "retention.ms=6000", erased("last-value")},
-	"min.compaction.lag.ms":        {compact + " segment.ms=1000 min.compaction.lag.ms=3600000", "min.compaction.lag.ms=6000", erased("old-value")},
-	"max.compaction.lag.ms":        {compact + " min.cleanable.dirty.ratio=1", "max.compaction.lag.ms=6000", erased("old-value")},
+	"tiered-retention.ms": {tiered + " segment.ms=1000", "retention.ms=6000", erased("last-value")},
+	"min.compaction.lag.ms": {
+		compact + " segment.ms=1000 min.compaction.lag.ms=3600000", "min.compaction.lag.ms=6000", erased("old-value"),
+	},
+	"max.compaction.lag.ms": {
+		compact + " min.cleanable.dirty.ratio=1", "max.compaction.lag.ms=6000", erased("old-value"),
+	},
 	"delete.retention.ms":          {compact + " delete.retention.ms=6000", "segment.ms=1000", erased("deleted-key")},
 	"tiered-max.compaction.lag.ms": {tiered + " " + compact, "max.compaction.lag.ms=20000", erased("old-value")},
-	"tiered-delete.retention.ms":   {tiered + " " + compact + " delete.retention.ms=4000", "max.compaction.lag.ms=8000", erased("deleted-key")},
+	"tiered-delete.retention.ms": {
+		tiered + " " + compact + " delete.retention.ms=4000", "max.compaction.lag.ms=8000", erased("deleted-key"),
+	},
 	"producer.id.expiration.ms": {"", "", func(c *cluster, topic string) bool {
 		described, err := c.admin.DescribeProducers(c.t.Context(), kadm.TopicsSet{topic: {0: {}}})
 		require.NoError(c.t, err)
@@ -166,7 +183,8 @@ func TestBrokerConfigReachesUntouchedPartitions(t *testing.T) {
 		c.write("t")
 		time.Sleep(rest)
 		require.True(t, c.onDisk("t", "last-value"))
-		altered, err := c.admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("6000")}})
+		altered, err := c.admin.AlterBrokerConfigs(t.Context(),
+			[]kadm.AlterConfig{{Name: "log.retention.ms", Value: new("6000")}})
 		require.NoError(t, err)
 		require.NoError(t, altered[0].Err)
 		time.Sleep(3 * rest)
@@ -223,14 +241,16 @@ func start(t *testing.T, settings ...string) *cluster {
 	t.Cleanup(c.Close)
 	require.NoError(t, c.AwaitReady(time.Minute))
 	c.client = c.connect()
-	_, _, err := c.client.ProducerID(t.Context()) // later, concurrent writes would wait for it on a mutex, which stops the clock
+	// later, concurrent writes would wait for it on a mutex, which stops the clock
+	_, _, err := c.client.ProducerID(t.Context())
 	require.NoError(t, err)
 	c.admin = kadm.NewClient(c.client)
 	return c
 }
 
 func (c *cluster) connect(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.Address(2)), kgo.MetadataMinAge(10*time.Millisecond), kgo.DisableClientMetrics(),
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.Address(2)), kgo.MetadataMinAge(10*time.Millisecond),
+		kgo.DisableClientMetrics(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return c.Dial(ctx, address) }))...)
 	require.NoError(c.t, err)
@@ -329,7 +349,9 @@ func (c *cluster) onEveryNode(ok func(files map[string][]byte) bool) bool {
 // onDisk reports whether any replica has a text, in a file that waits for its removal too.
 func (c *cluster) onDisk(topic, text string) bool {
 	return !c.onEveryNode(func(files map[string][]byte) bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Values(files)), func(data []byte) bool { return bytes.Contains(data, mark(topic, text)) })
+		return !slices.ContainsFunc(slices.Collect(maps.Values(files)), func(data []byte) bool {
+			return bytes.Contains(data, mark(topic, text))
+		})
 	})
 }
 

@@ -139,7 +139,8 @@ func (b bed) drive(l library) *driverRun {
 
 // cycle ends with an abort, so a reader has to pass aborted records to reach the end.
 func (r *driverRun) cycle() (ok bool) {
-	if ok = r.transact(true) && r.transact(true) && r.transact(false); ok { //nolint:staticcheck // each call runs another transaction
+	//nolint:staticcheck // each call runs another transaction
+	if ok = r.transact(true) && r.transact(true) && r.transact(false); ok {
 		r.cycles.Add(1)
 	}
 	return ok
@@ -157,7 +158,9 @@ func (r *driverRun) transact(commit bool) (ok bool) {
 	if err != nil {
 		require.False(r.t, r.seamless, "%s, transaction %d: %v", r.name, r.value, err)
 		r.t.Logf("%s gets a new producer after transaction %d: %v", r.name, r.value, err)
-		kit.Eventually(r.t, kit.ClusterTimeout, r.name+" starts again", func() bool { return r.t.Context().Err() != nil || r.driver.init() == nil })
+		kit.Eventually(r.t, kit.ClusterTimeout, r.name+" starts again", func() bool {
+			return r.t.Context().Err() != nil || r.driver.init() == nil
+		})
 		// The offset tells the outcome, and check holds the records to it.
 		commit = commit && written && r.consumed(r.name, 1) == offset
 	}
@@ -177,7 +180,8 @@ func (r *driverRun) check() {
 		require.Subset(r.t, r.values(r.name, partition, kgo.ReadUncommitted()), r.aborted, "%s-%d", r.name, partition)
 	}
 	require.EqualValues(r.t, len(r.committed), r.consumed(r.name, 1), "the offset of %s", r.name)
-	r.t.Logf("%s: %d commits and %d aborts, lastly with version %d", r.name, len(r.committed), len(r.aborted), r.versionInUse(r.name))
+	r.t.Logf("%s: %d commits and %d aborts, lastly with version %d",
+		r.name, len(r.committed), len(r.aborted), r.versionInUse(r.name))
 }
 
 // TestClientsOnALoneBroker: each library is the first client of a broker with defaults,

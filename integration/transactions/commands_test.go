@@ -61,10 +61,12 @@ func (c console) column(field, line string) string {
 // begin opens a transaction that writes its id to each of the partitions.
 func (c console) begin(id string, partitions ...int32) *kgo.Client {
 	c.t.Helper()
-	client := c.Client(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client := c.Client(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	require.NoError(c.t, client.BeginTransaction())
 	for _, p := range partitions {
-		require.NoError(c.t, client.ProduceSync(c.t.Context(), &kgo.Record{Topic: "t", Partition: p, Value: []byte(id)}).FirstErr())
+		require.NoError(c.t,
+			client.ProduceSync(c.t.Context(), &kgo.Record{Topic: "t", Partition: p, Value: []byte(id)}).FirstErr())
 	}
 	return client
 }
@@ -73,7 +75,9 @@ func (c console) begin(id string, partitions ...int32) *kgo.Client {
 func (c console) end(id string, client *kgo.Client, how kgo.TransactionEndTry) {
 	c.t.Helper()
 	require.NoError(c.t, client.EndTransaction(c.t.Context(), how))
-	kit.Eventually(c.t, kit.ClusterTimeout, id+" is complete", func() bool { return strings.HasPrefix(c.column("state", "txn describe "+id), "Complete") })
+	kit.Eventually(c.t, kit.ClusterTimeout, id+" is complete", func() bool {
+		return strings.HasPrefix(c.column("state", "txn describe "+id), "Complete")
+	})
 }
 
 // hang writes a transactional record without telling the coordinator, as a late request
@@ -81,9 +85,12 @@ func (c console) end(id string, client *kgo.Client, how kgo.TransactionEndTry) {
 func (c console) hang(partition int32, producer int64, epoch int16) {
 	c.t.Helper()
 	leader := c.Node(c.Leader("t", partition))
-	kit.Eventually(c.t, kit.ClusterTimeout, "transactions have started", func() bool { return leader.Feature("strandline.version") == 3 })
+	kit.Eventually(c.t, kit.ClusterTimeout, "transactions have started", func() bool {
+		return leader.Feature("strandline.version") == 3
+	})
 	b := recordbatch.NewBuilder(recordbatch.Options{
-		Transactional: true, Producer: &recordbatch.Producer{ID: cluster.ProducerID(producer), Epoch: cluster.ProducerEpoch(epoch)},
+		Transactional: true,
+		Producer:      &recordbatch.Producer{ID: cluster.ProducerID(producer), Epoch: cluster.ProducerEpoch(epoch)},
 	})
 	b.Add(time.Now().Add(-time.Hour).UnixMilli(), nil, []byte("hanging"))
 	req := kit.Produce(9, "t", partition, b.Build())
@@ -139,7 +146,12 @@ func TestTxnCommands(t *testing.T) {
 
 	c.hang(4, producer, epoch)
 	c.hang(5, 987654, 0)
-	for flags, want := range map[string]string{"": "4 5", "--topic t --partition 5": "5", "--older-than 30m": "4 5", "--older-than 2h": ""} {
+	for flags, want := range map[string]string{
+		"":                        "4 5",
+		"--topic t --partition 5": "5",
+		"--older-than 30m":        "4 5",
+		"--older-than 2h":         "",
+	} {
 		require.Equal(t, want, c.column("partition", "txn find-hanging "+flags), flags)
 	}
 	require.Contains(t, c.column("partition", fmt.Sprint("txn find-hanging --broker-id ", c.Leader("t", 4))), "4")
@@ -155,7 +167,8 @@ func TestTxnCommands(t *testing.T) {
 	require.Equal(t, "done", c.committed(""))
 
 	c.Node(c.Leader("__transaction_state", cluster.CoordinatorPartition("app-b", 3))).Kill()
-	require.Contains(t, c.run(0, "txn abort --topic t --partition 2 --start-offset 0"), "aborted the transaction of app-b on 2 partitions")
+	require.Contains(t, c.run(0, "txn abort --topic t --partition 2 --start-offset 0"),
+		"aborted the transaction of app-b on 2 partitions")
 	require.Equal(t, "aborted", c.column("outcome", "txn abort app-a"))
 	require.Error(t, a.EndTransaction(t.Context(), kgo.TryCommit))
 	require.Error(t, b.EndTransaction(t.Context(), kgo.TryCommit))
@@ -177,8 +190,12 @@ func TestTxnAbortNeedsEveryCoordinator(t *testing.T) {
 	c.CreateTopic("t", 1, 3)
 	client := c.begin("app", 0)
 	require.Zero(t, c.Node(c.Leader("__transaction_state", 0)).Stop())
-	c.Await("the coordinator is gone", func(m *kmsg.MetadataResponse) bool { return kit.PartitionsOf(m, "__transaction_state")[0].Leader < 0 })
-	for _, line := range []string{"list", "describe app", "abort app", "find-hanging", "abort --topic t --partition 0 --start-offset 0"} {
+	c.Await("the coordinator is gone", func(m *kmsg.MetadataResponse) bool {
+		return kit.PartitionsOf(m, "__transaction_state")[0].Leader < 0
+	})
+	for _, line := range []string{
+		"list", "describe app", "abort app", "find-hanging", "abort --topic t --partition 0 --start-offset 0",
+	} {
 		require.Contains(t, c.run(1, "txn "+line), "__transaction_state has no leader")
 	}
 	c.Start()
@@ -188,7 +205,12 @@ func TestTxnAbortNeedsEveryCoordinator(t *testing.T) {
 
 func TestTxnCommandsNameAFrozenCoordinator(t *testing.T) {
 	t.Parallel()
-	c := console{kit.StartCluster(t, 3, map[string]string{"transaction.state.log.num.partitions": "1", "broker.session.timeout.ms": "120000"}), t}
+	c := console{
+		kit.StartCluster(t, 3, map[string]string{
+			"transaction.state.log.num.partitions": "1",
+			"broker.session.timeout.ms":            "120000",
+		}), t,
+	}
 	c.begin("app")
 	frozen := c.Node(c.Leader("__transaction_state", 0))
 	frozen.Freeze()
@@ -210,7 +232,9 @@ func TestTxnAbortSparesACommit(t *testing.T) {
 	require.Zero(t, c.Node(c.Leader("single", 0)).Stop())
 	workers := kit.NewWorkers(t)
 	workers.Go(func() { require.NoError(t, client.EndTransaction(t.Context(), kgo.TryCommit)) })
-	kit.Eventually(t, kit.ClusterTimeout, "the commit is decided", func() bool { return c.column("state", "txn describe app") == "PrepareCommit" })
+	kit.Eventually(t, kit.ClusterTimeout, "the commit is decided", func() bool {
+		return c.column("state", "txn describe app") == "PrepareCommit"
+	})
 	require.Contains(t, c.run(1, "txn abort app"), "has committed")
 	c.Start()
 	workers.Wait()
@@ -227,7 +251,9 @@ func TestStatusShowsWhatATransactionHoldsBack(t *testing.T) {
 	for _, s := range c.Nodes {
 		for _, args := range [][]string{{"tier", "status"}, {"topic", "describe", "t"}} {
 			out, stderr, _ := s.CLI("", args...)
-			require.Regexp(t, `open transaction \(producer id \d+, start offset 1, .* holds back 4 records .* upload of 2 segments`, out, stderr)
+			require.Regexp(t,
+				`open transaction \(producer id \d+, start offset 1, .* holds back 4 records .* upload of 2 segments`,
+				out, stderr)
 		}
 	}
 	require.Contains(t, c.run(0, "tier status -o json"), `"nextUpload":"when the open transaction ends"`)
@@ -238,7 +264,9 @@ func TestStatusShowsWhatATransactionHoldsBack(t *testing.T) {
 	require.Zero(t, c.metric("strandline_late_transaction_partitions"))
 
 	c.end("app", client, kgo.TryCommit)
-	kit.Eventually(t, kit.ClusterTimeout, "the segments are uploaded", func() bool { return c.column("state", "tier ls") == "live live" })
+	kit.Eventually(t, kit.ClusterTimeout, "the segments are uploaded", func() bool {
+		return c.column("state", "tier ls") == "live live"
+	})
 	require.NotContains(t, c.run(0, "tier status")+c.run(0, "topic describe t"), "open transaction")
 	require.Zero(t, c.metric("strandline_oldest_open_transaction_seconds"))
 }
@@ -293,7 +321,8 @@ func TestTransactionTopicChangesOnlyByForce(t *testing.T) {
 
 func (c console) kafkaTool(class, line string) string {
 	c.t.Helper()
-	stdout, stderr, code := kit.KafkaTool(c.t, "", "org.apache.kafka.tools."+class, strings.Fields("--bootstrap-server "+c.Node(1).Addr+" "+line)...)
+	stdout, stderr, code := kit.KafkaTool(c.t, "", "org.apache.kafka.tools."+class,
+		strings.Fields("--bootstrap-server "+c.Node(1).Addr+" "+line)...)
 	require.Zero(c.t, code, "%s\n%s%s", line, stdout, stderr)
 	return stdout
 }
@@ -311,7 +340,8 @@ func TestKafkaTransactionsTool(t *testing.T) {
 	hanging := tool("find-hanging --topic t --max-transaction-timeout 0")
 	require.Regexp(t, `t\s+0\s+987654\s`, hanging)
 	require.Equal(t, 2, strings.Count(hanging, "\n"), hanging)
-	require.Contains(t, tool(fmt.Sprint("find-hanging --broker-id ", c.Leader("t", 0)%3+1)), "987654", "a follower answers too")
+	require.Contains(t, tool(fmt.Sprint("find-hanging --broker-id ", c.Leader("t", 0)%3+1)), "987654",
+		"a follower answers too")
 	require.Empty(t, c.committed(""))
 	tool("abort --topic t --partition 0 --start-offset 0")
 	require.Equal(t, "plain", c.committed(""))
@@ -324,7 +354,8 @@ func TestKafkaTransactionsTool(t *testing.T) {
 // every earlier client open.
 func TestKafkaFeaturesSwitchesTheTransactionVersion(t *testing.T) {
 	c := newConsole(t, 3)
-	require.Regexp(t, `transaction\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 2\s+FinalizedVersionLevel: 2`, c.kafkaTool("FeatureCommand", "describe"))
+	require.Regexp(t, `transaction\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 2\s+FinalizedVersionLevel: 2`,
+		c.kafkaTool("FeatureCommand", "describe"))
 	var clients []*kgo.Client
 	var want []string
 	for round, step := range []struct {
@@ -335,7 +366,8 @@ func TestKafkaFeaturesSwitchesTheTransactionVersion(t *testing.T) {
 		{"disable --feature transaction.version", 0},
 		{"upgrade --feature transaction.version=2", 2},
 	} {
-		clients = append(clients, c.Client(kgo.TransactionalID(fmt.Sprint("app-", round)), kgo.TransactionTimeout(10*time.Minute), kgo.DefaultProduceTopic("t")))
+		clients = append(clients, c.Client(kgo.TransactionalID(fmt.Sprint("app-", round)),
+			kgo.TransactionTimeout(10*time.Minute), kgo.DefaultProduceTopic("t")))
 		write := func(client *kgo.Client) {
 			want = append(want, fmt.Sprint("v", len(want)))
 			require.NoError(t, client.ProduceSync(t.Context(), kgo.StringRecord(want[len(want)-1])).FirstErr())
@@ -346,7 +378,9 @@ func TestKafkaFeaturesSwitchesTheTransactionVersion(t *testing.T) {
 		}
 		c.kafkaTool("FeatureCommand", step.line)
 		for _, s := range c.Nodes {
-			kit.Eventually(t, kit.ClusterTimeout, step.line, func() bool { return s.Feature("transaction.version") == step.level })
+			kit.Eventually(t, kit.ClusterTimeout, step.line, func() bool {
+				return s.Feature("transaction.version") == step.level
+			})
 		}
 		for _, client := range clients {
 			write(client)

@@ -18,7 +18,13 @@ import (
 // at once, so that their records share syncs.
 func (r *rawTxn) spendEpochs(addr string, until int16) {
 	require.Zero(r.t, r.init(60000))
-	req := &kmsg.InitProducerIDRequest{Version: 5, TransactionalID: &r.id, TransactionTimeoutMillis: 60000, ProducerID: -1, ProducerEpoch: -1}
+	req := &kmsg.InitProducerIDRequest{
+		Version:                  5,
+		TransactionalID:          &r.id,
+		TransactionTimeoutMillis: 60000,
+		ProducerID:               -1,
+		ProducerEpoch:            -1,
+	}
 	conns := make([]*kit.Raw, 200)
 	for i := range conns {
 		conns[i] = kit.Dial(r.t, addr)

@@ -28,7 +28,8 @@ func (d *franzDriver) init() (err error) {
 	if d.session != nil {
 		d.session.Close()
 	}
-	d.session, err = kgo.NewGroupTransactSession(kgo.SeedBrokers(d.addrs...), kgo.TransactionalID(d.name), kgo.ConsumerGroup(d.name),
+	d.session, err = kgo.NewGroupTransactSession(kgo.SeedBrokers(d.addrs...), kgo.TransactionalID(d.name),
+		kgo.ConsumerGroup(d.name),
 		kgo.InstanceID(d.name), kgo.ConsumeTopics("input"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxPartitionBytes(1), kgo.WithContext(d.t.Context()))
 	require.NoError(d.t, err)
@@ -99,11 +100,17 @@ func (d *saramaDriver) write(value int, offset int64) error {
 	}
 	d.written = strconv.Itoa(value)
 	for partition := range int32(driverPartitions) {
-		if _, _, err := d.producer.SendMessage(&sarama.ProducerMessage{Topic: d.name, Partition: partition, Value: sarama.StringEncoder(d.written)}); err != nil {
+		if _, _, err := d.producer.SendMessage(&sarama.ProducerMessage{
+			Topic:     d.name,
+			Partition: partition,
+			Value:     sarama.StringEncoder(d.written),
+		}); err != nil {
 			return err
 		}
 	}
-	return d.producer.AddOffsetsToTxn(map[string][]*sarama.PartitionOffsetMetadata{"input": {{Offset: offset, LeaderEpoch: -1}}}, d.name)
+	return d.producer.AddOffsetsToTxn(map[string][]*sarama.PartitionOffsetMetadata{
+		"input": {{Offset: offset, LeaderEpoch: -1}},
+	}, d.name)
 }
 
 func (d *saramaDriver) end(commit bool) error {

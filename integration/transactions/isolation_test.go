@@ -28,7 +28,9 @@ func TestReadersStopAtAnOpenTransaction(t *testing.T) {
 		kit.Eventually(t, time.Minute, "the clock moves", func() bool { return time.Now().UnixMilli() >= stamp })
 		offsets := []int64{l.put(writer, "a", 1), l.put(writer, "b", 1), l.put(writer, "c", 1)}
 		l.Node(1).Restart(commit)
-		require.Equal(t, []int64{start + 3, start, start, -1}, []int64{l.offset(-1, 0), l.offset(-1, 1), l.offset(stamp, 0), l.offset(stamp, 1)})
+		require.Equal(t, []int64{start + 3, start, start, -1}, []int64{
+			l.offset(-1, 0), l.offset(-1, 1), l.offset(stamp, 0), l.offset(stamp, 1),
+		})
 
 		c, req := kit.Dial(t, l.Node(1).Addr), kit.Fetch(12, ledgerTopic, 0, start, 1<<20)
 		req.IsolationLevel, req.SessionEpoch, req.MaxWaitMillis = 1, 0, 0
@@ -180,7 +182,8 @@ func TestTransactionsMoveToAnotherLogDirectory(t *testing.T) {
 	s.Restart(false)
 	l.mix(10, 5)
 	open := l.put(0, "a", 1)
-	_, err := kadm.NewClient(l.Client()).AlterBrokerReplicaLogDirs(l.ctx(), 1, kadm.AlterReplicaLogDirsReq{other: {ledgerTopic: {0: {}}}})
+	_, err := kadm.NewClient(l.Client()).AlterBrokerReplicaLogDirs(l.ctx(), 1,
+		kadm.AlterReplicaLogDirsReq{other: {ledgerTopic: {0: {}}}})
 	require.NoError(t, err)
 	kit.Eventually(t, time.Minute, "the replica moves", func() bool {
 		_, err := os.Stat(filepath.Join(other, ledgerTopic+"-0"))
@@ -193,7 +196,9 @@ func TestTransactionsMoveToAnotherLogDirectory(t *testing.T) {
 
 // lead makes a replica the leader.
 func (l *ledger) lead(admin *kadm.Client, id int32) {
-	_, err := admin.AlterPartitionAssignments(l.ctx(), kadm.AlterPartitionAssignmentsReq{ledgerTopic: {0: {id, id%3 + 1, (id+1)%3 + 1}}})
+	_, err := admin.AlterPartitionAssignments(l.ctx(), kadm.AlterPartitionAssignmentsReq{
+		ledgerTopic: {0: {id, id%3 + 1, (id+1)%3 + 1}},
+	})
 	require.NoError(l.t, err)
 	kit.Eventually(l.t, time.Minute, "the leader changes", func() bool {
 		_, err := admin.ElectLeaders(l.ctx(), kadm.ElectPreferredReplica, kadm.TopicsSet{ledgerTopic: {0: {}}})
@@ -277,7 +282,9 @@ func TestCompactionOfTransactionsOnEveryReplica(t *testing.T) {
 		l.put(0, "filler", 1500)
 		l.end(0, true)
 		var b kmsg.RecordBatch
-		require.NoError(t, b.ReadFrom(c.Call(kit.Fetch(12, ledgerTopic, 0, marker, 1)).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches))
+		require.NoError(t,
+			b.ReadFrom(c.Call(kit.Fetch(12, ledgerTopic, 0, marker,
+				1)).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches))
 		return b.FirstOffset > marker || b.NumRecords == 0
 	})
 	end = l.mix(6, 10)

@@ -92,7 +92,11 @@ func (l *ledger) put(writer int, key string, bytes int) int64 {
 	if len(w.open) == 0 {
 		require.NoError(l.t, w.BeginTransaction())
 	}
-	r := &kgo.Record{Topic: ledgerTopic, Key: []byte(key), Value: []byte(fmt.Sprint(len(l.written), strings.Repeat(".", bytes)))}
+	r := &kgo.Record{
+		Topic: ledgerTopic,
+		Key:   []byte(key),
+		Value: []byte(fmt.Sprint(len(l.written), strings.Repeat(".", bytes))),
+	}
 	require.NoError(l.t, w.ProduceSync(l.ctx(), r).FirstErr())
 	w.open, l.written[r.Offset] = append(w.open, r.Offset), r
 	return r.Offset
@@ -132,7 +136,8 @@ func ledgerListing(timestamp int64, isolation int8) *kmsg.ListOffsetsRequest {
 		ReplicaID:      -1,
 		IsolationLevel: isolation,
 		Topics: []kmsg.ListOffsetsRequestTopic{{
-			Topic: ledgerTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: timestamp}},
+			Topic:      ledgerTopic,
+			Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: timestamp}},
 		}},
 	}
 }

@@ -76,13 +76,21 @@ func (g offsetsGroup) commit(partition int32, offset int64) {
 // Odd partitions use the second protocol.
 func (g offsetsGroup) offer(id string, timeout time.Duration, partition int32, offset int64) (end func(commit bool)) {
 	var p *kmsg.InitProducerIDResponse
-	g.ask(1, id, &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: int32(timeout.Milliseconds())}, func(r kmsg.Response) int16 {
+	g.ask(1, id, &kmsg.InitProducerIDRequest{
+		TransactionalID:          &id,
+		TransactionTimeoutMillis: int32(timeout.Milliseconds()),
+	}, func(r kmsg.Response) int16 {
 		p = r.(*kmsg.InitProducerIDResponse)
 		return p.ErrorCode
 	})
 	version := int16(4 + partition%2)
 	if version < 5 {
-		g.ask(1, id, &kmsg.AddOffsetsToTxnRequest{TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: "g"},
+		g.ask(1, id, &kmsg.AddOffsetsToTxnRequest{
+			TransactionalID: id,
+			ProducerID:      p.ProducerID,
+			ProducerEpoch:   p.ProducerEpoch,
+			Group:           "g",
+		},
 			func(r kmsg.Response) int16 { return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode })
 	}
 	g.ask(0, "g", &kmsg.TxnOffsetCommitRequest{
@@ -92,12 +100,20 @@ func (g offsetsGroup) offer(id string, timeout time.Duration, partition int32, o
 		ProducerEpoch:   p.ProducerEpoch,
 		Group:           "g",
 		Generation:      -1,
-		Topics:          []kmsg.TxnOffsetCommitRequestTopic{{Topic: "in", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset}}}},
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+			Topic: "in", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset}},
+		}},
 	}, func(r kmsg.Response) int16 {
 		return r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
 	})
 	return func(commit bool) {
-		g.ask(1, id, &kmsg.EndTxnRequest{Version: version, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: commit},
+		g.ask(1, id, &kmsg.EndTxnRequest{
+			Version:         version,
+			TransactionalID: id,
+			ProducerID:      p.ProducerID,
+			ProducerEpoch:   p.ProducerEpoch,
+			Commit:          commit,
+		},
 			func(r kmsg.Response) int16 { return r.(*kmsg.EndTxnResponse).ErrorCode })
 	}
 }

@@ -46,7 +46,8 @@ func (s *stage) options() []kgo.Opt {
 		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
 		kgo.TransactionalID(s.TransactionalID), kgo.TransactionTimeout(3 * time.Second), kgo.DefaultProduceTopic("output"),
 		kgo.ConsumerGroup(pipelineGroup), kgo.ConsumeTopics("input"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.SessionTimeout(2 * time.Second), kgo.HeartbeatInterval(200 * time.Millisecond), kgo.RebalanceTimeout(5 * time.Second),
+		kgo.SessionTimeout(2 * time.Second), kgo.HeartbeatInterval(200 * time.Millisecond),
+		kgo.RebalanceTimeout(5 * time.Second),
 	}
 	if s.InstanceID != "" {
 		opts = append(opts, kgo.InstanceID(s.InstanceID))
@@ -78,7 +79,9 @@ func (s *stage) work(ctx context.Context) error {
 		}
 		var out []*kgo.Record
 		// The new key sends each input partition's records to all output partitions.
-		fetched.EachRecord(func(r *kgo.Record) { out = append(out, kgo.KeyStringRecord("seen-"+string(r.Key), string(r.Value))) })
+		fetched.EachRecord(func(r *kgo.Record) {
+			out = append(out, kgo.KeyStringRecord("seen-"+string(r.Key), string(r.Value)))
+		})
 		produced := session.ProduceSync(ctx, out...).FirstErr()
 		if _, err := session.End(ctx, produced == nil && rand.IntN(8) > 0); err != nil || produced != nil {
 			return errors.Join(produced, err)
@@ -189,9 +192,11 @@ func (p *pipeline) run(kills int) {
 	feeding, stop := context.WithCancel(p.t.Context())
 	defer stop()
 	feeder, input := kit.NewWorkers(p.t), pipelineOrder{}
-	producer := p.cluster.Client(kgo.DefaultProduceTopic("input"), kgo.AlwaysRetryEOF()) // a kill may hit a new connection
+	// a kill may hit a new connection
+	producer := p.cluster.Client(kgo.DefaultProduceTopic("input"), kgo.AlwaysRetryEOF())
 	feeder.Go(func() { p.feed(feeding, producer, input) })
-	reader := p.cluster.Client(kgo.ConsumeTopics("output"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
+	reader := p.cluster.Client(kgo.ConsumeTopics("output"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMaxWait(100*time.Millisecond))
 	kit.NewWorkers(p.t).Go(func() {
 		for order := (pipelineOrder{}); p.t.Context().Err() == nil; {
 			reader.PollFetches(p.t.Context()).EachRecord(func(r *kgo.Record) {

@@ -24,14 +24,20 @@ type rawTxn struct {
 func newRawTxn(t *testing.T, c *kit.Raw, id string) *rawTxn {
 	r := &rawTxn{t: t, c: c, id: id, producer: -1, epoch: -1}
 	require.Zero(t, r.settled(func() int16 {
-		return c.Call(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: id}).(*kmsg.FindCoordinatorResponse).ErrorCode
+		return c.Call(&kmsg.FindCoordinatorRequest{
+			Version:         3,
+			CoordinatorType: 1,
+			CoordinatorKey:  id,
+		}).(*kmsg.FindCoordinatorResponse).ErrorCode
 	}))
 	return r
 }
 
 // settled repeats a request while the coordinator is loading or writing markers.
 func (r *rawTxn) settled(request func() int16) (code int16) {
-	again := []error{kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.ConcurrentTransactions}
+	again := []error{
+		kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.ConcurrentTransactions,
+	}
 	kit.Eventually(r.t, kit.ClusterTimeout, "the coordinator answers for "+r.id, func() bool {
 		for range 10 { // markers take less time than one pause of Eventually
 			if code = request(); !slices.Contains(again, kerr.ErrorForCode(code)) {
@@ -81,13 +87,16 @@ func (r *rawTxn) add(topic string) int16 {
 }
 
 func (r *rawTxn) verify(topic string) int16 {
-	return r.c.Call(&kmsg.AddPartitionsToTxnRequest{Version: 5, Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{{
-		TransactionalID: r.id,
-		ProducerID:      r.producer,
-		ProducerEpoch:   r.epoch,
-		VerifyOnly:      true,
-		Topics:          []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{0}}},
-	}}}).(*kmsg.AddPartitionsToTxnResponse).Transactions[0].Topics[0].Partitions[0].ErrorCode
+	return r.c.Call(&kmsg.AddPartitionsToTxnRequest{
+		Version: 5,
+		Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{{
+			TransactionalID: r.id,
+			ProducerID:      r.producer,
+			ProducerEpoch:   r.epoch,
+			VerifyOnly:      true,
+			Topics:          []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{0}}},
+		}},
+	}).(*kmsg.AddPartitionsToTxnResponse).Transactions[0].Topics[0].Partitions[0].ErrorCode
 }
 
 func (r *rawTxn) end(version int16, commit bool) int16 {
@@ -109,7 +118,9 @@ func (r *rawTxn) end(version int16, commit bool) int16 {
 // describe waits until the id is neither in Prepare* nor in one of the given states.
 func (r *rawTxn) describe(not ...string) (d kmsg.DescribeTransactionsResponseTransactionState) {
 	r.settled(func() int16 {
-		d = r.c.Call(&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{r.id}}).(*kmsg.DescribeTransactionsResponse).TransactionStates[0]
+		d = r.c.Call(&kmsg.DescribeTransactionsRequest{
+			TransactionalIDs: []string{r.id},
+		}).(*kmsg.DescribeTransactionsResponse).TransactionStates[0]
 		if d.State == "PrepareCommit" || d.State == "PrepareAbort" || slices.Contains(not, d.State) {
 			return kerr.ConcurrentTransactions.Code
 		}

@@ -42,7 +42,9 @@ func newQuartet(t *testing.T, addr string) *quartet {
 
 // write runs transactions as a new instance, in protocol 1 or 2, until one fails.
 func (q *quartet) write(ctx context.Context, protocol, count int, addrs ...string) error {
-	opts := []kgo.Opt{kgo.TransactionalID("quartet"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0)}
+	opts := []kgo.Opt{
+		kgo.TransactionalID("quartet"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+	}
 	if protocol == 1 {
 		opts = append(opts, kgo.MaxVersions(kversion.V2_6_0()))
 	}
@@ -146,7 +148,9 @@ func TestRandomKillsLeaveNoPreparedTransaction(t *testing.T) {
 		target := len(q.acknowledged()) + 1 + rand.IntN(10)
 		q.killWhen(s, 1+i%2, 1<<30, func() bool { return len(q.acknowledged()) >= target })
 		bed{t, []string{s.Addr}}.await("no transaction is prepared", func(ctx context.Context, client *kgo.Client) bool {
-			list, err := kadm.NewClient(client).ListTransactions(ctx, nil, []string{"Empty", "Ongoing", "CompleteCommit", "CompleteAbort"})
+			list, err := kadm.NewClient(client).ListTransactions(ctx, nil, []string{
+				"Empty", "Ongoing", "CompleteCommit", "CompleteAbort",
+			})
 			return err == nil && len(list) == 1
 		})
 	}
@@ -171,7 +175,9 @@ func TestTransactionsOfALoneBrokerSurvivePowerLosses(t *testing.T) {
 		require.NoError(t, err)
 		node, err := serve.Start(t.Context(), serve.Config{Broker: b, FS: fs})
 		require.NoError(t, err)
-		return strings.TrimPrefix(node.Listeners()[0], "PLAINTEXT://"), func() { require.NoError(t, node.Close(t.Context())) }
+		return strings.TrimPrefix(node.Listeners()[0], "PLAINTEXT://"), func() {
+			require.NoError(t, node.Close(t.Context()))
+		}
 	}
 	every := int64(11)
 	if kit.Long() {

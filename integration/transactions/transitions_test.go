@@ -55,15 +55,20 @@ var transitionDifferences = map[string]string{
 // and records its answers.
 func TestTransitionsAreKafkas(t *testing.T) {
 	t.Parallel()
-	set := map[string]string{"transaction.state.log.num.partitions": "1", "transaction.abort.timed.out.transaction.cleanup.interval.ms": "5"}
+	set := map[string]string{
+		"transaction.state.log.num.partitions":                        "1",
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "5",
+	}
 	if os.Getenv("STRANDLINE_RECORD") == "1" {
 		kafka := kit.NewKafka(t, t.TempDir(), "256M", set)
 		kafka.QuickStart = true
-		require.NoError(t, os.WriteFile(transitionsFile, []byte(strings.Join(transitionTable(t, kafka.Start()), "\n")+"\n"), 0o644))
+		require.NoError(t,
+			os.WriteFile(transitionsFile, []byte(strings.Join(transitionTable(t, kafka.Start()), "\n")+"\n"), 0o644))
 	}
 	recorded, err := os.ReadFile(transitionsFile)
 	require.NoError(t, err)
-	want, got := strings.Split(strings.TrimSpace(string(recorded)), "\n"), transitionTable(t, kit.Dial(t, kit.Start(t, set).Addr))
+	want := strings.Split(strings.TrimSpace(string(recorded)), "\n")
+	got := transitionTable(t, kit.Dial(t, kit.Start(t, set).Addr))
 	require.Len(t, got, len(want))
 	for i, line := range want {
 		name, kafkas, _ := strings.Cut(line, ": ")
@@ -87,7 +92,8 @@ func transitionTable(t *testing.T, c *kit.Raw) (lines []string) {
 			}
 		}
 	}
-	rows(2, "new", "resume", "new add", "new add commit1", "new add abort1", "new add commit2", "new add abort2", "timeout")
+	rows(2, "new", "resume", "new add", "new add commit1", "new add abort1", "new add commit2",
+		"new add abort2", "timeout")
 	resp := c.Call(&kmsg.UpdateFeaturesRequest{
 		Version:       1,
 		TimeoutMillis: 60000,
@@ -97,7 +103,11 @@ func transitionTable(t *testing.T, c *kit.Raw) (lines []string) {
 	})
 	require.Zero(t, resp.(*kmsg.UpdateFeaturesResponse).ErrorCode)
 	kit.Eventually(t, kit.ClusterTimeout, "the broker has transaction.version 1", func() bool {
-		versions := c.Call(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).(*kmsg.ApiVersionsResponse)
+		versions := c.Call(&kmsg.ApiVersionsRequest{
+			Version:               3,
+			ClientSoftwareName:    "test",
+			ClientSoftwareVersion: "1",
+		}).(*kmsg.ApiVersionsResponse)
 		return slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == "transaction.version" && f.MaxVersionLevel == 1
 		})

@@ -4,8 +4,8 @@ import "sync/atomic"
 
 var enabled atomic.Bool
 
-// Enable lets background work run at a low thread priority in this process. The server command calls it. Tests do not, because
-// other tests would starve the low-priority threads.
+// Enable lets background work run at a low thread priority in this process. The server command calls it. Tests do not,
+// because other tests would starve the low-priority threads.
 func Enable() { enabled.Store(true) }
 
 // RunAtLowPriority runs f on a low-priority thread and waits for it.

@@ -14,8 +14,9 @@ const (
 	// waits for them.
 	niceIncrement = 10
 	niceMax       = 19
-	// timeSlice is the scheduler time slice of background threads, and the longest that Linux (6.12 and later) allows. The kernel
-	// prefers threads with shorter slices, so a normal thread that wakes up preempts a background thread at once.
+	// timeSlice is the scheduler time slice of background threads, and the longest that Linux (6.12 and later) allows.
+	// The kernel prefers threads with shorter slices, so a normal thread that wakes up preempts a background thread at
+	// once.
 	timeSlice = 100 * time.Millisecond
 )
 
@@ -54,8 +55,9 @@ func Yield() {
 }
 
 const (
-	// A yield that takes slowYieldThreshold or longer means that the CPUs are saturated, and further yields would starve the background
-	// work. Yielding is then suspended for yieldPauseFactor times that yield's duration, at most yieldPauseMax.
+	// A yield that takes slowYieldThreshold or longer means that the CPUs are saturated, and further yields would starve
+	// the background work. Yielding is then suspended for yieldPauseFactor times that yield's duration, at most
+	// yieldPauseMax.
 	slowYieldThreshold = 10 * time.Millisecond
 	yieldPauseFactor   = 20
 	yieldPauseMax      = 10 * time.Second

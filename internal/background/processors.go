@@ -6,10 +6,11 @@ import (
 	"sync"
 )
 
-// spareProcessors is added to GOMAXPROCS while logs are compacted: one for the compaction pass, and one for the key index.
+// spareProcessors is added to GOMAXPROCS while logs are compacted: one for the compaction pass, and one for the key
+// index.
 //
-// When all of Go's processors are busy, the runtime may not poll the network for ten milliseconds. Spare processors leave a
-// thread free to poll, and the kernel runs that thread as soon as it wakes.
+// When all of Go's processors are busy, the runtime may not poll the network for ten milliseconds. Spare processors
+// leave a thread free to poll, and the kernel runs that thread as soon as it wakes.
 const spareProcessors = 2
 
 // scheduler adjusts GOMAXPROCS for the whole process.
@@ -46,8 +47,8 @@ func (p *maxProcsAdjuster) setCompacting(compacting bool) {
 	}
 }
 
-// mayRaise reports whether GOMAXPROCS may be raised, which requires that only the CPU count limits it. An operator's setting
-// must be kept, and exceeding a cgroup's CPU limit would get the whole process throttled.
+// mayRaise reports whether GOMAXPROCS may be raised, which requires that only the CPU count limits it. An operator's
+// setting must be kept, and exceeding a cgroup's CPU limit would get the whole process throttled.
 func (p *maxProcsAdjuster) mayRaise() bool {
 	return os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) == runtime.NumCPU()
 }

@@ -19,8 +19,8 @@ type entry struct {
 	abort func()
 }
 
-// Add tracks a connection that the function abort closes. It first aborts the oldest connections until fewer than limit remain,
-// but returns false rather than abort a connection younger than grace. limit must be at least 1.
+// Add tracks a connection that the function abort closes. It first aborts the oldest connections until fewer than limit
+// remain, but returns false rather than abort a connection younger than grace. limit must be at least 1.
 func (l *List) Add(limit int, grace time.Duration, abort func()) (remove func(), ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	// replicasPerDescriptor is how many replicas a broker may host per file descriptor. At that limit, about one replica in
-	// eleven can keep a file open for writing; the others must first sync and close another log's file.
+	// replicasPerDescriptor is how many replicas a broker may host per file descriptor. At that limit, about one replica
+	// in eleven can keep a file open for writing; the others must first sync and close another log's file.
 	replicasPerDescriptor = 8
 	// transientFiles is the descriptors set aside for briefly opened files, such as indexes and snapshots.
 	transientFiles = 64
@@ -36,9 +36,15 @@ type Budget struct {
 	clients, peers atomic.Int64
 }
 
-// New returns the budget of a process that may open total descriptors. replicasMax is broker.replicas.max, or 0 if unset.
+// New returns the budget of a process that may open total descriptors. replicasMax is broker.replicas.max, or 0 if
+// unset.
 func New(total, replicasMax int) *Budget {
-	return &Budget{total: total, reserve: min(max(total/128, 32), 1024), lowestFree: lowestFreeDescriptor, override: replicasMax}
+	return &Budget{
+		total:      total,
+		reserve:    min(max(total/128, 32), 1024),
+		lowestFree: lowestFreeDescriptor,
+		override:   replicasMax,
+	}
 }
 
 // Unlimited returns a budget that refuses nothing.
@@ -72,12 +78,15 @@ func (b *Budget) SetClients(n int) { b.clients.Store(int64(n)) }
 
 // CheckTotal refuses fewer than RequiredMin descriptors, and warns of fewer than RecommendedMin.
 func (b *Budget) CheckTotal(logger *slog.Logger) error {
-	remedy := fmt.Sprintf("raise the hard limit of open files to %d or more (ulimit -n, or LimitNOFILE under systemd)", RecommendedMin)
+	remedy := fmt.Sprintf("raise the hard limit of open files to %d or more (ulimit -n, or LimitNOFILE under systemd)",
+		RecommendedMin)
 	if b.total < RequiredMin {
-		return fmt.Errorf("the process may open %d file descriptors, and a node needs at least %d: %s", b.total, RequiredMin, remedy)
+		return fmt.Errorf("the process may open %d file descriptors, and a node needs at least %d: %s",
+			b.total, RequiredMin, remedy)
 	}
 	if b.total < RecommendedMin {
-		logger.Warn("few file descriptors: under load, uploads can fail and replicas can go offline for a while", "limit", b.total, "remedy", remedy)
+		logger.Warn("few file descriptors: under load, uploads can fail and replicas can go offline for a while",
+			"limit", b.total, "remedy", remedy)
 	}
 	return nil
 }
@@ -85,8 +94,8 @@ func (b *Budget) CheckTotal(logger *slog.Logger) error {
 // ReadHandlesMax returns how many files may stay open between reads.
 func (b *Budget) ReadHandlesMax() int { return min(max(b.total/32, 1), 1024) }
 
-// WritersMax returns how many logs may have a file open for writing. filesHeldByReaders is the number of files that are open only
-// for responses in flight. An eighth of the remaining descriptors is kept free for new clients.
+// WritersMax returns how many logs may have a file open for writing. filesHeldByReaders is the number of files that are
+// open only for responses in flight. An eighth of the remaining descriptors is kept free for new clients.
 func (b *Budget) WritersMax(filesHeldByReaders int) int {
 	reads := b.ReadHandlesMax() + max(filesHeldByReaders, disk.EvictedOpenFilesPerSlot*b.ReadHandlesMax())
 	free := b.availableForLogsAndClients() - int(b.clients.Load()) - reads - transientFiles
@@ -95,17 +104,19 @@ func (b *Budget) WritersMax(filesHeldByReaders int) int {
 
 // ClientsMax returns how many client connections leave room for the logs.
 func (b *Budget) ClientsMax() int {
-	return max(b.availableForLogsAndClients()-(1+disk.EvictedOpenFilesPerSlot)*b.ReadHandlesMax()-2*b.guaranteedSockets(), b.reserve)
+	return max(b.availableForLogsAndClients()-(1+disk.EvictedOpenFilesPerSlot)*b.ReadHandlesMax()-2*b.guaranteedSockets(),
+		b.reserve)
 }
 
-// AdmitsClient reports whether one more client may connect. A few clients are admitted even when descriptors run out, so that
-// an operator can still delete topics.
+// AdmitsClient reports whether one more client may connect. A few clients are admitted even when descriptors run out,
+// so that an operator can still delete topics.
 func (b *Budget) AdmitsClient() bool {
 	open := int(b.clients.Load())
 	return open < b.guaranteedSockets() || (open < b.ClientsMax() && !b.exhausted())
 }
 
-// PendingConnsMax returns how many accepted connections a listener may hold before they are served as a client or a node.
+// PendingConnsMax returns how many accepted connections a listener may hold before they are served as a client or a
+// node.
 func (b *Budget) PendingConnsMax() int {
 	if b.exhausted() {
 		return b.guaranteedSockets()

@@ -22,7 +22,13 @@ func budget(t *testing.T, total int, settings map[string]string) *Budget {
 
 // The manual has this table.
 func TestLimits(t *testing.T) {
-	for total, want := range map[int][2]int{1024: {8192, 602}, 4096: {32768, 2870}, 10000: {80000, 7191}, 65536: {524288, 52290}, 524288: {4194304, 453250}} {
+	for total, want := range map[int][2]int{
+		1024:   {8192, 602},
+		4096:   {32768, 2870},
+		10000:  {80000, 7191},
+		65536:  {524288, 52290},
+		524288: {4194304, 453250},
+	} {
 		b := budget(t, total, nil)
 		b.SetPeers(2)
 		require.Equal(t, want, [2]int{b.ReplicaLimit(), b.WritersMax(0)}, total)
@@ -37,7 +43,8 @@ func TestSharesFitAtEveryFill(t *testing.T) {
 		lent := disk.EvictedOpenFilesPerSlot * b.ReadHandlesMax()
 		for _, clients := range []int{0, 20, total / 10, b.ClientsMax()} {
 			b.SetClients(clients)
-			require.LessOrEqual(t, clients+b.ReadHandlesMax()+lent+b.WritersMax(lent), b.availableForLogsAndClients(), "%d clients of %d", clients, total)
+			require.LessOrEqual(t, clients+b.ReadHandlesMax()+lent+b.WritersMax(lent), b.availableForLogsAndClients(),
+				"%d clients of %d", clients, total)
 			require.Equal(t, clients < b.ClientsMax(), b.AdmitsClient())
 		}
 		b.SetClients(0)

@@ -27,7 +27,8 @@ func ProcessLimit() int {
 	return int(min(limit.Cur, math.MaxInt32))
 }
 
-// lowestFreeDescriptor returns the lowest unused file descriptor. It finds it by duplicating standard error, which Go keeps open.
+// lowestFreeDescriptor returns the lowest unused file descriptor. It finds it by duplicating standard error, which Go
+// keeps open.
 func lowestFreeDescriptor() int {
 	fd, err := unix.FcntlInt(uintptr(syscall.Stderr), unix.F_DUPFD_CLOEXEC, 0)
 	switch {

@@ -40,8 +40,8 @@ type BallastConfig struct {
 	// named Name + ".0" and so on, and are released with the ballast file. They have no folder, because Kafka takes every
 	// folder in a log directory for a partition.
 	MaxInodes uint64
-	// Of and Effect are inserted into log messages. Of describes the directory, and Effect says what follows when the reserved
-	// space is released.
+	// Of and Effect are inserted into log messages. Of describes the directory, and Effect says what follows when the
+	// reserved space is released.
 	Of, Effect string
 	// OnRelease, if set, is called when the reserved space is released, and must not block. It is then responsible for
 	// reporting the full disk, so the Ballast logs only a warning.
@@ -58,8 +58,8 @@ type Ballast struct {
 
 	mu   Mutex // held while the ballast file is created or removed
 	held atomic.Bool
-	// made counts how often the ballast file was created. When several writes find the disk full, it ensures that only one
-	// removes the file and the others just retry.
+	// made counts how often the ballast file was created. When several writes find the disk full, it ensures that only
+	// one removes the file and the others just retry.
 	made atomic.Int64
 	// inodesHeld is set once this process has reserved the inodes.
 	inodesHeld atomic.Bool
@@ -214,8 +214,8 @@ func (b *Ballast) remove() error {
 	return nil
 }
 
-// release removes the ballast file, and reports whether the failed write should be retried. timesCreated is the value of b.made
-// before that write; it shows whether a concurrent write has already freed the space.
+// release removes the ballast file, and reports whether the failed write should be retried. timesCreated is the value
+// of b.made before that write; it shows whether a concurrent write has already freed the space.
 func (b *Ballast) release(timesCreated int64, cause error) (retry bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

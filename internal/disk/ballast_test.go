@@ -64,7 +64,12 @@ func TestBallast(t *testing.T) {
 	inner.limit.Store(16 << 20)
 	require.NoError(t, inner.MkdirAll("/m"))
 	released := 0
-	cfg := disk.BallastConfig{Name: "/m/ballast", MaxBytes: 16 << 20, Logger: slog.New(slog.DiscardHandler), OnRelease: func(error) { released++ }}
+	cfg := disk.BallastConfig{
+		Name:      "/m/ballast",
+		MaxBytes:  16 << 20,
+		Logger:    slog.New(slog.DiscardHandler),
+		OnRelease: func(error) { released++ },
+	}
 	b := disk.NewBallast(inner, cfg)
 	require.NoError(t, b.Reserve(1<<20))
 	require.True(t, b.Held())

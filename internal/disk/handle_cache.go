@@ -13,8 +13,8 @@ import (
 const IdleFileCheckInterval = 10 * time.Second
 
 const (
-	// EvictedOpenFilesPerSlot times a HandleCache's capacity is how many evicted files readers may keep open. Beyond that limit,
-	// CopyIfTooManyOpenFiles copies regions into memory.
+	// EvictedOpenFilesPerSlot times a HandleCache's capacity is how many evicted files readers may keep open. Beyond that
+	// limit, CopyIfTooManyOpenFiles copies regions into memory.
 	EvictedOpenFilesPerSlot = 4
 	// copiedBytesMax bounds the memory of the copies that CopyIfTooManyOpenFiles makes.
 	copiedBytesMax = 256 << 20
@@ -133,8 +133,8 @@ func (c *HandleCache) removeLocked(e *list.Element) *Handle {
 	return entry.handle
 }
 
-// ReleaseOwnerRefs releases the owner's reference to each handle. If a reader still holds a handle, its file stays open and is counted by
-// Lingering until it closes.
+// ReleaseOwnerRefs releases the owner's reference to each handle. If a reader still holds a handle, its file stays open
+// and is counted by Lingering until it closes.
 func (c *HandleCache) ReleaseOwnerRefs(handles ...*Handle) {
 	for _, h := range handles {
 		c.lingering.Add(1)
@@ -146,8 +146,9 @@ func (c *HandleCache) ReleaseOwnerRefs(handles ...*Handle) {
 // EvictedOpenFiles returns the number of files that are open only because readers hold them.
 func (c *HandleCache) EvictedOpenFiles() int { return int(c.lingering.Load()) }
 
-// CopyIfTooManyOpenFiles returns r, or, if readers keep too many files open, releases r and returns an in-memory copy. A response can thus
-// span more files than the process may open, and no reader waits for a descriptor while holding others. On error, r is released.
+// CopyIfTooManyOpenFiles returns r, or, if readers keep too many files open, releases r and returns an in-memory copy.
+// A response can thus span more files than the process may open, and no reader waits for a descriptor while holding
+// others. On error, r is released.
 func (c *HandleCache) CopyIfTooManyOpenFiles(r Region) (Region, error) {
 	if c.EvictedOpenFiles() < EvictedOpenFilesPerSlot*c.limit {
 		return r, nil

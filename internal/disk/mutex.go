@@ -6,8 +6,8 @@ import "sync"
 var synctestLocks bool
 
 // UseSynctestLocks makes goroutines that wait for a Mutex or RWMutex "durably blocked", as testing/synctest defines it.
-// With a plain sync.Mutex, a slow disk call under the lock would stop the fake clock. Call it before any lock is used. Locks must
-// then not be shared between synctest bubbles.
+// With a plain sync.Mutex, a slow disk call under the lock would stop the fake clock. Call it before any lock is used.
+// Locks must then not be shared between synctest bubbles.
 func UseSynctestLocks() { synctestLocks = true }
 
 // Mutex is a sync.Mutex for locks that are held while doing or waiting for disk I/O. See UseSynctestLocks.

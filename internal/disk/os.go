@@ -126,8 +126,8 @@ func (o osFS) open(name string, flag int) (File, error) {
 	return newOSFile(f)
 }
 
-// osFile adds the system calls that os.File lacks. They go through raw, which keeps the descriptor open during a call, so they
-// are safe against a concurrent Close.
+// osFile adds the system calls that os.File lacks. They go through raw, which keeps the descriptor open during a call,
+// so they are safe against a concurrent Close.
 type osFile struct {
 	*os.File
 	raw syscall.RawConn

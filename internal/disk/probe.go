@@ -8,8 +8,9 @@ import (
 	"path"
 )
 
-// ProbeSpace tests whether the given number of files can be created in dir, and the given bytes written to the last one. It
-// detects limits that Usage does not show, such as quotas. It removes its files, and those left by an interrupted call.
+// ProbeSpace tests whether the given number of files can be created in dir, and the given bytes written to the last
+// one. It detects limits that Usage does not show, such as quotas. It removes its files, and those left by an
+// interrupted call.
 func ProbeSpace(fs FS, dir string, files int, bytes int64) (err error) {
 	name := func(i int) string { return path.Join(dir, fmt.Sprintf("probe.%d%s", i, tempSuffix)) }
 	remove := func() (err error) {

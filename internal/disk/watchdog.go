@@ -18,8 +18,9 @@ const (
 	ticksUntilHung       = 20 // ticks in WatchdogConfig.Limit; an older call counts as hung
 	ticksUntilSlow       = 4  // a call that has run for this many ticks is slow
 	idleTicksBeforeProbe = 4  // ticks without a sync before a directory is probed
-	ticksUntilRecovered  = 7  // ticks without a slow call until a hang is over; long enough for the next probe to count as slow
-	ticksUntilHealthy    = 12 // ticks without a slow call until the directory is no longer cluster.Degraded
+	// ticks without a slow call until a hang is over; long enough for the next probe to count as slow
+	ticksUntilRecovered = 7
+	ticksUntilHealthy   = 12 // ticks without a slow call until the directory is no longer cluster.Degraded
 )
 
 // WatchdogConfig configures a Watchdog.
@@ -97,7 +98,12 @@ func StartWatchdog(fs FS, cfg WatchdogConfig) *Watchdog {
 	for _, name := range cfg.Dirs {
 		dir := path.Clean(name)
 		if !slices.ContainsFunc(w.dirs, func(d *watchedDir) bool { return d.dir == dir }) {
-			d := &watchedDir{name: name, dir: dir, probe: make(chan struct{}), health: dirHealth{sinceSlow: ticksUntilHealthy}}
+			d := &watchedDir{
+				name:   name,
+				dir:    dir,
+				probe:  make(chan struct{}),
+				health: dirHealth{sinceSlow: ticksUntilHealthy},
+			}
 			d.current.Store(&callsBegunInTick{})
 			w.dirs = append(w.dirs, d)
 		}
@@ -182,8 +188,8 @@ func (w *Watchdog) HungDirs() (dirs []string) {
 	return dirs
 }
 
-// Blocks reports whether the directory that contains name hangs on calls other than syncs. If only syncs hang, writes to the page
-// cache often still succeed.
+// Blocks reports whether the directory that contains name hangs on calls other than syncs. If only syncs hang, writes
+// to the page cache often still succeed.
 func (w *Watchdog) Blocks(name string) bool {
 	d := w.dirOf(name)
 	return d != nil && d.blocks.Load()
@@ -199,7 +205,8 @@ func (w *Watchdog) Close() {
 func (w *Watchdog) dirOf(name string) *watchedDir {
 	name = path.Clean(name)
 	for _, d := range w.dirs {
-		if rest, ok := strings.CutPrefix(name, d.dir); (ok && (rest == "" || rest[0] == '/')) || (d.dir == "." && !path.IsAbs(name)) {
+		if rest, ok := strings.CutPrefix(name, d.dir); (ok && (rest == "" || rest[0] == '/')) ||
+			(d.dir == "." && !path.IsAbs(name)) {
 			return d
 		}
 	}

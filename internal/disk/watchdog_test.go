@@ -76,13 +76,32 @@ func (g *guarded) changed() string {
 func TestWatchdogSeesEveryKindOfCall(t *testing.T) {
 	const name = "/logs/meta/f"
 	for kind, call := range map[disktest.OpKind]func(disk.FS, disk.File){
-		disktest.OpCreate: func(fs disk.FS, _ disk.File) { _, _ = fs.Create(name) }, disktest.OpOpen: func(fs disk.FS, _ disk.File) { _, _ = fs.Open(name) },
-		disktest.OpOpenReadOnly: func(fs disk.FS, _ disk.File) { _, _ = fs.OpenReadOnly(name) }, disktest.OpStat: func(fs disk.FS, _ disk.File) { _, _ = fs.Stat(name) },
-		disktest.OpRename: func(fs disk.FS, _ disk.File) { _ = fs.Rename(name, name+"2") }, disktest.OpLink: func(fs disk.FS, _ disk.File) { _ = fs.Link(name, name+"2") },
-		disktest.OpList: func(fs disk.FS, _ disk.File) { _, _ = fs.List("/logs/meta") }, disktest.OpSyncDir: func(fs disk.FS, _ disk.File) { _ = fs.SyncDir("/logs/meta") },
-		disktest.OpMkdirAll: func(fs disk.FS, _ disk.File) { _ = fs.MkdirAll(name + "2") }, disktest.OpUsage: func(fs disk.FS, _ disk.File) { _, _ = fs.Usage("/logs/meta") },
-		disktest.OpReadAt: func(_ disk.FS, f disk.File) { _, _ = f.ReadAt(nil, 0) }, disktest.OpWriteAt: func(_ disk.FS, f disk.File) { _, _ = f.WriteAt(nil, 0) },
-		disktest.OpWriteV: func(_ disk.FS, f disk.File) { _, _ = f.WriteV(nil, 0) }, disktest.OpTruncate: func(_ disk.FS, f disk.File) { _ = f.Truncate(0) },
+		disktest.OpCreate: func(fs disk.FS, _ disk.File) { _, _ = fs.Create(name) },
+		disktest.OpOpen:   func(fs disk.FS, _ disk.File) { _, _ = fs.Open(name) },
+		disktest.OpOpenReadOnly: func(fs disk.FS, _ disk.File) {
+			_, _ = fs.OpenReadOnly(name)
+		},
+		disktest.OpStat: func(fs disk.FS, _ disk.File) { _, _ = fs.Stat(name) },
+		disktest.OpRename: func(fs disk.FS, _ disk.File) {
+			_ = fs.Rename(name, name+"2")
+		},
+		disktest.OpLink: func(fs disk.FS, _ disk.File) { _ = fs.Link(name, name+"2") },
+		disktest.OpList: func(fs disk.FS, _ disk.File) {
+			_, _ = fs.List("/logs/meta")
+		},
+		disktest.OpSyncDir: func(fs disk.FS, _ disk.File) { _ = fs.SyncDir("/logs/meta") },
+		disktest.OpMkdirAll: func(fs disk.FS, _ disk.File) {
+			_ = fs.MkdirAll(name + "2")
+		},
+		disktest.OpUsage: func(fs disk.FS, _ disk.File) { _, _ = fs.Usage("/logs/meta") },
+		disktest.OpReadAt: func(_ disk.FS, f disk.File) {
+			_, _ = f.ReadAt(nil, 0)
+		},
+		disktest.OpWriteAt: func(_ disk.FS, f disk.File) { _, _ = f.WriteAt(nil, 0) },
+		disktest.OpWriteV: func(_ disk.FS, f disk.File) {
+			_, _ = f.WriteV(nil, 0)
+		},
+		disktest.OpTruncate: func(_ disk.FS, f disk.File) { _ = f.Truncate(0) },
 		disktest.OpSyncData: func(_ disk.FS, f disk.File) { _ = f.SyncData() },
 	} {
 		t.Run(string(kind), func(t *testing.T) {

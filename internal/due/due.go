@@ -40,8 +40,8 @@ type change struct {
 // Touch reports that a partition has changed. It does not block.
 func (f *ChangeFeed) Touch(tp cluster.TopicPartition) { f.addChange(change{tp: tp}) }
 
-// TouchFunc returns a function that calls Touch for tp. Between two calls of Queue.Visit, only its first call does any work;
-// the others cost one atomic load.
+// TouchFunc returns a function that calls Touch for tp. Between two calls of Queue.Visit, only its first call does any
+// work; the others cost one atomic load.
 func (f *ChangeFeed) TouchFunc(tp cluster.TopicPartition) func() {
 	listed := new(atomic.Bool)
 	return func() {
@@ -61,7 +61,8 @@ func (f *ChangeFeed) addChange(c change) {
 	}
 }
 
-// NewQueue returns an empty queue that receives all later changes. Call its Visit regularly, or deleted partitions pile up in it.
+// NewQueue returns an empty queue that receives all later changes. Call its Visit regularly, or deleted partitions pile
+// up in it.
 func (f *ChangeFeed) NewQueue() *Queue {
 	q := &Queue{feed: f, changed: make(chan struct{}, 1), timerOf: map[cluster.TopicPartition]*timer{}}
 	f.spreading.Lock()
@@ -118,8 +119,8 @@ func (q *Queue) Add(tp cluster.TopicPartition) {
 	q.ready.Add(tp)
 }
 
-// Visit calls check once for each partition that is due, in any order, including partitions deleted since. check returns the
-// partition's next due time, or Never; a time before now means Poll. Calls of Visit must not overlap.
+// Visit calls check once for each partition that is due, in any order, including partitions deleted since. check
+// returns the partition's next due time, or Never; a time before now means Poll. Calls of Visit must not overlap.
 func (q *Queue) Visit(now time.Time, check func(cluster.TopicPartition) time.Time) {
 	select {
 	case <-q.changed:
@@ -153,8 +154,8 @@ func (q *Queue) Visit(now time.Time, check func(cluster.TopicPartition) time.Tim
 	}
 }
 
-// WaitUntilDue waits until a partition changes or its timer expires, for at most maxWait. Tasks with short intervals call it
-// instead of polling, because wake-ups are the main CPU cost of an idle process.
+// WaitUntilDue waits until a partition changes or its timer expires, for at most maxWait. Tasks with short intervals
+// call it instead of polling, because wake-ups are the main CPU cost of an idle process.
 func (q *Queue) WaitUntilDue(ctx context.Context, now time.Time, maxWait time.Duration) {
 	q.mu.Lock()
 	ready := len(q.ready.blocks)

@@ -35,7 +35,10 @@ func (s *Set) Sorted() (all []cluster.TopicPartition) {
 	all = slices.Grow(all, count)
 	for _, first := range slices.SortedFunc(maps.Keys(s.blocks), Compare) {
 		for rest := s.blocks[first]; rest != 0; rest &= rest - 1 {
-			all = append(all, cluster.TopicPartition{Topic: first.Topic, Partition: first.Partition + int32(bits.TrailingZeros64(rest))})
+			all = append(all, cluster.TopicPartition{
+				Topic:     first.Topic,
+				Partition: first.Partition + int32(bits.TrailingZeros64(rest)),
+			})
 		}
 	}
 	return all

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Code is the kind of a finding. Scripts rely on it. It is a readable hyphenated phrase, because it is shown instead of the
-// text to callers that may not see the text.
+// Code is the kind of a finding. Scripts rely on it. It is a readable hyphenated phrase, because it is shown instead of
+// the text to callers that may not see the text.
 type Code string
 
 // Finding is one thing that an operator should know.

@@ -24,7 +24,10 @@ func TestAFileHasQuotesEscapesAndComments(t *testing.T) {
 }
 
 func TestErrorsDoNotQuoteTheText(t *testing.T) {
-	for _, text := range []string{"", "a.B hunter2;", "a.B required p=hunter2", `a.B required p="hunter2;`, "a.B required hunter2;", "a.B required; }hunter2"} {
+	for _, text := range []string{
+		"", "a.B hunter2;", "a.B required p=hunter2", `a.B required p="hunter2;`, "a.B required hunter2;",
+		"a.B required; }hunter2",
+	} {
 		_, err := Parse(text)
 		require.ErrorContains(t, err, "line 1", text)
 		require.NotContains(t, err.Error(), "hunter2")

@@ -65,7 +65,8 @@ func (c *Conn) Write(b []byte) (written int, err error) {
 	return written, nil
 }
 
-// Close closes the connection without blocking: it sends TLS's closing alert only if the socket accepts it at once (K4).
+// Close closes the connection without blocking: it sends TLS's closing alert only if the socket accepts it at once
+// (K4).
 func (c *Conn) Close() error {
 	c.socket.closing.Store(true)
 	_ = c.socket.Conn.SetWriteDeadline(time.Unix(1, 0))

@@ -61,21 +61,29 @@ func classifyTLSError(err error) *Failure {
 		return f
 	}
 	if e, ok := errors.AsType[tls.RecordHeaderError](err); ok && e.Conn != nil {
-		return newFailure(WrongProtocol, "the peer does not speak TLS: both sides need the same security protocol, SSL or SASL_SSL")
+		return newFailure(WrongProtocol,
+			"the peer does not speak TLS: both sides need the same security protocol, SSL or SASL_SSL")
 	}
 	if e, ok := errors.AsType[x509.HostnameError](err); ok {
 		return newFailure(WrongName, "the certificate %q lacks the name %s; its subject alternative names are [%s]: "+
-			"connect by one of them, or issue a certificate with this name", Subject(e.Certificate), e.Host, strings.Join(certHosts(e.Certificate), ", "))
+			"connect by one of them, or issue a certificate with this name", Subject(e.Certificate), e.Host,
+			strings.Join(certHosts(e.Certificate), ", "))
 	}
 	if e, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && e.Cert != nil {
-		return newFailure(Untrusted, "the certificate %q is signed by an unknown authority, %q: add that CA to the trust store", Subject(e.Cert), e.Cert.Issuer)
+		return newFailure(Untrusted,
+			"the certificate %q is signed by an unknown authority, %q: add that CA to the trust store",
+			Subject(e.Cert), e.Cert.Issuer)
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Cert != nil {
 		if f := validityFailure(e.Cert, time.Now()); f != nil && e.Reason == x509.Expired {
 			return f
 		}
 		if e.Reason == x509.IncompatibleUsage {
-			return newFailure(WrongUsage, "the certificate %q has the wrong extended key usage: a server needs serverAuth, a client clientAuth, and a node both", Subject(e.Cert))
+			return newFailure(
+				WrongUsage,
+				"the certificate %q has the wrong extended key usage: a server needs serverAuth, a client clientAuth, and a node both",
+				Subject(e.Cert),
+			)
 		}
 	}
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
@@ -93,23 +101,35 @@ func classifyTLSError(err error) *Failure {
 func explainAlert(code uint64, alert error) *Failure {
 	switch code {
 	case 40, 70, 71:
-		return newFailure(Refused, "the peer ended the handshake (%v): it needs a client certificate, or shares no TLS version or cipher suite with this side", alert)
+		return newFailure(
+			Refused,
+			"the peer ended the handshake (%v): it needs a client certificate, or shares no TLS version or cipher suite with this side",
+			alert,
+		)
 	case 45:
-		return newFailure(Expired, "the peer refused this side's certificate because it has expired or is not valid yet: renew it")
+		return newFailure(Expired,
+			"the peer refused this side's certificate because it has expired or is not valid yet: renew it")
 	case 48:
-		return newFailure(Untrusted, "the peer does not trust the CA of this side's certificate: add that CA to the peer's trust store")
+		return newFailure(Untrusted,
+			"the peer does not trust the CA of this side's certificate: add that CA to the peer's trust store")
 	case 116:
 		return newFailure(Refused, "the listener requires a client certificate, and none was sent: configure a key store")
 	}
-	return newFailure(Refused, "the peer refused the handshake (%v): check the CA, the dates, the names and the key usage of this side's certificate", alert)
+	return newFailure(
+		Refused,
+		"the peer refused the handshake (%v): check the CA, the dates, the names and the key usage of this side's certificate",
+		alert,
+	)
 }
 
 func validityFailure(cert *x509.Certificate, now time.Time) *Failure {
 	switch {
 	case now.After(cert.NotAfter):
-		return newFailure(Expired, "the certificate %q expired at %s: renew it", Subject(cert), cert.NotAfter.UTC().Format(time.RFC3339))
+		return newFailure(Expired, "the certificate %q expired at %s: renew it",
+			Subject(cert), cert.NotAfter.UTC().Format(time.RFC3339))
 	case now.Before(cert.NotBefore):
-		return newFailure(Expired, "the certificate %q is not valid before %s: check the clocks", Subject(cert), cert.NotBefore.UTC().Format(time.RFC3339))
+		return newFailure(Expired, "the certificate %q is not valid before %s: check the clocks",
+			Subject(cert), cert.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

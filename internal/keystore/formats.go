@@ -57,7 +57,8 @@ func decodePKCS12(data []byte, password string, withKey bool) (storeContents, er
 	case errors.Is(err, pkcs12.ErrIncorrectPassword):
 		return storeContents{}, errors.New("the store's password is wrong or missing")
 	case err != nil && !withKey:
-		return storeContents{}, errors.New("it is not a PKCS12 trust store: write it with keytool -importcert, or use the certificates in PEM format")
+		return storeContents{}, errors.New(
+			"it is not a PKCS12 trust store: write it with keytool -importcert, or use the certificates in PEM format")
 	case err != nil:
 		return storeContents{}, fmt.Errorf("a PKCS12 key store must hold one private key and its certificate: %w", err)
 	}
@@ -117,8 +118,8 @@ func latin1(password string) []byte {
 	return b
 }
 
-// keyPair finds the private key's certificate and builds its chain of issuers. A key store may list them in any order, among
-// unrelated certificates.
+// keyPair finds the private key's certificate and builds its chain of issuers. A key store may list them in any order,
+// among unrelated certificates.
 func (c storeContents) keyPair() (*tls.Certificate, error) {
 	signer, ok := c.key.(crypto.Signer)
 	if !ok {

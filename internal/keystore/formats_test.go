@@ -11,7 +11,8 @@ import (
 func TestPEMIsReadLikeAConfigurationFile(t *testing.T) {
 	own := issue(t, nil, "own")
 	text := own.store().Key + own.store().Certificates
-	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(text, "\n", "\r\n"))
+	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().
+		String(strings.ReplaceAll(text, "\n", "\r\n"))
 	for _, saved := range []string{"\xef\xbb\xbf" + text, strings.ReplaceAll(text, "\n", "\r"), utf16} {
 		c, err := decodeStore([]byte(saved), Source{}, true)
 		require.NoError(t, err)

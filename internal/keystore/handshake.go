@@ -13,7 +13,8 @@ import (
 const (
 	handshakeTimeout     = 10 * time.Second
 	pendingHandshakesMax = 1024 // unfinished handshakes per Store
-	// handshakeGrace is the minimum age at which an unfinished handshake may be aborted to make room for a new connection.
+	// handshakeGrace is the minimum age at which an unfinished handshake may be aborted to make room for a new
+	// connection.
 	handshakeGrace = time.Second
 )
 
@@ -44,7 +45,8 @@ func (s *Store) accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 	defer leave()
 	c := &Conn{socket: &bufferedSocket{Conn: nc}}
 	c.Conn = tls.Server(c.socket, s.current.Load().server)
-	err := c.runHandshake(ctx, "the client closed the connection during the TLS handshake: it may not trust this listener's certificate")
+	err := c.runHandshake(ctx,
+		"the client closed the connection during the TLS handshake: it may not trust this listener's certificate")
 	if err == nil {
 		c.principal, err = s.Principal(c.ConnectionState())
 	} else if f := classifyTLSError(err); f != nil && f.Cause == WrongProtocol {
@@ -57,8 +59,9 @@ func (s *Store) accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 func (s *Store) Connect(ctx context.Context, nc net.Conn, host string) (*Conn, error) {
 	c := &Conn{socket: &bufferedSocket{Conn: nc}}
 	c.Conn = tls.Client(c.socket, s.ClientConfig(host))
-	if err := c.runHandshake(ctx, "the server closed the connection during the TLS handshake: its listener may not speak TLS, "+
-		"so check that the security protocol is the listener's"); err != nil {
+	if err := c.runHandshake(ctx,
+		"the server closed the connection during the TLS handshake: its listener may not speak TLS, "+
+			"so check that the security protocol is the listener's"); err != nil {
 		_ = nc.Close()
 		return nil, err
 	}
@@ -67,7 +70,8 @@ func (s *Store) Connect(ctx context.Context, nc net.Conn, host string) (*Conn, e
 
 // runHandshake runs the TLS handshake. It returns ctx's cause if ctx ends first, else a *Failure or nil.
 func (c *Conn) runHandshake(ctx context.Context, peerClosedMessage string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, newFailure(TimedOut, "the TLS handshake did not finish within %v", handshakeTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout,
+		newFailure(TimedOut, "the TLS handshake did not finish within %v", handshakeTimeout))
 	defer cancel()
 	err := c.HandshakeContext(ctx)
 	if err == nil {
@@ -82,7 +86,8 @@ func (c *Conn) runHandshake(ctx context.Context, peerClosedMessage string) error
 		return context.Cause(ctx)
 	case op != nil && op.Timeout():
 		return newFailure(TimedOut, "the TLS handshake did not finish in time")
-	case op != nil && op.Op != "local error", errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.ErrClosedPipe):
+	case op != nil && op.Op != "local error", errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
+		errors.Is(err, io.ErrClosedPipe):
 		return newFailure(Closed, "%s", peerClosedMessage)
 	}
 	return newFailure(Other, "the TLS handshake failed: %v", err)

@@ -252,9 +252,15 @@ func TestSubjectsKeepTheirOrderAndEscapes(t *testing.T) {
 }
 
 func TestMappingRules(t *testing.T) {
-	rules, err := parseMappingRules(`RULE:^CN=(.*?),OU=Service.*$/$1/L, RULE:^CN=(.*),OU=(a\/b)$/$1x@$2\$$3$12/U ,RULE:CN=part/no/,RULE:^O=(.*)$/$1/`)
+	rules, err := parseMappingRules(
+		`RULE:^CN=(.*?),OU=Service.*$/$1/L, RULE:^CN=(.*),OU=(a\/b)$/$1x@$2\$$3$12/U ,RULE:CN=part/no/,RULE:^O=(.*)$/$1/`)
 	require.NoError(t, err)
-	for subject, want := range map[string]string{"CN=App,OU=Service,O=x": "app", "CN=n,OU=a/b": "NX@A/B$$3N2", "CN=part,O=x": "", "O=Org": "Org"} {
+	for subject, want := range map[string]string{
+		"CN=App,OU=Service,O=x": "app",
+		"CN=n,OU=a/b":           "NX@A/B$$3N2",
+		"CN=part,O=x":           "",
+		"O=Org":                 "Org",
+	} {
 		got, ok := mapSubject(rules, subject)
 		require.Equal(t, want, got)
 		require.Equal(t, want != "", ok)

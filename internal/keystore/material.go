@@ -48,10 +48,12 @@ func readSource(s Source) ([]byte, error) {
 // loadStores reads the stores. It returns old, which may be nil, if nothing has changed.
 func loadStores(settings Settings, old *loadedStores) (*loadedStores, error) {
 	keyErr := func(err error) error {
-		return fmt.Errorf("the key store %s cannot be used: %w", cmp.Or(settings.KeyStore.Location, "in ssl.keystore.key"), err)
+		return fmt.Errorf("the key store %s cannot be used: %w",
+			cmp.Or(settings.KeyStore.Location, "in ssl.keystore.key"), err)
 	}
 	trustErr := func(err error) error {
-		return fmt.Errorf("the trust store %s cannot be used: %w", cmp.Or(settings.TrustStore.Location, "in ssl.truststore.certificates"), err)
+		return fmt.Errorf("the trust store %s cannot be used: %w",
+			cmp.Or(settings.TrustStore.Location, "in ssl.truststore.certificates"), err)
 	}
 	keys, err := readSource(settings.KeyStore)
 	if err != nil {
@@ -122,7 +124,12 @@ func (l *loadedStores) chain() []*x509.Certificate {
 }
 
 func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage, now time.Time) error {
-	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
+	options := x509.VerifyOptions{
+		Roots:         roots,
+		Intermediates: x509.NewCertPool(),
+		KeyUsages:     []x509.ExtKeyUsage{usage},
+		CurrentTime:   now,
+	}
 	for _, cert := range chain[1:] {
 		options.Intermediates.AddCert(cert)
 	}
@@ -137,8 +144,8 @@ func (l *loadedStores) checkOwnCert(now time.Time) error {
 	return ExplainTLSError(verifyChain([]*x509.Certificate{l.pair.Leaf}, itself, x509.ExtKeyUsageServerAuth, now))
 }
 
-// checkRenewal rejects a reloaded certificate that peers would reject. If dialsPeers is true, the trust store must also still
-// trust that certificate, because other nodes verify it with similar trust stores.
+// checkRenewal rejects a reloaded certificate that peers would reject. If dialsPeers is true, the trust store must also
+// still trust that certificate, because other nodes verify it with similar trust stores.
 func (l *loadedStores) checkRenewal(old *loadedStores, dialsPeers bool, now time.Time) error {
 	if l.pair == nil || old.pair == nil {
 		return nil
@@ -147,8 +154,12 @@ func (l *loadedStores) checkRenewal(old *loadedStores, dialsPeers bool, now time
 		return err
 	}
 	was, is := certHosts(old.pair.Leaf), certHosts(l.pair.Leaf)
-	if len(was) > 0 && !l.settings.AllowSANChanges && !slices.ContainsFunc(was, func(name string) bool { return slices.Contains(is, name) }) {
-		return fmt.Errorf("the new certificate has none of the names %v, so it is probably another node's: keep one, or set ssl.allow.san.changes=true", was)
+	if len(was) > 0 && !l.settings.AllowSANChanges &&
+		!slices.ContainsFunc(was, func(name string) bool { return slices.Contains(is, name) }) {
+		return fmt.Errorf(
+			"the new certificate has none of the names %v, so it is probably another node's: keep one, or set ssl.allow.san.changes=true",
+			was,
+		)
 	}
 	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	if l.server.ClientAuth != tls.NoClientCert {

@@ -17,7 +17,8 @@ func (s *Set) CheckOverride(listener string, settings Settings) error {
 	old := store.current.Load()
 	was, is := old.pair.Leaf, m.pair.Leaf
 	if !settings.AllowDNChanges && Subject(was) != Subject(is) {
-		return fmt.Errorf("the new certificate's subject %q is not %q: keep it, or set ssl.allow.dn.changes=true", Subject(is), Subject(was))
+		return fmt.Errorf("the new certificate's subject %q is not %q: keep it, or set ssl.allow.dn.changes=true",
+			Subject(is), Subject(was))
 	}
 	for _, name := range certHosts(was) {
 		if !settings.AllowSANChanges && !slices.Contains(certHosts(is), name) {

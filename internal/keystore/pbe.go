@@ -14,8 +14,8 @@ import (
 
 var errNotTripleDES = errors.New("another encryption scheme")
 
-// decryptTripleDES decrypts a PKCS8 key that is encrypted with PBE-SHA1-3DES, which no library exposes. Keys made for Kafka often
-// use this scheme, because Java supported nothing stronger for a long time.
+// decryptTripleDES decrypts a PKCS8 key that is encrypted with PBE-SHA1-3DES, which no library exposes. Keys made for
+// Kafka often use this scheme, because Java supported nothing stronger for a long time.
 func decryptTripleDES(der []byte, password string) ([]byte, error) {
 	var info struct {
 		Scheme struct {

@@ -96,7 +96,9 @@ func parseMappingRules(text string) ([]mappingRule, error) {
 	for strings.TrimSpace(text) != "" {
 		m := ruleSyntax.FindStringSubmatch(text)
 		if m == nil {
-			return nil, fmt.Errorf("ssl.principal.mapping.rules: %q is neither DEFAULT nor RULE:pattern/replacement/ with an optional L or U", text)
+			return nil, fmt.Errorf(
+				"ssl.principal.mapping.rules: %q is neither DEFAULT nor RULE:pattern/replacement/ with an optional L or U",
+				text)
 		}
 		text = text[len(m[0]):]
 		r := mappingRule{letterCase: m[3]}
@@ -106,7 +108,8 @@ func parseMappingRules(text string) ([]mappingRule, error) {
 				r.whole, err = regexp.Compile(`^(?:` + m[1] + `)$`)
 			}
 			if err != nil {
-				return nil, fmt.Errorf("ssl.principal.mapping.rules: patterns have RE2's syntax, without lookarounds and backreferences: %w", err)
+				return nil, fmt.Errorf(
+					"ssl.principal.mapping.rules: patterns have RE2's syntax, without lookarounds and backreferences: %w", err)
 			}
 			r.template = javaReplacementToGo(m[2], r.pattern.NumSubexp())
 		}
@@ -115,8 +118,8 @@ func parseMappingRules(text string) ([]mappingRule, error) {
 	return rules, nil
 }
 
-// javaReplacementToGo translates a regexp replacement from Java's syntax to Go's. In $123, the longest prefix of digits that is a
-// valid group number is the reference. If there is no such prefix, the text is literal.
+// javaReplacementToGo translates a regexp replacement from Java's syntax to Go's. In $123, the longest prefix of digits
+// that is a valid group number is the reference. If there is no such prefix, the text is literal.
 func javaReplacementToGo(replacement string, groups int) string {
 	return groupReference.ReplaceAllStringFunc(replacement, func(ref string) string {
 		switch {

@@ -36,10 +36,12 @@ func OpenSet(listeners map[string]Settings, log *slog.Logger, registry prometheu
 		Help: "When a TLS listener's certificate expires (store=key), and when the last CA of its trust store does (store=trust).",
 	}, []string{"listener", "store"})
 	s.failing = metrics.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "strandline_tls_reload_failing", Help: "1 while a listener's changed key or trust store is refused and the old one stays in use.",
+		Name: "strandline_tls_reload_failing",
+		Help: "1 while a listener's changed key or trust store is refused and the old one stays in use.",
 	}, []string{"listener"})
 	failures := metrics.NewCounterVec(prometheus.CounterOpts{
-		Name: "strandline_tls_handshake_failures_total", Help: "TLS handshakes of clients and other nodes that failed, by cause.",
+		Name: "strandline_tls_handshake_failures_total",
+		Help: "TLS handshakes of clients and other nodes that failed, by cause.",
 	}, []string{"listener", "cause"})
 	for _, name := range slices.Sorted(maps.Keys(listeners)) {
 		store, err := Open(listeners[name])
@@ -103,7 +105,8 @@ func (s *Set) poll(ctx context.Context) {
 			} else if logged[name] != err.Error() {
 				logged[name] = err.Error()
 				s.failing.WithLabelValues(name).Set(1)
-				s.log.Error("a changed key or trust store is refused, and the old one stays in use", "listener", name, "error", err)
+				s.log.Error("a changed key or trust store is refused, and the old one stays in use",
+					"listener", name, "error", err)
 			}
 		}
 	}
@@ -121,7 +124,8 @@ func (s *Set) reportLoaded(listener string) {
 	}
 	leaf := m.pair.Leaf
 	s.expiry.WithLabelValues(listener, "key").Set(float64(leaf.NotAfter.Unix()))
-	s.log.Info("certificate loaded", "listener", listener, "subject", Subject(leaf), "names", certHosts(leaf), "expires", leaf.NotAfter)
+	s.log.Info("certificate loaded",
+		"listener", listener, "subject", Subject(leaf), "names", certHosts(leaf), "expires", leaf.NotAfter)
 	if err := m.checkOwnCert(time.Now()); err != nil {
 		s.log.Error("clients will refuse this listener's certificate", "listener", listener, "error", err)
 	}

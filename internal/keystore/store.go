@@ -21,8 +21,8 @@ type Store struct {
 	failed     func(Cause)    // counts a failed Accept; may be nil
 }
 
-// Open loads the key store and the trust store, both of which are optional for a client. Without a trust store, the system's CAs
-// are trusted.
+// Open loads the key store and the trust store, both of which are optional for a client. Without a trust store, the
+// system's CAs are trusted.
 func Open(settings Settings) (*Store, error) {
 	m, err := loadStores(settings, nil)
 	if err != nil {
@@ -83,8 +83,8 @@ func (s *Store) Principal(state tls.ConnectionState) (string, error) {
 	return s.mapPrincipal(state.PeerCertificates[0])
 }
 
-// PrincipalOf returns the principal for a client certificate chain from a handshake that used a different Store. It fails if this
-// Store does not trust the chain.
+// PrincipalOf returns the principal for a client certificate chain from a handshake that used a different Store. It
+// fails if this Store does not trust the chain.
 func (s *Store) PrincipalOf(chain []*x509.Certificate) (string, error) {
 	if err := verifyChain(chain, s.current.Load().roots, x509.ExtKeyUsageClientAuth, time.Now()); err != nil {
 		return "", err
@@ -96,7 +96,9 @@ func (s *Store) mapPrincipal(cert *x509.Certificate) (string, error) {
 	subject := Subject(cert)
 	name, ok := mapSubject(s.current.Load().rules, subject)
 	if !ok {
-		return "", newFailure(Unmapped, "no rule of ssl.principal.mapping.rules matches the certificate %q: add a rule, or end the list with DEFAULT", subject)
+		return "", newFailure(Unmapped,
+			"no rule of ssl.principal.mapping.rules matches the certificate %q: add a rule, or end the list with DEFAULT",
+			subject)
 	}
 	return "User:" + name, nil
 }

@@ -11,7 +11,12 @@ import (
 // and Go. It leaves out versions before TLS 1.2 and suites that Go lacks or calls insecure.
 func baseConfig(settings Settings) (*tls.Config, error) {
 	// Session tickets are disabled, so that each connection is checked against the current trust store.
-	c := &tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true}
+	c := &tls.Config{
+		MinVersion:                  tls.VersionTLS12,
+		MaxVersion:                  tls.VersionTLS13,
+		SessionTicketsDisabled:      true,
+		DynamicRecordSizingDisabled: true,
+	}
 	allows := func(list []string, name string) bool { return len(list) == 0 || slices.Contains(list, name) }
 	var has12, has13 bool
 	for _, suite := range tls.CipherSuites() {

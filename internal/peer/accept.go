@@ -57,8 +57,8 @@ func (m *Mesh) acceptNode(ctx context.Context, c incomingConn, scope ListenerRol
 	return func() { h.serve(c.conn, hello.Identity) }
 }
 
-// failedLogin is an error of a SASL exchange. Its text is logged but not sent to the caller, since it may reveal which users
-// exist.
+// failedLogin is an error of a SASL exchange. Its text is logged but not sent to the caller, since it may reveal which
+// users exist.
 type failedLogin struct{ error }
 
 func (f failedLogin) Unwrap() error { return f.error }
@@ -69,8 +69,8 @@ func IsHangUp(err error) bool {
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
-// refuse tells a rejected caller the cause, without revealing the cluster id. If the connection were closed silently, the
-// caller would conclude that this process had died.
+// refuse tells a rejected caller the cause, without revealing the cluster id. If the connection were closed silently,
+// the caller would conclude that this process had died.
 func (m *Mesh) refuse(c net.Conn, g *Guard, cause error) {
 	m.logRefusal(c, g, cause)
 	answer := greeting{Identity: Identity{Node: m.Self().Node}, Refusal: cause.Error()}
@@ -84,11 +84,12 @@ func (m *Mesh) logRefusal(c net.Conn, g *Guard, cause error) {
 	if IsHangUp(cause) { // a node that stops, or a port check such as a health probe
 		return
 	}
-	m.warn(m.acceptLog, "refused a connection to a listener for nodes", "listener", g.Listener, "remote", c.RemoteAddr().String(), "cause", cause.Error())
+	m.warn(m.acceptLog, "refused a connection to a listener for nodes",
+		"listener", g.Listener, "remote", c.RemoteAddr().String(), "cause", cause.Error())
 }
 
-// admit decides whether a caller may act as a node, and writes the decision to the audit log. hello is the caller's first
-// frame; after a SASL login it is overwritten with the greeting that follows.
+// admit decides whether a caller may act as a node, and writes the decision to the audit log. hello is the caller's
+// first frame; after a SASL login it is overwritten with the greeting that follows.
 func (g *Guard) admit(ctx context.Context, c *incomingConn, hello *greeting) error {
 	if g.Plaintext && !c.encrypted && hello.Login == nil {
 		return nil
@@ -137,8 +138,8 @@ func (g *Guard) authenticate(ctx context.Context, c *incomingConn, hello *greeti
 	return nil
 }
 
-// closeOnRevoke wraps c so that it is closed when its SASL login is revoked. A connection whose login cannot be revoked stays
-// unwrapped, because sendfile needs its descriptor.
+// closeOnRevoke wraps c so that it is closed when its SASL login is revoked. A connection whose login cannot be revoked
+// stays unwrapped, because sendfile needs its descriptor.
 func (g *Guard) closeOnRevoke(c *incomingConn, mechanism string) error {
 	conn := c.conn
 	stop, err := g.Watch(mechanism, c.principal, func() { _ = conn.Close() })

@@ -28,7 +28,9 @@ func (m *Mesh) Broker(id cluster.BrokerID) (Endpoint, error) {
 }
 
 // CallBroker calls a method on a broker's inter-broker listener; see Call.
-func CallBroker[Reply any](ctx context.Context, m *Mesh, id cluster.BrokerID, methodName string, req any) (reply Reply, err error) {
+func CallBroker[Reply any](
+	ctx context.Context, m *Mesh, id cluster.BrokerID, methodName string, req any,
+) (reply Reply, err error) {
 	to, err := m.Broker(id)
 	if err != nil {
 		return reply, err

@@ -11,8 +11,8 @@ import (
 
 const callStream = "calls"
 
-// RemoteError is an error that another node's handler returned, as text. Outcomes that callers must distinguish belong in the
-// reply type instead.
+// RemoteError is an error that another node's handler returned, as text. Outcomes that callers must distinguish belong
+// in the reply type instead.
 type RemoteError struct {
 	Message string `json:"message"`
 	// Unserved says that no handler ran: the node is starting or lacks the method.
@@ -34,7 +34,12 @@ type method struct {
 
 // Handle serves the calls of a method. ctx ends when the caller closes the connection or the
 // mesh closes. Requests and replies travel as JSON.
-func Handle[Req, Reply any](m *Mesh, methodName string, scope ListenerRoles, serve func(ctx context.Context, from Identity, req Req) (Reply, error)) {
+func Handle[Req, Reply any](
+	m *Mesh,
+	methodName string,
+	scope ListenerRoles,
+	serve func(ctx context.Context, from Identity, req Req) (Reply, error),
+) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.methods[methodName] = method{scope, func(ctx context.Context, from Identity, body []byte) ([]byte, error) {
@@ -63,7 +68,9 @@ func Query[Reply any](ctx context.Context, m *Mesh, to Endpoint, methodName stri
 	return call[Reply](ctx, m, to, methodName, req, (*connPool).keepConn)
 }
 
-func call[Reply any](ctx context.Context, m *Mesh, to Endpoint, methodName string, req any, abandon func(*connPool, *callConn)) (reply Reply, err error) {
+func call[Reply any](
+	ctx context.Context, m *Mesh, to Endpoint, methodName string, req any, abandon func(*connPool, *callConn),
+) (reply Reply, err error) {
 	body, err := json.Marshal(req)
 	if err != nil {
 		return reply, err
@@ -134,7 +141,12 @@ func (m *Mesh) dispatchCall(ctx context.Context, from Identity, scope ListenerRo
 	m.mu.Unlock()
 	// Check the cluster id again: this node may have joined a cluster since the connection was opened.
 	if h.scope&scope == 0 || self.inOtherCluster(from) {
-		return callFrame{Err: &RemoteError{Message: fmt.Sprintf("node %d does not serve %q on this listener", self.Node, msg.Method), Unserved: true}}
+		return callFrame{
+			Err: &RemoteError{
+				Message:  fmt.Sprintf("node %d does not serve %q on this listener", self.Node, msg.Method),
+				Unserved: true,
+			},
+		}
 	}
 	body, err := h.serve(ctx, from, msg.Body)
 	if err != nil {

@@ -60,7 +60,9 @@ func (m *Mesh) open(ctx context.Context, to Endpoint, streamKind string) (net.Co
 }
 
 // handshakeOrClose runs TLS, the login and the greeting on raw. It closes raw on an error.
-func (m *Mesh) handshakeOrClose(ctx context.Context, raw net.Conn, creds Credentials, to Endpoint, streamKind string) (net.Conn, Identity, error) {
+func (m *Mesh) handshakeOrClose(
+	ctx context.Context, raw net.Conn, creds Credentials, to Endpoint, streamKind string,
+) (net.Conn, Identity, error) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	c, found, err := m.handshake(ctx, raw, creds, to, streamKind)
 	if !stop() {
@@ -73,7 +75,9 @@ func (m *Mesh) handshakeOrClose(ctx context.Context, raw net.Conn, creds Credent
 	return c, found, nil
 }
 
-func (m *Mesh) handshake(ctx context.Context, c net.Conn, creds Credentials, to Endpoint, streamKind string) (_ net.Conn, found Identity, err error) {
+func (m *Mesh) handshake(
+	ctx context.Context, c net.Conn, creds Credentials, to Endpoint, streamKind string,
+) (_ net.Conn, found Identity, err error) {
 	if creds.TLS != nil {
 		host, _, _ := net.SplitHostPort(to.Address) // cannot fail: the address has been dialled
 		if c, err = creds.TLS(ctx, c, host); err != nil {
@@ -105,11 +109,13 @@ func (m *Mesh) tlsError(err error) error {
 }
 
 func isHangUp(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.EPIPE)
 }
 
 // diagnoseHangUp finds out whether a live node closed the handshake, or a proxy in front of a dead node did. It sends a
-// plaintext greeting that names no cluster and no stream, which a live node of any release answers, if only to refuse it.
+// plaintext greeting that names no cluster and no stream, which a live node of any release answers, if only to refuse
+// it.
 func (m *Mesh) diagnoseHangUp(ctx context.Context, to Endpoint, creds Credentials) error {
 	c, err := m.network.Dial(ctx, to.Address)
 	if err != nil {
@@ -122,9 +128,13 @@ func (m *Mesh) diagnoseHangUp(ctx context.Context, to Endpoint, creds Credential
 	case errors.Is(err, ErrNoGreeting):
 		return err
 	case err == nil && creds.TLS != nil:
-		return &HandshakeError{"the node closed the connection and answers in plaintext: its listener has no TLS, or it refused this node's certificate; its log names the cause"}
+		return &HandshakeError{
+			"the node closed the connection and answers in plaintext: its listener has no TLS, or it refused this node's certificate; its log names the cause",
+		}
 	}
-	return &HandshakeError{"the node closed the connection, perhaps because it refused this node's certificate; its log names the cause"}
+	return &HandshakeError{
+		"the node closed the connection, perhaps because it refused this node's certificate; its log names the cause",
+	}
 }
 
 func (m *Mesh) greet(d *clientHandshake, to Endpoint, streamKind string) (Identity, error) {

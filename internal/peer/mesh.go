@@ -50,8 +50,8 @@ func (id Identity) inOtherCluster(other Identity) bool {
 type Endpoint struct {
 	Node    cluster.BrokerID
 	Address string // host:port
-	// InterBroker is true if Address is the node's inter-broker listener, and false if it is the address for Raft and controller
-	// traffic. It determines which credentials are used.
+	// InterBroker is true if Address is the node's inter-broker listener, and false if it is the address for Raft and
+	// controller traffic. It determines which credentials are used.
 	InterBroker bool `json:"-"`
 }
 

@@ -26,15 +26,19 @@ func (TCP) Listen(address string) (net.Listener, error) { return net.Listen("tcp
 
 // Dial implements Network.
 func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
-	// Send frequent keepalive probes. If a firewall resets only the remote end, the next probe closes this end too, so a blocked
-	// reader need not wait for its timeout.
-	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 120}}
+	// Send frequent keepalive probes. If a firewall resets only the remote end, the next probe closes this end too, so a
+	// blocked reader need not wait for its timeout.
+	d := net.Dialer{
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 120},
+	}
 	return hostdial.Dial(ctx, &d, address)
 }
 
 // ListenHost binds host:port with listen, and returns the bound port; port 0 takes a free one.
 // The name localhost is bound on both loopback addresses.
-func ListenHost(listen func(string) (net.Listener, error), host string, port int) (bound []net.Listener, boundPort int, err error) {
+func ListenHost(
+	listen func(string) (net.Listener, error), host string, port int,
+) (bound []net.Listener, boundPort int, err error) {
 	hosts := []string{host}
 	if host == "localhost" {
 		hosts = []string{"127.0.0.1", "::1"}
@@ -48,7 +52,9 @@ func ListenHost(listen func(string) (net.Listener, error), host string, port int
 }
 
 // bind listens on the same port on every host. It skips a host after the first if the machine lacks its address family.
-func bind(listen func(string) (net.Listener, error), hosts []string, port int) (bound []net.Listener, boundPort int, err error) {
+func bind(
+	listen func(string) (net.Listener, error), hosts []string, port int,
+) (bound []net.Listener, boundPort int, err error) {
 	for i, h := range hosts {
 		l, err := listen(net.JoinHostPort(h, strconv.Itoa(port)))
 		if err != nil {

@@ -138,7 +138,9 @@ func TestKafkaClientKeepsItsSocketAndBytes(t *testing.T) {
 func TestGreetingBytes(t *testing.T) {
 	b, err := appendFrame(nil, greeting{Identity: Identity{ClusterID: "c", Node: 2, Version: "v"}, Stream: callStream})
 	require.NoError(t, err)
-	require.JSONEq(t, `{"clusterId":"c","node":2,"directory":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"version":"v","stream":"calls"}`, string(b[4:]))
+	require.JSONEq(t,
+		`{"clusterId":"c","node":2,"directory":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"version":"v","stream":"calls"}`,
+		string(b[4:]))
 	require.ErrorContains(t, readFrame(bytes.NewReader(b), 10, new(greeting)), "exceeds the limit")
 	require.Error(t, readFrame(bytes.NewReader(b[:20]), greetingMaxBytes, new(greeting)))
 }

@@ -162,7 +162,8 @@ func (p *connPool) dialFor(caller chan<- dialResult, left <-chan struct{}) {
 	}
 }
 
-// limitLateDial cancels a dial whose caller leaves while lateDialsMax others continue without one. ctx ends with the dial.
+// limitLateDial cancels a dial whose caller leaves while lateDialsMax others continue without one. ctx ends with the
+// dial.
 func (p *connPool) limitLateDial(ctx context.Context, cancel context.CancelFunc, left <-chan struct{}) {
 	select {
 	case <-ctx.Done():

@@ -50,7 +50,9 @@ func (s *slowDials) Dial(ctx context.Context, _ string) (net.Conn, error) {
 }
 
 // ask reports whether the right reply came within shortTimeout.
-func (s *slowDials) ask(call func(context.Context, *Mesh, Endpoint, string, any) (time.Duration, error), sleep time.Duration) bool {
+func (s *slowDials) ask(
+	call func(context.Context, *Mesh, Endpoint, string, any) (time.Duration, error), sleep time.Duration,
+) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), shortTimeout)
 	defer cancel()
 	slept, err := call(ctx, s.caller, Endpoint{Node: 2}, "sleep", sleep)

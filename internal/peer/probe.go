@@ -14,10 +14,13 @@ const pingMethod = "broker.ping"
 
 // AnswerPings makes this node answer Ping.
 func (m *Mesh) AnswerPings() {
-	Handle(m, pingMethod, InterBroker, func(context.Context, Identity, struct{}) (struct{}, error) { return struct{}{}, nil })
+	Handle(m, pingMethod, InterBroker, func(context.Context, Identity, struct{}) (struct{}, error) {
+		return struct{}{}, nil
+	})
 }
 
-// Ping reports whether a broker answers. An error reply counts too, because older releases reply that the method is unknown.
+// Ping reports whether a broker answers. An error reply counts too, because older releases reply that the method is
+// unknown.
 func (m *Mesh) Ping(ctx context.Context, to cluster.BrokerID) bool {
 	endpoint, err := m.Broker(to)
 	if err != nil {
@@ -27,8 +30,8 @@ func (m *Mesh) Ping(ctx context.Context, to cluster.BrokerID) bool {
 	return err == nil || errors.As(err, new(*RemoteError))
 }
 
-// DiscoverOwnHost connects to one of the addresses and returns the local host of that connection. It retries until ctx ends, and calls
-// onStillWaiting about once a minute meanwhile.
+// DiscoverOwnHost connects to one of the addresses and returns the local host of that connection. It retries until ctx
+// ends, and calls onStillWaiting about once a minute meanwhile.
 func DiscoverOwnHost(ctx context.Context, network Network, addresses []string, onStillWaiting func()) (string, error) {
 	for attempt := 0; ; attempt++ {
 		timeout := min(time.Duration(attempt+1)*time.Second, ConnectTimeout) // short at first, to get past a silent address

@@ -10,22 +10,23 @@ import (
 	"strandline/internal/cluster"
 )
 
-// reverseStream is the stream kind of a reverse connection, which a broker opens for a controller to use instead of dialling. A
-// broker without a controller listener receives Raft traffic on its inter-broker listener, for which Kafka's settings give
-// controllers no credentials. The broker therefore keeps one spare connection open to each controller, made with its own
-// credentials, and opens another whenever the controller uses it.
+// reverseStream is the stream kind of a reverse connection, which a broker opens for a controller to use instead of
+// dialling. A broker without a controller listener receives Raft traffic on its inter-broker listener, for which
+// Kafka's settings give controllers no credentials. The broker therefore keeps one spare connection open to each
+// controller, made with its own credentials, and opens another whenever the controller uses it.
 const reverseStream = "reverse"
 
 const (
 	// reverseConnIdleTimeout is how long a reverse connection waits for the controller to use it.
 	reverseConnIdleTimeout = 30 * time.Second
-	// reverseConnRetryDelay is the wait after a reverse connection fails, and reverseConnAttemptsMax bounds such failures in a row.
+	// reverseConnRetryDelay is the wait after a reverse connection fails, and reverseConnAttemptsMax bounds such failures
+	// in a row.
 	reverseConnRetryDelay  = 250 * time.Millisecond
 	reverseConnAttemptsMax = 240
 )
 
-// runReverseConns starts a loop that keeps a spare connection open for a controller to use. The loop stops after repeated
-// failures, and restarts when this node next opens a stream to that controller.
+// runReverseConns starts a loop that keeps a spare connection open for a controller to use. The loop stops after
+// repeated failures, and restarts when this node next opens a stream to that controller.
 func (m *Mesh) runReverseConns(to Endpoint) {
 	if _, running := m.offering.LoadOrStore(to, true); running {
 		return
@@ -65,8 +66,8 @@ func (m *Mesh) offerReverseConn(to Endpoint) bool {
 	return true
 }
 
-// expectReverseConns records whether a node opens connections for this controller to use instead of dialling it. An empty
-// from.Address means that it does not.
+// expectReverseConns records whether a node opens connections for this controller to use instead of dialling it. An
+// empty from.Address means that it does not.
 func (m *Mesh) expectReverseConns(from Endpoint) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -77,7 +78,8 @@ func (m *Mesh) expectReverseConns(from Endpoint) {
 	}
 }
 
-// reverseConnsOf returns the channel of connections that a node opens for this controller to use, or nil if it must be dialled.
+// reverseConnsOf returns the channel of connections that a node opens for this controller to use, or nil if it must be
+// dialled.
 func (m *Mesh) reverseConnsOf(to Endpoint) chan net.Conn {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,8 +93,8 @@ func (m *Mesh) reverseConnsOf(to Endpoint) chan net.Conn {
 	return m.offers[to]
 }
 
-// holdReverseConn keeps a connection that another node opened until this controller uses it. It closes the connection after
-// reverseConnIdleTimeout, in case a network failure has silently broken it.
+// holdReverseConn keeps a connection that another node opened until this controller uses it. It closes the connection
+// after reverseConnIdleTimeout, in case a network failure has silently broken it.
 func (m *Mesh) holdReverseConn(c net.Conn, from Endpoint) {
 	select {
 	case m.reverseConnsOf(from) <- c:
@@ -103,8 +105,8 @@ func (m *Mesh) holdReverseConn(c net.Conn, from Endpoint) {
 	_ = c.Close()
 }
 
-// takeReverseConn waits for a connection that the other node opens for this controller to use. If none is ready, it first
-// dials the node's port, to detect a dead process at once.
+// takeReverseConn waits for a connection that the other node opens for this controller to use. If none is ready, it
+// first dials the node's port, to detect a dead process at once.
 func (m *Mesh) takeReverseConn(ctx context.Context, to Endpoint, offers chan net.Conn) (net.Conn, error) {
 	select {
 	case c := <-offers:

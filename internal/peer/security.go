@@ -22,8 +22,8 @@ type Guard struct {
 	TLS func(context.Context, net.Conn) (c net.Conn, principal string, err error)
 	// Login starts the server's side of a SASL exchange. nil: the listener has no SASL.
 	Login func(mechanism string) (SASLExchange, error)
-	// Watch, if not nil, monitors a completed login and calls revoke if it becomes invalid before stop is called. stop is nil
-	// for a login that cannot be revoked.
+	// Watch, if not nil, monitors a completed login and calls revoke if it becomes invalid before stop is called. stop is
+	// nil for a login that cannot be revoked.
 	Watch func(mechanism, principal string, revoke func()) (stop func(), err error)
 	// Audit, if not nil, is called for each attempt to connect as a node, unless it is admitted without credentials.
 	Audit func(AuthAttempt)
@@ -43,8 +43,8 @@ type AuthAttempt struct {
 	Err       error  // nil if the caller was admitted
 }
 
-// SASLExchange processes the next token of a SASL login. The login is complete once it returns a principal and no error. It
-// delays failures to slow down password guessing.
+// SASLExchange processes the next token of a SASL login. The login is complete once it returns a principal and no
+// error. It delays failures to slow down password guessing.
 type SASLExchange = func(ctx context.Context, token []byte) (reply []byte, principal string, err error)
 
 // Credentials is how a node connects to one kind of listener. The zero value is plaintext.
@@ -63,8 +63,8 @@ type Security struct {
 	// Credentials returns the credentials for an endpoint, and whether it is a controller listener.
 	// nil: plaintext.
 	Credentials func(Endpoint) (c Credentials, controller bool)
-	// Reverse, if not nil, returns this node's address. The node then opens connections that controllers use instead of dialling
-	// that address (see reverse.go).
+	// Reverse, if not nil, returns this node's address. The node then opens connections that controllers use instead of
+	// dialling that address (see reverse.go).
 	Reverse func() string
 	// Explain turns an error of TLS into a sentence. nil: errors stay as they are.
 	Explain func(error) error
@@ -75,8 +75,8 @@ type Security struct {
 // SetSecurity sets how the mesh connects. Call it before any other method.
 func (m *Mesh) SetSecurity(s Security) { m.security = s }
 
-// HandshakeError means that a live process answered, but TLS, the login or the principal check failed. It wraps no error, so
-// that callers cannot mistake a closed connection for the death of that process.
+// HandshakeError means that a live process answered, but TLS, the login or the principal check failed. It wraps no
+// error, so that callers cannot mistake a closed connection for the death of that process.
 type HandshakeError struct{ Cause string }
 
 func (e *HandshakeError) Error() string { return "the handshake between nodes failed: " + e.Cause }
@@ -94,9 +94,12 @@ var (
 		"give the listener the same protocol on all nodes, or set node.security.transition while that changes")
 	errNeedsLogin = errors.New("the listener requires a SASL login, but the node sent none: " +
 		"give the listener the same protocol on all nodes, or set node.security.transition while that changes")
-	errNoTLS                      = errors.New("the listener has no TLS, but the connection uses it: give the listener the same protocol on all nodes")
-	errNoLogin                    = errors.New("the listener has no SASL, but the node tried to log in: give the listener the same protocol on all nodes")
-	errClientOnControllerListener = errors.New("a controller listener takes no Kafka clients once any listener is secured: use a client listener")
+	errNoTLS = errors.New(
+		"the listener has no TLS, but the connection uses it: give the listener the same protocol on all nodes")
+	errNoLogin = errors.New(
+		"the listener has no SASL, but the node tried to log in: give the listener the same protocol on all nodes")
+	errClientOnControllerListener = errors.New(
+		"a controller listener takes no Kafka clients once any listener is secured: use a client listener")
 )
 
 // newLogRateLimiter returns a rate limiter for logging failed dials or accepts, since nodes retry forever.

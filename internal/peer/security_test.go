@@ -36,7 +36,9 @@ func as(user, password string) Credentials {
 }
 
 // guarded starts a node that answers "node" with its id.
-func guarded(t *testing.T, network Network, self Identity, scope ListenerRoles, g Guard, creds Credentials, reverse bool) (*Mesh, Endpoint) {
+func guarded(
+	t *testing.T, network Network, self Identity, scope ListenerRoles, g Guard, creds Credentials, reverse bool,
+) (*Mesh, Endpoint) {
 	l, err := network.Listen("127.0.0.1:0")
 	require.NoError(t, err)
 	m := New(network, self)
@@ -115,7 +117,8 @@ func TestControllerReachesABrokerWithoutCredentialsForIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		host := memnet.New().Host("host")
 		controller, atController := guarded(t, host, Identity{Node: 1}, Controller, passwords, Credentials{}, false)
-		broker, atBroker := guarded(t, host, Identity{Node: 2}, Controller|InterBroker, passwords, as("node", "secret"), true)
+		broker, atBroker := guarded(t, host, Identity{Node: 2}, Controller|InterBroker, passwords,
+			as("node", "secret"), true)
 		_, err := Call[int](t.Context(), controller, atBroker, "node", 0)
 		require.ErrorAs(t, err, new(*HandshakeError))
 		_, err = Call[int](t.Context(), broker, atController, "node", 0)

@@ -28,11 +28,18 @@ const (
 	acceptRetryDelay = 20 * time.Millisecond
 )
 
-// Split shares l between nodes and Kafka clients. It immediately starts serving the nodes that g admits, and returns a listener
-// for the clients. The mesh owns l, so closing the returned listener rejects only clients. With TLS, client connections have
-// finished their handshake, and have the methods Principal and NetConn.
+// Split shares l between nodes and Kafka clients. It immediately starts serving the nodes that g admits, and returns a
+// listener for the clients. The mesh owns l, so closing the returned listener rejects only clients. With TLS, client
+// connections have finished their handshake, and have the methods Principal and NetConn.
 func (m *Mesh) Split(l net.Listener, scope ListenerRoles, g Guard) net.Listener {
-	s := &splitListener{mesh: m, guard: g, socket: l, scope: scope, clients: make(chan net.Conn), unrouted: make(chan struct{}, unroutedConnsMax)}
+	s := &splitListener{
+		mesh:     m,
+		guard:    g,
+		socket:   l,
+		scope:    scope,
+		clients:  make(chan net.Conn),
+		unrouted: make(chan struct{}, unroutedConnsMax),
+	}
 	s.ctx, s.cancel = context.WithCancel(m.ctx)
 	if !m.spawn(func() {
 		m.spawn(s.run)
@@ -117,8 +124,8 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 		<-s.unrouted
 		return s.handshakeAndRoute(ctx, c)
 	case first == tlsHandshakeByte && s.scope&InterBroker != 0 && (!s.served.Load() || s.ctx.Err() != nil):
-		// Close without a warning: when a starting or stopping broker hangs up, the command line probes for TLS, and that does
-		// not indicate a misconfiguration.
+		// Close without a warning: when a starting or stopping broker hangs up, the command line probes for TLS, and that
+		// does not indicate a misconfiguration.
 		_ = c.Close()
 	default:
 		if first == tlsHandshakeByte {
@@ -154,8 +161,8 @@ func (s *splitListener) handshakeAndRoute(ctx context.Context, raw net.Conn) (se
 	return nil
 }
 
-// acceptTLS runs the TLS handshake if the listener uses TLS, and returns the first application byte, or 0 if the client stays
-// silent. A node that connects in plaintext is returned too, so that it can be answered.
+// acceptTLS runs the TLS handshake if the listener uses TLS, and returns the first application byte, or 0 if the client
+// stays silent. A node that connects in plaintext is returned too, so that it can be answered.
 func (s *splitListener) acceptTLS(ctx context.Context, raw net.Conn) (incomingConn, byte, error) {
 	c, first, err := peekFirstByteWithin(raw, handshakeTimeout)
 	if err != nil || first == nodeMagicByte || s.guard.TLS == nil {
@@ -190,11 +197,13 @@ func (e encryptedConn) Principal() string { return e.principal }
 func (e encryptedConn) NetConn() net.Conn { return e.socket }
 
 // firstByte waits for a connection's first byte. Nodes give up after ConnectTimeout, so a longer silence means a Kafka
-// client. If many connections are waiting, the wait ends early, so that silent clients neither delay others nor get evicted.
+// client. If many connections are waiting, the wait ends early, so that silent clients neither delay others nor get
+// evicted.
 func (s *splitListener) firstByte(raw net.Conn, timeout time.Duration) (c net.Conn, first byte, err error) {
 	for range timeout / firstByteTimeoutUnderLoad {
 		c, first, err = peekFirstByteWithin(raw, firstByteTimeoutUnderLoad)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || (!s.guard.NodesOnly && s.pending.Len() > min(s.mesh.pendingLimit(), unroutedConnsMax)/2) {
+		if !errors.Is(err, os.ErrDeadlineExceeded) ||
+			(!s.guard.NodesOnly && s.pending.Len() > min(s.mesh.pendingLimit(), unroutedConnsMax)/2) {
 			break
 		}
 	}
@@ -213,8 +222,8 @@ func peekFirstByteWithin(raw net.Conn, timeout time.Duration) (net.Conn, byte, e
 	return c, first, err
 }
 
-// passToAccept waits for Accept to take c, which may be slow if the server is at its connection limit. If the queue of waiting
-// connections fills up, c is dropped so that other nodes can still connect.
+// passToAccept waits for Accept to take c, which may be slow if the server is at its connection limit. If the queue of
+// waiting connections fills up, c is dropped so that other nodes can still connect.
 func (s *splitListener) passToAccept(ctx context.Context, c net.Conn) bool {
 	for {
 		select {

@@ -35,7 +35,8 @@ func (t Tree[T]) From(key []byte) iter.Seq2[[]byte, T] {
 	}
 }
 
-// WalkPrefix yields the values whose keys have a prefix, in the order of the keys. It returns false if yield stopped the walk.
+// WalkPrefix yields the values whose keys have a prefix, in the order of the keys. It returns false if yield stopped
+// the walk.
 func (t Tree[T]) WalkPrefix(prefix []byte, yield func(T) bool) bool {
 	more := true
 	walkPrefix(t.root, prefix, func(_ []byte, value any) bool {

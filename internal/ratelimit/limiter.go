@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// burstSeconds is the largest burst after an idle period, in seconds' worth of the rate. It also determines BurstBytes.
+	// burstSeconds is the largest burst after an idle period, in seconds' worth of the rate. It also determines
+	// BurstBytes.
 	burstSeconds = 0.1
 	// timerMaxSeconds caps a timer, so that a very long wait does not overflow a time.Duration.
 	timerMaxSeconds = 3600
@@ -35,8 +36,8 @@ type Turn struct {
 	settled   bool
 }
 
-// SetRate sets the limit, which is at least 1. Changing it forgets the bytes granted ahead of the old rate, so the new rate
-// applies at once, also to waiting callers.
+// SetRate sets the limit, which is at least 1. Changing it forgets the bytes granted ahead of the old rate, so the new
+// rate applies at once, also to waiting callers.
 func (l *Limiter) SetRate(bytesPerSecond float64) {
 	if bytesPerSecond < 1 || math.IsNaN(bytesPerSecond) {
 		bytesPerSecond = 1
@@ -64,8 +65,8 @@ func (l *Limiter) State() (bytesPerSecond float64, waiting int) {
 // Take queues a request to transfer the given bytes in one piece.
 func (l *Limiter) Take(bytes int64) *Turn { return l.enqueue(bytes, false) }
 
-// BurstBytes returns the bytes that the rate allows in a tenth of a second. Requests of at most that size keep the flow smooth and
-// share the rate fairly.
+// BurstBytes returns the bytes that the rate allows in a tenth of a second. Requests of at most that size keep the flow
+// smooth and share the rate fairly.
 func (l *Limiter) BurstBytes() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,8 +143,8 @@ func (t *Turn) Wait(ctx context.Context) error {
 	return err
 }
 
-// ChargeActual charges the limiter for the bytes actually transferred instead of those requested. If t is still waiting, it
-// leaves the queue. Only the first call counts, and none is needed if the two amounts are equal.
+// ChargeActual charges the limiter for the bytes actually transferred instead of those requested. If t is still
+// waiting, it leaves the queue. Only the first call counts, and none is needed if the two amounts are equal.
 func (t *Turn) ChargeActual(transferredBytes int64) {
 	l := t.limiter
 	l.update(func() {

@@ -43,7 +43,9 @@ func (l *Log) AllowWithCount(kind string, every time.Duration) (suppressed int, 
 	case k != nil:
 		suppressed = k.suppressed
 	case l.KindsMax > 0 && len(l.kinds) >= l.KindsMax:
-		maps.DeleteFunc(l.kinds, func(_ string, old *logSuppressionState) bool { return l.ResetWhenFull || !now.Before(old.next) })
+		maps.DeleteFunc(l.kinds, func(_ string, old *logSuppressionState) bool {
+			return l.ResetWhenFull || !now.Before(old.next)
+		})
 		if len(l.kinds) >= l.KindsMax {
 			return 0, false
 		}

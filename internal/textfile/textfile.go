@@ -38,8 +38,8 @@ func Read(name string) (string, error) {
 	return Decode(data)
 }
 
-// Decode is like Text, but for settings and secrets. Input that is not valid UTF-8 is read as Windows-1252, which covers
-// Latin-1, the encoding of Kafka's files.
+// Decode is like Text, but for settings and secrets. Input that is not valid UTF-8 is read as Windows-1252, which
+// covers Latin-1, the encoding of Kafka's files.
 func Decode(data []byte) (string, error) {
 	text, err := Text(data)
 	if err == nil && !utf8.ValidString(text) {
@@ -57,7 +57,8 @@ func TrimBlankLines(text string) string { return blankLines.ReplaceAllString(tex
 // byte order marks that joining files leaves in the middle, and a final Ctrl-Z.
 func Text(data []byte) (string, error) {
 	data, err := toUTF8(data)
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n", bomUTF8, "").Replace(strings.TrimSuffix(string(data), "\x1a")), err
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n", bomUTF8, "").Replace(strings.TrimSuffix(string(data), "\x1a")),
+		err
 }
 
 // toUTF8 returns the content of a text file as UTF-8. It also recognises UTF-16
@@ -82,10 +83,11 @@ func toUTF8(data []byte) ([]byte, error) {
 	return unicode.UTF16(order, unicode.UseBOM).NewDecoder().Bytes(data)
 }
 
-// startsAsUTF16 reports whether head is two 16-bit characters with a zero high byte. highByteIndex is 1 for little-endian, else
-// 0.
+// startsAsUTF16 reports whether head is two 16-bit characters with a zero high byte. highByteIndex is 1 for
+// little-endian, else 0.
 func startsAsUTF16(head string, highByteIndex int) bool {
-	return len(head) == 4 && head[highByteIndex] == 0 && head[highByteIndex+2] == 0 && head[1-highByteIndex] != 0 && head[3-highByteIndex] != 0
+	return len(head) == 4 && head[highByteIndex] == 0 && head[highByteIndex+2] == 0 && head[1-highByteIndex] != 0 &&
+		head[3-highByteIndex] != 0
 }
 
 // NewReader returns a reader that drops a UTF-8 byte order mark and decodes

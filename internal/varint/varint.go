@@ -24,7 +24,8 @@ func String(b []byte, s string) []byte {
 	return append(Uint(b, uint64(len(s))), s...)
 }
 
-// Reader decodes the values that this package's functions append. After an error every read returns the zero value; see Failed.
+// Reader decodes the values that this package's functions append. After an error every read returns the zero value; see
+// Failed.
 type Reader struct {
 	b     []byte
 	pos   int
@@ -163,8 +164,8 @@ func (r *Reader) String() string {
 	return string(r.Bytes(int(n)))
 }
 
-// Count reads a list's length. It fails if the remaining input cannot hold that many elements of minElementBytes (at least 1)
-// each, so a corrupt length cannot cause a huge allocation.
+// Count reads a list's length. It fails if the remaining input cannot hold that many elements of minElementBytes (at
+// least 1) each, so a corrupt length cannot cause a huge allocation.
 func (r *Reader) Count(minElementBytes int) int {
 	n := r.Uint()
 	if n > uint64(r.Remaining()/minElementBytes) {

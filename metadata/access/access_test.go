@@ -12,7 +12,15 @@ import (
 )
 
 func allow(pattern PatternType, name string) ACL {
-	return ACL{Resource: Topic, Pattern: pattern, Name: name, Principal: "User:a", Host: Wildcard, Operation: Read, Permission: Allow}
+	return ACL{
+		Resource:   Topic,
+		Pattern:    pattern,
+		Name:       name,
+		Principal:  "User:a",
+		Host:       Wildcard,
+		Operation:  Read,
+		Permission: Allow,
+	}
 }
 
 func TestTablesFollowAModel(t *testing.T) {
@@ -65,7 +73,11 @@ func TestAChangeToALargeTableCopiesLittle(t *testing.T) {
 }
 
 func TestFilters(t *testing.T) {
-	literal, other, wildcard, prefix, star := allow(Literal, "ab"), allow(Literal, "a"), allow(Literal, "*"), allow(Prefixed, "a"), allow(Prefixed, "*")
+	literal := allow(Literal, "ab")
+	other := allow(Literal, "a")
+	wildcard := allow(Literal, "*")
+	prefix := allow(Prefixed, "a")
+	star := allow(Prefixed, "*")
 	tables, err := Tables{}.Apply([]Row{literal.Row(), other.Row(), wildcard.Row(), prefix.Row(), star.Row()})
 	require.NoError(t, err)
 	require.ElementsMatch(t, []ACL{literal, wildcard, prefix}, tables.Find(Filter{ACL: allow(Match, "ab")}))
@@ -73,7 +85,8 @@ func TestFilters(t *testing.T) {
 	require.ElementsMatch(t, []ACL{other, prefix}, tables.Find(Filter{ACL: allow(AnyPattern, "a")}))
 	require.ElementsMatch(t, []ACL{prefix, star}, tables.Find(Filter{ACL: allow(Prefixed, ""), AnyName: true}))
 	for _, change := range []func(*Filter){
-		func(f *Filter) { f.Resource = Group }, func(f *Filter) { f.Principal = "User:*" }, func(f *Filter) { f.Host = "::1" },
+		func(f *Filter) { f.Resource = Group }, func(f *Filter) { f.Principal = "User:*" },
+		func(f *Filter) { f.Host = "::1" },
 		func(f *Filter) { f.Operation = All }, func(f *Filter) { f.Permission = Deny },
 	} {
 		f := Filter{ACL: allow(Match, "ab")}
@@ -84,7 +97,13 @@ func TestFilters(t *testing.T) {
 
 func TestDamageIsRefusedWithoutShowingKeys(t *testing.T) {
 	good := Credential{User: "a", Mechanism: SCRAMSHA256, StoredKey: []byte("secret")}.Row()
-	for _, r := range []Row{{}, {"Z", valueVersion}, {good.Key + "x", good.Value}, {good.Key, good.Value + "x"}, {good.Key, "\x02" + good.Value[1:]}} {
+	for _, r := range []Row{
+		{},
+		{"Z", valueVersion},
+		{good.Key + "x", good.Value},
+		{good.Key, good.Value + "x"},
+		{good.Key, "\x02" + good.Value[1:]},
+	} {
 		_, err := Tables{}.Apply([]Row{r})
 		require.ErrorIs(t, err, ErrCorrupt)
 		require.NotContains(t, err.Error(), "secret")

@@ -118,7 +118,8 @@ func (a ACL) String() string {
 	if a.Pattern == Prefixed {
 		prefixed = "prefixed "
 	}
-	return fmt.Sprintf("%s %s from %s to %s %s %s%q", a.Permission, a.Principal, a.Host, a.Operation, a.Resource, prefixed, a.Name)
+	return fmt.Sprintf("%s %s from %s to %s %s %s%q",
+		a.Permission, a.Principal, a.Host, a.Operation, a.Resource, prefixed, a.Name)
 }
 
 // Covers reports whether the ACL's pattern applies to a resource's name.

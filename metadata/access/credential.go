@@ -78,7 +78,14 @@ func NewCredential(user string, m Mechanism, iterations int32, salt, saltedPassw
 	}
 	stored := m.Hash()()
 	stored.Write(key("Client Key"))
-	return Credential{User: user, Mechanism: m, Iterations: iterations, Salt: salt, StoredKey: stored.Sum(nil), ServerKey: key("Server Key")}
+	return Credential{
+		User:       user,
+		Mechanism:  m,
+		Iterations: iterations,
+		Salt:       salt,
+		StoredKey:  stored.Sum(nil),
+		ServerKey:  key("Server Key"),
+	}
 }
 
 // String leaves out the salt and the keys.

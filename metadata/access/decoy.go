@@ -78,18 +78,19 @@ func NewDecoySeed(t Table[Credential]) string {
 	return strings.Join(words, " ")
 }
 
-// DecoyCredentials generates fake credentials for unknown users, so that the first SCRAM response does not reveal which users
-// exist. A fake credential copies the salt format and iteration count of a real credential.
+// DecoyCredentials generates fake credentials for unknown users, so that the first SCRAM response does not reveal which
+// users exist. A fake credential copies the salt format and iteration count of a real credential.
 //
-// The fake salt of a user name stays the same when real users are added or removed. It changes only when no real credential uses
-// its format any more, because the format would then reveal that the user is fake.
+// The fake salt of a user name stays the same when real users are added or removed. It changes only when no real
+// credential uses its format any more, because the format would then reveal that the user is fake.
 type DecoyCredentials struct {
 	secret     []byte
 	forms      []saltFormat
 	iterations map[saltFormat]map[Mechanism][]int32
 }
 
-// NewDecoyCredentials returns a deterministic generator of fake credentials that resemble those in t. It scans all of t.
+// NewDecoyCredentials returns a deterministic generator of fake credentials that resemble those in t. It scans all of
+// t.
 func NewDecoyCredentials(seed string, t Table[Credential]) DecoyCredentials {
 	secret, seeded, _ := strings.Cut(seed, " ")
 	d := DecoyCredentials{secret: []byte(secret), iterations: map[saltFormat]map[Mechanism][]int32{}}

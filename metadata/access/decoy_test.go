@@ -76,10 +76,14 @@ func TestDecoysLookLikeRealUsers(t *testing.T) {
 		seeded, now []Row
 		want        []string
 	}{
-		"no user":           {nil, nil, []string{string(saltFormatOf(NewSalt())) + " 4096"}},
-		"several tools":     {[]Row{own, java, franz}, []Row{own, java, franz}, []string{"base32:26 4096", "kafka 8192", "bytes:24 5000"}},
-		"more iterations":   {[]Row{own}, []Row{scramUser("a", ownSalt, 8192)}, []string{"base32:26 8192"}},
-		"two counts":        {[]Row{own}, []Row{own, scramUser("z", ownSalt, 8192)}, []string{"base32:26 4096", "base32:26 8192"}},
+		"no user": {nil, nil, []string{string(saltFormatOf(NewSalt())) + " 4096"}},
+		"several tools": {
+			[]Row{own, java, franz}, []Row{own, java, franz}, []string{"base32:26 4096", "kafka 8192", "bytes:24 5000"},
+		},
+		"more iterations": {[]Row{own}, []Row{scramUser("a", ownSalt, 8192)}, []string{"base32:26 8192"}},
+		"two counts": {
+			[]Row{own}, []Row{own, scramUser("z", ownSalt, 8192)}, []string{"base32:26 4096", "base32:26 8192"},
+		},
 		"a form is gone":    {[]Row{own, java}, []Row{java}, []string{"kafka 8192"}},
 		"all forms are new": {[]Row{own}, []Row{franz}, []string{"bytes:24 5000"}},
 	} {

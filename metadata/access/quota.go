@@ -50,7 +50,10 @@ type Quota struct {
 
 // Row returns the row that stores the quota.
 func (q Quota) Row() Row {
-	return Row{Key: string(quotaKey(q.Entity, q.Key)), Value: string(varint.Uint([]byte(valueVersion), math.Float64bits(q.Value)))}
+	return Row{
+		Key:   string(quotaKey(q.Entity, q.Key)),
+		Value: string(varint.Uint([]byte(valueVersion), math.Float64bits(q.Value))),
+	}
 }
 
 func quotaKey(e Entity, key string) []byte {
@@ -63,7 +66,11 @@ func quotaKey(e Entity, key string) []byte {
 
 func readQuota(key, value *varint.Reader) Quota {
 	name := func() Name { return Name{Kind: NameKind(key.Byte()), Name: key.String()} }
-	return Quota{Entity: Entity{User: name(), ClientID: name(), IP: name()}, Key: key.String(), Value: math.Float64frombits(value.Uint())}
+	return Quota{
+		Entity: Entity{User: name(), ClientID: name(), IP: name()},
+		Key:    key.String(),
+		Value:  math.Float64frombits(value.Uint()),
+	}
 }
 
 // Quota finds the quota of exactly this entity. It does not fall back to defaults.

@@ -70,7 +70,8 @@ func (t Tables) Rows() iter.Seq[Row] {
 
 // Diff returns the rows that turn one state into another. It reads only changed tables.
 func Diff(from, to Tables) []Row {
-	rows := appendTableDiff(appendTableDiff(appendTableDiff(nil, from.ACLs, to.ACLs), from.Credentials, to.Credentials), from.Quotas, to.Quotas)
+	rows := appendTableDiff(appendTableDiff(appendTableDiff(nil, from.ACLs, to.ACLs), from.Credentials, to.Credentials),
+		from.Quotas, to.Quotas)
 	if from.Seeded != to.Seeded {
 		rows = append(rows, to.StoredRow(SeededRow()))
 	}

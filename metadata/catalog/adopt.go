@@ -8,8 +8,9 @@ import (
 	"strandline/metadata/request"
 )
 
-// AdoptedEvent changes the list of an attached partition; see request.AdoptObjects. The objects belong to another cluster, so
-// the catalog forgets a dropped segment at once. Every such event raises Generation by one, so it cannot be repeated.
+// AdoptedEvent changes the list of an attached partition; see request.AdoptObjects. The objects belong to another
+// cluster, so the catalog forgets a dropped segment at once. Every such event raises Generation by one, so it cannot be
+// repeated.
 type AdoptedEvent struct {
 	LeaderEpoch         cluster.LeaderEpoch
 	Generation          int64
@@ -21,7 +22,8 @@ func (e AdoptedEvent) epoch() cluster.LeaderEpoch { return e.LeaderEpoch }
 
 func applyObjectsAdopted(ctx Context, sum Summary, r Reader, ev AdoptedEvent) (Edit, error) {
 	if ev.Generation != sum.Generation {
-		return Edit{}, request.Refuse(request.ErrInvalidSegmentState, "the list of objects has generation %d, not %d", sum.Generation, ev.Generation)
+		return Edit{}, request.Refuse(request.ErrInvalidSegmentState, "the list of objects has generation %d, not %d",
+			sum.Generation, ev.Generation)
 	}
 	if ev.LogStart < sum.LogStart || ev.RemoteEnd < max(sum.RemoteEnd, ev.LogStart) {
 		return Edit{}, request.Refuse(request.ErrOffsetOutOfRange,
@@ -36,7 +38,8 @@ func applyObjectsAdopted(ctx Context, sum Summary, r Reader, ev AdoptedEvent) (E
 		return Edit{}, err
 	}
 	if len(ev.Segments) == 0 {
-		if (e.Summary.LiveCount > 0 && ev.RemoteEnd != sum.RemoteEnd) || (e.Summary.LiveCount == 0 && ev.RemoteEnd != ev.LogStart) {
+		if (e.Summary.LiveCount > 0 && ev.RemoteEnd != sum.RemoteEnd) ||
+			(e.Summary.LiveCount == 0 && ev.RemoteEnd != ev.LogStart) {
 			return Edit{}, request.Refuse(request.ErrSegmentNotContiguous, "no segment ends at offset %d", ev.RemoteEnd)
 		}
 		return e, nil
@@ -61,7 +64,8 @@ func checkAdoptedSegments(ev AdoptedEvent) error {
 	end := cluster.Offset(0)
 	for _, s := range ev.Segments {
 		if s.Base < end || s.End <= max(s.Base, ev.LogStart) || s.Key == "" {
-			return request.Refuse(request.ErrInvalidRequest, "segment [%d, %d) under key %q is not well formed", s.Base, s.End, s.Key)
+			return request.Refuse(request.ErrInvalidRequest, "segment [%d, %d) under key %q is not well formed",
+				s.Base, s.End, s.Key)
 		}
 		// The partition's leader epoch must exceed that of every served batch.
 		if err := CheckObject(s.ID, s.Object, ev.LeaderEpoch-1); err != nil {
@@ -88,8 +92,8 @@ func (e *Edit) forgetExpired(before Summary, r Reader) error {
 	return nil
 }
 
-// forgetOverlapped forgets the segments that added ones overlap. It returns the segments that stay, from the one before the
-// first added segment on.
+// forgetOverlapped forgets the segments that added ones overlap. It returns the segments that stay, from the one before
+// the first added segment on.
 func (e *Edit) forgetOverlapped(r Reader, added []request.RestoredSegment) (kept []Segment, _ error) {
 	before, _, err := r.LiveAtOrBefore(added[0].Base - 1)
 	if err != nil {
@@ -129,7 +133,8 @@ func (e *Edit) checkIDsAreFree(r Reader, added []request.RestoredSegment) error 
 	return nil
 }
 
-// link stores the event's segments among the kept ones. It refuses a list with a gap (C1), or with a leader epoch that falls.
+// link stores the event's segments among the kept ones. It refuses a list with a gap (C1), or with a leader epoch that
+// falls.
 func (e *Edit) link(ctx Context, kept []Segment, ev AdoptedEvent) error {
 	sum, list := &e.Summary, kept
 	for _, s := range ev.Segments {
@@ -154,7 +159,8 @@ func (e *Edit) link(ctx Context, kept []Segment, ev AdoptedEvent) error {
 	}
 	for _, s := range list {
 		if s.Base != last.End || s.Object.FirstEpoch < last.Object.LastEpoch {
-			return request.Refuse(request.ErrSegmentNotContiguous, "segment %s starts at offset %d in leader epoch %d, after offset %d in epoch %d",
+			return request.Refuse(request.ErrSegmentNotContiguous,
+				"segment %s starts at offset %d in leader epoch %d, after offset %d in epoch %d",
 				s.ID, s.Base, s.Object.FirstEpoch, last.End, last.Object.LastEpoch)
 		}
 		raised := s.PrefixMaxTimestamp < last.PrefixMaxTimestamp
@@ -167,7 +173,8 @@ func (e *Edit) link(ctx Context, kept []Segment, ev AdoptedEvent) error {
 		last = s
 	}
 	if last.End != ev.RemoteEnd {
-		return request.Refuse(request.ErrSegmentNotContiguous, "the segments end at offset %d, not at %d", last.End, ev.RemoteEnd)
+		return request.Refuse(request.ErrSegmentNotContiguous, "the segments end at offset %d, not at %d",
+			last.End, ev.RemoteEnd)
 	}
 	sum.MaxTimestamp = max(sum.MaxTimestamp, last.PrefixMaxTimestamp)
 	sum.LastEpoch = last.Object.LastEpoch

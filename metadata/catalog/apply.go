@@ -15,8 +15,8 @@ const (
 	MaxInputSegmentsPerSwap = 1024 // maximum number of segments that one SwappedEvent replaces
 )
 
-// Apply validates one event against a partition's catalog and returns the resulting writes, without performing them. If the event
-// is refused, the error wraps a sentinel error of package request. Any other error is a read error from r.
+// Apply validates one event against a partition's catalog and returns the resulting writes, without performing them. If
+// the event is refused, the error wraps a sentinel error of package request. Any other error is a read error from r.
 //
 // Every event except AdoptedEvent can be repeated, so a leader can retry after a lost response.
 func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
@@ -59,7 +59,8 @@ func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 func plantedBugAllowsSwap(ctx Context, ev Event) bool {
 	started, _ := ev.(StartedEvent)
 	_, swapped := ev.(SwappedEvent)
-	return planted.On(planted.SwapByDeposedLeader) && (started.Rewrite || swapped) && !ctx.Deleted && ev.epoch() < ctx.LeaderEpoch
+	return planted.On(planted.SwapByDeposedLeader) && (started.Rewrite || swapped) && !ctx.Deleted &&
+		ev.epoch() < ctx.LeaderEpoch
 }
 
 func checkLeaderEpoch(ctx Context, eventEpoch cluster.LeaderEpoch) error {
@@ -126,8 +127,8 @@ func applyUploadStarted(ctx Context, sum Summary, r Reader, ev StartedEvent) (Ed
 	}, nil
 }
 
-// checkUploadExtendsRemoteLog returns an error unless the segment starts exactly at the remote end offset. If allowGap is set,
-// the segment may also start after that offset.
+// checkUploadExtendsRemoteLog returns an error unless the segment starts exactly at the remote end offset. If allowGap
+// is set, the segment may also start after that offset.
 func checkUploadExtendsRemoteLog(sum Summary, sp request.SegmentSpan, epoch cluster.LeaderEpoch, allowGap bool) error {
 	switch {
 	case sum.Importing() && sum.ImportEpoch != epoch:
@@ -157,7 +158,8 @@ func applySegmentPublished(ctx Context, sum Summary, r Reader, ev PublishedEvent
 		return Edit{}, err
 	}
 	if ev.Object.Rewritten || ev.Object.Imported != sum.Importing() {
-		return Edit{}, request.Refuse(request.ErrInvalidSegmentState, "segment %s is rewritten: %t, imported: %t, while an import runs: %t",
+		return Edit{}, request.Refuse(request.ErrInvalidSegmentState,
+			"segment %s is rewritten: %t, imported: %t, while an import runs: %t",
 			ev.ID, ev.Object.Rewritten, ev.Object.Imported, sum.Importing())
 	}
 	e := Edit{Summary: sum}
@@ -199,8 +201,8 @@ func requireSegment(r Reader, id cluster.SegmentID) (Segment, error) {
 	return s, err
 }
 
-// checkPublishable returns an error unless the upload is still in progress, was started in this leader epoch and has not timed
-// out.
+// checkPublishable returns an error unless the upload is still in progress, was started in this leader epoch and has
+// not timed out.
 func checkPublishable(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
 	switch {
 	case s.State != Started || s.Abandoned:
@@ -214,7 +216,8 @@ func checkPublishable(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
 	return nil
 }
 
-// CheckObject returns an error if the summary's values are impossible for an object that was completely uploaded by that epoch.
+// CheckObject returns an error if the summary's values are impossible for an object that was completely uploaded by
+// that epoch.
 func CheckObject(id cluster.SegmentID, o request.ObjectSummary, epoch cluster.LeaderEpoch) error {
 	recordsPossible := o.RecordCount >= 0 && o.MaxTimestamp >= -1 && o.FirstEpoch <= o.LastEpoch
 	epochAllowed := o.LastEpoch <= epoch ||
@@ -253,9 +256,9 @@ func applyUploadAbandoned(ctx Context, sum Summary, r Reader, ev AbandonedEvent)
 }
 
 func advanceLogStart(ctx Context, sum Summary, r Reader, ev LogStartEvent) (Edit, error) {
-	// If the new log start is past the remote end offset, all remote segments expire and the next upload starts at ev.BatchBase,
-	// the base offset of the batch containing the log start. BatchBase can advance even when the log start does not, for example
-	// after a lost log was recreated.
+	// If the new log start is past the remote end offset, all remote segments expire and the next upload starts at
+	// ev.BatchBase, the base offset of the batch containing the log start. BatchBase can advance even when the log start
+	// does not, for example after a lost log was recreated.
 	past := ev.Offset > sum.RemoteEnd
 	if ev.Offset < sum.LogStart || (ev.Offset == sum.LogStart && !(past && ev.BatchBase > sum.RemoteEnd)) {
 		return Edit{Summary: sum}, nil

@@ -49,8 +49,8 @@ type Segment struct {
 	Abandoned bool
 	// DeadlineMs is the time, in Unix ms, from which the upload can no longer be published.
 	DeadlineMs int64
-	// ChangedMs is when State last changed, in Unix ms. For a replaced or expired segment, the grace period before its object is
-	// deleted starts at this time.
+	// ChangedMs is when State last changed, in Unix ms. For a replaced or expired segment, the grace period before its
+	// object is deleted starts at this time.
 	ChangedMs int64
 	// PrefixMaxTimestamp is the highest MaxTimestamp of this and of all
 	// segments published before it; -1: none.
@@ -58,11 +58,12 @@ type Segment struct {
 	// UploadedMs is when a live segment's newest records were published, in Unix ms.
 	// A swap keeps it. It is 0 in every other state.
 	UploadedMs int64
-	// FilteredAt is set for an object rewritten by compaction: the key index used for the rewrite covered the log up to this
-	// offset. It is 0 for other objects.
+	// FilteredAt is set for an object rewritten by compaction: the key index used for the rewrite covered the log up to
+	// this offset. It is 0 for other objects.
 	FilteredAt cluster.Offset
-	// Generation is the value of Summary.Generation (a counter of segment replacements) when this segment replaced others, or
-	// 0 for a plain upload. For a replaced segment, it is the first value at which the segment was no longer live.
+	// Generation is the value of Summary.Generation (a counter of segment replacements) when this segment replaced
+	// others, or 0 for a plain upload. For a replaced segment, it is the first value at which the segment was no longer
+	// live.
 	Generation int64
 }
 
@@ -85,8 +86,8 @@ type Summary struct {
 	RemoteEnd cluster.Offset // one past the last published offset
 	// Location is the location id of the last published segment's store.
 	Location string
-	// LiveCount is the number of live segments, and LiveBytes is the total size of their objects. LiveSegmentBytes counts only
-	// their record batches, and is the size that size-based retention uses.
+	// LiveCount is the number of live segments, and LiveBytes is the total size of their objects. LiveSegmentBytes counts
+	// only their record batches, and is the size that size-based retention uses.
 	LiveCount        int64
 	LiveBytes        int64
 	LiveSegmentBytes int64
@@ -108,7 +109,8 @@ type Summary struct {
 	// CleanPointMs is when the controller recorded the clean point, in Unix ms.
 	CleanPoint   cluster.Offset
 	CleanPointMs int64
-	// PurgePoint is the offset below which compaction may remove tombstones. It advances to CleanPoint after a waiting time.
+	// PurgePoint is the offset below which compaction may remove tombstones. It advances to CleanPoint after a waiting
+	// time.
 	PurgePoint cluster.Offset
 	// ImportEnd is the offset at which the running import ends, and ImportEpoch the
 	// leader epoch that may upload for it. They are ImportEndUnknown and NoLeaderEpoch
@@ -156,8 +158,8 @@ func NewSummary() Summary {
 	return Summary{MaxTimestamp: -1, LastEpoch: cluster.NoLeaderEpoch}
 }
 
-// Reader reads the segments of one partition. Package state implements it on top of the metadata database. It is not safe for
-// concurrent use. The lookup functions stop at a Reader's first error and return that error unchanged.
+// Reader reads the segments of one partition. Package state implements it on top of the metadata database. It is not
+// safe for concurrent use. The lookup functions stop at a Reader's first error and return that error unchanged.
 type Reader interface {
 	// Segment returns the segment of that id, in whatever state.
 	Segment(id cluster.SegmentID) (Segment, bool, error)
@@ -169,10 +171,10 @@ type Reader interface {
 	LiveFrom(o cluster.Offset) iter.Seq2[Segment, error]
 }
 
-// Edit holds the writes that result from an event. Put lists the segments to store; storing one in a state other than Live
-// removes it from the live segments and keeps its base offset. Delete lists the segments to remove, and is applied first. Put must be
-// applied in order, because a replacement segment has the same base offset as the first segment that it replaces.
-// A segment that Put lists as Replaced or Expired was live until then.
+// Edit holds the writes that result from an event. Put lists the segments to store; storing one in a state other than
+// Live removes it from the live segments and keeps its base offset. Delete lists the segments to remove, and is applied
+// first. Put must be applied in order, because a replacement segment has the same base offset as the first segment that
+// it replaces. A segment that Put lists as Replaced or Expired was live until then.
 type Edit struct {
 	Summary Summary
 	Put     []Segment

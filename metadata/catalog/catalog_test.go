@@ -89,7 +89,13 @@ func (tw *twin) apply(ctx Context, ev Event) {
 }
 
 func (tw *twin) summary() Summary {
-	s := Summary{LogStart: tw.logStart, RemoteEnd: tw.remoteEnd, Location: tw.location, MaxTimestamp: tw.maxTS, LastEpoch: tw.lastEpoch}
+	s := Summary{
+		LogStart:     tw.logStart,
+		RemoteEnd:    tw.remoteEnd,
+		Location:     tw.location,
+		MaxTimestamp: tw.maxTS,
+		LastEpoch:    tw.lastEpoch,
+	}
 	for _, g := range tw.segments {
 		switch g.State {
 		case Live:
@@ -110,7 +116,8 @@ func id(n int) cluster.SegmentID { return cluster.SegmentID{byte(n), byte(n >> 8
 
 // draw makes an event that is right or nearly so.
 func draw(t *rapid.T, ctx Context, w *twin, n int) Event {
-	epoch := ctx.LeaderEpoch + cluster.LeaderEpoch(rapid.SampledFrom([]int32{0, 0, 0, 0, 0, 0, 0, 0, -1, 1}).Draw(t, "epoch"))
+	epoch := ctx.LeaderEpoch +
+		cluster.LeaderEpoch(rapid.SampledFrom([]int32{0, 0, 0, 0, 0, 0, 0, 0, -1, 1}).Draw(t, "epoch"))
 	if ctx.Deleted {
 		epoch = cluster.NoLeaderEpoch
 	}
@@ -153,7 +160,11 @@ func draw(t *rapid.T, ctx Context, w *twin, n int) Event {
 		return AbandonedEvent{LeaderEpoch: epoch, ID: old}
 	case 7, 8:
 		o := w.logStart + cluster.Offset(rapid.Int64Range(-1, 12).Draw(t, "up"))
-		return LogStartEvent{LeaderEpoch: epoch, Offset: o, BatchBase: o - cluster.Offset(rapid.Int64Range(0, 3).Draw(t, "batch"))}
+		return LogStartEvent{
+			LeaderEpoch: epoch,
+			Offset:      o,
+			BatchBase:   o - cluster.Offset(rapid.Int64Range(0, 3).Draw(t, "batch")),
+		}
 	}
 	return RemovedEvent{LeaderEpoch: epoch, IDs: []cluster.SegmentID{old, id(rapid.IntRange(0, n).Draw(t, "other"))}}
 }
@@ -321,7 +332,8 @@ func compare(t *rapid.T, what string, at int64, want *Segment) func(Segment, boo
 func TestEffective(t *testing.T) {
 	d := DeletedTopic{DeletedMs: 50}
 	require.Equal(t, Segment{State: Expired, ChangedMs: 50}, d.SegmentAfterDeletion(Segment{State: Live, ChangedMs: 3}))
-	require.Equal(t, Segment{State: Expired, ChangedMs: 70}, d.SegmentAfterDeletion(Segment{State: Replaced, ChangedMs: 70}))
+	require.Equal(t, Segment{State: Expired, ChangedMs: 70},
+		d.SegmentAfterDeletion(Segment{State: Replaced, ChangedMs: 70}))
 	require.Equal(t, Segment{State: Started, ChangedMs: 3}, d.SegmentAfterDeletion(Segment{State: Started, ChangedMs: 3}))
 	require.Equal(t, Segment{State: Expired, ChangedMs: 3}, d.SegmentAfterDeletion(Segment{State: Expired, ChangedMs: 3}))
 }
@@ -329,9 +341,14 @@ func TestEffective(t *testing.T) {
 func TestBounds(t *testing.T) {
 	sum := NewSummary()
 	sum.StartedCount = MaxStartedUploads
-	_, err := Apply(Context{}, sum, catalogtest.NewTable(), StartedEvent{DeadlineMs: 5, Span: request.SegmentSpan{End: 1, Key: "k"}})
+	_, err := Apply(Context{}, sum, catalogtest.NewTable(), StartedEvent{
+		DeadlineMs: 5,
+		Span:       request.SegmentSpan{End: 1, Key: "k"},
+	})
 	require.ErrorIs(t, err, request.ErrTooManySegments)
-	_, err = Apply(Context{}, NewSummary(), catalogtest.NewTable(), RemovedEvent{IDs: make([]cluster.SegmentID, MaxSegmentIDsPerRemoval+1)})
+	_, err = Apply(Context{}, NewSummary(), catalogtest.NewTable(), RemovedEvent{
+		IDs: make([]cluster.SegmentID, MaxSegmentIDsPerRemoval+1),
+	})
 	require.ErrorIs(t, err, request.ErrInvalidRequest)
 }
 

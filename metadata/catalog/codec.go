@@ -34,7 +34,8 @@ func (s Segment) version1UploadedMs() int64 {
 }
 
 func (s Segment) encodingVersion() byte {
-	if s.Object.Rewritten || s.Object.Imported || s.FilteredAt != 0 || s.Generation != 0 || s.UploadedMs != s.version1UploadedMs() {
+	if s.Object.Rewritten || s.Object.Imported || s.FilteredAt != 0 || s.Generation != 0 ||
+		s.UploadedMs != s.version1UploadedMs() {
 		return compactionEncodingVersion
 	}
 	return baseEncodingVersion
@@ -82,7 +83,8 @@ func DecodeSegment(b []byte) (Segment, error) {
 // version2Fields returns the fields that version 2 adds.
 func (s Summary) version2Fields() [7]int64 {
 	return [7]int64{
-		s.Generation, int64(s.Floor), int64(s.CleanPoint), s.CleanPointMs, int64(s.PurgePoint), int64(s.ImportEnd), int64(s.ImportEpoch),
+		s.Generation, int64(s.Floor), int64(s.CleanPoint), s.CleanPointMs, int64(s.PurgePoint), int64(s.ImportEnd),
+		int64(s.ImportEpoch),
 	}
 }
 

@@ -15,7 +15,14 @@ import (
 
 var (
 	sampleSegment = Segment{
-		SegmentSpan:        request.SegmentSpan{ID: cluster.SegmentID{1, 2, 3}, Base: 100, End: 250, LeaderEpoch: 7, Location: "loc", Key: "p/loc/x/t/0/100.seg"},
+		SegmentSpan: request.SegmentSpan{
+			ID:          cluster.SegmentID{1, 2, 3},
+			Base:        100,
+			End:         250,
+			LeaderEpoch: 7,
+			Location:    "loc",
+			Key:         "p/loc/x/t/0/100.seg",
+		},
 		StartEpoch:         7,
 		State:              Live,
 		DeadlineMs:         1_700_000_600_000,
@@ -56,7 +63,8 @@ var (
 // compactedSamples returns a segment and a summary that need version 2.
 func compactedSamples() (Segment, Summary) {
 	s, sum := sampleSegment, sampleSummary
-	s.Object.Rewritten, s.Object.FormatVersion, s.FilteredAt, s.Generation, s.UploadedMs = true, 2, 300, 11, 1_600_000_000_000
+	s.Object.Rewritten, s.Object.FormatVersion, s.FilteredAt, s.Generation, s.UploadedMs = true, 2, 300, 11,
+		1_600_000_000_000
 	sum.Generation, sum.Floor, sum.CleanPoint, sum.CleanPointMs, sum.PurgePoint = 11, 240, 230, 1_700_000_000_002, 220
 	sum.ImportEnd, sum.ImportEpoch = ImportEndUnknown, cluster.NoLeaderEpoch
 	return s, sum
@@ -76,7 +84,8 @@ func TestGolden(t *testing.T) {
 
 func golden[T any](t *testing.T, name string, value T, encode func([]byte, T) []byte, decode func([]byte) (T, error)) {
 	if os.Getenv("REWRITE_GOLDEN") != "" {
-		require.NoError(t, os.WriteFile("testdata/"+name+".hex", []byte(hex.EncodeToString(encode(nil, value))+"\n"), 0o644))
+		require.NoError(t,
+			os.WriteFile("testdata/"+name+".hex", []byte(hex.EncodeToString(encode(nil, value))+"\n"), 0o644))
 	}
 	b := goldenBytes(t, name)
 	require.Equal(t, b, encode(nil, value), name)
@@ -103,7 +112,15 @@ func goldenBytes(t *testing.T, name string) []byte {
 }
 
 func TestUnknownStates(t *testing.T) {
-	for state, ok := range map[State]bool{0: false, Started: true, Live: true, Replaced: true, Expired: true, Gone: false, 200: false} {
+	for state, ok := range map[State]bool{
+		0:        false,
+		Started:  true,
+		Live:     true,
+		Replaced: true,
+		Expired:  true,
+		Gone:     false,
+		200:      false,
+	} {
 		s := sampleSegment
 		s.State = state
 		_, err := DecodeSegment(AppendSegment(nil, s))

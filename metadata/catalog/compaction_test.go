@@ -21,7 +21,13 @@ func rewriting(n int, base, end cluster.Offset) StartedEvent {
 
 // swapping replaces segments 1 and 2 with segment 9.
 func swapping(change func(*SwappedEvent)) SwappedEvent {
-	ev := SwappedEvent{LeaderEpoch: 3, Inputs: removed(1, 2).IDs, Output: id(9), Object: object(epochs(1, 2)), FilteredAt: 20}
+	ev := SwappedEvent{
+		LeaderEpoch: 3,
+		Inputs:      removed(1, 2).IDs,
+		Output:      id(9),
+		Object:      object(epochs(1, 2)),
+		FilteredAt:  20,
+	}
 	ev.Object.Rewritten = true
 	if change != nil {
 		change(&ev)
@@ -36,7 +42,10 @@ func importing(base, end cluster.Offset) ImportEvent {
 func imported(o *request.ObjectSummary) { o.Imported, o.FirstEpoch = true, 3 }
 
 func restored(n int, base, end cluster.Offset) RestoredEvent {
-	return RestoredEvent{LeaderEpoch: 3, Segment: request.RestoredSegment{SegmentSpan: span(n, base, end), Object: object(epochs(2, 2))}}
+	return RestoredEvent{
+		LeaderEpoch: 3,
+		Segment:     request.RestoredSegment{SegmentSpan: span(n, base, end), Object: object(epochs(2, 2))},
+	}
 }
 
 func TestCompactionVerdicts(t *testing.T) {
@@ -60,7 +69,10 @@ func TestCompactionVerdicts(t *testing.T) {
 		{"rewrite past the remote end", nil, nil, rewriting(9, 10, 30), state},
 		{"rewrite during an import", halfImported, nil, intent, state},
 		{"publish a rewrite", announced, nil, published(9, nil), request.ErrSegmentNotContiguous},
-		{"publish a rewritten object", nil, nil, published(3, func(o *request.ObjectSummary) { o.Rewritten = true }), state},
+		{
+			"publish a rewritten object",
+			nil, nil, published(3, func(o *request.ObjectSummary) { o.Rewritten = true }), state,
+		},
 
 		{"swap", announced, nil, swapping(nil), nil},
 		{"swap again", swapped, nil, swapping(nil), unchanged},
@@ -71,18 +83,40 @@ func TestCompactionVerdicts(t *testing.T) {
 		{"swap without an intent", nil, nil, swapping(nil), request.ErrUnknownSegment},
 		{"swap at the deadline", announced, &Context{LeaderEpoch: 3, NowMs: 120}, swapping(nil), state},
 		{"swap by a deposed leader", announced, later, swapping(nil), request.ErrFencedLeaderEpoch},
-		{"swap of a former leader's intent", announced, later, swapping(func(ev *SwappedEvent) { ev.LeaderEpoch = 4 }), request.ErrFencedLeaderEpoch},
+		{
+			"swap of a former leader's intent",
+			announced, later, swapping(func(ev *SwappedEvent) { ev.LeaderEpoch = 4 }), request.ErrFencedLeaderEpoch,
+		},
 		{"swap of an expired input", append(announced, logStart(10, 10)), nil, swapping(nil), state},
-		{"swap of replaced inputs", []Event{rewriting(8, 0, 20), intent, swapping(func(ev *SwappedEvent) { ev.Output = id(8) })}, nil, swapping(nil), state},
+		{
+			"swap of replaced inputs", []Event{
+				rewriting(8, 0, 20), intent, swapping(func(ev *SwappedEvent) { ev.Output = id(8) }),
+			}, nil, swapping(nil), state,
+		},
 		{"swap without inputs", announced, nil, inputs(), invalid},
 		{"swap without its first input", announced, nil, inputs(2), invalid},
 		{"swap without its last input", announced, nil, inputs(1), invalid},
 		{"swap out of order", announced, nil, inputs(2, 1), invalid},
-		{"swap of an unflagged object", announced, nil, swapping(func(ev *SwappedEvent) { ev.Object.Rewritten = false }), invalid},
-		{"swap of an empty object", announced, nil, swapping(func(ev *SwappedEvent) { ev.Object.SegmentBytes = 0 }), invalid},
-		{"swap that raises the first epoch", announced, nil, swapping(func(ev *SwappedEvent) { ev.Object.FirstEpoch = 2 }), invalid},
-		{"swap that lowers the last epoch", announced, nil, swapping(func(ev *SwappedEvent) { ev.Object.LastEpoch = 1 }), invalid},
-		{"swap filtered by local records", announced, nil, swapping(func(ev *SwappedEvent) { ev.FilteredAt = 21 }), invalid},
+		{
+			"swap of an unflagged object",
+			announced, nil, swapping(func(ev *SwappedEvent) { ev.Object.Rewritten = false }), invalid,
+		},
+		{
+			"swap of an empty object",
+			announced, nil, swapping(func(ev *SwappedEvent) { ev.Object.SegmentBytes = 0 }), invalid,
+		},
+		{
+			"swap that raises the first epoch",
+			announced, nil, swapping(func(ev *SwappedEvent) { ev.Object.FirstEpoch = 2 }), invalid,
+		},
+		{
+			"swap that lowers the last epoch",
+			announced, nil, swapping(func(ev *SwappedEvent) { ev.Object.LastEpoch = 1 }), invalid,
+		},
+		{
+			"swap filtered by local records",
+			announced, nil, swapping(func(ev *SwappedEvent) { ev.FilteredAt = 21 }), invalid,
+		},
 
 		{"clean point", nil, nil, CleanPointEvent{LeaderEpoch: 3, Offset: 20}, nil},
 		{"clean point among local records", nil, nil, CleanPointEvent{LeaderEpoch: 3, Offset: 21}, invalid},
@@ -93,9 +127,17 @@ func TestCompactionVerdicts(t *testing.T) {
 		{"import by a leader that lacks records", nil, nil, importing(6, 30), state},
 		{"import over the only copy", swapped, nil, importing(0, 30), state},
 		{"import again", halfImported, nil, importing(0, 40), unchanged},
-		{"import again after its end", append(halfImported, started(5, 20, 30), published(5, imported)), nil, importing(0, 30), unchanged},
+		{
+			"import again after its end",
+			append(halfImported, started(5, 20, 30), published(5, imported)), nil, importing(0, 30), unchanged,
+		},
 		{"import again by a later leader", halfImported, later, ImportEvent{LeaderEpoch: 4, End: 30}, nil},
-		{"continue a former leader's import", halfImported, later, StartedEvent{LeaderEpoch: 4, DeadlineMs: 120, Span: span(5, 20, 30)}, state},
+		{
+			"continue a former leader's import",
+			halfImported, later,
+			StartedEvent{LeaderEpoch: 4, DeadlineMs: 120, Span: span(5, 20, 30)},
+			state,
+		},
 		{"upload before the leader began", []Event{importing(0, ImportEndUnknown)}, nil, started(4, 0, 20), state},
 		{"demand again", []Event{importing(0, ImportEndUnknown)}, nil, importing(0, ImportEndUnknown), unchanged},
 		{"publish an earlier upload into an import", halfImported, nil, published(3, epochs(3, 3)), state},
@@ -129,14 +171,17 @@ func TestCompactionVerdicts(t *testing.T) {
 
 func TestSwapInheritsFromTheLastInput(t *testing.T) {
 	table := verdictTable(t)
-	accepted(t, table, Context{LeaderEpoch: 3, NowMs: 105}, published(3, func(o *request.ObjectSummary) { o.MaxTimestamp = 77 }))
+	accepted(t, table, Context{LeaderEpoch: 3, NowMs: 105},
+		published(3, func(o *request.ObjectSummary) { o.MaxTimestamp = 77 }))
 	ctx := Context{LeaderEpoch: 3, NowMs: 110}
 	accepted(t, table, ctx, rewriting(9, 10, 30))
 	accepted(t, table, ctx, swapping(func(ev *SwappedEvent) {
 		ev.Inputs, ev.Object.FirstEpoch, ev.Object.LastEpoch, ev.FilteredAt = removed(2, 3).IDs, 2, 3, 30
 	}))
 	out := segmentOf(table, id(9))
-	require.Equal(t, []int64{105, 77, 1, 30}, []int64{out.UploadedMs, out.PrefixMaxTimestamp, out.Generation, int64(out.FilteredAt)})
+	require.Equal(t, []int64{105, 77, 1, 30}, []int64{
+		out.UploadedMs, out.PrefixMaxTimestamp, out.Generation, int64(out.FilteredAt),
+	})
 	require.EqualValues(t, 110, segmentOf(table, id(3)).ChangedMs, "the deletion delay starts at the swap")
 	require.EqualValues(t, 30, table.Summary.Floor)
 }
@@ -146,9 +191,22 @@ func TestCleanPointWaitsBeforeItPurges(t *testing.T) {
 	for _, step := range []struct {
 		nowMs               int64
 		asked, clean, purge cluster.Offset
-	}{{100, 10, 10, 0}, {149, 20, 10, 0}, {90, 20, 10, 0}, {150, 20, 20, 10}, {199, 20, 20, 10}, {200, 7, 20, 20}, {900, 7, 20, 20}} {
-		accepted(t, table, Context{LeaderEpoch: 3, NowMs: step.nowMs}, CleanPointEvent{LeaderEpoch: 3, Offset: step.asked, WaitMs: 50})
-		require.Equal(t, []cluster.Offset{step.clean, step.purge}, []cluster.Offset{table.Summary.CleanPoint, table.Summary.PurgePoint}, "%+v", step)
+	}{
+		{100, 10, 10, 0},
+		{149, 20, 10, 0},
+		{90, 20, 10, 0},
+		{150, 20, 20, 10},
+		{199, 20, 20, 10},
+		{200, 7, 20, 20},
+		{900, 7, 20, 20},
+	} {
+		accepted(t, table, Context{LeaderEpoch: 3, NowMs: step.nowMs}, CleanPointEvent{
+			LeaderEpoch: 3,
+			Offset:      step.asked,
+			WaitMs:      50,
+		})
+		require.Equal(t, []cluster.Offset{step.clean, step.purge},
+			[]cluster.Offset{table.Summary.CleanPoint, table.Summary.PurgePoint}, "%+v", step)
 	}
 }
 
@@ -157,7 +215,9 @@ func TestResetTakesAManifestWhole(t *testing.T) {
 	accepted(t, table, verdictContext, logStart(12, 10))
 	for range 2 { // a repair that was interrupted starts again
 		for _, ev := range []Event{
-			ResetEvent{LeaderEpoch: 3, Generation: 7, Floor: 40}, restored(8, 0, 10), restored(2, 10, 20), restored(9, 20, 40),
+			ResetEvent{LeaderEpoch: 3, Generation: 7, Floor: 40},
+			restored(8, 0, 10), restored(2, 10, 20),
+			restored(9, 20, 40),
 		} {
 			accepted(t, table, verdictContext, ev)
 		}

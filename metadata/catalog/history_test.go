@@ -33,7 +33,13 @@ func TestHistoriesKeepTheInvariants(t *testing.T) {
 	taken := map[string]int{}
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			h := &history{t: t, rng: rand.New(rand.NewPCG(seed, 4)), table: catalogtest.NewTable(), cleanAt: map[cluster.Offset]int64{}, taken: taken}
+			h := &history{
+				t:       t,
+				rng:     rand.New(rand.NewPCG(seed, 4)),
+				table:   catalogtest.NewTable(),
+				cleanAt: map[cluster.Offset]int64{},
+				taken:   taken,
+			}
 			for range 120 {
 				h.ctx.NowMs += h.rng.Int64N(6)
 				for _, ev := range h.next() {
@@ -45,7 +51,9 @@ func TestHistoriesKeepTheInvariants(t *testing.T) {
 			}
 		})
 	}
-	for _, ev := range []Event{PublishedEvent{}, SwappedEvent{}, CleanPointEvent{}, ImportEvent{}, LogStartEvent{}, RemovedEvent{}} {
+	for _, ev := range []Event{
+		PublishedEvent{}, SwappedEvent{}, CleanPointEvent{}, ImportEvent{}, LogStartEvent{}, RemovedEvent{},
+	} {
 		require.Greater(t, taken[fmt.Sprintf("%T", ev)], 30, "%T", ev)
 	}
 }
@@ -97,7 +105,8 @@ func (h *history) next() []Event {
 		inputs = inputs[:min(len(inputs), 1+h.rng.IntN(3))]
 		first, last := inputs[0], inputs[len(inputs)-1]
 		intent := h.start(first.Base, last.End, true)
-		o.Rewritten, o.FirstEpoch, o.LastEpoch, o.MaxTimestamp = true, first.Object.FirstEpoch, last.Object.LastEpoch, last.Object.MaxTimestamp
+		o.Rewritten, o.FirstEpoch, o.LastEpoch, o.MaxTimestamp = true, first.Object.FirstEpoch, last.Object.LastEpoch,
+			last.Object.MaxTimestamp
 		ev := SwappedEvent{LeaderEpoch: epoch, Output: intent.Span.ID, Object: o, FilteredAt: sum.RemoteEnd}
 		for _, s := range inputs {
 			ev.Inputs = append(ev.Inputs, s.ID)
@@ -149,16 +158,24 @@ func (h *history) checkState() {
 	t, sum := h.t, h.table.Summary
 	totals := (&twin{segments: h.table.All()}).summary()
 	require.Equal(t,
-		[...]int64{totals.LiveCount, totals.LiveBytes, totals.LiveSegmentBytes, totals.StartedCount, totals.DeadCount, totals.DeadBytes},
-		[...]int64{sum.LiveCount, sum.LiveBytes, sum.LiveSegmentBytes, sum.StartedCount, sum.DeadCount, sum.DeadBytes}, "C7")
-	require.True(t, sum.PurgePoint <= sum.CleanPoint && max(sum.CleanPoint, sum.Floor) <= max(sum.RemoteEnd, sum.LogStart), "%+v", sum)
-	require.True(t, !sum.Importing() || (sum.Floor == 0 && sum.CleanPoint == 0 && sum.Readable().RemoteEnd <= sum.LogStart), "%+v", sum)
+		[...]int64{
+			totals.LiveCount, totals.LiveBytes, totals.LiveSegmentBytes, totals.StartedCount, totals.DeadCount,
+			totals.DeadBytes,
+		},
+		[...]int64{
+			sum.LiveCount, sum.LiveBytes, sum.LiveSegmentBytes, sum.StartedCount, sum.DeadCount, sum.DeadBytes,
+		}, "C7")
+	require.True(t, sum.PurgePoint <= sum.CleanPoint &&
+		max(sum.CleanPoint, sum.Floor) <= max(sum.RemoteEnd, sum.LogStart), "%+v", sum)
+	require.True(t, !sum.Importing() ||
+		(sum.Floor == 0 && sum.CleanPoint == 0 && sum.Readable().RemoteEnd <= sum.LogStart), "%+v", sum)
 	next, live := sum.RemoteEnd, listed(h.table)
 	for i, s := range slices.Backward(live) {
 		require.True(t, s.End == next && s.End > sum.LogStart, "C1, C3")
 		next = s.Base
 		if i > 0 {
-			require.True(t, live[i-1].PrefixMaxTimestamp <= s.PrefixMaxTimestamp && live[i-1].Object.LastEpoch <= s.Object.FirstEpoch, "C6")
+			require.True(t, live[i-1].PrefixMaxTimestamp <= s.PrefixMaxTimestamp &&
+				live[i-1].Object.LastEpoch <= s.Object.FirstEpoch, "C6")
 		}
 		found, ok, _ := FindOffset(sum, h.table, s.End-1)
 		if sum.Importing() {

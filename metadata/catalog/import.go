@@ -5,8 +5,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// ImportEvent begins an import, the upload of a locally compacted log; see request.BeginImport. The controller also uses two
-// special values of End: ImportEndUnknown marks the partition as needing an import, and 0 cancels the import.
+// ImportEvent begins an import, the upload of a locally compacted log; see request.BeginImport. The controller also
+// uses two special values of End: ImportEndUnknown marks the partition as needing an import, and 0 cancels the import.
 type ImportEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Base, End   cluster.Offset
@@ -25,7 +25,8 @@ func beginImport(ctx Context, sum Summary, r Reader, ev ImportEvent) (Edit, erro
 	}
 	switch {
 	case ev.Base < 0 || ev.End < 0:
-		return Edit{}, request.Refuse(request.ErrInvalidRequest, "an import of [%d, %d) is not well formed", ev.Base, ev.End)
+		return Edit{}, request.Refuse(request.ErrInvalidRequest, "an import of [%d, %d) is not well formed",
+			ev.Base, ev.End)
 	case sum.Importing() && sum.ImportEpoch == epoch && ev.End > 0, !sum.Importing() && ev.End <= sum.Floor:
 		return Edit{Summary: sum}, nil
 	case sum.Readable().LiveCount > 0 && max(sum.Floor, ev.Base) > sum.LogStart:

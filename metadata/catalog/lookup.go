@@ -16,8 +16,9 @@ func FindOffset(sum Summary, r Reader, o cluster.Offset) (Segment, bool, error) 
 	return s, true, nil
 }
 
-// FindTimestamp returns the first live segment that ends after offset from and has a MaxTimestamp of at least ts. It uses
-// a binary search, followed by a linear scan if the highest timestamp belonged to a segment that has since expired.
+// FindTimestamp returns the first live segment that ends after offset from and has a MaxTimestamp of at least ts. It
+// uses a binary search, followed by a linear scan if the highest timestamp belonged to a segment that has since
+// expired.
 func FindTimestamp(sum Summary, r Reader, ts int64, from cluster.Offset) (Segment, bool, error) {
 	if ts > sum.MaxTimestamp || from >= sum.RemoteEnd || sum.Readable().LiveCount == 0 {
 		return Segment{}, false, nil
@@ -28,7 +29,9 @@ func FindTimestamp(sum Summary, r Reader, ts int64, from cluster.Offset) (Segmen
 	} else if ok {
 		base = s.Base
 	}
-	base, err := binarySearchLiveSegments(r, base, sum.RemoteEnd, func(s Segment) bool { return s.PrefixMaxTimestamp >= ts })
+	base, err := binarySearchLiveSegments(r, base, sum.RemoteEnd, func(s Segment) bool {
+		return s.PrefixMaxTimestamp >= ts
+	})
 	if err != nil {
 		return Segment{}, false, err
 	}
@@ -43,8 +46,9 @@ func FindTimestamp(sum Summary, r Reader, ts int64, from cluster.Offset) (Segmen
 	return Segment{}, false, nil
 }
 
-// FindEpoch returns the last live segment whose first batch has a leader epoch of at most e, or false if there is none. If
-// the segment's LastEpoch is above e, epoch e ends inside the segment. Otherwise it ends at or after the segment's end.
+// FindEpoch returns the last live segment whose first batch has a leader epoch of at most e, or false if there is none.
+// If the segment's LastEpoch is above e, epoch e ends inside the segment. Otherwise it ends at or after the segment's
+// end.
 func FindEpoch(sum Summary, r Reader, e cluster.LeaderEpoch) (Segment, bool, error) {
 	if sum.Readable().LiveCount == 0 {
 		return Segment{}, false, nil
@@ -60,8 +64,9 @@ func FindEpoch(sum Summary, r Reader, e cluster.LeaderEpoch) (Segment, bool, err
 	return s, true, nil
 }
 
-// binarySearchLiveSegments returns the base offset of the first live segment that starts in [lo, hi) and satisfies matches, or hi
-// if there is none. As with sort.Search, once matches is true for a segment it must be true for all later segments.
+// binarySearchLiveSegments returns the base offset of the first live segment that starts in [lo, hi) and satisfies
+// matches, or hi if there is none. As with sort.Search, once matches is true for a segment it must be true for all
+// later segments.
 func binarySearchLiveSegments(r Reader, lo, hi cluster.Offset, matches func(Segment) bool) (cluster.Offset, error) {
 	for lo < hi {
 		mid := lo + (hi-lo)/2

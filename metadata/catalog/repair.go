@@ -11,12 +11,15 @@ func (s Segment) Repairable() bool {
 	return s.State == Live && !s.Object.Rewritten && !s.Object.Imported
 }
 
-// CanBeRepairedBy reports whether o, a new upload of the segment's offsets, has the same records and so can replace it. Two logs that
-// have the same leader epoch at an offset are identical up to that offset (I3). The new object may lack batches below logStart.
+// CanBeRepairedBy reports whether o, a new upload of the segment's offsets, has the same records and so can replace it.
+// Two logs that have the same leader epoch at an offset are identical up to that offset (I3). The new object may lack
+// batches below logStart.
 func (s Segment) CanBeRepairedBy(o request.ObjectSummary, logStart cluster.Offset) bool {
 	was := s.Object
-	whole := o.SegmentBytes == was.SegmentBytes && o.RecordCount == was.RecordCount && o.FirstEpoch == was.FirstEpoch && o.MaxTimestamp == was.MaxTimestamp
-	rest := s.Base < logStart && o.RecordCount < was.RecordCount && o.RecordCount >= int64(s.End-logStart) && o.FirstEpoch >= was.FirstEpoch
+	whole := o.SegmentBytes == was.SegmentBytes && o.RecordCount == was.RecordCount && o.FirstEpoch == was.FirstEpoch &&
+		o.MaxTimestamp == was.MaxTimestamp
+	rest := s.Base < logStart && o.RecordCount < was.RecordCount && o.RecordCount >= int64(s.End-logStart) &&
+		o.FirstEpoch >= was.FirstEpoch
 	asProduced := !o.Rewritten && !o.Imported
 	sameRecords := o.LastEpoch == was.LastEpoch && (whole || rest)
 	return s.Repairable() && asProduced && sameRecords

@@ -7,8 +7,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// ResetEvent marks all live segments as Replaced, so that the segments listed in a newer manifest can be restored, starting at
-// offset Base. It has no effect if the catalog already has the manifest's Generation.
+// ResetEvent marks all live segments as Replaced, so that the segments listed in a newer manifest can be restored,
+// starting at offset Base. It has no effect if the catalog already has the manifest's Generation.
 type ResetEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Generation  int64
@@ -31,7 +31,8 @@ func applyReset(ctx Context, sum Summary, r Reader, ev ResetEvent) (Edit, error)
 		return Edit{Summary: sum}, nil
 	case ev.Generation < sum.Generation || ev.Floor < 0 || ev.Base < 0:
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
-			"generation %d from offset %d with floor %d cannot follow generation %d", ev.Generation, ev.Base, ev.Floor, sum.Generation)
+			"generation %d from offset %d with floor %d cannot follow generation %d",
+			ev.Generation, ev.Base, ev.Floor, sum.Generation)
 	}
 	e, err := retireAllSegments(ctx, sum, r, ev.Generation, ev.Base)
 	e.Summary.Floor = ev.Floor
@@ -80,10 +81,12 @@ func applySegmentRestored(ctx Context, sum Summary, r Reader, ev RestoredEvent) 
 	return e, nil
 }
 
-// WithPlaceholderOffsets gives an obsolete object placeholder offsets and epochs, so that it can be appended to the catalog and
-// then marked Replaced for deletion. The real end offset is saved in FilteredAt, which replaced segments do not otherwise use.
-// LeaderEpoch is set to NoLeaderEpoch to show that the offsets are placeholders.
-func WithPlaceholderOffsets(s request.RestoredSegment, base, end cluster.Offset, epoch cluster.LeaderEpoch) request.RestoredSegment {
+// WithPlaceholderOffsets gives an obsolete object placeholder offsets and epochs, so that it can be appended to the
+// catalog and then marked Replaced for deletion. The real end offset is saved in FilteredAt, which replaced segments do
+// not otherwise use. LeaderEpoch is set to NoLeaderEpoch to show that the offsets are placeholders.
+func WithPlaceholderOffsets(
+	s request.RestoredSegment, base, end cluster.Offset, epoch cluster.LeaderEpoch,
+) request.RestoredSegment {
 	s.FilteredAt = s.End
 	s.Base, s.End = base, end
 	s.LeaderEpoch = cluster.NoLeaderEpoch
@@ -92,8 +95,9 @@ func WithPlaceholderOffsets(s request.RestoredSegment, base, end cluster.Offset,
 	return s
 }
 
-// ObjectLastOffset returns the real last offset of the segment's object. keyBaseOffset is the base offset in the object's key. It
-// returns NoOffset if an earlier release stored placeholder offsets for the object without saving the real ones.
+// ObjectLastOffset returns the real last offset of the segment's object. keyBaseOffset is the base offset in the
+// object's key. It returns NoOffset if an earlier release stored placeholder offsets for the object without saving the
+// real ones.
 func (s Segment) ObjectLastOffset(keyBaseOffset cluster.Offset) cluster.Offset {
 	switch {
 	case s.State == Replaced && s.LeaderEpoch == cluster.NoLeaderEpoch:

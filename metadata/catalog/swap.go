@@ -67,7 +67,8 @@ func applySegmentsSwapped(ctx Context, sum Summary, r Reader, ev SwappedEvent) (
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
 			"segment %s is rewritten: %t, at index position %d of %d", ev.Output, o.Rewritten, ev.FilteredAt, sum.RemoteEnd)
 	case o.FirstEpoch != first.Object.FirstEpoch || o.LastEpoch != last.Object.LastEpoch:
-		return Edit{}, request.Refuse(request.ErrInvalidRequest, "segment %s has the leader epochs %d to %d, its inputs have %d to %d",
+		return Edit{}, request.Refuse(request.ErrInvalidRequest,
+			"segment %s has the leader epochs %d to %d, its inputs have %d to %d",
 			ev.Output, o.FirstEpoch, o.LastEpoch, first.Object.FirstEpoch, last.Object.LastEpoch)
 	}
 	e := Edit{Summary: sum}
@@ -88,13 +89,15 @@ func applySegmentsSwapped(ctx Context, sum Summary, r Reader, ev SwappedEvent) (
 	return e, nil
 }
 
-// loadSegmentsToReplace loads the segments with the given ids. It fails unless they are live and, in order, cover sp exactly.
+// loadSegmentsToReplace loads the segments with the given ids. It fails unless they are live and, in order, cover sp
+// exactly.
 func loadSegmentsToReplace(sum Summary, r Reader, ids []cluster.SegmentID, sp request.SegmentSpan) ([]Segment, error) {
 	if sum.Importing() {
 		return nil, errImporting()
 	}
 	if len(ids) == 0 || len(ids) > MaxInputSegmentsPerSwap {
-		return nil, request.Refuse(request.ErrInvalidRequest, "a swap has 1 to %d inputs, not %d", MaxInputSegmentsPerSwap, len(ids))
+		return nil, request.Refuse(request.ErrInvalidRequest, "a swap has 1 to %d inputs, not %d",
+			MaxInputSegmentsPerSwap, len(ids))
 	}
 	inputs, next := make([]Segment, 0, len(ids)), sp.Base
 	for _, id := range ids {
@@ -121,7 +124,8 @@ func recordCleanPoint(ctx Context, sum Summary, ev CleanPointEvent) (Edit, error
 	}
 	if ev.Offset > sum.RemoteEnd || ev.WaitMs < 0 {
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
-			"clean point %d with a wait of %d ms is impossible: the remote end offset is %d", ev.Offset, ev.WaitMs, sum.RemoteEnd)
+			"clean point %d with a wait of %d ms is impossible: the remote end offset is %d",
+			ev.Offset, ev.WaitMs, sum.RemoteEnd)
 	}
 	next := sum
 	if ctx.NowMs-next.CleanPointMs >= ev.WaitMs {

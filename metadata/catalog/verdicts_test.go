@@ -110,7 +110,12 @@ func TestVerdicts(t *testing.T) {
 		{"former leader", nil, later, started(9, 20, 30), request.ErrFencedLeaderEpoch},
 		{"leader not known yet", nil, &Context{LeaderEpoch: 2, NowMs: 100}, started(9, 20, 30), request.ErrNotController},
 		{"leader of a deleted topic", nil, deleted, removed(1), request.ErrUnknownTopicID},
-		{"start in a deleted topic", nil, deleted, StartedEvent{LeaderEpoch: -1, DeadlineMs: 120, Span: span(9, 20, 30)}, request.ErrUnknownTopicID},
+		{
+			"start in a deleted topic",
+			nil, deleted,
+			StartedEvent{LeaderEpoch: -1, DeadlineMs: 120, Span: span(9, 20, 30)},
+			request.ErrUnknownTopicID,
+		},
 
 		{"start", nil, nil, started(9, 20, 30), nil},
 		{"start of one offset", nil, nil, started(9, 20, 21), nil},
@@ -120,7 +125,11 @@ func TestVerdicts(t *testing.T) {
 		{"start of a later epoch's segment", nil, nil, with(120, futureSpan), request.ErrInvalidRequest},
 		{"start before the remote end", nil, nil, started(9, 19, 30), request.ErrSegmentNotContiguous},
 		{"start ahead, before the remote end", nil, nil, ahead(started(9, 19, 30)), request.ErrSegmentNotContiguous},
-		{"publish ahead of its turn", []Event{ahead(started(9, 30, 40))}, nil, published(9, epochs(3, 3)), request.ErrSegmentNotContiguous},
+		{
+			"publish ahead of its turn",
+			[]Event{ahead(started(9, 30, 40))},
+			nil, published(9, epochs(3, 3)), request.ErrSegmentNotContiguous,
+		},
 		{"start behind the remote end", nil, nil, started(9, 21, 30), request.ErrSegmentNotContiguous},
 		{"start below the log start", []Event{logStart(25, 20)}, nil, started(9, 20, 25), request.ErrOffsetOutOfRange},
 		{"start across the log start", []Event{logStart(25, 20)}, nil, started(9, 20, 26), nil},
@@ -128,8 +137,16 @@ func TestVerdicts(t *testing.T) {
 		{"start just before its deadline", nil, nil, with(101, span(9, 20, 30)), nil},
 		{"start again", nil, nil, started(3, 20, 30), unchanged},
 		{"start again with another span", nil, nil, started(3, 20, 31), request.ErrInvalidSegmentState},
-		{"start again by a later leader", nil, later, StartedEvent{LeaderEpoch: 4, DeadlineMs: 120, Span: span(3, 20, 30)}, request.ErrInvalidSegmentState},
-		{"start again after giving up", []Event{AbandonedEvent{LeaderEpoch: 3, ID: id(3)}}, nil, started(3, 20, 30), request.ErrInvalidSegmentState},
+		{
+			"start again by a later leader", nil, later,
+			StartedEvent{LeaderEpoch: 4, DeadlineMs: 120, Span: span(3, 20, 30)},
+			request.ErrInvalidSegmentState,
+		},
+		{
+			"start again after giving up",
+			[]Event{AbandonedEvent{LeaderEpoch: 3, ID: id(3)}},
+			nil, started(3, 20, 30), request.ErrInvalidSegmentState,
+		},
 		{"start of a live one", nil, nil, started(2, 10, 20), request.ErrInvalidSegmentState},
 
 		{"publish", nil, at(119), published(3, nil), nil},
@@ -138,31 +155,82 @@ func TestVerdicts(t *testing.T) {
 		{"publish again", nil, nil, published(2, epochs(2, 2)), unchanged},
 		{"publish again another object", nil, nil, published(2, epochs(2, 3)), request.ErrInvalidSegmentState},
 		{"publish again by a later leader", nil, nil, published(1, epochs(1, 2)), request.ErrInvalidSegmentState},
-		{"publish what was given up", []Event{AbandonedEvent{LeaderEpoch: 3, ID: id(3)}}, nil, published(3, nil), request.ErrInvalidSegmentState},
-		{"publish what a former leader announced", nil, later, PublishedEvent{LeaderEpoch: 4, ID: id(3), Object: object(nil)}, request.ErrFencedLeaderEpoch},
-		{"publish behind another", []Event{started(4, 20, 25), published(4, nil)}, nil, published(3, epochs(3, 3)), request.ErrSegmentNotContiguous},
+		{
+			"publish what was given up",
+			[]Event{AbandonedEvent{LeaderEpoch: 3, ID: id(3)}},
+			nil, published(3, nil), request.ErrInvalidSegmentState,
+		},
+		{
+			"publish what a former leader announced",
+			nil, later,
+			PublishedEvent{LeaderEpoch: 4, ID: id(3), Object: object(nil)},
+			request.ErrFencedLeaderEpoch,
+		},
+		{
+			"publish behind another",
+			[]Event{started(4, 20, 25), published(4, nil)},
+			nil, published(3, epochs(3, 3)),
+			request.ErrSegmentNotContiguous,
+		},
 		{"publish below the log start", []Event{logStart(30, 20)}, nil, published(3, nil), request.ErrOffsetOutOfRange},
 		{"publish across the log start", []Event{logStart(29, 20)}, nil, published(3, nil), nil},
 
 		{"one byte of batches", nil, nil, published(3, func(o *request.ObjectSummary) { o.SegmentBytes = 1 }), nil},
 		{"no batches", nil, nil, refused(func(o *request.ObjectSummary) { o.SegmentBytes = 0 }), request.ErrInvalidRequest},
-		{"index within the batches", nil, nil, refused(func(o *request.ObjectSummary) { o.SegmentBytes = 21 }), request.ErrInvalidRequest},
-		{"no index and no footer", nil, nil, published(3, func(o *request.ObjectSummary) { o.IndexPosition, o.IndexBytes, o.FooterBytes = 30, 0, 0 }), nil},
-		{"index past the end", nil, nil, refused(func(o *request.ObjectSummary) { o.IndexPosition, o.IndexBytes, o.FooterBytes = 31, 0, 0 }), request.ErrInvalidRequest},
-		{"object of no size", nil, nil, refused(func(o *request.ObjectSummary) { o.ObjectBytes = math.MinInt64 }), request.ErrInvalidRequest},
-		{"index below nothing", nil, nil, refused(func(o *request.ObjectSummary) { o.IndexBytes = -1 }), request.ErrInvalidRequest},
-		{"index too large", nil, nil, refused(func(o *request.ObjectSummary) { o.IndexBytes = 7 }), request.ErrInvalidRequest},
-		{"footer below nothing", nil, nil, refused(func(o *request.ObjectSummary) { o.FooterBytes = -1 }), request.ErrInvalidRequest},
-		{"footer too large", nil, nil, refused(func(o *request.ObjectSummary) { o.FooterBytes = 5 }), request.ErrInvalidRequest},
-		{"records below nothing", nil, nil, refused(func(o *request.ObjectSummary) { o.RecordCount = -1 }), request.ErrInvalidRequest},
-		{"impossible timestamp", nil, nil, refused(func(o *request.ObjectSummary) { o.MaxTimestamp = -2 }), request.ErrInvalidRequest},
+		{
+			"index within the batches",
+			nil, nil, refused(func(o *request.ObjectSummary) { o.SegmentBytes = 21 }), request.ErrInvalidRequest,
+		},
+		{
+			"no index and no footer", nil, nil,
+			published(3, func(o *request.ObjectSummary) { o.IndexPosition, o.IndexBytes, o.FooterBytes = 30, 0, 0 }), nil,
+		},
+		{
+			"index past the end", nil, nil,
+			refused(func(o *request.ObjectSummary) { o.IndexPosition, o.IndexBytes, o.FooterBytes = 31, 0, 0 }),
+			request.ErrInvalidRequest,
+		},
+		{
+			"object of no size", nil, nil, refused(func(o *request.ObjectSummary) { o.ObjectBytes = math.MinInt64 }),
+			request.ErrInvalidRequest,
+		},
+		{
+			"index below nothing", nil, nil, refused(func(o *request.ObjectSummary) { o.IndexBytes = -1 }),
+			request.ErrInvalidRequest,
+		},
+		{
+			"index too large", nil, nil, refused(func(o *request.ObjectSummary) { o.IndexBytes = 7 }),
+			request.ErrInvalidRequest,
+		},
+		{
+			"footer below nothing", nil, nil, refused(func(o *request.ObjectSummary) { o.FooterBytes = -1 }),
+			request.ErrInvalidRequest,
+		},
+		{
+			"footer too large", nil, nil, refused(func(o *request.ObjectSummary) { o.FooterBytes = 5 }),
+			request.ErrInvalidRequest,
+		},
+		{
+			"records below nothing", nil, nil, refused(func(o *request.ObjectSummary) { o.RecordCount = -1 }),
+			request.ErrInvalidRequest,
+		},
+		{
+			"impossible timestamp", nil, nil, refused(func(o *request.ObjectSummary) { o.MaxTimestamp = -2 }),
+			request.ErrInvalidRequest,
+		},
 		{"epochs the wrong way round", nil, nil, refused(epochs(3, 2)), request.ErrInvalidRequest},
 		{"one epoch", nil, nil, published(3, epochs(3, 3)), nil},
 		{"epoch after the leader's", nil, nil, refused(epochs(2, 4)), request.ErrInvalidRequest},
 		{"epoch before the last segment's", nil, nil, refused(epochs(1, 3)), request.ErrInvalidRequest},
 
 		{"give up", nil, nil, AbandonedEvent{LeaderEpoch: 3, ID: id(3)}, nil},
-		{"give up again", []Event{AbandonedEvent{LeaderEpoch: 3, ID: id(3)}}, nil, AbandonedEvent{LeaderEpoch: 3, ID: id(3)}, unchanged},
+		{
+			"give up again",
+			[]Event{AbandonedEvent{LeaderEpoch: 3, ID: id(3)}},
+			nil,
+			AbandonedEvent{LeaderEpoch: 3, ID: id(3)},
+			unchanged,
+		},
 		{"give up what is live", nil, nil, AbandonedEvent{LeaderEpoch: 3, ID: id(2)}, request.ErrInvalidSegmentState},
 		{"give up what is unknown", nil, nil, AbandonedEvent{LeaderEpoch: 3, ID: id(9)}, request.ErrUnknownSegment},
 
@@ -179,13 +247,31 @@ func TestVerdicts(t *testing.T) {
 
 		{"remove what is live", nil, nil, removed(2), request.ErrInvalidSegmentState},
 		{"remove what is dead", []Event{logStart(10, 0)}, nil, removed(1), nil},
-		{"remove what is dead and what is live", []Event{logStart(10, 0)}, nil, removed(1, 2), request.ErrInvalidSegmentState},
+		{
+			"remove what is dead and what is live",
+			[]Event{logStart(10, 0)},
+			nil, removed(1, 2), request.ErrInvalidSegmentState,
+		},
 		{"remove what is unknown", nil, nil, removed(9), unchanged},
 		{"remove what may still be uploaded", nil, at(119), removed(3), request.ErrInvalidSegmentState},
-		{"remove what was given up", []Event{AbandonedEvent{LeaderEpoch: 3, ID: id(3)}}, at(119), removed(3), request.ErrInvalidSegmentState},
+		{
+			"remove what was given up",
+			[]Event{AbandonedEvent{LeaderEpoch: 3, ID: id(3)}},
+			at(119), removed(3), request.ErrInvalidSegmentState,
+		},
 		{"remove at the deadline", nil, at(120), removed(3), nil},
-		{"remove live ones of a deleted topic", nil, deleted, RemovedEvent{LeaderEpoch: -1, IDs: []cluster.SegmentID{id(1), id(2)}}, nil},
-		{"remove as many as may be", nil, nil, RemovedEvent{LeaderEpoch: 3, IDs: make([]cluster.SegmentID, MaxSegmentIDsPerRemoval)}, unchanged},
+		{
+			"remove live ones of a deleted topic",
+			nil, deleted,
+			RemovedEvent{LeaderEpoch: -1, IDs: []cluster.SegmentID{id(1), id(2)}},
+			nil,
+		},
+		{
+			"remove as many as may be",
+			nil, nil,
+			RemovedEvent{LeaderEpoch: 3, IDs: make([]cluster.SegmentID, MaxSegmentIDsPerRemoval)},
+			unchanged,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			table := verdictTable(t)
@@ -255,7 +341,8 @@ func TestRemovable(t *testing.T) {
 		{Expired, 0, true},
 		{Gone, 121, false},
 	} {
-		require.Equal(t, c.want, Segment{State: c.state, DeadlineMs: 120}.Removable(time.UnixMilli(c.now)), "%s at %d", c.state, c.now)
+		require.Equal(t, c.want, Segment{State: c.state, DeadlineMs: 120}.Removable(time.UnixMilli(c.now)), "%s at %d",
+			c.state, c.now)
 	}
 }
 

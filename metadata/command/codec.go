@@ -232,8 +232,10 @@ var recordReaders = map[Kind]func(*varint.Reader) Record{
 	KindGroupConfigsChanged: func(r *varint.Reader) Record {
 		return GroupConfigsChanged{Group: r.String(), Changes: readConfigChanges(r)}
 	},
-	KindAccessChanged:  func(r *varint.Reader) Record { return AccessChanged{Rows: access.ReadRows(r)} },
-	KindTopicHeld:      func(r *varint.Reader) Record { return TopicHeld{Topic: r.ID(), Hold: cluster.RecoveryHold(r.Byte())} },
+	KindAccessChanged: func(r *varint.Reader) Record { return AccessChanged{Rows: access.ReadRows(r)} },
+	KindTopicHeld: func(r *varint.Reader) Record {
+		return TopicHeld{Topic: r.ID(), Hold: cluster.RecoveryHold(r.Byte())}
+	},
 	KindRecoveryMarked: func(r *varint.Reader) Record { return RecoveryMarked{Running: r.Bool()} },
 	KindMovementSet:    func(r *varint.Reader) Record { return MovementSet{Movement: ReadMovement(r)} },
 	KindProducerIDsAllocated: func(r *varint.Reader) Record {
@@ -363,7 +365,12 @@ func readConfigsChanged(r *varint.Reader) Record {
 	if kind != int16(request.TopicResource) && kind != int16(request.BrokerResource) {
 		r.Fail("unknown config resource")
 	}
-	return ConfigsChanged{Kind: request.ConfigResourceKind(kind), Topic: r.ID(), Broker: readBroker(r), Changes: readConfigChanges(r)}
+	return ConfigsChanged{
+		Kind:    request.ConfigResourceKind(kind),
+		Topic:   r.ID(),
+		Broker:  readBroker(r),
+		Changes: readConfigChanges(r),
+	}
 }
 
 func readConfigChanges(r *varint.Reader) []ConfigChange {

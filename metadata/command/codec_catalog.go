@@ -59,7 +59,8 @@ func readRestoredSegment(r *varint.Reader) request.RestoredSegment {
 	}
 }
 
-// readSegmentChanged returns a decoder for SegmentChanged records that uses readEvent to decode the record's catalog event.
+// readSegmentChanged returns a decoder for SegmentChanged records that uses readEvent to decode the record's catalog
+// event.
 func readSegmentChanged(readEvent func(*varint.Reader) catalog.Event) func(*varint.Reader) Record {
 	return func(r *varint.Reader) Record {
 		return SegmentChanged{Partition: readTopicPartition(r), Event: readEvent(r)}
@@ -113,7 +114,12 @@ func readSegmentRestoredEvent(r *varint.Reader) catalog.Event {
 }
 
 func readObjectsAdoptedEvent(r *varint.Reader) catalog.Event {
-	ev := catalog.AdoptedEvent{LeaderEpoch: readEpoch(r), Generation: r.Int(), LogStart: readOffset(r), RemoteEnd: readOffset(r)}
+	ev := catalog.AdoptedEvent{
+		LeaderEpoch: readEpoch(r),
+		Generation:  r.Int(),
+		LogStart:    readOffset(r),
+		RemoteEnd:   readOffset(r),
+	}
 	for range r.Count(32) {
 		ev.Segments = append(ev.Segments, readRestoredSegment(r))
 	}

@@ -124,7 +124,11 @@ func ReadMovement(r *varint.Reader) request.Movement {
 		Cordoned:    ReadDirs(r),
 	}
 	for range r.Count(19) {
-		m.Moving = append(m.Moving, request.Move{Partition: readTopicPartition(r), From: ReadBrokers(r), To: ReadBrokers(r)})
+		m.Moving = append(m.Moving, request.Move{
+			Partition: readTopicPartition(r),
+			From:      ReadBrokers(r),
+			To:        ReadBrokers(r),
+		})
 	}
 	return m
 }

@@ -140,7 +140,8 @@ type NewPartition struct {
 	MinISR   int32                 // 0 at metadata level 1
 }
 
-// PartitionsAdded adds partitions to a topic, numbered from First. They become visible once the topic has Total partitions.
+// PartitionsAdded adds partitions to a topic, numbered from First. They become visible once the topic has Total
+// partitions.
 type PartitionsAdded struct {
 	Topic      cluster.TopicID
 	First      int32
@@ -195,8 +196,8 @@ type DirsAssigned struct {
 	Assignments []DirAssignment
 }
 
-// TopicDeleted deletes a topic and its configs. If the topic has remote segments, they all count as expired from then on, and the
-// catalog keeps a tombstone for the topic until a DeletedTopicForgotten record removes it.
+// TopicDeleted deletes a topic and its configs. If the topic has remote segments, they all count as expired from then
+// on, and the catalog keeps a tombstone for the topic until a DeletedTopicForgotten record removes it.
 type TopicDeleted struct{ Topic cluster.TopicID }
 
 // ConfigChange sets or deletes one configuration override.
@@ -240,8 +241,8 @@ type GroupConfigsChanged struct {
 // AccessChanged stores and deletes ACLs, SCRAM credentials and client quotas. It needs metadata level 4.
 type AccessChanged struct{ Rows []access.Row }
 
-// TopicHeld sets how far a topic's use is restricted while it is recovered from the object store. It also applies to a topic that
-// is still being created. It needs metadata format level 4.
+// TopicHeld sets how far a topic's use is restricted while it is recovered from the object store. It also applies to a
+// topic that is still being created. It needs metadata format level 4.
 type TopicHeld struct {
 	Topic cluster.TopicID
 	Hold  cluster.RecoveryHold
@@ -250,7 +251,8 @@ type TopicHeld struct {
 // RecoveryMarked begins or ends the recovery of a whole cluster. It needs metadata level 4.
 type RecoveryMarked struct{ Running bool }
 
-// MovementSet replaces the stored state of rebalances, drained brokers and cordoned directories. It needs metadata level 4.
+// MovementSet replaces the stored state of rebalances, drained brokers and cordoned directories. It needs metadata
+// level 4.
 type MovementSet struct{ Movement request.Movement }
 
 // ProducerIDsAllocated records that all producer ids below Next have been allocated.
@@ -329,8 +331,8 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("corrupt metadata command at byte %d: %s", e.Position, e.Cause)
 }
 
-// UnknownRecordError reports a command that was written by a newer release. The broker must stop, because skipping the command
-// would leave its metadata incomplete.
+// UnknownRecordError reports a command that was written by a newer release. The broker must stop, because skipping the
+// command would leave its metadata incomplete.
 type UnknownRecordError struct {
 	Kind    Kind // 0 if the command's metadata format level is unknown, rather than one of its records
 	Version uint64

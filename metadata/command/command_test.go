@@ -47,7 +47,13 @@ var samples = map[string]Record{
 		Features:    map[string]request.FeatureRange{"a": {Min: 1, Max: 2}, "b": {}},
 		Unclean:     true,
 	},
-	"broker_state":        BrokerState{ID: 3, Epoch: 77, Fenced: true, ShuttingDown: true, OfflineDirs: []cluster.DirectoryID{{1}}},
+	"broker_state": BrokerState{
+		ID:           3,
+		Epoch:        77,
+		Fenced:       true,
+		ShuttingDown: true,
+		OfflineDirs:  []cluster.DirectoryID{{1}},
+	},
 	"broker_unregistered": BrokerUnregistered{ID: 3, Epoch: 77},
 	"topic_created": TopicCreated{
 		ID:              topic,
@@ -72,7 +78,14 @@ var samples = map[string]Record{
 		{Partition: cluster.TopicPartition{Topic: topic, Partition: 300}, Dir: cluster.DirectoryID{0xff}},
 	}},
 	"partitions_changed": PartitionsChanged{Topic: topic, Changes: []PartitionChange{
-		{Partition: 1, PartitionEpoch: 2, Leader: -1, LeaderEpoch: 3, ELR: []cluster.BrokerID{1}, LastKnownELR: []cluster.BrokerID{2}},
+		{
+			Partition:      1,
+			PartitionEpoch: 2,
+			Leader:         -1,
+			LeaderEpoch:    3,
+			ELR:            []cluster.BrokerID{1},
+			LastKnownELR:   []cluster.BrokerID{2},
+		},
 		{Partition: 2, PartitionEpoch: 9, Leader: 4, LeaderEpoch: 5, ISR: []cluster.BrokerID{4, 5}},
 	}},
 	"node_registered": NodeRegistered{Node: request.Node{
@@ -132,12 +145,35 @@ var samples = map[string]Record{
 		Voters:      3,
 		Balanced:    []cluster.BrokerID{1, 2},
 		Cordoned:    []cluster.DirectoryID{{9}},
-		Moving:      []request.Move{{Partition: cluster.TopicPartition{Topic: topic, Partition: 5}, From: []cluster.BrokerID{3}, To: []cluster.BrokerID{2}}},
+		Moving: []request.Move{{
+			Partition: cluster.TopicPartition{Topic: topic, Partition: 5},
+			From:      []cluster.BrokerID{3},
+			To:        []cluster.BrokerID{2},
+		}},
 	}},
 	"access_changed": AccessChanged{Rows: []access.Row{
-		access.ACL{Resource: access.Topic, Pattern: access.Prefixed, Name: "t", Principal: "User:a", Host: "*", Operation: access.Read, Permission: access.Allow}.Row(),
-		access.Credential{User: "a", Mechanism: access.SCRAMSHA512, Iterations: 4096, Salt: []byte{1}, StoredKey: []byte{2}, ServerKey: []byte{3}}.Row(),
-		access.Quota{Entity: access.Entity{User: access.NameOf("a"), ClientID: access.DefaultName}, Key: access.ProducerByteRate, Value: 1.5}.Row(),
+		access.ACL{
+			Resource:   access.Topic,
+			Pattern:    access.Prefixed,
+			Name:       "t",
+			Principal:  "User:a",
+			Host:       "*",
+			Operation:  access.Read,
+			Permission: access.Allow,
+		}.Row(),
+		access.Credential{
+			User:       "a",
+			Mechanism:  access.SCRAMSHA512,
+			Iterations: 4096,
+			Salt:       []byte{1},
+			StoredKey:  []byte{2},
+			ServerKey:  []byte{3},
+		}.Row(),
+		access.Quota{
+			Entity: access.Entity{User: access.NameOf("a"), ClientID: access.DefaultName},
+			Key:    access.ProducerByteRate,
+			Value:  1.5,
+		}.Row(),
 		access.SeededRow(), access.SeededRow().Deletion(),
 	}},
 	"producer_ids_allocated":  ProducerIDsAllocated{Next: 2000},
@@ -172,13 +208,28 @@ var samples = map[string]Record{
 			CRC32C:        0xdeadbeef,
 		},
 	}},
-	"segment_abandoned":  SegmentChanged{Partition: part, Event: catalog.AbandonedEvent{LeaderEpoch: 6, ID: seg}},
-	"log_start_advanced": SegmentChanged{Partition: part, Event: catalog.LogStartEvent{LeaderEpoch: 6, Offset: 20, BatchBase: 18}},
-	"segments_removed":   SegmentChanged{Partition: part, Event: catalog.RemovedEvent{LeaderEpoch: -1, IDs: []cluster.SegmentID{seg, {1}}}},
+	"segment_abandoned": SegmentChanged{Partition: part, Event: catalog.AbandonedEvent{LeaderEpoch: 6, ID: seg}},
+	"log_start_advanced": SegmentChanged{
+		Partition: part,
+		Event:     catalog.LogStartEvent{LeaderEpoch: 6, Offset: 20, BatchBase: 18},
+	},
+	"segments_removed": SegmentChanged{
+		Partition: part,
+		Event:     catalog.RemovedEvent{LeaderEpoch: -1, IDs: []cluster.SegmentID{seg, {1}}},
+	},
 
-	"segment_started_rewrite":    SegmentChanged{Partition: part, Event: catalog.StartedEvent{LeaderEpoch: 6, DeadlineMs: 10, Span: span, Rewrite: true}},
-	"segment_started_ahead":      SegmentChanged{Partition: part, Event: catalog.StartedEvent{LeaderEpoch: 6, DeadlineMs: 10, Span: span, Ahead: true}},
-	"segment_published_imported": SegmentChanged{Partition: part, Event: catalog.PublishedEvent{LeaderEpoch: 6, ID: seg, Object: flagged(false)}},
+	"segment_started_rewrite": SegmentChanged{
+		Partition: part,
+		Event:     catalog.StartedEvent{LeaderEpoch: 6, DeadlineMs: 10, Span: span, Rewrite: true},
+	},
+	"segment_started_ahead": SegmentChanged{
+		Partition: part,
+		Event:     catalog.StartedEvent{LeaderEpoch: 6, DeadlineMs: 10, Span: span, Ahead: true},
+	},
+	"segment_published_imported": SegmentChanged{
+		Partition: part,
+		Event:     catalog.PublishedEvent{LeaderEpoch: 6, ID: seg, Object: flagged(false)},
+	},
 	"segments_swapped": SegmentChanged{Partition: part, Event: catalog.SwappedEvent{
 		LeaderEpoch: 6,
 		Inputs:      []cluster.SegmentID{{1}, {2}},
@@ -186,9 +237,18 @@ var samples = map[string]Record{
 		Object:      flagged(true),
 		FilteredAt:  12,
 	}},
-	"clean_point_recorded": SegmentChanged{Partition: part, Event: catalog.CleanPointEvent{LeaderEpoch: 6, Offset: 20, WaitMs: 86_400_000}},
-	"import_begun":         SegmentChanged{Partition: part, Event: catalog.ImportEvent{LeaderEpoch: 6, Base: 5, End: catalog.ImportEndUnknown}},
-	"catalog_reset":        SegmentChanged{Partition: part, Event: catalog.ResetEvent{LeaderEpoch: 6, Generation: 3, Floor: 9, Base: 5}},
+	"clean_point_recorded": SegmentChanged{
+		Partition: part,
+		Event:     catalog.CleanPointEvent{LeaderEpoch: 6, Offset: 20, WaitMs: 86_400_000},
+	},
+	"import_begun": SegmentChanged{
+		Partition: part,
+		Event:     catalog.ImportEvent{LeaderEpoch: 6, Base: 5, End: catalog.ImportEndUnknown},
+	},
+	"catalog_reset": SegmentChanged{
+		Partition: part,
+		Event:     catalog.ResetEvent{LeaderEpoch: 6, Generation: 3, Floor: 9, Base: 5},
+	},
 	"objects_adopted": SegmentChanged{Partition: part, Event: catalog.AdoptedEvent{
 		LeaderEpoch: 1006,
 		Generation:  3,
@@ -196,13 +256,16 @@ var samples = map[string]Record{
 		RemoteEnd:   20,
 		Segments:    []request.RestoredSegment{{SegmentSpan: span, Object: flagged(true), UploadedMs: 7}},
 	}},
-	"segment_restored": SegmentChanged{Partition: part, Event: catalog.RestoredEvent{LeaderEpoch: 6, Segment: request.RestoredSegment{
-		SegmentSpan: span,
-		Object:      flagged(true),
-		FilteredAt:  12,
-		Generation:  3,
-		UploadedMs:  1_700_000_000_000,
-	}}},
+	"segment_restored": SegmentChanged{
+		Partition: part,
+		Event: catalog.RestoredEvent{LeaderEpoch: 6, Segment: request.RestoredSegment{
+			SegmentSpan: span,
+			Object:      flagged(true),
+			FilteredAt:  12,
+			Generation:  3,
+			UploadedMs:  1_700_000_000_000,
+		}},
+	},
 }
 
 func flagged(rewritten bool) request.ObjectSummary {

@@ -9,11 +9,12 @@ import (
 	"strandline/metadata/catalog"
 )
 
-// Level is the highest metadata format version (feature "strandline.version") that this build can read. Commands are written at
-// the cluster's finalised level, which may be lower.
+// Level is the highest metadata format version (feature "strandline.version") that this build can read. Commands are
+// written at the cluster's finalised level, which may be lower.
 const Level cluster.FeatureLevel = 8
 
-// ReleaseOf returns the number of the first release that supports a level from 1 to Level. Releases 0.1 to 0.8 each added one.
+// ReleaseOf returns the number of the first release that supports a level from 1 to Level. Releases 0.1 to 0.8 each
+// added one.
 func ReleaseOf(level cluster.FeatureLevel) string { return fmt.Sprintf("0.%d", level) }
 
 // ErrAboveLevel is returned by Encode for a record that needs a higher metadata level than the command has.
@@ -25,8 +26,8 @@ type recordVersion struct {
 	version uint64
 }
 
-// levelByRecordVersion maps a record version to the metadata format level that introduced it. Level 1 records are omitted. Never
-// add a record version to a level that has been released.
+// levelByRecordVersion maps a record version to the metadata format level that introduced it. Level 1 records are
+// omitted. Never add a record version to a level that has been released.
 var levelByRecordVersion = map[recordVersion]cluster.FeatureLevel{
 	{KindNodeRegistered, 1}:    2,
 	{KindNodeUnregistered, 1}:  2,

@@ -29,8 +29,8 @@ func (m AttachMode) ReadOnly() bool { return m == AttachFollowed || m == AttachF
 // IsAttachStateKey reports whether key holds the state of an attached topic.
 func IsAttachStateKey(key string) bool { return key == AttachModeKey || key == AttachAsOfKey }
 
-// AttachedConfigs returns the configs that an attached topic takes from its layers at the source. They are the keys that
-// mirrors copy. A value that does not parse counts as unset.
+// AttachedConfigs returns the configs that an attached topic takes from its layers at the source. They are the keys
+// that mirrors copy. A value that does not parse counts as unset.
 func AttachedConfigs(source Layers) map[string]string {
 	configs := map[string]string{}
 	for _, key := range mirroredKeys {

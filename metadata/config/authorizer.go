@@ -8,11 +8,20 @@ const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthori
 func authorizerKeys() []Key {
 	return []Key{
 		defineKey("authorizer.class.name", String, "", nil,
-			"Set it to "+StandardAuthorizer+" to check every request against the ACLs. If empty, every client may do everything."),
-		defineKey("super.users", String, "", nil, "Principals that may do everything, separated by semicolons, such as User:admin;User:CN=node,O=acme."),
-		defineKey("allow.everyone.if.no.acl.found", Bool, "false", nil, "Whether a resource that no ACL matches is open to every principal."),
-		defineKey("authorizer.report.only", Bool, "false", nil,
-			"Whether the authorizer allows every request, and only reports those that it would deny. `strandline acl suggest` lists them.").notInKafka(),
+			"Set it to "+StandardAuthorizer+
+				" to check every request against the ACLs. If empty, every client may do everything."),
+		defineKey("super.users", String, "", nil,
+			"Principals that may do everything, separated by semicolons, such as User:admin;User:CN=node,O=acme."),
+		defineKey("allow.everyone.if.no.acl.found", Bool, "false", nil,
+			"Whether a resource that no ACL matches is open to every principal."),
+		defineKey(
+			"authorizer.report.only",
+			Bool,
+			"false",
+			nil,
+			"Whether the authorizer allows every request, and only reports those that it would deny. `strandline acl suggest` lists them.",
+		).
+			notInKafka(),
 	}
 }
 
@@ -22,7 +31,8 @@ func parseAuthorizer(b *Broker, v values) error {
 	case StandardAuthorizer:
 		b.Authorizer = true
 	default:
-		return keyErr("authorizer.class.name", "authorizer.class.name: %s is a Java class, which cannot run here; use %s", class, StandardAuthorizer)
+		return keyErr("authorizer.class.name", "authorizer.class.name: %s is a Java class, which cannot run here; use %s",
+			class, StandardAuthorizer)
 	}
 	for user := range strings.SplitSeq(v.text("super.users"), ";") {
 		if user = strings.TrimSpace(user); user == "" {
@@ -47,7 +57,10 @@ func parseAuthorizer(b *Broker, v values) error {
 func authorizerWarnings(b Broker) (warnings []Warning) {
 	for _, key := range []string{"super.users", "allow.everyone.if.no.acl.found"} {
 		if b.Static[key] != "" && !b.Authorizer {
-			warnings = append(warnings, Warning{Key: key, Text: key + " restricts no client: without authorizer.class.name, every client may do everything"})
+			warnings = append(warnings, Warning{
+				Key:  key,
+				Text: key + " restricts no client: without authorizer.class.name, every client may do everything",
+			})
 		}
 	}
 	return warnings

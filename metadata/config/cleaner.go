@@ -16,14 +16,28 @@ type Cleaner struct {
 func cleanerKeys() []Key {
 	return []Key{
 		defineKey("log.cleaner.enable", Bool, "true", nil, "Whether topics with cleanup.policy=compact are compacted."),
-		clusterWide(defineKey("log.cleaner.threads", Int, "1", atLeast(0), "Number of partitions that are compacted in parallel. 0 pauses compaction.")),
-		clusterWide(defineKey("log.cleaner.backoff.ms", Long, "15000", atLeast(0), "How long the cleaner sleeps when no log needs compaction.")),
-		clusterWide(defineKey("log.cleaner.dedupe.buffer.size", Long, "134217728", atLeast(1<<20),
-			"Memory for collecting keys, shared by all cleaner threads. It does not limit the number of keys: a full buffer is merged into the key index on disk.")),
-		clusterWide(defineKey("log.cleaner.io.buffer.size", Int, "524288", atLeast(0), "Size of the read and write buffers, shared by all cleaner threads.")),
-		clusterWide(defineKey("log.cleaner.io.max.bytes.per.second", Double, "1.7976931348623157E308", nil,
-			"Maximum number of bytes per second that all cleaner threads read and write together. Values below 1 count as 1.")),
-		clusterWide(defineKey("log.cleaner.io.buffer.load.factor", Double, "0.9", nil, "How full the deduplication buffer may be.").
+		clusterWide(defineKey("log.cleaner.threads", Int, "1", atLeast(0),
+			"Number of partitions that are compacted in parallel. 0 pauses compaction.")),
+		clusterWide(defineKey("log.cleaner.backoff.ms", Long, "15000", atLeast(0),
+			"How long the cleaner sleeps when no log needs compaction.")),
+		clusterWide(defineKey(
+			"log.cleaner.dedupe.buffer.size",
+			Long,
+			"134217728",
+			atLeast(1<<20),
+			"Memory for collecting keys, shared by all cleaner threads. It does not limit the number of keys: a full buffer is merged into the key index on disk.",
+		)),
+		clusterWide(defineKey("log.cleaner.io.buffer.size", Int, "524288", atLeast(0),
+			"Size of the read and write buffers, shared by all cleaner threads.")),
+		clusterWide(defineKey(
+			"log.cleaner.io.max.bytes.per.second",
+			Double,
+			"1.7976931348623157E308",
+			nil,
+			"Maximum number of bytes per second that all cleaner threads read and write together. Values below 1 count as 1.",
+		)),
+		clusterWide(defineKey("log.cleaner.io.buffer.load.factor", Double, "0.9", nil,
+			"How full the deduplication buffer may be.").
 			ignored("log.cleaner.dedupe.buffer.size already includes the buffer's free slots")),
 	}
 }

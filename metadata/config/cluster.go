@@ -72,8 +72,8 @@ func (b *Broker) ControllerListener() (Endpoint, bool) {
 	return findEndpoint(b.Listeners, b.ControllerListeners...)
 }
 
-// ControllerEndpoint returns the endpoint at which this node receives Raft and controller traffic: its controller listener, or
-// else its inter-broker listener. Host is empty if the configuration does not give one.
+// ControllerEndpoint returns the endpoint at which this node receives Raft and controller traffic: its controller
+// listener, or else its inter-broker listener. Host is empty if the configuration does not give one.
 func (b *Broker) ControllerEndpoint() Endpoint {
 	interBroker, _ := findEndpoint(b.AdvertisedListeners, b.InterBrokerListener)
 	e, ok := b.ControllerListener()
@@ -115,7 +115,8 @@ func parseVoters(b *Broker, v values) error {
 				return keyErr(votersKey, "%s: node %d is named twice; give each voter its own id", votersKey, voter.ID)
 			}
 			if other.Address() == voter.Address() {
-				return keyErr(votersKey, "%s: nodes %d and %d are both at %s; give each voter its own address", votersKey, other.ID, voter.ID, at)
+				return keyErr(votersKey, "%s: nodes %d and %d are both at %s; give each voter its own address",
+					votersKey, other.ID, voter.ID, at)
 			}
 		}
 		b.Voters = append(b.Voters, voter)
@@ -144,7 +145,9 @@ func parseBootstrapServers(b *Broker, v values, advertised []Endpoint) error {
 		b.BootstrapServers = servers
 	}
 	if !b.HasRole(RoleController) && len(b.Peers()) == 0 {
-		return keyErr("process.roles", "process.roles=broker needs controllers to join: name them in %s, or use broker,controller to run alone", votersKey)
+		return keyErr("process.roles",
+			"process.roles=broker needs controllers to join: name them in %s, or use broker,controller to run alone",
+			votersKey)
 	}
 	return nil
 }
@@ -154,7 +157,8 @@ func (b *Broker) isSelf(server Endpoint, advertised []Endpoint) bool {
 	if !b.HasRole(RoleController) {
 		return false
 	}
-	if v, ok := b.Voter(b.NodeID); (ok && v.Address() == server.Address()) || b.AdvertisedController.Address() == server.Address() {
+	if v, ok := b.Voter(b.NodeID); (ok && v.Address() == server.Address()) ||
+		b.AdvertisedController.Address() == server.Address() {
 		return true
 	}
 	l, listens := b.ControllerListener()
@@ -162,7 +166,8 @@ func (b *Broker) isSelf(server Endpoint, advertised []Endpoint) bool {
 		return false
 	}
 	if !isWildcardHost(l.Host) {
-		return l.Host == server.Host || (isLoopback(l.Host) && isLoopback(server.Host) && (l.Host == "localhost" || server.Host == "localhost"))
+		return l.Host == server.Host ||
+			(isLoopback(l.Host) && isLoopback(server.Host) && (l.Host == "localhost" || server.Host == "localhost"))
 	}
 	machine, _ := os.Hostname() // after an error the name is empty, which is harmless
 	return isLoopback(server.Host) || isWildcardHost(server.Host) || server.Host == machine ||
@@ -175,17 +180,21 @@ func checkClusterSettings(b *Broker) error {
 	_, listens := b.ControllerListener()
 	switch {
 	case votes && !b.HasRole(RoleController):
-		return keyErr("process.roles", "process.roles=broker, but node.id=%d is in %s: use broker,controller, or a node.id that is not a voter's", b.NodeID, votersKey)
+		return keyErr("process.roles",
+			"process.roles=broker, but node.id=%d is in %s: use broker,controller, or a node.id that is not a voter's",
+			b.NodeID, votersKey)
 	case listens || (b.HasRole(RoleBroker) && (!votes || len(b.Voters) == 1)):
 		return checkReachableAddresses(b)
 	case !votes:
 		own.Port = 9093
 	}
 	if len(b.ControllerListeners) == 0 {
-		return keyErr("controller.listener.names", "process.roles has controller, but controller.listener.names is not set: "+
-			"add controller.listener.names=CONTROLLER, and CONTROLLER://:%d to listeners", own.Port)
+		return keyErr("controller.listener.names",
+			"process.roles has controller, but controller.listener.names is not set: "+
+				"add controller.listener.names=CONTROLLER, and CONTROLLER://:%d to listeners", own.Port)
 	}
-	return keyErr("listeners", "listeners lacks the controller listener that controller.listener.names asks for: add %s://:%d to listeners",
+	return keyErr("listeners",
+		"listeners lacks the controller listener that controller.listener.names asks for: add %s://:%d to listeners",
 		b.ControllerListeners[0], own.Port)
 }
 
@@ -203,7 +212,8 @@ func checkReachableAddresses(b *Broker) error {
 		for _, e := range []Endpoint{own, interBroker} {
 			if isLoopback(e.Host) {
 				return keyErr("advertised.listeners", "listener %s is advertised as %s, which node %d on %s cannot reach: "+
-					"name this machine's address in listeners, advertised.listeners and %s", e.Name, e.Address(), v.ID, v.Host, votersKey)
+					"name this machine's address in listeners, advertised.listeners and %s", e.Name, e.Address(), v.ID,
+					v.Host, votersKey)
 			}
 		}
 	}

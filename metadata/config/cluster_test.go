@@ -8,7 +8,8 @@ import (
 )
 
 func parseOnCluster(settings string) (Broker, error) {
-	props := m("controller.listener.names", "CONTROLLER", "listeners", "PLAINTEXT://:9092,CONTROLLER://:9093", votersKey, "1@a:9093,2@b:9093,3@c:9093")
+	props := m("controller.listener.names", "CONTROLLER", "listeners", "PLAINTEXT://:9092,CONTROLLER://:9093", votersKey,
+		"1@a:9093,2@b:9093,3@c:9093")
 	for s := range strings.FieldsSeq(settings) {
 		key, value, _ := strings.Cut(s, "=")
 		props[key] = value
@@ -33,7 +34,13 @@ func TestControllerAddress(t *testing.T) {
 }
 
 func TestBootstrapServerIsSelf(t *testing.T) {
-	for servers, joins := range map[string]bool{"localhost:9093": false, "a:9093": false, "localhost:9095": true, "b:9093": true, "a:9093,b:9093": true} {
+	for servers, joins := range map[string]bool{
+		"localhost:9093": false,
+		"a:9093":         false,
+		"localhost:9095": true,
+		"b:9093":         true,
+		"a:9093,b:9093":  true,
+	} {
 		b, err := parseOnCluster(votersKey + "= advertised.listeners=PLAINTEXT://a:9092 " + bootstrapKey + "=" + servers)
 		require.NoError(t, err)
 		require.Equal(t, joins, len(b.Peers()) > 0, servers)

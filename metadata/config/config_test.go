@@ -134,7 +134,13 @@ func TestPrecedence(t *testing.T) {
 	l.Topic = map[string]string{"retention.ms": "8"}
 	require.Equal(t, 8*time.Millisecond, EffectiveTopic(l).RetentionTime)
 
-	l = Layers{Static: map[string]string{"log.roll.hours": "3", "log.roll.jitter.hours": "2", "log.flush.scheduler.interval.ms": "3"}}
+	l = Layers{
+		Static: map[string]string{
+			"log.roll.hours":                  "3",
+			"log.roll.jitter.hours":           "2",
+			"log.flush.scheduler.interval.ms": "3",
+		},
+	}
 	e := EffectiveTopic(l)
 	require.Equal(t, 3*time.Hour, e.SegmentAge)
 	require.Equal(t, 2*time.Hour, e.SegmentJitter)
@@ -191,16 +197,26 @@ func TestLocalRetention(t *testing.T) {
 		bytes         int64
 		time          time.Duration
 	}{
-		"nothing said":               {bytes: 1 << 30, time: 168 * time.Hour},
-		"not tiered":                 {plain: true, bytes: Unlimited, time: 168 * time.Hour},
-		"explicit -2":                {topic: m("local.retention.bytes", "-2"), bytes: Unlimited, time: 168 * time.Hour},
-		"-2 is the total":            {topic: m("local.retention.bytes", "-2", "retention.bytes", "77", "local.retention.ms", "-2", "retention.ms", "600000"), bytes: 77, time: 10 * time.Minute},
-		"total below the built-in":   {topic: m("retention.bytes", "77"), bytes: 77, time: 168 * time.Hour},
-		"time alone":                 {topic: m("local.retention.ms", "1000"), bytes: Unlimited, time: time.Second},
-		"broker's time alone":        {static: m("log.local.retention.ms", "1000"), bytes: Unlimited, time: time.Second},
-		"broker's bytes":             {static: m("log.local.retention.bytes", "5"), topic: m("local.retention.ms", "1000"), bytes: 5, time: time.Second},
-		"never above the total":      {static: m("log.local.retention.bytes", "500"), topic: m("retention.bytes", "77"), bytes: 77, time: 168 * time.Hour},
-		"no limit of the local time": {topic: m("local.retention.ms", "-1", "retention.ms", "-1"), bytes: Unlimited, time: Forever},
+		"nothing said": {bytes: 1 << 30, time: 168 * time.Hour},
+		"not tiered":   {plain: true, bytes: Unlimited, time: 168 * time.Hour},
+		"explicit -2":  {topic: m("local.retention.bytes", "-2"), bytes: Unlimited, time: 168 * time.Hour},
+		"-2 is the total": {
+			topic: m("local.retention.bytes", "-2", "retention.bytes", "77", "local.retention.ms", "-2", "retention.ms",
+				"600000"), bytes: 77, time: 10 * time.Minute,
+		},
+		"total below the built-in": {topic: m("retention.bytes", "77"), bytes: 77, time: 168 * time.Hour},
+		"time alone":               {topic: m("local.retention.ms", "1000"), bytes: Unlimited, time: time.Second},
+		"broker's time alone":      {static: m("log.local.retention.ms", "1000"), bytes: Unlimited, time: time.Second},
+		"broker's bytes": {
+			static: m("log.local.retention.bytes", "5"), topic: m("local.retention.ms", "1000"), bytes: 5, time: time.Second,
+		},
+		"never above the total": {
+			static: m("log.local.retention.bytes", "500"), topic: m("retention.bytes", "77"), bytes: 77,
+			time: 168 * time.Hour,
+		},
+		"no limit of the local time": {
+			topic: m("local.retention.ms", "-1", "retention.ms", "-1"), bytes: Unlimited, time: Forever,
+		},
 	} {
 		e := EffectiveTopic(Layers{Topic: c.topic, Static: c.static, TieredByDefault: !c.plain})
 		require.Equal(t, c.bytes, e.LocalRetentionBytes, name)
@@ -210,10 +226,19 @@ func TestLocalRetention(t *testing.T) {
 	require.NoError(t, ValidateTopic(TopicCheck{
 		Layers: Layers{Topic: m("retention.bytes", "77"), TieredByDefault: true}, TierAvailable: true,
 	}), "the built-in limit is no setting of the user's")
-	require.EqualError(t, ValidateTopic(TopicCheck{
-		Layers:        Layers{Topic: m("retention.bytes", "77"), Static: m("log.local.retention.bytes", "500"), TieredByDefault: true},
-		TierAvailable: true,
-	}), "Invalid value 500 for configuration local.retention.bytes: Value must not be more than retention.bytes property value: 77", "TI-31")
+	require.EqualError(
+		t,
+		ValidateTopic(TopicCheck{
+			Layers: Layers{
+				Topic:           m("retention.bytes", "77"),
+				Static:          m("log.local.retention.bytes", "500"),
+				TieredByDefault: true,
+			},
+			TierAvailable: true,
+		}),
+		"Invalid value 500 for configuration local.retention.bytes: Value must not be more than retention.bytes property value: 77",
+		"TI-31",
+	)
 }
 
 func m(kv ...string) map[string]string {
@@ -259,7 +284,8 @@ func TestDescribe(t *testing.T) {
 		Topic:   m("cleanup.policy", "delete", "retention.ms", " 5 "),
 		Broker:  m("log.retention.ms", "6"),
 		Cluster: m("log.segment.bytes", "2097152"),
-		Static:  m("log.retention.hours", "7", "log.segment.bytes", "3145728", "remote.store.secret.access.key", "x", "share.coordinator.threads", "300"),
+		Static: m("log.retention.hours", "7", "log.segment.bytes", "3145728", "remote.store.secret.access.key", "x",
+			"share.coordinator.threads", "300"),
 	}
 	vs := DescribeTopic(l)
 	require.True(t, slices.IsSortedFunc(vs, func(a, b Value) int { return strings.Compare(a.Name, b.Name) }))
@@ -309,7 +335,8 @@ func TestDescribe(t *testing.T) {
 }
 
 func TestTopicWarnings(t *testing.T) {
-	ws := TopicWarnings(m("preallocate", "true", "compression.type", "producer", "cleanup.policy", "compact,delete", "retention.ms", "5"))
+	ws := TopicWarnings(m("preallocate", "true", "compression.type", "producer", "cleanup.policy", "compact,delete",
+		"retention.ms", "5"))
 	require.Len(t, ws, 1)
 	require.Equal(t, "preallocate", ws[0].Key)
 }
@@ -321,7 +348,8 @@ func TestEveryAcceptedKeyIsInTheReference(t *testing.T) {
 	listed := func(section, name string, effect Effect) bool {
 		return slices.ContainsFunc(strings.Split(section, "\n"), func(line string) bool {
 			cells := strings.Split(line, " | ")
-			return cells[0] == "| `"+name+"`" || (effect != Effective && len(cells) == 2 && strings.Contains(cells[1], "`"+name+"`"))
+			return cells[0] == "| `"+name+"`" ||
+				(effect != Effective && len(cells) == 2 && strings.Contains(cells[1], "`"+name+"`"))
 		})
 	}
 	for section, keys := range map[string][]Key{topics: TopicKeys(), groups: groupTable.sorted, brokers: BrokerKeys()} {
@@ -337,15 +365,26 @@ func TestEveryAcceptedKeyIsInTheReference(t *testing.T) {
 }
 
 func TestGroupKeys(t *testing.T) {
-	b, _, err := ParseBroker(m("group.consumer.session.timeout.ms", "50000", "group.consumer.max.heartbeat.interval.ms", "8000"))
+	b, _, err := ParseBroker(m("group.consumer.session.timeout.ms", "50000",
+		"group.consumer.max.heartbeat.interval.ms", "8000"))
 	require.NoError(t, err)
 	g := EffectiveGroup(nil, b.Groups, Layers{})
-	require.Equal(t, Group{SessionTimeout: 50 * time.Second, HeartbeatInterval: 5 * time.Second, AssignmentInterval: time.Second}, g)
-	own := m("consumer.session.timeout.ms", " 46000", "consumer.heartbeat.interval.ms", "9000", "share.auto.offset.reset", "earliest")
+	require.Equal(t, Group{
+		SessionTimeout:     50 * time.Second,
+		HeartbeatInterval:  5 * time.Second,
+		AssignmentInterval: time.Second,
+	}, g)
+	own := m("consumer.session.timeout.ms", " 46000",
+		"consumer.heartbeat.interval.ms", "9000", "share.auto.offset.reset", "earliest")
 	g = EffectiveGroup(own, b.Groups, Layers{})
-	require.Equal(t, Group{SessionTimeout: 46 * time.Second, HeartbeatInterval: 8 * time.Second, AssignmentInterval: time.Second}, g,
+	require.Equal(t, Group{
+		SessionTimeout:     46 * time.Second,
+		HeartbeatInterval:  8 * time.Second,
+		AssignmentInterval: time.Second,
+	}, g,
 		"the bound that has come down since counts")
-	require.EqualError(t, ValidateGroup(own, b.Groups), "consumer.heartbeat.interval.ms must be less than or equal to group.consumer.max.heartbeat.interval.ms")
+	require.EqualError(t, ValidateGroup(own, b.Groups),
+		"consumer.heartbeat.interval.ms must be less than or equal to group.consumer.max.heartbeat.interval.ms")
 	own["consumer.heartbeat.interval.ms"] = "7000"
 	require.NoError(t, ValidateGroup(own, b.Groups))
 
@@ -365,7 +404,10 @@ func TestGroupKeys(t *testing.T) {
 	require.Equal(t, "sticky", find(t, values, "streams.assignor.name").Value)
 	v = find(t, values, "share.auto.offset.reset")
 	require.Equal(t, "earliest", v.Value)
-	require.Equal(t, []Synonym{{"share.auto.offset.reset", "earliest", false, SourceGroup}, {"share.auto.offset.reset", "latest", false, SourceDefault}}, v.Synonyms)
+	require.Equal(t, []Synonym{
+		{"share.auto.offset.reset", "earliest", false, SourceGroup},
+		{"share.auto.offset.reset", "latest", false, SourceDefault},
+	}, v.Synonyms)
 
 	for _, bad := range []map[string]string{
 		m("group.consumer.session.timeout.ms", "1000"),

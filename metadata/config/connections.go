@@ -34,14 +34,30 @@ type ConnectionLimit struct {
 
 func connectionKeys() []Key {
 	return []Key{
-		defineKey("connections.max.idle.ms", Long, "600000", nil, "How long an idle connection stays open. -1 means no limit. 0 is refused, as in Kafka."),
-		clusterWide(defineKey(maxConnectionsKey, Int, "2147483647", atLeast(0),
+		defineKey("connections.max.idle.ms", Long, "600000", nil,
+			"How long an idle connection stays open. -1 means no limit. 0 is refused, as in Kafka."),
+		clusterWide(defineKey(
+			maxConnectionsKey,
+			Int,
+			"2147483647",
+			atLeast(0),
 			"Maximum number of open connections. Further clients wait, and 0 admits none. Lowering it closes the least recently used connections. "+
-				"With the prefix `listener.name.NAME.` it limits one listener.")),
-		clusterWide(defineKey(connectionRateKey, Int, "2147483647", atLeast(0),
-			"Maximum number of new connections per second; 0 counts as 1. With the prefix `listener.name.NAME.` it limits one listener.")),
-		clusterWide(defineKey(maxConnectionsPerIPKey, Int, "2147483647", atLeast(0),
-			"Maximum number of open connections from one IP address. Further ones are closed. 0 admits only the hosts in max.connections.per.ip.overrides.")),
+				"With the prefix `listener.name.NAME.` it limits one listener.",
+		)),
+		clusterWide(defineKey(
+			connectionRateKey,
+			Int,
+			"2147483647",
+			atLeast(0),
+			"Maximum number of new connections per second; 0 counts as 1. With the prefix `listener.name.NAME.` it limits one listener.",
+		)),
+		clusterWide(defineKey(
+			maxConnectionsPerIPKey,
+			Int,
+			"2147483647",
+			atLeast(0),
+			"Maximum number of open connections from one IP address. Further ones are closed. 0 admits only the hosts in max.connections.per.ip.overrides.",
+		)),
 		clusterWide(defineKey(perIPOverridesKey, String, "", hostLimitsRule{},
 			"Limits that replace max.connections.per.ip for some hosts, as host:count separated by commas.")),
 	}
@@ -50,9 +66,16 @@ func connectionKeys() []Key {
 // EffectiveConnections returns the connection limits with dynamic overrides applied.
 func EffectiveConnections(l Layers, listeners []Endpoint) Connections {
 	limit := func(prefix string) ConnectionLimit {
-		return ConnectionLimit{Open: int(l.BrokerInt(prefix + maxConnectionsKey)), PerSecond: int(l.BrokerInt(prefix + connectionRateKey))}
+		return ConnectionLimit{
+			Open:      int(l.BrokerInt(prefix + maxConnectionsKey)),
+			PerSecond: int(l.BrokerInt(prefix + connectionRateKey)),
+		}
 	}
-	c := Connections{Total: limit(""), PerIP: int(l.BrokerInt(maxConnectionsPerIPKey)), Listeners: map[string]ConnectionLimit{}}
+	c := Connections{
+		Total:     limit(""),
+		PerIP:     int(l.BrokerInt(maxConnectionsPerIPKey)),
+		Listeners: map[string]ConnectionLimit{},
+	}
 	overrides, _ := l.brokerValue(perIPOverridesKey).(string)
 	c.Overrides, _ = parseHostLimits(overrides)
 	for _, e := range listeners {
@@ -63,7 +86,8 @@ func EffectiveConnections(l Layers, listeners []Endpoint) Connections {
 
 func parseConnectionLimits(b *Broker, v values) error {
 	if b.ConnectionsMaxIdle == 0 {
-		return keyErr("connections.max.idle.ms", "connections.max.idle.ms=0 would close every connection at once: set a positive value, or -1 for no limit")
+		return keyErr("connections.max.idle.ms",
+			"connections.max.idle.ms=0 would close every connection at once: set a positive value, or -1 for no limit")
 	}
 	return checkPerIPConnectionLimits(Layers{Static: v})
 }
@@ -71,7 +95,8 @@ func parseConnectionLimits(b *Broker, v values) error {
 // checkPerIPConnectionLimits rejects per-address limits that admit no address at all.
 func checkPerIPConnectionLimits(l Layers) error {
 	if c := EffectiveConnections(l, nil); c.PerIP == 0 && len(c.Overrides) == 0 {
-		return keyErr(maxConnectionsPerIPKey, "%s=0 would refuse every client: raise it, or list the allowed hosts in %s", maxConnectionsPerIPKey, perIPOverridesKey)
+		return keyErr(maxConnectionsPerIPKey, "%s=0 would refuse every client: raise it, or list the allowed hosts in %s",
+			maxConnectionsPerIPKey, perIPOverridesKey)
 	}
 	return nil
 }

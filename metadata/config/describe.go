@@ -117,8 +117,8 @@ func synonymsSetAtLevel(lv level, names []string) []Synonym {
 	return out
 }
 
-// readOnly returns a key's read-only flag for DescribeConfigs. As in Kafka, it is also true for unknown keys and keys with a
-// listener prefix, although they can be changed.
+// readOnly returns a key's read-only flag for DescribeConfigs. As in Kafka, it is also true for unknown keys and keys
+// with a listener prefix, although they can be changed.
 func readOnly(name string) bool { return brokerTable.byName[name].Dynamic == ReadOnly }
 
 // DescribeBroker lists the broker keys that have an effect, can be changed at run

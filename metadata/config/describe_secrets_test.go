@@ -25,7 +25,8 @@ func TestURLsAreDescribedWithoutSecrets(t *testing.T) {
 			"remote.store.url", "remote.attach.url", "remote.store.endpoint",
 			"admin.listeners", "schema.registry.listeners", "console.schema.registry.url",
 			"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.token.endpoint.url",
-			"listener.name.a.sasl.oauthbearer.jwks.endpoint.url", "listener.name.a.oauthbearer.sasl.oauthbearer.token.endpoint.url",
+			"listener.name.a.sasl.oauthbearer.jwks.endpoint.url",
+			"listener.name.a.oauthbearer.sasl.oauthbearer.token.endpoint.url",
 		} {
 			set, shown := map[string]string{key: url}, map[string]string{}
 			for _, v := range append(DescribeBroker(Layers{Static: set, Broker: set}), DescribeCluster(set)...) {

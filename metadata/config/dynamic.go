@@ -91,8 +91,9 @@ func (b *Broker) SetPoolSizes(l Layers) {
 	b.TierReaders = size("remote.log.reader.threads")
 }
 
-// ValidateDynamicBroker validates a dynamic update of the keys in changed. l holds the configs after the update, which applies to
-// l.Cluster if allBrokers is true and otherwise to l.Broker. As in Kafka, unknown keys are accepted and any key may be deleted.
+// ValidateDynamicBroker validates a dynamic update of the keys in changed. l holds the configs after the update, which
+// applies to l.Cluster if allBrokers is true and otherwise to l.Broker. As in Kafka, unknown keys are accepted and any
+// key may be deleted.
 func ValidateDynamicBroker(l Layers, changed []string, allBrokers bool) error {
 	if allBrokers {
 		// The change must suit brokers with and without overrides of their own.
@@ -133,9 +134,18 @@ func checkUpdateModes(keys []Key, allBrokers bool) error {
 		refuses func(Key) bool
 	}{
 		{"Cannot update these configs dynamically", func(k Key) bool { return k.Dynamic == ReadOnly }},
-		{"These security configs can be dynamically updated only per-listener using the listener prefix", func(k Key) bool { return k.Dynamic == PerListener }},
-		{"Cannot update these configs at default cluster level, broker id must be specified", func(k Key) bool { return allBrokers && k.Dynamic == PerBroker }},
-		{"Cannot update these configs for one broker, set them at default cluster level", func(k Key) bool { return !allBrokers && isClusterOnlyKey(k.Name) }},
+		{
+			"These security configs can be dynamically updated only per-listener using the listener prefix",
+			func(k Key) bool { return k.Dynamic == PerListener },
+		},
+		{
+			"Cannot update these configs at default cluster level, broker id must be specified",
+			func(k Key) bool { return allBrokers && k.Dynamic == PerBroker },
+		},
+		{
+			"Cannot update these configs for one broker, set them at default cluster level",
+			func(k Key) bool { return !allBrokers && isClusterOnlyKey(k.Name) },
+		},
 	} {
 		var names []string
 		for _, k := range keys {
@@ -166,11 +176,18 @@ func checkDynamicValue(k Key, l Layers) error {
 	case "log.retention.ms":
 		return checkRetention(values{base: text})
 	case "group.share.assignment.interval.ms":
-		k.rule = rangeRule{l.BrokerInt("group.share.min.assignment.interval.ms"), l.BrokerInt("group.share.max.assignment.interval.ms")}
+		k.rule = rangeRule{
+			l.BrokerInt("group.share.min.assignment.interval.ms"), l.BrokerInt("group.share.max.assignment.interval.ms"),
+		}
 	case "group.consumer.assignment.interval.ms":
-		k.rule = rangeRule{l.BrokerInt("group.consumer.min.assignment.interval.ms"), l.BrokerInt("group.consumer.max.assignment.interval.ms")}
+		k.rule = rangeRule{
+			l.BrokerInt("group.consumer.min.assignment.interval.ms"),
+			l.BrokerInt("group.consumer.max.assignment.interval.ms"),
+		}
 	case "group.streams.assignment.interval.ms":
-		k.rule = rangeRule{l.BrokerInt("group.streams.min.assignment.interval.ms"), l.BrokerInt("group.streams.max.assignment.interval.ms")}
+		k.rule = rangeRule{
+			l.BrokerInt("group.streams.min.assignment.interval.ms"), l.BrokerInt("group.streams.max.assignment.interval.ms"),
+		}
 	case "listeners", "listener.security.protocol.map":
 		return checkSameListeners(l.Static, base, text)
 	}
@@ -198,7 +215,12 @@ func checkSameListeners(static values, name, text string) error {
 	}
 	for _, l := range want {
 		if p := after.SecurityProtocols[l.Name]; p != before.SecurityProtocols[l.Name] {
-			return keyErr(name, "listener %s wants %s, but a protocol cannot change while the broker runs: edit the server configuration and restart", l.Name, p)
+			return keyErr(
+				name,
+				"listener %s wants %s, but a protocol cannot change while the broker runs: edit the server configuration and restart",
+				l.Name,
+				p,
+			)
 		}
 	}
 	return nil
@@ -215,7 +237,10 @@ func DynamicWarnings(l Layers, listeners []Endpoint) []Warning {
 		case k.Effect != Effective:
 			warnings = append(warnings, noEffectWarning(name, k.Reason))
 		case strings.HasPrefix(baseName(k), "ssl."):
-			warnings = append(warnings, noEffectWarning(name, "only the key and trust stores of a TLS listener change at run time, and only if they were set while it had TLS"))
+			warnings = append(warnings, noEffectWarning(
+				name,
+				"only the key and trust stores of a TLS listener change at run time, and only if they were set while it had TLS",
+			))
 		case hasUnknownListenerPrefix(name, listeners):
 			warnings = append(warnings, noEffectWarning(name, unknownListenerReason))
 		case isSASLKey(name):

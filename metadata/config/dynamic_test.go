@@ -40,11 +40,13 @@ func TestUpdateModesLikeKafka(t *testing.T) {
 }
 
 func TestDynamicBroker(t *testing.T) {
-	require.NoError(t, alter(true, "no.such.key", "x", "leader.replication.throttled.rate", "0", "listener.name.x.max.connections", "5"))
+	require.NoError(t,
+		alter(true, "no.such.key", "x", "leader.replication.throttled.rate", "0", "listener.name.x.max.connections", "5"))
 	require.NoError(t, alter(true, maxConnectionsPerIPKey, "0", perIPOverridesKey, "::1:5"))
 	require.NoError(t, ValidateDynamicBroker(Layers{}, []string{"log.dirs"}, false), "any key may be deleted")
 	require.ErrorContains(t, alter(true, "listener.name.x.plain.sasl.jaas.config", "x"), "broker id must be specified")
-	require.ErrorContains(t, ValidateDynamicBroker(Layers{Broker: m(maxConnectionsPerIPKey, "0")}, []string{perIPOverridesKey}, true),
+	require.ErrorContains(t,
+		ValidateDynamicBroker(Layers{Broker: m(maxConnectionsPerIPKey, "0")}, []string{perIPOverridesKey}, true),
 		"refuse every client", "the broker depends on the deleted cluster default")
 	for _, c := range [][3]string{
 		{"log.dirs", "x", "Cannot update these configs dynamically: [log.dirs]"},
@@ -85,9 +87,10 @@ func TestDescribeUnknownAndPrefixedKeys(t *testing.T) {
 func TestDynamicValuesApply(t *testing.T) {
 	const interval = "group.consumer.assignment.interval.ms"
 	l := Layers{
-		Broker:  m(maxConnectionsKey, "5", "listener.name.a.max.connections", "2", "listener.name.c.max.connections", "1"),
-		Cluster: m(maxConnectionsKey, "6", perIPOverridesKey, "::1:3, [::2]:0,host:4", interval, "0", "log.retention.mss", "5"),
-		Static:  m(maxConnectionsKey, "7", maxConnectionsPerIPKey, "8", "num.io.threads", "4"),
+		Broker: m(maxConnectionsKey, "5", "listener.name.a.max.connections", "2", "listener.name.c.max.connections", "1"),
+		Cluster: m(maxConnectionsKey, "6", perIPOverridesKey, "::1:3, [::2]:0,host:4",
+			interval, "0", "log.retention.mss", "5"),
+		Static: m(maxConnectionsKey, "7", maxConnectionsPerIPKey, "8", "num.io.threads", "4"),
 	}
 	listeners := []Endpoint{{Name: "A"}, {Name: "B"}}
 	require.Equal(t, Connections{

@@ -38,21 +38,28 @@ type Group struct {
 	AssignmentInterval time.Duration
 }
 
-var consumerGroupNumericKeys = []boundedKey{keyWithMinAndMax("heartbeat.interval.ms"), keyWithMinAndMax("session.timeout.ms"), keyWithMinAndMax("assignment.interval.ms")}
+var consumerGroupNumericKeys = []boundedKey{
+	keyWithMinAndMax("heartbeat.interval.ms"), keyWithMinAndMax("session.timeout.ms"),
+	keyWithMinAndMax("assignment.interval.ms"),
+}
 
 func parseGroups(b *Broker, v values) error {
 	protocols := v.list("group.coordinator.rebalance.protocols")
 	// Avoid v.ms for the session timeout bounds, because it would treat a negative value as "no limit".
 	bound := func(name string) time.Duration { return time.Duration(v.int64(name)) * time.Millisecond }
 	b.Groups = Groups{
-		ClassicEnabled: slices.Contains(protocols, "classic"), ConsumerEnabled: slices.Contains(protocols, "consumer"),
+		ClassicEnabled:        slices.Contains(protocols, "classic"),
+		ConsumerEnabled:       slices.Contains(protocols, "consumer"),
 		InitialRebalanceDelay: v.ms("group.initial.rebalance.delay.ms"),
-		MinSessionTimeout:     bound("group.min.session.timeout.ms"), MaxSessionTimeout: bound("group.max.session.timeout.ms"),
-		MaxSize:         v.int32("group.max.size"),
-		Consumer:        parseNumericGroupConfigs("consumer.", consumerGroupNumericKeys, v),
-		ConsumerMaxSize: v.int32("group.consumer.max.size"), Assignors: v.list("group.consumer.assignors"),
-		MigrationPolicy:   v.text("group.consumer.migration.policy"),
-		OffsetMetadataMax: v.int32("offset.metadata.max.bytes"), OffsetsCommitTimeout: v.ms("offsets.commit.timeout.ms"),
+		MinSessionTimeout:     bound("group.min.session.timeout.ms"),
+		MaxSessionTimeout:     bound("group.max.session.timeout.ms"),
+		MaxSize:               v.int32("group.max.size"),
+		Consumer:              parseNumericGroupConfigs("consumer.", consumerGroupNumericKeys, v),
+		ConsumerMaxSize:       v.int32("group.consumer.max.size"),
+		Assignors:             v.list("group.consumer.assignors"),
+		MigrationPolicy:       v.text("group.consumer.migration.policy"),
+		OffsetMetadataMax:     v.int32("offset.metadata.max.bytes"),
+		OffsetsCommitTimeout:  v.ms("offsets.commit.timeout.ms"),
 		OffsetsRetention:      duration(v.int64("offsets.retention.minutes") * minuteMs),
 		OffsetsRetentionCheck: v.ms("offsets.retention.check.interval.ms"),
 	}
@@ -100,14 +107,19 @@ func ValidateGroup(overrides map[string]string, broker Groups) error {
 			return err
 		}
 	}
-	return cmp.Or(broker.Share.check(overrides), broker.Consumer.check("", overrides), broker.Streams.numbers.check("", overrides))
+	return cmp.Or(broker.Share.check(overrides), broker.Consumer.check("", overrides),
+		broker.Streams.numbers.check("", overrides))
 }
 
 // EffectiveGroup applies a group's overrides to the broker's defaults. It clamps
 // each value to the broker's bounds, which may have changed since it was set.
 func EffectiveGroup(overrides map[string]string, broker Groups, dynamic Layers) Group {
 	ms := func(key string) time.Duration { return duration(broker.Consumer.effective(key, overrides, dynamic)) }
-	return Group{SessionTimeout: ms("session.timeout.ms"), HeartbeatInterval: ms("heartbeat.interval.ms"), AssignmentInterval: ms("assignment.interval.ms")}
+	return Group{
+		SessionTimeout:     ms("session.timeout.ms"),
+		HeartbeatInterval:  ms("heartbeat.interval.ms"),
+		AssignmentInterval: ms("assignment.interval.ms"),
+	}
 }
 
 // DescribeGroup lists the keys of a group with their effective values, by name.

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// boundedKey names a numeric group config, and the broker configs that set its minimum and maximum, if any. The names omit
-// prefixes such as "share." and "group.share.".
+// boundedKey names a numeric group config, and the broker configs that set its minimum and maximum, if any. The names
+// omit prefixes such as "share." and "group.share.".
 type boundedKey struct{ key, low, high string }
 
 func keyWithMinAndMax(key string) boundedKey { return boundedKey{key, "min." + key, "max." + key} }
@@ -24,7 +24,13 @@ type numericGroupConfig struct {
 func parseNumericGroupConfigs(prefix string, keys []boundedKey, v values) numericGroupConfigs {
 	var numbers numericGroupConfigs
 	for _, k := range keys {
-		n := numericGroupConfig{boundedKey: k, prefix: prefix, groupKey: prefix + k.key, brokerKey: "group." + prefix + k.key, highest: math.MaxInt64}
+		n := numericGroupConfig{
+			boundedKey: k,
+			prefix:     prefix,
+			groupKey:   prefix + k.key,
+			brokerKey:  "group." + prefix + k.key,
+			highest:    math.MaxInt64,
+		}
 		n.value = v.int64(n.brokerKey)
 		if k.low != "" {
 			n.lowest = v.int64("group." + prefix + k.low)
@@ -58,8 +64,8 @@ func (ns numericGroupConfigs) effective(key string, overrides map[string]string,
 	return min(max(n.unclampedValue(overrides, dynamic), n.lowest), n.highest)
 }
 
-// check verifies that the values are within their bounds. keyPrefix is prepended to key names in errors: "group." for the
-// broker's defaults, and "" for a group's overrides.
+// check verifies that the values are within their bounds. keyPrefix is prepended to key names in errors: "group." for
+// the broker's defaults, and "" for a group's overrides.
 func (ns numericGroupConfigs) check(keyPrefix string, overrides map[string]string) error {
 	for _, n := range ns {
 		if err := n.check(keyPrefix, overrides); err != nil {
@@ -68,7 +74,8 @@ func (ns numericGroupConfigs) check(keyPrefix string, overrides map[string]strin
 	}
 	session, heartbeat := ns.find("session.timeout.ms"), ns.find("heartbeat.interval.ms")
 	if len(ns) > 0 && session.unclampedValue(overrides, Layers{}) <= heartbeat.unclampedValue(overrides, Layers{}) {
-		return keyErr(keyPrefix+session.groupKey, "%s must be greater than %s", keyPrefix+session.groupKey, keyPrefix+heartbeat.groupKey)
+		return keyErr(keyPrefix+session.groupKey, "%s must be greater than %s",
+			keyPrefix+session.groupKey, keyPrefix+heartbeat.groupKey)
 	}
 	return nil
 }

@@ -77,8 +77,8 @@ type Key struct {
 	Effect     Effect
 	Reason     string // why the key is Ignored or Unsafe
 	Doc        string
-	// Synonyms lists, for a topic or group key, the broker keys that supply its default, in order of precedence. For a broker
-	// key, it lists all keys that set the same value, including this key, or is nil if there are no others.
+	// Synonyms lists, for a topic or group key, the broker keys that supply its default, in order of precedence. For a
+	// broker key, it lists all keys that set the same value, including this key, or is nil if there are no others.
 	Synonyms []string
 
 	rule  validationRule
@@ -109,8 +109,12 @@ func keyErr(key, format string, args ...any) error {
 
 var (
 	topicTable  = newKeyTable(TopicScope, topicKeys())
-	brokerTable = newKeyTable(BrokerScope, brokerKeys(), authorizerKeys(), nodeKeys(), connectionKeys(), quotaKeys(), tlsKeys(), consoleKeys(), schemaRegistryKeys(), mirrorIAMKeys(), saslKeys(), storeKeys(), bucketKeys(), zoneKeys(), PriceKeys(), cleanerKeys(), throttleKeys(), groupBrokerKeys(), shareBrokerKeys(), streamsBrokerKeys(), offsetsTopicKeys(), transactionKeys(), leaderBalanceKeys(), replicaPlacementKeys(), topicPolicyKeys(), ignoredKeys(), unsafeKeys())
-	groupTable  = newKeyTable(GroupScope, groupKeys())
+	brokerTable = newKeyTable(BrokerScope, brokerKeys(), authorizerKeys(), nodeKeys(), connectionKeys(), quotaKeys(),
+		tlsKeys(), consoleKeys(), schemaRegistryKeys(), mirrorIAMKeys(), saslKeys(), storeKeys(), bucketKeys(), zoneKeys(),
+		PriceKeys(), cleanerKeys(), throttleKeys(), groupBrokerKeys(), shareBrokerKeys(), streamsBrokerKeys(),
+		offsetsTopicKeys(), transactionKeys(), leaderBalanceKeys(), replicaPlacementKeys(), topicPolicyKeys(),
+		ignoredKeys(), unsafeKeys())
+	groupTable = newKeyTable(GroupScope, groupKeys())
 )
 
 type keyTable struct {
@@ -177,7 +181,9 @@ func ResemblesKey(name string) bool {
 	if len(name) > 10 {
 		edits = 2
 	}
-	return slices.ContainsFunc(brokerTable.sorted, func(k Key) bool { return editDistance(name, k.Name, edits+1) <= edits })
+	return slices.ContainsFunc(brokerTable.sorted, func(k Key) bool {
+		return editDistance(name, k.Name, edits+1) <= edits
+	})
 }
 
 // NearestOf returns the candidate most similar to name, or "" if none is close.

@@ -19,11 +19,14 @@ group.coordinator.threads INT 4
 group.streams.assignor.offload.enable BOOLEAN true cluster
 offsets.load.buffer.size INT 5242880
 `},
-	{"a follower has one connection to each leader, which sends records as soon as it has any; the operating system sizes the buffers", `
+	{
+		"a follower has one connection to each leader, which sends records as soon as it has any; the operating system sizes the buffers",
+		`
 num.replica.fetchers INT 1 cluster 1
 replica.fetch.min.bytes INT 1
 replica.socket.receive.buffer.bytes INT 65536
-`},
+`,
+	},
 	{"share groups have one assignor, and keep their state in __consumer_offsets without a coordinator of their own", `
 group.share.assignor.offload.enable BOOLEAN true cluster
 group.share.assignors LIST simple
@@ -99,7 +102,10 @@ sasl.oauthbearer.scope.claim.name STRING scope
 `},
 	{"coordinators load from their views, not from the log", `transaction.state.log.load.buffer.size INT 5242880`},
 	{"two-phase commit is not supported", `transaction.two.phase.commit.enable BOOLEAN false`},
-	{"an empty replica always starts after the tiered records", `follower.fetch.last.tiered.offset.enable BOOLEAN false cluster`},
+	{
+		"an empty replica always starts after the tiered records",
+		`follower.fetch.last.tiered.offset.enable BOOLEAN false cluster`,
+	},
 	{"moves between log directories have no thread pool", `num.replica.alter.log.dirs.threads INT -`},
 	{"elections follow changes of the cluster, not a timer", `unclean.leader.election.interval.ms LONG 300000`},
 	{"the metadata quorum is not Kafka's and has no such setting", `
@@ -194,10 +200,13 @@ delegation.token.secret.key PASSWORD -
 principal.builder.class CLASS org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder broker
 security.providers STRING -
 `},
-	{"policies are Java classes, which cannot run here; use the topic.policy.* keys and the topic config deletion.protection", `
+	{
+		"policies are Java classes, which cannot run here; use the topic.policy.* keys and the topic config deletion.protection",
+		`
 alter.config.policy.class.name CLASS -
 create.topic.policy.class.name CLASS -
-`},
+`,
+	},
 	{"Java classes cannot be loaded; set quotas with `strandline quota set`", `
 client.quota.callback.class CLASS -
 `},
@@ -209,7 +218,10 @@ var obsoleteAndVendorKeys = []struct{ reason, names string }{
 	{"Kafka 4.0 removed it", `inter.broker.protocol.version log.message.format.version log.message.downconversion.enable
 offsets.commit.required.acks reserved.broker.max.id broker.id.generation.enable leader.imbalance.per.broker.percentage
 controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms auto.include.jmx.reporter`},
-	{"use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms", "log.message.timestamp.difference.max.ms"},
+	{
+		"use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
+		"log.message.timestamp.difference.max.ms",
+	},
 	{"there is no ZooKeeper", "zookeeper."},
 	{"the tier is built in, see remote.store.url", "rsm.config. rlmm.config."},
 	{"it belongs to Confluent Platform", "confluent."},

@@ -69,7 +69,8 @@ func parseListeners(b *Broker, v values) error {
 	b.Listeners = ls
 	for i, l := range ls {
 		for _, other := range ls[:i] {
-			if l.Port != 0 && l.Port == other.Port && (l.Host == other.Host || isWildcardHost(l.Host) || isWildcardHost(other.Host)) {
+			if l.Port != 0 && l.Port == other.Port &&
+				(l.Host == other.Host || isWildcardHost(l.Host) || isWildcardHost(other.Host)) {
 				return keyErr("listeners", "listeners: %s and %s both want port %d", other.Name, l.Name, l.Port)
 			}
 		}
@@ -101,7 +102,8 @@ func parseSecurityProtocols(b *Broker, v values) error {
 		name, protocol, ok := strings.Cut(pair, ":")
 		name, protocol = strings.ToUpper(strings.TrimSpace(name)), strings.ToUpper(strings.TrimSpace(protocol))
 		if !ok || !slices.Contains([]string{Plaintext, SSL, SASLPlaintext, SASLSSL}, protocol) {
-			return keyErr("listener.security.protocol.map", "listener.security.protocol.map: %q is not of the form NAME:PROTOCOL", pair)
+			return keyErr("listener.security.protocol.map",
+				"listener.security.protocol.map: %q is not of the form NAME:PROTOCOL", pair)
 		}
 		b.SecurityProtocols[name] = protocol
 	}
@@ -112,7 +114,8 @@ func parseSecurityProtocols(b *Broker, v values) error {
 			b.SecurityProtocols[name] = Plaintext
 		default:
 			return keyErr("listener.security.protocol.map",
-				"no security protocol is defined for listener %s: add %s:PLAINTEXT to listener.security.protocol.map", name, name)
+				"no security protocol is defined for listener %s: add %s:PLAINTEXT to listener.security.protocol.map",
+				name, name)
 		}
 	}
 	return nil
@@ -143,7 +146,8 @@ func parseAdvertisedListeners(b *Broker, v values) error {
 		}
 		switch {
 		case isWildcardHost(e.Host):
-			return keyErr("advertised.listeners", "advertised.listeners cannot use %q, which is no address to connect to; name a host", e.Host)
+			return keyErr("advertised.listeners",
+				"advertised.listeners cannot use %q, which is no address to connect to; name a host", e.Host)
 		case !slices.ContainsFunc(b.Listeners, func(l Endpoint) bool { return l.Name == e.Name }):
 			return keyErr("advertised.listeners", "advertised.listeners: there is no listener %s in listeners", e.Name)
 		}
@@ -156,9 +160,13 @@ func parseAdvertisedListeners(b *Broker, v values) error {
 			l.Host = own.Host
 		}
 		if isWildcardHost(l.Host) && (l.Host != "" || len(b.Peers()) == 0) {
-			return keyErr("advertised.listeners",
+			return keyErr(
+				"advertised.listeners",
 				"listener %s binds every address, so clients must be told which to use: add the line advertised.listeners=%s://HOST:%d",
-				l.Name, l.Name, l.Port)
+				l.Name,
+				l.Name,
+				l.Port,
+			)
 		}
 		set = append(set, l)
 	}
@@ -170,9 +178,11 @@ func parseInterBrokerListener(b *Broker, v values) error {
 	b.InterBrokerListener = strings.ToUpper(v.text("inter.broker.listener.name"))
 	if protocol := v.text("security.inter.broker.protocol"); protocol != Plaintext && b.HasRole(RoleBroker) {
 		b.InterBrokerListener = cmp.Or(b.InterBrokerListener, protocol)
-		if _, ok := findEndpoint(b.AdvertisedListeners, b.InterBrokerListener); !ok || b.SecurityProtocols[b.InterBrokerListener] != protocol {
-			return keyErr("security.inter.broker.protocol", "security.inter.broker.protocol=%s, but listeners has no listener %s with that protocol: "+
-				"add one, or set only inter.broker.listener.name", protocol, b.InterBrokerListener)
+		if _, ok := findEndpoint(b.AdvertisedListeners, b.InterBrokerListener); !ok ||
+			b.SecurityProtocols[b.InterBrokerListener] != protocol {
+			return keyErr("security.inter.broker.protocol",
+				"security.inter.broker.protocol=%s, but listeners has no listener %s with that protocol: "+
+					"add one, or set only inter.broker.listener.name", protocol, b.InterBrokerListener)
 		}
 	}
 	if b.InterBrokerListener == "" {
@@ -183,8 +193,13 @@ func parseInterBrokerListener(b *Broker, v values) error {
 		}
 		return nil
 	}
-	if b.HasRole(RoleBroker) && !slices.ContainsFunc(b.AdvertisedListeners, func(e Endpoint) bool { return e.Name == b.InterBrokerListener }) {
-		return keyErr("inter.broker.listener.name", "inter.broker.listener.name=%s is not in listeners: add it there, or name a listener that is not the controller's", b.InterBrokerListener)
+	if b.HasRole(RoleBroker) &&
+		!slices.ContainsFunc(b.AdvertisedListeners, func(e Endpoint) bool { return e.Name == b.InterBrokerListener }) {
+		return keyErr(
+			"inter.broker.listener.name",
+			"inter.broker.listener.name=%s is not in listeners: add it there, or name a listener that is not the controller's",
+			b.InterBrokerListener,
+		)
 	}
 	return nil
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// The topic keys that hold the state of a mirror topic. Only the controller sets them. They are configs so that backups and the
-// recovery of a deleted topic carry them.
+// The topic keys that hold the state of a mirror topic. Only the controller sets them. They are configs so that backups
+// and the recovery of a deleted topic carry them.
 const (
 	MirrorNameKey     = "mirror.name"
 	MirrorSourceIDKey = "mirror.source.id"
@@ -19,8 +19,10 @@ var (
 	requiredMirroredKeys = []string{"cleanup.policy", "retention.bytes", "retention.ms"}
 	timestampLimitKeys   = []string{"message.timestamp.after.max.ms", "message.timestamp.before.max.ms"}
 	mirroredKeys         = slices.Concat(requiredMirroredKeys, timestampLimitKeys, []string{
-		"compression.gzip.level", "compression.lz4.level", "compression.type", "compression.zstd.level", "delete.retention.ms",
-		"max.compaction.lag.ms", "max.message.bytes", "message.timestamp.type", "min.cleanable.dirty.ratio", "min.compaction.lag.ms",
+		"compression.gzip.level", "compression.lz4.level", "compression.type", "compression.zstd.level",
+		"delete.retention.ms",
+		"max.compaction.lag.ms", "max.message.bytes", "message.timestamp.type", "min.cleanable.dirty.ratio",
+		"min.compaction.lag.ms",
 	})
 )
 

@@ -23,10 +23,16 @@ type MirrorIAM struct {
 
 func mirrorIAMKeys() []Key {
 	return []Key{
-		defineKey(MirrorIAMHostsKey, List, "", hostPatternsRule{},
+		defineKey(
+			MirrorIAMHostsKey,
+			List,
+			"",
+			hostPatternsRule{},
 			"Source hosts at which a mirror may log in with AWS_MSK_IAM, as this broker's AWS identity or as an allowed role. "+
-				"In a name's first label, `*` stands for any text without a dot.").notInKafka(),
-		defineKey(MirrorIAMRolesKey, List, "", roleARNsRule{}, "ARNs of the IAM roles that a mirror may assume with awsRoleArn.").notInKafka(),
+				"In a name's first label, `*` stands for any text without a dot.",
+		).notInKafka(),
+		defineKey(MirrorIAMRolesKey, List, "", roleARNsRule{},
+			"ARNs of the IAM roles that a mirror may assume with awsRoleArn.").notInKafka(),
 	}
 }
 

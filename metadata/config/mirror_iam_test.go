@@ -7,7 +7,9 @@ import (
 )
 
 func TestMirrorIAMAllowsOnlyListedHosts(t *testing.T) {
-	allowed := MirrorIAM{Hosts: []string{"*.Shop.example.com", "*-abc.c1.example.com", "one.example.com.", "127.0.0.1", "::1"}}
+	allowed := MirrorIAM{
+		Hosts: []string{"*.Shop.example.com", "*-abc.c1.example.com", "one.example.com.", "127.0.0.1", "::1"},
+	}
 	for host, want := range map[string]bool{
 		"b-1.shop.example.com":             true,
 		"B-2.SHOP.example.com.":            true,
@@ -30,8 +32,21 @@ func TestMirrorIAMAllowsOnlyListedHosts(t *testing.T) {
 
 func TestMirrorIAMKeys(t *testing.T) {
 	for name, values := range map[string]map[string]bool{
-		MirrorIAMHostsKey: {"": true, "localhost, *.a.example.com,::1": true, "*": false, "a.*.com": false, "a.example.com:9098": false, "a,,b": false, "[a].com": false},
-		MirrorIAMRolesKey: {"": true, "arn:aws:iam::123456789012:role/a/b": true, "mirror": false, "arn:aws:iam::123456789012:role/*": false},
+		MirrorIAMHostsKey: {
+			"":                               true,
+			"localhost, *.a.example.com,::1": true,
+			"*":                              false,
+			"a.*.com":                        false,
+			"a.example.com:9098":             false,
+			"a,,b":                           false,
+			"[a].com":                        false,
+		},
+		MirrorIAMRolesKey: {
+			"":                                   true,
+			"arn:aws:iam::123456789012:role/a/b": true,
+			"mirror":                             false,
+			"arn:aws:iam::123456789012:role/*":   false,
+		},
 	} {
 		k, _ := BrokerKey(name)
 		require.Equal(t, ReadOnly, k.Dynamic, "callers must not be able to change it")

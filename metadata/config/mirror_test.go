@@ -8,7 +8,13 @@ import (
 
 func TestMirroredConfigs(t *testing.T) {
 	const before, after = "message.timestamp.before.max.ms", "message.timestamp.after.max.ms"
-	source := map[string]string{"cleanup.policy": "", "retention.ms": "5", "segment.bytes": "7", MirrorNameKey: "earlier", "message.timestamp.difference.max.ms": "9"}
+	source := map[string]string{
+		"cleanup.policy":                      "",
+		"retention.ms":                        "5",
+		"segment.bytes":                       "7",
+		MirrorNameKey:                         "earlier",
+		"message.timestamp.difference.max.ms": "9",
+	}
 	_, err := MirroredConfigs(source)
 	require.ErrorContains(t, err, "retention.bytes")
 

@@ -21,10 +21,21 @@ const (
 // replicaPlacementKeys returns the broker keys that steer where replicas go.
 func replicaPlacementKeys() []Key {
 	return []Key{
-		perBroker(defineKey(CordonKey, List, "", nil,
-			"Entries of log.dirs that get no new replicas, or * for all. A broker whose directories are all cordoned gets none.")),
-		clusterWide(defineKey(autoRebalanceKey, Bool, "false", nil,
-			"Whether the controller rebalances after a broker has joined, and replaces the replicas of a broker that is gone.")).notInKafka(),
+		perBroker(defineKey(
+			CordonKey,
+			List,
+			"",
+			nil,
+			"Entries of log.dirs that get no new replicas, or * for all. A broker whose directories are all cordoned gets none.",
+		)),
+		clusterWide(defineKey(
+			autoRebalanceKey,
+			Bool,
+			"false",
+			nil,
+			"Whether the controller rebalances after a broker has joined, and replaces the replicas of a broker that is gone.",
+		)).
+			notInKafka(),
 		clusterWide(defineKey(replaceAfterKey, Long, "1800000", atLeast(-1),
 			"How long a broker must be fenced before auto.rebalance.enable replaces its replicas. -1: never.")).notInKafka(),
 		clusterWide(defineKey(RebalanceByKey, String, "count", oneOf{"count", "load"},
@@ -70,8 +81,10 @@ func (b *Broker) CheckCordons(value string) error {
 		switch {
 		case entry == "*" && len(list) > 1:
 			return keyErr(CordonKey, "When %s is set to *, it must not contain other values", CordonKey)
-		case entry != "*" && entry != "" && !slices.ContainsFunc(b.LogDirs, func(dir string) bool { return sameDirectory(entry, dir) }):
-			return keyErr(CordonKey, "Invalid entry in %s: %s. All cordoned log dirs must be entries of log.dirs or log.dir.", CordonKey, entry)
+		case entry != "*" && entry != "" &&
+			!slices.ContainsFunc(b.LogDirs, func(dir string) bool { return sameDirectory(entry, dir) }):
+			return keyErr(CordonKey, "Invalid entry in %s: %s. All cordoned log dirs must be entries of log.dirs or log.dir.",
+				CordonKey, entry)
 		}
 	}
 	return nil

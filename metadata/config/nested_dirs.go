@@ -26,7 +26,8 @@ func checkDirsNotNested(b *Broker, _ values) error {
 	}
 	for _, dir := range b.LogDirs {
 		if isInsideDir(tier, dir) {
-			return keyErr(b.Store.URLKey(), "%s=%s lies in the log directory %s: choose a directory beside it", b.Store.URLKey(), RedactURL(b.Store.URL), dir)
+			return keyErr(b.Store.URLKey(), "%s=%s lies in the log directory %s: choose a directory beside it",
+				b.Store.URLKey(), RedactURL(b.Store.URL), dir)
 		}
 	}
 	return nil

@@ -12,8 +12,9 @@ import (
 const (
 	TransitionNone      = "none"
 	TransitionListeners = "listeners" // every listener accepts connections from nodes
-	TransitionAccept    = "accept"    // every listener accepts nodes without credentials, and this node dials in plaintext
-	TransitionDial      = "dial"      // like accept, but this node dials with its credentials
+	// every listener accepts nodes without credentials, and this node dials in plaintext
+	TransitionAccept = "accept"
+	TransitionDial   = "dial" // like accept, but this node dials with its credentials
 )
 
 const anonymous = "User:ANONYMOUS"
@@ -31,11 +32,24 @@ func (n Nodes) AcceptsPlaintext() bool {
 
 func nodeKeys() []Key {
 	return []Key{
-		defineKey("node.principals", String, "", nil,
-			"Principals that may act as nodes, separated by semicolons. Those in super.users and this node's own principal may too.").notInKafka(),
-		defineKey("node.security.transition", String, TransitionNone, oneOf{TransitionNone, TransitionListeners, TransitionAccept, TransitionDial},
+		defineKey(
+			"node.principals",
+			String,
+			"",
+			nil,
+			"Principals that may act as nodes, separated by semicolons. Those in super.users and this node's own principal may too.",
+		).
+			notInKafka(),
+		defineKey(
+			"node.security.transition",
+			String,
+			TransitionNone,
+			oneOf{
+				TransitionNone, TransitionListeners, TransitionAccept, TransitionDial,
+			},
 			"Step of a rolling change to the listeners of nodes. With listeners, every listener takes nodes. With accept and dial, nodes also need no credentials. "+
-				"With accept, this node connects to others in plaintext.").notInKafka(),
+				"With accept, this node connects to others in plaintext.",
+		).notInKafka(),
 	}
 }
 
@@ -63,9 +77,15 @@ func parseNodeSecurity(b *Broker, v values) error {
 		}
 		b.Nodes.Principals = append(b.Nodes.Principals, p)
 	}
-	if open := b.unprotectedNodeListeners(); b.Authorizer && len(open) > 0 && !b.Nodes.AcceptsPlaintext() && !slices.Contains(b.Nodes.Principals, anonymous) {
-		return keyErr("node.principals", "listener %s takes nodes without a login or a certificate, so any program that reaches it could bypass the ACLs: "+
-			"give it SASL or ssl.client.auth=required, or accept that with node.principals=%s", open[0], anonymous)
+	if open := b.unprotectedNodeListeners(); b.Authorizer && len(open) > 0 && !b.Nodes.AcceptsPlaintext() &&
+		!slices.Contains(b.Nodes.Principals, anonymous) {
+		return keyErr(
+			"node.principals",
+			"listener %s takes nodes without a login or a certificate, so any program that reaches it could bypass the ACLs: "+
+				"give it SASL or ssl.client.auth=required, or accept that with node.principals=%s",
+			open[0],
+			anonymous,
+		)
 	}
 	return nil
 }
@@ -88,12 +108,18 @@ func nodeWarnings(b Broker) (warnings []Warning) {
 		if b.Nodes.AcceptsPlaintext() {
 			text = "any program that reaches this node can act as a node"
 		}
-		return []Warning{{Key: key, Text: fmt.Sprintf("%s=%s: %s; remove the line once the rolling restarts are done", key, b.Nodes.Transition, text)}}
+		return []Warning{{
+			Key: key, Text: fmt.Sprintf("%s=%s: %s; remove the line once the rolling restarts are done",
+				key, b.Nodes.Transition, text),
+		}}
 	}
 	if b.Secured() {
 		for _, name := range b.unprotectedNodeListeners() {
-			warnings = append(warnings, Warning{Key: "listener.security.protocol.map", Text: "listener " + name + " takes nodes without a login or a certificate, " +
-				"so any program that reaches it can read and change everything: give it SASL or ssl.client.auth=required, or keep its port behind a firewall"})
+			warnings = append(warnings, Warning{
+				Key: "listener.security.protocol.map",
+				Text: "listener " + name + " takes nodes without a login or a certificate, " +
+					"so any program that reaches it can read and change everything: give it SASL or ssl.client.auth=required, or keep its port behind a firewall",
+			})
 		}
 	}
 	return warnings

@@ -16,10 +16,17 @@ type OffsetsTopic struct {
 // offsetsTopicKeys returns the broker keys that configure __consumer_offsets.
 func offsetsTopicKeys() []Key {
 	return []Key{
-		defineKey("offsets.topic.num.partitions", Int, "50", atLeast(1), "Number of partitions that __consumer_offsets is created with."),
-		defineKey("offsets.topic.replication.factor", Short, "3", atLeast(1),
-			"Number of replicas of __consumer_offsets. If not set, a smaller cluster starts with fewer. The topic grows to it as brokers join."),
-		defineKey("offsets.topic.segment.bytes", Int, "104857600", atLeast(1), "The segment.bytes that __consumer_offsets is created with."),
+		defineKey("offsets.topic.num.partitions", Int, "50", atLeast(1),
+			"Number of partitions that __consumer_offsets is created with."),
+		defineKey(
+			"offsets.topic.replication.factor",
+			Short,
+			"3",
+			atLeast(1),
+			"Number of replicas of __consumer_offsets. If not set, a smaller cluster starts with fewer. The topic grows to it as brokers join.",
+		),
+		defineKey("offsets.topic.segment.bytes", Int, "104857600", atLeast(1),
+			"The segment.bytes that __consumer_offsets is created with."),
 		defineKey("offsets.topic.compression.codec", Int, "0", rangeRule{0, 4},
 			"Compression of the batches in __consumer_offsets: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),
 	}

@@ -75,7 +75,11 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if err := parseNodeSettings(&b, set); err != nil {
 		return Broker{}, warnings, err // later errors would only follow from this one
 	}
-	for _, step := range []func(*Broker, values) error{parseDirectories, parseVoters, parseListeners, parseZones, parseSASL, parseConnectionLimits, parseStore, checkDirsNotNested, parseCleaner, parseGroups, parseShareGroups, parseStreamsGroups, parseOffsetsTopic, parseTransactions, checkTopicDefaults, parseAuthorizer} {
+	for _, step := range []func(*Broker, values) error{
+		parseDirectories, parseVoters, parseListeners, parseZones, parseSASL, parseConnectionLimits, parseStore,
+		checkDirsNotNested, parseCleaner, parseGroups, parseShareGroups, parseStreamsGroups, parseOffsetsTopic,
+		parseTransactions, checkTopicDefaults, parseAuthorizer,
+	} {
 		if err := step(&b, set); err != nil {
 			errs = append(errs, err)
 		}
@@ -86,7 +90,8 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if err := cmp.Or(checkClusterSettings(&b), parseNodeSecurity(&b, set)); err != nil {
 		return Broker{}, warnings, err
 	}
-	return b, slices.Concat(warnings, connectionWarnings(b), tlsWarnings(b), loginWarnings(b), authorizerWarnings(b), nodeWarnings(b)), nil
+	return b, slices.Concat(warnings, connectionWarnings(b), tlsWarnings(b), loginWarnings(b), authorizerWarnings(b),
+		nodeWarnings(b)), nil
 }
 
 // connectionWarnings lists the connection limits that are valid but probably unintended.
@@ -97,10 +102,16 @@ func connectionWarnings(b Broker) []Warning {
 		case brokerKeyOrUnknown(name).Effect != Effective:
 		case isSASLKey(name) && len(b.SASL.Listeners) == 0: // loginWarnings reports these keys
 		case strings.HasPrefix(name, listenerKeyPrefix(AdminListener)+"ssl."):
-		case hasUnknownListenerPrefix(name, b.Listeners) && !slices.ContainsFunc(b.ControllerListeners, func(l string) bool { return strings.HasPrefix(name, listenerKeyPrefix(l)) }):
+		case hasUnknownListenerPrefix(name, b.Listeners) &&
+			!slices.ContainsFunc(b.ControllerListeners, func(l string) bool {
+				return strings.HasPrefix(name, listenerKeyPrefix(l))
+			}):
 			warnings = append(warnings, noEffectWarning(name, unknownListenerReason))
 		case strings.HasSuffix(name, maxConnectionsKey) && b.Static[name] == "0":
-			warnings = append(warnings, Warning{Key: name, Text: name + "=0 admits no client; remove the key to allow any number"})
+			warnings = append(warnings, Warning{
+				Key:  name,
+				Text: name + "=0 admits no client; remove the key to allow any number",
+			})
 		}
 	}
 	return warnings
@@ -116,7 +127,8 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 		text, _, err := k.parse(k.foldCase(props[name]))
 		switch {
 		case name == "zookeeper.connect" && text != "":
-			errs = append(errs, keyErr(name, "zookeeper.connect: there is no ZooKeeper, the broker keeps its own metadata; delete the line"))
+			errs = append(errs,
+				keyErr(name, "zookeeper.connect: there is no ZooKeeper, the broker keeps its own metadata; delete the line"))
 		case !known && obsoleteOrVendorKeyReason(name) != "":
 			warnings = append(warnings, noEffectWarning(name, obsoleteOrVendorKeyReason(name)))
 		case !known:
@@ -130,7 +142,8 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 			if k.Type == Class {
 				setting += "=" + text
 			}
-			errs = append(errs, keyErr(name, "%s: %s, and ignoring this setting would be unsafe; remove the line", setting, k.Reason))
+			errs = append(errs,
+				keyErr(name, "%s: %s, and ignoring this setting would be unsafe; remove the line", setting, k.Reason))
 		case k.Effect == Ignored:
 			set[name] = text
 			warnings = append(warnings, noEffectWarning(name, k.Reason))
@@ -208,7 +221,8 @@ func parseNodeSettings(b *Broker, v values) error {
 	b.NodeID = v.int32("node.id")
 	if old, ok := v["broker.id"]; ok && old != "-1" {
 		if id, both := v["node.id"]; both && id != old {
-			return keyErr("broker.id", "broker.id=%s is the old name of node.id=%s: they must be equal; remove broker.id", old, id)
+			return keyErr("broker.id",
+				"broker.id=%s is the old name of node.id=%s: they must be equal; remove broker.id", old, id)
 		}
 		b.NodeID = v.int32("broker.id")
 	}
@@ -232,7 +246,9 @@ func parseDirectories(b *Broker, v values) error {
 	for _, d := range append([]string{b.MetadataLogDir, v.text("remote.cache.dir")}, b.LogDirs...) {
 		clean := filepath.Clean(d)
 		if other, ok := seen[clean]; ok {
-			return keyErr("log.dirs", "directory %s is named twice (%s): give log.dirs, metadata.log.dir and remote.cache.dir separate directories", d, other)
+			return keyErr("log.dirs",
+				"directory %s is named twice (%s): give log.dirs, metadata.log.dir and remote.cache.dir separate directories",
+				d, other)
 		}
 		seen[clean] = d
 	}
@@ -243,7 +259,9 @@ func parseStore(b *Broker, v values) error {
 	s := &b.Store
 	s.Attached = v.text(AttachURLKey) != ""
 	if s.Attached && v.text("remote.store.url") != "" {
-		return keyErr(AttachURLKey, "%s and remote.store.url are both set: an attached node has no tier of its own, so remove one of them", AttachURLKey)
+		return keyErr(AttachURLKey,
+			"%s and remote.store.url are both set: an attached node has no tier of its own, so remove one of them",
+			AttachURLKey)
 	}
 	s.URL = v.text(s.URLKey())
 	s.Driver = v.text("remote.store.driver")
@@ -251,7 +269,8 @@ func parseStore(b *Broker, v values) error {
 	s.Region, s.PathStyle = v.text("remote.store.region"), v.bool("remote.store.path.style")
 	s.AccessKeyID, s.SecretAccessKey = v.text("remote.store.access.key.id"), v.text("remote.store.secret.access.key")
 	s.Checksum, s.StorageClass = v.text("remote.store.checksum"), v.text("remote.store.storage.class")
-	s.PartBytes, s.RequestTimeout = min(v.int64("remote.store.part.size.bytes"), uploadPartBytesMax), v.timeout("remote.store.request.timeout.ms")
+	s.PartBytes, s.RequestTimeout = min(v.int64("remote.store.part.size.bytes"), uploadPartBytesMax),
+		v.timeout("remote.store.request.timeout.ms")
 	s.KMSKeyID = v.text("remote.store.kms.key.id")
 	s.Prices, b.Bucket = v.prices(), v.bucket()
 	b.Cache = Cache{
@@ -277,12 +296,14 @@ func parseStore(b *Broker, v values) error {
 	const unit = 1 << 20 // cache chunks are rounded up to a multiple of this
 	chunkBytes := (b.Cache.ChunkBytes + unit - 1) / unit * unit
 	if chunkBytes > b.Cache.LimitBytes/4 {
-		return keyErr("remote.chunk.size.bytes", "remote.chunk.size.bytes=%d is too large: at least 4 chunks must fit remote.cache.size.bytes=%d",
+		return keyErr("remote.chunk.size.bytes",
+			"remote.chunk.size.bytes=%d is too large: at least 4 chunks must fit remote.cache.size.bytes=%d",
 			v.int64("remote.chunk.size.bytes"), v.int64("remote.cache.size.bytes"))
 	}
 	b.Cache.MemoryBytes = max(v.bytes("remote.cache.memory.bytes"), 4*chunkBytes)
 	if (s.AccessKeyID == "") != (s.SecretAccessKey == "") {
-		return keyErr("remote.store.access.key.id", "remote.store.access.key.id and remote.store.secret.access.key go together: one of them is missing")
+		return keyErr("remote.store.access.key.id",
+			"remote.store.access.key.id and remote.store.secret.access.key go together: one of them is missing")
 	}
 	if s.Explicit {
 		return checkStoreURL(s.URLKey(), s.URL)
@@ -306,7 +327,9 @@ func checkStoreURL(key, url string) error {
 	case isFile:
 		return keyErr(key, "%s=%s: a directory is written file:///DIR, with an absolute path", key, RedactURL(url))
 	default:
-		return keyErr(key, "%s=%s: want file:///DIR, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX or mem:", key, RedactURL(url))
+		return keyErr(key,
+			"%s=%s: want file:///DIR, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, azblob://ACCOUNT/CONTAINER/PREFIX or mem:",
+			key, RedactURL(url))
 	}
 	return nil
 }

@@ -78,7 +78,10 @@ func TestParseRefuses(t *testing.T) {
 		{m("authorizer.class.name", "x"), "authorizer.class.name", "is a Java class"},
 		{m("listener.name.x.ssl.key.password", "x"), "listener.name.x.ssl.key.password", "no listener has TLS"},
 		{m("num.partitions", "0"), "num.partitions", "Value must be at least 1"},
-		{m("listeners", "PLAINTEXT://0.0.0.0:9092"), "advertised.listeners", "add the line advertised.listeners=PLAINTEXT://HOST:9092"},
+		{
+			m("listeners", "PLAINTEXT://0.0.0.0:9092"), "advertised.listeners",
+			"add the line advertised.listeners=PLAINTEXT://HOST:9092",
+		},
 		{m("listeners", "PLAINTEXT://:9092"), "advertised.listeners", "add the line advertised.listeners="},
 		{m("advertised.listeners", "PLAINTEXT://0.0.0.0:9092"), "advertised.listeners", "no address to connect to"},
 		{m("advertised.listeners", "OTHER://h:9092"), "advertised.listeners", "no listener OTHER"},
@@ -95,22 +98,37 @@ func TestParseRefuses(t *testing.T) {
 		{m("log.dirs", "/d/a,/d/a/b"), "log.dirs", "/d/a/b lies in /d/a"},
 		{m("log.dirs", "/d/a/../b/c,/d/b"), "log.dirs", "must lie beside each other"},
 		{m("log.dirs", "/d/a", "remote.store.url", "file:///d/a"), "remote.store.url", "lies in the log directory /d/a"},
-		{m("log.dirs", "/d/b,/d/a", "remote.store.url", "file:///d/a/tier/x"), "remote.store.url", "lies in the log directory /d/a"},
+		{
+			m("log.dirs", "/d/b,/d/a", "remote.store.url", "file:///d/a/tier/x"), "remote.store.url",
+			"lies in the log directory /d/a",
+		},
 		{m("log.dirs", "data"), "remote.store.url", "data/tier lies in the log directory data"},
 		{m("remote.store.driver", "gcs"), "remote.store.driver", "minio"},
 		{m("remote.store.url", "s3:///x"), "remote.store.url", "want file:///DIR"},
 		{m("remote.store.access.key.id", "k"), "remote.store.access.key.id", "go together"},
-		{m("remote.chunk.size.bytes", "16777216", "remote.cache.size.bytes", "16777216"), "remote.chunk.size.bytes", "too large"},
-		{m("remote.chunk.size.bytes", "1048577", "remote.cache.size.bytes", "4194304"), "remote.chunk.size.bytes", "at least 4 chunks"},
+		{
+			m("remote.chunk.size.bytes", "16777216", "remote.cache.size.bytes", "16777216"),
+			"remote.chunk.size.bytes", "too large",
+		},
+		{
+			m("remote.chunk.size.bytes", "1048577", "remote.cache.size.bytes", "4194304"), "remote.chunk.size.bytes",
+			"at least 4 chunks",
+		},
 		{m("remote.cache.size.bytes", "4194303"), "remote.cache.size.bytes", "4194304"},
 		{m("controller.quorum.voters", "2@h:1"), "advertised.listeners", "node 2 on h cannot reach"},
 		{m("controller.quorum.voters", "1@h"), "controller.quorum.voters", "id@host:port"},
 		{m("process.roles", "broker"), "process.roles", "use broker,controller"},
 		{m("broker.heartbeat.interval.ms", "9000"), "broker.heartbeat.interval.ms", "less than"},
-		{m("log.retention.bytes", "10", "log.local.retention.bytes", "20", "remote.store.url", "mem:"), "log.local.retention.bytes", "must not be more than"},
+		{
+			m("log.retention.bytes", "10", "log.local.retention.bytes", "20", "remote.store.url", "mem:"),
+			"log.local.retention.bytes", "must not be more than",
+		},
 		{m("log.retention.hours", "0"), "log.retention.hours", "at least 1"},
 		{m("admin.listeners", "localhost:1"), "admin.listeners", "http://host:port"},
-		{m("remote.log.manager.copy.max.bytes.per.second", "0"), "remote.log.manager.copy.max.bytes.per.second", "at least 1"},
+		{
+			m("remote.log.manager.copy.max.bytes.per.second", "0"),
+			"remote.log.manager.copy.max.bytes.per.second", "at least 1",
+		},
 	} {
 		_, _, err := ParseBroker(c.props)
 		require.ErrorIs(t, err, ErrInvalid, "%v", c.props)

@@ -17,7 +17,9 @@ const pricePrefix = "remote.price."
 // S3 Standard and EC2 in us-east-1.
 func PriceKeys() []Key {
 	key := func(name, dollars, what string) Key {
-		return defineKey(pricePrefix+name, Double, dollars, priceRule{}, "For the cost estimate: dollars for "+what+" The default is AWS's price; gs:// and azblob:// stores default to their own cloud's.").notInKafka()
+		return defineKey(pricePrefix+name, Double, dollars, priceRule{},
+			"For the cost estimate: dollars for "+what+
+				" The default is AWS's price; gs:// and azblob:// stores default to their own cloud's.").notInKafka()
 	}
 	return []Key{
 		key("storage.per.gib.month", "0.023", "storing one GiB for a month."),
@@ -41,8 +43,14 @@ type PriceList struct {
 func PriceLists() []PriceList {
 	return []PriceList{
 		{"s3", "S3 Standard in us-east-1", DefaultPrices()},
-		{"gs", "Google Cloud Storage Standard in us-central1", Prices{"storage": 0.02, "put": 0.005, "list": 0.005, "get": 0.0004, "delete": 0, "download": 0, "zone": 0.01}},
-		{"azblob", "Azure Blob Storage Hot ZRS in East US", Prices{"storage": 0.026, "put": 0.00625, "list": 0.00625, "get": 0.0004, "delete": 0, "download": 0, "zone": 0}},
+		{
+			"gs", "Google Cloud Storage Standard in us-central1",
+			Prices{"storage": 0.02, "put": 0.005, "list": 0.005, "get": 0.0004, "delete": 0, "download": 0, "zone": 0.01},
+		},
+		{
+			"azblob", "Azure Blob Storage Hot ZRS in East US",
+			Prices{"storage": 0.026, "put": 0.00625, "list": 0.00625, "get": 0.0004, "delete": 0, "download": 0, "zone": 0},
+		},
 	}
 }
 
@@ -91,7 +99,8 @@ func DefaultPrices() Prices {
 	return p
 }
 
-// Set applies one key of a price file. It ignores other broker keys, so a whole server configuration is a valid price file.
+// Set applies one key of a price file. It ignores other broker keys, so a whole server configuration is a valid price
+// file.
 func (p Prices) Set(key, value string) error {
 	k, known := BrokerKey(key)
 	if !known {
@@ -106,7 +115,9 @@ func (p Prices) Set(key, value string) error {
 	}
 	_, v, err := k.parse(value)
 	if err != nil {
-		return keyErr(key, "%s is %.60q; want only a number from 0 to %d, such as 0.023, without a comma, currency sign, quotes or comment", key, value, priceMax)
+		return keyErr(key,
+			"%s is %.60q; want only a number from 0 to %d, such as 0.023, without a comma, currency sign, quotes or comment",
+			key, value, priceMax)
 	}
 	p[billingItemOfPriceKey(key)], _ = v.(float64)
 	return nil

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// ProtectionKey is the topic key that makes the cluster refuse requests which discard the topic's records. It has no broker
-// synonym, so no default can lift it.
+// ProtectionKey is the topic key that makes the cluster refuse requests which discard the topic's records. It has no
+// broker synonym, so no default can lift it.
 const ProtectionKey = "deletion.protection"
 
 // IsProtected reports whether a topic's overrides switch ProtectionKey on.
@@ -15,10 +15,12 @@ func IsProtected(overrides map[string]string) bool {
 }
 
 // RetentionKeys are the topic keys with a broker default that decide which records a topic keeps.
-var RetentionKeys = []string{"cleanup.policy", "retention.ms", "retention.bytes", "min.compaction.lag.ms", "delete.retention.ms"}
+var RetentionKeys = []string{
+	"cleanup.policy", "retention.ms", "retention.bytes", "min.compaction.lag.ms", "delete.retention.ms",
+}
 
-// Retention holds the effective settings that decide which records a topic keeps. It lacks local retention, which removes only
-// copies of uploaded records, and the settings that say how promptly obsolete records go.
+// Retention holds the effective settings that decide which records a topic keeps. It lacks local retention, which
+// removes only copies of uploaded records, and the settings that say how promptly obsolete records go.
 type Retention struct {
 	policy               CleanupPolicy
 	age                  time.Duration
@@ -54,8 +56,10 @@ func (r Retention) Losses(after Retention) (losses []string) {
 			losses = append(losses, sentence)
 		}
 	}
-	add(after.policy.Delete() && after.age < r.age, "Retention gets shorter: records older than retention.ms are deleted.")
-	add(after.policy.Delete() && after.bytes < r.bytes, "Retention gets smaller: the oldest records beyond retention.bytes are deleted.")
+	add(after.policy.Delete() &&
+		after.age < r.age, "Retention gets shorter: records older than retention.ms are deleted.")
+	add(after.policy.Delete() &&
+		after.bytes < r.bytes, "Retention gets smaller: the oldest records beyond retention.bytes are deleted.")
 	add(after.compacts && !r.compacts, "Compaction starts: it keeps only the last record of each key.")
 	add(after.compacts && after.uncompacted < r.uncompacted, "Compaction removes the older records of a key sooner.")
 	add(after.compacts && after.tombstones < r.tombstones, "Compaction removes tombstones sooner.")
@@ -63,8 +67,8 @@ func (r Retention) Losses(after Retention) (losses []string) {
 	return losses
 }
 
-// ProtectionViolation says why a protected topic may not change from r to after, or returns "". Beyond Losses, it covers two
-// changes whose harm depends on more than these settings.
+// ProtectionViolation says why a protected topic may not change from r to after, or returns "". Beyond Losses, it
+// covers two changes whose harm depends on more than these settings.
 func (r Retention) ProtectionViolation(after Retention) string {
 	switch losses := r.Losses(after); {
 	case len(losses) > 0:
@@ -102,8 +106,8 @@ func (l Layers) inherits(key string) bool {
 	return key != "unclean.leader.election.enable" || !IsProtected(l.Topic)
 }
 
-// retentionEntryPrefix begins the entries of SharedDefaults that hold a broker's static defaults for RetentionKeys. They are not
-// config keys, since each broker applies its own values.
+// retentionEntryPrefix begins the entries of SharedDefaults that hold a broker's static defaults for RetentionKeys.
+// They are not config keys, since each broker applies its own values.
 const retentionEntryPrefix = "own:"
 
 // addRetentionEntries adds the static defaults for RetentionKeys to shared.
@@ -117,7 +121,8 @@ func (b *Broker) addRetentionEntries(shared map[string]string) {
 	}
 }
 
-// StaticRetentionDefaults returns the static defaults for RetentionKeys of the broker that registered these SharedDefaults.
+// StaticRetentionDefaults returns the static defaults for RetentionKeys of the broker that registered these
+// SharedDefaults.
 func StaticRetentionDefaults(shared map[string]string) map[string]string {
 	static := map[string]string{}
 	for entry, value := range shared {

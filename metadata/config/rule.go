@@ -118,8 +118,8 @@ func (notEmpty) violation(_ string, v any) string {
 	return ""
 }
 
-// parse validates raw, and returns its canonical text and its typed value (bool, int64, float64, string or []string). Error
-// messages match Kafka's.
+// parse validates raw, and returns its canonical text and its typed value (bool, int64, float64, string or []string).
+// Error messages match Kafka's.
 func (k Key) parse(raw string) (canonical string, v any, err error) {
 	trimmed := strings.TrimSpace(raw)
 	bad := func(why string) error {

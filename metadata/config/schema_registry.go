@@ -9,8 +9,8 @@ import (
 	"strandline/internal/keystore"
 )
 
-// RegistryListener is the name of the schema registry's listener in the audit log. It is also its key in Broker.TLS, unless it
-// shares the admin listener's entry.
+// RegistryListener is the name of the schema registry's listener in the audit log. It is also its key in Broker.TLS,
+// unless it shares the admin listener's entry.
 const RegistryListener = "schema-registry"
 
 // SchemaRegistry holds the settings of the built-in schema registry.
@@ -22,11 +22,23 @@ type SchemaRegistry struct {
 
 func schemaRegistryKeys() []Key {
 	return []Key{
-		defineKey("schema.registry.listeners", List, "", nil,
-			"HTTP or HTTPS addresses of the built-in schema registry, such as `http://localhost:8081`. HTTPS uses the admin listener's TLS settings.").notInKafka().
+		defineKey(
+			"schema.registry.listeners",
+			List,
+			"",
+			nil,
+			"HTTP or HTTPS addresses of the built-in schema registry, such as `http://localhost:8081`. HTTPS uses the admin listener's TLS settings.",
+		).
+			notInKafka().
 			holdingURL(),
-		defineKey("schema.registry.listeners.optional", Bool, "false", nil,
-			"Whether the broker starts, with a warning, if an address of schema.registry.listeners is in use, or if the broker is secured and has no login that HTTP can carry.").notInKafka(),
+		defineKey(
+			"schema.registry.listeners.optional",
+			Bool,
+			"false",
+			nil,
+			"Whether the broker starts, with a warning, if an address of schema.registry.listeners is in use, or if the broker is secured and has no login that HTTP can carry.",
+		).
+			notInKafka(),
 	}
 }
 
@@ -50,7 +62,9 @@ func isListenerURL(address string) bool {
 }
 
 func anyHTTPS(addresses []string) bool {
-	return slices.ContainsFunc(addresses, func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https:") })
+	return slices.ContainsFunc(addresses, func(url string) bool {
+		return strings.HasPrefix(strings.ToLower(url), "https:")
+	})
 }
 
 func parseSchemaRegistry(b *Broker, v values) (err error) {
@@ -65,7 +79,8 @@ func parseSchemaRegistry(b *Broker, v values) (err error) {
 	}
 	t, err := listenerTLS(b, v, AdminListener)
 	if t.ClientAuth == keystore.ClientAuthRequired {
-		t.ClientAuth = keystore.ClientAuthRequested // the certificate is optional, since a client may log in with a password
+		// the certificate is optional, since a client may log in with a password
+		t.ClientAuth = keystore.ClientAuthRequested
 	}
 	b.TLS[RegistryListener], b.SchemaRegistry.TLS = t, RegistryListener
 	return err

@@ -33,46 +33,73 @@ type ShareGroup struct {
 }
 
 var shareGroupNumericKeys = []boundedKey{
-	keyWithMinAndMax("heartbeat.interval.ms"), keyWithMinAndMax("session.timeout.ms"), keyWithMinAndMax("record.lock.duration.ms"),
-	keyWithMinAndMax("delivery.count.limit"), keyWithMinAndMax("partition.max.record.locks"), keyWithMinAndMax("assignment.interval.ms"),
+	keyWithMinAndMax("heartbeat.interval.ms"), keyWithMinAndMax("session.timeout.ms"),
+	keyWithMinAndMax("record.lock.duration.ms"),
+	keyWithMinAndMax("delivery.count.limit"), keyWithMinAndMax("partition.max.record.locks"),
+	keyWithMinAndMax("assignment.interval.ms"),
 	{key: "retry.backoff.ms"},
 	{key: "retry.backoff.max.ms"},
 }
 
 func shareBrokerKeys() []Key {
 	return []Key{
-		defineKey("group.share.session.timeout.ms", Int, "45000", atLeast(1), "How long a share group waits for a member's heartbeat before it removes the member."),
-		defineKey("group.share.min.session.timeout.ms", Int, "45000", atLeast(1), "Lower bound of share.session.timeout.ms."),
-		defineKey("group.share.max.session.timeout.ms", Int, "60000", atLeast(1), "Upper bound of share.session.timeout.ms."),
-		defineKey("group.share.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of a share group are told to send heartbeats."),
-		defineKey("group.share.min.heartbeat.interval.ms", Int, "5000", atLeast(1), "Lower bound of share.heartbeat.interval.ms."),
-		defineKey("group.share.max.heartbeat.interval.ms", Int, "15000", atLeast(1), "Upper bound of share.heartbeat.interval.ms."),
-		clusterWide(defineKey("group.share.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of a share group.")),
-		defineKey("group.share.min.assignment.interval.ms", Int, "0", atLeast(0), "Lower bound of share.assignment.interval.ms."),
-		defineKey("group.share.max.assignment.interval.ms", Int, "15000", atLeast(0), "Upper bound of share.assignment.interval.ms."),
-		defineKey("group.share.record.lock.duration.ms", Int, "30000", rangeRule{1000, 3600000}, "How long a member of a share group may hold a record."),
-		defineKey("group.share.min.record.lock.duration.ms", Int, "15000", rangeRule{1000, 30000}, "Lower bound of share.record.lock.duration.ms."),
-		defineKey("group.share.max.record.lock.duration.ms", Int, "60000", rangeRule{30000, 3600000}, "Upper bound of share.record.lock.duration.ms."),
-		defineKey("group.share.delivery.count.limit", Int, "5", rangeRule{2, 10}, "Maximum number of times that a share group delivers a record."),
-		defineKey("group.share.min.delivery.count.limit", Int, "2", rangeRule{2, 5}, "Lower bound of share.delivery.count.limit."),
-		defineKey("group.share.max.delivery.count.limit", Int, "10", rangeRule{5, 25}, "Upper bound of share.delivery.count.limit."),
-		defineKey("group.share.partition.max.record.locks", Int, "2000", rangeRule{100, 10000}, "Maximum number of unfinished records that a share group has delivered from a partition."),
-		defineKey("group.share.min.partition.max.record.locks", Int, "100", rangeRule{100, 2000}, "Lower bound of share.partition.max.record.locks."),
-		defineKey("group.share.max.partition.max.record.locks", Int, "4000", rangeRule{2000, 10000}, "Upper bound of share.partition.max.record.locks."),
-		defineKey("group.share.retry.backoff.ms", Int, "0", atLeast(0), "How long a released record waits for its next delivery. The wait doubles with each attempt.").notInKafka(),
-		defineKey("group.share.retry.backoff.max.ms", Int, "60000", atLeast(0), "The longest that a released record waits for its next delivery.").notInKafka(),
+		defineKey("group.share.session.timeout.ms", Int, "45000", atLeast(1),
+			"How long a share group waits for a member's heartbeat before it removes the member."),
+		defineKey("group.share.min.session.timeout.ms", Int, "45000", atLeast(1),
+			"Lower bound of share.session.timeout.ms."),
+		defineKey("group.share.max.session.timeout.ms", Int, "60000", atLeast(1),
+			"Upper bound of share.session.timeout.ms."),
+		defineKey("group.share.heartbeat.interval.ms", Int, "5000", atLeast(1),
+			"How often members of a share group are told to send heartbeats."),
+		defineKey("group.share.min.heartbeat.interval.ms", Int, "5000", atLeast(1),
+			"Lower bound of share.heartbeat.interval.ms."),
+		defineKey("group.share.max.heartbeat.interval.ms", Int, "15000", atLeast(1),
+			"Upper bound of share.heartbeat.interval.ms."),
+		clusterWide(defineKey("group.share.assignment.interval.ms", Int, "1000", atLeast(0),
+			"Minimum time between two assignments of a share group.")),
+		defineKey("group.share.min.assignment.interval.ms", Int, "0", atLeast(0),
+			"Lower bound of share.assignment.interval.ms."),
+		defineKey("group.share.max.assignment.interval.ms", Int, "15000", atLeast(0),
+			"Upper bound of share.assignment.interval.ms."),
+		defineKey("group.share.record.lock.duration.ms", Int, "30000", rangeRule{1000, 3600000},
+			"How long a member of a share group may hold a record."),
+		defineKey("group.share.min.record.lock.duration.ms", Int, "15000", rangeRule{1000, 30000},
+			"Lower bound of share.record.lock.duration.ms."),
+		defineKey("group.share.max.record.lock.duration.ms", Int, "60000", rangeRule{30000, 3600000},
+			"Upper bound of share.record.lock.duration.ms."),
+		defineKey("group.share.delivery.count.limit", Int, "5", rangeRule{2, 10},
+			"Maximum number of times that a share group delivers a record."),
+		defineKey("group.share.min.delivery.count.limit", Int, "2", rangeRule{2, 5},
+			"Lower bound of share.delivery.count.limit."),
+		defineKey("group.share.max.delivery.count.limit", Int, "10", rangeRule{5, 25},
+			"Upper bound of share.delivery.count.limit."),
+		defineKey("group.share.partition.max.record.locks", Int, "2000", rangeRule{100, 10000},
+			"Maximum number of unfinished records that a share group has delivered from a partition."),
+		defineKey("group.share.min.partition.max.record.locks", Int, "100", rangeRule{100, 2000},
+			"Lower bound of share.partition.max.record.locks."),
+		defineKey("group.share.max.partition.max.record.locks", Int, "4000", rangeRule{2000, 10000},
+			"Upper bound of share.partition.max.record.locks."),
+		defineKey("group.share.retry.backoff.ms", Int, "0", atLeast(0),
+			"How long a released record waits for its next delivery. The wait doubles with each attempt.").notInKafka(),
+		defineKey("group.share.retry.backoff.max.ms", Int, "60000", atLeast(0),
+			"The longest that a released record waits for its next delivery.").notInKafka(),
 		defineKey("group.share.max.size", Int, "200", rangeRule{1, 1000}, "Maximum number of members in a share group."),
-		defineKey("group.share.max.share.sessions", Int, "2000", atLeast(1), "Maximum number of share sessions on a broker."),
-		clusterWide(defineKey("errors.deadletterqueue.topic.name.prefix", String, "dlq.", nil, "Required prefix of the name of a dead-letter topic.")),
-		clusterWide(defineKey("errors.deadletterqueue.auto.create.topics.enable", Bool, "false", nil, "Whether a missing dead-letter topic is created.")),
+		defineKey("group.share.max.share.sessions", Int, "2000", atLeast(1),
+			"Maximum number of share sessions on a broker."),
+		clusterWide(defineKey("errors.deadletterqueue.topic.name.prefix", String, "dlq.", nil,
+			"Required prefix of the name of a dead-letter topic.")),
+		clusterWide(defineKey("errors.deadletterqueue.auto.create.topics.enable", Bool, "false", nil,
+			"Whether a missing dead-letter topic is created.")),
 	}
 }
 
 func parseShareGroups(b *Broker, v values) error {
 	b.Groups.Share = ShareGroups{
-		MaxSize: v.int32("group.share.max.size"), MaxSessions: v.int32("group.share.max.share.sessions"),
-		numbers:          parseNumericGroupConfigs("share.", shareGroupNumericKeys, v),
-		deadLetterPrefix: v.text("errors.deadletterqueue.topic.name.prefix"), deadLetterAutoCreate: v.bool("errors.deadletterqueue.auto.create.topics.enable"),
+		MaxSize:              v.int32("group.share.max.size"),
+		MaxSessions:          v.int32("group.share.max.share.sessions"),
+		numbers:              parseNumericGroupConfigs("share.", shareGroupNumericKeys, v),
+		deadLetterPrefix:     v.text("errors.deadletterqueue.topic.name.prefix"),
+		deadLetterAutoCreate: v.bool("errors.deadletterqueue.auto.create.topics.enable"),
 	}
 	return b.Groups.Share.numbers.check("group.", nil)
 }
@@ -86,22 +113,28 @@ func (s ShareGroups) check(overrides map[string]string) error {
 	return s.numbers.check("", overrides)
 }
 
-// Effective returns a share group's config: its overrides on top of the broker's static and dynamic defaults. It clamps each
-// number to the broker's bounds.
+// Effective returns a share group's config: its overrides on top of the broker's static and dynamic defaults. It clamps
+// each number to the broker's bounds.
 func (s ShareGroups) Effective(overrides map[string]string, dynamic Layers) ShareGroup {
 	number := func(key string) int64 { return s.numbers.effective(key, overrides, dynamic) }
 	g := ShareGroup{
-		SessionTimeout: duration(number("session.timeout.ms")), HeartbeatInterval: duration(number("heartbeat.interval.ms")),
-		AssignmentInterval: duration(number("assignment.interval.ms")), LockDuration: duration(number("record.lock.duration.ms")),
-		RetryBackoff: duration(number("retry.backoff.ms")), RetryBackoffMax: duration(number("retry.backoff.max.ms")),
-		DeliveryLimit: int16(number("delivery.count.limit")), MaxRecordLocks: int(number("partition.max.record.locks")),
-		ReadCommitted:  groupValue("share.isolation.level", overrides) == "read_committed",
-		RenewEnabled:   groupValue("share.renew.acknowledge.enable", overrides) != false,
-		DeadLetterCopy: groupValue("errors.deadletterqueue.copy.record.enable", overrides) == true,
-		Reset:          "latest",
+		SessionTimeout:     duration(number("session.timeout.ms")),
+		HeartbeatInterval:  duration(number("heartbeat.interval.ms")),
+		AssignmentInterval: duration(number("assignment.interval.ms")),
+		LockDuration: duration(number(
+			"record.lock.duration.ms")),
+		RetryBackoff:    duration(number("retry.backoff.ms")),
+		RetryBackoffMax: duration(number("retry.backoff.max.ms")),
+		DeliveryLimit:   int16(number("delivery.count.limit")),
+		MaxRecordLocks:  int(number("partition.max.record.locks")),
+		ReadCommitted:   groupValue("share.isolation.level", overrides) == "read_committed",
+		RenewEnabled:    groupValue("share.renew.acknowledge.enable", overrides) != false,
+		DeadLetterCopy:  groupValue("errors.deadletterqueue.copy.record.enable", overrides) == true,
+		Reset:           "latest",
 
-		DeadLetterPrefix:     dynamicOverrideOr(dynamic, "errors.deadletterqueue.topic.name.prefix", s.deadLetterPrefix),
-		DeadLetterAutoCreate: dynamicOverrideOr(dynamic, "errors.deadletterqueue.auto.create.topics.enable", s.deadLetterAutoCreate),
+		DeadLetterPrefix: dynamicOverrideOr(dynamic, "errors.deadletterqueue.topic.name.prefix", s.deadLetterPrefix),
+		DeadLetterAutoCreate: dynamicOverrideOr(dynamic, "errors.deadletterqueue.auto.create.topics.enable",
+			s.deadLetterAutoCreate),
 	}
 	g.DeadLetterTopic, _ = groupValue("errors.deadletterqueue.topic.name", overrides).(string)
 	if reset, ok := groupValue("share.auto.offset.reset", overrides).(string); ok {
@@ -125,7 +158,8 @@ func (offsetResetRule) violation(key string, v any) string {
 		". The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'."
 }
 
-var isoDurationRegexp = regexp.MustCompile(`(?i)^\+?P(?:\+?(\d+)D)?(?:T(?:\+?(\d+)H)?(?:\+?(\d+)M)?(?:\+?(\d+(?:[.,]\d{0,9})?)S)?)?$`)
+var isoDurationRegexp = regexp.MustCompile(
+	`(?i)^\+?P(?:\+?(\d+)D)?(?:T(?:\+?(\d+)H)?(?:\+?(\d+)M)?(?:\+?(\d+(?:[.,]\d{0,9})?)S)?)?$`)
 
 // isoDuration reads a duration of ISO 8601 that has no negative part. It caps the result
 // at a hundred years.

@@ -26,10 +26,13 @@ func throttleKeys() []Key {
 	}
 	return []Key{
 		rate("leader.replication.throttled.rate",
-			"Bytes per second that the broker sends to followers that are not in sync, for the partitions in "+LeaderThrottledKey+"."),
+			"Bytes per second that the broker sends to followers that are not in sync, for the partitions in "+
+				LeaderThrottledKey+"."),
 		rate("follower.replication.throttled.rate",
-			"Bytes per second that the broker fetches for its replicas in "+FollowerThrottledKey+" while they are not in sync."),
-		rate("replica.alter.log.dirs.io.max.bytes.per.second", "Bytes per second that the broker copies between its log directories."),
+			"Bytes per second that the broker fetches for its replicas in "+FollowerThrottledKey+
+				" while they are not in sync."),
+		rate("replica.alter.log.dirs.io.max.bytes.per.second",
+			"Bytes per second that the broker copies between its log directories."),
 	}
 }
 

@@ -14,15 +14,17 @@ import (
 func (b *Broker) ListenerOfKeyStoreKey(key string) (listener string, ok bool) {
 	for _, l := range b.Listeners {
 		base, prefixed := strings.CutPrefix(key, listenerKeyPrefix(l.Name))
-		if prefixed && b.UsesTLS(l.Name) && strings.HasPrefix(base, "ssl.") && brokerTable.byName[base].Dynamic == PerListener {
+		if prefixed && b.UsesTLS(l.Name) && strings.HasPrefix(base, "ssl.") &&
+			brokerTable.byName[base].Dynamic == PerListener {
 			return l.Name, true
 		}
 	}
 	return "", false
 }
 
-// OverriddenTLS returns a listener's TLS settings with dynamic key and trust store overrides applied. A new store file must be in
-// or below the directory of a statically configured store, so that clients cannot make the broker open arbitrary files.
+// OverriddenTLS returns a listener's TLS settings with dynamic key and trust store overrides applied. A new store file
+// must be in or below the directory of a statically configured store, so that clients cannot make the broker open
+// arbitrary files.
 func (b *Broker) OverriddenTLS(listener string, overrides map[string]string) (keystore.Settings, error) {
 	v := values{}
 	maps.Copy(v, b.Static)
@@ -32,7 +34,8 @@ func (b *Broker) OverriddenTLS(listener string, overrides map[string]string) (ke
 		}
 		v[key] = strings.TrimSpace(overrides[key])
 		if strings.HasSuffix(key, ".location") && v[key] != "" && !b.isInKeyStoreDir(v[key]) {
-			return keystore.Settings{}, keyErr(key, "%s must name a file in the directory of a key or trust store of the server configuration, or below it", key)
+			return keystore.Settings{}, keyErr(key,
+				"%s must name a file in the directory of a key or trust store of the server configuration, or below it", key)
 		}
 	}
 	return listenerTLS(b, v, listener)
@@ -43,7 +46,8 @@ func (b *Broker) isInKeyStoreDir(file string) bool {
 		for _, static := range []string{t.KeyStore.Location, t.TrustStore.Location} {
 			dir, _ := filepath.Abs(filepath.Dir(static))
 			path, _ := filepath.Abs(file)
-			if rel, err := filepath.Rel(dir, path); static != "" && err == nil && filepath.IsLocal(rel) && !strings.Contains(file, "..") {
+			if rel, err := filepath.Rel(dir, path); static != "" && err == nil && filepath.IsLocal(rel) &&
+				!strings.Contains(file, "..") {
 				return true
 			}
 		}

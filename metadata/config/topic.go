@@ -44,8 +44,8 @@ type Topic struct {
 	RetentionTime  time.Duration // retention.ms; Forever for -1
 	RetentionBytes int64         // retention.bytes; Unlimited for -1
 
-	// LocalRetentionTime and LocalRetentionBytes apply to tiered topics. They are capped at the total retention, and equal it
-	// if configured as -2.
+	// LocalRetentionTime and LocalRetentionBytes apply to tiered topics. They are capped at the total retention, and
+	// equal it if configured as -2.
 	LocalRetentionTime  time.Duration
 	LocalRetentionBytes int64
 	// BuiltinLocalRetention is true if the topic is tiered and no level sets a local retention time or size.
@@ -54,8 +54,8 @@ type Topic struct {
 	Tiered            bool // remote.storage.enable
 	TierCopyDisabled  bool // remote.log.copy.disable
 	TierDeleteAllowed bool // remote.log.delete.on.disable
-	// TierCompacted is true if the topic is tiered and sets cleanup.policy=compact itself. A policy inherited from the broker
-	// never enables compaction in the object store.
+	// TierCompacted is true if the topic is tiered and sets cleanup.policy=compact itself. A policy inherited from the
+	// broker never enables compaction in the object store.
 	TierCompacted bool
 	// A sealed segment is uploaded once it is TierCopyLag old or TierCopyLagBytes follow
 	// it in the log. 0 uploads it at once, and -1 turns that trigger off. With both off,
@@ -109,8 +109,8 @@ type Topic struct {
 	VerifyTransactions bool
 }
 
-// MinISR returns min.insync.replicas, capped at the partition's number of replicas. In a cluster, image.Partition.MinISR
-// applies instead.
+// MinISR returns min.insync.replicas, capped at the partition's number of replicas. In a cluster,
+// image.Partition.MinISR applies instead.
 func (t Topic) MinISR(replicas int) int { return min(int(t.MinInsyncReplicas), replicas) }
 
 // Layers holds the sources of config values, from highest to lowest precedence. Any map may be nil.

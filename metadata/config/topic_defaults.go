@@ -13,8 +13,8 @@ const targetReplicationFactor = 3
 // voterCountKey is the entry of SharedDefaults that holds the number of configured voters.
 const voterCountKey = "voters"
 
-// ReplicaLimitEntry is the entry of SharedDefaults that holds how many replicas a broker may host. Older releases preserve
-// the entry without interpreting it. It is not a config key, since each broker has its own value.
+// ReplicaLimitEntry is the entry of SharedDefaults that holds how many replicas a broker may host. Older releases
+// preserve the entry without interpreting it. It is not a config key, since each broker has its own value.
 const ReplicaLimitEntry = "replica-limit"
 
 // leaderBalanceKeys returns the broker keys that move leaders back to preferred replicas.
@@ -22,7 +22,8 @@ func leaderBalanceKeys() []Key {
 	return []Key{
 		defineKey("auto.leader.rebalance.enable", Bool, "true", nil,
 			"Whether the controller regularly makes each partition's first replica its leader again."),
-		defineKey("leader.imbalance.check.interval.seconds", Long, "300", atLeast(1), "How often auto.leader.rebalance.enable acts."),
+		defineKey("leader.imbalance.check.interval.seconds", Long, "300", atLeast(1),
+			"How often auto.leader.rebalance.enable acts."),
 	}
 }
 
@@ -35,14 +36,15 @@ func leaderBalanceEvery(v values) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// SharedDefaults returns the topic defaults that this broker sends when it registers. The controller applies the registered
-// values, so the defaults do not depend on which node is the controller.
+// SharedDefaults returns the topic defaults that this broker sends when it registers. The controller applies the
+// registered values, so the defaults do not depend on which node is the controller.
 func (b *Broker) SharedDefaults() map[string]string {
 	shared := map[string]string{
 		voterCountKey: strconv.Itoa(b.ConfiguredVoters()), "log.remote.storage.enable": strconv.FormatBool(b.TierByDefault),
 	}
 	for _, key := range []string{
-		"num.partitions", "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
+		"num.partitions", "default.replication.factor", "offsets.topic.replication.factor",
+		"transaction.state.log.replication.factor",
 		"min.insync.replicas", "unclean.leader.election.enable", "log.remote.storage.compacted.enable", defaultWritePathKey,
 		policyMinReplicationKey, policyMaxPartitionsKey, policyNamePatternKey,
 	} {
@@ -76,16 +78,19 @@ func (d TopicDefaults) InternalReplication(topic string) int {
 	return d.offsetsReplication
 }
 
-// TopicDefaults returns the effective defaults for new topics. static is b.Static, overridden by the SharedDefaults that the
-// brokers have registered.
+// TopicDefaults returns the effective defaults for new topics. static is b.Static, overridden by the SharedDefaults
+// that the brokers have registered.
 func (b *Broker) TopicDefaults(static map[string]string) TopicDefaults {
 	v := values(static)
 	voters, _ := strconv.Atoi(static[voterCountKey])
 	d := TopicDefaults{
-		Partitions: v.int32("num.partitions"), offsetsReplication: int(v.int64("offsets.topic.replication.factor")),
+		Partitions:              v.int32("num.partitions"),
+		offsetsReplication:      int(v.int64("offsets.topic.replication.factor")),
 		transactionsReplication: int(v.int64("transaction.state.log.replication.factor")),
-		Voters:                  max(voters, b.ConfiguredVoters()), Tiered: b.TierByDefault,
-		TieredCompacted: v.bool("log.remote.storage.compacted.enable"), Bucket: v.text(defaultWritePathKey) == WritePathBucket,
+		Voters:                  max(voters, b.ConfiguredVoters()),
+		Tiered:                  b.TierByDefault,
+		TieredCompacted:         v.bool("log.remote.storage.compacted.enable"),
+		Bucket:                  v.text(defaultWritePathKey) == WritePathBucket,
 	}
 	d.Replication = min(targetReplicationFactor, d.Voters)
 	if _, set := static["default.replication.factor"]; set {

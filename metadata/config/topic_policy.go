@@ -20,12 +20,24 @@ var topicPolicyKeyNames = []string{policyMinReplicationKey, policyMaxPartitionsK
 func topicPolicyKeys() []Key {
 	return []Key{
 		clusterWide(defineKey(policyMinReplicationKey, Int, "1", atLeast(1),
-			"The lowest replication factor of a topic that a client creates. A dynamic value must be set for all brokers.")).notInKafka(),
-		clusterWide(defineKey(policyMaxPartitionsKey, Int, "2147483647", atLeast(1),
-			"The most partitions that a client may give a topic, at its creation or later. A dynamic value must be set for all brokers.")).notInKafka(),
-		clusterWide(defineKey(policyNamePatternKey, String, "", regexpRule{},
+			"The lowest replication factor of a topic that a client creates. A dynamic value must be set for all brokers.")).
+			notInKafka(),
+		clusterWide(defineKey(
+			policyMaxPartitionsKey,
+			Int,
+			"2147483647",
+			atLeast(1),
+			"The most partitions that a client may give a topic, at its creation or later. A dynamic value must be set for all brokers.",
+		)).
+			notInKafka(),
+		clusterWide(defineKey(
+			policyNamePatternKey,
+			String,
+			"",
+			regexpRule{},
 			"A regular expression (RE2) that must match the whole name of a topic that a client creates. Empty allows every name. "+
-				"A dynamic value must be set for all brokers.")).notInKafka(),
+				"A dynamic value must be set for all brokers.",
+		)).notInKafka(),
 	}
 }
 
@@ -41,7 +53,8 @@ func (regexpRule) violation(_ string, v any) string {
 	return ""
 }
 
-// TopicPolicy holds the topic.policy.* settings. Its methods return a *KeyError whose message names the key and the remedy.
+// TopicPolicy holds the topic.policy.* settings. Its methods return a *KeyError whose message names the key and the
+// remedy.
 type TopicPolicy struct {
 	minReplication, maxPartitions int64
 	names                         *regexp.Regexp // nil allows every name
@@ -54,8 +67,8 @@ type patternTexts struct {
 	overridden      bool
 }
 
-// Under returns the settings that l gives. It reuses p's pattern if that is unchanged, because a long one takes milliseconds
-// to compile.
+// Under returns the settings that l gives. It reuses p's pattern if that is unchanged, because a long one takes
+// milliseconds to compile.
 func (p TopicPolicy) Under(l Layers) TopicPolicy {
 	l.Broker = nil // one broker's override would hold only while it is the controller
 	p.minReplication = l.BrokerInt(policyMinReplicationKey)
@@ -80,10 +93,12 @@ func (p TopicPolicy) CheckNewTopic(name string, partitions int32, replication in
 		if len(shown) > shownPatternBytesMax {
 			shown = "which is too long to show here"
 		}
-		return keyErr(policyNamePatternKey, "The name %s does not match %s, %s. Choose a name that it matches as a whole.", name, policyNamePatternKey, shown)
+		return keyErr(policyNamePatternKey, "The name %s does not match %s, %s. Choose a name that it matches as a whole.",
+			name, policyNamePatternKey, shown)
 	}
 	if int64(replication) < p.minReplication {
-		return keyErr(policyMinReplicationKey, "Topic %s would have a replication factor of %d, but %s is %d. Ask for at least %[4]d replicas.",
+		return keyErr(policyMinReplicationKey,
+			"Topic %s would have a replication factor of %d, but %s is %d. Ask for at least %[4]d replicas.",
 			name, replication, policyMinReplicationKey, p.minReplication)
 	}
 	return p.CheckPartitions(name, partitions)
@@ -92,7 +107,8 @@ func (p TopicPolicy) CheckNewTopic(name string, partitions int32, replication in
 // CheckPartitions refuses a partition count above the maximum.
 func (p TopicPolicy) CheckPartitions(name string, partitions int32) error {
 	if int64(partitions) > p.maxPartitions {
-		return keyErr(policyMaxPartitionsKey, "Topic %s would have %d partitions, but %s is %d. Ask for at most %[4]d, or have that limit raised.",
+		return keyErr(policyMaxPartitionsKey,
+			"Topic %s would have %d partitions, but %s is %d. Ask for at most %[4]d, or have that limit raised.",
 			name, partitions, policyMaxPartitionsKey, p.maxPartitions)
 	}
 	return nil

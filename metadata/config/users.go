@@ -6,8 +6,13 @@ import "strings"
 const InitialUsersKey = "sasl.scram.initial.users.file"
 
 func initialUsersKey() Key {
-	return optionalKey(InitialUsersKey, String, nil,
-		"File with a `name=password` line for each of the first SCRAM users. It is read once per cluster, and ignored if the cluster has a user.").notInKafka()
+	return optionalKey(
+		InitialUsersKey,
+		String,
+		nil,
+		"File with a `name=password` line for each of the first SCRAM users. It is read once per cluster, and ignored if the cluster has a user.",
+	).
+		notInKafka()
 }
 
 // InitialUsersFile returns the value of InitialUsersKey, or "".

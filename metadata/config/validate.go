@@ -61,8 +61,9 @@ func validateTiered(c TopicCheck) error {
 			"Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
 	}
 	if cleanupPolicyOf(l).Compact() && !l.topicSetsCompact() {
-		return keyErr("cleanup.policy", "A tiered topic cannot take cleanup.policy=compact from the broker's log.cleanup.policy. "+
-			"Set cleanup.policy on the topic itself.")
+		return keyErr("cleanup.policy",
+			"A tiered topic cannot take cleanup.policy=compact from the broker's log.cleanup.policy. "+
+				"Set cleanup.policy on the topic itself.")
 	}
 	if cleanupPolicyOf(l).Compact() && l.bool("remote.log.copy.disable") {
 		return keyErr("remote.log.copy.disable", "remote.log.copy.disable cannot be true for a compacted, tiered topic, "+
@@ -77,15 +78,18 @@ func validateTiered(c TopicCheck) error {
 		for _, unit := range []string{"bytes", "ms"} {
 			total, local := l.int("retention."+unit), l.resolve(topicTable.byName["local.retention."+unit])
 			if n := local.value.(int64); n != -2 && n != total && local.source != SourceDefault {
-				return keyErr("remote.log.copy.disable", "When `remote.log.copy.disable` is set to true, the `local.retention.%[1]s` and "+
-					"`retention.%[1]s` must be set to the identical value because there will be no more logs copied to the remote storage.", unit)
+				return keyErr("remote.log.copy.disable",
+					"When `remote.log.copy.disable` is set to true, the `local.retention.%[1]s` and "+
+						"`retention.%[1]s` must be set to the identical value because there will be no more logs copied to the remote storage.",
+					unit)
 			}
 		}
 	}
 	for _, unit := range []string{"ms", "bytes"} {
 		lag, local := l.int("remote.copy.lag."+unit), l.resolve(topicTable.byName["local.retention."+unit])
 		bound := local.value.(int64)
-		if total := l.int("retention." + unit); bound == -2 || (local.source == SourceDefault && total >= 0 && total < bound) {
+		if total := l.int("retention." + unit); bound == -2 ||
+			(local.source == SourceDefault && total >= 0 && total < bound) {
 			bound = total
 		}
 		if lag > 0 && bound >= 0 && lag > bound {
@@ -97,7 +101,8 @@ func validateTiered(c TopicCheck) error {
 }
 
 // validateLocalRetention rejects a local retention above the total retention. The
-// built-in local limit is exempt, because it is capped at the total. So is a mirror topic, whose source chooses the total.
+// built-in local limit is exempt, because it is capped at the total. So is a mirror topic, whose source chooses the
+// total.
 func validateLocalRetention(l Layers, totalKey, localKey string) error {
 	total, r := l.int(totalKey), l.resolve(topicTable.byName[localKey])
 	local := r.value.(int64)
@@ -127,7 +132,11 @@ func TopicWarnings(overrides map[string]string) []Warning {
 		switch {
 		case err != nil:
 		case k.Effect == Ignored && text != k.Default:
-			ws = append(ws, Warning{Key: name, Text: fmt.Sprintf("%s=%s has no effect: %s", name, text, k.Reason), NoEffect: true})
+			ws = append(ws, Warning{
+				Key:      name,
+				Text:     fmt.Sprintf("%s=%s has no effect: %s", name, text, k.Reason),
+				NoEffect: true,
+			})
 		}
 	}
 	return ws

@@ -11,7 +11,8 @@ const (
 	zoneListenersKey = "client.zone.listeners"
 )
 
-// NoZone, given as zone=none in a client id, turns off zone-aware routing: the client is told the real partition leaders.
+// NoZone, given as zone=none in a client id, turns off zone-aware routing: the client is told the real partition
+// leaders.
 const NoZone = "none"
 
 // Zones assigns a zone to each client that does not name one in its client id.
@@ -28,12 +29,22 @@ type ZoneNetwork struct {
 
 func zoneKeys() []Key {
 	return []Key{
-		defineKey(zoneNetworksKey, List, "", nil,
+		defineKey(
+			zoneNetworksKey,
+			List,
+			"",
+			nil,
 			"The zones of clients by address, as ZONE=CIDR separated by commas. A zone is a broker.rack, and the smallest matching network counts. "+
-				"`zone=NAME` in a client's id comes first. Set the same value on every broker.").notInKafka(),
-		defineKey(zoneListenersKey, List, "", nil,
+				"`zone=NAME` in a client's id comes first. Set the same value on every broker.",
+		).notInKafka(),
+		defineKey(
+			zoneListenersKey,
+			List,
+			"",
+			nil,
 			"The zones of clients by listener, as ZONE=LISTENER separated by commas. It applies where a client's id and address tell no zone. "+
-				"Set the same value on every broker.").notInKafka(),
+				"Set the same value on every broker.",
+		).notInKafka(),
 	}
 }
 
@@ -46,7 +57,8 @@ func parseZones(b *Broker, v values) error {
 		}
 		network, err := netip.ParsePrefix(text)
 		if err != nil || network.Addr().Is4In6() {
-			return keyErr(zoneNetworksKey, "%s: %q is not a network such as 10.0.0.0/20 or 2001:db8::/64", zoneNetworksKey, text)
+			return keyErr(zoneNetworksKey, "%s: %q is not a network such as 10.0.0.0/20 or 2001:db8::/64",
+				zoneNetworksKey, text)
 		}
 		network = network.Masked()
 		for _, other := range b.Zones.Networks {
@@ -85,7 +97,8 @@ func splitZoneEntry(key, entry, expectedFormat string) (zone, value string, err 
 	case zone == "" || value == "":
 		return "", "", keyErr(key, "%s: %q is not of the form %s", key, entry, expectedFormat)
 	case zone == NoZone:
-		return "", "", keyErr(key, "%s: %s is not a zone; a client turns steering off with zone=%s in its client.id", key, NoZone, NoZone)
+		return "", "", keyErr(key, "%s: %s is not a zone; a client turns steering off with zone=%s in its client.id",
+			key, NoZone, NoZone)
 	}
 	return zone, value, nil
 }

@@ -8,7 +8,8 @@ import (
 )
 
 func TestZones(t *testing.T) {
-	b, _, err := ParseBroker(m(zoneNetworksKey, "a=10.0.0.7/24, b = 2001:db8::/64,a=10.0.0.0/24,", zoneListenersKey, "a=plaintext"))
+	b, _, err := ParseBroker(m(zoneNetworksKey, "a=10.0.0.7/24, b = 2001:db8::/64,a=10.0.0.0/24,",
+		zoneListenersKey, "a=plaintext"))
 	require.NoError(t, err)
 	a := ZoneNetwork{"a", netip.MustParsePrefix("10.0.0.0/24")}
 	require.Equal(t, Zones{

@@ -15,15 +15,26 @@ import (
 )
 
 func readACL(topic string, p access.Permission) access.ACL {
-	return access.ACL{Resource: access.Topic, Pattern: access.Literal, Name: topic, Principal: "User:a", Host: "*", Operation: access.Read, Permission: p}
+	return access.ACL{
+		Resource:   access.Topic,
+		Pattern:    access.Literal,
+		Name:       topic,
+		Principal:  "User:a",
+		Host:       "*",
+		Operation:  access.Read,
+		Permission: p,
+	}
 }
 
 func TestTheFirstEntryRaisesTheLevel(t *testing.T) {
 	f := newFleet(t, 2)
 	row := readACL("t", access.Allow).Row()
 	f.must(request.ChangeAccess{Rows: []access.Row{row.Deletion()}})
-	require.ErrorIs(t, f.ask(request.ChangeAccess{Rows: []access.Row{row, {Key: "Z", Value: "z"}}}), request.ErrInvalidRequest)
-	require.ErrorIs(t, f.ask(request.ChangeAccess{Rows: []access.Row{readACL(strings.Repeat("t", command.MaxBytes), access.Allow).Row()}}), request.ErrInvalidRequest)
+	require.ErrorIs(t, f.ask(request.ChangeAccess{Rows: []access.Row{row, {Key: "Z", Value: "z"}}}),
+		request.ErrInvalidRequest)
+	require.ErrorIs(t, f.ask(request.ChangeAccess{
+		Rows: []access.Row{readACL(strings.Repeat("t", command.MaxBytes), access.Allow).Row()},
+	}), request.ErrInvalidRequest)
 	f.must(request.RegisterNode{Node: request.Node{ID: 7, Version: "0.3", MaxLevel: image.TransactionsLevel}})
 	require.ErrorContains(t, f.ask(request.ChangeAccess{Rows: []access.Row{row}}), "upgrade node 7 (version 0.3)")
 	require.Less(t, f.img.Level(), image.AccessLevel)
@@ -79,7 +90,8 @@ func TestTheDecoySeedIsStoredOnceAndRaisesNoLevel(t *testing.T) {
 	require.NotEmpty(t, seed)
 	f.must(request.ChangeAccess{Rows: []access.Row{user("a").Deletion()}})
 	f.must(request.ChangeAccess{Rows: []access.Row{user("b")}})
-	require.Error(t, f.ask(request.AlterConfigs{Resources: []request.AlterConfig{{Kind: request.BrokerResource, Name: "-2"}}}))
+	require.Error(t,
+		f.ask(request.AlterConfigs{Resources: []request.AlterConfig{{Kind: request.BrokerResource, Name: "-2"}}}))
 	f.newController()
 	require.Equal(t, seed, f.img.SCRAMDecoySeed())
 
@@ -136,7 +148,9 @@ func TestAnUnfinishedRecoveryRestoresNothingThatWasDeleted(t *testing.T) {
 		"a user":           {user, request.ChangeAccess{Rows: []access.Row{user.Deletion()}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, order := range [][2]request.MarkRecovery{{partial, partial}, {partial, whole}, {whole, partial}, {whole, whole}} {
+			for _, order := range [][2]request.MarkRecovery{
+				{partial, partial}, {partial, whole}, {whole, partial}, {whole, whole},
+			} {
 				f := newFleet(t, 1)
 				f.must(order[0])
 				f.must(c.deletion)
@@ -174,6 +188,8 @@ func TestAnUnfinishedRecoveryNotesTheDeletionOfAConfigThatIsNotSet(t *testing.T)
 		{Kind: request.BrokerResource, Name: "1", Ops: deletion("log.retention.bytes")},
 		{Kind: request.GroupResource, Name: "g", Ops: deletion("consumer.session.timeout.ms")},
 	}})
-	want := []image.RecoveryExclusion{image.ConfigExclusion("", "log.retention.ms"), image.ConfigExclusion("g", "consumer.session.timeout.ms")}
+	want := []image.RecoveryExclusion{
+		image.ConfigExclusion("", "log.retention.ms"), image.ConfigExclusion("g", "consumer.session.timeout.ms"),
+	}
 	require.ElementsMatch(t, want, f.img.RecoveryExclusions())
 }

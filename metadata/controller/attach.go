@@ -41,18 +41,23 @@ func (c *Controller) checkMayAttach(r request.AttachTopics) error {
 	case r.Location == "":
 		return request.Refuse(request.ErrInvalidRequest, "The source's location id is missing.")
 	case location != "" && location != r.Location:
-		return request.Refuse(request.ErrInvalidRequest, "This cluster is attached to location %s, and cannot attach %s too.", location, r.Location)
+		return request.Refuse(request.ErrInvalidRequest,
+			"This cluster is attached to location %s, and cannot attach %s too.", location, r.Location)
 	case location != "" && r.Branch != c.img.IsBranch():
-		return request.Refuse(request.ErrInvalidRequest, "A cluster is attached either with --writable or without, and this one was attached the other way.")
+		return request.Refuse(request.ErrInvalidRequest,
+			"A cluster is attached either with --writable or without, and this one was attached the other way.")
 	}
 	for t := range c.img.Topics() {
 		if t.Tiered && !t.IsAttached() {
-			return request.Refuse(request.ErrInvalidRequest, "This cluster has tiered topics of its own, so it cannot attach.")
+			return request.Refuse(request.ErrInvalidRequest,
+				"This cluster has tiered topics of its own, so it cannot attach.")
 		}
 	}
-	// With isBranchUnfinished, this keeps a branch's producer ids above the inherited ones, whatever happened since the plan (attach A5).
+	// With isBranchUnfinished, this keeps a branch's producer ids above the inherited ones, whatever happened since the
+	// plan (attach A5).
 	if r.Branch && c.img.NextProducerID() > 0 && !c.isBranchUnfinished() {
-		return request.Refuse(request.ErrInvalidRequest, "This cluster has handed out producer ids, so it cannot inherit topics that take writes. Use a new cluster.")
+		return request.Refuse(request.ErrInvalidRequest,
+			"This cluster has handed out producer ids, so it cannot inherit topics that take writes. Use a new cluster.")
 	}
 	return nil
 }
@@ -63,7 +68,9 @@ func (c *Controller) isBranchUnfinished() bool {
 }
 
 // attachTopic returns the records that create an attached topic offline, or bring it up to date.
-func (c *Controller) attachTopic(t request.AttachedTopic, load *replicaLoad, normalizedNames map[string]string) ([]command.Record, error) {
+func (c *Controller) attachTopic(
+	t request.AttachedTopic, load *replicaLoad, normalizedNames map[string]string,
+) ([]command.Record, error) {
 	mode := config.AttachMode(t.Mode)
 	restored := request.RestoredTopic{ID: t.ID, Name: t.Name, Partitions: t.Partitions, TieredByDefault: true}
 	old, exists := c.img.TopicByID(t.ID)
@@ -72,15 +79,18 @@ func (c *Controller) attachTopic(t request.AttachedTopic, load *replicaLoad, nor
 	case err != nil:
 		return nil, err
 	case deleted:
-		return nil, request.Refuse(request.ErrUnknownTopicID, "Topic %s was deleted in this cluster, and is not attached again.", t.Name)
+		return nil, request.Refuse(request.ErrUnknownTopicID,
+			"Topic %s was deleted in this cluster, and is not attached again.", t.Name)
 	case !mode.ReadOnly() && mode != config.AttachBranch, t.Partitions <= 0, cluster.IsCoordinatorTopic(t.Name):
-		return nil, request.Refuse(request.ErrInvalidRequest, "Topic %s cannot be attached with %d partitions in mode %q.", t.Name, t.Partitions, mode)
+		return nil, request.Refuse(request.ErrInvalidRequest, "Topic %s cannot be attached with %d partitions in mode %q.",
+			t.Name, t.Partitions, mode)
 	case command.Size(command.TopicCreated{Configs: t.Configs}) > maxConfigValueBytes:
 		return nil, request.Refuse(request.ErrInvalidConfig, "The configs of topic %s are too large together.", t.Name)
 	case !exists:
 		restored.Configs = attachedTopicConfigs(t)
 	case old.AttachMode() != mode || old.AttachedAsOfMs() != t.AsOfMs:
-		return nil, request.Refuse(request.ErrTopicExists, "Topic %s is attached in another mode or as of another time.", old.Name)
+		return nil, request.Refuse(request.ErrTopicExists,
+			"Topic %s is attached in another mode or as of another time.", old.Name)
 	case old.Hold == cluster.HoldOffline:
 		restored.Configs = old.Configs
 	case mode == config.AttachFollowed:
@@ -123,8 +133,8 @@ func attachedTopicConfigs(t request.AttachedTopic) map[string]string {
 	return configs
 }
 
-// checkAttachModeAllowsSegmentEvent keeps uploads out of attached topics (attach A2), and adopted objects out of other topics. Once
-// it is served, a frozen topic never changes (attach A6), and a branch only moves its log start offset.
+// checkAttachModeAllowsSegmentEvent keeps uploads out of attached topics (attach A2), and adopted objects out of other
+// topics. Once it is served, a frozen topic never changes (attach A6), and a branch only moves its log start offset.
 func checkAttachModeAllowsSegmentEvent(t *image.Topic, ev catalog.Event) error {
 	allowed := !t.IsAttached()
 	switch ev.(type) {
@@ -134,12 +144,14 @@ func checkAttachModeAllowsSegmentEvent(t *image.Topic, ev catalog.Event) error {
 		allowed = !t.AttachMode().ReadOnly()
 	}
 	if !allowed {
-		return request.Refuse(request.ErrInvalidRequest, "topic %s has %s=%q, which rules this change of its segments out", t.Name, config.AttachModeKey, t.AttachMode())
+		return request.Refuse(request.ErrInvalidRequest, "topic %s has %s=%q, which rules this change of its segments out",
+			t.Name, config.AttachModeKey, t.AttachMode())
 	}
 	return nil
 }
 
-// checkAttachConfigChanges refuses a client's changes to the keys that an attachment sets, and to an attached topic's tier.
+// checkAttachConfigChanges refuses a client's changes to the keys that an attachment sets, and to an attached topic's
+// tier.
 func checkAttachConfigChanges(t *image.Topic, changes []command.ConfigChange) error {
 	for _, change := range changes {
 		switch key := change.Key; {
@@ -147,8 +159,10 @@ func checkAttachConfigChanges(t *image.Topic, changes []command.ConfigChange) er
 			return request.Refuse(request.ErrPolicyViolation, "%s cannot be changed. %v", key, t.CheckWritable())
 		case config.IsAttachStateKey(key):
 			return request.Refuse(request.ErrInvalidConfig, "Only `strandline tier attach` sets %s.", key)
-		case t.IsAttached() && (key == image.RemoteStorageEnableKey || key == config.WritePathKey || key == "remote.log.delete.on.disable"):
-			return request.Refuse(request.ErrInvalidConfig, "%s cannot be changed, because topic %s is served from %s.", key, t.Name, config.AttachURLKey)
+		case t.IsAttached() &&
+			(key == image.RemoteStorageEnableKey || key == config.WritePathKey || key == "remote.log.delete.on.disable"):
+			return request.Refuse(request.ErrInvalidConfig, "%s cannot be changed, because topic %s is served from %s.",
+				key, t.Name, config.AttachURLKey)
 		}
 	}
 	return nil

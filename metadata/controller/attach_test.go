@@ -13,7 +13,14 @@ import (
 
 func attachT(mode config.AttachMode, asOfMs int64) request.AttachTopics {
 	return request.AttachTopics{Location: "source", Topics: []request.AttachedTopic{
-		{ID: cluster.TopicID{7}, Name: "t", Partitions: 1, Mode: string(mode), AsOfMs: asOfMs, Configs: map[string]string{policyKey: "delete"}},
+		{
+			ID:         cluster.TopicID{7},
+			Name:       "t",
+			Partitions: 1,
+			Mode:       string(mode),
+			AsOfMs:     asOfMs,
+			Configs:    map[string]string{policyKey: "delete"},
+		},
 	}}
 }
 
@@ -25,8 +32,14 @@ func (f *fleet) adoption(generation int64, base, end cluster.Offset) request.Ado
 		Generation:  generation,
 		RemoteEnd:   end,
 		Segments: []request.RestoredSegment{{
-			SegmentSpan: request.SegmentSpan{ID: cluster.SegmentID(cluster.NewUUID()), Base: base, End: end, Location: "source", Key: "k"},
-			Object:      request.ObjectSummary{ObjectBytes: 1, SegmentBytes: 1, IndexPosition: 1},
+			SegmentSpan: request.SegmentSpan{
+				ID:       cluster.SegmentID(cluster.NewUUID()),
+				Base:     base,
+				End:      end,
+				Location: "source",
+				Key:      "k",
+			},
+			Object: request.ObjectSummary{ObjectBytes: 1, SegmentBytes: 1, IndexPosition: 1},
 		}},
 	}
 }
@@ -36,7 +49,8 @@ func attachedFleet(t *testing.T, mode config.AttachMode, asOfMs int64) *fleet {
 	f := newFleet(t, 3)
 	f.must(attachT(mode, asOfMs))
 	require.Equal(t, cluster.NoBroker, f.part().Leader)
-	require.ErrorIs(t, f.ask(f.adoption(0, 0, 10)), request.ErrInvalidRequest, "the leader epoch must exceed the batches'")
+	require.ErrorIs(t, f.ask(f.adoption(0, 0, 10)), request.ErrInvalidRequest,
+		"the leader epoch must exceed the batches'")
 	f.must(request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{f.tp(): 1000}})
 	f.must(f.adoption(0, 0, 10))
 	f.must(request.EaseHolds{Topics: []cluster.TopicID{f.tp().Topic}, To: cluster.NoHold})
@@ -48,7 +62,8 @@ func TestAnAttachmentWaitsForEveryNode(t *testing.T) {
 	f := newFleet(t, 2)
 	f.must(request.RegisterNode{Node: request.Node{ID: 7, Version: "0.6", MaxLevel: image.RepairLevel}})
 	before := f.index
-	require.ErrorContains(t, f.ask(attachT(config.AttachFollowed, 0)), "Attached topics need level 7 of strandline.version on every node: upgrade node 7 (version 0.6) to 0.7")
+	require.ErrorContains(t, f.ask(attachT(config.AttachFollowed, 0)),
+		"Attached topics need level 7 of strandline.version on every node: upgrade node 7 (version 0.6) to 0.7")
 	require.Equal(t, before, f.index, "a refusal writes nothing")
 	f.must(request.UnregisterBroker{Broker: 7})
 	f.must(attachT(config.AttachFollowed, 0))
@@ -64,7 +79,14 @@ func TestAClusterHasOneSourceAndNoTierOfItsOwn(t *testing.T) {
 	require.ErrorIs(t, f.ask(attachT(config.AttachFrozen, 5)), request.ErrTopicExists)
 
 	owner := newFleet(t, 1)
-	owner.must(request.CreateTopics{Topics: []request.NewTopic{{Name: "own", Partitions: 1, Replication: 1, Configs: map[string]string{image.RemoteStorageEnableKey: "true"}}}})
+	owner.must(request.CreateTopics{
+		Topics: []request.NewTopic{{
+			Name:        "own",
+			Partitions:  1,
+			Replication: 1,
+			Configs:     map[string]string{image.RemoteStorageEnableKey: "true"},
+		}},
+	})
 	require.ErrorContains(t, owner.ask(attachT(config.AttachFollowed, 0)), "tiered topics of its own")
 }
 
@@ -90,16 +112,31 @@ func TestAFollowedListChangesOnlyFromItsLastGeneration(t *testing.T) {
 func TestAFrozenTopicNeverChanges(t *testing.T) {
 	f := attachedFleet(t, config.AttachFrozen, 5)
 	require.ErrorIs(t, f.ask(f.adoption(1, 10, 20)), request.ErrInvalidRequest)
-	require.ErrorIs(t, f.ask(request.AdvanceLogStart{Partition: f.tp(), LeaderEpoch: f.part().LeaderEpoch, Offset: 5}), request.ErrInvalidRequest)
-	require.ErrorIs(t, f.ask(request.CreatePartitions{Topics: []request.MorePartitions{{Name: "t", Total: 2}}}), request.ErrPolicyViolation)
+	require.ErrorIs(t, f.ask(request.AdvanceLogStart{Partition: f.tp(), LeaderEpoch: f.part().LeaderEpoch, Offset: 5}),
+		request.ErrInvalidRequest)
+	require.ErrorIs(t, f.ask(request.CreatePartitions{Topics: []request.MorePartitions{{Name: "t", Total: 2}}}),
+		request.ErrPolicyViolation)
 	for key, want := range map[string]error{
 		"retention.ms":               request.ErrPolicyViolation,
 		config.AttachModeKey:         request.ErrPolicyViolation,
 		image.RemoteStorageEnableKey: request.ErrInvalidConfig,
 	} {
-		require.ErrorIs(t, f.ask(request.AlterConfigs{Resources: []request.AlterConfig{{Kind: request.TopicResource, Name: "t", Ops: []request.ConfigOp{{Key: key, Value: "1"}}}}}), want, key)
+		require.ErrorIs(t, f.ask(request.AlterConfigs{
+			Resources: []request.AlterConfig{{
+				Kind: request.TopicResource,
+				Name: "t",
+				Ops:  []request.ConfigOp{{Key: key, Value: "1"}},
+			}},
+		}), want, key)
 	}
-	require.ErrorIs(t, f.ask(request.CreateTopics{Topics: []request.NewTopic{{Name: "u", Partitions: 1, Replication: 1, Configs: map[string]string{config.AttachModeKey: "frozen"}}}}),
+	require.ErrorIs(t, f.ask(request.CreateTopics{
+		Topics: []request.NewTopic{{
+			Name:        "u",
+			Partitions:  1,
+			Replication: 1,
+			Configs:     map[string]string{config.AttachModeKey: "frozen"},
+		}},
+	}),
 		request.ErrInvalidConfig)
 }
 
@@ -114,7 +151,10 @@ func TestABranchHandsOutNoProducerIDBeforeItHasInheritedEverything(t *testing.T)
 	allocate := request.AllocateProducerIDs{Broker: 1, Epoch: f.epoch(1)}
 	f.must(branch)
 	require.ErrorContains(t, f.ask(allocate), "has finished")
-	f.must(request.RaiseCounters{NextProducerID: 5000, LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{f.tp(): 1000}})
+	f.must(request.RaiseCounters{
+		NextProducerID: 5000,
+		LeaderEpochs:   map[cluster.TopicPartition]cluster.LeaderEpoch{f.tp(): 1000},
+	})
 	f.must(branch) // as after an interruption
 	f.must(f.adoption(0, 0, 10))
 	require.ErrorContains(t, f.ask(allocate), "has finished")

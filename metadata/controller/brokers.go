@@ -35,7 +35,8 @@ func (c *Controller) registerBroker(r request.RegisterBroker) Output {
 	}
 	if !known || old.Incarnation != r.Incarnation {
 		clean := known && r.PreviousEpoch >= 0 && r.PreviousEpoch == old.Epoch
-		unclean := !clean && (known || moves.ReplicaCount(c.img, r.Broker) > 0) // an unknown broker that has replicas has lost their data
+		// an unknown broker that has replicas has lost their data
+		unclean := !clean && (known || moves.ReplicaCount(c.img, r.Broker) > 0)
 		if err := c.recordLostReplicas(old, r); err != nil {
 			return c.takeOutputWithResult(nil, err)
 		}
@@ -57,7 +58,8 @@ func (c *Controller) registerBroker(r request.RegisterBroker) Output {
 	return c.takeOutput(func(img *image.Image) (request.Result, error) {
 		b, ok := img.Broker(r.Broker)
 		if !ok || b.Incarnation != r.Incarnation {
-			return nil, request.Refuse(request.ErrDuplicateBroker, "another incarnation of broker %d has registered since", r.Broker)
+			return nil, request.Refuse(request.ErrDuplicateBroker,
+				"another incarnation of broker %d has registered since", r.Broker)
 		}
 		return request.BrokerRegistered{Epoch: b.Epoch}, nil
 	})
@@ -94,12 +96,13 @@ func (c *Controller) checkRegistration(r request.RegisterBroker, old *image.Brok
 					"The broker wants a version between %d and %d, inclusive.", level, name, f.Min, f.Max)
 		}
 	}
-	// Refuse a second process with the same broker id while the registered process is alive. If they share a log directory, the
-	// new process holds that directory's lock, which proves that the registered process has exited.
+	// Refuse a second process with the same broker id while the registered process is alive. If they share a log
+	// directory, the new process holds that directory's lock, which proves that the registered process has exited.
 	if old != nil && old.Incarnation != r.Incarnation && !old.Fenced && c.alive(old) &&
 		!slices.ContainsFunc(r.LogDirs, func(d cluster.DirectoryID) bool { return slices.Contains(old.LogDirs, d) }) {
-		return request.Refuse(request.ErrDuplicateBroker, "Another broker is registered with that broker id. If the broker was "+
-			"recently restarted this should self-resolve once the heartbeat manager expires the broker's session.")
+		return request.Refuse(request.ErrDuplicateBroker,
+			"Another broker is registered with that broker id. If the broker was "+
+				"recently restarted this should self-resolve once the heartbeat manager expires the broker's session.")
 	}
 	return c.checkRegisteredProtection(r, old)
 }
@@ -110,14 +113,16 @@ func (c *Controller) alive(b *image.Broker) bool {
 	return s != nil && s.epoch == b.Epoch && s.heard && c.now.Sub(s.last) < c.cfg.Broker.SessionTimeout
 }
 
-// requireBrokerWithEpoch returns a broker's registration, or ErrStaleBrokerEpoch if the broker is not registered with this epoch.
+// requireBrokerWithEpoch returns a broker's registration, or ErrStaleBrokerEpoch if the broker is not registered with
+// this epoch.
 func (c *Controller) requireBrokerWithEpoch(id cluster.BrokerID, epoch cluster.BrokerEpoch) (*image.Broker, error) {
 	b, ok := c.img.Broker(id)
 	if !ok {
 		return nil, request.Refuse(request.ErrStaleBrokerEpoch, "No broker registration found for broker id %d", id)
 	}
 	if b.Epoch != epoch || epoch == cluster.NoBrokerEpoch {
-		return nil, request.Refuse(request.ErrStaleBrokerEpoch, "Expected broker epoch %d, but got broker epoch %d", b.Epoch, epoch)
+		return nil, request.Refuse(request.ErrStaleBrokerEpoch, "Expected broker epoch %d, but got broker epoch %d",
+			b.Epoch, epoch)
 	}
 	return b, nil
 }
@@ -173,12 +178,18 @@ func (c *Controller) heartbeatResult(r request.Heartbeat, caughtUp bool) (reques
 	b, _ := c.img.Broker(r.Broker)
 	done := r.WantShutdown && !c.dirty
 	if done && !b.Fenced && c.anyOtherBrokerActive(b.ID) {
-		// Fence the broker, since it is about to stop. Partitions that no other broker can lead stay offline until it returns.
+		// Fence the broker, since it is about to stop. Partitions that no other broker can lead stay offline until it
+		// returns.
 		c.fence(b)
 		c.reconcilePartitions()
 		b, _ = c.img.Broker(r.Broker)
 	}
-	return request.HeartbeatResult{CaughtUp: caughtUp, Fenced: b.Fenced, ShouldShutDown: done, Session: c.cfg.Broker.SessionTimeout}, nil
+	return request.HeartbeatResult{
+		CaughtUp:       caughtUp,
+		Fenced:         b.Fenced,
+		ShouldShutDown: done,
+		Session:        c.cfg.Broker.SessionTimeout,
+	}, nil
 }
 
 func (c *Controller) anyOtherBrokerActive(id cluster.BrokerID) bool {
@@ -187,7 +198,8 @@ func (c *Controller) anyOtherBrokerActive(id cluster.BrokerID) bool {
 
 // proposeBrokerState proposes a record with the broker's new state, unless the state is unchanged.
 func (c *Controller) proposeBrokerState(old *image.Broker, want image.Broker) error {
-	if old.Fenced == want.Fenced && old.ShuttingDown == want.ShuttingDown && slices.Equal(old.OfflineDirs, want.OfflineDirs) {
+	if old.Fenced == want.Fenced && old.ShuttingDown == want.ShuttingDown &&
+		slices.Equal(old.OfflineDirs, want.OfflineDirs) {
 		return nil
 	}
 	c.dirty = true
@@ -207,9 +219,9 @@ func (c *Controller) fence(b *image.Broker) {
 	delete(c.sessions, b.ID)
 }
 
-// expireSessions fences brokers whose heartbeats have timed out. If more than a third of the brokers time out together, the
-// controller itself may be disconnected, so it waits until it can rule that out, for one more session timeout at most. It does
-// not wait if only one of several brokers has timed out.
+// expireSessions fences brokers whose heartbeats have timed out. If more than a third of the brokers time out together,
+// the controller itself may be disconnected, so it waits until it can rule that out, for one more session timeout at
+// most. It does not wait if only one of several brokers has timed out.
 func (c *Controller) expireSessions() {
 	timeout := c.cfg.Broker.SessionTimeout
 	if late := c.now.Sub(c.lastTick) - timeout/2; late > 0 {
@@ -240,7 +252,9 @@ func (c *Controller) expireSessions() {
 	if suggestsOwnFault(len(silent), unfenced) && !c.rulesOutOwnFault() {
 		if c.suspectAt.IsZero() {
 			c.suspectAt = c.now
-			c.log.Warn("over a third of the brokers are silent and the fault may be this node's, waiting up to one more session", "silent", len(silent), "of", unfenced)
+			c.log.Warn(
+				"over a third of the brokers are silent and the fault may be this node's, waiting up to one more session",
+				"silent", len(silent), "of", unfenced)
 		}
 		if c.now.Sub(c.suspectAt) < timeout {
 			return
@@ -258,7 +272,8 @@ func (c *Controller) allocateProducerIDs(r request.AllocateProducerIDs) (request
 		return nil, err
 	}
 	if c.isBranchUnfinished() {
-		return nil, request.Refuse(request.ErrInvalidRequest, "Producer ids are handed out once `strandline tier attach --writable --execute` has finished.")
+		return nil, request.Refuse(request.ErrInvalidRequest,
+			"Producer ids are handed out once `strandline tier attach --writable --execute` has finished.")
 	}
 	first := c.img.NextProducerID()
 	if first > producerIDLimit-producerIDBlockSize {
@@ -273,5 +288,6 @@ func (c *Controller) allocateProducerIDs(r request.AllocateProducerIDs) (request
 // producerIDBlockSize is how many producer ids a broker gets at once, as in Kafka.
 const producerIDBlockSize = 1000
 
-// producerIDLimit is above all producer ids of this cluster. It is the bit that marks the ids in mirrored batches (mirror M3).
+// producerIDLimit is above all producer ids of this cluster. It is the bit that marks the ids in mirrored batches
+// (mirror M3).
 const producerIDLimit = 1 << 52

@@ -54,9 +54,11 @@ func (c *Controller) checkMayUseBucket(name string, internal bool, whyNoStore st
 	return nil
 }
 
-// writePathChangeRecords returns the extra records needed when a topic's write.path changes. In a multi-node cluster they bump
-// every leader epoch, because write.path affects which leaders are advertised to clients (forward B8).
-func (c *Controller) writePathChangeRecords(t *image.Topic, overrides map[string]string, whyNoStore string) ([]command.Record, error) {
+// writePathChangeRecords returns the extra records needed when a topic's write.path changes. In a multi-node cluster
+// they bump every leader epoch, because write.path affects which leaders are advertised to clients (forward B8).
+func (c *Controller) writePathChangeRecords(
+	t *image.Topic, overrides map[string]string, whyNoStore string,
+) ([]command.Record, error) {
 	if hasBucketWritePath(overrides) && !t.Bucket() {
 		if err := c.checkMayUseBucket(t.Name, t.Internal, whyNoStore); err != nil {
 			return nil, err
@@ -77,8 +79,8 @@ func (c *Controller) nextLeaderEpochRecords(t *image.Topic) []command.Record {
 	return pack.records()
 }
 
-// raiseLevelForTopics raises the metadata level if any record creates a mirror topic, or sets deletion.protection or write.path=bucket.
-// If some nodes do not support that level, it returns an error that lists them.
+// raiseLevelForTopics raises the metadata level if any record creates a mirror topic, or sets deletion.protection or
+// write.path=bucket. If some nodes do not support that level, it returns an error that lists them.
 func (c *Controller) raiseLevelForTopics(records []command.Record) error {
 	if slices.ContainsFunc(records, setsRecoveryWindow) {
 		return c.requireMetadataLevel(image.UpkeepLevel, c.recoveryWindowUnsupportedReason())

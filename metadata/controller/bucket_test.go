@@ -16,19 +16,29 @@ const pathKey = config.WritePathKey
 var node7OfLevel4 = request.RegisterNode{Node: request.Node{ID: 7, Version: "0.4", MaxLevel: image.CompactionLevel}}
 
 func TestABucketTopicWaitsForEveryNode(t *testing.T) {
-	saved := request.RestoredTopic{ID: cluster.NewTopicID(), Name: "u", Partitions: 1, Configs: map[string]string{pathKey: "bucket"}}
+	saved := request.RestoredTopic{
+		ID:         cluster.NewTopicID(),
+		Name:       "u",
+		Partitions: 1,
+		Configs:    map[string]string{pathKey: "bucket"},
+	}
 	for name, req := range map[string]request.Request{
 		"new topic":     configured("u", pathKey, "bucket"),
 		"altered topic": setting(pathKey, "bucket"),
 		"repair":        request.RestoreTopics{Broker: 1, Topics: []request.RestoredTopic{saved}},
 		"recovery":      request.RecoverTopics{Topics: []request.RecoveredTopic{{RestoredTopic: saved}}},
-		"operator":      updates(request.FeatureUpdate{Name: image.VersionFeature, Level: image.BucketLevel, Type: request.FeatureUpgrade}),
+		"operator": updates(request.FeatureUpdate{
+			Name:  image.VersionFeature,
+			Level: image.BucketLevel,
+			Type:  request.FeatureUpgrade,
+		}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := tieredFleet(t)
 			f.must(node7OfLevel4)
 			before := f.index
-			require.ErrorContains(t, f.ask(req), "level 5 of strandline.version on every node: upgrade node 7 (version 0.4) to 0.5 or later")
+			require.ErrorContains(t, f.ask(req),
+				"level 5 of strandline.version on every node: upgrade node 7 (version 0.4) to 0.5 or later")
 			require.Equal(t, before, f.index, "a refusal writes nothing")
 
 			f.must(request.UnregisterBroker{Broker: 7})
@@ -64,7 +74,8 @@ func TestOnlyABucketTopicRaisesTheLevelTo5(t *testing.T) {
 
 func TestABucketTopicIsNotInternalAndNeedsAStore(t *testing.T) {
 	f := newFleet(t, 3).on(1, 2, 3)
-	require.ErrorContains(t, f.ask(configured("__consumer_offsets", pathKey, "bucket")), "internal topic __consumer_offsets")
+	require.ErrorContains(t, f.ask(configured("__consumer_offsets", pathKey, "bucket")),
+		"internal topic __consumer_offsets")
 	f.must(configured("__consumer_offsets"))
 	alter := setting(pathKey, "bucket")
 	alter.Resources[0].Name = "__consumer_offsets"
@@ -117,7 +128,13 @@ func TestTheLeaderEpochRisesWhenTheNamedLeadersMayChange(t *testing.T) {
 	propose := func(isr ...cluster.BrokerID) func() {
 		return func() {
 			p := f.topic("t").Partitions[0]
-			req := request.ChangeISR{Partition: f.tp(), Broker: 1, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: isr}
+			req := request.ChangeISR{
+				Partition:      f.tp(),
+				Broker:         1,
+				LeaderEpoch:    p.LeaderEpoch,
+				PartitionEpoch: p.PartitionEpoch,
+				ISR:            isr,
+			}
 			for _, id := range isr {
 				b, _ := f.img.Broker(id)
 				req.Epochs = append(req.Epochs, b.Epoch)

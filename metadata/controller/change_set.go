@@ -21,9 +21,10 @@ type changeSet struct {
 	load         *replicaLoad
 	electionsWon map[cluster.BrokerID]int
 
-	pack            recordPacker
-	changed         map[cluster.TopicPartition]*image.Partition // new partition states that are not in the image yet
-	throttledTopics []*image.Topic                              // topics with a reassignment rate, in which a reassignment has ended
+	pack    recordPacker
+	changed map[cluster.TopicPartition]*image.Partition // new partition states that are not in the image yet
+	// topics with a reassignment rate, in which a reassignment has ended
+	throttledTopics []*image.Topic
 }
 
 func (c *Controller) newChangeSet() *changeSet {
@@ -56,7 +57,14 @@ func (c *changeSet) newDraft(t *image.Topic, partitionIndex int32) *partitionDra
 	if old == nil {
 		old = t.Partitions[partitionIndex]
 	}
-	return &partitionDraft{Partition: *old, old: old, topic: t, number: partitionIndex, settings: c.electionSettings(t), set: c}
+	return &partitionDraft{
+		Partition: *old,
+		old:       old,
+		topic:     t,
+		number:    partitionIndex,
+		settings:  c.electionSettings(t),
+		set:       c,
+	}
 }
 
 // draftByName is like newDraft, but looks the topic up by name and returns an error if the partition does not exist.
@@ -92,8 +100,9 @@ func (c *changeSet) propose() error {
 	return c.c.propose(append(c.pack.records(), c.throttleRemovalRecords()...))
 }
 
-// reconcilePartitions proposes the partition changes, such as elections, that the brokers' current states require, up to a size
-// limit per call. It depends only on the metadata image, so a new controller resumes where the previous one stopped.
+// reconcilePartitions proposes the partition changes, such as elections, that the brokers' current states require, up
+// to a size limit per call. It depends only on the metadata image, so a new controller resumes where the previous one
+// stopped.
 func (c *Controller) reconcilePartitions() {
 	if !c.dirty {
 		return
@@ -120,7 +129,8 @@ func (c *Controller) reconcilePartitions() {
 	}
 	if stranded > c.stranded {
 		c.log.Warn("partitions are offline because their last leader's disk is gone", "partitions", stranded,
-			"remedy", "bring that disk back, or run strandline cluster status to compare the surviving replicas and elect one")
+			"remedy",
+			"bring that disk back, or run strandline cluster status to compare the surviving replicas and elect one")
 	}
 	c.stranded = stranded
 	c.dirty = set.propose() != nil || more
@@ -133,7 +143,8 @@ func (c *Controller) reconcileAllPartitions() error {
 		before := c.sequence
 		c.reconcilePartitions()
 		if c.dirty && c.sequence == before {
-			return request.Refuse(request.ErrNotController, "node %d cannot bring the partitions up to date; see its log", c.cfg.Node)
+			return request.Refuse(request.ErrNotController,
+				"node %d cannot bring the partitions up to date; see its log", c.cfg.Node)
 		}
 	}
 	return nil

@@ -10,7 +10,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// isCompactedInTier reports whether a topic with these configs is compacted in the object store. Broker settings do not matter.
+// isCompactedInTier reports whether a topic with these configs is compacted in the object store. Broker settings do not
+// matter.
 func isCompactedInTier(overrides map[string]string, tieredByDefault bool) bool {
 	return config.EffectiveTopic(config.Layers{Topic: overrides, TieredByDefault: tieredByDefault}).TierCompacted
 }
@@ -49,10 +50,12 @@ func (c *Controller) checkMayCompactInTier(name string, internal bool) error {
 	return nil
 }
 
-// checkStaysTiered returns an error if the new configs disable tiering on a topic that is compacted in the object store and
-// remains compacted. Disabling is allowed during an import, which it cancels, if the replicas still have every record.
+// checkStaysTiered returns an error if the new configs disable tiering on a topic that is compacted in the object store
+// and remains compacted. Disabling is allowed during an import, which it cancels, if the replicas still have every
+// record.
 func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]string, starts localLogStartOffsets) error {
-	if now := c.effectiveTopicConfig(overrides, t); now.Tiered || !now.CleanupPolicy.Compact() || !isCompactedInTier(t.Configs, t.TieredByDefault) {
+	if now := c.effectiveTopicConfig(overrides, t); now.Tiered || !now.CleanupPolicy.Compact() ||
+		!isCompactedInTier(t.Configs, t.TieredByDefault) {
 		return nil
 	}
 	importing, served := false, -1
@@ -64,9 +67,11 @@ func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]strin
 		}
 		// If the import replaces earlier remote segments, replicas may already have deleted their local copies.
 		for _, id := range t.Partitions[n].Replicas {
-			if local, known := starts.startOffsetIfInSync(tp, t.Partitions[n], id); known && remote.summary.Importing() && local > remote.summary.LogStart {
-				return request.Refuse(request.ErrInvalidConfig, "The import of the compacted topic %s cannot be cancelled: broker %d lacks "+
-					"the first records of partition %d, and needs the tier to serve them. Let the import end.", t.Name, id, n)
+			if local, known := starts.startOffsetIfInSync(tp, t.Partitions[n], id); known && remote.summary.Importing() &&
+				local > remote.summary.LogStart {
+				return request.Refuse(request.ErrInvalidConfig,
+					"The import of the compacted topic %s cannot be cancelled: broker %d lacks "+
+						"the first records of partition %d, and needs the tier to serve them. Let the import end.", t.Name, id, n)
 			}
 		}
 		importing = importing || remote.summary.Importing()
@@ -77,17 +82,19 @@ func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]strin
 	const remedy = "Copy the topic to a local one. To delete those keys instead, set cleanup.policy=delete first."
 	switch {
 	case !importing:
-		return request.Refuse(request.ErrInvalidConfig, "The tier of the compacted topic %s cannot be switched off, because it holds the only copy "+
-			"of many keys. %s", t.Name, remedy)
+		return request.Refuse(request.ErrInvalidConfig,
+			"The tier of the compacted topic %s cannot be switched off, because it holds the only copy "+
+				"of many keys. %s", t.Name, remedy)
 	case served >= 0:
-		return request.Refuse(request.ErrInvalidConfig, "The import of the compacted topic %s cannot be cancelled any more. It has ended for "+
-			"partition %d, so the tier may hold the only copy of keys. %s", t.Name, served, remedy)
+		return request.Refuse(request.ErrInvalidConfig,
+			"The import of the compacted topic %s cannot be cancelled any more. It has ended for "+
+				"partition %d, so the tier may hold the only copy of keys. %s", t.Name, served, remedy)
 	}
 	return nil
 }
 
-// checkDefaultCleanupPolicy rejects a broker-level or cluster-level config change that would make a tiered topic inherit
-// cleanup.policy=compact.
+// checkDefaultCleanupPolicy rejects a broker-level or cluster-level config change that would make a tiered topic
+// inherit cleanup.policy=compact.
 func (c *Controller) checkDefaultCleanupPolicy(id cluster.BrokerID, overrides map[string]string) error {
 	compacts := func(overrides map[string]string) bool {
 		l := c.configLayers(nil, false)
@@ -102,8 +109,9 @@ func (c *Controller) checkDefaultCleanupPolicy(id cluster.BrokerID, overrides ma
 	}
 	for t := range c.img.Topics() {
 		if _, own := t.Configs["cleanup.policy"]; t.Tiered && !own {
-			return request.Refuse(request.ErrInvalidConfig, "log.cleanup.policy cannot include compact, because the tiered topic %s "+
-				"would take it as its default. Set cleanup.policy on every tiered topic first.", t.Name)
+			return request.Refuse(request.ErrInvalidConfig,
+				"log.cleanup.policy cannot include compact, because the tiered topic %s "+
+					"would take it as its default. Set cleanup.policy on every tiered topic first.", t.Name)
 		}
 	}
 	return nil

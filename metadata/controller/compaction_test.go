@@ -72,16 +72,30 @@ func TestCompactionInTheTierWaitsForEveryNode(t *testing.T) {
 			f.must(with(f.switchOff(100, 100, 100), policyKey, "compact"))
 			return with(f.switchOn(), policyKey, "delete")
 		},
-		"import of a formerly compacted log": func(f *fleet) request.Request { return request.BeginImport{Partition: f.tp(), End: 200} },
-		"upload ahead of its turn":           func(f *fleet) request.Request { return f.startAhead("c", 200) },
-		"repair of a catalog":                func(f *fleet) request.Request { return request.RestoreSegments{Partition: f.tp(), Generation: 3} },
+		"import of a formerly compacted log": func(f *fleet) request.Request {
+			return request.BeginImport{Partition: f.tp(), End: 200}
+		},
+		"upload ahead of its turn": func(f *fleet) request.Request { return f.startAhead("c", 200) },
+		"repair of a catalog": func(f *fleet) request.Request {
+			return request.RestoreSegments{Partition: f.tp(), Generation: 3}
+		},
 		"repair of a topic": func(*fleet) request.Request {
 			return request.RestoreTopics{Broker: 1, Topics: []request.RestoredTopic{
-				{ID: cluster.NewTopicID(), Name: "u", Partitions: 1, Configs: map[string]string{policyKey: "compact"}, TieredByDefault: true},
+				{
+					ID:              cluster.NewTopicID(),
+					Name:            "u",
+					Partitions:      1,
+					Configs:         map[string]string{policyKey: "compact"},
+					TieredByDefault: true,
+				},
 			}}
 		},
 		"operator": func(*fleet) request.Request {
-			return updates(request.FeatureUpdate{Name: image.VersionFeature, Level: image.CompactionLevel, Type: request.FeatureUpgrade})
+			return updates(request.FeatureUpdate{
+				Name:  image.VersionFeature,
+				Level: image.CompactionLevel,
+				Type:  request.FeatureUpgrade,
+			})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -106,7 +120,8 @@ func TestOtherRequestsKeepTheLevel(t *testing.T) {
 	f.must(updates(versionUpdate(1, request.FeatureSafeDowngrade)))
 	f.must(configured("local", policyKey, "compact"))
 	f.must(setting(image.RemoteStorageEnableKey, "true"))
-	create, alter := configured("u", policyKey, "compact", image.RemoteStorageEnableKey, "true"), setting(policyKey, "compact")
+	create := configured("u", policyKey, "compact", image.RemoteStorageEnableKey, "true")
+	alter := setting(policyKey, "compact")
 	create.ValidateOnly, alter.ValidateOnly = true, true
 	f.must(create)
 	f.must(alter)
@@ -142,13 +157,16 @@ func TestBrokerKeyTiersNewCompactedTopics(t *testing.T) {
 	internal := f.switchOn()
 	internal.Resources[0].Name = "__consumer_offsets"
 	require.ErrorContains(t, f.ask(internal), "internal topic __consumer_offsets cannot be tiered")
-	require.ErrorContains(t, f.ask(configured("__transaction_state", policyKey, "compact", image.RemoteStorageEnableKey, "true")), "cannot be tiered")
+	require.ErrorContains(t, f.ask(configured("__transaction_state", policyKey, "compact", image.RemoteStorageEnableKey,
+		"true")), "cannot be tiered")
 }
 
 func TestDefaultPolicyCannotCompactATieredTopic(t *testing.T) {
 	policy := func(broker string, op request.ConfigOp) request.AlterConfigs {
 		op.Key = "log.cleanup.policy"
-		return request.AlterConfigs{Resources: []request.AlterConfig{{Kind: request.BrokerResource, Name: broker, Ops: []request.ConfigOp{op}}}}
+		return request.AlterConfigs{
+			Resources: []request.AlterConfig{{Kind: request.BrokerResource, Name: broker, Ops: []request.ConfigOp{op}}},
+		}
 	}
 	f := tieredFleet(t)
 	f.must(policy("1", request.ConfigOp{Value: "delete"})) // the controller's own override hides nothing
@@ -161,7 +179,8 @@ func TestDefaultPolicyCannotCompactATieredTopic(t *testing.T) {
 	inherit := setting(policyKey, "")
 	inherit.Resources[0].Ops[0].Op = request.ConfigDelete
 	require.ErrorContains(t, f.ask(inherit), "Set cleanup.policy on the topic itself")
-	require.ErrorContains(t, f.ask(configured("u", image.RemoteStorageEnableKey, "true")), "Set cleanup.policy on the topic itself")
+	require.ErrorContains(t, f.ask(configured("u", image.RemoteStorageEnableKey, "true")),
+		"Set cleanup.policy on the topic itself")
 	require.Equal(t, image.ClusterLevel, f.img.Level())
 }
 
@@ -290,12 +309,19 @@ func TestUploadsOverlapByThemselvesOnlyInANewCluster(t *testing.T) {
 		Level:           1,
 		ControllerEpoch: 1,
 		Records: []command.Record{
-			command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}, command.FeatureSet{Name: image.VersionFeature, Level: 1},
+			command.ControllerStarted{Node: 1},
+			command.ClusterCreated{ClusterID: "c"},
+			command.FeatureSet{Name: image.VersionFeature, Level: 1},
 		},
 	})
 	require.NoError(t, err)
 	require.False(t, upgraded.UploadsMayOverlap())
-	raised, _, err := upgraded.Apply(image.Position{}, command.Command{Level: 4, ControllerEpoch: 1, Sequence: 1, Records: image.MetadataLevelUpgradeRecords(4, 2)})
+	raised, _, err := upgraded.Apply(image.Position{}, command.Command{
+		Level:           4,
+		ControllerEpoch: 1,
+		Sequence:        1,
+		Records:         image.MetadataLevelUpgradeRecords(4, 2),
+	})
 	require.NoError(t, err)
 	require.True(t, raised.UploadsMayOverlap())
 }

@@ -8,12 +8,12 @@ import (
 	"strandline/metadata/image"
 )
 
-// moveLeadershipOffUnhealthyBrokers puts a broker with a hung disk or broken network links into the controlled shutdown state.
-// The broker leaves the ISR of every partition that another replica can lead, and stays unfenced to serve its other partitions.
-// Its next healthy heartbeat makes it active again.
+// moveLeadershipOffUnhealthyBrokers puts a broker with a hung disk or broken network links into the controlled shutdown
+// state. The broker leaves the ISR of every partition that another replica can lead, and stays unfenced to serve its
+// other partitions. Its next healthy heartbeat makes it active again.
 //
-// This helps only if another broker is healthier. The controller therefore waits before acting, so that heartbeats can show
-// whether the fault affects all brokers or has already ended.
+// This helps only if another broker is healthier. The controller therefore waits before acting, so that heartbeats can
+// show whether the fault affects all brokers or has already ended.
 func (c *Controller) moveLeadershipOffUnhealthyBrokers() {
 	timeout := c.cfg.Broker.SessionTimeout
 	for _, b := range c.img.Brokers() {
@@ -21,12 +21,14 @@ func (c *Controller) moveLeadershipOffUnhealthyBrokers() {
 		if s == nil {
 			continue
 		}
-		if !b.Active() || c.brokerHealth(b.ID) != cluster.Unhealthy || c.bestHealthOfOtherBrokers(b.ID) == cluster.Unhealthy ||
+		if !b.Active() || c.brokerHealth(b.ID) != cluster.Unhealthy ||
+			c.bestHealthOfOtherBrokers(b.ID) == cluster.Unhealthy ||
 			(s.condition != cluster.Unhealthy && !c.hasRecentHeartbeat(b)) { // expireSessions deals with a silent broker
 			s.unfitSince = time.Time{}
 			continue
 		}
-		if s.onlyLate && c.now.Sub(c.absentAt) < timeout { // the session without an answer includes this controller's absence
+		// the session without an answer includes this controller's absence
+		if s.onlyLate && c.now.Sub(c.absentAt) < timeout {
 			s.unfitSince = time.Time{}
 			continue
 		}
@@ -41,7 +43,8 @@ func (c *Controller) moveLeadershipOffUnhealthyBrokers() {
 			wait = timeout
 		}
 		if c.now.Sub(s.unfitSince) >= wait {
-			c.log.Warn("broker sidelined, it gives up each partition that has another in-sync replica", "broker", b.ID, "reason", reason)
+			c.log.Warn("broker sidelined, it gives up each partition that has another in-sync replica",
+				"broker", b.ID, "reason", reason)
 			want := *b
 			want.ShuttingDown = true
 			_ = c.proposeBrokerState(b, want) // fails only on a bug, which appendCommand logs

@@ -39,16 +39,18 @@ func TestSidelining(t *testing.T) {
 		lasts time.Duration
 		want  string
 	}{
-		"an unfit leader":             {reports{1: unfit}, 2 * time.Second, moved},
-		"an unfit follower":           {reports{3: unfit}, 2 * time.Second, "leader=1; isr=[1 2]"},
-		"an outdated report":          {reports{1: unfit}, time.Second, unmoved},
-		"an ailing leader":            {reports{1: ailing}, time.Minute, unmoved},
-		"all unfit":                   {reports{1: unfit, 2: unfit, 3: unfit}, time.Minute, unmoved},
-		"the others are about to be":  {reports{1: unfit, 2: ailing, 3: ailing}, 8 * time.Second, unmoved},
-		"the others are only slow":    {reports{1: unfit, 2: ailing, 3: ailing}, 10 * time.Second, moved},
-		"no follower reaches it":      {reports{2: cannotReach(1), 3: cannotReach(1)}, 5 * time.Second, moved},
-		"one follower does not":       {reports{2: cannotReach(1)}, time.Minute, unmoved},
-		"no broker reaches any other": {reports{1: {Unreached: ids{2, 3}}, 2: {Unreached: ids{1, 3}}, 3: {Unreached: ids{1, 2}}}, time.Minute, unmoved},
+		"an unfit leader":            {reports{1: unfit}, 2 * time.Second, moved},
+		"an unfit follower":          {reports{3: unfit}, 2 * time.Second, "leader=1; isr=[1 2]"},
+		"an outdated report":         {reports{1: unfit}, time.Second, unmoved},
+		"an ailing leader":           {reports{1: ailing}, time.Minute, unmoved},
+		"all unfit":                  {reports{1: unfit, 2: unfit, 3: unfit}, time.Minute, unmoved},
+		"the others are about to be": {reports{1: unfit, 2: ailing, 3: ailing}, 8 * time.Second, unmoved},
+		"the others are only slow":   {reports{1: unfit, 2: ailing, 3: ailing}, 10 * time.Second, moved},
+		"no follower reaches it":     {reports{2: cannotReach(1), 3: cannotReach(1)}, 5 * time.Second, moved},
+		"one follower does not":      {reports{2: cannotReach(1)}, time.Minute, unmoved},
+		"no broker reaches any other": {
+			reports{1: {Unreached: ids{2, 3}}, 2: {Unreached: ids{1, 3}}, 3: {Unreached: ids{1, 2}}}, time.Minute, unmoved,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFleet(t, 3).on(1, 2, 3)

@@ -75,8 +75,8 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 	return result, nil
 }
 
-// brokersLast returns the indexes of the resources, with those of brokers at the end. A default then meets the topics as the
-// request leaves them.
+// brokersLast returns the indexes of the resources, with those of brokers at the end. A default then meets the topics
+// as the request leaves them.
 func brokersLast(resources []request.AlterConfig) []int {
 	var others, brokers []int
 	for n, a := range resources {
@@ -117,7 +117,8 @@ func (c *Controller) alterConfig(a request.AlterConfig, batch *configBatch) ([]c
 		keys[op.Key] = true
 		if len(op.Value) > maxConfigValueBytes {
 			return nil, request.Refuse(request.ErrInvalidConfig,
-				"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", maxConfigValueBytes)
+				"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.",
+				maxConfigValueBytes)
 		}
 	}
 	switch a.Kind {
@@ -146,7 +147,8 @@ func (c *Controller) alterTopic(a request.AlterConfig, batch *configBatch) ([]co
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(checkClientConfigChanges(t, diff), c.checkProtectionSupported(after), c.checkTopicProtection(t, after, a.Replace, batch)); err != nil {
+	if err := cmp.Or(checkClientConfigChanges(t, diff), c.checkProtectionSupported(after),
+		c.checkTopicProtection(t, after, a.Replace, batch)); err != nil {
 		return nil, err
 	}
 	records, err := c.topicConfigRecords(t, after, diff, a)
@@ -156,14 +158,18 @@ func (c *Controller) alterTopic(a request.AlterConfig, batch *configBatch) ([]co
 	return records, err
 }
 
-// checkClientConfigChanges refuses the changes to a topic's configs that no client may make. t is empty for a new topic.
+// checkClientConfigChanges refuses the changes to a topic's configs that no client may make. t is empty for a new
+// topic.
 func checkClientConfigChanges(t *image.Topic, diff []command.ConfigChange) error {
-	return cmp.Or(checkSchemasTopicConfigChanges(t, diff), checkMirrorConfigChanges(t, diff), checkAttachConfigChanges(t, diff))
+	return cmp.Or(checkSchemasTopicConfigChanges(t, diff), checkMirrorConfigChanges(t, diff),
+		checkAttachConfigChanges(t, diff))
 }
 
-// topicConfigRecords validates a topic's new overrides, and returns the records that apply diff. t is empty if the topic does not
-// exist, because Kafka reports an invalid config first.
-func (c *Controller) topicConfigRecords(t *image.Topic, after map[string]string, diff []command.ConfigChange, a request.AlterConfig) ([]command.Record, error) {
+// topicConfigRecords validates a topic's new overrides, and returns the records that apply diff. t is empty if the
+// topic does not exist, because Kafka reports an invalid config first.
+func (c *Controller) topicConfigRecords(
+	t *image.Topic, after map[string]string, diff []command.ConfigChange, a request.AlterConfig,
+) ([]command.Record, error) {
 	if err := c.checkStaysTiered(t, after, a.LocalStarts); err != nil {
 		return nil, err
 	}
@@ -200,7 +206,8 @@ func (c *Controller) checkTopicConfigs(overrides map[string]string, l config.Lay
 	for _, v := range overrides {
 		if len(v) > maxConfigValueBytes {
 			return request.Refuse(request.ErrInvalidConfig,
-				"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", maxConfigValueBytes)
+				"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.",
+				maxConfigValueBytes)
 		}
 	}
 	return wrapConfigError(request.ErrInvalidConfig, config.ValidateTopic(config.TopicCheck{
@@ -276,7 +283,8 @@ func (c *Controller) alterBroker(a request.AlterConfig, batch *configBatch) ([]c
 	} else {
 		layers.Broker = after
 	}
-	if err := wrapConfigError(request.ErrInvalidRequest, config.ValidateDynamicBroker(layers, changed, id == cluster.NoBroker)); err != nil {
+	if err := wrapConfigError(request.ErrInvalidRequest,
+		config.ValidateDynamicBroker(layers, changed, id == cluster.NoBroker)); err != nil {
 		return nil, err
 	}
 	if why := c.img.LoadUnsupportedReason(); why != "" && slices.ContainsFunc(diff, switchesToLoad) {
@@ -284,9 +292,11 @@ func (c *Controller) alterBroker(a request.AlterConfig, batch *configBatch) ([]c
 	}
 	if id != cluster.NoBroker {
 		if slices.Contains(changed, minISRKey) {
-			return nil, request.Refuse(request.ErrInvalidConfig, "Broker-level min.insync.replicas cannot be altered while ELR is enabled.")
+			return nil, request.Refuse(request.ErrInvalidConfig,
+				"Broker-level min.insync.replicas cannot be altered while ELR is enabled.")
 		}
-		if why := c.img.MovementUnsupportedReason(); why != "" && after[config.CordonKey] != "" && slices.Contains(changed, config.CordonKey) {
+		if why := c.img.MovementUnsupportedReason(); why != "" && after[config.CordonKey] != "" &&
+			slices.Contains(changed, config.CordonKey) {
 			return nil, request.Refuse(request.ErrInvalidConfig, "%s", why)
 		}
 		if _, ok := c.img.Broker(id); !ok {
@@ -296,7 +306,8 @@ func (c *Controller) alterBroker(a request.AlterConfig, batch *configBatch) ([]c
 	if len(diff) == 0 {
 		return nil, nil
 	}
-	if err := cmp.Or(c.checkInheritedProtection(id, after, a.HiddenTopics, batch), c.checkDefaultCleanupPolicy(id, after)); err != nil {
+	if err := cmp.Or(c.checkInheritedProtection(id, after, a.HiddenTopics, batch),
+		c.checkDefaultCleanupPolicy(id, after)); err != nil {
 		return nil, err
 	}
 	rec := command.ConfigsChanged{Kind: a.Kind, Broker: id, Changes: diff}
@@ -361,7 +372,10 @@ func applyConfigOps(
 		case request.ConfigAppend, request.ConfigSubtract:
 			k, ok := lookupKey(op.Key)
 			if !ok || k.Type != config.List {
-				word := map[request.ConfigOpKind]string{request.ConfigAppend: "APPEND", request.ConfigSubtract: "SUBTRACT"}[op.Op]
+				word := map[request.ConfigOpKind]string{
+					request.ConfigAppend:   "APPEND",
+					request.ConfigSubtract: "SUBTRACT",
+				}[op.Op]
 				return nil, nil, request.Refuse(request.ErrInvalidConfig,
 					"Can't %s to key %s because its type is not LIST.", word, op.Key)
 			}

@@ -21,7 +21,8 @@ const TickInterval = 100 * time.Millisecond
 type recordSizeLimits struct {
 	recordsBytes int // maximum total size of the records in one command
 	changesBytes int // bounds one PartitionsChanged record, so that records pack well into commands
-	// reconcileBytes limits the size of the partition changes that one call of reconcile proposes. The next call continues.
+	// reconcileBytes limits the size of the partition changes that one call of reconcile proposes. The next call
+	// continues.
 	reconcileBytes int
 }
 
@@ -55,8 +56,8 @@ type Config struct {
 	Wall func() time.Time
 	// LastContact returns when a broker last asked this node to confirm its lease. If it is nil, only sessions expire.
 	LastContact func(cluster.BrokerID) time.Time
-	// LastCommit returns when this node last committed a Raft entry as leader, as each heartbeat in a cluster makes it do.
-	// If it is nil, the controller assumes that it can commit.
+	// LastCommit returns when this node last committed a Raft entry as leader, as each heartbeat in a cluster makes it
+	// do. If it is nil, the controller assumes that it can commit.
 	LastCommit func() time.Time
 }
 
@@ -68,8 +69,8 @@ type Output struct {
 	// Reply returns the response to the request. Call it after all Commands have been applied. It is nil
 	// if the output was not caused by a request.
 	Reply func(img *image.Image) (request.Result, error)
-	// Plan, if not nil, computes a plan of replica moves. That can take seconds, so the node calls it on another goroutine and
-	// passes the result to SetPlan.
+	// Plan, if not nil, computes a plan of replica moves. That can take seconds, so the node calls it on another
+	// goroutine and passes the result to SetPlan.
 	Plan func(Brokers) *Plan
 }
 
@@ -123,8 +124,8 @@ func New(cfg Config) *Controller {
 	return &Controller{cfg: cfg, limits: defaultRecordSizeLimits, log: log, img: image.Empty()}
 }
 
-// Start activates the controller for a new controller epoch, starting from the committed image img. The output contains a
-// ControllerStarted record and, for a new cluster, the records that set its id and features.
+// Start activates the controller for a new controller epoch, starting from the committed image img. The output contains
+// a ControllerStarted record and, for a new cluster, the records that set its id and features.
 func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now time.Time) Output {
 	c.resetOutputAndSetTime(now)
 	c.active, c.epoch = true, epoch
@@ -197,8 +198,8 @@ func (c *Controller) Reset(img *image.Image, now time.Time) {
 	}
 }
 
-// OnCommitted tells the controller that a newer image has been committed. It returns the commands for any partition changes that
-// are still outstanding. The output has no Reply.
+// OnCommitted tells the controller that a newer image has been committed. It returns the commands for any partition
+// changes that are still outstanding. The output has no Reply.
 func (c *Controller) OnCommitted(img *image.Image, now time.Time) Output {
 	if !c.active || img.ControllerEpoch() != c.epoch {
 		return Output{}
@@ -242,7 +243,8 @@ func (c *Controller) OnCommitted(img *image.Image, now time.Time) Output {
 func (c *Controller) Handle(req request.Request, now time.Time) Output {
 	c.resetOutputAndSetTime(now)
 	if !c.active || c.img.ControllerEpoch() != c.epoch {
-		return c.takeOutputWithResult(nil, request.Refuse(request.ErrNotController, "node %d is not the active controller", c.cfg.Node))
+		return c.takeOutputWithResult(nil,
+			request.Refuse(request.ErrNotController, "node %d is not the active controller", c.cfg.Node))
 	}
 	switch r := req.(type) {
 	case request.RegisterBroker:
@@ -347,8 +349,8 @@ func (c *Controller) Tick(now time.Time) Output {
 	return c.takeOutput(nil)
 }
 
-// FenceDeadBroker fences a broker without waiting for its session to expire. The caller must know that the process registered
-// with this broker epoch has exited. The output has no Reply.
+// FenceDeadBroker fences a broker without waiting for its session to expire. The caller must know that the process
+// registered with this broker epoch has exited. The output has no Reply.
 func (c *Controller) FenceDeadBroker(id cluster.BrokerID, epoch cluster.BrokerEpoch, now time.Time) Output {
 	b, ok := c.img.Broker(id)
 	if !c.active || !ok || b.Epoch != epoch || b.Fenced {
@@ -375,7 +377,8 @@ func (c *Controller) takeOutput(reply func(*image.Image) (request.Result, error)
 	return out
 }
 
-// takeOutputWithResult returns the output collected during the current call, with a Reply that returns the given result and error.
+// takeOutputWithResult returns the output collected during the current call, with a Reply that returns the given result
+// and error.
 func (c *Controller) takeOutputWithResult(result request.Result, err error) Output {
 	if err != nil {
 		result = nil

@@ -11,7 +11,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// maxDirAssignmentsPerRequest is the maximum number of assignments in one AssignDirs request, which must fit in one command.
+// maxDirAssignmentsPerRequest is the maximum number of assignments in one AssignDirs request, which must fit in one
+// command.
 const maxDirAssignmentsPerRequest = 2000
 
 // assignDirs records in which log directories a broker has its replicas. It skips
@@ -22,7 +23,8 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 		return nil, err
 	}
 	if len(r.Dirs) > maxDirAssignmentsPerRequest {
-		return nil, request.Refuse(request.ErrInvalidRequest, "%d assignments at once, at most %d", len(r.Dirs), maxDirAssignmentsPerRequest)
+		return nil, request.Refuse(request.ErrInvalidRequest, "%d assignments at once, at most %d",
+			len(r.Dirs), maxDirAssignmentsPerRequest)
 	}
 	if err := c.reconcileAllPartitions(); err != nil {
 		return nil, err
@@ -38,9 +40,11 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 		}
 	}
 	slices.SortFunc(record.Assignments, func(a, b command.DirAssignment) int {
-		return cmp.Or(bytes.Compare(a.Partition.Topic[:], b.Partition.Topic[:]), cmp.Compare(a.Partition.Partition, b.Partition.Partition))
+		return cmp.Or(bytes.Compare(a.Partition.Topic[:], b.Partition.Topic[:]),
+			cmp.Compare(a.Partition.Partition, b.Partition.Partition))
 	})
-	// For a failed replica, a single record both removes it from the ISR and saves the directory that it was last in sync in.
+	// For a failed replica, a single record both removes it from the ISR and saves the directory that it was last in sync
+	// in.
 	set := c.newChangeSet()
 	for _, a := range record.Assignments {
 		t, _ := c.img.TopicByID(a.Partition.Topic)
@@ -53,7 +57,9 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 			set.add(d)
 		}
 	}
-	record.Assignments = slices.DeleteFunc(record.Assignments, func(a command.DirAssignment) bool { return a.Dir == cluster.LostDirectory && set.clustered })
+	record.Assignments = slices.DeleteFunc(record.Assignments, func(a command.DirAssignment) bool {
+		return a.Dir == cluster.LostDirectory && set.clustered
+	})
 	if err := set.propose(); err != nil || len(record.Assignments) == 0 {
 		return nil, err
 	}
@@ -65,13 +71,15 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 	return nil, nil
 }
 
-// recordLostReplicas marks the replicas that a broker's new registration shows to have lost data. It skips losses that are
-// already detectable from a changed directory id. b is the previous registration, or nil for a new broker.
+// recordLostReplicas marks the replicas that a broker's new registration shows to have lost data. It skips losses that
+// are already detectable from a changed directory id. b is the previous registration, or nil for a new broker.
 func (c *Controller) recordLostReplicas(b *image.Broker, next request.RegisterBroker) error {
 	if err := c.reconcileAllPartitions(); err != nil || b == nil || !c.img.Clustered() {
 		return err
 	}
-	gone := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !slices.Contains(next.LogDirs, dir) })
+	gone := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool {
+		return !slices.Contains(next.LogDirs, dir)
+	})
 	missing := make(map[cluster.TopicPartition]bool, len(next.Missing))
 	for _, tp := range next.Missing {
 		missing[tp] = true

@@ -54,9 +54,9 @@ func (d *partitionDraft) isReplicaAvailable(id cluster.BrokerID) bool {
 	return b != nil && b.Active() && !d.isReplicaOffline(b)
 }
 
-// electable reports whether a replica is available and its broker has sent this controller a heartbeat. The heartbeat is required
-// because, after a crash of the whole cluster, the image still shows dead brokers as unfenced. Electing a dead broker would
-// overwrite the information about which replica really led last.
+// electable reports whether a replica is available and its broker has sent this controller a heartbeat. The heartbeat
+// is required because, after a crash of the whole cluster, the image still shows dead brokers as unfenced. Electing a
+// dead broker would overwrite the information about which replica really led last.
 func (d *partitionDraft) electable(id cluster.BrokerID) bool {
 	return d.isReplicaAvailable(id) && (!d.set.clustered || d.set.c.HasHeartbeat(id))
 }
@@ -80,8 +80,8 @@ func (d *partitionDraft) lastInSyncDir(id cluster.BrokerID) cluster.DirectoryID 
 	return d.Dir(id)
 }
 
-// diskReplaced reports whether a replica has lost the log directory that it had when it was last in sync. It is false in a
-// single-node cluster, where the broker has no followers to harm and continues with its remaining data.
+// diskReplaced reports whether a replica has lost the log directory that it had when it was last in sync. It is false
+// in a single-node cluster, where the broker has no followers to harm and continues with its remaining data.
 func (d *partitionDraft) diskReplaced(id cluster.BrokerID) bool {
 	b := d.set.brokers[id]
 	if b == nil {
@@ -145,15 +145,18 @@ func (d *partitionDraft) recordOutOfSyncReplicaDirs() {
 func (d *partitionDraft) toChange() (command.PartitionChange, bool) {
 	old := d.old
 	sameLayout := d.MinISR == old.MinISR && slices.Equal(d.Replicas, old.Replicas) && slices.Equal(d.Dirs, old.Dirs) &&
-		slices.Equal(d.Adding, old.Adding) && slices.Equal(d.Removing, old.Removing) && slices.Equal(d.OutOfSync, old.OutOfSync)
+		slices.Equal(d.Adding, old.Adding) && slices.Equal(d.Removing, old.Removing) &&
+		slices.Equal(d.OutOfSync, old.OutOfSync)
 	if !d.forced && sameLayout && d.Leader == old.Leader && slices.Equal(d.ISR, old.ISR) &&
 		slices.Equal(d.ELR, old.ELR) && slices.Equal(d.LastKnownELR, old.LastKnownELR) {
 		return command.PartitionChange{}, false
 	}
 	d.PartitionEpoch++
-	// Bump the leader epoch also when a replica is removed: it deletes its log, so the leader must forget its progress. With
-	// write.path=bucket, bump it on ISR changes too, since they affect the leaders advertised to clients (forward B8).
-	if d.Leader != old.Leader || len(without(old.Replicas, d.Replicas)) > 0 || (d.topic.Bucket() && !slices.Equal(d.ISR, old.ISR)) {
+	// Bump the leader epoch also when a replica is removed: it deletes its log, so the leader must forget its progress.
+	// With write.path=bucket, bump it on ISR changes too, since they affect the leaders advertised to clients (forward
+	// B8).
+	if d.Leader != old.Leader || len(without(old.Replicas, d.Replicas)) > 0 ||
+		(d.topic.Bucket() && !slices.Equal(d.ISR, old.ISR)) {
 		d.LeaderEpoch++
 	}
 	change := command.PartitionChange{
@@ -178,7 +181,8 @@ func (d *partitionDraft) toChange() (command.PartitionChange, bool) {
 	return change, true
 }
 
-// leaderEpochChange returns a change that sets p's leader epoch, increments its partition epoch and alters nothing else.
+// leaderEpochChange returns a change that sets p's leader epoch, increments its partition epoch and alters nothing
+// else.
 func leaderEpochChange(partitionIndex int32, p *image.Partition, epoch cluster.LeaderEpoch) command.PartitionChange {
 	return command.PartitionChange{
 		Partition:      partitionIndex,

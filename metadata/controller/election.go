@@ -75,8 +75,8 @@ func (d *partitionDraft) elect() {
 	}
 	elr, last := d.eligibleLeaderReplicas(), d.lastLeader()
 	for _, id := range d.outOfSync() {
-		// If the ISR is not empty, wait for its members' heartbeats: they have more records than any ELR member except the last
-		// leader, so only the last leader may be elected instead.
+		// If the ISR is not empty, wait for its members' heartbeats: they have more records than any ELR member except the
+		// last leader, so only the last leader may be elected instead.
 		if slices.Contains(elr, id) && d.electable(id) && (len(d.ISR) == 0 || id == last) {
 			d.Leader, d.ISR = id, []cluster.BrokerID{id}
 			return
@@ -98,7 +98,9 @@ func (d *partitionDraft) uncleanAllowed() bool {
 // chooseLeader picks a leader among in-sync replicas: the preferred one, else the one that has
 // won the fewest elections in this change set. That spreads a failed broker's partitions.
 func (d *partitionDraft) chooseLeader(isr []cluster.BrokerID) cluster.BrokerID {
-	candidates := filter(d.Replicas, func(id cluster.BrokerID) bool { return slices.Contains(isr, id) && d.electable(id) })
+	candidates := filter(d.Replicas, func(id cluster.BrokerID) bool {
+		return slices.Contains(isr, id) && d.electable(id)
+	})
 	if len(candidates) == 0 {
 		return cluster.NoBroker
 	}
@@ -121,8 +123,8 @@ func (d *partitionDraft) electPreferred() bool {
 	return ok
 }
 
-// electUnclean elects the running replica that was in sync most recently, and reports whether it found a leader. A replica whose
-// disk was replaced is considered only if every replica's disk was replaced.
+// electUnclean elects the running replica that was in sync most recently, and reports whether it found a leader. A
+// replica whose disk was replaced is considered only if every replica's disk was replaced.
 func (d *partitionDraft) electUnclean() bool {
 	all := union(d.ISR, d.outOfSync())
 	candidates := without(all, filter(all, d.diskReplaced))
@@ -143,7 +145,8 @@ func (d *partitionDraft) forceLeader(id cluster.BrokerID) {
 	d.uncleanly = true
 }
 
-// plantWipedReplicaBug is a deliberate bug for testing the tests: a replica on a new disk takes the place of the old one.
+// plantWipedReplicaBug is a deliberate bug for testing the tests: a replica on a new disk takes the place of the old
+// one.
 func (d *partitionDraft) plantWipedReplicaBug() {
 	for _, id := range d.outOfSync() {
 		if d.isReplicaAvailable(id) && d.diskReplaced(id) {

@@ -135,7 +135,10 @@ func TestOnlyReplicaOnNewDisk(t *testing.T) {
 	for _, restored := range []bool{false, true} {
 		f := newFleet(t, 1)
 		if restored { // its directory is not known
-			f.must(request.RestoreTopics{Broker: 1, Topics: []request.RestoredTopic{{ID: cluster.TopicID{9}, Name: "t", Partitions: 1}}})
+			f.must(request.RestoreTopics{
+				Broker: 1,
+				Topics: []request.RestoredTopic{{ID: cluster.TopicID{9}, Name: "t", Partitions: 1}},
+			})
 		} else {
 			f.on(1).fence(1)
 			f.wipe(1)
@@ -175,7 +178,9 @@ func TestProposals(t *testing.T) {
 	require.ErrorIs(t, f.ask(grow), request.ErrIneligibleReplica)
 
 	// An unchanged ISR voids the proposal, even within one batch.
-	out := f.c.Handle(request.ChangeISRs{Changes: []request.ChangeISR{f.proposal(f.tp(), ids{1, 2}), f.proposal(f.tp(), ids{1, 2, 3})}}, f.now)
+	out := f.c.Handle(request.ChangeISRs{
+		Changes: []request.ChangeISR{f.proposal(f.tp(), ids{1, 2}), f.proposal(f.tp(), ids{1, 2, 3})},
+	}, f.now)
 	f.play(out)
 	result, err := out.Reply(f.img)
 	require.NoError(t, err)

@@ -38,8 +38,8 @@ func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 	return c.raiseMetadataLevel(level, version)
 }
 
-// raiseMetadataLevel raises the metadata format version to level, which must be at least image.TransactionsLevel. Releases that
-// do not support the new level can no longer run in the cluster.
+// raiseMetadataLevel raises the metadata format version to level, which must be at least image.TransactionsLevel.
+// Releases that do not support the new level can no longer run in the cluster.
 func (c *Controller) raiseMetadataLevel(level, transactionVersion cluster.FeatureLevel) error {
 	if level <= c.img.Level() {
 		return nil
@@ -101,7 +101,8 @@ func (c *Controller) featureUpdateRefusal(u request.FeatureUpdate, currentLevel 
 	if why := c.img.TransactionsUnsupportedReason(); why != "" && u.Name == image.TransactionFeature {
 		return why
 	}
-	if why := c.img.ShareAndStreamsGroupsUnsupportedReason(); why != "" && (u.Name == image.ShareFeature || u.Name == image.StreamsFeature) {
+	if why := c.img.ShareAndStreamsGroupsUnsupportedReason(); why != "" &&
+		(u.Name == image.ShareFeature || u.Name == image.StreamsFeature) {
 		return why
 	}
 	for _, b := range c.img.Brokers() {
@@ -118,8 +119,8 @@ func (c *Controller) featureUpdateRefusal(u request.FeatureUpdate, currentLevel 
 	return ""
 }
 
-// metadataLevelRefusalReason returns why the metadata level cannot change to want, or "" if it can. image.ClusterLevel can be
-// set only by a node's join, because the directories must first be converted to the cluster format.
+// metadataLevelRefusalReason returns why the metadata level cannot change to want, or "" if it can. image.ClusterLevel
+// can be set only by a node's join, because the directories must first be converted to the cluster format.
 func (c *Controller) metadataLevelRefusalReason(want, currentLevel cluster.FeatureLevel) string {
 	switch {
 	case want < currentLevel:

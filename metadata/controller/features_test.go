@@ -10,7 +10,11 @@ import (
 	"strandline/metadata/request"
 )
 
-var startUpdate = request.FeatureUpdate{Name: image.VersionFeature, Level: image.TransactionsLevel, Type: request.FeatureUpgrade}
+var startUpdate = request.FeatureUpdate{
+	Name:  image.VersionFeature,
+	Level: image.TransactionsLevel,
+	Type:  request.FeatureUpgrade,
+}
 
 func versionUpdate(level cluster.FeatureLevel, kind request.FeatureUpdateType) request.FeatureUpdate {
 	return request.FeatureUpdate{Name: image.TransactionFeature, Level: level, Type: kind}
@@ -27,7 +31,8 @@ func (f *fleet) hasTransactions(version cluster.FeatureLevel, started bool) {
 	require.Equal(f.t, version, gotVersion)
 	require.Equal(f.t, started, gotStarted)
 	require.Equal(f.t, version, f.img.ClientVisibleFeatures()[image.TransactionFeature])
-	require.True(f.t, started || f.img.Features()[image.TransactionFeature] <= 0, "earlier builds must see the feature off")
+	require.True(f.t, started ||
+		f.img.Features()[image.TransactionFeature] <= 0, "earlier builds must see the feature off")
 }
 
 func TestTransactionVersionBeforeAndAfterTheStart(t *testing.T) {
@@ -59,7 +64,8 @@ func TestTransactionVersionBeforeAndAfterTheStart(t *testing.T) {
 
 func TestTransactionsWaitForEveryNode(t *testing.T) {
 	f := newFleet(t, 2)
-	old := request.RegisterNode{Node: request.Node{ID: 7, Version: "0.2", MaxLevel: image.ClusterLevel}} // without a broker
+	// without a broker
+	old := request.RegisterNode{Node: request.Node{ID: 7, Version: "0.2", MaxLevel: image.ClusterLevel}}
 	f.must(old)
 	require.Zero(t, f.img.ClientVisibleFeatures()[image.TransactionFeature])
 	require.ErrorContains(t, f.ask(updates(startUpdate)), "upgrade node 7 (version 0.2)")
@@ -73,6 +79,9 @@ func TestTransactionsWaitForEveryNode(t *testing.T) {
 
 func TestRestoredTransactionLogStartsTransactions(t *testing.T) {
 	f := newFleet(t, 1)
-	f.must(request.RestoreTopics{Broker: 1, Topics: []request.RestoredTopic{{ID: cluster.NewTopicID(), Name: "__transaction_state", Partitions: 1}}})
+	f.must(request.RestoreTopics{
+		Broker: 1,
+		Topics: []request.RestoredTopic{{ID: cluster.NewTopicID(), Name: "__transaction_state", Partitions: 1}},
+	})
 	f.hasTransactions(2, true)
 }

@@ -30,7 +30,11 @@ type fleet struct {
 
 // newFleet starts brokers 1 to n. More than one raise the level.
 func newFleet(t *testing.T, n cluster.BrokerID) *fleet {
-	f := &fleet{world: newWorld(t, nil), machines: map[cluster.BrokerID]*request.RegisterBroker{}, stored: map[string][]byte{}}
+	f := &fleet{
+		world:    newWorld(t, nil),
+		machines: map[cluster.BrokerID]*request.RegisterBroker{},
+		stored:   map[string][]byte{},
+	}
 	f.quiet, f.applied = true, f.store
 	f.newController()
 	for id := range n {
@@ -156,11 +160,17 @@ func (f *fleet) wipe(id cluster.BrokerID) {
 }
 
 func (f *fleet) assign(id cluster.BrokerID, dir cluster.DirectoryID) {
-	f.must(request.AssignDirs{Broker: id, Epoch: f.epoch(id), Dirs: map[cluster.TopicPartition]cluster.DirectoryID{f.tp(): dir}})
+	f.must(request.AssignDirs{
+		Broker: id,
+		Epoch:  f.epoch(id),
+		Dirs:   map[cluster.TopicPartition]cluster.DirectoryID{f.tp(): dir},
+	})
 }
 
 func creation(name string, partitions int32, replication int16, assignment ...ids) request.CreateTopics {
-	return request.CreateTopics{Topics: []request.NewTopic{{Name: name, Partitions: partitions, Replication: replication, Assignment: assignment}}}
+	return request.CreateTopics{
+		Topics: []request.NewTopic{{Name: name, Partitions: partitions, Replication: replication, Assignment: assignment}},
+	}
 }
 
 func (f *fleet) on(replicas ...cluster.BrokerID) *fleet {
@@ -194,7 +204,13 @@ func (f *fleet) proposal(tp cluster.TopicPartition, isr ids) request.ChangeISR {
 func (f *fleet) inSync(isr ...cluster.BrokerID) { f.must(f.proposal(f.tp(), isr)) }
 
 func setting(key, value string) request.AlterConfigs {
-	return request.AlterConfigs{Resources: []request.AlterConfig{{Kind: request.TopicResource, Name: "t", Ops: []request.ConfigOp{{Key: key, Value: value}}}}}
+	return request.AlterConfigs{
+		Resources: []request.AlterConfig{{
+			Kind: request.TopicResource,
+			Name: "t",
+			Ops:  []request.ConfigOp{{Key: key, Value: value}},
+		}},
+	}
 }
 
 // move is a reassignment, or its cancellation without a target.

@@ -13,7 +13,9 @@ import (
 func TestShareAndStreamsGroupsAreOnWithoutARaise(t *testing.T) {
 	f := newFleet(t, 2)
 	shown := func() []cluster.FeatureLevel {
-		return []cluster.FeatureLevel{f.img.ClientVisibleFeatures()[image.ShareFeature], f.img.ClientVisibleFeatures()[image.StreamsFeature]}
+		return []cluster.FeatureLevel{
+			f.img.ClientVisibleFeatures()[image.ShareFeature], f.img.ClientVisibleFeatures()[image.StreamsFeature],
+		}
 	}
 	off := updates(request.FeatureUpdate{Name: image.ShareFeature, Level: 0, Type: request.FeatureSafeDowngrade})
 	on := updates(request.FeatureUpdate{Name: image.ShareFeature, Level: 2, Type: request.FeatureUpgrade})

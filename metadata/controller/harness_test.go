@@ -349,7 +349,8 @@ func (w *world) show() string {
 	}) {
 		t := w.tables[tp]
 		fmt.Fprintf(&b, "catalog %s-%d logStart=%d remoteEnd=%d live=%d started=%d dead=%d\n",
-			idText(tp.Topic), tp.Partition, t.Summary.LogStart, t.Summary.RemoteEnd, t.Summary.LiveCount, t.Summary.StartedCount, t.Summary.DeadCount)
+			idText(tp.Topic), tp.Partition, t.Summary.LogStart, t.Summary.RemoteEnd, t.Summary.LiveCount,
+			t.Summary.StartedCount, t.Summary.DeadCount)
 	}
 	return b.String()
 }

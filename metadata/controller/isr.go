@@ -9,7 +9,10 @@ import (
 
 // changeISRs validates each leader's ISR proposal on its own, and packs them into few commands.
 func (c *Controller) changeISRs(r request.ChangeISRs) (request.ISRsChanged, error) {
-	result := request.ISRsChanged{States: make([]request.PartitionState, len(r.Changes)), Errs: make([]error, len(r.Changes))}
+	result := request.ISRsChanged{
+		States: make([]request.PartitionState, len(r.Changes)),
+		Errs:   make([]error, len(r.Changes)),
+	}
 	if err := c.reconcileAllPartitions(); err != nil {
 		return result, err
 	}
@@ -28,8 +31,8 @@ func (c *Controller) changeISR(r request.ChangeISR) (request.Result, error) {
 	return result.States[0], result.Errs[0]
 }
 
-// changeISR applies a leader's ISR proposal. It raises the partition epoch even if the ISR is unchanged. A leader relies on this
-// to invalidate an earlier proposal for which it got no response.
+// changeISR applies a leader's ISR proposal. It raises the partition epoch even if the ISR is unchanged. A leader
+// relies on this to invalidate an earlier proposal for which it got no response.
 func (c *changeSet) changeISR(r request.ChangeISR) (state request.PartitionState, err error) {
 	if _, err := c.c.requireBrokerWithEpoch(r.Broker, r.BrokerEpoch); err != nil {
 		return state, err
@@ -47,32 +50,44 @@ func (c *changeSet) changeISR(r request.ChangeISR) (state request.PartitionState
 	}
 	d.ISR, d.forced = slices.Clone(r.ISR), true
 	c.add(d)
-	return request.PartitionState{Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, PartitionEpoch: d.PartitionEpoch, ISR: d.ISR}, nil
+	return request.PartitionState{
+		Leader:         d.Leader,
+		LeaderEpoch:    d.LeaderEpoch,
+		PartitionEpoch: d.PartitionEpoch,
+		ISR:            d.ISR,
+	}, nil
 }
 
-// checkISRProposal returns an error unless r is from the current leader, has the current epochs and adds only eligible replicas.
+// checkISRProposal returns an error unless r is from the current leader, has the current epochs and adds only eligible
+// replicas.
 func (d *partitionDraft) checkISRProposal(r request.ChangeISR) error {
 	switch {
 	case r.LeaderEpoch > d.LeaderEpoch:
 		return request.Refuse(request.ErrNotController, "leader epoch %d is above %d", r.LeaderEpoch, d.LeaderEpoch)
 	case r.PartitionEpoch > d.PartitionEpoch:
-		return request.Refuse(request.ErrNotController, "partition epoch %d is above %d", r.PartitionEpoch, d.PartitionEpoch)
+		return request.Refuse(request.ErrNotController, "partition epoch %d is above %d",
+			r.PartitionEpoch, d.PartitionEpoch)
 	case r.LeaderEpoch < d.LeaderEpoch:
-		return request.Refuse(request.ErrFencedLeaderEpoch, "leader epoch %d, the current one is %d", r.LeaderEpoch, d.LeaderEpoch)
+		return request.Refuse(request.ErrFencedLeaderEpoch, "leader epoch %d, the current one is %d",
+			r.LeaderEpoch, d.LeaderEpoch)
 	case r.Broker != d.Leader:
 		return request.Refuse(request.ErrInvalidRequest, "broker %d does not lead, %d does", r.Broker, d.Leader)
 	case r.PartitionEpoch < d.PartitionEpoch:
-		return request.Refuse(request.ErrStalePartitionEpoch, "partition epoch %d, the current one is %d", r.PartitionEpoch, d.PartitionEpoch)
+		return request.Refuse(request.ErrStalePartitionEpoch, "partition epoch %d, the current one is %d",
+			r.PartitionEpoch, d.PartitionEpoch)
 	case !validISR(r.ISR, d.Replicas) || !slices.Contains(r.ISR, d.Leader):
-		return request.Refuse(request.ErrInvalidRequest, "the ISR %v does not fit replicas %v and leader %d", r.ISR, d.Replicas, d.Leader)
+		return request.Refuse(request.ErrInvalidRequest, "the ISR %v does not fit replicas %v and leader %d",
+			r.ISR, d.Replicas, d.Leader)
 	}
 	for n, id := range r.ISR {
 		switch {
 		case slices.Contains(d.ISR, id): // already in the ISR; a restart would have raised the partition epoch
 		case !d.isReplicaAvailable(id):
-			return request.Refuse(request.ErrIneligibleReplica, "broker %d is fenced, shutting down or not registered, or its replica is offline", id)
+			return request.Refuse(request.ErrIneligibleReplica,
+				"broker %d is fenced, shutting down or not registered, or its replica is offline", id)
 		case n >= len(r.Epochs) || r.Epochs[n] != d.set.brokers[id].Epoch:
-			return request.Refuse(request.ErrIneligibleReplica, "broker %d has not fetched under its current epoch %d", id, d.set.brokers[id].Epoch)
+			return request.Refuse(request.ErrIneligibleReplica, "broker %d has not fetched under its current epoch %d",
+				id, d.set.brokers[id].Epoch)
 		}
 	}
 	return nil

@@ -8,8 +8,8 @@ import (
 // leaderMovesPerTickMax bounds the leaders that one tick moves back to their preferred replicas.
 const leaderMovesPerTickMax = 1000
 
-// electLeaders runs the leader elections that an operator requested. An operator may request an unclean election for any topic,
-// including internal topics.
+// electLeaders runs the leader elections that an operator requested. An operator may request an unclean election for
+// any topic, including internal topics.
 func (c *Controller) electLeaders(r request.ElectLeaders) (request.Result, error) {
 	if r.Kind < request.ElectPreferred || r.Kind > request.ElectNamed {
 		return nil, request.Refuse(request.ErrInvalidRequest, "Unknown election type %d", r.Kind)
@@ -37,13 +37,15 @@ func (d *partitionDraft) electOnRequest(kind request.ElectionKind, e request.Ele
 	case d.Leader == d.Replicas[0], kind != request.ElectPreferred && d.Leader != cluster.NoBroker:
 		return request.Refuse(request.ErrElectionNotNeeded, "Leader election not needed for topic partition.")
 	case d.topic.Hold == cluster.HoldOffline:
-		return request.Refuse(request.ErrNoEligibleLeader, "The topic is being recovered. Run `strandline tier recover --execute` to finish that.")
+		return request.Refuse(request.ErrNoEligibleLeader,
+			"The topic is being recovered. Run `strandline tier recover --execute` to finish that.")
 	case kind == request.ElectNamed:
 		return d.electRequestedReplica(e)
 	case kind == request.ElectPreferred && !d.electPreferred():
 		return request.Refuse(request.ErrPreferredUnavailable, "The preferred leader was not available.")
 	case kind == request.ElectUnclean && !d.electUnclean():
-		return request.Refuse(request.ErrNoEligibleLeader, "No replica that still has its disk is running. Start one of the brokers %v.", d.Replicas)
+		return request.Refuse(request.ErrNoEligibleLeader,
+			"No replica that still has its disk is running. Start one of the brokers %v.", d.Replicas)
 	}
 	return nil
 }
@@ -53,10 +55,12 @@ func (d *partitionDraft) electRequestedReplica(e request.Election) error {
 		return request.Refuse(request.ErrNoEligibleLeader, "Broker %d has no running replica of the partition.", e.Leader)
 	}
 	if e.LeaderEpoch != d.LeaderEpoch {
-		return request.Refuse(request.ErrFencedLeaderEpoch, "The partition has had another leader since its logs were compared. Try again.")
+		return request.Refuse(request.ErrFencedLeaderEpoch,
+			"The partition has had another leader since its logs were compared. Try again.")
 	}
 	if e.BrokerEpoch != d.set.brokers[e.Leader].Epoch {
-		return request.Refuse(request.ErrStaleBrokerEpoch, "Broker %d has restarted since the logs were compared. Try again.", e.Leader)
+		return request.Refuse(request.ErrStaleBrokerEpoch,
+			"Broker %d has restarted since the logs were compared. Try again.", e.Leader)
 	}
 	d.forceLeader(e.Leader)
 	return nil
@@ -77,8 +81,8 @@ func (c *Controller) balanceLeaders() {
 	}
 }
 
-// electPreferredLeaders moves leadership to preferred replicas until limitReached returns true. It returns how many leaders
-// moved.
+// electPreferredLeaders moves leadership to preferred replicas until limitReached returns true. It returns how many
+// leaders moved.
 func (c *changeSet) electPreferredLeaders(limitReached func() bool) (moved int) {
 	for t := range c.c.img.Topics() {
 		for n, part := range t.Partitions {

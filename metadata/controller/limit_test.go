@@ -56,7 +56,11 @@ func TestCreationStopsAtTheLimit(t *testing.T) {
 	for _, req := range []request.Request{
 		creation("u", 3, 3), dry, creation("u", 7, 1), creation("u", -1, -1, ids{1}, ids{1}, ids{1}),
 		growth(11), dryGrowth, growth(11, three...),
-		request.RecoverTopics{Topics: []request.RecoveredTopic{{RestoredTopic: request.RestoredTopic{ID: cluster.TopicID{9}, Name: "u", Partitions: 3}, Replication: 3}}},
+		request.RecoverTopics{
+			Topics: []request.RecoveredTopic{{
+				RestoredTopic: request.RestoredTopic{ID: cluster.TopicID{9}, Name: "u", Partitions: 3}, Replication: 3,
+			}},
+		},
 	} {
 		f.lacksRoom(req, fill)
 	}
@@ -74,7 +78,8 @@ func TestTopicsOfOneRequestShareTheRoom(t *testing.T) {
 		f := limited(t, 10, 10)
 		req := request.CreateTopics{ValidateOnly: dry}
 		for _, one := range []request.CreateTopics{
-			creation("a", 6, 2), creation("b", 5, 2), creation("c", -1, -1, ids{1, 2}, ids{2, 1}), creation("d", 3, 2), creation("e", 2, 2),
+			creation("a", 6, 2), creation("b", 5, 2), creation("c", -1, -1, ids{1, 2}, ids{2, 1}), creation("d", 3, 2),
+			creation("e", 2, 2),
 			creation("f", -1, -1, ids{2}),
 		} {
 			req.Topics = append(req.Topics, one.Topics...)

@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// replicaLoad counts the replicas on each broker and in each log directory, including replicas placed earlier in the current
-// request. Create a new replicaLoad for each request.
+// replicaLoad counts the replicas on each broker and in each log directory, including replicas placed earlier in the
+// current request. Create a new replicaLoad for each request.
 type replicaLoad struct {
 	img     *image.Image
 	rand    *rand.Rand
@@ -44,8 +44,8 @@ func (l *replicaLoad) capacity() placement.Capacity {
 	return l.counted
 }
 
-// reserveReplicas counts one new replica on each of the brokers. If any broker would exceed its replica limit, it reserves
-// nothing and returns an error (N13).
+// reserveReplicas counts one new replica on each of the brokers. If any broker would exceed its replica limit, it
+// reserves nothing and returns an error (N13).
 func (l *replicaLoad) reserveReplicas(topic string, brokers []cluster.BrokerID) error {
 	if len(brokers) == 0 {
 		return nil
@@ -57,7 +57,8 @@ func (l *replicaLoad) reserveReplicas(topic string, brokers []cluster.BrokerID) 
 }
 
 func (l *replicaLoad) replicaLimitError(newReplicas int, fullBrokers []cluster.BrokerID) error {
-	return request.Refuse(request.ErrPolicyViolation, "The change adds %d replica(s). %s", newReplicas, l.capacity().ExplainShortage(fullBrokers))
+	return request.Refuse(request.ErrPolicyViolation, "The change adds %d replica(s). %s",
+		newReplicas, l.capacity().ExplainShortage(fullBrokers))
 }
 
 // planner returns the planner of new replicas. The first call builds it from the image.
@@ -68,7 +69,8 @@ func (l *replicaLoad) planner() *placement.Planner {
 	return l.planned
 }
 
-// pickDir returns the broker's log directory with the fewest replicas. It picks a cordoned one only if no other is online.
+// pickDir returns the broker's log directory with the fewest replicas. It picks a cordoned one only if no other is
+// online.
 func (l *replicaLoad) pickDir(b *image.Broker) cluster.DirectoryID {
 	usable := slices.DeleteFunc(slices.Clone(b.LogDirs), func(d cluster.DirectoryID) bool {
 		return slices.Contains(b.OfflineDirs, d)

@@ -39,11 +39,13 @@ func (c *Controller) syncMirrorTopics(r request.SyncMirrorTopics) (request.Resul
 		case seen[wanted.Name]:
 			err = request.Refuse(request.ErrInvalidRequest, "Duplicate topic name.")
 		case added > room:
-			err = request.Refuse(request.ErrPolicyViolation, "At most %d partitions are created at a time.", maxNewPartitionsPerRequest)
+			err = request.Refuse(request.ErrPolicyViolation, "At most %d partitions are created at a time.",
+				maxNewPartitionsPerRequest)
 		case exists && t.Mirror() == r.Mirror:
 			more, err = c.updateMirrorTopic(t, wanted, load)
 		case !wanted.ID.IsZero():
-			err = request.Refuse(request.ErrUnknownTopicID, "Topic %s is no longer a topic of mirror %s.", wanted.Name, r.Mirror)
+			err = request.Refuse(request.ErrUnknownTopicID, "Topic %s is no longer a topic of mirror %s.",
+				wanted.Name, r.Mirror)
 		case wasPromoted:
 			err = request.Refuse(request.ErrTopicExists, "Topic %s was promoted, and is not copied again.", wanted.Name)
 		default:
@@ -72,14 +74,24 @@ func (c *Controller) createMirrorTopic(
 		configs[config.MirrorSourceIDKey] = cluster.UUID(wanted.SourceID).String()
 	}
 	var created request.CreatedTopic
-	topic := request.NewTopic{Name: wanted.Name, Partitions: max(0, wanted.Partitions), Replication: -1, Configs: configs, NoTier: r.NoTier}
+	topic := request.NewTopic{
+		Name:        wanted.Name,
+		Partitions:  max(0, wanted.Partitions),
+		Replication: -1,
+		Configs:     configs,
+		NoTier:      r.NoTier,
+	}
 	records := c.createTopic(topic, &created, load, normalizedNames)
 	return records, created.Err
 }
 
-func (c *Controller) updateMirrorTopic(t *image.Topic, wanted request.MirrorTopic, load *replicaLoad) ([]command.Record, error) {
-	if id := t.MirrorSourceID(); t.MirrorStopped() != "" || (!id.IsZero() && !wanted.SourceID.IsZero() && id != wanted.SourceID) {
-		return nil, request.Refuse(request.ErrInvalidRequest, "Topic %s no longer follows the source's topic of that name.", t.Name)
+func (c *Controller) updateMirrorTopic(
+	t *image.Topic, wanted request.MirrorTopic, load *replicaLoad,
+) ([]command.Record, error) {
+	if id := t.MirrorSourceID(); t.MirrorStopped() != "" ||
+		(!id.IsZero() && !wanted.SourceID.IsZero() && id != wanted.SourceID) {
+		return nil, request.Refuse(request.ErrInvalidRequest,
+			"Topic %s no longer follows the source's topic of that name.", t.Name)
 	}
 	after := maps.Clone(t.Configs)
 	for key, value := range wanted.Configs {
@@ -93,7 +105,8 @@ func (c *Controller) updateMirrorTopic(t *image.Topic, wanted request.MirrorTopi
 	if wanted.SyncedMs > t.MirrorSyncedAt().UnixMilli() {
 		after[config.MirrorSyncedKey] = strconv.FormatInt(wanted.SyncedMs, 10)
 	}
-	records, err := c.topicConfigRecords(t, after, command.ChangesBetween(t.Configs, after), request.AlterConfig{Name: t.Name})
+	records, err := c.topicConfigRecords(t, after, command.ChangesBetween(t.Configs, after),
+		request.AlterConfig{Name: t.Name})
 	if err != nil || int(wanted.Partitions) <= len(t.Partitions) {
 		return records, err
 	}
@@ -107,7 +120,9 @@ func (c *Controller) stopMirrorTopic(r request.StopMirrorTopic) error {
 		return nil
 	}
 	reason := cmp.Or(strings.ToValidUTF8(r.Reason[:min(len(r.Reason), maxStopReasonBytes)], ""), "no reason was given")
-	return c.propose([]command.Record{topicConfigsChanged(t, command.ConfigChange{Key: config.MirrorStoppedKey, Value: reason})})
+	return c.propose([]command.Record{
+		topicConfigsChanged(t, command.ConfigChange{Key: config.MirrorStoppedKey, Value: reason}),
+	})
 }
 
 func (c *Controller) noteSourceLeaders(r request.NoteSourceLeaders) error {
@@ -165,7 +180,8 @@ func (c *Controller) promoteMirrorTopics(r request.PromoteMirrorTopics) error {
 	}
 	for t := range c.img.Topics() {
 		if t.Mirror() == r.Mirror && !chosen[t.ID] {
-			return request.Refuse(request.ErrInvalidRequest, "Mirror %s has gained a topic in the meantime. Try again.", r.Mirror)
+			return request.Refuse(request.ErrInvalidRequest,
+				"Mirror %s has gained a topic in the meantime. Try again.", r.Mirror)
 		}
 	}
 	if err := c.propose(records); err != nil {
@@ -185,7 +201,8 @@ func checkMirrorConfigChanges(t *image.Topic, changes []command.ConfigChange) er
 		case t.IsMirror() && (state || config.IsMirroredKey(change.Key)):
 			return request.Refuse(request.ErrPolicyViolation, "%s cannot be changed. %v", change.Key, t.CheckWritable())
 		case state:
-			return request.Refuse(request.ErrInvalidConfig, "Only a mirror sets %s. See `strandline mirror create`.", change.Key)
+			return request.Refuse(request.ErrInvalidConfig,
+				"Only a mirror sets %s. See `strandline mirror create`.", change.Key)
 		}
 	}
 	return nil

@@ -12,7 +12,8 @@ import (
 func (c *Controller) createMirror(r request.CreateMirror) error {
 	m := r.Mirror
 	if ValidateTopicName(m.Name) != nil {
-		return request.Refuse(request.ErrInvalidRequest, "A mirror's name must have 1 to %d letters, digits, '.', '_' or '-'.", maxTopicNameLength)
+		return request.Refuse(request.ErrInvalidRequest,
+			"A mirror's name must have 1 to %d letters, digits, '.', '_' or '-'.", maxTopicNameLength)
 	}
 	if _, exists := c.img.Mirror(m.Name); exists {
 		return request.Refuse(request.ErrMirrorExists, "Mirror %s already exists.", m.Name)
@@ -35,9 +36,11 @@ func (c *Controller) alterMirror(m request.Mirror) error {
 	case err != nil:
 		return err
 	case m.Revision != old.Revision:
-		return request.Refuse(request.ErrInvalidRequest, "Mirror %s was changed by another command. Check its settings, and try again.", m.Name)
+		return request.Refuse(request.ErrInvalidRequest,
+			"Mirror %s was changed by another command. Check its settings, and try again.", m.Name)
 	case m.SourceClusterID != old.SourceClusterID:
-		return request.Refuse(request.ErrInvalidRequest, "Mirror %s copies cluster %s, and cannot change to another.", m.Name, old.SourceClusterID)
+		return request.Refuse(request.ErrInvalidRequest, "Mirror %s copies cluster %s, and cannot change to another.",
+			m.Name, old.SourceClusterID)
 	}
 	m.Revision++
 	record, err := c.mirrorRecord(m)
@@ -55,7 +58,8 @@ func (c *Controller) mirrorRecord(m request.Mirror) (command.Record, error) {
 		return nil, request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
 	case command.Size(record) > command.RecordsMaxBytes:
 		return nil, request.Refuse(request.ErrInvalidRequest,
-			"The settings of mirror %s exceed %d KiB. Keep only the source's authorities in its trust store.", m.Name, command.RecordsMaxBytes>>10)
+			"The settings of mirror %s exceed %d KiB. Keep only the source's authorities in its trust store.",
+			m.Name, command.RecordsMaxBytes>>10)
 	}
 	return record, nil
 }
@@ -107,5 +111,6 @@ func (c *Controller) copyMirrorACLs(r request.CopyMirrorACLs) error {
 		return err
 	}
 	// In this order, an interruption leaves no copied ACL that the mirror could not remove later.
-	return c.propose(slices.Concat(c.img.MirrorOfACLRecords(added, m.Name), records, c.img.MirrorOfACLRecords(removed, "")))
+	return c.propose(slices.Concat(c.img.MirrorOfACLRecords(added, m.Name), records,
+		c.img.MirrorOfACLRecords(removed, "")))
 }

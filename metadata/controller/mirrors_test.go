@@ -24,7 +24,11 @@ var createOld = request.CreateMirror{Mirror: request.Mirror{
 }}
 
 func sourceTopic(name string, partitions int32) request.MirrorTopic {
-	return request.MirrorTopic{Name: name, Partitions: partitions, Configs: map[string]string{policyKey: "delete", "retention.ms": "1000", "retention.bytes": "-1"}}
+	return request.MirrorTopic{
+		Name:       name,
+		Partitions: partitions,
+		Configs:    map[string]string{policyKey: "delete", "retention.ms": "1000", "retention.bytes": "-1"},
+	}
 }
 
 func syncOld(topics ...request.MirrorTopic) request.SyncMirrorTopics {
@@ -40,7 +44,12 @@ func mirroringFleet(t *testing.T) *fleet {
 }
 
 func TestAMirrorWaitsForEveryNode(t *testing.T) {
-	saved := request.RestoredTopic{ID: cluster.NewTopicID(), Name: "u", Partitions: 1, Configs: map[string]string{config.MirrorNameKey: "old"}}
+	saved := request.RestoredTopic{
+		ID:         cluster.NewTopicID(),
+		Name:       "u",
+		Partitions: 1,
+		Configs:    map[string]string{config.MirrorNameKey: "old"},
+	}
 	for name, req := range map[string]request.Request{
 		"new mirror": createOld,
 		"repair":     request.RestoreTopics{Broker: 1, Topics: []request.RestoredTopic{saved}},
@@ -64,7 +73,9 @@ func TestMirrorSettings(t *testing.T) {
 	f := mirroringFleet(t)
 	require.ErrorIs(t, f.ask(createOld), request.ErrMirrorExists)
 	require.ErrorIs(t, f.ask(request.CreateMirror{Mirror: request.Mirror{Name: "old/t"}}), request.ErrInvalidRequest)
-	require.ErrorContains(t, f.ask(request.CreateMirror{Mirror: request.Mirror{Name: "large", Topics: strings.Repeat("t", command.MaxBytes)}}), "exceed")
+	require.ErrorContains(t, f.ask(request.CreateMirror{
+		Mirror: request.Mirror{Name: "large", Topics: strings.Repeat("t", command.MaxBytes)},
+	}), "exceed")
 	require.NotContains(t, fmt.Sprintf("%+v", createOld), "secret")
 
 	m, _ := f.img.Mirror("old")
@@ -90,7 +101,13 @@ func TestAMirrorTopicFollowsItsSource(t *testing.T) {
 	f := mirroringFleet(t)
 	id, sourceID, began := f.topic("t").ID, cluster.NewTopicID(), f.topic("t").MirrorSyncedAt().UnixMilli()
 	require.Equal(t, f.topic("t").CreatedMs, began)
-	f.must(syncOld(request.MirrorTopic{ID: id, SourceID: sourceID, Partitions: 3, SyncedMs: began + 5, Configs: map[string]string{"retention.ms": "7", minISRKey: "1"}}))
+	f.must(syncOld(request.MirrorTopic{
+		ID:         id,
+		SourceID:   sourceID,
+		Partitions: 3,
+		SyncedMs:   began + 5,
+		Configs:    map[string]string{"retention.ms": "7", minISRKey: "1"},
+	}))
 	require.Len(t, f.topic("t").Partitions, 3)
 	require.Equal(t, sourceID, f.topic("t").MirrorSourceID())
 	require.Equal(t, began+5, f.topic("t").MirrorSyncedAt().UnixMilli())
@@ -200,9 +217,13 @@ func TestNoLocalProducerIDLooksMirrored(t *testing.T) {
 func TestOnlyTheLeaderNotesTheSourcesLeader(t *testing.T) {
 	f := mirroringFleet(t)
 	tp := cluster.TopicPartition{Topic: f.topic("t").ID}
-	epoch, source := f.topic("t").Partitions[0].LeaderEpoch, request.SourceLeader{Broker: 7, Epoch: 3, From: 10, End: 20, SinceMs: 5}
+	epoch := f.topic("t").Partitions[0].LeaderEpoch
+	source := request.SourceLeader{Broker: 7, Epoch: 3, From: 10, End: 20, SinceMs: 5}
 	note := func(epoch cluster.LeaderEpoch) (request.SourceLeader, bool) {
-		f.must(request.NoteSourceLeaders{Mirror: "old", Partitions: []request.PartitionSourceLeader{{Partition: tp, LeaderEpoch: epoch, Source: source}}})
+		f.must(request.NoteSourceLeaders{
+			Mirror:     "old",
+			Partitions: []request.PartitionSourceLeader{{Partition: tp, LeaderEpoch: epoch, Source: source}},
+		})
 		return f.img.SourceLeader("old", tp)
 	}
 	_, ok := note(epoch - 1)

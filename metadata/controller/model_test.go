@@ -259,7 +259,13 @@ func (m *model) lead(r *replica) {
 		r.log = append(r.log, m.serial)
 		return
 	}
-	change := request.ChangeISR{Partition: m.tp(), Broker: r.id, BrokerEpoch: m.epoch(r.id), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+	change := request.ChangeISR{
+		Partition:      m.tp(),
+		Broker:         r.id,
+		BrokerEpoch:    m.epoch(r.id),
+		LeaderEpoch:    p.LeaderEpoch,
+		PartitionEpoch: p.PartitionEpoch,
+	}
 	for _, id := range p.Replicas {
 		if at, ok := r.fetched[id]; (ok && at.end == len(r.log)) || (slices.Contains(p.ISR, id) && m.rand.IntN(8) > 0) {
 			change.ISR, change.Epochs = append(change.ISR, id), append(change.Epochs, at.epoch)

@@ -65,7 +65,9 @@ func (c *Controller) isKnownNode(id cluster.BrokerID) bool {
 }
 
 // updateRebalanceOrDrain stores an operator's change to rebalances and drains. A rate of 0 keeps the current rate.
-func (c *Controller) updateRebalanceOrDrain(m request.Movement, rate int64, sizes request.Sizes, logMessage string, attrs ...any) error {
+func (c *Controller) updateRebalanceOrDrain(
+	m request.Movement, rate int64, sizes request.Sizes, logMessage string, attrs ...any,
+) error {
 	m.Rate = cmp.Or(rate, m.Rate)
 	if err := c.proposeMovementState(m, nil); err != nil {
 		return err
@@ -77,7 +79,8 @@ func (c *Controller) updateRebalanceOrDrain(m request.Movement, rate int64, size
 	return nil
 }
 
-// proposeMovementState proposes the new rebalance and drain state m and the partition changes atomically, in one command (N11).
+// proposeMovementState proposes the new rebalance and drain state m and the partition changes atomically, in one
+// command (N11).
 func (c *Controller) proposeMovementState(m request.Movement, changes []command.Record) error {
 	if m.Equal(c.img.Movement()) {
 		return c.propose(changes)
@@ -97,7 +100,9 @@ func (c *Controller) proposeMovementState(m request.Movement, changes []command.
 // recordCordonedDirs stores the cordoned log directories that a broker reports. They are ignored until
 // every node supports image.MovementLevel.
 func (c *Controller) recordCordonedDirs(b *image.Broker, dirs []cluster.DirectoryID) error {
-	changed := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return slices.Contains(dirs, dir) != c.img.Cordoned(dir) })
+	changed := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool {
+		return slices.Contains(dirs, dir) != c.img.Cordoned(dir)
+	})
 	if !changed || c.img.MovementUnsupportedReason() != "" {
 		return nil
 	}
@@ -144,7 +149,11 @@ func (c *Controller) describeMoves() request.MovesStatus {
 		}
 	}
 	for _, id := range leaving {
-		s.Drains = append(s.Drains, request.DrainStatus{Broker: id, Automatic: !m.IsDrained(id), Replicas: moves.ReplicaCount(c.img, id)})
+		s.Drains = append(s.Drains, request.DrainStatus{
+			Broker:    id,
+			Automatic: !m.IsDrained(id),
+			Replicas:  moves.ReplicaCount(c.img, id),
+		})
 	}
 	s.Waits = moves.WaitReasons(c.img, leaving, plan.stuck, plan.room)
 	if id, held := c.brokerBlockingRebalance(leaving); held && m.Rebalancing && !byLoad {

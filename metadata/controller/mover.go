@@ -13,11 +13,13 @@ import (
 )
 
 const (
-	// downBrokerTimeout is how long replica moves wait for a broker that is down, so that a restart does not cause replanning.
+	// downBrokerTimeout is how long replica moves wait for a broker that is down, so that a restart does not cause
+	// replanning.
 	downBrokerTimeout = 30 * time.Second
 	// moveReplanInterval is how long the controller waits before planning again after a plan with no replica moves.
 	moveReplanInterval = time.Second
-	// partitionSizesRetryInterval is how long to wait before replanning replica moves if the partition sizes were unavailable.
+	// partitionSizesRetryInterval is how long to wait before replanning replica moves if the partition sizes were
+	// unavailable.
 	partitionSizesRetryInterval = 10 * time.Second
 	// figuresLifetime is how long new plans reuse the brokers' figures, so that a drain that waits asks them rarely.
 	figuresLifetime = 10 * time.Second
@@ -31,7 +33,8 @@ type Brokers struct {
 	Figures func() moves.Figures
 }
 
-// replicaMoveState is the in-memory progress of rebalances and broker drains. The requests for them are stored in the image.
+// replicaMoveState is the in-memory progress of rebalances and broker drains. The requests for them are stored in the
+// image.
 type replicaMoveState struct {
 	plan        *Plan // nil if a new plan is needed
 	pendingPlan *Plan // the plan that is being computed, if any
@@ -58,8 +61,8 @@ type Plan struct {
 	members     []placement.Member
 	rebalancing bool
 	made        time.Time
-	// noRunningMoves is true if no replica move started by the controller was running when the plan was made. A move that was
-	// cancelled in that same tick counts as running.
+	// noRunningMoves is true if no replica move started by the controller was running when the plan was made. A move that
+	// was cancelled in that same tick counts as running.
 	noRunningMoves bool
 
 	moves []placement.Move
@@ -133,7 +136,8 @@ func (c *Controller) trackBrokerOutages() {
 	}
 }
 
-// leavingBrokers returns the brokers whose replicas must move away: drained, or down for auto.rebalance.replace.after.ms.
+// leavingBrokers returns the brokers whose replicas must move away: drained, or down for
+// auto.rebalance.replace.after.ms.
 func (c *Controller) leavingBrokers(auto config.AutoRebalance) []cluster.BrokerID {
 	var gone []cluster.BrokerID
 	for _, b := range c.img.Brokers() {
@@ -150,7 +154,8 @@ func (c *Controller) isWaitingForDownBroker(id cluster.BrokerID) bool {
 	return down && !o.accepted && c.now.Sub(o.since) < downBrokerTimeout
 }
 
-// brokerBlockingRebalance returns a broker that went down recently, if any. A rebalance delays replanning while it may return.
+// brokerBlockingRebalance returns a broker that went down recently, if any. A rebalance delays replanning while it may
+// return.
 func (c *Controller) brokerBlockingRebalance(leaving []cluster.BrokerID) (cluster.BrokerID, bool) {
 	for _, b := range c.img.Brokers() {
 		if c.isWaitingForDownBroker(b.ID) && !slices.Contains(leaving, b.ID) {
@@ -173,7 +178,9 @@ func (c *Controller) moveReplicas() {
 	if c.dirty || idle || c.img.MovementUnsupportedReason() != "" {
 		return
 	}
-	m.Balanced = filter(m.Balanced, func(id cluster.BrokerID) bool { return c.img.AcceptsNewReplicas(id) && !slices.Contains(leaving, id) })
+	m.Balanced = filter(m.Balanced, func(id cluster.BrokerID) bool {
+		return c.img.AcceptsNewReplicas(id) && !slices.Contains(leaving, id)
+	})
 	joined := without(c.brokersTakingReplicas(), m.Balanced)
 	if auto.Enabled && !m.Rebalancing && len(joined) > 0 {
 		c.log.Info("rebalance started by auto.rebalance.enable", "brokers", joined)
@@ -234,7 +241,13 @@ func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 			figures, measured = p.figures, p.measured
 		}
 	}
-	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, noRunningMoves: len(c.img.Movement().Moving) == 0, sizes: v.sizes}
+	p := &Plan{
+		members:        members,
+		rebalancing:    m.Rebalancing,
+		made:           c.now,
+		noRunningMoves: len(c.img.Movement().Moving) == 0,
+		sizes:          v.sizes,
+	}
 	p.figures, p.measured = figures, measured
 	img, limits := c.img, c.replicaLimits()
 	earlier := v.figures

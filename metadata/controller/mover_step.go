@@ -19,14 +19,15 @@ const (
 	largePartitionCopyWeight = 64
 	// maxRunningReplicaMoves is the maximum number of started replica moves in the cluster, including stalled moves.
 	maxRunningReplicaMoves = 256
-	// These limit the work of one tick: how many planned moves it examines, and the size of the records that it produces, which
-	// must fit in one command.
+	// These limit the work of one tick: how many planned moves it examines, and the size of the records that it produces,
+	// which must fit in one command.
 	maxMovesExaminedPerTick   = 2000
 	maxMoveRecordBytesPerTick = command.RecordsMaxBytes / 4
 )
 
-// replicaMoveTick holds the working state while one tick starts and cancels replica moves. Its slices are shared with the image, so they
-// must be replaced and never modified in place. The exception is Moving, which pruneRunningMoves has copied.
+// replicaMoveTick holds the working state while one tick starts and cancels replica moves. Its slices are shared with
+// the image, so they must be replaced and never modified in place. The exception is Moving, which pruneRunningMoves has
+// copied.
 type replicaMoveTick struct {
 	request.Movement
 	c         *Controller
@@ -87,7 +88,8 @@ func (r *replicaMoveTick) countRunningReplicaCopies(d *partitionDraft) {
 	}
 }
 
-// copyWeight returns the cost of copying a partition, where a small partition costs 1. If sizes are unknown, all count as large.
+// copyWeight returns the cost of copying a partition, where a small partition costs 1. If sizes are unknown, all count
+// as large.
 func (r *replicaMoveTick) copyWeight(tp cluster.TopicPartition) int {
 	if sizes := r.c.mover.sizes; sizes != nil && sizes[tp] < smallPartitionBytes {
 		return 1
@@ -133,7 +135,8 @@ func (r *replicaMoveTick) startMoves(planned []placement.Move) []placement.Move 
 func (r *replicaMoveTick) tryStartMove(move placement.Move) bool {
 	busy := func(id cluster.BrokerID) bool {
 		b, _ := r.c.img.Broker(id)
-		return r.copying[id] >= maxConcurrentCopiesPerBroker*largePartitionCopyWeight || !r.c.img.AcceptsNewReplicas(id) || !b.Active() || slices.Contains(r.leaving, id)
+		return r.copying[id] >= maxConcurrentCopiesPerBroker*largePartitionCopyWeight || !r.c.img.AcceptsNewReplicas(id) ||
+			!b.Active() || slices.Contains(r.leaving, id)
 	}
 	if r.recordSizeLimitReached() || slices.ContainsFunc(move.Added(), busy) {
 		return false
@@ -151,7 +154,8 @@ func (r *replicaMoveTick) tryStartMove(move placement.Move) bool {
 		return true
 	case at < 0 && len(r.Moving) >= maxRunningReplicaMoves:
 		return false
-	case r.changeSet().load.reserveReplicas(move.Topic, without(move.Target, d.Replicas)) != nil: // a target broker has reached its limit since the plan
+	case r.changeSet().load.reserveReplicas(move.Topic, without(move.Target, d.Replicas)) != nil:
+		// a target broker has reached its limit since the plan
 		return true
 	case at >= 0:
 		entry.From = r.Moving[at].From
@@ -197,7 +201,8 @@ func (r *replicaMoveTick) finishRebalanceOrDrain(plan *Plan) {
 		return
 	}
 	// A broker that has just returned gets time to catch up, so that it gets its full share.
-	if r.changeSet().electPreferredLeaders(r.recordSizeLimitReached) > 0 || (plan.catchingUp && c.now.Sub(c.mover.recovered) < downBrokerTimeout) {
+	if r.changeSet().electPreferredLeaders(r.recordSizeLimitReached) > 0 ||
+		(plan.catchingUp && c.now.Sub(c.mover.recovered) < downBrokerTimeout) {
 		return
 	}
 	r.Rebalancing, r.Balanced = false, union(r.Balanced, c.brokersTakingReplicas())

@@ -40,7 +40,10 @@ func (f *fleet) wait(d time.Duration) {
 func (f *fleet) catchUp() {
 	for t := range f.img.Topics() {
 		for n, p := range t.Partitions {
-			isr := union(p.ISR, filter(p.Replicas, func(id cluster.BrokerID) bool { b, ok := f.img.Broker(id); return ok && b.Active() }))
+			isr := union(p.ISR, filter(p.Replicas, func(id cluster.BrokerID) bool {
+				b, ok := f.img.Broker(id)
+				return ok && b.Active()
+			}))
 			if p.Leader != cluster.NoBroker && len(isr) > len(p.ISR) {
 				f.must(f.proposal(cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}, isr))
 			}
@@ -56,7 +59,8 @@ func (f *fleet) finishMoves() {
 		f.tick()
 		f.catchUp()
 		s := f.status()
-		if !s.Rebalancing && len(s.Moving) == 0 && !slices.ContainsFunc(s.Drains, func(d request.DrainStatus) bool { return !d.Done() }) {
+		if !s.Rebalancing && len(s.Moving) == 0 &&
+			!slices.ContainsFunc(s.Drains, func(d request.DrainStatus) bool { return !d.Done() }) {
 			return
 		}
 	}
@@ -72,11 +76,14 @@ func (f *fleet) hosted() (counts []int32) {
 
 func (f *fleet) waitsFor(cause request.WaitCause) {
 	f.t.Helper()
-	require.True(f.t, slices.ContainsFunc(f.status().Waits, func(w request.Wait) bool { return w.Cause == cause }), "%+v", f.status())
+	require.True(f.t, slices.ContainsFunc(f.status().Waits, func(w request.Wait) bool { return w.Cause == cause }),
+		"%+v", f.status())
 }
 
 func clusterSetting(key, value string) request.AlterConfigs {
-	return request.AlterConfigs{Resources: []request.AlterConfig{{Kind: request.BrokerResource, Ops: []request.ConfigOp{{Key: key, Value: value}}}}}
+	return request.AlterConfigs{
+		Resources: []request.AlterConfig{{Kind: request.BrokerResource, Ops: []request.ConfigOp{{Key: key, Value: value}}}},
+	}
 }
 
 // grown has 24 partitions on three brokers, and an empty fourth.
@@ -276,7 +283,8 @@ func TestADrainNamesNoBrokerThatWouldNotHelp(t *testing.T) {
 	require.ErrorContains(t, f.ask(request.Drain{Broker: 3}), "Add a broker")
 	f.join(5)
 	f.fence(5)
-	require.Regexp(t, `drained\. \S+ has no running broker to move to\. Broker 5 is down\. Start it\.$`, f.ask(request.Drain{Broker: 3}).Error())
+	require.Regexp(t, `drained\. \S+ has no running broker to move to\. Broker 5 is down\. Start it\.$`,
+		f.ask(request.Drain{Broker: 3}).Error())
 }
 
 func TestDrainWaitsForTheLastReplica(t *testing.T) {
@@ -330,7 +338,8 @@ func TestAutomaticMode(t *testing.T) {
 		f.tick()
 		f.catchUp()
 	}
-	require.Equal(t, []request.DrainStatus{{Broker: gone, Automatic: true, Replicas: 1}}, f.status().Drains, "the offline partition stays")
+	require.Equal(t, []request.DrainStatus{{Broker: gone, Automatic: true, Replicas: 1}}, f.status().Drains,
+		"the offline partition stays")
 
 	// It gets its share again, unless an operator cancels that.
 	f.boot(gone)

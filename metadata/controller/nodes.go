@@ -17,7 +17,8 @@ func (c *Controller) registerNode(n request.Node) error {
 	n.Roles = slices.Clone(n.Roles)
 	record := command.NodeRegistered{Node: n}
 	if n.ID < 0 || command.Size(record) > maxConfigValueBytes {
-		return request.Refuse(request.ErrInvalidRequest, "a node's registration needs a node id and at most %d bytes", maxConfigValueBytes)
+		return request.Refuse(request.ErrInvalidRequest, "a node's registration needs a node id and at most %d bytes",
+			maxConfigValueBytes)
 	}
 	if level := max(c.img.Level(), image.ClusterLevel); n.MaxLevel != 0 && n.MaxLevel < level {
 		return request.Refuse(request.ErrUnsupportedFeatureLevel,
@@ -40,7 +41,8 @@ func (c *Controller) registerNode(n request.Node) error {
 	return nil
 }
 
-// metadataLevelForRecords returns the metadata level at which to encode the records: the level that they set, or else the current one.
+// metadataLevelForRecords returns the metadata level at which to encode the records: the level that they set, or else
+// the current one.
 func (c *Controller) metadataLevelForRecords(records []command.Record) cluster.FeatureLevel {
 	level := c.img.Level()
 	for _, r := range records {
@@ -51,8 +53,8 @@ func (c *Controller) metadataLevelForRecords(records []command.Record) cluster.F
 	return level
 }
 
-// registrationRecord returns the record that registers a newly started broker process. At metadata format level 1, the record
-// stays readable by releases that support only that level.
+// registrationRecord returns the record that registers a newly started broker process. At metadata format level 1, the
+// record stays readable by releases that support only that level.
 func (c *Controller) registrationRecord(r request.RegisterBroker, uncleanShutdown bool) command.Record {
 	record := command.BrokerRegistered{
 		ID:          r.Broker,

@@ -10,8 +10,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// partitionsFromAssignment builds new partitions from a client's manual assignment. Each partition must have replicationFactor
-// replicas or, if replicationFactor is -1, as many as the first partition.
+// partitionsFromAssignment builds new partitions from a client's manual assignment. Each partition must have
+// replicationFactor replicas or, if replicationFactor is -1, as many as the first partition.
 func (c *Controller) partitionsFromAssignment(
 	topic string, replicaLists [][]cluster.BrokerID, firstPartition int32, replicationFactor int, load *replicaLoad,
 ) ([]command.NewPartition, error) {
@@ -34,8 +34,10 @@ func (c *Controller) partitionsFromAssignment(
 		replicationFactor = len(replicas)
 		p, ok := c.newPartition(slices.Clone(replicas), load)
 		if !ok {
-			return nil, bad("All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.",
-				int(firstPartition)+n)
+			return nil, bad(
+				"All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.",
+				int(firstPartition)+n,
+			)
 		}
 		parts = append(parts, p)
 	}
@@ -59,8 +61,8 @@ func (c *Controller) newPartition(replicas []cluster.BrokerID, load *replicaLoad
 	return p, true
 }
 
-// checkReplicas validates a client-supplied replica list. A drained or cordoned broker is allowed only if it is already in
-// current, the partition's present replica list.
+// checkReplicas validates a client-supplied replica list. A drained or cordoned broker is allowed only if it is already
+// in current, the partition's present replica list.
 func (c *Controller) checkReplicas(replicas, current []cluster.BrokerID) error {
 	const includes = "The manual partition assignment includes "
 	if len(replicas) == 0 {
@@ -74,9 +76,11 @@ func (c *Controller) checkReplicas(replicas, current []cluster.BrokerID) error {
 		switch {
 		case c.img.AcceptsNewReplicas(id) || slices.Contains(current, id):
 		case c.img.Movement().IsDrained(id):
-			return request.Refuse(request.ErrInvalidAssignment, includes+"broker %d, but it is drained. Run `strandline cluster drain %d --cancel` to use it again.", id, id)
+			return request.Refuse(request.ErrInvalidAssignment,
+				includes+"broker %d, but it is drained. Run `strandline cluster drain %d --cancel` to use it again.", id, id)
 		default:
-			return request.Refuse(request.ErrInvalidAssignment, includes+"broker %d, but all its log directories are cordoned.", id)
+			return request.Refuse(request.ErrInvalidAssignment,
+				includes+"broker %d, but all its log directories are cordoned.", id)
 		}
 		if i > 0 && id == sorted[i-1] {
 			return request.Refuse(request.ErrInvalidAssignment, includes+"the broker %d more than once.", id)
@@ -87,24 +91,33 @@ func (c *Controller) checkReplicas(replicas, current []cluster.BrokerID) error {
 
 // placePartitions chooses the replicas of new partitions. Brokers that are down get replicas
 // too, as in Kafka, but lead none.
-func (c *Controller) placePartitions(topic string, partitions, replication int, load *replicaLoad) ([]command.NewPartition, error) {
+func (c *Controller) placePartitions(
+	topic string, partitions, replication int, load *replicaLoad,
+) ([]command.NewPartition, error) {
 	brokers := c.img.Brokers()
-	open := slices.DeleteFunc(slices.Clone(brokers), func(b *image.Broker) bool { return !c.img.AcceptsNewReplicas(b.ID) })
+	open := slices.DeleteFunc(slices.Clone(brokers), func(b *image.Broker) bool {
+		return !c.img.AcceptsNewReplicas(b.ID)
+	})
 	started, expected := c.brokerCounts()
 	switch {
 	case replication > started && replication <= expected:
-		return nil, request.Refuse(request.ErrBrokersPending, "The target replication factor of %d cannot be reached because only "+
-			"%d broker(s) have started. Start the others, or ask for fewer replicas.", replication, started)
+		return nil, request.Refuse(request.ErrBrokersPending,
+			"The target replication factor of %d cannot be reached because only "+
+				"%d broker(s) have started. Start the others, or ask for fewer replicas.", replication, started)
 	case !slices.ContainsFunc(brokers, (*image.Broker).Active):
 		return nil, request.Refuse(request.ErrInvalidReplicas, "All brokers are currently fenced.")
 	case replication > len(brokers):
 		return nil, request.Refuse(request.ErrInvalidReplicas,
-			"The target replication factor of %d cannot be reached because only %d broker(s) are registered.", replication, len(brokers))
+			"The target replication factor of %d cannot be reached because only %d broker(s) are registered.",
+			replication, len(brokers))
 	case !slices.ContainsFunc(open, (*image.Broker).Active):
-		return nil, request.Refuse(request.ErrInvalidReplicas, "All brokers are currently fenced, are drained, or have all their log directories cordoned.")
+		return nil, request.Refuse(request.ErrInvalidReplicas,
+			"All brokers are currently fenced, are drained, or have all their log directories cordoned.")
 	case replication > len(open):
-		return nil, request.Refuse(request.ErrInvalidReplicas, "The target replication factor of %d cannot be reached because only %d broker(s) "+
-			"take new replicas. The others are drained, or have all their log directories cordoned.", replication, len(open))
+		return nil, request.Refuse(request.ErrInvalidReplicas,
+			"The target replication factor of %d cannot be reached because only %d broker(s) "+
+				"take new replicas. The others are drained, or have all their log directories cordoned.",
+			replication, len(open))
 	}
 	lists := load.planner().Place(topic, partitions, replication)
 	if lists == nil {

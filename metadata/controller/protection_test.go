@@ -112,7 +112,8 @@ func TestProtectionJudgesATopicsChanges(t *testing.T) {
 
 // TestEveryTopicKeyIsJudged fails for a new topic key until someone has decided whether it can discard records.
 func TestEveryTopicKeyIsJudged(t *testing.T) {
-	judged := append([]string{config.ProtectionKey, "remote.storage.enable", "remote.log.delete.on.disable"}, config.RetentionKeys...)
+	judged := append([]string{config.ProtectionKey, "remote.storage.enable", "remote.log.delete.on.disable"},
+		config.RetentionKeys...)
 	harmless := strings.Fields(`compression.gzip.level compression.lz4.level compression.type compression.zstd.level
 		errors.deadletterqueue.group.enable file.delete.delay.ms flush.messages flush.ms follower.replication.throttled.replicas
 		index.interval.bytes internal.segment.bytes leader.replication.throttled.replicas local.retention.bytes local.retention.ms
@@ -122,14 +123,16 @@ func TestEveryTopicKeyIsJudged(t *testing.T) {
 		segment.bytes segment.index.bytes segment.jitter.ms segment.ms unclean.leader.election.enable write.path`)
 	for _, k := range config.TopicKeys() {
 		if !config.IsMirrorStateKey(k.Name) && !config.IsAttachStateKey(k.Name) { // clients cannot set those
-			require.Contains(t, slices.Concat(judged, harmless), k.Name, "add the key to config.Retention if it can discard records")
+			require.Contains(t, slices.Concat(judged, harmless), k.Name,
+				"add the key to config.Retention if it can discard records")
 		}
 	}
 }
 
 func TestProtectionIsLiftedAlone(t *testing.T) {
 	for _, lift := range []request.AlterConfig{
-		editT(protectionOff), editT(config.ProtectionKey), editT(protectionOff + " retention.ms=-1"), replaceT(protectionOff + " retention.ms=-1"),
+		editT(protectionOff), editT(config.ProtectionKey), editT(protectionOff + " retention.ms=-1"),
+		replaceT(protectionOff + " retention.ms=-1"),
 	} {
 		f := protectedFleet(t, "retention.ms=-1")
 		f.newController()
@@ -169,7 +172,9 @@ func TestTheRequestThatProtectsDiscardsNothing(t *testing.T) {
 func TestProtectionJudgesInheritedDefaults(t *testing.T) {
 	f := protectedFleet(t, "remote.storage.enable=true")
 	for _, id := range []string{"", "1", "3"} {
-		for _, words := range []string{"log.retention.ms=1000", "log.retention.bytes=1000", "log.cleanup.policy=compact,delete"} {
+		for _, words := range []string{
+			"log.retention.ms=1000", "log.retention.bytes=1000", "log.cleanup.policy=compact,delete",
+		} {
 			err := f.alter(editBroker(id, words))[0]
 			require.ErrorIs(t, err, request.ErrPolicyViolation, "%s for %q", words, id)
 			require.ErrorContains(t, err, "would lose records: t.")
@@ -208,7 +213,12 @@ func TestReadOnlyTopicsCannotBeProtected(t *testing.T) {
 }
 
 func TestProtectionWaitsForEveryNode(t *testing.T) {
-	saved := request.RestoredTopic{ID: cluster.NewTopicID(), Name: "u", Partitions: 1, Configs: map[string]string{config.ProtectionKey: "true"}}
+	saved := request.RestoredTopic{
+		ID:         cluster.NewTopicID(),
+		Name:       "u",
+		Partitions: 1,
+		Configs:    map[string]string{config.ProtectionKey: "true"},
+	}
 	for name, req := range map[string]request.Request{
 		"creation": configured("u", config.ProtectionKey, "true"),
 		"change":   request.AlterConfigs{Resources: []request.AlterConfig{editT(protectionOn)}},
@@ -221,7 +231,8 @@ func TestProtectionWaitsForEveryNode(t *testing.T) {
 			f.must(request.AlterConfigs{Resources: []request.AlterConfig{editT(protectionOn)}, ValidateOnly: true})
 			f.must(request.RegisterNode{Node: request.Node{ID: 7, Version: "0.6", MaxLevel: image.RepairLevel}})
 			before := f.index
-			require.ErrorContains(t, f.ask(req), "deletion.protection needs level 7 of strandline.version on every node: upgrade node 7")
+			require.ErrorContains(t, f.ask(req),
+				"deletion.protection needs level 7 of strandline.version on every node: upgrade node 7")
 			require.Equal(t, before, f.index, "a refusal writes nothing")
 			f.must(request.UnregisterBroker{Broker: 7})
 			f.must(req)

@@ -189,7 +189,9 @@ func (r *randomRun) check() {
 	r.last = img
 }
 
-func (r *randomRun) checkAgainstLast(t *image.Topic, n int, p *image.Partition, leader *image.Broker, bad func(string)) {
+func (r *randomRun) checkAgainstLast(
+	t *image.Topic, n int, p *image.Partition, leader *image.Broker, bad func(string),
+) {
 	if r.last == nil {
 		return
 	}
@@ -208,7 +210,8 @@ func (r *randomRun) checkAgainstLast(t *image.Topic, n int, p *image.Partition, 
 		old, _ := r.last.Broker(b.ID)
 		if old != nil && old.Fenced && !b.Fenced && old.Epoch == b.Epoch {
 			_, before, ok := r.last.Partition(cluster.TopicPartition{Topic: t.ID, Partition: int32(n)})
-			if ok && (before.Leader == b.ID || slices.Contains(before.ISR, b.ID) || (old.Unclean && slices.Contains(before.ELR, b.ID))) {
+			if ok && (before.Leader == b.ID || slices.Contains(before.ISR, b.ID) ||
+				(old.Unclean && slices.Contains(before.ELR, b.ID))) {
 				bad(fmt.Sprintf("N3: broker %d was unfenced", b.ID))
 			}
 		}

@@ -40,7 +40,8 @@ func (d *partitionDraft) reassign(target []cluster.BrokerID, keepReplicationFact
 	now := len(d.Replicas) - len(d.Removing)
 	switch {
 	case keepReplicationFactor && len(target) != now:
-		return request.Refuse(request.ErrInvalidReplicas, "The replication factor is changed from %d to %d", now, len(target))
+		return request.Refuse(request.ErrInvalidReplicas, "The replication factor is changed from %d to %d",
+			now, len(target))
 	case d.set.clustered:
 		if err := d.set.load.reserveReplicas(d.topic.Name, without(target, d.Replicas)); err != nil {
 			return err
@@ -100,8 +101,8 @@ func (d *partitionDraft) cancelReassignment() error {
 	return nil
 }
 
-// completeReassignment switches the partition to its target replicas once all added replicas are in sync. It does nothing yet if
-// the switch would drop in-sync replicas while keeping out-of-sync replicas in their place.
+// completeReassignment switches the partition to its target replicas once all added replicas are in sync. It does
+// nothing yet if the switch would drop in-sync replicas while keeping out-of-sync replicas in their place.
 func (d *partitionDraft) completeReassignment() {
 	if !d.Reassigning() || d.Leader == cluster.NoBroker {
 		return
@@ -128,11 +129,12 @@ func (d *partitionDraft) completeReassignment() {
 
 // needsMoreReplicas reports whether a partition belongs to an internal topic and has too few replicas.
 func (c *changeSet) needsMoreReplicas(t *image.Topic, part *image.Partition) bool {
-	return c.clustered && t.Internal && len(part.Removing) == 0 && len(part.Replicas) < c.defaults.InternalReplication(t.Name)
+	return c.clustered && t.Internal && len(part.Removing) == 0 &&
+		len(part.Replicas) < c.defaults.InternalReplication(t.Name)
 }
 
-// growReplication adds replicas on running brokers to an internal topic's partition that has too few. It rotates the replica list
-// by partition number to spread the preferred leaders.
+// growReplication adds replicas on running brokers to an internal topic's partition that has too few. It rotates the
+// replica list by partition number to spread the preferred leaders.
 func (d *partitionDraft) growReplication() {
 	if !d.set.needsMoreReplicas(d.topic, d.old) {
 		return

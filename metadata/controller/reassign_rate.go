@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// trackFinishedThrottledReassignment adds d's topic to throttledTopics if d ends a reassignment and the topic has a throttle
-// rate.
+// trackFinishedThrottledReassignment adds d's topic to throttledTopics if d ends a reassignment and the topic has a
+// throttle rate.
 func (c *changeSet) trackFinishedThrottledReassignment(d *partitionDraft) {
 	ended := !d.Reassigning() && (d.old.Reassigning() || !slices.Equal(d.Replicas, d.old.Replicas))
 	if ended && d.topic.Configs[config.ReassignmentRateKey] != "" && !slices.Contains(c.throttledTopics, d.topic) {

@@ -17,7 +17,8 @@ func TestReassign(t *testing.T) {
 	require.ErrorIs(t, f.ask(move()), request.ErrNoReassignment)
 	require.ErrorIs(t, f.ask(move(1, 1)), request.ErrInvalidAssignment)
 	require.ErrorIs(t, f.ask(move(9)), request.ErrInvalidAssignment)
-	require.ErrorIs(t, f.ask(request.Reassign{Partitions: move(1, 2).Partitions, KeepReplication: true}), request.ErrInvalidReplicas)
+	require.ErrorIs(t, f.ask(request.Reassign{Partitions: move(1, 2).Partitions, KeepReplication: true}),
+		request.ErrInvalidReplicas)
 
 	// Growth changes neither the leader epoch nor, until it is complete, the minimum.
 	f.must(move(2, 1, 3))
@@ -128,12 +129,14 @@ func TestPlacementOfSmallTopics(t *testing.T) {
 func TestLevelRisesOnce(t *testing.T) {
 	f := newFleet(t, 1).on(1)
 	require.Equal(t, request.FeatureRange{Min: 1, Max: 1}, f.img.Brokers()[0].Features[image.VersionFeature])
-	require.ErrorIs(t, f.ask(request.RegisterNode{Node: request.Node{ID: 2, MaxLevel: 1}}), request.ErrUnsupportedFeatureLevel)
+	require.ErrorIs(t, f.ask(request.RegisterNode{Node: request.Node{ID: 2, MaxLevel: 1}}),
+		request.ErrUnsupportedFeatureLevel)
 	require.False(t, f.img.Clustered())
 	f.join(2)
 	f.has("leader=1; min=1")
 	lower := request.FeatureUpdate{Name: image.VersionFeature, Level: 1, Type: request.FeatureUnsafeDowngrade}
-	require.ErrorIs(t, f.ask(request.UpdateFeatures{Updates: []request.FeatureUpdate{lower}}), request.ErrInvalidFeatureUpdate)
+	require.ErrorIs(t, f.ask(request.UpdateFeatures{Updates: []request.FeatureUpdate{lower}}),
+		request.ErrInvalidFeatureUpdate)
 	f.join(3)
 	f.fence(2)
 	f.must(request.UnregisterBroker{Broker: 2})

@@ -82,8 +82,11 @@ func (c *Controller) recoverTopics(r request.RecoverTopics) error {
 	return c.proposeRecoveryHolds(records)
 }
 
-// recoverTopic returns the records that create a topic for recovery, or add its missing partitions, and keep it offline.
-func (c *Controller) recoverTopic(t request.RecoveredTopic, load *replicaLoad, namesByNormalizedName map[string]string) ([]command.Record, error) {
+// recoverTopic returns the records that create a topic for recovery, or add its missing partitions, and keep it
+// offline.
+func (c *Controller) recoverTopic(
+	t request.RecoveredTopic, load *replicaLoad, namesByNormalizedName map[string]string,
+) ([]command.Record, error) {
 	records := []command.Record{command.TopicHeld{Topic: t.ID, Hold: cluster.HoldOffline}}
 	_, brokers := c.brokerCounts()
 	have, replication := int32(0), min(cmp.Or(t.Replication, c.topicDefaults().Replication), brokers)
@@ -114,11 +117,13 @@ func (c *Controller) recoverTopic(t request.RecoveredTopic, load *replicaLoad, n
 	return append(records, partitionRecords(t.ID, have, c.withMinISR(parts, t.Configs))...), err
 }
 
-// checkRecoveryWindow returns an error if the topic was deleted before the recovery window, since its objects may be gone.
+// checkRecoveryWindow returns an error if the topic was deleted before the recovery window, since its objects may be
+// gone.
 func (c *Controller) checkRecoveryWindow(id cluster.TopicID) error {
 	d, deleted, err := c.cfg.Catalog.Deleted(id)
 	if deleted && c.wall.Sub(time.UnixMilli(d.DeletedMs)) >= c.recoveryWindow() {
-		return request.Refuse(request.ErrInvalidRequest, "Topic %s was deleted longer ago than remote.recovery.window.ms.", d.Name)
+		return request.Refuse(request.ErrInvalidRequest,
+			"Topic %s was deleted longer ago than remote.recovery.window.ms.", d.Name)
 	}
 	return err
 }
@@ -133,7 +138,8 @@ func (c *Controller) relaxRecoveryHolds(r request.EaseHolds) error {
 	return c.proposeRecoveryHolds(records)
 }
 
-// proposeRecoveryHolds proposes records that change the restrictions on recovered topics, then the resulting leader changes.
+// proposeRecoveryHolds proposes records that change the restrictions on recovered topics, then the resulting leader
+// changes.
 func (c *Controller) proposeRecoveryHolds(records []command.Record) error {
 	err := c.propose(records)
 	c.dirty = true

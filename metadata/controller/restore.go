@@ -13,8 +13,11 @@ import (
 )
 
 func (c *Controller) restoreTopics(r request.RestoreTopics) error {
-	transactional := slices.ContainsFunc(r.Topics, func(t request.RestoredTopic) bool { return t.Name == cluster.TransactionsTopic })
-	if version, started := c.img.TransactionVersion(); transactional && !started && c.img.TransactionsUnsupportedReason() == "" {
+	transactional := slices.ContainsFunc(r.Topics, func(t request.RestoredTopic) bool {
+		return t.Name == cluster.TransactionsTopic
+	})
+	if version, started := c.img.TransactionVersion(); transactional && !started &&
+		c.img.TransactionsUnsupportedReason() == "" {
 		if err := c.raiseMetadataLevel(image.TransactionsLevel, version); err != nil {
 			return err
 		}
@@ -78,7 +81,8 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 	if !ok {
 		return request.Refuse(request.ErrUnknownTopicID, "partition %s is not known", r.Partition)
 	}
-	if r.Generation > 0 || t.Hold == cluster.HoldOffline || slices.ContainsFunc(r.Segments, func(s request.RestoredSegment) bool { return s.Object.FormatVersion > 1 }) {
+	if r.Generation > 0 || t.Hold == cluster.HoldOffline ||
+		slices.ContainsFunc(r.Segments, func(s request.RestoredSegment) bool { return s.Object.FormatVersion > 1 }) {
 		return c.restoreCompactedSegments(r, p.LeaderEpoch)
 	}
 	_, committed, err := c.cfg.Catalog.Partition(r.Partition)
@@ -108,13 +112,19 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 	return nil
 }
 
-// restoreCompactedSegments restores the remote segments of a compacted partition, using records that need metadata level 4.
+// restoreCompactedSegments restores the remote segments of a compacted partition, using records that need metadata
+// level 4.
 func (c *Controller) restoreCompactedSegments(r request.RestoreSegments, epoch cluster.LeaderEpoch) error {
 	remote, err := c.catalogWithPendingEdits(r.Partition)
 	if err != nil {
 		return err
 	}
-	reset := catalog.ResetEvent{LeaderEpoch: epoch, Generation: r.Generation, Floor: r.Floor, Base: remote.summary.LogStart}
+	reset := catalog.ResetEvent{
+		LeaderEpoch: epoch,
+		Generation:  r.Generation,
+		Floor:       r.Floor,
+		Base:        remote.summary.LogStart,
+	}
 	if len(r.Segments) > 0 {
 		reset.Base = r.Segments[0].Base
 	}
@@ -130,10 +140,12 @@ func (c *Controller) restoreCompactedSegments(r request.RestoreSegments, epoch c
 	return err
 }
 
-// eventsToRetireObjects returns events that add obsolete objects to the catalog, so that the reset event that follows marks them
-// for deletion. Segments can only be added as live, so each gets placeholder offsets at the end of the remote log. This is safe
-// because the topic is offline, and a retried request also ends with the reset.
-func eventsToRetireObjects(reset catalog.ResetEvent, remote *catalogOverlay, objects []request.RestoredSegment) (events []catalog.Event, _ error) {
+// eventsToRetireObjects returns events that add obsolete objects to the catalog, so that the reset event that follows
+// marks them for deletion. Segments can only be added as live, so each gets placeholder offsets at the end of the
+// remote log. This is safe because the topic is offline, and a retried request also ends with the reset.
+func eventsToRetireObjects(
+	reset catalog.ResetEvent, remote *catalogOverlay, objects []request.RestoredSegment,
+) (events []catalog.Event, _ error) {
 	sum := remote.summary
 	if reset.Generation <= sum.Generation || sum.Importing() {
 		return nil, nil
@@ -153,7 +165,9 @@ func eventsToRetireObjects(reset catalog.ResetEvent, remote *catalogOverlay, obj
 
 // removeStartedUpload removes the catalog entry of a started upload whose object turned out to be complete. The
 // catalog refuses that before the upload's deadline, so the command uses the deadline as its timestamp.
-func (c *Controller) removeStartedUpload(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, s catalog.Segment) error {
+func (c *Controller) removeStartedUpload(
+	tp cluster.TopicPartition, epoch cluster.LeaderEpoch, s catalog.Segment,
+) error {
 	now := c.wall
 	defer func() { c.wall = now }()
 	c.wall = time.UnixMilli(max(now.UnixMilli(), s.DeadlineMs))

@@ -15,9 +15,11 @@ func isSchemasTopic(t *image.Topic) bool { return t.Internal && t.Name == cluste
 // checkSchemasTopicConfigChanges rejects config changes that could make the schema registry's topic lose records.
 func checkSchemasTopicConfigChanges(t *image.Topic, diff []command.ConfigChange) error {
 	for _, c := range diff {
-		harmless := c.Key == minISRKey || strings.HasSuffix(c.Key, ".replication.throttled.replicas") || (c.Key == image.RemoteStorageEnableKey && c.Value == "true")
+		harmless := c.Key == minISRKey || strings.HasSuffix(c.Key, ".replication.throttled.replicas") ||
+			(c.Key == image.RemoteStorageEnableKey && c.Value == "true")
 		if isSchemasTopic(t) && !harmless {
-			return request.Refuse(request.ErrInvalidConfig, "%s cannot be changed for %s, which holds the schema registry.", c.Key, t.Name)
+			return request.Refuse(request.ErrInvalidConfig, "%s cannot be changed for %s, which holds the schema registry.",
+				c.Key, t.Name)
 		}
 	}
 	return nil

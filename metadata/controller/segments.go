@@ -128,8 +128,8 @@ func (c *Controller) catalogWithPendingEdits(tp cluster.TopicPartition) (*catalo
 	return &catalogOverlay{summary: sum, reader: catalog.NewOverlay(r)}, nil
 }
 
-// proposeTopics proposes records that create or change topics, raising the metadata format level first if they need it. Catalog
-// records are proposed before all other records.
+// proposeTopics proposes records that create or change topics, raising the metadata format level first if they need it.
+// Catalog records are proposed before all other records.
 func (c *Controller) proposeTopics(records []command.Record) error {
 	if err := c.raiseLevelForTopics(records); err != nil {
 		return err

@@ -26,7 +26,8 @@ func newSilenceFleet(t *testing.T) *fleet {
 	return f
 }
 
-// untilFenced lets time pass while some brokers send heartbeats. It returns how long it took to fence a broker, or limit.
+// untilFenced lets time pass while some brokers send heartbeats. It returns how long it took to fence a broker, or
+// limit.
 func (f *fleet) untilFenced(limit time.Duration, beating ...cluster.BrokerID) time.Duration {
 	for began := f.now; f.now.Sub(began) < limit; {
 		f.now = f.now.Add(TickInterval)
@@ -62,16 +63,26 @@ func TestTimeToFenceASilentBroker(t *testing.T) {
 			f.boot(2)
 		}},
 		"a voter is older": {session, func(f *fleet) {
-			f.must(request.RegisterNode{Node: request.Node{ID: 9, Roles: []string{config.RoleController}, MaxLevel: image.BucketLevel}})
+			f.must(request.RegisterNode{
+				Node: request.Node{ID: 9, Roles: []string{config.RoleController}, MaxLevel: image.BucketLevel},
+			})
 		}},
-		"the controller is configured":        {session, func(f *fleet) { f.c.cfg.Broker.Static = map[string]string{"broker.session.timeout.ms": "9000"} }},
-		"it makes contact without heartbeats": {session, func(f *fleet) { f.c.cfg.LastContact = func(cluster.BrokerID) time.Time { return f.now } }},
+		"the controller is configured": {
+			session, func(f *fleet) { f.c.cfg.Broker.Static = map[string]string{"broker.session.timeout.ms": "9000"} },
+		},
+		"it makes contact without heartbeats": {
+			session, func(f *fleet) { f.c.cfg.LastContact = func(cluster.BrokerID) time.Time { return f.now } },
+		},
 		"a new controller": {short, func(f *fleet) {
 			f.untilFenced(3*time.Second, 1, 2)
 			f.newController()
 		}},
-		"it was the controller a second ago": {short - time.Second, func(f *fleet) { f.newController(); f.c.BackdateSession(3, time.Second) }},
-		"it was the controller long ago":     {short / 2, func(f *fleet) { f.newController(); f.c.BackdateSession(3, time.Hour) }},
+		"it was the controller a second ago": {
+			short - time.Second, func(f *fleet) { f.newController(); f.c.BackdateSession(3, time.Second) },
+		},
+		"it was the controller long ago": {
+			short / 2, func(f *fleet) { f.newController(); f.c.BackdateSession(3, time.Hour) },
+		},
 		"the controller was starved": {short, func(f *fleet) {
 			for range 8 {
 				f.now = f.now.Add(pausedAfter)

@@ -19,8 +19,11 @@ func checkTieringAvailable(unavailableReason string, l config.Layers, wasTiered 
 	return request.Refuse(request.ErrInvalidConfig, "remote.storage.enable cannot be true: %s.", unavailableReason)
 }
 
-// tieringChangeRecords returns the catalog records to propose before a config change that enables or disables a topic's tiering.
-func (c *Controller) tieringChangeRecords(t *image.Topic, overrides map[string]string, starts localLogStartOffsets) ([]command.Record, error) {
+// tieringChangeRecords returns the catalog records to propose before a config change that enables or disables a topic's
+// tiering.
+func (c *Controller) tieringChangeRecords(
+	t *image.Topic, overrides map[string]string, starts localLogStartOffsets,
+) ([]command.Record, error) {
 	was, now := c.effectiveTopicConfig(t.Configs, t), c.effectiveTopicConfig(overrides, t)
 	imports := !was.Tiered && now.Tiered && (was.CleanupPolicy.Compact() || now.CleanupPolicy.Compact())
 	if imports || now.TierCompacted {
@@ -61,16 +64,22 @@ func (c *Controller) effectiveTopicConfig(overrides map[string]string, t *image.
 // localLogStartOffsets holds the first offset that each replica has on disk.
 type localLogStartOffsets map[request.Replica]cluster.Offset
 
-// startOffsetIfInSync returns a replica's local log start offset, and whether the replica is in the ISR and reported an offset.
-func (s localLogStartOffsets) startOffsetIfInSync(tp cluster.TopicPartition, p *image.Partition, id cluster.BrokerID) (cluster.Offset, bool) {
+// startOffsetIfInSync returns a replica's local log start offset, and whether the replica is in the ISR and reported an
+// offset.
+func (s localLogStartOffsets) startOffsetIfInSync(
+	tp cluster.TopicPartition, p *image.Partition, id cluster.BrokerID,
+) (cluster.Offset, bool) {
 	start, reported := s[request.Replica{Partition: tp, Broker: id}]
 	return start, reported && slices.Contains(p.ISR, id)
 }
 
-// disableTieringEvent returns the event that deletes remote data for remote.log.delete.on.disable, or nil. The event moves the
-// log start to the lowest offset that any replica has on disk, but at least to Summary.Floor. The controller chooses that offset
-// now, so that a later leader cannot delete more. If an import is running, the event only cancels the import.
-func disableTieringEvent(t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localLogStartOffsets) (catalog.Event, error) {
+// disableTieringEvent returns the event that deletes remote data for remote.log.delete.on.disable, or nil. The event
+// moves the log start to the lowest offset that any replica has on disk, but at least to Summary.Floor. The controller
+// chooses that offset now, so that a later leader cannot delete more. If an import is running, the event only cancels
+// the import.
+func disableTieringEvent(
+	t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localLogStartOffsets,
+) (catalog.Event, error) {
 	p, sum := t.Partitions[tp.Partition], remote.summary
 	if sum.Importing() {
 		return importEvent(p, remote, 0)
@@ -82,9 +91,11 @@ func disableTieringEvent(t *image.Topic, tp cluster.TopicPartition, remote *cata
 	for _, id := range p.Replicas {
 		local, known := starts.startOffsetIfInSync(tp, p, id)
 		if !known {
-			return nil, request.Refuse(request.ErrInvalidConfig, "The tier cannot be switched off now: broker %d may have the only local copy "+
-				"of records of %s-%d, and it is out of sync or did not answer. Finish any upgrade, wait until `strandline cluster status --check` "+
-				"passes or remove that replica, and try again. To stop uploads meanwhile, set remote.log.copy.disable=true.", id, t.Name, tp.Partition)
+			return nil, request.Refuse(request.ErrInvalidConfig,
+				"The tier cannot be switched off now: broker %d may have the only local copy "+
+					"of records of %s-%d, and it is out of sync or did not answer. Finish any upgrade, wait until `strandline cluster status --check` "+
+					"passes or remove that replica, and try again. To stop uploads meanwhile, set remote.log.copy.disable=true.",
+				id, t.Name, tp.Partition)
 		}
 		start = min(start, local)
 	}
@@ -94,13 +105,17 @@ func disableTieringEvent(t *image.Topic, tp cluster.TopicPartition, remote *cata
 
 // requireImportEvent returns the event that makes a partition's leader upload its compacted log. This discards
 // the remote segments from an earlier period of tiering, so it is allowed only if no replica still needs them.
-func requireImportEvent(t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localLogStartOffsets) (catalog.Event, error) {
+func requireImportEvent(
+	t *image.Topic, tp cluster.TopicPartition, remote *catalogOverlay, starts localLogStartOffsets,
+) (catalog.Event, error) {
 	p, sum := t.Partitions[tp.Partition], remote.summary.Readable()
 	for _, id := range p.Replicas {
 		if local, known := starts.startOffsetIfInSync(tp, p, id); sum.LiveCount > 0 && (!known || local > sum.LogStart) {
-			return nil, request.Refuse(request.ErrInvalidConfig, "The tier cannot be switched on now: broker %d may still need records "+
-				"of %s-%d from the time when the topic was last tiered. It is copying them, is out of sync or did not answer. "+
-				"Wait until `strandline cluster status --check` passes or remove that replica, and try again.", id, t.Name, tp.Partition)
+			return nil, request.Refuse(request.ErrInvalidConfig,
+				"The tier cannot be switched on now: broker %d may still need records "+
+					"of %s-%d from the time when the topic was last tiered. It is copying them, is out of sync or did not answer. "+
+					"Wait until `strandline cluster status --check` passes or remove that replica, and try again.", id,
+				t.Name, tp.Partition)
 		}
 	}
 	return importEvent(p, remote, catalog.ImportEndUnknown)

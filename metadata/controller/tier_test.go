@@ -15,7 +15,11 @@ func tieredFleet(t *testing.T) *fleet {
 	f.must(setting("remote.storage.enable", "true"))
 	span := request.SegmentSpan{ID: segmentID("a"), End: 100, Key: "a"}
 	f.must(request.StartSegment{Partition: f.tp(), Span: span, Deadline: f.now.AddDate(0, 0, 1)})
-	f.must(request.PublishSegment{Partition: f.tp(), ID: span.ID, Object: request.ObjectSummary{SegmentBytes: 1, IndexPosition: 1, ObjectBytes: 1}})
+	f.must(request.PublishSegment{
+		Partition: f.tp(),
+		ID:        span.ID,
+		Object:    request.ObjectSummary{SegmentBytes: 1, IndexPosition: 1, ObjectBytes: 1},
+	})
 	return f
 }
 
@@ -34,7 +38,11 @@ func (f *fleet) switchOff(starts ...cluster.Offset) request.AlterConfigs {
 func (f *fleet) logStart() cluster.Offset { return f.tables[f.tp()].Summary.LogStart }
 
 func TestSwitchingTheTierOffKeepsWhatAnyReplicaHas(t *testing.T) {
-	for want, starts := range map[cluster.Offset][]cluster.Offset{0: {0, 100, 100}, 40: {100, 70, 40}, 100: {120, 120, 120}} {
+	for want, starts := range map[cluster.Offset][]cluster.Offset{
+		0:   {0, 100, 100},
+		40:  {100, 70, 40},
+		100: {120, 120, 120},
+	} {
 		f := tieredFleet(t)
 		dry := f.switchOff(100, 100, 100)
 		dry.ValidateOnly = true

@@ -10,8 +10,9 @@ func (c *Controller) topicPolicy() config.TopicPolicy {
 	return c.policy
 }
 
-// checkTopicPolicy applies the topic.policy.* keys to a new topic that is not internal. Mirror topics are exempt; a client cannot
-// set their key. Recovered and attached topics never come here. Counts that are invalid anyway are left to newPartitions.
+// checkTopicPolicy applies the topic.policy.* keys to a new topic that is not internal. Mirror topics are exempt; a
+// client cannot set their key. Recovered and attached topics never come here. Counts that are invalid anyway are left
+// to newPartitions.
 func (c *Controller) checkTopicPolicy(nt request.NewTopic) error {
 	partitions, replication := c.partitionCount(nt), int(nt.Replication)
 	if len(nt.Assignment) > 0 {

@@ -21,9 +21,13 @@ func TestTopicPolicy(t *testing.T) {
 	f := newFleet(t, 3).on(1)
 	require.NoError(t, f.alter(editBroker("", strictPolicy))[0])
 	for key, requests := range map[string][]request.CreateTopics{
-		"topic.policy.name.pattern":           {creation("no", 1, 2), creation("ok-a1", 1, 2), creation("not-ok", 1, 2)},
-		"topic.policy.min.replication.factor": {creation("ok", 1, 1), creation("ok", 1, -1), creation("ok", -1, -1, ids{1})},
-		"topic.policy.max.partitions":         {creation("ok", 3, 2), creation("ok", -1, -1, ids{1, 2}, ids{1, 2}, ids{1, 2})},
+		"topic.policy.name.pattern": {creation("no", 1, 2), creation("ok-a1", 1, 2), creation("not-ok", 1, 2)},
+		"topic.policy.min.replication.factor": {
+			creation("ok", 1, 1), creation("ok", 1, -1), creation("ok", -1, -1, ids{1}),
+		},
+		"topic.policy.max.partitions": {
+			creation("ok", 3, 2), creation("ok", -1, -1, ids{1, 2}, ids{1, 2}, ids{1, 2}),
+		},
 	} {
 		for _, req := range requests {
 			for _, req.ValidateOnly = range []bool{true, false} {
@@ -57,7 +61,11 @@ func TestTopicPolicyExemptions(t *testing.T) {
 	grown := sourceTopic("copy", 4)
 	grown.ID = f.topic("copy").ID
 	f.must(syncOld(grown))
-	f.must(request.RecoverTopics{Topics: []request.RecoveredTopic{{RestoredTopic: request.RestoredTopic{ID: cluster.NewTopicID(), Name: "back", Partitions: 3}}}})
+	f.must(request.RecoverTopics{
+		Topics: []request.RecoveredTopic{{
+			RestoredTopic: request.RestoredTopic{ID: cluster.NewTopicID(), Name: "back", Partitions: 3},
+		}},
+	})
 	require.ErrorIs(t, f.ask(configured("claimed", config.MirrorNameKey, "old")), request.ErrInvalidConfig)
 	strict().must(attachT(config.AttachFollowed, 0))
 }
@@ -68,12 +76,14 @@ func TestTopicPolicyFromABrokersFile(t *testing.T) {
 	require.NoError(t, err)
 	f.machine(3).Defaults = strict.SharedDefaults()
 	f.join(3)
-	require.ErrorIs(t, f.ask(creation("t", 3, 1)), request.ErrPolicyViolation, "it does not matter which node is the controller")
+	require.ErrorIs(t, f.ask(creation("t", 3, 1)), request.ErrPolicyViolation,
+		"it does not matter which node is the controller")
 }
 
 func TestALongNamePattern(t *testing.T) {
 	f := newFleet(t, 1)
-	require.NoError(t, f.alter(editBroker("", "topic.policy.name.pattern="+strings.Repeat("team[.][a-z]+|", 2000)+"ok"))[0])
+	require.NoError(t,
+		f.alter(editBroker("", "topic.policy.name.pattern="+strings.Repeat("team[.][a-z]+|", 2000)+"ok"))[0])
 	f.must(creation("ok", 1, 1))
 	require.Less(t, len(f.ask(creation("no", 1, 1)).Error()), 200)
 	require.Less(t, testing.AllocsPerRun(1, func() { f.c.topicPolicy() }), 1000.0, "the pattern is not compiled again")

@@ -61,7 +61,8 @@ func (c *Controller) createTopics(r request.CreateTopics) (request.Result, error
 	for n, nt := range r.Topics {
 		if result.Topics[n].Err == nil {
 			c.warnIgnoredConfigs(nt.Name, nt.Configs)
-			c.dirty = c.dirty || (c.img.Clustered() && cluster.IsInternalTopic(nt.Name)) // an internal topic may need more replicas
+			// an internal topic may need more replicas
+			c.dirty = c.dirty || (c.img.Clustered() && cluster.IsInternalTopic(nt.Name))
 		}
 	}
 	return result, nil
@@ -84,7 +85,8 @@ func (c *Controller) partitionCount(nt request.NewTopic) int32 {
 	return max(0, nt.Partitions)
 }
 
-// createTopic validates one new topic, with checks in the same order as Kafka's, and returns the records that create it.
+// createTopic validates one new topic, with checks in the same order as Kafka's, and returns the records that create
+// it.
 func (c *Controller) createTopic(
 	nt request.NewTopic, out *request.CreatedTopic, load *replicaLoad, namesByNormalizedName map[string]string,
 ) []command.Record {
@@ -100,7 +102,8 @@ func (c *Controller) createTopic(
 	layers := c.configLayers(nt.Configs, false)
 	defaults := c.topicDefaults()
 	layers.TieredByDefault = !internal && nt.NoTier == "" &&
-		config.IsTieredByDefault(layers, defaults.Tiered, defaults.TieredCompacted && c.img.CompactionUnsupportedReason() == "")
+		config.IsTieredByDefault(layers, defaults.Tiered, defaults.TieredCompacted &&
+			c.img.CompactionUnsupportedReason() == "")
 	if out.Err = c.checkTopicConfigs(nt.Configs, layers, false); out.Err != nil {
 		return nil
 	}
@@ -153,7 +156,8 @@ func (c *Controller) createTopic(
 	return append([]command.Record{created}, partitionRecords(created.ID, 0, c.withMinISR(parts, nt.Configs))...)
 }
 
-// partitionRecords returns the records that add parts, numbered from first. Each record is small enough for one command.
+// partitionRecords returns the records that add parts, numbered from first. Each record is small enough for one
+// command.
 func partitionRecords(id cluster.TopicID, first int32, parts []command.NewPartition) []command.Record {
 	var records []command.Record
 	total := first + int32(len(parts))
@@ -238,11 +242,13 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 		case !c.cfg.Broker.DeleteTopicEnable:
 			result.Errs[n] = request.Refuse(request.ErrTopicDeletionDisabled, "Topic deletion is disabled.")
 		case isSchemasTopic(t):
-			result.Errs[n] = request.Refuse(request.ErrInvalidTopicName, "%s holds the schema registry, and cannot be deleted.", t.Name)
+			result.Errs[n] = request.Refuse(request.ErrInvalidTopicName,
+				"%s holds the schema registry, and cannot be deleted.", t.Name)
 		case t.Protected():
 			result.Errs[n] = protectedDeletionError(ref)
 		case t.Hold != cluster.NoHold && !t.IsAttached():
-			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Topic %s was recovered or restored, and cannot be deleted before `strandline tier resume`.", t.Name)
+			result.Errs[n] = request.Refuse(request.ErrInvalidRequest,
+				"Topic %s was recovered or restored, and cannot be deleted before `strandline tier resume`.", t.Name)
 		case seen[t.ID] > 1 && ref.Name != "":
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Duplicate topic name.")
 		case seen[t.ID] > 1:
@@ -253,7 +259,8 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 		}
 	}
 	if len(deleted) > 0 {
-		records = append(c.img.DeletedTopicRecords(deleted, c.wall.UnixMilli(), c.recoveryWindow().Milliseconds()), records...)
+		records = append(c.img.DeletedTopicRecords(deleted, c.wall.UnixMilli(), c.recoveryWindow().Milliseconds()),
+			records...)
 	}
 	if err := c.propose(records); err != nil {
 		return nil, err
@@ -293,7 +300,8 @@ func (c *Controller) createPartitions(r request.CreatePartitions) (request.Resul
 		case counts[mp.Name] > 1:
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Duplicate topic name.")
 		case total > maxNewPartitionsPerRequest:
-			result.Errs[n] = request.Refuse(request.ErrPolicyViolation, "Excessively large number of additional partitions per request.")
+			result.Errs[n] = request.Refuse(request.ErrPolicyViolation,
+				"Excessively large number of additional partitions per request.")
 		default:
 			rs, err := c.addPartitions(mp, load)
 			result.Errs[n] = err
@@ -315,7 +323,8 @@ func (c *Controller) addPartitions(mp request.MorePartitions, load *replicaLoad)
 		return nil, request.Refuse(request.ErrUnknownTopic, "This server does not host this topic-partition.")
 	}
 	if isSchemasTopic(t) {
-		return nil, request.Refuse(request.ErrInvalidTopicName, "%s holds the schema registry, which needs exactly one partition.", t.Name)
+		return nil, request.Refuse(request.ErrInvalidTopicName,
+			"%s holds the schema registry, which needs exactly one partition.", t.Name)
 	}
 	have := int32(len(t.Partitions))
 	if mp.Total == have {
@@ -336,7 +345,8 @@ func (c *Controller) addPartitions(mp request.MorePartitions, load *replicaLoad)
 	if mp.Assignment != nil {
 		if len(mp.Assignment) != additional {
 			return nil, request.Refuse(request.ErrInvalidAssignment,
-				"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", additional, len(mp.Assignment))
+				"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
+				additional, len(mp.Assignment))
 		}
 		parts, err = c.partitionsFromAssignment(t.Name, mp.Assignment, have, replication, load)
 	} else {

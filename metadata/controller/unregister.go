@@ -5,13 +5,14 @@ import (
 	"strandline/metadata/request"
 )
 
-// unregisterBroker removes the registrations of a broker and its node. It rejects a running broker, which would otherwise keep
-// running without leading any partition.
+// unregisterBroker removes the registrations of a broker and its node. It rejects a running broker, which would
+// otherwise keep running without leading any partition.
 func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 	var records []command.Record
 	if b, ok := c.img.Broker(r.Broker); ok {
 		if !b.Fenced || c.alive(b) {
-			return request.Refuse(request.ErrInvalidRequest, "Broker %d is running. Stop it before it is unregistered.", r.Broker)
+			return request.Refuse(request.ErrInvalidRequest,
+				"Broker %d is running. Stop it before it is unregistered.", r.Broker)
 		}
 		if err := c.recordLostReplicas(b, request.RegisterBroker{}); err != nil {
 			return err

@@ -7,8 +7,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// AccessLevel is the metadata format version needed to store ACLs, SCRAM credentials and client quotas. The cluster is upgraded
-// to it when the first of these is stored.
+// AccessLevel is the metadata format version needed to store ACLs, SCRAM credentials and client quotas. The cluster is
+// upgraded to it when the first of these is stored.
 const AccessLevel cluster.FeatureLevel = 4
 
 // Access returns the ACLs, SCRAM credentials and client quotas.
@@ -19,8 +19,8 @@ func (i *Image) AccessUnsupportedReason() string {
 	return i.levelUnsupportedReason("Users, ACLs and quotas need", AccessLevel)
 }
 
-// The seed of the fake SCRAM credentials for unknown users is stored as a config of a reserved, negative broker id. All releases
-// preserve this config. Requests cannot address the id, and backups do not include it.
+// The seed of the fake SCRAM credentials for unknown users is stored as a config of a reserved, negative broker id. All
+// releases preserve this config. Requests cannot address the id, and backups do not include it.
 const (
 	decoySeedBrokerID  cluster.BrokerID = -2
 	decoySeedConfigKey                  = "scram.decoy.seed"
@@ -32,7 +32,11 @@ func (i *Image) SCRAMDecoySeed() string { return i.configs[decoySeedBrokerID][de
 
 // SCRAMDecoySeedRecord returns the record that sets SCRAMDecoySeed.
 func SCRAMDecoySeedRecord(seed string) command.Record {
-	return command.ConfigsChanged{Kind: request.BrokerResource, Broker: decoySeedBrokerID, Changes: []command.ConfigChange{{Key: decoySeedConfigKey, Value: seed}}}
+	return command.ConfigsChanged{
+		Kind:    request.BrokerResource,
+		Broker:  decoySeedBrokerID,
+		Changes: []command.ConfigChange{{Key: decoySeedConfigKey, Value: seed}},
+	}
 }
 
 func (b *builder) applyAccessChanged(r command.AccessChanged) (err error) {
@@ -47,8 +51,8 @@ func accessEntry(r access.Row) Entry {
 	return Entry{Key: append([]byte{accessKey}, r.Key...), Value: append([]byte{entryVersion}, r.Value...)}
 }
 
-// appendAccessWrites appends the database writes for changed ACLs, credentials and quotas to put and del. It uses each key's final
-// value, because put and del are applied in no particular order.
+// appendAccessWrites appends the database writes for changed ACLs, credentials and quotas to put and del. It uses each
+// key's final value, because put and del are applied in no particular order.
 func (d *Delta) appendAccessWrites(put []Entry, del [][]byte) ([]Entry, [][]byte) {
 	for _, r := range d.Access {
 		if r = d.To.access.StoredRow(r); r.Value != "" {

@@ -11,9 +11,21 @@ import (
 
 func TestAccessEntries(t *testing.T) {
 	l := newLog(t)
-	acl := access.ACL{Resource: access.Topic, Pattern: access.Literal, Name: "t", Principal: "User:a", Host: "*", Operation: access.Read, Permission: access.Allow}.Row()
+	acl := access.ACL{
+		Resource:   access.Topic,
+		Pattern:    access.Literal,
+		Name:       "t",
+		Principal:  "User:a",
+		Host:       "*",
+		Operation:  access.Read,
+		Permission: access.Allow,
+	}.Row()
 	user := access.Credential{User: "a", Mechanism: access.SCRAMSHA256, Iterations: 4096, Salt: []byte{1}}.Row()
-	quota := access.Quota{Entity: access.Entity{IP: access.DefaultName}, Key: access.ConnectionCreationRate, Value: 2}.Row()
+	quota := access.Quota{
+		Entity: access.Entity{IP: access.DefaultName},
+		Key:    access.ConnectionCreationRate,
+		Value:  2,
+	}.Row()
 	all := command.AccessChanged{Rows: []access.Row{acl, user, quota, access.SeededRow()}}
 	l.refused("needs level 4", all)
 	l.do(MetadataLevelUpgradeRecords(AccessLevel, 2)...)

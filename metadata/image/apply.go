@@ -22,8 +22,8 @@ type Position struct {
 	Term  uint64
 }
 
-// RefusedError reports that a command cannot be applied to the image: it has the wrong controller epoch or sequence number, or
-// conflicts with the current state. Every node skips the command.
+// RefusedError reports that a command cannot be applied to the image: it has the wrong controller epoch or sequence
+// number, or conflicts with the current state. Every node skips the command.
 type RefusedError struct{ Reason string }
 
 func (e *RefusedError) Error() string { return "metadata command refused: " + e.Reason }
@@ -270,7 +270,8 @@ func (b *builder) applyBrokerUnregistered(r command.BrokerUnregistered) error {
 	if !ok || old.Epoch != r.Epoch {
 		return refuse("broker %d is not registered with epoch %d", r.ID, r.Epoch)
 	}
-	b.to.brokers, b.brokers = slices.DeleteFunc(slices.Clone(b.to.brokers), func(x *Broker) bool { return x == old }), true
+	b.to.brokers, b.brokers = slices.DeleteFunc(slices.Clone(b.to.brokers), func(x *Broker) bool { return x == old }),
+		true
 	return nil
 }
 
@@ -377,7 +378,8 @@ func (b *builder) applyPartitionsChanged(r command.PartitionsChanged) error {
 		}
 		old := t.now.Partitions[c.Partition]
 		if c.PartitionEpoch != old.PartitionEpoch+1 {
-			return refuse("partition epoch %d of %s-%d after %d", c.PartitionEpoch, t.now.Name, c.Partition, old.PartitionEpoch)
+			return refuse("partition epoch %d of %s-%d after %d",
+				c.PartitionEpoch, t.now.Name, c.Partition, old.PartitionEpoch)
 		}
 		if c.LeaderEpoch < old.LeaderEpoch || (c.LeaderEpoch == old.LeaderEpoch && c.Leader != old.Leader) {
 			return refuse("leader %d of %s-%d at leader epoch %d after %d",
@@ -434,8 +436,8 @@ func (b *builder) applyDirsAssigned(r command.DirsAssigned) error {
 	return nil
 }
 
-// withReplicaMoved returns copies with the entry from changed to log directory to. If the old directory is missing or has failed,
-// the replica was recreated rather than moved, so copies is returned unchanged.
+// withReplicaMoved returns copies with the entry from changed to log directory to. If the old directory is missing or
+// has failed, the replica was recreated rather than moved, so copies is returned unchanged.
 func (b *builder) withReplicaMoved(copies []command.Copy, from command.Copy, to cluster.DirectoryID) []command.Copy {
 	at := slices.Index(copies, from)
 	broker, ok := b.to.Broker(from.Broker)

@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// AttachLevel is the metadata format version needed to serve topics from another cluster's object store, which an older broker
-// would claim. The first attachment upgrades the cluster to it.
+// AttachLevel is the metadata format version needed to serve topics from another cluster's object store, which an older
+// broker would claim. The first attachment upgrades the cluster to it.
 const AttachLevel cluster.FeatureLevel = 7
 
 // The attachment is stored as the configs of a pseudo-broker, which no request can address.
@@ -25,7 +25,8 @@ func (i *Image) AttachUnsupportedReason() string {
 	return i.levelUnsupportedReason("Attached topics need", AttachLevel)
 }
 
-// AttachedLocation returns the location id of the store to which the cluster is attached, or "". It never changes once set.
+// AttachedLocation returns the location id of the store to which the cluster is attached, or "". It never changes once
+// set.
 func (i *Image) AttachedLocation() string {
 	return i.configs[attachmentPseudoBroker][attachedLocationKey]
 }
@@ -63,10 +64,14 @@ func (t *Topic) ReadOnly() bool { return t.IsMirror() || t.AttachMode().ReadOnly
 func (t *Topic) CheckWritable() error {
 	switch {
 	case t.IsMirror():
-		return request.Refuse(request.ErrPolicyViolation, "Topic %s is a read-only copy that follows its source until `strandline mirror promote %s`.", t.Name, t.Mirror())
-	case t.ReadOnly():
 		return request.Refuse(request.ErrPolicyViolation,
-			"Topic %s is attached read-only from another cluster's object store. To write, run `strandline tier attach --writable` on a new cluster.", t.Name)
+			"Topic %s is a read-only copy that follows its source until `strandline mirror promote %s`.", t.Name, t.Mirror())
+	case t.ReadOnly():
+		return request.Refuse(
+			request.ErrPolicyViolation,
+			"Topic %s is attached read-only from another cluster's object store. To write, run `strandline tier attach --writable` on a new cluster.",
+			t.Name,
+		)
 	}
 	return nil
 }

@@ -5,8 +5,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// BucketLevel is the metadata format version needed for topics with write.path=bucket, for which brokers forward writes and send
-// object references to each other. The cluster is upgraded to it when a topic first gets that setting.
+// BucketLevel is the metadata format version needed for topics with write.path=bucket, for which brokers forward writes
+// and send object references to each other. The cluster is upgraded to it when a topic first gets that setting.
 const BucketLevel cluster.FeatureLevel = 5
 
 // BucketUnsupportedReason says why no topic can have write.path=bucket yet, or "".

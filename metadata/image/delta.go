@@ -54,7 +54,8 @@ type BrokerChange struct{ Old, New *Broker }
 
 // Empty reports whether the two images are equal apart from their Raft index.
 func (d *Delta) Empty() bool {
-	return len(d.Topics) == 0 && len(d.Brokers) == 0 && len(d.Configs) == 0 && len(d.Groups) == 0 && len(d.Access) == 0 && !d.Meta
+	return len(d.Topics) == 0 && len(d.Brokers) == 0 && len(d.Configs) == 0 && len(d.Groups) == 0 &&
+		len(d.Access) == 0 && !d.Meta
 }
 
 // Diff compares any two images. It costs two lookups for each topic, unless no topic has changed.

@@ -14,8 +14,8 @@ import (
 	"strandline/metadata/command"
 )
 
-// Entry is a key-value pair in which part of an image is stored. The key starts with a letter that identifies the kind of entry,
-// and the value starts with a version byte.
+// Entry is a key-value pair in which part of an image is stored. The key starts with a letter that identifies the kind
+// of entry, and the value starts with a version byte.
 //
 //	a                    index, cluster id, controller, sequence, features ...
 //	b + broker           one broker
@@ -34,7 +34,8 @@ import (
 // ids.
 type Entry struct{ Key, Value []byte }
 
-// Encoding versions of an Entry's value. extendedEntryVersion adds fields that are used only from metadata format level 2 on.
+// Encoding versions of an Entry's value. extendedEntryVersion adds fields that are used only from metadata format level
+// 2 on.
 const (
 	entryVersion         = 1
 	extendedEntryVersion = 2 // for brokers, partitions, topics with a hold, and the Meta entry during a recovery
@@ -70,13 +71,18 @@ func (i *Image) MetaEntry() Entry { return Entry{Key: []byte{metaKey}, Value: en
 func (i *Image) nodeEntries() []Entry {
 	var entries []Entry
 	for _, n := range i.nodes {
-		entries = append(entries, Entry{numberedEntryKey(nodeKey, nil, int32(n.ID)), command.AppendNode([]byte{entryVersion}, n)})
+		entries = append(entries, Entry{
+			numberedEntryKey(nodeKey, nil, int32(n.ID)), command.AppendNode([]byte{entryVersion}, n),
+		})
 	}
 	return entries
 }
 
 func (i *Image) groupEntry(id string) Entry {
-	return Entry{Key: append([]byte{groupKey}, id...), Value: command.AppendStrings([]byte{entryVersion}, i.GroupConfig(id))}
+	return Entry{
+		Key:   append([]byte{groupKey}, id...),
+		Value: command.AppendStrings([]byte{entryVersion}, i.GroupConfig(id)),
+	}
 }
 
 func (i *Image) configEntry(id cluster.BrokerID) Entry {
@@ -146,7 +152,9 @@ func (d *Delta) appendNodeWrites(put []Entry, del [][]byte) ([]Entry, [][]byte) 
 	return append(put, d.To.nodeEntries()...), del
 }
 
-func diffPendingTopicEntries(id cluster.TopicID, from, to *pendingTopic, put []Entry, del [][]byte) ([]Entry, [][]byte) {
+func diffPendingTopicEntries(
+	id cluster.TopicID, from, to *pendingTopic, put []Entry, del [][]byte,
+) ([]Entry, [][]byte) {
 	known := map[int32]*Partition{}
 	if from != nil {
 		for n, p := range from.partitions {
@@ -205,7 +213,8 @@ func Load(entries iter.Seq2[Entry, error]) (*Image, error) {
 }
 
 func knownVersion(key []byte, version byte) bool {
-	extensible := len(key) > 0 && slices.Contains([]byte{brokerKey, partitionKey, pendingPartitionKey, metaKey, topicKey, pendingKey}, key[0])
+	extensible := len(key) > 0 &&
+		slices.Contains([]byte{brokerKey, partitionKey, pendingPartitionKey, metaKey, topicKey, pendingKey}, key[0])
 	return version == entryVersion || (version == extendedEntryVersion && extensible)
 }
 
@@ -336,7 +345,10 @@ func (l *loader) finish() (*Image, error) {
 		for n := t.first; n < t.first+int32(len(t.parts)); n++ {
 			part, ok := t.parts[n]
 			if !ok {
-				return nil, &CorruptError{Key: numberedEntryKey(pendingPartitionKey, id[:], n), Cause: "the partition is missing"}
+				return nil, &CorruptError{
+					Key:   numberedEntryKey(pendingPartitionKey, id[:], n),
+					Cause: "the partition is missing",
+				}
 			}
 			p.partitions = append(p.partitions, part)
 		}

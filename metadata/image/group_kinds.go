@@ -5,8 +5,8 @@ import (
 	"strandline/metadata/command"
 )
 
-// ShareAndStreamsGroupsLevel is the metadata format version needed to store share groups and Streams groups in __consumer_offsets. The
-// cluster is upgraded to it when the first group of either kind is created.
+// ShareAndStreamsGroupsLevel is the metadata format version needed to store share groups and Streams groups in
+// __consumer_offsets. The cluster is upgraded to it when the first group of either kind is created.
 const ShareAndStreamsGroupsLevel = BucketLevel
 
 // defaultGroupFeatureLevels are the default levels of share.version and streams.version. Stored
@@ -24,8 +24,8 @@ func (i *Image) FeatureLevel(name string) cluster.FeatureLevel {
 }
 
 // SetFeature returns the record that sets a feature's level. Do not use it for VersionFeature or TransactionFeature.
-// ShareFeature and StreamsFeature are stored as the level minus the default level. That value is never positive, so older
-// builds see the feature as disabled, while an upgraded cluster gets the default without writing a record.
+// ShareFeature and StreamsFeature are stored as the level minus the default level. That value is never positive, so
+// older builds see the feature as disabled, while an upgraded cluster gets the default without writing a record.
 func SetFeature(name string, level cluster.FeatureLevel) command.Record {
 	return command.FeatureSet{Name: name, Level: level - defaultGroupFeatureLevels[name]}
 }

@@ -5,7 +5,8 @@ import (
 	"strandline/metadata/command"
 )
 
-// RecoveryLevel is the metadata format version needed to recover from the object store. The first recovery upgrades to it.
+// RecoveryLevel is the metadata format version needed to recover from the object store. The first recovery upgrades to
+// it.
 const RecoveryLevel cluster.FeatureLevel = 4
 
 // RecoveryUnsupportedReason says why nothing can be recovered from the object store yet, or "".
@@ -16,9 +17,11 @@ func (i *Image) RecoveryUnsupportedReason() string {
 // Recovering reports whether the recovery of a whole cluster has begun and not ended.
 func (i *Image) Recovering() bool { return i.meta.Recovering }
 
-// RecoveryPending reports whether a recovery from the object store is running, is partial, or awaits `strandline tier resume`.
+// RecoveryPending reports whether a recovery from the object store is running, is partial, or awaits `strandline tier
+// resume`.
 func (i *Image) RecoveryPending() bool {
-	return i.RecoveryUnfinished() || len(i.TopicsWithHold(cluster.HoldOffline))+len(i.TopicsWithHold(cluster.HoldDeletion)) > 0
+	return i.RecoveryUnfinished() ||
+		len(i.TopicsWithHold(cluster.HoldOffline))+len(i.TopicsWithHold(cluster.HoldDeletion)) > 0
 }
 
 // TopicsWithHold returns the names of the recovered topics that are under the given restriction, such as HoldOffline.

@@ -90,8 +90,8 @@ type Partition struct {
 	// Adding and Removing are the members of Replicas that a running reassignment
 	// adds and removes.
 	Adding, Removing []cluster.BrokerID
-	// OutOfSync lists the replicas outside the ISR, most recently removed first, each with the log directory that it was in when
-	// it left. If Dirs now has a different directory for the replica, its disk was replaced.
+	// OutOfSync lists the replicas outside the ISR, most recently removed first, each with the log directory that it was
+	// in when it left. If Dirs now has a different directory for the replica, its disk was replaced.
 	OutOfSync []command.Copy
 	// MinISR is how many in-sync replicas the high watermark needs. It changes together
 	// with ISR and ELR, so leader and controller always agree on it. At level 1 it is 0
@@ -154,8 +154,8 @@ func (i *Image) ControllerEpoch() cluster.ControllerEpoch { return i.meta.Contro
 // NextProducerID returns the lowest producer id that has not been allocated to a broker.
 func (i *Image) NextProducerID() cluster.ProducerID { return i.meta.NextProducerID }
 
-// Features returns the finalised feature levels in their stored form, in which 0 means disabled. transaction.version is stored
-// differently; use TransactionVersion to read it.
+// Features returns the finalised feature levels in their stored form, in which 0 means disabled. transaction.version is
+// stored differently; use TransactionVersion to read it.
 func (i *Image) Features() map[string]cluster.FeatureLevel { return i.meta.Features }
 
 // Topic finds a visible topic by name.

@@ -102,13 +102,21 @@ func TestEnvelope(t *testing.T) {
 	require.ErrorContains(t, err, "sequence 3 after 1")
 	_, _, err = l.try(l.seq)
 	require.ErrorContains(t, err, "sequence")
-	_, _, err = l.img.Apply(Position{Index: l.index + 1, Term: 9}, command.Command{ControllerEpoch: 1, Sequence: l.seq + 1})
+	_, _, err = l.img.Apply(Position{Index: l.index + 1, Term: 9},
+		command.Command{ControllerEpoch: 1, Sequence: l.seq + 1})
 	require.ErrorContains(t, err, "controller epoch 1 in term 9")
 	_, _, err = l.img.Apply(Position{Index: l.index, Term: 1}, command.Command{ControllerEpoch: 1, Sequence: l.seq + 1})
 	require.ErrorContains(t, err, "is not past")
-	_, _, err = l.img.Apply(Position{Index: l.index + 1, Term: 1}, command.Command{ControllerEpoch: 1, Records: []command.Record{command.ControllerStarted{}}})
+	_, _, err = l.img.Apply(Position{Index: l.index + 1, Term: 1}, command.Command{
+		ControllerEpoch: 1,
+		Records:         []command.Record{command.ControllerStarted{}},
+	})
 	require.ErrorContains(t, err, "cannot start")
-	_, _, err = l.img.Apply(Position{Index: l.index + 1, Term: 1}, command.Command{Level: command.Level + 1, ControllerEpoch: 1, Sequence: l.seq + 1})
+	_, _, err = l.img.Apply(Position{Index: l.index + 1, Term: 1}, command.Command{
+		Level:           command.Level + 1,
+		ControllerEpoch: 1,
+		Sequence:        l.seq + 1,
+	})
 	require.ErrorContains(t, err, "supports level 8")
 	l.refused("first record", command.ProducerIDsAllocated{Next: 5}, command.ControllerStarted{})
 	l.refused("has an id", command.ClusterCreated{ClusterID: "d"})
@@ -138,7 +146,14 @@ func TestTopics(t *testing.T) {
 
 	before := l.img
 	d = l.do(command.PartitionsChanged{Topic: tid(1), Changes: []command.PartitionChange{
-		{Partition: 1, PartitionEpoch: 1, Leader: 2, LeaderEpoch: 1, ISR: []cluster.BrokerID{2}, ELR: []cluster.BrokerID{1}},
+		{
+			Partition:      1,
+			PartitionEpoch: 1,
+			Leader:         2,
+			LeaderEpoch:    1,
+			ISR:            []cluster.BrokerID{2},
+			ELR:            []cluster.BrokerID{1},
+		},
 	}})
 	require.Equal(t, []int32{1}, d.Topics[0].Partitions)
 	old, _ := before.Topic("t1")
@@ -146,10 +161,22 @@ func TestTopics(t *testing.T) {
 	require.Equal(t, cluster.BrokerID(1), old.Partitions[1].Leader, "M1")
 	require.Equal(t, cluster.BrokerID(2), now.Partitions[1].Leader)
 	require.Same(t, old.Partitions[0], now.Partitions[0], "what did not change is shared")
-	l.refused("partition epoch", command.PartitionsChanged{Topic: tid(1), Changes: []command.PartitionChange{{Partition: 1, PartitionEpoch: 1, Leader: 2, LeaderEpoch: 1}}})
-	l.refused("at leader epoch", command.PartitionsChanged{Topic: tid(1), Changes: []command.PartitionChange{{Partition: 1, PartitionEpoch: 2, Leader: 1, LeaderEpoch: 1}}})
-	l.refused("at leader epoch", command.PartitionsChanged{Topic: tid(1), Changes: []command.PartitionChange{{Partition: 1, PartitionEpoch: 2, Leader: 2, LeaderEpoch: 0}}})
-	l.refused("does not exist", command.PartitionsChanged{Topic: tid(1), Changes: []command.PartitionChange{{Partition: 3, PartitionEpoch: 1}}})
+	l.refused("partition epoch", command.PartitionsChanged{
+		Topic:   tid(1),
+		Changes: []command.PartitionChange{{Partition: 1, PartitionEpoch: 1, Leader: 2, LeaderEpoch: 1}},
+	})
+	l.refused("at leader epoch", command.PartitionsChanged{
+		Topic:   tid(1),
+		Changes: []command.PartitionChange{{Partition: 1, PartitionEpoch: 2, Leader: 1, LeaderEpoch: 1}},
+	})
+	l.refused("at leader epoch", command.PartitionsChanged{
+		Topic:   tid(1),
+		Changes: []command.PartitionChange{{Partition: 1, PartitionEpoch: 2, Leader: 2, LeaderEpoch: 0}},
+	})
+	l.refused("does not exist", command.PartitionsChanged{
+		Topic:   tid(1),
+		Changes: []command.PartitionChange{{Partition: 3, PartitionEpoch: 1}},
+	})
 
 	l.do(added(1, 3, 1, 5))
 	require.Equal(t, 3, l.img.PartitionCount(), "M4")
@@ -162,7 +189,8 @@ func TestTopics(t *testing.T) {
 	l.do(created(2, 2))
 	l.startController()
 	l.refused("does not exist", added(2, 0, 2, 2))
-	d = l.do(command.TopicDeleted{Topic: tid(1)}, command.TopicCreated{ID: tid(3), Name: "t1", Partitions: 1}, added(3, 0, 1, 1))
+	d = l.do(command.TopicDeleted{Topic: tid(1)}, command.TopicCreated{ID: tid(3), Name: "t1", Partitions: 1},
+		added(3, 0, 1, 1))
 	require.Len(t, d.Topics, 2, "deleted and created again under its name")
 	again, ok := l.img.Topic("t1")
 	require.True(t, ok)
@@ -187,10 +215,18 @@ func TestTieredAndConfigs(t *testing.T) {
 	require.False(t, tiered())
 	set(command.ConfigChange{Key: RemoteStorageEnableKey, Delete: true})
 	require.True(t, tiered())
-	d = l.do(command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.NoBroker, Changes: []command.ConfigChange{{Key: "a", Value: "1"}}})
+	d = l.do(command.ConfigsChanged{
+		Kind:    request.BrokerResource,
+		Broker:  cluster.NoBroker,
+		Changes: []command.ConfigChange{{Key: "a", Value: "1"}},
+	})
 	require.Equal(t, []cluster.BrokerID{cluster.NoBroker}, d.Configs)
 	require.Equal(t, map[string]string{"a": "1"}, l.img.BrokerConfig(cluster.NoBroker))
-	l.do(command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.NoBroker, Changes: []command.ConfigChange{{Key: "a", Delete: true}}})
+	l.do(command.ConfigsChanged{
+		Kind:    request.BrokerResource,
+		Broker:  cluster.NoBroker,
+		Changes: []command.ConfigChange{{Key: "a", Delete: true}},
+	})
 	require.Nil(t, l.img.BrokerConfig(cluster.NoBroker))
 
 	before := l.img
@@ -296,7 +332,8 @@ func TestEntries(t *testing.T) {
 		}
 		again, err := Load(seq(l.img))
 		require.NoError(t, err)
-		if !reflect.DeepEqual(dump(again), dump(l.img)) || again.PartitionCount() != l.img.PartitionCount() || again.TopicCount() != l.img.TopicCount() {
+		if !reflect.DeepEqual(dump(again), dump(l.img)) || again.PartitionCount() != l.img.PartitionCount() ||
+			again.TopicCount() != l.img.TopicCount() {
 			t.Fatalf("the loaded image differs")
 		}
 		require.Equal(t, again.totals, l.img.totals, "counted anew, and command by command")
@@ -350,8 +387,15 @@ func TestEntriesAreSorted(t *testing.T) {
 	l := newLog(t)
 	for n := range 5 {
 		l.do(created(n, 3), added(n, 0, 3, 3), command.BrokerRegistered{ID: cluster.BrokerID(n)})
-		l.do(command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.BrokerID(n - 1), Changes: []command.ConfigChange{{Key: "a", Value: "1"}}})
-		l.do(command.GroupConfigsChanged{Group: fmt.Sprint("g", 9-n), Changes: []command.ConfigChange{{Key: "a", Value: "1"}}})
+		l.do(command.ConfigsChanged{
+			Kind:    request.BrokerResource,
+			Broker:  cluster.BrokerID(n - 1),
+			Changes: []command.ConfigChange{{Key: "a", Value: "1"}},
+		})
+		l.do(command.GroupConfigsChanged{
+			Group:   fmt.Sprint("g", 9-n),
+			Changes: []command.ConfigChange{{Key: "a", Value: "1"}},
+		})
 	}
 	l.do(created(7, 3), added(7, 0, 2, 3), added(1, 3, 1, 5))
 	var keys []string

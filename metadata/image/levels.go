@@ -8,17 +8,17 @@ import (
 	"strandline/metadata/command"
 )
 
-// CompactionLevel is the metadata format version needed to compact topics in the object store. The cluster is upgraded to it by
-// the first tiered compacted topic or import; see also UploadsMayOverlap.
+// CompactionLevel is the metadata format version needed to compact topics in the object store. The cluster is upgraded
+// to it by the first tiered compacted topic or import; see also UploadsMayOverlap.
 const CompactionLevel cluster.FeatureLevel = 4
 
 // FoundedAtLevel4 marks a cluster that was created by a release that supports metadata level 4. It is
 // stored as a feature with level 0, which all releases preserve but never report.
 const FoundedAtLevel4 = "strandline.founded.at.4"
 
-// UploadsMayOverlap reports whether a segment upload may start before the previous upload is published. Doing so upgrades the
-// metadata format to CompactionLevel, which prevents downgrades. A cluster created by an older release therefore allows it only
-// after something else has caused that upgrade.
+// UploadsMayOverlap reports whether a segment upload may start before the previous upload is published. Doing so
+// upgrades the metadata format to CompactionLevel, which prevents downgrades. A cluster created by an older release
+// therefore allows it only after something else has caused that upgrade.
 func (i *Image) UploadsMayOverlap() bool {
 	_, founded := i.meta.Features[FoundedAtLevel4]
 	return i.Level() >= CompactionLevel || (founded && i.CompactionUnsupportedReason() == "")
@@ -29,8 +29,8 @@ func (i *Image) CompactionUnsupportedReason() string {
 	return i.levelUnsupportedReason("Compacted logs in the tier need", CompactionLevel)
 }
 
-// RepairLevel is the metadata format version needed to replace a bad object with a new upload of its records. The first repair
-// upgrades the cluster to it.
+// RepairLevel is the metadata format version needed to replace a bad object with a new upload of its records. The first
+// repair upgrades the cluster to it.
 const RepairLevel cluster.FeatureLevel = 6
 
 // RepairUnsupportedReason says why no object can be repaired yet, or "".
@@ -66,8 +66,9 @@ func (i *Image) levelUnsupportedReason(messagePrefix string, level cluster.Featu
 		messagePrefix, level, VersionFeature, strings.Join(old, ", "), command.ReleaseOf(level))
 }
 
-// MetadataLevelUpgradeRecords returns the records that raise the metadata format version to level, which must be at least TransactionsLevel. That
-// also enables transactions, so the records set transaction.version too and must go in one command.
+// MetadataLevelUpgradeRecords returns the records that raise the metadata format version to level, which must be at
+// least TransactionsLevel. That also enables transactions, so the records set transaction.version too and must go in
+// one command.
 func MetadataLevelUpgradeRecords(level, transactionVersion cluster.FeatureLevel) []command.Record {
 	return []command.Record{
 		command.FeatureSet{Name: VersionFeature, Level: level},

@@ -15,12 +15,12 @@ import (
 	"strandline/metadata/request"
 )
 
-// MirrorLevel is the metadata format version needed for mirrors, whose topics an older broker would open for writes. The first
-// mirror or recovered mirror topic upgrades the cluster to it.
+// MirrorLevel is the metadata format version needed for mirrors, whose topics an older broker would open for writes.
+// The first mirror or recovered mirror topic upgrades the cluster to it.
 const MirrorLevel = RepairLevel
 
-// Mirrors are stored as the configs of pseudo-brokers. Requests cannot address those, and backups leave them out, which keeps
-// the credentials inside the metadata (mirror M10).
+// Mirrors are stored as the configs of pseudo-brokers. Requests cannot address those, and backups leave them out, which
+// keeps the credentials inside the metadata (mirror M10).
 const (
 	mirrorsPseudoBroker        cluster.BrokerID = -13 // maps a mirror's name to its request.Mirror, as JSON
 	promotedTopicsPseudoBroker cluster.BrokerID = -14 // has a key MIRROR/TOPIC for each promoted topic
@@ -59,7 +59,8 @@ func MirrorRecord(m request.Mirror) command.Record {
 	return pseudoBrokerConfigRecords(mirrorsPseudoBroker, []command.ConfigChange{{Key: m.Name, Value: string(text)}})[0]
 }
 
-// MirrorDeletionRecords returns the records that delete all that is stored under a mirror's name, beginning with its settings.
+// MirrorDeletionRecords returns the records that delete all that is stored under a mirror's name, beginning with its
+// settings.
 func (i *Image) MirrorDeletionRecords(name string) []command.Record {
 	deletions := func(id cluster.BrokerID, matches func(key, value string) bool) []command.Record {
 		kept := maps.Clone(i.configs[id])
@@ -161,7 +162,8 @@ func (t *Topic) MirrorSourceID() cluster.TopicID {
 // MirrorStopped says why the topic is no longer copied, or "".
 func (t *Topic) MirrorStopped() string { return t.Configs[config.MirrorStoppedKey] }
 
-// MirrorSyncedAt returns when the topic's copy began, or a later moment up to which all of the source's records are copied.
+// MirrorSyncedAt returns when the topic's copy began, or a later moment up to which all of the source's records are
+// copied.
 func (t *Topic) MirrorSyncedAt() time.Time {
 	ms, _ := strconv.ParseInt(t.Configs[config.MirrorSyncedKey], 10, 64)
 	return time.UnixMilli(ms)

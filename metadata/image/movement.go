@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// MovementLevel is the metadata format version needed for rebalances, broker drains and cordoned log directories. The cluster is
-// upgraded to it on their first use.
+// MovementLevel is the metadata format version needed for rebalances, broker drains and cordoned log directories. The
+// cluster is upgraded to it on their first use.
 const MovementLevel cluster.FeatureLevel = 4
 
 // MovementUnsupportedReason says why no rebalance, drain or cordon can begin yet, or "".
@@ -26,7 +26,9 @@ func (p *Partition) TargetReplicas() []cluster.BrokerID {
 	if len(p.Removing) == 0 {
 		return p.Replicas
 	}
-	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id cluster.BrokerID) bool { return slices.Contains(p.Removing, id) })
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id cluster.BrokerID) bool {
+		return slices.Contains(p.Removing, id)
+	})
 }
 
 // MoveStartedByController finds a running reassignment that the controller has started, unless a client
@@ -41,8 +43,8 @@ func (i *Image) MoveStartedByController(tp cluster.TopicPartition) (request.Move
 	return request.Move{}, false
 }
 
-// MoveRate returns the replication throttle, in bytes per second, for a partition that a rebalance or drain is moving. The limit
-// applies per broker, to all these moves together.
+// MoveRate returns the replication throttle, in bytes per second, for a partition that a rebalance or drain is moving.
+// The limit applies per broker, to all these moves together.
 func (i *Image) MoveRate(tp cluster.TopicPartition) (rate int64, limited bool) {
 	if _, own := i.MoveStartedByController(tp); !own || i.movement.Rate < 0 {
 		return 0, false
@@ -60,7 +62,8 @@ func (i *Image) Cordoned(dir cluster.DirectoryID) bool {
 func (i *Image) AcceptsNewReplicas(id cluster.BrokerID) bool {
 	b, ok := i.Broker(id)
 	return ok && !i.movement.IsDrained(id) &&
-		(len(b.LogDirs) == 0 || slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !i.Cordoned(dir) }))
+		(len(b.LogDirs) == 0 ||
+			slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !i.Cordoned(dir) }))
 }
 
 func (i *Image) movementEntries() []Entry {

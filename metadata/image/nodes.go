@@ -10,7 +10,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// ClusterLevel is the metadata format version needed for a cluster of several nodes. A single-node cluster skips this version.
+// ClusterLevel is the metadata format version needed for a cluster of several nodes. A single-node cluster skips this
+// version.
 const ClusterLevel cluster.FeatureLevel = 2
 
 // Level returns the cluster's metadata format version (the level of VersionFeature). It is 1 for an empty image.

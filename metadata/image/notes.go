@@ -20,8 +20,8 @@ import (
 // Data that only a recovery needs is stored as the configs of pseudo-brokers with negative ids. All
 // releases preserve such configs and never report them, so this data needs no new metadata level.
 const (
-	// partialRecoveryPseudoBrokerID is the fake broker id whose configs track the unfinished recovery of a lost cluster. They consist
-	// of the flag partlyRecoveredConfigKey and one key per RecoveryExclusion.
+	// partialRecoveryPseudoBrokerID is the fake broker id whose configs track the unfinished recovery of a lost cluster.
+	// They consist of the flag partlyRecoveredConfigKey and one key per RecoveryExclusion.
 	partialRecoveryPseudoBrokerID cluster.BrokerID = -10
 	// deletedTopicsPseudoBroker is the fake broker id whose configs map topic ids to JSON-encoded DeletedTopic values.
 	deletedTopicsPseudoBroker cluster.BrokerID = -11
@@ -30,7 +30,8 @@ const (
 
 	partlyRecoveredConfigKey = "rest"
 	schemaIDKey              = "id"
-	// maxRememberedDeletedTopics limits how many deleted topics' settings are kept, since each deletion rewrites them all.
+	// maxRememberedDeletedTopics limits how many deleted topics' settings are kept, since each deletion rewrites them
+	// all.
 	maxRememberedDeletedTopics = 5000
 	maxDeletedTopicBytes       = 4<<10 + 260 // the settings, and the longest name
 	// maxExclusionBytes fits a filter with the longest name, principal and host that an ACL can have.
@@ -113,8 +114,8 @@ func (i *Image) IsPartlyRecovered() bool {
 // was of chosen topics, is running, or was interrupted.
 func (i *Image) RecoveryUnfinished() bool { return i.Recovering() || i.IsPartlyRecovered() }
 
-// RecoveryExclusions returns the sorted list of items to skip when an unfinished recovery is continued: the topics already recovered,
-// and the groups and settings that were deleted in this cluster since then.
+// RecoveryExclusions returns the sorted list of items to skip when an unfinished recovery is continued: the topics
+// already recovered, and the groups and settings that were deleted in this cluster since then.
 func (i *Image) RecoveryExclusions() (exclusions []RecoveryExclusion) {
 	for _, key := range slices.Sorted(maps.Keys(i.configs[partialRecoveryPseudoBrokerID])) {
 		if key != partlyRecoveredConfigKey {
@@ -141,8 +142,8 @@ func (i *Image) PartlyRecoveredRecords(partlyRecovered bool) []command.Record {
 	return pseudoBrokerConfigRecords(partialRecoveryPseudoBrokerID, changes)
 }
 
-// RecoveryExclusionRecordsFor returns records that stop a later recovery from undoing the given records, for example by restoring a
-// deleted ACL. Propose them before the given records. It returns nil unless a recovery is unfinished.
+// RecoveryExclusionRecordsFor returns records that stop a later recovery from undoing the given records, for example by
+// restoring a deleted ACL. Propose them before the given records. It returns nil unless a recovery is unfinished.
 func (i *Image) RecoveryExclusionRecordsFor(records []command.Record) []command.Record {
 	if !i.RecoveryUnfinished() {
 		return nil
@@ -165,8 +166,9 @@ func (i *Image) ExcludeACLsFromRecovery(filters []access.Filter) ([]command.Reco
 		m := ACLFilterExclusion(f)
 		stored, isText := m.filter()
 		if isText && (stored != f || len(m) > maxExclusionBytes) {
-			return nil, request.Refuse(request.ErrInvalidRequest, "A filter is too long or not UTF-8, so the unfinished recovery "+
-				"would bring its ACLs back. Name each ACL in full, or run `strandline tier recover --execute` first.")
+			return nil, request.Refuse(request.ErrInvalidRequest,
+				"A filter is too long or not UTF-8, so the unfinished recovery "+
+					"would bring its ACLs back. Name each ACL in full, or run `strandline tier recover --execute` first.")
 		}
 		exclusions = append(exclusions, m)
 	}
@@ -242,7 +244,8 @@ func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
 		for _, key := range slices.Sorted(maps.Keys(i.configs[deletedTopicsPseudoBroker])) {
 			var t DeletedTopic
 			id, err := cluster.ParseUUID(key)
-			if _, exists := i.TopicByID(cluster.TopicID(id)); exists || err != nil || json.Unmarshal([]byte(i.configs[deletedTopicsPseudoBroker][key]), &t) != nil {
+			if _, exists := i.TopicByID(cluster.TopicID(id)); exists || err != nil ||
+				json.Unmarshal([]byte(i.configs[deletedTopicsPseudoBroker][key]), &t) != nil {
 				continue
 			}
 			if !yield(cluster.TopicID(id), t) {
@@ -252,8 +255,9 @@ func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
 	}
 }
 
-// DeletedTopicRecords returns records that save the settings of topics that are about to be deleted; propose them before the
-// deletion. They also drop the saved settings of topics that have been recovered or are past the recovery window.
+// DeletedTopicRecords returns records that save the settings of topics that are about to be deleted; propose them
+// before the deletion. They also drop the saved settings of topics that have been recovered or are past the recovery
+// window.
 func (i *Image) DeletedTopicRecords(topics []*Topic, nowMs, windowMs int64) []command.Record {
 	notes := map[string]string{}
 	for id, t := range i.DeletedTopics() {
@@ -273,7 +277,8 @@ func (i *Image) DeletedTopicRecords(topics []*Topic, nowMs, windowMs int64) []co
 			notes[cluster.UUID(t.ID).String()] = string(text)
 		}
 	}
-	return pseudoBrokerConfigRecords(deletedTopicsPseudoBroker, command.ChangesBetween(i.configs[deletedTopicsPseudoBroker], notes))
+	return pseudoBrokerConfigRecords(deletedTopicsPseudoBroker,
+		command.ChangesBetween(i.configs[deletedTopicsPseudoBroker], notes))
 }
 
 // LastSchemaID returns the highest id that the schema registry may have used, or 0.
@@ -287,10 +292,12 @@ func (i *Image) LastSchemaIDRecords(id int) []command.Record {
 	if id <= i.LastSchemaID() {
 		return nil
 	}
-	return pseudoBrokerConfigRecords(lastSchemaIDPseudoBroker, []command.ConfigChange{{Key: schemaIDKey, Value: strconv.Itoa(id)}})
+	return pseudoBrokerConfigRecords(lastSchemaIDPseudoBroker,
+		[]command.ConfigChange{{Key: schemaIDKey, Value: strconv.Itoa(id)}})
 }
 
-// BrokerConfigsChanged reports whether the configs of real brokers changed. It ignores pseudo-brokers that store recovery data.
+// BrokerConfigsChanged reports whether the configs of real brokers changed. It ignores pseudo-brokers that store
+// recovery data.
 func (d *Delta) BrokerConfigsChanged() bool {
 	return slices.ContainsFunc(d.Configs, func(id cluster.BrokerID) bool { return id >= cluster.NoBroker })
 }
@@ -301,7 +308,8 @@ func pseudoBrokerConfigRecords(id cluster.BrokerID, changes []command.ConfigChan
 		for size := 0; n < len(changes) && size < configRecordSplitBytes; n++ {
 			size += len(changes[n].Key) + len(changes[n].Value)
 		}
-		records, changes = append(records, command.ConfigsChanged{Kind: request.BrokerResource, Broker: id, Changes: changes[:n:n]}), changes[n:]
+		records, changes = append(records,
+			command.ConfigsChanged{Kind: request.BrokerResource, Broker: id, Changes: changes[:n:n]}), changes[n:]
 	}
 	return records
 }

@@ -8,8 +8,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// ProtectionLevel is the metadata format version needed for the topic key deletion.protection, which an older node would ignore.
-// The cluster is upgraded to it when a topic first gets that key.
+// ProtectionLevel is the metadata format version needed for the topic key deletion.protection, which an older node
+// would ignore. The cluster is upgraded to it when a topic first gets that key.
 const ProtectionLevel = AttachLevel
 
 // ProtectionUnsupportedReason says why no topic can have deletion.protection yet, or "".

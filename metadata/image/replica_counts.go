@@ -13,8 +13,8 @@ type ReplicaCounts struct {
 	Preferred int // replicas that are their partition's preferred leader
 }
 
-// replicaTotals counts replicas by broker and by log directory. It is updated incrementally, so that placing a replica does not
-// need a scan of all partitions. Zero counts are omitted, and so are partitions that are still being created.
+// replicaTotals counts replicas by broker and by log directory. It is updated incrementally, so that placing a replica
+// does not need a scan of all partitions. Zero counts are omitted, and so are partitions that are still being created.
 type replicaTotals struct {
 	brokers map[cluster.BrokerID]ReplicaCounts
 	dirs    map[cluster.DirectoryID]int

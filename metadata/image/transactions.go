@@ -12,12 +12,13 @@ const (
 	// transactional id is first used, so that until then older releases can still open the data directories.
 	TransactionsLevel cluster.FeatureLevel = 3
 
-	// defaultTransactionVersion is the default transaction.version. It must never change, because stored values are relative to it.
+	// defaultTransactionVersion is the default transaction.version. It must never change, because stored values are
+	// relative to it.
 	defaultTransactionVersion cluster.FeatureLevel = 2
 )
 
-// TransactionVersion returns the transaction.version, and whether the cluster has enabled transactions by reaching TransactionsLevel.
-// Until then, no transactional record, marker or state may be written.
+// TransactionVersion returns the transaction.version, and whether the cluster has enabled transactions by reaching
+// TransactionsLevel. Until then, no transactional record, marker or state may be written.
 func (i *Image) TransactionVersion() (version cluster.FeatureLevel, started bool) {
 	return FeatureLevelIn(i.meta.Features, TransactionFeature), i.Level() >= TransactionsLevel
 }
@@ -31,7 +32,8 @@ func FeatureLevelIn(stored map[string]cluster.FeatureLevel, name string) cluster
 }
 
 // SetTransactionVersion returns the record that sets transaction.version. Until transactions are first used, the stored
-// value is version minus defaultTransactionVersion. That is never positive, so older builds see the feature as disabled.
+// value is version minus defaultTransactionVersion. That is never positive, so older builds see the feature as
+// disabled.
 func (i *Image) SetTransactionVersion(version cluster.FeatureLevel) command.Record {
 	if _, started := i.TransactionVersion(); !started {
 		version -= defaultTransactionVersion
@@ -44,9 +46,9 @@ func (i *Image) TransactionsUnsupportedReason() string {
 	return i.levelUnsupportedReason("Transactions need", TransactionsLevel)
 }
 
-// ClientVisibleFeatures returns the feature levels to report to clients and operators. transaction.version is reported as soon as all
-// nodes support it, even before transactions are first used, because a client chooses its protocol before it sends its
-// transactional id. The same applies to share.version and streams.version.
+// ClientVisibleFeatures returns the feature levels to report to clients and operators. transaction.version is reported
+// as soon as all nodes support it, even before transactions are first used, because a client chooses its protocol
+// before it sends its transactional id. The same applies to share.version and streams.version.
 func (i *Image) ClientVisibleFeatures() map[string]cluster.FeatureLevel {
 	shown := maps.Clone(i.meta.Features)
 	delete(shown, FoundedAtLevel4)

@@ -24,7 +24,8 @@ func CheckDrainCapacity(img *image.Image, id cluster.BrokerID, limits ReplicaLim
 		all[n].Pinned = false
 	}
 	room := Capacity(img, limits)
-	stuck := slices.DeleteFunc(placement.Drain(Members(img, leaving), all, room, nil).Stuck, func(s placement.StuckReplica) bool { return s.Broker != id })
+	stuck := slices.DeleteFunc(placement.Drain(Members(img, leaving), all, room, nil).Stuck,
+		func(s placement.StuckReplica) bool { return s.Broker != id })
 	if len(stuck) == 0 {
 		return nil
 	}

@@ -38,7 +38,14 @@ var (
 	offline = image.Partition{Leader: cluster.NoBroker, Replicas: ids{1, 2}, ISR: ids{1}}
 	lagging = image.Partition{Leader: 1, Replicas: ids{1, 2}, ISR: ids{1}, MinISR: 2}
 	copying = image.Partition{Leader: 1, Replicas: ids{3, 2, 1}, ISR: ids{1, 2}, Adding: ids{3}, Removing: ids{1}}
-	copied  = image.Partition{Leader: 1, Replicas: ids{3, 2, 1}, ISR: ids{1, 3}, Adding: ids{3}, Removing: ids{1}, MinISR: 2}
+	copied  = image.Partition{
+		Leader:   1,
+		Replicas: ids{3, 2, 1},
+		ISR:      ids{1, 3},
+		Adding:   ids{3},
+		Removing: ids{1},
+		MinISR:   2,
+	}
 )
 
 // obstacles returns the waits without their messages.
@@ -65,20 +72,31 @@ func TestWhichPartitionsStayAndWhyMovesWait(t *testing.T) {
 		"below min ISR":             {p: lagging, pinned: true},
 		"below min ISR, must leave": {p: lagging, leaving: ids{2}},
 		"client's move":             {p: copying, down: ids{3}, pinned: true},
-		"client's move, must leave": {p: copying, leaving: ids{2}, pinned: true, cause: request.WaitReassignment, broker: 2},
-		"client changed the target": {p: copying, ownTarget: ids{4, 2}, leaving: ids{2}, pinned: true, cause: request.WaitReassignment, broker: 2},
-		"own move":                  {p: copying, ownTarget: ids{3, 2}, leaving: ids{1}, pinned: true},
-		"own move, target leaves":   {p: copying, ownTarget: ids{3, 2}, leaving: ids{3}},
-		"own move, target is down":  {p: copying, ownTarget: ids{3, 2}, down: ids{3}, pinned: true, cause: request.WaitBroker, broker: 3},
-		"own move, too few in sync": {p: copied, ownTarget: ids{3, 2}, leaving: ids{1}, pinned: true, cause: request.WaitInSync, broker: 1},
+		"client's move, must leave": {
+			p: copying, leaving: ids{2}, pinned: true, cause: request.WaitReassignment, broker: 2,
+		},
+		"client changed the target": {
+			p: copying, ownTarget: ids{4, 2}, leaving: ids{2}, pinned: true, cause: request.WaitReassignment, broker: 2,
+		},
+		"own move":                {p: copying, ownTarget: ids{3, 2}, leaving: ids{1}, pinned: true},
+		"own move, target leaves": {p: copying, ownTarget: ids{3, 2}, leaving: ids{3}},
+		"own move, target is down": {
+			p: copying, ownTarget: ids{3, 2}, down: ids{3}, pinned: true, cause: request.WaitBroker, broker: 3,
+		},
+		"own move, too few in sync": {
+			p: copied, ownTarget: ids{3, 2}, leaving: ids{1}, pinned: true, cause: request.WaitInSync, broker: 1,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newCluster(t, "aaaa", c.down...)
 			tp := b.AddTopic(jobs, c.p)
 			if c.ownTarget != nil {
-				b.Apply(command.MovementSet{Movement: request.Movement{Moving: []request.Move{{Partition: tp, To: c.ownTarget}}}})
+				b.Apply(command.MovementSet{
+					Movement: request.Movement{Moving: []request.Move{{Partition: tp, To: c.ownTarget}}},
+				})
 			}
-			require.Equal(t, []placement.PlacedPartition{{Topic: "jobs", Replicas: c.p.Replicas[:2], Bytes: 7, Pinned: c.pinned}},
+			require.Equal(t,
+				[]placement.PlacedPartition{{Topic: "jobs", Replicas: c.p.Replicas[:2], Bytes: 7, Pinned: c.pinned}},
 				Partitions(b.Image(), c.leaving, request.Sizes{tp: 7}))
 			var want []request.Wait
 			if c.cause != "" {
@@ -97,16 +115,27 @@ func TestADrainNeedsAPlaceForEveryReplica(t *testing.T) {
 		limits        ReplicaLimits
 		want          request.Wait // zero: the drain is accepted
 	}{
-		"a spare broker":          {racks: "aaa"},
-		"no spare broker":         {racks: "aa", want: request.Wait{Cause: request.WaitRoom, Broker: 1, Partitions: 2}},
-		"it is down":              {racks: "aaa", down: ids{3}, want: request.Wait{Cause: request.WaitBroker, Broker: 3, Partitions: 2}},
-		"it is drained":           {racks: "aaa", drained: ids{3}, want: request.Wait{Cause: request.WaitRoom, Broker: 1, Partitions: 2}},
-		"it is cordoned":          {racks: "aaa", cordoned: images.Dirs(3), want: request.Wait{Cause: request.WaitRoom, Broker: 1, Partitions: 2}},
-		"it is half cordoned":     {racks: "aaa", cordoned: images.Dirs(3)[:1]},
-		"starting it is no help":  {racks: "aaa", down: ids{3}, cordoned: images.Dirs(3), want: request.Wait{Cause: request.WaitRoom, Broker: 1, Partitions: 2}},
+		"a spare broker":  {racks: "aaa"},
+		"no spare broker": {racks: "aa", want: request.Wait{Cause: request.WaitRoom, Broker: 1, Partitions: 2}},
+		"it is down": {
+			racks: "aaa", down: ids{3}, want: request.Wait{Cause: request.WaitBroker, Broker: 3, Partitions: 2},
+		},
+		"it is drained": {
+			racks: "aaa", drained: ids{3}, want: request.Wait{Cause: request.WaitRoom, Broker: 1, Partitions: 2},
+		},
+		"it is cordoned": {
+			racks: "aaa", cordoned: images.Dirs(3), want: request.Wait{Cause: request.WaitRoom, Broker: 1, Partitions: 2},
+		},
+		"it is half cordoned": {racks: "aaa", cordoned: images.Dirs(3)[:1]},
+		"starting it is no help": {
+			racks: "aaa", down: ids{3}, cordoned: images.Dirs(3),
+			want: request.Wait{Cause: request.WaitRoom, Broker: 1, Partitions: 2},
+		},
 		"it is in a used rack":    {racks: "abb", want: request.Wait{Cause: request.WaitRack, Broker: 1, Partitions: 2}},
 		"it has just enough room": {racks: "aaa", limits: ReplicaLimits{3: 2}},
-		"it has too little room":  {racks: "aaa", limits: ReplicaLimits{3: 1}, want: request.Wait{Cause: request.WaitLimit, Broker: 1, Partitions: 1}},
+		"it has too little room": {
+			racks: "aaa", limits: ReplicaLimits{3: 1}, want: request.Wait{Cause: request.WaitLimit, Broker: 1, Partitions: 1},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newCluster(t, c.racks, c.down...)
@@ -114,7 +143,8 @@ func TestADrainNeedsAPlaceForEveryReplica(t *testing.T) {
 			b.Apply(command.MovementSet{Movement: request.Movement{Drained: c.drained, Cordoned: c.cordoned}})
 			img, leaving := b.Image(), append(c.drained, 1)
 			room := Capacity(img, c.limits)
-			got := WaitReasons(img, leaving, placement.Drain(Members(img, leaving), Partitions(img, leaving, nil), room, nil).Stuck, room)
+			got := WaitReasons(img, leaving,
+				placement.Drain(Members(img, leaving), Partitions(img, leaving, nil), room, nil).Stuck, room)
 			err := CheckDrainCapacity(img, 1, c.limits)
 			if c.want.Cause == "" {
 				require.NoError(t, err)
@@ -133,7 +163,8 @@ func TestADrainNeedsAPlaceForEveryReplica(t *testing.T) {
 func TestADrainIsJudgedByItsOwnReplicas(t *testing.T) {
 	b := newCluster(t, "aaa", 3)
 	b.AddTopic(jobs, offline)
-	require.ErrorIs(t, CheckDrainCapacity(b.Image(), 1, nil), request.ErrInvalidAssignment, "an offline partition needs a place too")
+	require.ErrorIs(t, CheckDrainCapacity(b.Image(), 1, nil), request.ErrInvalidAssignment,
+		"an offline partition needs a place too")
 	b.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{1}}})
 	require.NoError(t, CheckDrainCapacity(b.Image(), 3, nil), "only the drain of broker 1 is stuck")
 }
@@ -144,7 +175,8 @@ func TestAPartitionWithTwoStuckReplicasCountsOnce(t *testing.T) {
 	b.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{1, 2}}})
 	stuck := NewSurvey(b.Image(), nil, nil, nil).ByCount().Stuck
 	require.Len(t, stuck, 6)
-	require.Equal(t, []request.Wait{{Cause: request.WaitRoom, Broker: 1, Partitions: 3}}, obstacles(t, WaitReasons(b.Image(), ids{1, 2}, stuck, nil)))
+	require.Equal(t, []request.Wait{{Cause: request.WaitRoom, Broker: 1, Partitions: 3}},
+		obstacles(t, WaitReasons(b.Image(), ids{1, 2}, stuck, nil)))
 }
 
 func TestMembers(t *testing.T) {
@@ -166,7 +198,8 @@ func TestLimitsCountMovingReplicasButNoInternalOnes(t *testing.T) {
 	}
 	b.AddTopic(jobs, copying)
 	b.AddTopic(command.TopicCreated{Name: cluster.SchemasTopic, Internal: true}, healthy)
-	require.Equal(t, placement.Capacity{1: {Held: 1, Limit: 10}, 3: {Held: 1, Limit: 5}}, Capacity(b.Image(), ReplicaLimits{3: 5}))
+	require.Equal(t, placement.Capacity{1: {Held: 1, Limit: 10}, 3: {Held: 1, Limit: 5}},
+		Capacity(b.Image(), ReplicaLimits{3: 5}))
 	require.EqualValues(t, 2, ReplicaCount(b.Image(), 1))
 }
 

@@ -8,8 +8,8 @@ import (
 	"strandline/metadata/placement"
 )
 
-// ReplicaLimits maps brokers to their maximum replica counts, and overrides the limits in the image. The image's limits may be
-// outdated, and are missing for a broker that registered in a single-node cluster.
+// ReplicaLimits maps brokers to their maximum replica counts, and overrides the limits in the image. The image's limits
+// may be outdated, and are missing for a broker that registered in a single-node cluster.
 type ReplicaLimits map[cluster.BrokerID]int
 
 // Of returns a broker's limit of replicas, or 0 if it has none.
@@ -20,8 +20,8 @@ func (l ReplicaLimits) Of(b *image.Broker) int {
 	return b.ReplicaLimit()
 }
 
-// Capacity returns the replica count and limit of each broker that has a limit. The counts include replicas that a reassignment
-// is adding or removing.
+// Capacity returns the replica count and limit of each broker that has a limit. The counts include replicas that a
+// reassignment is adding or removing.
 func Capacity(img *image.Image, limits ReplicaLimits) placement.Capacity {
 	room := placement.Capacity{}
 	for _, b := range img.Brokers() {
@@ -33,8 +33,8 @@ func Capacity(img *image.Image, limits ReplicaLimits) placement.Capacity {
 	return room
 }
 
-// Planner returns a planner that places new partitions on the brokers that accept replicas. It starts from the replica counts in
-// img, and updates capacity as it places replicas.
+// Planner returns a planner that places new partitions on the brokers that accept replicas. It starts from the replica
+// counts in img, and updates capacity as it places replicas.
 func Planner(img *image.Image, capacity placement.Capacity, tieBreaker *rand.Rand) *placement.Planner {
 	var brokers []placement.Broker
 	for _, b := range img.Brokers() {

@@ -12,7 +12,9 @@ import (
 )
 
 // addUnplaceableReplicas adds a reason, with the smallest remedy, for each replica that no broker can take.
-func (w *waitReasons) addUnplaceableReplicas(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, capacity placement.Capacity) {
+func (w *waitReasons) addUnplaceableReplicas(
+	img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, capacity placement.Capacity,
+) {
 	toStart := downBrokersThatWouldTakeReplicas(img, leaving, stuck, capacity)
 	for _, s := range stuck {
 		p := partition{s.Topic, s.Index}
@@ -38,7 +40,8 @@ func (w *waitReasons) addUnplaceableReplicas(img *image.Image, leaving []cluster
 				if b, ok := img.Broker(s.Broker); ok && b.Rack != "" {
 					rack = "rack " + b.Rack
 				}
-				return fmt.Sprintf("would lose its spread over racks. Add a broker in %s.%s", rack, describeUnusableBrokers(img, s))
+				return fmt.Sprintf("would lose its spread over racks. Add a broker in %s.%s",
+					rack, describeUnusableBrokers(img, s))
 			})
 		default:
 			w.add(request.WaitRoom, s.Broker, p, func() string {
@@ -46,7 +49,8 @@ func (w *waitReasons) addUnplaceableReplicas(img *image.Image, leaving []cluster
 				if len(s.Replicas) > 1 {
 					remedy += ", or lower the replication factor"
 				}
-				return fmt.Sprintf("has a replication factor of %d, and no other broker can take its replica. %s.%s", len(s.Replicas), remedy, describeUnusableBrokers(img, s))
+				return fmt.Sprintf("has a replication factor of %d, and no other broker can take its replica. %s.%s",
+					len(s.Replicas), remedy, describeUnusableBrokers(img, s))
 			})
 		}
 	}
@@ -59,7 +63,9 @@ type stuckReplica struct {
 
 // downBrokersThatWouldTakeReplicas plans the stuck partitions again as if every broker ran. It returns the
 // brokers that are down and would then take a replica.
-func downBrokersThatWouldTakeReplicas(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, capacity placement.Capacity) map[stuckReplica][]cluster.BrokerID {
+func downBrokersThatWouldTakeReplicas(
+	img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, capacity placement.Capacity,
+) map[stuckReplica][]cluster.BrokerID {
 	if len(stuck) == 0 {
 		return nil
 	}
@@ -71,7 +77,9 @@ func downBrokersThatWouldTakeReplicas(img *image.Image, leaving []cluster.Broker
 	for _, s := range stuck {
 		partitions = append(partitions, s.PlacedPartition)
 	}
-	partitions = slices.CompactFunc(partitions, func(a, b placement.PlacedPartition) bool { return a.Topic == b.Topic && a.Index == b.Index })
+	partitions = slices.CompactFunc(partitions, func(a, b placement.PlacedPartition) bool {
+		return a.Topic == b.Topic && a.Index == b.Index
+	})
 	toStart := map[stuckReplica][]cluster.BrokerID{}
 	for _, m := range placement.Drain(members, partitions, capacity, nil).Moves {
 		down := slices.DeleteFunc(m.Added(), func(id cluster.BrokerID) bool { return isRunning(img, id) })

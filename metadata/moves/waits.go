@@ -11,7 +11,9 @@ import (
 )
 
 // WaitReasons explains why replica moves and drains are not progressing. stuck and capacity come from the latest plan.
-func WaitReasons(img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, capacity placement.Capacity) []request.Wait {
+func WaitReasons(
+	img *image.Image, leaving []cluster.BrokerID, stuck []placement.StuckReplica, capacity placement.Capacity,
+) []request.Wait {
 	var w waitReasons
 	w.addUnplaceableReplicas(img, leaving, stuck, capacity)
 	for t := range img.Topics() {
@@ -38,7 +40,8 @@ type partition struct {
 	index int32
 }
 
-// add records why a partition's move is blocked. Partitions with the same cause and broker, or the same text, share an entry.
+// add records why a partition's move is blocked. Partitions with the same cause and broker, or the same text, share an
+// entry.
 func (w *waitReasons) add(cause request.WaitCause, id cluster.BrokerID, p partition, describe func() string) {
 	at := slices.IndexFunc(*w, func(o waitReason) bool { return o.Cause == cause && o.Broker == id })
 	if at < 0 {
@@ -75,14 +78,16 @@ func (w *waitReasons) addPartition(img *image.Image, leaving []cluster.BrokerID,
 	switch {
 	case !own && left == cluster.NoBroker:
 	case p.Leader == cluster.NoBroker:
-		add(request.WaitOffline, left, "is offline, so it cannot be copied. Start one of the brokers %v, with an empty disk if its own is lost. "+
-			"If the partition stays offline, `strandline cluster status` shows how to elect a leader.", p.Replicas)
+		add(request.WaitOffline, left,
+			"is offline, so it cannot be copied. Start one of the brokers %v, with an empty disk if its own is lost. "+
+				"If the partition stays offline, `strandline cluster status` shows how to elect a leader.", p.Replicas)
 	case !own:
 		add(request.WaitReassignment, left, "is in a reassignment that a client has started. Wait for it, or cancel it.")
 	case down != cluster.NoBroker:
 		add(request.WaitBroker, down, "is moving to broker %d, which is down. Start it, or drain it.", down)
 	case firstBroker(p.Adding, func(id cluster.BrokerID) bool { return !slices.Contains(p.ISR, id) }) == cluster.NoBroker:
-		add(request.WaitInSync, left, "would have too few in-sync replicas. Start or drain those of the brokers %v that are down.", p.TargetReplicas())
+		add(request.WaitInSync, left,
+			"would have too few in-sync replicas. Start or drain those of the brokers %v that are down.", p.TargetReplicas())
 	}
 }
 

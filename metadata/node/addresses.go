@@ -33,8 +33,8 @@ func directoryIDFromServerID(id string) cluster.DirectoryID {
 }
 
 // addresses returns a node's possible addresses, most likely first: where it last answered, its address in the voter
-// configuration, its registered address, and the address that it sent in a probe. The probe address lets the quorum find a voter
-// whose address changed while there was no controller.
+// configuration, its registered address, and the address that it sent in a probe. The probe address lets the quorum
+// find a voter whose address changed while there was no controller.
 func (n *Node) addresses(id cluster.BrokerID) (all []string) {
 	add := func(address string) {
 		if address != "" && !slices.Contains(all, address) {

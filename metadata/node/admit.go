@@ -137,8 +137,10 @@ func (n *Node) checkJoiner(ctx context.Context, self, joiner *nodeInfo) error {
 	img := n.Image()
 	id := joiner.Node.ID
 	if level := max(img.Level(), image.ClusterLevel); joiner.Node.MaxLevel < level {
-		return configErrorf("the cluster needs level %d of %s, but version %s on node %d supports only level %d: install version %s or later",
-			level, image.VersionFeature, command.ReleaseOf(joiner.Node.MaxLevel), id, joiner.Node.MaxLevel, command.ReleaseOf(level))
+		return configErrorf(
+			"the cluster needs level %d of %s, but version %s on node %d supports only level %d: install version %s or later",
+			level, image.VersionFeature, command.ReleaseOf(joiner.Node.MaxLevel), id, joiner.Node.MaxLevel,
+			command.ReleaseOf(level))
 	}
 	if id == n.id {
 		return duplicateIDError(id, self.Node.Address)
@@ -159,7 +161,9 @@ func (n *Node) checkJoiner(ctx context.Context, self, joiner *nodeInfo) error {
 	if err := n.verifyJoinerAddress(ctx, joiner, known.Address); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(n.raftMembers(), func(s raftMember) bool { return s.node == id && s.server != joiner.raftServerID() && s.live }) {
+	if slices.ContainsFunc(n.raftMembers(), func(s raftMember) bool {
+		return s.node == id && s.server != joiner.raftServerID() && s.live
+	}) {
 		return fmt.Errorf("node %d still answers with its former metadata directory", id)
 	}
 	m.mu.Lock()
@@ -188,7 +192,9 @@ func (n *Node) verifyJoinerAddress(ctx context.Context, joiner *nodeInfo, former
 			return duplicateIDError(id, address)
 		}
 	}
-	return fmt.Errorf("it cannot reach node %d at %s: check the firewall, listeners, advertised.listeners and controller.quorum.voters", id, joiner.Node.Address)
+	return fmt.Errorf(
+		"it cannot reach node %d at %s: check the firewall, listeners, advertised.listeners and controller.quorum.voters",
+		id, joiner.Node.Address)
 }
 
 // checkNewNodeConfig checks the configuration of a node without metadata.
@@ -200,12 +206,18 @@ func (n *Node) checkNewNodeConfig(ctx context.Context, self *nodeInfo, req *join
 		if len(self.Voters) > 0 {
 			voters = self.Voters
 		}
-		return configErrorf("the voters disagree: controller.quorum.voters names nodes %s on node %d, but the controller, node %d, has %s; "+
-			"set the same list on every node (a node that is not in it joins as an observer, and `strandline cluster add-voter` gives it a vote)",
-			formatIDs(c.Voters), c.Node.ID, n.id, formatIDs(voters))
+		return configErrorf(
+			"the voters disagree: controller.quorum.voters names nodes %s on node %d, but the controller, node %d, has %s; "+
+				"set the same list on every node (a node that is not in it joins as an observer, and `strandline cluster add-voter` gives it a vote)",
+			formatIDs(c.Voters),
+			c.Node.ID,
+			n.id,
+			formatIDs(voters),
+		)
 	}
 	for _, b := range n.Image().Brokers() {
-		if _, ok := b.Listener(c.InterBroker); !ok && !b.Fenced && b.ID != c.Node.ID && b.ID != n.id && len(c.Listeners) > 0 {
+		if _, ok := b.Listener(c.InterBroker); !ok && !b.Fenced && b.ID != c.Node.ID && b.ID != n.id &&
+			len(c.Listeners) > 0 {
 			return configErrorf("%s", describeMissingListener(c.Node.ID, b.ID, c.InterBroker))
 		}
 	}
@@ -250,8 +262,9 @@ func (n *Node) registerNode(ctx context.Context, r request.Node) error {
 	return err
 }
 
-// markDirectoriesClustered converts all directories to the multi-node format, which older releases refuse to open. The metadata
-// directory is converted first. If it is ever found unconverted beside converted log directories, it must be an old copy.
+// markDirectoriesClustered converts all directories to the multi-node format, which older releases refuse to open. The
+// metadata directory is converted first. If it is ever found unconverted beside converted log directories, it must be
+// an old copy.
 func (n *Node) markDirectoriesClustered() error {
 	if err := n.dir.markClustered(); err != nil || n.cfg.Logs == nil {
 		return err

@@ -9,17 +9,18 @@ import (
 )
 
 // Every barrier goes to every node, so one for each heartbeat would cost the square of the brokers. With more
-// than promptHeartbeatBrokersMax brokers, a heartbeat waits up to heartbeatBarrierDelay for others to share its barrier.
+// than promptHeartbeatBrokersMax brokers, a heartbeat waits up to heartbeatBarrierDelay for others to share its
+// barrier.
 const (
 	promptHeartbeatBrokersMax = 10
 	heartbeatBarrierDelay     = 100 * time.Millisecond
 )
 
-// barrierBatcher commits empty Raft entries (barriers), sharing one entry among concurrent callers. Committing a barrier proves
-// that this node is still the leader, and sends the commit index to the followers.
+// barrierBatcher commits empty Raft entries (barriers), sharing one entry among concurrent callers. Committing a
+// barrier proves that this node is still the leader, and sends the commit index to the followers.
 //
-// Raft's VerifyLeader is not a sufficient proof, because it counts responses from observers and responses that were sent before
-// the call.
+// Raft's VerifyLeader is not a sufficient proof, because it counts responses from observers and responses that were
+// sent before the call.
 type barrierBatcher struct {
 	q      *quorum.Quorum
 	wanted chan struct{} // capacity 1

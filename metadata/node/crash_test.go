@@ -197,7 +197,11 @@ func TestSegmentsSurvive(t *testing.T) {
 	for i := range 60 {
 		base := cluster.Offset(i * 10)
 		id := cluster.NewSegmentID()
-		submit[any](t, n, request.StartSegment{Partition: tp, Span: span(id, base, base+10), Deadline: time.Now().Add(time.Hour)})
+		submit[any](t, n, request.StartSegment{
+			Partition: tp,
+			Span:      span(id, base, base+10),
+			Deadline:  time.Now().Add(time.Hour),
+		})
 		submit[any](t, n, request.PublishSegment{Partition: tp, ID: id, Object: object})
 		start0 := max(base-50, 0)
 		submit[request.LogStart](t, n, request.AdvanceLogStart{Partition: tp, Offset: start0, BatchBase: start0})
@@ -250,7 +254,8 @@ func TestEveryCallFails(t *testing.T) {
 				register(helperFailed{}, n)
 				for i := range 8 {
 					name := fmt.Sprintf("t%d", i)
-					if res, err := n.Submit(ctx, newTopic(name, 1)); err == nil && res.(request.CreateTopicsResult).Topics[0].Err == nil {
+					if res, err := n.Submit(ctx, newTopic(name, 1)); err == nil &&
+						res.(request.CreateTopicsResult).Topics[0].Err == nil {
 						mu.Lock()
 						acked[name] = true
 						mu.Unlock()

@@ -61,8 +61,8 @@ type metadataDir struct {
 	metaprops.Properties
 }
 
-// openDirectory validates and locks the metadata directory, creating it if it is missing. In an existing directory it modifies
-// only the lock file (D1).
+// openDirectory validates and locks the metadata directory, creating it if it is missing. In an existing directory it
+// modifies only the lock file (D1).
 func openDirectory(fs disk.FS, dir string, node cluster.BrokerID) (*metadataDir, error) {
 	d := &metadataDir{fs: fs, path: path.Clean(dir)}
 	// Check before locking, so that a foreign directory gets no lock file. Check again under the lock.
@@ -107,16 +107,20 @@ func (d *metadataDir) check(node cluster.BrokerID) error {
 	case err != nil:
 		return d.dirErrorf(err, "%s cannot be understood: %v", metaPropertiesFileName, err)
 	case p.Format > metaprops.NewestFormat || (p.Format > 0 && p.Version != metaprops.Version):
-		return d.dirErrorf(ErrNewerFormat, "its format %d is newer than %d, the newest that this version knows", p.Format, metaprops.NewestFormat)
+		return d.dirErrorf(ErrNewerFormat, "its format %d is newer than %d, the newest that this version knows",
+			p.Format, metaprops.NewestFormat)
 	case p.Format == 0 && p.NodeID == cluster.NoBroker && p.ClusterID == "":
-		e := d.dirErrorf(ErrForeignDirectory, "its %s is empty or damaged: it names no node and no cluster", metaPropertiesFileName)
+		e := d.dirErrorf(ErrForeignDirectory, "its %s is empty or damaged: it names no node and no cluster",
+			metaPropertiesFileName)
 		e.Remedy = "restore " + metaPropertiesFileName + " from a backup, or start with empty directories"
 		return e
 	case p.Format == 0:
-		return d.dirErrorf(ErrForeignDirectory, "its %s is not of this program: it may be a data directory of Apache Kafka", metaPropertiesFileName)
+		return d.dirErrorf(ErrForeignDirectory, "its %s is not of this program: it may be a data directory of Apache Kafka",
+			metaPropertiesFileName)
 	case p.NodeID != node:
 		e := d.dirErrorf(ErrForeignDirectory, "it belongs to node.id %d, this node is %d", p.NodeID, node)
-		e.Remedy = fmt.Sprintf("set metadata.log.dir to a directory of this node's own, or set node.id=%d if this is that node", p.NodeID)
+		e.Remedy = fmt.Sprintf(
+			"set metadata.log.dir to a directory of this node's own, or set node.id=%d if this is that node", p.NodeID)
 		return e
 	case p.ClusterID == "" || p.DirectoryID.IsZero():
 		return d.dirErrorf(ErrForeignDirectory, "%s lacks cluster.id or directory.id", metaPropertiesFileName)
@@ -164,8 +168,11 @@ func (d *metadataDir) withRelativePathRemedy(e *DirError) *DirError {
 	if path.IsAbs(d.path) {
 		return e
 	}
-	remedy := fmt.Sprintf("metadata.log.dir is the relative path %s: if this node last ran in another working directory, "+
-		"start it from there, or set metadata.log.dir to the absolute path of the metadata there", d.path)
+	remedy := fmt.Sprintf(
+		"metadata.log.dir is the relative path %s: if this node last ran in another working directory, "+
+			"start it from there, or set metadata.log.dir to the absolute path of the metadata there",
+		d.path,
+	)
 	if e.Remedy != "" {
 		remedy += "; otherwise " + e.Remedy
 	}

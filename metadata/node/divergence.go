@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// historyCheckedRaftStream names a Raft stream that begins with the accepting node's state.History, to detect diverged metadata.
+	// historyCheckedRaftStream names a Raft stream that begins with the accepting node's state.History, to detect
+	// diverged metadata.
 	historyCheckedRaftStream = "raft.checked"
 	historyMaxBytes          = 1 << 20
 	// divergedFileName is the marker file of a directory whose metadata has diverged from the cluster's. It prevents
@@ -26,7 +27,8 @@ const (
 	divergedFileName = "diverged"
 )
 
-// serveHistoryCheckedStream sends this node's metadata history on an incoming connection, then passes the connection to Raft.
+// serveHistoryCheckedStream sends this node's metadata history on an incoming connection, then passes the connection to
+// Raft.
 func (s *raftStreamLayer) serveHistoryCheckedStream(c net.Conn, from peer.Identity) {
 	history, _ := json.Marshal(s.n.state.History()) // numbers always encode
 	if _, err := c.Write(history); err != nil {
@@ -36,17 +38,19 @@ func (s *raftStreamLayer) serveHistoryCheckedStream(c net.Conn, from peer.Identi
 	s.serve(c, from)
 }
 
-// openRaftStreamAndReadHistory opens a Raft connection and reads the peer's metadata history from it. The history is empty if the
-// peer runs an older release that does not send it.
-func (n *Node) openRaftStreamAndReadHistory(ctx context.Context, to peer.Endpoint) (c net.Conn, found peer.Identity, h state.History, err error) {
+// openRaftStreamAndReadHistory opens a Raft connection and reads the peer's metadata history from it. The history is
+// empty if the peer runs an older release that does not send it.
+func (n *Node) openRaftStreamAndReadHistory(
+	ctx context.Context, to peer.Endpoint,
+) (c net.Conn, found peer.Identity, h state.History, err error) {
 	c, found, err = n.cfg.Mesh.Open(ctx, to, historyCheckedRaftStream)
 	if errors.Is(err, peer.ErrNotServed) {
 		var plain net.Conn
 		if plain, found, err = n.cfg.Mesh.Open(ctx, to, raftStream); err != nil {
 			return nil, found, h, err
 		}
-		// Try the history-checked stream again, in case the peer was still starting. A peer that supports both kinds of stream
-		// registers the history-checked kind first.
+		// Try the history-checked stream again, in case the peer was still starting. A peer that supports both kinds of
+		// stream registers the history-checked kind first.
 		var again peer.Identity
 		if c, again, err = n.cfg.Mesh.Open(ctx, to, historyCheckedRaftStream); errors.Is(err, peer.ErrNotServed) {
 			return plain, found, h, nil
@@ -79,9 +83,13 @@ func (n *Node) checkSameHistory(id cluster.BrokerID, h state.History) error {
 // disconnectDiverged ends the Raft streams to a node with a different history, and describes the problem.
 func (n *Node) disconnectDiverged(id cluster.BrokerID) error {
 	n.members.streams.closeConnsTo(id) // these connections were opened before the histories diverged
-	err := fmt.Errorf("the metadata of node %d and node %d have diverged, as after a restore from backups, so they do not vote together; "+
-		"start all voters, and the nodes in the minority then stop and name the remedy; "+
-		"if no majority agrees, restore all nodes again and start the newest backup first", min(n.id, id), max(n.id, id))
+	err := fmt.Errorf(
+		"the metadata of node %d and node %d have diverged, as after a restore from backups, so they do not vote together; "+
+			"start all voters, and the nodes in the minority then stop and name the remedy; "+
+			"if no majority agrees, restore all nodes again and start the newest backup first",
+		min(n.id, id),
+		max(n.id, id),
+	)
 	n.warn(err.Error())
 	return err
 }
@@ -89,13 +97,14 @@ func (n *Node) disconnectDiverged(id cluster.BrokerID) error {
 // errDivergedFromMajority means that a node must discard its metadata, because most voters have another history.
 var errDivergedFromMajority = errors.New("the node's metadata has diverged from that of most voters")
 
-// checkJoinerHistory checks that a joining node's metadata has not diverged from this controller's. Either side could be wrong,
-// so it returns errDivergedFromMajority only if a majority of the voters agree with the controller.
+// checkJoinerHistory checks that a joining node's metadata has not diverged from this controller's. Either side could
+// be wrong, so it returns errDivergedFromMajority only if a majority of the voters agree with the controller.
 func (n *Node) checkJoinerHistory(req *joinRequest) error {
 	id, own := req.Info.Node.ID, n.state.History()
-	// A joiner that is ahead of this node's log has diverged only if this node is still the active controller, so check that
-	// after reading the history.
-	if !own.DivergesFrom(req.History) && (!req.History.IsAheadOfControllerLog(own, n.quorum.LastIndex()) || n.checkActiveController() != nil) {
+	// A joiner that is ahead of this node's log has diverged only if this node is still the active controller, so check
+	// that after reading the history.
+	if !own.DivergesFrom(req.History) &&
+		(!req.History.IsAheadOfControllerLog(own, n.quorum.LastIndex()) || n.checkActiveController() != nil) {
 		return nil
 	}
 	err, voters := n.disconnectDiverged(id), n.voterServers()
@@ -117,12 +126,15 @@ func (n *Node) checkJoinerHistory(req *joinRequest) error {
 	return err
 }
 
-// majorityOverrulesNode reports whether enough voters agree with the controller to overrule a diverged node. A majority of the
-// controller's voters must agree. Unless the controller has more voters than the node, a majority of the node's own voter list
-// must agree too, because either side may be a backup from before the cluster grew.
+// majorityOverrulesNode reports whether enough voters agree with the controller to overrule a diverged node. A majority
+// of the controller's voters must agree. Unless the controller has more voters than the node, a majority of the node's
+// own voter list must agree too, because either side may be a backup from before the cluster grew.
 func majorityOverrulesNode(agreeing []cluster.BrokerID, voterCount int, divergedNodeVoters []cluster.BrokerID) bool {
-	shared := slices.DeleteFunc(slices.Clone(divergedNodeVoters), func(id cluster.BrokerID) bool { return !slices.Contains(agreeing, id) })
-	return 2*len(agreeing) > voterCount && (voterCount > len(divergedNodeVoters) || 2*len(shared) > len(divergedNodeVoters))
+	shared := slices.DeleteFunc(slices.Clone(divergedNodeVoters), func(id cluster.BrokerID) bool {
+		return !slices.Contains(agreeing, id)
+	})
+	return 2*len(agreeing) > voterCount &&
+		(voterCount > len(divergedNodeVoters) || 2*len(shared) > len(divergedNodeVoters))
 }
 
 // checkForOtherController makes a sole voter contact any other controller of the same cluster. This is needed because a
@@ -139,7 +151,8 @@ func (n *Node) checkForOtherController(ctx context.Context) {
 	if !ok {
 		return
 	}
-	reply, err := peer.Call[joinReply](ctx, n.cfg.Mesh, rival, joinMethod, n.fillJoinRequest(joinRequest{Stage: stageFollowing}))
+	reply, err := peer.Call[joinReply](ctx, n.cfg.Mesh, rival, joinMethod,
+		n.fillJoinRequest(joinRequest{Stage: stageFollowing}))
 	if err == nil && reply.Diverged && n.cfg.Fatal != nil {
 		n.fatalHandler()(n.dir.markDiverged(rival.Node))
 	}
@@ -155,7 +168,10 @@ func (n *Node) fillJoinRequest(req joinRequest) joinRequest {
 
 // markDiverged records on disk that the controller found this metadata diverged, and returns the error.
 func (d *metadataDir) markDiverged(controller cluster.BrokerID) error {
-	reason := fmt.Sprintf("its metadata has diverged from that of the controller, node %d, and of most voters, as after a restore from backups", controller)
+	reason := fmt.Sprintf(
+		"its metadata has diverged from that of the controller, node %d, and of most voters, as after a restore from backups",
+		controller,
+	)
 	err := disk.WriteFileAtomic(d.fs, path.Join(d.path, divergedFileName), []byte(reason+"\n"))
 	return errors.Join(d.divergedError(reason), err)
 }
@@ -169,12 +185,14 @@ func (d *metadataDir) checkNotDiverged() error {
 	return d.divergedError(strings.TrimSpace(string(reason)))
 }
 
-// finishRejoin completes a requested refetch of the metadata and removes its marker files. Call it once the node has caught up.
+// finishRejoin completes a requested refetch of the metadata and removes its marker files. Call it once the node has
+// caught up.
 func (n *Node) finishRejoin(ctx context.Context) error {
 	if !n.dir.rejoinRequested() {
 		return nil
 	}
-	// The logs have also diverged, even without the marker file, if they refer to a metadata index that the cluster lacks.
+	// The logs have also diverged, even without the marker file, if they refer to a metadata index that the cluster
+	// lacks.
 	if logs := n.cfg.Logs; logs != nil && (n.dir.checkNotDiverged() != nil || logs.SeenIndex() > n.Image().Index()) {
 		if err := logs.Adopt(ctx); err != nil {
 			return fmt.Errorf("fitting the logs to the cluster's metadata: %w", err)
@@ -193,6 +211,7 @@ func (d *metadataDir) divergedError(reason string) error {
 		Dir:    d.path,
 		Reason: reason,
 		Cause:  ErrDiverged,
-		Remedy: "to give it up and fetch the metadata from the other nodes, run: touch " + path.Join(d.path, rejoinFileName),
+		Remedy: "to give it up and fetch the metadata from the other nodes, run: touch " +
+			path.Join(d.path, rejoinFileName),
 	}
 }

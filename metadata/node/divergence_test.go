@@ -323,7 +323,11 @@ func TestOneStateDiffersAtRunTime(t *testing.T) {
 			require.Equal(t, controls, id == 1)
 			// The outcome is of no interest: a creates a second topic of the name, or misses the first.
 			_ = c.ask(newTopic("known", 1))
-			_ = c.ask(request.AdvanceLogStart{Partition: cluster.TopicPartition{Topic: topic.ID}, LeaderEpoch: topic.Partitions[0].LeaderEpoch, Offset: 5})
+			_ = c.ask(request.AdvanceLogStart{
+				Partition:   cluster.TopicPartition{Topic: topic.ID},
+				LeaderEpoch: topic.Partitions[0].LeaderEpoch,
+				Offset:      5,
+			})
 			time.Sleep(10 * time.Second)
 			all[0].requireRejoin(all[0].ended())
 			for _, r := range all {

@@ -12,7 +12,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// voterReplacementPlan classifies the Raft members in order to replace drained voters with observers. Its methods have no side effects.
+// voterReplacementPlan classifies the Raft members in order to replace drained voters with observers. Its methods have
+// no side effects.
 type voterReplacementPlan struct {
 	leaving      raftMembers // drained voters
 	staying      raftMembers // voters that are not drained
@@ -38,8 +39,8 @@ func (r raftMembers) planVoterReplacement(drained []cluster.BrokerID) (b voterRe
 	return b
 }
 
-// votersAfterDrain returns how many voters the quorum has after a drain, or false if too few nodes can vote. An even count
-// of four or more may drop by one, because the quorum then still tolerates the same number of failures.
+// votersAfterDrain returns how many voters the quorum has after a drain, or false if too few nodes can vote. An even
+// count of four or more may drop by one, because the quorum then still tolerates the same number of failures.
 func (v voterReplacementPlan) votersAfterDrain(currentVoters int) (int, bool) {
 	able := len(v.staying) + len(v.replacements)
 	if able == currentVoters-1 && currentVoters >= 4 && currentVoters%2 == 0 {
@@ -94,7 +95,8 @@ func (n *Node) describeMoves(ctx context.Context) (request.Result, error) {
 		case missing > len(b.replacements):
 			wait.Message = fmt.Sprintf(noReplacementVoterMessage, d.Broker)
 		case missing <= 0 && !r.hasMajorityWithout(s):
-			wait.Message = fmt.Sprintf("Without node %d, too few voters would be running. Start or drain the stopped ones.", d.Broker)
+			wait.Message = fmt.Sprintf("Without node %d, too few voters would be running. Start or drain the stopped ones.",
+				d.Broker)
 		default:
 			continue
 		}
@@ -116,14 +118,15 @@ func (n *Node) runDrainedVoterReplacement(ctx context.Context) {
 		if n.checkActiveController() != nil || len(n.Image().Movement().Drained) == 0 {
 			continue
 		}
-		if err := n.withMembershipLock(ctx, n.replaceDrainedVoter); err != nil && !errors.Is(err, errNoActiveController) && ctx.Err() == nil {
+		if err := n.withMembershipLock(ctx, n.replaceDrainedVoter); err != nil && !errors.Is(err, errNoActiveController) &&
+			ctx.Err() == nil {
 			n.warn("the vote of a drained node has not been handed over yet: " + err.Error())
 		}
 	}
 }
 
-// replaceDrainedVoter promotes an observer and then demotes a drained voter. A running node stays a voter until it has no
-// replicas, so cancelling a drain before then leaves the voters unchanged. The caller must hold the membership lock.
+// replaceDrainedVoter promotes an observer and then demotes a drained voter. A running node stays a voter until it has
+// no replicas, so cancelling a drain before then leaves the voters unchanged. The caller must hold the membership lock.
 func (n *Node) replaceDrainedVoter(ctx context.Context) error {
 	img, r := n.Image(), n.raftMembers()
 	b := r.planVoterReplacement(img.Movement().Drained)

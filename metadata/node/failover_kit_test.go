@@ -110,7 +110,11 @@ func (n *beatingNode) beat(t *testing.T) {
 	for assert.NoError(t, err) && ctx.Err() == nil {
 		_, elected := n.Controller()
 		attempt, cancel := context.WithTimeout(ctx, defaultSession/2)
-		_, _ = n.Submit(attempt, request.Heartbeat{Broker: n.id, Epoch: r.(request.BrokerRegistered).Epoch, CaughtUpTo: n.Image().Index()})
+		_, _ = n.Submit(attempt, request.Heartbeat{
+			Broker:     n.id,
+			Epoch:      r.(request.BrokerRegistered).Epoch,
+			CaughtUpTo: n.Image().Index(),
+		})
 		cancel()
 		select {
 		case <-elected:

@@ -123,7 +123,13 @@ func (m *machine) spawn() *machine {
 	require.NoError(t, err)
 	m.mesh = peer.New(host, peer.Identity{Node: cluster.BrokerID(b.NodeID), Version: "v7"})
 	m.mesh.Split(l, peer.Controller, peer.Guard{})
-	cfg := small(node.Config{FS: m.fs, Dir: dir, Broker: b, Mesh: m.mesh, Logger: slog.New(slog.NewTextHandler(&m.log, nil))})
+	cfg := small(node.Config{
+		FS:     m.fs,
+		Dir:    dir,
+		Broker: b,
+		Mesh:   m.mesh,
+		Logger: slog.New(slog.NewTextHandler(&m.log, nil)),
+	})
 	if m.change != nil {
 		m.change(&cfg)
 	}

@@ -211,7 +211,8 @@ func TestBootstrapServersOnlyJoin(t *testing.T) {
 		require.Equal(t, "(0) 1 2 3", d.memberList())
 
 		// Only the greeting shows that this name is the node's own.
-		alone := f.add(1, "controller.quorum.voters=", "controller.quorum.bootstrap.servers=m5:9093", "listeners=PLAINTEXT://x:1,CONTROLLER://:9093")
+		alone := f.add(1, "controller.quorum.voters=", "controller.quorum.bootstrap.servers=m5:9093",
+			"listeners=PLAINTEXT://x:1,CONTROLLER://:9093")
 		f.up(alone)
 		require.False(t, alone.Image().Clustered())
 	})

@@ -48,8 +48,8 @@ type forwardedReply struct {
 	Index     uint64          `json:"index,omitempty"` // Raft index of an image that includes the request's effect
 }
 
-// Submit implements watch.Watch by sending req to the active controller, waiting until ctx ends if there is none. On success, the
-// local image already includes the change (D3).
+// Submit implements watch.Watch by sending req to the active controller, waiting until ctx ends if there is none. On
+// success, the local image already includes the change (D3).
 func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result, error) {
 	if _, ok := req.(request.AdvanceLogStart); ok {
 		select {
@@ -108,7 +108,8 @@ func isIdempotent(req request.Request) bool {
 	switch req := req.(type) {
 	case request.ChangeAccess:
 		return req.Seed
-	case nil, request.RegisterBroker, request.Heartbeat, request.AllocateProducerIDs, request.AssignDirs, request.AdvanceLogStart,
+	case nil, request.RegisterBroker, request.Heartbeat, request.AllocateProducerIDs, request.AssignDirs,
+		request.AdvanceLogStart,
 		request.Rebalance, request.RebalanceByLoad, request.Drain, request.DescribeMoves:
 		return true
 	}
@@ -144,7 +145,9 @@ func (n *Node) submitOnce(ctx context.Context, leader cluster.BrokerID, req requ
 	return reply.Result, reply.Err
 }
 
-func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request.Request) (answer forwardedReply, err error) {
+func (n *Node) forward(
+	ctx context.Context, leader cluster.BrokerID, req request.Request,
+) (answer forwardedReply, err error) {
 	select {
 	case <-n.forwardingStopped:
 		return answer, errNodeStopped
@@ -173,7 +176,8 @@ func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request
 	case unsent, refused && remote.Unserved:
 		return answer, fmt.Errorf("%w: %w", errNoActiveController, err)
 	case err != nil:
-		return answer, request.Refuse(request.ErrOutcomeUnknown, "%v: controller %d did not answer: %v", request.ErrOutcomeUnknown, leader, err)
+		return answer, request.Refuse(request.ErrOutcomeUnknown, "%v: controller %d did not answer: %v",
+			request.ErrOutcomeUnknown, leader, err)
 	case answer.NotActive:
 		return answer, errNoActiveController
 	}
@@ -221,7 +225,8 @@ func (n *Node) handleAsController(ctx context.Context, req request.Request) (req
 	return n.submitInSteps(ctx, req)
 }
 
-// startForwardingHandlersAndMonitors registers the handlers of forwarded requests, and starts to monitor the other nodes.
+// startForwardingHandlersAndMonitors registers the handlers of forwarded requests, and starts to monitor the other
+// nodes.
 func (n *Node) startForwardingHandlersAndMonitors() {
 	if n.cfg.Mesh == nil {
 		return

@@ -24,7 +24,13 @@ func (d *metadataDir) initNewCluster(node cluster.BrokerID) error {
 
 // assignIdentity writes meta.properties with a new directory id.
 func (d *metadataDir) assignIdentity(node cluster.BrokerID, clusterID string, format int) error {
-	p := metaprops.Properties{Version: metaprops.Version, NodeID: node, ClusterID: clusterID, DirectoryID: cluster.NewDirectoryID(), Format: format}
+	p := metaprops.Properties{
+		Version:     metaprops.Version,
+		NodeID:      node,
+		ClusterID:   clusterID,
+		DirectoryID: cluster.NewDirectoryID(),
+		Format:      format,
+	}
 	if err := d.write(p); err != nil {
 		return err
 	}
@@ -57,8 +63,8 @@ func (d *metadataDir) rejoinRequested() bool {
 	return err == nil
 }
 
-// discardMetadata removes a node's old metadata before it rejoins. It first writes the rejoin marker file, so that the next start
-// finishes the removal after a crash.
+// discardMetadata removes a node's old metadata before it rejoins. It first writes the rejoin marker file, so that the
+// next start finishes the removal after a crash.
 func (d *metadataDir) discardMetadata() error {
 	if d.fresh {
 		return nil

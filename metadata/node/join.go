@@ -27,7 +27,8 @@ func (n *Node) probeAndCheckIdentity(ctx context.Context) (*probeRound, error) {
 	if s, ok := v.findDuplicateID(); ok {
 		return v, duplicateIDError(n.id, s.at.Address)
 	}
-	// A single-node broker would serve clients immediately, so refuse to start if even one probed node is in another cluster.
+	// A single-node broker would serve clients immediately, so refuse to start if even one probed node is in another
+	// cluster.
 	if text, outnumbered := v.describeOtherCluster(); outnumbered || (text != "" && !n.dir.clustered()) {
 		e := n.dir.dirErrorf(ErrForeignDirectory, "it belongs to cluster.id %s, but %s", v.self.ClusterID, text)
 		e.Remedy = "two clusters cannot merge: correct controller.quorum.voters, or give this node empty directories to join the other"
@@ -57,13 +58,19 @@ func (n *Node) findCluster(ctx context.Context) error {
 	case known:
 		return n.requestJoinPermission(ctx, controller)
 	case v.self.ClusterID != "" || len(v.members()) > 0:
-		return errors.New("the cluster has no controller, which needs a majority of the voters with their metadata" + v.describeProblems())
-	case joinsOnly && v.reachedOnlySelf() && n.cfg.Broker.HasRole(config.RoleController), !joinsOnly && v.mayCreateCluster():
+		return errors.New("the cluster has no controller, which needs a majority of the voters with their metadata" +
+			v.describeProblems())
+	case joinsOnly && v.reachedOnlySelf() && n.cfg.Broker.HasRole(config.RoleController), !joinsOnly &&
+		v.mayCreateCluster():
 		return n.dir.initNewCluster(n.id)
 	case joinsOnly:
-		return errors.New("controller.quorum.bootstrap.servers only joins a running cluster, a new one needs controller.quorum.voters instead" + v.describeProblems())
+		return errors.New(
+			"controller.quorum.bootstrap.servers only joins a running cluster, a new one needs controller.quorum.voters instead" +
+				v.describeProblems(),
+		)
 	}
-	return errors.New("a new cluster forms once every node in controller.quorum.voters has started" + v.describeProblems())
+	return errors.New("a new cluster forms once every node in controller.quorum.voters has started" +
+		v.describeProblems())
 }
 
 // requestJoinPermission asks whether this node may join, before anything is written on either side.
@@ -111,12 +118,16 @@ func (n *Node) askToJoin(ctx context.Context, controller peer.Endpoint, req join
 	return reply, nil
 }
 
-// announceToController sends the controller a join request, which adds this node to the cluster or confirms its membership. If
-// the controller is unknown or the request fails, it calls probe to find the controller through the other nodes.
-func (n *Node) announceToController(ctx context.Context, stage joinStage, probe func(context.Context) (*probeRound, error)) error {
+// announceToController sends the controller a join request, which adds this node to the cluster or confirms its
+// membership. If the controller is unknown or the request fails, it calls probe to find the controller through the
+// other nodes.
+func (n *Node) announceToController(
+	ctx context.Context, stage joinStage, probe func(context.Context) (*probeRound, error),
+) error {
 	changed := n.quorum.LeaderChanged()
 	if controller, known := n.controllerEndpoint(); known || controller.Node == n.id {
-		if err := n.sendJoinRequestUntilLeaderChanges(ctx, controller, stage, changed); err == nil || isPermanent(err) || controller.Node == n.id {
+		if err := n.sendJoinRequestUntilLeaderChanges(ctx, controller, stage, changed); err == nil || isPermanent(err) ||
+			controller.Node == n.id {
 			return err
 		}
 	}
@@ -133,7 +144,9 @@ func (n *Node) announceToController(ctx context.Context, stage joinStage, probe 
 
 // sendJoinRequestUntilLeaderChanges sends one join request to the controller. It gives up when the controller changes,
 // since the old one may be frozen.
-func (n *Node) sendJoinRequestUntilLeaderChanges(ctx context.Context, controller peer.Endpoint, stage joinStage, leaderChanged <-chan struct{}) error {
+func (n *Node) sendJoinRequestUntilLeaderChanges(
+	ctx context.Context, controller peer.Endpoint, stage joinStage, leaderChanged <-chan struct{},
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -156,7 +169,8 @@ func (n *Node) sendJoinRequestUntilLeaderChanges(ctx context.Context, controller
 	return nil
 }
 
-// joinAndCatchUp joins the cluster, waits until the local image is up to date, and then reports that it is ready to be a voter.
+// joinAndCatchUp joins the cluster, waits until the local image is up to date, and then reports that it is ready to be
+// a voter.
 func (n *Node) joinAndCatchUp(ctx context.Context) error {
 	return n.retryStartupStep(ctx, func(ctx context.Context) error {
 		if err := n.announceToController(ctx, stageFollowing, n.probeAndCheckIdentity); err != nil {
@@ -223,7 +237,8 @@ func (n *Node) AllowJoins(ctx context.Context) error {
 		return nil
 	})
 	if err != nil && ctx.Err() == nil {
-		n.log.Warn("going on before all voters have joined; their logs say what they wait for", "voters", formatIDs(n.raftMembers().voterIDs()))
+		n.log.Warn("going on before all voters have joined; their logs say what they wait for",
+			"voters", formatIDs(n.raftMembers().voterIDs()))
 	}
 	return ctx.Err()
 }

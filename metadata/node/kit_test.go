@@ -27,7 +27,11 @@ func noLeak(t *testing.T) {
 
 // nodeConfig has a session that outlasts any test, because the tests send no regular heartbeats.
 func nodeConfig(t require.TestingT, fs disk.FS) node.Config {
-	broker, _, err := config.ParseBroker(map[string]string{"node.id": "1", "broker.session.timeout.ms": "3600000", "broker.heartbeat.interval.ms": "500"})
+	broker, _, err := config.ParseBroker(map[string]string{
+		"node.id":                      "1",
+		"broker.session.timeout.ms":    "3600000",
+		"broker.heartbeat.interval.ms": "500",
+	})
 	require.NoError(t, err)
 	return node.Config{FS: fs, Dir: dir, Broker: broker, LogDirs: []string{"/data"}}
 }
@@ -55,7 +59,12 @@ func mustStart(t require.TestingT, fs disk.FS) *node.Node {
 
 // small limits make snapshots come often.
 func small(cfg node.Config) node.Config {
-	cfg.Limits = quorum.RaftLogLimits{SnapshotBytes: 16 << 10, SnapshotEntries: 40, TrailingBytes: 4 << 10, TrailingEntries: 10}
+	cfg.Limits = quorum.RaftLogLimits{
+		SnapshotBytes:   16 << 10,
+		SnapshotEntries: 40,
+		TrailingBytes:   4 << 10,
+		TrailingEntries: 10,
+	}
 	return cfg
 }
 
@@ -89,7 +98,11 @@ func register(t require.TestingT, n *node.Node) cluster.BrokerEpoch {
 	require.True(t, ok)
 	require.Equal(t, r.Epoch, b.Epoch, "the image shows it at once")
 	for range 100 {
-		h := submit[request.HeartbeatResult](t, n, request.Heartbeat{Broker: 1, Epoch: r.Epoch, CaughtUpTo: n.Image().Index()})
+		h := submit[request.HeartbeatResult](t, n, request.Heartbeat{
+			Broker:     1,
+			Epoch:      r.Epoch,
+			CaughtUpTo: n.Image().Index(),
+		})
 		if !h.Fenced {
 			return r.Epoch
 		}

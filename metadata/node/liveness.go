@@ -126,7 +126,8 @@ func (l *livenessMonitor) watchNode(ctx context.Context, to peer.Endpoint) {
 		})
 		if isConnectionRefused(err) {
 			for _, other := range l.referenceNodes(l.n.voterServers(), to.Node) {
-				l.pingUnlessAnsweredSince(other, time.Now().Add(-pingReplyValidFor)) // livenessEvidence.incarnationEnded needs a fresh echo
+				// livenessEvidence.incarnationEnded needs a fresh echo
+				l.pingUnlessAnsweredSince(other, time.Now().Add(-pingReplyValidFor))
 			}
 		}
 		if died {
@@ -144,7 +145,8 @@ func (l *livenessMonitor) watchNode(ctx context.Context, to peer.Endpoint) {
 	}
 }
 
-// connectAndWaitUntilClosed opens a liveness connection to a node and blocks until it closes. It returns an error only if opening fails.
+// connectAndWaitUntilClosed opens a liveness connection to a node and blocks until it closes. It returns an error only
+// if opening fails.
 func (l *livenessMonitor) connectAndWaitUntilClosed(ctx context.Context, to peer.Endpoint) error {
 	c, _, err := l.n.cfg.Mesh.Open(ctx, to, livenessStreamName)
 	if err != nil {
@@ -190,8 +192,9 @@ func (l *livenessMonitor) evidenceFor(id cluster.BrokerID) livenessEvidence {
 	return l.nodes[id]
 }
 
-// processEnded reports whether a broker's process is known to have exited. To rule out a network partition, this node must have
-// reached a majority of the voters in the meantime. A sole voter must instead have reached another observer, if there is one.
+// processEnded reports whether a broker's process is known to have exited. To rule out a network partition, this node
+// must have reached a majority of the voters in the meantime. A sole voter must instead have reached another observer,
+// if there is one.
 func (l *livenessMonitor) processEnded(b *image.Broker) bool {
 	e := l.evidenceFor(b.ID)
 	if !e.down() {
@@ -206,7 +209,9 @@ func (l *livenessMonitor) processEnded(b *image.Broker) bool {
 }
 
 // referenceNodes returns the nodes whose answers show that this node is not cut off while suspect refuses connections.
-func (l *livenessMonitor) referenceNodes(voters map[cluster.BrokerID]string, suspect cluster.BrokerID) (ids []cluster.BrokerID) {
+func (l *livenessMonitor) referenceNodes(
+	voters map[cluster.BrokerID]string, suspect cluster.BrokerID,
+) (ids []cluster.BrokerID) {
 	for _, node := range l.n.Image().Nodes() {
 		if node.ID != suspect && node.ID != l.n.id && (voters[node.ID] != "" || len(voters) == 1) {
 			ids = append(ids, node.ID)
@@ -226,8 +231,8 @@ func (l *livenessMonitor) recordRequest(req request.Request) {
 	}
 }
 
-// firstHeartbeatsTimeout is how long a new controller waits for heartbeats from live brokers before it fences dead brokers. It
-// waits because only a broker that has sent a heartbeat can take over their partitions.
+// firstHeartbeatsTimeout is how long a new controller waits for heartbeats from live brokers before it fences dead
+// brokers. It waits because only a broker that has sent a heartbeat can take over their partitions.
 const firstHeartbeatsTimeout = 100 * time.Millisecond
 
 // fenceDeadBrokers fences the brokers whose process has ended.
@@ -248,7 +253,8 @@ func (l *controllerLoop) fenceDeadBrokers() {
 	}
 	for _, b := range dead {
 		if out := l.ctrl.FenceDeadBroker(b.ID, b.Epoch, l.now()); len(out.Commands) > 0 {
-			l.log.Warn("broker fenced, its process has ended or its port refuses connections", "broker", b.ID, "epoch", b.Epoch)
+			l.log.Warn("broker fenced, its process has ended or its port refuses connections",
+				"broker", b.ID, "epoch", b.Epoch)
 			l.proposeOutput(out, nil)
 		}
 	}

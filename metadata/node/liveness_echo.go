@@ -13,14 +13,16 @@ import (
 const (
 	// pingReplyValidFor is how long a ping reply counts as proof that a node is alive. It limits the ping rate.
 	pingReplyValidFor = 2 * time.Millisecond
-	// clientPingsPerSecondMax bounds the pings that clients' requests cause on one broker. A larger cluster trusts a reply for longer.
+	// clientPingsPerSecondMax bounds the pings that clients' requests cause on one broker. A larger cluster trusts a
+	// reply for longer.
 	clientPingsPerSecondMax = 1000
 	// pingReplyTimeout is the longest that AwaitFailover delays a client's request while waiting for a ping reply.
 	pingReplyTimeout = 50 * time.Millisecond
 )
 
-// AwaitFailover blocks, for at most failoverWindow, while a partition leader in the image appears to have just died. This avoids
-// stale Metadata responses: a client asks as soon as its connection breaks, and may not ask again for seconds.
+// AwaitFailover blocks, for at most failoverWindow, while a partition leader in the image appears to have just died.
+// This avoids stale Metadata responses: a client asks as soon as its connection breaks, and may not ask again for
+// seconds.
 func (n *Node) AwaitFailover(ctx context.Context) {
 	for began := time.Now(); time.Since(began) < failoverWindow; {
 		moved, echoed := n.indexAdvanced.next(), n.live.echoes.next()
@@ -29,7 +31,8 @@ func (n *Node) AwaitFailover(ctx context.Context) {
 		for _, b := range img.Brokers() {
 			silent := !b.Fenced && n.live.pingUnlessAnsweredSince(b.ID, began.Add(-validFor))
 			e := n.live.evidenceFor(b.ID)
-			unsure = unsure || silent || (time.Since(e.closed) < failoverWindow && e.mayHaveEnded(b.Incarnation) && leadsAnyPartition(img, b.ID))
+			unsure = unsure || silent ||
+				(time.Since(e.closed) < failoverWindow && e.mayHaveEnded(b.Incarnation) && leadsAnyPartition(img, b.ID))
 		}
 		if !unsure {
 			return

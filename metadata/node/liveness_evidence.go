@@ -14,12 +14,13 @@ const (
 	// least refusedDurationUntilDown.
 	refusedConnectionsUntilDown = 3
 	refusedDurationUntilDown    = 100 * time.Millisecond
-	// refusedDurationUntilDownIfNeverConnected replaces refusedDurationUntilDown for a node that this process never reached.
-	// It may be starting together with this one.
+	// refusedDurationUntilDownIfNeverConnected replaces refusedDurationUntilDown for a node that this process never
+	// reached. It may be starting together with this one.
 	refusedDurationUntilDownIfNeverConnected = time.Second
 )
 
-// livenessEvidence holds this node's observations about whether another node's process is running. Its methods do no I/O.
+// livenessEvidence holds this node's observations about whether another node's process is running. Its methods do no
+// I/O.
 type livenessEvidence struct {
 	running  cluster.IncarnationID // the last incarnation that answered
 	replaced cluster.IncarnationID // the previous incarnation, which has therefore ended
@@ -77,10 +78,13 @@ func (e livenessEvidence) everConnected() bool { return e.running != cluster.Inc
 // down reports whether the node has repeatedly refused connections and has sent no heartbeat since.
 func (e livenessEvidence) down() bool { return e.downSince.After(e.heard) }
 
-// incarnationEnded reports whether the given incarnation of the node is known to have exited. Refused connections prove that only
-// if this node was not itself cut off, so it must have stayed connected to at least minConnected other nodes. Each of them must
-// have answered a ping since the first refusal, because an idle connection looks open even on a broken link.
-func (e livenessEvidence) incarnationEnded(incarnation cluster.IncarnationID, others []livenessEvidence, minConnected int) bool {
+// incarnationEnded reports whether the given incarnation of the node is known to have exited. Refused connections prove
+// that only if this node was not itself cut off, so it must have stayed connected to at least minConnected other nodes.
+// Each of them must have answered a ping since the first refusal, because an idle connection looks open even on a
+// broken link.
+func (e livenessEvidence) incarnationEnded(
+	incarnation cluster.IncarnationID, others []livenessEvidence, minConnected int,
+) bool {
 	for _, o := range others {
 		if o.open && e.lastRefusal.Sub(o.opened) >= refusedDurationUntilDown && !o.echoed.Before(e.firstRefusal) {
 			minConnected--

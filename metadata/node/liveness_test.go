@@ -33,7 +33,10 @@ func TestTimeToFence(t *testing.T) {
 				}
 			}()
 		}, 100 * time.Millisecond, soon},
-		"frozen": {func(_ *testing.T, _ trio, n *beatingNode) { n.host.Freeze() }, defaultSession - 300*time.Millisecond, defaultSession + soon},
+		"frozen": {
+			func(_ *testing.T, _ trio, n *beatingNode) { n.host.Freeze() }, defaultSession - 300*time.Millisecond,
+			defaultSession + soon,
+		},
 		"reset and then silent": {func(_ *testing.T, c trio, n *beatingNode) {
 			n.host.Freeze()
 			for _, other := range []*beatingNode{c.boss, c.a, c.b} {

@@ -78,8 +78,8 @@ type controllerLoop struct {
 	activated        chan struct{} // closed once this node has become the active controller
 	activatedOnce    sync.Once
 	wg               sync.WaitGroup
-	// indexBeforeStart is the applied Raft index just before this process first became the controller. It is set before the
-	// channel activated is closed.
+	// indexBeforeStart is the applied Raft index just before this process first became the controller. It is set before
+	// the channel activated is closed.
 	indexBeforeStart uint64
 	indexOnce        sync.Once
 	// missesHeartbeats is Controller.AnyHeartbeatOverdue as of the last tick.
@@ -93,14 +93,21 @@ type controllerLoop struct {
 	activeSince         time.Time
 }
 
-// startBarrierResult is the outcome of the Raft barrier with which a new leader waits for earlier commands to be applied.
+// startBarrierResult is the outcome of the Raft barrier with which a new leader waits for earlier commands to be
+// applied.
 type startBarrierResult struct {
 	count uint64
 	err   error
 }
 
 func startControllerLoop(
-	ctrl *controller.Controller, q *quorum.Quorum, barriers *barrierBatcher, s *state.State, live *livenessMonitor, now func() time.Time, log *slog.Logger,
+	ctrl *controller.Controller,
+	q *quorum.Quorum,
+	barriers *barrierBatcher,
+	s *state.State,
+	live *livenessMonitor,
+	now func() time.Time,
+	log *slog.Logger,
 ) *controllerLoop {
 	l := &controllerLoop{
 		ctrl:             ctrl,
@@ -233,8 +240,8 @@ func (l *controllerLoop) drain() {
 // onLeadershipChange stops the controller, and begins to start it again if this node leads Raft.
 func (l *controllerLoop) onLeadershipChange(t quorum.Leadership) {
 	l.leadership = t
-	// Stop even if this node leads again. Another node may have led in between, and the controller would go on from an image
-	// that lacks that node's commands.
+	// Stop even if this node leads again. Another node may have led in between, and the controller would go on from an
+	// image that lacks that node's commands.
 	l.ctrl.Stop()
 	l.generation++
 	if t.Leader {
@@ -315,8 +322,9 @@ func (l *controllerLoop) proposeOutput(out controller.Output, c *pendingRequest)
 	if len(out.Commands) > 0 || c == nil {
 		return
 	}
-	// No commit of this request shows that this node still leads, and a deposed controller would answer from stale metadata.
-	// So the reply waits for a barrier and for the commands in flight (D3). The barrier starts now, so that the waits overlap.
+	// No commit of this request shows that this node still leads, and a deposed controller would answer from stale
+	// metadata. So the reply waits for a barrier and for the commands in flight (D3). The barrier starts now, so that the
+	// waits overlap.
 	if !l.q.HasSingleMember() {
 		last.barrier = l.barriers.request(l.barrierDelay(c.req))
 	}
@@ -420,7 +428,9 @@ func (l *controllerLoop) answer(it *inFlightItem) {
 }
 
 // submit passes a request to the loop and waits for the reply. It gives up when nodeFailed is closed.
-func (l *controllerLoop) submit(ctx context.Context, req request.Request, nodeFailed <-chan struct{}) (request.Result, error) {
+func (l *controllerLoop) submit(
+	ctx context.Context, req request.Request, nodeFailed <-chan struct{},
+) (request.Result, error) {
 	return l.submitPending(ctx, &pendingRequest{req: req}, nodeFailed)
 }
 
@@ -455,7 +465,9 @@ func (l *controllerLoop) submitPending(
 }
 
 // confirmLeadership waits for b, and reports whether it has committed in term.
-func (l *controllerLoop) confirmLeadership(ctx context.Context, b *raftBarrier, term uint64, nodeFailed <-chan struct{}) bool {
+func (l *controllerLoop) confirmLeadership(
+	ctx context.Context, b *raftBarrier, term uint64, nodeFailed <-chan struct{},
+) bool {
 	select {
 	case <-b.done:
 		return b.term == term

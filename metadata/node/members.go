@@ -40,7 +40,8 @@ type membershipState struct {
 	// changeLock is a channel used as a lock during a change of the Raft membership. It guards
 	// applicants and replacedVoters.
 	changeLock chan struct{}
-	// applicants has the Raft server id of each joining node that has caught up. The value is true if it is a configured voter.
+	// applicants has the Raft server id of each joining node that has caught up. The value is true if it is a configured
+	// voter.
 	applicants map[string]bool
 	// replacedVoters is the set of nodes that lost their vote because their metadata directory was replaced.
 	replacedVoters map[cluster.BrokerID]bool
@@ -59,7 +60,10 @@ func (n *Node) initMembers() {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.infoChanged, m.changeLock = make(chan struct{}, 1), make(chan struct{}, 1)
 	m.applicants, m.replacedVoters = map[string]bool{}, map[cluster.BrokerID]bool{}
-	m.receivedInfos, m.said = map[cluster.BrokerID]nodeInfo{}, ratelimit.Log{KindsMax: maxRememberedNodeInfos, ResetWhenFull: true}
+	m.receivedInfos, m.said = map[cluster.BrokerID]nodeInfo{}, ratelimit.Log{
+		KindsMax:      maxRememberedNodeInfos,
+		ResetWhenFull: true,
+	}
 	m.reached, m.checked = map[cluster.BrokerID]string{}, map[cluster.BrokerID]string{}
 	n.setMeshIdentity(n.dir.ClusterID, n.dir.DirectoryID)
 }
@@ -111,7 +115,8 @@ func (n *Node) serveMembershipCalls() {
 	peer.Handle(n.cfg.Mesh, describeMethod, peer.Controller, n.serveDescribe)
 }
 
-// shouldLog reports whether a message should be logged now. The same message is logged at most once per logRepeatInterval.
+// shouldLog reports whether a message should be logged now. The same message is logged at most once per
+// logRepeatInterval.
 func (m *membershipState) shouldLog(text string) bool {
 	return text != "" && m.said.Allow(text, logRepeatInterval)
 }

@@ -20,7 +20,9 @@ func TestMisfitsLeaveTheClusterAlone(t *testing.T) {
 		f.up(a, b, c, d)
 		before := a.Raft()
 		for id, original := range map[int]*machine{1: a, 2: b, 4: d} {
-			for _, settings := range [][]string{nil, {"controller.quorum.voters=", "controller.quorum.bootstrap.servers=m3:9093"}} {
+			for _, settings := range [][]string{
+				nil, {"controller.quorum.voters=", "controller.quorum.bootstrap.servers=m3:9093"},
+			} {
 				twin := f.add(id, settings...)
 				refused[*node.ConfigError](twin, "already in use by the node that runs at "+original.name)
 				require.Empty(t, twin.properties())
@@ -31,7 +33,8 @@ func TestMisfitsLeaveTheClusterAlone(t *testing.T) {
 		m := f.add(5)
 		refused[*node.ConfigError](m.set("controller.quorum.voters=1@m1:9093,5@"+m.name+":9093"), "the voters disagree")
 		m = f.add(5, "listener.security.protocol.map=OTHER:PLAINTEXT")
-		refused[*node.ConfigError](m.set("listeners=OTHER://"+m.name+":1,CONTROLLER://:9093"), "listener PLAINTEXT, which node 5 does not have")
+		refused[*node.ConfigError](m.set("listeners=OTHER://"+m.name+":1,CONTROLLER://:9093"),
+			"listener PLAINTEXT, which node 5 does not have")
 		m = f.add(5)
 		m.change = anHourAhead
 		refused[*node.ConfigError](m, "1h0m0s apart")
@@ -44,8 +47,12 @@ func TestMisfitsLeaveTheClusterAlone(t *testing.T) {
 		synctest.Wait()
 		require.Contains(t, m.Waiting(), "cannot reach node 5 at elsewhere:9093")
 
-		reply, err := peer.Call[struct{ Refusal string }](t.Context(), m.mesh, peer.Endpoint{Node: 1, Address: "m1:9093"}, "quorum.join",
-			map[string]any{"stage": "applying", "card": map[string]any{"node": request.Node{ID: 5, Version: "v1", MaxLevel: 1}}})
+		reply, err := peer.Call[struct{ Refusal string }](t.Context(), m.mesh, peer.Endpoint{Node: 1, Address: "m1:9093"},
+			"quorum.join",
+			map[string]any{
+				"stage": "applying",
+				"card":  map[string]any{"node": request.Node{ID: 5, Version: "v1", MaxLevel: 1}},
+			})
 		require.NoError(t, err)
 		require.Contains(t, reply.Refusal, "install version 0.2 or later")
 

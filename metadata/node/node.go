@@ -29,7 +29,8 @@ type Config struct {
 	Broker config.Broker // node id, voters and controller settings
 	// Mesh connects to the other nodes. Nil: there are none.
 	Mesh *peer.Mesh
-	// Bound, if not nil, returns the Broker config with the hosts and ports that the listeners actually bound. Start calls it.
+	// Bound, if not nil, returns the Broker config with the hosts and ports that the listeners actually bound. Start
+	// calls it.
 	Bound func() config.Broker
 	// Logs is nil on a node without log directories.
 	Logs Logs
@@ -49,8 +50,8 @@ type Config struct {
 	// LoadFigures asks the brokers for their traffic and their disks. It may be nil.
 	LoadFigures func(context.Context) moves.Figures
 
-	// CheckJoin, if not nil, lets the active controller reject a joining node before anything is changed. An error fails that
-	// node's startup, unless it wraps ErrCannotJoinYet. CheckJoin may be called before Start returns.
+	// CheckJoin, if not nil, lets the active controller reject a joining node before anything is changed. An error fails
+	// that node's startup, unless it wraps ErrCannotJoinYet. CheckJoin may be called before Start returns.
 	CheckJoin func(ctx context.Context, joiner request.Node) error
 }
 
@@ -124,13 +125,14 @@ func (n *Node) unreadableDirError(err error) error {
 	}
 	if errors.Is(err, state.ErrBadCurrentFolderFile) {
 		dir := path.Join(n.dir.path, "state")
-		e.Remedy = fmt.Sprintf("the next start rebuilds the state from the Raft log and its snapshot if you run: mv %s %s.damaged", dir, dir)
+		e.Remedy = fmt.Sprintf(
+			"the next start rebuilds the state from the Raft log and its snapshot if you run: mv %s %s.damaged", dir, dir)
 	}
 	return n.withRejoinRemedy(e)
 }
 
-// onApplied passes the state's changes to the dispatcher. The dispatcher may be nil during a snapshot restore at startup; no
-// change is lost, because it then starts from the restored image.
+// onApplied passes the state's changes to the dispatcher. The dispatcher may be nil during a snapshot restore at
+// startup; no change is lost, because it then starts from the restored image.
 func (n *Node) onApplied(c state.Change) {
 	if n.dispatch != nil {
 		n.dispatch.enqueueChange(c)
@@ -157,8 +159,8 @@ func (n *Node) fatalHandler() func(error) {
 // ClusterID is the cluster's id, once Start returned.
 func (n *Node) ClusterID() string { return n.dir.ClusterID }
 
-// IndexBeforeStart returns the Raft index that a single-node cluster had reached before this process started. Call it after
-// Start.
+// IndexBeforeStart returns the Raft index that a single-node cluster had reached before this process started. Call it
+// after Start.
 func (n *Node) IndexBeforeStart() uint64 { return n.loop.indexBeforeStart }
 
 // HistoryPoint names the last applied command. It is in the synced Raft log of most voters (quorum Q1), so no crash

@@ -108,7 +108,11 @@ func TestSegments(t *testing.T) {
 	require.Equal(t, cluster.Offset(10), r.Offset)
 	submit[request.Outcomes](t, n, request.DeleteTopics{Topics: []request.TopicRef{{Name: "t"}}})
 	require.Len(t, n.Catalog().DeletedTopics(), 1)
-	submit[any](t, n, request.RemoveSegments{Partition: tp, LeaderEpoch: cluster.NoLeaderEpoch, IDs: []cluster.SegmentID{id}})
+	submit[any](t, n, request.RemoveSegments{
+		Partition:   tp,
+		LeaderEpoch: cluster.NoLeaderEpoch,
+		IDs:         []cluster.SegmentID{id},
+	})
 	submit[any](t, n, request.RemoveDeletedTopic{Topic: topic.ID})
 	require.Empty(t, n.Catalog().DeletedTopics())
 	require.NoError(t, n.Close())
@@ -179,7 +183,9 @@ func TestBusySubscriberGetsTheChangesOfAllTopicsInOneDelta(t *testing.T) {
 	})
 	<-deltas
 	create(t, n, "brief")
-	submit[request.Outcomes](t, n, request.DeleteTopics{Topics: []request.TopicRef{{Name: "again"}, {Name: "brief"}, {Name: "gone"}}})
+	submit[request.Outcomes](t, n, request.DeleteTopics{
+		Topics: []request.TopicRef{{Name: "again"}, {Name: "brief"}, {Name: "gone"}},
+	})
 	create(t, n, "again")
 	create(t, n, "new")
 	close(resume)
@@ -249,18 +255,36 @@ func TestRefusals(t *testing.T) {
 		cause   error
 		reason  string
 	}{
-		"another node":    {change: func(cfg *node.Config) { cfg.Broker.NodeID = 2 }, cause: node.ErrForeignDirectory, reason: "belongs to node.id 1, this node is 2 (set metadata.log.dir"},
+		"another node": {
+			change: func(cfg *node.Config) { cfg.Broker.NodeID = 2 }, cause: node.ErrForeignDirectory,
+			reason: "belongs to node.id 1, this node is 2 (set metadata.log.dir",
+		},
 		"another cluster": {logDirs: "other", cause: node.ErrForeignDirectory, reason: "the log directories to other"},
-		"newer format":    {damage: rewrite(string(meta) + "strandline.format=3\n"), cause: node.ErrNewerFormat, reason: "newer"},
-		"empty name":      {damage: rewrite(""), cause: node.ErrForeignDirectory, reason: "meta.properties is empty or damaged"},
-		"of kafka":        {damage: rewrite("version=1\nnode.id=1\ncluster.id=x\n"), cause: node.ErrForeignDirectory, reason: "Apache Kafka"},
+		"newer format": {
+			damage: rewrite(string(meta) + "strandline.format=3\n"), cause: node.ErrNewerFormat, reason: "newer",
+		},
+		"empty name": {
+			damage: rewrite(""), cause: node.ErrForeignDirectory, reason: "meta.properties is empty or damaged",
+		},
+		"of kafka": {
+			damage: rewrite("version=1\nnode.id=1\ncluster.id=x\n"), cause: node.ErrForeignDirectory, reason: "Apache Kafka",
+		},
 		"kafka's log": {damage: func(fs *disktest.Crash) {
 			require.NoError(t, fs.MkdirAll(dir+"/__cluster_metadata-0"))
 		}, cause: node.ErrForeignDirectory, reason: "__cluster_metadata-0"},
-		"garbage":   {damage: rewrite("what"), reason: "cannot be understood"},
-		"no ids":    {damage: rewrite("version=1\nnode.id=1\nstrandline.format=1\n"), cause: node.ErrForeignDirectory, reason: "lacks cluster.id"},
-		"name lost": {damage: func(fs *disktest.Crash) { require.NoError(t, fs.Remove(dir+"/meta.properties")) }, cause: node.ErrWiped, reason: "meta.properties is missing"},
-		"raft lost": {damage: func(fs *disktest.Crash) { require.NoError(t, fs.RemoveAll(dir+"/raft")) }, cause: node.ErrWiped, reason: "raft log is missing"},
+		"garbage": {damage: rewrite("what"), reason: "cannot be understood"},
+		"no ids": {
+			damage: rewrite("version=1\nnode.id=1\nstrandline.format=1\n"), cause: node.ErrForeignDirectory,
+			reason: "lacks cluster.id",
+		},
+		"name lost": {
+			damage: func(fs *disktest.Crash) { require.NoError(t, fs.Remove(dir+"/meta.properties")) }, cause: node.ErrWiped,
+			reason: "meta.properties is missing",
+		},
+		"raft lost": {
+			damage: func(fs *disktest.Crash) { require.NoError(t, fs.RemoveAll(dir+"/raft")) }, cause: node.ErrWiped,
+			reason: "raft log is missing",
+		},
 		"raft cut short": {damage: func(fs *disktest.Crash) {
 			names, err := fs.List(dir + "/raft")
 			require.NoError(t, err)
@@ -276,12 +300,18 @@ func TestRefusals(t *testing.T) {
 				require.NoError(t, f.Close())
 			}
 		}, reason: "the log ends at"},
-		"all lost": {damage: func(fs *disktest.Crash) { require.NoError(t, fs.RemoveAll(dir)) }, logDirs: id, cause: node.ErrWiped, reason: "/data"},
+		"all lost": {
+			damage: func(fs *disktest.Crash) { require.NoError(t, fs.RemoveAll(dir)) }, logDirs: id, cause: node.ErrWiped,
+			reason: "/data",
+		},
 		"all but the name lost": {damage: func(fs *disktest.Crash) {
 			require.NoError(t, fs.RemoveAll(dir+"/raft"))
 			require.NoError(t, fs.RemoveAll(dir+"/state"))
 		}, logDirs: id, cause: node.ErrWiped, reason: "/data"},
-		"another id in the image": {damage: rewrite("version=1\nnode.id=1\ncluster.id=zzz\ndirectory.id=" + n.DirectoryID().String() + "\nstrandline.format=1\n"), cause: node.ErrForeignDirectory, reason: "its contents are of " + id},
+		"another id in the image": {
+			damage: rewrite("version=1\nnode.id=1\ncluster.id=zzz\ndirectory.id=" + n.DirectoryID().String() +
+				"\nstrandline.format=1\n"), cause: node.ErrForeignDirectory, reason: "its contents are of " + id,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := base.Kill()
@@ -423,7 +453,11 @@ func TestAnswersWaitForWhatIsInFlight(t *testing.T) {
 			}
 			return nil
 		})
-		req := request.StartSegment{Partition: tp, Span: span(cluster.SegmentID{1}, 0, 10), Deadline: time.Now().Add(time.Hour)}
+		req := request.StartSegment{
+			Partition: tp,
+			Span:      span(cluster.SegmentID{1}, 0, 10),
+			Deadline:  time.Now().Add(time.Hour),
+		}
 		ask := func(req request.Request) <-chan error {
 			answer := make(chan error, 1)
 			go func() {

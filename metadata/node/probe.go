@@ -110,7 +110,8 @@ func (n *Node) serveNodeInfoExchange(_ context.Context, _ peer.Identity, c nodeI
 func (n *Node) exchangeNodeInfo(ctx context.Context, address string) (nodeInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	return peer.Query[nodeInfo](ctx, n.cfg.Mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, helloMethod, n.localInfo())
+	return peer.Query[nodeInfo](ctx, n.cfg.Mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, helloMethod,
+		n.localInfo())
 }
 
 // probeTargets lists the addresses of all nodes that this one knows, its own included.
@@ -144,7 +145,8 @@ func (n *Node) probeNodes(ctx context.Context) *probeRound {
 		v.results[i] = probeResult{at: at, info: c, err: err}
 	})
 	v.self = n.localInfo()
-	for _, s := range slices.Backward(v.results) { // iterate backwards, so that a node's most likely address is recorded last
+	// iterate backwards, so that a node's most likely address is recorded last
+	for _, s := range slices.Backward(v.results) {
 		if s.info.Running && s.info.ClusterID == v.self.ClusterID && s.info.Node.ID == s.at.Node && s.at.Node != n.id {
 			n.recordReachable(s.at)
 		}

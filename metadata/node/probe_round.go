@@ -15,7 +15,8 @@ import (
 const (
 	// clockSkewMax is the largest accepted difference between two nodes' wall clocks.
 	clockSkewMax = 5 * time.Minute
-	// configMismatchTieBreakTimeout is how long a new node whose config conflicts with another node's waits for a third node to break the tie.
+	// configMismatchTieBreakTimeout is how long a new node whose config conflicts with another node's waits for a third
+	// node to break the tie.
 	configMismatchTieBreakTimeout = 3 * time.Second
 )
 
@@ -36,10 +37,12 @@ type probeRound struct {
 	callers []nodeInfo // nodes that have recently probed this one
 }
 
-// otherNodes returns the infos of the other nodes that answered the probe, followed by extra, with one entry per node id.
+// otherNodes returns the infos of the other nodes that answered the probe, followed by extra, with one entry per node
+// id.
 func (p *probeRound) otherNodes(extra ...nodeInfo) (infos []nodeInfo) {
 	add := func(c nodeInfo) {
-		if c.Node.ID != p.self.Node.ID && !slices.ContainsFunc(infos, func(o nodeInfo) bool { return o.Node.ID == c.Node.ID }) {
+		if c.Node.ID != p.self.Node.ID &&
+			!slices.ContainsFunc(infos, func(o nodeInfo) bool { return o.Node.ID == c.Node.ID }) {
 			infos = append(infos, c)
 		}
 	}
@@ -58,7 +61,8 @@ func (p *probeRound) otherNodes(extra ...nodeInfo) (infos []nodeInfo) {
 // different address detects the conflict itself.
 func (p *probeRound) findDuplicateID() (probeResult, bool) {
 	for _, s := range p.results {
-		if id := p.self.Node.ID; s.err == nil && s.at.Node == id && s.info.Node.ID == id && s.info.Process != p.self.Process {
+		if id := p.self.Node.ID; s.err == nil && s.at.Node == id && s.info.Node.ID == id &&
+			s.info.Process != p.self.Process {
 			return s, true
 		}
 	}
@@ -66,7 +70,11 @@ func (p *probeRound) findDuplicateID() (probeResult, bool) {
 }
 
 func duplicateIDError(id cluster.BrokerID, address string) error {
-	return configErrorf("node.id=%d is already in use by the node that runs at %s: give this node a node.id of its own and empty directories, or stop the other one", id, address)
+	return configErrorf(
+		"node.id=%d is already in use by the node that runs at %s: give this node a node.id of its own and empty directories, or stop the other one",
+		id,
+		address,
+	)
 }
 
 // describeOtherCluster describes a node of another cluster. outnumbered says that most of the
@@ -82,8 +90,10 @@ func (p *probeRound) describeOtherCluster() (text string, outnumbered bool) {
 		if found, ok := s.otherClusterIdentity(); ok && !outnumbered {
 			clusters[found.ClusterID]++
 			count := clusters[found.ClusterID]
-			text = fmt.Sprintf("node %d at %s belongs to another cluster, cluster.id %s", found.Node, s.at.Address, found.ClusterID)
-			outnumbered = 2*count > places || (2*count > len(p.self.Voters) && (count > 1 || !p.self.isConfiguredVoter()) && len(p.self.Voters) > 0)
+			text = fmt.Sprintf("node %d at %s belongs to another cluster, cluster.id %s",
+				found.Node, s.at.Address, found.ClusterID)
+			outnumbered = 2*count > places ||
+				(2*count > len(p.self.Voters) && (count > 1 || !p.self.isConfiguredVoter()) && len(p.self.Voters) > 0)
 		}
 	}
 	return text, outnumbered
@@ -100,8 +110,13 @@ func describeVoterMismatch(self, other *nodeInfo) string {
 	if len(self.Voters) == 0 || len(other.Voters) == 0 || slices.Equal(self.Voters, other.Voters) {
 		return ""
 	}
-	return fmt.Sprintf("the voters disagree: controller.quorum.voters names nodes %s on node %d, but %s on node %d; set the same list on every node",
-		formatIDs(self.Voters), self.Node.ID, formatIDs(other.Voters), other.Node.ID)
+	return fmt.Sprintf(
+		"the voters disagree: controller.quorum.voters names nodes %s on node %d, but %s on node %d; set the same list on every node",
+		formatIDs(self.Voters),
+		self.Node.ID,
+		formatIDs(other.Voters),
+		other.Node.ID,
+	)
 }
 
 func describeClockSkew(self, other *nodeInfo) string {
@@ -109,8 +124,12 @@ func describeClockSkew(self, other *nodeInfo) string {
 	if skew <= clockSkewMax {
 		return ""
 	}
-	return fmt.Sprintf("the clocks of node %d and node %d are %s apart, which makes retention delete at the wrong time; synchronise the machines' clocks, for example with NTP",
-		self.Node.ID, other.Node.ID, skew.Round(time.Minute))
+	return fmt.Sprintf(
+		"the clocks of node %d and node %d are %s apart, which makes retention delete at the wrong time; synchronise the machines' clocks, for example with NTP",
+		self.Node.ID,
+		other.Node.ID,
+		skew.Round(time.Minute),
+	)
 }
 
 func describeListenerMismatch(self, other *nodeInfo) string {
@@ -126,7 +145,12 @@ func describeListenerMismatch(self, other *nodeInfo) string {
 }
 
 func describeMissingListener(from, to cluster.BrokerID, name string) string {
-	return fmt.Sprintf("node %d replicates over listener %s, which node %d does not have; set the same inter.broker.listener.name on every broker and add it to listeners", from, name, to)
+	return fmt.Sprintf(
+		"node %d replicates over listener %s, which node %d does not have; set the same inter.broker.listener.name on every broker and add it to listeners",
+		from,
+		name,
+		to,
+	)
 }
 
 // checkAgreesWithMajority decides whether this node must exit because its settings differ from other nodes'. It must
@@ -158,8 +182,8 @@ func (p *probeRound) brokers() []nodeInfo {
 	return slices.DeleteFunc(p.otherNodes(), func(c nodeInfo) bool { return len(c.Listeners) == 0 })
 }
 
-// checkCompatible checks that a node without metadata agrees with the probed nodes on the clock, listeners, cluster and voters.
-// It returns a *ConfigError if the node must exit, and another error if the node should retry.
+// checkCompatible checks that a node without metadata agrees with the probed nodes on the clock, listeners, cluster and
+// voters. It returns a *ConfigError if the node must exit, and another error if the node should retry.
 func (p *probeRound) checkCompatible() error {
 	if err := p.checkAgreesWithMajority(p.otherNodes(), describeClockSkew); err != nil {
 		return err
@@ -177,7 +201,8 @@ func (p *probeRound) checkCompatible() error {
 	if len(members) > 0 || !p.self.isConfiguredVoter() {
 		return nil // the controller compares the voters
 	}
-	return p.checkAgreesWithMajority(slices.DeleteFunc(p.otherNodes(p.callers...), func(c nodeInfo) bool { return len(c.Voters) == 0 }), describeVoterMismatch)
+	return p.checkAgreesWithMajority(slices.DeleteFunc(p.otherNodes(p.callers...),
+		func(c nodeInfo) bool { return len(c.Voters) == 0 }), describeVoterMismatch)
 }
 
 // members returns the other nodes that already belong to a cluster.
@@ -209,8 +234,8 @@ func (p *probeRound) voterInfo(id cluster.BrokerID) nodeInfo {
 	return nodeInfo{}
 }
 
-// processAllowedToCreateCluster returns the process that this node allows to create the cluster. That is the voter with the lowest id,
-// provided that it is configured with the same voters and no probed node already belongs to a cluster.
+// processAllowedToCreateCluster returns the process that this node allows to create the cluster. That is the voter with
+// the lowest id, provided that it is configured with the same voters and no probed node already belongs to a cluster.
 func (p *probeRound) processAllowedToCreateCluster() string {
 	if p.self.ClusterID != "" || !p.self.isConfiguredVoter() || len(p.members()) > 0 {
 		return ""
@@ -224,8 +249,11 @@ func (p *probeRound) processAllowedToCreateCluster() string {
 // mayCreateCluster reports whether this node may create a new cluster: it must be the voter with the
 // lowest id, and every other voter must have no metadata and must have approved this process (D6).
 func (p *probeRound) mayCreateCluster() bool {
-	return p.self.ClusterID == "" && len(p.members()) == 0 && p.self.isConfiguredVoter() && p.self.Voters[0] == p.self.Node.ID &&
-		!slices.ContainsFunc(p.self.Voters[1:], func(id cluster.BrokerID) bool { return p.voterInfo(id).Founder != p.self.Process })
+	return p.self.ClusterID == "" && len(p.members()) == 0 && p.self.isConfiguredVoter() &&
+		p.self.Voters[0] == p.self.Node.ID &&
+		!slices.ContainsFunc(p.self.Voters[1:], func(id cluster.BrokerID) bool {
+			return p.voterInfo(id).Founder != p.self.Process
+		})
 }
 
 // reachedOnlySelf reports whether every address leads to this process, under whatever name.
@@ -251,13 +279,18 @@ func (p *probeRound) describeProblems() string {
 		case errors.As(s.err, new(*net.DNSError)):
 			all = append(all, where+" has a name that does not resolve yet")
 		case s.err != nil && s.at.Node == p.self.Node.ID:
-			all = append(all, fmt.Sprintf("this node cannot reach itself at %s: make its entry in controller.quorum.voters match its controller listener", s.at.Address))
+			all = append(all,
+				fmt.Sprintf(
+					"this node cannot reach itself at %s: make its entry in controller.quorum.voters match its controller listener",
+					s.at.Address,
+				))
 		case errors.Is(s.err, peer.ErrNoGreeting) || isMethodNotServed(s.err):
 			all = append(all, where+" is starting, or that port is not its controller listener")
 		case s.err != nil:
 			all = append(all, where+" does not answer")
 		case s.at.Node != cluster.NoBroker && s.info.Node.ID != s.at.Node:
-			all = append(all, fmt.Sprintf("%s answers as node %d: correct its node.id or controller.quorum.voters", where, s.info.Node.ID))
+			all = append(all,
+				fmt.Sprintf("%s answers as node %d: correct its node.id or controller.quorum.voters", where, s.info.Node.ID))
 		case s.info.ClusterID == "" && p.self.ClusterID != "":
 			all = append(all, where+" is empty and cannot vote")
 		case describeVoterMismatch(&p.self, &s.info) != "":

@@ -33,8 +33,8 @@ func (b *broadcast) wake() {
 	}
 }
 
-// notifyingStateMachine wraps the Raft state machine to wake waiters whenever the applied index advances, even if the command changed
-// nothing.
+// notifyingStateMachine wraps the Raft state machine to wake waiters whenever the applied index advances, even if the
+// command changed nothing.
 type notifyingStateMachine struct {
 	quorum.Machine
 	moved *broadcast

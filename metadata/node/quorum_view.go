@@ -39,7 +39,13 @@ type quorumView struct {
 }
 
 func (n *Node) localQuorumView(asker cluster.BrokerID) quorumView {
-	o := quorumView{Node: n.id, Term: n.quorum.Term(), LastIndex: n.quorum.LastIndex(), Retiring: n.retiring.Load(), Condition: n.cfg.Disks()}
+	o := quorumView{
+		Node:      n.id,
+		Term:      n.quorum.Term(),
+		LastIndex: n.quorum.LastIndex(),
+		Retiring:  n.retiring.Load(),
+		Condition: n.cfg.Disks(),
+	}
 	o.Leader, _ = n.Controller()
 	o.LeaderLost = time.Since(n.live.evidenceFor(o.Leader).closed) < failoverWindow
 	if b, ok := n.Image().Broker(asker); ok && b.Active() {
@@ -49,7 +55,8 @@ func (n *Node) localQuorumView(asker cluster.BrokerID) quorumView {
 }
 
 func (n *Node) serveQuorumView(ctx context.Context, from peer.Identity, q quorumViewQuery) (quorumView, error) {
-	n.live.update(from.Node, func(e *livenessEvidence) { e.asked = time.Now() }) // before the answer, which may extend a lease
+	// before the answer, which may extend a lease
+	n.live.update(from.Node, func(e *livenessEvidence) { e.asked = time.Now() })
 	err := n.awaitApplied(ctx, q.After)
 	var reached []cluster.BrokerID
 	if q.Dial > 0 {
@@ -62,7 +69,9 @@ func (n *Node) serveQuorumView(ctx context.Context, from peer.Identity, q quorum
 
 // collectQuorumViews asks the nodes that wanted selects for their quorum views, and returns those
 // that arrive before ctx ends.
-func (n *Node) collectQuorumViews(ctx context.Context, q quorumViewQuery, wanted func(cluster.BrokerID) bool) (answers []quorumView) {
+func (n *Node) collectQuorumViews(
+	ctx context.Context, q quorumViewQuery, wanted func(cluster.BrokerID) bool,
+) (answers []quorumView) {
 	if n.cfg.Mesh == nil {
 		return nil
 	}
@@ -101,10 +110,12 @@ func (n *Node) AwaitImagePropagation(ctx context.Context) {
 	})
 }
 
-// LeaseWitnesses returns the nodes that cannot have taken over this broker's partitions. confirming lists the nodes that know of
-// no controller and still see this broker as active. downSince maps each node that is down to when it went down.
-// heard says that the controller, if there is one, has noted this call as a contact.
-func (n *Node) LeaseWitnesses(ctx context.Context) (confirming []cluster.BrokerID, downSince map[cluster.BrokerID]time.Time, heard bool) {
+// LeaseWitnesses returns the nodes that cannot have taken over this broker's partitions. confirming lists the nodes
+// that know of no controller and still see this broker as active. downSince maps each node that is down to when it went
+// down. heard says that the controller, if there is one, has noted this call as a contact.
+func (n *Node) LeaseWitnesses(
+	ctx context.Context,
+) (confirming []cluster.BrokerID, downSince map[cluster.BrokerID]time.Time, heard bool) {
 	answers := n.collectQuorumViews(ctx, quorumViewQuery{}, func(cluster.BrokerID) bool { return true })
 	downSince = map[cluster.BrokerID]time.Time{}
 	for _, to := range n.otherEndpoints() {
@@ -120,12 +131,16 @@ func (n *Node) LeaseWitnesses(ctx context.Context) (confirming []cluster.BrokerI
 	}
 	img := n.Image()
 	views := append(answers, n.localQuorumView(n.id))
-	return confirming, downSince, includesController(views, n.voterServers(), img.Controller(), uint64(img.ControllerEpoch()))
+	return confirming, downSince, includesController(views, n.voterServers(), img.Controller(),
+		uint64(img.ControllerEpoch()))
 }
 
-// includesController reports whether views must include that of any controller that was active when they were requested. That
-// holds if all voters answered. It also holds if the last known controller did, and a majority has seen no term after its own.
-func includesController(views []quorumView, voters map[cluster.BrokerID]string, known cluster.BrokerID, term uint64) bool {
+// includesController reports whether views must include that of any controller that was active when they were
+// requested. That holds if all voters answered. It also holds if the last known controller did, and a majority has seen
+// no term after its own.
+func includesController(
+	views []quorumView, voters map[cluster.BrokerID]string, known cluster.BrokerID, term uint64,
+) bool {
 	answered := func(id cluster.BrokerID) bool {
 		return slices.ContainsFunc(views, func(o quorumView) bool { return o.Node == id })
 	}

@@ -69,8 +69,8 @@ func (r raftMember) couldVote() bool {
 	return !r.voter && !r.obsolete && !r.demoted && r.hasControllerRole && r.caughtUp
 }
 
-// nextChange returns the next Raft membership change to make, and the member that it applies to. configuredVoters is the number
-// of voters in the controller's configuration.
+// nextChange returns the next Raft membership change to make, and the member that it applies to. configuredVoters is
+// the number of voters in the controller's configuration.
 func (r raftMembers) nextChange(configuredVoters int) (memberChange, raftMember) {
 	voters := r.voterIDs()
 	var candidates []raftMember
@@ -79,7 +79,8 @@ func (r raftMembers) nextChange(configuredVoters int) (memberChange, raftMember)
 			candidates = append(candidates, s)
 		}
 	}
-	// A quorum of two fails if either voter does, so a sole voter waits for two candidates if three or more are configured.
+	// A quorum of two fails if either voter does, so a sole voter waits for two candidates if three or more are
+	// configured.
 	if len(candidates) > 1 || (len(candidates) == 1 && (len(voters) > 1 || configuredVoters <= 2)) {
 		return promoteMember, candidates[0]
 	}

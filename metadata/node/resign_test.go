@@ -31,7 +31,8 @@ func TestRequestDuringANominationCostsTheSuccessorNoVote(t *testing.T) {
 			t.Fatal("the controller has nominated no successor")
 		}
 
-		// The request for the vote is held back. So are the old controller's messages to the successor, whose answers would depose it.
+		// The request for the vote is held back. So are the old controller's messages to the successor, whose answers would
+		// depose it.
 		c.net.Cut(successor.name, third.name)
 		c.net.CutOneWay(old.name, successor.name)
 		created := make(chan error, 1)

@@ -26,9 +26,10 @@ type Logs interface {
 	Adopt(ctx context.Context) error
 }
 
-// Start opens the metadata state and starts Raft. A node with empty directories creates or joins a cluster. Start returns once
-// the local image is up to date and Submit works, and waits for other nodes until ctx ends. logDirsClusterID is the cluster id
-// found in the log directories, or "" if all are new. After an error the node must be closed.
+// Start opens the metadata state and starts Raft. A node with empty directories creates or joins a cluster. Start
+// returns once the local image is up to date and Submit works, and waits for other nodes until ctx ends.
+// logDirsClusterID is the cluster id found in the log directories, or "" if all are new. After an error the node must
+// be closed.
 func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 	began := time.Now()
 	if err := n.prepareDirectory(ctx, logDirsClusterID); err != nil {
@@ -45,7 +46,8 @@ func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 		return err
 	}
 	if id := n.Image().ClusterID(); id != n.dir.ClusterID {
-		return n.dir.dirErrorf(ErrForeignDirectory, "%s names cluster.id %s, its contents are of %s", metaPropertiesFileName, n.dir.ClusterID, id)
+		return n.dir.dirErrorf(ErrForeignDirectory, "%s names cluster.id %s, its contents are of %s",
+			metaPropertiesFileName, n.dir.ClusterID, id)
 	}
 	if n.acceptsPeerConnections() {
 		n.members.wg.Go(n.repeatJoinRequests)
@@ -102,7 +104,8 @@ func (n *Node) prepareDirectory(ctx context.Context, logDirsClusterID string) er
 	case d.fresh && logDirsClusterID != "" && !rejoins:
 		return n.missingMetadataError()
 	case !d.fresh && logDirsClusterID != "" && logDirsClusterID != d.ClusterID:
-		return d.withRelativePathRemedy(d.dirErrorf(ErrForeignDirectory, "it belongs to cluster.id %s, the log directories to %s", d.ClusterID, logDirsClusterID))
+		return d.withRelativePathRemedy(d.dirErrorf(ErrForeignDirectory,
+			"it belongs to cluster.id %s, the log directories to %s", d.ClusterID, logDirsClusterID))
 	case n.cfg.Mesh == nil && (d.clustered() || len(n.cfg.Broker.Peers()) > 0):
 		return errors.New("a node of a cluster needs a mesh")
 	case d.fresh:
@@ -125,7 +128,8 @@ func (n *Node) prepareDirectory(ctx context.Context, logDirsClusterID string) er
 			return err
 		}
 	}
-	// The first node of a new cluster gets the multi-node format at once, since it has no logs that a downgrade would need.
+	// The first node of a new cluster gets the multi-node format at once, since it has no logs that a downgrade would
+	// need.
 	n.members.founded = !d.clustered() && n.state.Applied() == 0 && logDirsClusterID == "" && len(n.cfg.Broker.Voters) > 1
 	if d.clustered() || n.members.founded {
 		return n.markDirectoriesClustered()
@@ -155,8 +159,8 @@ func (n *Node) bootstrap() error {
 	return n.quorum.Bootstrap([]quorum.Server{{ID: serverID(n.id, n.dir.DirectoryID), Voter: true}})
 }
 
-// openExisting opens a directory that has meta.properties. It returns false if an earlier join was interrupted before the node
-// received any Raft log. The node must then join again under a new directory id.
+// openExisting opens a directory that has meta.properties. It returns false if an earlier join was interrupted before
+// the node received any Raft log. The node must then join again under a new directory id.
 func (n *Node) openExisting(ctx context.Context, logDirsClusterID string) (bool, error) {
 	if err := n.dir.checkNotDiverged(); err != nil {
 		return false, err
@@ -171,7 +175,8 @@ func (n *Node) openExisting(ctx context.Context, logDirsClusterID string) (bool,
 	case !empty:
 		err = n.checkNotOlderThanLogs()
 	case n.state.Applied() > 0:
-		err = n.withRejoinRemedy(n.dir.dirErrorf(ErrWiped, "its raft log is missing, but its state is of index %d", n.state.Applied()))
+		err = n.withRejoinRemedy(n.dir.dirErrorf(ErrWiped, "its raft log is missing, but its state is of index %d",
+			n.state.Applied()))
 	case logDirsClusterID != "":
 		err = n.missingMetadataError()
 	case n.dir.clustered():
@@ -187,15 +192,16 @@ func (n *Node) openExisting(ctx context.Context, logDirsClusterID string) (bool,
 	return true, n.checkPeersBeforeStart(ctx)
 }
 
-// checkNotOlderThanLogs returns an error if a cluster member's metadata directory is older than its log directories. An old copy
-// has lost Raft entries and votes, so running Raft on it would be unsafe (D8).
+// checkNotOlderThanLogs returns an error if a cluster member's metadata directory is older than its log directories. An
+// old copy has lost Raft entries and votes, so running Raft on it would be unsafe (D8).
 func (n *Node) checkNotOlderThanLogs() error {
 	logs := n.cfg.Logs
 	if logs == nil || !logs.Clustered() {
 		return nil
 	}
 	if seen, last := logs.SeenIndex(), n.quorum.HighestIndexAtOpen(); seen > last || !n.dir.clustered() {
-		return n.withRejoinRemedy(n.dir.dirErrorf(ErrWiped, "it is an older copy: it ends at metadata index %d, and the log directories have seen %d", last, seen))
+		return n.withRejoinRemedy(n.dir.dirErrorf(ErrWiped,
+			"it is an older copy: it ends at metadata index %d, and the log directories have seen %d", last, seen))
 	}
 	return nil
 }
@@ -206,7 +212,8 @@ func (n *Node) checkPeersBeforeStart(ctx context.Context) error {
 	if !n.acceptsPeerConnections() {
 		if count := len(n.Image().Nodes()); count > 1 {
 			return configErrorf("%s belongs to a cluster of %d nodes, but the configuration is a lone broker's: "+
-				"set controller.quorum.voters, controller.listener.names and listeners as on the other nodes", n.dir.path, count)
+				"set controller.quorum.voters, controller.listener.names and listeners as on the other nodes",
+				n.dir.path, count)
 		}
 		return nil
 	}
@@ -234,7 +241,8 @@ func (n *Node) missingMetadataError() error {
 // withRejoinRemedy sets the error's remedy to a rejoin, if this node is a member of a cluster.
 func (n *Node) withRejoinRemedy(e *DirError) *DirError {
 	if n.dir.clustered() || (n.cfg.Logs != nil && n.cfg.Logs.Clustered()) {
-		e.Remedy = "mount the right disk; to fetch the metadata from the other nodes and keep the logs, run: touch " + path.Join(n.dir.path, rejoinFileName)
+		e.Remedy = "mount the right disk; to fetch the metadata from the other nodes and keep the logs, run: touch " +
+			path.Join(n.dir.path, rejoinFileName)
 	}
 	return e
 }

@@ -98,7 +98,8 @@ func (s *raftStreamLayer) open(server string, to peer.Endpoint) (*raftConn, erro
 	if err != nil {
 		return nil, err
 	}
-	// Raft does not verify which server answered. A node with a new metadata directory must not vote under its old server id.
+	// Raft does not verify which server answered. A node with a new metadata directory must not vote under its old server
+	// id.
 	if serverID(found.Node, found.Directory) != server {
 		_ = raw.Close()
 		return nil, fmt.Errorf("node %d has another metadata directory now", to.Node)
@@ -116,8 +117,8 @@ func (s *raftStreamLayer) open(server string, to peer.Endpoint) (*raftConn, erro
 	return c, nil
 }
 
-// closeConnsTo closes the Raft connections to a node that has restarted or whose metadata has diverged. If the node's machine
-// lost power, the connections would otherwise stay open until they time out.
+// closeConnsTo closes the Raft connections to a node that has restarted or whose metadata has diverged. If the node's
+// machine lost power, the connections would otherwise stay open until they time out.
 func (s *raftStreamLayer) closeConnsTo(id cluster.BrokerID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -43,7 +43,9 @@ func (n *Node) triggerEarlyElection(ctx context.Context, dead cluster.BrokerID) 
 			return
 		}
 		asking, cancel := context.WithTimeout(ctx, quorumViewTimeout)
-		others := n.collectQuorumViews(asking, quorumViewQuery{}, func(id cluster.BrokerID) bool { return id != dead && voters[id] != "" })
+		others := n.collectQuorumViews(asking, quorumViewQuery{}, func(id cluster.BrokerID) bool {
+			return id != dead && voters[id] != ""
+		})
 		cancel()
 		if id, ok := chooseElectionCandidate(n.localQuorumView(n.id), others, len(voters)); ok {
 			err := n.quorum.TriggerElectionOn(voters[id])
@@ -54,9 +56,9 @@ func (n *Node) triggerEarlyElection(ctx context.Context, dead cluster.BrokerID) 
 	}
 }
 
-// chooseElectionCandidate returns the voter that this node should ask to start an election, if any. A majority must have
-// lost contact with the same leader, so that one broken link cannot depose it. The candidate is the voter with
-// the longest log. Only the voter with the second longest log nominates it, so that the vote does not split.
+// chooseElectionCandidate returns the voter that this node should ask to start an election, if any. A majority must
+// have lost contact with the same leader, so that one broken link cannot depose it. The candidate is the voter with the
+// longest log. Only the voter with the second longest log nominates it, so that the vote does not split.
 func chooseElectionCandidate(own quorumView, others []quorumView, voters int) (cluster.BrokerID, bool) {
 	leaderless := slices.DeleteFunc(append(slices.Clone(others), own), func(o quorumView) bool {
 		return !o.LeaderLost || o.Leader != own.Leader || o.Term != own.Term
@@ -68,8 +70,8 @@ func chooseElectionCandidate(own quorumView, others []quorumView, voters int) (c
 	return leaderless[0].Node, true
 }
 
-// HandOver transfers the controller role to another voter, if this node is the controller. It also marks this node as retiring,
-// so that other nodes will not transfer the role to it. Only the first call has an effect.
+// HandOver transfers the controller role to another voter, if this node is the controller. It also marks this node as
+// retiring, so that other nodes will not transfer the role to it. Only the first call has an effect.
 func (n *Node) HandOver(ctx context.Context) {
 	if leader, _ := n.Controller(); n.retiring.Swap(true) || leader != n.id || n.live.ctx.Err() != nil {
 		return
@@ -77,7 +79,9 @@ func (n *Node) HandOver(ctx context.Context) {
 	voters := n.voterServers()
 	asking, cancel := context.WithTimeout(ctx, successorSearchTimeout)
 	defer cancel()
-	able := slices.DeleteFunc(n.collectQuorumViews(asking, quorumViewQuery{}, func(id cluster.BrokerID) bool { return voters[id] != "" }),
+	able := slices.DeleteFunc(n.collectQuorumViews(asking, quorumViewQuery{}, func(id cluster.BrokerID) bool {
+		return voters[id] != ""
+	}),
 		func(o quorumView) bool { return o.Retiring || o.Condition == cluster.Unhealthy })
 	if len(able) == 0 {
 		return
@@ -99,8 +103,8 @@ func (n *Node) HandOver(ctx context.Context) {
 	n.awaitNewController(settling, n.id) // the successor may need this node's vote
 }
 
-// pauseRequests makes new requests wait for the next controller, until resume is called. It waits for the requests in flight,
-// and reports whether they were committed before ctx ended.
+// pauseRequests makes new requests wait for the next controller, until resume is called. It waits for the requests in
+// flight, and reports whether they were committed before ctx ended.
 func (n *Node) pauseRequests(ctx context.Context) (resume func(), settled bool) {
 	n.loop.handingOver.Add(1)
 	term := n.quorum.Term()

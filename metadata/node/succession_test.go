@@ -65,10 +65,17 @@ func TestRefusalsProveNothingToACutOffNode(t *testing.T) {
 		now = now.Add(livenessProbeInterval)
 		e.recordDialFailure(syscall.ECONNREFUSED, now)
 	}
-	require.True(t, e.incarnationEnded(run, []livenessEvidence{{open: true, opened: now.Add(-time.Minute), echoed: now}}, 1))
-	require.False(t, e.incarnationEnded(run, []livenessEvidence{{open: true, opened: now.Add(-time.Minute)}}, 1), "that link has been idle")
-	require.False(t, e.incarnationEnded(run, []livenessEvidence{{opened: now.Add(-time.Minute), echoed: now}}, 1), "that link is down too")
-	require.False(t, e.incarnationEnded(run, []livenessEvidence{{open: true, opened: now.Add(-livenessProbeInterval), echoed: now}}, 1), "that link has just come back")
+	require.True(t,
+		e.incarnationEnded(run, []livenessEvidence{{open: true, opened: now.Add(-time.Minute), echoed: now}}, 1))
+	require.False(t, e.incarnationEnded(run, []livenessEvidence{{open: true, opened: now.Add(-time.Minute)}}, 1),
+		"that link has been idle")
+	require.False(t, e.incarnationEnded(run, []livenessEvidence{{opened: now.Add(-time.Minute), echoed: now}}, 1),
+		"that link is down too")
+	require.False(t, e.incarnationEnded(run, []livenessEvidence{{
+		open:   true,
+		opened: now.Add(-livenessProbeInterval),
+		echoed: now,
+	}}, 1), "that link has just come back")
 }
 
 func TestHeir(t *testing.T) {
@@ -81,17 +88,37 @@ func TestHeir(t *testing.T) {
 		controllerSuccessorSelector
 		want cluster.BrokerID
 	}{
-		"all is well":                     {controllerSuccessorSelector{others: []quorumView{sees(2, 1, 3), sees(3, 1, 2)}}, cluster.NoBroker},
-		"a node is down":                  {controllerSuccessorSelector{others: []quorumView{sees(2, 1)}}, cluster.NoBroker},
-		"no node dials the controller":    {controllerSuccessorSelector{others: []quorumView{sees(2, 3), sees(3, 2)}}, 2},
-		"one node does not":               {controllerSuccessorSelector{others: []quorumView{sees(2, 3), sees(3, 1, 2)}}, 3},
-		"one node dials nothing":          {controllerSuccessorSelector{others: []quorumView{sees(2), sees(3, 1, 2)}}, cluster.NoBroker},
-		"the others dial nothing":         {controllerSuccessorSelector{others: []quorumView{sees(2), sees(3)}}, cluster.NoBroker},
-		"a failing disk":                  {controllerSuccessorSelector{others: []quorumView{ailing, sees(3, 1, 2)}, diskFailing: true}, 3},
-		"the other disk is slow too":      {controllerSuccessorSelector{others: []quorumView{ailing}, diskFailing: true}, cluster.NoBroker},
-		"it is, but no worse for long":    {controllerSuccessorSelector{others: []quorumView{ailing}, diskFailing: true, longHang: true}, 2},
-		"an election has already started": {controllerSuccessorSelector{others: []quorumView{later}, diskFailing: true}, cluster.NoBroker},
-		"only an observer is left":        {controllerSuccessorSelector{others: []quorumView{sees(4, 1, 2, 3)}, diskFailing: true}, cluster.NoBroker},
+		"all is well": {
+			controllerSuccessorSelector{others: []quorumView{sees(2, 1, 3), sees(3, 1, 2)}}, cluster.NoBroker,
+		},
+		"a node is down": {
+			controllerSuccessorSelector{others: []quorumView{sees(2, 1)}}, cluster.NoBroker,
+		},
+		"no node dials the controller": {controllerSuccessorSelector{others: []quorumView{sees(2, 3), sees(3, 2)}}, 2},
+		"one node does not": {
+			controllerSuccessorSelector{others: []quorumView{sees(2, 3), sees(3, 1, 2)}}, 3,
+		},
+		"one node dials nothing": {
+			controllerSuccessorSelector{others: []quorumView{sees(2), sees(3, 1, 2)}}, cluster.NoBroker,
+		},
+		"the others dial nothing": {
+			controllerSuccessorSelector{others: []quorumView{sees(2), sees(3)}}, cluster.NoBroker,
+		},
+		"a failing disk": {
+			controllerSuccessorSelector{others: []quorumView{ailing, sees(3, 1, 2)}, diskFailing: true}, 3,
+		},
+		"the other disk is slow too": {
+			controllerSuccessorSelector{others: []quorumView{ailing}, diskFailing: true}, cluster.NoBroker,
+		},
+		"it is, but no worse for long": {
+			controllerSuccessorSelector{others: []quorumView{ailing}, diskFailing: true, longHang: true}, 2,
+		},
+		"an election has already started": {
+			controllerSuccessorSelector{others: []quorumView{later}, diskFailing: true}, cluster.NoBroker,
+		},
+		"only an observer is left": {
+			controllerSuccessorSelector{others: []quorumView{sees(4, 1, 2, 3)}, diskFailing: true}, cluster.NoBroker,
+		},
 	} {
 		c.own, c.voters = sees(1), map[cluster.BrokerID]string{1: "a", 2: "b", 3: "c"}
 		got, _ := c.bestSuccessor()

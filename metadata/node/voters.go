@@ -34,8 +34,8 @@ func (n *Node) raftMembers() (r raftMembers) {
 	return r
 }
 
-// reconcileMembers makes all needed Raft membership changes, committing each before the next. caughtUpServer is the id of the
-// server that has just reported catching up. The membership lock must be held.
+// reconcileMembers makes all needed Raft membership changes, committing each before the next. caughtUpServer is the id
+// of the server that has just reported catching up. The membership lock must be held.
 func (n *Node) reconcileMembers(caughtUpServer string) error {
 	m := &n.members
 	for {
@@ -81,7 +81,8 @@ func (n *Node) commitMemberChange(what memberChange, s raftMember) error {
 	if what != removeMember {
 		delete(m.replacedVoters, s.node)
 	}
-	n.log.Info(text, "node", s.node, "directory", directoryIDFromServerID(s.server).String(), "voters", formatIDs(n.raftMembers().voterIDs()))
+	n.log.Info(text, "node", s.node, "directory", directoryIDFromServerID(s.server).String(),
+		"voters", formatIDs(n.raftMembers().voterIDs()))
 	return nil
 }
 
@@ -124,16 +125,20 @@ func (n *Node) promoteToVoter(ctx context.Context, req request.AddVoter) error {
 	case slices.Contains(r.voterIDs(), id):
 		return request.Refuse(request.ErrDuplicateVoter, "Node %d is a voter already.", id)
 	case !member || n.quorum.Progress(s.server).Failing:
-		return request.Refuse(request.ErrInvalidRequest, "Node %d is not running in this cluster. Start it first; it joins as an observer.", id)
+		return request.Refuse(request.ErrInvalidRequest,
+			"Node %d is not running in this cluster. Start it first; it joins as an observer.", id)
 	case !req.Directory.IsZero() && req.Directory != record.Directory:
-		return request.Refuse(request.ErrInvalidRequest, "Node %d has the metadata directory %s, not %s.", id, record.Directory, req.Directory)
+		return request.Refuse(request.ErrInvalidRequest, "Node %d has the metadata directory %s, not %s.",
+			id, record.Directory, req.Directory)
 	case !s.hasControllerRole:
-		return request.Refuse(request.ErrInvalidRequest, "Node %d lacks the controller role. Add it to process.roles and restart the node.", id)
+		return request.Refuse(request.ErrInvalidRequest,
+			"Node %d lacks the controller role. Add it to process.roles and restart the node.", id)
 	case !s.caughtUp:
 		return errNodeNotCaughtUp
 	}
 	if req.Address != "" && !sameAddress(req.Address, record.Address) {
-		return request.Refuse(request.ErrInvalidRequest, "Node %d has its controller listener at %s, not %s.", id, record.Address, req.Address)
+		return request.Refuse(request.ErrInvalidRequest, "Node %d has its controller listener at %s, not %s.",
+			id, record.Address, req.Address)
 	}
 	record.Demoted = false
 	if err := n.registerNode(ctx, record); err != nil {
@@ -148,19 +153,24 @@ func sameAddress(a, b string) bool {
 	return a[strings.LastIndexByte(a, ':')+1:] == b[strings.LastIndexByte(b, ':')+1:]
 }
 
-// removeVoter demotes a voter to an observer. It first records the demotion, so that a later controller can complete it.
+// removeVoter demotes a voter to an observer. It first records the demotion, so that a later controller can complete
+// it.
 func (n *Node) removeVoter(ctx context.Context, req request.RemoveVoter) error {
 	r, id := n.raftMembers(), req.Node
 	s, ok := r.find(func(s raftMember) bool { return s.node == id && s.voter })
 	switch {
 	case !ok:
-		return request.Refuse(request.ErrUnknownVoter, "Node %d is not a voter. The voters are %s.", id, formatIDs(r.voterIDs()))
+		return request.Refuse(request.ErrUnknownVoter, "Node %d is not a voter. The voters are %s.",
+			id, formatIDs(r.voterIDs()))
 	case !req.Directory.IsZero() && req.Directory != directoryIDFromServerID(s.server):
-		return request.Refuse(request.ErrUnknownVoter, "Voter %d has the metadata directory %s, not %s.", id, directoryIDFromServerID(s.server), req.Directory)
+		return request.Refuse(request.ErrUnknownVoter, "Voter %d has the metadata directory %s, not %s.",
+			id, directoryIDFromServerID(s.server), req.Directory)
 	case len(r.voterIDs()) == 1:
 		return request.Refuse(request.ErrInvalidRequest, "Node %d is the only voter. Add another one first.", id)
 	case !r.hasMajorityWithout(s):
-		return request.Refuse(request.ErrInvalidRequest, "Without node %d, too few voters would be running to elect a controller. Start or remove the stopped ones first.", id)
+		return request.Refuse(request.ErrInvalidRequest,
+			"Without node %d, too few voters would be running to elect a controller. Start or remove the stopped ones first.",
+			id)
 	}
 	if record, ok := n.Image().Node(id); ok {
 		record.Demoted = true

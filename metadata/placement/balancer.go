@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// balancer moves replicas or leaderships from brokers with many to brokers with few. If no partition can move directly between
-// two brokers, it finds the shortest chain of moves through intermediate brokers, whose counts stay the same.
+// balancer moves replicas or leaderships from brokers with many to brokers with few. If no partition can move directly
+// between two brokers, it finds the shortest chain of moves through intermediate brokers, whose counts stay the same.
 type balancer struct {
 	l       *layout
 	why     MoveReason
 	brokers []int
 	allows  func(p *plannedPartition, from, to int) bool
 	holds   [][]*plannedPartition // each broker's partitions, the best to move first
-	// blocked caches the (from, to) broker pairs for which no partition could be moved. Later moves can make it stale, so the
-	// caller repeats with a new balancer until nothing improves.
+	// blocked caches the (from, to) broker pairs for which no partition could be moved. Later moves can make it stale, so
+	// the caller repeats with a new balancer until nothing improves.
 	blocked []bool
 }
 
@@ -24,9 +24,18 @@ type transfer struct {
 	from, to int
 }
 
-func (l *layout) newBalancer(parts []*plannedPartition, why MoveReason, allows func(p *plannedPartition, from, to int) bool) *balancer {
+func (l *layout) newBalancer(
+	parts []*plannedPartition, why MoveReason, allows func(p *plannedPartition, from, to int) bool,
+) *balancer {
 	n := len(l.members)
-	f := &balancer{l: l, why: why, brokers: l.open, allows: allows, holds: make([][]*plannedPartition, n), blocked: make([]bool, n*n)}
+	f := &balancer{
+		l:       l,
+		why:     why,
+		brokers: l.open,
+		allows:  allows,
+		holds:   make([][]*plannedPartition, n),
+		blocked: make([]bool, n*n),
+	}
 	if why == LeaderBalance {
 		f.brokers = l.leading
 	}
@@ -45,8 +54,8 @@ func countsAreBalanced(count, brokers []int) bool {
 	return len(brokers) == 0 || count[slices.MaxFunc(brokers, by)]-count[slices.MinFunc(brokers, by)] <= 1
 }
 
-// evenOut moves partitions off the brokers with the highest counts, until no partition can move to a broker whose count is at
-// least two lower. Brokers with equal counts are ordered by tieBreakCounts.
+// evenOut moves partitions off the brokers with the highest counts, until no partition can move to a broker whose count
+// is at least two lower. Brokers with equal counts are ordered by tieBreakCounts.
 func (ba *balancer) evenOut(countByBroker, tieBreakCounts []int) {
 	order, settled := slices.Clone(ba.brokers), map[int]bool{}
 	for len(settled) < len(order) && !countsAreBalanced(countByBroker, order) {
@@ -57,7 +66,8 @@ func (ba *balancer) evenOut(countByBroker, tieBreakCounts []int) {
 			if settled[from] {
 				continue
 			}
-			if countByBroker[from] >= countByBroker[order[0]]+2 && ba.transferFrom(from, order, func(b int) bool { return countByBroker[b] <= countByBroker[from]-2 }) {
+			if countByBroker[from] >= countByBroker[order[0]]+2 &&
+				ba.transferFrom(from, order, func(b int) bool { return countByBroker[b] <= countByBroker[from]-2 }) {
 				break
 			}
 			settled[from] = true
@@ -65,7 +75,8 @@ func (ba *balancer) evenOut(countByBroker, tieBreakCounts []int) {
 	}
 }
 
-// transferFrom moves one partition off a broker, along the shortest chain of moves that ends at a broker satisfying isTarget.
+// transferFrom moves one partition off a broker, along the shortest chain of moves that ends at a broker satisfying
+// isTarget.
 func (ba *balancer) transferFrom(fromBroker int, brokerOrder []int, isTarget func(b int) bool) bool {
 	reached := map[int]transfer{fromBroker: {}}
 	for queue := []int{fromBroker}; len(queue) > 0; queue = queue[1:] {

@@ -65,6 +65,7 @@ func (c Capacity) ExplainShortage(fullBrokers []cluster.BrokerID) string {
 	if len(fullBrokers) > most {
 		fills = append(fills, fmt.Sprintf("%d more brokers lack room", len(fullBrokers)-most))
 	}
-	return "The replicas do not fit: " + strings.Join(fills, "; ") + ". Delete topics, add a broker, or restart with a higher " +
+	return "The replicas do not fit: " + strings.Join(fills, "; ") +
+		". Delete topics, add a broker, or restart with a higher " +
 		"limit of open files (ulimit -n). broker.replicas.max overrides the limit."
 }

@@ -18,8 +18,8 @@ type layout struct {
 	topics  []*topicLoad
 	total   counts
 	steps   int // number of moves applied so far; used to detect progress
-	// room tracks the brokers' replica limits. A moving replica counts on both its source and its target broker, so that the
-	// moves can run in any order without exceeding a limit.
+	// room tracks the brokers' replica limits. A moving replica counts on both its source and its target broker, so that
+	// the moves can run in any order without exceeding a limit.
 	room Capacity
 
 	disks      [][]Disk // by broker
@@ -95,7 +95,9 @@ func newLayout(members []Member, partitions []PlacedPartition, capacity Capacity
 }
 
 func (l *layout) partitionsBySize() []*plannedPartition {
-	return slices.SortedStableFunc(slices.Values(l.parts), func(a, b *plannedPartition) int { return cmp.Compare(a.Bytes, b.Bytes) })
+	return slices.SortedStableFunc(slices.Values(l.parts), func(a, b *plannedPartition) int {
+		return cmp.Compare(a.Bytes, b.Bytes)
+	})
 }
 
 func (l *layout) addToCounts(p *plannedPartition, n int) {
@@ -109,7 +111,8 @@ func (l *layout) addToCounts(p *plannedPartition, n int) {
 	}
 }
 
-// move moves p's replica between two brokers. If the target already has a replica, the two swap positions in the replica list.
+// move moves p's replica between two brokers. If the target already has a replica, the two swap positions in the
+// replica list.
 func (l *layout) move(p *plannedPartition, from, to int, why MoveReason) {
 	if l.journal != nil {
 		*l.journal = append(*l.journal, journalEntry{transfer{p, from, to}, p.reason})
@@ -176,7 +179,8 @@ func (l *layout) withinLimit(p *plannedPartition, b int) bool {
 
 // keepsRackSpread reports whether a replica can move without harm to the spread over racks.
 func (l *layout) keepsRackSpread(p *plannedPartition, from, to int) bool {
-	return !slices.Contains(p.on, to) && (l.racks[from] == l.racks[to] || l.replicasInRack(p, to) < l.replicasInRack(p, from))
+	return !slices.Contains(p.on, to) &&
+		(l.racks[from] == l.racks[to] || l.replicasInRack(p, to) < l.replicasInRack(p, from))
 }
 
 // bestDestination returns the best broker to move a replica to, or -1.

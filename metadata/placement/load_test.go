@@ -215,7 +215,8 @@ func TestLoadKeepsToLimitsAndRoom(t *testing.T) {
 	for range 9 {
 		s.add("t", mib, 0).Bytes = 10
 	}
-	plan := RebalanceByLoad(s.members, s.partitions, Capacity{1: {Limit: 1}}, Disks{2: {{Total: 100, Kept: 55, Room: 45}}})
+	plan := RebalanceByLoad(s.members, s.partitions, Capacity{1: {Limit: 1}},
+		Disks{2: {{Total: 100, Kept: 55, Room: 45}}})
 	require.EqualValues(t, 2*mib, plan.After.Brokers[1].Traffic)
 	require.EqualValues(t, 4*mib, plan.After.Brokers[2].Traffic)
 }

@@ -26,8 +26,8 @@ type brokerWithLoad struct {
 	closed bool
 }
 
-// Planner places new replicas on the brokers with the fewest replicas. It includes its earlier placements in the counts, so each
-// plan needs a new Planner. It is not safe for concurrent use.
+// Planner places new replicas on the brokers with the fewest replicas. It includes its earlier placements in the
+// counts, so each plan needs a new Planner. It is not safe for concurrent use.
 type Planner struct {
 	rand    *rand.Rand
 	members []*brokerWithLoad
@@ -37,7 +37,8 @@ type Planner struct {
 	lookUp  func(topic string) [][]cluster.BrokerID
 }
 
-// New returns a planner that assumes the brokers have no replicas. Use AddExistingPartition to add their existing replicas.
+// New returns a planner that assumes the brokers have no replicas. Use AddExistingPartition to add their existing
+// replicas.
 func New(brokers []Broker, tieBreaker *rand.Rand) *Planner {
 	pl := &Planner{rand: tieBreaker, byID: map[cluster.BrokerID]*brokerWithLoad{}, topics: map[string][]brokerLoad{}}
 	for i, b := range brokers {
@@ -54,8 +55,8 @@ func (pl *Planner) AddExistingPartition(topic string, replicas []cluster.BrokerI
 	pl.addLoad(shares, brokerLoad{replicas: 1}, replicas...)
 }
 
-// SetBrokerLoad sets a broker's total numbers of replicas and preferred leaders. Use it with SetTopicLookup, instead of calling
-// AddExistingPartition for every partition, when the plan involves only a few topics.
+// SetBrokerLoad sets a broker's total numbers of replicas and preferred leaders. Use it with SetTopicLookup, instead of
+// calling AddExistingPartition for every partition, when the plan involves only a few topics.
 func (pl *Planner) SetBrokerLoad(id cluster.BrokerID, replicas, leaders int) {
 	pl.byID[id].brokerLoad = brokerLoad{replicas, leaders}
 }
@@ -129,7 +130,9 @@ func leaderCost(topic []brokerLoad, m *brokerWithLoad) placementCost {
 }
 
 // lowestCostBroker returns the allowed broker with the lowest cost, or nil.
-func (pl *Planner) lowestCostBroker(price func(*brokerWithLoad) (c placementCost, allowed bool)) (best *brokerWithLoad) {
+func (pl *Planner) lowestCostBroker(
+	price func(*brokerWithLoad) (c placementCost, allowed bool),
+) (best *brokerWithLoad) {
 	pl.rand.Shuffle(len(pl.members), func(i, j int) { pl.members[i], pl.members[j] = pl.members[j], pl.members[i] })
 	var lowest placementCost
 	for _, m := range pl.members {
@@ -189,8 +192,8 @@ func (pl *Planner) placeEvenly(topic string, lists [][]cluster.BrokerID, factor 
 	}
 }
 
-// placeByCapacity places replicas on the brokers with the most remaining capacity first. It is the fallback for placeEvenly,
-// which can fill the brokers with low limits so early that too few brokers remain for the last partitions.
+// placeByCapacity places replicas on the brokers with the most remaining capacity first. It is the fallback for
+// placeEvenly, which can fill the brokers with low limits so early that too few brokers remain for the last partitions.
 func (pl *Planner) placeByCapacity(topic string, lists [][]cluster.BrokerID, factor int) {
 	for n := range lists {
 		if lists[n] = pl.chooseLeader(topic, len(lists)-n); lists[n] == nil {
@@ -200,9 +203,11 @@ func (pl *Planner) placeByCapacity(topic string, lists [][]cluster.BrokerID, fac
 	}
 }
 
-// addCapacityCost prepends to c, as its most significant element, how many of replicasToPlace would not fit on the broker. It
-// returns false if the broker is full.
-func (pl *Planner) addCapacityCost(c placementCost, topic string, m *brokerWithLoad, replicasToPlace int) (placementCost, bool) {
+// addCapacityCost prepends to c, as its most significant element, how many of replicasToPlace would not fit on the
+// broker. It returns false if the broker is full.
+func (pl *Planner) addCapacityCost(
+	c placementCost, topic string, m *brokerWithLoad, replicasToPlace int,
+) (placementCost, bool) {
 	left := pl.room.Remaining(topic, m.ID)
 	return placementCost{max(replicasToPlace-left, 0), c[0], c[1], c[2], c[3]}, left > 0
 }
@@ -230,7 +235,9 @@ func (pl *Planner) Grow(topic string, replicas []cluster.BrokerID, factor int) [
 	return pl.addReplicas(topic, slices.Clone(replicas), factor, false, 0)
 }
 
-func (pl *Planner) addReplicas(topic string, replicas []cluster.BrokerID, replicationFactor int, allowDownBrokers bool, partitionsLeft int) []cluster.BrokerID {
+func (pl *Planner) addReplicas(
+	topic string, replicas []cluster.BrokerID, replicationFactor int, allowDownBrokers bool, partitionsLeft int,
+) []cluster.BrokerID {
 	shares := pl.topicLoads(topic)
 	for len(replicas) < replicationFactor {
 		best := pl.lowestCostBroker(func(m *brokerWithLoad) (placementCost, bool) {
@@ -253,8 +260,9 @@ type Partition struct {
 	ISR      []cluster.BrokerID
 }
 
-// ChangeReplicationFactor changes the replication factor of the partitions to factor, as far as running brokers have capacity, and balances
-// their preferred leaders. The planner's load must already include the partitions. Existing replicas stay where possible.
+// ChangeReplicationFactor changes the replication factor of the partitions to factor, as far as running brokers have
+// capacity, and balances their preferred leaders. The planner's load must already include the partitions. Existing
+// replicas stay where possible.
 func (pl *Planner) ChangeReplicationFactor(partitions []*Partition, factor int) {
 	grown := make([][]cluster.BrokerID, len(partitions))
 	for n, p := range partitions {
@@ -290,7 +298,8 @@ func (pl *Planner) running(id cluster.BrokerID) bool {
 	return pl.byID[id] != nil && pl.byID[id].Running
 }
 
-// removeOneReplica removes one replica: one that is down or lagging if possible, otherwise the one with the highest placement cost.
+// removeOneReplica removes one replica: one that is down or lagging if possible, otherwise the one with the highest
+// placement cost.
 func (pl *Planner) removeOneReplica(topic []brokerLoad, p *Partition) {
 	defects := func(id cluster.BrokerID) (n int) {
 		if !pl.running(id) {
@@ -308,14 +317,15 @@ func (pl *Planner) removeOneReplica(topic []brokerLoad, p *Partition) {
 		return c
 	}
 	worst := slices.MaxFunc(p.Replicas, func(a, b cluster.BrokerID) int {
-		return cmp.Or(defects(a)-defects(b), price(a).compare(price(b)), slices.Index(p.Replicas, a)-slices.Index(p.Replicas, b))
+		return cmp.Or(defects(a)-defects(b), price(a).compare(price(b)),
+			slices.Index(p.Replicas, a)-slices.Index(p.Replicas, b))
 	})
 	p.Replicas = slices.DeleteFunc(p.Replicas, func(id cluster.BrokerID) bool { return id == worst })
 	pl.addLoad(topic, brokerLoad{replicas: -1}, worst)
 }
 
-// choosePreferredLeader rotates p.Replicas so that the running broker with the fewest preferred leaderships is first. It reports
-// whether the order changed.
+// choosePreferredLeader rotates p.Replicas so that the running broker with the fewest preferred leaderships is first.
+// It reports whether the order changed.
 func (pl *Planner) choosePreferredLeader(topic []brokerLoad, p *Partition) bool {
 	pl.addLoad(topic, brokerLoad{leaders: -1}, p.Replicas[0])
 	best := 0

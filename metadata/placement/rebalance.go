@@ -61,7 +61,9 @@ type Move struct {
 
 // Added returns the brokers that must copy the partition.
 func (m Move) Added() []cluster.BrokerID {
-	return slices.DeleteFunc(slices.Clone(m.Target), func(id cluster.BrokerID) bool { return slices.Contains(m.Replicas, id) })
+	return slices.DeleteFunc(slices.Clone(m.Target), func(id cluster.BrokerID) bool {
+		return slices.Contains(m.Replicas, id)
+	})
 }
 
 // StuckReplica is a replica that must leave its broker and has no place to go.
@@ -91,9 +93,10 @@ func Drain(members []Member, partitions []PlacedPartition, capacity Capacity, di
 }
 
 // Rebalance plans moves that empty the leaving brokers, spread each partition over the racks, and then balance each
-// topic's replicas, the brokers' totals and the preferred leaders, in that order. The final counts differ by at most one,
-// as far as racks, capacity and (for leaders) replica placement allow. No step undoes an earlier one, and all repeat until
-// nothing improves. A second rebalance therefore moves nothing, unless the first has freed capacity on a full broker.
+// topic's replicas, the brokers' totals and the preferred leaders, in that order. The final counts differ by at most
+// one, as far as racks, capacity and (for leaders) replica placement allow. No step undoes an earlier one, and all
+// repeat until nothing improves. A second rebalance therefore moves nothing, unless the first has freed capacity on a
+// full broker.
 func Rebalance(members []Member, partitions []PlacedPartition, capacity Capacity, disks Disks) Plan {
 	l := newLayout(members, partitions, capacity, disks)
 	stuck := l.emptyLeavingBrokers()
@@ -166,8 +169,8 @@ func (l *layout) balanceTopics() {
 	}
 }
 
-// balanceReplicaTotals evens out the brokers' total replica counts. To keep each topic balanced, it moves a replica only to a
-// broker that has fewer replicas of the same topic.
+// balanceReplicaTotals evens out the brokers' total replica counts. To keep each topic balanced, it moves a replica
+// only to a broker that has fewer replicas of the same topic.
 func (l *layout) balanceReplicaTotals() {
 	l.newBalancer(l.partitionsBySize(), BrokerBalance, func(p *plannedPartition, from, to int) bool {
 		return p.topic.replicas[from] > p.topic.replicas[to] && l.mayMove(p, from, to)
@@ -178,8 +181,8 @@ func (l *layout) balanceLeaders() {
 	l.newBalancer(l.parts, LeaderBalance, l.mayHandOver).evenOut(l.total.leaders, l.total.leaders)
 }
 
-// balanceTopicLeaders spreads each topic's preferred leaders evenly over the brokers. If a change unbalances the brokers' total
-// leader counts, it is kept only if moving other leaders can restore that balance.
+// balanceTopicLeaders spreads each topic's preferred leaders evenly over the brokers. If a change unbalances the
+// brokers' total leader counts, it is kept only if moving other leaders can restore that balance.
 func (l *layout) balanceTopicLeaders() {
 	f := l.newBalancer(l.parts, LeaderBalance, func(p *plannedPartition, from, to int) bool {
 		return p.topic.leaders[from] > p.topic.leaders[to] && l.mayHandOver(p, from, to)
@@ -188,14 +191,16 @@ func (l *layout) balanceTopicLeaders() {
 	for _, p := range l.parts {
 		for _, to := range p.on {
 			from := p.on[0]
-			if p.Pinned || p.topic.leaders[from] < p.topic.leaders[to]+2 || !slices.Contains(l.leading, from) || !slices.Contains(l.leading, to) {
+			if p.Pinned || p.topic.leaders[from] < p.topic.leaders[to]+2 || !slices.Contains(l.leading, from) ||
+				!slices.Contains(l.leading, to) {
 				continue
 			}
 			if !l.isHarmless(p, from, to) {
 				continue
 			}
 			undo := f.apply(transfer{p, from, to})
-			if total[to] > total[from]+1 && !f.transferFrom(to, l.leading, func(b int) bool { return total[b] <= total[from] }) {
+			if total[to] > total[from]+1 &&
+				!f.transferFrom(to, l.leading, func(b int) bool { return total[b] <= total[from] }) {
 				undo()
 			}
 		}

@@ -22,7 +22,9 @@ type site struct {
 func newSite(rng *rand.Rand, brokers, used, racks, topics int, size func() int) *site {
 	s := new(site)
 	for b := range brokers {
-		s.members = append(s.members, Member{Broker: Broker{ID: cluster.BrokerID(b), Rack: fmt.Sprint(b % racks), Running: true}})
+		s.members = append(s.members, Member{
+			Broker: Broker{ID: cluster.BrokerID(b), Rack: fmt.Sprint(b % racks), Running: true},
+		})
 	}
 	for t := range topics {
 		factor := min(1+rng.IntN(4), 3, used)
@@ -39,7 +41,9 @@ func newSite(rng *rand.Rand, brokers, used, racks, topics int, size func() int) 
 
 func smallSite(rng *rand.Rand, racks int) *site {
 	brokers := 1 + rng.IntN(9)
-	return newSite(rng, brokers, 1+rng.IntN(brokers), racks, 1+rng.IntN(8), func() int { return 1 + rng.IntN(1<<rng.IntN(6)) })
+	return newSite(rng, brokers, 1+rng.IntN(brokers), racks, 1+rng.IntN(8), func() int {
+		return 1 + rng.IntN(1<<rng.IntN(6))
+	})
 }
 
 func (s *site) racksOf(replicas []cluster.BrokerID) int {
@@ -53,12 +57,15 @@ func (s *site) racksOf(replicas []cluster.BrokerID) int {
 // carryOut applies a plan, and checks each move.
 func (s *site) carryOut(t *testing.T, plan Plan) {
 	for _, m := range plan.Moves {
-		p := &s.partitions[slices.IndexFunc(s.partitions, func(p PlacedPartition) bool { return p.Topic == m.Topic && p.Index == m.Index })]
+		p := &s.partitions[slices.IndexFunc(s.partitions, func(p PlacedPartition) bool {
+			return p.Topic == m.Topic && p.Index == m.Index
+		})]
 		require.False(t, p.Pinned)
 		require.Len(t, slices.Compact(slices.Sorted(slices.Values(m.Target))), len(p.Replicas))
 		require.GreaterOrEqual(t, s.racksOf(m.Target), s.racksOf(p.Replicas))
 		for _, id := range m.Added() {
-			require.Equal(t, Member{Broker: Broker{id, s.members[id].Rack, true}}, s.members[id], "only an open broker takes a replica")
+			require.Equal(t, Member{Broker: Broker{id, s.members[id].Rack, true}}, s.members[id],
+				"only an open broker takes a replica")
 		}
 		p.Replicas = m.Target
 	}
@@ -94,7 +101,8 @@ func TestRebalanceEvensOut(t *testing.T) {
 		if len(s.members)%racks == 0 { // racks of one size allow balance among all brokers
 			group = func(Member) string { return "" }
 		}
-		require.LessOrEqual(t, s.gap(group, func(p PlacedPartition) []cluster.BrokerID { return p.Replicas }), 1, "seed %d", seed)
+		require.LessOrEqual(t, s.gap(group, func(p PlacedPartition) []cluster.BrokerID { return p.Replicas }), 1,
+			"seed %d", seed)
 		for _, of := range s.partitions {
 			require.Equal(t, min(len(of.Replicas), racks, len(s.members)), s.racksOf(of.Replicas), "seed %d", seed)
 			if of.Index == 0 {
@@ -104,8 +112,10 @@ func TestRebalanceEvensOut(t *testing.T) {
 			}
 		}
 		// A partition with one replica has no choice of leader.
-		if len(s.members)%racks == 0 && !slices.ContainsFunc(s.partitions, func(p PlacedPartition) bool { return len(p.Replicas) == 1 }) {
-			require.LessOrEqual(t, s.gap(group, func(p PlacedPartition) []cluster.BrokerID { return p.Replicas[:1] }), 1, "leaders, seed %d", seed)
+		if len(s.members)%racks == 0 &&
+			!slices.ContainsFunc(s.partitions, func(p PlacedPartition) bool { return len(p.Replicas) == 1 }) {
+			require.LessOrEqual(t, s.gap(group, func(p PlacedPartition) []cluster.BrokerID { return p.Replicas[:1] }), 1,
+				"leaders, seed %d", seed)
 		}
 	}
 }
@@ -141,7 +151,12 @@ func TestANewBrokerGetsItsShareOfTheSmallest(t *testing.T) {
 	s := newSite(rand.New(rand.NewPCG(1, 1)), 4, 3, 1, 0, nil)
 	for n := range int32(12) {
 		first := cluster.BrokerID(n % 3)
-		s.partitions = append(s.partitions, PlacedPartition{Topic: "t", Index: n, Bytes: int64(100 - n), Replicas: []cluster.BrokerID{first, (first + 1) % 3, (first + 2) % 3}})
+		s.partitions = append(s.partitions, PlacedPartition{
+			Topic:    "t",
+			Index:    n,
+			Bytes:    int64(100 - n),
+			Replicas: []cluster.BrokerID{first, (first + 1) % 3, (first + 2) % 3},
+		})
 	}
 	var copied []int32
 	for _, m := range Rebalance(s.members, s.partitions, nil, nil).Moves {
@@ -158,7 +173,8 @@ func TestDrainSaysWhatIsMissing(t *testing.T) {
 	s.partitions = []PlacedPartition{{Topic: "t", Replicas: []cluster.BrokerID{0, 1, 2}}}
 	s.members[1].Leaving = true
 	require.Equal(t, []StuckReplica{{s.partitions[0], 1, true, nil, nil}}, Drain(s.members, s.partitions, nil, nil).Stuck)
-	require.Equal(t, []StuckReplica{{s.partitions[0], 1, false, nil, nil}}, Drain(s.members[:3], s.partitions, nil, nil).Stuck)
+	require.Equal(t, []StuckReplica{{s.partitions[0], 1, false, nil, nil}},
+		Drain(s.members[:3], s.partitions, nil, nil).Stuck)
 }
 
 // BenchmarkRebalance plans for 50 brokers, ten of them new, with 100,000 partitions.

@@ -109,7 +109,14 @@ func TestAppliedEntriesAndSnapshotsAreAccepted(t *testing.T) {
 			return resp.Success
 		}
 		install := func(term, index uint64) bool {
-			req := &raft.InstallSnapshotRequest{RPCHeader: header, SnapshotVersion: 1, Term: term, LastLogIndex: index, LastLogTerm: 1, Size: 6}
+			req := &raft.InstallSnapshotRequest{
+				RPCHeader:       header,
+				SnapshotVersion: 1,
+				Term:            term,
+				LastLogIndex:    index,
+				LastLogTerm:     1,
+				Size:            6,
+			}
 			var resp raft.InstallSnapshotResponse
 			require.NoError(t, leader.InstallSnapshot("2-b", "2-b", req, &resp, strings.NewReader("unread")))
 			return resp.Success

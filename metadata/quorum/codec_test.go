@@ -20,7 +20,14 @@ import (
 func TestEntry(t *testing.T) {
 	for _, l := range []raft.Log{
 		{Index: 1, Term: 1, Type: raft.LogNoop},
-		{Index: 7, Term: 300, Type: raft.LogCommand, Data: []byte("data"), Extensions: []byte("x"), AppendedAt: time.Unix(5, 6)},
+		{
+			Index:      7,
+			Term:       300,
+			Type:       raft.LogCommand,
+			Data:       []byte("data"),
+			Extensions: []byte("x"),
+			AppendedAt: time.Unix(5, 6),
+		},
 	} {
 		var got raft.Log
 		b := appendEntry(nil, &l)
@@ -162,7 +169,12 @@ func TestLogStore(t *testing.T) {
 		db, err := store.Open(store.Config{FS: fs, Dir: "/raft"})
 		require.NoError(t, err)
 		due := make(chan struct{}, 1)
-		l, err := newLogStore(db, RaftLogLimits{SnapshotBytes: 1000, SnapshotEntries: 4, TrailingBytes: 30, TrailingEntries: 3}, due)
+		l, err := newLogStore(db, RaftLogLimits{
+			SnapshotBytes:   1000,
+			SnapshotEntries: 4,
+			TrailingBytes:   30,
+			TrailingEntries: 3,
+		}, due)
 		require.NoError(t, err)
 		return l, due, func() { require.NoError(t, db.Close()) }
 	}

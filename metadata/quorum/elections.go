@@ -7,12 +7,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxElectionTimeoutDoublings is how many times the election timeout may double, which takes the default of 500 ms to 8 s.
+// maxElectionTimeoutDoublings is how many times the election timeout may double, which takes the default of 500 ms to 8
+// s.
 const maxElectionTimeoutDoublings = 4
 
-// electionBackoff doubles the election timeout for each term in which this server is a candidate, until a leader is known. An
-// election round needs three fsyncs on the candidate and on each voter, so with slow disks a fixed timeout could expire before
-// the votes arrive in every round.
+// electionBackoff doubles the election timeout for each term in which this server is a candidate, until a leader is
+// known. An election round needs three fsyncs on the candidate and on each voter, so with slow disks a fixed timeout
+// could expire before the votes arrive in every round.
 type electionBackoff struct {
 	sync.Mutex // also serialises calls to raft.ReloadConfig
 	term       uint64

@@ -26,9 +26,10 @@ func (q *Quorum) HandOver(id string) error {
 	return translateRaftError(q.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id)).Error())
 }
 
-// TriggerElectionOn sends TimeoutNow to another voter, which starts an election at once, as in a leadership transfer. The other voters
-// grant their votes even if they still have a leader.
+// TriggerElectionOn sends TimeoutNow to another voter, which starts an election at once, as in a leadership transfer.
+// The other voters grant their votes even if they still have a leader.
 func (q *Quorum) TriggerElectionOn(serverID string) error {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(q.cfg.ID), Addr: []byte(q.cfg.ID)}
-	return q.transport.TimeoutNow(raft.ServerID(serverID), raft.ServerAddress(serverID), &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
+	return q.transport.TimeoutNow(raft.ServerID(serverID), raft.ServerAddress(serverID),
+		&raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
 }

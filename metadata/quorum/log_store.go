@@ -20,7 +20,8 @@ type logStore struct {
 	limits RaftLogLimits
 	// due receives a non-blocking signal when a snapshot is due.
 	due chan<- struct{}
-	// committing serialises commits, so that a commit never blocks on Pebble's internal locks while another waits for the disk.
+	// committing serialises commits, so that a commit never blocks on Pebble's internal locks while another waits for the
+	// disk.
 	committing disk.Mutex
 	// end identifies the last entry passed to StoreLogs, which may not be on disk yet.
 	end atomic.Pointer[logEnd]

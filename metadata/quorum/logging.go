@@ -76,8 +76,8 @@ var unreachablePeerLogMessages = []string{
 	"failed to receive whole snapshot", "failed to send snapshot to", "peer has newer term, stopping replication",
 }
 
-// isRoutineLogLine reports whether a Raft log message should be demoted to debug output. All warnings are demoted, except
-// "starting election" and "stepping down", which explain a change of leader.
+// isRoutineLogLine reports whether a Raft log message should be demoted to debug output. All warnings are demoted,
+// except "starting election" and "stepping down", which explain a change of leader.
 func isRoutineLogLine(level hclog.Level, msg string, args []any) bool {
 	if level == hclog.Warn {
 		return !strings.HasSuffix(msg, ", starting election") && !strings.HasSuffix(msg, "stepping down")

@@ -14,8 +14,8 @@ type Machine interface {
 	// restart; it must ignore them. The caller owns data. The return value is the proposal's answer.
 	Apply(index, term uint64, data []byte) any
 
-	// Checkpoint writes a durable copy of the state to the new directory dir, and returns the index of the last command in the
-	// copy. On return, the live state is also durable up to that index. It runs concurrently with Apply.
+	// Checkpoint writes a durable copy of the state to the new directory dir, and returns the index of the last command
+	// in the copy. On return, the live state is also durable up to that index. It runs concurrently with Apply.
 	Checkpoint(dir string) (applied uint64, err error)
 
 	// Restore replaces the state by the copy in dir, durably, leaving dir as

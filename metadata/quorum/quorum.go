@@ -174,14 +174,15 @@ func (q *Quorum) open() (err error) {
 			"the log begins at %d, but the state ends at %d and the newest snapshot at %d",
 			first, q.cfg.Machine.Applied(), meta.Index)}
 	}
-	// Every applied command was first made durable in the log, so a log that ends before the applied index has lost entries, and
-	// Raft would reuse their indexes. The exception is a snapshot received from the leader, which may contain commands that have
-	// not reached this log yet.
+	// Every applied command was first made durable in the log, so a log that ends before the applied index has lost
+	// entries, and Raft would reuse their indexes. The exception is a snapshot received from the leader, which may
+	// contain commands that have not reached this log yet.
 	last := max(q.logs.last, meta.Index)
 	q.stored = max(last, q.cfg.Machine.Applied())
 	if last > 0 && last < q.cfg.Machine.Applied() && !meta.Received {
 		return &CorruptError{Name: path.Join(q.cfg.Dir, "raft"), Cause: fmt.Errorf(
-			"the log ends at %d, but the state is of index %d: restore the directory from a backup", last, q.cfg.Machine.Applied())}
+			"the log ends at %d, but the state is of index %d: restore the directory from a backup",
+			last, q.cfg.Machine.Applied())}
 	}
 	q.snaps.received = q.logs.resetLogToSnapshot
 	if meta.Received { // the node may have stopped between storing the snapshot and restarting the log
@@ -338,8 +339,8 @@ func (q *Quorum) LeaderChanged() <-chan struct{} {
 	return q.elected
 }
 
-// observe handles Raft's leader change notifications. It is registered as the observer's filter and always returns false, because
-// a filter sees every notification, whereas the observer's channel drops them when it is full.
+// observe handles Raft's leader change notifications. It is registered as the observer's filter and always returns
+// false, because a filter sees every notification, whereas the observer's channel drops them when it is full.
 func (q *Quorum) observe(o *raft.Observation) bool {
 	if seen, ok := o.Data.(raft.LeaderObservation); ok {
 		if seen.LeaderID != "" {
@@ -377,7 +378,8 @@ func (q *Quorum) Snapshot() error {
 	}
 	err := q.raft.Snapshot().Error()
 	// Raft declines to snapshot while a membership change is unapplied. That error has no sentinel, so match its text.
-	if errors.Is(err, raft.ErrNothingNewToSnapshot) || (err != nil && strings.HasPrefix(err.Error(), "cannot take snapshot now")) {
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) ||
+		(err != nil && strings.HasPrefix(err.Error(), "cannot take snapshot now")) {
 		return nil
 	}
 	return err

@@ -19,7 +19,12 @@ import (
 
 // small limits make snapshots come after a few commands.
 func small(c *quorum.Config) {
-	c.Limits = quorum.RaftLogLimits{SnapshotBytes: 4 << 10, SnapshotEntries: 20, TrailingBytes: 1 << 10, TrailingEntries: 5}
+	c.Limits = quorum.RaftLogLimits{
+		SnapshotBytes:   4 << 10,
+		SnapshotEntries: 20,
+		TrailingBytes:   1 << 10,
+		TrailingEntries: 5,
+	}
 }
 
 func TestLoneVoter(t *testing.T) {

@@ -266,8 +266,8 @@ func (s *snapshotStore) Create(
 	return &snapshotSink{store: s, id: id, temp: temp, meta: m}, nil
 }
 
-// snapshotSink writes a new snapshot, either from a checkpoint of the local state (fromCheckpoint) or from the leader's snapshot
-// stream (Write).
+// snapshotSink writes a new snapshot, either from a checkpoint of the local state (fromCheckpoint) or from the leader's
+// snapshot stream (Write).
 type snapshotSink struct {
 	store  *snapshotStore
 	id     string
@@ -327,7 +327,8 @@ func (s *snapshotSink) Close() error {
 	if !s.meta.Received || s.store.received == nil {
 		return nil
 	}
-	// Reset the Raft log to this snapshot only if it is the newest. Resetting to an older snapshot would leave a gap in the log.
+	// Reset the Raft log to this snapshot only if it is the newest. Resetting to an older snapshot would leave a gap in
+	// the log.
 	newest, _, _, err := s.store.newest()
 	if err != nil || newest != s.id {
 		return err

@@ -38,9 +38,10 @@ type followerState struct {
 	reported    bool
 }
 
-// transport wraps Raft's network transport and records each server's replication progress. A request to an unreachable server
-// blocks until a heartbeat to it succeeds, instead of failing. A failure would make Raft back off for up to 10 s, which would
-// delay the server's catch-up when it returns. To Raft, blocked and delayed requests look like a slow network.
+// transport wraps Raft's network transport and records each server's replication progress. A request to an unreachable
+// server blocks until a heartbeat to it succeeds, instead of failing. A failure would make Raft back off for up to 10
+// s, which would delay the server's catch-up when it returns. To Raft, blocked and delayed requests look like a slow
+// network.
 type transport struct {
 	*raft.NetworkTransport
 	q *Quorum
@@ -78,7 +79,9 @@ func newTransport(q *Quorum) *transport {
 }
 
 // AppendEntries implements raft.Transport, as do the other exported methods.
-func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *transport) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	last := req.PrevLogEntry + uint64(len(req.Entries)) // 0 in a heartbeat
 	t.delayIdleAppendEntries(id, req)
 	for {
@@ -94,7 +97,13 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 	}
 }
 
-func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *transport) InstallSnapshot(
+	id raft.ServerID,
+	to raft.ServerAddress,
+	req *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
 	err := t.NetworkTransport.InstallSnapshot(id, to, req, resp, data)
 	if err != nil {
 		t.awaitReachable(id, req.Term) // Raft then sends its newest snapshot
@@ -107,14 +116,16 @@ func (t *transport) Close() error {
 	return t.NetworkTransport.Close()
 }
 
-// delayIdleAppendEntries delays an AppendEntries request that only repeats the commit index, until the leader starts storing a new
-// entry or maxIdleAppendEntriesDelay passes. The request's round trip then overlaps that disk write. Raft sends these requests every
-// Timers.Commit, and they would be half of an idle quorum's traffic. Heartbeats are never delayed.
+// delayIdleAppendEntries delays an AppendEntries request that only repeats the commit index, until the leader starts
+// storing a new entry or maxIdleAppendEntriesDelay passes. The request's round trip then overlaps that disk write. Raft
+// sends these requests every Timers.Commit, and they would be half of an idle quorum's traffic. Heartbeats are never
+// delayed.
 func (t *transport) delayIdleAppendEntries(id raft.ServerID, req *raft.AppendEntriesRequest) {
 	t.mu.Lock()
 	s, term := t.servers[id], t.term
 	t.mu.Unlock()
-	if len(req.Entries) > 0 || req.PrevLogEntry == 0 || req.Term != term || s.Failing || s.knownCommit < req.PrevLogEntry {
+	if len(req.Entries) > 0 || req.PrevLogEntry == 0 || req.Term != term || s.Failing ||
+		s.knownCommit < req.PrevLogEntry {
 		return
 	}
 	if end := t.q.logs.end.Load(); end.index == req.PrevLogEntry {
@@ -126,8 +137,8 @@ func (t *transport) delayIdleAppendEntries(id raft.ServerID, req *raft.AppendEnt
 	}
 }
 
-// awaitReachable waits until a server responds again. It returns false if this node stops being the leader of term, or the server
-// is removed from the quorum.
+// awaitReachable waits until a server responds again. It returns false if this node stops being the leader of term, or
+// the server is removed from the quorum.
 func (t *transport) awaitReachable(id raft.ServerID, term uint64) bool {
 	<-t.started
 	r := t.q.raft

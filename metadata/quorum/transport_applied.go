@@ -28,7 +28,8 @@ func (t *transport) receive() {
 	}
 }
 
-// skipApplied removes already applied entries from a request. If nothing is left for Raft to do, it answers the request itself.
+// skipApplied removes already applied entries from a request. If nothing is left for Raft to do, it answers the request
+// itself.
 func (t *transport) skipApplied(rpc raft.RPC) (answered bool) {
 	r := t.q.raft
 	switch req := rpc.Command.(type) {
@@ -53,7 +54,8 @@ func dropAppliedEntries(req *raft.AppendEntriesRequest, first, applied uint64) {
 	if previous > applied || (previous == applied && previous >= first) {
 		return
 	}
-	// Cap the commit index at the request's last entry. Otherwise Raft could commit later local entries, which may be stale.
+	// Cap the commit index at the request's last entry. Otherwise Raft could commit later local entries, which may be
+	// stale.
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, previous+count)
 	req.Entries = req.Entries[min(applied-previous, count):]
 	req.PrevLogEntry, req.PrevLogTerm = 0, 0 // Raft then checks no previous entry

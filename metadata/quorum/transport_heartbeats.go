@@ -16,8 +16,8 @@ const (
 
 var errWaitingForDisk = errors.New("the server is waiting for its disk")
 
-// leaderHint identifies a leader known only from a heartbeat whose term this server has not yet persisted. It lets a node with a
-// hung disk still forward requests to the new leader.
+// leaderHint identifies a leader known only from a heartbeat whose term this server has not yet persisted. It lets a
+// node with a hung disk still forward requests to the new leader.
 type leaderHint struct {
 	id   string
 	term uint64
@@ -35,7 +35,8 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 			return
 		}
 		req, ok := rpc.Command.(*raft.AppendEntriesRequest)
-		if term := t.q.raft.CurrentTerm(); ok && (req.Term > term || (req.Term == term && t.q.raft.State() != raft.Follower)) {
+		if term := t.q.raft.CurrentTerm(); ok &&
+			(req.Term > term || (req.Term == term && t.q.raft.State() != raft.Follower)) {
 			t.q.setLeaderHint(leaderHint{id: string(req.ID), term: req.Term, at: time.Now()})
 			select {
 			case t.incoming <- rpc:

@@ -8,7 +8,8 @@ import "strandline/metadata/access"
 type ChangeAccess struct {
 	// Rows are the entries to store or delete. If several have the same key, the last wins.
 	Rows []access.Row
-	// DeleteACLs deletes the existing ACLs that match any of the filters. The filters are evaluated before Rows is applied.
+	// DeleteACLs deletes the existing ACLs that match any of the filters. The filters are evaluated before Rows is
+	// applied.
 	DeleteACLs []access.Filter
 	// Seed marks Rows as the initial users. They are ignored if the cluster has had initial
 	// users, or has any credential.

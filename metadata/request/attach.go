@@ -2,12 +2,15 @@ package request
 
 import "strandline/internal/cluster"
 
-// The requests in this file serve topics from the object store of another cluster, the source. They need metadata level 7.
+// The requests in this file serve topics from the object store of another cluster, the source. They need metadata level
+// 7.
 
-// AttachTopics creates topics under the source's ids, with cluster.HoldOffline. A topic that is attached already only gets
-// the partitions that it lacks and, if it is followed, the configs. The request can be repeated. The answer is nil.
+// AttachTopics creates topics under the source's ids, with cluster.HoldOffline. A topic that is attached already only
+// gets the partitions that it lacks and, if it is followed, the configs. The request can be repeated. The answer is
+// nil.
 type AttachTopics struct {
-	// Location is the id of the source's location. The first request records it, and later ones must name the same (attach A7).
+	// Location is the id of the source's location. The first request records it, and later ones must name the same
+	// (attach A7).
 	Location string
 	// Branch makes the cluster a branch. The first request decides that.
 	Branch bool
@@ -28,7 +31,8 @@ type AttachedTopic struct {
 type AdoptObjects struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch
-	// Generation is that of the catalog with which the source's list was compared. The request is refused if it has changed.
+	// Generation is that of the catalog with which the source's list was compared. The request is refused if it has
+	// changed.
 	Generation int64
 	// LogStart drops the segments that end at or below it. It may lie past the present remote end offset.
 	LogStart  cluster.Offset

@@ -30,8 +30,9 @@ type Node struct {
 	Demoted bool
 }
 
-// RegisterNode stores a node's registration, replacing any with the same id. At metadata format level 1 it first upgrades to
-// level 2, so the sender must already have converted the data directories to the multi-node format. The answer is nil.
+// RegisterNode stores a node's registration, replacing any with the same id. At metadata format level 1 it first
+// upgrades to level 2, so the sender must already have converted the data directories to the multi-node format. The
+// answer is nil.
 type RegisterNode struct{ Node Node }
 
 // AddVoter makes a node a voter once it has caught up. A zero Directory or an empty
@@ -72,7 +73,8 @@ type Reassignment struct {
 	Cancel    bool // cancel the running reassignment and restore the original replicas
 }
 
-// ElectionKind selects the type of leader election. ElectPreferred and ElectUnclean have the values of Kafka's ElectionType.
+// ElectionKind selects the type of leader election. ElectPreferred and ElectUnclean have the values of Kafka's
+// ElectionType.
 type ElectionKind int8
 
 // Kinds of elections.
@@ -88,8 +90,8 @@ type ElectLeaders struct {
 	Partitions []Election
 }
 
-// Election names a partition in ElectLeaders. Leader and the epochs are used only by ElectNamed. They are the values from when
-// the operator compared the replicas' logs, and the election is refused if either epoch has changed since.
+// Election names a partition in ElectLeaders. Leader and the epochs are used only by ElectNamed. They are the values
+// from when the operator compared the replicas' logs, and the election is refused if either epoch has changed since.
 type Election struct {
 	Topic       string
 	Partition   int32

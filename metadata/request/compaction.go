@@ -9,9 +9,9 @@ import (
 // The requests in this file serve compaction in the tier. A partition's leader sends
 // them. Each can be repeated, and each answer is nil.
 
-// SwapSegments replaces adjacent live segments with one that covers the same offsets. It increments the Generation in the
-// partition's catalog summary, and raises its Floor to the new segment's end. If Object.Rewritten is false, the request
-// instead repairs a single segment: Floor is unchanged, and any replica may send it.
+// SwapSegments replaces adjacent live segments with one that covers the same offsets. It increments the Generation in
+// the partition's catalog summary, and raises its Floor to the new segment's end. If Object.Rewritten is false, the
+// request instead repairs a single segment: Floor is unchanged, and any replica may send it.
 type SwapSegments struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch

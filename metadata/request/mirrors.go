@@ -10,8 +10,8 @@ type Mirror struct {
 	Name            string
 	Source          []string // bootstrap addresses
 	SourceClusterID string
-	// Properties are the client properties for the source and its schema registry. They contain credentials, so no client,
-	// log or object store may get them (mirror M10).
+	// Properties are the client properties for the source and its schema registry. They contain credentials, so no
+	// client, log or object store may get them (mirror M10).
 	Properties              map[string]string
 	Topics, Exclude, Groups string // regular expressions
 	ACLs                    bool
@@ -24,7 +24,8 @@ type Mirror struct {
 // String formats the mirror without its credentials.
 func (m Mirror) String() string { return "mirror " + m.Name }
 
-// CreateMirror creates a mirror, which adopts the mirror topics that carry its name. It needs metadata level 6. The answer is nil.
+// CreateMirror creates a mirror, which adopts the mirror topics that carry its name. It needs metadata level 6. The
+// answer is nil.
 type CreateMirror struct {
 	Mirror       Mirror
 	ValidateOnly bool
@@ -33,7 +34,8 @@ type CreateMirror struct {
 // AlterMirror replaces a mirror's settings. It is refused unless Mirror.Revision is the stored one. The answer is nil.
 type AlterMirror struct{ Mirror Mirror }
 
-// DeleteMirror deletes a mirror. Its topics stay read-only, and its copied ACLs become ordinary ones. The answer is nil.
+// DeleteMirror deletes a mirror. Its topics stay read-only, and its copied ACLs become ordinary ones. The answer is
+// nil.
 type DeleteMirror struct{ Name string }
 
 // SyncMirrorTopics creates a mirror's topics, or brings them up to date. The answer is an Outcomes.
@@ -60,8 +62,8 @@ type StopMirrorTopic struct {
 	Reason string
 }
 
-// SourceLeader says that one leader of a source partition has served all batches of the mirror partition from an offset on. It
-// stays true for as long as that leader keeps its epoch.
+// SourceLeader says that one leader of a source partition has served all batches of the mirror partition from an offset
+// on. It stays true for as long as that leader keeps its epoch.
 type SourceLeader struct {
 	Broker, Epoch int32
 	From          cluster.Offset
@@ -88,8 +90,9 @@ type PartitionSourceLeader struct {
 	Source      SourceLeader
 }
 
-// PromoteMirrorTopics turns mirror topics into ordinary topics, which the mirror never copies again. It also works if the mirror
-// does not exist. It skips topics that are ordinary already, so it can be repeated after ErrOutcomeUnknown. The answer is nil.
+// PromoteMirrorTopics turns mirror topics into ordinary topics, which the mirror never copies again. It also works if
+// the mirror does not exist. It skips topics that are ordinary already, so it can be repeated after ErrOutcomeUnknown.
+// The answer is nil.
 type PromoteMirrorTopics struct {
 	Mirror string
 	Topics []cluster.TopicID
@@ -97,8 +100,8 @@ type PromoteMirrorTopics struct {
 	DeleteMirror bool
 }
 
-// CopyMirrorACLs adds and removes ACLs for a mirror that copies them. It removes only ACLs that this mirror has added. The changes
-// that take rights away come first. The answer is nil.
+// CopyMirrorACLs adds and removes ACLs for a mirror that copies them. It removes only ACLs that this mirror has added.
+// The changes that take rights away come first. The answer is nil.
 type CopyMirrorACLs struct {
 	Mirror      string
 	Add, Remove []access.ACL

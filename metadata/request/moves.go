@@ -12,20 +12,20 @@ const (
 	NoMoveLimit     int64 = -1
 )
 
-// Sizes maps each partition to the bytes that moving a replica of it would copy. A missing partition counts as empty, and nil
-// means unknown. Sizes only break ties and limit concurrent moves, so estimates suffice.
+// Sizes maps each partition to the bytes that moving a replica of it would copy. A missing partition counts as empty,
+// and nil means unknown. Sizes only break ties and limit concurrent moves, so estimates suffice.
 type Sizes map[cluster.TopicPartition]int64
 
-// Rebalance starts balancing replicas and leaders across the brokers, or changes the throttle rate of a running rebalance. With
-// Cancel set, it stops the rebalance and reverts its unfinished moves. The answer is nil.
+// Rebalance starts balancing replicas and leaders across the brokers, or changes the throttle rate of a running
+// rebalance. With Cancel set, it stops the rebalance and reverts its unfinished moves. The answer is nil.
 type Rebalance struct {
 	Cancel bool
 	Rate   int64
 	Sizes  Sizes
 }
 
-// Drain starts moving all replicas off a node, and replaces the node as a Raft voter. The node gets no new replicas until the
-// drain is cancelled or the node is unregistered. The answer is nil.
+// Drain starts moving all replicas off a node, and replaces the node as a Raft voter. The node gets no new replicas
+// until the drain is cancelled or the node is unregistered. The answer is nil.
 type Drain struct {
 	Broker cluster.BrokerID
 	Cancel bool
@@ -49,7 +49,8 @@ type Movement struct {
 	Voters int32
 	// Moving lists the running reassignments that the controller has started.
 	Moving []Move
-	// Balanced lists the brokers covered by an earlier rebalance. auto.rebalance.enable is triggered only by other brokers.
+	// Balanced lists the brokers covered by an earlier rebalance. auto.rebalance.enable is triggered only by other
+	// brokers.
 	Balanced []cluster.BrokerID
 	// Cordoned lists the log directories that brokers report in cordoned.log.dirs.
 	Cordoned []cluster.DirectoryID
@@ -121,7 +122,8 @@ const (
 	WaitVote         WaitCause = "vote"
 )
 
-// Wait describes one reason why replica moves are blocked. The controller resumes them automatically when the cause is gone.
+// Wait describes one reason why replica moves are blocked. The controller resumes them automatically when the cause is
+// gone.
 type Wait struct {
 	Cause WaitCause
 	// Broker is the broker that is down for WaitBroker, and otherwise the broker being

@@ -41,7 +41,8 @@ type RegisterBroker struct {
 	Defaults map[string]string
 	// Missing are the broker's replicas that had no folder at its start, and begin empty.
 	Missing []cluster.TopicPartition
-	// Incomplete lists the replicas that have lost records. Leader elections treat them as if their disk had been replaced.
+	// Incomplete lists the replicas that have lost records. Leader elections treat them as if their disk had been
+	// replaced.
 	Incomplete []cluster.TopicPartition
 }
 
@@ -104,8 +105,8 @@ const (
 	FeatureUnsafeDowngrade FeatureUpdateType = 3
 )
 
-// CreateTopics creates topics, each of which succeeds or fails independently. The answer is a CreateTopicsResult with one entry
-// per topic, in order.
+// CreateTopics creates topics, each of which succeeds or fails independently. The answer is a CreateTopicsResult with
+// one entry per topic, in order.
 type CreateTopics struct {
 	Topics       []NewTopic
 	ValidateOnly bool
@@ -198,10 +199,11 @@ type AlterConfig struct {
 	Replace bool
 	// NoTier, if set, says why the topic must not become tiered, or a bucket topic.
 	NoTier string
-	// LocalStarts holds each in-sync replica's local log start offset. It is required to disable tiering, and to enable it for a
-	// compacted topic that still has remote segments from an earlier period of tiering.
+	// LocalStarts holds each in-sync replica's local log start offset. It is required to disable tiering, and to enable
+	// it for a compacted topic that still has remote segments from an earlier period of tiering.
 	LocalStarts map[Replica]cluster.Offset
-	// HiddenTopics are the protected topics that the client may not describe. The refusal of a broker's default does not name them.
+	// HiddenTopics are the protected topics that the client may not describe. The refusal of a broker's default does not
+	// name them.
 	HiddenTopics []string
 }
 
@@ -282,13 +284,14 @@ type StartSegment struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch // the requesting leader's epoch
 	Span        SegmentSpan
-	// Deadline is the time by which the upload will have finished or been aborted. The catalog keeps the upload's entry at least
-	// until then, so that a leftover object can be found and deleted.
+	// Deadline is the time by which the upload will have finished or been aborted. The catalog keeps the upload's entry
+	// at least until then, so that a leftover object can be found and deleted.
 	Deadline time.Time
-	// Lasts is the time remaining until Deadline. In case the clocks differ, the controller extends the deadline to at least
-	// Lasts after its own current time.
+	// Lasts is the time remaining until Deadline. In case the clocks differ, the controller extends the deadline to at
+	// least Lasts after its own current time.
 	Lasts time.Duration
-	// Rewrite marks an upload that will replace live segments through SwapSegments. Span must cover those segments exactly.
+	// Rewrite marks an upload that will replace live segments through SwapSegments. Span must cover those segments
+	// exactly.
 	Rewrite bool
 	// Ahead lets Base lie past RemoteEndOffset, while the segments before it are still
 	// being uploaded. It needs format level 4, and excludes Rewrite.
@@ -304,8 +307,8 @@ type PublishSegment struct {
 	Object      ObjectSummary
 }
 
-// PublishSegments publishes several segments in order, in one round trip. It stops at the first segment that is refused; the
-// earlier segments stay published. It needs metadata format level 4. The answer is nil.
+// PublishSegments publishes several segments in order, in one round trip. It stops at the first segment that is
+// refused; the earlier segments stay published. It needs metadata format level 4. The answer is nil.
 type PublishSegments struct {
 	Segments []PublishSegment
 }
@@ -315,8 +318,8 @@ type PublishSegments struct {
 type ObjectSummary struct {
 	ObjectBytes  int64 // size of the whole object
 	SegmentBytes int64 // size of the record batches, which start at position 0
-	// IndexPosition is the byte position of the index sections, which follow the batches and the optional block of record keys.
-	// IndexBytes is their total size, and FooterBytes is the size of the footer at the object's end.
+	// IndexPosition is the byte position of the index sections, which follow the batches and the optional block of record
+	// keys. IndexBytes is their total size, and FooterBytes is the size of the footer at the object's end.
 	IndexPosition int64
 	IndexBytes    int64
 	FooterBytes   int64
@@ -331,18 +334,19 @@ type ObjectSummary struct {
 	Rewritten, Imported bool
 }
 
-// AbandonSegment cancels a started upload. Any object under the upload's key may be deleted once the upload's deadline has
-// passed. The answer is nil.
+// AbandonSegment cancels a started upload. Any object under the upload's key may be deleted once the upload's deadline
+// has passed. The answer is nil.
 type AbandonSegment struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch
 	ID          cluster.SegmentID
 }
 
-// AdvanceLogStart advances a tiered partition's log start offset, for DeleteRecords or retention. It must succeed before the
-// broker acts on the new offset. Remote segments entirely below Offset expire, in steps if many. If Offset is past the remote
-// end offset, all remote segments expire, and the remote end offset becomes BatchBase, the base offset of the local batch
-// containing Offset. An Offset at or below the current log start changes nothing. The answer is a LogStart.
+// AdvanceLogStart advances a tiered partition's log start offset, for DeleteRecords or retention. It must succeed
+// before the broker acts on the new offset. Remote segments entirely below Offset expire, in steps if many. If Offset
+// is past the remote end offset, all remote segments expire, and the remote end offset becomes BatchBase, the base
+// offset of the local batch containing Offset. An Offset at or below the current log start changes nothing. The answer
+// is a LogStart.
 type AdvanceLogStart struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch
@@ -353,8 +357,9 @@ type AdvanceLogStart struct {
 // LogStart answers AdvanceLogStart.
 type LogStart struct{ Offset cluster.Offset }
 
-// RemoveSegments removes segments from the catalog after their objects have been deleted. Each must be replaced, expired, or an
-// upload past its deadline. For a deleted topic, LeaderEpoch must be cluster.NoLeaderEpoch. The answer is nil.
+// RemoveSegments removes segments from the catalog after their objects have been deleted. Each must be replaced,
+// expired, or an upload past its deadline. For a deleted topic, LeaderEpoch must be cluster.NoLeaderEpoch. The answer
+// is nil.
 type RemoveSegments struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch

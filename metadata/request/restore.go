@@ -71,7 +71,8 @@ type MarkRestore struct {
 // NoteDeletedGroup records a group's deletion, so that completing a partial recovery does not bring the group back.
 type NoteDeletedGroup struct{ Group string }
 
-// NoteSchemaID records the highest schema id in use, so that it is not reused if the schema registry's log loses recent records.
+// NoteSchemaID records the highest schema id in use, so that it is not reused if the schema registry's log loses recent
+// records.
 type NoteSchemaID struct{ ID int }
 
 // RaiseCounters raises leader epochs and the next producer id to at least these values.
@@ -80,7 +81,8 @@ type RaiseCounters struct {
 	NextProducerID cluster.ProducerID
 }
 
-// RestoreSegments adds objects found in the store to the catalog as live segments, in order, starting at the remote end offset.
+// RestoreSegments adds objects found in the store to the catalog as live segments, in order, starting at the remote end
+// offset.
 type RestoreSegments struct {
 	Partition cluster.TopicPartition
 	Segments  []RestoredSegment

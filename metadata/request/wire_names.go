@@ -2,8 +2,8 @@ package request
 
 import "reflect"
 
-// The names of these types, their fields and the sentinel errors are sent between nodes that may run different releases, so they
-// must not change. testdata/wire.golden checks them.
+// The names of these types, their fields and the sentinel errors are sent between nodes that may run different
+// releases, so they must not change. testdata/wire.golden checks them.
 
 var requestTypes = typesByName(
 	AbandonSegment{},

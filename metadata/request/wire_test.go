@@ -77,7 +77,9 @@ func samples(t testing.TB) (lines []string) {
 	}
 	return append(lines,
 		roundTrip(t, resultTypes, Reply{}),
-		roundTrip(t, resultTypes, Reply{Result: Outcomes{Errs: []error{nil, &Error{}, Refuse(ErrInvalidTopicName, "\xff")}}}),
+		roundTrip(t, resultTypes, Reply{
+			Result: Outcomes{Errs: []error{nil, &Error{}, Refuse(ErrInvalidTopicName, "\xff")}},
+		}),
 		roundTrip(t, requestTypes, Reply{Result: CreateTopics{Topics: []NewTopic{
 			{Name: "\xc3\x28", Partitions: -1, Configs: map[string]string{"\xfe": ""}},
 			{Assignment: [][]cluster.BrokerID{nil, {}, {0}}, Configs: map[string]string{}},

@@ -13,8 +13,8 @@ import (
 	"strandline/metadata/store"
 )
 
-// Apply implements quorum.Machine. It returns nil on success, or an error if the command was refused or the State has stopped
-// after a fatal error.
+// Apply implements quorum.Machine. It returns nil on success, or an error if the command was refused or the State has
+// stopped after a fatal error.
 func (s *State) Apply(index, term uint64, data []byte) any {
 	if err := s.stopErr(); err != nil {
 		return err
@@ -108,7 +108,9 @@ func (s *State) apply(at image.Position, c command.Command, data []byte) error {
 }
 
 // commitAndPublish stores a command's changes and shows them to readers. It returns the partitions that they changed.
-func (s *State) commitAndPublish(e *catalogEdits, history History, durability store.Durability) ([]cluster.TopicPartition, error) {
+func (s *State) commitAndPublish(
+	e *catalogEdits, history History, durability store.Durability,
+) ([]cluster.TopicPartition, error) {
 	s.publishing <- struct{}{}
 	defer func() { <-s.publishing }()
 	if err := e.batch.Commit(durability); err != nil {
@@ -312,8 +314,8 @@ func (e *catalogEdits) addTopicTombstone(topic cluster.TopicID) error {
 	return nil
 }
 
-// clearTombstoneIfRecovered removes the tombstone of a deleted topic that a recovery has recreated. The topic's segments then stop counting
-// as expired, and regain the states that they had before the deletion.
+// clearTombstoneIfRecovered removes the tombstone of a deleted topic that a recovery has recreated. The topic's
+// segments then stop counting as expired, and regain the states that they had before the deletion.
 func (e *catalogEdits) clearTombstoneIfRecovered(topic cluster.TopicID) {
 	if t, ok := e.to.TopicByID(topic); ok && t.Hold == cluster.HoldOffline && e.hasTombstone(topic) {
 		e.setDeleted(topic, nil)

@@ -192,9 +192,10 @@ func (s *State) FindEpoch(tp cluster.TopicPartition, e cluster.LeaderEpoch) (cat
 }
 
 func (s *State) Find(tp cluster.TopicPartition, id cluster.SegmentID) (catalog.Segment, bool, error) {
-	seg, ok, err := findSegmentInSnapshot(s, tp, func(_ catalog.Summary, r catalog.Reader) (catalog.Segment, bool, error) {
-		return r.Segment(id)
-	})
+	seg, ok, err := findSegmentInSnapshot(s, tp,
+		func(_ catalog.Summary, r catalog.Reader) (catalog.Segment, bool, error) {
+			return r.Segment(id)
+		})
 	if d, deleted := s.deletedTopic(tp.Topic); ok && deleted {
 		seg = d.SegmentAfterDeletion(seg)
 	}

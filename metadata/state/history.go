@@ -17,10 +17,10 @@ const maxHistoryMarks = 128
 // History is a summary of the commands that led to a state. Two nodes compare theirs to
 // find out whether they have applied the same commands.
 //
-// Comparing Raft indexes and terms is not enough, because a majority restored from backups reuses them. However, the first
-// command of a controller epoch is unique, since it contains the controller's id and a timestamp, and a controller writes each
-// index only once. So nodes have the same state if they agree on where each epoch began and ended, and on which commands they
-// refused.
+// Comparing Raft indexes and terms is not enough, because a majority restored from backups reuses them. However, the
+// first command of a controller epoch is unique, since it contains the controller's id and a timestamp, and a
+// controller writes each index only once. So nodes have the same state if they agree on where each epoch began and
+// ended, and on which commands they refused.
 //
 // A History is immutable. The zero value means unknown, and is treated as compatible with every other History.
 type History struct {
@@ -29,7 +29,8 @@ type History struct {
 	Marks []HistoryMark `json:"marks"`
 }
 
-// HistoryMark identifies a command that began a controller epoch or was refused. Nodes compare marks to detect divergence.
+// HistoryMark identifies a command that began a controller epoch or was refused. Nodes compare marks to detect
+// divergence.
 type HistoryMark struct {
 	Index uint64 `json:"index"`
 	// Previous is the Raft index of the preceding command. Any entries between Previous and Index are internal to Raft.
@@ -54,14 +55,16 @@ func (h History) IsAheadOfControllerLog(controller History, logEnd uint64) bool 
 	return len(h.Marks) > 0 && h.lastMark().Epoch == controller.lastMark().Epoch && h.Applied > logEnd
 }
 
-// HasAppliedLastMarkOf reports whether h has applied the Raft index of o's newest HistoryMark. It is true for an unknown history.
+// HasAppliedLastMarkOf reports whether h has applied the Raft index of o's newest HistoryMark. It is true for an
+// unknown history.
 func (h History) HasAppliedLastMarkOf(o History) bool {
 	return len(h.Marks) == 0 || len(o.Marks) == 0 || h.Applied >= o.lastMark().Index
 }
 
 func (h History) lastMark() HistoryMark { return h.Marks[len(h.Marks)-1] }
 
-// epochAt returns the controller epoch at a Raft index. For an index before the history begins, it returns the first known epoch.
+// epochAt returns the controller epoch at a Raft index. For an index before the history begins, it returns the first
+// known epoch.
 func (h History) epochAt(index uint64) cluster.ControllerEpoch {
 	epoch := h.Marks[0].Epoch
 	for _, m := range h.Marks {
@@ -77,8 +80,8 @@ func (h History) marksBetween(from, to uint64) []HistoryMark {
 	return slices.DeleteFunc(slices.Clone(h.Marks), func(m HistoryMark) bool { return m.Index <= from || m.Index > to })
 }
 
-// contradicts reports whether h's marks show that o has diverged: either o's last command is at an index where h has no command,
-// or h had a higher controller epoch than o at an index that both have applied.
+// contradicts reports whether h's marks show that o has diverged: either o's last command is at an index where h has no
+// command, or h had a higher controller epoch than o at an index that both have applied.
 func (h History) contradicts(o History) bool {
 	return slices.ContainsFunc(h.Marks, func(m HistoryMark) bool {
 		return (m.Previous < o.Applied && o.Applied < m.Index) || (m.Index <= o.Applied && m.Epoch > o.epochAt(m.Index))
@@ -89,7 +92,13 @@ func (h History) contradicts(o History) bool {
 func (h History) withCommand(img *image.Image, data []byte, refused bool) History {
 	if refused || img.ControllerEpoch() != h.lastMark().Epoch {
 		// Use the IEEE polynomial: each command ends with its own CRC32C, so the CRC32C of every whole command is the same.
-		m := HistoryMark{Index: img.Index(), Previous: h.Applied, Epoch: img.ControllerEpoch(), Sum: crc32.ChecksumIEEE(data), Refused: refused}
+		m := HistoryMark{
+			Index:    img.Index(),
+			Previous: h.Applied,
+			Epoch:    img.ControllerEpoch(),
+			Sum:      crc32.ChecksumIEEE(data),
+			Refused:  refused,
+		}
 		h.Marks = append(slices.Clone(h.Marks[max(0, len(h.Marks)+1-maxHistoryMarks):]), m)
 	}
 	h.Applied = img.Index()
@@ -106,8 +115,8 @@ func (h History) write(b *store.Batch, before History) {
 	}
 }
 
-// readHistory reads the stored History that belongs to img. If an older release has applied commands without updating the
-// History, it returns a new History that starts at img's index.
+// readHistory reads the stored History that belongs to img. If an older release has applied commands without updating
+// the History, it returns a new History that starts at img's index.
 func readHistory(r store.Reader, img *image.Image) (History, error) {
 	h := History{Applied: img.Index()}
 	marked, _, err := r.Get(store.HistoryIndexKey())

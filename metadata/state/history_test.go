@@ -24,7 +24,8 @@ func TestHistoriesDiffer(t *testing.T) {
 	later := func(_ *testing.T, a *author, _ *state.State) { a.nowMs++ }
 	idle := func(_ *testing.T, a *author, _ *state.State) { a.entry(); a.nowMs += 10 }
 	refuse := func(t *testing.T, a *author, s *state.State) {
-		require.NotNil(t, s.Apply(a.entry(), uint64(a.epoch), encode(t, a.command(command.ClusterCreated{ClusterID: "again"}))))
+		require.NotNil(t,
+			s.Apply(a.entry(), uint64(a.epoch), encode(t, a.command(command.ClusterCreated{ClusterID: "again"}))))
 		a.sequence--
 	}
 	restless := func(t *testing.T, a *author, s *state.State) {
@@ -95,7 +96,10 @@ func TestHistoryAfterAnOlderRelease(t *testing.T) {
 		s = open(t, fs)
 		h := s.History()
 		require.False(t, h.DivergesFrom(early) || h.DivergesFrom(whole))
-		require.True(t, h.DivergesFrom(state.History{Applied: 1, Marks: []state.HistoryMark{{Index: 1, Epoch: a.epoch + 1}}}), "epochs never fall")
+		require.True(t, h.DivergesFrom(state.History{
+			Applied: 1,
+			Marks:   []state.HistoryMark{{Index: 1, Epoch: a.epoch + 1}},
+		}), "epochs never fall")
 		require.False(t, h.IsAheadOfControllerLog(whole, h.Applied) || h.IsAheadOfControllerLog(early, early.Applied))
 		require.True(t, h.IsAheadOfControllerLog(whole, h.Applied-1))
 		a.apply(t, s, newTopic(2+i, 1)...)

@@ -101,22 +101,31 @@ func newTopic(n, partitions int) []command.Record {
 
 func started(tp cluster.TopicPartition, id int, base, end cluster.Offset) command.SegmentChanged {
 	return command.SegmentChanged{Partition: tp, Event: catalog.StartedEvent{
-		Span:       request.SegmentSpan{ID: segmentID(id), Base: base, End: end, Location: "loc", Key: fmt.Sprintf("key-%d", id)},
+		Span: request.SegmentSpan{
+			ID:       segmentID(id),
+			Base:     base,
+			End:      end,
+			Location: "loc",
+			Key:      fmt.Sprintf("key-%d", id),
+		},
 		DeadlineMs: 1 << 40,
 	}}
 }
 
 func published(tp cluster.TopicPartition, id int, maxTimestamp int64) command.SegmentChanged {
-	return command.SegmentChanged{Partition: tp, Event: catalog.PublishedEvent{ID: segmentID(id), Object: request.ObjectSummary{
-		ObjectBytes:   120,
-		SegmentBytes:  100,
-		IndexPosition: 100,
-		IndexBytes:    10,
-		FooterBytes:   10,
-		MinTimestamp:  1,
-		MaxTimestamp:  maxTimestamp,
-		RecordCount:   5,
-	}}}
+	return command.SegmentChanged{
+		Partition: tp,
+		Event: catalog.PublishedEvent{ID: segmentID(id), Object: request.ObjectSummary{
+			ObjectBytes:   120,
+			SegmentBytes:  100,
+			IndexPosition: 100,
+			IndexBytes:    10,
+			FooterBytes:   10,
+			MinTimestamp:  1,
+			MaxTimestamp:  maxTimestamp,
+			RecordCount:   5,
+		}},
+	}
 }
 
 // entries is the whole image in its stored form.
@@ -226,7 +235,9 @@ func (w *workload) step(t require.TestingT, nowMs int64) []command.Record {
 }
 
 // events carries events out on the twin.
-func (w *workload) events(t require.TestingT, nowMs int64, tp cluster.TopicPartition, events ...catalog.Event) []command.Record {
+func (w *workload) events(
+	t require.TestingT, nowMs int64, tp cluster.TopicPartition, events ...catalog.Event,
+) []command.Record {
 	var records []command.Record
 	tab := w.table(tp)
 	for _, ev := range events {

@@ -22,7 +22,8 @@ func TestUnknownLevelStops(t *testing.T) {
 			s.Apply(a.entry(), uint64(a.epoch), encode(t, c))
 		},
 		"feature": func(t *testing.T, _ disk.FS, s *state.State, a *author) {
-			s.Apply(a.entry(), uint64(a.epoch), encode(t, a.command(command.FeatureSet{Name: image.VersionFeature, Level: next})))
+			s.Apply(a.entry(), uint64(a.epoch),
+				encode(t, a.command(command.FeatureSet{Name: image.VersionFeature, Level: next})))
 		},
 		"snapshot": func(t *testing.T, fs disk.FS, s *state.State, _ *author) {
 			db, err := store.Open(store.Config{FS: fs, Dir: "/m/newer"})

@@ -35,7 +35,8 @@ type Change struct {
 	Partitions []cluster.TopicPartition
 }
 
-// blockCacheBytes is the database's block cache size. It is twice store.DefaultCacheBytes, to fit the catalog of a large cluster.
+// blockCacheBytes is the database's block cache size. It is twice store.DefaultCacheBytes, to fit the catalog of a
+// large cluster.
 const blockCacheBytes = 16 << 20
 
 // Config configures a State.
@@ -95,7 +96,12 @@ func Open(cfg Config) (*State, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &State{cfg: cfg, log: cfg.Logger, folders: dbFolders{fs: cfg.FS, dir: cfg.Dir}, publishing: make(chan struct{}, 1)}
+	s := &State{
+		cfg:        cfg,
+		log:        cfg.Logger,
+		folders:    dbFolders{fs: cfg.FS, dir: cfg.Dir},
+		publishing: make(chan struct{}, 1),
+	}
 	if err := disk.EnsureDir(cfg.FS, cfg.Dir); err != nil {
 		return nil, fmt.Errorf("metadata state folder: %w", err)
 	}
@@ -135,13 +141,20 @@ type loadedDB struct {
 }
 
 func (s *State) load(folderNumber uint64) (l loadedDB, err error) {
-	db, err := store.Open(store.Config{FS: s.cfg.FS, Dir: s.folders.path(folderNumber), Logger: s.log, Fatal: s.cfg.Fatal, CacheBytes: blockCacheBytes})
+	db, err := store.Open(store.Config{
+		FS:         s.cfg.FS,
+		Dir:        s.folders.path(folderNumber),
+		Logger:     s.log,
+		Fatal:      s.cfg.Fatal,
+		CacheBytes: blockCacheBytes,
+	})
 	if err != nil {
 		return l, err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(fmt.Errorf("reading the metadata state in %s: %w", s.folders.path(folderNumber), err), db.Close())
+			err = errors.Join(fmt.Errorf("reading the metadata state in %s: %w", s.folders.path(folderNumber), err),
+				db.Close())
 		}
 	}()
 	l.db = db

@@ -306,7 +306,11 @@ func TestCheckpointAndRestore(t *testing.T) {
 	}
 
 	var changes []state.Change
-	other, err := state.Open(state.Config{FS: fs, Dir: "/m/other", Applied: func(c state.Change) { changes = append(changes, c) }})
+	other, err := state.Open(state.Config{
+		FS:      fs,
+		Dir:     "/m/other",
+		Applied: func(c state.Change) { changes = append(changes, c) },
+	})
 	require.NoError(t, err)
 	b := begin(t, other)
 	b.apply(t, other, newTopic(200, 1)...)

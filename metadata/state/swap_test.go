@@ -51,13 +51,17 @@ func TestReadersSeeASwapWholeOrNotAtAll(t *testing.T) {
 		}
 	})
 	for n, merged := 1, 0; n < count; n, merged = n+1, count+n {
-		intent, object := started(tp, count+n, 0, cluster.Offset(n+1)).Event.(catalog.StartedEvent), published(tp, n, int64(n)).Event.(catalog.PublishedEvent).Object
+		intent := started(tp, count+n, 0, cluster.Offset(n+1)).Event.(catalog.StartedEvent)
+		object := published(tp, n, int64(n)).Event.(catalog.PublishedEvent).Object
 		intent.Rewrite, object.Rewritten = true, true
-		a.apply(t, s, command.SegmentChanged{Partition: tp, Event: intent}, command.SegmentChanged{Partition: tp, Event: catalog.SwappedEvent{
-			Inputs: []cluster.SegmentID{segmentID(merged), segmentID(n)},
-			Output: intent.Span.ID,
-			Object: object,
-		}})
+		a.apply(t, s, command.SegmentChanged{Partition: tp, Event: intent}, command.SegmentChanged{
+			Partition: tp,
+			Event: catalog.SwappedEvent{
+				Inputs: []cluster.SegmentID{segmentID(merged), segmentID(n)},
+				Output: intent.Span.ID,
+				Object: object,
+			},
+		})
 	}
 	done.Store(true)
 	reading.Wait()

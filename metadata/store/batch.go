@@ -26,8 +26,8 @@ type WriteBatch struct {
 	err   error
 }
 
-// Batch is a WriteBatch that is also a Reader: reads see the DB with the batch's uncommitted changes applied. It uses more memory
-// and time than a plain WriteBatch.
+// Batch is a WriteBatch that is also a Reader: reads see the DB with the batch's uncommitted changes applied. It uses
+// more memory and time than a plain WriteBatch.
 type Batch struct{ *WriteBatch }
 
 // NewBatch returns an empty batch that can be read.
@@ -97,8 +97,8 @@ func (b *Batch) Last(r Range) (Entry, bool, error) {
 	return last(b.db.dir, b.engine(), r)
 }
 
-// Commit applies the changes atomically. If an earlier Set or Delete failed, it returns that error and changes nothing. If Pebble
-// itself fails, Commit calls Config.Fatal and does not return.
+// Commit applies the changes atomically. If an earlier Set or Delete failed, it returns that error and changes nothing.
+// If Pebble itself fails, Commit calls Config.Fatal and does not return.
 func (b *WriteBatch) Commit(durability Durability) error {
 	if b.err != nil {
 		return b.err

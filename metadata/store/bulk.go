@@ -28,9 +28,9 @@ const (
 	l0CompactionMaxWait = 3 * time.Second
 )
 
-// BulkWriter atomically commits many writes, which must be in key order. It writes SSTables directly, bypassing the memtable and
-// the write-ahead log. Use it for several megabytes or more, and a WriteBatch for less. It is not safe for concurrent use, and
-// must be closed.
+// BulkWriter atomically commits many writes, which must be in key order. It writes SSTables directly, bypassing the
+// memtable and the write-ahead log. Use it for several megabytes or more, and a WriteBatch for less. It is not safe for
+// concurrent use, and must be closed.
 type BulkWriter struct {
 	db     *DB
 	names  []string
@@ -58,7 +58,8 @@ func (b *BulkWriter) NextTable() {
 	}
 }
 
-// Set adds an entry to the current SSTable. key must be greater than the previous key in that table. Set copies both slices.
+// Set adds an entry to the current SSTable. key must be greater than the previous key in that table. Set copies both
+// slices.
 func (b *BulkWriter) Set(key, value []byte) {
 	if b.err == nil && b.writer == nil {
 		b.err = b.wrap(b.beginTable())

@@ -19,7 +19,8 @@ import (
 	"strandline/internal/disk"
 )
 
-// formatVersion is the Pebble format version in use. Open upgrades older databases to it; Pebble refuses newer databases.
+// formatVersion is the Pebble format version in use. Open upgrades older databases to it; Pebble refuses newer
+// databases.
 const formatVersion = pebble.FormatTableFormatV6
 
 // unmergedLayersMax is the number of overlapping level-0 tables at which Pebble stops writes until it has merged them.
@@ -76,8 +77,8 @@ type Config struct {
 	// Damaged, if set, is called when the engine's background work finds damage.
 	// Any goroutine may call it, repeatedly. It must not block.
 	Damaged func(err error)
-	// Rebuildable means that the caller rebuilds the database if Open fails. Open is then stricter: it also rejects a damaged
-	// MANIFEST tail, which Pebble would ignore as a torn write.
+	// Rebuildable means that the caller rebuilds the database if Open fails. Open is then stricter: it also rejects a
+	// damaged MANIFEST tail, which Pebble would ignore as a torn write.
 	Rebuildable bool
 	// CacheBytes is the size of Pebble's block cache, and MemTableBytes the size of a memtable. 0 means the default.
 	CacheBytes    int64
@@ -95,8 +96,8 @@ type Entry struct{ Key, Value []byte }
 type Reader interface {
 	// Get returns a copy of a value, and false where there is none.
 	Get(key []byte) ([]byte, bool, error)
-	// Scan yields the entries of a range in key order, as they were when the iteration started. An entry's slices are valid only
-	// until the next entry is yielded. The iteration stops after an error.
+	// Scan yields the entries of a range in key order, as they were when the iteration started. An entry's slices are
+	// valid only until the next entry is yielded. The iteration stops after an error.
 	Scan(r Range) iter.Seq2[Entry, error]
 	// Last returns a copy of the entry with the highest key in the range.
 	Last(r Range) (Entry, bool, error)
@@ -132,13 +133,19 @@ func Open(cfg Config) (*DB, error) {
 	if err := cfg.FS.RemoveAll(path.Join(cfg.Dir, sstableStagingDirName)); err != nil {
 		return nil, fmt.Errorf("metadata store folder: %w", err)
 	}
-	// Pebble charges its memtables, usually two, against the block cache, so add their size. Otherwise no blocks would stay
-	// cached, and every read would decompress them again.
+	// Pebble charges its memtables, usually two, against the block cache, so add their size. Otherwise no blocks would
+	// stay cached, and every read would decompress them again.
 	cache := pebble.NewCache(cfg.CacheBytes + 2*cfg.MemTableBytes)
 	defer cache.Unref() // the DB holds its own reference
 	engineLog := &logger{log: log, fatal: cfg.Fatal}
 	phase := new(atomic.Int32)
-	files := &fsAdapter{disk: cfg.FS, dir: cfg.Dir, phase: phase, fatal: engineLog.failAndBlock, background: cfg.Background}
+	files := &fsAdapter{
+		disk:       cfg.FS,
+		dir:        cfg.Dir,
+		phase:      phase,
+		fatal:      engineLog.failAndBlock,
+		background: cfg.Background,
+	}
 	opts := &pebble.Options{
 		FS:                          files,
 		Cache:                       cache,
@@ -191,7 +198,13 @@ func Open(cfg Config) (*DB, error) {
 		return nil, wrapError(cfg.Dir, nil, fmt.Errorf("opening metadata store %s: %w", cfg.Dir, err))
 	}
 	phase.Store(phaseRunning)
-	d := &DB{dir: cfg.Dir, fs: files, db: db, phase: phase, tables: opts.MakeWriterOptions(0, formatVersion.MaxTableFormat())}
+	d := &DB{
+		dir:    cfg.Dir,
+		fs:     files,
+		db:     db,
+		phase:  phase,
+		tables: opts.MakeWriterOptions(0, formatVersion.MaxTableFormat()),
+	}
 	d.gate.cond.L = &d.gate.mu
 	return d, nil
 }
@@ -270,7 +283,8 @@ func (d *DB) Flush() error {
 	return wrapError(d.dir, nil, d.engine().Flush())
 }
 
-// SyncCommitted makes all previously committed batches durable. If Pebble fails, it calls Config.Fatal and does not return.
+// SyncCommitted makes all previously committed batches durable. If Pebble fails, it calls Config.Fatal and does not
+// return.
 func (d *DB) SyncCommitted() error {
 	if !d.gate.enter() {
 		return ErrClosed
@@ -279,8 +293,8 @@ func (d *DB) SyncCommitted() error {
 	return wrapError(d.dir, nil, d.engine().LogData(nil, pebble.Sync))
 }
 
-// Checkpoint writes a durable, consistent copy of the database to dir, which must not exist. It hard-links the SSTables and
-// copies the other files, which are small.
+// Checkpoint writes a durable, consistent copy of the database to dir, which must not exist. It hard-links the SSTables
+// and copies the other files, which are small.
 func (d *DB) Checkpoint(dir string) (err error) {
 	if !d.gate.enter() {
 		return ErrClosed
@@ -385,8 +399,8 @@ func (l *logger) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// failAndBlock reports a fatal error and blocks forever. It is used instead of Fatalf when Pebble's locks are in an inconsistent
-// state, because Fatalf exits the goroutine and so would run Pebble's deferred calls.
+// failAndBlock reports a fatal error and blocks forever. It is used instead of Fatalf when Pebble's locks are in an
+// inconsistent state, because Fatalf exits the goroutine and so would run Pebble's deferred calls.
 func (l *logger) failAndBlock(err error) {
 	l.reportFatal(err)
 	select {}

@@ -57,7 +57,8 @@ func AppendKeyIndexEntryKey(dst []byte, id uint32, hash []byte) []byte {
 // KeyIndexEntries is the key range of all entries of an index.
 func KeyIndexEntries(id uint32) Range { return prefixRange(keyIndexKey(prefixKeyIndexEntry, id, 0)) }
 
-// KeyIndexSegmentKey returns the database key under which a compaction key index stores its counters for one log segment.
+// KeyIndexSegmentKey returns the database key under which a compaction key index stores its counters for one log
+// segment.
 func KeyIndexSegmentKey(id uint32, base cluster.Offset) []byte {
 	return binary.BigEndian.AppendUint64(keyIndexKey(prefixKeyIndexSegment, id, 8), uint64(base))
 }
@@ -67,7 +68,8 @@ func KeyIndexSegments(id uint32, from, to cluster.Offset) Range {
 	return Range{Lower: KeyIndexSegmentKey(id, from), Upper: KeyIndexSegmentKey(id, to)}
 }
 
-// KeyIndexSupersededOffsetsKey returns the key of one list of a segment's dead (superseded) offsets. first is the list's first offset.
+// KeyIndexSupersededOffsetsKey returns the key of one list of a segment's dead (superseded) offsets. first is the
+// list's first offset.
 func KeyIndexSupersededOffsetsKey(id uint32, base, first cluster.Offset) []byte {
 	key := binary.BigEndian.AppendUint64(keyIndexKey(prefixKeyIndexSuperseded, id, 16), uint64(base))
 	return binary.BigEndian.AppendUint64(key, uint64(first))
@@ -97,14 +99,16 @@ func KeyIndexPendingDeleteRange(id uint32) Range {
 // KeyIndexRanges returns the ranges of all keys of an index, except its metadata.
 func KeyIndexRanges(id uint32) []Range {
 	var out []Range
-	for _, prefix := range []byte{prefixKeyIndexEntry, prefixKeyIndexSegment, prefixKeyIndexSuperseded, prefixKeyIndexPendingDelete} {
+	for _, prefix := range []byte{
+		prefixKeyIndexEntry, prefixKeyIndexSegment, prefixKeyIndexSuperseded, prefixKeyIndexPendingDelete,
+	} {
 		out = append(out, prefixRange(keyIndexKey(prefix, id, 0)))
 	}
 	return out
 }
 
-// Seeker looks up keys in ascending order with a single iterator, which is fast when the keys are close together. It sees the DB
-// as of its creation, keeps the DB open until Close, and is not safe for concurrent use.
+// Seeker looks up keys in ascending order with a single iterator, which is fast when the keys are close together. It
+// sees the DB as of its creation, keeps the DB open until Close, and is not safe for concurrent use.
 type Seeker struct {
 	db *DB
 	it any // see engine; nil once closed

@@ -86,7 +86,8 @@ func ImageKey(entry []byte) []byte { return append([]byte{prefixImage}, entry...
 // ImageRange is the key range of all pieces of the image.
 func ImageRange() Range { return prefixRange([]byte{prefixImage}) }
 
-// TrimImageKeyPrefix is the inverse of ImageKey: it strips the prefix from a database key and returns the image.Entry key.
+// TrimImageKeyPrefix is the inverse of ImageKey: it strips the prefix from a database key and returns the image.Entry
+// key.
 func TrimImageKeyPrefix(key []byte) []byte { return key[1:] }
 
 func partitionKey(prefix byte, tp cluster.TopicPartition, extraCapacity int) []byte {
@@ -165,7 +166,9 @@ func ParseDeletedTopicKey(key []byte) (cluster.TopicID, bool) {
 // TopicCatalog returns the key ranges of all of a topic's catalog entries, including its tombstone.
 func TopicCatalog(topic cluster.TopicID) []Range {
 	var out []Range
-	for _, prefix := range []byte{prefixSummary, prefixLiveSegment, prefixLiveSegmentByID, prefixNonLiveSegment, prefixDeletedTopic} {
+	for _, prefix := range []byte{
+		prefixSummary, prefixLiveSegment, prefixLiveSegmentByID, prefixNonLiveSegment, prefixDeletedTopic,
+	} {
 		out = append(out, prefixRange(append([]byte{prefix}, topic[:]...)))
 	}
 	return out
@@ -190,7 +193,8 @@ func ParseViewPositionKey(key []byte) (cluster.TopicPartition, bool) {
 	return tp, true
 }
 
-// viewKeyPrefixBytes is the length of the prefix of a view's database keys: a type byte, the topic id and the partition.
+// viewKeyPrefixBytes is the length of the prefix of a view's database keys: a type byte, the topic id and the
+// partition.
 const viewKeyPrefixBytes = 1 + 16 + 4
 
 // AppendViewEntryKey appends to dst the database key of the entry viewKey in a partition's materialized view.
@@ -206,7 +210,8 @@ func ViewEntries(tp cluster.TopicPartition, prefix []byte) Range {
 	return prefixRange(AppendViewEntryKey(nil, tp, prefix))
 }
 
-// TrimViewEntryKeyPrefix strips the partition prefix from a database key in ViewEntries, leaving the key within the materialized view.
+// TrimViewEntryKeyPrefix strips the partition prefix from a database key in ViewEntries, leaving the key within the
+// materialized view.
 func TrimViewEntryKeyPrefix(key []byte) []byte { return key[viewKeyPrefixBytes:] }
 
 // AppendViewSetKey appends to dst the database key that records whether the named group of a view's keys is non-empty.

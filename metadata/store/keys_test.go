@@ -39,7 +39,8 @@ func TestKeys(t *testing.T) {
 		require.True(t, ok)
 		require.Equal(t, a, got)
 		for i, key := range [][]byte{
-			store.SummaryKey(b), store.LiveSegmentKey(b, base), store.LiveSegmentByIDKey(b, id), store.NonLiveSegmentKey(b, id), store.DeletedTopicKey(b.Topic),
+			store.SummaryKey(b), store.LiveSegmentKey(b, base), store.LiveSegmentByIDKey(b, id),
+			store.NonLiveSegmentKey(b, id), store.DeletedTopicKey(b.Topic),
 		} {
 			for j, r := range store.TopicCatalog(a.Topic) {
 				require.Equal(t, i == j && a.Topic == b.Topic, in(r, key))

@@ -15,9 +15,10 @@ import (
 
 // checkManifest returns a CorruptError if the end of Pebble's MANIFEST file, which lists the SSTables, has been lost.
 //
-// Pebble ignores an unreadable MANIFEST tail, assuming a torn write. If the tail was in fact damaged later, Pebble silently drops
-// the newest table but still replays later writes. So if rebuildable is set, any unreadable tail is an error. A gap in sequence
-// numbers between the tables and the write-ahead log is always an error, since a torn write cannot cause it.
+// Pebble ignores an unreadable MANIFEST tail, assuming a torn write. If the tail was in fact damaged later, Pebble
+// silently drops the newest table but still replays later writes. So if rebuildable is set, any unreadable tail is an
+// error. A gap in sequence numbers between the tables and the write-ahead log is always an error, since a torn write
+// cannot cause it.
 func checkManifest(files vfs.FS, dir string, rebuildable bool) error {
 	found, err := pebble.Peek(dir, files)
 	if err != nil {
@@ -35,7 +36,11 @@ func checkManifest(files vfs.FS, dir string, rebuildable bool) error {
 	}
 	first, err := firstWALSequenceNumber(files, dir, m.firstLog)
 	if first > m.lastWrite+1 {
-		return &CorruptError{Dir: dir, Cause: fmt.Errorf("%s ends at write %d, but the write-ahead log begins at write %d", found.ManifestFilename, m.lastWrite, first)}
+		return &CorruptError{
+			Dir: dir,
+			Cause: fmt.Errorf("%s ends at write %d, but the write-ahead log begins at write %d",
+				found.ManifestFilename, m.lastWrite, first),
+		}
 	}
 	return err
 }
@@ -120,8 +125,8 @@ func (m *manifest) apply(edit []byte) {
 	}
 }
 
-// firstWALSequenceNumber returns the first sequence number that Pebble would replay from the write-ahead log. It returns 0 if the
-// log is empty or damaged; Pebble handles a damaged log itself when it opens the database.
+// firstWALSequenceNumber returns the first sequence number that Pebble would replay from the write-ahead log. It
+// returns 0 if the log is empty or damaged; Pebble handles a damaged log itself when it opens the database.
 func firstWALSequenceNumber(files vfs.FS, dir string, from wal.NumWAL) (first uint64, err error) {
 	logs, err := wal.Scan(wal.Dir{FS: files, Dirname: dir})
 	for _, log := range logs {

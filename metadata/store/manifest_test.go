@@ -38,7 +38,8 @@ func damageManifest(t *testing.T, rebuildable bool) {
 	cfg := twoWrites(t, fs, rebuildable)
 	names, err := fs.List(cfg.Dir)
 	require.NoError(t, err)
-	name := cfg.Dir + "/" + slices.Max(slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, "MANIFEST") }))
+	name := cfg.Dir + "/" +
+		slices.Max(slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, "MANIFEST") }))
 	whole, err := disk.ReadFile(fs, name)
 	require.NoError(t, err)
 	for i := range 9 * len(whole) { // each bit of a byte flips, and then the file ends there

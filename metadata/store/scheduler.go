@@ -70,8 +70,8 @@ func (s *compactionScheduler) startWaitingCompactions() {
 		if !began {
 			break
 		}
-		// Count the compaction only after it has started. Counting it earlier could make TrySchedule refuse a request, which is
-		// retried only when a compaction ends.
+		// Count the compaction only after it has started. Counting it earlier could make TrySchedule refuse a request,
+		// which is retried only when a compaction ends.
 		s.running++
 	}
 	s.granting = false

@@ -43,7 +43,8 @@ var _ vfs.FS = (*fsAdapter)(nil)
 
 func isWALFile(name string) bool { return strings.HasSuffix(name, ".log") }
 
-// checkWALError treats a write-ahead log error as fatal while the DB is running. During open and close it just returns err.
+// checkWALError treats a write-ahead log error as fatal while the DB is running. During open and close it just returns
+// err.
 func (a *fsAdapter) checkWALError(name string, err error) error {
 	if err != nil && a.phase.Load() == phaseRunning {
 		a.fatal(fmt.Errorf("writing the log %s: %w", name, err))
@@ -55,9 +56,9 @@ func (a *fsAdapter) checkWALError(name string, err error) error {
 // current version of another file.
 func isPebbleMarkerFile(name string) bool { return strings.HasPrefix(path.Base(name), "marker.") }
 
-// syncMarkerFolder syncs the parent folder if name is a Pebble marker file. The file that a marker names must be durable before
-// the marker is created, and a new marker must be durable before the old marker is removed. Pebble syncs only once, at the end,
-// which is safe only if directory changes reach the disk in order.
+// syncMarkerFolder syncs the parent folder if name is a Pebble marker file. The file that a marker names must be
+// durable before the marker is created, and a new marker must be durable before the old marker is removed. Pebble syncs
+// only once, at the end, which is safe only if directory changes reach the disk in order.
 func (a *fsAdapter) syncMarkerFolder(name string) error {
 	if !isPebbleMarkerFile(name) {
 		return nil
@@ -154,7 +155,8 @@ func (a *fsAdapter) Remove(name string) error {
 func (a *fsAdapter) RemoveAll(name string) error          { return a.disk.RemoveAll(name) }
 func (a *fsAdapter) Rename(oldname, newname string) error { return a.disk.Rename(oldname, newname) }
 
-// ReuseForWrite recycles an old write-ahead log file. That is safe because checkpoints copy log files and hard-link only tables.
+// ReuseForWrite recycles an old write-ahead log file. That is safe because checkpoints copy log files and hard-link
+// only tables.
 func (a *fsAdapter) ReuseForWrite(
 	oldname, newname string, _ vfs.DiskWriteCategory,
 ) (vfs.File, error) {

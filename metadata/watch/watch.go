@@ -83,8 +83,9 @@ type Catalog interface {
 	// The sequence reads one consistent snapshot.
 	Live(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error]
 
-	// Segments yields the segments in any state whose Base is at least from, in order of Base. A deleted topic's segments are
-	// reported as expired (see catalog.DeletedTopic.SegmentAfterDeletion). It loads all non-live segments into memory.
+	// Segments yields the segments in any state whose Base is at least from, in order of Base. A deleted topic's segments
+	// are reported as expired (see catalog.DeletedTopic.SegmentAfterDeletion). It loads all non-live segments into
+	// memory.
 	Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error]
 
 	// Snapshot returns a partition's summary and segments from one consistent read. With separate calls of

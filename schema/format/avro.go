@@ -27,9 +27,11 @@ func (s *Schema) Avro() *avro.Schema {
 	return nil
 }
 
-// laxAvroNames allows dashes in Avro names, because Java's library long accepted them in namespaces and registries still hold
-// those schemas. rejectDashesInAvroNames rejects dashes outside namespaces.
-var laxAvroNames = avro.WithLaxNames(func(name string) error { return avro.JavaNaming(strings.ReplaceAll(name, "-", "_")) })
+// laxAvroNames allows dashes in Avro names, because Java's library long accepted them in namespaces and registries
+// still hold those schemas. rejectDashesInAvroNames rejects dashes outside namespaces.
+var laxAvroNames = avro.WithLaxNames(func(name string) error {
+	return avro.JavaNaming(strings.ReplaceAll(name, "-", "_"))
+})
 
 func rejectDashesInAvroNames(defined map[string]*avro.SchemaNode) error {
 	for _, named := range defined {
@@ -73,7 +75,9 @@ func parseAvro(text string, imports []Import, b *Budget) (language, string, erro
 			return nil, "", err
 		}
 	}
-	a.plain = sync.OnceValues(func() (*avro.Schema, error) { return avro.Parse(string(a.parsed.Canonical()), laxAvroNames) })
+	a.plain = sync.OnceValues(func() (*avro.Schema, error) {
+		return avro.Parse(string(a.parsed.Canonical()), laxAvroNames)
+	})
 	return a, a.text, nil
 }
 
@@ -95,8 +99,8 @@ func resolveAvroReferences(root *avro.SchemaNode, b *Budget) map[string]*avro.Sc
 		if !n.OkLogicalType() {
 			n.LogicalType = ""
 		}
-		// A user's type may be named "record" or "map". A reference to it has no name, items or values, and takes the default
-		// case.
+		// A user's type may be named "record" or "map". A reference to it has no name, items or values, and takes the
+		// default case.
 		switch textIf(n.Name != "" || n.Items != nil || n.Values != nil || n.Type == "union", n.Type) {
 		case "record", "error", "enum", "fixed":
 			namespace, n.Name = splitName(n.Name, n.Namespace)
@@ -140,8 +144,8 @@ func splitName(name, enclosingNamespace string) (namespace, short string) {
 	return enclosingNamespace, name
 }
 
-// avroCanonicalizer rewrites a schema as Avro's Java library prints it, so that equivalent schemas get the same text. It leaves
-// malformed parts unchanged for the parser to reject.
+// avroCanonicalizer rewrites a schema as Avro's Java library prints it, so that equivalent schemas get the same text.
+// It leaves malformed parts unchanged for the parser to reject.
 type avroCanonicalizer struct {
 	sorted bool // sort the custom properties
 }
@@ -149,7 +153,8 @@ type avroCanonicalizer struct {
 func (a avroCanonicalizer) schema(tree any, enclosingNamespace string) any {
 	switch v := tree.(type) {
 	case string:
-		if namespace, short := splitName(v, enclosingNamespace); namespace == enclosingNamespace && namespace != "" && !slices.Contains(avroPrimitives, short) {
+		if namespace, short := splitName(v, enclosingNamespace); namespace == enclosingNamespace && namespace != "" &&
+			!slices.Contains(avroPrimitives, short) {
 			return short
 		}
 	case []any:

@@ -12,8 +12,8 @@ import (
 // Avro's Java library, which Confluent's registry uses. It ignores logical types.
 type avroCompatChecker struct {
 	*Budget
-	// results caches the outcome for each pair of reader and writer type names. To end recursion, a pair counts as compatible
-	// while it is being compared.
+	// results caches the outcome for each pair of reader and writer type names. To end recursion, a pair counts as
+	// compatible while it is being compared.
 	results map[[2]string]*Problem
 }
 
@@ -33,7 +33,8 @@ var avroPromotions = map[string][]string{
 	"string": {"bytes"},
 }
 
-// matches compares a reader's and a writer's type, ignoring nested types. Namespaces matter only when matching an alias.
+// matches compares a reader's and a writer's type, ignoring nested types. Namespaces matter only when matching an
+// alias.
 func (a avroCompatChecker) matches(r, w *avro.SchemaNode) bool {
 	a.spendOnSearch((1 + len(r.Aliases)) * (16 + (len(r.Name)+len(w.Name))/4))
 	if r.Type != w.Type {
@@ -43,7 +44,8 @@ func (a avroCompatChecker) matches(r, w *avro.SchemaNode) bool {
 	theirs, other := splitName(w.Name, "")
 	return own == other || slices.ContainsFunc(r.Aliases, func(alias string) bool {
 		a.spendOnSearch(16 + len(alias))
-		return joinPath(splitName(alias, namespace)) == w.Name && (theirs != "" || namespace == "") // in Java, ".T" does not find T
+		// in Java, ".T" does not find T
+		return joinPath(splitName(alias, namespace)) == w.Name && (theirs != "" || namespace == "")
 	})
 }
 
@@ -65,7 +67,10 @@ func (a avroCompatChecker) compare(r, w *avro.SchemaNode) (p *Problem) {
 		}
 		return p
 	case !a.matches(r, w):
-		return &Problem{Reason: fmt.Sprintf("incompatible types (the reader has %s, and the writer has %s)", describeAvroType(r), describeAvroType(w))}
+		return &Problem{
+			Reason: fmt.Sprintf("incompatible types (the reader has %s, and the writer has %s)",
+				describeAvroType(r), describeAvroType(w)),
+		}
 	case r.Type == "array":
 		return a.compare(r.Items, w.Items)
 	case r.Type == "map":
@@ -106,7 +111,9 @@ func (a avroCompatChecker) compareFields(r, w *avro.SchemaNode) (p *Problem) {
 		for _, alias := range aliases {
 			other := written[a.spendOnMapKey(alias.(string))]
 			if source = cmp.Or(source, other); other != nil && other != source {
-				panic(abortPanic{prefixFieldPath(f.Name, fieldErrorf("its name and aliases match several fields of the writer"))})
+				panic(abortPanic{
+					prefixFieldPath(f.Name, fieldErrorf("its name and aliases match several fields of the writer")),
+				})
 			}
 		}
 		if source != nil {

@@ -17,8 +17,8 @@ import (
 
 var errTruncatedPayload = errors.New("the payload is cut short, or was written with another schema")
 
-// avroSizeChecker walks a payload and counts its values before the Avro library allocates them. Checking the payload's length
-// is not enough, because nulls and empty records encode as zero bytes.
+// avroSizeChecker walks a payload and counts its values before the Avro library allocates them. Checking the payload's
+// length is not enough, because nulls and empty records encode as zero bytes.
 type avroSizeChecker struct {
 	Budget
 	forJSON bool // also count what only the conversion to JSON needs

@@ -139,8 +139,8 @@ func (a *avroFromJSON) convertDefault(n *avro.SchemaNode, text string, depth int
 	return (&avroFromJSON{a.Budget, true}).convert(n, value, depth)
 }
 
-// convertUnion converts a union value, given either bare or as {"branch": value} as in Avro's JSON encoding. An object that is
-// valid in both forms is read in the form that unionToJSON writes.
+// convertUnion converts a union value, given either bare or as {"branch": value} as in Avro's JSON encoding. An object
+// that is valid in both forms is read in the form that unionToJSON writes.
 func (a *avroFromJSON) convertUnion(n *avro.SchemaNode, value any, depth int) (any, error) {
 	var branch *avro.SchemaNode
 	o, isObject := value.(*jsonObject)
@@ -183,8 +183,8 @@ func (a *avroFromJSON) convertUntaggedUnion(n *avro.SchemaNode, value any, depth
 	return nil, cmp.Or(inner, fieldErrorf("expected %s, got %s", describeExpectedJSON(n), describeJSON(value)))
 }
 
-// scalarBranch returns the first union branch that accepts a scalar, or nil. For an integer, it prefers a branch that holds the
-// value exactly.
+// scalarBranch returns the first union branch that accepts a scalar, or nil. For an integer, it prefers a branch that
+// holds the value exactly.
 func (a *avroFromJSON) scalarBranch(n *avro.SchemaNode, value any) (chosen *avro.SchemaNode, converted any) {
 	number, isNumber := value.(json.Number)
 	whole := isNumber && !strings.ContainsAny(string(number), ".eE") && !a.inDefault

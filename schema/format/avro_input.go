@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// Keys that hide a field's default (as JSON text) and aliases from the Go Avro library. That library rejects some defaults and
-// aliases that Java accepts, and expands defaults without a size limit.
+// Keys that hide a field's default (as JSON text) and aliases from the Go Avro library. That library rejects some
+// defaults and aliases that Java accepts, and expands defaults without a size limit.
 const hiddenDefaultKey, hiddenAliasesKey = "hidden default", "hidden aliases"
 
 func avroFieldDefault(f *avro.SchemaField) (text string, ok bool) {
@@ -31,10 +31,17 @@ func readAvroJSON(text string) (any, error) {
 }
 
 // avroRequiredKeys has the key that each complex type needs.
-var avroRequiredKeys = map[string]string{"array": "items", "map": "values", "record": "fields", "error": "fields", "enum": "symbols", "fixed": "size"}
+var avroRequiredKeys = map[string]string{
+	"array":  "items",
+	"map":    "values",
+	"record": "fields",
+	"error":  "fields",
+	"enum":   "symbols",
+	"fixed":  "size",
+}
 
-// avroPreprocessor rewrites avroCanonicalizer's output in place, so that the Go Avro library accepts the same schemas as
-// Java's. It also charges the budget for the library's work, which repeats the namespace at each use of a name.
+// avroPreprocessor rewrites avroCanonicalizer's output in place, so that the Go Avro library accepts the same schemas
+// as Java's. It also charges the budget for the library's work, which repeats the namespace at each use of a name.
 type avroPreprocessor struct {
 	*Budget
 	outline []string            // the names and types of the definition that is being read
@@ -107,7 +114,11 @@ func (p *avroPreprocessor) rewriteNamedType(o *jsonObject, namespace string) any
 	p.mustSpend(20, 4*len(aliases)*len(namespace))
 	p.addToOutline(name)
 	outer := p.outline
-	p.outline = []string{string(appendJSON(nil, []any{o.values["symbols"], o.values["size"], o.values["logicalType"], o.values["scale"]}, false))}
+	p.outline = []string{
+		string(appendJSON(nil, []any{
+			o.values["symbols"], o.values["size"], o.values["logicalType"], o.values["scale"],
+		}, false)),
+	}
 	fields, _ := o.values["fields"].([]any)
 	for _, field := range fields {
 		if f, ok := field.(*jsonObject); ok {
@@ -124,7 +135,10 @@ func (p *avroPreprocessor) rewriteNamedType(o *jsonObject, namespace string) any
 
 func (p *avroPreprocessor) rewriteField(f *jsonObject, namespace string) {
 	if kind, _ := f.values["type"].(string); avroRequiredKeys[kind] != "" && f.values[avroRequiredKeys[kind]] != nil {
-		panic(abortPanic{fmt.Errorf("field %s: %q must stand in an object that is the field's type", describeJSON(f.values["name"]), avroRequiredKeys[kind])})
+		panic(abortPanic{
+			fmt.Errorf("field %s: %q must stand in an object that is the field's type",
+				describeJSON(f.values["name"]), avroRequiredKeys[kind]),
+		})
 	}
 	p.dropKeysIgnoredByJava(f, "")
 	f.drop(hiddenDefaultKey, hiddenAliasesKey)
@@ -136,7 +150,8 @@ func (p *avroPreprocessor) rewriteField(f *jsonObject, namespace string) {
 		f.set(hiddenDefaultKey, string(appendJSON(nil, value, true)))
 		f.drop("default")
 	}
-	if aliases, ok := f.values["aliases"].([]any); ok && !slices.ContainsFunc(aliases, func(a any) bool { return typeOf(a) != "string" }) {
+	if aliases, ok := f.values["aliases"].([]any); ok &&
+		!slices.ContainsFunc(aliases, func(a any) bool { return typeOf(a) != "string" }) {
 		f.set(hiddenAliasesKey, aliases)
 		f.drop("aliases")
 	}

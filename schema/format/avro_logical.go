@@ -37,7 +37,8 @@ func (tt timeType) example() string {
 	return time.Date(2026, 1, 31, 9, 30, 0, 0, time.UTC).Format(tt.layout)
 }
 
-// format formats a number of time units as text. It fails if the text would not parse back, such as after the year 9999.
+// format formats a number of time units as text. It fails if the text would not parse back, such as after the year
+// 9999.
 func (tt timeType) format(count int64) (string, bool) {
 	var t time.Time
 	if perSecond := int64(time.Second / tt.unit); perSecond > 0 {
@@ -62,8 +63,8 @@ func (tt timeType) parse(text string) (int64, bool) {
 	return count.Int64(), err == nil && rest.Sign() == 0 && count.IsInt64()
 }
 
-// shownAsDecimal reports whether a type appears in JSON as a decimal number. A decimal type with too many digits appears as
-// bytes.
+// shownAsDecimal reports whether a type appears in JSON as a decimal number. A decimal type with too many digits
+// appears as bytes.
 func shownAsDecimal(n *avro.SchemaNode) bool {
 	return n.LogicalType == "decimal" && n.Precision <= maxDigits/2 && n.Size <= maxDigits/2
 }
@@ -104,7 +105,8 @@ func logicalFromJSON(n *avro.SchemaNode, value any) (any, bool) {
 		id, err := uuid.Parse(text)
 		return id[:], err == nil
 	}
-	if shownAsDecimal(n) && withinDigitLimit(text) && strings.Trim(text, "+-.eE0123456789") == "" && json.Valid([]byte(text)) {
+	if shownAsDecimal(n) && withinDigitLimit(text) && strings.Trim(text, "+-.eE0123456789") == "" &&
+		json.Valid([]byte(text)) {
 		return decimalBytes(n, text)
 	}
 	return nil, false

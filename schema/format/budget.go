@@ -12,16 +12,19 @@ const (
 )
 
 var (
-	errSchemaTooLarge   = errors.New("the schema is too large: its names, paths and repeated parts expand past the limit; shorten the longest names, or split it")
+	errSchemaTooLarge = errors.New(
+		"the schema is too large: its names, paths and repeated parts expand past the limit; shorten the longest names, or split it",
+	)
 	errCompareTooCostly = errors.New("the schemas take too many steps to compare")
 )
 
 // ErrTooLarge is the error of a [ValueBudget] that has run out.
-var ErrTooLarge = fmt.Errorf("the value is too large: the limits are %d MiB and %d fields and elements", MaxValueBytes>>20, MaxValueItems)
+var ErrTooLarge = fmt.Errorf("the value is too large: the limits are %d MiB and %d fields and elements",
+	MaxValueBytes>>20, MaxValueItems)
 
-// Budget limits the work and memory of one operation. A small input can expand greatly through names, paths, repetition,
-// recursion or decimal scales, so callers charge the budget before they allocate. It counts steps instead of time, so results
-// are the same on every machine. It is not safe for concurrent use.
+// Budget limits the work and memory of one operation. A small input can expand greatly through names, paths,
+// repetition, recursion or decimal scales, so callers charge the budget before they allocate. It counts steps instead
+// of time, so results are the same on every machine. It is not safe for concurrent use.
 type Budget struct {
 	steps, bytes int
 	errExhausted error
@@ -34,10 +37,12 @@ func NewBudget(steps, bytes int, errExhausted error) Budget {
 	return Budget{steps: steps, bytes: bytes, errExhausted: errExhausted}
 }
 
-// ValueBudget returns the budget for decoding one value or converting it to a table row. Each field or element costs a step.
+// ValueBudget returns the budget for decoding one value or converting it to a table row. Each field or element costs a
+// step.
 func ValueBudget() Budget { return NewBudget(MaxValueItems, MaxValueBytes, ErrTooLarge) }
 
-// Spend deducts steps and bytes. Once either is exhausted, every call fails. A negative amount is treated as an overflow.
+// Spend deducts steps and bytes. Once either is exhausted, every call fails. A negative amount is treated as an
+// overflow.
 func (b *Budget) Spend(steps, bytes int) error {
 	if steps < 0 || bytes < 0 || steps > b.steps || bytes > b.bytes {
 		b.steps = -1

@@ -43,31 +43,73 @@ func avroArray(items string) string { return `{"type":"array","items":` + items 
 const proto3 = `syntax = "proto3"; `
 
 var expansions = map[string]expansion{
-	"namespace of types":   {Avro, `{"type":"record","name":"~.R","fields":[«{"name":"f¤","type":{"type":"fixed","name":"F¤","size":0}},»{"name":"z","type":"null"}]}`, nil},
-	"namespace of uses":    {Avro, `{"type":"record","name":"~.R","fields":[«{"name":"f¤","type":["null","R"]},»{"name":"z","type":"null"}]}`, nil},
+	"namespace of types": {
+		Avro,
+		`{"type":"record","name":"~.R","fields":[«{"name":"f¤","type":{"type":"fixed","name":"F¤","size":0}},»{"name":"z","type":"null"}]}`,
+		nil,
+	},
+	"namespace of uses": {
+		Avro, `{"type":"record","name":"~.R","fields":[«{"name":"f¤","type":["null","R"]},»{"name":"z","type":"null"}]}`,
+		nil,
+	},
 	"namespace of aliases": {Avro, `{"type":"fixed","name":"~.F","size":1,"aliases":[«"a¤",»"z"]}`, nil},
-	"name above fields":    {Avro, avroArray(`{"type":"record","name":"~","fields":[«{"name":"f¤","type":"null"},»{"name":"~","type":"null"}]}`), avroItems()},
-	"defaults":             {Avro, avroField(avroArray(`{"type":"record","name":"D","fields":[{"name":"s","type":"string","default":"~"}]}`) + `,"default":[«{},»{}]`), nil},
-	"symbols":              {Avro, avroArray(`{"type":"enum","name":"E","symbols":["~"]}`), avroItems(0)},
-	"branches":             {Avro, avroArray(`[{"type":"enum","name":"E","symbols":["~","B"]},«{"type":"fixed","name":"F¤","size":1},»"int"]`), avroItems(4, 0)},
-	"scale":                {Avro, avroArray(`{"type":"bytes","logicalType":"decimal","precision":1000,"scale":1000}`), avroItems(0)},
+	"name above fields": {
+		Avro, avroArray(`{"type":"record","name":"~","fields":[«{"name":"f¤","type":"null"},»{"name":"~","type":"null"}]}`),
+		avroItems(),
+	},
+	"defaults": {
+		Avro, avroField(avroArray(`{"type":"record","name":"D","fields":[{"name":"s","type":"string","default":"~"}]}`) +
+			`,"default":[«{},»{}]`), nil,
+	},
+	"symbols": {Avro, avroArray(`{"type":"enum","name":"E","symbols":["~"]}`), avroItems(0)},
+	"branches": {
+		Avro, avroArray(`[{"type":"enum","name":"E","symbols":["~","B"]},«{"type":"fixed","name":"F¤","size":1},»"int"]`),
+		avroItems(4, 0),
+	},
+	"scale": {
+		Avro, avroArray(`{"type":"bytes","logicalType":"decimal","precision":1000,"scale":1000}`), avroItems(0),
+	},
 
-	"message name":   {Protobuf, proto3 + `message ~ {«int32 f¤ = ¤;»}`, nil},
-	"enum name":      {Protobuf, `enum ~ {«V¤ = ¤;»}`, nil},
-	"package":        {Protobuf, proto3 + `import "google/type/date.proto"; message M {«google.type.Date f¤ = ¤;»} package a` + strings.Repeat(".abcd", 90) + ";", nil},
-	"extended name":  {Protobuf, `message ~ {extensions 1 to max;} extend ~ {«optional int32 f¤ = ¤;»}`, nil},
-	"option path":    {Protobuf, `import "google/protobuf/descriptor.proto"; message O {repeated int32 ~ = 1;} extend google.protobuf.FileOptions {optional O o = 5000;} option (o) = {~: [«1,»1]};`, nil},
+	"message name": {Protobuf, proto3 + `message ~ {«int32 f¤ = ¤;»}`, nil},
+	"enum name":    {Protobuf, `enum ~ {«V¤ = ¤;»}`, nil},
+	"package": {
+		Protobuf, proto3 + `import "google/type/date.proto"; message M {«google.type.Date f¤ = ¤;»} package a` +
+			strings.Repeat(".abcd", 90) + ";", nil,
+	},
+	"extended name": {Protobuf, `message ~ {extensions 1 to max;} extend ~ {«optional int32 f¤ = ¤;»}`, nil},
+	"option path": {
+		Protobuf,
+		`import "google/protobuf/descriptor.proto"; message O {repeated int32 ~ = 1;} extend google.protobuf.FileOptions {optional O o = 5000;} option (o) = {~: [«1,»1]};`,
+		nil,
+	},
 	"reserved names": {Protobuf, `message M {reserved «"a¤",»"~";}`, nil},
 	"JSON names":     {Protobuf, `message M {«optional int32 a_b¤ = ¤; optional int32 aB¤ = 1¤;»}`, nil},
-	"packed enums":   {Protobuf, proto3 + `message M {repeated E e = 1;} enum E {~ = 0;}`, func(n int) []byte { return protowire.AppendBytes([]byte{0, 10}, make([]byte, n)) }},
-	"single enums":   {Protobuf, proto3 + `message M {repeated E e = 1;} enum E {~ = 0;}`, protoItems(8, 0)},
-	"default enums":  {Protobuf, proto3 + `message M {repeated M m = 1; E e = 2;} enum E {~ = 0;}`, protoItems(10, 0)},
-	"map values":     {Protobuf, proto3 + `message M {repeated M m = 1; map<int32, V> v = 2;} message V {int32 ~ = 1;}`, protoItems(10, 2, 18, 0)},
-	"absent fields":  {Protobuf, `message M {repeated M m = 1; «optional int32 f¤ = ¤;»}`, protoItems(10, 0)},
-	"extension name": {Protobuf, `message M {repeated M m = 1; extensions 2;} message ~ {extend M {optional int32 x = 2;}}`, protoItems(10, 2, 16, 0)},
-	"merged Any": {Protobuf, proto3 + `import "google/protobuf/any.proto"; message M {repeated E e = 1; google.protobuf.Any a = 2;} enum E {~ = 0;}`, func(n int) []byte {
-		return protowire.AppendBytes([]byte("\x00\x12\x04\x0a\x02/M\x12"), protowire.AppendBytes([]byte{18}, bytes.Repeat([]byte{8, 0}, n)))
-	}},
+	"packed enums": {
+		Protobuf, proto3 + `message M {repeated E e = 1;} enum E {~ = 0;}`,
+		func(n int) []byte { return protowire.AppendBytes([]byte{0, 10}, make([]byte, n)) },
+	},
+	"single enums":  {Protobuf, proto3 + `message M {repeated E e = 1;} enum E {~ = 0;}`, protoItems(8, 0)},
+	"default enums": {Protobuf, proto3 + `message M {repeated M m = 1; E e = 2;} enum E {~ = 0;}`, protoItems(10, 0)},
+	"map values": {
+		Protobuf, proto3 + `message M {repeated M m = 1; map<int32, V> v = 2;} message V {int32 ~ = 1;}`,
+		protoItems(10, 2, 18, 0),
+	},
+	"absent fields": {Protobuf, `message M {repeated M m = 1; «optional int32 f¤ = ¤;»}`, protoItems(10, 0)},
+	"extension name": {
+		Protobuf, `message M {repeated M m = 1; extensions 2;} message ~ {extend M {optional int32 x = 2;}}`,
+		protoItems(10, 2, 16, 0),
+	},
+	"merged Any": {
+		Protobuf,
+		proto3 +
+			`import "google/protobuf/any.proto"; message M {repeated E e = 1; google.protobuf.Any a = 2;} enum E {~ = 0;}`,
+		func(
+			n int,
+		) []byte {
+			return protowire.AppendBytes([]byte("\x00\x12\x04\x0a\x02/M\x12"),
+				protowire.AppendBytes([]byte{18}, bytes.Repeat([]byte{8, 0}, n)))
+		},
+	},
 
 	"property path":  {JSON, `{"properties":{"~":{"properties":{«"f¤":{},»"z":{}}}}}`, nil},
 	"id above ids":   {JSON, `{"$id":"/~/","allOf":[«{"$id":"a¤"},»{}]}`, nil},
@@ -75,8 +117,10 @@ var expansions = map[string]expansion{
 	"repeated ids":   {JSON, `{"$id":"/~/","allOf":[«{"$id":"a"},»{}]}`, nil},
 	"wrong items":    {JSON, `{"properties":{"~":{"allOf":[«1,»1]}}}`, nil},
 	"large constant": {JSON, `{"anyOf":[«{"const":"1¤"},»{"const":"1~"}]}`, nil},
-	"patterns":       {JSON, `{"properties":{"1~":{}},"patternProperties":{«"(abcdefghijklmnop¤){999}":{},»"z":{}}}`, nil},
-	"exponents":      {JSON, `{"enum":[«¤e2000,»0]}`, nil},
+	"patterns": {
+		JSON, `{"properties":{"1~":{}},"patternProperties":{«"(abcdefghijklmnop¤){999}":{},»"z":{}}}`, nil,
+	},
+	"exponents": {JSON, `{"enum":[«¤e2000,»0]}`, nil},
 }
 
 var repeated = regexp.MustCompile(`(?s)«(.*?)»`)
@@ -91,7 +135,8 @@ func (e expansion) source(nameBytes, repeats int) Source {
 	}), "~", strings.Repeat("N", nameBytes)))
 }
 
-// requireBounded runs a job that returns the size of its output. Allocations include garbage, so they are above the peak.
+// requireBounded runs a job that returns the size of its output. Allocations include garbage, so they are above the
+// peak.
 func requireBounded(t *testing.T, what string, input, maxOutput int, job func() (int, error)) {
 	t.Helper()
 	var before, after runtime.MemStats
@@ -118,7 +163,9 @@ func (e expansion) measure(t *testing.T, nameBytes, repeats, items int) {
 		return
 	}
 	other := parse(t, e.kind, strings.NewReplacer(`"1`, `"3`, "int32 f", "bytes f", `"z"`, `"y"`).Replace(from.Text))
-	requireBounded(t, "comparing", 2*len(from.Text), maxProblems<<10, func() (int, error) { return len(fmt.Sprint(Incompatibilities(s, other))), nil })
+	requireBounded(t, "comparing", 2*len(from.Text), maxProblems<<10, func() (int, error) {
+		return len(fmt.Sprint(Incompatibilities(s, other))), nil
+	})
 	requireBounded(t, "encoding", len(from.Text), MaxValueBytes, func() (int, error) {
 		payload, err := s.Encode([]byte(`{}`), "")
 		return len(payload), err
@@ -144,7 +191,8 @@ func TestSmallInputsStaySmall(t *testing.T) {
 				require.NoError(t, err)
 			}
 			e.measure(t, about(100_000), about(1000), about(10_000))
-			for scale := 0; scale < 6 && os.Getenv("STRANDLINE_LONG") == "1"; scale++ { // these also come just below the limits
+			// these also come just below the limits
+			for scale := 0; scale < 6 && os.Getenv("STRANDLINE_LONG") == "1"; scale++ {
 				e.measure(t, about(8<<(2*scale)), about(32_000>>scale), about(500_000>>(2*scale)))
 			}
 		})
@@ -152,7 +200,8 @@ func TestSmallInputsStaySmall(t *testing.T) {
 }
 
 func TestDescriptorsHaveTheSameBudget(t *testing.T) {
-	file := parse(t, Protobuf, expansions["message name"].source(1, 2000).Text).language.(*protoSchema).file.FileDescriptorProto()
+	file := parse(t, Protobuf,
+		expansions["message name"].source(1, 2000).Text).language.(*protoSchema).file.FileDescriptorProto()
 	file.MessageType[0].Name = new(strings.Repeat("N", 500_000))
 	raw, err := proto.Marshal(file)
 	require.NoError(t, err)
@@ -165,12 +214,27 @@ func TestDescriptorsHaveTheSameBudget(t *testing.T) {
 
 func TestLargeOrdinarySchemasFitTheBudget(t *testing.T) {
 	for repeats, e := range map[int]expansion{
-		15_000: {Avro, `{"type":"record","name":"~.R","fields":[«{"name":"field¤","type":["null","string"],"default":null},»{"name":"z","type":"int"}]}`, nil},
+		15_000: {
+			Avro,
+			`{"type":"record","name":"~.R","fields":[«{"name":"field¤","type":["null","string"],"default":null},»{"name":"z","type":"int"}]}`,
+			nil,
+		},
 		2000:   {Avro, `[«{"type":"record","name":"~.Event¤","fields":[{"name":"id","type":"int"}]},»"null"]`, nil},
 		34_000: {Protobuf, proto3 + `package ~; message M {«string field¤ = ¤;` + "\n»}", nil},
-		7000:   {Protobuf, proto3 + `package a.b.~; «message M¤ {optional M¤ next = 1 [deprecated = true]; map<string, string> tags = 2;}»`, nil},
-		9990:   {JSON, `{"properties":{"~":{"properties":{«"field¤":{"$id":"#/properties/f¤","type":["string","null"],"title":"A field"},»"z":{}}}}}`, nil},
-		999:    {JSON, `{"properties":{«"f¤":{"$ref":"#/$defs/d¤"},»"z":{}},"$defs":{«"d¤":{"properties":{"a":{},"b":{},"c":{},"~":{}}},»"z":{}}}`, nil},
+		7000: {
+			Protobuf, proto3 +
+				`package a.b.~; «message M¤ {optional M¤ next = 1 [deprecated = true]; map<string, string> tags = 2;}»`, nil,
+		},
+		9990: {
+			JSON,
+			`{"properties":{"~":{"properties":{«"field¤":{"$id":"#/properties/f¤","type":["string","null"],"title":"A field"},»"z":{}}}}}`,
+			nil,
+		},
+		999: {
+			JSON,
+			`{"properties":{«"f¤":{"$ref":"#/$defs/d¤"},»"z":{}},"$defs":{«"d¤":{"properties":{"a":{},"b":{},"c":{},"~":{}}},»"z":{}}}`,
+			nil,
+		},
 	} {
 		if os.Getenv("STRANDLINE_LONG") != "1" {
 			repeats /= 20

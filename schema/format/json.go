@@ -53,7 +53,8 @@ func readJSON(text []byte, buildTree bool, options ...jsontext.Options) (any, er
 		return nil, fmt.Errorf("not JSON: more text follows the value at byte %d", d.InputOffset())
 	}
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		return nil, prefixFieldPath(jsonPointerToPath(slices.Collect(syntax.JSONPointer.Tokens())), fieldErrorf("not JSON: %v at byte %d", syntax.Err, syntax.ByteOffset))
+		return nil, prefixFieldPath(jsonPointerToPath(slices.Collect(syntax.JSONPointer.Tokens())),
+			fieldErrorf("not JSON: %v at byte %d", syntax.Err, syntax.ByteOffset))
 	}
 	if errors.Is(err, io.EOF) {
 		return nil, errors.New("not JSON: the text is empty")
@@ -78,7 +79,8 @@ func readValue(d *jsontext.Decoder, b *Budget, buildTree bool) (any, error) {
 		return token.String(), nil
 	case '0':
 		if !withinDigitLimit(token.String()) {
-			return nil, prefixFieldPath(jsonPointerToPath(slices.Collect(d.StackPointer().Tokens())), fieldErrorf("the number has too many digits"))
+			return nil, prefixFieldPath(jsonPointerToPath(slices.Collect(d.StackPointer().Tokens())),
+				fieldErrorf("the number has too many digits"))
 		}
 		return json.Number(token.String()), nil
 	case '[':

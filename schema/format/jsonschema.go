@@ -39,8 +39,8 @@ type jsonSchema struct {
 	check matcher    // holds the budget of the current validation
 }
 
-// JSON returns the compiled JSON Schema, or nil for other schema types. Use it only to read keywords; validate with Encode.
-// Format is non-nil in every subschema, with an empty name if the schema specifies no format.
+// JSON returns the compiled JSON Schema, or nil for other schema types. Use it only to read keywords; validate with
+// Encode. Format is non-nil in every subschema, with an empty name if the schema specifies no format.
 func (s *Schema) JSON() *jsonschema.Schema {
 	if j, ok := s.language.(*jsonSchema); ok {
 		return j.root
@@ -55,7 +55,13 @@ func parseJSONSchema(text string, imports []Import, b *Budget) (language, string
 	}
 	j := &jsonSchema{text: string(appendJSON(nil, tree, false))}
 	compile := func(lenient bool) (err error) {
-		loader := &importLoader{Budget: b, imports: imports, lenient: lenient, targets: map[string]bool{}, pointedAt: map[string]bool{}}
+		loader := &importLoader{
+			Budget:    b,
+			imports:   imports,
+			lenient:   lenient,
+			targets:   map[string]bool{},
+			pointedAt: map[string]bool{},
+		}
 		c := jsonschema.NewCompiler()
 		c.DefaultDraft(jsonschema.Draft7)
 		c.UseLoader(loader)
@@ -92,8 +98,8 @@ type importLoader struct {
 	pointedAt         map[string]bool // the names that occur in $ref targets
 }
 
-// Load returns the import whose name is url. An import with a relative name matches a suffix of url, because the library has
-// already resolved the $ref against the enclosing $id.
+// Load returns the import whose name is url. An import with a relative name matches a suffix of url, because the
+// library has already resolved the $ref against the enclosing $id.
 func (l *importLoader) Load(url string) (any, error) {
 	var best *Import
 	for i, candidate := range l.imports {
@@ -102,7 +108,8 @@ func (l *importLoader) Load(url string) (any, error) {
 			best = &l.imports[i]
 			break
 		}
-		if strings.HasSuffix(strings.ReplaceAll(url, "%20", " "), "/"+strings.TrimLeft(name, "./")) && (best == nil || len(name) > len(best.Name)) {
+		if strings.HasSuffix(strings.ReplaceAll(url, "%20", " "), "/"+strings.TrimLeft(name, "./")) &&
+			(best == nil || len(name) > len(best.Name)) {
 			best = &l.imports[i]
 		}
 	}
@@ -137,7 +144,10 @@ func (l *importLoader) prepareDocument(tree any, address string) any {
 		}
 	})
 	if l.subschemas > maxSubschemas || len(l.targets) > maxRefTargets {
-		panic(abortPanic{fmt.Errorf("the schema is too large: the limits are %d objects and booleans, and %d targets of $ref", maxSubschemas, maxRefTargets)})
+		panic(abortPanic{
+			fmt.Errorf("the schema is too large: the limits are %d objects and booleans, and %d targets of $ref",
+				maxSubschemas, maxRefTargets),
+		})
 	}
 	members, _ := document.(map[string]any)
 	draft, named := members["$schema"].(string)
@@ -157,7 +167,8 @@ func (l *importLoader) prepareDocument(tree any, address string) any {
 // isModernDraft reports whether a draft is 2019-09 or later.
 func isModernDraft(draft string) bool { return strings.Contains(draft, "/draft/20") }
 
-// orderedObjectsToMaps converts ordered objects to maps. It calls visit(m) for each object and visit(nil) for each boolean.
+// orderedObjectsToMaps converts ordered objects to maps. It calls visit(m) for each object and visit(nil) for each
+// boolean.
 func orderedObjectsToMaps(tree any, visit func(map[string]any)) any {
 	switch v := tree.(type) {
 	case bool:
@@ -179,8 +190,8 @@ func orderedObjectsToMaps(tree any, visit func(map[string]any)) any {
 	return tree
 }
 
-// pattern is a regular expression that is compiled on first use. A schema that uses syntax that Go lacks, such as lookahead,
-// can therefore still be registered and used for decoding.
+// pattern is a regular expression that is compiled on first use. A schema that uses syntax that Go lacks, such as
+// lookahead, can therefore still be registered and used for decoding.
 type pattern struct {
 	text     string
 	compiled func() (*regexp.Regexp, error)
@@ -212,7 +223,8 @@ func (c patternCache) parse(text string) (jsonschema.Regexp, error) {
 		_, err = syntax.Parse(inGo, syntax.Perl)
 	}
 	if e, ok := errors.AsType[*syntax.Error](err); ok && slices.Contains([]syntax.ErrorCode{
-		syntax.ErrMissingBracket, syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrMissingRepeatArgument, syntax.ErrTrailingBackslash,
+		syntax.ErrMissingBracket, syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrMissingRepeatArgument,
+		syntax.ErrTrailingBackslash,
 	}, e.Code) {
 		return nil, err
 	}
@@ -232,7 +244,8 @@ func (p *pattern) String() string { return p.text }
 
 func (p *pattern) MatchString(s string) bool { return p.check.match(p, s) }
 
-// matcher matches regular expressions within a budget. It charges once for compiling each pattern, even if the pattern is cached.
+// matcher matches regular expressions within a budget. It charges once for compiling each pattern, even if the pattern
+// is cached.
 type matcher struct {
 	*Budget
 	paid map[*pattern]bool
@@ -270,15 +283,18 @@ func (j *jsonSchema) encode(text []byte, _ string) ([]byte, error) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.check = matcher{new(NewBudget(maxValidationSteps+2*len(text), MaxValueBytes, errValidationTooCostly)), map[*pattern]bool{}, 64}
+	j.check = matcher{
+		new(NewBudget(maxValidationSteps+2*len(text), MaxValueBytes, errValidationTooCostly)), map[*pattern]bool{}, 64,
+	}
 	if err := j.root.Validate(orderedObjectsToMaps(tree, func(map[string]any) {})); err != nil {
 		return nil, deepestValidationError(err)
 	}
 	return appendJSON(nil, tree, false), nil
 }
 
-// installVisitCounters makes the validator charge the budget for each subschema visit, because nested anyOf and allOf can take
-// exponential time. It hooks into the format check, which the validator runs before it enters nested subschemas.
+// installVisitCounters makes the validator charge the budget for each subschema visit, because nested anyOf and allOf
+// can take exponential time. It hooks into the format check, which the validator runs before it enters nested
+// subschemas.
 func (j *jsonSchema) installVisitCounters(s *jsonschema.Schema, seen map[*jsonschema.Schema]bool) {
 	if seen[s] {
 		return
@@ -289,7 +305,8 @@ func (j *jsonSchema) installVisitCounters(s *jsonschema.Schema, seen map[*jsonsc
 		return nil
 	}
 	children := slices.Concat(s.AllOf, s.AnyOf, s.OneOf, s.PrefixItems, []*jsonschema.Schema{
-		s.Ref, s.RecursiveRef, s.Not, s.If, s.Then, s.Else, s.PropertyNames, s.UnevaluatedProperties, s.Contains, s.Items2020, s.UnevaluatedItems,
+		s.Ref, s.RecursiveRef, s.Not, s.If, s.Then, s.Else, s.PropertyNames, s.UnevaluatedProperties, s.Contains,
+		s.Items2020, s.UnevaluatedItems,
 	})
 	if s.DynamicRef != nil {
 		children = append(children, s.DynamicRef.Ref)
@@ -297,7 +314,8 @@ func (j *jsonSchema) installVisitCounters(s *jsonschema.Schema, seen map[*jsonsc
 	children = slices.AppendSeq(children, maps.Values(s.Properties))
 	children = slices.AppendSeq(children, maps.Values(s.PatternProperties))
 	children = slices.AppendSeq(children, maps.Values(s.DependentSchemas))
-	for _, other := range slices.AppendSeq([]any{s.AdditionalProperties, s.Items, s.AdditionalItems}, maps.Values(s.Dependencies)) {
+	for _, other := range slices.AppendSeq([]any{s.AdditionalProperties, s.Items, s.AdditionalItems},
+		maps.Values(s.Dependencies)) {
 		switch v := other.(type) {
 		case *jsonschema.Schema:
 			children = append(children, v)
@@ -311,7 +329,10 @@ func (j *jsonSchema) installVisitCounters(s *jsonschema.Schema, seen map[*jsonsc
 	own := s.Format
 	s.Format = &jsonschema.Format{Validate: step}
 	if own != nil {
-		s.Format = &jsonschema.Format{Name: own.Name, Validate: func(v any) error { return errors.Join(step(v), own.Validate(v)) }}
+		s.Format = &jsonschema.Format{
+			Name:     own.Name,
+			Validate: func(v any) error { return errors.Join(step(v), own.Validate(v)) },
+		}
 	}
 }
 
@@ -321,7 +342,8 @@ func deepestValidationError(err error) error {
 	if !ok {
 		return err
 	}
-	vague := func(e *jsonschema.ValidationError) int { // a type mismatch often only means that another union branch was intended
+	// a type mismatch often only means that another union branch was intended
+	vague := func(e *jsonschema.ValidationError) int {
 		if _, ok := e.ErrorKind.(*kind.Type); ok {
 			return 1
 		}
@@ -332,7 +354,8 @@ func deepestValidationError(err error) error {
 		e := queue[0]
 		queue = append(queue, e.Causes...)
 		if len(e.Causes) == 0 && (best == nil || cmp.Or(
-			len(best.InstanceLocation)-len(e.InstanceLocation), vague(e)-vague(best), slices.Compare(e.InstanceLocation, best.InstanceLocation)) < 0) {
+			len(best.InstanceLocation)-len(e.InstanceLocation), vague(e)-vague(best),
+			slices.Compare(e.InstanceLocation, best.InstanceLocation)) < 0) {
 			best = e
 		}
 	}
@@ -343,5 +366,6 @@ func deepestValidationError(err error) error {
 	case *kind.AdditionalProperties:
 		return prefixFieldPath(joinPath(path, slices.Min(k.Properties)), fieldErrorf("the schema has no such field"))
 	}
-	return prefixFieldPath(path, fieldErrorf("%.300s", best.ErrorKind.LocalizedString(message.NewPrinter(message.MatchLanguage("en")))))
+	return prefixFieldPath(path,
+		fieldErrorf("%.300s", best.ErrorKind.LocalizedString(message.NewPrinter(message.MatchLanguage("en")))))
 }

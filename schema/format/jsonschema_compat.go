@@ -14,8 +14,8 @@ type subschema = jsonschema.Schema
 
 var acceptAll, rejectAll = &subschema{Bool: new(true)}, &subschema{Bool: new(false)}
 
-// schemaTerm is one constraint of a subschema: its anyOf, its oneOf, or all its other keywords together. A valid value satisfies
-// every term of the subschema and of the subschemas under its $ref and allOf.
+// schemaTerm is one constraint of a subschema: its anyOf, its oneOf, or all its other keywords together. A valid value
+// satisfies every term of the subschema and of the subschemas under its $ref and allOf.
 type schemaTerm struct {
 	*subschema
 	union string // "anyOf", "oneOf", or "" for the other keywords
@@ -29,8 +29,8 @@ func (t schemaTerm) branches() []*subschema {
 	return t.AnyOf
 }
 
-// jsonDiff checks that a reader's JSON Schema accepts every value that a writer's accepts. Like Confluent's registry, it
-// assumes that the branches of a oneOf are mutually exclusive.
+// jsonDiff checks that a reader's JSON Schema accepts every value that a writer's accepts. Like Confluent's registry,
+// it assumes that the branches of a oneOf are mutually exclusive.
 type jsonDiff struct {
 	matcher
 	deepest int                         // the deepest recursion so far
@@ -39,7 +39,11 @@ type jsonDiff struct {
 }
 
 func (j *jsonSchema) incompatibilities(writer language, b *Budget) []Problem {
-	d := jsonDiff{matcher: matcher{b, map[*pattern]bool{}, 1}, results: map[[2]schemaTerm][]Problem{}, open: map[[2]schemaTerm]bool{}}
+	d := jsonDiff{
+		matcher: matcher{b, map[*pattern]bool{}, 1},
+		results: map[[2]schemaTerm][]Problem{},
+		open:    map[[2]schemaTerm]bool{},
+	}
 	return d.compareSchemas(j.root, writer.(*jsonSchema).root)
 }
 
@@ -84,7 +88,9 @@ func (d *jsonDiff) compareTermLists(readers, writers []schemaTerm) (problems []P
 	}
 	for i, r := range readers {
 		// A reader's union is also satisfied if several of the writer's constraints together imply one of its branches.
-		if !uncovered(r) || (r.union != "" && slices.ContainsFunc(r.branches(), func(b *subschema) bool { return !slices.ContainsFunc(d.terms(b), uncovered) })) {
+		if !uncovered(r) || (r.union != "" && slices.ContainsFunc(r.branches(), func(b *subschema) bool {
+			return !slices.ContainsFunc(d.terms(b), uncovered)
+		})) {
 			continue
 		}
 		if len(writers) != len(readers) {
@@ -149,8 +155,8 @@ func (d *jsonDiff) compare(r, w schemaTerm) (problems []Problem) {
 	return problems
 }
 
-// anyBranchAccepts looks for a reader branch that accepts w. It starts at the previous match, so equally ordered lists take linear
-// time.
+// anyBranchAccepts looks for a reader branch that accepts w. It starts at the previous match, so equally ordered lists
+// take linear time.
 func (d *jsonDiff) anyBranchAccepts(readers []*subschema, w *subschema, lastMatchIndex *int) bool {
 	for range readers {
 		if *lastMatchIndex = (*lastMatchIndex + 1) % len(readers); len(d.compareSchemas(readers[*lastMatchIndex], w)) == 0 {
@@ -227,12 +233,16 @@ type keywordDiff struct {
 }
 
 func (k *keywordDiff) addProblem(field, reason string, args ...any) {
-	k.found = mergeProblems(k.found, Problem{abbreviate(field), abbreviate(k.spendOnMapKey(fmt.Sprintf(reason, args...)))})
+	k.found = mergeProblems(k.found, Problem{
+		abbreviate(field), abbreviate(k.spendOnMapKey(fmt.Sprintf(reason, args...))),
+	})
 }
 
 func (k *keywordDiff) compareNested(field string, r, w *subschema) {
 	for _, p := range k.compareSchemas(r, w) {
-		k.found = mergeProblems(k.found, Problem{k.spendOnMapKey(abbreviate(joinPath(abbreviate(field), p.Field))), p.Reason})
+		k.found = mergeProblems(k.found, Problem{
+			k.spendOnMapKey(abbreviate(joinPath(abbreviate(field), p.Field))), p.Reason,
+		})
 	}
 }
 
@@ -257,7 +267,9 @@ func (k *keywordDiff) compare(types []string) {
 		return
 	}
 	for _, t := range types {
-		if r.Types != nil && !slices.ContainsFunc(r.Types.ToStrings(), func(own string) bool { return own == t || (own == "number" && t == "integer") }) {
+		if r.Types != nil && !slices.ContainsFunc(r.Types.ToStrings(), func(own string) bool {
+			return own == t || (own == "number" && t == "integer")
+		}) {
 			k.addProblem("", "the reader's \"type\" is %v, and the writer allows %v", r.Types, types)
 			return
 		}
@@ -271,7 +283,8 @@ func (k *keywordDiff) compare(types []string) {
 			k.compareBound("minLength", -1, intToRat(r.MinLength), cmp.Or(intToRat(w.MinLength), new(big.Rat)))
 			k.compareBound("maxLength", 1, intToRat(r.MaxLength), intToRat(w.MaxLength))
 			k.reportIfChanged("pattern", r.Pattern != nil && (w.Pattern == nil || r.Pattern.String() != w.Pattern.String()))
-			k.reportIfChanged("format", r.Format != nil && r.Format.Name != "" && (w.Format == nil || r.Format.Name != w.Format.Name))
+			k.reportIfChanged("format", r.Format != nil && r.Format.Name != "" &&
+				(w.Format == nil || r.Format.Name != w.Format.Name))
 		case "array":
 			k.compareArrays()
 		case "object":
@@ -284,7 +297,8 @@ func (k *keywordDiff) compare(types []string) {
 	k.reportIfChanged("then", r.Then != nil && len(k.compareSchemas(r.Then, cmp.Or(w.Then, acceptAll))) > 0)
 	k.reportIfChanged("else", r.Else != nil && len(k.compareSchemas(r.Else, cmp.Or(w.Else, acceptAll))) > 0)
 	k.reportIfChanged("$recursiveRef", r.RecursiveRef != nil && k.differ(r.RecursiveRef, w.RecursiveRef))
-	k.reportIfChanged("$dynamicRef", r.DynamicRef != nil && (w.DynamicRef == nil || k.differ(r.DynamicRef.Ref, w.DynamicRef.Ref)))
+	k.reportIfChanged("$dynamicRef", r.DynamicRef != nil &&
+		(w.DynamicRef == nil || k.differ(r.DynamicRef.Ref, w.DynamicRef.Ref)))
 }
 
 func (k *keywordDiff) compareValues(types []string) {
@@ -314,12 +328,14 @@ func intToRat(n *int) *big.Rat {
 	return big.NewRat(int64(*n), 1)
 }
 
-// compareBound records a problem unless one of the writer's bounds is at least as strict as the reader's. direction is 1 for an
-// upper bound and -1 for a lower bound.
+// compareBound records a problem unless one of the writer's bounds is at least as strict as the reader's. direction is
+// 1 for an upper bound and -1 for a lower bound.
 func (k *keywordDiff) compareBound(keyword string, direction int, readerBound *big.Rat, writerBounds ...*big.Rat) {
-	if readerBound != nil && !slices.ContainsFunc(writerBounds, func(w *big.Rat) bool { return w != nil && w.Cmp(readerBound) != direction }) {
+	if readerBound != nil &&
+		!slices.ContainsFunc(writerBounds, func(w *big.Rat) bool { return w != nil && w.Cmp(readerBound) != direction }) {
 		digits, _ := readerBound.FloatPrec()
-		k.addProblem("", "the reader's %q of %s refuses values that the writer allows", keyword, readerBound.FloatString(digits))
+		k.addProblem("", "the reader's %q of %s refuses values that the writer allows",
+			keyword, readerBound.FloatString(digits))
 	}
 }
 
@@ -329,7 +345,8 @@ func (k *keywordDiff) compareNumbers() {
 	k.compareBound("maximum", 1, r.Maximum, w.Maximum, w.ExclusiveMaximum)
 	k.compareBound("exclusiveMinimum", -1, r.ExclusiveMinimum, w.ExclusiveMinimum)
 	k.compareBound("exclusiveMaximum", 1, r.ExclusiveMaximum, w.ExclusiveMaximum)
-	k.reportIfChanged("multipleOf", r.MultipleOf != nil && (w.MultipleOf == nil || !new(big.Rat).Quo(w.MultipleOf, r.MultipleOf).IsInt()))
+	k.reportIfChanged("multipleOf", r.MultipleOf != nil &&
+		(w.MultipleOf == nil || !new(big.Rat).Quo(w.MultipleOf, r.MultipleOf).IsInt()))
 }
 
 // firstSetSubschema returns the first keyword that is set, as a subschema.
@@ -362,7 +379,8 @@ func (k *keywordDiff) compareArrays() {
 	k.reportIfChanged("uniqueItems", r.UniqueItems && !w.UniqueItems)
 	if r.Contains != nil {
 		k.reportIfChanged("contains", w.Contains == nil || k.differ(r.Contains, w.Contains))
-		k.compareBound("minContains", -1, cmp.Or(intToRat(r.MinContains), big.NewRat(1, 1)), cmp.Or(intToRat(w.MinContains), big.NewRat(1, 1)))
+		k.compareBound("minContains", -1, cmp.Or(intToRat(r.MinContains), big.NewRat(1, 1)),
+			cmp.Or(intToRat(w.MinContains), big.NewRat(1, 1)))
 		k.compareBound("maxContains", 1, intToRat(r.MaxContains), intToRat(w.MaxContains))
 	}
 	readers, readerRest := arrayItemSchemas(r)
@@ -397,7 +415,9 @@ func (k *keywordDiff) schemaForProperty(s *subschema, name string) *subschema {
 		return own
 	}
 	k.spendSteps(len(s.PatternProperties))
-	for _, p := range slices.SortedFunc(maps.Keys(s.PatternProperties), func(a, b jsonschema.Regexp) int { return cmp.Compare(a.String(), b.String()) }) {
+	for _, p := range slices.SortedFunc(maps.Keys(s.PatternProperties), func(a, b jsonschema.Regexp) int {
+		return cmp.Compare(a.String(), b.String())
+	}) {
 		if k.match(p, name) {
 			return s.PatternProperties[p]
 		}
@@ -416,7 +436,10 @@ func (k *keywordDiff) compareProperties() {
 		switch {
 		case len(k.compareSchemas(reader, writer)) == 0:
 		case writer == acceptAll:
-			k.addProblem(name, `the reader adds this property, and the writer allows any value for it, because it lacks "additionalProperties": false`)
+			k.addProblem(
+				name,
+				`the reader adds this property, and the writer allows any value for it, because it lacks "additionalProperties": false`,
+			)
 		case reader == rejectAll:
 			k.addProblem(name, `the reader lacks this property, and has "additionalProperties": false`)
 		default:
@@ -427,14 +450,17 @@ func (k *keywordDiff) compareProperties() {
 	for p, reader := range r.PatternProperties { // a pattern also governs the named properties that it matches
 		k.spendSteps(len(w.Properties))
 		for name, writer := range w.Properties {
-			k.reportIfChanged("patternProperties", writers[p.String()] == nil && k.match(p, name) && len(k.compareSchemas(reader, writer)) > 0)
+			k.reportIfChanged("patternProperties", writers[p.String()] == nil && k.match(p, name) &&
+				len(k.compareSchemas(reader, writer)) > 0)
 		}
 	}
 	for _, text := range unionOfKeys(readers, writers) {
-		k.reportIfChanged("patternProperties", len(k.compareSchemas(cmp.Or(readers[k.spendOnMapKey(text)], additionalPropertiesOf(r)), cmp.Or(writers[text], additionalPropertiesOf(w)))) > 0)
+		k.reportIfChanged("patternProperties", len(k.compareSchemas(cmp.Or(readers[k.spendOnMapKey(text)],
+			additionalPropertiesOf(r)), cmp.Or(writers[text], additionalPropertiesOf(w)))) > 0)
 	}
 	if len(k.compareSchemas(additionalPropertiesOf(r), additionalPropertiesOf(w))) > 0 {
-		k.addProblem("", "the reader's %q refuses properties that the writer allows", cmp.Or(textIf(r.AdditionalProperties != nil, "additionalProperties"), "unevaluatedProperties"))
+		k.addProblem("", "the reader's %q refuses properties that the writer allows",
+			cmp.Or(textIf(r.AdditionalProperties != nil, "additionalProperties"), "unevaluatedProperties"))
 	}
 }
 
@@ -451,7 +477,8 @@ func (k *keywordDiff) compareObjects() {
 	}
 	k.compareBound("minProperties", -1, intToRat(r.MinProperties), cmp.Or(intToRat(w.MinProperties), new(big.Rat)))
 	k.compareBound("maxProperties", 1, intToRat(r.MaxProperties), intToRat(w.MaxProperties))
-	k.reportIfChanged("propertyNames", r.PropertyNames != nil && len(k.compareSchemas(r.PropertyNames, cmp.Or(w.PropertyNames, acceptAll))) > 0)
+	k.reportIfChanged("propertyNames", r.PropertyNames != nil &&
+		len(k.compareSchemas(r.PropertyNames, cmp.Or(w.PropertyNames, acceptAll))) > 0)
 	for name, needs := range r.Dependencies {
 		k.compareDependency("dependencies", needs, w.Dependencies[k.spendOnMapKey(name)])
 	}
@@ -463,7 +490,8 @@ func (k *keywordDiff) compareObjects() {
 	}
 }
 
-// compareDependency compares the reader's and writer's dependencies of one property: required property names, or a subschema.
+// compareDependency compares the reader's and writer's dependencies of one property: required property names, or a
+// subschema.
 func (k *keywordDiff) compareDependency(keyword string, r, w any) {
 	names, isList := r.([]string)
 	if !isList {
@@ -472,5 +500,6 @@ func (k *keywordDiff) compareDependency(keyword string, r, w any) {
 	}
 	written, _ := w.([]string)
 	k.spendSteps(len(names) * len(written) / 100)
-	k.reportIfChanged(keyword, slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(written, name) }))
+	k.reportIfChanged(keyword,
+		slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(written, name) }))
 }

@@ -11,13 +11,16 @@ import (
 // randomSchema leaves out oneOf and defaults, where Confluent's verdicts are not strict.
 func randomSchema(r *rand.Rand, depth int) string {
 	leaves := []string{
-		`{}`, `false`, `{"type":"integer"}`, `{"type":"number","minimum":1}`, `{"type":["string","null"]}`, `{"type":"string","maxLength":1}`,
+		`{}`, `false`, `{"type":"integer"}`, `{"type":"number","minimum":1}`, `{"type":["string","null"]}`,
+		`{"type":"string","maxLength":1}`,
 		`{"enum":[1,"a"]}`, `{"const":"a"}`, `{"exclusiveMaximum":2}`, `{"multipleOf":2}`,
 	}
 	forms := []string{
-		`{"type":"object","properties":{"a":%s,"b":%s}}`, `{"properties":{"a":%s},"additionalProperties":%s,"required":["a"]}`,
+		`{"type":"object","properties":{"a":%s,"b":%s}}`,
+		`{"properties":{"a":%s},"additionalProperties":%s,"required":["a"]}`,
 		`{"anyOf":[%s,%s]}`, `{"allOf":[%s,%s]}`, `{"items":[%s],"additionalItems":%s}`, `{"not":%s,"items":%s}`,
-		`{"patternProperties":{"^a":%s},"properties":{"a":%s}}`, `{"patternProperties":{"^a":%s},"additionalProperties":%s}`,
+		`{"patternProperties":{"^a":%s},"properties":{"a":%s}}`,
+		`{"patternProperties":{"^a":%s},"additionalProperties":%s}`,
 	}
 	if depth == 0 || r.IntN(3) == 0 {
 		return leaves[r.IntN(len(leaves))]

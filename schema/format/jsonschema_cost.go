@@ -12,13 +12,16 @@ import (
 // the path of each subschema, and finds subschemas and ids by linear search.
 type jsonCompileCostEstimator struct {
 	*Budget
-	modern               bool
-	byLength             map[int]int     // number of paths of each length; only paths of equal length are compared byte by byte
-	ids, resources, size int             // number of ids; cost of searching the ids that are URLs; total bytes of all paths
+	modern bool
+	// number of paths of each length; only paths of equal length are compared byte by byte
+	byLength map[int]int
+	// number of ids; cost of searching the ids that are URLs; total bytes of all paths
+	ids, resources, size int
 	unindexed            map[[2]any]bool // (enclosing resource, target) of each $ref that points outside the definitions
 }
 
-// chargeForCompiling charges b for compiling a JSON Schema document. subschemas is the total over all documents loaded so far.
+// chargeForCompiling charges b for compiling a JSON Schema document. subschemas is the total over all documents loaded
+// so far.
 func chargeForCompiling(b *Budget, tree any, address string, subschemas int, modernDraft bool) {
 	c := &jsonCompileCostEstimator{Budget: b, modern: modernDraft, byLength: map[int]int{}, unindexed: map[[2]any]bool{}}
 	c.chargeValue(tree, len(address), nil, false)
@@ -27,8 +30,8 @@ func chargeForCompiling(b *Budget, tree any, address string, subschemas int, mod
 	c.spendOnSearch(len(c.unindexed) * (16*subschemas + 64*c.ids + c.size/64))
 }
 
-// chargeValue charges for compiling a JSON value. pathBytes is the length of its path, including enclosing ids. isEnumValue marks
-// an enum's literals, which are not subschemas.
+// chargeValue charges for compiling a JSON value. pathBytes is the length of its path, including enclosing ids.
+// isEnumValue marks an enum's literals, which are not subschemas.
 func (c *jsonCompileCostEstimator) chargeValue(tree any, pathBytes int, resource *jsonObject, isEnumValue bool) {
 	if !isEnumValue {
 		c.mustSpend(4, 4*pathBytes)
@@ -61,7 +64,8 @@ func (c *jsonCompileCostEstimator) chargeValue(tree any, pathBytes int, resource
 		for _, key := range v.keys {
 			if target, ok := v.values[key].(string); ok && (key == "$ref" || strings.HasSuffix(key, "Ref")) {
 				_, pointer, _ := strings.Cut(target, "#/")
-				if parent, name, _ := strings.Cut(pointer, "/"); pointer != "" && ((parent != "definitions" && (parent != "$defs" || !c.modern)) || strings.Contains(name, "/")) {
+				if parent, name, _ := strings.Cut(pointer, "/"); pointer != "" &&
+					((parent != "definitions" && (parent != "$defs" || !c.modern)) || strings.Contains(name, "/")) {
 					c.unindexed[[2]any{resource, target}] = true
 				}
 			}

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// jsonRepair fixes common mistakes in a JSON Schema that the compiler has rejected. Confluent's parsers accept these mistakes,
-// because they do not check a schema against its metaschema.
+// jsonRepair fixes common mistakes in a JSON Schema that the compiler has rejected. Confluent's parsers accept these
+// mistakes, because they do not check a schema against its metaschema.
 type jsonRepair struct {
 	*importLoader
 	url, draft string
@@ -28,7 +28,8 @@ func (r *jsonRepair) repairSchema(value any, resource map[string]any, base *url.
 			r.repairSchema(s[i], resource, base)
 		}
 	case map[string]any:
-		if _, ok := s["$ref"].(string); ok && !isModernDraft(r.draft) { // old drafts ignore the siblings, but a $ref may point into them
+		// old drafts ignore the siblings, but a $ref may point into them
+		if _, ok := s["$ref"].(string); ok && !isModernDraft(r.draft) {
 			maps.DeleteFunc(s, func(key string, v any) bool { return key != "$ref" && typeOf(v) != "object" })
 		}
 		if own := r.dedupeIDs(s, base); own != base {
@@ -64,7 +65,8 @@ func (r *jsonRepair) repairKeyword(s map[string]any, key string, resource map[st
 	case "definitions", "$defs": // Confluent's parsers skip a definition that nothing refers to
 		maps.DeleteFunc(members, func(name string, v any) bool {
 			d, _ := v.(map[string]any)
-			return !r.pointedAt[name] && d["$id"] == nil && d["id"] == nil && d["$anchor"] == nil && d["$dynamicAnchor"] == nil
+			return !r.pointedAt[name] && d["$id"] == nil && d["id"] == nil && d["$anchor"] == nil &&
+				d["$dynamicAnchor"] == nil
 		})
 		s[key] = members
 		fallthrough
@@ -77,7 +79,8 @@ func (r *jsonRepair) repairKeyword(s map[string]any, key string, resource map[st
 				dedupeList(members, name)
 			}
 		}
-	case "anyOf", "oneOf", "enum", "type", "required", "allOf", "items", "prefixItems", "additionalItems", "unevaluatedItems", "contains",
+	case "anyOf", "oneOf", "enum", "type", "required", "allOf", "items", "prefixItems", "additionalItems",
+		"unevaluatedItems", "contains",
 		"additionalProperties", "unevaluatedProperties", "propertyNames", "not", "if", "then", "else":
 		if key != "enum" {
 			r.repairSchema(s[key], resource, base)
@@ -88,7 +91,8 @@ func (r *jsonRepair) repairKeyword(s map[string]any, key string, resource map[st
 	}
 }
 
-// dedupeList removes duplicates from the enum or name list s[key]. If the list is empty, it deletes the key and returns true.
+// dedupeList removes duplicates from the enum or name list s[key]. If the list is empty, it deletes the key and returns
+// true.
 func dedupeList(s map[string]any, key string) (empty bool) {
 	list, ok := s[key].([]any)
 	if ok && len(list) == 0 {
@@ -111,7 +115,8 @@ func dedupeList(s map[string]any, key string) (empty bool) {
 
 var plainAnchor = regexp.MustCompile(`^[A-Za-z][-\w.]*$`)
 
-// anchorFor converts a URL fragment to a valid anchor name. Schema generators emit invalid ones, such as "#/properties/a".
+// anchorFor converts a URL fragment to a valid anchor name. Schema generators emit invalid ones, such as
+// "#/properties/a".
 func anchorFor(fragment string) string {
 	return cmp.Or(plainAnchor.FindString(fragment), fmt.Sprintf("x%x", fragment))
 }
@@ -139,8 +144,8 @@ func (r *jsonRepair) dedupeIDs(s map[string]any, base *url.URL) *url.URL {
 	return base
 }
 
-// resolveRef repairs a $ref's JSON pointer. If the enclosing resource lacks the pointer's first key, it tries the document
-// root, and then treats the pointer as an id. "$defs" also matches "definitions".
+// resolveRef repairs a $ref's JSON pointer. If the enclosing resource lacks the pointer's first key, it tries the
+// document root, and then treats the pointer as an id. "$defs" also matches "definitions".
 func (r *jsonRepair) resolveRef(ref string, resource map[string]any) string {
 	fragment, local := strings.CutPrefix(ref, "#")
 	first, rest, _ := strings.Cut(strings.TrimPrefix(fragment, "/"), "/")

@@ -22,8 +22,8 @@ const rootProtoFileName = "default"
 type protoSchema struct {
 	file  linker.Result
 	files linker.Files // with all direct and indirect imports
-	// verbatim is the original text of a schema that compiled only after relaxForLinking. It is used instead of printing the
-	// descriptor, which has lost options.
+	// verbatim is the original text of a schema that compiled only after relaxForLinking. It is used instead of printing
+	// the descriptor, which has lost options.
 	verbatim     string
 	declarations int // the number of declarations in all files
 }
@@ -35,12 +35,18 @@ func parseProtobuf(text string, imports []Import, b *Budget) (language, string, 
 	}
 	file, err := c.compile(rootProtoFileName, text)
 	if err != nil {
-		c = &protoCompiler{Budget: b, sources: c.sources, done: map[string]linker.File{rootProtoFileName: nil}, lenient: true}
+		c = &protoCompiler{
+			Budget:  b,
+			sources: c.sources,
+			done:    map[string]linker.File{rootProtoFileName: nil},
+			lenient: true,
+		}
 		if file, err := c.compile(rootProtoFileName, text); err == nil {
 			return &protoSchema{file, append(c.files, file), c.last, c.declarations}, c.last, nil
 		}
 	}
-	if e, ok := errors.AsType[reporter.ErrorWithPos](err); ok && e.GetPosition().Filename == rootProtoFileName && e.GetPosition().Line > 0 {
+	if e, ok := errors.AsType[reporter.ErrorWithPos](err); ok && e.GetPosition().Filename == rootProtoFileName &&
+		e.GetPosition().Line > 0 {
 		err = fmt.Errorf("line %d: %w", e.GetPosition().Line, e.Unwrap())
 	}
 	if err != nil {
@@ -159,8 +165,8 @@ func (c *protoCompiler) link(parsed parser.Result, symbols *linker.Symbols) (lin
 	return file, err
 }
 
-// readDescriptor decodes text as a file descriptor, or returns nil for ordinary .proto text. Text with map_entry messages,
-// which Confluent's registry prints but compilers reject, is also converted to a descriptor.
+// readDescriptor decodes text as a file descriptor, or returns nil for ordinary .proto text. Text with map_entry
+// messages, which Confluent's registry prints but compilers reject, is also converted to a descriptor.
 func (c *protoCompiler) readDescriptor(name, text string) (*descriptorpb.FileDescriptorProto, error) {
 	if raw, err := base64.StdEncoding.DecodeString(text); err == nil {
 		c.mustSpend(len(raw)/4, 0)
@@ -205,7 +211,8 @@ func (c *protoCompiler) parseText(name, text string, validate bool) (parser.Resu
 		return nil, err
 	}
 	// Kafka Connect writes Confluent's options without their import.
-	if file := parsed.FileDescriptorProto(); confluentMetaOptionRegexp.MatchString(text) && !slices.Contains(file.GetDependency(), confluentMetaProtoPath) {
+	if file := parsed.FileDescriptorProto(); confluentMetaOptionRegexp.MatchString(text) &&
+		!slices.Contains(file.GetDependency(), confluentMetaProtoPath) {
 		file.Dependency = append(file.Dependency, confluentMetaProtoPath)
 	}
 	return parsed, nil

@@ -18,7 +18,9 @@ func (p *protoSchema) incompatibilities(writer language, b *Budget) []Problem {
 	d := protoCompatChecker{Budget: b, seen: map[[2]pr.MessageDescriptor]bool{}}
 	w := writer.(*protoSchema).file
 	if p.file.Package() != w.Package() {
-		d.found = []Problem{{Reason: fmt.Sprintf("the reader's package is %q, and the writer's is %q", p.file.Package(), w.Package())}}
+		d.found = []Problem{{
+			Reason: fmt.Sprintf("the reader's package is %q, and the writer's is %q", p.file.Package(), w.Package()),
+		}}
 	}
 	d.compareMessages(p.file.Messages(), w.Messages())
 	return d.found
@@ -29,7 +31,9 @@ func localName(d pr.Descriptor) string {
 }
 
 func (p *protoCompatChecker) addProblem(at pr.Descriptor, reason string, args ...any) {
-	p.found = mergeProblems(p.found, Problem{abbreviate(localName(at)), abbreviate(p.spendOnMapKey(fmt.Sprintf(reason, args...)))})
+	p.found = mergeProblems(p.found, Problem{
+		abbreviate(localName(at)), abbreviate(p.spendOnMapKey(fmt.Sprintf(reason, args...))),
+	})
 }
 
 func (p *protoCompatChecker) compareMessages(readers, writers pr.MessageDescriptors) {
@@ -82,7 +86,8 @@ func (p *protoCompatChecker) compareMessage(r, w pr.MessageDescriptor) {
 		case first[oneof] == nil:
 			first[oneof] = wf
 		case oneofOf(wf) == nil || oneofOf(wf) != oneofOf(first[oneof]):
-			p.addProblem(rf, "the reader has it in oneof %s with %s, and the writer can set both", oneof.Name(), first[oneof].Name())
+			p.addProblem(rf, "the reader has it in oneof %s with %s, and the writer can set both",
+				oneof.Name(), first[oneof].Name())
 		}
 	}
 	for _, wf := range toSlice(w.Fields()) {
@@ -135,13 +140,16 @@ func label(f pr.FieldDescriptor) string {
 func (p *protoCompatChecker) compareField(reportAt, r, w pr.FieldDescriptor) {
 	switch {
 	case p.spendOnMapKey(wireCompatibilityClass(r)) != p.spendOnMapKey(wireCompatibilityClass(w)):
-		p.addProblem(reportAt, "number %d is %s for the reader, and %s for the writer", reportAt.Number(), typeName(r), typeName(w))
+		p.addProblem(reportAt, "number %d is %s for the reader, and %s for the writer",
+			reportAt.Number(), typeName(r), typeName(w))
 	case r.IsMap():
 		p.compareField(reportAt, r.MapKey(), w.MapKey())
 		p.compareField(reportAt, r.MapValue(), w.MapValue())
 	case r.Message() != nil:
 		p.compareMessage(r.Message(), w.Message())
-	case reportAt == r && wireCompatibilityClass(r) != "bytes" && label(r) != "" && label(w) != "" && label(r) != label(w):
-		p.addProblem(reportAt, "number %d is %s for the reader, and %s for the writer", reportAt.Number(), label(r), label(w))
+	case reportAt == r && wireCompatibilityClass(r) != "bytes" && label(r) != "" && label(w) != "" &&
+		label(r) != label(w):
+		p.addProblem(reportAt, "number %d is %s for the reader, and %s for the writer",
+			reportAt.Number(), label(r), label(w))
 	}
 }

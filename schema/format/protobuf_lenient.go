@@ -12,14 +12,15 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// relaxForLinking edits a file that the compiler has rejected so that it links, because Confluent's parser checks little more
-// than syntax and type names. fileSerial must be unique per file. Call restore after linking.
+// relaxForLinking edits a file that the compiler has rejected so that it links, because Confluent's parser checks
+// little more than syntax and type names. fileSerial must be unique per file. Call restore after linking.
 func relaxForLinking(parsed parser.Result, fileSerial int) (restore func(), err error) {
 	file := parsed.FileDescriptorProto()
 	names := map[*descriptorpb.EnumValueDescriptorProto]*string{}
 	walkDescriptor(file.ProtoReflect(), 0, 0, func(part proto.Message, _, _ int) {
 		switch d := part.(type) {
-		case *descriptorpb.EnumValueDescriptorProto: // rename temporarily, since two enums in a scope may share a value name
+		case *descriptorpb.EnumValueDescriptorProto:
+			// rename temporarily, since two enums in a scope may share a value name
 			names[d], d.Name = d.Name, new(fmt.Sprint(d.GetName(), "__", fileSerial, "_", len(names)))
 		case *descriptorpb.EnumDescriptorProto:
 			if len(d.Value) == 0 {
@@ -37,11 +38,13 @@ func relaxForLinking(parsed parser.Result, fileSerial int) (restore func(), err 
 			}
 		case hasOptions: // drop custom options: they may be undeclared, and do not affect records
 			m := part.ProtoReflect()
-			all, list := slices.Clone(d.GetUninterpretedOption()), m.Mutable(m.Descriptor().Fields().ByName("uninterpreted_option")).List()
+			all, list := slices.Clone(d.GetUninterpretedOption()),
+				m.Mutable(m.Descriptor().Fields().ByName("uninterpreted_option")).List()
 			list.Truncate(0)
 			for _, o := range all {
 				if !slices.ContainsFunc(o.Name, (*descriptorpb.UninterpretedOption_NamePart).GetIsExtension) &&
-					slices.Contains([]string{"features", "json_name", "packed", textIf(file.GetSyntax() != "proto3", "default")}, o.Name[0].GetNamePart()) {
+					slices.Contains([]string{"features", "json_name", "packed", textIf(file.GetSyntax() != "proto3", "default")},
+						o.Name[0].GetNamePart()) {
 					list.Append(pr.ValueOfMessage(o.ProtoReflect()))
 				}
 			}

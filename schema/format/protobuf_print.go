@@ -121,7 +121,9 @@ func mapOrGroupMessage(f pr.FieldDescriptor) pr.MessageDescriptor {
 }
 
 // standaloneMessages returns the messages that are not declared implicitly by a map or group field.
-func standaloneMessages(messages pr.MessageDescriptors, extensions pr.ExtensionDescriptors, fields ...pr.FieldDescriptor) []pr.MessageDescriptor {
+func standaloneMessages(
+	messages pr.MessageDescriptors, extensions pr.ExtensionDescriptors, fields ...pr.FieldDescriptor,
+) []pr.MessageDescriptor {
 	inlined := map[pr.MessageDescriptor]bool{}
 	for _, f := range append(toSlice(extensions), fields...) {
 		inlined[mapOrGroupMessage(f)] = true
@@ -161,8 +163,11 @@ func (p *protoPrinter) printMessageBody(m pr.MessageDescriptor) {
 	p.printReserved(ranges, m.ReservedNames())
 	fields := toSlice(m.Fields())
 	nested := standaloneMessages(m.Messages(), m.Extensions(), fields...)
-	// Keep map and group fields in place among nested messages: they declare messages, so moving them changes message indexes.
-	movable := len(nested) == m.Messages().Len() || (len(nested) == 0 && !slices.ContainsFunc(fields, func(f pr.FieldDescriptor) bool { return f.Kind() == pr.GroupKind }))
+	// Keep map and group fields in place among nested messages: they declare messages, so moving them changes message
+	// indexes.
+	movable := len(nested) == m.Messages().Len() ||
+		(len(nested) == 0 &&
+			!slices.ContainsFunc(fields, func(f pr.FieldDescriptor) bool { return f.Kind() == pr.GroupKind }))
 	if p.normalize && movable {
 		slices.SortFunc(fields, func(a, b pr.FieldDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
 	}
@@ -174,7 +179,8 @@ func (p *protoPrinter) printMessageBody(m pr.MessageDescriptor) {
 		p.WriteByte('\n')
 	}
 	for _, f := range fields {
-		for own := mapOrGroupMessage(f); own != nil && len(nested) > 0 && nested[0].Index() < own.Index(); nested = nested[1:] {
+		for own := mapOrGroupMessage(f); own != nil && len(nested) > 0 &&
+			nested[0].Index() < own.Index(); nested = nested[1:] {
 			p.message(nested[0])
 		}
 		if oneof := oneofOf(f); oneof == nil {
@@ -272,8 +278,8 @@ func (p *protoPrinter) typeOf(f, referrer pr.FieldDescriptor) string {
 	return f.Kind().String()
 }
 
-// relativeName returns target's name relative to the scope that it shares with referrer. It returns the absolute name if a nearer
-// declaration would shadow the relative name, or if that could be read as a keyword.
+// relativeName returns target's name relative to the scope that it shares with referrer. It returns the absolute name
+// if a nearer declaration would shadow the relative name, or if that could be read as a keyword.
 func (p *protoPrinter) relativeName(target, referrer pr.Descriptor) string {
 	full := string(target.FullName())
 	var passed []pr.FullName
@@ -285,7 +291,9 @@ func (p *protoPrinter) relativeName(target, referrer pr.Descriptor) string {
 		// A type of another package keeps its whole package, as people write it.
 		if inside && (s == "" || len(s) >= len(target.ParentFile().Package())) {
 			first, _, _ := strings.Cut(rest, ".")
-			hidden := slices.ContainsFunc(passed, func(nearer pr.FullName) bool { return p.symbols[nearer.Append(pr.Name(first))] })
+			hidden := slices.ContainsFunc(passed, func(nearer pr.FullName) bool {
+				return p.symbols[nearer.Append(pr.Name(first))]
+			})
 			if !hidden && !slices.Contains(protoKeywords, first) {
 				return rest
 			}
@@ -296,8 +304,10 @@ func (p *protoPrinter) relativeName(target, referrer pr.Descriptor) string {
 	return "." + full
 }
 
-var protoKeywords = strings.Fields(`double float int32 int64 uint32 uint64 sint32 sint64 fixed32 fixed64 sfixed32 sfixed64 bool string
-	bytes group map message enum oneof reserved extensions extend option optional required repeated stream`)
+var protoKeywords = strings.Fields(
+	`double float int32 int64 uint32 uint64 sint32 sint64 fixed32 fixed64 sfixed32 sfixed64 bool string
+	bytes group map message enum oneof reserved extensions extend option optional required repeated stream`,
+)
 
 func (p *protoPrinter) enum(e pr.EnumDescriptor) {
 	p.block("enum "+string(e.Name()), e, func() {
@@ -308,7 +318,9 @@ func (p *protoPrinter) enum(e pr.EnumDescriptor) {
 		p.printReserved(ranges, e.ReservedNames())
 		values := toSlice(e.Values())
 		if p.normalize { // keep the first value (the default) first, and aliases in order (JSON uses the first)
-			slices.SortStableFunc(values[1:], func(a, b pr.EnumValueDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
+			slices.SortStableFunc(values[1:], func(a, b pr.EnumValueDescriptor) int {
+				return cmp.Compare(a.Number(), b.Number())
+			})
 		}
 		printSection(p, values, func(v pr.EnumValueDescriptor) {
 			p.line("%s = %d%s;", v.Name(), v.Number(), formatBracketedOptions(p.options(v)))
@@ -320,7 +332,8 @@ func (p *protoPrinter) service(s pr.ServiceDescriptor) {
 	p.block("service "+string(s.Name()), s, func() {
 		printSection(p, toSlice(s.Methods()), func(m pr.MethodDescriptor) {
 			head := fmt.Sprintf("rpc %s (%s%s) returns (%s%s)", m.Name(),
-				textIf(m.IsStreamingClient(), "stream "), p.relativeName(m.Input(), m), textIf(m.IsStreamingServer(), "stream "), p.relativeName(m.Output(), m))
+				textIf(m.IsStreamingClient(), "stream "), p.relativeName(m.Input(), m),
+				textIf(m.IsStreamingServer(), "stream "), p.relativeName(m.Output(), m))
 			if len(p.options(m)) == 0 {
 				p.line("%s;", head)
 			} else {
@@ -340,15 +353,23 @@ func (p *protoPrinter) options(d pr.Descriptor) []string {
 	// A descriptor holds custom options as unknown fields, until it is read with the file's extensions.
 	known := d.Options().ProtoReflect().New()
 	if err == nil {
-		err = proto.UnmarshalOptions{Resolver: linker.ResolverFromFile(p.file), AllowPartial: true, RecursionLimit: MaxDepth}.Unmarshal(raw, known.Interface())
+		err = proto.UnmarshalOptions{
+			Resolver:       linker.ResolverFromFile(p.file),
+			AllowPartial:   true,
+			RecursionLimit: MaxDepth,
+		}.Unmarshal(raw, known.Interface())
 	}
 	if err != nil {
 		panic(abortPanic{fmt.Errorf("the options of %s: %w", d.FullName(), err)})
 	}
-	return p.formatFieldAssignments(known, " = ", func(f pr.FieldDescriptor) string { return "(" + p.relativeName(f, d) + ")" })
+	return p.formatFieldAssignments(known, " = ", func(f pr.FieldDescriptor) string {
+		return "(" + p.relativeName(f, d) + ")"
+	})
 }
 
-func (p *protoPrinter) formatFieldAssignments(m pr.Message, separator string, extensionName func(pr.FieldDescriptor) string) (list []string) {
+func (p *protoPrinter) formatFieldAssignments(
+	m pr.Message, separator string, extensionName func(pr.FieldDescriptor) string,
+) (list []string) {
 	var fields []pr.FieldDescriptor
 	for f := range m.Range {
 		fields = append(fields, f)
@@ -363,7 +384,8 @@ func (p *protoPrinter) formatFieldAssignments(m pr.Message, separator string, ex
 		switch v := m.Get(f); {
 		case f.IsMap():
 			for key, value := range v.Map().Range {
-				values = append(values, "{ key: "+p.value(f.MapKey(), key.Value())+", value: "+p.value(f.MapValue(), value)+" }")
+				values = append(values,
+					"{ key: "+p.value(f.MapKey(), key.Value())+", value: "+p.value(f.MapValue(), value)+" }")
 			}
 			slices.Sort(values)
 		case f.IsList():

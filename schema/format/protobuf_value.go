@@ -19,7 +19,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// readMessageIndexes decodes the Confluent message indexes that start a payload. It returns their message and the remaining bytes.
+// readMessageIndexes decodes the Confluent message indexes that start a payload. It returns their message and the
+// remaining bytes.
 func (p *protoSchema) readMessageIndexes(payload []byte) (pr.MessageDescriptor, []byte, error) {
 	count, n := binary.Varint(payload)
 	if n <= 0 || count < 0 || count > MaxDepth {
@@ -105,8 +106,8 @@ func (p *protoSchema) message(name string) (pr.MessageDescriptor, error) {
 	return nil, fmt.Errorf("the schema has no message %s: it has %s", name, strings.Join(names, ", "))
 }
 
-// protoSizeChecker walks a payload and counts its values before the Protobuf library allocates them. It also descends into
-// google.protobuf.Any values, which the library's own depth limit does not cover.
+// protoSizeChecker walks a payload and counts its values before the Protobuf library allocates them. It also descends
+// into google.protobuf.Any values, which the library's own depth limit does not cover.
 type protoSizeChecker struct {
 	Budget
 	schema *protoSchema
@@ -195,7 +196,9 @@ func (p *protoSizeChecker) chargeEnumValue(enum pr.EnumDescriptor, number pr.Enu
 	}
 }
 
-func (p *protoSizeChecker) checkField(f pr.FieldDescriptor, kind protowire.Type, value []byte, seenBefore bool, depth int) error {
+func (p *protoSizeChecker) checkField(
+	f pr.FieldDescriptor, kind protowire.Type, value []byte, seenBefore bool, depth int,
+) error {
 	if f == nil {
 		return p.spendOnItem(depth, 0)
 	}
@@ -240,7 +243,11 @@ func (p *protoSchema) decode(payload []byte) ([]byte, error) {
 	if err := (proto.UnmarshalOptions{Resolver: p.files.AsResolver()}).Unmarshal(payload, message); err != nil {
 		return nil, err
 	}
-	text, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: p.files.AsResolver()}.MarshalAppend(m.newOutputBuffer(), message)
+	text, err := protojson.MarshalOptions{
+		UseProtoNames:     true,
+		EmitDefaultValues: true,
+		Resolver:          p.files.AsResolver(),
+	}.MarshalAppend(m.newOutputBuffer(), message)
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,8 @@ const (
 
 var (
 	errTooDeep            = fmt.Errorf("nested more than %d levels deep", MaxDepth)
-	errReferencesTooLarge = fmt.Errorf("the references are too large: the limits are %d schemas and %d MiB", MaxImports, maxSchemaWithImportsBytes>>20)
+	errReferencesTooLarge = fmt.Errorf("the references are too large: the limits are %d schemas and %d MiB",
+		MaxImports, maxSchemaWithImportsBytes>>20)
 )
 
 // ErrNoReference is Parse's error for an import or a $ref that [Source.Imports] lacks.
@@ -212,8 +213,8 @@ func recoverAsError(err *error) {
 // Type returns the schema's language.
 func (s *Schema) Type() Type { return s.kind }
 
-// Text returns the schema as the registry stores and serves it: compact JSON, or a .proto file without comments. A .proto file
-// that only Confluent's lenient parser accepts is kept verbatim. Parsing the result gives the same Text.
+// Text returns the schema as the registry stores and serves it: compact JSON, or a .proto file without comments. A
+// .proto file that only Confluent's lenient parser accepts is kept verbatim. Parsing the result gives the same Text.
 func (s *Schema) Text() string { return s.text }
 
 // Normalized is like Text, and also sorts the parts that have no meaningful order. It also
@@ -245,8 +246,8 @@ func (s *Schema) Decode(payload []byte) (_ []byte, err error) {
 	return text, err
 }
 
-// Body checks an Avro or Protobuf payload against the size limits, and returns the bytes to pass to that format's decoder. For
-// Protobuf it strips the message indexes, and also returns the message that they identify.
+// Body checks an Avro or Protobuf payload against the size limits, and returns the bytes to pass to that format's
+// decoder. For Protobuf it strips the message indexes, and also returns the message that they identify.
 func (s *Schema) Body(payload []byte) (_ protoreflect.MessageDescriptor, body []byte, err error) {
 	defer recoverAsError(&err)
 	switch language := s.language.(type) {
@@ -284,7 +285,9 @@ func Incompatibilities(reader, writer *Schema) []Problem {
 // CompareWithBudget is like Incompatibilities, but also charges the work to job if job is not nil.
 func CompareWithBudget(job *Budget, reader, writer *Schema) []Problem {
 	if reader.kind != writer.kind {
-		return []Problem{{Reason: fmt.Sprintf("the reader's schema is %s, and the writer's is %s", reader.kind, writer.kind)}}
+		return []Problem{{
+			Reason: fmt.Sprintf("the reader's schema is %s, and the writer's is %s", reader.kind, writer.kind),
+		}}
 	}
 	var problems []Problem
 	err := func() (err error) {

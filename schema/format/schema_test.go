@@ -129,13 +129,17 @@ func TestDiamondsTakeLinearTime(t *testing.T) {
 	text := ""
 	for i := range MaxImports / 2 {
 		a, b := fmt.Sprint("a", i), fmt.Sprint("b", i)
-		below = []Import{{a, Source{Protobuf, text + "message " + a + " {}", below}}, {b, Source{Protobuf, text + "message " + b + " {}", below}}}
+		below = []Import{
+			{a, Source{Protobuf, text + "message " + a + " {}", below}},
+			{b, Source{Protobuf, text + "message " + b + " {}", below}},
+		}
 		text = fmt.Sprintf("import %q; import %q;", a, b)
 	}
 	_, err := Parse(Source{Protobuf, text, below})
 	require.NoError(t, err)
 	for _, keyword := range []string{"allOf", "anyOf"} {
-		integers, strs := parse(t, JSON, doublingJSON(keyword)), parse(t, JSON, strings.Replace(doublingJSON(keyword), "integer", "string", 1))
+		integers := parse(t, JSON, doublingJSON(keyword))
+		strs := parse(t, JSON, strings.Replace(doublingJSON(keyword), "integer", "string", 1))
 		require.Empty(t, Incompatibilities(integers, integers))
 		require.NotEmpty(t, Incompatibilities(integers, strs))
 	}
@@ -146,7 +150,8 @@ func TestLongUnionsCompare(t *testing.T) {
 	for i := range 2000 {
 		branches += fmt.Sprintf(`,{"const":%d}`, i)
 	}
-	require.Empty(t, Incompatibilities(parse(t, JSON, `{"oneOf":[{"const":"new"},`+branches+`]}`), parse(t, JSON, `{"oneOf":[`+branches+`]}`)))
+	require.Empty(t, Incompatibilities(parse(t, JSON, `{"oneOf":[{"const":"new"},`+branches+`]}`),
+		parse(t, JSON, `{"oneOf":[`+branches+`]}`)))
 }
 
 // FuzzParse checks that what parses has stable forms.

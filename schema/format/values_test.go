@@ -67,7 +67,10 @@ var avroValues = []struct{ kind, in, out, wire string }{
 	{logical("long", "local-timestamp-micros"), `"1969-12-31T23:59:59.999999"`, "", "01"},
 	{logical("string", "uuid"), `"x"`, "", "0278"},
 	{logical("bytes", "big-decimal"), `"\u0002\u0001\u0002"`, "", "06020102"},
-	{`{"type":"fixed","name":"F","size":16,"logicalType":"uuid"}`, `"00010203-0405-0607-0809-0a0b0c0d0e0f"`, "", "000102030405060708090a0b0c0d0e0f"},
+	{
+		`{"type":"fixed","name":"F","size":16,"logicalType":"uuid"}`, `"00010203-0405-0607-0809-0a0b0c0d0e0f"`, "",
+		"000102030405060708090a0b0c0d0e0f",
+	},
 	{`["null","string"]`, `"a"`, "", "020261"},
 	{`["null","string"]`, `{"string":"a"}`, `"a"`, "020261"},
 	{`["null",` + logical("long", "timestamp-millis") + `]`, `"1970-01-01T00:00:01Z"`, "", "02d00f"},
@@ -94,7 +97,10 @@ func TestAvroValues(t *testing.T) {
 	defaults := parse(t, Avro, `{"type":"record","name":"R","fields":[
 		{"name":"a","type":"int","default":3}, {"name":"b","type":["string","null"]}, {"name":"c","type":"string","default":null}]}`)
 	roundTrip(t, defaults, "", `{"c":""}`, `{"a":3,"b":null,"c":""}`, "060200")
-	nested := parse(t, Avro, avroField(`{"type":"record","name":"N","fields":[{"name":"m","default":{"k":1},"type":{"type":"map","values":"int"}}]},"default":{}`))
+	nested := parse(t, Avro,
+		avroField(
+			`{"type":"record","name":"N","fields":[{"name":"m","default":{"k":1},"type":{"type":"map","values":"int"}}]},"default":{}`,
+		))
 	roundTrip(t, nested, "", `{}`, `{"f":{"m":{"k":1}}}`, "02026b0200")
 	for kind, want := range map[string][2]string{
 		price + `,"default":"1"`:          {"0.49", "0231"},
@@ -107,7 +113,8 @@ func TestAvroValues(t *testing.T) {
 	_, err := parse(t, Avro, avroField(`"int","default":"x"`)).Encode([]byte(`{}`), "")
 	require.EqualError(t, err, "field f: it is missing, and has no default that fits its type")
 	roundTrip(t, parse(t, Avro, `"bytes"`), "", `"ab"`, `"ab"`, "6162")
-	referring := parse(t, Avro, `{"type":"record","name":"b.R","fields":[{"name":"x","type":"a.M"},{"name":"y","type":["null","a.M"]}]}`,
+	referring := parse(t, Avro,
+		`{"type":"record","name":"b.R","fields":[{"name":"x","type":"a.M"},{"name":"y","type":["null","a.M"]}]}`,
 		"a.M", `{"type":"record","name":"M","namespace":"a","fields":[{"name":"p","type":`+price+`}]}`)
 	roundTrip(t, referring, "", `{"x":{"p":0},"y":{"p":1}}`, `{"x":{"p":0.00},"y":{"p":1.00}}`, "0200020264")
 	roundTrip(t, parse(t, Avro, `"a.E"`, "a.E", `{"type":"enum","name":"a.E","symbols":["A"]}`), "", `"A"`, `"A"`, "00")
@@ -134,7 +141,8 @@ func TestAValueAlwaysGetsTheSameBytes(t *testing.T) {
 		}
 	}
 	withDefault := parse(t, Avro, avroField(ints+`,"default":`+shuffled))
-	message := parse(t, Protobuf, `syntax = "proto3"; import "google/protobuf/any.proto"; import "google/protobuf/struct.proto";
+	message := parse(t, Protobuf,
+		`syntax = "proto3"; import "google/protobuf/any.proto"; import "google/protobuf/struct.proto";
 		message M { map<string, int32> m = 1; google.protobuf.Struct s = 2; google.protobuf.Any a = 3; }`)
 	const fields = `{"m":$,"s":$,"a":{"@type":"type.googleapis.com/M","m":$,"s":$}}`
 	want, err := message.Encode([]byte(strings.ReplaceAll(fields, "$", sorted)), "")
@@ -169,12 +177,18 @@ message Box { google.protobuf.Any any = 1; Box box = 2; google.type.Date day = 3
 
 func TestProtobufValues(t *testing.T) {
 	s := parse(t, Protobuf, orderProto)
-	roundTrip(t, s, "", `{"id":18446744073709551615}`, `{"id":"18446744073709551615","lines":[]}`, "0008ffffffffffffffffff01")
-	roundTrip(t, s, "shop.Order", `{"unitPrice":0,"at":"1970-01-01T00:00:01Z"}`, `{"id":"0","unit_price":0,"at":"1970-01-01T00:00:01Z","lines":[]}`, "001100000000000000001a020801")
+	roundTrip(t, s, "", `{"id":18446744073709551615}`, `{"id":"18446744073709551615","lines":[]}`,
+		"0008ffffffffffffffffff01")
+	roundTrip(t, s, "shop.Order", `{"unitPrice":0,"at":"1970-01-01T00:00:01Z"}`,
+		`{"id":"0","unit_price":0,"at":"1970-01-01T00:00:01Z","lines":[]}`, "001100000000000000001a020801")
 	roundTrip(t, s, "", `{"unitPrice":"NaN"}`, `{"id":"0","unit_price":"NaN","lines":[]}`, "0011000000000000f87f")
 	roundTrip(t, s, "Line.Part", `{"raw":"/w=="}`, `{"raw":"/w=="}`, "0402020a01ff")
 	roundTrip(t, s, "Box", `{"day":{"year":1}}`, `{"day":{"year":1,"month":0,"day":0}}`, "02041a020801")
-	lenient := parse(t, Protobuf, `syntax = "proto3"; enum A { NONE = 0; ON = 1; } enum B { OFF = 0; ON = 2; } message M { A a = 1 [(mine) = 1]; B b = 2; }`)
+	lenient := parse(
+		t,
+		Protobuf,
+		`syntax = "proto3"; enum A { NONE = 0; ON = 1; } enum B { OFF = 0; ON = 2; } message M { A a = 1 [(mine) = 1]; B b = 2; }`,
+	)
 	roundTrip(t, lenient, "", `{"a":1,"b":2}`, `{"a":"ON","b":"ON"}`, "0008011002")
 	require.Contains(t, lenient.Text(), "(mine)")
 	text, err := s.Decode([]byte{4, 2, 0}) // Java's index of Line.Part, which does not count the map
@@ -189,7 +203,8 @@ const orderJSON = `{"$id":"https://shop.example/order.json","type":"object","add
 
 func orderSchemas(t testing.TB) map[Type]*Schema {
 	return map[Type]*Schema{
-		Avro: parse(t, Avro, `{"type":"record","name":"Order","fields":[{"name":"id","type":"long"},{"name":"p","type":["null",`+price+`]},
+		Avro: parse(t, Avro,
+			`{"type":"record","name":"Order","fields":[{"name":"id","type":"long"},{"name":"p","type":["null",`+price+`]},
 			{"name":"lines","default":[],"type":{"type":"array","items":["null",{"type":"record","name":"Line","fields":[{"name":"count","type":"int"}]}]}}]}`),
 		Protobuf: parse(t, Protobuf, orderProto),
 		JSON:     parse(t, JSON, orderJSON, "line.json", `{"properties":{"count":{"type":"integer"}}}`),
@@ -229,12 +244,18 @@ func TestRefusedValuesNameTheirField(t *testing.T) {
 func TestValuesAreBounded(t *testing.T) {
 	doubling := `{"type":"record","name":"E0","fields":[]}`
 	for i := 1; i < 40; i++ {
-		doubling = fmt.Sprintf(`{"type":"record","name":"E%d","fields":[{"name":"a","default":{},"type":%s},{"name":"b","default":{},"type":"E%d"}]}`, i, doubling, i-1)
+		doubling = fmt.Sprintf(
+			`{"type":"record","name":"E%d","fields":[{"name":"a","default":{},"type":%s},{"name":"b","default":{},"type":"E%d"}]}`,
+			i,
+			doubling,
+			i-1,
+		)
 	}
 	boxes, anys := []byte{}, []byte{}
 	for range 2 * MaxDepth {
 		boxes = protowire.AppendBytes([]byte{0x12}, boxes)
-		anys = protowire.AppendBytes([]byte{0x0a}, protowire.AppendBytes(append(protowire.AppendString([]byte{0x0a}, "x/shop.Box"), 0x12), anys))
+		anys = protowire.AppendBytes([]byte{0x0a},
+			protowire.AppendBytes(append(protowire.AppendString([]byte{0x0a}, "x/shop.Box"), 0x12), anys))
 	}
 	for name, c := range map[string]struct {
 		schema  *Schema
@@ -247,8 +268,10 @@ func TestValuesAreBounded(t *testing.T) {
 		"a long string": {parse(t, Avro, `"string"`), binary.AppendVarint(nil, 1<<40), errTruncatedPayload},
 		"messages":      {parse(t, Protobuf, orderProto), append([]byte{2, 4}, boxes...), errTooDeep},
 		"Any in Any":    {parse(t, Protobuf, orderProto), append([]byte{2, 4}, anys...), errTooDeep},
-		"many messages": {parse(t, Protobuf, orderProto), append([]byte{0}, bytes.Repeat([]byte{0x22, 0}, MaxValueItems)...), ErrTooLarge},
-		"arrays":        {parse(t, JSON, `{}`), bytes.Repeat([]byte("["), 1<<20), errTooDeep},
+		"many messages": {
+			parse(t, Protobuf, orderProto), append([]byte{0}, bytes.Repeat([]byte{0x22, 0}, MaxValueItems)...), ErrTooLarge,
+		},
+		"arrays": {parse(t, JSON, `{}`), bytes.Repeat([]byte("["), 1<<20), errTooDeep},
 	} {
 		_, err := c.schema.Decode(c.payload)
 		require.ErrorIs(t, err, c.want, name)

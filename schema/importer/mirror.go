@@ -30,7 +30,11 @@ const (
 	sessionExpiry = 10 * time.Minute
 )
 
-var mirrorClient = registryclient.Options{UserAgent: "strandline-mirror", Timeout: 10 * time.Second, MaxResponseBytes: 4 << 20}
+var mirrorClient = registryclient.Options{
+	UserAgent:        "strandline-mirror",
+	Timeout:          10 * time.Second,
+	MaxResponseBytes: 4 << 20,
+}
 
 // Mirror copies the schemas of mirrors' sources into this cluster's registry. It is safe for concurrent use.
 // Its errors quote no body of a source's HTTP response.
@@ -72,7 +76,9 @@ func (m *Mirror) Check(ctx context.Context, url string, properties map[string]st
 
 // Copy runs one round, and returns a sentence for each change that this registry refused.
 // With verify, it also checks that what earlier rounds copied is still here.
-func (m *Mirror) Copy(ctx context.Context, url string, properties map[string]string, verify bool) (refused []string, _ error) {
+func (m *Mirror) Copy(
+	ctx context.Context, url string, properties map[string]string, verify bool,
+) (refused []string, _ error) {
 	select {
 	case m.busy <- struct{}{}:
 		defer func() { <-m.busy }()
@@ -105,11 +111,16 @@ func (m *Mirror) session(url string, properties map[string]string) (_ *session, 
 	maps.DeleteFunc(m.sessions, func(_ string, s *session) bool { return time.Since(s.usedAt) > sessionExpiry })
 	s := m.sessions[url]
 	if s == nil || !maps.Equal(s.properties, properties) {
-		s = &session{properties: properties, reader: Reader{MaxBytes: maxSchemaBytes}, writer: Writer{Notef: func(string, ...any) {}, Progress: func() {}}}
+		s = &session{
+			properties: properties,
+			reader:     Reader{MaxBytes: maxSchemaBytes},
+			writer:     Writer{Notef: func(string, ...any) {}, Progress: func() {}},
+		}
 		if s.source, err = openSource(mirrorClient, url, properties); err != nil {
 			return nil, err
 		}
-		if s.writer.Target, err = mirrorClient.WithTransport(localTransport{m.target}, sr.URLs("http://cluster")); err != nil {
+		if s.writer.Target, err = mirrorClient.WithTransport(localTransport{m.target},
+			sr.URLs("http://cluster")); err != nil {
 			return nil, err
 		}
 	}
@@ -119,7 +130,8 @@ func (m *Mirror) session(url string, properties map[string]string) (_ *session, 
 
 func openSource(options registryclient.Options, url string, properties map[string]string) (*sr.Client, error) {
 	if strings.ContainsAny(url, "@?#") { // the status shows the URL
-		return nil, errors.New("--schemas: the URL may have no login and no query; put basic.auth.user.info=USER:PASSWORD in --source-config")
+		return nil, errors.New(
+			"--schemas: the URL may have no login and no query; put basic.auth.user.info=USER:PASSWORD in --source-config")
 	}
 	if err := clientauth.CheckInline(properties); err != nil {
 		return nil, err
@@ -133,9 +145,13 @@ func explainSourceError(err error) error {
 	case !answered:
 		return fmt.Errorf("reading the source's schema registry: %.1000v", serde.Explain(err).Error())
 	case answer.StatusCode == http.StatusUnauthorized, answer.StatusCode == http.StatusForbidden:
-		return fmt.Errorf("the source's schema registry refuses the login (HTTP %d); check basic.auth.user.info or bearer.auth.* in --source-config", answer.StatusCode)
+		return fmt.Errorf(
+			"the source's schema registry refuses the login (HTTP %d); check basic.auth.user.info or bearer.auth.* in --source-config",
+			answer.StatusCode,
+		)
 	}
-	return fmt.Errorf("%.1000s answers %d %s; check that --schemas names a working schema registry", answer.URL, answer.StatusCode, http.StatusText(answer.StatusCode))
+	return fmt.Errorf("%.1000s answers %d %s; check that --schemas names a working schema registry",
+		answer.URL, answer.StatusCode, http.StatusText(answer.StatusCode))
 }
 
 // localTransport passes requests to this broker's registry, with all rights. So a source's schemas

@@ -70,7 +70,11 @@ func (m *memory) Change(_ context.Context, c registry.Change) (registry.Outcome,
 }
 
 func (m *memory) do(method, target, body string) string {
-	return string(m.api.Serve(m.t.Context(), authorizer.Rights{}, rest.Request{Method: method, Target: target, Body: []byte(body)}).Body)
+	return string(m.api.Serve(m.t.Context(), authorizer.Rights{}, rest.Request{
+		Method: method,
+		Target: target,
+		Body:   []byte(body),
+	}).Body)
 }
 
 func (m *memory) register(subject, avroType string) string {
@@ -83,7 +87,8 @@ func (m *memory) purge(subject string) {
 }
 
 func (m *memory) dump() string {
-	return m.do("GET", "/schemas", "") + m.do("GET", "/schemas?deleted=true", "") + m.do("GET", "/config", "") + m.do("GET", "/config/a", "")
+	return m.do("GET", "/schemas", "") + m.do("GET", "/schemas?deleted=true", "") + m.do("GET", "/config", "") +
+		m.do("GET", "/config/a", "")
 }
 
 // serve returns the registry's URL. A request fails if fails says so.
@@ -180,7 +185,8 @@ func TestAMirroredRegistryGivesOutNoID(t *testing.T) {
 	require.Contains(t, target.do("PUT", "/mode", `{"mode":"READWRITE"}`), "mirror promote")
 	require.JSONEq(t, `{"id":1}`, target.register("b", "boolean"), "a known schema is accepted")
 
-	refused, err := NewMirror(target.api, nil).Copy(t.Context(), filledSource(t).serve(func(string) bool { return false }), nil, false)
+	refused, err := NewMirror(target.api, nil).Copy(t.Context(),
+		filledSource(t).serve(func(string) bool { return false }), nil, false)
 	require.NoError(t, err)
 	require.Len(t, refused, 1)
 	require.Contains(t, refused[0], "that id has another schema")
@@ -210,5 +216,6 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "s3cret")
 	}
-	require.ErrorContains(t, mirror.Check(t.Context(), elsewhere, map[string]string{"schema.registry.ssl.keystore.location": t.TempDir()}), "names a file")
+	require.ErrorContains(t, mirror.Check(t.Context(), elsewhere,
+		map[string]string{"schema.registry.ssl.keystore.location": t.TempDir()}), "names a file")
 }

@@ -57,7 +57,9 @@ func configPath(subject string) string {
 }
 
 // VersionNumbers returns a subject's version numbers in order, and those that are not soft-deleted.
-func VersionNumbers(ctx context.Context, registry *sr.Client, subject string, includeDeleted bool) (all, live []int, err error) {
+func VersionNumbers(
+	ctx context.Context, registry *sr.Client, subject string, includeDeleted bool,
+) (all, live []int, err error) {
 	live, err = registry.SubjectVersions(ctx, subject)
 	all = live
 	if includeDeleted && (err == nil || serde.NotFound(err)) {
@@ -99,7 +101,8 @@ func (r *Reader) Read(ctx context.Context, source *sr.Client) (Contents, error) 
 	group.SetLimit(parallelReads)
 	for i, subject := range subjects {
 		group.Go(func() error {
-			if err := source.Do(ctx, http.MethodGet, configPath(subject), nil, &configs[i]); err != nil && !serde.NotFound(err) {
+			if err := source.Do(ctx, http.MethodGet, configPath(subject), nil, &configs[i]); err != nil &&
+				!serde.NotFound(err) {
 				return err
 			}
 			if err := r.charge(len(configs[i].Level)); err != nil || subject == "" {
@@ -164,7 +167,8 @@ func (r *Reader) readVersions(ctx context.Context, source *sr.Client, subject st
 
 func (r *Reader) charge(bytes int) error {
 	if r.bytes.Add(int64(bytes)) > r.MaxBytes && r.MaxBytes > 0 {
-		return fmt.Errorf("the registry has more than %d MiB of schemas; copy them with `strandline schema import`", r.MaxBytes>>20)
+		return fmt.Errorf("the registry has more than %d MiB of schemas; copy them with `strandline schema import`",
+			r.MaxBytes>>20)
 	}
 	return nil
 }

@@ -22,7 +22,8 @@ func hasHTTPStatus(err error, statuses ...int) bool {
 
 // isChangeRejected reports whether the registry rejected only this one request, so that the import can continue.
 func isChangeRejected(err error) bool {
-	return hasHTTPStatus(err, http.StatusConflict, http.StatusUnprocessableEntity, http.StatusRequestEntityTooLarge) || serde.NotFound(err)
+	return hasHTTPStatus(err, http.StatusConflict, http.StatusUnprocessableEntity, http.StatusRequestEntityTooLarge) ||
+		serde.NotFound(err)
 }
 
 // Writer writes Contents to a registry that is in IMPORT mode. It skips what it has written before.
@@ -89,7 +90,8 @@ func (w *Writer) writeVersions(ctx context.Context, from Contents) error {
 			w.result.Present++
 			continue
 		}
-		what := fmt.Sprintf("version %d of %s, with id %d, is not imported", v.Version, textfile.QuoteUnprintable(v.Subject), v.ID)
+		what := fmt.Sprintf("version %d of %s, with id %d, is not imported",
+			v.Version, textfile.QuoteUnprintable(v.Subject), v.ID)
 		key := sr.SubjectVersion{Subject: v.Subject, Version: v.Version}
 		if slices.ContainsFunc(v.References, func(r sr.SchemaReference) bool {
 			return missing[sr.SubjectVersion{Subject: r.Subject, Version: r.Version}]
@@ -116,7 +118,8 @@ func (w *Writer) writeVersions(ctx context.Context, from Contents) error {
 			w.versions[v.key()] = true
 			continue
 		}
-		if err := w.reportIfRejected(err, "version %d of %s is not deleted", v.Version, textfile.QuoteUnprintable(v.Subject)); err != nil {
+		if err := w.reportIfRejected(err, "version %d of %s is not deleted",
+			v.Version, textfile.QuoteUnprintable(v.Subject)); err != nil {
 			return err
 		}
 	}
@@ -144,8 +147,8 @@ func (w *Writer) writeSettings(ctx context.Context, from Contents) error {
 }
 
 func (w *Writer) copy(ctx context.Context, v sourceVersion) error {
-	// Drop schema metadata, which does not affect decoding. Send a schema with a rule set unchanged: rules can change the meaning
-	// of records, so a registry that does not support them must reject it.
+	// Drop schema metadata, which does not affect decoding. Send a schema with a rule set unchanged: rules can change the
+	// meaning of records, so a registry that does not support them must reject it.
 	dropped := v.SchemaMetadata != nil && v.SchemaRuleSet == nil
 	if dropped {
 		v.SchemaMetadata = nil
@@ -162,7 +165,8 @@ func (w *Writer) copy(ctx context.Context, v sourceVersion) error {
 		return err
 	}
 	if dropped {
-		w.Notef("warning: version %d of %s is imported without its metadata", v.Version, textfile.QuoteUnprintable(v.Subject))
+		w.Notef("warning: version %d of %s is imported without its metadata",
+			v.Version, textfile.QuoteUnprintable(v.Subject))
 	}
 	w.result.Imported++
 	return nil

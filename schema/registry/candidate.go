@@ -31,7 +31,9 @@ func (s *State) resolveReferences(in Schema, includeDeleted bool) (Schema, error
 	for i, ref := range c.References {
 		v, err := s.Version(ref.Subject, ref.Version, includeDeleted)
 		if err != nil {
-			return c, invalidSchemaError(fmt.Sprintf("the reference %q names version %d of the subject %q, which does not exist", ref.Name, ref.Version, ref.Subject))
+			return c,
+				invalidSchemaError(fmt.Sprintf("the reference %q names version %d of the subject %q, which does not exist",
+					ref.Name, ref.Version, ref.Subject))
 		}
 		c.References[i].Version, c.References[i].ID = v.Number, v.ID
 	}
@@ -39,7 +41,9 @@ func (s *State) resolveReferences(in Schema, includeDeleted bool) (Schema, error
 }
 
 // parseCandidate resolves a client's schema, and parses it.
-func (s *State) parseCandidate(subject string, in Schema, normalize, includeDeleted bool) (c candidateSchema, err error) {
+func (s *State) parseCandidate(
+	subject string, in Schema, normalize, includeDeleted bool,
+) (c candidateSchema, err error) {
 	if c.Schema, err = s.resolveReferences(in, includeDeleted); err != nil {
 		return c, err
 	}
@@ -139,8 +143,8 @@ func (s *State) Lookup(subject string, in Schema, normalize, includeDeleted bool
 	return Version{}, Errorf(CodeNoSchema, "Schema not found")
 }
 
-// CheckCompatibility returns the reasons why a schema is incompatible with the given version, under the subject's compatibility
-// level. If number is 0, it checks against the same versions as a registration would.
+// CheckCompatibility returns the reasons why a schema is incompatible with the given version, under the subject's
+// compatibility level. If number is 0, it checks against the same versions as a registration would.
 func (s *State) CheckCompatibility(subject string, number int, in Schema, normalize bool) ([]string, error) {
 	versions := copyVersions(s.subjects[subject], false)
 	if number != 0 && (number != LatestVersion || versions != nil) {
@@ -157,8 +161,8 @@ func (s *State) CheckCompatibility(subject string, number int, in Schema, normal
 	return s.incompatibilities(c, s.EffectiveSettings(subject).Level, versions), nil
 }
 
-// incompatibilities compares a new schema with the latest of versions, or with all of them if level is transitive. It returns
-// the problems found with the newest incompatible version.
+// incompatibilities compares a new schema with the latest of versions, or with all of them if level is transitive. It
+// returns the problems found with the newest incompatible version.
 func (s *State) incompatibilities(c candidateSchema, level Level, versions []Version) (out []string) {
 	for _, v := range slices.Backward(versions) {
 		if level == "NONE" {

@@ -88,7 +88,8 @@ func (s *State) Decide(c Change, t IDContext) (Decision, error) {
 func checkSubject(name string) error {
 	switch {
 	case len(name) > subjectNameBytesMax:
-		return Errorf(codeInvalidSubject, "The specified subject is not valid: it has more than %d bytes.", subjectNameBytesMax)
+		return Errorf(codeInvalidSubject, "The specified subject is not valid: it has more than %d bytes.",
+			subjectNameBytesMax)
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || name == "." || name == "..":
 		return Errorf(codeInvalidSubject, "The specified subject %q is not valid.", name)
 	case strings.HasPrefix(name, ":."):
@@ -112,7 +113,8 @@ func (s *State) register(c Change, t IDContext) (Decision, error) {
 		return Decision{}, err
 	}
 	if in.problems != nil {
-		return Decision{}, Errorf(codeIncompatible, "Schema being registered is incompatible with an earlier schema for subject %q, under the level %s: %s",
+		return Decision{}, Errorf(codeIncompatible,
+			"Schema being registered is incompatible with an earlier schema for subject %q, under the level %s: %s",
 			c.Subject, in.basis.settings.Level, strings.Join(in.problems, "; "))
 	}
 	id, first, err := s.findOrAllocateID(c.ID, in.schema, t)
@@ -152,13 +154,16 @@ func (s *State) newVersionNumber(c Change, importMode bool) (int, error) {
 	case c.Version != next && !importMode:
 		return 0, invalidSchemaError("Version is not one more than previous version")
 	case taken && all[at].ID != c.ID:
-		return 0, Errorf(CodeNotPermitted, "Version %d of subject %s exists, with the id %d", c.Version, c.Subject, all[at].ID)
+		return 0, Errorf(CodeNotPermitted, "Version %d of subject %s exists, with the id %d",
+			c.Version, c.Subject, all[at].ID)
 	}
 	return c.Version, nil
 }
 
 // findOrAllocateID returns a schema's id, or an id reservation to append first. requestedID is 0 except in IMPORT mode.
-func (s *State) findOrAllocateID(requestedID int, schema Schema, t IDContext) (id int, reserveRecord *Record, err error) {
+func (s *State) findOrAllocateID(
+	requestedID int, schema Schema, t IDContext,
+) (id int, reserveRecord *Record, err error) {
 	known := s.byDigest[schema.digest()]
 	switch {
 	case requestedID == 0 && known != nil:
@@ -166,7 +171,8 @@ func (s *State) findOrAllocateID(requestedID int, schema Schema, t IDContext) (i
 	case slices.Contains(known, requestedID):
 		return requestedID, nil, nil
 	case s.entries[requestedID] != nil:
-		return 0, nil, Errorf(CodeNotPermitted, "Overwrite new schema with id %d is not permitted: that id has another schema", requestedID)
+		return 0, nil, Errorf(CodeNotPermitted,
+			"Overwrite new schema with id %d is not permitted: that id has another schema", requestedID)
 	}
 	return s.ids.allocate(requestedID, t)
 }
@@ -178,11 +184,13 @@ func (s *State) deleteSubject(c Change) (Decision, error) {
 	case err != nil:
 		return Decision{}, err
 	case c.Permanent && live != nil:
-		return Decision{}, Errorf(codeSubjectNotDeleted, "Subject '%s' was not deleted first before being permanently deleted", c.Subject)
+		return Decision{}, Errorf(codeSubjectNotDeleted,
+			"Subject '%s' was not deleted first before being permanently deleted", c.Subject)
 	case c.Permanent:
 		return s.deleteVersions(c, all)
 	case live == nil:
-		return Decision{}, Errorf(codeSubjectDeleted, "Subject '%s' was soft deleted.Set permanent=true to delete permanently", c.Subject)
+		return Decision{}, Errorf(codeSubjectDeleted,
+			"Subject '%s' was soft deleted.Set permanent=true to delete permanently", c.Subject)
 	}
 	return s.deleteVersions(c, live)
 }
@@ -193,9 +201,11 @@ func (s *State) deleteVersion(c Change) (Decision, error) {
 	case err != nil:
 		return Decision{}, err
 	case c.Permanent && !v.Deleted:
-		return Decision{}, Errorf(codeVersionNotDeleted, "Subject '%s' Version %d was not deleted first before being permanently deleted", c.Subject, v.Number)
+		return Decision{}, Errorf(codeVersionNotDeleted,
+			"Subject '%s' Version %d was not deleted first before being permanently deleted", c.Subject, v.Number)
 	case !c.Permanent && v.Deleted:
-		return Decision{}, Errorf(codeVersionDeleted, "Subject '%s' Version %d was soft deleted.Set permanent=true to delete permanently", c.Subject, v.Number)
+		return Decision{}, Errorf(codeVersionDeleted,
+			"Subject '%s' Version %d was soft deleted.Set permanent=true to delete permanently", c.Subject, v.Number)
 	}
 	return s.deleteVersions(c, []Version{v})
 }
@@ -209,7 +219,9 @@ func (s *State) deleteVersions(c Change, versions []Version) (Decision, error) {
 	for _, v := range versions {
 		for _, by := range s.Referrers(v, c.Permanent) {
 			if !slices.Contains(versions, by) {
-				return Decision{}, Errorf(codeReferenced, "One or more references exist to the schema {magic=1,keytype=SCHEMA,subject=%s,version=%d}.", v.Subject, v.Number)
+				return Decision{}, Errorf(codeReferenced,
+					"One or more references exist to the schema {magic=1,keytype=SCHEMA,subject=%s,version=%d}.",
+					v.Subject, v.Number)
 			}
 		}
 		r.Drops = append(r.Drops, v.Number)

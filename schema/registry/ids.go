@@ -7,8 +7,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// reservedIDsAhead is the minimum number of schema ids reserved in advance. That many schemas can be registered while the
-// object store is unavailable.
+// reservedIDsAhead is the minimum number of schema ids reserved in advance. That many schemas can be registered while
+// the object store is unavailable.
 const reservedIDsAhead = 1000
 
 // ReservedIDsMax is the number of ids that a new reservation covers.
@@ -17,7 +17,8 @@ const ReservedIDsMax = 2 * reservedIDsAhead
 // ErrReservationNotStored means that a registration must wait until the latest id reservation is in the object store.
 var ErrReservationNotStored = errors.New("the object store does not have the reservation of schema ids yet")
 
-// IDContext holds the facts from outside the registry's log that prevent the reuse of a schema id if the log has lost its tail.
+// IDContext holds the facts from outside the registry's log that prevent the reuse of a schema id if the log has lost
+// its tail.
 type IDContext struct {
 	// LastID is the highest schema id that the cluster's metadata records. It outlives an
 	// unclean election and an older log directory, but not the loss of the cluster.
@@ -25,8 +26,8 @@ type IDContext struct {
 	Tiered bool
 	// Stored is the end offset of the uploaded records.
 	Stored cluster.Offset
-	// LocalStart is the first offset on the leader's disk. Local records never expire, so it is above 0 only if the log was
-	// resumed from the object store, in which case records just before it may have been lost.
+	// LocalStart is the first offset on the leader's disk. Local records never expire, so it is above 0 only if the log
+	// was resumed from the object store, in which case records just before it may have been lost.
 	LocalStart cluster.Offset
 }
 
@@ -75,8 +76,8 @@ func (i *idAllocator) skipAfter(sourceLastID int, t IDContext) *Record {
 	return &Record{Kind: kindReserve, First: first, Limit: first + ReservedIDsMax}
 }
 
-// allocate returns an id for a new schema: requestedID if set, or else the next free id. If ids must be reserved first, it
-// instead returns the reservation record to append.
+// allocate returns an id for a new schema: requestedID if set, or else the next free id. If ids must be reserved first,
+// it instead returns the reservation record to append.
 func (i *idAllocator) allocate(requestedID int, t IDContext) (id int, reserveRecord *Record, err error) {
 	reserved := i.reservedLimit(math.MaxInt64)
 	if t.LocalStart > i.skippedAt {

@@ -52,7 +52,11 @@ func (w *world) lose() {
 }
 
 func numbered(n int) Change {
-	return Change{Op: Register, Subject: fmt.Sprint("s", n), Schema: Schema{Text: fmt.Sprintf(`{"type":"fixed","name":"f","size":%d}`, n+1)}}
+	return Change{
+		Op:      Register,
+		Subject: fmt.Sprint("s", n),
+		Schema:  Schema{Text: fmt.Sprintf(`{"type":"fixed","name":"f","size":%d}`, n+1)},
+	}
 }
 
 func TestAnIDNeverGetsASecondMeaning(t *testing.T) {

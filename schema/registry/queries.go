@@ -8,7 +8,8 @@ import (
 // LatestVersion stands for a subject's highest version.
 const LatestVersion = -1
 
-// Subjects returns the sorted subject names. Subjects with only soft-deleted versions are listed only if includeDeleted is set.
+// Subjects returns the sorted subject names. Subjects with only soft-deleted versions are listed only if includeDeleted
+// is set.
 func (s *State) Subjects(includeDeleted bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.subjects)), func(name string) bool {
 		return !includeDeleted && !slices.ContainsFunc(s.subjects[name], func(v *Version) bool { return !v.Deleted })

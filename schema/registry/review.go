@@ -17,7 +17,8 @@ type schemaCheckResult struct {
 	problems []string
 }
 
-// schemaCheckInputs holds the mutable state that Review depends on. Schemas are left out, since an id's schema never changes (R2).
+// schemaCheckInputs holds the mutable state that Review depends on. Schemas are left out, since an id's schema never
+// changes (R2).
 type schemaCheckInputs struct {
 	settings Settings
 	live     []Version
@@ -30,8 +31,8 @@ func (s *State) schemaCheckInputsOf(c Change) (schemaCheckInputs, error) {
 	return schemaCheckInputs{settings, copyVersions(s.subjects[c.Subject], false), offered}, err
 }
 
-// Review does the schema parsing and compatibility checks for a change, and attaches the result to it. Decide can then use that
-// result without parsing, even on a later state.
+// Review does the schema parsing and compatibility checks for a change, and attaches the result to it. Decide can then
+// use that result without parsing, even on a later state.
 func (s *State) Review(c Change) (Change, error) {
 	if err := checkSubject(c.Subject); err != nil || c.Op != Register {
 		return c, err
@@ -57,7 +58,8 @@ func (s *State) Review(c Change) (Change, error) {
 	return c, nil
 }
 
-// schemaCheckResultOf returns the result that Review attached to c, or ErrStaleReview. It runs Review if c has no result yet.
+// schemaCheckResultOf returns the result that Review attached to c, or ErrStaleReview. It runs Review if c has no
+// result yet.
 func (s *State) schemaCheckResultOf(c Change) (*schemaCheckResult, error) {
 	if c.review == nil {
 		c, err := s.Review(c)

@@ -55,7 +55,10 @@ func TestClonesAndReviewsOutliveChanges(t *testing.T) {
 
 func TestRegisteredSchemaPastTheBudgetStaysUsable(t *testing.T) {
 	s := New()
-	costly := Schema{Type: format.JSON, Text: `{"` + strings.Repeat("a", 30_000) + `":[0` + strings.Repeat(",0", 1000) + `]}`}
+	costly := Schema{
+		Type: format.JSON,
+		Text: `{"` + strings.Repeat("a", 30_000) + `":[0` + strings.Repeat(",0", 1000) + `]}`,
+	}
 	register := Change{Op: Register, Subject: "a", Schema: costly}
 	_, err := s.Decide(register, IDContext{})
 	require.ErrorContains(t, err, "too large")

@@ -9,7 +9,9 @@ import (
 // Level is a compatibility level.
 type Level string
 
-var compatibilityLevels = []Level{"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"}
+var compatibilityLevels = []Level{
+	"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE",
+}
 
 func (l Level) includesDirection(prefix string) bool {
 	return strings.HasPrefix(string(l), prefix) || strings.HasPrefix(string(l), "FULL")
@@ -45,7 +47,8 @@ func (s *State) EffectiveSettings(subject string) Settings {
 // Config returns the settings in force. Unless inherit is set, a subject must have a config of its own.
 func (s *State) Config(subject string, inherit bool) (Settings, error) {
 	if own := s.settings[subject]; subject != "" && !inherit && own.Level == "" && own.Normalize == nil {
-		return Settings{}, Errorf(codeNoSubjectConfig, "Subject '%s' does not have subject-level compatibility configured", subject)
+		return Settings{}, Errorf(codeNoSubjectConfig,
+			"Subject '%s' does not have subject-level compatibility configured", subject)
 	}
 	return s.EffectiveSettings(subject), nil
 }
@@ -68,12 +71,15 @@ func (s *State) checkWritable(subject string) error {
 func (s *State) setConfig(c Change) (Decision, error) {
 	level := Level(strings.ToUpper(string(c.Settings.Level)))
 	if !slices.Contains(compatibilityLevels, level) && (level != "" || c.Settings.Normalize == nil) {
-		return Decision{}, Errorf(CodeInvalidLevel,
-			"Invalid compatibility level. Valid values are none, backward, forward, full, backward_transitive, forward_transitive, and full_transitive")
+		return Decision{}, Errorf(
+			CodeInvalidLevel,
+			"Invalid compatibility level. Valid values are none, backward, forward, full, backward_transitive, forward_transitive, and full_transitive",
+		)
 	}
 	own := s.settings[c.Subject]
 	own.Level, own.Normalize = cmp.Or(level, own.Level), cmp.Or(c.Settings.Normalize, own.Normalize)
-	return s.replaceSettings(c.Subject, own, Settings{Level: level, Normalize: c.Settings.Normalize}), s.checkWritable(c.Subject)
+	return s.replaceSettings(c.Subject, own,
+		Settings{Level: level, Normalize: c.Settings.Normalize}), s.checkWritable(c.Subject)
 }
 
 func (s *State) clearConfig(c Change) (Decision, error) {
@@ -85,7 +91,11 @@ func (s *State) clearConfig(c Change) (Decision, error) {
 }
 
 func (s *State) mirroredError() error {
-	return Errorf(CodeNotPermitted, "The registry is in IMPORT mode while the mirror %s copies schemas; register them at its source, or run `strandline mirror promote`", s.mirror)
+	return Errorf(
+		CodeNotPermitted,
+		"The registry is in IMPORT mode while the mirror %s copies schemas; register them at its source, or run `strandline mirror promote`",
+		s.mirror,
+	)
 }
 
 func (s *State) setMode(c Change, t IDContext) (Decision, error) {
@@ -95,7 +105,8 @@ func (s *State) setMode(c Change, t IDContext) (Decision, error) {
 	own := s.settings[c.Subject]
 	own.Mode = Mode(strings.ToUpper(string(c.Settings.Mode)))
 	if !slices.Contains([]Mode{readWrite, readOnly, readOnlyOverride, Import}, own.Mode) {
-		return Decision{}, Errorf(codeInvalidMode, "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT.")
+		return Decision{}, Errorf(codeInvalidMode,
+			"Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT.")
 	}
 	if own.Mode == Import && s.EffectiveSettings(c.Subject).Mode != Import && !c.Force &&
 		slices.ContainsFunc(s.Subjects(false), func(name string) bool { return c.Subject == "" || name == c.Subject }) {

@@ -101,14 +101,20 @@ func New() *State {
 	}
 }
 
-// Clone returns a copy that may be modified while others read s. After that, s must not be modified or cloned again. The copy
-// shares entries, versions and lists with s, so Apply only replaces or appends to them.
+// Clone returns a copy that may be modified while others read s. After that, s must not be modified or cloned again.
+// The copy shares entries, versions and lists with s, so Apply only replaces or appends to them.
 func (s *State) Clone() *State {
-	return &State{subjects: maps.Clone(s.subjects), entries: maps.Clone(s.entries), byDigest: maps.Clone(s.byDigest), settings: maps.Clone(s.settings), ids: s.ids}
+	return &State{
+		subjects: maps.Clone(s.subjects),
+		entries:  maps.Clone(s.entries),
+		byDigest: maps.Clone(s.byDigest),
+		settings: maps.Clone(s.settings),
+		ids:      s.ids,
+	}
 }
 
-// WithBudget returns a shallow copy of s that charges all schema parsing and comparing to budget. If the budget runs out, the
-// caller must discard the results.
+// WithBudget returns a shallow copy of s that charges all schema parsing and comparing to budget. If the budget runs
+// out, the caller must discard the results.
 func (s *State) WithBudget(budget *format.Budget) *State {
 	view := *s
 	view.budget = budget
@@ -176,7 +182,9 @@ func (s *State) addVersion(r Record) {
 }
 
 func (s *State) versionIndex(subject string, number int) (int, bool) {
-	return slices.BinarySearchFunc(s.subjects[subject], number, func(v *Version, n int) int { return cmp.Compare(v.Number, n) })
+	return slices.BinarySearchFunc(s.subjects[subject], number, func(v *Version, n int) int {
+		return cmp.Compare(v.Number, n)
+	})
 }
 
 func (s *State) markDeleted(subject string, numbers []int) {

@@ -46,7 +46,9 @@ func (o Options) New(urls string, settings map[string]string) (*sr.Client, error
 		u, err := url.Parse(strings.TrimSpace(text))
 		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 			// The error does not quote the URL, which may hold a password.
-			return nil, errors.New("the schema registry's URL is not valid; want http://HOST:PORT or https://HOST:PORT, or several separated by commas")
+			return nil, errors.New(
+				"the schema registry's URL is not valid; want http://HOST:PORT or https://HOST:PORT, or several separated by commas",
+			)
 		}
 		user, u.User = cmp.Or(user, u.User), nil
 		list = append(list, u.String())
@@ -59,7 +61,12 @@ func (o Options) New(urls string, settings map[string]string) (*sr.Client, error
 	if err != nil {
 		return nil, fmt.Errorf("%sssl.*: %w", clientauth.RegistryPrefix, err)
 	}
-	transport := &registryTransport{http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: clientauth.DialHost, IdleConnTimeout: 30 * time.Second, MaxIdleConnsPerHost: 16}}
+	transport := &registryTransport{http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         clientauth.DialHost,
+		IdleConnTimeout:     30 * time.Second,
+		MaxIdleConnsPerHost: 16,
+	}}
 	if keys != nil {
 		transport.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
 			return clientauth.Config{TLS: true, Stores: keys}.Open(ctx, address)
@@ -70,7 +77,8 @@ func (o Options) New(urls string, settings map[string]string) (*sr.Client, error
 	return o.WithTransport(transport, append(options, sr.URLs(list...))...)
 }
 
-// registryLogin builds login options from Confluent's settings ("schema.registry." prefix optional). Errors contain no secrets.
+// registryLogin builds login options from Confluent's settings ("schema.registry." prefix optional). Errors contain no
+// secrets.
 func registryLogin(settings map[string]string, urlCredentials *url.Userinfo) ([]sr.ClientOpt, error) {
 	get := func(key string) string { return cmp.Or(settings[clientauth.RegistryPrefix+key], settings[key]) }
 	switch source := get("bearer.auth.credentials.source"); strings.ToUpper(source) {
@@ -80,7 +88,9 @@ func registryLogin(settings map[string]string, urlCredentials *url.Userinfo) ([]
 	case "SASL_OAUTHBEARER_INHERIT":
 		return registryOAuthOptions(get, settings)
 	default:
-		return nil, fmt.Errorf("bearer.auth.credentials.source=%s is not supported; want STATIC_TOKEN, OAUTHBEARER or SASL_OAUTHBEARER_INHERIT", textfile.QuoteUnprintable(source))
+		return nil, fmt.Errorf(
+			"bearer.auth.credentials.source=%s is not supported; want STATIC_TOKEN, OAUTHBEARER or SASL_OAUTHBEARER_INHERIT",
+			textfile.QuoteUnprintable(source))
 	}
 	if token := get("bearer.auth.token"); token != "" {
 		return []sr.ClientOpt{sr.BearerToken(token)}, nil
@@ -96,7 +106,8 @@ func registryLogin(settings map[string]string, urlCredentials *url.Userinfo) ([]
 		}
 		return []sr.ClientOpt{sr.BasicAuth(name, password)}, nil
 	case source != "" && source != "URL":
-		return nil, fmt.Errorf("basic.auth.credentials.source=%s: want URL, USER_INFO or SASL_INHERIT", textfile.QuoteUnprintable(source))
+		return nil, fmt.Errorf("basic.auth.credentials.source=%s: want URL, USER_INFO or SASL_INHERIT",
+			textfile.QuoteUnprintable(source))
 	case urlCredentials != nil:
 		password, _ := urlCredentials.Password()
 		return []sr.ClientOpt{sr.BasicAuth(urlCredentials.Username(), password)}, nil
@@ -104,25 +115,35 @@ func registryLogin(settings map[string]string, urlCredentials *url.Userinfo) ([]
 	return nil, nil
 }
 
-// registryOAuthOptions returns the options for an OAuth login. The bearer.auth.* keys override the inherited SASL settings.
+// registryOAuthOptions returns the options for an OAuth login. The bearer.auth.* keys override the inherited SASL
+// settings.
 func registryOAuthOptions(get func(key string) string, inherited map[string]string) ([]sr.ClientOpt, error) {
 	values, badName := clientauth.ToJavaKeyNames(inherited)
 	module, err := clientauth.LoginModule(values)
 	if err = cmp.Or(badName, err); err != nil {
 		return nil, err
 	}
-	for option, key := range map[string]string{"clientId": "client.id", "clientSecret": "client.secret", "scope": "scope"} {
+	for option, key := range map[string]string{
+		"clientId":     "client.id",
+		"clientSecret": "client.secret",
+		"scope":        "scope",
+	} {
 		module.Options[option] = cmp.Or(get("bearer.auth."+key), module.Options[option])
 	}
 	endpoint := cmp.Or(get("bearer.auth.issuer.endpoint.url"), values[clientauth.TokenURLKey])
 	if endpoint == "" || module.Options["clientId"] == "" || module.Options["clientSecret"] == "" {
-		return nil, errors.New("a token needs bearer.auth.issuer.endpoint.url, bearer.auth.client.id and bearer.auth.client.secret")
+		return nil, errors.New(
+			"a token needs bearer.auth.issuer.endpoint.url, bearer.auth.client.id and bearer.auth.client.secret")
 	}
 	next, err := sasl.TokenSource(module, endpoint)
 	return []sr.ClientOpt{sr.PreReq(func(req *http.Request) error {
 		token, err := next()
 		if err != nil { // wrap it like a transport error, so that messages omit the registry library's text
-			return &url.Error{Op: req.Method, URL: req.URL.String(), Err: &clientauth.ExplainedError{Err: fmt.Errorf("no token for the schema registry: %w", err)}}
+			return &url.Error{
+				Op:  req.Method,
+				URL: req.URL.String(),
+				Err: &clientauth.ExplainedError{Err: fmt.Errorf("no token for the schema registry: %w", err)},
+			}
 		}
 		req.Header.Set("Authorization", "Bearer "+token)
 		return nil
@@ -151,7 +172,10 @@ type registryTransport struct{ http.Transport }
 func (t *registryTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := t.Transport.RoundTrip(req)
 	if failure, ok := errors.AsType[*keystore.Failure](keystore.ExplainTLSError(err)); ok {
-		return nil, &clientauth.ExplainedError{Err: fmt.Errorf("TLS with the schema registry %s failed: %w; its settings are %sssl.*", req.URL.Host, failure, clientauth.RegistryPrefix)}
+		return nil, &clientauth.ExplainedError{
+			Err: fmt.Errorf("TLS with the schema registry %s failed: %w; its settings are %sssl.*",
+				req.URL.Host, failure, clientauth.RegistryPrefix),
+		}
 	}
 	if err != nil && req.Context().Err() == nil {
 		return nil, &clientauth.ExplainedError{Err: fmt.Errorf("no schema registry answers at %s: %w", req.URL.Host, err)}
@@ -167,8 +191,8 @@ func (o Options) WithTransport(transport http.RoundTripper, options ...sr.Client
 	}))...)
 }
 
-// retryingTransport applies a timeout to each request and retries it after HTTP 503, as happens during a leader change. It never
-// retries a DELETE, because the retry would fail if the first attempt took effect.
+// retryingTransport applies a timeout to each request and retries it after HTTP 503, as happens during a leader change.
+// It never retries a DELETE, because the retry would fail if the first attempt took effect.
 type retryingTransport struct {
 	next http.RoundTripper
 	Options
@@ -195,7 +219,10 @@ func (t retryingTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	if last != nil {
 		return last, nil
 	}
-	return nil, &clientauth.ExplainedError{Err: fmt.Errorf("the schema registry did not answer within %s%s", t.Timeout, t.TimeoutHint), TimedOut: true}
+	return nil, &clientauth.ExplainedError{
+		Err:      fmt.Errorf("the schema registry did not answer within %s%s", t.Timeout, t.TimeoutHint),
+		TimedOut: true,
+	}
 }
 
 // roundTripOnce reads the whole answer, so that the request's deadline covers it.

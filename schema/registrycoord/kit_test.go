@@ -101,13 +101,18 @@ func (k *kit) submit(_ context.Context, req request.Request) (request.Result, er
 	}
 	switch req := req.(type) {
 	case request.CreateTopics:
-		k.meta.AddTopic(command.TopicCreated{Name: cluster.SchemasTopic, Internal: true, Configs: req.Topics[0].Configs}, images.Healthy(1))
+		k.meta.AddTopic(command.TopicCreated{Name: cluster.SchemasTopic, Internal: true, Configs: req.Topics[0].Configs},
+			images.Healthy(1))
 		k.emptyLog()
 	case request.NoteSchemaID:
 		k.meta.Apply(k.meta.Image().LastSchemaIDRecords(req.ID)...)
 	case request.AlterConfigs:
 		op := req.Resources[0].Ops[0]
-		k.meta.Apply(command.ConfigsChanged{Kind: request.TopicResource, Topic: k.topic().ID, Changes: []command.ConfigChange{{Key: op.Key, Value: op.Value}}})
+		k.meta.Apply(command.ConfigsChanged{
+			Kind:    request.TopicResource,
+			Topic:   k.topic().ID,
+			Changes: []command.ConfigChange{{Key: op.Key, Value: op.Value}},
+		})
 	}
 	return nil, nil
 }
@@ -121,7 +126,13 @@ func (k *kit) topic() *image.Topic {
 func (k *kit) emptyLog() {
 	settings, fs := config.EffectiveTopic(config.Layers{Topic: k.topic().Configs}), disktest.NewCrash(1)
 	require.NoError(k, disk.EnsureDir(fs, "/log"))
-	log, err := locallog.Open(locallog.Config{FS: fs, Dir: "/log", Partition: "schemas", Settings: partition.LogSettings(settings), LogStart: cluster.NoOffset})
+	log, err := locallog.Open(locallog.Config{
+		FS:        fs,
+		Dir:       "/log",
+		Partition: "schemas",
+		Settings:  partition.LogSettings(settings),
+		LogStart:  cluster.NoOffset,
+	})
 	require.NoError(k, err)
 	p := partition.New(partition.Config{
 		TopicPartition: cluster.TopicPartition{Topic: k.topic().ID},
@@ -161,13 +172,21 @@ func (k *kit) setISR(isr ...cluster.BrokerID) {
 func (k *kit) write(value string) {
 	batch := recordbatch.NewBuilder(recordbatch.Options{})
 	batch.Add(time.Now().UnixMilli(), nil, []byte(value))
-	_, _, err := k.log.Load().Append(partition.AppendRequest{Records: batch.Build(), CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: 1})
+	_, _, err := k.log.Load().Append(partition.AppendRequest{
+		Records:            batch.Build(),
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+		RequiredAcks:       1,
+	})
 	require.NoError(k, err)
 }
 
 // registration has a schema that is incompatible with those of all other subjects.
 func registration(subject string) registry.Change {
-	return registry.Change{Op: registry.Register, Subject: subject, Schema: registry.Schema{Type: format.Avro, Text: `{"type":"fixed","size":1,"name":"` + subject + `"}`}}
+	return registry.Change{
+		Op:      registry.Register,
+		Subject: subject,
+		Schema:  registry.Schema{Type: format.Avro, Text: `{"type":"fixed","size":1,"name":"` + subject + `"}`},
+	}
 }
 
 func (k *kit) register(r *Registry, subject string) (id int) {

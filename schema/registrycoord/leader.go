@@ -54,8 +54,8 @@ func (r *Registry) changeAsLeader(ctx context.Context, q changeRequest) (v chang
 	return v
 }
 
-// reviewAndCommit parses and checks a change without holding r.deciding (L5), and then commits it. It retries if the subject
-// changed in between.
+// reviewAndCommit parses and checks a change without holding r.deciding (L5), and then commits it. It retries if the
+// subject changed in between.
 func (r *Registry) reviewAndCommit(ctx context.Context, q changeRequest) (out registry.Outcome, err error) {
 	for err = registry.ErrStaleReview; errors.Is(err, registry.ErrStaleReview); {
 		if err = r.replayFromLeader(ctx, q.Leadership); err == nil {
@@ -119,7 +119,11 @@ func (r *Registry) append(ctx context.Context, log *partition.Partition, at lead
 	}
 	batch := recordbatch.NewBuilder(recordbatch.Options{})
 	batch.Add(r.cfg.Now().UnixMilli(), nil, value)
-	_, ack, err := log.Append(partition.AppendRequest{Records: batch.Build(), CurrentLeaderEpoch: at.Epoch, RequiredAcks: -1})
+	_, ack, err := log.Append(partition.AppendRequest{
+		Records:            batch.Build(),
+		CurrentLeaderEpoch: at.Epoch,
+		RequiredAcks:       -1,
+	})
 	if err != nil || ack == nil {
 		return err
 	}

@@ -7,8 +7,10 @@ import (
 	"strandline/schema/registry"
 )
 
-var errTooManySteps = registry.Errorf(registry.CodeInvalidSchema,
-	"Invalid schema: the request takes too many steps; ask for fewer schemas, delete old versions, or use a level that is not transitive")
+var errTooManySteps = registry.Errorf(
+	registry.CodeInvalidSchema,
+	"Invalid schema: the request takes too many steps; ask for fewer schemas, delete old versions, or use a level that is not transitive",
+)
 
 // queryQueue limits the concurrency of queries whose parsing fits a budget of the given steps and bytes.
 type queryQueue struct {

@@ -29,7 +29,8 @@ func TestCostlyQueriesHoldUpOnlyEachOther(t *testing.T) {
 		go func() { done <- check(costly, func() { <-release }) }()
 		synctest.Wait()
 
-		require.NoError(t, r.apply(readResponse{To: replayPosition{Next: 1}, Records: []record{{Value: []byte(`{"kind":"settings"}`)}}}))
+		require.NoError(t,
+			r.apply(readResponse{To: replayPosition{Next: 1}, Records: []record{{Value: []byte(`{"kind":"settings"}`)}}}))
 		require.NoError(t, check(`{}`, func() {}))
 		require.ErrorContains(t, check(costly, func() {}), "earlier requests take too long")
 		close(release)

@@ -41,7 +41,8 @@ type Config struct {
 	Replica  func(cluster.TopicPartition) (*partition.Partition, error)
 	// HasStore reports whether the cluster uses a store. It fails unless the store is known to be this cluster's.
 	HasStore func(context.Context) (bool, error)
-	// Attached is set if the cluster takes its schemas from another cluster's object store. Only a branch then takes changes.
+	// Attached is set if the cluster takes its schemas from another cluster's object store. Only a branch then takes
+	// changes.
 	Attached bool
 	// Stored returns the end offset of the uploaded records.
 	Stored func(cluster.TopicPartition) cluster.Offset
@@ -64,13 +65,21 @@ type Registry struct {
 
 // New returns a Registry, which immediately starts serving calls from other brokers.
 func New(cfg Config) *Registry {
-	r := &Registry{cfg: cfg, deciding: make(chan struct{}, 1), replaying: make(chan struct{}, 1), queues: newQueryQueues(), state: registry.New()}
-	peer.Handle(cfg.Mesh, readMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, q readRequest) (readResponse, error) {
-		return r.readAsLeader(ctx, q)
-	})
-	peer.Handle(cfg.Mesh, changeMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, q changeRequest) (changeResponse, error) {
-		return r.changeAsLeader(ctx, q), nil
-	})
+	r := &Registry{
+		cfg:       cfg,
+		deciding:  make(chan struct{}, 1),
+		replaying: make(chan struct{}, 1),
+		queues:    newQueryQueues(),
+		state:     registry.New(),
+	}
+	peer.Handle(cfg.Mesh, readMethod, peer.InterBroker,
+		func(ctx context.Context, _ peer.Identity, q readRequest) (readResponse, error) {
+			return r.readAsLeader(ctx, q)
+		})
+	peer.Handle(cfg.Mesh, changeMethod, peer.InterBroker,
+		func(ctx context.Context, _ peer.Identity, q changeRequest) (changeResponse, error) {
+			return r.changeAsLeader(ctx, q), nil
+		})
 	return r
 }
 
@@ -80,8 +89,8 @@ func (r *Registry) InUse() bool {
 	return exists
 }
 
-// Read calls query with the up-to-date state (L1), and returns its error. query must not modify the state. A query that parses
-// schemas may be rerun with larger budgets, and only its last run counts.
+// Read calls query with the up-to-date state (L1), and returns its error. query must not modify the state. A query that
+// parses schemas may be rerun with larger budgets, and only its last run counts.
 func (r *Registry) Read(ctx context.Context, query func(*registry.State) error) error {
 	if err := retry(ctx, requestTimeout, r.catchUp); err != nil {
 		return err
@@ -89,8 +98,8 @@ func (r *Registry) Read(ctx context.Context, query func(*registry.State) error) 
 	return r.runQuery(ctx, query)
 }
 
-// ReadByID is like Read for a query about one schema id. An id's schema never changes, so an id that this broker already knows
-// is served even while the partition has no leader.
+// ReadByID is like Read for a query about one schema id. An id's schema never changes, so an id that this broker
+// already knows is served even while the partition has no leader.
 func (r *Registry) ReadByID(ctx context.Context, id int, query func(*registry.State) error) error {
 	if s, _ := r.current(); s.VersionsWithID(id, true) == nil {
 		return r.Read(ctx, query)
@@ -125,8 +134,8 @@ func (r *Registry) SkipIDs(ctx context.Context, count int) error {
 	return err
 }
 
-// SkipReservedIDs is for a start from restored disks. Any reserved id may have been used after the backup, by a schema that
-// never reached the store. It retries until it succeeds or ctx ends.
+// SkipReservedIDs is for a start from restored disks. Any reserved id may have been used after the backup, by a schema
+// that never reached the store. It retries until it succeeds or ctx ends.
 func (r *Registry) SkipReservedIDs(ctx context.Context) error {
 	for r.InUse() && r.SkipIDs(ctx, registry.ReservedIDsMax) != nil {
 		if !chans.Sleep(ctx, retryDelayMax) {
@@ -144,8 +153,10 @@ func (r *Registry) runQuery(ctx context.Context, query func(*registry.State) err
 // Change has the leader decide a change, and returns once it is committed.
 func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.Outcome, _ error) {
 	if r.cfg.Attached && !r.cfg.Image().IsBranch() {
-		return out, registry.Errorf(registry.CodeNotPermitted,
-			"The registry is read-only, because this cluster is attached to another's object store; change schemas at the source, or run `strandline tier attach --writable` on a new cluster")
+		return out, registry.Errorf(
+			registry.CodeNotPermitted,
+			"The registry is read-only, because this cluster is attached to another's object store; change schemas at the source, or run `strandline tier attach --writable` on a new cluster",
+		)
 	}
 	err := retry(ctx, requestTimeout, func(ctx context.Context) error {
 		at, exists, err := r.findLeader(ctx)
@@ -234,7 +245,9 @@ func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, 
 	case !exists && notOwn != nil:
 		return at, false, unavailableError(notOwn)
 	case !exists && img.RecoveryUnfinished():
-		return at, false, unavailableError("the store may have schemas of the lost cluster; finish `strandline tier recover --execute`, or give the rest up with --leave-rest")
+		return at, false, unavailableError(
+			"the store may have schemas of the lost cluster; finish `strandline tier recover --execute`, or give the rest up with --leave-rest",
+		)
 	case !exists && img.RestoreAwaitsRecovery():
 		return at, false, unavailableError("the disks were restored, and the store may have later schemas; " +
 			"run `strandline tier recover --execute`")
@@ -249,13 +262,16 @@ func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, 
 	return leadership{t.ID, t.Partitions[0].Leader, t.Partitions[0].LeaderEpoch, t.Tiered}, true, nil
 }
 
-// createTopic creates the registry's topic. It returns an error even on success, so that the caller retries its request.
+// createTopic creates the registry's topic. It returns an error even on success, so that the caller retries its
+// request.
 func (r *Registry) createTopic(ctx context.Context) error {
 	tiered, err := r.cfg.HasStore(ctx)
 	if err != nil {
 		return err
 	}
-	result, err := r.cfg.Submit(ctx, request.CreateTopics{Topics: []request.NewTopic{r.cfg.NewTopic(r.cfg.Image(), tiered)}})
+	result, err := r.cfg.Submit(ctx, request.CreateTopics{
+		Topics: []request.NewTopic{r.cfg.NewTopic(r.cfg.Image(), tiered)},
+	})
 	if created, ok := result.(request.CreateTopicsResult); ok && err == nil {
 		err = created.Topics[0].Err
 	}
@@ -265,8 +281,8 @@ func (r *Registry) createTopic(ctx context.Context) error {
 	return errors.New(cluster.SchemasTopic + " is being created")
 }
 
-// EnsureTopicTiered blocks until the registry's topic is tiered or known not to exist. A broker with an object store calls it
-// at startup, because the topic may predate the store and no later schema change may come to enable tiering.
+// EnsureTopicTiered blocks until the registry's topic is tiered or known not to exist. A broker with an object store
+// calls it at startup, because the topic may predate the store and no later schema change may come to enable tiering.
 func (r *Registry) EnsureTopicTiered(ctx context.Context) {
 	for pause := retryDelayMax; ctx.Err() == nil; pause = min(2*pause, time.Minute) {
 		if t, exists := r.cfg.Image().Topic(cluster.SchemasTopic); !exists || t.Tiered || !t.Internal {
@@ -291,7 +307,9 @@ func (r *Registry) tryEnableTiering(ctx context.Context) {
 }
 
 // callLeader calls another broker. The call ends when the leader changes, since a frozen leader never answers.
-func callLeader[Reply any](ctx context.Context, r *Registry, at leadership, method string, q any) (reply Reply, err error) {
+func callLeader[Reply any](
+	ctx context.Context, r *Registry, at leadership, method string, q any,
+) (reply Reply, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() { // polls, because a subscription's first delta would list every partition
@@ -306,7 +324,8 @@ func callLeader[Reply any](ctx context.Context, r *Registry, at leadership, meth
 	}()
 	reply, err = peer.CallBroker[Reply](ctx, r.cfg.Mesh, at.Leader, method, q)
 	if remote := (*peer.RemoteError)(nil); errors.As(err, &remote) && remote.Unserved {
-		return reply, fmt.Errorf("broker %d leads %s, and is starting or needs an upgrade: %w", at.Leader, cluster.SchemasTopic, err)
+		return reply, fmt.Errorf("broker %d leads %s, and is starting or needs an upgrade: %w",
+			at.Leader, cluster.SchemasTopic, err)
 	} else if err != nil {
 		return reply, fmt.Errorf("broker %d, which leads %s: %w", at.Leader, cluster.SchemasTopic, err)
 	}

@@ -197,7 +197,9 @@ func TestAMissingTopicIsNotAlwaysAnEmptyRegistry(t *testing.T) {
 		"another cluster's store": func(k *kit) { k.foreignStore.Store(true) },
 		"running recovery":        func(k *kit) { k.meta.Apply(command.RecoveryMarked{Running: true}) },
 		"partial recovery":        func(k *kit) { k.meta.Apply(k.meta.Image().PartlyRecoveredRecords(true)...) },
-		"a client's topic":        func(k *kit) { k.meta.AddTopic(command.TopicCreated{Name: cluster.SchemasTopic}, images.Healthy(1)) },
+		"a client's topic": func(k *kit) {
+			k.meta.AddTopic(command.TopicCreated{Name: cluster.SchemasTopic}, images.Healthy(1))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(k *kit) {

@@ -102,7 +102,11 @@ func (r *Registry) readAsLeader(ctx context.Context, q readRequest) (out readRes
 		return out, err
 	}
 	// This fails until a new leader's high watermark covers all that its predecessor committed.
-	end, err := log.ListOffset(ctx, partition.ListOffsetRequest{Timestamp: partition.LatestTimestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: q.Leadership.Epoch})
+	end, err := log.ListOffset(ctx, partition.ListOffsetRequest{
+		Timestamp:          partition.LatestTimestamp,
+		Replica:            cluster.NoBroker,
+		CurrentLeaderEpoch: q.Leadership.Epoch,
+	})
 	if err != nil {
 		return out, err
 	}

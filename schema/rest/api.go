@@ -66,7 +66,8 @@ func New(r Registry, log *audit.Log, metrics prometheus.Registerer) *API {
 		registry: r,
 		audit:    log,
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "strandline_schema_requests_total", Help: "Admitted requests to the schema registry, by the class of their HTTP status: 2xx, 4xx or 5xx.",
+			Name: "strandline_schema_requests_total",
+			Help: "Admitted requests to the schema registry, by the class of their HTTP status: 2xx, 4xx or 5xx.",
 		}, []string{"status"}),
 	}
 	for _, class := range []string{"2xx", "4xx", "5xx"} {
@@ -122,7 +123,9 @@ func (a *API) route(ctx context.Context, c *call, r Request) (any, error) {
 	status := http.StatusNotFound
 	for _, route := range routes {
 		pattern := strings.Split(route.path[1:], "/")
-		if !slices.EqualFunc(pattern, parts, func(want, part string) bool { return want == part || (strings.HasPrefix(want, "{") && part != "") }) {
+		if !slices.EqualFunc(pattern, parts, func(want, part string) bool {
+			return want == part || (strings.HasPrefix(want, "{") && part != "")
+		}) {
 			continue
 		}
 		status = http.StatusMethodNotAllowed
@@ -163,8 +166,11 @@ func (c *call) parsePath(pattern, parts []string) (err error) {
 			if strings.EqualFold(part, "latest") {
 				c.version = registry.LatestVersion
 			} else if notNumber != nil || (number < 1 && number != registry.LatestVersion) {
-				return registry.Errorf(registry.CodeInvalidVersion,
-					"The specified version '%s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string \"latest\"", part)
+				return registry.Errorf(
+					registry.CodeInvalidVersion,
+					"The specified version '%s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string \"latest\"",
+					part,
+				)
 			}
 		}
 	}
@@ -217,7 +223,8 @@ func (c *call) authorizeSubject(op access.Operation, subject string) error {
 	if c.rights.May(op, access.Topic, aclTopicOfSubject(subject)) {
 		return nil
 	}
-	return registry.Errorf(registry.CodeForbidden, "%s lacks %s on the topic %s, which covers the subject %s", c.rights.Principal, op, aclTopicOfSubject(subject), subject)
+	return registry.Errorf(registry.CodeForbidden, "%s lacks %s on the topic %s, which covers the subject %s",
+		c.rights.Principal, op, aclTopicOfSubject(subject), subject)
 }
 
 func (c *call) authorizeAlterCluster() error {

@@ -24,8 +24,8 @@ type schemaRequest struct {
 	RuleSet  any   `json:"ruleSet"`
 }
 
-// readSchema decodes the schema in the request body. The caller must be allowed to read the schemas that it references, because
-// error messages can quote them.
+// readSchema decodes the schema in the request body. The caller must be allowed to read the schemas that it references,
+// because error messages can quote them.
 func (c *call) readSchema() (in schemaRequest, _ error) {
 	if err := c.decodeBody(&in); err != nil {
 		return in, err
@@ -33,13 +33,16 @@ func (c *call) readSchema() (in schemaRequest, _ error) {
 	in.Type = format.Type(strings.ToUpper(string(in.Type)))
 	switch {
 	case !slices.Contains([]format.Type{"", format.Avro, format.Protobuf, format.JSON}, in.Type):
-		return in, registry.Errorf(registry.CodeInvalidSchema, "Invalid schema type %s; it is AVRO, PROTOBUF or JSON", in.Type)
+		return in, registry.Errorf(registry.CodeInvalidSchema,
+			"Invalid schema type %s; it is AVRO, PROTOBUF or JSON", in.Type)
 	case strings.TrimSpace(in.Text) == "":
 		return in, registry.Errorf(registry.CodeInvalidSchema, "Invalid schema: Empty schema")
 	case len(in.Text) > format.MaxSchemaBytes:
-		return in, registry.Errorf(registry.CodeTooLarge, "Invalid schema: it is too large, with %d bytes; the limit is %d", len(in.Text), format.MaxSchemaBytes)
+		return in, registry.Errorf(registry.CodeTooLarge, "Invalid schema: it is too large, with %d bytes; the limit is %d",
+			len(in.Text), format.MaxSchemaBytes)
 	case len(in.References) > format.MaxImports:
-		return in, registry.Errorf(registry.CodeTooLarge, "Invalid schema: it has more than %d references", format.MaxImports)
+		return in, registry.Errorf(registry.CodeTooLarge, "Invalid schema: it has more than %d references",
+			format.MaxImports)
 	}
 	for _, ref := range in.References {
 		if err := c.authorizeSubject(access.Describe, ref.Subject); err != nil {
@@ -49,7 +52,8 @@ func (c *call) readSchema() (in schemaRequest, _ error) {
 	return in, nil
 }
 
-// isEmptyJSON reports whether a decoded JSON value is empty. Clients send empty values for features that they do not use.
+// isEmptyJSON reports whether a decoded JSON value is empty. Clients send empty values for features that they do not
+// use.
 func isEmptyJSON(value any) bool {
 	switch v := value.(type) {
 	case map[string]any:
@@ -94,7 +98,8 @@ func (c *call) register(ctx context.Context) (any, error) {
 		return nil, err
 	}
 	if !isEmptyJSON(in.Metadata) || !isEmptyJSON(in.RuleSet) { // dropping a rule could leave a field unencrypted
-		return nil, registry.Errorf(registry.CodeInvalidSchema, "Invalid schema: this registry stores neither metadata nor a ruleSet")
+		return nil, registry.Errorf(registry.CodeInvalidSchema,
+			"Invalid schema: this registry stores neither metadata nor a ruleSet")
 	}
 	out, err := c.submitChange(ctx, registry.Change{
 		Op:        registry.Register,
@@ -112,7 +117,11 @@ func (c *call) deleteSubject(ctx context.Context) (any, error) {
 }
 
 func (c *call) deleteVersion(ctx context.Context) (any, error) {
-	out, err := c.submitChange(ctx, registry.Change{Op: registry.DeleteVersion, Version: c.version, Permanent: c.boolParam("permanent")})
+	out, err := c.submitChange(ctx, registry.Change{
+		Op:        registry.DeleteVersion,
+		Version:   c.version,
+		Permanent: c.boolParam("permanent"),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -127,10 +136,14 @@ func (c *call) setConfig(ctx context.Context) (any, error) {
 	}
 	for name, value := range fields {
 		if name != "compatibility" && name != "normalize" && !isEmptyJSON(value) {
-			return nil, registry.Errorf(http.StatusUnprocessableEntity, "This registry's config has compatibility and normalize, and no %q", name)
+			return nil, registry.Errorf(http.StatusUnprocessableEntity,
+				"This registry's config has compatibility and normalize, and no %q", name)
 		}
 	}
-	out, err := c.submitChange(ctx, registry.Change{Op: registry.SetConfig, Settings: registry.Settings{Level: in.Level, Normalize: in.Normalize}})
+	out, err := c.submitChange(ctx, registry.Change{
+		Op:       registry.SetConfig,
+		Settings: registry.Settings{Level: in.Level, Normalize: in.Normalize},
+	})
 	return out.Settings, err
 }
 

@@ -70,7 +70,8 @@ func TestRoutes(t *testing.T) {
 }
 
 func FuzzServe(f *testing.F) {
-	f.Add("POST", "/subjects/a/versions?normalize=true", []byte(`{"schema":"\"int\"","references":[{"name":"a","subject":"a","version":-1}]}`))
+	f.Add("POST", "/subjects/a/versions?normalize=true",
+		[]byte(`{"schema":"\"int\"","references":[{"name":"a","subject":"a","version":-1}]}`))
 	f.Add("GET", "/schemas?latestOnly=true&offset=1&limit=0", []byte{})
 	f.Add("DELETE", "/subjects/%61/versions/latest?permanent=true", []byte{})
 	f.Add("PUT", "/mode/a?force=true", []byte("\xef\xbb\xbf"+`{"mode":"import"}`))

@@ -17,7 +17,10 @@ var routes = []struct {
 	serve        handler
 }{
 	{http.MethodGet, "/", access.Describe, constantHandler(struct{}{})},
-	{http.MethodGet, "/schemas/types", access.Describe, constantHandler([]format.Type{format.JSON, format.Protobuf, format.Avro})},
+	{
+		http.MethodGet, "/schemas/types", access.Describe,
+		constantHandler([]format.Type{format.JSON, format.Protobuf, format.Avro}),
+	},
 	{http.MethodGet, "/schemas", access.Describe, stateHandler((*call).schemas)},
 	{http.MethodGet, "/schemas/ids/{id}", access.Describe, idHandler((*call).schemaOfID)},
 	{http.MethodGet, "/schemas/ids/{id}/schema", access.Describe, idHandler((*call).schemaTextOfID)},
@@ -31,11 +34,20 @@ var routes = []struct {
 	{http.MethodPost, "/subjects/{subject}/versions", access.Write, (*call).register},
 	{http.MethodGet, "/subjects/{subject}/versions/{version}", access.Describe, versionHandler((*call).describeVersion)},
 	{http.MethodDelete, "/subjects/{subject}/versions/{version}", access.Alter, (*call).deleteVersion},
-	{http.MethodGet, "/subjects/{subject}/versions/{version}/schema", access.Describe, versionHandler((*call).schemaTextOfVersion)},
-	{http.MethodGet, "/subjects/{subject}/versions/{version}/referencedby", access.Describe, versionHandler((*call).referrers)},
+	{
+		http.MethodGet, "/subjects/{subject}/versions/{version}/schema", access.Describe,
+		versionHandler((*call).schemaTextOfVersion),
+	},
+	{
+		http.MethodGet, "/subjects/{subject}/versions/{version}/referencedby", access.Describe,
+		versionHandler((*call).referrers),
+	},
 
 	{http.MethodPost, "/compatibility/subjects/{subject}/versions", access.Describe, (*call).checkCompatibility},
-	{http.MethodPost, "/compatibility/subjects/{subject}/versions/{version}", access.Describe, (*call).checkCompatibility},
+	{
+		http.MethodPost, "/compatibility/subjects/{subject}/versions/{version}", access.Describe,
+		(*call).checkCompatibility,
+	},
 
 	{http.MethodGet, "/config", access.Describe, stateHandler((*call).config)},
 	{http.MethodPut, "/config", access.Alter, (*call).setConfig},
@@ -90,7 +102,8 @@ func idHandler(query func(*call, *registry.State, []registry.Version) (any, erro
 			shown := c.visibleVersions(all, true)
 			if shown == nil {
 				_ = c.authorizeSubject(access.Describe, all[0].Subject) // for the audit log; its error would reveal the subject
-				return registry.Errorf(registry.CodeForbidden, "%s lacks Describe on the topics of the subjects that have schema %d", c.rights.Principal, c.id)
+				return registry.Errorf(registry.CodeForbidden,
+					"%s lacks Describe on the topics of the subjects that have schema %d", c.rights.Principal, c.id)
 			}
 			out, err = query(c, s, shown)
 			return err

@@ -68,7 +68,9 @@ func Version(ctx context.Context, registry *sr.Client, subject string, version i
 	case NotFound(err) && version == LatestVersion:
 		return found, fmt.Errorf("the registry has no subject %q; `strandline schema list` shows the subjects", subject)
 	case NotFound(err) || version == 0:
-		return found, fmt.Errorf("the registry has no version %d of subject %q; `strandline schema list` shows the subjects and versions", version, subject)
+		return found, fmt.Errorf(
+			"the registry has no version %d of subject %q; `strandline schema list` shows the subjects and versions",
+			version, subject)
 	case err != nil:
 		return found, newUnavailableError(err)
 	}
@@ -94,5 +96,6 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) {
 		}
 		return nil, err
 	}
-	return append(binary.BigEndian.AppendUint32(make([]byte, 1, schemaIDHeaderBytes+len(payload)), uint32(e.ID)), payload...), nil
+	return append(binary.BigEndian.AppendUint32(make([]byte, 1, schemaIDHeaderBytes+len(payload)), uint32(e.ID)),
+		payload...), nil
 }

@@ -47,9 +47,11 @@ func Explain(err error) error {
 	case !ok:
 		return err
 	case answer.StatusCode == http.StatusUnauthorized:
-		return errors.New("the schema registry refuses the login; check basic.auth.user.info or bearer.auth.* in --command-config")
+		return errors.New(
+			"the schema registry refuses the login; check basic.auth.user.info or bearer.auth.* in --command-config")
 	case answer.ErrorCode == 0 || answer.ErrorCode == http.StatusNotFound:
-		return fmt.Errorf("%s answers %d %s; check that it is a schema registry", answer.URL, answer.StatusCode, http.StatusText(answer.StatusCode))
+		return fmt.Errorf("%s answers %d %s; check that it is a schema registry",
+			answer.URL, answer.StatusCode, http.StatusText(answer.StatusCode))
 	}
 	return fmt.Errorf("the schema registry answers: %w (error %d)", answer, answer.ErrorCode)
 }

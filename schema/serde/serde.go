@@ -17,9 +17,11 @@ import (
 
 const (
 	schemaIDHeaderBytes = 5
-	// Int64Bytes is the size of a plain 64-bit integer. Most start with a zero byte, and so look like Confluent's framing.
+	// Int64Bytes is the size of a plain 64-bit integer. Most start with a zero byte, and so look like Confluent's
+	// framing.
 	Int64Bytes = 8
-	// schemaCacheBytesMax bounds the total text size of cached schemas. cacheEntryOverheadBytes is the overhead counted for each schema.
+	// schemaCacheBytesMax bounds the total text size of cached schemas. cacheEntryOverheadBytes is the overhead counted
+	// for each schema.
 	schemaCacheBytesMax, cacheEntryOverheadBytes = 16 << 20, 4 << 10
 	// Failed schema lookups are cached briefly, because a binary integer often looks like the magic byte and a schema id.
 	cachedFailureTTL, cachedFailuresMax = 2 * time.Second, 10_000
@@ -28,8 +30,8 @@ const (
 // ErrNotFramed is the error for data that does not start with a schema id.
 var ErrNotFramed = errors.New("it does not start with a zero byte and a schema id")
 
-// Split returns the schema id and payload of Confluent-framed data. A small plain integer, which would appear to have schema id
-// 0, is reported as not framed.
+// Split returns the schema id and payload of Confluent-framed data. A small plain integer, which would appear to have
+// schema id 0, is reported as not framed.
 func Split(data []byte) (id int, payload []byte, framed bool) {
 	if len(data) < schemaIDHeaderBytes || data[0] != 0 || binary.BigEndian.Uint32(data[1:]) > math.MaxInt32 {
 		return 0, nil, false
@@ -95,8 +97,9 @@ func (c *Codec) Check(ctx context.Context, schema sr.Schema) error {
 	return err
 }
 
-// SchemaOf returns the schema whose id starts data. Eight bytes may instead be a plain integer that only looks like an id and a
-// payload, so they must also decode with that schema, and denied access to it is not reported as an UnavailableError.
+// SchemaOf returns the schema whose id starts data. Eight bytes may instead be a plain integer that only looks like an
+// id and a payload, so they must also decode with that schema, and denied access to it is not reported as an
+// UnavailableError.
 func (c *Codec) SchemaOf(ctx context.Context, data []byte) (*format.Schema, error) {
 	id, payload, _ := Split(data)
 	schema, err := c.Schema(ctx, id)
@@ -104,11 +107,13 @@ func (c *Codec) SchemaOf(ctx context.Context, data []byte) (*format.Schema, erro
 		return schema, err
 	}
 	if down, ok := errors.AsType[*UnavailableError](err); ok && down.Status == http.StatusForbidden {
-		return nil, fmt.Errorf("it may be the number %d, since the registry denies access to schema %d", binary.BigEndian.Uint64(data), id)
+		return nil, fmt.Errorf("it may be the number %d, since the registry denies access to schema %d",
+			binary.BigEndian.Uint64(data), id)
 	}
 	if err == nil {
 		if _, err := schema.Decode(payload); err != nil {
-			return nil, fmt.Errorf("it may be the number %d, since it does not fit schema %d: %w", binary.BigEndian.Uint64(data), id, err)
+			return nil, fmt.Errorf("it may be the number %d, since it does not fit schema %d: %w",
+				binary.BigEndian.Uint64(data), id, err)
 		}
 	}
 	return schema, err
@@ -195,7 +200,8 @@ func (c *Codec) parse(ctx context.Context, stored sr.Schema) (cachedSchema, erro
 	return cachedSchema{schema, cacheEntryOverheadBytes + r.bytes}, err
 }
 
-// referenceResolver fetches a schema's references from the registry, each once, in the order in which package format reads them.
+// referenceResolver fetches a schema's references from the registry, each once, in the order in which package format
+// reads them.
 type referenceResolver struct {
 	registry *sr.Client
 	seen     map[string]bool
@@ -209,13 +215,15 @@ func (r *referenceResolver) fetchSourceWithImports(ctx context.Context, stored s
 	}
 	r.bytes += len(stored.Schema)
 	for _, ref := range stored.References {
-		if r.seen[ref.Name] || len(r.seen) > format.MaxImports || r.bytes > schemaCacheBytesMax { // Parse refuses what is too large
+		// Parse refuses what is too large
+		if r.seen[ref.Name] || len(r.seen) > format.MaxImports || r.bytes > schemaCacheBytesMax {
 			continue
 		}
 		r.seen[ref.Name] = true
 		found, err := r.registry.SchemaByVersion(ctx, ref.Subject, ref.Version)
 		if NotFound(err) {
-			return source, fmt.Errorf("it refers to version %d of subject %q, which the registry does not have", ref.Version, ref.Subject)
+			return source, fmt.Errorf("it refers to version %d of subject %q, which the registry does not have",
+				ref.Version, ref.Subject)
 		}
 		if err != nil {
 			return source, newUnavailableError(err)

@@ -85,7 +85,10 @@ func TestBadRecordsDifferFromAnUnavailableRegistry(t *testing.T) {
 		require.ErrorContains(t, err, want)
 		require.False(t, errors.As(err, new(*UnavailableError)), want)
 	}
-	for _, status := range []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+	for _, status := range []int{
+		http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusTooManyRequests,
+		http.StatusServiceUnavailable,
+	} {
 		c, f := newCodec(t)
 		f.status = status
 		_, err := c.Schema(t.Context(), 1)
@@ -122,7 +125,14 @@ func TestCacheIsBounded(t *testing.T) {
 }
 
 func TestSplitVersion(t *testing.T) {
-	for text, version := range map[string]int{"a": LatestVersion, "a|:2": 2, "a:b|:latest": LatestVersion, ":.ctx:a": LatestVersion, ":1": LatestVersion, "a:-1": LatestVersion} {
+	for text, version := range map[string]int{
+		"a":           LatestVersion,
+		"a|:2":        2,
+		"a:b|:latest": LatestVersion,
+		":.ctx:a":     LatestVersion,
+		":1":          LatestVersion,
+		"a:-1":        LatestVersion,
+	} {
 		want, _, _ := strings.Cut(text, "|")
 		subject, got := SplitVersion(strings.ReplaceAll(text, "|", ""))
 		require.Equal(t, want, subject)
@@ -132,7 +142,12 @@ func TestSplitVersion(t *testing.T) {
 
 func TestANumberWaitsOnlyForAnOutage(t *testing.T) {
 	const number = "\x00\x00\x00\x00\x01\x31\x2d\x01"
-	for status, waits := range map[int]bool{0: false, http.StatusForbidden: false, http.StatusUnauthorized: true, http.StatusServiceUnavailable: true} {
+	for status, waits := range map[int]bool{
+		0:                             false,
+		http.StatusForbidden:          false,
+		http.StatusUnauthorized:       true,
+		http.StatusServiceUnavailable: true,
+	} {
 		c, f := newCodec(t)
 		f.status = status
 		_, _, err := c.Decode(t.Context(), []byte{0, 0, 0, 0, 0, 1, 2, 3})

@@ -46,12 +46,17 @@ func Pages() *httpauth.Pages {
 func withVisitor(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		v := visit.FromRequest(r)
-		next.ServeHTTP(w, page.WithVisitor(r, page.Visitor{User: v.Principal, ReadOnly: v.ReadOnly, CanLogOut: v.CanLogOut}))
+		next.ServeHTTP(w,
+			page.WithVisitor(r, page.Visitor{User: v.Principal, ReadOnly: v.ReadOnly, CanLogOut: v.CanLogOut}))
 	})
 }
 
 func renderLogin(w http.ResponseWriter, r *http.Request, form httpauth.LoginForm) {
-	views.Render(w, page.WithVisitor(r, page.Visitor{Anonymous: true}), "login.html", page.View{Title: "Log in", Status: form.Status, Data: form})
+	views.Render(w, page.WithVisitor(r, page.Visitor{Anonymous: true}), "login.html", page.View{
+		Title:  "Log in",
+		Status: form.Status,
+		Data:   form,
+	})
 }
 
 func notFound(w http.ResponseWriter, r *http.Request) {

@@ -15,6 +15,6 @@
 //
 // # Limits
 //
-// concurrentRequestsMax requests and concurrentLoginsMax password checks at once, bodies of requestBodyBytesMax bytes within
-// bodyTimeout, and sessionsMax sessions. Sessions are in memory, so a restart ends them.
+// concurrentRequestsMax requests and concurrentLoginsMax password checks at once, bodies of requestBodyBytesMax bytes
+// within bodyTimeout, and sessionsMax sessions. Sessions are in memory, so a restart ends them.
 package httpauth

@@ -15,11 +15,14 @@ import (
 // no redirect may lead to another site.
 func FuzzRequest(f *testing.F) {
 	const host = " HTTP/1.1\r\nHost: localhost:9644\r\n"
-	f.Add([]byte("GET /console/topic?name=a" + host + "Cookie: strandline-9644=guess\r\nSec-Fetch-Site: cross-site\r\nSec-Fetch-Dest: document\r\n\r\n"))
+	f.Add([]byte("GET /console/topic?name=a" + host +
+		"Cookie: strandline-9644=guess\r\nSec-Fetch-Site: cross-site\r\nSec-Fetch-Dest: document\r\n\r\n"))
 	f.Add([]byte("GET " + staticPath + "../topics" + host + "Forwarded: for=a\r\n\r\n"))
 	f.Add([]byte("POST " + logoutPath + host + "Origin: http://[::1]:9644\r\n\r\n"))
-	f.Add([]byte("POST " + loginPath + host + "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: 46\r\n\r\n" + alice + "&next=/console/a%2Fb"))
-	f.Add([]byte("POST " + loginPath + host + "Content-Type: multipart/form-data; boundary=b\r\nTransfer-Encoding: chunked\r\n\r\n" +
+	f.Add([]byte("POST " + loginPath + host +
+		"Content-Type: application/x-www-form-urlencoded\r\nContent-Length: 46\r\n\r\n" + alice + "&next=/console/a%2Fb"))
+	f.Add([]byte("POST " + loginPath + host +
+		"Content-Type: multipart/form-data; boundary=b\r\nTransfer-Encoding: chunked\r\n\r\n" +
 		"3c\r\n--b\r\nContent-Disposition: form-data; name=user\r\n\r\na\r\n--b--\r\n\r\n0\r\n\r\n"))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(input)))

@@ -68,7 +68,12 @@ type Handler struct {
 
 // New returns a Handler. Until Open is called, it answers that the broker is starting.
 func New(cfg Config) *Handler {
-	d := &Handler{cfg: cfg, policy: consolePolicy(cfg.Broker), requests: make(chan struct{}, concurrentRequestsMax), logins: make(chan struct{}, concurrentLoginsMax)}
+	d := &Handler{
+		cfg:      cfg,
+		policy:   consolePolicy(cfg.Broker),
+		requests: make(chan struct{}, concurrentRequestsMax),
+		logins:   make(chan struct{}, concurrentLoginsMax),
+	}
 	d.registry = visit.NewExternalRegistry(cfg.Broker.Console.Registry)
 	d.life, d.end = context.WithCancel(context.Background())
 	return d
@@ -101,7 +106,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch path := r.URL.Path; {
 	case h.cluster.Load() == nil || h.life.Err() != nil:
 		w.Header().Set("Refresh", "2")
-		http.Error(w, "The broker serves no clients now: "+strings.Join(h.cfg.Ready().Reasons, "; "), http.StatusServiceUnavailable)
+		http.Error(w, "The broker serves no clients now: "+strings.Join(h.cfg.Ready().Reasons, "; "),
+			http.StatusServiceUnavailable)
 	case strings.HasPrefix(path, staticPath) && isReadRequest(r):
 		h.cfg.Pages.Routes.ServeHTTP(w, r)
 	case path == "/console" || path == "/console/" || (!h.policy.secured && (path == loginPath || path == logoutPath)):

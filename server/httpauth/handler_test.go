@@ -103,7 +103,10 @@ func TestOtherOriginsNeitherReadNorAct(t *testing.T) {
 	g := newRig(t)
 	for _, c := range [][]string{
 		{"GET http://rebound.example:9644/"},
-		{"POST http://rebound.example:9644/console/x", "Origin", "http://rebound.example:9644", "Sec-Fetch-Site", "same-origin"},
+		{
+			"POST http://rebound.example:9644/console/x",
+			"Origin", "http://rebound.example:9644", "Sec-Fetch-Site", "same-origin",
+		},
 		{"POST /console/x", "Sec-Fetch-Site", "cross-site", "Sec-Fetch-Dest", "document"},
 		{"POST /console/x", "Sec-Fetch-Site", "same-site", "Sec-Fetch-Dest", "document"},
 		{"POST /console/x", "Origin", "http://localhost:8080"},
@@ -124,18 +127,24 @@ func TestOtherOriginsNeitherReadNorAct(t *testing.T) {
 	require.Equal(t, "no-store", link.Header().Get("Cache-Control"))
 	require.NotContains(t, link.Header().Get("Content-Security-Policy"), "unsafe")
 	require.Equal(t, http.StatusOK, g.ask("POST /console/x", "", "Origin", "http://localhost:9644").Code)
-	require.Equal(t, relay.Client{Principal: "User:ANONYMOUS", Remote: netip.MustParseAddrPort("127.0.0.1:7"), Listener: "PLAINTEXT"}, <-g.clients)
+	require.Equal(t, relay.Client{
+		Principal: "User:ANONYMOUS",
+		Remote:    netip.MustParseAddrPort("127.0.0.1:7"),
+		Listener:  "PLAINTEXT",
+	}, <-g.clients)
 }
 
 func TestRefusedActionsReachNoPage(t *testing.T) {
 	g := newRig(t)
-	require.Equal(t, http.StatusRequestEntityTooLarge, g.ask("POST /console/x", strings.Repeat("x", requestBodyBytesMax+1)).Code)
+	require.Equal(t, http.StatusRequestEntityTooLarge,
+		g.ask("POST /console/x", strings.Repeat("x", requestBodyBytesMax+1)).Code)
 	require.Empty(t, g.clients)
 
 	g = newRig(t, withPlain, "console.read.only=true")
 	cookie := g.cookieOfAlice()
 	require.Equal(t, http.StatusForbidden, g.ask("POST /console/x", "", "Cookie", cookie).Code)
-	require.Equal(t, http.StatusRequestEntityTooLarge, g.ask("POST "+loginPath, strings.Repeat("x", loginBodyBytesMax+1)).Code)
+	require.Equal(t, http.StatusRequestEntityTooLarge,
+		g.ask("POST "+loginPath, strings.Repeat("x", loginBodyBytesMax+1)).Code)
 	require.Empty(t, g.clients)
 	require.Equal(t, http.StatusOK, g.ask("GET /", "", "Cookie", cookie).Code)
 	require.Equal(t, http.StatusSeeOther, g.ask("POST "+logoutPath, "", "Cookie", cookie).Code)
@@ -143,7 +152,9 @@ func TestRefusedActionsReachNoPage(t *testing.T) {
 
 func TestLogin(t *testing.T) {
 	g := newRig(t, withPlain)
-	for _, line := range []string{"GET /", "GET /console/topics", "POST /console/x", "POST " + staticPath + "x", "GET " + logoutPath} {
+	for _, line := range []string{
+		"GET /", "GET /console/topics", "POST /console/x", "POST " + staticPath + "x", "GET " + logoutPath,
+	} {
 		require.Equal(t, http.StatusUnauthorized, g.ask(line, "", "Cookie", "strandline-9644=guess").Code, line)
 	}
 	require.Equal(t, http.StatusOK, g.ask("GET "+staticPath+"console.css", "").Code)
@@ -152,13 +163,19 @@ func TestLogin(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, g.ask("GET /", "", "Remote", "192.0.2.1:7", "Cookie", g.cookieOfAlice()).Code)
 	require.Empty(t, g.clients)
 
-	w := g.ask("POST https://localhost:9644"+loginPath, alice+"&next="+url.QueryEscape("/console/topic?name=a"), "Remote", "192.0.2.1:7")
+	w := g.ask("POST https://localhost:9644"+loginPath, alice+"&next="+url.QueryEscape("/console/topic?name=a"), "Remote",
+		"192.0.2.1:7")
 	require.Equal(t, "/console/topic?name=a", w.Header().Get("Location"))
 	cookie, attributes, _ := strings.Cut(w.Header().Get("Set-Cookie"), "; ")
 	require.Regexp(t, `^__Host-strandline-9644=\w{26}$`, cookie)
 	require.Equal(t, "Path=/; HttpOnly; Secure; SameSite=Lax", attributes)
-	require.Equal(t, http.StatusOK, g.ask("GET https://localhost:9644/", "", "Cookie", cookie, "Remote", "192.0.2.2:8", "X-Forwarded-For", "192.0.2.3").Code)
-	require.Equal(t, relay.Client{Principal: "User:alice", Remote: netip.MustParseAddrPort("192.0.2.2:8"), Listener: "SASL_PLAINTEXT"}, <-g.clients)
+	require.Equal(t, http.StatusOK, g.ask("GET https://localhost:9644/",
+		"", "Cookie", cookie, "Remote", "192.0.2.2:8", "X-Forwarded-For", "192.0.2.3").Code)
+	require.Equal(t, relay.Client{
+		Principal: "User:alice",
+		Remote:    netip.MustParseAddrPort("192.0.2.2:8"),
+		Listener:  "SASL_PLAINTEXT",
+	}, <-g.clients)
 	require.Regexp(t, `audit=login .*User:alice.*192\.0\.2\.1:7.*listener=console`, g.log.String())
 
 	g.ask("POST https://localhost:9644"+logoutPath, "", "Cookie", cookie)
@@ -166,15 +183,22 @@ func TestLogin(t *testing.T) {
 }
 
 func TestALoginLeadsOnlyToOwnPages(t *testing.T) {
-	for _, next := range []string{"", "//other.example", "http://other.example/console/x", "/debug/pprof/", `/console/../\other.example`, "/console/%2e%2e/metrics", "/console/\n"} {
+	for _, next := range []string{
+		"", "//other.example", "http://other.example/console/x", "/debug/pprof/", `/console/../\other.example`,
+		"/console/%2e%2e/metrics", "/console/\n",
+	} {
 		require.Equal(t, "/", safeRedirectPath(next), next)
 	}
 }
 
 func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, withPlain, "sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN|connection.failed.authentication.delay.ms=700")
-		for _, form := range []string{"user=alice&password=hunter2", "user=bob&password=hunter2", "user=alice", "user=alice%00alice&password=secret", "%"} {
+		g := newRig(t, withPlain,
+			"sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN|connection.failed.authentication.delay.ms=700")
+		for _, form := range []string{
+			"user=alice&password=hunter2", "user=bob&password=hunter2", "user=alice",
+			"user=alice%00alice&password=secret", "%",
+		} {
 			began := time.Now()
 			w := g.ask("POST "+loginPath, form)
 			require.Equal(t, 700*time.Millisecond, time.Since(began), form)
@@ -231,11 +255,15 @@ func (l pipeListener) Close() error {
 func TestAStalledBrowserHoldsNoRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t)
-		g.cfg.Pages.Routes = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 1<<20)) })
+		g.cfg.Pages.Routes = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write(make([]byte, 1<<20))
+		})
 		s, l := &http.Server{Handler: g}, pipeListener{conns: make(chan net.Conn)}
 		go func() { _ = s.Serve(l) }()
 		defer s.Close()
-		for _, request := range []string{"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n"} {
+		for _, request := range []string{
+			"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n",
+		} {
 			near, far := net.Pipe()
 			defer near.Close()
 			l.conns <- far
@@ -255,7 +283,8 @@ func TestAStalledBrowserHoldsNoRequest(t *testing.T) {
 // get asks a real admin listener on loopback.
 func get(t *testing.T, address, path string, headers ...string) string {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://127.0.0.1:"+parseURL(address).Port()+path, nil)
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
+		"http://127.0.0.1:"+parseURL(address).Port()+path, nil)
 	require.NoError(t, err)
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])

@@ -44,7 +44,8 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithDeadline(r.Context(), s.expires)
 		defer cancel()
 		defer context.AfterFunc(s.life, cancel)()
-		h.serveAs(w, r.WithContext(ctx), relay.Client{Principal: s.Principal, Listener: s.Listener}, visit.Visit{Principal: s.Principal, CanLogOut: true})
+		h.serveAs(w, r.WithContext(ctx), relay.Client{Principal: s.Principal, Listener: s.Listener},
+			visit.Visit{Principal: s.Principal, CanLogOut: true})
 		return
 	}
 	form := LoginForm{Status: http.StatusUnauthorized, Next: "/"}
@@ -67,8 +68,8 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request) {
 
 func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
-// clientFromCertificate authenticates the request's TLS certificate as a Kafka listener would. The admin listener's own trust
-// store and principal mapping rules are not used, because they may be less strict.
+// clientFromCertificate authenticates the request's TLS certificate as a Kafka listener would. The admin listener's own
+// trust store and principal mapping rules are not used, because they may be less strict.
 func (h *Handler) clientFromCertificate(r *http.Request) (relay.Client, error) {
 	cause := errors.New("no client listener takes a certificate alone")
 	for _, listener := range h.policy.certificates {
@@ -81,7 +82,8 @@ func (h *Handler) clientFromCertificate(r *http.Request) (relay.Client, error) {
 	return relay.Client{}, cause
 }
 
-// usableListeners returns listeners without those that require a client certificate, unless they accept the certificate in r.
+// usableListeners returns listeners without those that require a client certificate, unless they accept the certificate
+// in r.
 func (h *Handler) usableListeners(r *http.Request, listeners []string) []string {
 	return slices.DeleteFunc(slices.Clone(listeners), func(listener string) bool {
 		if !needsCertificate(h.cfg.Broker, listener) {
@@ -109,14 +111,19 @@ func (h *Handler) logIn(w http.ResponseWriter, r *http.Request) {
 	if !bufferBodyOrReject(w, r, loginBodyBytesMax) {
 		return
 	}
-	form := LoginForm{Status: http.StatusUnauthorized, Next: safeRedirectPath(r.PostFormValue("next")), User: r.PostFormValue("user")}
+	form := LoginForm{
+		Status: http.StatusUnauthorized,
+		Next:   safeRedirectPath(r.PostFormValue("next")),
+		User:   r.PostFormValue("user"),
+	}
 	if !acquireSlot(r, h.logins, loginQueueTimeout) {
 		form.Status, form.Problem = http.StatusServiceUnavailable, "There are too many logins at once. Try again."
 		h.showLoginForm(w, r, form)
 		return
 	}
 	// Use the handler's context, not the request's, so that a client cannot skip the failed-login delay by disconnecting.
-	login, err := h.cfg.Logins.CheckPassword(h.life, audit.Caller{Remote: r.RemoteAddr, Listener: auditListener}, listeners, form.User, r.PostFormValue("password"))
+	login, err := h.cfg.Logins.CheckPassword(h.life, audit.Caller{Remote: r.RemoteAddr, Listener: auditListener},
+		listeners, form.User, r.PostFormValue("password"))
 	<-h.logins
 	if err != nil {
 		form.Problem = "The user name or the password is wrong."
@@ -139,14 +146,15 @@ func (h *Handler) logOut(w http.ResponseWriter, r *http.Request) {
 // safeRedirectPath returns next if it is a path within the console, and "/" otherwise.
 func safeRedirectPath(next string) string {
 	u, err := url.Parse(next)
-	if err != nil || !strings.HasPrefix(next, "/console/") || path.Clean(u.Path) != u.Path || strings.Contains(u.Path, `\`) {
+	if err != nil || !strings.HasPrefix(next, "/console/") || path.Clean(u.Path) != u.Path ||
+		strings.Contains(u.Path, `\`) {
 		return "/"
 	}
 	return next
 }
 
-// sessionCookie returns the cookie for a session token. Its name includes the port, because browsers share cookies among a
-// host's ports. SameSite=Lax lets outside links open a page; refusalReason stops other cross-origin requests.
+// sessionCookie returns the cookie for a session token. Its name includes the port, because browsers share cookies
+// among a host's ports. SameSite=Lax lets outside links open a page; refusalReason stops other cross-origin requests.
 func sessionCookie(r *http.Request, token string) *http.Cookie {
 	c := &http.Cookie{
 		Name:     "strandline-" + (&url.URL{Host: r.Host}).Port(),

@@ -9,8 +9,9 @@ import (
 
 // setSecurityHeaders sets the browser security headers that every response carries.
 func setSecurityHeaders(h http.Header) {
-	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "+
-		"form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+	h.Set("Content-Security-Policy",
+		"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "+
+			"form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 	h.Set("X-Frame-Options", "DENY")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
@@ -32,11 +33,13 @@ func (h *Handler) refusalReason(r *http.Request) (status int, why string) {
 	case auto && r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For") != "":
 		return consoleOffResponse("this request came through a proxy; set console.enable=true to serve those")
 	case !h.policy.hosts.Match(r.Host):
-		return http.StatusForbidden, "The console does not know this host name. Open it by its IP address, or add the name to console.hosts."
+		return http.StatusForbidden,
+			"The console does not know this host name. Open it by its IP address, or add the name to console.hosts."
 	case crossOrigin.Check(r) != nil || isCrossOriginEmbed(r):
 		return http.StatusForbidden, "The console refuses requests from the pages of another origin."
 	case h.policy.secured && r.TLS == nil && !remoteAddr(r).Addr().IsLoopback():
-		return http.StatusForbidden, "A login needs HTTPS or loopback. Open an https address of admin.listeners, or a tunnel to this port."
+		return http.StatusForbidden,
+			"A login needs HTTPS or loopback. Open an https address of admin.listeners, or a tunnel to this port."
 	case !isReadRequest(r) && r.Method != http.MethodPost:
 		return http.StatusMethodNotAllowed, "The console takes only GET and POST."
 	}
@@ -47,8 +50,8 @@ func consoleOffResponse(why string) (int, string) {
 	return http.StatusNotFound, "The console is off: " + why + "."
 }
 
-// isCrossOriginEmbed reports whether r is a cross-origin request other than a link navigation. The foreign page could not read
-// the response, but it could measure its timing.
+// isCrossOriginEmbed reports whether r is a cross-origin request other than a link navigation. The foreign page could
+// not read the response, but it could measure its timing.
 func isCrossOriginEmbed(r *http.Request) bool {
 	site := r.Header.Get("Sec-Fetch-Site")
 	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"

@@ -16,8 +16,8 @@ import (
 type authPolicy struct {
 	off     string // why the console is off; empty if it is on
 	secured bool   // people must log in
-	// listeners names all client listeners, with the inter-broker listener last. The other fields are the subsets that accept a
-	// password, a bearer token (used only by the schema registry), or a client certificate without SASL.
+	// listeners names all client listeners, with the inter-broker listener last. The other fields are the subsets that
+	// accept a password, a bearer token (used only by the schema registry), or a client certificate without SASL.
 	listeners, passwords, tokens, certificates []string
 	hosts                                      admin.Hosts
 }
@@ -30,7 +30,8 @@ func consolePolicy(b *config.Broker) authPolicy {
 	return p
 }
 
-// listenerPolicy returns the authentication methods that an HTTP listener accepts. tlsConfigName is its key in Broker.TLS.
+// listenerPolicy returns the authentication methods that an HTTP listener accepts. tlsConfigName is its key in
+// Broker.TLS.
 func listenerPolicy(b *config.Broker, tlsConfigName string) authPolicy {
 	p := authPolicy{secured: b.Secured(), hosts: admin.AllowedHosts(b)}
 	for _, l := range b.AdvertisedListeners {
@@ -90,7 +91,8 @@ func (p authPolicy) consoleURL(b *config.Broker) string {
 		if everywhere {
 			u.Host = "localhost:" + u.Port()
 		}
-		if onLoopback(address) || (b.Console.Enable == config.ConsoleOn && (!p.secured || everywhere || u.Scheme == "https")) {
+		if onLoopback(address) ||
+			(b.Console.Enable == config.ConsoleOn && (!p.secured || everywhere || u.Scheme == "https")) {
 			return u.String()
 		}
 	}

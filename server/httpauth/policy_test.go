@@ -17,7 +17,8 @@ const (
 	withACLs    = "authorizer.class.name=" + config.StandardAuthorizer
 	withCluster = "node.id=1|controller.listener.names=CONTROLLER|controller.quorum.voters=1@localhost:9093"
 	// withOpenNodes has logins for clients and none for nodes.
-	withOpenNodes = withPlain + "|" + withCluster + "|listeners=PLAINTEXT://localhost:9094,SASL_PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093"
+	withOpenNodes = withPlain + "|" + withCluster +
+		"|listeners=PLAINTEXT://localhost:9094,SASL_PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093"
 )
 
 // settings parses key=value pairs, which | separates. A later pair wins.
@@ -46,22 +47,46 @@ func TestWhereTheConsoleIsOn(t *testing.T) {
 		{set: []string{"admin.listeners=http://10.0.0.1:1|console.enable=TRUE"}, url: "http://10.0.0.1:1"},
 		{set: []string{"admin.listeners="}, off: "is empty"},
 		{set: []string{"console.enable=false"}, off: "is false"},
-		{set: []string{withCluster, "process.roles=controller|listeners=CONTROLLER://localhost:9093"}, off: "only a controller"},
+		{
+			set: []string{withCluster, "process.roles=controller|listeners=CONTROLLER://localhost:9093"},
+			off: "only a controller",
+		},
 
 		{set: []string{withPlain}, url: "http://localhost:9644"},
 		{set: []string{withPlain, "admin.listeners=http://10.0.0.1:1|console.enable=true"}, off: "in the clear"},
-		{set: []string{withPlain, withStores, "admin.listeners=https://10.0.0.1:1|admin.token=x|console.enable=true"}, url: "https://10.0.0.1:1"},
+		{
+			set: []string{withPlain, withStores, "admin.listeners=https://10.0.0.1:1|admin.token=x|console.enable=true"},
+			url: "https://10.0.0.1:1",
+		},
 		{set: []string{withStores, withHTTPS, "listeners=SSL://localhost:9092"}, off: "no login"},
 		{set: []string{withStores, "listeners=SSL://localhost:9092|ssl.client.auth=required"}, off: "no login"},
-		{set: []string{withStores, withHTTPS, "listeners=SSL://localhost:9092|ssl.client.auth=required"}, url: "https://localhost:9644"},
-		{set: []string{withStores, "listeners=SASL_SSL://localhost:9092|sasl.enabled.mechanisms=SCRAM-SHA-512|listener.name.sasl_ssl.ssl.client.auth=required"}, off: "no login"},
-		{set: []string{"listeners=SASL_PLAINTEXT://localhost:9092|sasl.enabled.mechanisms=OAUTHBEARER|sasl.oauthbearer.jwks.endpoint.url=file:///keys|" +
-			"sasl.oauthbearer.expected.issuer=i|sasl.oauthbearer.expected.audience=a"}, off: "no login"},
+		{
+			set: []string{withStores, withHTTPS, "listeners=SSL://localhost:9092|ssl.client.auth=required"},
+			url: "https://localhost:9644",
+		},
+		{
+			set: []string{
+				withStores,
+				"listeners=SASL_SSL://localhost:9092|sasl.enabled.mechanisms=SCRAM-SHA-512|listener.name.sasl_ssl.ssl.client.auth=required",
+			}, off: "no login",
+		},
+		{
+			set: []string{
+				"listeners=SASL_PLAINTEXT://localhost:9092|sasl.enabled.mechanisms=OAUTHBEARER|sasl.oauthbearer.jwks.endpoint.url=file:///keys|" +
+					"sasl.oauthbearer.expected.issuer=i|sasl.oauthbearer.expected.audience=a",
+			}, off: "no login",
+		},
 
 		{set: []string{withOpenNodes}, url: "http://localhost:9644"},
 		{set: []string{withOpenNodes, withACLs, "super.users=User:ANONYMOUS"}, url: "http://localhost:9644"},
-		{set: []string{withOpenNodes, withACLs, "node.principals=User:ANONYMOUS"}, off: "listener PLAINTEXT lets any program act as a node"},
-		{set: []string{withOpenNodes, withACLs, "inter.broker.listener.name=SASL_PLAINTEXT|node.security.transition=dial"}, off: "node.security.transition"},
+		{
+			set: []string{withOpenNodes, withACLs, "node.principals=User:ANONYMOUS"},
+			off: "listener PLAINTEXT lets any program act as a node",
+		},
+		{
+			set: []string{withOpenNodes, withACLs, "inter.broker.listener.name=SASL_PLAINTEXT|node.security.transition=dial"},
+			off: "node.security.transition",
+		},
 	} {
 		d := New(Config{Broker: settings(t, c.set...)})
 		if c.off != "" {

@@ -27,8 +27,8 @@ const registryQueueTimeout = 10 * time.Second
 // RegistryAPI serves an authenticated request to the schema registry.
 type RegistryAPI func(context.Context, authorizer.Rights, rest.Request) rest.Response
 
-// Registry is the HTTP handler of the schema registry. It accepts the same credentials as the console, with passwords sent by
-// HTTP Basic authentication, and also OAUTHBEARER tokens.
+// Registry is the HTTP handler of the schema registry. It accepts the same credentials as the console, with passwords
+// sent by HTTP Basic authentication, and also OAUTHBEARER tokens.
 type Registry struct {
 	auth       *Handler
 	authorizer *authorizer.Authorizer
@@ -37,14 +37,18 @@ type Registry struct {
 	salt string
 }
 
-// NewRegistry returns a Registry, which responds that the broker is starting until Open is called. It fails if the cluster
-// requires authentication but has no mechanism that works over HTTP. Config.Pages is not used.
+// NewRegistry returns a Registry, which responds that the broker is starting until Open is called. It fails if the
+// cluster requires authentication but has no mechanism that works over HTTP. Config.Pages is not used.
 func NewRegistry(cfg Config, a *authorizer.Authorizer) (*Registry, error) {
 	d := New(cfg)
-	d.policy, d.requests = listenerPolicy(cfg.Broker, cfg.Broker.SchemaRegistry.TLS), make(chan struct{}, admin.MaxConnections)
+	d.policy, d.requests = listenerPolicy(cfg.Broker, cfg.Broker.SchemaRegistry.TLS),
+		make(chan struct{}, admin.MaxConnections)
 	if d.policy.secured && len(d.policy.passwords)+len(d.policy.tokens)+len(d.policy.certificates) == 0 {
-		return nil, errors.New("the cluster is secured, but has no login that HTTP can carry; give a client listener PLAIN, SCRAM or OAUTHBEARER, " +
-			"or use client certificates with an https address and listener.name.admin.ssl.client.auth=requested")
+		return nil,
+			errors.New(
+				"the cluster is secured, but has no login that HTTP can carry; give a client listener PLAIN, SCRAM or OAUTHBEARER, " +
+					"or use client certificates with an https address and listener.name.admin.ssl.client.auth=requested",
+			)
 	}
 	return &Registry{auth: d, authorizer: a, salt: rand.Text()}, nil
 }
@@ -90,7 +94,8 @@ func (re *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Res
 		}
 	}
 	if !acquireSlot(r, re.auth.requests, registryQueueTimeout) {
-		return none, registry.Errorf(registry.CodeUnavailable, "The schema registry has too many requests at once. Try again.")
+		return none, registry.Errorf(registry.CodeUnavailable,
+			"The schema registry has too many requests at once. Try again.")
 	}
 	defer func() { <-re.auth.requests }()
 	body, err := readLimitedBody(w, r, rest.RequestBodyBytesMax)
@@ -101,29 +106,40 @@ func (re *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Res
 		return none, registry.Errorf(http.StatusBadRequest, "The request did not arrive whole")
 	}
 	rights := authorizer.Rights{Caller: caller, Authorizer: re.authorizer}
-	return (*re.api.Load())(r.Context(), rights, rest.Request{Method: r.Method, Target: r.URL.EscapedPath() + "?" + r.URL.RawQuery, Body: body}), nil
+	return (*re.api.Load())(r.Context(), rights, rest.Request{
+		Method: r.Method,
+		Target: r.URL.EscapedPath() + "?" + r.URL.RawQuery,
+		Body:   body,
+	}), nil
 }
 
 // checkRequest returns why a request is refused whatever its credentials, or nil.
 func (re *Registry) checkRequest(r *http.Request) *registry.Error {
 	plan := re.auth.policy
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	// Check for DNS rebinding only on loopback or for browsers: programs may use any host name, such as a load balancer's.
-	mayBeRebound := admin.ArrivedOnLoopback(r) || r.Header.Get("Origin")+r.Header.Get("Referer")+r.Header.Get("Sec-Fetch-Site") != "" ||
+	// Check for DNS rebinding only on loopback or for browsers: programs may use any host name, such as a load
+	// balancer's.
+	mayBeRebound := admin.ArrivedOnLoopback(r) ||
+		r.Header.Get("Origin")+r.Header.Get("Referer")+r.Header.Get("Sec-Fetch-Site") != "" ||
 		strings.HasPrefix(r.UserAgent(), "Mozilla/")
 	switch {
 	case crossOrigin.Check(r) != nil || isCrossOriginEmbed(r) || !sameOrigin(r):
-		return registry.Errorf(registry.CodeForbidden, "The schema registry refuses requests from the pages of another origin.")
+		return registry.Errorf(registry.CodeForbidden,
+			"The schema registry refuses requests from the pages of another origin.")
 	case !plan.secured && mayBeRebound && r.Host != "" && !plan.hosts.Match(r.Host):
-		return registry.Errorf(registry.CodeForbidden, "This node does not know this host name. Use its IP address, or add the name to console.hosts.")
+		return registry.Errorf(registry.CodeForbidden,
+			"This node does not know this host name. Use its IP address, or add the name to console.hosts.")
 	case plan.secured && r.TLS == nil && !remoteAddr(r).Addr().IsLoopback():
-		return registry.Errorf(registry.CodeForbidden, "A login needs HTTPS or loopback. Give schema.registry.listeners an https address.")
+		return registry.Errorf(registry.CodeForbidden,
+			"A login needs HTTPS or loopback. Give schema.registry.listeners an https address.")
 	case r.ContentLength > rest.RequestBodyBytesMax:
 		return rest.BodyTooLargeError()
 	case r.ContentLength != 0 && kind != "" && kind != "application/octet-stream" && !strings.HasSuffix(kind, "json"):
-		return registry.Errorf(http.StatusUnsupportedMediaType, "HTTP 415 Unsupported Media Type: send the header Content-Type: %s", rest.ContentType)
+		return registry.Errorf(http.StatusUnsupportedMediaType,
+			"HTTP 415 Unsupported Media Type: send the header Content-Type: %s", rest.ContentType)
 	case re.api.Load() == nil || re.auth.life.Err() != nil:
-		return registry.Errorf(registry.CodeUnavailable, "The broker serves no clients now: %s", strings.Join(re.auth.cfg.Ready().Reasons, "; "))
+		return registry.Errorf(registry.CodeUnavailable, "The broker serves no clients now: %s",
+			strings.Join(re.auth.cfg.Ready().Reasons, "; "))
 	}
 	return nil
 }
@@ -134,7 +150,8 @@ func sameOrigin(r *http.Request) bool {
 	return origin == "" || origin == "http://"+r.Host || origin == "https://"+r.Host
 }
 
-// authenticate verifies the request's password or bearer token, or else its client certificate, and sets caller.Principal.
+// authenticate verifies the request's password or bearer token, or else its client certificate, and sets
+// caller.Principal.
 func (re *Registry) authenticate(r *http.Request, caller *audit.Caller) *registry.Error {
 	d := re.auth
 	user, password, basic := r.BasicAuth()
@@ -157,7 +174,8 @@ func (re *Registry) authenticate(r *http.Request, caller *audit.Caller) *registr
 		listeners = d.usableListeners(r, d.policy.tokens)
 	}
 	if len(listeners) == 0 {
-		return registry.Errorf(registry.CodeUnauthorized, "Unauthorized: log in as at a client listener, with HTTP Basic, a bearer token or a certificate")
+		return registry.Errorf(registry.CodeUnauthorized,
+			"Unauthorized: log in as at a client listener, with HTTP Basic, a bearer token or a certificate")
 	}
 	token := strings.Join(append([]string{re.salt, header}, listeners...), "\x00")
 	known := func() bool {

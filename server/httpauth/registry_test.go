@@ -59,8 +59,10 @@ func TestPagesOfOtherOriginsCannotUseTheRegistry(t *testing.T) {
 		require.Equal(t, http.StatusForbidden, w.Code, c)
 		require.Empty(t, w.Header().Get("Access-Control-Allow-Origin"))
 	}
-	require.Equal(t, http.StatusUnsupportedMediaType, askRegistry(g, "POST http://localhost/x", "{}", "Content-Type", "text/plain").Code)
-	require.Equal(t, http.StatusRequestEntityTooLarge, askRegistry(g, "POST http://localhost/x", strings.Repeat(" ", rest.RequestBodyBytesMax+1)).Code)
+	require.Equal(t, http.StatusUnsupportedMediaType,
+		askRegistry(g, "POST http://localhost/x", "{}", "Content-Type", "text/plain").Code)
+	require.Equal(t, http.StatusRequestEntityTooLarge,
+		askRegistry(g, "POST http://localhost/x", strings.Repeat(" ", rest.RequestBodyBytesMax+1)).Code)
 	require.Equal(t, "User:ANONYMOUS", askRegistry(g, "GET http://balancer.example/subjects", "").Body.String())
 }
 
@@ -68,8 +70,10 @@ func TestARegistryPasswordNeedsTLSOrLoopback(t *testing.T) {
 	const login = "Basic YWxpY2U6c2VjcmV0" // alice:secret
 	g := registryOf(t, withPlain)
 	require.Contains(t, askRegistry(g, "GET http://localhost/x", "").Header().Get("WWW-Authenticate"), "Basic")
-	require.Equal(t, http.StatusForbidden, askRegistry(g, "GET http://localhost/x", "", "Authorization", login, "Remote", "192.0.2.1:7").Code)
-	require.Equal(t, "User:alice", askRegistry(g, "GET https://localhost/x", "", "Authorization", login, "Remote", "192.0.2.1:7").Body.String())
+	require.Equal(t, http.StatusForbidden,
+		askRegistry(g, "GET http://localhost/x", "", "Authorization", login, "Remote", "192.0.2.1:7").Code)
+	require.Equal(t, "User:alice",
+		askRegistry(g, "GET https://localhost/x", "", "Authorization", login, "Remote", "192.0.2.1:7").Body.String())
 	require.Equal(t, "User:alice", askRegistry(g, "GET http://localhost/x", "", "Authorization", login).Body.String())
 }
 

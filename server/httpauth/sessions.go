@@ -29,7 +29,8 @@ type session struct {
 	requests int // number of this session's requests in progress
 }
 
-// tokenHash is the hash of a session token. Sessions are looked up by hash, so that timing reveals nothing about tokens.
+// tokenHash is the hash of a session token. Sessions are looked up by hash, so that timing reveals nothing about
+// tokens.
 type tokenHash [sha256.Size]byte
 
 func hashToken(token string) tokenHash { return sha256.Sum256([]byte(token)) }
@@ -47,8 +48,8 @@ func (se *sessions) add(login sasl.Login, now time.Time) string {
 	return token
 }
 
-// put starts a session for token. If the per-user or total session limit is reached, it first evicts the least recently used
-// session that counts towards that limit.
+// put starts a session for token. If the per-user or total session limit is reached, it first evicts the least recently
+// used session that counts towards that limit.
 func (se *sessions) put(token string, login sasl.Login, now time.Time) {
 	se.dropExpired(now)
 	se.mu.Lock()

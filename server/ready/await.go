@@ -10,14 +10,15 @@ import (
 	"strandline/internal/chans"
 )
 
-// peersTimeout is how long a broker in a multi-node cluster waits for its partitions and coordinators before it reports ready
-// anyway. The wait is bounded because they may depend on other brokers.
+// peersTimeout is how long a broker in a multi-node cluster waits for its partitions and coordinators before it reports
+// ready anyway. The wait is bounded because they may depend on other brokers.
 const peersTimeout = 2 * time.Second
 
 // Broker is a broker that the controller has just unfenced.
 type Broker struct {
 	Clustered func() bool
-	// Servable reports whether the partitions that the broker leads can serve clients, except those whose logs did not open.
+	// Servable reports whether the partitions that the broker leads can serve clients, except those whose logs did not
+	// open.
 	Servable func() (ok bool, unopened []string, starved int)
 	// Serve starts to accept clients. It is called once.
 	Serve func() error
@@ -28,8 +29,9 @@ type Broker struct {
 	Logger      *slog.Logger
 }
 
-// Await blocks until every partition that the broker leads is readable and writable, and its coordinators are loaded. It starts
-// serving clients earlier, without waiting for the coordinators or for logs that failed to open, which may never open.
+// Await blocks until every partition that the broker leads is readable and writable, and its coordinators are loaded.
+// It starts serving clients earlier, without waiting for the coordinators or for logs that failed to open, which may
+// never open.
 func Await(ctx context.Context, b Broker) error {
 	var served time.Time
 	for unfenced := time.Now(); ; {
@@ -42,8 +44,10 @@ func Await(ctx context.Context, b Broker) error {
 			}
 			served = time.Now()
 			if len(unopened) > 0 {
-				b.Logger.Error("clients are served, but partitions cannot be opened: the broker is ready once they are gone or can be read",
-					"partitions", strings.Join(unopened, "; "), "remedy", "bring their folders back from a copy and restart, or delete the topics")
+				b.Logger.Error(
+					"clients are served, but partitions cannot be opened: the broker is ready once they are gone or can be read",
+					"partitions", strings.Join(unopened, "; "),
+					"remedy", "bring their folders back from a copy and restart, or delete the topics")
 			}
 		}
 		if servable && !b.Coordinates.Load() {

@@ -18,7 +18,9 @@ func TestWhenABrokerServesAndIsReady(t *testing.T) {
 		unopened                         []string
 		servable, loads, serves, readyAt time.Duration
 	}{
-		"alone":                  {servable: 3 * time.Second, loads: time.Second, serves: 3 * time.Second, readyAt: 4 * time.Second},
+		"alone": {
+			servable: 3 * time.Second, loads: time.Second, serves: 3 * time.Second, readyAt: 4 * time.Second,
+		},
 		"a log does not open":    {unopened: []string{"t-0"}, readyAt: never},
 		"its peers keep it back": {clustered: true, servable: never, readyAt: peersTimeout},
 	} {

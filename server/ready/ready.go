@@ -34,8 +34,8 @@ type Announcement struct {
 // TierOff is the value of Announcement.Tier if no object store is configured and no topic is tiered.
 const TierOff = "off"
 
-// TierLabel returns the object store's URL, or TierOff, for the start-up announcement. switchedOff is true if tiering is
-// disabled because the brokers have different stores.
+// TierLabel returns the object store's URL, or TierOff, for the start-up announcement. switchedOff is true if tiering
+// is disabled because the brokers have different stores.
 func TierLabel(b config.Broker, topics iter.Seq[*image.Topic], switchedOff bool) string {
 	if switchedOff {
 		return TierOff
@@ -88,8 +88,9 @@ func writeFile(name string, announcement Announcement) error {
 	return nil
 }
 
-// CheckFile returns an error if ready.file could not be written. It leaves nothing on the disk. The file's directory may be
-// missing if the server will create it, that is, if it is in dirsCreatedAtStart or is a parent of such a directory.
+// CheckFile returns an error if ready.file could not be written. It leaves nothing on the disk. The file's directory
+// may be missing if the server will create it, that is, if it is in dirsCreatedAtStart or is a parent of such a
+// directory.
 func CheckFile(name string, dirsCreatedAtStart []string) error {
 	refuse := func(reason string) error {
 		return fmt.Errorf("ready.file %s: %s", name, reason)
@@ -136,23 +137,27 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 	if bootstrap != "localhost:9092" {
 		flag = " -b " + bootstrap
 	}
-	if len(b.AdvertisedListeners) > 0 && (b.UsesTLS(b.AdvertisedListeners[0].Name) || b.UsesSASL(b.AdvertisedListeners[0].Name)) {
+	if len(b.AdvertisedListeners) > 0 &&
+		(b.UsesTLS(b.AdvertisedListeners[0].Name) || b.UsesSASL(b.AdvertisedListeners[0].Name)) {
 		flag += " --command-config CLIENT.properties"
 	}
 	member := len(b.Peers()) > 0 || !b.HasRole(config.RoleBroker)
 	fmt.Fprintf(out, "strandline %s is ready\n", version)
 	if member {
-		fmt.Fprintf(out, "  node       %d (%s) of cluster %s\n", announcement.NodeID, strings.Join(b.Roles, ", "), announcement.ClusterID)
+		fmt.Fprintf(out, "  node       %d (%s) of cluster %s\n",
+			announcement.NodeID, strings.Join(b.Roles, ", "), announcement.ClusterID)
 	}
 	if !b.HasRole(config.RoleBroker) {
 		flag = " --admin " + announcement.Admin
 		if announcement.Admin == "" {
 			flag = " -b BROKER:PORT"
 		}
-		fmt.Fprintf(out, "  admin      %s\n  data       %s\n\nTry, in another terminal:\n  %s cluster status%s\n", announcement.Admin, b.MetadataLogDir, command, flag)
+		fmt.Fprintf(out, "  admin      %s\n  data       %s\n\nTry, in another terminal:\n  %s cluster status%s\n",
+			announcement.Admin, b.MetadataLogDir, command, flag)
 		return
 	}
-	first := fmt.Sprintf("echo hello | %[1]s produce greetings%[2]s\n  %[1]s consume greetings --exit-at-end%[2]s", command, flag)
+	first := fmt.Sprintf("echo hello | %[1]s produce greetings%[2]s\n  %[1]s consume greetings --exit-at-end%[2]s",
+		command, flag)
 	storeLabel := "tier"
 	if b.Store.Attached {
 		storeLabel = "source"
@@ -160,7 +165,8 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 		first = fmt.Sprintf("%s topic list%s", command, flag)
 	}
 	if announcement.Temporary != "" {
-		announcement.Tier += "\n  temporary  " + announcement.Temporary + " (removed at the stop; --data-dir keeps the data)"
+		announcement.Tier += "\n  temporary  " + announcement.Temporary +
+			" (removed at the stop; --data-dir keeps the data)"
 	}
 	schemas := ""
 	if announcement.Schemas != "" {
@@ -175,7 +181,8 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 Try, in another terminal:
   %[9]s
   %[5]s tier status%[6]s
-`, strings.Join(announcement.Listeners, ", "), announcement.Admin, announcement.Data, announcement.Tier, command, flag, announcement.Console, schemas, first, storeLabel)
+`, strings.Join(announcement.Listeners, ", "), announcement.Admin, announcement.Data, announcement.Tier, command, flag,
+		announcement.Console, schemas, first, storeLabel)
 	if member {
 		fmt.Fprintf(out, "  %s cluster status%s\n", command, flag)
 	}

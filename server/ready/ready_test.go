@@ -30,7 +30,9 @@ func TestReadyFileThatCannotBeWrittenIsRefused(t *testing.T) {
 		require.ErrorContains(t, err, reason)
 		require.ErrorContains(t, err, "ready.file "+name)
 	}
-	for _, name := range []string{filepath.Join(dir, "ready"), file, filepath.Join(data, "ready"), filepath.Join(data, "logs", "ready")} {
+	for _, name := range []string{
+		filepath.Join(dir, "ready"), file, filepath.Join(data, "ready"), filepath.Join(data, "logs", "ready"),
+	} {
 		require.NoError(t, CheckFile(name, made))
 	}
 	require.NoDirExists(t, data, "nothing was made")
@@ -46,7 +48,9 @@ func TestTheTierIsNamedOnceItIsConfiguredOrUsed(t *testing.T) {
 	plain, tiered := slices.Values([]*image.Topic{{}}), slices.Values([]*image.Topic{{}, {Tiered: true}})
 	require.Equal(t, TierOff, TierLabel(config.Broker{Store: implied}, plain, false))
 	require.Equal(t, url, TierLabel(config.Broker{Store: implied}, tiered, false))
-	for _, b := range []config.Broker{{Store: named}, {Store: implied, TierByDefault: true}, {Store: implied, TierCompactedByDefault: true}} {
+	for _, b := range []config.Broker{
+		{Store: named}, {Store: implied, TierByDefault: true}, {Store: implied, TierCompactedByDefault: true},
+	} {
 		require.Equal(t, url, TierLabel(b, plain, false))
 		require.Equal(t, TierOff, TierLabel(b, plain, true))
 	}
@@ -55,8 +59,14 @@ func TestTheTierIsNamedOnceItIsConfiguredOrUsed(t *testing.T) {
 func TestTheBannerOfAnAttachedNodeNamesItsSourceAndSuggestsNoWrite(t *testing.T) {
 	banner := func(attached bool) string {
 		var out strings.Builder
-		b := config.Broker{Roles: []string{config.RoleBroker, config.RoleController}, Store: config.Store{Attached: attached}}
-		printBanner(&out, "strandline", "1.0", b, Announcement{Listeners: []string{"PLAINTEXT://localhost:9092"}, Tier: "s3://events/prod"})
+		b := config.Broker{
+			Roles: []string{config.RoleBroker, config.RoleController},
+			Store: config.Store{Attached: attached},
+		}
+		printBanner(&out, "strandline", "1.0", b, Announcement{
+			Listeners: []string{"PLAINTEXT://localhost:9092"},
+			Tier:      "s3://events/prod",
+		})
 		return out.String()
 	}
 	require.Contains(t, banner(false), "\n  tier       s3://events/prod\n")

@@ -87,7 +87,9 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 	n.announcement.Data = strings.Join(b.LogDirs, ", ")
 	n.announcement.Tier = ready.TierLabel(b, n.meta.Image().Topics(), n.location.TierIsOff())
 	n.announcement.StartMS = time.Since(began).Milliseconds()
-	n.cfg.Logger.Info("broker ready", "node.id", n.announcement.NodeID, "cluster.id", n.announcement.ClusterID, "listeners", strings.Join(n.announcement.Listeners, ","),
-		"admin", n.announcement.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.announcement.Tier, "replica_limit", n.descriptors.ReplicaLimit(), "start_ms", n.announcement.StartMS)
+	n.cfg.Logger.Info("broker ready", "node.id", n.announcement.NodeID, "cluster.id", n.announcement.ClusterID,
+		"listeners", strings.Join(n.announcement.Listeners, ","),
+		"admin", n.announcement.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.announcement.Tier,
+		"replica_limit", n.descriptors.ReplicaLimit(), "start_ms", n.announcement.StartMS)
 	return nil
 }

@@ -13,8 +13,8 @@ import (
 	"strandline/tiering/location"
 )
 
-// attached reports whether the node's object store is another cluster's. The parts that write there then exist, for the status
-// responses, but never start (attach A2).
+// attached reports whether the node's object store is another cluster's. The parts that write there then exist, for the
+// status responses, but never start (attach A2).
 func (n *Node) attached() bool { return n.cfg.Broker.Store.Attached }
 
 // newFollower returns the part that follows the source of an attached node, and nil on any other node.
@@ -53,8 +53,8 @@ func (n *Node) startFollower(context.Context) error {
 	return nil
 }
 
-// attachAtStart carries out Config.Attach. If an earlier start has done that, a failure is only a warning. The source may since
-// have deleted or replaced a topic, and that must not lock the user out of the data here.
+// attachAtStart carries out Config.Attach. If an earlier start has done that, a failure is only a warning. The source
+// may since have deleted or replaced a topic, and that must not lock the user out of the data here.
 func (n *Node) attachAtStart(ctx context.Context) error {
 	r, logger := n.cfg.Attach, n.cfg.Logger
 	if r == nil {
@@ -82,7 +82,8 @@ func (n *Node) attachAtStart(ctx context.Context) error {
 	return n.awaitLeadership(ctx)
 }
 
-// awaitLeadership waits until the replicas have taken their new roles. The wait for readiness misses those that are not open yet.
+// awaitLeadership waits until the replicas have taken their new roles. The wait for readiness misses those that are not
+// open yet.
 func (n *Node) awaitLeadership(ctx context.Context) error {
 	for t := range n.meta.Image().Topics() {
 		for p := range int32(len(t.Partitions)) {
@@ -96,7 +97,8 @@ func (n *Node) awaitLeadership(ctx context.Context) error {
 	return nil
 }
 
-// refreshObjects is called when a reader misses an object. An attached partition's source may have replaced or expired it.
+// refreshObjects is called when a reader misses an object. An attached partition's source may have replaced or expired
+// it.
 func (n *Node) refreshObjects(ctx context.Context, tp cluster.TopicPartition, missedEnd cluster.Offset) error {
 	if n.follower == nil {
 		return nil

@@ -37,7 +37,12 @@ func (n *Node) startBackup(context.Context) error {
 		Logger:         n.cfg.Logger,
 		Now:            n.cfg.Now,
 	})
-	n.flushes = &backup.Flusher{Writer: n.backup, CatchUp: n.catchUpCatalog, Mesh: n.mesh, OnFullDisks: n.replicas.Space.ReplicasOnFullDisks}
+	n.flushes = &backup.Flusher{
+		Writer:      n.backup,
+		CatchUp:     n.catchUpCatalog,
+		Mesh:        n.mesh,
+		OnFullDisks: n.replicas.Space.ReplicasOnFullDisks,
+	}
 	if n.attached() {
 		return nil
 	}

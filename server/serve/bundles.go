@@ -10,8 +10,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// openBucketWriteStore prepares the upload and download of bundles: objects that carry the records of topics with write.path=bucket. It
-// sends no request.
+// openBucketWriteStore prepares the upload and download of bundles: objects that carry the records of topics with
+// write.path=bucket. It sends no request.
 func (n *Node) openBucketWriteStore(context.Context) error {
 	b := n.cfg.Broker
 	n.bundles = bundlestore.New(bundlestore.Config{
@@ -33,8 +33,8 @@ func (n *Node) openBucketWriteStore(context.Context) error {
 	return nil
 }
 
-// startBundleDeletion starts deleting the expired objects of write.path=bucket topics. At shutdown, deletion stops before the
-// cluster's ownership of the object store is released.
+// startBundleDeletion starts deleting the expired objects of write.path=bucket topics. At shutdown, deletion stops
+// before the cluster's ownership of the object store is released.
 func (n *Node) startBundleDeletion(context.Context) error {
 	if n.attached() {
 		return nil

@@ -13,8 +13,8 @@ import (
 // keyIndexDirName is the subdirectory of metadata.log.dir that holds compaction's key index.
 const keyIndexDirName = "keyindex"
 
-// openKeyIndex opens the index of record keys that compaction uses. It can be rebuilt from the logs, so damage to it does not
-// prevent a start.
+// openKeyIndex opens the index of record keys that compaction uses. It can be rebuilt from the logs, so damage to it
+// does not prevent a start.
 func (n *Node) openKeyIndex(context.Context) (err error) {
 	n.keyIndex, err = keyindex.Open(keyindex.Config{
 		FS:     n.ballast,
@@ -29,7 +29,8 @@ func (n *Node) openKeyIndex(context.Context) (err error) {
 	return nil
 }
 
-// startCompactor starts compacting remote segments. It shares the key index and the rate limit with local log compaction.
+// startCompactor starts compacting remote segments. It shares the key index and the rate limit with local log
+// compaction.
 func (n *Node) startCompactor(context.Context) error {
 	b := n.cfg.Broker
 	n.compactor = tiercompaction.New(tiercompaction.Config{

@@ -13,7 +13,14 @@ import (
 // admin.principals protect it instead.
 func (n *Node) withConsole(cfg admin.Config) admin.Config {
 	if n.cfg.Console != nil {
-		n.consoleAuth = httpauth.New(httpauth.Config{Broker: &n.cfg.Broker, Pages: *n.cfg.Console, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: cfg.Ready})
+		n.consoleAuth = httpauth.New(httpauth.Config{
+			Broker: &n.cfg.Broker,
+			Pages:  *n.cfg.Console,
+			Logins: n.sasl,
+			Keys:   n.keys,
+			Audit:  n.audit,
+			Ready:  cfg.Ready,
+		})
 		cfg.Console, cfg.GuardConsole = n.consoleAuth, n.consoleAuth.Anonymous()
 	}
 	return cfg
@@ -30,8 +37,8 @@ func (n *Node) announceConsole() {
 	}
 }
 
-// openConsole connects the web console to the brokers. Even if its own console is off, the node relays requests from the
-// consoles of other nodes.
+// openConsole connects the web console to the brokers. Even if its own console is off, the node relays requests from
+// the consoles of other nodes.
 func (n *Node) openConsole(context.Context) error {
 	brokers := relay.New(relay.Config{Broker: &n.cfg.Broker, Mesh: n.mesh, Image: n.meta.Image, Adopt: n.server.Adopt})
 	if n.consoleAuth == nil {

@@ -13,8 +13,8 @@ import (
 // viewsDirName is the folder in metadata.log.dir where coordinators cache the state built from their internal topics.
 const viewsDirName = "views"
 
-// openCoordinatorViews opens the on-disk state that coordinators build from their internal topics. It is only a cache, so
-// damage to it does not prevent a start.
+// openCoordinatorViews opens the on-disk state that coordinators build from their internal topics. It is only a cache,
+// so damage to it does not prevent a start.
 func (n *Node) openCoordinatorViews(context.Context) (err error) {
 	n.views, err = coordruntime.OpenViews(coordruntime.ViewsConfig{
 		FS:     n.ballast,

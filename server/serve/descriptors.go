@@ -6,7 +6,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// reservePeerDescriptors reserves file descriptors for connections to the other nodes. It runs before the logs are opened.
+// reservePeerDescriptors reserves file descriptors for connections to the other nodes. It runs before the logs are
+// opened.
 func (n *Node) reservePeerDescriptors(context.Context) error {
 	count := func() { n.descriptors.SetPeers(max(len(n.meta.Image().Nodes())-1, 0)) }
 	unsubscribe := n.meta.Subscribe(func(*image.Image, *image.Delta) { count() })

@@ -17,7 +17,12 @@ func (n *Node) watchedDirs() []string {
 
 // watchDisks routes the node's file operations through the watchdog that detects hung disks.
 func (n *Node) watchDisks() {
-	n.disks = disk.StartWatchdog(n.cfg.FS, disk.WatchdogConfig{Dirs: n.watchedDirs(), Limit: n.cfg.Broker.DiskHangTimeout, Probing: n.isReadyAndClustered, Changed: n.diskChanged})
+	n.disks = disk.StartWatchdog(n.cfg.FS, disk.WatchdogConfig{
+		Dirs:    n.watchedDirs(),
+		Limit:   n.cfg.Broker.DiskHangTimeout,
+		Probing: n.isReadyAndClustered,
+		Changed: n.diskChanged,
+	})
 	n.cfg.FS = n.disks
 	n.onClose("disk watchdog", func(context.Context) error {
 		n.disks.Close()
@@ -39,6 +44,13 @@ func (n *Node) diskChanged(dir string, hung bool) {
 	if n.isReadyAndClustered() {
 		n.server.DisconnectAll()
 	}
-	n.cfg.Logger.Error("the disk hangs: a call has not returned for disk.hang.timeout.ms; other in-sync replicas take over where they can, and the rest waits",
-		"dir", dir, "timeout", n.cfg.Broker.DiskHangTimeout, "remedy", "check the volume and the kernel's log; the node comes back by itself with its disk")
+	n.cfg.Logger.Error(
+		"the disk hangs: a call has not returned for disk.hang.timeout.ms; other in-sync replicas take over where they can, and the rest waits",
+		"dir",
+		dir,
+		"timeout",
+		n.cfg.Broker.DiskHangTimeout,
+		"remedy",
+		"check the volume and the kernel's log; the node comes back by itself with its disk",
+	)
 }

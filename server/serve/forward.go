@@ -36,21 +36,24 @@ func (n *Node) serveForwardedProduces() {
 	n.onClose("writes of bucket topics", func(context.Context) error { return n.forwarder.Close() })
 }
 
-// flushPendingBucketWrites finishes the pending writes to write.path=bucket topics. It must run before the controlled shutdown, which
-// removes this broker from every ISR.
+// flushPendingBucketWrites finishes the pending writes to write.path=bucket topics. It must run before the controlled
+// shutdown, which removes this broker from every ISR.
 func (n *Node) flushPendingBucketWrites(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, bundleFlushTimeout)
 	defer cancel()
 	n.forwarder.Drain(ctx)
 }
 
-// writeGatedForwardSession delays forwarded writes, like those of clients, while this broker hands over its leaderships.
+// writeGatedForwardSession delays forwarded writes, like those of clients, while this broker hands over its
+// leaderships.
 type writeGatedForwardSession struct {
 	forward.Session
 	writeGate *lifecycle.WriteGate
 }
 
-func (s writeGatedForwardSession) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
+func (s writeGatedForwardSession) Append(
+	ctx context.Context, receiver cluster.BrokerID, w forward.Write,
+) func() []forward.Result {
 	if s.writeGate.Enter(&wire.Request{Key: wire.KeyProduce}) {
 		defer s.writeGate.Leave()
 	}

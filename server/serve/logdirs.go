@@ -40,7 +40,13 @@ func moveError(err error) error {
 func (l logDirs) Describe() []api.LogDir {
 	var out []api.LogDir
 	for _, d := range l.m.DirSizes() {
-		one := api.LogDir{Path: d.Path, Offline: d.Offline != nil, Cordoned: d.Cordoned, TotalBytes: d.TotalBytes, UsableBytes: d.UsableBytes}
+		one := api.LogDir{
+			Path:        d.Path,
+			Offline:     d.Offline != nil,
+			Cordoned:    d.Cordoned,
+			TotalBytes:  d.TotalBytes,
+			UsableBytes: d.UsableBytes,
+		}
 		for _, r := range d.Replicas {
 			one.Replicas = append(one.Replicas, api.LogDirReplica(r))
 		}
@@ -50,12 +56,19 @@ func (l logDirs) Describe() []api.LogDir {
 }
 
 // assignDirs tells the controller which log directory holds each of the given replicas.
-func (n *Node) assignDirs(ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition) error {
+func (n *Node) assignDirs(
+	ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID, incomplete []cluster.TopicPartition,
+) error {
 	l := n.registered.Load()
 	if l == nil {
 		return errors.New("not registered yet")
 	}
-	_, err := n.meta.Submit(ctx, request.AssignDirs{Broker: cluster.BrokerID(n.cfg.Broker.NodeID), Epoch: l.Epoch(), Dirs: dirs, Incomplete: incomplete})
+	_, err := n.meta.Submit(ctx, request.AssignDirs{
+		Broker:     cluster.BrokerID(n.cfg.Broker.NodeID),
+		Epoch:      l.Epoch(),
+		Dirs:       dirs,
+		Incomplete: incomplete,
+	})
 	return err
 }
 

@@ -27,20 +27,21 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		logs = localLogs{n}
 	}
 	n.meta, err = node.Open(node.Config{
-		FS:          n.ballast,
-		Dir:         b.MetadataLogDir,
-		Limits:      n.cfg.RaftLimits,
-		Broker:      b,
-		LogDirs:     b.LogDirs,
-		Logger:      n.cfg.Logger.With("part", "metadata"),
-		Logs:        logs,
-		Bound:       func() config.Broker { return n.cfg.Broker },
-		Mesh:        n.mesh,
-		Now:         n.cfg.Now,
-		Fatal:       n.cfg.Failed,
-		CheckJoin:   n.checkJoiningNodeObjectStore,
-		Disks:       n.disks.Condition,
-		MoveSizes:   func(ctx context.Context) request.Sizes { return n.status.MoveSizes(ctx) }, // a closure, because n.status is not set yet
+		FS:        n.ballast,
+		Dir:       b.MetadataLogDir,
+		Limits:    n.cfg.RaftLimits,
+		Broker:    b,
+		LogDirs:   b.LogDirs,
+		Logger:    n.cfg.Logger.With("part", "metadata"),
+		Logs:      logs,
+		Bound:     func() config.Broker { return n.cfg.Broker },
+		Mesh:      n.mesh,
+		Now:       n.cfg.Now,
+		Fatal:     n.cfg.Failed,
+		CheckJoin: n.checkJoiningNodeObjectStore,
+		Disks:     n.disks.Condition,
+		// a closure, because n.status is not set yet
+		MoveSizes:   func(ctx context.Context) request.Sizes { return n.status.MoveSizes(ctx) },
 		LoadFigures: func(ctx context.Context) moves.Figures { return n.status.LoadFigures(ctx) },
 	})
 	if err != nil {
@@ -59,7 +60,12 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	if logs == nil {
 		return nil
 	}
-	n.dirs, err = logdir.Open(logdir.Config{FS: n.cfg.FS, Dirs: b.LogDirs, MetadataDir: b.MetadataLogDir, NodeID: cluster.BrokerID(b.NodeID)})
+	n.dirs, err = logdir.Open(logdir.Config{
+		FS:          n.cfg.FS,
+		Dirs:        b.LogDirs,
+		MetadataDir: b.MetadataLogDir,
+		NodeID:      cluster.BrokerID(b.NodeID),
+	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: err}
 	}
@@ -74,8 +80,8 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		MemoryLimitBytes: b.Cache.MemoryBytes,
 		// Prefetching may use three quarters of the concurrent GETs; the rest is kept for waiting Fetch requests.
 		PrefetchLimit: max(1, int(b.TierReaders)*3/4),
-		// Make the cache leave twice disk.reserved.bytes free. Local segments are evicted when free space falls to 1.5 times
-		// disk.reserved.bytes, and the cache must never trigger that eviction.
+		// Make the cache leave twice disk.reserved.bytes free. Local segments are evicted when free space falls to 1.5
+		// times disk.reserved.bytes, and the cache must never trigger that eviction.
 		ReservedBytes: 2 * min(b.DiskReservedBytes, 1<<61),
 	})
 	if err != nil {
@@ -99,7 +105,13 @@ func (l localLogs) SeenIndex() uint64 {
 
 func (l localLogs) Adopt(ctx context.Context) error {
 	n := l.n
-	return recovery.AdoptClusterMetadata(ctx, recovery.Config{FS: n.cfg.FS, Broker: n.cfg.Broker, Dirs: n.dirs, Metadata: n.meta, Logger: n.cfg.Logger})
+	return recovery.AdoptClusterMetadata(ctx, recovery.Config{
+		FS:       n.cfg.FS,
+		Broker:   n.cfg.Broker,
+		Dirs:     n.dirs,
+		Metadata: n.meta,
+		Logger:   n.cfg.Logger,
+	})
 }
 
 func (n *Node) startMetadata(ctx context.Context) error {
@@ -133,8 +145,8 @@ func withExitCode(err error) error {
 	return err
 }
 
-// withDivergedMetadataExitCode attaches an exit code to a run-time error about diverged metadata. It is the same code with which the next
-// start would fail.
+// withDivergedMetadataExitCode attaches an exit code to a run-time error about diverged metadata. It is the same code
+// with which the next start would fail.
 func withDivergedMetadataExitCode(err error) error {
 	if errors.Is(err, node.ErrDiverged) {
 		return withExitCode(err)

@@ -116,43 +116,44 @@ type Node struct {
 	onDisk  bool // false if the node runs on an in-memory file system
 
 	// The components, in start order. They stop in reverse order.
-	disks           *disk.Watchdog
-	keys            *keystore.Set
-	sasl            *sasl.Service
-	keyChanges      *dynamicconfig.TLSStores
-	nodeAuth        *nodeauth.Auth
-	mesh            *peer.Mesh
-	meta            *node.Node
-	recovery        *recovery.Recovery
-	recoveries      *recovery.Service
-	restoreCheck    *recovery.RestoreCheck
-	guard           *recovery.Guard
-	views           *coordruntime.Views
-	keyIndex        *keyindex.Index
-	dirs            *logdir.Dirs
-	cache           *rangecache.Cache
-	scratch         rangecache.Scratch
-	server          *server.Server
-	status          *status.Reporter
-	admin           *admin.Server
-	consoleAuth     *httpauth.Handler
-	schemas         schemaRegistry
-	store           objstore.Store
-	meter           billing.Meter
-	traffic         *traffic.Meter // nil without broker.rack
-	location        *location.Gate
-	ownership       *location.Ownership
-	remote          *remotelog.Log
-	follower        *attach.Follower // nil without remote.attach.url
-	repairs         *repair.Repairer
-	bundles         *bundlestore.Store
-	replicas        *replicas.Manager
-	authorizer      *authorizer.Authorizer // nil without authorizer.class.name
-	handler         *api.Handler
-	lifecycle       *lifecycle.Lifecycle
-	registered      atomic.Pointer[lifecycle.Lifecycle] // n.lifecycle for concurrent readers; nil until it exists
-	archiver        *archive.Archiver
-	runningArchiver atomic.Pointer[archive.Archiver] // n.archiver for the replicas, which start earlier; nil until it runs
+	disks        *disk.Watchdog
+	keys         *keystore.Set
+	sasl         *sasl.Service
+	keyChanges   *dynamicconfig.TLSStores
+	nodeAuth     *nodeauth.Auth
+	mesh         *peer.Mesh
+	meta         *node.Node
+	recovery     *recovery.Recovery
+	recoveries   *recovery.Service
+	restoreCheck *recovery.RestoreCheck
+	guard        *recovery.Guard
+	views        *coordruntime.Views
+	keyIndex     *keyindex.Index
+	dirs         *logdir.Dirs
+	cache        *rangecache.Cache
+	scratch      rangecache.Scratch
+	server       *server.Server
+	status       *status.Reporter
+	admin        *admin.Server
+	consoleAuth  *httpauth.Handler
+	schemas      schemaRegistry
+	store        objstore.Store
+	meter        billing.Meter
+	traffic      *traffic.Meter // nil without broker.rack
+	location     *location.Gate
+	ownership    *location.Ownership
+	remote       *remotelog.Log
+	follower     *attach.Follower // nil without remote.attach.url
+	repairs      *repair.Repairer
+	bundles      *bundlestore.Store
+	replicas     *replicas.Manager
+	authorizer   *authorizer.Authorizer // nil without authorizer.class.name
+	handler      *api.Handler
+	lifecycle    *lifecycle.Lifecycle
+	registered   atomic.Pointer[lifecycle.Lifecycle] // n.lifecycle for concurrent readers; nil until it exists
+	archiver     *archive.Archiver
+	// n.archiver for the replicas, which start earlier; nil until it runs
+	runningArchiver atomic.Pointer[archive.Archiver]
 	quotas          *quota.Quotas
 	tierLimits      struct{ fetch, copy ratelimit.Limiter } // in bytes per second
 	throttles       *replicaquota.Set
@@ -212,7 +213,11 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	cfg.Logger = outage.Logger(cfg.Logger)
-	n := &Node{cfg: cfg, registry: cmp.Or(cfg.Registry, metrics.NewRegistry(cfg.Version, cfg.Commit)), coordinated: coordruntime.Runtimes{}}
+	n := &Node{
+		cfg:         cfg,
+		registry:    cmp.Or(cfg.Registry, metrics.NewRegistry(cfg.Version, cfg.Commit)),
+		coordinated: coordruntime.Runtimes{},
+	}
 	defer func() {
 		if err != nil {
 			stop, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
@@ -275,8 +280,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.startReplication,
 		n.reservePeerDescriptors,
 		n.startReplicas,
-		// This reads the open logs to raise leader epochs and producer ids, and no replica leads before register. A producer
-		// id that was given out twice would have new records dropped as duplicates.
+		// This reads the open logs to raise leader epochs and producer ids, and no replica leads before register. A
+		// producer id that was given out twice would have new records dropped as duplicates.
 		n.startMetadataCheckpoints,
 		// Before the handler, which asks the sources before it creates a topic automatically.
 		n.openMirrorSources,
@@ -320,7 +325,12 @@ func (n *Node) onClose(name string, f func(ctx context.Context) error) {
 func (n *Node) listen(context.Context) error {
 	b := n.cfg.Broker
 	n.metrics = server.NewMetrics(n.registry)
-	n.quotas = quota.New(quota.Config{Window: b.QuotaWindow, MutationWindow: b.MutationQuotaWindow, Registry: n.registry, LimitHit: n.metrics.LimitHit})
+	n.quotas = quota.New(quota.Config{
+		Window:         b.QuotaWindow,
+		MutationWindow: b.MutationQuotaWindow,
+		Registry:       n.registry,
+		LimitHit:       n.metrics.LimitHit,
+	})
 	n.server = server.New(server.Config{
 		Handler:            lazyHandler{n},
 		Logger:             n.cfg.Logger,
@@ -353,7 +363,8 @@ func (n *Node) listen(context.Context) error {
 		}
 	}
 	for _, a := range n.cfg.Broker.AdvertisedListeners {
-		n.announcement.Listeners = append(n.announcement.Listeners, a.Name+"://"+net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))))
+		n.announcement.Listeners = append(n.announcement.Listeners,
+			a.Name+"://"+net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))))
 	}
 	if err := n.listenAdmin(); err != nil {
 		return err
@@ -371,7 +382,8 @@ func (n *Node) reportFatal(err error) {
 // Close stops the parts in the opposite order of their start. It may be called
 // more than once.
 func (n *Node) Close(ctx context.Context) error {
-	if n.ready.Swap(false) && n.lifecycle == nil { // controller-only node; a broker hands over when its registration is closed
+	// controller-only node; a broker hands over when its registration is closed
+	if n.ready.Swap(false) && n.lifecycle == nil {
 		n.meta.HandOver(ctx)
 		n.meta.StopForwarding()
 	}

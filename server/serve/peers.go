@@ -52,8 +52,8 @@ func (n *Node) brokerEndpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
 	return peer.Endpoint{Node: id, Address: net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))), InterBroker: true}, ok
 }
 
-// fillInAdvertisedHosts fills in advertised host names that a non-voting node has left empty in its configuration. It uses the local
-// address from which this machine reaches the other nodes.
+// fillInAdvertisedHosts fills in advertised host names that a non-voting node has left empty in its configuration. It
+// uses the local address from which this machine reaches the other nodes.
 func (n *Node) fillInAdvertisedHosts(ctx context.Context) error {
 	b := &n.cfg.Broker
 	unnamed := func(e config.Endpoint) bool { return e.Host == "" }

@@ -94,7 +94,10 @@ func (n *Node) startRestoreGuard(ctx context.Context) (err error) {
 		ReservedSchemaIDs: registrycoord.ReservedIDsMax,
 	})
 	if err != nil {
-		return &ExitError{Code: ExitDirectory, Err: fmt.Errorf("recording the pending comparison with the object store: %w", err)}
+		return &ExitError{
+			Code: ExitDirectory,
+			Err:  fmt.Errorf("recording the pending comparison with the object store: %w", err),
+		}
 	}
 	n.onClose("guard of the object store", func(context.Context) error {
 		n.guard.Close()
@@ -105,11 +108,17 @@ func (n *Node) startRestoreGuard(ctx context.Context) (err error) {
 
 func (n *Node) storeFiles() location.Files {
 	b := n.cfg.Broker
-	return location.Files{FS: n.cfg.FS, Ballast: n.ballast, MetadataDir: b.MetadataLogDir, LogDirs: b.LogDirs, Logger: n.cfg.Logger}
+	return location.Files{
+		FS:          n.cfg.FS,
+		Ballast:     n.ballast,
+		MetadataDir: b.MetadataLogDir,
+		LogDirs:     b.LogDirs,
+		Logger:      n.cfg.Logger,
+	}
 }
 
-// startMetadataCheckpoints raises the metadata's counters above the values found in the local logs, starts writing metadata
-// checkpoints to the log directories, and then allows other nodes to join.
+// startMetadataCheckpoints raises the metadata's counters above the values found in the local logs, starts writing
+// metadata checkpoints to the log directories, and then allows other nodes to join.
 func (n *Node) startMetadataCheckpoints(ctx context.Context) error {
 	if err := n.recovery.RaiseCounters(ctx, n.replicas.All()); err != nil {
 		return err

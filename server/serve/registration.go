@@ -34,7 +34,12 @@ func (n *Node) register(ctx context.Context) error {
 		reg.Features[config.SilenceFeature] = request.FeatureRange{}
 	}
 	for _, a := range b.AdvertisedListeners {
-		reg.Listeners = append(reg.Listeners, request.Listener{Name: a.Name, Host: a.Host, Port: a.Port, Security: b.SecurityProtocols[a.Name]})
+		reg.Listeners = append(reg.Listeners, request.Listener{
+			Name:     a.Name,
+			Host:     a.Host,
+			Port:     a.Port,
+			Security: b.SecurityProtocols[a.Name],
+		})
 	}
 	var peers lifecycle.Cluster
 	if n.cfg.Broker.CanFormCluster() {

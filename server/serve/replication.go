@@ -10,11 +10,13 @@ import (
 	"strandline/metadata/image"
 )
 
-// startReplication starts the replication manager. It must run before the replicas start, because they report role changes to it.
+// startReplication starts the replication manager. It must run before the replicas start, because they report role
+// changes to it.
 func (n *Node) startReplication(context.Context) error {
 	b := n.cfg.Broker
 	if class := b.Static["replica.selector.class"]; class != "" && !b.RackAwareReads {
-		n.cfg.Logger.Warn("replica.selector.class is ignored: only Kafka's RackAwareReplicaSelector is built in", "class", class)
+		n.cfg.Logger.Warn("replica.selector.class is ignored: only Kafka's RackAwareReplicaSelector is built in",
+			"class", class)
 	}
 	n.throttles = replicaquota.New(replicaquota.Config{
 		Self:     cluster.BrokerID(b.NodeID),

@@ -74,9 +74,10 @@ func (n *Node) serve(context.Context) error {
 		Conversions:        api.NewRecordConversionCounts(n.registry),
 		Logger:             n.cfg.Logger,
 	})
-	peer.Handle(n.mesh, api.ForwardRPCMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, f api.ForwardedRequest) ([]byte, error) {
-		return n.handler.AnswerForwarded(ctx, f)
-	})
+	peer.Handle(n.mesh, api.ForwardRPCMethod, peer.InterBroker,
+		func(ctx context.Context, _ peer.Identity, f api.ForwardedRequest) ([]byte, error) {
+			return n.handler.AnswerForwarded(ctx, f)
+		})
 	n.onClose("consumer groups", n.closeGroupCoordinator) // the coordinator closes before the replicas that it writes to
 	n.onClose("transactions", n.closeTransactions)
 	n.onClose("queues", func(context.Context) error { return n.queues.Close() })
@@ -95,7 +96,8 @@ func (n *Node) serve(context.Context) error {
 	n.serveForwardedProduces()
 	n.watchQuotas()
 	n.metrics.DeclareLimit(metrics.SeriesLimitConfigKey)
-	n.registry.MustRegister(append(metrics.FetchSessions(n.handler), metrics.GroupLagCollector(n.status, n.groups, n.metrics.LimitHit))...)
+	n.registry.MustRegister(append(metrics.FetchSessions(n.handler),
+		metrics.GroupLagCollector(n.status, n.groups, n.metrics.LimitHit))...)
 	return nil
 }
 
@@ -147,7 +149,9 @@ func (h hostedReplicas) Get(tp cluster.TopicPartition) (api.Partition, error) {
 type lazyHandler struct{ n *Node }
 
 // Serve hands a request to the handler.
-func (h lazyHandler) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.DeferredResponse, error) {
+func (h lazyHandler) Serve(
+	ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out,
+) (api.DeferredResponse, error) {
 	if h.n.leadership != nil && h.n.writeGate.Enter(q) {
 		defer h.n.writeGate.Leave()
 	}

@@ -26,8 +26,8 @@ import (
 	"strandline/tiering/backup"
 )
 
-// schemaRegistry holds the components of the schema registry. log and api exist on every broker, because any broker may lead
-// the schemas topic or receive a request from the command line.
+// schemaRegistry holds the components of the schema registry. log and api exist on every broker, because any broker may
+// lead the schemas topic or receive a request from the command line.
 type schemaRegistry struct {
 	auth   *httpauth.Registry // nil without schema.registry.listeners
 	log    *registrycoord.Registry
@@ -40,7 +40,13 @@ func (n *Node) listenForSchemaRegistry() (err error) {
 	if len(b.SchemaRegistry.Listeners) == 0 {
 		return nil
 	}
-	n.schemas.auth, err = httpauth.NewRegistry(httpauth.Config{Broker: b, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: n.status.Readiness}, n.authorizer)
+	n.schemas.auth, err = httpauth.NewRegistry(httpauth.Config{
+		Broker: b,
+		Logins: n.sasl,
+		Keys:   n.keys,
+		Audit:  n.audit,
+		Ready:  n.status.Readiness,
+	}, n.authorizer)
 	if err != nil && b.SchemaRegistry.Optional {
 		n.cfg.Logger.Warn("the schema registry does not listen", "reason", err)
 		return nil
@@ -48,13 +54,19 @@ func (n *Node) listenForSchemaRegistry() (err error) {
 	if err != nil {
 		return &ExitError{Code: ExitConfig, Err: fmt.Errorf("schema.registry.listeners: %w", err)}
 	}
-	server := admin.New(admin.Config{Only: n.schemas.auth, Logger: n.cfg.Logger, Sockets: n.descriptors.AdminSocketsMax, Keys: n.keys.ForListener(b.SchemaRegistry.TLS)})
+	server := admin.New(admin.Config{
+		Only:    n.schemas.auth,
+		Logger:  n.cfg.Logger,
+		Sockets: n.descriptors.AdminSocketsMax,
+		Keys:    n.keys.ForListener(b.SchemaRegistry.TLS),
+	})
 	n.onClose("schema registry's listener", server.Close)
 	for _, address := range b.SchemaRegistry.Listeners {
 		bound, err := server.Listen(address)
 		switch {
 		case b.SchemaRegistry.Optional && errors.Is(err, syscall.EADDRINUSE):
-			n.cfg.Logger.Warn("the schema registry does not listen, because its port is in use; the commands and the console still reach it",
+			n.cfg.Logger.Warn(
+				"the schema registry does not listen, because its port is in use; the commands and the console still reach it",
 				"address", address, "remedy", "free the port, or set another in schema.registry.listeners")
 		case err != nil:
 			return &ExitError{Code: ExitListen, Err: fmt.Errorf("schema.registry.listeners: %w", err)}

@@ -15,8 +15,8 @@ import (
 
 func (n *Node) clustered() bool { return n.meta.Image().Clustered() }
 
-// openStoreBeforeJoin opens the object store before the broker joins a cluster, so that the controller can first check that both
-// use the same store.
+// openStoreBeforeJoin opens the object store before the broker joins a cluster, so that the controller can first check
+// that both use the same store.
 func (n *Node) openStoreBeforeJoin(ctx context.Context) error {
 	if !n.cfg.Broker.CanFormCluster() || !n.cfg.Broker.HasRole(config.RoleBroker) {
 		return nil
@@ -37,8 +37,8 @@ func (n *Node) checkJoiningNodeObjectStore(ctx context.Context, joiner request.N
 	return err
 }
 
-// tierCheckingSubmitter submits client requests to the controller. It adds the data that the controller needs to validate a
-// change to a topic's tiering.
+// tierCheckingSubmitter submits client requests to the controller. It adds the data that the controller needs to
+// validate a change to a topic's tiering.
 type tierCheckingSubmitter struct{ n *Node }
 
 func (t tierCheckingSubmitter) Submit(ctx context.Context, req request.Request) (request.Result, error) {

@@ -16,8 +16,8 @@ import (
 )
 
 // stepHook returns a hook that blocks forever at a named step, so that a crash test can kill the process there.
-// STRANDLINE_STEP=name:n selects the n-th occurrence of the step; the hook creates the file STRANDLINE_STEP_FILE on reaching it.
-// With name:n:after, occurrences count only once the file $STRANDLINE_STEP_FILE.after exists.
+// STRANDLINE_STEP=name:n selects the n-th occurrence of the step; the hook creates the file STRANDLINE_STEP_FILE on
+// reaching it. With name:n:after, occurrences count only once the file $STRANDLINE_STEP_FILE.after exists.
 func stepHook() func(step string) {
 	name, count, ok := strings.Cut(os.Getenv("STRANDLINE_STEP"), ":")
 	if !ok {
@@ -49,8 +49,9 @@ func stepHook() func(step string) {
 	}
 }
 
-// withPlantedBug injects a deliberate bug into the remote log, to check that tests detect it. STRANDLINE_PLANT=seam-shift starts
-// each read one offset too late; seam-drop omits a batch between two consecutive reads.
+// withPlantedBug injects a deliberate bug into the remote log, to check that tests detect it.
+// STRANDLINE_PLANT=seam-shift starts each read one offset too late; seam-drop omits a batch between two consecutive
+// reads.
 func withPlantedBug(r partition.RemoteLog) partition.RemoteLog {
 	if r == nil {
 		return nil
@@ -66,7 +67,9 @@ func withPlantedBug(r partition.RemoteLog) partition.RemoteLog {
 
 type offsetShiftingLog struct{ partition.RemoteLog }
 
-func (s offsetShiftingLog) Read(ctx context.Context, tp cluster.TopicPartition, read partition.RemoteRead) (partition.RemoteSlice, error) {
+func (s offsetShiftingLog) Read(
+	ctx context.Context, tp cluster.TopicPartition, read partition.RemoteRead,
+) (partition.RemoteSlice, error) {
 	if end, ok := s.RemoteEndOffset(tp); ok && read.Offset+1 < end {
 		read.Offset++
 	}
@@ -81,7 +84,9 @@ type batchDroppingLog struct {
 	next map[cluster.TopicPartition]cluster.Offset // where the next read should start; NoOffset once a batch was dropped
 }
 
-func (d batchDroppingLog) Read(ctx context.Context, tp cluster.TopicPartition, read partition.RemoteRead) (partition.RemoteSlice, error) {
+func (d batchDroppingLog) Read(
+	ctx context.Context, tp cluster.TopicPartition, read partition.RemoteRead,
+) (partition.RemoteSlice, error) {
 	slice, err := d.RemoteLog.Read(ctx, tp, read)
 	if err != nil || len(slice.Regions) == 0 {
 		return slice, err

@@ -54,8 +54,8 @@ func (n *Node) openStore(ctx context.Context) error {
 	return nil
 }
 
-// startTier checks the object store and prepares remote reads. The store has to be reachable at startup only after a restore
-// or a change of its address.
+// startTier checks the object store and prepares remote reads. The store has to be reachable at startup only after a
+// restore or a change of its address.
 func (n *Node) startTier(ctx context.Context) error {
 	if err := n.openStore(ctx); err != nil {
 		return err
@@ -95,7 +95,8 @@ func (n *Node) startTier(ctx context.Context) error {
 		cancel()
 		return n.remote.Close()
 	})
-	n.registry.MustRegister(append(n.remote.Collectors(), metrics.StoreCostCollector(n.status), metrics.CrossZoneTrafficCollector(n.status))...)
+	n.registry.MustRegister(append(n.remote.Collectors(), metrics.StoreCostCollector(n.status),
+		metrics.CrossZoneTrafficCollector(n.status))...)
 	return nil
 }
 

@@ -67,7 +67,8 @@ func (n *Node) startArchive(context.Context) error {
 	}
 	n.registry.MustRegister(n.archiver.Collectors()...)
 	n.ownership.Start()
-	n.onClose("claim to the object store", n.ownership.Close) // released after the components that use the store have closed
+	// released after the components that use the store have closed
+	n.onClose("claim to the object store", n.ownership.Close)
 	n.archiver.Start()
 	n.runningArchiver.Store(n.archiver)
 	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })

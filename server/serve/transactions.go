@@ -41,7 +41,8 @@ func (n *Node) startTransactions(context.Context) error {
 
 func (n *Node) closeTransactions(context.Context) error { return n.transactions.Close() }
 
-// holdsLeadershipLease reports whether this broker's leadership lease is valid, so that no other broker can be leading tp.
+// holdsLeadershipLease reports whether this broker's leadership lease is valid, so that no other broker can be leading
+// tp.
 func (n *Node) holdsLeadershipLease(tp cluster.TopicPartition) bool {
 	l := n.registered.Load()
 	return l != nil && (!n.cfg.Broker.CanFormCluster() || l.Leads(tp))

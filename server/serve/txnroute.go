@@ -28,7 +28,9 @@ func (n *Node) startTransactionRouter(context.Context) error {
 // txnMarkerAppender implements txnroute.Logs.
 type txnMarkerAppender struct{ n *Node }
 
-func (t txnMarkerAppender) AppendMarker(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, m txnroute.Marker) (txnroute.Ack, error) {
+func (t txnMarkerAppender) AppendMarker(
+	tp cluster.TopicPartition, epoch cluster.LeaderEpoch, m txnroute.Marker,
+) (txnroute.Ack, error) {
 	if t.n.registered.Load() == nil { // the replicas may not be open yet
 		return nil, partition.ErrNotLeader
 	}

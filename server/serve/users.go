@@ -9,14 +9,15 @@ import (
 )
 
 func (n *Node) createInitialSCRAMUsers(ctx context.Context) error {
-	return initialusers.SubmitOnce(ctx, n.meta, initialusers.File{Name: n.cfg.Broker.InitialUsersFile(), Read: func(name string) (map[string]string, error) {
-		passwords, _, err := configfile.ReadClientProperties(name)
-		return passwords, err
-	}}, n.cfg.Logger)
+	return initialusers.SubmitOnce(ctx, n.meta,
+		initialusers.File{Name: n.cfg.Broker.InitialUsersFile(), Read: func(name string) (map[string]string, error) {
+			passwords, _, err := configfile.ReadClientProperties(name)
+			return passwords, err
+		}}, n.cfg.Logger)
 }
 
-// createInitialSCRAMUsersAsync runs createInitialSCRAMUsers in the background. Controller-only nodes use it, because they become
-// ready before a controller is elected.
+// createInitialSCRAMUsersAsync runs createInitialSCRAMUsers in the background. Controller-only nodes use it, because
+// they become ready before a controller is elected.
 func (n *Node) createInitialSCRAMUsersAsync() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

@@ -35,8 +35,8 @@ func (n *Node) newVerifier() *verify.Service {
 	return v
 }
 
-// openObjectRepairer loads the list of damaged remote objects. It must run before the replicas open, or they would delete the local
-// segments needed for the repairs.
+// openObjectRepairer loads the list of damaged remote objects. It must run before the replicas open, or they would
+// delete the local segments needed for the repairs.
 func (n *Node) openObjectRepairer(context.Context) error {
 	n.repairs = repair.Open(repair.Config{
 		Self:           n.mesh.Self().Node,

@@ -22,13 +22,18 @@ func RunAction(ctx context.Context, caller authorizer.Rights, actions map[string
 	return data
 }
 
-func runAction(ctx context.Context, caller authorizer.Rights, actions map[string]Action, path string) report.StatusResponse {
+func runAction(
+	ctx context.Context, caller authorizer.Rights, actions map[string]Action, path string,
+) report.StatusResponse {
 	u, err := url.Parse(path)
 	switch {
 	case actions == nil:
 		return report.StatusResponse{Status: http.StatusServiceUnavailable, Error: ErrNotReady.Error()}
 	case err != nil || actions[u.Path] == nil:
-		return report.StatusResponse{Status: http.StatusNotFound, Error: "the broker does not know this command; upgrade it"}
+		return report.StatusResponse{
+			Status: http.StatusNotFound,
+			Error:  "the broker does not know this command; upgrade it",
+		}
 	}
 	response := report.StatusResponse{Status: http.StatusOK}
 	body, err := actions[u.Path](ctx, u.Query())

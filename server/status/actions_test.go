@@ -15,7 +15,12 @@ import (
 
 func TestActionsSubmitOnlyValidRequests(t *testing.T) {
 	bubble(t, func(k *kit) {
-		actions := map[string]Action{"/rebalance": k.r.Rebalance, "/cancel": k.r.CancelRebalance, "/drain": k.r.Drain, "/undrain": k.r.CancelDrain}
+		actions := map[string]Action{
+			"/rebalance": k.r.Rebalance,
+			"/cancel":    k.r.CancelRebalance,
+			"/drain":     k.r.Drain,
+			"/undrain":   k.r.CancelDrain,
+		}
 		for path, want := range map[string]request.Request{
 			"/rebalance":               request.Rebalance{},
 			"/rebalance?rate=0":        request.Rebalance{Rate: request.NoMoveLimit},
@@ -44,7 +49,8 @@ func TestOnlyARefusalOfTheControllerIsFinal(t *testing.T) {
 			context.DeadlineExceeded:                           http.StatusServiceUnavailable,
 		} {
 			k.meta.err = err
-			assert.Equal(k, status, runAction(k.Context(), k.caller, map[string]Action{"/": k.r.CancelRebalance}, "/").Status, err)
+			assert.Equal(k, status, runAction(k.Context(), k.caller, map[string]Action{"/": k.r.CancelRebalance}, "/").Status,
+				err)
 		}
 	})
 }
@@ -58,7 +64,8 @@ func TestTheLogLevelChangesOnTheNamedNodesWithoutAController(t *testing.T) {
 		require.NoError(k, err)
 		levels, err := k.r.LogLevels(k.Context(), nil)
 		require.NoError(k, err)
-		require.Equal(k, []string{"INFO", "DEBUG", "", "INFO"}, column(levels.([]report.LogLevel), func(l report.LogLevel) string { return l.Level }))
+		require.Equal(k, []string{"INFO", "DEBUG", "", "INFO"},
+			column(levels.([]report.LogLevel), func(l report.LogLevel) string { return l.Level }))
 		_, err = k.r.LogLevels(k.Context(), url.Values{"node": {"7"}})
 		require.Error(k, err)
 	})

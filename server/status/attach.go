@@ -15,8 +15,8 @@ func (r *Reporter) attachPlan(ctx context.Context, q Query) (any, error) {
 	return planFromStore(ctx, q, r.Parts.PlanAttachment)
 }
 
-// describeAttachment describes a partition of an attached topic, and returns nil for any other. Only the leader of a followed
-// partition knows its lag.
+// describeAttachment describes a partition of an attached topic, and returns nil for any other. Only the leader of a
+// followed partition knows its lag.
 func (r *Reporter) describeAttachment(t *image.Topic, tp cluster.TopicPartition, now time.Time) *report.Attachment {
 	if !t.IsAttached() {
 		return nil

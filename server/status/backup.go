@@ -10,14 +10,20 @@ import (
 )
 
 // backupStatus sums up the data that is not yet backed up in the object store.
-func (r *Reporter) backupStatus(q Query, rows []report.TierPartition, answers map[cluster.BrokerID]report.Tier) *report.Backup {
+func (r *Reporter) backupStatus(
+	q Query, rows []report.TierPartition, answers map[cluster.BrokerID]report.Tier,
+) *report.Backup {
 	if r.Broker.Store.Attached || q.img.AttachedLocation() != "" {
 		return nil // nothing is backed up
 	}
-	b := &report.Backup{NotCovered: []report.UncoveredTopic{}, Waived: r.Broker.Static["log.remote.copy.max.lag.ms"] == "-1"}
+	b := &report.Backup{
+		NotCovered: []report.UncoveredTopic{},
+		Waived:     r.Broker.Static["log.remote.copy.max.lag.ms"] == "-1",
+	}
 	for _, row := range rows {
 		b.UnsavedRecords, b.UnsavedSeconds = b.UnsavedRecords+row.UnsavedRecords, max(b.UnsavedSeconds, row.UnsavedSeconds)
-		if t, ok := q.img.Topic(row.Topic); ok && int(row.Partition) < len(t.Partitions) && nonLeaderNote(t.Partitions[row.Partition], row.ReportedBy) != "" {
+		if t, ok := q.img.Topic(row.Topic); ok && int(row.Partition) < len(t.Partitions) &&
+			nonLeaderNote(t.Partitions[row.Partition], row.ReportedBy) != "" {
 			b.UnknownPartitions++
 		}
 	}

@@ -86,7 +86,8 @@ func (r *Reporter) PartitionHealth(img *image.Image) report.Cluster {
 			if row.MinISR == 0 { // metadata of format level 1 does not record a partition's minimum ISR
 				row.MinISR = settings().MinISR(factor)
 			}
-			row.UnderReplicated, row.UnderMinISR = row.Offline() || len(p.ISR) < factor, row.Offline() || len(p.ISR) < row.MinISR
+			row.UnderReplicated, row.UnderMinISR = row.Offline() || len(p.ISR) < factor, row.Offline() ||
+				len(p.ISR) < row.MinISR
 			count(&c.UnderReplicated, row.UnderReplicated)
 			count(&c.UnderMinISR, row.UnderMinISR)
 			count(&c.Offline, row.Offline())
@@ -164,19 +165,27 @@ func showListener(img *image.Image, name string, nodes []report.Node) {
 	}
 }
 
-// offlineReplicaProbe is a query to one broker about its replicas of offline partitions. The answers are written to copies.
+// offlineReplicaProbe is a query to one broker about its replicas of offline partitions. The answers are written to
+// copies.
 type offlineReplicaProbe struct {
 	probe  report.ProbeRequest
 	copies []*report.SurvivingReplica
 }
 
 // listOfflineReplicas adds a row to an offline partition for each replica on a registered broker.
-func (r *Reporter) listOfflineReplicas(img *image.Image, p *report.Partition, offline map[cluster.BrokerID]*offlineReplicaProbe) {
+func (r *Reporter) listOfflineReplicas(
+	img *image.Image, p *report.Partition, offline map[cluster.BrokerID]*offlineReplicaProbe,
+) {
 	t, _ := img.Topic(p.Topic)
 	p.RemoteEndOffset = r.tierStatusFromCatalog(t, p.Partition).RemoteEndOffset
 	for _, id := range p.Replicas {
 		if b, ok := img.Broker(id); ok {
-			p.Copies = append(p.Copies, report.SurvivingReplica{Broker: id, BrokerEpoch: b.Epoch, LastEpoch: -1, EndOffset: -1})
+			p.Copies = append(p.Copies, report.SurvivingReplica{
+				Broker:      id,
+				BrokerEpoch: b.Epoch,
+				LastEpoch:   -1,
+				EndOffset:   -1,
+			})
 		}
 	}
 	for i, c := range p.Copies {
@@ -200,7 +209,8 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	}
 	answer = redactProbeResult(q.filter, answer)
 	now, registered := r.Meta.Image().Broker(node.ID)
-	node.Admin, node.State = adminURLWithAdvertisedHost(node.Admin, node.Host), nodeStateAfterProbe(node.State, registered && !now.Fenced, answer, err)
+	node.Admin, node.State = adminURLWithAdvertisedHost(node.Admin, node.Host),
+		nodeStateAfterProbe(node.State, registered && !now.Fenced, answer, err)
 	node.Answers = err == nil
 	node.Full = answer.Full
 	node.BadObjects = answer.BadObjects
@@ -264,7 +274,8 @@ func nodeStateAfterProbe(stateInMetadata string, unfenced bool, answer report.Pr
 	return stateInMetadata
 }
 
-// adminURLWithAdvertisedHost replaces a wildcard host, such as 0.0.0.0, in an admin URL with the node's advertised host.
+// adminURLWithAdvertisedHost replaces a wildcard host, such as 0.0.0.0, in an admin URL with the node's advertised
+// host.
 func adminURLWithAdvertisedHost(admin, advertisedAddress string) string {
 	scheme, listener, _ := strings.Cut(admin, "://")
 	bound, port, err := net.SplitHostPort(listener)

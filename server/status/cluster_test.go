@@ -23,9 +23,13 @@ func TestWhichPartitionsNeedAttention(t *testing.T) {
 		p    image.Partition
 		want counts
 	}{
-		"healthy":              {images.Healthy(1, 2), counts{}},
-		"at min ISR":           {image.Partition{Leader: 1, Replicas: ids{1, 2}, ISR: ids{1}, MinISR: 1}, counts{1, 1, 0, 0, 0}},
-		"below min ISR":        {image.Partition{Leader: 1, Replicas: ids{1, 2}, ISR: ids{1}, MinISR: 2}, counts{1, 1, 1, 0, 0}},
+		"healthy": {images.Healthy(1, 2), counts{}},
+		"at min ISR": {
+			image.Partition{Leader: 1, Replicas: ids{1, 2}, ISR: ids{1}, MinISR: 1}, counts{1, 1, 0, 0, 0},
+		},
+		"below min ISR": {
+			image.Partition{Leader: 1, Replicas: ids{1, 2}, ISR: ids{1}, MinISR: 2}, counts{1, 1, 1, 0, 0},
+		},
 		"min ISR not recorded": {image.Partition{Leader: 1, Replicas: ids{1, 2}, ISR: ids{1}}, counts{1, 1, 1, 0, 0}},
 		"offline":              {leaderless(1), counts{1, 1, 1, 1, 0}},
 		"moving":               {movingTo3, counts{1, 0, 0, 0, 1}},
@@ -33,18 +37,32 @@ func TestWhichPartitionsNeedAttention(t *testing.T) {
 		b := images.New(t)
 		b.AddTopic(command.TopicCreated{Name: "t", Configs: map[string]string{"min.insync.replicas": "2"}}, c.p)
 		got := (&Reporter{Meta: &testMetadata{builder: b}, Broker: &config.Broker{}}).PartitionHealth(b.Image())
-		assert.Equal(t, c.want, counts{len(got.Partitions), got.UnderReplicated, got.UnderMinISR, got.Offline, got.Moving}, name)
+		assert.Equal(t, c.want, counts{
+			len(got.Partitions), got.UnderReplicated, got.UnderMinISR, got.Offline, got.Moving,
+		}, name)
 	}
 }
 
 func TestTheClusterIsDescribedWithOrWithoutAController(t *testing.T) {
 	bubble(t, func(k *kit) {
 		k.topic("shop", leaderless(1, 2, 3), images.Healthy(1, 2))
-		k.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{3}, Cordoned: append(images.Dirs(2), images.Dirs(1)[0])}})
-		k.meta.quorum.Replicas = []watch.QuorumReplica{{Node: 1, Voter: true}, {Node: 3, Voter: true}, {Node: 9, Voter: true}}
+		k.Apply(command.MovementSet{
+			Movement: request.Movement{Drained: ids{3}, Cordoned: append(images.Dirs(2), images.Dirs(1)[0])},
+		})
+		k.meta.quorum.Replicas = []watch.QuorumReplica{
+			{Node: 1, Voter: true}, {Node: 3, Voter: true}, {Node: 9, Voter: true},
+		}
 		k.meta.moves.Drains = []request.DrainStatus{{Broker: 3, Replicas: 1}}
-		k.answer(1, report.ProbeMethod, report.ProbeResult{Serving: true, Directory: "new", Copies: []report.SurvivingReplica{{EndOffset: 70}}})
-		k.answer(2, report.ProbeMethod, report.ProbeResult{Serving: true, Hung: true, Copies: []report.SurvivingReplica{{EndOffset: 80}}})
+		k.answer(1, report.ProbeMethod, report.ProbeResult{
+			Serving:   true,
+			Directory: "new",
+			Copies:    []report.SurvivingReplica{{EndOffset: 70}},
+		})
+		k.answer(2, report.ProbeMethod, report.ProbeResult{
+			Serving: true,
+			Hung:    true,
+			Copies:  []report.SurvivingReplica{{EndOffset: 80}},
+		})
 		k.net.Host("b3").Kill()
 		type node struct {
 			state              string
@@ -57,12 +75,19 @@ func TestTheClusterIsDescribedWithOrWithoutAController(t *testing.T) {
 			require.Equal(k, controller, c.Controller)
 			require.Equal(k, err == nil, c.Quorum)
 			require.Equal(k, []node{
-				{report.Active, 2, 1, true, false}, {report.Hung, 2, 0, false, true}, {report.Unreachable, 1, 0, false, false}, {report.Active, 0, 0, false, false},
-			}, column(c.Nodes, func(n report.Node) node { return node{n.State, n.Replicas, n.Leaders, n.VoteLost, n.Cordoned} }))
+				{report.Active, 2, 1, true, false},
+				{report.Hung, 2, 0, false, true},
+				{report.Unreachable, 1, 0, false, false},
+				{report.Active, 0, 0, false, false},
+			}, column(c.Nodes, func(n report.Node) node {
+				return node{n.State, n.Replicas, n.Leaders, n.VoteLost, n.Cordoned}
+			}))
 			require.Equal(k, ids{3}, c.Moves.Draining)
 			copies := c.Partitions[0].Copies
-			require.Equal(k, []cluster.Offset{70, 80, -1}, column(copies, func(c report.SurvivingReplica) cluster.Offset { return c.EndOffset }))
-			require.Equal(k, []bool{true, false, false}, column(copies, func(c report.SurvivingReplica) bool { return c.Error == "" }), "only an active broker can be elected")
+			require.Equal(k, []cluster.Offset{70, 80, -1},
+				column(copies, func(c report.SurvivingReplica) cluster.Offset { return c.EndOffset }))
+			require.Equal(k, []bool{true, false, false}, column(copies,
+				func(c report.SurvivingReplica) bool { return c.Error == "" }), "only an active broker can be elected")
 		}
 	})
 }

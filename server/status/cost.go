@@ -11,7 +11,8 @@ import (
 	"strandline/tiering/billing"
 )
 
-// StoreUsage returns this broker's object store usage and prices, for the cost estimate. It returns nil unless the store is a bucket.
+// StoreUsage returns this broker's object store usage and prices, for the cost estimate. It returns nil unless the
+// store is a bucket.
 func (r *Reporter) StoreUsage() *report.StoreUsage {
 	if !r.Parts.Store.IsBucket() {
 		return nil
@@ -61,6 +62,10 @@ func (r *Reporter) addCost(status *report.Tier, img *image.Image, answers map[cl
 
 func warnOfPriceMismatch(status *report.Tier, id, referenceBroker cluster.BrokerID) {
 	status.Store.Warnings = appendMissing(status.Store.Warnings, []string{
-		fmt.Sprintf("broker %d has other prices than broker %d, whose prices the estimate uses; give all brokers the same remote.price keys", id, referenceBroker),
+		fmt.Sprintf(
+			"broker %d has other prices than broker %d, whose prices the estimate uses; give all brokers the same remote.price keys",
+			id,
+			referenceBroker,
+		),
 	})
 }

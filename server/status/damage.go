@@ -9,8 +9,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// localDamagedObjects summarizes, per partition and in object key order, the damaged objects that this broker has found. A zero
-// topic id selects all topics, and also objects that belong to no topic.
+// localDamagedObjects summarizes, per partition and in object key order, the damaged objects that this broker has
+// found. A zero topic id selects all topics, and also objects that belong to no topic.
 func (r *Reporter) localDamagedObjects(topic cluster.TopicID) (all []report.DamagedObjects) {
 	img, index := r.Meta.Image(), map[cluster.TopicPartition]int{}
 	for _, o := range r.Parts.Remote.BadObjects() {
@@ -23,7 +23,12 @@ func (r *Reporter) localDamagedObjects(topic cluster.TopicID) (all []report.Dama
 		}
 		if _, ok := index[tp]; !ok {
 			index[tp] = len(all)
-			all = append(all, report.DamagedObjects{Topic: name, Partition: tp.Partition, Key: o.Key, Error: o.Err.Error() + "; " + o.Remedy()})
+			all = append(all, report.DamagedObjects{
+				Topic:     name,
+				Partition: tp.Partition,
+				Key:       o.Key,
+				Error:     o.Err.Error() + "; " + o.Remedy(),
+			})
 		}
 		all[index[tp]].Objects++
 	}
@@ -53,9 +58,12 @@ type partitionKey struct {
 	partition int32
 }
 
-// mergeDamagedObjects adds each partition's damaged objects to the report once. A replica's row already lists what its own broker
-// found. What other brokers found is added to the partition's row, or to the warnings if there is no such row.
-func mergeDamagedObjects(status *report.Tier, answers map[cluster.BrokerID]report.Tier, isTopicHidden func(topic string) bool) {
+// mergeDamagedObjects adds each partition's damaged objects to the report once. A replica's row already lists what its
+// own broker found. What other brokers found is added to the partition's row, or to the warnings if there is no such
+// row.
+func mergeDamagedObjects(
+	status *report.Tier, answers map[cluster.BrokerID]report.Tier, isTopicHidden func(topic string) bool,
+) {
 	status.Damage = nil
 	index, shown := map[partitionKey]int{}, map[partitionKey]bool{}
 	for _, id := range slices.Sorted(maps.Keys(answers)) {

@@ -81,7 +81,9 @@ func (r *Reporter) Query(ctx context.Context, name string) (Query, error) {
 }
 
 // buildResponse builds the status response at u.
-func (r *Reporter) buildResponse(ctx context.Context, caller authorizer.Rights, build responseBuilder, u *url.URL) report.StatusResponse {
+func (r *Reporter) buildResponse(
+	ctx context.Context, caller authorizer.Rights, build responseBuilder, u *url.URL,
+) report.StatusResponse {
 	if err := authorizeEndpoint(caller, u); err != nil {
 		return report.StatusResponse{Status: http.StatusForbidden, Error: err.Error()}
 	}
@@ -148,9 +150,9 @@ func (r *Reporter) beginAnswer(w http.ResponseWriter, response report.StatusResp
 	return true
 }
 
-// ResponseForClient returns the status response for a request on a Kafka listener, or nil. A single-node broker serves only
-// the cluster, clients, traffic and mirror reports there. Its other reports are reserved for users of admin.listeners, which includes
-// the console.
+// ResponseForClient returns the status response for a request on a Kafka listener, or nil. A single-node broker serves
+// only the cluster, clients, traffic and mirror reports there. Its other reports are reserved for users of
+// admin.listeners, which includes the console.
 func (r *Reporter) ResponseForClient(ctx context.Context, caller authorizer.Rights, path string) []byte {
 	u, err := url.Parse(path)
 	if err != nil {
@@ -158,7 +160,8 @@ func (r *Reporter) ResponseForClient(ctx context.Context, caller authorizer.Righ
 	}
 	build := kafkaOnlyEndpoints[u.Path]
 	if build == nil {
-		always := u.Path == report.ClusterPath || u.Path == report.ClientsPath || u.Path == report.TrafficPath || u.Path == report.MirrorsPath
+		always := u.Path == report.ClusterPath || u.Path == report.ClientsPath || u.Path == report.TrafficPath ||
+			u.Path == report.MirrorsPath
 		if build = endpoints[u.Path]; build == nil || (!always && !caller.Console && !r.Meta.Image().Clustered()) {
 			return nil
 		}

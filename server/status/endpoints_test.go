@@ -47,7 +47,8 @@ func TestALoneBrokerOffersClientsOnlyTheClusterStatus(t *testing.T) {
 	require.NotNil(t, r.ResponseForClient(t.Context(), authorizer.Rights{Console: true}, report.TierPath))
 	require.Nil(t, r.ResponseForClient(t.Context(), authorizer.Rights{}, "/other"))
 	var response report.StatusResponse
-	require.NoError(t, json.Unmarshal(r.ResponseForClient(t.Context(), authorizer.Rights{}, report.ClusterPath), &response))
+	require.NoError(t,
+		json.Unmarshal(r.ResponseForClient(t.Context(), authorizer.Rights{}, report.ClusterPath), &response))
 	require.Equal(t, http.StatusServiceUnavailable, response.Status)
 }
 

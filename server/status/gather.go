@@ -55,18 +55,20 @@ func (r *Reporter) RegisterPeerHandlers() {
 	missingRightsCall.register(r)
 	clientsCall.register(r)
 	localLogStartOffsetsCall.register(r)
-	peer.Handle(r.Mesh, report.ProbeMethod, peer.InterBroker|peer.Controller, func(ctx context.Context, _ peer.Identity, p report.ProbeRequest) (report.ProbeResult, error) {
-		return r.answerProbe(ctx, p), nil
-	})
+	peer.Handle(r.Mesh, report.ProbeMethod, peer.InterBroker|peer.Controller,
+		func(ctx context.Context, _ peer.Identity, p report.ProbeRequest) (report.ProbeResult, error) {
+			return r.answerProbe(ctx, p), nil
+		})
 	peer.Handle(r.Mesh, logLevelMethod, peer.InterBroker|peer.Controller, r.serveLogLevel)
 	peer.Handle(r.Mesh, watermarksMethod, peer.InterBroker, r.serveWatermarks)
 	peer.Handle(r.Mesh, sharePartitionStatesMethod, peer.InterBroker, r.serveSharePartitionStates)
 }
 
 func (c brokerCall[T]) register(r *Reporter) {
-	peer.Handle(r.Mesh, c.method, peer.InterBroker, func(_ context.Context, _ peer.Identity, req brokerCallRequest) (T, error) {
-		return c.answerLocally(r, req)
-	})
+	peer.Handle(r.Mesh, c.method, peer.InterBroker,
+		func(_ context.Context, _ peer.Identity, req brokerCallRequest) (T, error) {
+			return c.answerLocally(r, req)
+		})
 }
 
 func (c brokerCall[T]) answerLocally(r *Reporter, req brokerCallRequest) (none T, _ error) {
@@ -77,7 +79,9 @@ func (c brokerCall[T]) answerLocally(r *Reporter, req brokerCallRequest) (none T
 }
 
 // gather calls all brokers concurrently. It returns the answers, and the brokers that gave none.
-func (c brokerCall[T]) gather(ctx context.Context, r *Reporter, q Query) (map[cluster.BrokerID]T, []report.UnansweredBroker) {
+func (c brokerCall[T]) gather(
+	ctx context.Context, r *Reporter, q Query,
+) (map[cluster.BrokerID]T, []report.UnansweredBroker) {
 	var req brokerCallRequest
 	if q.topic != nil {
 		req.Topic = q.topic.ID
@@ -105,7 +109,9 @@ func (c brokerCall[T]) gather(ctx context.Context, r *Reporter, q Query) (map[cl
 
 // askNode calls another node on its inter-broker listener, or on its controller
 // listener if it has no other. Its errors are short enough for a table.
-func askNode[T any](ctx context.Context, r *Reporter, img *image.Image, id cluster.BrokerID, method string, req any) (reply T, err error) {
+func askNode[T any](
+	ctx context.Context, r *Reporter, img *image.Image, id cluster.BrokerID, method string, req any,
+) (reply T, err error) {
 	to, err := r.Mesh.Broker(id)
 	if err != nil {
 		node, _ := img.Node(id)

@@ -122,7 +122,9 @@ func (k *kit) reporter(id cluster.BrokerID, mesh *peer.Mesh) *Reporter {
 
 // answer gives a broker a fixed reply to a call.
 func (k *kit) answer(id cluster.BrokerID, method string, reply any) {
-	peer.Handle(k.brokers[id], method, peer.InterBroker, func(context.Context, peer.Identity, any) (any, error) { return reply, nil })
+	peer.Handle(k.brokers[id], method, peer.InterBroker, func(context.Context, peer.Identity, any) (any, error) {
+		return reply, nil
+	})
 }
 
 // topic creates a tiered topic.
@@ -134,12 +136,22 @@ func (k *kit) topic(name string, partitions ...image.Partition) cluster.TopicPar
 func (k *kit) mayDescribe(resources map[access.ResourceType]string) {
 	var rows []access.Row
 	for resource, name := range resources {
-		acl := access.ACL{Resource: resource, Pattern: access.Literal, Name: name, Principal: "User:u", Host: "*", Operation: access.Describe, Permission: access.Allow}
+		acl := access.ACL{
+			Resource:   resource,
+			Pattern:    access.Literal,
+			Name:       name,
+			Principal:  "User:u",
+			Host:       "*",
+			Operation:  access.Describe,
+			Permission: access.Allow,
+		}
 		rows = append(rows, acl.Row())
 	}
 	tables, err := access.Tables{}.Apply(rows)
 	require.NoError(k, err)
-	k.r.Authorizer = authorizer.New(config.Broker{Authorizer: true}, func() access.Table[access.ACL] { return tables.ACLs }, nil)
+	k.r.Authorizer = authorizer.New(config.Broker{Authorizer: true}, func() access.Table[access.ACL] {
+		return tables.ACLs
+	}, nil)
 	k.r.Authorizer.MarkLoaded()
 	k.caller.Authorizer, k.caller.Principal = k.r.Authorizer, "User:u"
 }
@@ -171,4 +183,11 @@ func leaderless(replicas ...cluster.BrokerID) image.Partition {
 }
 
 // movingTo3 is a partition whose only replica moves from broker 1 to broker 3.
-var movingTo3 = image.Partition{Leader: 1, Replicas: ids{3, 1}, ISR: ids{1}, Adding: ids{3}, Removing: ids{1}, MinISR: 1}
+var movingTo3 = image.Partition{
+	Leader:   1,
+	Replicas: ids{3, 1},
+	ISR:      ids{1},
+	Adding:   ids{3},
+	Removing: ids{1},
+	MinISR:   1,
+}

@@ -10,9 +10,11 @@ import (
 	"strandline/metadata/request"
 )
 
-// localLogStartOffsetsCall asks a broker for its local log start offsets. Tiering cannot be disabled while a replica runs a release
-// without this RPC, because such a leader would delete records once tiering is off.
-var localLogStartOffsetsCall = brokerCall[map[int32]cluster.Offset]{"tier.local_starts", (*Reporter).localLogStartOffsets}
+// localLogStartOffsetsCall asks a broker for its local log start offsets. Tiering cannot be disabled while a replica
+// runs a release without this RPC, because such a leader would delete records once tiering is off.
+var localLogStartOffsetsCall = brokerCall[map[int32]cluster.Offset]{
+	"tier.local_starts", (*Reporter).localLogStartOffsets,
+}
 
 // localLogStartOffsets returns the local log start offsets of a topic's replicas on this broker.
 func (r *Reporter) localLogStartOffsets(topic cluster.TopicID) map[int32]cluster.Offset {
@@ -27,8 +29,8 @@ func (r *Reporter) localLogStartOffsets(topic cluster.TopicID) map[int32]cluster
 	return starts
 }
 
-// WithLocalLogStartOffsets adds the replicas' local log start offsets to a request that may disable a topic's tiering, or enable it
-// again while earlier remote segments remain.
+// WithLocalLogStartOffsets adds the replicas' local log start offsets to a request that may disable a topic's tiering,
+// or enable it again while earlier remote segments remain.
 func (r *Reporter) WithLocalLogStartOffsets(ctx context.Context, req request.Request) request.Request {
 	alter, ok := req.(request.AlterConfigs)
 	if !ok {
@@ -66,9 +68,11 @@ func (r *Reporter) hasRemoteSegments(t *image.Topic) bool {
 	return false
 }
 
-// gatherLocalLogStartOffsets asks the brokers for the local log start offsets of t's replicas. It omits replicas that were not in sync
-// beforehand, because an empty log would seem to hold every record.
-func (r *Reporter) gatherLocalLogStartOffsets(ctx context.Context, img *image.Image, t *image.Topic) map[request.Replica]cluster.Offset {
+// gatherLocalLogStartOffsets asks the brokers for the local log start offsets of t's replicas. It omits replicas that
+// were not in sync beforehand, because an empty log would seem to hold every record.
+func (r *Reporter) gatherLocalLogStartOffsets(
+	ctx context.Context, img *image.Image, t *image.Topic,
+) map[request.Replica]cluster.Offset {
 	answers, _ := localLogStartOffsetsCall.gather(ctx, r, Query{img: img, topic: t})
 	starts := map[request.Replica]cluster.Offset{}
 	for i, p := range t.Partitions {

@@ -30,8 +30,8 @@ func (r *Reporter) serveLogLevel(_ context.Context, _ peer.Identity, req logLeve
 	return loglevel.Name(r.LogLevel.Level()), nil
 }
 
-// LogLevels reads or sets the nodes' logging levels (report.LogLevelPath). It calls each node directly, so it works without a
-// metadata quorum and also reaches controller-only nodes.
+// LogLevels reads or sets the nodes' logging levels (report.LogLevelPath). It calls each node directly, so it works
+// without a metadata quorum and also reaches controller-only nodes.
 func (r *Reporter) LogLevels(ctx context.Context, query url.Values) (any, error) {
 	img, ids := r.Meta.Image(), []cluster.BrokerID{r.Self}
 	for _, b := range img.Brokers() {
@@ -42,7 +42,9 @@ func (r *Reporter) LogLevels(ctx context.Context, query url.Values) (any, error)
 	}
 	slices.Sort(ids)
 	only := query.Get("node")
-	ids = slices.DeleteFunc(slices.Compact(ids), func(id cluster.BrokerID) bool { return only != "" && only != fmt.Sprint(id) })
+	ids = slices.DeleteFunc(slices.Compact(ids), func(id cluster.BrokerID) bool {
+		return only != "" && only != fmt.Sprint(id)
+	})
 	if len(ids) == 0 {
 		return nil, fmt.Errorf("the cluster has no node %s; see `strandline cluster status`", only)
 	}

@@ -25,7 +25,9 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
 		r.addCost(&own, q.img, answers)
 		q.addCrossZoneTraffic(&own, answers)
-		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool { return q.hidesTopic(p.Topic) })
+		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool {
+			return q.hidesTopic(p.Topic)
+		})
 		own.Backup = r.backupStatus(q, own.Partitions, answers)
 		mergeDamagedObjects(&own, answers, q.hidesTopic)
 		return own, nil
@@ -193,7 +195,14 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 		return report.Topic{}, fmt.Errorf("%w in the request; add ?topic=NAME", ErrNoTopic)
 	}
 	answers, unanswered := topicCall.gather(ctx, r, q)
-	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Mirror: t.Mirror(), Protected: t.Protected(), Unanswered: unanswered}
+	status := report.Topic{
+		Topic:      t.Name,
+		ID:         t.ID.String(),
+		Tiered:     r.topicConfig(t).Tiered,
+		Mirror:     t.Mirror(),
+		Protected:  t.Protected(),
+		Unanswered: unanswered,
+	}
 	status.Attached = t.AttachMode()
 	if q.showsConfigs(t) {
 		status.Retention, status.Overrides = r.retentionConfigs(t), r.topicConfigOverrides(t)
@@ -204,7 +213,9 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 	return status, nil
 }
 
-func (r *Reporter) mergePartition(q Query, index int32, answers map[cluster.BrokerID]map[int32]report.PartitionState) report.PartitionState {
+func (r *Reporter) mergePartition(
+	q Query, index int32, answers map[cluster.BrokerID]map[int32]report.PartitionState,
+) report.PartitionState {
 	p, remote := q.topic.Partitions[index], r.tierStatusFromCatalog(q.topic, index)
 	row := report.PartitionState{
 		Partition:        index,
@@ -222,7 +233,13 @@ func (r *Reporter) mergePartition(q Query, index int32, answers map[cluster.Brok
 			continue
 		}
 		one = redactPartition(q.filter, one)
-		copies = append(copies, report.ReplicaState{Broker: id, LocalStartOffset: one.LocalStartOffset, LogEndOffset: one.LogEndOffset, LocalBytes: one.LocalBytes, Offline: one.Offline})
+		copies = append(copies, report.ReplicaState{
+			Broker:           id,
+			LocalStartOffset: one.LocalStartOffset,
+			LogEndOffset:     one.LogEndOffset,
+			LocalBytes:       one.LocalBytes,
+			Offline:          one.Offline,
+		})
 		if source == cluster.NoBroker {
 			row, source = one, id
 		}
@@ -239,7 +256,12 @@ func (r *Reporter) mergePartition(q Query, index int32, answers map[cluster.Brok
 // Sizes sums the bytes of each topic over the cluster.
 func (r *Reporter) Sizes(ctx context.Context, q Query) (report.TopicSizes, error) {
 	answers, unanswered := sizesCall.gather(ctx, r, q)
-	sizes := report.TopicSizes{Local: map[string]int64{}, Remote: map[string]int64{}, Deleting: r.deletedTopics(), Unanswered: unanswered}
+	sizes := report.TopicSizes{
+		Local:      map[string]int64{},
+		Remote:     map[string]int64{},
+		Deleting:   r.deletedTopics(),
+		Unanswered: unanswered,
+	}
 	for _, answer := range answers {
 		for id, bytes := range answer {
 			sizes.Local[id] += bytes

@@ -23,9 +23,12 @@ func TestATierRowHasTheErrorsOfAllReplicas(t *testing.T) {
 	p := &image.Partition{Leader: 1}
 	now := report.Upload{NextUpload: "now"}
 	rows := []report.TierPartition{
-		{ReportedBy: 1, LastError: "denied", Upload: now}, {ReportedBy: 2, LastError: "denied", Upload: now}, {ReportedBy: 3, LastError: "damaged"},
+		{ReportedBy: 1, LastError: "denied", Upload: now},
+		{ReportedBy: 2, LastError: "denied", Upload: now},
+		{ReportedBy: 3, LastError: "damaged"},
 	}
-	require.Equal(t, report.TierPartition{ReportedBy: 1, LastError: "denied; broker 3: damaged", Upload: now}, mergeTierRows(p, rows))
+	require.Equal(t, report.TierPartition{ReportedBy: 1, LastError: "denied; broker 3: damaged", Upload: now},
+		mergeTierRows(p, rows))
 	require.Equal(t, report.TierPartition{
 		ReportedBy:    2,
 		LeaderMissing: true,
@@ -43,7 +46,8 @@ func TestTheStoreIsInOrderOnlyForAllBrokers(t *testing.T) {
 	require.False(t, all.Store.OK)
 	require.Equal(t, "broker 2: the store has not answered yet", all.Store.LastError)
 	down := report.Tier{Store: report.Store{LastError: "no route"}}
-	require.Equal(t, "brokers 1,3: no route", mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: down, 2: good, 3: down}).Store.LastError)
+	require.Equal(t, "brokers 1,3: no route",
+		mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: down, 2: good, 3: down}).Store.LastError)
 }
 
 func TestBytesReadBackAreSummed(t *testing.T) {

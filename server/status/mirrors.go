@@ -89,12 +89,16 @@ func (v mirrorViewer) topics(all []mirror.TopicStatus) []mirror.TopicStatus {
 	f := redactionFilter(v.caller)
 	return slices.DeleteFunc(editedCopy(all, func(t *mirror.TopicStatus) {
 		t.Reason = f.RedactText(finding.Code(t.State), t.Reason)
-		t.Partitions = editedCopy(t.Partitions, func(p *mirror.PartitionLag) { p.Reason = f.RedactText(finding.Code(t.State), p.Reason) })
+		t.Partitions = editedCopy(t.Partitions, func(p *mirror.PartitionLag) {
+			p.Reason = f.RedactText(finding.Code(t.State), p.Reason)
+		})
 	}), func(t mirror.TopicStatus) bool { return f != nil && f(t.Name) })
 }
 
 func (v mirrorViewer) groups(all []mirror.GroupStatus) []mirror.GroupStatus {
-	return slices.DeleteFunc(slices.Clone(all), func(g mirror.GroupStatus) bool { return !v.caller.MayList(access.Describe, access.Group, g.Name) })
+	return slices.DeleteFunc(slices.Clone(all), func(g mirror.GroupStatus) bool {
+		return !v.caller.MayList(access.Describe, access.Group, g.Name)
+	})
 }
 
 // findings may leave the names of groups in the texts, because Describe on the cluster allows listing all groups.

@@ -71,12 +71,14 @@ func parseRate(query url.Values) (int64, error) {
 	}
 }
 
-// submit sends an idempotent request to the controller. Errors other than a rejection wrap ErrNotReady and may be retried.
+// submit sends an idempotent request to the controller. Errors other than a rejection wrap ErrNotReady and may be
+// retried.
 func (r *Reporter) submit(ctx context.Context, req request.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, submitTimeout)
 	defer cancel()
 	_, err := r.Meta.Submit(ctx, req)
-	refused := errors.As(err, new(*request.Error)) && !errors.Is(err, request.ErrNotController) && !errors.Is(err, request.ErrOutcomeUnknown)
+	refused := errors.As(err, new(*request.Error)) && !errors.Is(err, request.ErrNotController) &&
+		!errors.Is(err, request.ErrOutcomeUnknown)
 	if err != nil && !refused {
 		err = fmt.Errorf("%w: the controller has not answered: %w", ErrNotReady, err)
 	}

@@ -16,24 +16,26 @@ import (
 	"strandline/metadata/request"
 )
 
-// replicaSizes holds, by topic id and partition, the bytes of one broker's replicas that are not in the object store. Entries
-// of zero bytes are omitted.
+// replicaSizes holds, by topic id and partition, the bytes of one broker's replicas that are not in the object store.
+// Entries of zero bytes are omitted.
 type replicaSizes map[string]map[int32]int64
 
 func (s replicaSizes) of(tp cluster.TopicPartition) int64 { return s[tp.Topic.String()][tp.Partition] }
 
-var replicaSizesCall = brokerCall[replicaSizes]{"status.replica-sizes", func(r *Reporter, _ cluster.TopicID) replicaSizes {
-	sizes := replicaSizes{}
-	for p := range r.Replicas.All() {
-		if bytes, topic := p.BytesToReplicate(), p.TopicPartition().Topic.String(); bytes > 0 {
-			if sizes[topic] == nil {
-				sizes[topic] = map[int32]int64{}
+var replicaSizesCall = brokerCall[replicaSizes]{
+	"status.replica-sizes", func(r *Reporter, _ cluster.TopicID) replicaSizes {
+		sizes := replicaSizes{}
+		for p := range r.Replicas.All() {
+			if bytes, topic := p.BytesToReplicate(), p.TopicPartition().Topic.String(); bytes > 0 {
+				if sizes[topic] == nil {
+					sizes[topic] = map[int32]int64{}
+				}
+				sizes[topic][p.TopicPartition().Partition] = bytes
 			}
-			sizes[topic][p.TopicPartition().Partition] = bytes
 		}
-	}
-	return sizes
-}}
+		return sizes
+	},
+}
 
 // bytesToCopyByPartition returns what a new replica of each partition has to copy from its leader.
 func bytesToCopyByPartition(img *image.Image, answers map[cluster.BrokerID]replicaSizes) request.Sizes {
@@ -49,8 +51,11 @@ func bytesToCopyByPartition(img *image.Image, answers map[cluster.BrokerID]repli
 	return sizes
 }
 
-// fetchReplicaCopySizes returns the bytes that a new replica of each partition must copy, and the potential leaders that did not answer.
-func (r *Reporter) fetchReplicaCopySizes(ctx context.Context, img *image.Image) (request.Sizes, []report.UnansweredBroker) {
+// fetchReplicaCopySizes returns the bytes that a new replica of each partition must copy, and the potential leaders
+// that did not answer.
+func (r *Reporter) fetchReplicaCopySizes(
+	ctx context.Context, img *image.Image,
+) (request.Sizes, []report.UnansweredBroker) {
 	answers, unanswered := replicaSizesCall.gather(ctx, r, Query{img: img})
 	return bytesToCopyByPartition(img, answers), slices.DeleteFunc(unanswered, func(u report.UnansweredBroker) bool {
 		b, _ := img.Broker(u.Broker)
@@ -58,8 +63,8 @@ func (r *Reporter) fetchReplicaCopySizes(ctx context.Context, img *image.Image) 
 	})
 }
 
-// MoveSizes asks the brokers how many bytes a reassignment of each partition would copy. It returns nil if a leader does not
-// answer, because its partitions would count as empty.
+// MoveSizes asks the brokers how many bytes a reassignment of each partition would copy. It returns nil if a leader
+// does not answer, because its partitions would count as empty.
 func (r *Reporter) MoveSizes(ctx context.Context) request.Sizes {
 	sizes, unanswered := r.fetchReplicaCopySizes(ctx, r.Meta.Image())
 	if len(unanswered) > 0 {
@@ -109,7 +114,14 @@ func describePlan(img *image.Image, planned placement.Plan) report.RebalancePlan
 		change.add(m.Target, 1)
 		bytes := m.Bytes * int64(len(m.Added()))
 		plan.Bytes += bytes
-		plan.Moves = append(plan.Moves, report.Move{Topic: m.Topic, Partition: m.Index, From: m.Replicas, To: m.Target, Bytes: bytes, Reason: moveReasons[m.Reason]})
+		plan.Moves = append(plan.Moves, report.Move{
+			Topic:     m.Topic,
+			Partition: m.Index,
+			From:      m.Replicas,
+			To:        m.Target,
+			Bytes:     bytes,
+			Reason:    moveReasons[m.Reason],
+		})
 	}
 	for _, m := range moves.Members(img, img.Movement().Drained) {
 		b := report.BrokerLoad{ID: m.ID, Rack: m.Rack, Replicas: before.replicas[m.ID], Leaders: before.leaders[m.ID]}
@@ -127,7 +139,8 @@ func describePlan(img *image.Image, planned placement.Plan) report.RebalancePlan
 	return plan
 }
 
-// localReplicaLimit returns how many replicas this broker may host. A single-node cluster's metadata does not record that.
+// localReplicaLimit returns how many replicas this broker may host. A single-node cluster's metadata does not record
+// that.
 func (r *Reporter) localReplicaLimit() moves.ReplicaLimits {
 	return moves.ReplicaLimits{r.Self: r.ReplicaLimit}
 }
@@ -155,7 +168,8 @@ func (q Query) visibleName(topic string) string {
 	return topic
 }
 
-// fetchReassignmentStatus asks the controller for the state of reassignments, and adds the causes of delay that only brokers know.
+// fetchReassignmentStatus asks the controller for the state of reassignments, and adds the causes of delay that only
+// brokers know.
 func (r *Reporter) fetchReassignmentStatus(ctx context.Context, q Query) (request.MovesStatus, error) {
 	if q.Stale {
 		return request.MovesStatus{}, errNoController
@@ -172,12 +186,23 @@ func (r *Reporter) fetchReassignmentStatus(ctx context.Context, q Query) (reques
 }
 
 func describeMoves(q Query, s request.MovesStatus) report.MoveProgress {
-	m := report.MoveProgress{Rebalancing: s.Rebalancing, Draining: []cluster.BrokerID{}, Left: len(s.Moving) + len(s.Pending), Rate: max(s.Rate, 0)}
+	m := report.MoveProgress{
+		Rebalancing: s.Rebalancing,
+		Draining:    []cluster.BrokerID{},
+		Left:        len(s.Moving) + len(s.Pending),
+		Rate:        max(s.Rate, 0),
+	}
 	m.UnknownRoom, m.LoadRun = s.UnknownRoom, describeLoadRun(q.img)
 	for _, d := range s.Drains {
-		m.Drains = append(m.Drains, report.DrainProgress{Node: d.Broker, Automatic: d.Automatic, Replicas: int(d.Replicas), Voter: d.Voter})
+		m.Drains = append(m.Drains, report.DrainProgress{
+			Node:      d.Broker,
+			Automatic: d.Automatic,
+			Replicas:  int(d.Replicas),
+			Voter:     d.Voter,
+		})
 		if !d.Done() {
-			m.Draining, m.Left = append(m.Draining, d.Broker), max(m.Left, int(d.Replicas)) // some replicas of a draining broker may be unable to move
+			// some replicas of a draining broker may be unable to move
+			m.Draining, m.Left = append(m.Draining, d.Broker), max(m.Left, int(d.Replicas))
 		}
 	}
 	for _, move := range s.Moving {
@@ -219,15 +244,20 @@ func (r *Reporter) moveProgress(ctx context.Context, q Query) (report.MoveProgre
 	return m, nil
 }
 
-// addReassignmentStatus adds drained and cordoned nodes, replica limits and running reassignments to the cluster status. If no controller
-// answers, it uses only this node's copy of the metadata.
+// addReassignmentStatus adds drained and cordoned nodes, replica limits and running reassignments to the cluster
+// status. If no controller answers, it uses only this node's copy of the metadata.
 func (r *Reporter) addReassignmentStatus(ctx context.Context, q Query, c *report.Cluster) {
 	movement, room := q.img.Movement(), moves.Capacity(q.img, r.localReplicaLimit())
-	known := request.MovesStatus{Rebalancing: movement.Rebalancing, Rate: cmp.Or(movement.Rate, request.DefaultMoveRate), Moving: movement.Moving}
+	known := request.MovesStatus{
+		Rebalancing: movement.Rebalancing,
+		Rate:        cmp.Or(movement.Rate, request.DefaultMoveRate),
+		Moving:      movement.Moving,
+	}
 	for i := range c.Nodes {
 		n := &c.Nodes[i]
 		if b, ok := q.img.Broker(n.ID); ok {
-			n.Cordoned = len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !q.img.Cordoned(dir) })
+			n.Cordoned = len(b.LogDirs) > 0 &&
+				!slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !q.img.Cordoned(dir) })
 		}
 		n.ReplicaLimit, n.ReplicasCounted = room[n.ID].Limit, room[n.ID].Held
 		if movement.IsDrained(n.ID) {

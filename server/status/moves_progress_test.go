@@ -30,7 +30,8 @@ func TestADryRunCountsReplicasAndBytes(t *testing.T) {
 		}, plan.Brokers)
 		require.Nil(k, k.meta.submitted)
 		k.meta.err = request.ErrNotController
-		require.Equal(k, http.StatusServiceUnavailable, k.get(report.RebalancePlanPath).Status, "stale metadata gives no plan")
+		require.Equal(k, http.StatusServiceUnavailable, k.get(report.RebalancePlanPath).Status,
+			"stale metadata gives no plan")
 	})
 }
 
@@ -38,7 +39,8 @@ func TestTheProgressOfMoves(t *testing.T) {
 	bubble(t, func(k *kit) {
 		tp := k.topic("shop", movingTo3, images.Healthy(1))
 		k.meta.moves = request.MovesStatus{
-			Moving: []request.Move{{Partition: tp, From: ids{1}, To: ids{3}}}, Pending: []cluster.TopicPartition{{Topic: tp.Topic, Partition: 1}},
+			Moving:  []request.Move{{Partition: tp, From: ids{1}, To: ids{3}}},
+			Pending: []cluster.TopicPartition{{Topic: tp.Topic, Partition: 1}},
 		}
 		k.answer(1, replicaSizesCall.method, replicaSizes{tp.Topic.String(): {0: 100, 1: 7}})
 		for name, c := range map[string]struct {
@@ -53,9 +55,14 @@ func TestTheProgressOfMoves(t *testing.T) {
 			"larger than the leader": {120, 7, 0, "", false},
 		} {
 			k.answer(3, replicaSizesCall.method, replicaSizes{tp.Topic.String(): {0: c.copied}})
-			k.answer(3, report.ProbeMethod, report.ProbeResult{StoreError: c.storeError, Copies: []report.SurvivingReplica{{LastEpoch: c.epoch}}})
+			k.answer(3, report.ProbeMethod, report.ProbeResult{
+				StoreError: c.storeError,
+				Copies:     []report.SurvivingReplica{{LastEpoch: c.epoch}},
+			})
 			m := fetch[report.MoveProgress](k, report.MovesPath)
-			assert.Equal(k, []any{2, c.copied, c.left, c.waits}, []any{m.Left, m.BytesCopied, m.BytesLeft, m.Waiting != ""}, name)
+			assert.Equal(k, []any{2, c.copied, c.left, c.waits}, []any{
+				m.Left, m.BytesCopied, m.BytesLeft, m.Waiting != "",
+			}, name)
 		}
 	})
 }

@@ -14,9 +14,11 @@ import (
 	"strandline/metadata/request"
 )
 
-// movesBlockedByObjectStore reports the brokers that cannot start a new replica because the object store is unavailable to them. The
-// controller does not know of such outages, so the target brokers are asked directly.
-func (r *Reporter) movesBlockedByObjectStore(ctx context.Context, img *image.Image, moving []request.Move) []request.Wait {
+// movesBlockedByObjectStore reports the brokers that cannot start a new replica because the object store is unavailable
+// to them. The controller does not know of such outages, so the target brokers are asked directly.
+func (r *Reporter) movesBlockedByObjectStore(
+	ctx context.Context, img *image.Image, moving []request.Move,
+) []request.Wait {
 	probes, remoteEnds := map[cluster.BrokerID][]cluster.TopicPartition{}, map[cluster.TopicPartition]cluster.Offset{}
 	for _, move := range moving {
 		t, p, ok := img.Partition(move.Partition)

@@ -9,7 +9,9 @@ import (
 )
 
 // predictUpload describes when a partition's next segment will be uploaded to the object store.
-func predictUpload(replica replicas.ReplicaReport, uploadsFailing, uploadsRateLimited bool, now time.Time) report.Upload {
+func predictUpload(
+	replica replicas.ReplicaReport, uploadsFailing, uploadsRateLimited bool, now time.Time,
+) report.Upload {
 	next := report.Upload{NextUpload: describeNextSegmentRoll(replica, now), SealsInBytes: replica.SealBytes}
 	if !replica.SealsBy.IsZero() {
 		next.SealsInSeconds = new(max(0, replica.SealsBy.Sub(now).Seconds()))
@@ -34,7 +36,8 @@ func predictUpload(replica replicas.ReplicaReport, uploadsFailing, uploadsRateLi
 	return next
 }
 
-// sealDeadline returns when segment.ms or remote.copy.max.lag.ms seals a replica's active segment, or zero if neither does.
+// sealDeadline returns when segment.ms or remote.copy.max.lag.ms seals a replica's active segment, or zero if neither
+// does.
 func (r *Reporter) sealDeadline(replica *replicas.ReplicaReport) time.Time {
 	if !replica.Settings.Tiered {
 		return replica.SealsBy

@@ -18,9 +18,14 @@ func TestNextUpload(t *testing.T) {
 	says := func(failing bool) string { return predictUpload(o, failing, false, now).NextUpload }
 	require.Equal(t, "after new records arrive", says(false))
 	o.Status.Segments[0].Bytes = 1
-	require.Equal(t, report.Upload{NextUpload: "after 900 MiB more", SealsInBytes: 900 << 20, SealsInSeconds: nil}, predictUpload(o, false, false, now))
+	require.Equal(t, report.Upload{NextUpload: "after 900 MiB more", SealsInBytes: 900 << 20, SealsInSeconds: nil},
+		predictUpload(o, false, false, now))
 	o.SealsBy = now.Add(50 * time.Hour)
-	require.Equal(t, report.Upload{NextUpload: "after 900 MiB more or in 2 days 2 h", SealsInBytes: 900 << 20, SealsInSeconds: new(180000.0)}, predictUpload(o, false, false, now))
+	require.Equal(t, report.Upload{
+		NextUpload:     "after 900 MiB more or in 2 days 2 h",
+		SealsInBytes:   900 << 20,
+		SealsInSeconds: new(180000.0),
+	}, predictUpload(o, false, false, now))
 	o.Status.PendingSegments = 1
 	require.Equal(t, "now", says(false))
 	require.Equal(t, "overdue", says(true))

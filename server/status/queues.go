@@ -44,13 +44,16 @@ type sharePartitionLeaderState struct {
 	Loaded   *queuecoord.Status `json:"loaded"`
 }
 
-// SharePartitionStates combines the persisted state of share partitions with the live state from their leaders, in the order of stored.
-// Each entry must have a start offset and a topic that exists in img. If no leader has loaded a share partition, only its
-// persisted state is reported.
-func (r *Reporter) SharePartitionStates(ctx context.Context, img *image.Image, stored []group.StoredQueue) []report.Queue {
+// SharePartitionStates combines the persisted state of share partitions with the live state from their leaders, in the
+// order of stored. Each entry must have a start offset and a topic that exists in img. If no leader has loaded a share
+// partition, only its persisted state is reported.
+func (r *Reporter) SharePartitionStates(
+	ctx context.Context, img *image.Image, stored []group.StoredQueue,
+) []report.Queue {
 	led, byLeader := make([]sharePartitionLeaderState, len(stored)), map[cluster.BrokerID][]int{}
 	for i, s := range stored {
-		if _, p, ok := img.Partition(cluster.TopicPartition{Topic: s.Topic, Partition: s.Partition}); ok && p.Leader != cluster.NoBroker {
+		if _, p, ok := img.Partition(cluster.TopicPartition{Topic: s.Topic, Partition: s.Partition}); ok &&
+			p.Leader != cluster.NoBroker {
 			byLeader[p.Leader] = append(byLeader[p.Leader], i)
 		}
 	}
@@ -109,7 +112,9 @@ func sharePartitionReport(topic string, stored group.StoredQueue, leaderState sh
 }
 
 // serveSharePartitionStates tells another node the state of the share partitions that this broker leads.
-func (r *Reporter) serveSharePartitionStates(ctx context.Context, _ peer.Identity, asked []sharePartitionStateRequest) ([]sharePartitionLeaderState, error) {
+func (r *Reporter) serveSharePartitionStates(
+	ctx context.Context, _ peer.Identity, asked []sharePartitionStateRequest,
+) ([]sharePartitionLeaderState, error) {
 	if !r.Serving() || r.Replicas == nil {
 		return nil, errNotServing
 	}
@@ -129,7 +134,12 @@ func (r *Reporter) serveSharePartitionStates(ctx context.Context, _ peer.Identit
 			continue
 		}
 		a := &answers[i]
-		*a = sharePartitionLeaderState{Leading: true, LogStart: p.LogStartOffset(), End: p.HighWatermark(), Loaded: loaded[q.Key]}
+		*a = sharePartitionLeaderState{
+			Leading:  true,
+			LogStart: p.LogStartOffset(),
+			End:      p.HighWatermark(),
+			Loaded:   loaded[q.Key],
+		}
 		if a.Loaded != nil {
 			q.Start = a.Loaded.Start
 		}
@@ -174,7 +184,8 @@ func (r *Reporter) recordAgeMs(ctx context.Context, at recordPosition) *int64 {
 	return new(max(r.Now().Sub(written).Milliseconds(), 1))
 }
 
-// describeShareGroups describes share groups' partitions. It omits those that DescribeShareGroupOffsets would deny the caller.
+// describeShareGroups describes share groups' partitions. It omits those that DescribeShareGroupOffsets would deny the
+// caller.
 func (r *Reporter) describeShareGroups(ctx context.Context, q Query) ([]report.Queues, error) {
 	if r.Parts == nil {
 		return nil, errors.New("this node runs no broker")

@@ -37,8 +37,8 @@ func findingsOf(code finding.Code, texts ...string) (all []finding.Finding) {
 
 func hideEveryTopic(string) bool { return true }
 
-// Readiness returns the response of /readyz. That endpoint needs no login, so with ACLs enabled, error texts that might name a
-// topic are withheld once the broker is serving.
+// Readiness returns the response of /readyz. That endpoint needs no login, so with ACLs enabled, error texts that might
+// name a topic are withheld once the broker is serving.
 func (r *Reporter) Readiness() admin.Readiness {
 	state, found := r.readiness()
 	if r.aclEnforcement() == report.Enforced {
@@ -51,10 +51,18 @@ func (r *Reporter) Readiness() admin.Readiness {
 // readiness returns the node's readiness, with its reasons as unredacted findings.
 func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) {
 	if reason := r.Meta.Waiting(); reason != "" {
-		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{Code: "waiting-for-the-quorum", Text: reason, Fixed: true}}
+		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{
+			Code:  "waiting-for-the-quorum",
+			Text:  reason,
+			Fixed: true,
+		}}
 	}
 	if !r.Serving() {
-		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{Code: "starting-or-stopping", Text: "the broker is starting or stopping", Fixed: true}}
+		return admin.Readiness{Tier: tierStarting}, []finding.Finding{{
+			Code:  "starting-or-stopping",
+			Text:  "the broker is starting or stopping",
+			Fixed: true,
+		}}
 	}
 	state = admin.Readiness{Ready: true, Tier: r.tierState()}
 	note := func(code finding.Code, check ReadinessCheck) {
@@ -63,7 +71,8 @@ func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) 
 	}
 	switch hung := r.Disks.HungDirs(); {
 	case len(hung) > 0: // the checks below might wait for that disk
-		state.Ready, found = false, findingsOf("disk-hangs", "disk: calls to "+strings.Join(hung, " and ")+" do not return; check the volume and the kernel's log")
+		state.Ready, found = false, findingsOf("disk-hangs",
+			"disk: calls to "+strings.Join(hung, " and ")+" do not return; check the volume and the kernel's log")
 	case r.Parts == nil:
 		if leader, _ := r.Meta.Controller(); leader == cluster.NoBroker {
 			state.Ready, found = false, findingsOf("quorum-has-no-leader", "the metadata quorum has no leader")

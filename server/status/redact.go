@@ -10,8 +10,8 @@ import (
 	"strandline/tiering/verify"
 )
 
-// Nodes answer status RPCs without knowing the user. The functions in this file remove text that might name hidden topics from
-// each node's answer, before the answers are merged. They work on copies and do not modify their input.
+// Nodes answer status RPCs without knowing the user. The functions in this file remove text that might name hidden
+// topics from each node's answer, before the answers are merged. They work on copies and do not modify their input.
 
 // Finding codes for the error fields that several status responses share.
 const (
@@ -20,8 +20,8 @@ const (
 	codeBadObject      finding.Code = "object-cannot-be-read"
 )
 
-// redactionFilter returns the filter that hides text from caller. It depends only on the caller's ACLs, not on which topics
-// exist, because a text may name a deleted topic.
+// redactionFilter returns the filter that hides text from caller. It depends only on the caller's ACLs, not on which
+// topics exist, because a text may name a deleted topic.
 func redactionFilter(caller authorizer.Rights) finding.Filter {
 	if caller.MayListAll(access.Describe, access.Topic) {
 		return nil
@@ -54,7 +54,9 @@ func redactProbeResult(f finding.Filter, p report.ProbeResult) report.ProbeResul
 	p.Certificates = f.RedactAll(p.Certificates)
 	p.Recovery, p.StoreError = f.RedactText(codeNeedsRecovery, p.Recovery), f.RedactText(codeStoreError, p.StoreError)
 	p.Full = editedCopy(p.Full, func(text *string) { *text = f.RedactText(codeDirectoryFull, *text) })
-	p.Copies = editedCopy(p.Copies, func(c *report.SurvivingReplica) { c.Error = f.RedactText(codeReplicaOffline, c.Error) })
+	p.Copies = editedCopy(p.Copies, func(c *report.SurvivingReplica) {
+		c.Error = f.RedactText(codeReplicaOffline, c.Error)
+	})
 	return p
 }
 
@@ -70,7 +72,10 @@ func redactTier(f finding.Filter, t report.Tier) report.Tier {
 	t.Store.LastError = f.RedactText(codeStoreError, t.Store.LastError)
 	t.Store.Warnings = finding.Texts(f.RedactAll(findingsOf("store-needs-attention", t.Store.Warnings...)))
 	if t.Backup != nil {
-		t.Backup = &report.Backup{MetadataError: f.RedactText("write-fails", t.Backup.MetadataError), Waived: t.Backup.Waived}
+		t.Backup = &report.Backup{
+			MetadataError: f.RedactText("write-fails", t.Backup.MetadataError),
+			Waived:        t.Backup.Waived,
+		}
 	}
 	t.Damage = editedCopy(t.Damage, func(d *report.DamagedObjects) { d.Error = f.RedactText(codeBadObject, d.Error) })
 	t.Partitions = editedCopy(t.Partitions, func(p *report.TierPartition) {
@@ -114,7 +119,8 @@ func redactCompaction(f finding.Filter, c *report.TierCompaction) *report.TierCo
 }
 
 func redactQueue(f finding.Filter, q report.Queue) report.Queue {
-	q.DeadLetterError, q.SaveError = f.RedactText("dead-letters-wait", q.DeadLetterError), f.RedactText("write-fails", q.SaveError)
+	q.DeadLetterError, q.SaveError = f.RedactText("dead-letters-wait", q.DeadLetterError),
+		f.RedactText("write-fails", q.SaveError)
 	return q
 }
 

@@ -58,7 +58,8 @@ func requireHidden[T any](t *testing.T, hide func(finding.Filter, T) T, fixed st
 // no free text, or are set or filtered when the answers are merged.
 func TestNoFreeTextReachesACallerWithHiddenTopics(t *testing.T) {
 	const compaction = " Activity During Object"
-	const tier = "Code URL Checksum Topic Key NextUpload Deleting Brokers Unanswered Usage Cost ZoneUsage Zones Mode" + compaction
+	const tier = "Code URL Checksum Topic Key NextUpload Deleting Brokers Unanswered Usage Cost ZoneUsage Zones Mode" +
+		compaction
 	requireHidden(t, redactProbeResult, "Directory Code")
 	requireHidden(t, redactProbeResult, "Directory Findings Certificates") // an older release
 	requireHidden(t, redactTier, tier)
@@ -70,8 +71,14 @@ func TestNoFreeTextReachesACallerWithHiddenTopics(t *testing.T) {
 }
 
 func TestFindingsNameTheTopicsThatTheCallerMayDescribe(t *testing.T) {
-	shown := redactProbeResult(onlyShop, report.ProbeResult{Findings: []finding.Finding{{Code: codeReplicaOffline, Topics: []string{"payroll", "shop"}, Text: "/d/payroll-0"}}})
-	require.Equal(t, []finding.Finding{{Code: codeReplicaOffline, Topics: []string{"shop"}, Text: "replica is offline: shop (details need Describe on all topics)"}}, shown.Findings)
+	shown := redactProbeResult(onlyShop, report.ProbeResult{
+		Findings: []finding.Finding{{Code: codeReplicaOffline, Topics: []string{"payroll", "shop"}, Text: "/d/payroll-0"}},
+	})
+	require.Equal(t, []finding.Finding{{
+		Code:   codeReplicaOffline,
+		Topics: []string{"shop"},
+		Text:   "replica is offline: shop (details need Describe on all topics)",
+	}}, shown.Findings)
 	require.Contains(t, recoveryWarnings(pausedImage(t, "payroll", "shop"), onlyShop)[0], "(topics: 2, such as shop)")
 }
 
@@ -79,7 +86,8 @@ func TestAFencedBrokerThatAnswersMayBeStarting(t *testing.T) {
 	serving, down := report.ProbeResult{Serving: true}, errors.New("refused")
 	require.Equal(t, report.Starting, nodeStateAfterProbe(report.Fenced, false, report.ProbeResult{}, nil))
 	require.Equal(t, report.Starting, nodeStateAfterProbe(report.Fenced, false, report.ProbeResult{}, errMethodNotServed))
-	require.Equal(t, report.Starting, nodeStateAfterProbe(report.Fenced, true, serving, nil), "it became ready during the probe")
+	require.Equal(t, report.Starting, nodeStateAfterProbe(report.Fenced, true, serving, nil),
+		"it became ready during the probe")
 	require.Equal(t, report.Fenced, nodeStateAfterProbe(report.Fenced, false, serving, nil))
 	require.Equal(t, report.Fenced, nodeStateAfterProbe(report.Fenced, false, report.ProbeResult{}, down))
 	require.Equal(t, report.Unreachable, nodeStateAfterProbe(report.Active, true, report.ProbeResult{}, down))
@@ -92,7 +100,12 @@ func pausedImage(t *testing.T, topics ...string) *image.Image {
 	img := image.Empty()
 	apply := func(sequence uint64, records ...command.Record) {
 		var err error
-		img, _, err = img.Apply(image.Position{Index: img.Index() + 1, Term: 1}, command.Command{Level: img.Level(), ControllerEpoch: 1, Sequence: sequence, Records: records})
+		img, _, err = img.Apply(image.Position{Index: img.Index() + 1, Term: 1}, command.Command{
+			Level:           img.Level(),
+			ControllerEpoch: 1,
+			Sequence:        sequence,
+			Records:         records,
+		})
 		require.NoError(t, err)
 	}
 	do := func(records ...command.Record) { apply(img.Meta().Sequence+1, records...) }
@@ -101,8 +114,13 @@ func pausedImage(t *testing.T, topics ...string) *image.Image {
 	do(image.MetadataLevelUpgradeRecords(image.RecoveryLevel, 2)...)
 	do(command.BrokerRegistered{ID: 1})
 	for i, name := range topics {
-		id, one := cluster.TopicID{byte(i + 1)}, command.NewPartition{Leader: 1, Replicas: ids{1}, ISR: ids{1}, Dirs: make([]cluster.DirectoryID, 1)}
-		do(command.TopicCreated{ID: id, Name: name, Partitions: 1}, command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{one}})
+		id := cluster.TopicID{byte(i + 1)}
+		one := command.NewPartition{Leader: 1, Replicas: ids{1}, ISR: ids{1}, Dirs: make([]cluster.DirectoryID, 1)}
+		do(command.TopicCreated{ID: id, Name: name, Partitions: 1}, command.PartitionsAdded{
+			Topic:      id,
+			Total:      1,
+			Partitions: []command.NewPartition{one},
+		})
 		do(command.TopicHeld{Topic: id, Hold: cluster.HoldDeletion})
 	}
 	return img

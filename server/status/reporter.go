@@ -52,8 +52,8 @@ type Metadata interface {
 	Subscribe(fn func(img *image.Image, d *image.Delta)) (cancel func())
 }
 
-// Reporter builds status reports about this node and its cluster. Its fields are set gradually during startup, because a starting
-// node already answers status probes. No exported field changes after Serving has returned true.
+// Reporter builds status reports about this node and its cluster. Its fields are set gradually during startup, because
+// a starting node already answers status probes. No exported field changes after Serving has returned true.
 type Reporter struct {
 	Self     cluster.BrokerID
 	Broker   *config.Broker

@@ -125,9 +125,11 @@ func (r *Reporter) explainAccess(_ context.Context, q Query) (report.ACLDecision
 	return e, nil
 }
 
-var missingRightsCall = brokerCall[authorizer.MissingRights]{"status.missing-rights", func(r *Reporter, _ cluster.TopicID) authorizer.MissingRights {
-	return r.Authorizer.MissingRights()
-}}
+var missingRightsCall = brokerCall[authorizer.MissingRights]{
+	"status.missing-rights", func(r *Reporter, _ cluster.TopicID) authorizer.MissingRights {
+		return r.Authorizer.MissingRights()
+	},
+}
 
 func (r *Reporter) missingRights(ctx context.Context, q Query) (report.MissingRights, error) {
 	answers, unanswered := missingRightsCall.gather(ctx, r, q)
@@ -136,7 +138,8 @@ func (r *Reporter) missingRights(ctx context.Context, q Query) (report.MissingRi
 		all.Dropped += one.Dropped
 		for _, right := range one.Rights {
 			// A caller that may change ACLs can grant itself every right anyway.
-			if q.caller.MayList(access.Describe, right.Resource, right.Name) || q.caller.MayList(access.Alter, access.Cluster, access.ClusterName) {
+			if q.caller.MayList(access.Describe, right.Resource, right.Name) ||
+				q.caller.MayList(access.Alter, access.Cluster, access.ClusterName) {
 				all.Rights = append(all.Rights, right)
 			}
 		}

@@ -22,7 +22,8 @@ func TestStatusRequestsNeedTheirRights(t *testing.T) {
 		k.topic("payroll", images.Healthy(1))
 		k.mayDescribe(nil)
 		for path := range endpointRights {
-			open := path == report.WhoamiPath || path == report.QueuesPath || path == report.TraitsPath || path == report.RecordCountsPath
+			open := path == report.WhoamiPath || path == report.QueuesPath || path == report.TraitsPath ||
+				path == report.RecordCountsPath
 			open = open || path == report.UndoPath || path == report.PrepareTrimPath
 			assert.Equal(k, open, k.get(path).Status != http.StatusForbidden, path)
 		}
@@ -42,15 +43,21 @@ func TestNoResponseNamesAHiddenTopic(t *testing.T) {
 	bubble(t, func(k *kit) {
 		tp := k.topic("payroll", movingTo3, leaderless(1), images.Healthy(1))
 		k.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{1}}})
-		k.meta.moves = request.MovesStatus{Moving: []request.Move{{Partition: tp}}, Waits: []request.Wait{{Cause: request.WaitOffline, Message: "payroll-1"}}}
+		k.meta.moves = request.MovesStatus{
+			Moving: []request.Move{{Partition: tp}},
+			Waits:  []request.Wait{{Cause: request.WaitOffline, Message: "payroll-1"}},
+		}
 		k.answer(1, sizesCall.method, map[string]int64{tp.Topic.String(): 1})
 		k.answer(1, tierCall.method, report.Tier{Store: report.Store{LastError: "payroll-0"}})
 		k.answer(1, report.ProbeMethod, report.ProbeResult{Serving: true, StoreError: "payroll-0"})
 		for topic, shown := range map[string]bool{"*": true, "shop": false} {
 			k.mayDescribe(map[access.ResourceType]string{access.Cluster: access.ClusterName, access.Topic: topic})
-			for _, path := range []string{report.ClusterPath, report.TierPath, report.SizesPath, report.MovesPath, report.RebalancePlanPath} {
+			for _, path := range []string{
+				report.ClusterPath, report.TierPath, report.SizesPath, report.MovesPath, report.RebalancePlanPath,
+			} {
 				body := string(fetch[json.RawMessage](k, path))
-				assert.Equal(k, shown, strings.Contains(body, "payroll") || strings.Contains(body, tp.Topic.String()), "%s: %s", path, body)
+				assert.Equal(k, shown, strings.Contains(body, "payroll") ||
+					strings.Contains(body, tp.Topic.String()), "%s: %s", path, body)
 			}
 		}
 	})

@@ -16,7 +16,12 @@ const codeDeletionFails finding.Code = "deletion-fails"
 
 // localTierStatus is this broker's view of the tier, with a row for each of its replicas.
 func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
-	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: r.deletedTopics(), Usage: r.StoreUsage(), ZoneUsage: r.crossZoneUsage()}
+	status := report.Tier{
+		Partitions: []report.TierPartition{},
+		Deleting:   r.deletedTopics(),
+		Usage:      r.StoreUsage(),
+		ZoneUsage:  r.crossZoneUsage(),
+	}
 	store := r.storeStatus()
 	status.Store = r.describeStore(store)
 	cache := r.Parts.Cache.Stats()
@@ -74,12 +79,14 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 			t.Attachment = r.describeAttachment(topic, s.Partition, now)
 		}
 		if o, err := r.Replicas.DescribeReplica(s.Partition); err == nil && t.Attachment == nil {
-			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments // use the same counts as the report row
+			// use the same counts as the report row
+			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments
 			o.SealsBy = r.sealDeadline(&o)
 			_, waiting := r.Parts.CopyLimit.State()
 			t.Upload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
 		}
-		t.LastError = joinMessages(joinMessages(t.LastError, sweeping[s.Partition]), bad[partitionKey{t.Topic, t.Partition}])
+		t.LastError = joinMessages(joinMessages(t.LastError, sweeping[s.Partition]),
+			bad[partitionKey{t.Topic, t.Partition}])
 		status.Partitions = append(status.Partitions, t)
 	}
 	slices.SortFunc(status.Partitions, func(a, b report.TierPartition) int {
@@ -88,7 +95,11 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 	for _, d := range r.Meta.Catalog().DeletedTopics() {
 		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
 		if why := sweeping[deletion]; why != "" {
-			status.Undeleted = append(status.Undeleted, finding.Finding{Code: codeDeletionFails, Topics: []string{d.Name}, Text: d.Name + ": " + why})
+			status.Undeleted = append(status.Undeleted, finding.Finding{
+				Code:   codeDeletionFails,
+				Topics: []string{d.Name},
+				Text:   d.Name + ": " + why,
+			})
 		}
 	}
 	status.DeletionErrors = finding.Texts(status.Undeleted)
@@ -97,8 +108,14 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 
 // describeStore adds to the state of the store what else keeps this broker from using it.
 func (r *Reporter) describeStore(store archive.StoreStatus) report.Store {
-	described := report.Store{OK: store.OK, URL: r.Broker.Store.URL, Attached: r.Broker.Store.Attached, LastError: store.LastError}
-	described.Checksum, described.Warnings = store.Checksum, slices.Concat(store.Warnings, r.Parts.Sweeper.Warnings(), r.growthWarnings())
+	described := report.Store{
+		OK:        store.OK,
+		URL:       r.Broker.Store.URL,
+		Attached:  r.Broker.Store.Attached,
+		LastError: store.LastError,
+	}
+	described.Checksum, described.Warnings = store.Checksum,
+		slices.Concat(store.Warnings, r.Parts.Sweeper.Warnings(), r.growthWarnings())
 	described.RecoveryWindowMs = r.recoveryWindowMs()
 	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" && !described.Attached {
 		described.Warnings = append(described.Warnings, warning)

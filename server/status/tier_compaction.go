@@ -23,7 +23,8 @@ func (r *Reporter) tierCompaction(tp cluster.TopicPartition, settings config.Top
 	case !settings.Tiered || settings.TierCompacted:
 		return nil
 	case sum.Importing():
-		s.Activity, s.Detail = tiercompaction.Importing, "the log was compacted before, so local segments stay until all of it is uploaded"
+		s.Activity, s.Detail = tiercompaction.Importing,
+			"the log was compacted before, so local segments stay until all of it is uploaded"
 	case settings.CleanupPolicy.Compact():
 		s.Activity = report.CompactionNotRequested
 		s.Detail = "off: a broker default does not compact a tiered topic; set cleanup.policy on the topic itself"

@@ -85,7 +85,11 @@ func (r *Reporter) topicConfigOverrides(t *image.Topic) (list []report.ConfigSou
 
 func (r *Reporter) describePartition(t *image.Topic, index int32) report.PartitionState {
 	tp := cluster.TopicPartition{Topic: t.ID, Partition: index}
-	p := report.PartitionState{Partition: index, Leader: t.Partitions[index].Leader, LeaderEpoch: t.Partitions[index].LeaderEpoch}
+	p := report.PartitionState{
+		Partition:   index,
+		Leader:      t.Partitions[index].Leader,
+		LeaderEpoch: t.Partitions[index].LeaderEpoch,
+	}
 	p.Attachment = r.describeAttachment(t, tp, r.Now())
 	o, err := r.Replicas.DescribeReplica(tp)
 	if err != nil {
@@ -119,7 +123,12 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 		if c.Seen {
 			d := c.Dirt
 			p.DirtyRatio = &d.Ratio
-			p.LocalCompaction = &report.LocalCompaction{LiveBytes: d.CleanBytes - d.DeadBytes, DeadBytes: d.DeadBytes, UnindexedBytes: d.DirtyBytes, EndOffset: d.Bound}
+			p.LocalCompaction = &report.LocalCompaction{
+				LiveBytes:      d.CleanBytes - d.DeadBytes,
+				DeadBytes:      d.DeadBytes,
+				UnindexedBytes: d.DirtyBytes,
+				EndOffset:      d.Bound,
+			}
 		}
 	}
 	return p
@@ -162,7 +171,8 @@ func nextRetentionText(o replicas.ReplicaReport) string {
 		why = append(why, fmt.Sprintf("%d %s", c, r))
 	}
 	slices.Sort(why)
-	return fmt.Sprintf("removes %d local segments with %s: %s", len(o.Plan.Removals), units.Bytes(bytes), strings.Join(why, ", "))
+	return fmt.Sprintf("removes %d local segments with %s: %s",
+		len(o.Plan.Removals), units.Bytes(bytes), strings.Join(why, ", "))
 }
 
 // describeOldestOpenTransaction describes a partition's earliest open transaction, or returns nil.

@@ -63,7 +63,8 @@ func (r *Reporter) ledOffsetsByTopic(topic cluster.TopicID) map[string]ledOffset
 // recordCounts counts the offsets of topics, with one call to each broker.
 func (r *Reporter) recordCounts(ctx context.Context, q Query) (map[string]report.RecordCount, error) {
 	answers, _ := ledOffsetsCall.gather(ctx, r, q) // a silent leader's topics are left out
-	// No log remembers for good whether it holds a marker, so the cluster's first transactional id puts all topics in doubt.
+	// No log remembers for good whether it holds a marker, so the cluster's first transactional id puts all topics in
+	// doubt.
 	_, transactions := q.img.Topic(cluster.TransactionsTopic)
 	counts := map[string]report.RecordCount{}
 	for t := range q.img.Topics() {
@@ -80,7 +81,10 @@ func (r *Reporter) recordCounts(ctx context.Context, q Query) (map[string]report
 			continue
 		}
 		mayBeCompacted := !q.showsConfigs(t) || r.topicConfig(t).CleanupPolicy.Compact()
-		counts[t.Name] = report.RecordCount{Offsets: sum.Offsets, Sparse: transactions || mayBeCompacted || t.IsMirror() || t.IsAttached()}
+		counts[t.Name] = report.RecordCount{
+			Offsets: sum.Offsets,
+			Sparse:  transactions || mayBeCompacted || t.IsMirror() || t.IsAttached(),
+		}
 	}
 	return counts, nil
 }

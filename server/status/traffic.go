@@ -28,7 +28,8 @@ type trafficCount struct {
 // trafficCounts is a sample of the byte counters of all replicas. A reopened replica has a new key.
 type trafficCounts map[weak.Pointer[partition.Partition]]trafficCount
 
-// trafficMeter computes per-topic byte rates from the replicas' counters. It samples the counters only when measure is called.
+// trafficMeter computes per-topic byte rates from the replicas' counters. It samples the counters only when measure is
+// called.
 type trafficMeter struct {
 	mu     sync.Mutex
 	at     time.Time // when counts was sampled
@@ -55,7 +56,10 @@ func (m *trafficMeter) measure(read func() trafficCounts) map[string]report.Rate
 	for replica, c := range counts {
 		if before := m.counts[replica]; c.in != before.in || c.out != before.out {
 			id := c.topic.String()
-			rates[id] = rates[id].Plus(report.Rate{In: float64(c.in-before.in) / seconds, Out: float64(c.out-before.out) / seconds})
+			rates[id] = rates[id].Plus(report.Rate{
+				In:  float64(c.in-before.in) / seconds,
+				Out: float64(c.out-before.out) / seconds,
+			})
 		}
 	}
 	m.at = now
@@ -77,7 +81,11 @@ func (r *Reporter) localTraffic(cluster.TopicID) map[string]report.Rate {
 // Traffic sums the rates of the topics that the caller may see.
 func (r *Reporter) Traffic(ctx context.Context, q Query) (report.Traffic, error) {
 	answers, unanswered := trafficCall.gather(ctx, r, q)
-	all := report.Traffic{Brokers: map[cluster.BrokerID]report.Rate{}, Topics: map[string]report.Rate{}, Unanswered: unanswered}
+	all := report.Traffic{
+		Brokers:    map[cluster.BrokerID]report.Rate{},
+		Topics:     map[string]report.Rate{},
+		Unanswered: unanswered,
+	}
 	shown := map[string]bool{}
 	for t := range q.img.Topics() {
 		shown[t.ID.String()] = q.includesTopic(t)

@@ -27,7 +27,12 @@ func (r *Reporter) verifyStore(ctx context.Context, q Query) (verify.Progress, e
 	if err := errors.Join(rateErr, seenErr, ageErr); err != nil {
 		return verify.Progress{}, err
 	}
-	req := verify.Request{ID: asked.Get("run") + " " + q.caller.Principal, WholeStore: q.topic == nil, BytesPerSecond: rate, Seen: seen}
+	req := verify.Request{
+		ID:             asked.Get("run") + " " + q.caller.Principal,
+		WholeStore:     q.topic == nil,
+		BytesPerSecond: rate,
+		Seen:           seen,
+	}
 	req.NewerThan = newerThan
 	for t := range q.img.Topics() {
 		if q.includesTopic(t) {

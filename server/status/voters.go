@@ -8,8 +8,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// WatchVoters records which configured quorum voters join the cluster while this process runs. That lets missingVoters tell a
-// voter that never joined from a voter removed by `cluster forget`, which leaves no trace in the metadata.
+// WatchVoters records which configured quorum voters join the cluster while this process runs. That lets missingVoters
+// tell a voter that never joined from a voter removed by `cluster forget`, which leaves no trace in the metadata.
 func (r *Reporter) WatchVoters() (stop func()) {
 	voters := r.Broker.Voters
 	if len(voters) < 2 {

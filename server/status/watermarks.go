@@ -19,9 +19,11 @@ const (
 	watermarksMethod = "status.watermarks"
 )
 
-// Watermarks returns the partitions' high watermarks, using one request per leader. If a leader does not answer, the value comes
-// from an in-sync replica on this broker; if there is no such replica, the partition is omitted.
-func (r *Reporter) Watermarks(img *image.Image, partitions []cluster.TopicPartition) map[cluster.TopicPartition]cluster.Offset {
+// Watermarks returns the partitions' high watermarks, using one request per leader. If a leader does not answer, the
+// value comes from an in-sync replica on this broker; if there is no such replica, the partition is omitted.
+func (r *Reporter) Watermarks(
+	img *image.Image, partitions []cluster.TopicPartition,
+) map[cluster.TopicPartition]cluster.Offset {
 	self := r.Self
 	ends, elsewhere := map[cluster.TopicPartition]cluster.Offset{}, map[cluster.BrokerID][]cluster.TopicPartition{}
 	for _, tp := range partitions {
@@ -56,7 +58,9 @@ func (r *Reporter) Watermarks(img *image.Image, partitions []cluster.TopicPartit
 }
 
 // serveWatermarks serves watermarksMethod. A partition that this broker does not lead gets -1.
-func (r *Reporter) serveWatermarks(_ context.Context, _ peer.Identity, partitions []cluster.TopicPartition) ([]cluster.Offset, error) {
+func (r *Reporter) serveWatermarks(
+	_ context.Context, _ peer.Identity, partitions []cluster.TopicPartition,
+) ([]cluster.Offset, error) {
 	if !r.Serving() || r.Replicas == nil {
 		return nil, errNotServing
 	}

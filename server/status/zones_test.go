@@ -29,13 +29,25 @@ func TestTrafficBetweenZonesShowsOnlyWhatTheCallerMaySee(t *testing.T) {
 	usage := &report.ZoneUsage{PutsFail: true}
 	usage.Clients = []billing.ZoneClient{{Identity: traffic.Identity{ClientID: "pay-day"}}}
 	for topic := range img.Topics() {
-		usage.Flows = append(usage.Flows, billing.FlowBytes{Flow: traffic.Flow{Topic: topic.ID, Reach: traffic.UnknownZone}, Bytes: billing.Bytes{SinceStart: 7}})
+		usage.Flows = append(usage.Flows, billing.FlowBytes{
+			Flow:  traffic.Flow{Topic: topic.ID, Reach: traffic.UnknownZone},
+			Bytes: billing.Bytes{SinceStart: 7},
+		})
 	}
 	acl := func(principal string, resource access.ResourceType, name string, op access.Operation) access.Row {
-		return access.ACL{Resource: resource, Pattern: access.Literal, Name: name, Principal: principal, Host: "*", Operation: op, Permission: access.Allow}.Row()
+		return access.ACL{
+			Resource:   resource,
+			Pattern:    access.Literal,
+			Name:       name,
+			Principal:  principal,
+			Host:       "*",
+			Operation:  op,
+			Permission: access.Allow,
+		}.Row()
 	}
 	tables, err := access.Tables{}.Apply([]access.Row{
-		acl("User:shop", access.Topic, "shop", access.Describe), acl("User:ops", access.Cluster, access.ClusterName, access.DescribeConfigs),
+		acl("User:shop", access.Topic, "shop", access.Describe),
+		acl("User:ops", access.Cluster, access.ClusterName, access.DescribeConfigs),
 	})
 	require.NoError(t, err)
 	a := authorizer.New(config.Broker{Authorizer: true}, func() access.Table[access.ACL] { return tables.ACLs }, nil)

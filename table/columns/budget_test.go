@@ -34,29 +34,37 @@ var expansions = map[string]func(n int, long string) written{
 		return protobuf(`message M { repeated E x = 1; } enum E { `+long+` = 0; }`, "!\x00"+strings.Repeat("\x08\x00", n))
 	},
 	"field names in JSON text": func(n int, long string) written {
-		return protobuf(`message M { repeated M x = 1; optional int32 `+long+` = 2; }`, "!\x00"+strings.Repeat("\x0a\x00", n))
+		return protobuf(`message M { repeated M x = 1; optional int32 `+long+` = 2; }`,
+			"!\x00"+strings.Repeat("\x0a\x00", n))
 	},
 	"names of reused types": func(_ int, long string) written {
-		return protobuf(numbered(10, `message M<i> { M<next> a = 1; M<next> b = 2; }`, " ")+`message M10 { int32 `+long+` = 1; }`, "!\x00\x0a\x00")
+		return protobuf(numbered(10, `message M<i> { M<next> a = 1; M<next> b = 2; }`, " ")+`message M10 { int32 `+long+
+			` = 1; }`, "!\x00\x0a\x00")
 	},
 	"paths": func(n int, long string) written {
-		return jsonRoot(`{"properties": {"`+long+`": {"properties": {`+numbered(n/40+1, `"f<i>": {}`, ",")+`}}}}`, `{"`+long+`": {}}`)
+		return jsonRoot(`{"properties": {"`+long+`": {"properties": {`+numbered(n/40+1, `"f<i>": {}`, ",")+`}}}}`,
+			`{"`+long+`": {}}`)
 	},
 	"null records": func(n int, _ string) written {
-		return avroItems(`["null", {"type": "record", "name": "W", "fields": [`+numbered(n/40+1, `{"name": "f<i>", "type": "long"}`, ",")+`]}]`, n, "\x00")
+		return avroItems(`["null", {"type": "record", "name": "W", "fields": [`+
+			numbered(n/40+1, `{"name": "f<i>", "type": "long"}`, ",")+`]}]`, n, "\x00")
 	},
 	"empty objects": func(n int, _ string) written {
-		return jsonField(arrayOf(`{"properties": {`+numbered(n/40+1, `"f<i>": {}`, ",")+`}}`), `[`+strings.Repeat(`{},`, n)+`{}]`)
+		return jsonField(arrayOf(`{"properties": {`+numbered(n/40+1, `"f<i>": {}`, ",")+`}}`),
+			`[`+strings.Repeat(`{},`, n)+`{}]`)
 	},
 	"inherited properties": func(n int, _ string) written {
-		return jsonRoot(`{"properties": {`+numbered(n/40+1, `"f<i>": {"type": "object", "allOf": [{"$ref": "#"}]}`, ",")+`}}`, `{"f0": {}}`)
+		return jsonRoot(`{"properties": {`+numbered(n/40+1, `"f<i>": {"type": "object", "allOf": [{"$ref": "#"}]}`, ",")+
+			`}}`, `{"f0": {}}`)
 	},
 	"scales": func(n int, _ string) written {
-		return avroItems(fmt.Sprintf(`{"type": "bytes", "logicalType": "decimal", "precision": %d, "scale": %[1]d}`, n), n, "\x02\x01")
+		return avroItems(fmt.Sprintf(`{"type": "bytes", "logicalType": "decimal", "precision": %d, "scale": %[1]d}`, n),
+			n, "\x02\x01")
 	},
 	"scales in values": func(n int, _ string) written {
 		inner := binary.AppendVarint([]byte("\x02\x01"), int64(-n))
-		return avroItems(`{"type": "bytes", "logicalType": "big-decimal"}`, n, string(append([]byte{byte(2 * len(inner))}, inner...)))
+		return avroItems(`{"type": "bytes", "logicalType": "big-decimal"}`,
+			n, string(append([]byte{byte(2 * len(inner))}, inner...)))
 	},
 }
 
@@ -97,7 +105,8 @@ func TestASmallInputMakesASmallRow(t *testing.T) {
 				require.Less(t, output, min(1<<20+4*estimate, 2*format.MaxValueBytes), "the estimate bounds a batch")
 				require.Less(t, allocated, min(32<<20+20_000*input, 6*format.MaxValueBytes))
 				require.Less(t, len(table.labels), 2*schemaBudgetBytes)
-				require.JSONEq(t, `{"next": 1}`, filled(t, table.row(t, jsonRoot(`{"properties": {"next": {"type": "integer"}}}`, `{"next": 1}`))))
+				require.JSONEq(t, `{"next": 1}`,
+					filled(t, table.row(t, jsonRoot(`{"properties": {"next": {"type": "integer"}}}`, `{"next": 1}`))))
 			}
 		})
 	}

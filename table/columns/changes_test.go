@@ -63,13 +63,17 @@ func TestWhereAValueGoesAfterAChange(t *testing.T) {
 	check(`{"x": {"cents": 5}}`, paid, avroField(both, `{"n.Paid": {"cents": 5}}`))
 	check(`{"x_Back": {"cents": 5}}`, paid, avroField(both, `{"n.Back": {"cents": 5}}`))
 	check(`{"x": {"cents": 5}}`, paid, avroField(cents("other.Paid"), `{"cents": 5}`))
-	check(`{"x_Paid": {"cents": 5}}`, paid, avroField(`[`+cents("other.Paid")+`,`+cents("Paid")+`]`, `{"other.Paid": {"cents": 5}}`))
+	check(`{"x_Paid": {"cents": 5}}`,
+		paid, avroField(`[`+cents("other.Paid")+`,`+cents("Paid")+`]`, `{"other.Paid": {"cents": 5}}`))
 	check(`{"x": {"cents": 5}}`, paid, avroField(`{"aliases": ["Paid"], `+cents("Settled")[1:], `{"cents": 5}`))
 	check(`{"cents": 5}`, avroRoot(cents("Paid"), `{"cents": 1}`), avroRoot(both, `{"Paid": {"cents": 5}}`))
-	check(`{"value": {"Back": null, "Paid": {"cents": 1}}}`, avroRoot(both, `{"Paid": {"cents": 5}}`), avroRoot(cents("Paid"), `{"cents": 1}`))
+	check(`{"value": {"Back": null, "Paid": {"cents": 1}}}`,
+		avroRoot(both, `{"Paid": {"cents": 5}}`), avroRoot(cents("Paid"), `{"cents": 1}`))
 
-	check(`{"x_list": ["a"]}`, protobuf(`message M { string x = 1; }`, `{}`), protobuf(`message M { repeated string x = 1; }`, `{"x": ["a"]}`))
-	check(`{"x_int": -1}`, protobuf(`message M { bool x = 1; }`, `{}`), protobuf(`message M { int32 x = 1; }`, `{"x": -1}`))
+	check(`{"x_list": ["a"]}`,
+		protobuf(`message M { string x = 1; }`, `{}`), protobuf(`message M { repeated string x = 1; }`, `{"x": ["a"]}`))
+	check(`{"x_int": -1}`, protobuf(`message M { bool x = 1; }`, `{}`),
+		protobuf(`message M { int32 x = 1; }`, `{"x": -1}`))
 
 	check(`{"x": "a"}`, jsonField(`{"type": "string"}`, `"a"`), jsonField(`{}`, `"a"`))
 	check(`{"x_JSON": "1"}`, jsonField(`{"type": "string"}`, `"1"`), jsonField(`{}`, `1`))
@@ -78,7 +82,8 @@ func TestWhereAValueGoesAfterAChange(t *testing.T) {
 	check(`{"a": 1, "b": "2"}`, jsonRoot(object, `{}`), jsonRoot(`{"properties": {"b": {}}}`, `{"a": 1, "b": 2, "c": 3}`))
 	check(`{"a": 1}`, jsonRoot(object, `{}`), jsonRoot(`{}`, `{"a": 1}`))
 	check(`{"a": 1, "value": "{\"a\": 1, \"b\": 2}"}`, jsonRoot(object, `{}`), jsonRoot(`{}`, `{"a": 1, "b": 2}`))
-	check(`{"x": [{"a": null}, {"a": 1}], "_error": "field \"a\": 1e30 does not fit a long"}`, jsonField(arrayOf(object), `[{"a": 1e30}, {"a": 1}]`))
+	check(`{"x": [{"a": null}, {"a": 1}], "_error": "field \"a\": 1e30 does not fit a long"}`,
+		jsonField(arrayOf(object), `[{"a": 1e30}, {"a": 1}]`))
 }
 
 func TestRowsNameTheirType(t *testing.T) {
@@ -112,8 +117,11 @@ func (s *stored) rename(from, to string) {
 }
 
 func TestATableWithoutLabels(t *testing.T) {
-	s := unlabelled(t, `[{"id": 20, "required": false, "name": "x", "type": "time"}, {"id": 21, "required": false, "name": "_pos", "type": "long"}, {"id": 22, "required": false, "name": "_message_type", "type": "string"},
-		{"id": 23, "required": false, "name": "a_b", "doc": "holds the field \"a.b\"", "type": "long"}]`)
+	s := unlabelled(
+		t,
+		`[{"id": 20, "required": false, "name": "x", "type": "time"}, {"id": 21, "required": false, "name": "_pos", "type": "long"}, {"id": 22, "required": false, "name": "_message_type", "type": "string"},
+		{"id": 23, "required": false, "name": "a_b", "doc": "holds the field \"a.b\"", "type": "long"}]`,
+	)
 	var refused []string
 	for _, r := range s.open().SparkRefusals() {
 		refused = append(refused, r.Column)
@@ -121,16 +129,30 @@ func TestATableWithoutLabels(t *testing.T) {
 	require.Equal(t, []string{"_partition", "x", "_pos"}, refused)
 	s.rename("_pos", "place")
 	s.rename("_offset", "at")
-	w := jsonRoot(`{"title": "T", "properties": {"_pos": {"type": "integer"}, "a.b": {"type": "integer"}, "_message_type": {}, "_file": {}}}`, `{"_pos": 7, "a.b": 8, "_message_type": "m", "_file": 1}`)
+	w := jsonRoot(
+		`{"title": "T", "properties": {"_pos": {"type": "integer"}, "a.b": {"type": "integer"}, "_message_type": {}, "_file": {}}}`,
+		`{"_pos": 7, "a.b": 8, "_message_type": "m", "_file": 1}`,
+	)
 	for range 2 {
 		row := s.row(t, w)
-		for name, want := range map[string]string{"place": "7", "at": "0", "a_b": "8", "_partition": "0", "_message_type": `"\"m\""`, "_message_type_": `"T"`, "_file_": `"1"`, Partition: ""} {
+		for name, want := range map[string]string{
+			"place":          "7",
+			"at":             "0",
+			"a_b":            "8",
+			"_partition":     "0",
+			"_message_type":  `"\"m\""`,
+			"_message_type_": `"T"`,
+			"_file_":         `"1"`,
+			Partition:        "",
+		} {
 			require.Equal(t, want, string(row[name]), name)
 		}
 		s.schemas = []*iceberg.Schema{s.schema()} // another engine may expire old schemas
 	}
-	require.Contains(t, string(s.row(t, avroField(`{"type": "int", "logicalType": "time-millis"}`, `"09:30:00"`))["x"]), "09:30:00")
-	require.Equal(t, "9", string(s.row(t, jsonRoot(`{"properties": {"place": {"type": "integer"}}}`, `{"place": 9}`))["place"]))
+	require.Contains(t, string(s.row(t, avroField(`{"type": "int", "logicalType": "time-millis"}`, `"09:30:00"`))["x"]),
+		"09:30:00")
+	require.Equal(t, "9",
+		string(s.row(t, jsonRoot(`{"properties": {"place": {"type": "integer"}}}`, `{"place": 9}`))["place"]))
 }
 
 func TestARecordOfUnknownNameIsNotGuessed(t *testing.T) {
@@ -138,13 +160,17 @@ func TestARecordOfUnknownNameIsNotGuessed(t *testing.T) {
 		cents("Back"): `{"x_Paid": {"cents": 5}}`,
 		`{"type": "record", "name": "Sent", "fields": [{"name": "by", "type": "int"}]}`: `{"x": {"cents": 5}}`,
 	} {
-		s := unlabelled(t, `[{"id": 20, "required": false, "name": "x", "type": {"type": "struct", "fields": [{"id": 21, "required": false, "name": "cents", "type": "int"}]}}]`)
+		s := unlabelled(
+			t,
+			`[{"id": 20, "required": false, "name": "x", "type": {"type": "struct", "fields": [{"id": 21, "required": false, "name": "cents", "type": "int"}]}}]`,
+		)
 		require.JSONEq(t, want, filled(t, s.row(t, avroField(`[`+other+`,`+cents("Paid")+`]`, `{"n.Paid": {"cents": 5}}`))))
 	}
 }
 
 func TestMessagesIncludeNestedOnes(t *testing.T) {
-	schema, err := format.Parse(protobuf(`message M { message Inner {} map<string, int32> x = 1; } message N {}`, `{}`).source)
+	schema, err := format.Parse(protobuf(`message M { message Inner {} map<string, int32> x = 1; } message N {}`,
+		`{}`).source)
 	require.NoError(t, err)
 	shapes := MessageShapes(schema, 9)
 	require.Len(t, shapes, 3)

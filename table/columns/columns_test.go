@@ -22,11 +22,18 @@ type written struct {
 }
 
 func avroField(typ, value string) written {
-	return written{format.Source{Type: format.Avro, Text: `{"type": "record", "name": "R", "namespace": "n", "fields": [{"name": "x", "type": ` + typ + `}]}`}, field1(value)}
+	return written{
+		format.Source{
+			Type: format.Avro,
+			Text: `{"type": "record", "name": "R", "namespace": "n", "fields": [{"name": "x", "type": ` + typ + `}]}`,
+		}, field1(value),
+	}
 }
 
 func jsonField(typ, value string) written {
-	return written{format.Source{Type: format.JSON, Text: `{"type": "object", "properties": {"x": ` + typ + `}}`}, "!" + field1(value)}
+	return written{
+		format.Source{Type: format.JSON, Text: `{"type": "object", "properties": {"x": ` + typ + `}}`}, "!" + field1(value),
+	}
 }
 
 func protobuf(text, value string) written {
@@ -117,11 +124,22 @@ func TestTypesAndTheirChanges(t *testing.T) {
 		{`"{\"x\":null}"`, []written{avroField(`["null", "R"]`, `{"x": null}`)}},
 		{`"2024-02-29"`, []written{avroField(`{"type": "int", "logicalType": "date"}`, `"2024-02-29"`)}},
 		{`"09:30:00"`, []written{avroField(`{"type": "int", "logicalType": "time-millis"}`, `"09:30:00"`)}},
-		{`"1.5"`, []written{avroField(`{"type": "bytes", "logicalType": "decimal", "precision": 50, "scale": 2}`, `"1.50"`)}},
+		{
+			`"1.5"`,
+			[]written{avroField(`{"type": "bytes", "logicalType": "decimal", "precision": 50, "scale": 2}`, `"1.50"`)},
+		},
 		{`[{"key":"k","value":1}]`, []written{avroField(`{"type": "map", "values": "long"}`, `{"k": 1}`)}},
 		{bad, []written{avroField(`"string"`, "!\x02\xff")}},
-		{bad, []written{avroField(`{"type": "bytes", "logicalType": "decimal", "precision": 2, "scale": 0}`, "!\x04\x7f\xff")}},
-		{bad, []written{avroField(`{"type": "long", "logicalType": "timestamp-millis"}`, "!\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01")}},
+		{
+			bad, []written{
+				avroField(`{"type": "bytes", "logicalType": "decimal", "precision": 2, "scale": 0}`, "!\x04\x7f\xff"),
+			},
+		},
+		{
+			bad, []written{
+				avroField(`{"type": "long", "logicalType": "timestamp-millis"}`, "!\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01"),
+			},
+		},
 
 		{`5000000000`, []written{avroField(`"int"`, `1`), avroField(`"long"`, `5000000000`)}},
 		{`1`, []written{avroField(`"long"`, `1`), avroField(`"int"`, `1`)}},
@@ -133,11 +151,30 @@ func TestTypesAndTheirChanges(t *testing.T) {
 
 		{`0`, []written{protobuf(`message M { int32 x = 1; }`, `{}`)}},
 		{`null`, []written{protobuf(`message M { optional int32 x = 1; }`, `{}`)}},
-		{`4294967295`, []written{protobuf(`message M { uint32 x = 1; }`, `{}`), protobuf(`message M { uint64 x = 1; }`, `{"x": "4294967295"}`)}},
+		{
+			`4294967295`, []written{
+				protobuf(`message M { uint32 x = 1; }`, `{}`), protobuf(`message M { uint64 x = 1; }`, `{"x": "4294967295"}`),
+			},
+		},
 		{`"7"`, []written{protobuf(`message M { E x = 1; } enum E { A = 0; }`, "!\x00\x08\x07")}},
-		{`"{\"y\":1}"`, []written{protobuf(`message M { E x = 1; } message E {}`, `{}`), protobuf(`message M { E x = 1; } message E { int32 y = 1; }`, `{"x": {"y": 1}}`)}},
-		{`"{\"a\":[1]}"`, []written{protobuf(`import "google/protobuf/struct.proto"; message M { google.protobuf.Struct x = 1; }`, `{"x": {"a": [1]}}`)}},
-		{`2`, []written{protobuf(`import "google/protobuf/wrappers.proto"; message M { google.protobuf.Int32Value x = 1; }`, `{"x": 2}`)}},
+		{
+			`"{\"y\":1}"`, []written{
+				protobuf(`message M { E x = 1; } message E {}`, `{}`),
+				protobuf(`message M { E x = 1; } message E { int32 y = 1; }`, `{"x": {"y": 1}}`),
+			},
+		},
+		{
+			`"{\"a\":[1]}"`, []written{
+				protobuf(`import "google/protobuf/struct.proto"; message M { google.protobuf.Struct x = 1; }`,
+					`{"x": {"a": [1]}}`),
+			},
+		},
+		{
+			`2`, []written{
+				protobuf(`import "google/protobuf/wrappers.proto"; message M { google.protobuf.Int32Value x = 1; }`,
+					`{"x": 2}`),
+			},
+		},
 
 		{`1000`, []written{jsonField(`{"type": "integer"}`, `1e3`)}},
 		{bad, []written{jsonField(`{"type": "integer"}`, `9223372036854775808`)}},
@@ -148,8 +185,16 @@ func TestTypesAndTheirChanges(t *testing.T) {
 		{bad, []written{jsonField(`{"properties": {"a": {}}, "additionalProperties": false}`, `{"b": 1}`)}},
 		{`"é\n"`, []written{jsonField(`{"anyOf": [{"type": "null"}, {"enum": ["a"]}]}`, `"\u00e9\n"`)}},
 		{`{"boolean":false,"string":null}`, []written{jsonField(`{"type": ["string", "boolean"]}`, `false`)}},
-		{`"{\"a\": 1}"`, []written{jsonField(`{"oneOf": [{"properties": {"a": {}}}, {"properties": {"b": {}}}]}`, `{"a": 1}`)}},
-		{`{"a":1,"b":true}`, []written{jsonField(`{"allOf": [{"properties": {"a": {"type": "integer"}}}, {"properties": {"b": {"type": "boolean"}}}]}`, `{"a": 1, "b": true}`)}},
+		{
+			`"{\"a\": 1}"`,
+			[]written{jsonField(`{"oneOf": [{"properties": {"a": {}}}, {"properties": {"b": {}}}]}`, `{"a": 1}`)},
+		},
+		{
+			`{"a":1,"b":true}`, []written{
+				jsonField(`{"allOf": [{"properties": {"a": {"type": "integer"}}}, {"properties": {"b": {"type": "boolean"}}}]}`,
+					`{"a": 1, "b": true}`),
+			},
+		},
 		{`["{\"x\": []}"]`, []written{jsonField(`{"type": "array", "items": {"$ref": "#"}}`, `[{"x": []}]`)}},
 	} {
 		_, row := lastRow(t, c.written...)
@@ -168,11 +213,24 @@ func TestNamesStayPairedWithTheirFields(t *testing.T) {
 		for i, name := range names {
 			names[i] = fmt.Sprintf(`%q: {"type": "integer"}`, name)
 		}
-		return written{format.Source{Type: format.JSON, Text: `{"properties": {` + strings.Join(names, ",") + `}}`}, "!" + value}
+		return written{
+			format.Source{Type: format.JSON, Text: `{"properties": {` + strings.Join(names, ",") + `}}`}, "!" + value,
+		}
 	}
 	_, row := lastRow(t, object(`{}`, "ID", "_Offset", "a.b"),
-		object(`{"id": 1, "ID": 2, "_offset": 3, "_Offset": 4, "a_b": 5, "a.b": 6, "": 7, "_timestamp_day": 8}`, "id", "ID", "_offset", "_Offset", "a_b", "a.b", "", "_timestamp_day"))
-	for name, want := range map[string]string{"id_": "1", "ID": "2", "_offset__": "3", "_Offset_": "4", "a_b_": "5", "a_b": "6", "_": "7", "_timestamp_day_": "8", "_offset": "0"} {
+		object(`{"id": 1, "ID": 2, "_offset": 3, "_Offset": 4, "a_b": 5, "a.b": 6, "": 7, "_timestamp_day": 8}`,
+			"id", "ID", "_offset", "_Offset", "a_b", "a.b", "", "_timestamp_day"))
+	for name, want := range map[string]string{
+		"id_":             "1",
+		"ID":              "2",
+		"_offset__":       "3",
+		"_Offset_":        "4",
+		"a_b_":            "5",
+		"a_b":             "6",
+		"_":               "7",
+		"_timestamp_day_": "8",
+		"_offset":         "0",
+	} {
 		require.Equal(t, want, string(row[name]), name)
 	}
 }
@@ -184,7 +242,12 @@ func TestAValueThatIsNoRecord(t *testing.T) {
 
 func TestAvroReferences(t *testing.T) {
 	w := avroField(`"other.A"`, `{"a": 1}`)
-	w.source.Imports = []format.Import{{Name: "other.A", Source: format.Source{Type: format.Avro, Text: `{"type": "record", "name": "other.A", "fields": [{"name": "a", "type": "int"}]}`}}}
+	w.source.Imports = []format.Import{{
+		Name: "other.A", Source: format.Source{
+			Type: format.Avro,
+			Text: `{"type": "record", "name": "other.A", "fields": [{"name": "a", "type": "int"}]}`,
+		},
+	}}
 	_, row := lastRow(t, w)
 	require.JSONEq(t, `{"a":1}`, string(row["x"]))
 }
@@ -199,7 +262,14 @@ func TestASmallSchemaCannotMakeMillionsOfColumns(t *testing.T) {
 }
 
 func TestMillis(t *testing.T) {
-	for millis, want := range map[int64]int64{-1: -1, 1700000000123: 1700000000123, 1e14: 1e14, 1700000000123456: timestampMillisMax, 1 << 58: timestampMillisMax, -1e15: timestampMillisMin} {
+	for millis, want := range map[int64]int64{
+		-1:               -1,
+		1700000000123:    1700000000123,
+		1e14:             1e14,
+		1700000000123456: timestampMillisMax,
+		1 << 58:          timestampMillisMax,
+		-1e15:            timestampMillisMin,
+	} {
 		require.Equal(t, want, TimestampMillis(&kgo.Record{Timestamp: time.UnixMilli(millis)}), millis)
 	}
 }

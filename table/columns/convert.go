@@ -16,8 +16,8 @@ const budgetBytesPerCell, budgetBytesPerConvertedValue = 8, 32
 
 var errNoColumn = fmt.Errorf("no column holds the value: %w", errTooManyColumns)
 
-// conversion converts decoded values to the types of their table columns. It runs before anything is written, because Arrow
-// cannot undo a partly appended row. A converted struct keeps only its non-null children.
+// conversion converts decoded values to the types of their table columns. It runs before anything is written, because
+// Arrow cannot undo a partly appended row. A converted struct keeps only its non-null children.
 type conversion struct {
 	decoding
 	routes  map[columnAndType][][]*column // the columns to try for each field of a struct, or for a branch
@@ -94,7 +94,8 @@ func (co *conversion) convertRecord(c *column, t *node, v *value) (value, bool) 
 		if !ok || !v.children[i].set {
 			continue
 		}
-		if h, of := holders[i], f.unwrapOptional(); h != nil && h[0].holdsAllValuesOf(of) && h[0].acceptsAvroName(of, of) { // the fast path, which most fields take
+		// the fast path, which most fields take
+		if h, of := holders[i], f.unwrapOptional(); h != nil && h[0].holdsAllValuesOf(of) && h[0].acceptsAvroName(of, of) {
 			v.children[i].at = h[0].at
 			out.children = append(out.children, v.children[i])
 		} else if child, held := co.convertForFirstFittingColumn(holders[i], f.node, f.node, &v.children[i]); held {
@@ -120,7 +121,8 @@ func (co *conversion) convertListOrMap(c *column, t *node, v *value) (value, boo
 	if co.spend(0, len(v.children)/len(c.children)*c.cells*budgetBytesPerCell) != nil {
 		return value{}, false
 	}
-	if element := t.fields[0].unwrapOptional(); c.kind == kindList && c.children[0].holdsAllValuesOf(element) && c.children[0].acceptsAvroName(element, element) {
+	if element := t.fields[0].unwrapOptional(); c.kind == kindList && c.children[0].holdsAllValuesOf(element) &&
+		c.children[0].acceptsAvroName(element, element) {
 		return *v, true
 	}
 	out, ok := co.allocConvertedValue(len(v.children))
@@ -131,8 +133,8 @@ func (co *conversion) convertListOrMap(c *column, t *node, v *value) (value, boo
 	return out, ok
 }
 
-// decodeJSONAs decodes JSON text as the column's type, so that values stay in the same column after their schema becomes less
-// strict. Even when it returns false, the result has those fields of an object that fit.
+// decodeJSONAs decodes JSON text as the column's type, so that values stay in the same column after their schema
+// becomes less strict. Even when it returns false, the result has those fields of an object that fit.
 func (co *conversion) decodeJSONAs(c *column, text []byte) (value, bool) {
 	lost, partial := co.lost, co.partial
 	defer func() { co.lost, co.partial = lost, partial }()
@@ -142,7 +144,8 @@ func (co *conversion) decodeJSONAs(c *column, text []byte) (value, bool) {
 		return value{}, false
 	}
 	v, err := co.jsonDocument(t, text)
-	if err != nil || (t.kind == kindDouble && math.Abs(v.f) >= 1<<53 && !slices.ContainsFunc(text, func(b byte) bool { return b == '.' || b > '9' })) {
+	if err != nil || (t.kind == kindDouble && math.Abs(v.f) >= 1<<53 &&
+		!slices.ContainsFunc(text, func(b byte) bool { return b == '.' || b > '9' })) {
 		return value{}, false // a double would round such an integer
 	}
 	out, ok := co.convert(c, t, t, &v)
@@ -176,8 +179,8 @@ func (co *conversion) jsonTypeFor(c *column) *node {
 	return t
 }
 
-// convertScalar converts a scalar to the column's type, but only if the conversion is lossless. Schema registries allow such type
-// changes, for example from int to double or from string to bytes.
+// convertScalar converts a scalar to the column's type, but only if the conversion is lossless. Schema registries allow
+// such type changes, for example from int to double or from string to bytes.
 func convertScalar(c *column, t *node, v *value) (value, bool) {
 	switch {
 	case c.kind == kindTime && t.kind == kindTime:

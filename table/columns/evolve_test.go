@@ -72,7 +72,12 @@ func (e *evolution) random(depth int, repeated bool) *model {
 // change keeps all earlier samples valid.
 func (e *evolution) change() {
 	m := e.models[e.IntN(len(e.models))]
-	switch wider := map[string][]string{"int": {"long", "double"}, "long": {"double"}, "float": {"double"}, "string": {"bytes"}}[m.kind]; {
+	switch wider := map[string][]string{
+		"int":    {"long", "double"},
+		"long":   {"double"},
+		"float":  {"double"},
+		"string": {"bytes"},
+	}[m.kind]; {
 	case e.IntN(4) == 0 && m.other == nil && e.language != format.Protobuf:
 		m.other = e.model("record", 2)
 	case e.IntN(4) == 0 && e.language == format.JSON:
@@ -97,9 +102,10 @@ func (m *model) avro() string {
 	text := `"` + m.kind + `"`
 	switch m.kind {
 	case "record":
-		text = fmt.Sprintf(`{"type": "record", "name": "R%d", "fields": [%s]}`, m.id, joined(m.children, ",", func(k *model) string {
-			return fmt.Sprintf(`{"name": "f%d", "default": null, "type": ["null", %s]}`, k.id, k.avro())
-		}))
+		text = fmt.Sprintf(`{"type": "record", "name": "R%d", "fields": [%s]}`,
+			m.id, joined(m.children, ",", func(k *model) string {
+				return fmt.Sprintf(`{"name": "f%d", "default": null, "type": ["null", %s]}`, k.id, k.avro())
+			}))
 	case "array":
 		text = arrayOf(`[` + m.children[0].avro() + `]`)
 	case "map":
@@ -112,12 +118,15 @@ func (m *model) avro() string {
 }
 
 func (m *model) jsonSchema() string {
-	text := `{"type": "` + strings.NewReplacer("int", "integer", "long", "integer", "float", "number", "double", "number", "bytes", "string").Replace(m.kind) + `"}`
+	text := `{"type": "` + strings.NewReplacer("int", "integer", "long", "integer", "float", "number", "double", "number",
+		"bytes", "string").Replace(m.kind) + `"}`
 	switch {
 	case m.loose:
 		return `{}`
 	case m.kind == "record":
-		text = `{"properties": {` + joined(m.children, ",", func(k *model) string { return fmt.Sprintf(`"f%d": %s`, k.id, k.jsonSchema()) }) + `}}`
+		text = `{"properties": {` + joined(m.children, ",", func(k *model) string {
+			return fmt.Sprintf(`"f%d": %s`, k.id, k.jsonSchema())
+		}) + `}}`
 	case m.kind == "array":
 		text = arrayOf(m.children[0].jsonSchema())
 	case m.kind == "map":
@@ -142,7 +151,9 @@ func (m *model) protoType(label string) string {
 }
 
 func (m *model) protoMessage() string {
-	return fmt.Sprintf("message R%d { %s }", m.id, joined(m.children, " ", func(k *model) string { return fmt.Sprintf("%s f%d = %[2]d;", k.protoType("optional "), k.id) }))
+	return fmt.Sprintf("message R%d { %s }", m.id, joined(m.children, " ", func(k *model) string {
+		return fmt.Sprintf("%s f%d = %[2]d;", k.protoType("optional "), k.id)
+	}))
 }
 
 func (e *evolution) sample(m *model) sample {

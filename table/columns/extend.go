@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// A nested value that would exceed this depth or column count is stored as JSON text. Otherwise a small schema that reuses
-	// its types could expand to millions of columns.
+	// A nested value that would exceed this depth or column count is stored as JSON text. Otherwise a small schema that
+	// reuses its types could expand to millions of columns.
 	columnDepthMax = 12
 	columnsMax     = 2000
 
-	// Limits on the work and memory for one schema. Each column counts as budgetBytesPerColumn plus its path, which Parquet repeats.
+	// Limits on the work and memory for one schema. Each column counts as budgetBytesPerColumn plus its path, which
+	// Parquet repeats.
 	schemaBudgetSteps, schemaBudgetBytes = 4 << 20, 2 << 20
 	budgetBytesPerColumn                 = 200
 	// tableColumnsMax bounds the columns of all schemas together.
@@ -27,8 +28,8 @@ const (
 
 var errTooManyColumns = errors.New("the schema needs too many columns, or their names are too long")
 
-// InitialSchema returns the schema of a new table. It returns no column labels (see label), because they are keyed by field id
-// and the Iceberg catalog assigns new ids.
+// InitialSchema returns the schema of a new table. It returns no column labels (see label), because they are keyed by
+// field id and the Iceberg catalog assigns new ids.
 func InitialSchema() *iceberg.Schema {
 	l := Open(iceberg.NewSchema(0), 0, "", nil)
 	l.newExtender(math.MaxInt).addFields(l.root, originalBuiltins, true)
@@ -36,9 +37,9 @@ func InitialSchema() *iceberg.Schema {
 	return schema
 }
 
-// Extend adds the built-in columns, and the columns needed for all values of the given record schemas. It widens column types as
-// Iceberg allows, and never drops or narrows a column. A schema that exceeds its size limits adds nothing, which leaves room for
-// other schemas.
+// Extend adds the built-in columns, and the columns needed for all values of the given record schemas. It widens column
+// types as Iceberg allows, and never drops or narrows a column. A schema that exceeds its size limits adds nothing,
+// which leaves room for other schemas.
 func (l *Layout) Extend(shapes ...*Shape) {
 	l.newExtender(math.MaxInt).addFields(l.root, builtinColumns, true)
 	for _, shape := range shapes {
@@ -67,7 +68,11 @@ type layoutExtender struct {
 }
 
 func (l *Layout) newExtender(budgetBytes int) *layoutExtender {
-	return &layoutExtender{Layout: l, budget: format.NewBudget(schemaBudgetSteps, budgetBytes, errTooManyColumns), before: map[*column]column{l.root: *l.root}}
+	return &layoutExtender{
+		Layout: l,
+		budget: format.NewBudget(schemaBudgetSteps, budgetBytes, errTooManyColumns),
+		before: map[*column]column{l.root: *l.root},
+	}
 }
 
 func (e *layoutExtender) spend(steps, bytes int) bool { return e.budget.Spend(steps, bytes) == nil }
@@ -120,14 +125,16 @@ func (e *layoutExtender) addFields(parent *column, record *node, builtin bool) {
 	}
 }
 
-// adaptColumnsUntilTypeFits widens each column in turn until one can store every value of type t, and reports whether one can.
+// adaptColumnsUntilTypeFits widens each column in turn until one can store every value of type t, and reports whether
+// one can.
 func (e *layoutExtender) adaptColumnsUntilTypeFits(columns []*column, t, enclosingUnion *node) bool {
 	if !e.spend(len(columns), 0) {
 		return false
 	}
 	columns = candidateColumns(columns, t)
 	for i, c := range columns {
-		// Keep the column's type fixed if widening it would divert values that so far went to a later column of the same field.
+		// Keep the column's type fixed if widening it would divert values that so far went to a later column of the same
+		// field.
 		competes := func(later *column) bool {
 			bothNumeric := later.kind.numeric() && c.kind.numeric()
 			return later.Further && (later.kind == c.kind || bothNumeric)
@@ -175,8 +182,8 @@ func (e *layoutExtender) adaptColumn(c *column, t, enclosingUnion *node, keepTyp
 	return true
 }
 
-// completeLabel adds the Avro type name or text kind to a column label from an older release that lacks it. If several branches
-// of a union could be the column's type, it records none of them.
+// completeLabel adds the Avro type name or text kind to a column label from an older release that lacks it. If several
+// branches of a union could be the column's type, it records none of them.
 func (e *layoutExtender) completeLabel(c *column, t, enclosingUnion *node, keepType bool) {
 	if c.kind == kindString && c.Text == "" && (t.kind == kindString || e.storesAsJSONText(c, t)) {
 		if t.kind != kindString {
@@ -196,7 +203,8 @@ func (e *layoutExtender) completeLabel(c *column, t, enclosingUnion *node, keepT
 		return
 	}
 	for _, b := range enclosingUnion.branches() {
-		if !e.spend(1+len(b.fields)+len(b.aliases), 0) || (b.node != t && b.kind == t.kind && (c.mayBeRenamedTo(b.node) || !c.mayBeRenamedTo(t))) {
+		if !e.spend(1+len(b.fields)+len(b.aliases), 0) ||
+			(b.node != t && b.kind == t.kind && (c.mayBeRenamedTo(b.node) || !c.mayBeRenamedTo(t))) {
 			return
 		}
 	}
@@ -222,7 +230,8 @@ func (e *layoutExtender) addColumn(parent *column, l label, t *node) {
 		name += "_" + as
 	}
 	name = sanitizeName(name)
-	for (parent.byLowerName[strings.ToLower(name)] != nil || (parent == e.root && isReserved(name))) && e.spend(len(name), 0) {
+	for (parent.byLowerName[strings.ToLower(name)] != nil || (parent == e.root && isReserved(name))) &&
+		e.spend(len(name), 0) {
 		name += "_"
 	}
 	c := e.newColumn(parent, name, l, t)

@@ -67,7 +67,8 @@ type jsonTypeBuilder struct {
 func (j *jsonTypeBuilder) applicableSchemas(s *jsonschema.Schema) []*jsonschema.Schema {
 	all, seen := []*jsonschema.Schema{s}, map[*jsonschema.Schema]bool{s: true}
 	for i := 0; i < len(all); i++ {
-		if p := all[i]; j.budget.Spend(1+len(p.AllOf)+len(p.AnyOf)+len(p.OneOf), len(cmp.Or(p.Enum, new(jsonschema.Enum)).Values)) != nil {
+		if p := all[i]; j.budget.Spend(1+len(p.AllOf)+len(p.AnyOf)+len(p.OneOf),
+			len(cmp.Or(p.Enum, new(jsonschema.Enum)).Values)) != nil {
 			return nil
 		}
 		next := append([]*jsonschema.Schema{all[i].Ref, all[i].RecursiveRef}, all[i].AllOf...)
@@ -110,7 +111,9 @@ func typesOf(s *jsonschema.Schema) []string {
 }
 
 func (j *jsonTypeBuilder) node(s *jsonschema.Schema) *node {
-	all := slices.DeleteFunc(j.applicableSchemas(s), func(p *jsonschema.Schema) bool { return typesOf(p) == nil && len(alternatives(p)) < 2 })
+	all := slices.DeleteFunc(j.applicableSchemas(s), func(p *jsonschema.Schema) bool {
+		return typesOf(p) == nil && len(alternatives(p)) < 2
+	})
 	if len(all) == 0 {
 		return scalarTypeNode(kindJSON)
 	}
@@ -141,7 +144,8 @@ func (j *jsonTypeBuilder) node(s *jsonschema.Schema) *node {
 	return jsonUnion(t, branches)
 }
 
-// jsonUnion makes t a union if the first character of a JSON value identifies its branch. Otherwise t becomes JSON text.
+// jsonUnion makes t a union if the first character of a JSON value identifies its branch. Otherwise t becomes JSON
+// text.
 func jsonUnion(t *node, branches []*node) *node {
 	seen := map[jsontext.Kind]bool{0: true}
 	for _, b := range branches {
@@ -159,8 +163,23 @@ func jsonUnion(t *node, branches []*node) *node {
 }
 
 var (
-	jsonTypes = map[string]kind{"boolean": kindBool, "integer": kindLong, "number": kindDouble, "string": kindString, "array": kindList, "object": kindStruct}
-	jsonKinds = [kindMap + 1]jsontext.Kind{kindBool: 't', kindLong: '0', kindDouble: '0', kindString: '"', kindList: '[', kindStruct: '{', kindMap: '{'}
+	jsonTypes = map[string]kind{
+		"boolean": kindBool,
+		"integer": kindLong,
+		"number":  kindDouble,
+		"string":  kindString,
+		"array":   kindList,
+		"object":  kindStruct,
+	}
+	jsonKinds = [kindMap + 1]jsontext.Kind{
+		kindBool:   't',
+		kindLong:   '0',
+		kindDouble: '0',
+		kindString: '"',
+		kindList:   '[',
+		kindStruct: '{',
+		kindMap:    '{',
+	}
 )
 
 func (j *jsonTypeBuilder) populateNode(t *node, name string, schemas []*jsonschema.Schema) *node {
@@ -192,7 +211,9 @@ func (j *jsonTypeBuilder) populateNode(t *node, name string, schemas []*jsonsche
 	case t.kind != kindStruct:
 	case len(properties) > 0:
 		t.index = map[string]int{}
-		for i, name := range slices.SortedFunc(maps.Keys(properties), func(a, b string) int { return cmp.Or(cmp.Compare(j.place[a], j.place[b]), cmp.Compare(a, b)) }) {
+		for i, name := range slices.SortedFunc(maps.Keys(properties), func(a, b string) int {
+			return cmp.Or(cmp.Compare(j.place[a], j.place[b]), cmp.Compare(a, b))
+		}) {
 			t.index[name] = i
 			t.fields = append(t.fields, field{name, j.node(properties[name])})
 		}
@@ -291,7 +312,8 @@ func jsonNumber(t *node, raw []byte) (value, error) {
 	return value{set: true, n: int64(f), f: f, bytes: raw}, nil
 }
 
-// isWholeJSONNumber reports whether a JSON number is an integer. It examines the text, since a float64 can round a fraction away.
+// isWholeJSONNumber reports whether a JSON number is an integer. It examines the text, since a float64 can round a
+// fraction away.
 func isWholeJSONNumber(number []byte) bool {
 	mantissa, power, _ := strings.Cut(strings.ToLower(string(number)), "e")
 	whole, fraction, _ := strings.Cut(mantissa, ".")

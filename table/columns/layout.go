@@ -10,19 +10,21 @@ import (
 	"github.com/apache/iceberg-go"
 )
 
-// label records which schema field a column stores. The table keeps labels by Iceberg field id, so the mapping survives a change
-// of the column's name or comment.
+// label records which schema field a column stores. The table keeps labels by Iceberg field id, so the mapping survives
+// a change of the column's name or comment.
 type label struct {
 	source
 	// Branch says that Field names a branch of a union.
 	Branch bool `json:"branch,omitempty"`
-	// Further marks an extra column, which was added because the field changed to a type that its earlier columns cannot store.
+	// Further marks an extra column, which was added because the field changed to a type that its earlier columns cannot
+	// store.
 	Further bool `json:"further,omitempty"`
 	// Avro lists every name that the column's Avro type has had, or holds the placeholder unnamed or anyAvroName.
 	Avro []string `json:"avro,omitempty"`
 	// Text is the kind of the values in a string column: string, JSON or time.
 	Text string `json:"text,omitempty"`
-	// Spread is true once a record's fields are stored as top-level columns. It is set only in the root's label, which has id 0.
+	// Spread is true once a record's fields are stored as top-level columns. It is set only in the root's label, which
+	// has id 0.
 	Spread bool `json:"spread,omitempty"`
 }
 
@@ -65,8 +67,8 @@ type Layout struct {
 	lastID int
 }
 
-// Open builds a Layout from a table's current schema, highest field id, labels as returned by Save, and schema history. A missing
-// label is inferred from the column's original name and comment.
+// Open builds a Layout from a table's current schema, highest field id, labels as returned by Save, and schema history.
+// A missing label is inferred from the column's original name and comment.
 func Open(schema *iceberg.Schema, lastFieldID int, labels string, history []*iceberg.Schema) *Layout {
 	var stored map[int]label
 	_ = json.Unmarshal([]byte(labels), &stored) // a table may have no labels
@@ -94,7 +96,8 @@ func Open(schema *iceberg.Schema, lastFieldID int, labels string, history []*ice
 		return c
 	}
 	root := read(iceberg.NestedField{Type: new(schema.AsStruct())}, 0)
-	root.Spread = root.Spread || slices.ContainsFunc(root.children, func(c *column) bool { return !c.Own && c.source != wholeValueField })
+	root.Spread = root.Spread ||
+		slices.ContainsFunc(root.children, func(c *column) bool { return !c.Own && c.source != wholeValueField })
 	return &Layout{root, schema, lastFieldID}
 }
 
@@ -140,9 +143,19 @@ func (c *column) save(labels map[int]label) iceberg.NestedField {
 	case kindStruct, kindUnion:
 		f.Type = &iceberg.StructType{FieldList: children}
 	case kindList:
-		f.Type = &iceberg.ListType{ElementID: children[0].ID, Element: children[0].Type, ElementRequired: children[0].Required}
+		f.Type = &iceberg.ListType{
+			ElementID:       children[0].ID,
+			Element:         children[0].Type,
+			ElementRequired: children[0].Required,
+		}
 	case kindMap:
-		f.Type = &iceberg.MapType{KeyID: children[0].ID, KeyType: children[0].Type, ValueID: children[1].ID, ValueType: children[1].Type, ValueRequired: children[1].Required}
+		f.Type = &iceberg.MapType{
+			KeyID:         children[0].ID,
+			KeyType:       children[0].Type,
+			ValueID:       children[1].ID,
+			ValueType:     children[1].Type,
+			ValueRequired: children[1].Required,
+		}
 	}
 	return f
 }

@@ -7,11 +7,13 @@ import (
 	"github.com/apache/iceberg-go"
 )
 
-// hasTopLevelColumns reports whether the fields of t are stored as top-level columns. t is a schema's root type, or a branch of a root
-// union. A record keeps its columns when the root changes to or from a union.
+// hasTopLevelColumns reports whether the fields of t are stored as top-level columns. t is a schema's root type, or a
+// branch of a root union. A record keeps its columns when the root changes to or from a union.
 func (l *Layout) hasTopLevelColumns(t, root *node) bool {
 	wrapped := slices.ContainsFunc(l.root.byField[wholeValueField], func(c *column) bool {
-		return c.kind == kindUnion && slices.ContainsFunc(c.children, func(b *column) bool { return b.Field == t.name || (t.named() && slices.Contains(b.Avro, t.name)) })
+		return c.kind == kindUnion && slices.ContainsFunc(c.children, func(b *column) bool {
+			return b.Field == t.name || (t.named() && slices.Contains(b.Avro, t.name))
+		})
 	})
 	if t == root {
 		return t.kind == kindStruct && (l.root.Spread || !wrapped)
@@ -19,7 +21,8 @@ func (l *Layout) hasTopLevelColumns(t, root *node) bool {
 	return t.kind == kindStruct && l.root.Spread && !wrapped
 }
 
-// columnsOf returns the columns that store field s. If there are none, it uses a column that a user renamed to s's name.
+// columnsOf returns the columns that store field s. If there are none, it uses a column that a user renamed to s's
+// name.
 func (c *column) columnsOf(s source, record *node) []*column {
 	child := c.byLowerName[strings.ToLower(s.Field)]
 	if c.byField[s] == nil && !s.Own && child != nil && child.renamedByUserTo(s.Field, record) {
@@ -37,7 +40,8 @@ func (c *column) renamedByUserTo(name string, record *node) bool {
 	return !slices.ContainsFunc(record.fields, func(f field) bool { return f.name == c.Field })
 }
 
-// candidateColumns returns columns in the order in which to try them for type t. A column that was created for t comes first.
+// candidateColumns returns columns in the order in which to try them for type t. A column that was created for t comes
+// first.
 func candidateColumns(columns []*column, t *node) []*column {
 	i := slices.IndexFunc(columns, func(c *column) bool {
 		return (t.named() && slices.Contains(c.Avro, t.name)) || (c.Branch && !c.Further && c.Field == t.name)
@@ -48,8 +52,8 @@ func candidateColumns(columns []*column, t *node) []*column {
 	return slices.Concat(columns[i:i+1], columns[:i], columns[i+1:])
 }
 
-// acceptsAvroName reports whether the column may store an Avro type with t's name. enclosingUnion is t itself if t is in no
-// union.
+// acceptsAvroName reports whether the column may store an Avro type with t's name. enclosingUnion is t itself if t is
+// in no union.
 func (c *column) acceptsAvroName(t, enclosingUnion *node) bool {
 	if t.avro == "" || c.kind == kindUnion || (c.Avro == nil && !t.named()) {
 		return true
@@ -65,8 +69,8 @@ func (c *column) acceptsAvroName(t, enclosingUnion *node) bool {
 	return false
 }
 
-// mayBeRenamedTo reports whether t could be a renamed version of the column's Avro type, under Avro's rules. If no type name is
-// recorded for the column, it compares the fields.
+// mayBeRenamedTo reports whether t could be a renamed version of the column's Avro type, under Avro's rules. If no type
+// name is recorded for the column, it compares the fields.
 func (c *column) mayBeRenamedTo(t *node) bool {
 	if c.Avro != nil {
 		return t.named() && slices.ContainsFunc(c.Avro, func(name string) bool {

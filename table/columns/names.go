@@ -29,7 +29,17 @@ var builtinColumns = &node{kind: kindStruct, fields: []field{
 	{"_offset", scalarTypeNode(kindLong)},
 	{Timestamp, scalarTypeNode(kindTimestampTz)},
 	{"_key", scalarTypeNode(kindBinary)},
-	{"_headers", &node{kind: kindList, fields: []field{{node: &node{kind: kindStruct, fields: []field{{"key", scalarTypeNode(kindString)}, {"value", scalarTypeNode(kindBinary)}}}}}}},
+	{
+		"_headers", &node{
+			kind: kindList,
+			fields: []field{{
+				node: &node{
+					kind:   kindStruct,
+					fields: []field{{"key", scalarTypeNode(kindString)}, {"value", scalarTypeNode(kindBinary)}},
+				},
+			}},
+		},
+	},
 	{SchemaID, scalarTypeNode(kindInt)},
 	{"_tombstone", scalarTypeNode(kindBool)},
 	{Error, scalarTypeNode(kindString)},
@@ -38,8 +48,8 @@ var builtinColumns = &node{kind: kindStruct, fields: []field{
 	{"_message_type", scalarTypeNode(kindString)},
 }}
 
-// originalBuiltins lists the built-in columns of releases that stored no column labels. In a table without labels, a column named
-// like a newer built-in may belong to the user's schema.
+// originalBuiltins lists the built-in columns of releases that stored no column labels. In a table without labels, a
+// column named like a newer built-in may belong to the user's schema.
 var originalBuiltins = &node{kind: kindStruct, fields: builtinColumns.fields[:10]}
 
 // wholeValueField is the field for a value that is not a record.
@@ -80,7 +90,8 @@ func CheckPartitionName(name string) error {
 	switch {
 	case name != sanitizeName(name):
 		return errors.New("want a printable name without dots")
-	case isReserved(name) && name != legacyPartitionColumn, slices.ContainsFunc(builtinColumns.fields[1:], func(f field) bool { return strings.EqualFold(f.name, name) }):
+	case isReserved(name) && name != legacyPartitionColumn,
+		slices.ContainsFunc(builtinColumns.fields[1:], func(f field) bool { return strings.EqualFold(f.name, name) }):
 		return errors.New("that name is reserved for another column")
 	}
 	return nil
@@ -119,7 +130,10 @@ func (c *column) findSparkIncompatibilities(path string) (all []SparkRefusal) {
 			all = append(all, SparkRefusal{name, "Iceberg reserves the name", remedy})
 		}
 		if _, isTime := child.Type.(iceberg.TimeType); isTime {
-			all = append(all, SparkRefusal{name, "Spark lacks the type time", "start a new table, or drop the column and its values with another engine; the writer then adds it as text"})
+			all = append(all, SparkRefusal{
+				name, "Spark lacks the type time",
+				"start a new table, or drop the column and its values with another engine; the writer then adds it as text",
+			})
 		}
 		all = append(all, child.findSparkIncompatibilities(name+".")...)
 	}

@@ -67,7 +67,8 @@ func (names protoTypesByName) message(m protoreflect.MessageDescriptor) *node {
 		return scalarTypeNode(kindTimestampTz)
 	case m.ParentFile().Path() == "google/protobuf/struct.proto":
 		return scalarTypeNode(kindJSON)
-	case strings.HasSuffix(name, "Value") && fields.Len() == 1 && fields.Get(0).Message() == nil && !fields.Get(0).IsList():
+	case strings.HasSuffix(name, "Value") && fields.Len() == 1 && fields.Get(0).Message() == nil &&
+		!fields.Get(0).IsList():
 		return names.elementNode(fields.Get(0))
 	}
 	t := scalarTypeNode(kindStruct)
@@ -77,7 +78,10 @@ func (names protoTypesByName) message(m protoreflect.MessageDescriptor) *node {
 		var of *node
 		switch {
 		case f.IsMap():
-			of = &node{kind: kindMap, fields: []field{{node: names.elementNode(f.MapKey())}, {node: names.elementNode(f.MapValue())}}}
+			of = &node{
+				kind:   kindMap,
+				fields: []field{{node: names.elementNode(f.MapKey())}, {node: names.elementNode(f.MapValue())}},
+			}
 		case f.IsList():
 			of = &node{kind: kindList, fields: []field{{node: names.elementNode(f)}}}
 		default:
@@ -140,7 +144,8 @@ func (d *decoding) protoField(t *node, f protoreflect.FieldDescriptor, x protore
 		slices.SortFunc(keys, func(a, b protoreflect.MapKey) int { return cmp.Compare(a.String(), b.String()) })
 		v, err := d.newNestedValue(2 * len(keys))
 		for i := 0; err == nil && i < len(keys); i++ {
-			if v.children[2*i], err = d.decodeProtoElement(t.fields[0].node, f.MapKey(), keys[i].Value()); !v.children[2*i].set {
+			if v.children[2*i], err = d.decodeProtoElement(t.fields[0].node, f.MapKey(),
+				keys[i].Value()); !v.children[2*i].set {
 				return value{}, err // a map has no null key
 			} else if err == nil {
 				v.children[2*i+1], err = d.decodeProtoElement(t.fields[1].node, f.MapValue(), x.Map().Get(keys[i]))

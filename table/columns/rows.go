@@ -36,7 +36,8 @@ type Rows struct {
 	Bytes int
 }
 
-// NewRows returns an empty row builder. layout must come straight from Open, and have columns for every schema given to Add.
+// NewRows returns an empty row builder. layout must come straight from Open, and have columns for every schema given to
+// Add.
 func NewRows(layout *Layout) (*Rows, error) {
 	withIDs, err := table.SchemaToArrowSchema(layout.base, nil, true, false)
 	if err != nil {
@@ -70,7 +71,8 @@ func (r *Rows) Add(record *kgo.Record, encoded EncodedValue) (bad bool) {
 	var reason, raw, plain value
 	switch {
 	case err != nil:
-		reason, raw = textValue(strings.ToValidUTF8(fmt.Sprintf("%.*s", errorBytesMax, err), "\uFFFD")), bytesValue(record.Value)
+		reason, raw = textValue(strings.ToValidUTF8(fmt.Sprintf("%.*s", errorBytesMax, err), "\uFFFD")),
+			bytesValue(record.Value)
 	case encoded.Shape == nil && utf8.Valid(record.Value):
 		plain = bytesValue(record.Value)
 	case encoded.Shape == nil, r.partial:
@@ -78,18 +80,23 @@ func (r *Rows) Add(record *kgo.Record, encoded EncodedValue) (bad bool) {
 	}
 	headers := value{set: true}
 	for _, h := range record.Headers {
-		headers.children = append(headers.children, value{set: true, children: []value{textValue(strings.ToValidUTF8(h.Key, "\uFFFD")), bytesValue(h.Value)}})
+		headers.children = append(headers.children, value{
+			set:      true,
+			children: []value{textValue(strings.ToValidUTF8(h.Key, "\uFFFD")), bytesValue(h.Value)},
+		})
 		r.Bytes += len(h.Key) + len(h.Value) + 8
 	}
 	row := r.allocNested(len(builtinColumns.fields))
 	copy(row.children, []value{
-		intValue(int64(record.Partition)), intValue(record.Offset), intValue(TimestampMillis(record) * 1000), bytesValue(record.Key), headers,
+		intValue(int64(record.Partition)), intValue(record.Offset), intValue(TimestampMillis(record) * 1000),
+		bytesValue(record.Key), headers,
 		{set: encoded.SchemaID != 0, n: int64(encoded.SchemaID)},
 		boolValue(record.Value == nil), reason, raw, plain,
 		{set: name != "", bytes: []byte(name)},
 	})
 	r.count++
-	r.budget = format.NewBudget(math.MaxInt, math.MaxInt, format.ErrTooLarge) // built-in values need no limit, since they do not expand
+	// built-in values need no limit, since they do not expand
+	r.budget = format.NewBudget(math.MaxInt, math.MaxInt, format.ErrTooLarge)
 	for i, f := range builtinColumns.fields {
 		for _, c := range r.own[i] {
 			if c.holdsAllValuesOf(f.node) {
@@ -100,7 +107,8 @@ func (r *Rows) Add(record *kgo.Record, encoded EncodedValue) (bad bool) {
 		}
 	}
 	writeFields(r.builder.Field, len(r.builder.Fields()), r.count, fields)
-	r.Bytes += budgetBytesPerCell*r.layout.root.cells + max(r.size, len(record.Value)) + len(record.Key) + len(name) + len(raw.bytes) + len(reason.bytes)
+	r.Bytes += budgetBytesPerCell*r.layout.root.cells + max(r.size, len(record.Value)) + len(record.Key) + len(name) +
+		len(raw.bytes) + len(reason.bytes)
 	return err != nil
 }
 
@@ -139,14 +147,16 @@ func (r *Rows) decode(encoded EncodedValue) (_ []value, name string, err error) 
 	if complete {
 		return fields.children, name, nil
 	}
-	if v, complete = r.convertForFirstFittingColumn(top.columnsOf(wholeValueField, wrapInRecord(t)), t, root, &v); !complete {
+	if v, complete = r.convertForFirstFittingColumn(top.columnsOf(wholeValueField, wrapInRecord(t)), t, root,
+		&v); !complete {
 		r.lost = errNoColumn
 		return fields.children, name, nil
 	}
 	return append([]value{v}, fields.children...), name, nil
 }
 
-// writeFields appends one row, which brings each column to rowCount values. A column gets its first value in fields, or a null.
+// writeFields appends one row, which brings each column to rowCount values. A column gets its first value in fields, or
+// a null.
 func writeFields(builder func(int) array.Builder, columnCount, rowCount int, fields []value) {
 	for i := range fields {
 		if b := builder(int(fields[i].at)); b.Len() < rowCount {

@@ -178,7 +178,10 @@ func shapeBudget() format.Budget {
 // rejectIfOverBudget returns s, or a shape that refuses every value if reading the schema exceeded its budget.
 func (s *Shape) rejectIfOverBudget(budget *format.Budget) *Shape {
 	if err := budget.Spend(0, 0); err != nil {
-		return &Shape{root: scalarTypeNode(kindUnion), decode: func(*decoding, []byte) (value, error) { return value{}, err }}
+		return &Shape{
+			root:   scalarTypeNode(kindUnion),
+			decode: func(*decoding, []byte) (value, error) { return value{}, err },
+		}
 	}
 	return s
 }
@@ -235,7 +238,8 @@ func (d *decoding) spend(values, bytes int) error {
 	return d.budget.Spend(values, bytes)
 }
 
-// nullIfOutOfRange charges a scalar to the budget. An out-of-range value becomes null, so the row keeps its other fields.
+// nullIfOutOfRange charges a scalar to the budget. An out-of-range value becomes null, so the row keeps its other
+// fields.
 func (d *decoding) nullIfOutOfRange(v value, err error) (value, error) {
 	if d.lost == nil {
 		d.lost = err

@@ -27,8 +27,8 @@ type Config struct {
 	Codec     *serde.Codec
 	// Plain, if set, replaces the table's stored JSON Schema for values without a schema id.
 	Plain PlainSchema
-	// PartitionColumn, if set, is the new name of the partition column. A Copier renames it only once, so that two writers with
-	// different settings do not rename it back and forth.
+	// PartitionColumn, if set, is the new name of the partition column. A Copier renames it only once, so that two
+	// writers with different settings do not rename it back and forth.
 	PartitionColumn string
 	// GroupSuffix, if set, separates the group that shows the lag from those of the topic's other tables.
 	GroupSuffix string
@@ -63,7 +63,13 @@ type Copier struct {
 }
 
 func New(cfg Config, topic string) *Copier {
-	return &Copier{Config: cfg, Stats: cfg.Metrics.statsFor(topic), topic: source.Topic{Name: topic}, log: cfg.Logger.With("topic", topic), waits: map[step]*retryState{}}
+	return &Copier{
+		Config: cfg,
+		Stats:  cfg.Metrics.statsFor(topic),
+		topic:  source.Topic{Name: topic},
+		log:    cfg.Logger.With("topic", topic),
+		waits:  map[step]*retryState{},
+	}
 }
 
 // stopGrace is how long the last commit may take after a signal.
@@ -102,7 +108,8 @@ func (c *Copier) Run(ctx context.Context) (err error) {
 
 // endsSession reports whether err requires reopening the table and resuming from its stored offsets.
 func endsSession(err error) bool {
-	return errors.Is(err, errOtherWriterCommitted) || errors.Is(err, errStepTimedOut) || errors.Is(err, warehouse.ErrReplaced)
+	return errors.Is(err, errOtherWriterCommitted) || errors.Is(err, errStepTimedOut) ||
+		errors.Is(err, warehouse.ErrReplaced)
 }
 
 // step is a kind of work that is retried. Its text completes the log message "waiting to".
@@ -143,9 +150,9 @@ func (c *Copier) retryStep(s step, do func() error) error {
 // so that work that is merely slow finishes eventually.
 const stepTimeoutMinutes = 5
 
-// attemptWithTimeout calls do once, and reports the step as waiting after a minute. It times out with errStepTimedOut even if do ignores
-// its context. do may then still be running, so the caller must end the session at once. A late commit is safe, because it is
-// handled like a commit by a second writer (table/rules T3).
+// attemptWithTimeout calls do once, and reports the step as waiting after a minute. It times out with errStepTimedOut
+// even if do ignores its context. do may then still be running, so the caller must end the session at once. A late
+// commit is safe, because it is handled like a commit by a second writer (table/rules T3).
 func (c *Copier) attemptWithTimeout(s step, do func() error) error {
 	began, done := time.Now(), make(chan error, 1)
 	labels := pprof.Labels("topic", c.topic.Name, "step", string(s))
@@ -169,11 +176,12 @@ func (c *Copier) attemptWithTimeout(s step, do func() error) error {
 	return c.abandon(s, began)
 }
 
-// abandon gives up an attempt, and logs where it hangs. It logs all goroutines of the process, one line for each distinct
-// stack, because the attempt may wait for any of them. The attempt's own have the labels topic and step.
+// abandon gives up an attempt, and logs where it hangs. It logs all goroutines of the process, one line for each
+// distinct stack, because the attempt may wait for any of them. The attempt's own have the labels topic and step.
 func (c *Copier) abandon(s step, began time.Time) error {
 	c.abandoned++
-	c.log.Warn("abandoned an attempt to "+string(s)+"; the goroutines follow", "waited", time.Since(began).Round(time.Second))
+	c.log.Warn("abandoned an attempt to "+string(s)+"; the goroutines follow",
+		"waited", time.Since(began).Round(time.Second))
 	var profile strings.Builder
 	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder takes every write
 	for stack := range strings.SplitSeq(strings.TrimSpace(profile.String()), "\n\n") {
@@ -197,7 +205,8 @@ func (c *Copier) recordAttempt(s step, began time.Time, err error) error {
 	case c.signal.Err() != nil:
 		return errInterrupted
 	case failure != nil && c.started:
-		return fmt.Errorf("%w. If the cluster was recovered, start the command again: it then compares the table with the log", failure)
+		return fmt.Errorf(
+			"%w. If the cluster was recovered, start the command again: it then compares the table with the log", failure)
 	case failure != nil:
 		return failure
 	case !c.started && isUserError(err):
@@ -245,7 +254,10 @@ func (c *Copier) trackWaiting(s step, began time.Time, err error) *retryState {
 
 // isUserError reports an error that points at the command line or at missing rights.
 func isUserError(err error) bool {
-	for _, class := range []error{kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, objstore.ErrAccess, objstore.ErrNoBucket, objstore.ErrInvalidKey} {
+	for _, class := range []error{
+		kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, objstore.ErrAccess, objstore.ErrNoBucket,
+		objstore.ErrInvalidKey,
+	} {
 		if errors.Is(err, class) {
 			return true
 		}

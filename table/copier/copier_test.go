@@ -17,7 +17,10 @@ import (
 func TestAStepThatIgnoresItsContextIsLoggedAndAbandoned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		c := New(Config{Logger: slog.New(slog.NewTextHandler(&log, nil)), Metrics: &Metrics{prometheus.NewRegistry()}}, "events")
+		c := New(Config{
+			Logger:  slog.New(slog.NewTextHandler(&log, nil)),
+			Metrics: &Metrics{prometheus.NewRegistry()},
+		}, "events")
 		life, abort := context.WithCancel(t.Context())
 		defer abort()
 		c.signal, c.topic.Conn = t.Context(), &client.Connection{Life: life}
@@ -28,7 +31,8 @@ func TestAStepThatIgnoresItsContextIsLoggedAndAbandoned(t *testing.T) {
 		require.Equal(t, 5*time.Minute, time.Since(began))
 		require.Contains(t, log.String(), `msg="waiting to write the table" topic=events error="no result after 1m0s"`)
 		require.Equal(t, began.UnixMilli(), c.Stats.waitingSince.Load())
-		require.Contains(t, log.String(), `msg="abandoned an attempt to write the table; the goroutines follow" topic=events waited=5m0s`)
+		require.Contains(t, log.String(),
+			`msg="abandoned an attempt to write the table; the goroutines follow" topic=events waited=5m0s`)
 		require.Regexp(t, `msg=goroutines .*labels: .*write the table.*events.*copier_test\.go:\d+`, log.String())
 
 		slow := func() error { client.Pause(t.Context(), 9*time.Minute); return nil }

@@ -1,5 +1,5 @@
-// Package copier copies one topic into its Iceberg table. It does the I/O, while package rules makes the decisions and documents
-// the invariants.
+// Package copier copies one topic into its Iceberg table. It does the I/O, while package rules makes the decisions and
+// documents the invariants.
 //
 // A session opens the table and reads from its position. Records wait in memory, sorted by day,
 // then go into Parquet files, and the files into a commit. A step that fails is repeated until it

@@ -10,9 +10,9 @@ import (
 	"strandline/table/source"
 )
 
-// handleGaps handles records that are missing between the table and its topic: it stops copying or, with AcceptGap, records the
-// gaps in the table (table/rules T7). It first commits the records read so far, which reveals whether another writer has copied the missing
-// ones.
+// handleGaps handles records that are missing between the table and its topic: it stops copying or, with AcceptGap,
+// records the gaps in the table (table/rules T7). It first commits the records read so far, which reveals whether
+// another writer has copied the missing ones.
 func (s *session) handleGaps(ctx context.Context, gaps rules.Gaps) error {
 	if err := s.commit(ctx); err != nil {
 		return err
@@ -38,28 +38,31 @@ func (s *session) handleGaps(ctx context.Context, gaps rules.Gaps) error {
 	return errNewSession
 }
 
-// findTruncation lowers gap.Resume to the offset of the first log record that the table lacks, and reports whether it found one.
-// It compares records, because leader epochs can repeat after disks are restored.
-func (s *session) findTruncation(ctx context.Context, gap *rules.Gap, log rules.TopicState) (tableLacksRecord bool, err error) {
+// findTruncation lowers gap.Resume to the offset of the first log record that the table lacks, and reports whether it
+// found one. It compares records, because leader epochs can repeat after disks are restored.
+func (s *session) findTruncation(
+	ctx context.Context, gap *rules.Gap, log rules.TopicState,
+) (tableLacksRecord bool, err error) {
 	i, reader := gap.Partition, s.topic.NewReader(s.pending.from)
 	defer reader.Close()
-	gap.Resume, err = rules.FindTruncation(log.Starts[i], min(gap.Resume, log.Ends[i]), func(from, to int64) (bool, error) {
-		found := false
-		err := s.retryStep(stepRead, func() error {
-			record, err := reader.FirstRecord(ctx, i, from, to)
-			if record != nil {
-				found, err = s.table.HasRecord(ctx, record)
-				tableLacksRecord = tableLacksRecord || (err == nil && !found)
-			}
-			return err
+	gap.Resume, err = rules.FindTruncation(log.Starts[i], min(gap.Resume, log.Ends[i]),
+		func(from, to int64) (bool, error) {
+			found := false
+			err := s.retryStep(stepRead, func() error {
+				record, err := reader.FirstRecord(ctx, i, from, to)
+				if record != nil {
+					found, err = s.table.HasRecord(ctx, record)
+					tableLacksRecord = tableLacksRecord || (err == nil && !found)
+				}
+				return err
+			})
+			return err == nil && found, err
 		})
-		return err == nil && found, err
-	})
 	return tableLacksRecord, err
 }
 
-// verifyLogContinuesTable verifies that the table contains the log's last records before chunk. This replaces the checksum comparison when
-// compaction has removed the last copied record.
+// verifyLogContinuesTable verifies that the table contains the log's last records before chunk. This replaces the
+// checksum comparison when compaction has removed the last copied record.
 func (s *session) verifyLogContinuesTable(ctx context.Context, chunk *source.Chunk) error {
 	if !chunk.Uncompared || !s.KeepHistory {
 		return nil
@@ -68,7 +71,8 @@ func (s *session) verifyLogContinuesTable(ctx context.Context, chunk *source.Chu
 		return err
 	}
 	var log rules.TopicState
-	if err := s.retryStep(stepRead, func() (err error) { log, err = s.topic.State(ctx); return err }); err != nil || int(chunk.Partition) >= len(log.Starts) {
+	if err := s.retryStep(stepRead, func() (err error) { log, err = s.topic.State(ctx); return err }); err != nil ||
+		int(chunk.Partition) >= len(log.Starts) {
 		return err
 	}
 	offset := s.pending.to.Offsets[chunk.Partition]
@@ -104,7 +108,8 @@ func (s *session) checkMissingOffsets(ctx context.Context, chunk *source.Chunk) 
 	case harmless && firstCopy:
 	case harmless || firstCopy:
 		if !s.warnedOfHoles {
-			s.log.Warn("the log has lost records before the table had them, as by compaction", "partition", i, "from", hole.Offset, "to", hole.Resume-1)
+			s.log.Warn("the log has lost records before the table had them, as by compaction",
+				"partition", i, "from", hole.Offset, "to", hole.Resume-1)
 			s.warnedOfHoles = true
 		}
 	case !s.AcceptGap:

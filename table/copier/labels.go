@@ -45,11 +45,13 @@ func (s *session) backfillColumnLabels(ctx context.Context) error {
 	return s.extendColumns(ctx, shapes, false)
 }
 
-// shapesOf returns the record types that existing rows with this schema may have. A schema id does not identify a Protobuf
-// message, so it returns each message whose columns all exist in the table.
+// shapesOf returns the record types that existing rows with this schema may have. A schema id does not identify a
+// Protobuf message, so it returns each message whose columns all exist in the table.
 func (s *session) shapesOf(schema *format.Schema) []*columns.Shape {
 	if schema.Type() != format.Protobuf {
 		return []*columns.Shape{columns.ShapeOf(schema, nil)}
 	}
-	return slices.DeleteFunc(columns.MessageShapes(schema, shapesMax), func(shape *columns.Shape) bool { return !s.table.HasColumnsFor(shape) })
+	return slices.DeleteFunc(columns.MessageShapes(schema, shapesMax), func(shape *columns.Shape) bool {
+		return !s.table.HasColumnsFor(shape)
+	})
 }

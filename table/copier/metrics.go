@@ -35,7 +35,9 @@ func (m *Metrics) statsFor(topic string) *Stats {
 		return prometheus.Opts{Name: "strandline_table_" + name, Help: help, ConstLabels: prometheus.Labels{"topic": topic}}
 	}
 	counter := func(name, help string, n *atomic.Int64) {
-		m.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts(options(name, help)), func() float64 { return float64(n.Load()) }))
+		m.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts(options(name, help)), func() float64 {
+			return float64(n.Load())
+		}))
 	}
 	gauge := func(name, help string, read func() float64) {
 		m.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts(options(name, help)), read))
@@ -44,13 +46,16 @@ func (m *Metrics) statsFor(topic string) *Stats {
 	counter("bad_records_total", "Committed rows that have _error.", &s.Bad)
 	counter("commits_total", "Commits that moved the position.", &s.commits)
 	counter("read_bytes_total", "Bytes of the keys and values that were read.", &s.Bytes)
-	gauge("lag_offsets", "Offsets between the table's position and the last stable offsets.", func() float64 { return float64(s.lag.Load()) })
-	gauge("waiting_seconds", "How long the cluster, registry, store or catalog has been failing; 0 if none is.", func() float64 {
-		if since := s.waitingSince.Load(); since != 0 {
-			return time.Since(time.UnixMilli(since)).Seconds()
-		}
-		return 0
+	gauge("lag_offsets", "Offsets between the table's position and the last stable offsets.", func() float64 {
+		return float64(s.lag.Load())
 	})
+	gauge("waiting_seconds", "How long the cluster, registry, store or catalog has been failing; 0 if none is.",
+		func() float64 {
+			if since := s.waitingSince.Load(); since != 0 {
+				return time.Since(time.UnixMilli(since)).Seconds()
+			}
+			return 0
+		})
 	gauge("stopped", "1 if the table has stopped, as at a gap.", func() float64 {
 		if s.stopped.Load() {
 			return 1

@@ -87,7 +87,10 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 		if err != nil {
 			// Commit the earlier records now, so that they do not wait for the schema registry.
 			if err = s.commit(ctx); err == nil {
-				err = s.retryStep(stepResolveSchema, func() (err error) { reading, err = s.resolveSchema(s.signal, record.Value); return err })
+				err = s.retryStep(stepResolveSchema, func() (err error) {
+					reading, err = s.resolveSchema(s.signal, record.Value)
+					return err
+				})
 			}
 			if err != nil {
 				return err
@@ -118,7 +121,8 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 	return nil
 }
 
-// resolveSchema finds a value's schema. It fails only if the registry cannot answer now; a bad record sets the result's Err.
+// resolveSchema finds a value's schema. It fails only if the registry cannot answer now; a bad record sets the result's
+// Err.
 func (s *session) resolveSchema(ctx context.Context, value []byte) (columns.EncodedValue, error) {
 	id, payload, framed := serde.Split(value)
 	if value == nil {
@@ -138,7 +142,9 @@ func (s *session) resolveSchema(ctx context.Context, value []byte) (columns.Enco
 		// If the table has used a schema registry before, retry: the brokers that run it may just be down.
 		return columns.EncodedValue{}, err
 	case !s.warnedOfFrames:
-		s.log.Warn("values begin like those with a schema id, but the cluster has no schema registry, so they get no columns; --schema-registry names another")
+		s.log.Warn(
+			"values begin like those with a schema id, but the cluster has no schema registry, so they get no columns; --schema-registry names another",
+		)
 		s.warnedOfFrames = true
 	}
 	return columns.EncodedValue{Shape: s.plain.shape, Payload: value}, nil
@@ -160,7 +166,9 @@ func (s *session) extendColumns(ctx context.Context, shapes []*columns.Shape, fr
 				return err
 			}
 		}
-		return rules.Stopf("the catalog accepts new columns, but does not return them as they were sent; it must keep their names and comments, and the table's properties")
+		return rules.Stopf(
+			"the catalog accepts new columns, but does not return them as they were sent; it must keep their names and comments, and the table's properties",
+		)
 	})
 }
 
@@ -180,7 +188,9 @@ func (s *session) flush(ctx context.Context) error {
 			}
 		}
 	}
-	shapes := slices.SortedFunc(maps.Keys(ids), func(a, b *columns.Shape) int { return cmp.Or(cmp.Compare(ids[a], ids[b]), cmp.Compare(a.Name, b.Name)) })
+	shapes := slices.SortedFunc(maps.Keys(ids), func(a, b *columns.Shape) int {
+		return cmp.Or(cmp.Compare(ids[a], ids[b]), cmp.Compare(a.Name, b.Name))
+	})
 	if err := s.extendColumns(ctx, shapes, len(s.shapes) > 0); err != nil {
 		return err
 	}
@@ -251,7 +261,10 @@ func (s *session) closeFiles(ctx context.Context, maxOpenFiles int, maxOpenBytes
 		}
 		maxOpenBytes += p.open[0].Bytes()
 		var uploaded iceberg.DataFile
-		if err := s.retryStep(stepWrite, func() (err error) { uploaded, err = s.table.Upload(ctx, p.open[0]); return err }); err != nil {
+		if err := s.retryStep(stepWrite, func() (err error) {
+			uploaded, err = s.table.Upload(ctx, p.open[0])
+			return err
+		}); err != nil {
 			return err
 		}
 		p.uploaded, p.open = append(p.uploaded, uploaded), slices.Delete(p.open, 0, 1)

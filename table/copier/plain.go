@@ -10,7 +10,8 @@ import (
 	"strandline/table/rules"
 )
 
-// A JSON Schema longer than storedSchemaBytesMax is stored as the marker schemaTooLargeMarker, because every metadata file repeats it.
+// A JSON Schema longer than storedSchemaBytesMax is stored as the marker schemaTooLargeMarker, because every metadata
+// file repeats it.
 const storedSchemaBytesMax, schemaTooLargeMarker = 64 << 10, "too large"
 
 // PlainSchema is a JSON Schema for values without a schema id. The zero value means no schema.
@@ -28,7 +29,9 @@ func ParsePlainSchema(text string) (PlainSchema, error) {
 	}
 	p := PlainSchema{columns.ShapeOf(schema, nil), schema.Text()}
 	if !p.shape.HasColumns() {
-		return PlainSchema{}, errors.New(`the file describes no columns; want a JSON Schema, such as {"type": "object", "properties": {"id": {"type": "integer"}}}`)
+		return PlainSchema{}, errors.New(
+			`the file describes no columns; want a JSON Schema, such as {"type": "object", "properties": {"id": {"type": "integer"}}}`,
+		)
 	}
 	if len(p.stored) > storedSchemaBytesMax {
 		p.stored = schemaTooLargeMarker
@@ -41,7 +44,9 @@ func (s *session) choosePlainSchema(ctx context.Context) (err error) {
 	s.plain = s.Plain
 	switch stored := s.table.PlainSchema(); {
 	case stored == schemaTooLargeMarker && s.plain.shape == nil:
-		return rules.Stopf("the table was written with a --schema of more than %d KiB, which is too large to remember; give --schema again", storedSchemaBytesMax>>10)
+		return rules.Stopf(
+			"the table was written with a --schema of more than %d KiB, which is too large to remember; give --schema again",
+			storedSchemaBytesMax>>10)
 	case stored == s.plain.stored:
 	case s.plain.shape != nil:
 		err = s.retryStep(stepWrite, func() error { return s.table.SetPlainSchema(ctx, s.plain.stored) })

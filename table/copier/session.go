@@ -13,7 +13,8 @@ import (
 	"strandline/table/warehouse"
 )
 
-// session is one uninterrupted run of copying, which opens the table and reads the topic from the table's stored offsets.
+// session is one uninterrupted run of copying, which opens the table and reads the topic from the table's stored
+// offsets.
 type session struct {
 	*Copier
 	table  *warehouse.Table
@@ -22,7 +23,8 @@ type session struct {
 	first    rules.TopicState
 	caughtUp bool
 	hadRead  []bool // by partition: whether the table may have had rows before this session
-	// ends are the topic's end offsets at the Unix time endsMs. Once they are reached, all records up to that time are copied.
+	// ends are the topic's end offsets at the Unix time endsMs. Once they are reached, all records up to that time are
+	// copied.
 	ends   []int64
 	endsMs int64
 
@@ -46,8 +48,10 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
-	// Exit if another writer has already copied up to the target offsets. Otherwise this one might lose every commit forever.
-	if goal, stored := c.goal, s.pending.from; c.ExitAtEnd && goal != nil && goal.TopicID == stored.TopicID && stored.Lag(goal.Ends) == 0 {
+	// Exit if another writer has already copied up to the target offsets. Otherwise this one might lose every commit
+	// forever.
+	if goal, stored := c.goal, s.pending.from; c.ExitAtEnd && goal != nil && goal.TopicID == stored.TopicID &&
+		stored.Lag(goal.Ends) == 0 {
 		return nil
 	}
 	defer func() {
@@ -145,7 +149,11 @@ func (s *session) openTable(ctx context.Context) error {
 			if err != nil || files == 0 {
 				return err
 			}
-			s.log.Warn("mended the table's manifests: an earlier release wrote bounds with which filters could miss rows, and DELETE could drop others", "files", files)
+			s.log.Warn(
+				"mended the table's manifests: an earlier release wrote bounds with which filters could miss rows, and DELETE could drop others",
+				"files",
+				files,
+			)
 		}
 		if err != nil {
 			return err
@@ -153,7 +161,8 @@ func (s *session) openTable(ctx context.Context) error {
 	}
 }
 
-// checkCleanupPolicy rejects a compacted topic, unless KeepHistory is set. It then records the cleanup settings in the position.
+// checkCleanupPolicy rejects a compacted topic, unless KeepHistory is set. It then records the cleanup settings in the
+// position.
 func (s *session) checkCleanupPolicy(ctx context.Context) error {
 	cleanup, err := s.topic.Cleanup(ctx)
 	p := &s.pending
@@ -162,7 +171,9 @@ func (s *session) checkCleanupPolicy(ctx context.Context) error {
 		return nil
 	}
 	if cleanup.Compacted {
-		return rules.Stopf("the topic is compacted, but its table would keep every value, also those that a tombstone erases; give --keep-history to accept that")
+		return rules.Stopf(
+			"the topic is compacted, but its table would keep every value, also those that a tombstone erases; give --keep-history to accept that",
+		)
 	}
 	return err
 }
@@ -195,7 +206,9 @@ func (s *session) read(ctx context.Context) error {
 	case trouble != nil:
 		s.stalled = 0
 	case s.stalled > s.Flags.Timeout:
-		began, trouble = time.Now().Add(-s.stalled), errors.New("the brokers send no records, though the topic has more; `strandline tier status` shows whether they can read the tier")
+		began, trouble = time.Now().Add(-s.stalled), errors.New(
+			"the brokers send no records, though the topic has more; `strandline tier status` shows whether they can read the tier",
+		)
 	}
 	if fatal := s.recordAttempt(stepRead, began, trouble); fatal != nil && !errors.Is(fatal, errInterrupted) {
 		return cmp.Or(s.commit(ctx), fatal)
@@ -206,8 +219,8 @@ func (s *session) read(ctx context.Context) error {
 	return nil
 }
 
-// recordEndOffsets remembers the topic's end offsets at time millis. Once they are reached, Position.CompleteMs advances to that
-// time, even if the writer never fully catches up.
+// recordEndOffsets remembers the topic's end offsets at time millis. Once they are reached, Position.CompleteMs
+// advances to that time, even if the writer never fully catches up.
 func (s *session) recordEndOffsets(endOffsets []int64, millis int64) {
 	to := &s.pending.to
 	for i := 0; i < 2 && to.Lag(s.ends) == 0; i++ { // the new ends may be reached too
@@ -226,7 +239,8 @@ func (s *session) commit(ctx context.Context) error {
 	if (p.rows > 0 || s.KeepHistory) && s.waits[stepRead] == nil {
 		side, cancel := context.WithTimeout(ctx, optionalRequestTimeout)
 		defer cancel()
-		if err := s.attemptWithTimeout(stepRead, func() error { return s.checkCleanupPolicy(side) }); errors.As(err, new(*rules.StopError)) || errors.Is(err, errStepTimedOut) {
+		if err := s.attemptWithTimeout(stepRead, func() error { return s.checkCleanupPolicy(side) }); errors.As(err,
+			new(*rules.StopError)) || errors.Is(err, errStepTimedOut) {
 			return err
 		}
 	}
@@ -244,7 +258,8 @@ func (s *session) commit(ctx context.Context) error {
 			switch verdict := rules.DecideCommit(s.table.Position(), p.from, p.to); {
 			case verdict == rules.Committed && (!p.to.Equal(p.from) || !p.to.NeedsRenewal(s.table.Position())):
 				return nil
-			case verdict == rules.Overtaken, len(p.uploaded) > 0 && time.Now().Unix()-p.since > int64(rules.UncommittedFileMaxAge.Seconds()):
+			case verdict == rules.Overtaken, len(p.uploaded) > 0 &&
+				time.Now().Unix()-p.since > int64(rules.UncommittedFileMaxAge.Seconds()):
 				return errOtherWriterCommitted
 			case s.Plain.shape == nil && s.table.PlainSchema() != s.plain.stored: // another writer has a new --schema
 				return errOtherWriterCommitted
@@ -270,15 +285,19 @@ func (s *session) commit(ctx context.Context) error {
 	return s.publishPosition(ctx)
 }
 
-// publishPosition copies the position to the consumer group. It returns only errStepTimedOut; the next commit retries other failures.
+// publishPosition copies the position to the consumer group. It returns only errStepTimedOut; the next commit retries
+// other failures.
 func (s *session) publishPosition(ctx context.Context) error {
-	if position := s.pending.from; !s.published.Equal(position) && s.waits[stepRead] == nil && s.reader.PositionVerified() {
+	if position := s.pending.from; !s.published.Equal(position) && s.waits[stepRead] == nil &&
+		s.reader.PositionVerified() {
 		ctx, cancel := context.WithTimeout(ctx, optionalRequestTimeout)
 		defer cancel()
 		began, err := time.Now(), s.attemptWithTimeout(stepPublishPosition, func() error {
 			shared, err := s.topic.PublishPosition(ctx, s.GroupSuffix, s.table.Location(), position)
 			if shared {
-				s.log.Warn("another table of this topic has used the same group, which shows only the lag of the last to commit; if both still run, give one a --group-suffix")
+				s.log.Warn(
+					"another table of this topic has used the same group, which shows only the lag of the last to commit; if both still run, give one a --group-suffix",
+				)
 			}
 			return err
 		})
@@ -309,7 +328,8 @@ func (s *session) maintain(ctx context.Context) error {
 		s.trackWaiting(stepExpire, began, err)
 	}
 	began = time.Now()
-	for conflicts := 0; conflicts < 3 && ((s.caughtUp && s.ExitAtEnd) || time.Since(began) < max(s.Interval, time.Second)); {
+	for conflicts := 0; conflicts < 3 &&
+		((s.caughtUp && s.ExitAtEnd) || time.Since(began) < max(s.Interval, time.Second)); {
 		var tidy bool
 		err := s.attemptWithTimeout(stepMaintain, func() (err error) {
 			if tidy, err = s.table.Maintain(ctx); errors.Is(err, warehouse.ErrConflict) {
@@ -339,5 +359,6 @@ func (s *session) warnOfBlockedRetention(now time.Time) {
 	}
 	s.warnedOfRetention = now
 	s.log.Warn("--retention cannot drop old rows from files that another engine has partitioned in its own way; "+
-		"delete those rows with that engine, or rewrite the files partitioned only by the day of "+columns.Timestamp, "files", files)
+		"delete those rows with that engine, or rewrite the files partitioned only by the day of "+columns.Timestamp,
+		"files", files)
 }

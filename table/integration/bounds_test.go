@@ -45,7 +45,9 @@ func double(f float64) sample {
 }
 
 func float(f float64) sample {
-	return sample{binary.LittleEndian.AppendUint32(nil, math.Float32bits(float32(f))), fmt.Sprintf("CAST('%v' AS FLOAT)", f)}
+	return sample{
+		binary.LittleEndian.AppendUint32(nil, math.Float32bits(float32(f))), fmt.Sprintf("CAST('%v' AS FLOAT)", f),
+	}
 }
 
 func cents(n int64) sample {
@@ -60,25 +62,58 @@ var everyType = []struct {
 	expression, avro string
 	values           []sample
 }{
-	{"words", `"string"`, samples(str, "", strings.Repeat("a", 5000), "b", strings.Repeat("m", 17), "yes", strings.Repeat("z", 4097))},
-	{"symbols", `"string"`, samples(str, "", "é", strings.Repeat("\ud7ff", 17), "\uffee", "😀", strings.Repeat("\U0010ffff", 17))},
-	{"bytes", `"bytes"`, samples(blob, "", strings.Repeat("\x00", 5000), "\x7f", "\x80", strings.Repeat("\xff", 17), strings.Repeat("\xff", 5000))},
-	{"pair", `{"type": "fixed", "name": "P", "size": 2}`, []sample{{[]byte{0, 1}, "unhex('0001')"}, {[]byte{255, 0}, "unhex('ff00')"}}},
+	{
+		"words", `"string"`,
+		samples(str, "", strings.Repeat("a", 5000), "b", strings.Repeat("m", 17), "yes", strings.Repeat("z", 4097)),
+	},
+	{
+		"symbols", `"string"`,
+		samples(str, "", "é", strings.Repeat("\ud7ff", 17), "\uffee", "😀", strings.Repeat("\U0010ffff", 17)),
+	},
+	{
+		"bytes", `"bytes"`, samples(blob, "", strings.Repeat("\x00", 5000), "\x7f", "\x80", strings.Repeat("\xff", 17),
+			strings.Repeat("\xff", 5000)),
+	},
+	{
+		"pair", `{"type": "fixed", "name": "P", "size": 2}`,
+		[]sample{{[]byte{0, 1}, "unhex('0001')"}, {[]byte{255, 0}, "unhex('ff00')"}},
+	},
 	{"flag", `"boolean"`, []sample{{[]byte{0}, "false"}, {[]byte{1}, "true"}}},
 	{"small", `"int"`, samples(integer, math.MinInt32, -1, 0, math.MaxInt32)},
 	{"big", `"long"`, samples(integer, math.MinInt64, -1, 0, math.MaxInt64)},
 	{"rough", `"float"`, samples(float, floats...)},
 	{"fine", `"double"`, samples(double, floats...)},
-	{"price", `{"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}`, samples(cents, -32769, -128, 0, 128, 999999999)},
-	{"total", `{"type": "bytes", "logicalType": "decimal", "precision": 38, "scale": 2}`, samples(cents, -1e14, -255, 1, 1e14)},
-	{"born", `{"type": "int", "logicalType": "date"}`, []sample{{avroLong(-1), "DATE '1969-12-31'"}, {avroLong(365), "DATE '1971-01-01'"}}},
+	{
+		"price", `{"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}`,
+		samples(cents, -32769, -128, 0, 128, 999999999),
+	},
+	{
+		"total", `{"type": "bytes", "logicalType": "decimal", "precision": 38, "scale": 2}`,
+		samples(cents, -1e14, -255, 1, 1e14),
+	},
+	{
+		"born", `{"type": "int", "logicalType": "date"}`,
+		[]sample{{avroLong(-1), "DATE '1969-12-31'"}, {avroLong(365), "DATE '1971-01-01'"}},
+	},
 	{"seen", `{"type": "long", "logicalType": "timestamp-micros"}`, moments},
 	{"wall", `{"type": "long", "logicalType": "local-timestamp-micros"}`, moments},
-	{"color", `{"type": "enum", "name": "C", "symbols": ["BLUE", "RED"]}`, []sample{{avroLong(0), "'BLUE'"}, {avroLong(1), "'RED'"}}},
-	{"id", `{"type": "string", "logicalType": "uuid"}`, samples(str, "00000000-0000-4000-8000-000000000001", "ffffffff-0000-4000-8000-000000000001")},
-	{"spot.x", `{"type": "record", "name": "S", "fields": [{"name": "x", "type": "double"}]}`, samples(double, floats...)},
+	{
+		"color", `{"type": "enum", "name": "C", "symbols": ["BLUE", "RED"]}`,
+		[]sample{{avroLong(0), "'BLUE'"}, {avroLong(1), "'RED'"}},
+	},
+	{
+		"id", `{"type": "string", "logicalType": "uuid"}`,
+		samples(str, "00000000-0000-4000-8000-000000000001", "ffffffff-0000-4000-8000-000000000001"),
+	},
+	{
+		"spot.x", `{"type": "record", "name": "S", "fields": [{"name": "x", "type": "double"}]}`,
+		samples(double, floats...),
+	},
 	{"twins[1]", `{"type": "array", "items": "int"}`, []sample{{[]byte{4, 2, 2, 0}, "1"}, {[]byte{4, 6, 6, 0}, "3"}}},
-	{"sums['k']", `{"type": "map", "values": "int"}`, []sample{{[]byte{2, 2, 'k', 2, 0}, "1"}, {[]byte{2, 2, 'k', 6, 0}, "3"}}},
+	{
+		"sums['k']", `{"type": "map", "values": "int"}`,
+		[]sample{{[]byte{2, 2, 'k', 2, 0}, "1"}, {[]byte{2, 2, 'k', 6, 0}, "3"}},
+	},
 }
 
 var moments = []sample{{avroLong(-1), "'1969-12-31 23:59:59.999999'"}, {avroLong(1e6), "'1970-01-01 00:00:01'"}}
@@ -108,7 +143,8 @@ func (s *site) writeEveryType(random *rand.Rand) (rows typedRows) {
 				value = append(append(value, 2), c.values[i].avro...)
 			}
 		}
-		rows, records = append(rows, chosen), append(records, &kgo.Record{Topic: "types", Key: key, Value: value, Timestamp: yesterday.AddDate(0, 0, -day)})
+		rows, records = append(rows, chosen),
+			append(records, &kgo.Record{Topic: "types", Key: key, Value: value, Timestamp: yesterday.AddDate(0, 0, -day)})
 	}
 	for range 16 {
 		add(1+random.IntN(6), nil, func(n int) int { return random.IntN(n+1) - 1 })
@@ -141,7 +177,9 @@ func (rows typedRows) filters(random *rand.Rand, each int) (conditions []string,
 		add("IS NULL", field, func(j int) bool { return j < 0 })
 		for i, v := range c.values {
 			for _, op := range random.Perm(len(operators))[:each] {
-				add(operators[op]+" "+v.sql, field, func(j int) bool { return j >= 0 && (op+1)>>(1+min(max(j-i, -1), 1))&1 == 1 })
+				add(operators[op]+" "+v.sql, field, func(j int) bool {
+					return j >= 0 && (op+1)>>(1+min(max(j-i, -1), 1))&1 == 1
+				})
 			}
 		}
 	}
@@ -176,7 +214,13 @@ func TestFiltersFindEveryRow(t *testing.T) {
 	require.NotEqual(t, -1, large)
 	id := func(name string) int { field, _ := schema.FindFieldByName(name); return field.ID }
 	require.Equal(t, map[int]int64{id("rough"): 1, id("fine"): 1, id("spot.x"): 1}, files[large].NaNValueCounts())
-	for name, bounded := range map[string]bool{"words": false, "bytes": false, "fine": false, "color": true, "big": true} {
+	for name, bounded := range map[string]bool{
+		"words": false,
+		"bytes": false,
+		"fine":  false,
+		"color": true,
+		"big":   true,
+	} {
 		require.Equal(t, bounded, files[large].UpperBoundValues()[id(name)] != nil, name)
 	}
 }
@@ -192,14 +236,22 @@ func TestTheBoundsOfAnEarlierReleaseAreRepaired(t *testing.T) {
 	schema, files := dataFiles(t, s.status("events").Metadata)
 	f, name := files[0], strings.Replace(files[0].FilePath(), "-v2.", ".", 1)
 	require.NoError(t, os.Link(strings.TrimPrefix(f.FilePath(), "file://"), strings.TrimPrefix(name, "file://")))
-	spec := iceberg.NewPartitionSpec(iceberg.PartitionField{SourceIDs: []int{3}, FieldID: iceberg.PartitionDataIDStart, Name: "day", Transform: iceberg.DayTransform{}})
-	old, err := iceberg.NewDataFileBuilder(spec, f.ContentType(), name, f.FileFormat(), f.Partition(), nil, nil, f.Count(), f.FileSizeBytes())
+	spec := iceberg.NewPartitionSpec(iceberg.PartitionField{
+		SourceIDs: []int{3},
+		FieldID:   iceberg.PartitionDataIDStart,
+		Name:      "day",
+		Transform: iceberg.DayTransform{},
+	})
+	old, err := iceberg.NewDataFileBuilder(spec, f.ContentType(), name, f.FileFormat(), f.Partition(), nil, nil,
+		f.Count(), f.FileSizeBytes())
 	require.NoError(t, err)
 	value, _ := schema.FindFieldByName("_value")
 	bounds := f.UpperBoundValues()
 	bounds[value.ID] = []byte("m")
 	h := newHand(t, &warehouse.Warehouse{Store: store}, origin)
-	require.NoError(t, h.Append(t.Context(), []iceberg.DataFile{old.LowerBoundValues(bounds).UpperBoundValues(bounds).SplitOffsets([]int64{4, 5}).Build()}, h.Position(), nil))
+	require.NoError(t, h.Append(t.Context(), []iceberg.DataFile{
+		old.LowerBoundValues(bounds).UpperBoundValues(bounds).SplitOffsets([]int64{4, 5}).Build(),
+	}, h.Position(), nil))
 
 	found := func() int {
 		var got [][]int
@@ -207,7 +259,8 @@ func TestTheBoundsOfAnEarlierReleaseAreRepaired(t *testing.T) {
 		return len(got[0])
 	}
 	require.Equal(t, 1, found())
-	require.Regexp(t, "mended the table's manifests.* files=1", s.fails(0, "run", "events", "--exit-at-end", "--no-maintenance"))
+	require.Regexp(t, "mended the table's manifests.* files=1",
+		s.fails(0, "run", "events", "--exit-at-end", "--no-maintenance"))
 	require.Equal(t, 2, found())
 	require.Empty(t, s.fails(0, "run", "events", "--exit-at-end"))
 }

@@ -29,7 +29,8 @@ func TestAStrictCatalog(t *testing.T) {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusBadRequest)
 			fmt.Fprint(w, `{"error": "invalid_scope"}`)
-		case r.Header.Values("X-Iceberg-Access-Delegation") != nil, severalIDs.Match(body), strings.Contains(r.URL.Path, "-"), strings.Contains(r.URL.Path, "strandline"):
+		case r.Header.Values("X-Iceberg-Access-Delegation") != nil, severalIDs.Match(body),
+			strings.Contains(r.URL.Path, "-"), strings.Contains(r.URL.Path, "strandline"):
 			refuse(w, http.StatusBadRequest, "IllegalArgumentException")
 		case strings.HasSuffix(r.URL.Path, "/tables") && !bytes.Contains(body, []byte(`"location":"file`)):
 			refuse(w, http.StatusBadRequest, "InvalidInputException")
@@ -43,7 +44,8 @@ func TestAStrictCatalog(t *testing.T) {
 	s := newSite(t, nil)
 	s.cli("", "topic", "create", "order-events")
 	s.warehouse = ""
-	require.Regexp(t, "HTTP 400.*invalid_scope.*check credential", s.fails(1, "run", "order-events", "--catalog", writeFile(t, "credential=a:b\nuri="+front.URL)))
+	require.Regexp(t, "HTTP 400.*invalid_scope.*check credential",
+		s.fails(1, "run", "order-events", "--catalog", writeFile(t, "credential=a:b\nuri="+front.URL)))
 	s.flags = []string{"--catalog", writeFile(t, "uri="+front.URL)}
 	require.Regexp(t, "HTTP 400.*IllegalArgumentException.*--table", s.fails(1, "run", "order-events"))
 	s.flags = append(s.flags, "--namespace", "shop", "--table", "order_events")
@@ -53,13 +55,15 @@ func TestAStrictCatalog(t *testing.T) {
 
 	set := func(key, value string) {
 		answer := httptest.NewRecorder()
-		catalog.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, path, strings.NewReader(fmt.Sprintf(`{"updates": [{"action": "set-properties", "updates": {%q: %q}}]}`, key, value))))
+		catalog.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, path,
+			strings.NewReader(fmt.Sprintf(`{"updates": [{"action": "set-properties", "updates": {%q: %q}}]}`, key, value))))
 		require.Equal(t, http.StatusOK, answer.Code)
 	}
 	set("history.expire.max-snapshot-age-ms", "1")
 	for i := range 4 {
 		s.produce(numbered("order-events", 0, i, 1)...)
-		require.Equal(t, i > 0, strings.Contains(s.fails(0, "run", "order-events", "--exit-at-end"), "waiting to expire snapshots"))
+		require.Equal(t, i > 0,
+			strings.Contains(s.fails(0, "run", "order-events", "--exit-at-end"), "waiting to expire snapshots"))
 	}
 	refused.Store("add-snapshot")
 	set("history.expire.min-snapshots-to-keep", "two")

@@ -28,8 +28,12 @@ func TestPlainJSON(t *testing.T) {
 	s := newSite(t, nil)
 	s.cli("", "topic", "create", "orders")
 	records := []*kgo.Record{
-		{Key: []byte("k"), Timestamp: time.UnixMilli(1700000000123), Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("1")}, {Key: "h"}}, Value: []byte(
-			`{"id": 1, "ID": "x", "_offset": 1.5, "a.b": true, "ship to": {"city": "Zürich"}, "tags": ["a", null], "sums": {"x": 1, "x": 2}, "any": [1, {}]}`)},
+		{
+			Key: []byte("k"), Timestamp: time.UnixMilli(1700000000123),
+			Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("1")}, {Key: "h"}}, Value: []byte(
+				`{"id": 1, "ID": "x", "_offset": 1.5, "a.b": true, "ship to": {"city": "Zürich"}, "tags": ["a", null], "sums": {"x": 1, "x": 2}, "any": [1, {}]}`,
+			),
+		},
 		{Value: []byte(`{"id": "one"}`), Timestamp: time.UnixMilli(1)},
 		{Value: []byte("\xff")},
 		{Value: []byte(`{"id": 2, "new": 1}`)},
@@ -45,10 +49,18 @@ func TestPlainJSON(t *testing.T) {
 		"sums": {"type": "object", "additionalProperties": {"type": "integer"}}, "any": {}}}`, "\n", "\r\n"))
 	require.Contains(t, s.copyAll("orders", "--schema", schema), "added 5 rows, 2 of them bad")
 	rows := s.read(s.location("orders"))
-	requireRow(t, `{"_kafka_partition": 0, "_offset": 0, "_timestamp": "2023-11-14 22:13:20.123000+00:00", "_key": "k", "_schema_id": null, "_tombstone": false,
+	requireRow(
+		t,
+		`{"_kafka_partition": 0, "_offset": 0, "_timestamp": "2023-11-14 22:13:20.123000+00:00", "_key": "k", "_schema_id": null, "_tombstone": false,
 		"_headers": [{"key": "h", "value": "1"}, {"key": "h", "value": null}], "_error": null, "_raw": null, "_value": null,
-		"id": 1, "ID_": "x", "_offset_": 1.5, "a_b": true, "ship to": {"city": "Zürich"}, "tags": ["a", null], "sums": [["x", 2]], "any": "[1, {}]"}`, rows[0])
-	requireRow(t, `{"id": null, "_raw": "{\"id\": \"one\"}", "_error": "field \"id\": the schema has the type integer, but the value is \"one\""}`, rows[1])
+		"id": 1, "ID_": "x", "_offset_": 1.5, "a_b": true, "ship to": {"city": "Zürich"}, "tags": ["a", null], "sums": [["x", 2]], "any": "[1, {}]"}`,
+		rows[0],
+	)
+	requireRow(
+		t,
+		`{"id": null, "_raw": "{\"id\": \"one\"}", "_error": "field \"id\": the schema has the type integer, but the value is \"one\""}`,
+		rows[1],
+	)
 	requireRow(t, `{"_raw": "ÿ"}`, rows[2])
 	requireRow(t, `{"id": 2, "_error": null, "_raw": "{\"id\": 2, \"new\": 1}"}`, rows[3])
 	requireRow(t, `{"_tombstone": true, "_error": null, "id": null}`, rows[4])
@@ -64,7 +76,9 @@ func TestThePartitionColumnIsRenamed(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, nil)
 	s.cli("", "topic", "create", "orders")
-	for _, args := range [][]string{{"--partition-column", "_partition", "--schema", writeFile(t, `{"properties": {"id": {"type": "integer"}}}`)}, nil} {
+	for _, args := range [][]string{
+		{"--partition-column", "_partition", "--schema", writeFile(t, `{"properties": {"id": {"type": "integer"}}}`)}, nil,
+	} {
 		s.produce(&kgo.Record{Topic: "orders", Value: []byte(`{"id": 1}`)})
 		s.copyAll("orders", args...)
 		require.Equal(t, []struct{ Column string }{{"_partition"}}, s.status("orders").SparkRefuses)
@@ -87,7 +101,8 @@ func TestATableWithoutLabelsLearnsThemFromItsRows(t *testing.T) {
 	s.cli("", "topic", "create", "orders")
 	const paid = `{"type": "record", "name": "Paid", "fields": [{"name": "cents", "type": "int"}]}`
 	add := func(branches string) {
-		s.register("orders-value", "avro", `{"type": "record", "name": "R", "fields": [{"name": "event", "type": ["null", `+branches+`]}]}`)
+		s.register("orders-value", "avro",
+			`{"type": "record", "name": "R", "fields": [{"name": "event", "type": ["null", `+branches+`]}]}`)
 		s.cli(`{"event": {"Paid": {"cents": 5}}}`, "produce", "orders", "--schema", "orders-value")
 		s.copyAll("orders")
 	}
@@ -96,7 +111,8 @@ func TestATableWithoutLabelsLearnsThemFromItsRows(t *testing.T) {
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "strandline.columns")
-	require.NoError(t, os.WriteFile(path, []byte(strings.ReplaceAll(string(text), "strandline.columns", "unused")), 0o600))
+	require.NoError(t,
+		os.WriteFile(path, []byte(strings.ReplaceAll(string(text), "strandline.columns", "unused")), 0o600))
 	add(strings.Replace(paid, "Paid", "Back", 1) + "," + paid)
 	requireRow(t, `{"event": {"cents": 5}, "event_Back": null}`, s.read(s.location("orders"))[1])
 }
@@ -141,10 +157,12 @@ func TestColumnsFollowTheRegistry(t *testing.T) {
 			"avro", `{"type": "record", "name": "A", "fields": [{"name": "n", "type": "int"}, {"name": "f", "type": "float"},
 				{"name": "in", "type": {"type": "array", "items": {"type": "record", "name": "I", "fields": [{"name": "x", "type": "int"}]}}},
 				{"name": "d", "type": {"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 2}}]}`,
-			`{"n": 1, "f": 0.5, "in": [{"x": 1}], "d": "12.34"}`, `{"n": 1, "f": 0.5, "in": [{"x": 1, "y": null}], "d": "12.34", "at": null}`,
+			`{"n": 1, "f": 0.5, "in": [{"x": 1}], "d": "12.34"}`,
+			`{"n": 1, "f": 0.5, "in": [{"x": 1, "y": null}], "d": "12.34", "at": null}`,
 		},
 		{
-			"avro", `{"type": "record", "name": "A", "fields": [{"name": "n", "type": "long"}, {"name": "f", "type": "double"},
+			"avro",
+			`{"type": "record", "name": "A", "fields": [{"name": "n", "type": "long"}, {"name": "f", "type": "double"},
 				{"name": "in", "type": {"type": "array", "items": {"type": "record", "name": "I", "fields": [{"name": "x", "type": "long"}, {"name": "y", "type": "string"}]}}},
 				{"name": "d", "type": {"type": "bytes", "logicalType": "decimal", "precision": 20, "scale": 2}},
 				{"name": "at", "type": ["null", {"type": "long", "logicalType": "timestamp-millis"}]}]}`,
@@ -152,11 +170,15 @@ func TestColumnsFollowTheRegistry(t *testing.T) {
 			`{"n": 5000000000, "f": 0.1, "in": [{"x": 2, "y": "b"}], "d": "123456.78", "at": "2024-01-02 03:04:05+00:00"}`,
 		},
 		{
-			"protobuf", `syntax = "proto3"; message P { int32 n = 1; uint64 big = 2; P next = 3; E none = 4; map<int32, string> m = 5; } message E {}`,
+			"protobuf",
+			`syntax = "proto3"; message P { int32 n = 1; uint64 big = 2; P next = 3; E none = 4; map<int32, string> m = 5; } message E {}`,
 			`{"n": 3, "big": "18446744073709551615", "next": {"n": 4}, "none": {}, "m": {"7": "a"}}`,
 			`{"_message_type": "P", "n": 3, "big": "18446744073709551615", "next": "{\"n\":4,\"big\":0,\"next\":null,\"none\":null,\"m\":{}}", "none": "{}", "m": [[7, "a"]]}`,
 		},
-		{"json", `{"type": "object", "properties": {"n": {"type": "integer"}, "s": {"type": "string"}}}`, `{"n": 4, "s": "j"}`, `{"n": 4, "s": "j", "_error": null}`},
+		{
+			"json", `{"type": "object", "properties": {"n": {"type": "integer"}, "s": {"type": "string"}}}`,
+			`{"n": 4, "s": "j"}`, `{"n": 4, "s": "j", "_error": null}`,
+		},
 		{
 			"json", `{"type": "object", "properties": {"n": {"type": "string"}}}`, `{"n": "x"}`,
 			`{"n": null, "n_string": "x", "_error": null}`,

@@ -45,7 +45,11 @@ type site struct {
 }
 
 func newSite(t testing.TB, set map[string]string) *site {
-	all := map[string]string{"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "log.retention.ms": "-1"}
+	all := map[string]string{
+		"offsets.topic.num.partitions":         "1",
+		"transaction.state.log.num.partitions": "1",
+		"log.retention.ms":                     "-1",
+	}
 	maps.Copy(all, set)
 	s := &site{t: t, broker: kit.Start(t, all), warehouse: "file://" + filepath.Join(t.TempDir(), "our lake")}
 	s.producer = s.client()
@@ -53,7 +57,8 @@ func newSite(t testing.TB, set map[string]string) *site {
 }
 
 func (s *site) client(opts ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.broker.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(50*time.Millisecond))...)
+	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.broker.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(0), kgo.MetadataMinAge(50*time.Millisecond))...)
 	require.NoError(s.t, err)
 	s.t.Cleanup(c.Close)
 	return c
@@ -63,7 +68,9 @@ func (s *site) client(opts ...kgo.Opt) *kgo.Client {
 func (s *site) onMinIO() *kit.Proxy {
 	minio := kit.StartMinIO(s.t, "lake")
 	proxy := kit.StartProxy(s.t, minio.Addr)
-	s.warehouse, s.env = "s3://lake/tables", []string{"S3_ENDPOINT=" + minio.Addr, "S3_KEY=" + kit.MinIOUser, "S3_SECRET=" + kit.MinIOPassword}
+	s.warehouse, s.env = "s3://lake/tables", []string{
+		"S3_ENDPOINT=" + minio.Addr, "S3_KEY=" + kit.MinIOUser, "S3_SECRET=" + kit.MinIOPassword,
+	}
 	settings := minio.Properties("tier")
 	settings["remote.store.endpoint"] = "http://" + proxy.Addr
 	for key, value := range settings {
@@ -86,7 +93,8 @@ func (s *site) args(args []string) []string {
 // copyAll runs the writer to the end of the topic.
 func (s *site) copyAll(topic string, args ...string) string {
 	s.t.Helper()
-	return s.cli("", s.args(append([]string{"run", topic, "--exit-at-end", "--timeout", waitTimeout.String()}, args...))...)
+	return s.cli("",
+		s.args(append([]string{"run", topic, "--exit-at-end", "--timeout", waitTimeout.String()}, args...))...)
 }
 
 // fails runs a table command that must exit with code, and returns its standard error.
@@ -116,7 +124,8 @@ func (s *site) status(topic string) (got status) {
 
 func (s *site) awaitRows(topic string, rows int) {
 	s.t.Helper()
-	require.Eventually(s.t, func() bool { return s.status(topic).Rows >= rows }, waitTimeout, 200*time.Millisecond, "%d rows", rows)
+	require.Eventually(s.t, func() bool { return s.status(topic).Rows >= rows }, waitTimeout, 200*time.Millisecond,
+		"%d rows", rows)
 }
 
 // writer is a process of `table run`.
@@ -127,7 +136,10 @@ type writer struct {
 }
 
 func (s *site) start(args ...string) *writer {
-	w := &writer{exec.Command(kit.Binary(s.t), s.args(append([]string{"run", "-b", s.broker.Addr}, args...))...), filepath.Join(s.t.TempDir(), "log"), make(chan struct{})}
+	w := &writer{
+		exec.Command(kit.Binary(s.t), s.args(append([]string{"run", "-b", s.broker.Addr}, args...))...),
+		filepath.Join(s.t.TempDir(), "log"), make(chan struct{}),
+	}
 	log, err := os.Create(w.logFile)
 	require.NoError(s.t, err)
 	defer log.Close()

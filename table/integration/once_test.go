@@ -117,14 +117,18 @@ func TestExactlyOnceThroughKillsAndPauses(t *testing.T) {
 			s.copyAll("events")
 			s.requireExactly(s.location("events"), committed)
 			require.True(t, store != "MinIO" || lost.Load() > 0)
-			t.Logf("%d rows, %d lost answers, %d restarts of the paused writer", len(committed), lost.Load(), strings.Count(other.log(), "reading on"))
+			t.Logf("%d rows, %d lost answers, %d restarts of the paused writer",
+				len(committed), lost.Load(), strings.Count(other.log(), "reading on"))
 		})
 	}
 }
 
 func TestExactlyOnceThroughFailovers(t *testing.T) {
 	kit.OnlyLong(t, "test-long-table")
-	c := kit.StartCluster(t, 3, map[string]string{"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"})
+	c := kit.StartCluster(t, 3, map[string]string{
+		"offsets.topic.num.partitions":         "1",
+		"transaction.state.log.num.partitions": "1",
+	})
 	s := &site{t: t, broker: c.Node(1), warehouse: "file://" + t.TempDir()}
 	c.CreateTopic("events", 3, 3)
 	producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -200,7 +204,8 @@ func TestPositions(t *testing.T) {
 		defer answer.Body.Close()
 		text, _ := io.ReadAll(answer.Body)
 		metrics = string(text)
-		return strings.Contains(metrics, `strandline_table_rows_total{topic="events"} 5`) && strings.Contains(metrics, `strandline_table_lag_offsets{topic="events"} 0`)
+		return strings.Contains(metrics, `strandline_table_rows_total{topic="events"} 5`) &&
+			strings.Contains(metrics, `strandline_table_lag_offsets{topic="events"} 0`)
 	})
 	manual, err := os.ReadFile("../../docs/tables.md")
 	require.NoError(t, err)
@@ -241,7 +246,8 @@ func TestTheTableWaitsForTheCluster(t *testing.T) {
 	w := s.start("events", "--interval", "100ms")
 	s.awaitRows("events", 2)
 	s.broker.Kill()
-	require.Contains(t, s.fails(1, "run", "events", "--exit-at-end", "--timeout", "1s"), "could not read the topic within 1s")
+	require.Contains(t, s.fails(1, "run", "events", "--exit-at-end", "--timeout", "1s"),
+		"could not read the topic within 1s")
 	w.await(t, "waiting to read the topic")
 	s.broker.MustStart()
 	s.produce(records[2:]...)

@@ -30,9 +30,14 @@ func TestTheWriterSendsTokensAndPassesANumberWithADeniedID(t *testing.T) {
 	}))
 	defer registry.Close()
 	s, file := newSite(t, nil), filepath.Join(t.TempDir(), "client.properties")
-	require.NoError(t, os.WriteFile(file, []byte("bearer.auth.credentials.source=OAUTHBEARER\nbearer.auth.client.id=writer\nbearer.auth.client.secret="+
-		kit.ProviderSecret+"\nbearer.auth.issuer.endpoint.url="+kit.NewProvider(t).URL+"/token\n"), 0o600))
+	require.NoError(t, os.WriteFile(file,
+		[]byte("bearer.auth.credentials.source=OAUTHBEARER\nbearer.auth.client.id=writer\nbearer.auth.client.secret="+
+			kit.ProviderSecret+"\nbearer.auth.issuer.endpoint.url="+kit.NewProvider(t).URL+"/token\n"), 0o600))
 	s.cli("", "topic", "create", "t")
-	s.produce(&kgo.Record{Topic: "t", Value: binary.BigEndian.AppendUint64(nil, 20_000_001)}, &kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x02\x04ab")})
-	require.Contains(t, s.copyAll("t", "--schema-registry", registry.URL, "--command-config", file), "added 2 rows, 1 of them bad")
+	s.produce(&kgo.Record{Topic: "t", Value: binary.BigEndian.AppendUint64(nil, 20_000_001)}, &kgo.Record{
+		Topic: "t",
+		Value: []byte("\x00\x00\x00\x00\x02\x04ab"),
+	})
+	require.Contains(t, s.copyAll("t", "--schema-registry", registry.URL, "--command-config", file),
+		"added 2 rows, 1 of them bad")
 }

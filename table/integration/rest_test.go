@@ -48,7 +48,9 @@ func mockCatalog(t *testing.T) http.Handler {
 	routes.HandleFunc("GET /v1/config", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"defaults": {}, "overrides": {"prefix": "p"}}`)
 	})
-	routes.HandleFunc("POST /v1/p/namespaces", func(w http.ResponseWriter, _ *http.Request) { refuse(w, http.StatusConflict, "AlreadyExistsException") })
+	routes.HandleFunc("POST /v1/p/namespaces", func(w http.ResponseWriter, _ *http.Request) {
+		refuse(w, http.StatusConflict, "AlreadyExistsException")
+	})
 	routes.HandleFunc("POST /v1/p/namespaces/{namespace}/tables", func(w http.ResponseWriter, r *http.Request) {
 		var asked struct {
 			Name, Location string
@@ -107,8 +109,10 @@ func TestIcebergsRESTServer(t *testing.T) {
 	kit.OnlyLong(t, "test-long-table")
 	t.Parallel()
 	address := kit.FreeAddr(t)
-	server := exec.Command(kit.Tool(t, "java"), "-cp", kit.IcebergREST(t)+"/*", "org.apache.iceberg.rest.RESTCatalogServer")
-	server.Env = append(os.Environ(), "CATALOG_REST_PORT="+address[strings.LastIndex(address, ":")+1:], "CATALOG_WAREHOUSE=file://"+t.TempDir(),
+	server := exec.Command(kit.Tool(t, "java"), "-cp", kit.IcebergREST(t)+"/*",
+		"org.apache.iceberg.rest.RESTCatalogServer")
+	server.Env = append(os.Environ(), "CATALOG_REST_PORT="+address[strings.LastIndex(address, ":")+1:],
+		"CATALOG_WAREHOUSE=file://"+t.TempDir(),
 		"CATALOG_URI=jdbc:sqlite:"+t.TempDir()+"/catalog.db")
 	server.Stderr = t.Output()
 	require.NoError(t, kit.StartChild(server))
@@ -127,7 +131,8 @@ func throughCatalog(t *testing.T, catalog http.Handler) {
 		var token int64
 		_, _ = fmt.Sscanf(r.Header.Get("Authorization"), "Bearer granted-%d", &token)
 		switch {
-		case r.URL.Path == "/v1/oauth/tokens" && r.FormValue("client_id") == "lake" && r.FormValue("client_secret") == "s3cret":
+		case r.URL.Path == "/v1/oauth/tokens" && r.FormValue("client_id") == "lake" &&
+			r.FormValue("client_secret") == "s3cret":
 			w.Header().Set("Content-Type", "application/json")
 			fmt.Fprintf(w, `{"access_token": "granted-%d", "token_type": "bearer", "expires_in": 3600}`, granted.Add(1))
 		case r.Header.Get("Authorization") != "Bearer fixed" && token <= revoked.Load():
@@ -154,7 +159,9 @@ func throughCatalog(t *testing.T, catalog http.Handler) {
 	second := s.start("events", "--interval", "50ms", "--schema", writeFile(t, `{"type": "integer"}`))
 	second.await(t, "copying the topic")
 	revoked.Store(granted.Load())
-	kit.Eventually(t, waitTimeout, "commits, and a new token", func() bool { return commits.Load() > int64(size(40, 80)) && granted.Load() > revoked.Load() })
+	kit.Eventually(t, waitTimeout, "commits, and a new token", func() bool {
+		return commits.Load() > int64(size(40, 80)) && granted.Load() > revoked.Load()
+	})
 	require.Equal(t, -1, first.end(syscall.SIGKILL))
 	committed := stop()
 	s.awaitRows("events", len(committed))

@@ -118,7 +118,11 @@ func TestCompactionAheadOfTheTable(t *testing.T) {
 
 func TestRestoredDisksStopTheTableAfterCompaction(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, map[string]string{"listeners": "PLAINTEXT://" + kit.FreeAddr(t), "log.initial.task.delay.ms": "100", "log.cleaner.backoff.ms": "100"})
+	s := newSite(t, map[string]string{
+		"listeners":                 "PLAINTEXT://" + kit.FreeAddr(t),
+		"log.initial.task.delay.ms": "100",
+		"log.cleaner.backoff.ms":    "100",
+	})
 	s.cli("", "topic", "create", "users", "--config", "cleanup.policy=compact", "--config", "max.compaction.lag.ms=200")
 	put := func(lines string) { s.cli(lines, "produce", "users", "--key-separator", "=") }
 	put("a=kept")

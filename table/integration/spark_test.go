@@ -50,7 +50,8 @@ func (s session) sql(t *testing.T, format string, args ...any) []row {
 		}
 		fmt.Fprintln(s.statements, fmt.Sprintf(format, args...))
 		require.NoError(t, s.answers.Decode(&answer))
-		if conflict := strings.Contains(answer.Error, "ValidationException") || strings.Contains(answer.Error, "CommitFailedException"); !conflict || attempt == 20 {
+		if conflict := strings.Contains(answer.Error, "ValidationException") ||
+			strings.Contains(answer.Error, "CommitFailedException"); !conflict || attempt == 20 {
 			require.Empty(t, answer.Error, "%.200s", fmt.Sprintf(format, args...))
 			return answer.Rows
 		}
@@ -62,7 +63,10 @@ func TestSpark(t *testing.T) {
 	s := newSite(t, map[string]string{"schema.registry.listeners": "http://" + kit.FreeAddr(t)})
 	s.warehouse = "file://" + t.TempDir()
 	spark := startSpark(t, s.warehouse)
-	for name, test := range map[string]func(*testing.T, *site, session){"types": readsEveryType, "writer": worksBesideAWriter} {
+	for name, test := range map[string]func(*testing.T, *site, session){
+		"types":  readsEveryType,
+		"writer": worksBesideAWriter,
+	} {
 		t.Run(name, func(t *testing.T) {
 			s.t = t
 			test(t, s, spark)
@@ -75,14 +79,17 @@ func readsEveryType(t *testing.T, s *site, spark session) {
 	rows := s.writeEveryType(random)
 	require.Contains(t, spark.sql(t, "SELECT * FROM lake.strandline.types WHERE _offset = 2")[0], "clock")
 	offsets := func(condition string) string {
-		return fmt.Sprint(spark.sql(t, "SELECT sort_array(collect_list(_offset)) AS o FROM lake.strandline.types WHERE %s", condition)[0]["o"])
+		return fmt.Sprint(spark.sql(t, "SELECT sort_array(collect_list(_offset)) AS o FROM lake.strandline.types WHERE %s",
+			condition)[0]["o"])
 	}
 	conditions, want := rows.filters(random, 2)
-	scanned := spark.sql(t, "SELECT array(%s) AS m FROM lake.strandline.types ORDER BY _offset", strings.Join(conditions, ", "))
+	scanned := spark.sql(t, "SELECT array(%s) AS m FROM lake.strandline.types ORDER BY _offset",
+		strings.Join(conditions, ", "))
 	require.Len(t, scanned, len(rows))
 	for i, condition := range conditions {
 		for offset, r := range scanned {
-			require.Equal(t, slices.Contains(want[i], offset), r["m"].([]any)[i] == true, "a full scan: %.60s at offset %d", condition, offset)
+			require.Equal(t, slices.Contains(want[i], offset), r["m"].([]any)[i] == true, "a full scan: %.60s at offset %d",
+				condition, offset)
 		}
 		assert.Equal(t, fmt.Sprint(want[i]), offsets(condition), "%.60s", condition)
 	}
@@ -110,9 +117,13 @@ func worksBesideAWriter(t *testing.T, s *site, spark session) {
 		advance()
 	}
 	rewriteAndExpire := func() any {
-		rewritten := spark.sql(t, "CALL lake.system.rewrite_data_files(table => 'strandline.events', options => map('rewrite-all', 'true'))")
+		rewritten := spark.sql(t,
+			"CALL lake.system.rewrite_data_files(table => 'strandline.events', options => map('rewrite-all', 'true'))")
 		require.NotEqual(t, json.Number("0"), rewritten[0]["rewritten_data_files_count"])
-		spark.sql(t, "CALL lake.system.expire_snapshots(table => 'strandline.events', older_than => TIMESTAMP '9999-01-01', retain_last => 1)")
+		spark.sql(
+			t,
+			"CALL lake.system.expire_snapshots(table => 'strandline.events', older_than => TIMESTAMP '9999-01-01', retain_last => 1)",
+		)
 		return spark.sql(t, "SELECT snapshot_id FROM %s.snapshots ORDER BY committed_at", name)[0]["snapshot_id"]
 	}
 	rollBack := func(snapshot any) {
@@ -133,6 +144,7 @@ func worksBesideAWriter(t *testing.T, s *site, spark session) {
 	rollBack(oldest)
 	s.awaitRows("events", len(committed))
 	require.Zero(t, w.end(syscall.SIGTERM))
-	require.Equal(t, json.Number(fmt.Sprint(len(committed))), spark.sql(t, "SELECT count(DISTINCT _value) AS n FROM %s", name)[0]["n"])
+	require.Equal(t, json.Number(fmt.Sprint(len(committed))),
+		spark.sql(t, "SELECT count(DISTINCT _value) AS n FROM %s", name)[0]["n"])
 	s.requireExactly(s.location("events"), committed)
 }

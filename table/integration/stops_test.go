@@ -23,7 +23,8 @@ func TestGapsStopTheTable(t *testing.T) {
 	s.produce(numbered("events", 0, 5, 5)...)
 	s.produce(numbered("others", 0, 0, 1)...)
 	s.cli("", "topic", "trim", "events", "--before", "8", "--execute")
-	require.Regexp(t, "offsets 5 to 7 of partition 0.*--accept-gap", s.fails(1, "run", "events", "others", "--exit-at-end"))
+	require.Regexp(t, "offsets 5 to 7 of partition 0.*--accept-gap",
+		s.fails(1, "run", "events", "others", "--exit-at-end"))
 	require.Equal(t, 1, s.status("others").Rows, "other tables go on")
 	require.Contains(t, s.status("events").Stopped, "offsets 5 to 7")
 	require.Contains(t, s.copyAll("events", "--accept-gap"), "added 2 rows")
@@ -71,7 +72,8 @@ func TestStatusWarnsOfATopicThatBecameCompacted(t *testing.T) {
 	s.copyAll("users")
 	require.Empty(t, s.status("users").Warning)
 	s.cli("", "topic", "alter", "users", "--config", "cleanup.policy=compact")
-	require.Regexp(t, "warning +the topic is compacted.*--keep-history", s.cli("", s.args([]string{"status", "users"})...))
+	require.Regexp(t, "warning +the topic is compacted.*--keep-history",
+		s.cli("", s.args([]string{"status", "users"})...))
 }
 
 func TestRefusals(t *testing.T) {
@@ -111,7 +113,8 @@ func TestThePresetGivesTheRights(t *testing.T) {
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="a" user_lake="l";`,
 	})
 	login := func(name string) string {
-		return writeFile(t, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username="+name+"\nsasl.password="+name[:1])
+		return writeFile(t,
+			"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username="+name+"\nsasl.password="+name[:1])
 	}
 	s.broker.CommandConfig, s.flags = login("admin"), []string{"--command-config", login("lake")}
 	s.cli("", "topic", "create", "orders")

@@ -61,7 +61,11 @@ func newHand(t testing.TB, w *warehouse.Warehouse, start rules.Position) *hand {
 // append commits one row at the position that the hand has loaded.
 func (h *hand) append(at time.Time) error {
 	to := h.Position().WithPartitions(0)
-	record := &kgo.Record{Offset: to.Offsets[0], Timestamp: at.Truncate(time.Millisecond), Value: fmt.Append(nil, to.Offsets[0])}
+	record := &kgo.Record{
+		Offset:    to.Offsets[0],
+		Timestamp: at.Truncate(time.Millisecond),
+		Value:     fmt.Append(nil, to.Offsets[0]),
+	}
 	to.Offsets[0]++
 	rows, err := columns.NewRows(h.Layout())
 	require.NoError(h.t, err)
@@ -111,7 +115,8 @@ func TestTheTableStaysInOrder(t *testing.T) {
 	dir := strings.TrimPrefix(h.Location(), "file://")
 	metadata, err := os.Stat(strings.TrimPrefix(summary.MetadataURL, "file://"))
 	require.NoError(t, err)
-	t.Logf("%d rows in %d files; %d snapshots in %d bytes of metadata", summary.Rows, summary.Files, summary.Snapshots, metadata.Size())
+	t.Logf("%d rows in %d files; %d snapshots in %d bytes of metadata",
+		summary.Rows, summary.Files, summary.Snapshots, metadata.Size())
 	require.LessOrEqual(t, summary.Files, int64(10))
 	require.Less(t, metadata.Size(), int64(1e6))
 	require.LessOrEqual(t, len(kit.Files(t, dir, ".metadata.json")), 60)
@@ -162,7 +167,9 @@ type nextVersion struct {
 	base *table.Table
 }
 
-func (n nextVersion) CommitTable(_ context.Context, _ table.Identifier, _ []table.Requirement, updates []table.Update) (table.Metadata, string, error) {
+func (n nextVersion) CommitTable(
+	_ context.Context, _ table.Identifier, _ []table.Requirement, updates []table.Update,
+) (table.Metadata, string, error) {
 	meta, err := table.UpdateTableMetadata(n.base.Metadata(), updates, "")
 	if err != nil {
 		return nil, "", err
@@ -220,7 +227,8 @@ func offsetsIn(t testing.TB, location string) (offsets []int64) {
 	name := fmt.Sprintf("%s/metadata/v%s.metadata.json", location, hint(location))
 	loaded, err := table.NewFromLocation(ctx, nil, name, iceio.LoadFSFunc(nil, name), nil)
 	require.NoError(t, err)
-	_, batches, err := loaded.Scan(table.WithSelectedFields("_offset"), table.WithArrowBatchSize(1000)).ToArrowRecords(ctx)
+	_, batches, err := loaded.Scan(table.WithSelectedFields("_offset"), table.WithArrowBatchSize(1000)).
+		ToArrowRecords(ctx)
 	require.NoError(t, err)
 	for batch, err := range batches {
 		require.NoError(t, err)
@@ -254,9 +262,15 @@ func TestEveryCallToTheStoreMayFail(t *testing.T) {
 						require.NoError(t, newHand(t, &warehouse.Warehouse{Store: store}, start).append(yesterday))
 					}
 					faulty := faultstore.New(store, 1)
-					injected := faulty.Add(faultstore.Rule{From: i, Count: 1, Class: objstore.ErrUnavailable, AfterEffect: afterEffect})
+					injected := faulty.Add(faultstore.Rule{
+						From:        i,
+						Count:       1,
+						Class:       objstore.ErrUnavailable,
+						AfterEffect: afterEffect,
+					})
 					require.NoError(t, s.copyInProcess(&warehouse.Warehouse{Store: faulty}, "events"), "call %d", i)
-					require.Equal(t, []int64{0, 1, 2, 3, 4, 5}, offsetsIn(t, store.Location().String()+"/strandline/events"), "call %d", i)
+					require.Equal(t, []int64{0, 1, 2, 3, 4, 5},
+						offsetsIn(t, store.Location().String()+"/strandline/events"), "call %d", i)
 					if injected() == 0 {
 						require.Greater(t, i, 10)
 						return
@@ -269,7 +283,8 @@ func TestEveryCallToTheStoreMayFail(t *testing.T) {
 
 // BenchmarkCopy copies a backlog of JSON with a process of its own.
 func BenchmarkCopy(b *testing.B) {
-	schema := writeFile(b, `{"type": "object", "properties": {"id": {"type": "integer"}, "user": {"type": "string"}, "url": {"type": "string"},
+	schema := writeFile(b,
+		`{"type": "object", "properties": {"id": {"type": "integer"}, "user": {"type": "string"}, "url": {"type": "string"},
 		"amount": {"type": "number"}, "paid": {"type": "boolean"}, "agent": {"type": "string"}, "tags": {"type": "array", "items": {"type": "string"}},
 		"address": {"type": "object", "properties": {"city": {"type": "string"}, "zip": {"type": "integer"}}}}}`)
 	for _, days := range []int{1, 1000} {
@@ -278,11 +293,18 @@ func BenchmarkCopy(b *testing.B) {
 			s.cli("", "topic", "create", "events", "--partitions", "6")
 			random, bytes := rand.New(rand.NewPCG(1, 2)), 0
 			for id := 0; bytes < 600_000_000/min(days, 6); id++ {
-				value := fmt.Appendf(nil, `{"id":%d,"user":"user-%d","url":"https://shop.example/items/%x?from=%x","amount":%.2f,"paid":%t,`+
-					`"agent":"Mozilla/5.0 (X11; Linux x86_64) Firefox/%d.0","tags":["t%d","t%d"],"address":{"city":"city-%d","zip":%d}}`,
-					id, random.IntN(1e6), random.Uint64(), random.Uint32(), random.Float64()*500, id%3 == 0, random.IntN(40), random.IntN(50), random.IntN(50), random.IntN(2000), random.IntN(1e5))
+				value := fmt.Appendf(nil,
+					`{"id":%d,"user":"user-%d","url":"https://shop.example/items/%x?from=%x","amount":%.2f,"paid":%t,`+
+						`"agent":"Mozilla/5.0 (X11; Linux x86_64) Firefox/%d.0","tags":["t%d","t%d"],"address":{"city":"city-%d","zip":%d}}`,
+					id, random.IntN(1e6), random.Uint64(), random.Uint32(), random.Float64()*500, id%3 == 0, random.IntN(40),
+					random.IntN(50), random.IntN(50), random.IntN(2000), random.IntN(1e5))
 				bytes += len(value)
-				s.producer.Produce(b.Context(), &kgo.Record{Topic: "events", Partition: int32(id / 1000 % 6), Value: value, Timestamp: time.Now().AddDate(0, 0, -random.IntN(days))}, nil)
+				s.producer.Produce(b.Context(), &kgo.Record{
+					Topic:     "events",
+					Partition: int32(id / 1000 % 6),
+					Value:     value,
+					Timestamp: time.Now().AddDate(0, 0, -random.IntN(days)),
+				}, nil)
 			}
 			require.NoError(b, s.producer.Flush(b.Context()))
 			for b.Loop() {

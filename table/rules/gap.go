@@ -18,9 +18,9 @@ const (
 	RolledBack GapCause = "rolled_back" // the table may have been rolled back to a snapshot with unknown offsets
 )
 
-// Gap is a discontinuity between a table and its topic (T7). Offset is the next offset that the table needs, and Resume is where
-// the log continues. A Recreated gap covers all partitions, and sets OldID and NewID instead. A RolledBack gap sets Snapshot to
-// the current snapshot's oldest known ancestor, and Offsets to those of the last commit.
+// Gap is a discontinuity between a table and its topic (T7). Offset is the next offset that the table needs, and Resume
+// is where the log continues. A Recreated gap covers all partitions, and sets OldID and NewID instead. A RolledBack gap
+// sets Snapshot to the current snapshot's oldest known ancestor, and Offsets to those of the last commit.
 type Gap struct {
 	Cause     GapCause `json:"cause"`
 	Partition int32    `json:"partition"`
@@ -35,18 +35,37 @@ type Gap struct {
 func (g Gap) String() string {
 	switch g.Cause {
 	case Expired:
-		return fmt.Sprintf("retention or a trim has deleted offsets %d to %d of partition %d before the table had them; the log starts at %d",
-			g.Offset, g.Resume-1, g.Partition, g.Resume)
+		return fmt.Sprintf(
+			"retention or a trim has deleted offsets %d to %d of partition %d before the table had them; the log starts at %d",
+			g.Offset,
+			g.Resume-1,
+			g.Partition,
+			g.Resume,
+		)
 	case Truncated:
-		return fmt.Sprintf("the log of partition %d was cut at offset %d, as by a recovery or restored disks, but the table has read up to %d; the offsets between get new records",
-			g.Partition, g.Resume, g.Offset)
+		return fmt.Sprintf(
+			"the log of partition %d was cut at offset %d, as by a recovery or restored disks, but the table has read up to %d; the offsets between get new records",
+			g.Partition,
+			g.Resume,
+			g.Offset,
+		)
 	case Removed:
-		return fmt.Sprintf("compaction or a loss has removed records among offsets %d to %d of partition %d before the table had them; if one was a tombstone, the table does not show that its key is deleted",
-			g.Offset, g.Resume-1, g.Partition)
+		return fmt.Sprintf(
+			"compaction or a loss has removed records among offsets %d to %d of partition %d before the table had them; if one was a tombstone, the table does not show that its key is deleted",
+			g.Offset,
+			g.Resume-1,
+			g.Partition,
+		)
 	case RolledBack:
-		return fmt.Sprintf("the table may have been rolled back: it descends from another engine's snapshot %d, whose ancestors have expired; rows before the offsets %v may be missing", g.Snapshot, g.Offsets)
+		return fmt.Sprintf(
+			"the table may have been rolled back: it descends from another engine's snapshot %d, whose ancestors have expired; rows before the offsets %v may be missing",
+			g.Snapshot,
+			g.Offsets,
+		)
 	default:
-		return fmt.Sprintf("the topic was deleted and created again: the table has topic id %s, and the cluster has %s; offsets begin again", g.OldID, g.NewID)
+		return fmt.Sprintf(
+			"the topic was deleted and created again: the table has topic id %s, and the cluster has %s; offsets begin again",
+			g.OldID, g.NewID)
 	}
 }
 
@@ -62,7 +81,8 @@ func (gaps Gaps) Error() string {
 	if len(gaps) > shown {
 		lines = append(lines, fmt.Sprintf("%d more partitions have a gap", len(gaps)-shown))
 	}
-	return strings.Join(lines, "; ") + ". Run once with --accept-gap to go on and record the gap in the table, or start a new table in another --warehouse"
+	return strings.Join(lines, "; ") +
+		". Run once with --accept-gap to go on and record the gap in the table, or start a new table in another --warehouse"
 }
 
 // TopicState is the state of a topic. Its slices are indexed by partition.
@@ -73,8 +93,8 @@ type TopicState struct {
 	Epochs  []int32 // the current leader epochs
 }
 
-// Gaps compares p with the topic's id, offsets and leader epochs, and returns any discontinuities. It can miss a truncated log
-// that has grown past p again; only a fetch from the leader detects that.
+// Gaps compares p with the topic's id, offsets and leader epochs, and returns any discontinuities. It can miss a
+// truncated log that has grown past p again; only a fetch from the leader detects that.
 func (p Position) Gaps(log TopicState) (gaps Gaps) {
 	if p.TopicID != log.TopicID {
 		return Gaps{{Cause: Recreated, OldID: p.TopicID, NewID: log.TopicID}}
@@ -105,9 +125,9 @@ func (p Position) AfterGaps(gaps Gaps, log TopicState) Position {
 	return p
 }
 
-// FindTruncation returns the offset in [start, end] from which the log's records are missing from the table. tableHasFirstRecord
-// reports whether the first log record in [from, to) exists and is in the table. The search runs backwards from end, because old
-// rows may have been deleted. Deleted rows can only make the result too low.
+// FindTruncation returns the offset in [start, end] from which the log's records are missing from the table.
+// tableHasFirstRecord reports whether the first log record in [from, to) exists and is in the table. The search runs
+// backwards from end, because old rows may have been deleted. Deleted rows can only make the result too low.
 func FindTruncation(start, end int64, tableHasFirstRecord func(from, to int64) (bool, error)) (int64, error) {
 	for step := int64(1); start < end; step = min(2*step, end) {
 		at := max(end-step, start+(end-start)/2)
@@ -129,14 +149,14 @@ type Cleanup struct {
 	TombstoneMs int64
 }
 
-// HasEveryTombstone reports whether compaction cannot yet have removed a tombstone after the position: any such tombstone was
-// written after CompleteMs and is still retained. Missing offsets can then only be superseded records.
+// HasEveryTombstone reports whether compaction cannot yet have removed a tombstone after the position: any such
+// tombstone was written after CompleteMs and is still retained. Missing offsets can then only be superseded records.
 func (p Position) HasEveryTombstone(c Cleanup, now time.Time) bool {
 	return c.Compacted && now.UnixMilli()-p.CompleteMs < min(c.TombstoneMs, cmp.Or(p.TombstoneMs, c.TombstoneMs))
 }
 
-// WithCleanup returns p with TombstoneMs updated from the topic's delete.retention.ms. An increase applies only if the table has
-// caught up since the last commit, because raising the setting does not restore removed tombstones.
+// WithCleanup returns p with TombstoneMs updated from the topic's delete.retention.ms. An increase applies only if the
+// table has caught up since the last commit, because raising the setting does not restore removed tombstones.
 func (p Position) WithCleanup(c Cleanup, committed Position) Position {
 	if c.Compacted && (p.TombstoneMs == 0 || c.TombstoneMs < p.TombstoneMs || p.CompleteMs > committed.CompleteMs) {
 		p.TombstoneMs = max(c.TombstoneMs, 1)

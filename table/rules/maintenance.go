@@ -65,15 +65,17 @@ func ChooseManifestsToMerge(manifests []File) []File {
 	return chooseMerge(manifests, targetManifestBytes, false)
 }
 
-// chooseMerge selects files to merge, smallest first, as long as each is at most twice the total size of those already selected.
-// Each row is therefore rewritten only a few times, however many commits follow.
+// chooseMerge selects files to merge, smallest first, as long as each is at most twice the total size of those already
+// selected. Each row is therefore rewritten only a few times, however many commits follow.
 func chooseMerge(files []File, targetBytes int64, evenIfFewFiles bool) []File {
 	small := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Bytes >= targetBytes/2 })
 	crowded := len(small) > smallFilesMax
 	if len(small) < 2 || (!crowded && !evenIfFewFiles) {
 		return nil
 	}
-	slices.SortFunc(small, func(a, b File) int { return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Path, b.Path)) })
+	slices.SortFunc(small, func(a, b File) int {
+		return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Path, b.Path))
+	})
 	n, sum := 1, small[0].Bytes
 	for ; n < min(len(small), mergeInputsMax) && sum+small[n].Bytes <= targetBytes; n++ {
 		if small[n].Bytes > 2*sum && (n > 1 || !crowded) {
@@ -107,9 +109,9 @@ type Ref struct {
 
 // Expire returns the snapshots and refs to remove. snapshots must be sorted newest first.
 //
-// If a maximum age is configured, Expire follows Iceberg's specification. Otherwise it keeps all snapshots of branches other than
-// main. Of the rest, it keeps the newest 100 and those of the last hour, up to 512 KiB of metadata. It removes a snapshot that
-// was superseded five days ago, so that an idle table also frees its files.
+// If a maximum age is configured, Expire follows Iceberg's specification. Otherwise it keeps all snapshots of branches
+// other than main. Of the rest, it keeps the newest 100 and those of the last hour, up to 512 KiB of metadata. It
+// removes a snapshot that was superseded five days ago, so that an idle table also frees its files.
 func Expire(snapshots []Snapshot, refs []Ref, table Keep, now time.Time) (snapshotIDs []int64, refNames []string) {
 	refs = slices.Clone(refs) // copied, because the loop moves each Head down its branch
 	depths := make([]int64, len(refs))
@@ -117,7 +119,8 @@ func Expire(snapshots []Snapshot, refs []Ref, table Keep, now time.Time) (snapsh
 	for i, s := range snapshots {
 		bytes += s.Bytes
 		idle, ageMs := now.Sub(replaced), now.Sub(s.Time).Milliseconds()
-		usual := (i < snapshotsKept || idle < snapshotAgeKept) && (i < snapshotsMin || bytes <= snapshotBytesMax) && idle <= snapshotAgeMax
+		usual := (i < snapshotsKept || idle < snapshotAgeKept) && (i < snapshotsMin || bytes <= snapshotBytesMax) &&
+			idle <= snapshotAgeMax
 		young := func(k Keep, unset bool) bool { return (k.AgeMs == 0 && unset) || (k.AgeMs > 0 && ageMs <= k.AgeMs) }
 		var kept, inBranch bool
 		for j, ref := range refs {

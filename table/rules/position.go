@@ -24,7 +24,12 @@ type Position struct {
 
 // StartPosition is the position of a table that has read nothing of a topic.
 func StartPosition(topicID string, logStarts []int64) Position {
-	return Position{TopicID: topicID, Offsets: slices.Clone(logStarts), Epochs: slices.Repeat([]int32{NoEpoch}, len(logStarts)), Sums: make([]uint32, len(logStarts))}
+	return Position{
+		TopicID: topicID,
+		Offsets: slices.Clone(logStarts),
+		Epochs:  slices.Repeat([]int32{NoEpoch}, len(logStarts)),
+		Sums:    make([]uint32, len(logStarts)),
+	}
 }
 
 // ParsePosition parses the output of Position.String.
@@ -51,8 +56,8 @@ func (p Position) Equal(q Position) bool {
 	return p.TopicID == q.TopicID && slices.Equal(p.Offsets, q.Offsets) && slices.Equal(p.Epochs, q.Epochs)
 }
 
-// NeedsRenewal reports whether p should be committed for its newer times or checksums, although its offsets are unchanged.
-// Otherwise an idle table would eventually look as if it could have missed a tombstone.
+// NeedsRenewal reports whether p should be committed for its newer times or checksums, although its offsets are
+// unchanged. Otherwise an idle table would eventually look as if it could have missed a tombstone.
 func (p Position) NeedsRenewal(stored Position) bool {
 	for i, sum := range stored.Sums {
 		if sum == 0 && p.Sums[i] != 0 {
@@ -62,11 +67,14 @@ func (p Position) NeedsRenewal(stored Position) bool {
 	return p.TombstoneMs > 0 && (p.TombstoneMs < stored.TombstoneMs || p.CompleteMs-stored.CompleteMs > p.TombstoneMs/4)
 }
 
-// WithPartitions returns a copy of p extended to the given partition count. New partitions start at offset 0 rather than at their
-// log start offset, so that records already deleted by retention are reported as a Gap.
+// WithPartitions returns a copy of p extended to the given partition count. New partitions start at offset 0 rather
+// than at their log start offset, so that records already deleted by retention are reported as a Gap.
 func (p Position) WithPartitions(partitions int) Position {
 	added := StartPosition("", make([]int64, max(0, partitions-len(p.Offsets))))
-	return Position{p.TopicID, slices.Concat(p.Offsets, added.Offsets), slices.Concat(p.Epochs, added.Epochs), slices.Concat(p.Sums, added.Sums), p.CompleteMs, p.TombstoneMs}
+	return Position{
+		p.TopicID, slices.Concat(p.Offsets, added.Offsets), slices.Concat(p.Epochs, added.Epochs),
+		slices.Concat(p.Sums, added.Sums), p.CompleteMs, p.TombstoneMs,
+	}
 }
 
 // Lag counts the offsets between the position and the ends of the partitions.

@@ -20,7 +20,8 @@ func TestPosition(t *testing.T) {
 		_, err := ParsePosition(text)
 		require.Error(t, err, text)
 	}
-	require.Equal(t, Position{"id", []int64{5, 9, 0}, []int32{1, 2, NoEpoch}, []uint32{7, 8, 0}, 3, 4}, p.WithPartitions(3))
+	require.Equal(t, Position{"id", []int64{5, 9, 0}, []int32{1, 2, NoEpoch}, []uint32{7, 8, 0}, 3, 4},
+		p.WithPartitions(3))
 	require.Equal(t, int64(2+4), p.Lag([]int64{7, 3, 4}), "a partition that is ahead hides no other's lag")
 }
 
@@ -29,14 +30,22 @@ func TestJudge(t *testing.T) {
 	require.Equal(t, Commit, DecideCommit(from, from, to))
 	require.Equal(t, Committed, DecideCommit(to, from, to))
 	require.Equal(t, Committed, DecideCommit(from, from, from))
-	for _, other := range []Position{at(2, 1), at(4, 2), at(0, 0), at(1, 1, 0), StartPosition("other", from.Offsets), {"id", to.Offsets, []int32{3, 3}, to.Sums, 0, 0}} {
+	for _, other := range []Position{
+		at(2, 1), at(4, 2), at(0, 0), at(1, 1, 0), StartPosition("other", from.Offsets),
+		{"id", to.Offsets, []int32{3, 3}, to.Sums, 0, 0},
+	} {
 		require.Equal(t, Overtaken, DecideCommit(other, from, to), other)
 	}
 }
 
 func TestGaps(t *testing.T) {
 	p := Position{"id", []int64{5, 5, 5, 5}, []int32{1, 1, 1, 7}, []uint32{1, 2, 3, 4}, 0, 0}
-	log := TopicState{TopicID: "id", Starts: []int64{5, 6, 0, 0, 2}, Ends: []int64{5, 9, 3, 9, 9}, Epochs: []int32{1, 1, 1, 1, 1}}
+	log := TopicState{
+		TopicID: "id",
+		Starts:  []int64{5, 6, 0, 0, 2},
+		Ends:    []int64{5, 9, 3, 9, 9},
+		Epochs:  []int32{1, 1, 1, 1, 1},
+	}
 	gaps := p.Gaps(log)
 	require.Equal(t, Gaps{
 		{Cause: Expired, Partition: 1, Offset: 5, Resume: 6},
@@ -62,7 +71,10 @@ func TestFindCut(t *testing.T) {
 	for cut := int64(start); cut <= end; cut++ {
 		find := func(deleted func(int64) bool) int64 {
 			probes := 0
-			found, err := FindTruncation(start, end, func(from, _ int64) (bool, error) { probes++; return from < cut && !deleted(from), nil })
+			found, err := FindTruncation(start, end, func(from, _ int64) (bool, error) {
+				probes++
+				return from < cut && !deleted(from), nil
+			})
 			require.NoError(t, err)
 			require.LessOrEqual(t, probes, 20)
 			return found
@@ -89,7 +101,8 @@ func TestMergingKeepsFewFilesAndRewritesLittle(t *testing.T) {
 			const commits = 1000
 			for n := range commits {
 				files = append(files, File{fmt.Sprint(n), bytes})
-				for chosen := ChooseDayFilesToMerge(files, day, Day(10).Start()); chosen != nil; chosen = ChooseDayFilesToMerge(files, day, Day(10).Start()) {
+				for chosen := ChooseDayFilesToMerge(files, day,
+					Day(10).Start()); chosen != nil; chosen = ChooseDayFilesToMerge(files, day, Day(10).Start()) {
 					merged := File{Path: chosen[0].Path}
 					for _, f := range chosen {
 						merged.Bytes += f.Bytes
@@ -119,15 +132,21 @@ func TestExpireHonoursSettings(t *testing.T) {
 		ids         []int64
 		names       []string
 	}{
-		"nothing is set":         {ids: []int64{2, 3, 4, 5, 6}},
-		"only ancestors count":   {main: Keep{Snapshots: 3}, ids: []int64{2, 4, 6}},
-		"for ever":               {table: Keep{AgeMs: 1<<63 - 1}, main: Keep{AgeMs: 1<<63 - 1}},
-		"main keeps more":        {table: Keep{AgeMs: 20 * dayMillis}, main: Keep{AgeMs: 50 * dayMillis}, ids: []int64{4, 6}},
-		"main keeps less":        {table: Keep{AgeMs: 90 * dayMillis}, main: Keep{AgeMs: 1, RefAgeMs: 1}, ids: []int64{3, 5, 6}},
+		"nothing is set":       {ids: []int64{2, 3, 4, 5, 6}},
+		"only ancestors count": {main: Keep{Snapshots: 3}, ids: []int64{2, 4, 6}},
+		"for ever":             {table: Keep{AgeMs: 1<<63 - 1}, main: Keep{AgeMs: 1<<63 - 1}},
+		"main keeps more": {
+			table: Keep{AgeMs: 20 * dayMillis}, main: Keep{AgeMs: 50 * dayMillis}, ids: []int64{4, 6},
+		},
+		"main keeps less": {
+			table: Keep{AgeMs: 90 * dayMillis}, main: Keep{AgeMs: 1, RefAgeMs: 1}, ids: []int64{3, 5, 6},
+		},
 		"a branch stays whole":   {other: Ref{Head: 2}, ids: []int64{3}},
 		"a branch with settings": {other: Ref{Head: 2, Keep: Keep{2, 1, 25 * dayMillis}}, ids: []int64{3, 5, 6}},
 		"a tag":                  {other: Ref{Tag: true, Head: 4, Keep: Keep{AgeMs: 1}}, ids: []int64{2, 3, 5, 6}},
-		"an old tag":             {other: Ref{"old", true, 4, Keep{RefAgeMs: dayMillis}}, ids: []int64{2, 3, 4, 5, 6}, names: []string{"old"}},
+		"an old tag": {
+			other: Ref{"old", true, 4, Keep{RefAgeMs: dayMillis}}, ids: []int64{2, 3, 4, 5, 6}, names: []string{"old"},
+		},
 	} {
 		ids, names := Expire(all, []Ref{{Name: "main", Head: 1, Keep: c.main}, c.other}, c.table, now)
 		require.Equal(t, []any{c.ids, c.names}, []any{ids, names}, name)
@@ -139,7 +158,12 @@ func TestExpire(t *testing.T) {
 	kept := func(count, bytes int, apart, idle time.Duration) int {
 		var all []Snapshot
 		for i := range count {
-			all = append(all, Snapshot{ID: int64(i), Time: now.Add(-idle - time.Duration(i)*apart), Bytes: bytes, Parent: int64(i + 1)})
+			all = append(all, Snapshot{
+				ID:     int64(i),
+				Time:   now.Add(-idle - time.Duration(i)*apart),
+				Bytes:  bytes,
+				Parent: int64(i + 1),
+			})
 		}
 		ids, _ := Expire(all, []Ref{{Name: "main"}, {Tag: true, Head: int64(count - 1)}}, Keep{}, now)
 		return count - len(ids) - 1 // without the oldest, which has a tag
@@ -155,7 +179,8 @@ func TestExpire(t *testing.T) {
 func TestTombstonesOfAnIdleTable(t *testing.T) {
 	short, long := Cleanup{true, 1000}, Cleanup{true, 9000}
 	stored := StartPosition("id", []int64{5}).WithCleanup(short, Position{})
-	require.False(t, stored.WithCleanup(long, stored).HasEveryTombstone(long, time.UnixMilli(2000)), "a raised retention brings none back")
+	require.False(t, stored.WithCleanup(long, stored).HasEveryTombstone(long, time.UnixMilli(2000)),
+		"a raised retention brings none back")
 	idle := stored.WithPartitions(0)
 	idle.CompleteMs = 250
 	require.False(t, idle.NeedsRenewal(stored))

@@ -20,10 +20,11 @@ func Checksum(r *kgo.Record) uint32 {
 	return max(1, crc32.Update(crc32.Update(uint32(millis), crc32.IEEETable, r.Key), crc32.IEEETable, r.Value))
 }
 
-// checksumAt returns the checksum of the record at offset, even if it is a control or aborted record. It returns 0 if the
-// response has no record there.
+// checksumAt returns the checksum of the record at offset, even if it is a control or aborted record. It returns 0 if
+// the response has no record there.
 func checksumAt(u *kmsg.FetchResponseTopicPartition, offset int64) uint32 {
-	read, _ := decodeRecords(kgo.ProcessFetchPartitionOpts{Offset: offset, KeepControlRecords: true}, u, new(limitedDecompressor))
+	read, _ := decodeRecords(kgo.ProcessFetchPartitionOpts{Offset: offset, KeepControlRecords: true}, u,
+		new(limitedDecompressor))
 	if len(read.Records) == 0 || read.Records[0].Offset != offset {
 		return 0
 	}
@@ -31,7 +32,9 @@ func checksumAt(u *kmsg.FetchResponseTopicPartition, offset int64) uint32 {
 }
 
 // batchAt fetches the one batch that holds or follows an offset. It returns nil outside the log.
-func (r *Reader) batchAt(ctx context.Context, partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+func (r *Reader) batchAt(
+	ctx context.Context, partition int32, offset int64,
+) (*kmsg.FetchResponseTopicPartition, error) {
 	ctx, cancel := r.topic.withTimeout(ctx)
 	defer cancel()
 	p := kmsg.NewFetchRequestTopicPartition()
@@ -40,8 +43,8 @@ func (r *Reader) batchAt(ctx context.Context, partition int32, offset int64) (*k
 	p.PartitionMaxBytes = 1
 	p.CurrentLeaderEpoch = r.metadata.epochs[partition]
 	req := r.newFetchRequest([]kmsg.FetchRequestTopicPartition{p})
-	// Wait long, since the batch may be in tiered storage, unless a partition is already failing: an outage must not delay the
-	// other partitions repeatedly.
+	// Wait long, since the batch may be in tiered storage, unless a partition is already failing: an outage must not
+	// delay the other partitions repeatedly.
 	req.MaxWaitMillis = 20
 	if r.PartitionError() == nil {
 		req.MaxWaitMillis = int32(min(r.topic.Conn.Flags.Timeout/2, 5*time.Second).Milliseconds())
@@ -58,7 +61,10 @@ func (r *Reader) batchAt(ctx context.Context, partition int32, offset int64) (*k
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return nil, nil //nolint:nilnil // see the comment
 	case err == nil && len(u.RecordBatches) == 0:
-		return nil, fmt.Errorf("the leader does not send offset %d, which the writer compares with the table; `strandline tier status` shows whether it can read the tier", offset)
+		return nil, fmt.Errorf(
+			"the leader does not send offset %d, which the writer compares with the table; `strandline tier status` shows whether it can read the tier",
+			offset,
+		)
 	default:
 		return u, err
 	}
@@ -85,7 +91,11 @@ func (r *Reader) FirstRecord(ctx context.Context, partition int32, from, to int6
 		if err != nil || u == nil {
 			return nil, err
 		}
-		read, next := decodeRecords(kgo.ProcessFetchPartitionOpts{Offset: from, Partition: partition, IsolationLevel: kgo.ReadCommitted()}, u, new(limitedDecompressor))
+		read, next := decodeRecords(kgo.ProcessFetchPartitionOpts{
+			Offset:         from,
+			Partition:      partition,
+			IsolationLevel: kgo.ReadCommitted(),
+		}, u, new(limitedDecompressor))
 		if read.Err != nil {
 			return nil, read.Err
 		}

@@ -24,7 +24,8 @@ const (
 	// errorBackoff is how long a partition is not fetched after an error.
 	errorBackoff = 500 * time.Millisecond
 
-	// reverifyAfterPause is the pause between fetches after which the last record is verified again, since a broker may have restarted.
+	// reverifyAfterPause is the pause between fetches after which the last record is verified again, since a broker may
+	// have restarted.
 	reverifyAfterPause = 2 * time.Second
 
 	// These bound the memory of a Fetch response and of a chunk. One batch may exceed them.
@@ -86,7 +87,13 @@ type fetchResult struct {
 
 // NewReader returns a reader that starts at a position. Close it after use.
 func (t Topic) NewReader(from rules.Position) *Reader {
-	r := &Reader{topic: t, position: from.WithPartitions(0), parts: make([]partitionState, len(from.Offsets)), busy: map[int32]bool{}, results: make(chan fetchResult)}
+	r := &Reader{
+		topic:    t,
+		position: from.WithPartitions(0),
+		parts:    make([]partitionState, len(from.Offsets)),
+		busy:     map[int32]bool{},
+		results:  make(chan fetchResult),
+	}
 	r.life, r.end = context.WithCancel(t.Conn.Life)
 	return r
 }
@@ -94,7 +101,8 @@ func (t Topic) NewReader(from rules.Position) *Reader {
 // Close cancels the requests in flight. It does not wait for them.
 func (r *Reader) Close() { r.end() }
 
-// Ends returns the latest known last stable offset of each partition. All were current at the Unix time asOfMillis or later.
+// Ends returns the latest known last stable offset of each partition. All were current at the Unix time asOfMillis or
+// later.
 func (r *Reader) Ends() (ends []int64, asOfMillis int64) {
 	asOfMillis = time.Now().UnixMilli()
 	for _, p := range r.parts {
@@ -103,12 +111,14 @@ func (r *Reader) Ends() (ends []int64, asOfMillis int64) {
 	return ends, asOfMillis
 }
 
-// PositionVerified reports whether every partition's leader has confirmed that its log continues at the reader's position.
+// PositionVerified reports whether every partition's leader has confirmed that its log continues at the reader's
+// position.
 func (r *Reader) PositionVerified() bool {
 	return !slices.ContainsFunc(r.parts, func(p partitionState) bool { return !p.checked })
 }
 
-// PartitionError returns the error of the first partition whose latest request failed, or nil. Other partitions are still read.
+// PartitionError returns the error of the first partition whose latest request failed, or nil. Other partitions are
+// still read.
 func (r *Reader) PartitionError() error {
 	for i, p := range r.parts {
 		if p.lastErr != nil {
@@ -270,7 +280,8 @@ func (r *Reader) readPartition(ctx context.Context, u *kmsg.FetchResponseTopicPa
 	case diverges && u.DivergingEpoch.EndOffset < offset:
 		return nil, rules.Gaps{{Cause: rules.Truncated, Partition: i, Offset: offset, Resume: u.DivergingEpoch.EndOffset}}
 	case diverges:
-		// The log is not truncated: compaction has only removed all records of the epoch. Continue, as Kafka's consumer does.
+		// The log is not truncated: compaction has only removed all records of the epoch. Continue, as Kafka's consumer
+		// does.
 		r.position.Epochs[i] = u.DivergingEpoch.Epoch
 		return nil, nil //nolint:nilnil // see the comment
 	}
@@ -350,16 +361,19 @@ func (r *Reader) decodeChunk(u *kmsg.FetchResponseTopicPartition) *Chunk {
 	return chunk
 }
 
-// explainOffsetOutOfRange handles OFFSET_OUT_OF_RANGE. It returns the gaps of all partitions, so the operator sees them together.
+// explainOffsetOutOfRange handles OFFSET_OUT_OF_RANGE. It returns the gaps of all partitions, so the operator sees them
+// together.
 func (r *Reader) explainOffsetOutOfRange(ctx context.Context, partition int32) error {
 	r.recordError(partition, kerr.OffsetOutOfRange)
 	log, err := r.topic.State(ctx)
 	if err != nil {
 		return err
 	}
-	// Report a truncation only for the partition whose fetch was refused. The end offsets of the others may lag under a new
-	// leader.
-	gaps := slices.DeleteFunc(r.position.Gaps(log), func(g rules.Gap) bool { return g.Cause == rules.Truncated && g.Partition != partition })
+	// Report a truncation only for the partition whose fetch was refused. The end offsets of the others may lag under a
+	// new leader.
+	gaps := slices.DeleteFunc(r.position.Gaps(log), func(g rules.Gap) bool {
+		return g.Cause == rules.Truncated && g.Partition != partition
+	})
 	if len(gaps) == 0 {
 		return nil
 	}
@@ -382,7 +396,8 @@ func limitBatchesToChunk(in []byte) (batches []batchHeader, _ []byte) {
 		header := in[at:]
 		base, count := int64(binary.BigEndian.Uint64(header)), int(binary.BigEndian.Uint32(header[countAt:]))
 		next := base + int64(binary.BigEndian.Uint32(header[lastDeltaAt:])) + 1
-		batches, records = append(batches, batchHeader{base, next, int64(count), int32(binary.BigEndian.Uint32(header[epochAt:]))}), records+count
+		batches, records = append(batches,
+			batchHeader{base, next, int64(count), int32(binary.BigEndian.Uint32(header[epochAt:]))}), records+count
 		at += epochAt + int(binary.BigEndian.Uint32(header[lengthAt:]))
 	}
 	return batches, in
@@ -394,7 +409,8 @@ var (
 	decompressor   = kgo.DefaultDecompressor()
 )
 
-// limitedDecompressor ends a chunk after chunkDecompressedBytesMax. The next request fetches the remaining batches again.
+// limitedDecompressor ends a chunk after chunkDecompressedBytesMax. The next request fetches the remaining batches
+// again.
 type limitedDecompressor struct {
 	bytes   int
 	outputs map[*byte][]byte // by the address of the input, so that decodeRecords need not decompress again

@@ -11,8 +11,11 @@ import (
 )
 
 // decodeRecords is kgo.ProcessFetchPartition with exact timestamps. The library converts them to nanoseconds, which
-// overflow after the year 2262. A producer that sends microseconds or nanoseconds would scatter its rows over centuries.
-func decodeRecords(opts kgo.ProcessFetchPartitionOpts, u *kmsg.FetchResponseTopicPartition, unpacker *limitedDecompressor) (kgo.FetchPartition, int64) {
+// overflow after the year 2262. A producer that sends microseconds or nanoseconds would scatter its rows over
+// centuries.
+func decodeRecords(
+	opts kgo.ProcessFetchPartitionOpts, u *kmsg.FetchResponseTopicPartition, unpacker *limitedDecompressor,
+) (kgo.FetchPartition, int64) {
 	read, next := kgo.ProcessFetchPartition(opts, u, unpacker, nil)
 	records := read.Records
 	for in := u.RecordBatches; len(records) > 0; {

@@ -16,10 +16,14 @@ import (
 func TestTimestampsAreExactAndStoredChecksumsStillMatch(t *testing.T) {
 	var u kmsg.FetchResponseTopicPartition
 	var want []int64
-	for _, o := range []recordbatch.Options{{Codec: recordbatch.Gzip}, {}, {Codec: recordbatch.Zstd}, {LogAppendTime: true, AppendTimestamp: 7}, {}} {
+	for _, o := range []recordbatch.Options{
+		{Codec: recordbatch.Gzip}, {}, {Codec: recordbatch.Zstd}, {LogAppendTime: true, AppendTimestamp: 7}, {},
+	} {
 		o.BaseOffset = cluster.Offset(len(want))
 		batch := recordbatch.NewBuilder(o)
-		for _, millis := range []int64{1700000000123, -1, 1700000000123456, 1 << 57, 1 << 58, 1700000000123456789, -1 << 60, math.MaxInt64} {
+		for _, millis := range []int64{
+			1700000000123, -1, 1700000000123456, 1 << 57, 1 << 58, 1700000000123456789, -1 << 60, math.MaxInt64,
+		} {
 			batch.Add(millis, nil, []byte("v"))
 			if o.LogAppendTime {
 				millis = o.AppendTimestamp
@@ -35,7 +39,8 @@ func TestTimestampsAreExactAndStoredChecksumsStillMatch(t *testing.T) {
 		require.Len(t, read.Records, len(want)-from)
 		for i, r := range read.Records {
 			require.Equal(t, want[r.Offset], r.Timestamp.UnixMilli())
-			require.Equal(t, crc32.Update(uint32(overflowed.Records[i].Timestamp.UnixMilli()), crc32.IEEETable, r.Value), Checksum(r))
+			require.Equal(t, crc32.Update(uint32(overflowed.Records[i].Timestamp.UnixMilli()), crc32.IEEETable, r.Value),
+				Checksum(r))
 		}
 	}
 }

@@ -52,9 +52,14 @@ func (t Topic) fetchMetadata(ctx context.Context) (topicMetadata, error) {
 		return topicMetadata{}, client.TopicError(t.Name, err)
 	}
 	if topic.TopicID == [16]byte{} {
-		return topicMetadata{}, rules.Stopf("the broker reports no topic id; a table needs Strandline, or Kafka 3.1 or later")
+		return topicMetadata{}, rules.Stopf(
+			"the broker reports no topic id; a table needs Strandline, or Kafka 3.1 or later")
 	}
-	l := topicMetadata{id: topic.TopicID, leaders: make([]int32, len(topic.Partitions)), epochs: make([]int32, len(topic.Partitions))}
+	l := topicMetadata{
+		id:      topic.TopicID,
+		leaders: make([]int32, len(topic.Partitions)),
+		epochs:  make([]int32, len(topic.Partitions)),
+	}
 	for _, p := range topic.Partitions {
 		if p.Partition < 0 || int(p.Partition) >= len(l.leaders) {
 			return topicMetadata{}, fmt.Errorf("the broker's list of partitions has a hole below %d", p.Partition)
@@ -83,7 +88,11 @@ func (t Topic) offsets(ctx context.Context, l topicMetadata, timestamp int64) ([
 	defer cancel()
 	asked := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
 	for i, epoch := range l.epochs {
-		asked.Partitions = append(asked.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: int32(i), CurrentLeaderEpoch: epoch, Timestamp: timestamp})
+		asked.Partitions = append(asked.Partitions, kmsg.ListOffsetsRequestTopicPartition{
+			Partition:          int32(i),
+			CurrentLeaderEpoch: epoch,
+			Timestamp:          timestamp,
+		})
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.IsolationLevel, req.Topics = readCommitted, []kmsg.ListOffsetsRequestTopic{asked}
@@ -131,14 +140,18 @@ func (t Topic) Cleanup(ctx context.Context) (cleanup rules.Cleanup, _ error) {
 	return cleanup, nil
 }
 
-// PublishPosition commits the table's offsets to its consumer group, so that lag monitoring tools can see them (table/rules T8).
-// It marks them with a hash of the table's location, and reports whether the group had another table's mark.
-func (t Topic) PublishPosition(ctx context.Context, groupSuffix, location string, p rules.Position) (shared bool, _ error) {
+// PublishPosition commits the table's offsets to its consumer group, so that lag monitoring tools can see them
+// (table/rules T8). It marks them with a hash of the table's location, and reports whether the group had another
+// table's mark.
+func (t Topic) PublishPosition(
+	ctx context.Context, groupSuffix, location string, p rules.Position,
+) (shared bool, _ error) {
 	group, mark := client.TableWriterGroupID(t.Name), fmt.Sprintf("table %08x", crc32.ChecksumIEEE([]byte(location)))
 	if groupSuffix != "" {
 		group += ":" + groupSuffix // no topic has a colon in its name
 	}
-	before, _ := t.Conn.Admin().FetchOffsets(ctx, group) // the group may not exist yet, and the commit reports other failures
+	// the group may not exist yet, and the commit reports other failures
+	before, _ := t.Conn.Admin().FetchOffsets(ctx, group)
 	previous := before[t.Name][0].Metadata
 	offsets := kadm.Offsets{}
 	for i, offset := range p.Offsets {

@@ -16,8 +16,8 @@ import (
 	"github.com/apache/iceberg-go/table"
 )
 
-// verifiedDataFileSuffix is the name suffix of data files whose column min/max bounds were verified (table/rules T10). Unlike a table property, a file
-// name survives rollbacks and manifest rewrites by other engines.
+// verifiedDataFileSuffix is the name suffix of data files whose column min/max bounds were verified (table/rules T10).
+// Unlike a table property, a file name survives rollbacks and manifest rewrites by other engines.
 const verifiedDataFileSuffix = "-v2.parquet"
 
 // countNaNs counts NaN values by field id. It omits lists and maps, whose contents no engine uses to skip files.
@@ -47,8 +47,8 @@ func countNaNs(field arrow.Field, column arrow.Array, counts map[int]int64) {
 	counts[id] += nans
 }
 
-// dropIncompleteColumnBounds removes a column's min/max statistics from all row groups unless they cover every value. They may
-// not, because Parquet omits them for long values and ignores NaN, which query engines sort above all numbers.
+// dropIncompleteColumnBounds removes a column's min/max statistics from all row groups unless they cover every value.
+// They may not, because Parquet omits them for long values and ignores NaN, which query engines sort above all numbers.
 func dropIncompleteColumnBounds(footer *metadata.FileMetaData, nans map[int]int64) (changed bool) {
 	for i := range footer.Schema.NumColumns() {
 		partial := nans[int(footer.Schema.Column(i).SchemaNode().FieldID())] > 0
@@ -81,7 +81,8 @@ func appendFooter(out *buffer, footer *metadata.FileMetaData) error {
 
 // columnsWithSuspectBounds returns the columns whose bounds an earlier release may have got wrong in a file.
 func (t *Table) columnsWithSuspectBounds(schema *iceberg.Schema, f iceberg.DataFile) (ids []int) {
-	if name := path.Base(f.FilePath()); !strings.HasPrefix(name, t.namePrefix()) || strings.HasSuffix(name, verifiedDataFileSuffix) {
+	if name := path.Base(f.FilePath()); !strings.HasPrefix(name, t.namePrefix()) ||
+		strings.HasSuffix(name, verifiedDataFileSuffix) {
 		return nil
 	}
 	for _, bounds := range []map[int][]byte{f.LowerBoundValues(), f.UpperBoundValues()} {
@@ -99,8 +100,11 @@ func (t *Table) columnsWithSuspectBounds(schema *iceberg.Schema, f iceberg.DataF
 	return ids
 }
 
-// withCorrectedStats returns a copy of f's metadata with NaN counts added, and without min/max bounds for dropBoundsOfIDs.
-func (t *Table) withCorrectedStats(f iceberg.DataFile, nans map[int]int64, dropBoundsOfIDs []int) (iceberg.DataFile, error) {
+// withCorrectedStats returns a copy of f's metadata with NaN counts added, and without min/max bounds for
+// dropBoundsOfIDs.
+func (t *Table) withCorrectedStats(
+	f iceberg.DataFile, nans map[int]int64, dropBoundsOfIDs []int,
+) (iceberg.DataFile, error) {
 	b, err := iceberg.NewDataFileBuilder(t.spec, f.ContentType(), f.FilePath(), f.FileFormat(), f.Partition(),
 		map[int]string{t.spec.Field(0).FieldID: "date"}, nil, f.Count(), f.FileSizeBytes())
 	if err != nil {
@@ -111,7 +115,8 @@ func (t *Table) withCorrectedStats(f iceberg.DataFile, nans map[int]int64, dropB
 		delete(lower, id)
 		delete(upper, id)
 	}
-	// Omit the value count of an all-NaN column. Otherwise Spark would skip the file for a filter like x > 1, which NaN matches.
+	// Omit the value count of an all-NaN column. Otherwise Spark would skip the file for a filter like x > 1, which NaN
+	// matches.
 	values := maps.Clone(f.ValueCounts())
 	maps.DeleteFunc(values, func(id int, n int64) bool { return nans[id] == n })
 	return b.ColumnSizes(f.ColumnSizes()).ValueCounts(values).NullValueCounts(f.NullValueCounts()).NaNValueCounts(nans).
@@ -124,7 +129,12 @@ func (t *Table) RepairBounds(ctx context.Context) (files int, _ error) {
 	if _, err := t.liveFiles(ctx); err != nil {
 		return 0, err
 	}
-	c := snapshotChange{operation: table.OpReplace, repaired: map[string]bool{}, position: t.position, properties: iceberg.Properties{}}
+	c := snapshotChange{
+		operation:  table.OpReplace,
+		repaired:   map[string]bool{},
+		position:   t.position,
+		properties: iceberg.Properties{},
+	}
 	for url, entries := range t.manifests {
 		for _, e := range entries {
 			if e.doubtful {

@@ -19,7 +19,10 @@ import (
 
 // addColumns gives the table the double x and the string s. It returns their ids and a reader of Avro values.
 func (w writer) addColumns() (x, s int, read func([]byte) columns.EncodedValue) {
-	schema, err := format.Parse(format.Source{Type: format.Avro, Text: `{"type":"record","name":"r","fields":[{"name":"x","type":"double"},{"name":"s","type":"string"}]}`})
+	schema, err := format.Parse(format.Source{
+		Type: format.Avro,
+		Text: `{"type":"record","name":"r","fields":[{"name":"x","type":"double"},{"name":"s","type":"string"}]}`,
+	})
 	require.NoError(w.t, err)
 	shape := columns.ShapeOf(schema, nil)
 	for _, want := range []bool{false, true} {
@@ -42,7 +45,10 @@ func TestABoundCoversAllValuesOrIsAbsent(t *testing.T) {
 	w := newTable(t)
 	x, s, read := w.addColumns()
 	row := func(x float64, s string) *kgo.Record {
-		return &kgo.Record{Timestamp: firstDay.Start(), Value: append(binary.AppendVarint(doubleBytes(x), int64(len(s))), s...)}
+		return &kgo.Record{
+			Timestamp: firstDay.Start(),
+			Value:     append(binary.AppendVarint(doubleBytes(x), int64(len(s))), s...),
+		}
 	}
 	f := w.upload(read, row(1, "a"), row(math.NaN(), "b"))
 	require.NotContains(t, f.UpperBoundValues(), x)
@@ -60,7 +66,8 @@ func TestOnlyTheUnsafeBoundsOfAnEarlierReleaseAreRemoved(t *testing.T) {
 	want := map[string][]int{}
 	file := func(name string, rowGroups []int64, kept ...int) iceberg.DataFile {
 		want[name] = kept
-		return w.describe(firstDay, name).UpperBoundValues(map[int][]byte{x: doubleBytes(1), s: []byte("a")}).SplitOffsets(rowGroups).Build()
+		return w.describe(firstDay, name).UpperBoundValues(map[int][]byte{x: doubleBytes(1), s: []byte("a")}).
+			SplitOffsets(rowGroups).Build()
 	}
 	w.must(w.add(
 		file(w.uniqueFileName(".parquet"), []int64{4}, s),

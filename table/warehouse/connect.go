@@ -19,14 +19,17 @@ import (
 // and Polaris answers 400 if it has none to give.
 const delegationHeader = "X-Iceberg-Access-Delegation"
 
-// connect creates the REST client. It passes what the first request needs as options, since the library reads properties later.
+// connect creates the REST client. It passes what the first request needs as options, since the library reads
+// properties later.
 func (r *restCatalog) connect(ctx context.Context) (err error) {
 	p := maps.Clone(r.properties)
 	p["snapshot-loading-mode"] = "all"
 	delete(p, "uri") // this uri would override the one in the catalog's defaults
 	options := []rest.Option{
-		rest.WithAdditionalProps(p), rest.WithHeaders(map[string]string{delegationHeader: ""}), rest.WithWarehouseLocation(p["warehouse"]),
-		rest.WithOAuthToken(p["token"]), rest.WithCredential(p["credential"]), rest.WithScope(p["scope"]), rest.WithAudience(p["audience"]), rest.WithResource(p["resource"]),
+		rest.WithAdditionalProps(p), rest.WithHeaders(map[string]string{delegationHeader: ""}),
+		rest.WithWarehouseLocation(p["warehouse"]),
+		rest.WithOAuthToken(p["token"]), rest.WithCredential(p["credential"]), rest.WithScope(p["scope"]),
+		rest.WithAudience(p["audience"]), rest.WithResource(p["resource"]),
 		rest.WithTLSConfig(&tls.Config{InsecureSkipVerify: strings.EqualFold(p["rest.tls.skip-verify"], "true")}),
 		rest.WithTransportFactory(func(config *tls.Config) (http.RoundTripper, func()) {
 			inner := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config}
@@ -48,8 +51,8 @@ func (r *restCatalog) connect(ctx context.Context) (err error) {
 	return err
 }
 
-// transport records whether the catalog's latest response was HTTP 400. The Iceberg library's error reveals the status only if
-// the response body is in Iceberg's format.
+// transport records whether the catalog's latest response was HTTP 400. The Iceberg library's error reveals the status
+// only if the response body is in Iceberg's format.
 type transport struct {
 	http.RoundTripper
 	refused *atomic.Bool

@@ -26,10 +26,14 @@ func newTableOnDisk(t *testing.T) writer {
 type engine struct{ writer }
 
 func (e engine) LoadTable(context.Context, table.Identifier) (*table.Table, error) {
-	return table.New([]string{"events"}, e.meta, e.metaURL, func(context.Context) (iceio.IO, error) { return iceio.LocalFS{}, nil }, e), nil
+	return table.New([]string{"events"}, e.meta, e.metaURL, func(context.Context) (iceio.IO, error) {
+		return iceio.LocalFS{}, nil
+	}, e), nil
 }
 
-func (e engine) CommitTable(ctx context.Context, _ table.Identifier, _ []table.Requirement, updates []table.Update) (table.Metadata, string, error) {
+func (e engine) CommitTable(
+	ctx context.Context, _ table.Identifier, _ []table.Requirement, updates []table.Update,
+) (table.Metadata, string, error) {
 	e.must(e.commit(ctx, updates))
 	return e.meta, e.metaURL, nil
 }
@@ -79,7 +83,8 @@ func TestFilesOfAnotherPartitioningAreBeyondRetention(t *testing.T) {
 			unpartitioned := other.spec
 			other.must(nil)
 			other.spec = unpartitioned
-			file, err := iceberg.NewDataFileBuilder(other.spec, iceberg.EntryContentData, w.Location()+"/data/other.parquet", iceberg.ParquetFile, nil, nil, nil, 1, 100)
+			file, err := iceberg.NewDataFileBuilder(other.spec, iceberg.EntryContentData, w.Location()+"/data/other.parquet",
+				iceberg.ParquetFile, nil, nil, nil, 1, 100)
 			require.NoError(t, err)
 			if c.bounds {
 				oldest := binary.LittleEndian.AppendUint64(nil, uint64(firstDay.Start().UnixMicro()))
@@ -111,7 +116,8 @@ func TestANewHintRemovesHadoopsChecksumOfTheOld(t *testing.T) {
 
 func TestARowWithAnOverflowedTimestampIsStillFound(t *testing.T) {
 	w := newTable(t)
-	w.must(w.add(w.upload(func([]byte) columns.EncodedValue { return columns.EncodedValue{} }, &kgo.Record{Timestamp: firstDay.Start()})))
+	w.must(w.add(w.upload(func([]byte) columns.EncodedValue { return columns.EncodedValue{} },
+		&kgo.Record{Timestamp: firstDay.Start()})))
 	for later, want := range map[int64]bool{0: true, 1 << 58: true, 1: false, 1<<58 + 1: false} {
 		found, err := w.HasRecord(t.Context(), &kgo.Record{Timestamp: time.UnixMilli(firstDay.Start().UnixMilli() + later)})
 		require.NoError(t, err)

@@ -13,8 +13,8 @@ import (
 	"strandline/table/rules"
 )
 
-// Expire removes old snapshots, tags and branches from the table. Their files stay until deleteOrphans runs. It uses a separate
-// commit, so that a failure does not delay new records.
+// Expire removes old snapshots, tags and branches from the table. Their files stay until deleteOrphans runs. It uses a
+// separate commit, so that a failure does not delay new records.
 func (t *Table) Expire(ctx context.Context, now time.Time) error {
 	if !t.gcEnabled() {
 		return nil
@@ -33,7 +33,8 @@ func (t *Table) Expire(ctx context.Context, now time.Time) error {
 			Head: stored.SnapshotID,
 			Keep: rules.Keep{
 				Snapshots: cmp.Or(int64(orZero(stored.MinSnapshotsToKeep)), keep.Snapshots),
-				AgeMs:     cmp.Or(orZero(stored.MaxSnapshotAgeMs), keep.AgeMs), RefAgeMs: cmp.Or(orZero(stored.MaxRefAgeMs), keep.RefAgeMs),
+				AgeMs:     cmp.Or(orZero(stored.MaxSnapshotAgeMs), keep.AgeMs),
+				RefAgeMs:  cmp.Or(orZero(stored.MaxRefAgeMs), keep.RefAgeMs),
 			},
 		}
 		refs = append(refs, ref)
@@ -57,7 +58,11 @@ func (t *Table) Expire(ctx context.Context, now time.Time) error {
 }
 
 func (t *Table) snapshotRetention() (keep rules.Keep, _ error) {
-	for key, into := range map[string]*int64{table.MinSnapshotsToKeepKey: &keep.Snapshots, table.MaxSnapshotAgeMsKey: &keep.AgeMs, table.MaxRefAgeMsKey: &keep.RefAgeMs} {
+	for key, into := range map[string]*int64{
+		table.MinSnapshotsToKeepKey: &keep.Snapshots,
+		table.MaxSnapshotAgeMsKey:   &keep.AgeMs,
+		table.MaxRefAgeMsKey:        &keep.RefAgeMs,
+	} {
 		if text, set := t.meta.Properties()[key]; set {
 			n, err := strconv.ParseInt(text, 10, 64)
 			if err != nil || n < 0 {
@@ -78,7 +83,12 @@ func (t *Table) snapshots() (snapshots []rules.Snapshot) {
 		for key, value := range orZero(s.Summary).Properties {
 			bytes += len(key) + len(value) + 8
 		}
-		snapshots = append(snapshots, rules.Snapshot{ID: s.SnapshotID, Parent: orZero(s.ParentSnapshotID), Time: time.UnixMilli(s.TimestampMs), Bytes: bytes})
+		snapshots = append(snapshots, rules.Snapshot{
+			ID:     s.SnapshotID,
+			Parent: orZero(s.ParentSnapshotID),
+			Time:   time.UnixMilli(s.TimestampMs),
+			Bytes:  bytes,
+		})
 	}
 	return snapshots
 }

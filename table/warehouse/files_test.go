@@ -58,8 +58,13 @@ func TestABufferReadsBackAcrossItsBlocks(t *testing.T) {
 }
 
 func TestAzureFilesHaveTheURLsThatEnginesExpect(t *testing.T) {
-	for endpoint, domain := range map[string]string{"": "core.windows.net", "acme.blob.core.chinacloudapi.cn": "core.chinacloudapi.cn"} {
-		f := fileStore{located{where: objstore.Location{Scheme: objstore.SchemeAzure, Bucket: "acme/lake", Endpoint: endpoint}}}
+	for endpoint, domain := range map[string]string{
+		"":                                "core.windows.net",
+		"acme.blob.core.chinacloudapi.cn": "core.chinacloudapi.cn",
+	} {
+		f := fileStore{located{
+			where: objstore.Location{Scheme: objstore.SchemeAzure, Bucket: "acme/lake", Endpoint: endpoint},
+		}}
 		assert.Equal(t, "abfss://lake@acme.dfs."+domain+"/t/a", f.url("t/a"))
 		for url, want := range map[string]string{
 			f.url("t/a"): "t/a", "wasbs://lake@acme.blob.core.windows.net/t/a": "t/a",

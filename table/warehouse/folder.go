@@ -19,8 +19,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// folderCatalog is an Iceberg catalog for one table, kept entirely in the object store (table/rules T5). It uses the file layout of Iceberg's
-// Hadoop tables.
+// folderCatalog is an Iceberg catalog for one table, kept entirely in the object store (table/rules T5). It uses the
+// file layout of Iceberg's Hadoop tables.
 type folderCatalog struct {
 	files fileStore
 	root  string // the key of the table's folder
@@ -57,8 +57,8 @@ func (f *folderCatalog) versions(ctx context.Context) (all []metadataVersion, _ 
 	return all, nil
 }
 
-// listVersionsAndRepairHintFile lists the metadata versions, and rewrites version-hint.text until it names the newest. A paused
-// writer may have written a stale hint, and a killed writer may have written none.
+// listVersionsAndRepairHintFile lists the metadata versions, and rewrites version-hint.text until it names the newest.
+// A paused writer may have written a stale hint, and a killed writer may have written none.
 func (f *folderCatalog) listVersionsAndRepairHintFile(ctx context.Context) ([]metadataVersion, error) {
 	key := f.root + "/metadata/version-hint.text"
 	for wrote := ""; ; {
@@ -79,7 +79,8 @@ func (f *folderCatalog) listVersionsAndRepairHintFile(ctx context.Context) ([]me
 			_ = f.files.Delete(ctx, f.root+"/metadata/.version-hint.text.crc")
 		}
 		if err == nil || errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrTooLarge) {
-			_, err = f.files.Put(ctx, key, objstore.NewBytesBody([]byte(want)), objstore.PutOptions{ContentType: "text/plain"})
+			_, err = f.files.Put(ctx, key, objstore.NewBytesBody([]byte(want)),
+				objstore.PutOptions{ContentType: "text/plain"})
 		}
 		wrote = want
 		if err != nil {
@@ -98,7 +99,8 @@ func (f *folderCatalog) load(ctx context.Context) (table.Metadata, string, error
 	}
 	newest := all[len(all)-1]
 	url := f.files.url(newest.Key)
-	if known := f.newest; known.Key != newest.Key || known.Bytes != newest.Bytes || (!known.Modified.IsZero() && !known.Modified.Equal(newest.Modified)) {
+	if known := f.newest; known.Key != newest.Key || known.Bytes != newest.Bytes ||
+		(!known.Modified.IsZero() && !known.Modified.Equal(newest.Modified)) {
 		loaded, err := table.NewFromLocation(ctx, nil, url, f.files.reader, nil)
 		if err != nil {
 			return nil, "", fmt.Errorf("read %s: %w", url, err)
@@ -107,7 +109,11 @@ func (f *folderCatalog) load(ctx context.Context) (table.Metadata, string, error
 	}
 	f.older, f.newest = all[:len(all)-1], newest
 	if key, _ := f.files.key(f.meta.Location()); strings.TrimSuffix(key, "/") != f.root {
-		return nil, "", rules.Stopf("the table at %s was written at %s, and names its files by that URL; move it back and spell --warehouse as it was then", f.files.url(f.root), f.meta.Location())
+		return nil, "", rules.Stopf(
+			"the table at %s was written at %s, and names its files by that URL; move it back and spell --warehouse as it was then",
+			f.files.url(f.root),
+			f.meta.Location(),
+		)
 	}
 	// Prune old versions in batches, so that most commits need no delete request.
 	if f.prunes && len(all) > rules.MetadataVersionsKept+rules.MetadataVersionsKept/5 {
@@ -127,7 +133,8 @@ func (f *folderCatalog) earlierMetadataURLs(table.Metadata) (urls []string) {
 	return urls
 }
 
-// probeConditionalWrites lets the driver find out whether an S3-compatible store honours conditional writes. All other stores do.
+// probeConditionalWrites lets the driver find out whether an S3-compatible store honours conditional writes. All other
+// stores do.
 func (f *folderCatalog) probeConditionalWrites(ctx context.Context) error {
 	guard, guarded := f.files.Store.(*objstore.Guard)
 	if !guarded || !f.writes || guard.Location().Scheme != objstore.SchemeS3 {
@@ -146,12 +153,17 @@ func (f *folderCatalog) probeConditionalWrites(ctx context.Context) error {
 		}
 	}
 	if guard.Traits().Unconditional {
-		return rules.Stopf("the store %s lacks conditional writes (If-None-Match), so two writers could overwrite each other's commits; use a store that has them, or a REST catalog with --catalog", guard.Location())
+		return rules.Stopf(
+			"the store %s lacks conditional writes (If-None-Match), so two writers could overwrite each other's commits; use a store that has them, or a REST catalog with --catalog",
+			guard.Location(),
+		)
 	}
 	return nil
 }
 
-func (f *folderCatalog) create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error {
+func (f *folderCatalog) create(
+	ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties,
+) error {
 	meta, err := table.NewMetadata(schema, spec, table.UnsortedSortOrder, f.files.url(f.root), properties)
 	if err != nil {
 		return err
@@ -160,7 +172,8 @@ func (f *folderCatalog) create(ctx context.Context, schema *iceberg.Schema, spec
 }
 
 // commit writes the next metadata version if it does not exist. That proves the table unchanged since it was loaded, so
-// requirements are ignored. The write can also succeed for an already pruned version; the next load ignores that version.
+// requirements are ignored. The write can also succeed for an already pruned version; the next load ignores that
+// version.
 func (f *folderCatalog) commit(ctx context.Context, _ []table.Requirement, updates []table.Update) error {
 	meta, err := table.UpdateTableMetadata(f.meta, updates, f.files.url(f.newest.Key))
 	if err != nil {
@@ -175,7 +188,10 @@ func (f *folderCatalog) put(ctx context.Context, version int64, meta table.Metad
 		return err
 	}
 	key := fmt.Sprintf("%s/metadata/v%d.metadata.json", f.root, version)
-	_, err = f.files.Put(ctx, key, objstore.NewBytesBody(text), objstore.PutOptions{IfAbsent: true, ContentType: "application/json"})
+	_, err = f.files.Put(ctx, key, objstore.NewBytesBody(text), objstore.PutOptions{
+		IfAbsent:    true,
+		ContentType: "application/json",
+	})
 	if errors.Is(err, objstore.ErrExists) {
 		return ErrConflict
 	}

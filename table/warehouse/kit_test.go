@@ -59,7 +59,8 @@ func (w writer) add(added ...iceberg.DataFile) error {
 // describe describes a file of one row. The file does not exist, which is enough for commits.
 func (w writer) describe(day rules.Day, name string) *iceberg.DataFileBuilder {
 	field := w.spec.Field(0).FieldID
-	b, err := iceberg.NewDataFileBuilder(w.spec, iceberg.EntryContentData, w.Location()+"/data/"+name, iceberg.ParquetFile,
+	b, err := iceberg.NewDataFileBuilder(w.spec, iceberg.EntryContentData, w.Location()+"/data/"+name,
+		iceberg.ParquetFile,
 		map[int]any{field: iceberg.Date(day)}, map[int]string{field: "date"}, nil, 1, 100)
 	require.NoError(w.t, err)
 	return b

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// HasColumnLabels reports whether the table stores column labels, which map each column to a field of the records' schema.
+// HasColumnLabels reports whether the table stores column labels, which map each column to a field of the records'
+// schema.
 func (t *Table) HasColumnLabels() bool { return t.meta.Properties()[columnLabelsProperty] != "" }
 
 // SchemaIDs returns the lowest schema id of each data file, sorted and without repeats.

@@ -25,7 +25,8 @@ func (t *Table) HasRecord(ctx context.Context, r *kgo.Record) (bool, error) {
 		}
 	}
 	readable := table.New(nil, t.meta, t.metaURL, t.files.reader, nil)
-	sameTime := iceberg.EqualTo(iceberg.Reference(t.layout.BuiltinColumn(columns.Timestamp).Name), iceberg.Timestamp(columns.TimestampMillis(r)*1000))
+	sameTime := iceberg.EqualTo(iceberg.Reference(t.layout.BuiltinColumn(columns.Timestamp).Name),
+		iceberg.Timestamp(columns.TimestampMillis(r)*1000))
 	tasks, err := readable.Scan(table.WithRowFilter(sameTime)).PlanFiles(ctx)
 	if err != nil {
 		return false, err
@@ -33,7 +34,8 @@ func (t *Table) HasRecord(ctx context.Context, r *kgo.Record) (bool, error) {
 	found := false
 	for _, task := range tasks {
 		task.Residual = nil
-		scan := readable.Scan(table.WithSelectedFields(names...), table.WithMaxConcurrency(1), table.WithArrowBatchSize(rowsPerReadBatch(task.File)))
+		scan := readable.Scan(table.WithSelectedFields(names...), table.WithMaxConcurrency(1),
+			table.WithArrowBatchSize(rowsPerReadBatch(task.File)))
 		_, batches, err := scan.ReadTasks(ctx, []table.FileScanTask{task})
 		if err != nil {
 			return false, err
@@ -43,7 +45,8 @@ func (t *Table) HasRecord(ctx context.Context, r *kgo.Record) (bool, error) {
 				return false, err
 			}
 			for row := range int(batch.NumRows()) {
-				found = found || !slices.ContainsFunc(batch.Columns(), func(c arrow.Array) bool { return !cellMatchesRecord(c, row, r) })
+				found = found ||
+					!slices.ContainsFunc(batch.Columns(), func(c arrow.Array) bool { return !cellMatchesRecord(c, row, r) })
 			}
 			batch.Release()
 		}

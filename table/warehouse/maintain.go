@@ -29,7 +29,8 @@ const (
 // mergeSemaphore lets one table of the process merge at a time, because the new file is in memory.
 var mergeSemaphore = semaphore.NewWeighted(1)
 
-// Maintain does one maintenance step (table/rules T9) on the table as it was loaded. It reports whether nothing was left to do.
+// Maintain does one maintenance step (table/rules T9) on the table as it was loaded. It reports whether nothing was
+// left to do.
 func (t *Table) Maintain(ctx context.Context) (nothingToDo bool, _ error) {
 	if t.warehouse.NoMaintenance {
 		return true, nil
@@ -39,7 +40,12 @@ func (t *Table) Maintain(ctx context.Context) (nothingToDo bool, _ error) {
 		return false, err
 	}
 	now := time.Now()
-	c := snapshotChange{operation: table.OpDelete, removed: map[string]fileEntry{}, position: t.position, properties: iceberg.Properties{}}
+	c := snapshotChange{
+		operation:  table.OpDelete,
+		removed:    map[string]fileEntry{},
+		position:   t.position,
+		properties: iceberg.Properties{},
+	}
 	days := map[rules.Day][]fileEntry{}
 	for _, e := range entries {
 		switch {
@@ -154,7 +160,9 @@ func (t *Table) merge(ctx context.Context, inputs map[string]fileEntry) (outputs
 }
 
 // mergeDay merges one day's files. It returns no file if all rows were deleted.
-func (t *Table) mergeDay(ctx context.Context, readable *table.Table, day rules.Day, tasks []table.FileScanTask) ([]iceberg.DataFile, error) {
+func (t *Table) mergeDay(
+	ctx context.Context, readable *table.Table, day rules.Day, tasks []table.FileScanTask,
+) ([]iceberg.DataFile, error) {
 	slices.SortStableFunc(tasks, func(a, b table.FileScanTask) int {
 		return cmp.Compare(orZero(a.DataSequenceNumber), orZero(b.DataSequenceNumber))
 	})
@@ -165,7 +173,8 @@ func (t *Table) mergeDay(ctx context.Context, readable *table.Table, day rules.D
 	// Scan each file separately, so that the Iceberg library does not read ahead.
 	for _, task := range tasks {
 		want, deletes = want+task.File.Count(), deletes || len(task.DeleteFiles)+len(task.EqualityDeleteFiles) > 0
-		_, batches, err := readable.Scan(table.WithMaxConcurrency(1), table.WithArrowBatchSize(rowsPerReadBatch(task.File))).ReadTasks(ctx, []table.FileScanTask{task})
+		_, batches, err := readable.Scan(table.WithMaxConcurrency(1),
+			table.WithArrowBatchSize(rowsPerReadBatch(task.File))).ReadTasks(ctx, []table.FileScanTask{task})
 		if err != nil {
 			return nil, err
 		}
@@ -197,8 +206,8 @@ func (t *Table) mergeDay(ctx context.Context, readable *table.Table, day rules.D
 	return []iceberg.DataFile{output}, err
 }
 
-// rowsPerReadBatch returns how many rows of f to read at once to bound memory use. A row may take megabytes however well it compresses,
-// but a row group holds at most about rowGroupBytesMax.
+// rowsPerReadBatch returns how many rows of f to read at once to bound memory use. A row may take megabytes however
+// well it compresses, but a row group holds at most about rowGroupBytesMax.
 func rowsPerReadBatch(f iceberg.DataFile) int {
 	const most, batchesInGroup = 1024, 16
 	if groups := int64(len(f.SplitOffsets())); groups > 1 {
@@ -207,8 +216,8 @@ func rowsPerReadBatch(f iceberg.DataFile) int {
 	return most
 }
 
-// deleteOrphans deletes old files that no snapshot references. With a REST catalog it deletes only this writer's files, because a
-// renamed table may share the folder.
+// deleteOrphans deletes old files that no snapshot references. With a REST catalog it deletes only this writer's files,
+// because a renamed table may share the folder.
 func (t *Table) deleteOrphans(ctx context.Context, now time.Time) error {
 	root, err := t.files.key(t.Location() + "/")
 	if err != nil {
@@ -221,8 +230,10 @@ func (t *Table) deleteOrphans(ctx context.Context, now time.Time) error {
 		}
 		name := path.Base(info.Key)
 		known := (strings.HasPrefix(info.Key, root+"data/") && path.Ext(name) == ".parquet") ||
-			(strings.HasPrefix(info.Key, root+"metadata/") && (path.Ext(name) == ".avro" || strings.HasPrefix(name, "probe-")))
-		if known && now.Sub(info.Modified) > rules.OrphanFileMinAge && (t.warehouse.Catalog == nil || strings.HasPrefix(name, t.namePrefix())) {
+			(strings.HasPrefix(info.Key, root+"metadata/") &&
+				(path.Ext(name) == ".avro" || strings.HasPrefix(name, "probe-")))
+		if known && now.Sub(info.Modified) > rules.OrphanFileMinAge &&
+			(t.warehouse.Catalog == nil || strings.HasPrefix(name, t.namePrefix())) {
 			old[info.Key] = true
 		}
 	}

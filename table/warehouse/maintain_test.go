@@ -30,7 +30,8 @@ func TestAMergeKeepsEveryRowAndThePosition(t *testing.T) {
 	}
 	var small []iceberg.DataFile
 	for offset := range int64(5) {
-		small = append(small, w.upload(func([]byte) columns.EncodedValue { return columns.EncodedValue{} }, recordAt(offset)))
+		small = append(small,
+			w.upload(func([]byte) columns.EncodedValue { return columns.EncodedValue{} }, recordAt(offset)))
 	}
 	w.must(w.add(small...))
 	require.False(t, w.maintain())
@@ -107,7 +108,11 @@ func TestExpiryFollowsTheTablesSettings(t *testing.T) {
 		fails   bool
 	}{
 		{[]table.Update{setProperty(table.GCEnabledKey, "false")}, 4, false},
-		{[]table.Update{setProperty(table.GCEnabledKey, "true"), setProperty(table.MinSnapshotsToKeepKey, "many")}, 4, true},
+		{
+			[]table.Update{setProperty(table.GCEnabledKey, "true"), setProperty(table.MinSnapshotsToKeepKey, "many")},
+			4,
+			true,
+		},
 		{[]table.Update{setProperty(table.MinSnapshotsToKeepKey, "2")}, 3, false},
 		{[]table.Update{setProperty(table.MaxRefAgeMsKey, "1000")}, 2, false},
 		{[]table.Update{setProperty(table.MinSnapshotsToKeepKey, "0")}, 1, false},

@@ -33,7 +33,12 @@ type DataFile struct {
 
 // NewFile begins a file for batches that have a schema of this table.
 func (t *Table) NewFile(day rules.Day, schema *iceberg.Schema) *DataFile {
-	return &DataFile{Day: day, schema: schema, nans: map[int]int64{}, url: t.Location() + "/data/" + day.String() + "/" + t.uniqueFileName(verifiedDataFileSuffix)}
+	return &DataFile{
+		Day:    day,
+		schema: schema,
+		nans:   map[int]int64{},
+		url:    t.Location() + "/data/" + day.String() + "/" + t.uniqueFileName(verifiedDataFileSuffix),
+	}
 }
 
 // Bytes is an upper estimate of the file's memory.
@@ -43,11 +48,14 @@ func (f *DataFile) Bytes() int64 { return f.out.Size() + f.group }
 func (f *DataFile) Write(batch arrow.RecordBatch) (err error) {
 	defer batch.Release()
 	if f.writer == nil {
-		properties := []parquet.WriterProperty{parquet.WithCompression(compress.Codecs.Zstd), parquet.WithDictionaryPageSizeLimit(128 << 10)}
+		properties := []parquet.WriterProperty{
+			parquet.WithCompression(compress.Codecs.Zstd), parquet.WithDictionaryPageSizeLimit(128 << 10),
+		}
 		for _, distinct := range []string{"_offset", "_raw", "_value"} {
 			properties = append(properties, parquet.WithDictionaryFor(distinct, false))
 		}
-		f.writer, err = pqarrow.NewFileWriter(batch.Schema(), &f.out, parquet.NewWriterProperties(properties...), pqarrow.DefaultWriterProps())
+		f.writer, err = pqarrow.NewFileWriter(batch.Schema(), &f.out, parquet.NewWriterProperties(properties...),
+			pqarrow.DefaultWriterProps())
 	} else if f.group >= rowGroupBytesMax {
 		f.group, err = 0, f.writer.NewBufferedRowGroupChecked()
 	}

@@ -16,8 +16,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// positionProperty is the JSON of the table property strandline.position: the topic offsets, id and row count of this writer's
-// last snapshot. Earlier releases stored only the offsets.
+// positionProperty is the JSON of the table property strandline.position: the topic offsets, id and row count of this
+// writer's last snapshot. Earlier releases stored only the offsets.
 type positionProperty struct {
 	rules.Position
 	Snapshot int64  `json:"snapshot_id"`
@@ -26,8 +26,8 @@ type positionProperty struct {
 
 func summaryOf(s *table.Snapshot) iceberg.Properties { return orZero(orZero(s).Summary).Properties }
 
-// findPosition returns the topic offsets up to which the table has copied (table/rules T2). If the error is rules.Gaps, it returns the
-// offsets of the writer's last commit.
+// findPosition returns the topic offsets up to which the table has copied (table/rules T2). If the error is rules.Gaps,
+// it returns the offsets of the writer's last commit.
 func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Position, error) {
 	parse := func(text string, millis int64) (rules.Position, error) {
 		p, err := rules.ParsePosition(text)
@@ -86,7 +86,8 @@ func (t *Table) history(ctx context.Context, meta table.Metadata) iter.Seq2[tabl
 				continue
 			}
 			switch loaded, err := table.NewFromLocation(ctx, nil, url, t.files.reader, nil); {
-			case errors.Is(err, objstore.ErrNotFound), errors.Is(err, objstore.ErrAccess) && !errors.Is(err, objstore.ErrEncryptionKey):
+			case errors.Is(err, objstore.ErrNotFound), errors.Is(err, objstore.ErrAccess) &&
+				!errors.Is(err, objstore.ErrEncryptionKey):
 			case err != nil:
 				yield(nil, fmt.Errorf("read %s: %w", url, err))
 				return

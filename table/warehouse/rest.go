@@ -47,21 +47,26 @@ func (r *restCatalog) call(ctx context.Context, do func(context.Context) error) 
 	case errors.Is(err, table.ErrCommitFailed), errors.Is(err, icecatalog.ErrTableAlreadyExists):
 		return ErrConflict
 	case r.refused.Load() && errors.Is(err, rest.ErrOAuthError):
-		return rules.Stopf("the catalog refuses the login (HTTP 400): %w; check credential and scope in the --catalog file", err)
+		return rules.Stopf("the catalog refuses the login (HTTP 400): %w; check credential and scope in the --catalog file",
+			err)
 	case r.refused.Load(), errors.Is(err, rest.ErrBadRequest):
 		return rules.Stopf("the catalog refuses a request (HTTP 400): %w", err)
 	case LoginRefused(err), errors.Is(err, rest.ErrAuthorizationExpired), errors.Is(err, rest.ErrOAuthError):
 		r.close() // the next call asks for a new token
-		return fmt.Errorf("the login at the catalog failed: %w; check token or credential in the --catalog file, and the rights that they give", err)
+		return fmt.Errorf(
+			"the login at the catalog failed: %w; check token or credential in the --catalog file, and the rights that they give",
+			err,
+		)
 	}
 	if errors.As(err, new(*net.OpError)) {
-		return fmt.Errorf("the catalog does not answer: %v", err) //nolint:errorlint // a wrapped dial error is explained as a broker's
+		//nolint:errorlint // a wrapped dial error is explained as a broker's
+		return fmt.Errorf("the catalog does not answer: %v", err)
 	}
 	return fmt.Errorf("catalog: %w", err)
 }
 
-// LoginRefused reports whether the REST catalog rejected the token. Failures to obtain a token do not count, because the
-// library's errors do not distinguish a wrong credential from a token server that is down.
+// LoginRefused reports whether the REST catalog rejected the token. Failures to obtain a token do not count, because
+// the library's errors do not distinguish a wrong credential from a token server that is down.
 func LoginRefused(err error) bool {
 	return errors.Is(err, rest.ErrUnauthorized) || errors.Is(err, rest.ErrForbidden)
 }
@@ -92,11 +97,14 @@ func (*restCatalog) earlierMetadataURLs(loaded table.Metadata) (urls []string) {
 	return urls
 }
 
-func (r *restCatalog) create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error {
+func (r *restCatalog) create(
+	ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties,
+) error {
 	err := r.call(ctx, func(ctx context.Context) error {
 		// The login may lack the right to create a namespace that exists.
 		namespaceErr := r.client.CreateNamespace(ctx, r.name[:len(r.name)-1], iceberg.Properties{})
-		_, err := r.client.CreateTable(ctx, r.name, schema, icecatalog.WithPartitionSpec(spec), icecatalog.WithLocation(r.location), icecatalog.WithProperties(properties))
+		_, err := r.client.CreateTable(ctx, r.name, schema, icecatalog.WithPartitionSpec(spec),
+			icecatalog.WithLocation(r.location), icecatalog.WithProperties(properties))
 		if errors.Is(err, icecatalog.ErrNoSuchNamespace) {
 			return errors.Join(err, namespaceErr)
 		}
@@ -111,7 +119,8 @@ func (r *restCatalog) create(ctx context.Context, schema *iceberg.Schema, spec *
 // addTableNameAdvice adds the remedy for a name that the catalog may have refused.
 func (r *restCatalog) addTableNameAdvice(err error) error {
 	if r.client != nil && r.loaded == "" && errors.Is(err, rest.ErrBadRequest) {
-		return fmt.Errorf("%w. If the catalog forbids the name %s, choose another with --namespace and --table", err, strings.Join(r.name, "."))
+		return fmt.Errorf("%w. If the catalog forbids the name %s, choose another with --namespace and --table",
+			err, strings.Join(r.name, "."))
 	}
 	return err
 }

@@ -47,16 +47,24 @@ func TestWhatACatalogsAnswerToACommitMeans(t *testing.T) {
 					if c.moved && len(commits) > 0 {
 						location += ".next"
 					}
-					assert.NoError(t, json.NewEncoder(w).Encode(map[string]any{"metadata-location": location, "metadata": base.meta}))
+					assert.NoError(t,
+						json.NewEncoder(w).Encode(map[string]any{"metadata-location": location, "metadata": base.meta}))
 				}
 			}))
 			defer server.Close()
-			w := openTable(t, Warehouse{Store: base.files.Store, Catalog: map[string]string{"uri": server.URL}, Timeout: time.Hour})
+			w := openTable(t, Warehouse{
+				Store:   base.files.Store,
+				Catalog: map[string]string{"uri": server.URL},
+				Timeout: time.Hour,
+			})
 			err := w.SetPlainSchema(t.Context(), "{}")
 			require.Error(t, err)
-			require.Equal(t, []bool{c.conflict, c.stop, c.login}, []bool{errors.Is(err, ErrConflict), stops(err), LoginRefused(err)}, err)
+			require.Equal(t, []bool{c.conflict, c.stop, c.login}, []bool{
+				errors.Is(err, ErrConflict), stops(err), LoginRefused(err),
+			}, err)
 			require.Len(t, commits, 1)
-			require.JSONEq(t, fmt.Sprintf(`[{"type":"assert-table-uuid","uuid":%q},{"type":"assert-ref-snapshot-id","ref":"main","snapshot-id":%d}]`,
+			require.JSONEq(t, fmt.Sprintf(
+				`[{"type":"assert-table-uuid","uuid":%q},{"type":"assert-ref-snapshot-id","ref":"main","snapshot-id":%d}]`,
 				base.meta.TableUUID(), base.meta.CurrentSnapshot().SnapshotID), <-commits)
 		})
 	}

@@ -39,7 +39,9 @@ func (t *Table) currentManifests(ctx context.Context) ([]iceberg.ManifestFile, e
 		return nil, nil
 	}
 	manifests, err := current.Manifests(reader{ctx, t.files})
-	return slices.DeleteFunc(manifests, func(m iceberg.ManifestFile) bool { return !m.HasAddedFiles() && !m.HasExistingFiles() }), err
+	return slices.DeleteFunc(manifests, func(m iceberg.ManifestFile) bool {
+		return !m.HasAddedFiles() && !m.HasExistingFiles()
+	}), err
 }
 
 // liveFiles returns the live data files. It reads each manifest only once.
@@ -138,17 +140,20 @@ func (t *Table) commitSnapshot(ctx context.Context, c snapshotChange) error {
 		return err
 	}
 	var list buffer
-	if err := iceberg.WriteManifestList(2, &list, snapshot.SnapshotID, snapshot.ParentSnapshotID, &snapshot.SequenceNumber, 0, manifests); err != nil {
+	if err := iceberg.WriteManifestList(2, &list, snapshot.SnapshotID, snapshot.ParentSnapshotID,
+		&snapshot.SequenceNumber, 0, manifests); err != nil {
 		return err
 	}
 	if err := t.files.put(ctx, snapshot.ManifestList, &list); err != nil {
 		return err
 	}
-	text, _ := json.Marshal(positionProperty{c.position, snapshot.SnapshotID, summaryOf(snapshot)["total-records"]}) //nolint:errchkjson // only strings and numbers
+	//nolint:errchkjson // only strings and numbers
+	text, _ := json.Marshal(positionProperty{c.position, snapshot.SnapshotID, summaryOf(snapshot)["total-records"]})
 	c.properties[positionKey] = string(text)
 	return t.commit(ctx, []table.Update{
 		table.NewAddSnapshotUpdate(snapshot),
-		table.NewSetSnapshotRefUpdate(table.MainBranch, snapshot.SnapshotID, table.BranchRef, orZero(ref.MaxRefAgeMs), orZero(ref.MaxSnapshotAgeMs), orZero(ref.MinSnapshotsToKeep)),
+		table.NewSetSnapshotRefUpdate(table.MainBranch, snapshot.SnapshotID, table.BranchRef, orZero(ref.MaxRefAgeMs),
+			orZero(ref.MaxSnapshotAgeMs), orZero(ref.MinSnapshotsToKeep)),
 		table.NewSetPropertiesUpdate(c.properties),
 	})
 }
@@ -160,8 +165,8 @@ func orZero[T any](p *T) (v T) {
 	return v
 }
 
-// writeManifest writes the new snapshot's manifest, and returns all manifests of that snapshot. The new manifest lists the added
-// files, and absorbs existing manifests that are small, need repair or list a removed file.
+// writeManifest writes the new snapshot's manifest, and returns all manifests of that snapshot. The new manifest lists
+// the added files, and absorbs existing manifests that are small, need repair or list a removed file.
 func (t *Table) writeManifest(ctx context.Context, snapshotID int64, c snapshotChange) ([]iceberg.ManifestFile, error) {
 	manifests, err := t.currentManifests(ctx)
 	if err != nil || len(c.added)+len(c.removed)+len(c.repaired) == 0 {
@@ -203,7 +208,8 @@ func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c snapshotCh
 	for _, m := range manifests {
 		switch {
 		case m.ManifestContent() != iceberg.ManifestContentData || int(m.PartitionSpecID()) != t.spec.ID():
-		case c.repaired[m.FilePath()], len(c.removed) > 0 && slices.ContainsFunc(t.manifests[m.FilePath()], func(e fileEntry) bool { return c.removed[e.Path].byDay }):
+		case c.repaired[m.FilePath()], len(c.removed) > 0 &&
+			slices.ContainsFunc(t.manifests[m.FilePath()], func(e fileEntry) bool { return c.removed[e.Path].byDay }):
 			replaced[m.FilePath()] = true
 		case !t.warehouse.NoMaintenance:
 			others = append(others, rules.File{Path: m.FilePath(), Bytes: m.Length()})
@@ -216,7 +222,9 @@ func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c snapshotCh
 }
 
 // copyEntries copies a manifest's entries to a new manifest, dropping column bounds that may be wrong.
-func (t *Table) copyEntries(r reader, from iceberg.ManifestFile, to *iceberg.ManifestWriter, removed map[string]fileEntry) error {
+func (t *Table) copyEntries(
+	r reader, from iceberg.ManifestFile, to *iceberg.ManifestWriter, removed map[string]fileEntry,
+) error {
 	schema := t.Schema()
 	for e, err := range from.Entries(r, true) {
 		if err != nil {
@@ -240,7 +248,8 @@ func (t *Table) copyEntries(r reader, from iceberg.ManifestFile, to *iceberg.Man
 	return nil
 }
 
-// summary returns the snapshot summary with Iceberg's standard counts. It omits any total that the parent snapshot lacks.
+// summary returns the snapshot summary with Iceberg's standard counts. It omits any total that the parent snapshot
+// lacks.
 func (c snapshotChange) summary(parent *table.Snapshot) *table.Summary {
 	var added, removed [3]int64 // files, rows, bytes
 	for _, f := range c.added {

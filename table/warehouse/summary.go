@@ -21,7 +21,8 @@ type Summary struct {
 	MetadataURL             string
 }
 
-// Summarize takes its counts from the manifests. It reads a data file only if another engine's delete files apply to it.
+// Summarize takes its counts from the manifests. It reads a data file only if another engine's delete files apply to
+// it.
 func (t *Table) Summarize(ctx context.Context) (Summary, error) {
 	s := Summary{Snapshots: len(t.meta.Snapshots()), MetadataURL: t.metaURL}
 	if current := t.meta.CurrentSnapshot(); current != nil {
@@ -41,19 +42,25 @@ func (t *Table) Summarize(ctx context.Context) (Summary, error) {
 	return s, err
 }
 
-// countFilesWithDeletes adds the remaining rows of each data file that has delete files to s, and returns those files' paths.
+// countFilesWithDeletes adds the remaining rows of each data file that has delete files to s, and returns those files'
+// paths.
 func (t *Table) countFilesWithDeletes(ctx context.Context, s *Summary) (map[string]bool, error) {
 	manifests, err := t.currentManifests(ctx)
-	if err != nil || !slices.ContainsFunc(manifests, func(m iceberg.ManifestFile) bool { return m.ManifestContent() != iceberg.ManifestContentData }) {
+	if err != nil || !slices.ContainsFunc(manifests, func(m iceberg.ManifestFile) bool {
+		return m.ManifestContent() != iceberg.ManifestContentData
+	}) {
 		return nil, err
 	}
 	reason := t.layout.BuiltinColumn(columns.Error).Name // "" if another engine has dropped the column
-	scan := table.New(nil, t.meta, t.metaURL, t.files.reader, nil).Scan(table.WithSelectedFields(cmp.Or(reason, t.layout.BuiltinColumn(columns.Timestamp).Name)))
+	scan := table.New(nil, t.meta, t.metaURL, t.files.reader, nil).
+		Scan(table.WithSelectedFields(cmp.Or(reason, t.layout.BuiltinColumn(columns.Timestamp).Name)))
 	tasks, err := scan.PlanFiles(ctx)
 	if err != nil {
 		return nil, err
 	}
-	tasks = slices.DeleteFunc(tasks, func(task table.FileScanTask) bool { return len(task.DeleteFiles)+len(task.EqualityDeleteFiles) == 0 })
+	tasks = slices.DeleteFunc(tasks, func(task table.FileScanTask) bool {
+		return len(task.DeleteFiles)+len(task.EqualityDeleteFiles) == 0
+	})
 	paths := map[string]bool{}
 	for _, task := range tasks {
 		paths[task.File.FilePath()] = true

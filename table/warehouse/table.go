@@ -67,8 +67,8 @@ type catalog interface {
 	commit(ctx context.Context, requirements []table.Requirement, updates []table.Update) error
 }
 
-// Table is one topic's Iceberg table as of the last Load. Methods that commit are based on that state and do not update it. A
-// commit may take effect even if it returns an error, so call Load after each one.
+// Table is one topic's Iceberg table as of the last Load. Methods that commit are based on that state and do not update
+// it. A commit may take effect even if it returns an error, so call Load after each one.
 type Table struct {
 	warehouse *Warehouse
 	topic     string
@@ -95,7 +95,12 @@ func (w *Warehouse) Table(topic string) *Table {
 		url = t.files.url(root)
 	}
 	if w.Catalog != nil {
-		t.catalog = &restCatalog{properties: w.Catalog, name: append(strings.Split(namespace, "."), name), location: url, timeout: w.Timeout}
+		t.catalog = &restCatalog{
+			properties: w.Catalog,
+			name:       append(strings.Split(namespace, "."), name),
+			location:   url,
+			timeout:    w.Timeout,
+		}
 	} else {
 		t.catalog = &folderCatalog{files: t.files, root: root, writes: !w.ReadOnly, prunes: !w.ReadOnly && !w.NoMaintenance}
 	}
@@ -136,8 +141,8 @@ func (t *Table) Create(ctx context.Context, start rules.Position) error {
 	return t.catalog.create(ctx, schema, &spec, properties)
 }
 
-// Load reads the table's current state. If it returns rules.Gaps, the table is still loaded, but the next commit must be an
-// Append that records those gaps.
+// Load reads the table's current state. If it returns rules.Gaps, the table is still loaded, but the next commit must
+// be an Append that records those gaps.
 func (t *Table) Load(ctx context.Context) error {
 	meta, url, err := t.catalog.load(ctx)
 	switch {
@@ -146,9 +151,12 @@ func (t *Table) Load(ctx context.Context) error {
 	case err != nil:
 		return err
 	case meta.Version() != 2:
-		return rules.Stopf("the table has Iceberg's format version %d, and this writer knows only version 2; start a new table", meta.Version())
+		return rules.Stopf(
+			"the table has Iceberg's format version %d, and this writer knows only version 2; start a new table",
+			meta.Version())
 	case meta.Properties().Get(topicNameProperty, t.topic) != t.topic:
-		return rules.Stopf("the table at %s holds the topic %q, as its property %s says; choose another name with --table", meta.Location(), meta.Properties()[topicNameProperty], topicNameProperty)
+		return rules.Stopf("the table at %s holds the topic %q, as its property %s says; choose another name with --table",
+			meta.Location(), meta.Properties()[topicNameProperty], topicNameProperty)
 	}
 	if err := t.openStoreAt(ctx, meta.Location()); err != nil {
 		return err
@@ -164,7 +172,8 @@ func (t *Table) Load(ctx context.Context) error {
 		return s.NumFields() == 1 && s.Field(0).SourceID() == timestamp.ID && s.Field(0).Transform == iceberg.DayTransform{}
 	})
 	if byDay < 0 {
-		return rules.Stopf("the table is no longer partitioned by the day of %s; restore that column and that partitioning", columns.Timestamp)
+		return rules.Stopf("the table is no longer partitioned by the day of %s; restore that column and that partitioning",
+			columns.Timestamp)
 	}
 	t.meta = meta
 	t.layout = layout
@@ -179,7 +188,8 @@ func (t *Table) Load(ctx context.Context) error {
 }
 
 func layoutOf(meta table.Metadata) *columns.Layout {
-	return columns.Open(meta.CurrentSchema(), meta.LastColumnID(), meta.Properties()[columnLabelsProperty], meta.Schemas())
+	return columns.Open(meta.CurrentSchema(), meta.LastColumnID(), meta.Properties()[columnLabelsProperty],
+		meta.Schemas())
 }
 
 // openStoreAt opens the store of a location that the catalog has chosen.
@@ -220,7 +230,8 @@ func (t *Table) SetPlainSchema(ctx context.Context, text string) error {
 	if err := t.Load(ctx); err != nil || t.PlainSchema() == text {
 		return err
 	}
-	if err := t.commit(ctx, []table.Update{table.NewSetPropertiesUpdate(iceberg.Properties{jsonSchemaProperty: text})}); err != nil {
+	if err := t.commit(ctx,
+		[]table.Update{table.NewSetPropertiesUpdate(iceberg.Properties{jsonSchemaProperty: text})}); err != nil {
 		return err
 	}
 	return t.Load(ctx)
@@ -234,7 +245,9 @@ func (t *Table) Gaps() (gaps []rules.Gap) {
 
 // Extend commits any new columns that the record schemas need. It also renames the Kafka partition column, unless
 // partitionColumnName is "".
-func (t *Table) Extend(ctx context.Context, shapes []*columns.Shape, fromRegistry bool, partitionColumnName string) (unchanged bool, _ error) {
+func (t *Table) Extend(
+	ctx context.Context, shapes []*columns.Shape, fromRegistry bool, partitionColumnName string,
+) (unchanged bool, _ error) {
 	current, layout := t.Schema(), layoutOf(t.meta)
 	layout.Extend(shapes...)
 	if err := layout.RenamePartitionColumn(partitionColumnName); err != nil {
@@ -257,7 +270,8 @@ func (t *Table) Extend(ctx context.Context, shapes []*columns.Shape, fromRegistr
 	if updates == nil {
 		return true, nil
 	}
-	return false, t.commit(ctx, updates, table.AssertCurrentSchemaID(current.ID), table.AssertLastAssignedFieldID(t.meta.LastColumnID()))
+	return false, t.commit(ctx, updates, table.AssertCurrentSchemaID(current.ID),
+		table.AssertLastAssignedFieldID(t.meta.LastColumnID()))
 }
 
 // HasColumnsFor reports whether the table has all columns of a shape.
@@ -271,7 +285,9 @@ func (t *Table) HasColumnsFor(shape *columns.Shape) bool {
 }
 
 // Append commits the added data files together with newPosition, and records any accepted gaps in the table.
-func (t *Table) Append(ctx context.Context, added []iceberg.DataFile, newPosition rules.Position, gaps rules.Gaps) error {
+func (t *Table) Append(
+	ctx context.Context, added []iceberg.DataFile, newPosition rules.Position, gaps rules.Gaps,
+) error {
 	properties := iceberg.Properties{}
 	if len(gaps) > 0 {
 		all := append(t.Gaps(), gaps...)
@@ -281,7 +297,12 @@ func (t *Table) Append(ctx context.Context, added []iceberg.DataFile, newPositio
 		}
 		properties[acceptedGapsProperty] = string(text)
 	}
-	return t.commitSnapshot(ctx, snapshotChange{operation: table.OpAppend, added: added, position: newPosition, properties: properties})
+	return t.commitSnapshot(ctx, snapshotChange{
+		operation:  table.OpAppend,
+		added:      added,
+		position:   newPosition,
+		properties: properties,
+	})
 }
 
 func (t *Table) commit(ctx context.Context, updates []table.Update, requirements ...table.Requirement) error {
@@ -289,5 +310,6 @@ func (t *Table) commit(ctx context.Context, updates []table.Update, requirements
 	if current := t.meta.CurrentSnapshot(); current != nil {
 		parent = &current.SnapshotID
 	}
-	return t.catalog.commit(ctx, append(requirements, table.AssertTableUUID(t.meta.TableUUID()), table.AssertRefSnapshotID(table.MainBranch, parent)), updates)
+	return t.catalog.commit(ctx, append(requirements, table.AssertTableUUID(t.meta.TableUUID()),
+		table.AssertRefSnapshotID(table.MainBranch, parent)), updates)
 }

@@ -37,7 +37,8 @@ func TestRowsAndPositionAreOneCommit(t *testing.T) {
 		w := openTable(t, Warehouse{Store: store})
 		w.must(w.addRow())
 		for call := 0; ; call++ {
-			before, injected := w.offset(), store.Add(faultstore.Rule{From: call, Count: 1, Class: objstore.ErrUnavailable, AfterEffect: after})
+			before := w.offset()
+			injected := store.Add(faultstore.Rule{From: call, Count: 1, Class: objstore.ErrUnavailable, AfterEffect: after})
 			err := w.addRow()
 			hit := injected() > 0
 			store.Clear()
@@ -80,8 +81,12 @@ func TestThePositionAfterAnotherEngineHasCommitted(t *testing.T) {
 			}
 			head := *w.meta.SnapshotByID(own[c.parent-1])
 			if c.rows != "" {
-				head.SnapshotID, head.ParentSnapshotID, head.SequenceNumber, head.TimestampMs = 7, &own[c.parent-1], 3, w.meta.LastUpdatedMillis()
-				head.Summary = &table.Summary{Operation: table.OpReplace, Properties: iceberg.Properties{"total-records": c.rows}}
+				head.SnapshotID, head.ParentSnapshotID, head.SequenceNumber, head.TimestampMs = 7, &own[c.parent-1], 3,
+					w.meta.LastUpdatedMillis()
+				head.Summary = &table.Summary{
+					Operation:  table.OpReplace,
+					Properties: iceberg.Properties{"total-records": c.rows},
+				}
 				w.edit(table.NewAddSnapshotUpdate(&head))
 			}
 			w.edit(table.NewSetSnapshotRefUpdate(table.MainBranch, head.SnapshotID, table.BranchRef, 0, 0, 0))
@@ -148,9 +153,14 @@ func TestTheHighestVersionCountsAndTheHintFollows(t *testing.T) {
 	for _, c := range []struct {
 		Warehouse
 		hint, kept int
-	}{{Warehouse{ReadOnly: true}, 1, versions}, {Warehouse{NoMaintenance: true}, versions, versions}, {Warehouse{}, versions, rules.MetadataVersionsKept}} {
+	}{
+		{Warehouse{ReadOnly: true}, 1, versions},
+		{Warehouse{NoMaintenance: true}, versions, versions},
+		{Warehouse{}, versions, rules.MetadataVersionsKept},
+	} {
 		c.Store = w.files.Store
-		require.Equal(t, fmt.Sprintf("v%d.metadata.json", versions), path.Base(openTable(t, c.Warehouse).summary().MetadataURL))
+		require.Equal(t, fmt.Sprintf("v%d.metadata.json", versions),
+			path.Base(openTable(t, c.Warehouse).summary().MetadataURL))
 		require.Equal(t, fmt.Sprint(c.hint), read(hintName))
 		require.Len(t, w.keys(".metadata.json"), c.kept)
 	}

@@ -268,8 +268,8 @@ func (a *Archiver) expeditedUploadEndOffset(tp cluster.TopicPartition) cluster.O
 	return below
 }
 
-// A sealed segment that is not yet replicated is rechecked up to replicationRechecksMax times, with exponential backoff. After
-// that, only the periodic scan checks the segment.
+// A sealed segment that is not yet replicated is rechecked up to replicationRechecksMax times, with exponential
+// backoff. After that, only the periodic scan checks the segment.
 const (
 	firstRecheckDelay      = 20 * time.Millisecond
 	replicationRechecksMax = 9
@@ -478,8 +478,10 @@ func (a *Archiver) finishTask(t *partitionTask, hasMoreWork bool, err error) {
 	if !withheld {
 		a.counts.failures.Add(1)
 	}
-	if !withheld && (t.lastErr == nil || t.lastErr.Error() != err.Error()) && !errors.Is(err, location.ErrClaimedByDiskCopy) {
-		a.cfg.Logger.Warn("copying a segment to the store failed and is tried again", "topic", topic, "topic_id", t.tp.Topic, "partition", t.tp.Partition, "error", err)
+	if !withheld && (t.lastErr == nil || t.lastErr.Error() != err.Error()) &&
+		!errors.Is(err, location.ErrClaimedByDiskCopy) {
+		a.cfg.Logger.Warn("copying a segment to the store failed and is tried again",
+			"topic", topic, "topic_id", t.tp.Topic, "partition", t.tp.Partition, "error", err)
 	}
 	t.lastErr = err
 	p := retryBackoff(t.failures, err)

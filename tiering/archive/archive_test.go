@@ -548,7 +548,12 @@ func TestAbortedTransactionsGoAlong(t *testing.T) {
 		r := w.replicas[0]
 		first, second := r.AddSegment(4, 100), r.AddSegment(4, 100)
 		// The marker lies in the second segment.
-		txn := producerstate.AbortedTxn{ProducerID: 7, First: first.Base + 1, Last: second.Base + 1, LastStableOffset: second.Base + 2}
+		txn := producerstate.AbortedTxn{
+			ProducerID:       7,
+			First:            first.Base + 1,
+			Last:             second.Base + 1,
+			LastStableOffset: second.Base + 2,
+		}
 		r.Aborted = append(r.Aborted, txn)
 		w.start()
 		w.pass(2 * time.Second)

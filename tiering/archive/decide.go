@@ -99,8 +99,9 @@ func (s uploadState) needsLogImport() bool {
 // hasWholeLog reports whether the replica has the log from its start.
 func (s uploadState) hasWholeLog() bool { return s.localStart <= max(s.logStart, s.summary.LogStart) }
 
-// resumeBatchIsLost reports whether the local log lacks the next batch to upload, although it has every record from the log
-// start offset on. This happens when a lost local log is recreated at a log start offset that lies in the middle of that batch.
+// resumeBatchIsLost reports whether the local log lacks the next batch to upload, although it has every record from the
+// log start offset on. This happens when a lost local log is recreated at a log start offset that lies in the middle of
+// that batch.
 func (s uploadState) resumeBatchIsLost(firstLocal cluster.Offset) bool {
 	return s.summary.RemoteEnd < firstLocal && firstLocal <= s.logStart
 }

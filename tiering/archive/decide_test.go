@@ -12,7 +12,14 @@ import (
 
 func TestCopyLag(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
-	segment := locallog.SegmentInfo{Base: 0, Next: 10, Bytes: 100, Sealed: true, MaxTimestamp: now.Add(-time.Minute).UnixMilli(), Modified: now.Add(-30 * time.Second)}
+	segment := locallog.SegmentInfo{
+		Base:         0,
+		Next:         10,
+		Bytes:        100,
+		Sealed:       true,
+		MaxTimestamp: now.Add(-time.Minute).UnixMilli(),
+		Modified:     now.Add(-30 * time.Second),
+	}
 	lagging := func(lag time.Duration, bytes int64) config.Topic {
 		return config.Topic{
 			Tiered:              true,
@@ -48,7 +55,12 @@ func TestCopyLag(t *testing.T) {
 		"local retention by bytes, not yet": {localBytes, 199, actionNone},
 		"disabled":                          {disabled, 0, actionNone},
 	} {
-		got := nextAction(uploadState{now: now, settings: c.settings, archivable: []locallog.SegmentInfo{segment}, tailBytes: c.tail})
+		got := nextAction(uploadState{
+			now:        now,
+			settings:   c.settings,
+			archivable: []locallog.SegmentInfo{segment},
+			tailBytes:  c.tail,
+		})
 		require.Equal(t, c.want, got, name)
 	}
 }

@@ -27,7 +27,11 @@ func compactInTier(t *config.Topic) {
 func (w *world) demandImport(r *tiertest.Replica) {
 	r.ChangeSettings(compactInTier)
 	epoch, _ := r.Leading()
-	_, err := w.catalog.Submit(w.t.Context(), request.BeginImport{Partition: r.TP, LeaderEpoch: epoch, End: catalog.ImportEndUnknown})
+	_, err := w.catalog.Submit(w.t.Context(), request.BeginImport{
+		Partition:   r.TP,
+		LeaderEpoch: epoch,
+		End:         catalog.ImportEndUnknown,
+	})
 	require.NoError(w.t, err)
 }
 

@@ -10,7 +10,9 @@ import (
 // awaitRateLimit waits until Config.Limit allows a segment's upload. The wait can take hours, so call it
 // before the upload is registered in the catalog, which starts its deadline. If the upload is no longer
 // needed after the wait, it returns false and consumes none of the limit.
-func (a *Archiver) awaitRateLimit(ctx context.Context, tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
+func (a *Archiver) awaitRateLimit(
+	ctx context.Context, tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch,
+) bool {
 	turn := a.cfg.Limit.Take(segment.Bytes)
 	if turn.HasBegun() {
 		return true
@@ -22,11 +24,14 @@ func (a *Archiver) awaitRateLimit(ctx context.Context, tp cluster.TopicPartition
 	return false
 }
 
-func (a *Archiver) uploadStillDue(tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
+func (a *Archiver) uploadStillDue(
+	tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch,
+) bool {
 	r, hosted := a.replica(tp)
 	if !hosted {
 		return false
 	}
 	s := a.uploadStateOf(r)
-	return nextAction(s) == actionUpload && s.epoch == epoch && s.summary.RemoteEnd < segment.Next && a.health.Err() == nil && a.cfg.Permit() == nil
+	return nextAction(s) == actionUpload && s.epoch == epoch && s.summary.RemoteEnd < segment.Next &&
+		a.health.Err() == nil && a.cfg.Permit() == nil
 }

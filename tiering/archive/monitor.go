@@ -31,7 +31,8 @@ func (h *storeHealth) inspectStore(ctx context.Context) {
 			return
 		}
 		if failures == 0 {
-			h.logger.Warn("the check for conditional writes and versioning in the object store failed and will be repeated", "error", err)
+			h.logger.Warn("the check for conditional writes and versioning in the object store failed and will be repeated",
+				"error", err)
 		}
 		if !chans.Sleep(ctx, backoff.Pause(failures, time.Second, time.Hour)) {
 			return
@@ -39,7 +40,8 @@ func (h *storeHealth) inspectStore(ctx context.Context) {
 	}
 }
 
-// pollStoreHangsAndTraits periodically records and logs the hung requests and store features that objstore.Guard detects.
+// pollStoreHangsAndTraits periodically records and logs the hung requests and store features that objstore.Guard
+// detects.
 func (h *storeHealth) pollStoreHangsAndTraits(ctx context.Context) {
 	var (
 		failures int64

@@ -23,7 +23,11 @@ import (
 func (w *world) guarded() (*faultstore.Store, *bytes.Buffer) {
 	faults, log := faultstore.New(w.store, 1), new(bytes.Buffer)
 	w.cfg.Store = objstore.NewGuard(faults, objstore.GuardConfig{})
-	w.cfg.Ownership = location.NewOwnership(location.OwnershipConfig{Store: w.cfg.Store, ClusterID: "c", Lease: location.LeaseConfig{Interval: 10 * time.Second}})
+	w.cfg.Ownership = location.NewOwnership(location.OwnershipConfig{
+		Store:     w.cfg.Store,
+		ClusterID: "c",
+		Lease:     location.LeaseConfig{Interval: 10 * time.Second},
+	})
 	w.cfg.Ownership.Start()
 	w.t.Cleanup(func() { require.NoError(w.t, w.cfg.Ownership.Close(context.Background())) })
 	w.cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
@@ -38,9 +42,11 @@ func TestAnOutageShowsWithinSeconds(t *testing.T) {
 	}{
 		"hangs while idle":     {rule: faultstore.Rule{Hang: true}, within: 21 * time.Second},
 		"hangs from the start": {rule: faultstore.Rule{Hang: true}, atStart: true, within: 11 * time.Second},
-		"only uploads hang":    {rule: faultstore.Rule{Verb: objstore.VerbPut, Hang: true}, upload: true, within: 12 * time.Second},
-		"is gone while idle":   {rule: faultstore.Rule{Class: objstore.ErrUnavailable}, within: 14 * time.Second},
-		"denies while idle":    {rule: faultstore.Rule{Class: objstore.ErrAccess}, within: 11 * time.Second},
+		"only uploads hang": {
+			rule: faultstore.Rule{Verb: objstore.VerbPut, Hang: true}, upload: true, within: 12 * time.Second,
+		},
+		"is gone while idle": {rule: faultstore.Rule{Class: objstore.ErrUnavailable}, within: 14 * time.Second},
+		"denies while idle":  {rule: faultstore.Rule{Class: objstore.ErrAccess}, within: 11 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

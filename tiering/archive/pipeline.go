@@ -99,7 +99,8 @@ func (p *uploadPipeline) startDueUploads(ctx context.Context) {
 			return
 		}
 		segment, found, _ := firstSegmentWithBatches(p.r, s.archivable, from)
-		if !found || (len(p.attempts) > 0 && !(p.canStartParallelUpload(segment.Bytes) && a.acquireUploadSlot(len(p.attempts)))) {
+		if !found ||
+			(len(p.attempts) > 0 && !(p.canStartParallelUpload(segment.Bytes) && a.acquireUploadSlot(len(p.attempts)))) {
 			return
 		}
 		p.startUpload(ctx, layout, segment)
@@ -141,7 +142,9 @@ func (p *uploadPipeline) startUpload(ctx context.Context, layout manifest.Layout
 
 // reuseOrCreateIntent returns the uploadIntent for [base, end), reusing that of an earlier attempt if possible. Other
 // leftover intents that start before end are abandoned.
-func (p *uploadPipeline) reuseOrCreateIntent(ctx context.Context, layout manifest.Layout, base, end cluster.Offset) *uploadIntent {
+func (p *uploadPipeline) reuseOrCreateIntent(
+	ctx context.Context, layout manifest.Layout, base, end cluster.Offset,
+) *uploadIntent {
 	in := &uploadIntent{
 		epoch:   p.epoch,
 		created: p.a.cfg.Now(),
@@ -205,7 +208,12 @@ func (p *uploadPipeline) publish(ctx context.Context) error {
 			break
 		}
 		p.a.cfg.Hook(StepUpload)
-		ready = append(ready, request.PublishSegment{Partition: p.t.tp, LeaderEpoch: p.epoch, ID: f.in.span.ID, Object: f.object})
+		ready = append(ready, request.PublishSegment{
+			Partition:   p.t.tp,
+			LeaderEpoch: p.epoch,
+			ID:          f.in.span.ID,
+			Object:      f.object,
+		})
 	}
 	var req request.Request = ready[0]
 	if len(ready) > 1 { // happens only with Config.AllowsOverlap, so the controller supports this request
@@ -230,11 +238,13 @@ func (p *uploadPipeline) recordPublished(f *uploadAttempt) {
 	took := time.Since(f.began)
 	close(f.published)
 	p.published = span.End
-	p.budget = float64(f.bytesInFlight) * a.cfg.UploadDeadline.Seconds() / deadlineSafetyFactor / max(took, time.Millisecond).Seconds()
+	p.budget = float64(f.bytesInFlight) * a.cfg.UploadDeadline.Seconds() / deadlineSafetyFactor / max(took,
+		time.Millisecond).Seconds()
 	p.t.timeout.Succeeded(took, f.deadline)
 	a.clearFailures(p.t)
 	a.counts.segments.Add(1)
 	a.counts.bytes.Add(f.object.ObjectBytes)
 	a.cfg.Logger.Debug("segment copied to the store", "topic", p.r.Topic(), "partition", p.t.tp.Partition,
-		"base_offset", span.Base, "end_offset", span.End, "mid_segment", span.Base > f.segment.Base, "bytes", f.object.ObjectBytes, "took", took)
+		"base_offset", span.Base, "end_offset", span.End, "mid_segment", span.Base > f.segment.Base,
+		"bytes", f.object.ObjectBytes, "took", took)
 }

@@ -26,7 +26,8 @@ func (d *stallDetector) stablePrefixIfStalled(s uploadState, st partition.Status
 	if d.at != end || s.now.Before(d.since) {
 		*d = stallDetector{at: end, since: s.now}
 	}
-	if from >= min(end, s.urgentBelow) || s.now.Sub(d.since) < stableOffsetStallTimeout || s.summary.Importing() || st.LeaderEpoch != s.epoch {
+	if from >= min(end, s.urgentBelow) || s.now.Sub(d.since) < stableOffsetStallTimeout || s.summary.Importing() ||
+		st.LeaderEpoch != s.epoch {
 		return nil
 	}
 	for _, segment := range st.Segments {

@@ -23,7 +23,11 @@ func TestDecidedPartOfASegment(t *testing.T) {
 	} {
 		var w stallDetector
 		s := uploadState{now: time.Unix(1, 0), urgentBelow: 10}
-		st := partition.Status{LastStableOffset: 6, FlushedOffset: 10, Segments: []locallog.SegmentInfo{{Next: 10, Sealed: true}, {Base: 10, Next: 10}}}
+		st := partition.Status{
+			LastStableOffset: 6,
+			FlushedOffset:    10,
+			Segments:         []locallog.SegmentInfo{{Next: 10, Sealed: true}, {Base: 10, Next: 10}},
+		}
 		require.Empty(t, w.stablePrefixIfStalled(s, st))
 		s.now = s.now.Add(stableOffsetStallTimeout)
 		change(&s, &st)

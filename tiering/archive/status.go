@@ -96,28 +96,34 @@ func (a *Archiver) Pending() (segments int, bytes int64, oldest time.Duration) {
 // Collectors returns the metrics for the caller to register.
 func (a *Archiver) Collectors() []prometheus.Collector {
 	counter := func(name, help string, v *atomic.Int64) prometheus.Collector {
-		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(v.Load()) })
+		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 {
+			return float64(v.Load())
+		})
 	}
 	gauge := func(name, help string, f func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f)
 	}
 	return []prometheus.Collector{
-		gauge("strandline_remote_pending_bytes", "Bytes of sealed segments that are not in the remote tier yet.", func() float64 {
-			_, bytes, _ := a.Pending()
-			return float64(bytes)
-		}),
-		gauge("strandline_remote_oldest_pending_seconds", "Age of the oldest sealed segment that is not in the remote tier yet.", func() float64 {
-			_, _, oldest := a.Pending()
-			return oldest.Seconds()
-		}),
+		gauge("strandline_remote_pending_bytes", "Bytes of sealed segments that are not in the remote tier yet.",
+			func() float64 {
+				_, bytes, _ := a.Pending()
+				return float64(bytes)
+			}),
+		gauge("strandline_remote_oldest_pending_seconds",
+			"Age of the oldest sealed segment that is not in the remote tier yet.", func() float64 {
+				_, _, oldest := a.Pending()
+				return oldest.Seconds()
+			}),
 		gauge("strandline_remote_store_up", "1 if the object store is healthy, else 0.", func() float64 {
 			if a.Store().OK {
 				return 1
 			}
 			return 0
 		}),
-		counter("strandline_remote_segments_copied_total", "Segments copied to the store and published.", &a.counts.segments),
-		counter("strandline_remote_copied_bytes_total", "Bytes of the segment objects copied to the store and published.", &a.counts.bytes),
+		counter("strandline_remote_segments_copied_total", "Segments copied to the store and published.",
+			&a.counts.segments),
+		counter("strandline_remote_copied_bytes_total", "Bytes of the segment objects copied to the store and published.",
+			&a.counts.bytes),
 		counter("strandline_remote_copy_failures_total", "Attempts to copy a segment that failed.", &a.counts.failures),
 	}
 }

@@ -21,7 +21,8 @@ import (
 // submitTimeout bounds the wait for the controller to commit one request.
 const submitTimeout = 30 * time.Second
 
-// minTimeLeftForRetry is the minimum time that must remain before an upload's deadline for a retry to reuse its catalog entry.
+// minTimeLeftForRetry is the minimum time that must remain before an upload's deadline for a retry to reuse its catalog
+// entry.
 const minTimeLeftForRetry = 50 * time.Millisecond
 
 // segmentToKeyBlockRatio limits an object's key block (its record keys) to 1/5 of the segment's size.
@@ -94,7 +95,14 @@ func (a *Archiver) archivePartition(ctx context.Context, t *partitionTask) (more
 		if !found {
 			return false, err
 		}
-		p := uploadPipeline{a: a, t: t, r: r, epoch: epoch, importing: s.summary.Importing(), published: s.summary.RemoteEnd}
+		p := uploadPipeline{
+			a:         a,
+			t:         t,
+			r:         r,
+			epoch:     epoch,
+			importing: s.summary.Importing(),
+			published: s.summary.RemoteEnd,
+		}
 		if err = p.run(ctx, segment); errors.Is(err, errNotDue) {
 			return true, nil
 		}
@@ -112,7 +120,12 @@ func (a *Archiver) archivePartition(ctx context.Context, t *partitionTask) (more
 }
 
 func (a *Archiver) uploadStateOf(r Replica) uploadState {
-	s := uploadState{now: a.cfg.Now(), settings: r.Settings(), localStart: r.LocalLogStartOffset(), logStart: r.LogStartOffset()}
+	s := uploadState{
+		now:        a.cfg.Now(),
+		settings:   r.Settings(),
+		localStart: r.LocalLogStartOffset(),
+		logStart:   r.LogStartOffset(),
+	}
 	s.compactedBelow, s.tombstonesBelow = r.CompactedBelow(), r.CompactedTombstonesBelow()
 	s.summary, _ = a.cfg.Catalog.Summary(r.TopicPartition())
 	s.urgentBelow = a.expeditedUploadEndOffset(r.TopicPartition())
@@ -155,12 +168,19 @@ func (a *Archiver) submit(ctx context.Context, req request.Request) error {
 
 // submitLogStart tells the catalog the log start offset of a partition that was trimmed
 // before it became tiered. If nothing is remote yet, uploads begin at that offset.
-func (a *Archiver) submitLogStart(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, start cluster.Offset) error {
+func (a *Archiver) submitLogStart(
+	ctx context.Context, r Replica, epoch cluster.LeaderEpoch, start cluster.Offset,
+) error {
 	base, err := r.BatchBase(start)
 	if err != nil {
 		return err
 	}
-	err = a.submit(ctx, request.AdvanceLogStart{Partition: r.TopicPartition(), LeaderEpoch: epoch, Offset: start, BatchBase: base})
+	err = a.submit(ctx, request.AdvanceLogStart{
+		Partition:   r.TopicPartition(),
+		LeaderEpoch: epoch,
+		Offset:      start,
+		BatchBase:   base,
+	})
 	if err != nil {
 		return fmt.Errorf("tell the catalog the log start offset %d: %w", start, err)
 	}
@@ -277,7 +297,8 @@ func isRetriableSubmitError(err error) bool {
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// registerUploadInCatalog registers an upload in the catalog before any bytes are sent (A1), and starts the upload's deadline.
+// registerUploadInCatalog registers an upload in the catalog before any bytes are sent (A1), and starts the upload's
+// deadline.
 func (a *Archiver) registerUploadInCatalog(ctx context.Context, tp cluster.TopicPartition, f *uploadAttempt) error {
 	in, giveUp := f.in, time.Now().Add(f.deadline)
 	lasts := upload.PendingUploadTTL(f.deadline)
@@ -310,7 +331,9 @@ func (a *Archiver) abandonIntents(ctx context.Context, tp cluster.TopicPartition
 }
 
 // buildObject builds the object to upload for a sealed segment. Only KeyScratch and Imported are read from options.
-func (a *Archiver) buildObject(ctx context.Context, r Replica, view *locallog.SealedView, in *uploadIntent, options segmentobject.Source) (*segmentobject.Object, error) {
+func (a *Archiver) buildObject(
+	ctx context.Context, r Replica, view *locallog.SealedView, in *uploadIntent, options segmentobject.Source,
+) (*segmentobject.Object, error) {
 	file := view.Handle.File()
 	position, err := batchPositionAtOffset(file, view.Bytes, max(in.span.Base, view.Base))
 	if err != nil {
@@ -338,13 +361,14 @@ func (a *Archiver) buildObject(ctx context.Context, r Replica, view *locallog.Se
 		Created:          in.created,
 		KeyScratch:       options.KeyScratch,
 		Imported:         options.Imported,
-		// If offsets just before or after the segment were lost, the object covers them too, so the catalog has no gap (I4).
+		// If offsets just before or after the segment were lost, the object covers them too, so the catalog has no gap
+		// (I4).
 		Sparse: in.span.Base < view.Base || view.EndsEarly,
 	}
 	object, err := segmentobject.Build(ctx, source)
 	if errors.Is(err, segmentobject.ErrCorrupt) && !source.Sparse {
-		// Retry with offset gaps allowed: a segment written as a follower can contain gaps replicated from the leader. A batch
-		// with a corrupt base offset is still rejected, because it overlaps another batch or the segment's end.
+		// Retry with offset gaps allowed: a segment written as a follower can contain gaps replicated from the leader. A
+		// batch with a corrupt base offset is still rejected, because it overlaps another batch or the segment's end.
 		source.Sparse = true
 		return segmentobject.Build(ctx, source)
 	}
@@ -356,7 +380,9 @@ var errNoBatch = fmt.Errorf("%w: the segment has no more batches", ErrOffsetGap)
 
 // firstSegmentWithBatches returns the first segment with a batch at or after an offset. The skipped segments were
 // emptied by compaction; the returned segment's object also covers their offsets.
-func firstSegmentWithBatches(r Replica, offered []locallog.SegmentInfo, from cluster.Offset) (_ locallog.SegmentInfo, found bool, _ error) {
+func firstSegmentWithBatches(
+	r Replica, offered []locallog.SegmentInfo, from cluster.Offset,
+) (_ locallog.SegmentInfo, found bool, _ error) {
 	for _, segment := range offered {
 		if segment.Base >= from {
 			if segment.Bytes > 0 {
@@ -377,7 +403,8 @@ func firstSegmentWithBatches(r Replica, offered []locallog.SegmentInfo, from clu
 	return locallog.SegmentInfo{}, false, nil
 }
 
-// batchPositionAtOffset returns the position of the first batch at or after an offset, which must not lie inside a batch (A2).
+// batchPositionAtOffset returns the position of the first batch at or after an offset, which must not lie inside a
+// batch (A2).
 func batchPositionAtOffset(file io.ReaderAt, size int64, base cluster.Offset) (int64, error) {
 	var header [recordbatch.HeaderBytes]byte
 	for position := int64(0); position+recordbatch.HeaderBytes <= size; {

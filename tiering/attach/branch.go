@@ -11,8 +11,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// skipExpired moves a branch's log start offset to the source's, if that passes a missed object. It never passes the branch's
-// own records. If the start stays, the reader reports the object as missing, and a later read tries again.
+// skipExpired moves a branch's log start offset to the source's, if that passes a missed object. It never passes the
+// branch's own records. If the start stays, the reader reports the object as missing, and a later read tries again.
 func (f *Follower) skipExpired(ctx context.Context, tp cluster.TopicPartition, missedEnd cluster.Offset) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -21,11 +21,13 @@ func (f *Follower) skipExpired(ctx context.Context, tp cluster.TopicPartition, m
 		err = f.advanceBranchStart(ctx, tp, start)
 	}
 	if t, exists := f.cfg.Metadata.Image().TopicByID(tp.Topic); exists && err != nil && f.ctx.Err() == nil {
-		f.cfg.Logger.Warn("a branch lacks an inherited object, and cannot follow its source's log start offset", "topic", t.Name, "partition", tp.Partition, "error", err)
+		f.cfg.Logger.Warn("a branch lacks an inherited object, and cannot follow its source's log start offset",
+			"topic", t.Name, "partition", tp.Partition, "error", err)
 	}
 }
 
-// sourceLogStart returns the first offset that the source still has. That is past every offset if it has deleted the topic.
+// sourceLogStart returns the first offset that the source still has. That is past every offset if it has deleted the
+// topic.
 func (f *Follower) sourceLogStart(ctx context.Context, tp cluster.TopicPartition) (cluster.Offset, error) {
 	m, err := f.writer().Latest(ctx, tp)
 	for attempt := 1; errors.Is(err, objstore.ErrNotFound) && attempt < stepAttemptsMax; attempt++ {
@@ -44,7 +46,9 @@ func (f *Follower) sourceLogStart(ctx context.Context, tp cluster.TopicPartition
 	return max(m.LogStart, m.LiveStart), nil
 }
 
-func (f *Follower) advanceBranchStart(ctx context.Context, tp cluster.TopicPartition, sourceStart cluster.Offset) error {
+func (f *Follower) advanceBranchStart(
+	ctx context.Context, tp cluster.TopicPartition, sourceStart cluster.Offset,
+) error {
 	if err := f.catchUp(ctx); err != nil {
 		return err
 	}
@@ -54,7 +58,12 @@ func (f *Follower) advanceBranchStart(ctx context.Context, tp cluster.TopicParti
 	if !exists || start <= sum.LogStart {
 		return nil
 	}
-	if _, err := f.cfg.Metadata.Submit(ctx, request.AdvanceLogStart{Partition: tp, LeaderEpoch: state.LeaderEpoch, Offset: start, BatchBase: start}); err != nil {
+	if _, err := f.cfg.Metadata.Submit(ctx, request.AdvanceLogStart{
+		Partition:   tp,
+		LeaderEpoch: state.LeaderEpoch,
+		Offset:      start,
+		BatchBase:   start,
+	}); err != nil {
 		return err
 	}
 	f.cfg.Logger.Warn("the source has deleted records that this branch inherited; the partition now starts after them",

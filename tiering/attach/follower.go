@@ -38,8 +38,8 @@ type Config struct {
 	Now      func() time.Time
 }
 
-// Follower steps the followed partitions that this broker leads, and watches the source's store. Its methods may be called
-// concurrently.
+// Follower steps the followed partitions that this broker leads, and watches the source's store. Its methods may be
+// called concurrently.
 type Follower struct {
 	cfg    Config
 	ctx    context.Context
@@ -73,8 +73,8 @@ type followed struct {
 
 // State says how far a followed partition is behind its source's store.
 type State struct {
-	// CurrentAt is when the partition was last known to list the source's newest manifest. Until then it is the time of this
-	// broker's first step.
+	// CurrentAt is when the partition was last known to list the source's newest manifest. Until then it is the time of
+	// this broker's first step.
 	CurrentAt time.Time
 	// Waiting is the error of the last step, or nil.
 	Waiting error
@@ -111,7 +111,8 @@ func (f *Follower) Close() {
 	f.done.Wait()
 }
 
-// StoreError returns why the source's store could not be used in the last round, or nil. probed is false before the first.
+// StoreError returns why the source's store could not be used in the last round, or nil. probed is false before the
+// first.
 func (f *Follower) StoreError() (probed bool, _ error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -153,7 +154,10 @@ func (f *Follower) leads(img *image.Image, tp cluster.TopicPartition) bool {
 }
 
 func (f *Follower) writer() manifest.Writer {
-	return manifest.Writer{Store: f.cfg.Store, Layout: manifest.Layout{Store: f.cfg.Store.Location(), Location: f.cfg.Metadata.Image().AttachedLocation()}}
+	return manifest.Writer{
+		Store:  f.cfg.Store,
+		Layout: manifest.Layout{Store: f.cfg.Store.Location(), Location: f.cfg.Metadata.Image().AttachedLocation()},
+	}
 }
 
 func (f *Follower) partitionLocked(tp cluster.TopicPartition) *followed {
@@ -203,7 +207,8 @@ func (f *Follower) probeStore(ctx context.Context) error {
 	f.probed, f.storeErr = true, err
 	f.mu.Unlock()
 	if err != nil && !failedBefore && ctx.Err() == nil {
-		f.cfg.Logger.Error("the attached object store cannot be used; followed topics wait", "store", f.cfg.Store.Location(), "error", err, "remedy", objstore.Remedy(err))
+		f.cfg.Logger.Error("the attached object store cannot be used; followed topics wait",
+			"store", f.cfg.Store.Location(), "error", err, "remedy", objstore.Remedy(err))
 	} else if err == nil && failedBefore {
 		f.cfg.Logger.Info("the attached object store can be used again", "store", f.cfg.Store.Location())
 	}
@@ -256,15 +261,18 @@ func (f *Follower) record(tp cluster.TopicPartition, p *followed, began time.Tim
 			f.cfg.Logger.Debug("an attached partition follows its source again", "topic", t.Name, "partition", tp.Partition)
 		}
 	case !waited && f.storeErr == nil: // probeStore has logged a failure of the whole store
-		f.cfg.Logger.Warn("an attached partition waits, and serves what it has", "topic", t.Name, "partition", tp.Partition, "error", err)
+		f.cfg.Logger.Warn("an attached partition waits, and serves what it has",
+			"topic", t.Name, "partition", tp.Partition, "error", err)
 	}
 }
 
-// Refresh steps a followed partition in which a reader has missed an object, on any broker. It returns after a step that began
-// after the call, or when ctx ends. The step outlasts ctx, so a later read gains from it. In a branch, the step only
-// skips what the source has expired. Other partitions are left alone. missedEnd is the offset after the object's records.
+// Refresh steps a followed partition in which a reader has missed an object, on any broker. It returns after a step
+// that began after the call, or when ctx ends. The step outlasts ctx, so a later read gains from it. In a branch, the
+// step only skips what the source has expired. Other partitions are left alone. missedEnd is the offset after the
+// object's records.
 func (f *Follower) Refresh(ctx context.Context, tp cluster.TopicPartition, missedEnd cluster.Offset) error {
-	if t, ok := f.cfg.Metadata.Image().TopicByID(tp.Topic); !ok || (!isFollowed(t) && t.AttachMode() != config.AttachBranch) {
+	if t, ok := f.cfg.Metadata.Image().TopicByID(tp.Topic); !ok ||
+		(!isFollowed(t) && t.AttachMode() != config.AttachBranch) {
 		return nil
 	}
 	refreshed, err := f.queueRefresh(tp, missedEnd)
@@ -279,7 +287,9 @@ func (f *Follower) Refresh(ctx context.Context, tp cluster.TopicPartition, misse
 	}
 }
 
-func (f *Follower) queueRefresh(tp cluster.TopicPartition, missedEnd cluster.Offset) (refreshed <-chan struct{}, _ error) {
+func (f *Follower) queueRefresh(
+	tp cluster.TopicPartition, missedEnd cluster.Offset,
+) (refreshed <-chan struct{}, _ error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.ctx.Err(); err != nil {

@@ -35,7 +35,8 @@ var causesByReason = []struct {
 	{ReasonNewerFormat, []error{manifest.ErrVersion}},
 	{ReasonDamaged, []error{manifest.ErrCorrupt, objstore.ErrNotFound, objstore.ErrTooLarge}},
 	{ReasonStore, []error{
-		location.ErrNotTheSource, objstore.ErrAccess, objstore.ErrArchived, objstore.ErrNoBucket, objstore.ErrStalled, objstore.ErrThrottled, objstore.ErrUnavailable,
+		location.ErrNotTheSource, objstore.ErrAccess, objstore.ErrArchived, objstore.ErrNoBucket, objstore.ErrStalled,
+		objstore.ErrThrottled, objstore.ErrUnavailable,
 	}},
 }
 

@@ -19,11 +19,13 @@ const (
 	stepAttemptsMax = 5
 )
 
-// Reasons for which a partition waits, apart from recovery.ErrSourceDiffers and the errors of the store and of manifests.
+// Reasons for which a partition waits, apart from recovery.ErrSourceDiffers and the errors of the store and of
+// manifests.
 var (
 	ErrDeletedAtSource = errors.New("the source has deleted the topic; it is followed again if the source recovers it")
-	ErrGoneFromSource  = errors.New("the store has no manifest of the partition any more, so the source has deleted the topic")
-	ErrUploadsOff      = errors.New("the source has switched the topic's tier or uploads off")
+	ErrGoneFromSource  = errors.New(
+		"the store has no manifest of the partition any more, so the source has deleted the topic")
+	ErrUploadsOff = errors.New("the source has switched the topic's tier or uploads off")
 )
 
 // position is the last manifest that a partition has adopted, and the catalog's generation after that.
@@ -38,7 +40,8 @@ func (f *Follower) stepWithRetries(ctx context.Context, tp cluster.TopicPartitio
 	defer cancel()
 	for attempt := 1; ; attempt++ {
 		err := f.step(ctx, tp, at)
-		overtaken := errors.Is(err, objstore.ErrNotFound) || errors.Is(err, request.ErrInvalidSegmentState) || errors.Is(err, request.ErrFencedLeaderEpoch) ||
+		overtaken := errors.Is(err, objstore.ErrNotFound) || errors.Is(err, request.ErrInvalidSegmentState) ||
+			errors.Is(err, request.ErrFencedLeaderEpoch) ||
 			errors.Is(err, request.ErrNotController) || errors.Is(err, request.ErrOutcomeUnknown)
 		if !overtaken || attempt == stepAttemptsMax {
 			return err

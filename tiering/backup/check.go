@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// decodedBytesMax bounds the estimated memory of one decoded object. That is some 600,000 topics or 3 million group offsets.
+	// decodedBytesMax bounds the estimated memory of one decoded object. That is some 600,000 topics or 3 million group
+	// offsets.
 	decodedBytesMax = 512 << 20
 	// A JSON object or a list element takes about this much memory, however short its text is.
 	jsonObjectBytes  = 64
@@ -35,15 +36,16 @@ type jsonSize struct {
 
 func (s *jsonSize) Write(p []byte) (int, error) {
 	s.text += int64(len(p))
-	s.decoded += int64(len(p) + jsonObjectBytes*bytes.Count(p, []byte("{")) + jsonElementBytes*bytes.Count(p, []byte(",")))
+	s.decoded += int64(len(p) + jsonObjectBytes*bytes.Count(p, []byte("{")) +
+		jsonElementBytes*bytes.Count(p, []byte(",")))
 	if s.decoded > decodedBytesMax {
 		return 0, errExpandsTooFar
 	}
 	return len(p), nil
 }
 
-// unpack returns the JSON in gzip data. It measures the text first, so that an object that expands too far takes no memory.
-// reserve gets the estimate, also for such an object, and can refuse it.
+// unpack returns the JSON in gzip data. It measures the text first, so that an object that expands too far takes no
+// memory. reserve gets the estimate, also for such an object, and can refuse it.
 func unpack(packed []byte, reserve func(int64) error) ([]byte, error) {
 	r, err := gzip.NewReader(bytes.NewReader(packed))
 	if err != nil {
@@ -62,7 +64,8 @@ func unpack(packed []byte, reserve func(int64) error) ([]byte, error) {
 	return text, err
 }
 
-// check returns an error if no cluster can have written s. The values of configs are left to the reader, because releases differ in them.
+// check returns an error if no cluster can have written s. The values of configs are left to the reader, because
+// releases differ in them.
 func (s *Snapshot) check() error {
 	err := cmp.Or(
 		manifest.CheckRange("the next producer id", s.NextProducerID, 0, manifest.CounterMax),
@@ -100,7 +103,8 @@ func checkTopicSettings(replication int, epoch cluster.LeaderEpoch, configs map[
 	)
 }
 
-// check returns an error if no coordinator can have written o. Offsets are not bounded, because clients commit what they like.
+// check returns an error if no coordinator can have written o. Offsets are not bounded, because clients commit what
+// they like.
 func (o *Offsets) check() error {
 	for _, g := range o.Groups {
 		for _, offset := range g.Offsets {

@@ -87,7 +87,8 @@ func TestExpansionIsBounded(t *testing.T) {
 
 // What decodes can be written and read again.
 func FuzzDecode(f *testing.F) {
-	for _, text := range append(impossibleSnapshots, `{"topics":[{`+someTopic+`}]}`, `{"groups":[{"id":"g","offsets":[{"offset":5}]}]}`, "null") {
+	for _, text := range append(impossibleSnapshots, `{"topics":[{`+someTopic+`}]}`,
+		`{"groups":[{"id":"g","offsets":[{"offset":5}]}]}`, "null") {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

@@ -53,7 +53,8 @@ func decode[T Snapshot | Offsets](key string, b []byte, reserve func(int64) erro
 	case objstore.CRC32C(b[:end]) != binary.BigEndian.Uint32(b[end:]):
 		return nil, &manifest.CorruptError{Key: key, Position: end, Reason: "the checksum does not match"}
 	case b[len(magic)] != formatVersion && b[len(magic)] != shareGroupFormatVersion:
-		return nil, fmt.Errorf("%q has format %d, this release knows %d: %w", key, b[len(magic)], shareGroupFormatVersion, manifest.ErrVersion)
+		return nil, fmt.Errorf("%q has format %d, this release knows %d: %w",
+			key, b[len(magic)], shareGroupFormatVersion, manifest.ErrVersion)
 	}
 	content := new(T)
 	text, err := unpack(b[objectHeaderBytes:end], reserve)

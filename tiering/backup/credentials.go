@@ -30,7 +30,8 @@ func WithCredentialsFeature(features map[string]request.FeatureRange, b config.B
 	return features
 }
 
-// credentialSettings groups the brokers by remote.backup.credentials.enable. Brokers too old to report it are in unknown.
+// credentialSettings groups the brokers by remote.backup.credentials.enable. Brokers too old to report it are in
+// unknown.
 type credentialSettings struct{ on, off, unknown []cluster.BrokerID }
 
 func credentialSettingsOf(img *image.Image, self config.Broker) (c credentialSettings) {
@@ -97,11 +98,16 @@ func CredentialsWarning(img *image.Image, self config.Broker) string {
 	switch c := credentialSettingsOf(img, self); {
 	case len(c.on) == 0:
 	case len(c.off) > 0:
-		return fmt.Sprintf("SCRAM credentials stay out of the store, because remote.backup.credentials.enable is true on broker %s and false on broker %s; give all brokers the same value",
-			list(c.on), list(c.off))
+		return fmt.Sprintf(
+			"SCRAM credentials stay out of the store, because remote.backup.credentials.enable is true on broker %s and false on broker %s; give all brokers the same value",
+			list(c.on),
+			list(c.off),
+		)
 	case len(c.unknown) > 0:
-		return fmt.Sprintf("new and changed SCRAM credentials may stay out of the store, because broker %s has an older release that does not report remote.backup.credentials.enable; upgrade or forget it",
-			list(c.unknown))
+		return fmt.Sprintf(
+			"new and changed SCRAM credentials may stay out of the store, because broker %s has an older release that does not report remote.backup.credentials.enable; upgrade or forget it",
+			list(c.unknown),
+		)
 	}
 	return ""
 }

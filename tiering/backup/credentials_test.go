@@ -39,7 +39,12 @@ func TestCredentialsNeedEveryBrokersConsent(t *testing.T) {
 	} {
 		img := image.Empty()
 		apply := func(sequence uint64, records ...command.Record) {
-			img, _, err = img.Apply(image.Position{Index: img.Index() + 1, Term: 1}, command.Command{Level: img.Level(), ControllerEpoch: 1, Sequence: sequence, Records: records})
+			img, _, err = img.Apply(image.Position{Index: img.Index() + 1, Term: 1}, command.Command{
+				Level:           img.Level(),
+				ControllerEpoch: 1,
+				Sequence:        sequence,
+				Records:         records,
+			})
 			require.NoError(t, err)
 		}
 		do := func(records ...command.Record) { apply(img.Meta().Sequence+1, records...) }

@@ -84,7 +84,9 @@ func topicOf(t *image.Topic, inherited map[string]string) Topic {
 // readGroupOffsets reads a partition of the offsets topic. CreatedMs stays 0.
 func (w *Writer) readGroupOffsets(partition int32) (*Offsets, error) {
 	all := &Offsets{}
-	if err := w.cfg.Queues(partition, func(q group.StoredQueue) { all.Queues = append(all.Queues, shareQueueFromStored(q)) }); err != nil {
+	if err := w.cfg.Queues(partition, func(q group.StoredQueue) {
+		all.Queues = append(all.Queues, shareQueueFromStored(q))
+	}); err != nil {
 		return all, err
 	}
 	return all, w.cfg.Committed(partition, func(id string, o group.StoredOffset) {
@@ -92,6 +94,12 @@ func (w *Writer) readGroupOffsets(partition int32) (*Offsets, error) {
 			all.Groups = append(all.Groups, Group{ID: id})
 		}
 		g := &all.Groups[len(all.Groups)-1]
-		g.Offsets = append(g.Offsets, Offset{Topic: TopicID(o.TopicID), Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata, Mirrored: o.Mirrored})
+		g.Offsets = append(g.Offsets, Offset{
+			Topic:     TopicID(o.TopicID),
+			Partition: o.Partition,
+			Offset:    o.Offset,
+			Metadata:  o.Metadata,
+			Mirrored:  o.Mirrored,
+		})
 	})
 }

@@ -84,7 +84,8 @@ func (f *Flusher) Flush(ctx context.Context, query url.Values) (any, error) {
 		if err := f.prepareFlush(ctx); err != nil {
 			return nil, fmt.Errorf("the flush cannot begin: %w", err)
 		}
-		if _, err := f.Writer.cfg.Ownership.Check(ctx); errors.Is(err, location.ErrOwnedByOtherCluster) || errors.Is(err, location.ErrClaimedByDiskCopy) {
+		if _, err := f.Writer.cfg.Ownership.Check(ctx); errors.Is(err, location.ErrOwnedByOtherCluster) ||
+			errors.Is(err, location.ErrClaimedByDiskCopy) {
 			return nil, err // the store belongs to someone else, so waiting does not help
 		}
 		if err := run.plan(f.Writer, query.Get("topic")); err != nil {
@@ -160,7 +161,8 @@ func (run *flushRun) plan(k *Writer, onlyTopic string) error {
 				run.open = append(run.open, FlushItem{Series: Series(i)})
 			}
 		case cluster.IsCoordinatorTopic(t.Name):
-		case onlyTopic != "" && t.Name != onlyTopic && (t.Name != cluster.SchemasTopic || why != ""): // a topic's records need their schemas
+		case onlyTopic != "" && t.Name != onlyTopic && (t.Name != cluster.SchemasTopic || why != ""):
+			// a topic's records need their schemas
 		case why != "":
 			run.state.NotCovered = append(run.state.NotCovered, FlushGap{Topic: t.Name, Partition: -1, Reason: why})
 		default:

@@ -19,7 +19,8 @@ type FlushItem struct {
 	Series    Series                 `json:"series"`
 	// Recovery is set if `tier recover` requests this write as its last step.
 	Recovery bool `json:"recovery,omitempty"`
-	// Sealed is true once Start and End hold the log's offset range, as recorded when the flush first visited the partition.
+	// Sealed is true once Start and End hold the log's offset range, as recorded when the flush first visited the
+	// partition.
 	Sealed bool           `json:"sealed"`
 	Start  cluster.Offset `json:"start"`
 	End    cluster.Offset `json:"end"`
@@ -41,12 +42,13 @@ const methodFlush = "backup.flush"
 
 // RegisterHandler starts serving the flush requests of other brokers.
 func (f *Flusher) RegisterHandler() {
-	peer.Handle(f.Mesh, methodFlush, peer.InterBroker, func(ctx context.Context, _ peer.Identity, items []FlushItem) ([]FlushItem, error) {
-		if err := f.CatchUp(ctx); err != nil {
-			return nil, err
-		}
-		return f.Writer.AdvanceFlush(ctx, items), nil
-	})
+	peer.Handle(f.Mesh, methodFlush, peer.InterBroker,
+		func(ctx context.Context, _ peer.Identity, items []FlushItem) ([]FlushItem, error) {
+			if err := f.CatchUp(ctx); err != nil {
+				return nil, err
+			}
+			return f.Writer.AdvanceFlush(ctx, items), nil
+		})
 }
 
 const flushStepTimeout = 20 * time.Second
@@ -131,7 +133,8 @@ func (w *Writer) advancePartitionFlush(it *FlushItem) error {
 		return nil
 	}
 	if sum, _ = w.cfg.Catalog.Summary(it.Partition); sum.RemoteEnd > 0 {
-		if written, err := w.cfg.ManifestCovers(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd), it.Generation); !written {
+		if written, err := w.cfg.ManifestCovers(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd),
+			it.Generation); !written {
 			return err
 		}
 	}
@@ -140,7 +143,9 @@ func (w *Writer) advancePartitionFlush(it *FlushItem) error {
 	}
 	it.Done, it.Held = !held, held
 	if held {
-		it.Why = fmt.Sprintf("an open transaction at offset %d holds back the records from offset %d on; see `strandline txn list`", s.OldestTxn.First, uploadedEndOffset(&s))
+		it.Why = fmt.Sprintf(
+			"an open transaction at offset %d holds back the records from offset %d on; see `strandline txn list`",
+			s.OldestTxn.First, uploadedEndOffset(&s))
 	}
 	return nil
 }

@@ -42,7 +42,10 @@ func TestExposureCountsOnlyDecidedRecords(t *testing.T) {
 
 func TestOtherSettingsWinOverTheLag(t *testing.T) {
 	why := func(key, value string) string {
-		return UnboundedUploadLagReason(config.EffectiveTopic(config.Layers{Topic: map[string]string{key: value}, TieredByDefault: true}))
+		return UnboundedUploadLagReason(config.EffectiveTopic(config.Layers{
+			Topic:           map[string]string{key: value},
+			TieredByDefault: true,
+		}))
 	}
 	require.Empty(t, why("remote.copy.lag.bytes", "100"), "remote.copy.lag.ms=0 uploads at once")
 	for key, value := range map[string]string{

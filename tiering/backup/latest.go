@@ -7,9 +7,11 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// ReadSnapshotAfter returns the newest intact snapshot whose key sorts after the given one, and the last key that it has seen.
-// The snapshot is nil if there is no such snapshot. It downloads no group offsets.
-func ReadSnapshotAfter(ctx context.Context, store objstore.Store, l manifest.Layout, after string) (_ *Snapshot, last string, _ error) {
+// ReadSnapshotAfter returns the newest intact snapshot whose key sorts after the given one, and the last key that it
+// has seen. The snapshot is nil if there is no such snapshot. It downloads no group offsets.
+func ReadSnapshotAfter(
+	ctx context.Context, store objstore.Store, l manifest.Layout, after string,
+) (_ *Snapshot, last string, _ error) {
 	var names []ObjectName
 	for info, err := range store.List(ctx, Prefix(l), after) {
 		if err != nil {

@@ -22,28 +22,37 @@ func (w *Writer) Collectors() []prometheus.Collector {
 				}
 				return 0
 			}),
-		gauge("strandline_remote_unsaved_records", "Decided records of the tiered partitions led here that are not in the store.", func() float64 {
-			return float64(w.sumUnsaved().records)
-		}),
-		gauge("strandline_remote_unsaved_seconds", "Age of the oldest decided record of the tiered partitions led here that is not in the store.", func() float64 {
-			return w.sumUnsaved().oldest.Seconds()
-		}),
-		gauge("strandline_remote_overdue_seconds", "How far a record that is not in the store is past remote.copy.max.lag.ms, or how long writes of metadata or group offsets have failed.", func() float64 {
-			failing, _ := w.FailingFor()
-			return max(w.sumUnsaved().overdue, failing).Seconds()
-		}),
-		gauge("strandline_remote_uncovered_topics", "Topics to which remote.copy.max.lag.ms does not apply. It is 0 in a cluster that does not use its store.", func() float64 {
-			img, count := w.cfg.Image(), 0.0
-			if !w.StoreInUse() || w.cfg.Broker.Store.Attached {
-				return 0
-			}
-			for t := range img.Topics() {
-				if !cluster.IsCoordinatorTopic(t.Name) && UnboundedUploadLagReason(config.EffectiveTopic(w.configLayers(img, t))) != "" {
-					count++
+		gauge("strandline_remote_unsaved_records",
+			"Decided records of the tiered partitions led here that are not in the store.", func() float64 {
+				return float64(w.sumUnsaved().records)
+			}),
+		gauge("strandline_remote_unsaved_seconds",
+			"Age of the oldest decided record of the tiered partitions led here that is not in the store.", func() float64 {
+				return w.sumUnsaved().oldest.Seconds()
+			}),
+		gauge(
+			"strandline_remote_overdue_seconds",
+			"How far a record that is not in the store is past remote.copy.max.lag.ms, or how long writes of metadata or group offsets have failed.",
+			func() float64 {
+				failing, _ := w.FailingFor()
+				return max(w.sumUnsaved().overdue, failing).Seconds()
+			},
+		),
+		gauge("strandline_remote_uncovered_topics",
+			"Topics to which remote.copy.max.lag.ms does not apply. It is 0 in a cluster that does not use its store.",
+			func() float64 {
+				img, count := w.cfg.Image(), 0.0
+				if !w.StoreInUse() || w.cfg.Broker.Store.Attached {
+					return 0
 				}
-			}
-			return count
-		}),
+				for t := range img.Topics() {
+					if !cluster.IsCoordinatorTopic(t.Name) &&
+						UnboundedUploadLagReason(config.EffectiveTopic(w.configLayers(img, t))) != "" {
+						count++
+					}
+				}
+				return count
+			}),
 	}
 }
 

@@ -34,7 +34,8 @@ type reader struct {
 	reserved atomic.Int64
 }
 
-// reserve counts the memory that an object is about to take. Damaged objects count too, which bounds the time that they cost.
+// reserve counts the memory that an object is about to take. Damaged objects count too, which bounds the time that they
+// cost.
 func (r *reader) reserve(key string, n int64) error {
 	if r.reserved.Add(n) > readBytesMax {
 		return fmt.Errorf("read %q: %w", key, errBackupsTooLarge)
@@ -136,12 +137,15 @@ func (r *reader) readBackupOfOwner(ctx context.Context, names map[Series][]Objec
 		})
 	}
 	err := reads.Wait()
-	b.Offsets, b.Damaged = slices.DeleteFunc(offsets, func(o *Offsets) bool { return o == nil }), slices.Concat(damaged...)
+	b.Offsets, b.Damaged = slices.DeleteFunc(offsets, func(o *Offsets) bool { return o == nil }),
+		slices.Concat(damaged...)
 	return b, err
 }
 
 // readNewestIntactObject returns the newest intact object of a series, and the damaged objects after it (B1).
-func readNewestIntactObject[T Snapshot | Offsets](ctx context.Context, r *reader, series []ObjectName) (_ *T, damaged []DamagedObject, _ error) {
+func readNewestIntactObject[T Snapshot | Offsets](
+	ctx context.Context, r *reader, series []ObjectName,
+) (_ *T, damaged []DamagedObject, _ error) {
 	for _, n := range slices.Backward(series) {
 		content, err := readObject[T](ctx, r, n)
 		if !errors.Is(err, manifest.ErrCorrupt) && !errors.Is(err, objstore.ErrNotFound) {

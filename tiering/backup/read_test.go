@@ -41,7 +41,8 @@ func TestReadFallsBackPastDamage(t *testing.T) {
 	if b := all[0]; b.Generation != 2 || len(b.Offsets) != 0 || len(b.Damaged) != 1 || b.Damaged[0].Replaced {
 		t.Errorf("generation 2 is %+v", b)
 	}
-	if b := all[1]; !reflect.DeepEqual(b.Snapshot, snapshot) || !reflect.DeepEqual(b.Offsets, []*Offsets{offsets}) || len(b.Damaged) != 1 || !b.Damaged[0].Replaced {
+	if b := all[1]; !reflect.DeepEqual(b.Snapshot, snapshot) || !reflect.DeepEqual(b.Offsets, []*Offsets{offsets}) ||
+		len(b.Damaged) != 1 || !b.Damaged[0].Replaced {
 		t.Errorf("generation 1 is %+v", b)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"strandline/broker/partition"
 )
 
-// fullDiskFlushMinBytes is the minimum space that uploads must be able to free for a full disk to trigger a flush. Without
-// it, a disk filled by unrelated files would cause one upload per batch.
+// fullDiskFlushMinBytes is the minimum space that uploads must be able to free for a full disk to trigger a flush.
+// Without it, a disk filled by unrelated files would cause one upload per batch.
 const fullDiskFlushMinBytes = 1 << 20
 
 // FlushFullDisks asks the leaders to upload the records of this broker's replicas on full disks. A replica
@@ -18,8 +18,8 @@ func (f *Flusher) FlushFullDisks(ctx context.Context) {
 	}
 }
 
-// flushItemsForUnsavedRecords returns a flush item for each tiered replica with records that are not uploaded. Each item ends at the replica's
-// own end offset, so repeating the request does not make the leader seal more segments.
+// flushItemsForUnsavedRecords returns a flush item for each tiered replica with records that are not uploaded. Each
+// item ends at the replica's own end offset, so repeating the request does not make the leader seal more segments.
 func flushItemsForUnsavedRecords(replicas []partition.Status) (items []FlushItem) {
 	var bytes int64
 	for i := range replicas {

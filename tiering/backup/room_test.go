@@ -13,5 +13,6 @@ func TestFullDiskAsksForUploadsThatFreeEnough(t *testing.T) {
 	untiered, saved := half, half
 	untiered.Tiered, saved.RemoteEndOffset = false, 9
 	require.Empty(t, flushItemsForUnsavedRecords([]partition.Status{half, untiered, saved}))
-	require.Equal(t, []FlushItem{{Sealed: true, End: 7}, {Sealed: true, End: 7}}, flushItemsForUnsavedRecords([]partition.Status{half, untiered, saved, half}))
+	require.Equal(t, []FlushItem{{Sealed: true, End: 7}, {Sealed: true, End: 7}},
+		flushItemsForUnsavedRecords([]partition.Status{half, untiered, saved, half}))
 }

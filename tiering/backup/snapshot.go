@@ -118,7 +118,13 @@ func shareQueueFromStored(q group.StoredQueue) Queue {
 func (q Queue) Stored() group.StoredQueue {
 	stored := group.StoredQueue{
 		QueueKey: group.QueueKey{Group: q.Group, Topic: cluster.TopicID(q.Topic), Partition: q.Partition},
-		Queue:    group.Queue{Start: q.Start, Retries: q.Retries, DeadLetters: q.DeadLetters, Expired: q.Expired, Dropped: q.Dropped},
+		Queue: group.Queue{
+			Start:       q.Start,
+			Retries:     q.Retries,
+			DeadLetters: q.DeadLetters,
+			Expired:     q.Expired,
+			Dropped:     q.Dropped,
+		},
 	}
 	for _, r := range q.Runs {
 		stored.Runs = append(stored.Runs, group.Run(r))

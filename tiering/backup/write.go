@@ -46,7 +46,8 @@ const (
 
 // mustAwaitRecovery reports whether saving the snapshot or the group offsets must wait for a recovery to finish (B6).
 func (s saveTrigger) mustAwaitRecovery(img *image.Image, id Series) bool {
-	return s != onRecovery && (img.Recovering() || (id == SnapshotSeries && len(img.TopicsWithHold(cluster.HoldOffline)) > 0))
+	return s != onRecovery &&
+		(img.Recovering() || (id == SnapshotSeries && len(img.TopicsWithHold(cluster.HoldOffline)) > 0))
 }
 
 // forcesWrite reports whether to write a backup object even if it is unchanged. A flush always writes the
@@ -76,8 +77,8 @@ func contentOf[T Snapshot | Offsets](c *T, createdMs *int64, empty bool) seriesC
 	}
 }
 
-// writerPosition identifies the state that a backup object is made from. term changes whenever another broker may have written
-// the backup. position is the metadata log index, or the end offset of the __consumer_offsets partition.
+// writerPosition identifies the state that a backup object is made from. term changes whenever another broker may have
+// written the backup. position is the metadata log index, or the end offset of the __consumer_offsets partition.
 type writerPosition struct {
 	term     int64
 	position uint64
@@ -92,7 +93,8 @@ type seriesState struct {
 	sum    digest
 	access []byte // the Access field of the last stored snapshot
 	at     writerPosition
-	// checks counts the saves at this log position. Two are needed, as the coordinator may lag behind its log at the first.
+	// checks counts the saves at this log position. Two are needed, as the coordinator may lag behind its log at the
+	// first.
 	checks int
 
 	// Guarded by Writer.mu.
@@ -100,7 +102,8 @@ type seriesState struct {
 	err          error
 }
 
-// snapshotWriterBroker returns the broker that writes metadata snapshots. The controller is not used, as it may have no object store.
+// snapshotWriterBroker returns the broker that writes metadata snapshots. The controller is not used, as it may have no
+// object store.
 func snapshotWriterBroker(img *image.Image) cluster.BrokerID {
 	writer := cluster.NoBroker
 	for _, b := range img.Brokers() {
@@ -111,7 +114,8 @@ func snapshotWriterBroker(img *image.Image) cluster.BrokerID {
 	return writer
 }
 
-// writerPositionOf returns this broker's position in the log that a series backs up, or false if another broker is its writer.
+// writerPositionOf returns this broker's position in the log that a series backs up, or false if another broker is its
+// writer.
 func (w *Writer) writerPositionOf(id Series) (writerPosition, bool) {
 	img := w.cfg.Image()
 	if id == SnapshotSeries {
@@ -126,7 +130,8 @@ func (w *Writer) writerPositionOf(id Series) (writerPosition, bool) {
 		return writerPosition{}, false
 	}
 	s := r.Status()
-	return writerPosition{int64(s.LeaderEpoch), uint64(s.HighWatermark)}, s.Leading && s.LeaderEpoch == t.Partitions[id].LeaderEpoch
+	return writerPosition{int64(s.LeaderEpoch), uint64(s.HighWatermark)}, s.Leading &&
+		s.LeaderEpoch == t.Partitions[id].LeaderEpoch
 }
 
 func (w *Writer) readContent(id Series, s *seriesState) (seriesContent, error) {
@@ -187,8 +192,8 @@ func (w *Writer) saveFirstSnapshot(ctx context.Context) {
 	}
 }
 
-// saveUrgentChanges backs up newly created or reset share partitions, and the changes that MetadataChanged picks, without waiting
-// for the periodic save. If a recovery lacked those share partitions, their groups would skip records.
+// saveUrgentChanges backs up newly created or reset share partitions, and the changes that MetadataChanged picks,
+// without waiting for the periodic save. If a recovery lacked those share partitions, their groups would skip records.
 func (w *Writer) saveUrgentChanges(ctx context.Context) {
 	due, failures := map[Series]saveTrigger{}, 0
 	var pause <-chan time.Time
@@ -223,7 +228,8 @@ func (w *Writer) saveUrgentChanges(ctx context.Context) {
 	}
 }
 
-// MetadataChanged schedules a snapshot if the configs of a group or of a protected topic have changed. It does not block.
+// MetadataChanged schedules a snapshot if the configs of a group or of a protected topic have changed. It does not
+// block.
 func (w *Writer) MetadataChanged(_ *image.Image, d *image.Delta) {
 	if d.From.Index() == 0 { // the first delta has the whole image
 		return
@@ -233,8 +239,8 @@ func (w *Writer) MetadataChanged(_ *image.Image, d *image.Delta) {
 	}
 }
 
-// changesProtectedTopic reports whether a protected topic's own or inherited configs may have changed. A recovery that lacked
-// the change would drop the protection, or delete records under an older retention.
+// changesProtectedTopic reports whether a protected topic's own or inherited configs may have changed. A recovery that
+// lacked the change would drop the protection, or delete records under an older retention.
 func changesProtectedTopic(d *image.Delta) bool {
 	for _, t := range d.Topics {
 		if t.New != nil && (t.Old == nil || t.Configs) && t.New.Protected() {
@@ -261,7 +267,8 @@ func (w *Writer) hasUploads() bool {
 	return false
 }
 
-// save backs up the metadata snapshot or one partition of group offsets. It returns nil once the stored copy is current.
+// save backs up the metadata snapshot or one partition of group offsets. It returns nil once the stored copy is
+// current.
 func (w *Writer) save(ctx context.Context, id Series, trigger saveTrigger) error {
 	w.mu.Lock()
 	s := w.series[id]
@@ -289,7 +296,8 @@ func (w *Writer) save(ctx context.Context, id Series, trigger saveTrigger) error
 	case s.err == nil:
 		s.err, s.failingSince = err, began
 		if !errors.Is(ctx.Err(), context.Canceled) {
-			w.cfg.Logger.Warn("metadata or group offsets did not reach the store, and are tried again", "series", id, "error", err)
+			w.cfg.Logger.Warn("metadata or group offsets did not reach the store, and are tried again",
+				"series", id, "error", err)
 		}
 	default:
 		s.err = err
@@ -325,12 +333,16 @@ func (w *Writer) updateBackupObject(ctx context.Context, id Series, s *seriesSta
 	if err != nil {
 		return err
 	}
-	return w.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error { return w.writeIfChanged(ctx, layout, id, s, trigger) })
+	return w.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error {
+		return w.writeIfChanged(ctx, layout, id, s, trigger)
+	})
 }
 
-// writeIfChanged writes a backup object unless the newest one has the same content. It lists the objects before it confirms that
-// this broker is still the writer, so a listed object cannot come from a broker that took over.
-func (w *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id Series, s *seriesState, trigger saveTrigger) error {
+// writeIfChanged writes a backup object unless the newest one has the same content. It lists the objects before it
+// confirms that this broker is still the writer, so a listed object cannot come from a broker that took over.
+func (w *Writer) writeIfChanged(
+	ctx context.Context, layout manifest.Layout, id Series, s *seriesState, trigger saveTrigger,
+) error {
 	first := ObjectName{Generation: w.cfg.Ownership.Generation(), Series: id}
 	if !s.known {
 		if err := w.loadStoredBackupVersions(ctx, layout, first, s, trigger); err != nil {
@@ -364,7 +376,9 @@ func (w *Writer) writeIfChanged(ctx context.Context, layout manifest.Layout, id 
 	}
 	name := last.next(at.position)
 	if name.Epoch != last.Epoch {
-		w.cfg.Logger.Warn("the store has later metadata or group offsets than this cluster, as after a restore; that object is kept", "key", last.Key(layout))
+		w.cfg.Logger.Warn(
+			"the store has later metadata or group offsets than this cluster, as after a restore; that object is kept",
+			"key", last.Key(layout))
 	}
 	_, err = w.cfg.Store.Put(ctx, name.Key(layout), objstore.NewBytesBody(data), objstore.PutOptions{
 		IfAbsent: true,
@@ -404,7 +418,8 @@ func (w *Writer) deleteOldBackupVersions(ctx context.Context, layout manifest.La
 	s.names = slices.DeleteFunc(s.names, func(n ObjectName) bool { return slices.Contains(deleted, n.Key(layout)) })
 }
 
-// loadStoredBackupVersions lists the versions of a backup object and reads the newest. A damaged version never counts as up to date.
+// loadStoredBackupVersions lists the versions of a backup object and reads the newest. A damaged version never counts
+// as up to date.
 func (w *Writer) loadStoredBackupVersions(
 	ctx context.Context, layout manifest.Layout, first ObjectName, s *seriesState, trigger saveTrigger,
 ) error {

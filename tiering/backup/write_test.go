@@ -36,12 +36,21 @@ func TestChangesOfProtectedTopicsAreSavedAtOnce(t *testing.T) {
 		})
 	}
 	alter := func(key, value string) bool {
-		return schedules(command.ConfigsChanged{Kind: request.TopicResource, Topic: cluster.TopicID{'t'}, Changes: []command.ConfigChange{{Key: key, Value: value}}})
+		return schedules(command.ConfigsChanged{
+			Kind:    request.TopicResource,
+			Topic:   cluster.TopicID{'t'},
+			Changes: []command.ConfigChange{{Key: key, Value: value}},
+		})
 	}
 	alterDefault := func(value string) bool {
-		return schedules(command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.NoBroker, Changes: []command.ConfigChange{{Key: "log.retention.ms", Value: value}}})
+		return schedules(command.ConfigsChanged{
+			Kind:    request.BrokerResource,
+			Broker:  cluster.NoBroker,
+			Changes: []command.ConfigChange{{Key: "log.retention.ms", Value: value}},
+		})
 	}
-	require.False(t, schedules(command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}, command.BrokerRegistered{ID: 1}))
+	require.False(t, schedules(command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"},
+		command.BrokerRegistered{ID: 1}))
 	require.False(t, create("t", nil))
 	require.False(t, alter("retention.bytes", "5"))
 	require.False(t, alterDefault("5"))

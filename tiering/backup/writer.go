@@ -60,9 +60,11 @@ type Config struct {
 	// Damage returns an error if the partition has a missing or corrupt remote object.
 	Damage func(cluster.TopicPartition) error
 	// ManifestCovers reports whether a written manifest covers these offsets; see sweep.Sweeper.
-	ManifestCovers func(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error)
-	Logger         *slog.Logger
-	Now            func() time.Time
+	ManifestCovers func(
+		tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64,
+	) (bool, error)
+	Logger *slog.Logger
+	Now    func() time.Time
 }
 
 // Writer saves metadata and group offsets to the store, and seals segments for remote.copy.max.lag.ms.
@@ -81,7 +83,13 @@ type Writer struct {
 
 // NewWriter returns a Writer that does nothing by itself before Start.
 func NewWriter(cfg Config) *Writer {
-	return &Writer{cfg: cfg, cancel: func() {}, leaderships: map[cluster.TopicPartition]*leadership{}, series: map[Series]*seriesState{}, snapshotDue: make(chan struct{}, 1)}
+	return &Writer{
+		cfg:         cfg,
+		cancel:      func() {},
+		leaderships: map[cluster.TopicPartition]*leadership{},
+		series:      map[Series]*seriesState{},
+		snapshotDue: make(chan struct{}, 1),
+	}
 }
 
 // Start launches the goroutines that seal segments and write backups. It also runs each of tasks once a second.

@@ -10,14 +10,16 @@ const (
 	month = 730 * time.Hour
 	// warmUpTime is how long after the broker is ready its requests still count as start-up traffic.
 	warmUpTime = 5 * time.Second
-	// minObservationTime is the shortest measurement that is extrapolated. It spans one cycle of an idle broker's requests.
+	// minObservationTime is the shortest measurement that is extrapolated. It spans one cycle of an idle broker's
+	// requests.
 	minObservationTime = 10 * time.Second
 	// projectionWindow is how far a projection looks back. It moves in steps of sampleInterval.
 	projectionWindow = 24 * time.Hour
 	sampleInterval   = time.Hour
 )
 
-// history holds past samples of a set of counters, oldest first. Monthly projections measure growth from the oldest sample.
+// history holds past samples of a set of counters, oldest first. Monthly projections measure growth from the oldest
+// sample.
 type history[K comparable] []sample[K]
 
 type sample[K comparable] struct {

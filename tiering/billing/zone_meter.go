@@ -84,7 +84,11 @@ func (m *ZoneMeter) Read() ZoneReading {
 	clients, _ := m.clients.read(m.from, now, m.Traffic.UnknownZoneBytesByClient())
 	heldBack, _ := m.heldBack.read(m.from, now, m.Traffic.LatencyBypassBytesByClient())
 	direct, _ := m.direct.read(m.from, now, m.Direct())
-	r := ZoneReading{Clients: largestClients(clients, reportedClientsMax), HeldBack: largestClients(heldBack, reportedClientsMax), Direct: direct}
+	r := ZoneReading{
+		Clients:  largestClients(clients, reportedClientsMax),
+		HeldBack: largestClients(heldBack, reportedClientsMax),
+		Direct:   direct,
+	}
 	for flow, bytes := range flows {
 		r.Flows = append(r.Flows, FlowBytes{flow, bytes})
 	}
@@ -110,7 +114,8 @@ func largestClients(clients map[traffic.Identity]Bytes, limit int) []ZoneClient 
 		list = append(list, ZoneClient{id, Priced{Bytes: bytes}})
 	}
 	slices.SortFunc(list, func(a, b ZoneClient) int {
-		return cmp.Or(a.compareDescending(b.Bytes), cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Host, b.Host), cmp.Compare(a.Principal, b.Principal))
+		return cmp.Or(a.compareDescending(b.Bytes), cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Host, b.Host),
+			cmp.Compare(a.Principal, b.Principal))
 	})
 	return list[:min(len(list), limit)]
 }

@@ -22,7 +22,10 @@ const listedClientsMax = 10
 
 // ZoneCauses lists the causes of bytes between zones, in the order of a bill.
 func ZoneCauses() []string {
-	return []string{traffic.Produce.String(), traffic.Consume.String(), traffic.Replication.String(), traffic.Forward.String(), UnknownCause}
+	return []string{
+		traffic.Produce.String(), traffic.Consume.String(), traffic.Replication.String(),
+		traffic.Forward.String(), UnknownCause,
+	}
 }
 
 // CrossZoneCauseOf returns the cause under which a flow is billed, or "" if it stays in its zone.
@@ -81,8 +84,19 @@ type ZoneEstimate struct {
 }
 
 // NewZoneEstimate sums the brokers' readings of the shown topics.
-func NewZoneEstimate(img *image.Image, includeTopic func(*image.Topic) bool, readings map[cluster.BrokerID]*ZoneReading, bucket config.Bucket, prices config.Prices) *ZoneEstimate {
-	e := &ZoneEstimate{ZoneCost: newZoneCost(), Topics: []*ZoneTopic{}, Direct: map[string]Bytes{}, Prices: config.Prices{}}
+func NewZoneEstimate(
+	img *image.Image,
+	includeTopic func(*image.Topic) bool,
+	readings map[cluster.BrokerID]*ZoneReading,
+	bucket config.Bucket,
+	prices config.Prices,
+) *ZoneEstimate {
+	e := &ZoneEstimate{
+		ZoneCost: newZoneCost(),
+		Topics:   []*ZoneTopic{},
+		Direct:   map[string]Bytes{},
+		Prices:   config.Prices{},
+	}
 	flows := map[cluster.TopicID][]FlowBytes{}
 	clients := map[traffic.Identity]Bytes{}
 	heldBack := map[traffic.Identity]Bytes{}
@@ -120,7 +134,8 @@ func NewZoneEstimate(img *image.Image, includeTopic func(*image.Topic) bool, rea
 	e.Clients, e.HeldBack = largestClients(clients, listedClientsMax), largestClients(heldBack, listedClientsMax)
 	var loads []topicTraffic
 	for t := range img.Topics() {
-		if !includeTopic(t) || !slices.ContainsFunc(flows[t.ID], func(f FlowBytes) bool { return CrossZoneCauseOf(f.Flow) != "" }) {
+		if !includeTopic(t) ||
+			!slices.ContainsFunc(flows[t.ID], func(f FlowBytes) bool { return CrossZoneCauseOf(f.Flow) != "" }) {
 			continue
 		}
 		row := &ZoneTopic{Topic: t.Name, WritePath: config.WritePathDirect, ZoneCost: newZoneCost()}

@@ -19,7 +19,12 @@ import (
 // mibps is the bytes a month of 1 MiB/s.
 const mibps = 730 * 3600 << 20
 
-var defaultBucket = config.Bucket{Linger: 250 * time.Millisecond, MaxBytes: 8 << 20, MinBytes: 128 << 10, Adaptive: true}
+var defaultBucket = config.Bucket{
+	Linger:   250 * time.Millisecond,
+	MaxBytes: 8 << 20,
+	MinBytes: 128 << 10,
+	Adaptive: true,
+}
 
 // zoned is a cluster with a broker in each of its racks.
 type zoned struct {
@@ -41,14 +46,28 @@ func newZoned(t *testing.T, racks ...string) *zoned {
 
 func (z *zoned) apply(records ...command.Record) {
 	var err error
-	z.img, _, err = z.img.Apply(image.Position{Index: z.img.Index() + 1, Term: 1}, command.Command{Level: 1, Sequence: z.img.Index(), ControllerEpoch: 1, Records: records})
+	z.img, _, err = z.img.Apply(image.Position{Index: z.img.Index() + 1, Term: 1}, command.Command{
+		Level:           1,
+		Sequence:        z.img.Index(),
+		ControllerEpoch: 1,
+		Records:         records,
+	})
 	require.NoError(z.t, err)
 }
 
 func (z *zoned) create(name, path string, replicas ...cluster.BrokerID) cluster.TopicID {
 	id := cluster.TopicID{byte(z.img.TopicCount() + 1)}
-	z.apply(command.TopicCreated{ID: id, Name: name, Partitions: 1, Configs: map[string]string{config.WritePathKey: path}},
-		command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{Leader: replicas[0], Replicas: replicas, ISR: replicas}}})
+	z.apply(command.TopicCreated{
+		ID:         id,
+		Name:       name,
+		Partitions: 1,
+		Configs:    map[string]string{config.WritePathKey: path},
+	},
+		command.PartitionsAdded{
+			Topic:      id,
+			Total:      1,
+			Partitions: []command.NewPartition{{Leader: replicas[0], Replicas: replicas, ISR: replicas}},
+		})
 	return id
 }
 
@@ -70,7 +89,8 @@ func (z *zoned) ordinary(name string, rate float64, replicas ...cluster.BrokerID
 }
 
 func (z *zoned) estimate() *ZoneEstimate {
-	return NewZoneEstimate(z.img, func(t *image.Topic) bool { return t.Name != "hidden" }, z.readings, z.bucket, config.DefaultPrices())
+	return NewZoneEstimate(z.img, func(t *image.Topic) bool { return t.Name != "hidden" }, z.readings, z.bucket,
+		config.DefaultPrices())
 }
 
 // The figures are those of three brokers that take 10 MiB/s.
@@ -83,7 +103,13 @@ func TestTheBusyClustersTraffic(t *testing.T) {
 	require.Len(t, e.Topics, 1)
 	require.False(t, e.Rough)
 	require.InDelta(t, 1369, e.DollarsPerMonth, 1)
-	for cause, want := range map[string]float64{"produce": 342, "replication": 1027, "consume": 0, "forward": 0, UnknownCause: 513} {
+	for cause, want := range map[string]float64{
+		"produce":     342,
+		"replication": 1027,
+		"consume":     0,
+		"forward":     0,
+		UnknownCause:  513,
+	} {
 		require.InDelta(t, want, e.Topics[0].Causes[cause].DollarsPerMonth, 1, cause)
 	}
 	s := e.Topics[0].Switch
@@ -106,9 +132,13 @@ func TestWhatASwitchSaves(t *testing.T) {
 		"full bundles":         {func(z *zoned) { z.ordinary("t", 192, 1, 2, 3) }, 192*135.5 - 2*183, ""},
 		"one replica":          {func(z *zoned) { z.ordinary("t", 10, 1) }, 0, OneZone},
 		// Half of the crossing producers have a replica in their zone. Two brokers write, and one reads each bundle.
-		"two replicas":         {func(z *zoned) { z.ordinary("t", 10, 1, 2) }, 0.99*(513+171) - 113.5, ""},
-		"half would go direct": {func(z *zoned) { z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.SameZone, 5) }, 5*135.5 - 183, ""},
-		"all would go direct":  {func(z *zoned) { z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.SameZone, 10) }, 0, SmallBundles},
+		"two replicas": {func(z *zoned) { z.ordinary("t", 10, 1, 2) }, 0.99*(513+171) - 113.5, ""},
+		"half would go direct": {
+			func(z *zoned) { z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.SameZone, 5) }, 5*135.5 - 183, "",
+		},
+		"all would go direct": {
+			func(z *zoned) { z.flow(z.ordinary("t", 10, 1, 2, 3), traffic.Untuned, traffic.SameZone, 10) }, 0, SmallBundles,
+		},
 		"consumers are steered without bundles": {func(z *zoned) {
 			z.flow(z.ordinary("t", 1, 1, 2, 3), traffic.Consume, traffic.CrossZone, 2)
 		}, 102.7, SmallBundles},
@@ -147,9 +177,11 @@ func TestAnEstimateOfTrafficNamesWhatItLacks(t *testing.T) {
 	z.readings[3].ObservedSeconds = 0
 	for i := range 12 {
 		client := ZoneClient{traffic.Identity{ClientID: fmt.Sprint(i)}, Priced{Bytes: Bytes{1, float64(i << 30)}}}
-		z.readings[1].Clients, z.readings[5].Clients = append(z.readings[1].Clients, client), append(z.readings[5].Clients, client)
+		z.readings[1].Clients, z.readings[5].Clients = append(z.readings[1].Clients, client),
+			append(z.readings[5].Clients, client)
 	}
-	z.readings[1].Direct, z.readings[5].Direct = map[string]Bytes{"small": {1, 2}, "put_failed": {}}, map[string]Bytes{"small": {1, 2}}
+	z.readings[1].Direct, z.readings[5].Direct = map[string]Bytes{"small": {1, 2}, "put_failed": {}},
+		map[string]Bytes{"small": {1, 2}}
 	e := z.estimate()
 	require.Equal(t, Coverage{projectionWindow.Seconds(), true, []cluster.BrokerID{3}, []cluster.BrokerID{2}}, e.Coverage)
 	require.Equal(t, []cluster.BrokerID{4}, e.WithoutRack)
@@ -163,7 +195,10 @@ func TestTrafficIsProjectedFromTheLastDay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		z := newZoned(t, "a", "b")
 		topic := z.create("t", config.WritePathDirect, 1, 2)
-		m := &ZoneMeter{Traffic: traffic.New("a", func() *image.Image { return z.img }), Direct: func() map[string]float64 { return nil }}
+		m := &ZoneMeter{
+			Traffic: traffic.New("a", func() *image.Image { return z.img }),
+			Direct:  func() map[string]float64 { return nil },
+		}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go m.Run(ctx)

@@ -18,7 +18,8 @@ const (
 	refusalMetricWindow = time.Minute
 )
 
-// circuitBreaker blocks one kind of request (GET or PUT) after a failure, until a probe succeeds (U2). Its zero value is closed.
+// circuitBreaker blocks one kind of request (GET or PUT) after a failure, until a probe succeeds (U2). Its zero value
+// is closed.
 type circuitBreaker struct {
 	cause error // why requests are not sent; nil while they are
 	// period is incremented whenever the breaker opens or closes. The outcome of a request that began in an earlier

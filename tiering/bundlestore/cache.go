@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// cacheTTL is how long a bundle's byte range stays cached. Leaders keep their references to bundles for the same time.
+	// cacheTTL is how long a bundle's byte range stays cached. Leaders keep their references to bundles for the same
+	// time.
 	cacheTTL = 30 * time.Second
 	// entryOverheadBytes is the per-entry overhead that counts toward the cache's size limit.
 	entryOverheadBytes = 512

@@ -131,7 +131,10 @@ func (d *deleter) reportOutcome(err error) {
 		d.failing = time.Now()
 		d.s.cfg.Logger.Warn("old bundles cannot be deleted; the broker keeps trying", "error", err)
 	case d.found && time.Since(d.failing) >= deletionErrorDelay:
-		lasting = fmt.Errorf("old bundles cannot be deleted, so erased records may stay in the store; the brokers must be able to list and delete under bundles/: %w", err)
+		lasting = fmt.Errorf(
+			"old bundles cannot be deleted, so erased records may stay in the store; the brokers must be able to list and delete under bundles/: %w",
+			err,
+		)
 	}
 	d.s.mu.Lock()
 	defer d.s.mu.Unlock()
@@ -156,7 +159,8 @@ func (d *deleter) listingStart() int64 {
 	return d.from
 }
 
-// protectBundlesDuringRecovery sets keepUntil during a recovery, so that older bundles are not deleted, and clears it after.
+// protectBundlesDuringRecovery sets keepUntil during a recovery, so that older bundles are not deleted, and clears it
+// after.
 func (d *deleter) protectBundlesDuringRecovery(ctx context.Context) (err error) {
 	if !d.Recovering() {
 		d.keepUntil = time.Time{}

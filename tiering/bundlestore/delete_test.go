@@ -43,9 +43,17 @@ type sweeping struct {
 	behind                                 atomic.Bool // it learns of a recovery only in Confirm
 }
 
-func newSweeping(t *testing.T, store objstore.Store, clusterID string, retention time.Duration, change ...func(*Config)) *sweeping {
-	b := &sweeping{broker: newBroker(t, 1, store, append(change, func(cfg *Config) { cfg.Settings.Retention = retention })...)}
-	claim := location.NewOwnership(location.OwnershipConfig{Store: store, ClusterID: clusterID, Lease: location.LeaseConfig{Interval: 10 * time.Second, Broker: 1}})
+func newSweeping(
+	t *testing.T, store objstore.Store, clusterID string, retention time.Duration, change ...func(*Config),
+) *sweeping {
+	b := &sweeping{
+		broker: newBroker(t, 1, store, append(change, func(cfg *Config) { cfg.Settings.Retention = retention })...),
+	}
+	claim := location.NewOwnership(location.OwnershipConfig{
+		Store:     store,
+		ClusterID: clusterID,
+		Lease:     location.LeaseConfig{Interval: 10 * time.Second, Broker: 1},
+	})
 	claim.Start()
 	synctest.Wait()
 	stop := b.StartDeleter(DeleterConfig{
@@ -73,7 +81,10 @@ func noBundles(t *testing.T, store objstore.Store) func() bool {
 }
 
 func TestBundlesGoSoonAfterTheirRetention(t *testing.T) {
-	for retention, late := range map[time.Duration]time.Duration{time.Second: 2500 * time.Millisecond, time.Minute: 14 * time.Second} {
+	for retention, late := range map[time.Duration]time.Duration{
+		time.Second: 2500 * time.Millisecond,
+		time.Minute: 14 * time.Second,
+	} {
 		for _, skew := range []time.Duration{0, time.Hour + 300*time.Millisecond, -time.Hour} {
 			inBubble(t, fmt.Sprint(retention, skew), func(t *testing.T) {
 				store := skewed{mem.New(), skew}
@@ -170,7 +181,12 @@ func TestDeletionGoesOnAfterEachFailure(t *testing.T) {
 				writer.mustWrite(10)
 				pass(deletionPassIntervalMin / 2)
 				writer.mustWrite(10)
-				count := shared.Add(faultstore.Rule{From: i, Count: 1, Class: objstore.ErrUnavailable, AfterEffect: afterEffect})
+				count := shared.Add(faultstore.Rule{
+					From:        i,
+					Count:       1,
+					Class:       objstore.ErrUnavailable,
+					AfterEffect: afterEffect,
+				})
 				pass(4 * time.Second)
 				injected = count() > 0
 				shared.Clear()
@@ -259,7 +275,9 @@ func TestALargeClusterSpreadsBundlesOverPrefixes(t *testing.T) {
 		brokers.Store(onePrefixBrokersMax + 1)
 		store := mem.New()
 		w := &watched{Store: store}
-		b := newSweeping(t, w, "c", 5*time.Minute, func(cfg *Config) { cfg.Brokers = func() int { return int(brokers.Load()) } })
+		b := newSweeping(t, w, "c", 5*time.Minute, func(cfg *Config) {
+			cfg.Brokers = func() int { return int(brokers.Load()) }
+		})
 		reader := newBroker(t, 2, store)
 		write := func() {
 			for range prefixDigits {

@@ -19,7 +19,8 @@ const (
 func formatMinute(minute int64) string { return time.Unix(minute*60, 0).UTC().Format(minuteLayout) }
 
 func keyOf(where objstore.Location, id bundle.ID) string {
-	return fmt.Sprintf("%s%s/%d-%016x-%010d", manifest.BundlePrefix(where), formatMinute(id.Minute), id.Broker, id.Incarnation, id.Number)
+	return fmt.Sprintf("%s%s/%d-%016x-%010d", manifest.BundlePrefix(where), formatMinute(id.Minute), id.Broker,
+		id.Incarnation, id.Number)
 }
 
 // assembleBundle copies the parts into a bundle, which has no ID yet.

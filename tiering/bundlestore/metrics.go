@@ -34,16 +34,25 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	}
 	const unavailable, help = "strandline_bucket_store_unavailable", "1 while bucket topics go direct because this broker cannot write (put) or download (get) bundles."
 	reg.MustRegister(m.bundles, m.bytes,
-		m.gauge(prometheus.GaugeOpts{Name: unavailable, Help: help, ConstLabels: prometheus.Labels{"verb": "put"}}, func(s *Store) float64 {
-			return oneIf(s.writes.refusing(time.Now()) || (s.forbidden && time.Since(s.writes.refused) < refusalMetricWindow))
-		}),
-		m.gauge(prometheus.GaugeOpts{Name: unavailable, Help: help, ConstLabels: prometheus.Labels{"verb": "get"}}, func(s *Store) float64 {
-			return oneIf(s.reads.refusing(time.Now()))
-		}),
-		m.gauge(prometheus.GaugeOpts{Name: "strandline_bucket_deletion_failing", Help: "1 while this broker keeps failing to list or delete expired bundles."}, func(s *Store) float64 {
+		m.gauge(prometheus.GaugeOpts{Name: unavailable, Help: help, ConstLabels: prometheus.Labels{"verb": "put"}},
+			func(s *Store) float64 {
+				return oneIf(s.writes.refusing(time.Now()) ||
+					(s.forbidden && time.Since(s.writes.refused) < refusalMetricWindow))
+			}),
+		m.gauge(prometheus.GaugeOpts{Name: unavailable, Help: help, ConstLabels: prometheus.Labels{"verb": "get"}},
+			func(s *Store) float64 {
+				return oneIf(s.reads.refusing(time.Now()))
+			}),
+		m.gauge(prometheus.GaugeOpts{
+			Name: "strandline_bucket_deletion_failing",
+			Help: "1 while this broker keeps failing to list or delete expired bundles.",
+		}, func(s *Store) float64 {
 			return oneIf(s.deletionErr != nil)
 		}),
-		m.gauge(prometheus.GaugeOpts{Name: "strandline_bucket_cache_bytes", Help: "Memory of the bundles that this broker keeps for reading or is downloading."}, func(s *Store) float64 {
+		m.gauge(prometheus.GaugeOpts{
+			Name: "strandline_bucket_cache_bytes",
+			Help: "Memory of the bundles that this broker keeps for reading or is downloading.",
+		}, func(s *Store) float64 {
 			return float64(s.cache.used)
 		}))
 	return m

@@ -8,7 +8,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// A large cluster spreads its bundles over several prefixes, by the first digit of the year. FORMAT.md gives the reasons.
+// A large cluster spreads its bundles over several prefixes, by the first digit of the year. FORMAT.md gives the
+// reasons.
 const (
 	// onePrefixBrokersMax brokers send at most 2,208 GETs a second, at four bundles a second each.
 	onePrefixBrokersMax = 24

@@ -118,7 +118,12 @@ func (s *Store) hedgedPutDelay() time.Duration {
 }
 
 func (s *Store) putOnce(ctx context.Context, body objstore.Body) (bundle.ID, error) {
-	id := bundle.ID{Minute: s.cfg.Now().Unix() / 60, Broker: s.cfg.Broker, Incarnation: s.incarnation, Number: s.number.Add(1)}
+	id := bundle.ID{
+		Minute:      s.cfg.Now().Unix() / 60,
+		Broker:      s.cfg.Broker,
+		Incarnation: s.incarnation,
+		Number:      s.number.Add(1),
+	}
 	if s.spreads() {
 		id.Minute = withPrefix(id.Minute, id.Number)
 	}

@@ -105,7 +105,8 @@ func (s *Store) download(e *cacheEntry, breakerPeriod int) {
 }
 
 func (s *Store) get(ctx context.Context, span bundle.Span, length int) ([]byte, error) {
-	b, err := objstore.ReadRange(ctx, s.cfg.Store, keyOf(s.cfg.Store.Location(), span.Bundle), int64(span.Position), int64(length))
+	b, err := objstore.ReadRange(ctx, s.cfg.Store, keyOf(s.cfg.Store.Location(), span.Bundle), int64(span.Position),
+		int64(length))
 	s.recordUse(span.Bundle)
 	s.cfg.Metrics.count(objstore.VerbGet, 1, int64(length), err)
 	return b, err

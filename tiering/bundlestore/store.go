@@ -75,7 +75,12 @@ var _ bundle.Store = (*Store)(nil)
 
 // New returns a Store that has sent no request.
 func New(cfg Config) *Store {
-	s := &Store{cfg: cfg, incarnation: rand.Uint64(), writes: verbBreaker{verb: objstore.VerbPut}, reads: verbBreaker{verb: objstore.VerbGet}}
+	s := &Store{
+		cfg:         cfg,
+		incarnation: rand.Uint64(),
+		writes:      verbBreaker{verb: objstore.VerbPut},
+		reads:       verbBreaker{verb: objstore.VerbGet},
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.cache = cache{limit: cfg.Settings.BufferBytes / 2, entries: map[bundle.Span]*cacheEntry{}}
 	cfg.Metrics.store.Store(s)
@@ -124,7 +129,8 @@ func (s *Store) runWithTimeout(request func(context.Context) error) error {
 	}
 }
 
-// admitRequest returns an error if the breaker is open or the Store is closed, and starts a probe if one is due. mu is held.
+// admitRequest returns an error if the breaker is open or the Store is closed, and starts a probe if one is due. mu is
+// held.
 func (s *Store) admitRequest(d *verbBreaker) error {
 	if s.ctx.Err() != nil {
 		return objstore.ErrClosed
@@ -147,10 +153,13 @@ func (s *Store) admitRequest(d *verbBreaker) error {
 	return fmt.Errorf("%w: %w", ErrUnavailable, d.cause)
 }
 
-// recordOutcome passes a request's result to the breaker. period is the breaker's period when the request began. mu is held.
+// recordOutcome passes a request's result to the breaker. period is the breaker's period when the request began. mu is
+// held.
 func (s *Store) recordOutcome(d *verbBreaker, period int, err error, probe func(context.Context) error) {
 	if s.ctx.Err() == nil && d.record(period, err, time.Now()) {
 		d.probe = probe
-		s.cfg.Logger.Warn("bucket topics go direct until the object store works again, and their traffic between zones is billed", "verb", d.verb, "error", err)
+		s.cfg.Logger.Warn(
+			"bucket topics go direct until the object store works again, and their traffic between zones is billed",
+			"verb", d.verb, "error", err)
 	}
 }

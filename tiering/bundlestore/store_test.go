@@ -98,7 +98,12 @@ func part(size int, fill byte, replicas ...cluster.BrokerID) bundle.Part {
 }
 
 func refTo(w *bundle.StoredBundle, parts []bundle.Part, i int, reader cluster.BrokerID) bundle.Ref {
-	return bundle.Ref{Span: w.Spans[reader], Position: w.Positions[i], Length: len(parts[i].Records), CRC: bundle.Checksum(parts[i].Records)}
+	return bundle.Ref{
+		Span:     w.Spans[reader],
+		Position: w.Positions[i],
+		Length:   len(parts[i].Records),
+		CRC:      bundle.Checksum(parts[i].Records),
+	}
 }
 
 // write puts one part, and returns its reference for broker 2.
@@ -153,14 +158,17 @@ func TestEachBrokerDownloadsOneShortRange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := mem.New()
 		writer := newBroker(t, 1, store)
-		parts := []bundle.Part{part(10, 'a', 4, 1, 5), part(20, 'b', 1, 2, 3), part(30, 'c', 5, 4, 1), part(40, 'd', 3, 2, 1)}
+		parts := []bundle.Part{
+			part(10, 'a', 4, 1, 5), part(20, 'b', 1, 2, 3), part(30, 'c', 5, 4, 1), part(40, 'd', 3, 2, 1),
+		}
 		w, err := writer.Put(t.Context(), parts)
 		require.NoError(t, err)
 		require.Equal(t, []cluster.BrokerID{4, 1, 5}, parts[0].Replicas)
 		key := fmt.Sprintf("bundles/20000101T0000/1-%016x-0000000001", w.ID.Incarnation)
 		stored, err := objstore.ReadAll(t.Context(), store, key, 1000)
 		require.NoError(t, err)
-		require.Equal(t, "SLBU\x01"+strings.Repeat("b", 20)+strings.Repeat("d", 40)+strings.Repeat("a", 10)+strings.Repeat("c", 30), string(stored))
+		require.Equal(t, "SLBU\x01"+strings.Repeat("b", 20)+strings.Repeat("d", 40)+strings.Repeat("a", 10)+
+			strings.Repeat("c", 30), string(stored))
 
 		for id, want := range map[cluster.BrokerID]struct {
 			parts       []int
@@ -297,7 +305,9 @@ type narrow struct {
 	limit atomic.Int64
 }
 
-func (n *narrow) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (n *narrow) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	if body.Size() > n.limit.Load() {
 		<-ctx.Done()
 		return objstore.Info{}, ctx.Err()
@@ -384,7 +394,10 @@ func TestABadBundleFailsOnlyItsReads(t *testing.T) {
 		store := mem.New()
 		writer, reader := newBroker(t, 1, store), newBroker(t, 2, store)
 		for range 2 * consecutiveMissingBundlesMax {
-			gone, short, cut, good := writer.mustWrite(100), writer.mustWrite(100), writer.mustWrite(100), writer.mustWrite(100)
+			gone := writer.mustWrite(100)
+			short := writer.mustWrite(100)
+			cut := writer.mustWrite(100)
+			good := writer.mustWrite(100)
 			require.NoError(t, store.Delete(t.Context(), keyOf(store.Location(), gone.Span.Bundle)))
 			short.Span.Length++
 			cut.Span.Position, cut.Position = 500, 500
@@ -453,7 +466,9 @@ func TestBundlesAndTheTierDoNotWaitForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		faults := faultstore.New(mem.New(), 1)
 		tier := objstore.NewGuard(faults, objstore.DefaultGuardConfig())
-		b := newBroker(t, 1, objstore.WithSeparateConcurrencyLimits(tier), func(cfg *Config) { cfg.Settings.Timeout = 20 * time.Second })
+		b := newBroker(t, 1, objstore.WithSeparateConcurrencyLimits(tier), func(cfg *Config) {
+			cfg.Settings.Timeout = 20 * time.Second
+		})
 		upload := func(ctx context.Context) error {
 			_, err := tier.Put(ctx, "segment", objstore.NewBytesBody([]byte("x")), objstore.PutOptions{})
 			return err

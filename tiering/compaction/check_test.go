@@ -57,7 +57,8 @@ func (w *world) readBatches(c *contents, s catalog.Segment, x *segmentobject.Ind
 			if err != nil && want == nil {
 				break // a test has written a malformed batch
 			}
-			if err != nil || !bytes.Equal(r.Key, want.key) || !bytes.Equal(r.Value, want.value) || (r.Value == nil) != (want.value == nil) ||
+			if err != nil || !bytes.Equal(r.Key, want.key) || !bytes.Equal(r.Value, want.value) ||
+				(r.Value == nil) != (want.value == nil) ||
 				r.Timestamp != want.written.UnixMilli() || x.IsAborted(b) != (want.txn != nil && want.txn.aborted) {
 				w.t.Fatalf("offset %d has %+v, %v, aborted: %t; want %+v", r.Offset, r, err, x.IsAborted(b), want)
 			}
@@ -101,11 +102,13 @@ func (w *world) check() error {
 			return fmt.Errorf("key %q is back at its value of offset %d", r.key, r.offset)
 		}
 		if last.offset < summary.CleanPoint {
-			return fmt.Errorf("offset %d is below the clean point %d and has an older value at %d", last.offset, summary.CleanPoint, r.offset)
+			return fmt.Errorf("offset %d is below the clean point %d and has an older value at %d",
+				last.offset, summary.CleanPoint, r.offset)
 		}
 	}
 	for _, r := range latest {
-		if c.records[r.offset] == nil && r.offset >= summary.LogStart && (r.value != nil || time.Since(r.hid) < retention+deleteDelay) {
+		if c.records[r.offset] == nil && r.offset >= summary.LogStart &&
+			(r.value != nil || time.Since(r.hid) < retention+deleteDelay) {
 			return fmt.Errorf("the latest record of key %q, at %d, is missing", r.key, r.offset)
 		}
 	}

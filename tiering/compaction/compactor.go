@@ -86,7 +86,11 @@ type readFailure struct {
 // New returns a Compactor that does nothing before Start.
 func New(cfg Config) *Compactor {
 	cfg.setDefaults()
-	c := &Compactor{cfg: cfg, tasks: map[cluster.TopicPartition]*partitionTask{}, active: map[cluster.TopicPartition]*partitionTask{}}
+	c := &Compactor{
+		cfg:    cfg,
+		tasks:  map[cluster.TopicPartition]*partitionTask{},
+		active: map[cluster.TopicPartition]*partitionTask{},
+	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -162,7 +166,13 @@ func (c *Compactor) checkPartition(tp cluster.TopicPartition) time.Time {
 
 // replaceTask cancels old, which may be nil, and returns a task for the new leadership. c.mu is held.
 func (c *Compactor) replaceTask(old *partitionTask, tp cluster.TopicPartition, current leadership) *partitionTask {
-	t := &partitionTask{leadership: current, tp: tp, since: c.cfg.Now(), more: true, readFailures: map[cluster.SegmentID]readFailure{}}
+	t := &partitionTask{
+		leadership:   current,
+		tp:           tp,
+		since:        c.cfg.Now(),
+		more:         true,
+		readFailures: map[cluster.SegmentID]readFailure{},
+	}
 	t.ctx, t.cancel = context.WithCancel(c.ctx)
 	t.compactedBelow = current.replica.CompactedTombstonesBelow()
 	if c.cfg.replicated(tp) {
@@ -182,7 +192,8 @@ func (t *partitionTask) due(summary catalog.Summary, settings config.Topic, now 
 	return !t.withheld && !summary.Importing() && time.Since(t.ended) >= t.pause && t.hasWork(summary, settings, now)
 }
 
-// hasWork reports whether a task has pending work, even if it cannot run yet. A task that has never run always has work.
+// hasWork reports whether a task has pending work, even if it cannot run yet. A task that has never run always has
+// work.
 func (t *partitionTask) hasWork(summary catalog.Summary, settings config.Topic, now time.Time) bool {
 	woken := !t.held && !t.planSummary.wake.IsZero() && !t.planSummary.wake.After(now)
 	return t.more || summary != t.summary || settings != t.settings || woken
@@ -199,7 +210,9 @@ func (c *Compactor) dispatch(workerDone chan<- struct{}) int {
 	if !cleaner.Enabled || threads == 0 {
 		return c.workers.Running()
 	}
-	for _, t := range slices.SortedFunc(maps.Values(c.active), func(a, b *partitionTask) int { return a.ended.Compare(b.ended) }) {
+	for _, t := range slices.SortedFunc(maps.Values(c.active), func(a, b *partitionTask) int {
+		return a.ended.Compare(b.ended)
+	}) {
 		if t.interrupt == nil && (t.running || !c.workers.CanStart(threads, true)) {
 			continue
 		}
@@ -232,7 +245,12 @@ func (c *Compactor) startPartitionWorker(t *partitionTask, cleaner config.Cleane
 		if !urgent {
 			c.cfg.LowerPriority()
 		}
-		turn := &workerTurn{Compactor: c, task: t, replica: t.replica, memoryBytes: cleaner.DedupeBytes / int64(cleaner.Threads)}
+		turn := &workerTurn{
+			Compactor:   c,
+			task:        t,
+			replica:     t.replica,
+			memoryBytes: cleaner.DedupeBytes / int64(cleaner.Threads),
+		}
 		err := turn.run(ctx)
 		if err != nil && ctx.Err() != nil {
 			err = errors.Join(errObsolete, err)
@@ -257,7 +275,8 @@ func retryPause(failures int, downloadedBytes int64) time.Duration {
 
 // isObsolete reports whether err only means that the partition's leadership, topic or log has changed.
 func isObsolete(err error) bool {
-	return errors.Is(err, errObsolete) || errors.Is(err, request.ErrFencedLeaderEpoch) || errors.Is(err, request.ErrUnknownTopicID)
+	return errors.Is(err, errObsolete) || errors.Is(err, request.ErrFencedLeaderEpoch) ||
+		errors.Is(err, request.ErrUnknownTopicID)
 }
 
 // recordWorkerOutcome records the outcome of a worker turn, and when the partition may run again.
@@ -287,7 +306,9 @@ func (c *Compactor) recordWorkerOutcome(turn *workerTurn, err error, backoff tim
 		t.pause = 0
 	default:
 		// Forget the read failures of objects that were due for a retry and are no longer needed.
-		maps.DeleteFunc(t.readFailures, func(_ cluster.SegmentID, u readFailure) bool { return !u.retryAt.After(turn.s.now) })
+		maps.DeleteFunc(t.readFailures, func(_ cluster.SegmentID, u readFailure) bool {
+			return !u.retryAt.After(turn.s.now)
+		})
 	}
 	t.failures = 0
 	for _, u := range t.readFailures {
@@ -322,7 +343,8 @@ func (c *Compactor) recordFailure(turn *workerTurn, err error) {
 		}
 	}
 	if f.Count&(f.Count-1) == 0 { // log only when the count is a power of two
-		c.cfg.Logger.Warn("compaction of objects failed and is tried again", "topic", t.replica.Topic(), "partition", t.tp.Partition,
+		c.cfg.Logger.Warn("compaction of objects failed and is tried again",
+			"topic", t.replica.Topic(), "partition", t.tp.Partition,
 			"during", string(f.During), "failures", f.Count, "error", err)
 	}
 	t.failure = f

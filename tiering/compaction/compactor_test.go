@@ -138,7 +138,8 @@ func TestYoungObjectsMakeNothingDead(t *testing.T) {
 		until := time.Now().Add(time.Hour)
 		w.pass(time.Hour - time.Second)
 		s := w.status()
-		require.Equal(t, []any{WaitingForMinLag, until.UnixMilli(), time.Duration(0)}, []any{s.Activity, s.Until.UnixMilli(), s.Overdue})
+		require.Equal(t, []any{WaitingForMinLag, until.UnixMilli(), time.Duration(0)},
+			[]any{s.Activity, s.Until.UnixMilli(), s.Overdue})
 		require.Len(t, w.stored(), 20)
 		w.pass(3 * time.Second)
 		require.Len(t, w.stored(), 10)
@@ -153,7 +154,8 @@ func TestDisabledCleanerSaysSoAndBecomesOverdue(t *testing.T) {
 		w.start()
 		w.pass(time.Minute)
 		s := w.status()
-		require.Equal(t, []any{Disabled, 45 * time.Second, w.summary().LiveSegmentBytes}, []any{s.Activity, s.Overdue, s.UnindexedBytes})
+		require.Equal(t, []any{Disabled, 45 * time.Second, w.summary().LiveSegmentBytes},
+			[]any{s.Activity, s.Overdue, s.UnindexedBytes})
 		require.Equal(t, before, w.requests())
 	})
 }
@@ -204,7 +206,10 @@ func TestMarkersThatMustStayAreTriedOnce(t *testing.T) {
 }
 
 func TestSmallObjectsAreMerged(t *testing.T) {
-	for policy, most := range map[config.CleanupPolicy]time.Duration{config.CleanupCompact: 0, config.CleanupCompact | config.CleanupDelete: time.Minute} {
+	for policy, most := range map[config.CleanupPolicy]time.Duration{
+		config.CleanupCompact:                        0,
+		config.CleanupCompact | config.CleanupDelete: time.Minute,
+	} {
 		inWorld(t, func(w *world) {
 			w.set(func(s *config.Topic) { s.CleanupPolicy, s.SegmentAge = policy, time.Minute })
 			w.start()
@@ -294,9 +299,15 @@ func TestCostOfSkewedUpdates(t *testing.T) {
 		}
 		w.rests()
 		stats := w.c.Stats()
-		stored, cost := float64(w.summary().LiveSegmentBytes)/float64(live), float64(stats.UploadedBytes)/float64(stats.RemovedBytes)
-		t.Logf("%.2f times the live data in %d objects, %.2f bytes uploaded per byte removed; a full rewrite after each upload: %.0f",
-			stored, len(w.live()), cost, float64(keys)/perObject)
+		stored := float64(w.summary().LiveSegmentBytes) / float64(live)
+		cost := float64(stats.UploadedBytes) / float64(stats.RemovedBytes)
+		t.Logf(
+			"%.2f times the live data in %d objects, %.2f bytes uploaded per byte removed; a full rewrite after each upload: %.0f",
+			stored,
+			len(w.live()),
+			cost,
+			float64(keys)/perObject,
+		)
 		require.Less(t, stored, 1.5)
 		require.Less(t, cost, 2.0)
 	})

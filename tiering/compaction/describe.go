@@ -69,11 +69,14 @@ func (p *planner) waitReason(st *Status, eraseAt time.Time) (_ Activity, until t
 	case !eraseAt.IsZero():
 		return WaitingForMaxLag, eraseAt, "dead records are removed in time for max.compaction.lag.ms"
 	case next < len(p.objects) && p.minCompactionLagEndsAt(&p.objects[next]).After(p.now):
-		return WaitingForMinLag, p.minCompactionLagEndsAt(&p.objects[next]), fmt.Sprintf("the records from offset %d on are younger than min.compaction.lag.ms", p.position)
+		return WaitingForMinLag, p.minCompactionLagEndsAt(&p.objects[next]), fmt.Sprintf(
+			"the records from offset %d on are younger than min.compaction.lag.ms", p.position)
 	case purging:
-		return WaitingForPurge, purgeAt, fmt.Sprintf("tombstones and markers below offset %d stay for delete.retention.ms", p.summary.CleanPoint)
+		return WaitingForPurge, purgeAt, fmt.Sprintf("tombstones and markers below offset %d stay for delete.retention.ms",
+			p.summary.CleanPoint)
 	case st.DeadBytes > 0:
-		return TooLittleIsDead, until, fmt.Sprintf("no object is %.0f%% dead, which is two thirds of min.cleanable.dirty.ratio", 100*p.minDeadRatio())
+		return TooLittleIsDead, until, fmt.Sprintf(
+			"no object is %.0f%% dead, which is two thirds of min.cleanable.dirty.ratio", 100*p.minDeadRatio())
 	}
 	return Clean, until, "no record in the store is dead"
 }

@@ -21,8 +21,9 @@ type recordFilter struct {
 	// forget removes a key from the key index when the key's latest record is dropped.
 	forget func(key []byte) error
 
-	// needsMarker records, per producer, whether its next transaction marker must be kept because a batch of the transaction
-	// remains in the output or in an earlier object. producersUnknown is the default for producers that are not in the map.
+	// needsMarker records, per producer, whether its next transaction marker must be kept because a batch of the
+	// transaction remains in the output or in an earlier object. producersUnknown is the default for producers that are
+	// not in the map.
 	needsMarker      map[cluster.ProducerID]bool
 	producersUnknown bool
 	preceded         bool                                        // a live object precedes the inputs
@@ -35,8 +36,8 @@ type recordFilter struct {
 	changed bool
 }
 
-// setPrecedingProducers loads the transactions that are open at the start of the inputs from the preceding object's producer
-// snapshot. If the snapshot is missing or invalid, the filter keeps each producer's first transaction marker.
+// setPrecedingProducers loads the transactions that are open at the start of the inputs from the preceding object's
+// producer snapshot. If the snapshot is missing or invalid, the filter keeps each producer's first transaction marker.
 func (f *recordFilter) setPrecedingProducers(snapshot []byte) {
 	producers := producerstate.New(producerstate.Config{})
 	f.preceded, f.producersUnknown = true, producers.Load(snapshot, time.Time{}) != nil
@@ -59,11 +60,14 @@ func (f *recordFilter) abortedTxns(end cluster.Offset) []producerstate.AbortedTx
 	maps.DeleteFunc(f.aborted, func(marker cluster.Offset, _ producerstate.AbortedTxn) bool {
 		return marker < end && !f.markers[marker]
 	})
-	return slices.SortedFunc(maps.Values(f.aborted), func(a, b producerstate.AbortedTxn) int { return cmp.Compare(a.Last, b.Last) })
+	return slices.SortedFunc(maps.Values(f.aborted), func(a, b producerstate.AbortedTxn) int {
+		return cmp.Compare(a.Last, b.Last)
+	})
 }
 
-// append filters a batch and appends the result to dst. The last batch is kept even if it becomes empty, so that consumers reach
-// the object's end offset. A control batch is never emptied, because some clients cannot read an empty control batch.
+// append filters a batch and appends the result to dst. The last batch is kept even if it becomes empty, so that
+// consumers reach the object's end offset. A control batch is never emptied, because some clients cannot read an empty
+// control batch.
 func (f *recordFilter) append(dst []byte, b recordbatch.Batch, aborted, last bool) (_ []byte, err error) {
 	at := len(dst)
 	switch {
@@ -90,7 +94,8 @@ func (f *recordFilter) countDropped(records int) {
 func (f *recordFilter) appendMarker(dst []byte, b recordbatch.Batch, last bool) []byte {
 	needed, known := f.needsMarker[b.ProducerID()]
 	f.needsMarker[b.ProducerID()] = false
-	// Also check the aborted transaction list, because an imported object's producer snapshot may omit an open transaction.
+	// Also check the aborted transaction list, because an imported object's producer snapshot may omit an open
+	// transaction.
 	entry, aborts := f.aborted[b.BaseOffset()]
 	needed = needed || (aborts && f.preceded && entry.First < f.base)
 	if needed || (!known && f.producersUnknown) || last || b.NextOffset() > f.purge {

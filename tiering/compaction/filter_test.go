@@ -35,11 +35,18 @@ func TestAnAbortMarkerStaysWhileAnEarlierObjectHasItsEntry(t *testing.T) {
 
 // A consumer would take the producer's later transactions for part of the aborted one.
 func TestAMergeDropsAnEntryThatHasLostItsMarker(t *testing.T) {
-	f := recordFilter{needsMarker: map[cluster.ProducerID]bool{}, aborted: map[cluster.Offset]producerstate.AbortedTxn{}, markers: map[cluster.Offset]bool{}}
-	lost, whole, later := producerstate.AbortedTxn{ProducerID: 1, Last: 3}, producerstate.AbortedTxn{ProducerID: 2, Last: 5}, producerstate.AbortedTxn{ProducerID: 3, Last: 6}
+	f := recordFilter{
+		needsMarker: map[cluster.ProducerID]bool{},
+		aborted:     map[cluster.Offset]producerstate.AbortedTxn{},
+		markers:     map[cluster.Offset]bool{},
+	}
+	lost := producerstate.AbortedTxn{ProducerID: 1, Last: 3}
+	whole := producerstate.AbortedTxn{ProducerID: 2, Last: 5}
+	later := producerstate.AbortedTxn{ProducerID: 3, Last: 6}
 	f.addAbortedTxns([]producerstate.AbortedTxn{lost, whole, later})
 	o := recordbatch.Options{BaseOffset: whole.Last, Producer: &recordbatch.Producer{ID: whole.ProducerID}}
-	_, err := f.append(nil, recordbatch.NewMarkerBatch(o, 0, recordbatch.Marker{Type: recordbatch.ControlAbort}), false, true)
+	_, err := f.append(nil, recordbatch.NewMarkerBatch(o, 0, recordbatch.Marker{Type: recordbatch.ControlAbort}), false,
+		true)
 	require.NoError(t, err)
 	require.Equal(t, []producerstate.AbortedTxn{whole, later}, f.abortedTxns(6))
 }

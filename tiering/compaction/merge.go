@@ -24,7 +24,14 @@ func (g objectGroup) keptBytes() int64 { return g.bytes - g.dead }
 
 func (m merger) singleObjectGroup(i int) objectGroup {
 	o := &m.objects[i]
-	g := objectGroup{first: i, next: i + 1, bytes: o.bytes(), dead: m.deadBytes(o), oldest: math.MaxInt64, newest: o.Object.MaxTimestamp}
+	g := objectGroup{
+		first:  i,
+		next:   i + 1,
+		bytes:  o.bytes(),
+		dead:   m.deadBytes(o),
+		oldest: math.MaxInt64,
+		newest: o.Object.MaxTimestamp,
+	}
 	if o.counts.Records > 0 {
 		g.oldest = o.Object.MinTimestamp
 	}
@@ -34,7 +41,8 @@ func (m merger) singleObjectGroup(i int) objectGroup {
 // extendGroup adds the object before or after a group, and reports whether one rewrite
 // may take them all.
 func (m merger) extendGroup(g objectGroup, i int) (objectGroup, bool) {
-	if i < 0 || i >= len(m.objects) || m.taken[i] || m.objects[i].End > m.position || !m.mayIndexOrRewrite(&m.objects[i]) {
+	if i < 0 || i >= len(m.objects) || m.taken[i] || m.objects[i].End > m.position ||
+		!m.mayIndexOrRewrite(&m.objects[i]) {
 		return g, false
 	}
 	n := m.singleObjectGroup(i)
@@ -49,7 +57,8 @@ func (m merger) extendGroup(g objectGroup, i int) (objectGroup, bool) {
 	}
 	_, waiting := m.nextTombstonePurgeTime()
 	switch limit := m.settings.SegmentBytes; {
-	case g.next-g.first > maxObjectsPerRewrite, g.keptBytes() > min(limit, m.outputRoom), g.bytes > maxRewriteInputToSegmentRatio*limit:
+	case g.next-g.first > maxObjectsPerRewrite, g.keptBytes() > min(limit, m.outputRoom),
+		g.bytes > maxRewriteInputToSegmentRatio*limit:
 		return g, false
 	case waiting && seam == m.summary.CleanPoint:
 		return g, false // tombstones are counted per object, so do not merge across Summary.CleanPoint
@@ -72,7 +81,8 @@ func (m merger) rewriteJobWithNeighbours(seed int, reasons []rewriteReason) rewr
 	g := m.singleObjectGroup(seed)
 	take := func(i int) bool {
 		wider, ok := m.extendGroup(g, i)
-		if ok = ok && (reasons[i] != noReason || (m.isSmall(wider.keptBytes()-g.keptBytes()) && m.worthRewriting(wider.dead, wider.bytes))); ok {
+		if ok = ok && (reasons[i] != noReason ||
+			(m.isSmall(wider.keptBytes()-g.keptBytes()) && m.worthRewriting(wider.dead, wider.bytes))); ok {
 			g = wider
 		}
 		return ok

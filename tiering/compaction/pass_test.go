@@ -19,7 +19,9 @@ type countedCatalog struct {
 	rows *atomic.Int64
 }
 
-func (c countedCatalog) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalog.Summary, []catalog.Segment, error) {
+func (c countedCatalog) Snapshot(
+	tp cluster.TopicPartition, from cluster.Offset,
+) (catalog.Summary, []catalog.Segment, error) {
 	summary, segments, err := c.Catalog.Snapshot(tp, from)
 	c.rows.Add(int64(len(segments)))
 	return summary, segments, err

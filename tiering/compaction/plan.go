@@ -73,7 +73,8 @@ const (
 
 func (r rewriteReason) String() string {
 	return [...]string{
-		"", "the objects are small", "tombstones or markers wait for these objects", "enough is dead", "max.compaction.lag.ms requires it",
+		"", "the objects are small", "tombstones or markers wait for these objects", "enough is dead",
+		"max.compaction.lag.ms requires it",
 	}[r]
 }
 
@@ -99,8 +100,9 @@ func (p *planner) rewriteReasons() []rewriteReason {
 	return reasons
 }
 
-// fullCompactionTargetOffset returns the highest offset up to which full compaction is worth its cost, or 0. The cost is rewriting the
-// objects that still hold superseded values, and later those that consist mostly of tombstones and markers.
+// fullCompactionTargetOffset returns the highest offset up to which full compaction is worth its cost, or 0. The cost
+// is rewriting the objects that still hold superseded values, and later those that consist mostly of tombstones and
+// markers.
 func (p *planner) fullCompactionTargetOffset() (to cluster.Offset) {
 	if p.tombstonePurgeDelay() == config.Forever {
 		return 0
@@ -154,8 +156,8 @@ func (p *planner) smallestRewriteOutputBytes() int64 {
 	return least
 }
 
-// pendingRewriteJobs returns the rewrites to run now, most urgent first. No two jobs share an object. noRoom is true if some
-// objects need a rewrite but none of their outputs would fit on the disk.
+// pendingRewriteJobs returns the rewrites to run now, most urgent first. No two jobs share an object. noRoom is true if
+// some objects need a rewrite but none of their outputs would fit on the disk.
 func (p *planner) pendingRewriteJobs() (jobs []rewriteJob, noRoom bool) {
 	type seed struct {
 		at   int
@@ -189,7 +191,8 @@ func (p *planner) pendingRewriteJobs() (jobs []rewriteJob, noRoom bool) {
 		return cmp.Or(cmp.Compare(reasons[b.at], reasons[a.at]), cmp.Compare(b.rank, a.rank))
 	})
 	for _, urgent := range byUrgency {
-		for ; len(inOrder) > 0 && inOrder[0].at < urgent.at; inOrder = inOrder[1:] { // earlier objects above the floor go first (X7)
+		// earlier objects above the floor go first (X7)
+		for ; len(inOrder) > 0 && inOrder[0].at < urgent.at; inOrder = inOrder[1:] {
 			if i := inOrder[0].at; p.objects[i].End > p.summary.Floor {
 				plan(i)
 			}

@@ -86,9 +86,11 @@ func (p *planner) tombstonePurgeDelay() time.Duration {
 	return p.settings.DeleteRetention + min(p.deleteDelay, config.Forever-p.settings.DeleteRetention)
 }
 
-// nextTombstonePurgeTime returns when the tombstones below the recorded clean point become removable, or false if they already are.
+// nextTombstonePurgeTime returns when the tombstones below the recorded clean point become removable, or false if they
+// already are.
 func (p *planner) nextTombstonePurgeTime() (time.Time, bool) {
-	return time.UnixMilli(p.summary.CleanPointMs).Add(p.tombstonePurgeDelay()), p.summary.CleanPoint > p.summary.PurgePoint
+	return time.UnixMilli(p.summary.CleanPointMs).Add(p.tombstonePurgeDelay()),
+		p.summary.CleanPoint > p.summary.PurgePoint
 }
 
 // txnMarkerBatchBytes is the size of a transaction marker's batch.
@@ -159,8 +161,9 @@ func (p *planner) supersededAt(o *liveObject) (time.Time, bool) {
 	return p.objects[min(p.objectIndexAt(from), len(p.objects)-1)].uploadedAt(), true
 }
 
-// forcedRewriteTime returns when an object must be rewritten to meet max.compaction.lag.ms, however few of its records are superseded. A
-// quarter of the lag is allowed for sealing the segment, a quarter for this wait, and half for the rewrite.
+// forcedRewriteTime returns when an object must be rewritten to meet max.compaction.lag.ms, however few of its records
+// are superseded. A quarter of the lag is allowed for sealing the segment, a quarter for this wait, and half for the
+// rewrite.
 func (p *planner) forcedRewriteTime(o *liveObject) (time.Time, bool) {
 	if !p.hasMaxCompactionLag() {
 		return time.Time{}, false
@@ -175,8 +178,9 @@ func (p *planner) forcedRewriteTime(o *liveObject) (time.Time, bool) {
 	return since.Add(p.settings.MaxCompactionLag / 4), o.counts.DeadRecords > 0 || p.straddlesLogStart(o)
 }
 
-// erasureDeadline returns the time by which values superseded by a record must be removed to meet max.compaction.lag.ms. sealed
-// is when that record's segment was sealed. A long min.compaction.lag.ms postpones the deadline.
+// erasureDeadline returns the time by which values superseded by a record must be removed to meet
+// max.compaction.lag.ms. sealed is when that record's segment was sealed. A long min.compaction.lag.ms postpones the
+// deadline.
 func erasureDeadline(t config.Topic, sealed time.Time) time.Time {
 	quarter := t.MaxCompactionLag / 4
 	return sealed.Add(quarter).Add(max(2*quarter, t.MinCompactionLag))

@@ -74,7 +74,8 @@ func (c *Compactor) Status(tp cluster.TopicPartition) (Status, bool) {
 	case !cleaner.Enabled || cleaner.Threads == 0:
 		is(Disabled, time.Time{}, "log.cleaner.enable is false, or log.cleaner.threads is 0")
 	case failure != nil && !running:
-		is(WaitingAfterError, c.cfg.Now().Add(max(retryIn, 0)), fmt.Sprintf("%s failed and is tried again: %v", failure.During, failure.Err))
+		is(WaitingAfterError, c.cfg.Now().Add(max(retryIn, 0)),
+			fmt.Sprintf("%s failed and is tried again: %v", failure.During, failure.Err))
 	case s.Activity == "":
 		is(Starting, time.Time{}, "the partition waits for its first turn on this leader")
 	case summary.RemoteEnd > s.Indexed && slices.Contains([]Activity{NoObjects, Clean, TooLittleIsDead}, s.Activity):
@@ -106,8 +107,8 @@ func (c *Compactor) erasureIsUrgent(t *partitionTask, summary catalog.Summary, s
 	return !deadline.IsZero() && deadline.Sub(c.cfg.Now()) <= settings.MaxCompactionLag/2
 }
 
-// erasureOverdue returns by how much the partition has missed max.compaction.lag.ms. Records that are not indexed yet are assumed
-// to supersede older values. A new leader has a grace period of half the lag to index them.
+// erasureOverdue returns by how much the partition has missed max.compaction.lag.ms. Records that are not indexed yet
+// are assumed to supersede older values. A new leader has a grace period of half the lag to index them.
 func (c *Compactor) erasureOverdue(t *partitionTask, summary catalog.Summary, out planSummary) time.Duration {
 	settings := t.replica.Settings()
 	if settings.MaxCompactionLag == config.Forever {

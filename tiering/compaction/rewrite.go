@@ -52,7 +52,8 @@ func (t *workerTurn) rewrite(ctx context.Context, j rewriteJob) error {
 	}
 	t.setActivity(Rewriting, "rewriting offsets %d to %d, because %s", r.span.Base, r.span.End-1, j.reason)
 	if err := r.run(ctx); err != nil {
-		if summary, _ := t.cfg.Catalog.Summary(t.task.tp); summary.LogStart >= r.inputs[0].End || !t.replica.Settings().TierCompacted {
+		if summary, _ := t.cfg.Catalog.Summary(t.task.tp); summary.LogStart >= r.inputs[0].End ||
+			!t.replica.Settings().TierCompacted {
 			return errors.Join(errObsolete, err)
 		}
 		return fmt.Errorf("rewrite offsets %d to %d: %w", r.span.Base, r.span.End-1, err)
@@ -290,7 +291,13 @@ func (r *rewrite) swap(ctx context.Context, summary request.ObjectSummary) (err 
 	if err := r.cfg.ConfirmRewrite(ctx, location.Object{Key: r.span.Key, Bytes: summary.ObjectBytes}); err != nil {
 		return errors.Join(err, r.cfg.Ownership.Delete(ctx, r.span.Key))
 	}
-	req := request.SwapSegments{Partition: r.task.tp, LeaderEpoch: r.task.epoch, Output: r.span.ID, Object: summary, FilteredAt: r.s.position}
+	req := request.SwapSegments{
+		Partition:   r.task.tp,
+		LeaderEpoch: r.task.epoch,
+		Output:      r.span.ID,
+		Object:      summary,
+		FilteredAt:  r.s.position,
+	}
 	for i := range r.inputs {
 		req.Inputs = append(req.Inputs, r.inputs[i].ID)
 	}
@@ -313,13 +320,14 @@ func (r *rewrite) recordStats(bytes int64) {
 	r.counts.rewrites.Add(1)
 	r.counts.records.Add(r.filter.dropped)
 	r.counts.removed.Add(max(0, before-bytes))
-	r.cfg.Logger.Debug("objects compacted", "topic", r.replica.Topic(), "partition", r.task.tp.Partition, "reason", r.job.reason.String(),
+	r.cfg.Logger.Debug("objects compacted",
+		"topic", r.replica.Topic(), "partition", r.task.tp.Partition, "reason", r.job.reason.String(),
 		"base_offset", r.span.Base, "end_offset", r.span.End, "objects", len(r.inputs), "records_removed", r.filter.dropped,
 		"bytes_before", before, "bytes_after", bytes)
 }
 
-// reindex updates the key index with the record counts of the rewritten object. It removes the dropped keys first. After a crash
-// between the two steps, the index still has the ids of the input objects, which triggers a rebuild.
+// reindex updates the key index with the record counts of the rewritten object. It removes the dropped keys first.
+// After a crash between the two steps, the index still has the ids of the input objects, which triggers a rebuild.
 func (r *rewrite) reindex(id cluster.SegmentID, bytes int64) error {
 	if err := r.forget.Commit(); err != nil {
 		return err

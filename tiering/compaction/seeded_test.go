@@ -79,7 +79,12 @@ func runSeed(w *world, seed uint64) {
 		case 3:
 			lose.Store(rng.Int64N(8))
 		case 4:
-			w.store.Add(faultstore.Rule{Class: objstore.ErrUnavailable, From: rng.IntN(5), Count: 1 + rng.IntN(3), AfterEffect: true})
+			w.store.Add(faultstore.Rule{
+				Class:       objstore.ErrUnavailable,
+				From:        rng.IntN(5),
+				Count:       1 + rng.IntN(3),
+				AfterEffect: true,
+			})
 		case 5:
 			w.set(func(s *config.Topic) { s.TierCompacted = false })
 			w.pass(time.Duration(rng.IntN(3000)) * time.Millisecond)
@@ -105,7 +110,8 @@ func runSeed(w *world, seed uint64) {
 		require.Empty(w.t, w.waste())
 		require.Zero(w.t, s.Tombstones)
 	}
-	require.LessOrEqual(w.t, float64(s.DeadBytes), w.replica.Settings().MinCleanableDirtyRatio*2/3*float64(s.LiveBytes+s.DeadBytes))
+	require.LessOrEqual(w.t, float64(s.DeadBytes),
+		w.replica.Settings().MinCleanableDirtyRatio*2/3*float64(s.LiveBytes+s.DeadBytes))
 }
 
 // ours reports whether a request comes from the compactor.
@@ -127,7 +133,8 @@ func writeAtRandom(w *world, rng *rand.Rand, keys int) {
 	}
 	var records []string
 	for range 1 + rng.IntN(6)*rng.IntN(4) {
-		key, value := fmt.Sprint("k", rng.IntN(1+rng.IntN(keys))), fmt.Sprint("=", w.end, strings.Repeat("v", rng.IntN(200)))
+		key := fmt.Sprint("k", rng.IntN(1+rng.IntN(keys)))
+		value := fmt.Sprint("=", w.end, strings.Repeat("v", rng.IntN(200)))
 		switch n := rng.IntN(40); {
 		case n == 0:
 			key = ""

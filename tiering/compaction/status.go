@@ -18,9 +18,10 @@ const (
 
 // Activities in which compaction is waiting.
 const (
-	Starting          Activity = "starting"            // this leader has not examined the partition yet
-	Disabled          Activity = "disabled"            // log.cleaner.enable is false, or log.cleaner.threads is 0
-	Paused            Activity = "paused"              // paused by a recovery, or the metadata may be older than the store
+	Starting Activity = "starting" // this leader has not examined the partition yet
+	Disabled Activity = "disabled" // log.cleaner.enable is false, or log.cleaner.threads is 0
+	// paused by a recovery, or the metadata may be older than the store
+	Paused            Activity = "paused"
 	WaitingForUpload  Activity = "upload"              // the first rewrite needs more of the log in the store
 	Importing         Activity = "importing"           // the local log is still being uploaded
 	NoObjects         Activity = "no_objects"          // nothing has been uploaded yet

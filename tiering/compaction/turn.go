@@ -28,7 +28,8 @@ const (
 	rewriteToPlanTimeRatio = 20
 )
 
-// errObsolete ends work that a change to the partition has made unnecessary or impossible. It is not counted as a failure.
+// errObsolete ends work that a change to the partition has made unnecessary or impossible. It is not counted as a
+// failure.
 var errObsolete = errors.New("compaction was overtaken")
 
 // objectError is a failure to read an object.
@@ -43,7 +44,8 @@ func (e *objectError) Unwrap() error { return e.err }
 
 // damaged reports whether the object itself is missing or corrupt, as opposed to the store being unavailable.
 func (e *objectError) damaged() bool {
-	return errors.Is(e, segmentobject.ErrCorrupt) || errors.Is(e, objstore.ErrNotFound) || errors.Is(e, objstore.ErrRange) ||
+	return errors.Is(e, segmentobject.ErrCorrupt) || errors.Is(e, objstore.ErrNotFound) ||
+		errors.Is(e, objstore.ErrRange) ||
 		(errors.Is(e, io.ErrUnexpectedEOF) && !objstore.IsRetriable(e))
 }
 
@@ -90,7 +92,8 @@ func (t *workerTurn) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if t.task.held || t.cfg.rewritesPausedByRecovery(t.task.tp) { // the scheduler may not have seen the recovery's hold yet
+	// the scheduler may not have seen the recovery's hold yet
+	if t.task.held || t.cfg.rewritesPausedByRecovery(t.task.tp) {
 		t.waits = !t.s.indexRoom
 		return nil
 	}
@@ -118,7 +121,8 @@ func (t *workerTurn) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// requestUploadBeforeFirstRewrite requests the upload of the records below compactedBelow, which must precede the partition's first rewrite (X8).
+// requestUploadBeforeFirstRewrite requests the upload of the records below compactedBelow, which must precede the
+// partition's first rewrite (X8).
 func (t *workerTurn) requestUploadBeforeFirstRewrite() error {
 	below := t.task.compactedBelow
 	t.setActivity(WaitingForUpload, "the first rewrite waits until the records below offset %d are in the store", below)
@@ -132,8 +136,9 @@ func (t *workerTurn) requestUploadBeforeFirstRewrite() error {
 	return nil
 }
 
-// runRewrites runs jobs in order, until one fails or the time slice ends. The planner's snapshot may become stale meanwhile. That
-// is safe: this worker has exclusive use of the key index, and stale offsets only make a rewrite keep more records.
+// runRewrites runs jobs in order, until one fails or the time slice ends. The planner's snapshot may become stale
+// meanwhile. That is safe: this worker has exclusive use of the key index, and stale offsets only make a rewrite keep
+// more records.
 func (t *workerTurn) runRewrites(ctx context.Context, jobs []rewriteJob) error {
 	if len(jobs) == 0 {
 		return nil
@@ -153,7 +158,8 @@ func (t *workerTurn) runRewrites(ctx context.Context, jobs []rewriteJob) error {
 	return t.refreshPlanner()
 }
 
-// maxRewriteOutputBytes returns the largest rewrite output that fits in scratch space, allowing an extra fifth for its list of keys.
+// maxRewriteOutputBytes returns the largest rewrite output that fits in scratch space, allowing an extra fifth for its
+// list of keys.
 func (t *workerTurn) maxRewriteOutputBytes() int64 { return t.cfg.ScratchRoom() / 6 * 5 }
 
 // refreshPlanner rebuilds the planner from one snapshot of the catalog and from the key index.
@@ -276,7 +282,12 @@ func (t *workerTurn) indexObject(ctx context.Context, feed *keyindex.Feed, o *li
 		if e.Kind == segmentobject.KindEmptied {
 			continue
 		}
-		if err := feed.AddEntry(keyindex.Entry{Offset: e.Offset, Kind: keyIndexKinds[e.Kind], Key: e.Key, Bytes: e.Bytes}); err != nil {
+		if err := feed.AddEntry(keyindex.Entry{
+			Offset: e.Offset,
+			Kind:   keyIndexKinds[e.Kind],
+			Key:    e.Key,
+			Bytes:  e.Bytes,
+		}); err != nil {
 			return err
 		}
 	}
@@ -289,7 +300,12 @@ func (t *workerTurn) indexObject(ctx context.Context, feed *keyindex.Feed, o *li
 func (t *workerTurn) recordCleanPoint(ctx context.Context, point cluster.Offset) error {
 	t.setActivity(Recording, "recording that no record below offset %d has an older value", point)
 	before := t.s.summary
-	err := t.submit(ctx, request.RecordCleanPoint{Partition: t.task.tp, LeaderEpoch: t.task.epoch, Offset: point, Wait: t.s.tombstonePurgeDelay()})
+	err := t.submit(ctx, request.RecordCleanPoint{
+		Partition:   t.task.tp,
+		LeaderEpoch: t.task.epoch,
+		Offset:      point,
+		Wait:        t.s.tombstonePurgeDelay(),
+	})
 	if err != nil {
 		return fmt.Errorf("record the clean point %d: %w", point, err)
 	}

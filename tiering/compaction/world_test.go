@@ -144,7 +144,12 @@ func newWorld(t testing.TB) *world {
 }
 
 func (w *world) newIndex() *keyindex.Index {
-	index, err := keyindex.Open(keyindex.Config{FS: disktest.NewCrash(1), Dir: "/index", CacheBytes: 1 << 20, MemTableBytes: 256 << 10})
+	index, err := keyindex.Open(keyindex.Config{
+		FS:            disktest.NewCrash(1),
+		Dir:           "/index",
+		CacheBytes:    1 << 20,
+		MemTableBytes: 256 << 10,
+	})
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() { require.NoError(w.t, index.Close()) })
 	return index
@@ -208,7 +213,8 @@ func (w *world) live() (out []catalog.Segment) {
 
 // requests counts the compactor's requests to the store and to the catalog.
 func (w *world) requests() int {
-	return w.store.Calls(objstore.VerbGet) + w.store.Calls(objstore.VerbPut) + w.store.Calls(objstore.VerbHead) + len(w.catalog.Requests())
+	return w.store.Calls(objstore.VerbGet) + w.store.Calls(objstore.VerbPut) + w.store.Calls(objstore.VerbHead) +
+		len(w.catalog.Requests())
 }
 
 // write appends one batch, in a transaction of the producer unless that is 0. "k=v" is
@@ -323,7 +329,12 @@ func (w *world) upload(src segmentobject.Source) {
 	}
 	_, err = w.bucket.Put(ctx, span.Key, o, o.PutOptions())
 	require.NoError(w.t, err)
-	w.submit(request.StartSegment{Partition: tp, LeaderEpoch: w.epoch(), Span: span, Deadline: time.Now().Add(time.Minute)})
+	w.submit(request.StartSegment{
+		Partition:   tp,
+		LeaderEpoch: w.epoch(),
+		Span:        span,
+		Deadline:    time.Now().Add(time.Minute),
+	})
 	w.submit(request.PublishSegment{Partition: tp, LeaderEpoch: w.epoch(), ID: span.ID, Object: o.Summary()})
 	w.uploads[src.End] = src
 }

@@ -12,14 +12,17 @@ import (
 )
 
 // ErrAttached refuses whatever needs a tier of the cluster's own.
-var ErrAttached = errors.New("this cluster only reads another cluster's object store, because " + config.AttachURLKey + " is set")
+var ErrAttached = errors.New("this cluster only reads another cluster's object store, because " +
+	config.AttachURLKey + " is set")
 
 // ErrNotTheSource means that the store under remote.attach.url cannot be this cluster's source.
 var ErrNotTheSource = errors.New("check " + config.AttachURLKey)
 
-// ReadSource returns the owner of a store to which the cluster is attached, or wants to attach. It waits no longer than limit.
-// attachedLocation is the location id in the metadata, or "" before the first attachment.
-func ReadSource(ctx context.Context, store objstore.Store, clusterID, attachedLocation string, limit time.Duration) (Owner, error) {
+// ReadSource returns the owner of a store to which the cluster is attached, or wants to attach. It waits no longer than
+// limit. attachedLocation is the location id in the metadata, or "" before the first attachment.
+func ReadSource(
+	ctx context.Context, store objstore.Store, clusterID, attachedLocation string, limit time.Duration,
+) (Owner, error) {
 	owner, found, err := NewOwnership(OwnershipConfig{Store: store}).PeekOwner(ctx, limit)
 	switch where := store.Location(); {
 	case err != nil:
@@ -27,15 +30,18 @@ func ReadSource(ctx context.Context, store objstore.Store, clusterID, attachedLo
 	case !found:
 		return Owner{}, fmt.Errorf("%s has no object under owner/, so it is no cluster's tier; %w", where, ErrNotTheSource)
 	case owner.ClusterID == clusterID:
-		return owner, fmt.Errorf("%s is this cluster's own tier, and a store's owner never attaches; %w", where, ErrNotTheSource)
+		return owner, fmt.Errorf("%s is this cluster's own tier, and a store's owner never attaches; %w",
+			where, ErrNotTheSource)
 	case attachedLocation != "" && owner.LocationID != attachedLocation:
-		return owner, fmt.Errorf("%s has the location id %s, but this cluster is attached to %s; %w", where, owner.LocationID, attachedLocation, ErrNotTheSource)
+		return owner, fmt.Errorf("%s has the location id %s, but this cluster is attached to %s; %w",
+			where, owner.LocationID, attachedLocation, ErrNotTheSource)
 	}
 	return owner, nil
 }
 
-// CheckAttachment returns a *RefusedError if the node would mix a tier of its own with an attached store (attach A7). Call it before
-// anything else uses the store. A store that does not answer lets the node start, because every key names its location.
+// CheckAttachment returns a *RefusedError if the node would mix a tier of its own with an attached store (attach A7).
+// Call it before anything else uses the store. A store that does not answer lets the node start, because every key
+// names its location.
 func (g *Gate) CheckAttachment(ctx context.Context) error {
 	img := g.cfg.Metadata().Image()
 	attachedLocation := img.AttachedLocation()
@@ -43,8 +49,10 @@ func (g *Gate) CheckAttachment(ctx context.Context) error {
 		if attachedLocation == "" {
 			return nil
 		}
-		return &RefusedError{fmt.Errorf("this cluster is attached to another cluster's object store, and never gets a tier of its own: "+
-			"set %s in place of remote.store.url, or start a new cluster in empty directories", config.AttachURLKey)}
+		return &RefusedError{
+			fmt.Errorf("this cluster is attached to another cluster's object store, and never gets a tier of its own: "+
+				"set %s in place of remote.store.url, or start a new cluster in empty directories", config.AttachURLKey),
+		}
 	}
 	owns, err := g.ownsStore()
 	if err != nil {
@@ -86,7 +94,8 @@ func (c *Checker) sourceLocationID(ctx context.Context) (string, error) {
 func (c *Checker) compareAttachedStores(ctx context.Context, peerID cluster.BrokerID, peer brokerStoreInfo) error {
 	self := c.cfg.Mesh.Self().Node
 	if peer.Attached != c.cfg.Attached {
-		return fmt.Errorf("%w: only one of the nodes %d and %d has %s. Set it on all brokers or on none", ErrDifferentStores, self, peerID, config.AttachURLKey)
+		return fmt.Errorf("%w: only one of the nodes %d and %d has %s. Set it on all brokers or on none",
+			ErrDifferentStores, self, peerID, config.AttachURLKey)
 	}
 	own, err := c.sourceLocationID(ctx)
 	switch {

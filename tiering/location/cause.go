@@ -37,7 +37,8 @@ func (o *Ownership) ReadEarlierClaim(ctx context.Context, limit time.Duration) (
 	return earlier, nil
 }
 
-// FoundDiskCopyAtStart reports whether this process never got its claim because a copy of its disks had claimed the store.
+// FoundDiskCopyAtStart reports whether this process never got its claim because a copy of its disks had claimed the
+// store.
 func (o *Ownership) FoundDiskCopyAtStart() bool {
 	l := o.lease
 	l.mu.Lock()
@@ -45,7 +46,8 @@ func (o *Ownership) FoundDiskCopyAtStart() bool {
 	return errors.Is(l.lostErr, ErrClaimedByDiskCopy) && l.renewed.IsZero()
 }
 
-// ForeignOwnerError returns ErrOwnedByOtherCluster if the last read of the owner object showed another owner, or else nil.
+// ForeignOwnerError returns ErrOwnedByOtherCluster if the last read of the owner object showed another owner, or else
+// nil.
 func (o *Ownership) ForeignOwnerError() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()

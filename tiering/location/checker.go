@@ -31,7 +31,8 @@ type Broker struct {
 	Unfenced bool
 }
 
-// CheckerConfig configures a Checker. NewChecker does not call the function fields, so it may run before the metadata is opened.
+// CheckerConfig configures a Checker. NewChecker does not call the function fields, so it may run before the metadata
+// is opened.
 type CheckerConfig struct {
 	Mesh  *peer.Mesh
 	Store objstore.Store
@@ -78,7 +79,12 @@ type Checker struct {
 
 // NewChecker returns a Checker, which immediately starts serving other brokers' store comparison requests.
 func NewChecker(cfg CheckerConfig) *Checker {
-	c := &Checker{cfg: cfg, wake: make(chan struct{}, 1), comparisons: map[cluster.BrokerID]brokerComparison{}, changed: make(chan struct{})}
+	c := &Checker{
+		cfg:         cfg,
+		wake:        make(chan struct{}, 1),
+		comparisons: map[cluster.BrokerID]brokerComparison{},
+		changed:     make(chan struct{}),
+	}
 	c.doubts = map[cluster.BrokerID]doubt{}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.registerHandlers()
@@ -147,7 +153,8 @@ func (c *Checker) nextComparisonTimer() <-chan time.Time {
 	return time.After(time.Until(next))
 }
 
-// runDueStoreComparisons compares object stores with every broker that is new, has restarted, or is due for another comparison.
+// runDueStoreComparisons compares object stores with every broker that is new, has restarted, or is due for another
+// comparison.
 func (c *Checker) runDueStoreComparisons(ctx context.Context) {
 	others := c.cfg.Others()
 	var comparing sync.WaitGroup
@@ -158,7 +165,8 @@ func (c *Checker) runDueStoreComparisons(ctx context.Context) {
 		return !slices.ContainsFunc(others, func(b Broker) bool { return b.Node == id })
 	})
 	for _, b := range others {
-		if f, known := c.comparisons[b.Node]; !known || f.broker.Epoch != b.Epoch || (!f.due.IsZero() && !time.Now().Before(f.due)) {
+		if f, known := c.comparisons[b.Node]; !known || f.broker.Epoch != b.Epoch ||
+			(!f.due.IsZero() && !time.Now().Before(f.due)) {
 			comparing.Go(func() { c.recordComparison(b, c.compareStoreWithPeer(ctx, b.Endpoint)) })
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// ErrClaimedByDiskCopy means that another process with this broker's identity uses the location. One of the two processes runs
-// on a copy of the other's disks.
+// ErrClaimedByDiskCopy means that another process with this broker's identity uses the location. One of the two
+// processes runs on a copy of the other's disks.
 var ErrClaimedByDiskCopy = errors.New("a copy of this broker's disks uses the object store")
 
 // ErrClaimUncertain means that this process cannot currently rule out that another process uses the location. The
@@ -54,7 +54,8 @@ func DecodeClaim(key string, b []byte) (Claim, error) {
 	}
 	switch {
 	case c.Format > formatVersion:
-		return Claim{}, fmt.Errorf("%q has format %d, this release knows %d: %w", key, c.Format, formatVersion, manifest.ErrVersion)
+		return Claim{}, fmt.Errorf("%q has format %d, this release knows %d: %w",
+			key, c.Format, formatVersion, manifest.ErrVersion)
 	case c.Format != formatVersion, c.ClusterID == "", c.Number == 0, c.Number > manifest.CounterMax, c.Incarnation == "",
 		c.IntervalMs < 0, c.IntervalMs > math.MaxInt32: // such an interval could cancel the wait before a takeover
 		return Claim{}, &manifest.CorruptError{Key: key, Reason: "not a claim object"}
@@ -112,7 +113,8 @@ func mergeClaimRecords(record, mirror []byte) []byte {
 	}
 	for location, incarnations := range m.Incarnations {
 		known := r.Incarnations[location]
-		r.Incarnations[location] = append(known, slices.DeleteFunc(incarnations, func(s string) bool { return slices.Contains(known, s) })...)
+		r.Incarnations[location] = append(known,
+			slices.DeleteFunc(incarnations, func(s string) bool { return slices.Contains(known, s) })...)
 	}
 	merged, err := json.Marshal(r)
 	if err != nil {

@@ -18,7 +18,9 @@ type unconditional struct {
 	delay time.Duration
 }
 
-func (u unconditional) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (u unconditional) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	time.Sleep(u.delay)
 	o.IfAbsent = false
 	return u.Store.Put(ctx, key, body, o)

@@ -28,9 +28,12 @@ func (o *Ownership) readOwner(ctx context.Context, key string) (Owner, error) {
 	}
 	condition := "if no other cluster uses this bucket and prefix"
 	if len(former) == 0 {
-		former = []Owner{{ClusterID: o.cfg.ClusterID, LocationID: "<name of the folder beside owner/, or any new name if there is none>"}}
+		former = []Owner{{
+			ClusterID: o.cfg.ClusterID, LocationID: "<name of the folder beside owner/, or any new name if there is none>",
+		}}
 	} else if o.cfg.ClusterID != "" && former[0].ClusterID != o.cfg.ClusterID {
-		err, condition = fmt.Errorf("%w: %w", ErrOwnedByOtherCluster, err), "if that cluster is lost and `strandline tier recover` is to bring it back"
+		err, condition = fmt.Errorf("%w: %w", ErrOwnedByOtherCluster, err),
+			"if that cluster is lost and `strandline tier recover` is to bring it back"
 	}
 	for i := range former {
 		former[i].Generation, _ = strconv.ParseUint(path.Base(key), 10, 64) // latestOwnerKey has checked the digits
@@ -38,7 +41,9 @@ func (o *Ownership) readOwner(ctx context.Context, key string) (Owner, error) {
 			former[i].ClusterID = "<cluster.id in meta.properties of the cluster that wrote the data>"
 		}
 	}
-	return Owner{}, o.corruptErrorWithRemedy(err, fmt.Sprintf("restore the object from a backup; or, %s, overwrite it with %s", condition, suggestedOwnerJSON(former)))
+	return Owner{}, o.corruptErrorWithRemedy(err,
+		fmt.Sprintf("restore the object from a backup; or, %s, overwrite it with %s",
+			condition, suggestedOwnerJSON(former)))
 }
 
 // readClaim reads a claim object. A damaged claim is an error, because it may be the
@@ -50,7 +55,10 @@ func (o *Ownership) readClaim(ctx context.Context, key string) (Claim, error) {
 	}
 	c, err := DecodeClaim(key, b)
 	if errors.Is(err, manifest.ErrCorrupt) {
-		err = o.corruptErrorWithRemedy(err, "make sure that no copy of this broker's disks runs or has used the store since this broker last did, then delete that object")
+		err = o.corruptErrorWithRemedy(
+			err,
+			"make sure that no copy of this broker's disks runs or has used the store since this broker last did, then delete that object",
+		)
 	}
 	return c, err
 }
@@ -58,5 +66,11 @@ func (o *Ownership) readClaim(ctx context.Context, key string) (Claim, error) {
 // corruptErrorWithRemedy gives a *manifest.CorruptError a remedy that objstore.Remedy finds.
 func (o *Ownership) corruptErrorWithRemedy(corrupt error, remedy string) error {
 	where := o.cfg.Store.Location()
-	return &objstore.Error{Op: objstore.VerbGet, Endpoint: where.Endpoint, Bucket: where.Bucket, Class: corrupt, Remedy: remedy}
+	return &objstore.Error{
+		Op:       objstore.VerbGet,
+		Endpoint: where.Endpoint,
+		Bucket:   where.Bucket,
+		Class:    corrupt,
+		Remedy:   remedy,
+	}
 }

@@ -31,7 +31,11 @@ func TestRemedyForADamagedOwnerWorks(t *testing.T) {
 		require.ErrorIs(t, err, manifest.ErrCorrupt)
 		require.Contains(t, objstore.Remedy(err), "folder beside owner/")
 
-		o := NewOwnership(OwnershipConfig{Store: store, ClusterID: "ours", Expected: func() string { return before.Location }})
+		o := NewOwnership(OwnershipConfig{
+			Store:     store,
+			ClusterID: "ours",
+			Expected:  func() string { return before.Location },
+		})
 		_, err = o.Check(t.Context())
 		require.ErrorIs(t, err, manifest.ErrCorrupt)
 		_, content, found := strings.Cut(objstore.Remedy(err), "overwrite it with ")

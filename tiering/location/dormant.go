@@ -8,7 +8,8 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// Dormant reports whether the store is unused and unclaimed (O5). An Ownership that has woken never becomes dormant again.
+// Dormant reports whether the store is unused and unclaimed (O5). An Ownership that has woken never becomes dormant
+// again.
 func (o *Ownership) Dormant() bool {
 	select {
 	case <-o.awake:
@@ -30,8 +31,9 @@ func (o *Ownership) LayoutForReading(ctx context.Context) (manifest.Layout, erro
 	return o.Check(ctx)
 }
 
-// wakeIfUsed wakes a dormant Ownership if the metadata depends on the store, or if this cluster has claimed it: in an earlier
-// run, or on another broker. An owner object that cannot be read is no reason to wake, because nothing needs the store.
+// wakeIfUsed wakes a dormant Ownership if the metadata depends on the store, or if this cluster has claimed it: in an
+// earlier run, or on another broker. An owner object that cannot be read is no reason to wake, because nothing needs
+// the store.
 func (o *Ownership) wakeIfUsed(ctx context.Context) {
 	if !o.Dormant() {
 		return
@@ -69,8 +71,8 @@ func (o *Ownership) awaitUse(ctx context.Context) bool {
 	}
 }
 
-// ensureClaimRecord writes an empty claim record if there is none. A broker without a claim needs the file too, because an
-// operator removes it to tell the next start that the disks were restored.
+// ensureClaimRecord writes an empty claim record if there is none. A broker without a claim needs the file too, because
+// an operator removes it to tell the next start that the disks were restored.
 func (o *Ownership) ensureClaimRecord() error {
 	cfg := o.lease.cfg
 	if cfg.Load == nil || cfg.Save == nil {

@@ -54,7 +54,12 @@ func TestAnotherClustersStoreWakesNothing(t *testing.T) {
 		store := mem.New()
 		_, err := NewOwnership(OwnershipConfig{Store: store, ClusterID: "theirs"}).Check(t.Context())
 		require.NoError(t, err)
-		o := NewOwnership(OwnershipConfig{Store: store, ClusterID: "ours", Needed: func() bool { return false }, Lease: LeaseConfig{Interval: time.Second}})
+		o := NewOwnership(OwnershipConfig{
+			Store:     store,
+			ClusterID: "ours",
+			Needed:    func() bool { return false },
+			Lease:     LeaseConfig{Interval: time.Second},
+		})
 		o.Start()
 		time.Sleep(time.Minute)
 		require.True(t, o.Dormant())

@@ -78,8 +78,8 @@ func (f Files) removeMirrorsOfReplacedDisk() {
 	}
 }
 
-// ForgetRestoredClaims removes remote-claim.json after a metadata repair, unless a log directory mirrors it. The outdated file
-// would make this broker's own later claims look like those of a process on a copy of its disks.
+// ForgetRestoredClaims removes remote-claim.json after a metadata repair, unless a log directory mirrors it. The
+// outdated file would make this broker's own later claims look like those of a process on a copy of its disks.
 func (f Files) ForgetRestoredClaims() error {
 	if f.hasClaimMirror() {
 		return nil
@@ -137,8 +137,14 @@ func (f Files) readStoreRecord() (objstore.Location, error) {
 		return l, &RefusedError{fmt.Errorf("%s: %w", name, err)}
 	}
 	if err := json.Unmarshal(data, &l); err != nil {
-		return l, &RefusedError{fmt.Errorf(
-			"%s is damaged: %w (the next start writes it again: make sure that remote.store.url names the store that this node last used, and run: rm %s)", name, err, name)}
+		return l, &RefusedError{
+			fmt.Errorf(
+				"%s is damaged: %w (the next start writes it again: make sure that remote.store.url names the store that this node last used, and run: rm %s)",
+				name,
+				err,
+				name,
+			),
+		}
 	}
 	return l, nil
 }

@@ -43,8 +43,9 @@ type Config struct {
 	Logger            *slog.Logger
 }
 
-// Gate decides whether a broker may upload to and delete from its object store. It combines the metadata, the store's ownership,
-// and the check that all brokers share one store. At startup, call InitOwnership, Verify and Start, in this order.
+// Gate decides whether a broker may upload to and delete from its object store. It combines the metadata, the store's
+// ownership, and the check that all brokers share one store. At startup, call InitOwnership, Verify and Start, in this
+// order.
 type Gate struct {
 	*Checker
 	cfg         Config
@@ -108,15 +109,16 @@ func (g *Gate) ForgetClaimsOfReplacedDisk() {
 	}
 }
 
-// Start compares the stores now, and again whenever a broker joins or restarts. The first topic that uses the store wakes a
-// dormant Ownership.
+// Start compares the stores now, and again whenever a broker joins or restarts. The first topic that uses the store
+// wakes a dormant Ownership.
 func (g *Gate) Start() {
 	g.Checker.Start(func() bool { return g.ownership.MayDelete() == nil })
 	g.unsubscribe = g.cfg.Metadata().Subscribe(func(_ *image.Image, d *image.Delta) {
 		if d.Meta || len(d.Brokers) > 0 {
 			g.Wake()
 		}
-		if g.ownership.Dormant() && slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool { return usesStore(c.Topic()) }) {
+		if g.ownership.Dormant() &&
+			slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool { return usesStore(c.Topic()) }) {
 			g.ownership.wake()
 		}
 	})

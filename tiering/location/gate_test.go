@@ -28,7 +28,8 @@ import (
 type oneSegment struct{ watch.Catalog }
 
 func segmentKey(prefix string) string {
-	return manifest.Layout{Store: objstore.Location{Prefix: prefix}, Location: "loc"}.SegmentKey(cluster.TopicPartition{}, 0, cluster.SegmentID{})
+	return manifest.Layout{Store: objstore.Location{Prefix: prefix}, Location: "loc"}.SegmentKey(cluster.TopicPartition{},
+		0, cluster.SegmentID{})
 }
 
 func (oneSegment) DeletedTopics() []catalog.DeletedTopic { return nil }
@@ -72,7 +73,13 @@ func newFiles() Files {
 func newGate(t *testing.T, files Files, store objstore.Store) *Gate {
 	mesh := peer.New(memnet.New().Host("a"), peer.Identity{})
 	t.Cleanup(func() { require.NoError(t, mesh.Close()) })
-	g := New(Config{Files: files, Mesh: mesh, Store: store, Logger: files.Logger, Metadata: func() Metadata { return lone{} }})
+	g := New(Config{
+		Files:    files,
+		Mesh:     mesh,
+		Store:    store,
+		Logger:   files.Logger,
+		Metadata: func() Metadata { return lone{} },
+	})
 	g.InitOwnership("ours")
 	return g
 }
@@ -157,10 +164,12 @@ func TestWhichTopicsWantTheTier(t *testing.T) {
 	g := &Gate{cfg: Config{Broker: config.Broker{TierByDefault: true}}}
 	require.True(t, g.wantsTier(request.NewTopic{Name: "t"}))
 	require.False(t, g.wantsTier(request.NewTopic{Name: "__consumer_offsets"}))
-	require.False(t, g.wantsTier(request.NewTopic{Name: "t", Configs: map[string]string{image.RemoteStorageEnableKey: "false"}}))
+	require.False(t,
+		g.wantsTier(request.NewTopic{Name: "t", Configs: map[string]string{image.RemoteStorageEnableKey: "false"}}))
 	g.cfg.Broker.TierByDefault = false
 	require.False(t, g.wantsTier(request.NewTopic{Name: "t"}))
-	require.True(t, g.wantsTier(request.NewTopic{Name: "t", Configs: map[string]string{image.RemoteStorageEnableKey: " TRUE"}}))
+	require.True(t,
+		g.wantsTier(request.NewTopic{Name: "t", Configs: map[string]string{image.RemoteStorageEnableKey: " TRUE"}}))
 }
 
 func TestAReplacedMetadataDiskIsNoRemovedClaimRecord(t *testing.T) {

@@ -23,7 +23,9 @@ type lateStore struct {
 	held []func()
 }
 
-func (s *lateStore) Put(ctx context.Context, key string, b objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (s *lateStore) Put(
+	ctx context.Context, key string, b objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if strings.Contains(key, "broker-") {
@@ -51,7 +53,13 @@ func TestPutWithoutAnAnswerIsNotACopy(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					store, d := faultstore.New(mem.New(), 1), &testDisk{}
 					before(t, store, d)
-					failed := store.Add(faultstore.Rule{Verb: objstore.VerbPut, From: i / 2, Count: 1, Class: objstore.ErrStalled, AfterEffect: i%2 == 0})
+					failed := store.Add(faultstore.Rule{
+						Verb:        objstore.VerbPut,
+						From:        i / 2,
+						Count:       1,
+						Class:       objstore.ErrStalled,
+						AfterEffect: i%2 == 0,
+					})
 					p := runOn(t, store, d)
 					after(12 * leaseTick)
 					require.Equal(t, 1, failed())

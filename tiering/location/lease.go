@@ -33,7 +33,8 @@ const (
 // releaseTimeout bounds the request that releases the claim at a clean shutdown.
 const releaseTimeout = 2 * time.Second
 
-// LeaseConfig configures the periodic claim renewal, which ensures that only one process per broker deletes in the store (O2).
+// LeaseConfig configures the periodic claim renewal, which ensures that only one process per broker deletes in the
+// store (O2).
 type LeaseConfig struct {
 	// Interval is the time between renewals, each of which costs one small PUT and one LIST. Zero disables the lease,
 	// for programs that only read.
@@ -154,19 +155,22 @@ func (o *Ownership) Close(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	// End the lease before releasing the claim. A successor that finds a released claim deletes at once, so MayDelete must
-	// already fail here (O2).
+	// End the lease before releasing the claim. A successor that finds a released claim deletes at once, so MayDelete
+	// must already fail here (O2).
 	l.mu.Lock()
 	l.state = leaseEnded
 	l.mu.Unlock()
 	l.mine.Released = true
 	if err := o.putClaim(ctx, &l.mine, false); err != nil {
-		o.cfg.Logger.Info("the object store could not be told that this broker stops; deletions will wait a little after the next start", "error", err)
+		o.cfg.Logger.Info(
+			"the object store could not be told that this broker stops; deletions will wait a little after the next start",
+			"error", err)
 	}
 	return nil
 }
 
-// Lost returns a channel that is closed when another process is found to hold the claim to the location (ErrClaimedByDiskCopy).
+// Lost returns a channel that is closed when another process is found to hold the claim to the location
+// (ErrClaimedByDiskCopy).
 func (o *Ownership) Lost() <-chan struct{} { return o.lease.lost }
 
 // MayDelete returns nil if this process holds a valid claim, and so may delete objects and write manifests. Otherwise
@@ -295,8 +299,8 @@ func (o *Ownership) acquireOrRenewLease(ctx context.Context, location string) er
 	return err
 }
 
-// evaluateClaims reads this broker's highest-numbered claim and decides whether to supersede it, wait or give up. A PUT can
-// succeed without a response, so that claim may be this process's own, or a delayed write from an earlier process.
+// evaluateClaims reads this broker's highest-numbered claim and decides whether to supersede it, wait or give up. A PUT
+// can succeed without a response, so that claim may be this process's own, or a delayed write from an earlier process.
 func (o *Ownership) evaluateClaims(ctx context.Context, location string) error {
 	l := o.lease
 	record, err := o.loadClaimRecord()
@@ -363,13 +367,24 @@ func (o *Ownership) startWatching(c Claim) {
 	l, now := o.lease, time.Now()
 	l.watch = claimWatch{seen: c, since: now, beganMs: now.UnixMilli()}
 	o.setState(leaseWatching)
-	o.cfg.Logger.Info("the process that used the object store before has not said that it stopped; nothing is deleted there until it has been silent for a while",
-		"store", o.cfg.Store.Location(), "claim", c.Number, "incarnation", c.Incarnation, "wait", l.takeoverWait())
+	o.cfg.Logger.Info(
+		"the process that used the object store before has not said that it stopped; nothing is deleted there until it has been silent for a while",
+		"store",
+		o.cfg.Store.Location(),
+		"claim",
+		c.Number,
+		"incarnation",
+		c.Incarnation,
+		"wait",
+		l.takeoverWait(),
+	)
 }
 
 // acquireClaim writes a claim that supersedes before, which may be nil. Deletions then
 // wait for deleteDelay.
-func (o *Ownership) acquireClaim(ctx context.Context, location string, record claimRecord, before *Claim, deleteDelay time.Duration) error {
+func (o *Ownership) acquireClaim(
+	ctx context.Context, location string, record claimRecord, before *Claim, deleteDelay time.Duration,
+) error {
 	l := o.lease
 	number := uint64(1)
 	if before != nil {
@@ -381,8 +396,8 @@ func (o *Ownership) acquireClaim(ctx context.Context, location string, record cl
 	if err != nil {
 		return err
 	}
-	// Record this process on disk before its claim can reach the store. After a crash in between, the next start would find
-	// a claim of an unknown process, take it for a copy of the disks, and refuse the store.
+	// Record this process on disk before its claim can reach the store. After a crash in between, the next start would
+	// find a claim of an unknown process, take it for a copy of the disks, and refuse the store.
 	if l.cfg.Save != nil {
 		if err := l.cfg.Save(b); err != nil {
 			return fmt.Errorf("record the claim to the object store: %w", err)
@@ -403,7 +418,8 @@ func (o *Ownership) acquireClaim(ctx context.Context, location string, record cl
 		}
 		return o.handleNewClaim(ctx, last, record.Incarnations[location])
 	}
-	// If the previous holder renewed its claim meanwhile, delay deletions: it will only see the new claim at its next renewal.
+	// If the previous holder renewed its claim meanwhile, delay deletions: it will only see the new claim at its next
+	// renewal.
 	if before != nil && !before.Released && deleteDelay == 0 {
 		again, err := o.readClaim(ctx, o.claimKey(before.Number))
 		if err != nil || again.Renewals != before.Renewals {
@@ -426,8 +442,8 @@ func (o *Ownership) extendClaim(ctx context.Context) error {
 	l := o.lease
 	began := time.Now()
 	l.mine.Renewals++
-	// Write first, then look for a higher claim. A successor writes its claim, and then reads this one again. So either this
-	// process sees the successor, or the successor sees this renewal and delays its deletions (O2).
+	// Write first, then look for a higher claim. A successor writes its claim, and then reads this one again. So either
+	// this process sees the successor, or the successor sees this renewal and delays its deletions (O2).
 	if err := o.putClaim(ctx, &l.mine, false); err != nil {
 		return err
 	}
@@ -490,11 +506,20 @@ func (o *Ownership) loseLease(v claimDecision, other *Claim) {
 	if v == claimLive {
 		how = "is in use"
 	}
-	err := fmt.Errorf("%w: %s of cluster %s %s by another process of broker %d (claim %d, incarnation %s); nothing is uploaded or deleted by this one",
-		ErrClaimedByDiskCopy, where, o.cfg.ClusterID, how, l.cfg.Broker, other.Number, other.Incarnation)
+	err := fmt.Errorf(
+		"%w: %s of cluster %s %s by another process of broker %d (claim %d, incarnation %s); nothing is uploaded or deleted by this one",
+		ErrClaimedByDiskCopy,
+		where,
+		o.cfg.ClusterID,
+		how,
+		l.cfg.Broker,
+		other.Number,
+		other.Incarnation,
+	)
 	recovered := other.ClusterID != o.cfg.ClusterID
 	if recovered {
-		err = fmt.Errorf("%w: cluster %s has recovered from %s; nothing is uploaded or deleted by this broker", ErrOwnedByOtherCluster, other.ClusterID, where)
+		err = fmt.Errorf("%w: cluster %s has recovered from %s; nothing is uploaded or deleted by this broker",
+			ErrOwnedByOtherCluster, other.ClusterID, where)
 	}
 	l.mu.Lock()
 	l.state, l.lostErr = leaseLost, err
@@ -504,10 +529,22 @@ func (o *Ownership) loseLease(v claimDecision, other *Claim) {
 		o.cfg.Logger.Error(err.Error(), "remedy", "stop this cluster, and send its clients to the other")
 		return
 	}
-	o.cfg.Logger.Error("a copy of this broker's disks seems to run beside it, or to have run since it stopped, on the same object store: this broker uploads and deletes nothing there until it is started again",
-		"cluster.id", o.cfg.ClusterID, "node.id", l.cfg.Broker, "store", where, "claim", other.Number, "incarnation", other.Incarnation,
-		"remedy", "keep one of the two: stop the other for good; if this one is kept, stop it too, remove remote-claim.json from its metadata.log.dir and start it again. "+
-			"If a whole cluster was restored from a backup, do that on every broker, and then run `strandline tier recover --execute`")
+	o.cfg.Logger.Error(
+		"a copy of this broker's disks seems to run beside it, or to have run since it stopped, on the same object store: this broker uploads and deletes nothing there until it is started again",
+		"cluster.id",
+		o.cfg.ClusterID,
+		"node.id",
+		l.cfg.Broker,
+		"store",
+		where,
+		"claim",
+		other.Number,
+		"incarnation",
+		other.Incarnation,
+		"remedy",
+		"keep one of the two: stop the other for good; if this one is kept, stop it too, remove remote-claim.json from its metadata.log.dir and start it again. "+
+			"If a whole cluster was restored from a backup, do that on every broker, and then run `strandline tier recover --execute`",
+	)
 }
 
 func (o *Ownership) loadClaimRecord() (claimRecord, error) {
@@ -585,11 +622,12 @@ func (o *Ownership) writeClaim(ctx context.Context, c *Claim, ifAbsent bool) err
 	if err != nil {
 		return err
 	}
-	_, err = o.cfg.Store.Put(ctx, fmt.Sprintf("%s%020d", o.claimPrefixOf(c.Broker), c.Number), objstore.NewBytesBody(b), objstore.PutOptions{
-		IfAbsent:    ifAbsent,
-		CRC32C:      objstore.CRC32C(b),
-		HasCRC:      true,
-		ContentType: "application/json",
-	})
+	_, err = o.cfg.Store.Put(ctx, fmt.Sprintf("%s%020d", o.claimPrefixOf(c.Broker), c.Number), objstore.NewBytesBody(b),
+		objstore.PutOptions{
+			IfAbsent:    ifAbsent,
+			CRC32C:      objstore.CRC32C(b),
+			HasCRC:      true,
+			ContentType: "application/json",
+		})
 	return err
 }

@@ -58,14 +58,23 @@ func TestWatching(t *testing.T) {
 	stopped := seen
 	stopped.Released = true
 	for name, looks := range map[string][]look{
-		"silent":                    {{time.Second, &seen, claimMayBeLive}, {quiet, &seen, claimMayBeLive}, {quiet + 1, &seen, claimFree}},
-		"one late request":          {{quiet - 1, renewed(8), claimMayBeLive}, {quiet + 1, renewed(8), claimMayBeLive}, {2*quiet - 1, renewed(8), claimMayBeLive}, {2 * quiet, renewed(8), claimFree}},
-		"renewed":                   {{time.Second, renewed(8), claimMayBeLive}, {2 * time.Second, renewed(9), claimLive}},
-		"renewed often in a moment": {{time.Second, renewed(20), claimMayBeLive}, {2 * time.Second, renewed(21), claimLive}},
-		"released":                  {{time.Second, &stopped, claimFree}},
-		"a higher one":              {{time.Second, &Claim{Number: 4, Incarnation: "y"}, claimTakenOver}},
-		"a higher one, released":    {{time.Second, &Claim{Number: 4, Incarnation: "y", Released: true}, claimTakenOver}},
-		"emptied":                   {{quiet, nil, claimMayBeLive}, {quiet + 1, nil, claimFree}},
+		"silent": {
+			{time.Second, &seen, claimMayBeLive}, {quiet, &seen, claimMayBeLive}, {quiet + 1, &seen, claimFree},
+		},
+		"one late request": {
+			{quiet - 1, renewed(8), claimMayBeLive},
+			{quiet + 1, renewed(8), claimMayBeLive},
+			{2*quiet - 1, renewed(8), claimMayBeLive},
+			{2 * quiet, renewed(8), claimFree},
+		},
+		"renewed": {{time.Second, renewed(8), claimMayBeLive}, {2 * time.Second, renewed(9), claimLive}},
+		"renewed often in a moment": {
+			{time.Second, renewed(20), claimMayBeLive}, {2 * time.Second, renewed(21), claimLive},
+		},
+		"released":               {{time.Second, &stopped, claimFree}},
+		"a higher one":           {{time.Second, &Claim{Number: 4, Incarnation: "y"}, claimTakenOver}},
+		"a higher one, released": {{time.Second, &Claim{Number: 4, Incarnation: "y", Released: true}, claimTakenOver}},
+		"emptied":                {{quiet, nil, claimMayBeLive}, {quiet + 1, nil, claimFree}},
 	} {
 		w := claimWatch{seen: seen, since: began}
 		for i, l := range looks {
@@ -79,7 +88,10 @@ func TestClaimObjects(t *testing.T) {
 	c, err := DecodeClaim("k", []byte(good))
 	require.NoError(t, err)
 	require.Equal(t, Claim{1, "c", 2, 3, "x", 4, true, 5, 0, image.HistoryPoint{}}, c)
-	for _, bad := range []string{"", "{}", "[]", `{"format":1,"clusterId":"c","number":3}`, `{"format":1,"clusterId":"c","incarnation":"x"}`, good[:40]} {
+	for _, bad := range []string{
+		"", "{}", "[]", `{"format":1,"clusterId":"c","number":3}`,
+		`{"format":1,"clusterId":"c","incarnation":"x"}`, good[:40],
+	} {
 		_, err := DecodeClaim("k", []byte(bad))
 		require.ErrorIs(t, err, manifest.ErrCorrupt, bad)
 	}
@@ -211,7 +223,9 @@ func (p *testProcess) requireRefused(t *testing.T) {
 	require.ErrorIs(t, err, ErrClaimedByDiskCopy)
 	lines := p.errorLines()
 	require.Len(t, lines, 1)
-	for _, word := range []string{"copy of this broker's disks", "cluster.id=ours", "node.id=5", "remedy=", "remote-claim.json"} {
+	for _, word := range []string{
+		"copy of this broker's disks", "cluster.id=ours", "node.id=5", "remedy=", "remote-claim.json",
+	} {
 		require.Contains(t, lines[0], word)
 	}
 	select {
@@ -490,7 +504,9 @@ func (s *pausedStore) pause(on bool) {
 	s.paused = on
 }
 
-func (s *pausedStore) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (s *pausedStore) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	s.mu.Lock()
 	paused := s.paused
 	s.mu.Unlock()

@@ -66,7 +66,8 @@ func (c *Checker) MayDelete(ctx context.Context) error {
 func (c *Checker) IsResponsibleForSweeps() bool {
 	// The lowest broker's answer usually settles it, so that not every broker asks every other.
 	others := c.cfg.Others()
-	if i := slices.IndexFunc(others, func(b Broker) bool { return b.Unfenced }); i >= 0 && others[i].Node < c.cfg.Mesh.Self().Node {
+	if i := slices.IndexFunc(others, func(b Broker) bool { return b.Unfenced }); i >= 0 &&
+		others[i].Node < c.cfg.Mesh.Self().Node {
 		if d, _ := c.fetchStoreInfo(c.ctx, others[i].Endpoint); d.Holds {
 			return false
 		}

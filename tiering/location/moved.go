@@ -57,7 +57,8 @@ func checkStoreHasLiveSegments(ctx context.Context, store objstore.Store, c watc
 		}
 	}
 	if bad > 0 {
-		return fmt.Errorf("%w: %d of %d live remote segments are missing or have the wrong size, for example %s", errIncompleteCopy, bad, total, example)
+		return fmt.Errorf("%w: %d of %d live remote segments are missing or have the wrong size, for example %s",
+			errIncompleteCopy, bad, total, example)
 	}
 	return nil
 }
@@ -91,7 +92,9 @@ func (r relocatedCatalog) FindOffset(tp cluster.TopicPartition, o cluster.Offset
 	return r.relocateResult(r.Catalog.FindOffset(tp, o))
 }
 
-func (r relocatedCatalog) FindTimestamp(tp cluster.TopicPartition, ts int64, from cluster.Offset) (catalog.Segment, bool, error) {
+func (r relocatedCatalog) FindTimestamp(
+	tp cluster.TopicPartition, ts int64, from cluster.Offset,
+) (catalog.Segment, bool, error) {
 	return r.relocateResult(r.Catalog.FindTimestamp(tp, ts, from))
 }
 
@@ -111,7 +114,9 @@ func (r relocatedCatalog) Segments(tp cluster.TopicPartition, from cluster.Offse
 	return r.relocateAll(r.Catalog.Segments(tp, from))
 }
 
-func (r relocatedCatalog) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalog.Summary, []catalog.Segment, error) {
+func (r relocatedCatalog) Snapshot(
+	tp cluster.TopicPartition, from cluster.Offset,
+) (catalog.Summary, []catalog.Segment, error) {
 	sum, segments, err := r.Catalog.Snapshot(tp, from)
 	for i, s := range segments {
 		segments[i] = r.relocate(s)

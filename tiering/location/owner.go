@@ -46,7 +46,8 @@ func DecodeOwner(key string, b []byte) (Owner, error) {
 	}
 	switch {
 	case o.Format > formatVersion:
-		return Owner{}, fmt.Errorf("%q has format %d, this release knows %d: %w", key, o.Format, formatVersion, manifest.ErrVersion)
+		return Owner{}, fmt.Errorf("%q has format %d, this release knows %d: %w",
+			key, o.Format, formatVersion, manifest.ErrVersion)
 	case o.Format != formatVersion, o.ClusterID == "", o.Generation == 0, o.Generation > manifest.CounterMax,
 		objstore.ValidateKey(o.LocationID) != nil, strings.Contains(o.LocationID, "/"):
 		return Owner{}, &manifest.CorruptError{Key: key, Reason: "not an owner object"}
@@ -58,8 +59,8 @@ func DecodeOwner(key string, b []byte) (Owner, error) {
 type OwnershipConfig struct {
 	Store     objstore.Store
 	ClusterID string
-	// Expected returns the location id of the catalog's segments, or "" if there are none. If there are some, a store without an
-	// owner object is assumed to have been emptied, and is claimed again under that id. Expected may be nil.
+	// Expected returns the location id of the catalog's segments, or "" if there are none. If there are some, a store
+	// without an owner object is assumed to have been emptied, and is claimed again under that id. Expected may be nil.
 	Expected func() string
 	// LastWriter returns the cluster id and generation of a location's latest snapshot,
 	// or the zero Owner if it has none. Nil: snapshots are not read.
@@ -111,7 +112,13 @@ func NewOwnership(cfg OwnershipConfig) *Ownership {
 		copy(id[:], sum[:])
 		id[0] &= 0x7f // the name must not start with a dash
 	}
-	o := &Ownership{cfg: cfg, lease: newLease(cfg.Lease), newLocation: id.String(), awake: make(chan struct{}), checkLock: make(chan struct{}, 1)}
+	o := &Ownership{
+		cfg:         cfg,
+		lease:       newLease(cfg.Lease),
+		newLocation: id.String(),
+		awake:       make(chan struct{}),
+		checkLock:   make(chan struct{}, 1),
+	}
 	o.wake = sync.OnceFunc(func() { close(o.awake) })
 	if cfg.Needed == nil {
 		o.wake()
@@ -126,8 +133,9 @@ func (o *Ownership) Location() (string, bool) {
 	return o.owner.LocationID, o.owner.LocationID != ""
 }
 
-// Check verifies that this process may upload to the location (O1, O2), and returns the location's key layout. It claims a
-// location that has no owner. A recent successful check is cached. To delete objects, the caller must also check MayDelete.
+// Check verifies that this process may upload to the location (O1, O2), and returns the location's key layout. It
+// claims a location that has no owner. A recent successful check is cached. To delete objects, the caller must also
+// check MayDelete.
 func (o *Ownership) Check(ctx context.Context) (manifest.Layout, error) {
 	o.wake()
 	layout, err := o.checkOwner(ctx)
@@ -188,13 +196,23 @@ func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {
 func (o *Ownership) validateOwner(before, now Owner) error {
 	where := o.cfg.Store.Location()
 	if now.ClusterID != o.cfg.ClusterID {
-		return fmt.Errorf("%w: %s was claimed by cluster %s and holds its data, this is cluster %s; if that cluster is lost, `strandline tier recover` brings its topics back; "+
-			"otherwise give this cluster a bucket or prefix of its own in remote.store.url",
-			ErrOwnedByOtherCluster, where, now.ClusterID, o.cfg.ClusterID)
+		return fmt.Errorf(
+			"%w: %s was claimed by cluster %s and holds its data, this is cluster %s; if that cluster is lost, `strandline tier recover` brings its topics back; "+
+				"otherwise give this cluster a bucket or prefix of its own in remote.store.url",
+			ErrOwnedByOtherCluster,
+			where,
+			now.ClusterID,
+			o.cfg.ClusterID,
+		)
 	}
 	if before.Generation != 0 && (before.Generation != now.Generation || before.LocationID != now.LocationID) {
-		return fmt.Errorf("%w: %s was taken over (generation %d, was %d when this broker started); stop this broker if it runs on a copy of the disks",
-			ErrOwnedByOtherCluster, where, now.Generation, before.Generation)
+		return fmt.Errorf(
+			"%w: %s was taken over (generation %d, was %d when this broker started); stop this broker if it runs on a copy of the disks",
+			ErrOwnedByOtherCluster,
+			where,
+			now.Generation,
+			before.Generation,
+		)
 	}
 	return nil
 }
@@ -229,12 +247,26 @@ func (o *Ownership) proposeOwner(ctx context.Context) (Owner, error) {
 	}
 	claim := former[0]
 	if claim.ClusterID != o.cfg.ClusterID {
-		return Owner{}, fmt.Errorf("%w: %s holds a cluster's data in the folder %s, but no owner object; if it is an unfinished copy, finish it; "+
-			"if that cluster is lost, create the object %s with %s and run `strandline tier recover`; otherwise give this cluster a bucket or prefix of its own in remote.store.url",
-			ErrOwnedByOtherCluster, o.cfg.Store.Location(), claim.LocationID, o.ownerKey(claim.Generation), suggestedOwnerJSON(former))
+		return Owner{},
+			fmt.Errorf(
+				"%w: %s holds a cluster's data in the folder %s, but no owner object; if it is an unfinished copy, finish it; "+
+					"if that cluster is lost, create the object %s with %s and run `strandline tier recover`; otherwise give this cluster a bucket or prefix of its own in remote.store.url",
+				ErrOwnedByOtherCluster,
+				o.cfg.Store.Location(),
+				claim.LocationID,
+				o.ownerKey(claim.Generation),
+				suggestedOwnerJSON(former),
+			)
 	}
-	o.cfg.Logger.Error("the store has lost the object that says whose it is, and perhaps more: someone emptied it, or part of it; it is claimed again",
-		"store", o.cfg.Store.Location(), "location", claim.LocationID, "remedy", "restore the bucket from a copy; segments that are missing cannot be read")
+	o.cfg.Logger.Error(
+		"the store has lost the object that says whose it is, and perhaps more: someone emptied it, or part of it; it is claimed again",
+		"store",
+		o.cfg.Store.Location(),
+		"location",
+		claim.LocationID,
+		"remedy",
+		"restore the bucket from a copy; segments that are missing cannot be read",
+	)
 	return claim, nil
 }
 

@@ -97,7 +97,11 @@ func TestEmptiedStoreIsClaimedAgain(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, before, after)
 		empty()
-		restarted := NewOwnership(OwnershipConfig{Store: store, ClusterID: "ours", Expected: func() string { return before.Location }})
+		restarted := NewOwnership(OwnershipConfig{
+			Store:     store,
+			ClusterID: "ours",
+			Expected:  func() string { return before.Location },
+		})
 		after, err = restarted.Check(ctx)
 		require.NoError(t, err)
 		require.Equal(t, before, after)

@@ -59,22 +59,30 @@ func (c *Checker) sharingTestObjectKey(token cluster.UUID) string {
 
 func (c *Checker) registerHandlers() {
 	const scope = peer.Controller | peer.InterBroker
-	peer.Handle(c.cfg.Mesh, methodDescribe, scope, func(ctx context.Context, _ peer.Identity, _ struct{}) (brokerStoreInfo, error) {
-		holds := c.holds.Load()
-		info := brokerStoreInfo{Store: c.cfg.Store.Location(), Admitted: holds != nil, Holds: holds != nil && (*holds)(), Attached: c.cfg.Attached}
-		if info.Attached {
-			ctx, cancel := context.WithTimeout(ctx, describeTimeout/2)
-			defer cancel()
-			info.SourceID, _ = c.sourceLocationID(ctx) // without it, the caller asks again
-		}
-		return info, nil
-	})
-	peer.Handle(c.cfg.Mesh, methodReadTestObject, scope, func(ctx context.Context, _ peer.Identity, token cluster.UUID) (bool, error) {
-		return c.findsTestObject(ctx, c.sharingTestObjectKey(token))
-	})
-	peer.Handle(c.cfg.Mesh, methodFindObjects, scope, func(ctx context.Context, _ peer.Identity, s search) (searchResult, error) {
-		return c.searchOwnStore(ctx, s)
-	})
+	peer.Handle(c.cfg.Mesh, methodDescribe, scope,
+		func(ctx context.Context, _ peer.Identity, _ struct{}) (brokerStoreInfo, error) {
+			holds := c.holds.Load()
+			info := brokerStoreInfo{
+				Store:    c.cfg.Store.Location(),
+				Admitted: holds != nil,
+				Holds:    holds != nil && (*holds)(),
+				Attached: c.cfg.Attached,
+			}
+			if info.Attached {
+				ctx, cancel := context.WithTimeout(ctx, describeTimeout/2)
+				defer cancel()
+				info.SourceID, _ = c.sourceLocationID(ctx) // without it, the caller asks again
+			}
+			return info, nil
+		})
+	peer.Handle(c.cfg.Mesh, methodReadTestObject, scope,
+		func(ctx context.Context, _ peer.Identity, token cluster.UUID) (bool, error) {
+			return c.findsTestObject(ctx, c.sharingTestObjectKey(token))
+		})
+	peer.Handle(c.cfg.Mesh, methodFindObjects, scope,
+		func(ctx context.Context, _ peer.Identity, s search) (searchResult, error) {
+			return c.searchOwnStore(ctx, s)
+		})
 }
 
 // findsTestObject reports whether this broker's store has the key. A bucket may list a new object that it does not
@@ -107,7 +115,8 @@ func mayBeSameStore(a, b objstore.Location) bool {
 	return a.Scheme == b.Scheme && (!a.IsBucket() || (a.Bucket == b.Bucket && a.Prefix == b.Prefix))
 }
 
-// compareStoreWithPeer tests whether another broker shares this broker's store, by writing a test object and asking that broker to read it.
+// compareStoreWithPeer tests whether another broker shares this broker's store, by writing a test object and asking
+// that broker to read it.
 func (c *Checker) compareStoreWithPeer(ctx context.Context, to peer.Endpoint) storeComparison {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()

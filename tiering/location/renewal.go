@@ -18,7 +18,9 @@ const renewalWarningInterval = 10 * time.Minute
 type renewalError struct{ cause error }
 
 func (e *renewalError) Error() string {
-	return fmt.Sprintf("nothing is deleted and no manifest is written, because the claim to the object store cannot be renewed: %v; %s", e.cause, e.remedy())
+	return fmt.Sprintf(
+		"nothing is deleted and no manifest is written, because the claim to the object store cannot be renewed: %v; %s",
+		e.cause, e.remedy())
 }
 
 func (e *renewalError) Is(target error) bool { return target == ErrClaimUncertain }
@@ -34,8 +36,9 @@ func (e *renewalError) remedy() string {
 	return "mend the cause, and deletions resume by themselves"
 }
 
-// RenewalFailure returns an error with a remedy once renewals have failed for a whole lease duration, and nil after a renewal
-// succeeds. ErrClaimedByDiskCopy and waiting for an earlier process do not count as failures. It sends no request.
+// RenewalFailure returns an error with a remedy once renewals have failed for a whole lease duration, and nil after a
+// renewal succeeds. ErrClaimedByDiskCopy and waiting for an earlier process do not count as failures. It sends no
+// request.
 func (o *Ownership) RenewalFailure() error {
 	l := o.lease
 	l.mu.Lock()
@@ -65,7 +68,8 @@ func (o *Ownership) renewalFailed(cause error) {
 		o.cfg.Logger.Debug("the claim to the object store was not renewed", "error", cause)
 		return
 	}
-	o.cfg.Logger.Warn("the claim to the object store cannot be renewed; nothing is deleted there and no manifest is written",
+	o.cfg.Logger.Warn(
+		"the claim to the object store cannot be renewed; nothing is deleted there and no manifest is written",
 		"store", o.cfg.Store.Location(), "attempts", failures, "error", cause, "remedy", failure.remedy())
 }
 

@@ -54,12 +54,14 @@ func (a searchAnswer) problem() error {
 	case a.err != nil:
 		return fmt.Errorf("%w: asking node %d: %w", ErrUnconfirmed, a.node, a.err)
 	case !a.HasNew:
-		return fmt.Errorf("%w: node %d does not find a new object. Check where remote.store.url leads on both nodes", ErrUnconfirmed, a.node)
+		return fmt.Errorf("%w: node %d does not find a new object. Check where remote.store.url leads on both nodes",
+			ErrUnconfirmed, a.node)
 	}
 	return nil
 }
 
-// MayRepair tries ConfirmRepair with a test object. Call it before the upload, so that nothing large goes to a wrong store.
+// MayRepair tries ConfirmRepair with a test object. Call it before the upload, so that nothing large goes to a wrong
+// store.
 func (c *Checker) MayRepair(ctx context.Context, old Object) error {
 	if len(c.cfg.Others()) == 0 {
 		return nil
@@ -67,8 +69,8 @@ func (c *Checker) MayRepair(ctx context.Context, old Object) error {
 	return c.withTestObject(ctx, func(_ cluster.UUID, test Object) error { return c.ConfirmRepair(ctx, test, old) })
 }
 
-// ConfirmRepair returns nil if an uploaded object may replace one that this broker has found bad (S6). Another broker must
-// find the upload. No broker may have the old object without it, because that broker's copy may be intact.
+// ConfirmRepair returns nil if an uploaded object may replace one that this broker has found bad (S6). Another broker
+// must find the upload. No broker may have the old object without it, because that broker's copy may be intact.
 func (c *Checker) ConfirmRepair(ctx context.Context, uploaded, old Object) error {
 	if len(c.cfg.Others()) == 0 {
 		return nil
@@ -129,8 +131,8 @@ func (c *Checker) ConfirmRewrite(ctx context.Context, uploaded Object) error {
 	return err
 }
 
-// awaitMajority returns nil if another broker finds the object, and those that have it outnumber those that lack it. It also
-// returns nil if no other broker is unfenced. It does not wait for answers that cannot change the outcome.
+// awaitMajority returns nil if another broker finds the object, and those that have it outnumber those that lack it. It
+// also returns nil if no other broker is unfenced. It does not wait for answers that cannot change the outcome.
 func (c *Checker) awaitMajority(ctx context.Context, uploaded Object) error {
 	answers, pending := c.searchOnUnfencedBrokers(search{New: uploaded})
 	var found, missed int
@@ -155,8 +157,8 @@ func (c *Checker) awaitMajority(ctx context.Context, uploaded Object) error {
 	return problem
 }
 
-// searchOnUnfencedBrokers asks the other unfenced brokers in parallel. The channel gets one answer for each. The calls outlive
-// a caller that has heard enough, because a cancelled call would close its connection.
+// searchOnUnfencedBrokers asks the other unfenced brokers in parallel. The channel gets one answer for each. The calls
+// outlive a caller that has heard enough, because a cancelled call would close its connection.
 func (c *Checker) searchOnUnfencedBrokers(s search) (_ <-chan searchAnswer, asked int) {
 	brokers := c.otherUnfencedBrokers()
 	answers := make(chan searchAnswer, len(brokers))

@@ -67,7 +67,9 @@ func TestWhoConfirmsAReplacement(t *testing.T) {
 					case 'f':
 						b.fenced.Store(true)
 					case 'S', 'C': // no listener has this scope, so the method is unserved
-						peer.Handle(b.mesh, "tier.find", 0, func(context.Context, peer.Identity, struct{}) (bool, error) { return false, nil })
+						peer.Handle(b.mesh, "tier.find", 0, func(context.Context, peer.Identity, struct{}) (bool, error) {
+							return false, nil
+						})
 					}
 				}
 				check := func(allowed bool, err error) {

@@ -62,7 +62,8 @@ func (g *Gate) wantsBucketWritePath(t request.NewTopic) bool {
 	if value, set := t.Configs[config.WritePathKey]; set {
 		return isBucketWritePath(value)
 	}
-	return g.cfg.Broker.TopicDefaults(g.cfg.Metadata().Image().WithRegisteredTopicDefaults(g.cfg.Broker.Static)).Bucket && !cluster.IsInternalTopic(t.Name)
+	return g.cfg.Broker.TopicDefaults(g.cfg.Metadata().Image().WithRegisteredTopicDefaults(g.cfg.Broker.Static)).Bucket &&
+		!cluster.IsInternalTopic(t.Name)
 }
 
 func isBucketWritePath(value string) bool { return strings.TrimSpace(value) == config.WritePathBucket }
@@ -78,8 +79,8 @@ func (g *Gate) awaitTieringVerdict(ctx context.Context, wanted bool) (string, er
 	}
 }
 
-// tieringUnavailableReason returns why topics cannot become tiered, or "" if they can. It waits for the comparison of the
-// brokers' stores only if wanted is set.
+// tieringUnavailableReason returns why topics cannot become tiered, or "" if they can. It waits for the comparison of
+// the brokers' stores only if wanted is set.
 func (g *Gate) tieringUnavailableReason(ctx context.Context, wanted bool) (string, error) {
 	if g.cfg.Broker.Store.Attached {
 		return ErrAttached.Error(), nil

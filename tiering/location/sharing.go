@@ -13,7 +13,8 @@ import (
 const (
 	// startCheckTimeout bounds how long a hanging store or broker delays a start.
 	startCheckTimeout = 2 * time.Second
-	// mayTierTimeout bounds how long a request to tier the cluster's first topic waits for the brokers to compare their stores.
+	// mayTierTimeout bounds how long a request to tier the cluster's first topic waits for the brokers to compare their
+	// stores.
 	mayTierTimeout = 3 * time.Second
 )
 
@@ -160,7 +161,8 @@ func (c *Checker) MayTier(ctx context.Context) error {
 	}
 }
 
-// MayUpload returns an error if an unfenced broker uses a different store, or if sharing the store is still unproved (S3).
+// MayUpload returns an error if an unfenced broker uses a different store, or if sharing the store is still unproved
+// (S3).
 func (c *Checker) MayUpload() error {
 	t := c.tallyComparisons(isUnfenced)
 	if t.different == nil && t.shared == 0 {

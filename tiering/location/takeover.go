@@ -58,7 +58,8 @@ func (o *Ownership) ForeignClaims(ctx context.Context) (Claims, error) {
 		for i := len(keys) - 1; i >= 0; i-- {
 			c, err := o.readClaim(ctx, keys[i])
 			if errors.Is(err, manifest.ErrCorrupt) {
-				return nil, fmt.Errorf("the claim %s is damaged; make sure that its broker is stopped for good, and delete the object", keys[i])
+				return nil, fmt.Errorf(
+					"the claim %s is damaged; make sure that its broker is stopped for good, and delete the object", keys[i])
 			} else if err != nil {
 				return nil, err
 			}
@@ -91,8 +92,13 @@ func (o *Ownership) AwaitClaimsExpired(ctx context.Context, onPoll func(left tim
 				changes[id]++
 			}
 			if changes[id] >= renewalsProvingLiveness {
-				return nil, fmt.Errorf("%w: broker %d of cluster %s renews its claim to %s. Stop every broker of that cluster, or recover from a copy that `strandline tier move` makes",
-					ErrInUse, id, c.ClusterID, o.cfg.Store.Location())
+				return nil, fmt.Errorf(
+					"%w: broker %d of cluster %s renews its claim to %s. Stop every broker of that cluster, or recover from a copy that `strandline tier move` makes",
+					ErrInUse,
+					id,
+					c.ClusterID,
+					o.cfg.Store.Location(),
+				)
 			}
 		}
 		seen = now
@@ -121,15 +127,17 @@ func (o *Ownership) TakeOver(ctx context.Context, previousOwner Owner, expiredCl
 			return err
 		}
 	}
-	// Read the claims again after superseding them. A broker that renewed between the wait and that write has a valid lease,
-	// and may be deleting. One that renews later finds the higher claim and stops.
+	// Read the claims again after superseding them. A broker that renewed between the wait and that write has a valid
+	// lease, and may be deleting. One that renews later finds the higher claim and stops.
 	now, err := o.ForeignClaims(ctx)
 	if err != nil {
 		return err
 	}
 	for id, c := range now {
 		if c.Claim != expiredClaims[id].Claim {
-			return fmt.Errorf("%w: broker %d of cluster %s has just woken up. Stop every broker of that cluster, and try again", ErrInUse, id, c.ClusterID)
+			return fmt.Errorf(
+				"%w: broker %d of cluster %s has just woken up. Stop every broker of that cluster, and try again",
+				ErrInUse, id, c.ClusterID)
 		}
 	}
 	err = o.PutOwner(ctx, Owner{LocationID: previousOwner.LocationID, Generation: previousOwner.Generation + 1})

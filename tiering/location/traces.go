@@ -65,7 +65,8 @@ func (o *Ownership) inferOwners(ctx context.Context) (owners []Owner, _ error) {
 	for _, folder := range folders {
 		var owner Owner
 		if o.cfg.LastWriter != nil {
-			if owner, err = o.cfg.LastWriter(ctx, o.cfg.Store, manifest.Layout{Store: o.cfg.Store.Location(), Location: folder}); err != nil {
+			if owner, err = o.cfg.LastWriter(ctx, o.cfg.Store,
+				manifest.Layout{Store: o.cfg.Store.Location(), Location: folder}); err != nil {
 				return nil, err
 			}
 		}
@@ -78,7 +79,11 @@ func (o *Ownership) inferOwners(ctx context.Context) (owners []Owner, _ error) {
 				owner.ClusterID = o.cfg.ClusterID
 			}
 		}
-		owner = Owner{ClusterID: cmp.Or(owner.ClusterID, unknownCluster), LocationID: folder, Generation: max(1, owner.Generation)}
+		owner = Owner{
+			ClusterID:  cmp.Or(owner.ClusterID, unknownCluster),
+			LocationID: folder,
+			Generation: max(1, owner.Generation),
+		}
 		if owner.ClusterID == o.cfg.ClusterID {
 			return []Owner{owner}, nil
 		}
@@ -99,7 +104,11 @@ func (o *Ownership) formerOwners(ctx context.Context) ([]Owner, error) {
 	if before.LocationID == "" {
 		return o.inferOwners(ctx)
 	}
-	return []Owner{{ClusterID: o.cfg.ClusterID, LocationID: before.LocationID, Generation: max(1, before.Generation)}}, nil
+	return []Owner{{
+		ClusterID:  o.cfg.ClusterID,
+		LocationID: before.LocationID,
+		Generation: max(1, before.Generation),
+	}}, nil
 }
 
 // suggestedOwnerJSON returns the JSON of an owner object for an operator to write, with an alternative for each owner.

@@ -22,7 +22,8 @@ func snapshotOf(owner Owner) func(context.Context, objstore.Store, manifest.Layo
 func putSegment(t *testing.T, store objstore.Store, location string) {
 	t.Helper()
 	layout := manifest.Layout{Store: store.Location(), Location: location}
-	overwrite(t, store, layout.SegmentKey(cluster.TopicPartition{Topic: cluster.TopicID{1}}, 0, cluster.SegmentID{1}), "x")
+	overwrite(t, store, layout.SegmentKey(cluster.TopicPartition{Topic: cluster.TopicID{1}}, 0, cluster.SegmentID{1}),
+		"x")
 }
 
 func TestRemedyForALostOwnerLeadsToATakeover(t *testing.T) {
@@ -78,7 +79,8 @@ func TestOwnDataWithoutAnOwnerIsClaimedAgain(t *testing.T) {
 func TestBundlesHideNoDataAndAreNoData(t *testing.T) {
 	store := mem.New()
 	for i := range searchListingsMax*searchKeysPerListing + 1 {
-		overwrite(t, store, fmt.Sprintf("%s20200101T0000/1-00000000000000ab-%010d", manifest.BundlePrefix(store.Location()), i), "x")
+		overwrite(t, store,
+			fmt.Sprintf("%s20200101T0000/1-00000000000000ab-%010d", manifest.BundlePrefix(store.Location()), i), "x")
 	}
 	o := NewOwnership(OwnershipConfig{Store: store, ClusterID: "new"})
 	folders, err := o.dataFolders(t.Context())

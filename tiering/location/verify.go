@@ -51,7 +51,11 @@ func (g *Gate) Verify(ctx context.Context) error {
 		err = g.checkOwner(ctx, live)
 	}
 	if errors.Is(err, errStoreUnreachable) {
-		g.cfg.Logger.Warn("the store under the new remote.store.endpoint does not answer; whether it holds the remote segments is not known yet", "err", err)
+		g.cfg.Logger.Warn(
+			"the store under the new remote.store.endpoint does not answer; whether it holds the remote segments is not known yet",
+			"err",
+			err,
+		)
 		return nil
 	} else if err != nil {
 		return &RefusedError{err}
@@ -59,8 +63,8 @@ func (g *Gate) Verify(ctx context.Context) error {
 	if before == here {
 		return nil
 	}
-	// Record the new address only after the checks have passed. The next start would otherwise see no change of address, and
-	// skip the comparison that this one failed or could not make.
+	// Record the new address only after the checks have passed. The next start would otherwise see no change of address,
+	// and skip the comparison that this one failed or could not make.
 	data, err := json.Marshal(here)
 	if err != nil {
 		return err
@@ -96,7 +100,9 @@ func (g *Gate) expectedLocation() string {
 var errStoreUnreachable = errors.New("the store does not answer")
 
 // compareStores fails unless the configured store (here) is the previous store (before) or a complete copy.
-func (g *Gate) compareStores(ctx context.Context, before, here objstore.Location, segmentsByLocation map[string]int64) error {
+func (g *Gate) compareStores(
+	ctx context.Context, before, here objstore.Location, segmentsByLocation map[string]int64,
+) error {
 	segments := int64(0)
 	for _, count := range segmentsByLocation {
 		segments += count
@@ -126,8 +132,15 @@ func (g *Gate) compareStores(ctx context.Context, before, here objstore.Location
 	if !g.cfg.Broker.Store.Explicit {
 		configured = "not set, which means " + configured
 	}
-	return fmt.Errorf("%s is %s, but %d live remote segments are in %s (location %s): %s, or delete their topics first, or give a new node log.dirs, metadata.log.dir and remote.cache.dir of its own",
-		key, configured, segments, before, strings.Join(slices.Sorted(maps.Keys(segmentsByLocation)), ", "), remedy)
+	return fmt.Errorf(
+		"%s is %s, but %d live remote segments are in %s (location %s): %s, or delete their topics first, or give a new node log.dirs, metadata.log.dir and remote.cache.dir of its own",
+		key,
+		configured,
+		segments,
+		before,
+		strings.Join(slices.Sorted(maps.Keys(segmentsByLocation)), ", "),
+		remedy,
+	)
 }
 
 // checkMovedStoreIsComplete accepts a store with the right owner object if it has every live segment.
@@ -137,17 +150,22 @@ func (g *Gate) checkMovedStoreIsComplete(ctx context.Context, before objstore.Lo
 	case err == nil:
 		g.cfg.Logger.Info("the tier has moved; the new store has every live remote segment", "from", before, "to", here)
 	case !errors.Is(err, errIncompleteCopy):
-		return fmt.Errorf("remote.store.url is %s, and the copy there cannot be checked: %w; start again when the store works, or %s", here, err, revertHint)
+		return fmt.Errorf(
+			"remote.store.url is %s, and the copy there cannot be checked: %w; start again when the store works, or %s",
+			here, err, revertHint)
 	case g.cfg.Files.AcceptsLoss():
-		g.cfg.Logger.Error("the tier has moved without some segments; reads of them fail", "from", before, "to", here, "err", err)
+		g.cfg.Logger.Error("the tier has moved without some segments; reads of them fail",
+			"from", before, "to", here, "err", err)
 	default:
-		return g.cfg.Files.WithAcceptLossHint(fmt.Errorf("remote.store.url is %s, but %w. Finish the copy with %s, or %s", here, err, moveCommand(before, here), revertHint))
+		return g.cfg.Files.WithAcceptLossHint(fmt.Errorf("remote.store.url is %s, but %w. Finish the copy with %s, or %s",
+			here, err, moveCommand(before, here), revertHint))
 	}
 	return nil
 }
 
 func moveCommand(from, to objstore.Location) string {
-	return fmt.Sprintf("`strandline tier move %s %s` (add this server's --config and --set flags)", storeURL(from), storeURL(to))
+	return fmt.Sprintf("`strandline tier move %s %s` (add this server's --config and --set flags)",
+		storeURL(from), storeURL(to))
 }
 
 func storeURL(l objstore.Location) string {
@@ -166,8 +184,11 @@ func (g *Gate) checkOwner(ctx context.Context, segmentsByLocation map[string]int
 		return fmt.Errorf("%w: %w", errStoreUnreachable, err)
 	}
 	if _, known := segmentsByLocation[owner.LocationID]; !known && !g.cfg.Files.AcceptsLoss() {
-		return g.cfg.Files.WithAcceptLossHint(fmt.Errorf("remote.store.url is %s, which does not hold the cluster's remote segments: "+
-			"mount the shared folder, give this node the remote.store settings of the others, or copy the tier to a shared store with `strandline tier move`", g.cfg.Store.Location()))
+		return g.cfg.Files.WithAcceptLossHint(
+			fmt.Errorf("remote.store.url is %s, which does not hold the cluster's remote segments: "+
+				"mount the shared folder, give this node the remote.store settings of the others, or copy the tier to a shared store with `strandline tier move`",
+				g.cfg.Store.Location()),
+		)
 	}
 	return nil
 }

@@ -15,7 +15,8 @@ const (
 	PartitionsMax = 500_000
 	// ConfigsMax bounds the configs of a topic.
 	ConfigsMax = 1 << 10
-	// EpochMax and CounterMax leave room for a cluster to go on counting. CounterMax is for offsets, generations and producer ids.
+	// EpochMax and CounterMax leave room for a cluster to go on counting. CounterMax is for offsets, generations and
+	// producer ids.
 	EpochMax   = 1 << 30
 	CounterMax = 1 << 62
 )
@@ -28,7 +29,8 @@ const (
 
 var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{0,249}$`)
 
-// CheckTopicName returns an error if a stored name cannot be a topic's. An empty name passes, and means that it is unknown.
+// CheckTopicName returns an error if a stored name cannot be a topic's. An empty name passes, and means that it is
+// unknown.
 func CheckTopicName(name string) error {
 	if !topicName.MatchString(name) || name == "." || name == ".." {
 		return fmt.Errorf("%.60q is not a topic name", name)
@@ -44,8 +46,9 @@ func CheckRange[T ~int | ~int32 | ~int64](what string, value, low, high T) error
 	return nil
 }
 
-// WriterEpoch returns the leader epoch that wrote m, or NoLeaderEpoch if its version only serves to outrank other manifests.
-// That is so for a deleted topic's last manifest, and for those that supersede a damaged manifest with such a version.
+// WriterEpoch returns the leader epoch that wrote m, or NoLeaderEpoch if its version only serves to outrank other
+// manifests. That is so for a deleted topic's last manifest, and for those that supersede a damaged manifest with such
+// a version.
 func (m *Manifest) WriterEpoch() cluster.LeaderEpoch {
 	if m.LeaderEpoch > EpochMax {
 		return cluster.NoLeaderEpoch
@@ -93,16 +96,19 @@ func (l Layout) checkManifest(key string, m *Manifest) error {
 	)
 	var end cluster.Offset
 	for _, r := range m.Runs {
-		err = cmp.Or(err, l.checkKey(m.Partition, RunObject, r.Key), CheckRange("a run's end offset", r.End, end+1, CounterMax))
+		err = cmp.Or(err, l.checkKey(m.Partition, RunObject, r.Key),
+			CheckRange("a run's end offset", r.End, end+1, CounterMax))
 		end = r.End
 	}
 	if len(m.Segments) > 0 {
-		err = cmp.Or(err, CheckRange("the end offset of the first segment after the runs", m.Segments[0].End, end+1, CounterMax))
+		err = cmp.Or(err,
+			CheckRange("the end offset of the first segment after the runs", m.Segments[0].End, end+1, CounterMax))
 	}
 	return err
 }
 
-// checkRun checks a run of the partition against its reference. The references' end offsets rise, so no run is listed twice.
+// checkRun checks a run of the partition against its reference. The references' end offsets rise, so no run is listed
+// twice.
 func (l Layout) checkRun(tp cluster.TopicPartition, ref RunRef, run *Run) error {
 	if run.Partition != tp {
 		return fmt.Errorf("it is a run of partition %s", run.Partition)

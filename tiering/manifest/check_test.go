@@ -14,7 +14,8 @@ import (
 	"strandline/tiering/objstore/mem"
 )
 
-// readBack stores a manifest's bytes and one run, and reads all segments. The keys in them have another prefix than the store.
+// readBack stores a manifest's bytes and one run, and reads all segments. The keys in them have another prefix than the
+// store.
 func readBack(t *testing.T, data []byte, run *Run) (live []Segment, _ error) {
 	store := mem.New()
 	w := Writer{Store: store, Layout: Layout{Store: store.Location(), Location: "loc"}}
@@ -54,21 +55,25 @@ func TestImpossibleContentIsDamage(t *testing.T) {
 
 	l, other := testLayout(), cluster.TopicPartition{Topic: testPartition.Topic, Partition: 13}
 	for name, change := range map[string]func(*Manifest, *Run){
-		"another partition":     func(m *Manifest, _ *Run) { m.Partition = other },
-		"another version":       func(m *Manifest, _ *Run) { m.Sequence++ },
-		"name":                  func(m *Manifest, _ *Run) { m.TopicName = "../\x1b" },
-		"partition count":       func(m *Manifest, _ *Run) { m.PartitionCount = math.MaxInt32 },
-		"log start":             func(m *Manifest, _ *Run) { m.LogStart = -5 },
-		"remote end":            func(m *Manifest, _ *Run) { m.RemoteEnd = math.MaxInt64 },
-		"segment end":           func(m *Manifest, _ *Run) { m.Segments[1].End = math.MaxInt64 },
-		"empty segment":         func(m *Manifest, _ *Run) { m.Segments[1].End = m.Segments[1].Base },
-		"epoch":                 func(m *Manifest, _ *Run) { m.Segments[1].Object.LastEpoch = math.MaxInt32 },
-		"segment twice":         func(m *Manifest, _ *Run) { m.Segments[1].ID = m.Segments[0].ID },
-		"key outside":           func(m *Manifest, _ *Run) { m.Segments[0].Key = "secrets/a.seg" },
-		"key of a neighbour":    func(m *Manifest, _ *Run) { m.Segments[0].Key = l.SegmentKey(other, 20, id(1)) },
-		"key that climbs":       func(m *Manifest, _ *Run) { m.Segments[0].Key = l.PartitionPrefix(testPartition) + `..\..\a.seg` },
-		"key of a manifest":     func(m *Manifest, _ *Run) { m.Segments[0].Key = l.ManifestKey(testPartition, m.Version) },
-		"long key":              func(m *Manifest, _ *Run) { m.Segments[0].Key = strings.Repeat("a/", 1000) + m.Segments[0].Key },
+		"another partition":  func(m *Manifest, _ *Run) { m.Partition = other },
+		"another version":    func(m *Manifest, _ *Run) { m.Sequence++ },
+		"name":               func(m *Manifest, _ *Run) { m.TopicName = "../\x1b" },
+		"partition count":    func(m *Manifest, _ *Run) { m.PartitionCount = math.MaxInt32 },
+		"log start":          func(m *Manifest, _ *Run) { m.LogStart = -5 },
+		"remote end":         func(m *Manifest, _ *Run) { m.RemoteEnd = math.MaxInt64 },
+		"segment end":        func(m *Manifest, _ *Run) { m.Segments[1].End = math.MaxInt64 },
+		"empty segment":      func(m *Manifest, _ *Run) { m.Segments[1].End = m.Segments[1].Base },
+		"epoch":              func(m *Manifest, _ *Run) { m.Segments[1].Object.LastEpoch = math.MaxInt32 },
+		"segment twice":      func(m *Manifest, _ *Run) { m.Segments[1].ID = m.Segments[0].ID },
+		"key outside":        func(m *Manifest, _ *Run) { m.Segments[0].Key = "secrets/a.seg" },
+		"key of a neighbour": func(m *Manifest, _ *Run) { m.Segments[0].Key = l.SegmentKey(other, 20, id(1)) },
+		"key that climbs": func(m *Manifest, _ *Run) {
+			m.Segments[0].Key = l.PartitionPrefix(testPartition) + `..\..\a.seg`
+		},
+		"key of a manifest": func(m *Manifest, _ *Run) { m.Segments[0].Key = l.ManifestKey(testPartition, m.Version) },
+		"long key": func(m *Manifest, _ *Run) {
+			m.Segments[0].Key = strings.Repeat("a/", 1000) + m.Segments[0].Key
+		},
 		"run outside":           func(m *Manifest, _ *Run) { m.Runs[0].Key = "owner/1" },
 		"run twice":             func(m *Manifest, _ *Run) { m.Runs = append(m.Runs, m.Runs[0]) },
 		"run of other offsets":  func(_ *Manifest, r *Run) { r.Segments = r.Segments[:1] },

@@ -182,7 +182,8 @@ func newDecoder(key string, b []byte, kind byte) (*decoder, error) {
 	case crc32.Checksum(b[:len(b)-trailerBytes], castagnoli) != binary.BigEndian.Uint32(b[len(b)-trailerBytes:]):
 		return nil, &CorruptError{key, len(b) - trailerBytes, "checksum does not match"}
 	case b[4] != formatVersion && b[4] != compactedFormatVersion:
-		return nil, fmt.Errorf("%q has version %d, this release knows %d: %w", key, b[4], compactedFormatVersion, ErrVersion)
+		return nil, fmt.Errorf("%q has version %d, this release knows %d: %w",
+			key, b[4], compactedFormatVersion, ErrVersion)
 	case b[5] != kind:
 		return nil, &CorruptError{key, 5, fmt.Sprintf("kind %d, want %d", b[5], kind)}
 	case b[6] != 0 || b[7] != 0:
@@ -278,7 +279,8 @@ func Decode(key string, b []byte) (*Manifest, error) {
 	m.CreatedMs = d.varint()
 	flags := d.uvarintMax(flagDeleted | flagInternal)
 	m.Deleted, m.Internal = flags&flagDeleted != 0, flags&flagInternal != 0
-	m.LogStart, m.RemoteEnd, m.LiveStart = cluster.Offset(d.varint()), cluster.Offset(d.varint()), cluster.Offset(d.varint())
+	m.LogStart, m.RemoteEnd, m.LiveStart = cluster.Offset(d.varint()), cluster.Offset(d.varint()),
+		cluster.Offset(d.varint())
 	if d.compacted {
 		m.Generation, m.Floor = d.nonNegative(), cluster.Offset(d.varintIn(0, math.MaxInt64))
 		if !m.Compacted() {

@@ -109,7 +109,8 @@ func (m *Manifest) Compacted() bool { return m.Generation > 0 }
 // AheadOf reports whether m is a compacted partition's manifest that is newer than the catalog. The catalog may then
 // refer to deleted objects, and omit the objects that replaced them.
 func (m *Manifest) AheadOf(sum catalog.Summary) bool {
-	return m.Compacted() && !m.Deleted && (m.Generation > sum.Generation || (m.Generation == sum.Generation && m.RemoteEnd > sum.RemoteEnd))
+	return m.Compacted() && !m.Deleted &&
+		(m.Generation > sum.Generation || (m.Generation == sum.Generation && m.RemoteEnd > sum.RemoteEnd))
 }
 
 // MayListSegment reports whether the manifest may list a segment with this end offset.

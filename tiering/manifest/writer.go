@@ -14,7 +14,8 @@ import (
 // ErrSuperseded: a manifest of a later leader epoch, or the same version, exists.
 var ErrSuperseded = errors.New("a later manifest exists")
 
-// DefaultSegmentsPerRun is the default number of segments in a run, a part of a manifest's list stored as its own object.
+// DefaultSegmentsPerRun is the default number of segments in a run, a part of a manifest's list stored as its own
+// object.
 const DefaultSegmentsPerRun = 1024
 
 // manifestBytesMax bounds the size of a manifest or a run.

@@ -210,8 +210,8 @@ func (b *batch) putVerified(ctx context.Context, name string, body objstore.Body
 	return errors.Join(err, b.to.Delete(ctx, key))
 }
 
-// showsCompaction reports whether an object is known to belong to a compacted topic. Such an object may soon be replaced,
-// so its copy keeps out of the configured storage class, as its upload did.
+// showsCompaction reports whether an object is known to belong to a compacted topic. Such an object may soon be
+// replaced, so its copy keeps out of the configured storage class, as its upload did.
 func showsCompaction(x *segmentobject.Index) bool {
 	return x.HasKeyBlock() || x.Footer().Rewritten || x.Footer().Imported
 }
@@ -224,11 +224,13 @@ func (b *batch) readVerified(ctx context.Context, key string, maxBytes int64) ([
 		if err != nil {
 			return nil, err
 		}
-		if same, err := objstore.ObjectMatches(ctx, b.from.Store, key, int64(len(data)), objstore.CRC32C(data)); same || err != nil {
+		if same, err := objstore.ObjectMatches(ctx, b.from.Store, key, int64(len(data)), objstore.CRC32C(data)); same ||
+			err != nil {
 			return data, err
 		}
 	}
-	return nil, fmt.Errorf("%w: downloads of %q do not match its size or checksum in the store", segmentobject.ErrCorrupt, key)
+	return nil, fmt.Errorf("%w: downloads of %q do not match its size or checksum in the store",
+		segmentobject.ErrCorrupt, key)
 }
 
 // fetchSegment returns a file with the verified bytes of a segment object. An

@@ -48,7 +48,11 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	r := tiertest.NewReplica(disktest.NewCrash(1), tiertest.NewCatalog(), "t", 0)
-	f := &fixture{from: bucket{faultstore.New(mem.New(), 1), "old"}, to: bucket{faultstore.New(mem.New(), 1), "new/er"}, tp: r.TP}
+	f := &fixture{
+		from: bucket{faultstore.New(mem.New(), 1), "old"},
+		to:   bucket{faultstore.New(mem.New(), 1), "new/er"},
+		tp:   r.TP,
+	}
 	own(t, f.from, "ours")
 	f.replica = r
 	for range 3 {
@@ -58,7 +62,9 @@ func newFixture(t *testing.T) *fixture {
 	return f
 }
 
-func (f *fixture) upload(t *testing.T, base cluster.Offset, at time.Time, changes ...func(*segmentobject.Source)) manifest.Segment {
+func (f *fixture) upload(
+	t *testing.T, base cluster.Offset, at time.Time, changes ...func(*segmentobject.Source),
+) manifest.Segment {
 	view, err := f.replica.OpenSealed(base)
 	require.NoError(t, err)
 	defer view.Release()
@@ -91,7 +97,13 @@ func own(t *testing.T, b bucket, clusterID string) {
 
 func (f *fixture) writeManifest(t *testing.T, first int) {
 	start := f.segments[first].Base
-	m := manifest.Manifest{Partition: f.tp, Version: manifest.Version{Sequence: uint64(first + 1)}, LogStart: start, LiveStart: start, RemoteEnd: f.segments[2].End}
+	m := manifest.Manifest{
+		Partition: f.tp,
+		Version:   manifest.Version{Sequence: uint64(first + 1)},
+		LogStart:  start,
+		LiveStart: start,
+		RemoteEnd: f.segments[2].End,
+	}
 	m.Generation, m.Sequence = f.swaps, m.Sequence+uint64(f.swaps)
 	_, err := f.from.writer().Write(t.Context(), nil, m, func(cluster.Offset) iter.Seq2[manifest.Segment, error] {
 		return func(yield func(manifest.Segment, error) bool) {
@@ -138,7 +150,12 @@ func damage(t *testing.T, b bucket, key string) {
 func TestCopyContinuesAfterEachFailure(t *testing.T) {
 	rules := []faultstore.Rule{{Verb: objstore.VerbGet, Key: "new/er/loc/*", Flip: true}}
 	for i := range 14 {
-		rules = append(rules, faultstore.Rule{Verb: objstore.VerbPut, From: i / 2, Class: objstore.ErrUnavailable, AfterEffect: i%2 == 0})
+		rules = append(rules, faultstore.Rule{
+			Verb:        objstore.VerbPut,
+			From:        i / 2,
+			Class:       objstore.ErrUnavailable,
+			AfterEffect: i%2 == 0,
+		})
 	}
 	for _, rule := range rules {
 		f := newFixture(t)
@@ -160,7 +177,9 @@ type classRecorder struct {
 	keys []string
 }
 
-func (r *classRecorder) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (r *classRecorder) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if o.ConfiguredClass {
@@ -171,7 +190,9 @@ func (r *classRecorder) Put(ctx context.Context, key string, body objstore.Body,
 
 func TestOnlySegmentsThatStayAreCopiedIntoTheConfiguredClass(t *testing.T) {
 	f := newFixture(t)
-	imported := f.upload(t, f.replica.AddSegment(3, 100).Base, time.UnixMilli(1), func(s *segmentobject.Source) { s.Imported = true })
+	imported := f.upload(t, f.replica.AddSegment(3, 100).Base, time.UnixMilli(1), func(s *segmentobject.Source) {
+		s.Imported = true
+	})
 	target := &classRecorder{bucket: f.to}
 	p, err := Prepare(t.Context(), f.from, target, time.Minute)
 	require.NoError(t, err)
@@ -252,7 +273,8 @@ func TestBundlesAreNotCopied(t *testing.T) {
 	before, err := Prepare(t.Context(), f.from, f.to, time.Minute)
 	require.NoError(t, err)
 	want := countObjects(t, before)
-	_, err = f.from.Put(t.Context(), manifest.BundlePrefix(f.from.Location())+"20200101T0000/1-00000000000000ab-0000000001", bytes.NewReader([]byte("x")), objstore.PutOptions{})
+	_, err = f.from.Put(t.Context(), manifest.BundlePrefix(f.from.Location())+
+		"20200101T0000/1-00000000000000ab-0000000001", bytes.NewReader([]byte("x")), objstore.PutOptions{})
 	require.NoError(t, err)
 	p, err := Prepare(t.Context(), f.from, f.to, time.Minute)
 	require.NoError(t, err)
@@ -313,14 +335,20 @@ func TestContains(t *testing.T) {
 	}
 	outer := objstore.Location{Scheme: objstore.SchemeS3, Bucket: "b"}
 	require.False(t, contains(outer, objstore.Location{Scheme: objstore.SchemeS3, Bucket: "b2", Prefix: "t"}))
-	require.False(t, contains(outer, objstore.Location{Scheme: objstore.SchemeS3, Endpoint: "other:9000", Bucket: "b", Prefix: "t"}))
+	require.False(t,
+		contains(outer, objstore.Location{Scheme: objstore.SchemeS3, Endpoint: "other:9000", Bucket: "b", Prefix: "t"}))
 }
 
 func TestADamagedDownloadOfASmallObjectIsNotCopied(t *testing.T) {
 	f := newFixture(t)
 	_, err := f.from.Put(t.Context(), "old/loc/snapshot", bytes.NewReader([]byte("intact")), objstore.PutOptions{})
 	require.NoError(t, err)
-	f.from.Add(faultstore.Rule{Verb: objstore.VerbGet, Key: "old/loc/snapshot", Count: verifiedReadAttempts + 1, Flip: true})
+	f.from.Add(faultstore.Rule{
+		Verb:  objstore.VerbGet,
+		Key:   "old/loc/snapshot",
+		Count: verifiedReadAttempts + 1,
+		Flip:  true,
+	})
 	_, err = f.move(t.Context())
 	require.ErrorIs(t, err, ErrDamaged)
 	_, err = f.move(t.Context())

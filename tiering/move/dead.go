@@ -73,7 +73,9 @@ func (b *batch) deadSegmentKeys(ctx context.Context, m *manifest.Manifest, names
 	for _, name := range names {
 		base, ok := manifest.SegmentBase(name)
 		dead := ok && base < m.LiveStart
-		i, _ := slices.BinarySearchFunc(live, base+1, func(s manifest.Segment, end cluster.Offset) int { return cmp.Compare(s.End, end) })
+		i, _ := slices.BinarySearchFunc(live, base+1, func(s manifest.Segment, end cluster.Offset) int {
+			return cmp.Compare(s.End, end)
+		})
 		if ok && !dead && i < len(live) {
 			var err error
 			if dead, err = b.replacedBy(ctx, name, live[i]); err != nil {

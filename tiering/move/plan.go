@@ -32,24 +32,33 @@ type Plan struct {
 // ownerReadTimeout bounds the first read of each store.
 func Prepare(ctx context.Context, from, to objstore.Store, ownerReadTimeout time.Duration) (*Plan, error) {
 	if from.Location() == to.Location() {
-		return nil, fmt.Errorf("%w: %s is also the source; name the old store first, as in `tier move OLD-URL NEW-URL`", ErrUnsafeTarget, to.Location())
+		return nil, fmt.Errorf("%w: %s is also the source; name the old store first, as in `tier move OLD-URL NEW-URL`",
+			ErrUnsafeTarget, to.Location())
 	}
 	if a, b := from.Location(), to.Location(); contains(a, b) || contains(b, a) {
-		return nil, fmt.Errorf("%w: %s and %s lie one inside the other, so deleting the source could delete the copy; choose a directory or prefix beside the source", ErrUnsafeTarget, a, b)
+		return nil, fmt.Errorf(
+			"%w: %s and %s lie one inside the other, so deleting the source could delete the copy; choose a directory or prefix beside the source",
+			ErrUnsafeTarget,
+			a,
+			b,
+		)
 	}
 	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: from}).PeekOwner(ctx, ownerReadTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("reading the source: %w", err)
 	}
 	if !found {
-		return nil, fmt.Errorf("%s holds no tier: it has no owner object; name the broker's present remote.store.url as the source", from.Location())
+		return nil, fmt.Errorf(
+			"%s holds no tier: it has no owner object; name the broker's present remote.store.url as the source",
+			from.Location())
 	}
 	other, taken, err := location.NewOwnership(location.OwnershipConfig{Store: to}).PeekOwner(ctx, ownerReadTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("reading the target: %w", err)
 	}
 	if taken && (other.ClusterID != owner.ClusterID || other.LocationID != owner.LocationID) {
-		return nil, fmt.Errorf("%w: %s holds another tier (cluster %s); choose an empty bucket or prefix", ErrUnsafeTarget, to.Location(), other.ClusterID)
+		return nil, fmt.Errorf("%w: %s holds another tier (cluster %s); choose an empty bucket or prefix",
+			ErrUnsafeTarget, to.Location(), other.ClusterID)
 	}
 	p := &Plan{
 		owners:       batch{newStoreListing(from, owner.LocationID), newStoreListing(to, owner.LocationID)},
@@ -66,7 +75,11 @@ func Prepare(ctx context.Context, from, to objstore.Store, ownerReadTimeout time
 	for folder, c := range targetClaims {
 		own := sourceClaims[folder]
 		if c.Number > own.Number || (c.Number == own.Number && c.Incarnation != own.Incarnation) {
-			return nil, fmt.Errorf("%w: a broker has already started on %s, so it is newer than the source; go on using it, or choose an empty bucket or prefix", ErrUnsafeTarget, to.Location())
+			return nil, fmt.Errorf(
+				"%w: a broker has already started on %s, so it is newer than the source; go on using it, or choose an empty bucket or prefix",
+				ErrUnsafeTarget,
+				to.Location(),
+			)
 		}
 	}
 	for _, c := range sourceClaims {

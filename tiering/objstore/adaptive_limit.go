@@ -13,8 +13,8 @@ const (
 	fastUploadFactor = 8
 )
 
-// adaptiveLimit adapts the number of parallel uploads to the network. A distant store needs many streams, but on a slow link
-// they would all miss their deadlines. It lowers the concurrency by holding some slots of the uploads' semaphore.
+// adaptiveLimit adapts the number of parallel uploads to the network. A distant store needs many streams, but on a slow
+// link they would all miss their deadlines. It lowers the concurrency by holding some slots of the uploads' semaphore.
 type adaptiveLimit struct {
 	slots chan struct{}
 

@@ -32,7 +32,9 @@ func (s *linkStore) add(streams int) int {
 	return s.streams
 }
 
-func (s *linkStore) PutPart(ctx context.Context, u objstore.Upload, number int, body objstore.Body, crc uint32) (objstore.Part, error) {
+func (s *linkStore) PutPart(
+	ctx context.Context, u objstore.Upload, number int, body objstore.Body, crc uint32,
+) (objstore.Part, error) {
 	s.add(1)
 	defer s.add(-1)
 	for off := int64(0); off < body.Size(); off += 100 {
@@ -58,7 +60,8 @@ func TestPartsInFlightFollowTheLink(t *testing.T) {
 			var all errgroup.Group
 			for i := range uploads {
 				all.Go(func() error {
-					_, err := g.Put(t.Context(), fmt.Sprint(round, "-", i), objstore.NewBytesBody(make([]byte, 64_000)), objstore.PutOptions{})
+					_, err := g.Put(t.Context(), fmt.Sprint(round, "-", i), objstore.NewBytesBody(make([]byte, 64_000)),
+						objstore.PutOptions{})
 					return err
 				})
 			}

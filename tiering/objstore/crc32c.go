@@ -56,8 +56,8 @@ func xPowModP(n uint64) uint32 {
 // readBufferBytes is the unit in which bodies are read for a checksum.
 const readBufferBytes = 256 << 10
 
-// RangeCRC32C returns the CRC32C of the n bytes of body at off. It reads them unless body is a RangeChecksummer that already
-// knows the checksum.
+// RangeCRC32C returns the CRC32C of the n bytes of body at off. It reads them unless body is a RangeChecksummer that
+// already knows the checksum.
 func RangeCRC32C(body Body, off, n int64) (uint32, error) {
 	if rs, ok := body.(RangeChecksummer); ok {
 		if crc, ok := rs.RangeCRC32C(off, n); ok {

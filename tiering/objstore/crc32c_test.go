@@ -32,7 +32,8 @@ func TestCombine(t *testing.T) {
 	})
 	big := bytes.Repeat([]byte("strandline"), 300_000)
 	cut := 1_234_567
-	require.Equal(t, objstore.CRC32C(big), objstore.CombineCRC32C(objstore.CRC32C(big[:cut]), objstore.CRC32C(big[cut:]), int64(len(big)-cut)))
+	require.Equal(t, objstore.CRC32C(big),
+		objstore.CombineCRC32C(objstore.CRC32C(big[:cut]), objstore.CRC32C(big[cut:]), int64(len(big)-cut)))
 	crc, err := objstore.RangeCRC32C(objstore.NewBytesBody(big), 100, 2_000_000)
 	require.NoError(t, err)
 	require.Equal(t, objstore.CRC32C(big[100:2_000_100]), crc)

@@ -58,7 +58,8 @@ func (e *DeleteError) OrNil() error {
 	return e
 }
 
-// IsRefusal reports whether the store has rejected a request for a reason that may concern its key alone, and that lasts.
+// IsRefusal reports whether the store has rejected a request for a reason that may concern its key alone, and that
+// lasts.
 func IsRefusal(err error) bool {
 	return errors.Is(err, ErrAccess) || errors.Is(err, ErrInvalid) || errors.Is(err, ErrArchived)
 }
@@ -93,8 +94,9 @@ func (g *Guard) Delete(ctx context.Context, keys ...string) error {
 	return outcome.OrNil()
 }
 
-// deleteBatch retries the keys that are neither deleted nor refused. An attempt in which at least half of the tried keys were
-// deleted resets the count of failures. So the pauses grow, and the call ends, only while the store sheds most deletions.
+// deleteBatch retries the keys that are neither deleted nor refused. An attempt in which at least half of the tried
+// keys were deleted resets the count of failures. So the pauses grow, and the call ends, only while the store sheds
+// most deletions.
 func (g *Guard) deleteBatch(ctx context.Context, keys []string) error {
 	var outcome DeleteError
 	for failures := 1; ; failures++ {

@@ -74,7 +74,8 @@ func (e *Error) Unwrap() []error {
 	return []error{e.Class, e.Cause}
 }
 
-// IsRetriable reports whether the failed call may succeed later without operator action. It is false if the caller cancelled.
+// IsRetriable reports whether the failed call may succeed later without operator action. It is false if the caller
+// cancelled.
 func IsRetriable(err error) bool {
 	var e *Error
 	if !errors.As(err, &e) {

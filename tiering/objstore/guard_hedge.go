@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// hedgeCheckInterval is how often an unanswered GET checks whether to send a duplicate. The check repeats because other GETs
-// may meanwhile supply the latency samples or the budget that hedgeRule requires.
+// hedgeCheckInterval is how often an unanswered GET checks whether to send a duplicate. The check repeats because other
+// GETs may meanwhile supply the latency samples or the budget that hedgeRule requires.
 const hedgeCheckInterval = 25 * time.Millisecond
 
 // hedger is a hedgeRule with a lock, shared by all GETs of a Guard.
@@ -42,8 +42,8 @@ type getResponse struct {
 	err     error
 }
 
-// get sends a GET, and sends a duplicate if the response is late (O8). It returns the winning attempt, which takes over the
-// concurrency slot of first. The losing attempt has ended by then.
+// get sends a GET, and sends a duplicate if the response is late (O8). It returns the winning attempt, which takes over
+// the concurrency slot of first. The losing attempt has ended by then.
 func (r *guardReader) get(ctx context.Context, first *attempt, bytes int64) getResponse {
 	g, answers := r.g, make(chan getResponse, 2)
 	send := func(ctx context.Context, a *attempt) {

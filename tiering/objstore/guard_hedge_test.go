@@ -141,7 +141,8 @@ func TestALateGetIsRepeated(t *testing.T) {
 				require.Equal(t, 125*time.Millisecond+usual, d.slowest(c.readers, 960/c.readers))
 				require.Equal(t, 10, d.repeats())
 				require.EqualValues(t, 10, count(t, d.reg, "strandline_remote_repeated_gets_total", "winner", "repeat"))
-				require.EqualValues(t, 10, count(t, d.reg, "strandline_remote_requests_total", "verb", "get", "result", "canceled"))
+				require.EqualValues(t, 10,
+					count(t, d.reg, "strandline_remote_requests_total", "verb", "get", "result", "canceled"))
 				require.Zero(t, count(t, d.reg, "strandline_remote_limited_total", "verb", "get"), "no slot was lost")
 			})
 		})
@@ -154,9 +155,11 @@ func TestRepeatsAddLittleToAStoreInTrouble(t *testing.T) {
 		least, most int
 	}{
 		"every answer is slow": {func(int64) (time.Duration, error) { return tail, nil }, 1, 12},
-		"every third is slow":  {func(i int64) (time.Duration, error) { return usual + tail*time.Duration(i%3/2), nil }, 40, 60},
-		"it throttles":         {func(i int64) (time.Duration, error) { return throttleEvery(i, 10) }, 0, 0},
-		"it fails slowly":      {func(int64) (time.Duration, error) { return tail, objstore.ErrUnavailable }, 40, 60},
+		"every third is slow": {
+			func(i int64) (time.Duration, error) { return usual + tail*time.Duration(i%3/2), nil }, 40, 60,
+		},
+		"it throttles":    {func(i int64) (time.Duration, error) { return throttleEvery(i, 10) }, 0, 0},
+		"it fails slowly": {func(int64) (time.Duration, error) { return tail, objstore.ErrUnavailable }, 40, 60},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -191,9 +194,11 @@ func TestTheRaceOfAGetAndItsRepeat(t *testing.T) {
 		took                time.Duration
 		want                error
 	}{
-		"the first wins":      {first: tail, repeat: tail, took: tail},
-		"the repeat fails":    {first: tail, repeat: usual, repeatErr: objstore.ErrUnavailable, took: tail},
-		"the first fails":     {first: tail, repeat: tail, firstErr: objstore.ErrNotFound, took: tail, want: objstore.ErrNotFound},
+		"the first wins":   {first: tail, repeat: tail, took: tail},
+		"the repeat fails": {first: tail, repeat: usual, repeatErr: objstore.ErrUnavailable, took: tail},
+		"the first fails": {
+			first: tail, repeat: tail, firstErr: objstore.ErrNotFound, took: tail, want: objstore.ErrNotFound,
+		},
 		"the caller gives up": {first: time.Hour, repeat: time.Hour, took: 2 * tail, want: context.DeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// guardReader is the reader returned by Guard.Get. After a retriable error it requests the remaining bytes again; all requests
-// for one body share the GuardConfig.Attempts limit. It is not safe for concurrent use.
+// guardReader is the reader returned by Guard.Get. After a retriable error it requests the remaining bytes again; all
+// requests for one body share the GuardConfig.Attempts limit. It is not safe for concurrent use.
 type guardReader struct {
 	g   *Guard
 	ctx context.Context

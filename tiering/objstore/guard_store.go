@@ -13,8 +13,9 @@ import (
 	"strandline/internal/backoff"
 )
 
-// Guard wraps a Store with concurrency limits, timeouts and retries (O4, O5); see GuardConfig. Put uses a multipart upload for
-// bodies above the driver's part size. A Get resumes after a retriable error, which is safe because objects are immutable.
+// Guard wraps a Store with concurrency limits, timeouts and retries (O4, O5); see GuardConfig. Put uses a multipart
+// upload for bodies above the driver's part size. A Get resumes after a retriable error, which is safe because objects
+// are immutable.
 type Guard struct {
 	inner          Store
 	parts          PartUploader // nil if the driver has no multipart uploads
@@ -38,13 +39,16 @@ func NewGuard(inner Store, cfg GuardConfig) *Guard {
 		}
 		g.slots[v] = make(chan struct{}, n)
 	}
-	g.adaptiveLimits = map[Verb]*adaptiveLimit{VerbPut: newAdaptiveLimit(g.slots[VerbPut]), VerbPart: newAdaptiveLimit(g.slots[VerbPart])}
+	g.adaptiveLimits = map[Verb]*adaptiveLimit{
+		VerbPut:  newAdaptiveLimit(g.slots[VerbPut]),
+		VerbPart: newAdaptiveLimit(g.slots[VerbPart]),
+	}
 	return g
 }
 
-// WithSeparateConcurrencyLimits returns a second Guard around s's driver, for callers that give up within seconds. It has its own
-// concurrency limits, tries each request twice, and does not affect s.Hanging. It shares s's metrics and is closed with s. If
-// s is not a Guard, it is returned unchanged.
+// WithSeparateConcurrencyLimits returns a second Guard around s's driver, for callers that give up within seconds. It
+// has its own concurrency limits, tries each request twice, and does not affect s.Hanging. It shares s's metrics and is
+// closed with s. If s is not a Guard, it is returned unchanged.
 func WithSeparateConcurrencyLimits(s Store) Store {
 	g, guarded := s.(*Guard)
 	if !guarded {
@@ -105,7 +109,9 @@ type attempt struct {
 }
 
 // beginAttempt waits for a concurrency slot and starts the watchdog. The caller must end the attempt.
-func (g *Guard) beginAttempt(ctx context.Context, verb Verb, key string, bytes int64) (context.Context, *attempt, error) {
+func (g *Guard) beginAttempt(
+	ctx context.Context, verb Verb, key string, bytes int64,
+) (context.Context, *attempt, error) {
 	slots := g.slots[verb]
 	select {
 	case slots <- struct{}{}:
@@ -114,7 +120,8 @@ func (g *Guard) beginAttempt(ctx context.Context, verb Verb, key string, bytes i
 		select {
 		case slots <- struct{}{}:
 		case <-ctx.Done():
-			return nil, nil, g.newError(verb, key, ErrUnavailable, fmt.Errorf("waiting for the concurrency limit: %w", context.Cause(ctx)))
+			return nil, nil, g.newError(verb, key, ErrUnavailable,
+				fmt.Errorf("waiting for the concurrency limit: %w", context.Cause(ctx)))
 		}
 	}
 	ctx, a := g.beginAttemptWithoutSlot(ctx, verb, key, bytes)
@@ -122,7 +129,9 @@ func (g *Guard) beginAttempt(ctx context.Context, verb Verb, key string, bytes i
 	return ctx, a, nil
 }
 
-func (g *Guard) beginAttemptWithoutSlot(ctx context.Context, verb Verb, key string, bytes int64) (context.Context, *attempt) {
+func (g *Guard) beginAttemptWithoutSlot(
+	ctx context.Context, verb Verb, key string, bytes int64,
+) (context.Context, *attempt) {
 	g.cfg.Metrics.inFlight.WithLabelValues(string(verb)).Inc()
 	a := &attempt{g: g, verb: verb, key: key, start: time.Now()}
 	ctx, a.watchdog = newWatchdog(ctx, g.cfg.RequestTimeout, g.timeoutForBodySize(bytes))
@@ -168,7 +177,9 @@ func (g *Guard) newError(op Verb, key string, class, cause error) error {
 	return &Error{Op: op, Key: key, Endpoint: loc.Endpoint, Bucket: loc.Bucket, Class: class, Cause: cause}
 }
 
-func (g *Guard) runOnce(ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error) error {
+func (g *Guard) runOnce(
+	ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error,
+) error {
 	actx, a, err := g.beginAttempt(ctx, verb, key, bytes)
 	if err != nil {
 		return err
@@ -183,7 +194,9 @@ func (g *Guard) runOnce(ctx context.Context, verb Verb, key string, bytes int64,
 }
 
 // runWithRetries calls fn, and retries retriable errors with backoff. It is an uploadRequestRunner.
-func (g *Guard) runWithRetries(ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error) error {
+func (g *Guard) runWithRetries(
+	ctx context.Context, verb Verb, key string, bytes int64, fn func(ctx context.Context, wrap bodyWrapper) error,
+) error {
 	for i := 1; ; i++ {
 		err := g.runOnce(ctx, verb, key, bytes, fn)
 		if err == nil {
@@ -198,8 +211,8 @@ func (g *Guard) runWithRetries(ctx context.Context, verb Verb, key string, bytes
 // waitBeforeRetry backs off and returns nil if the failed i-th attempt should be
 // retried. Otherwise it returns the final error.
 func (g *Guard) waitBeforeRetry(ctx context.Context, verb Verb, key string, i int, err error) error {
-	// Retry an upload's first "access denied": MinIO returns it when a put races with deleting the last object in the same
-	// folder.
+	// Retry an upload's first "access denied": MinIO returns it when a put races with deleting the last object in the
+	// same folder.
 	denied := i == 1 && errors.Is(err, ErrAccess) && (verb == VerbPut || verb == VerbPart || verb == VerbComplete)
 	if (!IsRetriable(err) && !denied) || ctx.Err() != nil {
 		return err
@@ -208,7 +221,8 @@ func (g *Guard) waitBeforeRetry(ctx context.Context, verb Verb, key string, i in
 		return fmt.Errorf("gave up after %d attempts: %w", i, err)
 	}
 	wait := g.backoff(i)
-	g.cfg.Logger.Debug("object store request failed, trying again", "verb", verb, "key", key, "attempt", i, "wait", wait, "error", err)
+	g.cfg.Logger.Debug("object store request failed, trying again",
+		"verb", verb, "key", key, "attempt", i, "wait", wait, "error", err)
 	t := time.NewTimer(wait)
 	defer t.Stop()
 	select {
@@ -226,14 +240,15 @@ func (g *Guard) backoff(i int) time.Duration {
 	return d/2 + time.Duration(g.cfg.Rand()*float64(d/2))
 }
 
-// smallPutBytesMax applies to buckets without multipart uploads. A larger body is limited and counted as a part, so that
-// claims and manifests never wait for a concurrency slot behind whole segments.
+// smallPutBytesMax applies to buckets without multipart uploads. A larger body is limited and counted as a part, so
+// that claims and manifests never wait for a concurrency slot behind whole segments.
 const smallPutBytesMax = 16 << 20
 
 // Put implements Store.
 func (g *Guard) Put(ctx context.Context, key string, body Body, o PutOptions) (Info, error) {
 	if o.IfAbsent && !o.HasCRC {
-		// Compute a checksum, so that a retry that finds the key taken can tell whether an earlier attempt wrote the object.
+		// Compute a checksum, so that a retry that finds the key taken can tell whether an earlier attempt wrote the
+		// object.
 		crc, err := RangeCRC32C(body, 0, body.Size())
 		if err != nil {
 			return Info{}, g.newError(VerbPut, key, ErrInvalid, err)
@@ -304,7 +319,8 @@ func (g *Guard) List(ctx context.Context, prefix, after string) iter.Seq2[Info, 
 				return
 			}
 			if len(page) == listPageSize && page[len(page)-1].Key <= after {
-				yield(Info{}, fmt.Errorf("list %q: the store repeats the keys up to %q, so the listing would never end", prefix, after))
+				yield(Info{},
+					fmt.Errorf("list %q: the store repeats the keys up to %q, so the listing would never end", prefix, after))
 				return
 			}
 			for _, info := range page {

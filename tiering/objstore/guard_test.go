@@ -60,10 +60,17 @@ func putTen(s objstore.Store, key string, o objstore.PutOptions) error {
 // TestThrottledVerbsAreRetried: OP-03. A 503 on any verb is answered with
 // back-off, within a bound.
 func TestThrottledVerbsAreRetried(t *testing.T) {
-	for _, verb := range []objstore.Verb{objstore.VerbPut, objstore.VerbGet, objstore.VerbHead, objstore.VerbDelete, objstore.VerbList} {
+	for _, verb := range []objstore.Verb{
+		objstore.VerbPut, objstore.VerbGet, objstore.VerbHead, objstore.VerbDelete, objstore.VerbList,
+	} {
 		t.Run(string(verb), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, fault, reg := guarded(objstore.GuardConfig{Attempts: 4, BackoffMin: time.Second, BackoffMax: 3 * time.Second, Rand: func() float64 { return 1 }})
+				g, fault, reg := guarded(objstore.GuardConfig{
+					Attempts:   4,
+					BackoffMin: time.Second,
+					BackoffMax: 3 * time.Second,
+					Rand:       func() float64 { return 1 },
+				})
 				require.NoError(t, putTen(g, "k", objstore.PutOptions{}))
 				call := func() error {
 					switch verb {
@@ -90,7 +97,8 @@ func TestThrottledVerbsAreRetried(t *testing.T) {
 				start := time.Now()
 				require.NoError(t, call())
 				require.Equal(t, (1+2+3)*time.Second, time.Since(start), "doubling up to the maximum")
-				require.EqualValues(t, 3, count(t, reg, "strandline_remote_requests_total", "verb", string(verb), "result", "throttled"))
+				require.EqualValues(t, 3,
+					count(t, reg, "strandline_remote_requests_total", "verb", string(verb), "result", "throttled"))
 				require.EqualValues(t, 3, count(t, reg, "strandline_remote_retries_total", "verb", string(verb)))
 				require.NoError(t, g.Delete(t.Context(), "k2"))
 
@@ -129,7 +137,10 @@ func TestBackoffHasJitter(t *testing.T) {
 
 func TestPermanentErrorsAreNotRetried(t *testing.T) {
 	g, fault, _ := guarded(objstore.GuardConfig{})
-	for _, class := range []error{objstore.ErrNotFound, objstore.ErrExists, objstore.ErrAccess, objstore.ErrNoBucket, objstore.ErrRange, objstore.ErrInvalid, objstore.ErrInvalidKey, objstore.ErrClosed} {
+	for _, class := range []error{
+		objstore.ErrNotFound, objstore.ErrExists, objstore.ErrAccess, objstore.ErrNoBucket, objstore.ErrRange,
+		objstore.ErrInvalid, objstore.ErrInvalidKey, objstore.ErrClosed,
+	} {
 		fault.Clear()
 		fault.Add(faultstore.Rule{Verb: objstore.VerbHead, Class: class})
 		before := fault.Calls(objstore.VerbHead)
@@ -186,7 +197,12 @@ func TestRetriedConditionalPutRecognisesItsObject(t *testing.T) {
 
 func TestHangingCallsAreCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, fault, reg := guarded(objstore.GuardConfig{RequestTimeout: 10 * time.Second, Attempts: 2, BackoffMin: time.Second, Rand: func() float64 { return 1 }})
+		g, fault, reg := guarded(objstore.GuardConfig{
+			RequestTimeout: 10 * time.Second,
+			Attempts:       2,
+			BackoffMin:     time.Second,
+			Rand:           func() float64 { return 1 },
+		})
 		require.NoError(t, putTen(g, "k", objstore.PutOptions{}))
 		fault.Add(faultstore.Rule{Hang: true})
 		start := time.Now()
@@ -228,13 +244,20 @@ type pacedStore struct {
 	step int64
 }
 
-func (s pacedStore) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (s pacedStore) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	for off := int64(0); off < body.Size(); off += s.step {
 		if _, err := body.ReadAt(make([]byte, min(s.step, body.Size()-off)), off); err != nil {
 			return objstore.Info{}, err
 		}
 		if ctx.Err() != nil {
-			return objstore.Info{}, &objstore.Error{Op: objstore.VerbPut, Key: key, Class: objstore.ErrUnavailable, Cause: context.Cause(ctx)}
+			return objstore.Info{}, &objstore.Error{
+				Op:    objstore.VerbPut,
+				Key:   key,
+				Class: objstore.ErrUnavailable,
+				Cause: context.Cause(ctx),
+			}
 		}
 	}
 	return s.Store.Put(ctx, key, objstore.NewBytesBody(make([]byte, body.Size())), objstore.PutOptions{})
@@ -246,7 +269,8 @@ func TestWatchdogWantsProgressNotSpeed(t *testing.T) {
 			cfg.Attempts, cfg.RequestTimeout = 1, 10*time.Second
 			g := objstore.NewGuard(pacedStore{mem.New(), 10}, cfg)
 			start := time.Now()
-			_, err := g.Put(t.Context(), "k", slowBody{objstore.NewBytesBody(make([]byte, 100)), each}, objstore.PutOptions{HasCRC: true})
+			_, err := g.Put(t.Context(), "k", slowBody{objstore.NewBytesBody(make([]byte, 100)), each},
+				objstore.PutOptions{HasCRC: true})
 			return time.Since(start), err
 		}
 		took, err := put(9*time.Second, objstore.GuardConfig{MinBytesPerSecond: 1})
@@ -397,7 +421,15 @@ func TestMetricsAreWellFormed(t *testing.T) {
 }
 
 func TestErrorSaysEverything(t *testing.T) {
-	err := error(&objstore.Error{Op: objstore.VerbPut, Key: "a/b", Endpoint: "host:9000", Bucket: "bkt", Class: objstore.ErrAccess, Cause: errors.New("403"), Remedy: "do this"})
+	err := error(&objstore.Error{
+		Op:       objstore.VerbPut,
+		Key:      "a/b",
+		Endpoint: "host:9000",
+		Bucket:   "bkt",
+		Class:    objstore.ErrAccess,
+		Cause:    errors.New("403"),
+		Remedy:   "do this",
+	})
 	require.Equal(t, `put "a/b" in bkt at host:9000: access denied (403); do this`, err.Error())
 	require.Equal(t, "do this", objstore.Remedy(fmt.Errorf("wrapped: %w", err)))
 	require.Empty(t, objstore.Remedy(errors.New("x")))

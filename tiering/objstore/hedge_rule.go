@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// A GET is duplicated once it has taken hedgeLatencyFactor times the median of the last latencySamples latencies, but not
-	// before hedgeDelayMin, so that the jitter of a fast store does not trigger it.
+	// A GET is duplicated once it has taken hedgeLatencyFactor times the median of the last latencySamples latencies, but
+	// not before hedgeDelayMin, so that the jitter of a fast store does not trigger it.
 	hedgeLatencyFactor = 4
 	hedgeDelayMin      = 100 * time.Millisecond
 	latencySamples     = 64

@@ -4,8 +4,8 @@ import "context"
 
 // Inspector is a Store whose abilities depend on the server behind it.
 type Inspector interface {
-	// Inspect tests whether the store honours conditional writes and whether it keeps object versions. The object at key must
-	// already contain content, because a store that ignores the condition will overwrite it.
+	// Inspect tests whether the store honours conditional writes and whether it keeps object versions. The object at key
+	// must already contain content, because a store that ignores the condition will overwrite it.
 	Inspect(ctx context.Context, key string, content []byte, contentType string) error
 	// Traits returns the store's capabilities, as detected so far by Inspect and by ordinary requests.
 	Traits() Traits

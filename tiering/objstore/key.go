@@ -34,7 +34,8 @@ func ValidateKey(key string) error {
 		case c == "." || c == "..":
 			return fmt.Errorf("%w: %q has a component %q", ErrInvalidKey, key, c)
 		case len(c) > MaxKeyComponentBytes:
-			return fmt.Errorf("%w: %q has a component of %d bytes, at most %d", ErrInvalidKey, key, len(c), MaxKeyComponentBytes)
+			return fmt.Errorf("%w: %q has a component of %d bytes, at most %d",
+				ErrInvalidKey, key, len(c), MaxKeyComponentBytes)
 		case strings.HasPrefix(c, ReservedPrefix):
 			return fmt.Errorf("%w: %q has a reserved component", ErrInvalidKey, key)
 		}

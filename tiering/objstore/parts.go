@@ -42,8 +42,8 @@ type Upload struct {
 
 // These errors wrap the *Error of a failed multipart upload.
 var (
-	// ErrRestartUpload means that the store rejected the checksum type, and the upload should be restarted with the driver's next
-	// choice.
+	// ErrRestartUpload means that the store rejected the checksum type, and the upload should be restarted with the
+	// driver's next choice.
 	ErrRestartUpload = errors.New("the store refused this form of an upload in parts")
 	// ErrUploadNotAborted says that the upload was not aborted and may still become an
 	// object. The caller should give the key up, and later delete it and call
@@ -70,26 +70,47 @@ const (
 )
 
 // uploadRequestRunner runs one request of a multipart upload, with or without retries.
-type uploadRequestRunner func(ctx context.Context, verb Verb, key string, bytes int64, step func(ctx context.Context, body bodyWrapper) error) error
+type uploadRequestRunner func(
+	ctx context.Context, verb Verb, key string, bytes int64, step func(ctx context.Context, body bodyWrapper) error,
+) error
 
 // bodyWrapper wraps an upload's Body so that the progress of reading it can be monitored.
 type bodyWrapper func(Body) Body
 
-func runWithoutRetries(ctx context.Context, _ Verb, _ string, _ int64, step func(context.Context, bodyWrapper) error) error {
+func runWithoutRetries(
+	ctx context.Context, _ Verb, _ string, _ int64, step func(context.Context, bodyWrapper) error,
+) error {
 	return step(ctx, func(b Body) Body { return b })
 }
 
-// PutInParts performs a multipart upload without retries. Drivers call it from Put for bodies larger than their part size.
+// PutInParts performs a multipart upload without retries. Drivers call it from Put for bodies larger than their part
+// size.
 func PutInParts(ctx context.Context, s Store, up PartUploader, key string, body Body, o PutOptions) (Info, error) {
 	return putInParts(ctx, s, up, runWithoutRetries, func() int { return uploadConcurrencyMin / 2 }, key, body, o)
 }
 
-// putInParts performs a multipart upload. It calls maxParallelParts before each part, so the limit may change during the upload.
-func putInParts(ctx context.Context, s Store, up PartUploader, run uploadRequestRunner, maxParallelParts func() int, key string, body Body, o PutOptions) (Info, error) {
+// putInParts performs a multipart upload. It calls maxParallelParts before each part, so the limit may change during
+// the upload.
+func putInParts(
+	ctx context.Context,
+	s Store,
+	up PartUploader,
+	run uploadRequestRunner,
+	maxParallelParts func() int,
+	key string,
+	body Body,
+	o PutOptions,
+) (Info, error) {
 	if o.IfAbsent {
 		// Fail early if the object exists, to avoid uploading all parts in vain. IfAbsent is checked again on completion.
 		if _, err := s.Head(ctx, key); err == nil {
-			return Info{}, &Error{Op: VerbPut, Key: key, Bucket: s.Location().Bucket, Endpoint: s.Location().Endpoint, Class: ErrExists}
+			return Info{}, &Error{
+				Op:       VerbPut,
+				Key:      key,
+				Bucket:   s.Location().Bucket,
+				Endpoint: s.Location().Endpoint,
+				Class:    ErrExists,
+			}
 		} else if IsRetriable(err) {
 			return Info{}, err
 		}
@@ -138,8 +159,8 @@ func (m *multipartUpload) put(ctx context.Context, key string, body Body, o PutO
 	return Info{Key: key, Bytes: body.Size(), CRC32C: crc, HasCRC: true}, nil
 }
 
-// complete completes the multipart upload. On failure, it aborts the upload only if the store definitely rejected every attempt
-// and the object was not created, because on some stores an abort deletes a completed object (O7).
+// complete completes the multipart upload. On failure, it aborts the upload only if the store definitely rejected every
+// attempt and the object was not created, because on some stores an abort deletes a completed object (O7).
 func (m *multipartUpload) complete(ctx context.Context, parts []Part, o PutOptions) error {
 	u := m.upload
 	unknown := false // true once an attempt's outcome is unknown: it may have succeeded, or may still
@@ -210,7 +231,13 @@ func (m *multipartUpload) sendParts(ctx context.Context, body Body) ([]Part, uin
 			n := min(partBytes, size-off)
 			crc, err := RangeCRC32C(body, off, n)
 			if err != nil {
-				return &Error{Op: VerbPart, Key: u.Key, Class: ErrInvalid, Cause: err, Remedy: "the local file could not be read"}
+				return &Error{
+					Op:     VerbPart,
+					Key:    u.Key,
+					Class:  ErrInvalid,
+					Cause:  err,
+					Remedy: "the local file could not be read",
+				}
 			}
 			err = m.run(gctx, VerbPart, u.Key, n, func(ctx context.Context, wrap bodyWrapper) (err error) {
 				parts[i], err = up.PutPart(ctx, u, i+1, wrap(newPartBody(body, off, n)), crc)
@@ -236,9 +263,9 @@ func (m *multipartUpload) sendParts(ctx context.Context, body Body) ([]Part, uin
 
 func newPartBody(body Body, off, n int64) Body { return NewReaderBody(body, off, n) }
 
-// AbortUploads aborts the unfinished multipart uploads under prefix whose keys satisfy isDisposable, and returns their number.
-// isDisposable must accept a key only if its object is safe to lose, however old the upload is: some stores list completed
-// uploads too, and delete the object on abort. MinIO finds uploads only if prefix is their whole key.
+// AbortUploads aborts the unfinished multipart uploads under prefix whose keys satisfy isDisposable, and returns their
+// number. isDisposable must accept a key only if its object is safe to lose, however old the upload is: some stores
+// list completed uploads too, and delete the object on abort. MinIO finds uploads only if prefix is their whole key.
 func AbortUploads(ctx context.Context, s Store, prefix string, isDisposable func(key string) bool) (int, error) {
 	up, _ := s.(PartUploader)
 	run := uploadRequestRunner(runWithoutRetries)

@@ -31,7 +31,12 @@ type partStore struct {
 }
 
 func newPartStore(partBytes int64) *partStore {
-	return &partStore{Store: mem.New(), partBytes: partBytes, uploads: map[string]map[int][]byte{}, begun: map[string]objstore.Upload{}}
+	return &partStore{
+		Store:     mem.New(),
+		partBytes: partBytes,
+		uploads:   map[string]map[int][]byte{},
+		begun:     map[string]objstore.Upload{},
+	}
 }
 
 func (s *partStore) step(verb objstore.Verb, number int, do func() error) error {
@@ -50,7 +55,9 @@ func (s *partStore) step(verb objstore.Verb, number int, do func() error) error 
 
 func (s *partStore) PartBytes() int64 { return s.partBytes }
 
-func (s *partStore) BeginUpload(_ context.Context, key string, size int64, _ objstore.PutOptions) (u objstore.Upload, err error) {
+func (s *partStore) BeginUpload(
+	_ context.Context, key string, size int64, _ objstore.PutOptions,
+) (u objstore.Upload, err error) {
 	err = s.step(objstore.VerbBegin, 0, func() error {
 		s.next++
 		u = objstore.Upload{Key: key, ID: fmt.Sprint(s.next), Bytes: size}
@@ -60,7 +67,9 @@ func (s *partStore) BeginUpload(_ context.Context, key string, size int64, _ obj
 	return u, err
 }
 
-func (s *partStore) PutPart(_ context.Context, u objstore.Upload, number int, body objstore.Body, crc uint32) (p objstore.Part, err error) {
+func (s *partStore) PutPart(
+	_ context.Context, u objstore.Upload, number int, body objstore.Body, crc uint32,
+) (p objstore.Part, err error) {
 	b := make([]byte, body.Size())
 	if _, err := body.ReadAt(b, 0); err != nil {
 		return p, err
@@ -76,7 +85,9 @@ func (s *partStore) PutPart(_ context.Context, u objstore.Upload, number int, bo
 	return p, err
 }
 
-func (s *partStore) CompleteUpload(ctx context.Context, u objstore.Upload, parts []objstore.Part, o objstore.PutOptions) (info objstore.Info, err error) {
+func (s *partStore) CompleteUpload(
+	ctx context.Context, u objstore.Upload, parts []objstore.Part, o objstore.PutOptions,
+) (info objstore.Info, err error) {
 	err = s.step(objstore.VerbComplete, 0, func() error {
 		stored, ok := s.uploads[u.ID]
 		if !ok {
@@ -192,7 +203,8 @@ func TestUploadConditionAndChecksum(t *testing.T) {
 	s := newPartStore(100)
 	g := objstore.NewGuard(s, objstore.GuardConfig{})
 	data := randomBytes(500)
-	_, err := g.Put(t.Context(), "k", objstore.NewBytesBody(data), objstore.PutOptions{IfAbsent: true, CRC32C: 5, HasCRC: true})
+	_, err := g.Put(t.Context(), "k", objstore.NewBytesBody(data),
+		objstore.PutOptions{IfAbsent: true, CRC32C: 5, HasCRC: true})
 	require.ErrorIs(t, err, objstore.ErrChecksum)
 	require.Zero(t, s.pending())
 	// The key is taken while the parts are under way.
@@ -219,7 +231,9 @@ func TestNoAbortAfterACompleteThatMayHaveWorked(t *testing.T) {
 		carriedOut   bool
 		want         error
 	}{
-		"no answer, not done yet":    {objstore.ErrUnavailable, objstore.ErrUnavailable, false, objstore.ErrUploadNotAborted},
+		"no answer, not done yet": {
+			objstore.ErrUnavailable, objstore.ErrUnavailable, false, objstore.ErrUploadNotAborted,
+		},
 		"no answer, then refused":    {objstore.ErrStalled, objstore.ErrInvalid, false, objstore.ErrUploadNotAborted},
 		"done, every answer lost":    {objstore.ErrUnavailable, objstore.ErrUnavailable, true, nil},
 		"done, a proxy sent it anew": {objstore.ErrExists, objstore.ErrExists, true, objstore.ErrExists},

@@ -53,8 +53,8 @@ func ReadAll(ctx context.Context, s Store, key string, maxBytes int64) ([]byte, 
 	return b, nil
 }
 
-// ObjectMatches reports whether the object at key has the given size and CRC32C. It downloads the object if the store has no
-// checksum.
+// ObjectMatches reports whether the object at key has the given size and CRC32C. It downloads the object if the store
+// has no checksum.
 func ObjectMatches(ctx context.Context, s Store, key string, size int64, crc uint32) (bool, error) {
 	info, err := s.Head(ctx, key)
 	if err != nil || info.Bytes != size {
@@ -87,7 +87,8 @@ func readCRC(ctx context.Context, s Store, key string) (uint32, error) {
 	}
 }
 
-// Probe sends one list request to check that the store is reachable and permits listing. Its error includes advice for operators.
+// Probe sends one list request to check that the store is reachable and permits listing. Its error includes advice for
+// operators.
 func Probe(ctx context.Context, s Store) error {
 	prefix := s.Location().Prefix
 	if prefix != "" {

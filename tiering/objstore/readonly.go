@@ -10,8 +10,8 @@ import (
 // ErrReadOnly is the cause of every refused write to a store from ReadOnly.
 var ErrReadOnly = errors.New("this process only reads the store")
 
-// ReadOnly returns a store that passes only Get, Head and List on to s, whatever the credentials allow. It also hides the
-// driver's uploads in parts and its Inspect, which write. Wrap it in a Guard, not the other way round.
+// ReadOnly returns a store that passes only Get, Head and List on to s, whatever the credentials allow. It also hides
+// the driver's uploads in parts and its Inspect, which write. Wrap it in a Guard, not the other way round.
 func ReadOnly(s Store) Store { return readOnlyStore{s} }
 
 // readOnlyStore does not embed its store, so a method that Store gains later is not passed on unseen.
@@ -37,7 +37,8 @@ func (s readOnlyStore) List(ctx context.Context, prefix, after string) iter.Seq2
 	}
 }
 
-// withReadersRemedy corrects a driver's remedy, which is meant for the store's owner and may ask for the rights to write.
+// withReadersRemedy corrects a driver's remedy, which is meant for the store's owner and may ask for the rights to
+// write.
 func withReadersRemedy(err error) error {
 	var failure *Error
 	if !errors.As(err, &failure) {

@@ -12,8 +12,8 @@ const (
 	// headHangTimeout is shorter than hangTimeout because a healthy store answers a HEAD quickly.
 	headHangTimeout = 5 * time.Second
 	hangTimeout     = 10 * time.Second
-	// stallReportTTL is how long a timed-out request is still reported as hanging, so that the report has no gap before its retry is
-	// detected as hanging too.
+	// stallReportTTL is how long a timed-out request is still reported as hanging, so that the report has no gap before
+	// its retry is detected as hanging too.
 	stallReportTTL = 2 * hangTimeout
 )
 
@@ -68,8 +68,8 @@ func (s *stallTracker) end(a *attempt, err error) {
 	}
 }
 
-// Hanging returns an ErrStalled error while some request to the store is making no progress, and nil otherwise. It detects a hang
-// within seconds, long before the request's last retry fails.
+// Hanging returns an ErrStalled error while some request to the store is making no progress, and nil otherwise. It
+// detects a hang within seconds, long before the request's last retry fails.
 func (g *Guard) Hanging() error {
 	s := &g.stalls
 	s.mu.Lock()

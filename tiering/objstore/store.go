@@ -30,8 +30,9 @@ type Store interface {
 	// that do not exist are no error. After an error any subset may be gone,
 	// and DeletedKeys tells which are known to be. It is safe to repeat the whole call.
 	Delete(ctx context.Context, keys ...string) error
-	// List yields the objects whose keys start with prefix and are greater than after, in byte order. It stops at the first
-	// error; a listing that ends without an error is complete. Objects put or deleted meanwhile may or may not appear.
+	// List yields the objects whose keys start with prefix and are greater than after, in byte order. It stops at the
+	// first error; a listing that ends without an error is complete. Objects put or deleted meanwhile may or may not
+	// appear.
 	List(ctx context.Context, prefix, after string) iter.Seq2[Info, error]
 	// Location says where the objects are.
 	Location() Location
@@ -39,20 +40,22 @@ type Store interface {
 	Close() error
 }
 
-// GCSOverwriteInterval is the time that Google requires between two writes to one key. Its driver delays an earlier Put.
+// GCSOverwriteInterval is the time that Google requires between two writes to one key. Its driver delays an earlier
+// Put.
 const GCSOverwriteInterval = time.Second
 
 // PutOptions say how an object is written.
 type PutOptions struct {
 	// IfAbsent makes the put fail with ErrExists where the key exists.
 	IfAbsent bool
-	// CRC32C is the checksum of the whole body, valid if HasCRC is true. Supplying it saves reading the body an extra time.
+	// CRC32C is the checksum of the whole body, valid if HasCRC is true. Supplying it saves reading the body an extra
+	// time.
 	CRC32C uint32
 	HasCRC bool
 	// ContentType is the MIME type; empty: application/octet-stream.
 	ContentType string
-	// ConfiguredClass asks for remote.store.storage.class instead of the bucket's default class. It suits only segments that stay
-	// until retention ends, because cold classes bill a minimum size and a minimum lifetime.
+	// ConfiguredClass asks for remote.store.storage.class instead of the bucket's default class. It suits only segments
+	// that stay until retention ends, because cold classes bill a minimum size and a minimum lifetime.
 	ConfiguredClass bool
 }
 
@@ -66,7 +69,8 @@ type Info struct {
 	Modified time.Time
 }
 
-// Location identifies a store, for display and comparison. Equal Locations hold the same objects, except for in-memory stores.
+// Location identifies a store, for display and comparison. Equal Locations hold the same objects, except for in-memory
+// stores.
 type Location struct {
 	Scheme   string // s3, gs, azblob, file or mem
 	Endpoint string // host and port; empty for a cloud's own endpoint, file and mem
@@ -128,5 +132,7 @@ const (
 
 // Verbs lists all verbs in a fixed order.
 func Verbs() []Verb {
-	return []Verb{VerbPut, VerbGet, VerbHead, VerbDelete, VerbList, VerbBegin, VerbPart, VerbComplete, VerbAbort, VerbListUploads}
+	return []Verb{
+		VerbPut, VerbGet, VerbHead, VerbDelete, VerbList, VerbBegin, VerbPart, VerbComplete, VerbAbort, VerbListUploads,
+	}
 }

@@ -92,7 +92,10 @@ func parseAzureURL(raw, rest string) (Location, error) {
 		return Location{}, urlError(raw, "shared access signatures are not supported; use an identity or the account's key")
 	}
 	if !azureContainerPattern.MatchString(rest) {
-		return Location{}, urlError(raw, "write azblob://ACCOUNT/CONTAINER/PREFIX; an account's name has 3 to 24 lowercase letters and digits, and a container's has 3 to 63, with hyphens")
+		return Location{}, urlError(
+			raw,
+			"write azblob://ACCOUNT/CONTAINER/PREFIX; an account's name has 3 to 24 lowercase letters and digits, and a container's has 3 to 63, with hyphens",
+		)
 	}
 	l, err := parseBucketURL(raw, SchemeAzure, rest)
 	if err != nil {
@@ -112,7 +115,8 @@ func parseBucketURL(raw, scheme, rest string) (Location, error) {
 	}
 	bucket, prefix, _ := strings.Cut(rest, "/")
 	if strings.Contains(bucket, "@") {
-		return Location{}, urlError(raw, "credentials go into remote.store.access.key.id and remote.store.secret.access.key")
+		return Location{}, urlError(raw,
+			"credentials go into remote.store.access.key.id and remote.store.secret.access.key")
 	}
 	if strings.Contains(bucket, ":") {
 		return Location{}, urlError(raw, "the host goes into remote.store.endpoint; write %s://BUCKET/PREFIX", scheme)

@@ -78,7 +78,9 @@ func TestLocation(t *testing.T) {
 }
 
 func TestURLErrorsShowNoSecret(t *testing.T) {
-	for _, raw := range []string{"azblob://account:SE/CRET@box/x", "s3://id:SECRET@bucket", "https://host/box?sig=SECRET", "gs://bucket?key=SECRET"} {
+	for _, raw := range []string{
+		"azblob://account:SE/CRET@box/x", "s3://id:SECRET@bucket", "https://host/box?sig=SECRET", "gs://bucket?key=SECRET",
+	} {
 		_, err := objstore.ParseURL(raw)
 		require.Error(t, err)
 		require.NotContains(t, err.Error(), "CRET")

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// watchdog cancels a request's context if the request makes no progress for the stall time, or exceeds its overall deadline.
-// Time spent paused counts towards neither limit.
+// watchdog cancels a request's context if the request makes no progress for the stall time, or exceeds its overall
+// deadline. Time spent paused counts towards neither limit.
 type watchdog struct {
 	stall  time.Duration
 	cancel context.CancelCauseFunc
@@ -59,8 +59,8 @@ func (w *watchdog) idle() time.Duration {
 	return w.elapsedLocked() - time.Duration(w.last.Load())
 }
 
-// check runs when the timer fires. It cancels the request if a limit is exceeded, and otherwise restarts the timer, which calls
-// to progress do not reset.
+// check runs when the timer fires. It cancels the request if a limit is exceeded, and otherwise restarts the timer,
+// which calls to progress do not reset.
 func (w *watchdog) check() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

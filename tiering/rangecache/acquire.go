@@ -11,9 +11,10 @@ import (
 // openAttempts bounds how often a range is downloaded again because its file cannot be opened.
 const openAttempts = 3
 
-// Acquire returns the cached data for keys, which must be ascending ranges of one object. It waits for other readers' memory
-// only for the first key, so it may return fewer Regions than keys, but always at least one or an error. Missing ranges are
-// downloaded from src, adjacent ranges in one request. Each Region covers its whole range, and the caller must release it.
+// Acquire returns the cached data for keys, which must be ascending ranges of one object. It waits for other readers'
+// memory only for the first key, so it may return fewer Regions than keys, but always at least one or an error. Missing
+// ranges are downloaded from src, adjacent ranges in one request. Each Region covers its whole range, and the caller
+// must release it.
 //
 // If ctx ends, Acquire returns the Regions acquired so far or the context's error. The downloads continue in the
 // background (C5).

@@ -234,7 +234,8 @@ func TestOneFillForManyReaders(t *testing.T) {
 func TestFillOutlivesItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, o := open(t, disktest.NewCrash(1)), newObject(1)
-		o.opened = func(int64, int64) error { time.Sleep(1900 * time.Millisecond); return nil } // a slow store, on the fake clock
+		// a slow store, on the fake clock
+		o.opened = func(int64, int64) error { time.Sleep(1900 * time.Millisecond); return nil }
 		polls := 0
 		for {
 			polls++
@@ -292,7 +293,9 @@ func TestWhatCannotFitIsReadAround(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := disktest.NewCrash(1)
 		c, o := open(t, fs), newObject(1)
-		large := []Key{{Object: o.id, Position: 0, Bytes: testLimit + 1}, {Object: o.id, Position: testLimit + 1, Bytes: 10}}
+		large := []Key{
+			{Object: o.id, Position: 0, Bytes: testLimit + 1}, {Object: o.id, Position: testLimit + 1, Bytes: 10},
+		}
 		_, err := c.Acquire(context.Background(), large, o)
 		require.ErrorIs(t, err, ErrTooLarge)
 		var all [][]disk.Region

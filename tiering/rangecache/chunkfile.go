@@ -53,7 +53,8 @@ func diskUsageOfRange(n int64) int64 {
 }
 
 func fileName(k Key, serial uint64) string {
-	return fmt.Sprintf("%s.%016x.%016x.%016x%s", hex.EncodeToString(k.Object[:]), k.Position, k.Bytes, serial, chunkSuffix)
+	return fmt.Sprintf("%s.%016x.%016x.%016x%s", hex.EncodeToString(k.Object[:]), k.Position, k.Bytes,
+		serial, chunkSuffix)
 }
 
 // parseFileName is the inverse of fileName.

@@ -55,7 +55,9 @@ func (c *Cache) loadFiles() error {
 			continue
 		}
 		seen[k] = true
-		files = append(files, found{&entry{key: k, size: diskUsageOfRange(k.Bytes), serial: serial, unverified: true}, info.Modified})
+		files = append(files, found{
+			&entry{key: k, size: diskUsageOfRange(k.Bytes), serial: serial, unverified: true}, info.Modified,
+		})
 	}
 	sort.SliceStable(files, func(i, j int) bool { return files[i].modified.After(files[j].modified) })
 	kept := len(files)
@@ -91,8 +93,15 @@ func (c *Cache) chunkFileNames(names []string) (own []string) {
 		}
 	}
 	if len(foreign) > 0 {
-		c.cfg.Logger.Warn("the cache directory holds other files, which stay and do not count towards its limit; give remote.cache.dir a directory of its own",
-			"dir", c.cfg.Dir, "count", len(foreign), "example", foreign[0])
+		c.cfg.Logger.Warn(
+			"the cache directory holds other files, which stay and do not count towards its limit; give remote.cache.dir a directory of its own",
+			"dir",
+			c.cfg.Dir,
+			"count",
+			len(foreign),
+			"example",
+			foreign[0],
+		)
 	}
 	return own
 }

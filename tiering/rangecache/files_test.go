@@ -74,7 +74,8 @@ func TestRestartKeepsGoodFilesAndRefetchesBadOnes(t *testing.T) {
 		require.Equal(t, 4, replay(t, c, o, 0, 6))
 		names, err = fs.List(testDir)
 		require.NoError(t, err)
-		require.ElementsMatch(t, []string{lockName, files[4], files[5], "notes.txt", "sub"}, names, "the cache removes only its own files")
+		require.ElementsMatch(t, []string{lockName, files[4], files[5], "notes.txt", "sub"}, names,
+			"the cache removes only its own files")
 	})
 }
 

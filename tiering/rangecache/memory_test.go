@@ -193,7 +193,8 @@ func TestWaitsForMemoryOnlyWithNothingInHand(t *testing.T) {
 			t.Fatal("there is no room")
 		default:
 		}
-		require.Equal(t, 1, take(t, c, o, append(o.keys(0, 1), o.keys(200, 1)...)), "a reader that holds a range does not wait")
+		require.Equal(t, 1, take(t, c, o, append(o.keys(0, 1), o.keys(200, 1)...)),
+			"a reader that holds a range does not wait")
 
 		all[0].Release()
 		require.Equal(t, 1, <-got)

@@ -15,7 +15,8 @@ import (
 // not detect. A log is therefore kept only if its partition has no other leader, because it may then be the last
 // complete copy. All other logs are moved to *-stray folders (V6).
 func AdoptClusterMetadata(ctx context.Context, cfg Config) error {
-	saved, _ := readCheckpoint(cfg.FS, cfg.Broker.LogDirs) // if the checkpoint is damaged, leaderEpochGap and producerIDGap make up for it
+	// if the checkpoint is damaged, leaderEpochGap and producerIDGap make up for it
+	saved, _ := readCheckpoint(cfg.FS, cfg.Broker.LogDirs)
 	r, img := &Recovery{cfg: cfg, saved: saved}, cfg.Metadata.Image()
 	used := map[cluster.TopicID]cluster.LeaderEpoch{}
 	for _, t := range saved.Topics {
@@ -38,19 +39,26 @@ func AdoptClusterMetadata(ctx context.Context, cfg Config) error {
 	}
 	strays, err := cfg.Dirs.MarkStray(func(tp cluster.TopicPartition) bool { _, ok := kept[tp]; return !ok })
 	if strays > 0 {
-		cfg.Logger.Warn("logs that were written under the diverged metadata are kept in folders named *-stray, and the replicas are copied from their leaders; "+
-			"remove those folders once you need none of their records", "folders", strays, "kept", len(kept))
+		cfg.Logger.Warn(
+			"logs that were written under the diverged metadata are kept in folders named *-stray, and the replicas are copied from their leaders; "+
+				"remove those folders once you need none of their records",
+			"folders",
+			strays,
+			"kept",
+			len(kept),
+		)
 	}
 	if err != nil {
 		return err
 	}
-	// Pass the registered broker epoch, so that a clean shutdown is still recognized and the kept replicas stay electable.
+	// Pass the registered broker epoch, so that a clean shutdown is still recognized and the kept replicas stay
+	// electable.
 	epoch := cluster.NoBrokerEpoch
 	if b, ok := img.Broker(r.self()); ok {
 		epoch = b.Epoch
 	}
-	// Lower the indexes only after the logs are set aside. They may be the only sign of the divergence, and without it the
-	// start after a crash would open those logs as they are.
+	// Lower the indexes only after the logs are set aside. They may be the only sign of the divergence, and without it
+	// the start after a crash would open those logs as they are.
 	if err := cfg.Dirs.CapMetadataIndexes(img.Index(), epoch); err != nil {
 		return err
 	}

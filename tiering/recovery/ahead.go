@@ -20,7 +20,8 @@ import (
 const (
 	// startupStoreResponseTimeout is the longest that startup waits for an unresponsive object store.
 	startupStoreResponseTimeout = time.Second
-	// startupStoreCheckTimeout bounds the startup check of whether the store is newer than the metadata, once the store has responded.
+	// startupStoreCheckTimeout bounds the startup check of whether the store is newer than the metadata, once the store
+	// has responded.
 	startupStoreCheckTimeout = 2 * time.Second
 	// startupCheckPartitionsMax is the maximum number of partitions that each startup check compares with the store.
 	startupCheckPartitionsMax = 64
@@ -51,15 +52,16 @@ func (r *Recovery) activeSegments() []activeSegment {
 	return all[:min(len(all), startupCheckPartitionsMax)]
 }
 
-// storeIsAhead reports whether the object store is newer than both the logs and the metadata. The evidence is an object for a
-// segment that is still active locally (only sealed ones are uploaded), or a manifest from a later compaction. It returns false
-// if the store fails or is slow, so that a normal startup is not blocked.
+// storeIsAhead reports whether the object store is newer than both the logs and the metadata. The evidence is an object
+// for a segment that is still active locally (only sealed ones are uploaded), or a manifest from a later compaction. It
+// returns false if the store fails or is slow, so that a normal startup is not blocked.
 func (r *Recovery) storeIsAhead(ctx context.Context, store objstore.Store) bool {
 	active, compacted := r.activeSegments(), r.compactedPartitions()
 	if len(active)+len(compacted) == 0 {
 		return false
 	}
-	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).PeekOwner(ctx, startupStoreResponseTimeout)
+	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).PeekOwner(ctx,
+		startupStoreResponseTimeout)
 	if err != nil || !found {
 		return false
 	}
@@ -82,9 +84,9 @@ func (r *Recovery) storeIsAhead(ctx context.Context, store objstore.Store) bool 
 	return errors.Is(probes.Wait(), errStoreAhead)
 }
 
-// mayApplyManifestLogStart reports whether the manifest's log start offset may be applied to the local log. The log must
-// reach that offset, and its last batch must have a lower leader epoch than the manifest. Otherwise the manifest may
-// come from a clone of this broker, since every restart raises the epoch. This test is a heuristic, so it returns
+// mayApplyManifestLogStart reports whether the manifest's log start offset may be applied to the local log. The log
+// must reach that offset, and its last batch must have a lower leader epoch than the manifest. Otherwise the manifest
+// may come from a clone of this broker, since every restart raises the epoch. This test is a heuristic, so it returns
 // false if the trim would delete records that exist only locally.
 func (r *Recovery) mayApplyManifestLogStart(part *partitionPlan) bool {
 	if part.manifest.LogStart > part.summary.RemoteEnd {
@@ -114,7 +116,9 @@ func (r *Recovery) logEnd(part *partitionPlan) (cluster.Offset, cluster.LeaderEp
 
 // segmentEnd returns the offset after a local segment's last batch, and that batch's
 // leader epoch. An empty segment ends at its base.
-func (r *Recovery) segmentEnd(folder string, base cluster.Offset) (end cluster.Offset, epoch cluster.LeaderEpoch, err error) {
+func (r *Recovery) segmentEnd(
+	folder string, base cluster.Offset,
+) (end cluster.Offset, epoch cluster.LeaderEpoch, err error) {
 	name := path.Join(folder, segment.Name(base, segment.LogSuffix))
 	file, err := r.cfg.FS.OpenReadOnly(name)
 	if err != nil {
@@ -141,7 +145,8 @@ func (r *Recovery) segmentEnd(folder string, base cluster.Offset) (end cluster.O
 func (p *repairPlan) foldersBehindStore() []string {
 	var folders []string
 	for _, part := range p.partitions {
-		if part.manifest != nil && len(part.segments) == 0 && part.manifest.LogStart > max(part.start, part.summary.RemoteEnd) {
+		if part.manifest != nil && len(part.segments) == 0 &&
+			part.manifest.LogStart > max(part.start, part.summary.RemoteEnd) {
 			folders = append(folders, part.folder.Path)
 		}
 	}

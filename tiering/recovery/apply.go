@@ -37,7 +37,8 @@ func (r *Recovery) apply(ctx context.Context, p *repairPlan) (segments int, err 
 	for _, part := range p.partitions {
 		segments += len(part.segments)
 	}
-	if r.behind || segments > 0 || slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.trimmed || part.replacesCatalog }) {
+	if r.behind || segments > 0 ||
+		slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.trimmed || part.replacesCatalog }) {
 		if err := r.submit(ctx, r.raiseCountersRequest(p)); err != nil {
 			return 0, err
 		}
@@ -56,13 +57,21 @@ func (r *Recovery) restoreTopics(ctx context.Context, p *repairPlan) error {
 	for old := range img.Topics() {
 		if t := p.topics[old.Name]; t == nil || t.ID.TopicID != old.ID {
 			req.Delete = append(req.Delete, old.ID)
-			r.cfg.Logger.Info("deleting a topic that was deleted after the metadata was saved", "topic", old.Name, "topic_id", old.ID)
+			r.cfg.Logger.Info("deleting a topic that was deleted after the metadata was saved",
+				"topic", old.Name, "topic_id", old.ID)
 		}
 	}
 	for _, t := range p.topics {
-		req.Topics = append(req.Topics, request.RestoredTopic{ID: t.ID.TopicID, Name: t.Name, Partitions: t.Partitions, Configs: t.Configs, TieredByDefault: t.TieredByDefault})
+		req.Topics = append(req.Topics, request.RestoredTopic{
+			ID:              t.ID.TopicID,
+			Name:            t.Name,
+			Partitions:      t.Partitions,
+			Configs:         t.Configs,
+			TieredByDefault: t.TieredByDefault,
+		})
 		if t.guessed && !cluster.IsInternalTopic(t.Name) {
-			r.cfg.Logger.Warn("restoring a topic whose configs are lost; its retention is unlimited", "topic", t.Name, "remedy", "set its configs with strandline topic alter")
+			r.cfg.Logger.Warn("restoring a topic whose configs are lost; its retention is unlimited",
+				"topic", t.Name, "remedy", "set its configs with strandline topic alter")
 		} else if _, known := img.TopicByID(t.ID.TopicID); !known {
 			r.cfg.Logger.Info("restoring a topic", "topic", t.Name, "partitions", t.Partitions)
 		}
@@ -91,7 +100,10 @@ func (r *Recovery) raiseCountersRequest(p *repairPlan) request.RaiseCounters {
 	for _, part := range p.partitions {
 		epochs[part.tp] = max(epochs[part.tp], part.leaderEpoch(part.segments)+leaderEpochGap)
 	}
-	return request.RaiseCounters{LeaderEpochs: epochs, NextProducerID: max(r.cfg.Metadata.Image().NextProducerID(), r.saved.NextProducerID) + producerIDGap}
+	return request.RaiseCounters{
+		LeaderEpochs:   epochs,
+		NextProducerID: max(r.cfg.Metadata.Image().NextProducerID(), r.saved.NextProducerID) + producerIDGap,
+	}
 }
 
 func (r *Recovery) restoreSegments(ctx context.Context, part *partitionPlan) error {
@@ -117,13 +129,15 @@ func (r *Recovery) RaiseCounters(ctx context.Context, logs iter.Seq[*partition.P
 		if producer >= img.NextProducerID() {
 			req.NextProducerID = max(req.NextProducerID, producer+producerIDGap)
 		}
-		if _, state, ok := img.Partition(p.TopicPartition()); ok && epoch > state.LeaderEpoch && epoch-state.LeaderEpoch < counterJumpFactorMax*leaderEpochGap {
+		if _, state, ok := img.Partition(p.TopicPartition()); ok && epoch > state.LeaderEpoch &&
+			epoch-state.LeaderEpoch < counterJumpFactorMax*leaderEpochGap {
 			req.LeaderEpochs[p.TopicPartition()] = epoch + leaderEpochGap
 		}
 	}
 	if len(req.LeaderEpochs) == 0 && req.NextProducerID == 0 {
 		return nil
 	}
-	r.cfg.Logger.Info("raising leader epochs and producer ids above those in the logs", "partitions", len(req.LeaderEpochs))
+	r.cfg.Logger.Info("raising leader epochs and producer ids above those in the logs",
+		"partitions", len(req.LeaderEpochs))
 	return r.submit(ctx, req)
 }

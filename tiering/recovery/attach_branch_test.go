@@ -14,7 +14,8 @@ import (
 )
 
 func (w *world) planBranchOf(source *world, names ...string) *attachPlanner {
-	return newAttachPlan(&sourceScan{storeScan: w.survey(source)}, Request{Attach: true, Writable: true, Names: names}, w.broker, objstore.Location{})
+	return newAttachPlan(&sourceScan{storeScan: w.survey(source)}, Request{Attach: true, Writable: true, Names: names},
+		w.broker, objstore.Location{})
 }
 
 func (w *world) beginBranch(names ...string) {
@@ -62,7 +63,8 @@ func TestAnInterruptedBranchIsFinishedWhole(t *testing.T) {
 	here.beginBranch()
 	require.False(t, isFinishedBranch(here.img), "the run ended before its first topic")
 	here.beginBranch("a", "b")
-	here.do(command.TopicHeld{Topic: idOf("a"), Hold: cluster.HoldOffline}, command.TopicHeld{Topic: idOf("b"), Hold: cluster.HoldOffline},
+	here.do(command.TopicHeld{Topic: idOf("a"), Hold: cluster.HoldOffline},
+		command.TopicHeld{Topic: idOf("b"), Hold: cluster.HoldOffline},
 		command.ProducerIDsAllocated{Next: 7000 + producerIDGap})
 	require.False(t, isFinishedBranch(here.img))
 	require.ErrorContains(t, here.planBranchOf(source, "a").obstacleError(), "would not finish: b")
@@ -75,7 +77,8 @@ func TestABranchIsAttachedOnce(t *testing.T) {
 	here := newWorld(t, "here", 1, nil)
 	here.beginBranch("a")
 	repeat := func(r Request) *planner {
-		return newRepeatedBranchPlan(here.img, []catalog.DeletedTopic{{Topic: idOf("gone"), Name: "gone"}}, r, here.broker, objstore.Location{})
+		return newRepeatedBranchPlan(here.img, []catalog.DeletedTopic{{Topic: idOf("gone"), Name: "gone"}}, r, here.broker,
+			objstore.Location{})
 	}
 	for _, names := range [][]string{nil, {"a"}, {idOf("a").String()}, {"a", "gone"}} {
 		p := repeat(Request{Writable: true, Names: names})

@@ -67,24 +67,30 @@ func (p *attachPlanner) chooseSourceTopics() {
 		if p.hasTier(t.foundTopic) {
 			p.admit(t)
 		} else if p.isRequested(t.foundTopic) {
-			p.addObstacle(newFinding("topic-is-not-tiered", name), "%s is not tiered at the source, so the store has none of its records", name)
+			p.addObstacle(newFinding("topic-is-not-tiered", name),
+				"%s is not tiered at the source, so the store has none of its records", name)
 		} else if name != cluster.SchemasTopic {
 			untiered = append(untiered, name)
 		}
 	}
 	if len(untiered) > 0 {
-		p.warn(newFinding("topic-is-not-tiered", untiered...), "these topics are left out, because the source does not tier them: %s", joinTruncated(untiered, ", "))
+		p.warn(newFinding("topic-is-not-tiered", untiered...),
+			"these topics are left out, because the source does not tier them: %s", joinTruncated(untiered, ", "))
 	}
 	for _, name := range p.Names {
 		if goneMs, was := gone[name]; was && !chosen[name] {
-			p.addObstacle(newFinding("store-lacks-the-topic", name), "the source deleted %s by %s; an earlier --as-of shows it within the source's remote.recovery.window.ms", name, timeText(goneMs))
+			p.addObstacle(newFinding("store-lacks-the-topic", name),
+				"the source deleted %s by %s; an earlier --as-of shows it within the source's remote.recovery.window.ms",
+				name, timeText(goneMs))
 		} else if !chosen[name] {
-			p.addObstacle(newFinding("store-lacks-the-topic", name), "the store has no topic %s, or the source deleted it longer ago than its remote.recovery.window.ms", name)
+			p.addObstacle(newFinding("store-lacks-the-topic", name),
+				"the store has no topic %s, or the source deleted it longer ago than its remote.recovery.window.ms", name)
 		}
 	}
 }
 
-// reportUnnamedTopic reports a topic that no snapshot or intact manifest names. Without any manifest, it may just be new.
+// reportUnnamedTopic reports a topic that no snapshot or intact manifest names. Without any manifest, it may just be
+// new.
 func (p *attachPlanner) reportUnnamedTopic(id cluster.TopicID) {
 	for _, part := range p.storeScan.topics[id] {
 		if lost := p.choice(part.tp).lost; lost != nil {
@@ -111,7 +117,8 @@ func (p *attachPlanner) describeSourceTopic(found *foundTopic) sourceTopic {
 	}
 	// The snapshot may know of a deletion before the manifests do, and knows its exact time.
 	snapshot := p.latestSnapshot()
-	if snapshot == nil || (t.backup != nil && t.backup.Snapshot == snapshot) || (t.manifest != nil && t.manifest.CreatedMs > snapshot.CreatedMs) {
+	if snapshot == nil || (t.backup != nil && t.backup.Snapshot == snapshot) ||
+		(t.manifest != nil && t.manifest.CreatedMs > snapshot.CreatedMs) {
 		return t
 	}
 	if d, deleted := snapshot.Deleted[backup.TopicID(t.ID)]; deleted {
@@ -122,16 +129,19 @@ func (p *attachPlanner) describeSourceTopic(found *foundTopic) sourceTopic {
 	return t
 }
 
-// compareClaimsToName orders topics of one name, with the one to attach last. Unless it is named by its id, that is the younger
-// of those with a manifest from the time. Without such a manifest it is the oldest, since the others were created after its end.
+// compareClaimsToName orders topics of one name, with the one to attach last. Unless it is named by its id, that is the
+// younger of those with a manifest from the time. Without such a manifest it is the oldest, since the others were
+// created after its end.
 func (p *attachPlanner) compareClaimsToName(a, b sourceTopic) int {
 	namedByID := func(t sourceTopic) int { return min(slices.Index(p.Names, t.ID.String()), 0) }
-	return cmp.Or(cmp.Compare(namedByID(a), namedByID(b)), cmp.Compare(a.viewMs, b.viewMs), cmp.Compare(b.goneMs, a.goneMs))
+	return cmp.Or(cmp.Compare(namedByID(a), namedByID(b)), cmp.Compare(a.viewMs, b.viewMs),
+		cmp.Compare(b.goneMs, a.goneMs))
 }
 
 // hasTier reports whether a topic has objects, or will get some.
 func (p *attachPlanner) hasTier(t *foundTopic) bool {
-	return len(p.storeScan.topics[t.ID]) > 0 || config.EffectiveTopic(config.Layers{Topic: t.own, TieredByDefault: t.TieredByDefault}).Tiered
+	return len(p.storeScan.topics[t.ID]) > 0 ||
+		config.EffectiveTopic(config.Layers{Topic: t.own, TieredByDefault: t.TieredByDefault}).Tiered
 }
 
 // admit adds a topic to the plan, unless this cluster has it or its name.
@@ -139,11 +149,17 @@ func (p *attachPlanner) admit(t sourceTopic) {
 	_, nameInUse := p.img.Topic(t.Name)
 	switch old := t.existing; {
 	case p.deletedHere[t.ID]:
-		p.warn(newFinding("topic-is-left-out", t.Name), "%s is left out, because it was deleted in this cluster; a new cluster can attach it again", t.Name)
+		p.warn(newFinding("topic-is-left-out", t.Name),
+			"%s is left out, because it was deleted in this cluster; a new cluster can attach it again", t.Name)
 	case old == nil && nameInUse:
-		p.addObstacle(newFinding("name-is-in-use", t.Name), "the name %s is in use by another topic; if that one may go, stop its clients and run `strandline topic delete %[1]s`", t.Name)
+		p.addObstacle(
+			newFinding("name-is-in-use", t.Name),
+			"the name %s is in use by another topic; if that one may go, stop its clients and run `strandline topic delete %[1]s`",
+			t.Name,
+		)
 	case old != nil && (old.AttachMode() != p.modeFor(t.Name) || old.AttachedAsOfMs() != p.asOfFor(t.Name)):
-		p.addObstacle(newFinding("attached-differently", t.Name), "%s is attached already, as %s; name other topics with --topic, or use a new cluster",
+		p.addObstacle(newFinding("attached-differently", t.Name),
+			"%s is attached already, as %s; name other topics with --topic, or use a new cluster",
 			t.Name, ModeText(old.AttachMode(), old.AttachedAsOfMs()))
 	case old != nil && old.Hold == cluster.NoHold:
 		p.plan.AlreadyAttached++

@@ -79,23 +79,35 @@ func AttachedConfigs(own map[string]string, s *backup.Snapshot, saved *backup.To
 func (p *attachPlanner) planAttachedTopic(t *foundTopic) {
 	p.clearLossesOfYoungTopic(t)
 	t.Configs = AttachedConfigs(t.own, p.latestSnapshot(), t.saved)
-	out := PlanTopic{Name: t.Name, ID: t.ID.String(), Action: Attach, Replication: min(p.topicDefaults.Replication, p.brokers)}
+	out := PlanTopic{
+		Name:        t.Name,
+		ID:          t.ID.String(),
+		Action:      Attach,
+		Replication: min(p.topicDefaults.Replication, p.brokers),
+	}
 	for n := range t.Partitions {
-		out.Partitions = append(out.Partitions, p.planAttachedPartition(t, cluster.TopicPartition{Topic: t.ID, Partition: n}))
+		out.Partitions = append(out.Partitions,
+			p.planAttachedPartition(t, cluster.TopicPartition{Topic: t.ID, Partition: n}))
 	}
 	p.plan.Topics = append(p.plan.Topics, out)
 	if p.deletedAtSource[t.ID] {
 		p.warnOfDeletion(out)
 	}
 	if p.asOfFor(t.Name) != 0 && strings.Contains(t.Configs[policyKey], "compact") {
-		p.warn(newFinding("last-good-values-may-be-missing", t.Name),
-			"%s is compacted: it may lack the last good values of some keys, if those were uploaded together with the bad ones", t.Name)
+		p.warn(
+			newFinding("last-good-values-may-be-missing", t.Name),
+			"%s is compacted: it may lack the last good values of some keys, if those were uploaded together with the bad ones",
+			t.Name,
+		)
 	}
 }
 
 func (p *attachPlanner) planAttachedPartition(t *foundTopic, tp cluster.TopicPartition) PlanPartition {
 	c := p.choice(tp)
-	out := PlanPartition{Partition: tp.Partition, View: &PlanView{NewestMs: -1, Lost: c.lost != nil, UsableMs: c.usableMs}}
+	out := PlanPartition{
+		Partition: tp.Partition,
+		View:      &PlanView{NewestMs: -1, Lost: c.lost != nil, UsableMs: c.usableMs},
+	}
 	epoch := cluster.LeaderEpoch(0)
 	if t.saved != nil {
 		epoch = max(epoch, t.saved.LeaderEpoch)
@@ -136,14 +148,16 @@ func (p *attachPlanner) reportLostPartition(t *foundTopic, partition int32, c *p
 		return
 	}
 	if errors.Is(c.lost, errNeverUploaded) {
-		p.addLoss(newFinding("records-are-lost", t.Name), "%s-%d cannot be served as of %s: %v", t.Name, partition, timeText(asOf), c.lost)
+		p.addLoss(newFinding("records-are-lost", t.Name), "%s-%d cannot be served as of %s: %v",
+			t.Name, partition, timeText(asOf), c.lost)
 		return
 	}
 	usable := "no later time can be served either"
 	if c.usableMs != 0 {
 		usable = "the earliest usable time after it is " + timeText(c.usableMs)
 	}
-	p.addLoss(newFinding("records-are-lost", t.Name), "%s-%d cannot be served as of %s: %v. The source keeps earlier states only for its remote.recovery.window.ms; %s",
+	p.addLoss(newFinding("records-are-lost", t.Name),
+		"%s-%d cannot be served as of %s: %v. The source keeps earlier states only for its remote.recovery.window.ms; %s",
 		t.Name, partition, timeText(asOf), c.lost, usable)
 }
 
@@ -159,37 +173,49 @@ func (p *attachPlanner) reportOffsetsInNeither(t *foundTopic, c *plannedChoice, 
 		remedy = fmt.Sprintf("--as-of %s has offsets %d to %d", timeText(m.CreatedMs), m.LogStart, m.RemoteEnd-1)
 	}
 	out.View.Missing = missing
-	p.warn(newFinding("offsets-are-in-neither", t.Name), "offsets %d to %d of %s-%d are neither in this view nor at the source; %s",
+	p.warn(newFinding("offsets-are-in-neither", t.Name),
+		"offsets %d to %d of %s-%d are neither in this view nor at the source; %s",
 		missing.From, missing.To-1, t.Name, out.Partition, remedy)
 }
 
-// warnOfDeletion names the offsets from which a deleted topic may have had more records. The store does not know its log ends.
+// warnOfDeletion names the offsets from which a deleted topic may have had more records. The store does not know its
+// log ends.
 func (p *attachPlanner) warnOfDeletion(t PlanTopic) {
 	var tails []string
 	for _, part := range t.Partitions {
-		tails = append(tails, fmt.Sprintf("offset %d of %s-%d", max(part.End, part.View.SourceStart), t.Name, part.Partition))
+		tails = append(tails,
+			fmt.Sprintf("offset %d of %s-%d", max(part.End, part.View.SourceStart), t.Name, part.Partition))
 	}
-	p.warn(newFinding("offsets-are-in-neither", t.Name), "the source has deleted %s with the records that it had not uploaded. Any from these offsets on are neither in this view nor at the source: %s",
-		t.Name, joinTruncated(tails, ", "))
+	p.warn(
+		newFinding("offsets-are-in-neither", t.Name),
+		"the source has deleted %s with the records that it had not uploaded. Any from these offsets on are neither in this view nor at the source: %s",
+		t.Name,
+		joinTruncated(tails, ", "),
+	)
 }
 
-// warnOfEmptyViews names the topics that had no manifest at the attachment's time. Such a topic may have taken over the name of
-// the wanted one, which leaves no trace after the window.
+// warnOfEmptyViews names the topics that had no manifest at the attachment's time. Such a topic may have taken over the
+// name of the wanted one, which leaves no trace after the window.
 func (p *attachPlanner) warnOfEmptyViews() {
 	var empty []string
 	for _, t := range p.plan.Topics {
-		hadManifest := slices.ContainsFunc(t.Partitions, func(part PlanPartition) bool { return part.View.Lost || part.View.ManifestMs != 0 })
+		hadManifest := slices.ContainsFunc(t.Partitions, func(part PlanPartition) bool {
+			return part.View.Lost || part.View.ManifestMs != 0
+		})
 		if p.asOfFor(t.Name) != 0 && !hadManifest {
 			empty = append(empty, t.Name)
 		}
 	}
 	if len(empty) > 0 {
-		p.warn(newFinding("nothing-was-uploaded", empty...), "these topics are empty, because they had uploaded nothing by %s: %s. "+
-			"If another topic had such a name then, the source deleted it longer ago than its remote.recovery.window.ms", timeText(p.AsOfMs), joinTruncated(empty, ", "))
+		p.warn(newFinding("nothing-was-uploaded", empty...),
+			"these topics are empty, because they had uploaded nothing by %s: %s. "+
+				"If another topic had such a name then, the source deleted it longer ago than its remote.recovery.window.ms",
+			timeText(p.AsOfMs), joinTruncated(empty, ", "))
 	}
 }
 
-// warnOfUnlistedObjects names the topics with objects after their last manifest. A source that is gone never lists them (attach A6).
+// warnOfUnlistedObjects names the topics with objects after their last manifest. A source that is gone never lists them
+// (attach A6).
 func (p *attachPlanner) warnOfUnlistedObjects() {
 	var names []string
 	for _, t := range p.topics {
@@ -198,8 +224,10 @@ func (p *attachPlanner) warnOfUnlistedObjects() {
 		}
 	}
 	if len(names) > 0 {
-		p.warn(newFinding("objects-are-in-no-manifest", names...), "the last objects of these topics are in no manifest, and are not served: %s. "+
-			"A running source soon lists them. If it is gone, only `strandline tier recover` reads them", joinTruncated(names, ", "))
+		p.warn(newFinding("objects-are-in-no-manifest", names...),
+			"the last objects of these topics are in no manifest, and are not served: %s. "+
+				"A running source soon lists them. If it is gone, only `strandline tier recover` reads them",
+			joinTruncated(names, ", "))
 	}
 }
 
@@ -248,11 +276,17 @@ func (p *attachPlanner) warnOfSource() {
 	if snapshot == nil {
 		p.warn(newFinding("no-snapshot"), "the store has no intact snapshot, so only topics with objects are attached")
 	} else if hasACLs(snapshot) && p.img.Access().ACLs.Len() == 0 {
-		p.warn(newFinding("acls-are-left-out"), "the source has ACLs and this cluster has none: its clients read every attached topic with its rights to the store")
+		p.warn(
+			newFinding("acls-are-left-out"),
+			"the source has ACLs and this cluster has none: its clients read every attached topic with its rights to the store",
+		)
 	}
 	if p.AsOfMs != 0 && !p.Writable {
-		p.warn(newFinding("view-lasts-for-the-window"), "this view lasts only until its time plus the source's remote.recovery.window.ms, after which the source may delete its objects. "+
-			"To keep it, attach to a copy that `strandline tier move` has made")
+		p.warn(
+			newFinding("view-lasts-for-the-window"),
+			"this view lasts only until its time plus the source's remote.recovery.window.ms, after which the source may delete its objects. "+
+				"To keep it, attach to a copy that `strandline tier move` has made",
+		)
 	}
 }
 

@@ -26,7 +26,8 @@ func TestThePlanNamesWhatALostPartitionLacks(t *testing.T) {
 	s := newSourceStore(t)
 	s.withRetention()
 	_, warnings := s.plan(t, 99)
-	require.Contains(t, warnings, "offsets 0 to 79 of t-0 are neither in this view nor at the source; --as-of "+timeText(100)+" has offsets 10 to 19")
+	require.Contains(t, warnings,
+		"offsets 0 to 79 of t-0 are neither in this view nor at the source; --as-of "+timeText(100)+" has offsets 10 to 19")
 }
 
 func TestRecordsThatWereNeverUploadedAreNotBlamedOnTheWindow(t *testing.T) {
@@ -44,11 +45,16 @@ func TestRecordsThatWereNeverUploadedAreNotBlamedOnTheWindow(t *testing.T) {
 	plan, warnings := s.plan(t, 100)
 	require.Len(t, plan.Lost, 1)
 	require.Contains(t, plan.Lost[0].Text, "deleted before their upload")
-	require.Contains(t, warnings, "offsets 0 to 49 of t-0 are neither in this view nor at the source; no later time has them")
+	require.Contains(t, warnings,
+		"offsets 0 to 49 of t-0 are neither in this view nor at the source; no later time has them")
 
 	const caution = "A later time may lack"
 	require.NotContains(t, plan.LossRefusal(), caution)
-	plan.Topics[0].Partitions = append(plan.Topics[0].Partitions, PlanPartition{Partition: 1, End: 100, View: &PlanView{SourceStart: 150}})
+	plan.Topics[0].Partitions = append(plan.Topics[0].Partitions, PlanPartition{
+		Partition: 1,
+		End:       100,
+		View:      &PlanView{SourceStart: 150},
+	})
 	require.Contains(t, plan.LossRefusal(), caution, "the earliest usable time comes after the mistake")
 }
 
@@ -57,7 +63,13 @@ func TestThePlanNamesWhereADeletedTopicsUploadsEnd(t *testing.T) {
 	s.withRetention()
 	_, warnings := s.plan(t, 1050)
 	require.NotContains(t, warnings, "has deleted")
-	s.write(&manifest.Manifest{Partition: s.tp, Version: manifest.Version{Sequence: 11}, CreatedMs: 1100, Deleted: true, RemoteEnd: 110})
+	s.write(&manifest.Manifest{
+		Partition: s.tp,
+		Version:   manifest.Version{Sequence: 11},
+		CreatedMs: 1100,
+		Deleted:   true,
+		RemoteEnd: 110,
+	})
 	_, warnings = s.plan(t, 1050)
 	require.Contains(t, warnings, "neither in this view nor at the source: offset 110 of t-0")
 }

@@ -46,7 +46,11 @@ func listingCostOf(partitions, brokers int, b config.Broker) *ListingCost {
 	const month = 30 * 24 * time.Hour
 	const listingsPerBroker = 2 // the store's owners, and the source's snapshots
 	requests := int64(partitions+brokers*listingsPerBroker) * int64(month/b.TierAttachEvery)
-	return &ListingCost{Partitions: partitions, RequestsPerMonth: requests, CostPerMonth: float64(requests) / 1000 * b.Store.Prices["list"]}
+	return &ListingCost{
+		Partitions:       partitions,
+		RequestsPerMonth: requests,
+		CostPerMonth:     float64(requests) / 1000 * b.Store.Prices["list"],
+	}
 }
 
 // LossRefusal says why an attachment with losses is refused, and names the remedies.
@@ -59,9 +63,11 @@ func (p *Plan) LossRefusal() string {
 	} else if p.AsOfMs == 0 {
 		return putBack + remedy
 	}
-	text := "the store cannot serve every partition as of " + timeText(p.AsOfMs) + ", because the source keeps earlier states only for its remote.recovery.window.ms. "
+	text := "the store cannot serve every partition as of " + timeText(p.AsOfMs) +
+		", because the source keeps earlier states only for its remote.recovery.window.ms. "
 	if p.EarliestUsableMs != 0 {
-		text += "The earliest usable time is " + timeText(p.EarliestUsableMs) + ", and it keeps moving while the source runs. "
+		text += "The earliest usable time is " + timeText(p.EarliestUsableMs) +
+			", and it keeps moving while the source runs. "
 	}
 	if p.servesRemovedRecords() {
 		text += "A later time may lack the removed records that the other partitions have at this one. "

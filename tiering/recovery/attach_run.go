@@ -16,7 +16,8 @@ import (
 	"strandline/tiering/manifest"
 )
 
-var errNotAttached = errors.New("this broker has no " + config.AttachURLKey + "; start a new cluster with that key set to the source's remote.store.url")
+var errNotAttached = errors.New("this broker has no " + config.AttachURLKey +
+	"; start a new cluster with that key set to the source's remote.store.url")
 
 // runAttach plans an attachment, and carries it out if the request says so. It is a recovery without the takeover.
 func (s *Service) runAttach(ctx context.Context, j *job) (*Plan, error) {
@@ -29,7 +30,8 @@ func (s *Service) runAttach(ctx context.Context, j *job) (*Plan, error) {
 	}
 	img := s.cfg.Metadata.Image()
 	if isFinishedBranch(img) || (img.IsBranch() && !j.Writable) {
-		p := newRepeatedBranchPlan(img, s.cfg.Metadata.Catalog().DeletedTopics(), j.Request, s.cfg.Broker, s.cfg.Store.Location())
+		p := newRepeatedBranchPlan(img, s.cfg.Metadata.Catalog().DeletedTopics(), j.Request, s.cfg.Broker,
+			s.cfg.Store.Location())
 		return &p.plan, p.obstacleError()
 	}
 	owner, err := location.ReadSource(ctx, s.cfg.Store, img.ClusterID(), img.AttachedLocation(), attemptTimeout)
@@ -199,6 +201,7 @@ func (s *Service) applyAttachment(ctx context.Context, j *job, p *attachPlanner)
 	if _, err := s.submit(ctx, ease); err != nil {
 		return err
 	}
-	s.cfg.Logger.Info("topics were attached", "store", p.plan.Store, "mode", p.plan.Mode, "topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
+	s.cfg.Logger.Info("topics were attached", "store", p.plan.Store, "mode", p.plan.Mode, "topics", len(p.topics),
+		"groups", p.plan.Groups, "losses", len(p.plan.Lost))
 	return s.cfg.CatchUp(ctx)
 }

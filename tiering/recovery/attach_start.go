@@ -9,7 +9,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// AttachAndWait carries out an attachment, for a node that attaches while it starts. A refused attachment may have a plan too.
+// AttachAndWait carries out an attachment, for a node that attaches while it starts. A refused attachment may have a
+// plan too.
 func (s *Service) AttachAndWait(ctx context.Context, r Request) (*Plan, error) {
 	r.Attach, r.Execute = true, true
 	j, err := s.startOrJoinJob(r, cluster.NewUUID().String())
@@ -28,8 +29,8 @@ func (s *Service) AttachAndWait(ctx context.Context, r Request) (*Plan, error) {
 	return run.Plan, nil
 }
 
-// WasAttached reports whether an earlier run has finished an attachment like r: the named topics, or else all attached ones,
-// are served in its mode and as of its time. The source may have more topics by now.
+// WasAttached reports whether an earlier run has finished an attachment like r: the named topics, or else all attached
+// ones, are served in its mode and as of its time. The source may have more topics by now.
 func (r Request) WasAttached(img *image.Image) bool {
 	missing, served := slices.Clone(r.Names), 0
 	for t := range img.Topics() {

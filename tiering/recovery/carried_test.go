@@ -24,7 +24,9 @@ import (
 // otherValue returns a value of a topic config that is valid and not its default.
 func otherValue(t *testing.T, k config.Key) string {
 	number, _ := strconv.ParseInt(k.Default, 10, 64)
-	for _, value := range []string{"true", "compact", "LogAppendTime", "zstd", "bucket", "*", "0.25", strconv.FormatInt(number/2, 10), "2", "2097152"} {
+	for _, value := range []string{
+		"true", "compact", "LogAppendTime", "zstd", "bucket", "*", "0.25", strconv.FormatInt(number/2, 10), "2", "2097152",
+	} {
 		l := config.Layers{Topic: map[string]string{k.Name: value}}
 		if value != k.Default && config.ValidateTopic(config.TopicCheck{Layers: l, TierAvailable: true}) == nil {
 			return value
@@ -81,19 +83,36 @@ type fate struct {
 
 func fates() map[string]fate {
 	id, set := idOf("t"), []command.ConfigChange{{Key: "retention.ms", Value: "5"}}
-	acl := access.ACL{Resource: access.Topic, Pattern: access.Literal, Name: "t", Principal: "User:a", Host: "*", Operation: access.Read, Permission: access.Deny}
+	acl := access.ACL{
+		Resource:   access.Topic,
+		Pattern:    access.Literal,
+		Name:       "t",
+		Principal:  "User:a",
+		Host:       "*",
+		Operation:  access.Read,
+		Permission: access.Deny,
+	}
 	rows := []access.Row{
 		acl.Row(), access.Credential{User: "a", Mechanism: access.SCRAMSHA256}.Row(),
-		access.Quota{Entity: access.Entity{User: access.NameOf("a")}, Key: access.ProducerByteRate, Value: 1}.Row(), access.SeededRow(),
+		access.Quota{Entity: access.Entity{User: access.NameOf("a")}, Key: access.ProducerByteRate, Value: 1}.Row(),
+		access.SeededRow(),
 	}
 	one := []cluster.BrokerID{1}
 	machines := fate{leftOut: "it describes the lost cluster's machines"}
 	manifested := fate{inManifest: true}
 	return map[string]fate{
 		"TopicCreated": {carried: func(p *planner) bool { return p.topics[0].ID == id && p.topics[0].Name == "t" }},
-		"TopicDeleted": {records: []command.Record{command.TopicDeleted{Topic: id}}, carried: func(p *planner) bool { return len(p.topics) == 0 }},
+		"TopicDeleted": {
+			records: []command.Record{command.TopicDeleted{Topic: id}},
+			carried: func(p *planner) bool { return len(p.topics) == 0 },
+		},
 		"PartitionsAdded": {
-			records: []command.Record{command.PartitionsAdded{Topic: id, First: 1, Total: 2, Partitions: []command.NewPartition{newPartition(3)}}},
+			records: []command.Record{command.PartitionsAdded{
+				Topic:      id,
+				First:      1,
+				Total:      2,
+				Partitions: []command.NewPartition{newPartition(3)},
+			}},
 			carried: func(p *planner) bool { return p.topics[0].Partitions == 2 },
 		},
 		"PartitionsChanged": {
@@ -110,7 +129,8 @@ func fates() map[string]fate {
 		},
 		"ConfigsChanged": {
 			records: []command.Record{
-				command.ConfigsChanged{Kind: request.TopicResource, Topic: id, Changes: set}, brokerConfig("log.retention.bytes", "7"),
+				command.ConfigsChanged{Kind: request.TopicResource, Topic: id, Changes: set},
+				brokerConfig("log.retention.bytes", "7"),
 			},
 			carried: func(p *planner) bool {
 				return p.topics[0].Configs["retention.ms"] == "5" && p.configs[0].Ops[0].Value == "7"
@@ -183,7 +203,8 @@ func TestEveryKindOfRecordIsCarriedOrListed(t *testing.T) {
 	for _, kind := range kinds {
 		f := all[kind]
 		if f.carried == nil {
-			require.True(t, f.inManifest || f.leftOut != "", "%s is neither carried by a recovery nor left out with a reason", kind)
+			require.True(t, f.inManifest ||
+				f.leftOut != "", "%s is neither carried by a recovery nor left out with a reason", kind)
 			continue
 		}
 		old := newWorld(t, "old", 3, nil)
@@ -231,7 +252,8 @@ func TestEveryFieldOfTheCatalogIsCarriedOrListed(t *testing.T) {
 	} {
 		for _, field := range reflect.VisibleFields(c.catalog) {
 			_, carried := c.manifest.FieldByName(field.Name)
-			require.True(t, field.Anonymous || carried != (c.leftOut[field.Name] != ""), "%s.%s must be in the manifest, or left out with a reason", c.catalog, field.Name)
+			require.True(t, field.Anonymous || carried != (c.leftOut[field.Name] != ""),
+				"%s.%s must be in the manifest, or left out with a reason", c.catalog, field.Name)
 		}
 	}
 }

@@ -29,9 +29,9 @@ func (c segmentChain) each(add func(request.RestoredSegment) error) error {
 	return nil
 }
 
-// buildSegmentChain selects the candidate objects that extend the catalog from its remote end offset. localBases are the
-// base offsets of the local segments. The catalog allows no offset gaps (I4), so a segment that follows lost offsets
-// is extended backwards to cover them.
+// buildSegmentChain selects the candidate objects that extend the catalog from its remote end offset. localBases are
+// the base offsets of the local segments. The catalog allows no offset gaps (I4), so a segment that follows lost
+// offsets is extended backwards to cover them.
 func buildSegmentChain(
 	sum catalog.Summary, start cluster.Offset, localBases []cluster.Offset, found segmentList,
 ) segmentChain {

@@ -68,9 +68,19 @@ func (id *topicID) UnmarshalText(text []byte) error {
 func isLogConfigKey(key, _ string) bool { return strings.HasPrefix(key, "log.") }
 
 func checkpointOf(img *image.Image, self cluster.BrokerID) checkpoint {
-	c := checkpoint{Index: img.Index(), NextProducerID: img.NextProducerID(), Defaults: map[cluster.BrokerID]map[string]string{}}
+	c := checkpoint{
+		Index:          img.Index(),
+		NextProducerID: img.NextProducerID(),
+		Defaults:       map[cluster.BrokerID]map[string]string{},
+	}
 	for t := range img.Topics() {
-		one := checkpointTopic{ID: topicID{t.ID}, Name: t.Name, Partitions: int32(len(t.Partitions)), Configs: t.Configs, TieredByDefault: t.TieredByDefault}
+		one := checkpointTopic{
+			ID:              topicID{t.ID},
+			Name:            t.Name,
+			Partitions:      int32(len(t.Partitions)),
+			Configs:         t.Configs,
+			TieredByDefault: t.TieredByDefault,
+		}
 		for _, p := range t.Partitions {
 			one.LeaderEpoch = max(one.LeaderEpoch, p.LeaderEpoch)
 		}
@@ -146,8 +156,13 @@ func (r *Recovery) StartCheckpointer() *Checkpointer {
 			if err == nil {
 				written[dir] = img.Index()
 			} else if !failing[dir] {
-				r.cfg.Logger.Warn("the metadata checkpoint could not be written and is tried again; until then, a restore of metadata.log.dir may miss changes of topics",
-					"file", path.Join(dir, checkpointName), "err", err)
+				r.cfg.Logger.Warn(
+					"the metadata checkpoint could not be written and is tried again; until then, a restore of metadata.log.dir may miss changes of topics",
+					"file",
+					path.Join(dir, checkpointName),
+					"err",
+					err,
+				)
 			}
 			failing[dir] = err != nil
 		}

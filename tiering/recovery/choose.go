@@ -166,20 +166,25 @@ func (p *planner) chooseTopics() {
 		switch {
 		case cluster.IsCoordinatorTopic(t.Name):
 		case t.Name == "":
-			p.addLoss(newFinding("topic-cannot-be-read"), "the topic with the id %s is lost: none of its objects can be read", t.ID)
+			p.addLoss(newFinding("topic-cannot-be-read"),
+				"the topic with the id %s is lost: none of its objects can be read", t.ID)
 		case t.existing != nil:
 			names[t.Name] = t
-			chosen = t.existing.Hold == cluster.HoldOffline || (t.ahead && (len(p.Names) == 0 || p.isRequested(t) || t.Name == cluster.SchemasTopic))
+			chosen = t.existing.Hold == cluster.HoldOffline ||
+				(t.ahead && (len(p.Names) == 0 || p.isRequested(t) || t.Name == cluster.SchemasTopic))
 		case !p.shouldRecover(t):
 		case holder == nil:
 			names[t.Name], chosen = t, true
 		case holder.existing != nil && !p.isJustRecovered(holder.existing) && !slices.Contains(p.topics, holder):
 			p.reportNameInUse(t)
-		case p.recoversAll && t.backup != nil && holder.backup != nil && holder.backup != t.backup && len(p.storeScan.topics[t.ID]) > 0:
-			p.addLoss(newFinding("name-is-in-use", t.Name), "the records of the old %s do not return, because a later cluster has used the name for another topic. "+
-				"Once the name is free, --topic %s brings them back", t.Name, t.ID)
+		case p.recoversAll && t.backup != nil && holder.backup != nil && holder.backup != t.backup &&
+			len(p.storeScan.topics[t.ID]) > 0:
+			p.addLoss(newFinding("name-is-in-use", t.Name),
+				"the records of the old %s do not return, because a later cluster has used the name for another topic. "+
+					"Once the name is free, --topic %s brings them back", t.Name, t.ID)
 		default:
-			p.warn(newFinding("earlier-topic-is-left-out", t.Name), "an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
+			p.warn(newFinding("earlier-topic-is-left-out", t.Name),
+				"an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
 		}
 		if chosen {
 			p.topics = append(p.topics, t)
@@ -189,7 +194,8 @@ func (p *planner) chooseTopics() {
 	}
 	for _, name := range p.Names {
 		if names[name] == nil && !slices.ContainsFunc(p.topics, func(t *foundTopic) bool { return t.ID.String() == name }) {
-			p.addObstacle(newFinding("store-lacks-the-topic", name), "the store has no topic %s, or it was deleted longer ago than remote.recovery.window.ms (%v)", name, p.window)
+			p.addObstacle(newFinding("store-lacks-the-topic", name),
+				"the store has no topic %s, or it was deleted longer ago than remote.recovery.window.ms (%v)", name, p.window)
 		}
 	}
 }
@@ -199,8 +205,9 @@ func (p *planner) isJustRecovered(t *image.Topic) bool {
 	return t.Hold != cluster.NoHold && (p.inherits || !p.img.RestoreAwaitsResume())
 }
 
-// reportNameInUse reports that a topic cannot be recovered because an existing topic has its name. This blocks the recovery,
-// except for the schemas topic or when finishing a partial recovery, since the cluster may need the existing topic by then.
+// reportNameInUse reports that a topic cannot be recovered because an existing topic has its name. This blocks the
+// recovery, except for the schemas topic or when finishing a partial recovery, since the cluster may need the existing
+// topic by then.
 func (p *planner) reportNameInUse(t *foundTopic) {
 	remedy := fmt.Sprintf("if that one may go, stop its clients and run `strandline topic delete %s`", t.Name)
 	const schemas = "the schemas in the store do not return, because this cluster has registered others under their ids; to get them, recover into an empty cluster"
@@ -212,10 +219,16 @@ func (p *planner) reportNameInUse(t *foundTopic) {
 	case !p.recoversAll || p.plan.TakesOverFrom != "" || !p.img.IsPartlyRecovered():
 		p.addObstacle(newFinding("name-is-in-use", t.Name), "the name %s is in use by another topic; %s", t.Name, remedy)
 	case len(p.storeScan.topics[t.ID]) == 0:
-		p.warn(newFinding("topic-stays-as-it-is", t.Name), "%s stays as it is in this cluster; the lost cluster's topic of that name had no records in the store", t.Name)
+		p.warn(newFinding("topic-stays-as-it-is", t.Name),
+			"%s stays as it is in this cluster; the lost cluster's topic of that name had no records in the store", t.Name)
 	default:
-		p.addLoss(newFinding("name-is-in-use", t.Name), "the records of the old %s do not return, because the name is in use by another topic; %s. Once the name is free, --topic %s brings them back",
-			t.Name, remedy, t.ID)
+		p.addLoss(
+			newFinding("name-is-in-use", t.Name),
+			"the records of the old %s do not return, because the name is in use by another topic; %s. Once the name is free, --topic %s brings them back",
+			t.Name,
+			remedy,
+			t.ID,
+		)
 	}
 }
 
@@ -231,7 +244,8 @@ func (p *planner) shouldRecover(t *foundTopic) bool {
 	switch {
 	case t.deletedMs != 0:
 		return p.isRequested(t) && p.now.Sub(time.UnixMilli(t.deletedMs)) < p.window
-	case t.Name == cluster.SchemasTopic && stored: // any topic may need the schemas, and an empty registry would reuse their ids
+	case t.Name == cluster.SchemasTopic && stored:
+		// any topic may need the schemas, and an empty registry would reuse their ids
 		return true
 	case p.isRequested(t):
 		return stored || p.inEarlierBackup(t)
@@ -242,9 +256,11 @@ func (p *planner) shouldRecover(t *foundTopic) bool {
 		return p.recoversAll
 	case !stored || len(p.Names) > 0:
 	case p.recoversAll:
-		p.warn(newFinding("topic-is-left-out", t.Name), "%s is left out, because the snapshot is later and lacks it; to bring it back, use --topic %[1]s", t.Name)
+		p.warn(newFinding("topic-is-left-out", t.Name),
+			"%s is left out, because the snapshot is later and lacks it; to bring it back, use --topic %[1]s", t.Name)
 	default:
-		p.warn(newFinding("topic-is-left-out", t.Name), "the store has the topic %s, which this cluster lacks; to bring it back, use --topic %[1]s", t.Name)
+		p.warn(newFinding("topic-is-left-out", t.Name),
+			"the store has the topic %s, which this cluster lacks; to bring it back, use --topic %[1]s", t.Name)
 	}
 	return false
 }

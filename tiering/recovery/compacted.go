@@ -26,7 +26,9 @@ func (p *repairPlan) unverifiedFolders() []string {
 // losesCompactedRecords reports whether a partition restored from a newer compacted manifest has lost offsets. The
 // lost offsets may have held tombstones, so deleted keys could reappear.
 func (p *repairPlan) losesCompactedRecords() bool {
-	return slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.replacesCatalog && len(part.lost) > 0 })
+	return slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool {
+		return part.replacesCatalog && len(part.lost) > 0
+	})
 }
 
 // compactedPartitions returns partitions whose objects may have been replaced.

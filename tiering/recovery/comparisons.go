@@ -13,8 +13,10 @@ var (
 	ErrStoreAhead = errors.New("the object store is ahead of the metadata, as after a restore from a backup; " +
 		"nothing is written, uploaded or deleted until you run `strandline tier recover --execute`")
 	// ErrNotComparedWithStore blocks changes to a partition whose metadata has not yet been compared with the store.
-	ErrNotComparedWithStore = errors.New("the metadata may be older than the object store, and writes wait until the two are compared; " +
-		"`strandline tier recover` shows the difference")
+	ErrNotComparedWithStore = errors.New(
+		"the metadata may be older than the object store, and writes wait until the two are compared; " +
+			"`strandline tier recover` shows the difference",
+	)
 )
 
 // Pauses before a partition is compared again under the same leader epoch.

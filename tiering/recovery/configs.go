@@ -54,7 +54,9 @@ func (r *Recovery) chooseConfigs(t *checkpointTopic, parts []*partitionPlan) {
 	if len(parts) == 0 {
 		return
 	}
-	m := slices.MaxFunc(parts, func(a, b *partitionPlan) int { return cmp.Compare(a.manifest.CreatedMs, b.manifest.CreatedMs) }).manifest
+	m := slices.MaxFunc(parts, func(a, b *partitionPlan) int {
+		return cmp.Compare(a.manifest.CreatedMs, b.manifest.CreatedMs)
+	}).manifest
 	known := manifestAgeUnknown
 	for _, part := range parts {
 		known = max(known, r.manifestAgeOf(part))
@@ -68,7 +70,8 @@ func (r *Recovery) chooseConfigs(t *checkpointTopic, parts []*partitionPlan) {
 		t.Partitions, t.guessed = max(t.Partitions, m.PartitionCount), false
 	}
 	if known != manifestNewer {
-		r.raiseRetentionToAtLeast(t, retentionLimitsOf(r.effectiveConfig(t, other)), "its configs differ from those in the object store, and it is not certain which are newer")
+		r.raiseRetentionToAtLeast(t, retentionLimitsOf(r.effectiveConfig(t, other)),
+			"its configs differ from those in the object store, and it is not certain which are newer")
 	}
 }
 
@@ -80,7 +83,8 @@ func (r *Recovery) suspendDeletion(p *repairPlan) {
 		for _, dir := range r.cfg.Broker.LogDirs {
 			names = append(names, path.Join(dir, checkpointName))
 		}
-		why := fmt.Sprintf("the metadata is older than the logs, and %s is missing, damaged or out of date", strings.Join(names, ", "))
+		why := fmt.Sprintf("the metadata is older than the logs, and %s is missing, damaged or out of date",
+			strings.Join(names, ", "))
 		for _, t := range p.topics {
 			if !t.guessed {
 				r.raiseRetentionToAtLeast(t, keepEverything, why)
@@ -89,18 +93,20 @@ func (r *Recovery) suspendDeletion(p *repairPlan) {
 	}
 	for _, part := range p.partitions {
 		if r.rescan && part.tiered && !part.manifestKnown {
-			r.raiseRetentionToAtLeast(part.topic, keepEverything, "its manifest in the object store may hold newer configs, but could not be read")
+			r.raiseRetentionToAtLeast(part.topic, keepEverything,
+				"its manifest in the object store may hold newer configs, but could not be read")
 		}
 	}
 }
 
 // checkpointIsLost reports whether the log directories refer to metadata that is newer than any checkpoint file.
 func (r *Recovery) checkpointIsLost() bool {
-	return r.behind && !r.logsPredateRepair && (!r.checkpointIsNewer() || highestMetadataIndexInLogDirs(r.saved, r.survey) > r.saved.Index)
+	return r.behind && !r.logsPredateRepair &&
+		(!r.checkpointIsNewer() || highestMetadataIndexInLogDirs(r.saved, r.survey) > r.saved.Index)
 }
 
-// retentionLimits summarizes a topic's retention time and size, its minimum compaction lag, whether remote data is kept,
-// and whether it is protected.
+// retentionLimits summarizes a topic's retention time and size, its minimum compaction lag, whether remote data is
+// kept, and whether it is protected.
 type retentionLimits struct {
 	age         time.Duration
 	bytes       int64
@@ -109,7 +115,12 @@ type retentionLimits struct {
 	protected   bool
 }
 
-var keepEverything = retentionLimits{age: config.Forever, bytes: config.Unlimited, uncompacted: config.Forever, remote: true}
+var keepEverything = retentionLimits{
+	age:         config.Forever,
+	bytes:       config.Unlimited,
+	uncompacted: config.Forever,
+	remote:      true,
+}
 
 func (r retentionLimits) lessThan(other retentionLimits) bool {
 	return r.age < other.age || r.bytes < other.bytes || r.uncompacted < other.uncompacted
@@ -205,7 +216,15 @@ func (r *Recovery) reportConfigs(t *checkpointTopic) {
 	for _, o := range t.overrides {
 		set = append(set, fmt.Sprintf("%s=%s (was %s)", o.key, o.value, o.was))
 	}
-	r.cfg.Logger.Warn("a topic's configs may be out of date; it keeps more records until they are set again",
-		"topic", t.Name, "cause", t.overrideReason, "set", strings.Join(set, ", "),
-		"remedy", "check the topic's configs and the broker's log.* defaults, then set or delete these keys with strandline topic alter")
+	r.cfg.Logger.Warn(
+		"a topic's configs may be out of date; it keeps more records until they are set again",
+		"topic",
+		t.Name,
+		"cause",
+		t.overrideReason,
+		"set",
+		strings.Join(set, ", "),
+		"remedy",
+		"check the topic's configs and the broker's log.* defaults, then set or delete these keys with strandline topic alter",
+	)
 }

@@ -31,29 +31,54 @@ func TestConfigsOfMetadataAndManifest(t *testing.T) {
 		uploads, ordinary bool
 		warns             bool
 	}{
-		"later epoch, longer":          {own: short, stored: long, epoch: epoch + 1, want: long},
-		"later epoch, shorter":         {own: long, stored: configs{"retention.ms": "1", "segment.ms": "7"}, epoch: epoch + 1, want: configs{"retention.ms": "9", "segment.ms": "7"}, warns: true},
-		"later uploads, shorter":       {own: long, stored: short, epoch: epoch, uploads: true, want: short},
-		"uploads of an earlier epoch":  {own: long, stored: short, epoch: epoch - 1, uploads: true, want: long},
-		"same epoch, longer":           {own: short, stored: long, epoch: epoch, want: long, warns: true},
-		"same epoch, shorter":          {own: long, stored: short, epoch: epoch, want: long},
-		"earlier epoch":                {own: short, stored: long, epoch: epoch - 1, ordinary: true, want: short},
-		"earlier epoch in a takeover":  {own: short, stored: long, epoch: epoch - 1, want: long, warns: true},
-		"the default is longer":        {own: short, epoch: epoch, want: configs{"retention.ms": "604800000"}, warns: true},
-		"protection":                   {stored: configs{"deletion.protection": "true"}, epoch: epoch, want: configs{"deletion.protection": "true"}, warns: true},
-		"size":                         {own: configs{"retention.bytes": "1"}, epoch: epoch, want: configs{"retention.bytes": "-1"}, warns: true},
-		"a policy that keeps all":      {stored: configs{"cleanup.policy": ""}, epoch: epoch, want: configs{"retention.ms": "-1"}, warns: true},
-		"a tier that is to be deleted": {own: configs{"remote.log.delete.on.disable": "true"}, stored: configs{"remote.storage.enable": "true"}, epoch: epoch, want: configs{"remote.log.delete.on.disable": "false"}, warns: true},
+		"later epoch, longer": {own: short, stored: long, epoch: epoch + 1, want: long},
+		"later epoch, shorter": {
+			own: long, stored: configs{"retention.ms": "1", "segment.ms": "7"}, epoch: epoch + 1,
+			want: configs{"retention.ms": "9", "segment.ms": "7"}, warns: true,
+		},
+		"later uploads, shorter":      {own: long, stored: short, epoch: epoch, uploads: true, want: short},
+		"uploads of an earlier epoch": {own: long, stored: short, epoch: epoch - 1, uploads: true, want: long},
+		"same epoch, longer":          {own: short, stored: long, epoch: epoch, want: long, warns: true},
+		"same epoch, shorter":         {own: long, stored: short, epoch: epoch, want: long},
+		"earlier epoch":               {own: short, stored: long, epoch: epoch - 1, ordinary: true, want: short},
+		"earlier epoch in a takeover": {own: short, stored: long, epoch: epoch - 1, want: long, warns: true},
+		"the default is longer":       {own: short, epoch: epoch, want: configs{"retention.ms": "604800000"}, warns: true},
+		"protection": {
+			stored: configs{"deletion.protection": "true"}, epoch: epoch,
+			want: configs{"deletion.protection": "true"}, warns: true,
+		},
+		"size": {
+			own: configs{"retention.bytes": "1"}, epoch: epoch, want: configs{"retention.bytes": "-1"}, warns: true,
+		},
+		"a policy that keeps all": {
+			stored: configs{"cleanup.policy": ""}, epoch: epoch, want: configs{"retention.ms": "-1"}, warns: true,
+		},
+		"a tier that is to be deleted": {
+			own: configs{"remote.log.delete.on.disable": "true"}, stored: configs{"remote.storage.enable": "true"},
+			epoch: epoch, want: configs{"remote.log.delete.on.disable": "false"}, warns: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := &Recovery{cfg: Config{Metadata: fixedImage{img: image.Empty()}}, rescan: !c.ordinary}
 			own := maps.Clone(c.own)
 			one := &checkpointTopic{Name: "t", Configs: own, LeaderEpoch: epoch}
-			part := &partitionPlan{topic: one, storedPartition: storedPartition{manifest: &manifest.Manifest{Version: manifest.Version{LeaderEpoch: c.epoch}, CreatedMs: 1, Configs: c.stored}}}
+			part := &partitionPlan{
+				topic: one,
+				storedPartition: storedPartition{
+					manifest: &manifest.Manifest{
+						Version:   manifest.Version{LeaderEpoch: c.epoch},
+						CreatedMs: 1,
+						Configs:   c.stored,
+					},
+				},
+			}
 			if c.uploads {
 				part.manifest.RemoteEnd, part.segments = 10, make(segmentList, 1)
 			}
-			r.applyManifestDeletionsAndConfigs(&repairPlan{topics: map[string]*checkpointTopic{"t": one}, partitions: []*partitionPlan{part}})
+			r.applyManifestDeletionsAndConfigs(&repairPlan{
+				topics:     map[string]*checkpointTopic{"t": one},
+				partitions: []*partitionPlan{part},
+			})
 			require.Equal(t, c.want, one.Configs)
 			require.Equal(t, c.warns, len(one.overrides) > 0)
 			require.Equal(t, c.own, own, "the image's map is unchanged")
@@ -75,9 +100,14 @@ func TestDeletionIsSuspendedWhereConfigsMayBeLost(t *testing.T) {
 		"a takeover without the store": {saved: 10, stop: 5, rescan: true, unread: true, want: "-1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := &Recovery{cfg: Config{Metadata: fixedImage{img: image.Empty()}, FoundIndex: 10}, behind: c.behind, rescan: c.rescan}
+			r := &Recovery{
+				cfg:    Config{Metadata: fixedImage{img: image.Empty()}, FoundIndex: 10},
+				behind: c.behind,
+				rescan: c.rescan,
+			}
 			r.saved.Index, r.survey.StopEpoch = c.saved, c.stop
-			one, internal := &checkpointTopic{Name: "t", Configs: configs{"retention.ms": "1"}}, &checkpointTopic{Name: cluster.TransactionsTopic}
+			one := &checkpointTopic{Name: "t", Configs: configs{"retention.ms": "1"}}
+			internal := &checkpointTopic{Name: cluster.TransactionsTopic}
 			r.suspendDeletion(&repairPlan{
 				topics:     map[string]*checkpointTopic{one.Name: one, internal.Name: internal},
 				partitions: []*partitionPlan{{topic: one, tiered: true, manifestKnown: !c.unread}},

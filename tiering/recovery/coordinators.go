@@ -38,12 +38,13 @@ type Coordinators struct {
 
 // RegisterHandler starts serving other brokers' requests to restore group offsets.
 func (c Coordinators) RegisterHandler() {
-	peer.Handle(c.Mesh, methodRestoreOffsets, peer.InterBroker, func(ctx context.Context, _ peer.Identity, r restoredOffsets) (bool, error) {
-		if err := c.CatchUp(ctx); err != nil { // offsets of unknown topics get dropped
-			return false, err
-		}
-		return true, c.restore(ctx, r)
-	})
+	peer.Handle(c.Mesh, methodRestoreOffsets, peer.InterBroker,
+		func(ctx context.Context, _ peer.Identity, r restoredOffsets) (bool, error) {
+			if err := c.CatchUp(ctx); err != nil { // offsets of unknown topics get dropped
+				return false, err
+			}
+			return true, c.restore(ctx, r)
+		})
 }
 
 func (c Coordinators) restore(ctx context.Context, r restoredOffsets) error {

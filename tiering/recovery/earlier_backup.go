@@ -43,20 +43,26 @@ func (p *planner) findEarlierBackups() {
 		}
 		if p.inherits {
 			p.reportDamage(b)
-			reported = reported || (b.Snapshot == nil && slices.ContainsFunc(b.Damaged, func(d backup.DamagedObject) bool { return d.Series == backup.SnapshotSeries }))
+			reported = reported || (b.Snapshot == nil &&
+				slices.ContainsFunc(b.Damaged, func(d backup.DamagedObject) bool { return d.Series == backup.SnapshotSeries }))
 		}
 		if b.Snapshot != nil {
 			p.earlierBackups = append(p.earlierBackups, earlierBackup{b, p.settled})
 			p.settled, complete = p.settled.with(b.Snapshot.Settled), !b.Snapshot.PartlyRecovered
 		}
 	}
-	if p.inherits && !reported && (!complete || (p.earlierBackups[0].Generation+1 < p.generation && p.otherClusterWroteAfter(p.earlierBackups[0].Snapshot))) {
-		p.addLoss(newFinding("snapshot-is-missing"), snapshotContentDescription+" are lost: the snapshot is missing from the store's backup/ folder")
+	if p.inherits && !reported && (!complete ||
+		(p.earlierBackups[0].Generation+1 < p.generation && p.otherClusterWroteAfter(p.earlierBackups[0].Snapshot))) {
+		p.addLoss(newFinding("snapshot-is-missing"),
+			snapshotContentDescription+" are lost: the snapshot is missing from the store's backup/ folder")
 	}
 	if len(p.earlierBackups) > 0 {
 		p.plan.SnapshotMs = p.earlierBackups[0].Snapshot.CreatedMs
 	} else if p.recoversAll {
-		p.warn(newFinding("no-snapshot"), "the store has no intact snapshot: only topics with objects return, with the default replication factor and the default retention of this cluster")
+		p.warn(
+			newFinding("no-snapshot"),
+			"the store has no intact snapshot: only topics with objects return, with the default replication factor and the default retention of this cluster",
+		)
 	}
 }
 
@@ -67,7 +73,8 @@ const snapshotContentDescription = "the cluster's configs, users, ACLs, quotas a
 func (p *planner) otherClusterWroteAfter(s *backup.Snapshot) bool {
 	for _, partitions := range p.storeScan.topics {
 		for _, part := range partitions {
-			if m := part.manifest; m != nil && m.CreatedMs > s.CreatedMs && m.ClusterID != s.ClusterID && m.ClusterID != p.img.ClusterID() {
+			if m := part.manifest; m != nil && m.CreatedMs > s.CreatedMs && m.ClusterID != s.ClusterID &&
+				m.ClusterID != p.img.ClusterID() {
 				return true
 			}
 		}
@@ -82,7 +89,8 @@ func (p *planner) reportDamage(b *backup.Backup) {
 			what = fmt.Sprintf("the group offsets in partition %d of __consumer_offsets", d.Series)
 		}
 		if d.Replaced {
-			p.warn(newFinding("earlier-backup-is-used"), "the last changes to %s are lost, and an earlier object is used: %v", what, d.Err)
+			p.warn(newFinding("earlier-backup-is-used"),
+				"the last changes to %s are lost, and an earlier object is used: %v", what, d.Err)
 		} else {
 			p.addLoss(newFinding("metadata-or-group-offsets-are-damaged"), "%s are lost: %v", what, d.Err)
 		}
@@ -91,7 +99,9 @@ func (p *planner) reportDamage(b *backup.Backup) {
 
 // inEarlierBackup reports whether an earlier backup has a topic that was neither recovered nor deleted since.
 func (p *planner) inEarlierBackup(t *foundTopic) bool {
-	return slices.ContainsFunc(p.earlierBackups, func(l earlierBackup) bool { return l.Backup == t.backup && !l.settled[image.TopicExclusion(t.ID)] })
+	return slices.ContainsFunc(p.earlierBackups, func(l earlierBackup) bool {
+		return l.Backup == t.backup && !l.settled[image.TopicExclusion(t.ID)]
+	})
 }
 
 // isUnrecovered reports whether a topic that this cluster lacks would be restored by a full recovery (without --topic).

@@ -15,7 +15,15 @@ import (
 )
 
 func denial(topic string) access.ACL {
-	return access.ACL{Resource: access.Topic, Pattern: access.Prefixed, Name: topic, Principal: "User:eve", Host: "*", Operation: access.Read, Permission: access.Deny}
+	return access.ACL{
+		Resource:   access.Topic,
+		Pattern:    access.Prefixed,
+		Name:       topic,
+		Principal:  "User:eve",
+		Host:       "*",
+		Operation:  access.Read,
+		Permission: access.Deny,
+	}
 }
 
 func password(user string, m access.Mechanism) access.Row {
@@ -37,9 +45,12 @@ func lostCluster(t *testing.T) *world {
 	for _, name := range []string{"gone", "rest", "urgent"} {
 		old.create(name, 1, nil)
 	}
-	old.do(rows(denial("urg").Row(), denial("rest").Row(), password("ann", access.SCRAMSHA256), password("bob", access.SCRAMSHA256), password("cy", access.SCRAMSHA256)),
+	old.do(rows(denial("urg").Row(), denial("rest").Row(), password("ann", access.SCRAMSHA256),
+		password("bob", access.SCRAMSHA256), password("cy", access.SCRAMSHA256)),
 		brokerConfig("num.io.threads", "3"), brokerConfig("num.network.threads", "3"))
-	old.groups = []backup.Group{reads("deleted", "urgent", "rest"), reads("kept", "urgent", "rest"), reads("other", "gone", "rest")}
+	old.groups = []backup.Group{
+		reads("deleted", "urgent", "rest"), reads("kept", "urgent", "rest"), reads("other", "gone", "rest"),
+	}
 	return old
 }
 
@@ -48,13 +59,15 @@ func TestAChosenTopicsPlanNamesWhatItLeavesOut(t *testing.T) {
 		old := lostCluster(t)
 		old.broker.BackupCredentials = credentials
 		p := newWorld(t, "new", 1, nil).plan(Request{Names: []string{"urgent"}}, old)
-		require.Equal(t, OmittedSettings{ACLs: []string{denial("urg").String()}, Users: []string{"ann", "bob", "cy"}}, p.plan.LeftOut)
+		require.Equal(t, OmittedSettings{ACLs: []string{denial("urg").String()}, Users: []string{"ann", "bob", "cy"}},
+			p.plan.LeftOut)
 		require.True(t, p.plan.LeavesUnrecovered)
 		require.Empty(t, p.access)
 		for _, text := range []string{denial("urg").String(), "ann, bob, cy", "gone, rest"} {
 			require.Contains(t, strings.Join(p.plan.Warnings, "\n"), text)
 		}
-		require.False(t, newWorld(t, "new", 1, nil).plan(Request{Names: []string{"urgent"}, AbandonUnrecovered: true}, old).plan.LeavesUnrecovered)
+		require.False(t, newWorld(t, "new", 1, nil).plan(Request{Names: []string{"urgent"}, AbandonUnrecovered: true},
+			old).plan.LeavesUnrecovered)
 	}
 }
 
@@ -63,13 +76,17 @@ func TestUnrecoveredStateReturnsWithoutWhatWasDeletedSince(t *testing.T) {
 	w.recoverTopic("urgent")
 	w.recoverTopic("gone")
 	w.do(w.img.ExcludeFromRecovery(image.GroupExclusion("deleted"))...)
-	w.do(rows(denial("urg").Row(), password("ann", access.SCRAMSHA512), password("bob", access.SCRAMSHA512)), brokerConfig("num.io.threads", "9"))
-	w.do(rows(denial("urg").Row().Deletion(), password("bob", access.SCRAMSHA512).Deletion()), brokerConfig("num.io.threads", ""),
+	w.do(rows(denial("urg").Row(), password("ann", access.SCRAMSHA512), password("bob", access.SCRAMSHA512)),
+		brokerConfig("num.io.threads", "9"))
+	w.do(rows(denial("urg").Row().Deletion(), password("bob", access.SCRAMSHA512).Deletion()),
+		brokerConfig("num.io.threads", ""),
 		command.TopicDeleted{Topic: idOf("gone")})
 	check := func(p *planner, more ...access.Row) {
 		require.True(t, p.plan.Whole)
 		require.ElementsMatch(t, append(more, denial("rest").Row(), password("cy", access.SCRAMSHA256)), p.access)
-		require.Equal(t, []request.AlterConfig{{Kind: request.BrokerResource, Ops: []request.ConfigOp{{Key: "num.network.threads", Value: "3"}}}}, p.configs)
+		require.Equal(t, []request.AlterConfig{
+			{Kind: request.BrokerResource, Ops: []request.ConfigOp{{Key: "num.network.threads", Value: "3"}}},
+		}, p.configs)
 		require.Equal(t, []string{"deleted"}, p.plan.LeftOut.Groups)
 		require.Equal(t, 2, p.plan.Groups)
 	}
@@ -99,7 +116,8 @@ func TestUnrecoveredStateDeletesNoRecordsOfTheNewCluster(t *testing.T) {
 }
 
 func TestTwoBrokerConfigsThatDeleteOnlyTogetherAreNotBothRestored(t *testing.T) {
-	old, w := lostCluster(t), newWorld(t, "new", 1, map[string]string{"log.cleanup.policy": "compact", "log.retention.ms": "-1"})
+	old := lostCluster(t)
+	w := newWorld(t, "new", 1, map[string]string{"log.cleanup.policy": "compact", "log.retention.ms": "-1"})
 	old.do(brokerConfig("log.cleanup.policy", "compact,delete"), brokerConfig("log.retention.ms", "1000"))
 	w.recoverTopic("urgent")
 	require.Equal(t, []string{"log.retention.ms"}, w.plan(Request{}, old).plan.LeftOut.BrokerConfigs)
@@ -133,7 +151,9 @@ func TestThePlanNamesWhatExistingTopicsInherit(t *testing.T) {
 	old.do(brokerConfig("compression.type", "zstd"))
 	w.recoverTopic("urgent")
 	p := w.plan(Request{}, old)
-	require.Equal(t, []InheritingTopic{{"urgent", []ConfigDifference{{Key: "compression.type", Was: "producer", Now: "zstd"}}}}, p.plan.Inheritors)
+	require.Equal(t, []InheritingTopic{{
+		"urgent", []ConfigDifference{{Key: "compression.type", Was: "producer", Now: "zstd"}},
+	}}, p.plan.Inheritors)
 	require.Contains(t, strings.Join(p.plan.Warnings, "\n"), "urgent gets the restored default compression.type=zstd")
 }
 

@@ -24,10 +24,12 @@ import (
 )
 
 const (
-	// retryTimeout is how long a recovery step is retried. It is longer than an election, and than the wait to acquire a claim.
+	// retryTimeout is how long a recovery step is retried. It is longer than an election, and than the wait to acquire a
+	// claim.
 	retryTimeout   = time.Minute
 	attemptTimeout = 20 * time.Second
-	// sharePartitionsPerRestoreCall bounds the share partitions restored per coordinator call, as each may have thousands of offset ranges.
+	// sharePartitionsPerRestoreCall bounds the share partitions restored per coordinator call, as each may have thousands
+	// of offset ranges.
 	sharePartitionsPerRestoreCall = 16
 	// offsetsPerCommit bounds the offsets restored per commit, to stay below the batch size limit of __consumer_offsets.
 	offsetsPerCommit = 200
@@ -58,7 +60,8 @@ func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
 	}
 	if !found {
 		return nil, cmp.Or(s.cfg.Ownership.ForeignOwnerError(),
-			fmt.Errorf("%s has no object under owner/; set remote.store.url to the store of the lost cluster", s.cfg.Store.Location()))
+			fmt.Errorf("%s has no object under owner/; set remote.store.url to the store of the lost cluster",
+				s.cfg.Store.Location()))
 	}
 	if j.Execute && owner.ClusterID != s.cfg.Metadata.Image().ClusterID() {
 		if preview, err := s.takeOver(ctx, j, owner); err != nil {
@@ -105,7 +108,9 @@ func (p *planner) obstacleError() error {
 	return errors.New(strings.Join(p.plan.Obstacles, "\n"))
 }
 
-var errDataLossNotAccepted = errors.New("nothing was restored, because the plan names losses. Put the objects back, or add --accept-loss to go on without them")
+var errDataLossNotAccepted = errors.New(
+	"nothing was restored, because the plan names losses. Put the objects back, or add --accept-loss to go on without them",
+)
 
 func (p *planner) refusalError() error {
 	if err := p.obstacleError(); err != nil || len(p.plan.Lost) == 0 || p.AcceptLoss {
@@ -128,22 +133,26 @@ func (s *Service) takeOver(ctx context.Context, j *job, owner location.Owner) (p
 		return p.refusalError()
 	})
 	both.Go(func() (err error) {
-		silent, err = s.cfg.Ownership.AwaitClaimsExpired(bothCtx, func(time.Duration) { j.beginStep("waiting for the old cluster's claims to run out", 0) })
+		silent, err = s.cfg.Ownership.AwaitClaimsExpired(bothCtx, func(time.Duration) {
+			j.beginStep("waiting for the old cluster's claims to run out", 0)
+		})
 		return err
 	})
 	if err := both.Wait(); err != nil {
 		return preview, err
 	}
-	// Mark the recovery before the takeover. Owning the store lets this cluster delete there, and without the mark it would
-	// begin to delete the lost cluster's bundles.
-	if _, err := s.submit(ctx, request.MarkRecovery{Running: len(j.Names) == 0, RestWaits: len(j.Names) > 0}); err != nil {
+	// Mark the recovery before the takeover. Owning the store lets this cluster delete there, and without the mark it
+	// would begin to delete the lost cluster's bundles.
+	if _, err := s.submit(ctx,
+		request.MarkRecovery{Running: len(j.Names) == 0, RestWaits: len(j.Names) > 0}); err != nil {
 		return preview, err
 	}
 	s.hook("marked")
 	if err := s.cfg.Ownership.TakeOver(ctx, owner, silent); err != nil {
 		return preview, err
 	}
-	s.cfg.Logger.Info("this cluster has taken the object store over", "store", s.cfg.Store.Location(), "from", owner.ClusterID)
+	s.cfg.Logger.Info("this cluster has taken the object store over",
+		"store", s.cfg.Store.Location(), "from", owner.ClusterID)
 	s.hook("taken-over")
 	return preview, nil
 }
@@ -164,8 +173,15 @@ func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 		if err := s.restoreTopics(ctx, j, p); err != nil {
 			return err
 		}
-		s.cfg.Logger.Warn("topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`",
-			"topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
+		s.cfg.Logger.Warn(
+			"topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`",
+			"topics",
+			len(p.topics),
+			"groups",
+			p.plan.Groups,
+			"losses",
+			len(p.plan.Lost),
+		)
 	}
 	if p.plan.RestoredDisks {
 		if err := s.advanceRestore(ctx, p.img, request.RestoreRecovered); err != nil {
@@ -194,7 +210,8 @@ func (s *Service) restoreSettings(ctx context.Context, p *planner) error {
 	outcomes, _ := result.(request.Outcomes)
 	for i, refused := range outcomes.Errs {
 		if refused != nil {
-			p.warn(newFinding("saved-configs-are-refused"), "this cluster refuses the saved configs %v of %q: %v", p.configs[i].Ops, p.configs[i].Name, refused)
+			p.warn(newFinding("saved-configs-are-refused"), "this cluster refuses the saved configs %v of %q: %v",
+				p.configs[i].Ops, p.configs[i].Name, refused)
 		}
 		if refused != nil && p.configs[i].Kind == request.BrokerResource {
 			p.replanWithoutConfigs(p.configs[i].Ops)
@@ -243,7 +260,8 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 	}
 	s.hook("restored")
 	if p.plan.Groups > 0 {
-		// Back up the restored group offsets now: after new writes, another recovery could not clamp them to the same log ends.
+		// Back up the restored group offsets now: after new writes, another recovery could not clamp them to the same log
+		// ends.
 		if err := retry(ctx, alwaysRetriable, func(ctx context.Context) error {
 			j.advance(0, 0)
 			return s.cfg.SaveRecovered(ctx)
@@ -251,8 +269,8 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 			return fmt.Errorf("writing the restored group offsets to the store: %w", err)
 		}
 	}
-	// Only this request gives the topics leaders (V9). An earlier leader would give new records the offsets of segments that
-	// are not restored yet. The hold that it eases also tells a later run which topics to finish.
+	// Only this request gives the topics leaders (V9). An earlier leader would give new records the offsets of segments
+	// that are not restored yet. The hold that it eases also tells a later run which topics to finish.
 	if _, err := s.submit(ctx, ease); err != nil {
 		return err
 	}
@@ -265,7 +283,9 @@ func (s *Service) restoreGroups(ctx context.Context, work *errgroup.Group, j *jo
 		for some := range slices.Chunk(offsets, offsetsPerCommit) {
 			work.Go(func() error {
 				defer j.advance(0, 0)
-				if err := retry(ctx, alwaysRetriable, func(ctx context.Context) error { return s.cfg.RestoreOffsets(ctx, id, some) }); err != nil {
+				if err := retry(ctx, alwaysRetriable, func(ctx context.Context) error {
+					return s.cfg.RestoreOffsets(ctx, id, some)
+				}); err != nil {
 					return fmt.Errorf("the offsets of group %q: %w", id, err)
 				}
 				return nil
@@ -280,7 +300,11 @@ func (s *Service) restoreSharePartitions(ctx context.Context, j *job, groups map
 	if len(groups) == 0 {
 		return nil
 	}
-	raise := request.FeatureUpdate{Name: image.VersionFeature, Level: image.ShareAndStreamsGroupsLevel, Type: request.FeatureUpgrade}
+	raise := request.FeatureUpdate{
+		Name:  image.VersionFeature,
+		Level: image.ShareAndStreamsGroupsLevel,
+		Type:  request.FeatureUpgrade,
+	}
 	if s.cfg.Metadata.Image().Level() < raise.Level {
 		if _, err := s.submit(ctx, request.UpdateFeatures{Updates: []request.FeatureUpdate{raise}}); err != nil {
 			return fmt.Errorf("the queues of share groups: %w", err)
@@ -288,7 +312,9 @@ func (s *Service) restoreSharePartitions(ctx context.Context, j *job, groups map
 	}
 	for id, queues := range groups {
 		for some := range slices.Chunk(queues, sharePartitionsPerRestoreCall) {
-			if err := retry(ctx, alwaysRetriable, func(ctx context.Context) error { return s.cfg.RestoreQueues(ctx, id, some) }); err != nil {
+			if err := retry(ctx, alwaysRetriable, func(ctx context.Context) error {
+				return s.cfg.RestoreQueues(ctx, id, some)
+			}); err != nil {
 				return fmt.Errorf("the queues of group %q: %w", id, err)
 			}
 			j.advance(0, 0)
@@ -297,7 +323,9 @@ func (s *Service) restoreSharePartitions(ctx context.Context, j *job, groups map
 	return nil
 }
 
-func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *foundTopic, part *scannedPartition) error {
+func (s *Service) restorePartition(
+	ctx context.Context, j *job, p *planner, t *foundTopic, part *scannedPartition,
+) error {
 	_, state, ok := s.cfg.Metadata.Image().Partition(part.tp)
 	if !ok {
 		return errors.New("the topic was deleted")
@@ -335,9 +363,11 @@ func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *f
 	})
 }
 
-// correctManifests deletes the manifests that mark a restored topic as deleted, and supersedes a manifest that lists lost
-// records. From such a manifest a leader would conclude that the store is newer than the metadata.
-func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *foundTopic, part *scannedPartition, epoch cluster.LeaderEpoch) error {
+// correctManifests deletes the manifests that mark a restored topic as deleted, and supersedes a manifest that lists
+// lost records. From such a manifest a leader would conclude that the store is newer than the metadata.
+func (s *Service) correctManifests(
+	ctx context.Context, w manifest.Writer, t *foundTopic, part *scannedPartition, epoch cluster.LeaderEpoch,
+) error {
 	if err := removeDeletionMarkerManifests(ctx, w, part.tp); err != nil || len(part.lost) == 0 {
 		return err
 	}
@@ -393,7 +423,8 @@ func removeDeletionMarkerManifests(ctx context.Context, w manifest.Writer, tp cl
 	}
 }
 
-// submit sends a request to the controller, retrying across controller changes. All recovery requests are safe to repeat.
+// submit sends a request to the controller, retrying across controller changes. All recovery requests are safe to
+// repeat.
 func (s *Service) submit(ctx context.Context, req request.Request) (result request.Result, err error) {
 	err = retry(ctx, isControllerChange, func(ctx context.Context) (err error) {
 		result, err = s.cfg.Metadata.Submit(ctx, req)

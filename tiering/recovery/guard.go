@@ -28,7 +28,8 @@ import (
 )
 
 const (
-	// comparisonPendingFile exists in metadata.log.dir while the metadata must still be compared with the store; see FORMAT.md.
+	// comparisonPendingFile exists in metadata.log.dir while the metadata must still be compared with the store; see
+	// FORMAT.md.
 	comparisonPendingFile = "comparison-pending"
 	// methodCompare asks another broker to compare its metadata with the store.
 	methodCompare = "recovery.compare"
@@ -100,9 +101,10 @@ func StartGuard(ctx context.Context, cfg GuardConfig) (*Guard, error) {
 		}
 	}
 	g.actOnRestoreCheck(ctx)
-	peer.Handle(cfg.Mesh, methodCompare, peer.InterBroker, func(_ context.Context, from peer.Identity, _ struct{}) (bool, error) {
-		return true, g.blockWritesUntilStoreCompared(fmt.Sprintf("broker %d has found the store ahead", from.Node))
-	})
+	peer.Handle(cfg.Mesh, methodCompare, peer.InterBroker,
+		func(_ context.Context, from peer.Identity, _ struct{}) (bool, error) {
+			return true, g.blockWritesUntilStoreCompared(fmt.Sprintf("broker %d has found the store ahead", from.Node))
+		})
 	ctx, g.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	g.done.Go(func() { g.run(ctx) })
 	return g, nil
@@ -145,7 +147,11 @@ func (g *Guard) blockWritesUntilStoreCompared(cause string) error {
 		clear(g.comparisons)
 		g.mu.Unlock()
 		g.active.Store(true)
-		g.cfg.Logger.Warn("the metadata may be older than the object store; each tiered partition takes writes once it is compared with the store", "cause", cause)
+		g.cfg.Logger.Warn(
+			"the metadata may be older than the object store; each tiered partition takes writes once it is compared with the store",
+			"cause",
+			cause,
+		)
 	}
 	chans.Signal(g.raised)
 	return disk.WriteFileAtomic(g.cfg.Files.Ballast, g.comparisonPendingPath(), []byte(cause+"\n"))
@@ -211,7 +217,8 @@ func (g *Guard) blockedPartitionsError() error {
 		return nil
 	}
 	restoring := func(p guardedPartition) bool { return p.topic.Hold == cluster.HoldOffline }
-	switch ahead, waiting, why := g.countBlockedPartitions(slices.DeleteFunc(g.guardedPartitions(g.cfg.Metadata.Image()), restoring)); {
+	switch ahead, waiting, why := g.countBlockedPartitions(slices.DeleteFunc(g.guardedPartitions(g.cfg.Metadata.Image()),
+		restoring)); {
 	case ahead > 0:
 		return fmt.Errorf("%w (partitions: %d)", ErrStoreAhead, ahead)
 	case waiting > 0:
@@ -249,8 +256,9 @@ type guardedPartition struct {
 	epoch cluster.LeaderEpoch
 }
 
-// guardedPartitions lists the guarded partitions of the cluster, since any may move to this broker, starting with those it leads.
-// It adds one extra partition per topic: objects for that partition show that the topic has grown since the backup.
+// guardedPartitions lists the guarded partitions of the cluster, since any may move to this broker, starting with those
+// it leads. It adds one extra partition per topic: objects for that partition show that the topic has grown since the
+// backup.
 func (g *Guard) guardedPartitions(img *image.Image) []guardedPartition {
 	var led, others []guardedPartition
 	for t := range img.Topics() {
@@ -330,7 +338,10 @@ func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
 		storeErr = location.ErrOwnedByOtherCluster
 	}
 	storeErr = cmp.Or(storeErr, g.cfg.Check.Unmounted()) // an empty directory would match every partition
-	w := manifest.Writer{Store: g.cfg.Store, Layout: manifest.Layout{Store: g.cfg.Store.Location(), Location: owner.LocationID}}
+	w := manifest.Writer{
+		Store:  g.cfg.Store,
+		Layout: manifest.Layout{Store: g.cfg.Store.Location(), Location: owner.LocationID},
+	}
 	var work errgroup.Group
 	work.SetLimit(concurrentPartitionsMax)
 	limit := newListingLimit(listedObjectsMax)
@@ -360,8 +371,8 @@ func compareWithStore(
 	ctx context.Context, w manifest.Writer, meta watch.Watch, catchUp func(context.Context) error,
 	tp cluster.TopicPartition, limit *listingLimit,
 ) (ahead bool, _ error) {
-	// List first and catch up afterwards. In the other order, an ordinary upload in between would be in the listing but not
-	// in the catalog, and the store would seem to be ahead.
+	// List first and catch up afterwards. In the other order, an ordinary upload in between would be in the listing but
+	// not in the catalog, and the store would seem to be ahead.
 	l := &partitionListing{tp: tp}
 	defer limit.release(l)
 	if err := l.fill(ctx, w, limit); err != nil || l.sizes.Len() == 0 {
@@ -388,7 +399,8 @@ func compareWithStore(
 // on a new disk would not do so by itself, but could become the leader of a partition with outdated metadata.
 func (g *Guard) notifyOtherBrokers(ctx context.Context) {
 	for _, b := range g.cfg.Metadata.Image().Brokers() {
-		if epoch, told := g.notified[b.ID]; b.Fenced || (told && epoch == b.Epoch) || b.ID == cluster.BrokerID(g.cfg.Broker.NodeID) {
+		if epoch, told := g.notified[b.ID]; b.Fenced || (told && epoch == b.Epoch) ||
+			b.ID == cluster.BrokerID(g.cfg.Broker.NodeID) {
 			continue
 		}
 		call, cancel := context.WithTimeout(ctx, startupStoreResponseTimeout)

@@ -22,7 +22,9 @@ func (p Progress) Hiding(hides finding.Filter) any {
 	}
 	plan := *p.Plan // the run keeps the original for other callers
 	plan.Topics = slices.DeleteFunc(slices.Clone(plan.Topics), func(t PlanTopic) bool { return hides(t.Name) })
-	plan.Inheritors = slices.DeleteFunc(slices.Clone(plan.Inheritors), func(t InheritingTopic) bool { return hides(t.Name) })
+	plan.Inheritors = slices.DeleteFunc(slices.Clone(plan.Inheritors), func(t InheritingTopic) bool {
+		return hides(t.Name)
+	})
 	plan.Lost = slices.Clone(plan.Lost)
 	for i, loss := range plan.Lost {
 		plan.Lost[i] = Loss{Finding: hides.Redact(loss.Finding)}
@@ -31,9 +33,11 @@ func (p Progress) Hiding(hides finding.Filter) any {
 		}
 	}
 	plan.LeftOut.ACLs = nil
-	plan.Obstacles, plan.Warnings = finding.Texts(hides.RedactAll(plan.obstacles)), finding.Texts(hides.RedactAll(plan.warnings))
+	plan.Obstacles, plan.Warnings = finding.Texts(hides.RedactAll(plan.obstacles)),
+		finding.Texts(hides.RedactAll(plan.warnings))
 	if plan.HiddenTopics = len(p.Plan.Topics) - len(plan.Topics); plan.HiddenTopics > 0 {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("the recovery also covers topics that you may not describe (topics: %d)", plan.HiddenTopics))
+		plan.Warnings = append(plan.Warnings,
+			fmt.Sprintf("the recovery also covers topics that you may not describe (topics: %d)", plan.HiddenTopics))
 	}
 	p.Plan = &plan
 	if len(plan.Obstacles) > 0 {

@@ -24,7 +24,8 @@ func whyUsesNewDefault(key string) string {
 		return "it depends on the size of the brokers' disks"
 	case "remote.copy.lag.bytes", "remote.copy.lag.ms":
 		return "it must fit the local retention"
-	case "segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes", "file.delete.delay.ms", "preallocate":
+	case "segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes",
+		"file.delete.delay.ms", "preallocate":
 		return "it only shapes the brokers' files"
 	}
 	return ""
@@ -57,7 +58,11 @@ func (p *planner) planConfigs(t *foundTopic) (replication int, diffs []ConfigDif
 	if t.Replication == 0 {
 		diffs = append(diffs, ConfigDifference{Key: ReplicationKey, Now: strconv.Itoa(replication), Unknown: true})
 	} else if replication != t.Replication {
-		diffs = append(diffs, ConfigDifference{Key: ReplicationKey, Was: strconv.Itoa(t.Replication), Now: strconv.Itoa(replication)})
+		diffs = append(diffs, ConfigDifference{
+			Key: ReplicationKey,
+			Was: strconv.Itoa(t.Replication),
+			Now: strconv.Itoa(replication),
+		})
 	}
 	own := mergeConfigs(t.own, nil)
 	maps.DeleteFunc(own, func(key, _ string) bool { return whyNeverRestored(key) != "" })
@@ -71,7 +76,8 @@ func (p *planner) planConfigs(t *foundTopic) (replication int, diffs []ConfigDif
 	}
 	now := config.Layers{Topic: own, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
 	was, known := lostClusterConfigLayers(now, p.snapshotOf(t), t.saved)
-	was.MinISRByDefault, now.MinISRByDefault = config.DefaultMinISR(cmp.Or(t.Replication, replication)), config.DefaultMinISR(replication)
+	was.MinISRByDefault, now.MinISRByDefault = config.DefaultMinISR(cmp.Or(t.Replication, replication)),
+		config.DefaultMinISR(replication)
 	inherited := differences(was, now, known, replication, whyUsesNewDefault)
 	if !configsAreValid(now, inherited) && configsAreValid(was, nil) {
 		// The old retention is below the new local retention, and `topic alter` would refuse every change.
@@ -94,14 +100,20 @@ func (p *planner) snapshotOf(t *foundTopic) *backup.Snapshot {
 	return nil
 }
 
-// listTopicsInheritingRestoredConfigs lists what the restored broker configs change for the topics that this cluster has.
+// listTopicsInheritingRestoredConfigs lists what the restored broker configs change for the topics that this cluster
+// has.
 func (p *planner) listTopicsInheritingRestoredConfigs() {
 	p.plan.Inheritors = nil
 	if !p.recoversAll {
 		return
 	}
 	for t := range p.img.Topics() {
-		was := config.Layers{Topic: t.Configs, Cluster: p.img.BrokerConfig(cluster.NoBroker), Static: p.static, TieredByDefault: t.TieredByDefault}
+		was := config.Layers{
+			Topic:           t.Configs,
+			Cluster:         p.img.BrokerConfig(cluster.NoBroker),
+			Static:          p.static,
+			TieredByDefault: t.TieredByDefault,
+		}
 		was.MinISRByDefault = config.DefaultMinISR(t.Replication())
 		now := was
 		now.Cluster = p.defaults
@@ -135,7 +147,9 @@ func (p *planner) replanWithoutConfigs(refused []request.ConfigOp) {
 
 // lostClusterConfigLayers returns a topic's config layers in its lost cluster. known reports
 // whether the store has a key's old value.
-func lostClusterConfigLayers(now config.Layers, s *backup.Snapshot, t *backup.Topic) (was config.Layers, known func(config.Key) bool) {
+func lostClusterConfigLayers(
+	now config.Layers, s *backup.Snapshot, t *backup.Topic,
+) (was config.Layers, known func(config.Key) bool) {
 	was = config.Layers{Topic: now.Topic, TieredByDefault: now.TieredByDefault}
 	if s != nil && s.TopicDefaults != nil {
 		was.Static = s.TopicDefaults
@@ -162,7 +176,9 @@ func lostClusterConfigLayers(now config.Layers, s *backup.Snapshot, t *backup.To
 
 // differences compares a topic's inherited config values in the lost cluster and in this one. Where they
 // differ, the old value becomes a topic override, unless follows returns a reason to use the new default.
-func differences(was, now config.Layers, known func(config.Key) bool, replication int, follows func(key string) string) (diffs []ConfigDifference) {
+func differences(
+	was, now config.Layers, known func(config.Key) bool, replication int, follows func(key string) string,
+) (diffs []ConfigDifference) {
 	values, old := effectiveConfigValues(now), config.EffectiveTopic(was)
 	for _, v := range config.DescribeTopic(was) {
 		d := ConfigDifference{Key: v.Name, Was: v.Value, Now: v.Value, Own: true}
@@ -174,13 +190,15 @@ func differences(was, now config.Layers, known func(config.Key) bool, replicatio
 		case !known(v.Key) || offered == v.Value:
 			continue
 		case v.Name == policyKey && old.Tiered && old.CleanupPolicy.Compact():
-			// An inherited cleanup.policy never compacts a tiered topic. Drop "compact", so that the override does not start to.
+			// An inherited cleanup.policy never compacts a tiered topic. Drop "compact", so that the override does not start
+			// to.
 			d.Now = ""
 			if old.CleanupPolicy.Delete() {
 				d.Now = "delete"
 			}
 			d.Own = d.Now != offered
-		case follows(v.Name) != "", v.Name == minISRKey && old.MinISR(replication) == config.EffectiveTopic(now).MinISR(replication):
+		case follows(v.Name) != "", v.Name == minISRKey &&
+			old.MinISR(replication) == config.EffectiveTopic(now).MinISR(replication):
 			d.Now, d.Own = offered, false
 		}
 		diffs = append(diffs, d)
@@ -254,11 +272,16 @@ func (d ConfigDifference) text() string {
 		return fmt.Sprintf("this cluster's default replication factor of %s, because the store does not have the old one; "+
 			"`strandline topic alter --replication-factor` changes it", d.Now)
 	case d.Key == ReplicationKey:
-		return fmt.Sprintf("a replication factor of %s in place of %s, because this cluster has no more brokers", d.Now, d.Was)
+		return fmt.Sprintf("a replication factor of %s in place of %s, because this cluster has no more brokers",
+			d.Now, d.Was)
 	case d.Unknown:
-		return fmt.Sprintf("this cluster's default %s, because the store does not have the old value; check that before `strandline tier resume`", setting)
+		return fmt.Sprintf(
+			"this cluster's default %s, because the store does not have the old value; check that before `strandline tier resume`",
+			setting,
+		)
 	case d.Key == policyKey && d.Was != d.Now:
-		return fmt.Sprintf("%s in place of the old brokers' default %s, because a default never compacted a tiered topic", setting, d.Was)
+		return fmt.Sprintf("%s in place of the old brokers' default %s, because a default never compacted a tiered topic",
+			setting, d.Was)
 	case d.Own:
 		return setting + ", because this cluster has another default"
 	}
@@ -272,5 +295,6 @@ func joinTruncated(names []string, separator string) string {
 	if len(names) <= namesPerWarningMax {
 		return strings.Join(names, separator)
 	}
-	return fmt.Sprintf("%s and %d more (see -o json)", strings.Join(names[:namesPerWarningMax], separator), len(names)-namesPerWarningMax)
+	return fmt.Sprintf("%s and %d more (see -o json)",
+		strings.Join(names[:namesPerWarningMax], separator), len(names)-namesPerWarningMax)
 }

@@ -38,7 +38,8 @@ func TestRecoveredConfigsCanBeAltered(t *testing.T) {
 	file := map[string]string{"log.local.retention.ms": "86400000"}
 	p := newWorld(t, "new", 1, file).plan(Request{}, old)
 	require.Equal(t, "3600000", p.topics[0].Configs["retention.ms"])
-	require.True(t, configsAreValid(config.Layers{Topic: p.topics[0].Configs, Static: file, TieredByDefault: true}, nil), "%v", p.topics[0].Configs)
+	require.True(t, configsAreValid(config.Layers{Topic: p.topics[0].Configs, Static: file, TieredByDefault: true}, nil),
+		"%v", p.topics[0].Configs)
 }
 
 func TestASmallerClusterIsNamedOnce(t *testing.T) {
@@ -48,7 +49,8 @@ func TestASmallerClusterIsNamedOnce(t *testing.T) {
 	p := newWorld(t, "new", 1, nil).plan(Request{}, old)
 	require.NotContains(t, p.topics[0].Configs, minISRKey)
 	require.Contains(t, p.plan.Topics[1].Differences, ConfigDifference{Key: ReplicationKey, Was: "3", Now: "1"})
-	require.Contains(t, p.plan.Warnings, "a, b get a replication factor of 1 in place of 3, because this cluster has no more brokers")
+	require.Contains(t, p.plan.Warnings,
+		"a, b get a replication factor of 1 in place of 3, because this cluster has no more brokers")
 }
 
 func TestASnapshotOfAnEarlierReleaseKeepsWhatItHas(t *testing.T) {
@@ -59,7 +61,11 @@ func TestASnapshotOfAnEarlierReleaseKeepsWhatItHas(t *testing.T) {
 	v.backups[0].Snapshot.TopicDefaults = nil
 	p := newPlan(v, Request{}, w.broker, "")
 	require.Equal(t, map[string]string{"retention.ms": "-1"}, p.topics[0].Configs)
-	require.Contains(t, p.plan.Topics[0].Differences, ConfigDifference{Key: "max.compaction.lag.ms", Now: "9223372036854775807", Unknown: true})
+	require.Contains(t, p.plan.Topics[0].Differences, ConfigDifference{
+		Key:     "max.compaction.lag.ms",
+		Now:     "9223372036854775807",
+		Unknown: true,
+	})
 }
 
 func TestATopicThatIsLaterThanTheSnapshot(t *testing.T) {
@@ -93,13 +99,15 @@ func TestAnUndeletedTopicHasItsLastSettings(t *testing.T) {
 	old := newWorld(t, "old", 3, nil)
 	old.create("t", 3, map[string]string{"retention.ms": "-1"})
 	topic, _ := old.img.Topic("t")
-	old.do(append(old.img.DeletedTopicRecords([]*image.Topic{topic}, 5, time.Hour.Milliseconds()), command.TopicDeleted{Topic: topic.ID})...)
+	old.do(append(old.img.DeletedTopicRecords([]*image.Topic{topic}, 5, time.Hour.Milliseconds()),
+		command.TopicDeleted{Topic: topic.ID})...)
 	here, elsewhere := old.survey(old), newWorld(t, "new", 3, nil).survey(old)
 	here.backups, here.deleted = nil, []catalog.DeletedTopic{{Topic: topic.ID, Name: "t", Partitions: 1, DeletedMs: 5}}
 	for _, v := range []*storeScan{here, elsewhere} {
 		v.now = time.UnixMilli(10)
 		part := v.partition(cluster.TopicPartition{Topic: topic.ID})
-		part.manifest, part.final = &manifest.Manifest{ClusterID: "old", TopicName: "t", CreatedMs: 1}, &manifest.Manifest{TopicName: "t", CreatedMs: 6}
+		part.manifest, part.final = &manifest.Manifest{ClusterID: "old", TopicName: "t", CreatedMs: 1},
+			&manifest.Manifest{TopicName: "t", CreatedMs: 6}
 		part.summary.LiveCount, part.summary.LiveBytes = 2, 100
 		p := newPlan(v, Request{Names: []string{"t"}}, old.broker, "")
 		require.Equal(t, topic.Configs, p.topics[0].Configs)

@@ -89,7 +89,8 @@ func (p *loadedPartition) readObjects(ctx context.Context, w manifest.Writer, kn
 		}
 		p.sizes.Delete(last.Key)
 	}
-	p.ahead = p.replacesCatalog || (p.manifest != nil && (p.manifest.LogStart > p.summary.LogStart || p.manifestEnd() > p.summary.RemoteEnd))
+	p.ahead = p.replacesCatalog ||
+		(p.manifest != nil && (p.manifest.LogStart > p.summary.LogStart || p.manifestEnd() > p.summary.RemoteEnd))
 	for _, seg := range p.segments {
 		if p.ahead {
 			break
@@ -102,7 +103,10 @@ func (p *loadedPartition) readObjects(ctx context.Context, w manifest.Writer, kn
 	}
 	if !p.ahead && len(p.segments) > 0 {
 		// Restore nothing: the catalog already knows these objects as running or abandoned uploads.
-		p.recoveredChain = recoveredChain{segmentChain: segmentChain{start: p.summary.LogStart}, end: max(p.summary.LogStart, p.summary.RemoteEnd)}
+		p.recoveredChain = recoveredChain{
+			segmentChain: segmentChain{start: p.summary.LogStart},
+			end:          max(p.summary.LogStart, p.summary.RemoteEnd),
+		}
 	}
 	return nil
 }

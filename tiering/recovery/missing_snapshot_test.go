@@ -24,13 +24,22 @@ func TestAMissingSnapshotIsOneLoss(t *testing.T) {
 	missing := []finding.Code{"snapshot-is-missing"}
 	require.Empty(t, losses(func(*storeScan) {}))
 	require.Equal(t, missing, losses(func(v *storeScan) { v.backups = nil }))
-	require.Equal(t, missing, losses(func(v *storeScan) { v.backups[0].Snapshot.PartlyRecovered, v.backups[1].Snapshot = true, nil }), "the rest needs it")
-	require.Empty(t, losses(func(v *storeScan) { v.backups[0].Snapshot = nil }), "the second cluster was lost during its recovery")
+	require.Equal(t, missing, losses(func(v *storeScan) {
+		v.backups[0].Snapshot.PartlyRecovered, v.backups[1].Snapshot = true, nil
+	}), "the rest needs it")
+	require.Empty(t, losses(func(v *storeScan) { v.backups[0].Snapshot = nil }),
+		"the second cluster was lost during its recovery")
 	require.Equal(t, missing, losses(func(v *storeScan) {
 		v.backups[0].Snapshot = nil
-		v.partition(cluster.TopicPartition{Topic: cluster.TopicID{9}}).manifest = &manifest.Manifest{TopicName: "t", ClusterID: second.img.ClusterID(), CreatedMs: 1}
+		v.partition(cluster.TopicPartition{Topic: cluster.TopicID{9}}).manifest = &manifest.Manifest{
+			TopicName: "t",
+			ClusterID: second.img.ClusterID(),
+			CreatedMs: 1,
+		}
 	}), "the second cluster has served")
 	require.Len(t, losses(func(v *storeScan) {
-		v.backups = []backup.Backup{{Generation: 2, Damaged: []backup.DamagedObject{{ObjectName: backup.ObjectName{Series: backup.SnapshotSeries}}}}}
+		v.backups = []backup.Backup{{
+			Generation: 2, Damaged: []backup.DamagedObject{{ObjectName: backup.ObjectName{Series: backup.SnapshotSeries}}},
+		}}
 	}), 1, "a damaged one is not also missing")
 }

@@ -29,7 +29,8 @@ func (p *planner) planOffsets() {
 			continue
 		}
 		for _, offsets := range b.Offsets {
-			// take returns the topic if this group's offset for the partition should be restored from this backup, or else nil.
+			// take returns the topic if this group's offset for the partition should be restored from this backup, or else
+			// nil.
 			take := func(id string, topic backup.TopicID, partition int32, share bool) *foundTopic {
 				t, at := byID[topic], position{id, cluster.TopicPartition{Topic: cluster.TopicID(topic), Partition: partition}}
 				if t == nil || partition >= t.Partitions || taken[at] || !t.restoresGroupOffsetsFrom(&b, share) {
@@ -52,12 +53,14 @@ func (p *planner) planOffsets() {
 	p.plan.Groups = len(p.offsets) + len(p.queues)
 	if len(leftOut) > 0 {
 		p.plan.LeftOut.Groups = slices.Sorted(maps.Keys(leftOut))
-		p.warn(newFinding("deleted-groups-are-left-out"), "these groups were deleted since the loss, and their offsets do not return: %s", joinTruncated(p.plan.LeftOut.Groups, ", "))
+		p.warn(newFinding("deleted-groups-are-left-out"),
+			"these groups were deleted since the loss, and their offsets do not return: %s",
+			joinTruncated(p.plan.LeftOut.Groups, ", "))
 	}
 }
 
-// restoresGroupOffsetsFrom reports whether to restore the topic's committed offsets (or, if share is set, its share group state) from
-// b. For a deleted topic only share group state is restored, from the cluster that deleted it.
+// restoresGroupOffsetsFrom reports whether to restore the topic's committed offsets (or, if share is set, its share
+// group state) from b. For a deleted topic only share group state is restored, from the cluster that deleted it.
 func (t *foundTopic) restoresGroupOffsetsFrom(b *backup.Backup, share bool) bool {
 	if t.deletedMs != 0 {
 		return share && b.Snapshot != nil && b.Snapshot.ClusterID == t.clusterID
@@ -67,7 +70,9 @@ func (t *foundTopic) restoresGroupOffsetsFrom(b *backup.Backup, share bool) bool
 
 // planGroupOffsetsAndShareState adds a backup's committed offsets and share partitions to the plan, except where take
 // returns nil.
-func (p *planner) planGroupOffsetsAndShareState(groups []backup.Group, queues []backup.Queue, take func(string, backup.TopicID, int32, bool) *foundTopic) {
+func (p *planner) planGroupOffsetsAndShareState(
+	groups []backup.Group, queues []backup.Queue, take func(string, backup.TopicID, int32, bool) *foundTopic,
+) {
 	for _, g := range groups {
 		for _, o := range g.Offsets {
 			if t := take(g.ID, o.Topic, o.Partition, false); t != nil {

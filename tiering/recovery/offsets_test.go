@@ -15,7 +15,9 @@ func TestOffsetsComeFromTheLatestGenerationThatHasThem(t *testing.T) {
 	topic := &foundTopic{}
 	topic.ID, topic.Partitions = cluster.TopicID{1}, 1
 	at := func(id string, offset cluster.Offset) *backup.Offsets {
-		return &backup.Offsets{Groups: []backup.Group{{ID: id, Offsets: []backup.Offset{{Topic: backup.TopicID(topic.ID), Offset: offset}}}}}
+		return &backup.Offsets{
+			Groups: []backup.Group{{ID: id, Offsets: []backup.Offset{{Topic: backup.TopicID(topic.ID), Offset: offset}}}},
+		}
 	}
 	v := &storeScan{
 		img:    image.Empty(),
@@ -28,7 +30,12 @@ func TestOffsetsComeFromTheLatestGenerationThatHasThem(t *testing.T) {
 	v.partition(cluster.TopicPartition{Topic: topic.ID}).end = 250
 	planned := func(snapshot *backup.Backup) map[string][]cluster.Offset {
 		topic.backup = snapshot
-		p := &planner{storeScan: v, generation: 3, topics: []*foundTopic{topic}, offsets: map[string][]group.CommitPartition{}}
+		p := &planner{
+			storeScan:  v,
+			generation: 3,
+			topics:     []*foundTopic{topic},
+			offsets:    map[string][]group.CommitPartition{},
+		}
 		p.planOffsets()
 		all := map[string][]cluster.Offset{}
 		for id, offsets := range p.offsets {
@@ -51,7 +58,11 @@ func TestQueuesAreCutAtTheEndAndSkipNothing(t *testing.T) {
 	data, err := backup.Encode(&backup.Offsets{Queues: []backup.Queue{
 		{Group: "ahead", Topic: id, Start: 300, Retries: 2},
 		{Group: "deleted topic", Topic: backup.TopicID{2}},
-		{Group: "runs", Topic: id, Start: 200, Runs: []backup.QueueRun{{First: 210, Last: 260, State: group.RunDone}, {First: 270, Last: 280, State: group.RunDone}}},
+		{
+			Group: "runs", Topic: id, Start: 200, Runs: []backup.QueueRun{
+				{First: 210, Last: 260, State: group.RunDone}, {First: 270, Last: 280, State: group.RunDone},
+			},
+		},
 		{Group: "undecided", Topic: id, Start: cluster.NoOffset},
 	}})
 	require.NoError(t, err)
@@ -62,7 +73,11 @@ func TestQueuesAreCutAtTheEndAndSkipNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 1, data[4], "without a queue, the format stays")
 
-	v := &storeScan{img: image.Empty(), topics: map[cluster.TopicID]map[int32]*scannedPartition{}, backups: []backup.Backup{{Generation: 1, Offsets: []*backup.Offsets{saved}}}}
+	v := &storeScan{
+		img:     image.Empty(),
+		topics:  map[cluster.TopicID]map[int32]*scannedPartition{},
+		backups: []backup.Backup{{Generation: 1, Offsets: []*backup.Offsets{saved}}},
+	}
 	part := v.partition(cluster.TopicPartition{Topic: topic.ID})
 	part.start, part.end = 40, 250
 	p := &planner{storeScan: v, generation: 2, topics: []*foundTopic{topic}, queues: map[string][]group.StoredQueue{}}

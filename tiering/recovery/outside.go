@@ -20,10 +20,17 @@ func checkIndex(l manifest.Layout, tp cluster.TopicPartition, key string, x *seg
 	f := x.Footer()
 	err := cmp.Or(
 		manifest.CheckTopicName(f.TopicName),
-		l.CheckSegment(tp, manifest.Segment{Key: key, Base: f.Base, End: f.End, LeaderEpoch: f.LeaderEpoch, Object: x.Summary()}),
+		l.CheckSegment(tp, manifest.Segment{
+			Key:         key,
+			Base:        f.Base,
+			End:         f.End,
+			LeaderEpoch: f.LeaderEpoch,
+			Object:      x.Summary(),
+		}),
 	)
 	for _, e := range x.Epochs() {
-		err = cmp.Or(err, manifest.CheckRange("a leader epoch in the index", e.Epoch, cluster.NoLeaderEpoch, manifest.EpochMax))
+		err = cmp.Or(err,
+			manifest.CheckRange("a leader epoch in the index", e.Epoch, cluster.NoLeaderEpoch, manifest.EpochMax))
 	}
 	if err != nil {
 		return &segmentobject.CorruptError{Key: key, Position: x.Summary().IndexPosition, Cause: err}
@@ -46,8 +53,10 @@ func (p *planner) checkPartitionCounts() {
 	if total <= manifest.PartitionsMax {
 		return
 	}
-	p.addObstacle(newFinding("too-many-partitions", largest.Name), "the store claims %d partitions that have no objects, and one run recovers %d; choose fewer topics with --topic. "+
-		"%s has %d partitions according to %s", total, manifest.PartitionsMax, largest.Name, largest.Partitions, p.partitionCountSource(largest))
+	p.addObstacle(newFinding("too-many-partitions", largest.Name),
+		"the store claims %d partitions that have no objects, and one run recovers %d; choose fewer topics with --topic. "+
+			"%s has %d partitions according to %s", total, manifest.PartitionsMax, largest.Name, largest.Partitions,
+		p.partitionCountSource(largest))
 	p.topics = nil
 }
 
@@ -70,9 +79,9 @@ func (p *planner) partitionCountSource(t *foundTopic) string {
 	return source
 }
 
-// dropInvalidConfigs removes the stored configs of a topic that no client could set here (V14). The controller does not check a
-// recovered topic's configs, and would refuse every later change to it. An invalid value is a loss, because a default takes its
-// place. An unknown key, as from a later release, has no effect here.
+// dropInvalidConfigs removes the stored configs of a topic that no client could set here (V14). The controller does not
+// check a recovered topic's configs, and would refuse every later change to it. An invalid value is a loss, because a
+// default takes its place. An unknown key, as from a later release, has no effect here.
 func (p *planner) dropInvalidConfigs(t *foundTopic) {
 	own := maps.Clone(t.own)
 	for _, key := range slices.Sorted(maps.Keys(own)) {
@@ -80,9 +89,11 @@ func (p *planner) dropInvalidConfigs(t *foundTopic) {
 		alone := config.Layers{Topic: map[string]string{key: own[key]}}
 		switch {
 		case !known:
-			p.warn(newFinding("config-is-unknown", t.Name), "%s returns without the config %.100q from %s, which this release does not know", t.Name, key, t.ownSource)
+			p.warn(newFinding("config-is-unknown", t.Name),
+				"%s returns without the config %.100q from %s, which this release does not know", t.Name, key, t.ownSource)
 		case len(own[key]) > configValueBytesMax || !configsAreValid(alone, nil):
-			p.addLoss(newFinding("config-is-invalid", t.Name), "the config %s of %s is lost: %s has the invalid value %.100q", key, t.Name, t.ownSource, own[key])
+			p.addLoss(newFinding("config-is-invalid", t.Name), "the config %s of %s is lost: %s has the invalid value %.100q",
+				key, t.Name, t.ownSource, own[key])
 		default:
 			continue
 		}

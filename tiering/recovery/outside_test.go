@@ -42,8 +42,10 @@ func TestInvalidConfigsDoNotReturn(t *testing.T) {
 	p := newPlan(v, Request{}, fresh.broker, "")
 	require.Equal(t, map[string]string{"retention.bytes": "7"}, p.topics[0].Configs)
 	require.Len(t, p.plan.Lost, 1)
-	require.Equal(t, `the config retention.ms of a is lost: the/snapshot has the invalid value "soon"`, p.plan.Lost[0].Text)
-	require.Contains(t, p.plan.Warnings, `a returns without the config "from.the.future" from the/snapshot, which this release does not know`)
+	require.Equal(t, `the config retention.ms of a is lost: the/snapshot has the invalid value "soon"`,
+		p.plan.Lost[0].Text)
+	require.Contains(t, p.plan.Warnings,
+		`a returns without the config "from.the.future" from the/snapshot, which this release does not know`)
 }
 
 func TestAnEpochThatOnlyOutranksIsNotAdopted(t *testing.T) {
@@ -91,8 +93,11 @@ func FuzzPlan(f *testing.F) {
 	const at = `"topicId":"AQEBAQEBAQEBAQEBAQEBAQ","partition":1`
 	rows := access.Tables{}.Export()
 	f.Add(`{"topics":[`+topic+`],"topicDefaults":{"log.retention.ms":"?","nope":""},"restWaits":true}`,
-		`{"groups":[{"id":"g","offsets":[{`+at+`,"offset":-9}]}],"queues":[{"group":"q",`+at+`,"runs":[{"first":9,"last":1}]}]}`, rows[:len(rows)-crc32.Size])
-	f.Add(`{"nextProducerId":4611686018427387904,"brokerConfigs":{"log.segment.bytes":"-1"},"groupConfigs":{"":{"a":"b"}}}`, `{}`, []byte{1, 0xff, 0xff, 0xff, 0x7f})
+		`{"groups":[{"id":"g","offsets":[{`+at+`,"offset":-9}]}],"queues":[{"group":"q",`+at+
+			`,"runs":[{"first":9,"last":1}]}]}`, rows[:len(rows)-crc32.Size])
+	f.Add(
+		`{"nextProducerId":4611686018427387904,"brokerConfigs":{"log.segment.bytes":"-1"},"groupConfigs":{"":{"a":"b"}}}`,
+		`{}`, []byte{1, 0xff, 0xff, 0xff, 0x7f})
 	f.Fuzz(func(t *testing.T, snapshotText, offsetsText string, rows []byte) {
 		snapshot, offsets := throughStore[backup.Snapshot](t, snapshotText), throughStore[backup.Offsets](t, offsetsText)
 		if snapshot == nil || offsets == nil {

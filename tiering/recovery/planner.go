@@ -20,9 +20,11 @@ type Request struct {
 	// restored, and topics whose objects are newer than their metadata are repaired.
 	Names               []string
 	Execute, AcceptLoss bool
-	// AbandonUnrecovered gives up all state of the lost cluster except the topics selected in this or an earlier recovery.
+	// AbandonUnrecovered gives up all state of the lost cluster except the topics selected in this or an earlier
+	// recovery.
 	AbandonUnrecovered bool
-	// Attach serves the topics of another cluster's store without taking it over. AsOfMs, unless 0, freezes them at that time.
+	// Attach serves the topics of another cluster's store without taking it over. AsOfMs, unless 0, freezes them at that
+	// time.
 	Attach bool
 	AsOfMs int64
 	// Writable makes the attached cluster a branch, whose topics take writes.
@@ -39,7 +41,8 @@ type planner struct {
 	static, defaults map[string]string
 	topicDefaults    config.TopicDefaults
 	brokers          int
-	// inherits is set while state of a lost cluster remains to be recovered. recoversAll is set if this plan recovers all of it.
+	// inherits is set while state of a lost cluster remains to be recovered. recoversAll is set if this plan recovers all
+	// of it.
 	inherits, recoversAll bool
 	// generation is the Generation of this cluster's owner object, after any takeover of the store.
 	generation     uint64
@@ -72,9 +75,12 @@ func newPlanner(v *storeScan, r Request, b config.Broker, store string) *planner
 		static:     v.img.WithRegisteredTopicDefaults(b.Static),
 		defaults:   mergeConfigs(v.img.BrokerConfig(cluster.NoBroker), nil),
 		plan:       Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},
-		counters:   request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}, NextProducerID: v.img.NextProducerID()},
-		offsets:    map[string][]group.CommitPartition{},
-		queues:     map[string][]group.StoredQueue{},
+		counters: request.RaiseCounters{
+			LeaderEpochs:   map[cluster.TopicPartition]cluster.LeaderEpoch{},
+			NextProducerID: v.img.NextProducerID(),
+		},
+		offsets: map[string][]group.CommitPartition{},
+		queues:  map[string][]group.StoredQueue{},
 	}
 	p.topicDefaults = b.TopicDefaults(p.static)
 	p.brokers = max(len(v.img.Brokers()), p.topicDefaults.Voters)
@@ -123,10 +129,14 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 		p.addObstacle(newFinding("cluster-cannot-recover-yet"), "%s", why)
 	}
 	if r.AbandonUnrecovered && len(r.Names) == 0 && !v.img.IsPartlyRecovered() {
-		p.addObstacle(newFinding("no-rest-waits"), "no rest of a lost cluster waits; --leave-rest belongs to a recovery with --topic, or follows one")
+		p.addObstacle(newFinding("no-rest-waits"),
+			"no rest of a lost cluster waits; --leave-rest belongs to a recovery with --topic, or follows one")
 	}
 	if p.plan.TakesOverFrom != "" && v.img.NextProducerID() > 0 {
-		p.warn(newFinding("producers-need-a-restart"), "producers have already connected to this cluster; restart them before they write to a recovered topic, or their first records may be taken for duplicates")
+		p.warn(
+			newFinding("producers-need-a-restart"),
+			"producers have already connected to this cluster; restart them before they write to a recovered topic, or their first records may be taken for duplicates",
+		)
 	}
 	return p
 }
@@ -156,7 +166,9 @@ func (p *planner) addLoss(f finding.Finding, format string, args ...any) {
 }
 
 func (p *planner) addLostRecords(r LostRecords, cause string) {
-	p.plan.Lost = append(p.plan.Lost, Loss{&r, withText(newFinding("records-are-lost", r.Topic), "%s; %s", r.text(), cause)})
+	p.plan.Lost = append(p.plan.Lost, Loss{
+		&r, withText(newFinding("records-are-lost", r.Topic), "%s; %s", r.text(), cause),
+	})
 }
 
 func (p *planner) planTopic(t *foundTopic) {
@@ -165,20 +177,27 @@ func (p *planner) planTopic(t *foundTopic) {
 	case t.existing != nil:
 		out.Action = Repair
 		if t.ahead && t.manifest != nil && !maps.Equal(t.manifest.Configs, t.Configs) {
-			p.warn(newFinding("manifest-has-other-configs", t.Name), "%s keeps its configs, but its manifest has others: %v", t.Name, t.manifest.Configs)
+			p.warn(newFinding("manifest-has-other-configs", t.Name), "%s keeps its configs, but its manifest has others: %v",
+				t.Name, t.manifest.Configs)
 		}
 	case t.deletedMs != 0:
 		out.Action = Undelete
-		p.warn(newFinding("only-uploaded-records-return", t.Name), "the records of %s that were not uploaded before its deletion do not return, nor do its group offsets, except those of share groups", t.Name)
+		p.warn(
+			newFinding("only-uploaded-records-return", t.Name),
+			"the records of %s that were not uploaded before its deletion do not return, nor do its group offsets, except those of share groups",
+			t.Name,
+		)
 	case len(p.storeScan.topics[t.ID]) == 0:
-		p.warn(newFinding("topic-returns-empty", t.Name), "%s returns empty: it was not tiered, or nothing of it was uploaded", t.Name)
+		p.warn(newFinding("topic-returns-empty", t.Name),
+			"%s returns empty: it was not tiered, or nothing of it was uploaded", t.Name)
 	}
 	if t.existing == nil {
 		p.dropInvalidConfigs(t)
 		out.Replication, out.Differences = p.planConfigs(t)
 	}
 	if t.existing == nil && !t.described && t.manifest == nil && t.Name != cluster.SchemasTopic {
-		p.warn(newFinding("configs-are-lost", t.Name), "the configs of %s are lost; set them with `strandline topic alter`", t.Name)
+		p.warn(newFinding("configs-are-lost", t.Name),
+			"the configs of %s are lost; set them with `strandline topic alter`", t.Name)
 	}
 	var unerased []string
 	for n := range t.Partitions {
@@ -189,8 +208,12 @@ func (p *planner) planTopic(t *foundTopic) {
 		}
 	}
 	if len(unerased) > 0 {
-		p.warn(newFinding("erased-values-may-remain", t.Name), "erased values may remain in objects of %s that the recovery neither uses nor deletes; `strandline tier verify %s` lists them as unknown",
-			joinTruncated(unerased, ", "), t.Name)
+		p.warn(
+			newFinding("erased-values-may-remain", t.Name),
+			"erased values may remain in objects of %s that the recovery neither uses nor deletes; `strandline tier verify %s` lists them as unknown",
+			joinTruncated(unerased, ", "),
+			t.Name,
+		)
 	}
 	p.plan.Topics = append(p.plan.Topics, out)
 }
@@ -207,10 +230,13 @@ func (p *planner) planPartition(t *foundTopic, part *scannedPartition) PlanParti
 		p.warn(newFinding("object-is-damaged", t.Name), "%s-%d has a damaged object: %v", t.Name, n, err)
 	}
 	if part.manifest == nil && part.start > part.summary.LogStart {
-		p.warn(newFinding("no-intact-manifest", t.Name), "%s-%d has no intact manifest, and starts at its first object, at offset %d", t.Name, n, part.start)
+		p.warn(newFinding("no-intact-manifest", t.Name),
+			"%s-%d has no intact manifest, and starts at its first object, at offset %d", t.Name, n, part.start)
 	}
 	if part.skippedObjects > 0 {
-		p.warn(newFinding("upload-had-not-finished", t.Name), "%s-%d ends at offset %d, where an upload had not finished; %d later objects are left out", t.Name, n, part.end, part.skippedObjects)
+		p.warn(newFinding("upload-had-not-finished", t.Name),
+			"%s-%d ends at offset %d, where an upload had not finished; %d later objects are left out",
+			t.Name, n, part.end, part.skippedObjects)
 	}
 	for _, gone := range part.lost {
 		p.addLostRecords(LostRecords{t.Name, n, gone.From, gone.To}, gone.cause)

@@ -2,7 +2,8 @@ package recovery
 
 import "strandline/metadata/config"
 
-// planProtectedTopics names the topics that have deletion.protection. It is no obstacle to a recovery, nor to --accept-loss.
+// planProtectedTopics names the topics that have deletion.protection. It is no obstacle to a recovery, nor to
+// --accept-loss.
 func (p *planner) planProtectedTopics() {
 	var names []string
 	needsLevel := false
@@ -18,10 +19,12 @@ func (p *planner) planProtectedTopics() {
 		p.addObstacle(newFinding("cluster-cannot-recover-yet"), "%s", why)
 	}
 	if len(names) > 0 {
-		p.warn(newFinding("topics-are-protected", names...), "these topics are protected, and keep %s=true: %s", config.ProtectionKey, joinTruncated(names, ", "))
+		p.warn(newFinding("topics-are-protected", names...), "these topics are protected, and keep %s=true: %s",
+			config.ProtectionKey, joinTruncated(names, ", "))
 	}
 	if left := p.leftProtected; len(left) > 0 {
-		p.warn(newFinding("protected-topics-are-left-out", left...), "these topics were protected, and this recovery does not bring them back: %s", joinTruncated(left, ", "))
+		p.warn(newFinding("protected-topics-are-left-out", left...),
+			"these topics were protected, and this recovery does not bring them back: %s", joinTruncated(left, ", "))
 	}
 }
 

@@ -36,7 +36,12 @@ func TestRestoredDisksGetALaterProtectionBack(t *testing.T) {
 	}
 	require.Empty(t, plan(map[string]string{"retention.ms": "-1"}).configs)
 
-	p := plan(map[string]string{config.ProtectionKey: "true", "retention.ms": "-1", "retention.bytes": "5", "segment.ms": "5"})
+	p := plan(map[string]string{
+		config.ProtectionKey: "true",
+		"retention.ms":       "-1",
+		"retention.bytes":    "5",
+		"segment.ms":         "5",
+	})
 	require.Equal(t, []request.AlterConfig{{
 		Kind: request.TopicResource,
 		Name: "t",

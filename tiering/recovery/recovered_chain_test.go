@@ -42,7 +42,8 @@ func TestLinkWithoutALocalLog(t *testing.T) {
 		for i, kind := range c.objects {
 			var o request.RestoredSegment
 			var rank int64
-			o.Base, o.End, o.Key, o.Object.ObjectBytes = cluster.Offset(10*i), cluster.Offset(10*i+10), fmt.Sprintf("%d-x.seg", 10*i), 1
+			o.Base, o.End, o.Key, o.Object.ObjectBytes = cluster.Offset(10*i), cluster.Offset(10*i+10),
+				fmt.Sprintf("%d-x.seg", 10*i), 1
 			switch kind {
 			case '-':
 				continue

@@ -78,7 +78,11 @@ func Inspect(cfg Config) (*Recovery, error) {
 		return &Recovery{cfg: cfg, saved: checkpoint{Repairs: saved.Repairs}}, nil
 	}
 	if damage != nil {
-		cfg.Logger.Warn("a metadata checkpoint cannot be read and will be replaced; if metadata.log.dir was restored, check the topics' retention", "err", damage)
+		cfg.Logger.Warn(
+			"a metadata checkpoint cannot be read and will be replaced; if metadata.log.dir was restored, check the topics' retention",
+			"err",
+			damage,
+		)
 	}
 	r := &Recovery{cfg: cfg, survey: cfg.Dirs.Inventory(), saved: saved}
 	repairs, _, err := r.readNumberFile(recoveryCountFile)
@@ -173,25 +177,37 @@ func (r *Recovery) Run(
 		return false, context.Cause(ctx)
 	case o.AcceptLoss:
 	case storeErr != nil && (r.behind || holes):
-		return false, fmt.Errorf("%w without the object store: %w. Make the store available and start again", ErrIncomplete, storeErr)
+		return false, fmt.Errorf("%w without the object store: %w. Make the store available and start again",
+			ErrIncomplete, storeErr)
 	case len(unverified) > 0:
-		return false, fmt.Errorf("%w: %s has compacted later records, which cannot be compared with the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
-			ErrIncomplete, store.Location(), strings.Join(unverified, " "))
+		return false, fmt.Errorf(
+			"%w: %s has compacted later records, which cannot be compared with the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
+			ErrIncomplete,
+			store.Location(),
+			strings.Join(unverified, " "),
+		)
 	case len(outrun) > 0 && o.Rescan:
-		return false, fmt.Errorf("%w: %s has later records or log start offsets that do not continue the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
-			ErrIncomplete, store.Location(), strings.Join(outrun, " "))
+		return false, fmt.Errorf(
+			"%w: %s has later records or log start offsets that do not continue the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
+			ErrIncomplete,
+			store.Location(),
+			strings.Join(outrun, " "),
+		)
 	case (len(lost) > 0 && r.behind) || p.losesCompactedRecords():
-		return false, fmt.Errorf("%w: neither the logs nor %s have %s. Restore the objects or a newer metadata.log.dir and start again",
+		return false, fmt.Errorf(
+			"%w: neither the logs nor %s have %s. Restore the objects or a newer metadata.log.dir and start again",
 			ErrIncomplete, store.Location(), joinFirstFewRanges(lost))
 	}
 	if storeErr != nil {
 		r.cfg.Logger.Warn("the catalog could not be compared with the object store", "err", storeErr)
 	}
 	for _, what := range lost {
-		r.cfg.Logger.Error("records were found neither in the logs nor in the object store; consumers skip them", "records", what)
+		r.cfg.Logger.Error("records were found neither in the logs nor in the object store; consumers skip them",
+			"records", what)
 	}
 	for _, folder := range unverified {
-		r.cfg.Logger.Error("compacted objects take the place of local records that could not be compared with them", "folder", folder)
+		r.cfg.Logger.Error("compacted objects take the place of local records that could not be compared with them",
+			"folder", folder)
 	}
 	segments, err := r.apply(ctx, p)
 	if err == nil && r.behind {
@@ -258,8 +274,8 @@ func (r *Recovery) finishRepair() error {
 	if err := r.cfg.Dirs.CapMetadataIndexes(img.Index(), cluster.NoBrokerEpoch); err != nil {
 		return err
 	}
-	// Write the metadata's count before the checkpoint's. Inspect takes a checkpoint with the higher count as proof that the
-	// metadata is older.
+	// Write the metadata's count before the checkpoint's. Inspect takes a checkpoint with the higher count as proof that
+	// the metadata is older.
 	r.saved.Repairs++
 	if err := r.writeNumberFile(recoveryCountFile, r.saved.Repairs); err != nil {
 		return err
@@ -267,8 +283,8 @@ func (r *Recovery) finishRepair() error {
 	if err := r.writeCheckpoint(img, r.cfg.Broker.LogDirs...); err != nil {
 		return err
 	}
-	// This file goes last. The steps above erase the other evidence, so after a crash only it tells the next start to finish
-	// (V1).
+	// This file goes last. The steps above erase the other evidence, so after a crash only it tells the next start to
+	// finish (V1).
 	if err := r.cfg.FS.Remove(r.path(recoveryPendingFile)); err != nil {
 		return err
 	}

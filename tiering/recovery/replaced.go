@@ -17,7 +17,8 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// replacedObjectsMax bounds the replaced objects scheduled for deletion per partition, since they must fit in one request.
+// replacedObjectsMax bounds the replaced objects scheduled for deletion per partition, since they must fit in one
+// request.
 const replacedObjectsMax = 10_000
 
 // unlistedObjects are the segment objects of a partition that neither the catalog nor the recovery names.

@@ -22,9 +22,11 @@ func TestOnlyALaterRewriteOfTheSameRecordsReplacesAnObject(t *testing.T) {
 		change func(*footer)
 		want   bool
 	}{
-		"an input":                         {func(*footer) {}, true},
-		"an earlier rewrite":               {func(f *footer) { f.Rewritten, f.Created = true, at.Add(-1) }, true},
-		"an earlier leader's fast clock":   {func(f *footer) { f.Rewritten, f.LeaderEpoch, f.Created = true, 5, at.Add(time.Hour) }, true},
+		"an input":           {func(*footer) {}, true},
+		"an earlier rewrite": {func(f *footer) { f.Rewritten, f.Created = true, at.Add(-1) }, true},
+		"an earlier leader's fast clock": {
+			func(f *footer) { f.Rewritten, f.LeaderEpoch, f.Created = true, 5, at.Add(time.Hour) }, true,
+		},
 		"a rewrite of the same moment":     {func(f *footer) { f.Rewritten = true }, false},
 		"a later rewrite":                  {func(f *footer) { f.Rewritten, f.Created = true, at.Add(1) }, false},
 		"a later leader's upload":          {func(f *footer) { f.LeaderEpoch = 7 }, false},

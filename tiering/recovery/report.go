@@ -145,7 +145,8 @@ type PlanTopic struct {
 	Protected bool `json:"protected,omitempty"`
 }
 
-// PlanPartition gives a partition's remote offset range after the recovery, and the number and size of the restored objects.
+// PlanPartition gives a partition's remote offset range after the recovery, and the number and size of the restored
+// objects.
 type PlanPartition struct {
 	Partition int32          `json:"partition"`
 	Start     cluster.Offset `json:"startOffset"`

@@ -16,7 +16,8 @@ const storeWasEmptyFile = "store-was-empty"
 var errStoreUnmounted = errors.New("the store's directory lacks this cluster's objects")
 
 // checkMounted fails for a directory that had no owner despite this cluster's uploads, until this broker's claim shows
-// there. Its disk is probably not mounted. The broker writes a new owner object meanwhile, so a file tells later starts.
+// there. Its disk is probably not mounted. The broker writes a new owner object meanwhile, so a file tells later
+// starts.
 func (c *RestoreCheck) checkMounted(ctx context.Context) error {
 	files := c.cfg.Files
 	mark := path.Join(files.MetadataDir, storeWasEmptyFile)

@@ -32,6 +32,7 @@ func (p *planner) checkReplicaLimits() {
 		}
 	}
 	if short != nil {
-		p.addObstacle(newFinding("too-many-replicas"), "the recovery adds %d replicas, or fewer with --topic. %s", wanted, before.ExplainShortage(short))
+		p.addObstacle(newFinding("too-many-replicas"), "the recovery adds %d replicas, or fewer with --topic. %s",
+			wanted, before.ExplainShortage(short))
 	}
 }

@@ -116,7 +116,8 @@ func (r Request) Command() string {
 	return "tier recover"
 }
 
-// Query encodes r as the URL query for RecoverPath or AttachPath. runID must be the same in all calls that poll one recovery.
+// Query encodes r as the URL query for RecoverPath or AttachPath. runID must be the same in all calls that poll one
+// recovery.
 func (r Request) Query(runID string) url.Values {
 	q := url.Values{"name": r.Names, "run": {runID}}
 	if r.Execute {
@@ -155,7 +156,13 @@ func (s *Service) Attach(ctx context.Context, q url.Values) (_ any, err error) {
 	if !s.cfg.Broker.Store.Attached {
 		return nil, errNotAttached
 	}
-	r := Request{Attach: true, Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true", Writable: q.Get("writable") == "true"}
+	r := Request{
+		Attach:     true,
+		Names:      q["name"],
+		Execute:    q.Get("execute") == "true",
+		AcceptLoss: q.Get("accept-loss") == "true",
+		Writable:   q.Get("writable") == "true",
+	}
 	if q.Has("as-of") {
 		if r.AsOfMs, err = ParseAsOf(q.Get("as-of")); err != nil {
 			return nil, err
@@ -196,14 +203,17 @@ func (s *Service) startOrJoinJob(r Request, id string) (*job, error) {
 	defer s.mu.Unlock()
 	if j := s.jobs[r.Execute]; j != nil {
 		running := j.report().State == Running
-		same := j.AcceptLoss == r.AcceptLoss && j.AbandonUnrecovered == r.AbandonUnrecovered && j.AsOfMs == r.AsOfMs && j.Writable == r.Writable &&
+		same := j.AcceptLoss == r.AcceptLoss && j.AbandonUnrecovered == r.AbandonUnrecovered && j.AsOfMs == r.AsOfMs &&
+			j.Writable == r.Writable &&
 			slices.Equal(j.Names, r.Names)
 		if same && (running || j.id == id) {
 			j.id = id
 			return j, nil
 		}
 		if running {
-			return nil, fmt.Errorf("another `strandline %s` runs on this broker; repeat that command to follow it, or try again when it has ended", r.Command())
+			return nil, fmt.Errorf(
+				"another `strandline %s` runs on this broker; repeat that command to follow it, or try again when it has ended",
+				r.Command())
 		}
 	}
 	if s.ctx.Err() != nil {

@@ -36,7 +36,8 @@ func (p *planner) unrecoveredSettings() (s savedSettings) {
 		for id, saved := range l.Snapshot.GroupConfigs {
 			s.addConfigs(id, saved, p.img.GroupConfig(id), l.settled)
 		}
-		found := exclusionSet{} // added to taken only afterwards, since a user's credential rows share one RecoveryExclusion
+		// added to taken only afterwards, since a user's credential rows share one RecoveryExclusion
+		found := exclusionSet{}
 		lacks := func(m image.RecoveryExclusion) bool {
 			found[m] = true
 			return !taken[m] && !l.settled[m]
@@ -147,7 +148,9 @@ func (p *planner) protectExistingTopics(saved map[string]string) {
 	for _, key := range slices.Sorted(maps.Keys(saved)) {
 		taken[key] = saved[key]
 		if name := p.topicLosingRecordsUnder(taken); name != "" {
-			p.warn(newFinding("broker-config-is-left-out", name), "the broker config %s=%s is left out, because it would delete records of this cluster's topic %s", key, saved[key], name)
+			p.warn(newFinding("broker-config-is-left-out", name),
+				"the broker config %s=%s is left out, because it would delete records of this cluster's topic %s",
+				key, saved[key], name)
 			p.plan.LeftOut.BrokerConfigs = append(p.plan.LeftOut.BrokerConfigs, key)
 			delete(taken, key)
 			delete(saved, key)
@@ -163,7 +166,8 @@ func (p *planner) topicLosingRecordsUnder(addedBrokerConfigs map[string]string) 
 		l := config.Layers{Topic: t.Configs, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
 		next := l
 		next.Cluster = after
-		if !t.Internal && retentionLimitsOf(config.EffectiveTopic(next)).lessThan(retentionLimitsOf(config.EffectiveTopic(l))) {
+		if !t.Internal &&
+			retentionLimitsOf(config.EffectiveTopic(next)).lessThan(retentionLimitsOf(config.EffectiveTopic(l))) {
 			return t.Name
 		}
 		if t.Protected() && config.EffectiveRetention(l).ProtectionViolation(config.EffectiveRetention(next)) != "" {
@@ -176,10 +180,13 @@ func (p *planner) topicLosingRecordsUnder(addedBrokerConfigs map[string]string) 
 func (p *planner) warnOfUnsavedUsers(s savedSettings) {
 	if len(s.unsaved) > 0 {
 		p.plan.LeftOut.Users = append(p.plan.LeftOut.Users, s.unsaved...)
-		p.warn(newFinding("users-are-left-out"), "the snapshot leaves out the SCRAM credentials of %s; set them again with `strandline user set`", joinTruncated(s.unsaved, ", "))
+		p.warn(newFinding("users-are-left-out"),
+			"the snapshot leaves out the SCRAM credentials of %s; set them again with `strandline user set`",
+			joinTruncated(s.unsaved, ", "))
 	}
 	if s.unsavedCount > 0 {
-		p.warn(newFinding("users-are-left-out"), "the snapshot leaves out %d SCRAM credentials; set them again with `strandline user set`", s.unsavedCount)
+		p.warn(newFinding("users-are-left-out"),
+			"the snapshot leaves out %d SCRAM credentials; set them again with `strandline user set`", s.unsavedCount)
 	}
 }
 
@@ -189,9 +196,12 @@ func (p *planner) warnOfFeatureLevels() {
 	}
 	saved := p.earlierBackups[0].Snapshot.Features
 	for _, name := range slices.Sorted(maps.Keys(saved)) {
-		if was, now := image.FeatureLevelIn(saved, name), image.FeatureLevelIn(p.img.Features(), name); was != now && name != image.VersionFeature {
+		if was, now := image.FeatureLevelIn(saved, name), image.FeatureLevelIn(p.img.Features(), name); was != now &&
+			name != image.VersionFeature {
 			p.plan.LeftOut.Features = append(p.plan.LeftOut.Features, name)
-			p.warn(newFinding("feature-level-differs"), "the feature %s had level %d, and has %d in this cluster; `strandline cluster feature set` changes it", name, was, now)
+			p.warn(newFinding("feature-level-differs"),
+				"the feature %s had level %d, and has %d in this cluster; `strandline cluster feature set` changes it",
+				name, was, now)
 		}
 	}
 }
@@ -202,7 +212,9 @@ func (p *planner) warnOfUnrecoveredState(s savedSettings) {
 	if p.AbandonUnrecovered {
 		remedy = ""
 	}
-	chosen := map[access.ResourceType][]string{access.Group: slices.AppendSeq(slices.Collect(maps.Keys(p.offsets)), maps.Keys(p.queues))}
+	chosen := map[access.ResourceType][]string{
+		access.Group: slices.AppendSeq(slices.Collect(maps.Keys(p.offsets)), maps.Keys(p.queues)),
+	}
 	for _, t := range p.topics {
 		chosen[access.Topic] = append(chosen[access.Topic], t.Name)
 	}
@@ -212,15 +224,17 @@ func (p *planner) warnOfUnrecoveredState(s savedSettings) {
 		}
 	}
 	if acls := p.plan.LeftOut.ACLs; len(acls) > 0 {
-		p.warn(newFinding("acls-are-left-out"), "these ACLs covered the chosen topics or their groups, and are left out: %s. Without them, "+
-			"allow.everyone.if.no.acl.found=true admits every user%s", joinTruncated(acls, "; "), remedy)
+		p.warn(newFinding("acls-are-left-out"),
+			"these ACLs covered the chosen topics or their groups, and are left out: %s. Without them, "+
+				"allow.everyone.if.no.acl.found=true admits every user%s", joinTruncated(acls, "; "), remedy)
 	}
 	for c := range s.tables.Credentials.All() {
 		p.plan.LeftOut.Users = append(p.plan.LeftOut.Users, c.User)
 	}
 	slices.Sort(p.plan.LeftOut.Users)
 	if p.plan.LeftOut.Users = slices.Compact(p.plan.LeftOut.Users); len(p.plan.LeftOut.Users) > 0 {
-		p.warn(newFinding("users-are-left-out"), "the SCRAM credentials of %s are left out%s", joinTruncated(p.plan.LeftOut.Users, ", "), remedy)
+		p.warn(newFinding("users-are-left-out"), "the SCRAM credentials of %s are left out%s",
+			joinTruncated(p.plan.LeftOut.Users, ", "), remedy)
 	}
 	p.warnOfUnsavedUsers(s)
 	var unrecovered []string
@@ -232,8 +246,12 @@ func (p *planner) warnOfUnrecoveredState(s savedSettings) {
 	}
 	switch p.plan.LeavesUnrecovered = len(unrecovered) > 0 && !p.AbandonUnrecovered; {
 	case p.plan.LeavesUnrecovered:
-		p.warn(newFinding("rest-waits", p.waiting...), "the rest of the lost cluster waits for `strandline tier recover --execute`: %s", strings.Join(unrecovered, ", and "))
+		p.warn(newFinding("rest-waits", p.waiting...),
+			"the rest of the lost cluster waits for `strandline tier recover --execute`: %s",
+			strings.Join(unrecovered, ", and "))
 	case len(unrecovered) > 0:
-		p.warn(newFinding("rest-is-given-up", p.waiting...), "the rest of the lost cluster is given up: %s. Its topics still return with --topic", strings.Join(unrecovered, ", and "))
+		p.warn(newFinding("rest-is-given-up", p.waiting...),
+			"the rest of the lost cluster is given up: %s. Its topics still return with --topic",
+			strings.Join(unrecovered, ", and "))
 	}
 }

@@ -39,7 +39,8 @@ type storedPartition struct {
 }
 
 func isDamage(err error) bool {
-	return errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound)
+	return errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, segmentobject.ErrCorrupt) ||
+		errors.Is(err, objstore.ErrNotFound)
 }
 
 // recordAndIgnoreDamageError notes and drops an error about a damaged or missing object.

@@ -73,7 +73,8 @@ func (r *Recovery) planRemoteSegmentRestore(ctx context.Context, store objstore.
 	ours := found && owner.ClusterID == r.cfg.Metadata.Image().ClusterID()
 	for _, part := range p.partitions {
 		if (part.summary.LiveCount > 0 && part.summary.Location != owner.LocationID) || (!ours && len(part.lost) > 0) {
-			return fmt.Errorf("remote.store.url is %s, which is empty or is not the store that this broker used", store.Location())
+			return fmt.Errorf("remote.store.url is %s, which is empty or is not the store that this broker used",
+				store.Location())
 		}
 	}
 	if !ours {
@@ -145,7 +146,10 @@ func (r *Recovery) scanPartition(ctx context.Context, w manifest.Writer, part *p
 		if !part.tiered {
 			part.lost = nil // never tiered: the hole has nothing to do with the metadata
 		} else if r.behind && len(part.bases) == 0 && sum.LiveCount > 0 {
-			part.segmentChain = segmentChain{start: sum.RemoteEnd, lost: []locallog.MissingRange{{From: sum.LogStart, To: sum.RemoteEnd}}}
+			part.segmentChain = segmentChain{
+				start: sum.RemoteEnd,
+				lost:  []locallog.MissingRange{{From: sum.LogStart, To: sum.RemoteEnd}},
+			}
 		}
 		return nil
 	}
@@ -227,7 +231,8 @@ func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *pa
 	err = cmp.Or(err, part.addManifestSegments(ctx, w, m))
 	// If the logs are newer than the metadata, the objects were uploaded from these logs. Otherwise a clone of
 	// this broker may have uploaded them, with different records.
-	if uploaded := max(old.RemoteEnd, old.LogStart); part.replacesCatalog && !r.behind && max(m.Floor, m.LogStart) > uploaded {
+	if uploaded := max(old.RemoteEnd, old.LogStart); part.replacesCatalog && !r.behind &&
+		max(m.Floor, m.LogStart) > uploaded {
 		end, _, err := r.logEnd(part)
 		part.unverified = err != nil || end > uploaded
 	}

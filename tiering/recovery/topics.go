@@ -36,7 +36,8 @@ func (p *repairPlan) losses() []string {
 	return all
 }
 
-// checkpointIsNewer reports whether the checkpoint in the log directories has a higher index than the metadata had at startup.
+// checkpointIsNewer reports whether the checkpoint in the log directories has a higher index than the metadata had at
+// startup.
 func (r *Recovery) checkpointIsNewer() bool { return r.saved.Index > r.cfg.FoundIndex }
 
 // planTopics merges three sources, oldest first: metadata, checkpoint and folders.
@@ -127,5 +128,7 @@ func (r *Recovery) applyManifestDeletionsAndConfigs(p *repairPlan) {
 	for t, parts := range byTopic {
 		r.chooseConfigs(t, parts)
 	}
-	p.partitions = slices.DeleteFunc(p.partitions, func(part *partitionPlan) bool { return p.topics[part.topic.Name] == nil })
+	p.partitions = slices.DeleteFunc(p.partitions, func(part *partitionPlan) bool {
+		return p.topics[part.topic.Name] == nil
+	})
 }

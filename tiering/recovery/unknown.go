@@ -19,7 +19,8 @@ const unknownTopicSearchTimeout = 10 * time.Second
 // this broker, and its name may be in use. tieredLater reports that a known, untiered topic has segments.
 func (r *Recovery) reportUnknownTopics(ctx context.Context, store objstore.Store) (tieredLater bool, _ error) {
 	img := r.cfg.Metadata.Image()
-	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).PeekOwner(ctx, startupStoreResponseTimeout)
+	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).PeekOwner(ctx,
+		startupStoreResponseTimeout)
 	if err != nil || !found || owner.ClusterID != img.ClusterID() {
 		return false, err
 	}
@@ -49,7 +50,9 @@ func (r *Recovery) reportUnknownTopics(ctx context.Context, store objstore.Store
 	return tieredLater, err
 }
 
-func (r *Recovery) reportUnknownTopic(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, segment objstore.Info) {
+func (r *Recovery) reportUnknownTopic(
+	ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, segment objstore.Info,
+) {
 	name := "(unreadable)"
 	if m, _ := w.Latest(ctx, tp); m != nil && m.Deleted {
 		return
@@ -58,7 +61,8 @@ func (r *Recovery) reportUnknownTopic(ctx context.Context, w manifest.Writer, tp
 	} else if x, err := segmentobject.OpenIndex(ctx, w.Store, segment.Key, segment.Bytes); err == nil {
 		name = x.Footer().TopicName
 	}
-	r.cfg.Logger.Warn("the object store has records of a topic that this broker does not know; they are neither served nor deleted",
+	r.cfg.Logger.Warn(
+		"the object store has records of a topic that this broker does not know; they are neither served nor deleted",
 		"topic", name, "topic_id", tp.Topic, "objects", w.Layout.Root()+"*/"+tp.Topic.String()+"/",
 		"remedy", "to serve them, run strandline tier recover --topic "+name+"; to give them up, delete the objects")
 }

@@ -22,11 +22,14 @@ type View struct {
 	skipped []manifest.RunRef
 }
 
-// ReadView reads the list of a manifest that w.Read has returned. It adopts no footer, because the source may yet abandon
-// such an upload. It skips the given runs, which must be those of the view that the catalog lists.
+// ReadView reads the list of a manifest that w.Read has returned. It adopts no footer, because the source may yet
+// abandon such an upload. It skips the given runs, which must be those of the view that the catalog lists.
 func ReadView(ctx context.Context, w manifest.Writer, m *manifest.Manifest, adopted ...manifest.RunRef) (*View, error) {
 	damaged := func(format string, args ...any) error {
-		return &manifest.CorruptError{Key: w.Layout.ManifestKey(m.Partition, m.Version), Reason: fmt.Sprintf(format, args...)}
+		return &manifest.CorruptError{
+			Key:    w.Layout.ManifestKey(m.Partition, m.Version),
+			Reason: fmt.Sprintf(format, args...),
+		}
 	}
 	unread, skipped := withoutRuns(m, adopted)
 	stored := storedPartition{tp: m.Partition, summary: catalog.NewSummary()}

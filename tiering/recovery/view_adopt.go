@@ -27,7 +27,8 @@ const (
 )
 
 // ErrSourceDiffers means that a manifest does not continue what an attached partition has served.
-var ErrSourceDiffers = errors.New("the source no longer has the records that were served here; attach it in a new cluster")
+var ErrSourceDiffers = errors.New(
+	"the source no longer has the records that were served here; attach it in a new cluster")
 
 // adoption is a request.AdoptObjects whose segments stay packed until it is sent.
 type adoption struct {
@@ -40,11 +41,14 @@ func (a adoption) unpack() request.AdoptObjects {
 	return request.AdoptObjects{LogStart: a.logStart, RemoteEnd: a.remoteEnd, Segments: segments}
 }
 
-// AdoptView makes an attached partition list the objects of a view (attach A3), and returns the catalog's new generation.
+// AdoptView makes an attached partition list the objects of a view (attach A3), and returns the catalog's new
+// generation.
 //
-// generation is the catalog's from before the view's manifest was listed. If the catalog has changed since, it may hold a later
-// manifest, and AdoptView fails with request.ErrInvalidSegmentState.
-func AdoptView(ctx context.Context, store objstore.Store, meta watch.Watch, tp cluster.TopicPartition, generation int64, v *View) (int64, error) {
+// generation is the catalog's from before the view's manifest was listed. If the catalog has changed since, it may hold
+// a later manifest, and AdoptView fails with request.ErrInvalidSegmentState.
+func AdoptView(
+	ctx context.Context, store objstore.Store, meta watch.Watch, tp cluster.TopicPartition, generation int64, v *View,
+) (int64, error) {
 	var sum catalog.Summary
 	var ours []counterpart
 	var expiries []adoption
@@ -76,7 +80,8 @@ func AdoptView(ctx context.Context, store objstore.Store, meta watch.Watch, tp c
 	epoch := state.LeaderEpoch
 	if v.lastEpoch() >= epoch { // only then, because a new leader epoch is an election (attach A5)
 		epoch = v.lastEpoch() + leaderEpochGap
-		if _, err := meta.Submit(ctx, request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{tp: epoch}}); err != nil {
+		if _, err := meta.Submit(ctx,
+			request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{tp: epoch}}); err != nil {
 			return 0, err
 		}
 	}
@@ -106,11 +111,12 @@ func expiryRequests(sum catalog.Summary, r catalog.Reader, to cluster.Offset) (s
 	}
 }
 
-// checkViewContinues requires that a view does not end before our list, and that our last offset has expired there or has the
-// same leader epoch. Two logs with the same epoch at an offset are the same up to it (I3).
+// checkViewContinues requires that a view does not end before our list, and that our last offset has expired there or
+// has the same leader epoch. Two logs with the same epoch at an offset are the same up to it (I3).
 func checkViewContinues(ctx context.Context, store objstore.Store, sum catalog.Summary, v *View) error {
 	if v.End < sum.RemoteEnd {
-		return fmt.Errorf("its manifest ends at offset %d, and this partition at %d: %w", v.End, sum.RemoteEnd, ErrSourceDiffers)
+		return fmt.Errorf("its manifest ends at offset %d, and this partition at %d: %w",
+			v.End, sum.RemoteEnd, ErrSourceDiffers)
 	}
 	last := sum.RemoteEnd - 1
 	if sum.LiveCount == 0 || last < v.Start || v.skips(last) {
@@ -126,16 +132,17 @@ func checkViewContinues(ctx context.Context, store objstore.Store, sum catalog.S
 		epoch, _ = leaderepoch.FromEntries(index.Epochs()).EpochAt(last)
 	}
 	if epoch != sum.LastEpoch {
-		return fmt.Errorf("offset %d has leader epoch %d there, and %d here: %w", last, epoch, sum.LastEpoch, ErrSourceDiffers)
+		return fmt.Errorf("offset %d has leader epoch %d there, and %d here: %w",
+			last, epoch, sum.LastEpoch, ErrSourceDiffers)
 	}
 	return nil
 }
 
-// adoptionRequests returns the requests that turn our list into a view's, without their partition, epoch and generation. It
-// compares objects by id, because the source's generations can repeat after a recovery.
+// adoptionRequests returns the requests that turn our list into a view's, without their partition, epoch and
+// generation. It compares objects by id, because the source's generations can repeat after a recovery.
 //
-// A difference that is too large for one command goes in by rising offsets, cut where both lists have a boundary. A tombstone or
-// marker follows the records that it ends, so no reader finds those records after it has gone.
+// A difference that is too large for one command goes in by rising offsets, cut where both lists have a boundary. A
+// tombstone or marker follows the records that it ends, so no reader finds those records after it has gone.
 func adoptionRequests(sum catalog.Summary, ours []counterpart, v *View) ([]adoption, error) {
 	start := max(sum.LogStart, v.Start)
 	endingAt := func(end cluster.Offset) (counterpart, bool) {
@@ -169,7 +176,8 @@ func adoptionRequests(sum catalog.Summary, ours []counterpart, v *View) ([]adopt
 			}
 		}
 		if cut == 0 && len(added) > 0 {
-			return nil, fmt.Errorf("it has cut the offsets from %d on into too many other objects: %w", added[0].Base, ErrSourceDiffers)
+			return nil, fmt.Errorf("it has cut the offsets from %d on into too many other objects: %w",
+				added[0].Base, ErrSourceDiffers)
 		}
 		requests = append(requests, adoption{start, end, added[:cut]})
 		added = added[cut:]

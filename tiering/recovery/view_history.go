@@ -16,7 +16,8 @@ import (
 // listingsMax bounds how often a partition's manifests are listed because a running source has replaced them.
 const listingsMax = 5
 
-// errNeverUploaded is the loss of a partition whose very first manifest has no records left. No window would have kept them.
+// errNeverUploaded is the loss of a partition whose very first manifest has no records left. No window would have kept
+// them.
 var errNeverUploaded = errors.New("its records were deleted before their upload")
 
 // viewChoice is what the source's store has of one partition for an attachment.
@@ -28,8 +29,8 @@ type viewChoice struct {
 	usableMs int64
 	// present is the latest manifest with objects, and final the one that marks the topic's deletion. Either may be nil.
 	present, final *manifest.Manifest
-	// later is a later manifest with offsets that the view lacks, or nil. It reaches furthest without a gap after the view.
-	// For a lost partition it is the manifest of usableMs.
+	// later is a later manifest with offsets that the view lacks, or nil. It reaches furthest without a gap after the
+	// view. For a lost partition it is the manifest of usableMs.
 	later *manifest.Manifest
 }
 
@@ -63,11 +64,12 @@ func newHistory(w manifest.Writer, p *storedPartition) *history {
 }
 
 func isUnreadable(err error) bool {
-	return errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, manifest.ErrVersion) || errors.Is(err, segmentobject.ErrCorrupt)
+	return errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, manifest.ErrVersion) ||
+		errors.Is(err, segmentobject.ErrCorrupt)
 }
 
-// chooseView selects the newest manifest that was created at or before a time, or the newest of all if asOfMs is 0. A running
-// source deletes manifests at any moment, so an absence counts only once another listing agrees.
+// chooseView selects the newest manifest that was created at or before a time, or the newest of all if asOfMs is 0. A
+// running source deletes manifests at any moment, so an absence counts only once another listing agrees.
 func chooseView(ctx context.Context, w manifest.Writer, p *storedPartition, asOfMs int64) (*viewChoice, error) {
 	h := newHistory(w, p)
 	for listings := 1; ; listings++ {
@@ -83,7 +85,8 @@ func chooseView(ctx context.Context, w manifest.Writer, p *storedPartition, asOf
 		if err != nil {
 			return nil, err
 		}
-		if listings == listingsMax || slices.EqualFunc(again, h.listed, func(a, b manifest.ListedManifest) bool { return a.Key == b.Key }) {
+		if listings == listingsMax ||
+			slices.EqualFunc(again, h.listed, func(a, b manifest.ListedManifest) bool { return a.Key == b.Key }) {
 			return c, h.failure
 		}
 		h.listed = again
@@ -105,7 +108,8 @@ func (h *history) manifest(ctx context.Context, i int) *manifest.Manifest {
 	return m
 }
 
-// search bisects the manifests in [from, to) for the first that is past. A damaged manifest counts like the next intact one.
+// search bisects the manifests in [from, to) for the first that is past. A damaged manifest counts like the next intact
+// one.
 func (h *history) search(ctx context.Context, from, to int, past func(*manifest.Manifest) bool) int {
 	isPast := func(i int) bool {
 		for ; i < to; i++ {
@@ -186,7 +190,8 @@ func (h *history) servableView(ctx context.Context, i int) (_ *View, lost error)
 	return v, nil
 }
 
-// asLoss returns an error that says that an object is damaged or gone. It records any other error as the search's failure.
+// asLoss returns an error that says that an object is damaged or gone. It records any other error as the search's
+// failure.
 func (h *history) asLoss(err error) error {
 	if !isUnreadable(err) && !errors.Is(err, objstore.ErrNotFound) {
 		h.failure = err
@@ -194,7 +199,8 @@ func (h *history) asLoss(err error) error {
 	return err
 }
 
-// checkObjectsExist asks the store about the objects that the listing lacks, since the manifest may be later than the listing.
+// checkObjectsExist asks the store about the objects that the listing lacks, since the manifest may be later than the
+// listing.
 func (h *history) checkObjectsExist(ctx context.Context, v *View) error {
 	for s := range v.Segments.unpacked {
 		size, listed := h.sizes.Lookup(s.Key)
@@ -206,14 +212,15 @@ func (h *history) checkObjectsExist(ctx context.Context, v *View) error {
 			size = info.Bytes
 		}
 		if size != s.Object.ObjectBytes {
-			return fmt.Errorf("%q has %d bytes in place of %d: %w", s.Key, size, s.Object.ObjectBytes, segmentobject.ErrCorrupt)
+			return fmt.Errorf("%q has %d bytes in place of %d: %w",
+				s.Key, size, s.Object.ObjectBytes, segmentobject.ErrCorrupt)
 		}
 	}
 	return nil
 }
 
-// checkNothingWasUploaded is for a time before all manifests. It returns nil if the oldest one still has the partition's first
-// object, and that is later too.
+// checkNothingWasUploaded is for a time before all manifests. It returns nil if the oldest one still has the
+// partition's first object, and that is later too.
 func (h *history) checkNothingWasUploaded(ctx context.Context, asOfMs int64) (lost error) {
 	lost = errors.New("all its manifests are later")
 	m := h.manifest(ctx, 0)
@@ -244,8 +251,8 @@ func (h *history) checkNothingWasUploaded(ctx context.Context, asOfMs int64) (lo
 	return nil
 }
 
-// earliestServable returns the first servable manifest in [from, to), or nil. The source deletes the oldest objects first, so
-// it bisects.
+// earliestServable returns the first servable manifest in [from, to), or nil. The source deletes the oldest objects
+// first, so it bisects.
 func (h *history) earliestServable(ctx context.Context, from, to int) *manifest.Manifest {
 	usable := from + sort.Search(to-from, func(i int) bool {
 		v, _ := h.servableView(ctx, from+i)

@@ -42,11 +42,18 @@ func (s *sourceStore) put(key string, data []byte) {
 func (s *sourceStore) segment(base, end cluster.Offset) manifest.Segment {
 	id := cluster.SegmentID(cluster.NewUUID())
 	seg := manifest.Segment{
-		ID:     id,
-		Base:   base,
-		End:    end,
-		Key:    s.w.Layout.SegmentKey(s.tp, base, id),
-		Object: request.ObjectSummary{ObjectBytes: 3, SegmentBytes: 1, IndexPosition: 1, IndexBytes: 1, FooterBytes: 1, MaxTimestamp: int64(end)},
+		ID:   id,
+		Base: base,
+		End:  end,
+		Key:  s.w.Layout.SegmentKey(s.tp, base, id),
+		Object: request.ObjectSummary{
+			ObjectBytes:   3,
+			SegmentBytes:  1,
+			IndexPosition: 1,
+			IndexBytes:    1,
+			FooterBytes:   1,
+			MaxTimestamp:  int64(end),
+		},
 	}
 	s.put(seg.Key, []byte("seg"))
 	return seg
@@ -115,8 +122,12 @@ func TestATimeThatCannotBeServedNamesTheEarliestThatCan(t *testing.T) {
 		asOf, usable int64
 	}{
 		"before all manifests": {func(*sourceStore, []manifest.Segment, []string) []string { return nil }, 99, 100},
-		"an object is gone":    {func(_ *sourceStore, s []manifest.Segment, _ []string) []string { return []string{s[0].Key, s[1].Key} }, 250, 500},
-		"a leftover":           {func(_ *sourceStore, _ []manifest.Segment, k []string) []string { return k[1:4] }, 350, 500},
+		"an object is gone": {
+			func(_ *sourceStore, s []manifest.Segment, _ []string) []string { return []string{s[0].Key, s[1].Key} }, 250, 500,
+		},
+		"a leftover": {
+			func(_ *sourceStore, _ []manifest.Segment, k []string) []string { return k[1:4] }, 350, 500,
+		},
 		"the next is damaged": {func(s *sourceStore, _ []manifest.Segment, k []string) []string {
 			s.put(k[3], []byte("damaged"))
 			return nil
@@ -138,7 +149,13 @@ func TestATimeThatCannotBeServedNamesTheEarliestThatCan(t *testing.T) {
 func TestADeletionsManifestIsNeverAView(t *testing.T) {
 	s := newSourceStore(t)
 	s.withRetention()
-	s.write(&manifest.Manifest{Partition: s.tp, Version: manifest.Version{LeaderEpoch: math.MaxInt32, Sequence: 11}, CreatedMs: 1100, Deleted: true, RemoteEnd: 110})
+	s.write(&manifest.Manifest{
+		Partition: s.tp,
+		Version:   manifest.Version{LeaderEpoch: math.MaxInt32, Sequence: 11},
+		CreatedMs: 1100,
+		Deleted:   true,
+		RemoteEnd: 110,
+	})
 	c := s.choose(1050)
 	require.EqualValues(t, 110, c.view.End)
 	require.EqualValues(t, 1100, c.final.CreatedMs)
@@ -232,7 +249,13 @@ func (l *attachedList) adopt(v *View) int {
 	require.NoError(l.t, err)
 	for _, a := range requests {
 		r := a.unpack()
-		ev := catalog.AdoptedEvent{LeaderEpoch: manifest.EpochMax + 1, Generation: l.sum.Generation, LogStart: r.LogStart, RemoteEnd: r.RemoteEnd, Segments: r.Segments}
+		ev := catalog.AdoptedEvent{
+			LeaderEpoch: manifest.EpochMax + 1,
+			Generation:  l.sum.Generation,
+			LogStart:    r.LogStart,
+			RemoteEnd:   r.RemoteEnd,
+			Segments:    r.Segments,
+		}
 		require.LessOrEqual(l.t, command.Size(command.SegmentChanged{Event: ev}), command.RecordsMaxBytes)
 		edit, err := catalog.Apply(catalog.Context{LeaderEpoch: ev.LeaderEpoch}, l.sum, l, ev)
 		require.NoError(l.t, err)
@@ -245,7 +268,8 @@ func (l *attachedList) adopt(v *View) int {
 		l.sum, l.segments = edit.Summary, segments
 		require.EqualValues(l.t, len(segments), l.sum.LiveCount)
 		for i := 1; i < len(segments); i++ {
-			if a, b := segments[i-1], segments[i]; a.End != b.Base || b.PrefixMaxTimestamp < max(a.PrefixMaxTimestamp, b.Object.MaxTimestamp) {
+			if a, b := segments[i-1], segments[i]; a.End != b.Base ||
+				b.PrefixMaxTimestamp < max(a.PrefixMaxTimestamp, b.Object.MaxTimestamp) {
 				l.t.Fatalf("%+v cannot follow %+v", b, a)
 			}
 		}
@@ -259,8 +283,14 @@ func (l *attachedList) adopt(v *View) int {
 
 func viewSegment(base, end cluster.Offset, maxTimestamp int64) *candidateSegment {
 	return newCandidate(request.RestoredSegment{
-		SegmentSpan: request.SegmentSpan{ID: cluster.SegmentID(cluster.NewUUID()), Base: base, End: end, Location: "loc", Key: string(make([]byte, 900))},
-		Object:      request.ObjectSummary{ObjectBytes: 1, SegmentBytes: 1, IndexPosition: 1, MaxTimestamp: maxTimestamp},
+		SegmentSpan: request.SegmentSpan{
+			ID:       cluster.SegmentID(cluster.NewUUID()),
+			Base:     base,
+			End:      end,
+			Location: "loc",
+			Key:      string(make([]byte, 900)),
+		},
+		Object: request.ObjectSummary{ObjectBytes: 1, SegmentBytes: 1, IndexPosition: 1, MaxTimestamp: maxTimestamp},
 	}, inManifestRank)
 }
 
@@ -278,7 +308,8 @@ func TestAListFollowsUploadsMergesAndRetention(t *testing.T) {
 		default:
 			from := random.IntN(n)
 			to := min(n, from+1+random.IntN(2))
-			v.Segments = slices.Replace(v.Segments, from, to, viewSegment(v.Segments[from].Base, v.Segments[to-1].End, random.Int64N(1000)))
+			v.Segments = slices.Replace(v.Segments, from, to,
+				viewSegment(v.Segments[from].Base, v.Segments[to-1].End, random.Int64N(1000)))
 		}
 		if random.IntN(3) == 0 {
 			require.LessOrEqual(t, l.adopt(v), 1, "a small change goes in at once")
@@ -323,12 +354,19 @@ func FuzzAView(f *testing.F) {
 	f.Add(int64(0), int64(0), int64(20), int64(0), int64(10), int64(10), int32(0), int32(0), int64(0))
 	f.Add(int64(25), int64(20), int64(20), int64(0), int64(10), int64(10), int32(3), int32(2), int64(1))
 	f.Add(int64(5), int64(10), int64(10), int64(0), int64(10), int64(10), int32(-1), int32(7), int64(0))
-	f.Fuzz(func(t *testing.T, logStart, liveStart, remoteEnd, base, middle, second int64, firstEpoch, lastEpoch int32, generation int64) {
+	f.Fuzz(func(
+		t *testing.T,
+		logStart, liveStart, remoteEnd, base, middle, second int64,
+		firstEpoch, lastEpoch int32,
+		generation int64,
+	) {
 		s := newSourceStore(t)
-		m := s.manifestOf(1, 100, s.segment(cluster.Offset(base), cluster.Offset(middle)), s.segment(cluster.Offset(second), cluster.Offset(second+10)))
+		m := s.manifestOf(1, 100, s.segment(cluster.Offset(base), cluster.Offset(middle)),
+			s.segment(cluster.Offset(second), cluster.Offset(second+10)))
 		m.LogStart, m.LiveStart = cluster.Offset(logStart), cluster.Offset(liveStart)
 		m.RemoteEnd, m.Generation = cluster.Offset(remoteEnd), generation
-		m.Segments[1].Object.FirstEpoch, m.Segments[1].Object.LastEpoch = cluster.LeaderEpoch(firstEpoch), cluster.LeaderEpoch(lastEpoch)
+		m.Segments[1].Object.FirstEpoch, m.Segments[1].Object.LastEpoch = cluster.LeaderEpoch(firstEpoch),
+			cluster.LeaderEpoch(lastEpoch)
 		s.write(m)
 		if c := s.choose(0); c.view != nil {
 			(&attachedList{t: t, sum: catalog.NewSummary()}).adopt(c.view)

@@ -28,7 +28,11 @@ type world struct {
 }
 
 func newWorld(t *testing.T, id string, brokers int, file map[string]string) *world {
-	w := &world{t: t, img: image.Empty(), broker: config.Broker{Static: file, BackupCredentials: true, TierRecoveryWindow: time.Hour}}
+	w := &world{
+		t:      t,
+		img:    image.Empty(),
+		broker: config.Broker{Static: file, BackupCredentials: true, TierRecoveryWindow: time.Hour},
+	}
 	w.apply(0, command.ControllerStarted{Node: 1})
 	w.do(command.ClusterCreated{ClusterID: id})
 	w.do(image.MetadataLevelUpgradeRecords(image.RecoveryLevel, 2)...)
@@ -71,7 +75,11 @@ func (w *world) create(name string, replicas int, configs map[string]string) {
 
 // brokerConfig sets a config of all brokers, or with "" deletes it.
 func brokerConfig(key, value string) command.Record {
-	return command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.NoBroker, Changes: []command.ConfigChange{{Key: key, Value: value, Delete: value == ""}}}
+	return command.ConfigsChanged{
+		Kind:    request.BrokerResource,
+		Broker:  cluster.NoBroker,
+		Changes: []command.ConfigChange{{Key: key, Value: value, Delete: value == ""}},
+	}
 }
 
 // recoverTopic does what the recovery of one chosen topic does to the metadata.
@@ -94,7 +102,11 @@ func (w *world) survey(lost ...*world) *storeScan {
 		require.NoError(w.t, err)
 		s, err := backup.Decode[backup.Snapshot]("", data)
 		require.NoError(w.t, err)
-		v.backups = slices.Insert(v.backups, 0, backup.Backup{Generation: v.owner.Generation, Snapshot: s, Offsets: []*backup.Offsets{{Groups: l.groups}}})
+		v.backups = slices.Insert(v.backups, 0, backup.Backup{
+			Generation: v.owner.Generation,
+			Snapshot:   s,
+			Offsets:    []*backup.Offsets{{Groups: l.groups}},
+		})
 	}
 	return v
 }

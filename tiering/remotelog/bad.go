@@ -45,7 +45,8 @@ func (b BadObject) damagePosition() int64 {
 	return -1
 }
 
-// IsPersistent reports whether the problem is lasting, as opposed to a refused or failed read that may succeed on retry.
+// IsPersistent reports whether the problem is lasting, as opposed to a refused or failed read that may succeed on
+// retry.
 func (b BadObject) IsPersistent() bool { return b.verified || !b.withheld }
 
 // Remedy returns advice for the operator on how to deal with the bad object.
@@ -60,18 +61,26 @@ func (b BadObject) Remedy() string {
 	case noRecords:
 		return "it holds no records, but a recovery may need it. Put it back from a copy of the bucket, or delete it once the cluster has written a later one"
 	case b.withheld: // Err carries the store's own remedy
-		return fmt.Sprintf("offsets %d to %d are served again as soon as the store hands this object out", b.Segment.Base, b.Segment.End-1)
+		return fmt.Sprintf("offsets %d to %d are served again as soon as the store hands this object out",
+			b.Segment.Base, b.Segment.End-1)
 	case b.attached:
-		return fmt.Sprintf("offsets %d to %d cannot be served. The object is the source's, which keeps what it no longer needs only for its remote.recovery.window.ms. "+
-			"Consumers can seek to offset %d, or attach a new cluster to a later time or to a copy of the store", b.Segment.Base, b.Segment.End-1, b.Segment.End)
+		return fmt.Sprintf(
+			"offsets %d to %d cannot be served. The object is the source's, which keeps what it no longer needs only for its remote.recovery.window.ms. "+
+				"Consumers can seek to offset %d, or attach a new cluster to a later time or to a copy of the store",
+			b.Segment.Base,
+			b.Segment.End-1,
+			b.Segment.End,
+		)
 	case b.onlyCompacted:
-		return fmt.Sprintf(restore+"If there is none, offsets %d to %d are lost. To go on after them, set retention.ms=-1, retention.bytes=-1 and "+
+		return fmt.Sprintf(restore+
+			"If there is none, offsets %d to %d are lost. To go on after them, set retention.ms=-1, retention.bytes=-1 and "+
 			"cleanup.policy=compact,delete, and run `strandline topic trim` on this partition with offset %d. That also deletes every key whose latest value is below that offset",
 			b.Segment.Base, b.Segment.End-1, b.Segment.End)
 	}
 	return fmt.Sprintf(restore+
 		"If there is none, offsets %d to %d are lost once no broker's disk has them. Consumers can then seek to offset %d. "+
-		"`strandline topic trim` on this partition with that offset does so for all, and also deletes every earlier record", b.Segment.Base, b.Segment.End-1, b.Segment.End)
+		"`strandline topic trim` on this partition with that offset does so for all, and also deletes every earlier record",
+		b.Segment.Base, b.Segment.End-1, b.Segment.End)
 }
 
 const (
@@ -170,7 +179,8 @@ func (l *Log) recordReadError(tp cluster.TopicPartition, seg catalog.Segment, er
 	if short && !errors.Is(err, segmentobject.ErrCorrupt) {
 		err = fmt.Errorf("object %q is shorter than the catalog says: %w", seg.Key, err)
 	}
-	bad := short || errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, ErrMissingObject) || errors.Is(err, objstore.ErrRange)
+	bad := short || errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, ErrMissingObject) ||
+		errors.Is(err, objstore.ErrRange)
 	if err == nil || l.bad.get(seg.ID) != nil {
 		return err
 	}
@@ -183,7 +193,8 @@ func (l *Log) recordReadError(tp cluster.TopicPartition, seg catalog.Segment, er
 	l.counts.badObjects.Add(1)
 	if l.bad.add(o) {
 		l.cfg.Logger.Error("a remote object is damaged or missing; what it holds is not served", "key", seg.Key,
-			"topic", l.topicName(tp.Topic), "partition", tp.Partition, "base_offset", seg.Base, "end_offset", seg.End, "error", err, "remedy", o.Remedy())
+			"topic", l.topicName(tp.Topic), "partition", tp.Partition, "base_offset", seg.Base, "end_offset", seg.End,
+			"error", err, "remedy", o.Remedy())
 	}
 	return err
 }
@@ -199,7 +210,8 @@ func (l *Log) recordUnavailable(tp cluster.TopicPartition, seg catalog.Segment, 
 	}
 	if l.bad.add(o) {
 		log("a remote object cannot be read; fetches of its records fail until it can", "key", seg.Key,
-			"topic", l.topicName(tp.Topic), "partition", tp.Partition, "base_offset", seg.Base, "end_offset", seg.End, "error", err, "remedy", objstore.Remedy(err))
+			"topic", l.topicName(tp.Topic), "partition", tp.Partition, "base_offset", seg.Base, "end_offset", seg.End,
+			"error", err, "remedy", objstore.Remedy(err))
 	}
 }
 
@@ -214,7 +226,8 @@ func (l *Log) recordGoodRead(seg catalog.Segment, from, to int64) {
 func (l *Log) BadObjects() []BadObject {
 	all := slices.DeleteFunc(l.bad.all(), func(o BadObject) bool {
 		seg, ok, err := l.cfg.Catalog.Find(o.Partition, o.Segment.ID)
-		gone := (err == nil && (!ok || seg.State != catalog.Live)) || (objstore.IsRetriable(o.Err) && time.Since(o.retryAt) > transientFailureTTL)
+		gone := (err == nil && (!ok || seg.State != catalog.Live)) ||
+			(objstore.IsRetriable(o.Err) && time.Since(o.retryAt) > transientFailureTTL)
 		if gone {
 			l.bad.forget(o.Segment.ID)
 		}

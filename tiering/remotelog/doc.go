@@ -49,8 +49,8 @@
 //   - R13 (I4) ReachableEnd passes no object that is known to be damaged or missing, unless
 //     compaction has written it. The local copy is then the source of its repair.
 //
-// Goroutines: up to four that load indexes for EpochEnd, up to eight that look for objects (R7), and one for R8 and idle memory. Close
-// cancels them and waits. Fills are the cache's own.
+// Goroutines: up to four that load indexes for EpochEnd, up to eight that look for objects (R7), and one for R8 and
+// idle memory. Close cancels them and waits. Fills are the cache's own.
 //
 // Files: none of its own; see tiering/rangecache. The caller opens and closes the
 // cache.

@@ -23,7 +23,9 @@ func (l *Log) LastEpoch(tp cluster.TopicPartition) (cluster.LeaderEpoch, cluster
 // epochHistory extends an object's leader epochs back to the log start. Objects of older
 // releases list only their own epochs. It stops at the first failure, because a damaged old
 // object must not keep a replica from starting. EpochEnd covers the older epochs.
-func (l *Log) epochHistory(ctx context.Context, tp cluster.TopicPartition, epochs []leaderepoch.Entry, logStart cluster.Offset) []leaderepoch.Entry {
+func (l *Log) epochHistory(
+	ctx context.Context, tp cluster.TopicPartition, epochs []leaderepoch.Entry, logStart cluster.Offset,
+) []leaderepoch.Entry {
 	epochs = slices.Clone(epochs)
 	for reads := 0; len(epochs) > 0 && epochs[0].Start > logStart && reads < epochHistoryObjectReadsMax; {
 		first := epochs[0]

@@ -23,7 +23,8 @@ type Finding struct {
 	Problem  string `json:"problem"`
 }
 
-// VerifyResult is the result of `tier verify`. All objects in its scope, except those in Bad, are intact or no longer in use.
+// VerifyResult is the result of `tier verify`. All objects in its scope, except those in Bad, are intact or no longer
+// in use.
 type VerifyResult struct {
 	// The result covers the whole store if WholeStore is set, or else the objects of Topics and Keys.
 	WholeStore bool              `json:"wholeStore,omitempty"`
@@ -73,8 +74,12 @@ func (l *Log) ApplyVerifyResult(v VerifyResult) {
 		return !bad[key] && !noted.After(began) && (v.WholeStore || topics[topic] || slices.Contains(v.Keys, key))
 	}
 	l.bad.mu.Lock()
-	maps.DeleteFunc(l.bad.objects, func(_ cluster.SegmentID, o BadObject) bool { return repaired(o.Key, o.Partition.Topic, o.failedAt) })
-	maps.DeleteFunc(l.bad.findings, func(key string, f *trackedFinding) bool { return repaired(key, f.Partition.Topic, f.noted) })
+	maps.DeleteFunc(l.bad.objects, func(_ cluster.SegmentID, o BadObject) bool {
+		return repaired(o.Key, o.Partition.Topic, o.failedAt)
+	})
+	maps.DeleteFunc(l.bad.findings, func(key string, f *trackedFinding) bool {
+		return repaired(key, f.Partition.Topic, f.noted)
+	})
 	l.bad.mu.Unlock()
 	for _, f := range v.Bad {
 		if o, inUse := l.badObjectOf(f); inUse {
@@ -83,8 +88,8 @@ func (l *Log) ApplyVerifyResult(v VerifyResult) {
 	}
 }
 
-// FindingsToRecheck returns the bad objects that should be verified again now. A segment object is rechecked only after a
-// successful read. Other objects are never read by consumers, so they are rechecked periodically.
+// FindingsToRecheck returns the bad objects that should be verified again now. A segment object is rechecked only after
+// a successful read. Other objects are never read by consumers, so they are rechecked periodically.
 func (l *Log) FindingsToRecheck() (due []Finding) {
 	l.bad.mu.Lock()
 	defer l.bad.mu.Unlock()
@@ -139,8 +144,8 @@ func (l *Log) liveFindings() (all []BadObject) {
 	return all
 }
 
-// addFinding records a bad object and reports whether it is new. An unconfirmed report never replaces known damage. When the list
-// is full, the most recently uploaded objects are kept, because they may still have a local copy.
+// addFinding records a bad object and reports whether it is new. An unconfirmed report never replaces known damage.
+// When the list is full, the most recently uploaded objects are kept, because they may still have a local copy.
 func (b *badObjects) addFinding(f Finding, seg catalog.Segment, unconfirmed bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -152,7 +157,9 @@ func (b *badObjects) addFinding(f Finding, seg catalog.Segment, unconfirmed bool
 		return false
 	}
 	if !known && len(b.findings) >= MaxBadObjects {
-		oldest := slices.MinFunc(slices.Collect(maps.Values(b.findings)), func(a, b *trackedFinding) int { return cmp.Compare(a.segment.UploadedMs, b.segment.UploadedMs) })
+		oldest := slices.MinFunc(slices.Collect(maps.Values(b.findings)), func(a, b *trackedFinding) int {
+			return cmp.Compare(a.segment.UploadedMs, b.segment.UploadedMs)
+		})
 		if oldest.segment.UploadedMs >= seg.UploadedMs {
 			return false
 		}

@@ -52,7 +52,9 @@ func TestAVerdictEndsOnlyWhatItCovers(t *testing.T) {
 		_, err := w.read(r, seg.Base, 1<<20)
 		require.Error(t, err)
 		snapshot := remotelog.Finding{Key: "snapshot", Problem: "damaged"}
-		w.log.ApplyVerifyResult(remotelog.VerifyResult{Bad: []remotelog.Finding{snapshot, {Key: seg.Key, Partition: r.TopicPartition(), Segment: seg.ID}}})
+		w.log.ApplyVerifyResult(remotelog.VerifyResult{
+			Bad: []remotelog.Finding{snapshot, {Key: seg.Key, Partition: r.TopicPartition(), Segment: seg.ID}},
+		})
 		require.Equal(t, []remotelog.Finding{snapshot}, w.log.FindingsToRecheck())
 
 		time.Sleep(time.Second) // on the fake clock

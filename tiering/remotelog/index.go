@@ -83,7 +83,8 @@ func (l *Log) index(ctx context.Context, seg catalog.Segment) (*segmentobject.In
 	return l.indexFromRange(ctx, seg, indexKey(seg))
 }
 
-// loadIndexForBatchRead returns an object's index for a caller that reads batches next. It downloads a small object whole.
+// loadIndexForBatchRead returns an object's index for a caller that reads batches next. It downloads a small object
+// whole.
 func (l *Log) loadIndexForBatchRead(ctx context.Context, seg catalog.Segment) (*segmentobject.Index, error) {
 	if key, whole := l.wholeObjectKey(seg); whole {
 		return l.indexFromRange(ctx, seg, key)
@@ -91,8 +92,11 @@ func (l *Log) loadIndexForBatchRead(ctx context.Context, seg catalog.Segment) (*
 	return l.index(ctx, seg)
 }
 
-// indexFromRange returns an object's index. If it is not in memory, it is parsed from the end of the byte range that key names.
-func (l *Log) indexFromRange(ctx context.Context, seg catalog.Segment, key rangecache.Key) (*segmentobject.Index, error) {
+// indexFromRange returns an object's index. If it is not in memory, it is parsed from the end of the byte range that
+// key names.
+func (l *Log) indexFromRange(
+	ctx context.Context, seg catalog.Segment, key rangecache.Key,
+) (*segmentobject.Index, error) {
 	if x := l.indexes.get(seg.ID); x != nil {
 		return x, nil
 	}
@@ -116,7 +120,9 @@ var errDamagedCache = errors.New("the cached copy of a remote range is damaged")
 // acquireFunc fetches byte ranges: Cache.Acquire or Cache.Bypass.
 type acquireFunc func(context.Context, []rangecache.Key, rangecache.Source) ([]disk.Region, error)
 
-func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, key rangecache.Key, acquire acquireFunc) (*segmentobject.Index, error) {
+func (l *Log) loadIndex(
+	ctx context.Context, seg catalog.Segment, key rangecache.Key, acquire acquireFunc,
+) (*segmentobject.Index, error) {
 	src := &objectSource{log: l, seg: seg}
 	regions, err := acquire(ctx, []rangecache.Key{key}, src)
 	if errors.Is(err, rangecache.ErrTooLarge) || errors.Is(err, rangecache.ErrStorage) {

@@ -17,7 +17,8 @@ const cheapKeyBlockBytes = 64 << 10
 func (l *Log) wholeObjectKey(seg catalog.Segment) (rangecache.Key, bool) {
 	o := seg.Object
 	small := o.ObjectBytes <= min(wholeObjectBytesMax, l.cfg.Cache.MemoryLimitBytes()/8)
-	return rangecache.Key{Object: seg.ID, Bytes: o.ObjectBytes}, small && o.IndexPosition-o.SegmentBytes <= max(o.SegmentBytes/16, cheapKeyBlockBytes)
+	return rangecache.Key{Object: seg.ID, Bytes: o.ObjectBytes}, small &&
+		o.IndexPosition-o.SegmentBytes <= max(o.SegmentBytes/16, cheapKeyBlockBytes)
 }
 
 // indexKey returns the cache key of the object's tail, which holds its index and footer.

@@ -47,8 +47,8 @@ type Config struct {
 	// CatchUp returns once this node has applied all changes committed before the
 	// call; nil: the catalog is always up to date.
 	CatchUp func(ctx context.Context) error
-	// Refresh is called before CatchUp when a partition's object is not found, for a catalog that another cluster's store is
-	// ahead of. missedEnd is the offset after the object's records. It may be nil.
+	// Refresh is called before CatchUp when a partition's object is not found, for a catalog that another cluster's store
+	// is ahead of. missedEnd is the offset after the object's records. It may be nil.
 	Refresh func(ctx context.Context, tp cluster.TopicPartition, missedEnd cluster.Offset) error
 	// Clustered reports whether other brokers may publish segments. Nil: never.
 	Clustered func() bool
@@ -212,7 +212,9 @@ func (l *Log) LiveBytes(tp cluster.TopicPartition) int64 {
 }
 
 // Advance implements partition.LogStartKeeper.
-func (l *Log) Advance(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, offset, batchBase cluster.Offset) (cluster.Offset, error) {
+func (l *Log) Advance(
+	ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, offset, batchBase cluster.Offset,
+) (cluster.Offset, error) {
 	res, err := l.cfg.Submitter.Submit(ctx, request.AdvanceLogStart{
 		Partition:   tp,
 		LeaderEpoch: epoch,
@@ -247,7 +249,12 @@ func remoteError(ctx context.Context, err error) error {
 // withSegment calls f with the segment that find returns; ok is false if there is none. If the object is
 // missing, the segment may just have been replaced or expired, so withSegment brings the catalog up to date
 // and tries again (R5). It records objects that turn out to be bad.
-func (l *Log) withSegment(ctx context.Context, tp cluster.TopicPartition, find func() (catalog.Segment, bool, error), f func(catalog.Segment) error) (ok bool, err error) {
+func (l *Log) withSegment(
+	ctx context.Context,
+	tp cluster.TopicPartition,
+	find func() (catalog.Segment, bool, error),
+	f func(catalog.Segment) error,
+) (ok bool, err error) {
 	seg, ok, err := find()
 	if err != nil || !ok {
 		return ok, err
@@ -261,7 +268,8 @@ func (l *Log) withSegment(ctx context.Context, tp cluster.TopicPartition, find f
 			return true, l.recordReadError(tp, seg, fmt.Errorf("%w: %q", ErrMissingObject, seg.Key))
 		}
 		if err := cmp.Or(l.cfg.Refresh(ctx, tp, seg.End), l.cfg.CatchUp(ctx)); err != nil {
-			return true, fmt.Errorf("object %q is not in the store, and the catalog cannot be brought up to date: %w", seg.Key, err)
+			return true, fmt.Errorf("object %q is not in the store, and the catalog cannot be brought up to date: %w",
+				seg.Key, err)
 		}
 		// Retry even if the catalog returns the same segment. A brief miss in the store then
 		// costs one request, not the backoff of a bad object.

@@ -16,7 +16,9 @@ import (
 const timestampLookupReadBytes = 64 << 10
 
 // OffsetForTimestamp implements partition.RemoteLog.
-func (l *Log) OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition, ts int64, from cluster.Offset) (partition.TimestampOffset, bool, error) {
+func (l *Log) OffsetForTimestamp(
+	ctx context.Context, tp cluster.TopicPartition, ts int64, from cluster.Offset,
+) (partition.TimestampOffset, bool, error) {
 	for {
 		var found partition.TimestampOffset
 		var end cluster.Offset
@@ -41,7 +43,9 @@ func (l *Log) OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition,
 	}
 }
 
-func (l *Log) findTimestampInSegment(ctx context.Context, seg catalog.Segment, ts int64, from cluster.Offset, isLastAttempt bool) (partition.TimestampOffset, error) {
+func (l *Log) findTimestampInSegment(
+	ctx context.Context, seg catalog.Segment, ts int64, from cluster.Offset, isLastAttempt bool,
+) (partition.TimestampOffset, error) {
 	none := partition.TimestampOffset{}
 	if err := ctx.Err(); err != nil {
 		return none, err // a download would outlive the lookup (R3)
@@ -109,8 +113,8 @@ func (l *Log) State(ctx context.Context, tp cluster.TopicPartition) (partition.R
 		return err
 	})
 	if errors.Is(err, ErrMissingObject) && l.isAttached(tp.Topic) {
-		// The source has deleted the last object, and a branch's own records still need new replicas. They can do without the
-		// producer state, because no inherited producer writes here (attach A5).
+		// The source has deleted the last object, and a branch's own records still need new replicas. They can do without
+		// the producer state, because no inherited producer writes here (attach A5).
 		state.Epochs = []leaderepoch.Entry{{Epoch: sum.LastEpoch, Start: sum.RemoteEnd - 1}}
 		return state, nil
 	}
@@ -125,7 +129,9 @@ func (l *Log) StateFailures() int64 { return l.stateFailures.Load() }
 
 // EpochEnd implements partition.RemoteLog. It returns false if the epoch ends inside an object whose index is not in
 // memory. It then loads that index in the background, so that a later call succeeds.
-func (l *Log) EpochEnd(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
+func (l *Log) EpochEnd(
+	tp cluster.TopicPartition, epoch cluster.LeaderEpoch,
+) (cluster.LeaderEpoch, cluster.Offset, bool) {
 	none := cluster.NoLeaderEpoch
 	seg, ok, err := l.cfg.Catalog.FindEpoch(tp, epoch)
 	if err != nil || !ok {

@@ -52,7 +52,8 @@ type foundObject struct {
 	end cluster.Offset
 }
 
-// ReachableEnd implements partition.RemoteLog. It stops at the first object that is unconfirmed (R7) or awaits repair (R13).
+// ReachableEnd implements partition.RemoteLog. It stops at the first object that is unconfirmed (R7) or awaits repair
+// (R13).
 func (l *Log) ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset {
 	end := l.confirmedObjectsEndOffset(tp, from)
 	for _, s := range l.bad.damaged(tp) {
@@ -63,8 +64,8 @@ func (l *Log) ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) clust
 	return end
 }
 
-// Recheck verifies again that the objects of [from, to) exist, since the last check may be days old. It records missing ones as
-// bad. While the store is failing, the earlier results stand, so that an outage does not block retention.
+// Recheck verifies again that the objects of [from, to) exist, since the last check may be days old. It records missing
+// ones as bad. While the store is failing, the earlier results stand, so that an outage does not block retention.
 func (l *Log) Recheck(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset) {
 	for to = min(to, l.ReachableEnd(tp, from)); from < to && time.Now().UnixNano() >= l.reach.recheckAfter.Load(); {
 		bounded, cancel := context.WithTimeout(ctx, lookupTimeout)
@@ -82,8 +83,9 @@ func (l *Log) Recheck(ctx context.Context, tp cluster.TopicPartition, from, to c
 	}
 }
 
-// confirmedObjectsEndOffset returns the offset up to which this broker has confirmed that the objects exist in its store. In a
-// cluster it also starts checking the later objects in the background, so a later call may return a higher offset.
+// confirmedObjectsEndOffset returns the offset up to which this broker has confirmed that the objects exist in its
+// store. In a cluster it also starts checking the later objects in the background, so a later call may return a higher
+// offset.
 func (l *Log) confirmedObjectsEndOffset(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset {
 	sum, _ := l.summary(tp)
 	if from = max(from, sum.LogStart); from >= sum.RemoteEnd || !l.cfg.Clustered() {
@@ -186,16 +188,31 @@ func (l *Log) runQueuedLookups() {
 		}
 		if errors.Is(err, ErrMissingObject) && r.missing != seg.ID {
 			r.missing = seg.ID
-			l.cfg.Logger.Error("this broker's store lacks a remote segment, so the replica keeps its local segments from there on",
-				"topic", l.topicName(tp.Topic), "partition", tp.Partition, "offset", at, "store", l.cfg.Store.Location(), "error", err,
-				"remedy", "give every broker the same remote.store settings. If they have, a replica with the records uploads the object again; see `strandline tier status`")
+			l.cfg.Logger.Error(
+				"this broker's store lacks a remote segment, so the replica keeps its local segments from there on",
+				"topic",
+				l.topicName(tp.Topic),
+				"partition",
+				tp.Partition,
+				"offset",
+				at,
+				"store",
+				l.cfg.Store.Location(),
+				"error",
+				err,
+				"remedy",
+				"give every broker the same remote.store settings. If they have, a replica with the records uploads the object again; see `strandline tier status`",
+			)
 		}
 	}
 	l.reach.workers--
 }
 
-// checkObjectExists checks that the object covering an offset exists with the right size. found is false if no live segment covers it.
-func (l *Log) checkObjectExists(ctx context.Context, tp cluster.TopicPartition, at cluster.Offset) (seg catalog.Segment, found bool, err error) {
+// checkObjectExists checks that the object covering an offset exists with the right size. found is false if no live
+// segment covers it.
+func (l *Log) checkObjectExists(
+	ctx context.Context, tp cluster.TopicPartition, at cluster.Offset,
+) (seg catalog.Segment, found bool, err error) {
 	if seg, found, err = l.cfg.Catalog.FindOffset(tp, at); err != nil || !found {
 		return seg, false, err
 	}
@@ -203,7 +220,8 @@ func (l *Log) checkObjectExists(ctx context.Context, tp cluster.TopicPartition, 
 	defer cancel()
 	info, err := l.cfg.Store.Head(ctx, seg.Key)
 	if err == nil && info.Bytes != seg.Object.ObjectBytes {
-		return seg, true, fmt.Errorf("%w: %q has %d of %d bytes", ErrMissingObject, seg.Key, info.Bytes, seg.Object.ObjectBytes)
+		return seg, true, fmt.Errorf("%w: %q has %d of %d bytes",
+			ErrMissingObject, seg.Key, info.Bytes, seg.Object.ObjectBytes)
 	}
 	if !errors.Is(err, objstore.ErrNotFound) {
 		return seg, true, err

@@ -22,12 +22,15 @@ const (
 	sequentialReadChunks = 8
 )
 
-// errPastLastBatch means that an offset is within a segment's range, but compaction has removed all batches from that offset on.
+// errPastLastBatch means that an offset is within a segment's range, but compaction has removed all batches from that
+// offset on.
 var errPastLastBatch = errors.New("no batch at or after the offset in this segment")
 
-// Read implements partition.RemoteLog. It waits for the store for one segment at most. The slice is empty if no remote batches
-// remain, or if the next batch exceeds rd.Bound or rd.MaxBytes. NextOffset then says where to continue reading.
-func (l *Log) Read(ctx context.Context, tp cluster.TopicPartition, rd partition.RemoteRead) (partition.RemoteSlice, error) {
+// Read implements partition.RemoteLog. It waits for the store for one segment at most. The slice is empty if no remote
+// batches remain, or if the next batch exceeds rd.Bound or rd.MaxBytes. NextOffset then says where to continue reading.
+func (l *Log) Read(
+	ctx context.Context, tp cluster.TopicPartition, rd partition.RemoteRead,
+) (partition.RemoteSlice, error) {
 	l.counts.reads.Add(1)
 	slice, err := l.read(ctx, tp, rd)
 	if err != nil {
@@ -38,7 +41,9 @@ func (l *Log) Read(ctx context.Context, tp cluster.TopicPartition, rd partition.
 	return slice, nil
 }
 
-func (l *Log) read(ctx context.Context, tp cluster.TopicPartition, rd partition.RemoteRead) (partition.RemoteSlice, error) {
+func (l *Log) read(
+	ctx context.Context, tp cluster.TopicPartition, rd partition.RemoteRead,
+) (partition.RemoteSlice, error) {
 	first := rd.Offset
 	reader := l.readers.acquire(tp, first)
 	claim := reader.readAheadShare
@@ -66,7 +71,8 @@ func (l *Log) read(ctx context.Context, tp cluster.TopicPartition, rd partition.
 		case err != nil:
 			return partition.RemoteSlice{}, err
 		case !ok && rd.Offset == first:
-			return partition.RemoteSlice{}, fmt.Errorf("no remote segment of %s holds offset %d: %w", tp, first, partition.ErrOffsetOutOfRange)
+			return partition.RemoteSlice{}, fmt.Errorf("no remote segment of %s holds offset %d: %w",
+				tp, first, partition.ErrOffsetOutOfRange)
 		case !ok:
 			return partition.RemoteSlice{NextOffset: rd.Offset}, nil
 		default:
@@ -92,10 +98,13 @@ func retryIfCacheDamaged(f func(final bool) error) error {
 
 // skipsEmptiedObject reports whether a read skips an object, because compaction has emptied it.
 func skipsEmptiedObject(seg catalog.Segment, rd partition.RemoteRead) bool {
-	return rd.SkipEmptied && (seg.Object.Rewritten || seg.Object.Imported) && seg.Object.RecordCount == 0 && seg.End < rd.Bound
+	return rd.SkipEmptied && (seg.Object.Rewritten || seg.Object.Imported) && seg.Object.RecordCount == 0 &&
+		seg.End < rd.Bound
 }
 
-func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segment, rd partition.RemoteRead, isLastAttempt bool) (*objectRead, partition.RemoteSlice, error) {
+func (l *Log) readSegment(
+	ctx context.Context, reader *reader, seg catalog.Segment, rd partition.RemoteRead, isLastAttempt bool,
+) (*objectRead, partition.RemoteSlice, error) {
 	none := partition.RemoteSlice{}
 	if skipsEmptiedObject(seg, rd) {
 		return nil, none, errPastLastBatch
@@ -156,7 +165,8 @@ type objectRead struct {
 	seg catalog.Segment
 	src *objectSource
 	v   chunkView
-	// from and seen are the start and end byte positions of the chunks last loaded into v. They stay valid after v is released.
+	// from and seen are the start and end byte positions of the chunks last loaded into v. They stay valid after v is
+	// released.
 	from, seen int64
 	// end is the position after the last batch returned.
 	end int64
@@ -233,8 +243,9 @@ func (r *objectRead) find(w *batchWalker, wanted func(batchHeader) bool) (batchH
 	}
 }
 
-// discardDamagedChunks handles unreadable data in the loaded chunks. On the first attempt it evicts the chunks and returns
-// errDamagedCache, so that they are downloaded again. On the retry it reports a corrupt object or a failed cache disk.
+// discardDamagedChunks handles unreadable data in the loaded chunks. On the first attempt it evicts the chunks and
+// returns errDamagedCache, so that they are downloaded again. On the retry it reports a corrupt object or a failed
+// cache disk.
 func (r *objectRead) discardDamagedChunks(err error) error {
 	switch {
 	case r.final && errors.Is(err, errMalformed):
@@ -242,7 +253,8 @@ func (r *objectRead) discardDamagedChunks(err error) error {
 	case r.final:
 		return fmt.Errorf("object %q: %w: %w", r.seg.Key, rangecache.ErrStorage, err)
 	}
-	r.log.cfg.Logger.Warn("the cached copy of a remote object is damaged and is fetched again", "key", r.seg.Key, "error", err)
+	r.log.cfg.Logger.Warn("the cached copy of a remote object is damaged and is fetched again",
+		"key", r.seg.Key, "error", err)
 	for _, k := range r.log.chunkKeys(r.seg, r.v.start, r.v.end) {
 		r.log.cfg.Cache.Discard(k)
 	}

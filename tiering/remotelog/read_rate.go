@@ -68,7 +68,8 @@ func (r readRate) isIdle(now time.Time) bool {
 	return now.Sub(r.last) > min(max(idleTimeoutFactor*r.pause, minIdleTimeout), maxIdleTimeout)
 }
 
-// bytesPerGet returns the size of each read-ahead GET: whole chunks, and small enough for several GETs to fit in the window.
+// bytesPerGet returns the size of each read-ahead GET: whole chunks, and small enough for several GETs to fit in the
+// window.
 func bytesPerGet(window, chunk int64) int64 {
 	n := min(max(window/8, min(2*chunk, window/2)), maxGetBytes)
 	return max(n/chunk, 1) * chunk

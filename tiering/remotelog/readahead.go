@@ -36,8 +36,8 @@ type readAheadPlan struct {
 	asked int64
 }
 
-// moveTo advances the plan to seg, whose byte range [unread, seen) is cached, and drops the earlier objects. If seg is not in
-// the list, the listed objects were replaced or passed, and the list restarts at seg.
+// moveTo advances the plan to seg, whose byte range [unread, seen) is cached, and drops the earlier objects. If seg is
+// not in the list, the listed objects were replaced or passed, and the list restarts at seg.
 func (p *readAheadPlan) moveTo(seg catalog.Segment, unread, seen int64) {
 	if i := p.indexOf(seg); i >= 0 {
 		p.objects = p.objects[i:]
@@ -174,8 +174,8 @@ func (l *Log) extendReadAhead(rd *reader, read partition.RemoteRead, window int6
 	return true
 }
 
-// objectBytesBeforeLocalLog returns how many bytes of an object the reader needs before it reaches the local log. If the
-// local log starts inside the object, the answer requires the object's index, which the first GET loads.
+// objectBytesBeforeLocalLog returns how many bytes of an object the reader needs before it reaches the local log. If
+// the local log starts inside the object, the answer requires the object's index, which the first GET loads.
 func (l *Log) objectBytesBeforeLocalLog(seg catalog.Segment, read partition.RemoteRead, getBytes int64) int64 {
 	size := seg.Object.SegmentBytes
 	if skipsEmptiedObject(seg, read) {

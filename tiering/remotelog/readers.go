@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// readersLimit bounds the number of tracked readers. Beyond it, the least recently active reader loses its read-ahead state.
+	// readersLimit bounds the number of tracked readers. Beyond it, the least recently active reader loses its read-ahead
+	// state.
 	readersLimit = 4096
 	// budgetRebalanceInterval is how often the read-ahead budget is divided among the readers again.
 	budgetRebalanceInterval = 100 * time.Millisecond
@@ -21,7 +22,8 @@ const (
 type reader struct {
 	tp   cluster.TopicPartition
 	elem *list.Element
-	// busy is set between acquire and release. The acquiring goroutine may then modify readerProgress and read readAheadShare.
+	// busy is set between acquire and release. The acquiring goroutine may then modify readerProgress and read
+	// readAheadShare.
 	busy bool
 	readAheadShare
 	readerProgress
@@ -104,7 +106,8 @@ func (r *readerRegistry) rebalanceLocked(now time.Time) {
 	r.share, r.sharedAt = fairShare(demands, r.budget), now
 }
 
-// release ends a read. If another reader has reached the same offset, only the reader with more prefetched data is kept.
+// release ends a read. If another reader has reached the same offset, only the reader with more prefetched data is
+// kept.
 func (r *readerRegistry) release(rd *reader, c readAheadShare) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -98,7 +98,12 @@ func newWorld(t *testing.T, cacheBytes int64, change ...func(*remotelog.Config))
 // open starts with a cache whose directory has a size. Its memory has the same size, up to the default.
 func (w *world) open(cacheBytes int64) {
 	var err error
-	w.cache, err = rangecache.Open(rangecache.Config{FS: w.fs, Dir: cacheDir, LimitBytes: cacheBytes, MemoryLimitBytes: min(cacheBytes, 256*mib)})
+	w.cache, err = rangecache.Open(rangecache.Config{
+		FS:               w.fs,
+		Dir:              cacheDir,
+		LimitBytes:       cacheBytes,
+		MemoryLimitBytes: min(cacheBytes, 256*mib),
+	})
 	require.NoError(w.t, err)
 	w.cfg.Cache = w.cache
 	w.log = remotelog.New(w.cfg)
@@ -129,7 +134,13 @@ func (w *world) tier(r *tiertest.Replica) {
 		require.NoError(w.t, err)
 		aborted, err := r.AbortedTxns(s.Base, s.Next)
 		require.NoError(w.t, err)
-		span := request.SegmentSpan{ID: cluster.NewSegmentID(), Base: s.Base, End: s.Next, LeaderEpoch: epoch, Location: "here"}
+		span := request.SegmentSpan{
+			ID:          cluster.NewSegmentID(),
+			Base:        s.Base,
+			End:         s.Next,
+			LeaderEpoch: epoch,
+			Location:    "here",
+		}
 		span.Key = w.layout.SegmentKey(r.TP, s.Base, span.ID)
 		object, err := segmentobject.Build(ctx, segmentobject.Source{
 			TopicName:        r.Name,
@@ -147,11 +158,21 @@ func (w *world) tier(r *tiertest.Replica) {
 			Created:          time.Now(),
 		})
 		require.NoError(w.t, err)
-		_, err = w.catalog.Submit(ctx, request.StartSegment{Partition: r.TP, LeaderEpoch: epoch, Span: span, Deadline: time.Now().Add(time.Hour)})
+		_, err = w.catalog.Submit(ctx, request.StartSegment{
+			Partition:   r.TP,
+			LeaderEpoch: epoch,
+			Span:        span,
+			Deadline:    time.Now().Add(time.Hour),
+		})
 		require.NoError(w.t, err)
 		_, err = w.store.Put(ctx, span.Key, object, object.PutOptions())
 		require.NoError(w.t, err)
-		_, err = w.catalog.Submit(ctx, request.PublishSegment{Partition: r.TP, LeaderEpoch: epoch, ID: span.ID, Object: object.Summary()})
+		_, err = w.catalog.Submit(ctx, request.PublishSegment{
+			Partition:   r.TP,
+			LeaderEpoch: epoch,
+			ID:          span.ID,
+			Object:      object.Summary(),
+		})
 		require.NoError(w.t, err)
 		view.Release()
 	}
@@ -169,7 +190,12 @@ func (w *world) replica(number int32, segments, batches, valueBytes int) *tierte
 const noBound = cluster.Offset(1) << 60
 
 func (w *world) read(r *tiertest.Replica, o cluster.Offset, maxBytes int) (partition.RemoteSlice, error) {
-	return w.log.Read(context.Background(), r.TP, partition.RemoteRead{Offset: o, Bound: noBound, MaxBytes: maxBytes, MinOneBatch: true})
+	return w.log.Read(context.Background(), r.TP, partition.RemoteRead{
+		Offset:      o,
+		Bound:       noBound,
+		MaxBytes:    maxBytes,
+		MinOneBatch: true,
+	})
 }
 
 func contents(t *testing.T, s partition.RemoteSlice) []byte {
@@ -407,22 +433,39 @@ func TestAbortedLookups(t *testing.T) {
 			r.AddSegment(4, 50)
 		}
 		segments := r.Segments()
-		long := producerstate.AbortedTxn{ProducerID: 1, First: segments[1].Base + 1, Last: segments[3].Base + 1, LastStableOffset: segments[3].Base + 2}
-		short := producerstate.AbortedTxn{ProducerID: 2, First: segments[2].Base, Last: segments[2].Base + 2, LastStableOffset: segments[2].Base + 3}
+		long := producerstate.AbortedTxn{
+			ProducerID:       1,
+			First:            segments[1].Base + 1,
+			Last:             segments[3].Base + 1,
+			LastStableOffset: segments[3].Base + 2,
+		}
+		short := producerstate.AbortedTxn{
+			ProducerID:       2,
+			First:            segments[2].Base,
+			Last:             segments[2].Base + 2,
+			LastStableOffset: segments[2].Base + 3,
+		}
 		r.Aborted = []producerstate.AbortedTxn{long, short}
 		w.tier(r)
 		w.wipe()
 		aborted := func(from, to cluster.Offset) []producerstate.AbortedTxn {
-			s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{Offset: from, Bound: to, MaxBytes: 1 << 20, Committed: true})
+			s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{
+				Offset:    from,
+				Bound:     to,
+				MaxBytes:  1 << 20,
+				Committed: true,
+			})
 			require.NoError(t, err)
 			require.NotEmpty(t, contents(t, s))
 			return s.Aborted
 		}
 		require.Empty(t, aborted(0, segments[0].Next))
 		require.EqualValues(t, 1, w.store.gets.Load(), "the index comes with the batches")
-		require.ElementsMatch(t, []producerstate.AbortedTxn{long, short}, aborted(segments[2].Base, segments[2].Next), "the marker is in a later segment")
+		require.ElementsMatch(t, []producerstate.AbortedTxn{long, short}, aborted(segments[2].Base, segments[2].Next),
+			"the marker is in a later segment")
 		require.EqualValues(t, 2, w.store.gets.Load())
-		require.Equal(t, []producerstate.AbortedTxn{long}, aborted(segments[1].Base, noBound), "only those of the batches returned")
+		require.Equal(t, []producerstate.AbortedTxn{long}, aborted(segments[1].Base, noBound),
+			"only those of the batches returned")
 		require.Empty(t, aborted(segments[5].Base, noBound))
 	})
 }
@@ -482,7 +525,12 @@ func TestSlowStoreMakesProgress(t *testing.T) {
 		polls := 0
 		for o := cluster.Offset(0); o < r.Segments()[0].Next; polls++ {
 			ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
-			s, err := w.log.Read(ctx, r.TP, partition.RemoteRead{Offset: o, Bound: noBound, MaxBytes: 1 << 20, MinOneBatch: true})
+			s, err := w.log.Read(ctx, r.TP, partition.RemoteRead{
+				Offset:      o,
+				Bound:       noBound,
+				MaxBytes:    1 << 20,
+				MinOneBatch: true,
+			})
 			cancel()
 			if err != nil {
 				require.ErrorIs(t, err, context.DeadlineExceeded)
@@ -502,7 +550,8 @@ func TestSequentialReadersReadAhead(t *testing.T) {
 		w := newWorld(t, 64<<20)
 		r := w.replica(0, 3, 70, 20_000)
 		waited := 0
-		w.store.before = func(string, int64, int64) error { time.Sleep(100 * time.Millisecond); return nil } // on the fake clock
+		// on the fake clock
+		w.store.before = func(string, int64, int64) error { time.Sleep(100 * time.Millisecond); return nil }
 		var got []byte
 		for o := cluster.Offset(0); o < r.Segments()[2].Next; {
 			began := time.Now()

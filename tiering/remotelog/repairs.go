@@ -11,7 +11,13 @@ import (
 
 // Finding converts the bad object to the form that brokers exchange.
 func (b BadObject) Finding() Finding {
-	return Finding{Key: b.Key, Partition: b.Partition, Segment: b.Segment.ID, Withheld: b.withheld, Problem: b.Err.Error()}
+	return Finding{
+		Key:       b.Key,
+		Partition: b.Partition,
+		Segment:   b.Segment.ID,
+		Withheld:  b.withheld,
+		Problem:   b.Err.Error(),
+	}
 }
 
 // ReportBadObject records an object that another task has found damaged or missing.
@@ -62,7 +68,8 @@ func (b *badObjects) damaged(tp cluster.TopicPartition) (all []catalog.Segment) 
 func (l *Log) Damage(tp cluster.TopicPartition) error {
 	for _, s := range l.bad.damaged(tp) {
 		if _, inUse := l.badObjectOf(Finding{Partition: tp, Segment: s.ID}); inUse {
-			return fmt.Errorf("the object %q with offsets %d to %d is damaged or missing; see `strandline tier status`", s.Key, s.Base, s.End-1)
+			return fmt.Errorf("the object %q with offsets %d to %d is damaged or missing; see `strandline tier status`",
+				s.Key, s.Base, s.End-1)
 		}
 	}
 	return nil

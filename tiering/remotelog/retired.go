@@ -47,7 +47,9 @@ func (o *cachedObjects) partitionChanged(tp cluster.TopicPartition) {
 
 // cleanupCandidates starts a cache cleanup. It returns the cached objects that may have stopped
 // being live, and those of unknown partitions. It forgets objects that have left the caches.
-func (o *cachedObjects) cleanupCandidates(cached map[cluster.SegmentID]bool) (possiblyDead map[cluster.SegmentID]cluster.TopicPartition, unknown map[cluster.SegmentID]bool) {
+func (o *cachedObjects) cleanupCandidates(
+	cached map[cluster.SegmentID]bool,
+) (possiblyDead map[cluster.SegmentID]cluster.TopicPartition, unknown map[cluster.SegmentID]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	possiblyDead, unknown = map[cluster.SegmentID]cluster.TopicPartition{}, maps.Clone(cached)
@@ -73,7 +75,8 @@ func (o *cachedObjects) markLive(tp cluster.TopicPartition, id cluster.SegmentID
 }
 
 // Start begins to drop the cached ranges and indexes of objects that are no longer
-// live (R8), and to free the memory of readers that have left. The caller must report every change of the catalog to CatalogChanged.
+// live (R8), and to free the memory of readers that have left. The caller must report every change of the catalog to
+// CatalogChanged.
 func (l *Log) Start() {
 	l.jobs.Go(func() {
 		ticker := time.NewTicker(cacheCleanupInterval)

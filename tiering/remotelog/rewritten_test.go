@@ -49,7 +49,13 @@ func (w *world) swap(r *tiertest.Replica, inputs []catalog.Segment, keep func(re
 			}
 		}
 	}
-	span := request.SegmentSpan{ID: cluster.NewSegmentID(), Base: first.Base, End: last.End, LeaderEpoch: epoch, Location: "here"}
+	span := request.SegmentSpan{
+		ID:          cluster.NewSegmentID(),
+		Base:        first.Base,
+		End:         last.End,
+		LeaderEpoch: epoch,
+		Location:    "here",
+	}
 	span.Key = w.layout.SegmentKey(r.TP, span.Base, span.ID)
 	object, err := segmentobject.Build(ctx, segmentobject.Source{
 		TopicName:   r.Name,
@@ -67,11 +73,24 @@ func (w *world) swap(r *tiertest.Replica, inputs []catalog.Segment, keep func(re
 		LastEpoch:   last.Object.LastEpoch,
 	})
 	require.NoError(w.t, err)
-	_, err = w.catalog.Submit(ctx, request.StartSegment{Partition: r.TP, LeaderEpoch: epoch, Span: span, Deadline: time.Now().Add(time.Hour), Rewrite: true})
+	_, err = w.catalog.Submit(ctx, request.StartSegment{
+		Partition:   r.TP,
+		LeaderEpoch: epoch,
+		Span:        span,
+		Deadline:    time.Now().Add(time.Hour),
+		Rewrite:     true,
+	})
 	require.NoError(w.t, err)
 	_, err = w.store.Put(ctx, span.Key, object, object.PutOptions())
 	require.NoError(w.t, err)
-	_, err = w.catalog.Submit(ctx, request.SwapSegments{Partition: r.TP, LeaderEpoch: epoch, Inputs: ids, Output: span.ID, Object: object.Summary(), FilteredAt: span.End})
+	_, err = w.catalog.Submit(ctx, request.SwapSegments{
+		Partition:   r.TP,
+		LeaderEpoch: epoch,
+		Inputs:      ids,
+		Output:      span.ID,
+		Object:      object.Summary(),
+		FilteredAt:  span.End,
+	})
 	require.NoError(w.t, err)
 	seg, _, err := w.catalog.Find(r.TP, span.ID)
 	require.NoError(w.t, err)
@@ -138,7 +157,9 @@ func TestLookupsOverRewrittenObjects(t *testing.T) {
 		}
 		state, err := w.log.State(t.Context(), r.TP)
 		require.NoError(t, err)
-		require.Equal(t, []leaderepoch.Entry{{Epoch: 1}, {Epoch: 2, Start: old[1].Base}, {Epoch: 4, Start: old[2].Base}, {Epoch: 7, Start: old[4].Base}}, state.Epochs)
+		require.Equal(t, []leaderepoch.Entry{
+			{Epoch: 1}, {Epoch: 2, Start: old[1].Base}, {Epoch: 4, Start: old[2].Base}, {Epoch: 7, Start: old[4].Base},
+		}, state.Epochs)
 	})
 }
 
@@ -171,7 +192,12 @@ func TestConsumersGetOnlyTheLastEmptiedBatch(t *testing.T) {
 			}
 		}
 		for o := from; ; {
-			s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{Offset: o, Bound: end, MaxBytes: 1 << 20, SkipEmptied: true})
+			s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{
+				Offset:      o,
+				Bound:       end,
+				MaxBytes:    1 << 20,
+				SkipEmptied: true,
+			})
 			require.NoError(t, err)
 			data := contents(t, s)
 			require.NotEmpty(t, data, "offset %d", o)
@@ -183,7 +209,12 @@ func TestConsumersGetOnlyTheLastEmptiedBatch(t *testing.T) {
 		}
 		require.Equal(t, want, got, "from %d", from)
 	}
-	s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{Offset: old[4].End - 1, Bound: end + 1, MaxBytes: 1 << 20, SkipEmptied: true})
+	s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{
+		Offset:      old[4].End - 1,
+		Bound:       end + 1,
+		MaxBytes:    1 << 20,
+		SkipEmptied: true,
+	})
 	require.NoError(t, err)
 	require.Equal(t, partition.RemoteSlice{NextOffset: end}, s, "the local log goes on")
 }

@@ -48,18 +48,33 @@ func TestOffsetsThatCompactionRemoved(t *testing.T) {
 			Created:     time.Now(),
 		})
 		require.NoError(t, err)
-		_, err = w.catalog.Submit(ctx, request.StartSegment{Partition: r.TP, LeaderEpoch: 1, Span: span, Deadline: time.Now().Add(time.Hour)})
+		_, err = w.catalog.Submit(ctx, request.StartSegment{
+			Partition:   r.TP,
+			LeaderEpoch: 1,
+			Span:        span,
+			Deadline:    time.Now().Add(time.Hour),
+		})
 		require.NoError(t, err)
 		_, err = w.store.Put(ctx, span.Key, object, object.PutOptions())
 		require.NoError(t, err)
-		_, err = w.catalog.Submit(ctx, request.PublishSegment{Partition: r.TP, LeaderEpoch: 1, ID: span.ID, Object: object.Summary()})
+		_, err = w.catalog.Submit(ctx, request.PublishSegment{
+			Partition:   r.TP,
+			LeaderEpoch: 1,
+			ID:          span.ID,
+			Object:      object.Summary(),
+		})
 		require.NoError(t, err)
 	}
 	publish(0, 10, 2, 5)
 	publish(10, 20, 12)
 	publish(20, 30, 20, 25)
 	for o := cluster.Offset(0); o < 30; o++ {
-		s, err := w.log.Read(ctx, r.TP, partition.RemoteRead{Offset: o, Bound: noBound, MaxBytes: 1 << 20, MinOneBatch: true})
+		s, err := w.log.Read(ctx, r.TP, partition.RemoteRead{
+			Offset:      o,
+			Bound:       noBound,
+			MaxBytes:    1 << 20,
+			MinOneBatch: true,
+		})
 		require.NoError(t, err)
 		got := contents(t, s)
 		if o > 25 { // the rest is local

@@ -27,7 +27,9 @@ type readResult struct {
 
 // readCachedSuccessors extends a read that has reached the end of an object with the following objects, as far as
 // they are cached. Otherwise a reader of small objects would get one object for each round trip to the broker.
-func (l *Log) readCachedSuccessors(ctx context.Context, reader *reader, rd partition.RemoteRead, got readResult) readResult {
+func (l *Log) readCachedSuccessors(
+	ctx context.Context, reader *reader, rd partition.RemoteRead, got readResult,
+) readResult {
 	maxBytes, files := rd.MaxBytes, 0
 	rd.MinOneBatch = false
 	for got.objects < objectsPerReadMax && files < filesPerReadMax && got.slice.Bytes < maxBytes && got.mayContinue() {
@@ -71,7 +73,9 @@ func (rr *readResult) add(r *objectRead, more partition.RemoteSlice) {
 }
 
 // successor returns the readable object that starts where seg ends, unless the local log serves its offsets (R11).
-func (l *Log) successor(tp cluster.TopicPartition, seg catalog.Segment, rd partition.RemoteRead) (catalog.Segment, bool) {
+func (l *Log) successor(
+	tp cluster.TopicPartition, seg catalog.Segment, rd partition.RemoteRead,
+) (catalog.Segment, bool) {
 	next, ok, err := l.cfg.Catalog.FindOffset(tp, seg.End)
 	if err != nil || !ok || next.Base != seg.End {
 		return catalog.Segment{}, false

@@ -95,8 +95,8 @@ var errPastLoadedChunks = errors.New("past the chunks at hand")
 var errMalformed = errors.New("no record batch where one should be")
 
 const (
-	// After a batch of at most smallBatchBytes, batchWalker buffers headerScanBufferBytes at once, to get several headers per
-	// read. After a larger batch it reads only the next header.
+	// After a batch of at most smallBatchBytes, batchWalker buffers headerScanBufferBytes at once, to get several headers
+	// per read. After a larger batch it reads only the next header.
 	smallBatchBytes       = 4 << 10
 	headerScanBufferBytes = 16 << 10
 )
@@ -137,7 +137,8 @@ func (w *batchWalker) next() (batchHeader, error) {
 		leaderEpoch:  h.PartitionLeaderEpoch(),
 		emptied:      h.RecordCount() == 0,
 	}
-	if h.Magic() != 2 || b.bytes < recordbatch.HeaderBytes || b.end() > w.limit || b.base < w.lastNext || b.next <= b.base {
+	if h.Magic() != 2 || b.bytes < recordbatch.HeaderBytes || b.end() > w.limit || b.base < w.lastNext ||
+		b.next <= b.base {
 		return batchHeader{}, fmt.Errorf("%w: position %d", errMalformed, w.position)
 	}
 	w.position = b.end()

@@ -16,7 +16,9 @@ import (
 )
 
 func TestAnObjectThatTheStoreWithholdsIsReported(t *testing.T) {
-	for _, class := range []error{objstore.ErrArchived, objstore.ErrAccess, objstore.ErrInvalid, objstore.ErrUnavailable} {
+	for _, class := range []error{
+		objstore.ErrArchived, objstore.ErrAccess, objstore.ErrInvalid, objstore.ErrUnavailable,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			var log bytes.Buffer
 			w := newWorld(t, 16<<20, func(c *remotelog.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })

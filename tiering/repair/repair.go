@@ -26,9 +26,11 @@ import (
 )
 
 const (
-	// repairPollInterval is how often the list of bad objects is sent to other brokers, and how often repairs are attempted.
+	// repairPollInterval is how often the list of bad objects is sent to other brokers, and how often repairs are
+	// attempted.
 	repairPollInterval = 500 * time.Millisecond
-	// followerRepairDelayStep is the delay between successive replicas' first repair attempts, so that usually only one replica uploads.
+	// followerRepairDelayStep is the delay between successive replicas' first repair attempts, so that usually only one
+	// replica uploads.
 	followerRepairDelayStep = time.Second
 	// backoffMax is the maximum backoff after a failed repair. Each attempt rereads the records, so the maximum grows
 	// by one second per retryBytesPerSecond bytes of the object.
@@ -71,8 +73,8 @@ type Repairer struct {
 
 	saving sync.Mutex
 	saved  []remotelog.Finding
-	// last is the list of bad objects at the previous call of shareBadObjectsWithPeers. acknowledged maps each broker id to the
-	// list that the broker last received. Only the shareBadObjectsWithPeers goroutine uses these fields.
+	// last is the list of bad objects at the previous call of shareBadObjectsWithPeers. acknowledged maps each broker id
+	// to the list that the broker last received. Only the shareBadObjectsWithPeers goroutine uses these fields.
 	last         []remotelog.Finding
 	acknowledged sync.Map
 	// tasks belongs to the goroutine that repairs.
@@ -129,7 +131,8 @@ func (r *Repairer) repairAll() {
 		if t == nil {
 			t = &task{}
 			if _, state, ok := r.cfg.Image().Partition(o.Partition); ok && state.Leader != r.cfg.Self {
-				t.due = time.Now().Add(time.Duration(max(1, slices.Index(state.Replicas, r.cfg.Self))) * followerRepairDelayStep)
+				t.due = time.Now().
+					Add(time.Duration(max(1, slices.Index(state.Replicas, r.cfg.Self))) * followerRepairDelayStep)
 			}
 		}
 		tasks[o.Segment.ID] = t
@@ -147,7 +150,8 @@ func (r *Repairer) attemptRepair(p *partition.Partition, o remotelog.BadObject, 
 		t.blocks = false
 		return
 	}
-	cannot, longest := errors.Is(err, errCannotRepair), backoffMax+time.Duration(o.Segment.Object.ObjectBytes/retryBytesPerSecond)*time.Second
+	cannot := errors.Is(err, errCannotRepair)
+	longest := backoffMax + time.Duration(o.Segment.Object.ObjectBytes/retryBytesPerSecond)*time.Second
 	r.cfg.Remote.SetUnrepairable(o.Segment.ID, cannot)
 	if t.failures == 0 || t.blocks == cannot {
 		r.cfg.Logger.Warn("a bad object is not uploaded again yet, so the replica keeps its local segments from there on",

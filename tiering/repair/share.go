@@ -35,7 +35,8 @@ func (r *Repairer) loadFindings() {
 		err = json.Unmarshal(data, &r.saved)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		r.cfg.Logger.Warn("the list of bad objects cannot be read", "file", r.findingsPath(), "error", err, "remedy", "remove the file, and run `strandline tier verify`")
+		r.cfg.Logger.Warn("the list of bad objects cannot be read",
+			"file", r.findingsPath(), "error", err, "remedy", "remove the file, and run `strandline tier verify`")
 	}
 	r.cfg.Remote.AddUnconfirmedFindings(r.saved)
 	r.last = r.findings()
@@ -53,7 +54,8 @@ func (r *Repairer) SaveFindings() {
 	r.saving.Lock()
 	defer r.saving.Unlock()
 	if now := r.findings(); !slices.Equal(now, r.saved) {
-		if data, err := json.Marshal(now); err == nil && disk.WriteFileAtomic(r.cfg.Files.Ballast, r.findingsPath(), data) == nil {
+		if data, err := json.Marshal(now); err == nil &&
+			disk.WriteFileAtomic(r.cfg.Files.Ballast, r.findingsPath(), data) == nil {
 			r.saved = now
 		}
 	}
@@ -82,8 +84,8 @@ func (r *Repairer) findingsForBrokerReplicas(broker cluster.BrokerID, all []remo
 	})
 }
 
-// exchangeBadObjectLists sends each broker the bad objects of its partitions, if that list has changed. If starting is set,
-// it also fetches the bad objects known to all running brokers.
+// exchangeBadObjectLists sends each broker the bad objects of its partitions, if that list has changed. If starting is
+// set, it also fetches the bad objects known to all running brokers.
 func (r *Repairer) exchangeBadObjectLists(starting bool) {
 	peer.AskAll(slices.All(r.cfg.Image().Brokers()), func(_ int, b *image.Broker) {
 		news := r.findingsForBrokerReplicas(b.ID, r.last)
@@ -93,7 +95,8 @@ func (r *Repairer) exchangeBadObjectLists(starting bool) {
 		}
 		ctx, cancel := context.WithTimeout(r.ctx, exchangeTimeout)
 		defer cancel()
-		if theirs, err := peer.CallBroker[[]remotelog.Finding](ctx, r.cfg.Mesh, b.ID, methodExchangeBadObjects, news); err == nil {
+		if theirs, err := peer.CallBroker[[]remotelog.Finding](ctx, r.cfg.Mesh, b.ID, methodExchangeBadObjects,
+			news); err == nil {
 			r.acknowledged.Store(b.ID, news)
 			if starting {
 				_ = r.addPeerFindings(ctx, theirs) // the start has just brought the metadata up to date
@@ -102,7 +105,9 @@ func (r *Repairer) exchangeBadObjectLists(starting bool) {
 	})
 }
 
-func (r *Repairer) handleExchange(ctx context.Context, from peer.Identity, theirs []remotelog.Finding) ([]remotelog.Finding, error) {
+func (r *Repairer) handleExchange(
+	ctx context.Context, from peer.Identity, theirs []remotelog.Finding,
+) ([]remotelog.Finding, error) {
 	return r.findingsForBrokerReplicas(from.Node, r.findings()), r.addPeerFindings(ctx, theirs)
 }
 

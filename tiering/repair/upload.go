@@ -47,7 +47,8 @@ func (r *Repairer) repair(p *partition.Partition, o remotelog.BadObject, t *task
 	old, in := o.Segment, &t.intent
 	epoch, _ := p.Leading()
 	if in.span.LeaderEpoch != epoch || !time.Now().Before(in.cancelAt) {
-		if bad, err := r.verifier.ConfirmFinding(r.ctx, o.Finding()); !bad { // replace only an object that this broker has found bad (M1)
+		// replace only an object that this broker has found bad (M1)
+		if bad, err := r.verifier.ConfirmFinding(r.ctx, o.Finding()); !bad {
 			return err
 		}
 		id := cluster.NewSegmentID()
@@ -80,8 +81,11 @@ func (r *Repairer) repair(p *partition.Partition, o remotelog.BadObject, t *task
 	return r.uploadAndSwap(p, old, object, t)
 }
 
-// buildObject builds the replacement for old from the local log (M2). The caller must release a non-nil span, even on error.
-func (r *Repairer) buildObject(p *partition.Partition, old catalog.Segment, in *uploadIntent, keys segmentobject.Scratch) (_ *segmentobject.Object, span *locallog.Span, err error) {
+// buildObject builds the replacement for old from the local log (M2). The caller must release a non-nil span, even on
+// error.
+func (r *Repairer) buildObject(
+	p *partition.Partition, old catalog.Segment, in *uploadIntent, keys segmentobject.Scratch,
+) (_ *segmentobject.Object, span *locallog.Span, err error) {
 	tp, stable := p.TopicPartition(), p.LastStableOffset()
 	if _, err = p.RunCopyStep(func(log *locallog.Log) (err error) {
 		if end := log.EndOffset(); end < old.End {
@@ -128,7 +132,9 @@ func (r *Repairer) buildObject(p *partition.Partition, old catalog.Segment, in *
 
 // uploadAndSwap registers and uploads the new object, then replaces the old one in the catalog. A follower
 // uses its leader's epoch.
-func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, object *segmentobject.Object, t *task) error {
+func (r *Repairer) uploadAndSwap(
+	p *partition.Partition, old catalog.Segment, object *segmentobject.Object, t *task,
+) error {
 	tp := p.TopicPartition()
 	in := &t.intent
 	allowed := t.timeout.Scale(r.cfg.UploadDeadline)
@@ -142,7 +148,14 @@ func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, ob
 			return err
 		}
 		giveUp, lasts := time.Now().Add(allowed), upload.PendingUploadTTL(allowed)
-		start := request.StartSegment{Partition: tp, LeaderEpoch: epoch, Span: span, Deadline: r.cfg.Now().Add(lasts), Lasts: lasts, Rewrite: true}
+		start := request.StartSegment{
+			Partition:   tp,
+			LeaderEpoch: epoch,
+			Span:        span,
+			Deadline:    r.cfg.Now().Add(lasts),
+			Lasts:       lasts,
+			Rewrite:     true,
+		}
 		if err := r.submit(start); err != nil {
 			return fmt.Errorf("announce the upload: %w", err)
 		}
@@ -155,7 +168,13 @@ func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, ob
 	err := upload.Put(ctx, r.cfg.Store, span.Key, object, options, allowed)
 	t.timeout.Failed(err)
 	if err == nil {
-		swap := request.SwapSegments{Partition: tp, LeaderEpoch: epoch, Inputs: []cluster.SegmentID{old.ID}, Output: span.ID, Object: object.Summary()}
+		swap := request.SwapSegments{
+			Partition:   tp,
+			LeaderEpoch: epoch,
+			Inputs:      []cluster.SegmentID{old.ID},
+			Output:      span.ID,
+			Object:      object.Summary(),
+		}
 		err = r.swapIfConfirmed(swap, location.Object{Key: span.Key, Bytes: object.Size()}, bad)
 	} else if !errors.Is(err, objstore.ErrExists) && !errors.Is(err, objstore.ErrUploadNotAborted) {
 		return err
@@ -167,12 +186,13 @@ func (r *Repairer) uploadAndSwap(p *partition.Partition, old catalog.Segment, ob
 		return err
 	}
 	r.sweeper.WriteManifestsNow()
-	r.cfg.Logger.Info("a bad object was uploaded again from this replica", "topic", p.Topic(), "partition", tp.Partition, "key", old.Key, "new_key", span.Key)
+	r.cfg.Logger.Info("a bad object was uploaded again from this replica",
+		"topic", p.Topic(), "partition", tp.Partition, "key", old.Key, "new_key", span.Key)
 	return nil
 }
 
-// swapIfConfirmed submits the swap once another broker has found the upload (M5). Otherwise it deletes the upload, which
-// may lie in a store that the sweeper never sees. That is safe, because no swap has named it.
+// swapIfConfirmed submits the swap once another broker has found the upload (M5). Otherwise it deletes the upload,
+// which may lie in a store that the sweeper never sees. That is safe, because no swap has named it.
 func (r *Repairer) swapIfConfirmed(swap request.SwapSegments, uploaded, bad location.Object) error {
 	if err := r.cfg.Checker.ConfirmRepair(r.ctx, uploaded, bad); err != nil {
 		return errors.Join(err, r.cfg.Ownership.Delete(r.ctx, uploaded.Key))

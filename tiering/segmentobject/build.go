@@ -13,9 +13,9 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Object is a segment object that is ready for upload. Its batches and key block (the list of record keys, for compaction) stay
-// in their files, and its index is in memory. It implements objstore.RangeChecksummer, so that an upload reads the segment only
-// once. It is safe for concurrent use.
+// Object is a segment object that is ready for upload. Its batches and key block (the list of record keys, for
+// compaction) stay in their files, and its index is in memory. It implements objstore.RangeChecksummer, so that an
+// upload reads the segment only once. It is safe for concurrent use.
 type Object struct {
 	src    Source
 	footer *Footer
@@ -61,7 +61,8 @@ func Build(ctx context.Context, src Source) (*Object, error) {
 		b := buf[:min(int64(len(buf)), src.Bytes-pos)]
 		if n, err := src.Batches.ReadAt(b, src.Position+pos); n < len(b) {
 			if err == nil || errors.Is(err, io.EOF) {
-				return nil, corruptError("", pos+int64(n), "the segment has fewer bytes than it should: %w", io.ErrUnexpectedEOF)
+				return nil, corruptError("", pos+int64(n), "the segment has fewer bytes than it should: %w",
+					io.ErrUnexpectedEOF)
 			}
 			return nil, fmt.Errorf("read the segment at byte %d: %w", src.Position+pos, err)
 		}
@@ -101,7 +102,8 @@ func (s *Source) inheritEpochs(st *scanStats) {
 	}
 }
 
-// assemble builds the index and footer, and returns the finished Object. keyBlock is empty if the object has no key block.
+// assemble builds the index and footer, and returns the finished Object. keyBlock is empty if the object has no key
+// block.
 func assemble(src Source, sc *scanner, chunkCRCs []uint32, keyBlock []Section) *Object {
 	st := sc.stats
 	f := &Footer{
@@ -239,8 +241,8 @@ func (o *Object) Summary() request.ObjectSummary { return o.sum }
 // ContentType is the MIME type of segment objects.
 const ContentType = "application/vnd.strandline.segment"
 
-// PutOptions returns the options for uploading o: a conditional put with its CRC32C. An object rewritten by compaction uses the
-// bucket's default storage class.
+// PutOptions returns the options for uploading o: a conditional put with its CRC32C. An object rewritten by compaction
+// uses the bucket's default storage class.
 func (o *Object) PutOptions() objstore.PutOptions {
 	return objstore.PutOptions{
 		IfAbsent:        true,

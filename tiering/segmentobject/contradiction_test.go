@@ -95,41 +95,119 @@ func TestObjectsThatContradictThemselves(t *testing.T) {
 		want   error
 		text   string
 	}{
-		{"negative base", footer(func(f *segmentobject.Footer) { f.Base = -1 }), footerAt, segmentobject.ErrCorrupt, "offsets [-1,"},
-		{"empty", footer(func(f *segmentobject.Footer) { f.End = f.Base }), footerAt, segmentobject.ErrCorrupt, "offsets [100, 100)"},
-		{"negative partition", footer(func(f *segmentobject.Footer) { f.Partition = -1 }), footerAt, segmentobject.ErrCorrupt, "partition -1"},
-		{"no batches", footer(func(f *segmentobject.Footer) { f.SegmentBytes = 0; f.ChunkCRC32C = nil }), footerAt, segmentobject.ErrCorrupt, "0 bytes of batches"},
-		{"negative bytes", footer(func(f *segmentobject.Footer) { f.SegmentBytes = -1 }), footerAt, segmentobject.ErrCorrupt, "-1 bytes of batches"},
-		{"batches in the footer", footer(func(f *segmentobject.Footer) { f.SegmentBytes = footerAt + 1 }), footerAt, segmentobject.ErrCorrupt, "bytes of batches before a footer"},
-		{"chunks too small", footer(func(f *segmentobject.Footer) { f.ChunkBytes = 4095 }), footerAt, segmentobject.ErrCorrupt, "chunks of 4095 bytes"},
-		{"chunks of nothing", footer(func(f *segmentobject.Footer) { f.ChunkBytes = 0 }), footerAt, segmentobject.ErrCorrupt, "chunks of 0 bytes"},
-		{"chunks too large", footer(func(f *segmentobject.Footer) { f.ChunkBytes = 1 << 31 }), footerAt, segmentobject.ErrCorrupt, "chunks of 2147483648 bytes"},
-		{"a chunk too many", footer(func(f *segmentobject.Footer) { f.ChunkCRC32C = append(f.ChunkCRC32C, 0) }), footerAt, segmentobject.ErrCorrupt, "2 chunks of"},
-		{"a chunk too few", footer(func(f *segmentobject.Footer) { f.ChunkBytes = 4096 }), footerAt, segmentobject.ErrCorrupt, "1 chunks of 4096 bytes"},
-		{"a gap between sections", footer(func(f *segmentobject.Footer) { f.Sections[2].Position++ }), footerAt, segmentobject.ErrCorrupt, "section 2 of type 3"},
-		{"a negative section", footer(func(f *segmentobject.Footer) { f.Sections[2].Bytes = -1 }), footerAt, segmentobject.ErrCorrupt, "section 2 of type 3"},
-		{"a section in the footer", footer(func(f *segmentobject.Footer) { f.Sections[4].Bytes++ }), footerAt, segmentobject.ErrCorrupt, "section 4 of type 5"},
-		{"a section that ends early", footer(func(f *segmentobject.Footer) { f.Sections[4].Bytes-- }), footerAt, segmentobject.ErrCorrupt, "the sections end at"},
-		{"another body", footer(func(f *segmentobject.Footer) { f.BodyCRC32C++ }), footerAt, segmentobject.ErrCorrupt, "checksum before the footer"},
-		{"another chunk", footer(func(f *segmentobject.Footer) { f.ChunkCRC32C[0]++ }), footerAt, segmentobject.ErrCorrupt, "checksum before the footer"},
-		{"version 3", footer(func(f *segmentobject.Footer) { f.FormatVersion = 3 }), anywhere, segmentobject.ErrVersion, "has version 3, this program reads up to 2"},
-		{"version 0", footer(func(f *segmentobject.Footer) { f.FormatVersion = 0 }), footerAt, segmentobject.ErrCorrupt, "format version 0"},
-		{"version -1", footer(func(f *segmentobject.Footer) { f.FormatVersion = -1 }), footerAt, segmentobject.ErrCorrupt, "format version -1"},
+		{
+			"negative base", footer(func(f *segmentobject.Footer) { f.Base = -1 }), footerAt, segmentobject.ErrCorrupt,
+			"offsets [-1,",
+		},
+		{
+			"empty", footer(func(f *segmentobject.Footer) { f.End = f.Base }), footerAt, segmentobject.ErrCorrupt,
+			"offsets [100, 100)",
+		},
+		{
+			"negative partition", footer(func(f *segmentobject.Footer) { f.Partition = -1 }), footerAt,
+			segmentobject.ErrCorrupt, "partition -1",
+		},
+		{
+			"no batches", footer(func(f *segmentobject.Footer) { f.SegmentBytes = 0; f.ChunkCRC32C = nil }), footerAt,
+			segmentobject.ErrCorrupt, "0 bytes of batches",
+		},
+		{
+			"negative bytes", footer(func(f *segmentobject.Footer) { f.SegmentBytes = -1 }), footerAt,
+			segmentobject.ErrCorrupt, "-1 bytes of batches",
+		},
+		{
+			"batches in the footer", footer(func(f *segmentobject.Footer) { f.SegmentBytes = footerAt + 1 }), footerAt,
+			segmentobject.ErrCorrupt, "bytes of batches before a footer",
+		},
+		{
+			"chunks too small", footer(func(f *segmentobject.Footer) { f.ChunkBytes = 4095 }), footerAt,
+			segmentobject.ErrCorrupt, "chunks of 4095 bytes",
+		},
+		{
+			"chunks of nothing", footer(func(f *segmentobject.Footer) { f.ChunkBytes = 0 }), footerAt,
+			segmentobject.ErrCorrupt, "chunks of 0 bytes",
+		},
+		{
+			"chunks too large", footer(func(f *segmentobject.Footer) { f.ChunkBytes = 1 << 31 }), footerAt,
+			segmentobject.ErrCorrupt, "chunks of 2147483648 bytes",
+		},
+		{
+			"a chunk too many", footer(func(f *segmentobject.Footer) { f.ChunkCRC32C = append(f.ChunkCRC32C, 0) }), footerAt,
+			segmentobject.ErrCorrupt, "2 chunks of",
+		},
+		{
+			"a chunk too few", footer(func(f *segmentobject.Footer) { f.ChunkBytes = 4096 }), footerAt,
+			segmentobject.ErrCorrupt, "1 chunks of 4096 bytes",
+		},
+		{
+			"a gap between sections", footer(func(f *segmentobject.Footer) { f.Sections[2].Position++ }), footerAt,
+			segmentobject.ErrCorrupt, "section 2 of type 3",
+		},
+		{
+			"a negative section", footer(func(f *segmentobject.Footer) { f.Sections[2].Bytes = -1 }), footerAt,
+			segmentobject.ErrCorrupt, "section 2 of type 3",
+		},
+		{
+			"a section in the footer", footer(func(f *segmentobject.Footer) { f.Sections[4].Bytes++ }), footerAt,
+			segmentobject.ErrCorrupt, "section 4 of type 5",
+		},
+		{
+			"a section that ends early", footer(func(f *segmentobject.Footer) { f.Sections[4].Bytes-- }), footerAt,
+			segmentobject.ErrCorrupt, "the sections end at",
+		},
+		{
+			"another body", footer(func(f *segmentobject.Footer) { f.BodyCRC32C++ }), footerAt, segmentobject.ErrCorrupt,
+			"checksum before the footer",
+		},
+		{
+			"another chunk", footer(func(f *segmentobject.Footer) { f.ChunkCRC32C[0]++ }), footerAt, segmentobject.ErrCorrupt,
+			"checksum before the footer",
+		},
+		{
+			"version 3", footer(func(f *segmentobject.Footer) { f.FormatVersion = 3 }), anywhere, segmentobject.ErrVersion,
+			"has version 3, this program reads up to 2",
+		},
+		{
+			"version 0", footer(func(f *segmentobject.Footer) { f.FormatVersion = 0 }), footerAt, segmentobject.ErrCorrupt,
+			"format version 0",
+		},
+		{
+			"version -1", footer(func(f *segmentobject.Footer) { f.FormatVersion = -1 }), footerAt, segmentobject.ErrCorrupt,
+			"format version -1",
+		},
 
 		{"a section twice", func(p *parts) {
 			p.footer.Sections = append(p.footer.Sections, p.footer.Sections[1])
 			p.sections = append(p.sections, p.sections[1])
 		}, anywhere, segmentobject.ErrCorrupt, "second section of type 2"},
-		{"no epochs", func(p *parts) { p.footer.Sections, p.sections = p.footer.Sections[:4], p.sections[:4] }, atFooter, segmentobject.ErrCorrupt, "no section of type 5"},
-		{"no offsets", func(p *parts) { p.footer.Sections, p.sections = p.footer.Sections[1:], p.sections[1:] }, atFooter, segmentobject.ErrCorrupt, "no section of type 1"},
+		{
+			"no epochs", func(p *parts) { p.footer.Sections, p.sections = p.footer.Sections[:4], p.sections[:4] }, atFooter,
+			segmentobject.ErrCorrupt, "no section of type 5",
+		},
+		{
+			"no offsets", func(p *parts) { p.footer.Sections, p.sections = p.footer.Sections[1:], p.sections[1:] }, atFooter,
+			segmentobject.ErrCorrupt, "no section of type 1",
+		},
 		{"a section that must be known", func(p *parts) {
 			p.footer.Sections = append(p.footer.Sections, segmentobject.Section{Type: 7, Flags: 1})
 			p.sections = append(p.sections, []byte("what a later program writes"))
 		}, anywhere, segmentobject.ErrVersion, "has a section of type 7"},
-		{"fewer entries than it has", func(p *parts) { p.footer.Sections[0].Count-- }, offsetsAt, segmentobject.ErrCorrupt, "entries"},
-		{"more epochs than it has", func(p *parts) { p.footer.Sections[4].Count++ }, anywhere, segmentobject.ErrCorrupt, "section of type 5"},
-		{"half an entry", func(p *parts) { p.sections[2] = p.sections[2][:40] }, anywhere, segmentobject.ErrCorrupt, "section of type 3: 40 bytes"},
-		{"no entries", func(p *parts) { p.sections[0], p.footer.Sections[0].Count = nil, 0 }, offsetsAt, segmentobject.ErrCorrupt, "does not cover the batches"},
+		{
+			"fewer entries than it has",
+			func(p *parts) { p.footer.Sections[0].Count-- }, offsetsAt, segmentobject.ErrCorrupt, "entries",
+		},
+		{
+			"more epochs than it has",
+			func(p *parts) { p.footer.Sections[4].Count++ }, anywhere, segmentobject.ErrCorrupt, "section of type 5",
+		},
+		{
+			"half an entry", func(p *parts) { p.sections[2] = p.sections[2][:40] }, anywhere, segmentobject.ErrCorrupt,
+			"section of type 3: 40 bytes",
+		},
+		{
+			"no entries", func(p *parts) { p.sections[0], p.footer.Sections[0].Count = nil, 0 }, offsetsAt,
+			segmentobject.ErrCorrupt, "does not cover the batches",
+		},
 		{"none for the first batch", func(p *parts) {
 			p.sections[0] = p.sections[0][16:]
 			p.footer.Sections[0].Count--
@@ -137,15 +215,33 @@ func TestObjectsThatContradictThemselves(t *testing.T) {
 		{"an entry at the end offset", func(p *parts) {
 			copy(p.sections[0][len(p.sections[0])-16:], be64(int64(s.end-s.base)))
 		}, offsetsAt, segmentobject.ErrCorrupt, "does not cover the batches"},
-		{"an offset twice", func(p *parts) { copy(p.sections[0][32:], p.sections[0][16:24]) }, offsetsAt, segmentobject.ErrCorrupt, "type 1 do not rise"},
-		{"a position twice", func(p *parts) { copy(p.sections[0][40:], p.sections[0][24:32]) }, offsetsAt, segmentobject.ErrCorrupt, "type 1 do not rise"},
+		{
+			"an offset twice", func(p *parts) { copy(p.sections[0][32:], p.sections[0][16:24]) }, offsetsAt,
+			segmentobject.ErrCorrupt, "type 1 do not rise",
+		},
+		{
+			"a position twice", func(p *parts) { copy(p.sections[0][40:], p.sections[0][24:32]) }, offsetsAt,
+			segmentobject.ErrCorrupt, "type 1 do not rise",
+		},
 		{"a position past the batches", func(p *parts) {
 			copy(p.sections[0][len(p.sections[0])-8:], be64(int64(len(s.bytes))))
 		}, offsetsAt, segmentobject.ErrCorrupt, "type 1 do not rise"},
-		{"a negative offset", func(p *parts) { copy(p.sections[0], be64(-1)) }, offsetsAt, segmentobject.ErrCorrupt, "type 1 do not rise"},
-		{"a negative position", func(p *parts) { copy(p.sections[0][8:], be64(-1)) }, offsetsAt, segmentobject.ErrCorrupt, "type 1 do not rise"},
-		{"a time twice", func(p *parts) { copy(p.sections[1][16:], p.sections[1][:8]) }, timesAt, segmentobject.ErrCorrupt, "type 2 do not rise"},
-		{"a negative time", func(p *parts) { copy(p.sections[1], be64(-1)) }, timesAt, segmentobject.ErrCorrupt, "type 2 do not rise"},
+		{
+			"a negative offset", func(p *parts) { copy(p.sections[0], be64(-1)) }, offsetsAt, segmentobject.ErrCorrupt,
+			"type 1 do not rise",
+		},
+		{
+			"a negative position", func(p *parts) { copy(p.sections[0][8:], be64(-1)) }, offsetsAt, segmentobject.ErrCorrupt,
+			"type 1 do not rise",
+		},
+		{
+			"a time twice", func(p *parts) { copy(p.sections[1][16:], p.sections[1][:8]) }, timesAt, segmentobject.ErrCorrupt,
+			"type 2 do not rise",
+		},
+		{
+			"a negative time", func(p *parts) { copy(p.sections[1], be64(-1)) }, timesAt, segmentobject.ErrCorrupt,
+			"type 2 do not rise",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := takeApart(t, s)
@@ -261,10 +357,18 @@ func TestWhatTheCatalogSaysIsCompared(t *testing.T) {
 	o := build(t, makeSample(100, 6, 40, 11).source())
 	store := stored(t, o)
 	for name, change := range map[string]func(s *request.ObjectSummary){
-		"no index":              func(s *request.ObjectSummary) { s.IndexBytes, s.FooterBytes, s.IndexPosition = 0, 0, s.ObjectBytes },
-		"negative":              func(s *request.ObjectSummary) { s.IndexBytes = -s.FooterBytes - 1; s.IndexPosition = s.ObjectBytes + 1 },
-		"larger than the whole": func(s *request.ObjectSummary) { s.IndexBytes = s.ObjectBytes; s.IndexPosition = -s.FooterBytes },
-		"not at the end":        func(s *request.ObjectSummary) { s.IndexPosition-- },
+		"no index": func(s *request.ObjectSummary) {
+			s.IndexBytes, s.FooterBytes, s.IndexPosition = 0, 0, s.ObjectBytes
+		},
+		"negative": func(s *request.ObjectSummary) {
+			s.IndexBytes = -s.FooterBytes - 1
+			s.IndexPosition = s.ObjectBytes + 1
+		},
+		"larger than the whole": func(s *request.ObjectSummary) {
+			s.IndexBytes = s.ObjectBytes
+			s.IndexPosition = -s.FooterBytes
+		},
+		"not at the end": func(s *request.ObjectSummary) { s.IndexPosition-- },
 	} {
 		sum := o.Summary()
 		change(&sum)
@@ -477,7 +581,12 @@ func TestWhatTheFooterSaysOfBatches(t *testing.T) {
 		{"none", [][]byte{batch(10, none, nil, -1)}, -1, -1},
 		{"none, then some", [][]byte{batch(10, none, nil, -1), batch(11, none, nil, 30)}, 30, 30},
 		{"0", [][]byte{batch(10, none, nil, 0), batch(11, none, nil, 30)}, 0, 30},
-		{"append time", [][]byte{batch(10, recordbatch.Options{LogAppendTime: true, AppendTimestamp: 70}, nil, 1, 2)}, 70, 70},
+		{
+			"append time",
+			[][]byte{batch(10, recordbatch.Options{LogAppendTime: true, AppendTimestamp: 70}, nil, 1, 2)},
+			70,
+			70,
+		},
 		{"a delete horizon", [][]byte{batch(10, recordbatch.Options{DeleteHorizon: 5}, nil, 60, 80)}, 80, 80},
 	} {
 		end := cluster.Offset(10)
@@ -580,7 +689,8 @@ func TestBatchesAcrossChunks(t *testing.T) {
 			require.NoError(t, err, "%d and %d bytes", first, second)
 		}
 	}
-	_, err := segmentobject.Verify(t.Context(), storeBytes(t, readBody(t, build(t, sourceOf(0, 1, ofBytes(0, c+1))))), "k.seg", -1)
+	_, err := segmentobject.Verify(t.Context(),
+		storeBytes(t, readBody(t, build(t, sourceOf(0, 1, ofBytes(0, c+1))))), "k.seg", -1)
 	require.NoError(t, err, "a chunk and a byte")
 	// Bytes that are no batch, behind the last one, in a sparse segment too.
 	for _, sparse := range []bool{false, true} {

@@ -11,8 +11,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Dump is like segment.Dump, for a segment object in a local file. It emits the batches up to the first damaged chunk, and then
-// runs Verify.
+// Dump is like segment.Dump, for a segment object in a local file. It emits the batches up to the first damaged chunk,
+// and then runs Verify.
 func Dump(ctx context.Context, fs disk.FS, name string, includeRecords bool, emit func(segment.DumpItem) error) error {
 	f, err := fs.OpenReadOnly(name)
 	if err != nil {
@@ -25,7 +25,14 @@ func Dump(ctx context.Context, fs disk.FS, name string, includeRecords bool, emi
 	return errors.Join(err, f.Close())
 }
 
-func dump(ctx context.Context, s objstore.Store, name string, size int64, includeRecords bool, emit func(segment.DumpItem) error) error {
+func dump(
+	ctx context.Context,
+	s objstore.Store,
+	name string,
+	size int64,
+	includeRecords bool,
+	emit func(segment.DumpItem) error,
+) error {
 	x, err := OpenIndex(ctx, s, name, size)
 	if err != nil {
 		return err
@@ -55,7 +62,8 @@ func dump(ctx context.Context, s objstore.Store, name string, size int64, includ
 	return err
 }
 
-// localObject presents a local file as an objstore.Store. It implements only Get, which suffices if the object's size is known.
+// localObject presents a local file as an objstore.Store. It implements only Get, which suffices if the object's size
+// is known.
 type localObject struct {
 	objstore.Store
 	file io.ReaderAt

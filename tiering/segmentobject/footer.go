@@ -15,7 +15,8 @@ import (
 // writes version 1 unless the object needs something of version 2.
 const FormatVersion = 2
 
-// ChunkBytes is the number of batch bytes that each checksum covers in new objects. Readers use Footer.ChunkBytes instead.
+// ChunkBytes is the number of batch bytes that each checksum covers in new objects. Readers use Footer.ChunkBytes
+// instead.
 const ChunkBytes = 1 << 20
 
 // magic ends every object.
@@ -29,7 +30,8 @@ const (
 	// maxFooterBytes is a sanity limit on the footer's size; no real segment reaches it.
 	maxFooterBytes = 16 << 20
 	minChunkBytes  = 4 << 10
-	// Readers hold a chunk or an index in memory. The largest real index is that of a 2 GiB segment of tiny aborted transactions.
+	// Readers hold a chunk or an index in memory. The largest real index is that of a 2 GiB segment of tiny aborted
+	// transactions.
 	maxChunkBytes = 16 * ChunkBytes
 	maxIndexBytes = 512 << 20
 )
@@ -37,7 +39,8 @@ const (
 // SectionType identifies a section of a segment object. The values are stored in objects and must not change.
 type SectionType uint16
 
-// The section types. Types 1 to 5 form the index and are stored in this order. SectionKeys (version 2) is stored before them.
+// The section types. Types 1 to 5 form the index and are stored in this order. SectionKeys (version 2) is stored before
+// them.
 const (
 	SectionOffsets          SectionType = 1
 	SectionTimes            SectionType = 2
@@ -155,7 +158,9 @@ func (f *Footer) append(b []byte) []byte {
 	for _, v := range []cluster.LeaderEpoch{f.LeaderEpoch, f.FirstEpoch, f.LastEpoch} {
 		b = be.AppendUint32(b, uint32(v))
 	}
-	for _, v := range []int64{f.MinTimestamp, f.MaxTimestamp, f.RecordCount, f.BatchCount, f.Created.UnixMilli(), f.SegmentBytes} {
+	for _, v := range []int64{
+		f.MinTimestamp, f.MaxTimestamp, f.RecordCount, f.BatchCount, f.Created.UnixMilli(), f.SegmentBytes,
+	} {
 		b = be.AppendUint64(b, uint64(v))
 	}
 	b = be.AppendUint32(b, uint32(f.ChunkBytes))
@@ -180,7 +185,8 @@ func (f *Footer) append(b []byte) []byte {
 	return append(b, magic...)
 }
 
-// readFooterLength returns the footer's length, which it reads from the fixed-size trailer. tail holds the object's last bytes.
+// readFooterLength returns the footer's length, which it reads from the fixed-size trailer. tail holds the object's
+// last bytes.
 func readFooterLength(key string, tail []byte, objectBytes int64) (int64, error) {
 	if len(tail) < trailerBytes || objectBytes < trailerBytes {
 		return 0, corruptError(key, 0, "%d bytes are too few for a segment object", objectBytes)
@@ -209,8 +215,8 @@ func (r *fieldReader) u16() uint16 { return binary.BigEndian.Uint16(r.take(2)) }
 func (r *fieldReader) u32() uint32 { return binary.BigEndian.Uint32(r.take(4)) }
 func (r *fieldReader) i64() int64  { return int64(binary.BigEndian.Uint64(r.take(8))) }
 
-// parseFooter decodes b, the complete footer of an object of size objectBytes. It verifies the checksum and then also validates
-// the fields, because a checksum does not prove that the writer was correct.
+// parseFooter decodes b, the complete footer of an object of size objectBytes. It verifies the checksum and then also
+// validates the fields, because a checksum does not prove that the writer was correct.
 func parseFooter(key string, b []byte, objectBytes int64) (*Footer, error) {
 	n := int64(len(b))
 	start := objectBytes - n
@@ -228,7 +234,8 @@ func parseFooter(key string, b []byte, objectBytes int64) (*Footer, error) {
 	}
 	chunks, sections, name := f.readFixed(&r)
 	if int64(len(r.b)) != int64(name)+int64(sections)*sectionEntryBytes+int64(chunks)*4 {
-		return nil, corruptError(key, start, "footer of %d bytes does not fit its %d sections and %d chunks", n, sections, chunks)
+		return nil, corruptError(key, start, "footer of %d bytes does not fit its %d sections and %d chunks",
+			n, sections, chunks)
 	}
 	f.readTables(&r, chunks, sections, name)
 	if err := f.check(start); err != nil {
@@ -247,7 +254,8 @@ func (f *Footer) readFixed(r *fieldReader) (chunks uint32, sections, topicNameLe
 	f.Partition = int32(r.u32())
 	f.Segment = cluster.SegmentID(r.take(16))
 	f.Base, f.End = cluster.Offset(r.i64()), cluster.Offset(r.i64())
-	f.LeaderEpoch, f.FirstEpoch, f.LastEpoch = cluster.LeaderEpoch(r.u32()), cluster.LeaderEpoch(r.u32()), cluster.LeaderEpoch(r.u32())
+	f.LeaderEpoch, f.FirstEpoch, f.LastEpoch = cluster.LeaderEpoch(r.u32()), cluster.LeaderEpoch(r.u32()),
+		cluster.LeaderEpoch(r.u32())
 	f.MinTimestamp, f.MaxTimestamp = r.i64(), r.i64()
 	f.RecordCount, f.BatchCount = r.i64(), r.i64()
 	f.Created = time.UnixMilli(r.i64()).UTC()
@@ -261,7 +269,14 @@ func (f *Footer) readTables(r *fieldReader, chunks uint32, sections, topicNameLe
 	f.TopicName = string(r.take(int(topicNameLen)))
 	f.Sections = make([]Section, sections)
 	for i := range f.Sections {
-		f.Sections[i] = Section{Type: SectionType(r.u16()), Flags: r.u16(), Position: r.i64(), Bytes: r.i64(), CRC32C: r.u32(), Count: r.u32()}
+		f.Sections[i] = Section{
+			Type:     SectionType(r.u16()),
+			Flags:    r.u16(),
+			Position: r.i64(),
+			Bytes:    r.i64(),
+			CRC32C:   r.u32(),
+			Count:    r.u32(),
+		}
 	}
 	f.ChunkCRC32C = make([]uint32, chunks)
 	for i := range f.ChunkCRC32C {
@@ -276,7 +291,8 @@ func (f *Footer) check(footerPosition int64) error {
 		return fmt.Errorf("partition %d, offsets [%d, %d)", f.Partition, f.Base, f.End)
 	case f.SegmentBytes <= 0 || f.SegmentBytes > footerPosition:
 		return fmt.Errorf("%d bytes of batches before a footer at %d", f.SegmentBytes, footerPosition)
-	case f.ChunkBytes < minChunkBytes || f.ChunkBytes > math.MaxInt32 || min(f.ChunkBytes, f.SegmentBytes) > maxChunkBytes:
+	case f.ChunkBytes < minChunkBytes || f.ChunkBytes > math.MaxInt32 ||
+		min(f.ChunkBytes, f.SegmentBytes) > maxChunkBytes:
 		return fmt.Errorf("chunks of %d bytes", f.ChunkBytes)
 	case int64(len(f.ChunkCRC32C)) != (f.SegmentBytes+f.ChunkBytes-1)/f.ChunkBytes:
 		return fmt.Errorf("%d chunks of %d bytes in %d", len(f.ChunkCRC32C), f.ChunkBytes, f.SegmentBytes)
@@ -284,7 +300,8 @@ func (f *Footer) check(footerPosition int64) error {
 	position := f.SegmentBytes
 	for i, s := range f.Sections {
 		if s.Position != position || s.Bytes < 0 || s.Bytes > footerPosition-position {
-			return fmt.Errorf("section %d of type %d lies at [%d, +%d), expected at %d", i, s.Type, s.Position, s.Bytes, position)
+			return fmt.Errorf("section %d of type %d lies at [%d, +%d), expected at %d",
+				i, s.Type, s.Position, s.Bytes, position)
 		}
 		position += s.Bytes
 	}

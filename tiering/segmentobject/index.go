@@ -12,8 +12,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Index holds a segment object's footer, offset and time indexes, aborted transactions, producer snapshot and leader epochs. Its
-// checksums have been verified (S3). It is immutable and safe for concurrent use.
+// Index holds a segment object's footer, offset and time indexes, aborted transactions, producer snapshot and leader
+// epochs. Its checksums have been verified (S3). It is immutable and safe for concurrent use.
 type Index struct {
 	key      string
 	footer   *Footer
@@ -32,7 +32,8 @@ type Index struct {
 func ReadIndex(ctx context.Context, s objstore.Store, key string, sum request.ObjectSummary) (*Index, error) {
 	n := sum.IndexBytes + sum.FooterBytes
 	if n <= 0 || n > sum.ObjectBytes || sum.IndexPosition != sum.ObjectBytes-n {
-		return nil, corruptError(key, 0, "the catalog says that the index lies at [%d, +%d) of %d bytes", sum.IndexPosition, n, sum.ObjectBytes)
+		return nil, corruptError(key, 0, "the catalog says that the index lies at [%d, +%d) of %d bytes",
+			sum.IndexPosition, n, sum.ObjectBytes)
 	}
 	if n > maxFooterBytes {
 		// A manifest can claim any size, so let the footer confirm a large one before it takes memory.
@@ -49,8 +50,8 @@ func ReadIndex(ctx context.Context, s objstore.Store, key string, sum request.Ob
 	return ParseIndex(key, sum, b)
 }
 
-// ParseIndex parses b, the object's bytes from sum.IndexPosition to its end, and checks the result against sum. The Index retains
-// b.
+// ParseIndex parses b, the object's bytes from sum.IndexPosition to its end, and checks the result against sum. The
+// Index retains b.
 func ParseIndex(key string, sum request.ObjectSummary, b []byte) (*Index, error) {
 	x, err := parseIndex(key, b, sum.ObjectBytes)
 	if err != nil {
@@ -62,16 +63,18 @@ func ParseIndex(key string, sum request.ObjectSummary, b []byte) (*Index, error)
 // matching returns in if sum describes its object.
 func (in *Index) matching(sum request.ObjectSummary) (*Index, error) {
 	if in.sum != sum {
-		return nil, corruptError(in.key, sum.IndexPosition, "the object describes itself as %+v, the catalog as %+v", in.sum, sum)
+		return nil, corruptError(in.key, sum.IndexPosition,
+			"the object describes itself as %+v, the catalog as %+v", in.sum, sum)
 	}
 	return in, nil
 }
 
-// initialTailReadBytes is how much of an object's end OpenIndex reads first. It covers the whole index of a segment of about 100 MiB.
+// initialTailReadBytes is how much of an object's end OpenIndex reads first. It covers the whole index of a segment of
+// about 100 MiB.
 const initialTailReadBytes = 256 << 10
 
-// OpenIndex reads an object's index without a catalog entry. That takes one GET, or more if the index is large. If size is
-// negative, it first looks up the size with a HEAD.
+// OpenIndex reads an object's index without a catalog entry. That takes one GET, or more if the index is large. If size
+// is negative, it first looks up the size with a HEAD.
 func OpenIndex(ctx context.Context, s objstore.Store, key string, size int64) (*Index, error) {
 	if size < 0 {
 		info, err := s.Head(ctx, key)
@@ -127,7 +130,8 @@ func parseIndex(key string, b []byte, objectBytes int64) (*Index, error) {
 		return nil, err
 	}
 	if f.indexPosition() != objectBytes-int64(len(b)) {
-		return nil, corruptError(key, objectBytes-n, "the index begins at %d, expected %d", f.indexPosition(), objectBytes-int64(len(b)))
+		return nil, corruptError(key, objectBytes-n, "the index begins at %d, expected %d",
+			f.indexPosition(), objectBytes-int64(len(b)))
 	}
 	x := &Index{key: key, footer: f, sum: f.summary(footer), bytes: int64(len(b)) + int64(len(f.ChunkCRC32C))*4}
 	seen := map[SectionType]bool{}
@@ -139,7 +143,8 @@ func parseIndex(key string, b []byte, objectBytes int64) (*Index, error) {
 	for _, s := range table {
 		data := sections[s.Position-f.indexPosition():][:s.Bytes]
 		if got := objstore.CRC32C(data); got != s.CRC32C {
-			return nil, corruptError(key, s.Position, "section of type %d: stored checksum %08x, computed %08x", s.Type, s.CRC32C, got)
+			return nil, corruptError(key, s.Position, "section of type %d: stored checksum %08x, computed %08x",
+				s.Type, s.CRC32C, got)
 		}
 		if seen[s.Type] {
 			return nil, corruptError(key, s.Position, "second section of type %d", s.Type)
@@ -226,15 +231,16 @@ func (in *Index) endOfEntry(i int) int64 {
 	return in.footer.SegmentBytes
 }
 
-// FindTimestamp returns the byte range to scan for the first record with offset >= from and timestamp >= ts. Range.Start is a
-// batch boundary at or before that record. If from is too high for the time index to give an upper bound, Range.End is the end of
-// all batches, although the record is usually near Start. ok is false if no record can match.
+// FindTimestamp returns the byte range to scan for the first record with offset >= from and timestamp >= ts.
+// Range.Start is a batch boundary at or before that record. If from is too high for the time index to give an upper
+// bound, Range.End is the end of all batches, although the record is usually near Start. ok is false if no record can
+// match.
 func (in *Index) FindTimestamp(ts int64, from cluster.Offset) (r Range, ok bool) {
 	if ts > in.footer.MaxTimestamp || from >= in.footer.End {
 		return Range{}, false
 	}
-	// The first timestamp >= ts lies between time index entry i and the preceding offset index entry. That holds because the time
-	// index has an entry at every indexed position at which the maximum timestamp has risen.
+	// The first timestamp >= ts lies between time index entry i and the preceding offset index entry. That holds because
+	// the time index has an entry at every indexed position at which the maximum timestamp has risen.
 	r = Range{End: in.footer.SegmentBytes}
 	if i := in.times.searchAtLeast(ts); i < in.times.len() {
 		r.End = in.times.position(i)
@@ -273,7 +279,8 @@ func (in *Index) Epochs() []leaderepoch.Entry { return in.epochs }
 func (in *Index) VerifyChunks(position int64, b []byte) error {
 	c, end := in.footer.ChunkBytes, position+int64(len(b))
 	if position < 0 || position%c != 0 || (end%c != 0 && end != in.footer.SegmentBytes) || end > in.footer.SegmentBytes {
-		return fmt.Errorf("verify chunks: [%d, %d) of %d bytes is not made of whole chunks of %d", position, end, in.footer.SegmentBytes, c)
+		return fmt.Errorf("verify chunks: [%d, %d) of %d bytes is not made of whole chunks of %d",
+			position, end, in.footer.SegmentBytes, c)
 	}
 	for pos := position; pos < end; pos += c {
 		got := objstore.CRC32C(b[pos-position:][:min(c, end-pos)])

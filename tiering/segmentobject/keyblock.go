@@ -16,7 +16,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Size limits of the key block, the compressed list of record keys that compaction reads instead of the batches; see FORMAT.md.
+// Size limits of the key block, the compressed list of record keys that compaction reads instead of the batches; see
+// FORMAT.md.
 const (
 	frameHeaderBytes = 8
 	// keyFrameTargetBytes is the uncompressed size at which the writer ends a frame and starts the next.
@@ -25,13 +26,13 @@ const (
 	maxKeyBytes = 1 << 20
 	// maxFrameBytes bounds a frame, with and without compression.
 	maxFrameBytes = 2 << 20
-	// segmentToKeyBlockRatio limits the key block to this fraction (1/n) of the batches' size. A larger block is omitted, because
-	// reading it would save little over reading the batches.
+	// segmentToKeyBlockRatio limits the key block to this fraction (1/n) of the batches' size. A larger block is omitted,
+	// because reading it would save little over reading the batches.
 	segmentToKeyBlockRatio = 5
 )
 
-// keyWriter writes an object's key block (its list of record keys) to a temporary file, one compressed frame at a time. The block
-// is optional, so on failure the writer sets gaveUp instead of returning an error.
+// keyWriter writes an object's key block (its list of record keys) to a temporary file, one compressed frame at a time.
+// The block is optional, so on failure the writer sets gaveUp instead of returning an error.
 type keyWriter struct {
 	to      Scratch
 	limit   int64 // largest allowed size of the key block
@@ -121,7 +122,13 @@ func (in *Index) keyBlock(ctx context.Context, get getRange) iter.Seq2[KeyEntry,
 			return
 		}
 		defer decoder.Close()
-		r := frameReader{key: in.key, decoder: decoder, from: newRangeReader(ctx, get, s.Position, s.Bytes), position: s.Position, end: s.Position + s.Bytes}
+		r := frameReader{
+			key:      in.key,
+			decoder:  decoder,
+			from:     newRangeReader(ctx, get, s.Position, s.Bytes),
+			position: s.Position,
+			end:      s.Position + s.Bytes,
+		}
 		next, count := in.footer.Base, int64(0)
 		for r.position < r.end {
 			at := r.position
@@ -141,7 +148,8 @@ func (in *Index) keyBlock(ctx context.Context, get getRange) iter.Seq2[KeyEntry,
 			}
 		}
 		if r.crc != s.CRC32C || count != int64(s.Count) {
-			yield(KeyEntry{}, corruptError(in.key, s.Position, "key block: %d entries with checksum %08x, the footer says %d with %08x", count, r.crc, s.Count, s.CRC32C))
+			yield(KeyEntry{}, corruptError(in.key, s.Position,
+				"key block: %d entries with checksum %08x, the footer says %d with %08x", count, r.crc, s.Count, s.CRC32C))
 		}
 	}
 }

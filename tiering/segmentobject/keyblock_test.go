@@ -37,7 +37,12 @@ func scratch(t testing.TB) *os.File {
 func everyKind(t testing.TB) (segmentobject.Source, []string) {
 	value := bytes.Repeat([]byte("v"), 200)
 	txn := func(base cluster.Offset) recordbatch.Options {
-		return recordbatch.Options{BaseOffset: base, LeaderEpoch: 3, Transactional: true, Producer: &recordbatch.Producer{ID: 7}}
+		return recordbatch.Options{
+			BaseOffset:    base,
+			LeaderEpoch:   3,
+			Transactional: true,
+			Producer:      &recordbatch.Producer{ID: 7},
+		}
 	}
 	one := func(o recordbatch.Options, key string) recordbatch.Batch {
 		b := recordbatch.NewBuilder(o)
@@ -57,8 +62,10 @@ func everyKind(t testing.TB) (segmentobject.Source, []string) {
 		end:  70,
 		bytes: slices.Concat(
 			plain.Build(),
-			one(txn(50), "aborted"), recordbatch.NewMarkerBatch(txn(51), 1_600_000_000_000, recordbatch.Marker{Type: recordbatch.ControlAbort}),
-			one(txn(52), "committed"), recordbatch.NewMarkerBatch(txn(53), 1_600_000_000_000, recordbatch.Marker{Type: recordbatch.ControlCommit}),
+			one(txn(50), "aborted"),
+			recordbatch.NewMarkerBatch(txn(51), 1_600_000_000_000, recordbatch.Marker{Type: recordbatch.ControlAbort}),
+			one(txn(52), "committed"),
+			recordbatch.NewMarkerBatch(txn(53), 1_600_000_000_000, recordbatch.Marker{Type: recordbatch.ControlCommit}),
 			unreadable, one(recordbatch.Options{BaseOffset: 69, LeaderEpoch: 3}, "emptied").AppendWithoutRecords(nil),
 		),
 	}.source()
@@ -68,7 +75,10 @@ func everyKind(t testing.TB) (segmentobject.Source, []string) {
 		{ProducerID: 7, First: 50, Last: 51, LastStableOffset: 41},
 	}
 	src.Rewritten, src.FirstEpoch, src.LastEpoch, src.KeyScratch = true, 1, 4, scratch(t)
-	return src, []string{`42 1 "key"`, `43 1 ""`, `44 2 "gone"`, `45 3 ""`, `50 4 ""`, `51 5 ""`, `52 1 "committed"`, `53 5 ""`, `60 7 ""`, `69 6 ""`}
+	return src, []string{
+		`42 1 "key"`, `43 1 ""`, `44 2 "gone"`, `45 3 ""`, `50 4 ""`, `51 5 ""`, `52 1 "committed"`, `53 5 ""`,
+		`60 7 ""`, `69 6 ""`,
+	}
 }
 
 func collect(entries iter.Seq2[segmentobject.KeyEntry, error]) (all []segmentobject.KeyEntry, _ error) {
@@ -137,7 +147,9 @@ func TestGoldenObjectOfVersion2(t *testing.T) {
 
 func TestImportedObjectTakesItsEpochsFromTheList(t *testing.T) {
 	src := sample{base: 0, end: 30, bytes: batchOf(15, 4, 10, 1, 5)}.source()
-	src.Imported, src.Epochs = true, []leaderepoch.Entry{{Epoch: 2}, {Epoch: 4, Start: 10}, {Epoch: 6, Start: 20}, {Epoch: 7, Start: 30}}
+	src.Imported, src.Epochs = true, []leaderepoch.Entry{
+		{Epoch: 2}, {Epoch: 4, Start: 10}, {Epoch: 6, Start: 20}, {Epoch: 7, Start: 30},
+	}
 	o := build(t, src)
 	require.EqualValues(t, 2, o.Summary().FirstEpoch)
 	require.EqualValues(t, 6, o.Summary().LastEpoch)
@@ -259,7 +271,9 @@ func TestStreamsReadOnlyTheirPart(t *testing.T) {
 	o := build(t, src)
 	sum, store, body := o.Summary(), stored(t, o), readBody(t, o)
 	require.Equal(t, objstore.CRC32C(body), sum.CRC32C)
-	for _, r := range [][2]int64{{0, o.Size()}, {1 << 20, sum.IndexPosition}, {sum.IndexPosition + 3, o.Size()}, {0, sum.SegmentBytes}} {
+	for _, r := range [][2]int64{
+		{0, o.Size()}, {1 << 20, sum.IndexPosition}, {sum.IndexPosition + 3, o.Size()}, {0, sum.SegmentBytes},
+	} {
 		crc, ok := o.RangeCRC32C(r[0], r[1]-r[0])
 		require.True(t, ok, "%v", r)
 		require.Equal(t, objstore.CRC32C(body[r[0]:r[1]]), crc, "%v", r)

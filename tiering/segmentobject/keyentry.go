@@ -11,7 +11,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// KeyKind is the kind of record or batch that a KeyEntry describes. The values are stored in objects and must not change.
+// KeyKind is the kind of record or batch that a KeyEntry describes. The values are stored in objects and must not
+// change.
 type KeyKind uint8
 
 // The first four kinds stand for one record, the others for one batch.
@@ -98,6 +99,7 @@ func (s abortedSet) containsBatch(b recordbatch.Batch) bool {
 	if !b.IsTransactional() || b.IsControl() {
 		return false
 	}
-	i, _ := slices.BinarySearchFunc(s, producerstate.AbortedTxn{ProducerID: b.ProducerID(), Last: b.LastOffset()}, byProducerAndEnd)
+	i, _ := slices.BinarySearchFunc(s, producerstate.AbortedTxn{ProducerID: b.ProducerID(), Last: b.LastOffset()},
+		byProducerAndEnd)
 	return i < len(s) && s[i].ProducerID == b.ProducerID() && s[i].First <= b.LastOffset()
 }

@@ -23,7 +23,9 @@ import (
 )
 
 // batchOf is one batch with records at the given timestamps.
-func batchOf(base cluster.Offset, epoch cluster.LeaderEpoch, valueBytes int, seed uint64, timestamps ...int64) recordbatch.Batch {
+func batchOf(
+	base cluster.Offset, epoch cluster.LeaderEpoch, valueBytes int, seed uint64, timestamps ...int64,
+) recordbatch.Batch {
 	r := rand.New(rand.NewPCG(seed, 7))
 	b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: base, LeaderEpoch: epoch})
 	for _, ts := range timestamps {
@@ -185,7 +187,8 @@ func TestAbortedAtTheEnds(t *testing.T) {
 
 func TestAbortedOverlap(t *testing.T) {
 	s := makeSample(100, 50, 10, 1)
-	x, err := segmentobject.ReadIndex(t.Context(), stored(t, build(t, s.source())), "a/b.seg", build(t, s.source()).Summary())
+	x, err := segmentobject.ReadIndex(t.Context(), stored(t, build(t, s.source())), "a/b.seg",
+		build(t, s.source()).Summary())
 	require.NoError(t, err)
 	require.Len(t, x.Aborted(100, 104), 1)
 	require.Len(t, x.Aborted(103, 105), 1)

@@ -6,7 +6,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// IndexIntervalBytes is the index spacing: a batch is indexed if it starts at least this many bytes after the last indexed batch.
+// IndexIntervalBytes is the index spacing: a batch is indexed if it starts at least this many bytes after the last
+// indexed batch.
 const IndexIntervalBytes = 16 << 10
 
 // crcStart is the position, within a record batch, of the first byte that the batch's CRC covers.
@@ -28,8 +29,8 @@ type scanner struct {
 	left   int64  // bytes of the current batch after the header
 	crc    uint32 // running checksum of the current batch
 
-	// onBatch, if set, is called with each verified batch's header and the highest timestamp of earlier batches. No indexes are
-	// built.
+	// onBatch, if set, is called with each verified batch's header and the highest timestamp of earlier batches. No
+	// indexes are built.
 	onBatch func(b recordbatch.Batch, position, maxBefore int64) error
 	// onWhole, if set, receives each verified batch with its records.
 	onWhole func(b recordbatch.Batch) error
@@ -50,7 +51,8 @@ type scanStats struct {
 	firstEpoch, lastEpoch      cluster.LeaderEpoch
 }
 
-// extendEpochRange extends the leader epoch range to include first and last, to cover batches that compaction has removed.
+// extendEpochRange extends the leader epoch range to include first and last, to cover batches that compaction has
+// removed.
 func (st *scanStats) extendEpochRange(first, last cluster.LeaderEpoch) {
 	st.firstEpoch, st.lastEpoch = min(st.firstEpoch, first), max(st.lastEpoch, last)
 }
@@ -116,7 +118,8 @@ func (s *scanner) beginBatch() error {
 		return corruptError(s.key, s.start, "%w %d", recordbatch.ErrBadMagic, b.Magic())
 	}
 	if int64(size) > s.bytes-s.start {
-		return corruptError(s.key, s.start, "%w: batch of %d bytes, %d are left", recordbatch.ErrTruncated, size, s.bytes-s.start)
+		return corruptError(s.key, s.start, "%w: batch of %d bytes, %d are left",
+			recordbatch.ErrTruncated, size, s.bytes-s.start)
 	}
 	s.left = int64(size) - recordbatch.HeaderBytes
 	s.crc = objstore.CRC32C(s.header[crcStart:])
@@ -133,7 +136,8 @@ func (s *scanner) finishBatch() error {
 		return corruptError(s.key, s.start, "%w: stored %08x, computed %08x", recordbatch.ErrBadCRC, b.CRC(), s.crc)
 	}
 	if b.LastOffsetDelta() < 0 || b.RecordCount() < 0 {
-		return corruptError(s.key, s.start, "%w: %d records, last offset delta %d", recordbatch.ErrBadCount, b.RecordCount(), b.LastOffsetDelta())
+		return corruptError(s.key, s.start, "%w: %d records, last offset delta %d",
+			recordbatch.ErrBadCount, b.RecordCount(), b.LastOffsetDelta())
 	}
 	base, next := b.BaseOffset(), b.NextOffset()
 	if base < s.next || (base != s.next && !s.sparse) {
@@ -157,7 +161,8 @@ func (s *scanner) finishBatch() error {
 	return nil
 }
 
-// indexBatch adds a batch to the offset and time indexes if it starts at least IndexIntervalBytes after the last indexed batch.
+// indexBatch adds a batch to the offset and time indexes if it starts at least IndexIntervalBytes after the last
+// indexed batch.
 func (s *scanner) indexBatch(b recordbatch.Batch) {
 	if s.start < s.nextIndexed {
 		return
@@ -193,7 +198,8 @@ func (s *scanner) addToStats(b recordbatch.Batch) {
 func (s *scanner) finish() error {
 	switch {
 	case s.have != 0 || s.pos != s.bytes:
-		return corruptError(s.key, s.start, "%w: the batches end at byte %d of %d", recordbatch.ErrTruncated, s.pos, s.bytes)
+		return corruptError(s.key, s.start, "%w: the batches end at byte %d of %d",
+			recordbatch.ErrTruncated, s.pos, s.bytes)
 	case s.next != s.end && !s.sparse:
 		return corruptError(s.key, s.start, "the last batch ends at offset %d, expected %d", s.next, s.end)
 	}

@@ -41,8 +41,8 @@ type Source struct {
 	// The fields below are for compacted topics. Using them produces a version 2 object, which may be written only if the
 	// cluster's metadata format level is at least 4.
 
-	// KeyScratch, if set, makes Build add a key block (a list of record keys for compaction), and stores the block until the
-	// upload ends. The block is omitted if it would exceed a fifth of Bytes, or if a write to KeyScratch fails.
+	// KeyScratch, if set, makes Build add a key block (a list of record keys for compaction), and stores the block until
+	// the upload ends. The block is omitted if it would exceed a fifth of Bytes, or if a write to KeyScratch fails.
 	KeyScratch Scratch
 	// Rewritten marks the output of a rewrite. Imported marks a segment of a log
 	// that was compacted before it was tiered. Both imply Sparse.

@@ -76,7 +76,13 @@ func TestFailedUploadsLeaveOneCopy(t *testing.T) {
 			fault := faultstore.New(mem.New(), 1)
 			g := objstore.NewGuard(fault, objstore.GuardConfig{})
 			o := build(t, makeSample(0, 10, 100, 22).source())
-			fault.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "*.seg", Count: 30, Class: objstore.ErrThrottled, AfterEffect: after})
+			fault.Add(faultstore.Rule{
+				Verb:        objstore.VerbPut,
+				Key:         "*.seg",
+				Count:       30,
+				Class:       objstore.ErrThrottled,
+				AfterEffect: after,
+			})
 			tries := 0
 			for {
 				tries++

@@ -11,8 +11,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// streamGetBytesMax is the maximum size of one GET when streaming an object. Each response is buffered completely, so that a slow
-// caller does not keep a connection open.
+// streamGetBytesMax is the maximum size of one GET when streaming an object. Each response is buffered completely, so
+// that a slow caller does not keep a connection open.
 const streamGetBytesMax = 8 << 20
 
 // getRange fills b with an object's bytes from a position on.
@@ -43,7 +43,13 @@ type rangeReader struct {
 }
 
 func newRangeReader(ctx context.Context, get getRange, position, n int64) *rangeReader {
-	return &rangeReader{ctx: ctx, get: get, position: position, end: position + n, buf: make([]byte, min(n, streamGetBytesMax))}
+	return &rangeReader{
+		ctx:      ctx,
+		get:      get,
+		position: position,
+		end:      position + n,
+		buf:      make([]byte, min(n, streamGetBytesMax)),
+	}
 }
 
 func (r *rangeReader) Read(p []byte) (int, error) {

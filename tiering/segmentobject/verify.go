@@ -59,13 +59,16 @@ func (in *Index) verifyKeyBlock(ctx context.Context, get getRange) error {
 		if err != nil {
 			return err
 		}
-		if got.Offset != want.Offset || got.Kind != want.Kind || got.Bytes != want.Bytes || !bytes.Equal(got.Key, want.Key) {
-			return corruptError(in.key, in.footer.SegmentBytes, "the key block differs from the batches at offset %d", want.Offset)
+		if got.Offset != want.Offset || got.Kind != want.Kind || got.Bytes != want.Bytes ||
+			!bytes.Equal(got.Key, want.Key) {
+			return corruptError(in.key, in.footer.SegmentBytes,
+				"the key block differs from the batches at offset %d", want.Offset)
 		}
 	}
 	extra, err, more := next()
 	if more && err == nil {
-		err = corruptError(in.key, in.footer.SegmentBytes, "the key block goes on after the batches, at offset %d", extra.Offset)
+		err = corruptError(in.key, in.footer.SegmentBytes,
+			"the key block goes on after the batches, at offset %d", extra.Offset)
 	}
 	return err
 }
@@ -82,7 +85,8 @@ func (c *indexCheck) checkBatch(b recordbatch.Batch, position, maxEarlierTimesta
 	indexed := c.offsets < x.offsets.len() && x.offsets.position(c.offsets) == position
 	if indexed {
 		if want := int64(b.BaseOffset() - x.footer.Base); x.offsets.keyAt(c.offsets) != want {
-			return corruptError(x.key, position, "the offset index says %d of a batch at %d", x.offsets.keyAt(c.offsets), want)
+			return corruptError(x.key, position, "the offset index says %d of a batch at %d",
+				x.offsets.keyAt(c.offsets), want)
 		}
 		c.offsets++
 	}
@@ -93,7 +97,8 @@ func (c *indexCheck) checkBatch(b recordbatch.Batch, position, maxEarlierTimesta
 	timed := c.times < x.times.len() && x.times.position(c.times) == position
 	switch {
 	case timed && (!indexed || x.times.keyAt(c.times) != maxEarlierTimestamp):
-		return corruptError(x.key, position, "the time index says %d where the highest timestamp was %d", x.times.keyAt(c.times), maxEarlierTimestamp)
+		return corruptError(x.key, position, "the time index says %d where the highest timestamp was %d",
+			x.times.keyAt(c.times), maxEarlierTimestamp)
 	case timed:
 		c.times++
 	case indexed && maxEarlierTimestamp > last:

@@ -38,7 +38,8 @@ func (c *checker) put(ctx context.Context, key string, content []byte, ifAbsent 
 		c.writtenKeys = append(c.writtenKeys, key)
 	}
 	options := objstore.PutOptions{IfAbsent: ifAbsent, CRC32C: objstore.CRC32C(content), HasCRC: true}
-	options.ConfiguredClass = key == c.largeKey() // the large object stands for a segment, and the others for claims and manifests
+	// the large object stands for a segment, and the others for claims and manifests
+	options.ConfiguredClass = key == c.largeKey()
 	_, err := c.Store.Put(ctx, key, objstore.NewBytesBody(content), options)
 	return err
 }
@@ -94,7 +95,9 @@ func (c *checker) measureThroughput(result *Result, transfer func(content []byte
 func (c *checker) connect(ctx context.Context, _ *Result) error { return c.expectListing(ctx, "", nil) }
 
 func (c *checker) writeSmallObjects(ctx context.Context, result *Result) error {
-	return measureLatency(result, func(i int) error { return c.put(ctx, c.smallKey(i), seededContent(i, smallObjectBytes), true) })
+	return measureLatency(result, func(i int) error {
+		return c.put(ctx, c.smallKey(i), seededContent(i, smallObjectBytes), true)
+	})
 }
 
 func (c *checker) readSmallObjects(ctx context.Context, result *Result) error {

@@ -47,7 +47,8 @@ type checker struct {
 	writtenKeys []string // the keys that may exist
 }
 
-// Run makes all checks, and calls report after each. The last check deletes what the others wrote, even if ctx has ended.
+// Run makes all checks, and calls report after each. The last check deletes what the others wrote, even if ctx has
+// ended.
 func Run(ctx context.Context, cfg Config, report func(Result)) {
 	c := &checker{Config: cfg, prefix: cfg.Store.Location().Key(cfg.ScratchName) + "/"}
 	skipRest := false
@@ -73,7 +74,8 @@ func Run(ctx context.Context, cfg Config, report func(Result)) {
 		}
 		result, err := runCheck(ctx, check.name, check.run)
 		report(result)
-		skipRest = err != nil && (check.prerequisite || ctx.Err() != nil || errors.Is(err, objstore.ErrStalled) || errors.Is(err, objstore.ErrUnavailable))
+		skipRest = err != nil && (check.prerequisite || ctx.Err() != nil || errors.Is(err, objstore.ErrStalled) ||
+			errors.Is(err, objstore.ErrUnavailable))
 	}
 	if len(c.writtenKeys) == 0 {
 		report(Result{Check: "delete", Outcome: Skipped})

@@ -15,7 +15,12 @@ import (
 )
 
 func configFor(store objstore.Store) Config {
-	return Config{Store: objstore.NewGuard(store, objstore.DefaultGuardConfig()), ScratchName: "scratch", LargeObjectBytes: 5 << 20, Timeout: 10 * time.Second}
+	return Config{
+		Store:            objstore.NewGuard(store, objstore.DefaultGuardConfig()),
+		ScratchName:      "scratch",
+		LargeObjectBytes: 5 << 20,
+		Timeout:          10 * time.Second,
+	}
 }
 
 func failedChecks(ctx context.Context, store objstore.Store) (names []string) {
@@ -64,7 +69,9 @@ func TestEachFaultFailsItsCheckAndLeavesNothing(t *testing.T) {
 // sloppyStore ignores the condition of a write, and the start of a listing.
 type sloppyStore struct{ objstore.Store }
 
-func (s sloppyStore) Put(ctx context.Context, key string, body objstore.Body, _ objstore.PutOptions) (objstore.Info, error) {
+func (s sloppyStore) Put(
+	ctx context.Context, key string, body objstore.Body, _ objstore.PutOptions,
+) (objstore.Info, error) {
 	return s.Store.Put(ctx, key, body, objstore.PutOptions{})
 }
 
@@ -81,7 +88,9 @@ func TestWrongAnswersFail(t *testing.T) {
 // classRefusingStore does not know the configured storage class.
 type classRefusingStore struct{ objstore.Store }
 
-func (s classRefusingStore) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (s classRefusingStore) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	if o.ConfiguredClass {
 		return objstore.Info{}, &objstore.Error{Op: objstore.VerbPut, Class: objstore.ErrInvalid}
 	}

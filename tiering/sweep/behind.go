@@ -18,14 +18,20 @@ func checkCatalogNotBehind(latest *manifest.Manifest, sum catalog.Summary) error
 	if latest == nil || !latest.AheadOf(sum) {
 		return nil
 	}
-	return fmt.Errorf("%w: the partition's manifest has generation %d up to offset %d, the catalog has generation %d up to %d, so nothing is rewritten or deleted; "+
-		"run `strandline tier recover --execute`, or have a lone broker repair it: stop it, remove remote-claim.json from metadata.log.dir and start it",
-		ErrCatalogBehind, latest.Generation, latest.RemoteEnd, sum.Generation, sum.RemoteEnd)
+	return fmt.Errorf(
+		"%w: the partition's manifest has generation %d up to offset %d, the catalog has generation %d up to %d, so nothing is rewritten or deleted; "+
+			"run `strandline tier recover --execute`, or have a lone broker repair it: stop it, remove remote-claim.json from metadata.log.dir and start it",
+		ErrCatalogBehind,
+		latest.Generation,
+		latest.RemoteEnd,
+		sum.Generation,
+		sum.RemoteEnd,
+	)
 }
 
-// CheckCatalog returns nil if the leader of this epoch may replace objects of a partition. It refuses if the catalog is older
-// than the manifest: replacements would raise the catalog's generation counter and hide that the metadata is outdated. Once this
-// epoch has written a manifest, it sends no request to the store.
+// CheckCatalog returns nil if the leader of this epoch may replace objects of a partition. It refuses if the catalog is
+// older than the manifest: replacements would raise the catalog's generation counter and hide that the metadata is
+// outdated. Once this epoch has written a manifest, it sends no request to the store.
 func (s *Sweeper) CheckCatalog(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
 	if _, written := s.latestManifestCoverage(tp, epoch); written {
 		return nil

@@ -38,7 +38,11 @@ func TestFullStoreHoldsDeletionsUpAndSaysWhy(t *testing.T) {
 			}
 			return nil
 		}
-		w.own = location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "c", Lease: location.LeaseConfig{Interval: time.Second}})
+		w.own = location.NewOwnership(location.OwnershipConfig{
+			Store:     w.store,
+			ClusterID: "c",
+			Lease:     location.LeaseConfig{Interval: time.Second},
+		})
 		w.cfg.Ownership = w.own
 		w.own.Start()
 		defer func() { require.NoError(t, w.own.Close(t.Context())) }()
@@ -55,7 +59,8 @@ func TestFullStoreHoldsDeletionsUpAndSaysWhy(t *testing.T) {
 		w.catalog.DeleteTopic(w.topic.ID, "orders", 1)
 		w.pass(time.Minute)
 		require.Len(t, w.keys(manifest.SegmentSuffix), 4)
-		require.Contains(t, w.s.Status().LastErrors[cluster.TopicPartition{Topic: w.topic.ID, Partition: -1}], objstore.ErrFull.Error())
+		require.Contains(t, w.s.Status().LastErrors[cluster.TopicPartition{Topic: w.topic.ID, Partition: -1}],
+			objstore.ErrFull.Error())
 		require.NotZero(t, w.failures())
 
 		full.Store(false)

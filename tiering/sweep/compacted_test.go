@@ -28,9 +28,23 @@ func (w *world) submit(req request.Request) {
 func (w *world) put(base, end cluster.Offset, bytes int64, rewrite bool) request.SegmentSpan {
 	r, layout, id := w.replicas[0], w.writer().Layout, cluster.NewSegmentID()
 	epoch, _ := r.Leading()
-	span := request.SegmentSpan{ID: id, Base: base, End: end, LeaderEpoch: epoch, Location: layout.Location, Key: layout.SegmentKey(r.TP, base, id)}
-	w.submit(request.StartSegment{Partition: r.TP, LeaderEpoch: epoch, Span: span, Deadline: time.Now().Add(w.uploads), Rewrite: rewrite})
-	_, err := w.store.Store.Put(w.t.Context(), span.Key, objstore.NewBytesBody(make([]byte, bytes)), objstore.PutOptions{})
+	span := request.SegmentSpan{
+		ID:          id,
+		Base:        base,
+		End:         end,
+		LeaderEpoch: epoch,
+		Location:    layout.Location,
+		Key:         layout.SegmentKey(r.TP, base, id),
+	}
+	w.submit(request.StartSegment{
+		Partition:   r.TP,
+		LeaderEpoch: epoch,
+		Span:        span,
+		Deadline:    time.Now().Add(w.uploads),
+		Rewrite:     rewrite,
+	})
+	_, err := w.store.Store.Put(w.t.Context(), span.Key, objstore.NewBytesBody(make([]byte, bytes)),
+		objstore.PutOptions{})
 	require.NoError(w.t, err)
 	return span
 }
@@ -41,7 +55,12 @@ func (w *world) swap(from, to int) {
 	last, object := inputs[len(inputs)-1], inputs[0].Object
 	object.Rewritten, object.LastEpoch = true, last.Object.LastEpoch
 	span := w.put(inputs[0].Base, last.End, object.ObjectBytes, true)
-	req := request.SwapSegments{Partition: w.replicas[0].TP, LeaderEpoch: span.LeaderEpoch, Output: span.ID, Object: object}
+	req := request.SwapSegments{
+		Partition:   w.replicas[0].TP,
+		LeaderEpoch: span.LeaderEpoch,
+		Output:      span.ID,
+		Object:      object,
+	}
 	for _, s := range inputs {
 		req.Inputs = append(req.Inputs, s.ID)
 	}
@@ -93,7 +112,11 @@ func TestReplacedObjectsWaitForTheirGeneration(t *testing.T) {
 }
 
 func TestWindowOfReplacedObjects(t *testing.T) {
-	for name, event := range map[string]func(*windowed){"one leader": func(*windowed) {}, "elections": (*windowed).elect, "restarts": (*windowed).restart} {
+	for name, event := range map[string]func(*windowed){
+		"one leader": func(*windowed) {},
+		"elections":  (*windowed).elect,
+		"restarts":   (*windowed).restart,
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWindowed(t, 0)
@@ -151,7 +174,12 @@ func TestImportHasNoManifestAndNoRetention(t *testing.T) {
 		w.submit(request.BeginImport{Partition: r.TP, LeaderEpoch: 1, End: old[1].End})
 		upload := func(s catalog.Segment) {
 			s.Object.Imported = true
-			w.submit(request.PublishSegment{Partition: r.TP, LeaderEpoch: 1, ID: w.put(s.Base, s.End, s.Object.ObjectBytes, false).ID, Object: s.Object})
+			w.submit(request.PublishSegment{
+				Partition:   r.TP,
+				LeaderEpoch: 1,
+				ID:          w.put(s.Base, s.End, s.Object.ObjectBytes, false).ID,
+				Object:      s.Object,
+			})
 		}
 		upload(old[0])
 		r.ChangeSettings(func(s *config.Topic) { s.RetentionTime = time.Second })

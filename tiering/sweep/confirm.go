@@ -18,8 +18,8 @@ const confirmTimeout = 10 * time.Second
 var (
 	// errLeadershipLost stops work on a partition whose leader epoch has changed. It is not counted as a failure.
 	errLeadershipLost = errors.New("the leader epoch is over")
-	// errUnconfirmed means that Config.Confirm failed. It stops all deletions in this round, since it would fail for every
-	// partition.
+	// errUnconfirmed means that Config.Confirm failed. It stops all deletions in this round, since it would fail for
+	// every partition.
 	errUnconfirmed = errors.New("the cluster has not confirmed that this broker may change the store")
 )
 
@@ -62,9 +62,12 @@ func (s *Sweeper) confirmLeader(ctx context.Context, tp cluster.TopicPartition, 
 	return nil
 }
 
-// confirmSegmentsDeletable returns the segments that are safe to delete because they can never become live. It first marks overdue uploads as
-// abandoned in the catalog, since a controller with a different clock may have published them, or still could.
-func (s *Sweeper) confirmSegmentsDeletable(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, due []catalog.Segment) (dead []catalog.Segment, _ error) {
+// confirmSegmentsDeletable returns the segments that are safe to delete because they can never become live. It first
+// marks overdue uploads as abandoned in the catalog, since a controller with a different clock may have published them,
+// or still could.
+func (s *Sweeper) confirmSegmentsDeletable(
+	ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, due []catalog.Segment,
+) (dead []catalog.Segment, _ error) {
 	if len(due) == 0 {
 		return nil, nil
 	}
@@ -100,8 +103,8 @@ func (s *Sweeper) deletedTopicAwaitsCleanup(id cluster.TopicID) bool {
 	return slices.ContainsFunc(s.cfg.Catalog.DeletedTopics(), func(d catalog.DeletedTopic) bool { return d.Topic == id })
 }
 
-// deleteLateManifest deletes a manifest that this broker may have written after another broker had already cleaned up the deleted
-// topic. If the deletion fails, Scrub later reports the manifest as an orphan.
+// deleteLateManifest deletes a manifest that this broker may have written after another broker had already cleaned up
+// the deleted topic. If the deletion fails, Scrub later reports the manifest as an orphan.
 func (s *Sweeper) deleteLateManifest(ctx context.Context, key string) {
 	if err := s.cfg.Ownership.Delete(ctx, key); err != nil {
 		s.cfg.Logger.Debug("a late manifest of a deleted topic stays in the store", "key", key, "error", err)

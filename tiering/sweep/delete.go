@@ -38,11 +38,12 @@ func deleteInBatches[T any](all []T, deleteBatch func([]T) error) (first error) 
 	return first
 }
 
-// deletable reports whether a segment's object may be deleted now (W2, W3). absentFromManifests must report whether every
-// manifest in the recovery window omits the segment.
+// deletable reports whether a segment's object may be deleted now (W2, W3). absentFromManifests must report whether
+// every manifest in the recovery window omits the segment.
 func (s *Sweeper) deletable(seg catalog.Segment, absentFromManifests func(catalog.Segment) bool) bool {
 	now := s.cfg.Now()
-	return seg.Removable(now) && !now.Before(s.deletionGracePeriodEnd(seg)) && (seg.State == catalog.Started || absentFromManifests(seg))
+	return seg.Removable(now) && !now.Before(s.deletionGracePeriodEnd(seg)) &&
+		(seg.State == catalog.Started || absentFromManifests(seg))
 }
 
 func (s *Sweeper) deletionGracePeriodEnd(seg catalog.Segment) time.Time {
@@ -52,9 +53,11 @@ func (s *Sweeper) deletionGracePeriodEnd(seg catalog.Segment) time.Time {
 	return time.UnixMilli(seg.ChangedMs).Add(s.cfg.gracePeriod())
 }
 
-// deleteObsoleteObjects deletes the expired, replaced and abandoned objects of a partition that this broker leads. It returns the
-// earliest time at which the deletion grace period of such an object ends.
-func (s *Sweeper) deleteObsoleteObjects(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, oldest datedManifest) (next time.Time, _ error) {
+// deleteObsoleteObjects deletes the expired, replaced and abandoned objects of a partition that this broker leads. It
+// returns the earliest time at which the deletion grace period of such an object ends.
+func (s *Sweeper) deleteObsoleteObjects(
+	ctx context.Context, r Replica, epoch cluster.LeaderEpoch, oldest datedManifest,
+) (next time.Time, _ error) {
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)
 	left := sum.DeadCount + sum.StartedCount
@@ -71,7 +74,8 @@ func (s *Sweeper) deleteObsoleteObjects(ctx context.Context, r Replica, epoch cl
 	latest, written := s.latestManifestCoverage(tp, epoch)
 	if !written && compacted(r, sum) {
 		s.markManifestOutdated(tp)
-		return s.cfg.Now(), nil // delete nothing yet: the stored manifest may list uploads that this catalog thinks unfinished (W11)
+		// delete nothing yet: the stored manifest may list uploads that this catalog thinks unfinished (W11)
+		return s.cfg.Now(), nil
 	}
 	omitted := func(seg catalog.Segment) bool {
 		if !written || !latest.omits(seg) {
@@ -92,7 +96,9 @@ func (s *Sweeper) deleteObsoleteObjects(ctx context.Context, r Replica, epoch cl
 }
 
 // confirmAndDelete deletes those of a partition's segments that can never become live (W9), oldest first.
-func (s *Sweeper) confirmAndDelete(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, segments []catalog.Segment) error {
+func (s *Sweeper) confirmAndDelete(
+	ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, segments []catalog.Segment,
+) error {
 	slices.SortFunc(segments, func(a, b catalog.Segment) int { return cmp.Compare(a.Base, b.Base) })
 	return deleteInBatches(segments, func(batch []catalog.Segment) error {
 		dead, err := s.confirmSegmentsDeletable(ctx, tp, epoch, batch)
@@ -104,7 +110,9 @@ func (s *Sweeper) confirmAndDelete(ctx context.Context, tp cluster.TopicPartitio
 }
 
 // deleteObjects deletes the segments' objects from the store, and then removes from the catalog those that are gone.
-func (s *Sweeper) deleteObjects(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, segments []catalog.Segment) error {
+func (s *Sweeper) deleteObjects(
+	ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, segments []catalog.Segment,
+) error {
 	if len(segments) == 0 {
 		return nil
 	}
@@ -117,7 +125,8 @@ func (s *Sweeper) deleteObjects(ctx context.Context, tp cluster.TopicPartition, 
 	byKey := make(map[string]catalog.Segment, len(segments))
 	for _, seg := range segments {
 		if seg.Location != layout.Location {
-			elsewhere = fmt.Errorf("%q is in location %s, the store is %s: objects there are not deleted", seg.Key, seg.Location, layout.Location)
+			elsewhere = fmt.Errorf("%q is in location %s, the store is %s: objects there are not deleted",
+				seg.Key, seg.Location, layout.Location)
 			continue
 		}
 		keys, byKey[seg.Key] = append(keys, seg.Key), seg
@@ -148,8 +157,8 @@ func (s *Sweeper) deleteObjects(ctx context.Context, tp cluster.TopicPartition, 
 	return errors.Join(failure, elsewhere)
 }
 
-// deleteTopic advances the removal of a deleted topic. It writes manifests that mark the deletion, deletes the segment objects,
-// deletes everything else under the topic's prefixes, and finally removes the topic from the catalog.
+// deleteTopic advances the removal of a deleted topic. It writes manifests that mark the deletion, deletes the segment
+// objects, deletes everything else under the topic's prefixes, and finally removes the topic from the catalog.
 func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) error {
 	layout, err := s.cfg.Ownership.Check(ctx)
 	if err != nil {
@@ -228,9 +237,11 @@ func (s *Sweeper) mayClearDeletedTopicPrefixes(topic catalog.DeletedTopic) bool 
 	return !s.emptied[topic.Topic]
 }
 
-// deletePartition deletes the objects of a deleted topic's partition whose grace period has ended. It reports whether segments
-// remain, and whether uploads that were started may still arrive.
-func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition) (segmentsRemain, uploadsPending bool, err error) {
+// deletePartition deletes the objects of a deleted topic's partition whose grace period has ended. It reports whether
+// segments remain, and whether uploads that were started may still arrive.
+func (s *Sweeper) deletePartition(
+	ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition,
+) (segmentsRemain, uploadsPending bool, err error) {
 	sum, known := s.cfg.Catalog.Summary(tp)
 	if !known {
 		return false, false, nil
@@ -294,9 +305,11 @@ func (s *Sweeper) readDeletedPartition(tp cluster.TopicPartition) (page []catalo
 	return page, err
 }
 
-// ensureDeletionMarkerManifest writes a final manifest that marks the partition's topic as deleted, unless that manifest exists.
-// It returns the time at which the manifest became durable.
-func (s *Sweeper) ensureDeletionMarkerManifest(ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition) (time.Time, error) {
+// ensureDeletionMarkerManifest writes a final manifest that marks the partition's topic as deleted, unless that
+// manifest exists. It returns the time at which the manifest became durable.
+func (s *Sweeper) ensureDeletionMarkerManifest(
+	ctx context.Context, layout manifest.Layout, topic catalog.DeletedTopic, tp cluster.TopicPartition,
+) (time.Time, error) {
 	s.mu.Lock()
 	since, ok := s.finals[tp]
 	s.mu.Unlock()
@@ -343,8 +356,9 @@ func (s *Sweeper) ensureDeletionMarkerManifest(ctx context.Context, layout manif
 	return since, nil
 }
 
-// emptyPartitionPrefix deletes all that is left of a deleted topic's partition. The latest manifest marks the deletion, so it
-// goes last. Otherwise a recovery could bring the topic back from an older manifest that the store refuses to delete.
+// emptyPartitionPrefix deletes all that is left of a deleted topic's partition. The latest manifest marks the deletion,
+// so it goes last. Otherwise a recovery could bring the topic back from an older manifest that the store refuses to
+// delete.
 func (s *Sweeper) emptyPartitionPrefix(ctx context.Context, layout manifest.Layout, tp cluster.TopicPartition) error {
 	var keys, manifests []string
 	for info, err := range s.cfg.Store.List(ctx, layout.PartitionPrefix(tp), "") {

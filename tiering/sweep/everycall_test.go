@@ -69,7 +69,13 @@ const tierCache = "/cache"
 func newTier(t *testing.T) *tier {
 	objects := mem.New()
 	files := disktest.NewCrash(1)
-	w := &tier{t: t, objects: objects, disk: disktest.NewFault(files, nil), catalog: tiertest.NewCatalog(), written: map[*tiertest.Replica][]tiertest.Batch{}}
+	w := &tier{
+		t:       t,
+		objects: objects,
+		disk:    disktest.NewFault(files, nil),
+		catalog: tiertest.NewCatalog(),
+		written: map[*tiertest.Replica][]tiertest.Batch{},
+	}
 	w.store = faultstore.New(watchedStore{objects, w}, 1)
 	w.kept = tiertest.NewReplica(files, w.catalog, "kept", 0)
 	w.deleted = tiertest.NewReplica(files, w.catalog, "deleted", 0)
@@ -255,7 +261,8 @@ const failureTimeout = 30 * time.Minute
 func (ti *tier) eventually(what string, cond func() bool) {
 	ti.t.Helper()
 	for end := time.Now().Add(failureTimeout); !cond(); {
-		require.Truef(ti.t, time.Now().Before(end), "still not after %v: %s; uploads %+v, sweeping %+v", failureTimeout, what, ti.archive.Status(), ti.sweep.Status())
+		require.Truef(ti.t, time.Now().Before(end), "still not after %v: %s; uploads %+v, sweeping %+v",
+			failureTimeout, what, ti.archive.Status(), ti.sweep.Status())
 		time.Sleep(time.Second)
 		synctest.Wait()
 	}
@@ -305,7 +312,12 @@ func (ti *tier) readBack(r *tiertest.Replica) {
 	}
 	ti.eventually(r.Name+" is read back", func() bool {
 		for at < sum.RemoteEnd {
-			s, err := ti.log.Read(ctx, r.TP, partition.RemoteRead{Offset: at, Bound: sum.RemoteEnd, MaxBytes: 700, MinOneBatch: true})
+			s, err := ti.log.Read(ctx, r.TP, partition.RemoteRead{
+				Offset:      at,
+				Bound:       sum.RemoteEnd,
+				MaxBytes:    700,
+				MinOneBatch: true,
+			})
 			if !clean(err) {
 				return false
 			}
@@ -345,7 +357,8 @@ func (ti *tier) life() {
 	ti.archived(ti.deleted)
 	ti.readBack(ti.kept)
 	ti.readBack(ti.deleted)
-	// The cache writes a file only for a range that is asked for again after a pause. Once its memory is freed, reads use the file.
+	// The cache writes a file only for a range that is asked for again after a pause. Once its memory is freed, reads use
+	// the file.
 	time.Sleep(10 * time.Second)
 	ti.readBack(ti.kept)
 	time.Sleep(10 * time.Minute)
@@ -355,14 +368,27 @@ func (ti *tier) life() {
 
 	// A leader that died while uploading.
 	location, _ := ti.own.Location()
-	orphan := request.SegmentSpan{ID: cluster.NewSegmentID(), Base: before.RemoteEnd, End: before.RemoteEnd + 1, LeaderEpoch: 1, Location: location}
-	orphan.Key = manifest.Layout{Store: ti.store.Location(), Location: location}.SegmentKey(ti.kept.TP, orphan.Base, orphan.ID)
+	orphan := request.SegmentSpan{
+		ID:          cluster.NewSegmentID(),
+		Base:        before.RemoteEnd,
+		End:         before.RemoteEnd + 1,
+		LeaderEpoch: 1,
+		Location:    location,
+	}
+	orphan.Key = manifest.Layout{Store: ti.store.Location(), Location: location}.SegmentKey(ti.kept.TP,
+		orphan.Base, orphan.ID)
 	ti.eventually("an upload is announced", func() bool {
-		start := request.StartSegment{Partition: ti.kept.TP, LeaderEpoch: 1, Span: orphan, Deadline: time.Now().Add(2 * time.Minute)}
+		start := request.StartSegment{
+			Partition:   ti.kept.TP,
+			LeaderEpoch: 1,
+			Span:        orphan,
+			Deadline:    time.Now().Add(2 * time.Minute),
+		}
 		_, err := ti.catalog.Submit(context.Background(), start)
 		return err == nil
 	})
-	_, err := ti.objects.Put(context.Background(), orphan.Key, objstore.NewBytesBody([]byte("half")), objstore.PutOptions{})
+	_, err := ti.objects.Put(context.Background(), orphan.Key, objstore.NewBytesBody([]byte("half")),
+		objstore.PutOptions{})
 	require.NoError(ti.t, err)
 	ti.kept.SetLeader(2, true)
 

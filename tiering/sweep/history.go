@@ -9,10 +9,11 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// manifestHistory lists a partition's stored manifests, and decides which must be kept so that the partition can be restored to
-// any time within remote.recovery.window.ms (W10). It does no I/O.
+// manifestHistory lists a partition's stored manifests, and decides which must be kept so that the partition can be
+// restored to any time within remote.recovery.window.ms (W10). It does no I/O.
 //
-// The manifest that was the latest when that window began is kept, as are all later manifests and every object that they list.
+// The manifest that was the latest when that window began is kept, as are all later manifests and every object that
+// they list.
 type manifestHistory struct {
 	manifests []datedManifest // oldest version first
 	runs      []droppedRun
@@ -37,7 +38,8 @@ func coverageOf(m *manifest.Manifest) manifestCoverage {
 	return manifestCoverage{max(m.LiveStart, m.LogStart), m.Generation}
 }
 
-// omits reports whether an expired or replaced segment is absent from this manifest, and therefore from all later manifests.
+// omits reports whether an expired or replaced segment is absent from this manifest, and therefore from all later
+// manifests.
 func (m manifestCoverage) omits(seg catalog.Segment) bool {
 	if seg.State == catalog.Replaced {
 		return seg.Generation <= m.generation
@@ -70,7 +72,12 @@ func manifestHistoryFromListing(list []manifest.ListedManifest, storeNow, now ti
 
 // add appends a manifest that has just become durable. previous may be nil.
 func (h *manifestHistory) add(key string, m, previous *manifest.Manifest, now time.Time) {
-	h.manifests = append(h.manifests, datedManifest{key: key, version: m.Version, since: now, manifestCoverage: coverageOf(m)})
+	h.manifests = append(h.manifests, datedManifest{
+		key:              key,
+		version:          m.Version,
+		since:            now,
+		manifestCoverage: coverageOf(m),
+	})
 	if previous == nil {
 		return
 	}
@@ -82,8 +89,8 @@ func (h *manifestHistory) add(key string, m, previous *manifest.Manifest, now ti
 	}
 }
 
-// setContent updates the history after manifest m has been read from the store. Later manifests create no run object with a key
-// below newRunKeyMin, so a run below that key that m does not list is unused from m onwards.
+// setContent updates the history after manifest m has been read from the store. Later manifests create no run object
+// with a key below newRunKeyMin, so a run below that key that m does not list is unused from m onwards.
 func (h *manifestHistory) setContent(m *manifest.Manifest, newRunKeyMin string) {
 	if i := slices.IndexFunc(h.manifests, func(d datedManifest) bool { return d.version == m.Version }); i >= 0 {
 		h.manifests[i].manifestCoverage, h.manifests[i].unread = coverageOf(m), false

@@ -11,9 +11,12 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// deleteAbandonedImports deletes the objects uploaded by earlier attempts of a running import. deleteObsoleteObjects cannot
-// delete them until the import ends, because it waits for a new manifest and none is written during an import (W12).
-func (s *Sweeper) deleteAbandonedImports(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
+// deleteAbandonedImports deletes the objects uploaded by earlier attempts of a running import. deleteObsoleteObjects
+// cannot delete them until the import ends, because it waits for a new manifest and none is written during an import
+// (W12).
+func (s *Sweeper) deleteAbandonedImports(
+	ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch,
+) error {
 	if sum, _ := s.cfg.Catalog.Summary(tp); !sum.Importing() || sum.DeadCount+sum.StartedCount == 0 {
 		return nil
 	}
@@ -41,7 +44,9 @@ func (s *Sweeper) deleteAbandonedImports(ctx context.Context, tp cluster.TopicPa
 		return fmt.Errorf("list the partition's manifests: %w", err)
 	}
 	if n := len(manifests); n > 0 {
-		left = slices.DeleteFunc(left, func(seg catalog.Segment) bool { return seg.LeaderEpoch <= manifests[n-1].Version.LeaderEpoch })
+		left = slices.DeleteFunc(left, func(seg catalog.Segment) bool {
+			return seg.LeaderEpoch <= manifests[n-1].Version.LeaderEpoch
+		})
 	}
 	return s.confirmAndDelete(ctx, tp, epoch, left[:min(len(left), deletesPerRoundMax)])
 }

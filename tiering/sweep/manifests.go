@@ -25,7 +25,8 @@ type manifestState struct {
 	// needed until it or the topic changes.
 	summary catalog.Summary
 	history *manifestHistory // guarded by Sweeper.mu
-	// unsure is set after a failed manifest write, which may have taken effect anyway. The manifests must then be listed again.
+	// unsure is set after a failed manifest write, which may have taken effect anyway. The manifests must then be listed
+	// again.
 	unsure bool
 }
 
@@ -72,12 +73,15 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	})
 }
 
-// ManifestCovers reports whether a manifest written in this leader epoch has at least the given log start offset, end offset and
-// compaction generation. If not, it triggers a new manifest, and returns the error of the last attempt.
-func (s *Sweeper) ManifestCovers(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error) {
+// ManifestCovers reports whether a manifest written in this leader epoch has at least the given log start offset, end
+// offset and compaction generation. If not, it triggers a new manifest, and returns the error of the last attempt.
+func (s *Sweeper) ManifestCovers(
+	tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64,
+) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p := s.manifests[tp]; p != nil && p.epoch == epoch && p.latest != nil && p.latest.LogStart >= start && p.latest.RemoteEnd >= end &&
+	if p := s.manifests[tp]; p != nil && p.epoch == epoch && p.latest != nil && p.latest.LogStart >= start &&
+		p.latest.RemoteEnd >= end &&
 		p.latest.Generation >= generation {
 		return true, nil
 	}
@@ -89,8 +93,8 @@ func (s *Sweeper) ManifestCovers(tp cluster.TopicPartition, epoch cluster.Leader
 // WriteManifestsNow starts writing the outdated manifests without waiting for the interval.
 func (s *Sweeper) WriteManifestsNow() { chans.Signal(s.writeNow) }
 
-// refreshManifest writes one partition's manifest, and reports whether to continue with the other partitions. It continues after
-// errors that may affect only this one: a denied or archived object, or an outdated catalog.
+// refreshManifest writes one partition's manifest, and reports whether to continue with the other partitions. It
+// continues after errors that may affect only this one: a denied or archived object, or an outdated catalog.
 func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.LeaderEpoch) bool {
 	tp := r.TopicPartition()
 	s.mu.Lock()
@@ -115,7 +119,8 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 	s.markManifestOutdated(tp)
 	s.counts.manifestFailures.Add(1)
 	if ctx.Err() == nil && !failedBefore {
-		s.cfg.Logger.Warn("a manifest could not be written and is tried again", "topic", r.Topic(), "partition", tp.Partition, "error", err)
+		s.cfg.Logger.Warn("a manifest could not be written and is tried again",
+			"topic", r.Topic(), "partition", tp.Partition, "error", err)
 	}
 	return errors.Is(err, ErrCatalogBehind) || errors.Is(err, objstore.ErrAccess) || errors.Is(err, objstore.ErrArchived)
 }
@@ -240,7 +245,9 @@ func (s *manifestState) matches(m manifest.Manifest, sum catalog.Summary) bool {
 // loadManifestsAsLeader loads a partition's manifests for a leader epoch. A manifest with a higher epoch
 // normally comes from a newer leader. But if the controller confirms this epoch after the listing, that
 // manifest predates a restore of the metadata, and this leader continues from it.
-func (s *Sweeper) loadManifestsAsLeader(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (*manifestState, error) {
+func (s *Sweeper) loadManifestsAsLeader(
+	ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, epoch cluster.LeaderEpoch,
+) (*manifestState, error) {
 	p, err := s.loadManifests(ctx, w, tp)
 	if err == nil && p.latest != nil && p.latest.LeaderEpoch > epoch {
 		err = s.confirmLeader(ctx, tp, epoch)
@@ -248,8 +255,11 @@ func (s *Sweeper) loadManifestsAsLeader(ctx context.Context, w manifest.Writer, 
 	return p, err
 }
 
-// loadManifests lists a partition's manifests in the store and reads the latest. It is needed after a restart or leader change.
-func (s *Sweeper) loadManifests(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (*manifestState, error) {
+// loadManifests lists a partition's manifests in the store and reads the latest. It is needed after a restart or leader
+// change.
+func (s *Sweeper) loadManifests(
+	ctx context.Context, w manifest.Writer, tp cluster.TopicPartition,
+) (*manifestState, error) {
 	list, err := w.List(ctx, tp)
 	if err != nil || len(list) == 0 {
 		return &manifestState{history: &manifestHistory{}}, err
@@ -328,7 +338,9 @@ func manifestEntriesOf(sum catalog.Summary, segments catalog.Reader) manifest.Se
 
 // oldestProtectedManifest returns a partition's oldest manifest within the recovery window. It
 // reads the manifest if an earlier leadership wrote it. The result is usable after an error too.
-func (s *Sweeper) oldestProtectedManifest(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (oldest datedManifest, _ error) {
+func (s *Sweeper) oldestProtectedManifest(
+	ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch,
+) (oldest datedManifest, _ error) {
 	s.mu.Lock()
 	p := s.manifests[tp]
 	if p != nil && p.epoch != epoch {
@@ -346,7 +358,8 @@ func (s *Sweeper) oldestProtectedManifest(ctx context.Context, tp cluster.TopicP
 	}
 	m, err := manifest.Writer{Store: s.cfg.Store, Layout: layout}.Read(ctx, oldest.key)
 	if errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound) {
-		m = &manifest.Manifest{Version: oldest.version} // deletions wait until the recovery window reaches the next manifest
+		// deletions wait until the recovery window reaches the next manifest
+		m = &manifest.Manifest{Version: oldest.version}
 	} else if err != nil {
 		return oldest, fmt.Errorf("read the oldest manifest of the recovery window: %w", err)
 	}
@@ -358,7 +371,9 @@ func (s *Sweeper) oldestProtectedManifest(ctx context.Context, tp cluster.TopicP
 }
 
 // nextManifestExpiry returns when a manifest of the partition next leaves the recovery window or needs deleting.
-func (s *Sweeper) nextManifestExpiry(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, oldest datedManifest) time.Time {
+func (s *Sweeper) nextManifestExpiry(
+	tp cluster.TopicPartition, epoch cluster.LeaderEpoch, oldest datedManifest,
+) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.manifests[tp]
@@ -378,7 +393,9 @@ func (s *Sweeper) nextManifestExpiry(tp cluster.TopicPartition, epoch cluster.Le
 
 // deleteSupersededManifests deletes the manifests and runs of a partition that the recovery
 // window no longer protects.
-func (s *Sweeper) deleteSupersededManifests(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, oldest datedManifest) error {
+func (s *Sweeper) deleteSupersededManifests(
+	ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, oldest datedManifest,
+) error {
 	var keys []string
 	s.mu.Lock()
 	p := s.manifests[tp]
@@ -407,8 +424,11 @@ func (s *Sweeper) deleteSupersededManifests(ctx context.Context, tp cluster.Topi
 	})
 }
 
-// latestManifestCoverage returns the start offset and generation of the last manifest written in this leader epoch, if any.
-func (s *Sweeper) latestManifestCoverage(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (manifestCoverage, bool) {
+// latestManifestCoverage returns the start offset and generation of the last manifest written in this leader epoch, if
+// any.
+func (s *Sweeper) latestManifestCoverage(
+	tp cluster.TopicPartition, epoch cluster.LeaderEpoch,
+) (manifestCoverage, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.manifests[tp]

@@ -71,7 +71,13 @@ func startBroker(t *testing.T, fs disk.FS, store objstore.Store) *broker {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 
-	b.meta, err = node.Open(node.Config{FS: fs, Dir: "/metadata", Broker: conf, LogDirs: conf.LogDirs, Fatal: func(error) {}})
+	b.meta, err = node.Open(node.Config{
+		FS:      fs,
+		Dir:     "/metadata",
+		Broker:  conf,
+		LogDirs: conf.LogDirs,
+		Fatal:   func(error) {},
+	})
 	require.NoError(t, err)
 	b.onClose(b.meta.Close)
 	dirs, err := logdir.Open(logdir.Config{FS: fs, Dirs: conf.LogDirs, MetadataDir: "/metadata", NodeID: 1})
@@ -84,9 +90,22 @@ func startBroker(t *testing.T, fs disk.FS, store objstore.Store) *broker {
 	require.NoError(t, err)
 	b.onClose(b.cache.Close)
 	b.ownership = location.NewOwnership(location.OwnershipConfig{Store: store, ClusterID: b.meta.ClusterID()})
-	b.remote = remotelog.New(remotelog.Config{Store: store, Catalog: b.meta.Catalog(), Submitter: b.meta, Cache: b.cache, Location: b.ownership.Location})
+	b.remote = remotelog.New(remotelog.Config{
+		Store:     store,
+		Catalog:   b.meta.Catalog(),
+		Submitter: b.meta,
+		Cache:     b.cache,
+		Location:  b.ownership.Location,
+	})
 	b.onClose(b.remote.Close)
-	b.replicas = replicas.New(replicas.Config{FS: fs, Dirs: dirs, Broker: conf, Watch: b.meta, Remote: b.remote, Keeper: b.remote})
+	b.replicas = replicas.New(replicas.Config{
+		FS:     fs,
+		Dirs:   dirs,
+		Broker: conf,
+		Watch:  b.meta,
+		Remote: b.remote,
+		Keeper: b.remote,
+	})
 	require.NoError(t, b.replicas.Start(ctx))
 	b.onClose(func() error { return b.replicas.Close(context.Background()) })
 	b.register(ctx, conf, dirs)
@@ -186,7 +205,9 @@ func (b *broker) submit(req request.Request) request.Result {
 
 func (b *broker) create(name string, partitions int32, configs map[string]string) cluster.TopicID {
 	b.t.Helper()
-	res := b.submit(request.CreateTopics{Topics: []request.NewTopic{{Name: name, Partitions: partitions, Replication: 1, Configs: configs}}})
+	res := b.submit(request.CreateTopics{
+		Topics: []request.NewTopic{{Name: name, Partitions: partitions, Replication: 1, Configs: configs}},
+	})
 	created := res.(request.CreateTopicsResult).Topics[0]
 	require.NoError(b.t, created.Err)
 	return created.ID
@@ -227,7 +248,11 @@ func (b *broker) produce(p *partition.Partition, batches, valueBytes int) []byte
 			build.Add(time.Now().UnixMilli(), fmt.Appendf(nil, "k%d", j), bytes.Repeat([]byte{byte(i)}, valueBytes))
 		}
 		batch := build.Build()
-		res, commit, err := p.Append(partition.AppendRequest{Records: batch, CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
+		res, commit, err := p.Append(partition.AppendRequest{
+			Records:            batch,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			RequiredAcks:       -1,
+		})
 		require.NoError(b.t, err)
 		if commit != nil {
 			<-commit.Done()
@@ -329,7 +354,11 @@ func (b *broker) settled(p *partition.Partition) {
 
 func (b *broker) earliest(p *partition.Partition, ts int64) cluster.Offset {
 	b.t.Helper()
-	res, err := p.ListOffset(context.Background(), partition.ListOffsetRequest{Timestamp: ts, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
+	res, err := p.ListOffset(context.Background(), partition.ListOffsetRequest{
+		Timestamp:          ts,
+		Replica:            cluster.NoBroker,
+		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+	})
 	require.NoError(b.t, err)
 	return res.Offset
 }
@@ -382,17 +411,27 @@ func TestThroughARealNode(t *testing.T) {
 		require.Equal(t, cluster.Offset(301), low)
 		b.settled(p)
 		require.LessOrEqual(t, b.live(tp)[0].Base, cluster.Offset(301))
-		_, err = p.Read(partition.ReadRequest{Offset: 300, MaxBytes: 1, CurrentLeaderEpoch: cluster.NoLeaderEpoch, LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker})
+		_, err = p.Read(partition.ReadRequest{
+			Offset:             300,
+			MaxBytes:           1,
+			CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+			LastFetchedEpoch:   cluster.NoLeaderEpoch,
+			Replica:            cluster.NoBroker,
+		})
 		require.ErrorIs(t, err, partition.ErrOffsetOutOfRange)
 		got, _ = b.consume(p, 301)
 		require.True(t, bytes.HasSuffix(want, got))
 
 		b.submit(request.AlterConfigs{Resources: []request.AlterConfig{{
 			Kind: request.TopicResource, Name: "orders",
-			Ops: []request.ConfigOp{{Key: "retention.ms", Op: request.ConfigSet, Value: "500"}, {Key: "local.retention.ms", Op: request.ConfigSet, Value: "500"}},
+			Ops: []request.ConfigOp{
+				{Key: "retention.ms", Op: request.ConfigSet, Value: "500"},
+				{Key: "local.retention.ms", Op: request.ConfigSet, Value: "500"},
+			},
 		}}})
 		b.eventually("an idle topic expires wholly", func() bool {
-			return b.earliest(p, partition.EarliestTimestamp) == p.LogEndOffset() && len(b.keys(manifest.SegmentSuffix)) == 0 && p.Status().LocalBytes == 0
+			return b.earliest(p, partition.EarliestTimestamp) == p.LogEndOffset() &&
+				len(b.keys(manifest.SegmentSuffix)) == 0 && p.Status().LocalBytes == 0
 		})
 		require.Equal(t, cluster.Offset(900), p.LogEndOffset())
 
@@ -409,7 +448,11 @@ func TestTopicDeletedWhileUploading(t *testing.T) {
 		store := faultstore.New(mem.New(), 1)
 		store.Add(faultstore.Rule{Verb: objstore.VerbPut, Delay: 200 * time.Millisecond})
 		b := startBroker(t, disktest.NewCrash(2), store)
-		configs := map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "10000", "local.retention.bytes": "20000"}
+		configs := map[string]string{
+			"remote.storage.enable":  "true",
+			"internal.segment.bytes": "10000",
+			"local.retention.bytes":  "20000",
+		}
 		old := b.create("orders", 2, configs)
 		for n := range int32(2) {
 			b.produce(b.leader(cluster.TopicPartition{Topic: old, Partition: n}), 40, 500)
@@ -441,7 +484,10 @@ func TestFailingStoreThroughARealNode(t *testing.T) {
 			faults.Add(faultstore.Rule{Verb: verb, Probability: 0.1, Class: objstore.ErrUnavailable, AfterEffect: true})
 		}
 		faults.Add(faultstore.Rule{Verb: objstore.VerbGet, Probability: 0.2, CutBody: 5000})
-		guard := objstore.NewGuard(faults, objstore.GuardConfig{BackoffMin: time.Millisecond, BackoffMax: 10 * time.Millisecond})
+		guard := objstore.NewGuard(faults, objstore.GuardConfig{
+			BackoffMin: time.Millisecond,
+			BackoffMax: 10 * time.Millisecond,
+		})
 		b := startBroker(t, disktest.NewCrash(3), guard)
 		id := b.create("orders", 3, map[string]string{
 			"remote.storage.enable":  "true",

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// abortQueueCapacity is the capacity of the queue of multipart uploads to abort. If an upload does not fit, or the broker
-	// crashes, the upload's parts stay in the store until the topic is deleted.
+	// abortQueueCapacity is the capacity of the queue of multipart uploads to abort. If an upload does not fit, or the
+	// broker crashes, the upload's parts stay in the store until the topic is deleted.
 	abortQueueCapacity = 10_000
 	// abortPauseMin is the shortest pause after a failure.
 	abortPauseMin      = 5 * time.Second
@@ -22,7 +22,8 @@ const (
 		"a lifecycle rule that aborts incomplete multipart uploads also removes them"
 )
 
-// abortableUploads selects unfinished multipart uploads that are safe to abort because their segment or topic is deleted (W8).
+// abortableUploads selects unfinished multipart uploads that are safe to abort because their segment or topic is
+// deleted (W8).
 type abortableUploads struct {
 	// prefix is a complete key where possible, because MinIO does not list multipart uploads by a partial key.
 	prefix string
@@ -76,8 +77,8 @@ func (s *Sweeper) Warnings() []string {
 	return []string{abortFailedWarning + ": " + s.parts.lastErr.Error()}
 }
 
-// abortDeadUploads aborts the queued multipart uploads. It runs in its own goroutine, so that denied or hanging abort requests do
-// not delay deletions.
+// abortDeadUploads aborts the queued multipart uploads. It runs in its own goroutine, so that denied or hanging abort
+// requests do not delay deletions.
 func (s *Sweeper) abortDeadUploads() {
 	for {
 		var next abortableUploads

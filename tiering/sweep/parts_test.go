@@ -46,9 +46,19 @@ func (s *uploadsStore) AbortUpload(_ context.Context, u objstore.Upload) error {
 func (w *world) announce(lasts time.Duration) string {
 	layout, tp := w.writer().Layout, w.replicas[0].TP
 	sum, _ := w.catalog.Summary(tp)
-	span := request.SegmentSpan{ID: cluster.NewSegmentID(), Base: sum.RemoteEnd, End: sum.RemoteEnd + 5, Location: layout.Location}
+	span := request.SegmentSpan{
+		ID:       cluster.NewSegmentID(),
+		Base:     sum.RemoteEnd,
+		End:      sum.RemoteEnd + 5,
+		Location: layout.Location,
+	}
 	span.Key = layout.SegmentKey(tp, span.Base, span.ID)
-	_, err := w.catalog.Submit(context.Background(), request.StartSegment{Partition: tp, LeaderEpoch: 1, Span: span, Deadline: time.Now().Add(lasts)})
+	_, err := w.catalog.Submit(context.Background(), request.StartSegment{
+		Partition:   tp,
+		LeaderEpoch: 1,
+		Span:        span,
+		Deadline:    time.Now().Add(lasts),
+	})
 	require.NoError(w.t, err)
 	return span.Key
 }

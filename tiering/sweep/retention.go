@@ -22,12 +22,14 @@ type retentionInput struct {
 	bytes int64
 }
 
-// logStartAfterRetention returns the log start offset after applying retention.ms and retention.bytes to the remote segments. It
-// stops at the first segment that is retained; next is when to check that segment again.
+// logStartAfterRetention returns the log start offset after applying retention.ms and retention.bytes to the remote
+// segments. It stops at the first segment that is retained; next is when to check that segment again.
 //
-// A segment's age comes from its highest timestamp. If that is missing or in the future, the upload time is used instead, so that
-// one bad record cannot block retention forever.
-func logStartAfterRetention(h retentionInput) (start cluster.Offset, futureTimestampCount int, next time.Time, err error) {
+// A segment's age comes from its highest timestamp. If that is missing or in the future, the upload time is used
+// instead, so that one bad record cannot block retention forever.
+func logStartAfterRetention(
+	h retentionInput,
+) (start cluster.Offset, futureTimestampCount int, next time.Time, err error) {
 	start = h.logStart
 	if !h.settings.CleanupPolicy.Delete() {
 		return start, 0, due.Never, nil
@@ -62,8 +64,9 @@ func logStartAfterRetention(h retentionInput) (start cluster.Offset, futureTimes
 	return start, futureTimestampCount, next, nil
 }
 
-// applyRetention applies retention.ms and retention.bytes to a partition's remote segments, and returns when the next segment
-// expires. The broker's local retention handles data that is only on disk, which during an import means the whole log.
+// applyRetention applies retention.ms and retention.bytes to a partition's remote segments, and returns when the next
+// segment expires. The broker's local retention handles data that is only on disk, which during an import means the
+// whole log.
 func (s *Sweeper) applyRetention(ctx context.Context, r Replica) (time.Time, error) {
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)

@@ -94,10 +94,12 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 	return report, err
 }
 
-// CompareStoreWithCatalog is like Scrub but covers only the given prefixes: the layout's root, or partition prefixes. It calls onObject for each
-// object, with whether the catalog knows the object (for a manifest, its partition). If onObject is nil, bad objects are passed
-// to Config.ReportBadObject.
-func (s *Sweeper) CompareStoreWithCatalog(ctx context.Context, layout manifest.Layout, prefixes []string, onObject func(info objstore.Info, named bool)) (ScrubReport, error) {
+// CompareStoreWithCatalog is like Scrub but covers only the given prefixes: the layout's root, or partition prefixes.
+// It calls onObject for each object, with whether the catalog knows the object (for a manifest, its partition). If
+// onObject is nil, bad objects are passed to Config.ReportBadObject.
+func (s *Sweeper) CompareStoreWithCatalog(
+	ctx context.Context, layout manifest.Layout, prefixes []string, onObject func(info objstore.Info, named bool),
+) (ScrubReport, error) {
 	report := ScrubReport{At: s.cfg.Now()}
 	c := &scrubComparison{s: s, layout: layout, report: &report, seen: make(map[cluster.TopicPartition]bool)}
 	if onObject == nil {
@@ -138,7 +140,8 @@ func (s *Sweeper) CompareStoreWithCatalog(ctx context.Context, layout manifest.L
 	}
 	// Also check the catalog's partitions that had no objects at all in the listing.
 	for tp := range s.cfg.Catalog.Partitions() {
-		if !c.seen[tp] && (slices.Contains(prefixes, layout.Root()) || slices.Contains(prefixes, layout.PartitionPrefix(tp))) {
+		if !c.seen[tp] &&
+			(slices.Contains(prefixes, layout.Root()) || slices.Contains(prefixes, layout.PartitionPrefix(tp))) {
 			if err := c.switchPartition(ctx, tp, true); err != nil {
 				return ScrubReport{}, err
 			}

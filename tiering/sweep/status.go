@@ -45,7 +45,8 @@ func (s *Sweeper) Status() Status {
 	}
 	for _, d := range s.cfg.Catalog.DeletedTopics() {
 		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
-		if withheld != nil && st.LastErrors[deletion] == "" { // without the claim no deletion is attempted (W7), so report why
+		// without the claim no deletion is attempted (W7), so report why
+		if withheld != nil && st.LastErrors[deletion] == "" {
 			st.LastErrors[deletion] = withheld.Error()
 		}
 	}
@@ -56,21 +57,42 @@ func (s *Sweeper) Status() Status {
 // Collectors returns the metrics for the caller to register.
 func (s *Sweeper) Collectors() []prometheus.Collector {
 	counter := func(name, help string, v *atomic.Int64) prometheus.Collector {
-		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(v.Load()) })
+		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 {
+			return float64(v.Load())
+		})
 	}
 	gauge := func(name, help string, f func(Status) int64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(f(s.Status())) })
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
+			return float64(f(s.Status()))
+		})
 	}
 	c := &s.counts
 	return []prometheus.Collector{
 		counter("strandline_remote_objects_deleted_total", "Segment objects deleted from the store.", &c.deleted),
-		counter("strandline_remote_sweep_failures_total", "Rounds of retention or deletion that failed for a partition, or because the claim to the store cannot be renewed.", &c.failures),
+		counter(
+			"strandline_remote_sweep_failures_total",
+			"Rounds of retention or deletion that failed for a partition, or because the claim to the store cannot be renewed.",
+			&c.failures,
+		),
 		counter("strandline_remote_manifests_total", "Manifests written.", &c.manifests),
 		counter("strandline_remote_manifest_failures_total", "Manifests that could not be written.", &c.manifestFailures),
-		counter("strandline_remote_future_timestamps_total", "Remote segments whose highest timestamp was in the future at a retention check.", &c.futureStamped),
-		gauge("strandline_remote_waiting_objects", "Objects in the store that are not live and wait for deletion.", func(st Status) int64 { return st.WaitingObjects }),
-		gauge("strandline_remote_waiting_bytes", "Bytes of the objects in the store that are not live and wait for deletion.", func(st Status) int64 { return st.WaitingBytes }),
-		gauge("strandline_remote_scrub_orphans", "Unreferenced objects at the last comparison of bucket and catalog.", func(st Status) int64 { return st.LastScrub.Orphans }),
-		gauge("strandline_remote_scrub_missing", "Live segments whose object was missing at the last comparison of bucket and catalog.", func(st Status) int64 { return st.LastScrub.Missing + st.LastScrub.WrongSize }),
+		counter("strandline_remote_future_timestamps_total",
+			"Remote segments whose highest timestamp was in the future at a retention check.", &c.futureStamped),
+		gauge("strandline_remote_waiting_objects", "Objects in the store that are not live and wait for deletion.",
+			func(st Status) int64 { return st.WaitingObjects }),
+		gauge("strandline_remote_waiting_bytes",
+			"Bytes of the objects in the store that are not live and wait for deletion.", func(
+				st Status,
+			) int64 {
+				return st.WaitingBytes
+			}),
+		gauge("strandline_remote_scrub_orphans", "Unreferenced objects at the last comparison of bucket and catalog.",
+			func(st Status) int64 { return st.LastScrub.Orphans }),
+		gauge("strandline_remote_scrub_missing",
+			"Live segments whose object was missing at the last comparison of bucket and catalog.", func(
+				st Status,
+			) int64 {
+				return st.LastScrub.Missing + st.LastScrub.WrongSize
+			}),
 	}
 }

@@ -52,15 +52,15 @@ type Config struct {
 	Image func() *image.Image
 	// Topic finds a topic of the image.
 	Topic func(id cluster.TopicID) (*image.Topic, bool)
-	// Subscribe registers for metadata changes, like watch.Watch.Subscribe. If it is nil, a changed topic config is written to
-	// the manifests only when the catalog next changes.
+	// Subscribe registers for metadata changes, like watch.Watch.Subscribe. If it is nil, a changed topic config is
+	// written to the manifests only when the catalog next changes.
 	Subscribe func(fn func(img *image.Image, d *image.Delta)) (cancel func())
 	// Replica finds a partition that is hosted here.
 	Replica func(cluster.TopicPartition) (Replica, bool)
 	// Due returns a new work queue, to which a partition is added whenever its replica, topic or catalog entry changes.
 	Due func() *due.Queue
-	// Responsible reports whether this is the one broker that currently cleans up deleted topics and runs Scrub. It is called
-	// only when there is such work.
+	// Responsible reports whether this is the one broker that currently cleans up deleted topics and runs Scrub. It is
+	// called only when there is such work.
 	Responsible func() bool
 	// KeepsRecords reports whether a topic's retention must wait for now. It may be nil.
 	KeepsRecords func(cluster.TopicID) bool
@@ -68,8 +68,8 @@ type Config struct {
 	ReportBadObject func(cluster.TopicPartition, catalog.Segment, error)
 	// Clustered reports whether there may be other brokers. Nil: never.
 	Clustered func() bool
-	// Confirm returns nil once the local image and catalog include everything that the controller had committed before the call,
-	// and this broker may modify the store. It is required if Clustered can return true.
+	// Confirm returns nil once the local image and catalog include everything that the controller had committed before
+	// the call, and this broker may modify the store. It is required if Clustered can return true.
 	Confirm   func(ctx context.Context) error
 	ClusterID string
 
@@ -144,7 +144,8 @@ type Sweeper struct {
 	dirty     map[cluster.TopicPartition]bool
 	manifests map[cluster.TopicPartition]*manifestState
 	finals    map[cluster.TopicPartition]time.Time // when each deleted partition's final manifest became durable
-	emptied   map[cluster.TopicID]bool             // deleted topics whose prefixes were emptied while uploads might still arrive
+	// deleted topics whose prefixes were emptied while uploads might still arrive
+	emptied   map[cluster.TopicID]bool
 	lastScrub ScrubReport
 	// manifestErrs holds the partitions whose last manifest could not be written.
 	manifestErrs map[cluster.TopicPartition]error
@@ -228,7 +229,8 @@ func (s *Sweeper) configsChanged(_ *image.Image, d *image.Delta) {
 	for _, t := range d.Topics {
 		if t.New == nil {
 			for i := range t.Old.Partitions {
-				s.toManifest.Add(cluster.TopicPartition{Topic: t.Old.ID, Partition: int32(i)}) // the next round drops the deleted partition's state
+				// the next round drops the deleted partition's state
+				s.toManifest.Add(cluster.TopicPartition{Topic: t.Old.ID, Partition: int32(i)})
 			}
 		}
 		if t.New == nil || !t.Configs {
@@ -293,7 +295,9 @@ func (s *Sweeper) sweepOnce(ctx context.Context) {
 	for _, topic := range deleted {
 		waiting[topic.Topic] = true
 		if sweeps {
-			s.runWithBackoff(topic.Name, cluster.TopicPartition{Topic: topic.Topic, Partition: -1}, func() error { return s.deleteTopic(ctx, topic) })
+			s.runWithBackoff(topic.Name, cluster.TopicPartition{Topic: topic.Topic, Partition: -1}, func() error {
+				return s.deleteTopic(ctx, topic)
+			})
 		}
 	}
 	// Drop the state of deleted topics that no longer await cleanup; another broker may have finished them.
@@ -352,7 +356,8 @@ func (s *Sweeper) runWithBackoff(topic string, tp cluster.TopicPartition, f func
 	s.retries[tp] = p
 	s.counts.failures.Add(1)
 	if p.lastErr == nil || p.lastErr.Error() != err.Error() {
-		s.cfg.Logger.Warn("sweeping failed and is tried again", "topic", topic, "topic_id", tp.Topic, "partition", tp.Partition, "error", err)
+		s.cfg.Logger.Warn("sweeping failed and is tried again",
+			"topic", topic, "topic_id", tp.Topic, "partition", tp.Partition, "error", err)
 	}
 	wait := backoff.Pause(p.failures, backoffMin, backoffMax)
 	p.failures++

@@ -103,7 +103,13 @@ type world struct {
 }
 
 func newWorld(t *testing.T, partitions int) *world {
-	w := &world{t: t, fs: disktest.NewCrash(1), store: &store{Store: mem.New()}, catalog: tiertest.NewCatalog(), uploads: 10 * time.Second}
+	w := &world{
+		t:       t,
+		fs:      disktest.NewCrash(1),
+		store:   &store{Store: mem.New()},
+		catalog: tiertest.NewCatalog(),
+		uploads: 10 * time.Second,
+	}
 	w.topic = &image.Topic{Name: "orders", Configs: map[string]string{"remote.storage.enable": "true"}}
 	for i := range partitions {
 		w.replicas = append(w.replicas, tiertest.NewReplica(w.fs, w.catalog, "orders", int32(i)))
@@ -445,10 +451,20 @@ func TestUnfinishedUploadsAreSwept(t *testing.T) {
 		// An uploader that died after its upload, before it published.
 		layout := w.writer().Layout
 		sum, _ := w.catalog.Summary(r.TP)
-		span := request.SegmentSpan{ID: cluster.NewSegmentID(), Base: sum.RemoteEnd, End: sum.RemoteEnd + 5, Location: layout.Location}
+		span := request.SegmentSpan{
+			ID:       cluster.NewSegmentID(),
+			Base:     sum.RemoteEnd,
+			End:      sum.RemoteEnd + 5,
+			Location: layout.Location,
+		}
 		span.Key = layout.SegmentKey(r.TP, span.Base, span.ID)
 		deadline := time.Now().Add(time.Minute)
-		_, err := w.catalog.Submit(context.Background(), request.StartSegment{Partition: r.TP, LeaderEpoch: 1, Span: span, Deadline: deadline})
+		_, err := w.catalog.Submit(context.Background(), request.StartSegment{
+			Partition:   r.TP,
+			LeaderEpoch: 1,
+			Span:        span,
+			Deadline:    deadline,
+		})
 		require.NoError(t, err)
 		_, err = w.store.Put(context.Background(), span.Key, objstore.NewBytesBody([]byte("half")), objstore.PutOptions{})
 		require.NoError(t, err)
@@ -518,9 +534,19 @@ func TestDeletedTopicLeavesNothing(t *testing.T) {
 		layout := w.writer().Layout
 		tp := w.replicas[0].TP
 		sum, _ := w.catalog.Summary(tp)
-		late := request.SegmentSpan{ID: cluster.NewSegmentID(), Base: sum.RemoteEnd, End: sum.RemoteEnd + 5, Location: layout.Location}
+		late := request.SegmentSpan{
+			ID:       cluster.NewSegmentID(),
+			Base:     sum.RemoteEnd,
+			End:      sum.RemoteEnd + 5,
+			Location: layout.Location,
+		}
 		late.Key = layout.SegmentKey(tp, late.Base, late.ID)
-		_, err := w.catalog.Submit(context.Background(), request.StartSegment{Partition: tp, LeaderEpoch: 1, Span: late, Deadline: time.Now().Add(2 * time.Minute)})
+		_, err := w.catalog.Submit(context.Background(), request.StartSegment{
+			Partition:   tp,
+			LeaderEpoch: 1,
+			Span:        late,
+			Deadline:    time.Now().Add(2 * time.Minute),
+		})
 		require.NoError(t, err)
 
 		down.Store(true)
@@ -536,7 +562,8 @@ func TestDeletedTopicLeavesNothing(t *testing.T) {
 		require.True(t, m.Deleted)
 		require.Equal(t, "orders", m.TopicName)
 		require.Equal(t, w.topic.Configs, m.Configs)
-		_, err = w.store.Store.Put(context.Background(), late.Key, objstore.NewBytesBody([]byte("late")), objstore.PutOptions{})
+		_, err = w.store.Store.Put(context.Background(), late.Key, objstore.NewBytesBody([]byte("late")),
+			objstore.PutOptions{})
 		require.NoError(t, err)
 
 		// Across a restart.
@@ -545,7 +572,8 @@ func TestDeletedTopicLeavesNothing(t *testing.T) {
 		w.pass(40 * time.Second)
 		require.Len(t, w.keys(""), 1, "all is gone but the owner object: %v", w.keys(""))
 		require.Len(t, w.catalog.DeletedTopics(), 1, "what may still arrive is waited for")
-		_, err = w.store.Store.Put(context.Background(), late.Key, objstore.NewBytesBody([]byte("later")), objstore.PutOptions{})
+		_, err = w.store.Store.Put(context.Background(), late.Key, objstore.NewBytesBody([]byte("later")),
+			objstore.PutOptions{})
 		require.NoError(t, err)
 		w.pass(3 * time.Minute)
 		require.Len(t, w.keys(""), 1, "the owner object: %v", w.keys(""))

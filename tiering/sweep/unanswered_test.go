@@ -16,7 +16,14 @@ func TestManifestWithoutAnAnswerIsNotPutAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		faulty := faultstore.New(w.store.Store, 1)
-		failed := faulty.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "*/*/*/0/manifest-*", From: 1, Count: 1, Class: objstore.ErrStalled, AfterEffect: true})
+		failed := faulty.Add(faultstore.Rule{
+			Verb:        objstore.VerbPut,
+			Key:         "*/*/*/0/manifest-*",
+			From:        1,
+			Count:       1,
+			Class:       objstore.ErrStalled,
+			AfterEffect: true,
+		})
 		puts := map[string]int{}
 		w.store.Store, w.store.fail = faulty, func(verb objstore.Verb, key string) error {
 			if verb == objstore.VerbPut && strings.Contains(key, "manifest-") {

@@ -32,7 +32,11 @@ type windowed struct {
 func newWindowed(t *testing.T, storeAhead time.Duration) *windowed {
 	w := &windowed{world: newWorld(t, 1), epoch: 1, needed: map[string]time.Time{}}
 	w.store.ahead = storeAhead
-	w.own = location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "c", Lease: location.LeaseConfig{Interval: time.Second}})
+	w.own = location.NewOwnership(location.OwnershipConfig{
+		Store:     w.store,
+		ClusterID: "c",
+		Lease:     location.LeaseConfig{Interval: time.Second},
+	})
 	w.own.Start()
 	t.Cleanup(func() { require.NoError(t, w.own.Close(t.Context())) })
 	w.cfg.Ownership, w.cfg.RecoveryWindow = w.own, window
@@ -154,7 +158,9 @@ func TestWindowOfRuns(t *testing.T) {
 		writer.RunSegments = 1
 		next := *last
 		next.Sequence++
-		m, err := writer.Write(t.Context(), nil, next, func(cluster.Offset) iter.Seq2[manifest.Segment, error] { return writer.LiveSegments(t.Context(), last) })
+		m, err := writer.Write(t.Context(), nil, next, func(cluster.Offset) iter.Seq2[manifest.Segment, error] {
+			return writer.LiveSegments(t.Context(), last)
+		})
 		require.NoError(t, err)
 		require.Len(t, m.Runs, 2)
 		for i := range 12 {
@@ -176,7 +182,8 @@ func TestWindowPassesADamagedManifest(t *testing.T) {
 		m := w.manifest(w.replicas[0])
 		w.restart()
 		w.watch(5 * time.Second)
-		_, err := w.store.Put(t.Context(), w.writer().Layout.ManifestKey(m.Partition, m.Version), objstore.NewBytesBody([]byte("damage")), objstore.PutOptions{})
+		_, err := w.store.Put(t.Context(), w.writer().Layout.ManifestKey(m.Partition, m.Version),
+			objstore.NewBytesBody([]byte("damage")), objstore.PutOptions{})
 		require.NoError(t, err)
 		for range 6 {
 			w.restart()

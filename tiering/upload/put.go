@@ -14,9 +14,17 @@ import (
 // ErrSlow means that an upload timed out although it was still making progress.
 var ErrSlow = errors.New("the link is too slow for the deadline")
 
-// Put uploads an object within the deadline of ctx; timeout is that deadline's full duration. If the key already holds the
-// same object, from an attempt whose response was lost, Put succeeds. Any other object there gives objstore.ErrExists.
-func Put(ctx context.Context, store objstore.Store, key string, object *segmentobject.Object, options objstore.PutOptions, timeout time.Duration) error {
+// Put uploads an object within the deadline of ctx; timeout is that deadline's full duration. If the key already holds
+// the same object, from an attempt whose response was lost, Put succeeds. Any other object there gives
+// objstore.ErrExists.
+func Put(
+	ctx context.Context,
+	store objstore.Store,
+	key string,
+	object *segmentobject.Object,
+	options objstore.PutOptions,
+	timeout time.Duration,
+) error {
 	body, began := &progressBody{Object: object}, time.Now()
 	_, err := store.Put(ctx, key, body, options)
 	if errors.Is(err, objstore.ErrExists) {
@@ -29,7 +37,8 @@ func Put(ctx context.Context, store objstore.Store, key string, object *segmento
 	}
 	giveUp, _ := ctx.Deadline()
 	halfway := giveUp.Add(-timeout / 2)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && began.Before(halfway) && body.advancedSince(halfway) {
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && began.Before(halfway) &&
+		body.advancedSince(halfway) {
 		return fmt.Errorf("%w of %v: %w", ErrSlow, timeout, err)
 	}
 	return err

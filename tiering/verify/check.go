@@ -28,15 +28,19 @@ func problemOf(err error) Problem {
 		return Missing
 	case errors.Is(err, errWrongSize):
 		return WrongSize
-	case errors.Is(err, segmentobject.ErrCorrupt), errors.Is(err, manifest.ErrCorrupt), errors.Is(err, errOtherObject), errors.Is(err, objstore.ErrTooLarge):
+	case errors.Is(err, segmentobject.ErrCorrupt), errors.Is(err, manifest.ErrCorrupt), errors.Is(err, errOtherObject),
+		errors.Is(err, objstore.ErrTooLarge):
 		return Damaged
-	case errors.Is(err, objstore.ErrArchived), errors.Is(err, objstore.ErrAccess), errors.Is(err, segmentobject.ErrVersion), errors.Is(err, manifest.ErrVersion):
+	case errors.Is(err, objstore.ErrArchived), errors.Is(err, objstore.ErrAccess),
+		errors.Is(err, segmentobject.ErrVersion), errors.Is(err, manifest.ErrVersion):
 		return Unreadable
 	}
 	return ""
 }
 
-func (ve *verification) checkSegment(ctx context.Context, store objstore.Store, tp cluster.TopicPartition, s catalog.Segment) ([]Finding, error) {
+func (ve *verification) checkSegment(
+	ctx context.Context, store objstore.Store, tp cluster.TopicPartition, s catalog.Segment,
+) ([]Finding, error) {
 	failure := readSegment(ctx, store, s)
 	if failure == nil {
 		return nil, nil
@@ -80,8 +84,8 @@ func readSegment(ctx context.Context, store objstore.Store, s catalog.Segment) e
 	return nil
 }
 
-// checkMetadataObject verifies a manifest, a run (an object with part of a manifest's entries) or a backup object. A missing
-// object is not reported, because a newer object may have replaced it. The keys in listed are known to exist.
+// checkMetadataObject verifies a manifest, a run (an object with part of a manifest's entries) or a backup object. A
+// missing object is not reported, because a newer object may have replaced it. The keys in listed are known to exist.
 func (ve *verification) checkMetadataObject(
 	ctx context.Context, store objstore.Store, key string, listed map[string]int64,
 ) ([]Finding, error) {
@@ -112,8 +116,8 @@ func (ve *verification) checkMetadataObject(
 	return nil, err
 }
 
-// checkManifestRuns reports the run objects that manifest m refers to but that are missing from the store. It reports nothing
-// unless m is the partition's latest manifest.
+// checkManifestRuns reports the run objects that manifest m refers to but that are missing from the store. It reports
+// nothing unless m is the partition's latest manifest.
 func (ve *verification) checkManifestRuns(
 	ctx context.Context, key string, m *manifest.Manifest, listed map[string]int64,
 ) (bad []Finding, _ error) {
@@ -132,7 +136,8 @@ func (ve *verification) checkManifestRuns(
 		return nil, nil
 	}
 	stored, err := manifest.Writer{Store: ve.Store, Layout: ve.layout}.List(ctx, m.Partition)
-	if _, exists := ve.Image().TopicByID(m.Partition.Topic); !exists || len(stored) == 0 || stored[len(stored)-1].Key != key {
+	if _, exists := ve.Image().TopicByID(m.Partition.Topic); !exists || len(stored) == 0 ||
+		stored[len(stored)-1].Key != key {
 		return nil, err
 	}
 	return bad, err

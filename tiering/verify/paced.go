@@ -8,7 +8,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// throttledStore wraps the store for reading one object. It applies the verification's rate limits and updates its progress.
+// throttledStore wraps the store for reading one object. It applies the verification's rate limits and updates its
+// progress.
 type throttledStore struct {
 	objstore.Store
 	run *verification

@@ -50,7 +50,11 @@ func TestCappedRunsShareOneRate(t *testing.T) {
 			var reading sync.WaitGroup
 			start := time.Now()
 			for i := range 2 * concurrentVerificationsMax { // each run is asked for twice
-				r, err := s.findOrStartVerification(Request{ID: strconv.FormatBool(capped) + strconv.Itoa(i/2), Capped: capped, Began: func() { began++ }})
+				r, err := s.findOrStartVerification(Request{
+					ID:     strconv.FormatBool(capped) + strconv.Itoa(i/2),
+					Capped: capped,
+					Began:  func() { began++ },
+				})
 				require.NoError(t, err)
 				reading.Go(func() {
 					body, _ := (&throttledStore{Store: zeros{}, run: r}).Get(t.Context(), "", 0, 0)

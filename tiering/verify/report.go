@@ -8,7 +8,8 @@ const Path = "/tier/verify"
 // Problem says what is wrong with an object.
 type Problem string
 
-// The problems that a verification can find. Unknown objects are listed in Report.Unknown, and all others in Report.Bad.
+// The problems that a verification can find. Unknown objects are listed in Report.Unknown, and all others in
+// Report.Bad.
 const (
 	Missing   Problem = "missing"
 	WrongSize Problem = "wrong size"

@@ -70,7 +70,9 @@ func (ve *verification) verify(ctx context.Context) (err error) {
 	for _, t := range ve.Topics {
 		ve.names[t.ID] = t.Name
 	}
-	partitions := slices.DeleteFunc(slices.Collect(ve.Catalog.Partitions()), func(tp cluster.TopicPartition) bool { return ve.names[tp.Topic] == "" })
+	partitions := slices.DeleteFunc(slices.Collect(ve.Catalog.Partitions()), func(tp cluster.TopicPartition) bool {
+		return ve.names[tp.Topic] == ""
+	})
 	for _, tp := range partitions {
 		sum, _ := ve.Catalog.Summary(tp)
 		ve.update(func(p *Progress) { p.TotalBytes += sum.LiveBytes })
@@ -128,8 +130,8 @@ func (ve *verification) checkMetadataObjects(ctx context.Context, readers *errgr
 	}
 }
 
-// recordUnknownObject reports an object that is not in the catalog, unless it was added to the catalog or deleted from the
-// store during the listing.
+// recordUnknownObject reports an object that is not in the catalog, unless it was added to the catalog or deleted from
+// the store during the listing.
 func (ve *verification) recordUnknownObject(ctx context.Context, key string) {
 	tp, _, _ := ve.layout.ParseKey(key)
 	if id, ok := segmentID(key); ok {

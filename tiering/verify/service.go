@@ -23,12 +23,13 @@ const (
 	pollTimeout = 500 * time.Millisecond
 	// idleTimeout is how long after the client's last poll a verification is cancelled and forgotten (Y3).
 	idleTimeout = 30 * time.Second
-	// concurrentVerificationsMax bounds the concurrent verifications. Those with Request.Capped are counted separately, so that
-	// they cannot block the others.
+	// concurrentVerificationsMax bounds the concurrent verifications. Those with Request.Capped are counted separately,
+	// so that they cannot block the others.
 	concurrentVerificationsMax = 4
 	// findingsPerResponse limits the bad objects listed in one poll response, and the unknown objects listed in total.
 	findingsPerResponse = 1000
-	// SharedCapBytesPerSecond is the combined read rate, in bytes per second, of a broker's verifications with Request.Capped.
+	// SharedCapBytesPerSecond is the combined read rate, in bytes per second, of a broker's verifications with
+	// Request.Capped.
 	SharedCapBytesPerSecond = 50 << 20
 )
 
@@ -128,7 +129,8 @@ func (s *Service) StartOrPoll(ctx context.Context, req Request) (Progress, error
 	defer r.mu.Unlock()
 	p := r.progress
 	unseen := p.Bad[min(max(req.Seen, 0), len(p.Bad)):]
-	p.Bad, p.Ended = slices.Clone(unseen[:min(len(unseen), findingsPerResponse)]), p.Ended && len(unseen) <= findingsPerResponse
+	p.Bad, p.Ended = slices.Clone(unseen[:min(len(unseen), findingsPerResponse)]), p.Ended &&
+		len(unseen) <= findingsPerResponse
 	if !p.Ended {
 		p.Unknown = nil
 	}
@@ -145,7 +147,8 @@ func (s *Service) findOrStartVerification(req Request) (*verification, error) {
 		r.idle.Reset(idleTimeout)
 		return r, nil
 	case s.reading[req.Capped] >= concurrentVerificationsMax:
-		return nil, errors.New("too many runs of `strandline tier verify` are under way on this broker; try again later, or ask another broker")
+		return nil, errors.New(
+			"too many runs of `strandline tier verify` are under way on this broker; try again later, or ask another broker")
 	}
 	r := &verification{Config: s.cfg, Request: req, ended: make(chan struct{})}
 	r.progress = Progress{Run: cluster.NewUUID().String(), Report: Report{

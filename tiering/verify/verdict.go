@@ -34,7 +34,8 @@ func (f Finding) toRemoteFinding() remotelog.Finding {
 	}
 }
 
-// result returns the verification's findings for broadcast. Unless complete is true, the result clears no earlier findings.
+// result returns the verification's findings for broadcast. Unless complete is true, the result clears no earlier
+// findings.
 func (ve *verification) result(complete bool) (v remotelog.VerifyResult) {
 	ve.mu.Lock()
 	defer ve.mu.Unlock()
@@ -87,8 +88,8 @@ func (s *Service) recheckLoop() {
 	}
 }
 
-// ConfirmFinding rereads an object that was reported as bad, and reports whether it is still in use and still bad. If not, it
-// clears the finding on all brokers.
+// ConfirmFinding rereads an object that was reported as bad, and reports whether it is still in use and still bad. If
+// not, it clears the finding on all brokers.
 func (s *Service) ConfirmFinding(ctx context.Context, f remotelog.Finding) (bad bool, _ error) {
 	return s.recheckFinding(ctx, &verification{Config: s.cfg}, f)
 }

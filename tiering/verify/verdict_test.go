@@ -18,9 +18,18 @@ import (
 )
 
 func imageWith(t *testing.T, records ...command.Record) *image.Image {
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Records: []command.Record{command.ControllerStarted{Node: 1}}})
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		Records:         []command.Record{command.ControllerStarted{Node: 1}},
+	})
 	require.NoError(t, err)
-	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: 1, Records: records})
+	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		Sequence:        1,
+		Records:         records,
+	})
 	require.NoError(t, err)
 	return img
 }
@@ -28,7 +37,9 @@ func imageWith(t *testing.T, records ...command.Record) *image.Image {
 // Y4
 func TestAVerdictReachesTheBrokersThatAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		img, network := imageWith(t, command.BrokerRegistered{ID: 1}, command.BrokerRegistered{ID: 2}, command.BrokerRegistered{ID: 3}), memnet.New()
+		img := imageWith(t, command.BrokerRegistered{ID: 1}, command.BrokerRegistered{ID: 2},
+			command.BrokerRegistered{ID: 3})
+		network := memnet.New()
 		told := make(chan remotelog.VerifyResult, 2)
 		mesh := func(id cluster.BrokerID) *peer.Mesh {
 			host := network.Host(fmt.Sprint("b", id))
@@ -40,10 +51,11 @@ func TestAVerdictReachesTheBrokersThatAnswer(t *testing.T) {
 			return m
 		}
 		// Broker 2 is down.
-		peer.Handle(mesh(3), "verify.verdict", peer.InterBroker, func(_ context.Context, _ peer.Identity, v remotelog.VerifyResult) (struct{}, error) {
-			told <- v
-			return struct{}{}, nil
-		})
+		peer.Handle(mesh(3), "verify.verdict", peer.InterBroker,
+			func(_ context.Context, _ peer.Identity, v remotelog.VerifyResult) (struct{}, error) {
+				told <- v
+				return struct{}{}, nil
+			})
 		s := NewService(Config{
 			Self:   1,
 			Mesh:   mesh(1),

@@ -52,21 +52,23 @@ type StoredBundle struct {
 type Store interface {
 	// Writable reports whether uploads work. After a failed Put it is false until a health probe succeeds.
 	Writable() bool
-	// Put uploads the parts as one bundle, without retaining the caller's slices. It returns within bucket.write.timeout.ms. This
-	// broker can then read its own Span without a download.
+	// Put uploads the parts as one bundle, without retaining the caller's slices. It returns within
+	// bucket.write.timeout.ms. This broker can then read its own Span without a download.
 	Put(ctx context.Context, parts []Part) (*StoredBundle, error)
 	// Readable reports whether downloads work. After a failed download it is false until a health probe succeeds.
 	Readable() bool
 	// Prefetch starts to download a span, unless it is in memory or on its way. It does not block.
 	Prefetch(s Span)
-	// Read verifies the CRC of the referenced bytes and appends them to dst. Reads of the same span share one download. Read
-	// returns within bucket.write.timeout.ms, and fails at once if the span is not in memory while Readable is false.
+	// Read verifies the CRC of the referenced bytes and appends them to dst. Reads of the same span share one download.
+	// Read returns within bucket.write.timeout.ms, and fails at once if the span is not in memory while Readable is
+	// false.
 	Read(ctx context.Context, dst []byte, r Ref) ([]byte, error)
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Checksum returns the CRC-32C of all bytes of the batches, including the leading header fields that Kafka's batch CRC omits.
+// Checksum returns the CRC-32C of all bytes of the batches, including the leading header fields that Kafka's batch CRC
+// omits.
 func Checksum(records []byte) uint32 { return crc32.Checksum(records, castagnoli) }
 
 // lengthMax bounds the positions and lengths that a reader accepts.

@@ -9,7 +9,8 @@ type Location struct {
 	CRC              uint32
 }
 
-// RefForBroker returns the Ref with which the given broker can read the batches, or false if they lie outside that broker's span.
+// RefForBroker returns the Ref with which the given broker can read the batches, or false if they lie outside that
+// broker's span.
 func (l Location) RefForBroker(reader cluster.BrokerID) (Ref, bool) {
 	s, ok := l.Spans[reader]
 	return Ref{Span: s, Position: l.Position, Length: l.Length, CRC: l.CRC},

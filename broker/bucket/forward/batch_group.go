@@ -52,8 +52,8 @@ func (f *Forwarder) addToGroupLocked(p *PendingWrite, storeWritable bool) {
 	}
 }
 
-// sendWithoutBundleLocked sends a write's records directly to their leaders. To preserve order, the write is queued behind
-// earlier writes of the same connection (B4). It returns the number of bytes that bypassed the object store.
+// sendWithoutBundleLocked sends a write's records directly to their leaders. To preserve order, the write is queued
+// behind earlier writes of the same connection (B4). It returns the number of bytes that bypassed the object store.
 func (f *Forwarder) sendWithoutBundleLocked(p *PendingWrite) (bytes int) {
 	before := p.stream.lastGroup
 	for i := range p.items {
@@ -72,8 +72,8 @@ func (f *Forwarder) sendWithoutBundleLocked(p *PendingWrite) (bytes int) {
 	return bytes
 }
 
-// sealGroupLocked closes the open batch group and starts uploading it as a bundle. The group is sent directly instead if it is
-// too small, the store is failing, or the broker is stopping.
+// sealGroupLocked closes the open batch group and starts uploading it as a bundle. The group is sent directly instead
+// if it is too small, the store is failing, or the broker is stopping.
 func (f *Forwarder) sealGroupLocked() {
 	l := f.openGroup
 	if l == nil {
@@ -103,22 +103,30 @@ func (f *Forwarder) sealGroupLocked() {
 	f.markGroupReadyLocked(l)
 }
 
-// putBundle uploads a bundle, and then tells all brokers that need it to prefetch it, so that their downloads run in parallel.
+// putBundle uploads a bundle, and then tells all brokers that need it to prefetch it, so that their downloads run in
+// parallel.
 func (f *Forwarder) putBundle(l *batchGroup, parts []bundle.Part, items []*pendingBatch) {
 	written, err := f.cfg.Bundles.Put(f.draining, parts)
 	at := make([]bundle.Location, len(parts))
 	if err == nil {
 		for id, span := range written.Spans {
 			if id != f.cfg.Self {
-				_ = f.peerStreams.Call(f.ctx, id, func(b []byte) []byte { return span.AppendTo(append(b, kindPrefetch)) }, ordered.Callbacks{})
+				_ = f.peerStreams.Call(f.ctx, id, func(b []byte) []byte { return span.AppendTo(append(b, kindPrefetch)) },
+					ordered.Callbacks{})
 			}
 		}
 		for i, p := range parts {
-			spans := make(map[cluster.BrokerID]bundle.Span, len(p.Replicas)) // all spans would make each reference grow with the cluster
+			// all spans would make each reference grow with the cluster
+			spans := make(map[cluster.BrokerID]bundle.Span, len(p.Replicas))
 			for _, id := range p.Replicas {
 				spans[id] = written.Spans[id]
 			}
-			at[i] = bundle.Location{Spans: spans, Position: written.Positions[i], Length: len(p.Records), CRC: bundle.Checksum(p.Records)}
+			at[i] = bundle.Location{
+				Spans:    spans,
+				Position: written.Positions[i],
+				Length:   len(p.Records),
+				CRC:      bundle.Checksum(p.Records),
+			}
 			f.metrics.bundled.Add(float64(len(p.Records)))
 		}
 	}
@@ -211,8 +219,8 @@ func (f *Forwarder) sendLocked(leader cluster.BrokerID, items []*pendingBatch) {
 	}
 }
 
-// appendRecords encodes the records of a forwarded produce for a leader that cannot download their bundle. It encodes no
-// records if that produce has already been answered.
+// appendRecords encodes the records of a forwarded produce for a leader that cannot download their bundle. It encodes
+// no records if that produce has already been answered.
 func (f *Forwarder) appendRecords(b []byte, records []Batch, leader cluster.BrokerID) []byte {
 	b = varint.Uint(b, uint64(len(records)))
 	for _, r := range records {
@@ -222,7 +230,8 @@ func (f *Forwarder) appendRecords(b []byte, records []Batch, leader cluster.Brok
 	return b
 }
 
-// unansweredBatches returns the batches of the forwarded produce with the given number, if it still awaits leader's response.
+// unansweredBatches returns the batches of the forwarded produce with the given number, if it still awaits leader's
+// response.
 func (f *Forwarder) unansweredBatches(number uint64, leader cluster.BrokerID) (batches []Batch) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -48,7 +48,8 @@ func (p *forwardedProduce) appendTo(b []byte, sized func(*Batch, int)) []byte {
 		if in := batch.Bundled; in.Spans == nil {
 			b = appendBytes(varint.Bool(b, false), batch.Records)
 		} else {
-			b = varint.Uint(varint.Int(varint.Int(varint.Bool(b, true), int64(in.Position)), int64(in.Length)), uint64(in.CRC))
+			b = varint.Uint(varint.Int(varint.Int(varint.Bool(b, true), int64(in.Position)), int64(in.Length)),
+				uint64(in.CRC))
 		}
 		sized(batch, len(b)-at)
 		at = len(b)
@@ -88,7 +89,12 @@ func readForwardedProduce(in *varint.Reader) *forwardedProduce {
 			b.Records = readBytes(in)
 			continue
 		}
-		if b.Bundled = (bundle.Location{Spans: spans, Position: int(in.Int32()), Length: int(in.Int32()), CRC: in.Uint32()}); b.Bundled.Length < 0 {
+		if b.Bundled = (bundle.Location{
+			Spans:    spans,
+			Position: int(in.Int32()),
+			Length:   int(in.Int32()),
+			CRC:      in.Uint32(),
+		}); b.Bundled.Length < 0 {
 			in.Fail("a negative length")
 		}
 	}
@@ -107,7 +113,13 @@ func appendResults(b []byte, results []Result) []byte {
 func readResults(in *varint.Reader) []Result {
 	results := make([]Result, in.Count(resultBytesMin))
 	for i := range results {
-		results[i] = Result{Code: in.Int16(), Message: readNullableString(in), BaseOffset: in.Int(), LogAppendTime: in.Int(), LogStartOffset: in.Int()}
+		results[i] = Result{
+			Code:           in.Int16(),
+			Message:        readNullableString(in),
+			BaseOffset:     in.Int(),
+			LogAppendTime:  in.Int(),
+			LogStartOffset: in.Int(),
+		}
 	}
 	if in.Failed() {
 		return nil

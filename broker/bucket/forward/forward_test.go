@@ -66,7 +66,8 @@ func TestSlowPutsAndDownloadsKeepTheOrder(t *testing.T) {
 		require.NoError(w, outcome(last).Err)
 		require.NoError(w, outcome(other).Err)
 		require.Contains(w, w.log(1), "other@2")
-		require.Equal(w, []string{"a@2", "b@2", "direct@2"}, slices.DeleteFunc(w.log(1), func(name string) bool { return name == "other@2" }))
+		require.Equal(w, []string{"a@2", "b@2", "direct@2"},
+			slices.DeleteFunc(w.log(1), func(name string) bool { return name == "other@2" }))
 	})
 }
 
@@ -210,19 +211,20 @@ func TestAClosedConnectionDropsItsUnsentBatchesUnlessNoAckIsDue(t *testing.T) {
 }
 
 func TestAFullBufferPausesTheProducer(t *testing.T) {
-	bubble(t, options{settings: func(s *config.Bucket) { s.BufferBytes = 4 * (batchBytes + batchOverhead) }}, func(w *world) {
-		began, l := time.Now(), w.stream(1)
-		w.write(l, "a", 1, 2)
-		conn, end := context.WithTimeout(w.Context(), linger/2)
-		defer end()
-		_, err := w.brokers[1].Open(conn).Submit(request("gone", 1), oneBatch)
-		require.ErrorIs(w, err, context.DeadlineExceeded)
-		large := w.write(l, "larger than the buffer", 0, 1, 2)
-		require.Equal(w, linger, time.Since(began))
-		require.NoError(w, outcome(large).Err)
-		require.EqualValues(w, 2, w.paused.Load())
-		w.empty()
-	})
+	bubble(t, options{settings: func(s *config.Bucket) { s.BufferBytes = 4 * (batchBytes + batchOverhead) }},
+		func(w *world) {
+			began, l := time.Now(), w.stream(1)
+			w.write(l, "a", 1, 2)
+			conn, end := context.WithTimeout(w.Context(), linger/2)
+			defer end()
+			_, err := w.brokers[1].Open(conn).Submit(request("gone", 1), oneBatch)
+			require.ErrorIs(w, err, context.DeadlineExceeded)
+			large := w.write(l, "larger than the buffer", 0, 1, 2)
+			require.Equal(w, linger, time.Since(began))
+			require.NoError(w, outcome(large).Err)
+			require.EqualValues(w, 2, w.paused.Load())
+			w.empty()
+		})
 }
 
 func TestAStopWaitsForNoPut(t *testing.T) {
@@ -243,40 +245,43 @@ func TestAStopWaitsForNoPut(t *testing.T) {
 
 func TestNoFaultOfTheStoreFailsOrReordersAWrite(t *testing.T) {
 	for seed := range uint64(20) {
-		bubble(t, options{settings: func(s *config.Bucket) { s.MinBytes, s.BufferBytes = 2*batchBytes, 40*batchBytes }}, func(w *world) {
-			var mu sync.Mutex
-			random := rand.New(rand.NewPCG(seed, 0))
-			draw := func(n int) int {
-				mu.Lock()
-				defer mu.Unlock()
-				return random.IntN(n)
-			}
-			fault := func(context.Context) error {
-				<-time.After(time.Duration(draw(900)) * time.Millisecond)
-				return []error{nil, nil, errStore}[draw(3)]
-			}
-			w.store.OnPut, w.store.OnRead = fault, fault
-			l, logs := w.stream(1), map[int32][]string{}
-			var writes []*PendingWrite
-			for i := range 100 {
-				n := int32(draw(3))
-				w.store.Unwritable.Store(draw(10) == 0)
-				writes, logs[n] = append(writes, w.write(l, fmt.Sprint(i), n)), append(logs[n], fmt.Sprint(i, "@", n+1))
-				pass(time.Duration(draw(200)) * time.Millisecond)
-			}
-			for _, p := range writes {
-				require.False(w, outcome(p).failed(), "seed %d", seed)
-			}
-			for n, log := range logs {
-				w.expect(n, log...)
-			}
-			w.empty()
-		})
+		bubble(t, options{settings: func(s *config.Bucket) { s.MinBytes, s.BufferBytes = 2*batchBytes, 40*batchBytes }},
+			func(w *world) {
+				var mu sync.Mutex
+				random := rand.New(rand.NewPCG(seed, 0))
+				draw := func(n int) int {
+					mu.Lock()
+					defer mu.Unlock()
+					return random.IntN(n)
+				}
+				fault := func(context.Context) error {
+					<-time.After(time.Duration(draw(900)) * time.Millisecond)
+					return []error{nil, nil, errStore}[draw(3)]
+				}
+				w.store.OnPut, w.store.OnRead = fault, fault
+				l, logs := w.stream(1), map[int32][]string{}
+				var writes []*PendingWrite
+				for i := range 100 {
+					n := int32(draw(3))
+					w.store.Unwritable.Store(draw(10) == 0)
+					writes, logs[n] = append(writes, w.write(l, fmt.Sprint(i), n)), append(logs[n], fmt.Sprint(i, "@", n+1))
+					pass(time.Duration(draw(200)) * time.Millisecond)
+				}
+				for _, p := range writes {
+					require.False(w, outcome(p).failed(), "seed %d", seed)
+				}
+				for n, log := range logs {
+					w.expect(n, log...)
+				}
+				w.empty()
+			})
 	}
 }
 
 func example() *forwardedProduce {
-	spans := map[cluster.BrokerID]bundle.Span{2: {Bundle: bundle.ID{Minute: 1, Broker: 2, Incarnation: 3, Number: 4}, Position: 5, Length: 60}}
+	spans := map[cluster.BrokerID]bundle.Span{
+		2: {Bundle: bundle.ID{Minute: 1, Broker: 2, Incarnation: 3, Number: 4}, Position: 5, Length: 60},
+	}
 	return &forwardedProduce{
 		number: 1,
 		stream: 2,
@@ -286,8 +291,15 @@ func example() *forwardedProduce {
 			Timeout:         4 * time.Millisecond,
 			TransactionalID: new("x"),
 			Batches: []Batch{
-				{TP: tp(1), Records: []byte("r"), Forwarded: partition.Forwarded{Arrival: partition.ArrivalPosition{End: 6, LastEpoch: 7}}},
-				{TP: tp(2), Forwarded: partition.Forwarded{Bundled: bundle.Location{Spans: spans, Position: 8, Length: 9, CRC: 10}}},
+				{
+					TP:        tp(1),
+					Records:   []byte("r"),
+					Forwarded: partition.Forwarded{Arrival: partition.ArrivalPosition{End: 6, LastEpoch: 7}},
+				},
+				{
+					TP:        tp(2),
+					Forwarded: partition.Forwarded{Bundled: bundle.Location{Spans: spans, Position: 8, Length: 9, CRC: 10}},
+				},
 			},
 		},
 	}
@@ -299,7 +311,8 @@ func unsized(*Batch, int) {}
 func TestBytes(t *testing.T) {
 	const id = "09000000000000000000000000000000"
 	call := example().appendTo(nil, unsized)
-	require.Equal(t, "010102060108010178"+"010402040304053c"+"02"+id+"020c0e000172"+id+"0400000110120a", hex.EncodeToString(call))
+	require.Equal(t, "010102060108010178"+"010402040304053c"+"02"+id+"020c0e000172"+id+"0400000110120a",
+		hex.EncodeToString(call))
 	require.Equal(t, example(), readForwardedProduce(varint.NewReader(call[1:])))
 
 	results := []Result{{Code: 1, Message: new("m"), BaseOffset: 2, LogAppendTime: -1, LogStartOffset: 3}}

@@ -46,8 +46,8 @@ type Config struct {
 	Logger          *slog.Logger
 }
 
-// Forwarder forwards produced batches of bucket topics to their leaders, and appends the batches that other brokers forward to
-// this broker. It is safe for concurrent use.
+// Forwarder forwards produced batches of bucket topics to their leaders, and appends the batches that other brokers
+// forward to this broker. It is safe for concurrent use.
 type Forwarder struct {
 	cfg         Config
 	ctx         context.Context // ends with Close
@@ -90,7 +90,8 @@ func New(cfg Config) *Forwarder {
 	return f
 }
 
-// maxPendingWriteBytes returns the memory limit for unanswered writes: half of bucket.write.buffer.bytes. Downloads use the other half.
+// maxPendingWriteBytes returns the memory limit for unanswered writes: half of bucket.write.buffer.bytes. Downloads use
+// the other half.
 func (f *Forwarder) maxPendingWriteBytes() int64 { return int64(f.cfg.Settings.BufferBytes / 2) }
 
 // Serve starts accepting the writes that other brokers forward. sessions must return a new Session on each call.
@@ -99,7 +100,8 @@ func (f *Forwarder) Serve(sessions func() Session) {
 	f.peerStreams.Listen()
 }
 
-// BrokersChanged closes the streams to brokers that were removed or have restarted, so that writes sent to them fail at once.
+// BrokersChanged closes the streams to brokers that were removed or have restarted, so that writes sent to them fail at
+// once.
 func (f *Forwarder) BrokersChanged(d *image.Delta) {
 	for _, b := range d.Brokers {
 		if b.Old != nil && (b.New == nil || b.New.Epoch != b.Old.Epoch) {
@@ -108,8 +110,8 @@ func (f *Forwarder) BrokersChanged(d *image.Delta) {
 	}
 }
 
-// Drain prepares for shutdown by making all writes bypass the object store. It returns when the writes received so far have been
-// answered, or when ctx ends.
+// Drain prepares for shutdown by making all writes bypass the object store. It returns when the writes received so far
+// have been answered, or when ctx ends.
 func (f *Forwarder) Drain(ctx context.Context) {
 	f.startDrain()
 	f.mu.Lock()
@@ -176,7 +178,8 @@ func DescribeMetrics(reg prometheus.Registerer) { newMetrics(reg) }
 func newMetrics(reg prometheus.Registerer) metrics {
 	m := metrics{
 		bundled: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "strandline_bucket_bundled_bytes_total", Help: "Bytes of bucket topics that this broker received and wrote into bundles.",
+			Name: "strandline_bucket_bundled_bytes_total",
+			Help: "Bytes of bucket topics that this broker received and wrote into bundles.",
 		}),
 		direct: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "strandline_bucket_direct_bytes_total",

@@ -10,9 +10,9 @@ import (
 	"strandline/internal/varint"
 )
 
-// leaderInbox serves the produce requests that one broker forwards to this leader. It downloads their records concurrently. A
-// request is appended once the earlier requests for its partitions have been downloaded, and the earlier requests of the same
-// client connection have been appended.
+// leaderInbox serves the produce requests that one broker forwards to this leader. It downloads their records
+// concurrently. A request is appended once the earlier requests for its partitions have been downloaded, and the
+// earlier requests of the same client connection have been appended.
 type leaderInbox struct {
 	f        *Forwarder
 	ctx      context.Context // ends with the connection from the forwarding broker
@@ -23,7 +23,8 @@ type leaderInbox struct {
 	streams map[uint64]*produceProgress                 // the latest unanswered produce of each client Stream
 }
 
-// produceProgress tracks a forwarded produce so that later requests can wait for it. Each channel closes when its step is done.
+// produceProgress tracks a forwarded produce so that later requests can wait for it. Each channel closes when its step
+// is done.
 type produceProgress struct {
 	session                    Session
 	partitions                 []cluster.TopicPartition
@@ -31,7 +32,13 @@ type produceProgress struct {
 }
 
 func (f *Forwarder) newInbox(ctx context.Context, receiver cluster.BrokerID) *leaderInbox {
-	return &leaderInbox{f: f, ctx: ctx, receiver: receiver, last: map[cluster.TopicPartition]*produceProgress{}, streams: map[uint64]*produceProgress{}}
+	return &leaderInbox{
+		f:        f,
+		ctx:      ctx,
+		receiver: receiver,
+		last:     map[cluster.TopicPartition]*produceProgress{},
+		streams:  map[uint64]*produceProgress{},
+	}
 }
 
 func (l *leaderInbox) serve(in *varint.Reader, reply func(ordered.BodyAppender)) {
@@ -129,20 +136,22 @@ func (l *leaderInbox) download(p *forwardedProduce) bool {
 	return true
 }
 
-// fetchRecordsFromForwarder fetches a forwarded produce's records from the forwarding broker instead of the object store.
+// fetchRecordsFromForwarder fetches a forwarded produce's records from the forwarding broker instead of the object
+// store.
 func (l *leaderInbox) fetchRecordsFromForwarder(p *forwardedProduce) bool {
 	got := make(chan [][]byte, 1)
-	if l.f.peerStreams.Call(l.ctx, l.receiver, func(b []byte) []byte { return varint.Uint(append(b, kindRecords), p.number) }, ordered.Callbacks{
-		Fail: func() { got <- nil },
-		Reply: func(in *varint.Reader) bool {
-			records := make([][]byte, in.Count(1))
-			for i := range records {
-				records[i] = readBytes(in)
-			}
-			got <- records
-			return true
-		},
-	}) != nil {
+	if l.f.peerStreams.Call(l.ctx, l.receiver,
+		func(b []byte) []byte { return varint.Uint(append(b, kindRecords), p.number) }, ordered.Callbacks{
+			Fail: func() { got <- nil },
+			Reply: func(in *varint.Reader) bool {
+				records := make([][]byte, in.Count(1))
+				for i := range records {
+					records[i] = readBytes(in)
+				}
+				got <- records
+				return true
+			},
+		}) != nil {
 		return false
 	}
 	var records [][]byte

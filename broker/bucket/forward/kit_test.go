@@ -98,7 +98,12 @@ func bubble(t *testing.T, o options, run func(w *world)) {
 			defer f.Close()
 			w.brokers[id] = f
 		}
-		w.apply(command.TopicCreated{ID: topic, Name: "t", Partitions: 3, Configs: map[string]string{config.WritePathKey: config.WritePathBucket}}, added)
+		w.apply(command.TopicCreated{
+			ID:         topic,
+			Name:       "t",
+			Partitions: 3,
+			Configs:    map[string]string{config.WritePathKey: config.WritePathBucket},
+		}, added)
 		run(w)
 	})
 }

@@ -3,21 +3,21 @@ package forward
 import "time"
 
 const (
-	// periodMin is the minimum duration of a throughput sample while a connection writes through the object store. directPeriod
-	// is the same while it bypasses the store.
+	// periodMin is the minimum duration of a throughput sample while a connection writes through the object store.
+	// directPeriod is the same while it bypasses the store.
 	periodMin, directPeriod = 500 * time.Millisecond, 2 * time.Second
-	// trialEvery is how often a connection that is limited by store latency briefly bypasses the store, to test whether its
-	// producer has a backlog. It is half of the Java producer's default delivery timeout.
+	// trialEvery is how often a connection that is limited by store latency briefly bypasses the store, to test whether
+	// its producer has a backlog. It is half of the Java producer's default delivery timeout.
 	trialEvery = time.Minute
-	// tunedBytesPerSecond is the throughput above which a producer with large batches is fast enough through the store. At this
-	// rate, a Java producer's default buffer drains in about 30 seconds.
+	// tunedBytesPerSecond is the throughput above which a producer with large batches is fast enough through the store.
+	// At this rate, a Java producer's default buffer drains in about 30 seconds.
 	tunedBytesPerSecond = 1 << 20
-	// A producer that falls more than backlogMin behind triggers a trial of bypassing the store, at any throughput. A producer
-	// with large batches may fall up to backlogMax behind, which takes a larger buffer than Java's default.
+	// A producer that falls more than backlogMin behind triggers a trial of bypassing the store, at any throughput. A
+	// producer with large batches may fall up to backlogMax behind, which takes a larger buffer than Java's default.
 	backlogMin, backlogMax = 2 * time.Second, 45 * time.Second
 
-	// Thresholds for switching routes, as multiples of the connection's throughput through the store. Even without a backlog, a
-	// bypass trial reaches about 1.5, because the client sends what it buffered during its last wait.
+	// Thresholds for switching routes, as multiples of the connection's throughput through the store. Even without a
+	// backlog, a bypass trial reaches about 1.5, because the client sends what it buffered during its last wait.
 	gainToGoDirect, gainToStayDirect, growthToTryAgain = 3, 1.25, 1.5
 )
 
@@ -39,8 +39,8 @@ const (
 )
 
 // routeChooser decides whether a connection's writes should bypass the object store because its latency limits their
-// throughput. A client that is usually at its in-flight limit may be falling behind, or may just be building larger batches.
-// The protocol does not tell which, so routeChooser briefly bypasses the store and compares the rates.
+// throughput. A client that is usually at its in-flight limit may be falling behind, or may just be building larger
+// batches. The protocol does not tell which, so routeChooser briefly bypasses the store and compares the rates.
 type routeChooser struct {
 	route    route
 	inFlight int
@@ -51,9 +51,9 @@ type routeChooser struct {
 	// quietRate is the rate, in records per second, at which the last trial of bypassing the store found no backlog.
 	quietRate float64
 	nextTrial time.Time
-	// These fields estimate how far the producer is behind. They use only changes in record age, because clocks differ. leastAge
-	// is the lowest record age since the producer last kept up, backlog is the growth in age since then, and triedBacklog is the
-	// backlog at the last trial in which bypassing the store was no faster.
+	// These fields estimate how far the producer is behind. They use only changes in record age, because clocks differ.
+	// leastAge is the lowest record age since the producer last kept up, backlog is the growth in age since then, and
+	// triedBacklog is the backlog at the last trial in which bypassing the store was no faster.
 	leastAge, backlog, triedBacklog time.Duration
 }
 
@@ -68,7 +68,8 @@ type rateSample struct {
 	// largeBytes is the total size of the requests that had RequestSize.Large set.
 	largeBytes              int
 	largestBatch, lastBatch int
-	// fullBatches counts consecutive requests with full batches. It resets when two successive batches would have fit into one.
+	// fullBatches counts consecutive requests with full batches. It resets when two successive batches would have fit
+	// into one.
 	fullBatches int
 }
 
@@ -84,7 +85,8 @@ func (r *routeChooser) recordResponses(now time.Time, n int) {
 	r.inFlight, r.changed = r.inFlight-n, now
 }
 
-// recordRequest adds a request to the current sample, and returns whether it goes through the object store or bypasses it.
+// recordRequest adds a request to the current sample, and returns whether it goes through the object store or bypasses
+// it.
 func (r *routeChooser) recordRequest(now time.Time, s RequestSize) route {
 	m := &r.period
 	if m.began.IsZero() {
@@ -141,14 +143,17 @@ func (r *routeChooser) nextRoute(now time.Time, recordAge time.Duration) route {
 		r.stored, r.backlog = *m, recordAge-r.leastAge
 	}
 	switch {
-	case r.backlog <= backlogMax && float64(m.largeBytes/m.requests*r.stored.requests) >= tunedBytesPerSecond*r.stored.lasted.Seconds():
+	case r.backlog <= backlogMax &&
+		float64(m.largeBytes/m.requests*r.stored.requests) >= tunedBytesPerSecond*r.stored.lasted.Seconds():
 		// Use the store: with requests this large, the producer gets enough throughput despite the store's latency.
 	case r.route == routeStore:
-		suspect := (m.fullBatches > m.window && m.rate() > growthToTryAgain*r.quietRate) || r.backlog > max(backlogMin, 2*r.triedBacklog)
+		suspect := (m.fullBatches > m.window && m.rate() > growthToTryAgain*r.quietRate) ||
+			r.backlog > max(backlogMin, 2*r.triedBacklog)
 		if m.mostlyAtInFlightLimit() && (suspect || !now.Before(r.nextTrial)) {
 			return routeDirectTrial
 		}
-	case r.route == routeDirectTrial && r.directIsFaster(), r.route == routeDirect && m.rate() > gainToStayDirect*r.stored.rate():
+	case r.route == routeDirectTrial && r.directIsFaster(), r.route == routeDirect &&
+		m.rate() > gainToStayDirect*r.stored.rate():
 		r.quietRate = 0
 		return routeDirect
 	case m.mostlyAtInFlightLimit(): // blocked even without the store: the leader is slow, so the sample is inconclusive

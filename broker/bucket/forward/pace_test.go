@@ -25,7 +25,9 @@ const javaBuffer = 32_000
 func steady(n int) func(int) int { return func(int) int { return n } }
 
 // run plays five minutes. A bundle closes each 250 ms and takes storeMs more; a direct write takes 2 ms.
-func (pr producer) run(seed uint64, storeMs, bufferRecords int) (directShare float64, longestWait time.Duration, last route) {
+func (pr producer) run(
+	seed uint64, storeMs, bufferRecords int,
+) (directShare float64, longestWait time.Duration, last route) {
 	var (
 		p               routeChooser
 		buffer, answers []int // the times of unsent records, and of the coming answers
@@ -42,7 +44,9 @@ func (pr producer) run(seed uint64, storeMs, bufferRecords int) (directShare flo
 		}
 		for len(answers) < pr.window && len(buffer) > 0 && (len(buffer) >= pr.batchRecords || ms-buffer[0] >= pr.lingerMs) {
 			n, answer := min(len(buffer), pr.batchRecords), (ms/250+1)*250+storeMs
-			if last = p.recordRequest(now, RequestSize{n, 1000 * n, 1000 * n, traffic.IsLargeBatch(1000*n, n), time.UnixMilli(int64(buffer[n-1])).Add(time.Hour)}); last != routeStore {
+			if last = p.recordRequest(now, RequestSize{
+				n, 1000 * n, 1000 * n, traffic.IsLargeBatch(1000*n, n), time.UnixMilli(int64(buffer[n-1])).Add(time.Hour),
+			}); last != routeStore {
 				direct, answer = direct+n, ms+2
 			}
 			longestWait = max(longestWait, time.Duration(answer-buffer[0])*time.Millisecond)
@@ -86,7 +90,8 @@ func TestTunedAndQuietProducersStayInTheStore(t *testing.T) {
 }
 
 func TestATrialThatCameTooEarlyIsRepeatedSoon(t *testing.T) {
-	_, wait, last := producer{5, 16, 5, func(second int) int { return 230 + 5000*min(second/4, 1) }}.run(0, 200, javaBuffer)
+	_, wait, last := producer{5, 16, 5, func(second int) int { return 230 + 5000*min(second/4, 1) }}.run(0,
+		200, javaBuffer)
 	require.Less(t, wait, 5*time.Second)
 	require.Equal(t, routeDirect, last)
 }
@@ -110,7 +115,8 @@ func TestAFewLargeRecordsDoNotMakeAProducerTuned(t *testing.T) {
 }
 
 func TestAProducerReturnsToTheStoreAfterItsBurst(t *testing.T) {
-	share, _, last := producer{5, 16, 5, func(second int) int { return 50 + 1000*(1-min(second/15, 1)) }}.run(0, 200, javaBuffer)
+	share, _, last := producer{5, 16, 5, func(second int) int { return 50 + 1000*(1-min(second/15, 1)) }}.run(0,
+		200, javaBuffer)
 	require.InDelta(t, 0.53, share, 0.04)
 	require.Equal(t, routeStore, last)
 }
@@ -119,7 +125,10 @@ func TestNoRecordWaitsUntilItExpires(t *testing.T) {
 	for seed := range uint64(40) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		before, after, at := 1<<random.IntN(10), 1<<random.IntN(13), random.IntN(100)
-		c := producer{1 + 4*random.IntN(2), 16 << random.IntN(7), 5, func(second int) int { return before + after*min(second/(at+1), 1) }}
+		c := producer{
+			1 + 4*random.IntN(2), 16 << random.IntN(7), 5,
+			func(second int) int { return before + after*min(second/(at+1), 1) },
+		}
 		_, wait, _ := c.run(seed, 50<<random.IntN(6), javaBuffer<<(5*(seed%2)))
 		require.Less(t, wait, 70*time.Second, "seed %d", seed)
 	}

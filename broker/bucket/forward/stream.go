@@ -8,7 +8,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// responseTimeoutMargin is the extra time that a write waits for its leader, on top of the linger, store and request timeouts.
+// responseTimeoutMargin is the extra time that a write waits for its leader, on top of the linger, store and request
+// timeouts.
 const responseTimeoutMargin = 2 * time.Second
 
 // Stream holds the unanswered writes of one client connection.
@@ -21,8 +22,8 @@ type Stream struct {
 	open map[cluster.TopicPartition][]*pendingBatch // oldest first
 	lost bool
 	pace routeChooser
-	// newest is the latest write, or nil once it is answered. lastGroup is the latest batch group that contains a write of this
-	// stream, or nil once that group is sent.
+	// newest is the latest write, or nil once it is answered. lastGroup is the latest batch group that contains a write
+	// of this stream, or nil once that group is sent.
 	newest    *PendingWrite
 	lastGroup *batchGroup
 }
@@ -58,11 +59,17 @@ func (f *Forwarder) Open(connCtx context.Context) *Stream {
 	return &Stream{f: f, number: f.numbers.Add(1), ctx: connCtx, open: map[cluster.TopicPartition][]*pendingBatch{}}
 }
 
-// Submit queues w for forwarding and takes ownership of it. w must have at least one batch. Submit blocks while the write buffer
-// is full, and fails only if the connection closes meanwhile.
+// Submit queues w for forwarding and takes ownership of it. w must have at least one batch. Submit blocks while the
+// write buffer is full, and fails only if the connection closes meanwhile.
 func (s *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
 	f, img := s.f, s.f.cfg.Image()
-	p := &PendingWrite{stream: s, write: w, items: make([]pendingBatch, len(w.Batches)), left: len(w.Batches), done: make(chan struct{})}
+	p := &PendingWrite{
+		stream: s,
+		write:  w,
+		items:  make([]pendingBatch, len(w.Batches)),
+		left:   len(w.Batches),
+		done:   make(chan struct{}),
+	}
 	p.write.Batches = nil
 	for i, b := range w.Batches {
 		p.items[i] = pendingBatch{Batch: b, of: p, leader: cluster.NoBroker}
@@ -102,8 +109,8 @@ func (s *Stream) Submit(w Write, size RequestSize) (*PendingWrite, error) {
 	return p, nil
 }
 
-// CountUnforwarded adds a Produce request that has no forwarded batches to the connection's throughput sample. It counts because
-// responses are sent in order, so the store's latency delays this request too.
+// CountUnforwarded adds a Produce request that has no forwarded batches to the connection's throughput sample. It
+// counts because responses are sent in order, so the store's latency delays this request too.
 func (s *Stream) CountUnforwarded(size RequestSize) {
 	s.f.mu.Lock()
 	defer s.f.mu.Unlock()
@@ -116,8 +123,8 @@ func (s *Stream) CountUnforwarded(size RequestSize) {
 	}
 }
 
-// WaitForPendingBatches blocks until all of the stream's forwarded batches for tp have been answered. Call it before appending to tp directly, to
-// preserve the connection's write order (B4). On a nil Stream it returns at once.
+// WaitForPendingBatches blocks until all of the stream's forwarded batches for tp have been answered. Call it before
+// appending to tp directly, to preserve the connection's write order (B4). On a nil Stream it returns at once.
 func (s *Stream) WaitForPendingBatches(tp cluster.TopicPartition) {
 	for s != nil {
 		s.f.mu.Lock()
@@ -157,15 +164,15 @@ func (p *PendingWrite) expire() {
 	}
 }
 
-// wouldOvertakeEarlierBatch reports whether an earlier batch of the same connection and partition is still pending at a different
-// leader. Sending this batch now could then reorder the two.
+// wouldOvertakeEarlierBatch reports whether an earlier batch of the same connection and partition is still pending at a
+// different leader. Sending this batch now could then reorder the two.
 func (b *pendingBatch) wouldOvertakeEarlierBatch(leader cluster.BrokerID) bool {
 	first := b.of.stream.open[b.TP][0]
 	return first.leader != cluster.NoBroker && first.leader != leader
 }
 
-// finishLocked sets the batch's result, unless it is already set. If the batch failed, the connection's unsent batches for the
-// same partition fail too, to preserve order (B4). Batches submitted afterwards are unaffected.
+// finishLocked sets the batch's result, unless it is already set. If the batch failed, the connection's unsent batches
+// for the same partition fail too, to preserve order (B4). Batches submitted afterwards are unaffected.
 func (b *pendingBatch) finishLocked(r Result) {
 	if b.finished {
 		return
@@ -178,7 +185,8 @@ func (b *pendingBatch) finishLocked(r Result) {
 			later.setResultLocked(Result{Err: ErrNoLeader})
 		}
 	}
-	if l.open[b.TP] = slices.DeleteFunc(l.open[b.TP], func(o *pendingBatch) bool { return o.finished }); len(l.open[b.TP]) == 0 {
+	if l.open[b.TP] = slices.DeleteFunc(l.open[b.TP],
+		func(o *pendingBatch) bool { return o.finished }); len(l.open[b.TP]) == 0 {
 		delete(l.open, b.TP)
 	}
 }

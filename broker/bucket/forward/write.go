@@ -44,13 +44,14 @@ func (r Result) failed() bool { return r.Err != nil || r.Code != 0 }
 
 // Session appends the writes of one client connection on a leader.
 type Session interface {
-	// Append appends the batches without retaining their records, and returns a function that waits for the results. Calls to
-	// Append, and calls to the returned functions, are made in write order. ctx ends when the forwarding broker disconnects.
+	// Append appends the batches without retaining their records, and returns a function that waits for the results.
+	// Calls to Append, and calls to the returned functions, are made in write order. ctx ends when the forwarding broker
+	// disconnects.
 	Append(ctx context.Context, receiver cluster.BrokerID, w Write) (await func() []Result)
 }
 
-// ShouldForward reports whether broker self sends a partition's writes through the Forwarder (B11). A leader whose whole ISR is
-// in one zone has no cross-zone traffic to save, and appends directly.
+// ShouldForward reports whether broker self sends a partition's writes through the Forwarder (B11). A leader whose
+// whole ISR is in one zone has no cross-zone traffic to save, and appends directly.
 func ShouldForward(img *image.Image, t *image.Topic, partitionIndex int32, self cluster.BrokerID) bool {
 	if !t.Bucket() || partitionIndex < 0 || int(partitionIndex) >= len(t.Partitions) {
 		return false

@@ -34,16 +34,16 @@ type caller struct {
 	pending, pendingHeldBack atomic.Int64
 }
 
-// Client counts the traffic of one client request. It stays valid after the request's buffer is released, and is safe for
-// concurrent use. The zero value counts nothing.
+// Client counts the traffic of one client request. It stays valid after the request's buffer is released, and is safe
+// for concurrent use. The zero value counts nothing.
 type Client struct {
 	meter  *Meter
 	reach  Locality
 	caller *caller // set only for a client whose zone is unknown
 }
 
-// Client returns the traffic counter for a request's sender. A zone without brokers is treated as unknown, because it may be an
-// alias of this broker's zone. Only the goroutine that reads the connection may call it.
+// Client returns the traffic counter for a request's sender. A zone without brokers is treated as unknown, because it
+// may be an alias of this broker's zone. Only the goroutine that reads the connection may call it.
 func (m *Meter) Client(c *Conn, zone string, clientID []byte, principal, remote string) Client {
 	switch {
 	case m == nil:
@@ -69,13 +69,16 @@ func (c *Conn) caller(clientID []byte, principal, remote string) *caller {
 		}
 		id := string(clientID)
 		principal = strings.Clone(principal[:min(len(principal), nameMax)])
-		c.last = &caller{Identity: Identity{strings.ToValidUTF8(id, "?"), host, strings.ToValidUTF8(principal, "?")}, rawID: id}
+		c.last = &caller{
+			Identity: Identity{strings.ToValidUTF8(id, "?"), host, strings.ToValidUTF8(principal, "?")},
+			rawID:    id,
+		}
 	}
 	return c.last
 }
 
-// CountLatencyBypass counts bytes of bucket topics that bypassed the object store because its latency was slowing the client. Only
-// the connection's reader may call it.
+// CountLatencyBypass counts bytes of bucket topics that bypassed the object store because its latency was slowing the
+// client. Only the connection's reader may call it.
 func (m *Meter) CountLatencyBypass(c *Conn, clientID []byte, principal, remote string, bytes int) {
 	if m != nil && bytes > 0 {
 		who := c.caller(clientID, principal, remote)
@@ -135,8 +138,8 @@ func (t *clientTable) evictSmallerHalfLocked() {
 	}
 }
 
-// UnknownZoneBytesByClient returns the byte counts of the busiest clients whose zone is unknown. A count may be too low: it restarts from zero if
-// the client was evicted from the table, and it may omit the latest request.
+// UnknownZoneBytesByClient returns the byte counts of the busiest clients whose zone is unknown. A count may be too
+// low: it restarts from zero if the client was evicted from the table, and it may omit the latest request.
 func (m *Meter) UnknownZoneBytesByClient() map[Identity]float64 {
 	if m == nil {
 		return nil
@@ -144,7 +147,8 @@ func (m *Meter) UnknownZoneBytesByClient() map[Identity]float64 {
 	return m.clients.bytes()
 }
 
-// LatencyBypassBytesByClient returns, for the largest clients, the bytes that bypassed the store because of its latency.
+// LatencyBypassBytesByClient returns, for the largest clients, the bytes that bypassed the store because of its
+// latency.
 func (m *Meter) LatencyBypassBytesByClient() map[Identity]float64 {
 	if m == nil {
 		return nil
@@ -162,7 +166,8 @@ func (t *clientTable) bytes() map[Identity]float64 {
 	return clients
 }
 
-// DecayClientWeights halves every client's eviction weight, so that a full table evicts inactive clients before new clients.
+// DecayClientWeights halves every client's eviction weight, so that a full table evicts inactive clients before new
+// clients.
 func (m *Meter) DecayClientWeights() {
 	if m == nil {
 		return

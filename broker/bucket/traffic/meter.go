@@ -18,7 +18,8 @@ const (
 	Consume                  // from a broker to a consumer
 	Replication              // from a leader to a follower
 	Forward                  // from the broker that received a bucket topic's records to the leader
-	Untuned                  // produced bytes that would bypass the store under write.path=bucket; always SameZone, so never billed
+	// produced bytes that would bypass the store under write.path=bucket; always SameZone, so never billed
+	Untuned
 	causeCount
 )
 
@@ -90,8 +91,8 @@ func (m *Meter) add(f Flow, bytes int) {
 	c.(*counters)[f.Cause][f.Reach].Add(int64(bytes))
 }
 
-// Flows returns the non-zero byte counts since startup. The counts of deleted topics are merged under the zero topic id, so
-// that totals never decrease.
+// Flows returns the non-zero byte counts since startup. The counts of deleted topics are merged under the zero topic
+// id, so that totals never decrease.
 func (m *Meter) Flows() map[Flow]float64 {
 	flows := map[Flow]float64{}
 	if m == nil {

@@ -21,11 +21,20 @@ func newMeter(t *testing.T) (m *Meter, apply func(...command.Record)) {
 	img := image.Empty()
 	apply = func(records ...command.Record) {
 		var err error
-		img, _, err = img.Apply(image.Position{Index: img.Index() + 1, Term: 1}, command.Command{Level: 1, Sequence: img.Index(), ControllerEpoch: 1, Records: records})
+		img, _, err = img.Apply(image.Position{Index: img.Index() + 1, Term: 1}, command.Command{
+			Level:           1,
+			Sequence:        img.Index(),
+			ControllerEpoch: 1,
+			Records:         records,
+		})
 		require.NoError(t, err)
 	}
 	apply(command.ControllerStarted{Node: 1}, command.TopicCreated{ID: topic, Name: "t", Partitions: 1},
-		command.PartitionsAdded{Topic: topic, Total: 1, Partitions: []command.NewPartition{{Leader: 1, Replicas: []cluster.BrokerID{1}, ISR: []cluster.BrokerID{1}}}})
+		command.PartitionsAdded{
+			Topic:      topic,
+			Total:      1,
+			Partitions: []command.NewPartition{{Leader: 1, Replicas: []cluster.BrokerID{1}, ISR: []cluster.BrokerID{1}}},
+		})
 	for i, rack := range []string{"a", "a", "b", ""} {
 		apply(command.BrokerRegistered{ID: cluster.BrokerID(i + 1), Rack: rack})
 	}
@@ -141,7 +150,8 @@ func TestWhichProducersWouldGoDirect(t *testing.T) {
 		f, now, got := Forecast{Java: c.java}, time.Unix(1, 0), false
 		for i := range 3 * c.perSecond {
 			now = now.Add(time.Second / time.Duration(c.perSecond))
-			got = f.RecordAndPredictBypass(now, cluster.TopicPartition{Topic: topic, Partition: int32(i % c.partitions)}, c.batchBytes, 10, c.idempotent)
+			got = f.RecordAndPredictBypass(now, cluster.TopicPartition{Topic: topic, Partition: int32(i % c.partitions)},
+				c.batchBytes, 10, c.idempotent)
 		}
 		require.Equal(t, c.want, got, name)
 	}

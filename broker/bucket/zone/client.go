@@ -20,9 +20,12 @@ type Client struct {
 	Steered bool
 }
 
-// LocateClient determines a client's zone from its client id, address and listener, in that order: the first that maps to a broker's rack
-// wins. zone=none in the client id turns off routing by zone, but the address or listener still sets Zone.
-func LocateClient(zones config.Zones, brokers []*image.Broker, clientID string, address netip.Addr, listener string) Client {
+// LocateClient determines a client's zone from its client id, address and listener, in that order: the first that maps
+// to a broker's rack wins. zone=none in the client id turns off routing by zone, but the address or listener still sets
+// Zone.
+func LocateClient(
+	zones config.Zones, brokers []*image.Broker, clientID string, address netip.Addr, listener string,
+) Client {
 	named := zoneFromClientID(clientID, brokers)
 	if named != "" && named != config.NoZone {
 		return Client{Zone: named, Steered: true}
@@ -39,9 +42,9 @@ func LocateClient(zones config.Zones, brokers []*image.Broker, clientID string, 
 	return c
 }
 
-// zoneFromClientID finds the first "zone=NAME" in a client id where NAME is a broker's rack or config.NoZone, and returns NAME,
-// or "". NAME may be followed by any non-alphanumeric character, because Kafka Streams and MirrorMaker add suffixes to client
-// ids. If several names match, the longest wins.
+// zoneFromClientID finds the first "zone=NAME" in a client id where NAME is a broker's rack or config.NoZone, and
+// returns NAME, or "". NAME may be followed by any non-alphanumeric character, because Kafka Streams and MirrorMaker
+// add suffixes to client ids. If several names match, the longest wins.
 func zoneFromClientID(id string, brokers []*image.Broker) string {
 	for from := 0; ; {
 		at := strings.Index(id[from:], zonePrefix)

@@ -7,11 +7,12 @@ import (
 	"strandline/metadata/image"
 )
 
-// AdvertisedLeader returns the broker to advertise as a partition's leader to a client in zone. It returns the real leader if zone is "",
-// if the leader is in that zone, or if no replica in that zone can serve the listener. Leader does not allocate.
+// AdvertisedLeader returns the broker to advertise as a partition's leader to a client in zone. It returns the real
+// leader if zone is "", if the leader is in that zone, or if no replica in that zone can serve the listener. Leader
+// does not allocate.
 //
-// If the zone has several in-sync replicas, rendezvous hashing spreads the partitions among them. When a replica leaves the ISR,
-// only the partitions advertised for that replica move to another broker.
+// If the zone has several in-sync replicas, rendezvous hashing spreads the partitions among them. When a replica leaves
+// the ISR, only the partitions advertised for that replica move to another broker.
 func AdvertisedLeader(img *image.Image, t *image.Topic, partition int32, zone, listener string) cluster.BrokerID {
 	p := t.Partitions[partition]
 	if zone == "" || !t.Bucket() {

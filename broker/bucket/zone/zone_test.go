@@ -20,7 +20,12 @@ var racks = []*image.Broker{{Rack: "a"}, {Rack: "b"}, {Rack: "eu-1"}, {Rack: "eu
 
 func TestOf(t *testing.T) {
 	rules := config.Zones{Listeners: map[string]string{"B": "b", "FAR": "far"}}
-	for network, zone := range map[string]string{"10.0.0.0/8": "a", "10.1.0.0/16": "b", "10.9.0.0/16": "far", "fe80::/64": "eu-1"} {
+	for network, zone := range map[string]string{
+		"10.0.0.0/8":  "a",
+		"10.1.0.0/16": "b",
+		"10.9.0.0/16": "far",
+		"fe80::/64":   "eu-1",
+	} {
 		rules.Networks = append(rules.Networks, config.ZoneNetwork{Zone: zone, Network: netip.MustParsePrefix(network)})
 	}
 	steered := func(zone string) Client { return Client{Zone: zone, Steered: true} }
@@ -86,7 +91,9 @@ type broker struct {
 }
 
 // imageOf returns an image with brokers from id 0 on, and a topic.
-func imageOf(t *testing.T, brokers []broker, path string, partitions []command.NewPartition) (*image.Image, *image.Topic) {
+func imageOf(
+	t *testing.T, brokers []broker, path string, partitions []command.NewPartition,
+) (*image.Image, *image.Topic) {
 	img := image.Empty()
 	apply := func(records ...command.Record) {
 		var err error
@@ -97,12 +104,21 @@ func imageOf(t *testing.T, brokers []broker, path string, partitions []command.N
 	apply(command.ControllerStarted{}, command.ClusterCreated{ClusterID: "c"})
 	for i, b := range brokers {
 		id := cluster.BrokerID(i)
-		apply(command.BrokerRegistered{ID: id, Rack: b.rack, Listeners: []request.Listener{{Name: b.listener, Host: "host.invalid", Port: 1}}})
+		apply(command.BrokerRegistered{
+			ID:        id,
+			Rack:      b.rack,
+			Listeners: []request.Listener{{Name: b.listener, Host: "host.invalid", Port: 1}},
+		})
 		registered, _ := img.Broker(id)
 		apply(command.BrokerState{ID: id, Epoch: registered.Epoch, Fenced: b.fenced, ShuttingDown: b.stopping})
 	}
 	id, count := cluster.TopicID{7, 1}, int32(len(partitions))
-	apply(command.TopicCreated{ID: id, Name: "t", Partitions: count, Configs: map[string]string{config.WritePathKey: path}},
+	apply(command.TopicCreated{
+		ID:         id,
+		Name:       "t",
+		Partitions: count,
+		Configs:    map[string]string{config.WritePathKey: path},
+	},
 		command.PartitionsAdded{Topic: id, Total: count, Partitions: partitions})
 	topic, _ := img.Topic("t")
 	return img, topic
@@ -114,7 +130,10 @@ func TestLeaderInRandomClusters(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		brokers, all := make([]broker, 6), []cluster.BrokerID{0, 1, 2, 3, 4, 5}
 		for i := range brokers {
-			brokers[i] = broker{[]string{"a", "b", ""}[rng.IntN(3)], []string{"L", "L", "L", "M"}[rng.IntN(4)], rng.IntN(6) == 0, rng.IntN(6) == 0}
+			brokers[i] = broker{
+				[]string{"a", "b", ""}[rng.IntN(3)], []string{"L", "L", "L", "M"}[rng.IntN(4)], rng.IntN(6) == 0,
+				rng.IntN(6) == 0,
+			}
 		}
 		rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		p := command.NewPartition{Leader: all[0], Replicas: all[:5], ISR: all[:1+rng.IntN(5)]}
@@ -134,7 +153,9 @@ func TestLeaderInRandomClusters(t *testing.T) {
 		require.Equal(t, got, named(config.WritePathBucket, "a", reversed), "the order of the ISR")
 
 		near := func(id cluster.BrokerID) bool { return brokers[id].rack == "a" && brokers[id].listener == "L" }
-		fit := slices.DeleteFunc(slices.Clone(p.ISR), func(id cluster.BrokerID) bool { return !near(id) || brokers[id].fenced || brokers[id].stopping })
+		fit := slices.DeleteFunc(slices.Clone(p.ISR), func(id cluster.BrokerID) bool {
+			return !near(id) || brokers[id].fenced || brokers[id].stopping
+		})
 		if p.Leader == cluster.NoBroker || brokers[p.Leader].fenced || near(p.Leader) || len(fit) == 0 {
 			require.Equal(t, p.Leader, got, "seed %d", seed)
 		} else {
@@ -147,10 +168,13 @@ func TestLeaderInRandomClusters(t *testing.T) {
 
 func TestReplicasInOneZoneShareThePartitions(t *testing.T) {
 	const count = 600
-	brokers := []broker{{rack: "b", listener: "L"}, {rack: "a", listener: "L"}, {rack: "a", listener: "L"}, {rack: "a", listener: "L"}}
+	brokers := []broker{
+		{rack: "b", listener: "L"}, {rack: "a", listener: "L"}, {rack: "a", listener: "L"}, {rack: "a", listener: "L"},
+	}
 	all := []cluster.BrokerID{0, 1, 2, 3}
 	named := func(isr []cluster.BrokerID) (ids []cluster.BrokerID) {
-		img, topic := imageOf(t, brokers, config.WritePathBucket, slices.Repeat([]command.NewPartition{{Replicas: all, ISR: isr}}, count))
+		img, topic := imageOf(t, brokers, config.WritePathBucket,
+			slices.Repeat([]command.NewPartition{{Replicas: all, ISR: isr}}, count))
 		for i := range int32(count) {
 			ids = append(ids, AdvertisedLeader(img, topic, i, "a", "L"))
 		}

@@ -53,13 +53,14 @@ func (g *Group) CheckUpgradeToConsumerGroup(maxSize int) error {
 	case g.protocolType != group.ConsumerProtocol:
 		return fmt.Errorf("group %q has members that are not consumers: %w", g.id, group.ErrGroupIDNotFound)
 	case len(g.members) > maxSize:
-		return fmt.Errorf("group %q has %d members, more than %d: %w", g.id, len(g.members), maxSize, group.ErrGroupIDNotFound)
+		return fmt.Errorf("group %q has %d members, more than %d: %w",
+			g.id, len(g.members), maxSize, group.ErrGroupIDNotFound)
 	}
 	return nil
 }
 
-// Upgrade marks the classic group as dead when a KIP-848 group replaces it. It deletes the group's record, and tells waiting
-// members to rejoin with ErrRebalanceInProgress.
+// Upgrade marks the classic group as dead when a KIP-848 group replaces it. It deletes the group's record, and tells
+// waiting members to rejoin with ErrRebalanceInProgress.
 func (g *Group) Upgrade(now time.Time) group.Effects {
 	ev := &eventEffects{now: now}
 	for _, m := range g.members {
@@ -77,7 +78,14 @@ func (g *Group) Upgrade(now time.Time) group.Effects {
 // as generation. Once the members have agreed on a protocol, assign returns each member's
 // assignment. The caller appends Record, and calls Rebalance if the members must rejoin.
 // Errors: ErrInconsistentProtocol, those of assign.
-func DowngradeFromConsumerGroup(cfg Config, id string, now time.Time, generation int32, members []Member, assign func(m Member, protocol string) ([]byte, error)) (*Group, error) {
+func DowngradeFromConsumerGroup(
+	cfg Config,
+	id string,
+	now time.Time,
+	generation int32,
+	members []Member,
+	assign func(m Member, protocol string) ([]byte, error),
+) (*Group, error) {
 	g := New(cfg, id, now)
 	for _, o := range members {
 		m := &member{

@@ -20,8 +20,8 @@ type Config struct {
 	Offsets group.OffsetConfig
 }
 
-// newMemberJoinTimeout limits how long a new member's JoinGroup may wait. The member cannot send heartbeats yet, so only this
-// timeout removes it if it has died.
+// newMemberJoinTimeout limits how long a new member's JoinGroup may wait. The member cannot send heartbeats yet, so
+// only this timeout removes it if it has died.
 const newMemberJoinTimeout = 5 * time.Minute
 
 // minJoinRetryInterval is the shortest join timer, so that a group with a rebalance timeout of 0
@@ -66,8 +66,8 @@ type Group struct {
 	syncDeadline time.Time
 }
 
-// New returns an empty group that has no record in the log yet. The group accepts a first join or a non-member's offset commit,
-// and rejects clients that claim to be members.
+// New returns an empty group that has no record in the log yet. The group accepts a first join or a non-member's offset
+// commit, and rejects clients that claim to be members.
 func New(cfg Config, id string, now time.Time) *Group {
 	return &Group{
 		cfg:        cfg,
@@ -94,8 +94,8 @@ func (g *Group) Generation() int32 { return g.generation }
 // Protocol is the protocol of this generation, or "".
 func (g *Group) Protocol() string { return g.protocol }
 
-// Idle reports whether the group can be evicted from memory because Load would restore its whole state. Evicting a group that
-// has no record deletes it.
+// Idle reports whether the group can be evicted from memory because Load would restore its whole state. Evicting a
+// group that has no record deletes it.
 func (g *Group) Idle() bool {
 	return g.state == group.Dead || (g.state == group.Empty && len(g.pending) == 0)
 }
@@ -141,7 +141,8 @@ func (g *Group) transition(now time.Time, to group.State) {
 	g.stateTime = time.UnixMilli(now.UnixMilli())
 }
 
-// eventEffects holds the current time and collects the records and replies produced while the group handles one request or timer.
+// eventEffects holds the current time and collects the records and replies produced while the group handles one request
+// or timer.
 type eventEffects struct {
 	now time.Time
 	group.Effects

@@ -32,7 +32,12 @@ func TestWhatAGroupShowsOfItself(t *testing.T) {
 	g.Join(start, request(1, "m1"))
 	g.Tick(start)
 	require.Equal(t, "range", g.Protocol())
-	require.Equal(t, group.Listing{GroupID: "g", ProtocolType: "consumer", State: group.CompletingRebalance, Type: group.Classic}, g.Listing())
+	require.Equal(t, group.Listing{
+		GroupID:      "g",
+		ProtocolType: "consumer",
+		State:        group.CompletingRebalance,
+		Type:         group.Classic,
+	}, g.Listing())
 
 	g.Upgrade(start)
 	require.ErrorIs(t, g.CheckUpgradeToConsumerGroup(10), group.ErrGroupIDNotFound)
@@ -103,7 +108,9 @@ func TestARecordThatContradictsItself(t *testing.T) {
 // The log of before Kafka 2.1 does not say since when a group is empty: its
 // offsets then count from their commits.
 func TestExpiryOfAnOldEmptyGroup(t *testing.T) {
-	g, err := Load(generous, "g", start, []group.Record{group.MetadataRecord("g", group.Metadata{ProtocolType: "consumer", Generation: 1})})
+	g, err := Load(generous, "g", start, []group.Record{
+		group.MetadataRecord("g", group.Metadata{ProtocolType: "consumer", Generation: 1}),
+	})
 	require.NoError(t, err)
 	expiry, ok := g.Expiry()
 	require.True(t, ok)

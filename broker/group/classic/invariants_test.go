@@ -76,7 +76,8 @@ func check(t *testing.T, g *Group, open map[group.RequestToken]bool) {
 		}
 		require.NotNil(t, m.session)
 		require.Equal(t, m.id, m.session.id)
-		require.True(t, m.session.heapIndex >= 0 || m.exemptFromHeartbeats() || g.state == group.Dead, "C5: %s could stay for ever", m.id)
+		require.True(t, m.session.heapIndex >= 0 || m.exemptFromHeartbeats() ||
+			g.state == group.Dead, "C5: %s could stay for ever", m.id)
 	}
 	require.Equal(t, joining, g.joining)
 	require.Equal(t, unsynced, g.unsynced)

@@ -41,8 +41,8 @@ func (g *Group) handleJoin(ev *eventEffects, req group.JoinRequest) {
 	}
 }
 
-// hasRoom reports whether the member can join without exceeding group.max.size. During a rebalance, only members that have
-// rejoined are counted, so if the limit was lowered the last to rejoin are rejected.
+// hasRoom reports whether the member can join without exceeding group.max.size. During a rebalance, only members that
+// have rejoined are counted, so if the limit was lowered the last to rejoin are rejected.
 func (g *Group) hasRoom(memberID string) bool {
 	m := g.byID[memberID]
 	switch g.state {
@@ -149,7 +149,11 @@ func (g *Group) joinResponse(m *member) *group.JoinResponse {
 	}
 	if m.id == g.leader {
 		for _, o := range g.members {
-			r.Members = append(r.Members, group.JoinMember{MemberID: o.id, InstanceID: o.instance, Metadata: o.metadata(g.protocol)})
+			r.Members = append(r.Members, group.JoinMember{
+				MemberID:   o.id,
+				InstanceID: o.instance,
+				Metadata:   o.metadata(g.protocol),
+			})
 		}
 	}
 	return r

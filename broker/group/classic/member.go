@@ -46,7 +46,8 @@ func (m *member) hasSameProtocols(protocols []group.Protocol) bool {
 	})
 }
 
-// exemptFromHeartbeats reports whether an established member waits for a join or sync response, so its session must not expire.
+// exemptFromHeartbeats reports whether an established member waits for a join or sync response, so its session must not
+// expire.
 func (m *member) exemptFromHeartbeats() bool { return !m.isNew && (m.join.waits || m.sync.waits) }
 
 // add adds m to the group, as its leader if it has none.
@@ -143,8 +144,8 @@ func (g *Group) adjustProtocolSupport(m *member, n int) {
 	}
 }
 
-// acceptsProtocols reports whether a member with these protocols can join. An empty group accepts any protocol. Otherwise one of them
-// must be supported by all members.
+// acceptsProtocols reports whether a member with these protocols can join. An empty group accepts any protocol.
+// Otherwise one of them must be supported by all members.
 func (g *Group) acceptsProtocols(protocolType string, protocols []group.Protocol) bool {
 	if g.state == group.Empty {
 		return protocolType != "" && len(protocols) > 0

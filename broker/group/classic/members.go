@@ -98,8 +98,8 @@ func (g *Group) heartbeat(now time.Time, req group.HeartbeatRequest) error {
 	return nil
 }
 
-// Leave removes the listed members and triggers a single rebalance. The request can fail with ErrCoordinatorNotAvailable, and
-// each member with ErrUnknownMember or ErrFencedInstance.
+// Leave removes the listed members and triggers a single rebalance. The request can fail with
+// ErrCoordinatorNotAvailable, and each member with ErrUnknownMember or ErrFencedInstance.
 func (g *Group) Leave(now time.Time, req group.LeaveRequest) group.Effects {
 	ev := &eventEffects{now: now}
 	if g.state == group.Dead {
@@ -110,7 +110,11 @@ func (g *Group) Leave(now time.Time, req group.LeaveRequest) group.Effects {
 	left := false
 	for _, l := range req.Members {
 		m, err := g.leave(ev, l)
-		response.Members = append(response.Members, group.LeaveResult{MemberID: l.MemberID, InstanceID: l.InstanceID, Err: err})
+		response.Members = append(response.Members, group.LeaveResult{
+			MemberID:   l.MemberID,
+			InstanceID: l.InstanceID,
+			Err:        err,
+		})
 		left = left || m != nil
 	}
 	if left {

@@ -73,8 +73,9 @@ func (g *Group) Subscribed(topic string) bool {
 	return ok
 }
 
-// Expiry implements group.OffsetRules. In a group that has had members, offset retention starts when the group becomes empty
-// (KIP-211). It starts at the commit for a simple group, and for topics that a stable consumer group does not subscribe to.
+// Expiry implements group.OffsetRules. In a group that has had members, offset retention starts when the group becomes
+// empty (KIP-211). It starts at the commit for a simple group, and for topics that a stable consumer group does not
+// subscribe to.
 func (g *Group) Expiry() (group.Expiry, bool) {
 	switch {
 	case g.protocolType == "":

@@ -31,7 +31,14 @@ type storm struct {
 }
 
 func newStorm(t *testing.T, pick func(int) int) *storm {
-	s := &storm{t: t, pick: pick, now: start, open: map[group.RequestToken]bool{}, leaders: map[int32]string{}, asked: map[group.RequestToken]group.SyncRequest{}}
+	s := &storm{
+		t:       t,
+		pick:    pick,
+		now:     start,
+		open:    map[group.RequestToken]bool{},
+		leaders: map[int32]string{},
+		asked:   map[group.RequestToken]group.SyncRequest{},
+	}
 	s.cfg = Config{
 		InitialRebalanceDelay: time.Duration(pick(3)) * time.Second, MaxSessionTimeout: time.Minute,
 		MaxSize: 2 + pick(5), Offsets: group.OffsetConfig{MetadataMax: 8, Retention: time.Hour},
@@ -107,7 +114,10 @@ func (s *storm) sync() group.Effects {
 	}
 	for _, m := range s.g.members {
 		if s.pick(5) > 0 {
-			req.Assignments = append(req.Assignments, group.Assignment{MemberID: m.id, Assignment: fmt.Appendf(nil, "of %d", s.g.generation)})
+			req.Assignments = append(req.Assignments, group.Assignment{
+				MemberID:   m.id,
+				Assignment: fmt.Appendf(nil, "of %d", s.g.generation),
+			})
 		}
 	}
 	s.asked[req.Token] = req
@@ -125,7 +135,13 @@ func (s *storm) leave() group.Effects {
 }
 
 func (s *storm) commit() group.Effects {
-	req := group.CommitRequest{Token: s.ask(), MemberID: s.id(), Generation: s.generation(), Retention: -1, Transactional: s.pick(4) == 0}
+	req := group.CommitRequest{
+		Token:         s.ask(),
+		MemberID:      s.id(),
+		Generation:    s.generation(),
+		Retention:     -1,
+		Transactional: s.pick(4) == 0,
+	}
 	req.InstanceID = s.instance(req.MemberID)
 	req.Partitions = []group.CommitPartition{{Topic: "t1", Metadata: strings.Repeat("x", s.pick(10))}}
 	return s.g.Commit(s.now, req)
@@ -180,9 +196,10 @@ func (s *storm) rare() {
 		if s.g.CheckUpgradeToConsumerGroup(4) == nil && len(s.g.Members()) > 0 {
 			members := s.g.Members()
 			s.happened(s.g.Upgrade(s.now))
-			g, err := DowngradeFromConsumerGroup(s.cfg, "g", s.now, s.g.generation+1, members, func(Member, string) ([]byte, error) {
-				return fmt.Appendf(nil, "of %d", s.g.generation+1), nil
-			})
+			g, err := DowngradeFromConsumerGroup(s.cfg, "g", s.now, s.g.generation+1, members,
+				func(Member, string) ([]byte, error) {
+					return fmt.Appendf(nil, "of %d", s.g.generation+1), nil
+				})
 			require.NoError(s.t, err)
 			s.g = g
 			s.happened(group.Effects{Records: []group.Record{g.Record()}})

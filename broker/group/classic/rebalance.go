@@ -35,7 +35,12 @@ func (g *Group) prepareRebalance(ev *eventEffects) {
 	switch {
 	case first:
 		delay := g.cfg.InitialRebalanceDelay
-		g.join = joinTimer{at: ev.now.Add(delay), initial: true, delay: delay, remaining: max(g.rebalanceTimeout()-delay, 0)}
+		g.join = joinTimer{
+			at:        ev.now.Add(delay),
+			initial:   true,
+			delay:     delay,
+			remaining: max(g.rebalanceTimeout()-delay, 0),
+		}
 	case g.allJoined():
 		g.completeJoin(ev)
 	default:
@@ -85,7 +90,12 @@ func (g *Group) onJoinTimeout(ev *eventEffects) {
 	if g.join.initial && g.newMember && g.join.remaining > 0 {
 		g.newMember = false
 		delay := min(g.cfg.InitialRebalanceDelay, g.join.remaining)
-		g.join = joinTimer{at: ev.now.Add(delay), initial: true, delay: delay, remaining: max(g.join.remaining-g.join.delay, 0)}
+		g.join = joinTimer{
+			at:        ev.now.Add(delay),
+			initial:   true,
+			delay:     delay,
+			remaining: max(g.join.remaining-g.join.delay, 0),
+		}
 		return
 	}
 	g.completeJoin(ev)

@@ -36,10 +36,12 @@ func (g *Group) replaceStaticMember(ev *eventEffects, m *member, req group.JoinR
 	}
 }
 
-// staticReplacementJoinResponse builds the JoinGroup response for a process that replaces a static member. If that member is
-// the leader, it must not compute a new assignment: newer clients get SkipAssignment (KIP-814), and older clients are told that
-// another member is the leader.
-func (g *Group) staticReplacementJoinResponse(m *member, leaderBefore string, canSkipAssignment bool) *group.JoinResponse {
+// staticReplacementJoinResponse builds the JoinGroup response for a process that replaces a static member. If that
+// member is the leader, it must not compute a new assignment: newer clients get SkipAssignment (KIP-814), and older
+// clients are told that another member is the leader.
+func (g *Group) staticReplacementJoinResponse(
+	m *member, leaderBefore string, canSkipAssignment bool,
+) *group.JoinResponse {
 	r := g.joinResponse(m)
 	if canSkipAssignment {
 		r.SkipAssignment = m.id == g.leader

@@ -59,8 +59,8 @@ func (s *sessionHeap) cancel(e *session) {
 // joinTimer ends the phase in which members join.
 type joinTimer struct {
 	at time.Time // when the timer fires; zero if it is stopped
-	// initial is true during the first rebalance of an empty group. delay is the length of the current wait, and remaining is
-	// how much longer the wait may be extended as new members arrive.
+	// initial is true during the first rebalance of an empty group. delay is the length of the current wait, and
+	// remaining is how much longer the wait may be extended as new members arrive.
 	initial          bool
 	delay, remaining time.Duration
 }

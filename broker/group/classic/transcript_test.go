@@ -183,7 +183,12 @@ func (s *script) event(d *datadriven.TestData) group.Effects {
 			p := partition(f[0])
 			offset, err := strconv.ParseInt(f[1], 10, 64)
 			require.NoError(s.t, err)
-			c := group.CommitPartition{Topic: p.Topic, Partition: p.Partition, Offset: cluster.Offset(offset), LeaderEpoch: cluster.NoLeaderEpoch}
+			c := group.CommitPartition{
+				Topic:       p.Topic,
+				Partition:   p.Partition,
+				Offset:      cluster.Offset(offset),
+				LeaderEpoch: cluster.NoLeaderEpoch,
+			}
 			if len(f) > 2 {
 				c.Metadata = f[2]
 			}
@@ -245,9 +250,10 @@ func (s *script) command(d *datadriven.TestData) group.Effects {
 	case "downgrade":
 		var generation int32
 		d.ScanArgs(s.t, "gen", &generation)
-		g, err := DowngradeFromConsumerGroup(s.cfg, "g", s.now, generation, s.g.Members(), func(m Member, protocol string) ([]byte, error) {
-			return []byte("was " + m.MemberID + "'s, " + subscription(m.Metadata(protocol))), nil
-		})
+		g, err := DowngradeFromConsumerGroup(s.cfg, "g", s.now, generation, s.g.Members(),
+			func(m Member, protocol string) ([]byte, error) {
+				return []byte("was " + m.MemberID + "'s, " + subscription(m.Metadata(protocol))), nil
+			})
 		require.NoError(s.t, err)
 		s.g = g
 		return group.Effects{Records: []group.Record{g.Record()}}
@@ -270,7 +276,8 @@ func (s *script) join(d *datadriven.TestData) group.Effects {
 	d.MaybeScanArgs(s.t, "instance", &req.InstanceID)
 	if d.HasArg("type") {
 		req.ProtocolType = ""
-		if v := d.CmdArgs[slices.IndexFunc(d.CmdArgs, func(a datadriven.CmdArg) bool { return a.Key == "type" })].Vals; len(v) > 0 {
+		if v := d.CmdArgs[slices.IndexFunc(d.CmdArgs,
+			func(a datadriven.CmdArg) bool { return a.Key == "type" })].Vals; len(v) > 0 {
 			req.ProtocolType = v[0]
 		}
 	}
@@ -357,7 +364,10 @@ func (s *script) offsets() iter.Seq2[group.StoredOffset, error] {
 			k, err := group.ParseRecordKey(s.view[key].Key)
 			require.NoError(s.t, err)
 			o, err := group.ParseOffset(s.view[key].Value)
-			if !yield(group.StoredOffset{PartitionName: group.PartitionName{Topic: k.Topic, Partition: k.Partition}, CommittedOffset: o}, err) {
+			if !yield(group.StoredOffset{
+				PartitionName:   group.PartitionName{Topic: k.Topic, Partition: k.Partition},
+				CommittedOffset: o,
+			}, err) {
 				return
 			}
 		}
@@ -366,7 +376,8 @@ func (s *script) offsets() iter.Seq2[group.StoredOffset, error] {
 
 func (s *script) describe() string {
 	d := s.g.Describe()
-	out := fmt.Sprintf("%s type=%q protocol=%q gen=%d leader=%q members=%d", d.State, d.ProtocolType, d.Protocol, s.g.Generation(), s.g.leader, len(d.Members))
+	out := fmt.Sprintf("%s type=%q protocol=%q gen=%d leader=%q members=%d",
+		d.State, d.ProtocolType, d.Protocol, s.g.Generation(), s.g.leader, len(d.Members))
 	if d.ProtocolType == "" && d.State == group.Empty && s.g.Idle() {
 		out += " simple"
 	}
@@ -393,7 +404,8 @@ func answer(r group.Reply) string {
 	case r.Err != nil:
 		return r.Err.Error()
 	case r.Join != nil:
-		out := fmt.Sprintf("%s in gen=%d of %s/%s led by %s", r.Join.MemberID, r.Join.Generation, r.Join.ProtocolType, r.Join.Protocol, r.Join.Leader)
+		out := fmt.Sprintf("%s in gen=%d of %s/%s led by %s",
+			r.Join.MemberID, r.Join.Generation, r.Join.ProtocolType, r.Join.Protocol, r.Join.Leader)
 		if r.Join.SkipAssignment {
 			out += ", skip the assignment"
 		}
@@ -454,7 +466,8 @@ func show(t *testing.T, r group.Record) string {
 	require.NoError(t, err)
 	out := fmt.Sprintf("type=%q protocol=%q gen=%d leader=%q", m.ProtocolType, m.Protocol, m.Generation, m.Leader)
 	for _, o := range m.Members {
-		out += fmt.Sprintf("\n  %s %s%s %q %s %s", o.MemberID, o.InstanceID, subscription(o.Subscription), o.Assignment, o.SessionTimeout, o.RebalanceTimeout)
+		out += fmt.Sprintf("\n  %s %s%s %q %s %s",
+			o.MemberID, o.InstanceID, subscription(o.Subscription), o.Assignment, o.SessionTimeout, o.RebalanceTimeout)
 	}
 	return out
 }
@@ -465,7 +478,9 @@ func partition(name string) group.PartitionName {
 	return group.PartitionName{Topic: topic, Partition: int32(n)}
 }
 
-func dropOffsets(t testing.TB, offsets iter.Seq2[group.StoredOffset, error], drop func(group.StoredOffset) bool) (records []group.Record) {
+func dropOffsets(
+	t testing.TB, offsets iter.Seq2[group.StoredOffset, error], drop func(group.StoredOffset) bool,
+) (records []group.Record) {
 	for o, err := range offsets {
 		require.NoError(t, err)
 		if drop(o) {

@@ -74,7 +74,8 @@ func (g *Group) setRegex(expression string, v resolvedRegexValue) {
 	}
 }
 
-// groupUpdate holds the group, settings and time for handling one request or timer, and collects the resulting records and replies.
+// groupUpdate holds the group, settings and time for handling one request or timer, and collects the resulting records
+// and replies.
 type groupUpdate struct {
 	*Group
 	Env
@@ -94,8 +95,8 @@ func (g *groupUpdate) reply(r group.Reply) group.Effects {
 	return g.fx
 }
 
-// Load rebuilds a group from the latest record of each key, in any order. Every member gets a full session timeout. It returns
-// group.ErrMalformedRecord or group.ErrUnknownRecord if a record cannot be decoded or belongs to another group.
+// Load rebuilds a group from the latest record of each key, in any order. Every member gets a full session timeout. It
+// returns group.ErrMalformedRecord or group.ErrUnknownRecord if a record cannot be decoded or belongs to another group.
 func Load(now time.Time, c Config, id string, records []group.Record) (*Group, error) {
 	g := New(id)
 	if err := g.Replay(records, decodeValue, g.apply); err != nil {

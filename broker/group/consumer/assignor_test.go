@@ -123,7 +123,8 @@ func (p *party) uneven(targets []assignment) string {
 	for i := range n {
 		for j := range n {
 			if reach[i][j] && countOf(targets[i])-countOf(targets[j]) >= 2 {
-				return fmt.Sprintf("%s has %d, %s %d", p.subscribers[i].id, countOf(targets[i]), p.subscribers[j].id, countOf(targets[j]))
+				return fmt.Sprintf("%s has %d, %s %d",
+					p.subscribers[i].id, countOf(targets[i]), p.subscribers[j].id, countOf(targets[j]))
 			}
 		}
 	}
@@ -222,7 +223,8 @@ func TestUniformMovesNothingBetweenThoseWhoStay(t *testing.T) {
 			for topic, list := range target {
 				for _, n := range list {
 					from := before[topicPartition{topic, n}]
-					require.False(t, stay[from] && stay[to] && from != to, "%s-%d moved from %s to %s", nameOf(topic), n, from, to)
+					require.False(t, stay[from] && stay[to] && from != to, "%s-%d moved from %s to %s",
+						nameOf(topic), n, from, to)
 				}
 			}
 		}
@@ -278,7 +280,9 @@ func TestRangeCutsTopicsAlike(t *testing.T) {
 				}
 			}
 			for other, m := range p.partitions {
-				if m != n || !slices.EqualFunc(p.subscribers, p.subscribers, func(a, b subscriber) bool { return a.subscribesTo(topic) == b.subscribesTo(other) }) {
+				if m != n || !slices.EqualFunc(p.subscribers, p.subscribers, func(a, b subscriber) bool {
+					return a.subscribesTo(topic) == b.subscribesTo(other)
+				}) {
 					continue
 				}
 				for i := range targets {
@@ -287,8 +291,12 @@ func TestRangeCutsTopicsAlike(t *testing.T) {
 			}
 		}
 	})
-	two := []subscriber{{id: "a", topics: []cluster.TopicID{idOf("t", 0)}}, {id: "b", instance: "i", topics: []cluster.TopicID{idOf("t", 0)}}}
-	require.Equal(t, []assignment{{idOf("t", 0): {2}}, {idOf("t", 0): {0, 1}}}, assign(Range, two, map[cluster.TopicID]int32{idOf("t", 0): 3}))
+	two := []subscriber{
+		{id: "a", topics: []cluster.TopicID{idOf("t", 0)}},
+		{id: "b", instance: "i", topics: []cluster.TopicID{idOf("t", 0)}},
+	}
+	require.Equal(t, []assignment{{idOf("t", 0): {2}}, {idOf("t", 0): {0, 1}}},
+		assign(Range, two, map[cluster.TopicID]int32{idOf("t", 0): 3}))
 }
 
 // A large group is assigned in a time that a coordinator has.

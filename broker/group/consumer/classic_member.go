@@ -42,8 +42,8 @@ func (g *groupUpdate) join(id string, req group.JoinRequest) (group.JoinResponse
 	if err != nil {
 		return group.JoinResponse{}, err
 	}
-	// Reject a removed member that still reports owned partitions, since other members may own them by now. The error makes it
-	// revoke all partitions and rejoin.
+	// Reject a removed member that still reports owned partitions, since other members may own them by now. The error
+	// makes it revoke all partitions and rejoin.
 	known := g.Members[m.ID] == m
 	if (!known && len(said.owned) > 0) || m.MustRejoin(said.owned) {
 		return group.JoinResponse{}, fmt.Errorf("%w: %q, and it is to have nothing", group.ErrUnknownMember, id)
@@ -95,7 +95,9 @@ func (m *member) joinResponse() group.JoinResponse {
 
 // joinAndDowngrade handles a join that leaves no KIP-848 member. It downgrades the group
 // to a classic one.
-func (g *groupUpdate) joinAndDowngrade(m *member, subscription classicSubscription, subscriptionChanged bool) (group.JoinResponse, error) {
+func (g *groupUpdate) joinAndDowngrade(
+	m *member, subscription classicSubscription, subscriptionChanged bool,
+) (group.JoinResponse, error) {
 	if g.Target.Epoch == g.Epoch {
 		g.reconcile(m, subscription.owned, subscriptionChanged)
 	}
@@ -109,7 +111,8 @@ func (g *groupUpdate) joinAndDowngrade(m *member, subscription classicSubscripti
 func (g *groupUpdate) checkJoin(id string, req group.JoinRequest) (classicSubscription, error) {
 	c := g.Config
 	if c.Migration == MigrationDisabled {
-		return classicSubscription{}, fmt.Errorf("%w: the group's members speak the consumer protocol, and may not change it", group.ErrInconsistentProtocol)
+		return classicSubscription{}, fmt.Errorf(
+			"%w: the group's members speak the consumer protocol, and may not change it", group.ErrInconsistentProtocol)
 	}
 	if req.SessionTimeout < c.Classic.MinSessionTimeout || req.SessionTimeout > c.Classic.MaxSessionTimeout {
 		return classicSubscription{}, group.ErrInvalidSessionTimeout
@@ -206,18 +209,19 @@ func (g *groupUpdate) startRejoinTimer(m *member) {
 	}
 }
 
-// HeartbeatClassic renews the session of a member that uses the classic protocol. Errors: ErrRebalanceInProgress (the member
-// must rejoin), ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration.
+// HeartbeatClassic renews the session of a member that uses the classic protocol. Errors: ErrRebalanceInProgress (the
+// member must rejoin), ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration.
 func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequest) group.Effects {
 	e := &groupUpdate{Group: g, Env: env, now: now}
 	m, err := e.validateClassicMember(req.MemberID, req.InstanceID, req.Generation)
 	if err == nil {
 		m.Session = e.ArmDeadline(now.Add(m.classic.sessionTimeout))
-		// Classic heartbeats also update the group epoch and target assignment, because the group may have no KIP-848 member
-		// whose heartbeat would do so.
+		// Classic heartbeats also update the group epoch and target assignment, because the group may have no KIP-848
+		// member whose heartbeat would do so.
 		e.bumpEpoch(false)
 		e.updateTargetAssignment()
-		if m.Epoch < g.Target.Epoch || m.State == roster.UnrevokedPartitions || (m.State == roster.UnreleasedPartitions && !e.awaitsUnreleasedPartitions(m)) {
+		if m.Epoch < g.Target.Epoch || m.State == roster.UnrevokedPartitions ||
+			(m.State == roster.UnreleasedPartitions && !e.awaitsUnreleasedPartitions(m)) {
 			e.startRejoinTimer(m)
 			err = group.ErrRebalanceInProgress
 		}

@@ -6,8 +6,8 @@ import (
 	"strandline/broker/group/classic"
 )
 
-// MigrationPolicy is the value of group.consumer.migration.policy. It says in which directions a non-empty group may switch
-// between the classic and KIP-848 protocols.
+// MigrationPolicy is the value of group.consumer.migration.policy. It says in which directions a non-empty group may
+// switch between the classic and KIP-848 protocols.
 type MigrationPolicy string
 
 // The values of group.consumer.migration.policy.

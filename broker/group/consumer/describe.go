@@ -39,7 +39,12 @@ type NamedPartitions = roster.NamedPartitions
 
 // Describe returns the group's description for ConsumerGroupDescribe.
 func (g *Group) Describe(env Env) Description {
-	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch, Assignor: g.preferredAssignor(env.Config)}
+	d := Description{
+		State:           g.State(),
+		Epoch:           g.Epoch,
+		AssignmentEpoch: g.Target.Epoch,
+		Assignor:        g.preferredAssignor(env.Config),
+	}
 	for _, id := range sortedKeys(g.Members) {
 		m := g.Members[id]
 		has := partitionEpochs{}

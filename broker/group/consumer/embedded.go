@@ -27,9 +27,14 @@ func readClassicSubscription(topics Topics, protocols []group.Protocol) (classic
 		return classicSubscription{}, fmt.Errorf("%w: no protocol", group.ErrInconsistentProtocol)
 	}
 	if err := m.ReadFrom(protocols[0].Metadata); err != nil || m.Version < 0 {
-		return classicSubscription{}, fmt.Errorf("%w: malformed subscription of version %d", group.ErrInconsistentProtocol, m.Version)
+		return classicSubscription{}, fmt.Errorf("%w: malformed subscription of version %d",
+			group.ErrInconsistentProtocol, m.Version)
 	}
-	s := classicSubscription{version: min(m.Version, consumerProtocolVersionMax), topics: sortedUniqueNames(m.Topics), owned: []group.TopicPartitions{}}
+	s := classicSubscription{
+		version: min(m.Version, consumerProtocolVersionMax),
+		topics:  sortedUniqueNames(m.Topics),
+		owned:   []group.TopicPartitions{},
+	}
 	if stringOrEmpty(m.Rack) != "" {
 		s.rack = m.Rack
 	}
@@ -53,7 +58,8 @@ func readClassicAssignment(topics Topics, b []byte) (assignment, error) {
 		return nil, fmt.Errorf("%w: malformed assignment of version %d", group.ErrGroupIDNotFound, m.Version)
 	}
 	if len(m.UserData) > 0 {
-		return nil, fmt.Errorf("%w: what the group's own assignor keeps would be lost; change to another one first", group.ErrGroupIDNotFound)
+		return nil, fmt.Errorf("%w: what the group's own assignor keeps would be lost; change to another one first",
+			group.ErrGroupIDNotFound)
 	}
 	for _, t := range m.Topics {
 		if known, ok := topics.Topic(t.Topic); ok && len(t.Partitions) > 0 {

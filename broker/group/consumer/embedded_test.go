@@ -15,10 +15,12 @@ func TestReadEmbedded(t *testing.T) {
 	w.set("a", 3, nil)
 	a, _ := w.Topic("a")
 	said := kmsg.ConsumerMemberMetadata{
-		Topics:          []string{"b", "a", "b"},
-		Rack:            ptr("r"),
-		Generation:      7,
-		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "a", Partitions: []int32{1}}, {Topic: "gone", Partitions: []int32{0}}},
+		Topics:     []string{"b", "a", "b"},
+		Rack:       ptr("r"),
+		Generation: 7,
+		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{
+			{Topic: "a", Partitions: []int32{1}}, {Topic: "gone", Partitions: []int32{0}},
+		},
 	}
 	for version := range int16(5) {
 		said.Version = version
@@ -38,7 +40,9 @@ func TestReadEmbedded(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, got.rack)
 	said.Version = -1
-	for _, protocols := range [][]group.Protocol{nil, {{Metadata: nil}}, {{Metadata: []byte{0, 0, 0}}}, {{Metadata: said.AppendTo(nil)}}} {
+	for _, protocols := range [][]group.Protocol{
+		nil, {{Metadata: nil}}, {{Metadata: []byte{0, 0, 0}}}, {{Metadata: said.AppendTo(nil)}},
+	} {
 		_, err := readClassicSubscription(w, protocols)
 		require.ErrorIs(t, err, group.ErrInconsistentProtocol)
 	}
@@ -49,7 +53,9 @@ func TestReadAssigned(t *testing.T) {
 	w.set("a", 3, nil)
 	a, _ := w.Topic("a")
 	m := kmsg.ConsumerMemberAssignment{Version: 1, Topics: []kmsg.ConsumerMemberAssignmentTopic{
-		{Topic: "gone", Partitions: []int32{0}}, {Topic: "a", Partitions: []int32{2}}, {Topic: "a", Partitions: []int32{1, 2}},
+		{Topic: "gone", Partitions: []int32{0}},
+		{Topic: "a", Partitions: []int32{2}},
+		{Topic: "a", Partitions: []int32{1, 2}},
 	}}
 	got, err := readClassicAssignment(w, m.AppendTo(nil))
 	require.NoError(t, err)
@@ -72,5 +78,8 @@ func TestReadAssigned(t *testing.T) {
 	b := encodeClassicAssignment(w, 2, assignment{a.ID: {0, 2}, idOf("gone", 9): {1}})
 	var back kmsg.ConsumerMemberAssignment
 	require.NoError(t, back.ReadFrom(b))
-	require.Equal(t, kmsg.ConsumerMemberAssignment{Version: 2, Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "a", Partitions: []int32{0, 2}}}}, back)
+	require.Equal(t, kmsg.ConsumerMemberAssignment{
+		Version: 2,
+		Topics:  []kmsg.ConsumerMemberAssignmentTopic{{Topic: "a", Partitions: []int32{0, 2}}},
+	}, back)
 }

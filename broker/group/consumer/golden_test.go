@@ -70,11 +70,13 @@ func samples() map[string]struct {
 				{Name: "range", Metadata: []byte{0, 1, 2}}, {Name: "sticky", Metadata: []byte{}},
 			}},
 		}},
-		"member-gone":       {recordMemberMetadata, "m", nil},
-		"target":            {recordTargetAssignmentMetadata, "", targetAssignmentMetadataValue{Epoch: 9, At: at}},
-		"target-no-time":    {recordTargetAssignmentMetadata, "", targetAssignmentMetadataValue{Epoch: 9}},
-		"target-gone":       {recordTargetAssignmentMetadata, "", nil},
-		"target-of":         {recordMemberTargetAssignment, "m", targetMemberValue{Partitions: assignment{a: {0, 1, 200}, b: {3}}}},
+		"member-gone":    {recordMemberMetadata, "m", nil},
+		"target":         {recordTargetAssignmentMetadata, "", targetAssignmentMetadataValue{Epoch: 9, At: at}},
+		"target-no-time": {recordTargetAssignmentMetadata, "", targetAssignmentMetadataValue{Epoch: 9}},
+		"target-gone":    {recordTargetAssignmentMetadata, "", nil},
+		"target-of": {
+			recordMemberTargetAssignment, "m", targetMemberValue{Partitions: assignment{a: {0, 1, 200}, b: {3}}},
+		},
 		"target-of-nothing": {recordMemberTargetAssignment, "m", targetMemberValue{Partitions: assignment{}}},
 		"target-of-gone":    {recordMemberTargetAssignment, "m", nil},
 		"current": {recordCurrentAssignment, "m", currentAssignmentValue{
@@ -85,9 +87,16 @@ func samples() map[string]struct {
 			Revoking: partitionEpochs{a: {4: 7}, b: {0: 3}},
 		}},
 		"current-gone": {recordCurrentAssignment, "m", nil},
-		"current-old":  {recordCurrentAssignment, "m", currentAssignmentValue{Epoch: 4, Previous: 3, Assigned: partitionEpochs{a: {1: 4, 2: 4}}, Revoking: partitionEpochs{}}},
-		"regex":        {recordResolvedRegex, "a.*", resolvedRegexValue{topics: []string{"aa", "ab"}, version: 77, at: at}},
-		"regex-gone":   {recordResolvedRegex, "a.*", nil},
+		"current-old": {
+			recordCurrentAssignment, "m", currentAssignmentValue{
+				Epoch:    4,
+				Previous: 3,
+				Assigned: partitionEpochs{a: {1: 4, 2: 4}},
+				Revoking: partitionEpochs{},
+			},
+		},
+		"regex":      {recordResolvedRegex, "a.*", resolvedRegexValue{topics: []string{"aa", "ab"}, version: 77, at: at}},
+		"regex-gone": {recordResolvedRegex, "a.*", nil},
 	}
 }
 

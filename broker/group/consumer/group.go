@@ -17,7 +17,8 @@ type Group struct {
 	// State stored in records.
 
 	regexes map[string]resolvedRegexValue
-	// partitionsRecord is true if the log has Apache Kafka 4.0's obsolete partition metadata record, which must be deleted.
+	// partitionsRecord is true if the log has Apache Kafka 4.0's obsolete partition metadata record, which must be
+	// deleted.
 	partitionsRecord bool
 
 	// State derived from the records.
@@ -87,8 +88,8 @@ func (g *Group) topicNames() iter.Seq[string] {
 	}
 }
 
-// DowngradedGroup returns the classic group that replaced g during the last call, or nil if there was no downgrade. That call's
-// Effects include the classic group's records. g must not be used after a downgrade.
+// DowngradedGroup returns the classic group that replaced g during the last call, or nil if there was no downgrade.
+// That call's Effects include the classic group's records. g must not be used after a downgrade.
 func (g *Group) DowngradedGroup() *classic.Group { return g.downgraded }
 
 // preferredAssignor returns the assignor that most members ask for, or the default if none asks.

@@ -12,8 +12,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Heartbeat adds, refreshes or removes a member, and returns its epoch and assignment. If a v0 request joins without a member
-// id, the caller must generate the id first. Heartbeat does not retain req's memory.
+// Heartbeat adds, refreshes or removes a member, and returns its epoch and assignment. If a v0 request joins without a
+// member id, the caller must generate the id first. Heartbeat does not retain req's memory.
 //
 // Errors: ErrInvalidRequest, ErrUnsupportedAssignor, ErrInvalidRegex,
 // ErrGroupMaxSize, ErrUnknownMember, ErrFencedMemberEpoch (the member gives up
@@ -66,7 +66,12 @@ func checkHeartbeat(c Config, req group.ConsumerHeartbeatRequest) error {
 }
 
 func (g *groupUpdate) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
-	old, err := g.ResolveSender(roster.HeartbeatSender{MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.MemberEpoch, Owned: req.Owned},
+	old, err := g.ResolveSender(roster.HeartbeatSender{
+		MemberID:   req.MemberID,
+		InstanceID: req.InstanceID,
+		Epoch:      req.MemberEpoch,
+		Owned:      req.Owned,
+	},
 		g.Config.MaxSize, (*member).speaksClassic)
 	if err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
@@ -86,7 +91,11 @@ func (g *groupUpdate) heartbeat(req group.ConsumerHeartbeatRequest) (group.Consu
 	g.reconcile(m, req.Owned, subscribed)
 	m.Session = g.ArmDeadline(g.now.Add(g.Config.SessionTimeout))
 	m.Join, m.Sync = time.Time{}, time.Time{}
-	resp := group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: m.Epoch, HeartbeatInterval: g.Config.HeartbeatInterval}
+	resp := group.ConsumerHeartbeatResponse{
+		MemberID:          m.ID,
+		MemberEpoch:       m.Epoch,
+		HeartbeatInterval: g.Config.HeartbeatInterval,
+	}
 	full := req.RebalanceTimeout >= 0 && (req.SubscribedTopics != nil || req.SubscribedRegex != nil) && req.Owned != nil
 	if req.MemberEpoch == group.JoinEpoch || full || !had.Equal(m.Assigned) {
 		resp.HasAssignment, resp.Assignment = true, m.Assigned.Assignment().List()
@@ -173,9 +182,10 @@ func (c *classicMember) equal(d *classicMember) bool {
 	if c == nil || d == nil {
 		return c == d
 	}
-	return c.sessionTimeout == d.sessionTimeout && slices.EqualFunc(c.protocols, d.protocols, func(a, b group.Protocol) bool {
-		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
-	})
+	return c.sessionTimeout == d.sessionTimeout &&
+		slices.EqualFunc(c.protocols, d.protocols, func(a, b group.Protocol) bool {
+			return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
+		})
 }
 
 // replaceStaticMember gives a static member's target and partitions to a new member id.
@@ -195,7 +205,8 @@ func (g *groupUpdate) updateMember(m *member, metadata memberValue) (_ *member, 
 		m = g.Members[m.ID]
 		changed = assignor != g.preferredAssignor(g.Config)
 	}
-	newNames, newRegex := !slices.Equal(old.topics, metadata.topics), stringOrEmpty(old.regex) != stringOrEmpty(metadata.regex)
+	newNames := !slices.Equal(old.topics, metadata.topics)
+	newRegex := stringOrEmpty(old.regex) != stringOrEmpty(metadata.regex)
 	_, matched := g.regexes[stringOrEmpty(metadata.regex)]
 	g.dropRegex(stringOrEmpty(old.regex))
 	g.bumpEpoch(changed || newNames || (newRegex && (matched || stringOrEmpty(metadata.regex) == "")))

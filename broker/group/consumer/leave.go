@@ -44,8 +44,8 @@ func (g *groupUpdate) removeMembers(gone ...*member) {
 	}
 }
 
-// Tick removes members that missed a heartbeat, revocation, or classic join or sync deadline. If their tombstones would not fit
-// in one record batch, it removes only some of them, and the next Tick is due immediately.
+// Tick removes members that missed a heartbeat, revocation, or classic join or sync deadline. If their tombstones would
+// not fit in one record batch, it removes only some of them, and the next Tick is due immediately.
 func (g *Group) Tick(now time.Time, env Env) group.Effects {
 	e := &groupUpdate{Group: g, Env: env, now: now}
 	g.ExpireMembers(now, e.removeMembers)

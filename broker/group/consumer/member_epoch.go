@@ -6,8 +6,8 @@ import (
 	"strandline/broker/group"
 )
 
-// MemberEpoch decodes the member epoch from the value of a group.ConsumerCurrentAssignmentRecord, without loading the group.
-// Errors: group.ErrMalformedRecord, group.ErrUnknownRecord.
+// MemberEpoch decodes the member epoch from the value of a group.ConsumerCurrentAssignmentRecord, without loading the
+// group. Errors: group.ErrMalformedRecord, group.ErrUnknownRecord.
 func MemberEpoch(value []byte) (int32, error) {
 	v, err := decodeValue(recordCurrentAssignment, value)
 	if err != nil {

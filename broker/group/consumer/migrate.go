@@ -17,7 +17,9 @@ import (
 // reason, and old is unchanged.
 //
 // Errors: ErrGroupIDNotFound, those of Group.Heartbeat.
-func UpgradeFromClassic(now time.Time, env Env, old *classic.Group, req group.ConsumerHeartbeatRequest) (*Group, group.Effects) {
+func UpgradeFromClassic(
+	now time.Time, env Env, old *classic.Group, req group.ConsumerHeartbeatRequest,
+) (*Group, group.Effects) {
 	e := &groupUpdate{Group: New(old.ID()), Env: env, now: now}
 	resp, err := e.upgrade(old, req)
 	if err != nil {
@@ -28,7 +30,9 @@ func UpgradeFromClassic(now time.Time, env Env, old *classic.Group, req group.Co
 	return e.Group, fx
 }
 
-func (g *groupUpdate) upgrade(old *classic.Group, req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
+func (g *groupUpdate) upgrade(
+	old *classic.Group, req group.ConsumerHeartbeatRequest,
+) (group.ConsumerHeartbeatResponse, error) {
 	none := group.ConsumerHeartbeatResponse{}
 	if err := checkHeartbeat(g.Config, req); err != nil {
 		return none, err
@@ -41,7 +45,8 @@ func (g *groupUpdate) upgrade(old *classic.Group, req group.ConsumerHeartbeatReq
 	}
 	if old.State() != group.Empty {
 		if !g.Config.Migration.allowsUpgrade() {
-			return none, fmt.Errorf("%w: the members of %q speak the classic protocol, and may not change it", group.ErrGroupIDNotFound, g.ID())
+			return none, fmt.Errorf("%w: the members of %q speak the classic protocol, and may not change it",
+				group.ErrGroupIDNotFound, g.ID())
 		}
 		if err := g.importClassicMembers(old); err != nil {
 			return none, err
@@ -107,8 +112,8 @@ func (g *groupUpdate) importClassicMembers(old *classic.Group) error {
 	return nil
 }
 
-// mayDowngrade reports whether the group can become a classic group after the leaving members are removed: at least one member
-// remains, all remaining members use the classic protocol, and the policy allows it.
+// mayDowngrade reports whether the group can become a classic group after the leaving members are removed: at least one
+// member remains, all remaining members use the classic protocol, and the policy allows it.
 func (g *groupUpdate) mayDowngrade(leaving []*member) bool {
 	size, speakers := len(g.Members)-len(leaving), g.classicMembers
 	for _, m := range leaving {
@@ -137,10 +142,11 @@ func (g *groupUpdate) downgrade(leaving []*member, rebalance bool) error {
 			Protocols:        m.classic.protocols,
 		})
 	}
-	to, err := classic.DowngradeFromConsumerGroup(g.Config.Classic, g.ID(), g.now, g.Epoch, members, func(m classic.Member, protocol string) ([]byte, error) {
-		said, err := readClassicSubscription(g.Topics, []group.Protocol{{Name: protocol, Metadata: m.Metadata(protocol)}})
-		return encodeClassicAssignment(g.Topics, said.version, g.Targets[m.MemberID]), err
-	})
+	to, err := classic.DowngradeFromConsumerGroup(g.Config.Classic, g.ID(), g.now, g.Epoch, members,
+		func(m classic.Member, protocol string) ([]byte, error) {
+			said, err := readClassicSubscription(g.Topics, []group.Protocol{{Name: protocol, Metadata: m.Metadata(protocol)}})
+			return encodeClassicAssignment(g.Topics, said.version, g.Targets[m.MemberID]), err
+		})
 	if err != nil {
 		return err
 	}

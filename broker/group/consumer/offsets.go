@@ -13,17 +13,17 @@ func (g *Group) Commit(now time.Time, env Env, req group.CommitRequest) group.Ef
 	return group.CommitOffsets(now, env.Config.Classic.Offsets, g.ID(), g, req)
 }
 
-// CheckCommit returns nil if the group accepts an offset commit. A commit with an older member epoch is accepted if the member
-// has owned the partitions continuously since that epoch (KIP-1251). Partitions are matched by topic id.
+// CheckCommit returns nil if the group accepts an offset commit. A commit with an older member epoch is accepted if the
+// member has owned the partitions continuously since that epoch (KIP-1251). Partitions are matched by topic id.
 //
-// Errors: ErrUnknownMember; ErrUnsupportedVersion if a KIP-848 member uses a request version without member epochs; for a wrong
-// epoch, ErrStaleMemberEpoch, or ErrIllegalGeneration if the member is classic.
+// Errors: ErrUnknownMember; ErrUnsupportedVersion if a KIP-848 member uses a request version without member epochs; for
+// a wrong epoch, ErrStaleMemberEpoch, or ErrIllegalGeneration if the member is classic.
 func (g *Group) CheckCommit(req group.CommitRequest) error {
 	return g.CheckMemberOffsetCommit(req, g.speaksClassic(req.MemberID))
 }
 
-// CheckFetch returns nil if the member may fetch committed offsets. An empty id with a negative epoch denotes a non-member,
-// which is always allowed. The errors are those of CheckCommit.
+// CheckFetch returns nil if the member may fetch committed offsets. An empty id with a negative epoch denotes a
+// non-member, which is always allowed. The errors are those of CheckCommit.
 func (g *Group) CheckFetch(memberID string, memberEpoch int32) error {
 	return g.CheckMemberOffsetFetch(memberID, memberEpoch, g.speaksClassic(memberID))
 }

@@ -94,7 +94,8 @@ func (s *scene) heartbeat(c *client, lost bool) {
 		req.Owned = c.has().List()
 	}
 	if !c.said || c.epoch == 0 {
-		req.RebalanceTimeout, req.SubscribedTopics, req.SubscribedRegex, req.Assignor = 30*time.Second, c.topics, &c.regex, &c.assignor
+		req.RebalanceTimeout, req.SubscribedTopics, req.SubscribedRegex, req.Assignor = 30*time.Second, c.topics,
+			&c.regex, &c.assignor
 	}
 	fx := s.group.Heartbeat(s.now, s.env, req)
 	s.view.add(s.t, fx.Records)
@@ -154,7 +155,8 @@ func (s *scene) beat(c *client) {
 	}
 	said := kmsg.ConsumerMemberMetadata{Version: 1, Topics: c.topics}
 	for topic, list := range c.has() {
-		said.OwnedPartitions = append(said.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: nameOf(topic), Partitions: list})
+		said.OwnedPartitions = append(said.OwnedPartitions,
+			kmsg.ConsumerMemberMetadataOwnedPartition{Topic: nameOf(topic), Partitions: list})
 	}
 	fx := s.group.Join(s.now, s.env, group.JoinRequest{
 		MemberID:         c.id,
@@ -273,7 +275,12 @@ func (s *scene) step() {
 			delete(s.clients, c.id)
 			break
 		}
-		req := group.ConsumerHeartbeatRequest{MemberID: c.id, InstanceID: c.instance, MemberEpoch: group.LeaveEpoch, RebalanceTimeout: -1}
+		req := group.ConsumerHeartbeatRequest{
+			MemberID:         c.id,
+			InstanceID:       c.instance,
+			MemberEpoch:      group.LeaveEpoch,
+			RebalanceTimeout: -1,
+		}
 		if c.instance != "" && rapid.Bool().Draw(s.t, "for a time") {
 			req.MemberEpoch = group.LeaveStaticEpoch
 		}
@@ -288,11 +295,13 @@ func (s *scene) step() {
 			c.joins, c.regex = true, ""
 		}
 	case 5:
-		s.topics.set(rapid.SampledFrom([]string{"a", "b", "c", "ab"}).Draw(s.t, "topic"), int32(rapid.IntRange(1, 6).Draw(s.t, "partitions")), nil)
+		s.topics.set(rapid.SampledFrom([]string{"a", "b", "c", "ab"}).Draw(s.t, "topic"),
+			int32(rapid.IntRange(1, 6).Draw(s.t, "partitions")), nil)
 	case 6:
 		s.topics.remove(rapid.SampledFrom([]string{"a", "b", "c", "ab"}).Draw(s.t, "topic"))
 	case 7:
-		s.now = s.now.Add(rapid.SampledFrom([]time.Duration{time.Second, 12 * time.Second, 50 * time.Second}).Draw(s.t, "pass"))
+		s.now = s.now.Add(rapid.SampledFrom([]time.Duration{time.Second, 12 * time.Second, 50 * time.Second}).Draw(s.t,
+			"pass"))
 		s.tick()
 	case 8:
 		g, err := Load(s.now, s.env.Config, "g", s.view.records())

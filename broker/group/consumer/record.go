@@ -25,7 +25,13 @@ const (
 	recordResolvedRegex            = group.ConsumerRegularExpressionRecord
 )
 
-var recordTypes = roster.RecordTypes{Group: recordGroupMetadata, Member: recordMemberMetadata, Target: recordTargetAssignmentMetadata, TargetMember: recordMemberTargetAssignment, Current: recordCurrentAssignment}
+var recordTypes = roster.RecordTypes{
+	Group:        recordGroupMetadata,
+	Member:       recordMemberMetadata,
+	Target:       recordTargetAssignmentMetadata,
+	TargetMember: recordMemberTargetAssignment,
+	Current:      recordCurrentAssignment,
+}
 
 // Short names of the roster's types.
 type (

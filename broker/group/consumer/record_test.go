@@ -62,7 +62,11 @@ func FuzzLoad(f *testing.F) {
 			return
 		}
 		g.Describe(env)
-		req := group.ConsumerHeartbeatRequest{MemberID: "m", SubscribedTopics: []string{"a"}, Owned: []group.TopicPartitions{}}
+		req := group.ConsumerHeartbeatRequest{
+			MemberID:         "m",
+			SubscribedTopics: []string{"a"},
+			Owned:            []group.TopicPartitions{},
+		}
 		g.Heartbeat(now, env, req)
 		g.Tick(now.Add(time.Hour), env)
 	})
@@ -88,7 +92,8 @@ func TestRecordsComeBack(t *testing.T) {
 		hold := func() partitionEpochs {
 			h := partitionEpochs{}
 			for range rapid.IntRange(0, 5).Draw(t, "partitions") {
-				h.Add(idOf(name.Draw(t, "topic"), 0), rapid.Int32Min(0).Draw(t, "partition"), rapid.Int32Min(0).Draw(t, "epoch"))
+				h.Add(idOf(name.Draw(t, "topic"), 0), rapid.Int32Min(0).Draw(t, "partition"),
+					rapid.Int32Min(0).Draw(t, "epoch"))
 			}
 			return h
 		}
@@ -104,10 +109,15 @@ func TestRecordsComeBack(t *testing.T) {
 			rebalanceTimeout: time.Duration(rapid.Int32Min(-1).Draw(t, "timeout")) * time.Millisecond,
 		}
 		if rapid.Bool().Draw(t, "classic") {
-			member.classic = &classicMember{sessionTimeout: time.Duration(rapid.Int32Min(0).Draw(t, "session")) * time.Millisecond}
+			member.classic = &classicMember{
+				sessionTimeout: time.Duration(rapid.Int32Min(0).Draw(t, "session")) * time.Millisecond,
+			}
 			for range rapid.IntRange(0, 3).Draw(t, "protocols") {
 				metadata := append([]byte{}, rapid.SliceOf(rapid.Byte()).Draw(t, "metadata")...)
-				member.classic.protocols = append(member.classic.protocols, group.Protocol{Name: name.Draw(t, "protocol"), Metadata: metadata})
+				member.classic.protocols = append(member.classic.protocols, group.Protocol{
+					Name:     name.Draw(t, "protocol"),
+					Metadata: metadata,
+				})
 			}
 		}
 		target := assignment{}
@@ -122,11 +132,17 @@ func TestRecordsComeBack(t *testing.T) {
 			recordCurrentAssignment: currentAssignmentValue{
 				Epoch:    epoch.Draw(t, "epoch"),
 				Previous: epoch.Draw(t, "previous"),
-				State:    rapid.SampledFrom([]roster.MemberState{roster.Stable, roster.UnrevokedPartitions, roster.UnreleasedPartitions, roster.Unknown}).Draw(t, "state"),
+				State: rapid.SampledFrom([]roster.MemberState{
+					roster.Stable, roster.UnrevokedPartitions, roster.UnreleasedPartitions, roster.Unknown,
+				}).Draw(t, "state"),
 				Assigned: hold(),
 				Revoking: hold(),
 			},
-			recordResolvedRegex: resolvedRegexValue{topics: names("topics"), version: rapid.Int64().Draw(t, "version"), at: at},
+			recordResolvedRegex: resolvedRegexValue{
+				topics:  names("topics"),
+				version: rapid.Int64().Draw(t, "version"),
+				at:      at,
+			},
 		} {
 			b := v.Encode()
 			got, err := decodeValue(k, b)
@@ -167,7 +183,8 @@ func TestLaterRecords(t *testing.T) {
 			require.Equal(t, s.v, got)
 		})
 	}
-	v, err := decodeValue(recordCurrentAssignment, currentAssignmentValue{State: 9, Assigned: partitionEpochs{}, Revoking: partitionEpochs{}}.Encode())
+	v, err := decodeValue(recordCurrentAssignment,
+		currentAssignmentValue{State: 9, Assigned: partitionEpochs{}, Revoking: partitionEpochs{}}.Encode())
 	require.NoError(t, err)
 	require.Equal(t, roster.Unknown, v.(currentAssignmentValue).State)
 	_, err = decodeValue(99, []byte{0, 0})
@@ -183,7 +200,8 @@ func TestLoadRefusesOtherGroups(t *testing.T) {
 	}
 	_, err := Load(zeroTime, DefaultConfig(), "g", []group.Record{of("h", recordGroupMetadata)})
 	require.ErrorIs(t, err, group.ErrMalformedRecord)
-	_, err = Load(zeroTime, DefaultConfig(), "g", []group.Record{{Key: group.MetadataKey("g").Append(nil), Value: []byte{0, 3}}})
+	_, err = Load(zeroTime, DefaultConfig(), "g",
+		[]group.Record{{Key: group.MetadataKey("g").Append(nil), Value: []byte{0, 3}}})
 	require.ErrorIs(t, err, group.ErrUnknownRecord)
 	_, err = Load(zeroTime, DefaultConfig(), "g", []group.Record{{Key: []byte{0}}})
 	require.ErrorIs(t, err, group.ErrMalformedRecord)
@@ -201,11 +219,18 @@ func TestOldPartitionsRecordGoes(t *testing.T) {
 	w := newWorld()
 	env := Env{Config: DefaultConfig(), Topics: w}
 	v := view{}
-	v.add(t, []group.Record{{Key: group.RecordKey{Type: recordPartitionMetadata, Group: "g"}.Append(nil), Value: legacyPartitionMetadataValue{}.Encode()}})
+	v.add(t, []group.Record{{
+		Key:   group.RecordKey{Type: recordPartitionMetadata, Group: "g"}.Append(nil),
+		Value: legacyPartitionMetadataValue{}.Encode(),
+	}})
 	g, err := Load(zeroTime, env.Config, "g", v.records())
 	require.NoError(t, err)
 	require.True(t, g.partitionsRecord)
-	fx := g.Heartbeat(time.UnixMilli(1), env, group.ConsumerHeartbeatRequest{MemberID: "m", SubscribedTopics: []string{"a"}, Owned: []group.TopicPartitions{}})
+	fx := g.Heartbeat(time.UnixMilli(1), env, group.ConsumerHeartbeatRequest{
+		MemberID:         "m",
+		SubscribedTopics: []string{"a"},
+		Owned:            []group.TopicPartitions{},
+	})
 	require.NoError(t, fx.Replies[0].Err)
 	v.add(t, fx.Records)
 	require.False(t, g.partitionsRecord)
@@ -226,15 +251,31 @@ func TestUnknownStateBeginsAgain(t *testing.T) {
 		e.putRecord(recordGroupMetadata, "", groupValue{Epoch: 4, Hash: roster.HashTopics(w, g.topicNames())})
 		e.putRecord(recordTargetAssignmentMetadata, "", targetAssignmentMetadataValue{Epoch: 4})
 		e.putRecord(recordMemberTargetAssignment, "m", targetMemberValue{Partitions: assignment{topic.ID: {0}}})
-		e.putRecord(recordCurrentAssignment, "m", currentAssignmentValue{Epoch: 3, Previous: 2, State: roster.Unknown, Assigned: partitionEpochs{}, Revoking: partitionEpochs{}})
+		e.putRecord(recordCurrentAssignment, "m", currentAssignmentValue{
+			Epoch:    3,
+			Previous: 2,
+			State:    roster.Unknown,
+			Assigned: partitionEpochs{},
+			Revoking: partitionEpochs{},
+		})
 		return g
 	}
 	for _, owned := range [][]group.TopicPartitions{nil, {{Topic: topic.ID, Partitions: []int32{0}}}} {
-		fx := load().Heartbeat(now, env, group.ConsumerHeartbeatRequest{MemberID: "m", MemberEpoch: 3, RebalanceTimeout: -1, Owned: owned})
+		fx := load().Heartbeat(now, env, group.ConsumerHeartbeatRequest{
+			MemberID:         "m",
+			MemberEpoch:      3,
+			RebalanceTimeout: -1,
+			Owned:            owned,
+		})
 		require.ErrorIs(t, fx.Replies[0].Err, group.ErrFencedMemberEpoch)
 		require.Empty(t, fx.Records)
 	}
-	fx := load().Heartbeat(now, env, group.ConsumerHeartbeatRequest{MemberID: "m", MemberEpoch: 3, RebalanceTimeout: -1, Owned: []group.TopicPartitions{}})
+	fx := load().Heartbeat(now, env, group.ConsumerHeartbeatRequest{
+		MemberID:         "m",
+		MemberEpoch:      3,
+		RebalanceTimeout: -1,
+		Owned:            []group.TopicPartitions{},
+	})
 	require.NoError(t, fx.Replies[0].Err)
 	require.Equal(t, &group.ConsumerHeartbeatResponse{
 		MemberID:          "m",
@@ -243,7 +284,12 @@ func TestUnknownStateBeginsAgain(t *testing.T) {
 		HasAssignment:     true,
 		Assignment:        []group.TopicPartitions{{Topic: topic.ID, Partitions: []int32{0}}},
 	}, fx.Replies[0].ConsumerHeartbeat)
-	require.True(t, lastCurrent(fx).Equal(currentAssignmentValue{Epoch: 4, Previous: 4, Assigned: partitionEpochs{topic.ID: {0: 4}}, Revoking: partitionEpochs{}}))
+	require.True(t, lastCurrent(fx).Equal(currentAssignmentValue{
+		Epoch:    4,
+		Previous: 4,
+		Assigned: partitionEpochs{topic.ID: {0: 4}},
+		Revoking: partitionEpochs{},
+	}))
 }
 
 // lastCurrent is the last record of what an event has made of a member.
@@ -289,7 +335,8 @@ func TestOddValues(t *testing.T) {
 		require.ErrorIs(t, err, group.ErrMalformedRecord, name)
 	}
 	// Epochs that are fewer than the partitions are not believed.
-	one := append(append([]byte{0, 0, 0, 0, 0, 7, 0, 0, 0, 6, 0, 2}, id[:]...), 3, 0, 0, 0, 1, 0, 0, 0, 2, 1, 0, 5, 2, 0, 0, 0, 3)
+	one := append(append([]byte{0, 0, 0, 0, 0, 7, 0, 0, 0, 6, 0, 2}, id[:]...), 3, 0, 0, 0, 1, 0, 0, 0, 2, 1, 0, 5,
+		2, 0, 0, 0, 3)
 	v, err = decodeValue(recordCurrentAssignment, append(one, 1, 0))
 	require.NoError(t, err)
 	require.Equal(t, partitionEpochs{id: {1: 7, 2: 7}}, v.(currentAssignmentValue).Assigned)
@@ -303,13 +350,14 @@ func TestOddValues(t *testing.T) {
 // A joining member's metadata is recorded as Apache Kafka does.
 func TestAJoinIsRecordedAsApacheKafkaDoes(t *testing.T) {
 	w := newWorld()
-	fx := New("gruppe-ä").Heartbeat(time.UnixMilli(1), Env{Config: DefaultConfig(), Topics: w}, group.ConsumerHeartbeatRequest{
-		MemberID:         "m",
-		Client:           group.Client{ID: "c", Host: "/10.0.0.1"},
-		SubscribedTopics: []string{"b", "a"},
-		RebalanceTimeout: 1234 * time.Millisecond,
-		Owned:            []group.TopicPartitions{},
-	})
+	fx := New("gruppe-ä").Heartbeat(time.UnixMilli(1), Env{Config: DefaultConfig(), Topics: w},
+		group.ConsumerHeartbeatRequest{
+			MemberID:         "m",
+			Client:           group.Client{ID: "c", Host: "/10.0.0.1"},
+			SubscribedTopics: []string{"b", "a"},
+			RebalanceTimeout: 1234 * time.Millisecond,
+			Owned:            []group.TopicPartitions{},
+		})
 	require.NoError(t, fx.Replies[0].Err)
 	require.Contains(t, goldenLines(t, "record"), fmt.Sprintf("member %x %x", fx.Records[0].Key, fx.Records[0].Value))
 }
@@ -377,14 +425,24 @@ func TestDowngradeThatCannotBe(t *testing.T) {
 	w.set("a", 2, nil)
 	env, v := Env{Config: DefaultConfig(), Topics: w}, view{}
 	g, now := New("g"), time.UnixMilli(1)
-	v.add(t, g.Heartbeat(now, env, group.ConsumerHeartbeatRequest{MemberID: "m", InstanceID: "i", SubscribedTopics: []string{"a"}, Owned: []group.TopicPartitions{}}).Records)
+	v.add(t, g.Heartbeat(now, env, group.ConsumerHeartbeatRequest{
+		MemberID:         "m",
+		InstanceID:       "i",
+		SubscribedTopics: []string{"a"},
+		Owned:            []group.TopicPartitions{},
+	}).Records)
 	good := (&kmsg.ConsumerMemberMetadata{Topics: []string{"a"}, Version: 1}).AppendTo(nil)
 	for id, protocols := range map[string][]group.Protocol{
 		"b": {{Name: "range", Metadata: good}, {Name: "sticky", Metadata: []byte{0}}},
 		"c": {{Name: "sticky", Metadata: good}, {Name: "range", Metadata: good}},
 		"d": {{Name: "sticky", Metadata: good}, {Name: "range", Metadata: good}},
 	} {
-		fx := g.Join(now, env, group.JoinRequest{MemberID: id, ProtocolType: group.ConsumerProtocol, SessionTimeout: time.Minute, Protocols: protocols})
+		fx := g.Join(now, env, group.JoinRequest{
+			MemberID:       id,
+			ProtocolType:   group.ConsumerProtocol,
+			SessionTimeout: time.Minute,
+			Protocols:      protocols,
+		})
 		require.NoError(t, fx.Replies[0].Err)
 		v.add(t, fx.Records)
 	}
@@ -418,11 +476,19 @@ func TestUpgradeTakesTheChosenProtocol(t *testing.T) {
 		return (&kmsg.ConsumerMemberMetadata{Topics: []string{topic}}).AppendTo(nil)
 	}
 	old, err := classic.DowngradeFromConsumerGroup(env.Config.Classic, "g", now, 7, []classic.Member{
-		{MemberID: "x", SessionTimeout: time.Minute, Protocols: []group.Protocol{{Name: "p", Metadata: metadata("a")}, {Name: "q", Metadata: metadata("b")}}},
+		{
+			MemberID:       "x",
+			SessionTimeout: time.Minute,
+			Protocols:      []group.Protocol{{Name: "p", Metadata: metadata("a")}, {Name: "q", Metadata: metadata("b")}},
+		},
 		{MemberID: "y", SessionTimeout: time.Minute, Protocols: []group.Protocol{{Name: "q", Metadata: metadata("b")}}},
 	}, func(classic.Member, string) ([]byte, error) { return nil, nil })
 	require.NoError(t, err)
-	g, fx := UpgradeFromClassic(now, env, old, group.ConsumerHeartbeatRequest{MemberID: "m", SubscribedTopics: []string{"a"}, Owned: []group.TopicPartitions{}})
+	g, fx := UpgradeFromClassic(now, env, old, group.ConsumerHeartbeatRequest{
+		MemberID:         "m",
+		SubscribedTopics: []string{"a"},
+		Owned:            []group.TopicPartitions{},
+	})
 	require.NoError(t, fx.Replies[0].Err)
 	require.Equal(t, []string{"b"}, g.Members["x"].topics)
 	require.Equal(t, int32(7), g.Members["x"].Epoch)

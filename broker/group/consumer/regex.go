@@ -11,7 +11,8 @@ import (
 	"strandline/broker/group/roster"
 )
 
-// regexRefreshIntervalMin is the minimum interval between refreshes of a group's regex matches, even if topics are created.
+// regexRefreshIntervalMin is the minimum interval between refreshes of a group's regex matches, even if topics are
+// created.
 const regexRefreshIntervalMin = 10 * time.Second
 
 // regexCharsInErrorMax bounds the characters of a regex that an error message quotes.
@@ -43,8 +44,8 @@ func (g *groupUpdate) mayRefreshRegexes() bool {
 	return true
 }
 
-// refreshRegexes matches the group's subscribed regexes against the topics if a refresh is due. It bumps the group epoch if the
-// members' subscribed topics change as a result.
+// refreshRegexes matches the group's subscribed regexes against the topics if a refresh is due. It bumps the group
+// epoch if the members' subscribed topics change as a result.
 //
 // A heartbeat calls it after computing its answer, so the next heartbeat assigns
 // the matched topics. Apache Kafka matches in the background with the same
@@ -59,15 +60,19 @@ func (g *groupUpdate) refreshRegexes(hidden func(topic string) bool) {
 		if hidden != nil {
 			matched[expression] = slices.DeleteFunc(matched[expression], hidden)
 		}
-		next := resolvedRegexValue{topics: matched[expression], version: g.Topics.Version(), at: roster.TruncateToMillis(g.now)}
+		next := resolvedRegexValue{
+			topics:  matched[expression],
+			version: g.Topics.Version(),
+			at:      roster.TruncateToMillis(g.now),
+		}
 		changed = changed || !slices.Equal(g.regexes[expression].topics, next.topics)
 		g.putRecord(recordResolvedRegex, expression, next)
 	}
 	g.bumpEpoch(changed || g.targetIsStale())
 }
 
-// targetIsStale reports whether the target assignment gives a member a topic that it no longer subscribes to. That happens when
-// the member's new regex matches no topic.
+// targetIsStale reports whether the target assignment gives a member a topic that it no longer subscribes to. That
+// happens when the member's new regex matches no topic.
 func (g *groupUpdate) targetIsStale() bool {
 	if g.Target.Epoch < g.Epoch {
 		return false // a new target is due anyway

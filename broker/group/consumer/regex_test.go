@@ -28,12 +28,13 @@ func TestExpressionsAreBounded(t *testing.T) {
 		"many more": strings.Repeat("(?:.{0,1000})", 1600),
 	} {
 		g := New("g")
-		fx := g.Heartbeat(time.Now(), Env{Config: Config{MaxSize: 10, Assignors: []string{"range"}}}, group.ConsumerHeartbeatRequest{
-			MemberID:         "m",
-			RebalanceTimeout: time.Second,
-			SubscribedRegex:  &expression,
-			Owned:            []group.TopicPartitions{},
-		})
+		fx := g.Heartbeat(time.Now(), Env{Config: Config{MaxSize: 10, Assignors: []string{"range"}}},
+			group.ConsumerHeartbeatRequest{
+				MemberID:         "m",
+				RebalanceTimeout: time.Second,
+				SubscribedRegex:  &expression,
+				Owned:            []group.TopicPartitions{},
+			})
 		require.ErrorIs(t, fx.Replies[0].Err, group.ErrInvalidRegex, name)
 		require.Less(t, len(fx.Replies[0].Err.Error()), 1000, name)
 		require.True(t, g.Empty(), name)
@@ -50,7 +51,9 @@ func TestExpressionsAreBounded(t *testing.T) {
 
 // The estimated instruction count is close to the compiled size.
 func TestInstructionsAreCounted(t *testing.T) {
-	for _, expression := range []string{"", "abc", "a|bc|[d-f]+", "(a{2,5}){3,7}x*", "(?:ab?){1,50}", "a{3,}b{0,100}", `(?i)k.*[^a]\z`} {
+	for _, expression := range []string{
+		"", "abc", "a|bc|[d-f]+", "(a{2,5}){3,7}x*", "(?:ab?){1,50}", "a{3,}b{0,100}", `(?i)k.*[^a]\z`,
+	} {
 		re, err := syntax.Parse(expression, syntax.Perl)
 		require.NoError(t, err)
 		counted := instructionCount(re)

@@ -17,8 +17,8 @@ type (
 	Topics = roster.Topics
 )
 
-// regexInstructionsMax bounds the compiled size of a regex. Matching takes up to one step per instruction for each character of
-// a topic name, and blocks the partition's other groups.
+// regexInstructionsMax bounds the compiled size of a regex. Matching takes up to one step per instruction for each
+// character of a topic name, and blocks the partition's other groups.
 const regexInstructionsMax = 10_000
 
 var errLargeExpression = fmt.Errorf("it has more than %d instructions", regexInstructionsMax)

@@ -69,7 +69,15 @@ func TestTranscripts(t *testing.T) {
 		w := newWorld()
 		c := DefaultConfig()
 		c.AssignmentInterval = 0
-		s := &script{t: t, now: time.UnixMilli(1_000_000), topics: w, env: Env{Config: c, Topics: w}, group: New("g"), view: view{}, epochs: map[string]int32{}}
+		s := &script{
+			t:      t,
+			now:    time.UnixMilli(1_000_000),
+			topics: w,
+			env:    Env{Config: c, Topics: w},
+			group:  New("g"),
+			view:   view{},
+			epochs: map[string]int32{},
+		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			out := s.run(d)
 			if s.group != nil {
@@ -352,7 +360,8 @@ func (s *script) other(out *strings.Builder, r group.Reply) {
 	case r.Commit != nil:
 		fmt.Fprintf(out, "committed\n")
 	case r.Join != nil:
-		fmt.Fprintf(out, "%s: generation %d of %s, %s", r.Join.MemberID, r.Join.Generation, r.Join.ProtocolType, r.Join.Protocol)
+		fmt.Fprintf(out, "%s: generation %d of %s, %s",
+			r.Join.MemberID, r.Join.Generation, r.Join.ProtocolType, r.Join.Protocol)
 		if r.Join.Leader != "" {
 			fmt.Fprintf(out, ", %s leads %d", r.Join.Leader, len(r.Join.Members))
 		}
@@ -408,7 +417,10 @@ func (s *script) join(d *datadriven.TestData) string {
 	}
 	if a, ok := d.Arg("owned"); ok {
 		for _, t := range s.partitions(a.Vals) {
-			said.OwnedPartitions = append(said.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: nameOf(t.Topic), Partitions: t.Partitions})
+			said.OwnedPartitions = append(said.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{
+				Topic:      nameOf(t.Topic),
+				Partitions: t.Partitions,
+			})
 		}
 	}
 	for name, to := range map[string]*time.Duration{"session": &req.SessionTimeout, "rebalance": &req.RebalanceTimeout} {
@@ -436,7 +448,12 @@ func (s *script) join(d *datadriven.TestData) string {
 
 func (s *script) sync(d *datadriven.TestData) string {
 	s.token++
-	req := group.SyncRequest{Token: s.token, MemberID: d.CmdArgs[0].Key, ProtocolType: group.ConsumerProtocol, Protocol: "range"}
+	req := group.SyncRequest{
+		Token:        s.token,
+		MemberID:     d.CmdArgs[0].Key,
+		ProtocolType: group.ConsumerProtocol,
+		Protocol:     "range",
+	}
 	d.ScanArgs(s.t, "generation", &req.Generation)
 	d.MaybeScanArgs(s.t, "instance", &req.InstanceID)
 	d.MaybeScanArgs(s.t, "protocol", &req.Protocol)
@@ -545,7 +562,12 @@ func recordText(t testing.TB, r group.Record) string {
 }
 
 func showCurrent(v currentAssignmentValue) string {
-	states := map[roster.MemberState]string{roster.Stable: "stable", roster.UnrevokedPartitions: "unrevoked", roster.UnreleasedPartitions: "unreleased", roster.Unknown: "unknown"}
+	states := map[roster.MemberState]string{
+		roster.Stable:               "stable",
+		roster.UnrevokedPartitions:  "unrevoked",
+		roster.UnreleasedPartitions: "unreleased",
+		roster.Unknown:              "unknown",
+	}
 	out := fmt.Sprintf("epoch %d after %d, %s, has %s", v.Epoch, v.Previous, states[v.State], showHolding(v.Assigned))
 	if len(v.Revoking) > 0 {
 		out += " gives up " + showHolding(v.Revoking)
@@ -608,12 +630,23 @@ func (s *script) offsets(d *datadriven.TestData) string {
 		return "fetched"
 	}
 	s.token++
-	req := group.CommitRequest{Token: s.token, MemberID: member, Generation: int32(epoch), Transactional: d.HasArg("transactional"), NoMemberEpochs: d.HasArg("old-version")}
+	req := group.CommitRequest{
+		Token:          s.token,
+		MemberID:       member,
+		Generation:     int32(epoch),
+		Transactional:  d.HasArg("transactional"),
+		NoMemberEpochs: d.HasArg("old-version"),
+	}
 	d.MaybeScanArgs(s.t, "instance", &req.InstanceID)
 	if a, ok := d.Arg("partitions"); ok {
 		for _, t := range s.partitions(a.Vals) {
 			for _, p := range t.Partitions {
-				req.Partitions = append(req.Partitions, group.CommitPartition{Topic: nameOf(t.Topic), TopicID: t.Topic, Partition: p, Offset: 7})
+				req.Partitions = append(req.Partitions, group.CommitPartition{
+					Topic:     nameOf(t.Topic),
+					TopicID:   t.Topic,
+					Partition: p,
+					Offset:    7,
+				})
 			}
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// balancePassesMax limits the balancing passes over all topics. Balancing stops at the first pass that moves no partition, usually
-// after a few.
+// balancePassesMax limits the balancing passes over all topics. Balancing stops at the first pass that moves no
+// partition, usually after a few.
 const balancePassesMax = 64
 
 type topicPartition struct {
@@ -179,7 +179,8 @@ func (u *uniformAssignor) assignHomogeneous() {
 func (u *uniformAssignor) topicsByDemand() []cluster.TopicID {
 	return slices.SortedFunc(slices.Values(u.topics), func(a, b cluster.TopicID) int {
 		// Cross-multiply to compare the fractions without dividing.
-		more := cmp.Compare(int64(u.partitions[b])*int64(len(u.readers[a])), int64(u.partitions[a])*int64(len(u.readers[b])))
+		more := cmp.Compare(int64(u.partitions[b])*int64(len(u.readers[a])),
+			int64(u.partitions[a])*int64(len(u.readers[b])))
 		return cmp.Or(more, cmp.Compare(len(u.readers[a]), len(u.readers[b])), roster.CompareTopics(a, b))
 	})
 }
@@ -216,8 +217,8 @@ func (u *uniformAssignor) balance() {
 	}
 }
 
-// balanceTransitively evens out partition counts through chains of moves, as far as possible. For example, if A has two more
-// partitions than C and only B shares a topic with each, B takes one from A and C takes one from B.
+// balanceTransitively evens out partition counts through chains of moves, as far as possible. For example, if A has two
+// more partitions than C and only B shares a topic with each, B takes one from A and C takes one from B.
 func (u *uniformAssignor) balanceTransitively() {
 	done := make([]bool, len(u.subscribers))
 	for {
@@ -226,8 +227,8 @@ func (u *uniformAssignor) balanceTransitively() {
 			order = append(order, i)
 		}
 		slices.SortFunc(order, func(a, b int) int { return cmp.Or(cmp.Compare(u.load[b], u.load[a]), cmp.Compare(a, b)) })
-		// Searches run in order of decreasing load. A subscriber visited by a failed search cannot help a later search either,
-		// so the searches share one visited set.
+		// Searches run in order of decreasing load. A subscriber visited by a failed search cannot help a later search
+		// either, so the searches share one visited set.
 		clear(done)
 		seen := map[cluster.TopicID]bool{}
 		improved := false
@@ -248,9 +249,11 @@ type transferStep struct {
 	topic cluster.TopicID
 }
 
-// shiftPartitionToLessLoaded finds the shortest chain of moves from the given subscriber to one with two fewer partitions, and moves one
-// partition along each link.
-func (u *uniformAssignor) shiftPartitionToLessLoaded(from int, visitedSubscribers []bool, visitedTopics map[cluster.TopicID]bool) bool {
+// shiftPartitionToLessLoaded finds the shortest chain of moves from the given subscriber to one with two fewer
+// partitions, and moves one partition along each link.
+func (u *uniformAssignor) shiftPartitionToLessLoaded(
+	from int, visitedSubscribers []bool, visitedTopics map[cluster.TopicID]bool,
+) bool {
 	if visitedSubscribers[from] {
 		return false
 	}
@@ -320,9 +323,11 @@ func (u *uniformAssignor) restorePreviousOwners() {
 	}
 }
 
-// balanceTopic moves a topic's partitions while an owner has at least two more partitions than another subscriber. It prefers
-// to move partitions that the owner did not have in the previous assignment.
-func (u *uniformAssignor) balanceTopic(topic cluster.TopicID, mostLoaded, leastLoaded *subscriberLoadHeap) (moved bool) {
+// balanceTopic moves a topic's partitions while an owner has at least two more partitions than another subscriber. It
+// prefers to move partitions that the owner did not have in the previous assignment.
+func (u *uniformAssignor) balanceTopic(
+	topic cluster.TopicID, mostLoaded, leastLoaded *subscriberLoadHeap,
+) (moved bool) {
 	leastLoaded.reset(u.readers[topic])
 	mostLoaded.reset(u.readers[topic])
 	if u.load[mostLoaded.top()]-u.load[leastLoaded.top()] < 2 {
@@ -378,7 +383,9 @@ func (h *subscriberLoadHeap) reset(list []int) {
 	}
 	// A sorted list is a valid heap.
 	h.list = append(h.list[:0], list...)
-	slices.SortFunc(h.list, func(a, b int) int { return cmp.Or(h.sign*cmp.Compare(h.load[a], h.load[b]), cmp.Compare(a, b)) })
+	slices.SortFunc(h.list, func(a, b int) int {
+		return cmp.Or(h.sign*cmp.Compare(h.load[a], h.load[b]), cmp.Compare(a, b))
+	})
 	for at, i := range h.list {
 		h.at[i] = at
 	}

@@ -90,7 +90,8 @@ func TestHandOut(t *testing.T) {
 		previous := cluster.TopicID{}
 		for k, topic := range u.topicsByDemand() {
 			if k > 0 {
-				before, now := float64(p.partitions[previous])/float64(len(u.readers[previous])), float64(p.partitions[topic])/float64(len(u.readers[topic]))
+				before := float64(p.partitions[previous]) / float64(len(u.readers[previous]))
+				now := float64(p.partitions[topic]) / float64(len(u.readers[topic]))
 				require.GreaterOrEqual(t, before, now)
 			}
 			previous = topic
@@ -157,7 +158,11 @@ func manyToOne() party {
 	}
 	p.subscribers = append(p.subscribers, first)
 	for i := range 300 {
-		p.subscribers = append(p.subscribers, subscriber{id: fmt.Sprintf("m%03d", i), topics: first.topics[i%31 : i%31+30], current: assignment{}})
+		p.subscribers = append(p.subscribers, subscriber{
+			id:      fmt.Sprintf("m%03d", i),
+			topics:  first.topics[i%31 : i%31+30],
+			current: assignment{},
+		})
 	}
 	return p
 }

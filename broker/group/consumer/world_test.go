@@ -26,7 +26,13 @@ type world struct {
 }
 
 func newWorld() *world {
-	return &world{byName: map[string]Topic{}, former: map[string]Topic{}, hidden: map[string]bool{}, version: 1, created: 1}
+	return &world{
+		byName:  map[string]Topic{},
+		former:  map[string]Topic{},
+		hidden:  map[string]bool{},
+		version: 1,
+		created: 1,
+	}
 }
 
 // idOf is the id of a topic of these tests; one that was created again under its
@@ -107,7 +113,8 @@ func (v view) records() []group.Record {
 // words.
 func hard(g *Group) string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "epoch %d, hash %x, target %d at %v, partitions record %t\n", g.Epoch, g.Hash, g.Target.Epoch, g.Target.At, g.partitionsRecord)
+	fmt.Fprintf(&out, "epoch %d, hash %x, target %d at %v, partitions record %t\n",
+		g.Epoch, g.Hash, g.Target.Epoch, g.Target.At, g.partitionsRecord)
 	for _, id := range sortedKeys(g.Members) {
 		m := g.Members[id]
 		fmt.Fprintf(&out, "%s: %x, %s\n", id, m.memberValue.Encode(), showCurrent(m.CurrentAssignment))
@@ -121,7 +128,8 @@ func hard(g *Group) string {
 	for _, topic := range roster.SortedTopics(g.Holders) {
 		fmt.Fprintf(&out, "%s is held by %v\n", nameOf(topic), g.Holders[topic])
 	}
-	fmt.Fprintln(&out, g.Instances, g.byName, g.byRegex, g.regexMembers, g.assignors, g.classicMembers, g.classicProtocols)
+	fmt.Fprintln(&out, g.Instances, g.byName, g.byRegex, g.regexMembers, g.assignors, g.classicMembers,
+		g.classicProtocols)
 	return out.String()
 }
 

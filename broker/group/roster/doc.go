@@ -9,9 +9,9 @@
 //
 // Goroutines: none. A Roster is not safe for concurrent use.
 //
-// Each group type embeds a Roster in its group struct and a Member in its member struct. Only records change the stored state:
-// mutating methods take a PutRecord callback, which appends a record and passes it to Apply. A group type may encode values in
-// its own schema. A Streams group treats a subtopology as a topic and a task as a partition.
+// Each group type embeds a Roster in its group struct and a Member in its member struct. Only records change the stored
+// state: mutating methods take a PutRecord callback, which appends a record and passes it to Apply. A group type may
+// encode values in its own schema. A Streams group treats a subtopology as a topic and a task as a partition.
 //
 // Errors: those of package group.
 //

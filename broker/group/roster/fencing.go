@@ -15,9 +15,9 @@ type HeartbeatSender struct {
 	Owned []group.TopicPartitions
 }
 
-// ResolveSender returns the member that sent a heartbeat. For a join, it returns the existing member that the sender replaces,
-// or a new member that is not in the group yet. A static member can be replaced only if it has left temporarily or the optional
-// replaceable callback returns true.
+// ResolveSender returns the member that sent a heartbeat. For a join, it returns the existing member that the sender
+// replaces, or a new member that is not in the group yet. A static member can be replaced only if it has left
+// temporarily or the optional replaceable callback returns true.
 //
 // Errors: ErrGroupMaxSize, ErrUnknownMember, ErrFencedInstance, ErrUnreleasedInstance,
 // ErrFencedMemberEpoch.
@@ -47,8 +47,8 @@ func (r *Roster[M]) ResolveSender(c HeartbeatSender, maxSize int, replaceable fu
 	return r.newMember(strings.Clone(c.MemberID)), nil
 }
 
-// FindMember looks up a member by instance id if one is given, or else by member id. A static member's id must equal memberID,
-// unless memberID is "" and allowEmptyMemberID is set. Errors: ErrUnknownMember, ErrFencedInstance.
+// FindMember looks up a member by instance id if one is given, or else by member id. A static member's id must equal
+// memberID, unless memberID is "" and allowEmptyMemberID is set. Errors: ErrUnknownMember, ErrFencedInstance.
 func (r *Roster[M]) FindMember(memberID, instanceID string, allowEmptyMemberID bool) (M, error) {
 	var none M
 	m, ok := r.Members[memberID]
@@ -68,7 +68,8 @@ func (r *Roster[M]) FindMember(memberID, instanceID string, allowEmptyMemberID b
 
 // FencedInstanceError returns the error for a static member whose instance id was taken over by another member.
 func FencedInstanceError(memberID, instanceID, currentMemberID string) error {
-	return fmt.Errorf("%w: member %[4]q, not %[2]q, has %[3]q", group.ErrFencedInstance, memberID, instanceID, currentMemberID)
+	return fmt.Errorf("%w: member %[4]q, not %[2]q, has %[3]q",
+		group.ErrFencedInstance, memberID, instanceID, currentMemberID)
 }
 
 // CheckSize returns ErrGroupMaxSize unless the member is in the group or there is room.
@@ -86,7 +87,8 @@ func (m *Member) checkEpoch(c HeartbeatSender) error {
 	switch {
 	case m.MustRejoin(c.Owned):
 		return fmt.Errorf("%w: it is in a state that is not known here", group.ErrFencedMemberEpoch)
-	case c.Epoch == m.Epoch, c.Epoch < m.Epoch && c.Epoch == m.Previous && c.Owned != nil && ownsOnlyAssigned(c.Owned, m.Assigned):
+	case c.Epoch == m.Epoch, c.Epoch < m.Epoch && c.Epoch == m.Previous && c.Owned != nil &&
+		ownsOnlyAssigned(c.Owned, m.Assigned):
 		return nil
 	}
 	return fmt.Errorf("%w: it is in epoch %d, not in %d", group.ErrFencedMemberEpoch, m.Epoch, c.Epoch)
@@ -103,8 +105,9 @@ func ownsOnlyAssigned(owned []group.TopicPartitions, assigned PartitionEpochs) b
 	return true
 }
 
-// CheckMemberOffsetCommit returns nil if the group accepts an offset commit. A commit with an older member epoch is accepted if the
-// member has owned the partitions continuously since that epoch (KIP-1251). Partitions are matched by topic id.
+// CheckMemberOffsetCommit returns nil if the group accepts an offset commit. A commit with an older member epoch is
+// accepted if the member has owned the partitions continuously since that epoch (KIP-1251). Partitions are matched by
+// topic id.
 //
 // Errors: ErrUnknownMember; ErrUnsupportedVersion if the request version has no member epochs; for a wrong epoch,
 // ErrStaleMemberEpoch, or ErrIllegalGeneration if the member uses the classic protocol.
@@ -137,14 +140,15 @@ func (r *Roster[M]) CheckMemberOffsetCommit(req group.CommitRequest, classic boo
 			return fmt.Errorf("%w: the member does not have %s-%d", staleEpochError(classic), p.Topic, p.Partition)
 		}
 		if req.Generation < epoch {
-			return fmt.Errorf("%w: %d, and the member has had %[4]s-%[5]d since %[3]d", staleEpochError(classic), req.Generation, epoch, p.Topic, p.Partition)
+			return fmt.Errorf("%w: %d, and the member has had %[4]s-%[5]d since %[3]d",
+				staleEpochError(classic), req.Generation, epoch, p.Topic, p.Partition)
 		}
 	}
 	return nil
 }
 
-// CheckMemberOffsetFetch returns nil if the member may fetch committed offsets. An empty id with a negative epoch denotes a non-member,
-// which is always allowed. The errors are those of CheckMemberOffsetCommit.
+// CheckMemberOffsetFetch returns nil if the member may fetch committed offsets. An empty id with a negative epoch
+// denotes a non-member, which is always allowed. The errors are those of CheckMemberOffsetCommit.
 func (r *Roster[M]) CheckMemberOffsetFetch(memberID string, memberEpoch int32, classic bool) error {
 	if memberID == "" && memberEpoch < 0 {
 		return nil

@@ -42,7 +42,8 @@ func TestWhoMaySendAHeartbeat(t *testing.T) {
 		"instance that yields":        {id: "new", instance: "i", replaceable: true, want: "static"},
 		"instance that returns":       {id: "new", instance: "j", want: "away"},
 	} {
-		m, err := g.ResolveSender(HeartbeatSender{MemberID: c.id, InstanceID: c.instance, Epoch: c.epoch, Owned: c.owned}, 4+c.room, func(*Member) bool { return c.replaceable })
+		m, err := g.ResolveSender(HeartbeatSender{MemberID: c.id, InstanceID: c.instance, Epoch: c.epoch, Owned: c.owned},
+			4+c.room, func(*Member) bool { return c.replaceable })
 		if assert.ErrorIs(t, err, c.err, name) && err == nil {
 			assert.Equal(t, c.want, m.ID, name)
 		}
@@ -52,10 +53,15 @@ func TestWhoMaySendAHeartbeat(t *testing.T) {
 
 func TestWhoMayCommitAndFetchOffsets(t *testing.T) {
 	g := newGroup()
-	require.NoError(t, g.CheckMemberOffsetCommit(group.CommitRequest{Generation: -1}, false), "anybody may commit to an empty group")
+	require.NoError(t, g.CheckMemberOffsetCommit(group.CommitRequest{Generation: -1}, false),
+		"anybody may commit to an empty group")
 	g.add("m", "", CurrentAssignment{Epoch: 5, Assigned: held(epochs{0: 3}), Revoking: held(epochs{1: 2})})
 	commit := func(epoch int32, partitions ...int32) group.CommitRequest {
-		req := group.CommitRequest{MemberID: "m", Generation: epoch, Partitions: make([]group.CommitPartition, len(partitions))}
+		req := group.CommitRequest{
+			MemberID:   "m",
+			Generation: epoch,
+			Partitions: make([]group.CommitPartition, len(partitions)),
+		}
 		for i, p := range partitions {
 			req.Partitions[i].TopicID, req.Partitions[i].Partition = orders, p
 		}

@@ -30,7 +30,10 @@ type instanceID string
 func (i instanceID) Encode() []byte { return AppendStrings([]byte{0, 0}, []string{string(i)}) }
 
 func newGroup() *testGroup {
-	return &testGroup{Roster: New("g", testTypes, func(id string) *Member { return new(NewMember(id)) }), log: map[string][]byte{}}
+	return &testGroup{
+		Roster: New("g", testTypes, func(id string) *Member { return new(NewMember(id)) }),
+		log:    map[string][]byte{},
+	}
 }
 
 func (g *testGroup) apply(k group.RecordType, name string, v RecordValue) {

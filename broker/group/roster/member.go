@@ -13,8 +13,8 @@ type Member struct {
 	ID string
 	CurrentAssignment
 
-	// Session, Join and Sync are the deadlines for the next heartbeat, JoinGroup and SyncGroup, or zero if unset. Pass a new
-	// deadline through ArmDeadline. Only classic members use Join and Sync.
+	// Session, Join and Sync are the deadlines for the next heartbeat, JoinGroup and SyncGroup, or zero if unset. Pass a
+	// new deadline through ArmDeadline. Only classic members use Join and Sync.
 	Session, Join, Sync time.Time
 	// Rebalance is the deadline for the member to revoke its partitions and leave rebalanceEpoch.
 	Rebalance      time.Time

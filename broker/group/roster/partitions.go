@@ -9,8 +9,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Assignment maps topic ids to sorted, distinct partition numbers. Topics without partitions have no entry. It must not be
-// modified once it is a member's target assignment.
+// Assignment maps topic ids to sorted, distinct partition numbers. Topics without partitions have no entry. It must not
+// be modified once it is a member's target assignment.
 type Assignment map[cluster.TopicID][]int32
 
 // Topics returns the sorted topic ids.

@@ -34,8 +34,8 @@ type Reconciler struct {
 	Prune bool
 }
 
-// NextAssignment returns the member's assignment after one reconciliation step. A member in state Unknown is assumed to own no
-// partitions, because MustRejoin rejects it otherwise.
+// NextAssignment returns the member's assignment after one reconciliation step. A member in state Unknown is assumed to
+// own no partitions, because MustRejoin rejects it otherwise.
 func (r Reconciler) NextAssignment(c CurrentAssignment) CurrentAssignment {
 	switch {
 	case c.State == UnreleasedPartitions,
@@ -57,7 +57,8 @@ func (c CurrentAssignment) MustRejoin(owned []group.TopicPartitions) bool {
 	return c.State == Unknown && (owned == nil || len(owned) > 0)
 }
 
-// OwnsAny reports whether the member still owns any of the partitions. It returns true if the member sent no owned list.
+// OwnsAny reports whether the member still owns any of the partitions. It returns true if the member sent no owned
+// list.
 func (r Reconciler) OwnsAny(partitions PartitionEpochs) bool {
 	if r.Owned == nil {
 		return true
@@ -74,7 +75,13 @@ func (r Reconciler) OwnsAny(partitions PartitionEpochs) bool {
 
 // withoutUnsubscribed removes unsubscribed topics from c's assignment.
 func (r Reconciler) withoutUnsubscribed(c CurrentAssignment) CurrentAssignment {
-	next := CurrentAssignment{Epoch: c.Epoch, Previous: c.Epoch, State: c.State, Assigned: PartitionEpochs{}, Revoking: PartitionEpochs{}}
+	next := CurrentAssignment{
+		Epoch:    c.Epoch,
+		Previous: c.Epoch,
+		State:    c.State,
+		Assigned: PartitionEpochs{},
+		Revoking: PartitionEpochs{},
+	}
 	next.Revoking.AddAll(c.Revoking)
 	changed := false
 	for topic, partitions := range c.Assigned {
@@ -133,5 +140,6 @@ func (r Reconciler) advance(c CurrentAssignment) CurrentAssignment {
 
 // Equal reports whether c and w would encode to the same record.
 func (c CurrentAssignment) Equal(w CurrentAssignment) bool {
-	return c.Epoch == w.Epoch && c.Previous == w.Previous && c.State == w.State && c.Assigned.Equal(w.Assigned) && c.Revoking.Equal(w.Revoking)
+	return c.Epoch == w.Epoch && c.Previous == w.Previous && c.State == w.State && c.Assigned.Equal(w.Assigned) &&
+		c.Revoking.Equal(w.Revoking)
 }

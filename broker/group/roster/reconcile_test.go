@@ -16,7 +16,13 @@ import (
 
 func TestOneStepTowardsTheTarget(t *testing.T) {
 	stable := CurrentAssignment{Epoch: 4, Previous: 3, Assigned: held(epochs{0: 2, 1: 3})}
-	revoking := CurrentAssignment{Epoch: 4, Previous: 4, State: UnrevokedPartitions, Assigned: held(epochs{1: 3}), Revoking: held(epochs{0: 2})}
+	revoking := CurrentAssignment{
+		Epoch:    4,
+		Previous: 4,
+		State:    UnrevokedPartitions,
+		Assigned: held(epochs{1: 3}),
+		Revoking: held(epochs{0: 2}),
+	}
 	waiting := CurrentAssignment{Epoch: 5, Previous: 4, State: UnreleasedPartitions, Assigned: held(epochs{1: 3})}
 	done := CurrentAssignment{Epoch: 5, Previous: 4, Assigned: held(epochs{1: 3, 2: 5})}
 	for name, c := range map[string]struct {
@@ -24,18 +30,30 @@ func TestOneStepTowardsTheTarget(t *testing.T) {
 		owned               []group.TopicPartitions
 		taken, unsubscribed bool
 	}{
-		"revokes before it gets more":    {from: stable, owned: owning(0, 1), want: revoking},
-		"has already given it up":        {from: stable, owned: owning(1), want: done},
-		"still owns it":                  {from: revoking, owned: owning(0, 1), want: revoking},
-		"no list confirms nothing":       {from: revoking, want: revoking},
-		"confirms the revocation":        {from: revoking, owned: owning(1), want: done},
-		"waits for the previous owner":   {from: revoking, owned: owning(1), taken: true, want: waiting},
-		"gets a released partition":      {from: waiting, want: CurrentAssignment{Epoch: 5, Previous: 5, Assigned: done.Assigned}},
-		"stays at its target":            {from: done, want: done},
-		"gets no unsubscribed topic":     {from: CurrentAssignment{Epoch: 4}, unsubscribed: true, want: CurrentAssignment{Epoch: 5, Previous: 4}},
-		"revokes an unsubscribed topic":  {from: done, unsubscribed: true, want: CurrentAssignment{Epoch: 5, Previous: 5, State: UnrevokedPartitions, Revoking: done.Assigned}},
-		"has left an unsubscribed topic": {from: done, unsubscribed: true, owned: owning(), want: CurrentAssignment{Epoch: 5, Previous: 5}},
-		"rejoins from an unknown state":  {from: CurrentAssignment{State: Unknown}, owned: owning(), want: CurrentAssignment{Epoch: 5, Previous: 5, Assigned: held(epochs{1: 5, 2: 5})}},
+		"revokes before it gets more":  {from: stable, owned: owning(0, 1), want: revoking},
+		"has already given it up":      {from: stable, owned: owning(1), want: done},
+		"still owns it":                {from: revoking, owned: owning(0, 1), want: revoking},
+		"no list confirms nothing":     {from: revoking, want: revoking},
+		"confirms the revocation":      {from: revoking, owned: owning(1), want: done},
+		"waits for the previous owner": {from: revoking, owned: owning(1), taken: true, want: waiting},
+		"gets a released partition": {
+			from: waiting, want: CurrentAssignment{Epoch: 5, Previous: 5, Assigned: done.Assigned},
+		},
+		"stays at its target": {from: done, want: done},
+		"gets no unsubscribed topic": {
+			from: CurrentAssignment{Epoch: 4}, unsubscribed: true, want: CurrentAssignment{Epoch: 5, Previous: 4},
+		},
+		"revokes an unsubscribed topic": {
+			from: done, unsubscribed: true,
+			want: CurrentAssignment{Epoch: 5, Previous: 5, State: UnrevokedPartitions, Revoking: done.Assigned},
+		},
+		"has left an unsubscribed topic": {
+			from: done, unsubscribed: true, owned: owning(), want: CurrentAssignment{Epoch: 5, Previous: 5},
+		},
+		"rejoins from an unknown state": {
+			from: CurrentAssignment{State: Unknown}, owned: owning(),
+			want: CurrentAssignment{Epoch: 5, Previous: 5, Assigned: held(epochs{1: 5, 2: 5})},
+		},
 	} {
 		got := Reconciler{
 			Target: Assignment{orders: {1, 2}},
@@ -71,7 +89,9 @@ func TestNoPartitionEverHasTwoConsumers(t *testing.T) {
 		}
 		heartbeat := func(m *Member, owned []group.TopicPartitions) {
 			epoch, writes := m.Epoch, g.writes
-			moved := g.Reconcile(g.put, m, owned, false, func(topic cluster.TopicID) bool { return unsubscribed[m.ID] != topic })
+			moved := g.Reconcile(g.put, m, owned, false, func(topic cluster.TopicID) bool {
+				return unsubscribed[m.ID] != topic
+			})
 			require.Equal(t, g.writes > writes, moved, "seed %d", seed)
 			require.True(t, epoch <= m.Epoch && m.Epoch <= g.Target.Epoch && g.Target.Epoch <= g.Epoch, "R3, seed %d", seed)
 			for id, assignment := range consumes {

@@ -20,7 +20,8 @@ type Epoch struct {
 	Hash  uint64
 }
 
-// Target is the record value that holds the target assignment's epoch and the time it was computed, or zero if it never was.
+// Target is the record value that holds the target assignment's epoch and the time it was computed, or zero if it never
+// was.
 type Target struct {
 	Epoch int32
 	At    time.Time
@@ -130,8 +131,8 @@ func (r *Reader) CurrentAssignment() CurrentAssignment {
 	return v
 }
 
-// PartitionEpochs decodes partitions and the epochs at which they were assigned. Records from Apache Kafka before 4.3 have no
-// such epochs, so their partitions get memberEpoch.
+// PartitionEpochs decodes partitions and the epochs at which they were assigned. Records from Apache Kafka before 4.3
+// have no such epochs, so their partitions get memberEpoch.
 func (r *Reader) PartitionEpochs(memberEpoch int32) PartitionEpochs {
 	h := PartitionEpochs{}
 	for range r.Array() {
@@ -211,7 +212,8 @@ func (r *Reader) Tags(readTag0 func(*Reader)) {
 	}
 }
 
-// AppendTaggedFields appends a tagged-field section whose tag 0 holds the given bytes. If they are nil, the section is empty.
+// AppendTaggedFields appends a tagged-field section whose tag 0 holds the given bytes. If they are nil, the section is
+// empty.
 func AppendTaggedFields(b, tag0Value []byte) []byte {
 	if tag0Value == nil {
 		return append(b, 0)

@@ -19,14 +19,15 @@ const (
 	NoEpoch = -1
 )
 
-// RecordTypes lists the record type numbers that a group type (consumer, share or Streams) uses for its membership records.
+// RecordTypes lists the record type numbers that a group type (consumer, share or Streams) uses for its membership
+// records.
 type RecordTypes struct{ Group, Member, Target, TargetMember, Current group.RecordType }
 
 // PutRecord appends a record and applies it. name is a member id, or "". A nil v is a tombstone.
 type PutRecord func(k group.RecordType, name string, v RecordValue)
 
-// Roster holds a group's members, epochs and assignments. M is a pointer to the group type's member struct. Callers must not
-// modify the fields.
+// Roster holds a group's members, epochs and assignments. M is a pointer to the group type's member struct. Callers
+// must not modify the fields.
 type Roster[M MemberPointer] struct {
 	id        string
 	types     RecordTypes
@@ -56,7 +57,8 @@ type Roster[M MemberPointer] struct {
 	nextDeadline time.Time
 }
 
-// New returns the roster of a group that has no record yet. newMember must initialize the embedded Member with NewMember.
+// New returns the roster of a group that has no record yet. newMember must initialize the embedded Member with
+// NewMember.
 func New[M MemberPointer](id string, types RecordTypes, newMember func(id string) M) Roster[M] {
 	return Roster[M]{
 		id:             id,
@@ -106,9 +108,11 @@ func (r *Roster[M]) Record(k group.RecordType, name string, v RecordValue) group
 	return record
 }
 
-// Replay decodes records and passes them to apply. records must hold the latest record of each key, in any order. It returns
-// group.ErrMalformedRecord or group.ErrUnknownRecord if a record cannot be decoded or belongs to another group.
-func (r *Roster[M]) Replay(records []group.Record, decode func(group.RecordType, []byte) (RecordValue, error), apply PutRecord) error {
+// Replay decodes records and passes them to apply. records must hold the latest record of each key, in any order. It
+// returns group.ErrMalformedRecord or group.ErrUnknownRecord if a record cannot be decoded or belongs to another group.
+func (r *Roster[M]) Replay(
+	records []group.Record, decode func(group.RecordType, []byte) (RecordValue, error), apply PutRecord,
+) error {
 	for _, record := range records {
 		k, err := group.ParseRecordKey(record.Key)
 		if err != nil {
@@ -210,8 +214,8 @@ func (r *Roster[M]) setAssignment(m *Member, to CurrentAssignment) {
 	}
 }
 
-// BumpEpoch raises the group epoch if force is set or the named topics have changed during this epoch. It returns false if it
-// skipped the comparison because topics.Version is unchanged.
+// BumpEpoch raises the group epoch if force is set or the named topics have changed during this epoch. It returns false
+// if it skipped the comparison because topics.Version is unchanged.
 func (r *Roster[M]) BumpEpoch(put PutRecord, force bool, topics Topics, names iter.Seq[string]) bool {
 	if !force && r.checkedVersion == topics.Version() {
 		return false
@@ -223,10 +227,12 @@ func (r *Roster[M]) BumpEpoch(put PutRecord, force bool, topics Topics, names it
 	return true
 }
 
-// NeedsNewTargetAssignment reports whether a new target assignment must be computed: the group epoch is ahead of it, and it is at least
-// interval old. A timestamp in the future counts as old enough, since it comes from a clock that was ahead.
+// NeedsNewTargetAssignment reports whether a new target assignment must be computed: the group epoch is ahead of it,
+// and it is at least interval old. A timestamp in the future counts as old enough, since it comes from a clock that was
+// ahead.
 func (r *Roster[M]) NeedsNewTargetAssignment(now time.Time, interval time.Duration) bool {
-	return r.Target.Epoch < r.Epoch && (r.Target.At.IsZero() || now.Before(r.Target.At) || !now.Before(r.Target.At.Add(interval)))
+	return r.Target.Epoch < r.Epoch &&
+		(r.Target.At.IsZero() || now.Before(r.Target.At) || !now.Before(r.Target.At.Add(interval)))
 }
 
 // SetTargetAssignments records the target assignment of this epoch: a target for each of ids.
@@ -239,9 +245,16 @@ func (r *Roster[M]) SetTargetAssignments(put PutRecord, now time.Time, ids []str
 	put(r.types.Target, "", Target{Epoch: r.Epoch, At: TruncateToMillis(now)})
 }
 
-// Reconcile moves a member one step towards its target assignment. If the member's assignment changed, it returns true and the
-// caller must call StartRevocationTimer. owned lists the partitions that the member reports, or is nil if it sent no list.
-func (r *Roster[M]) Reconcile(put PutRecord, groupMember M, owned []group.TopicPartitions, subscriptionChanged bool, subscribesTo func(cluster.TopicID) bool) bool {
+// Reconcile moves a member one step towards its target assignment. If the member's assignment changed, it returns true
+// and the caller must call StartRevocationTimer. owned lists the partitions that the member reports, or is nil if it
+// sent no list.
+func (r *Roster[M]) Reconcile(
+	put PutRecord,
+	groupMember M,
+	owned []group.TopicPartitions,
+	subscriptionChanged bool,
+	subscribesTo func(cluster.TopicID) bool,
+) bool {
 	m := groupMember.member()
 	// While the target is that of an older epoch, it may hold topics that the member has since
 	// unsubscribed from.
@@ -294,8 +307,8 @@ func (r *Roster[M]) CheckDelete() error {
 	return nil
 }
 
-// WriteTombstones deletes the member and target assignment records, and stops the timers. The caller must then delete the
-// records specific to its group type, and finally the RecordTypes.Group record.
+// WriteTombstones deletes the member and target assignment records, and stops the timers. The caller must then delete
+// the records specific to its group type, and finally the RecordTypes.Group record.
 func (r *Roster[M]) WriteTombstones(put PutRecord) {
 	ids := r.MemberIDs()
 	for _, id := range ids {

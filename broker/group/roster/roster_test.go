@@ -74,7 +74,8 @@ func TestEachTopicIsLookedUpOnce(t *testing.T) {
 	source := &oneTopic{topic: Topic{ID: orders, Name: "t"}}
 	topics := CacheTopics(source)
 	for range 2 {
-		require.Equal(t, []NamedPartitions{{source.topic, []int32{0}}}, WithTopicNames(topics, Assignment{orders: {0}, {9}: {1}}))
+		require.Equal(t, []NamedPartitions{{source.topic, []int32{0}}},
+			WithTopicNames(topics, Assignment{orders: {0}, {9}: {1}}))
 		_, exists := topics.Topic("deleted")
 		require.False(t, exists)
 	}

@@ -15,8 +15,8 @@ import (
 type Topic struct {
 	ID   cluster.TopicID
 	Name string
-	// Racks lists the racks of each partition's replicas, or is nil if brokers have no racks. The assignors ignore racks, but a
-	// change bumps the group epoch.
+	// Racks lists the racks of each partition's replicas, or is nil if brokers have no racks. The assignors ignore racks,
+	// but a change bumps the group epoch.
 	Racks [][]string
 	// Partitions is the topic's partition count.
 	Partitions int32
@@ -32,7 +32,8 @@ type Topics interface {
 	// Names yields, in any order, the topics that the requesting client may
 	// describe. Regular expressions match only these.
 	Names() iter.Seq[string]
-	// Version increases whenever a topic, its partition count or its racks change, even across restarts and coordinator moves.
+	// Version increases whenever a topic, its partition count or its racks change, even across restarts and coordinator
+	// moves.
 	Version() int64
 	// CreatedVersion is the Version at which a topic was last created, or an ACL changed.
 	CreatedVersion() int64

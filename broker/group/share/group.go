@@ -77,7 +77,8 @@ func (g *Group) countSubscriptions(m *member, delta int) {
 	}
 }
 
-// groupUpdate holds the group, settings and time for handling one request or timer, and collects the resulting records and replies.
+// groupUpdate holds the group, settings and time for handling one request or timer, and collects the resulting records
+// and replies.
 type groupUpdate struct {
 	*Group
 	Env

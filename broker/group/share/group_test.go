@@ -97,7 +97,11 @@ func requireEven(t *testing.T, g *Group, topic roster.Topic) {
 func TestAMemberThatMissedAResponseGetsItsAssignmentAgain(t *testing.T) {
 	g := New("g")
 	beat := func(id string, epoch int32, names ...string) group.Reply {
-		return g.Heartbeat(start, env, HeartbeatRequest{MemberID: id, MemberEpoch: epoch, SubscribedTopics: names}).Replies[0]
+		return g.Heartbeat(start, env, HeartbeatRequest{
+			MemberID:         id,
+			MemberEpoch:      epoch,
+			SubscribedTopics: names,
+		}).Replies[0]
 	}
 	beat("a", 0, "2")
 	require.False(t, beat("a", 2).ConsumerHeartbeat.HasAssignment)

@@ -39,8 +39,8 @@ func (r HeartbeatRequest) Check() error {
 	return nil
 }
 
-// Heartbeat adds, refreshes or removes a member, and replies with a ConsumerHeartbeatResponse. req must have passed Check.
-// Heartbeat does not retain req's memory.
+// Heartbeat adds, refreshes or removes a member, and replies with a ConsumerHeartbeatResponse. req must have passed
+// Check. Heartbeat does not retain req's memory.
 //
 // Errors: ErrGroupMaxSize, ErrUnknownMember, ErrFencedMemberEpoch.
 func (g *Group) Heartbeat(now time.Time, env Env, req HeartbeatRequest) group.Effects {
@@ -85,7 +85,11 @@ func (g *groupUpdate) heartbeat(req HeartbeatRequest) (*group.ConsumerHeartbeatR
 	moved := (subscribed || !m.IsStableAt(g.Target.Epoch)) && g.reconcile(m)
 	m.Session = g.ArmDeadline(g.now.Add(g.Config.SessionTimeout))
 
-	resp := &group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: m.Epoch, HeartbeatInterval: g.Config.HeartbeatInterval}
+	resp := &group.ConsumerHeartbeatResponse{
+		MemberID:          m.ID,
+		MemberEpoch:       m.Epoch,
+		HeartbeatInterval: g.Config.HeartbeatInterval,
+	}
 	if moved || missed || req.SubscribedTopics != nil {
 		resp.HasAssignment, resp.Assignment = true, m.Assigned.Assignment().List()
 	}
@@ -104,8 +108,8 @@ func (v memberValue) updatedBy(req HeartbeatRequest) memberValue {
 	return v
 }
 
-// reconcile assigns a member its target partitions, except those of topics that it no longer subscribes to. It reports whether
-// the member's partitions changed.
+// reconcile assigns a member its target partitions, except those of topics that it no longer subscribes to. It reports
+// whether the member's partitions changed.
 func (g *groupUpdate) reconcile(m *member) bool {
 	next := roster.CurrentAssignment{Epoch: g.Target.Epoch, Previous: m.Epoch, Assigned: roster.PartitionEpochs{}}
 	if next.Epoch == m.Epoch {
@@ -128,9 +132,9 @@ func (g *groupUpdate) reconcile(m *member) bool {
 // Assignor is the name of the only assignor.
 const Assignor = "simple"
 
-// assign computes the members' target assignments (S1, S2). For each topic, it pairs subscribers with partitions round robin
-// until every subscriber has a partition and every partition has a subscriber. The rotation continues across topics, so extra
-// partitions go to different members.
+// assign computes the members' target assignments (S1, S2). For each topic, it pairs subscribers with partitions round
+// robin until every subscriber has a partition and every partition has a subscriber. The rotation continues across
+// topics, so extra partitions go to different members.
 func (g *groupUpdate) assign(ids []string) []roster.Assignment {
 	targets := make([]roster.Assignment, len(ids))
 	subscribers := map[string][]roster.Assignment{}

@@ -27,7 +27,10 @@ type memberValue struct {
 
 // clone returns a deep copy that shares no memory with the request's buffer.
 func (v memberValue) clone() memberValue {
-	own := memberValue{rack: strings.Clone(v.rack), client: group.Client{ID: strings.Clone(v.client.ID), Host: strings.Clone(v.client.Host)}}
+	own := memberValue{
+		rack:   strings.Clone(v.rack),
+		client: group.Client{ID: strings.Clone(v.client.ID), Host: strings.Clone(v.client.Host)},
+	}
 	for _, topic := range v.topics {
 		own.topics = append(own.topics, strings.Clone(topic))
 	}

@@ -38,7 +38,8 @@ type assignorMember struct {
 	offsets []TaskOffset
 }
 
-// subtopologyTasks holds a subtopology's task count and whether it is stateful. Only stateful tasks get standby replicas.
+// subtopologyTasks holds a subtopology's task count and whether it is stateful. Only stateful tasks get standby
+// replicas.
 type subtopologyTasks struct {
 	subtopology string
 	tasks       int32
@@ -64,7 +65,8 @@ type processPlan struct {
 
 // compareLoad orders members by task count, and then by their process's tasks per member.
 func compareLoad(a, b *memberPlan) int {
-	return cmp.Or(cmp.Compare(a.taskCount(), b.taskCount()), cmp.Compare(a.host.tasks*len(b.host.members), b.host.tasks*len(a.host.members)))
+	return cmp.Or(cmp.Compare(a.taskCount(), b.taskCount()),
+		cmp.Compare(a.host.tasks*len(b.host.members), b.host.tasks*len(a.host.members)))
 }
 
 // localTaskState is one member's local copy of a task's state.
@@ -148,7 +150,9 @@ func compareTrueFirst(a, b bool) int {
 }
 
 // bestMember returns the eligible member that sorts first, or nil.
-func bestMember(members []*memberPlan, eligible func(*memberPlan) bool, order func(a, b *memberPlan) int) (found *memberPlan) {
+func bestMember(
+	members []*memberPlan, eligible func(*memberPlan) bool, order func(a, b *memberPlan) int,
+) (found *memberPlan) {
 	for _, s := range members {
 		if eligible(s) && (found == nil || order(s, found) < 0) {
 			found = s
@@ -211,8 +215,8 @@ func (p *assignmentPlan) spreadActiveTasks(w subtopologyTasks) {
 	}
 }
 
-// balanceActiveTasks moves active tasks until the members' totals differ by at most one. Subtopologies stay evenly spread,
-// because a member with more tasks in total always has a surplus in some subtopology.
+// balanceActiveTasks moves active tasks until the members' totals differ by at most one. Subtopologies stay evenly
+// spread, because a member with more tasks in total always has a surplus in some subtopology.
 func (p *assignmentPlan) balanceActiveTasks() {
 	for {
 		from, to := slices.MaxFunc(p.members, compareLoad), slices.MinFunc(p.members, compareLoad)
@@ -222,7 +226,9 @@ func (p *assignmentPlan) balanceActiveTasks() {
 		has := func(s *memberPlan, t Task) bool {
 			return slices.ContainsFunc(p.copies[t], func(c localTaskState) bool { return c.member.host == s.host })
 		}
-		movable := slices.DeleteFunc(slices.Clone(from.Active), func(t Task) bool { return from.has[t.Subtopology] <= to.has[t.Subtopology] })
+		movable := slices.DeleteFunc(slices.Clone(from.Active), func(t Task) bool {
+			return from.has[t.Subtopology] <= to.has[t.Subtopology]
+		})
 		t := slices.MinFunc(movable, func(a, b Task) int {
 			return cmp.Or(compareTrueFirst(has(to, a), has(to, b)), compareTrueFirst(p.owner[a] != from, p.owner[b] != from))
 		})
@@ -262,14 +268,17 @@ func (p *assignmentPlan) addStandbys(work []subtopologyTasks, standbys int) {
 	}
 	for _, choose := range []func(Task) *memberPlan{
 		func(t Task) *memberPlan {
-			return p.memberWithState(t, func(s *memberPlan) bool { return s.taskCount() < quota && elsewhere(t, s) && shared(t, s) == 0 })
+			return p.memberWithState(t, func(s *memberPlan) bool {
+				return s.taskCount() < quota && elsewhere(t, s) && shared(t, s) == 0
+			})
 		},
 		func(t Task) *memberPlan {
 			had := func(s *memberPlan) bool {
 				return slices.ContainsFunc(p.copies[t], func(c localTaskState) bool { return c.member == s })
 			}
 			return bestMember(p.members, func(s *memberPlan) bool { return elsewhere(t, s) }, func(a, b *memberPlan) int {
-				return cmp.Or(cmp.Compare(shared(t, a), shared(t, b)), compareTrueFirst(had(a) && a.taskCount() <= quota, had(b) && b.taskCount() <= quota), compareLoad(a, b))
+				return cmp.Or(cmp.Compare(shared(t, a), shared(t, b)),
+					compareTrueFirst(had(a) && a.taskCount() <= quota, had(b) && b.taskCount() <= quota), compareLoad(a, b))
 			})
 		},
 	} {

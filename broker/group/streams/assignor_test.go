@@ -51,7 +51,9 @@ func reassign(t *testing.T, candidates []assignorMember, work []subtopologyTasks
 		}
 		counts := make([]int, len(targets))
 		for i, target := range targets {
-			counts[i] = len(slices.DeleteFunc(slices.Clone(target.Active), func(task Task) bool { return task.Subtopology != w.subtopology }))
+			counts[i] = len(slices.DeleteFunc(slices.Clone(target.Active), func(task Task) bool {
+				return task.Subtopology != w.subtopology
+			}))
 		}
 		require.LessOrEqual(t, slices.Max(counts)-slices.Min(counts), 1, "tasks of %s by member: %v", w.subtopology, counts)
 	}
@@ -105,7 +107,10 @@ func TestTasksOfALostProcessGoToTheirStandbys(t *testing.T) {
 func TestARestartedProcessGetsTheTasksOnItsDisk(t *testing.T) {
 	candidates, work := processes(1), []subtopologyTasks{{"0", 4, true}}
 	reassign(t, candidates, work, 0)
-	candidates = append(candidates, assignorMember{process: "back", offsets: []TaskOffset{{Task{"0", 0}, 7}, {Task{"0", 2}, 9}, {Task{"gone", 0}, 1}}})
+	candidates = append(candidates, assignorMember{
+		process: "back",
+		offsets: []TaskOffset{{Task{"0", 0}, 7}, {Task{"0", 2}, 9}, {Task{"gone", 0}, 1}},
+	})
 	reassign(t, candidates, work, 0)
 	require.Equal(t, []Task{{"0", 0}, {"0", 2}}, candidates[1].previous.Active)
 }
@@ -113,7 +118,8 @@ func TestARestartedProcessGetsTheTasksOnItsDisk(t *testing.T) {
 func TestFewTasksAreSpreadOverProcesses(t *testing.T) {
 	candidates := processes(4, 4)
 	reassign(t, candidates, []subtopologyTasks{{"0", 4, false}}, 0)
-	require.Len(t, slices.DeleteFunc(candidates[:4], func(c assignorMember) bool { return len(c.previous.Active) == 0 }), 2)
+	require.Len(t, slices.DeleteFunc(candidates[:4], func(c assignorMember) bool { return len(c.previous.Active) == 0 }),
+		2)
 }
 
 func TestStandbysGoToAnotherZone(t *testing.T) {
@@ -123,7 +129,8 @@ func TestStandbysGoToAnotherZone(t *testing.T) {
 	}
 	reassign(t, candidates, []subtopologyTasks{{"0", 8, true}}, 1)
 	for _, zone := range [][]assignorMember{candidates[:2], candidates[2:]} {
-		tasks := slices.Concat(zone[0].previous.Active, zone[0].previous.Standby, zone[1].previous.Active, zone[1].previous.Standby)
+		tasks := slices.Concat(zone[0].previous.Active, zone[0].previous.Standby, zone[1].previous.Active,
+			zone[1].previous.Standby)
 		slices.SortFunc(tasks, compareTasks)
 		require.Len(t, slices.Compact(tasks), 8)
 	}

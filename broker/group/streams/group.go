@@ -32,9 +32,11 @@ type Group struct {
 	// State derived from the records and the topics.
 
 	names subtopologyIDs
-	// inputs maps each input topic name to the synthetic topic id that represents its subtopology's active tasks in the roster.
+	// inputs maps each input topic name to the synthetic topic id that represents its subtopology's active tasks in the
+	// roster.
 	inputs map[string]taskTopicID
-	// layout and topicsHash are cached. layoutVersion is the Topics.Version they are valid for, or -1 before the first use.
+	// layout and topicsHash are cached. layoutVersion is the Topics.Version they are valid for, or -1 before the first
+	// use.
 	layout        layout
 	topicsHash    uint64
 	layoutVersion int64
@@ -137,7 +139,8 @@ func (g *Group) updateTopologyLayout(topics roster.Topics) {
 		return
 	}
 	topics = roster.CacheTopics(topics)
-	if hash := roster.HashTopics(topics, slices.Values(g.topology.Topics())); g.layoutVersion < 0 || hash != g.topicsHash {
+	if hash := roster.HashTopics(topics, slices.Values(g.topology.Topics())); g.layoutVersion < 0 ||
+		hash != g.topicsHash {
 		g.topicsHash, g.endpoints = hash, nil
 		g.layout = g.topology.computeLayout(func(name string) int32 {
 			t, _ := topics.Topic(name)
@@ -147,11 +150,14 @@ func (g *Group) updateTopologyLayout(topics roster.Topics) {
 	g.layoutVersion = topics.Version()
 }
 
-// bumpEpoch raises the group epoch if force is set, or if the topics or the assignor's settings have changed during this epoch.
-// The stored hash covers both.
+// bumpEpoch raises the group epoch if force is set, or if the topics or the assignor's settings have changed during
+// this epoch. The stored hash covers both.
 func (g *groupUpdate) bumpEpoch(force bool) {
 	g.updateTopologyLayout(g.Topics)
-	v := groupValue{roster.Epoch{Epoch: g.Epoch + 1, Hash: g.topicsHash + hashOf(g.Config.Standbys, g.Config.ZoneTags)}, topologyNotValidated}
+	v := groupValue{
+		roster.Epoch{Epoch: g.Epoch + 1, Hash: g.topicsHash + hashOf(g.Config.Standbys, g.Config.ZoneTags)},
+		topologyNotValidated,
+	}
 	if g.layout.problem == nil {
 		v.validated = g.topology.Epoch
 	}
@@ -188,7 +194,8 @@ func (g *Group) Describe(topics roster.Topics) Description {
 		d.Topology.Subtopologies = slices.Clone(d.Topology.Subtopologies)
 		for i := range d.Topology.Subtopologies {
 			s := &d.Topology.Subtopologies[i]
-			s.Repartitions, s.Changelogs = g.layout.withPartitionCounts(s.Repartitions), g.layout.withPartitionCounts(s.Changelogs)
+			s.Repartitions, s.Changelogs = g.layout.withPartitionCounts(s.Repartitions),
+				g.layout.withPartitionCounts(s.Changelogs)
 		}
 	}
 	for _, id := range g.MemberIDs() {
@@ -246,8 +253,8 @@ func (g *Group) Delete() (group.Effects, error) {
 
 var _ group.OffsetRules = (*Group)(nil)
 
-// CheckCommit returns nil if the group accepts an offset commit. A commit with an older member epoch may still be accepted for
-// the input partitions of the member's active tasks; see roster.Roster.CheckMemberOffsetCommit.
+// CheckCommit returns nil if the group accepts an offset commit. A commit with an older member epoch may still be
+// accepted for the input partitions of the member's active tasks; see roster.Roster.CheckMemberOffsetCommit.
 func (g *Group) CheckCommit(req group.CommitRequest) error {
 	if m := g.Members[req.MemberID]; m != nil && req.Generation < m.Epoch {
 		req.Partitions = slices.Clone(req.Partitions)

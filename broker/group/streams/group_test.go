@@ -86,8 +86,10 @@ func (w *world) reload() {
 	require.NoError(w.t, err)
 	require.Equal(w.t, w.g.Describe(w), g.Describe(w))
 	for id, m := range w.g.Members {
-		require.Equal(w.t, w.g.names.withStreamsSchema(m.CurrentAssignment).Encode()[:11], g.names.withStreamsSchema(g.Members[id].CurrentAssignment).Encode()[:11])
-		require.Equal(w.t, w.g.names.partitionsToTasks(m.Revoking.Assignment()), g.names.partitionsToTasks(g.Members[id].Revoking.Assignment()))
+		require.Equal(w.t, w.g.names.withStreamsSchema(m.CurrentAssignment).Encode()[:11],
+			g.names.withStreamsSchema(g.Members[id].CurrentAssignment).Encode()[:11])
+		require.Equal(w.t, w.g.names.partitionsToTasks(m.Revoking.Assignment()),
+			g.names.partitionsToTasks(g.Members[id].Revoking.Assignment()))
 	}
 	w.g = g
 }
@@ -102,9 +104,17 @@ type client struct {
 }
 
 func (c *client) request() Request {
-	req := Request{MemberID: c.id, InstanceID: c.instance, MemberEpoch: c.last.MemberEpoch, EndpointEpoch: c.last.EndpointEpoch, RebalanceTimeout: -1, Owned: &c.runs}
+	req := Request{
+		MemberID:         c.id,
+		InstanceID:       c.instance,
+		MemberEpoch:      c.last.MemberEpoch,
+		EndpointEpoch:    c.last.EndpointEpoch,
+		RebalanceTimeout: -1,
+		Owned:            &c.runs,
+	}
 	if req.MemberEpoch == group.JoinEpoch {
-		req.Topology, req.ProcessID, req.RebalanceTimeout, req.Endpoint = new(joined()), &c.process, time.Minute, &Endpoint{c.process, 80}
+		req.Topology, req.ProcessID, req.RebalanceTimeout, req.Endpoint = new(joined()), &c.process, time.Minute,
+			&Endpoint{c.process, 80}
 	}
 	return req
 }
@@ -269,7 +279,12 @@ func TestAnOlderEpochCommitsOnlyForTasksHeldSince(t *testing.T) {
 	b := w.join("b", "pb")
 	settle(a, b)
 	commit := func(topic string, partition int32) error {
-		return w.g.CheckCommit(group.CommitRequest{MemberID: "a", Generation: old, Transactional: true, Partitions: []group.CommitPartition{{Topic: topic, Partition: partition}}})
+		return w.g.CheckCommit(group.CommitRequest{
+			MemberID:      "a",
+			Generation:    old,
+			Transactional: true,
+			Partitions:    []group.CommitPartition{{Topic: topic, Partition: partition}},
+		})
 	}
 	w.reload()
 	require.NoError(t, commit("by-user", 0))
@@ -379,6 +394,8 @@ func requireExclusive(t *testing.T, seed uint64, clients []*client) {
 		}
 		claim("active", c.runs.Active, c.told.Active)
 		claim(c.process, c.runs.Active, c.told.Active, c.runs.Standby, c.told.Standby)
-		require.False(t, slices.ContainsFunc(c.told.Active, func(task Task) bool { return slices.Contains(c.told.Standby, task) }), seed)
+		require.False(t, slices.ContainsFunc(c.told.Active, func(task Task) bool {
+			return slices.Contains(c.told.Standby, task)
+		}), seed)
 	}
 }

@@ -34,7 +34,8 @@ func (req Request) Check() error {
 		return invalidRequest("only a static member can leave for a time")
 	case joins != (req.Topology != nil):
 		return invalidRequest("a member sends its topology when it joins, and only then")
-	case req.Owned != nil && (slices.ContainsFunc(req.Owned.Active, long) || slices.ContainsFunc(req.Owned.Standby, long)):
+	case req.Owned != nil &&
+		(slices.ContainsFunc(req.Owned.Active, long) || slices.ContainsFunc(req.Owned.Standby, long)):
 		return invalidRequest("the id of a subtopology takes more than %d bytes", subtopologyIDBytesMax)
 	case !joins:
 		return nil
@@ -79,7 +80,11 @@ func (g *groupUpdate) leave(req Request) (Response, error) {
 }
 
 func (g *groupUpdate) heartbeat(req Request) (Response, error) {
-	claim := roster.HeartbeatSender{MemberID: req.MemberID, InstanceID: stringOrEmpty(req.InstanceID), Epoch: req.MemberEpoch}
+	claim := roster.HeartbeatSender{
+		MemberID:   req.MemberID,
+		InstanceID: stringOrEmpty(req.InstanceID),
+		Epoch:      req.MemberEpoch,
+	}
 	var owned roster.Assignment
 	if req.Owned != nil {
 		owned = g.names.tasksToPartitions(*req.Owned)
@@ -91,7 +96,8 @@ func (g *groupUpdate) heartbeat(req Request) (Response, error) {
 	}
 	about := updatedMetadata(m.memberValue, req).Encode()
 	if n := len(req.MemberID) + len(about); n > memberMetadataBytesMax {
-		return Response{}, invalidRequest("the member's ids, endpoint and tags take %d bytes, at most %d are allowed", n, memberMetadataBytesMax)
+		return Response{}, invalidRequest("the member's ids, endpoint and tags take %d bytes, at most %d are allowed",
+			n, memberMetadataBytesMax)
 	}
 	if err := cmp.Or(g.checkTasks(m, req.Owned), g.setOrCheckTopology(req.Topology)); err != nil {
 		return Response{}, err
@@ -111,8 +117,10 @@ func (g *groupUpdate) heartbeat(req Request) (Response, error) {
 	m.Session = g.ArmDeadline(g.now.Add(g.Config.SessionTimeout))
 
 	resp := Response{MemberEpoch: m.Epoch, Config: g.Config, Statuses: g.statuses(m), Missing: g.layout.missing}
-	// Also resend the assignment if the member's reported tasks differ from it, since the member may have missed a response.
-	if req.MemberEpoch == group.JoinEpoch || !had.Equal(m.Assigned) || (owned != nil && !owned.Equal(m.Assigned.Assignment())) {
+	// Also resend the assignment if the member's reported tasks differ from it, since the member may have missed a
+	// response.
+	if req.MemberEpoch == group.JoinEpoch || !had.Equal(m.Assigned) ||
+		(owned != nil && !owned.Equal(m.Assigned.Assignment())) {
 		resp.Assignment = new(g.names.partitionsToTasks(m.Assigned.Assignment()))
 	}
 	g.updateEndpoints()
@@ -134,7 +142,8 @@ func (g *groupUpdate) checkTasks(m *member, owned *Assignment) error {
 	}
 	for _, t := range slices.Concat(owned.Active, owned.Standby) {
 		id := g.names.ids[t.Subtopology]
-		if n := g.layout.tasks[t.Subtopology]; (t.Partition < 0 || t.Partition >= n) && !m.holdsTask(active.setOnTopicID(id), t.Partition) && !m.holdsTask(standby.setOnTopicID(id), t.Partition) {
+		if n := g.layout.tasks[t.Subtopology]; (t.Partition < 0 || t.Partition >= n) &&
+			!m.holdsTask(active.setOnTopicID(id), t.Partition) && !m.holdsTask(standby.setOnTopicID(id), t.Partition) {
 			return invalidRequest("subtopology %.100q has %d tasks, and none of the number %d", t.Subtopology, n, t.Partition)
 		}
 	}
@@ -177,14 +186,16 @@ func updatedMetadata(v memberValue, req Request) memberValue {
 	return v
 }
 
-// updateMember stores a member's metadata, and bumps the group epoch if the change affects the target assignment. old may be a
-// static member that the sender replaces.
+// updateMember stores a member's metadata, and bumps the group epoch if the change affects the target assignment. old
+// may be a static member that the sender replaces.
 func (g *groupUpdate) updateMember(old *member, req Request, encodedMetadata []byte) *member {
 	m := old
 	was := old.memberValue
 	isNew := g.Members[old.ID] == nil
-	if replaces := old.ID != req.MemberID || old.Epoch == group.LeaveStaticEpoch; replaces || isNew || !bytes.Equal(encodedMetadata, was.Encode()) {
-		own, _ := g.names.decodeRecordValue(recordTypes.Member, encodedMetadata) // decode to get a copy that does not alias the request
+	if replaces := old.ID != req.MemberID || old.Epoch == group.LeaveStaticEpoch; replaces || isNew ||
+		!bytes.Equal(encodedMetadata, was.Encode()) {
+		// decode to get a copy that does not alias the request
+		own, _ := g.names.decodeRecordValue(recordTypes.Member, encodedMetadata)
 		if replaces {
 			g.ReplaceStaticMember(g.putRecord, old, strings.Clone(req.MemberID), own)
 		} else {
@@ -217,7 +228,8 @@ func (g *groupUpdate) statuses(m *member) (list []Status) {
 		list = append(list, Status{code, fmt.Sprintf(format, args...)})
 	}
 	if m.topologyEpoch < g.topology.Epoch {
-		add(StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, g.topology.Epoch)
+		add(StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.",
+			m.topologyEpoch, g.topology.Epoch)
 	}
 	if g.now.Before(g.initialDelayEnd) {
 		add(AssignmentDelayed, "The assignment waits for the initial rebalance delay.")
@@ -234,13 +246,15 @@ func (g *groupUpdate) statuses(m *member) (list []Status) {
 		return slices.ContainsFunc(m.tags, func(tag KeyValue) bool { return tag.Key == key })
 	})
 	if len(missing) > 0 {
-		add(MissingClientTags, "Standbys are spread over client tags that the member lacks: %v. Set client.tag.NAME in the application.", missing)
+		add(MissingClientTags,
+			"Standbys are spread over client tags that the member lacks: %v. Set client.tag.NAME in the application.",
+			missing)
 	}
 	return list
 }
 
-// updateEndpoints rebuilds the list of partitions that each interactive-query endpoint serves. The endpoint epoch is a hash of
-// that list, so it stays valid when the coordinator changes.
+// updateEndpoints rebuilds the list of partitions that each interactive-query endpoint serves. The endpoint epoch is a
+// hash of that list, so it stays valid when the coordinator changes.
 func (g *groupUpdate) updateEndpoints() {
 	if g.endpoints != nil {
 		return
@@ -249,7 +263,9 @@ func (g *groupUpdate) updateEndpoints() {
 	topics := roster.CacheTopics(g.Topics)
 	for _, id := range g.MemberIDs() {
 		if m := g.Members[id]; m.endpoint != nil {
-			g.endpoints = append(g.endpoints, EndpointPartitions{*m.endpoint, g.inputPartitionsOf(topics, m, active), g.inputPartitionsOf(topics, m, standby)})
+			g.endpoints = append(g.endpoints, EndpointPartitions{
+				*m.endpoint, g.inputPartitionsOf(topics, m, active), g.inputPartitionsOf(topics, m, standby),
+			})
 		}
 	}
 	g.endpointEpoch = int32(hashOf(g.endpoints) % math.MaxInt32)
@@ -264,7 +280,8 @@ func (g *Group) inputPartitionsOf(topics roster.Topics, m *member, r taskRole) (
 		}
 		for _, name := range s.Inputs() {
 			t, _ := topics.Topic(name)
-			if n, _ := slices.BinarySearch(tasks, t.Partitions); n > 0 { // an input topic may have fewer partitions than its subtopology has tasks
+			// an input topic may have fewer partitions than its subtopology has tasks
+			if n, _ := slices.BinarySearch(tasks, t.Partitions); n > 0 {
 				list = append(list, Partitions{name, tasks[:n]})
 			}
 		}

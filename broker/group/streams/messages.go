@@ -117,8 +117,8 @@ type Config struct {
 	InitialDelay time.Duration
 	// AssignmentInterval is the least time from one target assignment to the next.
 	AssignmentInterval time.Duration
-	// Standbys is the number of standby replicas per stateful task. ZoneTags names the client tags across whose values the
-	// replicas are spread.
+	// Standbys is the number of standby replicas per stateful task. ZoneTags names the client tags across whose values
+	// the replicas are spread.
 	Standbys int
 	ZoneTags []string
 	// TaskOffsetInterval and AcceptableRecoveryLag are only passed on to members.

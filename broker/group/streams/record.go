@@ -128,7 +128,8 @@ func (t Topology) Encode() []byte {
 		return appendStructs(b, t.Configs, appendPair)
 	}
 	copartition := func(b []byte, c Copartition) []byte {
-		for _, indexes := range [][]int16{c.Sources, nil, c.Repartitions} { // the second list is for source topic patterns, and stays empty
+		// the second list is for source topic patterns, and stays empty
+		for _, indexes := range [][]int16{c.Sources, nil, c.Repartitions} {
 			b = kbin.AppendCompactArrayLen(b, len(indexes))
 			for _, i := range indexes {
 				b = kbin.AppendInt16(b, i)
@@ -136,11 +137,12 @@ func (t Topology) Encode() []byte {
 		}
 		return b
 	}
-	return roster.AppendTaggedFields(appendStructs(kbin.AppendInt32(versionPrefix(), t.Epoch), t.Subtopologies, func(b []byte, s Subtopology) []byte {
-		b = roster.AppendStrings(roster.AppendStrings(kbin.AppendCompactString(b, s.ID), s.Sources), nil)
-		b = roster.AppendStrings(appendStructs(b, s.Changelogs, topic), s.Sinks)
-		return appendStructs(appendStructs(b, s.Repartitions, topic), s.Copartitions, copartition)
-	}), nil)
+	return roster.AppendTaggedFields(appendStructs(kbin.AppendInt32(versionPrefix(), t.Epoch), t.Subtopologies,
+		func(b []byte, s Subtopology) []byte {
+			b = roster.AppendStrings(roster.AppendStrings(kbin.AppendCompactString(b, s.ID), s.Sources), nil)
+			b = roster.AppendStrings(appendStructs(b, s.Changelogs, topic), s.Sinks)
+			return appendStructs(appendStructs(b, s.Repartitions, topic), s.Copartitions, copartition)
+		}), nil)
 }
 
 func readTopology(r *roster.Reader) Topology {
@@ -168,8 +170,8 @@ func readTopology(r *roster.Reader) Topology {
 	return t
 }
 
-// appendTasks encodes a's active and standby tasks, followed by an empty list of warm-up tasks. If h is not nil, the active
-// tasks' assignment epochs are taken from it.
+// appendTasks encodes a's active and standby tasks, followed by an empty list of warm-up tasks. If h is not nil, the
+// active tasks' assignment epochs are taken from it.
 func (s *subtopologyIDs) appendTasks(b []byte, a roster.Assignment, h roster.PartitionEpochs) []byte {
 	for _, of := range []taskRole{active, standby} {
 		topics := slices.DeleteFunc(a.Topics(), func(id taskTopicID) bool { return roleOf(id) != of })
@@ -232,7 +234,13 @@ func (s *subtopologyIDs) decodeRecordValue(k group.RecordType, b []byte) (roster
 		case recordTypes.TargetMember:
 			return roster.TargetMember{Partitions: s.readTasks(r).Assignment()}
 		case recordTypes.Current:
-			v := roster.CurrentAssignment{Epoch: r.Int32(), Previous: r.Int32(), State: roster.MemberState(r.Int8() - 1), Assigned: s.readTasks(r), Revoking: s.readTasks(r)}
+			v := roster.CurrentAssignment{
+				Epoch:    r.Int32(),
+				Previous: r.Int32(),
+				State:    roster.MemberState(r.Int8() - 1),
+				Assigned: s.readTasks(r),
+				Revoking: s.readTasks(r),
+			}
 			if v.State < roster.Stable || v.State > roster.UnreleasedPartitions {
 				v.State = roster.Unknown
 			}

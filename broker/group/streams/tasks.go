@@ -10,11 +10,12 @@ import (
 	"strandline/internal/cluster"
 )
 
-// taskTopicID is a synthetic topic id for a subtopology's active or standby tasks, since package roster knows only topics.
+// taskTopicID is a synthetic topic id for a subtopology's active or standby tasks, since package roster knows only
+// topics.
 type taskTopicID = cluster.TopicID
 
-// taskRole says whether a task is active or standby. It is stored in the first byte of a taskTopicID. No role is 0, so the zero taskTopicID
-// never identifies a subtopology.
+// taskRole says whether a task is active or standby. It is stored in the first byte of a taskTopicID. No role is 0, so
+// the zero taskTopicID never identifies a subtopology.
 type taskRole byte
 
 const (
@@ -53,7 +54,8 @@ func (s *subtopologyIDs) subtopology(id taskTopicID) string {
 	return s.list[binary.BigEndian.Uint32(id[1:])-1]
 }
 
-// tasksToPartitions converts tasks to partitions of synthetic topics. All unknown subtopologies map to one id that no member holds.
+// tasksToPartitions converts tasks to partitions of synthetic topics. All unknown subtopologies map to one id that no
+// member holds.
 func (s *subtopologyIDs) tasksToPartitions(a Assignment) roster.Assignment {
 	out := roster.Assignment{}
 	for r, tasks := range map[taskRole][]Task{active: a.Active, standby: a.Standby} {
@@ -110,11 +112,20 @@ func (g *groupUpdate) reconcile(m *member, owned []group.TopicPartitions) {
 	maps.Copy(target, g.Targets[m.ID])
 	for id, partitions := range m.Assigned {
 		if roleOf(id) == standby {
-			promoted := slices.DeleteFunc(slices.Clone(target[active.setOnTopicID(id)]), func(p int32) bool { _, has := partitions[p]; return !has })
+			promoted := slices.DeleteFunc(slices.Clone(target[active.setOnTopicID(id)]), func(p int32) bool {
+				_, has := partitions[p]
+				return !has
+			})
 			target[id] = slices.Sorted(slices.Values(append(promoted, target[id]...)))
 		}
 	}
-	next := roster.Reconciler{Target: target, Epoch: g.Target.Epoch, Owned: owned, Free: free, Reads: func(taskTopicID) bool { return true }}.NextAssignment(m.CurrentAssignment)
+	next := roster.Reconciler{
+		Target: target,
+		Epoch:  g.Target.Epoch,
+		Owned:  owned,
+		Free:   free,
+		Reads:  func(taskTopicID) bool { return true },
+	}.NextAssignment(m.CurrentAssignment)
 	if next.Equal(m.CurrentAssignment) {
 		return
 	}
@@ -123,8 +134,9 @@ func (g *groupUpdate) reconcile(m *member, owned []group.TopicPartitions) {
 	g.StartRevocationTimer(g.now, m)
 }
 
-// switchActiveAndStandby returns c's assigned tasks, adjusted so that a task changes role in a single step (S2): the standby is
-// removed when the active task is granted, and a standby in the target is added when the active task is revoked.
+// switchActiveAndStandby returns c's assigned tasks, adjusted so that a task changes role in a single step (S2): the
+// standby is removed when the active task is granted, and a standby in the target is added when the active task is
+// revoked.
 func switchActiveAndStandby(c roster.CurrentAssignment, target roster.Assignment) roster.PartitionEpochs {
 	out := roster.PartitionEpochs{}
 	for id, partitions := range c.Assigned {
@@ -164,7 +176,12 @@ func (g *groupUpdate) updateTargetAssignment() {
 				zones = append(zones, m.tags[at])
 			}
 		}
-		candidates[i] = assignorMember{process: m.process, zones: zones, previous: g.names.partitionsToTasks(g.Targets[id]), offsets: m.offsets}
+		candidates[i] = assignorMember{
+			process:  m.process,
+			zones:    zones,
+			previous: g.names.partitionsToTasks(g.Targets[id]),
+			offsets:  m.offsets,
+		}
 	}
 	for i, a := range assign(candidates, work, g.Config.Standbys) {
 		targets[i] = g.names.tasksToPartitions(a)

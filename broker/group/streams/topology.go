@@ -77,7 +77,9 @@ func (t Topology) Topics() []string {
 
 // sorted returns a copy of t with its subtopologies sorted by numeric id.
 func (t Topology) sorted() Topology {
-	t.Subtopologies = slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b Subtopology) int { return compareSubtopologyIDs(a.ID, b.ID) })
+	t.Subtopologies = slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b Subtopology) int {
+		return compareSubtopologyIDs(a.ID, b.ID)
+	})
 	return t
 }
 
@@ -95,7 +97,8 @@ func (t Topology) check() error {
 		return invalidTopology("its epoch is %d", t.Epoch)
 	}
 	if n := len(t.Subtopologies); n > subtopologiesMax {
-		return invalidTopology("it has %d subtopologies, at most %d are allowed; split the application", n, subtopologiesMax)
+		return invalidTopology("it has %d subtopologies, at most %d are allowed; split the application",
+			n, subtopologiesMax)
 	}
 	if n := len(t.Encode()); n > topologyBytesMax {
 		return invalidTopology("it takes %d bytes, at most %d are allowed; split the application", n, topologyBytesMax)
@@ -114,20 +117,22 @@ func (t Topology) check() error {
 	for _, s := range t.Subtopologies {
 		for _, r := range s.Repartitions {
 			if counts[r.Name] == 0 {
-				return invalidTopology("repartition topic %s has no partition count: no subtopology writes it, or only a loop does", r.Name)
+				return invalidTopology(
+					"repartition topic %s has no partition count: no subtopology writes it, or only a loop does", r.Name)
 			}
 		}
 	}
 	return nil
 }
 
-// checkIDLengthsAndUniqueInputs rejects long subtopology ids and duplicate inputs, which add work for every task and which Kafka Streams
-// never sends. It is separate from check so that an already stored topology still loads.
+// checkIDLengthsAndUniqueInputs rejects long subtopology ids and duplicate inputs, which add work for every task and
+// which Kafka Streams never sends. It is separate from check so that an already stored topology still loads.
 func (t Topology) checkIDLengthsAndUniqueInputs() error {
 	read := map[string]bool{}
 	for _, s := range t.Subtopologies {
 		if len(s.ID) > subtopologyIDBytesMax {
-			return invalidTopology("the id of a subtopology takes %d bytes, at most %d are allowed", len(s.ID), subtopologyIDBytesMax)
+			return invalidTopology("the id of a subtopology takes %d bytes, at most %d are allowed",
+				len(s.ID), subtopologyIDBytesMax)
 		}
 		for _, name := range s.Inputs() {
 			if read[name] {
@@ -158,7 +163,8 @@ func (s Subtopology) check() error {
 	}
 	for _, c := range s.Copartitions {
 		if outside(c.Sources, len(s.Sources)) || outside(c.Repartitions, len(s.Repartitions)) {
-			return invalidTopology("a copartition group of subtopology %q names a topic that the subtopology does not read", s.ID)
+			return invalidTopology("a copartition group of subtopology %q names a topic that the subtopology does not read",
+				s.ID)
 		}
 	}
 	return nil
@@ -188,8 +194,8 @@ func notReadyLayout(code StatusCode, format string, args ...any) layout {
 	return layout{problem: &Status{code, fmt.Sprintf(format, args...)}}
 }
 
-// computeLayout computes the task and partition counts of a topology that passed check. partitionCountOf returns 0 for a topic
-// that does not exist.
+// computeLayout computes the task and partition counts of a topology that passed check. partitionCountOf returns 0 for
+// a topic that does not exist.
 func (t Topology) computeLayout(partitionCountOf func(topic string) int32) layout {
 	if err := t.checkIDLengthsAndUniqueInputs(); err != nil {
 		return notReadyLayout(IncorrectlyPartitionedTopics, "Delete the group, because %v.", err)
@@ -225,13 +231,15 @@ func (t Topology) computeLayout(partitionCountOf func(topic string) int32) layou
 		}
 	}
 	if total > topologyTasksMax {
-		return notReadyLayout(IncorrectlyPartitionedTopics, "The topology has %d tasks, at most %d are allowed. Use fewer partitions, or split the application.", total, topologyTasksMax)
+		return notReadyLayout(IncorrectlyPartitionedTopics,
+			"The topology has %d tasks, at most %d are allowed. Use fewer partitions, or split the application.",
+			total, topologyTasksMax)
 	}
 	return t.withInternalTopics(l, partitionCountOf)
 }
 
-// withInternalTopics checks the internal topics that l needs, and returns a layout that reports any that are missing or have
-// the wrong partition count.
+// withInternalTopics checks the internal topics that l needs, and returns a layout that reports any that are missing or
+// have the wrong partition count.
 func (t Topology) withInternalTopics(l layout, partitionCountOf func(topic string) int32) layout {
 	seen := map[string]bool{}
 	for _, s := range t.Subtopologies {
@@ -241,19 +249,23 @@ func (t Topology) withInternalTopics(l layout, partitionCountOf func(topic strin
 				seen[topic.Name] = true
 				l.missing = append(l.missing, topic)
 			case found != 0 && found != topic.Partitions:
-				return notReadyLayout(IncorrectlyPartitionedTopics, "Existing topic %s has different number of partitions: expected %d, found %d", topic.Name, topic.Partitions, found)
+				return notReadyLayout(IncorrectlyPartitionedTopics,
+					"Existing topic %s has different number of partitions: expected %d, found %d",
+					topic.Name, topic.Partitions, found)
 			}
 		}
 	}
 	if len(l.missing) > 0 {
-		l.problem = &Status{MissingInternalTopics, "Internal topics are missing: " + abbreviateNames(appendNames(nil, l.missing))}
+		l.problem = &Status{
+			MissingInternalTopics, "Internal topics are missing: " + abbreviateNames(appendNames(nil, l.missing)),
+		}
 	}
 	return l
 }
 
-// repartitionCounts returns the partition counts of the repartition topics. A topic without a fixed count gets the largest
-// count among the inputs of the subtopology that writes it. Subtopologies are visited in the same order as in Kafka, so the
-// counts match topics that Kafka created.
+// repartitionCounts returns the partition counts of the repartition topics. A topic without a fixed count gets the
+// largest count among the inputs of the subtopology that writes it. Subtopologies are visited in the same order as in
+// Kafka, so the counts match topics that Kafka created.
 func (t Topology) repartitionCounts(partitionCountOf func(topic string) int32) map[string]int32 {
 	counts := map[string]int32{}
 	for _, s := range t.Subtopologies {
@@ -285,9 +297,12 @@ func (t Topology) repartitionCounts(partitionCountOf func(topic string) int32) m
 	return counts
 }
 
-// enforceCopartitioning gives c's repartition topics a common partition count in chosenCounts. That is the count of c's source
-// and fixed-size topics if there are any, or else the largest count. It returns an error message on a conflict, or "".
-func (s Subtopology) enforceCopartitioning(c Copartition, partitionCountOf func(topic string) int32, chosenCounts map[string]int32) string {
+// enforceCopartitioning gives c's repartition topics a common partition count in chosenCounts. That is the count of c's
+// source and fixed-size topics if there are any, or else the largest count. It returns an error message on a conflict,
+// or "".
+func (s Subtopology) enforceCopartitioning(
+	c Copartition, partitionCountOf func(topic string) int32, chosenCounts map[string]int32,
+) string {
 	fixed, widest := map[string]int32{}, int32(0)
 	for _, i := range c.Sources {
 		fixed[s.Sources[i]] = partitionCountOf(s.Sources[i])

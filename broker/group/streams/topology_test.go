@@ -22,7 +22,11 @@ func joined() Topology {
 			ID:           "1",
 			Sources:      []string{"users"},
 			Repartitions: []InternalTopic{{Name: "by-user"}},
-			Changelogs:   []InternalTopic{{Name: "store", Replication: 3, Configs: []KeyValue{{"cleanup.policy", "compact"}}}},
+			Changelogs: []InternalTopic{{
+				Name:        "store",
+				Replication: 3,
+				Configs:     []KeyValue{{"cleanup.policy", "compact"}},
+			}},
 			Copartitions: []Copartition{{Sources: []int16{0}, Repartitions: []int16{0}}},
 		},
 	}}
@@ -31,7 +35,9 @@ func joined() Topology {
 func TestAJoinSizesItsRepartitionTopicAndChangelog(t *testing.T) {
 	l := joined().computeLayout(counts{"orders": 5, "users": 3}.of)
 	require.Equal(t, &Status{MissingInternalTopics, "Internal topics are missing: by-user, store"}, l.problem)
-	require.Equal(t, []InternalTopic{{Name: "by-user", Partitions: 3}, {"store", 3, 3, []KeyValue{{"cleanup.policy", "compact"}}}}, l.missing)
+	require.Equal(t, []InternalTopic{
+		{Name: "by-user", Partitions: 3}, {"store", 3, 3, []KeyValue{{"cleanup.policy", "compact"}}},
+	}, l.missing)
 	require.Equal(t, map[string]int32{"0": 5, "1": 3}, l.tasks)
 }
 
@@ -41,13 +47,23 @@ func TestTopicsThatKeepAGroupFromBeingReady(t *testing.T) {
 		topics counts
 		change func(*Subtopology)
 	}{
-		"Source topics orders, users are missing.":                      {MissingSourceTopics, nil, nil},
-		"store has different number of partitions: expected 3, found 2": {IncorrectlyPartitionedTopics, counts{"orders": 5, "users": 3, "store": 2}, nil},
-		"[{by-user=4, users=3}]":                                        {IncorrectlyPartitionedTopics, counts{"orders": 5, "users": 3}, func(s *Subtopology) { s.Repartitions[0].Partitions = 4 }},
-		"[{more=2, users=3}]": {IncorrectlyPartitionedTopics, counts{"orders": 5, "users": 3, "more": 2}, func(s *Subtopology) {
-			s.Sources, s.Copartitions[0].Sources = []string{"users", "more"}, []int16{0, 1}
-		}},
-		"has 20003 tasks, at most 20000": {IncorrectlyPartitionedTopics, counts{"orders": topologyTasksMax, "users": 3}, nil},
+		"Source topics orders, users are missing.": {MissingSourceTopics, nil, nil},
+		"store has different number of partitions: expected 3, found 2": {
+			IncorrectlyPartitionedTopics, counts{"orders": 5, "users": 3, "store": 2}, nil,
+		},
+		"[{by-user=4, users=3}]": {
+			IncorrectlyPartitionedTopics,
+			counts{"orders": 5, "users": 3},
+			func(s *Subtopology) { s.Repartitions[0].Partitions = 4 },
+		},
+		"[{more=2, users=3}]": {
+			IncorrectlyPartitionedTopics, counts{"orders": 5, "users": 3, "more": 2}, func(s *Subtopology) {
+				s.Sources, s.Copartitions[0].Sources = []string{"users", "more"}, []int16{0, 1}
+			},
+		},
+		"has 20003 tasks, at most 20000": {
+			IncorrectlyPartitionedTopics, counts{"orders": topologyTasksMax, "users": 3}, nil,
+		},
 	} {
 		topology := joined()
 		if c.change != nil {
@@ -63,14 +79,18 @@ func TestTopicsThatKeepAGroupFromBeingReady(t *testing.T) {
 func TestInvalidTopologies(t *testing.T) {
 	require.NoError(t, joined().check())
 	for want, change := range map[string]func(t *Topology, second *Subtopology){
-		"1001 subtopologies, at most 1000": func(t *Topology, _ *Subtopology) { t.Subtopologies = make([]Subtopology, 1001) },
-		"bytes, at most 524288":            func(_ *Topology, s *Subtopology) { s.ID = strings.Repeat("x", topologyBytesMax) },
-		"two subtopologies":                func(_ *Topology, s *Subtopology) { s.ID = "0" },
-		"reads no topic":                   func(t *Topology, _ *Subtopology) { t.Subtopologies[0].Sources = nil },
-		"changelog topic store":            func(_ *Topology, s *Subtopology) { s.Changelogs[0].Partitions = 1 },
-		"has -1 partitions":                func(_ *Topology, s *Subtopology) { s.Repartitions[0].Partitions = -1 },
-		"copartition group":                func(_ *Topology, s *Subtopology) { s.Copartitions[0].Sources[0] = 1 },
-		"no subtopology writes it":         func(t *Topology, _ *Subtopology) { t.Subtopologies[0].Sinks = nil },
+		"1001 subtopologies, at most 1000": func(t *Topology, _ *Subtopology) {
+			t.Subtopologies = make([]Subtopology, 1001)
+		},
+		"bytes, at most 524288": func(_ *Topology, s *Subtopology) {
+			s.ID = strings.Repeat("x", topologyBytesMax)
+		},
+		"two subtopologies":        func(_ *Topology, s *Subtopology) { s.ID = "0" },
+		"reads no topic":           func(t *Topology, _ *Subtopology) { t.Subtopologies[0].Sources = nil },
+		"changelog topic store":    func(_ *Topology, s *Subtopology) { s.Changelogs[0].Partitions = 1 },
+		"has -1 partitions":        func(_ *Topology, s *Subtopology) { s.Repartitions[0].Partitions = -1 },
+		"copartition group":        func(_ *Topology, s *Subtopology) { s.Copartitions[0].Sources[0] = 1 },
+		"no subtopology writes it": func(t *Topology, _ *Subtopology) { t.Subtopologies[0].Sinks = nil },
 		"only a loop does": func(t *Topology, _ *Subtopology) {
 			t.Subtopologies = []Subtopology{{Repartitions: []InternalTopic{{Name: "r"}}, Sinks: []string{"r"}}}
 		},

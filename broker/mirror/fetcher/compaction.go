@@ -31,7 +31,9 @@ const (
 //
 // Configs are copied only periodically, so ours could let compaction remove records that the source keeps. It
 // therefore reads the source's configs first. An answer from before the fetch would not cover these records.
-func (l *fetchLoop) storeCompacted(fetched map[*copier]*kmsg.FetchResponseTopicPartition, fetchVersion int16, asked time.Time) (bytes int64, err error) {
+func (l *fetchLoop) storeCompacted(
+	fetched map[*copier]*kmsg.FetchResponseTopicPartition, fetchVersion int16, asked time.Time,
+) (bytes int64, err error) {
 	if len(fetched) == 0 {
 		return 0, nil
 	}
@@ -55,7 +57,9 @@ func (l *fetchLoop) storeCompacted(fetched map[*copier]*kmsg.FetchResponseTopicP
 }
 
 // describeCompaction asks the loop's broker how it compacts the topics, and returns its answers by topic.
-func (l *fetchLoop) describeCompaction(topics map[string]bool) (map[string]kmsg.DescribeConfigsResponseResource, error) {
+func (l *fetchLoop) describeCompaction(
+	topics map[string]bool,
+) (map[string]kmsg.DescribeConfigsResponseResource, error) {
 	if !chans.Sleep(l.ctx, minDescribeInterval-time.Since(l.describedAt)) {
 		return nil, context.Cause(l.ctx)
 	}
@@ -92,13 +96,14 @@ func configValues(described kmsg.DescribeConfigsResponseResource) map[string]str
 func cleanerOf(described kmsg.DescribeConfigsResponseResource, fetchVersion int16) mirror.SourceCleaner {
 	values := configValues(described)
 	return mirror.SourceCleaner{
-		KeepsMarkers: fetchVersion >= firstFetchWithTopicIDs && values[deleteRetentionKey] != "" && values[fileDeleteDelayKey] != "",
-		Tiered:       strings.EqualFold(strings.TrimSpace(values[tieredKey]), "true"),
+		KeepsMarkers: fetchVersion >= firstFetchWithTopicIDs && values[deleteRetentionKey] != "" &&
+			values[fileDeleteDelayKey] != "",
+		Tiered: strings.EqualFold(strings.TrimSpace(values[tieredKey]), "true"),
 	}
 }
 
-// checkCompaction returns an error unless the source's answer shows that it compacts a topic at least as early as we do,
-// and keeps tombstones as long as we assume.
+// checkCompaction returns an error unless the source's answer shows that it compacts a topic at least as early as we
+// do, and keeps tombstones as long as we assume.
 func checkCompaction(ours config.Topic, described kmsg.DescribeConfigsResponseResource) error {
 	if err := kerr.ErrorForCode(described.ErrorCode); errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return errors.New("the source denies access; give the mirror's user DescribeConfigs on the topic")

@@ -18,7 +18,9 @@ func (c *copier) loadLastRecord() error {
 	if c.last != nil || planted.On(planted.MirrorSkipsComparison) {
 		return nil
 	}
-	f, err := c.readCopied(c.log.LogEndOffset()-1, func(ctx context.Context) ([]byte, error) { return c.log.LastBatch(ctx) })
+	f, err := c.readCopied(c.log.LogEndOffset()-1, func(ctx context.Context) ([]byte, error) {
+		return c.log.LastBatch(ctx)
+	})
 	if len(f.Records) > 0 {
 		c.last = new(mirror.FingerprintLast(f.Records))
 	}
@@ -46,8 +48,8 @@ func (c *copier) compare(l *fetchLoop) (answer, error) {
 	if err != nil {
 		return a, err
 	}
-	// Clear these only after the whole comparison has passed. After a failure, the next attempt must compare the same range,
-	// and not only the last record.
+	// Clear these only after the whole comparison has passed. After a failure, the next attempt must compare the same
+	// range, and not only the last record.
 	c.lostFrom = nil
 	if c.fullComparisonIsDue() {
 		c.setFullComparisonAt(0)
@@ -58,8 +60,8 @@ func (c *copier) compare(l *fetchLoop) (answer, error) {
 // compareRecords takes the source's answer at our last record, and compares earlier records if that one is not enough.
 func (c *copier) compareRecords(l *fetchLoop, a answer) error {
 	from := c.last.Offset
-	// The first two cases come before the test of the last record. An equal last record does not show a tombstone that was
-	// missed, nor earlier records that the source lost and replaced.
+	// The first two cases come before the test of the last record. An equal last record does not show a tombstone that
+	// was missed, nor earlier records that the source lost and replaced.
 	switch {
 	case c.fullComparisonIsDue():
 		from = 0
@@ -74,9 +76,9 @@ func (c *copier) compareRecords(l *fetchLoop, a answer) error {
 		return err
 	}
 	defer c.m.comparisons.Release(1)
-	// Widen the range until it has a record that compaction has left in both logs. Each round reads its whole range again,
-	// so the range grows 17-fold to keep the rounds few. The second term of min ends a step just below offset 0, so that it
-	// cannot overflow. The range never reaches below start, where one of the logs has nothing to compare.
+	// Widen the range until it has a record that compaction has left in both logs. Each round reads its whole range
+	// again, so the range grows 17-fold to keep the rounds few. The second term of min ends a step just below offset 0,
+	// so that it cannot overflow. The range never reaches below start, where one of the logs has nothing to compare.
 	for start := max(a.logStart, c.log.LogStartOffset()); ; from -= 16 * min(c.last.Offset+1-from, from/16+1) {
 		if shared, err := c.compareFrom(l, max(from, start)); err != nil || shared || from <= start {
 			return err
@@ -95,7 +97,9 @@ func (c *copier) compareFrom(l *fetchLoop, from cluster.Offset) (shared bool, er
 	case errors.Is(err, mirror.ErrTooManyDifferences):
 		err = stopf(remedy, "partition %d cannot be compared with the source: %v", c.id.Partition, err)
 	case result.Different != cluster.NoOffset:
-		err = stopf(remedyCopyAgain, "the source has a different record at offset %d of partition %d, so it has lost or replaced records", result.Different, c.id.Partition)
+		err = stopf(remedyCopyAgain,
+			"the source has a different record at offset %d of partition %d, so it has lost or replaced records",
+			result.Different, c.id.Partition)
 	case result.Unmatched != cluster.NoOffset:
 		err = c.confirmUnmatched(l, result.Unmatched, remedy)
 	}
@@ -104,8 +108,8 @@ func (c *copier) compareFrom(l *fetchLoop, from cluster.Offset) (shared bool, er
 
 // confirmUnmatched returns a stopError if one log still holds the record that the other lacked.
 func (c *copier) confirmUnmatched(l *fetchLoop, offset cluster.Offset, remedy string) error {
-	// The two logs were read over some time, during which retention or compaction may have removed the record from both. A
-	// stop is durable (mirror M5), so look again before asking for one.
+	// The two logs were read over some time, during which retention or compaction may have removed the record from both.
+	// A stop is durable (mirror M5), so look again before asking for one.
 	if start, err := l.listOffset(c, earliestTimestamp); err != nil || start > offset {
 		return err
 	}
@@ -115,7 +119,12 @@ func (c *copier) confirmUnmatched(l *fetchLoop, offset cluster.Offset, remedy st
 				return err
 			}
 			if first.Offset == offset {
-				return stopf(remedy, "only one cluster has the record at offset %d of partition %d, so the source has lost records, or removed a tombstone before it was copied", offset, c.id.Partition)
+				return stopf(
+					remedy,
+					"only one cluster has the record at offset %d of partition %d, so the source has lost records, or removed a tombstone before it was copied",
+					offset,
+					c.id.Partition,
+				)
 			}
 			break
 		}
@@ -132,12 +141,13 @@ func (c *copier) sourceIsShorter(l *fetchLoop) error {
 	if err != nil || end >= c.log.LogEndOffset() {
 		end = 0 // unknown
 	}
-	// Keep the lowest end that was seen. The source may grow past our end again with other records, and the comparison must
-	// then begin where the loss did.
+	// Keep the lowest end that was seen. The source may grow past our end again with other records, and the comparison
+	// must then begin where the loss did.
 	if c.lostFrom == nil || end < *c.lostFrom {
 		c.lostFrom = &end
 	}
-	err = fmt.Errorf("partition %d ends below offset %d at the source, which has lost records that were copied", c.id.Partition, c.log.LogEndOffset())
+	err = fmt.Errorf("partition %d ends below offset %d at the source, which has lost records that were copied",
+		c.id.Partition, c.log.LogEndOffset())
 	if time.Since(c.behindSince) >= shorterSourceTimeout {
 		return stopf(remedyCopyAgain, "%v", err)
 	}

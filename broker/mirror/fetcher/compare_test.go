@@ -64,10 +64,16 @@ func TestShorterSourceGrowsToAnEqualLastRecord(t *testing.T) {
 		}
 	}
 	runAll(t, map[string]func(*world, *batches){
-		"differs at its lowest end": func(w *world, _ *batches) { regrow(w, "x", "b", "c"); w.requireStops("record at offset 0") },
-		"differs later":             func(w *world, _ *batches) { regrow(w, "a", "x", "c"); w.requireStops("record at offset 1") },
-		"compacts the difference":   func(w *world, l *batches) { regrow(w, "x", "c"); l.remove(1); w.requireCaughtUp() },
-		"deletes the difference":    func(w *world, l *batches) { regrow(w, "x", "c"); l.trim(2); w.requireCaughtUp() },
+		"differs at its lowest end": func(w *world, _ *batches) {
+			regrow(w, "x", "b", "c")
+			w.requireStops("record at offset 0")
+		},
+		"differs later": func(w *world, _ *batches) {
+			regrow(w, "a", "x", "c")
+			w.requireStops("record at offset 1")
+		},
+		"compacts the difference": func(w *world, l *batches) { regrow(w, "x", "c"); l.remove(1); w.requireCaughtUp() },
+		"deletes the difference":  func(w *world, l *batches) { regrow(w, "x", "c"); l.trim(2); w.requireCaughtUp() },
 		"does not report its end": func(w *world, _ *batches) {
 			w.uncommitted = 9
 			regrow(w, "x", "c")

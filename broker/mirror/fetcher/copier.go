@@ -75,7 +75,8 @@ func (c *copier) setState(compared bool, reason string) {
 	c.compared, c.reason = compared, reason
 }
 
-// clearFailures is called once records are appended or none are missing. Joining alone does not show that an error is gone.
+// clearFailures is called once records are appended or none are missing. Joining alone does not show that an error is
+// gone.
 func (c *copier) clearFailures() {
 	c.stalls = 0
 	if c.failures > 0 {
@@ -125,7 +126,8 @@ func (c *copier) append(l *fetchLoop, a answer, asked time.Time) (int, error) {
 	c.last = nil
 	c.m.copiedBytes.Add(int64(bytes))
 	if errors.Is(err, partition.ErrMirrorOverlap) {
-		err = stopf(remedyCopyAgain, "partition %d has other batches at the source around offset %d", c.id.Partition, a.From)
+		err = stopf(remedyCopyAgain, "partition %d has other batches at the source around offset %d",
+			c.id.Partition, a.From)
 	}
 	if err == nil {
 		c.noteLastBatches(a, asked)
@@ -134,28 +136,32 @@ func (c *copier) append(l *fetchLoop, a answer, asked time.Time) (int, error) {
 	return bytes, err
 }
 
-// checkRemovals returns a stopError if the offsets that an answer lacks may have held a tombstone for records in our log.
+// checkRemovals returns a stopError if the offsets that an answer lacks may have held a tombstone for records in our
+// log.
 func (c *copier) checkRemovals(a answer) error {
 	if err := a.Verify(); err != nil {
 		return err
 	}
 	settings := c.log.Settings()
 	// A topic that is not compacted now has gaps if it was compacted earlier.
-	if (!settings.CleanupPolicy.Compact() || c.keepsTombstonesBriefly()) && c.fullComparisonAt == 0 && c.log.LogStartOffset() < a.From {
+	if (!settings.CleanupPolicy.Compact() || c.keepsTombstonesBriefly()) && c.fullComparisonAt == 0 &&
+		c.log.LogStartOffset() < a.From {
 		c.setFullComparisonAt(a.highWatermark) // once for all the gaps of a backlog
 	}
 	if settings.CleanupPolicy.Compact() {
 		_, topicSyncedAt := c.m.host.topicState(c.id.Topic)
 		window := mirror.TombstoneWindow(settings.DeleteRetention)
 		if min(time.Since(topicSyncedAt), time.Since(c.syncedAt()), time.Since(c.emptyAt)) > window {
-			return stopf(remedyRaiseRetention, "partition %d was behind for more than %v, so the source may have removed tombstones before they were copied", c.id.Partition, window)
+			return stopf(remedyRaiseRetention,
+				"partition %d was behind for more than %v, so the source may have removed tombstones before they were copied",
+				c.id.Partition, window)
 		}
 	}
 	return nil
 }
 
-// followLogStart begins to raise the log start offset to the source's, if that is due (mirror M6). It never empties the log
-// past its end: only joining does.
+// followLogStart begins to raise the log start offset to the source's, if that is due (mirror M6). It never empties the
+// log past its end: only joining does.
 func (c *copier) followLogStart() {
 	log, start := c.log, min(c.sourceStart, c.log.HighWatermark())
 	if start <= log.LogStartOffset() || c.raisingLogStart.Swap(true) {

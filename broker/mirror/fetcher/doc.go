@@ -2,9 +2,9 @@
 // and the invariants are in broker/mirror.
 //
 // A partition's copier is in one of two phases. While it joins, it runs on a goroutine of its own: it finds the
-// source's leader, compares its last record (mirror M4), and handles an offset that is out of range. Then it is a member of
-// that leader's fetchLoop, which fetches for all its members in one fetch session. After any error, a member leaves the
-// loop and joins again. So the loop handles no errors, and a failing partition does not hold up the others.
+// source's leader, compares its last record (mirror M4), and handles an offset that is out of range. Then it is a
+// member of that leader's fetchLoop, which fetches for all its members in one fetch session. After any error, a member
+// leaves the loop and joins again. So the loop handles no errors, and a failing partition does not hold up the others.
 //
 // Owns: fetch sessions, the source's leaders, the rate limit, and each partition's lag. It stores which leader
 // of the source has served a compacted partition's transactions.

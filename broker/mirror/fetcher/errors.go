@@ -23,7 +23,10 @@ var (
 type noRoomError struct{ broker cluster.BrokerID }
 
 func (e noRoomError) Error() string {
-	return fmt.Sprintf("broker %d has little disk space above disk.reserved.bytes; copying continues once uploads have made room, or you have", e.broker)
+	return fmt.Sprintf(
+		"broker %d has little disk space above disk.reserved.bytes; copying continues once uploads have made room, or you have",
+		e.broker,
+	)
 }
 
 // stopError says why a topic can never continue (mirror M5), and names the remedy.

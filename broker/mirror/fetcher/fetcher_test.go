@@ -149,7 +149,11 @@ func TestMissedTombstones(t *testing.T) {
 		w.down = nil
 	}
 	runAll(t, map[string]func(*world, *batches){
-		"short outage":    func(w *world, _ *batches) { w.pass(5 * time.Minute); outage(w, 9*time.Minute, 3); w.requireCaughtUp() },
+		"short outage": func(w *world, _ *batches) {
+			w.pass(5 * time.Minute)
+			outage(w, 9*time.Minute, 3)
+			w.requireCaughtUp()
+		},
 		"nothing removed": func(w *world, _ *batches) { outage(w, 11*time.Minute); w.requireCaughtUp() },
 		"long outage":     func(w *world, _ *batches) { outage(w, 11*time.Minute, 3); w.requireStops("tombstones") },
 		"long retention": func(w *world, _ *batches) {
@@ -167,7 +171,8 @@ func TestMissedTombstones(t *testing.T) {
 }
 
 func TestMissedMarkers(t *testing.T) {
-	// The mirror has a transaction's records at 3 and 4. Then come a plain record, the marker at 6, and another transaction.
+	// The mirror has a transaction's records at 3 and 4. Then come a plain record, the marker at 6, and another
+	// transaction.
 	compacted := func(stops bool, compact func(theirs *batches)) func(*world, *batches) {
 		return func(w *world, theirs *batches) {
 			theirs.writeInTxn("d")
@@ -228,14 +233,21 @@ func TestFaultOfOnePartition(t *testing.T) {
 		})
 	}
 	runAll(t, map[string]func(*world, *batches){
-		"full disk":       fault(partition.ErrDiskFull.Error(), func(w *world) { w.notReady[0] = partition.ErrDiskFull }),
-		"large batch":     fault("larger than 100 MiB", func(w *world) { w.theirs[0].write(tooLarge) }),
-		"denied":          answers("Read on the topic", func(p *response) { p.ErrorCode = kerr.TopicAuthorizationFailed.Code }),
+		"full disk":   fault(partition.ErrDiskFull.Error(), func(w *world) { w.notReady[0] = partition.ErrDiskFull }),
+		"large batch": fault("larger than 100 MiB", func(w *world) { w.theirs[0].write(tooLarge) }),
+		"denied": answers("Read on the topic", func(p *response) {
+			p.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		}),
 		"unknown code":    answers("the source answers", func(p *response) { p.ErrorCode = 30000 }),
 		"start above end": answers("log start offset 99", func(p *response) { p.LogStartOffset = 99 }),
 		"negative end":    answers("high watermark -5", func(p *response) { p.HighWatermark = -5 }),
-		"redirect":        answers("replica.selector.class", func(p *response) { p.PreferredReadReplica, p.RecordBatches = 2, nil }),
-		"other partition": fault(errOmitted.Error(), func(w *world) { w.epoch++; w.tamper = func(p *response) { p.Partition = -9 } }),
+		"redirect": answers("replica.selector.class", func(p *response) {
+			p.PreferredReadReplica, p.RecordBatches = 2, nil
+		}),
+		"other partition": fault(errOmitted.Error(), func(w *world) {
+			w.epoch++
+			w.tamper = func(p *response) { p.Partition = -9 }
+		}),
 		"negative offset": flips("impossible offsets", 0, 0x80),
 		"distant offset":  flips(errNoRecords.Error(), 1, 1),
 		"negative length": flips("impossible length", 8, 0x80),

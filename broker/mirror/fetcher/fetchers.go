@@ -128,7 +128,11 @@ func (f *Fetchers) States(name string) (states []mirror.PartitionState) {
 			LogEnd:        log.LogEndOffset(),
 		}
 		for _, txn := range log.OpenTxns() {
-			s.OpenTxns = append(s.OpenTxns, mirror.OpenTxn{ProducerID: txn.ProducerID &^ producerstate.MirroredBit, First: txn.First, Since: txn.Since})
+			s.OpenTxns = append(s.OpenTxns, mirror.OpenTxn{
+				ProducerID: txn.ProducerID &^ producerstate.MirroredBit,
+				First:      txn.First,
+				Since:      txn.Since,
+			})
 		}
 		if c := f.copier(s.Mirror, id); c != nil {
 			c.describe(&s, time.Now())

@@ -130,7 +130,14 @@ const tooLarge = "too large"
 
 func run(t *testing.T, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, topicID: cluster.TopicID{1}, sourceID: cluster.TopicID{1}, leader: 1, maxFetchVersion: 17, syncedAt: time.Now()}
+		w := &world{
+			t:               t,
+			topicID:         cluster.TopicID{1},
+			sourceID:        cluster.TopicID{1},
+			leader:          1,
+			maxFetchVersion: 17,
+			syncedAt:        time.Now(),
+		}
 		w.configs = map[string]string{cleanupPolicyKey: "compact", minCompactionLagKey: "0"}
 		var wg sync.WaitGroup
 		w.m = newMirrorFetcher(t.Context(), &wg, "old", w, slog.New(slog.DiscardHandler))
@@ -257,7 +264,9 @@ func (w *world) request(ctx context.Context, broker int32, req kmsg.Request) (km
 	case *kmsg.MetadataRequest:
 		return &kmsg.MetadataResponse{Version: 12, Topics: []kmsg.MetadataResponseTopic{{
 			Topic: new("t"), TopicID: w.topicID,
-			Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: w.leader, LeaderEpoch: w.epoch}, {Partition: 1, Leader: w.leader, LeaderEpoch: w.epoch}},
+			Partitions: []kmsg.MetadataResponseTopicPartition{
+				{Leader: w.leader, LeaderEpoch: w.epoch}, {Partition: 1, Leader: w.leader, LeaderEpoch: w.epoch},
+			},
 		}}}, nil
 	case *kmsg.DescribeConfigsRequest:
 		w.described += len(req.Resources)
@@ -331,8 +340,13 @@ func (w *world) fetch(ctx context.Context, req *kmsg.FetchRequest) *kmsg.FetchRe
 		if w.tamper != nil && number == 0 {
 			w.tamper(&p)
 		}
-		if p.ErrorCode != 0 || len(p.RecordBatches) > 0 || p.HighWatermark != e.highWatermark || p.LogStartOffset != e.start {
-			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: "t", TopicID: w.topicID, Partitions: []kmsg.FetchResponseTopicPartition{p}})
+		if p.ErrorCode != 0 || len(p.RecordBatches) > 0 || p.HighWatermark != e.highWatermark ||
+			p.LogStartOffset != e.start {
+			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{
+				Topic:      "t",
+				TopicID:    w.topicID,
+				Partitions: []kmsg.FetchResponseTopicPartition{p},
+			})
 		}
 		e.start, e.highWatermark = p.LogStartOffset, p.HighWatermark
 	}

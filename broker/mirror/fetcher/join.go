@@ -71,7 +71,8 @@ func (c *copier) stopTopic(reason string) {
 	}
 }
 
-// join makes one attempt, with metadata from after the last failure. If it returns nil, the copier belongs to a fetchLoop.
+// join makes one attempt, with metadata from after the last failure. If it returns nil, the copier belongs to a
+// fetchLoop.
 func (c *copier) join(failedAt time.Time) error {
 	table, err := c.m.leadersAfter(c.ctx, failedAt)
 	if err != nil {

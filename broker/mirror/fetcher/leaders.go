@@ -59,7 +59,9 @@ func (t *leaderTable) load(ctx context.Context, topics []string) error {
 			if resp.Version < firstMetadataWithReliableEpochs {
 				p.LeaderEpoch = -1
 			}
-			t.leaders[partitionKey{topic: *topic.Topic, partition: p.Partition}] = sourceLeader{p.Leader, p.LeaderEpoch, topic.TopicID}
+			t.leaders[partitionKey{topic: *topic.Topic, partition: p.Partition}] = sourceLeader{
+				p.Leader, p.LeaderEpoch, topic.TopicID,
+			}
 			t.leading[p.Leader] = true
 		}
 	}

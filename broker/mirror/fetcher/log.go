@@ -38,7 +38,8 @@ type replicaLog struct {
 	fetchers *Fetchers
 }
 
-// Ready adds the followers' disks to what the leader knows itself. A full follower comes before a backlog, which it causes.
+// Ready adds the followers' disks to what the leader knows itself. A full follower comes before a backlog, which it
+// causes.
 func (l replicaLog) Ready() error {
 	err := l.MirrorWriter.Ready()
 	switch {

@@ -15,22 +15,23 @@ import (
 )
 
 const (
-	// noteInterval is the shortest time between two requests that store source leaders, and noteRetryPause the time after a
-	// failed one. A controller of release 0.6 refuses them all.
+	// noteInterval is the shortest time between two requests that store source leaders, and noteRetryPause the time after
+	// a failed one. A controller of release 0.6 refuses them all.
 	noteInterval   = 200 * time.Millisecond
 	noteRetryPause = 5 * time.Second
 	notesPerSubmit = 1000
 )
 
-// checkMarkers returns a stopError if the offsets that an answer lacks may have held the marker of an open transaction. If an
-// abort marker were missed, the producer's next commit would commit the aborted records here.
+// checkMarkers returns a stopError if the offsets that an answer lacks may have held the marker of an open transaction.
+// If an abort marker were missed, the producer's next commit would commit the aborted records here.
 //
-// What an answer shows counts for more than delete.retention.ms, which may have been lower for a while. The gap may then lie
-// in an earlier answer.
+// What an answer shows counts for more than delete.retention.ms, which may have been lower for a while. The gap may
+// then lie in an earlier answer.
 func (c *copier) checkMarkers(l *fetchLoop, a answer) error {
 	for _, txn := range c.log.OpenTxns() {
 		isProducer := func(id cluster.ProducerID) bool { return id|producerstate.MirroredBit == txn.ProducerID }
-		doubtful := a.ShowsLostMarker(isProducer, txn.ProducerEpoch) || (a.MayLackMarker(isProducer) && !c.markerIsKept(txn))
+		doubtful := a.ShowsLostMarker(isProducer, txn.ProducerEpoch) ||
+			(a.MayLackMarker(isProducer) && !c.markerIsKept(txn))
 		if txn.Last < c.log.LogStartOffset() || !doubtful {
 			continue
 		}
@@ -44,7 +45,8 @@ func (c *copier) checkMarkers(l *fetchLoop, a answer) error {
 	return nil
 }
 
-// markerIsKept must be called after the answer has arrived, so that the source's retention has run for no longer than it counts.
+// markerIsKept must be called after the answer has arrived, so that the source's retention has run for no longer than
+// it counts.
 func (c *copier) markerIsKept(txn producerstate.OpenTxn) bool {
 	settings := c.log.Settings()
 	_, syncedAt := c.m.host.topicState(c.id.Topic)
@@ -84,7 +86,12 @@ func (c *copier) checkTxnHasBatch(l *fetchLoop, txn producerstate.OpenTxn) error
 			}
 		}
 	}
-	return stopf(remedyPauseCompaction, "the source compacted the transaction at offset %d of partition %d before its marker was copied, so its outcome is unknown", txn.First, c.id.Partition)
+	return stopf(
+		remedyPauseCompaction,
+		"the source compacted the transaction at offset %d of partition %d before its marker was copied, so its outcome is unknown",
+		txn.First,
+		c.id.Partition,
+	)
 }
 
 // noteSourceLeader records which leader has served an answer, before its batches are appended. Only the transactions of

@@ -12,8 +12,9 @@ import (
 	"strandline/metadata/config"
 )
 
-// The mirror has a transaction's records at 3 and 4, and goes away. The source aborts the transaction at 6, and compacts all
-// before that marker. Only what is known about the source tells this from a log that has lost the marker too.
+// The mirror has a transaction's records at 3 and 4, and goes away. The source aborts the transaction at 6, and
+// compacts all before that marker. Only what is known about the source tells this from a log that has lost the marker
+// too.
 func TestMarkerOfACompactedTransaction(t *testing.T) {
 	type script struct {
 		before, meanwhile func(*world)

@@ -70,7 +70,9 @@ type mirrorFetcher struct {
 	loops   map[loopKey]*fetchLoop
 }
 
-func newMirrorFetcher(ctx context.Context, wg *sync.WaitGroup, name string, h host, logger *slog.Logger) *mirrorFetcher {
+func newMirrorFetcher(
+	ctx context.Context, wg *sync.WaitGroup, name string, h host, logger *slog.Logger,
+) *mirrorFetcher {
 	m := &mirrorFetcher{
 		name:         name,
 		host:         h,

@@ -76,9 +76,11 @@ func parseAnswer(p *kmsg.FetchResponseTopicPartition, from cluster.Offset) (a an
 	case p.ErrorCode != 0:
 		return a, kerr.ErrorForCode(p.ErrorCode)
 	case p.PreferredReadReplica >= 0 && len(p.RecordBatches) == 0:
-		return a, errors.New("the source's replica.selector.class sends the mirror to a follower, but it must read from the leader")
+		return a, errors.New(
+			"the source's replica.selector.class sends the mirror to a follower, but it must read from the leader")
 	case p.HighWatermark < max(p.LogStartOffset, 0):
-		return a, fmt.Errorf("the source reports the log start offset %d with the high watermark %d", p.LogStartOffset, p.HighWatermark)
+		return a, fmt.Errorf("the source reports the log start offset %d with the high watermark %d",
+			p.LogStartOffset, p.HighWatermark)
 	}
 	a.logStart, a.highWatermark = cluster.Offset(p.LogStartOffset), cluster.Offset(p.HighWatermark)
 	if a.Fetched, err = mirror.ParseFetched(p.RecordBatches, from, a.highWatermark); err != nil {

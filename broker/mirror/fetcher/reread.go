@@ -14,7 +14,9 @@ import (
 const rereadBytes = 1 << 20
 
 // readCopied runs a read of our log that begins at offset, and verifies its batches.
-func (c *copier) readCopied(offset cluster.Offset, read func(context.Context) ([]byte, error)) (f mirror.Fetched, err error) {
+func (c *copier) readCopied(
+	offset cluster.Offset, read func(context.Context) ([]byte, error),
+) (f mirror.Fetched, err error) {
 	// A hanging object store must not use up the slots of the partitions that do not need it.
 	slots := c.m.localReads
 	if c.log.LogStartOffset() <= offset && offset < c.log.LocalLogStartOffset() {
@@ -50,7 +52,9 @@ func (c *copier) fetchToCompare(l *fetchLoop, offset cluster.Offset, maxBytes in
 // ourRecords reads our log from an offset to its end.
 func (c *copier) ourRecords(from cluster.Offset) mirror.Records {
 	return recordsFrom(from, func(at cluster.Offset) (mirror.Fetched, error) {
-		return c.readCopied(at, func(ctx context.Context) ([]byte, error) { return c.log.ReadBatches(ctx, at, rereadBytes) })
+		return c.readCopied(at, func(ctx context.Context) ([]byte, error) {
+			return c.log.ReadBatches(ctx, at, rereadBytes)
+		})
 	})
 }
 

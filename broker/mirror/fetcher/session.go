@@ -83,10 +83,15 @@ func (s *session) fill(req *kmsg.FetchRequest) {
 	if s.epoch > 0 {
 		listed = s.changed
 		for key, id := range s.forgotten {
-			req.ForgottenTopics = append(req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{Topic: key.topic, TopicID: id, Partitions: []int32{key.partition}})
+			req.ForgottenTopics = append(req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{
+				Topic:      key.topic,
+				TopicID:    id,
+				Partitions: []int32{key.partition},
+			})
 		}
 	}
-	// The source serves partitions in order until the response is full. The maps' random order lets each be first at times.
+	// The source serves partitions in order until the response is full. The maps' random order lets each be first at
+	// times.
 	byTopic := map[string][]*copier{}
 	for _, c := range listed {
 		byTopic[c.topic] = append(byTopic[c.topic], c)

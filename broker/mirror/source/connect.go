@@ -82,9 +82,11 @@ func (c connector) connect(ctx context.Context, address string) (net.Conn, *kmsg
 	case !clusterIDPattern.MatchString(id):
 		err = fmt.Errorf("the broker at %s has no valid cluster id", address)
 	case id == c.ownClusterID:
-		err = fmt.Errorf("the broker at %s belongs to this cluster, which cannot mirror itself; correct the address", address)
+		err = fmt.Errorf("the broker at %s belongs to this cluster, which cannot mirror itself; correct the address",
+			address)
 	case c.clusterID != "" && id != c.clusterID:
-		err = fmt.Errorf("the broker at %s belongs to cluster %s, but the source is cluster %s; correct the address", address, id, c.clusterID)
+		err = fmt.Errorf("the broker at %s belongs to cluster %s, but the source is cluster %s; correct the address",
+			address, id, c.clusterID)
 	case len(meta.Brokers) > maxBrokers:
 		err = fmt.Errorf("the broker at %s lists more than %d brokers", address, maxBrokers)
 	default:
@@ -138,7 +140,9 @@ func (p *Pool) Check(ctx context.Context, s Settings) (clusterID string, _ error
 	}
 	for i, r := range c.probe(ctx, advertised) {
 		if r.err != nil {
-			return "", fmt.Errorf("the source's broker %d advertises an address that this cluster cannot use (see its advertised.listeners): %w", first.Brokers[i].NodeID, r.err)
+			return "", fmt.Errorf(
+				"the source's broker %d advertises an address that this cluster cannot use (see its advertised.listeners): %w",
+				first.Brokers[i].NodeID, r.err)
 		}
 	}
 	return c.clusterID, nil

@@ -31,14 +31,19 @@ var responseShapes = map[kmsg.Key]wire.Shape{
 	kmsg.SASLHandshake:    nil,
 	kmsg.SASLAuthenticate: nil,
 
-	kmsg.Fetch:       wire.ParseShape("i32@1 i16@7 i32@7 [ str@0-12 uuid@13 [ i32 i16 i64 i64@4 i64@5 [ i64 i64 ]@4 i32@11 bytes? ] ]"),
+	kmsg.Fetch: wire.ParseShape(
+		"i32@1 i16@7 i32@7 [ str@0-12 uuid@13 [ i32 i16 i64 i64@4 i64@5 [ i64 i64 ]@4 i32@11 bytes? ] ]"),
 	kmsg.ListOffsets: wire.ParseShape("i32@2 [ str [ i32 i16 ( i64 )@0-0 i64@1 i64@1 i32@4 ] ]"),
 	kmsg.Metadata: wire.ParseShape(`i32@3 [ i32 str i32 str?@1 ] str?@2 i32@1
 		[ i16 str? uuid@10 i8@1 [ i16 i32 i32 i32@7 ( i32 ) ( i32 ) ( i32 )@5 ] i32@8 ] i32@8-10 i16@13`),
 	kmsg.OffsetFetch: wire.ParseShape(`i32@3 [ str [ i32 i64 i32@5 str? i16 ] ]@0-7 i16@2-7
 		[ str [ str@8-9 uuid@10 [ i32 i64 i32 str? i16 ] ] i16 ]@8`),
-	kmsg.FindCoordinator: wire.ParseShape("i32@1 i16@0-3 str?@1-3 i32@0-3 str@0-3 i32@0-3 [ str i32 str i32 i16 str? ]@4"),
-	kmsg.DescribeGroups:  wire.ParseShape("i32@1 [ i16 str?@6 str str str str [ str str?@4 str str bytes bytes ] i32@3 ]"),
+	kmsg.FindCoordinator: wire.ParseShape(
+		"i32@1 i16@0-3 str?@1-3 i32@0-3 str@0-3 i32@0-3 [ str i32 str i32 i16 str? ]@4",
+	),
+	kmsg.DescribeGroups: wire.ParseShape(
+		"i32@1 [ i16 str?@6 str str str str [ str str?@4 str str bytes bytes ] i32@3 ]",
+	),
 	kmsg.ListGroups:      wire.ParseShape("i32@1 i16 [ str str str@4 str@5 ]"),
 	kmsg.DescribeACLs:    wire.ParseShape("i32 i16 str? [ i8 str i8@1 [ str str i8 i8 ] ]"),
 	kmsg.DescribeConfigs: wire.ParseShape("i32 [ i16 str? i8 str [ str str? i8 i8 i8 [ str str? i8 ]@1 i8@3 str?@3 ] ]"),
@@ -48,7 +53,9 @@ var responseShapes = map[kmsg.Key]wire.Shape{
 	kmsg.DescribeUserSCRAMCredentials: wire.ParseShape("i32 i16 str? [ str i16 str? [ i8 i32 ] ]"),
 	kmsg.ListTransactions:             wire.ParseShape("i32 i16 ( str ) [ str i64 str ]"),
 	kmsg.ListConfigResources:          wire.ParseShape("i32 i16 [ str i8@1 ]"),
-	kmsg.DescribeShareGroupOffsets:    wire.ParseShape("i32 [ str [ str uuid [ i32 i64 i32 i64@1 i16 str? ] ] i16 str? ]"),
+	kmsg.DescribeShareGroupOffsets: wire.ParseShape(
+		"i32 [ str [ str uuid [ i32 i64 i32 i64@1 i16 str? ] ] i16 str? ]",
+	),
 }
 
 // guardedConn lies between kgo and a socket. It refuses requests that could write, and responses
@@ -130,7 +137,8 @@ func (c *guardedConn) readBody(body []byte) ([]byte, error) {
 		return nil, err
 	}
 	key := kmsg.Key(c.next.Key())
-	if shape := responseShapes[key]; shape != nil && shape.CheckResponse(body, c.next.GetVersion(), c.next.IsFlexible()) != nil {
+	if shape := responseShapes[key]; shape != nil &&
+		shape.CheckResponse(body, c.next.GetVersion(), c.next.IsFlexible()) != nil {
 		return nil, fmt.Errorf("the source's %s response is malformed or has too many entries", key.Name())
 	}
 	c.next = nil

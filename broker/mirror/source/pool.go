@@ -29,7 +29,8 @@ type Settings struct {
 }
 
 func (s Settings) equal(other Settings) bool {
-	return s.ClusterID == other.ClusterID && slices.Equal(s.Bootstrap, other.Bootstrap) && maps.Equal(s.Properties, other.Properties)
+	return s.ClusterID == other.ClusterID && slices.Equal(s.Bootstrap, other.Bootstrap) &&
+		maps.Equal(s.Properties, other.Properties)
 }
 
 // UsesIAM reports whether the login is that of Amazon MSK's IAM.
@@ -139,7 +140,8 @@ func (p *Pool) newClient(settings Settings) (*Client, error) {
 	life, abort := context.WithCancel(context.Background())
 	options := []kgo.Opt{
 		kgo.SeedBrokers(c.seeds...), kgo.ClientID(clientID), kgo.WithContext(life), kgo.DisableClientMetrics(),
-		kgo.BrokerMaxReadBytes(MaxResponseBytes), kgo.RequestTimeoutOverhead(responseTimeout), kgo.MetadataMinAge(time.Second),
+		kgo.BrokerMaxReadBytes(MaxResponseBytes), kgo.RequestTimeoutOverhead(responseTimeout),
+		kgo.MetadataMinAge(time.Second),
 		// Callers repeat their work anyway, and must learn soon why it fails.
 		kgo.RequestRetries(2), kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
 		kgo.AlwaysRetryEOF(), // connect has ruled out the wrong settings that kgo would suspect

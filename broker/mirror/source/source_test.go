@@ -126,7 +126,8 @@ func TestCheckNamesTheCause(t *testing.T) {
 			"not a valid address":                                      at("nameless"),
 			"check the credentials in --source-config":                 with("sasl.password", "s3cret"),
 			`"ssl.key.location" names a file`:                          with("ssl.key.location", t.TempDir()),
-			`"ssl.keystore.location" names a file`:                     with("sasl.jaas.config", `m required ssl.keystore.location="absent";`),
+			`"ssl.keystore.location" names a file`: with("sasl.jaas.config",
+				`m required ssl.keystore.location="absent";`),
 		} {
 			start := time.Now()
 			_, err := p.Check(t.Context(), settings)
@@ -222,7 +223,8 @@ func TestShapesFitEveryVersion(t *testing.T) {
 			}
 			frame = response.AppendTo(frame)
 			require.NoError(t, shape.CheckResponse(frame, version, response.IsFlexible()), "%s %d", key.Name(), version)
-			require.Error(t, shape.CheckResponse(frame[:len(frame)-1], version, response.IsFlexible()), "%s %d", key.Name(), version)
+			require.Error(t, shape.CheckResponse(frame[:len(frame)-1], version, response.IsFlexible()), "%s %d",
+				key.Name(), version)
 		}
 	}
 }

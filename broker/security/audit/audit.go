@@ -65,18 +65,29 @@ func New(logger *slog.Logger, reg prometheus.Registerer) *Log {
 	}, []string{"event"})
 	reg.MustRegister(total)
 	of := func(name, message, nodeMessage string, level slog.Level, budget int) eventKind {
-		return eventKind{name: name, message: message, nodeMessage: cmp.Or(nodeMessage, message), level: level, budget: budget, count: total.WithLabelValues(name), seen: map[dedupKey]struct{}{}}
+		return eventKind{
+			name:        name,
+			message:     message,
+			nodeMessage: cmp.Or(nodeMessage, message),
+			level:       level,
+			budget:      budget,
+			count:       total.WithLabelValues(name),
+			seen:        map[dedupKey]struct{}{},
+		}
 	}
 	return &Log{
 		logger:      logger,
 		login:       of("login", "client logged in", "node logged in", slog.LevelInfo, linesPerWindowMax),
 		loginFailed: of("login_failed", "login failed", "", slog.LevelWarn, linesPerWindowMax),
 		hungUp:      of("login_failed", "login failed", "", slog.LevelInfo, linesPerWindowMax),
-		change:      of("change", "client requested a change", "node requested a change", slog.LevelInfo, changeLinesPerWindowMax),
-		lifting:     of("change", "client requested a change", "node requested a change", slog.LevelInfo, changeLinesPerWindowMax),
-		verify:      of("verify", "client began a verification of the object store", "", slog.LevelInfo, linesPerWindowMax),
-		denied:      of("denied", "request denied", "", slog.LevelWarn, linesPerWindowMax),
-		wouldDeny:   of("would_deny", "request allowed only because of authorizer.report.only", "", slog.LevelWarn, linesPerWindowMax),
+		change: of("change", "client requested a change", "node requested a change",
+			slog.LevelInfo, changeLinesPerWindowMax),
+		lifting: of("change", "client requested a change", "node requested a change",
+			slog.LevelInfo, changeLinesPerWindowMax),
+		verify: of("verify", "client began a verification of the object store", "", slog.LevelInfo, linesPerWindowMax),
+		denied: of("denied", "request denied", "", slog.LevelWarn, linesPerWindowMax),
+		wouldDeny: of("would_deny", "request allowed only because of authorizer.report.only",
+			"", slog.LevelWarn, linesPerWindowMax),
 	}
 }
 
@@ -106,8 +117,8 @@ func (l *Log) Change(c Caller, api, item, result string) {
 	}
 }
 
-// Lifting is Change for an item that switches a topic's deletion protection off. It has its own limit, so that other changes
-// cannot hide it.
+// Lifting is Change for an item that switches a topic's deletion protection off. It has its own limit, so that other
+// changes cannot hide it.
 func (l *Log) Lifting(c Caller, api, item, result string) {
 	if l != nil {
 		l.write(&l.lifting, c, dedupKey{}, "api", api, "item", item, "result", result)
@@ -139,7 +150,8 @@ func (l *Log) Denied(c Caller, d Denial) {
 	if d.ReportOnly {
 		e = &l.wouldDeny
 	}
-	l.write(e, c, c.dedupKey(d.Operation+d.Resource, d.Name), "api", d.API, "operation", d.Operation, "resource", d.Resource, "name", d.Name, "reason", d.Reason)
+	l.write(e, c, c.dedupKey(d.Operation+d.Resource, d.Name), "api", d.API, "operation", d.Operation, "resource",
+		d.Resource, "name", d.Name, "reason", d.Reason)
 }
 
 func (c Caller) dedupKey(what, name string) dedupKey {
@@ -161,7 +173,9 @@ func (l *Log) write(e *eventKind, c Caller, r dedupKey, pairs ...string) {
 	if !ok {
 		return
 	}
-	pairs = append([]string{"audit", e.name, "principal", c.Principal, "remote", c.Remote, "listener", c.Listener}, pairs...)
+	pairs = append([]string{
+		"audit", e.name, "principal", c.Principal, "remote", c.Remote, "listener", c.Listener,
+	}, pairs...)
 	var attrs []slog.Attr
 	for i := 0; i < len(pairs); i += 2 {
 		attrs = append(attrs, slog.String(pairs[i], truncate(pairs[i+1])))

@@ -2,8 +2,8 @@
 // something or was denied. Each line has the attribute audit, which names its event.
 //
 // The same login or denial is logged once a minute. Each event has at most 600 lines a minute, and the event
-// change has 60,000, and as many again for lifting deletion.protection. The next line counts those left out as suppressed.
-// A list that ACLs filter is no denial.
+// change has 60,000, and as many again for lifting deletion.protection. The next line counts those left out as
+// suppressed. A list that ACLs filter is no denial.
 //
 // Owns: the form of those lines, their rate limits and their counter.
 //

@@ -29,7 +29,12 @@ func New(b config.Broker, acls func() access.Table[access.ACL], log *audit.Log) 
 	if !b.Authorizer {
 		return nil
 	}
-	a := &Authorizer{settings: Settings{SuperUsers: b.SuperUsers, AllowIfNoACL: b.AllowIfNoACL}, reportOnly: b.AuthorizerReportOnly, acls: acls, audit: log}
+	a := &Authorizer{
+		settings:   Settings{SuperUsers: b.SuperUsers, AllowIfNoACL: b.AllowIfNoACL},
+		reportOnly: b.AuthorizerReportOnly,
+		acls:       acls,
+		audit:      log,
+	}
 	a.built.Store(NewRules(a.settings, access.Table[access.ACL]{}))
 	return a
 }
@@ -83,15 +88,16 @@ func (r Rights) newAccessCheck(op access.Operation, resource access.ResourceType
 	return Question{Principal: r.Principal, Host: r.Host(), Operation: op, Resource: resource, Name: name}
 }
 
-// Has reports whether the caller is allowed an operation. It ignores report-only mode and records no denial. If either of two
-// permissions suffices, check the first with Has and the second with May, which records the denial.
+// Has reports whether the caller is allowed an operation. It ignores report-only mode and records no denial. If either
+// of two permissions suffices, check the first with Has and the second with May, which records the denial.
 func (r Rights) Has(op access.Operation, resource access.ResourceType, name string) bool {
 	return r.Authorizer == nil || r.Authorizer.Decide(r.newAccessCheck(op, resource, name)).Allowed
 }
 
 // HasOnAnyResource reports whether the caller holds a right on at least one resource of a type.
 func (r Rights) HasOnAnyResource(op access.Operation, resource access.ResourceType) bool {
-	return r.Authorizer == nil || (r.Authorizer.loaded.Load() && r.Authorizer.rules().AllowsSome(r.newAccessCheck(op, resource, "")))
+	return r.Authorizer == nil ||
+		(r.Authorizer.loaded.Load() && r.Authorizer.rules().AllowsSome(r.newAccessCheck(op, resource, "")))
 }
 
 // MayList reports whether a resource may appear in a listing returned to the caller. It records no denial.
@@ -101,11 +107,12 @@ func (r Rights) MayList(op access.Operation, resource access.ResourceType, name 
 
 // MayListAll reports whether a list may include every resource of a type.
 func (r Rights) MayListAll(op access.Operation, resource access.ResourceType) bool {
-	return r.Authorizer == nil || r.Authorizer.ReportOnly() || (r.Ready() && r.Authorizer.rules().AllowsAll(r.newAccessCheck(op, resource, "")))
+	return r.Authorizer == nil || r.Authorizer.ReportOnly() ||
+		(r.Ready() && r.Authorizer.rules().AllowsAll(r.newAccessCheck(op, resource, "")))
 }
 
-// May reports whether a request may perform an operation on a resource. A denial is audited and counted, but in report-only
-// mode May still returns true.
+// May reports whether a request may perform an operation on a resource. A denial is audited and counted, but in
+// report-only mode May still returns true.
 func (r Rights) May(op access.Operation, resource access.ResourceType, name string) bool {
 	a := r.Authorizer
 	if a == nil {
@@ -127,7 +134,8 @@ func (r Rights) May(op access.Operation, resource access.ResourceType, name stri
 	return d.Allowed || a.reportOnly
 }
 
-// Ready reports whether the caller's requests can be authorized yet: the ACLs are loaded, or the caller is a super user (Z1).
+// Ready reports whether the caller's requests can be authorized yet: the ACLs are loaded, or the caller is a super user
+// (Z1).
 func (r Rights) Ready() bool {
 	a := r.Authorizer
 	return a == nil || a.loaded.Load() || slices.Contains(a.settings.SuperUsers, r.Principal)

@@ -7,8 +7,8 @@ import (
 	"strandline/metadata/access"
 )
 
-// Limits on the list of denied permissions: total entries, entries per principal (so that one principal cannot fill the list),
-// and the length of a resource name.
+// Limits on the list of denied permissions: total entries, entries per principal (so that one principal cannot fill the
+// list), and the length of a resource name.
 const (
 	missingRightsMax             = 20_000
 	missingRightsPerPrincipalMax = 2_000
@@ -52,7 +52,8 @@ func (d *denialCounts) add(q Question) {
 	if d.counts == nil {
 		d.counts, d.byPrincipal = map[Question]*int64{}, map[string]int{}
 	}
-	if len(d.counts) >= missingRightsMax || d.byPrincipal[q.Principal] >= missingRightsPerPrincipalMax || len(q.Name) > resourceNameBytesMax {
+	if len(d.counts) >= missingRightsMax || d.byPrincipal[q.Principal] >= missingRightsPerPrincipalMax ||
+		len(q.Name) > resourceNameBytesMax {
 		d.dropped++
 		return
 	}

@@ -146,15 +146,16 @@ func (r *Rules) hasAnyACL(q Question) bool {
 	return false
 }
 
-// AllowsSome reports whether the access is allowed for at least one resource name. As in Kafka, it tests the resource name of
-// each of the principal's ACLs, plus a name that appears in no ACL.
+// AllowsSome reports whether the access is allowed for at least one resource name. As in Kafka, it tests the resource
+// name of each of the principal's ACLs, plus a name that appears in no ACL.
 func (r *Rules) AllowsSome(q Question) bool {
 	q.Name = unmatchedName
 	if r.Decide(q).Allowed {
 		return true
 	}
 	for a := range r.tables.ACLs.All() {
-		if a.Resource != q.Resource || a.Permission != access.Allow || (a.Principal != q.Principal && a.Principal != anyUser) {
+		if a.Resource != q.Resource || a.Permission != access.Allow ||
+			(a.Principal != q.Principal && a.Principal != anyUser) {
 			continue
 		}
 		q.Name = a.Name
@@ -168,8 +169,8 @@ func (r *Rules) AllowsSome(q Question) bool {
 	return false
 }
 
-// AllowsAll reports whether the access is allowed for every resource name. An ACL of any principal can restrict a resource, so
-// it tests the resource name of every ACL, plus a name that appears in no ACL.
+// AllowsAll reports whether the access is allowed for every resource name. An ACL of any principal can restrict a
+// resource, so it tests the resource name of every ACL, plus a name that appears in no ACL.
 func (r *Rules) AllowsAll(q Question) bool {
 	q.Name = unmatchedName
 	if d := r.Decide(q); !d.Allowed || d.Ground == SuperUser {
@@ -189,7 +190,8 @@ func (r *Rules) AllowsAll(q Question) bool {
 
 // matchesOperationAndHost compares an ACL's operation and host with the question's.
 func matchesOperationAndHost(a access.ACL, q Question) bool {
-	operation := a.Operation == q.Operation || a.Operation == access.All || (a.Permission == access.Allow && Implies(a.Operation, q.Operation))
+	operation := a.Operation == q.Operation || a.Operation == access.All ||
+		(a.Permission == access.Allow && Implies(a.Operation, q.Operation))
 	return operation && matchesHost(a.Host, q.Host)
 }
 
@@ -212,7 +214,8 @@ func matchesHost(pattern string, host netip.Addr) bool {
 	host = host.Unmap().WithZone("")
 	if strings.Contains(pattern, "/") {
 		network, err := netip.ParsePrefix(pattern)
-		return err == nil && (network.Contains(host) || (network.Addr().Is4In6() && host.Is4() && network.Contains(netip.AddrFrom16(host.As16()))))
+		return err == nil && (network.Contains(host) ||
+			(network.Addr().Is4In6() && host.Is4() && network.Contains(netip.AddrFrom16(host.As16()))))
 	}
 	address, err := netip.ParseAddr(pattern)
 	return err == nil && address.Unmap().WithZone("") == host

@@ -13,7 +13,15 @@ import (
 )
 
 func onTopic(p access.Permission, op access.Operation, pattern access.PatternType, name string) access.ACL {
-	return access.ACL{Resource: access.Topic, Pattern: pattern, Name: name, Principal: "User:a", Host: "*", Operation: op, Permission: p}
+	return access.ACL{
+		Resource:   access.Topic,
+		Pattern:    pattern,
+		Name:       name,
+		Principal:  "User:a",
+		Host:       "*",
+		Operation:  op,
+		Permission: p,
+	}
 }
 
 func tableOf(t testing.TB, acls ...access.ACL) access.Table[access.ACL] {
@@ -35,24 +43,38 @@ func TestDecisions(t *testing.T) {
 		a.Principal, a.Host = principal, host
 		return a
 	}
-	q := Question{Principal: "User:a", Host: netip.MustParseAddr("::ffff:10.1.2.3"), Operation: access.Describe, Resource: access.Topic, Name: "abc"}
+	q := Question{
+		Principal: "User:a",
+		Host:      netip.MustParseAddr("::ffff:10.1.2.3"),
+		Operation: access.Describe,
+		Resource:  access.Topic,
+		Name:      "abc",
+	}
 	for name, c := range map[string]struct {
 		allowed  bool
 		settings Settings
 		acls     []access.ACL
 	}{
-		"no ACL":               {},
-		"open":                 {allowed: true, settings: Settings{AllowIfNoACL: true}, acls: []access.ACL{onTopic(deny, access.All, literal, "ab")}},
-		"closed by another":    {settings: Settings{AllowIfNoACL: true}, acls: []access.ACL{by("User:b", "*")}},
-		"super user":           {allowed: true, settings: Settings{SuperUsers: []string{"User:a"}}, acls: []access.ACL{onTopic(deny, access.All, literal, "*")}},
+		"no ACL": {},
+		"open": {
+			allowed: true, settings: Settings{AllowIfNoACL: true},
+			acls: []access.ACL{onTopic(deny, access.All, literal, "ab")},
+		},
+		"closed by another": {settings: Settings{AllowIfNoACL: true}, acls: []access.ACL{by("User:b", "*")}},
+		"super user": {
+			allowed: true, settings: Settings{SuperUsers: []string{"User:a"}},
+			acls: []access.ACL{onTopic(deny, access.All, literal, "*")},
+		},
 		"deny implies nothing": {allowed: true, acls: []access.ACL{read, onTopic(deny, access.Read, literal, "abc")}},
 		"one letter":           {allowed: true, acls: []access.ACL{onTopic(allow, access.All, prefixed, "a")}},
-		"longer deny":          {acls: []access.ACL{onTopic(allow, access.All, prefixed, "a"), onTopic(deny, access.Describe, prefixed, "abc")}},
-		"wildcard":             {allowed: true, acls: []access.ACL{onTopic(allow, access.Write, literal, "*")}},
-		"prefixed star":        {acls: []access.ACL{onTopic(allow, access.All, prefixed, "*")}},
-		"every user":           {allowed: true, acls: []access.ACL{by(anyUser, "10.1.2.3")}},
-		"in the range":         {allowed: true, acls: []access.ACL{by("User:a", "10.1.0.0/16")}},
-		"outside the range":    {acls: []access.ACL{by("User:a", "10.2.0.0/16")}},
+		"longer deny": {
+			acls: []access.ACL{onTopic(allow, access.All, prefixed, "a"), onTopic(deny, access.Describe, prefixed, "abc")},
+		},
+		"wildcard":          {allowed: true, acls: []access.ACL{onTopic(allow, access.Write, literal, "*")}},
+		"prefixed star":     {acls: []access.ACL{onTopic(allow, access.All, prefixed, "*")}},
+		"every user":        {allowed: true, acls: []access.ACL{by(anyUser, "10.1.2.3")}},
+		"in the range":      {allowed: true, acls: []access.ACL{by("User:a", "10.1.0.0/16")}},
+		"outside the range": {acls: []access.ACL{by("User:a", "10.2.0.0/16")}},
 	} {
 		require.Equal(t, c.allowed, NewRules(c.settings, tableOf(t, c.acls...)).Decide(q).Allowed, name)
 	}
@@ -62,7 +84,8 @@ func TestAMemoAndTheMissingRightsFollowTheACLs(t *testing.T) {
 	for _, reportOnly := range []bool{false, true} {
 		granted := tableOf(t, onTopic(access.Allow, access.Write, access.Literal, "t"))
 		acls := granted
-		a := New(config.Broker{Authorizer: true, AuthorizerReportOnly: reportOnly}, func() access.Table[access.ACL] { return acls }, nil)
+		a := New(config.Broker{Authorizer: true, AuthorizerReportOnly: reportOnly},
+			func() access.Table[access.ACL] { return acls }, nil)
 		r := Rights{Caller: audit.Caller{Principal: "User:a"}, Authorizer: a}
 		require.False(t, r.Has(access.Write, access.Topic, "t"), "Z1")
 		a.MarkLoaded()
@@ -83,7 +106,8 @@ func TestAMemoAndTheMissingRightsFollowTheACLs(t *testing.T) {
 func BenchmarkProduceCheck(b *testing.B) {
 	all := []access.ACL{onTopic(access.Allow, access.Write, access.Prefixed, "orders")}
 	for i := range 100_000 {
-		a := onTopic(access.Allow, access.Write, access.Literal+access.PatternType(i%2), []string{"*", fmt.Sprint("o", i), "orders-eu"}[i%3])
+		a := onTopic(access.Allow, access.Write, access.Literal+access.PatternType(i%2),
+			[]string{"*", fmt.Sprint("o", i), "orders-eu"}[i%3])
 		a.Principal = fmt.Sprint("User:", i)
 		all = append(all, a)
 	}
@@ -106,11 +130,16 @@ func BenchmarkProduceCheck(b *testing.B) {
 }
 
 func TestAllowsAll(t *testing.T) {
-	all, some := onTopic(access.Allow, access.Read, access.Literal, "*"), onTopic(access.Allow, access.Read, access.Prefixed, "a")
+	all := onTopic(access.Allow, access.Read, access.Literal, "*")
+	some := onTopic(access.Allow, access.Read, access.Prefixed, "a")
 	theirs := some
 	theirs.Principal = "User:b"
 	allows := func(open bool, acls ...access.ACL) bool {
-		return NewRules(Settings{AllowIfNoACL: open}, tableOf(t, acls...)).AllowsAll(Question{Principal: "User:a", Operation: access.Describe, Resource: access.Topic})
+		return NewRules(Settings{AllowIfNoACL: open}, tableOf(t, acls...)).AllowsAll(Question{
+			Principal: "User:a",
+			Operation: access.Describe,
+			Resource:  access.Topic,
+		})
 	}
 	require.True(t, allows(false, all, theirs))
 	require.True(t, allows(true, some, theirs))

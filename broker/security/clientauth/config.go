@@ -37,7 +37,10 @@ var librdkafkaNames = map[string]string{
 }
 
 // librdkafkaFiles maps librdkafka's keys for PEM files to the Java keys that take the same PEM inline.
-var librdkafkaFiles = map[string]string{"ssl.key.location": "ssl.keystore.key", "ssl.certificate.location": "ssl.keystore.certificate.chain"}
+var librdkafkaFiles = map[string]string{
+	"ssl.key.location":         "ssl.keystore.key",
+	"ssl.certificate.location": "ssl.keystore.certificate.chain",
+}
 
 // jaasOptions are the keys that override an option of the JAAS line.
 var jaasOptions = map[string]string{
@@ -119,7 +122,8 @@ func parse(given map[string]string, iam *config.MirrorIAM) (s Config, err error)
 	}
 	protocol := strings.ToUpper(cmp.Or(values["security.protocol"], config.Plaintext))
 	if !slices.Contains(Protocols, protocol) {
-		return s, fmt.Errorf("security.protocol=%s: want one of %s", textfile.QuoteUnprintable(values["security.protocol"]), strings.Join(Protocols, ", "))
+		return s, fmt.Errorf("security.protocol=%s: want one of %s",
+			textfile.QuoteUnprintable(values["security.protocol"]), strings.Join(Protocols, ", "))
 	}
 	s.TLS = strings.HasSuffix(protocol, "SSL")
 	// Load the TLS settings even if security.protocol is unset, because an HTTPS admin listener may need them.
@@ -141,10 +145,12 @@ func ToJavaKeyNames(given map[string]string) (map[string]string, error) {
 	values := maps.Clone(given)
 	for _, key := range slices.Sorted(maps.Keys(given)) {
 		java, value := cmp.Or(librdkafkaNames[key], librdkafkaFiles[key]), given[key]
-		if java == "" || value == "" || (key == "ssl.ca.location" && value == "probe") { // librdkafka's "probe" means the system's CAs
+		// librdkafka's "probe" means the system's CAs
+		if java == "" || value == "" || (key == "ssl.ca.location" && value == "probe") {
 			continue
 		}
-		if librdkafkaFiles[key] != "" && strings.HasSuffix(strings.ToUpper(cmp.Or(given["security.protocol"], config.SSL)), "SSL") {
+		if librdkafkaFiles[key] != "" &&
+			strings.HasSuffix(strings.ToUpper(cmp.Or(given["security.protocol"], config.SSL)), "SSL") {
 			content, err := textfile.Read(value)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", key, err)
@@ -172,13 +178,16 @@ func filterPEMBlocks(content string, wantCertificates bool) string {
 			kept = append(kept, pem.EncodeToMemory(block)...)
 		}
 	}
-	return cmp.Or(string(kept), content) // with no matching block, package keystore gets the whole file and reports the error
+	// with no matching block, package keystore gets the whole file and reports the error
+	return cmp.Or(string(kept), content)
 }
 
 // OpenKeyStore opens the key and trust stores of settings that have Java's names.
 func OpenKeyStore(values map[string]string) (*keystore.Store, error) {
 	if !strings.EqualFold(cmp.Or(values["enable.ssl.certificate.verification"], "true"), "true") {
-		return nil, errors.New("enable.ssl.certificate.verification: a broker's certificate is always verified; remove the key, and name the broker's authority in ssl.ca.location")
+		return nil, errors.New(
+			"enable.ssl.certificate.verification: a broker's certificate is always verified; remove the key, and name the broker's authority in ssl.ca.location",
+		)
 	}
 	settings, err := config.ClientTLS(values)
 	if err != nil {
@@ -193,10 +202,12 @@ var mechanisms = append(slices.Clone(config.SASLMechanisms), mskiam.Mechanism)
 func readSASLMechanism(values map[string]string, iam *config.MirrorIAM) (franzsasl.Mechanism, error) {
 	mechanism := strings.ToUpper(values["sasl.mechanism"])
 	if mechanism == "" {
-		return nil, fmt.Errorf("sasl.mechanism is missing; want one of %s. Kafka's default, GSSAPI, is not supported", strings.Join(mechanisms, ", "))
+		return nil, fmt.Errorf("sasl.mechanism is missing; want one of %s. Kafka's default, GSSAPI, is not supported",
+			strings.Join(mechanisms, ", "))
 	}
 	if !slices.Contains(mechanisms, mechanism) {
-		return nil, fmt.Errorf("the SASL mechanism %s is not supported: use one of %s", textfile.QuoteUnprintable(mechanism), strings.Join(mechanisms, ", "))
+		return nil, fmt.Errorf("the SASL mechanism %s is not supported: use one of %s",
+			textfile.QuoteUnprintable(mechanism), strings.Join(mechanisms, ", "))
 	}
 	if err := checkCallbackHandlers(values, mechanism); err != nil {
 		return nil, err
@@ -224,8 +235,12 @@ func checkCallbackHandlers(values map[string]string, mechanism string) error {
 		case key == loginKey && strings.HasSuffix(class, ".OAuthBearerLoginCallbackHandler"):
 		case key == clientKey && strings.HasSuffix(class, ".IAMClientCallbackHandler") && mechanism == mskiam.Mechanism:
 		case strings.HasPrefix(class, "software.amazon.msk.auth.iam."):
-			return fmt.Errorf("%s=%s: for MSK's IAM, set sasl.mechanism=%s, name IAMLoginModule in sasl.jaas.config, and remove the callback handlers",
-				key, textfile.QuoteUnprintable(class), mskiam.Mechanism)
+			return fmt.Errorf(
+				"%s=%s: for MSK's IAM, set sasl.mechanism=%s, name IAMLoginModule in sasl.jaas.config, and remove the callback handlers",
+				key,
+				textfile.QuoteUnprintable(class),
+				mskiam.Mechanism,
+			)
 		default:
 			return fmt.Errorf("%s=%s: this program cannot run Java classes", key, textfile.QuoteUnprintable(class))
 		}

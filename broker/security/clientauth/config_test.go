@@ -15,8 +15,14 @@ func TestAKeyFileIsReadLikeAConfigurationFile(t *testing.T) {
 	for _, saved := range []string{"\xef\xbb\xbf" + key + cert, utf16} {
 		file := filepath.Join(t.TempDir(), "client.pem")
 		require.NoError(t, os.WriteFile(file, []byte(saved), 0o600))
-		values, err := ToJavaKeyNames(map[string]string{"security.protocol": "SSL", "ssl.key.location": file, "ssl.certificate.location": file})
+		values, err := ToJavaKeyNames(map[string]string{
+			"security.protocol":        "SSL",
+			"ssl.key.location":         file,
+			"ssl.certificate.location": file,
+		})
 		require.NoError(t, err)
-		require.Equal(t, []string{key, cert}, []string{values["ssl.keystore.key"], values["ssl.keystore.certificate.chain"]})
+		require.Equal(t, []string{key, cert}, []string{
+			values["ssl.keystore.key"], values["ssl.keystore.certificate.chain"],
+		})
 	}
 }

@@ -123,8 +123,11 @@ func (c Config) login(ctx context.Context, conn *handshakeConn, address string) 
 	case err != nil:
 		return err
 	case offer.ErrorCode == kerr.UnsupportedSaslMechanism.Code:
-		return &RefusedError{code: kerr.UnsupportedSaslMechanism, error: fmt.Errorf("the listener at %s does not offer %s; set sasl.mechanism to one of %.200s",
-			address, name, textfile.QuoteUnprintable(strings.Join(offer.SupportedMechanisms, ", ")))}
+		return &RefusedError{
+			code: kerr.UnsupportedSaslMechanism,
+			error: fmt.Errorf("the listener at %s does not offer %s; set sasl.mechanism to one of %.200s",
+				address, name, textfile.QuoteUnprintable(strings.Join(offer.SupportedMechanisms, ", "))),
+		}
 	case offer.ErrorCode != 0:
 		return c.wrongProtocolError(address, c.TLS, nil)
 	}
@@ -192,7 +195,11 @@ func (c Config) Diagnose(ctx context.Context, address string, err error) *Refuse
 	defer cancel()
 	switch {
 	case !c.TLS && c.SpeaksTLS(ctx, address):
-		return &RefusedError{error: fmt.Errorf("the listener at %s uses TLS, but %s uses %s; give %s a file with security.protocol=SASL_SSL or SSL", address, c.Name, c.Protocol(), c.Flag)}
+		return &RefusedError{
+			error: fmt.Errorf(
+				"the listener at %s uses TLS, but %s uses %s; give %s a file with security.protocol=SASL_SSL or SSL",
+				address, c.Name, c.Protocol(), c.Flag),
+		}
 	case handshake:
 		if offered, err := (Config{Dial: c.Dial, ClientID: c.ClientID}).probeSASLMechanisms(ctx, address); err == nil {
 			return c.wrongProtocolError(address, false, offered)
@@ -210,8 +217,17 @@ func (c Config) wrongProtocolError(address string, tls bool, mechanisms []string
 	if len(mechanisms) > 0 {
 		login = fmt.Sprintf(" and a login by %.200s", textfile.QuoteUnprintable(strings.Join(mechanisms, " or ")))
 	}
-	return &RefusedError{error: fmt.Errorf("the listener at %s uses %s, but %s uses %s; name another listener, or give %s a file with security.protocol=%[2]s%[6]s",
-		address, speaks, c.Name, c.Protocol(), c.Flag, login)}
+	return &RefusedError{
+		error: fmt.Errorf(
+			"the listener at %s uses %s, but %s uses %s; name another listener, or give %s a file with security.protocol=%[2]s%[6]s",
+			address,
+			speaks,
+			c.Name,
+			c.Protocol(),
+			c.Flag,
+			login,
+		),
+	}
 }
 
 // probeSASLMechanisms returns the SASL mechanisms of a Kafka listener: none if it takes no login.
@@ -239,12 +255,15 @@ func (c Config) SpeaksTLS(ctx context.Context, address string) bool {
 	defer socket.Close()
 	host, _, _ := net.SplitHostPort(address)
 	// Any certificate is an answer, and loading the system's CAs can outlast the probe on a busy machine.
-	err = tls.Client(socket, &tls.Config{ServerName: host, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}).HandshakeContext(ctx)
+	err = tls.Client(socket, &tls.Config{ServerName: host, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}).
+		HandshakeContext(ctx)
 	return err == nil || refusedByTLS(err)
 }
 
 // refusedByTLS reports whether one side of a TLS connection has refused the other.
 func refusedByTLS(err error) bool {
 	failure, ok := errors.AsType[*keystore.Failure](keystore.ExplainTLSError(err))
-	return ok && !slices.Contains([]keystore.Cause{keystore.WrongProtocol, keystore.Closed, keystore.TimedOut, keystore.Busy, keystore.Other}, failure.Cause)
+	return ok && !slices.Contains([]keystore.Cause{
+		keystore.WrongProtocol, keystore.Closed, keystore.TimedOut, keystore.Busy, keystore.Other,
+	}, failure.Cause)
 }

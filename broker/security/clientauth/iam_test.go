@@ -25,7 +25,10 @@ func TestIAMSettingsThatCannotWork(t *testing.T) {
 	for _, c := range []struct{ key, value, want string }{
 		{"sasl.mechanism", "PLAIN", "set sasl.mechanism=AWS_MSK_IAM"},
 		{"sasl.mechanism", "IAM", "OAUTHBEARER, AWS_MSK_IAM"},
-		{"sasl.login.callback.handler.class", iamClasses + "IAMOAuthBearerLoginCallbackHandler", "set sasl.mechanism=AWS_MSK_IAM"},
+		{
+			"sasl.login.callback.handler.class", iamClasses + "IAMOAuthBearerLoginCallbackHandler",
+			"set sasl.mechanism=AWS_MSK_IAM",
+		},
 		{"sasl.client.callback.handler.class", "com.example.Handler", "cannot run Java classes"},
 		{"sasl.jaas.config", "a.ScramLoginModule required;", "needs the login module"},
 	} {
@@ -39,7 +42,8 @@ func TestRefusedIAMLoginsShowNoSecret(t *testing.T) {
 	require.NoError(t, err)
 	const token = "s3cr3t/+="
 	refusal := func(reason string) *RefusedError {
-		return s.loginError("a:9098", []byte(`{"x-amz-security-token":"`+token+`","x-amz-signature":"5ec2e7"}`), errors.New(reason))
+		return s.loginError("a:9098", []byte(`{"x-amz-security-token":"`+token+`","x-amz-signature":"5ec2e7"}`),
+			errors.New(reason))
 	}
 	for _, quoted := range []string{token, url.QueryEscape(token), "5ec2e7"} {
 		require.NotContains(t, refusal("bad "+quoted).Error(), quoted)

@@ -27,7 +27,8 @@ func TestInlineSettingsNeedNoFile(t *testing.T) {
 		"ssl.ca.location":                         "probe",
 		"ssl.keystore.password":                   "unused",
 		"schema.registry.ssl.truststore.location": file,
-		"sasl.jaas.config":                        fmt.Sprintf("m required username=ann password=%q ssl.truststore.location=%q;", secret, file),
+		"sasl.jaas.config": fmt.Sprintf(
+			"m required username=ann password=%q ssl.truststore.location=%q;", secret, file),
 	}
 	require.ErrorContains(t, CheckInline(given), "names a file")
 	inline, err := Inline(given)
@@ -41,7 +42,8 @@ func TestInlineSettingsNeedNoFile(t *testing.T) {
 	module, err := LoginModule(inline)
 	require.NoError(t, err)
 	certificate := string(pair.Certificate)
-	require.Equal(t, map[string]string{"username": "ann", "password": secret, "ssl.truststore.certificates": certificate}, module.Options)
+	require.Equal(t, map[string]string{"username": "ann", "password": secret, "ssl.truststore.certificates": certificate},
+		module.Options)
 	delete(inline, "sasl.jaas.config")
 	require.Equal(t, map[string]string{
 		"security.protocol":                           "SASL_SSL",

@@ -17,10 +17,19 @@ import (
 )
 
 func imageWith(t *testing.T, records ...command.Record) *image.Image {
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Records: []command.Record{command.ControllerStarted{Node: 1}}})
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		Records:         []command.Record{command.ControllerStarted{Node: 1}},
+	})
 	require.NoError(t, err)
 	records = append(image.MetadataLevelUpgradeRecords(command.Level, 2), records...)
-	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: 1, Records: records})
+	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		Sequence:        1,
+		Records:         records,
+	})
 	require.NoError(t, err)
 	return img
 }
@@ -45,7 +54,10 @@ func (c *controller) Submit(_ context.Context, req request.Request) (request.Res
 }
 
 func TestUsersAreOfferedOnlyToAClusterThatCanTakeThem(t *testing.T) {
-	file := File{Name: "users", Read: func(string) (map[string]string, error) { return map[string]string{"admin": "secret"}, nil }}
+	file := File{
+		Name: "users",
+		Read: func(string) (map[string]string, error) { return map[string]string{"admin": "secret"}, nil },
+	}
 	old := imageWith(t, command.NodeRegistered{Node: request.Node{ID: 2, MaxLevel: image.ClusterLevel}})
 	for logged, c := range map[string]*controller{
 		"their file can be deleted": {latest: image.Empty(), takes: true},

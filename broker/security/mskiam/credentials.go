@@ -87,8 +87,12 @@ func (o options) configure(l *awsconfig.LoadOptions) error {
 		l.UseFIPSEndpoint = aws.FIPSEndpointStateEnabled
 	}
 	// The SDK would give each session of a profile's role or a web identity a new name.
-	l.AssumeRoleCredentialOptions = func(r *stscreds.AssumeRoleOptions) { r.RoleSessionName = cmp.Or(r.RoleSessionName, o.sessionName) }
-	l.WebIdentityRoleCredentialOptions = func(r *stscreds.WebIdentityRoleOptions) { r.RoleSessionName = cmp.Or(r.RoleSessionName, o.sessionName) }
+	l.AssumeRoleCredentialOptions = func(r *stscreds.AssumeRoleOptions) {
+		r.RoleSessionName = cmp.Or(r.RoleSessionName, o.sessionName)
+	}
+	l.WebIdentityRoleCredentialOptions = func(r *stscreds.WebIdentityRoleOptions) {
+		r.RoleSessionName = cmp.Or(r.RoleSessionName, o.sessionName)
+	}
 	// Callers repeat their work anyway, and must learn soon why it fails.
 	l.HTTPClient = awshttp.NewBuildableClient().WithTimeout(requestTimeout)
 	l.Retryer = func() aws.Retryer {
@@ -117,7 +121,10 @@ func (o options) explain(err error) error {
 	}
 	if missing, ok := errors.AsType[awsconfig.SharedConfigProfileNotExistError](err); ok {
 		if o.noProfiles {
-			return fmt.Errorf("%s: the broker runs with AWS_PROFILE, but opens no profile for a mirror; give it a role of its machine or pod, or AWS_ACCESS_KEY_ID, instead", what)
+			return fmt.Errorf(
+				"%s: the broker runs with AWS_PROFILE, but opens no profile for a mirror; give it a role of its machine or pod, or AWS_ACCESS_KEY_ID, instead",
+				what,
+			)
 		}
 		return fmt.Errorf("%s: the profile %q does not exist; see `aws configure list-profiles`", what, missing.Profile)
 	}
@@ -125,7 +132,8 @@ func (o options) explain(err error) error {
 		return fmt.Errorf("%s: the profile's credential_process failed, or printed no valid credentials", what)
 	}
 	if refused, ok := errors.AsType[smithy.APIError](err); ok { // its text could quote the signed request
-		return fmt.Errorf("%s: AWS answered %.100q; %s", what, refused.ErrorCode(), cmp.Or(remedies[refused.ErrorCode()], "see AWS's documentation of that code"))
+		return fmt.Errorf("%s: AWS answered %.100q; %s",
+			what, refused.ErrorCode(), cmp.Or(remedies[refused.ErrorCode()], "see AWS's documentation of that code"))
 	}
 	where := "the environment, a profile, or the role of the machine or pod"
 	if o.noProfiles {

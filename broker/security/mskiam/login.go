@@ -61,15 +61,22 @@ func (l *Login) Authenticate(ctx context.Context, address string) (sasl.Session,
 	if err != nil {
 		return nil, nil, err
 	}
-	signer := franzaws.Auth{AccessKey: keys.AccessKeyID, SecretKey: keys.SecretAccessKey, SessionToken: keys.SessionToken, UserAgent: "strandline"}
+	signer := franzaws.Auth{
+		AccessKey:    keys.AccessKeyID,
+		SecretKey:    keys.SecretAccessKey,
+		SessionToken: keys.SessionToken,
+		UserAgent:    "strandline",
+	}
 	session, message, err := signer.AsManagedStreamingIAMMechanism().Authenticate(ctx, address)
 	if err != nil { // only the region can be missing
-		return nil, nil, fmt.Errorf("%w; use the address that MSK gives, or set AWS_REGION for the process that logs in", err)
+		return nil, nil, fmt.Errorf("%w; use the address that MSK gives, or set AWS_REGION for the process that logs in",
+			err)
 	}
 	return session, message, nil
 }
 
-// mayUse never matches an IPv6 address against a pattern. Its zone could spell the rest of any name, as in ::1%b.shop.example.
+// mayUse never matches an IPv6 address against a pattern. Its zone could spell the rest of any name, as in
+// ::1%b.shop.example.
 func (l *Login) mayUse(host string) bool {
 	switch {
 	case l.allowed == nil:
@@ -89,7 +96,9 @@ func (l *Login) currentCredentials(ctx context.Context) (aws.Credentials, error)
 	failure, ok := errors.AsType[fetchError](err)
 	switch {
 	case !ok: // ctx has ended, and the fetch goes on for the next caller
-		return keys, TemporaryError{errors.New("no AWS credentials arrived in time; check that STS and the instance metadata can be reached")}
+		return keys, TemporaryError{
+			errors.New("no AWS credentials arrived in time; check that STS and the instance metadata can be reached"),
+		}
 	case l.worked.Load():
 		return keys, TemporaryError{failure}
 	}

@@ -39,7 +39,8 @@ func newAccount(t *testing.T, user string) *msk.Account {
 
 func writeProfiles(t *testing.T, a *msk.Account, defaultUser string) {
 	keys := "\naws_secret_access_key=" + msk.Secret + "\naws_access_key_id="
-	text := "[default]" + keys + defaultUser + "\n[shop]" + keys + "bob\n[chained]\nsource_profile=shop\nrole_arn=" + msk.Role +
+	text := "[default]" + keys + defaultUser + "\n[shop]" + keys +
+		"bob\n[chained]\nsource_profile=shop\nrole_arn=" + msk.Role +
 		"\n[broken]\ncredential_process=echo " + msk.Secret + "\n"
 	require.NoError(t, os.WriteFile(a.ProfileFile, []byte(text), 0o600))
 }
@@ -73,7 +74,10 @@ func TestOptionsChooseTheIdentity(t *testing.T) {
 		{options: "awsProfileName=chained", want: asRole},
 		{user: "ann", options: withRole + " awsAddDefaultProviders=false", want: asRole},
 		{user: "unknown", options: roleAndKey + " awsRoleSessionName=copy", want: msk.Role + "/copy"},
-		{user: "ann", options: `awsRoleArn="` + msk.PartnerRole + `" awsRoleExternalId=` + msk.ExternalID, want: msk.PartnerRole + "/aws-msk-iam-auth"},
+		{
+			user: "ann", options: `awsRoleArn="` + msk.PartnerRole + `" awsRoleExternalId=` + msk.ExternalID,
+			want: msk.PartnerRole + "/aws-msk-iam-auth",
+		},
 
 		{user: "ann", options: `awsRoleArn="` + msk.PartnerRole + `"`, refusal: `"AccessDenied"; the role must trust`},
 		{user: "ann", options: roleAndKey + "x", refusal: "check the secret access key"},
@@ -94,7 +98,10 @@ func TestOptionsChooseTheIdentity(t *testing.T) {
 		{user: "ann", options: "awsProfileName=shop", allowed: allowed, refusal: "brokers open no profile"},
 		{user: "ann", options: `awsRoleArn="` + msk.PartnerRole + `"`, allowed: allowed, refusal: config.MirrorIAMRolesKey},
 		{user: "ann", allowed: &config.MirrorIAM{}, refusal: config.MirrorIAMHostsKey},
-		{user: "ann", options: roleAndKey, allowed: &config.MirrorIAM{Roles: allowed.Roles}, refusal: config.MirrorIAMHostsKey},
+		{
+			user: "ann", options: roleAndKey, allowed: &config.MirrorIAM{Roles: allowed.Roles},
+			refusal: config.MirrorIAMHostsKey,
+		},
 	} {
 		a := newAccount(t, c.user)
 		var got string

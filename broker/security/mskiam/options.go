@@ -20,7 +20,8 @@ const defaultSessionName = "aws-msk-iam-auth"
 // regionPattern admits no other label of amazonaws.com. With s3, for example, STS's host would be somebody's bucket.
 var regionPattern = regexp.MustCompile(`^(aws(-[a-z]+)*-global|[a-z]{2,4}(-[a-z]+)+-\d{1,2})$`)
 
-// options say where the credentials come from. With neither profile nor role, they are those of the SDK's default chain.
+// options say where the credentials come from. With neither profile nor role, they are those of the SDK's default
+// chain.
 type options struct {
 	profile    string
 	noProfiles bool // the default chain leaves out the files in ~/.aws
@@ -43,9 +44,13 @@ func parseOptions(m jaas.Module) (options, error) {
 		role:        given["awsRoleArn"],
 		sessionName: cmp.Or(given["awsRoleSessionName"], defaultSessionName),
 		externalID:  given["awsRoleExternalId"],
-		keys:        aws.Credentials{AccessKeyID: given["awsRoleAccessKeyId"], SecretAccessKey: given["awsRoleSecretAccessKey"], SessionToken: given["awsRoleSessionToken"]},
-		stsRegion:   given["awsStsRegion"],
-		fips:        given["awsShouldUseFips"] == "true",
+		keys: aws.Credentials{
+			AccessKeyID:     given["awsRoleAccessKeyId"],
+			SecretAccessKey: given["awsRoleSecretAccessKey"],
+			SessionToken:    given["awsRoleSessionToken"],
+		},
+		stsRegion: given["awsStsRegion"],
+		fips:      given["awsShouldUseFips"] == "true",
 	}
 	anyKey := o.keys != aws.Credentials{}
 	switch {
@@ -54,7 +59,9 @@ func parseOptions(m jaas.Module) (options, error) {
 	case anyKey && !o.keys.HasKeys():
 		return o, errors.New("give both awsRoleAccessKeyId and awsRoleSecretAccessKey")
 	case anyKey && o.role == "":
-		return o, errors.New("awsRoleAccessKeyId needs awsRoleArn; to log in with the keys themselves, put them into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+		return o, errors.New(
+			"awsRoleAccessKeyId needs awsRoleArn; to log in with the keys themselves, put them into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+		)
 	case cmp.Or(given["awsAddDefaultProviders"], "true") != "true" && o.profile == "" && o.role == "":
 		return o, errors.New("awsAddDefaultProviders=false needs awsProfileName or awsRoleArn")
 	case o.stsRegion != "" && !regionPattern.MatchString(o.stsRegion): // it becomes part of a host name
@@ -70,7 +77,9 @@ func parseOptions(m jaas.Module) (options, error) {
 // limitedTo returns the options for a mirror, or refuses them.
 func (o options) limitedTo(allowed config.MirrorIAM) (options, error) {
 	if o.profile != "" {
-		return o, errors.New("awsProfileName: brokers open no profile for a mirror; remove the option to log in as the brokers' AWS identity, or use awsRoleArn")
+		return o, errors.New(
+			"awsProfileName: brokers open no profile for a mirror; remove the option to log in as the brokers' AWS identity, or use awsRoleArn",
+		)
 	}
 	if o.role != "" && !allowed.AllowsRole(o.role) {
 		return o, notListedError(config.MirrorIAMRolesKey, o.role)
@@ -80,5 +89,10 @@ func (o options) limitedTo(allowed config.MirrorIAM) (options, error) {
 }
 
 func notListedError(key, value string) error {
-	return fmt.Errorf("%s does not list %.300q, so a mirror may not use it with %s; add it to every broker's configuration, and restart them one at a time", key, value, Mechanism)
+	return fmt.Errorf(
+		"%s does not list %.300q, so a mirror may not use it with %s; add it to every broker's configuration, and restart them one at a time",
+		key,
+		value,
+		Mechanism,
+	)
 }

@@ -29,11 +29,13 @@ func (a *Auth) ShareListener(mesh *peer.Mesh, name string, l net.Listener) net.L
 
 func (a *Auth) acceptsNodes(listener string) bool {
 	b := a.cfg.Broker
-	return b.IsNodeListener(listener) || (b.CanFormCluster() && b.Nodes.Transition != config.TransitionNone && a.acceptsNodesInTransition(listener))
+	return b.IsNodeListener(listener) ||
+		(b.CanFormCluster() && b.Nodes.Transition != config.TransitionNone && a.acceptsNodesInTransition(listener))
 }
 
 // acceptsNodesInTransition reports whether a client listener accepts connections from other nodes during
-// node.security.transition. A listener without authentication does so only if the node listeners also admit anonymous callers.
+// node.security.transition. A listener without authentication does so only if the node listeners also admit anonymous
+// callers.
 func (a *Auth) acceptsNodesInTransition(listener string) bool {
 	b := a.cfg.Broker
 	return b.Authenticates(listener) || b.Nodes.AcceptsPlaintext() || !b.Authenticates(b.InterBrokerListener)

@@ -118,7 +118,11 @@ func (n *node) listen(name string) (at peer.Endpoint, shared bool) {
 		defer c.Close()
 		_, _ = io.Copy(c, c)
 	})
-	return peer.Endpoint{Node: cluster.NoBroker, Address: l.Addr().String(), InterBroker: name == "INTERNAL"}, n.ShareListener(m, name, l) != l
+	return peer.Endpoint{
+		Node:        cluster.NoBroker,
+		Address:     l.Addr().String(),
+		InterBroker: name == "INTERNAL",
+	}, n.ShareListener(m, name, l) != l
 }
 
 // open connects as a node. Without a user it sends no login.
@@ -127,7 +131,9 @@ func open(t *testing.T, to peer.Endpoint, user, password string) (net.Conn, erro
 	if user != "" {
 		creds.Login = scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
 	}
-	return openWith(t, to, peer.Security{Credentials: func(peer.Endpoint) (peer.Credentials, bool) { return creds, false }})
+	return openWith(t, to, peer.Security{
+		Credentials: func(peer.Endpoint) (peer.Credentials, bool) { return creds, false },
+	})
 }
 
 func openWith(t *testing.T, to peer.Endpoint, s peer.Security) (net.Conn, error) {
@@ -148,10 +154,16 @@ func TestEachLoginAsANodeIsDecidedAndAudited(t *testing.T) {
 	n := startNode(t, secured)
 	at, _ := n.listen("CONTROLLER")
 	for _, c := range []struct{ user, password, refusal, line string }{
-		{"listed", "secret", "", `msg="node logged in" audit=login principal=User:listed remote=127.0.0.1:\d+ listener=CONTROLLER mechanism=SCRAM-SHA-256 node=true`},
+		{
+			"listed", "secret", "",
+			`msg="node logged in" audit=login principal=User:listed remote=127.0.0.1:\d+ listener=CONTROLLER mechanism=SCRAM-SHA-256 node=true`,
+		},
 		{"root", "secret", "", `audit=login principal=User:root`},
 		{"node", "secret", "", `audit=login principal=User:node`},
-		{"alice", "secret", "may not act as a node", `audit=login_failed principal=User:alice .*may not act as a node.* node=true`},
+		{
+			"alice", "secret", "may not act as a node",
+			`audit=login_failed principal=User:alice .*may not act as a node.* node=true`,
+		},
 		{"root", "guess", "the SASL login failed", `audit=login_failed principal=User:root .*wrong password`},
 		{"hunter2", "guess", "the SASL login failed", `audit=login_failed principal="" .*unknown user`},
 		{"", "", "requires a SASL login", `audit=login_failed principal=User:ANONYMOUS .*mechanism=none`},
@@ -213,7 +225,8 @@ func TestTheStepsOfATransition(t *testing.T) {
 			if name == "CONTROLLER" || name == "INTERNAL" {
 				_, err = openWith(t, at, n.Security())
 				require.NoError(t, err, "%s %s", step, name)
-				require.Equal(t, want.dialsIn, strings.Contains(n.audited(), "audit=login principal=User:node"), "%s %s", step, name)
+				require.Equal(t, want.dialsIn, strings.Contains(n.audited(), "audit=login principal=User:node"),
+					"%s %s", step, name)
 			}
 		}
 	}

@@ -68,9 +68,12 @@ func CheckNodesTrusted(b *config.Broker) error {
 	case !b.CanFormCluster() || !b.Authorizer || slices.Contains(b.SuperUsers, peer.Anonymous):
 		return nil
 	case b.Nodes.AcceptsPlaintext():
-		return errors.New("node.security.transition lets any program act as a node, and so name any user; finish the rolling restarts")
+		return errors.New(
+			"node.security.transition lets any program act as a node, and so name any user; finish the rolling restarts")
 	case !b.Authenticates(b.InterBrokerListener):
-		return fmt.Errorf("listener %s lets any program act as a node, and so name any user; give it SASL or ssl.client.auth=required", b.InterBrokerListener)
+		return fmt.Errorf(
+			"listener %s lets any program act as a node, and so name any user; give it SASL or ssl.client.auth=required",
+			b.InterBrokerListener)
 	}
 	return nil
 }
@@ -90,8 +93,8 @@ func addressOf(b *image.Broker, listener string) string {
 	return ""
 }
 
-// Dial opens a connection on behalf of a client to the broker that advertises address. The address only identifies the broker,
-// which is reached over the inter-node mesh. ctx bounds only the connection setup.
+// Dial opens a connection on behalf of a client to the broker that advertises address. The address only identifies the
+// broker, which is reached over the inter-node mesh. ctx bounds only the connection setup.
 func (r *Relay) Dial(ctx context.Context, c Client, address string) (net.Conn, error) {
 	if address == r.Address(c.Listener) {
 		near, far := net.Pipe()
@@ -153,15 +156,16 @@ func (r *Relay) accept(nc net.Conn, _ peer.Identity) {
 		_ = nc.Close()
 		return
 	}
-	// Send the handshake reply before Adopt, after which only the server may write. At the connection limit, the connection is
-	// simply closed, as a client's would be.
-	if peer.Send(nc, handshakeReply{}) != nil || nc.SetDeadline(time.Time{}) != nil || r.cfg.Adopt(nc, c.Listener, c.Principal, c.Remote) != nil {
+	// Send the handshake reply before Adopt, after which only the server may write. At the connection limit, the
+	// connection is simply closed, as a client's would be.
+	if peer.Send(nc, handshakeReply{}) != nil || nc.SetDeadline(time.Time{}) != nil ||
+		r.cfg.Adopt(nc, c.Listener, c.Principal, c.Remote) != nil {
 		_ = nc.Close()
 	}
 }
 
-// checkClient refuses a relayed client that this broker's own listener would not admit, in case the relaying node has laxer
-// settings.
+// checkClient refuses a relayed client that this broker's own listener would not admit, in case the relaying node has
+// laxer settings.
 func (r *Relay) checkClient(c Client) error {
 	b := r.cfg.Broker
 	switch {
@@ -171,7 +175,8 @@ func (r *Relay) checkClient(c Client) error {
 		return errors.New("the client has no principal or no address")
 	case !slices.Contains(r.listeners, c.Listener):
 		return fmt.Errorf("it has no client listener %s", c.Listener)
-	case c.Principal == peer.Anonymous && (b.UsesSASL(c.Listener) || b.TLS[c.Listener].ClientAuth == keystore.ClientAuthRequired):
+	case c.Principal == peer.Anonymous &&
+		(b.UsesSASL(c.Listener) || b.TLS[c.Listener].ClientAuth == keystore.ClientAuthRequired):
 		return fmt.Errorf("its listener %s needs a login; open that broker's console", c.Listener)
 	}
 	return nil

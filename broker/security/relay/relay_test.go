@@ -25,9 +25,17 @@ func twoBrokers(t *testing.T, second *config.Broker) *Relay {
 	t.Helper()
 	records := []command.Record{command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}}
 	for id := range cluster.BrokerID(2) {
-		records = append(records, command.BrokerRegistered{ID: id + 1, Listeners: []request.Listener{{Name: "CLIENT", Host: fmt.Sprintf("broker%d.invalid", id+1), Port: 1}}})
+		records = append(records, command.BrokerRegistered{
+			ID:        id + 1,
+			Listeners: []request.Listener{{Name: "CLIENT", Host: fmt.Sprintf("broker%d.invalid", id+1), Port: 1}},
+		})
 	}
-	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, TimeMs: 1, Records: records})
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		TimeMs:          1,
+		Records:         records,
+	})
 	require.NoError(t, err)
 	host := memnet.New().Host("host")
 	socket, err := host.Listen(":0")
@@ -72,9 +80,15 @@ func TestDial(t *testing.T) {
 			{nil, "User:alice", "broker1.invalid:1", "1 CLIENT User:alice 192.0.2.1:7"},
 			{&config.Broker{SecurityProtocols: logins}, "User:alice", "broker2.invalid:1", "2 CLIENT User:alice 192.0.2.1:7"},
 			{&config.Broker{}, peer.Anonymous, "broker2.invalid:1", "2 CLIENT User:ANONYMOUS 192.0.2.1:7"},
-			{&config.Broker{SecurityProtocols: logins}, peer.Anonymous, "broker2.invalid:1", "broker 2: its listener CLIENT needs a login"},
+			{
+				&config.Broker{SecurityProtocols: logins}, peer.Anonymous, "broker2.invalid:1",
+				"broker 2: its listener CLIENT needs a login",
+			},
 			{&config.Broker{}, "", "broker2.invalid:1", "no principal"},
-			{&config.Broker{Authorizer: true, ControllerListeners: []string{"CONTROLLER"}}, "User:alice", "broker2.invalid:1", "lets any program act as a node"},
+			{
+				&config.Broker{Authorizer: true, ControllerListeners: []string{"CONTROLLER"}}, "User:alice",
+				"broker2.invalid:1", "lets any program act as a node",
+			},
 			{nil, "User:alice", "broker2.invalid:1", "broker 2 is starting, or needs an upgrade"},
 			{nil, "User:alice", "other.invalid:1", "no broker of this cluster"},
 		} {

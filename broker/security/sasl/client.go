@@ -27,7 +27,8 @@ func Client(mechanism string, m jaas.Module, tokenURL string) (franz.Mechanism, 
 	user, password := m.Options["username"], m.Options["password"]
 	switch {
 	case loginModuleByMechanism[mechanism] == "":
-		return nil, fmt.Errorf("the SASL mechanism %s is not supported: use one of %s", mechanism, strings.Join(config.SASLMechanisms, ", "))
+		return nil, fmt.Errorf("the SASL mechanism %s is not supported: use one of %s",
+			mechanism, strings.Join(config.SASLMechanisms, ", "))
 	case mechanism == config.OAuthBearer:
 		return oauthClient(m, tokenURL)
 	case user == "" || password == "":
@@ -73,7 +74,8 @@ func TokenSource(m jaas.Module, tokenURL string) (func() (string, error), error)
 	tokens := grant.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, client))
 	return func() (string, error) {
 		token, err := tokens.Token()
-		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // the error's text would quote the provider's response
+		// the error's text would quote the provider's response
+		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 			return "", fmt.Errorf("the token endpoint answered with status %d", refused.Response.StatusCode)
 		}
 		if err != nil {
@@ -99,7 +101,11 @@ func oauthProviderHTTPClient(store *keystore.Store, address string) (*http.Clien
 	if err != nil {
 		return nil, withoutURL(err)
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: store.ClientConfig(u.Hostname())}
+	transport := &http.Transport{
+		Proxy:             http.ProxyFromEnvironment,
+		DisableKeepAlives: true,
+		TLSClientConfig:   store.ClientConfig(u.Hostname()),
+	}
 	return &http.Client{
 		Transport: transport, Timeout: oauthProviderTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

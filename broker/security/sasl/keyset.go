@@ -51,7 +51,8 @@ func newKeySet(cfg config.OAuth, client *http.Client) *keySet {
 	}
 }
 
-// keysFor returns the signing keys. If they lack the key id, it first waits for a download, if the rate limit allows one.
+// keysFor returns the signing keys. If they lack the key id, it first waits for a download, if the rate limit allows
+// one.
 func (k *keySet) keysFor(ctx context.Context, id string) jwk.Set {
 	k.mu.Lock()
 	keys := k.keys
@@ -116,8 +117,8 @@ func (k *keySet) refreshLoop(ctx context.Context, report func(error)) {
 // errNoKeys reports an empty key set, which is how a provider revokes all its keys.
 var errNoKeys = errors.New("the key set is empty")
 
-// updatedSigningKeys parses the provider's JWKS response and returns the keys to use, which are valid even if it also returns an error. A
-// listed key that fails to parse keeps its old value.
+// updatedSigningKeys parses the provider's JWKS response and returns the keys to use, which are valid even if it also
+// returns an error. A listed key that fails to parse keeps its old value.
 func updatedSigningKeys(old jwk.Set, jwksResponse []byte) (jwk.Set, error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
@@ -148,8 +149,8 @@ func updatedSigningKeys(old jwk.Set, jwksResponse []byte) (jwk.Set, error) {
 	return keys, damaged
 }
 
-// isVerificationKey reports whether a key may be used to verify tokens. Symmetric keys are rejected, because anyone who can
-// read the published key could sign tokens with it.
+// isVerificationKey reports whether a key may be used to verify tokens. Symmetric keys are rejected, because anyone who
+// can read the published key could sign tokens with it.
 func isVerificationKey(key jwk.Key) bool {
 	use, _ := key.KeyUsage()
 	return key.KeyType() != jwa.OctetSeq() && (use == "" || use == jwk.ForSignature.String())

@@ -18,7 +18,12 @@ const (
 )
 
 // loginModuleByMechanism names the login module of each mechanism.
-var loginModuleByMechanism = map[string]string{config.Plain: plainModule, config.SCRAM256: scramModule, config.SCRAM512: scramModule, config.OAuthBearer: oauthModule}
+var loginModuleByMechanism = map[string]string{
+	config.Plain:       plainModule,
+	config.SCRAM256:    scramModule,
+	config.SCRAM512:    scramModule,
+	config.OAuthBearer: oauthModule,
+}
 
 // loginModule finds a mechanism's JAAS options: in its sasl.jaas.config, or else in the
 // JAAS file. The options are empty if neither has any.
@@ -41,7 +46,8 @@ func loginModule(file, listener, name string, m config.SASLMechanism) (jaas.Modu
 		case each.Class == found.Class || (m.JAAS != "" && isKafkaLoginModule(each.Class)):
 			maps.Copy(found.Options, each.Options)
 		case !isKafkaLoginModule(each.Class):
-			return jaas.Module{}, fmt.Errorf("%s: the login module %s cannot run here, and Kerberos is not supported: use %s", source, each.Class, found.Class)
+			return jaas.Module{}, fmt.Errorf("%s: the login module %s cannot run here, and Kerberos is not supported: use %s",
+				source, each.Class, found.Class)
 		}
 	}
 	return found, nil

@@ -13,9 +13,9 @@ import (
 	"strandline/metadata/access"
 )
 
-// Exchange is the server side of one SASL login. Call it with each client token and send back the reply, until it returns a
-// principal and no error. An error is returned after the failure delay, together with the principal if the user exists; log
-// both locally, but do not send them to the peer.
+// Exchange is the server side of one SASL login. Call it with each client token and send back the reply, until it
+// returns a principal and no error. An error is returned after the failure delay, together with the principal if the
+// user exists; log both locally, but do not send them to the peer.
 type Exchange = func(ctx context.Context, token []byte) (reply []byte, principal string, err error)
 
 // AcceptNode begins the login of another node. Unlike a client, a node may use this
@@ -43,8 +43,8 @@ func (s *Service) AcceptNode(listener, mechanism string) (Exchange, error) {
 	}, nil
 }
 
-// WatchNode calls revoke if the user that another node logged in as is deleted, until stop is called. revoke must not block.
-// stop is nil if the user is not stored in the metadata.
+// WatchNode calls revoke if the user that another node logged in as is deleted, until stop is called. revoke must not
+// block. stop is nil if the user is not stored in the metadata.
 func (s *Service) WatchNode(listener, mechanism, principal string, revoke func()) (stop func(), err error) {
 	user := strings.TrimPrefix(principal, "User:")
 	kind, scram := access.ParseMechanism(mechanism)
@@ -61,7 +61,11 @@ func (s *Service) NodeLogin(listener, mechanism string) (franz.Mechanism, error)
 		return nil, fmt.Errorf("%w: %s on listener %s", ErrMechanismNotEnabled, mechanism, listener)
 	}
 	options := maps.Clone(m.module.Options)
-	for option, value := range map[string]string{"clientId": m.OAuth.ClientID, "clientSecret": m.OAuth.ClientSecret, "scope": m.OAuth.Scope} {
+	for option, value := range map[string]string{
+		"clientId":     m.OAuth.ClientID,
+		"clientSecret": m.OAuth.ClientSecret,
+		"scope":        m.OAuth.Scope,
+	} {
 		options[option] = cmp.Or(value, options[option])
 	}
 	login, err := Client(mechanism, jaas.Module{Options: options}, m.OAuth.TokenURL)

@@ -49,9 +49,13 @@ func (s *Service) oauthServer(ctx context.Context, m *mechanism) (func(bool) exc
 		keys.refreshLoop(ctx, func(err error) {
 			s.keyReads.WithLabelValues(resultMetricLabel(err)).Inc()
 			if errors.Is(err, errNoKeys) {
-				s.cfg.Logger.Warn("the key set at sasl.oauthbearer.jwks.endpoint.url is empty, so every token is refused until the provider publishes a key")
+				s.cfg.Logger.Warn(
+					"the key set at sasl.oauthbearer.jwks.endpoint.url is empty, so every token is refused until the provider publishes a key",
+				)
 			} else if err != nil {
-				s.cfg.Logger.Warn("cannot read the signing keys at sasl.oauthbearer.jwks.endpoint.url; the keys read before stay in use", "error", err)
+				s.cfg.Logger.Warn(
+					"cannot read the signing keys at sasl.oauthbearer.jwks.endpoint.url; the keys read before stay in use",
+					"error", err)
 			}
 		})
 	})
@@ -62,19 +66,25 @@ func (s *Service) oauthServer(ctx context.Context, m *mechanism) (func(bool) exc
 	return func(bool) exchangeStep { return check }, nil
 }
 
-// tokenRecheckInterval is how long a token's Login stays valid before the token must be verified again, since the provider may
-// revoke its signing key.
+// tokenRecheckInterval is how long a token's Login stays valid before the token must be verified again, since the
+// provider may revoke its signing key.
 const tokenRecheckInterval = time.Minute
 
-// CheckToken is like CheckPassword, for a bearer token. Each listener must offer OAUTHBEARER. The error is safe to show to the
-// client.
-func (s *Service) CheckToken(ctx context.Context, caller audit.Caller, listeners []string, token string) (Login, error) {
+// CheckToken is like CheckPassword, for a bearer token. Each listener must offer OAUTHBEARER. The error is safe to show
+// to the client.
+func (s *Service) CheckToken(
+	ctx context.Context, caller audit.Caller, listeners []string, token string,
+) (Login, error) {
 	login, err := Login{}, ErrMechanismNotEnabled
 	for i := 0; i < len(listeners) && err != nil; i++ {
 		var id identity
-		_, id, err = s.listeners[listeners[i]][config.OAuthBearer].start(false)(ctx, []byte("n,,\x01auth=Bearer "+token+"\x01\x01"))
+		_, id, err = s.listeners[listeners[i]][config.OAuthBearer].start(false)(ctx,
+			[]byte("n,,\x01auth=Bearer "+token+"\x01\x01"))
 		checked := time.Now()
-		login = Login{id.principal(), listeners[i], func() bool { return time.Since(checked) < tokenRecheckInterval && time.Now().Before(id.expires) }}
+		login = Login{
+			id.principal(), listeners[i],
+			func() bool { return time.Since(checked) < tokenRecheckInterval && time.Now().Before(id.expires) },
+		}
 	}
 	s.finishAttempt(ctx, caller, login, config.OAuthBearer, err)
 	if err != nil {
@@ -103,7 +113,8 @@ func checkBearer(ctx context.Context, cfg config.OAuth, keys *keySet, message []
 		return identity{}, publicError("the broker has no signing key of the provider")
 	}
 	token, err := jwt.Parse(compact, jwt.WithValidate(false),
-		jwt.WithKeySet(set, jws.WithInferAlgorithmFromKey(true), jws.WithRequireKid(header.KeyID != ""), jws.WithMultipleKeysPerKeyID(true)))
+		jwt.WithKeySet(set, jws.WithInferAlgorithmFromKey(true), jws.WithRequireKid(header.KeyID != ""),
+			jws.WithMultipleKeysPerKeyID(true)))
 	if err != nil { // the error's text may quote the token
 		return identity{}, publicError("the token is not signed by a key of the provider")
 	}

@@ -22,7 +22,9 @@ type Login struct {
 // CheckPassword logs a user in without a connection. It tries the PLAIN and SCRAM mechanisms
 // of each listener in turn, and keeps no password. The attempt is counted and audited once.
 // A failure is delayed, and is always ErrAuthenticationFailed.
-func (s *Service) CheckPassword(ctx context.Context, caller audit.Caller, listeners []string, user, password string) (Login, error) {
+func (s *Service) CheckPassword(
+	ctx context.Context, caller audit.Caller, listeners []string, user, password string,
+) (Login, error) {
 	login, mechanism, err := s.findLogin(ctx, listeners, user, password)
 	s.finishAttempt(ctx, caller, login, mechanism, err)
 	if err != nil {
@@ -44,7 +46,9 @@ func (s *Service) finishAttempt(ctx context.Context, caller audit.Caller, login 
 }
 
 // findLogin tries a password on each listener. It returns the first success, or else the most informative failure.
-func (s *Service) findLogin(ctx context.Context, listeners []string, user, password string) (login Login, mechanism string, cause error) {
+func (s *Service) findLogin(
+	ctx context.Context, listeners []string, user, password string,
+) (login Login, mechanism string, cause error) {
 	cause = ErrMechanismNotEnabled
 	before := s.users() // read first, so a change during the exchange ends the login
 	for _, listener := range listeners {
@@ -93,5 +97,7 @@ func runLocalExchange(ctx context.Context, m *mechanism, user, password string) 
 
 // TakesPasswords reports whether a listener offers PLAIN or SCRAM.
 func TakesPasswords(b *config.Broker, listener string) bool {
-	return slices.ContainsFunc(b.SASL.Listeners[listener].Enabled, func(name string) bool { return name != config.OAuthBearer })
+	return slices.ContainsFunc(b.SASL.Listeners[listener].Enabled, func(name string) bool {
+		return name != config.OAuthBearer
+	})
 }

@@ -38,7 +38,10 @@ func rfcExchange(t testing.TB) (x scramExchange, salted []byte) {
 	salted, err := access.SCRAMSHA256.SaltedPassword("pencil", salt, 4096)
 	require.NoError(t, err)
 	c := access.NewCredential("user", access.SCRAMSHA256, 4096, salt, salted)
-	return scramExchange{serverNonce: rfcServerNonce, find: func(user string) (access.Credential, identity) { return c, identity{user: user} }}, salted
+	return scramExchange{
+		serverNonce: rfcServerNonce,
+		find:        func(user string) (access.Credential, identity) { return c, identity{user: user} },
+	}, salted
 }
 
 func TestSCRAMFollowsTheRFC(t *testing.T) {
@@ -58,7 +61,13 @@ func TestSCRAMFollowsTheRFC(t *testing.T) {
 func TestSCRAMAcceptsTwoFormsOfTheNonce(t *testing.T) {
 	const whole = rfcClientNonce + rfcServerNonce
 	start, salted := rfcExchange(t)
-	for nonce, ok := range map[string]bool{whole: true, rfcClientNonce + whole: true, "x" + whole: false, whole + "x": false, rfcClientNonce: false} {
+	for nonce, ok := range map[string]bool{
+		whole:                  true,
+		rfcClientNonce + whole: true,
+		"x" + whole:            false,
+		whole + "x":            false,
+		rfcClientNonce:         false,
+	} {
 		x := start
 		_, err := x.handleClientFirst(rfcFirst)
 		require.NoError(t, err)
@@ -86,7 +95,9 @@ func service(t testing.TB, file string, mechanisms ...string) (*Service, error) 
 	for _, name := range mechanisms {
 		l.Mechanisms[name] = config.SASLMechanism{}
 	}
-	return New(Config{Broker: config.Broker{SASL: config.SASL{JAASFile: path, Listeners: map[string]config.SASLListener{"L": l}}}})
+	return New(Config{
+		Broker: config.Broker{SASL: config.SASL{JAASFile: path, Listeners: map[string]config.SASLListener{"L": l}}},
+	})
 }
 
 const nodeFile = `KafkaServer { unused.Module required; };
@@ -146,7 +157,9 @@ func TestAnUnknownUserGetsTheSameSaltOnEveryNode(t *testing.T) {
 		require.NoError(t, err)
 		users := Users{DecoySeed: seed, ClusterID: "public"}
 		if password != "" {
-			users.Tables, err = access.Tables{}.Apply([]access.Row{access.NewCredential("alice", access.SCRAMSHA256, 8192, access.NewSalt(), []byte(password)).Row()})
+			users.Tables, err = access.Tables{}.Apply([]access.Row{
+				access.NewCredential("alice", access.SCRAMSHA256, 8192, access.NewSalt(), []byte(password)).Row(),
+			})
 			require.NoError(t, err)
 		}
 		s.SetUsers(func() Users { return users })
@@ -159,10 +172,12 @@ func TestAnUnknownUserGetsTheSameSaltOnEveryNode(t *testing.T) {
 	require.NotEqual(t, eve(one), eve(node("pencil", "another")))
 	require.NotEqual(t, eve(one), firstAnswer(t, one, false, "mallory"))
 	require.Equal(t, eve(node("", "")), eve(node("", "")), "before the first user")
-	require.NotEqual(t, eve(node("pencil", "")), eve(node("pencil", "public")), "the cluster id must not stand in for the seed")
+	require.NotEqual(t, eve(node("pencil", "")), eve(node("pencil", "public")),
+		"the cluster id must not stand in for the seed")
 
 	for _, user := range []string{"eve", "alice", "node"} {
-		require.Equal(t, firstAnswer(t, one, false, user), firstAnswer(t, one, true, user), "the nodes' own name does not stand out")
+		require.Equal(t, firstAnswer(t, one, false, user), firstAnswer(t, one, true, user),
+			"the nodes' own name does not stand out")
 	}
 }
 
@@ -185,7 +200,12 @@ func keysAnswer() *http.Response {
 func TestKeysSurviveAProviderThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		keys := newKeySet(config.OAuth{KeysURL: "http://provider", Refresh: time.Hour, RetryFirst: time.Second, RetryLongest: time.Second}, &http.Client{
+		keys := newKeySet(config.OAuth{
+			KeysURL:      "http://provider",
+			Refresh:      time.Hour,
+			RetryFirst:   time.Second,
+			RetryLongest: time.Second,
+		}, &http.Client{
 			Timeout: oauthProviderTimeout, Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
 				if since := time.Since(began); since > time.Minute && since < time.Hour {
 					return keysAnswer(), nil
@@ -211,7 +231,8 @@ func bearer(header, claims string) []byte {
 	part := base64.RawURLEncoding
 	seed, _ := part.DecodeString(privateKey)
 	signed := part.EncodeToString([]byte(header)) + "." + part.EncodeToString([]byte(claims))
-	return []byte("n,,\x01x=y\x01auth=Bearer " + signed + "." + part.EncodeToString(ed25519.Sign(ed25519.NewKeyFromSeed(seed), []byte(signed))) + "\x01\x01")
+	return []byte("n,,\x01x=y\x01auth=Bearer " + signed + "." +
+		part.EncodeToString(ed25519.Sign(ed25519.NewKeyFromSeed(seed), []byte(signed))) + "\x01\x01")
 }
 
 const (
@@ -255,9 +276,13 @@ func TestOnlyAnEmptyKeySetRevokesEveryKey(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			file, log := filepath.Join(t.TempDir(), "keys"), new(bytes.Buffer)
 			require.NoError(t, os.WriteFile(file, []byte(testKeys), 0o600))
-			s, err := New(Config{Logger: slog.New(slog.NewTextHandler(log, nil)), Broker: config.Broker{SASL: config.SASL{Listeners: map[string]config.SASLListener{"L": {
-				Enabled: []string{config.OAuthBearer}, Mechanisms: map[string]config.SASLMechanism{config.OAuthBearer: {OAuth: oauthSettings("file://" + file)}},
-			}}}}})
+			s, err := New(Config{
+				Logger: slog.New(slog.NewTextHandler(log, nil)),
+				Broker: config.Broker{SASL: config.SASL{Listeners: map[string]config.SASLListener{"L": {
+					Enabled:    []string{config.OAuthBearer},
+					Mechanisms: map[string]config.SASLMechanism{config.OAuthBearer: {OAuth: oauthSettings("file://" + file)}},
+				}}}},
+			})
 			require.NoError(t, err)
 			synctest.Wait()
 			require.NoError(t, os.WriteFile(file, []byte(answer), 0o600))
@@ -289,7 +314,9 @@ func FuzzTokens(f *testing.F) {
 	require.NoError(f, err)
 	rfc, _ := rfcExchange(f)
 	cfg := oauthSettings("http://provider")
-	keys := newKeySet(cfg, &http.Client{Transport: roundTrip(func(*http.Request) (*http.Response, error) { return keysAnswer(), nil })})
+	keys := newKeySet(cfg, &http.Client{
+		Transport: roundTrip(func(*http.Request) (*http.Response, error) { return keysAnswer(), nil }),
+	})
 	go keys.refreshLoop(f.Context(), func(error) {})
 	part := base64.RawURLEncoding.EncodeToString
 	checks := []func(t *testing.T, first, second string){

@@ -18,17 +18,19 @@ import (
 const saslName = `(?:[^\x00=,]|=2C|=3D)+`
 
 var (
-	clientFirst = regexp.MustCompile(`^([ny],(?:a=(` + saslName + `))?,)(n=(` + saslName + `),r=([\x21-\x2b\x2d-\x7e]+)((?:,[A-Za-z]+=[^\x00,]+)*))$`)
+	clientFirst = regexp.MustCompile(`^([ny],(?:a=(` + saslName + `))?,)(n=(` + saslName +
+		`),r=([\x21-\x2b\x2d-\x7e]+)((?:,[A-Za-z]+=[^\x00,]+)*))$`)
 	clientFinal = regexp.MustCompile(`^(c=([^,]+),r=([^,]+)(?:,[A-Za-z]+=[^\x00,]+)*),p=([^,]+)$`)
 	unescape    = strings.NewReplacer("=2C", ",", "=3D", "=").Replace
 	encode      = base64.StdEncoding.EncodeToString
 )
 
-// scramMessageBytesMax bounds the size of a SCRAM message, because an unfinished exchange keeps the client's first message in memory.
+// scramMessageBytesMax bounds the size of a SCRAM message, because an unfinished exchange keeps the client's first
+// message in memory.
 const scramMessageBytesMax = 16 << 10
 
-// scramExchange is the server side of one SCRAM exchange. It is implemented here because existing libraries reject librdkafka
-// before 2.6.1, which repeats the client nonce in its final message.
+// scramExchange is the server side of one SCRAM exchange. It is implemented here because existing libraries reject
+// librdkafka before 2.6.1, which repeats the client nonce in its final message.
 type scramExchange struct {
 	// find returns the user's credential, or a decoy and an empty identity.
 	find        func(user string) (access.Credential, identity)

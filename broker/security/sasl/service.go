@@ -99,14 +99,21 @@ func New(cfg Config) (*Service, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Service{cfg: cfg, stop: stop, secret: rand.Text(), listeners: map[string]map[string]*mechanism{}, watched: map[*watchedConn]struct{}{}}
+	s := &Service{
+		cfg:       cfg,
+		stop:      stop,
+		secret:    rand.Text(),
+		listeners: map[string]map[string]*mechanism{},
+		watched:   map[*watchedConn]struct{}{},
+	}
 	s.registerMetrics()
 	for listener, l := range cfg.Broker.SASL.Listeners {
 		s.listeners[listener] = map[string]*mechanism{}
 		for name, settings := range l.Mechanisms {
 			m := &mechanism{SASLMechanism: settings, name: name}
 			var err error
-			if m.module, err = loginModule(cfg.Broker.SASL.JAASFile, listener, name, settings); err == nil && slices.Contains(l.Enabled, name) {
+			if m.module, err = loginModule(cfg.Broker.SASL.JAASFile, listener, name, settings); err == nil &&
+				slices.Contains(l.Enabled, name) {
 				err = s.enable(ctx, m)
 			}
 			if err != nil {
@@ -133,10 +140,12 @@ func (s *Service) enable(ctx context.Context, m *mechanism) (err error) {
 
 func (s *Service) registerMetrics() {
 	s.logins = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "strandline_sasl_logins_total", Help: "SASL logins and re-authentications, by mechanism and result (ok or failed).",
+		Name: "strandline_sasl_logins_total",
+		Help: "SASL logins and re-authentications, by mechanism and result (ok or failed).",
 	}, []string{"mechanism", "result"})
 	s.keyReads = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "strandline_sasl_jwks_reads_total", Help: "Reads of the OAuth provider's signing keys, by result (ok or failed).",
+		Name: "strandline_sasl_jwks_reads_total",
+		Help: "Reads of the OAuth provider's signing keys, by result (ok or failed).",
 	}, []string{"result"})
 	for _, result := range []string{"ok", "failed"} {
 		s.keyReads.WithLabelValues(result)

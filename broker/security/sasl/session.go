@@ -12,9 +12,10 @@ import (
 
 // Errors of a Session. Each ends the connection, and its text may be sent to the client.
 var (
-	ErrMechanismNotEnabled  = errors.New("the SASL mechanism is not enabled")
-	ErrUnexpectedRequest    = errors.New("unexpected request during SASL authentication")
-	ErrAuthenticationFailed = errors.New("Authentication failed") //nolint:staticcheck // Kafka's words, which operators search for
+	ErrMechanismNotEnabled = errors.New("the SASL mechanism is not enabled")
+	ErrUnexpectedRequest   = errors.New("unexpected request during SASL authentication")
+	//nolint:staticcheck // Kafka's words, which operators search for
+	ErrAuthenticationFailed = errors.New("Authentication failed")
 )
 
 // State is what a Session expects next.
@@ -98,8 +99,8 @@ func (s *Session) Handshake(ctx context.Context, name string) error {
 	return nil
 }
 
-// HandleToken processes the client's next SASL token. Once the login completes, lifetime is the time until the session expires,
-// or 0 if it never does.
+// HandleToken processes the client's next SASL token. Once the login completes, lifetime is the time until the session
+// expires, or 0 if it never does.
 func (s *Session) HandleToken(ctx context.Context, token []byte) (reply []byte, lifetime time.Duration, err error) {
 	if s.state != AwaitsToken {
 		return nil, 0, s.Fail(ctx, ErrUnexpectedRequest)
@@ -153,7 +154,8 @@ func (s *Session) errorForClient(cause error) error {
 	if s.mechanism.name == config.Plain {
 		return fmt.Errorf("%w: Invalid username or password", ErrAuthenticationFailed)
 	}
-	return fmt.Errorf("%w during authentication due to invalid credentials with SASL mechanism %s", ErrAuthenticationFailed, s.mechanism.name)
+	return fmt.Errorf("%w during authentication due to invalid credentials with SASL mechanism %s",
+		ErrAuthenticationFailed, s.mechanism.name)
 }
 
 // publicError is an authentication error that is safe to send to the client, because it reveals nothing about users.

@@ -67,7 +67,11 @@ func (n *nodeCredential) credential(saltSource access.Credential) access.Credent
 	if n.last.Iterations != saltSource.Iterations || !bytes.Equal(n.last.Salt, saltSource.Salt) {
 		salted, err := saltSource.Mechanism.SaltedPassword(n.password, saltSource.Salt, saltSource.Iterations)
 		if err != nil { // a salt that FIPS mode refuses
-			return access.Credential{Mechanism: saltSource.Mechanism, Iterations: saltSource.Iterations, Salt: saltSource.Salt}
+			return access.Credential{
+				Mechanism:  saltSource.Mechanism,
+				Iterations: saltSource.Iterations,
+				Salt:       saltSource.Salt,
+			}
 		}
 		n.last = access.NewCredential(n.user, saltSource.Mechanism, saltSource.Iterations, saltSource.Salt, salted)
 	}

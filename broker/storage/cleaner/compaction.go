@@ -175,8 +175,8 @@ func (s CompactionState) cleanableEnd(l CompactionLimits) cluster.Offset {
 	return bound
 }
 
-// mayHoldDeadRecords reports whether the segment may hold records that compaction can remove. Even a segment that is already
-// in the key index can hold them, if a pass was interrupted before rewriting it.
+// mayHoldDeadRecords reports whether the segment may hold records that compaction can remove. Even a segment that is
+// already in the key index can hold them, if a pass was interrupted before rewriting it.
 func (c CompactionSegment) mayHoldDeadRecords(indexedEnd cluster.Offset) bool {
 	return c.Next > indexedEnd || (c.Known && c.Counts.DeadRecords > 0)
 }
@@ -185,7 +185,8 @@ func (c CompactionSegment) mayHoldDeadRecords(indexedEnd cluster.Offset) bool {
 // was last filtered.
 func (c CompactionSegment) deleteHorizonPassed(now time.Time) bool {
 	h := c.Counts.Horizon
-	return c.Known && h > 0 && h <= now.UnixMilli() && h >= c.Counts.FilteredAt && c.Counts.Tombstones+c.Counts.Markers > 0
+	return c.Known && h > 0 && h <= now.UnixMilli() && h >= c.Counts.FilteredAt &&
+		c.Counts.Tombstones+c.Counts.Markers > 0
 }
 
 const (
@@ -195,18 +196,20 @@ const (
 	emptyBatchRetryInterval = time.Hour
 )
 
-// emptyBatchCleanupDue reports whether to rewrite a segment because it has many empty batches, or transaction markers without
-// a delete horizon. The counts do not show whether these can be removed yet, so the rewrite is tried only at intervals.
+// emptyBatchCleanupDue reports whether to rewrite a segment because it has many empty batches, or transaction markers
+// without a delete horizon. The counts do not show whether these can be removed yet, so the rewrite is tried only at
+// intervals.
 func (c CompactionSegment) emptyBatchCleanupDue(now time.Time, l CompactionLimits) bool {
 	n, every := c.Counts.Emptied, emptyBatchRetryInterval
 	if c.Counts.Unstamped > 0 && c.Counts.Markers > 0 {
 		n, every = n+c.Counts.Markers, min(every, l.DeleteRetention)
 	}
-	return n > 0 && float64(n*emptyBatchBytes) >= l.rewriteThreshold()*float64(c.Bytes) && now.UnixMilli()-c.Counts.FilteredAt >= every.Milliseconds()
+	return n > 0 && float64(n*emptyBatchBytes) >= l.rewriteThreshold()*float64(c.Bytes) &&
+		now.UnixMilli()-c.Counts.FilteredAt >= every.Milliseconds()
 }
 
-// removableShare returns the fraction of the segment's records that compaction may eventually remove: superseded, aborted and
-// keyless records, tombstones and transaction markers.
+// removableShare returns the fraction of the segment's records that compaction may eventually remove: superseded,
+// aborted and keyless records, tombstones and transaction markers.
 func (c CompactionSegment) removableShare() float64 {
 	all := c.Counts.Records + c.Counts.Markers
 	if all == 0 {
@@ -241,8 +244,8 @@ func (s CompactionState) compactedUpTo(run SegmentRun) cluster.Offset {
 // SegmentRun is a run of adjacent segments that one rewrite joins.
 type SegmentRun struct {
 	First, Next cluster.Offset // Next is exclusive
-	// TombstonesBelow is the offset below which tombstones may be given a delete horizon, or be removed once it has passed.
-	// After the preceding runs are rewritten, earlier segments hold no record that these tombstones delete.
+	// TombstonesBelow is the offset below which tombstones may be given a delete horizon, or be removed once it has
+	// passed. After the preceding runs are rewritten, earlier segments hold no record that these tombstones delete.
 	TombstonesBelow cluster.Offset
 	// LiveBytes estimates the size after the rewrite.
 	LiveBytes int64
@@ -278,7 +281,13 @@ func PlanRewrites(s CompactionState, l CompactionLimits, cleanableEnd cluster.Of
 		g.live = int64(math.Round(float64(seg.Bytes) * (1 - seg.Counts.DeadShare())))
 		for len(stack) > 0 && shouldMerge(segments, stack[len(stack)-1], g, l) {
 			before := stack[len(stack)-1]
-			g = segmentGroup{first: before.first, last: g.last, needed: before.needed || g.needed, raw: before.raw + g.raw, live: before.live + g.live}
+			g = segmentGroup{
+				first:  before.first,
+				last:   g.last,
+				needed: before.needed || g.needed,
+				raw:    before.raw + g.raw,
+				live:   before.live + g.live,
+			}
 			stack = stack[:len(stack)-1]
 		}
 		stack = append(stack, g)
@@ -292,7 +301,12 @@ func groupsToRuns(s CompactionState, segments []CompactionSegment, groups []segm
 	clean := s.Indexed
 	for _, g := range groups {
 		if g.needed || g.last > g.first {
-			out = append(out, SegmentRun{First: segments[g.first].Base, Next: segments[g.last].Next, TombstonesBelow: clean, LiveBytes: g.live})
+			out = append(out, SegmentRun{
+				First:           segments[g.first].Base,
+				Next:            segments[g.last].Next,
+				TombstonesBelow: clean,
+				LiveBytes:       g.live,
+			})
 			continue // the rewrite removes all of this group's dead records
 		}
 		clean = min(clean, segments[g.first].CompactedUpTo(s.Indexed))
@@ -304,7 +318,8 @@ func groupsToRuns(s CompactionState, segments []CompactionSegment, groups []segm
 // offsets) and merging them is worth the copying.
 func shouldMerge(segments []CompactionSegment, a, b segmentGroup, l CompactionLimits) bool {
 	span := segments[b.last].Next - segments[a.first].Base
-	if a.unknown || b.unknown || a.live+b.live > l.SegmentBytes || a.raw+b.raw > rewriteInputSegmentsMax*l.SegmentBytes || a.raw+b.raw > math.MaxInt32 || span > math.MaxInt32 {
+	if a.unknown || b.unknown || a.live+b.live > l.SegmentBytes || a.raw+b.raw > rewriteInputSegmentsMax*l.SegmentBytes ||
+		a.raw+b.raw > math.MaxInt32 || span > math.MaxInt32 {
 		return false
 	}
 	switch {
@@ -347,13 +362,14 @@ func segmentsToRewrite(s CompactionState, l CompactionLimits, segments []Compact
 		}
 	}
 	for i := range max(forcedBelow, 0) {
-		needed[i] = needed[i] || (segments[i].Known && segments[i].Counts.DeadRecords > 0 && segments[i].Counts.CleanedThrough < segments[forcedBelow].Next)
+		needed[i] = needed[i] || (segments[i].Known && segments[i].Counts.DeadRecords > 0 &&
+			segments[i].Counts.CleanedThrough < segments[forcedBelow].Next)
 	}
 	return needed
 }
 
-// tombstoneRemovalBounds returns, for each segment, the offset below which its tombstones are safe to remove, because earlier
-// segments no longer hold any record that they delete.
+// tombstoneRemovalBounds returns, for each segment, the offset below which its tombstones are safe to remove, because
+// earlier segments no longer hold any record that they delete.
 func tombstoneRemovalBounds(s CompactionState, segments []CompactionSegment) []cluster.Offset {
 	out := make([]cluster.Offset, len(segments))
 	clean := s.Indexed

@@ -128,11 +128,13 @@ func describeCompaction(s CompactionState, l CompactionLimits) string {
 	if due == "" {
 		due = "nothing is due, but a pass would"
 	}
-	fmt.Fprintf(&b, "bound %d, dirty %d, clean %d of which dead %d, ratio %.2f: %s\n", d.Bound, d.DirtyBytes, d.CleanBytes, d.DeadBytes, d.Ratio, due)
+	fmt.Fprintf(&b, "bound %d, dirty %d, clean %d of which dead %d, ratio %.2f: %s\n",
+		d.Bound, d.DirtyBytes, d.CleanBytes, d.DeadBytes, d.Ratio, due)
 	// The counts of a line are those that the index has once it has come to the bound.
 	s.Indexed = max(s.Indexed, d.Bound)
 	for _, r := range PlanRewrites(s, l, d.Bound) {
-		fmt.Fprintf(&b, "rewrite [%d, %d), about %d bytes; tombstones below %d may go\n", r.First, r.Next, r.LiveBytes, r.TombstonesBelow)
+		fmt.Fprintf(&b, "rewrite [%d, %d), about %d bytes; tombstones below %d may go\n",
+			r.First, r.Next, r.LiveBytes, r.TombstonesBelow)
 	}
 	return b.String()
 }

@@ -157,7 +157,8 @@ func (c *Compactor) beginPass(ctx context.Context, src Source, limits Compaction
 		return p, err
 	}
 	if at.Offset != cluster.NoOffset {
-		c.Logger.Info("key index does not fit the log and is made anew", "partition", src.TopicPartition().String(), "indexed", at.Offset, "log_start", start, "log_end", end)
+		c.Logger.Info("key index does not fit the log and is made anew",
+			"partition", src.TopicPartition().String(), "indexed", at.Offset, "log_start", start, "log_end", end)
 	}
 	return p, index.Reset(start)
 }
@@ -182,7 +183,8 @@ func (p *pass) withLog(fn func(l *locallog.Log) error) error {
 // wrapInterrupted wraps errors caused by a concurrent change of the log in
 // ErrInterrupted.
 func wrapInterrupted(err error) error {
-	if errors.Is(err, locallog.ErrSourceChanged) || errors.Is(err, locallog.ErrNotLocal) || errors.Is(err, locallog.ErrOffsetOutOfRange) {
+	if errors.Is(err, locallog.ErrSourceChanged) || errors.Is(err, locallog.ErrNotLocal) ||
+		errors.Is(err, locallog.ErrOffsetOutOfRange) {
 		return fmt.Errorf("%w: %w", ErrInterrupted, err)
 	}
 	return err
@@ -202,7 +204,13 @@ func (p *pass) state() (CompactionState, error) {
 			if seg.Sealed && seg.Next <= start {
 				continue // retention will remove this segment
 			}
-			c := CompactionSegment{Base: seg.Base, Next: seg.Next, Bytes: seg.Bytes, MaxTimestamp: seg.MaxTimestamp, Sealed: seg.Sealed}
+			c := CompactionSegment{
+				Base:         seg.Base,
+				Next:         seg.Next,
+				Bytes:        seg.Bytes,
+				MaxTimestamp: seg.MaxTimestamp,
+				Sealed:       seg.Sealed,
+			}
 			c.Counts, c.Known = p.index.Segment(seg.Base)
 			c.Known = c.Known && c.Counts.Next == seg.Next && c.Counts.Bytes == seg.Bytes
 			if p.limits.MaxLag < forever && seg.Sealed && c.mayHoldDeadRecords(s.Indexed) {
@@ -294,7 +302,8 @@ func (p *pass) reconcileIndex(s CompactionState) error {
 		if err != nil {
 			return err
 		}
-		p.c.Logger.Debug("key index forgot keys that left the log", "partition", p.src.TopicPartition().String(), "keys", removed)
+		p.c.Logger.Debug("key index forgot keys that left the log",
+			"partition", p.src.TopicPartition().String(), "keys", removed)
 	}
 	return nil
 }
@@ -385,7 +394,10 @@ func (p *pass) eachBatch(from, to cluster.Offset, fn func(b recordbatch.Batch) e
 				err = b.Verify()
 			}
 			if err != nil {
-				return &segment.CorruptError{File: p.src.TopicPartition().String(), Cause: fmt.Errorf("batch between offsets %d and %d: %w", from, next, err)}
+				return &segment.CorruptError{
+					File:  p.src.TopicPartition().String(),
+					Cause: fmt.Errorf("batch between offsets %d and %d: %w", from, next, err),
+				}
 			}
 			if err := fn(b); err != nil {
 				return err

@@ -65,8 +65,13 @@ func newBenchIn(t testing.TB, fs disk.FS, logDir, indexDir string) *bench {
 		Dir:       logDir,
 		Partition: "topic-0",
 		LogStart:  cluster.NoOffset,
-		Settings:  locallog.Settings{SegmentBytes: 1500, IndexBytes: 1 << 20, IndexIntervalBytes: 200, FileDeleteDelay: time.Minute},
-		Now:       func() time.Time { return b.now },
+		Settings: locallog.Settings{
+			SegmentBytes:       1500,
+			IndexBytes:         1 << 20,
+			IndexIntervalBytes: 200,
+			FileDeleteDelay:    time.Minute,
+		},
+		Now: func() time.Time { return b.now },
 	}
 	return b
 }
@@ -76,7 +81,13 @@ func (b *bench) open() (err error) {
 	if b.log, err = locallog.Open(b.cfg); err != nil {
 		return err
 	}
-	b.index, err = keyindex.Open(keyindex.Config{FS: b.fs, Dir: b.indexDir, MemTableBytes: 256 << 10, CacheBytes: 1 << 20, BulkKeys: 5})
+	b.index, err = keyindex.Open(keyindex.Config{
+		FS:            b.fs,
+		Dir:           b.indexDir,
+		MemTableBytes: 256 << 10,
+		CacheBytes:    1 << 20,
+		BulkKeys:      5,
+	})
 	if err != nil {
 		_ = b.log.Close(false)
 		return err
@@ -292,7 +303,9 @@ func (b *bench) committed(from cluster.Offset) []record {
 	return committedOf(b.t, b.batches(from), aborted, b.stable())
 }
 
-func committedOf(t testing.TB, batches []recordbatch.Batch, aborted []producerstate.AbortedTxn, stable cluster.Offset) []record {
+func committedOf(
+	t testing.TB, batches []recordbatch.Batch, aborted []producerstate.AbortedTxn, stable cluster.Offset,
+) []record {
 	t.Helper()
 	slices.SortFunc(aborted, func(a, b producerstate.AbortedTxn) int { return int(a.First - b.First) })
 	skipping := map[cluster.ProducerID]bool{}

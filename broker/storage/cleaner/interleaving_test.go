@@ -149,7 +149,8 @@ func changedAt(t *testing.T, change func(w *written), at int) (hit bool) {
 	w.compact(limits())
 	w.check(where)
 	start := w.log.StartOffset()
-	require.LessOrEqual(t, len(recordsOf(t, w.bench.batches(start))), len(w.want(start, w.log.EndOffset()))+8, "%s: all but tombstones is compacted", where)
+	require.LessOrEqual(t, len(recordsOf(t, w.bench.batches(start))), len(w.want(start, w.log.EndOffset()))+8,
+		"%s: all but tombstones is compacted", where)
 	w.requireNoStrays(where)
 	return hit
 }

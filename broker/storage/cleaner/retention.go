@@ -145,9 +145,11 @@ func (s RetentionState) smallSurplusEnd(smallBytes int64) cluster.Offset {
 	return cluster.NoOffset
 }
 
-// removalReason returns why the oldest remaining segment is removed, "" if it stays, and whether LogStartOffset moves with it.
-// logBytes is the size of the remaining log.
-func (s RetentionState) removalReason(logStart cluster.Offset, segment Segment, age time.Duration, logBytes int64, limits RetentionLimits) (RemovalReason, bool) {
+// removalReason returns why the oldest remaining segment is removed, "" if it stays, and whether LogStartOffset moves
+// with it. logBytes is the size of the remaining log.
+func (s RetentionState) removalReason(
+	logStart cluster.Offset, segment Segment, age time.Duration, logBytes int64, limits RetentionLimits,
+) (RemovalReason, bool) {
 	if segment.Next <= logStart {
 		return ReasonLogStart, false
 	}

@@ -155,13 +155,24 @@ func randomState(rng *rand.Rand) (RetentionState, RetentionLimits) {
 		LocalAge:   time.Duration(limit()) * time.Second,
 		LocalBytes: limit(),
 	}
-	s := RetentionState{Now: time.UnixMilli(1_000_000_000_000), Leading: rng.IntN(5) > 0, Tiered: rng.IntN(2) == 0, DiskPressure: rng.IntN(8) == 0}
+	s := RetentionState{
+		Now:          time.UnixMilli(1_000_000_000_000),
+		Leading:      rng.IntN(5) > 0,
+		Tiered:       rng.IntN(2) == 0,
+		DiskPressure: rng.IntN(8) == 0,
+	}
 	base := cluster.Offset(rng.IntN(50))
 	for i := range rng.IntN(6) + 1 {
 		_ = i
 		next := base + cluster.Offset(rng.IntN(10)+1)
 		age := time.Duration(rng.IntN(140)-40) * time.Second
-		s.Segments = append(s.Segments, Segment{Base: base, Next: next, Bytes: rng.Int64N(30), Sealed: true, MaxTimestamp: s.Now.Add(-age).UnixMilli()})
+		s.Segments = append(s.Segments, Segment{
+			Base:         base,
+			Next:         next,
+			Bytes:        rng.Int64N(30),
+			Sealed:       true,
+			MaxTimestamp: s.Now.Add(-age).UnixMilli(),
+		})
 		base = next
 	}
 	s.Segments[len(s.Segments)-1].Sealed = false

@@ -67,7 +67,8 @@ func (b *bench) loseFrom(from cluster.Offset) {
 	names, err := b.fs.List(logDir)
 	require.NoError(b.t, err)
 	for _, name := range names {
-		if base, suffix, ok := segment.ParseName(name); ok && base >= from && (suffix == segment.SnapshotSuffix || suffix == segment.TxnIndexSuffix) {
+		if base, suffix, ok := segment.ParseName(name); ok && base >= from &&
+			(suffix == segment.SnapshotSuffix || suffix == segment.TxnIndexSuffix) {
 			require.NoError(b.t, b.fs.Remove(logDir+"/"+name))
 		}
 	}

@@ -44,7 +44,10 @@ func (h *history) record(o cluster.Offset) recordbatch.Record {
 		r.Value = fmt.Appendf([]byte{}, "value-%0*d", 1+h.rng.IntN(60), h.serial)
 	}
 	for range h.rng.IntN(4) {
-		r.Headers = append(r.Headers, recordbatch.Header{Key: fmt.Sprint("h", h.rng.IntN(3)), Value: []byte{byte(h.rng.IntN(9))}})
+		r.Headers = append(r.Headers, recordbatch.Header{
+			Key:   fmt.Sprint("h", h.rng.IntN(3)),
+			Value: []byte{byte(h.rng.IntN(9))},
+		})
 	}
 	return r
 }
@@ -143,7 +146,9 @@ func (h *history) check() {
 				late = append(late, b)
 			}
 		}
-		overlapping := slices.DeleteFunc(slices.Clone(h.aborted), func(a producerstate.AbortedTxn) bool { return a.Last < from })
+		overlapping := slices.DeleteFunc(slices.Clone(h.aborted), func(a producerstate.AbortedTxn) bool {
+			return a.Last < from
+		})
 		atLeast := func(records []record) []record {
 			return slices.DeleteFunc(records, func(r record) bool { return r.Offset < from })
 		}

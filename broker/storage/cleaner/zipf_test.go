@@ -41,7 +41,12 @@ func TestManyKeys(t *testing.T) {
 	zipf := rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.1, 100, uint64(keys-1))
 	value := make([]byte, 100)
 	var result CompactionResult
-	limits := CompactionLimits{DirtyRatio: 0.5, MaxLag: forever, DeleteRetention: time.Minute, SegmentBytes: b.cfg.Settings.SegmentBytes}
+	limits := CompactionLimits{
+		DirtyRatio:      0.5,
+		MaxLag:          forever,
+		DeleteRetention: time.Minute,
+		SegmentBytes:    b.cfg.Settings.SegmentBytes,
+	}
 	var spent time.Duration
 	highest, stop := watchHeap()
 	before := heapBytes()
@@ -82,9 +87,20 @@ func TestManyKeys(t *testing.T) {
 	stop()
 	index, err := b.c.Index.Open(testTP)
 	require.NoError(t, err)
-	t.Logf("%d updates of %d keys: %d bytes left, read %d, written %d, %d records removed; %v; at most %d keys in memory, heap %d MiB above %d; index %d MiB on disk",
-		updates, index.Keys(), b.log.Bytes(), result.BytesRead+r.BytesRead, result.BytesWritten+r.BytesWritten, result.RecordsRemoved+r.RecordsRemoved,
-		spent.Round(time.Millisecond), max(result.KeysMax, r.KeysMax), (highest()-before)>>20, before>>20, b.index.DiskBytes()>>20)
+	t.Logf(
+		"%d updates of %d keys: %d bytes left, read %d, written %d, %d records removed; %v; at most %d keys in memory, heap %d MiB above %d; index %d MiB on disk",
+		updates,
+		index.Keys(),
+		b.log.Bytes(),
+		result.BytesRead+r.BytesRead,
+		result.BytesWritten+r.BytesWritten,
+		result.RecordsRemoved+r.RecordsRemoved,
+		spent.Round(time.Millisecond),
+		max(result.KeysMax, r.KeysMax),
+		(highest()-before)>>20,
+		before>>20,
+		b.index.DiskBytes()>>20,
+	)
 	require.LessOrEqual(t, int64(result.KeysMax)*keyBytesMax, memory)
 	checkLatest(t, b, latest)
 }

@@ -10,8 +10,9 @@ import (
 	"strandline/metadata/store"
 )
 
-// DeadOffsets yields, in ascending order, the offsets of removable records in the segments with a base offset in [from, to).
-// While it runs it holds the database open, and keeps in memory only the stored offset lists that span the current offset.
+// DeadOffsets yields, in ascending order, the offsets of removable records in the segments with a base offset in [from,
+// to). While it runs it holds the database open, and keeps in memory only the stored offset lists that span the current
+// offset.
 func (p *Partition) DeadOffsets(from, to cluster.Offset) iter.Seq2[cluster.Offset, error] {
 	return func(yield func(cluster.Offset, error) bool) {
 		next, stop := iter.Pull2(p.db.Scan(store.KeyIndexSupersededOffsetsRange(p.meta.id, from, to)))
@@ -20,7 +21,9 @@ func (p *Partition) DeadOffsets(from, to cluster.Offset) iter.Seq2[cluster.Offse
 		for e, err, more := next(); more || len(open) > 0; {
 			// The scan orders the lists by segment base offset, then by their first offset.
 			for more && err == nil && (len(open) == 0 || store.KeyIndexFirstSupersededOffset(e.Key) <= open[0].offset) {
-				heap.Push(&open, &deadOffsetIterator{store.KeyIndexFirstSupersededOffset(e.Key), append([]byte(nil), e.Value...)})
+				heap.Push(&open, &deadOffsetIterator{
+					store.KeyIndexFirstSupersededOffset(e.Key), append([]byte(nil), e.Value...),
+				})
 				e, err, more = next()
 			}
 			if err != nil {

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// These divisors split a Feed's memory budget. The hash table gets 1/tableMemoryDivisor (50% more while it grows), and the
-	// buffered offsets of removable records get 1/deadOffsetsMemoryDivisor. Half of the budget is headroom for the garbage collector.
+	// These divisors split a Feed's memory budget. The hash table gets 1/tableMemoryDivisor (50% more while it grows),
+	// and the buffered offsets of removable records get 1/deadOffsetsMemoryDivisor. Half of the budget is headroom for
+	// the garbage collector.
 	tableMemoryDivisor, deadOffsetsMemoryDivisor = 4, 8
 	// recordsPerYield is how many keys or records are processed before yielding the CPU: some
 	// tens of microseconds of work.
@@ -45,7 +46,8 @@ type FeedStats struct {
 	KeysMax int   // the most keys in one merge
 }
 
-// NewFeed returns a Feed for adding records to the index. It uses about memoryBytes, or more if one batch's keys need it.
+// NewFeed returns a Feed for adding records to the index. It uses about memoryBytes, or more if one batch's keys need
+// it.
 func (p *Partition) NewFeed(memoryBytes int64) *Feed {
 	slots := max(memoryBytes/tableMemoryDivisor/slotBytes, 1)
 	slots = 1 << (bits.Len64(uint64(slots)) - 1)
@@ -69,8 +71,8 @@ func (f *Feed) BeginSegment(base, next cluster.Offset, bytes int64) {
 	f.changed[base] = struct{}{}
 }
 
-// Add indexes a batch from below the last stable offset. aborted is true if its transaction was aborted. Batches that are
-// already indexed are ignored.
+// Add indexes a batch from below the last stable offset. aborted is true if its transaction was aborted. Batches that
+// are already indexed are ignored.
 func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 	if b.NextOffset() <= f.position.Offset {
 		return nil
@@ -79,7 +81,9 @@ func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 		return err
 	}
 	s := &f.p.segments[f.at]
-	records, err := f.p.countBatch(s, &f.decoder, b, aborted, f.put, func(l latestRecord) { f.dead = append(f.dead, l.offset) })
+	records, err := f.p.countBatch(s, &f.decoder, b, aborted, f.put, func(l latestRecord) {
+		f.dead = append(f.dead, l.offset)
+	})
 	if err != nil {
 		return err
 	}
@@ -103,9 +107,16 @@ func (f *Feed) put(h hash, l latestRecord) {
 	}
 }
 
-// countBatch adds a batch's records to the counts in s. It passes aborted and keyless records to onDead, and all other records
-// to onKeyed.
-func (p *Partition) countBatch(s *Segment, d *recordbatch.Decoder, b recordbatch.Batch, aborted bool, onKeyed func(h hash, l latestRecord), onDead func(l latestRecord)) (records int64, err error) {
+// countBatch adds a batch's records to the counts in s. It passes aborted and keyless records to onDead, and all other
+// records to onKeyed.
+func (p *Partition) countBatch(
+	s *Segment,
+	d *recordbatch.Decoder,
+	b recordbatch.Batch,
+	aborted bool,
+	onKeyed func(h hash, l latestRecord),
+	onDead func(l latestRecord),
+) (records int64, err error) {
 	s.Transactions = s.Transactions || b.IsTransactional() || b.IsControl()
 	if b.RecordCount() == 0 {
 		s.Emptied++
@@ -183,8 +194,8 @@ func (s *Segment) countDead(l latestRecord) {
 	}
 }
 
-// Commit writes the buffered keys to the database. If end lies past the last indexed batch, because the segment ends in an
-// offset gap, the index's position advances to end.
+// Commit writes the buffered keys to the database. If end lies past the last indexed batch, because the segment ends in
+// an offset gap, the index's position advances to end.
 func (f *Feed) Commit(end Position) (FeedStats, error) {
 	if end.Offset > f.position.Offset {
 		f.position = end
@@ -213,8 +224,8 @@ func (batchWriter) NextTable() {}
 
 func (b batchWriter) Commit() error { return b.WriteBatch.Commit(store.NoSync) }
 
-// mergeIntoDB writes the buffered keys to the database, atomically with the offsets of the records that they supersede, the segment
-// counts and the index's position (K1).
+// mergeIntoDB writes the buffered keys to the database, atomically with the offsets of the records that they supersede,
+// the segment counts and the index's position (K1).
 func (f *Feed) mergeIntoDB() error {
 	p := f.p
 	keys := f.table.sorted()

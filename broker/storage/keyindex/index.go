@@ -26,8 +26,8 @@ type Config struct {
 	Fatal  func(err error) // see store.Config
 	// CacheBytes and MemTableBytes size the database's block cache and memtable; 0 selects the default.
 	CacheBytes, MemTableBytes int64
-	// BulkKeys is the threshold at which buffered keys are bulk-loaded as sorted tables instead of written in a batch. The
-	// default, selected by 0, is about a megabyte of keys.
+	// BulkKeys is the threshold at which buffered keys are bulk-loaded as sorted tables instead of written in a batch.
+	// The default, selected by 0, is about a megabyte of keys.
 	BulkKeys int
 }
 
@@ -43,7 +43,8 @@ type Index struct {
 }
 
 // Claim reserves a partition's index until release is called, and fails if it is already reserved. It keeps local
-// compaction, remote compaction and Drop from using one index concurrently when a topic's settings change during a pass.
+// compaction, remote compaction and Drop from using one index concurrently when a topic's settings change during a
+// pass.
 func (i *Index) Claim(tp cluster.TopicPartition) (release func(), ok bool) {
 	if _, taken := i.claimed.LoadOrStore(tp, nil); taken {
 		return nil, false
@@ -200,8 +201,8 @@ type meta struct {
 	keys     int64
 }
 
-// metaVersion is the version of the stored header. Version 0 has the same layout, but its writers removed keys too early
-// (K4), so such an index is rebuilt.
+// metaVersion is the version of the stored header. Version 0 has the same layout, but its writers removed keys too
+// early (K4), so such an index is rebuilt.
 const metaVersion = 1
 
 func (m meta) encode() []byte {
@@ -232,7 +233,8 @@ func decodeMeta(b []byte) (meta, error) {
 	}, nil
 }
 
-// Open returns a partition's key index. A new index, or one of an older version, has position NoOffset and must be Reset.
+// Open returns a partition's key index. A new index, or one of an older version, has position NoOffset and must be
+// Reset.
 func (i *Index) Open(tp cluster.TopicPartition) (*Partition, error) {
 	p, err := i.load(tp)
 	if err != nil || p.meta.id == 0 {
@@ -252,7 +254,12 @@ func (i *Index) Open(tp cluster.TopicPartition) (*Partition, error) {
 }
 
 func (i *Index) load(tp cluster.TopicPartition) (*Partition, error) {
-	p := &Partition{index: i, db: i.currentDB(), tp: tp, meta: meta{position: Position{cluster.NoOffset, cluster.NoLeaderEpoch}}}
+	p := &Partition{
+		index: i,
+		db:    i.currentDB(),
+		tp:    tp,
+		meta:  meta{position: Position{cluster.NoOffset, cluster.NoLeaderEpoch}},
+	}
 	value, ok, err := p.db.Get(store.KeyIndexMetaKey(tp))
 	if err == nil && ok {
 		p.meta, err = decodeMeta(value)
@@ -324,7 +331,9 @@ func (p *Partition) Segment(base cluster.Offset) (Segment, bool) {
 }
 
 func (p *Partition) findSegment(base cluster.Offset) (int, bool) {
-	return slices.BinarySearchFunc(p.segments, base, func(s Segment, o cluster.Offset) int { return cmp.Compare(s.Base, o) })
+	return slices.BinarySearchFunc(p.segments, base, func(s Segment, o cluster.Offset) int {
+		return cmp.Compare(s.Base, o)
+	})
 }
 
 // segmentContaining returns the index in p.segments of the segment that holds o, or -1.

@@ -125,7 +125,9 @@ func (tw *twin) check(t *testing.T, p *Partition) {
 				}
 			}
 		}
-		require.Equal(t, []int64{records, bytes, deadBytes, tombstones}, []int64{known.Records, known.RecordBytes, known.DeadBytes, known.Tombstones})
+		require.Equal(t, []int64{records, bytes, deadBytes, tombstones}, []int64{
+			known.Records, known.RecordBytes, known.DeadBytes, known.Tombstones,
+		})
 	}
 }
 
@@ -140,7 +142,13 @@ func TestAgainstATwin(t *testing.T) {
 	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		fs := disktest.NewCrash(seed)
-		cfg := Config{FS: fs, Dir: "/meta/keyindex", MemTableBytes: 256 << 10, CacheBytes: 1 << 20, BulkKeys: []int{0, 1, 40}[seed%3]}
+		cfg := Config{
+			FS:            fs,
+			Dir:           "/meta/keyindex",
+			MemTableBytes: 256 << 10,
+			CacheBytes:    1 << 20,
+			BulkKeys:      []int{0, 1, 40}[seed%3],
+		}
 		x, err := Open(cfg)
 		require.NoError(t, err)
 		p := fresh(t, x)
@@ -280,10 +288,20 @@ func TestReplacedAndForgotten(t *testing.T) {
 	}
 	feedAll(t, p, w)
 	first, next := w.segments[1][0], w.segments[2][1]
-	by := Segment{Base: first, Next: next, Bytes: 77, Records: 5, CleanedThrough: w.next, FilteredAt: 9, Transactions: true}
+	by := Segment{
+		Base:           first,
+		Next:           next,
+		Bytes:          77,
+		Records:        5,
+		CleanedThrough: w.next,
+		FilteredAt:     9,
+		Transactions:   true,
+	}
 	require.NoError(t, p.ReplaceSegments(first, next, []Segment{by}))
 	check := func(p *Partition) {
-		require.Equal(t, []cluster.Offset{0, first, w.segments[3][0]}, []cluster.Offset{p.Segments()[0].Base, p.Segments()[1].Base, p.Segments()[2].Base})
+		require.Equal(t, []cluster.Offset{0, first, w.segments[3][0]}, []cluster.Offset{
+			p.Segments()[0].Base, p.Segments()[1].Base, p.Segments()[2].Base,
+		})
 		got, ok := p.Segment(first)
 		require.True(t, ok)
 		require.Equal(t, by, got)
@@ -458,7 +476,12 @@ func TestSortOffsets(t *testing.T) {
 // densest, and what waits beside it is bounded too.
 func TestFeedsMemory(t *testing.T) {
 	p := fresh(t, testIndex(t, disktest.NewCrash(1)))
-	for memory, keys := range map[int64]int{1: bufferedKeysMin, 1 << 20: 3 << 11, 100 << 20: 3 << 17, 128 << 20: 3 << 18} {
+	for memory, keys := range map[int64]int{
+		1:         bufferedKeysMin,
+		1 << 20:   3 << 11,
+		100 << 20: 3 << 17,
+		128 << 20: 3 << 18,
+	} {
 		f := p.NewFeed(memory)
 		require.Equal(t, keys, f.table.max, "%d bytes", memory)
 		require.LessOrEqual(t, int64(f.deadMax)*8, max(memory/8, 1<<10))

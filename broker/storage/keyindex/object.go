@@ -23,8 +23,8 @@ type Object struct {
 	NeededMarkers int64
 }
 
-// IndexesRemoteTier reports whether the index was built from remote objects. Such an index does not describe the local log,
-// whose segments may still hold records that remote compaction has removed.
+// IndexesRemoteTier reports whether the index was built from remote objects. Such an index does not describe the local
+// log, whose segments may still hold records that remote compaction has removed.
 func (p *Partition) IndexesRemoteTier() bool {
 	return slices.ContainsFunc(p.segments, Segment.isObject)
 }

@@ -14,8 +14,8 @@ const (
 )
 
 // KeyRemoval collects the keys whose tombstones a rewrite drops, and removes them from the index once the rewrite has
-// committed (K4). Keys that do not fit in memory are spilled to the database. An abandoned KeyRemoval needs no cleanup: the
-// next KeyRemoval that spills deletes the leftover keys.
+// committed (K4). Keys that do not fit in memory are spilled to the database. An abandoned KeyRemoval needs no cleanup:
+// the next KeyRemoval that spills deletes the leftover keys.
 type KeyRemoval struct {
 	p            *Partition
 	hashes       []hash

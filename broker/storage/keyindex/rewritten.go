@@ -52,7 +52,8 @@ func (c *SegmentCounter) Segment() Segment { return c.segment }
 func (p *Partition) ReplaceSegments(first, next cluster.Offset, replacements []Segment) error {
 	b := p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
-	// Delete the entries one by one. After each range delete, the database's next read would sort all range deletes in memory.
+	// Delete the entries one by one. After each range delete, the database's next read would sort all range deletes in
+	// memory.
 	for e, err := range p.db.Scan(store.KeyIndexSupersededOffsetsRange(p.meta.id, first, next)) {
 		if err != nil {
 			return err
@@ -93,7 +94,11 @@ const recountBytesPerRecord = 4 * slotBytes
 
 // BeginRecount starts recounting a segment, using at most about memoryBytes.
 func (p *Partition) BeginRecount(base, next cluster.Offset, bytes, memoryBytes int64) *Recount {
-	return &Recount{p: p, segment: Segment{Base: base, Next: next, Bytes: bytes}, max: int(max(memoryBytes/recountBytesPerRecord, bufferedKeysMin))}
+	return &Recount{
+		p:       p,
+		segment: Segment{Base: base, Next: next, Bytes: bytes},
+		max:     int(max(memoryBytes/recountBytesPerRecord, bufferedKeysMin)),
+	}
 }
 
 // Add counts a batch by the rules of Feed.Add. It ignores batches at or above the
@@ -111,7 +116,8 @@ func (r *Recount) Add(b recordbatch.Batch, aborted bool) error {
 	return r.storeDeadOffsets()
 }
 
-// storeDeadOffsets looks up the buffered keys in the index, and stores the offsets of the records that turn out to be removable.
+// storeDeadOffsets looks up the buffered keys in the index, and stores the offsets of the records that turn out to be
+// removable.
 func (r *Recount) storeDeadOffsets() error {
 	if !r.begun {
 		// Delete the segment's stored counts and offset lists first. Commit stores the new counts.

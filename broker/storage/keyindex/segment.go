@@ -30,8 +30,8 @@ type Segment struct {
 	Unstamped int64
 	// Horizon is the earliest delete horizon in ms, 0 if there is none.
 	Horizon int64
-	// CleanedThrough is how far the segment is compacted: none of its records is superseded by a record below this offset. It
-	// is 0 if the segment was never compacted.
+	// CleanedThrough is how far the segment is compacted: none of its records is superseded by a record below this
+	// offset. It is 0 if the segment was never compacted.
 	CleanedThrough cluster.Offset
 	// FilteredAt is when compaction last filtered the segment, in Unix ms; 0 if never.
 	FilteredAt int64
@@ -47,14 +47,17 @@ func (s Segment) encode() []byte {
 	b := []byte{segmentVersion}
 	for _, n := range []int64{
 		int64(s.Base), int64(s.Next - s.Base), s.Bytes, s.Records, s.RecordBytes, s.DeadRecords, s.DeadBytes,
-		s.Tombstones, s.Markers, s.Emptied, s.Unstamped, s.Horizon, int64(s.CleanedThrough), s.FilteredAt, boolToInt(s.Transactions),
+		s.Tombstones, s.Markers, s.Emptied, s.Unstamped, s.Horizon, int64(s.CleanedThrough), s.FilteredAt,
+		boolToInt(s.Transactions),
 	} {
 		b = binary.AppendVarint(b, n)
 	}
 	o := s.Object
 	if s.isObject() {
 		b = append(b, o.ID[:]...)
-		for _, n := range []int64{int64(o.First), int64(o.SupersededFrom), o.TombstoneBytes, o.Unreadable, o.NeededMarkers} {
+		for _, n := range []int64{
+			int64(o.First), int64(o.SupersededFrom), o.TombstoneBytes, o.Unreadable, o.NeededMarkers,
+		} {
 			b = binary.AppendVarint(b, n)
 		}
 	}

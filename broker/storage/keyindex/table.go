@@ -23,8 +23,8 @@ func newSlot(h hash, l latestRecord) slot {
 	return slot{h, l.offset, uint64(l.bytes)<<1 | uint64(boolToInt(l.tombstone))}
 }
 
-// table is an in-memory hash table from a key's hash to its latest record. The highest bits of the hash choose the slot, so
-// the entries are nearly sorted.
+// table is an in-memory hash table from a key's hash to its latest record. The highest bits of the hash choose the
+// slot, so the entries are nearly sorted.
 type table struct {
 	slots []slot // the length is a power of two plus overflowSlots
 	shift int    // hash.hi >> shift is a key's home slot
@@ -116,7 +116,8 @@ func (t *table) sorted() []slot {
 
 func (t *table) clear() {
 	t.used = 0
-	if len(t.slots) > 4*t.max+overflowSlots && len(t.slots) > initialTableSlots+overflowSlots { // one batch had more keys than the table is meant for
+	// one batch had more keys than the table is meant for
+	if len(t.slots) > 4*t.max+overflowSlots && len(t.slots) > initialTableSlots+overflowSlots {
 		t.allocate(initialTableSlots)
 		return
 	}

@@ -52,7 +52,10 @@ func Parse(data []byte) (*List, error) {
 	}
 	count, err := strconv.Atoi(strings.TrimSpace(lines[1]))
 	if err != nil || count != len(lines)-2 {
-		return nil, &ParseError{Line: 2, Cause: fmt.Sprintf("number of entries %q, but %d lines follow", lines[1], len(lines)-2)}
+		return nil, &ParseError{
+			Line:  2,
+			Cause: fmt.Sprintf("number of entries %q, but %d lines follow", lines[1], len(lines)-2),
+		}
 	}
 	l := &List{entries: make([]Entry, 0, count)}
 	for i, line := range lines[2:] {

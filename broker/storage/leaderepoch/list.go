@@ -73,7 +73,9 @@ func (l *List) Len() int { return len(l.entries) }
 //     start: its records are gone, and the client continues from there.
 //   - NoLeaderEpoch, an epoch above all entries and an empty list give
 //     (NoLeaderEpoch, NoOffset, false).
-func (l *List) EndOffset(epoch cluster.LeaderEpoch, logEnd cluster.Offset) (found cluster.LeaderEpoch, end cluster.Offset, ok bool) {
+func (l *List) EndOffset(
+	epoch cluster.LeaderEpoch, logEnd cluster.Offset,
+) (found cluster.LeaderEpoch, end cluster.Offset, ok bool) {
 	latest, any := l.Latest()
 	if epoch == cluster.NoLeaderEpoch || !any || epoch > latest.Epoch {
 		return cluster.NoLeaderEpoch, cluster.NoOffset, false
@@ -97,8 +99,8 @@ func (l *List) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
 	return l.entries[i-1].Epoch, true
 }
 
-// TruncateFromEnd removes the entries that start at or above end, and reports whether there were any. If that removes the
-// current leader's own epoch, the leader must call Assign again.
+// TruncateFromEnd removes the entries that start at or above end, and reports whether there were any. If that removes
+// the current leader's own epoch, the leader must call Assign again.
 func (l *List) TruncateFromEnd(end cluster.Offset) bool {
 	if end < 0 {
 		return false

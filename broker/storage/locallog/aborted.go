@@ -24,9 +24,11 @@ func (l *Log) CheckedAbortedTxns(from, to cluster.Offset) (txns []producerstate.
 	return txns, err
 }
 
-// abortedTxnsInRange returns the aborted transactions that overlap [from, to). It reads segments past the range only while a
-// transaction that began before the range's end is still open.
-func (l *Log) abortedTxnsInRange(s *segmentList, from, to cluster.Offset, verifyIndexes bool) (txns []producerstate.AbortedTxn, err error) {
+// abortedTxnsInRange returns the aborted transactions that overlap [from, to). It reads segments past the range only
+// while a transaction that began before the range's end is still open.
+func (l *Log) abortedTxnsInRange(
+	s *segmentList, from, to cluster.Offset, verifyIndexes bool,
+) (txns []producerstate.AbortedTxn, err error) {
 	for i := s.indexOf(from); i < len(s.list); i++ {
 		seg := s.list[i]
 		if err := seg.CheckForLostTxnIndex(); err != nil {
@@ -54,8 +56,8 @@ func (l *Log) abortedTxnsInRange(s *segmentList, from, to cluster.Offset, verify
 	return txns, nil
 }
 
-// stableOffsetAtSegmentEnd returns the first offset of the earliest transaction that is still open at the end of a sealed segment. It
-// reads the producer snapshot at that end once, and returns 0 if there is no snapshot.
+// stableOffsetAtSegmentEnd returns the first offset of the earliest transaction that is still open at the end of a
+// sealed segment. It reads the producer snapshot at that end once, and returns 0 if there is no snapshot.
 func (l *Log) stableOffsetAtSegmentEnd(seg *segment.Segment) cluster.Offset {
 	below, known := seg.DecidedBelow()
 	if known {
@@ -131,10 +133,12 @@ func (l *Log) abortedTxnsFromBatches(segs []*segment.Segment, i int) (txns []pro
 	return txns, nil
 }
 
-// dropCompactedTxns corrects m, the producer state loaded from the snapshot at snapshotOffset. It drops each open transaction
-// whose batches compaction has since removed. The transaction's marker may be gone too, so replaying the log would never close
-// it. (Compaction keeps a marker as long as any batch of its transaction remains.)
-func (l *Log) dropCompactedTxns(m *producerstate.Manager, snapshotOffset cluster.Offset, segs []*segment.Segment) error {
+// dropCompactedTxns corrects m, the producer state loaded from the snapshot at snapshotOffset. It drops each open
+// transaction whose batches compaction has since removed. The transaction's marker may be gone too, so replaying the
+// log would never close it. (Compaction keeps a marker as long as any batch of its transaction remains.)
+func (l *Log) dropCompactedTxns(
+	m *producerstate.Manager, snapshotOffset cluster.Offset, segs []*segment.Segment,
+) error {
 	l.mu.Lock()
 	rewritten := l.mu.compaction.durableBelow
 	l.mu.Unlock()

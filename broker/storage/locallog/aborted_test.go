@@ -23,7 +23,8 @@ func beginTxn(t *testing.T, l *Log, id cluster.ProducerID) (abort func()) {
 	require.NoError(t, err)
 	return func() {
 		o.BaseOffset = l.EndOffset()
-		_, err := l.Append(recordbatch.NewMarkerBatch(o, startTime.UnixMilli(), recordbatch.Marker{Type: recordbatch.ControlAbort}))
+		_, err := l.Append(recordbatch.NewMarkerBatch(o, startTime.UnixMilli(),
+			recordbatch.Marker{Type: recordbatch.ControlAbort}))
 		require.NoError(t, err)
 	}
 }

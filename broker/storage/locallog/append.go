@@ -34,9 +34,9 @@ type AppendInfo struct {
 	Rolled bool
 }
 
-// Append writes whole v2 batches, whose offsets and leader epochs are already assigned, in one write. It rolls the segment
-// first if needed, records new leader epochs and updates the producer state; the caller only validates against that state.
-// Append does not retain batches. After ErrNoSpace or ErrBadAppend the log is unchanged.
+// Append writes whole v2 batches, whose offsets and leader epochs are already assigned, in one write. It rolls the
+// segment first if needed, records new leader epochs and updates the producer state; the caller only validates against
+// that state. Append does not retain batches. After ErrNoSpace or ErrBadAppend the log is unchanged.
 func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	if err := l.checkUsable(); err != nil {
 		return AppendInfo{}, err
@@ -77,8 +77,8 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	return info, nil
 }
 
-// rollFor begins a segment for an append. If an offset gap is too wide for one segment, an empty segment covers it. That
-// tells the gap from lost segments (see coversWideGap).
+// rollFor begins a segment for an append. If an offset gap is too wide for one segment, an empty segment covers it.
+// That tells the gap from lost segments (see coversWideGap).
 func (l *Log) rollFor(info AppendInfo) error {
 	if _, err := l.Roll(); err != nil || info.Last-l.ActiveBase() <= math.MaxInt32 {
 		return err
@@ -104,7 +104,8 @@ func (l *Log) validateAppend(batches []byte) (AppendInfo, error) {
 			return info, fmt.Errorf("%w: %w", ErrBadAppend, err)
 		}
 		if b.BaseOffset() < next || b.NextOffset() <= b.BaseOffset() {
-			return info, fmt.Errorf("%w: offsets %d to %d at end offset %d", ErrBadAppend, b.BaseOffset(), b.LastOffset(), next)
+			return info, fmt.Errorf("%w: offsets %d to %d at end offset %d",
+				ErrBadAppend, b.BaseOffset(), b.LastOffset(), next)
 		}
 		if e := b.PartitionLeaderEpoch(); e != cluster.NoLeaderEpoch && e < max(l.lastEpoch, info.LeaderEpoch) {
 			return info, fmt.Errorf("%w: leader epoch %d after %d", ErrBadAppend, e, max(l.lastEpoch, info.LeaderEpoch))
@@ -120,13 +121,14 @@ func (l *Log) validateAppend(batches []byte) (AppendInfo, error) {
 		}
 	}
 	if info.Last-info.First > math.MaxInt32 || len(batches) > math.MaxInt32 {
-		return info, fmt.Errorf("%w: offsets %d to %d and %d bytes fit no segment", ErrBadAppend, info.First, info.Last, len(batches))
+		return info, fmt.Errorf("%w: offsets %d to %d and %d bytes fit no segment",
+			ErrBadAppend, info.First, info.Last, len(batches))
 	}
 	return info, nil
 }
 
-// mustRoll reports whether an append needs a new segment. As in Kafka, it does if the active segment would be too large, is
-// too old by the new batches' timestamps, or has a full index.
+// mustRoll reports whether an append needs a new segment. As in Kafka, it does if the active segment would be too
+// large, is too old by the new batches' timestamps, or has a full index.
 func (l *Log) mustRoll(active *segment.Segment, info AppendInfo, bytes int, s *Settings) bool {
 	if !active.Fits(bytes, info.Last) {
 		return true
@@ -147,7 +149,8 @@ func (l *Log) mustRoll(active *segment.Segment, info AppendInfo, bytes int, s *S
 
 // millis converts milliseconds to a duration, clamping on overflow.
 func millis(ms int64) time.Duration {
-	return time.Duration(min(max(ms, math.MinInt64/int64(time.Millisecond)), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+	return time.Duration(min(max(ms, math.MinInt64/int64(time.Millisecond)),
+		math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
 // classifyWriteError classifies a failed write that left the log unchanged. Lack of space or
@@ -213,7 +216,8 @@ func (l *Log) Roll() (bool, error) {
 	return true, l.roll(l.EndOffset())
 }
 
-// RollIfDue starts a new segment if the active one has been open for SegmentAge of wall-clock time, even if the log is idle.
+// RollIfDue starts a new segment if the active one has been open for SegmentAge of wall-clock time, even if the log is
+// idle.
 func (l *Log) RollIfDue(now time.Time) (bool, error) {
 	if err := l.checkUsable(); err != nil {
 		return false, err

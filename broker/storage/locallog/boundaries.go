@@ -15,8 +15,8 @@ type SegmentBoundary struct {
 	Age, Idle time.Duration
 }
 
-// Boundaries describes the segments that begin in [from, to). If includeContaining is true, it also describes the segment that
-// contains from. It allocates nothing for an empty result.
+// Boundaries describes the segments that begin in [from, to). If includeContaining is true, it also describes the
+// segment that contains from. It allocates nothing for an empty result.
 func (l *Log) Boundaries(from, to cluster.Offset, includeContaining bool) (found []SegmentBoundary) {
 	s := l.segments.Load()
 	for _, seg := range s.list[s.indexOf(from):] {

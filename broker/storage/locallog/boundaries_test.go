@@ -30,7 +30,8 @@ func TestCopyHasTheSegmentsAndAgesOfItsSource(t *testing.T) {
 		for at := follower.EndOffset(); at < leader.EndOffset(); at = follower.EndOffset() {
 			slice, err := leader.Read(at, leader.EndOffset(), fetchBytes, true)
 			require.NoError(t, err)
-			_, err = follower.AppendReplicated(slices.Concat(contents(t, slice)...), leader.Boundaries(at, slice.NextOffset, true)...)
+			_, err = follower.AppendReplicated(slices.Concat(contents(t, slice)...),
+				leader.Boundaries(at, slice.NextOffset, true)...)
 			require.NoError(t, err)
 			_, err = follower.RollIfDue(now)
 			require.NoError(t, err)

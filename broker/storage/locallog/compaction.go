@@ -90,14 +90,17 @@ func (l *Log) loadCompactionCheckpoint(bases []cluster.Offset) error {
 		return err
 	}
 	c, err := parseCompactionCheckpoint(data)
-	if err == nil && bytes.Contains(data, []byte(compactionChecksumKey)) && !bytes.Equal(data, c.encode(l.config.Identity)) {
+	if err == nil && bytes.Contains(data, []byte(compactionChecksumKey)) &&
+		!bytes.Equal(data, c.encode(l.config.Identity)) {
 		err = fmt.Errorf("%w: wrong checksum", errBadCompactionCheckpoint)
 	}
 	switch {
 	case errors.Is(err, errNewerCompactionVersion):
 		return &segment.CorruptError{File: l.compactionCheckpointPath(), Cause: err}
 	case err != nil:
-		l.logger().Warn("what compaction has done is not known any more: deletions of everything but the last segment may be gone", "file", l.compactionCheckpointPath(), "error", err)
+		l.logger().Warn(
+			"what compaction has done is not known any more: deletions of everything but the last segment may be gone",
+			"file", l.compactionCheckpointPath(), "error", err)
 		below := cluster.Offset(0)
 		if len(bases) > 0 {
 			below = bases[len(bases)-1]

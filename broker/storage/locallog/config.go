@@ -34,20 +34,21 @@ type Config struct {
 	Dir string
 	// Partition names the partition in errors and log messages.
 	Partition string
-	// Identity uniquely identifies the partition, even across deletion and re-creation of its topic. Files that were written
-	// under another identity are not used.
+	// Identity uniquely identifies the partition, even across deletion and re-creation of its topic. Files that were
+	// written under another identity are not used.
 	Identity string
 	Settings Settings
-	// RecoveryPoint is the last checkpointed FlushedOffset: all records below it are durable. After an unclean shutdown, Open
-	// scans the log from there. Open fails if the log ends below RecoveryPoint.
+	// RecoveryPoint is the last checkpointed FlushedOffset: all records below it are durable. After an unclean shutdown,
+	// Open scans the log from there. Open fails if the log ends below RecoveryPoint.
 	RecoveryPoint cluster.Offset
-	// Replicated allows Open to succeed even if the log ends below RecoveryPoint. LostRanges then reports the lost offsets.
+	// Replicated allows Open to succeed even if the log ends below RecoveryPoint. LostRanges then reports the lost
+	// offsets.
 	Replicated bool
-	// CleanStop is true if all records were durable when the log was last closed. Its indexes and producer snapshots may still
-	// be out of date, unless it was closed with Close(true) (L11).
+	// CleanStop is true if all records were durable when the log was last closed. Its indexes and producer snapshots may
+	// still be out of date, unless it was closed with Close(true) (L11).
 	CleanStop bool
-	// Rewrite is true if the log is being reopened after a failure in this process. The data past the recovery point is then
-	// written again, because a failed sync leaves pages marked clean that never reached the disk.
+	// Rewrite is true if the log is being reopened after a failure in this process. The data past the recovery point is
+	// then written again, because a failed sync leaves pages marked clean that never reached the disk.
 	Rewrite bool
 	// LogStart is the persisted log start offset, or NoOffset.
 	LogStart cluster.Offset
@@ -57,17 +58,18 @@ type Config struct {
 	// RemoteEnd is one past the last offset that is known to be in the remote tier,
 	// or 0.
 	RemoteEnd cluster.Offset
-	// FolderSync, if set, syncs the files that the caller created in a new Dir. It runs before any record counts as durable.
+	// FolderSync, if set, syncs the files that the caller created in a new Dir. It runs before any record counts as
+	// durable.
 	FolderSync func() error
 	// Producers configures the producer state.
 	Producers producerstate.Config
 	// Handles caches read-only file handles, and is shared by the logs of one FS. If nil, the log creates a small cache.
 	Handles *disk.HandleCache
-	// Writers limits how many logs of one disk keep their active segment's file open. If nil, the file stays open from the
-	// first append until the segment is sealed and synced.
+	// Writers limits how many logs of one disk keep their active segment's file open. If nil, the file stays open from
+	// the first append until the segment is sealed and synced.
 	Writers *Writers
-	// OnSync, if set, is called after a background flush by Writers, and when a failed sync or an externally modified file
-	// takes the log offline. It must not block or append.
+	// OnSync, if set, is called after a background flush by Writers, and when a failed sync or an externally modified
+	// file takes the log offline. It must not block or append.
 	OnSync func()
 	// Recent tracks which written bytes are still in the page cache. The logs of a machine
 	// share it. If nil, the log creates its own.
@@ -85,8 +87,8 @@ type Settings struct {
 	// SegmentBytes is the size at which the active segment is sealed. A larger
 	// append gets a segment of its own.
 	SegmentBytes int64
-	// SegmentAge is the age, counted from the first batch, at which the active segment is sealed (segment.ms). Append measures
-	// the age by batch timestamps, and RollIfDue by the wall clock.
+	// SegmentAge is the age, counted from the first batch, at which the active segment is sealed (segment.ms). Append
+	// measures the age by batch timestamps, and RollIfDue by the wall clock.
 	SegmentAge time.Duration
 	// SegmentJitter is the maximum random time that is subtracted from SegmentAge for each segment.
 	SegmentJitter time.Duration

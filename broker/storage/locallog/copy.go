@@ -19,8 +19,8 @@ type SourceError struct{ Err error }
 func (e *SourceError) Error() string { return "read what is to be copied: " + e.Err.Error() }
 func (e *SourceError) Unwrap() error { return e.Err }
 
-// BeginCopy resets dst to an empty log that starts where this log's local records do, with the leader epochs and producer
-// state at that offset.
+// BeginCopy resets dst to an empty log that starts where this log's local records do, with the leader epochs and
+// producer state at that offset.
 func (l *Log) BeginCopy(dst *Log) error {
 	dst.purges.Store(l.purges.Load())
 	s := l.segments.Load()
@@ -34,8 +34,9 @@ func (l *Log) BeginCopy(dst *Log) error {
 	return dst.Reset(base, epochs.Entries(), producers.Snapshot())
 }
 
-// CopyNextBatches appends about maxBytes of batches to dst and returns their size, or 0 if dst has caught up. dst rolls its
-// segments at the same offsets as this log. It returns ErrSourceChanged if this log no longer contains dst's end offset.
+// CopyNextBatches appends about maxBytes of batches to dst and returns their size, or 0 if dst has caught up. dst rolls
+// its segments at the same offsets as this log. It returns ErrSourceChanged if this log no longer contains dst's end
+// offset.
 func (l *Log) CopyNextBatches(dst *Log, maxBytes int) (int64, error) {
 	from := dst.EndOffset()
 	if from == l.EndOffset() {
@@ -45,7 +46,8 @@ func (l *Log) CopyNextBatches(dst *Log, maxBytes int) (int64, error) {
 		return 0, ErrSourceChanged
 	}
 	segs := l.segments.Load()
-	if segs.list[segs.indexOf(max(from, l.StartOffset()))].Base() > from { // the source has deleted the records up to that segment
+	// the source has deleted the records up to that segment
+	if segs.list[segs.indexOf(max(from, l.StartOffset()))].Base() > from {
 		return 0, ErrSourceChanged
 	}
 	slice, begins, err := l.readOneSegment(segs, from, maxBytes)
@@ -76,10 +78,12 @@ func (l *Log) CopyNextBatches(dst *Log, maxBytes int) (int64, error) {
 	return slice.Bytes, nil
 }
 
-// readOneSegment reads batches at or after the given offset from a single segment. startsSegment is true if they are the first
-// batches of that segment. Offsets below the log start are readable too, because a copy of the log needs the transaction
-// markers there to close transactions that are open in its initial producer snapshot.
-func (l *Log) readOneSegment(segs *segmentList, at cluster.Offset, maxBytes int) (slice Slice, startsSegment bool, err error) {
+// readOneSegment reads batches at or after the given offset from a single segment. startsSegment is true if they are
+// the first batches of that segment. Offsets below the log start are readable too, because a copy of the log needs the
+// transaction markers there to close transactions that are open in its initial producer snapshot.
+func (l *Log) readOneSegment(
+	segs *segmentList, at cluster.Offset, maxBytes int,
+) (slice Slice, startsSegment bool, err error) {
 	for _, seg := range segs.list[segs.indexOf(at):] {
 		startsSegment = startsSegment || seg.Base() == at
 		lim := segment.ReadLimits{Bound: min(seg.Next(), l.EndOffset()), MaxBytes: int64(maxBytes), MinOne: true}
@@ -102,8 +106,8 @@ func (l *Log) readOneSegment(segs *segmentList, at cluster.Offset, maxBytes int)
 	return slice, startsSegment, nil
 }
 
-// EndCopy finishes a copy after CopyNextBatches has caught up. It gives dst the state that cannot be derived from the batches,
-// then syncs and closes dst. The caller must not append to l meanwhile.
+// EndCopy finishes a copy after CopyNextBatches has caught up. It gives dst the state that cannot be derived from the
+// batches, then syncs and closes dst. The caller must not append to l meanwhile.
 func (l *Log) EndCopy(dst *Log) error {
 	end := l.EndOffset()
 	if dst.EndOffset() != end {

@@ -162,7 +162,10 @@ func TestArchiveOfASegmentWithADamagedIndex(t *testing.T) {
 			name := path.Join(testDir, segment.Name(sealed.Base, suffix))
 			data, err := disk.ReadFile(fs, name)
 			require.NoError(t, err)
-			width := map[string]int{segment.IndexSuffix: segment.OffsetEntryBytes, segment.TimeIndexSuffix: segment.TimeEntryBytes}[suffix]
+			width := map[string]int{
+				segment.IndexSuffix:     segment.OffsetEntryBytes,
+				segment.TimeIndexSuffix: segment.TimeEntryBytes,
+			}[suffix]
 			require.Greater(t, len(data), 2*width)
 			for i := range width - 1 {
 				data[i] ^= 0x55 // the first entry points far away, or back
@@ -287,7 +290,9 @@ func TestTransactionIndexesThatAreWrong(t *testing.T) {
 		l := openLog(t, one)
 		got, err := l.CheckedAbortedTxns(s.Base, s.Next)
 		require.NoError(t, err)
-		overlap := slices.DeleteFunc(slices.Clone(want), func(a producerstate.AbortedTxn) bool { return a.Last < s.Base || a.First >= s.Next })
+		overlap := slices.DeleteFunc(slices.Clone(want), func(a producerstate.AbortedTxn) bool {
+			return a.Last < s.Base || a.First >= s.Next
+		})
 		require.Equal(t, overlap, got, "segment %d", s.Base)
 		for _, a := range overlap {
 			if a.Last >= s.Next {

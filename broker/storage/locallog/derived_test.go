@@ -27,7 +27,10 @@ func TestIndexesCutWithoutStamps(t *testing.T) {
 			l = openLog(t, cfg)
 		}
 		for _, s := range l.Segments() {
-			for suffix, width := range map[string]int64{segment.IndexSuffix: segment.OffsetEntryBytes, segment.TimeIndexSuffix: segment.TimeEntryBytes} {
+			for suffix, width := range map[string]int64{
+				segment.IndexSuffix:     segment.OffsetEntryBytes,
+				segment.TimeIndexSuffix: segment.TimeEntryBytes,
+			} {
 				f, err := fs.Open(path.Join(testDir, segment.Name(s.Base, suffix)))
 				require.NoError(t, err)
 				require.NoError(t, f.Truncate(width))
@@ -72,7 +75,9 @@ func TestVerifyingReadsLittle(t *testing.T) {
 func TestMissingCompactionCheckpoint(t *testing.T) {
 	fs := disktest.NewCrash(1)
 	cfg, l, _ := segmented(t, fs)
-	require.NoError(t, rewriteKeeping(l, 0, l.Segments()[2].Next, 3, func(b recordbatch.Batch) bool { return b.BaseOffset() < 10 }))
+	require.NoError(t, rewriteKeeping(l, 0, l.Segments()[2].Next, 3, func(b recordbatch.Batch) bool {
+		return b.BaseOffset() < 10
+	}))
 	want := readAll(t, l, 0, 1<<20)
 	require.NoError(t, fs.Remove(l.compactionCheckpointPath()))
 	cfg.FS, cfg.RecoveryPoint = fs.Kill(), 0

@@ -15,7 +15,9 @@ import (
 // none, one in each run: an append, a roll or a flush is refused, and the log
 // goes on.
 func TestNoDescriptorAtEveryCall(t *testing.T) {
-	needs := []disktest.OpKind{disktest.OpCreate, disktest.OpOpen, disktest.OpOpenReadOnly, disktest.OpSyncDir, disktest.OpList}
+	needs := []disktest.OpKind{
+		disktest.OpCreate, disktest.OpOpen, disktest.OpOpenReadOnly, disktest.OpSyncDir, disktest.OpList,
+	}
 	hits := 0
 	for i := int64(0); ; i++ {
 		crash := disktest.NewCrash(uint64(i))

@@ -20,7 +20,10 @@ import (
 // takes the log offline, and it is opened again. In both cases everything that
 // was acknowledged is there, byte for byte, without a gap.
 func TestErrorAtEveryCall(t *testing.T) {
-	causes := []error{syscall.EDQUOT, fmt.Errorf("%w: %w", disktest.ErrTorn, syscall.ENOSPC), fmt.Errorf("%w: %w", disktest.ErrTorn, syscall.EIO)}
+	causes := []error{
+		syscall.EDQUOT, fmt.Errorf("%w: %w", disktest.ErrTorn, syscall.ENOSPC),
+		fmt.Errorf("%w: %w", disktest.ErrTorn, syscall.EIO),
+	}
 	for c, cause := range causes {
 		t.Run(cause.Error(), func(t *testing.T) {
 			calls := int64(0)

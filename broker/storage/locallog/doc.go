@@ -27,8 +27,8 @@
 // Errors: ErrOffsetOutOfRange, ErrNotLocal, ErrClosed, ErrNoSpace (nothing was
 // written, or not all that a Flush needs; may be tried again), ErrStorage (sticky:
 // a failed write or sync, or a changed file, takes the log offline until it is opened
-// again, since what the disk then holds is unknown), ErrBadAppend (a bug of the caller), *segment.CorruptError with file
-// and position. ErrRewrite and ErrSourceChanged are about a rewrite or a copy alone.
+// again, since what the disk then holds is unknown), ErrBadAppend (a bug of the caller), *segment.CorruptError with
+// file and position. ErrRewrite and ErrSourceChanged are about a rewrite or a copy alone.
 //
 // # Invariants
 //

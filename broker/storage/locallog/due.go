@@ -6,8 +6,8 @@ import (
 	"strandline/internal/due"
 )
 
-// NextDue returns the earliest time at which, without further appends, a roll or flush is due or a producer expires. Only
-// the log's writer may call it.
+// NextDue returns the earliest time at which, without further appends, a roll or flush is due or a producer expires.
+// Only the log's writer may call it.
 func (l *Log) NextDue() time.Time {
 	s, next := l.settings.Load(), l.producers.NextExpiry()
 	if created, written := l.active().Created(); written && s.SegmentAge > 0 {

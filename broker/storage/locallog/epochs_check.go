@@ -17,8 +17,8 @@ func firstBatchAtOrAfter(segs []*segment.Segment, o cluster.Offset) (segment.Hea
 	return segment.Header{}, false, nil
 }
 
-// epochsMatch reports whether the leader epoch list agrees with the batches. Epochs never decrease, so it checks only the
-// log's first and last batch and the batches on both sides of each epoch change.
+// epochsMatch reports whether the leader epoch list agrees with the batches. Epochs never decrease, so it checks only
+// the log's first and last batch and the batches on both sides of each epoch change.
 func (l *Log) epochsMatch(segs []*segment.Segment) (bool, error) {
 	start, end := max(segs[0].Base(), l.config.LogStart), segs[len(segs)-1].Next()
 	probes := []cluster.Offset{start, end - 1}
@@ -42,8 +42,8 @@ func (l *Log) epochsMatch(segs []*segment.Segment) (bool, error) {
 	return true, nil
 }
 
-// correctEpochs rebuilds the leader epoch list from the batches if its checkpoint file is lost or disagrees with them. Entries
-// for offsets before the first segment are kept unless they conflict with the batches.
+// correctEpochs rebuilds the leader epoch list from the batches if its checkpoint file is lost or disagrees with them.
+// Entries for offsets before the first segment are kept unless they conflict with the batches.
 func (l *Log) correctEpochs(segs []*segment.Segment) error {
 	if !l.epochsMismatch {
 		if ok, err := l.epochsMatch(segs); ok || err != nil {

@@ -60,7 +60,8 @@ func (l *Log) Flush(ctx context.Context) error {
 	}
 }
 
-// SyncedSealedEnd returns the offset below which all segments are sealed and synced, including their producer snapshots.
+// SyncedSealedEnd returns the offset below which all segments are sealed and synced, including their producer
+// snapshots.
 func (l *Log) SyncedSealedEnd() cluster.Offset {
 	end := l.ActiveBase()
 	l.mu.Lock()
@@ -116,8 +117,8 @@ func (l *Log) unlockSync(f *syncLock) {
 // sync makes the log durable: the files' names, sealed segments with indexes and snapshots, the active
 // segment's data, then the epochs (L2). The caller holds the sync lock.
 //
-// After ErrNoSpace or ErrNoDescriptor the sync can be retried, because these errors come only from files that are written from
-// scratch. After any other error the contents of the disk are unknown.
+// After ErrNoSpace or ErrNoDescriptor the sync can be retried, because these errors come only from files that are
+// written from scratch. After any other error the contents of the disk are unknown.
 func (l *Log) sync() error {
 	l.mu.Lock()
 	sealed := slices.Clone(l.mu.unsynced)
@@ -154,8 +155,9 @@ func (l *Log) sync() error {
 	return nil
 }
 
-// syncSegments syncs the sealed segments and the active segment's records, and returns the end offset of the synced records.
-// It first creates the file SyncMarkName, so that Open can detect a failed sync (L10). The caller holds the sync lock.
+// syncSegments syncs the sealed segments and the active segment's records, and returns the end offset of the synced
+// records. It first creates the file SyncMarkName, so that Open can detect a failed sync (L10). The caller holds the
+// sync lock.
 func (l *Log) syncSegments(sealed []unsyncedSegment, active *segment.Segment) (cluster.Offset, error) {
 	bound, done := active.LogSynced()
 	if done && len(sealed) == 0 {
@@ -180,8 +182,8 @@ func (l *Log) syncSegments(sealed []unsyncedSegment, active *segment.Segment) (c
 }
 
 // syncFiles syncs the segment files that are open for writing, and closes the files of sealed segments. It leaves the
-// directory, the indexes and the leader epochs to Flush. It therefore needs no new file descriptor, and a burst of writes to
-// many new logs runs five times faster.
+// directory, the indexes and the leader epochs to Flush. It therefore needs no new file descriptor, and a burst of
+// writes to many new logs runs five times faster.
 func (l *Log) syncFiles() error {
 	defer l.unlockSync(l.lockSync())
 	if err := l.checkUsable(); err != nil || !l.FlushNeeded() {
@@ -201,7 +203,8 @@ func (l *Log) syncFiles() error {
 		}
 		if i < len(all)-1 {
 			u.segment.CloseFile()
-		} else if i == 0 && !l.settings.Load().hasFlushPolicy() { // with sealed segments pending, Flush removes the sync mark
+		} else if i == 0 && !l.settings.Load().hasFlushPolicy() {
+			// with sealed segments pending, Flush removes the sync mark
 			l.removeSyncMark()
 		}
 	}

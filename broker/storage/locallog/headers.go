@@ -5,8 +5,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Headers calls visit with each local batch header, starting with the batch that contains or follows from. It stops when
-// visit returns false or a batch starts at or above to, and returns the offset at which to resume.
+// Headers calls visit with each local batch header, starting with the batch that contains or follows from. It stops
+// when visit returns false or a batch starts at or above to, and returns the offset at which to resume.
 func (l *Log) Headers(from, to cluster.Offset, visit func(h segment.Header) bool) (next cluster.Offset, err error) {
 	next = from
 	err = l.withCurrentSegments(func(s *segmentList) error {

@@ -73,8 +73,8 @@ type Log struct {
 	// syncMarked says that the file SyncMarkName exists. The sync lock guards it.
 	syncMarked bool
 
-	// purges counts the rewrites that removed a tombstone or marker. In the destination log of a copy, it holds the source
-	// log's count at the time of BeginCopy.
+	// purges counts the rewrites that removed a tombstone or marker. In the destination log of a copy, it holds the
+	// source log's count at the time of BeginCopy.
 	purges atomic.Int64
 
 	// txnRebuildMu is held while a transaction index is rebuilt.

@@ -469,7 +469,9 @@ func TestProducerStateAndSnapshots(t *testing.T) {
 	l := openLog(t, cfg)
 	sequence := int32(0)
 	for l.EndOffset() < 200 {
-		b := batchOf(l.EndOffset(), 3, recordbatch.Options{Producer: &recordbatch.Producer{ID: 9, Epoch: 1, BaseSequence: sequence}})
+		b := batchOf(l.EndOffset(), 3, recordbatch.Options{
+			Producer: &recordbatch.Producer{ID: 9, Epoch: 1, BaseSequence: sequence},
+		})
 		sequence += 3
 		_, err := l.Append(b)
 		require.NoError(t, err)
@@ -511,7 +513,10 @@ func TestProducerStateAndSnapshots(t *testing.T) {
 func someTransactions(t *testing.T, l *Log) {
 	t.Helper()
 	write := func(id cluster.ProducerID) {
-		_, err := l.Append(batchOf(l.EndOffset(), 2, recordbatch.Options{Transactional: true, Producer: &recordbatch.Producer{ID: id}}))
+		_, err := l.Append(batchOf(l.EndOffset(), 2, recordbatch.Options{
+			Transactional: true,
+			Producer:      &recordbatch.Producer{ID: id},
+		}))
 		require.NoError(t, err)
 	}
 	end := func(id cluster.ProducerID, typ recordbatch.ControlType) {

@@ -25,7 +25,9 @@ func (l *Log) OffsetForTimestampFrom(ts int64, from, bound cluster.Offset) (Time
 	return found, ok, err
 }
 
-func (l *Log) searchSegments(segs []*segment.Segment, ts int64, from, bound cluster.Offset) (TimestampMatch, bool, error) {
+func (l *Log) searchSegments(
+	segs []*segment.Segment, ts int64, from, bound cluster.Offset,
+) (TimestampMatch, bool, error) {
 	for _, seg := range segs {
 		if seg.Base() >= bound {
 			break
@@ -45,7 +47,9 @@ func (l *Log) searchSegments(segs []*segment.Segment, ts int64, from, bound clus
 
 // searchTimestamp finds the first record of seg in [start, bound) whose timestamp is at least ts. It may have to decode
 // several batches, because a batch's matching records may all lie below start.
-func (l *Log) searchTimestamp(seg *segment.Segment, ts int64, start, bound cluster.Offset) (TimestampMatch, bool, error) {
+func (l *Log) searchTimestamp(
+	seg *segment.Segment, ts int64, start, bound cluster.Offset,
+) (TimestampMatch, bool, error) {
 	var d recordbatch.Decoder
 	for from := start; ; {
 		b, ok, err := seg.FirstBatchAtOrAfterTime(ts, from, bound)
@@ -121,10 +125,12 @@ func (l *Log) maxTimestamp(segs []*segment.Segment, bound cluster.Offset) (Times
 	}
 }
 
-// bisectMaxTimestamp finds the greatest record timestamp, at most high, by binary search. It is the fallback for when no
-// readable record has the timestamp in a batch header: the record may lie below the log start, or the header may be wrong,
-// because earlier builds did not validate compressed batches.
-func (l *Log) bisectMaxTimestamp(segs []*segment.Segment, high int64, bound cluster.Offset) (TimestampMatch, bool, error) {
+// bisectMaxTimestamp finds the greatest record timestamp, at most high, by binary search. It is the fallback for when
+// no readable record has the timestamp in a batch header: the record may lie below the log start, or the header may be
+// wrong, because earlier builds did not validate compressed batches.
+func (l *Log) bisectMaxTimestamp(
+	segs []*segment.Segment, high int64, bound cluster.Offset,
+) (TimestampMatch, bool, error) {
 	best, ok, err := l.searchSegments(segs, 0, 0, bound)
 	if err != nil || !ok {
 		return TimestampMatch{}, false, err
@@ -144,7 +150,9 @@ func (l *Log) bisectMaxTimestamp(segs []*segment.Segment, high int64, bound clus
 }
 
 // firstWithMaxTimestamp finds the first record from start on with a segment's greatest timestamp.
-func firstWithMaxTimestamp(seg *segment.Segment, greatest int64, start, bound cluster.Offset) (TimestampMatch, bool, error) {
+func firstWithMaxTimestamp(
+	seg *segment.Segment, greatest int64, start, bound cluster.Offset,
+) (TimestampMatch, bool, error) {
 	var d recordbatch.Decoder
 	for from := start; ; {
 		b, any, err := seg.FirstBatchAtOrAfterTime(greatest, from, bound)

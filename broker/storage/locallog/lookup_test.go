@@ -77,7 +77,9 @@ func TestMaxTimestampIgnoresDeletedRecords(t *testing.T) {
 			_, err := l.Append(b.Build())
 			require.NoError(t, err)
 		}
-		for start, want := range []TimestampMatch{{1, 90, 0}, {1, 90, 0}, {3, 90, 0}, {3, 90, 0}, {4, 70, 0}, {7, 50, 0}, {7, 50, 0}} {
+		for start, want := range []TimestampMatch{
+			{1, 90, 0}, {1, 90, 0}, {3, 90, 0}, {3, 90, 0}, {4, 70, 0}, {7, 50, 0}, {7, 50, 0},
+		} {
 			l.SetStartOffset(cluster.Offset(start))
 			f, ok, err := l.MaxTimestamp(l.EndOffset())
 			require.NoError(t, err)

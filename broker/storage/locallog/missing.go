@@ -12,8 +12,8 @@ import (
 // MissingRange is a range of offsets that no batch of the log has.
 type MissingRange struct{ From, To cluster.Offset } // To is exclusive
 
-// LostRanges returns the offset gaps that Open found between segments, except gaps that compaction may have caused. With
-// Config.Replicated, the last range may be records lost from the end of the log.
+// LostRanges returns the offset gaps that Open found between segments, except gaps that compaction may have caused.
+// With Config.Replicated, the last range may be records lost from the end of the log.
 func (l *Log) LostRanges() []MissingRange {
 	if len(l.missing) == 0 {
 		return nil
@@ -40,8 +40,8 @@ func (l *Log) recordMissingRange(end, next cluster.Offset) {
 	}
 }
 
-// coversWideGap reports whether a segment is the empty one that rollFor leaves in an offset gap that ends at next. Such a gap may
-// be shorter than 2^31, because the batch after it must fit a segment too.
+// coversWideGap reports whether a segment is the empty one that rollFor leaves in an offset gap that ends at next. Such
+// a gap may be shorter than 2^31, because the batch after it must fit a segment too.
 func coversWideGap(s *segment.Segment, next cluster.Offset) bool {
 	return s.Bytes() == 0 && next-s.Base() > 1<<30
 }
@@ -62,13 +62,18 @@ func (l *Log) checkEndReachesRecoveryPoint(start, end cluster.Offset) error {
 	}
 	return &segment.CorruptError{
 		File: l.config.Dir, Position: 0,
-		Cause: fmt.Errorf("%w: offsets %d to %d were durable and are missing (restore the folder, or take the partition out of recovery-point-offset-checkpoint to go on without them)", errBelowRecoveryPoint, end, point-1),
+		Cause: fmt.Errorf(
+			"%w: offsets %d to %d were durable and are missing (restore the folder, or take the partition out of recovery-point-offset-checkpoint to go on without them)",
+			errBelowRecoveryPoint,
+			end,
+			point-1,
+		),
 	}
 }
 
-// DamagedOffsetRange checks the files of a closed log, and returns the offset range that spans all segments that have lost batches.
-// Both ends are NoOffset if no segment has. A segment that ends at or below neededFrom is included only if its file was
-// replaced with different contents.
+// DamagedOffsetRange checks the files of a closed log, and returns the offset range that spans all segments that have
+// lost batches. Both ends are NoOffset if no segment has. A segment that ends at or below neededFrom is included only
+// if its file was replaced with different contents.
 func (l *Log) DamagedOffsetRange(neededFrom cluster.Offset) (MissingRange, error) {
 	lost := MissingRange{cluster.NoOffset, cluster.NoOffset}
 	for _, s := range slices.Backward(l.segments.Load().list) {

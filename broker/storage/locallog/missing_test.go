@@ -15,7 +15,9 @@ import (
 
 // damaged opens a log again that was closed in order after several segments, its
 // folder changed in between.
-func damaged(t *testing.T, change func(dir string, bases []cluster.Offset), set func(cfg *Config, end cluster.Offset)) (*Log, cluster.Offset, error) {
+func damaged(
+	t *testing.T, change func(dir string, bases []cluster.Offset), set func(cfg *Config, end cluster.Offset),
+) (*Log, cluster.Offset, error) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "topic-0")
 	cfg := config(disk.OS())
@@ -91,7 +93,9 @@ func TestSegmentThatLostItsEnd(t *testing.T) {
 
 func TestMissingBetweenSegmentsIsFound(t *testing.T) {
 	for name, change := range map[string]func(dir string, bases []cluster.Offset){
-		"a segment removed": func(dir string, bases []cluster.Offset) { require.NoError(t, os.Remove(logFile(dir, bases[2]))) },
+		"a segment removed": func(dir string, bases []cluster.Offset) {
+			require.NoError(t, os.Remove(logFile(dir, bases[2])))
+		},
 		"a segment emptied": func(dir string, bases []cluster.Offset) {
 			require.NoError(t, os.Truncate(logFile(dir, bases[2]), 0))
 		},

@@ -45,7 +45,13 @@ func newLog(cfg Config) *Log {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	l := &Log{config: cfg, recent: cfg.Recent, lastEpoch: cluster.NoLeaderEpoch, loadedSnapshot: cluster.NoOffset, unsyncedFrom: cluster.NoOffset}
+	l := &Log{
+		config:         cfg,
+		recent:         cfg.Recent,
+		lastEpoch:      cluster.NoLeaderEpoch,
+		loadedSnapshot: cluster.NoOffset,
+		unsyncedFrom:   cluster.NoOffset,
+	}
 	if cfg.Handles == nil {
 		l.ownHandles = disk.NewHandleCache(cfg.FS, privateHandleCacheSize)
 		l.config.Handles = l.ownHandles
@@ -58,7 +64,8 @@ func newLog(cfg Config) *Log {
 		Dir:     cfg.Dir,
 		Handles: l.config.Handles,
 		Reindexed: func(base cluster.Offset, cause error) {
-			l.logger().Warn("indexes of a segment are damaged and are made anew from its batches", "base", base, "error", cause)
+			l.logger().Warn("indexes of a segment are damaged and are made anew from its batches",
+				"base", base, "error", cause)
 		},
 	}
 	l.SetSettings(cfg.Settings)
@@ -239,7 +246,8 @@ func (l *Log) initOffsetsFromSegments() error {
 	l.start.Store(int64(start))
 	l.pickRollJitter()
 	if start > end {
-		l.logger().Info("all local records are below the log start offset: the log starts again there", "end", end, "start", start)
+		l.logger().Info("all local records are below the log start offset: the log starts again there",
+			"end", end, "start", start)
 		l.start.Store(int64(end))
 		return l.Reset(start, l.Epochs().Entries(), nil)
 	}
@@ -267,8 +275,8 @@ func (l *Log) initOffsetsFromSegments() error {
 	return l.syncEpochs(end)
 }
 
-// Close closes the log. If clean is true, it first flushes and writes the producer snapshot and indexes, so that the next
-// Open may set CleanStop. An error means that the close was not clean. Close is idempotent.
+// Close closes the log. If clean is true, it first flushes and writes the producer snapshot and indexes, so that the
+// next Open may set CleanStop. An error means that the close was not clean. Close is idempotent.
 func (l *Log) Close(clean bool) error {
 	if l.closed.Load() {
 		return l.closeErr

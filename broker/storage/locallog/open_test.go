@@ -47,7 +47,8 @@ func TestWhatDidNotChangeCostsNoSync(t *testing.T) {
 
 	killed := disktest.NewFault(crash.Kill(), nil)
 	cfg.FS, cfg.RecoveryPoint = killed, point
-	require.Zero(t, syncs(t, killed, func() { l = openLog(t, cfg) }), "after a kill, with batches past the recovery point")
+	require.Zero(t, syncs(t, killed, func() { l = openLog(t, cfg) }),
+		"after a kill, with batches past the recovery point")
 	require.Less(t, l.FlushedOffset(), l.ActiveBase())
 	require.NoError(t, l.Flush(context.Background()))
 	require.Equal(t, l.EndOffset(), l.FlushedOffset())

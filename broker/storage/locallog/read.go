@@ -22,8 +22,8 @@ type Slice struct {
 	// Regions hold whole batches in offset order. Release them.
 	Regions []disk.Region
 	Bytes   int64
-	// NextOffset is the offset at which to continue reading: the end of the last batch, or the start of the following batch.
-	// For an empty slice it is the requested offset.
+	// NextOffset is the offset at which to continue reading: the end of the last batch, or the start of the following
+	// batch. For an empty slice it is the requested offset.
 	NextOffset cluster.Offset
 	// Aborted lists the aborted transactions that overlap the slice. Only ReadCommitted and OpenSpan set it.
 	Aborted []producerstate.AbortedTxn
@@ -37,9 +37,9 @@ func (s *Slice) Release() {
 	s.Regions, s.Bytes = nil, 0
 }
 
-// Read returns whole batches below the exclusive bound, starting with the batch that contains or follows from. They total at
-// most maxBytes, except that with atLeastOneBatch the first batch is returned whatever its size. If from lies between bound
-// and the log end offset, the slice is empty.
+// Read returns whole batches below the exclusive bound, starting with the batch that contains or follows from. They
+// total at most maxBytes, except that with atLeastOneBatch the first batch is returned whatever its size. If from lies
+// between bound and the log end offset, the slice is empty.
 func (l *Log) Read(from, bound cluster.Offset, maxBytes int, atLeastOneBatch bool) (Slice, error) {
 	return l.read(from, segment.ReadLimits{Bound: bound, MaxBytes: int64(maxBytes), MinOne: atLeastOneBatch}, false)
 }
@@ -101,8 +101,8 @@ func (l *Log) withCurrentSegments(fn func(s *segmentList) error) error {
 	}
 }
 
-// segmentsReplaced reports whether the segment list is out of date. If a segment was removed, it waits for the new list. The
-// wait always ends, because even a failed removal publishes a new list.
+// segmentsReplaced reports whether the segment list is out of date. If a segment was removed, it waits for the new
+// list. The wait always ends, because even a failed removal publishes a new list.
 func (l *Log) segmentsReplaced(s *segmentList) bool {
 	for _, seg := range s.list {
 		if seg.Removed() {

@@ -13,8 +13,8 @@ import (
 	"strandline/internal/disk"
 )
 
-// loadSegments opens the segments. It recovers those whose indexes are inconsistent and, after an unclean shutdown, those
-// that extend past the recovery point.
+// loadSegments opens the segments. It recovers those whose indexes are inconsistent and, after an unclean shutdown,
+// those that extend past the recovery point.
 func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 	var segs []*segment.Segment
 	defer func() {
@@ -103,8 +103,8 @@ func (l *Log) truncateEpochsBeforeRecovery(bases []cluster.Offset) {
 	l.lastEpoch = latestEpochOf(&l.mu.epochs)
 }
 
-// needsRecoveryScan reports whether an unclean shutdown may have left the segment at bases[i] partly written. That is so if it
-// extends past the recovery point, or if it ends there and nothing proves that its indexes were synced (L7).
+// needsRecoveryScan reports whether an unclean shutdown may have left the segment at bases[i] partly written. That is
+// so if it extends past the recovery point, or if it ends there and nothing proves that its indexes were synced (L7).
 func (l *Log) needsRecoveryScan(bases []cluster.Offset, i int) bool {
 	if l.config.CleanStop {
 		return false
@@ -126,9 +126,11 @@ func (l *Log) openSegment(bases []cluster.Offset, i int) (*segment.Segment, erro
 	return l.verifyOpenedSegment(segment.OpenSealed(l.location, bases[i], bases[i+1], interval))
 }
 
-// recoverSegment recovers bases[i]; segs holds the earlier segments. last is true if the segment now ends the log, for example
-// because it had a torn write and the later segments were removed.
-func (l *Log) recoverSegment(bases []cluster.Offset, i int, segs []*segment.Segment) (_ *segment.Segment, last bool, err error) {
+// recoverSegment recovers bases[i]; segs holds the earlier segments. last is true if the segment now ends the log, for
+// example because it had a torn write and the later segments were removed.
+func (l *Log) recoverSegment(
+	bases []cluster.Offset, i int, segs []*segment.Segment,
+) (_ *segment.Segment, last bool, err error) {
 	base := bases[i]
 	if l.producers == nil || l.producersEnd != base {
 		if l.producers, err = l.producersAt(base, segs); err != nil {
@@ -161,7 +163,8 @@ func (l *Log) recoverSegment(bases []cluster.Offset, i int, segs []*segment.Segm
 		l.unsyncedFrom = base
 	}
 	if r.CutBytes > 0 {
-		l.logger().Warn("log is cut at the first bad batch", "base", base, "end", r.Next, "bytes", r.CutBytes, "error", r.Cause)
+		l.logger().Warn("log is cut at the first bad batch",
+			"base", base, "end", r.Next, "bytes", r.CutBytes, "error", r.Cause)
 	}
 	switch {
 	case last:
@@ -173,8 +176,9 @@ func (l *Log) recoverSegment(bases []cluster.Offset, i int, segs []*segment.Segm
 			Cause: fmt.Errorf("offsets up to %d, the next segment starts at %d: %w", r.Next-1, next, segment.ErrUnordered),
 		}
 	case r.CutBytes == 0 && coversWideGap(s, next):
-	// Treat an offset gap before the next segment as a torn write, unless all batches are intact and a producer snapshot at
-	// next proves that the segment was synced (L7). In that case compaction made the gap, even if no checkpoint says so.
+	// Treat an offset gap before the next segment as a torn write, unless all batches are intact and a producer snapshot
+	// at next proves that the segment was synced (L7). In that case compaction made the gap, even if no checkpoint says
+	// so.
 	case r.Next < next && durable < next && (r.CutBytes > 0 || !l.hasSnapshot(next)):
 		return s, true, l.removeSegmentsAfterTornWrite(bases[i+1:], r.Next)
 	default:
@@ -196,8 +200,8 @@ func (l *Log) prepareRecoverySync() error {
 	return l.createSyncMark()
 }
 
-// mayDeferSync reports whether syncing a recovered segment can be left to the next flush: it lies past the recovery point,
-// and the limit on unsynced segments is not reached.
+// mayDeferSync reports whether syncing a recovered segment can be left to the next flush: it lies past the recovery
+// point, and the limit on unsynced segments is not reached.
 func (l *Log) mayDeferSync(next cluster.Offset, isLastSegment bool) bool {
 	return isLastSegment || (next > l.durableBelow() && len(l.mu.unsynced) < unsyncedSegmentsMax)
 }
@@ -223,7 +227,8 @@ func (l *Log) removeSegmentsAfterTornWrite(bases []cluster.Offset, end cluster.O
 	return RemoveSegmentsFrom(l.config.FS, l.config.Dir, bases[0])
 }
 
-// RemoveSegmentsFrom deletes the segments in dir whose base offset is at least base, newest first. The log must not be open.
+// RemoveSegmentsFrom deletes the segments in dir whose base offset is at least base, newest first. The log must not be
+// open.
 func RemoveSegmentsFrom(fs disk.FS, dir string, base cluster.Offset) error {
 	names, err := fs.List(dir)
 	if err != nil {
@@ -235,7 +240,9 @@ func RemoveSegmentsFrom(fs disk.FS, dir string, base cluster.Offset) error {
 			continue
 		}
 		// Remove the .log file first: after a crash, Open deletes any index that has no .log file.
-		for _, suffix := range []string{segment.LogSuffix, segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix} {
+		for _, suffix := range []string{
+			segment.LogSuffix, segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix,
+		} {
 			if err := fs.Remove(path.Join(dir, segment.Name(o, suffix))); err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
 			}
@@ -244,9 +251,11 @@ func RemoveSegmentsFrom(fs disk.FS, dir string, base cluster.Offset) error {
 	return fs.SyncDir(dir)
 }
 
-// recoveryVisitor returns a callback that updates the producer state and calls onEpoch for each scanned batch. A decreasing
-// leader epoch means that previously truncated data has reappeared after a torn write.
-func (l *Log) recoveryVisitor(m *producerstate.Manager, onEpoch func(e cluster.LeaderEpoch, start cluster.Offset) error) func(segment.LocatedBatch) (*producerstate.AbortedTxn, error) {
+// recoveryVisitor returns a callback that updates the producer state and calls onEpoch for each scanned batch. A
+// decreasing leader epoch means that previously truncated data has reappeared after a torn write.
+func (l *Log) recoveryVisitor(
+	m *producerstate.Manager, onEpoch func(e cluster.LeaderEpoch, start cluster.Offset) error,
+) func(segment.LocatedBatch) (*producerstate.AbortedTxn, error) {
 	now := l.now()
 	return func(b segment.LocatedBatch) (*producerstate.AbortedTxn, error) {
 		if err := onEpoch(b.Batch.PartitionLeaderEpoch(), b.Batch.BaseOffset()); err != nil {
@@ -287,8 +296,8 @@ func (l *Log) initScanEpoch(segs []*segment.Segment) error {
 	return nil
 }
 
-// detectEpochMismatch sets epochsMismatch if the leader epoch list disagrees with epoch e of the batch at offset start. Batches below
-// the log start are not in the list and are ignored.
+// detectEpochMismatch sets epochsMismatch if the leader epoch list disagrees with epoch e of the batch at offset start.
+// Batches below the log start are not in the list and are ignored.
 func (l *Log) detectEpochMismatch(e cluster.LeaderEpoch, start cluster.Offset) {
 	if known, ok := l.mu.epochs.EpochAt(start); ok && known != e && e != cluster.NoLeaderEpoch {
 		l.epochsMismatch = true

@@ -7,9 +7,9 @@ import (
 	"strandline/internal/cluster"
 )
 
-// AppendReplicated appends whole batches fetched from another replica, with one write per segment. boundaries gives the base
-// offsets and ages of that replica's segments, which this log adopts. It reports whether it sealed a segment. After an error
-// the log may hold a prefix of the batches.
+// AppendReplicated appends whole batches fetched from another replica, with one write per segment. boundaries gives the
+// base offsets and ages of that replica's segments, which this log adopts. It reports whether it sealed a segment.
+// After an error the log may hold a prefix of the batches.
 func (l *Log) AppendReplicated(batches []byte, boundaries ...SegmentBoundary) (rolled bool, err error) {
 	l.dropEmptyEpoch()
 	return l.AppendAcrossSegments(batches, boundaries...)
@@ -58,7 +58,8 @@ func (l *Log) bytesFittingSegment(batches []byte, nextBoundaries []SegmentBounda
 	}
 	for len(rest) > 0 {
 		var b recordbatch.Batch
-		if b, rest, err = recordbatch.First(rest); err != nil || int64(n+len(b)) > room || b.LastOffset()-l.EndOffset() > math.MaxInt32 {
+		if b, rest, err = recordbatch.First(rest); err != nil || int64(n+len(b)) > room ||
+			b.LastOffset()-l.EndOffset() > math.MaxInt32 {
 			break
 		}
 		if len(nextBoundaries) > 0 && b.BaseOffset() >= nextBoundaries[0].Base {
@@ -79,16 +80,19 @@ func (l *Log) dropEmptyEpoch() {
 	}
 }
 
-// SetCompactedTombstonesBelow durably records that tombstones below o may be missing, because compaction removed them from the
-// replica that this log copies. It must not run concurrently with the installation of a Rewrite.
+// SetCompactedTombstonesBelow durably records that tombstones below o may be missing, because compaction removed them
+// from the replica that this log copies. It must not run concurrently with the installation of a Rewrite.
 func (l *Log) SetCompactedTombstonesBelow(o cluster.Offset) error {
-	if err := l.updateCompactionCheckpoint(func(c *compactionCheckpoint) { c.known, c.removedBelow = true, o }); err != nil {
+	if err := l.updateCompactionCheckpoint(func(c *compactionCheckpoint) {
+		c.known, c.removedBelow = true, o
+	}); err != nil {
 		return l.classifyWriteError("write "+CompactionCheckpointName, err)
 	}
 	return nil
 }
 
-// SegmentBase returns the base offset of the local segment that contains o, or of the first segment if o lies before it.
+// SegmentBase returns the base offset of the local segment that contains o, or of the first segment if o lies before
+// it.
 func (l *Log) SegmentBase(o cluster.Offset) cluster.Offset {
 	s := l.segments.Load()
 	return s.list[s.indexOf(o)].Base()

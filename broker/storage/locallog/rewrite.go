@@ -17,8 +17,8 @@ import (
 )
 
 // Rewrite replaces a run of adjacent sealed segments with new ones that hold a subset of their records. Readers see no
-// change before Publish. One goroutine at a time calls its methods, in this order: Append and AddAborted, Prepare, Publish,
-// Finish. Abort cancels it until Prepare has succeeded.
+// change before Publish. One goroutine at a time calls its methods, in this order: Append and AddAborted, Prepare,
+// Publish, Finish. Abort cancels it until Prepare has succeeded.
 //
 // Prepare and Finish wait for the disk; Publish does not, and is for the log's
 // writer. From the beginning of Prepare to the end of Finish the owner must not
@@ -84,7 +84,9 @@ func (l *Log) segmentsDurable(segs []*segment.Segment) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !slices.ContainsFunc(l.mu.unsynced, func(u unsyncedSegment) bool { return u.segment.Base() <= segs[len(segs)-1].Base() })
+	return !slices.ContainsFunc(l.mu.unsynced, func(u unsyncedSegment) bool {
+		return u.segment.Base() <= segs[len(segs)-1].Base()
+	})
 }
 
 func (rw *Rewrite) createSegment(base cluster.Offset) error {
@@ -147,7 +149,8 @@ func (rw *Rewrite) validateAppend(batches []byte) (first, last cluster.Offset, e
 			return 0, 0, fmt.Errorf("%w: %w", ErrBadAppend, err)
 		}
 		if b.BaseOffset() < next || b.NextOffset() > rw.next {
-			return 0, 0, fmt.Errorf("%w: offsets %d to %d in a rewrite at %d of %d to %d", ErrBadAppend, b.BaseOffset(), b.LastOffset(), next, rw.first, rw.next-1)
+			return 0, 0, fmt.Errorf("%w: offsets %d to %d in a rewrite at %d of %d to %d",
+				ErrBadAppend, b.BaseOffset(), b.LastOffset(), next, rw.first, rw.next-1)
 		}
 		if first == cluster.NoOffset {
 			first = b.BaseOffset()
@@ -476,7 +479,8 @@ func (l *Log) finishRewrite(manifestName string, names []string) error {
 		if !ok || suffix == segment.SnapshotSuffix || base < first || base >= next {
 			continue
 		}
-		if slices.Contains(outs, base) && !slices.Contains(names, segment.Name(base, segment.LogSuffix)+segment.SwapSuffix) {
+		if slices.Contains(outs, base) &&
+			!slices.Contains(names, segment.Name(base, segment.LogSuffix)+segment.SwapSuffix) {
 			continue // already renamed; any remaining indexes replace the old ones
 		}
 		if err := fs.Remove(path.Join(dir, name)); err != nil {

@@ -22,7 +22,9 @@ import (
 )
 
 // rewriteKeeping rewrites a run of segments with the batches that keep chooses.
-func rewriteKeeping(l *Log, first, next cluster.Offset, removedBelow cluster.Offset, keep func(b recordbatch.Batch) bool) error {
+func rewriteKeeping(
+	l *Log, first, next cluster.Offset, removedBelow cluster.Offset, keep func(b recordbatch.Batch) bool,
+) error {
 	rw, err := l.BeginRewrite(first, next)
 	if err != nil {
 		return err
@@ -252,7 +254,8 @@ func allOrNothing(t *testing.T, outs int) {
 			names, err := found.List(testDir)
 			require.NoError(t, err)
 			for _, name := range names {
-				require.False(t, isLeftover(name) || strings.Contains(name, rewriteManifestSuffix), "%s is left after call %d", name, i)
+				require.False(t, isLeftover(name) ||
+					strings.Contains(name, rewriteManifestSuffix), "%s is left after call %d", name, i)
 			}
 			require.NoError(t, again.producersMatch())
 			fill(t, again, again.EndOffset()+20)
@@ -391,7 +394,9 @@ func TestRewriteKeepsToSegmentBytes(t *testing.T) {
 	_, l, batches := segmented(t, disktest.NewCrash(1))
 	segments := l.Segments()
 	next := segments[3].Next
-	require.NoError(t, rewriteKeeping(l, 0, next, 0, func(b recordbatch.Batch) bool { return b.BaseOffset() >= next || b.BaseOffset()%3 != 0 }))
+	require.NoError(t, rewriteKeeping(l, 0, next, 0, func(b recordbatch.Batch) bool {
+		return b.BaseOffset() >= next || b.BaseOffset()%3 != 0
+	}))
 	require.Less(t, len(l.Segments()), len(segments))
 	require.Greater(t, len(l.Segments()), len(segments)-3)
 	for i, s := range l.Segments() {
@@ -400,7 +405,9 @@ func TestRewriteKeepsToSegmentBytes(t *testing.T) {
 			require.Equal(t, l.Segments()[i-1].Next, s.Base)
 		}
 	}
-	want := slices.DeleteFunc(slices.Clone(batches), func(b recordbatch.Batch) bool { return b.BaseOffset() < next && b.BaseOffset()%3 == 0 })
+	want := slices.DeleteFunc(slices.Clone(batches), func(b recordbatch.Batch) bool {
+		return b.BaseOffset() < next && b.BaseOffset()%3 == 0
+	})
 	requireBatches(t, want, readAll(t, l, 0, 900))
 	require.NoError(t, l.Close(false))
 }
@@ -429,8 +436,11 @@ func TestCopyOfARewrittenLog(t *testing.T) {
 	fs := disktest.NewCrash(1)
 	cfg, l, _ := segmented(t, fs)
 	segments := l.Segments()
-	require.NoError(t, rewriteKeeping(l, segments[0].Base, segments[1].Next, 9, func(recordbatch.Batch) bool { return false }))
-	require.NoError(t, rewriteKeeping(l, segments[3].Base, segments[3].Next, 12, func(b recordbatch.Batch) bool { return b.BaseOffset() == segments[3].Base }))
+	require.NoError(t,
+		rewriteKeeping(l, segments[0].Base, segments[1].Next, 9, func(recordbatch.Batch) bool { return false }))
+	require.NoError(t, rewriteKeeping(l, segments[3].Base, segments[3].Next, 12, func(b recordbatch.Batch) bool {
+		return b.BaseOffset() == segments[3].Base
+	}))
 	want := readAll(t, l, 0, 900)
 	cfg.Dir = "/logs/other"
 	dst, err := Open(cfg)
@@ -463,7 +473,8 @@ func TestRewriteWithAbortedTransactions(t *testing.T) {
 	require.NoError(t, err)
 	o := producer(0)
 	o.BaseOffset = 3
-	_, err = l.Append(recordbatch.NewMarkerBatch(o, startTime.UnixMilli(), recordbatch.Marker{Type: recordbatch.ControlAbort}))
+	_, err = l.Append(recordbatch.NewMarkerBatch(o, startTime.UnixMilli(),
+		recordbatch.Marker{Type: recordbatch.ControlAbort}))
 	require.NoError(t, err)
 	_, err = l.Roll()
 	require.NoError(t, err)
@@ -541,11 +552,16 @@ func TestCompactionCheckpoint(t *testing.T) {
 
 // With a damaged checkpoint, the log assumes that it was compacted.
 func TestDamagedCompactionCheckpoint(t *testing.T) {
-	for _, text := range []string{"", "rubbish", string(compactionCheckpoint{}.encode("another log")), "version: 0\nremoved_below8 350\nrewritten_below: 400\n"} {
+	for _, text := range []string{
+		"", "rubbish", string(compactionCheckpoint{}.encode("another log")),
+		"version: 0\nremoved_below8 350\nrewritten_below: 400\n",
+	} {
 		fs := disktest.NewCrash(1)
 		cfg, l, _ := segmented(t, fs)
 		segments := l.Segments()
-		require.NoError(t, rewriteKeeping(l, 0, segments[2].Next, 3, func(b recordbatch.Batch) bool { return b.BaseOffset()%2 == 0 }))
+		require.NoError(t, rewriteKeeping(l, 0, segments[2].Next, 3, func(b recordbatch.Batch) bool {
+			return b.BaseOffset()%2 == 0
+		}))
 		want := readAll(t, l, 0, 1<<20)
 		active := l.ActiveBase()
 		require.NoError(t, disk.WriteFileAtomic(fs, cfg.Dir+"/"+CompactionCheckpointName, []byte(text)))

@@ -30,8 +30,8 @@ type SealedView struct {
 	release sync.Once
 }
 
-// EndAt limits the view to the batches below next, which must be a batch boundary. The indexes and timestamps still describe
-// the whole segment.
+// EndAt limits the view to the batches below next, which must be a batch boundary. The indexes and timestamps still
+// describe the whole segment.
 func (v *SealedView) EndAt(next cluster.Offset) error {
 	if next >= v.Next {
 		return nil
@@ -82,7 +82,12 @@ func (l *Log) openSealedView(s *segmentList, i int) (_ *SealedView, err error) {
 	if err := seg.VerifyMaxTimestamp(); err != nil {
 		return nil, err
 	}
-	v := &SealedView{SegmentInfo: segmentInfoOf(seg), OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp, log: l, segs: s.list[:i+1]}
+	v := &SealedView{
+		SegmentInfo:          segmentInfoOf(seg),
+		OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp,
+		log:                  l,
+		segs:                 s.list[:i+1],
+	}
 	if err = v.loadIndexes(seg); seg.IndexDamaged(err) {
 		if err = seg.Reindex(err); err == nil {
 			err = v.loadIndexes(seg)

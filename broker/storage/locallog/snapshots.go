@@ -23,7 +23,8 @@ func (l *Log) Producers() *producerstate.Manager { return l.producers }
 
 // writeSnapshot durably writes data as the producer snapshot at offset o. ending is the segment that ends at o, or nil.
 func (l *Log) writeSnapshot(o cluster.Offset, data []byte, ending *segment.Segment) error {
-	if err := disk.WriteFileAtomic(l.config.FS, l.snapshotName(o), l.producerSnapshotWithTrailer(data, o, ending)); err != nil {
+	if err := disk.WriteFileAtomic(l.config.FS, l.snapshotName(o),
+		l.producerSnapshotWithTrailer(data, o, ending)); err != nil {
 		return err
 	}
 	l.addSnapshotOffset(o)
@@ -76,15 +77,17 @@ func (l *Log) hasEndSnapshot(end cluster.Offset) bool {
 	return found && l.loadedSnapshot == end
 }
 
-// producersAt rebuilds the producer state at offset o. It loads the newest usable snapshot at or below o and replays the later
-// batches from segs.
+// producersAt rebuilds the producer state at offset o. It loads the newest usable snapshot at or below o and replays
+// the later batches from segs.
 func (l *Log) producersAt(o cluster.Offset, segs []*segment.Segment) (*producerstate.Manager, error) {
 	m, _, err := l.rebuildProducers(o, segs)
 	return m, err
 }
 
 // rebuildProducers returns the producer state at o and the offset of the snapshot it started from.
-func (l *Log) rebuildProducers(o cluster.Offset, segs []*segment.Segment) (m *producerstate.Manager, loaded cluster.Offset, err error) {
+func (l *Log) rebuildProducers(
+	o cluster.Offset, segs []*segment.Segment,
+) (m *producerstate.Manager, loaded cluster.Offset, err error) {
 	m, loaded = producerstate.New(l.config.Producers), cluster.NoOffset
 	from := o
 	if len(segs) > 0 {

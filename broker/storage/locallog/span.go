@@ -10,7 +10,8 @@ import (
 	"strandline/internal/disk"
 )
 
-// Span gives access to the batches of an offset range, which may cross segments. It keeps their files open until released.
+// Span gives access to the batches of an offset range, which may cross segments. It keeps their files open until
+// released.
 type Span struct {
 	Slice
 	EndState
@@ -28,11 +29,13 @@ func (l *Log) stateAt(end cluster.Offset, segs []*segment.Segment) (EndState, er
 	if err != nil {
 		return EndState{}, err
 	}
-	return EndState{l.Epochs().Range(cluster.NoOffset, end).Entries(), producers.Snapshot(), firstOpenTxnOffset(producers, end) < end}, nil
+	return EndState{
+		l.Epochs().Range(cluster.NoOffset, end).Entries(), producers.Snapshot(), firstOpenTxnOffset(producers, end) < end,
+	}, nil
 }
 
-// OpenSpan opens the batches in [from, to) that are still on disk, even those below the log start offset. The caller must
-// release the span.
+// OpenSpan opens the batches in [from, to) that are still on disk, even those below the log start offset. The caller
+// must release the span.
 func (l *Log) OpenSpan(from, to cluster.Offset) (*Span, error) {
 	v := &Span{}
 	err := l.withCurrentSegments(func(s *segmentList) (err error) {
@@ -46,7 +49,8 @@ func (l *Log) OpenSpan(from, to cluster.Offset) (*Span, error) {
 			if err != nil {
 				return err
 			}
-			v.Regions, v.Bytes = append(v.Regions, disk.Region{Handle: h, Position: r.Start, Bytes: r.End - r.Start}), v.Bytes+r.End-r.Start
+			v.Regions, v.Bytes = append(v.Regions, disk.Region{Handle: h, Position: r.Start, Bytes: r.End - r.Start}),
+				v.Bytes+r.End-r.Start
 		}
 		if v.EndState, err = l.stateAt(to, s.list); err != nil {
 			return err

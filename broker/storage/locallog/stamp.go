@@ -15,7 +15,8 @@ import (
 )
 
 // snapshotTrailer is appended to each producer snapshot, after the bytes that Kafka reads. It identifies the snapshot's
-// partition and offset, and summarises the segment that ends there. It has its own checksum, so it can be read on its own.
+// partition and offset, and summarises the segment that ends there. It has its own checksum, so it can be read on its
+// own.
 type snapshotTrailer struct {
 	Magic   uint32
 	Owner   uint32 // checksum of Config.Identity
@@ -42,7 +43,8 @@ func parseSnapshotTrailer(data []byte) (s snapshotTrailer, ok bool) {
 	}
 	data = data[len(data)-snapshotTrailerBytes:]
 	n, err := binary.Decode(data, binary.BigEndian, &s)
-	return s, err == nil && s.Magic == snapshotTrailerMagic && binary.BigEndian.Uint32(data[n:]) == crc32.ChecksumIEEE(data[:n])
+	return s, err == nil && s.Magic == snapshotTrailerMagic &&
+		binary.BigEndian.Uint32(data[n:]) == crc32.ChecksumIEEE(data[:n])
 }
 
 func readSnapshotTrailer(fs disk.FS, name string) (s snapshotTrailer, ok bool, err error) {
@@ -70,8 +72,8 @@ func (l *Log) snapshotTrailerMatches(s snapshotTrailer, o cluster.Offset) bool {
 	return s.Owner == identityChecksum(l.config.Identity) && s.Offset == o
 }
 
-// producerSnapshotWithTrailer returns the producer snapshot for offset o with its trailer appended. ending is the segment that ends at
-// o, or nil.
+// producerSnapshotWithTrailer returns the producer snapshot for offset o with its trailer appended. ending is the
+// segment that ends at o, or nil.
 func (l *Log) producerSnapshotWithTrailer(snapshot []byte, o cluster.Offset, ending *segment.Segment) []byte {
 	s := snapshotTrailer{Magic: snapshotTrailerMagic, Owner: identityChecksum(l.config.Identity), Offset: o}
 	if ending != nil {
@@ -80,8 +82,8 @@ func (l *Log) producerSnapshotWithTrailer(snapshot []byte, o cluster.Offset, end
 	return producerstate.WithTrailer(snapshot, s.encode())
 }
 
-// checkSnapshot rejects a producer snapshot whose trailer names another partition or offset. A snapshot without a trailer is
-// rejected only if it refers to a batch at or past o.
+// checkSnapshot rejects a producer snapshot whose trailer names another partition or offset. A snapshot without a
+// trailer is rejected only if it refers to a batch at or past o.
 func (l *Log) checkSnapshot(data []byte, o cluster.Offset) error {
 	if s, ok := parseSnapshotTrailer(data); ok {
 		if !l.snapshotTrailerMatches(s, o) {
@@ -151,8 +153,8 @@ func OwnedBy(fs disk.FS, dir, identity string) (Ownership, error) {
 	return found, err
 }
 
-// VerifyMaxTimestamps verifies each segment's maximum timestamp, unless Open already did. Call it before deleting records based on the
-// timestamps that Segments returns.
+// VerifyMaxTimestamps verifies each segment's maximum timestamp, unless Open already did. Call it before deleting
+// records based on the timestamps that Segments returns.
 func (l *Log) VerifyMaxTimestamps() error {
 	return l.withCurrentSegments(func(s *segmentList) error {
 		for _, seg := range s.list {

@@ -11,14 +11,15 @@ import (
 // suffixCopyChunkBytes is how much CopySuffix writes at a time.
 const suffixCopyChunkBytes = 1 << 20
 
-// CopySuffix starts a Rewrite that keeps only the first segment's batches at or after from, which must be a batch boundary.
-// Installing the Rewrite removes the earlier records from the disk. CopySuffix returns ErrSourceChanged unless the segment is
-// sealed and flushed and from lies strictly inside it.
+// CopySuffix starts a Rewrite that keeps only the first segment's batches at or after from, which must be a batch
+// boundary. Installing the Rewrite removes the earlier records from the disk. CopySuffix returns ErrSourceChanged
+// unless the segment is sealed and flushed and from lies strictly inside it.
 func (l *Log) CopySuffix(from cluster.Offset) (*Rewrite, error) {
 	old := l.segments.Load().list[:1]
 	info := old[0].Info()
 	if !info.Sealed || from <= info.Base || from >= info.Next || !l.segmentsDurable(old) {
-		return nil, fmt.Errorf("%w: offset %d is not inside a first segment that is sealed and flushed", ErrSourceChanged, from)
+		return nil, fmt.Errorf("%w: offset %d is not inside a first segment that is sealed and flushed",
+			ErrSourceChanged, from)
 	}
 	out := PrefixRewrite{Rewrite: &Rewrite{log: l, first: from, next: info.Next, end: from, old: old}}
 	err := out.copyFrom(old[0])

@@ -64,7 +64,8 @@ func TestSuffixSurvivesAPowerLossAtEveryCall(t *testing.T) {
 			requireBatches(t, kept, readAll(t, l, from, 900))
 		}
 		for seed := range uint64(8) {
-			cfg.FS, cfg.RecoveryPoint = crash.Clone(rand.New(rand.NewPCG(seed, uint64(i)))), cluster.Offset(seed%2)*l.EndOffset()
+			cfg.FS, cfg.RecoveryPoint = crash.Clone(rand.New(rand.NewPCG(seed, uint64(i)))),
+				cluster.Offset(seed%2)*l.EndOffset()
 			again := openLog(t, cfg)
 			start, want := again.LocalStartOffset(), kept
 			starts[start]++

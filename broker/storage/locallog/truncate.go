@@ -12,10 +12,10 @@ import (
 	"strandline/internal/disk"
 )
 
-// TruncateTo durably removes the records at or above end, including all of a batch that straddles it. EndOffset is then the
-// end of the last remaining batch. If end is below the first local segment, it acts as Reset(end) and keeps the earlier
-// leader epochs. The caller must lower the persisted recovery point to end beforehand, and to EndOffset before the next
-// append. A leader must assign its epoch again.
+// TruncateTo durably removes the records at or above end, including all of a batch that straddles it. EndOffset is then
+// the end of the last remaining batch. If end is below the first local segment, it acts as Reset(end) and keeps the
+// earlier leader epochs. The caller must lower the persisted recovery point to end beforehand, and to EndOffset before
+// the next append. A leader must assign its epoch again.
 func (l *Log) TruncateTo(end cluster.Offset) error {
 	if err := l.checkUsable(); err != nil {
 		return err
@@ -68,7 +68,8 @@ func (l *Log) truncate(segs []*segment.Segment, i int, end cluster.Offset) error
 	if err := l.removeSegmentsNewestFirst(segs[i+1:], l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
 		return err
 	}
-	// Make the removals durable before truncating. If a removed segment reappeared after a power loss, recovery would keep it.
+	// Make the removals durable before truncating. If a removed segment reappeared after a power loss, recovery would
+	// keep it.
 	if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 		return err
 	}
@@ -95,8 +96,8 @@ func (l *Log) truncate(segs []*segment.Segment, i int, end cluster.Offset) error
 	return l.unlist(func(_ segmentFile, next cluster.Offset) bool { return next > active.Next() })
 }
 
-// truncateDerivedState durably truncates the producer snapshots and leader epochs to end, and makes end the log end offset.
-// end must be the end of the last batch, because a trailing offset gap would not survive a restart.
+// truncateDerivedState durably truncates the producer snapshots and leader epochs to end, and makes end the log end
+// offset. end must be the end of the last batch, because a trailing offset gap would not survive a restart.
 func (l *Log) truncateDerivedState(end cluster.Offset, removedSegments []*segment.Segment) error {
 	l.setEnd(end, end)
 	if err := l.dropSnapshots(func(at cluster.Offset) bool { return at > end }); err != nil {
@@ -121,8 +122,8 @@ func (l *Log) setEnd(end, flushed cluster.Offset) {
 	l.flushed.Store(min(l.flushed.Load(), int64(flushed)))
 }
 
-// removeSegmentsNewestFirst removes segments from newest to oldest, making each removal durable before the next, so that a
-// power loss leaves no gap in the log.
+// removeSegmentsNewestFirst removes segments from newest to oldest, making each removal durable before the next, so
+// that a power loss leaves no gap in the log.
 func (l *Log) removeSegmentsNewestFirst(segs []*segment.Segment, due time.Time) error {
 	for i := len(segs) - 1; i >= 0; i-- {
 		if i < len(segs)-1 {
@@ -137,9 +138,11 @@ func (l *Log) removeSegmentsNewestFirst(segs []*segment.Segment, due time.Time) 
 	return nil
 }
 
-// reopenActive opens a truncated segment for appends. The segment can no longer be checked against a stored summary, so the
-// caller says in txnIndexTrusted whether its transaction index was reliable before the truncation.
-func (l *Log) reopenActive(base cluster.Offset, before []*segment.Segment, txnIndexTrusted bool) (*segment.Segment, error) {
+// reopenActive opens a truncated segment for appends. The segment can no longer be checked against a stored summary, so
+// the caller says in txnIndexTrusted whether its transaction index was reliable before the truncation.
+func (l *Log) reopenActive(
+	base cluster.Offset, before []*segment.Segment, txnIndexTrusted bool,
+) (*segment.Segment, error) {
 	interval := l.settings.Load().IndexIntervalBytes
 	active, err := segment.OpenActive(l.location, base, interval)
 	if err != nil || !txnIndexTrusted {
@@ -193,7 +196,8 @@ func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *p
 		return err
 	}
 	l.setEnd(min(l.EndOffset(), start), 0)
-	if err := l.removeSegmentsNewestFirst(l.segments.Load().list, l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
+	if err := l.removeSegmentsNewestFirst(l.segments.Load().list,
+		l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
 		return err
 	}
 	if err := l.dropSnapshots(func(cluster.Offset) bool { return true }); err != nil {

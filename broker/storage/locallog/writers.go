@@ -18,12 +18,12 @@ const (
 	concurrentIdleFileClosesMax = 4
 )
 
-// Writers limits how many logs have their active segment open for writing. It syncs and closes the files of idle logs and,
-// near the limit, the files that have been open longest. The next append reopens the file (L12). While no append is waiting,
-// Writers also flushes the logs whose files it closed, so that shutdown has little left to sync.
+// Writers limits how many logs have their active segment open for writing. It syncs and closes the files of idle logs
+// and, near the limit, the files that have been open longest. The next append reopens the file (L12). While no append
+// is waiting, Writers also flushes the logs whose files it closed, so that shutdown has little left to sync.
 //
-// Waiting for an open-file slot cannot deadlock: appends wait only for syncs, and syncs need no slot. Give each disk its own
-// Writers, so that a hung disk does not delay the other disks.
+// Waiting for an open-file slot cannot deadlock: appends wait only for syncs, and syncs need no slot. Give each disk
+// its own Writers, so that a hung disk does not delay the other disks.
 type Writers struct {
 	limit func() int
 
@@ -52,8 +52,8 @@ func NewWriters(limit func() int) *Writers {
 	return w
 }
 
-// acquireSlot waits until l may open its file for writing. If a lack of space or descriptors prevents other logs from being
-// synced and closed, l may exceed the limit, because its append may be needed to free disk space.
+// acquireSlot waits until l may open its file for writing. If a lack of space or descriptors prevents other logs from
+// being synced and closed, l may exceed the limit, because its append may be needed to free disk space.
 func (w *Writers) acquireSlot(l *Log) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

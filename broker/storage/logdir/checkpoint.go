@@ -136,10 +136,10 @@ func (c *Checkpoint) All() map[Key]cluster.Offset {
 	return maps.Clone(c.offsets)
 }
 
-// Raise raises a replica's entry to the offset that read returns, and returns the change number to pass to Write. If read says
-// that the replica is no longer hosted, Raise records nothing and returns false, because a later partition of the same name
-// would inherit the entry. (A deleted replica stops being hosted before Drop or Keep is called.) read runs under the lock, so
-// an offset from before a truncation cannot undo Lower.
+// Raise raises a replica's entry to the offset that read returns, and returns the change number to pass to Write. If
+// read says that the replica is no longer hosted, Raise records nothing and returns false, because a later partition of
+// the same name would inherit the entry. (A deleted replica stops being hosted before Drop or Keep is called.) read
+// runs under the lock, so an offset from before a truncation cannot undo Lower.
 func (c *Checkpoint) Raise(k Key, read func() (o cluster.Offset, hosted bool)) (change uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

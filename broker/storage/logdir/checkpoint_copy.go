@@ -20,15 +20,15 @@ const CopySuffix = ".copy"
 // checkpointCopy is the content of a checkpoint's checksummed copy: a checksum line, a
 // line with the metadata index, and the checkpoint's text.
 type checkpointCopy struct {
-	// index is the metadata image's index when the copy was written. A broker rewrites its copies after each registration, so
-	// a copy older than the last registration is stale. That happens if the file was restored, if a version that writes no
-	// copies has run since, or if the broker was killed right after registering.
+	// index is the metadata image's index when the copy was written. A broker rewrites its copies after each
+	// registration, so a copy older than the last registration is stale. That happens if the file was restored, if a
+	// version that writes no copies has run since, or if the broker was killed right after registering.
 	index   uint64
 	offsets map[Key]cluster.Offset
 }
 
-// encode returns the contents of the copy. salt identifies the directory and checkpoint, so that a misplaced copy fails its
-// checksum.
+// encode returns the contents of the copy. salt identifies the directory and checkpoint, so that a misplaced copy fails
+// its checksum.
 func (c checkpointCopy) encode(salt string) []byte {
 	body := fmt.Sprintf("image_index: %d\n%s", c.index, encodeOffsets(c.offsets))
 	return fmt.Appendf(nil, "%s %08x\n%s", checksumKey, crc32.Checksum([]byte(salt+body), castagnoli), body)
@@ -46,14 +46,14 @@ func parseCheckpointCopy(data []byte, salt string) (c checkpointCopy, ok bool) {
 	return c, err == nil && bytes.Equal(c.encode(salt), data)
 }
 
-// confirms reports whether c, which may be nil, records the given offset for partition folder f. A copy that is older than the
-// folder confirms nothing, because its entry belongs to a deleted topic of the same name.
+// confirms reports whether c, which may be nil, records the given offset for partition folder f. A copy that is older
+// than the folder confirms nothing, because its entry belongs to a deleted topic of the same name.
 func (c *checkpointCopy) confirms(f Folder, offset cluster.Offset) bool {
 	return c != nil && f.Meta.Index <= c.index && c.offsets[f.Key] == offset
 }
 
-// loadCheckpointCopy reads a checkpoint's checksummed copy, and returns nil if it is missing or damaged. It also makes later writes of
-// the checkpoint write the copy first.
+// loadCheckpointCopy reads a checkpoint's checksummed copy, and returns nil if it is missing or damaged. It also makes
+// later writes of the checkpoint write the copy first.
 func (l Loader) loadCheckpointCopy(d *Dir, f *Checkpoint) (*checkpointCopy, error) {
 	name := path.Base(f.name) + CopySuffix
 	salt := d.ID.String() + name
@@ -76,8 +76,8 @@ func (l Loader) loadCheckpointCopy(d *Dir, f *Checkpoint) (*checkpointCopy, erro
 }
 
 // verifyCheckpoints corrects a directory's loaded checkpoints and clean-shutdown state using the checksummed copies. It
-// returns the copy of the log start checkpoint, or nil, and whether that copy is up to date and so confirms the log start
-// offsets.
+// returns the copy of the log start checkpoint, or nil, and whether that copy is up to date and so confirms the log
+// start offsets.
 func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, startsConfirmed bool, err error) {
 	starts, err = l.loadCheckpointCopy(d, &d.Starts)
 	if err != nil {
@@ -103,14 +103,15 @@ func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, startsConfirm
 		l.correctCheckpoint(&d.Recovery, capped)
 	}
 	if d.Clean && d.Epoch >= 0 && (d.Epoch < l.LastRun || (current(points) && uint64(d.Epoch) > points.index)) {
-		l.Logger.Warn("the clean-shutdown file is not from the last run and is ignored", "dir", d.Path, "broker_epoch", d.Epoch, "last_broker_epoch", l.LastRun)
+		l.Logger.Warn("the clean-shutdown file is not from the last run and is ignored",
+			"dir", d.Path, "broker_epoch", d.Epoch, "last_broker_epoch", l.LastRun)
 		d.Clean, d.Outdated = false, d.Epoch < l.LastRun
 	}
 	return starts, current(starts), nil
 }
 
-// raiseLogStarts returns d's log start offsets, each raised to its value in an outdated checkpoint copy. Partition folders
-// created after the copy was written keep their offset.
+// raiseLogStarts returns d's log start offsets, each raised to its value in an outdated checkpoint copy. Partition
+// folders created after the copy was written keep their offset.
 func (l Loader) raiseLogStarts(d *Dir, stale *checkpointCopy) map[Key]cluster.Offset {
 	starts := d.Starts.All()
 	for k, o := range stale.offsets {

@@ -18,7 +18,8 @@ import (
 type Config struct {
 	FS   disk.FS
 	Dirs []string // log.dirs
-	// MetadataDir is metadata.log.dir, which stores the list of known log directories. It must already exist and be locked.
+	// MetadataDir is metadata.log.dir, which stores the list of known log directories. It must already exist and be
+	// locked.
 	MetadataDir string
 	NodeID      cluster.BrokerID
 }
@@ -39,7 +40,8 @@ type Dirs struct {
 	closeErr  error
 }
 
-// Dir is one log directory. Apart from its checkpoints and lock-guarded state, it does not change once its logs are open.
+// Dir is one log directory. Apart from its checkpoints and lock-guarded state, it does not change once its logs are
+// open.
 type Dir struct {
 	Path string
 	ID   cluster.DirectoryID
@@ -65,9 +67,9 @@ type Dir struct {
 	syncer  dirSyncer
 }
 
-// Open locks every log directory and checks its meta.properties against the node id, the other directories and the list of
-// known directories. It creates a missing directory that was never used, and changes nothing else on disk. On failure it
-// releases all locks and returns an *Error.
+// Open locks every log directory and checks its meta.properties against the node id, the other directories and the list
+// of known directories. It creates a missing directory that was never used, and changes nothing else on disk. On
+// failure it releases all locks and returns an *Error.
 func Open(cfg Config) (*Dirs, error) {
 	d := &Dirs{cfg: cfg, format: metaprops.SingleNodeFormat}
 	known, err := readKnownDirs(cfg.FS, cfg.MetadataDir)
@@ -75,7 +77,10 @@ func Open(cfg Config) (*Dirs, error) {
 		refusal := &Error{Dir: cfg.MetadataDir, Reason: "the list of known log directories cannot be read", Cause: err}
 		if errors.Is(err, errBadKnownDirs) {
 			refusal.Remedy = "the next start writes it again: make sure that every log directory is mounted and in log.dirs, and run: rm " +
-				path.Join(cfg.MetadataDir, knownDirsName)
+				path.Join(
+					cfg.MetadataDir,
+					knownDirsName,
+				)
 		}
 		return nil, refusal
 	}
@@ -90,7 +95,9 @@ func Open(cfg Config) (*Dirs, error) {
 	}
 	for _, k := range known.Dirs {
 		id, err := cluster.ParseUUID(k.ID)
-		if err != nil || slices.ContainsFunc(d.Listed, func(one *Dir) bool { return one.Path == k.Path || one.ID == cluster.DirectoryID(id) }) {
+		if err != nil || slices.ContainsFunc(d.Listed, func(one *Dir) bool {
+			return one.Path == k.Path || one.ID == cluster.DirectoryID(id)
+		}) {
 			continue
 		}
 		one := &Dir{
@@ -144,7 +151,12 @@ func (d *Dirs) lock(name string) (io.Closer, error) {
 	lock, err := d.cfg.FS.Lock(path.Join(name, LockName))
 	switch {
 	case errors.Is(err, disk.ErrLocked):
-		return nil, &Error{Dir: name, Reason: "another process uses it", Cause: err, Remedy: "stop that process, or give this one other directories"}
+		return nil, &Error{
+			Dir:    name,
+			Reason: "another process uses it",
+			Cause:  err,
+			Remedy: "stop that process, or give this one other directories",
+		}
 	case err != nil:
 		return nil, &Error{Dir: name, Reason: "it cannot be locked", Cause: err}
 	}
@@ -166,7 +178,8 @@ func (d *Dirs) checkMetaProperties(dir *Dir, knownID string, known bool) error {
 	case errors.Is(err, os.ErrNotExist) && known:
 		if name := d.anyReplicaFolder(dir.Path); name != "" {
 			return &Error{
-				Dir: dir.Path, Reason: fmt.Sprintf("its %s is missing, though it holds replicas (%s)", MetaPropertiesName, name),
+				Dir:    dir.Path,
+				Reason: fmt.Sprintf("its %s is missing, though it holds replicas (%s)", MetaPropertiesName, name),
 				Remedy: d.lostMetaPropertiesAdvice(knownID),
 			}
 		}
@@ -180,7 +193,12 @@ func (d *Dirs) checkMetaProperties(dir *Dir, knownID string, known bool) error {
 	dir.Fresh = false
 	m, err := metaprops.Parse(data)
 	if err != nil {
-		return &Error{Dir: dir.Path, Reason: MetaPropertiesName + " cannot be understood", Cause: fmt.Errorf("%s: %w", MetaPropertiesName, err), Remedy: d.lostMetaPropertiesAdvice(knownID)}
+		return &Error{
+			Dir:    dir.Path,
+			Reason: MetaPropertiesName + " cannot be understood",
+			Cause:  fmt.Errorf("%s: %w", MetaPropertiesName, err),
+			Remedy: d.lostMetaPropertiesAdvice(knownID),
+		}
 	}
 	refuse := func(format string, args ...any) error {
 		return &Error{Dir: dir.Path, Reason: fmt.Sprintf(format, args...)}
@@ -192,13 +210,18 @@ func (d *Dirs) checkMetaProperties(dir *Dir, knownID string, known bool) error {
 			Remedy: d.lostMetaPropertiesAdvice(knownID),
 		}
 	case m.Format == 0:
-		return &Error{Dir: dir.Path, Reason: "it is a data directory of Apache Kafka", Remedy: "choose an empty directory for log.dirs"}
+		return &Error{
+			Dir:    dir.Path,
+			Reason: "it is a data directory of Apache Kafka",
+			Remedy: "choose an empty directory for log.dirs",
+		}
 	case m.Format > metaprops.NewestFormat:
 		return refuse("its format %d is newer than the %d of this program", m.Format, metaprops.NewestFormat)
 	case m.NodeID != d.cfg.NodeID:
 		return &Error{
 			Dir: dir.Path, Reason: fmt.Sprintf("it belongs to node.id %d, this is %d", m.NodeID, d.cfg.NodeID),
-			Remedy: fmt.Sprintf("set log.dirs to directories of this node's own, or set node.id=%d if this is that node", m.NodeID),
+			Remedy: fmt.Sprintf("set log.dirs to directories of this node's own, or set node.id=%d if this is that node",
+				m.NodeID),
 		}
 	case d.clusterID != "" && m.ClusterID != d.clusterID:
 		return refuse("it belongs to cluster.id %s, another log directory to %s", m.ClusterID, d.clusterID)
@@ -236,8 +259,16 @@ func (d *Dirs) lostMetaPropertiesAdvice(id string) string {
 	if clusterID == "" {
 		clusterID = "<cluster.id in " + path.Join(d.cfg.MetadataDir, MetaPropertiesName) + ">"
 	}
-	return fmt.Sprintf("restore %s from a copy, or write it again with the lines version=%s, node.id=%d, cluster.id=%s, directory.id=%s, %s=%d",
-		MetaPropertiesName, metaprops.Version, d.cfg.NodeID, clusterID, id, metaprops.FormatKey, d.format)
+	return fmt.Sprintf(
+		"restore %s from a copy, or write it again with the lines version=%s, node.id=%d, cluster.id=%s, directory.id=%s, %s=%d",
+		MetaPropertiesName,
+		metaprops.Version,
+		d.cfg.NodeID,
+		clusterID,
+		id,
+		metaprops.FormatKey,
+		d.format,
+	)
 }
 
 // checkNewDirEmpty refuses a new log directory that is not empty.
@@ -251,7 +282,11 @@ func (d *Dirs) checkNewDirEmpty(dir *Dir) error {
 		case LockName, "lost+found", MetaPropertiesName + ".tmp":
 			continue
 		}
-		return &Error{Dir: dir.Path, Reason: fmt.Sprintf("it has no %s but is not empty (%s)", MetaPropertiesName, name), Remedy: "choose an empty directory for log.dirs"}
+		return &Error{
+			Dir:    dir.Path,
+			Reason: fmt.Sprintf("it has no %s but is not empty (%s)", MetaPropertiesName, name),
+			Remedy: "choose an empty directory for log.dirs",
+		}
 	}
 	return nil
 }
@@ -268,8 +303,8 @@ func (d *Dirs) IDs() []cluster.DirectoryID {
 	return ids
 }
 
-// PreviousEpoch returns the broker epoch of the last shutdown if every directory in use was shut down cleanly. Otherwise it
-// returns NoBrokerEpoch.
+// PreviousEpoch returns the broker epoch of the last shutdown if every directory in use was shut down cleanly.
+// Otherwise it returns NoBrokerEpoch.
 func (d *Dirs) PreviousEpoch() cluster.BrokerEpoch {
 	epoch := cluster.NoBrokerEpoch
 	for _, one := range d.Listed {
@@ -291,7 +326,10 @@ func (d *Dirs) Init(clusterID string) error {
 	d.formatMu.Lock()
 	defer d.formatMu.Unlock()
 	if d.clusterID != "" && d.clusterID != clusterID {
-		return &Error{Dir: d.Listed[0].Path, Reason: fmt.Sprintf("it belongs to cluster.id %s, this node to %s", d.clusterID, clusterID)}
+		return &Error{
+			Dir:    d.Listed[0].Path,
+			Reason: fmt.Sprintf("it belongs to cluster.id %s, this node to %s", d.clusterID, clusterID),
+		}
 	}
 	for _, one := range d.Listed {
 		if one.ID.IsZero() {

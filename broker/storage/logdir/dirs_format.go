@@ -14,8 +14,8 @@ func (d *Dirs) Clustered() bool {
 	return d.format >= metaprops.ClusterFormat
 }
 
-// MarkClustered durably raises every directory's format version, so that releases without replication refuse to open it.
-// Init gives new directories the same version.
+// MarkClustered durably raises every directory's format version, so that releases without replication refuse to open
+// it. Init gives new directories the same version.
 func (d *Dirs) MarkClustered() error {
 	d.formatMu.Lock()
 	defer d.formatMu.Unlock()

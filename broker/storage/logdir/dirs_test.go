@@ -84,13 +84,36 @@ func TestRefusedDirectories(t *testing.T) {
 		dirs    []string
 		want    string
 	}{
-		{"kafka", write("/new/meta.properties", "version=1\nnode.id=1\ncluster.id=x\n"), []string{"/new"}, "data directory of Apache Kafka"},
+		{
+			"kafka", write("/new/meta.properties", "version=1\nnode.id=1\ncluster.id=x\n"),
+			[]string{"/new"},
+			"data directory of Apache Kafka",
+		},
 		{"empty name", write("/new/meta.properties", ""), []string{"/new"}, "meta.properties is empty or damaged"},
-		{"name without ids", write("/new/meta.properties", "#\nversion=1\n"), []string{"/new"}, "meta.properties is empty or damaged"},
-		{"empty name of a known one", write(twoDirs[1]+"/meta.properties", ""), twoDirs, "meta.properties is empty or damaged"},
-		{"another node", write("/new/meta.properties", fmt.Sprintf(ours, 2, clusterID, id, 1)), []string{"/new"}, "belongs to node.id 2, this is 1 (set log.dirs"},
-		{"another cluster", write("/new/meta.properties", fmt.Sprintf(ours, 1, "other", id, 1)), []string{twoDirs[0], "/new"}, "belongs to cluster.id other"},
-		{"newer format", write("/new/meta.properties", fmt.Sprintf(ours, 1, clusterID, id, 3)), []string{"/new"}, "is newer than"},
+		{
+			"name without ids", write("/new/meta.properties", "#\nversion=1\n"),
+			[]string{"/new"},
+			"meta.properties is empty or damaged",
+		},
+		{
+			"empty name of a known one",
+			write(twoDirs[1]+"/meta.properties", ""), twoDirs, "meta.properties is empty or damaged",
+		},
+		{
+			"another node", write("/new/meta.properties", fmt.Sprintf(ours, 2, clusterID, id, 1)),
+			[]string{"/new"},
+			"belongs to node.id 2, this is 1 (set log.dirs",
+		},
+		{
+			"another cluster", write("/new/meta.properties", fmt.Sprintf(ours, 1, "other", id, 1)),
+			[]string{twoDirs[0], "/new"},
+			"belongs to cluster.id other",
+		},
+		{
+			"newer format", write("/new/meta.properties", fmt.Sprintf(ours, 1, clusterID, id, 3)),
+			[]string{"/new"},
+			"is newer than",
+		},
 		{"garbage", write("/new/meta.properties", "what"), []string{"/new"}, "cannot be understood"},
 		{"foreign", write("/new/holiday.jpg", "x"), []string{"/new"}, "is not empty (holiday.jpg)"},
 		{"listed twice", nil, []string{twoDirs[0], twoDirs[0] + "/"}, "listed twice"},
@@ -98,7 +121,10 @@ func TestRefusedDirectories(t *testing.T) {
 			require.NoError(t, fs.RemoveAll(twoDirs[0]))
 			require.NoError(t, fs.MkdirAll(twoDirs[0]))
 		}, twoDirs, "now empty or missing"},
-		{"missing", func(t *testing.T, fs *disktest.Crash) { require.NoError(t, fs.RemoveAll(twoDirs[0])) }, twoDirs, "now empty or missing"},
+		{
+			"missing", func(t *testing.T, fs *disktest.Crash) { require.NoError(t, fs.RemoveAll(twoDirs[0])) }, twoDirs,
+			"now empty or missing",
+		},
 		{"mixed up", func(t *testing.T, fs *disktest.Crash) {
 			require.NoError(t, fs.Rename(twoDirs[0], "/tmp-dir"))
 			require.NoError(t, fs.Rename(twoDirs[1], twoDirs[0]))
@@ -138,9 +164,17 @@ func TestLostDirectoryName(t *testing.T) {
 		damage func(fs disk.FS, name string) error
 		want   string
 	}{
-		"missing": {func(fs disk.FS, name string) error { return fs.Remove(name) }, "meta.properties is missing, though it holds replicas (t-0)"},
-		"garbled": {func(fs disk.FS, name string) error { return disk.WriteFileAtomic(fs, name, []byte("garbage")) }, "cannot be understood"},
-		"empty":   {func(fs disk.FS, name string) error { return disk.WriteFileAtomic(fs, name, nil) }, "is empty or damaged"},
+		"missing": {
+			func(fs disk.FS, name string) error { return fs.Remove(name) },
+			"meta.properties is missing, though it holds replicas (t-0)",
+		},
+		"garbled": {
+			func(fs disk.FS, name string) error { return disk.WriteFileAtomic(fs, name, []byte("garbage")) },
+			"cannot be understood",
+		},
+		"empty": {
+			func(fs disk.FS, name string) error { return disk.WriteFileAtomic(fs, name, nil) }, "is empty or damaged",
+		},
 	} {
 		for i, dir := range twoDirs { // the cluster id is known from the first one, or not
 			t.Run(how+path.Base(dir), func(t *testing.T) {
@@ -257,7 +291,12 @@ func FuzzCheckpoint(f *testing.F) {
 }
 
 func TestFolderNames(t *testing.T) {
-	for name, want := range map[string]Key{"t-0": {"t", 0}, "a-b-12": {"a-b", 12}, "x.y_z-3": {"x.y_z", 3}, "t--1": {"t-", 1}} {
+	for name, want := range map[string]Key{
+		"t-0":     {"t", 0},
+		"a-b-12":  {"a-b", 12},
+		"x.y_z-3": {"x.y_z", 3},
+		"t--1":    {"t-", 1},
+	} {
 		k, ok := ParseKey(name)
 		require.True(t, ok, name)
 		require.Equal(t, want, k)
@@ -291,7 +330,8 @@ func TestTornPartitionMetadata(t *testing.T) {
 	whole := PartitionMeta{Topic: cluster.NewTopicID(), Index: 42, Moves: 1}.Encode()
 	for n := range whole {
 		require.True(t, isPartlyWrittenMetadata(whole[:n]), "%q", whole[:n])
-		require.True(t, isPartlyWrittenMetadata(append(bytes.Clone(whole[:n]), make([]byte, len(whole)-n)...)), "%q", whole[:n])
+		require.True(t, isPartlyWrittenMetadata(append(bytes.Clone(whole[:n]), make([]byte, len(whole)-n)...)),
+			"%q", whole[:n])
 	}
 	for _, damaged := range []string{string(whole), "garbage", "#"} {
 		require.False(t, isPartlyWrittenMetadata([]byte(damaged)), "%q", damaged)

@@ -47,17 +47,18 @@ func SuffixedFolderName(k Key, suffix string) string {
 	return k.Topic[:min(len(k.Topic), fileNameBytesMax-len(tail))] + tail
 }
 
-// PartitionMeta is the content of partition.metadata: Kafka's two lines, followed by lines that Kafka ignores. Index is the
-// metadata index at which the folder was created, so a topic that is missing from a later image must have been deleted. Moves
-// counts the replica's moves between log directories; if a replica has two folders, the higher count marks the complete
-// folder. An optional CRC-32C ends the file, so that corruption cannot make the topic look deleted.
+// PartitionMeta is the content of partition.metadata: Kafka's two lines, followed by lines that Kafka ignores. Index is
+// the metadata index at which the folder was created, so a topic that is missing from a later image must have been
+// deleted. Moves counts the replica's moves between log directories; if a replica has two folders, the higher count
+// marks the complete folder. An optional CRC-32C ends the file, so that corruption cannot make the topic look deleted.
 type PartitionMeta struct {
 	Topic cluster.TopicID
 	Index uint64
 	Moves uint64
 }
 
-// MetadataIndexUnknown is PartitionMeta.Index if partition.metadata has no metadata index. It is greater than every real index.
+// MetadataIndexUnknown is PartitionMeta.Index if partition.metadata has no metadata index. It is greater than every
+// real index.
 const MetadataIndexUnknown = 1<<64 - 1
 
 // Encode returns the text of the file.
@@ -265,8 +266,8 @@ func (d *dirSyncer) sync(fs disk.FS, dir string) error {
 	return nil
 }
 
-// RenameWithSuffix durably renames a folder with the given suffix, so that it is no longer loaded as a replica. It returns the new
-// path.
+// RenameWithSuffix durably renames a folder with the given suffix, so that it is no longer loaded as a replica. It
+// returns the new path.
 func RenameWithSuffix(fs disk.FS, f Folder, suffix string) (string, error) {
 	aside := path.Join(f.in.Path, SuffixedFolderName(f.Key, suffix))
 	if err := fs.Rename(f.Path(), aside); err != nil {
@@ -277,8 +278,8 @@ func RenameWithSuffix(fs disk.FS, f Folder, suffix string) (string, error) {
 
 var futureFolderPattern = regexp.MustCompile(`-(\d+)\.[0-9a-f]{32}` + FutureSuffix + `$`)
 
-// ReadFutureFolder reports whether name is a "-future" folder, the destination of a replica's move between log directories. tp
-// is zero if the folder's partition.metadata cannot be read.
+// ReadFutureFolder reports whether name is a "-future" folder, the destination of a replica's move between log
+// directories. tp is zero if the folder's partition.metadata cannot be read.
 func ReadFutureFolder(fs disk.FS, name string) (tp cluster.TopicPartition, ok bool) {
 	found := futureFolderPattern.FindStringSubmatch(name)
 	if found == nil {
@@ -299,8 +300,8 @@ func (f Folder) BadPartitionMeta(cause error) error {
 	return &segment.CorruptError{File: path.Join(f.Path(), PartitionMetadataName), Cause: cause}
 }
 
-// NeverSynced reports whether a folder appears never to have been synced: its log has neither a recovery point nor a second
-// segment.
+// NeverSynced reports whether a folder appears never to have been synced: its log has neither a recovery point nor a
+// second segment.
 func (f Folder) NeverSynced(fs disk.FS) bool {
 	if _, had := f.in.HadRecords(f.Key); had || f.in.Clean || f.in.recoveryLost {
 		return false

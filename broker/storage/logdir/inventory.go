@@ -38,8 +38,8 @@ func (f FoundFolder) SegmentBaseOffsets(fs disk.FS) ([]cluster.Offset, error) {
 	return bases, err
 }
 
-// Inventory lists the contents of the directories without changing them. It skips unreadable entries, which are reported
-// later when the replicas are opened.
+// Inventory lists the contents of the directories without changing them. It skips unreadable entries, which are
+// reported later when the replicas are opened.
 func (d *Dirs) Inventory() Inventory {
 	s := Inventory{StopEpoch: cluster.NoBrokerEpoch, Folders: map[cluster.TopicPartition]FoundFolder{}}
 	moves := map[cluster.TopicPartition]uint64{}
@@ -91,8 +91,9 @@ func (d *Dir) readableFolders(fs disk.FS) []Folder {
 	return folders
 }
 
-// CapMetadataIndexes adapts the directories to repaired cluster metadata, which must list every topic that is to be kept. It
-// caps the metadata index in each partition.metadata at index, and the broker epoch in each clean-shutdown file at epoch.
+// CapMetadataIndexes adapts the directories to repaired cluster metadata, which must list every topic that is to be
+// kept. It caps the metadata index in each partition.metadata at index, and the broker epoch in each clean-shutdown
+// file at epoch.
 func (d *Dirs) CapMetadataIndexes(index uint64, epoch cluster.BrokerEpoch) error {
 	for _, one := range d.Listed {
 		for _, f := range one.readableFolders(d.cfg.FS) {
@@ -100,7 +101,8 @@ func (d *Dirs) CapMetadataIndexes(index uint64, epoch cluster.BrokerEpoch) error
 				continue
 			}
 			f.Meta.Index = index
-			if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(f.Path(), PartitionMetadataName), f.Meta.Encode()); err != nil {
+			if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(f.Path(), PartitionMetadataName),
+				f.Meta.Encode()); err != nil {
 				return &Error{Dir: f.Path(), Reason: PartitionMetadataName + " cannot be written", Cause: err}
 			}
 		}

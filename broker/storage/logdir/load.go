@@ -14,8 +14,8 @@ import (
 type Loader struct {
 	FS     disk.FS
 	Logger *slog.Logger
-	// Index returns the index of the current metadata image. It is also called whenever a checkpoint's checksummed copy is
-	// written.
+	// Index returns the index of the current metadata image. It is also called whenever a checkpoint's checksummed copy
+	// is written.
 	Index func() uint64
 	// LastRun is the epoch of the broker's last registration, or NoBrokerEpoch.
 	LastRun cluster.BrokerEpoch
@@ -23,11 +23,16 @@ type Loader struct {
 	StartsByCheckpoint func(cluster.TopicPartition) bool
 }
 
-// Load reads and verifies a directory's checkpoints. It writes nothing. Later writes of the checkpoints go through dirFS.
+// Load reads and verifies a directory's checkpoints. It writes nothing. Later writes of the checkpoints go through
+// dirFS.
 func (l Loader) Load(d *Dir, dirFS disk.FS) error {
 	var startsLost error
 	d.recoveryLost = false
-	for file, name := range map[*Checkpoint]string{&d.Starts: LogStartCheckpointName, &d.Recovery: RecoveryCheckpointName, &d.Marks: ReplicationCheckpointName} {
+	for file, name := range map[*Checkpoint]string{
+		&d.Starts:   LogStartCheckpointName,
+		&d.Recovery: RecoveryCheckpointName,
+		&d.Marks:    ReplicationCheckpointName,
+	} {
 		malformed, err := file.load(dirFS, path.Join(d.Path, name))
 		if err != nil {
 			return &Error{Dir: d.Path, Reason: name + " cannot be read", Cause: err}
@@ -54,14 +59,15 @@ func (l Loader) Load(d *Dir, dirFS disk.FS) error {
 }
 
 // wroteCheckpoints reports whether an earlier run must have written the log start checkpoint. That is so after a clean
-// shutdown, or if the recovery point and high watermark checkpoints have entries, since all three are written at about the
-// same time.
+// shutdown, or if the recovery point and high watermark checkpoints have entries, since all three are written at about
+// the same time.
 func (d *Dir) wroteCheckpoints() bool {
 	recovery, marks := len(d.Recovery.All()), len(d.Marks.All())
 	return d.Clean || (recovery > 0 && marks > 0)
 }
 
-// HadRecords returns a replica's checkpointed recovery point, and reports whether it shows that the replica had records.
+// HadRecords returns a replica's checkpointed recovery point, and reports whether it shows that the replica had
+// records.
 func (d *Dir) HadRecords(k Key) (recoveryPoint cluster.Offset, ok bool) {
 	recoveryPoint, ok = d.Recovery.Get(k)
 	return recoveryPoint, ok && recoveryPoint > 0

@@ -10,15 +10,18 @@ import (
 	"strandline/internal/cluster"
 )
 
-// checkLogStarts validates a log start checkpoint that has no up-to-date checksummed copy. loadErr is the error from loading
-// it, if any. It fails startup if continuing would serve deleted records or discard a whole log.
+// checkLogStarts validates a log start checkpoint that has no up-to-date checksummed copy. loadErr is the error from
+// loading it, if any. It fails startup if continuing would serve deleted records or discard a whole log.
 //
-// A log start offset past the log's end is not always corruption. A follower, or a leader on a full disk, checkpoints that
-// offset before syncing its records, which a power loss can then remove. The offset is accepted if the stale copy confirms it.
+// A log start offset past the log's end is not always corruption. A follower, or a leader on a full disk, checkpoints
+// that offset before syncing its records, which a power loss can then remove. The offset is accepted if the stale copy
+// confirms it.
 func (l Loader) checkLogStarts(d *Dir, stale *checkpointCopy, loadErr error) error {
 	if errors.Is(loadErr, errMissingCheckpoint) && !d.Clean {
 		// Only warn, because the process may have been killed before it first wrote this file.
-		l.Logger.Warn("log start offsets are missing; if the file was removed, repeat DeleteRecords for topics without a remote tier", "dir", d.Path, "file", LogStartCheckpointName)
+		l.Logger.Warn(
+			"log start offsets are missing; if the file was removed, repeat DeleteRecords for topics without a remote tier",
+			"dir", d.Path, "file", LogStartCheckpointName)
 		return nil
 	}
 	for _, f := range d.readableFolders(l.FS) {
@@ -28,14 +31,19 @@ func (l Loader) checkLogStarts(d *Dir, stale *checkpointCopy, loadErr error) err
 		if loadErr != nil {
 			return &Error{
 				Dir: d.Path, Cause: loadErr,
-				Reason: LogStartCheckpointName + " is unusable and has no current copy, so deleted records could be served again",
-				Remedy: fmt.Sprintf(`restore the file; or start each log at its first segment with: printf '0\n0\n' > %s and then repeat DeleteRecords`, d.Starts.name),
+				Reason: LogStartCheckpointName +
+					" is unusable and has no current copy, so deleted records could be served again",
+				Remedy: fmt.Sprintf(
+					`restore the file; or start each log at its first segment with: printf '0\n0\n' > %s and then repeat DeleteRecords`,
+					d.Starts.name,
+				),
 			}
 		}
 		if start, _ := d.Starts.Get(f.Key); !stale.confirms(f, start) && l.logEndsBelow(f, start) {
 			return &Error{
-				Dir:    d.Path,
-				Reason: fmt.Sprintf("%s starts %s at offset %d, past the end of its log, which would delete all its records", LogStartCheckpointName, f.Key, start),
+				Dir: d.Path,
+				Reason: fmt.Sprintf("%s starts %s at offset %d, past the end of its log, which would delete all its records",
+					LogStartCheckpointName, f.Key, start),
 				Remedy: fmt.Sprintf("correct the offset in that file; if it is right, remove the .log files in %s", f.Path()),
 			}
 		}
@@ -43,8 +51,9 @@ func (l Loader) checkLogStarts(d *Dir, stale *checkpointCopy, loadErr error) err
 	return nil
 }
 
-// logEndsBelow reports whether an unopened log ends below the offset. It reads the last segment only if no other file shows
-// that the log got that far. It returns false if the segment cannot be opened; opening the log reports that error later.
+// logEndsBelow reports whether an unopened log ends below the offset. It reads the last segment only if no other file
+// shows that the log got that far. It returns false if the segment cannot be opened; opening the log reports that error
+// later.
 func (l Loader) logEndsBelow(f Folder, offset cluster.Offset) bool {
 	point, _ := f.in.Recovery.Get(f.Key)
 	mark, _ := f.in.Marks.Get(f.Key)

@@ -30,7 +30,8 @@ type cleanShutdownFile struct {
 	BrokerEpoch cluster.BrokerEpoch `json:"brokerEpoch"`
 }
 
-// readCleanShutdownFile returns the broker epoch in dir's clean-shutdown file, or false if the file is missing or malformed.
+// readCleanShutdownFile returns the broker epoch in dir's clean-shutdown file, or false if the file is missing or
+// malformed.
 func readCleanShutdownFile(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
 	data, err := disk.ReadFile(fs, path.Join(dir, CleanShutdownName))
 	if errors.Is(err, os.ErrNotExist) {
@@ -55,8 +56,8 @@ func WriteCleanStop(fs disk.FS, dir string, epoch cluster.BrokerEpoch) error {
 	return disk.WriteFileAtomic(fs, path.Join(dir, CleanShutdownName), data)
 }
 
-// knownDirs lists the log directories that the node has used. It is stored in metadata.log.dir, so that a directory whose disk
-// is not mounted is never mistaken for a new, empty directory.
+// knownDirs lists the log directories that the node has used. It is stored in metadata.log.dir, so that a directory
+// whose disk is not mounted is never mistaken for a new, empty directory.
 type knownDirs struct {
 	Version int        `json:"version"`
 	Dirs    []knownDir `json:"dirs"`

@@ -11,8 +11,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// RecentBatchesPerProducer is how many recent batches are kept per producer to detect duplicates: as many as an idempotent producer may
-// have in flight.
+// RecentBatchesPerProducer is how many recent batches are kept per producer to detect duplicates: as many as an
+// idempotent producer may have in flight.
 const RecentBatchesPerProducer = 5
 
 // Default limits.
@@ -42,8 +42,8 @@ type Config struct {
 	// Expiration is how long a producer may write nothing before it is
 	// forgotten (producer.id.expiration.ms); 0 means DefaultExpiration.
 	Expiration time.Duration
-	// ProducersMax is the maximum number of tracked producers. Beyond it, the longest-idle producer is evicted. Producers with
-	// open transactions are never evicted, even if that exceeds the limit. 0 means DefaultProducersMax.
+	// ProducersMax is the maximum number of tracked producers. Beyond it, the longest-idle producer is evicted. Producers
+	// with open transactions are never evicted, even if that exceeds the limit. 0 means DefaultProducersMax.
 	ProducersMax int
 }
 
@@ -126,9 +126,9 @@ func New(c Config) *Manager {
 	return &Manager{config: c.withDefaults(), producers: map[cluster.ProducerID]*producer{}}
 }
 
-// Check validates a client's batch or a coordinator's transaction marker against the producer's epoch, sequence numbers and
-// open transaction, and detects duplicates (S1, S2). It changes no state (S4) and ignores the batch's offsets. A batch without
-// a producer id always passes.
+// Check validates a client's batch or a coordinator's transaction marker against the producer's epoch, sequence numbers
+// and open transaction, and detects duplicates (S1, S2). It changes no state (S4) and ignores the batch's offsets. A
+// batch without a producer id always passes.
 func (m *Manager) Check(b recordbatch.Batch) (CheckResult, error) {
 	if !b.HasProducerID() {
 		return CheckResult{}, nil
@@ -141,7 +141,12 @@ func (m *Manager) Check(b recordbatch.Batch) (CheckResult, error) {
 		return CheckResult{}, nil
 	}
 	if dup, ok := p.findDuplicate(b); ok {
-		return CheckResult{Duplicate: true, BaseOffset: dup.firstOffset(), LastOffset: dup.lastOffset, Timestamp: dup.timestamp}, nil
+		return CheckResult{
+			Duplicate:  true,
+			BaseOffset: dup.firstOffset(),
+			LastOffset: dup.lastOffset,
+			Timestamp:  dup.timestamp,
+		}, nil
 	}
 	if err := p.checkEpoch(b); err != nil {
 		return CheckResult{}, err
@@ -152,8 +157,9 @@ func (m *Manager) Check(b recordbatch.Batch) (CheckResult, error) {
 	return CheckResult{}, p.checkTxn(b)
 }
 
-// CheckFromCoordinator validates a data batch that a coordinator wrote on behalf of a producer, such as offsets committed in a
-// transaction. These batches have no sequence numbers, so only the epoch and transaction state are checked.
+// CheckFromCoordinator validates a data batch that a coordinator wrote on behalf of a producer, such as offsets
+// committed in a transaction. These batches have no sequence numbers, so only the epoch and transaction state are
+// checked.
 func (m *Manager) CheckFromCoordinator(b recordbatch.Batch) error {
 	if !b.HasProducerID() {
 		return nil
@@ -180,14 +186,15 @@ func (m *Manager) checkMarker(p *producer, b recordbatch.Batch) error {
 		return err
 	}
 	if marker.CoordinatorEpoch < p.coordinatorEpoch {
-		return fmt.Errorf("%w: producer %d: %d, current %d", ErrCoordinatorFenced, p.id, marker.CoordinatorEpoch, p.coordinatorEpoch)
+		return fmt.Errorf("%w: producer %d: %d, current %d",
+			ErrCoordinatorFenced, p.id, marker.CoordinatorEpoch, p.coordinatorEpoch)
 	}
 	return nil
 }
 
-// Update applies an appended batch to the producer state, and returns the transaction that the batch ended, if any. It does
-// not validate, because the leader already accepted the batch. An error means that a transaction marker cannot be decoded; the
-// state is then unchanged.
+// Update applies an appended batch to the producer state, and returns the transaction that the batch ended, if any. It
+// does not validate, because the leader already accepted the batch. An error means that a transaction marker cannot be
+// decoded; the state is then unchanged.
 func (m *Manager) Update(b recordbatch.Batch, now time.Time) (EndedTxn, bool, error) {
 	if !b.HasProducerID() {
 		return EndedTxn{}, false, nil
@@ -221,7 +228,12 @@ func (m *Manager) applyTxnMarker(b recordbatch.Batch, now time.Time) (EndedTxn, 
 	var ended EndedTxn
 	had := p.txnFirst != cluster.NoOffset
 	if had {
-		ended = EndedTxn{ProducerID: p.id, First: p.txnFirst, Last: b.BaseOffset(), Aborted: marker.Type == recordbatch.ControlAbort}
+		ended = EndedTxn{
+			ProducerID: p.id,
+			First:      p.txnFirst,
+			Last:       b.BaseOffset(),
+			Aborted:    marker.Type == recordbatch.ControlAbort,
+		}
 		ended.LastStableOffset = m.stableOffsetExcluding(p.id, ended.Last+1)
 		m.closeTxn(ended)
 	}
@@ -270,8 +282,8 @@ func (m *Manager) SetExpiration(d time.Duration) {
 	m.config = m.config.withDefaults()
 }
 
-// Expire removes the producers that have been idle for Config.Expiration and have no open transaction (S3), and returns their
-// number. Idle time is measured by the broker's clock, not by record timestamps.
+// Expire removes the producers that have been idle for Config.Expiration and have no open transaction (S3), and returns
+// their number. Idle time is measured by the broker's clock, not by record timestamps.
 func (m *Manager) Expire(now time.Time) int {
 	count := 0
 	for p := m.idle.oldest; p != nil; {

@@ -115,7 +115,8 @@ func (p *producer) checkSequence(b recordbatch.Batch) error {
 	first := b.BaseSequence()
 	if b.ProducerEpoch() != p.epoch {
 		if first != 0 {
-			return fmt.Errorf("%w: producer %d begins epoch %d at sequence %d", ErrOutOfOrderSequence, p.id, b.ProducerEpoch(), first)
+			return fmt.Errorf("%w: producer %d begins epoch %d at sequence %d",
+				ErrOutOfOrderSequence, p.id, b.ProducerEpoch(), first)
 		}
 		return nil
 	}

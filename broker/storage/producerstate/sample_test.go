@@ -26,7 +26,9 @@ func newLog(t require.TestingT, c producerstate.Config) *log {
 }
 
 // batch builds a batch as a client would.
-func batch(id cluster.ProducerID, epoch cluster.ProducerEpoch, sequence int32, count int, transactional bool) recordbatch.Batch {
+func batch(
+	id cluster.ProducerID, epoch cluster.ProducerEpoch, sequence int32, count int, transactional bool,
+) recordbatch.Batch {
 	b := recordbatch.NewBuilder(recordbatch.Options{
 		Producer:      &recordbatch.Producer{ID: id, Epoch: epoch, BaseSequence: sequence},
 		Transactional: transactional,
@@ -37,7 +39,9 @@ func batch(id cluster.ProducerID, epoch cluster.ProducerEpoch, sequence int32, c
 	return b.Build()
 }
 
-func marker(id cluster.ProducerID, epoch cluster.ProducerEpoch, coordinator int32, kind recordbatch.ControlType) recordbatch.Batch {
+func marker(
+	id cluster.ProducerID, epoch cluster.ProducerEpoch, coordinator int32, kind recordbatch.ControlType,
+) recordbatch.Batch {
 	return recordbatch.NewMarkerBatch(recordbatch.Options{Producer: &recordbatch.Producer{ID: id, Epoch: epoch}},
 		start.UnixMilli(), recordbatch.Marker{Type: kind, CoordinatorEpoch: coordinator})
 }
@@ -74,7 +78,9 @@ func (l *log) refuses(want error, id cluster.ProducerID, epoch cluster.ProducerE
 	require.Equal(l.t, before, l.m.Entries(), "S4")
 }
 
-func (l *log) duplicate(base cluster.Offset, id cluster.ProducerID, epoch cluster.ProducerEpoch, sequence int32, count int) {
+func (l *log) duplicate(
+	base cluster.Offset, id cluster.ProducerID, epoch cluster.ProducerEpoch, sequence int32, count int,
+) {
 	b := batch(id, epoch, sequence, count, false)
 	v, err := l.append(b)
 	require.NoError(l.t, err)

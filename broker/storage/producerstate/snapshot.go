@@ -66,7 +66,8 @@ func (m *Manager) Snapshot() []byte {
 	return out
 }
 
-// WithTrailer returns a copy of snapshot with trailer appended and the checksum updated. Load and Kafka ignore the trailer.
+// WithTrailer returns a copy of snapshot with trailer appended and the checksum updated. Load and Kafka ignore the
+// trailer.
 func WithTrailer(snapshot, trailer []byte) []byte {
 	out := slices.Concat(snapshot, trailer)
 	binary.BigEndian.PutUint32(out[posSnapshotCRC:], crc32.Checksum(out[posSnapshotEntries:], castagnoli))
@@ -89,8 +90,8 @@ func appendEntry(out []byte, p *producer) []byte {
 	return be.AppendUint64(out, uint64(p.txnFirst))
 }
 
-// appendEarlierBatches appends each producer's recent batches except the last, which its main snapshot entry holds. It appends
-// nothing if no producer has more than one batch.
+// appendEarlierBatches appends each producer's recent batches except the last, which its main snapshot entry holds. It
+// appends nothing if no producer has more than one batch.
 func appendEarlierBatches(out []byte, producers []*producer) []byte {
 	be := binary.BigEndian
 	start := len(out)
@@ -120,8 +121,8 @@ func appendEarlierBatches(out []byte, producers []*producer) []byte {
 	return out
 }
 
-// Load replaces the state with that of a snapshot, which Kafka may have written. The producers' idle time starts at now. On
-// error the manager is unchanged.
+// Load replaces the state with that of a snapshot, which Kafka may have written. The producers' idle time starts at
+// now. On error the manager is unchanged.
 func (m *Manager) Load(data []byte, now time.Time) error {
 	loaded := New(m.config)
 	r := &snapshotReader{data: data}

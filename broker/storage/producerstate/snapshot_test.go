@@ -21,16 +21,30 @@ func TestReadsAndWritesKafkasSnapshot(t *testing.T) {
 	m := producerstate.New(producerstate.Config{})
 	require.NoError(t, m.Load(data, start))
 	require.Equal(t, []producerstate.Entry{
-		{ProducerID: 1, ProducerEpoch: 0, CoordinatorEpoch: -1, LastSequence: 9, LastOffset: 109, LastTimestamp: 1700000000001, CurrentTxnFirst: -1},
-		{ProducerID: 2, ProducerEpoch: 5, CoordinatorEpoch: 7, LastSequence: 3, LastOffset: 124, LastTimestamp: 1700000000002, CurrentTxnFirst: 120},
-		{ProducerID: 3, ProducerEpoch: 1, CoordinatorEpoch: 2, LastSequence: -1, LastOffset: -1, LastTimestamp: 1700000000003, CurrentTxnFirst: -1},
+		{
+			ProducerID: 1, ProducerEpoch: 0, CoordinatorEpoch: -1, LastSequence: 9, LastOffset: 109,
+			LastTimestamp: 1700000000001, CurrentTxnFirst: -1,
+		},
+		{
+			ProducerID: 2, ProducerEpoch: 5, CoordinatorEpoch: 7, LastSequence: 3, LastOffset: 124,
+			LastTimestamp: 1700000000002, CurrentTxnFirst: 120,
+		},
+		{
+			ProducerID: 3, ProducerEpoch: 1, CoordinatorEpoch: 2, LastSequence: -1, LastOffset: -1,
+			LastTimestamp: 1700000000003, CurrentTxnFirst: -1,
+		},
 	}, m.Entries())
 	require.Equal(t, data, m.Snapshot(), "byte for byte")
 	require.EqualValues(t, 120, stableAt(m, 130))
 
 	v, err := m.Check(batch(2, 5, 2147483647, 5, true)) // wrapped within the batch
 	require.NoError(t, err)
-	require.Equal(t, producerstate.CheckResult{Duplicate: true, BaseOffset: 120, LastOffset: 124, Timestamp: 1700000000002}, v)
+	require.Equal(t, producerstate.CheckResult{
+		Duplicate:  true,
+		BaseOffset: 120,
+		LastOffset: 124,
+		Timestamp:  1700000000002,
+	}, v)
 	_, err = m.Check(batch(3, 1, 0, 1, false))
 	require.NoError(t, err)
 	_, err = m.Check(batch(3, 1, 1, 1, false))
@@ -156,7 +170,12 @@ func TestDamageIsNamed(t *testing.T) {
 		{kafkas, 6, []byte{0, 0, 0, 4}, true, 10, "cut short in 4 entries"},
 		{kafkas, 10, []byte{0xff}, true, 18, "negative or twice"},
 		{kafkas, 10 + 46 + 7, []byte{1}, true, 10 + 46 + 8, "producer 1 negative or twice"},
-		{append(bytes.Clone(ours), make([]byte, 3*24)...), history + 17, []byte{5}, true, history + 18, "5 earlier batches of producer 7"},
+		{
+			append(bytes.Clone(ours), make([]byte, 3*24)...), history + 17,
+			[]byte{5},
+			true, history + 18,
+			"5 earlier batches of producer 7",
+		},
 	} {
 		data := bytes.Clone(c.data)
 		copy(data[c.at:], c.bytes)

@@ -8,11 +8,11 @@ import (
 	"strandline/internal/cluster"
 )
 
-// MirroredBit is set in the producer id of every batch that a mirror has copied from another cluster. No local producer gets
-// such an id, so its batches are never taken for duplicates of mirrored ones.
+// MirroredBit is set in the producer id of every batch that a mirror has copied from another cluster. No local producer
+// gets such an id, so its batches are never taken for duplicates of mirrored ones.
 //
-// If the source was once a mirror too, two of its ids may become one. That is harmless: mirrored sequence numbers are never
-// checked, and the source ended all mirrored transactions before its own producers wrote.
+// If the source was once a mirror too, two of its ids may become one. That is harmless: mirrored sequence numbers are
+// never checked, and the source ended all mirrored transactions before its own producers wrote.
 const MirroredBit cluster.ProducerID = 1 << 52
 
 // OpenTxn is a transaction that has records in the partition and no marker yet.
@@ -28,8 +28,8 @@ type OpenTxn struct {
 // Mirrored reports whether a mirror copied the transaction from another cluster.
 func (t OpenTxn) Mirrored() bool { return t.ProducerID&MirroredBit != 0 }
 
-// UnstableTxns is a copy of the transactions that limit the last stable offset. It lets that offset be computed while an
-// append is using the Manager.
+// UnstableTxns is a copy of the transactions that limit the last stable offset. It lets that offset be computed while
+// an append is using the Manager.
 type UnstableTxns struct {
 	Open   int
 	Oldest OpenTxn // if Open > 0
@@ -81,8 +81,8 @@ func (m *Manager) FirstUndecidedOffset() (cluster.Offset, bool) {
 	return m.open[0].first, true
 }
 
-// AdvanceHighWatermark forgets the ended transactions whose markers are below hw: they no longer hold back the last stable
-// offset.
+// AdvanceHighWatermark forgets the ended transactions whose markers are below hw: they no longer hold back the last
+// stable offset.
 func (m *Manager) AdvanceHighWatermark(hw cluster.Offset) {
 	if len(m.ended) == 0 {
 		return
@@ -101,10 +101,12 @@ func (m *Manager) DropTxns(shouldDrop func(id cluster.ProducerID, first cluster.
 	})
 }
 
-// AppendOverlapping appends to dst the aborted transactions in index that overlap [from, to). index must be sorted by marker
-// offset. complete is true if no transaction in a later index can overlap the range.
+// AppendOverlapping appends to dst the aborted transactions in index that overlap [from, to). index must be sorted by
+// marker offset. complete is true if no transaction in a later index can overlap the range.
 func AppendOverlapping(dst, index []AbortedTxn, from, to cluster.Offset) (_ []AbortedTxn, complete bool) {
-	i, _ := slices.BinarySearchFunc(index, from, func(t AbortedTxn, o cluster.Offset) int { return cmp.Compare(t.Last, o) })
+	i, _ := slices.BinarySearchFunc(index, from, func(t AbortedTxn, o cluster.Offset) int {
+		return cmp.Compare(t.Last, o)
+	})
 	for _, t := range index[i:] {
 		if t.First < to {
 			dst = append(dst, t)
@@ -131,8 +133,8 @@ func (m *Manager) closeTxn(e EndedTxn) {
 	m.ended = slices.Insert(m.ended, i, e)
 }
 
-// stableOffsetExcluding returns the first offset of the earliest open transaction of any producer but id. If there is none, it
-// returns fallback.
+// stableOffsetExcluding returns the first offset of the earliest open transaction of any producer but id. If there is
+// none, it returns fallback.
 func (m *Manager) stableOffsetExcluding(id cluster.ProducerID, fallback cluster.Offset) cluster.Offset {
 	for _, t := range m.open {
 		if t.producer != id {

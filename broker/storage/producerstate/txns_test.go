@@ -122,7 +122,8 @@ func TestCoordinatorsBatchesHaveNoSequence(t *testing.T) {
 	require.NoError(t, l.m.CheckFromCoordinator(offsets(2)))
 	l.store(offsets(2))
 	require.ErrorIs(t, l.m.CheckFromCoordinator(offsets(1)), producerstate.ErrInvalidProducerEpoch)
-	require.ErrorIs(t, l.m.CheckFromCoordinator(batch(1, 2, recordbatch.NoSequence, 1, false)), producerstate.ErrInvalidTxnState)
+	require.ErrorIs(t, l.m.CheckFromCoordinator(batch(1, 2, recordbatch.NoSequence, 1, false)),
+		producerstate.ErrInvalidTxnState)
 	require.NotEqual(t, cluster.NoOffset, entry(t, l.m, 1).CurrentTxnFirst)
 }
 

@@ -13,10 +13,11 @@ import (
 var ErrSendAgain = errors.New("the batch must be sent again")
 
 const (
-	// unknownProducersMax limits the producers that UnknownProducers tracks. Eviction only costs a producer one more retry.
+	// unknownProducersMax limits the producers that UnknownProducers tracks. Eviction only costs a producer one more
+	// retry.
 	unknownProducersMax = 10_000
-	// refusedSequenceTTL is how long higher sequence numbers are rejected while the retry of a rejected batch is awaited. The
-	// limit is needed because the client may never retry.
+	// refusedSequenceTTL is how long higher sequence numbers are rejected while the retry of a rejected batch is awaited.
+	// The limit is needed because the client may never retry.
 	refusedSequenceTTL = time.Minute
 )
 
@@ -32,8 +33,9 @@ type refusedBatch struct {
 	at       time.Time
 }
 
-// Check keeps an unknown producer's first batches in order; call it after Manager.Check. A non-zero sequence is accepted
-// only as the retry of the lowest one rejected so far. Clients retry in order, so no earlier batch can then be in flight.
+// Check keeps an unknown producer's first batches in order; call it after Manager.Check. A non-zero sequence is
+// accepted only as the retry of the lowest one rejected so far. Clients retry in order, so no earlier batch can then be
+// in flight.
 func (u *UnknownProducers) Check(m *Manager, b recordbatch.Batch, now time.Time) error {
 	id := b.ProducerID()
 	epoch := b.ProducerEpoch()
@@ -46,14 +48,15 @@ func (u *UnknownProducers) Check(m *Manager, b recordbatch.Batch, now time.Time)
 	if u.lowest == nil || (!refused && len(u.lowest) >= unknownProducersMax) {
 		u.lowest = map[cluster.ProducerID]refusedBatch{}
 	}
-	if !refused || now.Sub(lowest.at) > refusedSequenceTTL || epoch > lowest.epoch || (epoch == lowest.epoch && sequence < lowest.sequence) {
+	if !refused || now.Sub(lowest.at) > refusedSequenceTTL || epoch > lowest.epoch ||
+		(epoch == lowest.epoch && sequence < lowest.sequence) {
 		u.lowest[id] = refusedBatch{epoch, sequence, now}
 	}
 	return fmt.Errorf("%w: producer %d is new here and starts at sequence %d", ErrSendAgain, id, sequence)
 }
 
-// OffsetAfterLastMarker returns the offset after the producer's last marker. Snapshots do not store this offset, so it is 0
-// until Update sees a marker.
+// OffsetAfterLastMarker returns the offset after the producer's last marker. Snapshots do not store this offset, so it
+// is 0 until Update sees a marker.
 func (m *Manager) OffsetAfterLastMarker(id cluster.ProducerID) cluster.Offset {
 	if p := m.producers[id]; p != nil {
 		return p.afterMarker

@@ -14,8 +14,8 @@ import (
 // ErrUnverified refuses a batch that would open a transaction without a valid VerificationGuard.
 var ErrUnverified = errors.New("the transaction is not verified with its coordinator")
 
-// verificationsMax limits a partition's pending transaction verifications. Evicting a verification is safe: the batch is
-// rejected, and the client's retry is verified again.
+// verificationsMax limits a partition's pending transaction verifications. Evicting a verification is safe: the batch
+// is rejected, and the client's retry is verified again.
 const verificationsMax = 10_000
 
 // TxnWrite describes a transactional batch that a producer wants to append.
@@ -29,8 +29,8 @@ type TxnWrite struct {
 	Adds bool
 }
 
-// VerificationGuard proves that no marker has ended a transaction since its verification with the coordinator began (S6).
-// The zero value proves nothing.
+// VerificationGuard proves that no marker has ended a transaction since its verification with the coordinator began
+// (S6). The zero value proves nothing.
 type VerificationGuard struct{ of *verification }
 
 // Needed reports whether the coordinator must confirm the transaction before the append.
@@ -47,8 +47,8 @@ type Verifications struct {
 	byProducer map[cluster.ProducerID]*verification
 }
 
-// Begin starts verifying a transactional write, and returns the guard to pass to Check. It returns the zero guard if the
-// transaction is already open in this partition and so needs no verification.
+// Begin starts verifying a transactional write, and returns the guard to pass to Check. It returns the zero guard if
+// the transaction is already open in this partition and so needs no verification.
 func (vs *Verifications) Begin(m *Manager, w TxnWrite, now time.Time) (VerificationGuard, error) {
 	p := m.producers[w.ProducerID]
 	if p != nil && w.ProducerEpoch < p.epoch {
@@ -102,9 +102,9 @@ func (vs *Verifications) Check(m *Manager, b recordbatch.Batch, g VerificationGu
 	return nil
 }
 
-// OnAppend drops a producer's pending verification after its data batch or marker was appended. epochBumped is true for a
-// marker of transaction version 2. That marker carries the next transaction's epoch, so a verification with this epoch is
-// kept.
+// OnAppend drops a producer's pending verification after its data batch or marker was appended. epochBumped is true for
+// a marker of transaction version 2. That marker carries the next transaction's epoch, so a verification with this
+// epoch is kept.
 func (vs *Verifications) OnAppend(b recordbatch.Batch, epochBumped bool) {
 	if v := vs.byProducer[b.ProducerID()]; v != nil && (!epochBumped || v.ProducerEpoch != b.ProducerEpoch()) {
 		delete(vs.byProducer, b.ProducerID())
@@ -119,12 +119,13 @@ func (vs *Verifications) Expire(before time.Time) {
 	maps.DeleteFunc(vs.byProducer, func(_ cluster.ProducerID, v *verification) bool { return v.lastSeen.Before(before) })
 }
 
-// CheckMarkerEpochBump rejects a late duplicate marker under transaction version 2 (KIP-1228). Such markers carry a higher
-// epoch than their transaction, so one with the open transaction's own epoch belongs to the previous transaction. The
-// maximum epoch is exempt, because it cannot be bumped.
+// CheckMarkerEpochBump rejects a late duplicate marker under transaction version 2 (KIP-1228). Such markers carry a
+// higher epoch than their transaction, so one with the open transaction's own epoch belongs to the previous
+// transaction. The maximum epoch is exempt, because it cannot be bumped.
 func (m *Manager) CheckMarkerEpochBump(marker recordbatch.Batch) error {
 	if p := m.producers[marker.ProducerID()]; p.inTxn(marker.ProducerEpoch()) && p.epoch < math.MaxInt16 {
-		return fmt.Errorf("%w: producer %d: the marker belongs to the transaction before epoch %d", ErrInvalidProducerEpoch, p.id, p.epoch)
+		return fmt.Errorf("%w: producer %d: the marker belongs to the transaction before epoch %d",
+			ErrInvalidProducerEpoch, p.id, p.epoch)
 	}
 	return nil
 }

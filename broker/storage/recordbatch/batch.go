@@ -11,8 +11,8 @@ import (
 const (
 	// HeaderBytes is the size of everything before the records.
 	HeaderBytes = 61
-	// PrefixBytes is the size of a batch's base offset and length fields. A batch's total size is PrefixBytes plus its length
-	// field.
+	// PrefixBytes is the size of a batch's base offset and length fields. A batch's total size is PrefixBytes plus its
+	// length field.
 	PrefixBytes = 12
 
 	magicV2 = 2
@@ -49,8 +49,8 @@ const NoSequence int32 = -1
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Batch holds the bytes of exactly one v2 record batch, without copying them. Obtain it from First or Build; its methods may
-// panic on other bytes. Concurrent reads are safe, but the Set methods need exclusive access.
+// Batch holds the bytes of exactly one v2 record batch, without copying them. Obtain it from First or Build; its
+// methods may panic on other bytes. Concurrent reads are safe, but the Set methods need exclusive access.
 type Batch []byte
 
 func (b Batch) int16At(pos int) int16 { return int16(binary.BigEndian.Uint16(b[pos:])) }
@@ -139,8 +139,8 @@ func (b Batch) IsControl() bool { return b.Attributes()&attrControl != 0 }
 // timestamp of every record.
 func (b Batch) LogAppendTime() bool { return b.Attributes()&attrLogAppendTime != 0 }
 
-// HasDeleteHorizon reports whether FirstTimestamp is the time after which compaction may remove the batch's tombstones or
-// markers.
+// HasDeleteHorizon reports whether FirstTimestamp is the time after which compaction may remove the batch's tombstones
+// or markers.
 func (b Batch) HasDeleteHorizon() bool { return b.Attributes()&attrDeleteHorizon != 0 }
 
 // Payload returns the bytes after the header: the records, compressed or not.

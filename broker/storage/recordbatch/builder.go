@@ -26,7 +26,8 @@ type Options struct {
 	// LogAppendTime makes AppendTimestamp, in ms, every record's timestamp.
 	LogAppendTime   bool
 	AppendTimestamp int64
-	// DeleteHorizon, in ms, is written as the batch's first timestamp, and sets the delete horizon attribute. 0 means none.
+	// DeleteHorizon, in ms, is written as the batch's first timestamp, and sets the delete horizon attribute. 0 means
+	// none.
 	DeleteHorizon int64
 }
 
@@ -50,7 +51,13 @@ func NewBuilder(o Options) *Builder {
 // Reset starts another batch and keeps the buffer. Batches from earlier Build
 // calls stay valid.
 func (b *Builder) Reset(o Options) {
-	*b = Builder{options: o, records: b.records[:0], lastDelta: -1, firstTimestamp: NoTimestamp, maxTimestamp: NoTimestamp}
+	*b = Builder{
+		options:        o,
+		records:        b.records[:0],
+		lastDelta:      -1,
+		firstTimestamp: NoTimestamp,
+		maxTimestamp:   NoTimestamp,
+	}
 	if o.DeleteHorizon != 0 {
 		b.firstTimestamp = o.DeleteHorizon
 	}

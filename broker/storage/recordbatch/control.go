@@ -8,7 +8,8 @@ import (
 // ControlType is the type of a control record.
 type ControlType int16
 
-// The control record types that end a transaction. Kafka's other control types occur only in logs without client records.
+// The control record types that end a transaction. Kafka's other control types occur only in logs without client
+// records.
 const (
 	ControlAbort  ControlType = 0
 	ControlCommit ControlType = 1
@@ -53,8 +54,8 @@ func (b Batch) Marker() (Marker, bool, error) {
 	return m, true, nil
 }
 
-// NewMarkerBatch builds the control batch for a transaction marker. o supplies the base offset, leader epoch, producer id and
-// producer epoch.
+// NewMarkerBatch builds the control batch for a transaction marker. o supplies the base offset, leader epoch, producer
+// id and producer epoch.
 func NewMarkerBatch(o Options, timestamp int64, m Marker) Batch {
 	if o.Producer != nil {
 		p := *o.Producer

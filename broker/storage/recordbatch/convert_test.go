@@ -23,12 +23,14 @@ func anyBatch(t *rapid.T) (recordbatch.Batch, []recordbatch.Record) {
 		o.LogAppendTime, o.AppendTimestamp = true, 1800000000000
 	}
 	if rapid.Bool().Draw(t, "producer") {
-		o.Producer, o.Transactional = &recordbatch.Producer{ID: 7, Epoch: 1, BaseSequence: 9}, rapid.Bool().Draw(t, "transactional")
+		o.Producer, o.Transactional = &recordbatch.Producer{ID: 7, Epoch: 1, BaseSequence: 9},
+			rapid.Bool().Draw(t, "transactional")
 	}
 	b := recordbatch.NewBuilder(o)
 	var records []recordbatch.Record
 	offset := o.BaseOffset
-	field := rapid.OneOf(rapid.Just([]byte(nil)), rapid.SliceOfN(rapid.Byte(), 0, 40), rapid.Just(bytes.Repeat([]byte("ab"), 300)))
+	field := rapid.OneOf(rapid.Just([]byte(nil)), rapid.SliceOfN(rapid.Byte(), 0, 40),
+		rapid.Just(bytes.Repeat([]byte("ab"), 300)))
 	for range rapid.IntRange(1, 30).Draw(t, "records") {
 		r := recordbatch.Record{
 			Offset:    offset,
@@ -114,7 +116,8 @@ func TestDowngradeIsWhatANewReaderSees(t *testing.T) {
 
 func TestDowngradeSkipsWhatOldFormatsDoNotHave(t *testing.T) {
 	var g recordbatch.Downgrader
-	marker := recordbatch.NewMarkerBatch(recordbatch.Options{Producer: &recordbatch.Producer{ID: 1}}, 5, recordbatch.Marker{Type: recordbatch.ControlCommit})
+	marker := recordbatch.NewMarkerBatch(recordbatch.Options{Producer: &recordbatch.Producer{ID: 1}}, 5,
+		recordbatch.Marker{Type: recordbatch.ControlCommit})
 	empty := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 3})
 	require.NoError(t, empty.SetLastOffset(9))
 	for _, b := range []recordbatch.Batch{marker, empty.Build()} {
@@ -148,8 +151,14 @@ func TestRecompression(t *testing.T) {
 		const codecBits = 7
 		for _, other := range []recordbatch.Batch{p, c} {
 			require.Equal(t, b.Attributes()&^codecBits, other.Attributes()&^codecBits)
-			require.Equal(t, []any{b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch(), b.FirstTimestamp(), b.MaxTimestamp(), b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(), b.RecordCount()},
-				[]any{other.BaseOffset(), other.LastOffset(), other.PartitionLeaderEpoch(), other.FirstTimestamp(), other.MaxTimestamp(), other.ProducerID(), other.ProducerEpoch(), other.BaseSequence(), other.RecordCount()})
+			require.Equal(t, []any{
+				b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch(), b.FirstTimestamp(), b.MaxTimestamp(), b.ProducerID(),
+				b.ProducerEpoch(), b.BaseSequence(), b.RecordCount(),
+			},
+				[]any{
+					other.BaseOffset(), other.LastOffset(), other.PartitionLeaderEpoch(), other.FirstTimestamp(),
+					other.MaxTimestamp(), other.ProducerID(), other.ProducerEpoch(), other.BaseSequence(), other.RecordCount(),
+				})
 			got, err := decodeAll(other)
 			require.NoError(t, err)
 			for i := range got {
@@ -167,7 +176,11 @@ func TestLevels(t *testing.T) {
 			src[i] = byte(i * i >> 3)
 		}
 	}
-	for codec, levels := range map[recordbatch.Codec][2]int{recordbatch.Gzip: {1, 9}, recordbatch.LZ4: {9, 17}, recordbatch.Zstd: {1, 19}} {
+	for codec, levels := range map[recordbatch.Codec][2]int{
+		recordbatch.Gzip: {1, 9},
+		recordbatch.LZ4:  {9, 17},
+		recordbatch.Zstd: {1, 19},
+	} {
 		fast, small := codec.CompressAt(levels[0], nil, src), codec.CompressAt(levels[1], nil, src)
 		require.Less(t, len(small), len(fast), "%s", codec)
 		require.Equal(t, codec.Compress(nil, src), codec.CompressAt(codec.DefaultLevel(), nil, src))

@@ -6,8 +6,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// VerifyCopied checks a batch from another cluster's log. Beyond Verify, it parses a marker and uncompressed records. It does
-// not decompress records: the log's readers pass over compressed records that they cannot read (ErrUnreadable).
+// VerifyCopied checks a batch from another cluster's log. Beyond Verify, it parses a marker and uncompressed records.
+// It does not decompress records: the log's readers pass over compressed records that they cannot read (ErrUnreadable).
 func (b Batch) VerifyCopied() error {
 	if err := b.Verify(); err != nil {
 		return err
@@ -37,7 +37,9 @@ func (b Batch) Suffix(from cluster.Offset) (Batch, error) {
 		return nil, err
 	}
 	var result FilterResult
-	greatest, err := d.collectKeptRecords(b, payload, Filter{Keep: func(r KeyedRecord) bool { return r.Offset >= from }}, &result)
+	greatest, err := d.collectKeptRecords(b, payload, Filter{
+		Keep: func(r KeyedRecord) bool { return r.Offset >= from },
+	}, &result)
 	if err != nil {
 		return nil, err
 	}

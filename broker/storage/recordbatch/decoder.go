@@ -32,7 +32,8 @@ type Decoder struct {
 // (B4).
 func NewDecoder(bytesMax int) *Decoder { return &Decoder{bytesMax: bytesMax} }
 
-// SetLimit limits the decompressed size of later batches to bytesMax, capped at DecodedBytesMax. 0 or less means that cap.
+// SetLimit limits the decompressed size of later batches to bytesMax, capped at DecodedBytesMax. 0 or less means that
+// cap.
 func (d *Decoder) SetLimit(bytesMax int) { d.bytesMax = min(bytesMax, DecodedBytesMax) }
 
 // Limit is how much a batch may decompress to.
@@ -89,8 +90,8 @@ func (d *Decoder) checkedPayload(b Batch) ([]byte, error) {
 	return p, err
 }
 
-// Records yields the records of a batch in order. It ends with an error if the records cannot be decompressed or parsed, or if
-// their count or offsets contradict the header. The records yielded before the error are valid.
+// Records yields the records of a batch in order. It ends with an error if the records cannot be decompressed or
+// parsed, or if their count or offsets contradict the header. The records yielded before the error are valid.
 func (d *Decoder) Records(b Batch) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		p, err := d.Payload(b)
@@ -169,7 +170,8 @@ func (r *recordIterator) next() bool {
 	}
 	r.index++
 	if r.c.offsetDelta <= r.lastDelta || r.c.offsetDelta > r.lastDeltaMax {
-		r.err = fmt.Errorf("%w: index %d has offset delta %d after %d in a batch to %d", ErrBadRecord, r.index, r.c.offsetDelta, r.lastDelta, r.lastDeltaMax)
+		r.err = fmt.Errorf("%w: index %d has offset delta %d after %d in a batch to %d",
+			ErrBadRecord, r.index, r.c.offsetDelta, r.lastDelta, r.lastDeltaMax)
 		return false
 	}
 	r.lastDelta = r.c.offsetDelta

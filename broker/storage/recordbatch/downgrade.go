@@ -7,8 +7,8 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Downgrader converts v2 batches to message sets of format v0 or v1, reusing its buffers. The zero value is ready to use. It
-// is not safe for concurrent use.
+// Downgrader converts v2 batches to message sets of format v0 or v1, reusing its buffers. The zero value is ready to
+// use. It is not safe for concurrent use.
 type Downgrader struct {
 	d     Decoder
 	inner []byte
@@ -21,12 +21,15 @@ type DowngradeResult struct {
 	Full bool
 }
 
-// Append converts b's records at or above from to messages of format v0 or v1 with the same offsets, and appends as many as
-// fit in bytesMax to dst. If atLeastOne is true, the first message is appended even if it is too large. A compressed batch
-// becomes one compressed message with the same codec; zstd, which the old formats lack, becomes uncompressed messages.
-// Headers, control batches, producer ids and transaction flags are dropped, and so are timestamps in v0. If a record is
-// corrupt, dst keeps the uncompressed messages before it, but gets no compressed message.
-func (d *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset, bytesMax int, atLeastOne bool) ([]byte, DowngradeResult, error) {
+// Append converts b's records at or above from to messages of format v0 or v1 with the same offsets, and appends as
+// many as fit in bytesMax to dst. If atLeastOne is true, the first message is appended even if it is too large. A
+// compressed batch becomes one compressed message with the same codec; zstd, which the old formats lack, becomes
+// uncompressed messages. Headers, control batches, producer ids and transaction flags are dropped, and so are
+// timestamps in v0. If a record is corrupt, dst keeps the uncompressed messages before it, but gets no compressed
+// message.
+func (d *Downgrader) Append(
+	dst []byte, b Batch, magic int8, from cluster.Offset, bytesMax int, atLeastOne bool,
+) ([]byte, DowngradeResult, error) {
 	if b.IsControl() || b.RecordCount() == 0 || b.LastOffset() < from {
 		return dst, DowngradeResult{}, nil
 	}
@@ -83,7 +86,8 @@ func (d *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 			return dst, done, nil
 		}
 		done.Full = true
-		d.inner, done.Messages = truncateMessageSet(d.inner, int(int64(len(d.inner))*int64(bytesMax)/int64(size)*9/10), done.Messages)
+		d.inner, done.Messages = truncateMessageSet(d.inner, int(int64(len(d.inner))*int64(bytesMax)/int64(size)*9/10),
+			done.Messages)
 	}
 }
 
@@ -96,7 +100,9 @@ func (r *recordIterator) messageAttributes(magic int8) byte {
 }
 
 // appendUncompressedMessages appends records as messages that are not compressed.
-func appendUncompressedMessages(dst []byte, w *recordIterator, magic int8, from cluster.Offset, bytesMax int, atLeastOne bool) ([]byte, DowngradeResult, error) {
+func appendUncompressedMessages(
+	dst []byte, w *recordIterator, magic int8, from cluster.Offset, bytesMax int, atLeastOne bool,
+) ([]byte, DowngradeResult, error) {
 	var done DowngradeResult
 	at := len(dst)
 	for w.next() {
@@ -114,8 +120,8 @@ func appendUncompressedMessages(dst []byte, w *recordIterator, magic int8, from 
 	return dst, done, w.err
 }
 
-// appendCompressedMessage compresses the messages in inner into one wrapper message and appends it to dst. The wrapper gets
-// the last inner message's offset and the highest inner timestamp.
+// appendCompressedMessage compresses the messages in inner into one wrapper message and appends it to dst. The wrapper
+// gets the last inner message's offset and the highest inner timestamp.
 func appendCompressedMessage(dst, inner []byte, magic int8, codec Codec, flags byte, base cluster.Offset) []byte {
 	be := binary.BigEndian
 	last, timestamp := cluster.Offset(0), NoTimestamp
@@ -138,7 +144,8 @@ func appendCompressedMessage(dst, inner []byte, magic int8, codec Codec, flags b
 	return dst
 }
 
-// truncateMessageSet shortens a set of count messages to fit bytesMax. It keeps at least one message and drops at least one.
+// truncateMessageSet shortens a set of count messages to fit bytesMax. It keeps at least one message and drops at least
+// one.
 func truncateMessageSet(set []byte, bytesMax, count int) ([]byte, int) {
 	end, kept := 0, 0
 	for kept < count-1 {

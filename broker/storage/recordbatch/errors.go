@@ -36,8 +36,8 @@ var (
 // fault: earlier builds stored compressed batches without reading them.
 var ErrUnreadable = errors.New("batch was stored with unreadable records")
 
-// ErrInvalid means that ValidateProduced rejected a batch whose checksum is correct (Kafka: INVALID_RECORD). If an error
-// matches both ErrInvalid and ErrCorrupt, ErrInvalid takes precedence.
+// ErrInvalid means that ValidateProduced rejected a batch whose checksum is correct (Kafka: INVALID_RECORD). If an
+// error matches both ErrInvalid and ErrCorrupt, ErrInvalid takes precedence.
 var ErrInvalid = errors.New("invalid record batch")
 
 // ErrInvalidTimestamp is the reason of a RejectedError where at least one

@@ -2,13 +2,13 @@ package recordbatch
 
 import "math"
 
-// fastPathWindowBytes is the size of the window in which checkRecordsFast reads the fields before a record's key. It is a power of
-// two, so that a mask can replace bounds checks.
+// fastPathWindowBytes is the size of the window in which checkRecordsFast reads the fields before a record's key. It is
+// a power of two, so that a mask can replace bounds checks.
 const fastPathWindowBytes = 16
 
-// checkRecordsFast is the fast path of record validation. Starting at p[pos], it skips records that are well formed, have
-// consecutive offset deltas, obey the topic's rules and use varints of at most two bytes. It returns the position and index of
-// the first record that it cannot accept, which the caller then checks with a cursor.
+// checkRecordsFast is the fast path of record validation. Starting at p[pos], it skips records that are well formed,
+// have consecutive offset deltas, obey the topic's rules and use varints of at most two bytes. It returns the position
+// and index of the first record that it cannot accept, which the caller then checks with a cursor.
 //
 // Nearly every produced record passes through checkRecordsFast. Unlike cursor, it does not store a
 // record's fields.
@@ -28,7 +28,8 @@ func (v *validator) checkRecordsFast(p []byte, pos int, index, count int32) (int
 		offsetDelta, at := fastVarint(head, at)
 		keyBytes, at := fastVarint(head, at)
 		at += pos + max(keyBytes, 0)
-		if end > len(p) || timestampDelta == varintTooLong || offsetDelta != int(index) || keyBytes < keyBytesMin || at > len(p)-fastPathWindowBytes {
+		if end > len(p) || timestampDelta == varintTooLong || offsetDelta != int(index) || keyBytes < keyBytesMin ||
+			at > len(p)-fastPathWindowBytes {
 			break
 		}
 		valueBytes, n := fastVarint((*[fastPathWindowBytes]byte)(p[at:at+fastPathWindowBytes:at+fastPathWindowBytes]), 0)
@@ -47,8 +48,8 @@ func (v *validator) checkRecordsFast(p []byte, pos int, index, count int32) (int
 	return pos, index
 }
 
-// varintTooLong is the result of fastVarint for a varint of more than two bytes. It is lower than any length or offset delta
-// that checkRecordsFast accepts.
+// varintTooLong is the result of fastVarint for a varint of more than two bytes. It is lower than any length or offset
+// delta that checkRecordsFast accepts.
 const varintTooLong = math.MinInt32
 
 // fastVarint reads the zigzag number at head[at], and returns the position behind it.

@@ -30,9 +30,9 @@ type FilterResult struct {
 func (f FilterResult) Unchanged() bool { return f.Dropped == 0 && !f.Stamped }
 
 // AppendFiltered appends to dst a batch with only the records that filter keeps, unchanged (B5), and with b's offsets,
-// codec, epochs, producer and sequence. It appends nothing if no record is kept, and b itself if all are kept and no delete
-// horizon is set. It holds both the decompressed and the kept records in memory. An unreadable batch (ErrUnreadable) is kept
-// whole, without calling the filter.
+// codec, epochs, producer and sequence. It appends nothing if no record is kept, and b itself if all are kept and no
+// delete horizon is set. It holds both the decompressed and the kept records in memory. An unreadable batch
+// (ErrUnreadable) is kept whole, without calling the filter.
 func (d *Decoder) AppendFiltered(dst []byte, b Batch, filter Filter) ([]byte, FilterResult, error) {
 	var f FilterResult
 	payload, err := d.checkedPayload(b)

@@ -149,7 +149,10 @@ func TestFilterLeavesRecordsAsTheyAre(t *testing.T) {
 func TestFilterOfMarkers(t *testing.T) {
 	o := Options{BaseOffset: 9, Producer: &Producer{ID: 3, Epoch: 1}}
 	b := NewMarkerBatch(o, 1000, Marker{Type: ControlAbort, CoordinatorEpoch: 4})
-	out, f, err := new(Decoder).AppendFiltered(nil, b, Filter{Keep: func(KeyedRecord) bool { return true }, DeleteHorizon: 5000})
+	out, f, err := new(Decoder).AppendFiltered(nil, b, Filter{
+		Keep:          func(KeyedRecord) bool { return true },
+		DeleteHorizon: 5000,
+	})
 	require.NoError(t, err)
 	require.True(t, f.Stamped)
 	m, ok, err := Batch(out).Marker()

@@ -37,7 +37,10 @@ func drawRecords(t *rapid.T, base cluster.Offset, gaps bool) []recordbatch.Recor
 			Key:       drawBytes(t, "key"), Value: drawBytes(t, "value"),
 		}
 		for range rapid.IntRange(0, 3).Draw(t, "headers") {
-			r.Headers = append(r.Headers, recordbatch.Header{Key: rapid.String().Draw(t, "header"), Value: drawBytes(t, "header value")})
+			r.Headers = append(r.Headers, recordbatch.Header{
+				Key:   rapid.String().Draw(t, "header"),
+				Value: drawBytes(t, "header value"),
+			})
 		}
 		records[i] = r
 		next++
@@ -168,20 +171,25 @@ func TestSurvivorsOfARewriteAreWhatWasProduced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		base := cluster.Offset(rapid.Int64Range(0, 1<<50).Draw(t, "base"))
 		records := drawRecords(t, base, false)
-		source := recordbatch.NewBuilder(recordbatch.Options{Codec: codecs[rapid.IntRange(0, 4).Draw(t, "codec")], BaseOffset: base})
+		source := recordbatch.NewBuilder(recordbatch.Options{
+			Codec:      codecs[rapid.IntRange(0, 4).Draw(t, "codec")],
+			BaseOffset: base,
+		})
 		for _, r := range records {
 			source.Add(r.Timestamp, r.Key, r.Value, r.Headers...)
 		}
 		b := source.Build()
 
 		var want []recordbatch.Record
-		kept, _, err := new(recordbatch.Decoder).AppendFiltered(nil, b, recordbatch.Filter{Keep: func(r recordbatch.KeyedRecord) bool {
-			keep := rapid.Bool().Draw(t, "keep")
-			if keep {
-				want = append(want, records[r.Offset-base])
-			}
-			return keep
-		}})
+		kept, _, err := new(recordbatch.Decoder).AppendFiltered(nil, b, recordbatch.Filter{
+			Keep: func(r recordbatch.KeyedRecord) bool {
+				keep := rapid.Bool().Draw(t, "keep")
+				if keep {
+					want = append(want, records[r.Offset-base])
+				}
+				return keep
+			},
+		})
 		require.NoError(t, err)
 		if len(want) == 0 {
 			kept = b.AppendWithoutRecords(kept)
@@ -219,10 +227,22 @@ func TestRecordsReportsCorruption(t *testing.T) {
 		want  error
 		good  int
 	}{
-		{"count too high", func(b recordbatch.Batch) recordbatch.Batch { put32(b, 57, 4); put32(b, 23, 3); return b }, recordbatch.ErrBadCount, 3},
-		{"count too low", func(b recordbatch.Batch) recordbatch.Batch { put32(b, 57, 2); return b }, recordbatch.ErrBadCount, 2},
+		{
+			"count too high", func(b recordbatch.Batch) recordbatch.Batch { put32(b, 57, 4); put32(b, 23, 3); return b },
+			recordbatch.ErrBadCount, 3,
+		},
+		{
+			"count too low", func(b recordbatch.Batch) recordbatch.Batch { put32(b, 57, 2); return b },
+			recordbatch.ErrBadCount, 2,
+		},
 		{"cut short", func(b recordbatch.Batch) recordbatch.Batch { return b[:len(b)-1] }, recordbatch.ErrBadRecord, 2},
-		{"beyond the last offset", func(b recordbatch.Batch) recordbatch.Batch { put32(b, 23, 1); put32(b, 57, 3); return b }, recordbatch.ErrBadRecord, 2},
+		{
+			"beyond the last offset", func(b recordbatch.Batch) recordbatch.Batch {
+				put32(b, 23, 1)
+				put32(b, 57, 3)
+				return b
+			}, recordbatch.ErrBadRecord, 2,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := c.patch(build(recordbatch.Options{}, stamped(1, 2, 3)...))

@@ -28,8 +28,8 @@ var (
 	errGzipTrailer = errors.New("wrong or missing checksum or size")
 )
 
-// gunzip decompresses concatenated gzip members into w.buf. Like Java, it ignores trailing bytes that are not a member. It
-// avoids gzip.Reader, which rejects a name or comment of 512 bytes or more that Java accepts.
+// gunzip decompresses concatenated gzip members into w.buf. Like Java, it ignores trailing bytes that are not a member.
+// It avoids gzip.Reader, which rejects a name or comment of 512 bytes or more that Java accepts.
 func (w *workspace) gunzip(src []byte) (size int, irregularFraming bool, err error) {
 	body, ok := gzipBody(src)
 	if !ok {

@@ -26,8 +26,9 @@ const (
 
 var (
 	errLZ4Header = errors.New("invalid frame header")
-	errLZ4Linked = errors.New("the frame has linked blocks, which Java clients cannot read; compress with independent blocks")
-	errLZ4Block  = errors.New("invalid block")
+	errLZ4Linked = errors.New(
+		"the frame has linked blocks, which Java clients cannot read; compress with independent blocks")
+	errLZ4Block = errors.New("invalid block")
 )
 
 // lz4Blocks reads one LZ4 frame by the rules of Kafka's Java client. Like that
@@ -41,7 +42,8 @@ type lz4Blocks struct {
 
 func (l *lz4Blocks) open(src []byte) error {
 	end := lz4DescriptorEnd(src)
-	if end == 0 || binary.LittleEndian.Uint32(src) != lz4Magic || src[end] != lz4DescriptorChecksum(src[lz4MagicBytes:end]) {
+	if end == 0 || binary.LittleEndian.Uint32(src) != lz4Magic ||
+		src[end] != lz4DescriptorChecksum(src[lz4MagicBytes:end]) {
 		return errLZ4Header
 	}
 	flags, sizeClass := src[lz4MagicBytes], src[lz4MagicBytes+1]

@@ -6,8 +6,8 @@ import (
 	"math/bits"
 )
 
-// lz4MagicBytes is the size of an LZ4 frame's magic number. Clients of message format v0 wrongly include it in the descriptor
-// checksum, unlike LZ4 libraries. Formats v1 and v2 use the standard checksum.
+// lz4MagicBytes is the size of an LZ4 frame's magic number. Clients of message format v0 wrongly include it in the
+// descriptor checksum, unlike LZ4 libraries. Formats v1 and v2 use the standard checksum.
 const lz4MagicBytes = 4
 
 // lz4DescriptorEnd is the position of the descriptor's checksum; 0 where the
@@ -65,7 +65,8 @@ func xxh32(b []byte) uint32 {
 				v[i] = bits.RotateLeft32(v[i]+binary.LittleEndian.Uint32(b[4*i:])*prime2, 13) * prime1
 			}
 		}
-		h = bits.RotateLeft32(v[0], 1) + bits.RotateLeft32(v[1], 7) + bits.RotateLeft32(v[2], 12) + bits.RotateLeft32(v[3], 18)
+		h = bits.RotateLeft32(v[0], 1) + bits.RotateLeft32(v[1], 7) + bits.RotateLeft32(v[2], 12) +
+			bits.RotateLeft32(v[3], 18)
 	}
 	h += size
 	for ; len(b) >= 4; b = b[4:] {

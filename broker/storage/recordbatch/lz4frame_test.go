@@ -11,7 +11,11 @@ import (
 // The frames of v0 that kafka-python writes have a checksum of their own kind;
 // those of v1 have the right one.
 func TestLZ4FramesOfV0(t *testing.T) {
-	for name, repaired := range map[string]bool{"kafka-python-v0-lz4": true, "kafka-python-v1-lz4": false, "sarama-v1-lz4": false} {
+	for name, repaired := range map[string]bool{
+		"kafka-python-v0-lz4": true,
+		"kafka-python-v1-lz4": false,
+		"sarama-v1-lz4":       false,
+	} {
 		set, err := os.ReadFile("testdata/" + name + ".set")
 		require.NoError(t, err)
 		m, _, err := firstMessage(set)

@@ -41,10 +41,11 @@ type Message struct {
 // ErrNested: a compressed message that holds another one.
 var ErrNested = fmt.Errorf("%w: compressed message within a compressed message", ErrCorrupt)
 
-// Messages yields the messages of a v0 or v1 message set with absolute offsets, unpacking compressed messages. (In v1, inner
-// offsets are derived from the wrapper's offset.) It verifies every checksum and stops at the first error. ErrTruncated,
-// ErrBadLength, ErrBadMagic, ErrBadCRC and decompression errors indicate corruption; errors that also match ErrInvalid
-// indicate a client's mistake. The decoder's size limit applies to all compressed messages of the set together (B4).
+// Messages yields the messages of a v0 or v1 message set with absolute offsets, unpacking compressed messages. (In v1,
+// inner offsets are derived from the wrapper's offset.) It verifies every checksum and stops at the first error.
+// ErrTruncated, ErrBadLength, ErrBadMagic, ErrBadCRC and decompression errors indicate corruption; errors that also
+// match ErrInvalid indicate a client's mistake. The decoder's size limit applies to all compressed messages of the set
+// together (B4).
 func (d *Decoder) Messages(set []byte) iter.Seq2[Message, error] {
 	return func(yield func(Message, error) bool) {
 		left := d.Limit()
@@ -245,7 +246,9 @@ func innerBaseOffset(wrapper message, inner []byte) (cluster.Offset, error) {
 }
 
 // appendMessage appends an encoded v0 or v1 message to dst. A nil key or value is encoded as null.
-func appendMessage(dst []byte, magic int8, attributes byte, offset cluster.Offset, timestamp int64, key, value []byte) []byte {
+func appendMessage(
+	dst []byte, magic int8, attributes byte, offset cluster.Offset, timestamp int64, key, value []byte,
+) []byte {
 	be := binary.BigEndian
 	at := len(dst)
 	dst = be.AppendUint64(dst, uint64(offset))

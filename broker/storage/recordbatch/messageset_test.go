@@ -182,8 +182,14 @@ func TestMessageSetsThatAreRefused(t *testing.T) {
 		invalid bool
 	}{
 		{"cut short", plain[:len(plain)-1], recordbatch.ErrTruncated, false},
-		{"too small a size", append(binary.BigEndian.AppendUint32(make([]byte, 8), 13), make([]byte, 13)...), recordbatch.ErrBadLength, false},
-		{"a negative size", append(binary.BigEndian.AppendUint32(make([]byte, 8), 1<<31), make([]byte, 40)...), recordbatch.ErrBadLength, false},
+		{
+			"too small a size", append(binary.BigEndian.AppendUint32(make([]byte, 8), 13), make([]byte, 13)...),
+			recordbatch.ErrBadLength, false,
+		},
+		{
+			"a negative size", append(binary.BigEndian.AppendUint32(make([]byte, 8), 1<<31), make([]byte, 40)...),
+			recordbatch.ErrBadLength, false,
+		},
 		{"magic 2", message(2, 0, 0, 5, nil, []byte("v")), recordbatch.ErrBadMagic, false},
 		{"zstd", message(1, 4, 0, 5, nil, []byte("v")), recordbatch.ErrUnknownCodec, false},
 		{"no such codec", message(1, 7, 0, 5, nil, []byte("v")), recordbatch.ErrUnknownCodec, false},
@@ -196,12 +202,24 @@ func TestMessageSetsThatAreRefused(t *testing.T) {
 		{"compressed nothing", message(1, 1, 0, 5, nil, nil), recordbatch.ErrBadRecord, true},
 		{"compressed no messages", message(1, 1, 0, 5, nil, gzipped(t)), recordbatch.ErrBadCount, true},
 		{"compressed rubbish", message(1, 1, 0, 5, nil, []byte("rubbish")), recordbatch.ErrBadCompression, false},
-		{"nested", message(1, 1, 0, 5, nil, gzipped(t, message(1, 1, 0, 5, nil, gzipped(t, plain)))), recordbatch.ErrNested, true},
-		{"v0 within v1", message(1, 1, 0, 5, nil, gzipped(t, message(0, 0, 0, 5, nil, []byte("v")))), recordbatch.ErrBadRecord, true},
-		{"a damaged message within", message(1, 1, 0, 5, nil, gzipped(t, append(bytes.Clone(plain[:len(plain)-1]), 'w'))), recordbatch.ErrBadCRC, false},
+		{
+			"nested", message(1, 1, 0, 5, nil, gzipped(t, message(1, 1, 0, 5, nil, gzipped(t, plain)))),
+			recordbatch.ErrNested, true,
+		},
+		{
+			"v0 within v1", message(1, 1, 0, 5, nil, gzipped(t, message(0, 0, 0, 5, nil, []byte("v")))),
+			recordbatch.ErrBadRecord, true,
+		},
+		{
+			"a damaged message within", message(1, 1, 0, 5, nil, gzipped(t, append(bytes.Clone(plain[:len(plain)-1]), 'w'))),
+			recordbatch.ErrBadCRC, false,
+		},
 		{"a cut message within", message(1, 1, 0, 5, nil, gzipped(t, plain, plain[:20])), recordbatch.ErrBadRecord, false},
 		{"a bomb", message(1, 1, 0, 5, nil, gzipped(t, message(1, 0, 0, 5, nil, large))), recordbatch.ErrTooLarge, false},
-		{"many small bombs", bytes.Repeat(message(1, 1, 0, 5, nil, gzipped(t, message(1, 0, 0, 5, nil, large[:40<<10]))), 30), recordbatch.ErrTooLarge, false},
+		{
+			"many small bombs", bytes.Repeat(message(1, 1, 0, 5, nil, gzipped(t, message(1, 0, 0, 5, nil, large[:40<<10]))),
+				30), recordbatch.ErrTooLarge, false,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d := recordbatch.NewDecoder(1 << 20)
@@ -219,7 +237,8 @@ func TestMessageSetsThatAreRefused(t *testing.T) {
 
 func TestOffsetsAndTimesWithinCompressedMessages(t *testing.T) {
 	inner := func(magic int8, base int64) []byte {
-		return gzipped(t, message(magic, 0, base, 10, nil, []byte("a")), message(magic, 0, base+3, 30, nil, []byte("b")), message(magic, 0, base+4, 20, nil, []byte("c")))
+		return gzipped(t, message(magic, 0, base, 10, nil, []byte("a")), message(magic, 0, base+3, 30, nil, []byte("b")),
+			message(magic, 0, base+4, 20, nil, []byte("c")))
 	}
 	offsets := func(set []byte) (o, ts []int64, stamped bool) {
 		all, err := messages(&recordbatch.Decoder{}, set)

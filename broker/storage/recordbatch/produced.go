@@ -98,7 +98,8 @@ func (v *validator) checkCompressed(b Batch, recordBytesMax int) error {
 		err = streamRecords(b, bytesMax, v.checkRecord)
 	}
 	if err == nil && recordBytesMax > 0 && v.largestBytes > recordBytesMax {
-		return fmt.Errorf("%w: a record has %d bytes, max.decompressed.message.bytes is %d", ErrTooLarge, v.largestBytes, recordBytesMax)
+		return fmt.Errorf("%w: a record has %d bytes, max.decompressed.message.bytes is %d",
+			ErrTooLarge, v.largestBytes, recordBytesMax)
 	}
 	return err
 }

@@ -30,8 +30,14 @@ func TestVerifyProducedRefusesWhatKafkaRefuses(t *testing.T) {
 		}, recordbatch.ErrBadCRC},
 		{"base offset", build(recordbatch.Options{BaseOffset: 5}, records...), nil, recordbatch.ErrInvalid},
 		{"no records", build(recordbatch.Options{}), nil, recordbatch.ErrInvalid},
-		{"control", recordbatch.NewMarkerBatch(recordbatch.Options{}, 1, recordbatch.Marker{}), nil, recordbatch.ErrInvalid},
-		{"sequence", build(recordbatch.Options{Producer: &recordbatch.Producer{ID: 1, BaseSequence: -1}}, records...), nil, recordbatch.ErrInvalid},
+		{
+			"control", recordbatch.NewMarkerBatch(recordbatch.Options{}, 1, recordbatch.Marker{}), nil,
+			recordbatch.ErrInvalid,
+		},
+		{
+			"sequence", build(recordbatch.Options{Producer: &recordbatch.Producer{ID: 1, BaseSequence: -1}}, records...), nil,
+			recordbatch.ErrInvalid,
+		},
 		{"fewer than the offsets", build(recordbatch.Options{}, records...), func(b recordbatch.Batch) recordbatch.Batch {
 			put32(b, 23, 3)
 			return b
@@ -61,10 +67,13 @@ func TestVerifyProducedRefusesWhatKafkaRefuses(t *testing.T) {
 			b[len(b)-3] = 3
 			return b
 		}, recordbatch.ErrInvalid},
-		{"value length -2", build(recordbatch.Options{}, recordbatch.Record{}), func(b recordbatch.Batch) recordbatch.Batch {
-			b[len(b)-2] = 3
-			return b
-		}, recordbatch.ErrInvalid},
+		{
+			"value length -2", build(recordbatch.Options{}, recordbatch.Record{}),
+			func(b recordbatch.Batch) recordbatch.Batch {
+				b[len(b)-2] = 3
+				return b
+			}, recordbatch.ErrInvalid,
+		},
 		{"offset deltas", withGap(t), nil, recordbatch.ErrInvalid},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -127,7 +136,12 @@ func TestCompactedTopicNamesTheRecordsWithoutAKey(t *testing.T) {
 
 func TestTimestampBounds(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
-	rules := recordbatch.ValidationRules{CheckTimestamps: true, Now: now, TimestampBefore: 1000 * time.Millisecond, TimestampAfter: 500 * time.Millisecond}
+	rules := recordbatch.ValidationRules{
+		CheckTimestamps: true,
+		Now:             now,
+		TimestampBefore: 1000 * time.Millisecond,
+		TimestampAfter:  500 * time.Millisecond,
+	}
 	for _, codec := range codecs {
 		o := recordbatch.Options{Codec: codec}
 		_, err := build(o, stamped(999_000, 1_000_500, 1_000_000, -1)...).ValidateProduced(rules)
@@ -158,7 +172,12 @@ func TestTimestampBounds(t *testing.T) {
 
 func TestHiddenTimestampOfACompressedBatchIsFound(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
-	rules := recordbatch.ValidationRules{CheckTimestamps: true, Now: now, TimestampBefore: time.Second, TimestampAfter: time.Second}
+	rules := recordbatch.ValidationRules{
+		CheckTimestamps: true,
+		Now:             now,
+		TimestampBefore: time.Second,
+		TimestampAfter:  time.Second,
+	}
 	records := stamped(1_000_000, 5, 1_000_000)
 	_, err := build(recordbatch.Options{}, records...).ValidateProduced(rules)
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 1)
@@ -173,14 +192,22 @@ func TestClientsMayNotSetLogAppendTime(t *testing.T) {
 
 	require.ErrorContains(t, err, "LogAppendTime")
 	none := build(recordbatch.Options{LogAppendTime: true, AppendTimestamp: recordbatch.NoTimestamp}, stamped(1)...)
-	_, err = none.ValidateProduced(recordbatch.ValidationRules{CheckTimestamps: true, TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64})
+	_, err = none.ValidateProduced(recordbatch.ValidationRules{
+		CheckTimestamps: true,
+		TimestampBefore: math.MaxInt64,
+		TimestampAfter:  math.MaxInt64,
+	})
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 0)
 	require.ErrorContains(t, err, "LogAppendTime")
 	_, err = b.ValidateProduced(recordbatch.ValidationRules{})
 	require.NoError(t, err, "nothing is asked of timestamps")
 
 	// Kafka takes it where the topic has create times, and clears the flag.
-	found, err := b.ValidateProduced(recordbatch.ValidationRules{CheckTimestamps: true, TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64})
+	found, err := b.ValidateProduced(recordbatch.ValidationRules{
+		CheckTimestamps: true,
+		TimestampBefore: math.MaxInt64,
+		TimestampAfter:  math.MaxInt64,
+	})
 	require.NoError(t, err)
 	b.SetCreateTime(found.MaxTimestamp)
 	require.NoError(t, b.Verify())
@@ -246,7 +273,8 @@ func FuzzVerifyProduced(f *testing.F) {
 		_, _ = b.ValidateProduced(recordbatch.ValidationRules{KeysRequired: true, CheckTimestamps: true})
 		_, _, _ = b.Marker()
 		_, _, _, _ = recordbatch.OffsetForTimestamp(b, b.MaxTimestamp(), d)
-		if found, err := b.ValidateProduced(recordbatch.ValidationRules{}); err != nil || found.Irregular || found.Misnumbered {
+		if found, err := b.ValidateProduced(recordbatch.ValidationRules{}); err != nil || found.Irregular ||
+			found.Misnumbered {
 			for range d.Records(b) {
 			}
 			return

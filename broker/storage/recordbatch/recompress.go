@@ -38,8 +38,8 @@ func renumberOffsetDeltas(records []byte) []byte {
 	return out
 }
 
-// AppendCompressed appends the uncompressed batch b to dst, compressed with c. Only the codec, length and checksum change in
-// the header.
+// AppendCompressed appends the uncompressed batch b to dst, compressed with c. Only the codec, length and checksum
+// change in the header.
 func (b Batch) AppendCompressed(dst []byte, c Codec, level int) []byte {
 	at := len(dst)
 	dst = append(dst, b[:HeaderBytes]...)

@@ -28,8 +28,8 @@ type Record struct {
 	OffsetDelta int32
 }
 
-// cursor walks the records of a decompressed payload without allocating. It stores the positions of the current record's
-// fields, and slices the key and value on demand.
+// cursor walks the records of a decompressed payload without allocating. It stores the positions of the current
+// record's fields, and slices the key and value on demand.
 type cursor struct {
 	p   []byte
 	pos int
@@ -52,7 +52,13 @@ func (c *cursor) key() []byte   { return sliceOrNil(c.p, c.keyPos, c.keyBytes) }
 func (c *cursor) value() []byte { return sliceOrNil(c.p, c.valuePos, c.valueBytes) }
 
 func (c *cursor) summary() recordSummary {
-	return recordSummary{timestampDelta: c.timestampDelta, bytes: c.bytes, offsetDelta: c.offsetDelta, keyed: c.keyBytes >= 0, oddNull: min(c.keyBytes, c.valueBytes) < -1}
+	return recordSummary{
+		timestampDelta: c.timestampDelta,
+		bytes:          c.bytes,
+		offsetDelta:    c.offsetDelta,
+		keyed:          c.keyBytes >= 0,
+		oddNull:        min(c.keyBytes, c.valueBytes) < -1,
+	}
 }
 
 func sliceOrNil(p []byte, pos, n int) []byte {
@@ -62,8 +68,8 @@ func sliceOrNil(p []byte, pos, n int) []byte {
 	return p[pos : pos+n : pos+n]
 }
 
-// next advances to the next record, and returns false if it is malformed. Short varints, the common case, are decoded by
-// functions that the compiler inlines.
+// next advances to the next record, and returns false if it is malformed. Short varints, the common case, are decoded
+// by functions that the compiler inlines.
 func (c *cursor) next() bool {
 	p, pos := c.p, c.pos
 	u, at := shortVarint(p, pos)
@@ -145,8 +151,8 @@ func (c *cursor) appendHeaders(dst []Header) []Header {
 	return dst
 }
 
-// varint decodes a zigzag int32 of at most five bytes. It also returns the position after it, or -1 if it is malformed. Like
-// Kafka, it accepts non-minimal encodings.
+// varint decodes a zigzag int32 of at most five bytes. It also returns the position after it, or -1 if it is malformed.
+// Like Kafka, it accepts non-minimal encodings.
 func varint(p []byte, pos int) (int32, int) {
 	u, next := shortVarint(p, pos)
 	if next < 0 {

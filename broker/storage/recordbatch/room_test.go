@@ -21,7 +21,12 @@ func TestDowngradeFillsItsRoom(t *testing.T) {
 			for j := range varied {
 				value = append(value, byte((i+1)*(j+3)*2654435761>>7))
 			}
-			out = append(out, recordbatch.Record{Offset: cluster.Offset(100 + i), Timestamp: int64(1000 + i), Key: fmt.Appendf(nil, "key %d", i), Value: value})
+			out = append(out, recordbatch.Record{
+				Offset:    cluster.Offset(100 + i),
+				Timestamp: int64(1000 + i),
+				Key:       fmt.Appendf(nil, "key %d", i),
+				Value:     value,
+			})
 		}
 		return out
 	}
@@ -39,7 +44,8 @@ func TestDowngradeFillsItsRoom(t *testing.T) {
 					// How large the first messages are, one, two, ...
 					var sizes []int
 					for n := skip + 1; n <= len(all); n++ {
-						set, _, err := new(recordbatch.Downgrader).Append(nil, build(recordbatch.Options{BaseOffset: 100, Codec: codec}, all[:n]...), magic, from, 1<<30, false)
+						set, _, err := new(recordbatch.Downgrader).Append(nil,
+							build(recordbatch.Options{BaseOffset: 100, Codec: codec}, all[:n]...), magic, from, 1<<30, false)
 						require.NoError(t, err)
 						sizes = append(sizes, len(set))
 					}
@@ -57,7 +63,8 @@ func TestDowngradeFillsItsRoom(t *testing.T) {
 								set, done, err := g.Append([]byte("head"), b, magic, from, room, one)
 								require.NoError(t, err)
 								require.Equal(t, "head", string(set[:4]))
-								what := fmt.Sprintf("%v v%d from %d in %d bytes, %d fit, %d of at most %d", codec, magic, from, room, fit, done.Messages, len(sizes))
+								what := fmt.Sprintf("%v v%d from %d in %d bytes, %d fit, %d of at most %d",
+									codec, magic, from, room, fit, done.Messages, len(sizes))
 								require.Equal(t, done.Messages < len(sizes), done.Full, what)
 								if done.Messages > 0 {
 									require.Equal(t, sizes[done.Messages-1], len(set)-4, what)
@@ -87,7 +94,8 @@ func TestDowngradeFillsItsRoom(t *testing.T) {
 // error; plain messages before it are there, of a compressed one there is nothing.
 func TestDowngradeOfDamagedRecords(t *testing.T) {
 	for _, codec := range codecs {
-		good := build(recordbatch.Options{}, recordbatch.Record{Value: []byte("one")}, recordbatch.Record{Offset: 1, Value: []byte("two")}, recordbatch.Record{Offset: 2, Value: []byte("three")})
+		good := build(recordbatch.Options{}, recordbatch.Record{Value: []byte("one")},
+			recordbatch.Record{Offset: 1, Value: []byte("two")}, recordbatch.Record{Offset: 2, Value: []byte("three")})
 		payload := bytes.Clone(good.Payload())
 		payload[len(payload)-8]++ // in the last record: its value is longer than it
 		b := withPayload(3, 2, payload)
@@ -117,7 +125,8 @@ func TestDowngradeOfDamagedRecords(t *testing.T) {
 // TestOldestFormatHasNoTimestampType: the attributes of v0 are the codec alone.
 func TestOldestFormatHasNoTimestampType(t *testing.T) {
 	for _, codec := range []recordbatch.Codec{recordbatch.None, recordbatch.Gzip, recordbatch.Snappy, recordbatch.LZ4} {
-		b := build(recordbatch.Options{Codec: codec, LogAppendTime: true, AppendTimestamp: 9}, recordbatch.Record{Timestamp: 5, Value: []byte("v")})
+		b := build(recordbatch.Options{Codec: codec, LogAppendTime: true, AppendTimestamp: 9},
+			recordbatch.Record{Timestamp: 5, Value: []byte("v")})
 		for magic, bit := range []byte{0, 8} {
 			set, _, err := new(recordbatch.Downgrader).Append(nil, b, int8(magic), 0, 1<<20, false)
 			require.NoError(t, err)

@@ -32,7 +32,11 @@ func kafkaBatch(t testing.TB, name string) recordbatch.Batch {
 func kafkaRecords(base cluster.Offset, big bool) []recordbatch.Record {
 	var records []recordbatch.Record
 	for i := range 20 {
-		r := recordbatch.Record{Offset: base + cluster.Offset(i), OffsetDelta: int32(i), Timestamp: 1700000000000 + int64(i)*1000}
+		r := recordbatch.Record{
+			Offset:      base + cluster.Offset(i),
+			OffsetDelta: int32(i),
+			Timestamp:   1700000000000 + int64(i)*1000,
+		}
 		if i%3 == 0 {
 			r.Timestamp = 1700000000000 - int64(i)
 		}

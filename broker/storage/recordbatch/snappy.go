@@ -25,7 +25,8 @@ var (
 	errXerialBlock  = errors.New("snappy stream block cut short")
 )
 
-// appendXerial appends src to dst, snappy-compressed in the xerial framing of Java clients, which every client can read.
+// appendXerial appends src to dst, snappy-compressed in the xerial framing of Java clients, which every client can
+// read.
 func appendXerial(dst, src []byte) []byte {
 	dst = append(dst, xerialMagic...)
 	dst = append(dst, 0, 0, 0, 1, 0, 0, 0, 1)

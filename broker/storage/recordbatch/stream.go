@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// streamedBatchBytesMax limits how much of one batch is decompressed as a stream. No uncompressed batch can be larger.
+	// streamedBatchBytesMax limits how much of one batch is decompressed as a stream. No uncompressed batch can be
+	// larger.
 	streamedBatchBytesMax = math.MaxInt32
 	streamBufferBytes     = 64 << 10
 )

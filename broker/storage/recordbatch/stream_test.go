@@ -85,7 +85,9 @@ func TestEveryFlippedBitAndCutOfAFraming(t *testing.T) {
 
 func TestWorkspaceGrowsAndThenAllocatesNothing(t *testing.T) {
 	for _, codec := range compressing {
-		for _, size := range []int{100, workspaceBytesMin - 15, workspaceBytesMin - 14, workspaceBytesMin - 13, 5 * workspaceBytesMin} {
+		for _, size := range []int{
+			100, workspaceBytesMin - 15, workspaceBytesMin - 14, workspaceBytesMin - 13, 5 * workspaceBytesMin,
+		} {
 			value := bytes.Repeat([]byte("the tide "), size)[:size]
 			b, w := batchAt(codec, value, 1), new(workspace)
 			records, _, err := w.records(b, workspaceBytesMax)

@@ -33,9 +33,11 @@ func OffsetForTimestamp(b Batch, ts int64, d *Decoder) (o cluster.Offset, timest
 // OffsetForTimestampFrom is OffsetForTimestamp among the records at from or
 // above, for a log that starts within the batch.
 //
-// A batch that was stored with malformed compressed records matches nothing, so a lookup continues with the next batch. Damage
-// that breaks the checksum is an error.
-func OffsetForTimestampFrom(b Batch, ts int64, from cluster.Offset, d *Decoder) (o cluster.Offset, timestamp int64, ok bool, err error) {
+// A batch that was stored with malformed compressed records matches nothing, so a lookup continues with the next batch.
+// Damage that breaks the checksum is an error.
+func OffsetForTimestampFrom(
+	b Batch, ts int64, from cluster.Offset, d *Decoder,
+) (o cluster.Offset, timestamp int64, ok bool, err error) {
 	if b.MaxTimestamp() < ts || b.LastOffset() < from {
 		return cluster.NoOffset, NoTimestamp, false, nil
 	}

@@ -7,9 +7,10 @@ type UpgradeResult struct {
 	Codec Codec
 }
 
-// AppendUpgraded converts a v0 or v1 message set to uncompressed v2 batches with base offset 0, and appends them to dst. It
-// keeps the order of the messages but ignores their offsets. Each batch holds at most bytesMax bytes, but at least one
-// message. Messages without a timestamp get NoTimestamp. It returns the errors of Messages, leaving dst unchanged.
+// AppendUpgraded converts a v0 or v1 message set to uncompressed v2 batches with base offset 0, and appends them to
+// dst. It keeps the order of the messages but ignores their offsets. Each batch holds at most bytesMax bytes, but at
+// least one message. Messages without a timestamp get NoTimestamp. It returns the errors of Messages, leaving dst
+// unchanged.
 func (d *Decoder) AppendUpgraded(dst, set []byte, bytesMax int) ([]byte, UpgradeResult, error) {
 	var (
 		done UpgradeResult

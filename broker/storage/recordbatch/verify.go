@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// PeekSize returns the size of the first batch in b, for which it needs only PrefixBytes bytes. It returns ErrTruncated if b
-// is shorter than that, and ErrBadLength for an impossible size.
+// PeekSize returns the size of the first batch in b, for which it needs only PrefixBytes bytes. It returns ErrTruncated
+// if b is shorter than that, and ErrBadLength for an impossible size.
 func PeekSize(b []byte) (int, error) {
 	if len(b) < PrefixBytes {
 		return 0, ErrTruncated
@@ -22,8 +22,8 @@ func PeekSize(b []byte) (int, error) {
 	return PrefixBytes + int(length), nil
 }
 
-// First splits b into its first batch and the remaining bytes. It checks only the length and magic; Verify checks the rest.
-// It returns ErrTruncated if b is empty or ends within the batch.
+// First splits b into its first batch and the remaining bytes. It checks only the length and magic; Verify checks the
+// rest. It returns ErrTruncated if b is empty or ends within the batch.
 func First(b []byte) (batch Batch, rest []byte, err error) {
 	size, err := PeekSize(b)
 	if err != nil {
@@ -38,8 +38,8 @@ func First(b []byte) (batch Batch, rest []byte, err error) {
 	return Batch(b[:size:size]), b[size:], nil
 }
 
-// Verify checks the batch's length, magic, CRC-32C and codec, and that its record count fits its offset range. It does not
-// parse the records, and allocates nothing for a valid batch (B2).
+// Verify checks the batch's length, magic, CRC-32C and codec, and that its record count fits its offset range. It does
+// not parse the records, and allocates nothing for a valid batch (B2).
 func (b Batch) Verify() error {
 	if len(b) < HeaderBytes {
 		return ErrTruncated

@@ -121,8 +121,15 @@ func TestPatchingKeepsTheChecksum(t *testing.T) {
 }
 
 func TestVerifyAllocatesNothing(t *testing.T) {
-	plain, packed := build(recordbatch.Options{}, stamped(1, 2, 3)...), build(recordbatch.Options{Codec: recordbatch.LZ4}, stamped(1, 2, 3)...)
-	rules := recordbatch.ValidationRules{KeysRequired: true, CheckTimestamps: true, Now: time.UnixMilli(2), TimestampBefore: time.Second, TimestampAfter: time.Second}
+	plain := build(recordbatch.Options{}, stamped(1, 2, 3)...)
+	packed := build(recordbatch.Options{Codec: recordbatch.LZ4}, stamped(1, 2, 3)...)
+	rules := recordbatch.ValidationRules{
+		KeysRequired:    true,
+		CheckTimestamps: true,
+		Now:             time.UnixMilli(2),
+		TimestampBefore: time.Second,
+		TimestampAfter:  time.Second,
+	}
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		_, _, _ = recordbatch.First(plain)
 		_ = plain.Verify()

@@ -45,7 +45,14 @@ func (d *Decoder) Views(b Batch) iter.Seq2[RecordView, error] {
 		}
 		w := newRecordIterator(b, p)
 		for w.next() {
-			v := RecordView{Offset: w.offset(), Timestamp: w.timestamp(), Key: w.c.key(), Value: w.c.value(), Bytes: w.c.bytes, HeaderCount: int(w.c.headerCount)}
+			v := RecordView{
+				Offset:      w.offset(),
+				Timestamp:   w.timestamp(),
+				Key:         w.c.key(),
+				Value:       w.c.value(),
+				Bytes:       w.c.bytes,
+				HeaderCount: int(w.c.headerCount),
+			}
 			if v.HeaderCount > 0 {
 				v.headers = p[w.c.headersPos:w.c.end]
 			}

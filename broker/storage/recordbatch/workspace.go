@@ -137,7 +137,8 @@ func (w *workspace) unzstd(src []byte) (size int, err error) {
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded), len(out) > len(w.buf):
 		return 0, io.ErrShortBuffer
 	case err != nil && len(w.buf)-len(out) < zstdBlockBytes:
-		// If the buffer is nearly full, assume that it is too small: the decoder does not always report that as a size error.
+		// If the buffer is nearly full, assume that it is too small: the decoder does not always report that as a size
+		// error.
 		return 0, io.ErrShortBuffer
 	case err == nil && len(out) > 0 && &out[0] != &w.buf[0]:
 		copy(w.buf, out) // the decoder moved to a buffer with more slack

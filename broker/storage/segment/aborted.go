@@ -12,7 +12,9 @@ const txnIndexEntriesPerRead = 120
 
 // AppendAborted appends to dst the segment's aborted transactions that overlap [from, to). complete is true if later
 // segments cannot have any. It searches the transaction index without reading all of it.
-func (s *Segment) AppendAborted(dst []producerstate.AbortedTxn, from, to cluster.Offset) (_ []producerstate.AbortedTxn, complete bool, err error) {
+func (s *Segment) AppendAborted(
+	dst []producerstate.AbortedTxn, from, to cluster.Offset,
+) (_ []producerstate.AbortedTxn, complete bool, err error) {
 	st := s.state()
 	if st.txnCount == 0 || !st.sealed || st.txns != nil {
 		dst, complete = producerstate.AppendOverlapping(dst, st.txns, from, to)
@@ -44,8 +46,8 @@ func (s *Segment) AppendAborted(dst []producerstate.AbortedTxn, from, to cluster
 	return dst, complete, err
 }
 
-// DecidedBelow returns the offset below which all transactions end in this segment or earlier, or false if SetDecidedBelow
-// was not called.
+// DecidedBelow returns the offset below which all transactions end in this segment or earlier, or false if
+// SetDecidedBelow was not called.
 func (s *Segment) DecidedBelow() (cluster.Offset, bool) {
 	stored := s.decidedBelow.Load()
 	return cluster.Offset(stored - 1), stored > 0

@@ -51,7 +51,8 @@ type writeMark struct {
 
 const (
 	writeMarksKept = 17
-	// writeMarkIntervalBytes is the minimum distance in the file between two writeMarks, so that the kept marks span at least 64 MiB.
+	// writeMarkIntervalBytes is the minimum distance in the file between two writeMarks, so that the kept marks span at
+	// least 64 MiB.
 	writeMarkIntervalBytes = 4 << 20
 )
 
@@ -66,8 +67,8 @@ func (w *recentWritePositions) add(position, total int64) {
 	w.marks = append(w.marks, writeMark{position, total})
 }
 
-// InPageCache reports whether the data from position on is probably still in the page cache: whether it was written after the
-// total of bytes written by all logs had reached windowStart.
+// InPageCache reports whether the data from position on is probably still in the page cache: whether it was written
+// after the total of bytes written by all logs had reached windowStart.
 func (s *Segment) InPageCache(position, windowStart int64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

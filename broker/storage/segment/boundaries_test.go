@@ -44,9 +44,12 @@ func TestResidentIsWhatWasWrittenLast(t *testing.T) {
 	require.True(t, s.InPageCache(oldest, 2*oldest))
 	require.False(t, s.InPageCache(oldest, 2*oldest+1), "written before")
 	last := int64(appends-1) * batchBytes
-	for _, position := range []int64{oldest, oldest + 1, oldest + writeMarkIntervalBytes - 1, oldest + writeMarkIntervalBytes, last, last + 1<<30} {
+	for _, position := range []int64{
+		oldest, oldest + 1, oldest + writeMarkIntervalBytes - 1, oldest + writeMarkIntervalBytes, last, last + 1<<30,
+	} {
 		// Bytes after a mark were written at that mark or later.
-		at := min(position/writeMarkIntervalBytes*writeMarkIntervalBytes, last/writeMarkIntervalBytes*writeMarkIntervalBytes)
+		at := min(position/writeMarkIntervalBytes*writeMarkIntervalBytes,
+			last/writeMarkIntervalBytes*writeMarkIntervalBytes)
 		require.True(t, s.InPageCache(position, 2*at), "position %d", position)
 		require.False(t, s.InPageCache(position, 2*at+1), "position %d", position)
 	}

@@ -24,7 +24,8 @@ var (
 // IsFileChanged reports whether an error shows that a log's files are not as this process left
 // them. The disk itself may be sound.
 func IsFileChanged(err error) bool {
-	return errors.Is(err, ErrChanged) || errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrExist) || errors.Is(err, io.ErrUnexpectedEOF)
+	return errors.Is(err, ErrChanged) || errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrExist) ||
+		errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // lastBatch identifies a segment's last batch, to detect a replaced file of the same size.
@@ -34,8 +35,8 @@ type lastBatch struct {
 	crc      uint32
 }
 
-// CheckFileUnchanged verifies that the .log file still has the size and last batch that this process wrote (S6). It does nothing while the
-// file is open for writing.
+// CheckFileUnchanged verifies that the .log file still has the size and last batch that this process wrote (S6). It
+// does nothing while the file is open for writing.
 func (s *Segment) CheckFileUnchanged() error {
 	if s.FileOpen() {
 		return nil
@@ -72,8 +73,8 @@ func (s *Segment) checkLog(f disk.File) error {
 	return nil
 }
 
-// verifyTxnIndexChecksum verifies the transaction index file's checksum. Unlike in the other indexes, a lookup cannot detect a wrong
-// entry.
+// verifyTxnIndexChecksum verifies the transaction index file's checksum. Unlike in the other indexes, a lookup cannot
+// detect a wrong entry.
 func (s *Segment) verifyTxnIndexChecksum(f disk.File) error {
 	st, sum := s.state(), crc32.NewIEEE()
 	if st.txnSum == 0 {
@@ -86,8 +87,8 @@ func (s *Segment) verifyTxnIndexChecksum(f disk.File) error {
 	return err
 }
 
-// verifyCachedHandle checks that a cached .log or transaction index file was not changed externally. It checks each handle on
-// first use, and again after sending from the file has failed.
+// verifyCachedHandle checks that a cached .log or transaction index file was not changed externally. It checks each
+// handle on first use, and again after sending from the file has failed.
 func (s *Segment) verifyCachedHandle(name string, h *disk.Handle) error {
 	checked, check := &s.checkedLog, s.checkLog
 	if name == s.txnName {

@@ -20,7 +20,8 @@ import (
 
 // ErrUnknownFile: the name is not one of a file of a log directory.
 var ErrUnknownFile = errors.New("not a file of a log directory: want a base offset of 20 digits and " +
-	strings.Join([]string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, SnapshotSuffix}, ", ") + ", or " + LeaderEpochCheckpointName)
+	strings.Join([]string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, SnapshotSuffix}, ", ") + ", or " +
+	LeaderEpochCheckpointName)
 
 // DumpItem is one batch, record or entry of a dumped file. At most one pointer is set.
 type DumpItem struct {
@@ -109,7 +110,9 @@ func dumpRecords(name string, b LocatedBatch, d *recordbatch.Decoder, emit func(
 	return nil
 }
 
-func dumpOffsets(fs disk.FS, name string, data []byte, base cluster.Offset, deep bool, emit func(DumpItem) error) error {
+func dumpOffsets(
+	fs disk.FS, name string, data []byte, base cluster.Offset, deep bool, emit func(DumpItem) error,
+) error {
 	entries, parseErr := ParseOffsetIndex(data, base, name)
 	err := withLogView(fs, name, base, deep, func(v *view) error {
 		for i := range entries {
@@ -168,9 +171,11 @@ func withLogView(fs disk.FS, name string, base cluster.Offset, deep bool, fn fun
 	return errors.Join(err, f.Close())
 }
 
-// indexEntryError reports an index entry that contradicts the log as corruption. I/O errors are not blamed on the index.
+// indexEntryError reports an index entry that contradicts the log as corruption. I/O errors are not blamed on the
+// index.
 func indexEntryError(name string, position int64, err error) error {
-	if errors.As(err, new(*CorruptError)) || errors.Is(err, ErrIndexPastLogEnd) || errors.Is(err, errOffsetIndexMismatch) {
+	if errors.As(err, new(*CorruptError)) || errors.Is(err, ErrIndexPastLogEnd) ||
+		errors.Is(err, errOffsetIndexMismatch) {
 		return &CorruptError{name, position, err}
 	}
 	return err
@@ -187,7 +192,8 @@ func (v *view) checkOffsetIndexEntry(e OffsetEntry) error {
 		return w.err
 	}
 	if w.h.Next-1 != e.Offset {
-		return fmt.Errorf("offset %d, the batch at position %d ends at %d: %w", e.Offset, e.Position, w.h.Next-1, errOffsetIndexMismatch)
+		return fmt.Errorf("offset %d, the batch at position %d ends at %d: %w",
+			e.Offset, e.Position, w.h.Next-1, errOffsetIndexMismatch)
 	}
 	return nil
 }
@@ -207,7 +213,8 @@ func (v *view) checkTimeIndexEntry(e TimeEntry) error {
 		return w.err
 	}
 	if greatest != e.Timestamp {
-		return fmt.Errorf("timestamp %d, the greatest up to offset %d is %d: %w", e.Timestamp, e.Offset, greatest, errOffsetIndexMismatch)
+		return fmt.Errorf("timestamp %d, the greatest up to offset %d is %d: %w",
+			e.Timestamp, e.Offset, greatest, errOffsetIndexMismatch)
 	}
 	return nil
 }
@@ -280,7 +287,12 @@ func (i DumpItem) Fields() []DumpField {
 	case i.Time != nil:
 		return []DumpField{{"timestamp", i.Time.Timestamp}, {"offset", i.Time.Offset}}
 	case i.Txn != nil:
-		return []DumpField{{"producerId", i.Txn.ProducerID}, {"firstOffset", i.Txn.First}, {"lastOffset", i.Txn.Last}, {"lastStableOffset", i.Txn.LastStableOffset}}
+		return []DumpField{
+			{"producerId", i.Txn.ProducerID},
+			{"firstOffset", i.Txn.First},
+			{"lastOffset", i.Txn.Last},
+			{"lastStableOffset", i.Txn.LastStableOffset},
+		}
 	case i.Producer != nil:
 		p := i.Producer
 		return []DumpField{
@@ -329,7 +341,9 @@ func batchFields(b recordbatch.Batch, position int64) []DumpField {
 }
 
 func recordFields(r *recordbatch.Record) []DumpField {
-	out := []DumpField{{"offset", r.Offset}, {"timestamp", r.Timestamp}, {"keySize", sizeOf(r.Key)}, {"valueSize", sizeOf(r.Value)}}
+	out := []DumpField{
+		{"offset", r.Offset}, {"timestamp", r.Timestamp}, {"keySize", sizeOf(r.Key)}, {"valueSize", sizeOf(r.Value)},
+	}
 	if r.Key != nil {
 		out = append(out, DumpField{"key", string(r.Key)})
 	}

@@ -83,10 +83,17 @@ func TestItemsOnOneLine(t *testing.T) {
 	marked := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 7, DeleteHorizon: 1234})
 	marked.Add(5, []byte("k"), nil)
 	batch := recordbatch.Batch(marked.Build())
-	require.Contains(t, DumpItem{Batch: batch}.String(), " isControl: false deleteHorizonMs: 1234 position: 0 CreateTime: 5 ")
+	require.Contains(t, DumpItem{Batch: batch}.String(),
+		" isControl: false deleteHorizonMs: 1234 position: 0 CreateTime: 5 ")
 
-	odd := DumpItem{Record: &recordbatch.Record{Key: []byte("\n\xff"), Headers: []recordbatch.Header{{Key: "a\tb", Value: []byte("\x1b[31m")}}}}
-	require.Equal(t, `| offset: 0 timestamp: 0 keySize: 2 valueSize: -1 key: "\n\xff" "header.a\tb": "\x1b[31m"`, odd.String())
+	odd := DumpItem{
+		Record: &recordbatch.Record{
+			Key:     []byte("\n\xff"),
+			Headers: []recordbatch.Header{{Key: "a\tb", Value: []byte("\x1b[31m")}},
+		},
+	}
+	require.Equal(t, `| offset: 0 timestamp: 0 keySize: 2 valueSize: -1 key: "\n\xff" "header.a\tb": "\x1b[31m"`,
+		odd.String())
 }
 
 // TestDumpEndsWithItsReader: an error of the callback ends the dump at once.
@@ -94,7 +101,8 @@ func TestDumpEndsWithItsReader(t *testing.T) {
 	enough := errors.New("enough")
 	const sample = "testdata/kafka-4.4.0-transactions"
 	for _, name := range []string{
-		Name(0, LogSuffix), Name(0, IndexSuffix), Name(0, TimeIndexSuffix), Name(64, TxnIndexSuffix), Name(56, SnapshotSuffix), LeaderEpochCheckpointName,
+		Name(0, LogSuffix), Name(0, IndexSuffix), Name(0, TimeIndexSuffix), Name(64, TxnIndexSuffix),
+		Name(56, SnapshotSuffix), LeaderEpochCheckpointName,
 	} {
 		total := 0
 		require.NoError(t, Dump(disk.OS(), filepath.Join(sample, name), true, func(DumpItem) error { total++; return nil }))
@@ -110,7 +118,9 @@ func TestDumpEndsWithItsReader(t *testing.T) {
 			require.Equal(t, most, n, name)
 		}
 	}
-	for _, name := range []string{Name(999, LogSuffix), Name(999, IndexSuffix), Name(999, SnapshotSuffix), LeaderEpochCheckpointName} {
+	for _, name := range []string{
+		Name(999, LogSuffix), Name(999, IndexSuffix), Name(999, SnapshotSuffix), LeaderEpochCheckpointName,
+	} {
 		require.ErrorIs(t, Dump(disk.OS(), filepath.Join(t.TempDir(), name), true, nil), os.ErrNotExist)
 	}
 }
@@ -165,7 +175,8 @@ func TestDeepDumpComparesIndexesWithTheLog(t *testing.T) {
 			requireCorrupt(t, err, name, at, errOffsetIndexMismatch)
 			if suffix == IndexSuffix {
 				e, last := decodeOffsetEntry(bad[at:], 0), decodeOffsetEntry(good[at:], 0).Offset
-				require.ErrorContains(t, err, fmt.Sprintf("offset %d, the batch at position %d ends at %d:", e.Offset, e.Position, last))
+				require.ErrorContains(t, err,
+					fmt.Sprintf("offset %d, the batch at position %d ends at %d:", e.Offset, e.Position, last))
 			}
 			require.NoError(t, Dump(w.FS, name, false, ignore))
 		}

@@ -23,8 +23,8 @@ type OffsetEntry struct {
 	Position int64
 }
 
-// TimeEntry is a time index entry. The batch whose last offset is Offset has the maximum timestamp Timestamp, and no earlier
-// batch has a greater timestamp (S2).
+// TimeEntry is a time index entry. The batch whose last offset is Offset has the maximum timestamp Timestamp, and no
+// earlier batch has a greater timestamp (S2).
 type TimeEntry struct {
 	Timestamp int64
 	Offset    cluster.Offset
@@ -74,9 +74,9 @@ func decodeTxnEntry(p []byte) producerstate.AbortedTxn {
 	}
 }
 
-// ParseOffsetIndex decodes and validates the offset index of the segment at base. It ignores trailing zero entries after the
-// first entry, because Kafka preallocates index files. On corruption it returns the preceding entries and a *CorruptError for
-// the file name.
+// ParseOffsetIndex decodes and validates the offset index of the segment at base. It ignores trailing zero entries
+// after the first entry, because Kafka preallocates index files. On corruption it returns the preceding entries and a
+// *CorruptError for the file name.
 func ParseOffsetIndex(data []byte, base cluster.Offset, name string) ([]OffsetEntry, error) {
 	out := make([]OffsetEntry, 0, len(data)/OffsetEntryBytes)
 	for pos := 0; pos < len(data); pos += OffsetEntryBytes {
@@ -137,10 +137,14 @@ func ParseTxnIndex(data []byte, name string) ([]producerstate.AbortedTxn, error)
 		}
 		t := decodeTxnEntry(p)
 		if t.First > t.Last {
-			return out, &CorruptError{name, int64(pos), fmt.Errorf("first offset %d, last %d: %w", t.First, t.Last, ErrUnordered)}
+			return out, &CorruptError{
+				name, int64(pos), fmt.Errorf("first offset %d, last %d: %w", t.First, t.Last, ErrUnordered),
+			}
 		}
 		if n := len(out); n > 0 && t.Last <= out[n-1].Last {
-			return out, &CorruptError{name, int64(pos), fmt.Errorf("last offset %d after %d: %w", t.Last, out[n-1].Last, ErrUnordered)}
+			return out, &CorruptError{
+				name, int64(pos), fmt.Errorf("last offset %d after %d: %w", t.Last, out[n-1].Last, ErrUnordered),
+			}
 		}
 		out = append(out, t)
 	}

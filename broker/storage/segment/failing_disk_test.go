@@ -18,7 +18,12 @@ import (
 // onFailingDisk prepares a segment on a good disk and then runs something, once
 // for each call that it makes of the disk, which fails. after looks at what is
 // left, on the disk that is good again.
-func onFailingDisk[T any](t *testing.T, prepare func(t *testing.T, w Location) T, run func(w Location, v T) error, after func(t *testing.T, w Location, v T, op disktest.Op)) {
+func onFailingDisk[T any](
+	t *testing.T,
+	prepare func(t *testing.T, w Location) T,
+	run func(w Location, v T) error,
+	after func(t *testing.T, w Location, v T, op disktest.Op),
+) {
 	t.Helper()
 	for step := int64(0); ; step++ {
 		crash := disktest.NewCrash(1)
@@ -133,7 +138,10 @@ func TestOpeningOnAFailingDisk(t *testing.T) {
 		f.write(t, w, 0)
 		return newSegment(w, 0)
 	}
-	for name, prepare := range map[string]func(t *testing.T, w Location) *Segment{"entries": closed, "a long tail": long} {
+	for name, prepare := range map[string]func(t *testing.T, w Location) *Segment{
+		"entries":     closed,
+		"a long tail": long,
+	} {
 		for form, open := range map[string]func(w Location) (*Segment, error){
 			"sealed": func(w Location) (*Segment, error) { return OpenSealed(w, 0, 5000, interval) },
 			"active": func(w Location) (*Segment, error) { return OpenActive(w, 0, interval) },

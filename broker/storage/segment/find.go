@@ -13,8 +13,8 @@ import (
 // Range is a byte range of a .log file that holds whole batches.
 type Range struct {
 	Start, End int64 // positions, End exclusive
-	// Next is the offset at which to continue reading: the end of the last batch or, after a compaction gap, the base offset
-	// of the next batch. For an empty range it is the requested offset.
+	// Next is the offset at which to continue reading: the end of the last batch or, after a compaction gap, the base
+	// offset of the next batch. For an empty range it is the requested offset.
 	Next cluster.Offset
 	// AtEnd says that the range reaches the end of the segment's file.
 	AtEnd bool
@@ -29,8 +29,8 @@ type ReadLimits struct {
 	MinOne   bool
 }
 
-// Range returns the byte range of the batches within lim, starting with the batch that contains or follows from. An empty
-// range with AtEnd set means that the segment has no such batch.
+// Range returns the byte range of the batches within lim, starting with the batch that contains or follows from. An
+// empty range with AtEnd set means that the segment has no such batch.
 func (s *Segment) Range(from cluster.Offset, lim ReadLimits) (Range, error) {
 	r, err := s.findByteRange(from, lim, true)
 	if err == nil {
@@ -133,7 +133,8 @@ func (v *view) indexTable(name string, mem []byte, count, width int) (indexTable
 	return t, nil
 }
 
-// lastOffsetEntryWhere returns the last offset index entry that satisfies ok. If none does, it returns the start of the file and false.
+// lastOffsetEntryWhere returns the last offset index entry that satisfies ok. If none does, it returns the start of the
+// file and false.
 func (v *view) lastOffsetEntryWhere(estimatedFraction float64, ok func(e OffsetEntry) bool) (OffsetEntry, bool, error) {
 	none := OffsetEntry{Offset: v.s.base, Position: 0}
 	if !v.useIndex {
@@ -172,7 +173,8 @@ func (v *view) findBatch(o cluster.Offset) (Header, bool, error) {
 	if o >= v.next {
 		return Header{}, false, nil
 	}
-	e, indexed, err := v.lastOffsetEntryWhere(fraction(int64(o-v.s.base), int64(v.next-v.s.base)), func(e OffsetEntry) bool { return e.Offset <= o })
+	e, indexed, err := v.lastOffsetEntryWhere(fraction(int64(o-v.s.base), int64(v.next-v.s.base)),
+		func(e OffsetEntry) bool { return e.Offset <= o })
 	if err != nil {
 		return Header{}, false, err
 	}
@@ -212,10 +214,12 @@ func (v *view) walkHeaders(pos int64) headerWalk {
 	return headerWalk{src: v.log, name: v.s.logName, pos: pos, limit: v.bytes, from: v.s.base}
 }
 
-// rangeWithinLimits returns the whole batches from file position start that end by position limit and by offset lim.Bound. It
-// scans the batch headers from the last index entry within both limits.
+// rangeWithinLimits returns the whole batches from file position start that end by position limit and by offset
+// lim.Bound. It scans the batch headers from the last index entry within both limits.
 func (v *view) rangeWithinLimits(start, limit int64, from cluster.Offset, lim ReadLimits) (Range, error) {
-	e, indexed, err := v.lastOffsetEntryWhere(fraction(limit, v.bytes), func(e OffsetEntry) bool { return e.Position <= limit && e.Offset < lim.Bound })
+	e, indexed, err := v.lastOffsetEntryWhere(fraction(limit, v.bytes), func(e OffsetEntry) bool {
+		return e.Position <= limit && e.Offset < lim.Bound
+	})
 	if err != nil {
 		return Range{}, err
 	}
@@ -282,8 +286,8 @@ func (s *Segment) lookupOnce(useIndex bool, fn func(v *view) error) error {
 	return fn(&v)
 }
 
-// FirstBatchAtOrAfterTime reads the first batch, at or after offset from, whose maximum timestamp is at least ts. It returns false if no
-// such batch starts below bound.
+// FirstBatchAtOrAfterTime reads the first batch, at or after offset from, whose maximum timestamp is at least ts. It
+// returns false if no such batch starts below bound.
 func (s *Segment) FirstBatchAtOrAfterTime(ts int64, from, bound cluster.Offset) (recordbatch.Batch, bool, error) {
 	var b recordbatch.Batch
 	err := s.lookup(func(v *view) (err error) {
@@ -343,8 +347,8 @@ func (v *view) read(h Header) (recordbatch.Batch, error) {
 	return b, nil
 }
 
-// MaxTimestamp returns the greatest header timestamp of the batches whose last offset is in [from, bound), or false if there
-// are no such batches.
+// MaxTimestamp returns the greatest header timestamp of the batches whose last offset is in [from, bound), or false if
+// there are no such batches.
 func (s *Segment) MaxTimestamp(from, bound cluster.Offset) (int64, bool, error) {
 	st := s.state()
 	if st.bytes > 0 && from <= st.offsetOfMaxTimestamp && st.offsetOfMaxTimestamp < bound {
@@ -394,8 +398,8 @@ func (s *Segment) Aborted() ([]producerstate.AbortedTxn, error) {
 	return ParseTxnIndex(data, s.txnName)
 }
 
-// Headers calls visit with each batch header, starting with the batch that contains or follows from, until visit returns
-// false. If the index turns out to be corrupt, Headers starts over, so visit may see a header twice.
+// Headers calls visit with each batch header, starting with the batch that contains or follows from, until visit
+// returns false. If the index turns out to be corrupt, Headers starts over, so visit may see a header twice.
 func (s *Segment) Headers(from cluster.Offset, visit func(h Header) bool) error {
 	return s.lookup(func(v *view) error {
 		h, ok, err := v.findBatch(from)

@@ -17,8 +17,8 @@ const (
 	TxnIndexSuffix  = ".txnindex"
 	SnapshotSuffix  = ".snapshot"
 
-	// DeletedSuffix is appended to the name of a file that awaits deletion. CleanedSuffix and SwapSuffix mark the files of a
-	// rewrite in progress.
+	// DeletedSuffix is appended to the name of a file that awaits deletion. CleanedSuffix and SwapSuffix mark the files
+	// of a rewrite in progress.
 	DeletedSuffix = ".deleted"
 	CleanedSuffix = ".cleaned"
 	SwapSuffix    = ".swap"
@@ -34,7 +34,8 @@ func Name(o cluster.Offset, suffix string) string {
 	return fmt.Sprintf("%0*d%s", nameDigits, int64(o), suffix)
 }
 
-// ParseName splits a segment file's name into offset and suffix. It rejects names that end in .deleted, .cleaned or .swap.
+// ParseName splits a segment file's name into offset and suffix. It rejects names that end in .deleted, .cleaned or
+// .swap.
 func ParseName(name string) (o cluster.Offset, suffix string, ok bool) {
 	if len(name) <= nameDigits {
 		return 0, "", false

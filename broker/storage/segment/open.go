@@ -65,7 +65,8 @@ func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error
 	if x.count > 0 {
 		last = decodeOffsetEntry(x.last[:], s.base)
 		if last.Offset < s.base || last.Position < 0 || last.Position >= st.bytes || (last.Position == 0 && x.count > 1) {
-			return last, needsRecovery(s.indexName, "last entry (%d, %d) with %d bytes of log: %v", last.Offset, last.Position, st.bytes, ErrIndexPastLogEnd)
+			return last, needsRecovery(s.indexName, "last entry (%d, %d) with %d bytes of log: %v",
+				last.Offset, last.Position, st.bytes, ErrIndexPastLogEnd)
 		}
 	}
 	t, err := readIndexEnd(s.location.FS, s.timeName, TimeEntryBytes)
@@ -104,8 +105,8 @@ func (s *Segment) txnIndexCount() (int, error) {
 	return int(info.Bytes / TxnEntryBytes), err
 }
 
-// checkUnindexedTail detects a truncated offset index: a long stretch of log after the last entry must be one large batch, not many
-// batches that should have been indexed.
+// checkUnindexedTail detects a truncated offset index: a long stretch of log after the last entry must be one large
+// batch, not many batches that should have been indexed.
 func (s *Segment) checkUnindexedTail(last OffsetEntry, st state, maxBytes int64) error {
 	f, err := s.location.FS.OpenReadOnly(s.logName)
 	if err != nil {
@@ -125,8 +126,9 @@ func (s *Segment) checkUnindexedTail(last OffsetEntry, st state, maxBytes int64)
 	return errors.Join(err, f.Close())
 }
 
-// OpenSealed opens a sealed segment; next is the following segment's base offset. It reads only the last index entries and
-// the batch headers after them. It returns ErrNeedsRecovery if they are inconsistent or the file ends within a batch.
+// OpenSealed opens a sealed segment; next is the following segment's base offset. It reads only the last index entries
+// and the batch headers after them. It returns ErrNeedsRecovery if they are inconsistent or the file ends within a
+// batch.
 func OpenSealed(w Location, base, next cluster.Offset, intervalBytes int) (*Segment, error) {
 	s := newSegment(w, base)
 	info, err := w.FS.Stat(s.logName)
@@ -143,10 +145,12 @@ func OpenSealed(w Location, base, next cluster.Offset, intervalBytes int) (*Segm
 		return nil, err
 	}
 	if last.Offset >= next && st.indexCount > 0 {
-		return nil, needsRecovery(s.indexName, "last entry (%d, %d), the next segment starts at %d", last.Offset, last.Position, next)
+		return nil, needsRecovery(s.indexName, "last entry (%d, %d), the next segment starts at %d",
+			last.Offset, last.Position, next)
 	}
 	if st.offsetOfMaxTimestamp >= next && st.timeCount > 0 {
-		return nil, needsRecovery(s.timeName, "last entry at offset %d, the next segment starts at %d", st.offsetOfMaxTimestamp, next)
+		return nil, needsRecovery(s.timeName, "last entry at offset %d, the next segment starts at %d",
+			st.offsetOfMaxTimestamp, next)
 	}
 	if st.dataEnd, err = s.scanForEndOffset(last, &st); err != nil {
 		return nil, err
@@ -172,7 +176,8 @@ func (s *Segment) scanForEndOffset(last OffsetEntry, st *state) (cluster.Offset,
 	defer w.close()
 	for w.next() {
 		if w.h.Position == last.Position && st.indexCount > 0 && w.h.Next-1 != last.Offset {
-			err = needsRecovery(s.indexName, "last entry (%d, %d) where a batch ends at offset %d", last.Offset, last.Position, w.h.Next-1)
+			err = needsRecovery(s.indexName, "last entry (%d, %d) where a batch ends at offset %d",
+				last.Offset, last.Position, w.h.Next-1)
 			break
 		}
 	}
@@ -183,12 +188,12 @@ func (s *Segment) scanForEndOffset(last OffsetEntry, st *state) (cluster.Offset,
 	return w.h.Next, errors.Join(err, f.Close())
 }
 
-// DataEnd returns the end offset of the last batch in a segment opened by OpenSealed. It is less than Next if an offset gap
-// precedes the next segment.
+// DataEnd returns the end offset of the last batch in a segment opened by OpenSealed. It is less than Next if an offset
+// gap precedes the next segment.
 func (s *Segment) DataEnd() cluster.Offset { return s.state().dataEnd }
 
-// OpenActive opens a log's last segment for writing after a clean shutdown. It reads the indexes and the batch headers after
-// the last index entry, and returns ErrNeedsRecovery if they are inconsistent.
+// OpenActive opens a log's last segment for writing after a clean shutdown. It reads the indexes and the batch headers
+// after the last index entry, and returns ErrNeedsRecovery if they are inconsistent.
 func OpenActive(w Location, base cluster.Offset, intervalBytes int) (_ *Segment, err error) {
 	s := newSegment(w, base)
 	f, err := w.FS.Open(s.logName)
@@ -268,7 +273,8 @@ func (s *Segment) indexTailBatches(f disk.File, st *state, last OffsetEntry, int
 	defer w.close()
 	for w.next() {
 		if w.h.Position == last.Position && st.indexCount > 0 && w.h.Next-1 != last.Offset {
-			return needsRecovery(s.indexName, "last entry (%d, %d) where a batch ends at offset %d", last.Offset, last.Position, w.h.Next-1)
+			return needsRecovery(s.indexName, "last entry (%d, %d) where a batch ends at offset %d",
+				last.Offset, last.Position, w.h.Next-1)
 		}
 		s.indexBatch(st, w.h, intervalBytes)
 	}
@@ -307,8 +313,8 @@ type RecoverOptions struct {
 	// batch there is corruption, not a torn write: Recover changes nothing and returns the
 	// *CorruptError.
 	DurableBelow cluster.Offset
-	// Visit is called for each valid batch in order. An aborted transaction that it returns is added to the transaction index.
-	// If it returns an error, the batch is treated as corrupt.
+	// Visit is called for each valid batch in order. An aborted transaction that it returns is added to the transaction
+	// index. If it returns an error, the batch is treated as corrupt.
 	Visit func(b LocatedBatch) (*producerstate.AbortedTxn, error)
 }
 
@@ -321,8 +327,9 @@ type RecoverResult struct {
 	Cause    error
 }
 
-// Recover scans a whole segment, truncates it at the first corrupt batch, rebuilds its indexes and syncs the result. The
-// caller may append to the returned segment or seal it. Recover needs memory only for a bounded buffer and the indexes.
+// Recover scans a whole segment, truncates it at the first corrupt batch, rebuilds its indexes and syncs the result.
+// The caller may append to the returned segment or seal it. Recover needs memory only for a bounded buffer and the
+// indexes.
 func Recover(w Location, base cluster.Offset, o RecoverOptions) (_ *Segment, r RecoverResult, err error) {
 	s := newSegment(w, base)
 	f, err := w.FS.Open(s.logName)
@@ -447,8 +454,8 @@ func (s *Segment) rewriteIndexes(st *state, sync bool) error {
 	return s.overwriteFile(s.txnName, encodeTxns(st.txns), sync)
 }
 
-// overwriteFile writes contents to the named file, even if the contents are already equal: after a failed sync they may exist
-// only in the page cache.
+// overwriteFile writes contents to the named file, even if the contents are already equal: after a failed sync they may
+// exist only in the page cache.
 func (s *Segment) overwriteFile(name string, contents []byte, sync bool) error {
 	f, err := openOrCreate(s.location.FS, name)
 	if err != nil {

@@ -86,36 +86,96 @@ func TestWhatOpeningBelieves(t *testing.T) {
 		{"an aborted transaction", files{good, nil, goodTimes, txn}, 103, "", ""},
 		{"a hole before the next", files{good, nil, goodTimes, nil}, 200, "", ""},
 		{"no entries", files{good, nil, nil, nil}, 103, TimeIndexSuffix, ""},
-		{"no time entry beside offsets", files{good, offsets(OffsetEntry{101, 100}), nil, nil}, 103, TimeIndexSuffix, TimeIndexSuffix},
+		{
+			"no time entry beside offsets",
+			files{good, offsets(OffsetEntry{101, 100}), nil, nil},
+			103, TimeIndexSuffix, TimeIndexSuffix,
+		},
 		{"no batches", files{}, 100, "", ""},
 		{"timestamp 0, once", files{log(0), nil, times(TimeEntry{0, 100}), nil}, 101, "", ""},
-		{"offset below the base", files{good, offsets(OffsetEntry{99, 100}), goodTimes, nil}, 103, IndexSuffix, IndexSuffix},
+		{
+			"offset below the base",
+			files{good, offsets(OffsetEntry{99, 100}), goodTimes, nil},
+			103,
+			IndexSuffix, IndexSuffix,
+		},
 		{"negative position", files{good, offsets(OffsetEntry{101, -100}), goodTimes, nil}, 103, IndexSuffix, IndexSuffix},
 		{"position at the end", files{good, offsets(OffsetEntry{103, 300}), goodTimes, nil}, 104, IndexSuffix, IndexSuffix},
-		{"position past the end", files{good, offsets(OffsetEntry{103, 301}), goodTimes, nil}, 104, IndexSuffix, IndexSuffix},
-		{"second entry at 0", files{good, offsets(OffsetEntry{100, 0}, OffsetEntry{101, 0}), goodTimes, nil}, 103, IndexSuffix, IndexSuffix},
-		{"last entry names another batch", files{good, offsets(OffsetEntry{100, 100}), goodTimes, nil}, 103, IndexSuffix, IndexSuffix},
-		{"first entry names another batch", files{good, offsets(OffsetEntry{101, 0}), goodTimes, nil}, 103, IndexSuffix, IndexSuffix},
-		{"an entry between batches", files{good, offsets(OffsetEntry{101, 120}), goodTimes, nil}, 103, LogSuffix, LogSuffix},
-		{"entries that fall, before the last", files{good, offsets(OffsetEntry{101, 100}, OffsetEntry{100, 50}, OffsetEntry{102, 200}), goodTimes, nil}, 103, "", IndexSuffix},
-		{"times that fall, before the last", files{good, nil, times(TimeEntry{20, 101}, TimeEntry{15, 101}, TimeEntry{30, 102}), nil}, 103, "", TimeIndexSuffix},
+		{
+			"position past the end",
+			files{good, offsets(OffsetEntry{103, 301}), goodTimes, nil},
+			104,
+			IndexSuffix, IndexSuffix,
+		},
+		{
+			"second entry at 0",
+			files{good, offsets(OffsetEntry{100, 0}, OffsetEntry{101, 0}), goodTimes, nil},
+			103,
+			IndexSuffix, IndexSuffix,
+		},
+		{
+			"last entry names another batch",
+			files{good, offsets(OffsetEntry{100, 100}), goodTimes, nil},
+			103, IndexSuffix, IndexSuffix,
+		},
+		{
+			"first entry names another batch",
+			files{good, offsets(OffsetEntry{101, 0}), goodTimes, nil},
+			103, IndexSuffix, IndexSuffix,
+		},
+		{
+			"an entry between batches",
+			files{good, offsets(OffsetEntry{101, 120}), goodTimes, nil},
+			103, LogSuffix, LogSuffix,
+		},
+		{
+			"entries that fall, before the last", files{
+				good, offsets(OffsetEntry{101, 100}, OffsetEntry{100, 50}, OffsetEntry{102, 200}), goodTimes, nil,
+			}, 103, "", IndexSuffix,
+		},
+		{
+			"times that fall, before the last", files{
+				good, nil, times(TimeEntry{20, 101}, TimeEntry{15, 101}, TimeEntry{30, 102}), nil,
+			}, 103, "", TimeIndexSuffix,
+		},
 		{"transactions that fall", files{good, nil, goodTimes, append(bytes.Clone(txn), txn...)}, 103, "", TxnIndexSuffix},
 		{"half a transaction", files{good, nil, goodTimes, txn[:33]}, 103, TxnIndexSuffix, TxnIndexSuffix},
 		{"half a time", files{good, nil, goodTimes[:23], nil}, 103, TimeIndexSuffix, TimeIndexSuffix},
 		{"half an offset", files{good, offsets(OffsetEntry{101, 100})[:7], goodTimes, nil}, 103, IndexSuffix, IndexSuffix},
 		{"time below the base", files{good, nil, times(TimeEntry{30, 99}), nil}, 103, TimeIndexSuffix, TimeIndexSuffix},
 		{"negative time", files{good, nil, times(TimeEntry{-1, 102}), nil}, 103, TimeIndexSuffix, TimeIndexSuffix},
-		{"times allocated ahead", files{good, nil, append(bytes.Clone(goodTimes), make([]byte, 24)...), nil}, 103, TimeIndexSuffix, TimeIndexSuffix},
-		{"offsets allocated ahead", files{good, offsets(OffsetEntry{101, 100}, OffsetEntry{100, 0}), goodTimes, nil}, 103, IndexSuffix, IndexSuffix},
-		{"a time, then one allocated ahead", files{good, nil, append(times(TimeEntry{30, 102}), make([]byte, 12)...), nil}, 103, TimeIndexSuffix, TimeIndexSuffix},
-		{"no entries, and a first batch of several", files{batchAtOffset(base, 3, 30), nil, times(TimeEntry{30, 102}), nil}, 103, "", ""},
+		{
+			"times allocated ahead",
+			files{good, nil, append(bytes.Clone(goodTimes), make([]byte, 24)...), nil},
+			103,
+			TimeIndexSuffix, TimeIndexSuffix,
+		},
+		{
+			"offsets allocated ahead",
+			files{good, offsets(OffsetEntry{101, 100}, OffsetEntry{100, 0}), goodTimes, nil},
+			103, IndexSuffix, IndexSuffix,
+		},
+		{
+			"a time, then one allocated ahead",
+			files{good, nil, append(times(TimeEntry{30, 102}), make([]byte, 12)...), nil},
+			103, TimeIndexSuffix, TimeIndexSuffix,
+		},
+		{
+			"no entries, and a first batch of several",
+			files{batchAtOffset(base, 3, 30), nil, times(TimeEntry{30, 102}), nil},
+			103, "", "",
+		},
 		{"a time without batches", files{nil, nil, times(TimeEntry{5, 100}), nil}, 100, TimeIndexSuffix, TimeIndexSuffix},
 		{"entry reaches the next", files{good, offsets(OffsetEntry{102, 200}), goodTimes, nil}, 102, IndexSuffix, ""},
 		{"time reaches the next", files{good, nil, goodTimes, nil}, 102, TimeIndexSuffix, ""},
 		{"the only time reaches the next", files{good, nil, times(TimeEntry{30, 102}), nil}, 102, TimeIndexSuffix, ""},
 		{"log reaches the next", files{log(10, 20, 15), nil, times(TimeEntry{20, 101}), nil}, 102, LogSuffix, ""},
 		{"log torn", files{torn, nil, times(TimeEntry{20, 101}), nil}, 103, LogSuffix, LogSuffix},
-		{"damage in the first batch, before an entry", files{badFirst, offsets(OffsetEntry{102, 200}), goodTimes, nil}, 103, "", LogSuffix},
+		{
+			"damage in the first batch, before an entry",
+			files{badFirst, offsets(OffsetEntry{102, 200}), goodTimes, nil},
+			103, "", LogSuffix,
+		},
 		{"magic of none", files{badHeader, nil, goodTimes, nil}, 103, LogSuffix, LogSuffix},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -134,7 +194,9 @@ func TestWhatOpeningBelieves(t *testing.T) {
 				require.ErrorIs(t, err, ErrNeedsRecovery, form)
 				require.ErrorContains(t, err, testDir+"/"+Name(base, want)+": ", form)
 			}
-			verdict("sealed", c.sealed, func(w Location) (*Segment, error) { return OpenSealed(w, base, c.next, testInterval) })
+			verdict("sealed", c.sealed, func(w Location) (*Segment, error) {
+				return OpenSealed(w, base, c.next, testInterval)
+			})
 			verdict("active", c.active, func(w Location) (*Segment, error) { return OpenActive(w, base, testInterval) })
 		})
 	}

@@ -53,7 +53,12 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 				good = log
 			}
 			require.NoError(t, disk.WriteFileUnsynced(crash, s.logName, log[:len(log)-c.cutBytes]))
-			txn := &producerstate.AbortedTxn{ProducerID: 3, First: headers[0].Base, Last: headers[4].Base, LastStableOffset: headers[5].Base}
+			txn := &producerstate.AbortedTxn{
+				ProducerID:       3,
+				First:            headers[0].Base,
+				Last:             headers[4].Base,
+				LastStableOffset: headers[5].Base,
+			}
 			ops = nil
 			s, r, err := Recover(w, 0, RecoverOptions{
 				Rewrite:       c.rewrite,

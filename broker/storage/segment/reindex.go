@@ -17,9 +17,9 @@ func (s *Segment) IndexDamaged(err error) bool {
 	return errors.As(err, &corrupt) && (corrupt.File == s.indexName || corrupt.File == s.timeName)
 }
 
-// Reindex rebuilds a sealed segment's offset and time indexes in memory from its batch headers; SaveIndexes writes them to
-// disk. cause is passed to Location.Reindexed. Reindex returns a *CorruptError if the .log file itself is damaged. It may run
-// concurrently with lookups and other Reindex calls.
+// Reindex rebuilds a sealed segment's offset and time indexes in memory from its batch headers; SaveIndexes writes them
+// to disk. cause is passed to Location.Reindexed. Reindex returns a *CorruptError if the .log file itself is damaged.
+// It may run concurrently with lookups and other Reindex calls.
 func (s *Segment) Reindex(cause error) error {
 	h, err := s.Acquire()
 	if err != nil {
@@ -73,8 +73,8 @@ func (s *Segment) TxnIndexDamaged(err error) bool {
 // only read from the index file.
 func (s *Segment) TxnIndexVerified() bool { return s.txnIndexVerified.Load() }
 
-// ErrTxnIndexOutdated tells SetAborted that the transaction index still refers to batches that compaction has removed. This
-// is not corruption and is not reported.
+// ErrTxnIndexOutdated tells SetAborted that the transaction index still refers to batches that compaction has removed.
+// This is not corruption and is not reported.
 var ErrTxnIndexOutdated = errors.New("transaction index is older than a compaction")
 
 // SetAborted records the aborted transactions computed from a sealed segment's
@@ -94,7 +94,8 @@ func (s *Segment) SetAborted(txns []producerstate.AbortedTxn, cause error) {
 	s.txnIndexVerified.Store(true)
 }
 
-// SaveIndexes durably writes any indexes that Reindex or SetAborted has rebuilt in memory. Only the log's writer may call it.
+// SaveIndexes durably writes any indexes that Reindex or SetAborted has rebuilt in memory. Only the log's writer may
+// call it.
 func (s *Segment) SaveIndexes() error {
 	st := s.state()
 	if !st.sealed {

@@ -78,12 +78,14 @@ func (s *Segment) SealRewritten(next cluster.Offset, created, modified time.Time
 	return fresh
 }
 
-// FitsWithinIndexLimit reports whether a rewrite's output segment can index another append without an index exceeding indexBytes.
+// FitsWithinIndexLimit reports whether a rewrite's output segment can index another append without an index exceeding
+// indexBytes.
 func (s *Segment) FitsWithinIndexLimit(appendBytes int, lastOffset cluster.Offset, indexBytes int) bool {
 	return s.Bytes()+int64(appendBytes) <= math.MaxInt32 && s.Fits(appendBytes, lastOffset) && !s.IndexFull(indexBytes)
 }
 
-// RenameFiles replaces fromSuffix with toSuffix in the names of a segment's files, the .log file last. It skips missing files.
+// RenameFiles replaces fromSuffix with toSuffix in the names of a segment's files, the .log file last. It skips missing
+// files.
 func RenameFiles(w Location, base cluster.Offset, fromSuffix, toSuffix string) error {
 	for _, suffix := range FileSuffixes() {
 		name := w.Dir + "/" + Name(base, suffix)

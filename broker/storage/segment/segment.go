@@ -137,7 +137,8 @@ func newSegmentWithSuffix(w Location, base cluster.Offset, suffix string) *Segme
 	return s
 }
 
-// Create creates the files of a new, writable segment; the caller syncs the directory. On an error it removes the files again.
+// Create creates the files of a new, writable segment; the caller syncs the directory. On an error it removes the files
+// again.
 func Create(w Location, base cluster.Offset, now time.Time) (*Segment, error) {
 	s := newSegment(w, base)
 	f, err := w.FS.Create(s.logName)
@@ -247,7 +248,8 @@ func (s *Segment) Created() (time.Time, bool) {
 	return s.mu.created, s.mu.bytes > 0
 }
 
-// Backdate sets the segment's creation and modification times to those of the segment that it copies, if they are earlier.
+// Backdate sets the segment's creation and modification times to those of the segment that it copies, if they are
+// earlier.
 func (s *Segment) Backdate(created, modified time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -259,8 +261,8 @@ func (s *Segment) Backdate(created, modified time.Time) {
 	}
 }
 
-// Acquire returns a reference to the .log file's handle. After ErrRemoved the caller looks up the segment again. Acquire
-// returns EIO if an earlier send from the file hit a disk error, which the sender had no way to report.
+// Acquire returns a reference to the .log file's handle. After ErrRemoved the caller looks up the segment again.
+// Acquire returns EIO if an earlier send from the file hit a disk error, which the sender had no way to report.
 func (s *Segment) Acquire() (*disk.Handle, error) {
 	h := s.acquireWriteHandle()
 	if h == nil {
@@ -294,8 +296,8 @@ func (s *Segment) acquireWriteHandle() *disk.Handle {
 	return s.mu.handle
 }
 
-// openCached opens one of the segment's files through the handle cache. If the segment is removed concurrently, no handle
-// stays cached.
+// openCached opens one of the segment's files through the handle cache. If the segment is removed concurrently, no
+// handle stays cached.
 func (s *Segment) openCached(name string) (*disk.Handle, error) {
 	if s.removed.Load() || s.closed.Load() {
 		return nil, ErrRemoved
@@ -320,14 +322,14 @@ func (s *Segment) evictHandle(name string) {
 	s.location.Handles.Drop(disk.HandleKey{Name: name, Version: s.version})
 }
 
-// Fits reports whether the segment can take an append of appendBytes bytes that ends at lastOffset. Index entries limit file
-// positions and relative offsets to 31 bits.
+// Fits reports whether the segment can take an append of appendBytes bytes that ends at lastOffset. Index entries limit
+// file positions and relative offsets to 31 bits.
 func (s *Segment) Fits(appendBytes int, lastOffset cluster.Offset) bool {
 	return s.Bytes()+int64(appendBytes) <= math.MaxInt32 && lastOffset-s.base <= math.MaxInt32
 }
 
-// IndexFull reports whether another entry would make an index exceed limitBytes. It reserves room for the time index entry
-// that sealing adds.
+// IndexFull reports whether another entry would make an index exceed limitBytes. It reserves room for the time index
+// entry that sealing adds.
 func (s *Segment) IndexFull(limitBytes int) bool {
 	st := s.state()
 	return (st.indexCount+1)*OffsetEntryBytes > limitBytes || (st.timeCount+2)*TimeEntryBytes > limitBytes
@@ -417,8 +419,8 @@ func headerOf(b recordbatch.Batch, position int64) Header {
 	}
 }
 
-// indexBatch adds a batch to st. As in Kafka, the batch gets index entries if more than intervalBytes were written since the
-// last entry.
+// indexBatch adds a batch to st. As in Kafka, the batch gets index entries if more than intervalBytes were written
+// since the last entry.
 func (s *Segment) indexBatch(st *state, h Header, intervalBytes int) {
 	if h.Position == 0 {
 		st.firstTimestamp = h.MaxTimestamp
@@ -526,7 +528,8 @@ func (s *Segment) FinishIndexes() error {
 	return s.WriteIndexes(true)
 }
 
-// Seal makes the segment read-only. next is the base offset of the following segment. The file stays open until CloseFile.
+// Seal makes the segment read-only. next is the base offset of the following segment. The file stays open until
+// CloseFile.
 func (s *Segment) Seal(next cluster.Offset) error {
 	if err := s.FinishIndexes(); err != nil {
 		return err
@@ -582,7 +585,8 @@ func (s *Segment) syncIndexFiles() error {
 		names = append(names, s.txnName)
 	}
 	for _, name := range names {
-		if err := syncFile(s.location.FS, name); err != nil && !errors.Is(err, os.ErrNotExist) { // a missing index is rebuilt (S4)
+		// a missing index is rebuilt (S4)
+		if err := syncFile(s.location.FS, name); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
@@ -597,8 +601,8 @@ func syncFile(fs disk.FS, name string) error {
 	return errors.Join(f.SyncData(), f.Close())
 }
 
-// CloseFile releases the .log file's write handle. The caller must sync first, because Linux may forget a write-back error
-// once a file is closed.
+// CloseFile releases the .log file's write handle. The caller must sync first, because Linux may forget a write-back
+// error once a file is closed.
 func (s *Segment) CloseFile() {
 	s.mu.Lock()
 	h := s.mu.handle
@@ -609,7 +613,8 @@ func (s *Segment) CloseFile() {
 	}
 }
 
-// Close closes the segment's files, including cached handles, which would otherwise keep deleted files using disk space.
+// Close closes the segment's files, including cached handles, which would otherwise keep deleted files using disk
+// space.
 func (s *Segment) Close() {
 	s.closed.Store(true)
 	s.CloseFile()
@@ -618,9 +623,9 @@ func (s *Segment) Close() {
 	}
 }
 
-// Remove renames the segment's files to end in DeletedSuffix and returns the new names. midwayHook, if not nil, is called
-// between two renames. The renames are durable once the folder is synced. After a crash midway, the segment exists if its .log
-// file does.
+// Remove renames the segment's files to end in DeletedSuffix and returns the new names. midwayHook, if not nil, is
+// called between two renames. The renames are durable once the folder is synced. After a crash midway, the segment
+// exists if its .log file does.
 func (s *Segment) Remove(midwayHook func()) ([]string, error) {
 	s.removed.Store(true)
 	var gone []string

@@ -182,7 +182,8 @@ func TestIndexesBehindAreSyncedOnce(t *testing.T) {
 		require.NoError(t, crash.SyncDir(testDir))
 		for seed := range 8 {
 			after := crash.Clone(nil)
-			again, err := OpenSealed(Location{FS: after, Dir: testDir, Handles: disk.NewHandleCache(after, 8)}, 0, 5000, testInterval)
+			again, err := OpenSealed(Location{FS: after, Dir: testDir, Handles: disk.NewHandleCache(after, 8)}, 0,
+				5000, testInterval)
 			require.NoError(t, err, "power loss %d", seed)
 			require.Equal(t, s.Info().AbortedCount, again.Info().AbortedCount)
 			require.Equal(t, s.Bytes(), again.Bytes())

@@ -307,7 +307,10 @@ func TestNames(t *testing.T) {
 	require.True(t, ok)
 	require.Equal(t, cluster.Offset(175), o)
 	require.Equal(t, TimeIndexSuffix, suffix)
-	for _, bad := range []string{"", ".log", "175.log", "0000000000000000017x.log", "00000000000000000175.log.deleted", "99999999999999999999.log", "-0000000000000000175.log"} {
+	for _, bad := range []string{
+		"", ".log", "175.log", "0000000000000000017x.log", "00000000000000000175.log.deleted", "99999999999999999999.log",
+		"-0000000000000000175.log",
+	} {
 		_, _, ok := ParseName(bad)
 		require.False(t, ok, bad)
 	}
@@ -467,7 +470,10 @@ func TestDump(t *testing.T) {
 
 	require.ErrorIs(t, Dump(w.FS, testDir+"/meta.properties", true, nil), ErrUnknownFile)
 	ignore := func(DumpItem) error { return nil }
-	for _, name := range []string{Name(0, LogSuffix), Name(0, IndexSuffix), Name(0, TimeIndexSuffix), Name(0, TxnIndexSuffix), Name(5000, SnapshotSuffix), LeaderEpochCheckpointName} {
+	for _, name := range []string{
+		Name(0, LogSuffix), Name(0, IndexSuffix), Name(0, TimeIndexSuffix), Name(0, TxnIndexSuffix),
+		Name(5000, SnapshotSuffix), LeaderEpochCheckpointName,
+	} {
 		full := testDir + "/" + name
 		good, err := disk.ReadFile(w.FS, full)
 		require.NoError(t, err)

@@ -41,7 +41,9 @@ func (t indexTable) lastWhere(guess float64, ok func(entry []byte) bool) (entry 
 	return t.lastWhereInFile(guess, ok)
 }
 
-func (t indexTable) lastWhereInFile(estimatedFraction float64, ok func(entry []byte) bool) (entry [16]byte, index int, err error) {
+func (t indexTable) lastWhereInFile(
+	estimatedFraction float64, ok func(entry []byte) bool,
+) (entry [16]byte, index int, err error) {
 	page := indexPagePool.Get().(*[indexPageBytes]byte)
 	defer indexPagePool.Put(page)
 	perPage := indexPageBytes / t.width

@@ -19,8 +19,8 @@ type Summary struct {
 	AbortedChecksum uint32
 }
 
-// Summary returns the segment's Summary. If the indexes are unverified or unreadable it returns the zero value, which matches
-// no non-empty segment.
+// Summary returns the segment's Summary. If the indexes are unverified or unreadable it returns the zero value, which
+// matches no non-empty segment.
 func (s *Segment) Summary() Summary {
 	sum, err := s.summary()
 	if err != nil || s.timeIndexSuspect.Load() || s.TxnIndexSuspect() {
@@ -100,8 +100,9 @@ func (s *Segment) CheckForLostTxnIndex() error {
 	return nil
 }
 
-// VerifyMaxTimestamp verifies the segment's maximum timestamp against the batches, unless a stored Summary or an earlier call has
-// confirmed it. It reads only the batch headers from the last time index entry on, which are few if timestamps increase.
+// VerifyMaxTimestamp verifies the segment's maximum timestamp against the batches, unless a stored Summary or an
+// earlier call has confirmed it. It reads only the batch headers from the last time index entry on, which are few if
+// timestamps increase.
 func (s *Segment) VerifyMaxTimestamp() error {
 	if !s.timeIndexSuspect.Load() {
 		return nil
@@ -152,8 +153,8 @@ func (v *view) verifyTimeEntry(e TimeEntry) error {
 	return err
 }
 
-// indexError converts the error from a truncated or deleted index file to a *CorruptError, so that the index is rebuilt. Other
-// errors are disk failures and are returned unchanged.
+// indexError converts the error from a truncated or deleted index file to a *CorruptError, so that the index is
+// rebuilt. Other errors are disk failures and are returned unchanged.
 func indexError(name string, err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, os.ErrNotExist) {
 		return &CorruptError{name, 0, err}

@@ -40,8 +40,8 @@ var headerChunks = sync.Pool{New: func() any { return new([headerChunkBytes]byte
 // segmentOffsetsMax is the maximum number of offsets in a segment, because indexes store 31-bit relative offsets.
 const segmentOffsetsMax = math.MaxInt32 + 1
 
-// headerWalk iterates over the batch headers of a .log file. It checks that offsets increase and stay within one segment's
-// range, and that each batch ends within the first limit bytes.
+// headerWalk iterates over the batch headers of a .log file. It checks that offsets increase and stay within one
+// segment's range, and that each batch ends within the first limit bytes.
 type headerWalk struct {
 	src   io.ReaderAt
 	name  string
@@ -196,7 +196,8 @@ type readError struct{ error }
 
 func (e readError) Unwrap() error { return e.error }
 
-// batchAt returns the batch at file position pos. buf caches the file's bytes from *bufStart on, and is refilled as needed.
+// batchAt returns the batch at file position pos. buf caches the file's bytes from *bufStart on, and is refilled as
+// needed.
 func batchAt(src io.ReaderAt, size, pos int64, buf *[]byte, bufStart *int64) (recordbatch.Batch, error) {
 	need := int64(recordbatch.HeaderBytes)
 	for {

@@ -29,7 +29,8 @@ authorizer.class.name.
 func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.AsCommandGroup(&cobra.Command{Use: "acl", Short: "List, grant and revoke rights", Long: aclHelp})
 	c.AddTo(cmd)
-	cmd.AddCommand(newListCommand(c), newGrantCommand(c), newRevokeCommand(c), newImportCommand(c), newExplainCommand(c), newSuggestCommand(c))
+	cmd.AddCommand(newListCommand(c), newGrantCommand(c), newRevokeCommand(c), newImportCommand(c), newExplainCommand(c),
+		newSuggestCommand(c))
 	return cmd
 }
 
@@ -54,7 +55,8 @@ func printACLs(c *client.Flags, verb string, acls []access.ACL) error {
 	fmt.Fprintln(w, "principal\tpermission\toperation\tresource\tname\tpattern\thost")
 	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
-			output.SafeName(r.Principal), r.Permission, r.Operation, r.Resource, output.SafeName(r.Name), r.Pattern, output.SafeName(r.Host))
+			output.SafeName(r.Principal), r.Permission, r.Operation, r.Resource, output.SafeName(r.Name), r.Pattern,
+			output.SafeName(r.Host))
 	}
 	return w.Flush()
 }

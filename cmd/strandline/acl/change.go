@@ -174,7 +174,8 @@ func (g *grantFlags) revokeFilters(all bool) (filters []access.Filter, _ error) 
 		}
 		return filters, err
 	}
-	if g.principals == nil || !reflect.DeepEqual(*g, grantFlags{selectionFlags: selectionFlags{principals: g.principals}}) {
+	if g.principals == nil ||
+		!reflect.DeepEqual(*g, grantFlags{selectionFlags: selectionFlags{principals: g.principals}}) {
 		return nil, usage.Errorf("--all needs --principal, and takes no other flag that selects ACLs")
 	}
 	for _, p := range g.principals {

@@ -148,11 +148,12 @@ func seesTopicWithoutACL(ctx context.Context, conn *client.Connection) bool {
 	})
 }
 
-// newlyCovered names the patterns of the new ACLs that reach a resource without any ACL so far. It leaves out those that
-// the new ACLs open to everyone again.
+// newlyCovered names the patterns of the new ACLs that reach a resource without any ACL so far. It leaves out those
+// that the new ACLs open to everyone again.
 func newlyCovered(existing, acls []access.ACL) (names []string) {
 	opening := slices.DeleteFunc(slices.Clone(acls), func(a access.ACL) bool {
-		return a.Principal != "User:*" || a.Host != access.Wildcard || a.Operation != access.All || a.Permission != access.Allow
+		return a.Principal != "User:*" || a.Host != access.Wildcard || a.Operation != access.All ||
+			a.Permission != access.Allow
 	})
 	for _, a := range acls {
 		if !anyContains(existing, a) && !anyContains(opening, a) {

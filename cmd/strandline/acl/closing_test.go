@@ -10,7 +10,15 @@ import (
 
 func TestOnlyAFirstACLClosesAResource(t *testing.T) {
 	topic := func(pattern access.PatternType, name string) access.ACL {
-		return access.ACL{Resource: access.Topic, Pattern: pattern, Name: name, Principal: "User:a", Host: "*", Operation: access.Read, Permission: access.Allow}
+		return access.ACL{
+			Resource:   access.Topic,
+			Pattern:    pattern,
+			Name:       name,
+			Principal:  "User:a",
+			Host:       "*",
+			Operation:  access.Read,
+			Permission: access.Allow,
+		}
 	}
 	orders, prefix, every := topic(access.Literal, "orders"), topic(access.Prefixed, "ord"), topic(access.Literal, "*")
 	group, opening := orders, orders
@@ -33,6 +41,7 @@ func TestOnlyAFirstACLClosesAResource(t *testing.T) {
 		{prefix, every, true},
 		{topic(access.Prefixed, "*"), every, true},
 	} {
-		require.Equal(t, c.closes, len(newlyCovered([]access.ACL{c.existing}, []access.ACL{c.added})) > 0, "%v, then %v", c.existing, c.added)
+		require.Equal(t, c.closes, len(newlyCovered([]access.ACL{c.existing}, []access.ACL{c.added})) > 0, "%v, then %v",
+			c.existing, c.added)
 	}
 }

@@ -54,7 +54,8 @@ func newExplainCommand(c *client.Flags) *cobra.Command {
 				return err
 			}
 			var e report.ACLDecision
-			if err := c.GetStatus(cmd.Context(), report.ExplainPath+"?question="+url.QueryEscape(string(question)), &e); err != nil {
+			if err := c.GetStatus(cmd.Context(), report.ExplainPath+"?question="+url.QueryEscape(string(question)),
+				&e); err != nil {
 				return err
 			}
 			return printExplanation(c, q, e)
@@ -104,12 +105,15 @@ func printExplanation(c *client.Flags, q authorizer.Question, e report.ACLDecisi
 			Command string   `json:"command,omitempty"`
 		}{{e, ops.RowOf(e.ACL), remedy}})
 	}
-	fmt.Fprintf(output.Stdout, "%s: %s to %s %s %s\nreason: %s\n", verdict, output.SafeName(q.Principal), q.Operation, q.Resource, output.SafeName(q.Name), output.SafeName(e.Reason))
+	fmt.Fprintf(output.Stdout, "%s: %s to %s %s %s\nreason: %s\n",
+		verdict, output.SafeName(q.Principal), q.Operation, q.Resource, output.SafeName(q.Name), output.SafeName(e.Reason))
 	switch {
 	case e.Allowed:
 		return nil
 	case e.ACL != nil:
-		fmt.Fprintf(output.Stdout, "A Deny beats every Allow, so remove it first:\n  %s\nThen, unless another ACL allows it:\n  %s\n", remedy, aclCommandLine(c, "grant", allowACLFor(q)))
+		fmt.Fprintf(output.Stdout,
+			"A Deny beats every Allow, so remove it first:\n  %s\nThen, unless another ACL allows it:\n  %s\n",
+			remedy, aclCommandLine(c, "grant", allowACLFor(q)))
 	default:
 		fmt.Fprintf(output.Stdout, "To grant it:\n  %s\n", remedy)
 	}
@@ -135,7 +139,11 @@ func allowACLFor(q authorizer.Question) access.ACL {
 // aclCommandLine returns the command line that grants or revokes an ACL.
 func aclCommandLine(c *client.Flags, verb string, a access.ACL) string {
 	args := fmt.Sprintf("acl %s --principal %s --operation %s", verb, output.ShellQuote(a.Principal), a.Operation)
-	if flag := map[access.ResourceType]string{access.Topic: "topic", access.Group: "group", access.TransactionalID: "transactional-id"}[a.Resource]; flag != "" {
+	if flag := map[access.ResourceType]string{
+		access.Topic:           "topic",
+		access.Group:           "group",
+		access.TransactionalID: "transactional-id",
+	}[a.Resource]; flag != "" {
 		args += " --" + flag + " " + output.ShellQuote(a.Name)
 	} else {
 		args += " --cluster"

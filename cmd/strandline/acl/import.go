@@ -55,8 +55,8 @@ func newImportCommand(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// readACLsFromJSON reads the JSON lines that printACLs writes. It fails on any invalid entry, because skipping a Deny entry could
-// grant unintended access.
+// readACLsFromJSON reads the JSON lines that printACLs writes. It fails on any invalid entry, because skipping a Deny
+// entry could grant unintended access.
 func readACLsFromJSON(in io.Reader) ([]access.ACL, error) {
 	data, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), maxImportBytes+1))
 	if err != nil {

@@ -38,8 +38,8 @@ func (g *grantFlags) producerConsumerACLs() (acls []access.ACL, _ error) {
 		aclsFor(access.TransactionalID, g.pattern(), g.txnIDs, access.Write, access.Describe)), nil
 }
 
-// tableWriterACLs returns the ACLs that an Iceberg table writer needs to read the topics and their schemas, check whether the
-// topics are compacted, and commit its offsets.
+// tableWriterACLs returns the ACLs that an Iceberg table writer needs to read the topics and their schemas, check
+// whether the topics are compacted, and commit its offsets.
 func (g *grantFlags) tableWriterACLs() []access.ACL {
 	acls := aclsFor(access.Topic, g.pattern(), g.topics, access.Read, access.Describe, access.DescribeConfigs)
 	for _, topic := range g.topics {
@@ -52,12 +52,13 @@ func (g *grantFlags) tableWriterACLs() []access.ACL {
 	return acls
 }
 
-// kafkaStreamsACLs returns the ACLs for a Kafka Streams application. Internal topics and transactional ids match by a prefix that
-// ends in a hyphen, so that the application "pay" gets no rights on the topic "payroll".
+// kafkaStreamsACLs returns the ACLs for a Kafka Streams application. Internal topics and transactional ids match by a
+// prefix that ends in a hyphen, so that the application "pay" gets no rights on the topic "payroll".
 func (g *grantFlags) kafkaStreamsACLs() []access.ACL {
 	own := []string{g.streams + "-"}
 	return slices.Concat(
-		aclsFor(access.Topic, access.Prefixed, own, access.Read, access.Write, access.Create, access.Delete, access.DescribeConfigs),
+		aclsFor(access.Topic, access.Prefixed, own, access.Read, access.Write, access.Create, access.Delete,
+			access.DescribeConfigs),
 		aclsFor(access.Group, access.Literal, []string{g.streams}, access.Read),
 		aclsFor(access.TransactionalID, access.Prefixed, own, access.Write),
 		aclsFor(access.Topic, g.pattern(), g.inputs, access.Read),
@@ -69,7 +70,9 @@ func (g *grantFlags) kafkaStreamsACLs() []access.ACL {
 func (g *grantFlags) kafkaConnectACLs() ([]access.ACL, error) {
 	switch {
 	case len(g.storage) < 3:
-		return nil, usage.Errorf("--connect needs --storage-topic three times: for config.storage.topic, offset.storage.topic and status.storage.topic")
+		return nil, usage.Errorf(
+			"--connect needs --storage-topic three times: for config.storage.topic, offset.storage.topic and status.storage.topic",
+		)
 	case g.inputs != nil && g.connectors == nil:
 		return nil, usage.Errorf("--input needs --connector, because each sink connector has its own group")
 	}
@@ -81,8 +84,8 @@ func (g *grantFlags) kafkaConnectACLs() ([]access.ACL, error) {
 		aclsFor(access.Topic, g.pattern(), g.outputs, access.Write, access.Create),
 	)
 	for _, name := range g.connectors {
-		// A sink connector needs Delete on its group to reset its offsets. A source connector's tasks use the transactional ids
-		// "<id>-<task number>", and altering its offsets uses "<id>" alone.
+		// A sink connector needs Delete on its group to reset its offsets. A source connector's tasks use the transactional
+		// ids "<id>-<task number>", and altering its offsets uses "<id>" alone.
 		id := g.connect + "-" + name
 		acls = slices.Concat(acls,
 			aclsFor(access.Group, access.Literal, []string{"connect-" + name}, access.Read, access.Delete),

@@ -20,7 +20,8 @@ type selectionFlags struct {
 }
 
 func (s *selectionFlags) addTo(fl *pflag.FlagSet) {
-	fl.StringArrayVar(&s.principals, "principal", nil, "a `principal` such as User:alice, or just alice; '*' is every user; may be repeated")
+	fl.StringArrayVar(&s.principals, "principal", nil,
+		"a `principal` such as User:alice, or just alice; '*' is every user; may be repeated")
 	fl.StringArrayVar(&s.topics, "topic", nil, "a topic's `name`; '*' is every topic; may be repeated")
 	fl.StringArrayVar(&s.groups, "group", nil, "a group's `id`; '*' is every group; may be repeated")
 	fl.StringArrayVar(&s.txnIDs, "transactional-id", nil, "a transactional `id`; '*' is every id; may be repeated")
@@ -29,7 +30,8 @@ func (s *selectionFlags) addTo(fl *pflag.FlagSet) {
 
 // resources returns ACLs that have only a resource type and a name.
 func (s *selectionFlags) resources() []access.ACL {
-	all := slices.Concat(aclsFor(access.Topic, 0, s.topics, 0), aclsFor(access.Group, 0, s.groups, 0), aclsFor(access.TransactionalID, 0, s.txnIDs, 0))
+	all := slices.Concat(aclsFor(access.Topic, 0, s.topics, 0), aclsFor(access.Group, 0, s.groups, 0),
+		aclsFor(access.TransactionalID, 0, s.txnIDs, 0))
 	if s.cluster {
 		all = append(all, access.ACL{Resource: access.Cluster, Name: access.ClusterName})
 	}
@@ -37,7 +39,9 @@ func (s *selectionFlags) resources() []access.ACL {
 }
 
 // aclsFor returns an ACL for each name and operation, without principal, host and permission.
-func aclsFor(resource access.ResourceType, pattern access.PatternType, names []string, operations ...access.Operation) (acls []access.ACL) {
+func aclsFor(
+	resource access.ResourceType, pattern access.PatternType, names []string, operations ...access.Operation,
+) (acls []access.ACL) {
 	for _, name := range names {
 		for _, o := range operations {
 			acls = append(acls, access.ACL{Resource: resource, Pattern: pattern, Name: name, Operation: o})
@@ -61,12 +65,15 @@ func (g *grantFlags) addTo(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	g.selectionFlags.addTo(fl)
 	fl.StringArrayVar(&g.hosts, "host", nil, "from this IP `address` or CIDR range only; may be repeated")
-	fl.StringSliceVar(&g.operations, "operation", nil, "an `operation` such as Read, Write, Describe or All; comma-separated or repeated")
+	fl.StringSliceVar(&g.operations, "operation", nil,
+		"an `operation` such as Read, Write, Describe or All; comma-separated or repeated")
 	fl.BoolVar(&g.deny, "deny", false, "an ACL that denies the operation")
-	fl.BoolVar(&g.prefixed, "prefixed", false, "treat the names of --topic, --group, --transactional-id, --input and --output-topic as prefixes")
+	fl.BoolVar(&g.prefixed, "prefixed", false,
+		"treat the names of --topic, --group, --transactional-id, --input and --output-topic as prefixes")
 	fl.BoolVar(&g.producer, "producer", false, "preset: create and write --topic, and use --transactional-id if given")
 	fl.BoolVar(&g.consumer, "consumer", false, "preset: read --topic as a member of --group")
-	fl.BoolVar(&g.transactions, "transactions", false, "preset: use --transactional-id, and commit the offsets of --group if given")
+	fl.BoolVar(&g.transactions, "transactions", false,
+		"preset: use --transactional-id, and commit the offsets of --group if given")
 	fl.BoolVar(&g.table, "table", false, "preset: copy --topic into a table with table run")
 	fl.StringVar(&g.streams, "streams", "", "preset: run the Kafka Streams application with this application.`id`")
 	fl.StringVar(&g.connect, "connect", "", "preset: run the Kafka Connect workers with this group.`id`")
@@ -108,7 +115,8 @@ func (g *grantFlags) acls() ([]access.ACL, error) {
 			a.Permission = access.Deny
 		}
 		for _, p := range g.principals {
-			if kind, name, _ := strings.Cut(principalOf(p), ":"); name == "" || (kind != "User" && strings.EqualFold(kind, "User")) {
+			if kind, name, _ := strings.Cut(principalOf(p), ":"); name == "" ||
+				(kind != "User" && strings.EqualFold(kind, "User")) {
 				return nil, usage.Errorf("%q matches no client; write User:NAME, or the name alone", p)
 			}
 			for _, host := range hosts {
@@ -144,7 +152,8 @@ func (g *grantFlags) patterns() (acls []access.ACL, _ error) {
 	case (application || plainClient) && (g.operations != nil || g.deny || g.cluster):
 		return nil, usage.Errorf("a preset takes no --operation, --deny or --cluster")
 	case application && (plainClient || g.resources() != nil || (g.streams != "" && g.connect != "")):
-		return nil, usage.Errorf("--streams and --connect take no other preset, and name their topics with --input and --output-topic")
+		return nil, usage.Errorf(
+			"--streams and --connect take no other preset, and name their topics with --input and --output-topic")
 	case g.streams != "":
 		return g.kafkaStreamsACLs(), nil
 	case g.connect != "":
@@ -152,13 +161,15 @@ func (g *grantFlags) patterns() (acls []access.ACL, _ error) {
 	case plainClient:
 		return g.producerConsumerACLs()
 	case g.operations == nil || g.resources() == nil:
-		return nil, usage.Errorf("want a preset such as --producer, or --operation with --topic, --group, --transactional-id or --cluster")
+		return nil, usage.Errorf(
+			"want a preset such as --producer, or --operation with --topic, --group, --transactional-id or --cluster")
 	}
 	for _, name := range g.operations {
 		o, ok := access.ParseOperation(name)
 		if !ok {
-			return nil, usage.Errorf("--operation %q: want All, Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, "+
-				"AlterConfigs, ClusterAction or IdempotentWrite", name)
+			return nil,
+				usage.Errorf("--operation %q: want All, Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, "+
+					"AlterConfigs, ClusterAction or IdempotentWrite", name)
 		}
 		for _, a := range g.resources() {
 			a.Operation, a.Pattern = o, g.pattern()

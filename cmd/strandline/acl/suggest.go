@@ -37,13 +37,16 @@ func newSuggestCommand(c *client.Flags) *cobra.Command {
 				return err
 			}
 			if missing.ACLs == report.NoAuthorizer {
-				return errors.New("the broker has no authorizer; set authorizer.class.name, and authorizer.report.only=true to deny nothing yet")
+				return errors.New(
+					"the broker has no authorizer; set authorizer.class.name, and authorizer.report.only=true to deny nothing yet",
+				)
 			}
 			for _, u := range missing.Unanswered {
 				c.Notef("warning: broker %d did not answer, so its denials are not included: %s", u.Broker, u.Error)
 			}
 			if missing.Dropped > 0 {
-				c.Notef("warning: %s did not fit into the brokers' lists; grant these rights and ask again", output.Pluralize(missing.Dropped, "denial"))
+				c.Notef("warning: %s did not fit into the brokers' lists; grant these rights and ask again",
+					output.Pluralize(missing.Dropped, "denial"))
 			}
 			return printSuggestions(c, suggestions(c, missing.Rights))
 		},
@@ -59,8 +62,8 @@ type suggestion struct {
 	DeniedBy string `json:"deniedBy,omitempty"`
 }
 
-// suggestions merges the missing rights of all client hosts and brokers into proposed ACLs. It omits an ACL that another proposed
-// one implies.
+// suggestions merges the missing rights of all client hosts and brokers into proposed ACLs. It omits an ACL that
+// another proposed one implies.
 func suggestions(c *client.Flags, rights []authorizer.MissingRight) []suggestion {
 	counts, denies := map[access.ACL]int64{}, map[access.ACL]string{}
 	for _, r := range rights {

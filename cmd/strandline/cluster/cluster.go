@@ -16,9 +16,13 @@ import (
 )
 
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.AsCommandGroup(&cobra.Command{Use: "cluster", Short: "Show the cluster's state, elect leaders, move replicas and change its members and configs"})
+	cmd := usage.AsCommandGroup(&cobra.Command{
+		Use:   "cluster",
+		Short: "Show the cluster's state, elect leaders, move replicas and change its members and configs",
+	})
 	c.AddTo(cmd)
-	cmd.AddCommand(newClusterStatus(c), newClusterElect(c), newRebalance(c), newDrain(c), newAddVoter(c), newRemoveVoter(c), newForgetCommand(c), newLogLevel(c))
+	cmd.AddCommand(newClusterStatus(c), newClusterElect(c), newRebalance(c), newDrain(c), newAddVoter(c),
+		newRemoveVoter(c), newForgetCommand(c), newLogLevel(c))
 	cmd.AddCommand(newConfigCommand(c), newFeatureCommand(c), newLoad(c))
 	return cmd
 }
@@ -64,8 +68,10 @@ func newClusterStatus(c *client.Flags) *cobra.Command {
 			return healthError(status)
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full, every replica is open and in sync, none is moving and the object store needs no recovery and has no known bad object or undeletable bundle")
-	cmd.Flags().BoolVar(&ignoreBad, "ignore-bad-objects", false, "let --check pass although objects in the store are damaged or missing, or bundles cannot be deleted, as for a rolling restart")
+	cmd.Flags().BoolVar(&check, "check", false,
+		"exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full, every replica is open and in sync, none is moving and the object store needs no recovery and has no known bad object or undeletable bundle")
+	cmd.Flags().BoolVar(&ignoreBad, "ignore-bad-objects", false,
+		"let --check pass although objects in the store are damaged or missing, or bundles cannot be deleted, as for a rolling restart")
 	return cmd
 }
 
@@ -77,7 +83,9 @@ func clusterStatus(ctx context.Context, c *client.Flags) (*report.Cluster, error
 	return fetchClusterStatusWith(ctx, c, get)
 }
 
-func fetchClusterStatusWith(ctx context.Context, c *client.Flags, get func(context.Context, string, any) error) (*report.Cluster, error) {
+func fetchClusterStatusWith(
+	ctx context.Context, c *client.Flags, get func(context.Context, string, any) error,
+) (*report.Cluster, error) {
 	var status report.Cluster
 	switch err := get(ctx, report.ClusterPath, &status); {
 	case errors.Is(err, client.ErrStatusUnsupported):

@@ -35,7 +35,8 @@ func newDrain(c *client.Flags) *cobra.Command {
 				node, err = findMember(cmd.Context(), c, args[0], kerr.BrokerIDNotRegistered)
 				return err
 			})
-			if errors.Is(err, kerr.BrokerIDNotRegistered) && countUnregisteredNodeReplicas(node.ID, node.status) > 0 { // `cluster forget --force` unregistered the node but left its replicas
+			// `cluster forget --force` unregistered the node but left its replicas
+			if errors.Is(err, kerr.BrokerIDNotRegistered) && countUnregisteredNodeReplicas(node.ID, node.status) > 0 {
 				node.Replicas, err = countUnregisteredNodeReplicas(node.ID, node.status), nil
 			}
 			if err != nil {
@@ -67,19 +68,25 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 	}
 	result := drainResult{Node: node.ID, Replicas: node.Replicas}
 	if m.noWait {
-		return m.Print(result, fmt.Sprintf("Node %d is being drained. To wait until its machine may go, run:\n  %s", node.ID, m.Command(fmt.Sprint("cluster drain ", node.ID))))
+		return m.Print(result, fmt.Sprintf("Node %d is being drained. To wait until its machine may go, run:\n  %s",
+			node.ID, m.Command(fmt.Sprint("cluster drain ", node.ID))))
 	}
 	asked := func(s report.MoveProgress) bool {
 		return slices.ContainsFunc(s.Drains, func(d report.DrainProgress) bool { return d.Node == node.ID && !d.Automatic })
 	}
-	last, err := m.awaitMoves(ctx, "the drain", 0, func(s report.MoveProgress) bool { return !asked(s) || !slices.Contains(s.Draining, node.ID) })
+	last, err := m.awaitMoves(ctx, "the drain", 0, func(s report.MoveProgress) bool {
+		return !asked(s) || !slices.Contains(s.Draining, node.ID)
+	})
 	if err != nil {
 		return err
 	}
 	var status *report.Cluster
 	err = m.retryWhileNoController(ctx, func() (err error) {
 		if status, err = fetchClusterStatusWith(ctx, m.Flags, m.GetStatus); err == nil && !status.Quorum {
-			err = &client.KafkaError{Kafka: kerr.NotController, Sentence: "the end of the drain is not confirmed: " + noQuorumText(status)}
+			err = &client.KafkaError{
+				Kafka:    kerr.NotController,
+				Sentence: "the end of the drain is not confirmed: " + noQuorumText(status),
+			}
 		}
 		return err
 	})
@@ -99,12 +106,14 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 	result.Complete = true
 	if node.Voter {
 		result.Voters = quorumVotersConfigValue(status)
-		text += "\nThe voters have changed. Put this into the nodes' files, so that new nodes find them. It needs no restart:\n  controller.quorum.voters=" + result.Voters
+		text += "\nThe voters have changed. Put this into the nodes' files, so that new nodes find them. It needs no restart:\n  controller.quorum.voters=" +
+			result.Voters
 	}
 	return m.Print(result, text)
 }
 
-// countUnregisteredNodeReplicas counts an unregistered node's replicas. All are out of sync, so s.Partitions lists them all.
+// countUnregisteredNodeReplicas counts an unregistered node's replicas. All are out of sync, so s.Partitions lists them
+// all.
 func countUnregisteredNodeReplicas(id cluster.BrokerID, s *report.Cluster) (n int) {
 	for _, p := range s.Partitions {
 		if slices.Contains(p.Replicas, id) {
@@ -114,7 +123,8 @@ func countUnregisteredNodeReplicas(id cluster.BrokerID, s *report.Cluster) (n in
 	return n
 }
 
-// replaceBootstrapServer switches away from a bootstrap server that is being drained, so suggested commands keep working.
+// replaceBootstrapServer switches away from a bootstrap server that is being drained, so suggested commands keep
+// working.
 func (m *moveCommand) replaceBootstrapServer(leaving report.Node, s *report.Cluster) {
 	for _, n := range s.Nodes {
 		if m.Bootstrap == leaving.Host && n.State == report.Active && n.Drain == "" && slices.Contains(n.Roles, "broker") {
@@ -133,8 +143,8 @@ func quorumVotersConfigValue(s *report.Cluster) string {
 	return strings.Join(voters, ",")
 }
 
-// drainCancelComplete reports whether all moves of node id's cancelled drain have stopped. It ignores moves that a rebalance or
-// another drain may still need.
+// drainCancelComplete reports whether all moves of node id's cancelled drain have stopped. It ignores moves that a
+// rebalance or another drain may still need.
 func drainCancelComplete(s report.MoveProgress, id cluster.BrokerID) bool {
 	return s.Rebalancing || !slices.ContainsFunc(s.Running, func(move report.Move) bool {
 		return move.RemovesReplicaFrom(id) && !slices.ContainsFunc(s.Draining, move.RemovesReplicaFrom)
@@ -144,12 +154,15 @@ func drainCancelComplete(s report.MoveProgress, id cluster.BrokerID) bool {
 func (m *moveCommand) cancelDrain(ctx context.Context, node report.Node) error {
 	err := m.requestAction(ctx, report.CancelDrainPath)
 	if err == nil && !m.noWait && node.Drain != "" {
-		_, err = m.awaitMoves(ctx, "the cancellation", 0, func(s report.MoveProgress) bool { return drainCancelComplete(s, node.ID) })
+		_, err = m.awaitMoves(ctx, "the cancellation", 0, func(s report.MoveProgress) bool {
+			return drainCancelComplete(s, node.ID)
+		})
 	}
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("Node %d takes replicas again. To give it its share, run:\n  %s", node.ID, m.Command("cluster rebalance --execute"))
+	text := fmt.Sprintf("Node %d takes replicas again. To give it its share, run:\n  %s",
+		node.ID, m.Command("cluster rebalance --execute"))
 	if node.Drain == "" {
 		text = fmt.Sprintf("Node %d is not drained.", node.ID)
 	}

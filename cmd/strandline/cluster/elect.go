@@ -66,7 +66,8 @@ func newClusterElect(c *client.Flags) *cobra.Command {
 	cmd.Flags().Int32Var(&f.partition, "partition", -1, "only this partition of the topic (-1: all that are offline)")
 	cmd.Flags().BoolVar(&f.all, "all", false, "the offline partitions of all topics")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the choice and change nothing")
-	cmd.Flags().Int32SliceVar(&f.without, "without", nil, "give up the replicas on these `BROKERS` if they cannot be read; comma-separated")
+	cmd.Flags().Int32SliceVar(&f.without, "without", nil,
+		"give up the replicas on these `BROKERS` if they cannot be read; comma-separated")
 	return cmd
 }
 
@@ -119,17 +120,23 @@ func (f *electFlags) checkTarget(ctx context.Context, topics []string) error {
 	return err
 }
 
-// chooseLeader picks the longest replica. It fails if a replica's length is unknown, unless its broker is in abandonedBrokers.
+// chooseLeader picks the longest replica. It fails if a replica's length is unknown, unless its broker is in
+// abandonedBrokers.
 func chooseLeader(p report.Partition, abandonedBrokers []int32) (election, error) {
 	best, unknown := p.Longest()
 	if best == nil {
 		return election{}, &client.KafkaError{Kafka: kerr.EligibleLeadersNotAvailable, Sentence: fmt.Sprintf(
-			"no replica can lead; start one of the brokers %s, with an empty disk if its own is lost. If they run, follow the remedy in their logs instead", output.IDList(p.Replicas))}
+			"no replica can lead; start one of the brokers %s, with an empty disk if its own is lost. If they run, follow the remedy in their logs instead",
+			output.IDList(p.Replicas),
+		)}
 	}
 	for _, c := range unknown {
 		if !slices.Contains(abandonedBrokers, int32(c.Broker)) {
 			return election{}, &client.KafkaError{Kafka: kerr.ReplicaNotAvailable, Sentence: fmt.Sprintf(
-				"broker %d may have the longest log, but cannot take part (%s); bring it back, or give up its records with --without %[1]d", c.Broker, output.SafeName(c.Error))}
+				"broker %d may have the longest log, but cannot take part (%s); bring it back, or give up its records with --without %[1]d",
+				c.Broker,
+				output.SafeName(c.Error),
+			)}
 		}
 	}
 	return election{
@@ -198,8 +205,10 @@ func (f *electFlags) print(elections []election) error {
 		if e.Protected {
 			notes += "; topic " + e.Topic + " is protected, but deletion.protection does not stop an election"
 		}
-		_, err := fmt.Fprintf(output.Stdout, "%s-%d: %s broker %d (last epoch %s, end offset %d); any records from offset %d on %s%s\n",
-			e.Topic, e.Partition, verb, e.Leader, output.IntUnlessNegative(int64(e.LastEpoch)), e.EndOffset, e.LostFrom, lost, notes)
+		_, err := fmt.Fprintf(output.Stdout,
+			"%s-%d: %s broker %d (last epoch %s, end offset %d); any records from offset %d on %s%s\n",
+			e.Topic, e.Partition, verb, e.Leader, output.IntUnlessNegative(int64(e.LastEpoch)), e.EndOffset,
+			e.LostFrom, lost, notes)
 		if err != nil {
 			return err
 		}

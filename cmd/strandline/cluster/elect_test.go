@@ -23,7 +23,11 @@ func TestTheLongestCopyIsChosen(t *testing.T) {
 	} {
 		var p report.Partition
 		for id, log := range c.logs {
-			p.Copies = append(p.Copies, report.SurvivingReplica{Broker: cluster.BrokerID(id), LastEpoch: cluster.LeaderEpoch(log[0]), EndOffset: cluster.Offset(log[1])})
+			p.Copies = append(p.Copies, report.SurvivingReplica{
+				Broker:    cluster.BrokerID(id),
+				LastEpoch: cluster.LeaderEpoch(log[0]),
+				EndOffset: cluster.Offset(log[1]),
+			})
 		}
 		e, err := chooseLeader(p, nil)
 		require.NoError(t, err, name)
@@ -32,7 +36,13 @@ func TestTheLongestCopyIsChosen(t *testing.T) {
 }
 
 func TestEverySilentReplicaHasToBeGivenUp(t *testing.T) {
-	p := report.Partition{Topic: "t", RemoteEndOffset: 9, Copies: []report.SurvivingReplica{{Broker: 1, Error: "down"}, {Broker: 2, Error: "down"}, {Broker: 3, EndOffset: 5}}}
+	p := report.Partition{
+		Topic:           "t",
+		RemoteEndOffset: 9,
+		Copies: []report.SurvivingReplica{
+			{Broker: 1, Error: "down"}, {Broker: 2, Error: "down"}, {Broker: 3, EndOffset: 5},
+		},
+	}
 	_, err := chooseLeader(p, []int32{1})
 	require.ErrorContains(t, err, "--without 2")
 	require.Equal(t, "cluster elect --all --without 1,2", ops.ElectCommandArgs([]report.Partition{p, p}))
@@ -47,12 +57,18 @@ func TestEverySilentReplicaHasToBeGivenUp(t *testing.T) {
 }
 
 func TestLastResortsNameProtectedTopics(t *testing.T) {
-	p := report.Partition{Topic: "ledger", Protected: true, Replicas: []cluster.BrokerID{1, 2}, Copies: []report.SurvivingReplica{{Broker: 1}}}
+	p := report.Partition{
+		Topic:     "ledger",
+		Protected: true,
+		Replicas:  []cluster.BrokerID{1, 2},
+		Copies:    []report.SurvivingReplica{{Broker: 1}},
+	}
 	e, err := chooseLeader(p, nil)
 	require.NoError(t, err)
 	require.True(t, e.Protected)
 
 	status := &report.Cluster{Partitions: []report.Partition{p, p, {Topic: "other", Replicas: p.Replicas}}}
-	require.Equal(t, "; protected topics with a replica there: ledger", member{Node: report.Node{ID: 2}, status: status}.protectedTopicsNote())
+	require.Equal(t, "; protected topics with a replica there: ledger",
+		member{Node: report.Node{ID: 2}, status: status}.protectedTopicsNote())
 	require.Empty(t, member{Node: report.Node{ID: 3}, status: status}.protectedTopicsNote())
 }

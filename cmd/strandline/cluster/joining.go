@@ -14,15 +14,17 @@ import (
 const (
 	// brokerJoinTimeout is how long a rebalance waits for a starting broker to become eligible for replicas.
 	brokerJoinTimeout = 15 * time.Second
-	// emptyPlanDelay is how long to keep polling before accepting a rebalance plan without moves, because a broker that has just
-	// started is not yet known to the cluster.
+	// emptyPlanDelay is how long to keep polling before accepting a rebalance plan without moves, because a broker that
+	// has just started is not yet known to the cluster.
 	emptyPlanDelay   = 3 * time.Second
 	joinPollInterval = 250 * time.Millisecond
 )
 
-// planAfterBrokersJoin waits for starting brokers to join the cluster, then fetches the rebalance plan. late lists the brokers
-// that did not join in time.
-func (m *moveCommand) planAfterBrokersJoin(ctx context.Context) (plan report.RebalancePlan, late []cluster.BrokerID, err error) {
+// planAfterBrokersJoin waits for starting brokers to join the cluster, then fetches the rebalance plan. late lists the
+// brokers that did not join in time.
+func (m *moveCommand) planAfterBrokersJoin(
+	ctx context.Context,
+) (plan report.RebalancePlan, late []cluster.BrokerID, err error) {
 	for began, noted := time.Now(), false; ; {
 		plan = report.RebalancePlan{}
 		if err := m.getStatus(ctx, report.RebalancePlanPath, &plan); err != nil {
@@ -53,8 +55,10 @@ func (m *moveCommand) planAfterBrokersJoin(ctx context.Context) (plan report.Reb
 func joiningBrokers(plan *report.RebalancePlan, status *report.Cluster) (ids []cluster.BrokerID) {
 	for _, n := range status.Nodes {
 		at := slices.IndexFunc(plan.Brokers, func(b report.BrokerLoad) bool { return b.ID == n.ID })
-		leftOut := (at < 0 && slices.Contains(n.Roles, "broker")) || (at >= 0 && plan.Brokers[at].Excluded == report.ExcludedDown)
-		if leftOut && n.Answers && n.Drain == "" && slices.Contains([]string{report.Starting, report.Fenced, report.Active}, n.State) {
+		leftOut := (at < 0 && slices.Contains(n.Roles, "broker")) ||
+			(at >= 0 && plan.Brokers[at].Excluded == report.ExcludedDown)
+		if leftOut && n.Answers && n.Drain == "" &&
+			slices.Contains([]string{report.Starting, report.Fenced, report.Active}, n.State) {
 			ids = append(ids, n.ID)
 		}
 	}
@@ -70,7 +74,10 @@ func (m *moveCommand) warnOfAbsentBrokers(plan *report.RebalancePlan, stillStart
 		}
 	}
 	if len(stillStarting) > 0 {
-		m.Notef("warning: broker %s is still starting and was left out; rebalance again once `strandline cluster status` shows it as active", output.IDList(stillStarting))
+		m.Notef(
+			"warning: broker %s is still starting and was left out; rebalance again once `strandline cluster status` shows it as active",
+			output.IDList(stillStarting),
+		)
 	}
 	if len(down) > 0 {
 		m.Notef("warning: broker %s is down and was left out; rebalance again once it runs", output.IDList(down))

@@ -69,7 +69,13 @@ func findMember(ctx context.Context, c *client.Flags, nodeID string, missing *ke
 	m.ID = cluster.BrokerID(id)
 	i := slices.IndexFunc(m.status.Nodes, func(n report.Node) bool { return n.ID == m.ID })
 	if i < 0 {
-		return m, &client.KafkaError{Kafka: missing, Sentence: fmt.Sprintf("the cluster has no node %d; a node joins when it is started, and `strandline cluster status` lists those that have", id)}
+		return m, &client.KafkaError{
+			Kafka: missing,
+			Sentence: fmt.Sprintf(
+				"the cluster has no node %d; a node joins when it is started, and `strandline cluster status` lists those that have",
+				id,
+			),
+		}
 	}
 	m.Node = m.status.Nodes[i]
 	if m.Directory != "" {
@@ -83,14 +89,18 @@ func addVoter(ctx context.Context, c *client.Flags, voter string) error {
 	host, portText, splitErr := net.SplitHostPort(address)
 	port, portErr := strconv.ParseUint(portText, 10, 16)
 	if cmp.Or(splitErr, portErr) != nil || host == "" || port == 0 {
-		return usage.Errorf("%s: want ID@HOST:PORT with the node's controller listener, as in 4@10.0.0.4:9093", output.ShellQuote(voter))
+		return usage.Errorf("%s: want ID@HOST:PORT with the node's controller listener, as in 4@10.0.0.4:9093",
+			output.ShellQuote(voter))
 	}
 	m, err := findMember(ctx, c, number, kerr.BrokerIDNotRegistered)
 	if err != nil {
 		return err
 	}
 	if !m.Answers && !m.Voter {
-		return &client.KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: fmt.Sprintf("node %d does not answer (%s); start it first", m.ID, m.Note)}
+		return &client.KafkaError{
+			Kafka:    kerr.BrokerNotAvailable,
+			Sentence: fmt.Sprintf("node %d does not answer (%s); start it first", m.ID, m.Note),
+		}
 	}
 	req := kmsg.NewPtrAddRaftVoterRequest()
 	req.ClusterID = &m.status.ClusterID
@@ -145,8 +155,13 @@ func forgetNode(ctx context.Context, c *client.Flags, nodeID string, force bool)
 		return refuse("node %d is a voter; first hand its vote to another node with `%s`, or drop the vote with `%s`",
 			m.ID, c.Command("cluster drain "+nodeID), c.Command("cluster remove-voter "+nodeID))
 	case m.Replicas > 0 && !force:
-		return refuse("node %d still has %s; start a new machine under its node.id, or move them with `%s`. With --force their partitions stay a replica short%s",
-			m.ID, output.Pluralize(int64(m.Replicas), "replica"), c.Command("cluster drain "+nodeID), m.protectedTopicsNote())
+		return refuse(
+			"node %d still has %s; start a new machine under its node.id, or move them with `%s`. With --force their partitions stay a replica short%s",
+			m.ID,
+			output.Pluralize(int64(m.Replicas), "replica"),
+			c.Command("cluster drain "+nodeID),
+			m.protectedTopicsNote(),
+		)
 	}
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		resp, err := (&kmsg.UnregisterBrokerRequest{BrokerID: int32(m.ID)}).RequestWith(ctx, conn)
@@ -156,7 +171,8 @@ func forgetNode(ctx context.Context, c *client.Flags, nodeID string, force bool)
 		if err != nil {
 			return err
 		}
-		return c.Print(map[string]any{"node": m.ID, "forgotten": true}, fmt.Sprintf("forgot node %d%s", m.ID, m.protectedTopicsNote()))
+		return c.Print(map[string]any{"node": m.ID, "forgotten": true},
+			fmt.Sprintf("forgot node %d%s", m.ID, m.protectedTopicsNote()))
 	})
 }
 

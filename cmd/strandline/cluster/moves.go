@@ -22,8 +22,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// stallTimeout is how long a command waits for replica moves that make no progress, unless --timeout is given. It is longer than
-// the controller's own timeout for a dead broker.
+// stallTimeout is how long a command waits for replica moves that make no progress, unless --timeout is given. It is
+// longer than the controller's own timeout for a dead broker.
 const stallTimeout = time.Minute
 
 // unknownStallAdvice is the advice for moves that stall although the controller sees no cause.
@@ -50,8 +50,15 @@ func (m *moveCommand) addFlags(cmd *cobra.Command, cancelHelp string) {
 	f := cmd.Flags()
 	f.BoolVar(&m.cancel, "cancel", false, cancelHelp)
 	f.BoolVar(&m.noWait, "no-wait", false, "return once the controller has accepted the request")
-	f.StringVar(&m.rate, "rate", "", "bytes per second that each broker may send, and receive, for the moves, as in 20MiB; 0 is no limit (default: that of the running moves, else "+
-		output.SizeText(request.DefaultMoveRate)+")")
+	f.StringVar(
+		&m.rate,
+		"rate",
+		"",
+		"bytes per second that each broker may send, and receive, for the moves, as in 20MiB; 0 is no limit (default: that of the running moves, else "+
+			output.SizeText(
+				request.DefaultMoveRate,
+			)+")",
+	)
 }
 
 func (m *moveCommand) readFlags(cmd *cobra.Command) error {
@@ -70,8 +77,8 @@ func (m *moveCommand) readFlags(cmd *cobra.Command) error {
 	return err
 }
 
-// retryWhileNoController retries try for up to --timeout while the cluster has no controller. Operators often drain a node right
-// after it fails, when a controller election may be in progress.
+// retryWhileNoController retries try for up to --timeout while the cluster has no controller. Operators often drain a
+// node right after it fails, when a controller election may be in progress.
 func (m *moveCommand) retryWhileNoController(ctx context.Context, try func() error) error {
 	for began := time.Now(); ; {
 		err := try()
@@ -97,14 +104,17 @@ func (m *moveCommand) requestActionInto(ctx context.Context, path string, result
 func (m *moveCommand) getStatus(ctx context.Context, path string, into any) error {
 	err := m.retryWhileNoController(ctx, func() error { return m.GetStatus(ctx, path, into) })
 	if errors.Is(err, client.ErrStatusUnsupported) {
-		return fmt.Errorf("%s cannot move replicas by itself: it is an older Strandline or another kind of broker", m.Bootstrap)
+		return fmt.Errorf("%s cannot move replicas by itself: it is an older Strandline or another kind of broker",
+			m.Bootstrap)
 	}
 	return err
 }
 
-// awaitMoves polls the progress of replica moves until done returns true. operation is the name used in messages. plannedBytes is
-// the total to copy, or 0 if unknown.
-func (m *moveCommand) awaitMoves(ctx context.Context, operation string, plannedBytes int64, done func(report.MoveProgress) bool) (report.MoveProgress, error) {
+// awaitMoves polls the progress of replica moves until done returns true. operation is the name used in messages.
+// plannedBytes is the total to copy, or 0 if unknown.
+func (m *moveCommand) awaitMoves(
+	ctx context.Context, operation string, plannedBytes int64, done func(report.MoveProgress) bool,
+) (report.MoveProgress, error) {
 	bar := progress.Start(os.Stderr, "partition", 0)
 	defer bar.Stop()
 	m.Stderr = bar
@@ -127,12 +137,14 @@ func (m *moveCommand) awaitMoves(ctx context.Context, operation string, plannedB
 		}
 		if idle := time.Since(w.advanced); idle > m.stall {
 			w.obstacle = cmp.Or(w.obstacle, unknownStallAdvice)
-			return now, w.incompleteError(operation, fmt.Sprintf("%s: no progress for %s", kerr.RequestTimedOut.Message, m.stall))
+			return now, w.incompleteError(operation,
+				fmt.Sprintf("%s: no progress for %s", kerr.RequestTimedOut.Message, m.stall))
 		} else if idle > m.WaitNoticeDelay() && w.obstacle != "" && !w.noted {
 			w.noted = true
 			m.Notef("%s waits: %s", operation, w.obstacle)
 		}
-		if !client.Pause(ctx, client.PollPause(w.mostLeft, min(max(time.Since(began)/20, 20*time.Millisecond), time.Second))) {
+		if !client.Pause(ctx,
+			client.PollPause(w.mostLeft, min(max(time.Since(began)/20, 20*time.Millisecond), time.Second))) {
 			return now, w.incompleteError(operation, client.ExplainError(ctx.Err()))
 		}
 	}
@@ -163,8 +175,8 @@ func (t *moveTracker) observe(m report.MoveProgress, now time.Time) {
 	t.mostLeft, t.mostBytes = max(t.mostLeft, m.Left), max(t.mostBytes, m.BytesLeft)
 }
 
-// updateBar updates the progress bar. It scales BytesLeft to the planned total, because BytesLeft also includes partitions that
-// only change their leader and copy nothing.
+// updateBar updates the progress bar. It scales BytesLeft to the planned total, because BytesLeft also includes
+// partitions that only change their leader and copy nothing.
 func (t *moveTracker) updateBar(bar *progress.Bar, plannedBytes int64) {
 	if plannedBytes == 0 {
 		plannedBytes = t.mostBytes
@@ -175,7 +187,8 @@ func (t *moveTracker) updateBar(bar *progress.Bar, plannedBytes int64) {
 }
 
 func (t *moveTracker) incompleteError(operation, why string) error {
-	text := fmt.Sprintf("%s; %s is NOT complete, with %s left", why, operation, output.Pluralize(int64(t.last.Left), "partition"))
+	text := fmt.Sprintf("%s; %s is NOT complete, with %s left",
+		why, operation, output.Pluralize(int64(t.last.Left), "partition"))
 	if t.obstacle != "" {
 		text += ": " + strings.TrimSuffix(t.obstacle, ".")
 	}

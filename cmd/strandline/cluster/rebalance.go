@@ -80,7 +80,8 @@ func (m *moveCommand) rebalance(ctx context.Context, execute bool) error {
 		silent.Add(u.Broker, u.Error)
 	}
 	for _, n := range silent {
-		m.Notef("warning: broker %s did not answer, so the sizes of its partitions are missing: %s", output.IDList(n.Nodes), n.Text)
+		m.Notef("warning: broker %s did not answer, so the sizes of its partitions are missing: %s",
+			output.IDList(n.Nodes), n.Text)
 	}
 	m.warnOfUnknownRoom(plan.UnknownRoom)
 	if plan.UndoesLoad {
@@ -121,10 +122,12 @@ func (m *moveCommand) printDryRun(r rebalanceResult, args string) error {
 	return m.Print(r, "Nothing was changed. To carry the plan out, run:\n  "+m.Command(args))
 }
 
-// rebalanceEnded reports whether the rebalance is off and every running move belongs to a drain. It checks the moves because a
-// cancelled move takes a moment to roll back, and until then a new plan would treat it as completed.
+// rebalanceEnded reports whether the rebalance is off and every running move belongs to a drain. It checks the moves
+// because a cancelled move takes a moment to roll back, and until then a new plan would treat it as completed.
 func rebalanceEnded(s report.MoveProgress) bool {
-	return !s.Rebalancing && !slices.ContainsFunc(s.Running, func(move report.Move) bool { return !slices.ContainsFunc(s.Draining, move.RemovesReplicaFrom) })
+	return !s.Rebalancing && !slices.ContainsFunc(s.Running, func(move report.Move) bool {
+		return !slices.ContainsFunc(s.Draining, move.RemovesReplicaFrom)
+	})
 }
 
 // awaitBalance waits for the rebalance to end, then requests a new plan to tell completion from cancellation.
@@ -137,11 +140,14 @@ func (m *moveCommand) awaitBalance(ctx context.Context, plannedBytes int64) erro
 		return err
 	}
 	if len(rest.Moves) > 0 {
-		return fmt.Errorf("the rebalance has ended with %s still to move: it was cancelled, or the cluster has changed. The same command starts it again",
-			output.Pluralize(int64(len(rest.Moves)), "partition"))
+		return fmt.Errorf(
+			"the rebalance has ended with %s still to move: it was cancelled, or the cluster has changed. The same command starts it again",
+			output.Pluralize(int64(len(rest.Moves)), "partition"),
+		)
 	}
 	if rest.Skipped > 0 {
-		m.Notef("warning: the rebalance has left out %s; see `strandline cluster status`", output.Pluralize(int64(rest.Skipped), "partition"))
+		m.Notef("warning: the rebalance has left out %s; see `strandline cluster status`",
+			output.Pluralize(int64(rest.Skipped), "partition"))
 	}
 	if rest.LeftOut > 0 {
 		m.Notef("warning: the rebalance has left out %s for which the disks have no room",
@@ -204,7 +210,8 @@ func printPlan(out io.Writer, p *report.RebalancePlan) error {
 	}
 	fmt.Fprintln(w)
 	if p.Skipped > 0 {
-		fmt.Fprintf(w, "The plan leaves out %s: offline, below min ISR or already moving.\n", output.Pluralize(int64(p.Skipped), "partition"))
+		fmt.Fprintf(w, "The plan leaves out %s: offline, below min ISR or already moving.\n",
+			output.Pluralize(int64(p.Skipped), "partition"))
 	}
 	if p.Stuck > 0 {
 		fmt.Fprintf(w, "No broker can take %s of the drained brokers.\n", output.Pluralize(int64(p.Stuck), "replica"))
@@ -222,14 +229,18 @@ func printPlan(out io.Writer, p *report.RebalancePlan) error {
 // printMoves lists the largest moves first, so that those of empty partitions do not hide them.
 func printMoves(w io.Writer, p *report.RebalancePlan) {
 	fmt.Fprintln(w, "\ntopic\tpartition\tfrom\tto\tto copy\treason")
-	largest := slices.SortedStableFunc(slices.Values(p.Moves), func(a, b report.Move) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	largest := slices.SortedStableFunc(slices.Values(p.Moves), func(a, b report.Move) int {
+		return cmp.Compare(b.Bytes, a.Bytes)
+	})
 	for _, m := range largest[:min(len(largest), maxListedPartitions)] {
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", output.OrDash(m.Topic), m.Partition, output.IDList(m.From), output.IDList(m.To), output.SizeText(m.Bytes), m.Reason)
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", output.OrDash(m.Topic), m.Partition, output.IDList(m.From),
+			output.IDList(m.To), output.SizeText(m.Bytes), m.Reason)
 	}
 	if more := len(p.Moves) - maxListedPartitions; more > 0 {
 		fmt.Fprintf(w, "and %d more; -o json lists all\n", more)
 	}
-	fmt.Fprintf(w, "\nThe plan moves %s and copies %s:\n", output.Pluralize(int64(len(p.Moves)), "partition"), output.SizeText(p.Bytes))
+	fmt.Fprintf(w, "\nThe plan moves %s and copies %s:\n",
+		output.Pluralize(int64(len(p.Moves)), "partition"), output.SizeText(p.Bytes))
 	for _, r := range moveReasonTexts {
 		var count, bytes int64
 		for _, m := range p.Moves {

@@ -14,11 +14,12 @@ import (
 	"strandline/internal/cluster"
 )
 
-// maxListedPartitions limits how many degraded or moving partitions the text output lists. Offline partitions are all listed.
+// maxListedPartitions limits how many degraded or moving partitions the text output lists. Offline partitions are all
+// listed.
 const maxListedPartitions = 20
 
-// maxListedInternalPartitions limits how many degraded but writable partitions of internal topics are listed, because one stopped
-// broker would otherwise produce dozens of similar rows.
+// maxListedInternalPartitions limits how many degraded but writable partitions of internal topics are listed, because
+// one stopped broker would otherwise produce dozens of similar rows.
 const maxListedInternalPartitions = 3
 
 func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
@@ -27,12 +28,14 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	if s.Quorum {
 		fmt.Fprintf(w, "controller\t%d\nquorum\t%s\n", s.Controller, ops.VoterReachabilityText(s))
 	} else {
-		fmt.Fprintf(w, "controller\tnone\nquorum\t%s\n\tLeaders and replicas below are as node %d last knew them.\n", noQuorumText(s), s.ReportedBy)
+		fmt.Fprintf(w, "controller\tnone\nquorum\t%s\n\tLeaders and replicas below are as node %d last knew them.\n",
+			noQuorumText(s), s.ReportedBy)
 	}
 	if len(s.MissingVoters) > 0 {
 		fmt.Fprintf(w, "\t%s\n", ops.MissingVotersText(s))
 	}
-	fmt.Fprintf(w, "partitions\t%d under-replicated, %d below min ISR, %d offline, %d moving\n", s.UnderReplicated, s.UnderMinISR, s.Offline, s.Moving)
+	fmt.Fprintf(w, "partitions\t%d under-replicated, %d below min ISR, %d offline, %d moving\n",
+		s.UnderReplicated, s.UnderMinISR, s.Offline, s.Moving)
 	if s.Moves != nil {
 		fmt.Fprintf(w, "moves\t%s\n", ops.MoveProgressText(s.Moves))
 	}
@@ -47,7 +50,8 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 		if m.Detached {
 			state = "no longer copied"
 		}
-		fmt.Fprintf(w, "mirror\t%s: %s, %s; see `strandline mirror status`\n", m.Name, output.Pluralize(int64(m.Topics), "read-only topic"), state)
+		fmt.Fprintf(w, "mirror\t%s: %s, %s; see `strandline mirror status`\n",
+			m.Name, output.Pluralize(int64(m.Topics), "read-only topic"), state)
 	}
 	printNodes(w, s)
 	var offline, led []report.Partition
@@ -66,8 +70,11 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	}
 	printDegraded(w, led)
 	if attaching > 0 {
-		fmt.Fprintf(w, "\nAn unfinished attachment keeps %s offline. To follow or continue it, repeat its `strandline tier attach --execute`.\n",
-			output.Pluralize(attaching, "partition"))
+		fmt.Fprintf(
+			w,
+			"\nAn unfinished attachment keeps %s offline. To follow or continue it, repeat its `strandline tier attach --execute`.\n",
+			output.Pluralize(attaching, "partition"),
+		)
 	}
 	if recovering > 0 {
 		fmt.Fprintf(w, "\nAn unfinished recovery keeps %s offline. To follow or continue it, run:\n  %s\n",
@@ -79,17 +86,20 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 		if wait := ops.StartingBrokersAdvice(s, offline); wait != "" {
 			fmt.Fprintln(w, wait)
 		} else if args := ops.ElectCommandArgs(offline); args != "" {
-			fmt.Fprintf(w, "If none will, elect the longest survivor. Records beyond its end offset are then lost:\n  %s\n", c.Command(args))
+			fmt.Fprintf(w, "If none will, elect the longest survivor. Records beyond its end offset are then lost:\n  %s\n",
+				c.Command(args))
 		}
 	}
 	return w.Flush()
 }
 
-// drainOrCordonNote returns a line that explains why n receives no new replicas, or "" if it is not drained or cordoned.
+// drainOrCordonNote returns a line that explains why n receives no new replicas, or "" if it is not drained or
+// cordoned.
 func drainOrCordonNote(n report.Node) string {
 	switch {
 	case n.Drain == report.Drained:
-		return fmt.Sprintf("node %d: drained; its machine may go, and `strandline cluster forget %[1]d` then removes it\n", n.ID)
+		return fmt.Sprintf("node %d: drained; its machine may go, and `strandline cluster forget %[1]d` then removes it\n",
+			n.ID)
 	case n.Drain == report.Draining:
 		return fmt.Sprintf("node %d: draining; it gets no new replicas\n", n.ID)
 	case n.Cordoned:
@@ -110,8 +120,10 @@ func printNodes(w io.Writer, s *report.Cluster) {
 		if n.Voter {
 			quorumRole = "voter"
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, output.OrDash(strings.Join(n.Roles, ",")), quorumRole, n.State,
-			output.OrDash(output.SafeName(n.Rack)), output.OrDash(n.Host), n.Replicas, n.Leaders, output.OrDash(n.Admin), output.OrDash(n.Version))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, output.OrDash(strings.Join(n.Roles, ",")),
+			quorumRole, n.State,
+			output.OrDash(output.SafeName(n.Rack)), output.OrDash(n.Host), n.Replicas, n.Leaders, output.OrDash(n.Admin),
+			output.OrDash(n.Version))
 		notes += drainOrCordonNote(n)
 	}
 	for _, note := range slices.Concat(ops.CollectNodeProblems(s.Nodes), objectStoreErrorNotes(s.Nodes)) {
@@ -129,12 +141,15 @@ func printDegraded(w io.Writer, partitions []report.Partition) {
 	}
 	slices.SortStableFunc(partitions, func(a, b report.Partition) int { return ops.UrgencyRank(a) - ops.UrgencyRank(b) })
 	listed := min(len(partitions), maxListedPartitions)
-	if i := slices.IndexFunc(partitions, func(p report.Partition) bool { return cluster.IsInternalTopic(p.Topic) && !p.UnderMinISR }); i >= 0 {
+	if i := slices.IndexFunc(partitions, func(p report.Partition) bool {
+		return cluster.IsInternalTopic(p.Topic) && !p.UnderMinISR
+	}); i >= 0 {
 		listed = min(listed, i+maxListedInternalPartitions)
 	}
 	fmt.Fprintln(w, "\ntopic\tpartition\tleader\treplicas\tin sync\tstate")
 	for _, p := range partitions[:listed] {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", p.Topic, p.Partition, p.Leader, output.IDList(p.Replicas), output.IDList(p.ISR), ops.PartitionState(p))
+		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", p.Topic, p.Partition, p.Leader, output.IDList(p.Replicas),
+			output.IDList(p.ISR), ops.PartitionState(p))
 	}
 	if more := len(partitions) - listed; more > 0 {
 		fmt.Fprintf(w, "and %d more; -o json lists all\n", more)
@@ -161,7 +176,8 @@ func printSurvivingReplicas(w io.Writer, offline []report.Partition) {
 				note = "longest"
 			}
 			note = strings.TrimPrefix(note+lostSegmentNote(c.HoleAt), "; ")
-			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", name, c.Broker, output.IntUnlessNegative(int64(c.LastEpoch)), output.IntUnlessNegative(int64(c.EndOffset)), note)
+			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", name, c.Broker, output.IntUnlessNegative(int64(c.LastEpoch)),
+				output.IntUnlessNegative(int64(c.EndOffset)), note)
 		}
 		ids := output.IDList(p.Replicas)
 		if len(p.Copies) == 0 {
@@ -173,8 +189,8 @@ func printSurvivingReplicas(w io.Writer, offline []report.Partition) {
 	}
 }
 
-// objectStoreErrorNotes returns one note for all brokers that cannot use the object store. It shows only the first broker's
-// error, because the error texts differ by request even when the cause is the same.
+// objectStoreErrorNotes returns one note for all brokers that cannot use the object store. It shows only the first
+// broker's error, because the error texts differ by request even when the cause is the same.
 func objectStoreErrorNotes(nodes []report.Node) (all ops.Notes) {
 	text := ""
 	for _, n := range nodes {

@@ -45,7 +45,8 @@ func TestCheckReadsTheFieldForAFullDisk(t *testing.T) {
 		`"note":"a replica is being opened"`:         "",
 	} {
 		var status report.Cluster
-		require.NoError(t, json.Unmarshal([]byte(`{"quorum":true,"nodes":[{"id":2,"state":"active",`+fields+`}]}`), &status))
+		require.NoError(t,
+			json.Unmarshal([]byte(`{"quorum":true,"nodes":[{"id":2,"state":"active",`+fields+`}]}`), &status))
 		err := healthError(&status)
 		if want == "" {
 			require.NoError(t, err, fields)
@@ -57,8 +58,14 @@ func TestCheckReadsTheFieldForAFullDisk(t *testing.T) {
 
 func TestStatusAdvisesNoElectionDuringARecovery(t *testing.T) {
 	var out strings.Builder
-	held := report.Partition{Topic: "orders", Leader: -1, Recovering: true, Copies: []report.SurvivingReplica{{Broker: 1}}}
-	require.NoError(t, printCluster(&client.Flags{}, &out, &report.Cluster{Quorum: true, Partitions: []report.Partition{held}}))
+	held := report.Partition{
+		Topic:      "orders",
+		Leader:     -1,
+		Recovering: true,
+		Copies:     []report.SurvivingReplica{{Broker: 1}},
+	}
+	require.NoError(t,
+		printCluster(&client.Flags{}, &out, &report.Cluster{Quorum: true, Partitions: []report.Partition{held}}))
 	require.Contains(t, out.String(), "tier recover --execute")
 	require.NotContains(t, out.String(), "elect")
 }
@@ -66,7 +73,8 @@ func TestStatusAdvisesNoElectionDuringARecovery(t *testing.T) {
 func TestStatusAdvisesNoRecoveryDuringAnAttachment(t *testing.T) {
 	var out strings.Builder
 	held := report.Partition{Topic: "orders", Leader: -1, Recovering: true, Attaching: true}
-	require.NoError(t, printCluster(&client.Flags{}, &out, &report.Cluster{Quorum: true, Partitions: []report.Partition{held}}))
+	require.NoError(t,
+		printCluster(&client.Flags{}, &out, &report.Cluster{Quorum: true, Partitions: []report.Partition{held}}))
 	require.Contains(t, out.String(), "tier attach --execute")
 	require.NotContains(t, out.String(), "tier recover")
 }
@@ -75,15 +83,25 @@ func TestStatusPrintsEachCauseOnce(t *testing.T) {
 	const recovery = "run `strandline tier recover`; or else"
 	status := report.Cluster{Quorum: true, Nodes: []report.Node{
 		{ID: 1, Note: recovery, Recovery: recovery, StoreError: "PUT a: no route"},
-		{ID: 2, Note: "a disk is slow; " + recovery, Findings: []finding.Finding{{Text: "a disk is slow"}, {Text: recovery}}, Recovery: recovery, StoreError: "GET b: no route"},
+		{
+			ID: 2, Note: "a disk is slow; " + recovery, Findings: []finding.Finding{
+				{Text: "a disk is slow"}, {Text: recovery},
+			}, Recovery: recovery, StoreError: "GET b: no route",
+		},
 		{ID: 3, Note: "a disk is slow"},
 	}}
 	for i := range int32(5) {
-		status.Partitions = append(status.Partitions, report.Partition{Topic: "t", Partition: i, Leader: -1, Copies: []report.SurvivingReplica{{Broker: 4, Error: "it refuses connections"}}})
+		status.Partitions = append(status.Partitions, report.Partition{
+			Topic:     "t",
+			Partition: i,
+			Leader:    -1,
+			Copies:    []report.SurvivingReplica{{Broker: 4, Error: "it refuses connections"}},
+		})
 	}
 	var out strings.Builder
 	require.NoError(t, printCluster(&client.Flags{}, &out, &status))
-	require.Contains(t, out.String(), "\nnodes 1,2: "+recovery+"\nnodes 2,3: a disk is slow\nnodes 1,2: the object store cannot be used: PUT a: no route\n")
+	require.Contains(t, out.String(), "\nnodes 1,2: "+recovery+
+		"\nnodes 2,3: a disk is slow\nnodes 1,2: the object store cannot be used: PUT a: no route\n")
 	for _, cause := range []string{"tier recover", "is slow", "no route", "refuses connections"} {
 		require.Equal(t, 1, strings.Count(out.String(), cause), cause)
 	}
@@ -92,7 +110,11 @@ func TestStatusPrintsEachCauseOnce(t *testing.T) {
 func TestARebalanceWaitsOnlyForBrokersThatRun(t *testing.T) {
 	broker := []string{"broker"}
 	plan := report.RebalancePlan{Brokers: []report.BrokerLoad{
-		{ID: 1}, {ID: 2, Excluded: report.ExcludedDown}, {ID: 3, Excluded: report.ExcludedDown}, {ID: 4, Excluded: report.ExcludedDown}, {ID: 5, Excluded: report.ExcludedDrained},
+		{ID: 1},
+		{ID: 2, Excluded: report.ExcludedDown},
+		{ID: 3, Excluded: report.ExcludedDown},
+		{ID: 4, Excluded: report.ExcludedDown},
+		{ID: 5, Excluded: report.ExcludedDrained},
 	}}
 	status := report.Cluster{Nodes: []report.Node{
 		{ID: 1, Roles: broker, State: report.Active, Answers: true},
@@ -109,8 +131,10 @@ func TestARebalanceWaitsOnlyForBrokersThatRun(t *testing.T) {
 func TestStatusAdvisesNoElectionWhileAReplicaStarts(t *testing.T) {
 	for state, elect := range map[string]bool{report.Starting: false, report.Fenced: true} {
 		var status report.Cluster
-		require.NoError(t, json.Unmarshal([]byte(`{"quorum":true,"nodes":[{"id":1,"state":"active"},{"id":2,"state":"`+state+`"}],
-			"partitions":[{"topic":"t","leader":-1,"replicas":[1,2],"survivors":[{"broker":1},{"broker":2,"error":"x"}]}]}`), &status))
+		require.NoError(t,
+			json.Unmarshal([]byte(`{"quorum":true,"nodes":[{"id":1,"state":"active"},{"id":2,"state":"`+state+`"}],
+			"partitions":[{"topic":"t","leader":-1,"replicas":[1,2],"survivors":[{"broker":1},{"broker":2,"error":"x"}]}]}`),
+				&status))
 		var out strings.Builder
 		require.NoError(t, printCluster(&client.Flags{}, &out, &status))
 		for _, text := range []string{out.String(), ops.CheckHealth(&status, strings.TrimSpace).Remedy} {

@@ -12,8 +12,9 @@ import (
 	"strandline/admin/output"
 )
 
-// trimTrailingAbortedRecords shortens each span so that it does not end with aborted records. The client library skips those silently, and an
-// open transaction can hide their abort marker, so a bounded read would never reach the span's end.
+// trimTrailingAbortedRecords shortens each span so that it does not end with aborted records. The client library skips
+// those silently, and an open transaction can hide their abort marker, so a bounded read would never reach the span's
+// end.
 func (f *consumeFlags) trimTrailingAbortedRecords(ctx context.Context, topic string, spans map[int32]offsetSpan) error {
 	if f.isolation != client.ReadCommitted || (!f.exitAtEnd && f.last == 0) {
 		return nil
@@ -36,15 +37,18 @@ func (f *consumeFlags) trimTrailingAbortedRecords(ctx context.Context, topic str
 			spans[p] = s
 		}
 		if len(held) > 0 && f.exitAtEnd {
-			f.Notef("note: an open transaction holds back later records in %s of %s; see `strandline topic describe %[2]s`", output.Pluralize(int64(len(held)), "partition"), topic)
+			f.Notef("note: an open transaction holds back later records in %s of %s; see `strandline topic describe %[2]s`",
+				output.Pluralize(int64(len(held)), "partition"), topic)
 		}
 		return nil
 	})
 }
 
-// findReadCommittedEndOffset returns the offset after the span's last transaction marker or committed record. It searches
-// backwards from the end of the span, in offset ranges of increasing size.
-func findReadCommittedEndOffset(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, partition int32, s offsetSpan) (int64, error) {
+// findReadCommittedEndOffset returns the offset after the span's last transaction marker or committed record. It
+// searches backwards from the end of the span, in offset ranges of increasing size.
+func findReadCommittedEndOffset(
+	ctx context.Context, conn *client.Connection, t kadm.TopicDetail, partition int32, s offsetSpan,
+) (int64, error) {
 	for size := int64(1); s.from < s.end; size *= 4 {
 		from := max(s.from, s.end-size)
 		end := from
@@ -69,12 +73,15 @@ func findReadCommittedEndOffset(ctx context.Context, conn *client.Connection, t 
 }
 
 // fetchOnce sends one Fetch, and also returns the offset for the next one.
-func fetchOnce(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, partition int32, offset int64, isolation string) (kgo.FetchPartition, int64) {
+func fetchOnce(
+	ctx context.Context, conn *client.Connection, t kadm.TopicDetail, partition int32, offset int64, isolation string,
+) (kgo.FetchPartition, int64) {
 	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: offset, Topic: t.Topic, Partition: partition}
 	if isolation == client.ReadCommitted {
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}
-	answers, err := ops.Fetch(ctx, conn, t, isolation, []ops.FetchPartition{{Partition: partition, Offset: offset, BytesMax: 1 << 20}})
+	answers, err := ops.Fetch(ctx, conn, t, isolation,
+		[]ops.FetchPartition{{Partition: partition, Offset: offset, BytesMax: 1 << 20}})
 	if err != nil {
 		return kgo.FetchPartition{Err: err}, offset
 	}

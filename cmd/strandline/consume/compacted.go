@@ -5,13 +5,16 @@ import (
 	"time"
 )
 
-// idleCheckDelay is how long the consumer waits without records before it checks whether compaction removed the remaining ones.
+// idleCheckDelay is how long the consumer waits without records before it checks whether compaction removed the
+// remaining ones.
 const idleCheckDelay = 500 * time.Millisecond
 
-// exhaustedPartitions returns the partitions p that have no records between nextOffsets[p] and endOffsets[p]. That happens when
-// compaction removes a partition's last records, whose offsets kgo then skips silently. It stops at the first partition that has
-// a record or fails, because the caller must then keep reading anyway.
-func (f *consumeFlags) exhaustedPartitions(ctx context.Context, topic string, nextOffsets, endOffsets map[int32]int64) (partitions []int32) {
+// exhaustedPartitions returns the partitions p that have no records between nextOffsets[p] and endOffsets[p]. That
+// happens when compaction removes a partition's last records, whose offsets kgo then skips silently. It stops at the
+// first partition that has a record or fails, because the caller must then keep reading anyway.
+func (f *consumeFlags) exhaustedPartitions(
+	ctx context.Context, topic string, nextOffsets, endOffsets map[int32]int64,
+) (partitions []int32) {
 	if len(endOffsets) == 0 {
 		return nil
 	}

@@ -120,7 +120,8 @@ func Command(c *client.Flags) *cobra.Command {
 	fl.BoolVar(&f.decode, "decode", false, "print Avro, Protobuf and JSON Schema records as JSON")
 	fl.BoolVar(&f.headers, "headers", false, "start each line with the headers, as k=v,k=v and a tab")
 	fl.StringVarP(&f.format, "format", "f", "", `print each record in this format, such as '%o %k=%v\n'`)
-	fl.StringVar(&f.isolation, "isolation-level", client.ReadUncommitted, "read_committed skips aborted records and stops at an open transaction")
+	fl.StringVar(&f.isolation, "isolation-level", client.ReadUncommitted,
+		"read_committed skips aborted records and stops at an open transaction")
 	usage.SetFlagCompletions(cmd, "isolation-level", client.ReadUncommitted, client.ReadCommitted)
 	usage.SetFlagCompletions(cmd, "offset", "earliest", "beginning", "latest", "end")
 	return cmd
@@ -134,7 +135,8 @@ func (f *consumeFlags) parse(given func(flag string) bool) (err error) {
 	}
 	switch {
 	case f.isolation != client.ReadUncommitted && f.isolation != client.ReadCommitted:
-		return usage.Errorf("--isolation-level %s: want %s or %s", f.isolation, client.ReadUncommitted, client.ReadCommitted)
+		return usage.Errorf("--isolation-level %s: want %s or %s", f.isolation, client.ReadUncommitted,
+			client.ReadCommitted)
 	case f.count < 0:
 		return usage.Errorf("--count %d: want 1 or more, or 0 for no limit", f.count)
 	case given("last") && f.last <= 0:
@@ -144,7 +146,8 @@ func (f *consumeFlags) parse(given func(flag string) bool) (err error) {
 	case f.follow && f.exitAtEnd:
 		return usage.Errorf("give --follow or --exit-at-end, not both")
 	case f.group != "" && f.partition >= 0:
-		return usage.Errorf("--partition %d: a group assigns the partitions itself; leave out --partition or --group", f.partition)
+		return usage.Errorf("--partition %d: a group assigns the partitions itself; leave out --partition or --group",
+			f.partition)
 	case f.last > 0:
 		f.offset, f.exitAtEnd = "earliest", !f.follow
 	}
@@ -168,9 +171,10 @@ func (f *consumeFlags) run(ctx context.Context, topic string) error {
 		err = f.trimTrailingAbortedRecords(ctx, topic, spans)
 	}
 	if err == nil && f.last > 0 {
-		spans, err = spansOfNewestRecords(spans, f.last, func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error {
-			return cmp.Or(f.readSpans(ctx, topic, windows, true, take), ctx.Err())
-		})
+		spans, err = spansOfNewestRecords(spans, f.last,
+			func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error {
+				return cmp.Or(f.readSpans(ctx, topic, windows, true, take), ctx.Err())
+			})
 	}
 	if err != nil {
 		return err
@@ -198,8 +202,11 @@ func (f *consumeFlags) run(ctx context.Context, topic string) error {
 	return err
 }
 
-// readSpans passes the records of the spans to handle until ctx ends. If stopAtEnd is set, it also stops at the spans' ends.
-func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[int32]offsetSpan, stopAtEnd bool, handle func([]*kgo.Record) error) error {
+// readSpans passes the records of the spans to handle until ctx ends. If stopAtEnd is set, it also stops at the spans'
+// ends.
+func (f *consumeFlags) readSpans(
+	ctx context.Context, topic string, spans map[int32]offsetSpan, stopAtEnd bool, handle func([]*kgo.Record) error,
+) error {
 	from := map[int32]kgo.Offset{}
 	next := map[int32]int64{}
 	open := map[int32]int64{}
@@ -214,7 +221,8 @@ func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[in
 	if len(from) == 0 {
 		return nil
 	}
-	ctx, c, err := f.newConsumer(ctx, topic, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.ConsumeResetOffset(kgo.NoResetOffset()))
+	ctx, c, err := f.newConsumer(ctx, topic, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 	if err != nil {
 		return err
 	}
@@ -236,9 +244,11 @@ func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[in
 	return nil
 }
 
-// awaitRecords polls until records arrive. While idle, it deletes partitions with no records left from endOffsets, and returns
-// nil if that empties the map.
-func (f *consumeFlags) awaitRecords(ctx context.Context, c *consumer, nextOffsets, endOffsets map[int32]int64) kgo.Fetches {
+// awaitRecords polls until records arrive. While idle, it deletes partitions with no records left from endOffsets, and
+// returns nil if that empties the map.
+func (f *consumeFlags) awaitRecords(
+	ctx context.Context, c *consumer, nextOffsets, endOffsets map[int32]int64,
+) kgo.Fetches {
 	if len(endOffsets) == 0 {
 		return c.PollFetches(ctx)
 	}
@@ -256,9 +266,12 @@ func (f *consumeFlags) awaitRecords(ctx context.Context, c *consumer, nextOffset
 	return nil
 }
 
-// fetch waits for records. The two maps hold the read position and end offset of each unfinished partition. If stopAtEnd is set,
-// fetch waits no longer than --timeout. Neither does it for the stored records of an attached topic, whose objects may be gone for good.
-func (f *consumeFlags) fetch(ctx context.Context, c *consumer, nextOffsets, endOffsets map[int32]int64, stopAtEnd bool) (kgo.Fetches, error) {
+// fetch waits for records. The two maps hold the read position and end offset of each unfinished partition. If
+// stopAtEnd is set, fetch waits no longer than --timeout. Neither does it for the stored records of an attached topic,
+// whose objects may be gone for good.
+func (f *consumeFlags) fetch(
+	ctx context.Context, c *consumer, nextOffsets, endOffsets map[int32]int64, stopAtEnd bool,
+) (kgo.Fetches, error) {
 	if len(endOffsets) > 0 {
 		defer f.NoteIfSlow(f.Bootstrap + " to send the stored records of " + c.topic)()
 	}
@@ -269,7 +282,8 @@ func (f *consumeFlags) fetch(ctx context.Context, c *consumer, nextOffsets, endO
 		defer cancel()
 	}
 	fetches := f.awaitRecords(waiting, c, nextOffsets, endOffsets)
-	if !stopAtEnd && waiting.Err() != nil && fetches.NumRecords() == 0 && (len(endOffsets) == 0 || !c.readsAttachedTopic(ctx)) {
+	if !stopAtEnd && waiting.Err() != nil && fetches.NumRecords() == 0 &&
+		(len(endOffsets) == 0 || !c.readsAttachedTopic(ctx)) {
 		waiting = ctx
 		fetches = f.awaitRecords(waiting, c, nextOffsets, endOffsets)
 	}
@@ -289,18 +303,26 @@ func (f *consumeFlags) fetch(ctx context.Context, c *consumer, nextOffsets, endO
 }
 
 func outOfRangeError(topic string, partition int32) error {
-	return client.KafkaErrorf(kerr.OffsetOutOfRange, "%s partition %d does not have the requested offset; `--offset earliest` and `--offset latest` read from its ends", topic, partition)
+	return client.KafkaErrorf(kerr.OffsetOutOfRange,
+		"%s partition %d does not have the requested offset; `--offset earliest` and `--offset latest` read from its ends",
+		topic, partition)
 }
 
 // stalledReadError is the error for records that exist but do not arrive. The client library
 // retries failed reads without reporting them.
 func (f *consumeFlags) stalledReadError(endOffsets map[int32]int64) error {
 	first := slices.Min(slices.Collect(maps.Keys(endOffsets)))
-	return client.KafkaErrorf(kerr.RequestTimedOut, "partition %d has records below offset %d, but none came within %s; check `strandline tier status` and the broker's log, or raise --timeout", first, endOffsets[first], f.Timeout)
+	return client.KafkaErrorf(
+		kerr.RequestTimedOut,
+		"partition %d has records below offset %d, but none came within %s; check `strandline tier status` and the broker's log, or raise --timeout",
+		first,
+		endOffsets[first],
+		f.Timeout,
+	)
 }
 
-// removeFinishedPartitions deletes from endOffsets the partitions that fetches has read to the end. Control records count,
-// because a log may end with a transaction marker.
+// removeFinishedPartitions deletes from endOffsets the partitions that fetches has read to the end. Control records
+// count, because a log may end with a transaction marker.
 func removeFinishedPartitions(fetches kgo.Fetches, endOffsets map[int32]int64) {
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if n := len(p.Records); n > 0 && p.Records[n-1].Offset+1 >= endOffsets[p.Partition] {
@@ -368,7 +390,8 @@ func (f *consumeFlags) spans(ctx context.Context, adm *kadm.Client, topic string
 		}
 		spans[p] = s
 	}
-	if last := slices.Max(slices.Collect(maps.Values(ends))); f.exitAtEnd && f.from.Kind == client.AtOffset && f.from.N > last {
+	if last := slices.Max(slices.Collect(maps.Values(ends))); f.exitAtEnd && f.from.Kind == client.AtOffset &&
+		f.from.N > last {
 		f.Notef("warning: --offset %d is past the end of %s, which is at %d", f.from.N, topic, last)
 	}
 	return spans, nil

@@ -30,11 +30,14 @@ type consumer struct {
 }
 
 // newConsumer connects. Closing the consumer ends the goroutines started here.
-func (f *consumeFlags) newConsumer(ctx context.Context, topic string, opts ...kgo.Opt) (context.Context, *consumer, error) {
+func (f *consumeFlags) newConsumer(
+	ctx context.Context, topic string, opts ...kgo.Opt,
+) (context.Context, *consumer, error) {
 	if f.isolation == client.ReadCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	ctx, conn, err := f.Connect(ctx, append(opts, client.AllowZoneRouting(), kgo.FetchMaxBytes(16<<20), kgo.KeepControlRecords())...)
+	ctx, conn, err := f.Connect(ctx,
+		append(opts, client.AllowZoneRouting(), kgo.FetchMaxBytes(16<<20), kgo.KeepControlRecords())...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -70,7 +73,9 @@ func (c *consumer) probeWhileIdle(f *consumeFlags) {
 // readsAttachedTopic reports whether the topic is known to be served from another cluster's object store.
 func (c *consumer) readsAttachedTopic(ctx context.Context) bool {
 	described, err := c.TopicConfigsIfAllowed(ctx, c.topic)
-	return err == nil && len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(k kadm.Config) bool { return k.Key == config.AttachModeKey && k.Value != nil })
+	return err == nil && len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(k kadm.Config) bool {
+		return k.Key == config.AttachModeKey && k.Value != nil
+	})
 }
 
 func (c *consumer) stallCause() string {

@@ -36,8 +36,8 @@ func (f *consumeFlags) startDecoding() error {
 	return err
 }
 
-// decodeForDisplay decodes a copy of the record. With --group or --share, an unavailable schema registry is fatal, because a
-// record that was printed undecoded would be committed and never redelivered.
+// decodeForDisplay decodes a copy of the record. With --group or --share, an unavailable schema registry is fatal,
+// because a record that was printed undecoded would be committed and never redelivered.
 func (f *consumeFlags) decodeForDisplay(ctx context.Context, r *kgo.Record) (s ops.DisplayRecord, err error) {
 	if f.decoder == nil {
 		return ops.DisplayRecord{Record: r}, nil
@@ -49,7 +49,9 @@ func (f *consumeFlags) decodeForDisplay(ctx context.Context, r *kgo.Record) (s o
 	return s, err
 }
 
-func (f *consumeFlags) decodeKeyOrValue(ctx context.Context, r *kgo.Record, name string, data *[]byte) (p ops.DecodeStatus, _ error) {
+func (f *consumeFlags) decodeKeyOrValue(
+	ctx context.Context, r *kgo.Record, name string, data *[]byte,
+) (p ops.DecodeStatus, _ error) {
 	if *data == nil {
 		return p, nil
 	}
@@ -75,7 +77,9 @@ func (f *consumeFlags) decodeKeyOrValue(ctx context.Context, r *kgo.Record, name
 			return p, ctx.Err()
 		}
 		if f.group != "" || f.share != "" {
-			return p, &client.ExplainedError{Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, output.EscapeLine(p.Reason))}
+			return p, &client.ExplainedError{
+				Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, output.EscapeLine(p.Reason)),
+			}
 		}
 		f.decoder.unavailable.Store(true)
 	}
@@ -94,7 +98,8 @@ func (f *consumeFlags) finishDecoding(ctx context.Context, err error) error {
 		err = nil // a signal came during a request to the registry
 	}
 	if n := f.decoder.failed.Load(); n > maxDecodeWarnings {
-		f.Notef("warning: %d more keys and values are shown as bytes; -o json gives the reason for each", n-maxDecodeWarnings)
+		f.Notef("warning: %d more keys and values are shown as bytes; -o json gives the reason for each",
+			n-maxDecodeWarnings)
 	}
 	if err == nil && f.decoder.unavailable.Load() {
 		return errors.New("some records are not decoded, because their schemas could not be fetched")

@@ -27,7 +27,8 @@ func (f *consumeFlags) parseFormat() (err error) {
 	case f.JSON() || f.headers || f.keySeparator != "":
 		return usage.Errorf("--format sets the whole output; leave out -o json, --headers and --key-separator")
 	case !strings.Contains(f.format, "%"):
-		return usage.Errorf(`--format %s prints no part of a record; want a format such as '%%k=%%v\n'`, output.ShellQuote(f.format))
+		return usage.Errorf(`--format %s prints no part of a record; want a format such as '%%k=%%v\n'`,
+			output.ShellQuote(f.format))
 	}
 	// %s, %S, %T and a bare %h are kcat's spellings.
 	layout := formatVerb.ReplaceAllStringFunc(f.format, func(verb string) string {
@@ -44,7 +45,8 @@ func (f *consumeFlags) parseFormat() (err error) {
 		return verb
 	})
 	if f.formatter, err = kgo.NewRecordFormatter(layout); err != nil {
-		return usage.Errorf("--format %s: %w; `strandline consume --help` lists the fields", output.ShellQuote(f.format), err)
+		return usage.Errorf("--format %s: %w; `strandline consume --help` lists the fields", output.ShellQuote(f.format),
+			err)
 	}
 	return nil
 }

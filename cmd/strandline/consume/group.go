@@ -92,28 +92,31 @@ func (f *consumeFlags) consumeInConsumerGroup(ctx context.Context, topic string)
 	joining := time.AfterFunc(joinNoticeDelay, func() {
 		// Print nothing if the broker is unreachable, because the watchdog reports that.
 		if !joined.Load() && !g.cl.watchdog.Stalled.Load() && g.cl.LastDialError() == nil {
-			f.Notef("waiting for group %s to rebalance; a member that was killed delays that until its session expires", output.SafeName(f.group))
+			f.Notef("waiting for group %s to rebalance; a member that was killed delays that until its session expires",
+				output.SafeName(f.group))
 		}
 	})
 	defer joining.Stop()
 	return f.readThenLeaveGroup(ctx, g.cl, func() error { return g.read(ctx) })
 }
 
-// addShareGroupHint replaces an INCONSISTENT_GROUP_PROTOCOL error with advice to use --share, if --group names a share group.
-// Brokers return the same code for an assignor mismatch, so it looks up the group's type.
+// addShareGroupHint replaces an INCONSISTENT_GROUP_PROTOCOL error with advice to use --share, if --group names a share
+// group. Brokers return the same code for an assignor mismatch, so it looks up the group's type.
 func (f *consumeFlags) addShareGroupHint(ctx context.Context, err error) error {
 	if !errors.Is(err, kerr.InconsistentGroupProtocol) {
 		return err
 	}
 	var listed kadm.ListedGroups
-	_ = f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) { // if this lookup fails, the original error is returned
+	// if this lookup fails, the original error is returned
+	_ = f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
 		listed, err = adm.ListGroups(ctx)
 		return err
 	})
 	if listed[f.group].GroupType != "share" {
 		return err
 	}
-	return client.KafkaErrorf(kerr.InconsistentGroupProtocol, "%s is a share group; join it with --share instead of --group", output.SafeName(f.group))
+	return client.KafkaErrorf(kerr.InconsistentGroupProtocol,
+		"%s is a share group; join it with --share instead of --group", output.SafeName(f.group))
 }
 
 // readThenLeaveGroup runs read and then leaves the group.
@@ -132,7 +135,9 @@ func (f *consumeFlags) readThenLeaveGroup(ctx context.Context, cl *consumer, rea
 }
 
 // unreadGroupOffsetRanges returns the next offset and the end offset of each partition that has unread records.
-func (f *consumeFlags) unreadGroupOffsetRanges(ctx context.Context, topic string) (nextOffsets, endOffsets map[int32]int64, err error) {
+func (f *consumeFlags) unreadGroupOffsetRanges(
+	ctx context.Context, topic string,
+) (nextOffsets, endOffsets map[int32]int64, err error) {
 	unread := map[int32]offsetSpan{}
 	err = f.WithGroupCoordinator(ctx, f.group, func(ctx context.Context, conn *client.Connection) error {
 		adm := conn.Admin()
@@ -251,8 +256,8 @@ func (f *consumeFlags) leaveGroup(ctx context.Context, cl *consumer) {
 	cl.Shutdown()
 }
 
-// poll waits for records. With --exit-at-end it returns after groupPollInterval at the latest, so that the caller can check
-// whether other members have read the remaining records.
+// poll waits for records. With --exit-at-end it returns after groupPollInterval at the latest, so that the caller can
+// check whether other members have read the remaining records.
 func (f *consumeFlags) poll(ctx context.Context, cl *consumer) kgo.Fetches {
 	if f.exitAtEnd {
 		var cancel context.CancelFunc
@@ -262,7 +267,8 @@ func (f *consumeFlags) poll(ctx context.Context, cl *consumer) kgo.Fetches {
 	return cl.PollFetches(ctx)
 }
 
-// fatalFetchError returns the first unrecoverable error in fetches, or nil. kgo recovers from other errors by rejoining.
+// fatalFetchError returns the first unrecoverable error in fetches, or nil. kgo recovers from other errors by
+// rejoining.
 func (f *consumeFlags) fatalFetchError(group string, fetches kgo.Fetches) error {
 	for _, e := range fetches.Errors() {
 		var k *kerr.Error
@@ -283,7 +289,8 @@ func (f *consumeFlags) fatalFetchError(group string, fetches kgo.Fetches) error 
 
 // isMembershipLost reports whether the group has rebalanced without this member.
 func isMembershipLost(err error) bool {
-	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.RebalanceInProgress)
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) ||
+		errors.Is(err, kerr.RebalanceInProgress)
 }
 
 // print prints the polled records, up to --count and the end offsets, and updates
@@ -292,7 +299,8 @@ func (g *groupReader) print(ctx context.Context, fetches kgo.Fetches) error {
 	for it := fetches.RecordIter(); !it.Done() && !g.countLimitReached(); {
 		r := it.Next()
 		if end, isOpen := g.open[r.Partition]; g.exitAtEnd && (!isOpen || r.Offset >= end) {
-			if isOpen && g.next[r.Partition].Offset != end { // compaction removed the remaining records, so commit the end offset
+			// compaction removed the remaining records, so commit the end offset
+			if isOpen && g.next[r.Partition].Offset != end {
 				g.next[r.Partition] = kgo.EpochOffset{Epoch: -1, Offset: end}
 			}
 			continue
@@ -339,36 +347,50 @@ func (g *groupReader) commit(ctx context.Context) (bool, error) {
 			failed = g.commitOnce(ctx)
 		}
 	}
-	// Discard the offsets even on failure: committing them after a rebalance could overwrite other members' newer commits.
+	// Discard the offsets even on failure: committing them after a rebalance could overwrite other members' newer
+	// commits.
 	clear(g.next)
 	switch {
 	case failed == nil:
 		return true, nil
 	case ctx.Err() != nil:
-		return false, &client.ExplainedError{Err: fmt.Errorf("%s: the last printed records are not committed: the coordinator of group %s did not accept them within %s (--timeout): %w",
-			kerr.RequestTimedOut.Message, output.SafeName(g.group), g.Timeout, failed)}
+		return false, &client.ExplainedError{
+			Err: fmt.Errorf(
+				"%s: the last printed records are not committed: the coordinator of group %s did not accept them within %s (--timeout): %w",
+				kerr.RequestTimedOut.Message,
+				output.SafeName(g.group),
+				g.Timeout,
+				failed,
+			),
+		}
 	case !isMembershipLost(failed):
 		return false, fmt.Errorf("the last printed records are not committed: %w", client.GroupError(g.group, failed, ""))
 	case g.countLimitReached():
-		return false, fmt.Errorf("the last printed records are not committed, since group %s has dropped this member: %w", output.SafeName(g.group), failed)
+		return false, fmt.Errorf("the last printed records are not committed, since group %s has dropped this member: %w",
+			output.SafeName(g.group), failed)
 	}
-	fmt.Fprintf(output.Stderr, "strandline: group %s has dropped this member, which was busy for too long; its last records may be printed again\n", output.SafeName(g.group))
+	fmt.Fprintf(
+		output.Stderr,
+		"strandline: group %s has dropped this member, which was busy for too long; its last records may be printed again\n",
+		output.SafeName(g.group),
+	)
 	return false, nil
 }
 
 func (g *groupReader) commitOnce(ctx context.Context) (failed error) {
 	offsets := map[string]map[int32]kgo.EpochOffset{g.topic: maps.Clone(g.next)}
-	g.cl.CommitOffsetsSync(ctx, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-		failed = err
-		if err != nil {
-			return
-		}
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				failed = errors.Join(failed, kerr.ErrorForCode(p.ErrorCode))
+	g.cl.CommitOffsetsSync(ctx, offsets,
+		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+			failed = err
+			if err != nil {
+				return
 			}
-		}
-	})
+			for _, t := range resp.Topics {
+				for _, p := range t.Partitions {
+					failed = errors.Join(failed, kerr.ErrorForCode(p.ErrorCode))
+				}
+			}
+		})
 	return failed
 }
 

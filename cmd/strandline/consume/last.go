@@ -14,9 +14,12 @@ type recordPosition struct {
 	offset, millis int64
 }
 
-// spansOfNewestRecords returns the offset range of each partition that holds the topic's newest n records. Compaction leaves gaps
-// between offsets, so it reads backwards in growing ranges until each partition has yielded n records or is exhausted.
-func spansOfNewestRecords(logs map[int32]offsetSpan, n int64, read func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error) (map[int32]offsetSpan, error) {
+// spansOfNewestRecords returns the offset range of each partition that holds the topic's newest n records. Compaction
+// leaves gaps between offsets, so it reads backwards in growing ranges until each partition has yielded n records or is
+// exhausted.
+func spansOfNewestRecords(
+	logs map[int32]offsetSpan, n int64, read func(windows map[int32]offsetSpan, take func([]*kgo.Record) error) error,
+) (map[int32]offsetSpan, error) {
 	var marks []recordPosition
 	found := map[int32]int64{}
 	scanned := map[int32]int64{}

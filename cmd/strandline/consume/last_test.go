@@ -17,12 +17,23 @@ func TestLastRecords(t *testing.T) {
 		var records []*kgo.Record
 		for _, m := range stored {
 			if w := windows[m.partition]; w.from <= m.offset && m.offset < w.end {
-				records = append(records, &kgo.Record{Partition: m.partition, Offset: m.offset, Timestamp: time.UnixMilli(m.millis)})
+				records = append(records, &kgo.Record{
+					Partition: m.partition,
+					Offset:    m.offset,
+					Timestamp: time.UnixMilli(m.millis),
+				})
 			}
 		}
 		return take(records)
 	}
-	for n, from := range map[int64][2]int64{1: {999, 3}, 2: {999, 2}, 3: {999, 1}, 4: {40, 1}, 5: {40, 0}, math.MaxInt64: {5, 0}} {
+	for n, from := range map[int64][2]int64{
+		1:             {999, 3},
+		2:             {999, 2},
+		3:             {999, 1},
+		4:             {40, 1},
+		5:             {40, 0},
+		math.MaxInt64: {5, 0},
+	} {
 		got, err := spansOfNewestRecords(map[int32]offsetSpan{0: {2, 1000}, 1: {0, 3}, 2: {7, 7}}, n, read)
 		require.NoError(t, err)
 		require.Equal(t, map[int32]offsetSpan{0: {from[0], 1000}, 1: {from[1], 3}, 2: {7, 7}}, got, n)

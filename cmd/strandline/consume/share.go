@@ -24,8 +24,8 @@ import (
 const (
 	// shareRecordsMax is how many records a worker without --exec acquires at once.
 	shareRecordsMax = 500
-	// shareFetchWait is the maximum wait of a ShareFetch. It is short because a worker polls its brokers one at a time, to avoid
-	// locking records that it is not processing yet.
+	// shareFetchWait is the maximum wait of a ShareFetch. It is short because a worker polls its brokers one at a time,
+	// to avoid locking records that it is not processing yet.
 	shareFetchWait = 100 * time.Millisecond
 	// writeGrace is how long a worker waits for a blocked write to standard output after a signal, before it exits.
 	writeGrace = time.Second
@@ -41,8 +41,11 @@ func (f *consumeFlags) validateShareGroupFlags(given func(flag string) bool) err
 	case f.share == "":
 		return nil
 	case given("isolation-level") || f.isolation == client.ReadCommitted:
-		return usage.Errorf("--isolation-level does not go with --share, because the group has one level; set it with `strandline group alter %s --config share.isolation.level=%s`",
-			output.ShellQuote(f.share), f.isolation)
+		return usage.Errorf(
+			"--isolation-level does not go with --share, because the group has one level; set it with `strandline group alter %s --config share.isolation.level=%s`",
+			output.ShellQuote(f.share),
+			f.isolation,
+		)
 	}
 	for _, flag := range []string{"group", "partition", "last", "follow"} {
 		if given(flag) {
@@ -52,8 +55,8 @@ func (f *consumeFlags) validateShareGroupFlags(given func(flag string) bool) err
 	return nil
 }
 
-// shareWorker holds the state of `consume --share`. A single goroutine sends all acknowledgements, because kgo may send an
-// acknowledgement twice if it races with a lock renewal.
+// shareWorker holds the state of `consume --share`. A single goroutine sends all acknowledgements, because kgo may send
+// an acknowledgement twice if it races with a lock renewal.
 type shareWorker struct {
 	*consumeFlags
 	topic   string
@@ -75,12 +78,14 @@ func (f *consumeFlags) consumeInShareGroup(ctx context.Context, topic string, of
 	if err != nil {
 		return err
 	}
-	w, records := &shareWorker{consumeFlags: f, topic: topic, out: bufio.NewWriter(progress.StdoutForRecords())}, min(cmp.Or(f.count, shareRecordsMax), shareRecordsMax)
+	w := &shareWorker{consumeFlags: f, topic: topic, out: bufio.NewWriter(progress.StdoutForRecords())}
+	records := min(cmp.Or(f.count, shareRecordsMax), shareRecordsMax)
 	if f.exec != "" {
 		records = 1
 	}
 	ctx, w.cl, err = f.newConsumer(ctx, topic,
-		kgo.ShareGroup(f.share), kgo.ConsumeTopics(topic), kgo.ShareMaxRecords(int32(records)), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(shareFetchWait),
+		kgo.ShareGroup(f.share), kgo.ConsumeTopics(topic), kgo.ShareMaxRecords(int32(records)), kgo.ShareMaxRecordsStrict(),
+		kgo.FetchMaxWait(shareFetchWait),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
 				w.refused.Store(&err)
@@ -92,24 +97,34 @@ func (f *consumeFlags) consumeInShareGroup(ctx context.Context, topic string, of
 	return f.readThenLeaveGroup(ctx, w.cl, func() error { return w.read(ctx, spans) })
 }
 
-// initShareStartOffsets sets the start offsets to --offset if the share group has never read the topic; by default, brokers would
-// start at the log end. If the group sets share.auto.offset.reset, only an explicit --offset overrides it.
-func (f *consumeFlags) initShareStartOffsets(ctx context.Context, conn *client.Connection, topic string, spans map[int32]offsetSpan, offsetFlagGiven bool) error {
+// initShareStartOffsets sets the start offsets to --offset if the share group has never read the topic; by default,
+// brokers would start at the log end. If the group sets share.auto.offset.reset, only an explicit --offset overrides
+// it.
+func (f *consumeFlags) initShareStartOffsets(
+	ctx context.Context, conn *client.Connection, topic string, spans map[int32]offsetSpan, offsetFlagGiven bool,
+) error {
 	group := output.SafeName(f.share)
 	if begun, err := f.hasShareStartOffset(ctx, conn, topic); err != nil || begun {
 		if begun && offsetFlagGiven {
-			f.Notef("group %s has already begun topic %s, so --offset has no effect; `strandline group reset-offsets` moves it", group, topic)
+			f.Notef(
+				"group %s has already begun topic %s, so --offset has no effect; `strandline group reset-offsets` moves it",
+				group, topic)
 		}
 		return err
 	}
 	// Reject a group that is not a share group here, because kgo would retry joining it forever.
 	if listed, _ := conn.Admin().ListGroups(ctx); listed[f.share].Group != "" && listed[f.share].GroupType != "share" {
-		return client.KafkaErrorf(kerr.GroupIDNotFound, "%s is a %s group; give --share another name, or delete that group and its offsets with `%s`",
+		return client.KafkaErrorf(kerr.GroupIDNotFound,
+			"%s is a %s group; give --share another name, or delete that group and its offsets with `%s`",
 			group, listed[f.share].GroupType, f.Command("group delete "+output.ShellQuote(f.share)))
 	}
 	leftToGroup := func(why string) {
-		f.Notef("warning: %s, so its share.auto.offset.reset decides where it begins topic %s, by default at the end. To get the older records, stop its members and run `%s`",
-			why, topic, f.Command("group reset-offsets "+output.ShellQuote(f.share)+" --topic "+topic+" --to earliest --execute"))
+		f.Notef(
+			"warning: %s, so its share.auto.offset.reset decides where it begins topic %s, by default at the end. To get the older records, stop its members and run `%s`",
+			why,
+			topic,
+			f.Command("group reset-offsets "+output.ShellQuote(f.share)+" --topic "+topic+" --to earliest --execute"),
+		)
 	}
 	if !offsetFlagGiven {
 		configs, err := conn.GroupConfigs(ctx, f.share)
@@ -166,7 +181,9 @@ func (w *shareWorker) read(ctx context.Context, spans map[int32]offsetSpan) erro
 		err := w.cl.deliver(fetches, func() error { return w.processAndAcknowledge(ctx, fetches.Records()) })
 		last := err != nil || ctx.Err() != nil || (w.count > 0 && w.handled >= w.count)
 		if unconfirmed := w.flushAcks(ctx); unconfirmed != nil {
-			unconfirmed = fmt.Errorf("group %s did not confirm the last acknowledgements, so their records may be delivered again: %w", output.SafeName(w.share), unconfirmed)
+			unconfirmed = fmt.Errorf(
+				"group %s did not confirm the last acknowledgements, so their records may be delivered again: %w",
+				output.SafeName(w.share), unconfirmed)
 			if last {
 				return errors.Join(err, unconfirmed)
 			}
@@ -188,8 +205,13 @@ func (w *shareWorker) read(ctx context.Context, spans map[int32]offsetSpan) erro
 		case known && unfinished != left:
 			moved, left = asked, unfinished
 		case asked.Sub(moved) > w.Timeout:
-			return client.KafkaErrorf(kerr.RequestTimedOut, "group %s has unfinished records, but made no progress for %s; see `strandline group describe %s`, or raise --timeout",
-				output.SafeName(w.share), w.Timeout, output.ShellQuote(w.share))
+			return client.KafkaErrorf(
+				kerr.RequestTimedOut,
+				"group %s has unfinished records, but made no progress for %s; see `strandline group describe %s`, or raise --timeout",
+				output.SafeName(w.share),
+				w.Timeout,
+				output.ShellQuote(w.share),
+			)
 		}
 	}
 }
@@ -218,10 +240,11 @@ type recordOutcome struct {
 	err    error
 }
 
-// processAndAcknowledge processes the records in order, renewing the locks of unfinished records. It releases any records that it
-// does not process, because the next poll would implicitly accept them.
+// processAndAcknowledge processes the records in order, renewing the locks of unfinished records. It releases any
+// records that it does not process, because the next poll would implicitly accept them.
 func (w *shareWorker) processAndAcknowledge(ctx context.Context, records []*kgo.Record) error {
-	defer w.cl.MarkAcks(kgo.AckRelease, slices.Clone(records)...) // releases only the records that are not acknowledged yet
+	// releases only the records that are not acknowledged yet
+	defer w.cl.MarkAcks(kgo.AckRelease, slices.Clone(records)...)
 	// Skip control records, and records whose lock has expired, which another member may have acquired.
 	records = slices.DeleteFunc(records, func(r *kgo.Record) bool {
 		if r.Attrs.IsControl() {
@@ -286,15 +309,16 @@ func (w *shareWorker) handleRecords(ctx context.Context, records []*kgo.Record, 
 	}
 }
 
-// renewLocks extends the acquisition locks of records. It sends pending acknowledgements first, because a refused renewal would
-// fail all acknowledgements in the same request.
+// renewLocks extends the acquisition locks of records. It sends pending acknowledgements first, because a refused
+// renewal would fail all acknowledgements in the same request.
 func (w *shareWorker) renewLocks(ctx context.Context, records []*kgo.Record) {
 	err := w.flushAcks(ctx)
 	for _, r := range records {
 		r.Ack(kgo.AckRenew)
 	}
 	if err = cmp.Or(err, w.flushAcks(ctx)); err != nil {
-		w.Notef("warning: group %s did not renew the locks, so the records may go to another member: %s", output.SafeName(w.share), client.ExplainError(err))
+		w.Notef("warning: group %s did not renew the locks, so the records may go to another member: %s",
+			output.SafeName(w.share), client.ExplainError(err))
 	}
 }
 

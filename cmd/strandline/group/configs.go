@@ -53,7 +53,8 @@ func newGroupConfigs(c *client.Flags) *cobra.Command {
 			w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 			fmt.Fprintln(w, "key\tvalue\tsource")
 			for _, s := range all {
-				fmt.Fprintf(w, "%s\t%s\t%s\n", s.Key, safeTextOrDash(s.Value), map[bool]string{true: "group", false: "default"}[s.Own])
+				fmt.Fprintf(w, "%s\t%s\t%s\n", s.Key, safeTextOrDash(s.Value),
+					map[bool]string{true: "group", false: "default"}[s.Own])
 			}
 			return w.Flush()
 		},
@@ -85,10 +86,17 @@ func newGroupAlter(c *client.Flags) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+				changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{
+					Name:  key,
+					Op:    kmsg.IncrementalAlterConfigOpSet,
+					Value: &value,
+				})
 			}
 			for _, key := range reset {
-				changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpDelete})
+				changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{
+					Name: key,
+					Op:   kmsg.IncrementalAlterConfigOpDelete,
+				})
 			}
 			if len(changes) == 0 {
 				return usage.Errorf("nothing to change: give --config or --delete-config")
@@ -107,8 +115,14 @@ func newGroupAlter(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func alterGroupConfigs(ctx context.Context, conn *client.Connection, group string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
-	// Validate the keys here: brokers accept the deletion of an unknown key, so a typo would silently leave the setting in place.
+func alterGroupConfigs(
+	ctx context.Context,
+	conn *client.Connection,
+	group string,
+	changes []kmsg.IncrementalAlterConfigsRequestResourceConfig,
+) error {
+	// Validate the keys here: brokers accept the deletion of an unknown key, so a typo would silently leave the setting
+	// in place.
 	settings, err := readSettings(ctx, conn, group)
 	if err != nil {
 		return err
@@ -127,7 +141,11 @@ func alterGroupConfigs(ctx context.Context, conn *client.Connection, group strin
 		}
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, Configs: changes}}
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig,
+		ResourceName: group,
+		Configs:      changes,
+	}}
 	resp, err := req.RequestWith(ctx, conn)
 	if err != nil {
 		return err
@@ -138,9 +156,11 @@ func alterGroupConfigs(ctx context.Context, conn *client.Connection, group strin
 	return err
 }
 
-// warnOfIneffectiveSettings warns about new group settings that will not have the expected effect. It ignores lookup errors,
-// because the settings have already been applied.
-func warnOfIneffectiveSettings(ctx context.Context, c *client.Flags, group string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
+// warnOfIneffectiveSettings warns about new group settings that will not have the expected effect. It ignores lookup
+// errors, because the settings have already been applied.
+func warnOfIneffectiveSettings(
+	ctx context.Context, c *client.Flags, group string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig,
+) {
 	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		for _, change := range changes {
 			switch {
@@ -152,7 +172,10 @@ func warnOfIneffectiveSettings(ctx context.Context, c *client.Flags, group strin
 			case change.Name == "share.auto.offset.reset":
 				starts := conn.FetchShareStartOffsets(ctx, group)[group].Fetched.Sorted()
 				if slices.ContainsFunc(starts, func(o kadm.OffsetResponse) bool { return o.Err == nil && o.At >= 0 }) {
-					c.Notef("warning: share.auto.offset.reset applies only to new queues; `strandline group reset-offsets` moves those that group %s already has", output.SafeName(group))
+					c.Notef(
+						"warning: share.auto.offset.reset applies only to new queues; `strandline group reset-offsets` moves those that group %s already has",
+						output.SafeName(group),
+					)
 				}
 			}
 		}
@@ -172,10 +195,13 @@ func deadLetterTopicProblem(ctx context.Context, adm *kadm.Client, topic string)
 	}
 	configs, _ := adm.DescribeTopicConfigs(ctx, topic)
 	switch {
-	case len(configs) == 1 && errors.Is(configs[0].Err, kerr.UnknownTopicOrPartition) && configValue(broker, "errors.deadletterqueue.auto.create.topics.enable") != "true":
-		return fmt.Sprintf("topic %s does not exist; run `strandline topic create %s --config %s=true`", output.SafeName(topic), output.ShellQuote(topic), enableKey)
+	case len(configs) == 1 && errors.Is(configs[0].Err, kerr.UnknownTopicOrPartition) &&
+		configValue(broker, "errors.deadletterqueue.auto.create.topics.enable") != "true":
+		return fmt.Sprintf("topic %s does not exist; run `strandline topic create %s --config %s=true`",
+			output.SafeName(topic), output.ShellQuote(topic), enableKey)
 	case strings.EqualFold(configValue(configs, enableKey), "false"):
-		return fmt.Sprintf("topic %s lacks a setting; run `strandline topic alter %s --config %s=true`", output.SafeName(topic), output.ShellQuote(topic), enableKey)
+		return fmt.Sprintf("topic %s lacks a setting; run `strandline topic alter %s --config %s=true`",
+			output.SafeName(topic), output.ShellQuote(topic), enableKey)
 	}
 	return ""
 }

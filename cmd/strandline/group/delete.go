@@ -156,7 +156,9 @@ func (f *groupDeleteOffsetsFlags) isShare(ctx context.Context, conn *client.Conn
 	}
 	share := len(described) > 0 && described[0].IsShare()
 	if share && slices.ContainsFunc(f.topics, func(t string) bool { return strings.Contains(t, ":") }) {
-		return false, usage.Errorf("%s is a share group, so its offsets are deleted by topic; give --topic without partitions", output.SafeName(group))
+		return false, usage.Errorf(
+			"%s is a share group, so its offsets are deleted by topic; give --topic without partitions",
+			output.SafeName(group))
 	}
 	return share, nil
 }

@@ -75,7 +75,9 @@ func (f *groupDescribeFlags) needsLag(groups []ops.Group) bool {
 
 // describeNamed describes the given groups. It waits for a failover of their coordinators and of
 // the leaders of their partitions.
-func (f *groupDescribeFlags) describeNamed(ctx context.Context, names []string) (groups []ops.Group, groupErrs, err error) {
+func (f *groupDescribeFlags) describeNamed(
+	ctx context.Context, names []string,
+) (groups []ops.Group, groupErrs, err error) {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	err = f.WithGroupCoordinator(ctx, names[0], func(ctx context.Context, conn *client.Connection) (err error) {
@@ -100,16 +102,18 @@ func (f *groupDescribeFlags) describeNamed(ctx context.Context, names []string) 
 	return groups, groupErrs, err
 }
 
-// describeAll describes all groups. A group that cannot be described is returned with its ListGroups data and the error.
+// describeAll describes all groups. A group that cannot be described is returned with its ListGroups data and the
+// error.
 func (f *groupDescribeFlags) describeAll(ctx context.Context, _ []string) (groups []ops.Group, groupErrs, err error) {
-	groups, groupErrs = listGroupsWithDetails(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
-		listed = ops.DescribeListedGroups(ctx, conn, lagStepTimeout(f.Flags), listed)
-		if f.needsLag(listed) {
-			_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
-			ops.AddSharePartitionStates(ctx, conn, lagStepTimeout(f.Flags), listed)
-		}
-		return listed
-	})
+	groups, groupErrs = listGroupsWithDetails(ctx, f.Flags, nil, nil,
+		func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
+			listed = ops.DescribeListedGroups(ctx, conn, lagStepTimeout(f.Flags), listed)
+			if f.needsLag(listed) {
+				_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
+				ops.AddSharePartitionStates(ctx, conn, lagStepTimeout(f.Flags), listed)
+			}
+			return listed
+		})
 	return groups, groupErrs, nil
 }
 
@@ -128,7 +132,8 @@ func (f *groupDescribeFlags) printText(groups []ops.Group) error {
 		if g.Members == nil {
 			members = "unknown"
 		}
-		fmt.Fprintf(w, "assignor\t%s\ncoordinator\t%d (%s:%d)\nmembers\t%s\n", output.OrDash(output.SafeName(g.Assignor)), g.Coordinator.ID, g.Coordinator.Host, g.Coordinator.Port, members)
+		fmt.Fprintf(w, "assignor\t%s\ncoordinator\t%d (%s:%d)\nmembers\t%s\n",
+			output.OrDash(output.SafeName(g.Assignor)), g.Coordinator.ID, g.Coordinator.Host, g.Coordinator.Port, members)
 		if g.Error != "" {
 			fmt.Fprintf(w, "error\t%s\n", g.Error)
 		}
@@ -163,7 +168,8 @@ func printOffsets(w *tabwriter.Writer, d ops.Group) {
 	fmt.Fprintln(w, "\ntopic\tpartition\tcommitted\tlog end\tlag\tmember\tclient\thost")
 	var notes output.Footnotes
 	for _, o := range d.Offsets {
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", output.SafeName(o.Topic), o.Partition, o.Committed, o.LogEnd, o.Lag, safeTextOrDash(o.MemberID), safeTextOrDash(o.ClientID), safeTextOrDash(o.Host))
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", output.SafeName(o.Topic), o.Partition, o.Committed, o.LogEnd,
+			o.Lag, safeTextOrDash(o.MemberID), safeTextOrDash(o.ClientID), safeTextOrDash(o.Host))
 		notes.Note(o.Topic, o.Partition, o.Error)
 	}
 	notes.Print(w)
@@ -189,7 +195,8 @@ func printMembers(w *tabwriter.Writer, d ops.Group) {
 		if m.Epoch != nil {
 			epoch, target = strconv.Itoa(int(*m.Epoch)), assignmentText(m.TargetAssignment)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", output.SafeName(m.MemberID), safeTextOrDash(m.InstanceID), output.OrDash(output.SafeName(m.ClientID)), m.Host, epoch, assignmentText(m.Assignment), target)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", output.SafeName(m.MemberID), safeTextOrDash(m.InstanceID),
+			output.OrDash(output.SafeName(m.ClientID)), m.Host, epoch, assignmentText(m.Assignment), target)
 	}
 	printStreamsTasks(w, d)
 }
@@ -224,6 +231,7 @@ func printStreamsTasks(w *tabwriter.Writer, d ops.Group) {
 	text := func(names []string) string { return output.OrDash(output.SafeName(strings.Join(names, ","))) }
 	fmt.Fprintln(w, "\nmember\tprocess\tactive tasks\tstandby tasks")
 	for _, m := range d.Members {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", output.SafeName(m.MemberID), safeTextOrDash(&m.Tasks.ProcessID), text(m.Tasks.Active), text(m.Tasks.Standby))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", output.SafeName(m.MemberID), safeTextOrDash(&m.Tasks.ProcessID),
+			text(m.Tasks.Active), text(m.Tasks.Standby))
 	}
 }

@@ -31,9 +31,14 @@ its plan unless you give --execute.
   strandline group delete-offsets billing --topic orders`
 
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.AsCommandGroup(&cobra.Command{Use: "group", Short: "List, describe, configure, reset and delete groups", Long: groupHelp})
+	cmd := usage.AsCommandGroup(&cobra.Command{
+		Use:   "group",
+		Short: "List, describe, configure, reset and delete groups",
+		Long:  groupHelp,
+	})
 	c.AddTo(cmd)
-	cmd.AddCommand(newGroupList(c), newGroupDescribe(c), newGroupReset(c), newGroupDelete(c), newGroupDeleteOffsets(c), newGroupConfigs(c), newGroupAlter(c))
+	cmd.AddCommand(newGroupList(c), newGroupDescribe(c), newGroupReset(c), newGroupDelete(c), newGroupDeleteOffsets(c),
+		newGroupConfigs(c), newGroupAlter(c))
 	return cmd
 }
 

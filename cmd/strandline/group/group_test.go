@@ -15,7 +15,9 @@ import (
 
 func TestErrorsOfGroups(t *testing.T) {
 	require.Equal(t, "`strandline group describe 'a b' --members`", client.DescribeMembersCommand("a b"))
-	for _, err := range []*kerr.Error{kerr.GroupIDNotFound, kerr.NonEmptyGroup, kerr.InvalidGroupID, kerr.GroupAuthorizationFailed, kerr.UnknownMemberID} {
+	for _, err := range []*kerr.Error{
+		kerr.GroupIDNotFound, kerr.NonEmptyGroup, kerr.InvalidGroupID, kerr.GroupAuthorizationFailed, kerr.UnknownMemberID,
+	} {
 		text := client.ExplainError(client.GroupError("billing", err, ""))
 		require.True(t, strings.HasPrefix(text, err.Message+": "), text)
 		require.Contains(t, text, "billing")
@@ -25,7 +27,8 @@ func TestErrorsOfGroups(t *testing.T) {
 	for k := range client.GroupErrorAdvice {
 		require.NotContains(t, client.GroupError("g", k, "").Error(), "%!")
 	}
-	require.Equal(t, "INVALID_REQUEST: group g: it is no good", client.ExplainError(client.GroupError("g", kerr.InvalidRequest, "it is no good")))
+	require.Equal(t, "INVALID_REQUEST: group g: it is no good",
+		client.ExplainError(client.GroupError("g", kerr.InvalidRequest, "it is no good")))
 	require.NoError(t, client.GroupError("g", nil, ""))
 
 	var f output.Failures
@@ -40,5 +43,6 @@ func TestErrorsOfGroups(t *testing.T) {
 }
 
 func TestAssignmentText(t *testing.T) {
-	require.Equal(t, "a:0,3;b:1", assignmentText([]ops.Assignment{{Topic: "a", Partitions: []int32{0, 3}}, {Topic: "b", Partitions: []int32{1}}}))
+	require.Equal(t, "a:0,3;b:1",
+		assignmentText([]ops.Assignment{{Topic: "a", Partitions: []int32{0, 3}}, {Topic: "b", Partitions: []int32{1}}}))
 }

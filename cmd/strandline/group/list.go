@@ -20,8 +20,10 @@ import (
 // groupStates and groupTypes are those of Apache Kafka 4.4, as its tools write
 // them.
 var (
-	groupStates = []string{"PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady"}
-	groupTypes  = []string{"classic", "consumer", "share", "streams"}
+	groupStates = []string{
+		"PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady",
+	}
+	groupTypes = []string{"classic", "consumer", "share", "streams"}
 )
 
 // maxUncommittedNotes is how many groups get a note about their partitions without a committed offset.
@@ -46,8 +48,10 @@ func newGroupList(c *client.Flags) *cobra.Command {
 			"topic, partitions and records without a committed offset; totalLag does not count them.",
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
 	}
-	cmd.Flags().StringSliceVar(&f.states, "state", nil, "groups in this state only ("+strings.Join(groupStates, ", ")+"); comma-separated or repeated")
-	cmd.Flags().StringSliceVar(&f.types, "type", nil, "groups of this type only ("+strings.Join(groupTypes, ", ")+"); comma-separated or repeated")
+	cmd.Flags().StringSliceVar(&f.states, "state", nil,
+		"groups in this state only ("+strings.Join(groupStates, ", ")+"); comma-separated or repeated")
+	cmd.Flags().StringSliceVar(&f.types, "type", nil,
+		"groups of this type only ("+strings.Join(groupTypes, ", ")+"); comma-separated or repeated")
 	return cmd
 }
 
@@ -75,16 +79,19 @@ func (f *groupListFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	groups, failed := listGroupsWithDetails(ctx, f.Flags, types, states, func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
-		_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
-		return listed
-	})
+	groups, failed := listGroupsWithDetails(ctx, f.Flags, types, states,
+		func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
+			_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
+			return listed
+		})
 	if failed != nil && len(groups) == 0 {
 		return failed
 	}
 	rows := []listedGroup{}
 	for _, g := range groups {
-		rows = append(rows, listedGroup{g.Group, g.Type, g.ProtocolType, g.State, g.Coordinator.ID, g.Lag(), g.LagProblem(), g.Uncommitted, g.LeftOut()})
+		rows = append(rows, listedGroup{
+			g.Group, g.Type, g.ProtocolType, g.State, g.Coordinator.ID, g.Lag(), g.LagProblem(), g.Uncommitted, g.LeftOut(),
+		})
 	}
 	if f.JSON() {
 		return errors.Join(output.PrintJSON(rows), failed)
@@ -111,14 +118,17 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 		if g.leftOut != "" {
 			partial = append(partial, g)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", output.SafeName(g.Group), output.OrDash(g.Type), output.OrDash(output.SafeName(g.ProtocolType)), output.OrDash(g.State), g.Coordinator, lag)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", output.SafeName(g.Group), output.OrDash(g.Type),
+			output.OrDash(output.SafeName(g.ProtocolType)), output.OrDash(g.State), g.Coordinator, lag)
 	}
 	err := cmp.Or(w.Flush(), out.Flush())
 	if len(unknown) > 0 {
-		f.Notef("the lag of %s is unknown or incomplete; for %s: %s", output.Pluralize(int64(len(unknown)), "group"), output.SafeName(unknown[0].Group), unknown[0].LagError)
+		f.Notef("the lag of %s is unknown or incomplete; for %s: %s",
+			output.Pluralize(int64(len(unknown)), "group"), output.SafeName(unknown[0].Group), unknown[0].LagError)
 	}
 	if len(partial) > 0 {
-		f.Notef("the lag of %s leaves out partitions without a committed offset:", output.Pluralize(int64(len(partial)), "group"))
+		f.Notef("the lag of %s leaves out partitions without a committed offset:",
+			output.Pluralize(int64(len(partial)), "group"))
 	}
 	for _, g := range partial[:min(len(partial), maxUncommittedNotes)] {
 		f.Notef("  %s: %s", output.SafeName(g.Group), g.leftOut)
@@ -129,9 +139,14 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 	return err
 }
 
-// listGroupsWithDetails lists the groups and passes them through addDetails. It retries during a coordinator failover. If a
-// coordinator stays unavailable, it returns the groups of the other coordinators along with the error.
-func listGroupsWithDetails(ctx context.Context, c *client.Flags, types, states []string, addDetails func(context.Context, *client.Connection, []ops.Group) []ops.Group) (groups []ops.Group, err error) {
+// listGroupsWithDetails lists the groups and passes them through addDetails. It retries during a coordinator failover.
+// If a coordinator stays unavailable, it returns the groups of the other coordinators along with the error.
+func listGroupsWithDetails(
+	ctx context.Context,
+	c *client.Flags,
+	types, states []string,
+	addDetails func(context.Context, *client.Connection, []ops.Group) []ops.Group,
+) (groups []ops.Group, err error) {
 	var gap error
 	err = c.WithGroupCoordinator(ctx, "", func(ctx context.Context, conn *client.Connection) error {
 		listed, leaderless, err := ops.ListGroups(ctx, conn, types, states)

@@ -102,7 +102,8 @@ func printReset(f *ops.ResetOptions, group string, executed bool, result ops.Res
 	case executed:
 		fmt.Fprintf(output.Stdout, "group %s is reset:\n\n", output.SafeName(group))
 	case result.IsNew:
-		fmt.Fprintf(output.Stdout, "there is no group %s yet; --execute creates it with these offsets:\n\n", output.SafeName(group))
+		fmt.Fprintf(output.Stdout, "there is no group %s yet; --execute creates it with these offsets:\n\n",
+			output.SafeName(group))
 	default:
 		fmt.Fprintf(output.Stdout, "group %s; nothing is changed until --execute is given:\n\n", output.SafeName(group))
 	}

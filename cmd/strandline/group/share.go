@@ -19,7 +19,8 @@ func printQueueTotals(w io.Writer, d ops.Group) {
 		if d.Age().AtLeast && q.OldestAgeMs != nil {
 			age = "at least " + age
 		}
-		fmt.Fprintf(w, "oldest unfinished\t%s\nheld\t%d\nretries\t%d made, %d waiting\ndead letters\t%d written, %d waiting\n",
+		fmt.Fprintf(w,
+			"oldest unfinished\t%s\nheld\t%d\nretries\t%d made, %d waiting\ndead letters\t%d written, %d waiting\n",
 			age, ops.CountAcquiredRecords(q), q.Retries, q.AwaitingRetry, q.DeadLetters, q.AwaitingDeadLetter)
 		if q.DeadLetterTopic != "" {
 			fmt.Fprintf(w, "dead-letter topic\t%s\n", output.SafeName(q.DeadLetterTopic))
@@ -31,8 +32,12 @@ func printQueueTotals(w io.Writer, d ops.Group) {
 			fmt.Fprintf(w, "warning\ta queue cannot be saved, so it delivers nothing: %s\n", output.SafeName(q.SaveError))
 		}
 		if q.Dropped > 0 {
-			fmt.Fprintf(w, "warning\tdropped %s after a rejection or the last attempt; to keep such records, name a dead-letter topic with `strandline group alter %s --config errors.deadletterqueue.topic.name=TOPIC`\n",
-				output.Pluralize(q.Dropped, "record"), output.ShellQuote(d.Group))
+			fmt.Fprintf(
+				w,
+				"warning\tdropped %s after a rejection or the last attempt; to keep such records, name a dead-letter topic with `strandline group alter %s --config errors.deadletterqueue.topic.name=TOPIC`\n",
+				output.Pluralize(q.Dropped, "record"),
+				output.ShellQuote(d.Group),
+			)
 		}
 		if q.Expired > 0 {
 			fmt.Fprintf(w, "warning\t%s left the log unfinished\n", output.Pluralize(q.Expired, "record"))
@@ -63,9 +68,11 @@ func printSharePartitions(w io.Writer, d ops.Group) {
 	for _, o := range d.Offsets {
 		work := "-\t-\t-\t-"
 		if q := o.Queue; q != nil {
-			work = fmt.Sprintf("%s\t%d\t%d\t%d", ageText(q.OldestAgeMs), ops.CountAcquiredRecords(q), q.Retries, q.DeadLetters)
+			work = fmt.Sprintf("%s\t%d\t%d\t%d", ageText(q.OldestAgeMs), ops.CountAcquiredRecords(q), q.Retries,
+				q.DeadLetters)
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", output.SafeName(o.Topic), o.Partition, o.Committed, o.LogEnd, o.Lag, work)
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", output.SafeName(o.Topic), o.Partition, o.Committed,
+			o.LogEnd, o.Lag, work)
 		notes.Note(o.Topic, o.Partition, o.Error)
 	}
 	notes.Print(w)
@@ -77,12 +84,16 @@ func printSharePartitions(w io.Writer, d ops.Group) {
 func printShareGroupMembers(w io.Writer, d ops.Group) {
 	fmt.Fprintln(w, "\nmember\tclient\thost\theld\tassignment")
 	for _, m := range d.Members {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.SafeName(m.MemberID), safeTextOrDash(&m.ClientID), m.Host, d.RecordsHeldBy(m.MemberID), assignmentText(m.Assignment))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.SafeName(m.MemberID), safeTextOrDash(&m.ClientID), m.Host,
+			d.RecordsHeldBy(m.MemberID), assignmentText(m.Assignment))
 	}
 }
 
-// deleteShareGroupOffsets deletes a share group's offsets for whole topics, and returns per-partition results like OffsetDelete.
-func deleteShareGroupOffsets(ctx context.Context, adm *kadm.Client, group string, set kadm.TopicsSet) (kadm.DeleteOffsetsResponses, error) {
+// deleteShareGroupOffsets deletes a share group's offsets for whole topics, and returns per-partition results like
+// OffsetDelete.
+func deleteShareGroupOffsets(
+	ctx context.Context, adm *kadm.Client, group string, set kadm.TopicsSet,
+) (kadm.DeleteOffsetsResponses, error) {
 	topics, err := adm.DeleteShareGroupOffsets(ctx, group, set.Topics()...)
 	answers := kadm.DeleteOffsetsResponses{}
 	for topic, refusal := range topics {

@@ -35,13 +35,16 @@ type release struct {
 	zonesRequired, readPods bool
 }
 
-func newCheck(c *client.Flags, name string, check func(context.Context, release, report.Cluster) error, advice func(release) string) *cobra.Command {
+func newCheck(
+	c *client.Flags, name string, check func(context.Context, release, report.Cluster) error, advice func(release) string,
+) *cobra.Command {
 	var r release
 	cmd := &cobra.Command{Use: name, Short: "Check the cluster for helm " + name, Args: usage.ExactArgs(0, "no argument")}
 	cmd.Flags().IntVar(&r.brokers, "brokers", 3, "number of brokers in the release; their ids start at 0")
 	cmd.Flags().StringVar(&r.namespace, "namespace", "default", "namespace of the release")
 	cmd.Flags().StringVar(&r.statefulSet, "statefulset", "strandline", "name of the brokers' StatefulSet")
-	cmd.Flags().BoolVar(&r.zonesRequired, "zones-required", false, "fail if the zones do not suit the value zones.required")
+	cmd.Flags().BoolVar(&r.zonesRequired, "zones-required", false,
+		"fail if the zones do not suit the value zones.required")
 	cmd.Flags().BoolVar(&r.readPods, "read-pods", false, "ask Kubernetes whether voters share a node")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var status report.Cluster
@@ -79,7 +82,8 @@ func (release) rollbackAdvice() string {
 		"succeeds. To cancel this one, roll back to the revision that `helm history` shows as deployed."
 }
 
-// testHook warns of an uneven spread, which a small Kubernetes cannot avoid. Only zones.required makes uneven zones a failure.
+// testHook warns of an uneven spread, which a small Kubernetes cannot avoid. Only zones.required makes uneven zones a
+// failure.
 func testHook(ctx context.Context, r release, s report.Cluster) error {
 	if err := checkInstallation(s, r.brokers); err != nil {
 		return err
@@ -100,7 +104,8 @@ func testHook(ctx context.Context, r release, s report.Cluster) error {
 func (r release) testAdvice() string {
 	return fmt.Sprintf("`strandline cluster status` and `strandline tier status` have the details.\n"+
 		"If a pod is not ready, see \"If the first installation fails\" in docs/kubernetes.md.\n"+
-		"After a correction of the store's Secret, run: kubectl -n %s rollout restart statefulset/%s", r.namespace, r.statefulSet)
+		"After a correction of the store's Secret, run: kubectl -n %s rollout restart statefulset/%s", r.namespace,
+		r.statefulSet)
 }
 
 // checkRemovedAreDrained fails if scaling to that many brokers would stop one that is not drained.
@@ -111,7 +116,10 @@ func checkRemovedAreDrained(s report.Cluster, brokers int) error {
 		case !s.Quorum:
 			return fmt.Errorf("broker %d would be removed, and there is no quorum to confirm that it is drained", n.ID)
 		case n.Drain != report.Drained:
-			return fmt.Errorf("broker %d would be removed, but is not drained: run `strandline cluster drain %[1]d`, or raise the value brokers", n.ID)
+			return fmt.Errorf(
+				"broker %d would be removed, but is not drained: run `strandline cluster drain %[1]d`, or raise the value brokers",
+				n.ID,
+			)
 		}
 	}
 	return nil

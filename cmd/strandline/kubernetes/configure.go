@@ -63,7 +63,8 @@ func newConfigure() *cobra.Command {
 		Short: "Write a broker's rack and external address to a properties file",
 		Args:  usage.ExactArgs(1, "one file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			// A load balancer can take minutes. After the timeout, the pod's status shows the error and Kubernetes tries again.
+			// A load balancer can take minutes. After the timeout, the pod's status shows the error and Kubernetes tries
+			// again.
 			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Minute)
 			defer cancel()
 			for {
@@ -88,7 +89,8 @@ func newConfigure() *cobra.Command {
 	return cmd
 }
 
-// properties returns the settings as a properties file. It gets only the objects that it needs, as the chart grants no more.
+// properties returns the settings as a properties file. It gets only the objects that it needs, as the chart grants no
+// more.
 func (l lookup) properties(get func(path string) (object, error)) (text string, err error) {
 	if l.rack {
 		node, err := get("nodes/" + l.node)
@@ -118,7 +120,8 @@ func (l lookup) properties(get func(path string) (object, error)) (text string, 
 	if host == "" {
 		return "", fmt.Errorf("the Service %s has no external address yet; see `kubectl describe service %[1]s`", l.service)
 	}
-	return text + "advertised.listeners=" + l.advertised + ",EXTERNAL://" + net.JoinHostPort(host, strconv.Itoa(port)) + "\n", nil
+	return text + "advertised.listeners=" + l.advertised + ",EXTERNAL://" +
+		net.JoinHostPort(host, strconv.Itoa(port)) + "\n", nil
 }
 
 // getObject reads an object of the core API with the pod's service account.
@@ -133,7 +136,10 @@ func getObject(ctx context.Context, path string) (o object, err error) {
 	req.Header.Set("Authorization", "Bearer "+string(token))
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(authority)
-	api := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
+	api := http.Client{
+		Timeout:   10 * time.Second,
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true},
+	}
 	resp, err := api.Do(req)
 	if err != nil {
 		return o, err

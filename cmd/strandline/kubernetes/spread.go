@@ -26,7 +26,8 @@ func (r release) checkSchedulable(s report.Cluster) error {
 	return fmt.Errorf("%s. zones.required would leave one of their pods pending, so set it to false", shared)
 }
 
-// unevenZones says how the first brokers are spread unevenly over their zones, or returns "". It ignores brokers without a rack.
+// unevenZones says how the first brokers are spread unevenly over their zones, or returns "". It ignores brokers
+// without a rack.
 func unevenZones(s report.Cluster, brokers int) string {
 	if shared := sharedPlace("zone", voterZones(s)); shared != "" {
 		return shared
@@ -52,7 +53,9 @@ func unevenZones(s report.Cluster, brokers int) string {
 func sharedPlace(kind string, places [voters]string) string {
 	for id, place := range places {
 		if first := slices.Index(places[:], place); place != "" && first < id {
-			return fmt.Sprintf("the spread is uneven: the voters %d and %d share the %s %s, whose loss would stop the cluster", first, id, kind, output.SafeName(place))
+			return fmt.Sprintf(
+				"the spread is uneven: the voters %d and %d share the %s %s, whose loss would stop the cluster",
+				first, id, kind, output.SafeName(place))
 		}
 	}
 	return ""

@@ -90,11 +90,13 @@ func newDelete(c *client.Flags) *cobra.Command {
 		Short: "Stop copying and forget the source's login; the topics stay read-only",
 		Args:  oneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := requestAction(cmd.Context(), c, report.DeleteMirrorPath, url.Values{"name": args}, nil, &struct{}{}); err != nil {
+			if err := requestAction(cmd.Context(), c, report.DeleteMirrorPath, url.Values{"name": args}, nil,
+				&struct{}{}); err != nil {
 				return err
 			}
 			return c.Print(map[string]any{"name": args[0], "deleted": true}, fmt.Sprintf(
-				"deleted mirror %s\nIts topics stay read-only. Delete them, or make them writable with `%s`.", args[0], c.Command("mirror failover "+args[0])))
+				"deleted mirror %s\nIts topics stay read-only. Delete them, or make them writable with `%s`.",
+				args[0], c.Command("mirror failover "+args[0])))
 		},
 	}
 }
@@ -104,7 +106,8 @@ var settingFlags = []string{"source", "source-config", "topics", "exclude", "gro
 func withSettingFlags(cmd *cobra.Command) *cobra.Command {
 	f := cmd.Flags()
 	f.String("source", "", "`HOST:PORT` of a broker of the source, or a comma-separated list")
-	f.String("source-config", "", "properties `FILE` with the TLS and login settings for the source and its schema registry")
+	f.String("source-config", "",
+		"properties `FILE` with the TLS and login settings for the source and its schema registry")
 	f.String("topics", "", "copy the topics whose whole name matches this `REGEXP`; empty: all but internal topics")
 	f.String("exclude", "", "leave out the topics whose whole name matches this `REGEXP`")
 	f.String("groups", "", "copy the offsets of the groups whose whole name matches this `REGEXP`; empty: all")
@@ -123,7 +126,12 @@ func changeFromFlags(cmd *cobra.Command, c *client.Flags) (change mirror.Change,
 		}
 		return nil
 	}
-	change = mirror.Change{Topics: given("topics"), Exclude: given("exclude"), Groups: given("groups"), Schemas: given("schemas")}
+	change = mirror.Change{
+		Topics:  given("topics"),
+		Exclude: given("exclude"),
+		Groups:  given("groups"),
+		Schemas: given("schemas"),
+	}
 	for _, flag := range []string{"topics", "exclude", "groups"} {
 		if err := checkPattern(flag, cmd.Flag(flag).Value.String()); err != nil {
 			return change, err
@@ -146,7 +154,10 @@ func changeFromFlags(cmd *cobra.Command, c *client.Flags) (change mirror.Change,
 	if source := given("source"); source != nil {
 		protocol := cmp.Or(change.Properties["security.protocol"], config.Plaintext)
 		if change.Source = client.ParseSeeds(*source, protocol); change.Source == nil {
-			return change, usage.Errorf("--source: want the host:port of a %s listener, or several separated by commas; --source-config sets the protocol", protocol)
+			return change, usage.Errorf(
+				"--source: want the host:port of a %s listener, or several separated by commas; --source-config sets the protocol",
+				protocol,
+			)
 		}
 	}
 	return change, nil
@@ -158,7 +169,8 @@ func checkPattern(flag, pattern string) error {
 		return usage.Errorf("--%s %s: %w; write it as in 'orders|pay-.*'", flag, output.ShellQuote(pattern), err)
 	}
 	if flag != "groups" && strings.Contains(pattern, ",") && !strings.ContainsAny(pattern, "{[") {
-		return usage.Errorf("--%s %s: want one regular expression; separate names with | in place of commas", flag, output.ShellQuote(pattern))
+		return usage.Errorf("--%s %s: want one regular expression; separate names with | in place of commas", flag,
+			output.ShellQuote(pattern))
 	}
 	return nil
 }
@@ -192,5 +204,6 @@ func changeMirror(cmd *cobra.Command, c *client.Flags, path, name, pastTense str
 	}
 	printFindings(&text, "problem", m.Problems)
 	printFindings(&text, "note", m.Notes)
-	return c.Print(m, fmt.Sprintf("%s mirror %s\n%sWatch it with `%s`.", pastTense, name, &text, c.Command("mirror status "+name)))
+	return c.Print(m,
+		fmt.Sprintf("%s mirror %s\n%sWatch it with `%s`.", pastTense, name, &text, c.Command("mirror status "+name)))
 }

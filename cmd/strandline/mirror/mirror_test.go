@@ -61,7 +61,10 @@ func TestStatusText(t *testing.T) {
 		Settings:        &mirror.Settings{Source: []string{"kafka:9092"}, Rate: 1 << 20},
 		SourceClusterID: "id",
 		Topics: []mirror.TopicStatus{
-			{Name: "a", State: mirror.TopicCopying, Lag: 7, LagSeconds: 61.5, Partitions: []mirror.PartitionLag{{Skipped: 3}}},
+			{
+				Name: "a", State: mirror.TopicCopying, Lag: 7, LagSeconds: 61.5,
+				Partitions: []mirror.PartitionLag{{Skipped: 3}},
+			},
 			{Name: "b", State: mirror.TopicWaiting, Reason: "denied", Lag: -1, LagSeconds: -1, Partitions: one},
 			{Name: "c", State: mirror.TopicWaiting, Reason: "denied", Partitions: one},
 		},
@@ -94,7 +97,10 @@ problem: d exists
 }
 
 func TestPromoteWaitsOnlyWhileThatCanHelp(t *testing.T) {
-	behind := mirror.Promotion{Topics: []mirror.TopicStatus{{Lag: 5, LagSeconds: 2}}, Obstacles: []finding.Finding{{Text: "a lags"}, {Text: "b lags"}}}
+	behind := mirror.Promotion{
+		Topics:    []mirror.TopicStatus{{Lag: 5, LagSeconds: 2}},
+		Obstacles: []finding.Finding{{Text: "a lags"}, {Text: "b lags"}},
+	}
 	for name, c := range map[string]struct {
 		execute  bool
 		second   mirror.Promotion
@@ -131,7 +137,8 @@ func TestPromoteKeepsTheObstaclesWhenItsLastAttemptTimesOut(t *testing.T) {
 			return result, nil
 		})
 		require.NoError(t, err)
-		require.EqualError(t, p.exitError(t.Context(), result, attemptPause), "nothing was changed within --timeout 500ms: a lags")
+		require.EqualError(t, p.exitError(t.Context(), result, attemptPause),
+			"nothing was changed within --timeout 500ms: a lags")
 	})
 }
 

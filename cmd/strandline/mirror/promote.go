@@ -51,7 +51,8 @@ func newPromote(c *client.Flags) *cobra.Command {
 			"The notes name what stays at the source, such as share groups, users and quotas. They do not block the change.",
 		Example: "  strandline mirror promote old\n  strandline mirror promote old --topic orders --execute --timeout 5m",
 	})
-	cmd.Flags().BoolVar(&p.allowHiddenGroups, "allow-hidden-groups", false, "go on although the mirror's user lacks Describe on the source's cluster; groups that it may not describe lose their place")
+	cmd.Flags().BoolVar(&p.allowHiddenGroups, "allow-hidden-groups", false,
+		"go on although the mirror's user lacks Describe on the source's cluster; groups that it may not describe lose their place")
 	return cmd
 }
 
@@ -75,7 +76,8 @@ type promotion struct {
 }
 
 func (p *promotion) bind(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringArrayVar(&p.topics, "topic", nil, "only this `TOPIC`; repeatable (default: all topics, and then the mirror is deleted)")
+	cmd.Flags().StringArrayVar(&p.topics, "topic", nil,
+		"only this `TOPIC`; repeatable (default: all topics, and then the mirror is deleted)")
 	cmd.Flags().BoolVar(&p.execute, "execute", false, "make the change, which cannot be undone (default: print the plan)")
 	cmd.Args = oneName
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -97,7 +99,8 @@ func (p *promotion) run(ctx context.Context) error {
 	p.checksDeadline = time.Now().Add(max(limit, minChecksTime))
 	result, err := p.await(ctx, limit, p.attempt)
 	if p.unanswered && p.execute && !result.Done {
-		p.Notef("warning: the change may have been made; `%s` lists the topics that are still read-only", p.Command("mirror status"))
+		p.Notef("warning: the change may have been made; `%s` lists the topics that are still read-only",
+			p.Command("mirror status"))
 	}
 	if err != nil {
 		return err
@@ -135,7 +138,8 @@ func (p *promotion) attempt(ctx context.Context) (result mirror.Promotion, err e
 	err = p.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		query.Set("timeout", max(time.Until(p.checksDeadline), time.Millisecond).String())
 		err := conn.RequestAction(ctx, conn.SeedBrokers()[0], path+"?"+query.Encode(), &result)
-		p.unanswered = p.unanswered || client.ConnectionLost(err) || (err != nil && ctx.Err() != nil) || errors.Is(err, kerr.BrokerNotAvailable)
+		p.unanswered = p.unanswered || client.ConnectionLost(err) || (err != nil && ctx.Err() != nil) ||
+			errors.Is(err, kerr.BrokerNotAvailable)
 		return err
 	})
 	return result, err
@@ -143,7 +147,9 @@ func (p *promotion) attempt(ctx context.Context) (result mirror.Promotion, err e
 
 // await repeats attempt while waiting can help, and reports the progress on standard error. It returns the last result,
 // or the one before it if the last attempt timed out.
-func (p *promotion) await(ctx context.Context, limit time.Duration, attempt func(context.Context) (mirror.Promotion, error)) (mirror.Promotion, error) {
+func (p *promotion) await(
+	ctx context.Context, limit time.Duration, attempt func(context.Context) (mirror.Promotion, error),
+) (mirror.Promotion, error) {
 	if p.execute && !p.failover {
 		p.ExpectedWait = mirror.StandstillPeriod
 		p.Notef("checking that everything is copied, and that the source does not change for 5 s")
@@ -153,14 +159,16 @@ func (p *promotion) await(ctx context.Context, limit time.Duration, attempt func
 	var previous mirror.Promotion
 	for began := time.Now(); ; {
 		result, err := attempt(ctx)
-		if len(previous.Obstacles) > 0 && len(result.Obstacles) > 0 && result.Obstacles[0].Code == mirror.CodeChecksTimedOut {
+		if len(previous.Obstacles) > 0 && len(result.Obstacles) > 0 &&
+			result.Obstacles[0].Code == mirror.CodeChecksTimedOut {
 			return previous, err
 		}
 		previous = result
 		if err != nil || !p.execute || result.Done || result.Final || time.Since(began) >= limit {
 			return result, err
 		}
-		if line := summaryText(result.Topics) + "; " + obstacleText(result); line != shown && time.Since(shownAt) >= progressInterval {
+		if line := summaryText(result.Topics) + "; " + obstacleText(result); line != shown &&
+			time.Since(shownAt) >= progressInterval {
 			shown, shownAt = line, time.Now()
 			p.Notef("waiting: %s", line)
 		}
@@ -195,14 +203,16 @@ func (p *promotion) text(result mirror.Promotion) string {
 	topics := output.Pluralize(int64(len(result.Topics)), "topic")
 	switch {
 	case result.Done && result.DeletesMirror:
-		fmt.Fprintf(w, "Made %s writable, and deleted mirror %s. Restart the clients with this cluster's address.", topics, p.name)
+		fmt.Fprintf(w, "Made %s writable, and deleted mirror %s. Restart the clients with this cluster's address.",
+			topics, p.name)
 	case result.Done:
 		fmt.Fprintf(w, "Made %s writable. Restart the clients with this cluster's address.", topics)
 	case p.execute:
 	case result.Final:
 		fmt.Fprint(w, "Nothing was changed. --execute would be refused because of the obstacles.")
 	case len(result.Obstacles) > 0:
-		fmt.Fprint(w, "Nothing was changed. With --execute, the command waits up to --timeout until the obstacles are gone.")
+		fmt.Fprint(w,
+			"Nothing was changed. With --execute, the command waits up to --timeout until the obstacles are gone.")
 	case result.DeletesMirror:
 		fmt.Fprintf(w, "Nothing was changed. Add --execute to make %s writable and delete mirror %s.", topics, p.name)
 	default:

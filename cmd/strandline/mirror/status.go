@@ -43,7 +43,9 @@ func newStatus(c *client.Flags) *cobra.Command {
 			defer c.WarnIfIncomplete(status.Unanswered)
 			switch {
 			case topic != "" && !slices.ContainsFunc(status.Mirrors, func(m mirror.Status) bool { return len(m.Topics) > 0 }):
-				return fmt.Errorf("%s is not among the mirror topics; without --topic, the command lists them and names skipped topics", output.ShellQuote(topic))
+				return fmt.Errorf(
+					"%s is not among the mirror topics; without --topic, the command lists them and names skipped topics",
+					output.ShellQuote(topic))
 			case c.JSON():
 				return output.PrintJSON([]report.Mirrors{status})
 			}
@@ -105,7 +107,8 @@ func printTopics(w io.Writer, topics []mirror.TopicStatus) {
 		fmt.Fprintln(w, "\ntopic\tstate\tpartitions\trecords behind\ttime behind")
 	}
 	for _, t := range topics {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\n", t.Name, t.State, len(t.Partitions), output.IntUnlessNegative(t.Lag), ops.LagTimeText(t.LagSeconds))
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\n", t.Name, t.State, len(t.Partitions), output.IntUnlessNegative(t.Lag),
+			ops.LagTimeText(t.LagSeconds))
 	}
 }
 
@@ -113,7 +116,8 @@ func printPartitions(w io.Writer, partitions []mirror.PartitionLag) {
 	known := output.IntUnlessNegative
 	fmt.Fprintln(w, "\npartition\tleader\thigh watermark\tsource end\trecords behind\ttime behind\twaits because")
 	for _, p := range partitions {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", p.Partition, known(int64(p.Leader)), known(int64(p.HighWatermark)), known(int64(p.SourceEnd)),
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", p.Partition, known(int64(p.Leader)), known(int64(p.HighWatermark)),
+			known(int64(p.SourceEnd)),
 			known(p.Lag), ops.LagTimeText(p.LagSeconds), output.OrDash(output.EscapeLine(p.Reason)))
 	}
 }

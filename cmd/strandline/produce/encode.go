@@ -20,7 +20,8 @@ type encoding struct {
 	encoder          *serde.Encoder // nil: the bytes go unchanged
 }
 
-// schemaDescription names the schema in an error. If it has several Protobuf messages, it also names the chosen message and flag.
+// schemaDescription names the schema in an error. If it has several Protobuf messages, it also names the chosen message
+// and flag.
 func (e encoding) schemaDescription(flag string) string {
 	text := fmt.Sprintf("version %d of %s", e.encoder.Version, e.encoder.Subject)
 	if m, err := e.encoder.Schema.Message(e.message); err == nil && m.ParentFile().Messages().Len() > 1 {
@@ -64,7 +65,9 @@ func (p *produceFlags) splitKeyValue(line []byte) (key, value []byte, found bool
 }
 
 // sendLine sends the record of one line. With --schema it skips a blank line.
-func (p *produceFlags) sendLine(ctx context.Context, topic string, number int, line []byte, send func(*kgo.Record)) (err error) {
+func (p *produceFlags) sendLine(
+	ctx context.Context, topic string, number int, line []byte, send func(*kgo.Record),
+) (err error) {
 	if p.value.encoder != nil && !p.whole && len(bytes.TrimSpace(line)) == 0 {
 		return nil
 	}

@@ -27,16 +27,20 @@ const (
 
 // looksBinary reports whether a line contains a control character other than NUL, tab, carriage return or Ctrl-Z.
 func looksBinary(line []byte) bool {
-	return slices.ContainsFunc(line, func(b byte) bool { return b < ' ' && b != 0 && b != '\t' && b != '\r' && b != ctrlZ[0] })
+	return slices.ContainsFunc(line, func(b byte) bool {
+		return b < ' ' && b != 0 && b != '\t' && b != '\r' && b != ctrlZ[0]
+	})
 }
 
 // looksLikeUTF16Or32 reports whether a line is mostly ASCII text in undecoded UTF-16 or UTF-32.
 func looksLikeUTF16Or32(line []byte) bool {
 	zeros := bytes.Count(line, []byte{0})
-	return 5*zeros >= 2*len(line) && len(line)-zeros >= 2 && !looksBinary(line) && !bytes.Contains(line, []byte{0, 0, 0, 0})
+	return 5*zeros >= 2*len(line) && len(line)-zeros >= 2 && !looksBinary(line) &&
+		!bytes.Contains(line, []byte{0, 0, 0, 0})
 }
 
-// problemLineCounter counts the input lines that have a given problem and remembers the first, for a warning at the end of the run.
+// problemLineCounter counts the input lines that have a given problem and remembers the first, for a warning at the end
+// of the run.
 type problemLineCounter struct {
 	count atomic.Int64
 	first atomic.Pointer[string]
@@ -71,7 +75,8 @@ func (p *produceFlags) sendLines(ctx context.Context, topic string, in io.Reader
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.Is(err, bufio.ErrTooLong):
-			return fmt.Errorf("line %d of standard input is longer than the limit of %s", n, output.SizeText(client.MaxLineBytes))
+			return fmt.Errorf("line %d of standard input is longer than the limit of %s",
+				n, output.SizeText(client.MaxLineBytes))
 		case err != nil:
 			return fmt.Errorf("reading standard input: %w", err)
 		}
@@ -79,7 +84,10 @@ func (p *produceFlags) sendLines(ctx context.Context, topic string, in io.Reader
 		switch {
 		case p.raw:
 		case looksLikeUTF16Or32(line):
-			return fmt.Errorf("line %d of standard input looks like UTF-32, or UTF-16 without a byte order mark; save it as UTF-8, or give --raw to send the bytes unchanged", n)
+			return fmt.Errorf(
+				"line %d of standard input looks like UTF-32, or UTF-16 without a byte order mark; save it as UTF-8, or give --raw to send the bytes unchanged",
+				n,
+			)
 		case !ended && string(line) == ctrlZ:
 			return nil
 		case n == 1 && !ended && bytes.ContainsRune(line, '\r') && !bytes.ContainsRune(line, 0) && !looksBinary(line):

@@ -24,7 +24,8 @@ const (
 	jsonInput = "json"
 )
 
-// jsonBytesPerByteMax is how much longer JSON can be than the record that it holds: a control character takes six bytes.
+// jsonBytesPerByteMax is how much longer JSON can be than the record that it holds: a control character takes six
+// bytes.
 const jsonBytesPerByteMax = 6
 
 // checkInputFlag validates --input, and refuses the flags that would change what JSON records say themselves.
@@ -35,18 +36,25 @@ func (p *produceFlags) checkInputFlag(cmd *cobra.Command) error {
 	if p.input != jsonInput {
 		return usage.Errorf("--input %s: want text or json", output.ShellQuote(p.input))
 	}
-	for _, flag := range []string{"partition", "key-separator", "null-marker", "header", "raw", "whole", "schema", "key-schema", "message", "key-message"} {
+	for _, flag := range []string{
+		"partition", "key-separator", "null-marker", "header", "raw", "whole", "schema", "key-schema", "message",
+		"key-message",
+	} {
 		if cmd.Flag(flag).Changed {
-			return usage.Errorf("--input json takes each record as the input has it; leave out --%s, and change records with a tool such as jq", flag)
+			return usage.Errorf(
+				"--input json takes each record as the input has it; leave out --%s, and change records with a tool such as jq",
+				flag)
 		}
 	}
 	return nil
 }
 
-// jsonOptions makes the client keep the records' partitions and timestamps. The partitioner calls refuse for a missing partition.
+// jsonOptions makes the client keep the records' partitions and timestamps. The partitioner calls refuse for a missing
+// partition.
 func (p *produceFlags) jsonOptions(refuse func(error)) []kgo.Opt {
 	return []kgo.Opt{
-		// The client library counts this timeout from a record's timestamp, so old records would fail at once. The watchdog remains.
+		// The client library counts this timeout from a record's timestamp, so old records would fail at once. The watchdog
+		// remains.
 		kgo.RecordDeliveryTimeout(0),
 		kgo.RecordPartitioner(jsonPartitioner{flags: p, refuse: refuse}),
 	}
@@ -87,12 +95,15 @@ func (p *produceFlags) checkPartition(r *kgo.Record) error {
 	if n == 0 || int64(r.Partition) < n {
 		return nil
 	}
-	return client.KafkaErrorf(kerr.UnknownTopicOrPartition, "line %d is for partition %d, but topic %s has %s; `strandline topic alter %[3]s --partitions N` adds more",
+	return client.KafkaErrorf(kerr.UnknownTopicOrPartition,
+		"line %d is for partition %d, but topic %s has %s; `strandline topic alter %[3]s --partitions N` adds more",
 		lineOf(r).number, r.Partition, r.Topic, output.Pluralize(n, "partition"))
 }
 
 // sendJSON calls send with a record for each JSON object, until the input or ctx ends.
-func (p *produceFlags) sendJSON(ctx context.Context, topic string, limits ops.TopicLimits, in io.Reader, send func(*kgo.Record)) error {
+func (p *produceFlags) sendJSON(
+	ctx context.Context, topic string, limits ops.TopicLimits, in io.Reader, send func(*kgo.Record),
+) error {
 	objects := newJSONReader(in, max(client.MaxLineBytes, jsonBytesPerByteMax*limits.ClientBatchLimit()))
 	warned := false
 	for ctx.Err() == nil {

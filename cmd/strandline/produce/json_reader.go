@@ -46,7 +46,8 @@ func (r *jsonReader) next() ([]byte, error) {
 	case c == utf8.RuneError:
 		return nil, errors.New("it is not text; unpack a compressed file, and convert files to UTF-8 before you join them")
 	case c != '{':
-		return nil, fmt.Errorf("it begins with %q and is not a JSON object; want the output of `strandline consume -o json`", c)
+		return nil, fmt.Errorf(
+			"it begins with %q and is not a JSON object; want the output of `strandline consume -o json`", c)
 	}
 	text, err := r.decoder.ReadValue()
 	if err != nil {
@@ -57,8 +58,8 @@ func (r *jsonReader) next() ([]byte, error) {
 
 var errUndecodedText = errors.New("it has a NUL, as in UTF-16 without a byte order mark; save the file as UTF-8")
 
-// skipBlanks skips what lies between objects, and returns the next character without consuming it. Joined files have byte
-// order marks and Ctrl-Z there too.
+// skipBlanks skips what lies between objects, and returns the next character without consuming it. Joined files have
+// byte order marks and Ctrl-Z there too.
 func (r *jsonReader) skipBlanks() (rune, error) {
 	for previous := rune(0); ; {
 		c, _, err := r.in.ReadRune()

@@ -29,7 +29,12 @@ func readJSON(t *testing.T, in io.Reader) (records []kgo.Record, lines []int, _ 
 
 func TestJSONAsPeopleSaveIt(t *testing.T) {
 	const one = `{"partition":1,"offset":9,"timestamp":5,"key":null,"value":"ü}","headers":[{"key":"h","value":""}]}`
-	want := kgo.Record{Partition: 1, Timestamp: time.UnixMilli(5), Value: []byte("ü}"), Headers: []kgo.RecordHeader{{Key: "h", Value: []byte{}}}}
+	want := kgo.Record{
+		Partition: 1,
+		Timestamp: time.UnixMilli(5),
+		Value:     []byte("ü}"),
+		Headers:   []kgo.RecordHeader{{Key: "h", Value: []byte{}}},
+	}
 	var pretty bytes.Buffer
 	require.NoError(t, json.Indent(&pretty, []byte(one), "", "  "))
 	secondLines := map[string]int{
@@ -101,7 +106,11 @@ func FuzzJSONInput(f *testing.F) {
 	f.Add([]byte{}, "h", int32(7))
 	f.Fuzz(func(t *testing.T, data []byte, name string, ms int32) {
 		data = append([]byte{}, data...)
-		want := kgo.Record{Timestamp: time.UnixMilli(int64(ms)), Key: data, Headers: []kgo.RecordHeader{{Key: name, Value: data}, {Key: name}}}
+		want := kgo.Record{
+			Timestamp: time.UnixMilli(int64(ms)),
+			Key:       data,
+			Headers:   []kgo.RecordHeader{{Key: name, Value: data}, {Key: name}},
+		}
 		var text bytes.Buffer
 		require.NoError(t, consume.WriteJSON(&text, want, nil, nil))
 		got, _, err := readJSON(t, &text)

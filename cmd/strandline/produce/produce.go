@@ -86,7 +86,8 @@ func Command(c *client.Flags) *cobra.Command {
 		Args:  usage.ExactArgs(1, "one topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, flag := range []string{"schema", "key-schema"} {
-				if given := cmd.Flag(flag); given.Changed && given.Value.String() == "" { // an empty value usually comes from an unset shell variable
+				// an empty value usually comes from an unset shell variable
+				if given := cmd.Flag(flag); given.Changed && given.Value.String() == "" {
 					return usage.Errorf("--%s is empty; want SUBJECT[:VERSION]", flag)
 				}
 			}
@@ -101,7 +102,8 @@ func Command(c *client.Flags) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&p.input, "input", textInput, "text, or json for the output of consume -o json")
 	f.Int32Var(&p.partition, "partition", -1, "write to this partition (-1: choose by key)")
-	f.StringVar(&p.keySeparator, "key-separator", "", `split each line into key and value at the first occurrence of this text ('\t' is a tab)`)
+	f.StringVar(&p.keySeparator, "key-separator", "",
+		`split each line into key and value at the first occurrence of this text ('\t' is a tab)`)
 	f.StringVar(&p.nullMarker, "null-marker", "", "send a key or value that equals this text as null")
 	f.StringVar(&p.acks, "acks", "all", "acknowledgements to wait for: all, 1 or 0")
 	f.StringVar(&p.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
@@ -152,7 +154,8 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	if limits.Missing {
 		defer func() { err = ops.ExplainMissingTopic(context.WithoutCancel(ctx), p.Flags, topic, err) }()
 	}
-	opts = append(opts, kgo.WithHooks(p), client.AllowZoneRouting(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(int32(limits.ClientBatchLimit())))
+	opts = append(opts, kgo.WithHooks(p), client.AllowZoneRouting(), kgo.AllowAutoTopicCreation(),
+		kgo.ProducerBatchMaxBytes(int32(limits.ClientBatchLimit())))
 	if p.input == jsonInput {
 		opts = append(opts, p.jsonOptions(fail)...)
 	}
@@ -176,8 +179,8 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 		p.acked.Add(1)
 		bar.Add(1, 0)
 	}
-	// Read standard input in a goroutine, because the read cannot be interrupted. On a failure or signal, run returns without
-	// waiting for it.
+	// Read standard input in a goroutine, because the read cannot be interrupted. On a failure or signal, run returns
+	// without waiting for it.
 	finished := make(chan error, 1)
 	go func() {
 		pace := ops.BatchLimiter{TopicLimits: limits}
@@ -210,7 +213,9 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	return cmp.Or(conn.Failure(), p.explainRecordError(topic, limits, context.Cause(ctx)), err)
 }
 
-func (p *produceFlags) sendInput(ctx context.Context, topic string, limits ops.TopicLimits, in io.Reader, send func(*kgo.Record)) error {
+func (p *produceFlags) sendInput(
+	ctx context.Context, topic string, limits ops.TopicLimits, in io.Reader, send func(*kgo.Record),
+) error {
 	if p.input == jsonInput {
 		return p.sendJSON(ctx, topic, limits, in, send)
 	}
@@ -229,9 +234,11 @@ func (p *produceFlags) newWatchdog(ctx context.Context, conn *client.Connection,
 			case p.throttled.Load():
 				return "a client quota delays them; see `strandline quota list`"
 			case p.CanFailOver():
-				return cmp.Or(p.topicProblem(ctx, conn, topic), "a leader hangs, or too few replicas are in sync; see `strandline cluster status`")
+				return cmp.Or(p.topicProblem(ctx, conn, topic),
+					"a leader hangs, or too few replicas are in sync; see `strandline cluster status`")
 			}
-			return cmp.Or(p.topicProblem(ctx, conn, topic), "the broker hangs or cannot write; check its log and its free disk space")
+			return cmp.Or(p.topicProblem(ctx, conn, topic),
+				"the broker hangs or cannot write; check its log and its free disk space")
 		},
 	}
 }
@@ -272,7 +279,8 @@ func (p *produceFlags) OnBrokerThrottle(kgo.BrokerMetadata, time.Duration, bool)
 // client library retries a refused write without passing on the broker's reason.
 func (p *produceFlags) warnOfFullDisk(ctx context.Context, conn *client.Connection) {
 	var status report.Cluster
-	if response, err := conn.FirstStatusResponse(ctx, report.ClusterPath); err == nil && json.Unmarshal(response.Body, &status) == nil {
+	if response, err := conn.FirstStatusResponse(ctx, report.ClusterPath); err == nil &&
+		json.Unmarshal(response.Body, &status) == nil {
 		if note := output.FullDiskText(&status); note != "" && ctx.Err() == nil {
 			p.Notef("%s", note)
 		}
@@ -286,7 +294,8 @@ func (p *produceFlags) describeStoredInput(inputEnded bool) string {
 		return "line 1 was not acknowledged; later lines may be stored"
 	case p.acks == "0":
 		return fmt.Sprintf("all lines before line %d were sent; with --acks 0, none is sure to be stored", n)
-	case inputEnded && p.sent.Load() == p.acked.Load() && (p.input == jsonInput || cmp.Or(p.key.encoder, p.value.encoder) != nil):
+	case inputEnded && p.sent.Load() == p.acked.Load() &&
+		(p.input == jsonInput || cmp.Or(p.key.encoder, p.value.encoder) != nil):
 		return fmt.Sprintf("all lines before line %d are stored; the others were not sent", n)
 	default:
 		return fmt.Sprintf("all lines before line %d are stored; later ones may be too", n)
@@ -296,10 +305,15 @@ func (p *produceFlags) describeStoredInput(inputEnded bool) string {
 // printSummary prints the final warnings and the "produced N records" line, whose wording scripts rely on.
 func (p *produceFlags) printSummary() {
 	if n := p.unsplit.count.Load(); n > 0 {
-		p.Notef("warning: %s without the separator %q got no key; the first is %s", output.Pluralize(n, "line"), p.keySeparator, *p.unsplit.first.Load())
+		p.Notef("warning: %s without the separator %q got no key; the first is %s",
+			output.Pluralize(n, "line"), p.keySeparator, *p.unsplit.first.Load())
 	}
 	if n := p.suspectLines.count.Load(); n > 0 {
-		p.Notef("warning: %s had a NUL or a carriage return inside; check the input's encoding and line ends, or give --raw; the first is %s", output.Pluralize(n, "line"), *p.suspectLines.first.Load())
+		p.Notef(
+			"warning: %s had a NUL or a carriage return inside; check the input's encoding and line ends, or give --raw; the first is %s",
+			output.Pluralize(n, "line"),
+			*p.suspectLines.first.Load(),
+		)
 	}
 	fmt.Fprintln(p.Stderr, "produced", output.Pluralize(p.acked.Load(), "record"))
 }
@@ -314,7 +328,8 @@ func (p *produceFlags) explainRecordError(topic string, limits ops.TopicLimits, 
 		if p.input == jsonInput {
 			remedy = "`jq -c 'select(.key != null)'` leaves such records out"
 		}
-		return client.KafkaErrorf(kerr.InvalidRecord, "line %d has no key, and a compacted topic takes no record without one; %s", p.keyless.Load(), remedy)
+		return client.KafkaErrorf(kerr.InvalidRecord,
+			"line %d has no key, and a compacted topic takes no record without one; %s", p.keyless.Load(), remedy)
 	}
 	large := "a batch"
 	if failed, ok := errors.AsType[*lineError](cause); ok {

@@ -31,7 +31,9 @@ func TestLines(t *testing.T) {
 	} {
 		var got []string
 		p := &produceFlags{}
-		require.NoError(t, p.sendLines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) { got = append(got, string(r.Value)) }))
+		require.NoError(t, p.sendLines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) {
+			got = append(got, string(r.Value))
+		}))
 		require.Equal(t, want, got)
 	}
 }
@@ -45,7 +47,9 @@ func TestLineThatIsTooLong(t *testing.T) {
 func TestNullKeysAndValues(t *testing.T) {
 	type pair struct{ key, value []byte }
 	records := func(p *produceFlags, in string) (got []pair) {
-		require.NoError(t, p.sendLines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) { got = append(got, pair{r.Key, r.Value}) }))
+		require.NoError(t, p.sendLines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) {
+			got = append(got, pair{r.Key, r.Value})
+		}))
 		return got
 	}
 	in := "k=v\nk=\nk=-\n-=v\n-\n"
@@ -53,7 +57,11 @@ func TestNullKeysAndValues(t *testing.T) {
 		{[]byte("k"), []byte("v")}, {[]byte("k"), []byte{}}, {[]byte("k"), nil}, {nil, []byte("v")}, {nil, nil},
 	}, records(&produceFlags{keySeparator: "=", nullMarker: "-"}, in))
 	require.Equal(t, []pair{
-		{[]byte("k"), []byte("v")}, {[]byte("k"), []byte{}}, {[]byte("k"), []byte("-")}, {[]byte("-"), []byte("v")}, {nil, []byte("-")},
+		{[]byte("k"), []byte("v")},
+		{[]byte("k"), []byte{}},
+		{[]byte("k"), []byte("-")},
+		{[]byte("-"), []byte("v")},
+		{nil, []byte("-")},
 	}, records(&produceFlags{keySeparator: "="}, in))
 }
 
@@ -67,7 +75,8 @@ func TestUndecodableInputNeedsRaw(t *testing.T) {
 		"a\n" + saved.UTF16("bcde\r\n"):    "line 2",
 		"\xff\xfe\x00\x00\x31\x04\x00\x00": "UTF-32",
 	} {
-		require.ErrorContains(t, new(produceFlags).sendLines(t.Context(), "t", strings.NewReader(in), func(*kgo.Record) {}), want, "%q", in)
+		require.ErrorContains(t, new(produceFlags).sendLines(t.Context(), "t", strings.NewReader(in), func(*kgo.Record) {}),
+			want, "%q", in)
 	}
 	require.NoError(t, (&produceFlags{raw: true}).sendLines(t.Context(), "t", strings.NewReader("\xff\xfea\r\n"), send))
 	require.Equal(t, []string{"\xff\xfea\r"}, got)
@@ -77,13 +86,18 @@ func TestLinesWithoutTheSeparator(t *testing.T) {
 	var stderr strings.Builder
 	p := &produceFlags{Flags: &client.Flags{Stderr: &stderr}, keySeparator: `\t`}
 	require.NoError(t, p.parseRecordFlags())
-	require.NoError(t, p.sendLines(t.Context(), "t", strings.NewReader("a\t1\nb 2\nc\t3\nd\n"), func(*kgo.Record) { p.acked.Add(1) }))
+	require.NoError(t,
+		p.sendLines(t.Context(), "t", strings.NewReader("a\t1\nb 2\nc\t3\nd\n"), func(*kgo.Record) { p.acked.Add(1) }))
 	p.printSummary()
-	require.Equal(t, `strandline: warning: 2 lines without the separator "\t" got no key; the first is line 2: "b 2"`+"\nproduced 4 records\n", stderr.String())
+	require.Equal(t, `strandline: warning: 2 lines without the separator "\t" got no key; the first is line 2: "b 2"`+
+		"\nproduced 4 records\n", stderr.String())
 }
 
 func TestLinesThatMayBeUndecodedGetAWarning(t *testing.T) {
-	for in, want := range map[string]string{saved.UTF16("1\n2\n")[2:]: "3 lines had a NUL", "a\rb\r\n": `line 1: "a\rb"`} {
+	for in, want := range map[string]string{
+		saved.UTF16("1\n2\n")[2:]: "3 lines had a NUL",
+		"a\rb\r\n":                `line 1: "a\rb"`,
+	} {
 		var stderr strings.Builder
 		p := &produceFlags{Flags: &client.Flags{Stderr: &stderr}}
 		require.NoError(t, p.sendLines(t.Context(), "t", strings.NewReader(in), func(*kgo.Record) {}))
@@ -104,5 +118,6 @@ func TestLedgerFindsTheFirstMissingLine(t *testing.T) {
 		require.Equal(t, step.missing, p.unacked.firstLineNumber())
 	}
 	line := []byte("a")
-	require.EqualValues(t, 1, testing.AllocsPerRun(100, func() { p.unacked.add(lineOf(p.newRecord(t.Context(), "t", 1, line))) }))
+	require.EqualValues(t, 1,
+		testing.AllocsPerRun(100, func() { p.unacked.add(lineOf(p.newRecord(t.Context(), "t", 1, line))) }))
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// inputLine is a record with its input line number. It also serves as the record's Context, so that lineOf can find it from the
-// record without a second allocation.
+// inputLine is a record with its input line number. It also serves as the record's Context, so that lineOf can find it
+// from the record without a second allocation.
 type inputLine struct {
 	context.Context
 	record     kgo.Record
@@ -22,8 +22,8 @@ func lineOf(r *kgo.Record) *inputLine {
 	return line
 }
 
-// unackedLines is a linked list of the sent but unacknowledged lines, in input order. A counter could not identify the first
-// unacknowledged line, because partitions acknowledge out of order.
+// unackedLines is a linked list of the sent but unacknowledged lines, in input order. A counter could not identify the
+// first unacknowledged line, because partitions acknowledge out of order.
 type unackedLines struct {
 	mu          sync.Mutex
 	first, last *inputLine
@@ -76,7 +76,8 @@ func (l *unackedLines) firstLineNumber() int {
 	return l.latest + 1
 }
 
-// lineError is a produce error together with its input line. For a rejected batch, that is the line of the first record.
+// lineError is a produce error together with its input line. For a rejected batch, that is the line of the first
+// record.
 type lineError struct {
 	error
 	line *inputLine

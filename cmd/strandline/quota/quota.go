@@ -45,23 +45,44 @@ const example = `  strandline quota top
   strandline quota remove --client-id loader`
 
 var keys = []string{
-	access.ProducerByteRate, access.ConsumerByteRate, access.RequestPercentage, access.ControllerMutationRate, access.ConnectionCreationRate,
+	access.ProducerByteRate, access.ConsumerByteRate, access.RequestPercentage, access.ControllerMutationRate,
+	access.ConnectionCreationRate,
 }
 
 // Command returns `strandline quota` with its subcommands.
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.AsCommandGroup(&cobra.Command{Use: "quota", Short: "Limit clients, and show the busiest ones", Long: help, Example: example})
+	cmd := usage.AsCommandGroup(&cobra.Command{
+		Use:     "quota",
+		Short:   "Limit clients, and show the busiest ones",
+		Long:    help,
+		Example: example,
+	})
 	c.AddTo(cmd)
 	cmd.AddCommand(
-		withQuotaEntityFlags(c, set, &cobra.Command{Use: "set KEY=VALUE...", Short: "Set quotas of a user, a client id or an address", Long: help}),
-		withQuotaEntityFlags(c, list, &cobra.Command{Use: "list", Short: "List the quotas, or those that name an entity", Args: usage.ExactArgs(0, "no argument")}),
-		withQuotaEntityFlags(c, remove, &cobra.Command{Use: "remove [KEY...]", Aliases: []string{"delete"}, Short: "Remove some or all quotas of an entity", ValidArgs: keys}),
+		withQuotaEntityFlags(c, set, &cobra.Command{
+			Use:   "set KEY=VALUE...",
+			Short: "Set quotas of a user, a client id or an address",
+			Long:  help,
+		}),
+		withQuotaEntityFlags(c, list, &cobra.Command{
+			Use:   "list",
+			Short: "List the quotas, or those that name an entity",
+			Args:  usage.ExactArgs(0, "no argument"),
+		}),
+		withQuotaEntityFlags(c, remove, &cobra.Command{
+			Use:       "remove [KEY...]",
+			Aliases:   []string{"delete"},
+			Short:     "Remove some or all quotas of an entity",
+			ValidArgs: keys,
+		}),
 		newTopCommand(c))
 	return cmd
 }
 
 // withQuotaEntityFlags gives cmd the flags that name an entity, and passes that entity to run.
-func withQuotaEntityFlags(c *client.Flags, run func(context.Context, *client.Flags, kadm.ClientQuotaEntity, []string) error, cmd *cobra.Command) *cobra.Command {
+func withQuotaEntityFlags(
+	c *client.Flags, run func(context.Context, *client.Flags, kadm.ClientQuotaEntity, []string) error, cmd *cobra.Command,
+) *cobra.Command {
 	fl := cmd.Flags()
 	for _, t := range ops.EntityTypes {
 		fl.String(t, "", "the "+t+" with this `name`")
@@ -181,7 +202,9 @@ func list(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, _
 	return w.Flush()
 }
 
-func alter(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, changes []kadm.AlterClientQuotaOp) error {
+func alter(
+	ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, changes []kadm.AlterClientQuotaOp,
+) error {
 	return c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		results, err := adm.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: changes}})
 		for _, r := range results {

@@ -23,7 +23,12 @@ new client's first request. TIME is in the unit of request_percentage. THROTTLED
 the delays that quotas imposed.`
 
 func newTopCommand(c *client.Flags) *cobra.Command {
-	cmd := &cobra.Command{Use: "top", Short: "Show which clients send and fetch the most", Long: topHelp, Args: usage.ExactArgs(0, "no argument")}
+	cmd := &cobra.Command{
+		Use:   "top",
+		Short: "Show which clients send and fetch the most",
+		Long:  topHelp,
+		Args:  usage.ExactArgs(0, "no argument"),
+	}
 	measures := slices.Sorted(maps.Keys(report.ClientMeasures))
 	by := cmd.Flags().String("by", "produced", "rank by this `measure` ("+strings.Join(measures, ", ")+")")
 	limit := cmd.Flags().Int("limit", 20, "show this many clients at most")
@@ -63,8 +68,10 @@ func printTopClients(ctx context.Context, c *client.Flags, rankBy string, limit 
 			}
 			return fmt.Sprintf("%s (%s/s)", output.SizeText(n), output.SizeText(int64(perSecond(n))))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%.1f/s\t%.2f%%\t%d\t%d\n", output.SafeName(u.User), output.OrDash(output.SafeName(u.ClientID)),
-			bytes(u.ProducedBytes), bytes(u.FetchedBytes), perSecond(u.Requests), perSecond(u.RequestMicros)/1e4, u.Throttled, u.Connections)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%.1f/s\t%.2f%%\t%d\t%d\n", output.SafeName(u.User),
+			output.OrDash(output.SafeName(u.ClientID)),
+			bytes(u.ProducedBytes), bytes(u.FetchedBytes), perSecond(u.Requests), perSecond(u.RequestMicros)/1e4, u.Throttled,
+			u.Connections)
 	}
 	return w.Flush()
 }

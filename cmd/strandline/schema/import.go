@@ -44,7 +44,10 @@ func newImport(c *client.Flags) *cobra.Command {
 		}
 		from, err := new(importer.Reader).Read(ctx, source)
 		if err != nil {
-			return &client.ExplainedError{Err: fmt.Errorf("reading the source failed, and nothing is imported: %s", client.ExplainError(serde.Explain(err)))}
+			return &client.ExplainedError{
+				Err: fmt.Errorf("reading the source failed, and nothing is imported: %s",
+					client.ExplainError(serde.Explain(err))),
+			}
 		}
 		var result importer.Result
 		err = s.inImportMode(ctx, func() (err error) {
@@ -61,14 +64,21 @@ func newImport(c *client.Flags) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		err = s.Print(map[string]int{"imported": result.Imported, "present": result.Present, "refused": len(result.Refused)},
-			fmt.Sprintf("imported %s; already there: %d", output.Pluralize(int64(result.Imported), "version"), result.Present))
+		err = s.Print(map[string]int{
+			"imported": result.Imported,
+			"present":  result.Present,
+			"refused":  len(result.Refused),
+		},
+			fmt.Sprintf("imported %s; already there: %d",
+				output.Pluralize(int64(result.Imported), "version"), result.Present))
 		if len(result.Refused) > 0 {
-			return fmt.Errorf("the import is incomplete: the registry refused %s", output.Pluralize(int64(len(result.Refused)), "change"))
+			return fmt.Errorf("the import is incomplete: the registry refused %s",
+				output.Pluralize(int64(len(result.Refused)), "change"))
 		}
 		return err
 	})
-	cmd.Flags().StringVar(&file, "source-config", "", "properties `FILE` with the login and TLS settings for URL, such as basic.auth.user.info")
+	cmd.Flags().StringVar(&file, "source-config", "",
+		"properties `FILE` with the login and TLS settings for URL, such as basic.auth.user.info")
 	return cmd
 }
 
@@ -84,8 +94,8 @@ func (s registrySession) skipIDsAfter(ctx context.Context, lastID int) error {
 	return err
 }
 
-// inImportMode switches the registry to IMPORT mode, runs work, and restores the previous mode. It restores the mode even if ctx
-// is canceled or the switch request got no response.
+// inImportMode switches the registry to IMPORT mode, runs work, and restores the previous mode. It restores the mode
+// even if ctx is canceled or the switch request got no response.
 func (s registrySession) inImportMode(ctx context.Context, work func() error) error {
 	var before struct {
 		Mode string `json:"mode"`
@@ -95,7 +105,9 @@ func (s registrySession) inImportMode(ctx context.Context, work func() error) er
 	}
 	if before.Mode == sr.ModeImport.String() {
 		before.Mode = sr.ModeReadWrite.String()
-		s.Notef("warning: the registry is in IMPORT mode, as after an import that was killed; it will be in READWRITE mode afterwards")
+		s.Notef(
+			"warning: the registry is in IMPORT mode, as after an import that was killed; it will be in READWRITE mode afterwards",
+		)
 	}
 	err := s.registry.SetMode(sr.WithParams(ctx, sr.Force), sr.ModeImport)[0].Err
 	if answer, ok := errors.AsType[*sr.ResponseError](err); ok && answer.StatusCode < http.StatusInternalServerError {

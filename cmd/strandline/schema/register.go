@@ -41,7 +41,8 @@ type schemaFileFlags struct {
 
 func (f *schemaFileFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&f.kind, "type", "", "avro, protobuf or json (default: detected)")
-	cmd.Flags().StringArrayVar(&f.references, "reference", nil, "a schema that this one uses, as `NAME=SUBJECT[:VERSION]`; repeatable")
+	cmd.Flags().StringArrayVar(&f.references, "reference", nil,
+		"a schema that this one uses, as `NAME=SUBJECT[:VERSION]`; repeatable")
 	usage.SetFlagCompletions(cmd, "type", "avro", "protobuf", "json")
 	return cmd
 }
@@ -60,7 +61,8 @@ func readFile(name string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("%s: %w", output.ShellQuote(name), err)
 	case len(text) > format.MaxSchemaBytes:
-		return "", fmt.Errorf("%s is too large: a schema has at most %s", output.ShellQuote(name), output.SizeText(format.MaxSchemaBytes))
+		return "", fmt.Errorf("%s is too large: a schema has at most %s",
+			output.ShellQuote(name), output.SizeText(format.MaxSchemaBytes))
 	case !utf8.Valid(text):
 		return "", fmt.Errorf("%s is neither UTF-8 nor UTF-16; save it as UTF-8", output.ShellQuote(name))
 	}
@@ -98,7 +100,8 @@ func (f *schemaFileFlags) read(ctx context.Context, s registrySession, name stri
 	kind := strings.ToUpper(f.kind)
 	if kind == "" {
 		if kind = string(detectSchemaType(name, schema.Schema)); kind == "" {
-			return schema, usage.Errorf("%s could be Avro or JSON Schema; give --type avro or --type json", output.ShellQuote(name))
+			return schema, usage.Errorf("%s could be Avro or JSON Schema; give --type avro or --type json",
+				output.ShellQuote(name))
 		}
 	}
 	if schema.Type.UnmarshalText([]byte(kind)) != nil {
@@ -114,13 +117,17 @@ func (f *schemaFileFlags) read(ctx context.Context, s registrySession, name stri
 		if err != nil {
 			return schema, err
 		}
-		schema.References = append(schema.References, sr.SchemaReference{Name: name, Subject: subject, Version: found.Version})
+		schema.References = append(schema.References, sr.SchemaReference{
+			Name:    name,
+			Subject: subject,
+			Version: found.Version,
+		})
 	}
 	return schema, nil
 }
 
-// addReferenceHint suggests --reference if the registry rejected a schema because of an unresolved import. The registry uses one
-// error code for all invalid schemas, so the schema is parsed locally to find the cause.
+// addReferenceHint suggests --reference if the registry rejected a schema because of an unresolved import. The registry
+// uses one error code for all invalid schemas, so the schema is parsed locally to find the cause.
 func (s registrySession) addReferenceHint(ctx context.Context, schema sr.Schema, err error) error {
 	if hasRegistryErrorCode(err, sr.ErrInvalidSchema) {
 		if cause := serde.New(s.registry).Check(ctx, schema); errors.Is(cause, format.ErrNoReference) {
@@ -136,7 +143,8 @@ func newRegister(c *client.Flags) *cobra.Command {
 		Use:   "register SUBJECT FILE",
 		Short: "Add a schema as a subject's next version",
 		Args:  usage.ExactArgs(2, "a subject and a file"),
-		Long:  "Add a schema as a subject's next version. A schema that the subject has already\nkeeps its version and its id.\n\n" + fileHelp,
+		Long: "Add a schema as a subject's next version. A schema that the subject has already\nkeeps its version and its id.\n\n" +
+			fileHelp,
 	}, func(ctx context.Context, s registrySession, args []string) error {
 		subject := args[0]
 		if name, _ := serde.SplitVersion(subject); name != subject {
@@ -152,9 +160,11 @@ func newRegister(c *client.Flags) *cobra.Command {
 		}
 		found, err := s.registry.LookupSchema(ctx, subject, schema)
 		if err != nil {
-			return fmt.Errorf("the schema is registered with id %d, but its version is unknown: %s", id, client.ExplainError(serde.Explain(err)))
+			return fmt.Errorf("the schema is registered with id %d, but its version is unknown: %s",
+				id, client.ExplainError(serde.Explain(err)))
 		}
-		return s.Print(versionOf(found), fmt.Sprintf("registered version %d of %s, with id %d", found.Version, output.SafeName(subject), id))
+		return s.Print(versionOf(found),
+			fmt.Sprintf("registered version %d of %s, with id %d", found.Version, output.SafeName(subject), id))
 	}))
 }
 
@@ -167,7 +177,8 @@ func newCheckCommand(c *client.Flags) *cobra.Command {
 		Use:   "check SUBJECT[:VERSION] FILE",
 		Short: "Check that a schema is compatible with a subject",
 		Args:  usage.ExactArgs(2, "a subject and a file"),
-		Long:  "Check a schema under the subject's compatibility level, and register nothing. The\ncommand prints each problem, and fails if there is one.\n\n" + fileHelp,
+		Long: "Check a schema under the subject's compatibility level, and register nothing. The\ncommand prints each problem, and fails if there is one.\n\n" +
+			fileHelp,
 	}, func(ctx context.Context, s registrySession, args []string) error {
 		subject, number := serde.SplitVersion(args[0])
 		if subject == args[0] {
@@ -190,9 +201,14 @@ func newCheckCommand(c *client.Flags) *cobra.Command {
 		} else if _, err := s.registry.SubjectVersions(ctx, subject); serde.NotFound(err) {
 			s.Notef("warning: there is no subject %s, so any valid schema is compatible", output.SafeName(subject))
 		}
-		err = s.Print(map[string]any{"subject": subject, "compatible": result.Is, "problems": append([]string{}, result.Messages...)}, verdict)
+		err = s.Print(map[string]any{
+			"subject":    subject,
+			"compatible": result.Is,
+			"problems":   append([]string{}, result.Messages...),
+		}, verdict)
 		if err == nil && !result.Is {
-			return &usage.ExitError{Code: usage.ExitFailed, Err: errors.New("")} // no message, because the problems were printed above
+			// no message, because the problems were printed above
+			return &usage.ExitError{Code: usage.ExitFailed, Err: errors.New("")}
 		}
 		return err
 	}))

@@ -55,7 +55,12 @@ type registrySession struct {
 
 // Command returns `strandline schema` with its subcommands.
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.AsCommandGroup(&cobra.Command{Use: "schema", Short: "Register, check and import Avro, Protobuf and JSON schemas", Long: help, Example: example})
+	cmd := usage.AsCommandGroup(&cobra.Command{
+		Use:     "schema",
+		Short:   "Register, check and import Avro, Protobuf and JSON schemas",
+		Long:    help,
+		Example: example,
+	})
 	c.AddTo(cmd)
 	c.AddRegistryFlag(cmd)
 	cmd.AddCommand(newList(c), newGetCommand(c), newRegister(c), newCheckCommand(c), newDelete(c), newImport(c))
@@ -63,7 +68,9 @@ func Command(c *client.Flags) *cobra.Command {
 }
 
 // withRegistryAction makes cmd create a registry client and call run.
-func withRegistryAction(c *client.Flags, cmd *cobra.Command, run func(context.Context, registrySession, []string) error) *cobra.Command {
+func withRegistryAction(
+	c *client.Flags, cmd *cobra.Command, run func(context.Context, registrySession, []string) error,
+) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if slices.Contains(args, "") {
 			return usage.Errorf("an argument is empty; want `%s`", cmd.UseLine())
@@ -122,7 +129,8 @@ func newList(c *client.Flags) *cobra.Command {
 			for _, r := range v.References {
 				references = append(references, fmt.Sprintf("%s:%d", output.SafeName(r.Subject), r.Version))
 			}
-			fmt.Fprintf(w, "%s\t%d%s\t%d\t%s\t%s\n", output.SafeName(v.Subject), v.Version, map[bool]string{true: " (deleted)"}[v.Deleted], v.ID, v.Type, output.OrDash(strings.Join(references, ",")))
+			fmt.Fprintf(w, "%s\t%d%s\t%d\t%s\t%s\n", output.SafeName(v.Subject), v.Version,
+				map[bool]string{true: " (deleted)"}[v.Deleted], v.ID, v.Type, output.OrDash(strings.Join(references, ",")))
 		}
 		return w.Flush()
 	})
@@ -130,7 +138,9 @@ func newList(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func (s registrySession) list(ctx context.Context, onlySubjects []string, includeDeleted bool) (rows []version, err error) {
+func (s registrySession) list(
+	ctx context.Context, onlySubjects []string, includeDeleted bool,
+) (rows []version, err error) {
 	subjects, reading := onlySubjects, ctx
 	if includeDeleted {
 		reading = sr.WithParams(ctx, sr.ShowDeleted)
@@ -163,7 +173,11 @@ func (s registrySession) list(ctx context.Context, onlySubjects []string, includ
 
 func newGetCommand(c *client.Flags) *cobra.Command {
 	var id int
-	cmd := &cobra.Command{Use: "get SUBJECT[:VERSION]", Short: "Print a schema, by default the subject's latest", Args: atMostOneArg("one subject")}
+	cmd := &cobra.Command{
+		Use:   "get SUBJECT[:VERSION]",
+		Short: "Print a schema, by default the subject's latest",
+		Args:  atMostOneArg("one subject"),
+	}
 	cmd.Flags().IntVar(&id, "id", 0, "print the schema with this id instead")
 	return withRegistryAction(c, cmd, func(ctx context.Context, s registrySession, args []string) (err error) {
 		found := sr.SubjectSchema{ID: id}
@@ -209,11 +223,13 @@ func newDelete(c *client.Flags) *cobra.Command {
 		case hasRegistryErrorCode(err, sr.ErrSubjectSoftDeleted, sr.ErrSchemaVersionSoftDeleted):
 			return fmt.Errorf("%s is soft-deleted already; --permanent removes it", output.SafeName(args[0]))
 		case hasRegistryErrorCode(err, sr.ErrReferenceExists):
-			return fmt.Errorf("other schemas refer to %s; delete them first. `strandline schema list` shows references", output.SafeName(args[0]))
+			return fmt.Errorf("other schemas refer to %s; delete them first. `strandline schema list` shows references",
+				output.SafeName(args[0]))
 		case err != nil:
 			return err
 		}
-		text := fmt.Sprintf("deleted %s of %s: %s", output.Pluralize(int64(len(versions)), "version"), output.SafeName(subject), strings.Trim(fmt.Sprint(versions), "[]"))
+		text := fmt.Sprintf("deleted %s of %s: %s", output.Pluralize(int64(len(versions)), "version"),
+			output.SafeName(subject), strings.Trim(fmt.Sprint(versions), "[]"))
 		if permanent {
 			text = "permanently " + text + "; records with the ids of these versions may no longer decode"
 		}
@@ -223,7 +239,9 @@ func newDelete(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-func (s registrySession) remove(ctx context.Context, subject string, versionNumber int, allVersions bool, how sr.DeleteHow) ([]int, error) {
+func (s registrySession) remove(
+	ctx context.Context, subject string, versionNumber int, allVersions bool, how sr.DeleteHow,
+) ([]int, error) {
 	if allVersions {
 		return s.registry.DeleteSubject(ctx, subject, how)
 	}

@@ -38,7 +38,10 @@ const initExample = `  strandline security init --node 1=kafka1.example.com --no
   strandline security init --client billing`
 
 func Command() *cobra.Command {
-	cmd := usage.AsCommandGroup(&cobra.Command{Use: "security", Short: "Write the certificates and settings of a secure cluster"})
+	cmd := usage.AsCommandGroup(&cobra.Command{
+		Use:   "security",
+		Short: "Write the certificates and settings of a secure cluster",
+	})
 	cmd.AddCommand(newInitCommand())
 	return cmd
 }
@@ -71,9 +74,15 @@ func newInitCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&nodes, "node", nil, "`ID=HOST[:PORT][,NAME...]`: a node, the host that it advertises, its first port, and further names or addresses for its certificate; repeatable")
+	f.StringArrayVar(
+		&nodes,
+		"node",
+		nil,
+		"`ID=HOST[:PORT][,NAME...]`: a node, the host that it advertises, its first port, and further names or addresses for its certificate; repeatable",
+	)
 	f.StringArrayVar(&o.clients, "client", nil, "`NAME` of a client that logs in with a certificate; repeatable")
-	f.StringVar(&o.nodeDir, "node-dir", "", "the `PATH` that each node's folder will have on its machine (default: where it is written)")
+	f.StringVar(&o.nodeDir, "node-dir", "",
+		"the `PATH` that each node's folder will have on its machine (default: where it is written)")
 	f.IntVar(&o.days, "days", 730, "how long the certificates of nodes and clients last")
 	return cmd
 }
@@ -130,17 +139,24 @@ func (o *options) applyArgs(args, nodes []string) (err error) {
 	}
 	for _, name := range o.clients {
 		if !clientName.MatchString(name) || reservedNamePattern.MatchString(name) {
-			return usage.Errorf("--client %s: want up to 64 letters, digits and . _ @ -, other than ca, %s, %s and node-ID", output.ShellQuote(name), adminName, nodeName)
+			return usage.Errorf("--client %s: want up to 64 letters, digits and . _ @ -, other than ca, %s, %s and node-ID",
+				output.ShellQuote(name), adminName, nodeName)
 		}
 	}
 	for _, text := range nodes {
 		n, ok := parseNode(text)
 		if !ok {
-			return usage.Errorf("--node %s: want ID=HOST[:PORT][,NAME...], as in 1=kafka1.example.com,10.0.0.1", output.ShellQuote(text))
+			return usage.Errorf("--node %s: want ID=HOST[:PORT][,NAME...], as in 1=kafka1.example.com,10.0.0.1",
+				output.ShellQuote(text))
 		}
 		for _, other := range o.nodes {
-			if other.id == n.id || (other.hosts[0] == n.hosts[0] && max(other.port-n.port, n.port-other.port) <= certificatePort) {
-				return usage.Errorf("--node %s: node %d has the same id or ports; each node needs three ports, as in 1=localhost:9092 and 2=localhost:9095", text, other.id)
+			if other.id == n.id ||
+				(other.hosts[0] == n.hosts[0] && max(other.port-n.port, n.port-other.port) <= certificatePort) {
+				return usage.Errorf(
+					"--node %s: node %d has the same id or ports; each node needs three ports, as in 1=localhost:9092 and 2=localhost:9095",
+					text,
+					other.id,
+				)
 			}
 		}
 		o.nodes = append(o.nodes, n)
@@ -160,7 +176,8 @@ func parseNode(text string) (node, bool) {
 		ip := net.ParseIP(host)
 		return ip.IsUnspecified() || (ip == nil && !hostName.MatchString(host))
 	}
-	return n, err == nil && n.port > 0 && n.port+defaultAdminPort-defaultPort <= 65535 && !slices.ContainsFunc(n.hosts, invalid) && n.hosts[0][0] != '*'
+	return n, err == nil && n.port > 0 && n.port+defaultAdminPort-defaultPort <= 65535 &&
+		!slices.ContainsFunc(n.hosts, invalid) && n.hosts[0][0] != '*'
 }
 
 func (o options) nextStepsText(filesWritten int) string {
@@ -171,9 +188,15 @@ func (o options) nextStepsText(filesWritten int) string {
 	if o.nodeDir != "" {
 		server = o.nodeDir
 	}
-	return fmt.Sprintf("\nPut each node's folder at %s on its machine, and start it there:\n  strandline server --config %s\n"+
-		"For a backup, first add remote.store.url and log.remote.storage.compacted.enable=true to that file.\nThen, as the administrator:\n  strandline cluster status --command-config %s\n"+
-		"The banner names each node's console. Let your browser trust %s, and log in as %s with the password in %s.\n",
-		server, output.ShellQuote(filepath.Join(server, serverFile)), output.ShellQuote(filepath.Join(o.dir, adminName, clientFile)),
-		filepath.Join(o.dir, "ca", trustFile), adminName, filepath.Join(o.dir, clusterFile))
+	return fmt.Sprintf(
+		"\nPut each node's folder at %s on its machine, and start it there:\n  strandline server --config %s\n"+
+			"For a backup, first add remote.store.url and log.remote.storage.compacted.enable=true to that file.\nThen, as the administrator:\n  strandline cluster status --command-config %s\n"+
+			"The banner names each node's console. Let your browser trust %s, and log in as %s with the password in %s.\n",
+		server,
+		output.ShellQuote(filepath.Join(server, serverFile)),
+		output.ShellQuote(filepath.Join(o.dir, adminName, clientFile)),
+		filepath.Join(o.dir, "ca", trustFile),
+		adminName,
+		filepath.Join(o.dir, clusterFile),
+	)
 }

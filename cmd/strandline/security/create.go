@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 )
 
-// createMissingFiles writes the files that do not exist in dir yet, with owner-only permissions, and returns their paths.
+// createMissingFiles writes the files that do not exist in dir yet, with owner-only permissions, and returns their
+// paths.
 func createMissingFiles(dir string, files []file) (written []string, err error) {
 	for _, f := range files {
 		path := filepath.Join(dir, f.name)
@@ -25,8 +26,8 @@ func createMissingFiles(dir string, files []file) (written []string, err error) 
 	return written, nil
 }
 
-// createAtomically writes a temporary file and hard-links it to path. Unlike a rename, the link fails if another run has already
-// created path.
+// createAtomically writes a temporary file and hard-links it to path. Unlike a rename, the link fails if another run
+// has already created path.
 func createAtomically(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err

@@ -61,7 +61,9 @@ func planFiles(o options, now time.Time) ([]file, error) {
 	if err := s.loadCluster(); err != nil {
 		return nil, err
 	}
-	files := []file{{authorityFile, s.ca.KeyStore()}, {clusterFile, s.clusterProperties()}, {"ca/" + trustFile, s.ca.Certificate}}
+	files := []file{
+		{authorityFile, s.ca.KeyStore()}, {clusterFile, s.clusterProperties()}, {"ca/" + trustFile, s.ca.Certificate},
+	}
 	for _, n := range s.nodes {
 		more, err := s.nodeFiles(n)
 		if err != nil {
@@ -74,13 +76,15 @@ func planFiles(o options, now time.Time) ([]file, error) {
 		if err != nil {
 			return nil, err
 		}
-		files = append(append(files, more...), file{name + "/" + clientFile, s.javaProperties(name)}, file{name + "/librdkafka.properties", s.librdkafkaProperties(name)})
+		files = append(append(files, more...), file{name + "/" + clientFile, s.javaProperties(name)}, file{
+			name + "/librdkafka.properties", s.librdkafkaProperties(name),
+		})
 	}
 	return files, nil
 }
 
-// loadAuthority loads the CA, or creates a CA if there is none. It fails if the CA is missing but the directory already has
-// certificates, because a new CA would not match them.
+// loadAuthority loads the CA, or creates a CA if there is none. It fails if the CA is missing but the directory already
+// has certificates, because a new CA would not match them.
 func (s *clusterSetup) loadAuthority() (err error) {
 	name := filepath.Join(s.dir, authorityFile)
 	store, err := textfile.Read(name)
@@ -142,12 +146,15 @@ func (s *clusterSetup) nodeFiles(n node) ([]file, error) {
 	files, err := s.keyAndTrustStores(n.folder(), nodeKeyFile, nodeName, hosts)
 	return append(files,
 		file{n.folder() + "/" + usersFile, []byte(adminName + "=" + s.password + "\n")},
-		file{n.folder() + "/" + serverFile, s.serverProperties(n, voter >= 0, cmp.Or(s.nodeDir, filepath.Join(s.dir, n.folder())))},
+		file{
+			n.folder() + "/" + serverFile,
+			s.serverProperties(n, voter >= 0, cmp.Or(s.nodeDir, filepath.Join(s.dir, n.folder()))),
+		},
 	), err
 }
 
-// keyAndTrustStores returns the trust store and key store files for a node or client directory. It fails if an existing key store
-// is invalid, has expired, or does not cover hosts.
+// keyAndTrustStores returns the trust store and key store files for a node or client directory. It fails if an existing
+// key store is invalid, has expired, or does not cover hosts.
 func (s *clusterSetup) keyAndTrustStores(folder, keyFile, name string, hosts []string) ([]file, error) {
 	path := filepath.Join(s.dir, folder, keyFile)
 	if store, err := textfile.Read(path); err == nil {
@@ -164,12 +171,17 @@ func (s *clusterSetup) keyAndTrustStores(folder, keyFile, name string, hosts []s
 			return nil, fmt.Errorf("%s: %w; remove the file to get a new one", path, err)
 		}
 	}
-	pair, err := s.ca.Issue(authority.CertificateRequest{Name: name, Hosts: hosts, Now: s.now, Lifetime: time.Duration(s.days) * 24 * time.Hour})
+	pair, err := s.ca.Issue(authority.CertificateRequest{
+		Name:     name,
+		Hosts:    hosts,
+		Now:      s.now,
+		Lifetime: time.Duration(s.days) * 24 * time.Hour,
+	})
 	return []file{{folder + "/" + trustFile, s.ca.Certificate}, {folder + "/" + keyFile, pair.KeyStore()}}, err
 }
 
-// voterList returns the voters' addresses for the given listener, separated by commas. If idSeparator is not empty, each address
-// is prefixed with the node id and idSeparator, as in 1@host:9093.
+// voterList returns the voters' addresses for the given listener, separated by commas. If idSeparator is not empty,
+// each address is prefixed with the node id and idSeparator, as in 1@host:9093.
 func (s *clusterSetup) voterList(listener int, idSeparator string) string {
 	var list []string
 	for _, n := range s.voters {

@@ -10,7 +10,8 @@ import (
 )
 
 func (s *clusterSetup) clusterProperties() []byte {
-	return fmt.Appendf(nil, "# Later runs of `strandline security init` read this file.\nvoters=%s\nadmin.password=%s\n", s.voterList(loginPort, "="), s.password)
+	return fmt.Appendf(nil, "# Later runs of `strandline security init` read this file.\nvoters=%s\nadmin.password=%s\n",
+		s.voterList(loginPort, "="), s.password)
 }
 
 const serverTemplate = `# Put your own settings, such as log.dirs, here or in a second --config file.
@@ -64,20 +65,27 @@ func (s *clusterSetup) serverProperties(n node, voter bool, dir string) []byte {
 	}
 	// Derive the admin port from the node's first port, so that nodes on the same machine do not collide.
 	adminPort := n.port + defaultAdminPort - defaultPort
-	return fmt.Appendf(nil, serverTemplate, n.id, roles, s.voterList(controllerPort, "@"), listeners, n.address(loginPort), n.address(certificatePort),
+	return fmt.Appendf(nil, serverTemplate, n.id, roles, s.voterList(controllerPort, "@"), listeners,
+		n.address(loginPort), n.address(certificatePort),
 		escapedPath(dir, nodeKeyFile), escapedPath(dir, trustFile), escapedPath(dir, usersFile), adminPort)
 }
 
-// javaProperties returns a client config for the strandline commands, Kafka's tools and the Java client. The administrator logs
-// in with a password, and needs its certificate for admin listeners.
+// javaProperties returns a client config for the strandline commands, Kafka's tools and the Java client. The
+// administrator logs in with a password, and needs its certificate for admin listeners.
 func (s *clusterSetup) javaProperties(name string) []byte {
 	login := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SSL\n", s.voterList(certificatePort, ""))
 	if name == adminName {
-		login = fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=%s required username=%q password=%q;\n",
-			s.voterList(loginPort, ""), scramModule, adminName, s.password)
+		login = fmt.Sprintf(
+			"bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=%s required username=%q password=%q;\n",
+			s.voterList(loginPort, ""),
+			scramModule,
+			adminName,
+			s.password,
+		)
 	}
 	dir := filepath.Join(s.dir, name)
-	return fmt.Appendf(nil, "%sssl.truststore.type=PEM\nssl.truststore.location=%s\nssl.keystore.type=PEM\nssl.keystore.location=%s\n",
+	return fmt.Appendf(nil,
+		"%sssl.truststore.type=PEM\nssl.truststore.location=%s\nssl.keystore.type=PEM\nssl.keystore.location=%s\n",
 		login, escapedPath(dir, trustFile), escapedPath(dir, clientKeyFile))
 }
 
@@ -85,14 +93,19 @@ func (s *clusterSetup) javaProperties(name string) []byte {
 func (s *clusterSetup) librdkafkaProperties(name string) []byte {
 	login := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SSL\n", s.voterList(certificatePort, ""))
 	if name == adminName {
-		login = fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nsasl.mechanisms=SCRAM-SHA-512\nsasl.username=%s\nsasl.password=%s\n",
-			s.voterList(loginPort, ""), adminName, s.password)
+		login = fmt.Sprintf(
+			"bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nsasl.mechanisms=SCRAM-SHA-512\nsasl.username=%s\nsasl.password=%s\n",
+			s.voterList(loginPort, ""),
+			adminName,
+			s.password,
+		)
 	}
 	return fmt.Appendf(nil, "%sssl.ca.location=%s\nssl.certificate.location=%[3]s\nssl.key.location=%[3]s\n",
 		login, filepath.Join(s.dir, name, trustFile), filepath.Join(s.dir, name, clientKeyFile))
 }
 
-// escapedPath joins dir and name, escaping non-ASCII characters as \uXXXX because Java reads properties files as Latin-1.
+// escapedPath joins dir and name, escaping non-ASCII characters as \uXXXX because Java reads properties files as
+// Latin-1.
 func escapedPath(dir, name string) string {
 	var text strings.Builder
 	for _, unit := range utf16.Encode([]rune(filepath.Join(dir, name))) {

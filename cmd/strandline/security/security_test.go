@@ -60,7 +60,13 @@ func TestLaterRunsOnlyAdd(t *testing.T) {
 		_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: host, KeyUsages: []x509.ExtKeyUsage{usage}})
 		return err
 	}
-	for host, name := range map[string]string{"a.example": "node-1", "10.0.0.1": "node-1", "fd00::2": "node-2", "c.example": "node-7", "127.0.0.1": "node-7"} {
+	for host, name := range map[string]string{
+		"a.example": "node-1",
+		"10.0.0.1":  "node-1",
+		"fd00::2":   "node-2",
+		"c.example": "node-7",
+		"127.0.0.1": "node-7",
+	} {
 		require.NoError(t, verify(name+"/node.pem", host, x509.ExtKeyUsageServerAuth))
 		require.NoError(t, verify(name+"/node.pem", "", x509.ExtKeyUsageClientAuth))
 	}

@@ -20,9 +20,12 @@ func (a *attachFlags) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&a.url, "attach", "", "with --dev, serve the topics in another cluster's object store at `URL`")
 	f.StringArrayVar(&a.request.Names, "topic", nil, "attach only this `TOPIC`; may be given several times")
-	f.StringVar(&a.asOf, "as-of", "", "freeze the attached topics at this `TIME`: RFC 3339, or @ and milliseconds since 1970")
-	f.BoolVar(&a.request.Writable, "writable", false, "attach as a branch, whose topics take writes that stay on this broker's disk")
-	f.BoolVar(&a.request.AcceptLoss, "accept-loss", false, "leave the attached partitions empty that the store cannot serve")
+	f.StringVar(&a.asOf, "as-of", "",
+		"freeze the attached topics at this `TIME`: RFC 3339, or @ and milliseconds since 1970")
+	f.BoolVar(&a.request.Writable, "writable", false,
+		"attach as a branch, whose topics take writes that stay on this broker's disk")
+	f.BoolVar(&a.request.AcceptLoss, "accept-loss", false,
+		"leave the attached partitions empty that the store cannot serve")
 }
 
 // parse returns the attachment that the flags ask for, or nil.
@@ -37,7 +40,8 @@ func (a *attachFlags) parse(cmd *cobra.Command, dev bool) (_ *recovery.Request, 
 		return nil, nil
 	}
 	if !dev {
-		return nil, usage.Errorf("--attach goes with --dev; otherwise set remote.attach.url, and run `strandline tier attach`")
+		return nil, usage.Errorf(
+			"--attach goes with --dev; otherwise set remote.attach.url, and run `strandline tier attach`")
 	}
 	if strings.TrimSpace(a.url) == "" {
 		return nil, usage.Errorf("--attach is empty; want the source's remote.store.url, such as s3://events/prod")

@@ -42,7 +42,8 @@ func devLayer(dataDir string) (*configfile.Dev, error) {
 		dev.Dir = filepath.Join(os.TempDir(), "strandline-dev-"+strings.ToLower(rand.Text()[:12]))
 	}
 	if strings.Contains(dev.Dir, ",") {
-		return nil, usage.Errorf("the folder %s has a comma, which log.dirs cannot hold; name another with --data-dir", output.ShellQuote(dev.Dir))
+		return nil, usage.Errorf("the folder %s has a comma, which log.dirs cannot hold; name another with --data-dir",
+			output.ShellQuote(dev.Dir))
 	}
 	dev.AbsDir = dev.Dir
 	if !filepath.IsAbs(dev.Dir) {
@@ -56,8 +57,8 @@ func devLayer(dataDir string) (*configfile.Dev, error) {
 	return dev, nil
 }
 
-// temporaryData is the folder that this process has made for --dev. It is global, because a second signal ends the process
-// without returning from the command.
+// temporaryData is the folder that this process has made for --dev. It is global, because a second signal ends the
+// process without returning from the command.
 var temporaryData struct {
 	sync.Mutex
 	dir string
@@ -65,12 +66,16 @@ var temporaryData struct {
 
 // makeTemporaryData makes the folder that RemoveTemporaryData removes. It fails if the name is taken.
 func makeTemporaryData(dir string) error {
-	// Ctrl-C also ends the reader of a pipe. The next log line would then end this process before it has removed the folder.
+	// Ctrl-C also ends the reader of a pipe. The next log line would then end this process before it has removed the
+	// folder.
 	signal.Ignore(syscall.SIGPIPE)
 	temporaryData.Lock()
 	defer temporaryData.Unlock()
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return &serve.ExitError{Code: serve.ExitDirectory, Err: fmt.Errorf("--dev needs a temporary folder (TMPDIR or --data-dir names another place): %w", err)}
+		return &serve.ExitError{
+			Code: serve.ExitDirectory,
+			Err:  fmt.Errorf("--dev needs a temporary folder (TMPDIR or --data-dir names another place): %w", err),
+		}
 	}
 	temporaryData.dir = dir
 	return nil
@@ -79,7 +84,8 @@ func makeTemporaryData(dir string) error {
 // removalAttempts bounds the removals of a folder in which a broker that was not stopped in order still makes files.
 const removalAttempts = 10
 
-// RemoveTemporaryData removes the temporary folder of --dev, if this process has made one. It may be called concurrently.
+// RemoveTemporaryData removes the temporary folder of --dev, if this process has made one. It may be called
+// concurrently.
 func RemoveTemporaryData() {
 	temporaryData.Lock()
 	defer temporaryData.Unlock()

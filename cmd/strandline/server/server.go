@@ -53,7 +53,9 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			src := configfile.Sources{Files: files, Environ: os.Environ(), Sets: sets}
 			if cmd.Flags().Changed("data-dir") && (!dev || dataDir == "") {
-				return usage.Errorf("--data-dir takes a folder and goes with --dev; otherwise set log.dirs, metadata.log.dir and remote.cache.dir")
+				return usage.Errorf(
+					"--data-dir takes a folder and goes with --dev; otherwise set log.dirs, metadata.log.dir and remote.cache.dir",
+				)
 			}
 			attachment, err := attach.parse(cmd, dev)
 			if err != nil {
@@ -80,10 +82,12 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 	f := cmd.Flags()
 	f.StringArrayVar(&files, "config", nil, "properties or YAML file; may be given several times, the last one wins")
 	f.StringArrayVar(&sets, "set", nil, "key=value; may be given several times")
-	f.BoolVar(&checkConfig, "check-config", false, "print every effective key with its value and source, touch nothing, and end")
+	f.BoolVar(&checkConfig, "check-config", false,
+		"print every effective key with its value and source, touch nothing, and end")
 	f.BoolVar(&dev, "dev", false, "use the defaults for development and tests; the data is temporary without --data-dir")
 	f.StringVar(&dataDir, "data-dir", "", "`FOLDER` in which --dev keeps its data")
-	f.StringVar(&awaited, "await-config", "", "wait until `FILE` exists and its last line is \""+configfile.EndLine+"\", then read it as the last --config")
+	f.StringVar(&awaited, "await-config", "",
+		"wait until `FILE` exists and its last line is \""+configfile.EndLine+"\", then read it as the last --config")
 	attach.addTo(cmd)
 	return cmd
 }
@@ -97,10 +101,22 @@ func AsExitError(err error) error {
 	case !errors.As(err, &e):
 		return &client.ExplainedError{Err: withFullDiskRemedy(err)}
 	case e.Code == serve.ExitDirectory && (errors.Is(err, syscall.EROFS) || errors.Is(err, os.ErrPermission)):
-		return &usage.ExitError{Code: e.Code, Err: &client.ExplainedError{Err: fmt.Errorf("%w; user %d must be able to write there: check the directory's owner, "+
-			"a container's volumes, or the systemd unit's ReadWritePaths", e.Err, os.Geteuid())}}
+		return &usage.ExitError{
+			Code: e.Code,
+			Err: &client.ExplainedError{
+				Err: fmt.Errorf("%w; user %d must be able to write there: check the directory's owner, "+
+					"a container's volumes, or the systemd unit's ReadWritePaths", e.Err, os.Geteuid()),
+			},
+		}
 	case e.Code == serve.ExitListen:
-		return &usage.ExitError{Code: e.Code, Err: &client.ExplainedError{Err: fmt.Errorf("%w; stop what holds the address, or name another (listeners, admin.listeners; port 0 is any free port)", e.Err)}}
+		return &usage.ExitError{
+			Code: e.Code,
+			Err: &client.ExplainedError{
+				Err: fmt.Errorf(
+					"%w; stop what holds the address, or name another (listeners, admin.listeners; port 0 is any free port)",
+					e.Err),
+			},
+		}
 	}
 	return &usage.ExitError{Code: e.Code, Err: &client.ExplainedError{Err: withFullDiskRemedy(e.Err)}}
 }
@@ -119,9 +135,15 @@ func withFullDiskRemedy(err error) error {
 	return err
 }
 
-// runServer serves until ctx ends or SIGHUP arrives. A closing terminal can send SIGHUP twice, so it never cuts a stop short.
-// It first waits for the file awaited, if that is not "".
-func runServer(ctx context.Context, src configfile.Sources, awaited, version, commit string, console *httpauth.Pages, attach *recovery.Request) error {
+// runServer serves until ctx ends or SIGHUP arrives. A closing terminal can send SIGHUP twice, so it never cuts a stop
+// short. It first waits for the file awaited, if that is not "".
+func runServer(
+	ctx context.Context,
+	src configfile.Sources,
+	awaited, version, commit string,
+	console *httpauth.Pages,
+	attach *recovery.Request,
+) error {
 	if !signal.Ignored(syscall.SIGHUP) { // a handler would undo nohup
 		hungUp, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()

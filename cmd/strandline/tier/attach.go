@@ -38,7 +38,8 @@ func newTierAttach(c *client.Flags) *cobra.Command {
 			"  strandline tier attach --writable --execute",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if len(args) > 0 {
-				return usage.Errorf("name a topic with a flag, as in `strandline tier attach --topic %s`", output.ShellQuote(args[0]))
+				return usage.Errorf("name a topic with a flag, as in `strandline tier attach --topic %s`",
+					output.ShellQuote(args[0]))
 			}
 			if cmd.Flags().Changed("as-of") {
 				if r.AsOfMs, err = recovery.ParseAsOf(asOf); err != nil {
@@ -51,7 +52,8 @@ func newTierAttach(c *client.Flags) *cobra.Command {
 	f := cmd.Flags()
 	f.StringArrayVar(&r.Names, "topic", nil, "attach only this `TOPIC`; may be given several times")
 	f.StringVar(&asOf, "as-of", "", "freeze the topics at this `TIME`: RFC 3339, or @ and milliseconds since 1970")
-	f.BoolVar(&r.Writable, "writable", false, "make this cluster a branch, whose topics take writes that stay on its disks")
+	f.BoolVar(&r.Writable, "writable", false,
+		"make this cluster a branch, whose topics take writes that stay on its disks")
 	f.BoolVar(&r.Execute, "execute", false, "carry the plan out")
 	f.BoolVar(&r.AcceptLoss, "accept-loss", false, "leave the partitions empty that the plan names as lost")
 	return cmd
@@ -78,7 +80,10 @@ func tierAttach(ctx context.Context, c *client.Flags, r recovery.Request) error 
 		text = fmt.Sprintf("Attached %s. `%s` shows them.", output.Pluralize(topics, "topic"), c.Command("tier status"))
 	default:
 		text = "Records that were not uploaded are not served. Partitions may end at different moments, so a transaction may\n" +
-			"appear in part. Nothing was changed. To carry this plan out, run:\n  " + recoverCommandLine(c, r)
+			"appear in part. Nothing was changed. To carry this plan out, run:\n  " + recoverCommandLine(
+			c,
+			r,
+		)
 	}
 	_, err = fmt.Fprintln(output.Stdout, text)
 	return err
@@ -94,9 +99,11 @@ func printAttachPlan(out io.Writer, p *recovery.Plan) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "store:", p.Store)
 	fmt.Fprintln(w, "mode:", recovery.ModeText(p.Mode, p.AsOfMs))
-	fmt.Fprintf(w, "group offsets: %s; %s\n", timeAndAgeText("last changed", p.OffsetsMs), output.Pluralize(int64(p.Groups), "group"))
+	fmt.Fprintf(w, "group offsets: %s; %s\n",
+		timeAndAgeText("last changed", p.OffsetsMs), output.Pluralize(int64(p.Groups), "group"))
 	if l := p.Listing; l != nil {
-		fmt.Fprintf(w, "following: %d list requests a month for %s, about $%.2f\n", l.RequestsPerMonth, output.Pluralize(int64(l.Partitions), "partition"), l.CostPerMonth)
+		fmt.Fprintf(w, "following: %d list requests a month for %s, about $%.2f\n",
+			l.RequestsPerMonth, output.Pluralize(int64(l.Partitions), "partition"), l.CostPerMonth)
 	}
 	if len(p.Topics) > 0 {
 		fmt.Fprintln(w, "\ntopic\tpartition\tstart\tend\tobjects\tsize\tnewest record\tsource's start")
@@ -107,7 +114,8 @@ func printAttachPlan(out io.Writer, p *recovery.Plan) error {
 				fmt.Fprintf(w, "%s\t%d\tLOST\t-\t-\t-\t-\t%d\n", t.Name, part.Partition, part.View.SourceStart)
 				continue
 			}
-			fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\t%s\t%d\n", t.Name, part.Partition, part.Start, part.End, part.Objects, output.SizeText(part.Bytes),
+			fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\t%s\t%d\n", t.Name, part.Partition, part.Start, part.End, part.Objects,
+				output.SizeText(part.Bytes),
 				timestampText(part.View.NewestMs), part.View.SourceStart)
 		}
 	}
@@ -130,7 +138,8 @@ func printAttachedPartitions(w io.Writer, partitions []report.TierPartition) {
 	}
 	var notes output.Footnotes
 	var ownOffsets int64
-	fmt.Fprintln(w, "topic\tpartition\tmode\tlog start\tremote end\tlog end\tremote size\tremote segments\tnewest record\tlag")
+	fmt.Fprintln(w,
+		"topic\tpartition\tmode\tlog start\tremote end\tlog end\tremote size\tremote segments\tnewest record\tlag")
 	for _, p := range partitions {
 		a := p.Attachment
 		if a == nil {
@@ -147,12 +156,14 @@ func printAttachedPartitions(w io.Writer, partitions []report.TierPartition) {
 			lag = strings.TrimPrefix(lag+", waiting", "-, ")
 			notes.Note(p.Topic, p.Partition, "waiting: "+a.Waiting)
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%s\t%d\t%s\t%s\n", p.Topic, p.Partition, recovery.ModeText(a.Mode, a.AsOfMs), p.LogStartOffset, p.RemoteEndOffset,
+		fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%s\t%d\t%s\t%s\n", p.Topic, p.Partition,
+			recovery.ModeText(a.Mode, a.AsOfMs), p.LogStartOffset, p.RemoteEndOffset,
 			p.LogEndOffset, output.SizeText(p.RemoteBytes), p.RemoteSegments, timestampText(a.NewestMs), lag)
 		notes.Note(p.Topic, p.Partition, p.LastError)
 	}
 	notes.Print(w)
 	if ownOffsets > 0 {
-		fmt.Fprintf(w, "\nonly on this branch's disks: %s after the remote ends; a branch uploads nothing\n", output.Pluralize(ownOffsets, "offset"))
+		fmt.Fprintf(w, "\nonly on this branch's disks: %s after the remote ends; a branch uploads nothing\n",
+			output.Pluralize(ownOffsets, "offset"))
 	}
 }

@@ -13,7 +13,8 @@ import (
 
 func TestAClosedConnectionNamesTheCommandThatContinues(t *testing.T) {
 	r := recovery.Request{Names: []string{"orders"}, Execute: true}
-	require.ErrorContains(t, explainLostConnection(&client.Flags{}, r, &kgo.ErrFirstReadEOF{}), "tier recover --topic orders --execute")
+	require.ErrorContains(t, explainLostConnection(&client.Flags{}, r, &kgo.ErrFirstReadEOF{}),
+		"tier recover --topic orders --execute")
 	require.Equal(t, io.ErrClosedPipe, explainLostConnection(&client.Flags{}, r, io.ErrClosedPipe))
 	require.NoError(t, explainLostConnection(&client.Flags{}, r, nil))
 }

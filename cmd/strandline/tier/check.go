@@ -37,9 +37,11 @@ func newTierCheck(c *client.Flags) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 1:
-				return usage.Errorf("want one URL, as in `strandline tier check s3://BUCKET/PREFIX`; got %d arguments", len(args))
+				return usage.Errorf("want one URL, as in `strandline tier check s3://BUCKET/PREFIX`; got %d arguments",
+					len(args))
 			case slices.ContainsFunc(brokerConnectionFlags, cmd.Flags().Changed):
-				return usage.Errorf("tier check does not talk to a broker; name the store with its URL or with the server's --config file")
+				return usage.Errorf(
+					"tier check does not talk to a broker; name the store with its URL or with the server's --config file")
 			case objectMiB < 1 || objectMiB > checkObjectMiBMax:
 				return usage.Errorf("--object-mib %d: want 1 to %d", objectMiB, checkObjectMiBMax)
 			case len(args) == 1:
@@ -51,13 +53,17 @@ func newTierCheck(c *client.Flags) *cobra.Command {
 	f := cmd.Flags()
 	f.StringArrayVar(&src.Files, "config", nil, "the server's properties or YAML file; may be given several times")
 	f.StringArrayVar(&src.Sets, "set", nil, "key=value; may be given several times")
-	f.Int64Var(&objectMiB, "object-mib", 64, "size of the object that measures throughput; above the part size, it is uploaded in parts")
+	f.Int64Var(&objectMiB, "object-mib", 64,
+		"size of the object that measures throughput; above the part size, it is uploaded in parts")
 	return cmd
 }
 
 func tierCheck(ctx context.Context, c *client.Flags, src configfile.Sources, objectBytes int64) error {
 	if b, _, _, err := configfile.Parse(src); err == nil && b.Store.Attached {
-		return fmt.Errorf("the check writes objects, and the store under %s is never changed; `strandline tier attach` shows whether it can be read", config.AttachURLKey)
+		return fmt.Errorf(
+			"the check writes objects, and the store under %s is never changed; `strandline tier attach` shows whether it can be read",
+			config.AttachURLKey,
+		)
 	}
 	store, err := openConfiguredStore(ctx, src, false)
 	if err != nil {
@@ -70,7 +76,12 @@ func tierCheck(ctx context.Context, c *client.Flags, src configfile.Sources, obj
 	}
 	var results []storecheck.Result
 	var failed int64
-	cfg := storecheck.Config{Store: store, ScratchName: "store-check-" + rand.Text(), LargeObjectBytes: objectBytes, Timeout: c.Timeout}
+	cfg := storecheck.Config{
+		Store:            store,
+		ScratchName:      "store-check-" + rand.Text(),
+		LargeObjectBytes: objectBytes,
+		Timeout:          c.Timeout,
+	}
 	storecheck.Run(ctx, cfg, func(r storecheck.Result) {
 		results = append(results, r)
 		if r.Outcome == storecheck.Failed {
@@ -86,7 +97,11 @@ func tierCheck(ctx context.Context, c *client.Flags, src configfile.Sources, obj
 			fmt.Fprintln(output.Stdout, "\nwarning:", warning)
 		}
 	} else {
-		err = json.NewEncoder(output.Stdout).Encode(map[string]any{"store": store.Location().String(), "checks": results, "warnings": warnings})
+		err = json.NewEncoder(output.Stdout).Encode(map[string]any{
+			"store":    store.Location().String(),
+			"checks":   results,
+			"warnings": warnings,
+		})
 	}
 	if failed > 0 {
 		return fmt.Errorf("%s failed", output.Pluralize(failed, "check"))

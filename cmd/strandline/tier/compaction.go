@@ -21,7 +21,8 @@ func printTierCompaction(w io.Writer, partitions []report.TierPartition) {
 		if c == nil {
 			continue
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", p.Topic, p.Partition, output.SizeText(c.LiveBytes), output.SizeText(c.DeadBytes), output.SizeText(c.UnindexedBytes), output.NextCompactionStepText(c))
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", p.Topic, p.Partition, output.SizeText(c.LiveBytes),
+			output.SizeText(c.DeadBytes), output.SizeText(c.UnindexedBytes), output.NextCompactionStepText(c))
 		for _, trouble := range output.CompactionWarnings(c) {
 			notes.Note(p.Topic, p.Partition, trouble)
 		}

@@ -17,8 +17,22 @@ func TestTierCompactionTable(t *testing.T) {
 	failure := &report.CompactionFailure{During: "indexing", Object: "a/b.seg", Error: "a/b.seg: not\nfound", Count: 2}
 	printTierCompaction(&out, []report.TierPartition{
 		{Topic: "plain"},
-		{Topic: "table", TierCompaction: &report.TierCompaction{LiveBytes: 2048, DeadBytes: 1024, Detail: "waits", WaitSeconds: new(89.5)}},
-		{Topic: "table", Partition: 1, TierCompaction: &report.TierCompaction{UnindexedBytes: 10, Detail: "retries", Failure: failure, OverdueSeconds: 0.2}},
+		{
+			Topic: "table", TierCompaction: &report.TierCompaction{
+				LiveBytes:   2048,
+				DeadBytes:   1024,
+				Detail:      "waits",
+				WaitSeconds: new(89.5),
+			},
+		},
+		{
+			Topic: "table", Partition: 1, TierCompaction: &report.TierCompaction{
+				UnindexedBytes: 10,
+				Detail:         "retries",
+				Failure:        failure,
+				OverdueSeconds: 0.2,
+			},
+		},
 	})
 	require.Equal(t, `
 topic	partition	live	dead	not indexed	compaction

@@ -38,7 +38,8 @@ func tierStatusHelp() string {
 	return help.String()
 }
 
-// applyPrices recomputes the cost estimates in a JSON status response with the given prices, and preserves all other fields.
+// applyPrices recomputes the cost estimates in a JSON status response with the given prices, and preserves all other
+// fields.
 func applyPrices(response json.RawMessage, status *report.Tier, prices config.Prices) (json.RawMessage, error) {
 	var raw map[string]json.RawMessage
 	if err := json.Unmarshal(response, &raw); err != nil {

@@ -42,7 +42,9 @@ func newTierFlush(c *client.Flags) *cobra.Command {
 			if err := c.Print(flushed, flushSummaryText(flushed)); err != nil {
 				return err
 			}
-			if slices.ContainsFunc(flushed.NotCovered, func(g backup.FlushGap) bool { return g.Partition >= 0 || len(args) > 0 }) {
+			if slices.ContainsFunc(flushed.NotCovered, func(g backup.FlushGap) bool {
+				return g.Partition >= 0 || len(args) > 0
+			}) {
 				return errors.New("the flush is incomplete; mend what is not covered, and run it again")
 			}
 			return nil
@@ -63,7 +65,9 @@ func pollFlushUntilDone(ctx context.Context, c *client.Flags, topic []string) (l
 		if now.Left != last.Left || now.Bytes != last.Bytes {
 			moved = time.Now()
 		} else if time.Since(moved) > c.Timeout {
-			return now, fmt.Errorf("the flush made no progress for %s and is incomplete: %s; see `strandline tier status`, or raise --timeout", c.Timeout, now.Waiting)
+			return now, fmt.Errorf(
+				"the flush made no progress for %s and is incomplete: %s; see `strandline tier status`, or raise --timeout",
+				c.Timeout, now.Waiting)
 		}
 		last = now
 		bar.Items.Store(now.Partitions)
@@ -76,7 +80,8 @@ func pollFlushUntilDone(ctx context.Context, c *client.Flags, topic []string) (l
 }
 
 func flushSummaryText(f backup.FlushProgress) string {
-	text := fmt.Sprintf("Flushed %s, the cluster's metadata and the group offsets.", output.Pluralize(f.Partitions, "partition"))
+	text := fmt.Sprintf("Flushed %s, the cluster's metadata and the group offsets.",
+		output.Pluralize(f.Partitions, "partition"))
 	for _, g := range f.NotCovered {
 		name := g.Topic
 		if g.Partition >= 0 {
@@ -87,12 +92,14 @@ func flushSummaryText(f backup.FlushProgress) string {
 	return text
 }
 
-// printBackupStatus prints which data is not yet backed up to the object store. b is nil if the broker is too old to report that.
+// printBackupStatus prints which data is not yet backed up to the object store. b is nil if the broker is too old to
+// report that.
 func printBackupStatus(w io.Writer, b *report.Backup, damage []report.DamagedObjects) {
 	if b == nil || (b.Waived && b.MetadataError == "") {
 		return
 	}
-	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", ops.DataAtRiskText(b, damage, output.Pluralize))
+	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n",
+		ops.DataAtRiskText(b, damage, output.Pluralize))
 	if b.MetadataError != "" {
 		fmt.Fprintln(w, "metadata or group offsets do not reach the store:", b.MetadataError)
 	}

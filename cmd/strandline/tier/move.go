@@ -40,10 +40,12 @@ func newTierMove(c *client.Flags) *cobra.Command {
 			"  strandline tier move s3://new/prod --config server.properties --to-set remote.store.region=eu-west-1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 1 || len(args) > 2 {
-				return usage.Errorf("want the new store's URL, as in `strandline tier move s3://BUCKET/PREFIX`; got %s", output.Pluralize(int64(len(args)), "argument"))
+				return usage.Errorf("want the new store's URL, as in `strandline tier move s3://BUCKET/PREFIX`; got %s",
+					output.Pluralize(int64(len(args)), "argument"))
 			}
 			if slices.ContainsFunc(brokerConnectionFlags, cmd.Flags().Changed) {
-				return usage.Errorf("tier move does not talk to a broker; name the source with FROM-URL or with the server's --config file")
+				return usage.Errorf(
+					"tier move does not talk to a broker; name the source with FROM-URL or with the server's --config file")
 			}
 			from := configfile.Sources{Files: files, Environ: os.Environ(), Sets: sets}
 			to, toURL := from, args[len(args)-1]
@@ -73,7 +75,10 @@ func resetsForOtherCloud(source configfile.Sources, targetURL string) (sets []st
 	if !from.IsBucket() || from.Scheme == to.Scheme {
 		return nil
 	}
-	for _, set := range []string{"endpoint=", "region=", "path.style=false", "access.key.id=", "secret.access.key=", "checksum=auto", "storage.class=", "kms.key.id="} {
+	for _, set := range []string{
+		"endpoint=", "region=", "path.style=false", "access.key.id=", "secret.access.key=", "checksum=auto",
+		"storage.class=", "kms.key.id=",
+	} {
 		sets = append(sets, "remote.store."+set)
 	}
 	return sets
@@ -128,7 +133,11 @@ func tierMove(ctx context.Context, c *client.Flags, fromConfig, toConfig configf
 		return fmt.Errorf("the copy is incomplete; run the command again to continue: %w", err)
 	}
 	for _, key := range report.Missing {
-		fmt.Fprintf(output.Stderr, "warning: a manifest lists %s as live, but neither store has it; restore it from a backup and run this command again\n", key)
+		fmt.Fprintf(
+			output.Stderr,
+			"warning: a manifest lists %s as live, but neither store has it; restore it from a backup and run this command again\n",
+			key,
+		)
 	}
 	if c.Output == "json" {
 		return json.NewEncoder(output.Stdout).Encode(struct {
@@ -137,13 +146,20 @@ func tierMove(ctx context.Context, c *client.Flags, fromConfig, toConfig configf
 		}{report, plan.InUse})
 	}
 	fmt.Fprintf(output.Stdout, "Copied and verified %s (%s) from %s to %s; %d already there.\n",
-		output.Pluralize(report.Copied, "object"), output.SizeText(report.CopiedBytes), from.Location(), to.Location(), report.Present)
+		output.Pluralize(report.Copied, "object"), output.SizeText(report.CopiedBytes), from.Location(), to.Location(),
+		report.Present)
 	if plan.InUse {
-		fmt.Fprintf(output.Stdout, "The broker is running or did not stop cleanly, so the copy may lack its latest uploads. Keep the source.\n"+
-			"To rehearse a recovery: start an empty broker with remote.store.url=%s, and run `strandline tier recover` there.\n"+
-			"To move the tier: if the broker runs, stop it and run this command again. Only then start it with that URL and the target's other remote.store settings.\n", toURL)
+		fmt.Fprintf(output.Stdout,
+			"The broker is running or did not stop cleanly, so the copy may lack its latest uploads. Keep the source.\n"+
+				"To rehearse a recovery: start an empty broker with remote.store.url=%s, and run `strandline tier recover` there.\n"+
+				"To move the tier: if the broker runs, stop it and run this command again. Only then start it with that URL and the target's other remote.store settings.\n",
+			toURL)
 		return nil
 	}
-	fmt.Fprintf(output.Stdout, "Next, start the broker with remote.store.url=%s and the target's other remote.store settings.\nThe source is unchanged. Delete it only after the broker is ready on the new store.\n", toURL)
+	fmt.Fprintf(
+		output.Stdout,
+		"Next, start the broker with remote.store.url=%s and the target's other remote.store settings.\nThe source is unchanged. Delete it only after the broker is ready on the new store.\n",
+		toURL,
+	)
 	return nil
 }

@@ -39,7 +39,8 @@ func newTierRecover(c *client.Flags) *cobra.Command {
 		Example: "  strandline tier recover\n  strandline tier recover --execute\n  strandline tier recover --topic orders --execute",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage.Errorf("name a topic with a flag, as in `strandline tier recover --topic %s`", output.ShellQuote(args[0]))
+				return usage.Errorf("name a topic with a flag, as in `strandline tier recover --topic %s`",
+					output.ShellQuote(args[0]))
 			}
 			return tierRecover(cmd.Context(), c, r)
 		},
@@ -47,8 +48,10 @@ func newTierRecover(c *client.Flags) *cobra.Command {
 	f := cmd.Flags()
 	f.StringArrayVar(&r.Names, "topic", nil, "recover only this `TOPIC`; may be given several times")
 	f.BoolVar(&r.Execute, "execute", false, "carry the plan out")
-	f.BoolVar(&r.AcceptLoss, "accept-loss", false, "go on without what the plan names as lost; consumers skip lost offsets")
-	f.BoolVar(&r.AbandonUnrecovered, "leave-rest", false, "give up what the lost cluster had beside the topics of --topic, in this run or earlier ones")
+	f.BoolVar(&r.AcceptLoss, "accept-loss", false,
+		"go on without what the plan names as lost; consumers skip lost offsets")
+	f.BoolVar(&r.AbandonUnrecovered, "leave-rest", false,
+		"give up what the lost cluster had beside the topics of --topic, in this run or earlier ones")
 	return cmd
 }
 
@@ -66,7 +69,8 @@ func newTierResume(c *client.Flags) *cobra.Command {
 			if len(resumed.Topics) == 0 {
 				return c.Print(resumed, "No topic is paused.")
 			}
-			return c.Print(resumed, fmt.Sprintf("Retention, compaction and deletion go on for %s.", output.Pluralize(int64(len(resumed.Topics)), "topic")))
+			return c.Print(resumed, fmt.Sprintf("Retention, compaction and deletion go on for %s.",
+				output.Pluralize(int64(len(resumed.Topics)), "topic")))
 		},
 	}
 }
@@ -86,7 +90,9 @@ func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error
 }
 
 // runAndPrintPlan runs a recovery or an attachment, and prints its plan even if the run fails.
-func runAndPrintPlan(ctx context.Context, c *client.Flags, r recovery.Request, printPlan func(io.Writer, *recovery.Plan) error) (recovery.Progress, error) {
+func runAndPrintPlan(
+	ctx context.Context, c *client.Flags, r recovery.Request, printPlan func(io.Writer, *recovery.Plan) error,
+) (recovery.Progress, error) {
 	run, err := pollRecoveryUntilDone(ctx, c, r)
 	if err != nil {
 		return run, err
@@ -132,7 +138,8 @@ func pollRecoveryUntilDone(ctx context.Context, c *client.Flags, r recovery.Requ
 		if now.Moves != last.Moves {
 			moved = time.Now()
 		} else if time.Since(moved) > c.Timeout {
-			return now, fmt.Errorf("no progress for %s while %s; the broker goes on, and the same command follows it again", c.Timeout, now.Step)
+			return now, fmt.Errorf("no progress for %s while %s; the broker goes on, and the same command follows it again",
+				c.Timeout, now.Step)
 		}
 		last = now
 		if !said[now.Step] && progress.TerminalColumns(os.Stderr) > 0 {
@@ -148,13 +155,14 @@ func pollRecoveryUntilDone(ctx context.Context, c *client.Flags, r recovery.Requ
 	}
 }
 
-// explainLostConnection rewords the error for a connection that the broker closed during `tier recover --execute`. Each poll
-// opens a new connection, so kgo would misreport the failure as a missing SASL login.
+// explainLostConnection rewords the error for a connection that the broker closed during `tier recover --execute`. Each
+// poll opens a new connection, so kgo would misreport the failure as a missing SASL login.
 func explainLostConnection(c *client.Flags, r recovery.Request, err error) error {
 	if !r.Execute || !errors.As(err, new(*kgo.ErrFirstReadEOF)) {
 		return err
 	}
-	return fmt.Errorf("the broker closed the connection, and may have stopped; once it answers, continue with `%s`", recoverCommandLine(c, r))
+	return fmt.Errorf("the broker closed the connection, and may have stopped; once it answers, continue with `%s`",
+		recoverCommandLine(c, r))
 }
 
 // recoverCommandLine returns the command line that executes r.
@@ -195,17 +203,20 @@ func printRecoveryPlan(out io.Writer, p *recovery.Plan) error {
 	if p.TakesOverFrom != "" || p.Whole || p.Groups+p.Credentials+p.ACLs+p.Quotas > 0 {
 		settings := "its users, ACLs and quotas are not part of this run"
 		if p.Whole || p.Credentials+p.ACLs+p.Quotas > 0 {
-			settings = fmt.Sprintf("%s, %s, %s", output.Pluralize(int64(p.Credentials), "credential"), output.Pluralize(int64(p.ACLs), "ACL"), output.Pluralize(int64(p.Quotas), "quota"))
+			settings = fmt.Sprintf("%s, %s, %s", output.Pluralize(int64(p.Credentials), "credential"),
+				output.Pluralize(int64(p.ACLs), "ACL"), output.Pluralize(int64(p.Quotas), "quota"))
 		}
 		fmt.Fprintf(w, "snapshot: %s; %s\n", timeAndAgeText("written", p.SnapshotMs), settings)
-		fmt.Fprintf(w, "group offsets: %s; %s\n", timeAndAgeText("last changed", p.OffsetsMs), output.Pluralize(int64(p.Groups), "group"))
+		fmt.Fprintf(w, "group offsets: %s; %s\n",
+			timeAndAgeText("last changed", p.OffsetsMs), output.Pluralize(int64(p.Groups), "group"))
 	}
 	if len(p.Topics) > 0 {
 		fmt.Fprintln(w, "\ntopic\tpartition\taction\tlog start\tremote end\tobjects\tsize")
 	}
 	for _, t := range p.Topics {
 		for _, part := range t.Partitions {
-			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%s\n", t.Name, part.Partition, t.Action, part.Start, part.End, part.Objects, output.SizeText(part.Bytes))
+			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%s\n", t.Name, part.Partition, t.Action, part.Start, part.End,
+				part.Objects, output.SizeText(part.Bytes))
 		}
 	}
 	printLossesAndWarnings(w, p)
@@ -236,8 +247,11 @@ func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string
 	case r.Execute && topics == 0 && p.TakesOverFrom == "":
 		return "The recovery is complete."
 	case r.Execute:
-		return fmt.Sprintf("Recovered %s. Nothing in them is deleted or compacted yet. Check their records and their retention, then run:\n  %s",
-			output.Pluralize(int64(topics), "topic"), c.Command("tier resume"))
+		return fmt.Sprintf(
+			"Recovered %s. Nothing in them is deleted or compacted yet. Check their records and their retention, then run:\n  %s",
+			output.Pluralize(int64(topics), "topic"),
+			c.Command("tier resume"),
+		)
 	}
 	r.AcceptLoss = len(p.Lost) > 0
 	return "Records that were never uploaded do not return. Partitions may end at different moments, so a transaction\n" +

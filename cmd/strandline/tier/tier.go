@@ -59,13 +59,15 @@ func newTierStatus(c *client.Flags) *cobra.Command {
 			return tierStatus(cmd.Context(), c, args, prices)
 		},
 	}
-	cmd.Flags().StringVar(&file, "prices", "", "properties, YAML or JSON `file` with remote.price keys that replace the brokers' in the estimate")
+	cmd.Flags().StringVar(&file, "prices", "",
+		"properties, YAML or JSON `file` with remote.price keys that replace the brokers' in the estimate")
 	return cmd
 }
 
 func atMostOneTopic(cmd *cobra.Command, args []string) error {
 	if len(args) > 1 {
-		return usage.Errorf("want one topic name or none, as in `%s`; got %s", cmd.UseLine(), output.Pluralize(int64(len(args)), "argument"))
+		return usage.Errorf("want one topic name or none, as in `%s`; got %s",
+			cmd.UseLine(), output.Pluralize(int64(len(args)), "argument"))
 	}
 	return nil
 }
@@ -103,7 +105,8 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	for _, warning := range status.Store.Warnings {
 		state += "\nwarning: " + warning
 	}
-	fmt.Fprintf(output.Stdout, "store %s: %s\ncache: %s of %s\n", status.Store.URL, state, output.SizeText(status.Cache.Bytes), output.SizeText(status.Cache.LimitBytes))
+	fmt.Fprintf(output.Stdout, "store %s: %s\ncache: %s of %s\n",
+		status.Store.URL, state, output.SizeText(status.Cache.Bytes), output.SizeText(status.Cache.LimitBytes))
 	if status.ReadBackBytes > 0 {
 		size := output.SizeText(status.ReadBackBytes)
 		fmt.Fprintf(output.Stdout, "read back: %s from the store to consumers, since each broker's start\n", size)
@@ -119,11 +122,13 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	}
 	printBackupStatus(w, status.Backup, status.Damage)
 	wantsBackup := status.Backup == nil || !status.Backup.Waived
-	if window := status.Store.RecoveryWindowMs; window != nil && *window == 0 && wantsBackup && len(status.Partitions) > 0 {
+	if window := status.Store.RecoveryWindowMs; window != nil && *window == 0 && wantsBackup &&
+		len(status.Partitions) > 0 {
 		fmt.Fprintln(w, "\nremote.recovery.window.ms is 0, so records that are deleted by mistake cannot be brought back")
 	}
 	if len(status.Deleting) > 0 {
-		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n", output.Pluralize(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
+		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n",
+			output.Pluralize(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
 	}
 	for _, e := range status.DeletionErrors {
 		fmt.Fprintln(w, "cannot be deleted yet:", e)
@@ -139,19 +144,26 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 
 func printTierPartitions(w io.Writer, partitions []report.TierPartition) {
 	if len(partitions) == 0 {
-		fmt.Fprintln(w, "no tiered partitions; `strandline topic alter TOPIC --config remote.storage.enable=true` turns tiering on")
+		fmt.Fprintln(w,
+			"no tiered partitions; `strandline topic alter TOPIC --config remote.storage.enable=true` turns tiering on")
 		return
 	}
 	var notes output.Footnotes
 	sealed := false
-	fmt.Fprintln(w, "topic\tpartition\tlog start\tlocal start\tremote end\tlog end\tlocal size\tremote size\tremote segments\tpending\tnext upload")
+	fmt.Fprintln(
+		w,
+		"topic\tpartition\tlog start\tlocal start\tremote end\tlog end\tlocal size\tremote size\tremote segments\tpending\tnext upload",
+	)
 	for _, p := range partitions {
 		pending := "0"
 		if p.PendingSegments > 0 {
-			pending = fmt.Sprintf("%d (%s, %s old)", p.PendingSegments, output.SizeText(p.PendingBytes), units.Millis(1000*int64(p.OldestPendingSeconds)))
+			pending = fmt.Sprintf("%d (%s, %s old)",
+				p.PendingSegments, output.SizeText(p.PendingBytes), units.Millis(1000*int64(p.OldestPendingSeconds)))
 		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%d\t%s\t%s\n", p.Topic, p.Partition, p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset,
-			p.LogEndOffset, output.SizeText(p.LocalBytes), output.SizeText(p.RemoteBytes), p.RemoteSegments, pending, output.OrDash(p.NextUpload))
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%d\t%s\t%s\n", p.Topic, p.Partition, p.LogStartOffset,
+			p.LocalStartOffset, p.RemoteEndOffset,
+			p.LogEndOffset, output.SizeText(p.LocalBytes), output.SizeText(p.RemoteBytes), p.RemoteSegments, pending,
+			output.OrDash(p.NextUpload))
 		notes.Note(p.Topic, p.Partition, p.LastError)
 		notes.Note(p.Topic, p.Partition, output.OpenTransactionText(p.OpenTransaction))
 		sealed = sealed || p.RemoteSegments > 0 || p.PendingSegments > 0
@@ -159,7 +171,10 @@ func printTierPartitions(w io.Writer, partitions []report.TierPartition) {
 	notes.Print(w)
 	printTierCompaction(w, partitions)
 	if !sealed {
-		fmt.Fprint(w, "\nThe next segment leaves for the store when it reaches segment.bytes, segment.ms or remote.copy.max.lag.ms. To upload now:\n"+
-			"  strandline tier flush\n")
+		fmt.Fprint(
+			w,
+			"\nThe next segment leaves for the store when it reaches segment.bytes, segment.ms or remote.copy.max.lag.ms. To upload now:\n"+
+				"  strandline tier flush\n",
+		)
 	}
 }

@@ -13,7 +13,9 @@ import (
 func TestErrorsComeBelowTheTable(t *testing.T) {
 	var out strings.Builder
 	printTierPartitions(&out, []report.TierPartition{
-		{Topic: "a", PendingSegments: 1, LastError: "access\n\tdenied"}, {Topic: "a", Partition: 1, LastError: "access denied"}, {Topic: "b"},
+		{Topic: "a", PendingSegments: 1, LastError: "access\n\tdenied"},
+		{Topic: "a", Partition: 1, LastError: "access denied"},
+		{Topic: "b"},
 	})
 	table, below, _ := strings.Cut(out.String(), "\n\n")
 	require.NotContains(t, table, "denied")

@@ -58,7 +58,10 @@ func newTierVerify(c *client.Flags) *cobra.Command {
 	}
 	cmd.Flags().Var(&newerThan, "newer-than", "read only the segments that were uploaded or compacted within this "+
 		"`AGE`, such as 7d; the JSON field skipped counts the others")
-	cmd.Flags().StringVar(&rate, "rate", "100MiB", "the most `BYTES` a second that the broker reads from the store; 0: no limit. Without Alter on the cluster, at most "+output.SizeText(verify.SharedCapBytesPerSecond))
+	cmd.Flags().StringVar(&rate, "rate", "100MiB",
+		"the most `BYTES` a second that the broker reads from the store; 0: no limit. Without Alter on the cluster, at most "+
+			output.SizeText(verify.SharedCapBytesPerSecond),
+	)
 	return cmd
 }
 
@@ -70,7 +73,9 @@ func tierVerify(ctx context.Context, c *client.Flags, query url.Values) error {
 	if err != nil {
 		r.Error = err.Error()
 	}
-	slices.SortFunc(r.Bad, func(a, b verify.Finding) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Key, b.Key)) })
+	slices.SortFunc(r.Bad, func(a, b verify.Finding) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Key, b.Key))
+	})
 	if c.JSON() {
 		err = json.NewEncoder(output.Stdout).Encode(r)
 	} else {
@@ -80,7 +85,8 @@ func tierVerify(ctx context.Context, c *client.Flags, query url.Values) error {
 	case r.Error != "":
 		return fmt.Errorf("the verification is incomplete: %s", r.Error)
 	case len(r.Bad) > 0:
-		return fmt.Errorf("found %s; see `Verifying the store` in docs/recovery.md", output.Pluralize(int64(len(r.Bad)), "bad object"))
+		return fmt.Errorf("found %s; see `Verifying the store` in docs/recovery.md",
+			output.Pluralize(int64(len(r.Bad)), "bad object"))
 	}
 	return err
 }
@@ -110,7 +116,8 @@ func pollVerificationUntilDone(ctx context.Context, c *client.Flags, query url.V
 			return last.Report, fmt.Errorf("no progress for %s; see `%s`", c.Timeout, c.Command("tier status"))
 		}
 		if now.CappedAt > 0 && last.Run == "" {
-			fmt.Fprintf(bar, "Without Alter on the cluster, the runs on a broker share %s/s.\n", output.SizeText(now.CappedAt))
+			fmt.Fprintf(bar, "Without Alter on the cluster, the runs on a broker share %s/s.\n",
+				output.SizeText(now.CappedAt))
 		}
 		now.Bad = append(last.Bad, now.Bad...)
 		if now.Bad == nil {
@@ -143,11 +150,15 @@ func printVerification(w io.Writer, r verify.Report) {
 	if !r.WholeStore {
 		scope = output.Pluralize(int64(r.Topics), "topic") + " in " + scope
 	}
-	fmt.Fprintf(w, "Checked %s (%s) of %s: %d bad, %d unknown.\n", output.Pluralize(r.Objects, "object"), output.SizeText(r.Bytes), scope, len(r.Bad), r.UnknownObjects)
+	fmt.Fprintf(w, "Checked %s (%s) of %s: %d bad, %d unknown.\n",
+		output.Pluralize(r.Objects, "object"), output.SizeText(r.Bytes), scope, len(r.Bad), r.UnknownObjects)
 	if r.Skipped > 0 {
 		fmt.Fprintf(w, "Skipped %s.\n", output.Pluralize(r.Skipped, "older object"))
 	}
 	if r.UnknownObjects > 0 {
-		fmt.Fprintln(w, "Unknown objects are no failure: no topic reads them. Before you delete one, check that `strandline tier recover` does not name its topic.")
+		fmt.Fprintln(
+			w,
+			"Unknown objects are no failure: no topic reads them. Before you delete one, check that `strandline tier recover` does not name its topic.",
+		)
 	}
 }

@@ -39,13 +39,15 @@ func printCrossZoneTraffic(w io.Writer, z *report.Zones) {
 	}
 	for _, c := range z.Clients {
 		l := ops.FormatCrossZoneBillItem(z, billing.UnknownCause, c.Priced)
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.SafeName(c.ClientID)), output.SafeName(c.Host), output.SafeName(c.Principal), l.SinceStart, l.PerMonth, l.Cost)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.SafeName(c.ClientID)), output.SafeName(c.Host),
+			output.SafeName(c.Principal), l.SinceStart, l.PerMonth, l.Cost)
 	}
 	if len(z.HeldBack) > 0 {
 		fmt.Fprintln(w, "\nclient that goes direct (all bucket topics)\taddress\tprincipal\tsince start\ta month")
 		for _, c := range z.HeldBack {
 			l := ops.FormatCrossZoneBillItem(z, "", c.Priced)
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.SafeName(c.ClientID)), output.SafeName(c.Host), output.SafeName(c.Principal), l.SinceStart, l.PerMonth)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.SafeName(c.ClientID)), output.SafeName(c.Host),
+				output.SafeName(c.Principal), l.SinceStart, l.PerMonth)
 		}
 		fmt.Fprintln(w, ops.ProducerTuningAdvice)
 	}

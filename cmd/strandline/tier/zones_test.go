@@ -15,7 +15,8 @@ import (
 func TestTrafficBetweenZonesInWords(t *testing.T) {
 	const gib = `{"sinceStart":1024,"perMonth":1073741824}`
 	const causes = `"causes":{"produce":{},"consume":{},"replication":` + gib + `,"forward":{},"unknown":` + gib + `}`
-	response := json.RawMessage(`{"later":1,"zones":{` + causes + `,"prices":{},"observedSeconds":60,"missingBrokers":[2],"putsFailOn":[3],
+	response := json.RawMessage(`{"later":1,"zones":{` + causes +
+		`,"prices":{},"observedSeconds":60,"missingBrokers":[2],"putsFailOn":[3],
 		"topics":[{"topic":"t","writePath":"bucket",` + causes + `}],"direct":{"put_failed":` + gib + `},
 		"clientsHeldBack":[{"clientId":"slow\n","host":"10.0.0.8"}],
 		"clientsWithoutZone":[{"clientId":"a\u001b[2J\n\tb","host":"10.0.0.9","perMonth":1073741824}]}}`)
@@ -27,7 +28,8 @@ func TestTrafficBetweenZonesInWords(t *testing.T) {
 	var text strings.Builder
 	printCrossZoneTraffic(&text, status.Zones)
 	for _, want := range []string{
-		"at least $3.00 a month", "lack broker 2", "Broker 3 failed to write a bundle", "$3.00 to $6.00\tis set", "the store did not take their bundles",
+		"at least $3.00 a month", "lack broker 2", "Broker 3 failed to write a bundle", "$3.00 to $6.00\tis set",
+		"the store did not take their bundles",
 		`"a\x1b[2J\n\tb"` + "\t10.0.0.9", "up to $3.00", `"slow\n"` + "\t10.0.0.8", "batch.size=",
 	} {
 		require.Contains(t, text.String(), want)

@@ -49,7 +49,9 @@ func (f *topicFlags) remove(ctx context.Context, name string) error {
 // awaitDeletion polls until the tier holds no object of a deleted topic and no broker
 // hosts it. It returns the brokers that could not be asked.
 func (f *topicFlags) awaitDeletion(ctx context.Context, id string, windowMs int64) ([]report.UnansweredBroker, error) {
-	defer f.NoteIfSlow("the topic's objects to be deleted, which starts after remote.object.delete.delay.ms and remote.recovery.window.ms")()
+	defer f.NoteIfSlow(
+		"the topic's objects to be deleted, which starts after remote.object.delete.delay.ms and remote.recovery.window.ms",
+	)()
 	ctx, cancel := f.withWaitTimeout(ctx)
 	defer cancel()
 	announceWindow := sync.OnceValue(func() error { return f.announceWindow(windowMs) })
@@ -74,7 +76,11 @@ func (f *topicFlags) awaitDeletion(ctx context.Context, id string, windowMs int6
 			}
 		}
 		if !client.Pause(ctx, client.RetryPause) {
-			return nil, &client.ExplainedError{Err: errors.New("the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms and remote.recovery.window.ms, and `strandline tier status` names any other cause")}
+			return nil, &client.ExplainedError{
+				Err: errors.New(
+					"the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms and remote.recovery.window.ms, and `strandline tier status` names any other cause",
+				),
+			}
 		}
 	}
 }

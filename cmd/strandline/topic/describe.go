@@ -53,7 +53,8 @@ func printTopic(s report.Topic) error {
 	fmt.Fprintln(w, "\npartition\tleader\tlog start\tlocal start\tremote end\thigh watermark\tlocal size\tremote size")
 	sort.Slice(s.Partitions, func(i, j int) bool { return s.Partitions[i].Partition < s.Partitions[j].Partition })
 	for _, p := range s.Partitions {
-		fmt.Fprintf(w, "%d\t%d\t%d\t%s\t%d\t%s\t%s\t%s\n", p.Partition, p.Leader, p.LogStartOffset, output.IntUnlessNegative(int64(p.LocalStartOffset)), p.RemoteEndOffset,
+		fmt.Fprintf(w, "%d\t%d\t%d\t%s\t%d\t%s\t%s\t%s\n", p.Partition, p.Leader, p.LogStartOffset,
+			output.IntUnlessNegative(int64(p.LocalStartOffset)), p.RemoteEndOffset,
 			output.IntUnlessNegative(int64(p.HighWatermark)), output.SizeText(p.LocalBytes), output.SizeText(p.RemoteBytes))
 	}
 	printReplicas(w, s.Partitions)
@@ -67,7 +68,8 @@ func printTopic(s report.Topic) error {
 			fmt.Fprintf(w, "partition %d\t%s\n", p.Partition, readOnlyPartitionText(a))
 			continue
 		}
-		fmt.Fprintf(w, "partition %d\tactive segment seals: %s\n\tnext retention pass: %s\n", p.Partition, p.Seals, p.NextRetention)
+		fmt.Fprintf(w, "partition %d\tactive segment seals: %s\n\tnext retention pass: %s\n",
+			p.Partition, p.Seals, p.NextRetention)
 		if p.OpenTransaction != nil {
 			fmt.Fprintf(w, "\t%s\n", output.OpenTransactionText(p.OpenTransaction))
 		}
@@ -111,9 +113,11 @@ func printReplicas(w io.Writer, partitions []report.PartitionState) {
 			case p.Copies[i].Offline != "":
 				copies = append(copies, fmt.Sprintf("%d: offline", id))
 			default:
-				copies = append(copies, fmt.Sprintf("%d: %d (%s)", id, p.Copies[i].LogEndOffset, output.SizeText(p.Copies[i].LocalBytes)))
+				copies = append(copies,
+					fmt.Sprintf("%d: %d (%s)", id, p.Copies[i].LogEndOffset, output.SizeText(p.Copies[i].LocalBytes)))
 			}
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", p.Partition, output.IDList(p.Replicas), output.IDList(p.ISR), strings.Join(copies, ", "))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", p.Partition, output.IDList(p.Replicas), output.IDList(p.ISR),
+			strings.Join(copies, ", "))
 	}
 }

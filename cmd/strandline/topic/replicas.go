@@ -72,7 +72,9 @@ func readLayout(ctx context.Context, conn *client.Connection) (clusterLayout, er
 	targets := map[partitionName][]int32{}
 	for _, t := range moves.Topics {
 		for _, p := range t.Partitions {
-			targets[partitionName{t.Topic, p.Partition}] = slices.DeleteFunc(p.Replicas, func(id int32) bool { return slices.Contains(p.RemovingReplicas, id) })
+			targets[partitionName{t.Topic, p.Partition}] = slices.DeleteFunc(p.Replicas, func(id int32) bool {
+				return slices.Contains(p.RemovingReplicas, id)
+			})
 		}
 	}
 	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, conn.Broker(int(shard.Meta.NodeID)))
@@ -84,7 +86,13 @@ func readLayout(ctx context.Context, conn *client.Connection) (clusterLayout, er
 	}
 	for _, t := range meta.Topics {
 		for _, p := range t.Partitions {
-			one := &partitionAssignment{topic: *t.Topic, partition: p.Partition, leader: p.Leader, replicas: p.Replicas, isr: p.ISR}
+			one := &partitionAssignment{
+				topic:     *t.Topic,
+				partition: p.Partition,
+				leader:    p.Leader,
+				replicas:  p.Replicas,
+				isr:       p.ISR,
+			}
 			if target, ok := targets[partitionName{one.topic, one.partition}]; ok {
 				one.replicas, one.moving = target, true
 			}
@@ -97,9 +105,12 @@ func readLayout(ctx context.Context, conn *client.Connection) (clusterLayout, er
 	return l, nil
 }
 
-// setReplicationFactor assigns new replica lists of length factor to the given partitions. It adds no replica to excludedBrokers,
-// and respects the per-broker limits in capacity. The random seed is fixed, so the result is repeatable.
-func (l clusterLayout) setReplicationFactor(partitions []*partitionAssignment, factor int, excludedBrokers []int32, capacity placement.Capacity) {
+// setReplicationFactor assigns new replica lists of length factor to the given partitions. It adds no replica to
+// excludedBrokers, and respects the per-broker limits in capacity. The random seed is fixed, so the result is
+// repeatable.
+func (l clusterLayout) setReplicationFactor(
+	partitions []*partitionAssignment, factor int, excludedBrokers []int32, capacity placement.Capacity,
+) {
 	var brokers []placement.Broker
 	for _, id := range slices.Sorted(maps.Keys(l.racks)) {
 		brokers = append(brokers, placement.Broker{ID: cluster.BrokerID(id), Rack: l.racks[id], Running: true})
@@ -114,7 +125,11 @@ func (l clusterLayout) setReplicationFactor(partitions []*partitionAssignment, f
 	}
 	plan := make([]*placement.Partition, len(partitions))
 	for i, p := range partitions {
-		plan[i] = &placement.Partition{Topic: p.topic, Replicas: convertIDs[cluster.BrokerID](p.replicas), ISR: convertIDs[cluster.BrokerID](p.isr)}
+		plan[i] = &placement.Partition{
+			Topic:    p.topic,
+			Replicas: convertIDs[cluster.BrokerID](p.replicas),
+			ISR:      convertIDs[cluster.BrokerID](p.isr),
+		}
 	}
 	planner.ChangeReplicationFactor(plan, factor)
 	for i, p := range partitions {
@@ -139,8 +154,8 @@ type replicationChange struct {
 	moved  map[partitionName]bool
 	failed output.Failures
 	last   clusterLayout
-	// excludedBrokers lists the brokers that accept no new replicas, and room holds the other brokers' replica limits. Both are
-	// fetched only if a partition needs more replicas.
+	// excludedBrokers lists the brokers that accept no new replicas, and room holds the other brokers' replica limits.
+	// Both are fetched only if a partition needs more replicas.
 	excludedBrokers []int32
 	room            placement.Capacity
 }
@@ -151,7 +166,8 @@ func (r *replicationChange) appliesToPartition(p *partitionAssignment) bool {
 
 // hasWantedFactor reports whether p needs no change. --all never shrinks an internal topic.
 func (r *replicationChange) hasWantedFactor(p *partitionAssignment) bool {
-	return len(p.replicas) == int(r.replication) || (r.all && cluster.IsInternalTopic(p.topic) && len(p.replicas) > int(r.replication))
+	return len(p.replicas) == int(r.replication) ||
+		(r.all && cluster.IsInternalTopic(p.topic) && len(p.replicas) > int(r.replication))
 }
 
 func (f *topicFlags) alterReplication(ctx context.Context, name string, rate int64) error {
@@ -211,7 +227,8 @@ func (r *replicationChange) start(ctx context.Context, conn *client.Connection) 
 	}
 	for _, p := range results.Sorted() {
 		if p.Err != nil {
-			r.failed.Add(p.Topic, p.Partition, errors.New(client.ExplainError(ops.ErrorWithBrokerMessage(p.Topic, p.Err, p.ErrMessage))))
+			r.failed.Add(p.Topic, p.Partition,
+				errors.New(client.ExplainError(ops.ErrorWithBrokerMessage(p.Topic, p.Err, p.ErrMessage))))
 			delete(r.moved, partitionName{p.Topic, p.Partition})
 		}
 	}
@@ -219,11 +236,14 @@ func (r *replicationChange) start(ctx context.Context, conn *client.Connection) 
 	return err
 }
 
-// readBrokerCapacity returns the brokers that are drained or cordoned, and the replica counts and limits of the other brokers.
-// Both results are nil if the cluster status is unavailable.
-func readBrokerCapacity(ctx context.Context, conn *client.Connection) (excludedBrokers []int32, capacity placement.Capacity) {
+// readBrokerCapacity returns the brokers that are drained or cordoned, and the replica counts and limits of the other
+// brokers. Both results are nil if the cluster status is unavailable.
+func readBrokerCapacity(
+	ctx context.Context, conn *client.Connection,
+) (excludedBrokers []int32, capacity placement.Capacity) {
 	var status report.Cluster
-	if response, err := conn.FirstStatusResponse(ctx, report.ClusterPath); err != nil || json.Unmarshal(response.Body, &status) != nil {
+	if response, err := conn.FirstStatusResponse(ctx, report.ClusterPath); err != nil ||
+		json.Unmarshal(response.Body, &status) != nil {
 		return nil, nil
 	}
 	capacity = placement.Capacity{}
@@ -253,9 +273,13 @@ func (r *replicationChange) plan() (change []*partitionAssignment, err error) {
 			}
 		case factor > len(p.replicas) && factor > len(r.last.racks):
 			return nil, &client.KafkaError{Kafka: kerr.InvalidReplicationFactor, Sentence: fmt.Sprintf(
-				"%d replicas need as many brokers, and the cluster has %d running; see `strandline cluster status`", factor, len(r.last.racks))}
+				"%d replicas need as many brokers, and the cluster has %d running; see `strandline cluster status`",
+				factor, len(r.last.racks))}
 		case p.leader < 0: // leave an offline partition unchanged: any of its replicas may be the only complete copy
-			r.failed.Add(p.topic, p.partition, &client.KafkaError{Kafka: kerr.LeaderNotAvailable, Sentence: "offline, and left as it is; see `strandline cluster status`"})
+			r.failed.Add(p.topic, p.partition, &client.KafkaError{
+				Kafka:    kerr.LeaderNotAvailable,
+				Sentence: "offline, and left as it is; see `strandline cluster status`",
+			})
 		default:
 			change = append(change, p)
 		}
@@ -267,17 +291,21 @@ func (r *replicationChange) plan() (change []*partitionAssignment, err error) {
 	return change, nil
 }
 
-// tooFewBrokersError explains why p could not be assigned enough replicas. A running, eligible broker that received no replica
-// must have reached its replica limit.
+// tooFewBrokersError explains why p could not be assigned enough replicas. A running, eligible broker that received no
+// replica must have reached its replica limit.
 func (r *replicationChange) tooFewBrokersError(p *partitionAssignment) error {
 	full := slices.DeleteFunc(slices.Sorted(maps.Keys(r.last.racks)), func(id int32) bool {
 		return slices.Contains(p.replicas, id) || slices.Contains(r.excludedBrokers, id)
 	})
 	if len(p.replicas)+len(full) >= int(r.replication) {
-		return &client.KafkaError{Kafka: kerr.PolicyViolation, Sentence: r.room.ExplainShortage(convertIDs[cluster.BrokerID](full))}
+		return &client.KafkaError{
+			Kafka:    kerr.PolicyViolation,
+			Sentence: r.room.ExplainShortage(convertIDs[cluster.BrokerID](full)),
+		}
 	}
 	return &client.KafkaError{Kafka: kerr.InvalidReplicationFactor, Sentence: fmt.Sprintf(
-		"%d replicas need as many brokers, and the brokers %v are drained or cordoned; see `strandline cluster status`", r.replication, r.excludedBrokers)}
+		"%d replicas need as many brokers, and the brokers %v are drained or cordoned; see `strandline cluster status`",
+		r.replication, r.excludedBrokers)}
 }
 
 // electPreferredLeaders hands the changed partitions to their preferred leaders.
@@ -334,9 +362,11 @@ func (r *replicationChange) printResults() ([]string, error) {
 	for _, name := range names {
 		t, state := topics[name], "all copies are complete"
 		if !t.Complete {
-			state = fmt.Sprintf("copies of %d of %s are NOT complete yet; see `strandline cluster status`", t.Pending, output.Pluralize(int64(t.Partitions), "partition"))
+			state = fmt.Sprintf("copies of %d of %s are NOT complete yet; see `strandline cluster status`",
+				t.Pending, output.Pluralize(int64(t.Partitions), "partition"))
 		}
-		if err := r.Print(t, fmt.Sprintf("topic %s has replication factor %d: %s", name, t.ReplicationFactor, state)); err != nil {
+		if err := r.Print(t,
+			fmt.Sprintf("topic %s has replication factor %d: %s", name, t.ReplicationFactor, state)); err != nil {
 			return nil, err
 		}
 	}
@@ -346,7 +376,8 @@ func (r *replicationChange) printResults() ([]string, error) {
 // adviseMinISR names the topics whose min.insync.replicas does not suit the factor.
 func (r *replicationChange) adviseMinISR(ctx context.Context, topics []string) {
 	var configs kadm.ResourceConfigs
-	_ = r.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) { // errors are ignored, because the advice is optional
+	// errors are ignored, because the advice is optional
+	_ = r.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
 		configs, err = adm.DescribeTopicConfigs(ctx, topics...)
 		return err
 	})
@@ -364,11 +395,15 @@ func (r *replicationChange) adviseMinISR(ctx context.Context, topics []string) {
 		}
 	}
 	if len(low) > 0 {
-		r.Notef("min.insync.replicas is 1 for %s, so acks=all accepts a single copy while the others are down. To require two: `%s`",
-			abbreviateNames(low), r.Command("topic alter "+low[0]+" --config min.insync.replicas=2"))
+		r.Notef(
+			"min.insync.replicas is 1 for %s, so acks=all accepts a single copy while the others are down. To require two: `%s`",
+			abbreviateNames(low),
+			r.Command("topic alter "+low[0]+" --config min.insync.replicas=2"),
+		)
 	}
 	if len(high) > 0 {
-		r.Notef("min.insync.replicas of %s requires every replica, so acks=all fails while one is down", abbreviateNames(high))
+		r.Notef("min.insync.replicas of %s requires every replica, so acks=all fails while one is down",
+			abbreviateNames(high))
 	}
 }
 

@@ -27,8 +27,8 @@ func (r *replicationChange) topicsToCopy(change []*partitionAssignment) (topics 
 	return slices.Compact(topics)
 }
 
-// setReassignmentRate sets the topics' reassignment throttle in bytes per second; 0 removes it. The controller removes the
-// throttle when the reassignments end, so an interrupted command leaves none behind.
+// setReassignmentRate sets the topics' reassignment throttle in bytes per second; 0 removes it. The controller removes
+// the throttle when the reassignments end, so an interrupted command leaves none behind.
 func setReassignmentRate(ctx context.Context, conn *client.Connection, topics []string, rate int64) error {
 	if len(topics) == 0 {
 		return nil
@@ -40,7 +40,8 @@ func setReassignmentRate(ctx context.Context, conn *client.Connection, topics []
 	results, err := conn.Admin().AlterTopicConfigs(ctx, []kadm.AlterConfig{op}, topics...)
 	for _, t := range results {
 		if errors.Is(t.Err, kerr.InvalidConfig) {
-			return client.KafkaErrorf(kerr.InvalidConfig, "%s; --rate needs a cluster in which every node has this release", strings.TrimSuffix(t.ErrMessage, "."))
+			return client.KafkaErrorf(kerr.InvalidConfig, "%s; --rate needs a cluster in which every node has this release",
+				strings.TrimSuffix(t.ErrMessage, "."))
 		}
 		if t.Err != nil {
 			return ops.ErrorWithBrokerMessage(t.Name, t.Err, t.ErrMessage)
@@ -49,7 +50,8 @@ func setReassignmentRate(ctx context.Context, conn *client.Connection, topics []
 	return err
 }
 
-// clearMoveRateOfIdleTopics removes the reassignment throttle from topics with no running reassignment, as after a rejected request.
+// clearMoveRateOfIdleTopics removes the reassignment throttle from topics with no running reassignment, as after a
+// rejected request.
 func clearMoveRateOfIdleTopics(ctx context.Context, conn *client.Connection, topics []string) error {
 	now, err := readLayout(ctx, conn)
 	if err != nil {

@@ -7,11 +7,14 @@ import (
 )
 
 func TestResizeSparesInternalAndOfflinePartitions(t *testing.T) {
-	r := &replicationChange{topicFlags: &topicFlags{all: true, replication: 1}, last: clusterLayout{map[int32]string{1: "", 2: ""}, []*partitionAssignment{
-		{topic: "__consumer_offsets", leader: 1, replicas: []int32{1, 2}},
-		{topic: "offline", leader: -1, replicas: []int32{1, 2}},
-		{topic: "plain", leader: 1, replicas: []int32{1, 2}},
-	}}}
+	r := &replicationChange{
+		topicFlags: &topicFlags{all: true, replication: 1},
+		last: clusterLayout{map[int32]string{1: "", 2: ""}, []*partitionAssignment{
+			{topic: "__consumer_offsets", leader: 1, replicas: []int32{1, 2}},
+			{topic: "offline", leader: -1, replicas: []int32{1, 2}},
+			{topic: "plain", leader: 1, replicas: []int32{1, 2}},
+		}},
+	}
 	change, err := r.plan()
 	require.NoError(t, err)
 	require.Equal(t, r.last.partitions[2:], change)

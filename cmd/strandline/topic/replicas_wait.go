@@ -24,10 +24,14 @@ func (r *replicationChange) awaitReplicas(ctx context.Context) error {
 	r.Stderr = bar
 	pending, began := r.pendingPartitions(), time.Now()
 	total, copying := len(pending), newCopyProgress(pending, began)
-	defer r.NoteIfSlow("the copies of " + output.Pluralize(int64(total), "partition") + "; they continue if this command is interrupted")()
+	defer r.NoteIfSlow("the copies of " + output.Pluralize(int64(total), "partition") +
+		"; they continue if this command is interrupted")()
 	incomplete := func(why string) error {
-		return &client.ExplainedError{Err: fmt.Errorf("%s; the copies of %s are NOT complete%s. The cluster keeps at it, and the same command waits again",
-			why, output.Pluralize(int64(len(pending)), "partition"), r.pendingReason(pending))}
+		return &client.ExplainedError{
+			Err: fmt.Errorf(
+				"%s; the copies of %s are NOT complete%s. The cluster keeps at it, and the same command waits again",
+				why, output.Pluralize(int64(len(pending)), "partition"), r.pendingReason(pending)),
+		}
 	}
 	for len(pending) > 0 {
 		if time.Since(copying.advanced) > r.Timeout {
@@ -88,7 +92,8 @@ func (r *replicationChange) checkOutcome() error {
 	refused := r.failed.Err() != nil // refused partitions also have the wrong factor, but are already reported
 	for _, p := range r.last.partitions {
 		if r.appliesToPartition(p) && !r.hasWantedFactor(p) && (!refused || r.moved[partitionName{p.topic, p.partition}]) {
-			r.failed.Add(p.topic, p.partition, fmt.Errorf("another change has left it with %s; run the command again", output.Pluralize(int64(len(p.replicas)), "replica")))
+			r.failed.Add(p.topic, p.partition, fmt.Errorf("another change has left it with %s; run the command again",
+				output.Pluralize(int64(len(p.replicas)), "replica")))
 		}
 	}
 	return nil
@@ -104,7 +109,9 @@ type replicaName struct {
 const replicaSizesTimeout = 3 * time.Second
 
 // replicaSizes returns the bytes of the partitions' replicas, from the brokers that answer.
-func (r *replicationChange) replicaSizes(ctx context.Context, adm *kadm.Client, partitions []*partitionAssignment) map[replicaName]int64 {
+func (r *replicationChange) replicaSizes(
+	ctx context.Context, adm *kadm.Client, partitions []*partitionAssignment,
+) map[replicaName]int64 {
 	if len(partitions) == 0 {
 		return nil
 	}
@@ -124,8 +131,8 @@ func (r *replicationChange) replicaSizes(ctx context.Context, adm *kadm.Client, 
 	return sizes
 }
 
-// copyProgress tracks when replication last made progress, meaning that the number of lagging replicas reached a new low or that
-// the size of a lagging replica changed.
+// copyProgress tracks when replication last made progress, meaning that the number of lagging replicas reached a new
+// low or that the size of a lagging replica changed.
 type copyProgress struct {
 	advanced time.Time
 	fewest   int
@@ -140,9 +147,11 @@ func newCopyProgress(pending []*partitionAssignment, now time.Time) *copyProgres
 	return c
 }
 
-// observe records the result of one poll, and returns how many bytes the lagging replicas are behind their leaders. That
-// overestimates the remaining work, since tiered segments are not copied.
-func (c *copyProgress) observe(pending []*partitionAssignment, sizes map[replicaName]int64, now time.Time) (bytesBehind int64) {
+// observe records the result of one poll, and returns how many bytes the lagging replicas are behind their leaders.
+// That overestimates the remaining work, since tiered segments are not copied.
+func (c *copyProgress) observe(
+	pending []*partitionAssignment, sizes map[replicaName]int64, now time.Time,
+) (bytesBehind int64) {
 	lagging := 0
 	for _, p := range pending {
 		name := partitionName{p.topic, p.partition}

@@ -18,7 +18,9 @@ func TestAResizeWaitsForEveryIncompleteCopy(t *testing.T) {
 			topicFlags: &topicFlags{replication: 2},
 			name:       "t",
 			last: clusterLayout{racks: map[int32]string{1: "", 2: ""}, partitions: []*partitionAssignment{
-				&p, {topic: "t", partition: 1, leader: 1, replicas: []int32{1, 2}, isr: []int32{2, 1}}, {topic: "other", leader: -1, replicas: []int32{1, 3}},
+				&p,
+				{topic: "t", partition: 1, leader: 1, replicas: []int32{1, 2}, isr: []int32{2, 1}},
+				{topic: "other", leader: -1, replicas: []int32{1, 3}},
 			}},
 		}
 		require.Equal(t, []*partitionAssignment{&p}, r.pendingPartitions())

@@ -39,7 +39,10 @@ const configFlagHelp = "topic setting as `KEY=VALUE`, such as retention.ms=7d or
 
 func Command(c *client.Flags) *cobra.Command {
 	f := &topicFlags{Flags: c}
-	cmd := usage.AsCommandGroup(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter, trim, restore and delete topics"})
+	cmd := usage.AsCommandGroup(&cobra.Command{
+		Use:   "topic",
+		Short: "Create, list, describe, alter, trim, restore and delete topics",
+	})
 	c.AddTo(cmd)
 	create := &cobra.Command{
 		Use:   "create NAME",
@@ -52,7 +55,8 @@ func Command(c *client.Flags) *cobra.Command {
 	create.Flags().Int32Var(&f.partitions, "partitions", -1, "number of partitions (-1: the broker's default)")
 	create.Flags().Int16Var(&f.replication, "replication-factor", -1, "number of replicas (-1: the cluster's default)")
 	create.Flags().StringArrayVar(&f.configs, "config", nil, configFlagHelp)
-	create.Flags().BoolVar(&f.ifNotExists, "if-not-exists", false, "succeed if the topic exists, and leave it as it is; the JSON field created is then false")
+	create.Flags().BoolVar(&f.ifNotExists, "if-not-exists", false,
+		"succeed if the topic exists, and leave it as it is; the JSON field created is then false")
 	list := &cobra.Command{
 		Use:   "list",
 		Short: "List the topics with their partitions and sizes",
@@ -64,7 +68,8 @@ func Command(c *client.Flags) *cobra.Command {
 	}
 	list.Flags().BoolVarP(&f.namesOnly, "names", "q", false, "print only the names, one per line (the default in a pipe)")
 	list.Flags().BoolVarP(&f.long, "long", "l", false, "print partitions and sizes too (the default on a terminal)")
-	list.Flags().StringVar(&f.sort, "sort", "name", "`ORDER` of the topics: name, size, or traffic, which takes about 3 seconds to measure; size and traffic print their figures in a pipe too")
+	list.Flags().StringVar(&f.sort, "sort", "name",
+		"`ORDER` of the topics: name, size, or traffic, which takes about 3 seconds to measure; size and traffic print their figures in a pipe too")
 	usage.SetFlagCompletions(list, "sort", "name", "size", "traffic")
 	describe := &cobra.Command{
 		Use:   "describe NAME",
@@ -84,10 +89,12 @@ func Command(c *client.Flags) *cobra.Command {
 			return f.alter(cmd.Context(), strings.Join(args, ""), cmd.Flags().Changed("replication-factor"))
 		},
 	}
-	alter.Flags().Int16Var(&f.replication, "replication-factor", -1, "new number of replicas; the command waits while the copies make progress, or for an explicit --timeout at most")
+	alter.Flags().Int16Var(&f.replication, "replication-factor", -1,
+		"new number of replicas; the command waits while the copies make progress, or for an explicit --timeout at most")
 	alter.Flags().BoolVar(&f.all, "all", false, "change the replication factor of every topic")
 	alter.Flags().BoolVar(&f.noWait, "no-wait", false, "return once the copying of replicas has started")
-	alter.Flags().StringVar(&f.rate, "rate", "", "the most `BYTES` a second, such as 20MiB, that each broker copies for the new replicas; 0 lifts the limit of running copies (default: no limit)")
+	alter.Flags().StringVar(&f.rate, "rate", "",
+		"the most `BYTES` a second, such as 20MiB, that each broker copies for the new replicas; 0 lifts the limit of running copies (default: no limit)")
 	alter.Flags().Int32Var(&f.partitions, "partitions", -1, "new number of partitions; it can only grow")
 	alter.Flags().StringArrayVar(&f.configs, "config", nil, configFlagHelp)
 	alter.Flags().StringArrayVar(&f.delete, "delete-config", nil, "reset this `KEY` to its default; repeatable")
@@ -101,7 +108,8 @@ func Command(c *client.Flags) *cobra.Command {
 			return f.remove(cmd.Context(), args[0])
 		},
 	}
-	del.Flags().BoolVar(&f.wait, "wait", false, "wait until the topic's objects are deleted too; only an explicit --timeout limits the wait")
+	del.Flags().BoolVar(&f.wait, "wait", false,
+		"wait until the topic's objects are deleted too; only an explicit --timeout limits the wait")
 	alter.Flags().BoolVar(&f.force, "force", false, "add partitions even to "+cluster.TransactionsTopic)
 	del.Flags().BoolVar(&f.force, "force", false, "delete even "+cluster.TransactionsTopic)
 	cmd.AddCommand(create, list, describe, alter, newReassignCommand(c), newTrimCommand(c), newRestoreCommand(c), del)
@@ -123,7 +131,13 @@ func (f *topicFlags) create(ctx context.Context, name string) error {
 	if r.ReplicationFactor > 1 {
 		line += fmt.Sprintf(" and replication factor %d", r.ReplicationFactor)
 	}
-	return f.Print(map[string]any{"topic": name, "created": true, "id": ops.IDText(r.ID), "partitions": r.NumPartitions, "replicationFactor": r.ReplicationFactor}, line)
+	return f.Print(map[string]any{
+		"topic":             name,
+		"created":           true,
+		"id":                ops.IDText(r.ID),
+		"partitions":        r.NumPartitions,
+		"replicationFactor": r.ReplicationFactor,
+	}, line)
 }
 
 func (f *topicFlags) alter(ctx context.Context, name string, changeReplication bool) error {
@@ -141,7 +155,8 @@ func (f *topicFlags) alter(ctx context.Context, name string, changeReplication b
 	case settings && f.all:
 		return usage.Errorf("--all goes with --replication-factor alone; name a topic for other changes")
 	case settings:
-		if err := ops.Alter(ctx, f.Flags, name, ops.Change{Partitions: f.partitions, Set: f.configs, Reset: f.delete, Force: f.force}); err != nil {
+		if err := ops.Alter(ctx, f.Flags, name,
+			ops.Change{Partitions: f.partitions, Set: f.configs, Reset: f.delete, Force: f.force}); err != nil {
 			return err
 		}
 	}

@@ -57,9 +57,12 @@ func newTrimCommand(c *client.Flags) *cobra.Command {
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&t.Before, "before", "", "keep the records from this `POSITION` on: an offset, a time as 2026-01-31T08:00:00Z or @unix-ms, or end")
-	fl.StringVar(&t.OlderThan, "older-than", "", "keep the records from the first one of this `AGE` or younger on, as in 90m, 7d or PT36H")
-	fl.Int32SliceVar(&t.Partitions, "partition", nil, "trim only the partition with this `NUMBER`; comma-separated or repeated (default: all)")
+	fl.StringVar(&t.Before, "before", "",
+		"keep the records from this `POSITION` on: an offset, a time as 2026-01-31T08:00:00Z or @unix-ms, or end")
+	fl.StringVar(&t.OlderThan, "older-than", "",
+		"keep the records from the first one of this `AGE` or younger on, as in 90m, 7d or PT36H")
+	fl.Int32SliceVar(&t.Partitions, "partition", nil,
+		"trim only the partition with this `NUMBER`; comma-separated or repeated (default: all)")
 	fl.BoolVar(&execute, "execute", false, "delete the records")
 	fl.BoolVar(&dryRun, "dry-run", false, "only show what would be deleted (the default)")
 	usage.RejectConflictingRepeats(fl, "before", "older-than")
@@ -83,7 +86,8 @@ func printTrim(c *client.Flags, p ops.TrimPlan, executed bool) error {
 	if executed {
 		fmt.Fprintf(output.Stdout, "deleted %s of topic %s:\n\n", offsets, p.Topic)
 	} else {
-		fmt.Fprintf(output.Stdout, "this would delete %s of topic %s; nothing is changed until --execute is given:\n\n", offsets, p.Topic)
+		fmt.Fprintf(output.Stdout, "this would delete %s of topic %s; nothing is changed until --execute is given:\n\n",
+			offsets, p.Topic)
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "partition\told start\tnew start\tend\toffsets")

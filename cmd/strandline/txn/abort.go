@@ -51,7 +51,10 @@ type abortResult struct {
 	Partitions []ops.TopicPartition `json:"partitions"`
 }
 
-var errAborting = &client.KafkaError{Kafka: kerr.ConcurrentTransactions, Sentence: "the abort is not complete yet; `strandline cluster status` shows partitions that refuse writes"}
+var errAborting = &client.KafkaError{
+	Kafka:    kerr.ConcurrentTransactions,
+	Sentence: "the abort is not complete yet; `strandline cluster status` shows partitions that refuse writes",
+}
 
 func newTxnAbort(c *client.Flags) *cobra.Command {
 	a := &txnAbort{Flags: c, PartitionFilter: ops.PartitionFilter{Leader: -1}}
@@ -81,7 +84,9 @@ func (a *txnAbort) parse(cmd *cobra.Command, args []string) error {
 		a.id = args[0]
 		return requireOneTxnID(cmd, args)
 	case len(args) > 0 || a.Topic == "" || a.Partition < 0 || a.startOffset < 0:
-		return usage.Errorf("want either a transactional id, or all of --topic, --partition and --start-offset; `strandline txn list` and `strandline txn find-hanging` show them")
+		return usage.Errorf(
+			"want either a transactional id, or all of --topic, --partition and --start-offset; `strandline txn list` and `strandline txn find-hanging` show them",
+		)
 	}
 	return nil
 }
@@ -99,24 +104,34 @@ func (a *txnAbort) step(ctx context.Context, conn *client.Connection) error {
 	switch {
 	case err != nil:
 		return err
-	case i < 0 && a.result.Hanging: // the transaction is gone, probably aborted by an earlier attempt whose response was lost
+	case i < 0 && a.result.Hanging:
+		// the transaction is gone, probably aborted by an earlier attempt whose response was lost
 		a.result.Outcome = "ended"
 		return nil
 	case i < 0:
 		return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf(
-			"no open transaction starts at offset %d of topic %s partition %d; `strandline topic describe %[2]s` shows the oldest", a.startOffset, a.Topic, a.Partition)}
+			"no open transaction starts at offset %d of topic %s partition %d; `strandline topic describe %[2]s` shows the oldest",
+			a.startOffset,
+			a.Topic,
+			a.Partition,
+		)}
 	case open[i].Hanging():
 		return a.writeAbortMarker(ctx, conn, open[i])
 	}
 	return a.abortViaCoordinator(ctx, conn, open[i].Owner)
 }
 
-// abortViaCoordinator performs the next step of the abort, based on the coordinator's state d. If d shows a newer transaction of
-// the same transactional id, that transaction is left alone.
-func (a *txnAbort) abortViaCoordinator(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) error {
+// abortViaCoordinator performs the next step of the abort, based on the coordinator's state d. If d shows a newer
+// transaction of the same transactional id, that transaction is left alone.
+func (a *txnAbort) abortViaCoordinator(
+	ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction,
+) error {
 	if a.target == nil {
 		if !slices.Contains(ops.OpenStates, d.State) {
-			return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf("%s has no open transaction; its state is %s", output.SafeName(d.TxnID), d.State)}
+			return &client.KafkaError{
+				Kafka:    kerr.InvalidTxnState,
+				Sentence: fmt.Sprintf("%s has no open transaction; its state is %s", output.SafeName(d.TxnID), d.State),
+			}
 		}
 		a.id, a.target = d.TxnID, &d
 		a.result = abortResult{ID: d.TxnID, ProducerID: d.ProducerID, Partitions: ops.RowOf(d).Partitions}
@@ -135,7 +150,11 @@ func (a *txnAbort) abortViaCoordinator(ctx context.Context, conn *client.Connect
 	case d.State == "":
 		a.result.Outcome = "ended"
 	case d.State == ops.PrepareCommit || d.State == ops.CompleteCommit:
-		return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf("the producer of %s has committed, so the transaction cannot be aborted", output.SafeName(d.TxnID))}
+		return &client.KafkaError{
+			Kafka: kerr.InvalidTxnState,
+			Sentence: fmt.Sprintf("the producer of %s has committed, so the transaction cannot be aborted",
+				output.SafeName(d.TxnID)),
+		}
 	case a.dryRun:
 		a.result.Outcome = "planned"
 	case d.State == ops.CompleteAbort:
@@ -149,8 +168,8 @@ func (a *txnAbort) abortViaCoordinator(ctx context.Context, conn *client.Connect
 	return nil
 }
 
-// fenceProducer bumps the producer epoch with InitProducerId, which aborts the open transaction. EndTxn is not used because it
-// would let the producer continue and commit the remaining records as a new transaction.
+// fenceProducer bumps the producer epoch with InitProducerId, which aborts the open transaction. EndTxn is not used
+// because it would let the producer continue and commit the remaining records as a new transaction.
 func fenceProducer(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) error {
 	req := kmsg.NewInitProducerIDRequest()
 	// Request a short timeout, because the original timeout may exceed a broker maximum that has since been lowered.
@@ -164,13 +183,19 @@ func fenceProducer(ctx context.Context, conn *client.Connection, d kadm.Describe
 
 // writeAbortMarker writes the abort marker of a hanging transaction.
 func (a *txnAbort) writeAbortMarker(ctx context.Context, conn *client.Connection, t ops.OpenTxn) error {
-	a.result = abortResult{Outcome: "planned", Hanging: true, ID: t.Owner.TxnID, ProducerID: t.ProducerID, Partitions: []ops.TopicPartition{{Topic: t.Topic, Partition: t.Partition}}}
+	a.result = abortResult{
+		Outcome:    "planned",
+		Hanging:    true,
+		ID:         t.Owner.TxnID,
+		ProducerID: t.ProducerID,
+		Partitions: []ops.TopicPartition{{Topic: t.Topic, Partition: t.Partition}},
+	}
 	if a.dryRun {
 		return nil
 	}
 	if t.Owner.TxnID != "" && t.Owner.ProducerEpoch == t.ProducerEpoch {
-		// Fence the producer first, or the marker could abort half of a new transaction in the same producer epoch. Once the
-		// partition has records of a later epoch, it rejects the marker instead.
+		// Fence the producer first, or the marker could abort half of a new transaction in the same producer epoch. Once
+		// the partition has records of a later epoch, it rejects the marker instead.
 		return cmp.Or(fenceProducer(ctx, conn, t.Owner), error(errAborting))
 	}
 	written, err := conn.Admin().WriteTxnMarkers(ctx, kadm.TxnMarkers{
@@ -189,9 +214,11 @@ func (a *txnAbort) print() error {
 	if a.JSON() {
 		return output.PrintJSON([]abortResult{r})
 	}
-	what := fmt.Sprintf("the transaction of %s on %s", output.SafeName(r.ID), output.Pluralize(int64(len(r.Partitions)), "partition"))
+	what := fmt.Sprintf("the transaction of %s on %s",
+		output.SafeName(r.ID), output.Pluralize(int64(len(r.Partitions)), "partition"))
 	if r.Hanging {
-		what = fmt.Sprintf("the hanging transaction of producer %d on topic %s partition %d", r.ProducerID, a.Topic, a.Partition)
+		what = fmt.Sprintf("the hanging transaction of producer %d on topic %s partition %d",
+			r.ProducerID, a.Topic, a.Partition)
 	}
 	_, err := fmt.Fprintln(output.Stdout, map[string]string{
 		"planned": "would abort " + what,

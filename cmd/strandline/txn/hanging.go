@@ -35,7 +35,8 @@ func newTxnFindHanging(c *client.Flags) *cobra.Command {
 	fl.StringVar(&f.Topic, "topic", "", "search this topic only")
 	fl.Int32Var(&f.Partition, "partition", -1, "search this partition of --topic only (-1: all)")
 	fl.Int32Var(&f.Leader, "broker-id", -1, "search the partitions that this broker leads only (-1: all)")
-	fl.Var((*usage.AgeFlag)(&f.olderThan), "older-than", "transactions whose last record is older than this only, as in 15m")
+	fl.Var((*usage.AgeFlag)(&f.olderThan), "older-than",
+		"transactions whose last record is older than this only, as in 15m")
 	fl.BoolVar(&f.check, "check", false, "exit with 1 if a transaction hangs")
 	return cmd
 }
@@ -75,12 +76,14 @@ func (f *txnHangingFlags) print(rows []ops.HangingTxn) error {
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "topic\tpartition\tstart offset\tproducer id\tproducer epoch\tlast record\ttransactional id")
 	for _, r := range rows {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s ago\t%s\n", r.Topic, r.Partition, r.StartOffset, r.ProducerID, r.ProducerEpoch,
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s ago\t%s\n",
+			r.Topic, r.Partition, r.StartOffset, r.ProducerID, r.ProducerEpoch,
 			units.Millis(time.Now().UnixMilli()-r.LastTimestamp), output.OrDash(output.SafeName(r.ID)))
 	}
 	fmt.Fprintln(w, "\nTo abort:")
 	for _, r := range rows {
-		fmt.Fprintf(w, "  strandline txn abort -b %s --topic %s --partition %d --start-offset %d\n", output.ShellQuote(f.Bootstrap), r.Topic, r.Partition, r.StartOffset)
+		fmt.Fprintf(w, "  strandline txn abort -b %s --topic %s --partition %d --start-offset %d\n",
+			output.ShellQuote(f.Bootstrap), r.Topic, r.Partition, r.StartOffset)
 	}
 	return w.Flush()
 }

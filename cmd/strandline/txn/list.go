@@ -49,9 +49,11 @@ func newTxnList(c *client.Flags) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
 	}
 	fl := cmd.Flags()
-	fl.StringSliceVar(&f.states, "state", nil, "ids in this state only ("+strings.Join(ops.States, ", ")+"); comma-separated or repeated")
+	fl.StringSliceVar(&f.states, "state", nil,
+		"ids in this state only ("+strings.Join(ops.States, ", ")+"); comma-separated or repeated")
 	fl.Int64SliceVar(&f.producers, "producer-id", nil, "ids with this producer `id` only; comma-separated or repeated")
-	fl.Var((*usage.AgeFlag)(&f.olderThan), "older-than", "transactions that have been open for longer than this only, as in 5m")
+	fl.Var((*usage.AgeFlag)(&f.olderThan), "older-than",
+		"transactions that have been open for longer than this only, as in 5m")
 	fl.StringVar(&f.pattern, "pattern", "", "ids that match this regular expression as a whole only, as in 'billing-.*'")
 	usage.SetFlagCompletions(cmd, "state", ops.States...)
 	return cmd
@@ -96,7 +98,8 @@ func (f *txnListFlags) run(ctx context.Context) error {
 		if len(id) > txnIDWidthMax {
 			id = append(id[:txnIDWidthMax], []rune("... (see -o json)")...)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n", string(id), r.State, openDurationText(r), len(r.Partitions), r.ProducerID, r.Coordinator)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n", string(id), r.State, openDurationText(r), len(r.Partitions),
+			r.ProducerID, r.Coordinator)
 	}
 	return cmp.Or(w.Flush(), err)
 }
@@ -124,8 +127,17 @@ func printTxn(c *client.Flags, d kadm.DescribedTransaction) error {
 		return output.PrintJSON([]ops.Row{r})
 	}
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
-	fmt.Fprintf(w, "transactional id\t%s\nstate\t%s\ncoordinator\t%d\nproducer id\t%d\nproducer epoch\t%d\ntimeout\t%s\nopen for\t%s\n",
-		output.SafeName(r.ID), r.State, r.Coordinator, r.ProducerID, r.ProducerEpoch, units.Millis(int64(r.TimeoutMs)), openDurationText(r))
+	fmt.Fprintf(
+		w,
+		"transactional id\t%s\nstate\t%s\ncoordinator\t%d\nproducer id\t%d\nproducer epoch\t%d\ntimeout\t%s\nopen for\t%s\n",
+		output.SafeName(r.ID),
+		r.State,
+		r.Coordinator,
+		r.ProducerID,
+		r.ProducerEpoch,
+		units.Millis(int64(r.TimeoutMs)),
+		openDurationText(r),
+	)
 	if len(r.Partitions) > 0 {
 		fmt.Fprintln(w, "\ntopic\tpartitions")
 	}

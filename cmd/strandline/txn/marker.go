@@ -12,11 +12,13 @@ import (
 	ops "strandline/admin/txn"
 )
 
-// markerSearchTimeout limits each step of the search for a transaction marker. The abort proceeds even if the search fails.
+// markerSearchTimeout limits each step of the search for a transaction marker. The abort proceeds even if the search
+// fails.
 const markerSearchTimeout = 5 * time.Second
 
-// markerSearch holds the log position from which to search for an open transaction's commit or abort marker. Fencing a producer
-// erases the coordinator's record of the outcome, so only the marker shows whether the producer committed first.
+// markerSearch holds the log position from which to search for an open transaction's commit or abort marker. Fencing a
+// producer erases the coordinator's record of the outcome, so only the marker shows whether the producer committed
+// first.
 type markerSearch struct {
 	ops.TopicPartition
 	producer, offset int64
@@ -37,7 +39,8 @@ func newMarkerSearch(ctx context.Context, conn *client.Connection, d kadm.Descri
 	return nil
 }
 
-// outcome reads the log for the marker that ended the transaction. It returns CompleteAbort, CompleteCommit, or "" for none.
+// outcome reads the log for the marker that ended the transaction. It returns CompleteAbort, CompleteCommit, or "" for
+// none.
 func (m *markerSearch) outcome(ctx context.Context, c *client.Flags) string {
 	if m == nil {
 		return ""
@@ -45,7 +48,8 @@ func (m *markerSearch) outcome(ctx context.Context, c *client.Flags) string {
 	ctx, cancel := context.WithTimeout(ctx, markerSearchTimeout)
 	defer cancel()
 	from := map[string]map[int32]kgo.Offset{m.Topic: {m.Partition: kgo.NewOffset().At(m.offset)}}
-	ctx, conn, err := c.Connect(ctx, kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(), kgo.DisableFetchSessions())
+	ctx, conn, err := c.Connect(ctx, kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.KeepControlRecords(), kgo.DisableFetchSessions())
 	if err != nil {
 		return ""
 	}

@@ -19,8 +19,8 @@ const (
 	fileMaxBytes     = 4 * passwordMaxBytes // room for UTF-16 and blank lines
 )
 
-// readPassword reads a password from file or, without a file, from standard input, prompting if that is a terminal. If ctx is
-// canceled, it stops waiting and restores the terminal's echo.
+// readPassword reads a password from file or, without a file, from standard input, prompting if that is a terminal. If
+// ctx is canceled, it stops waiting and restores the terminal's echo.
 func readPassword(ctx context.Context, file string) (string, error) {
 	read := func() (string, error) { return passwordFrom(os.Stdin) }
 	if file != "" && file != "-" {

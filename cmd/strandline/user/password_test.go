@@ -9,8 +9,10 @@ import (
 
 func TestAPasswordFileIsReadLikeAConfigurationFile(t *testing.T) {
 	for _, in := range []string{
-		"pä ß", "pä ß\n", "pä ß\r\n", "pä ß\r", "pä ß\n\n", "\r\npä ß\r\n \t\r\n", "\xef\xbb\xbfpä ß\r\n", "pä ß\r\n\x1a", "p\xe4 \xdf\n",
-		"\xff\xfep\x00\xe4\x00 \x00\xdf\x00\r\x00\n\x00", "\xfe\xff\x00p\x00\xe4\x00 \x00\xdf", "p\x00\xe4\x00 \x00\xdf\x00",
+		"pä ß", "pä ß\n", "pä ß\r\n", "pä ß\r", "pä ß\n\n", "\r\npä ß\r\n \t\r\n", "\xef\xbb\xbfpä ß\r\n", "pä ß\r\n\x1a",
+		"p\xe4 \xdf\n",
+		"\xff\xfep\x00\xe4\x00 \x00\xdf\x00\r\x00\n\x00", "\xfe\xff\x00p\x00\xe4\x00 \x00\xdf",
+		"p\x00\xe4\x00 \x00\xdf\x00",
 	} {
 		got, err := passwordFrom(strings.NewReader(in))
 		require.NoError(t, err, "%q", in)

@@ -90,9 +90,11 @@ func setPassword(ctx context.Context, conn *client.Connection, name, password st
 		salt := access.NewSalt()
 		salted, err := m.SaltedPassword(password, salt, iterations)
 		if err == nil {
-			err = alterSCRAMCredentials(ctx, conn, kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
-				{Name: name, Mechanism: int8(m), Iterations: iterations, Salt: salt, SaltedPassword: salted},
-			}})
+			err = alterSCRAMCredentials(ctx, conn, kmsg.AlterUserSCRAMCredentialsRequest{
+				Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+					{Name: name, Mechanism: int8(m), Iterations: iterations, Salt: salt, SaltedPassword: salted},
+				},
+			})
 		}
 		if err != nil {
 			return partialUpdateError(i > 0, m, err)
@@ -101,7 +103,8 @@ func setPassword(ctx context.Context, conn *client.Connection, name, password st
 	return nil
 }
 
-// partialUpdateError adds a warning to err that the old password may still work for mechanism m, if partlyApplied is set.
+// partialUpdateError adds a warning to err that the old password may still work for mechanism m, if partlyApplied is
+// set.
 func partialUpdateError(partlyApplied bool, m access.Mechanism, err error) error {
 	if partlyApplied {
 		return fmt.Errorf("an old %s password may still be valid, so run the command again: %w", m, err)
@@ -109,7 +112,9 @@ func partialUpdateError(partlyApplied bool, m access.Mechanism, err error) error
 	return err
 }
 
-func alterSCRAMCredentials(ctx context.Context, conn *client.Connection, req kmsg.AlterUserSCRAMCredentialsRequest) error {
+func alterSCRAMCredentials(
+	ctx context.Context, conn *client.Connection, req kmsg.AlterUserSCRAMCredentialsRequest,
+) error {
 	resp, err := req.RequestWith(ctx, conn)
 	if err != nil {
 		return err
@@ -142,7 +147,8 @@ func newDeleteCommand(c *client.Flags) *cobra.Command {
 				return err
 			}
 			if !found {
-				return client.KafkaErrorf(kerr.ResourceNotFound, "there is no user %s; `strandline user list` lists them", output.SafeName(args[0]))
+				return client.KafkaErrorf(kerr.ResourceNotFound, "there is no user %s; `strandline user list` lists them",
+					output.SafeName(args[0]))
 			}
 			return c.Print(ops.Row{User: args[0]}, "deleted user "+output.SafeName(args[0]))
 		},

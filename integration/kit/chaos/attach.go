@@ -30,7 +30,8 @@ type Attachable interface {
 // Attachment is a Cluster that reads another's store.
 type Attachment interface {
 	Cluster
-	// CaughtUp returns a topic's end. It fails while a node's list of a followed topic differs from the newest manifest's.
+	// CaughtUp returns a topic's end. It fails while a node's list of a followed topic differs from the newest
+	// manifest's.
 	CaughtUp(topic string) (end int64, _ error)
 }
 
@@ -43,7 +44,8 @@ func NewAttachPlan(seed uint64) Plan {
 	return p
 }
 
-// freezes reports whether frozenTopic is attached as of a time. The source then has a recovery window, so no reader misses an object.
+// freezes reports whether frozenTopic is attached as of a time. The source then has a recovery window, so no reader
+// misses an object.
 func (p Plan) freezes() bool { return p.Attached && p.Seed%4 == 2 }
 
 // attachScenarios are played by the source and by the attached cluster.
@@ -184,7 +186,8 @@ func (r *run) attach(rng *rand.Rand, freeze bool) bool {
 	if ok && freeze {
 		r.history.Add(history.Event{Kind: history.Frozen, Partition: frozenTopic, Asked: asOf})
 		r.attempts++
-		ok = r.executeWithKills(rng, recovery.AttachPath, recovery.Request{Execute: true, Names: []string{frozenTopic}, AsOfMs: asOf.UnixMilli()}, attachSteps)
+		ok = r.executeWithKills(rng, recovery.AttachPath,
+			recovery.Request{Execute: true, Names: []string{frozenTopic}, AsOfMs: asOf.UnixMilli()}, attachSteps)
 	}
 	return ok && r.settle()
 }

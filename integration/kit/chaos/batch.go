@@ -92,14 +92,21 @@ func contentOf(id, key, value []byte) history.Content {
 // decode returns the records of a fetch from an offset on, and the offset to read next.
 // Markers count as records unless the level is readCommitted. It uses a client
 // library, so it shares no mistake with the broker.
-func decode(level isolation, fetched *kmsg.FetchResponseTopicPartition, from int64) (records []history.Record, next int64, err error) {
+func decode(
+	level isolation, fetched *kmsg.FetchResponseTopicPartition, from int64,
+) (records []history.Record, next int64, err error) {
 	opts := kgo.ProcessFetchPartitionOpts{Offset: from, KeepControlRecords: true}
 	if level == readCommitted {
 		opts.IsolationLevel, opts.KeepControlRecords = kgo.ReadCommitted(), false
 	}
 	p, next := kgo.ProcessFetchPartition(opts, fetched, kgo.DefaultDecompressor(), nil)
 	for _, r := range p.Records {
-		records = append(records, history.Record{Offset: r.Offset, Epoch: r.LeaderEpoch, ProducerID: r.ProducerID, Content: fetchedContent(r)})
+		records = append(records, history.Record{
+			Offset:     r.Offset,
+			Epoch:      r.LeaderEpoch,
+			ProducerID: r.ProducerID,
+			Content:    fetchedContent(r),
+		})
 	}
 	return records, next, p.Err
 }

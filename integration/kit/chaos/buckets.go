@@ -70,7 +70,8 @@ func (p Plan) withWritePaths(topics []topic) []topic {
 		t := &topics[order[i]]
 		t.bucket, t.flips = i > 0, i == 1 || (i == 0 && r.IntN(2) == 0)
 		if !t.keyed() {
-			t.conversion = pick(r, setting{}, setting{}, setting{"compression.type", "snappy"}, setting{"message.timestamp.type", "LogAppendTime"})
+			t.conversion = pick(r, setting{}, setting{}, setting{"compression.type", "snappy"},
+				setting{"message.timestamp.type", "LogAppendTime"})
 		}
 	}
 	return topics
@@ -181,7 +182,9 @@ func (w *worker) sendSplit(batches []batch) (acked int, err error) {
 func (t *transactor) overtake(txn int32) error {
 	p := pick(t.rng, t.run.transactional()...)
 	add := func() error {
-		return t.retry("AddPartitionsToTxn", transactionsTopic, func(leader int32) error { return t.addPartitions(leader, t.session, []*partition{p}) })
+		return t.retry("AddPartitionsToTxn", transactionsTopic, func(leader int32) error {
+			return t.addPartitions(leader, t.session, []*partition{p})
+		})
 	}
 	if err := add(); err != nil {
 		return err
@@ -240,7 +243,9 @@ var bucketScenarios = []scenario{
 
 // troubleBundles applies a fault of the store to one node or to all.
 func (e episode) troubleBundles() Fault {
-	f := Fault{Kind: pick(e.rng, StoreDown, StoreFlaky, StoreSlow, PutsFail, GetsFail, GetsDamaged, BundlesVanish, BundlesVanish)}
+	f := Fault{
+		Kind: pick(e.rng, StoreDown, StoreFlaky, StoreSlow, PutsFail, GetsFail, GetsDamaged, BundlesVanish, BundlesVanish),
+	}
 	if f.Kind == StoreSlow {
 		f.Amount = pick(e.rng, upTo(e.rng, bundleTimeout), 4*bundleTimeout)
 	}
@@ -259,7 +264,8 @@ func (e episode) failBundles() {
 	e.expectLeaders(before, string(f.Kind))
 	for p, was := range before {
 		if now := p.placement(); !p.flips && now.LeaderEpoch != was.LeaderEpoch {
-			e.outage(p, "after %s, the ISR has changed: the leader epoch went from %d to %d", f.Kind, was.LeaderEpoch, now.LeaderEpoch)
+			e.outage(p, "after %s, the ISR has changed: the leader epoch went from %d to %d",
+				f.Kind, was.LeaderEpoch, now.LeaderEpoch)
 		}
 	}
 }
@@ -276,7 +282,12 @@ func (e episode) cutReceiver() {
 	for range 1 + e.rng.IntN(3) {
 		cast := e.cast()
 		pair := shuffled(e.rng, cast[:2])
-		e.inject(Fault{Kind: pick(e.rng, Cut, CutOneWay, Slow, Refuse), Node: pair[0], Peer: pair[1], Amount: upTo(e.rng, time.Second)})
+		e.inject(Fault{
+			Kind:   pick(e.rng, Cut, CutOneWay, Slow, Refuse),
+			Node:   pair[0],
+			Peer:   pair[1],
+			Amount: upTo(e.rng, time.Second),
+		})
 		pick(e.rng, e.pause, e.outlastSession)()
 		if e.rng.IntN(3) == 0 {
 			e.hit(Reset, pair[0])

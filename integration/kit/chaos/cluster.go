@@ -74,8 +74,9 @@ const (
 	GetsFail           Kind = "gets-fail"            // Node cannot read bundles
 	GetsDamaged        Kind = "gets-damaged"         // Node reads a wrong byte in each bundle
 	BundlesVanish      Kind = "bundles-vanish"       // every bundle is deleted, and so is each one that Node writes
-	Hold               Kind = "hold"                 // work that reaches Step waits; Inject waits for that briefly, and ends an earlier Hold
-	ClockJump          Kind = "clock-jump"           // the wall clock is off by Amount
+	// work that reaches Step waits; Inject waits for that briefly, and ends an earlier Hold
+	Hold      Kind = "hold"
+	ClockJump Kind = "clock-jump" // the wall clock is off by Amount
 )
 
 // Reset breaks a node's open connections, once.

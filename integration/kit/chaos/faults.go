@@ -144,7 +144,8 @@ func (e episode) reachable() int32 {
 // move reassigns a partition and asks for the first replica as its leader.
 func (e episode) move(via int32, p *partition, replicas []int32) {
 	e.history.Addf(history.Note, "operator: move %s to %v: %v", p.name, replicas, e.admin.reassign(via, p.name, replicas))
-	e.history.Addf(history.Note, "operator: elect the first replica of %s: %v", p.name, e.admin.elect(via, p.name, electPreferred))
+	e.history.Addf(history.Note, "operator: elect the first replica of %s: %v",
+		p.name, e.admin.elect(via, p.name, electPreferred))
 }
 
 // disturb applies one fault that ends no process uncleanly.

@@ -23,7 +23,9 @@ const claimsOver = 6 * time.Second
 const recoveredEpochMin = 500
 
 // recoverySteps are the steps of a recovery at which a Hold can wait, in their order.
-var recoverySteps = []string{"recovery.marked", "recovery.taken-over", "recovery.created", "recovery.partition", "recovery.restored"}
+var recoverySteps = []string{
+	"recovery.marked", "recovery.taken-over", "recovery.created", "recovery.partition", "recovery.restored",
+}
 
 // Losable is a Cluster whose store outlives it.
 type Losable interface {
@@ -131,8 +133,8 @@ func (r *run) recoverWithKills(rng *rand.Rand) bool {
 	return r.executeWithKills(rng, recovery.RecoverPath, recovery.Request{Execute: true, AcceptLoss: true}, recoverySteps)
 }
 
-// executeWithKills kills nodes at two steps of a recovery or an attachment. It repeats the command as an operator does, each
-// time on any node.
+// executeWithKills kills nodes at two steps of a recovery or an attachment. It repeats the command as an operator does,
+// each time on any node.
 func (r *run) executeWithKills(rng *rand.Rand, path string, req recovery.Request, holdable []string) bool {
 	follow := func(node int32) (p recovery.Progress, err error) {
 		query := req.Query(fmt.Sprint(r.attempts))
@@ -192,7 +194,8 @@ func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder)
 			}
 			all.Kind, all.Partition, ends[p] = history.Recovered, p.name, all.End
 			// The new leader writes the lost markers of the transactions that are open at the tier's end.
-			for n := len(all.Records) - 1; n >= 0 && all.Records[n].Marker != "" && all.Records[n].Epoch >= recoveredEpochMin; n-- {
+			for n := len(all.Records) - 1; n >= 0 && all.Records[n].Marker != "" &&
+				all.Records[n].Epoch >= recoveredEpochMin; n-- {
 				all.Records, all.End = all.Records[:n], all.Records[n].Offset
 			}
 			recorder.Add(all)

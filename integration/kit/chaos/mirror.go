@@ -60,7 +60,8 @@ func (p Plan) dropsTombstonesEarly() bool { return p.Seed%4 == 3 }
 
 // mirrorScenarios are the scenarios that need no writable topic, so that both clusters can play them.
 var mirrorScenarios = []func(episode){
-	episode.mix, episode.mix, episode.mix, episode.chaseLeaders, episode.chaseLeaders, episode.lastStanding, episode.killAll,
+	episode.mix, episode.mix, episode.mix, episode.chaseLeaders, episode.chaseLeaders, episode.lastStanding,
+	episode.killAll,
 	episode.roll, episode.longAbsence, episode.reassignments, episode.lateUpload, episode.fillDisk, episode.failDisk,
 	episode.losePower, episode.crashCatchingUp, episode.promoteWiped, episode.wipeInTrouble,
 }
@@ -165,13 +166,19 @@ func (m *mirrorRun) create() bool {
 	r.heal(m.rng)
 	r.createOffsetsTopic()
 	change := mirror.Change{Source: []string{m.link.Address(1), m.link.Address(2)}, Properties: map[string]string{}}
-	r.await("creating the mirror", func() error { return m.operator.actWith(1, report.CreateMirrorPath+mirrorQuery, change, new(struct{})) })
+	r.await("creating the mirror", func() error {
+		return m.operator.actWith(1, report.CreateMirrorPath+mirrorQuery, change, new(struct{}))
+	})
 	for _, p := range m.topics() {
 		p.unclean, p.table = false, false
 		config := r.plan.configOf(p.topic)
-		for _, key := range []string{"min.insync.replicas", "internal.segment.bytes", "remote.storage.enable", "local.retention.bytes", writePath} {
+		for _, key := range []string{
+			"min.insync.replicas", "internal.segment.bytes", "remote.storage.enable", "local.retention.bytes", writePath,
+		} {
 			if value, ok := config[key]; ok {
-				r.await("setting "+key, func() error { return r.admin.alterConfig(1, kmsg.ConfigResourceTypeTopic, p.name, setting{key, value}) })
+				r.await("setting "+key, func() error {
+					return r.admin.alterConfig(1, kmsg.ConfigResourceTypeTopic, p.name, setting{key, value})
+				})
 			}
 		}
 	}
@@ -201,7 +208,9 @@ func (e episode) loseReadRecords() {
 	e.start(cast[1])
 	time.Sleep(4 * sessionTimeout)
 	e.heal(e.rng)
-	e.await("adding the third replica again", func() error { return e.admin.reassign(cast[2], e.p.name, cast[:replicationFactor]) })
+	e.await("adding the third replica again", func() error {
+		return e.admin.reassign(cast[2], e.p.name, cast[:replicationFactor])
+	})
 }
 
 // cutOff cuts none, one or all of the source's nodes from the target.

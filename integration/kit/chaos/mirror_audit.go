@@ -15,7 +15,9 @@ import (
 )
 
 // targetRules are the rules that the target's own history must keep. The others assume producers.
-var targetRules = []history.Rule{history.OneContent, history.ReplicasIdentical, history.OneLeader, history.CurrentPublishes}
+var targetRules = []history.Rule{
+	history.OneContent, history.ReplicasIdentical, history.OneLeader, history.CurrentPublishes,
+}
 
 func (m *mirrorRun) miscopied(topic, format string, args ...any) {
 	m.source.history.Add(history.Event{Kind: history.Miscopied, Partition: topic, Text: fmt.Sprintf(format, args...)})
@@ -86,7 +88,8 @@ func contentsByOffset(records []history.Record) map[int64]history.Content {
 	return contents
 }
 
-// compareRecords checks that the target has a prefix of one history of the source, and all of the last one if it was promoted.
+// compareRecords checks that the target has a prefix of one history of the source, and all of the last one if it was
+// promoted.
 func (m *mirrorRun) compareRecords(p *partition, promoted bool) error {
 	source, sourceErr := m.source.readFinalLog(p.name)
 	target, err := m.target.readFinalLog(p.name)
@@ -94,14 +97,16 @@ func (m *mirrorRun) compareRecords(p *partition, promoted bool) error {
 		return err
 	}
 	// An election can undo an unanswered DeleteRecords that the mirror has followed. Its sender would repeat it.
-	if promoted && target.Offset > source.Offset && slices.ContainsFunc(m.source.history.Events(), func(e history.Event) bool {
-		return e.Kind == history.DeleteSent && e.Partition == p.name && e.Offset == target.Offset
-	}) {
+	if promoted && target.Offset > source.Offset &&
+		slices.ContainsFunc(m.source.history.Events(), func(e history.Event) bool {
+			return e.Kind == history.DeleteSent && e.Partition == p.name && e.Offset == target.Offset
+		}) {
 		err := m.source.admin.deleteRecords(m.source.named(p.name).placement().Leader, p.name, target.Offset)
 		return errors.Join(errors.New("the source is repeating a deletion"), err)
 	}
 	if promoted && (target.End != source.End || target.Offset != source.Offset) {
-		m.miscopied(p.name, "the promoted log is [%d, %d), but the source's is [%d, %d)", target.Offset, target.End, source.Offset, source.End)
+		m.miscopied(p.name, "the promoted log is [%d, %d), but the source's is [%d, %d)",
+			target.Offset, target.End, source.Offset, source.End)
 	}
 	m.checkTargetReads(p, source, target.End)
 	if p.compacted {
@@ -129,7 +134,8 @@ func (m *mirrorRun) compareRecords(p *partition, promoted bool) error {
 	return nil
 }
 
-// checkTargetReads checks that the target kept what its consumers read, and never showed an aborted record as committed.
+// checkTargetReads checks that the target kept what its consumers read, and never showed an aborted record as
+// committed.
 func (m *mirrorRun) checkTargetReads(p *partition, source finalLog, end int64) {
 	aborted := map[int32]bool{}
 	for _, e := range m.source.history.Events() {
@@ -162,7 +168,8 @@ func (m *mirrorRun) compareBatches(p *partition) error {
 		defer client.Close()
 		clients = append(clients, client)
 	}
-	err := mirrorcheck.Topic(context.Background(), clients[0], clients[1], p.name, mirrorcheck.Options{Compacted: p.compacted})
+	err := mirrorcheck.Topic(context.Background(), clients[0], clients[1], p.name,
+		mirrorcheck.Options{Compacted: p.compacted})
 	if errors.Is(err, mirrorcheck.ErrDifferent) {
 		m.miscopied(p.name, "%v", err)
 		return nil

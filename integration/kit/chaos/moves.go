@@ -105,7 +105,8 @@ func (e episode) awaitMoves() bool {
 	return e.await("waiting for the moves", func() error {
 		result, err := e.submit(request.DescribeMoves{})
 		s, _ := result.(request.MovesStatus)
-		if s.Rebalancing || len(s.Moving) > 0 || slices.ContainsFunc(s.Drains, func(d request.DrainStatus) bool { return !d.Done() }) {
+		if s.Rebalancing || len(s.Moving) > 0 ||
+			slices.ContainsFunc(s.Drains, func(d request.DrainStatus) bool { return !d.Done() }) {
 			return fmt.Errorf("%+v", s)
 		}
 		return err

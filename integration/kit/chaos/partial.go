@@ -32,7 +32,12 @@ func (e episode) hang() Fault {
 }
 
 func (e episode) slowSyncs(limit time.Duration) Fault {
-	return Fault{Kind: SlowDisk, Disk: pick(e.rng, AllDisks, e.anyDisk()), SyncsOnly: true, Amount: pick(e.rng, limit, upTo(e.rng, limit))}
+	return Fault{
+		Kind:      SlowDisk,
+		Disk:      pick(e.rng, AllDisks, e.anyDisk()),
+		SyncsOnly: true,
+		Amount:    pick(e.rng, limit, upTo(e.rng, limit)),
+	}
 }
 
 // strike applies the same fault to each of the nodes.
@@ -167,7 +172,8 @@ func (r *run) expectLeaders(before map[*partition]placement, fault string) {
 	}
 	for p, was := range before {
 		if now := p.placement(); now.Leader != was.Leader || (now.LeaderEpoch != was.LeaderEpoch && !p.bucket && !p.flips) {
-			r.outage(p, "after %s, node %d leads epoch %d in place of node %d and epoch %d", fault, now.Leader, now.LeaderEpoch, was.Leader, was.LeaderEpoch)
+			r.outage(p, "after %s, node %d leads epoch %d in place of node %d and epoch %d",
+				fault, now.Leader, now.LeaderEpoch, was.Leader, was.LeaderEpoch)
 		}
 	}
 }
@@ -211,7 +217,8 @@ func (r *run) askDeposed(before map[*partition]placement, mustRefuse bool) {
 		w := &worker{client: newClient(r.cluster), run: r, p: p, at: was}
 		readers.Go(func() {
 			defer w.close()
-			if _, _, err := w.read(readUncommitted, was.Leader, p.ackedAt.Load()); !mustRefuse || (err != nil && !refused(err)) {
+			if _, _, err := w.read(readUncommitted, was.Leader, p.ackedAt.Load()); !mustRefuse ||
+				(err != nil && !refused(err)) {
 				return
 			}
 			if _, err := w.fetch(readUncommitted, was.Leader, was.LeaderEpoch, p.name, 0); err == nil {

@@ -19,7 +19,8 @@ func (r *run) leavePredecessors() {
 	e := episode{r, r.plan.rand(4), r.partitions[0]}
 	r.await("creating the predecessors", func() error { return r.createTopics(predecessorPartitions) })
 	r.await("forming the quorum", r.checkQuorum)
-	old := newBatch(origin{id: -1}, history.ID{Producer: 9}, []kmsg.Record{{Key: []byte("old"), Value: make([]byte, 1200)}})
+	old := newBatch(origin{id: -1}, history.ID{Producer: 9},
+		[]kmsg.Record{{Key: []byte("old"), Value: make([]byte, 1200)}})
 	for _, t := range r.plan.topics() {
 		req := produceRequest(t.name, -1, old.bytes)
 		r.await("writing to the predecessor of "+t.name, func() error {

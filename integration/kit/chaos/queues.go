@@ -31,7 +31,13 @@ const (
 var shareGroups = [...]string{readUncommitted: "takes-all", readCommitted: "takes-committed"}
 
 // ackTypes has the protocol's numbers. No verdict stands for a gap.
-var ackTypes = map[history.Verdict]int8{"": 0, history.Accept: 1, history.Release: 2, history.Reject: 3, history.Renew: 4}
+var ackTypes = map[history.Verdict]int8{
+	"":              0,
+	history.Accept:  1,
+	history.Release: 2,
+	history.Reject:  3,
+	history.Renew:   4,
+}
 
 // NewQueuePlan adds share groups to the plans of the other kinds, in turn.
 func NewQueuePlan(seed uint64) Plan {
@@ -69,7 +75,9 @@ func (r *run) configureGroups() {
 			{"errors.deadletterqueue.topic.name", history.DeadLetterTopic},
 			{"errors.deadletterqueue.copy.record.enable", "true"},
 		} {
-			r.await("configuring group "+name, func() error { return r.admin.alterConfig(1, kmsg.ConfigResourceTypeGroupConfig, name, s) })
+			r.await("configuring group "+name, func() error {
+				return r.admin.alterConfig(1, kmsg.ConfigResourceTypeGroupConfig, name, s)
+			})
 		}
 	}
 }
@@ -92,7 +100,12 @@ func (r *run) startQueues(ctx context.Context) {
 	for _, p := range r.partitions {
 		for _, level := range r.levelsOf(p) {
 			kind := []history.Kind{history.Subscribed, history.SubscribedCommitted}[level]
-			r.history.Add(history.Event{Kind: kind, Partition: p.name, Group: shareGroups[level], Deliveries: r.plan.deliveryLimit()})
+			r.history.Add(history.Event{
+				Kind:       kind,
+				Partition:  p.name,
+				Group:      shareGroups[level],
+				Deliveries: r.plan.deliveryLimit(),
+			})
 			for range 2 {
 				s := &sharer{level: level}
 				r.spawn(ctx, p, r.plan.Pace, func(w *worker) error {
@@ -173,7 +186,8 @@ func (s *sharer) heartbeat(w *worker) error {
 		MemberEpoch:          s.memberEpoch,
 		SubscribedTopicNames: []string{w.p.name},
 	}
-	resp, err := ask(w.client, w.run.named(offsetsTopic).placement().Leader, req, func(r *kmsg.ShareGroupHeartbeatResponse) int16 { return r.ErrorCode })
+	resp, err := ask(w.client, w.run.named(offsetsTopic).placement().Leader, req,
+		func(r *kmsg.ShareGroupHeartbeatResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		s.memberEpoch = 0
 		return fmt.Errorf("a share group's heartbeat: %w", err)
@@ -200,7 +214,8 @@ func (s *sharer) fetch(w *worker) error {
 	asked, held := time.Now(), s.held
 	part := kmsg.ShareFetchRequestTopicPartition{}
 	for _, b := range s.judge(w, false) {
-		part.AcknowledgementBatches = append(part.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch(b))
+		part.AcknowledgementBatches = append(part.AcknowledgementBatches,
+			kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch(b))
 	}
 	req := &kmsg.ShareFetchRequest{
 		Version:           2,
@@ -213,7 +228,9 @@ func (s *sharer) fetch(w *worker) error {
 		MaxRecords:        pick[int32](w.rng, 2, 20, 500),
 		BatchSize:         500,
 		ShareAcquireMode:  pick[int8](w.rng, 0, 1),
-		Topics:            []kmsg.ShareFetchRequestTopic{{TopicID: s.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{part}}},
+		Topics: []kmsg.ShareFetchRequestTopic{{
+			TopicID: s.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{part},
+		}},
 	}
 	s.held = nil
 	resp, err := ask(w.client, s.node, req, func(r *kmsg.ShareFetchResponse) int16 { return r.ErrorCode })
@@ -251,7 +268,9 @@ func (s *sharer) take(w *worker, answer kmsg.ShareFetchResponseTopicPartition, a
 		}
 		for offset := e.Offset; offset < e.End; offset++ {
 			h := holding{offset: offset, deliveries: a.DeliveryCount}
-			if i := slices.IndexFunc(records, func(r history.Record) bool { return r.Offset == offset && r.Marker == "" }); i >= 0 {
+			if i := slices.IndexFunc(records, func(r history.Record) bool {
+				return r.Offset == offset && r.Marker == ""
+			}); i >= 0 {
 				h.records = records[i : i+1]
 			}
 			s.held, e.Records = append(s.held, h), append(e.Records, h.records...)
@@ -261,7 +280,9 @@ func (s *sharer) take(w *worker, answer kmsg.ShareFetchResponseTopicPartition, a
 }
 
 // judge gives each held record a verdict, and notes that these are about to be sent.
-func (s *sharer) judge(w *worker, renew bool) (batches []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch) {
+func (s *sharer) judge(
+	w *worker, renew bool,
+) (batches []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch) {
 	for i := range s.held {
 		h := &s.held[i]
 		switch choice := w.rng.IntN(20); {
@@ -288,7 +309,14 @@ func (s *sharer) judge(w *worker, renew bool) (batches []kmsg.ShareAcknowledgeRe
 // note records the verdicts, with one event for neighbours that are alike.
 func (s *sharer) note(w *worker, kind history.Kind, held []holding) {
 	for len(held) > 0 {
-		e := history.Event{Kind: kind, Node: s.node, Group: shareGroups[s.level], Verdict: held[0].verdict, Deliveries: held[0].deliveries, Text: s.id}
+		e := history.Event{
+			Kind:       kind,
+			Node:       s.node,
+			Group:      shareGroups[s.level],
+			Verdict:    held[0].verdict,
+			Deliveries: held[0].deliveries,
+			Text:       s.id,
+		}
 		for ; len(held) > 0 && held[0].verdict == e.Verdict && held[0].deliveries == e.Deliveries; held = held[1:] {
 			e.Records = append(e.Records, held[0].records...)
 		}
@@ -326,7 +354,10 @@ func (s *sharer) acknowledge(w *worker, renew, last bool) error {
 		ShareSessionEpoch: s.epoch,
 		IsRenewAck:        renew,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{
-			{TopicID: s.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: s.judge(w, renew)}}},
+			{
+				TopicID:    s.topic,
+				Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: s.judge(w, renew)}},
+			},
 		},
 	}
 	_, err := ask(w.client, s.node, req, func(r *kmsg.ShareAcknowledgeResponse) int16 {
@@ -347,7 +378,8 @@ func (s *sharer) acknowledge(w *worker, renew, last bool) error {
 func (r *run) drainQueues() {
 	for i, p := range r.partitions {
 		for _, level := range r.levelsOf(p) {
-			w, s := &worker{client: newClient(r.cluster), run: r, p: p, rng: r.plan.rand(6000 + i)}, &sharer{level: level, obliging: true}
+			w := &worker{client: newClient(r.cluster), run: r, p: p, rng: r.plan.rand(6000 + i)}
+			s := &sharer{level: level, obliging: true}
 			r.await(fmt.Sprintf("draining %s for group %s", p.name, shareGroups[level]), func() error { return s.drain(w) })
 			w.close()
 		}
@@ -367,14 +399,19 @@ func (s *sharer) drain(w *worker) error {
 		return err
 	}
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{
-		{GroupID: shareGroups[s.level], Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: w.p.name, Partitions: []int32{0}}}},
+		{
+			GroupID: shareGroups[s.level],
+			Topics:  []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: w.p.name, Partitions: []int32{0}}},
+		},
 	}}
-	resp, err := ask(w.client, w.run.named(offsetsTopic).placement().Leader, req, func(r *kmsg.DescribeShareGroupOffsetsResponse) int16 { return r.Groups[0].ErrorCode })
+	resp, err := ask(w.client, w.run.named(offsetsTopic).placement().Leader, req,
+		func(r *kmsg.DescribeShareGroupOffsetsResponse) int16 { return r.Groups[0].ErrorCode })
 	if err != nil {
 		return err
 	}
 	if q := resp.Groups[0].Topics[0].Partitions[0]; q.ErrorCode != 0 || q.Lag != 0 || q.StartOffset != end {
-		return fmt.Errorf("the queue starts at %d of %d, with a lag of %d and error code %d", q.StartOffset, end, q.Lag, q.ErrorCode)
+		return fmt.Errorf("the queue starts at %d of %d, with a lag of %d and error code %d",
+			q.StartOffset, end, q.Lag, q.ErrorCode)
 	}
 	w.record(history.Event{Kind: history.Drained, Group: shareGroups[s.level], Offset: end})
 	return nil
@@ -410,7 +447,12 @@ var queueScenarios = []scenario{
 func (e episode) separate(topic string) {
 	other := episode{e.run, e.rng, e.named(topic)}
 	pair := shuffled(e.rng, []int32{e.cast()[0], other.cast()[0]})
-	e.inject(Fault{Kind: pick(e.rng, Cut, CutOneWay, Slow), Node: pair[0], Peer: pair[1], Amount: upTo(e.rng, time.Second)})
+	e.inject(Fault{
+		Kind:   pick(e.rng, Cut, CutOneWay, Slow),
+		Node:   pair[0],
+		Peer:   pair[1],
+		Amount: upTo(e.rng, time.Second),
+	})
 	e.pause()
 	replaced := pick(e.rng, e, e, other)
 	cast := replaced.cast()

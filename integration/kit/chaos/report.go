@@ -58,6 +58,7 @@ func Fail(t testing.TB, seed uint64, dir string, violations []history.Violation)
 	}
 	test, _, _ := strings.Cut(t.Name(), "/")
 	pkg, _ := os.Getwd()
-	t.Errorf("\n%shistory and node logs: %s\nto run it again: STRANDLINE_SEED=%d go test ./integration/%s -run '^%s$' -count=10",
+	t.Errorf(
+		"\n%shistory and node logs: %s\nto run it again: STRANDLINE_SEED=%d go test ./integration/%s -run '^%s$' -count=10",
 		&text, dir, seed, filepath.Base(pkg), test)
 }

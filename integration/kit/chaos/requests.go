@@ -37,12 +37,18 @@ func (c *client) metadata(node int32) (*kmsg.MetadataResponse, error) {
 	return ask(c, node, &kmsg.MetadataRequest{Version: 12}, func(*kmsg.MetadataResponse) int16 { return 0 })
 }
 
-func (c *client) createTopic(node int32, name string, partitions int32, replicas int16, config map[string]string) error {
+func (c *client) createTopic(
+	node int32, name string, partitions int32, replicas int16, config map[string]string,
+) error {
 	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: replicas}
 	for key, value := range config {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}
-	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: brokerTimeoutMs, Topics: []kmsg.CreateTopicsRequestTopic{t}}
+	req := &kmsg.CreateTopicsRequest{
+		Version:       7,
+		TimeoutMillis: brokerTimeoutMs,
+		Topics:        []kmsg.CreateTopicsRequestTopic{t},
+	}
 	_, err := ask(c, node, req, func(r *kmsg.CreateTopicsResponse) int16 { return r.Topics[0].ErrorCode })
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		return nil
@@ -79,7 +85,9 @@ func produceRequest(topic string, acks int16, batch []byte) *kmsg.ProduceRequest
 	}
 }
 
-func (c *client) fetch(level isolation, node, epoch int32, topic string, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+func (c *client) fetch(
+	level isolation, node, epoch int32, topic string, offset int64,
+) (*kmsg.FetchResponseTopicPartition, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = epoch, offset, 8<<10
 	req := kmsg.NewPtrFetchRequest()
@@ -102,10 +110,16 @@ func (c *client) listOffsetAs(level isolation, at placement, topic string, times
 		IsolationLevel: int8(level),
 		ReplicaID:      -1,
 		Topics: []kmsg.ListOffsetsRequestTopic{
-			{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: at.LeaderEpoch, Timestamp: timestamp}}},
+			{
+				Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{
+					CurrentLeaderEpoch: at.LeaderEpoch, Timestamp: timestamp,
+				}},
+			},
 		},
 	}
-	resp, err := ask(c, at.Leader, req, func(r *kmsg.ListOffsetsResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+	resp, err := ask(c, at.Leader, req, func(r *kmsg.ListOffsetsResponse) int16 {
+		return r.Topics[0].Partitions[0].ErrorCode
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -122,10 +136,16 @@ func (c *client) epochEndAs(replica int32, at placement, topic string, epoch int
 		Version:   4,
 		ReplicaID: replica,
 		Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
-			{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: at.LeaderEpoch, LeaderEpoch: epoch}}},
+			{
+				Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{
+					CurrentLeaderEpoch: at.LeaderEpoch, LeaderEpoch: epoch,
+				}},
+			},
 		},
 	}
-	resp, err := ask(c, at.Leader, req, func(r *kmsg.OffsetForLeaderEpochResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+	resp, err := ask(c, at.Leader, req, func(r *kmsg.OffsetForLeaderEpochResponse) int16 {
+		return r.Topics[0].Partitions[0].ErrorCode
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -164,7 +184,12 @@ func (c *client) commit(node int32, topic string, offset int64) error {
 }
 
 func (c *client) committed(node int32, group, topic string, stable bool) (int64, error) {
-	req := &kmsg.OffsetFetchRequest{Version: 7, Group: group, RequireStable: stable, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}}}
+	req := &kmsg.OffsetFetchRequest{
+		Version:       7,
+		Group:         group,
+		RequireStable: stable,
+		Topics:        []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}},
+	}
 	resp, err := ask(c, node, req, func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return 0, err

@@ -70,7 +70,9 @@ func (e episode) interrupt(args ...string) bool {
 	e.await("waiting for a move", func() error {
 		for _, p := range e.partitions {
 			at := p.placement()
-			if i := slices.IndexFunc(at.Replicas, func(id int32) bool { return !slices.Contains(before[p].Replicas, id) }); i >= 0 {
+			if i := slices.IndexFunc(at.Replicas, func(id int32) bool {
+				return !slices.Contains(before[p].Replicas, id)
+			}); i >= 0 {
 				victims = append(victims, pick(e.rng, at.Replicas[i], max(1, at.Leader)))
 				return nil
 			}

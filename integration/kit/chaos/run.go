@@ -263,7 +263,8 @@ func (r *run) checkISRs() (allUp bool, lack error) {
 		for _, p := range r.partitions {
 			at, _ := placementIn(m, p.name)
 			if at.Leader < 1 || len(at.Replicas) != r.replicasOf(p.name) || len(at.ISR) != len(at.Replicas) {
-				lack = fmt.Errorf("%s has leader %d, replicas %v and ISR %v on node %d", p.name, at.Leader, at.Replicas, at.ISR, node)
+				lack = fmt.Errorf("%s has leader %d, replicas %v and ISR %v on node %d",
+					p.name, at.Leader, at.Replicas, at.ISR, node)
 			}
 		}
 	}
@@ -303,7 +304,8 @@ func (r *run) checkQuorum() error {
 func (r *run) electSurvivors() {
 	for _, p := range r.partitions {
 		if p.placement().Leader < 0 {
-			r.history.Addf(history.Note, "operator: elect the longest replica of %s: %v", p.name, r.admin.elect(1, p.name, electLongest))
+			r.history.Addf(history.Note, "operator: elect the longest replica of %s: %v",
+				p.name, r.admin.elect(1, p.name, electLongest))
 		}
 	}
 }

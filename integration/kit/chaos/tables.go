@@ -53,14 +53,22 @@ func (p Plan) tables() []topic {
 		{name: "plain", flushed: p.Blackouts},
 		{name: "table", table: true, tiered: true, compacted: true, erases: p.Seed%2 == 1, trimmed: r.IntN(4) == 0},
 		{
-			name: "imported", table: true, compacted: true, erases: r.IntN(4) == 0, flushed: p.Blackouts, unclean: p.Seed%7 == 6,
+			name: "imported", table: true, compacted: true, erases: r.IntN(4) == 0, flushed: p.Blackouts,
+			unclean:  p.Seed%7 == 6,
 			switches: pick(r, []setting{toTier}, []setting{toTier}, []setting{toDelete, toTier, toCompact}),
 		},
 		pick(r,
 			topic{name: "unclean", table: true, tiered: true, compacted: true, unclean: true},
 			topic{name: "switching", table: true, tiered: true, switches: []setting{toCompact, toDelete}},
 			topic{name: "switching", table: true, tiered: true, switches: []setting{toCompact, toDelete, toCompact}},
-			topic{name: "returning", table: true, tiered: true, compacted: true, trimmed: true, switches: []setting{toDelete, toLocal, toCompact, toTier}},
+			topic{
+				name:      "returning",
+				table:     true,
+				tiered:    true,
+				compacted: true,
+				trimmed:   true,
+				switches:  []setting{toDelete, toLocal, toCompact, toTier},
+			},
 		),
 	}
 }
@@ -71,7 +79,8 @@ func (t topic) alwaysTiered() bool { return t.tiered && !slices.Contains(t.switc
 func (p Plan) configureTable(t topic, c map[string]string) {
 	r := p.rand(8)
 	c["delete.retention.ms"] = strconv.Itoa(int(tombstoneRetention.Milliseconds()))
-	c["min.cleanable.dirty.ratio"], c["min.compaction.lag.ms"] = pick(r, "0.01", "0.1", "0.5"), pick(r, "0", "0", "0", "1500")
+	c["min.cleanable.dirty.ratio"], c["min.compaction.lag.ms"] = pick(r, "0.01", "0.1", "0.5"),
+		pick(r, "0", "0", "0", "1500")
 	c["internal.segment.bytes"], c["local.retention.bytes"] = pick(r, "1500", "2048"), pick(r, "2048", "-2")
 	if t.trimmed {
 		c["cleanup.policy"] = "compact,delete"
@@ -160,7 +169,13 @@ func (w *worker) scanTable(final history.Event) (scans []history.Event, _ error)
 			if err != nil {
 				return nil, err
 			}
-			scans = append(scans, history.Event{Kind: history.Scanned, Node: node, Offset: from, End: final.End, Records: records})
+			scans = append(scans, history.Event{
+				Kind:    history.Scanned,
+				Node:    node,
+				Offset:  from,
+				End:     final.End,
+				Records: records,
+			})
 		}
 	}
 	for epoch := range w.at.LeaderEpoch {
@@ -238,7 +253,8 @@ var tableScenarios = []scenario{
 // aroundTable turns the episode to a table, if possible one for which prefer holds.
 func (e episode) aroundTable(prefer func(*partition) bool) episode {
 	tables := slices.DeleteFunc(slices.Clone(e.partitions), func(p *partition) bool { return !p.table })
-	if preferred := slices.DeleteFunc(slices.Clone(tables), func(p *partition) bool { return !prefer(p) }); len(preferred) > 0 {
+	if preferred := slices.DeleteFunc(slices.Clone(tables),
+		func(p *partition) bool { return !prefer(p) }); len(preferred) > 0 {
 		tables = preferred
 	}
 	e.p = pick(e.rng, tables...)
@@ -263,7 +279,8 @@ func (e episode) interruptRewrite() {
 		Kind: Hold,
 		Node: cast[0],
 		Step: pick(e.rng,
-			compaction.StepIndexed, compaction.StepFiltered, compaction.StepAnnounced, compaction.StepUploaded, compaction.StepUploaded,
+			compaction.StepIndexed, compaction.StepFiltered, compaction.StepAnnounced, compaction.StepUploaded,
+			compaction.StepUploaded,
 			compaction.StepSwapped, compaction.StepReindexed, compaction.StepCleanPoint),
 	})
 	switch e.rng.IntN(6) {
@@ -306,7 +323,8 @@ func (e episode) importUnevenly() {
 	behind := strconv.Itoa(int(pick(e.rng, cast[0], cast[0], cast[1])))
 	setCleaners := func(threads string) {
 		e.await("setting the cleaner threads of node "+behind, func() error {
-			return e.admin.alterConfig(e.reachable(), kmsg.ConfigResourceTypeBroker, behind, setting{"log.cleaner.threads", threads})
+			return e.admin.alterConfig(e.reachable(), kmsg.ConfigResourceTypeBroker, behind,
+				setting{"log.cleaner.threads", threads})
 		})
 	}
 	setCleaners("0")
@@ -327,7 +345,11 @@ func (e episode) importUnevenly() {
 
 func (e episode) jumpClocks() {
 	for _, node := range e.nodes {
-		e.inject(Fault{Kind: ClockJump, Node: node, Amount: pick(e.rng, 0, time.Hour, -time.Hour, upTo(e.rng, 20*time.Second))})
+		e.inject(Fault{
+			Kind:   ClockJump,
+			Node:   node,
+			Amount: pick(e.rng, 0, time.Hour, -time.Hour, upTo(e.rng, 20*time.Second)),
+		})
 	}
 	e.pause()
 	e.interruptRewrite()

@@ -71,7 +71,13 @@ func (c *client) addPartitions(node int32, s session, partitions []*partition) e
 }
 
 func (c *client) addOffsets(node int32, s session, group string) error {
-	req := &kmsg.AddOffsetsToTxnRequest{Version: 4, TransactionalID: s.name, ProducerID: s.id, ProducerEpoch: s.epoch, Group: group}
+	req := &kmsg.AddOffsetsToTxnRequest{
+		Version:         4,
+		TransactionalID: s.name,
+		ProducerID:      s.id,
+		ProducerEpoch:   s.epoch,
+		Group:           group,
+	}
 	_, err := ask(c, node, req, func(r *kmsg.AddOffsetsToTxnResponse) int16 { return r.ErrorCode })
 	return err
 }
@@ -88,13 +94,21 @@ func (c *client) commitInTransaction(node int32, s session, group, topic string,
 			{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}},
 		},
 	}
-	_, err := ask(c, node, req, func(r *kmsg.TxnOffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+	_, err := ask(c, node, req, func(r *kmsg.TxnOffsetCommitResponse) int16 {
+		return r.Topics[0].Partitions[0].ErrorCode
+	})
 	return err
 }
 
 // endTransaction returns the session for the next transaction.
 func (c *client) endTransaction(node int32, s session, commit bool) (session, error) {
-	req := &kmsg.EndTxnRequest{Version: s.version(4, 5), TransactionalID: s.name, ProducerID: s.id, ProducerEpoch: s.epoch, Commit: commit}
+	req := &kmsg.EndTxnRequest{
+		Version:         s.version(4, 5),
+		TransactionalID: s.name,
+		ProducerID:      s.id,
+		ProducerEpoch:   s.epoch,
+		Commit:          commit,
+	}
 	resp, err := ask(c, node, req, func(r *kmsg.EndTxnResponse) int16 { return r.ErrorCode })
 	if err != nil || !s.second {
 		return s, err
@@ -103,7 +117,9 @@ func (c *client) endTransaction(node int32, s session, commit bool) (session, er
 }
 
 func (c *client) unfinishedTransactions(node int32) ([]kmsg.ListTransactionsResponseTransactionState, error) {
-	req := &kmsg.ListTransactionsRequest{StateFilters: []string{"Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence"}}
+	req := &kmsg.ListTransactionsRequest{
+		StateFilters: []string{"Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence"},
+	}
 	resp, err := ask(c, node, req, func(r *kmsg.ListTransactionsResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return nil, err
@@ -113,11 +129,19 @@ func (c *client) unfinishedTransactions(node int32) ([]kmsg.ListTransactionsResp
 
 func (c *client) setTransactionVersion(node int32, level int16) error {
 	const upgrade, safeDowngrade = 1, 2
-	update := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: "transaction.version", MaxVersionLevel: level, UpgradeType: safeDowngrade}
+	update := kmsg.UpdateFeaturesRequestFeatureUpdate{
+		Feature:         "transaction.version",
+		MaxVersionLevel: level,
+		UpgradeType:     safeDowngrade,
+	}
 	if level == 2 {
 		update.UpgradeType = upgrade
 	}
-	req := &kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: brokerTimeoutMs, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{update}}
+	req := &kmsg.UpdateFeaturesRequest{
+		Version:        2,
+		TimeoutMillis:  brokerTimeoutMs,
+		FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{update},
+	}
 	_, err := ask(c, node, req, func(r *kmsg.UpdateFeaturesResponse) int16 { return r.ErrorCode })
 	return err
 }

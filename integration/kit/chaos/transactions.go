@@ -38,7 +38,11 @@ type transactor struct {
 
 func (r *run) startTransactions(ctx context.Context, coordinator *partition) {
 	for i, group := range transactionGroups {
-		t := &transactor{group: group, next: history.ID{Producer: int32(3 + i)}, session: session{name: group, id: -1, epoch: -1}}
+		t := &transactor{
+			group:   group,
+			next:    history.ID{Producer: int32(3 + i)},
+			session: session{name: group, id: -1, epoch: -1},
+		}
 		r.spawn(ctx, coordinator, r.plan.Pace, func(w *worker) error {
 			t.worker = w
 			return t.round()
@@ -83,7 +87,8 @@ func (t *transactor) retry(what, topic string, request func(leader int32) error)
 		busy := errors.Is(err, kerr.ConcurrentTransactions)
 		t.unsure = t.unsure || !refused(err)
 		// After DeleteRecords, a new replica may not recognise a repeated batch.
-		if final := (refused(err) && !kerr.IsRetriable(err)) || t.p.trimmed; (final && !busy) || time.Since(began) > retryMax {
+		if final := (refused(err) && !kerr.IsRetriable(err)) || t.p.trimmed; (final && !busy) ||
+			time.Since(began) > retryMax {
 			return fmt.Errorf("%v: %s: %w", t.session, what, err)
 		}
 		time.Sleep(pause)
@@ -177,8 +182,12 @@ func (t *transactor) fill(txn int32) error {
 	// A tombstone erases its own traces, so another partition must show the outcome.
 	mayDelete := slices.ContainsFunc(targets, func(p *partition) bool { return !p.keyed() && !p.trimmed })
 	if !t.session.second {
-		distinct := slices.DeleteFunc(t.run.transactional(), func(p *partition) bool { return !slices.Contains(targets, p) })
-		if err := t.retry("AddPartitionsToTxn", transactionsTopic, func(leader int32) error { return t.addPartitions(leader, t.session, distinct) }); err != nil {
+		distinct := slices.DeleteFunc(t.run.transactional(), func(p *partition) bool {
+			return !slices.Contains(targets, p)
+		})
+		if err := t.retry("AddPartitionsToTxn", transactionsTopic, func(leader int32) error {
+			return t.addPartitions(leader, t.session, distinct)
+		}); err != nil {
 			return err
 		}
 	}
@@ -192,7 +201,9 @@ func (t *transactor) fill(txn int32) error {
 		return nil
 	}
 	if !t.session.second {
-		if err := t.retry("AddOffsetsToTxn", transactionsTopic, func(leader int32) error { return t.addOffsets(leader, t.session, t.group) }); err != nil {
+		if err := t.retry("AddOffsetsToTxn", transactionsTopic, func(leader int32) error {
+			return t.addOffsets(leader, t.session, t.group)
+		}); err != nil {
 			return err
 		}
 	}
@@ -275,7 +286,10 @@ func (t *transactor) sendFenced() {
 		err = t.produceIn(t.fenced, t.newBatch(t.fenced, txn, pick(t.rng, t.run.transactional()...), false))
 	}
 	if err == nil {
-		t.record(history.Event{Kind: history.FencedWrite, Text: fmt.Sprintf("%v wrote after %v had begun", t.fenced, t.session)})
+		t.record(history.Event{
+			Kind: history.FencedWrite,
+			Text: fmt.Sprintf("%v wrote after %v had begun", t.fenced, t.session),
+		})
 	}
 }
 

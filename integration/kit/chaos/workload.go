@@ -350,7 +350,11 @@ func (w *worker) read(level isolation, node int32, offset int64) (records []hist
 	}
 	records, next, err = decode(level, answer, offset)
 	if err != nil {
-		w.record(history.Event{Kind: history.Corrupt, Node: node, Text: fmt.Sprintf("a fetch at offset %d: %v", offset, err)})
+		w.record(history.Event{
+			Kind: history.Corrupt,
+			Node: node,
+			Text: fmt.Sprintf("a fetch at offset %d: %v", offset, err),
+		})
 	}
 	kind := history.Read
 	if level == readCommitted {

@@ -182,7 +182,11 @@ var scratch = sync.Pool{New: func() any { return new([pieceBytes]byte) }}
 // receive reads the body of a PUT.
 func (s *Store) receive(r *http.Request, body *stream) (o object, ok bool) {
 	s.mu.Lock()
-	o = object{size: r.ContentLength, discarded: s.keepUpTo > 0 && r.ContentLength > s.keepUpTo, crc: r.Header.Get(crcHeader)}
+	o = object{
+		size:      r.ContentLength,
+		discarded: s.keepUpTo > 0 && r.ContentLength > s.keepUpTo,
+		crc:       r.Header.Get(crcHeader),
+	}
 	s.mu.Unlock()
 	buffer := scratch.Get().(*[pieceBytes]byte)
 	defer scratch.Put(buffer)

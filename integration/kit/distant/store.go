@@ -31,7 +31,12 @@ type Link struct {
 // Cloud is the usual link to a cloud store, and CloudWithTail adds its slow requests.
 var (
 	Cloud         = Link{Delay: 30 * time.Millisecond, BytesPerSecond: 80e6}
-	CloudWithTail = Link{Delay: Cloud.Delay, BytesPerSecond: Cloud.BytesPerSecond, TailEvery: 100, TailDelay: 2 * time.Second}
+	CloudWithTail = Link{
+		Delay:          Cloud.Delay,
+		BytesPerSecond: Cloud.BytesPerSecond,
+		TailEvery:      100,
+		TailDelay:      2 * time.Second,
+	}
 )
 
 // Counts is the traffic since the last Reset.

@@ -19,19 +19,20 @@ import (
 
 func TestKeepsTheContractOfAStore(t *testing.T) {
 	t.Setenv("AWS_CA_BUNDLE", "") // each driver would parse it
-	objstoretest.Run(t, objstoretest.Options{Large: httpstore.MinPartBytes, Many: 20, SkipChecksums: true}, func(t *testing.T) objstore.Store {
-		driver, err := s3.Open(t.Context(), httpstore.Config{
-			Bucket:          Bucket,
-			Prefix:          "tier",
-			Endpoint:        Start(t).URL,
-			AccessKeyID:     "id",
-			SecretAccessKey: "secret",
-			PartBytes:       httpstore.MinPartBytes,
+	objstoretest.Run(t, objstoretest.Options{Large: httpstore.MinPartBytes, Many: 20, SkipChecksums: true},
+		func(t *testing.T) objstore.Store {
+			driver, err := s3.Open(t.Context(), httpstore.Config{
+				Bucket:          Bucket,
+				Prefix:          "tier",
+				Endpoint:        Start(t).URL,
+				AccessKeyID:     "id",
+				SecretAccessKey: "secret",
+				PartBytes:       httpstore.MinPartBytes,
+			})
+			require.NoError(t, err)
+			t.Cleanup(func() { _ = driver.Close() })
+			return driver
 		})
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = driver.Close() })
-		return driver
-	})
 }
 
 // call serves a request for one key without a socket.

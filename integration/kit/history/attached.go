@@ -179,7 +179,9 @@ func (c *checker) attachWork() (w AttachWork) {
 		if after.Offset > before.Offset {
 			w.Expiries++
 		}
-		if slices.ContainsFunc(before.ObjectsFrom(after.Offset), func(o Object) bool { return !slices.Contains(after.Objects, o) }) {
+		if slices.ContainsFunc(before.ObjectsFrom(after.Offset), func(o Object) bool {
+			return !slices.Contains(after.Objects, o)
+		}) {
 			w.Swaps++
 		}
 	}

@@ -31,7 +31,8 @@ func (c *checker) checkBatches(final Event) {
 				continue
 			}
 			if other, seen := sums[offset]; seen && other != sum {
-				c.fail(ReplicasIdentical, "nodes %d and %d have different bytes in the batch at offset %d", holders[offset], replica.Node, offset)
+				c.fail(ReplicasIdentical, "nodes %d and %d have different bytes in the batch at offset %d",
+					holders[offset], replica.Node, offset)
 			}
 			sums[offset], holders[offset] = sum, replica.Node
 		}

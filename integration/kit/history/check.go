@@ -79,7 +79,13 @@ func checkers(events []Event) (all []*checker) {
 	transactions, queues := newLedger(events), queuesIn(events)
 	deadLettersRead := slices.ContainsFunc(partitions[DeadLetterTopic], func(e Event) bool { return e.Kind == Final })
 	for _, name := range slices.Sorted(maps.Keys(partitions)) {
-		c := &checker{name: name, events: partitions[name], ledger: transactions, queues: queues[name], deadLettersRead: deadLettersRead}
+		c := &checker{
+			name:            name,
+			events:          partitions[name],
+			ledger:          transactions,
+			queues:          queues[name],
+			deadLettersRead: deadLettersRead,
+		}
 		if c.unprotected = len(c.of(Unprotected)) > 0; c.unprotected {
 			c.allowLosses()
 		}
@@ -115,7 +121,8 @@ func (c *checker) allowLosses() {
 	// Compaction in the tier goes by uploaded records, which are never lost.
 	first := c.of(TierOnly, Sent)
 	inTier := len(first) > 0 && first[0].Kind == TierOnly
-	c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Outage, Corrupt, Acked, ReadCommitted, FencedWrite, Hanging,
+	c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Outage, Corrupt, Acked,
+		ReadCommitted, FencedWrite, Hanging,
 		Imported, Swapped, Scanned, EpochEnd, NotErased, StoreDiffers, Harmed, Pipelined, Miscopied)
 	if inTier {
 		return

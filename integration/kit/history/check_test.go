@@ -119,7 +119,9 @@ func TestEachRuleCanFail(t *testing.T) {
 		CommitRises: {
 			"after a commit": {mark(Committed, 0, 2), mark(CommitRead, 0, -1)},
 			"after a read":   {mark(CommitRead, 0, 2), mark(CommitRead, 0, 1)},
-			"late twice":     {mark(CommitUnanswered, 0, 1), mark(CommitRead, 0, 1), mark(Committed, 0, 2), mark(CommitRead, 0, 1)},
+			"late twice": {
+				mark(CommitUnanswered, 0, 1), mark(CommitRead, 0, 1), mark(Committed, 0, 2), mark(CommitRead, 0, 1),
+			},
 		},
 		NoGap: {
 			"in a read":           {span(Read, 0, "a.c")},
@@ -141,16 +143,20 @@ func TestEachRuleCanFail(t *testing.T) {
 		},
 		RidesOut: {"an outage": {{Kind: Outage}}},
 		LatestValue: {
-			"an older value":       {span(Acked, 0, "klm"), span(Scanned, 0, "k.m")},
-			"from the middle":      {span(Acked, 0, "klm"), span(Scanned, 1, "..")},
-			"before its successor": {table(0), span(Acked, 0, "mn"), span(Read, 0, ".n"), span(Sent, 0, "o"), span(Acked, 0, "mno")},
+			"an older value":  {span(Acked, 0, "klm"), span(Scanned, 0, "k.m")},
+			"from the middle": {span(Acked, 0, "klm"), span(Scanned, 1, "..")},
+			"before its successor": {
+				table(0), span(Acked, 0, "mn"), span(Read, 0, ".n"), span(Sent, 0, "o"), span(Acked, 0, "mno"),
+			},
 		},
 		TombstonesStay: {
 			"too young":            {table(time.Hour), span(Acked, 0, "klKm"), span(Read, 0, "...m")},
 			"a value just served":  slices.Concat(deletion(TierOnly), []Event{span(Read, 0, "m"), span(Read, 1, ".")}),
 			"a value that is back": slices.Concat(deletion(TierOnly), []Event{span(Read, 1, "."), span(Read, 0, "m")}),
 		},
-		CurrentSwaps:  {"a deposed leader": {{Kind: TierEnd, Epoch: 2, Generation: 4}, {Kind: Swapped, Epoch: 1, Generation: 5}}},
+		CurrentSwaps: {
+			"a deposed leader": {{Kind: TierEnd, Epoch: 2, Generation: 4}, {Kind: Swapped, Epoch: 1, Generation: 5}},
+		},
 		EpochsKept:    {"too early": {span(Read, 0, "km"), {Kind: EpochEnd, End: 1}}},
 		Atomic:        {"a marker goes first": {table(0), span(Read, 0, "v+m"), span(Final, 0, "v.m")}},
 		Erased:        {"an old value": {{Kind: NotErased}}},
@@ -167,24 +173,30 @@ func TestEachRuleCanFail(t *testing.T) {
 
 func TestLegalHistoriesPass(t *testing.T) {
 	for name, events := range map[string][]Event{
-		"a purge in time":        slices.Concat(deletion(TierOnly), []Event{span(Read, 0, ".."), span(Scanned, 0, "..")}),
-		"a local purge":          slices.Concat(deletion(Note), []Event{span(Read, 0, "m"), span(Read, 1, ".")}),
-		"a missed switch":        slices.Concat(deletion(TierOnly), []Event{{Kind: Unaware}, span(Read, 0, "m"), span(Read, 1, ".")}),
-		"an earlier swap":        {{Kind: TierEnd, Epoch: 2, Generation: 5}, {Kind: Swapped, Epoch: 1, Generation: 5}},
-		"an import":              {published(0, 0, 2), {Kind: Imported, End: 5}, published(0, 5, 6)},
-		"acks=1 is lost":         {span(AckedByLeader, 0, "x"), span(Final, 0, "a")},
-		"a retry is recognised":  {span(Acked, 0, "ab"), span(Acked, 0, "ab"), span(Final, 0, "ab")},
-		"a late request":         {span(AckedByLeader, 0, "b"), span(Final, 0, "ba")},
-		"deleted records":        {span(Acked, 0, "ab"), mark(DeleteSent, 0, 1), span(Final, 1, "b"), span(Replica, 0, "ab")},
-		"a partial deletion":     {mark(DeleteSent, 0, 1), span(Final, 0, "ab"), span(Replica, 1, "b")},
-		"a lost successor":       {{Kind: Unprotected}, span(Final, 0, "km"), span(Replica, 0, ".m")},
-		"compaction":             {span(Acked, 0, "klKm"), span(Final, 0, "...m"), span(Replica, 0, ".lKm")},
-		"above the watermark":    {span(Final, 0, "a"), span(Replica, 0, "ax")},
-		"a trimmed replica":      {tierEnd(2, 2), published(1, 0, 2), span(Final, 0, "abc"), span(Replica, 2, "c")},
-		"a new leader's fetch":   {mark(Watermark, 1, 5), mark(Watermark, 2, 4)},
-		"a deposed leader":       {mark(Latest, 2, 5), mark(Latest, 1, 4)},
-		"concurrent watermarks":  {mark(Latest, 0, 5), {Kind: Latest, Offset: 4, Asked: time.Unix(0, 0)}},
-		"out of range":           {span(Acked, 0, "ab"), mark(DeleteSent, 0, 1), mark(OutOfRange, 0, 0), mark(OutOfRange, 0, 3)},
+		"a purge in time": slices.Concat(deletion(TierOnly), []Event{span(Read, 0, ".."), span(Scanned, 0, "..")}),
+		"a local purge":   slices.Concat(deletion(Note), []Event{span(Read, 0, "m"), span(Read, 1, ".")}),
+		"a missed switch": slices.Concat(deletion(TierOnly), []Event{
+			{Kind: Unaware}, span(Read, 0, "m"), span(Read, 1, "."),
+		}),
+		"an earlier swap":       {{Kind: TierEnd, Epoch: 2, Generation: 5}, {Kind: Swapped, Epoch: 1, Generation: 5}},
+		"an import":             {published(0, 0, 2), {Kind: Imported, End: 5}, published(0, 5, 6)},
+		"acks=1 is lost":        {span(AckedByLeader, 0, "x"), span(Final, 0, "a")},
+		"a retry is recognised": {span(Acked, 0, "ab"), span(Acked, 0, "ab"), span(Final, 0, "ab")},
+		"a late request":        {span(AckedByLeader, 0, "b"), span(Final, 0, "ba")},
+		"deleted records": {
+			span(Acked, 0, "ab"), mark(DeleteSent, 0, 1), span(Final, 1, "b"), span(Replica, 0, "ab"),
+		},
+		"a partial deletion":    {mark(DeleteSent, 0, 1), span(Final, 0, "ab"), span(Replica, 1, "b")},
+		"a lost successor":      {{Kind: Unprotected}, span(Final, 0, "km"), span(Replica, 0, ".m")},
+		"compaction":            {span(Acked, 0, "klKm"), span(Final, 0, "...m"), span(Replica, 0, ".lKm")},
+		"above the watermark":   {span(Final, 0, "a"), span(Replica, 0, "ax")},
+		"a trimmed replica":     {tierEnd(2, 2), published(1, 0, 2), span(Final, 0, "abc"), span(Replica, 2, "c")},
+		"a new leader's fetch":  {mark(Watermark, 1, 5), mark(Watermark, 2, 4)},
+		"a deposed leader":      {mark(Latest, 2, 5), mark(Latest, 1, 4)},
+		"concurrent watermarks": {mark(Latest, 0, 5), {Kind: Latest, Offset: 4, Asked: time.Unix(0, 0)}},
+		"out of range": {
+			span(Acked, 0, "ab"), mark(DeleteSent, 0, 1), mark(OutOfRange, 0, 0), mark(OutOfRange, 0, 3),
+		},
 		"a late commit":          {mark(CommitUnanswered, 0, 1), mark(Committed, 0, 2), mark(CommitRead, 0, 1)},
 		"an unclean leader wins": {{Kind: Unprotected}, span(Read, 0, "ab"), span(Final, 0, "x")},
 	} {

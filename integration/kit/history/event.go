@@ -202,7 +202,8 @@ func (r Record) String() string {
 	if r.Marker != "" {
 		return fmt.Sprintf("the %s (offset %d, epoch %d)", r.Marker, r.Offset, r.Epoch)
 	}
-	text := fmt.Sprintf("record %d of producer %d (offset %d, epoch %d, key %q)", r.Number, r.Producer, r.Offset, r.Epoch, r.Key)
+	text := fmt.Sprintf("record %d of producer %d (offset %d, epoch %d, key %q)",
+		r.Number, r.Producer, r.Offset, r.Epoch, r.Key)
 	if r.Txn != 0 {
 		text += fmt.Sprintf(" in transaction %d", r.Txn)
 	}

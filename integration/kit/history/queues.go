@@ -95,7 +95,8 @@ func (c *checker) checkFinished(q *queue) {
 	accepted, deleted := q.mayHave(Accept), c.highest(DeleteSent)
 	for _, final := range c.of(Final) {
 		for _, r := range final.Records {
-			due := r.Offset >= deleted && r.Offset < q.events[drained].Offset && r.Marker == "" && (q.Kind == Subscribed || c.ledger.counts(r))
+			due := r.Offset >= deleted && r.Offset < q.events[drained].Offset && r.Marker == "" &&
+				(q.Kind == Subscribed || c.ledger.counts(r))
 			if due && !accepted[place(r)] && len(q.deadLetters[r.Offset]) == 0 && !c.compactedElsewhere(r) {
 				c.fail(NothingSkipped, "group %s has passed %v, which was not accepted and has no dead letter", q.Group, r)
 			}
@@ -134,7 +135,8 @@ func (c *checker) checkDeliveries(q *queue) {
 
 func (c *checker) checkDelivery(q *queue, e Event, r Record, confirmed []*Event) {
 	if e.Deliveries < 1 || e.Deliveries > q.Deliveries {
-		c.fail(AttemptsCount, "%s gives group %s %v as delivery %d of %d", source(e), q.Group, r, e.Deliveries, q.Deliveries)
+		c.fail(AttemptsCount, "%s gives group %s %v as delivery %d of %d",
+			source(e), q.Group, r, e.Deliveries, q.Deliveries)
 	}
 	if why := c.ledger.hidden(r.Txn, e.At); why != "" && e.Kind == DeliveredCommitted {
 		c.fail(Atomic, "%s gives group %s %v, but that transaction %s", source(e), q.Group, r, why)
@@ -143,7 +145,8 @@ func (c *checker) checkDelivery(q *queue, e Event, r Record, confirmed []*Event)
 		switch {
 		case !before.At.Before(e.Asked):
 		case before.Verdict == Accept || before.Verdict == Reject:
-			c.fail(StaysFinished, "%s gives group %s %v after its verdict %q (%s)", source(e), q.Group, r, before.Verdict, source(*before))
+			c.fail(StaysFinished, "%s gives group %s %v after its verdict %q (%s)",
+				source(e), q.Group, r, before.Verdict, source(*before))
 		case before.Verdict == Release && e.Deliveries <= before.Deliveries:
 			c.fail(AttemptsCount, "%s gives group %s %v as delivery %d, after the release of delivery %d (%s)",
 				source(e), q.Group, r, e.Deliveries, before.Deliveries, source(*before))
@@ -159,7 +162,8 @@ func (c *checker) checkDeadLetters(q *queue) {
 			switch gone := c.removable(r) || r.Offset < c.highest(DeleteSent); {
 			case r.Marker != "" || (q.Kind == SubscribedCommitted && c.ledger.hidden(r.Txn, time.Unix(1<<40, 0)) != ""):
 				c.fail(DeadLettersHaveCause, "group %s has a dead letter for %v, which it may not read", q.Group, r)
-			case l.DeadLetter.Rejected && !rejected[place(r)], !l.DeadLetter.Rejected && l.DeadLetter.Deliveries != q.Deliveries:
+			case l.DeadLetter.Rejected && !rejected[place(r)], !l.DeadLetter.Rejected &&
+				l.DeadLetter.Deliveries != q.Deliveries:
 				c.fail(DeadLettersHaveCause, "%v has the dead letter %+v", r, l.DeadLetter)
 			case (l.Sum != r.Sum || l.Tombstone != r.Tombstone) && (!gone || !l.Tombstone):
 				c.fail(DeadLettersHaveCause, "the dead letter of group %s for %v has another value", q.Group, r)
@@ -177,7 +181,10 @@ type QueueWork struct {
 
 // Add adds the work of another run.
 func (w *QueueWork) Add(o QueueWork) {
-	*w = QueueWork{w.Accepted + o.Accepted, w.Renewed + o.Renewed, w.Refused + o.Refused, w.Retried + o.Retried, w.Rejected + o.Rejected, w.Exhausted + o.Exhausted}
+	*w = QueueWork{
+		w.Accepted + o.Accepted, w.Renewed + o.Renewed, w.Refused + o.Refused, w.Retried + o.Retried,
+		w.Rejected + o.Rejected, w.Exhausted + o.Exhausted,
+	}
 }
 
 func (q *queue) work() (w QueueWork) {

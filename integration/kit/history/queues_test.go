@@ -31,27 +31,35 @@ func TestRulesOfQueues(t *testing.T) {
 		accept, reject      = shared(VerdictSent, Accept, 1, "a"), shared(VerdictSent, Reject, 1, "a")
 		confirmed, released = shared(VerdictConfirmed, Accept, 1, "a"), shared(VerdictConfirmed, Release, 1, "a")
 		first, second       = shared(Delivered, "", 1, "a"), shared(Delivered, "", 2, "a")
-		rejected, exhausted = Content{DeadLetter: DeadLetter{Rejected: true}}, Content{DeadLetter: DeadLetter{Deliveries: 2}}
-		concurrent          = second
+		rejected, exhausted = Content{
+			DeadLetter: DeadLetter{Rejected: true},
+		}, Content{DeadLetter: DeadLetter{Deliveries: 2}}
+		concurrent = second
 	)
 	concurrent.Asked = time.Unix(1, 0)
 	for name, c := range map[string]struct {
 		broken      Rule
 		events, end []Event
 	}{
-		"never delivered":       {NothingSkipped, []Event{all}, drainedTo("a")},
-		"a refused acceptance":  {NothingSkipped, []Event{all, accept, shared(VerdictRefused, Accept, 1, "a")}, drainedTo("a")},
-		"a lost letter":         {NothingSkipped, []Event{all, reject}, drainedTo("a")},
-		"a reused offset":       {NothingSkipped, []Event{{Kind: Unprotected}, all, accept}, drainedTo("x")},
-		"a committed record":    {NothingSkipped, []Event{onlyCommitted, asked, committed}, drainedTo("t+")},
-		"after its acceptance":  {StaysFinished, []Event{all, confirmed, second}, nil},
-		"after its rejection":   {StaysFinished, []Event{all, shared(VerdictConfirmed, Reject, 1, "a"), second}, nil},
-		"an aborted record":     {Atomic, []Event{onlyCommitted, shared(DeliveredCommitted, "", 1, "t"), aborted}, nil},
-		"a forgotten attempt":   {AttemptsCount, []Event{all, released, first}, nil},
-		"an attempt too many":   {AttemptsCount, []Event{all, shared(Delivered, "", 3, "a")}, nil},
-		"nobody rejected it":    {DeadLettersHaveCause, []Event{all}, drainedTo("a", rejected)},
-		"attempts were left":    {DeadLettersHaveCause, []Event{all}, drainedTo("a", Content{DeadLetter: DeadLetter{Deliveries: 1}})},
-		"another value":         {DeadLettersHaveCause, []Event{all}, drainedTo("a", Content{Sum: 1, DeadLetter: exhausted.DeadLetter})},
+		"never delivered": {NothingSkipped, []Event{all}, drainedTo("a")},
+		"a refused acceptance": {
+			NothingSkipped, []Event{all, accept, shared(VerdictRefused, Accept, 1, "a")}, drainedTo("a"),
+		},
+		"a lost letter":        {NothingSkipped, []Event{all, reject}, drainedTo("a")},
+		"a reused offset":      {NothingSkipped, []Event{{Kind: Unprotected}, all, accept}, drainedTo("x")},
+		"a committed record":   {NothingSkipped, []Event{onlyCommitted, asked, committed}, drainedTo("t+")},
+		"after its acceptance": {StaysFinished, []Event{all, confirmed, second}, nil},
+		"after its rejection":  {StaysFinished, []Event{all, shared(VerdictConfirmed, Reject, 1, "a"), second}, nil},
+		"an aborted record":    {Atomic, []Event{onlyCommitted, shared(DeliveredCommitted, "", 1, "t"), aborted}, nil},
+		"a forgotten attempt":  {AttemptsCount, []Event{all, released, first}, nil},
+		"an attempt too many":  {AttemptsCount, []Event{all, shared(Delivered, "", 3, "a")}, nil},
+		"nobody rejected it":   {DeadLettersHaveCause, []Event{all}, drainedTo("a", rejected)},
+		"attempts were left": {
+			DeadLettersHaveCause, []Event{all}, drainedTo("a", Content{DeadLetter: DeadLetter{Deliveries: 1}}),
+		},
+		"another value": {
+			DeadLettersHaveCause, []Event{all}, drainedTo("a", Content{Sum: 1, DeadLetter: exhausted.DeadLetter}),
+		},
 		"an aborted letter":     {DeadLettersHaveCause, []Event{onlyCommitted, aborted}, drainedTo("t-", exhausted)},
 		"another record":        {OneContent, []Event{all, span(Acked, 0, "b"), first}, nil},
 		"an unknown outcome":    {"", []Event{all, first, accept, second}, drainedTo("a")},

@@ -9,7 +9,8 @@ import (
 // buildLog merges all observations of committed records.
 func (c *checker) buildLog() {
 	records, witness := map[int64]Record{}, map[int64]*Event{}
-	for _, e := range c.of(Acked, Read, ReadCommitted, Published, Final, Scanned, Stored, Recovered, Delivered, DeliveredCommitted) {
+	for _, e := range c.of(Acked, Read, ReadCommitted, Published, Final, Scanned, Stored, Recovered, Delivered,
+		DeliveredCommitted) {
 		for _, r := range e.Records {
 			if first, seen := records[r.Offset]; !seen {
 				records[r.Offset], witness[r.Offset] = r, &e
@@ -172,7 +173,8 @@ func (c *checker) checkFinal(final Event) {
 func (c *checker) checkReplica(final, replica Event) {
 	// A DeleteRecords without an answer may have reached some replicas only, as in Kafka.
 	if covered := max(c.highest(DeleteSent), c.highest(TierEnd)); replica.Offset > covered {
-		c.fail(NoGap, "node %d starts at %d, but only offsets below %d are deleted or in the tier", replica.Node, replica.Offset, covered)
+		c.fail(NoGap, "node %d starts at %d, but only offsets below %d are deleted or in the tier",
+			replica.Node, replica.Offset, covered)
 	}
 	if r, ok := c.missing(replica.Records, max(replica.Offset, final.Offset), final.End); ok {
 		c.fail(ReplicasIdentical, "node %d lacks %v", replica.Node, r)

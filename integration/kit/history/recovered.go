@@ -17,7 +17,8 @@ func (c *checker) checkRecovered() {
 		for _, stored := range c.of(Stored) {
 			c.checkSequence(got.Within(stored))
 			if got.Offset > stored.Offset || got.End < stored.End {
-				c.fail(StoreReturns, "the log is [%d, %d), but the store had [%d, %d)", got.Offset, got.End, stored.Offset, stored.End)
+				c.fail(StoreReturns, "the log is [%d, %d), but the store had [%d, %d)",
+					got.Offset, got.End, stored.Offset, stored.End)
 			}
 			for _, want := range stored.Records {
 				if i, ok := search(got.Records, want.Offset); want.Offset >= stored.Offset && (!ok || got.Records[i] != want) {

@@ -202,7 +202,8 @@ func WorkIn(events []Event) (w Work) {
 		uploaded := c.contents(Published)
 		for _, final := range c.of(Final) {
 			for _, r := range c.between(final.Offset, final.End) {
-				if _, kept := search(final.Records, r.Offset); !kept && r.Tombstone && uploaded[r.Content] && c.newest[r.Key] == r.Offset {
+				if _, kept := search(final.Records, r.Offset); !kept && r.Tombstone && uploaded[r.Content] &&
+					c.newest[r.Key] == r.Offset {
 					w.Purges++
 				}
 			}

@@ -66,12 +66,18 @@ func TestEachRuleOfTransactionsCanFail(t *testing.T) {
 
 func TestLegalTransactionsPass(t *testing.T) {
 	for name, events := range map[string][]Event{
-		"unknown, all":          {span(Read, 0, "tu+"), asked, span(ReadCommitted, 0, "tu.")},
-		"unknown, nothing":      {span(Read, 0, "tau-"), offsetAcked, asked, span(ReadCommitted, 0, ".a.."), step(StableOffsetRead, 0)},
-		"a marker is under way": {offsetSent, offsetAcked, asked, committed, step(OffsetRead, 0), step(StableOffsetRead, 1)},
+		"unknown, all": {span(Read, 0, "tu+"), asked, span(ReadCommitted, 0, "tu.")},
+		"unknown, nothing": {
+			span(Read, 0, "tau-"), offsetAcked, asked, span(ReadCommitted, 0, ".a.."), step(StableOffsetRead, 0),
+		},
+		"a marker is under way": {
+			offsetSent, offsetAcked, asked, committed, step(OffsetRead, 0), step(StableOffsetRead, 1),
+		},
 		"an abort is compacted": {span(Read, 0, "kvV-m"), aborted, span(Final, 0, "k...m"), span(Replica, 0, "k..-m")},
-		"a commit is compacted": {span(Read, 0, "kv+"), asked, committed, span(Final, 0, ".v+"), span(ReadCommitted, 0, ".v.")},
-		"a new leader's fetch":  {mark(Stable, 1, 5), mark(Stable, 2, 4)},
+		"a commit is compacted": {
+			span(Read, 0, "kv+"), asked, committed, span(Final, 0, ".v+"), span(ReadCommitted, 0, ".v."),
+		},
+		"a new leader's fetch": {mark(Stable, 1, 5), mark(Stable, 2, 4)},
 	} {
 		require.Empty(t, rulesBrokenBy(events), name)
 	}

@@ -76,7 +76,11 @@ func (b *Builder) AddTopic(t command.TopicCreated, partitions ...image.Partition
 	for i, p := range partitions {
 		changed.Changes = append(changed.Changes, change(int32(i), &image.Partition{}, p))
 	}
-	b.Apply(t, command.PartitionsAdded{Topic: t.ID, Total: t.Partitions, Partitions: make([]command.NewPartition, t.Partitions)}, changed)
+	b.Apply(t, command.PartitionsAdded{
+		Topic:      t.ID,
+		Total:      t.Partitions,
+		Partitions: make([]command.NewPartition, t.Partitions),
+	}, changed)
 	return cluster.TopicPartition{Topic: t.ID}
 }
 

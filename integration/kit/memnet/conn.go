@@ -42,7 +42,8 @@ type conn struct {
 // hears reports whether bytes of the peer reach this end now.
 func (c *conn) hears() bool {
 	from := c.peer.host
-	return !c.host.frozen && !from.frozen && !from.silent && !c.net.cut[link{from.name, c.host.name}] && !c.net.dropped[c.route]
+	return !c.host.frozen && !from.frozen && !from.silent && !c.net.cut[link{from.name, c.host.name}] &&
+		!c.net.dropped[c.route]
 }
 
 // arrival returns when something that is sent now reaches the peer.

@@ -58,7 +58,9 @@ func Compare(source, mirror *Log, o Options) error {
 		return fmt.Errorf("the log starts at %d, but at %d at the source", mirror.Start, source.Start)
 	}
 	start, end := max(source.Start, mirror.Start), min(source.End, mirror.End)
-	err := compareRange("record", source.records, mirror.records, start, end, recordText, func(*kgo.Record) bool { return o.Compacted })
+	err := compareRange("record", source.records, mirror.records, start, end, recordText, func(*kgo.Record) bool {
+		return o.Compacted
+	})
 	if err == nil && !o.Compacted {
 		whole := start // a copy that begins inside a batch lacks the batch's deleted records
 		for last, b := range source.batches {
@@ -66,7 +68,8 @@ func Compare(source, mirror *Log, o Options) error {
 				whole = max(whole, last+1)
 			}
 		}
-		err = compareRange("batch", source.batches, mirror.batches, whole, end, batchText, func(kmsg.RecordBatch) bool { return false })
+		err = compareRange("batch", source.batches, mirror.batches, whole, end, batchText,
+			func(kmsg.RecordBatch) bool { return false })
 	}
 	if err != nil {
 		return err
@@ -78,11 +81,14 @@ func Compare(source, mirror *Log, o Options) error {
 		}
 	}
 	removable := func(r *kgo.Record) bool { return o.Compacted && (r.Value == nil || r.Offset < latest[string(r.Key)]) }
-	return compareRange("committed record", source.committed, mirror.committed, start, min(source.Stable, mirror.Stable), recordText, removable)
+	return compareRange("committed record",
+		source.committed, mirror.committed, start, min(source.Stable, mirror.Stable), recordText, removable)
 }
 
 // compareRange returns the first difference. text describes an item with some bits added to its producer id.
-func compareRange[T any](kind string, source, mirror map[int64]T, start, end int64, text func(T, int64) string, mayLack func(T) bool) error {
+func compareRange[T any](
+	kind string, source, mirror map[int64]T, start, end int64, text func(T, int64) string, mayLack func(T) bool,
+) error {
 	offsets := slices.AppendSeq(slices.Collect(maps.Keys(source)), maps.Keys(mirror))
 	slices.Sort(offsets)
 	for _, offset := range slices.Compact(offsets) {
@@ -91,11 +97,13 @@ func compareRange[T any](kind string, source, mirror map[int64]T, start, end int
 		switch {
 		case offset < start || offset >= end:
 		case !atMirror && !mayLack(original):
-			return fmt.Errorf("%w: only the source has the %s at offset %d: %s", ErrDifferent, kind, offset, text(original, 0))
+			return fmt.Errorf("%w: only the source has the %s at offset %d: %s",
+				ErrDifferent, kind, offset, text(original, 0))
 		case !atSource && !mayLack(copied):
 			return fmt.Errorf("%w: only the mirror has the %s at offset %d: %s", ErrDifferent, kind, offset, text(copied, 0))
 		case atSource && atMirror && text(original, mirroredBit) != text(copied, 0):
-			return fmt.Errorf("%w: the %s at offset %d is %s, want %s", ErrDifferent, kind, offset, text(copied, 0), text(original, mirroredBit))
+			return fmt.Errorf("%w: the %s at offset %d is %s, want %s",
+				ErrDifferent, kind, offset, text(copied, 0), text(original, mirroredBit))
 		}
 	}
 	return nil
@@ -110,7 +118,18 @@ func batchText(b kmsg.RecordBatch, producerBits int64) string {
 }
 
 func recordText(r *kgo.Record, producerBits int64) string {
-	return fmt.Sprintf("{key %q, value %.40q (SHA-256 %.8x, null %t), headers %q, time %d of type %d, producer %d/%d, transactional %t, marker %t}",
-		r.Key, r.Value, sha256.Sum256(r.Value), r.Value == nil, r.Headers, r.Timestamp.UnixMilli(), r.Attrs.TimestampType(),
-		r.ProducerID|producerBits, r.ProducerEpoch, r.Attrs.IsTransactional(), r.Attrs.IsControl())
+	return fmt.Sprintf(
+		"{key %q, value %.40q (SHA-256 %.8x, null %t), headers %q, time %d of type %d, producer %d/%d, transactional %t, marker %t}",
+		r.Key,
+		r.Value,
+		sha256.Sum256(r.Value),
+		r.Value == nil,
+		r.Headers,
+		r.Timestamp.UnixMilli(),
+		r.Attrs.TimestampType(),
+		r.ProducerID|producerBits,
+		r.ProducerEpoch,
+		r.Attrs.IsTransactional(),
+		r.Attrs.IsControl(),
+	)
 }

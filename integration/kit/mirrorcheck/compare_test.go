@@ -11,7 +11,13 @@ import (
 
 // logOf has the keys a, b and a, in a batch each.
 func logOf(producer int64, leaderEpoch int32) *Log {
-	l := &Log{Stable: 3, End: 3, batches: map[int64]kmsg.RecordBatch{}, records: map[int64]*kgo.Record{}, committed: map[int64]*kgo.Record{}}
+	l := &Log{
+		Stable:    3,
+		End:       3,
+		batches:   map[int64]kmsg.RecordBatch{},
+		records:   map[int64]*kgo.Record{},
+		committed: map[int64]*kgo.Record{},
+	}
 	for i, key := range []string{"a", "b", "a"} {
 		offset := int64(i)
 		l.batches[offset] = kmsg.RecordBatch{FirstOffset: offset, ProducerID: producer, PartitionLeaderEpoch: leaderEpoch}
@@ -40,7 +46,8 @@ func TestCompare(t *testing.T) {
 		source, mirror := logOf(7, 0), logOf(7|mirroredBit, 1)
 		c.change(mirror)
 		require.Equal(t, c.differs, errors.Is(Compare(source, mirror, Options{}), ErrDifferent), name)
-		require.Equal(t, c.differsWhenCompacted, errors.Is(Compare(source, mirror, Options{Compacted: true}), ErrDifferent), name)
+		require.Equal(t, c.differsWhenCompacted,
+			errors.Is(Compare(source, mirror, Options{Compacted: true}), ErrDifferent), name)
 	}
 	source, behind := logOf(-1, 0), logOf(-1, 1).Below(2)
 	require.Error(t, Compare(source, behind, Options{}))

@@ -50,7 +50,9 @@ func Read(ctx context.Context, client *kgo.Client, topic string, partition int32
 		return nil, kerr.LeaderNotAvailable
 	}
 	log, admin := &Log{}, kadm.NewClient(client)
-	lists := []func(context.Context, ...string) (kadm.ListedOffsets, error){admin.ListStartOffsets, admin.ListCommittedOffsets, admin.ListEndOffsets}
+	lists := []func(context.Context, ...string) (kadm.ListedOffsets, error){
+		admin.ListStartOffsets, admin.ListCommittedOffsets, admin.ListEndOffsets,
+	}
 	for i, offset := range []*int64{&log.Start, &log.Stable, &log.End} {
 		listed, err := lists[i](ctx, topic)
 		found, ok := listed.Lookup(topic, partition)
@@ -82,7 +84,9 @@ type reader struct {
 	partition int32
 }
 
-func (r reader) read(ctx context.Context, offset, end int64, committed bool) (map[int64]kmsg.RecordBatch, map[int64]*kgo.Record, error) {
+func (r reader) read(
+	ctx context.Context, offset, end int64, committed bool,
+) (map[int64]kmsg.RecordBatch, map[int64]*kgo.Record, error) {
 	batches, records := map[int64]kmsg.RecordBatch{}, map[int64]*kgo.Record{}
 	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: !committed, Offset: offset}
 	if committed {
@@ -117,7 +121,11 @@ func (r reader) fetch(ctx context.Context, offset int64, committed bool) (*kmsg.
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = r.partition, offset, 4<<20
 	req := kmsg.NewPtrFetchRequest()
 	req.MinBytes, req.MaxWaitMillis = 1, 500
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: *r.topic.Topic, TopicID: r.topic.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	req.Topics = []kmsg.FetchRequestTopic{{
+		Topic:      *r.topic.Topic,
+		TopicID:    r.topic.TopicID,
+		Partitions: []kmsg.FetchRequestTopicPartition{p},
+	}}
 	if committed {
 		req.IsolationLevel = 1
 	}

@@ -63,7 +63,8 @@ func (a *Account) Env(user string) []string {
 		secret = ""
 	}
 	env := []string{
-		"AWS_ACCESS_KEY_ID=" + user, "AWS_SECRET_ACCESS_KEY=" + secret, "AWS_REGION=" + Region, "AWS_EC2_METADATA_DISABLED=true",
+		"AWS_ACCESS_KEY_ID=" + user, "AWS_SECRET_ACCESS_KEY=" + secret, "AWS_REGION=" + Region,
+		"AWS_EC2_METADATA_DISABLED=true",
 		"AWS_ENDPOINT_URL=" + a.sts.URL, "AWS_ENDPOINT_URL_STS=" + a.sts.URL,
 		"AWS_SHARED_CREDENTIALS_FILE=" + a.ProfileFile, "AWS_CONFIG_FILE=" + a.ProfileFile + ".absent",
 	}
@@ -127,16 +128,19 @@ func (a *Account) serveSTS(w http.ResponseWriter, r *http.Request) {
 	defer a.mu.Unlock()
 	if err := a.admit(r, string(body), form); err != nil {
 		w.WriteHeader(http.StatusForbidden)
-		fmt.Fprintf(w, "<ErrorResponse><Error><Code>%s</Code><Message>It quotes %s.</Message></Error></ErrorResponse>", err, Secret)
+		fmt.Fprintf(w, "<ErrorResponse><Error><Code>%s</Code><Message>It quotes %s.</Message></Error></ErrorResponse>",
+			err, Secret)
 		return
 	}
 	id, k := a.issue(form.Get("RoleArn") + "/" + form.Get("RoleSessionName"))
-	fmt.Fprintf(w, "<%[1]sResponse><%[1]sResult><Credentials><AccessKeyId>%s</AccessKeyId><SecretAccessKey>%s</SecretAccessKey>"+
-		"<SessionToken>%s</SessionToken><Expiration>%s</Expiration></Credentials></%[1]sResult></%[1]sResponse>",
+	fmt.Fprintf(w,
+		"<%[1]sResponse><%[1]sResult><Credentials><AccessKeyId>%s</AccessKeyId><SecretAccessKey>%s</SecretAccessKey>"+
+			"<SessionToken>%s</SessionToken><Expiration>%s</Expiration></Credentials></%[1]sResult></%[1]sResponse>",
 		form.Get("Action"), id, k.secret, k.token, time.Now().Add(a.lifetime).UTC().Format(time.RFC3339))
 }
 
-var authorizationPattern = regexp.MustCompile(`^AWS4-HMAC-SHA256 Credential=(\S+), SignedHeaders=(\S+), Signature=(\w+)$`)
+var authorizationPattern = regexp.MustCompile(
+	`^AWS4-HMAC-SHA256 Credential=(\S+), SignedHeaders=(\S+), Signature=(\w+)$`)
 
 // admit decides about a request for a role. The caller holds a.mu.
 func (a *Account) admit(r *http.Request, body string, form url.Values) error {

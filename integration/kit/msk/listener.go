@@ -39,14 +39,16 @@ func (a *Account) Principal(host string, message []byte) (string, error) {
 
 func (a *Account) checkLogin(host string, message []byte) (*key, error) {
 	var fields map[string]string
-	if json.Unmarshal(message, &fields) != nil || fields["version"] != version || fields["action"] != "kafka-cluster:Connect" || fields["user-agent"] == "" {
+	if json.Unmarshal(message, &fields) != nil || fields["version"] != version ||
+		fields["action"] != "kafka-cluster:Connect" || fields["user-agent"] == "" {
 		return nil, errors.New("the payload is invalid")
 	}
 	if fields["host"] != host {
 		return nil, errors.New("the login is for another host")
 	}
 	query := url.Values{}
-	for name := range strings.FieldsSeq("Action X-Amz-Algorithm X-Amz-Credential X-Amz-Date X-Amz-Expires X-Amz-Security-Token X-Amz-SignedHeaders") {
+	for name := range strings.FieldsSeq(
+		"Action X-Amz-Algorithm X-Amz-Credential X-Amz-Date X-Amz-Expires X-Amz-Security-Token X-Amz-SignedHeaders") {
 		if value, ok := fields[strings.ToLower(name)]; ok {
 			query.Set(name, value)
 		}
@@ -58,7 +60,9 @@ func (a *Account) checkLogin(host string, message []byte) (*key, error) {
 		token:      fields["x-amz-security-token"],
 		date:       fields["x-amz-date"],
 		signature:  fields["x-amz-signature"],
-		canonical:  strings.Join([]string{"GET", "/", strings.ReplaceAll(query.Encode(), "+", "%20"), "host:" + host + "\n", "host", hash("")}, "\n"),
+		canonical: strings.Join([]string{
+			"GET", "/", strings.ReplaceAll(query.Encode(), "+", "%20"), "host:" + host + "\n", "host", hash(""),
+		}, "\n"),
 	}, "kafka-cluster")
 }
 
@@ -92,7 +96,12 @@ func (a *Account) Listen(t testing.TB, host, broker string, secure *tls.Config) 
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = socket.Close() })
-	l := &Listener{Addr: fmt.Sprintf("%s:%d", host, socket.Addr().(*net.TCPAddr).Port), account: a, host: host, broker: broker}
+	l := &Listener{
+		Addr:    fmt.Sprintf("%s:%d", host, socket.Addr().(*net.TCPAddr).Port),
+		account: a,
+		host:    host,
+		broker:  broker,
+	}
 	go func() {
 		for {
 			client, err := socket.Accept()

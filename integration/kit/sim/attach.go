@@ -69,7 +69,9 @@ type witness struct {
 	seen map[cluster.SegmentID]bool
 }
 
-func (w *witness) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (w *witness) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	info, err := w.Store.Put(ctx, key, body, o)
 	location, _, _ := strings.Cut(key, "/")
 	manifests := w.cluster.manifestsAt(location)
@@ -99,7 +101,13 @@ func (w *witness) record(manifests manifest.Writer, key string) error {
 		records, unread := w.cluster.recordsIn(s.Key, s.Base, s.Object)
 		if unread == nil {
 			w.seen[s.ID] = true
-			w.cluster.history.Add(history.Event{Kind: history.Uploaded, Partition: m.TopicName, Offset: int64(s.Base), End: int64(s.End), Records: records})
+			w.cluster.history.Add(history.Event{
+				Kind:      history.Uploaded,
+				Partition: m.TopicName,
+				Offset:    int64(s.Base),
+				End:       int64(s.End),
+				Records:   records,
+			})
 		}
 		err = errors.Join(err, unread)
 	}
@@ -107,8 +115,15 @@ func (w *witness) record(manifests manifest.Writer, key string) error {
 	return err
 }
 
-func listOfManifest(manifests manifest.Writer, m *manifest.Manifest) (e history.Event, segments []manifest.Segment, _ error) {
-	e = history.Event{Kind: history.Listed, Partition: m.TopicName, Epoch: int32(m.LeaderEpoch), Asked: time.UnixMilli(m.CreatedMs)}
+func listOfManifest(
+	manifests manifest.Writer, m *manifest.Manifest,
+) (e history.Event, segments []manifest.Segment, _ error) {
+	e = history.Event{
+		Kind:      history.Listed,
+		Partition: m.TopicName,
+		Epoch:     int32(m.LeaderEpoch),
+		Asked:     time.UnixMilli(m.CreatedMs),
+	}
 	e.Offset = int64(max(m.LogStart, m.LiveStart))
 	e.End = e.Offset
 	for s, err := range manifests.LiveSegments(context.Background(), m) {
@@ -124,7 +139,12 @@ func listOfManifest(manifests manifest.Writer, m *manifest.Manifest) (e history.
 
 func listOfCatalog(node *serve.Node, tp cluster.TopicPartition) (history.Event, error) {
 	summary, segments, err := node.Catalog().Snapshot(tp, 0)
-	e := history.Event{Kind: history.Adopted, Offset: int64(summary.LogStart), End: int64(summary.RemoteEnd), Generation: summary.Generation}
+	e := history.Event{
+		Kind:       history.Adopted,
+		Offset:     int64(summary.LogStart),
+		End:        int64(summary.RemoteEnd),
+		Generation: summary.Generation,
+	}
 	for _, s := range segments {
 		if s.State == catalog.Live {
 			e.Objects = append(e.Objects, history.Object{ID: s.ID.String(), Offset: int64(s.Base), End: int64(s.End)})
@@ -191,7 +211,8 @@ func compareWithNewest(manifests manifest.Writer, tp cluster.TopicPartition, our
 	}
 	theirs, _, err := listOfManifest(manifests, newest)
 	if err == nil && (ours.Offset < theirs.Offset || !slices.Equal(ours.Objects, theirs.ObjectsFrom(ours.Offset))) {
-		return fmt.Errorf("it lists %v from offset %d, and the newest manifest %v from %d", ours.Objects, ours.Offset, theirs.Objects, theirs.Offset)
+		return fmt.Errorf("it lists %v from offset %d, and the newest manifest %v from %d",
+			ours.Objects, ours.Offset, theirs.Objects, theirs.Offset)
 	}
 	return err
 }

@@ -49,7 +49,8 @@ func (c *Cluster) checkManifest(tp cluster.TopicPartition, location string) erro
 			_, err = c.store.Head(ctx, s.Key)
 		}
 		if err != nil {
-			return fmt.Errorf("the latest manifest, of generation %d, names [%d, %d): %w", latest.Generation, s.Base, s.End, err)
+			return fmt.Errorf("the latest manifest, of generation %d, names [%d, %d): %w",
+				latest.Generation, s.Base, s.End, err)
 		}
 	}
 	return nil

@@ -47,7 +47,9 @@ func (p *process) troubleBundles(kind chaos.Kind) {
 }
 
 // putBundle takes a random time, so that PUTs end out of order.
-func (s storeLink) putBundle(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (s storeLink) putBundle(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	time.Sleep(rand.N(8 * storeLatency))
 	if err := s.travel(ctx, objstore.VerbPut); err != nil {
 		return objstore.Info{}, err
@@ -73,7 +75,8 @@ func (c *Cluster) bundles() (keys []string) {
 func (c *Cluster) AuditBundles() {
 	for began := time.Now(); len(c.bundles()) > 0; time.Sleep(time.Second) {
 		if time.Since(began) > chaos.BundleRetention+c.plan.RecoveryTimeout {
-			c.history.Addf(history.StoreDiffers, "%d bundles outlive their retention, such as %s", len(c.bundles()), c.bundles()[0])
+			c.history.Addf(history.StoreDiffers, "%d bundles outlive their retention, such as %s",
+				len(c.bundles()), c.bundles()[0])
 			return
 		}
 	}

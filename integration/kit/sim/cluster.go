@@ -85,7 +85,14 @@ func New(plan chaos.Plan, recorder *history.Recorder, log io.Writer) *Cluster {
 }
 
 func newCluster(plan chaos.Plan, recorder *history.Recorder, log io.Writer, store objstore.Store) *Cluster {
-	c := &Cluster{plan: plan, history: recorder, log: log, rng: rand.New(rand.NewPCG(plan.Seed, 1)), net: memnet.New(), store: store}
+	c := &Cluster{
+		plan:    plan,
+		history: recorder,
+		log:     log,
+		rng:     rand.New(rand.NewPCG(plan.Seed, 1)),
+		net:     memnet.New(),
+		store:   store,
+	}
 	c.net.SetLatency(100 * time.Microsecond << c.rng.IntN(7))
 	c.logDirs = []string{logsRoot + "a", logsRoot + "b"}[:1+c.rng.IntN(2)]
 	c.limits = quorum.DefaultRaftLogLimits
@@ -93,7 +100,12 @@ func newCluster(plan chaos.Plan, recorder *history.Recorder, log io.Writer, stor
 		c.limits.SnapshotEntries, c.limits.TrailingEntries = 48, 8
 	}
 	for id := range plan.Nodes {
-		c.machines = append(c.machines, &machine{id: id + 1, version: "simulated", disk: disktest.NewCrash(c.rng.Uint64()), awareness: map[string]history.Kind{}})
+		c.machines = append(c.machines, &machine{
+			id:        id + 1,
+			version:   "simulated",
+			disk:      disktest.NewCrash(c.rng.Uint64()),
+			awareness: map[string]history.Kind{},
+		})
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stopObserver = cancel
@@ -157,7 +169,8 @@ func (c *Cluster) settings(node int32, alone bool) map[string]string {
 		clear(set)
 	}
 	set["node.id"], set["listeners"], set["admin.listeners"] = fmt.Sprint(node), "PLAINTEXT://"+c.Address(node), ""
-	set["log.dirs"], set["metadata.log.dir"], set["remote.cache.dir"] = strings.Join(c.logDirs, ","), metadataDir, "/cache"
+	set["log.dirs"], set["metadata.log.dir"], set["remote.cache.dir"] = strings.Join(c.logDirs, ","),
+		metadataDir, "/cache"
 	set["remote.store.url"] = "mem:"
 	maps.Copy(set, c.plan.MoveSettings(node))
 	maps.Copy(set, c.plan.BucketSettings(node))

@@ -41,7 +41,12 @@ func (c *Cluster) Stored() (all []history.Event, _ error) {
 		if latest == nil {
 			return nil, errors.Join(fmt.Errorf("%s has no manifest, so the store lacks its configs", topic.Name), err)
 		}
-		e := history.Event{Kind: history.Stored, Partition: topic.Name, Offset: int64(summary.LogStart), Generation: summary.Generation}
+		e := history.Event{
+			Kind:       history.Stored,
+			Partition:  topic.Name,
+			Offset:     int64(summary.LogStart),
+			Generation: summary.Generation,
+		}
 		for _, s := range segments {
 			if s.State != catalog.Live {
 				continue

@@ -30,7 +30,11 @@ func (c *Cluster) observeMoves(_ *image.Image, d *image.Delta) {
 			_, old, known := d.From.Partition(tp)
 			if p := change.New.Partitions[n]; known && p.PartitionEpoch == old.PartitionEpoch+1 {
 				if harm := harmOf(d, tp, old, p); harm != "" {
-					c.history.Add(history.Event{Kind: history.Harmed, Partition: change.New.Name, Text: fmt.Sprintf("%s: %+v became %+v", harm, *old, *p)})
+					c.history.Add(history.Event{
+						Kind:      history.Harmed,
+						Partition: change.New.Name,
+						Text:      fmt.Sprintf("%s: %+v became %+v", harm, *old, *p),
+					})
 				}
 			}
 		}
@@ -54,7 +58,9 @@ func harmOf(d *image.Delta, tp cluster.TopicPartition, old, p *image.Partition) 
 		return "a move began in a partition that is offline, or that a client reassigns"
 	case completed && (p.Leader == cluster.NoBroker || len(p.ISR) < int(p.MinISR)):
 		return "a move ended below the min ISR"
-	case completed && slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool { return slices.Contains(old.Adding, id) && !slices.Contains(p.ISR, id) }):
+	case completed && slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool {
+		return slices.Contains(old.Adding, id) && !slices.Contains(p.ISR, id)
+	}):
 		return "a move ended before its new replica was in sync"
 	}
 	return ""

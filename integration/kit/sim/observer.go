@@ -107,7 +107,9 @@ func (c *Cluster) observeTopic(m *machine, node *serve.Node, topic *image.Topic,
 		return
 	}
 	seen.summary = summary
-	segments = slices.DeleteFunc(segments, func(s catalog.Segment) bool { return s.State == catalog.Started || seen.segments[s.ID] })
+	segments = slices.DeleteFunc(segments, func(s catalog.Segment) bool {
+		return s.State == catalog.Started || seen.segments[s.ID]
+	})
 	var importEnd cluster.Offset
 	for _, s := range segments {
 		seen.segments[s.ID] = true

@@ -36,7 +36,8 @@ type Plain struct {
 // Start starts all nodes, and does not wait until they are ready. A single node is a
 // lone broker. Nothing observes the cluster.
 func (p Plain) Start() *Cluster {
-	c := newCluster(chaos.Plan{Seed: p.Seed, Nodes: p.Nodes, Voters: min(p.Nodes, 3)}, new(history.Recorder), p.Log, p.Store)
+	c := newCluster(chaos.Plan{Seed: p.Seed, Nodes: p.Nodes, Voters: min(p.Nodes, 3)}, new(history.Recorder),
+		p.Log, p.Store)
 	c.stopObserver()
 	if p.Neighbor != nil {
 		c.net, c.hostPrefix = p.Neighbor.net, p.HostPrefix

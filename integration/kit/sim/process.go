@@ -63,7 +63,14 @@ type process struct {
 // Start implements chaos.Cluster.
 func (c *Cluster) Start(node int32, alone bool) {
 	m := c.machines[node-1]
-	p := &process{cluster: c, machine: m, version: m.version, host: c.net.Host(c.hostOf(node)), disk: m.currentDisk(), dead: make(chan struct{})}
+	p := &process{
+		cluster: c,
+		machine: m,
+		version: m.version,
+		host:    c.net.Host(c.hostOf(node)),
+		disk:    m.currentDisk(),
+		dead:    make(chan struct{}),
+	}
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())
 	store := c.store
 	if c.storeOf != nil {
@@ -162,7 +169,8 @@ func (p *process) stop() {
 	select {
 	case <-p.dead:
 	case <-time.After(exitMax):
-		p.cluster.history.Addf(history.Stuck, "node %d did not stop within %v; the stacks are in the log", p.machine.id, exitMax)
+		p.cluster.history.Addf(history.Stuck, "node %d did not stop within %v; the stacks are in the log",
+			p.machine.id, exitMax)
 		_ = pprof.Lookup("goroutine").WriteTo(p.cluster.log, 1)
 	}
 	p.die(chaos.Kill, errKilled)

@@ -34,7 +34,9 @@ func (s storeLink) travel(ctx context.Context, verb objstore.Verb) error {
 	return nil
 }
 
-func (s storeLink) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (s storeLink) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	if isBundle(key) {
 		return s.putBundle(ctx, key, body, o)
 	}

@@ -18,9 +18,10 @@ import (
 	"strandline/internal/disk"
 )
 
-// Crash is an in-memory file system that simulates a power loss. Each unsynced sector may be lost or kept, and a file's size may
-// be anywhere between its synced and its current size. Each unsynced directory change is lost or kept independently, provided
-// that the changes it depends on are kept. A rename is atomic: it never loses or duplicates the file.
+// Crash is an in-memory file system that simulates a power loss. Each unsynced sector may be lost or kept, and a file's
+// size may be anywhere between its synced and its current size. Each unsynced directory change is lost or kept
+// independently, provided that the changes it depends on are kept. A rename is atomic: it never loses or duplicates the
+// file.
 type Crash struct {
 	seed uint64
 	ops  atomic.Int64
@@ -120,7 +121,8 @@ func (c *Crash) Clone(rng *rand.Rand) *Crash {
 	})
 }
 
-// Kill returns a copy of the disk as it would be after kill -9: all written data is present, and unsynced data stays unsynced.
+// Kill returns a copy of the disk as it would be after kill -9: all written data is present, and unsynced data stays
+// unsynced.
 func (c *Crash) Kill() *Crash {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -208,8 +210,8 @@ func (c entriesAfterCrash) entries(dir *node) map[string]*node {
 	return out
 }
 
-// copyTree returns a fully synced copy of the tree that the entries function describes. Folders are walked in name order, so
-// that the same random seed always gives the same result.
+// copyTree returns a fully synced copy of the tree that the entries function describes. Folders are walked in name
+// order, so that the same random seed always gives the same result.
 func (c *Crash) copyTree(entries func(*node) map[string]*node, file func(*fileData) fileData) *Crash {
 	out := NewCrash(c.seed + 1)
 	seen := map[*node]*node{}

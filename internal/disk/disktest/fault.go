@@ -53,7 +53,8 @@ type Op struct {
 	Index int64
 }
 
-// Injector is called before each file system call, from any goroutine. If it returns an error, the call fails with that error.
+// Injector is called before each file system call, from any goroutine. If it returns an error, the call fails with that
+// error.
 type Injector func(op Op) error
 
 var (

@@ -8,8 +8,8 @@ import (
 	"strandline/internal/varint"
 )
 
-// While calls are unanswered, a stream sends a ping after each pingInterval in which nothing arrives. It is closed after
-// silentIntervalsMax such intervals, so a slow call needs no timeout of its own.
+// While calls are unanswered, a stream sends a ping after each pingInterval in which nothing arrives. It is closed
+// after silentIntervalsMax such intervals, so a slow call needs no timeout of its own.
 const (
 	pingInterval       = time.Second
 	silentIntervalsMax = 4

@@ -36,8 +36,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// CallHandler starts handling one call, and must not block. The request, in, is valid only until Serve returns, and a decoding error in
-// it closes the stream. reply may be called at any time and does not block.
+// CallHandler starts handling one call, and must not block. The request, in, is valid only until Serve returns, and a
+// decoding error in it closes the stream. reply may be called at any time and does not block.
 type CallHandler func(in *varint.Reader, reply func(BodyAppender))
 
 // Streams is one broker's end of the streams of a kind. Its methods may be called from

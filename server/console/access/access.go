@@ -45,7 +45,10 @@ var aclListing = page.TableSpec[acl.Row]{
 	Columns: []page.Column[acl.Row]{
 		{Key: "principal", Title: "Principal", Compare: page.CompareBy(func(a acl.Row) string { return a.Principal })},
 		{Key: "operation", Title: "Operation", Compare: page.CompareBy(func(a acl.Row) string { return a.Operation })},
-		{Key: "resource", Title: "Resource", Compare: page.CompareBy(func(a acl.Row) string { return a.Resource + " " + a.Name })},
+		{
+			Key: "resource", Title: "Resource",
+			Compare: page.CompareBy(func(a acl.Row) string { return a.Resource + " " + a.Name }),
+		},
 		{Title: "Host", Wide: true},
 	},
 }
@@ -55,7 +58,9 @@ var quotaListing = page.TableSpec[quota.Line]{
 	Prefix:  "quota-",
 	PerPage: 20,
 	Text:    func(q quota.Line) string { return q.Entity + " " + q.Key },
-	Columns: []page.Column[quota.Line]{{Title: "Applies to"}, {Title: "Quota"}, {Title: "Limit on each broker", Number: true}},
+	Columns: []page.Column[quota.Line]{
+		{Title: "Applies to"}, {Title: "Quota"}, {Title: "Limit on each broker", Number: true},
+	},
 }
 
 // section is one table of the Access page, with the commands that change its rows.
@@ -91,7 +96,8 @@ func serveAccess(w http.ResponseWriter, r *http.Request) {
 			"acl grant --principal NAME --consumer --topic TOPIC --group GROUP", "acl revoke --principal NAME --all")
 	})
 	rows, err := quota.List(r.Context(), visit.Client(r))
-	v.Quotas = newSection(r, quotaListing, rows, err, "quota set --user NAME producer_byte_rate=10MiB", "quota remove --user NAME")
+	v.Quotas = newSection(r, quotaListing, rows, err, "quota set --user NAME producer_byte_rate=10MiB",
+		"quota remove --user NAME")
 	parts.Wait()
 	views.Render(w, r, "access.html", page.View{Title: "Access", Section: page.Access, Data: v})
 }

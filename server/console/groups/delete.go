@@ -27,20 +27,31 @@ func serveDelete(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var g group.Group
-	err := visit.Client(r).WithGroupCoordinator(r.Context(), name, func(ctx context.Context, conn *client.Connection) (err error) {
-		g, err = describeVisible(ctx, conn, name)
-		return err
-	})
+	err := visit.Client(r).WithGroupCoordinator(r.Context(), name,
+		func(ctx context.Context, conn *client.Connection) (err error) {
+			g, err = describeVisible(ctx, conn, name)
+			return err
+		})
 	if err != nil {
 		page.RenderError(w, r, page.Groups, err)
 		return
 	}
-	v := deleteView{Name: name, Command: groupCommand(r, "delete", name), Members: len(g.Members), ReadOnly: visit.FromRequest(r).ReadOnly}
+	v := deleteView{
+		Name:     name,
+		Command:  groupCommand(r, "delete", name),
+		Members:  len(g.Members),
+		ReadOnly: visit.FromRequest(r).ReadOnly,
+	}
 	if r.Method == http.MethodPost {
 		v.Err = deleteGroup(r, name)
 		v.Done = v.Err == nil
 	}
-	views.Render(w, r, "delete.html", page.View{Title: "Delete " + output.SafeName(name), Section: page.Groups, Status: page.HTTPStatusOf(v.Err), Data: v})
+	views.Render(w, r, "delete.html", page.View{
+		Title:   "Delete " + output.SafeName(name),
+		Section: page.Groups,
+		Status:  page.HTTPStatusOf(v.Err),
+		Data:    v,
+	})
 }
 
 func deleteGroup(r *http.Request, name string) error {

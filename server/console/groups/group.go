@@ -33,8 +33,14 @@ var offsetListing = page.TableSpec[group.Offset]{
 		{Title: "Partition", Number: true},
 		{Title: "Committed", Number: true, Wide: true},
 		{Title: "Log end", Number: true, Wide: true},
-		{Key: "lag", Title: "Lag", Number: true, Compare: page.CompareBy(func(o group.Offset) int64 { return sortKeyUnknownFirst(o.Lag) })},
-		{Key: "age", Title: "Behind", Number: true, Compare: page.CompareBy(func(o group.Offset) int64 { return sortKeyUnknownFirst(o.Unread.AgeMs) })},
+		{
+			Key: "lag", Title: "Lag", Number: true,
+			Compare: page.CompareBy(func(o group.Offset) int64 { return sortKeyUnknownFirst(o.Lag) }),
+		},
+		{
+			Key: "age", Title: "Behind", Number: true,
+			Compare: page.CompareBy(func(o group.Offset) int64 { return sortKeyUnknownFirst(o.Unread.AgeMs) }),
+		},
 		{Title: "Read by", Wide: true},
 	},
 }
@@ -62,7 +68,8 @@ func byPartition(a, b group.Offset) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// member is a row of a group's member table. For a share group, Lag is the number of records that the member has acquired.
+// member is a row of a group's member table. For a share group, Lag is the number of records that the member has
+// acquired.
 type member struct {
 	group.Member
 	Lag    output.OptionalInt
@@ -78,7 +85,10 @@ var memberListing = page.TableSpec[member]{
 		{Key: "client", Title: "Client", Compare: page.CompareBy(func(m member) string { return m.ClientID })},
 		{Key: "host", Title: "Host", Wide: true, Compare: page.CompareBy(func(m member) string { return m.Host })},
 		{Title: "Assignment"},
-		{Key: "lag", Title: "Lag", Number: true, Compare: page.CompareBy(func(m member) int64 { return sortKeyUnknownFirst(m.Lag) })},
+		{
+			Key: "lag", Title: "Lag", Number: true,
+			Compare: page.CompareBy(func(m member) int64 { return sortKeyUnknownFirst(m.Lag) }),
+		},
 	},
 }
 
@@ -94,7 +104,9 @@ func membersOf(g *group.Group) (members []member) {
 			members = append(members, member{Member: m, Lag: g.RecordsHeldBy(m.MemberID)})
 			continue
 		}
-		members = append(members, member{m, lag[m.MemberID], m.Epoch != nil && !reflect.DeepEqual(m.Assignment, m.TargetAssignment)})
+		members = append(members, member{
+			m, lag[m.MemberID], m.Epoch != nil && !reflect.DeepEqual(m.Assignment, m.TargetAssignment),
+		})
 	}
 	return members
 }
@@ -129,13 +141,14 @@ func serveGroup(w http.ResponseWriter, r *http.Request) {
 	}
 	var g group.Group
 	var abandoned map[string]bool
-	err := visit.Client(r).WithGroupCoordinator(r.Context(), name, func(ctx context.Context, conn *client.Connection) (err error) {
-		if g, err = describeVisible(ctx, conn, name); err == nil {
-			group.AddTimeLag(ctx, conn, unreadAgeTimeout, []group.Group{g})
-			abandoned = group.FindAbandoned(ctx, conn, unreadAgeTimeout, []group.Group{g}, time.Now().Add(-lagGrowthWindow))
-		}
-		return err
-	})
+	err := visit.Client(r).WithGroupCoordinator(r.Context(), name,
+		func(ctx context.Context, conn *client.Connection) (err error) {
+			if g, err = describeVisible(ctx, conn, name); err == nil {
+				group.AddTimeLag(ctx, conn, unreadAgeTimeout, []group.Group{g})
+				abandoned = group.FindAbandoned(ctx, conn, unreadAgeTimeout, []group.Group{g}, time.Now().Add(-lagGrowthWindow))
+			}
+			return err
+		})
 	if err != nil {
 		page.RenderError(w, r, page.Groups, err)
 		return

@@ -19,7 +19,11 @@ import (
 //go:embed *.html
 var files embed.FS
 
-var views = page.NewViews(files, template.FuncMap{"age": formatAge, "text": stringOrEmpty, "held": group.CountAcquiredRecords})
+var views = page.NewViews(files, template.FuncMap{
+	"age":  formatAge,
+	"text": stringOrEmpty,
+	"held": group.CountAcquiredRecords,
+})
 
 // Routes registers the pages.
 func Routes(mux *http.ServeMux) {

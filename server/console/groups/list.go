@@ -36,7 +36,10 @@ func (s *groupSummary) Stalled() bool {
 }
 
 func summarize(g *group.Group) *groupSummary {
-	s := &groupSummary{Group: g, MemberCount: output.OptionalInt{N: int64(len(g.Members)), OK: g.Members != nil || g.State == "Empty"}}
+	s := &groupSummary{
+		Group:       g,
+		MemberCount: output.OptionalInt{N: int64(len(g.Members)), OK: g.Members != nil || g.State == "Empty"},
+	}
 	for _, o := range g.Offsets {
 		s.Topics = append(s.Topics, o.Topic)
 	}
@@ -64,10 +67,16 @@ var groupListing = page.TableSpec[*groupSummary]{
 	Columns: []page.Column[*groupSummary]{
 		{Key: "name", Title: "Group", Compare: page.CompareBy((*groupSummary).Name)},
 		{Key: "state", Title: "State", Compare: page.CompareBy((*groupSummary).ShownState)},
-		{Key: "type", Title: "Protocol", Wide: true, Compare: page.CompareBy(func(s *groupSummary) string { return s.Type })},
+		{
+			Key: "type", Title: "Protocol", Wide: true,
+			Compare: page.CompareBy(func(s *groupSummary) string { return s.Type }),
+		},
 		{Title: "Topics", Wide: true},
 		{Title: "Members", Number: true, Wide: true},
-		{Key: "lag", Title: "Lag", Number: true, Compare: page.CompareBy(func(s *groupSummary) int64 { return sortKeyUnknownFirst(s.Lag()) })},
+		{
+			Key: "lag", Title: "Lag", Number: true,
+			Compare: page.CompareBy(func(s *groupSummary) int64 { return sortKeyUnknownFirst(s.Lag()) }),
+		},
 		{Title: "Behind", Number: true},
 	},
 }
@@ -132,11 +141,13 @@ func (v *listView) addToTotals(s *groupSummary) {
 	}
 }
 
-// addOldestUnreadAges looks up the age of the oldest unread record, only for the groups in rows because the lookup is slow.
+// addOldestUnreadAges looks up the age of the oldest unread record, only for the groups in rows because the lookup is
+// slow.
 func addOldestUnreadAges(ctx context.Context, conn *client.Connection, rows []*groupSummary) {
 	var shown []group.Group
 	for _, s := range rows {
 		shown = append(shown, *s.Group)
 	}
-	group.AddTimeLag(ctx, conn, unreadAgeTimeout, shown) // the copied groups share their Offsets with rows, so rows get the ages
+	// the copied groups share their Offsets with rows, so rows get the ages
+	group.AddTimeLag(ctx, conn, unreadAgeTimeout, shown)
 }

@@ -19,7 +19,8 @@ import (
 // placeholderOffsetsFileName is the placeholder file name for pasted offsets in the command line shown.
 const placeholderOffsetsFileName = "OFFSETS.csv"
 
-// resetTarget is one way to choose the new offsets. If Input is set, the user enters a value in the form field named Key.
+// resetTarget is one way to choose the new offsets. If Input is set, the user enters a value in the form field named
+// Key.
 type resetTarget struct{ Key, Title, Input, Example string }
 
 var resetTargets = []resetTarget{
@@ -102,12 +103,18 @@ type offsetChange struct {
 	By output.OptionalInt
 }
 
-// newResetView parses the URL query of the offset reset page. The form sends the group name in the id field, escaped twice,
-// because browsers rewrite line breaks in fields.
+// newResetView parses the URL query of the offset reset page. The form sends the group name in the id field, escaped
+// twice, because browsers rewrite line breaks in fields.
 func newResetView(r *http.Request) *resetView {
 	form := r.URL.Query()
 	id, _ := url.QueryUnescape(form.Get("id"))
-	return &resetView{Name: cmp.Or(id, form.Get("name")), Form: form, Targets: resetTargets, ReadOnly: visit.FromRequest(r).ReadOnly, Action: r.URL.RequestURI()}
+	return &resetView{
+		Name:     cmp.Or(id, form.Get("name")),
+		Form:     form,
+		Targets:  resetTargets,
+		ReadOnly: visit.FromRequest(r).ReadOnly,
+		Action:   r.URL.RequestURI(),
+	}
 }
 
 func (v *resetView) render(w http.ResponseWriter, r *http.Request, name string) {
@@ -118,7 +125,12 @@ func (v *resetView) render(w http.ResponseWriter, r *http.Request, name string) 
 			v.Back, v.Forward = v.Back+max(-m.By.N, 0), v.Forward+max(m.By.N, 0)
 		}
 	}
-	views.Render(w, r, name, page.View{Title: "Reset " + output.SafeName(v.Name), Section: page.Groups, Status: page.HTTPStatusOf(v.Err), Data: v})
+	views.Render(w, r, name, page.View{
+		Title:   "Reset " + output.SafeName(v.Name),
+		Section: page.Groups,
+		Status:  page.HTTPStatusOf(v.Err),
+		Data:    v,
+	})
 }
 
 // serveResetPreview shows the form and, once a target is chosen, the new offsets.
@@ -183,7 +195,8 @@ func decodeResetOffsets(text string) (offsets []group.ResetOffset, err error) {
 	return offsets, nil
 }
 
-// serveResetApply commits the previewed offsets from the POST body. The URL is used only to show the equivalent command.
+// serveResetApply commits the previewed offsets from the POST body. The URL is used only to show the equivalent
+// command.
 func serveResetApply(w http.ResponseWriter, r *http.Request) {
 	v := newResetView(r)
 	v.Err = v.apply(r)

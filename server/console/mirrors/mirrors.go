@@ -31,7 +31,9 @@ var views = page.NewViews(files, template.FuncMap{
 // Routes registers the page.
 func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Mirrors.Path, serveMirrors) }
 
-var statesByUrgency = []mirror.TopicState{mirror.TopicStopped, mirror.TopicWaiting, mirror.TopicDetached, mirror.TopicCopying, mirror.TopicCaughtUp}
+var statesByUrgency = []mirror.TopicState{
+	mirror.TopicStopped, mirror.TopicWaiting, mirror.TopicDetached, mirror.TopicCopying, mirror.TopicCaughtUp,
+}
 
 var topicListing = page.TableSpec[mirror.TopicStatus]{
 	Noun: "topic",
@@ -39,10 +41,19 @@ var topicListing = page.TableSpec[mirror.TopicStatus]{
 	Text: func(t mirror.TopicStatus) string { return t.Name },
 	Columns: []page.Column[mirror.TopicStatus]{
 		{Key: "name", Title: "Topic", Compare: page.CompareBy(func(t mirror.TopicStatus) string { return t.Name })},
-		{Key: "state", Title: "State", Compare: page.CompareBy(func(t mirror.TopicStatus) int { return slices.Index(statesByUrgency, t.State) })},
+		{
+			Key: "state", Title: "State",
+			Compare: page.CompareBy(func(t mirror.TopicStatus) int { return slices.Index(statesByUrgency, t.State) }),
+		},
 		{Title: "Partitions", Number: true, Wide: true},
-		{Key: "lag", Title: "Records behind", Number: true, Wide: true, Compare: page.CompareBy(func(t mirror.TopicStatus) int64 { return t.Lag })},
-		{Key: "time", Title: "Time behind", Number: true, Compare: page.CompareBy(func(t mirror.TopicStatus) float64 { return t.LagSeconds })},
+		{
+			Key: "lag", Title: "Records behind", Number: true, Wide: true,
+			Compare: page.CompareBy(func(t mirror.TopicStatus) int64 { return t.Lag }),
+		},
+		{
+			Key: "time", Title: "Time behind", Number: true,
+			Compare: page.CompareBy(func(t mirror.TopicStatus) float64 { return t.LagSeconds }),
+		},
 	},
 }
 
@@ -53,7 +64,10 @@ var groupListing = page.TableSpec[mirror.GroupStatus]{
 	Text:   func(g mirror.GroupStatus) string { return g.Name },
 	Columns: []page.Column[mirror.GroupStatus]{
 		{Key: "name", Title: "Group", Compare: page.CompareBy(func(g mirror.GroupStatus) string { return g.Name })},
-		{Key: "state", Title: "Offsets", Compare: page.CompareBy(func(g mirror.GroupStatus) mirror.GroupState { return g.State })},
+		{
+			Key: "state", Title: "Offsets",
+			Compare: page.CompareBy(func(g mirror.GroupStatus) mirror.GroupState { return g.State }),
+		},
 		{Title: "Note"},
 		{Title: "Partitions", Number: true, Wide: true},
 	},
@@ -79,7 +93,8 @@ func serveMirrors(w http.ResponseWriter, r *http.Request) {
 	if len(status.Mirrors) > 0 {
 		named := slices.IndexFunc(status.Mirrors, func(m mirror.Status) bool { return m.Name == r.URL.Query().Get("name") })
 		v.Shown = &status.Mirrors[max(named, 0)]
-		v.Topics, v.Groups = page.BuildTable(r, v.Shown.Topics, topicListing), page.BuildTable(r, v.Shown.Groups, groupListing)
+		v.Topics, v.Groups = page.BuildTable(r, v.Shown.Topics, topicListing),
+			page.BuildTable(r, v.Shown.Groups, groupListing)
 	}
 	views.Render(w, r, "mirrors.html", page.View{Title: "Mirrors", Section: page.Mirrors, Data: v})
 }

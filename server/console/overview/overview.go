@@ -25,7 +25,10 @@ import (
 //go:embed *.html *.js
 var files embed.FS
 
-var views = page.NewViews(files, template.FuncMap{"votersText": cluster.VoterReachabilityText, "partitionState": cluster.PartitionState})
+var views = page.NewViews(files, template.FuncMap{
+	"votersText":     cluster.VoterReachabilityText,
+	"partitionState": cluster.PartitionState,
+})
 
 // Routes adds the page and its parts to mux.
 func Routes(mux *http.ServeMux) {

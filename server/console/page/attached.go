@@ -7,7 +7,8 @@ import (
 	"strandline/admin/report"
 )
 
-// Attachment sums up the partitions of an attached topic. It has the newest record, the longest lag and the first reason to wait.
+// Attachment sums up the partitions of an attached topic. It has the newest record, the longest lag and the first
+// reason to wait.
 type Attachment struct {
 	report.Attachment
 	WaitingPartitions int

@@ -32,12 +32,14 @@ var templateFuncs = template.FuncMap{
 	"bytes":       numberFormatter(func(n float64) string { return units.Bytes(int64(n)) }),
 	"rate":        numberFormatter(func(n float64) string { return units.Bytes(int64(math.Round(n))) + "/s" }),
 	"millis":      numberFormatter(func(n float64) string { return units.Millis(int64(n)) }),
-	"seconds":     numberFormatter(func(n float64) string { return formatDuration(time.Duration(n * float64(time.Second))) }),
-	"percent":     numberFormatter(func(n float64) string { return fmt.Sprintf("%.0f%%", 100*n) }),
-	"money":       numberFormatter(output.Dollars),
-	"width":       func(share float64) string { return fmt.Sprintf("%.1f", 100*min(max(share, 0), 1)) },
-	"duration":    formatDuration,
-	"time":        timeElement,
+	"seconds": numberFormatter(func(n float64) string {
+		return formatDuration(time.Duration(n * float64(time.Second)))
+	}),
+	"percent":  numberFormatter(func(n float64) string { return fmt.Sprintf("%.0f%%", 100*n) }),
+	"money":    numberFormatter(output.Dollars),
+	"width":    func(share float64) string { return fmt.Sprintf("%.1f", 100*min(max(share, 0), 1)) },
+	"duration": formatDuration,
+	"time":     timeElement,
 	"ids": func(ids any) string {
 		return output.OrDash(strings.Join(strings.Fields(strings.Trim(fmt.Sprint(ids), "[]")), ", "))
 	},
@@ -53,7 +55,8 @@ var templateFuncs = template.FuncMap{
 func URL(path string, queryKeyValues ...any) string {
 	separator := "?"
 	for i := 0; i+1 < len(queryKeyValues); i += 2 {
-		path += separator + url.QueryEscape(fmt.Sprint(queryKeyValues[i])) + "=" + url.QueryEscape(fmt.Sprint(queryKeyValues[i+1]))
+		path += separator + url.QueryEscape(fmt.Sprint(queryKeyValues[i])) + "=" +
+			url.QueryEscape(fmt.Sprint(queryKeyValues[i+1]))
 		separator = "&"
 	}
 	return path

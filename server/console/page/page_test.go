@@ -61,7 +61,10 @@ func TestListFiltersSortsAndPages(t *testing.T) {
 			Sort:    "name",
 			Text:    name,
 			PerPage: 2,
-			Columns: []Column[string]{{Key: "name", Compare: CompareBy(name)}, {Key: "size", Number: true, Compare: CompareBy(func(s string) int { return len(s) })}},
+			Columns: []Column[string]{
+				{Key: "name", Compare: CompareBy(name)},
+				{Key: "size", Number: true, Compare: CompareBy(func(s string) int { return len(s) })},
+			},
 		})
 	}
 	for query, want := range map[string]string{
@@ -80,7 +83,9 @@ func TestListFiltersSortsAndPages(t *testing.T) {
 	second := list("page=2&other=1")
 	require.Equal(t, "/list?other=1&sort=-size", second.Headings[1].Link)
 	html := execute(t, `{{template "filter" .}}<table>{{template "head" .}}</table>{{template "pager" .}}`, second)
-	for _, want := range []string{`name="other" value="1"`, `aria-sort="ascending"`, "3–4 of 5 words", `href="/list?other=1&amp;page=3"`} {
+	for _, want := range []string{
+		`name="other" value="1"`, `aria-sort="ascending"`, "3–4 of 5 words", `href="/list?other=1&amp;page=3"`,
+	} {
 		require.Contains(t, html, want)
 	}
 }
@@ -106,7 +111,8 @@ func TestFailGivesTheStatusOfTheError(t *testing.T) {
 		http.StatusBadGateway:         kerr.UnknownServerError,
 	} {
 		w := httptest.NewRecorder()
-		RenderError(w, WithVisitor(httptest.NewRequest(http.MethodGet, "/", nil), Visitor{User: "<b>"}), Topics, fmt.Errorf("<b>: %w", err))
+		RenderError(w, WithVisitor(httptest.NewRequest(http.MethodGet, "/", nil), Visitor{User: "<b>"}), Topics,
+			fmt.Errorf("<b>: %w", err))
 		require.Equal(t, status, w.Code)
 		require.Equal(t, status == http.StatusServiceUnavailable, w.Header().Get("Refresh") != "")
 		require.Contains(t, w.Body.String(), `aria-current="page">Topics`)

@@ -34,9 +34,11 @@ func HTTPStatusOf(err error) int {
 		return own.Status
 	case client.IsAuthorizationError(err):
 		return http.StatusForbidden
-	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.GroupIDNotFound), errors.Is(err, kerr.TransactionalIDNotFound):
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.GroupIDNotFound),
+		errors.Is(err, kerr.TransactionalIDNotFound):
 		return http.StatusNotFound
-	case exit != nil && exit.Code == usage.ExitUsage, errors.Is(err, kerr.InvalidTopicException), errors.Is(err, kerr.InvalidConfig):
+	case exit != nil && exit.Code == usage.ExitUsage, errors.Is(err, kerr.InvalidTopicException),
+		errors.Is(err, kerr.InvalidConfig):
 		return http.StatusBadRequest
 	case errors.Is(err, kerr.PolicyViolation):
 		return http.StatusConflict
@@ -79,8 +81,8 @@ func newErrorBox(err error) errorBox {
 	return p
 }
 
-// RenderError responds with a page that shows only an error. If a GET failed because a broker is unavailable, the page reloads
-// itself.
+// RenderError responds with a page that shows only an error. If a GET failed because a broker is unavailable, the page
+// reloads itself.
 func RenderError(w http.ResponseWriter, r *http.Request, section Section, err error) {
 	if r.Method == http.MethodGet && HTTPStatusOf(err) == http.StatusServiceUnavailable {
 		w.Header().Set("Refresh", "5")

@@ -56,7 +56,14 @@ type Heading struct {
 // BuildTable filters, sorts and pages rows as the request asks. It leaves rows unchanged.
 func BuildTable[T any](r *http.Request, rows []T, l TableSpec[T]) Table[T] {
 	query := r.URL.Query()
-	t := Table[T]{Total: len(rows), Noun: l.Noun, Path: r.URL.Path, Prefix: l.Prefix, Filter: query.Get(l.Prefix + "q"), Kept: r.URL.Query()}
+	t := Table[T]{
+		Total:  len(rows),
+		Noun:   l.Noun,
+		Path:   r.URL.Path,
+		Prefix: l.Prefix,
+		Filter: query.Get(l.Prefix + "q"),
+		Kept:   r.URL.Query(),
+	}
 	t.Kept.Del(l.Prefix + "q")
 	t.Kept.Del(l.Prefix + "page")
 	link := func(key, value string) string {

@@ -70,7 +70,8 @@ type Views struct {
 	templates func() (*template.Template, error)
 }
 
-// NewViews returns the Views for templateFiles. The *.html files are parsed on first use, together with the shared templates.
+// NewViews returns the Views for templateFiles. The *.html files are parsed on first use, together with the shared
+// templates.
 func NewViews(templateFiles fs.FS, extraFuncs template.FuncMap) *Views {
 	return &Views{templateFiles, sync.OnceValues(func() (*template.Template, error) {
 		shared, err := template.New("").Funcs(templateFuncs).Funcs(extraFuncs).ParseFS(files, "parts.html")

@@ -48,13 +48,15 @@ func consumeCommand(v visit.Visit, q listRequest, t *scan.Topic, p scan.Page, de
 		c, _ := scan.ParseCondition(q.Text) // parseRequest has validated the search
 		text, condition = c.Operand, jqFieldCondition(map[string]string{"field": ".value", "keyfield": ".key"}[q.Place], c)
 	}
-	return fmt.Sprintf("%s | jq -c --arg text %s %s", command(args+" -o json"), output.ShellQuote(text), output.ShellQuote("select("+condition+")"))
+	return fmt.Sprintf("%s | jq -c --arg text %s %s",
+		command(args+" -o json"), output.ShellQuote(text), output.ShellQuote("select("+condition+")"))
 }
 
 // fieldPathStepPattern matches one element of a JSON field path: a member name or an array index.
 var fieldPathStepPattern = regexp.MustCompile(`\[\d+\]|[^.][^.[]*`)
 
-// jqFieldCondition translates c to a jq expression. docs/console.md lists the cases in which the two behave differently.
+// jqFieldCondition translates c to a jq expression. docs/console.md lists the cases in which the two behave
+// differently.
 func jqFieldCondition(part string, c scan.Condition) string {
 	values := part + " | fromjson? // ."
 	for _, step := range fieldPathStepPattern.FindAllString(c.Path, -1) {
@@ -85,8 +87,8 @@ func jqFieldCondition(part string, c scan.Condition) string {
 	return "any(" + values + " | [.] | flatten[]; " + test + ")"
 }
 
-// consumeRangeFlags returns the `strandline consume` flags that select the page's records. They are exact for one partition. For
-// several, the command reads to the end, because it has no flag for per-partition offsets.
+// consumeRangeFlags returns the `strandline consume` flags that select the page's records. They are exact for one
+// partition. For several, the command reads to the end, because it has no flag for per-partition offsets.
 func consumeRangeFlags(q listRequest, t *scan.Topic, p scan.Page) string {
 	browsing, first := q.Text == "", q.before == nil && q.after == nil
 	switch {
@@ -97,7 +99,8 @@ func consumeRangeFlags(q listRequest, t *scan.Topic, p scan.Page) string {
 	case browsing && first && q.NewestFirst():
 		return fmt.Sprint("--last ", recordsPerPage)
 	case browsing && len(p.Records) > 0 && len(t.Logs) == 1:
-		return fmt.Sprintf("--offset %d --count %d", min(p.Records[0].Offset, p.Records[len(p.Records)-1].Offset), len(p.Records))
+		return fmt.Sprintf("--offset %d --count %d", min(p.Records[0].Offset, p.Records[len(p.Records)-1].Offset),
+			len(p.Records))
 	case browsing && len(p.Records) > 0 && !first:
 		oldest := p.Records[0].Timestamp
 		for _, r := range p.Records {

@@ -42,7 +42,8 @@ func TestJQAgreesWithAFieldSearch(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, c.Matches([]byte(document)), text)
 		jq := exec.CommandContext(t.Context(), "jq", "--arg", "text", c.Operand, jqFieldCondition(".value", c))
-		jq.Stdin = strings.NewReader(`{"value":` + document + `} {"value":` + strconv.Quote(document) + `}`) // decoded, and plain
+		// decoded, and plain
+		jq.Stdin = strings.NewReader(`{"value":` + document + `} {"value":` + strconv.Quote(document) + `}`)
 		out, err := jq.CombinedOutput()
 		require.NoError(t, err, "%s: %s", text, out)
 		require.Equal(t, strings.Repeat(strconv.FormatBool(want)+"\n", 2), string(out), text)

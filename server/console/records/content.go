@@ -33,7 +33,8 @@ func contentOf(f scan.Field) fieldContent {
 		return fieldContent{f, "null"}
 	case f.Size == 0:
 		return fieldContent{f, "empty"}
-	case !utf8.Valid(text) || bytes.ContainsFunc(text, func(r rune) bool { return r < ' ' && !strings.ContainsRune("\t\n\r\x1b", r) }):
+	case !utf8.Valid(text) ||
+		bytes.ContainsFunc(text, func(r rune) bool { return r < ' ' && !strings.ContainsRune("\t\n\r\x1b", r) }):
 		return fieldContent{f, "hex"}
 	case !f.Cut() && output.IsIndentableJSON(text):
 		return fieldContent{f, "JSON"}

@@ -13,14 +13,16 @@ import (
 func TestContent(t *testing.T) {
 	deep := strings.Repeat("[", 5000) + strings.Repeat("]", 5000)
 	for value, want := range map[string][2]string{
-		"":                                      {"empty", ""},
-		`{"z":1.10,"a":[18446744073709551617]}`: {"JSON", "{\n  \"z\": 1.10,\n  \"a\": [\n    18446744073709551617\n  ]\n}"},
-		"[\"\u202e<\"]":                         {"JSON", "[\n  \"\\u202e<\"\n]"},
-		`{"a":`:                                 {"text", `{"a":`},
-		"ü\tb\r\n\x1b":                          {"text", "ü\tb\\r\n\\x1b"},
-		deep:                                    {"text", deep},
-		"\x00a":                                 {"hex", "00000000  00 61" + strings.Repeat(" ", 45) + "|.a|\n"},
-		"\xc3":                                  {"hex", "00000000  c3" + strings.Repeat(" ", 48) + "|.|\n"},
+		"": {"empty", ""},
+		`{"z":1.10,"a":[18446744073709551617]}`: {
+			"JSON", "{\n  \"z\": 1.10,\n  \"a\": [\n    18446744073709551617\n  ]\n}",
+		},
+		"[\"\u202e<\"]": {"JSON", "[\n  \"\\u202e<\"\n]"},
+		`{"a":`:         {"text", `{"a":`},
+		"ü\tb\r\n\x1b":  {"text", "ü\tb\\r\n\\x1b"},
+		deep:            {"text", deep},
+		"\x00a":         {"hex", "00000000  00 61" + strings.Repeat(" ", 45) + "|.a|\n"},
+		"\xc3":          {"hex", "00000000  c3" + strings.Repeat(" ", 48) + "|.|\n"},
 	} {
 		c := contentOf(scan.Field{Bytes: []byte(value), Size: len(value)})
 		require.Equal(t, want, [2]string{c.Kind, c.Block()})

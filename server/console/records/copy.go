@@ -14,8 +14,8 @@ import (
 
 const copyPath = "/console/record/copy"
 
-// wholeRecordLimits makes a scan return records untruncated. Only the number of headers is limited, because a parsed header takes
-// far more memory than its wire form.
+// wholeRecordLimits makes a scan return records untruncated. Only the number of headers is limited, because a parsed
+// header takes far more memory than its wire form.
 var wholeRecordLimits = scan.RecordLimits{Bytes: 1<<31 - 1, Headers: 1000}
 
 // checkComplete returns why a record read with wholeRecordLimits is incomplete, or nil.
@@ -24,7 +24,8 @@ func checkComplete(r scan.Record) error {
 	case r.Err != nil:
 		return usage.Errorf("partition %d, offsets %d to %d: %w", r.Partition, r.Offset, r.Last, r.Err)
 	case len(r.Headers) < r.HeaderCount:
-		return usage.Errorf("partition %d, offset %d: the record has more than %d headers; `strandline consume` prints it", r.Partition, r.Offset, wholeRecordLimits.Headers)
+		return usage.Errorf("partition %d, offset %d: the record has more than %d headers; `strandline consume` prints it",
+			r.Partition, r.Offset, wholeRecordLimits.Headers)
 	}
 	return nil
 }
@@ -76,12 +77,18 @@ func serveCopy(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c := &copyView{recordView: s, Origin: deadLetterOriginOf(s.Record)}
-	c.To, c.Action = c.Origin.Topic, page.URL(copyPath, "topic", s.Topic, "partition", s.Partition, "offset", s.Offset, "id", s.TopicID)
+	c.To, c.Action = c.Origin.Topic,
+		page.URL(copyPath, "topic", s.Topic, "partition", s.Partition, "offset", s.Offset, "id", s.TopicID)
 	if r.Method == http.MethodPost {
 		c.To, c.ToPartition = strings.TrimSpace(r.PostFormValue("to")), r.PostFormValue("to-partition")
 		c.Written, c.Failure = c.write(r)
 	}
-	views.Render(w, r, "copy.html", page.View{Title: "Write a record again", Section: page.Topics, Status: page.HTTPStatusOf(c.Failure), Data: c})
+	views.Render(w, r, "copy.html", page.View{
+		Title:   "Write a record again",
+		Section: page.Topics,
+		Status:  page.HTTPStatusOf(c.Failure),
+		Data:    c,
+	})
 }
 
 func (c *copyView) write(r *http.Request) (*kgo.Record, error) {
@@ -92,7 +99,13 @@ func (c *copyView) write(r *http.Request) (*kgo.Record, error) {
 	case c.To == "":
 		return nil, usage.Errorf("give the topic to write to")
 	}
-	record := produce.SingleRecord{Topic: c.To, Partition: partition, Key: c.Key.Bytes, Value: c.Value.Bytes, RawHeaders: headersOf(c.Record)}
+	record := produce.SingleRecord{
+		Topic:      c.To,
+		Partition:  partition,
+		Key:        c.Key.Bytes,
+		Value:      c.Value.Bytes,
+		RawHeaders: headersOf(c.Record),
+	}
 	return record.Write(r.Context(), produceClient(r))
 }
 

@@ -15,8 +15,8 @@ import (
 	"strandline/server/console/visit"
 )
 
-// The total time that one page may spend on schema registry lookups and on decoding. Decoding is limited because a few bytes
-// can expand to megabytes.
+// The total time that one page may spend on schema registry lookups and on decoding. Decoding is limited because a few
+// bytes can expand to megabytes.
 const schemaLookupBudget, decodeTimeBudget = 3 * time.Second, 15 * time.Second
 
 var errDecodeTimeout = errors.New("the records take too long to decode; use `strandline consume --decode`")
@@ -70,7 +70,11 @@ func (d *decoder) decode(b []byte) *scan.Decoded {
 		return &scan.Decoded{SchemaID: id, Err: err}
 	}
 	d.decoded = true
-	return &scan.Decoded{SchemaID: id, Message: d.codec.Message(d.r.Context(), b), JSON: scan.Field{Bytes: text, Size: len(text)}}
+	return &scan.Decoded{
+		SchemaID: id,
+		Message:  d.codec.Message(d.r.Context(), b),
+		JSON:     scan.Field{Bytes: text, Size: len(text)},
+	}
 }
 
 func (d *decoder) decodeToJSON(b []byte) ([]byte, error) {

@@ -31,8 +31,8 @@ func setDownloadHeaders(w http.ResponseWriter, contentType, filename string) {
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": filename}))
 }
 
-// serveExport downloads all records that match the query, as JSON lines. If it fails midway, it writes the error as the last
-// line and aborts the response.
+// serveExport downloads all records that match the query, as JSON lines. If it fails midway, it writes the error as the
+// last line and aborts the response.
 func serveExport(w http.ResponseWriter, r *http.Request) {
 	q, err := parseRequest(r.URL.Query())
 	begun := false
@@ -79,7 +79,12 @@ func export(r *http.Request, q listRequest, send func(lines []byte) error) error
 			return groupPartitionErrors([]scan.Log{log})[0]
 		}
 	}
-	query := scan.Query{Count: exportChunkRecords, Bytes: exportChunkBytes, Keep: wholeRecordLimits, Filter: q.filter(d.decode)}
+	query := scan.Query{
+		Count:  exportChunkRecords,
+		Bytes:  exportChunkBytes,
+		Keep:   wholeRecordLimits,
+		Filter: q.filter(d.decode),
+	}
 	for i := range logs {
 		t.Logs, query.From = logs[i:i+1], starts[i:i+1]
 		for more := true; more; {

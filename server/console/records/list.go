@@ -79,7 +79,10 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 		if q.Partition >= 0 {
 			what = fmt.Sprintf("partition %d of %s", q.Partition, what)
 		}
-		err = &page.StatusError{Status: http.StatusNotFound, Err: fmt.Errorf("%s has been deleted; this page waits until it is created again", what)}
+		err = &page.StatusError{
+			Status: http.StatusNotFound,
+			Err:    fmt.Errorf("%s has been deleted; this page waits until it is created again", what),
+		}
 	}
 	if err != nil {
 		page.RenderError(w, r, page.Topics, err)
@@ -147,7 +150,8 @@ func newListView(q listRequest, t *scan.Topic, p scan.Page) listView {
 	}
 	if p.Ending == scan.OutOfTime {
 		text := func(n int64) string { return strconv.FormatInt(n, 10) }
-		l.Continuation = q.link(onward, p.To.String(), "bytes", text(l.Bytes), "passed", text(l.Passed), "found", text(l.Found))
+		l.Continuation = q.link(onward, p.To.String(), "bytes", text(l.Bytes), "passed", text(l.Passed), "found",
+			text(l.Found))
 	}
 	if l.Upward {
 		l.Previous, l.Next = l.Next, l.Previous
@@ -156,8 +160,8 @@ func newListView(q listRequest, t *scan.Topic, p scan.Page) listView {
 	return l
 }
 
-// liveTailCursor returns the offsets from which a list with live updates continues: after all records shown or skipped. A
-// partition that could not be read keeps its previous offset.
+// liveTailCursor returns the offsets from which a list with live updates continues: after all records shown or skipped.
+// A partition that could not be read keeps its previous offset.
 func liveTailCursor(q listRequest, t *scan.Topic, p scan.Page) scan.Cursor {
 	to := slices.Clone(p.From)
 	for _, failed := range p.Failed {

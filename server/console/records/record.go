@@ -44,7 +44,13 @@ func readRecord(r *http.Request, limits scan.RecordLimits) (s recordView, err er
 	case q.topicRecreated(t):
 		return s, usage.Errorf("topic %s was deleted and created again, so the offset now means another record", q.Topic)
 	}
-	s = recordView{Record: scan.Record{Partition: q.Partition, Offset: offset}, Topic: q.Topic, TopicID: t.ID, Log: t.Logs[0], Missing: len(p.Records) == 0}
+	s = recordView{
+		Record:  scan.Record{Partition: q.Partition, Offset: offset},
+		Topic:   q.Topic,
+		TopicID: t.ID,
+		Log:     t.Logs[0],
+		Missing: len(p.Records) == 0,
+	}
 	s.ReadOnly = visit.FromRequest(r).ReadOnly
 	if !s.Missing {
 		s.Record = p.Records[0]
@@ -63,9 +69,15 @@ func serveRecord(w http.ResponseWriter, r *http.Request) {
 		page.RenderError(w, r, page.Topics, err)
 		return
 	}
-	view := page.View{Title: fmt.Sprintf("Offset %d of %s", s.Offset, output.SafeName(s.Topic)), Section: page.Topics, Status: http.StatusNotFound, Data: &s}
+	view := page.View{
+		Title:   fmt.Sprintf("Offset %d of %s", s.Offset, output.SafeName(s.Topic)),
+		Section: page.Topics,
+		Status:  http.StatusNotFound,
+		Data:    &s,
+	}
 	if !s.Missing {
-		args := fmt.Sprintf("consume %s --partition %d --offset %d --count 1 -o json", output.ShellQuote(s.Topic), s.Partition, s.Offset)
+		args := fmt.Sprintf("consume %s --partition %d --offset %d --count 1 -o json",
+			output.ShellQuote(s.Topic), s.Partition, s.Offset)
 		s.Command, view.Status = visit.FromRequest(r).Command(args), http.StatusOK
 		if d.decoded {
 			s.Command = visit.FromRequest(r).RegistryCommand(args + " --decode")

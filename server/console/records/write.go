@@ -42,7 +42,8 @@ type writeForm struct {
 // Name returns the topic's name, for the shared templates.
 func (f *writeForm) Name() string { return f.Topic }
 
-// traitsOf returns a topic's traits. If they cannot be read, the page offers a write, which the broker refuses if it must.
+// traitsOf returns a topic's traits. If they cannot be read, the page offers a write, which the broker refuses if it
+// must.
 func traitsOf(r *http.Request, name string) report.TopicTraits {
 	traits, _ := topic.FetchTraits(r.Context(), visit.Client(r), name)
 	return traits[name]
@@ -57,7 +58,8 @@ const suggestedSubjectsMax = 500
 // serveWrite writes only for a POST to writePath. Any other request shows the form and its command.
 func serveWrite(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil {
-		page.RenderError(w, r, page.Topics, usage.Errorf("the form cannot be read: %w; `strandline produce --whole` writes larger records", err))
+		page.RenderError(w, r, page.Topics,
+			usage.Errorf("the form cannot be read: %w; `strandline produce --whole` writes larger records", err))
 		return
 	}
 	// A browser sends each line end of a text area as \r\n.
@@ -91,10 +93,16 @@ func serveWrite(w http.ResponseWriter, r *http.Request) {
 			f.Written, f.Err = f.write(r, record)
 		}
 	}
-	views.Render(w, r, "write.html", page.View{Title: "Write to " + output.SafeName(f.Topic), Section: page.Topics, Status: page.HTTPStatusOf(f.Err), Data: f})
+	views.Render(w, r, "write.html", page.View{
+		Title:   "Write to " + output.SafeName(f.Topic),
+		Section: page.Topics,
+		Status:  page.HTTPStatusOf(f.Err),
+		Data:    f,
+	})
 }
 
-// suggestSubjects fills the form's list of registry subjects, and preselects TOPIC-key and TOPIC-value, which consumers expect.
+// suggestSubjects fills the form's list of registry subjects, and preselects TOPIC-key and TOPIC-value, which consumers
+// expect.
 func (f *writeForm) suggestSubjects(r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), schemaLookupBudget)
 	defer cancel()

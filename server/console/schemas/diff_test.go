@@ -21,7 +21,8 @@ func TestDiff(t *testing.T) {
 		}
 		require.Equal(t, c[2], got)
 	}
-	require.Len(t, diff(strings.Fields(strings.Repeat("a b ", 2000)), strings.Fields(strings.Repeat("b a ", 2000))), 8000, "too large to align")
+	require.Len(t, diff(strings.Fields(strings.Repeat("a b ", 2000)), strings.Fields(strings.Repeat("b a ", 2000))), 8000,
+		"too large to align")
 }
 
 func TestOnlyShallowJSONIsIndented(t *testing.T) {

@@ -18,7 +18,9 @@ import (
 )
 
 // ErrNoRegistry is the console's wording of client.ErrNoRegistry.
-var ErrNoRegistry = errors.New("the cluster has no schema registry; set `schema.registry.listeners`, or `console.schema.registry.url` to use another registry")
+var ErrNoRegistry = errors.New(
+	"the cluster has no schema registry; set `schema.registry.listeners`, or `console.schema.registry.url` to use another registry",
+)
 
 // ExplainError gives a registry error an HTTP status and advice that suits the console.
 // The original advice names command-line flags.
@@ -39,7 +41,8 @@ func ExplainError(err error) error {
 	case errors.Is(err, context.DeadlineExceeded), explained != nil && explained.TimedOut:
 		status, err = http.StatusServiceUnavailable, errors.New("the schema registry did not answer in time")
 	case status == http.StatusUnauthorized:
-		status, err = http.StatusBadGateway, errors.New("the schema registry refuses the console's login; check `console.schema.registry.basic.auth.user.info`")
+		status, err = http.StatusBadGateway, errors.New(
+			"the schema registry refuses the console's login; check `console.schema.registry.basic.auth.user.info`")
 	case status == 0:
 		status = http.StatusServiceUnavailable
 	case status != http.StatusForbidden && status != http.StatusServiceUnavailable && !serde.NotFound(err):
@@ -56,8 +59,8 @@ func topicOf(subject string) string {
 	return strings.TrimSuffix(subject, "-value")
 }
 
-// readableSubjects keeps the subjects on whose topic the user has Describe permission. The built-in registry applies that rule
-// itself, but an external registry sees only the console's login, so its subjects are filtered here.
+// readableSubjects keeps the subjects on whose topic the user has Describe permission. The built-in registry applies
+// that rule itself, but an external registry sees only the console's login, so its subjects are filtered here.
 func readableSubjects(r *http.Request, subjects []string) ([]string, error) {
 	if visit.FromRequest(r).OtherRegistry == nil || len(subjects) == 0 {
 		return subjects, nil
@@ -87,7 +90,8 @@ func RegistryFor(r *http.Request, subject string) (*sr.Client, error) {
 	case err != nil:
 		return nil, err
 	case len(left) == 0:
-		return nil, client.KafkaErrorf(kerr.TopicAuthorizationFailed, "subject %q needs Describe on topic %q", subject, topicOf(subject))
+		return nil, client.KafkaErrorf(kerr.TopicAuthorizationFailed, "subject %q needs Describe on topic %q",
+			subject, topicOf(subject))
 	}
 	registry, err := visit.Registry(r)
 	return registry, ExplainError(err)

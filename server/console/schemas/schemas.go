@@ -52,10 +52,15 @@ type subjectRow struct {
 func nameOf(r *subjectRow) string { return r.Name }
 
 var subjectListing = page.TableSpec[*subjectRow]{
-	Noun:    "subject",
-	Sort:    "name",
-	Text:    nameOf,
-	Columns: []page.Column[*subjectRow]{{Key: "name", Title: "Subject", Compare: page.CompareBy(nameOf)}, {Title: "Type"}, {Title: "Latest version", Number: true}, {Title: "Schema id", Number: true, Wide: true}},
+	Noun: "subject",
+	Sort: "name",
+	Text: nameOf,
+	Columns: []page.Column[*subjectRow]{
+		{Key: "name", Title: "Subject", Compare: page.CompareBy(nameOf)},
+		{Title: "Type"},
+		{Title: "Latest version", Number: true},
+		{Title: "Schema id", Number: true, Wide: true},
+	},
 }
 
 func serveList(w http.ResponseWriter, r *http.Request) {
@@ -71,7 +76,10 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 		Err     error
 		Off     bool
 		Command string
-	}{page.BuildTable(r, rows, subjectListing), err, errors.Is(err, ErrNoRegistry), visit.FromRequest(r).RegistryCommand("schema list")}
+	}{
+		page.BuildTable(r, rows, subjectListing), err, errors.Is(err, ErrNoRegistry),
+		visit.FromRequest(r).RegistryCommand("schema list"),
+	}
 	var next atomic.Int32
 	var fetching sync.WaitGroup
 	for range concurrentLookups {
@@ -87,7 +95,12 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 	if v.Off {
 		err = nil
 	}
-	views.Render(w, r, "list.html", page.View{Title: "Schemas", Section: page.Schemas, Status: page.HTTPStatusOf(err), Data: v})
+	views.Render(w, r, "list.html", page.View{
+		Title:   "Schemas",
+		Section: page.Schemas,
+		Status:  page.HTTPStatusOf(err),
+		Data:    v,
+	})
 }
 
 // redirectToSchemaID redirects to a subject version with the given schema id, even a soft-deleted one.
@@ -121,11 +134,16 @@ func subjectURLForSchemaID(r *http.Request) (string, error) {
 		if subjects, err = readableSubjects(r, subjects); err != nil {
 			return "", err
 		}
-		if i := slices.IndexFunc(uses, func(use sr.SubjectVersion) bool { return slices.Contains(subjects, use.Subject) }); i >= 0 {
+		if i := slices.IndexFunc(uses, func(use sr.SubjectVersion) bool {
+			return slices.Contains(subjects, use.Subject)
+		}); i >= 0 {
 			return page.URL(subjectPath, "name", uses[i].Subject, "version", uses[i].Version), nil
 		}
 	}
-	return "", &page.StatusError{Status: http.StatusNotFound, Err: fmt.Errorf("no subject that you may read has schema id %d", id)}
+	return "", &page.StatusError{
+		Status: http.StatusNotFound,
+		Err:    fmt.Errorf("no subject that you may read has schema id %d", id),
+	}
 }
 
 // subjectView is the data of subject.html: one version, compared with another if there is one.
@@ -162,7 +180,8 @@ func showSubject(w http.ResponseWriter, r *http.Request) {
 		page.RenderError(w, r, page.Schemas, err)
 		return
 	}
-	s.Command = visit.FromRequest(r).RegistryCommand("schema get " + output.ShellQuote(fmt.Sprint(s.Name, ":", s.Shown.Version)))
+	s.Command = visit.FromRequest(r).
+		RegistryCommand("schema get " + output.ShellQuote(fmt.Sprint(s.Name, ":", s.Shown.Version)))
 	views.Render(w, r, "subject.html", page.View{Title: output.SafeName(s.Name), Section: page.Schemas, Data: s})
 }
 
@@ -197,7 +216,8 @@ func (s *subjectView) load(ctx context.Context, registry *sr.Client, version, ag
 	if err != nil {
 		return err
 	}
-	s.Against, s.Diff = &other, diff(append(referenceLines(other), linesOf(other.Schema.Schema)...), append(referenceLines(s.Shown), s.Lines...))
+	s.Against, s.Diff = &other,
+		diff(append(referenceLines(other), linesOf(other.Schema.Schema)...), append(referenceLines(s.Shown), s.Lines...))
 	codec := serde.New(registry)
 	shown, err := codec.Schema(ctx, s.Shown.ID)
 	before, otherErr := codec.Schema(ctx, other.ID)

@@ -44,9 +44,18 @@ var attachedListing = page.TableSpec[*attachedTopic]{
 	Columns: []page.Column[*attachedTopic]{
 		{Key: "name", Title: "Topic", Compare: page.CompareBy(func(t *attachedTopic) string { return t.Topic })},
 		{Key: "mode", Title: "Mode", Compare: page.CompareBy(func(t *attachedTopic) string { return string(t.Mode) })},
-		{Key: "store", Title: "In the store", Number: true, Wide: true, Compare: page.CompareBy(func(t *attachedTopic) int64 { return t.RemoteBytes })},
-		{Key: "newest", Title: "Newest record", Wide: true, Compare: page.CompareBy(func(t *attachedTopic) int64 { return t.NewestMs })},
+		{
+			Key: "store", Title: "In the store", Number: true, Wide: true,
+			Compare: page.CompareBy(func(t *attachedTopic) int64 { return t.RemoteBytes }),
+		},
+		{
+			Key: "newest", Title: "Newest record", Wide: true,
+			Compare: page.CompareBy(func(t *attachedTopic) int64 { return t.NewestMs }),
+		},
 		{Key: "lag", Title: "Lag", Number: true, Compare: page.CompareBy((*attachedTopic).Lag)},
-		{Key: "state", Title: "State", Compare: page.CompareBy(func(t *attachedTopic) int { return t.WaitingPartitions + t.Troubled })},
+		{
+			Key: "state", Title: "State",
+			Compare: page.CompareBy(func(t *attachedTopic) int { return t.WaitingPartitions + t.Troubled }),
+		},
 	},
 }

@@ -59,7 +59,8 @@ func (u *topicUsage) add(p *report.TierPartition) {
 	u.PendingBytes += p.PendingBytes
 	u.PendingSegments += p.PendingSegments
 	u.UnsavedRecords += p.UnsavedRecords
-	u.PendingSeconds, u.UnsavedSeconds = max(u.PendingSeconds, p.OldestPendingSeconds), max(u.UnsavedSeconds, p.UnsavedSeconds)
+	u.PendingSeconds, u.UnsavedSeconds = max(u.PendingSeconds, p.OldestPendingSeconds),
+		max(u.UnsavedSeconds, p.UnsavedSeconds)
 	troubles := []string{p.LastError, output.OpenTransactionText(p.OpenTransaction)}
 	if p.TierCompaction != nil {
 		troubles = append(troubles, output.CompactionWarnings(p.TierCompaction)...)
@@ -94,13 +95,30 @@ func usageListing(showCost bool) page.TableSpec[*topicUsage] {
 	name := func(u *topicUsage) string { return u.Topic }
 	columns := []page.Column[*topicUsage]{
 		{Key: "name", Title: "Topic", Compare: page.CompareBy(name)},
-		{Key: "store", Title: "In the store", Number: true, Compare: page.CompareBy(func(u *topicUsage) int64 { return u.RemoteBytes })},
-		{Key: "disk", Title: "On leaders' disks", Number: true, Wide: true, Compare: page.CompareBy(func(u *topicUsage) int64 { return u.LocalBytes })},
-		{Key: "backlog", Title: "Backlog", Number: true, Compare: page.CompareBy(func(u *topicUsage) int64 { return u.PendingBytes })},
-		{Key: "unsaved", Title: "Only on disk", Number: true, Wide: true, Compare: page.CompareBy(func(u *topicUsage) int64 { return u.UnsavedRecords })},
+		{
+			Key: "store", Title: "In the store", Number: true,
+			Compare: page.CompareBy(func(u *topicUsage) int64 { return u.RemoteBytes }),
+		},
+		{
+			Key: "disk", Title: "On leaders' disks", Number: true, Wide: true,
+			Compare: page.CompareBy(func(u *topicUsage) int64 { return u.LocalBytes }),
+		},
+		{
+			Key: "backlog", Title: "Backlog", Number: true,
+			Compare: page.CompareBy(func(u *topicUsage) int64 { return u.PendingBytes }),
+		},
+		{
+			Key: "unsaved", Title: "Only on disk", Number: true, Wide: true,
+			Compare: page.CompareBy(func(u *topicUsage) int64 { return u.UnsavedRecords }),
+		},
 	}
 	if showCost {
-		columns = append(columns, page.Column[*topicUsage]{Key: "cost", Title: "Storage a month", Number: true, Compare: page.CompareBy(func(u *topicUsage) float64 { return u.Dollars })})
+		columns = append(columns, page.Column[*topicUsage]{
+			Key:     "cost",
+			Title:   "Storage a month",
+			Number:  true,
+			Compare: page.CompareBy(func(u *topicUsage) float64 { return u.Dollars }),
+		})
 	}
 	return page.TableSpec[*topicUsage]{Noun: "topic", Sort: "-store", Text: name, Columns: columns}
 }
@@ -126,8 +144,20 @@ func crossZoneCostListing() page.TableSpec[*billing.ZoneTopic] {
 		})
 	}
 	most := func(t topic) float64 { return t.DollarsPerMonth + t.Causes[billing.UnknownCause].DollarsPerMonth }
-	columns = append(columns, page.Column[topic]{Key: "cost", Title: "Projected cost", Number: true, Compare: page.CompareBy(most)}, page.Column[topic]{Title: "write.path=bucket"})
-	return page.TableSpec[topic]{Noun: "topic", Prefix: "zones.", PerPage: 20, Sort: "-cost", Text: name, Columns: columns}
+	columns = append(columns, page.Column[topic]{
+		Key:     "cost",
+		Title:   "Projected cost",
+		Number:  true,
+		Compare: page.CompareBy(most),
+	}, page.Column[topic]{Title: "write.path=bucket"})
+	return page.TableSpec[topic]{
+		Noun:    "topic",
+		Prefix:  "zones.",
+		PerPage: 20,
+		Sort:    "-cost",
+		Text:    name,
+		Columns: columns,
+	}
 }
 
 type view struct {

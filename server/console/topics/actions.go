@@ -18,7 +18,8 @@ import (
 const (
 	// confirmField holds the topic's name as the user typed it.
 	confirmField = "confirm"
-	// actionTimeout equals the command line's default timeout. Creating many partitions can exceed the usual page timeout.
+	// actionTimeout equals the command line's default timeout. Creating many partitions can exceed the usual page
+	// timeout.
 	actionTimeout = 30 * time.Second
 )
 
@@ -69,9 +70,18 @@ type configDropdown struct {
 }
 
 var configDropdowns = []configDropdown{
-	{"cleanup.policy", "Cleanup", [][2]string{{"delete", "Delete old records"}, {"compact", "Keep the last record of each key"}, {"compact,delete", "Both"}}},
+	{
+		"cleanup.policy", "Cleanup", [][2]string{
+			{"delete", "Delete old records"}, {"compact", "Keep the last record of each key"}, {"compact,delete", "Both"},
+		},
+	},
 	{"retention.ms", "Retention", [][2]string{
-		{"3600000", "1 hour"}, {"86400000", "1 day"}, {"604800000", "7 days"}, {"2592000000", "30 days"}, {"31536000000", "365 days"}, {"-1", "Forever"},
+		{"3600000", "1 hour"},
+		{"86400000", "1 day"},
+		{"604800000", "7 days"},
+		{"2592000000", "30 days"},
+		{"31536000000", "365 days"},
+		{"-1", "Forever"},
 	}},
 	{"remote.storage.enable", "Storage", [][2]string{{"true", "Disks and store"}, {"false", "Disks only"}}},
 }
@@ -102,7 +112,8 @@ func serveCreate(w http.ResponseWriter, r *http.Request) {
 	}
 	name := strings.TrimSpace(form.Get("name"))
 	a := actionForm{
-		heading: heading{Name: name, ReadOnly: visit.FromRequest(r).ReadOnly}, Err: cmp.Or(formErr, partitionsErr, replicasErr),
+		heading: heading{Name: name, ReadOnly: visit.FromRequest(r).ReadOnly},
+		Err:     cmp.Or(formErr, partitionsErr, replicasErr),
 		Command: topicCommand(r, "create", cmp.Or(name, "NAME"), append(flags, repeatFlag("--config", settings)...)...),
 	}
 	var gap string
@@ -129,7 +140,9 @@ func serveDelete(w http.ResponseWriter, r *http.Request, h heading) {
 	}
 	a := actionForm{
 		heading: h, Command: topicCommand(r, "delete", h.Name),
-		Losses: []string{"All records of the topic are deleted, on the disks and in the store. So are the groups' offsets in it."},
+		Losses: []string{
+			"All records of the topic are deleted, on the disks and in the store. So are the groups' offsets in it.",
+		},
 	}
 	if loss := topic.InternalTopicWarning(h.Name); loss != "" {
 		a.Losses = append(a.Losses, "Without this topic, "+loss+".")

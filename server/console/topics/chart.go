@@ -104,7 +104,8 @@ func newOffsetChart(p report.PartitionState, tiered, uploadsEnabled bool, positi
 		if !uploadsEnabled {
 			sealed, end = uploaded, uploaded
 		}
-		s.addRow("store", s.offsetSpan(spanInStore, s.Start, uploaded), s.offsetSpan(spanAwaitingUpload, uploaded, sealed), s.offsetSpan(spanUnsealed, sealed, end))
+		s.addRow("store", s.offsetSpan(spanInStore, s.Start, uploaded), s.offsetSpan(spanAwaitingUpload, uploaded, sealed),
+			s.offsetSpan(spanUnsealed, sealed, end))
 	}
 	s.addRow("disk", s.offsetSpan(spanOnDisk, max(int64(p.LocalStartOffset), s.Start), int64(p.LogEndOffset)))
 	if c := p.TierCompaction; c != nil && c.Activity != report.CompactionNotRequested {
@@ -140,12 +141,14 @@ func (o *offsetChart) offsetSpan(k spanKind, from, to int64) span {
 }
 
 func (o *offsetChart) addRow(name string, spans ...span) {
-	o.Lanes = append(o.Lanes, chartRow{name, o.Height, slices.DeleteFunc(spans, func(part span) bool { return part.Width == 0 })})
+	o.Lanes = append(o.Lanes, chartRow{
+		name, o.Height, slices.DeleteFunc(spans, func(part span) bool { return part.Width == 0 }),
+	})
 	o.Height += rowHeight
 }
 
-// addCompactionRow adds the chart's compaction row. It splits the range below end in proportion to the live, dead and unexamined
-// bytes, because removable records have no offset range of their own.
+// addCompactionRow adds the chart's compaction row. It splits the range below end in proportion to the live, dead and
+// unexamined bytes, because removable records have no offset range of their own.
 func (o *offsetChart) addCompactionRow(live, dead, unexamined, end int64) {
 	share := func(k spanKind, before, bytes int64) span {
 		if bytes <= 0 {
@@ -163,9 +166,11 @@ func (o *offsetChart) addGroupMarkers(positions []groupPosition) {
 	for len(positions) > 0 {
 		first, x := len(o.Ticks), o.percentAt(positions[0].Offset)
 		var marks []string
-		for ; len(positions) > 0 && o.percentAt(positions[0].Offset) < x+groupLetterWidth*float64(min(max(len(marks), 1), lettersPerLabelMax+1)); positions = positions[1:] {
+		for ; len(positions) > 0 && o.percentAt(positions[0].Offset) < x+
+			groupLetterWidth*float64(min(max(len(marks), 1), lettersPerLabelMax+1)); positions = positions[1:] {
 			marks = append(marks, positions[0].Mark)
-			if at := o.percentAt(positions[0].Offset); len(o.Ticks) == first || at >= o.Ticks[len(o.Ticks)-1].X+groupMarkerGapMin {
+			if at := o.percentAt(positions[0].Offset); len(o.Ticks) == first ||
+				at >= o.Ticks[len(o.Ticks)-1].X+groupMarkerGapMin {
 				o.Ticks = append(o.Ticks, groupMarker{groupPosition: positions[0], X: roundPercent(at)})
 			}
 		}

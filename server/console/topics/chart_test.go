@@ -27,7 +27,13 @@ func drawn(s offsetChart) string {
 
 func TestStripsOfEachKindOfPartition(t *testing.T) {
 	type state = report.PartitionState
-	tiered := state{LogStartOffset: 1000, LocalStartOffset: 1400, RemoteEndOffset: 1600, ActiveOffset: new(cluster.Offset(1900)), LogEndOffset: 2000}
+	tiered := state{
+		LogStartOffset:   1000,
+		LocalStartOffset: 1400,
+		RemoteEndOffset:  1600,
+		ActiveOffset:     new(cluster.Offset(1900)),
+		LogEndOffset:     2000,
+	}
 	older, compacted := tiered, tiered
 	older.ActiveOffset = nil
 	compacted.TierCompaction = &report.TierCompaction{LiveBytes: 3, DeadBytes: 2, UnindexedBytes: 1}
@@ -45,11 +51,17 @@ func TestStripsOfEachKindOfPartition(t *testing.T) {
 			state{LogEndOffset: 10, LocalCompaction: &report.LocalCompaction{DeadBytes: 1, UnindexedBytes: 3, EndOffset: 8}},
 			false, false, "disk: disk 0+100 compact: dead 0+20 unindexed 20+60",
 		},
-		"empty":         {state{LogStartOffset: 7, LocalStartOffset: 7, RemoteEndOffset: 7, LogEndOffset: 7}, true, true, ""},
-		"offline":       {state{LocalStartOffset: -1, RemoteEndOffset: 50, LogEndOffset: -1}, true, true, "store: bucket 0+100 disk:"},
+		"empty": {
+			state{LogStartOffset: 7, LocalStartOffset: 7, RemoteEndOffset: 7, LogEndOffset: 7}, true, true, "",
+		},
+		"offline": {
+			state{LocalStartOffset: -1, RemoteEndOffset: 50, LogEndOffset: -1}, true, true, "store: bucket 0+100 disk:",
+		},
 		"nothing known": {state{LocalStartOffset: -1, LogEndOffset: -1}, true, true, ""},
 		"one in a billion": {
-			state{LocalStartOffset: 1e9, RemoteEndOffset: 1e9, LogEndOffset: 1e9 + 1}, true, true, "store: bucket 0+100 waiting 99.4+0.6 disk: disk 99.4+0.6",
+			state{LocalStartOffset: 1e9, RemoteEndOffset: 1e9, LogEndOffset: 1e9 + 1},
+			true, true,
+			"store: bucket 0+100 waiting 99.4+0.6 disk: disk 99.4+0.6",
 		},
 	} {
 		require.Equal(t, c.want, drawn(newOffsetChart(c.state, c.tiered, c.uploads, nil)), name)
@@ -60,9 +72,13 @@ func TestCloseGroupsShareALabel(t *testing.T) {
 	labels := func(offsets ...int64) (texts []string, lines int) {
 		var positions []groupPosition
 		for i, offset := range offsets {
-			positions = append(positions, groupPosition{consumingGroup: &consumingGroup{Mark: letterLabel(i)}, Offset: offset})
+			positions = append(positions, groupPosition{
+				consumingGroup: &consumingGroup{Mark: letterLabel(i)},
+				Offset:         offset,
+			})
 		}
-		ticks := newOffsetChart(report.PartitionState{LogStartOffset: 1000, LogEndOffset: 2000}, false, false, positions).Ticks
+		ticks := newOffsetChart(report.PartitionState{LogStartOffset: 1000, LogEndOffset: 2000}, false, false,
+			positions).Ticks
 		for _, tick := range ticks {
 			if tick.Label != "" {
 				texts = append(texts, fmt.Sprintf("%s at %g", tick.Label, tick.X))
@@ -78,6 +94,7 @@ func TestCloseGroupsShareALabel(t *testing.T) {
 
 func TestCommandsCanBePasted(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
-	require.Equal(t, "strandline topic alter t --config 'k=$(x) y'", topicCommand(r, "alter", "t", "--config", "k=$(x) y"))
+	require.Equal(t, "strandline topic alter t --config 'k=$(x) y'",
+		topicCommand(r, "alter", "t", "--config", "k=$(x) y"))
 	require.Equal(t, "strandline topic delete -- --force", topicCommand(r, "delete", "--force"))
 }

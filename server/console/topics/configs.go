@@ -22,8 +22,8 @@ import (
 	"strandline/server/console/visit"
 )
 
-// The config form has an input for each key, and a second field with the override that was originally shown. Comparing the two
-// applies only the user's edits, and preserves concurrent changes by others.
+// The config form has an input for each key, and a second field with the override that was originally shown. Comparing
+// the two applies only the user's edits, and preserves concurrent changes by others.
 const (
 	newValueFieldPrefix      = "value."
 	originalValueFieldPrefix = "shown."
@@ -36,14 +36,18 @@ type configRow struct {
 	Section                  int    // an index of configSections
 }
 
-// configSections lists the sections of the config page in order. A config goes in the first section whose takes returns true.
+// configSections lists the sections of the config page in order. A config goes in the first section whose takes returns
+// true.
 var configSections = []struct {
 	Title string
 	takes func(configRow) bool
 }{
 	{"Set on this topic", func(c configRow) bool { return c.Own }},
 	{"Retention", configKeyMatcher("retention.ms", "retention.bytes", config.ProtectionKey)},
-	{"Compaction", configKeyMatcher("cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio")},
+	{
+		"Compaction", configKeyMatcher("cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms",
+			"max.compaction.lag.ms", "min.cleanable.dirty.ratio"),
+	},
 	{"Tier", func(c configRow) bool {
 		return strings.HasPrefix(c.Key, "remote.") || strings.HasPrefix(c.Key, "local.") || c.Key == "write.path"
 	}},
@@ -65,7 +69,9 @@ func (c configRow) FixedFor(t report.TopicTraits) bool {
 	case t.Attached == config.NotAttached:
 		return false
 	}
-	ofTier := slices.Contains([]string{"remote.storage.enable", "remote.log.delete.on.disable", config.WritePathKey}, c.Key)
+	ofTier := slices.Contains([]string{
+		"remote.storage.enable", "remote.log.delete.on.disable", config.WritePathKey,
+	}, c.Key)
 	return ofTier || config.IsAttachStateKey(c.Key) || (t.ReadOnly && config.IsMirroredKey(c.Key))
 }
 
@@ -84,7 +90,14 @@ func configRows(settings topic.Settings) (rows []configRow) {
 	for _, c := range settings {
 		source := config.Source(c.Source)
 		key, _ := config.TopicKey(c.Key)
-		row := configRow{Key: c.Key, Value: c.MaybeValue(), Meaning: valueWithUnits(c.Key, c.MaybeValue()), Doc: key.Doc, Source: source.Description(), Own: source == config.SourceTopic}
+		row := configRow{
+			Key:     c.Key,
+			Value:   c.MaybeValue(),
+			Meaning: valueWithUnits(c.Key, c.MaybeValue()),
+			Doc:     key.Doc,
+			Source:  source.Description(),
+			Own:     source == config.SourceTopic,
+		}
 		if key.Effect == config.Ignored {
 			row.Doc = "No effect: " + key.Reason + "."
 		}
@@ -134,7 +147,8 @@ func serveConfigs(w http.ResponseWriter, r *http.Request, h heading) {
 	}{h, page.BuildTable(r, configRows(settings), configListing), partitions, err})
 }
 
-// parseChange converts the submitted config form to a topic.Change. Clearing a field removes the topic's override of that key.
+// parseChange converts the submitted config form to a topic.Change. Clearing a field removes the topic's override of
+// that key.
 func parseChange(form url.Values) (change topic.Change, err error) {
 	for field := range form {
 		key, ok := strings.CutPrefix(field, newValueFieldPrefix)
@@ -216,7 +230,11 @@ func serveAlter(w http.ResponseWriter, r *http.Request, h heading) {
 	if change.Partitions >= 0 {
 		flags = append(flags, "--partitions", strconv.Itoa(int(change.Partitions)))
 	}
-	a := actionForm{heading: h, Command: topicCommand(r, "alter", h.Name, flags...), Losses: settings.Losses(h.Name, change)}
+	a := actionForm{
+		heading: h,
+		Command: topicCommand(r, "alter", h.Name, flags...),
+		Losses:  settings.Losses(h.Name, change),
+	}
 	edits := configEditsForReview(settings, partitions, change)
 	if r.Method != http.MethodPost && h.Traits.Protected && len(edits) > 0 {
 		a.Err = policyRefusal(r, h.Name, change)
@@ -235,8 +253,8 @@ func serveAlter(w http.ResponseWriter, r *http.Request, h heading) {
 	}{a, edits, form, change.Partitions >= 0, errors.Is(a.Err, kerr.PolicyViolation)})
 }
 
-// policyRefusal returns the error of a change that deletion.protection forbids, so that nobody confirms it in vain. Other errors
-// wait for the change itself, because a user without the right to alter may still review it.
+// policyRefusal returns the error of a change that deletion.protection forbids, so that nobody confirms it in vain.
+// Other errors wait for the change itself, because a user without the right to alter may still review it.
 func policyRefusal(r *http.Request, name string, change topic.Change) error {
 	if err := topic.ValidateConfigs(r.Context(), visit.Client(r), name, change); errors.Is(err, kerr.PolicyViolation) {
 		return err

@@ -64,15 +64,39 @@ var topicTable = page.TableSpec[listRow]{
 			last := map[bool]int{true: 1}
 			return cmp.Or(last[a.Internal]-last[b.Internal], cmp.Compare(a.Topic, b.Topic))
 		}},
-		{Key: "records", Title: "Records", Number: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Records.N })},
-		{Key: "partitions", Title: "Partitions", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int { return t.Partitions })},
-		{Key: "replicas", Title: "Replicas", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int { return t.ReplicationFactor })},
+		{
+			Key: "records", Title: "Records", Number: true,
+			Compare: page.CompareBy(func(t listRow) int64 { return t.Records.N }),
+		},
+		{
+			Key: "partitions", Title: "Partitions", Number: true, Wide: true,
+			Compare: page.CompareBy(func(t listRow) int { return t.Partitions }),
+		},
+		{
+			Key: "replicas", Title: "Replicas", Number: true, Wide: true,
+			Compare: page.CompareBy(func(t listRow) int { return t.ReplicationFactor }),
+		},
 		{Key: "size", Title: "Stored", Number: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Size.N })},
-		{Key: "disk", Title: "On disks", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int64 { return t.LocalBytes.N })},
-		{Key: "bucket", Title: "In the store", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int64 { return t.RemoteBytes.N })},
-		{Key: "in", Title: "In", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int64 { return t.In.N })},
-		{Key: "out", Title: "Out", Number: true, Wide: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Out.N })},
-		{Key: "groups", Title: "Groups", Wide: true, Compare: page.CompareBy(func(t listRow) int { return -len(t.Readers) - t.Others })},
+		{
+			Key: "disk", Title: "On disks", Number: true, Wide: true,
+			Compare: page.CompareBy(func(t listRow) int64 { return t.LocalBytes.N }),
+		},
+		{
+			Key: "bucket", Title: "In the store", Number: true, Wide: true,
+			Compare: page.CompareBy(func(t listRow) int64 { return t.RemoteBytes.N }),
+		},
+		{
+			Key: "in", Title: "In", Number: true, Wide: true,
+			Compare: page.CompareBy(func(t listRow) int64 { return t.In.N }),
+		},
+		{
+			Key: "out", Title: "Out", Number: true, Wide: true,
+			Compare: page.CompareBy(func(t listRow) int64 { return t.Out.N }),
+		},
+		{
+			Key: "groups", Title: "Groups", Wide: true,
+			Compare: page.CompareBy(func(t listRow) int { return -len(t.Readers) - t.Others }),
+		},
 		{Key: "lag", Title: "Largest lag", Number: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Lag.N })},
 	},
 }
@@ -166,5 +190,9 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 			rows[i].Lag, rows[i].Partial = maxKnown(rows[i].Lag, g.Lag), rows[i].Partial || g.Partial
 		}
 	}
-	render(w, r, "list.html", "Topics", nil, map[string]any{"Table": page.BuildTable(r, rows, topicTable), "Gaps": missing, "ReadOnly": visit.FromRequest(r).ReadOnly})
+	render(w, r, "list.html", "Topics", nil, map[string]any{
+		"Table":    page.BuildTable(r, rows, topicTable),
+		"Gaps":     missing,
+		"ReadOnly": visit.FromRequest(r).ReadOnly,
+	})
 }

@@ -46,11 +46,26 @@ var partitionTable = page.TableSpec[partitionRow]{
 	Columns: []page.Column[partitionRow]{
 		{Key: "partition", Title: "#", Compare: page.CompareBy(func(p partitionRow) int32 { return p.Partition })},
 		{Title: "Log start to log end"},
-		{Key: "offsets", Title: "Offsets", Number: true, Wide: true, Compare: page.CompareBy(func(p partitionRow) int64 { return p.Records })},
-		{Key: "disk", Title: "On disk", Number: true, Wide: true, Compare: page.CompareBy(func(p partitionRow) int64 { return p.LocalBytes })},
-		{Key: "bucket", Title: "In the store", Number: true, Wide: true, Compare: page.CompareBy(func(p partitionRow) int64 { return p.RemoteBytes })},
-		{Key: "lag", Title: "Largest lag", Number: true, Wide: true, Compare: page.CompareBy(func(p partitionRow) int64 { return p.Lag.N })},
-		{Key: "leader", Title: "Leader", Number: true, Wide: true, Compare: page.CompareBy(func(p partitionRow) int32 { return int32(p.Leader) })},
+		{
+			Key: "offsets", Title: "Offsets", Number: true, Wide: true,
+			Compare: page.CompareBy(func(p partitionRow) int64 { return p.Records }),
+		},
+		{
+			Key: "disk", Title: "On disk", Number: true, Wide: true,
+			Compare: page.CompareBy(func(p partitionRow) int64 { return p.LocalBytes }),
+		},
+		{
+			Key: "bucket", Title: "In the store", Number: true, Wide: true,
+			Compare: page.CompareBy(func(p partitionRow) int64 { return p.RemoteBytes }),
+		},
+		{
+			Key: "lag", Title: "Largest lag", Number: true, Wide: true,
+			Compare: page.CompareBy(func(p partitionRow) int64 { return p.Lag.N }),
+		},
+		{
+			Key: "leader", Title: "Leader", Number: true, Wide: true,
+			Compare: page.CompareBy(func(p partitionRow) int32 { return int32(p.Leader) }),
+		},
 	},
 }
 
@@ -63,8 +78,14 @@ var groupTable = page.TableSpec[*consumingGroup]{
 	Columns: []page.Column[*consumingGroup]{
 		{Title: "Mark"},
 		{Key: "name", Title: "Group", Compare: page.CompareBy(func(g *consumingGroup) string { return g.Group })},
-		{Key: "state", Title: "State", Wide: true, Compare: page.CompareBy(func(g *consumingGroup) string { return g.State })},
-		{Key: "partitions", Title: "Partitions", Number: true, Wide: true, Compare: page.CompareBy(func(g *consumingGroup) int { return len(g.Offsets) })},
+		{
+			Key: "state", Title: "State", Wide: true,
+			Compare: page.CompareBy(func(g *consumingGroup) string { return g.State }),
+		},
+		{
+			Key: "partitions", Title: "Partitions", Number: true, Wide: true,
+			Compare: page.CompareBy(func(g *consumingGroup) int { return len(g.Offsets) }),
+		},
 		{Key: "lag", Title: "Lag", Number: true, Compare: page.CompareBy(func(g *consumingGroup) int64 { return g.Lag.N })},
 	},
 }
@@ -126,8 +147,8 @@ func servePartitions(w http.ResponseWriter, r *http.Request, h heading) {
 	render(w, r, "partitions.html", h.Name, nil, v)
 }
 
-// topicWritePathConfig returns the topic's write.path. It sends DescribeConfigs only if the topic's status is unavailable: a page with a
-// status refreshes itself, and every denied request would add a line to the audit log.
+// topicWritePathConfig returns the topic's write.path. It sends DescribeConfigs only if the topic's status is
+// unavailable: a page with a status refreshes itself, and every denied request would add a line to the audit log.
 func topicWritePathConfig(r *http.Request, name string, status report.Topic, statusUnavailable bool) string {
 	if statusUnavailable {
 		settings, _ := topic.ReadSettings(r.Context(), visit.Client(r), name) // the Configs tab reports this error
@@ -138,7 +159,9 @@ func topicWritePathConfig(r *http.Request, name string, status report.Topic, sta
 	if len(status.Retention) == 0 { // the user may not describe the configs
 		return ""
 	}
-	if i := slices.IndexFunc(status.Overrides, func(c report.ConfigSource) bool { return c.Key == config.WritePathKey }); i >= 0 {
+	if i := slices.IndexFunc(status.Overrides, func(c report.ConfigSource) bool {
+		return c.Key == config.WritePathKey
+	}); i >= 0 {
 		return status.Overrides[i].Value
 	}
 	return config.WritePathDirect
@@ -151,11 +174,17 @@ func partitionRows(t report.Topic, readers []*consumingGroup) []partitionRow {
 			positions[o.Partition] = append(positions[o.Partition], groupPosition{g, o.Committed.N, o.Lag})
 		}
 	}
-	uploads := t.Tiered && !slices.ContainsFunc(t.Overrides, func(c report.ConfigSource) bool { return c.Key == "remote.log.copy.disable" && c.Value == "true" })
+	uploads := t.Tiered && !slices.ContainsFunc(t.Overrides, func(c report.ConfigSource) bool {
+		return c.Key == "remote.log.copy.disable" && c.Value == "true"
+	})
 	rows := make([]partitionRow, len(t.Partitions))
 	for i, p := range t.Partitions {
 		at := positions[p.Partition]
-		row := partitionRow{PartitionState: p, Topic: t.Topic, Strip: newOffsetChart(p, t.Tiered, uploads && p.Attachment == nil, at)}
+		row := partitionRow{
+			PartitionState: p,
+			Topic:          t.Topic,
+			Strip:          newOffsetChart(p, t.Tiered, uploads && p.Attachment == nil, at),
+		}
 		row.Records, row.Positions = row.Strip.End-row.Strip.Start, at[:min(len(at), detailedGroupsMax)]
 		for _, g := range at {
 			row.Lag = maxKnown(row.Lag, g.Behind)

@@ -55,7 +55,12 @@ func indexByTopic(groups []group.Group) groupsByTopic {
 				continue
 			}
 			if in == nil || in.Offsets[0].Topic != o.Topic {
-				in = &consumingGroup{Group: g.Group, State: g.ShownState(), Table: g.Table() != "", Mark: letterLabel(len(s.readers[o.Topic]))}
+				in = &consumingGroup{
+					Group: g.Group,
+					State: g.ShownState(),
+					Table: g.Table() != "",
+					Mark:  letterLabel(len(s.readers[o.Topic])),
+				}
 				for _, u := range g.Uncommitted {
 					if u.Topic == o.Topic && u.MayHaveRecords() {
 						in.Partial, in.LeftOut = true, u.String()

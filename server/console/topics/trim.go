@@ -48,15 +48,19 @@ func parseTrimForm(form url.Values) (t topic.TrimOptions, flags []string, err er
 	return t, append(flags, "--before", t.Before), err
 }
 
-// serveTrim shows the form that deletes records, and a preview once they are chosen. A POST deletes the records listed in its
-// body; the URL is used only to show the equivalent command.
+// serveTrim shows the form that deletes records, and a preview once they are chosen. A POST deletes the records listed
+// in its body; the URL is used only to show the equivalent command.
 func serveTrim(w http.ResponseWriter, r *http.Request, h heading) {
 	v := struct {
 		actionForm
 		Form         url.Values
 		Plan         topic.TrimPlan
 		Carried, URL string
-	}{actionForm: actionForm{heading: h, Losses: []string{"The records are deleted on the disks and in the store."}}, Form: r.URL.Query(), URL: r.URL.RequestURI()}
+	}{
+		actionForm: actionForm{heading: h, Losses: []string{"The records are deleted on the disks and in the store."}},
+		Form:       r.URL.Query(),
+		URL:        r.URL.RequestURI(),
+	}
 	t, flags, invalid := parseTrimForm(v.Form)
 	if invalid == nil {
 		v.Command = topicCommand(r, "trim", h.Name, append(flags, "--execute")...)

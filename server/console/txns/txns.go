@@ -30,7 +30,10 @@ var openListing = page.TableSpec[txn.Row]{
 	Columns: []page.Column[txn.Row]{
 		{Key: "id", Title: "Transactional id", Compare: page.CompareBy(func(t txn.Row) string { return t.ID })},
 		{Key: "state", Title: "State", Compare: page.CompareBy(func(t txn.Row) string { return t.State })},
-		{Key: "open", Title: "Open for", Number: true, Compare: page.CompareBy(func(t txn.Row) int64 { return t.DurationMs.N })},
+		{
+			Key: "open", Title: "Open for", Number: true,
+			Compare: page.CompareBy(func(t txn.Row) int64 { return t.DurationMs.N }),
+		},
 		{Title: "Timeout", Number: true, Wide: true},
 		{Title: "Partitions", Wide: true},
 		{Title: "Producer id", Number: true, Wide: true},
@@ -79,7 +82,8 @@ func serveTransactions(w http.ResponseWriter, r *http.Request) {
 	searching.Wait()
 	if v.Open.Total+v.Hanging.Total > 0 {
 		var tier report.Tier
-		_ = visit.Client(r).GetStatus(r.Context(), report.TierPath, &tier) // optional: transactions are listed even without the tier's status
+		// optional: transactions are listed even without the tier's status
+		_ = visit.Client(r).GetStatus(r.Context(), report.TierPath, &tier)
 		v.Held = page.HeldUploads(tier.Partitions)
 	}
 	views.Render(w, r, "txns.html", page.View{Title: "Transactions", Section: page.Transactions, Data: v})

@@ -10,14 +10,15 @@ import (
 	"strandline/admin/output"
 )
 
-// ExternalRegistry is the schema registry at console.schema.registry.url. All console users share its login and connections.
+// ExternalRegistry is the schema registry at console.schema.registry.url. All console users share its login and
+// connections.
 type ExternalRegistry struct {
 	settings map[string]string
 	opened   atomic.Pointer[sr.Client]
 }
 
-// NewExternalRegistry returns a registry configured by Confluent-style client properties, or nil if settings is empty. Key stores
-// are loaded on first use, and again on the next use if loading failed.
+// NewExternalRegistry returns a registry configured by Confluent-style client properties, or nil if settings is empty.
+// Key stores are loaded on first use, and again on the next use if loading failed.
 func NewExternalRegistry(settings map[string]string) *ExternalRegistry {
 	if len(settings) == 0 {
 		return nil

@@ -17,16 +17,23 @@ var (
 	// An attached broker has no archiver, which reports this metric elsewhere.
 	attachedStoreUp = desc("strandline_remote_store_up", "1 if the object store is healthy, else 0.")
 
-	attachedTopics = desc("strandline_attached_topics", "Attached topics in the whole cluster, by mode: followed, frozen or branch.", "mode")
-	attachedLag    = desc("strandline_attached_lag_seconds",
-		"Longest time since a followed partition led by this broker was known to match the source's store. The delay of the source's uploads is not included.")
-	attachedWaiting = desc("strandline_attached_waiting_partitions",
+	attachedTopics = desc("strandline_attached_topics",
+		"Attached topics in the whole cluster, by mode: followed, frozen or branch.", "mode")
+	attachedLag = desc(
+		"strandline_attached_lag_seconds",
+		"Longest time since a followed partition led by this broker was known to match the source's store. The delay of the source's uploads is not included.",
+	)
+	attachedWaiting = desc(
+		"strandline_attached_waiting_partitions",
 		"Attached partitions led by this broker that wait, by reason: deleted, differs, damaged, newer-format, store, unfinished, other, "+
 			"uploads-off, or growth for a topic that lacks new partitions. Reasons without partitions are absent.",
-		"reason")
+		"reason",
+	)
 	attachedTopicInfo = desc("strandline_attached_topic_info",
-		"1 for each attached topic, up to metrics.partition.series.max. Topics that wait or lag come first.", "topic", "mode")
-	attachedTopicLag     = desc("strandline_attached_topic_lag_seconds", "strandline_attached_lag_seconds of one topic in strandline_attached_topic_info.", "topic")
+		"1 for each attached topic, up to metrics.partition.series.max. Topics that wait or lag come first.",
+		"topic", "mode")
+	attachedTopicLag = desc("strandline_attached_topic_lag_seconds",
+		"strandline_attached_lag_seconds of one topic in strandline_attached_topic_info.", "topic")
 	attachedTopicWaiting = desc("strandline_attached_topic_waiting_partitions",
 		"strandline_attached_waiting_partitions of one topic in strandline_attached_topic_info.", "topic", "reason")
 )
@@ -57,13 +64,17 @@ type attachedTopic struct {
 
 // Attachments reports the mode, lag and reasons for waiting of attached topics. Only an attached broker registers it.
 func Attachments(in AttachmentInputs) prometheus.Collector {
-	descs := []*prometheus.Desc{attachedStoreUp, attachedTopics, attachedLag, attachedWaiting, attachedTopicInfo, attachedTopicLag, attachedTopicWaiting}
+	descs := []*prometheus.Desc{
+		attachedStoreUp, attachedTopics, attachedLag, attachedWaiting, attachedTopicInfo, attachedTopicLag,
+		attachedTopicWaiting,
+	}
 	return collector{descs, func(out sampleWriter) {
 		probed, err := in.Source.StoreError()
 		out.gauge(attachedStoreUp, float64(oneIf(probed && err == nil)))
 		topics := in.topicsWorstFirst()
 		for _, mode := range []config.AttachMode{config.AttachFollowed, config.AttachFrozen, config.AttachBranch} {
-			out.gauge(attachedTopics, float64(countWhere(topics, func(t attachedTopic) bool { return t.AttachMode() == mode })), string(mode))
+			out.gauge(attachedTopics,
+				float64(countWhere(topics, func(t attachedTopic) bool { return t.AttachMode() == mode })), string(mode))
 		}
 		lagSeconds, waiting := 0.0, map[attach.Reason]int{}
 		for _, t := range topics {
@@ -100,7 +111,8 @@ func (in AttachmentInputs) topicsWorstFirst() (topics []attachedTopic) {
 		}
 	}
 	slices.SortFunc(topics, func(a, b attachedTopic) int {
-		return cmp.Or(cmp.Compare(len(b.waiting), len(a.waiting)), cmp.Compare(b.lagSeconds, a.lagSeconds), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(len(b.waiting), len(a.waiting)), cmp.Compare(b.lagSeconds, a.lagSeconds),
+			cmp.Compare(a.Name, b.Name))
 	})
 	return topics
 }

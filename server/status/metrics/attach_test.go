@@ -40,18 +40,31 @@ func (sourceStates) StoreError() (bool, error) { return true, nil }
 func TestTheLimitOnSeriesHidesNoWaitingAttachedTopic(t *testing.T) {
 	b, now := images.New(t), time.Unix(1000, 0)
 	add := func(name string, mode config.AttachMode) cluster.TopicPartition {
-		return b.AddTopic(command.TopicCreated{Name: name, Configs: map[string]string{config.AttachModeKey: string(mode)}}, images.Healthy(1), images.Healthy(1))
+		return b.AddTopic(command.TopicCreated{Name: name, Configs: map[string]string{config.AttachModeKey: string(mode)}},
+			images.Healthy(1), images.Healthy(1))
 	}
 	add("own", config.NotAttached)
 	add("frozen", config.AttachFrozen)
-	slow, stuck, small := add("slow", config.AttachFollowed), add("stuck", config.AttachFollowed), add("small", config.AttachFollowed)
+	slow := add("slow", config.AttachFollowed)
+	stuck := add("stuck", config.AttachFollowed)
+	small := add("small", config.AttachFollowed)
 	source := sourceStates{grown: small.Topic, states: map[cluster.TopicPartition]attach.State{
-		slow:                               {CurrentAt: now.Add(-90 * time.Second)},
-		stuck:                              {CurrentAt: now.Add(-40 * time.Second), Waiting: &manifest.CorruptError{Key: "k"}},
-		{Topic: stuck.Topic, Partition: 1}: {CurrentAt: now.Add(-5 * time.Second), Waiting: fmt.Errorf("list: %w", objstore.ErrAccess)},
+		slow: {CurrentAt: now.Add(-90 * time.Second)},
+		stuck: {
+			CurrentAt: now.Add(-40 * time.Second), Waiting: &manifest.CorruptError{Key: "k"},
+		},
+		{Topic: stuck.Topic, Partition: 1}: {
+			CurrentAt: now.Add(-5 * time.Second), Waiting: fmt.Errorf("list: %w", objstore.ErrAccess),
+		},
 	}}
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(Attachments(AttachmentInputs{Self: 1, Image: b.Image, Source: source, Now: func() time.Time { return now }, MaxTopicSeries: 1}))
+	registry.MustRegister(Attachments(AttachmentInputs{
+		Self:           1,
+		Image:          b.Image,
+		Source:         source,
+		Now:            func() time.Time { return now },
+		MaxTopicSeries: 1,
+	}))
 	families, err := registry.Gather()
 	require.NoError(t, err)
 	got := map[string]float64{}

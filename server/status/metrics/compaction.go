@@ -8,16 +8,21 @@ import (
 )
 
 var (
-	compactionPasses         = desc("strandline_compaction_passes_total", "Compaction passes over a partition.")
-	compactionFailures       = desc("strandline_compaction_failures_total", "Compaction passes whose failure stopped compaction of their partition.")
+	compactionPasses   = desc("strandline_compaction_passes_total", "Compaction passes over a partition.")
+	compactionFailures = desc("strandline_compaction_failures_total",
+		"Compaction passes whose failure stopped compaction of their partition.")
 	compactionRecordsRemoved = desc("strandline_compaction_records_removed_total", "Records removed by compaction.")
 	compactionRead           = desc("strandline_compaction_read_bytes_total", "Bytes of logs read by compaction.")
 	compactionWritten        = desc("strandline_compaction_written_bytes_total", "Bytes of logs written by compaction.")
-	compactionFreed          = desc("strandline_compaction_reclaimed_bytes_total", "Bytes by which compaction made logs smaller.")
-	compactionRunning        = desc("strandline_compaction_running", "Partitions that are being compacted.")
-	compactionStuck          = desc("strandline_compaction_uncleanable_partitions", "Partitions that are not compacted any more because a pass failed.")
-	compactionMaxDirtyRatio  = desc("strandline_compaction_max_dirty_ratio", "The highest share of a compacted partition's sealed bytes that is not compacted, 0 to 1.")
-	keyIndexDisk             = desc("strandline_key_index_disk_bytes", "Bytes on disk of the key index of all compacted partitions together.")
+	compactionFreed          = desc("strandline_compaction_reclaimed_bytes_total",
+		"Bytes by which compaction made logs smaller.")
+	compactionRunning = desc("strandline_compaction_running", "Partitions that are being compacted.")
+	compactionStuck   = desc("strandline_compaction_uncleanable_partitions",
+		"Partitions that are not compacted any more because a pass failed.")
+	compactionMaxDirtyRatio = desc("strandline_compaction_max_dirty_ratio",
+		"The highest share of a compacted partition's sealed bytes that is not compacted, 0 to 1.")
+	keyIndexDisk = desc("strandline_key_index_disk_bytes",
+		"Bytes on disk of the key index of all compacted partitions together.")
 )
 
 // compactionCollector exports the counters of local log compaction.

@@ -14,7 +14,8 @@ import (
 // gatherTimeout is how long a scrape waits for collectors that may be waiting for a disk.
 const gatherTimeout = 2 * time.Second
 
-var diskHung = desc("strandline_disk_hung", "1 while a call to a log or metadata directory has not returned for disk.hang.timeout.ms, else 0.", "dir")
+var diskHung = desc("strandline_disk_hung",
+	"1 while a call to a log or metadata directory has not returned for disk.hang.timeout.ms, else 0.", "dir")
 
 // Watchdog knows which disks hang, and answers without touching them.
 type Watchdog interface {

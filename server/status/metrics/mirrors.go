@@ -13,13 +13,28 @@ import (
 )
 
 var (
-	mirrorTopics     = desc("strandline_mirror_topics", "A mirror's topics in the whole cluster, by state: active, stopped, or detached if the mirror no longer exists.", "mirror", "state")
-	mirrorLagRecords = desc("strandline_mirror_lag_records", "Offsets that the mirror partitions led by this broker lack, up to the source's last known ends.", "mirror")
-	mirrorLagSeconds = desc("strandline_mirror_lag_seconds", "Longest time by which a mirror partition led by this broker is behind. It also grows while the source does not answer.", "mirror")
-	mirrorTopicLag   = desc("strandline_mirror_topic_lag_records", "A topic's share of strandline_mirror_lag_records, for a mirror's metrics.partition.series.max largest.", "mirror", "topic")
-	mirrorWaiting    = desc("strandline_mirror_waiting_partitions", "Mirror partitions led by this broker that cannot be copied now.", "mirror")
-	mirrorCopied     = desc("strandline_mirror_copied_bytes_total", "Bytes of record batches that this broker has copied from a mirror's source.", "mirror")
-	mirrorProblems   = desc("strandline_mirror_problems", "Problems that keep topics, group offsets, ACLs or schemas from being copied. All brokers but the mirror coordinator report 0.", "mirror")
+	mirrorTopics = desc("strandline_mirror_topics",
+		"A mirror's topics in the whole cluster, by state: active, stopped, or detached if the mirror no longer exists.",
+		"mirror", "state")
+	mirrorLagRecords = desc("strandline_mirror_lag_records",
+		"Offsets that the mirror partitions led by this broker lack, up to the source's last known ends.", "mirror")
+	mirrorLagSeconds = desc(
+		"strandline_mirror_lag_seconds",
+		"Longest time by which a mirror partition led by this broker is behind. It also grows while the source does not answer.",
+		"mirror",
+	)
+	mirrorTopicLag = desc("strandline_mirror_topic_lag_records",
+		"A topic's share of strandline_mirror_lag_records, for a mirror's metrics.partition.series.max largest.",
+		"mirror", "topic")
+	mirrorWaiting = desc("strandline_mirror_waiting_partitions",
+		"Mirror partitions led by this broker that cannot be copied now.", "mirror")
+	mirrorCopied = desc("strandline_mirror_copied_bytes_total",
+		"Bytes of record batches that this broker has copied from a mirror's source.", "mirror")
+	mirrorProblems = desc(
+		"strandline_mirror_problems",
+		"Problems that keep topics, group offsets, ACLs or schemas from being copied. All brokers but the mirror coordinator report 0.",
+		"mirror",
+	)
 )
 
 // MirrorInputs are the parts of a broker that know about mirrors. The maps are keyed by mirror.
@@ -33,7 +48,9 @@ type MirrorInputs struct {
 
 // Mirrors reports the lag and the state of mirrors. A cluster without mirrors has none of its series.
 func Mirrors(in MirrorInputs) prometheus.Collector {
-	descs := []*prometheus.Desc{mirrorTopics, mirrorLagRecords, mirrorLagSeconds, mirrorTopicLag, mirrorWaiting, mirrorCopied, mirrorProblems}
+	descs := []*prometheus.Desc{
+		mirrorTopics, mirrorLagRecords, mirrorLagSeconds, mirrorTopicLag, mirrorWaiting, mirrorCopied, mirrorProblems,
+	}
 	return collector{descs, func(out sampleWriter) {
 		copied, problems := in.CopiedBytes(), in.Problems()
 		for _, m := range status.CountMirrorTopics(in.Image()) {
@@ -63,7 +80,9 @@ func (in MirrorInputs) collectLag(out sampleWriter, name string) {
 	out.gauge(mirrorLagRecords, records, name)
 	out.gauge(mirrorLagSeconds, seconds, name)
 	out.gauge(mirrorWaiting, waiting, name)
-	topics := slices.SortedFunc(maps.Keys(byTopic), func(a, b string) int { return cmp.Or(cmp.Compare(byTopic[b], byTopic[a]), cmp.Compare(a, b)) })
+	topics := slices.SortedFunc(maps.Keys(byTopic), func(a, b string) int {
+		return cmp.Or(cmp.Compare(byTopic[b], byTopic[a]), cmp.Compare(a, b))
+	})
 	for _, topic := range topics[:min(len(topics), in.MaxTopicSeries)] {
 		out.gauge(mirrorTopicLag, byTopic[topic], name, topic)
 	}

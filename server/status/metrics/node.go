@@ -28,10 +28,14 @@ func buildInfo(version, commit string) prometheus.Collector {
 
 // Replicas returns the collectors that read r.Replicas.
 func Replicas(r *status.Reporter, index *keyindex.Index) []prometheus.Collector {
-	return []prometheus.Collector{diskCollector(r), topicSizes(r), partitionCollector(r), openTransactions(r), compactionCollector(r, index), isrCollector(r), leaseCollector(r)}
+	return []prometheus.Collector{
+		diskCollector(r), topicSizes(r), partitionCollector(r), openTransactions(r), compactionCollector(r, index),
+		isrCollector(r), leaseCollector(r),
+	}
 }
 
-var leaseLapses = desc("strandline_lease_lapses_total", "Times that this broker lost its lease, and so refused partitions that another may have taken over.")
+var leaseLapses = desc("strandline_lease_lapses_total",
+	"Times that this broker lost its lease, and so refused partitions that another may have taken over.")
 
 func leaseCollector(r *status.Reporter) prometheus.Collector {
 	return collector{[]*prometheus.Desc{leaseLapses}, func(out sampleWriter) {
@@ -42,18 +46,28 @@ func leaseCollector(r *status.Reporter) prometheus.Collector {
 }
 
 var (
-	diskFree      = desc("strandline_disk_free_bytes", "Free space of the file system that holds a directory, in bytes.", "dir")
-	diskSize      = desc("strandline_disk_size_bytes", "Size of the file system that holds a directory, in bytes.", "dir")
-	diskInodes    = desc("strandline_disk_free_inodes", "Files that the file system of a directory can still take. Absent where it reports no limit.", "dir")
-	diskInodesMax = desc("strandline_disk_size_inodes", "Files that the file system of a directory can hold. Absent where it reports no limit.", "dir")
-	diskReserved  = desc("strandline_disk_reserved_bytes", "Free space below which a log directory refuses writes: disk.reserved.bytes.", "dir")
-	diskFull      = desc("strandline_disk_full", "1 while a log directory refuses writes for want of space, quota or inodes, else 0.", "dir")
-	diskOffline   = desc("strandline_disk_offline", "1 if a log directory is offline after an I/O error, else 0.", "dir")
+	diskFree = desc("strandline_disk_free_bytes",
+		"Free space of the file system that holds a directory, in bytes.", "dir")
+	diskSize   = desc("strandline_disk_size_bytes", "Size of the file system that holds a directory, in bytes.", "dir")
+	diskInodes = desc("strandline_disk_free_inodes",
+		"Files that the file system of a directory can still take. Absent where it reports no limit.", "dir")
+	diskInodesMax = desc("strandline_disk_size_inodes",
+		"Files that the file system of a directory can hold. Absent where it reports no limit.", "dir")
+	diskReserved = desc("strandline_disk_reserved_bytes",
+		"Free space below which a log directory refuses writes: disk.reserved.bytes.", "dir")
+	diskFull = desc("strandline_disk_full",
+		"1 while a log directory refuses writes for want of space, quota or inodes, else 0.", "dir")
+	diskOffline = desc("strandline_disk_offline", "1 if a log directory is offline after an I/O error, else 0.", "dir")
 
-	retentionSegments       = desc("strandline_retention_segments_removed_total", "Local segments removed by retention.")
-	retentionBytes          = desc("strandline_retention_bytes_removed_total", "Bytes of local segments removed by retention.")
-	retentionFailures       = desc("strandline_retention_failures_total", "Retention passes over a partition that failed.")
-	futureTimestampSegments = desc("strandline_future_timestamp_segments", "Segments whose largest timestamp is in the future. Retention ages them by their last write or by the next segment.")
+	retentionSegments = desc("strandline_retention_segments_removed_total", "Local segments removed by retention.")
+	retentionBytes    = desc("strandline_retention_bytes_removed_total",
+		"Bytes of local segments removed by retention.")
+	retentionFailures = desc("strandline_retention_failures_total",
+		"Retention passes over a partition that failed.")
+	futureTimestampSegments = desc(
+		"strandline_future_timestamp_segments",
+		"Segments whose largest timestamp is in the future. Retention ages them by their last write or by the next segment.",
+	)
 )
 
 // FetchSessions exports the metrics of the incremental fetch session cache.
@@ -61,39 +75,50 @@ func FetchSessions(h *api.Handler) []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "strandline_fetch_sessions", Help: "Open fetch sessions."},
 			func() float64 { return float64(h.FetchSessions().Sessions) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "strandline_fetch_session_partitions", Help: "Partitions of all fetch sessions together."},
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "strandline_fetch_session_partitions",
+			Help: "Partitions of all fetch sessions together.",
+		},
 			func() float64 { return float64(h.FetchSessions().Partitions) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "strandline_fetch_sessions_evicted_total", Help: "Fetch sessions evicted to make room for new ones."},
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "strandline_fetch_sessions_evicted_total",
+			Help: "Fetch sessions evicted to make room for new ones.",
+		},
 			func() float64 { return float64(h.FetchSessions().Evicted) }),
 	}
 }
 
 // diskCollector reports the space in the directories, and what retention frees.
 func diskCollector(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{diskFree, diskSize, diskInodes, diskInodesMax, diskReserved, diskFull, diskOffline, retentionSegments, retentionBytes, retentionFailures, futureTimestampSegments}, func(out sampleWriter) {
-		b := r.Broker
-		seen := map[string]bool{}
-		for _, dir := range append([]string{b.MetadataLogDir, b.Cache.Dir}, b.LogDirs...) {
-			if u, err := r.DiskUsage(dir); err == nil && !seen[dir] {
-				out.gauge(diskFree, float64(u.FreeBytes), dir)
-				out.gauge(diskSize, float64(u.TotalBytes), dir)
-				if u.TotalInodes > 0 {
-					out.gauge(diskInodes, float64(u.FreeInodes), dir)
-					out.gauge(diskInodesMax, float64(u.TotalInodes), dir)
+	return collector{
+		[]*prometheus.Desc{
+			diskFree, diskSize, diskInodes, diskInodesMax, diskReserved, diskFull, diskOffline, retentionSegments,
+			retentionBytes, retentionFailures, futureTimestampSegments,
+		}, func(out sampleWriter) {
+			b := r.Broker
+			seen := map[string]bool{}
+			for _, dir := range append([]string{b.MetadataLogDir, b.Cache.Dir}, b.LogDirs...) {
+				if u, err := r.DiskUsage(dir); err == nil && !seen[dir] {
+					out.gauge(diskFree, float64(u.FreeBytes), dir)
+					out.gauge(diskSize, float64(u.TotalBytes), dir)
+					if u.TotalInodes > 0 {
+						out.gauge(diskInodes, float64(u.FreeInodes), dir)
+						out.gauge(diskInodesMax, float64(u.TotalInodes), dir)
+					}
+					seen[dir] = true
 				}
-				seen[dir] = true
 			}
-		}
-		for i, d := range r.Replicas.Space.DirStatuses() {
-			dir := b.LogDirs[i] // the configured spelling, so that all disk metrics share the dir label
-			out.gauge(diskFull, float64(oneIf(d.Full != "")), dir)
-			out.gauge(diskOffline, float64(oneIf(d.Offline != nil)), dir)
-			out.gauge(diskReserved, float64(b.DiskReservedBytes), dir)
-		}
-		s := r.Replicas.Retention.Stats()
-		out.counter(retentionSegments, float64(s.SegmentsRemoved))
-		out.counter(retentionBytes, float64(s.BytesRemoved))
-		out.counter(retentionFailures, float64(s.RetentionFailures))
-		out.gauge(futureTimestampSegments, float64(s.FutureStamped))
-	}}
+			for i, d := range r.Replicas.Space.DirStatuses() {
+				dir := b.LogDirs[i] // the configured spelling, so that all disk metrics share the dir label
+				out.gauge(diskFull, float64(oneIf(d.Full != "")), dir)
+				out.gauge(diskOffline, float64(oneIf(d.Offline != nil)), dir)
+				out.gauge(diskReserved, float64(b.DiskReservedBytes), dir)
+			}
+			s := r.Replicas.Retention.Stats()
+			out.counter(retentionSegments, float64(s.SegmentsRemoved))
+			out.counter(retentionBytes, float64(s.BytesRemoved))
+			out.counter(retentionFailures, float64(s.RetentionFailures))
+			out.gauge(futureTimestampSegments, float64(s.FutureStamped))
+		},
+	}
 }

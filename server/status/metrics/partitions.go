@@ -14,27 +14,41 @@ import (
 )
 
 var (
-	replicaCount  = desc("strandline_replicas", "Open replicas on this broker, by role: leader or follower.", "role")
-	replicaLimit  = desc("strandline_replica_limit", "Replicas that this broker takes. Those of internal topics do not count against it.")
-	highWatermark = desc("strandline_partition_high_watermark",
-		"End of the committed records of a partition led by this broker. At most metrics.partition.series.max series, the highest first.", "topic", "partition")
-	topicPartitions = desc("strandline_cluster_topic_partitions",
+	replicaCount = desc("strandline_replicas", "Open replicas on this broker, by role: leader or follower.", "role")
+	replicaLimit = desc("strandline_replica_limit",
+		"Replicas that this broker takes. Those of internal topics do not count against it.")
+	highWatermark = desc(
+		"strandline_partition_high_watermark",
+		"End of the committed records of a partition led by this broker. At most metrics.partition.series.max series, the highest first.",
+		"topic",
+		"partition",
+	)
+	topicPartitions = desc(
+		"strandline_cluster_topic_partitions",
 		"A topic's partitions in the whole cluster, by their worst state: offline, under_min_isr, under_replicated or in_sync. "+
-			"States without partitions are absent. At most metrics.partition.series.max topics, the largest in the tier first.", "topic", "state")
+			"States without partitions are absent. At most metrics.partition.series.max topics, the largest in the tier first.",
+		"topic",
+		"state",
+	)
 	topicRemoteBytes = desc("strandline_cluster_topic_remote_bytes",
-		"Size of a whole topic's live objects in the store, for the topics of strandline_cluster_topic_partitions.", "topic")
+		"Size of a whole topic's live objects in the store, for the topics of strandline_cluster_topic_partitions.",
+		"topic")
 )
 
-// partitionCollector exports replica counts, and per-partition and per-topic metrics that count each partition only once.
+// partitionCollector exports replica counts, and per-partition and per-topic metrics that count each partition only
+// once.
 func partitionCollector(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{replicaCount, replicaLimit, highWatermark, topicPartitions, topicRemoteBytes}, func(out sampleWriter) {
-		if r.Serving() {
-			img, limit := r.Meta.Image(), int(r.Broker.PartitionSeriesMax)
-			out.gauge(replicaLimit, float64(r.ReplicaLimit))
-			collectLeaders(out, r, img, limit)
-			collectTopics(out, r, img, limit)
-		}
-	}}
+	return collector{
+		[]*prometheus.Desc{replicaCount, replicaLimit, highWatermark, topicPartitions, topicRemoteBytes},
+		func(out sampleWriter) {
+			if r.Serving() {
+				img, limit := r.Meta.Image(), int(r.Broker.PartitionSeriesMax)
+				out.gauge(replicaLimit, float64(r.ReplicaLimit))
+				collectLeaders(out, r, img, limit)
+				collectTopics(out, r, img, limit)
+			}
+		},
+	}
 }
 
 func collectLeaders(out sampleWriter, r *status.Reporter, img *image.Image, limit int) {
@@ -57,7 +71,8 @@ func collectLeaders(out sampleWriter, r *status.Reporter, img *image.Image, limi
 	out.gauge(replicaCount, float64(len(led)), "leader")
 	out.gauge(replicaCount, float64(followers), "follower")
 	slices.SortFunc(led, func(a, b leader) int {
-		return cmp.Or(cmp.Compare(b.end, a.end), cmp.Compare(a.Topic(), b.Topic()), cmp.Compare(a.TopicPartition().Partition, b.TopicPartition().Partition))
+		return cmp.Or(cmp.Compare(b.end, a.end), cmp.Compare(a.Topic(), b.Topic()),
+			cmp.Compare(a.TopicPartition().Partition, b.TopicPartition().Partition))
 	})
 	for _, p := range led[:min(len(led), limit)] {
 		out.gauge(highWatermark, float64(p.end), p.Topic(), strconv.Itoa(int(p.TopicPartition().Partition)))

@@ -14,17 +14,25 @@ import (
 )
 
 var (
-	topicBytesIn  = desc("strandline_topic_in_bytes_total", "Bytes of record batches that clients appended to a topic on this broker.", "topic")
-	topicBytesOut = desc("strandline_topic_out_bytes_total", "Bytes of record batches that were fetched from a topic on this broker.", "topic")
-	topicStored   = desc("strandline_topic_stored_bytes", "Size of a topic's partitions on this broker, in the local and in the remote tier. Every replica reports the same remote bytes; strandline_cluster_topic_remote_bytes counts them once.", "topic", "tier")
-	topicsOmitted = desc("strandline_topics_omitted", "Topics without series of their own. Only the metrics.partition.series.max largest topics have them.")
+	topicBytesIn = desc("strandline_topic_in_bytes_total",
+		"Bytes of record batches that clients appended to a topic on this broker.", "topic")
+	topicBytesOut = desc("strandline_topic_out_bytes_total",
+		"Bytes of record batches that were fetched from a topic on this broker.", "topic")
+	topicStored = desc(
+		"strandline_topic_stored_bytes",
+		"Size of a topic's partitions on this broker, in the local and in the remote tier. Every replica reports the same remote bytes; strandline_cluster_topic_remote_bytes counts them once.",
+		"topic",
+		"tier",
+	)
+	topicsOmitted = desc("strandline_topics_omitted",
+		"Topics without series of their own. Only the metrics.partition.series.max largest topics have them.")
 )
 
 // topicBytes holds a topic's traffic and stored bytes, summed over its replicas on this broker.
 type topicBytes struct{ in, out, local, remote int64 }
 
-// topicByteCounters aggregates partition counters by topic at scrape time. Requests thus need no label lookup, and the metrics of a
-// deleted topic disappear.
+// topicByteCounters aggregates partition counters by topic at scrape time. Requests thus need no label lookup, and the
+// metrics of a deleted topic disappear.
 type topicByteCounters struct {
 	mu       sync.Mutex
 	topics   map[string]topicBytes // as of the last scrape

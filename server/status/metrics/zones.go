@@ -12,11 +12,15 @@ import (
 )
 
 var (
-	zoneBytes = desc("strandline_zone_bytes_total",
+	zoneBytes = desc(
+		"strandline_zone_bytes_total",
 		"Bytes between zones, by cause: produce, consume, replication or forward. The cause unknown has all bytes of clients without a zone. "+
-			"One broker counts each byte. Absent without broker.rack.", "cause")
+			"One broker counts each byte. Absent without broker.rack.",
+		"cause",
+	)
 	topicZoneBytes = desc("strandline_topic_zone_bytes_total",
-		"A topic's part of strandline_zone_bytes_total, for the metrics.partition.series.max topics with the most bytes.", "topic", "cause")
+		"A topic's part of strandline_zone_bytes_total, for the metrics.partition.series.max topics with the most bytes.",
+		"topic", "cause")
 	zonePrice = desc("strandline_zone_price_dollars", "remote.price.zone.traffic.per.gib. Absent without broker.rack.")
 )
 

@@ -42,14 +42,17 @@ var (
 // NewCatalog returns an empty catalog.
 func NewCatalog() *Catalog {
 	c := &Catalog{
-		tables: make(map[cluster.TopicPartition]*catalogtest.Table), epochs: make(map[cluster.TopicPartition]cluster.LeaderEpoch),
-		deleted: make(map[cluster.TopicID]catalog.DeletedTopic), subs: make(map[int]func(cluster.TopicPartition)),
+		tables:  make(map[cluster.TopicPartition]*catalogtest.Table),
+		epochs:  make(map[cluster.TopicPartition]cluster.LeaderEpoch),
+		deleted: make(map[cluster.TopicID]catalog.DeletedTopic),
+		subs:    make(map[int]func(cluster.TopicPartition)),
 	}
 	c.SubscribeCatalog(c.changes.Touch)
 	return c
 }
 
-// Due returns a queue that starts with all partitions and receives each changed partition, like that of broker/replicas.
+// Due returns a queue that starts with all partitions and receives each changed partition, like that of
+// broker/replicas.
 func (c *Catalog) Due() *due.Queue {
 	q := c.changes.NewQueue()
 	c.mu.Lock()
@@ -126,7 +129,9 @@ func (c *Catalog) Submit(ctx context.Context, req request.Request) (request.Resu
 	if forget, ok := req.(request.RemoveDeletedTopic); ok {
 		c.mu.Lock()
 		delete(c.deleted, forget.Topic)
-		maps.DeleteFunc(c.tables, func(tp cluster.TopicPartition, _ *catalogtest.Table) bool { return tp.Topic == forget.Topic })
+		maps.DeleteFunc(c.tables, func(tp cluster.TopicPartition, _ *catalogtest.Table) bool {
+			return tp.Topic == forget.Topic
+		})
 		c.mu.Unlock()
 		return nil, nil
 	}
@@ -194,7 +199,9 @@ func (c *Catalog) FindOffset(tp cluster.TopicPartition, o cluster.Offset) (catal
 	return catalog.FindOffset(t.Summary, t, o)
 }
 
-func (c *Catalog) FindTimestamp(tp cluster.TopicPartition, ts int64, from cluster.Offset) (catalog.Segment, bool, error) {
+func (c *Catalog) FindTimestamp(
+	tp cluster.TopicPartition, ts int64, from cluster.Offset,
+) (catalog.Segment, bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := c.table(tp)
@@ -235,7 +242,9 @@ func (c *Catalog) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (cata
 	return t.Summary, list, nil
 }
 
-func (c *Catalog) all(tp cluster.TopicPartition, from cluster.Offset, want func(catalog.Segment) bool) iter.Seq2[catalog.Segment, error] {
+func (c *Catalog) all(
+	tp cluster.TopicPartition, from cluster.Offset, want func(catalog.Segment) bool,
+) iter.Seq2[catalog.Segment, error] {
 	_, all, _ := c.Snapshot(tp, from)
 	return func(yield func(catalog.Segment, error) bool) {
 		for _, s := range all {

@@ -18,7 +18,9 @@ type slowLink struct {
 	wire chan struct{}
 }
 
-func (s slowLink) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (s slowLink) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	for off := int64(0); off < body.Size(); off += 100 {
 		s.wire <- struct{}{}
 		_, _ = body.ReadAt(make([]byte, 100), off)

@@ -93,7 +93,16 @@ func (r *Replica) AddSegment(batches, valueBytes int) *Segment {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	base := r.endLocked()
-	s := &Segment{SegmentInfo: locallog.SegmentInfo{Base: base, Next: base, Sealed: true, MaxTimestamp: -1, Created: time.Now(), Modified: time.Now()}}
+	s := &Segment{
+		SegmentInfo: locallog.SegmentInfo{
+			Base:         base,
+			Next:         base,
+			Sealed:       true,
+			MaxTimestamp: -1,
+			Created:      time.Now(),
+			Modified:     time.Now(),
+		},
+	}
 	builder, value := new(recordbatch.Builder), make([]byte, valueBytes)
 	for range batches {
 		b := r.generateBatchLocked(builder, s.Next+r.Gap, value)
@@ -343,7 +352,12 @@ func (r *Replica) AdvanceLogStart(ctx context.Context, to cluster.Offset) (clust
 		return 0, err
 	}
 	epoch, _ := r.Leading()
-	res, err := r.Catalog.Submit(ctx, request.AdvanceLogStart{Partition: r.TP, LeaderEpoch: epoch, Offset: to, BatchBase: base})
+	res, err := r.Catalog.Submit(ctx, request.AdvanceLogStart{
+		Partition:   r.TP,
+		LeaderEpoch: epoch,
+		Offset:      to,
+		BatchBase:   base,
+	})
 	if err != nil {
 		return 0, err
 	}

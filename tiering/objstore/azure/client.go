@@ -48,9 +48,13 @@ func newClient(session *httpstore.Session, account string, credentials Credentia
 		}
 		return service.NewClientWithSharedKeyCredential(accountURL, key, options)
 	case c.AccessKeyID != "":
-		return nil, fmt.Errorf("remote.store.access.key.id must be the account's name, %s; remove it and its secret to use an identity", account)
+		return nil, fmt.Errorf(
+			"remote.store.access.key.id must be the account's name, %s; remove it and its secret to use an identity", account)
 	case session.UsesPlainHTTP():
-		return nil, fmt.Errorf("an http:// endpoint needs the account's key; set remote.store.access.key.id=%s and remote.store.secret.access.key", account)
+		return nil, fmt.Errorf(
+			"an http:// endpoint needs the account's key; set remote.store.access.key.id=%s and remote.store.secret.access.key",
+			account,
+		)
 	}
 	credential, err := credentials()
 	if err != nil {
@@ -64,7 +68,9 @@ var errNoToken = errors.New("no access token")
 // errorMarkingCredential wraps its errors in errNoToken, to distinguish them from failures of the store.
 type errorMarkingCredential struct{ azcore.TokenCredential }
 
-func (c errorMarkingCredential) GetToken(ctx context.Context, o policy.TokenRequestOptions) (azcore.AccessToken, error) {
+func (c errorMarkingCredential) GetToken(
+	ctx context.Context, o policy.TokenRequestOptions,
+) (azcore.AccessToken, error) {
 	token, err := c.TokenCredential.GetToken(ctx, o)
 	if err != nil {
 		err = fmt.Errorf("%w: %w", errNoToken, err)

@@ -25,14 +25,19 @@ const (
 )
 
 var diagnosisByCode = map[bloberror.Code]httpstore.Diagnosis{
-	bloberror.BlobNotFound:              {Class: objstore.ErrNotFound},
-	bloberror.ContainerNotFound:         {Class: objstore.ErrNoBucket, Remedy: "create the container or correct remote.store.url"},
-	bloberror.BlobAlreadyExists:         {Class: objstore.ErrExists},
-	bloberror.ConditionNotMet:           {Class: objstore.ErrExists},
-	bloberror.InvalidBlockList:          {Class: objstore.ErrConflict}, // another write to the blob discarded the uncommitted blocks
-	bloberror.MD5Mismatch:               {Class: objstore.ErrChecksum},
-	bloberror.BlobArchived:              {Class: objstore.ErrArchived, Remedy: httpstore.ArchivedRemedy},
-	bloberror.BlobBeingRehydrated:       {Class: objstore.ErrArchived, Remedy: "wait until Azure has rehydrated the blob"},
+	bloberror.BlobNotFound: {Class: objstore.ErrNotFound},
+	bloberror.ContainerNotFound: {
+		Class: objstore.ErrNoBucket, Remedy: "create the container or correct remote.store.url",
+	},
+	bloberror.BlobAlreadyExists: {Class: objstore.ErrExists},
+	bloberror.ConditionNotMet:   {Class: objstore.ErrExists},
+	// another write to the blob discarded the uncommitted blocks
+	bloberror.InvalidBlockList: {Class: objstore.ErrConflict},
+	bloberror.MD5Mismatch:      {Class: objstore.ErrChecksum},
+	bloberror.BlobArchived:     {Class: objstore.ErrArchived, Remedy: httpstore.ArchivedRemedy},
+	bloberror.BlobBeingRehydrated: {
+		Class: objstore.ErrArchived, Remedy: "wait until Azure has rehydrated the blob",
+	},
 	bloberror.AuthenticationFailed:      {Class: objstore.ErrAccess, Remedy: credentialsRemedy},
 	bloberror.InvalidAuthenticationInfo: {Class: objstore.ErrAccess, Remedy: credentialsRemedy},
 	bloberror.LeaseIDMissing:            {Class: objstore.ErrAccess, Remedy: protectedRemedy},
@@ -43,14 +48,17 @@ var diagnosisByCode = map[bloberror.Code]httpstore.Diagnosis{
 }
 
 func (s *Store) diagnoseResponse(status int, code, refusedHeader string) httpstore.Diagnosis {
-	if status == http.StatusBadRequest && (strings.EqualFold(refusedHeader, "x-ms-access-tier") || strings.Contains(code, "Tier")) {
+	if status == http.StatusBadRequest &&
+		(strings.EqualFold(refusedHeader, "x-ms-access-tier") || strings.Contains(code, "Tier")) {
 		return httpstore.Diagnosis{Class: objstore.ErrInvalid, Remedy: "correct remote.store.storage.class"}
 	}
 	if diagnosis, known := diagnosisByCode[bloberror.Code(code)]; known {
 		return diagnosis
 	}
-	// Keys and scopes have many codes, such as KeyVaultEncryptionKeyNotFound and RequestForbiddenByContainerEncryptionPolicy.
-	if httpstore.IsPermanentStatus(status) && (strings.HasPrefix(code, "KeyVault") || strings.Contains(code, "Encryption")) {
+	// Keys and scopes have many codes, such as KeyVaultEncryptionKeyNotFound and
+	// RequestForbiddenByContainerEncryptionPolicy.
+	if httpstore.IsPermanentStatus(status) &&
+		(strings.HasPrefix(code, "KeyVault") || strings.Contains(code, "Encryption")) {
 		return httpstore.Diagnosis{Class: objstore.ErrEncryptionKey, Remedy: keyRemedy}
 	}
 	if s.Config.AccessKeyID != "" { // roles do not apply to an account's key
@@ -65,7 +73,8 @@ func (s *Store) wrapError(ctx context.Context, op objstore.Verb, key string, err
 	var diagnosis httpstore.Diagnosis
 	if errors.Is(err, errNoToken) {
 		diagnosis = httpstore.Diagnosis{Class: objstore.ErrAccess, Remedy: credentialsRemedy}
-		if failure, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok && !httpstore.IsPermanentStatus(valueOf(failure.RawResponse).StatusCode) {
+		if failure, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok &&
+			!httpstore.IsPermanentStatus(valueOf(failure.RawResponse).StatusCode) {
 			diagnosis.Class = objstore.ErrUnavailable
 		}
 		err = fmt.Errorf("%.1000s", strings.Join(strings.Fields(err.Error()), " "))

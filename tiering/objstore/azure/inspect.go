@@ -21,7 +21,8 @@ func (s *Store) Inspect(ctx context.Context, _ string, _ []byte, _ string) error
 	return nil
 }
 
-// recordAccountSettings detects soft delete and versioning in a successful response. That needs no right on the account.
+// recordAccountSettings detects soft delete and versioning in a successful response. That needs no right on the
+// account.
 func (s *Store) recordAccountSettings(r *http.Request, resp *http.Response) {
 	if permanent := resp.Header.Get("X-Ms-Delete-Type-Permanent"); permanent != "" {
 		s.softDelete.Store(permanent == "false")
@@ -35,14 +36,23 @@ func (s *Store) recordAccountSettings(r *http.Request, resp *http.Response) {
 func (s *Store) Traits() objstore.Traits {
 	t := objstore.Traits{Checksum: "md5"}
 	if s.softDelete.Load() {
-		t.Warnings = append(t.Warnings, "the account has soft delete, so deleted segments and bundles are billed and can be restored until its retention ends; "+
-			"switch off soft delete for blobs")
+		t.Warnings = append(
+			t.Warnings,
+			"the account has soft delete, so deleted segments and bundles are billed and can be restored until its retention ends; "+
+				"switch off soft delete for blobs",
+		)
 	}
 	if s.versioning.Load() {
-		t.Warnings = append(t.Warnings, "the account keeps versions, so retention and deleted topics free no space in it; add a lifecycle rule that deletes previous versions")
+		t.Warnings = append(
+			t.Warnings,
+			"the account keeps versions, so retention and deleted topics free no space in it; add a lifecycle rule that deletes previous versions",
+		)
 	}
 	if strings.EqualFold(s.Config.StorageClass, "Archive") {
-		t.Warnings = append(t.Warnings, "remote.store.storage.class=Archive archives objects, and the broker cannot read them until they are restored; choose Hot, Cool or Cold")
+		t.Warnings = append(
+			t.Warnings,
+			"remote.store.storage.class=Archive archives objects, and the broker cannot read them until they are restored; choose Hot, Cool or Cold",
+		)
 	}
 	return t
 }

@@ -37,7 +37,8 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 	options, content := s.uploadOptions(o), httpstore.NewReader(body)
 	options.TransactionalValidation = blob.TransferValidationTypeMD5(digest)
 	if _, err := s.container.NewBlockBlobClient(key).Upload(ctx, streaming.NopCloser(content), options); err != nil {
-		return objstore.Info{}, s.UploadError(ctx, objstore.VerbPut, key, content, s.wrapError(ctx, objstore.VerbPut, key, err))
+		return objstore.Info{}, s.UploadError(ctx, objstore.VerbPut, key, content,
+			s.wrapError(ctx, objstore.VerbPut, key, err))
 	}
 	return objstore.Info{Key: key, Bytes: body.Size(), CRC32C: o.CRC32C, HasCRC: true}, nil
 }
@@ -52,7 +53,9 @@ func (s *Store) uploadOptions(o objstore.PutOptions) *blockblob.UploadOptions {
 		options.Tier = new(blob.AccessTier(class))
 	}
 	if o.IfAbsent {
-		options.AccessConditions = &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}}
+		options.AccessConditions = &blob.AccessConditions{
+			ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)},
+		}
 	}
 	return options
 }
@@ -64,14 +67,19 @@ func (s *Store) encryptionScope() *blob.CPKScopeInfo {
 	return &blob.CPKScopeInfo{EncryptionScope: &s.Config.KMSKeyID}
 }
 
-// BeginUpload implements objstore.PartUploader. It sends no request. The upload's random id is part of each block id, so
-// concurrent uploads to one key cannot mix their blocks.
-func (s *Store) BeginUpload(ctx context.Context, key string, size int64, _ objstore.PutOptions) (objstore.Upload, error) {
-	return objstore.Upload{Key: key, ID: rand.Text(), Bytes: size}, cmp.Or(s.Check(ctx, objstore.VerbBegin, key), s.CheckPartCount(key, size))
+// BeginUpload implements objstore.PartUploader. It sends no request. The upload's random id is part of each block id,
+// so concurrent uploads to one key cannot mix their blocks.
+func (s *Store) BeginUpload(
+	ctx context.Context, key string, size int64, _ objstore.PutOptions,
+) (objstore.Upload, error) {
+	return objstore.Upload{Key: key, ID: rand.Text(), Bytes: size}, cmp.Or(s.Check(ctx, objstore.VerbBegin, key),
+		s.CheckPartCount(key, size))
 }
 
 // PutPart implements objstore.PartUploader.
-func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body objstore.Body, crc uint32) (objstore.Part, error) {
+func (s *Store) PutPart(
+	ctx context.Context, u objstore.Upload, number int, body objstore.Body, crc uint32,
+) (objstore.Part, error) {
 	if err := s.Check(ctx, objstore.VerbPart, u.Key); err != nil {
 		return objstore.Part{}, err
 	}
@@ -82,15 +90,22 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 	// All block ids of a blob must have the same length.
 	blockID := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%.24s-%05d", u.ID, number))
 	content := httpstore.NewReader(body)
-	options := &blockblob.StageBlockOptions{TransactionalValidation: blob.TransferValidationTypeMD5(digest), CPKScopeInfo: s.encryptionScope()}
-	if _, err := s.container.NewBlockBlobClient(u.Key).StageBlock(ctx, blockID, streaming.NopCloser(content), options); err != nil {
-		return objstore.Part{}, s.UploadError(ctx, objstore.VerbPart, u.Key, content, s.wrapError(ctx, objstore.VerbPart, u.Key, err))
+	options := &blockblob.StageBlockOptions{
+		TransactionalValidation: blob.TransferValidationTypeMD5(digest),
+		CPKScopeInfo:            s.encryptionScope(),
+	}
+	if _, err := s.container.NewBlockBlobClient(u.Key).StageBlock(ctx, blockID, streaming.NopCloser(content),
+		options); err != nil {
+		return objstore.Part{}, s.UploadError(ctx, objstore.VerbPart, u.Key, content,
+			s.wrapError(ctx, objstore.VerbPart, u.Key, err))
 	}
 	return objstore.Part{Number: number, Tag: blockID, Bytes: body.Size(), CRC32C: crc}, nil
 }
 
 // CompleteUpload implements objstore.PartUploader.
-func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []objstore.Part, o objstore.PutOptions) (objstore.Info, error) {
+func (s *Store) CompleteUpload(
+	ctx context.Context, u objstore.Upload, parts []objstore.Part, o objstore.PutOptions,
+) (objstore.Info, error) {
 	if err := s.Check(ctx, objstore.VerbComplete, u.Key); err != nil {
 		return objstore.Info{}, err
 	}
@@ -112,7 +127,8 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 	return objstore.Info{Key: u.Key, Bytes: u.Bytes, CRC32C: o.CRC32C, HasCRC: true}, nil
 }
 
-// AbortUpload implements objstore.PartUploader. Azure has no such request, and discards uncommitted blocks after a week.
+// AbortUpload implements objstore.PartUploader. Azure has no such request, and discards uncommitted blocks after a
+// week.
 func (*Store) AbortUpload(context.Context, objstore.Upload) error { return nil }
 
 // ListUploads implements objstore.PartUploader. It yields nothing, because no upload needs to be aborted.

@@ -62,7 +62,8 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	}
 	var resp *http.Response
 	options := &blob.DownloadStreamOptions{Range: blob.HTTPRange{Offset: off, Count: max(n, 0)}}
-	if _, err := s.container.NewBlobClient(key).DownloadStream(policy.WithCaptureResponse(ctx, &resp), options); err != nil {
+	if _, err := s.container.NewBlobClient(key).DownloadStream(policy.WithCaptureResponse(ctx, &resp),
+		options); err != nil {
 		return nil, s.wrapError(ctx, objstore.VerbGet, key, err)
 	}
 	return s.OpenDownload(ctx, key, off, n, resp)
@@ -78,7 +79,9 @@ func (s *Store) Head(ctx context.Context, key string) (objstore.Info, error) {
 		return objstore.Info{}, s.wrapError(ctx, objstore.VerbHead, key, err)
 	}
 	info := objstore.Info{Key: key, Bytes: valueOf(out.ContentLength), Modified: valueOf(out.LastModified)}
-	info.CRC32C, info.HasCRC = httpstore.DecodeCRC(valueOf(out.Metadata[http.CanonicalHeaderKey(httpstore.CRCMetadataKey)]))
+	info.CRC32C, info.HasCRC = httpstore.DecodeCRC(
+		valueOf(out.Metadata[http.CanonicalHeaderKey(httpstore.CRCMetadataKey)]),
+	)
 	return info, nil
 }
 
@@ -113,7 +116,11 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 		for _, item := range page.Segment.BlobItems {
 			// An account with a hierarchical namespace lists its directories too.
 			if p := valueOf(item.Properties); valueOf(p.ResourceType) != "directory" {
-				objects = append(objects, objstore.Info{Key: valueOf(item.Name), Bytes: valueOf(p.ContentLength), Modified: valueOf(p.LastModified)})
+				objects = append(objects, objstore.Info{
+					Key:      valueOf(item.Name),
+					Bytes:    valueOf(p.ContentLength),
+					Modified: valueOf(p.LastModified),
+				})
 			}
 		}
 		return objects, valueOf(page.NextMarker), nil

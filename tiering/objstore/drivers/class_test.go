@@ -89,7 +89,8 @@ func TestAnObjectThatGoogleHasMovedKeepsItsAge(t *testing.T) {
 	require.Equal(t, written, info.Modified)
 
 	var listed []time.Time
-	for info, err := range mockGCS(t, page(200, `{"kind":"storage#objects","items":[`+moved+`]}`)).List(t.Context(), "", "") {
+	for info, err := range mockGCS(t, page(200, `{"kind":"storage#objects","items":[`+moved+`]}`)).List(t.Context(), "",
+		"") {
 		require.NoError(t, err)
 		listed = append(listed, info.Modified)
 	}

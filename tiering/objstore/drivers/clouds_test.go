@@ -53,7 +53,8 @@ func mockAzure(t *testing.T, handler http.HandlerFunc) objstore.Store {
 }
 
 func googleError(status int, reason, message string) http.HandlerFunc {
-	return page(status, fmt.Sprintf(`{"error":{"code":%d,"message":%q,"errors":[{"reason":%q}]}}`, status, message, reason))
+	return page(status,
+		fmt.Sprintf(`{"error":{"code":%d,"message":%q,"errors":[{"reason":%q}]}}`, status, message, reason))
 }
 
 func azureResponse(status int, body string, header ...string) http.HandlerFunc {
@@ -67,7 +68,8 @@ func azureResponse(status int, body string, header ...string) http.HandlerFunc {
 }
 
 func azureError(status int, code string) http.HandlerFunc {
-	return azureResponse(status, "<Error><Code>"+code+"</Code><Message>refused\nRequestId:1</Message></Error>", "X-Ms-Error-Code", code)
+	return azureResponse(status, "<Error><Code>"+code+"</Code><Message>refused\nRequestId:1</Message></Error>",
+		"X-Ms-Error-Code", code)
 }
 
 func putBytes(t *testing.T, s objstore.Store, key string, content []byte) error {
@@ -97,8 +99,10 @@ func TestOnAzurite(t *testing.T) {
 	t.Run("AWrongSettingIsNamed", func(t *testing.T) {
 		wrongKey, wrongClass := e.Config, e.Config
 		wrongKey.SecretAccessKey, wrongClass.StorageClass = "a2V5", "STANDARD_IA"
-		require.ErrorContains(t, putBytes(t, openAzure(t, wrongKey), "refused", []byte("a")), "remote.store.secret.access.key")
-		_, err := openAzure(t, wrongClass).Put(t.Context(), "refused", objstore.NewBytesBody([]byte("a")), objstore.PutOptions{ConfiguredClass: true})
+		require.ErrorContains(t, putBytes(t, openAzure(t, wrongKey), "refused", []byte("a")),
+			"remote.store.secret.access.key")
+		_, err := openAzure(t, wrongClass).Put(t.Context(), "refused", objstore.NewBytesBody([]byte("a")),
+			objstore.PutOptions{ConfiguredClass: true})
 		require.ErrorContains(t, err, "remote.store.storage.class")
 	})
 }
@@ -109,7 +113,9 @@ func onEmulator(t *testing.T, e *objstoretest.Emulator, open cloudOpener) {
 		cfg.Prefix, cfg.PartBytes, cfg.PageKeys = t.Name(), httpstore.MinPartBytes, 20
 		return cfg
 	}
-	objstoretest.Run(t, objstoretest.Options{Large: httpstore.MinPartBytes, Many: 70}, func(t *testing.T) objstore.Store { return open(t, newConfig(t)) })
+	objstoretest.Run(t, objstoretest.Options{Large: httpstore.MinPartBytes, Many: 70}, func(t *testing.T) objstore.Store {
+		return open(t, newConfig(t))
+	})
 	t.Run("MissingBucket", func(t *testing.T) {
 		cfg := newConfig(t)
 		cfg.Bucket += "-missing"
@@ -178,7 +184,9 @@ func TestCloudErrorsHaveTheirClass(t *testing.T) {
 }
 
 func TestCloudDriversTakeNoGatewayPageForAResult(t *testing.T) {
-	for _, gateway := range []http.HandlerFunc{page(200, "<html>"), page(200, "{}"), page(201, ""), page(202, ""), page(404, "no route")} {
+	for _, gateway := range []http.HandlerFunc{
+		page(200, "<html>"), page(200, "{}"), page(201, ""), page(202, ""), page(404, "no route"),
+	} {
 		for _, s := range []objstore.Store{mockGCS(t, gateway), mockAzure(t, gateway)} {
 			each(s, func(verb objstore.Verb, err error) { require.ErrorIs(t, err, objstore.ErrUnavailable, verb) })
 		}
@@ -191,16 +199,28 @@ func TestCloudListings(t *testing.T) {
 		startParameter, tokenParameter    string
 		pageFormat, itemFormat, directory string
 	}{
-		"Google": {mockGCS, "startOffset", "pageToken", `{"kind":"storage#objects","items":[%s],"nextPageToken":"%s"}`, `{"name":"%s"}`, `{"name":"c/"}`},
+		"Google": {
+			mockGCS, "startOffset", "pageToken", `{"kind":"storage#objects","items":[%s],"nextPageToken":"%s"}`,
+			`{"name":"%s"}`, `{"name":"c/"}`,
+		},
 		"Azure": {
-			mockAzure, "startFrom", "marker", "<EnumerationResults><Blobs>%s</Blobs><NextMarker>%s</NextMarker></EnumerationResults>",
-			"<Blob><Name>%s</Name></Blob>", "<Blob><Name>c</Name><Properties><ResourceType>directory</ResourceType></Properties></Blob>",
+			mockAzure, "startFrom", "marker",
+			"<EnumerationResults><Blobs>%s</Blobs><NextMarker>%s</NextMarker></EnumerationResults>",
+			"<Blob><Name>%s</Name></Blob>",
+			"<Blob><Name>c</Name><Properties><ResourceType>directory</ResourceType></Properties></Blob>",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			pageWith := func(key, next string) string { return fmt.Sprintf(c.pageFormat, fmt.Sprintf(c.itemFormat, key), next) }
+			pageWith := func(key, next string) string {
+				return fmt.Sprintf(c.pageFormat, fmt.Sprintf(c.itemFormat, key), next)
+			}
 			listEndingWith := func(last string) ([]string, error) {
-				pages := map[string]string{"": pageWith("a+ b", "1"), "1": fmt.Sprintf(c.pageFormat, "", "2"), "2": fmt.Sprintf(c.pageFormat, c.directory, "3"), "3": last}
+				pages := map[string]string{
+					"":  pageWith("a+ b", "1"),
+					"1": fmt.Sprintf(c.pageFormat, "", "2"),
+					"2": fmt.Sprintf(c.pageFormat, c.directory, "3"),
+					"3": last,
+				}
 				return listKeys(t, c.mock(t, func(w http.ResponseWriter, r *http.Request) {
 					query := r.URL.Query()
 					if !query.Has(c.tokenParameter) && strings.TrimSpace(query.Get(c.startParameter)) != "a+ b" {
@@ -223,11 +243,14 @@ func TestCloudListings(t *testing.T) {
 
 func TestCloudsWarnOfKeptObjects(t *testing.T) {
 	for want, s := range map[string]objstore.Store{
-		"":                    mockGCS(t, page(200, `{"kind":"storage#bucket","softDeletePolicy":{"retentionDurationSeconds":"0"}}`)),
-		"restored for 7 days": mockGCS(t, page(200, `{"kind":"storage#bucket","softDeletePolicy":{"retentionDurationSeconds":"604800"}}`)),
+		"": mockGCS(t,
+			page(200, `{"kind":"storage#bucket","softDeletePolicy":{"retentionDurationSeconds":"0"}}`)),
+		"restored for 7 days": mockGCS(t,
+			page(200, `{"kind":"storage#bucket","softDeletePolicy":{"retentionDurationSeconds":"604800"}}`)),
 		"keeps versions":      mockGCS(t, page(200, `{"kind":"storage#bucket","versioning":{"enabled":true}}`)),
 		"storage.buckets.get": mockGCS(t, googleError(403, "forbidden", "")),
-		"has soft delete":     mockAzure(t, azureResponse(200, "<StorageServiceProperties><DeleteRetentionPolicy><Enabled>true</Enabled></DeleteRetentionPolicy></StorageServiceProperties>")),
+		"has soft delete": mockAzure(t, azureResponse(200,
+			"<StorageServiceProperties><DeleteRetentionPolicy><Enabled>true</Enabled></DeleteRetentionPolicy></StorageServiceProperties>")),
 	} {
 		require.NoError(t, s.(objstore.Inspector).Inspect(t.Context(), "k", nil, ""))
 		requireWarning(t, objstore.NewGuard(s, objstore.GuardConfig{}), want)
@@ -241,7 +264,8 @@ func TestCloudsWarnOfKeptObjects(t *testing.T) {
 			http.MethodDelete: azureResponse(202, "", "X-Ms-Delete-Type-Permanent", "false"),
 		}[r.Method](w, r)
 	}).(*azure.Store)
-	require.NoError(t, errors.Join(s.Inspect(t.Context(), "k", nil, ""), putBytes(t, s, "k", nil), s.Delete(t.Context(), "k")))
+	require.NoError(t,
+		errors.Join(s.Inspect(t.Context(), "k", nil, ""), putBytes(t, s, "k", nil), s.Delete(t.Context(), "k")))
 	require.Regexp(t, "soft delete.*keeps versions", s.Traits().Warnings)
 }
 

@@ -34,7 +34,8 @@ type imitation struct {
 // imitate uses a public bucket and drops the signature, so rules may edit headers.
 func imitate(t *testing.T, m *objstoretest.Server, d driver, sum s3proto.Checksum, rules ...rule) *imitation {
 	s := &imitation{bucket: m.NewBucket(t), proxy: objstoretest.NewProxy(t, m.Endpoint)}
-	require.NoError(t, m.Client().SetBucketPolicy(t.Context(), s.bucket, fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow",
+	require.NoError(t, m.Client().SetBucketPolicy(t.Context(), s.bucket,
+		fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow",
 		"Principal":"*","Action":"s3:*","Resource":["arn:aws:s3:::%[1]s","arn:aws:s3:::%[1]s/*"]}]}`, s.bucket)))
 	s.proxy.SetFault(func(r *http.Request) *objstoretest.Fault {
 		r.Header.Del("Authorization")
@@ -92,11 +93,15 @@ func isPut(r *http.Request) bool      { return r.Method == http.MethodPut }
 func isComplete(r *http.Request) bool { return r.Method == http.MethodPost && hasQuery("uploadId")(r) }
 
 func wantMD5(on func(*http.Request) bool) rule {
-	return refuseIf(400, "MissingContentMD5", func(r *http.Request) bool { return on(r) && r.Header.Get("Content-Md5") == "" })
+	return refuseIf(400, "MissingContentMD5", func(r *http.Request) bool {
+		return on(r) && r.Header.Get("Content-Md5") == ""
+	})
 }
 
 func refuseOnComplete(pattern string) rule {
-	return refuseIf(400, "InvalidRequest", func(r *http.Request) bool { return isComplete(r) && len(headers(r, pattern)) > 0 })
+	return refuseIf(400, "InvalidRequest", func(r *http.Request) bool {
+		return isComplete(r) && len(headers(r, pattern)) > 0
+	})
 }
 
 // ownerKey lies outside the prefix, which the suite expects to be empty.
@@ -160,19 +165,35 @@ func dialects(t *testing.T, m *objstoretest.Server, d driver) {
 	}{
 		"md5 sends no other checksum":   {set: "md5", rules: []rule{noChecksums, md5ForDeletes}, neverRefused: true},
 		"none sends no checksum header": {set: "none", rules: []rule{noChecksums, md5ForDeletes}, neverRefused: true},
-		"sha256 sends no CRC":           {set: "sha256", rules: []rule{refuseHeader(400, "InvalidArgument", "checksum-(crc|mode)")}, neverRefused: true},
-		"crc32c sends no CRC32":         {set: "crc32c", rules: []rule{refuseHeader(400, "InvalidArgument", "checksum-crc32$")}, neverRefused: true},
-		"crc32c on an older store":      {set: "crc32c", rules: []rule{md5ForDeletes, refuseHeader(400, "InvalidRequest", "checksum-(type|mode)")}},
-		"crc32c is ignored":             {set: "crc32c", rules: []rule{ignoreHeader("checksum")}, warning: "does not confirm"},
-		"checksum headers refused":      {chosen: "md5", rules: []rule{refuseHeader(400, "InvalidArgument", "checksum")}},
-		"checksum headers ignored":      {chosen: "md5", rules: []rule{ignoreHeader("checksum")}},
-		"Content-MD5 wanted":            {chosen: "md5", rules: []rule{wantMD5(isPut), md5ForDeletes}},
-		"only SHA-256":                  {chosen: "sha256", rules: []rule{refuseHeader(400, "InvalidRequest", "checksum-crc|md5")}},
-		"every checksum refused":        {chosen: "none", rules: []rule{refuseHeader(501, "", "checksum|md5")}, warning: "verifies no checksum"},
-		"no checksum on Complete":       {chosen: "crc32c", rules: []rule{refuseOnComplete("checksum")}},
-		"no condition on Complete":      {chosen: "crc32c", rules: []rule{refuseOnComplete("if-none-match")}},
-		"conditions ignored":            {chosen: "crc32c", rules: []rule{ignoreHeader("if-none-match")}, warning: "ignores conditional writes"},
-		"conditions and sums refused":   {chosen: "md5", rules: []rule{noConditions, noChecksums}, warning: "refuses conditional writes"},
+		"sha256 sends no CRC": {
+			set: "sha256", rules: []rule{refuseHeader(400, "InvalidArgument", "checksum-(crc|mode)")}, neverRefused: true,
+		},
+		"crc32c sends no CRC32": {
+			set: "crc32c", rules: []rule{refuseHeader(400, "InvalidArgument", "checksum-crc32$")}, neverRefused: true,
+		},
+		"crc32c on an older store": {
+			set: "crc32c", rules: []rule{md5ForDeletes, refuseHeader(400, "InvalidRequest", "checksum-(type|mode)")},
+		},
+		"crc32c is ignored": {
+			set: "crc32c", rules: []rule{ignoreHeader("checksum")}, warning: "does not confirm",
+		},
+		"checksum headers refused": {chosen: "md5", rules: []rule{refuseHeader(400, "InvalidArgument", "checksum")}},
+		"checksum headers ignored": {chosen: "md5", rules: []rule{ignoreHeader("checksum")}},
+		"Content-MD5 wanted":       {chosen: "md5", rules: []rule{wantMD5(isPut), md5ForDeletes}},
+		"only SHA-256": {
+			chosen: "sha256", rules: []rule{refuseHeader(400, "InvalidRequest", "checksum-crc|md5")},
+		},
+		"every checksum refused": {
+			chosen: "none", rules: []rule{refuseHeader(501, "", "checksum|md5")}, warning: "verifies no checksum",
+		},
+		"no checksum on Complete":  {chosen: "crc32c", rules: []rule{refuseOnComplete("checksum")}},
+		"no condition on Complete": {chosen: "crc32c", rules: []rule{refuseOnComplete("if-none-match")}},
+		"conditions ignored": {
+			chosen: "crc32c", rules: []rule{ignoreHeader("if-none-match")}, warning: "ignores conditional writes",
+		},
+		"conditions and sums refused": {
+			chosen: "md5", rules: []rule{noConditions, noChecksums}, warning: "refuses conditional writes",
+		},
 		"one stray refusal": {set: "md5", rules: []rule{refuseIf(400, "BadRequest", func(*http.Request) bool {
 			strays++
 			return strays == 1
@@ -268,7 +289,8 @@ func TestActionsAreInTheManualAndTheRemedy(t *testing.T) {
 	require.ElementsMatch(t, actionNames(), names(string(page)))
 	for _, a := range s3proto.Actions {
 		require.Contains(t, string(page), fmt.Sprintf("| `%s` | %s | %s | %s |", a.Name,
-			map[bool]string{true: "bucket", false: "objects"}[a.OnBucket], map[bool]string{true: "no", false: "yes"}[a.Optional], a.Use))
+			map[bool]string{true: "bucket", false: "objects"}[a.OnBucket],
+			map[bool]string{true: "no", false: "yes"}[a.Optional], a.Use))
 	}
 	eachDriver(t, func(t *testing.T, d driver) {
 		cfg, _ := stub(t, answer(403, "AccessDenied"))

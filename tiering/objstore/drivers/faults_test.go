@@ -33,7 +33,13 @@ func stub(t *testing.T, handler http.HandlerFunc) (cfg httpstore.Config, request
 		server.CloseClientConnections()
 		server.Close()
 	})
-	return httpstore.Config{Bucket: "bucket", Endpoint: server.URL, PathStyle: true, AccessKeyID: "key", SecretAccessKey: "secret"}, requests
+	return httpstore.Config{
+		Bucket:          "bucket",
+		Endpoint:        server.URL,
+		PathStyle:       true,
+		AccessKeyID:     "key",
+		SecretAccessKey: "secret",
+	}, requests
 }
 
 func answer(status int, code string) http.HandlerFunc {
@@ -74,7 +80,16 @@ func slowDownIsRetriableForEveryVerb(t *testing.T, d driver) {
 	for _, c := range []struct {
 		status int
 		code   string
-	}{{503, "SlowDown"}, {503, "ServiceUnavailable"}, {503, ""}, {500, "InternalError"}, {502, ""}, {504, ""}, {429, ""}, {400, "RequestTimeout"}} {
+	}{
+		{503, "SlowDown"},
+		{503, "ServiceUnavailable"},
+		{503, ""},
+		{500, "InternalError"},
+		{502, ""},
+		{504, ""},
+		{429, ""},
+		{400, "RequestTimeout"},
+	} {
 		cfg, requests := stub(t, answer(c.status, c.code))
 		s := d.open(t, cfg)
 		each(s, func(verb objstore.Verb, err error) {
@@ -200,7 +215,9 @@ func (s sparseSums) RangeCRC32C(off, n int64) (uint32, bool) {
 // once: not for a signature, not for the SDK's own checksum.
 func bodyIsReadOnce(t *testing.T, m *objstoretest.Server, d driver) {
 	s := objstore.NewGuard(d.open(t, config(m, m.NewBucket(t))), objstore.GuardConfig{})
-	for _, size := range []int64{0, 1, 100_000, httpstore.MinPartBytes, httpstore.MinPartBytes + 1, 2*httpstore.MinPartBytes + 77} {
+	for _, size := range []int64{
+		0, 1, 100_000, httpstore.MinPartBytes, httpstore.MinPartBytes + 1, 2*httpstore.MinPartBytes + 77,
+	} {
 		data := bytes.Repeat([]byte{byte(size)}, int(size))
 		body := &countingBody{Body: objstore.NewBytesBody(data)}
 		_, err := s.Put(t.Context(), "once/"+strconv.FormatInt(int64(size), 10), sparseSums{body},
@@ -241,7 +258,11 @@ func faultsOnTheWay(t *testing.T, m *objstoretest.Server, d driver) {
 			defer proxy.SetFault(nil)
 			for _, size := range []int{50_000, len(data)} {
 				key := "faults/" + strings.ReplaceAll(name, " ", "-") + "/" + strconv.FormatInt(int64(size), 10)
-				info, err := s.Put(t.Context(), key, objstore.NewBytesBody(data[:size]), objstore.PutOptions{IfAbsent: true, CRC32C: objstore.CRC32C(data[:size]), HasCRC: true})
+				info, err := s.Put(t.Context(), key, objstore.NewBytesBody(data[:size]), objstore.PutOptions{
+					IfAbsent: true,
+					CRC32C:   objstore.CRC32C(data[:size]),
+					HasCRC:   true,
+				})
 				require.NoError(t, err)
 				require.EqualValues(t, size, info.Bytes)
 				b, err := objstore.ReadRange(t.Context(), s, key, 10, int64(size)-10)
@@ -292,8 +313,12 @@ func wrongSettings(t *testing.T, m *objstoretest.Server, d driver, q quirks) {
 		remedy string
 	}{
 		"bucket": {func(c *httpstore.Config) { c.Bucket = "no-such-bucket" }, objstore.ErrNoBucket, "create the bucket"},
-		"key":    {func(c *httpstore.Config) { c.AccessKeyID = "somebody" }, objstore.ErrAccess, "remote.store.access.key.id"},
-		"secret": {func(c *httpstore.Config) { c.SecretAccessKey = "guessed-wrong" }, objstore.ErrAccess, "secret is wrong"},
+		"key": {
+			func(c *httpstore.Config) { c.AccessKeyID = "somebody" }, objstore.ErrAccess, "remote.store.access.key.id",
+		},
+		"secret": {
+			func(c *httpstore.Config) { c.SecretAccessKey = "guessed-wrong" }, objstore.ErrAccess, "secret is wrong",
+		},
 	} {
 		cfg := good
 		c.change(&cfg)

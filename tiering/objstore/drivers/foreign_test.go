@@ -50,7 +50,8 @@ func answersWithoutAResult(t *testing.T, d driver) {
 		_, errs[objstore.VerbPut] = s.Put(ctx, "k", body, objstore.PutOptions{})
 		_, errs[objstore.VerbBegin] = s.BeginUpload(ctx, "k", 1, objstore.PutOptions{})
 		_, errs[objstore.VerbPart] = s.PutPart(ctx, upload, 1, body, objstore.CRC32C([]byte("x")))
-		_, errs[objstore.VerbComplete] = s.CompleteUpload(ctx, upload, []objstore.Part{{Number: 1, Tag: "x"}}, objstore.PutOptions{})
+		_, errs[objstore.VerbComplete] = s.CompleteUpload(ctx, upload, []objstore.Part{{Number: 1, Tag: "x"}},
+			objstore.PutOptions{})
 		errs[objstore.VerbList] = nil
 		for _, errs[objstore.VerbList] = range s.List(ctx, "", "") {
 			break

@@ -19,24 +19,30 @@ type listingKind struct {
 }
 
 var listingKinds = map[string]listingKind{
-	"objects": {"ListBucketResult", "Contents", "NextContinuationToken", "continuation-token", func(t *testing.T, s bucket) (keys []string, _ error) {
-		for info, err := range s.List(t.Context(), "", "") {
-			if err != nil {
-				return keys, err
+	"objects": {
+		"ListBucketResult", "Contents", "NextContinuationToken", "continuation-token",
+		func(t *testing.T, s bucket) (keys []string, _ error) {
+			for info, err := range s.List(t.Context(), "", "") {
+				if err != nil {
+					return keys, err
+				}
+				keys = append(keys, info.Key)
 			}
-			keys = append(keys, info.Key)
-		}
-		return keys, nil
-	}},
-	"uploads": {"ListMultipartUploadsResult", "Upload", "NextKeyMarker", "key-marker", func(t *testing.T, s bucket) (keys []string, _ error) {
-		for u, err := range s.ListUploads(t.Context(), "") {
-			if err != nil {
-				return keys, err
+			return keys, nil
+		},
+	},
+	"uploads": {
+		"ListMultipartUploadsResult", "Upload", "NextKeyMarker", "key-marker",
+		func(t *testing.T, s bucket) (keys []string, _ error) {
+			for u, err := range s.ListUploads(t.Context(), "") {
+				if err != nil {
+					return keys, err
+				}
+				keys = append(keys, u.Key)
 			}
-			keys = append(keys, u.Key)
-		}
-		return keys, nil
-	}},
+			return keys, nil
+		},
+	},
 }
 
 const (
@@ -66,7 +72,9 @@ func listingThatIsCutShortFails(t *testing.T, d driver) {
 			"tokens go in a ring": {k.page(more, "2"), k.page(more, "3"), k.page(more, "2")},
 			"page repeats":        {k.page(more, "2", "b"), k.page(more, "3", "b")},
 			"token without flag":  {k.page("", "2", "b")},
-			"folders":             {k.page(last+"<Delimiter>/</Delimiter><CommonPrefixes><Prefix>c/</Prefix></CommonPrefixes>", "", "b")},
+			"folders": {
+				k.page(last+"<Delimiter>/</Delimiter><CommonPrefixes><Prefix>c/</Prefix></CommonPrefixes>", "", "b"),
+			},
 			"empty body":          {""},
 			"only a prolog":       {prolog},
 			"another document":    {"<Status>ok</Status>"},
@@ -106,7 +114,9 @@ func listingFollowsItsPages(t *testing.T, d driver) {
 		if kind == "uploads" { // a key marker is encoded like a key
 			pages[""], pages["a/1"] = k.page(more+"<EncodingType>url</EncodingType>", "a%2F1", "a"), pages["1"]
 		}
-		cfg, _ := stub(t, func(w http.ResponseWriter, r *http.Request) { page(200, pages[r.URL.Query().Get(k.parameter)])(w, r) })
+		cfg, _ := stub(t, func(w http.ResponseWriter, r *http.Request) {
+			page(200, pages[r.URL.Query().Get(k.parameter)])(w, r)
+		})
 		keys, err := k.keys(t, d.open(t, cfg))
 		require.NoError(t, err, kind)
 		require.Equal(t, []string{"a", "b", "c"}, keys, kind)

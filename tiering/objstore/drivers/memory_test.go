@@ -80,7 +80,11 @@ func uploadMemory(t *testing.T, m *objstoretest.Server, d driver) {
 			debug.FreeOSMemory()
 			before := residentBytes(t)
 			body := &hugeBody{t: t, size: size}
-			_, err = s.Put(t.Context(), "huge", body, objstore.PutOptions{IfAbsent: true, CRC32C: zeroesCRC(size), HasCRC: true})
+			_, err = s.Put(t.Context(), "huge", body, objstore.PutOptions{
+				IfAbsent: true,
+				CRC32C:   zeroesCRC(size),
+				HasCRC:   true,
+			})
 			require.NoError(t, err)
 			require.Equal(t, size, body.read.Load(), "read once")
 			grown := body.peak.Load() - before

@@ -105,7 +105,11 @@ func openDriver(ctx context.Context, cfg Config) (objstore.Store, error) {
 	case "minio":
 		return asStore(minio.Open(ctx, bucket))
 	}
-	return nil, &objstore.Error{Bucket: loc.Bucket, Class: objstore.ErrInvalid, Cause: fmt.Errorf("remote.store.driver=%q: want aws or minio", cfg.Driver)}
+	return nil, &objstore.Error{
+		Bucket: loc.Bucket,
+		Class:  objstore.ErrInvalid,
+		Cause:  fmt.Errorf("remote.store.driver=%q: want aws or minio", cfg.Driver),
+	}
 }
 
 func (cfg Config) bucket(loc objstore.Location) httpstore.Config {
@@ -133,8 +137,8 @@ func asStore[S objstore.Store](s S, err error) (objstore.Store, error) {
 	return s, nil
 }
 
-// OpenGuarded opens the store and wraps it in an objstore.Guard, which adds retries, timeouts and concurrency limits. All
-// non-test code uses it. If cfg.RequestTimeout is set, it overrides guard.RequestTimeout.
+// OpenGuarded opens the store and wraps it in an objstore.Guard, which adds retries, timeouts and concurrency limits.
+// All non-test code uses it. If cfg.RequestTimeout is set, it overrides guard.RequestTimeout.
 func OpenGuarded(ctx context.Context, cfg Config, guard objstore.GuardConfig) (*objstore.Guard, error) {
 	s, err := Open(ctx, cfg)
 	if err != nil {

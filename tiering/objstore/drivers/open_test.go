@@ -20,12 +20,23 @@ func TestOpenByURL(t *testing.T) {
 		{drivers.Config{URL: "file://" + dir}, objstore.Location{Scheme: "file", Bucket: dir}},
 		{drivers.Config{URL: "file:///x/y", FS: disktest.NewCrash(1)}, objstore.Location{Scheme: "file", Bucket: "/x/y"}},
 		{
-			drivers.Config{URL: "s3://my-bucket/a/b/", Endpoint: "http://127.0.0.1:9000", AccessKeyID: "a", SecretAccessKey: "b"},
+			drivers.Config{
+				URL:             "s3://my-bucket/a/b/",
+				Endpoint:        "http://127.0.0.1:9000",
+				AccessKeyID:     "a",
+				SecretAccessKey: "b",
+			},
 			objstore.Location{Scheme: "s3", Endpoint: "127.0.0.1:9000", Bucket: "my-bucket", Prefix: "a/b"},
 		},
 		{drivers.Config{URL: "s3://my-bucket", Region: "eu-west-1"}, objstore.Location{Scheme: "s3", Bucket: "my-bucket"}},
 		{
-			drivers.Config{URL: "s3://my-bucket/a", Driver: "minio", Endpoint: "http://127.0.0.1:9000", AccessKeyID: "a", SecretAccessKey: "b"},
+			drivers.Config{
+				URL:             "s3://my-bucket/a",
+				Driver:          "minio",
+				Endpoint:        "http://127.0.0.1:9000",
+				AccessKeyID:     "a",
+				SecretAccessKey: "b",
+			},
 			objstore.Location{Scheme: "s3", Endpoint: "127.0.0.1:9000", Bucket: "my-bucket", Prefix: "a"},
 		},
 		{drivers.Config{URL: "s3://my-bucket", Driver: "minio"}, objstore.Location{Scheme: "s3", Bucket: "my-bucket"}},

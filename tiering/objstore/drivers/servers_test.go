@@ -99,7 +99,8 @@ func TestOnVersity(t *testing.T) {
 
 // Garage has no conditional writes, so it cannot decide a race.
 func TestOnGarage(t *testing.T) {
-	contract(t, objstoretest.StartGarage(t), "ignores conditional writes", objstoretest.Options{Except: []string{"OneOfManyConcurrentPuts"}})
+	contract(t, objstoretest.StartGarage(t), "ignores conditional writes",
+		objstoretest.Options{Except: []string{"OneOfManyConcurrentPuts"}})
 }
 
 // contract runs the suite and every checksum with each driver, after the
@@ -173,8 +174,10 @@ func suite(t *testing.T, m *objstoretest.Server, d driver, q quirks, sums []s3pr
 		})
 	}
 	t.Run("guarded", func(t *testing.T) {
-		objstoretest.Run(t, objstoretest.Options{Large: httpstore.MinPartBytes, Brief: true}, func(t *testing.T) objstore.Store {
-			return objstore.NewGuard(d.open(t, config(m, m.NewBucket(t))), objstore.GuardConfig{BackoffMin: time.Millisecond})
-		})
+		objstoretest.Run(t, objstoretest.Options{Large: httpstore.MinPartBytes, Brief: true},
+			func(t *testing.T) objstore.Store {
+				return objstore.NewGuard(d.open(t, config(m, m.NewBucket(t))),
+					objstore.GuardConfig{BackoffMin: time.Millisecond})
+			})
 	})
 }

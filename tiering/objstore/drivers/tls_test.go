@@ -31,16 +31,23 @@ func TestEndpointThatOffersHTTP2(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	bundle := filepath.Join(t.TempDir(), "ca.pem")
-	require.NoError(t, os.WriteFile(bundle, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	require.NoError(t,
+		os.WriteFile(bundle, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
 
 	eachDriver(t, func(t *testing.T, d driver) {
 		probe := func(endpoint string) error {
-			return objstore.Probe(t.Context(), d.open(t, httpstore.Config{Bucket: "bucket", Endpoint: endpoint, AccessKeyID: "key", SecretAccessKey: "secret"}))
+			return objstore.Probe(t.Context(), d.open(t, httpstore.Config{
+				Bucket:          "bucket",
+				Endpoint:        endpoint,
+				AccessKeyID:     "key",
+				SecretAccessKey: "secret",
+			}))
 		}
 		require.Contains(t, objstore.Remedy(probe(server.URL)), "AWS_CA_BUNDLE")
 		t.Setenv("AWS_CA_BUNDLE", bundle)
 		require.NoError(t, probe(server.URL))
-		require.Contains(t, objstore.Remedy(probe(strings.Replace(server.URL, "127.0.0.1", "localhost", 1))), "not for localhost")
+		require.Contains(t, objstore.Remedy(probe(strings.Replace(server.URL, "127.0.0.1", "localhost", 1))),
+			"not for localhost")
 		require.Contains(t, objstore.Remedy(probe(strings.Replace(server.URL, "https", "http", 1))), "write https://")
 	})
 }
@@ -59,7 +66,8 @@ func TestPlainHTTPToATLSPort(t *testing.T) {
 			}
 		})
 		for _, d := range both {
-			require.Contains(t, objstore.Remedy(objstore.Probe(t.Context(), d.open(t, cfg))), "write https://", "%s, %s", name, d.name)
+			require.Contains(t, objstore.Remedy(objstore.Probe(t.Context(), d.open(t, cfg))), "write https://",
+				"%s, %s", name, d.name)
 		}
 	}
 }

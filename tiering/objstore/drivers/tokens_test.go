@@ -38,7 +38,9 @@ func (a azureTokens) GetToken(ctx context.Context, _ policy.TokenRequestOptions)
 func TestExpiredTokensAreReplaced(t *testing.T) {
 	for name, open := range map[string]func(httpstore.Config, *clientcredentials.Config) (objstore.Store, error){
 		"Google": func(cfg httpstore.Config, tokens *clientcredentials.Config) (objstore.Store, error) {
-			return gcs.Open(cfg, func(ctx context.Context) (oauth2.TokenSource, error) { return tokens.TokenSource(ctx), nil })
+			return gcs.Open(cfg, func(ctx context.Context) (oauth2.TokenSource, error) {
+				return tokens.TokenSource(ctx), nil
+			})
 		},
 		"Azure": func(cfg httpstore.Config, tokens *clientcredentials.Config) (objstore.Store, error) {
 			return azure.Open(cfg, func() (azcore.TokenCredential, error) { return azureTokens{tokens}, nil })
@@ -67,7 +69,8 @@ func TestExpiredTokensAreReplaced(t *testing.T) {
 				azureResponse(201, `{"kind":"storage#object","name":"k","size":"7"}`)(w, r)
 			}))
 			defer server.Close()
-			s, err := open(httpstore.Config{Bucket: "acme/logs", Endpoint: server.URL, Transport: server.Client().Transport}, &clientcredentials.Config{TokenURL: issuer.URL})
+			s, err := open(httpstore.Config{Bucket: "acme/logs", Endpoint: server.URL, Transport: server.Client().Transport},
+				&clientcredentials.Config{TokenURL: issuer.URL})
 			require.NoError(t, err)
 			require.Zero(t, lastIssued.Load(), "opening fetches no token")
 			g := objstore.NewGuard(s, objstore.GuardConfig{BackoffMin: time.Millisecond})
@@ -92,10 +95,11 @@ func TestExpiredTokensAreReplaced(t *testing.T) {
 
 func TestAHangingTokenRequestDoesNotHoldGoogleCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := gcs.Open(httpstore.Config{Bucket: "logs", Transport: handlerTransport(http.NotFound)}, func(context.Context) (oauth2.TokenSource, error) {
-			<-t.Context().Done()
-			return nil, t.Context().Err()
-		})
+		s, err := gcs.Open(httpstore.Config{Bucket: "logs", Transport: handlerTransport(http.NotFound)},
+			func(context.Context) (oauth2.TokenSource, error) {
+				<-t.Context().Done()
+				return nil, t.Context().Err()
+			})
 		require.NoError(t, err)
 		require.ErrorIs(t, objstore.Probe(t.Context(), objstore.NewGuard(s, objstore.GuardConfig{})), objstore.ErrStalled)
 	})

@@ -23,8 +23,8 @@ type Rule struct {
 	// Key is a path.Match pattern, except that a trailing * also matches slashes. An empty Key matches everything. Delete
 	// matches if any of its keys does, and List matches by its prefix.
 	Key string
-	// From and Count limit the fault to the matching calls numbered [From, From+Count), starting at 0. Count 0 means no upper
-	// limit.
+	// From and Count limit the fault to the matching calls numbered [From, From+Count), starting at 0. Count 0 means no
+	// upper limit.
 	From, Count int
 	// Probability, if above 0, is the chance that a matching call gets the fault.
 	Probability float64
@@ -197,7 +197,9 @@ func (s *Store) injectAfter(r *Rule, op objstore.Verb, key string, err error) er
 }
 
 // callWithFaults calls fn, injecting the fault of the first matching rule.
-func (s *Store) callWithFaults(ctx context.Context, op objstore.Verb, key string, fn func() error, keys ...string) error {
+func (s *Store) callWithFaults(
+	ctx context.Context, op objstore.Verb, key string, fn func() error, keys ...string,
+) error {
 	r := s.matchRule(op, append(keys, key)...)
 	if err := s.injectBefore(ctx, r, op, key); err != nil {
 		return err
@@ -206,7 +208,9 @@ func (s *Store) callWithFaults(ctx context.Context, op objstore.Verb, key string
 }
 
 // Put implements objstore.Store.
-func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (info objstore.Info, err error) {
+func (s *Store) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (info objstore.Info, err error) {
 	err = s.callWithFaults(ctx, objstore.VerbPut, key, func() error {
 		info, err = s.inner.Put(ctx, key, body, o)
 		return err
@@ -262,7 +266,8 @@ type truncatedBody struct {
 
 func (t *truncatedBody) Read(p []byte) (int, error) {
 	if t.left == 0 {
-		return 0, t.s.injectedError(objstore.VerbGet, t.key, objstore.ErrUnavailable, errors.Join(ErrInjected, io.ErrUnexpectedEOF))
+		return 0, t.s.injectedError(objstore.VerbGet, t.key, objstore.ErrUnavailable,
+			errors.Join(ErrInjected, io.ErrUnexpectedEOF))
 	}
 	if int64(len(p)) > t.left {
 		p = p[:t.left]

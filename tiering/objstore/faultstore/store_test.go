@@ -27,7 +27,13 @@ func put(s objstore.Store, key string) error {
 
 func TestRulesChooseByVerbKeyAndNumber(t *testing.T) {
 	s := faultstore.New(mem.New(), 1)
-	injected := s.Add(faultstore.Rule{Verb: objstore.VerbPut, Key: "*.seg", From: 1, Count: 2, Class: objstore.ErrThrottled})
+	injected := s.Add(faultstore.Rule{
+		Verb:  objstore.VerbPut,
+		Key:   "*.seg",
+		From:  1,
+		Count: 2,
+		Class: objstore.ErrThrottled,
+	})
 	require.NoError(t, put(s, "a/0.seg"))
 	require.NoError(t, put(s, "a/0.txt"))
 	for range 2 {

@@ -44,8 +44,11 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 	return info, nil
 }
 
-// writeTempFile copies body to the temporary file tmp, verifies o.CRC32C if set, and syncs the file. It returns the body's CRC32C.
-func (s *Store) writeTempFile(ctx context.Context, tmp, key string, body objstore.Body, o objstore.PutOptions) (uint32, error) {
+// writeTempFile copies body to the temporary file tmp, verifies o.CRC32C if set, and syncs the file. It returns the
+// body's CRC32C.
+func (s *Store) writeTempFile(
+	ctx context.Context, tmp, key string, body objstore.Body, o objstore.PutOptions,
+) (uint32, error) {
 	f, err := s.fs.Create(tmp)
 	if errors.Is(err, os.ErrNotExist) {
 		// Recreate the temporary folder: another process that could not see our lock has removed it as stale.
@@ -58,7 +61,8 @@ func (s *Store) writeTempFile(ctx context.Context, tmp, key string, body objstor
 	}
 	crc, err := s.copy(ctx, f, key, body)
 	if err == nil && o.HasCRC && crc != o.CRC32C {
-		err = s.newError(objstore.VerbPut, key, objstore.ErrChecksum, fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc, o.CRC32C))
+		err = s.newError(objstore.VerbPut, key, objstore.ErrChecksum,
+			fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc, o.CRC32C))
 	}
 	if err == nil {
 		if serr := f.SyncData(); serr != nil {
@@ -143,8 +147,8 @@ func (s *Store) moveTempFileToKey(tmp, key string, ifAbsent bool) error {
 	return nil
 }
 
-// syncAndReturnExistsError syncs the existing object's folders and then returns ErrExists (F2). The sync is needed because the
-// caller may be retrying its own Put, whose sync failed.
+// syncAndReturnExistsError syncs the existing object's folders and then returns ErrExists (F2). The sync is needed
+// because the caller may be retrying its own Put, whose sync failed.
 func (s *Store) syncAndReturnExistsError(key string) error {
 	if info, err := s.fs.Stat(s.path(key)); err == nil && info.Dir {
 		return s.newError(objstore.VerbPut, key, objstore.ErrInvalidKey, errors.New("the key is a folder of other keys"))
@@ -155,8 +159,8 @@ func (s *Store) syncAndReturnExistsError(key string) error {
 	return s.newError(objstore.VerbPut, key, objstore.ErrExists, nil)
 }
 
-// syncToRoot syncs dir and all its ancestors up to the store's root. Even existing folders are synced, because a concurrent Put
-// may have created them without syncing them yet.
+// syncToRoot syncs dir and all its ancestors up to the store's root. Even existing folders are synced, because a
+// concurrent Put may have created them without syncing them yet.
 func (s *Store) syncToRoot(dir string) error {
 	for {
 		if err := s.fs.SyncDir(dir); err != nil {

@@ -22,11 +22,11 @@ type Config struct {
 	FS disk.FS
 	// Dir is the root, an absolute path; it is made if missing.
 	Dir string
-	// ReadOnly rejects writes, and keeps the store from creating or removing anything. A reader may run as another user, and
-	// the writer could not use folders created by that user.
+	// ReadOnly rejects writes, and keeps the store from creating or removing anything. A reader may run as another user,
+	// and the writer could not use folders created by that user.
 	ReadOnly bool
-	// Lazy leaves the file system alone until the first write. Until then, a missing root is an empty store. Close removes a root
-	// that this store has made, if it is empty again.
+	// Lazy leaves the file system alone until the first write. Until then, a missing root is an empty store. Close
+	// removes a root that this store has made, if it is empty again.
 	Lazy bool
 }
 
@@ -47,8 +47,8 @@ type Store struct {
 	err    error // the result of Close
 }
 
-// Open opens the store, creates its root if needed, and removes temporary files left by dead processes. If the folder is
-// unusable, every call fails until it becomes usable.
+// Open opens the store, creates its root if needed, and removes temporary files left by dead processes. If the folder
+// is unusable, every call fails until it becomes usable.
 func Open(cfg Config) *Store {
 	s := &Store{fs: cfg.FS, root: path.Clean(cfg.Dir), readOnly: cfg.ReadOnly, lazy: cfg.Lazy}
 	_ = s.ensureReady(objstore.VerbList)
@@ -335,7 +335,8 @@ func (s *Store) examine(folder string, names []string, prefix, after string) ([]
 	entries := make([]entry, 0, len(names))
 	for _, name := range names {
 		key := folder + name
-		if key == lostFound || strings.HasPrefix(name, objstore.ReservedPrefix) || (!strings.HasPrefix(key, prefix) && !strings.HasPrefix(prefix, key+"/")) {
+		if key == lostFound || strings.HasPrefix(name, objstore.ReservedPrefix) ||
+			(!strings.HasPrefix(key, prefix) && !strings.HasPrefix(prefix, key+"/")) {
 			continue
 		}
 		info, err := s.fs.Stat(path.Join(s.root, key))
@@ -359,8 +360,8 @@ func (s *Store) examine(folder string, names []string, prefix, after string) ([]
 	return entries, nil
 }
 
-// namesThatMayMatch returns the names in folder that may match prefix. Ancestors of the prefix's folder are not listed, because they
-// may have an entry for every topic.
+// namesThatMayMatch returns the names in folder that may match prefix. Ancestors of the prefix's folder are not listed,
+// because they may have an entry for every topic.
 func (s *Store) namesThatMayMatch(folder, prefix string) ([]string, error) {
 	if rest, ok := strings.CutPrefix(prefix, folder); ok {
 		if name, _, whole := strings.Cut(rest, "/"); whole && objstore.ValidateKey(folder+name) == nil {

@@ -22,11 +22,15 @@ func open(t *testing.T, fs disk.FS, dir string) *file.Store {
 }
 
 func TestSuiteOnRealFiles(t *testing.T) {
-	objstoretest.Run(t, objstoretest.Options{}, func(t *testing.T) objstore.Store { return open(t, disk.OS(), t.TempDir()+"/tier") })
+	objstoretest.Run(t, objstoretest.Options{}, func(t *testing.T) objstore.Store {
+		return open(t, disk.OS(), t.TempDir()+"/tier")
+	})
 }
 
 func TestSuiteOnCrashDisk(t *testing.T) {
-	objstoretest.Run(t, objstoretest.Options{}, func(t *testing.T) objstore.Store { return open(t, disktest.NewCrash(1), "/var/tier") })
+	objstoretest.Run(t, objstoretest.Options{}, func(t *testing.T) objstore.Store {
+		return open(t, disktest.NewCrash(1), "/var/tier")
+	})
 }
 
 func TestReadOnlyStoreChangesNothing(t *testing.T) {
@@ -55,7 +59,12 @@ func TestListReadsNoFolderAboveItsPrefix(t *testing.T) {
 		}
 		return nil
 	})
-	for prefix, want := range map[string][]string{"topics/a/": {"topics/a/0/one"}, "topics/b/0/t": {"topics/b/0/two"}, "topics/c/": nil, "topics/a/../b/": nil} {
+	for prefix, want := range map[string][]string{
+		"topics/a/":      {"topics/a/0/one"},
+		"topics/b/0/t":   {"topics/b/0/two"},
+		"topics/c/":      nil,
+		"topics/a/../b/": nil,
+	} {
 		var keys []string
 		for info, err := range s.List(t.Context(), prefix, "") {
 			require.NoError(t, err, prefix)

@@ -19,19 +19,31 @@ func (s *Store) Inspect(ctx context.Context, _ string, _ []byte, _ string) error
 		}
 	}
 	var warnings []string
-	err := s.call(ctx, request{op: objstore.VerbGet, method: http.MethodGet, path: s.bucketPath()}, "storage#bucket", &bucket)
+	err := s.call(ctx, request{op: objstore.VerbGet, method: http.MethodGet, path: s.bucketPath()},
+		"storage#bucket", &bucket)
 	if errors.Is(err, objstore.ErrAccess) {
-		warnings = append(warnings, "the bucket may have soft delete, which by default keeps and bills deleted objects for 7 days; "+
-			"grant storage.buckets.get, so that the broker can check")
+		warnings = append(warnings,
+			"the bucket may have soft delete, which by default keeps and bills deleted objects for 7 days; "+
+				"grant storage.buckets.get, so that the broker can check")
 	} else if err != nil {
 		return err
 	}
 	if seconds := bucket.SoftDeletePolicy.RetentionDurationSeconds; seconds > 0 {
-		warnings = append(warnings, fmt.Sprintf("the bucket has soft delete, so deleted segments and bundles are billed and can be restored for %d days; "+
-			"switch it off with `gcloud storage buckets update gs://%s --clear-soft-delete`", seconds/(24*60*60), s.Config.Bucket))
+		warnings = append(
+			warnings,
+			fmt.Sprintf(
+				"the bucket has soft delete, so deleted segments and bundles are billed and can be restored for %d days; "+
+					"switch it off with `gcloud storage buckets update gs://%s --clear-soft-delete`",
+				seconds/(24*60*60),
+				s.Config.Bucket,
+			),
+		)
 	}
 	if bucket.Versioning.Enabled {
-		warnings = append(warnings, "the bucket keeps versions, so retention and deleted topics free no space in it; add a lifecycle rule that deletes noncurrent versions")
+		warnings = append(
+			warnings,
+			"the bucket keeps versions, so retention and deleted topics free no space in it; add a lifecycle rule that deletes noncurrent versions",
+		)
 	}
 	s.warnings.Store(warnings)
 	return nil

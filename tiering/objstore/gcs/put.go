@@ -38,7 +38,8 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 	s.recentWrites.add(key)
 	info := stored.info()
 	if info.Key != key || info.Bytes != body.Size() || (info.HasCRC && info.CRC32C != o.CRC32C) {
-		return objstore.Info{}, s.NewInvalidResponseError(objstore.VerbPut, key, "it describes another object than was sent")
+		return objstore.Info{}, s.NewInvalidResponseError(objstore.VerbPut, key,
+			"it describes another object than was sent")
 	}
 	return info, nil
 }
@@ -59,7 +60,9 @@ func (s *Store) uploadRequest(key string, content io.Reader, size int64, o objst
 		ContentType:  contentType,
 		StorageClass: s.StorageClass(o),
 	})
-	head := fmt.Sprintf("--%s\r\nContent-Type: application/json; charset=UTF-8\r\n\r\n%s\r\n--%s\r\nContent-Type: %s\r\n\r\n", boundary, metadata, boundary, contentType)
+	head := fmt.Sprintf(
+		"--%s\r\nContent-Type: application/json; charset=UTF-8\r\n\r\n%s\r\n--%s\r\nContent-Type: %s\r\n\r\n", boundary,
+		metadata, boundary, contentType)
 	tail := "\r\n--" + boundary + "--\r\n"
 	return request{
 		op:        objstore.VerbPut,

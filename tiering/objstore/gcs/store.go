@@ -40,7 +40,9 @@ func Open(cfg httpstore.Config, credentials Credentials) (*Store, error) {
 		return nil, err
 	}
 	if cfg.AccessKeyID != "" {
-		return nil, session.NewSettingsError(errors.New("gs:// takes no remote.store.access.key.id; remove it and its secret, and use workload identity or GOOGLE_APPLICATION_CREDENTIALS"))
+		return nil, session.NewSettingsError(errors.New(
+			"gs:// takes no remote.store.access.key.id; remove it and its secret, and use workload identity or GOOGLE_APPLICATION_CREDENTIALS",
+		))
 	}
 	return &Store{Session: session, client: session.NewHTTPClient(), tokens: tokenCache{credentials: credentials}}, nil
 }
@@ -70,7 +72,13 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	if err != nil {
 		return nil, err
 	}
-	r := request{op: objstore.VerbGet, key: key, method: http.MethodGet, path: "/download" + s.objectPath(key), query: url.Values{"alt": {"media"}}}
+	r := request{
+		op:     objstore.VerbGet,
+		key:    key,
+		method: http.MethodGet,
+		path:   "/download" + s.objectPath(key),
+		query:  url.Values{"alt": {"media"}},
+	}
 	if span != "" {
 		r.header = http.Header{"Range": {span}}
 	}
@@ -96,7 +104,8 @@ func (s *Store) Head(ctx context.Context, key string) (objstore.Info, error) {
 
 func (s *Store) readMetadata(ctx context.Context, op objstore.Verb, key string) (objstore.Info, error) {
 	var found object
-	err := s.call(ctx, request{op: op, key: key, method: http.MethodGet, path: s.objectPath(key)}, "storage#object", &found)
+	err := s.call(ctx, request{op: op, key: key, method: http.MethodGet, path: s.objectPath(key)},
+		"storage#object", &found)
 	return found.info(), err
 }
 
@@ -106,7 +115,12 @@ func (s *Store) Delete(ctx context.Context, keys ...string) error {
 		return err
 	}
 	return httpstore.DeleteEach(ctx, keys, func(ctx context.Context, key string) error {
-		resp, err := s.send(ctx, request{op: objstore.VerbDelete, key: key, method: http.MethodDelete, path: s.objectPath(key)})
+		resp, err := s.send(ctx, request{
+			op:     objstore.VerbDelete,
+			key:    key,
+			method: http.MethodDelete,
+			path:   s.objectPath(key),
+		})
 		if err != nil {
 			return httpstore.IgnoreNotFound(err)
 		}

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// Credentials finds the source of access tokens. It is called again for each token, so a replaced key file takes effect.
+// Credentials finds the source of access tokens. It is called again for each token, so a replaced key file takes
+// effect.
 type Credentials func(context.Context) (oauth2.TokenSource, error)
 
 // DefaultCredentials finds Google's Application Default Credentials. It may contact the metadata server.
@@ -49,7 +50,8 @@ func (c *tokenCache) get(ctx context.Context) (_ *oauth2.Token, cached bool, _ e
 }
 
 func (c *tokenCache) fetch() (*oauth2.Token, error) {
-	source, err := c.credentials(context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: tokenRequestTimeout}))
+	source, err := c.credentials(context.WithValue(context.Background(), oauth2.HTTPClient,
+		&http.Client{Timeout: tokenRequestTimeout}))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoCredentials, err)
 	}

@@ -10,8 +10,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Reader is the request body given to a client library. It offers only Read and Seek, so the library can find its length
-// without reading it, and then reads it in one pass. It remembers why reading failed.
+// Reader is the request body given to a client library. It offers only Read and Seek, so the library can find its
+// length without reading it, and then reads it in one pass. It remembers why reading failed.
 type Reader struct {
 	io.ReadSeeker
 	size, read int64
@@ -61,8 +61,11 @@ func (b *ResponseBody) Read(p []byte) (int, error) {
 // Close implements io.Closer.
 func (b *ResponseBody) Close() error { return b.Body.Close() }
 
-// OpenDownload checks that a successful response has the range of a Get, and returns its body. On error it closes the body.
-func (s *Session) OpenDownload(ctx context.Context, key string, off, n int64, resp *http.Response) (io.ReadCloser, error) {
+// OpenDownload checks that a successful response has the range of a Get, and returns its body. On error it closes the
+// body.
+func (s *Session) OpenDownload(
+	ctx context.Context, key string, off, n int64, resp *http.Response,
+) (io.ReadCloser, error) {
 	span, err := s.RangeHeader(key, off, n)
 	switch {
 	case span != "" && resp.ContentLength == 0:

@@ -11,7 +11,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// CRCMetadataKey is the user metadata key that stores an object's CRC32C when the upload uses a different checksum algorithm.
+// CRCMetadataKey is the user metadata key that stores an object's CRC32C when the upload uses a different checksum
+// algorithm.
 const CRCMetadataKey = "crc32c"
 
 // EncodeCRC formats a CRC32C as a header value: big-endian, in base64.
@@ -36,7 +37,8 @@ func (s *Session) HashBody(op objstore.Verb, key string, body objstore.Body, wan
 		return nil, s.NewError(op, key, objstore.ErrInvalid, err)
 	}
 	if crc.Sum32() != want {
-		return nil, s.NewError(op, key, objstore.ErrChecksum, fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc.Sum32(), want))
+		return nil, s.NewError(op, key, objstore.ErrChecksum,
+			fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc.Sum32(), want))
 	}
 	return h.Sum(nil), nil
 }

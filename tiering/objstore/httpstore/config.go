@@ -31,7 +31,8 @@ type Config struct {
 	Prefix string // only reported by Location; never added to keys
 	// Endpoint is a URL, or host:port (https); empty: the cloud's own.
 	Endpoint string
-	// Region is used only by S3. It defaults to us-east-1 if Endpoint is set, and otherwise to the region from the AWS default config chain.
+	// Region is used only by S3. It defaults to us-east-1 if Endpoint is set, and otherwise to the region from the AWS
+	// default config chain.
 	Region    string
 	PathStyle bool
 	// If AccessKeyID and SecretAccessKey are both empty, credentials come from the cloud's default chain.
@@ -78,10 +79,12 @@ func (c Config) normalise(checksums []string) (Config, error) {
 	}
 	u, err := url.Parse(c.Endpoint)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return c, fmt.Errorf("remote.store.endpoint=%q: want http://HOST:PORT or https://HOST:PORT", config.RedactURL(c.Endpoint))
+		return c, fmt.Errorf("remote.store.endpoint=%q: want http://HOST:PORT or https://HOST:PORT",
+			config.RedactURL(c.Endpoint))
 	}
 	if (u.Path != "" && u.Path != "/") || u.RawQuery != "" || u.User != nil {
-		return c, fmt.Errorf("remote.store.endpoint=%q: only a scheme, host and port; the bucket goes into the store's URL", config.RedactURL(c.Endpoint))
+		return c, fmt.Errorf("remote.store.endpoint=%q: only a scheme, host and port; the bucket goes into the store's URL",
+			config.RedactURL(c.Endpoint))
 	}
 	c.Endpoint = u.Scheme + "://" + u.Host
 	// An IP address or localhost cannot take the bucket as a subdomain.

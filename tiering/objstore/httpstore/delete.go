@@ -16,9 +16,9 @@ const (
 	refusalsInARowMax = 16
 )
 
-// DeleteEach deletes keys with one request each, and returns nil or an *objstore.DeleteError. It passes over refused keys.
-// After any other error it sends no more requests, so that Guard pauses. It starts at a random key, so that keys which
-// always fail cannot keep it from reaching the others.
+// DeleteEach deletes keys with one request each, and returns nil or an *objstore.DeleteError. It passes over refused
+// keys. After any other error it sends no more requests, so that Guard pauses. It starts at a random key, so that keys
+// which always fail cannot keep it from reaching the others.
 func DeleteEach(ctx context.Context, keys []string, deleteOne func(context.Context, string) error) error {
 	type answer struct {
 		key string

@@ -82,9 +82,15 @@ func TestDeletionsMakeProgressAndSpareTheStore(t *testing.T) {
 		"a few are throttled": {class: sometimes(30, objstore.ErrThrottled), requestsMax: 550},
 		"many are throttled":  {class: sometimes(4, objstore.ErrThrottled), requestsMax: 750},
 		"some time out":       {class: sometimes(15, objstore.ErrStalled), requestsMax: 600},
-		"some are denied":     {class: below(10, objstore.ErrAccess), left: 10, requestsMax: count, want: objstore.ErrAccess},
-		"all are throttled":   {class: below(count, objstore.ErrThrottled), left: count, requestsMax: 20, want: objstore.ErrThrottled},
-		"all are denied":      {class: below(count, objstore.ErrAccess), left: count, requestsMax: 20, want: objstore.ErrAccess},
+		"some are denied": {
+			class: below(10, objstore.ErrAccess), left: 10, requestsMax: count, want: objstore.ErrAccess,
+		},
+		"all are throttled": {
+			class: below(count, objstore.ErrThrottled), left: count, requestsMax: 20, want: objstore.ErrThrottled,
+		},
+		"all are denied": {
+			class: below(count, objstore.ErrAccess), left: count, requestsMax: 20, want: objstore.ErrAccess,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -29,8 +29,8 @@ const (
 	GatewayRemedy  = "check remote.store.endpoint, and any proxy or gateway in front of the store"
 )
 
-// InvalidResponseError reports a response that does not follow the store's protocol, such as a gateway's maintenance page.
-// Whether the request took effect is unknown.
+// InvalidResponseError reports a response that does not follow the store's protocol, such as a gateway's maintenance
+// page. Whether the request took effect is unknown.
 type InvalidResponseError struct {
 	Status int
 	Detail string
@@ -42,7 +42,14 @@ func (e InvalidResponseError) Error() string {
 
 // NewError returns an *objstore.Error of the given class.
 func (s *Session) NewError(op objstore.Verb, key string, class, cause error) error {
-	return &objstore.Error{Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket, Class: class, Cause: cause}
+	return &objstore.Error{
+		Op:       op,
+		Key:      key,
+		Endpoint: s.location.Endpoint,
+		Bucket:   s.Config.Bucket,
+		Class:    class,
+		Cause:    cause,
+	}
 }
 
 // invalidRequestError returns an ErrInvalid error with a remedy.
@@ -80,10 +87,19 @@ func (s *Session) RequestError(ctx context.Context, op objstore.Verb, key string
 	case d.Class == nil:
 		d = s.diagnoseTransportError(err)
 	}
-	return &objstore.Error{Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket, Class: d.Class, Cause: err, Remedy: d.Remedy}
+	return &objstore.Error{
+		Op:       op,
+		Key:      key,
+		Endpoint: s.location.Endpoint,
+		Bucket:   s.Config.Bucket,
+		Class:    d.Class,
+		Cause:    err,
+		Remedy:   d.Remedy,
+	}
 }
 
-// UploadError returns err, unless the upload failed because its body could not be read. That is not a failure of the store.
+// UploadError returns err, unless the upload failed because its body could not be read. That is not a failure of the
+// store.
 func (s *Session) UploadError(ctx context.Context, op objstore.Verb, key string, body *Reader, err error) error {
 	if readErr := body.err.Load(); err != nil && readErr != nil && ctx.Err() == nil {
 		return s.NewError(op, key, objstore.ErrInvalid, fmt.Errorf("reading the body: %w", *readErr))
@@ -91,8 +107,8 @@ func (s *Session) UploadError(ctx context.Context, op objstore.Verb, key string,
 	return err
 }
 
-// IgnoreNotFound returns nil if err means that the object to delete does not exist, and err otherwise. AWS S3 reports no such
-// error, but other stores do.
+// IgnoreNotFound returns nil if err means that the object to delete does not exist, and err otherwise. AWS S3 reports
+// no such error, but other stores do.
 func IgnoreNotFound(err error) error {
 	if errors.Is(err, objstore.ErrNotFound) {
 		return nil
@@ -145,23 +161,51 @@ func (s *Session) diagnoseTransportError(err error) Diagnosis {
 	case errors.As(err, new(InvalidResponseError)):
 		return Diagnosis{objstore.ErrUnavailable, GatewayRemedy}
 	case errors.As(err, &unknownCA), errors.As(err, new(x509.SystemRootsError)):
-		return Diagnosis{objstore.ErrAccess, "the certificate of " + endpoint + " is not trusted here; install its CA on this machine, or name the CA's PEM file in " + s.protocol.CAVariables}
+		return Diagnosis{
+			objstore.ErrAccess, "the certificate of " + endpoint +
+				" is not trusted here; install its CA on this machine, or name the CA's PEM file in " + s.protocol.CAVariables,
+		}
 	case errors.As(err, &hostname):
-		return Diagnosis{objstore.ErrAccess, "the certificate is not for " + hostname.Host + "; use one of its names in remote.store.endpoint, and set remote.store.path.style=true if it covers no bucket host names"}
+		return Diagnosis{
+			objstore.ErrAccess,
+			"the certificate is not for " + hostname.Host +
+				"; use one of its names in remote.store.endpoint, and set remote.store.path.style=true if it covers no bucket host names",
+		}
 	case errors.As(err, &invalid):
-		return Diagnosis{objstore.ErrAccess, "the certificate of " + endpoint + " has expired or is not valid; renew it, and check the clock of this machine"}
+		return Diagnosis{
+			objstore.ErrAccess, "the certificate of " + endpoint +
+				" has expired or is not valid; renew it, and check the clock of this machine",
+		}
 	case errors.Is(err, errWantsTLS), strings.Contains(err.Error(), `malformed HTTP response "\x15\x03`): // a TLS alert
-		return Diagnosis{objstore.ErrInvalid, "the store at " + endpoint + " expects TLS; write https:// in remote.store.endpoint"}
+		return Diagnosis{
+			objstore.ErrInvalid, "the store at " + endpoint + " expects TLS; write https:// in remote.store.endpoint",
+		}
 	case errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):
-		return Diagnosis{objstore.ErrInvalid, "the store at " + endpoint + " does not speak TLS; write http:// in remote.store.endpoint"}
-	case strings.Contains(err.Error(), "get identity") || strings.Contains(err.Error(), "failed to refresh cached credentials"):
-		return Diagnosis{objstore.ErrAccess, "no credentials found; set remote.store.access.key.id and remote.store.secret.access.key, or the AWS environment"}
+		return Diagnosis{
+			objstore.ErrInvalid, "the store at " + endpoint + " does not speak TLS; write http:// in remote.store.endpoint",
+		}
+	case strings.Contains(err.Error(), "get identity") ||
+		strings.Contains(err.Error(), "failed to refresh cached credentials"):
+		return Diagnosis{
+			objstore.ErrAccess,
+			"no credentials found; set remote.store.access.key.id and remote.store.secret.access.key, or the AWS environment",
+		}
 	case errors.As(err, &dns):
-		return Diagnosis{objstore.ErrUnavailable, "the name " + dns.Name + " does not resolve; check remote.store.url, remote.store.endpoint, and remote.store.path.style=true for stores without bucket host names"}
+		return Diagnosis{
+			objstore.ErrUnavailable,
+			"the name " + dns.Name +
+				" does not resolve; check remote.store.url, remote.store.endpoint, and remote.store.path.style=true for stores without bucket host names",
+		}
 	case mayBeTLS && (!errors.As(err, &op) || op.Op != "dial"):
-		return Diagnosis{objstore.ErrUnavailable, "the store at " + endpoint + " closed the connection without an answer; if that port speaks TLS, write https:// in remote.store.endpoint"}
+		return Diagnosis{
+			objstore.ErrUnavailable, "the store at " + endpoint +
+				" closed the connection without an answer; if that port speaks TLS, write https:// in remote.store.endpoint",
+		}
 	case errors.As(err, &op), errors.As(err, &send), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
-		return Diagnosis{objstore.ErrUnavailable, "is the store at " + endpoint + " running and reachable? the address is remote.store.endpoint"}
+		return Diagnosis{
+			objstore.ErrUnavailable,
+			"is the store at " + endpoint + " running and reachable? the address is remote.store.endpoint",
+		}
 	}
 	return Diagnosis{objstore.ErrUnavailable, ""}
 }

@@ -11,8 +11,8 @@ import (
 // ListPageBytesMax limits one page of a listing. It is several times the size of 10,000 entries with the longest keys.
 const ListPageBytesMax = 128 << 20
 
-// StartAfter returns the start-after parameter of a listing. A value that sorts before prefix is dropped: it would exclude no
-// key, and it makes Garage list nothing.
+// StartAfter returns the start-after parameter of a listing. A value that sorts before prefix is dropped: it would
+// exclude no key, and it makes Garage list nothing.
 func StartAfter(prefix, after string) string {
 	if after < prefix {
 		return ""
@@ -32,7 +32,9 @@ func BelongsToListing(key, prefix, after string) bool {
 type PageFetcher func(token string) (objects []objstore.Info, nextToken string, err error)
 
 // ListPages implements objstore.Store.List. Pages may include the key after, and earlier ones.
-func (s *Session) ListPages(ctx context.Context, prefix, after string, fetch PageFetcher) iter.Seq2[objstore.Info, error] {
+func (s *Session) ListPages(
+	ctx context.Context, prefix, after string, fetch PageFetcher,
+) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
 		followed := map[string]bool{}
 		for token := ""; !followed[token]; {
@@ -55,6 +57,7 @@ func (s *Session) ListPages(ctx context.Context, prefix, after string, fetch Pag
 				return
 			}
 		}
-		yield(objstore.Info{}, s.NewInvalidResponseError(objstore.VerbList, prefix, "the listing goes on at an earlier page"))
+		yield(objstore.Info{},
+			s.NewInvalidResponseError(objstore.VerbList, prefix, "the listing goes on at an earlier page"))
 	}
 }

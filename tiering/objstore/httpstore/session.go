@@ -44,7 +44,11 @@ func NewSession(cfg Config, protocol Protocol) (*Session, error) {
 		endpoint := config.RedactURL(cfg.Endpoint)
 		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: endpoint, Class: objstore.ErrInvalid, Cause: err}
 	}
-	s := &Session{Config: cfg, protocol: protocol, location: objstore.Location{Scheme: protocol.Scheme, Bucket: cfg.Bucket, Prefix: cfg.Prefix}}
+	s := &Session{
+		Config:   cfg,
+		protocol: protocol,
+		location: objstore.Location{Scheme: protocol.Scheme, Bucket: cfg.Bucket, Prefix: cfg.Prefix},
+	}
 	if u, err := url.Parse(cfg.Endpoint); err == nil {
 		s.location.Endpoint = u.Host
 	}
@@ -98,7 +102,8 @@ func (s *Session) CheckRange(key, requestedRange string, off int64, contentRange
 	if requestedRange == "" || strings.HasPrefix(contentRange, fmt.Sprintf("bytes %d-", off)) {
 		return nil
 	}
-	return s.NewError(objstore.VerbGet, key, objstore.ErrUnavailable, fmt.Errorf("asked for range %q, the answer has %q", requestedRange, contentRange))
+	return s.NewError(objstore.VerbGet, key, objstore.ErrUnavailable,
+		fmt.Errorf("asked for range %q, the answer has %q", requestedRange, contentRange))
 }
 
 // Location implements objstore.Store.

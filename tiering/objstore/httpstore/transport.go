@@ -15,7 +15,8 @@ import (
 	"strandline/internal/hostdial"
 )
 
-// ConfigureTransport tunes t for object stores. It sets no request timeout, because objstore.Guard cancels requests that make no progress.
+// ConfigureTransport tunes t for object stores. It sets no request timeout, because objstore.Guard cancels requests
+// that make no progress.
 func ConfigureTransport(t *http.Transport) {
 	dialer := &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}
 	t.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
@@ -71,7 +72,8 @@ type observingTransport struct {
 
 var errWantsTLS = errors.New("the endpoint takes no plain HTTP")
 
-var errUnknownLength = errors.New("the response has no length, so a download that breaks off would look complete; let proxies pass Content-Length on")
+var errUnknownLength = errors.New(
+	"the response has no length, so a download that breaks off would look complete; let proxies pass Content-Length on")
 
 // mayEndEarlyUnnoticed reports whether only the end of the connection marks the end of a successful response.
 // XML is exempt, because its parser finds a missing end.

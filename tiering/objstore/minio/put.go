@@ -75,7 +75,9 @@ func (s *Store) put(ctx context.Context, w s3proto.PutRequest) (string, error) {
 }
 
 // BeginUpload implements objstore.PartUploader.
-func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objstore.PutOptions) (objstore.Upload, error) {
+func (s *Store) BeginUpload(
+	ctx context.Context, key string, size int64, o objstore.PutOptions,
+) (objstore.Upload, error) {
 	if err := s.Check(ctx, objstore.VerbBegin, key); err != nil {
 		return objstore.Upload{}, err
 	}
@@ -94,11 +96,14 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 	if err != nil {
 		return objstore.Upload{}, s.HandleMultipartError(sum, s.wrapError(ctx, objstore.VerbBegin, key, err))
 	}
-	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, s.CheckWriteResponse(objstore.VerbBegin, key, id)
+	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, s.CheckWriteResponse(objstore.VerbBegin,
+		key, id)
 }
 
 // PutPart implements objstore.PartUploader.
-func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body objstore.Body, crc uint32) (objstore.Part, error) {
+func (s *Store) PutPart(
+	ctx context.Context, u objstore.Upload, number int, body objstore.Body, crc uint32,
+) (objstore.Part, error) {
 	if err := s.Check(ctx, objstore.VerbPart, u.Key); err != nil {
 		return objstore.Part{}, err
 	}
@@ -115,7 +120,8 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 	out, err := s.client.PutObjectPart(ctx, s.Config.Bucket, u.Key, u.ID, number, r, body.Size(),
 		miniogo.PutObjectPartOptions{Md5Base64: sums.MD5, CustomHeader: header, DisableContentSha256: true})
 	if err != nil {
-		return objstore.Part{}, s.HandleMultipartError(sum, s.UploadError(ctx, objstore.VerbPart, u.Key, r, s.wrapError(ctx, objstore.VerbPart, u.Key, err)))
+		return objstore.Part{}, s.HandleMultipartError(sum,
+			s.UploadError(ctx, objstore.VerbPart, u.Key, r, s.wrapError(ctx, objstore.VerbPart, u.Key, err)))
 	}
 	if err := s.CheckWriteResponse(objstore.VerbPart, u.Key, out.ETag); err != nil {
 		return objstore.Part{}, err
@@ -127,7 +133,9 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 }
 
 // CompleteUpload implements objstore.PartUploader.
-func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []objstore.Part, o objstore.PutOptions) (objstore.Info, error) {
+func (s *Store) CompleteUpload(
+	ctx context.Context, u objstore.Upload, parts []objstore.Part, o objstore.PutOptions,
+) (objstore.Info, error) {
 	if err := s.Check(ctx, objstore.VerbComplete, u.Key); err != nil {
 		return objstore.Info{}, err
 	}
@@ -141,7 +149,8 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 	}
 	opts := miniogo.PutObjectOptions{UserMetadata: map[string]string{}}
 	if sum == s3proto.ChecksumCRC32C {
-		opts.UserMetadata[headerCRC32C], opts.UserMetadata[headerChecksumType] = httpstore.EncodeCRC(o.CRC32C), checksumTypeFullObject
+		opts.UserMetadata[headerCRC32C], opts.UserMetadata[headerChecksumType] = httpstore.EncodeCRC(o.CRC32C),
+			checksumTypeFullObject
 	}
 	var out miniogo.UploadInfo
 	err := s.Complete(ctx, u, o, func(ifNoneMatch bool) (err error) {
@@ -171,7 +180,8 @@ func (s *Store) AbortUpload(ctx context.Context, u objstore.Upload) error {
 	if err := s.Check(ctx, objstore.VerbAbort, u.Key); err != nil {
 		return err
 	}
-	return httpstore.IgnoreNotFound(s.wrapError(ctx, objstore.VerbAbort, u.Key, s.client.AbortMultipartUpload(ctx, s.Config.Bucket, u.Key, u.ID)))
+	return httpstore.IgnoreNotFound(s.wrapError(ctx, objstore.VerbAbort, u.Key,
+		s.client.AbortMultipartUpload(ctx, s.Config.Bucket, u.Key, u.ID)))
 }
 
 // ListUploads implements objstore.PartUploader.

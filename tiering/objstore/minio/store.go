@@ -30,7 +30,13 @@ func Open(_ context.Context, cfg httpstore.Config) (*Store, error) {
 		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: cfg.Endpoint, Class: objstore.ErrInvalid, Cause: err}
 	}
 	s := &Store{Session: session, client: client}
-	session.SetDriverCalls(s3proto.DriverCalls{Put: s.put, Head: s.head, DeleteOne: s.deleteOne, DeleteMany: s.deleteMany, Versioned: s.versioningStatus})
+	session.SetDriverCalls(s3proto.DriverCalls{
+		Put:        s.put,
+		Head:       s.head,
+		DeleteOne:  s.deleteOne,
+		DeleteMany: s.deleteMany,
+		Versioned:  s.versioningStatus,
+	})
 	return s, nil
 }
 
@@ -55,7 +61,11 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 		_ = body.Close()
 		return nil, err
 	}
-	return &httpstore.ResponseBody{Body: body, Left: info.Size, Fail: func(err error) error { return s.wrapError(ctx, objstore.VerbGet, key, err) }}, nil
+	return &httpstore.ResponseBody{
+		Body: body,
+		Left: info.Size,
+		Fail: func(err error) error { return s.wrapError(ctx, objstore.VerbGet, key, err) },
+	}, nil
 }
 
 func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objstore.Info, error) {
@@ -64,7 +74,8 @@ func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objsto
 		return objstore.Info{}, s.wrapError(ctx, objstore.VerbHead, key, err)
 	}
 	info := objstore.Info{Key: key, Bytes: out.Size, Modified: out.LastModified}
-	info.CRC32C, info.HasCRC = s3proto.CRCFromHeaderOrMetadata(out.ChecksumCRC32C, out.ChecksumMode == checksumTypeComposite, out.Headers.Get("x-amz-meta-"+httpstore.CRCMetadataKey))
+	info.CRC32C, info.HasCRC = s3proto.CRCFromHeaderOrMetadata(out.ChecksumCRC32C,
+		out.ChecksumMode == checksumTypeComposite, out.Headers.Get("x-amz-meta-"+httpstore.CRCMetadataKey))
 	return info, nil
 }
 
@@ -109,7 +120,8 @@ func (s *Store) deleteMany(ctx context.Context, keys []string, _ s3proto.Checksu
 	return outcome.OrNil()
 }
 
-// isErrorOfOneKey tells an entry of a DeleteObjects result from a failed request, whose error minio-go repeats for every key.
+// isErrorOfOneKey tells an entry of a DeleteObjects result from a failed request, whose error minio-go repeats for
+// every key.
 func isErrorOfOneKey(err error) bool {
 	response := errorResponseOf(err)
 	return response.Code != "" && response.Status == 0
@@ -118,7 +130,13 @@ func isErrorOfOneKey(err error) bool {
 // List implements objstore.Store.
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
-		o := miniogo.ListObjectsOptions{Prefix: prefix, StartAfter: httpstore.StartAfter(prefix, after), Recursive: true, MaxKeys: s.Config.PageKeys, FetchOwner: new(bool)}
+		o := miniogo.ListObjectsOptions{
+			Prefix:     prefix,
+			StartAfter: httpstore.StartAfter(prefix, after),
+			Recursive:  true,
+			MaxKeys:    s.Config.PageKeys,
+			FetchOwner: new(bool),
+		}
 		if err := s.Check(ctx, objstore.VerbList); err != nil {
 			yield(objstore.Info{}, err)
 			return

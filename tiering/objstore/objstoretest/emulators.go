@@ -15,8 +15,8 @@ import (
 	"strandline/tiering/objstore/httpstore"
 )
 
-// Emulator is a running emulator of Google's or Azure's store, with one bucket. Its endpoint is plain HTTP, so no driver
-// looks for default credentials.
+// Emulator is a running emulator of Google's or Azure's store, with one bucket. Its endpoint is plain HTTP, so no
+// driver looks for default credentials.
 type Emulator struct {
 	Scheme string
 	Config httpstore.Config
@@ -31,7 +31,8 @@ func (e *Emulator) URL(prefix string) string {
 func (e *Emulator) Properties(prefix string) map[string]string {
 	p := map[string]string{"remote.store.url": e.URL(prefix), "remote.store.endpoint": e.Config.Endpoint}
 	if e.Config.AccessKeyID != "" {
-		p["remote.store.access.key.id"], p["remote.store.secret.access.key"] = e.Config.AccessKeyID, e.Config.SecretAccessKey
+		p["remote.store.access.key.id"], p["remote.store.secret.access.key"] = e.Config.AccessKeyID,
+			e.Config.SecretAccessKey
 	}
 	return p
 }
@@ -43,12 +44,16 @@ func StartFakeGCS(t testing.TB) *Emulator {
 }
 
 func fakeGCSCommand(_ *Server, ports []int) (args, env []string, err error) {
-	return []string{"-scheme", "http", "-host", "127.0.0.1", "-port", strconv.Itoa(ports[0]), "-backend", "memory", "-log-level", "error"}, nil, nil
+	return []string{
+		"-scheme", "http", "-host", "127.0.0.1", "-port", strconv.Itoa(ports[0]), "-backend", "memory",
+		"-log-level", "error",
+	}, nil, nil
 }
 
 func createGCSBucket(_ context.Context, m *Server) error {
 	client := http.Client{Timeout: startTimeout}
-	resp, err := client.Post(m.Endpoint+"/storage/v1/b", "application/json", strings.NewReader(`{"name":"`+SharedBucket+`"}`))
+	resp, err := client.Post(m.Endpoint+"/storage/v1/b", "application/json",
+		strings.NewReader(`{"name":"`+SharedBucket+`"}`))
 	if err != nil {
 		return err
 	}
@@ -73,7 +78,8 @@ func StartAzurite(t testing.TB) *Emulator {
 func azuriteCommand(m *Server, ports []int) (args, env []string, err error) {
 	m.AccessKey, m.SecretKey = "testaccount", base64.StdEncoding.EncodeToString([]byte(m.SecretKey))
 	return []string{
-		"--blobHost", "127.0.0.1", "--blobPort", strconv.Itoa(ports[0]), "--disableTelemetry", "--inMemoryPersistence", "--silent",
+		"--blobHost", "127.0.0.1", "--blobPort", strconv.Itoa(ports[0]), "--disableTelemetry",
+		"--inMemoryPersistence", "--silent",
 		"--skipApiVersionCheck", // the SDK is newer than Azurite
 		"--loose",               // ignore encryption scopes, which Azurite lacks
 	}, []string{"AZURITE_ACCOUNTS=" + m.AccessKey + ":" + m.SecretKey}, nil

@@ -42,7 +42,8 @@ func testList(t *testing.T, o Options, s objstore.Store) {
 		require.Equal(t, in(names[i+1:]...), list(t, s, key(s, ""), key(s, n)), "after %s", n)
 	}
 	require.Equal(t, in("a/b/d", "a/c"), list(t, s, key(s, "a/"), key(s, "a/b/c")))
-	require.Equal(t, in("a/c", "a0", "b", "c/1", "c/10", "c/2"), list(t, s, key(s, ""), key(s, "a/b/zzz")), "after a key that is not there")
+	require.Equal(t, in("a/c", "a0", "b", "c/1", "c/10", "c/2"), list(t, s, key(s, ""), key(s, "a/b/zzz")),
+		"after a key that is not there")
 	require.Equal(t, in("a/b/c", "a/b/d", "a/c"), list(t, s, key(s, "a/"), key(s, "a")), "after a key before the prefix")
 	require.Empty(t, list(t, s, key(s, "a/"), key(s, "b")), "after a key past the prefix")
 	for info, err := range s.List(t.Context(), key(s, "a/b/d"), "") {
@@ -128,7 +129,10 @@ func testInvalidKeys(t *testing.T, _ Options, s objstore.Store) {
 }
 
 func testOddKeys(t *testing.T, _ Options, s objstore.Store) {
-	keys := []string{"with space", "plus+and%25percent", "ümläut/日本", "quote\"'&<xml>", "a=b;c,d!@$()*~", "UPPER/lower", "...dots", strings.Repeat("long-", 40)}
+	keys := []string{
+		"with space", "plus+and%25percent", "ümläut/日本", "quote\"'&<xml>", "a=b;c,d!@$()*~", "UPPER/lower", "...dots",
+		strings.Repeat("long-", 40),
+	}
 	for i, k := range keys {
 		put(t, s, key(s, "odd", k), fmt.Appendf(nil, "%d", i))
 	}

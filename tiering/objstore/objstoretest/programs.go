@@ -21,10 +21,15 @@ func StartVersity(t testing.TB) *Server {
 	return start(t, serverProgram{name: "versitygw", command: versityCommand})
 }
 
-// StartSeaweedFS is like StartMinIO, but runs SeaweedFS in a single process. Its master delays writes for the first 15 seconds,
-// so call t.Parallel afterwards to let other tests run meanwhile.
+// StartSeaweedFS is like StartMinIO, but runs SeaweedFS in a single process. Its master delays writes for the first 15
+// seconds, so call t.Parallel afterwards to let other tests run meanwhile.
 func StartSeaweedFS(t testing.TB) *Server {
-	return start(t, serverProgram{name: "weed", morePorts: len(seaweedPorts), command: seaweedCommand, cleanUp: removeSeaweedSockets})
+	return start(t, serverProgram{
+		name:      "weed",
+		morePorts: len(seaweedPorts),
+		command:   seaweedCommand,
+		cleanUp:   removeSeaweedSockets,
+	})
 }
 
 // StartGarage is like StartMinIO, for a Garage cluster of one node.
@@ -53,7 +58,8 @@ const MinIOKMSKey = "test-key"
 func minioCommand(m *Server, _ []int) (args, env []string, err error) {
 	return []string{"server", "--quiet", "--address", m.Host(), "--console-address", "127.0.0.1:0", m.Dir},
 		[]string{
-			"MINIO_ROOT_USER=" + m.AccessKey, "MINIO_ROOT_PASSWORD=" + m.SecretKey, "MINIO_BROWSER=off", "MINIO_CI_CD=1", "MINIO_UPDATE=off",
+			"MINIO_ROOT_USER=" + m.AccessKey, "MINIO_ROOT_PASSWORD=" + m.SecretKey, "MINIO_BROWSER=off", "MINIO_CI_CD=1",
+			"MINIO_UPDATE=off",
 			"MINIO_KMS_SECRET_KEY=" + MinIOKMSKey + ":c3RyYW5kbGluZS10ZXN0LWtleS1vZi0zMi1ieXRlcyE=",
 		}, nil
 }
@@ -63,18 +69,24 @@ func versityCommand(m *Server, _ []int) (args, env []string, err error) {
 		[]string{"ROOT_ACCESS_KEY=" + m.AccessKey, "ROOT_SECRET_KEY=" + m.SecretKey}, nil
 }
 
-var seaweedPorts = []string{"s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc"}
+var seaweedPorts = []string{
+	"s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc",
+}
 
 func seaweedCommand(m *Server, ports []int) (args, env []string, err error) {
 	args = []string{
-		"-logtostderr", "server", "-dir=" + m.Dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.peers=none", "-master.telemetry=false",
+		"-logtostderr", "server", "-dir=" + m.Dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.peers=none",
+		"-master.telemetry=false",
 		"-master.volumeSizeLimitMB=1024", "-volume.max=1000", "-volume.minFreeSpace=0", // each bucket takes its own volumes
-		"-filer.localSocket=filer.sock", "-s3", "-s3.localSocket=s3.sock", "-s3.port.iceberg=0", fmt.Sprint("-s3.port=", ports[0]),
+		"-filer.localSocket=filer.sock", "-s3", "-s3.localSocket=s3.sock",
+		"-s3.port.iceberg=0", fmt.Sprint("-s3.port=", ports[0]),
 	}
 	for i, flag := range seaweedPorts {
 		args = append(args, fmt.Sprintf("-%s=%d", flag, ports[1+i]))
 	}
-	return args, []string{"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1"}, nil
+	return args, []string{
+		"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1",
+	}, nil
 }
 
 // removeSeaweedSockets removes the files that SeaweedFS creates at a fixed place.

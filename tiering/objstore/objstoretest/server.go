@@ -89,7 +89,10 @@ func startOnce(t testing.TB, p serverProgram, binary string) (*Server, error) {
 	}
 	args, env, err := p.command(m, ports)
 	require.NoError(t, err)
-	m.client, err = minio.New(m.Host(), &minio.Options{Creds: miniocreds.NewStaticV4(m.AccessKey, m.SecretKey, ""), Region: "us-east-1"})
+	m.client, err = minio.New(m.Host(), &minio.Options{
+		Creds:  miniocreds.NewStaticV4(m.AccessKey, m.SecretKey, ""),
+		Region: "us-east-1",
+	})
 	require.NoError(t, err)
 	m.process = exec.Command(binary, args...)
 	m.process.Dir = t.TempDir()
@@ -140,8 +143,10 @@ func (s *Server) waitReady(p serverProgram, exited chan error) error {
 		if p.createBucket != nil {
 			return p.createBucket(ctx, s)
 		}
-		_ = s.client.MakeBucket(ctx, SharedBucket, minio.MakeBucketOptions{}) // an earlier attempt may have created the bucket
-		_, err := s.client.PutObject(ctx, SharedBucket, "ready", strings.NewReader("x"), 1, minio.PutObjectOptions{DisableContentSha256: true})
+		// an earlier attempt may have created the bucket
+		_ = s.client.MakeBucket(ctx, SharedBucket, minio.MakeBucketOptions{})
+		_, err := s.client.PutObject(ctx, SharedBucket, "ready", strings.NewReader("x"), 1,
+			minio.PutObjectOptions{DisableContentSha256: true})
 		return err
 	})
 }
@@ -179,7 +184,8 @@ func (s *Server) NewBucket(t testing.TB) string {
 func (s *Server) Keys(t testing.TB, bucket, prefix string) []string {
 	t.Helper()
 	var keys []string
-	for o := range s.client.ListObjects(context.Background(), bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+	for o := range s.client.ListObjects(context.Background(), bucket,
+		minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 		require.NoError(t, o.Err)
 		keys = append(keys, o.Key)
 	}

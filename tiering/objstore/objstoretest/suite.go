@@ -31,11 +31,11 @@ type Options struct {
 	Many int
 	// Brief runs only the tests that depend on how the driver sends request bodies and conditional writes.
 	Brief bool
-	// DeniesRaces tolerates "access denied" for a put that races with deleting the last object in the same folder. Single-drive
-	// MinIO behaves this way, and objstore.Guard retries the put.
+	// DeniesRaces tolerates "access denied" for a put that races with deleting the last object in the same folder.
+	// Single-drive MinIO behaves this way, and objstore.Guard retries the put.
 	DeniesRaces bool
-	// Folders skips the checks that fail on stores that keep keys in a directory tree, such as SeaweedFS. Those stores answer a
-	// GET of a folder and list a/b before a-b, which does not affect the keys that tiered storage uses.
+	// Folders skips the checks that fail on stores that keep keys in a directory tree, such as SeaweedFS. Those stores
+	// answer a GET of a folder and list a/b before a-b, which does not affect the keys that tiered storage uses.
 	Folders bool
 	// Except names the tests that this store is known to fail.
 	Except []string
@@ -146,7 +146,14 @@ func testRanges(t *testing.T, _ Options, s objstore.Store) {
 	k, data := key(s, "ranged"), seededBytes(1000, 2)
 	put(t, s, k, data)
 	for _, r := range []struct{ off, n, want int64 }{
-		{0, 1, 1}, {0, 1000, 1000}, {0, 5000, 1000}, {999, 1, 1}, {999, 100, 1}, {500, -1, 500}, {1, 998, 998}, {123, 77, 77},
+		{0, 1, 1},
+		{0, 1000, 1000},
+		{0, 5000, 1000},
+		{999, 1, 1},
+		{999, 100, 1},
+		{500, -1, 500},
+		{1, 998, 998},
+		{123, 77, 77},
 	} {
 		require.Equal(t, data[r.off:r.off+r.want], get(t, s, k, r.off, r.n), "%+v", r)
 	}
@@ -173,7 +180,12 @@ func testEmpty(t *testing.T, _ Options, s objstore.Store) {
 func testLarge(t *testing.T, o Options, s objstore.Store) {
 	k, data := key(s, "large"), seededBytes(o.Large+12_345, 3)
 	info, err := s.Put(t.Context(), k, objstore.NewBytesBody(data),
-		objstore.PutOptions{IfAbsent: true, CRC32C: objstore.CRC32C(data), HasCRC: true, ContentType: "application/octet-stream"})
+		objstore.PutOptions{
+			IfAbsent:    true,
+			CRC32C:      objstore.CRC32C(data),
+			HasCRC:      true,
+			ContentType: "application/octet-stream",
+		})
 	require.NoError(t, err)
 	require.EqualValues(t, len(data), info.Bytes)
 	require.True(t, bytes.Equal(data, get(t, s, k, 0, -1)))
@@ -237,7 +249,8 @@ func testConcurrentIfAbsent(t *testing.T, o Options, s objstore.Store) {
 		winner := int64(-1)
 		for i := range int64(6) {
 			wg.Go(func() {
-				_, err := s.Put(t.Context(), k, objstore.NewBytesBody(seededBytes(size, uint64(i))), objstore.PutOptions{IfAbsent: true})
+				_, err := s.Put(t.Context(), k, objstore.NewBytesBody(seededBytes(size, uint64(i))),
+					objstore.PutOptions{IfAbsent: true})
 				switch {
 				case err == nil:
 					won.Add(1)
@@ -279,11 +292,19 @@ func testReaderSurvivesDelete(t *testing.T, _ Options, s objstore.Store) {
 func testChecksum(t *testing.T, o Options, s objstore.Store) {
 	for _, size := range []int64{1000, o.Large + 1000} {
 		k, data := key(s, "checked", fmt.Sprint(size)), seededBytes(size, 7)
-		_, err := s.Put(t.Context(), k, objstore.NewBytesBody(data), objstore.PutOptions{IfAbsent: true, CRC32C: objstore.CRC32C(data) ^ 1, HasCRC: true})
+		_, err := s.Put(t.Context(), k, objstore.NewBytesBody(data), objstore.PutOptions{
+			IfAbsent: true,
+			CRC32C:   objstore.CRC32C(data) ^ 1,
+			HasCRC:   true,
+		})
 		require.ErrorIs(t, err, objstore.ErrChecksum)
 		_, err = s.Head(t.Context(), k)
 		require.ErrorIs(t, err, objstore.ErrNotFound, "nothing stays behind")
-		_, err = s.Put(t.Context(), k, objstore.NewBytesBody(data), objstore.PutOptions{IfAbsent: true, CRC32C: objstore.CRC32C(data), HasCRC: true})
+		_, err = s.Put(t.Context(), k, objstore.NewBytesBody(data), objstore.PutOptions{
+			IfAbsent: true,
+			CRC32C:   objstore.CRC32C(data),
+			HasCRC:   true,
+		})
 		require.NoError(t, err)
 	}
 }

@@ -36,7 +36,8 @@ func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error
 		opts = append(opts, awsconfig.WithRegion(c.Region))
 	}
 	if c.AccessKeyID != "" {
-		opts = append(opts, awsconfig.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(c.AccessKeyID, c.SecretAccessKey, c.SessionToken)))
+		opts = append(opts, awsconfig.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(c.AccessKeyID,
+			c.SecretAccessKey, c.SessionToken)))
 	}
 	cfg, err := awsconfig.LoadDefaultConfig(ctx, opts...)
 	if err != nil {
@@ -85,8 +86,8 @@ func noAcceptEncoding(stack *middleware.Stack) error {
 	return nil
 }
 
-// noRedirect stops the HTTP client from following redirects. S3 redirects when the region is wrong, and a signed request would
-// not be valid at the new address.
+// noRedirect stops the HTTP client from following redirects. S3 redirects when the region is wrong, and a signed
+// request would not be valid at the new address.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // errorResponseOf extracts the store's response from an SDK error.

@@ -44,7 +44,8 @@ func (s *Store) deleteMany(ctx context.Context, keys []string, sum s3proto.Check
 		if code == "NoSuchKey" {
 			continue
 		}
-		failed[key] = s.wrapError(ctx, objstore.VerbDelete, key, &smithy.GenericAPIError{Code: code, Message: aws.ToString(e.Message)})
+		failed[key] = s.wrapError(ctx, objstore.VerbDelete, key,
+			&smithy.GenericAPIError{Code: code, Message: aws.ToString(e.Message)})
 		if !slices.Contains(keys, key) {
 			return failed[key] // the error may belong to any of the keys
 		}

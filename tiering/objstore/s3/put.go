@@ -14,8 +14,8 @@ import (
 	"strandline/tiering/objstore/s3proto"
 )
 
-// unsignedPayload excludes the request body from the signature, which avoids reading the body twice. The signed checksum header
-// still protects it.
+// unsignedPayload excludes the request body from the signature, which avoids reading the body twice. The signed
+// checksum header still protects it.
 func unsignedPayload(o *s3.Options) {
 	o.APIOptions = append(o.APIOptions, v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware)
 }
@@ -69,7 +69,9 @@ func ifNoneMatchHeader(ifNoneMatch bool) *string {
 }
 
 // BeginUpload implements objstore.PartUploader.
-func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objstore.PutOptions) (objstore.Upload, error) {
+func (s *Store) BeginUpload(
+	ctx context.Context, key string, size int64, o objstore.PutOptions,
+) (objstore.Upload, error) {
 	if err := s.Check(ctx, objstore.VerbBegin, key); err != nil {
 		return objstore.Upload{}, err
 	}
@@ -95,11 +97,14 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 		return objstore.Upload{}, s.HandleMultipartError(sum, s.wrapError(ctx, objstore.VerbBegin, key, err))
 	}
 	id := aws.ToString(out.UploadId)
-	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, s.CheckWriteResponse(objstore.VerbBegin, key, id)
+	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, s.CheckWriteResponse(objstore.VerbBegin,
+		key, id)
 }
 
 // PutPart implements objstore.PartUploader.
-func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body objstore.Body, crc uint32) (objstore.Part, error) {
+func (s *Store) PutPart(
+	ctx context.Context, u objstore.Upload, number int, body objstore.Body, crc uint32,
+) (objstore.Part, error) {
 	if err := s.Check(ctx, objstore.VerbPart, u.Key); err != nil {
 		return objstore.Part{}, err
 	}
@@ -121,7 +126,8 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 		ContentMD5:     nilIfEmpty(sums.MD5),
 	}, unsignedPayload)
 	if err != nil {
-		return objstore.Part{}, s.HandleMultipartError(sum, s.UploadError(ctx, objstore.VerbPart, u.Key, r, s.wrapError(ctx, objstore.VerbPart, u.Key, err)))
+		return objstore.Part{}, s.HandleMultipartError(sum,
+			s.UploadError(ctx, objstore.VerbPart, u.Key, r, s.wrapError(ctx, objstore.VerbPart, u.Key, err)))
 	}
 	if err := s.CheckWriteResponse(objstore.VerbPart, u.Key, aws.ToString(out.ETag)); err != nil {
 		return objstore.Part{}, err
@@ -129,18 +135,30 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 	if err := s.CompareChecksum(objstore.VerbPart, u.Key, sum, aws.ToString(out.ChecksumCRC32C), crc); err != nil {
 		return objstore.Part{}, err
 	}
-	return objstore.Part{Number: number, Tag: aws.ToString(out.ETag), Bytes: body.Size(), CRC32C: crc, Sum: sums.SHA256}, nil
+	return objstore.Part{
+		Number: number,
+		Tag:    aws.ToString(out.ETag),
+		Bytes:  body.Size(),
+		CRC32C: crc,
+		Sum:    sums.SHA256,
+	}, nil
 }
 
 // CompleteUpload implements objstore.PartUploader.
-func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []objstore.Part, o objstore.PutOptions) (objstore.Info, error) {
+func (s *Store) CompleteUpload(
+	ctx context.Context, u objstore.Upload, parts []objstore.Part, o objstore.PutOptions,
+) (objstore.Info, error) {
 	if err := s.Check(ctx, objstore.VerbComplete, u.Key); err != nil {
 		return objstore.Info{}, err
 	}
 	sum := s3proto.Checksum(u.Checksum)
 	done := make([]types.CompletedPart, len(parts))
 	for i, p := range parts {
-		done[i] = types.CompletedPart{PartNumber: aws.Int32(int32(p.Number)), ETag: aws.String(p.Tag), ChecksumSHA256: nilIfEmpty(p.Sum)}
+		done[i] = types.CompletedPart{
+			PartNumber:     aws.Int32(int32(p.Number)),
+			ETag:           aws.String(p.Tag),
+			ChecksumSHA256: nilIfEmpty(p.Sum),
+		}
 		if sum.IsCRC() {
 			done[i].ChecksumCRC32C = aws.String(httpstore.EncodeCRC(p.CRC32C))
 		}
@@ -167,7 +185,8 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 		return objstore.Info{}, err
 	}
 	if out.ChecksumType == types.ChecksumTypeFullObject {
-		if err := s.CompareChecksum(objstore.VerbComplete, u.Key, sum, aws.ToString(out.ChecksumCRC32C), o.CRC32C); err != nil {
+		if err := s.CompareChecksum(objstore.VerbComplete, u.Key, sum, aws.ToString(out.ChecksumCRC32C),
+			o.CRC32C); err != nil {
 			return objstore.Info{}, err
 		}
 	}
@@ -179,7 +198,11 @@ func (s *Store) AbortUpload(ctx context.Context, u objstore.Upload) error {
 	if err := s.Check(ctx, objstore.VerbAbort, u.Key); err != nil {
 		return err
 	}
-	_, err := s.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &s.Config.Bucket, Key: &u.Key, UploadId: &u.ID})
+	_, err := s.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{
+		Bucket:   &s.Config.Bucket,
+		Key:      &u.Key,
+		UploadId: &u.ID,
+	})
 	return httpstore.IgnoreNotFound(s.wrapError(ctx, objstore.VerbAbort, u.Key, err))
 }
 

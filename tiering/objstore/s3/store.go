@@ -32,7 +32,13 @@ func Open(ctx context.Context, cfg httpstore.Config) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{Session: session, client: client}
-	session.SetDriverCalls(s3proto.DriverCalls{Put: s.put, Head: s.head, DeleteOne: s.deleteOne, DeleteMany: s.deleteMany, Versioned: s.versioningStatus})
+	session.SetDriverCalls(s3proto.DriverCalls{
+		Put:        s.put,
+		Head:       s.head,
+		DeleteOne:  s.deleteOne,
+		DeleteMany: s.deleteMany,
+		Versioned:  s.versioningStatus,
+	})
 	return s, nil
 }
 
@@ -57,7 +63,11 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	if out.ContentLength != nil {
 		left = *out.ContentLength
 	}
-	return &httpstore.ResponseBody{Body: out.Body, Left: left, Fail: func(err error) error { return s.wrapError(ctx, objstore.VerbGet, key, err) }}, nil
+	return &httpstore.ResponseBody{
+		Body: out.Body,
+		Left: left,
+		Fail: func(err error) error { return s.wrapError(ctx, objstore.VerbGet, key, err) },
+	}, nil
 }
 
 func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objstore.Info, error) {
@@ -70,7 +80,8 @@ func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objsto
 		return objstore.Info{}, s.wrapError(ctx, objstore.VerbHead, key, err)
 	}
 	info := objstore.Info{Key: key, Bytes: aws.ToInt64(out.ContentLength), Modified: aws.ToTime(out.LastModified)}
-	info.CRC32C, info.HasCRC = s3proto.CRCFromHeaderOrMetadata(aws.ToString(out.ChecksumCRC32C), out.ChecksumType == types.ChecksumTypeComposite, out.Metadata[httpstore.CRCMetadataKey])
+	info.CRC32C, info.HasCRC = s3proto.CRCFromHeaderOrMetadata(aws.ToString(out.ChecksumCRC32C),
+		out.ChecksumType == types.ChecksumTypeComposite, out.Metadata[httpstore.CRCMetadataKey])
 	return info, nil
 }
 
@@ -86,7 +97,12 @@ func (s *Store) versioningStatus(ctx context.Context) (string, error) {
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
 		ctx := s3proto.WithListingCheck(ctx)
-		in := &s3.ListObjectsV2Input{Bucket: &s.Config.Bucket, Prefix: &prefix, MaxKeys: aws.Int32(int32(s.Config.PageKeys)), EncodingType: types.EncodingTypeUrl}
+		in := &s3.ListObjectsV2Input{
+			Bucket:       &s.Config.Bucket,
+			Prefix:       &prefix,
+			MaxKeys:      aws.Int32(int32(s.Config.PageKeys)),
+			EncodingType: types.EncodingTypeUrl,
+		}
 		in.StartAfter = nilIfEmpty(httpstore.StartAfter(prefix, after))
 		for {
 			if err := s.Check(ctx, objstore.VerbList); err != nil {

@@ -7,21 +7,22 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// dialect records which S3 features a store supports, as learned from its responses. Except for checksum, the zero value of
-// each field describes AWS.
+// dialect records which S3 features a store supports, as learned from its responses. Except for checksum, the zero
+// value of each field describes AWS.
 type dialect struct {
 	// checksum is the algorithm currently used for uploads. It is never ChecksumAuto.
 	checksum Checksum
 	// crcIgnored is true if the store accepted an upload with a CRC32C but did not return the checksum in its response.
 	crcIgnored bool
-	// partsForm and deleteForm are the indexes of the checksums in use, in the results of multipartChecksumCandidates and deleteChecksumCandidates.
+	// partsForm and deleteForm are the indexes of the checksums in use, in the results of multipartChecksumCandidates and
+	// deleteChecksumCandidates.
 	partsForm, deleteForm int
 	// plainHead: the store refuses a HEAD that asks for the checksum.
 	plainHead  bool
 	conditions conditionalWriteSupport
 	versioning versioning
-	// versionIDs is true if an upload's response had a version id. Garage sends one without keeping versions, so this is used
-	// only if the bucket's versioning status cannot be read.
+	// versionIDs is true if an upload's response had a version id. Garage sends one without keeping versions, so this is
+	// used only if the bucket's versioning status cannot be read.
 	versionIDs bool
 }
 
@@ -49,12 +50,14 @@ type putHeaderVariant struct {
 	conditional bool
 }
 
-// putHeaderVariants lists the combinations of checksum and If-None-Match headers to try for a PUT, in order. The first is tried again
-// before any weaker one, so that one spurious rejection does not disable the checksum or the condition.
+// putHeaderVariants lists the combinations of checksum and If-None-Match headers to try for a PUT, in order. The first
+// is tried again before any weaker one, so that one spurious rejection does not disable the checksum or the condition.
 func (d dialect) putHeaderVariants(configured Checksum, ifAbsent bool) []putHeaderVariant {
 	sums := []Checksum{d.checksum, d.checksum}
 	if configured == ChecksumAuto {
-		others := slices.DeleteFunc([]Checksum{ChecksumCRC32C, ChecksumMD5, ChecksumSHA256}, func(c Checksum) bool { return c == d.checksum })
+		others := slices.DeleteFunc([]Checksum{ChecksumCRC32C, ChecksumMD5, ChecksumSHA256}, func(c Checksum) bool {
+			return c == d.checksum
+		})
 		sums = append(slices.Insert(sums, 1, others...), ChecksumNone)
 	}
 	var forms []putHeaderVariant
@@ -81,7 +84,8 @@ func (d dialect) multipartChecksumCandidates(configured Checksum) []Checksum {
 	return []Checksum{ChecksumCRC32C, checksumPartCRC32C}
 }
 
-// deleteChecksumCandidates lists the checksums to try for DeleteObjects. S3 requires a checksum; many stores accept only MD5.
+// deleteChecksumCandidates lists the checksums to try for DeleteObjects. S3 requires a checksum; many stores accept
+// only MD5.
 func deleteChecksumCandidates(configured Checksum) []Checksum {
 	switch configured {
 	case ChecksumAuto:
@@ -114,7 +118,8 @@ func (d dialect) traits(configured Checksum, storageClass string) objstore.Trait
 	warn(configured == ChecksumCRC32C && d.crcIgnored,
 		"the store does not confirm the CRC32C of uploads and may not verify it; set remote.store.checksum to auto or md5")
 	warn(slices.Contains([]string{"GLACIER", "DEEP_ARCHIVE"}, strings.ToUpper(storageClass)),
-		"remote.store.storage.class="+storageClass+" archives objects, and the broker cannot read them until they are restored; "+
+		"remote.store.storage.class="+storageClass+
+			" archives objects, and the broker cannot read them until they are restored; "+
 			"choose a class with immediate reads, such as STANDARD_IA or GLACIER_IR")
 	return t
 }

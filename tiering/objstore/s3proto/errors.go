@@ -19,54 +19,64 @@ const (
 
 // diagnosisByCode maps the error codes of S3, MinIO and others to a class and a remedy.
 var diagnosisByCode = map[string]httpstore.Diagnosis{
-	"NoSuchKey":                          {Class: objstore.ErrNotFound},
-	"NotFound":                           {Class: objstore.ErrNotFound},
-	"NoSuchUpload":                       {Class: objstore.ErrNotFound},
-	"InvalidPart":                        {Class: objstore.ErrNotFound}, // versitygw's code for an upload that no longer exists
-	"NoSuchBucket":                       {Class: objstore.ErrNoBucket, Remedy: httpstore.BucketRemedy},
-	"InvalidBucketName":                  {Class: objstore.ErrNoBucket, Remedy: httpstore.BucketRemedy},
-	"PreconditionFailed":                 {Class: objstore.ErrExists},
-	"ConditionalRequestConflict":         {Class: objstore.ErrConflict},
-	"OperationAborted":                   {Class: objstore.ErrConflict},
-	"InvalidRange":                       {Class: objstore.ErrRange},
-	"AccessDenied":                       {Class: objstore.ErrAccess, Remedy: policyRemedy},
-	"AllAccessDisabled":                  {Class: objstore.ErrAccess, Remedy: policyRemedy},
-	"InvalidObjectState":                 {Class: objstore.ErrArchived, Remedy: httpstore.ArchivedRemedy},
-	"ObjectNotInActiveTierError":         {Class: objstore.ErrArchived, Remedy: httpstore.ArchivedRemedy},
-	"AccountProblem":                     {Class: objstore.ErrAccess, Remedy: "the account of the bucket has a problem at its provider"},
-	"InvalidAccessKeyId":                 {Class: objstore.ErrAccess, Remedy: credentialsRemedy},
-	"XAdminUserNotFound":                 {Class: objstore.ErrAccess, Remedy: credentialsRemedy}, // versitygw, with a 404
-	"SignatureDoesNotMatch":              {Class: objstore.ErrAccess, Remedy: credentialsRemedy + " (the secret is wrong)"},
-	"InvalidToken":                       {Class: objstore.ErrAccess, Remedy: credentialsRemedy},
-	"ExpiredToken":                       {Class: objstore.ErrAccess, Remedy: "the session credentials have expired"},
-	"RequestTimeTooSkewed":               {Class: objstore.ErrAccess, Remedy: "set the clock of this machine: it differs from the store's by more than 15 minutes"},
-	"SlowDown":                           {Class: objstore.ErrThrottled},
-	"SlowDownRead":                       {Class: objstore.ErrThrottled},
-	"SlowDownWrite":                      {Class: objstore.ErrThrottled},
-	"Throttling":                         {Class: objstore.ErrThrottled},
-	"ThrottlingException":                {Class: objstore.ErrThrottled},
-	"KMS.ThrottlingException":            {Class: objstore.ErrThrottled},
-	"RequestLimitExceeded":               {Class: objstore.ErrThrottled},
-	"TooManyRequests":                    {Class: objstore.ErrThrottled},
-	"BandwidthLimitExceeded":             {Class: objstore.ErrThrottled},
-	"ServiceUnavailable":                 {Class: objstore.ErrThrottled},
-	"InternalError":                      {Class: objstore.ErrUnavailable},
-	"RequestTimeout":                     {Class: objstore.ErrUnavailable},
-	"IncompleteBody":                     {Class: objstore.ErrUnavailable},
-	"XMinioServerNotInitialized":         {Class: objstore.ErrUnavailable},
-	"XMinioStorageFull":                  {Class: objstore.ErrFull, Remedy: "free space in the store"},
-	"InsufficientStorage":                {Class: objstore.ErrFull, Remedy: "free space in the store"},
-	"QuotaExceeded":                      {Class: objstore.ErrFull, Remedy: "raise the quota of the bucket"},
-	"XMinioAdminBucketQuotaExceeded":     {Class: objstore.ErrFull, Remedy: "raise the quota of the bucket"},
-	"BadDigest":                          {Class: objstore.ErrChecksum},
-	"XAmzContentChecksumMismatch":        {Class: objstore.ErrChecksum},
-	"XAmzContentSHA256Mismatch":          {Class: objstore.ErrChecksum},
-	"InvalidDigest":                      {Class: objstore.ErrInvalid, Remedy: checksumRemedy},
-	"NotImplemented":                     {Class: objstore.ErrInvalid, Remedy: checksumRemedy},
-	"InvalidStorageClass":                {Class: objstore.ErrInvalid, Remedy: "correct remote.store.storage.class"},
-	"EntityTooLarge":                     {Class: objstore.ErrInvalid, Remedy: "lower remote.store.part.size.bytes"},
-	"EntityTooSmall":                     {Class: objstore.ErrInvalid, Remedy: "raise remote.store.part.size.bytes"},
-	"KeyTooLongError":                    {Class: objstore.ErrInvalidKey, Remedy: "shorten the prefix in remote.store.url"},
+	"NoSuchKey":    {Class: objstore.ErrNotFound},
+	"NotFound":     {Class: objstore.ErrNotFound},
+	"NoSuchUpload": {Class: objstore.ErrNotFound},
+	// versitygw's code for an upload that no longer exists
+	"InvalidPart":                {Class: objstore.ErrNotFound},
+	"NoSuchBucket":               {Class: objstore.ErrNoBucket, Remedy: httpstore.BucketRemedy},
+	"InvalidBucketName":          {Class: objstore.ErrNoBucket, Remedy: httpstore.BucketRemedy},
+	"PreconditionFailed":         {Class: objstore.ErrExists},
+	"ConditionalRequestConflict": {Class: objstore.ErrConflict},
+	"OperationAborted":           {Class: objstore.ErrConflict},
+	"InvalidRange":               {Class: objstore.ErrRange},
+	"AccessDenied":               {Class: objstore.ErrAccess, Remedy: policyRemedy},
+	"AllAccessDisabled":          {Class: objstore.ErrAccess, Remedy: policyRemedy},
+	"InvalidObjectState":         {Class: objstore.ErrArchived, Remedy: httpstore.ArchivedRemedy},
+	"ObjectNotInActiveTierError": {Class: objstore.ErrArchived, Remedy: httpstore.ArchivedRemedy},
+	"AccountProblem": {
+		Class: objstore.ErrAccess, Remedy: "the account of the bucket has a problem at its provider",
+	},
+	"InvalidAccessKeyId": {Class: objstore.ErrAccess, Remedy: credentialsRemedy},
+	"XAdminUserNotFound": {Class: objstore.ErrAccess, Remedy: credentialsRemedy}, // versitygw, with a 404
+	"SignatureDoesNotMatch": {
+		Class: objstore.ErrAccess, Remedy: credentialsRemedy + " (the secret is wrong)",
+	},
+	"InvalidToken": {Class: objstore.ErrAccess, Remedy: credentialsRemedy},
+	"ExpiredToken": {Class: objstore.ErrAccess, Remedy: "the session credentials have expired"},
+	"RequestTimeTooSkewed": {
+		Class:  objstore.ErrAccess,
+		Remedy: "set the clock of this machine: it differs from the store's by more than 15 minutes",
+	},
+	"SlowDown":                       {Class: objstore.ErrThrottled},
+	"SlowDownRead":                   {Class: objstore.ErrThrottled},
+	"SlowDownWrite":                  {Class: objstore.ErrThrottled},
+	"Throttling":                     {Class: objstore.ErrThrottled},
+	"ThrottlingException":            {Class: objstore.ErrThrottled},
+	"KMS.ThrottlingException":        {Class: objstore.ErrThrottled},
+	"RequestLimitExceeded":           {Class: objstore.ErrThrottled},
+	"TooManyRequests":                {Class: objstore.ErrThrottled},
+	"BandwidthLimitExceeded":         {Class: objstore.ErrThrottled},
+	"ServiceUnavailable":             {Class: objstore.ErrThrottled},
+	"InternalError":                  {Class: objstore.ErrUnavailable},
+	"RequestTimeout":                 {Class: objstore.ErrUnavailable},
+	"IncompleteBody":                 {Class: objstore.ErrUnavailable},
+	"XMinioServerNotInitialized":     {Class: objstore.ErrUnavailable},
+	"XMinioStorageFull":              {Class: objstore.ErrFull, Remedy: "free space in the store"},
+	"InsufficientStorage":            {Class: objstore.ErrFull, Remedy: "free space in the store"},
+	"QuotaExceeded":                  {Class: objstore.ErrFull, Remedy: "raise the quota of the bucket"},
+	"XMinioAdminBucketQuotaExceeded": {Class: objstore.ErrFull, Remedy: "raise the quota of the bucket"},
+	"BadDigest":                      {Class: objstore.ErrChecksum},
+	"XAmzContentChecksumMismatch":    {Class: objstore.ErrChecksum},
+	"XAmzContentSHA256Mismatch":      {Class: objstore.ErrChecksum},
+	"InvalidDigest":                  {Class: objstore.ErrInvalid, Remedy: checksumRemedy},
+	"NotImplemented":                 {Class: objstore.ErrInvalid, Remedy: checksumRemedy},
+	"InvalidStorageClass":            {Class: objstore.ErrInvalid, Remedy: "correct remote.store.storage.class"},
+	"EntityTooLarge":                 {Class: objstore.ErrInvalid, Remedy: "lower remote.store.part.size.bytes"},
+	"EntityTooSmall":                 {Class: objstore.ErrInvalid, Remedy: "raise remote.store.part.size.bytes"},
+	"KeyTooLongError": {
+		Class: objstore.ErrInvalidKey, Remedy: "shorten the prefix in remote.store.url",
+	},
 	"PermanentRedirect":                  {Class: objstore.ErrInvalid, Remedy: regionRemedy},
 	"TemporaryRedirect":                  {Class: objstore.ErrInvalid, Remedy: regionRemedy},
 	"AuthorizationHeaderMalformed":       {Class: objstore.ErrInvalid, Remedy: regionRemedy},
@@ -82,8 +92,8 @@ type ErrorResponse struct {
 	Region string
 }
 
-// kmsPattern matches the codes of key errors (KMS.DisabledException on AWS, kms:KeyNotFound on MinIO). It also matches the
-// messages of AccessDenied and NotImplemented, which have no other field that names the key as the cause.
+// kmsPattern matches the codes of key errors (KMS.DisabledException on AWS, kms:KeyNotFound on MinIO). It also matches
+// the messages of AccessDenied and NotImplemented, which have no other field that names the key as the cause.
 var kmsPattern = regexp.MustCompile(`^KMS\.|\bkms:[A-Z]| KMS `)
 
 func (e ErrorResponse) diagnose() httpstore.Diagnosis {
@@ -95,7 +105,8 @@ func (e ErrorResponse) diagnose() httpstore.Diagnosis {
 	case known:
 	case e.Status == http.StatusBadRequest && e.mentionsChecksum(), e.Status == http.StatusNotImplemented:
 		v = httpstore.Diagnosis{Class: objstore.ErrInvalid, Remedy: checksumRemedy}
-	case e.Status == 0 && (e.Code == "InvalidArgument" || e.Code == "InvalidRequest"): // one key of DeleteObjects has no status
+	case e.Status == 0 && (e.Code == "InvalidArgument" || e.Code == "InvalidRequest"):
+		// one key of DeleteObjects has no status
 		v.Class = objstore.ErrInvalid
 	case e.Status == http.StatusNotFound:
 		v.Class = objstore.ErrNotFound
@@ -117,8 +128,8 @@ func (e ErrorResponse) mentionsChecksum() bool {
 	return strings.Contains(text, "checksum") || strings.Contains(text, "md5")
 }
 
-// rejectsHeaders reports whether the request might succeed with other headers. Stores word that error in many ways, so any
-// rejection without another known cause counts.
+// rejectsHeaders reports whether the request might succeed with other headers. Stores word that error in many ways, so
+// any rejection without another known cause counts.
 func (e ErrorResponse) rejectsHeaders() bool {
 	v := e.diagnose()
 	if errors.Is(v.Class, objstore.ErrAccess) {
@@ -128,7 +139,8 @@ func (e ErrorResponse) rejectsHeaders() bool {
 	return errors.Is(v.Class, objstore.ErrInvalid) && (v.Remedy == "" || v.Remedy == checksumRemedy)
 }
 
-// headersRejectedError wraps the error of a request that may succeed with other headers; see ErrorResponse.rejectsHeaders.
+// headersRejectedError wraps the error of a request that may succeed with other headers; see
+// ErrorResponse.rejectsHeaders.
 type headersRejectedError struct{ error }
 
 func (r headersRejectedError) Unwrap() error { return r.error }

@@ -11,8 +11,9 @@ import (
 	"strandline/tiering/objstore/httpstore"
 )
 
-// CheckWriteResponse returns an error if the response to a write has no ETag or upload id. The check is needed because S3 sends
-// status 200 before it completes an upload, and the client libraries treat a truncated response body as success.
+// CheckWriteResponse returns an error if the response to a write has no ETag or upload id. The check is needed because
+// S3 sends status 200 before it completes an upload, and the client libraries treat a truncated response body as
+// success.
 func (s *Session) CheckWriteResponse(op objstore.Verb, key, etagOrUploadID string) error {
 	if etagOrUploadID != "" {
 		return nil
@@ -20,15 +21,16 @@ func (s *Session) CheckWriteResponse(op objstore.Verb, key, etagOrUploadID strin
 	return s.NewInvalidResponseError(op, key, "it does not confirm the write")
 }
 
-// checkS3Response returns an httpstore.InvalidResponseError for a non-S3 response, such as a proxy's HTML page, that the client libraries
-// would mistake for a success, an empty listing or a missing object. The body stays readable.
+// checkS3Response returns an httpstore.InvalidResponseError for a non-S3 response, such as a proxy's HTML page, that
+// the client libraries would mistake for a success, an empty listing or a missing object. The body stays readable.
 func checkS3Response(r *http.Request, resp *http.Response) error {
 	query, success := r.URL.Query(), resp.StatusCode/100 == 2
 	listing, reads := query.Has("list-type"), r.Method == http.MethodGet || r.Method == http.MethodHead
 	switch {
 	case r.Header.Get("X-Amz-Content-Sha256") == "": // a request for credentials
 		return nil
-	case reads && (query.Has("versioning") || query.Has("location") || query.Has("uploads")): // a store may not implement these calls
+	case reads && (query.Has("versioning") || query.Has("location") || query.Has("uploads")):
+		// a store may not implement these calls
 		return nil
 	case success && r.Method == http.MethodPost && query.Has("uploadId"): // CheckWriteResponse checks a completed upload
 		return nil

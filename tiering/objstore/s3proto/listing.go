@@ -14,10 +14,11 @@ import (
 
 type listingCheckerContextKey struct{}
 
-// listingChecker validates the pages of one listing of objects or uploads. Without it, the client libraries mistake some
-// truncated pages for the last page, and loop forever on a repeated continuation token.
+// listingChecker validates the pages of one listing of objects or uploads. Without it, the client libraries mistake
+// some truncated pages for the last page, and loop forever on a repeated continuation token.
 type listingChecker struct {
-	// followed holds the continuation tokens seen so far, and ends holds the last entry of each page. Both detect repeated pages.
+	// followed holds the continuation tokens seen so far, and ends holds the last entry of each page. Both detect
+	// repeated pages.
 	followed, ends map[listPosition]bool
 }
 
@@ -27,7 +28,10 @@ type listPosition struct{ Key, UploadId string }
 // WithListingCheck returns a context for the sequential requests of one listing. Under it, a
 // request fails if its page is incomplete, or is not the last and makes no progress.
 func WithListingCheck(ctx context.Context) context.Context {
-	return context.WithValue(ctx, listingCheckerContextKey{}, &listingChecker{followed: map[listPosition]bool{}, ends: map[listPosition]bool{}})
+	return context.WithValue(ctx, listingCheckerContextKey{}, &listingChecker{
+		followed: map[listPosition]bool{},
+		ends:     map[listPosition]bool{},
+	})
 }
 
 // listPage has the fields of ListObjectsV2 and ListMultipartUploads that tell whether a listing is whole.
@@ -41,7 +45,8 @@ type listPage struct {
 	CommonPrefixes                    []struct{ Prefix string }
 }
 
-// checkListing returns an httpstore.InvalidResponseError if a list response is malformed, incomplete or repeated. The body stays readable.
+// checkListing returns an httpstore.InvalidResponseError if a list response is malformed, incomplete or repeated. The
+// body stays readable.
 func checkListing(r *http.Request, resp *http.Response) error {
 	l, _ := r.Context().Value(listingCheckerContextKey{}).(*listingChecker)
 	query := r.URL.Query()
@@ -56,7 +61,10 @@ func checkListing(r *http.Request, resp *http.Response) error {
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	var p listPage
 	if err := xml.Unmarshal(body, &p); err != nil || !strings.HasPrefix(p.XMLName.Local, "List") {
-		return httpstore.InvalidResponseError{Status: resp.StatusCode, Detail: fmt.Sprintf("it is no whole listing: %.80q", bytes.TrimSpace(body))}
+		return httpstore.InvalidResponseError{
+			Status: resp.StatusCode,
+			Detail: fmt.Sprintf("it is no whole listing: %.80q", bytes.TrimSpace(body)),
+		}
 	}
 	if fault := l.checkPage(&p, query.Has("uploads")); fault != "" {
 		return httpstore.InvalidResponseError{Status: resp.StatusCode, Detail: "the listing " + fault}

@@ -12,8 +12,8 @@ import (
 	"strandline/tiering/objstore/httpstore"
 )
 
-// DriverCalls are the driver's requests whose accepted headers differ between stores. Each sends one request and returns an
-// error made by Session.WrapError. The session chooses the headers, and tries others after a rejection.
+// DriverCalls are the driver's requests whose accepted headers differ between stores. Each sends one request and
+// returns an error made by Session.WrapError. The session chooses the headers, and tries others after a rejection.
 type DriverCalls struct {
 	// Put returns the CRC32C header of the answer.
 	Put       func(ctx context.Context, w PutRequest) (crc string, err error)
@@ -51,7 +51,9 @@ func (s *Session) updateDialect(change func(*dialect)) {
 }
 
 // PutWhole uploads a body with a single PUT, with the first headers that the store accepts.
-func (s *Session) PutWhole(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+func (s *Session) PutWhole(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
 	o, err := s.WithCRC(key, body, o)
 	if err != nil {
 		return objstore.Info{}, err
@@ -77,7 +79,14 @@ func (s *Session) PutWhole(ctx context.Context, key string, body objstore.Body, 
 }
 
 // put sends one PUT. If its headers succeed after others were refused, later PUTs use them too.
-func (s *Session) put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions, form putHeaderVariant, earlierHeadersRejected bool) error {
+func (s *Session) put(
+	ctx context.Context,
+	key string,
+	body objstore.Body,
+	o objstore.PutOptions,
+	form putHeaderVariant,
+	earlierHeadersRejected bool,
+) error {
 	sums, err := s.ChecksumHeaders(objstore.VerbPut, key, form.checksum, body, o.CRC32C)
 	if err != nil {
 		return err
@@ -136,8 +145,11 @@ func (s *Session) HandleMultipartError(used Checksum, err error) error {
 	return fmt.Errorf("%w: %w", objstore.ErrRestartUpload, err)
 }
 
-// Complete runs a driver's CompleteMultipartUpload. It handles stores that accept If-None-Match on a PUT but reject it here.
-func (s *Session) Complete(ctx context.Context, u objstore.Upload, o objstore.PutOptions, send func(ifNoneMatch bool) error) error {
+// Complete runs a driver's CompleteMultipartUpload. It handles stores that accept If-None-Match on a PUT but reject it
+// here.
+func (s *Session) Complete(
+	ctx context.Context, u objstore.Upload, o objstore.PutOptions, send func(ifNoneMatch bool) error,
+) error {
 	if o.IfAbsent && s.currentDialect().conditions == conditionsWork {
 		if err := send(true); !headersRejected(err) {
 			return err
@@ -215,8 +227,8 @@ func (s *Session) deleteBatch(ctx context.Context, keys []string) (err error) {
 
 func hasResultPerKey(err error) bool { return errors.As(err, new(*objstore.DeleteError)) }
 
-// lacksDeleteObjects reports whether err is a 404 response to DeleteObjects, which a gateway may not implement. The client
-// libraries turn that response into several different errors.
+// lacksDeleteObjects reports whether err is a 404 response to DeleteObjects, which a gateway may not implement. The
+// client libraries turn that response into several different errors.
 func lacksDeleteObjects(err error) bool {
 	var page httpstore.InvalidResponseError
 	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrNoBucket) ||
@@ -232,8 +244,11 @@ func (s *Session) Inspect(ctx context.Context, key string, content []byte, conte
 	return cmp.Or(s.probeConditionalWrites(ctx, key, objstore.NewBytesBody(content), o), s.inspectVersioning(ctx))
 }
 
-// probeConditionalWrites tests whether the store honours If-None-Match, by sending a conditional PUT for an existing key.
-func (s *Session) probeConditionalWrites(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (err error) {
+// probeConditionalWrites tests whether the store honours If-None-Match, by sending a conditional PUT for an existing
+// key.
+func (s *Session) probeConditionalWrites(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (err error) {
 	for i, form := range s.currentDialect().putHeaderVariants(s.configuredChecksum, true) {
 		err = s.put(ctx, key, body, o, form, i > 0)
 		if err == nil && form.conditional {

@@ -13,8 +13,8 @@ import (
 // Checksum says which checksum goes with an upload for the store to verify.
 type Checksum string
 
-// The upload checksums. CRC32C needs no extra read of a body whose checksum is known, while SHA256 and MD5 do. With None, only
-// the transport protects the data.
+// The upload checksums. CRC32C needs no extra read of a body whose checksum is known, while SHA256 and MD5 do. With
+// None, only the transport protects the data.
 const (
 	ChecksumAuto   Checksum = "auto" // the first of CRC32C, MD5, SHA256 and None that the store takes
 	ChecksumCRC32C Checksum = "crc32c"
@@ -45,7 +45,9 @@ func (c Checksum) Algorithm() string {
 
 // ChecksumHeaders computes the header for a body whose CRC32C is known. Only sha256
 // and md5 read the body.
-func (s *Session) ChecksumHeaders(op objstore.Verb, key string, sum Checksum, body objstore.Body, crc uint32) (c ChecksumHeaders, err error) {
+func (s *Session) ChecksumHeaders(
+	op objstore.Verb, key string, sum Checksum, body objstore.Body, crc uint32,
+) (c ChecksumHeaders, err error) {
 	var digest []byte
 	switch {
 	case sum.IsCRC():
@@ -60,8 +62,8 @@ func (s *Session) ChecksumHeaders(op objstore.Verb, key string, sum Checksum, bo
 	return c, err
 }
 
-// CompareChecksum compares the checksum in the store's response, got, with want. An empty got means that the store verified
-// nothing: the checksum setting auto then switches to MD5, and the setting crc32c produces a warning.
+// CompareChecksum compares the checksum in the store's response, got, with want. An empty got means that the store
+// verified nothing: the checksum setting auto then switches to MD5, and the setting crc32c produces a warning.
 func (s *Session) CompareChecksum(op objstore.Verb, key string, sent Checksum, got string, want uint32) error {
 	switch {
 	case !sent.IsCRC(), got == "" && op == objstore.VerbComplete: // the checksum of each part was already compared
@@ -89,8 +91,8 @@ func (c Checksum) Metadata(o objstore.PutOptions) map[string]string {
 	return map[string]string{httpstore.CRCMetadataKey: httpstore.EncodeCRC(o.CRC32C)}
 }
 
-// CRCFromHeaderOrMetadata returns an object's CRC32C from its checksum header. If the header is missing or is a composite of the parts'
-// checksums, it uses the object's user metadata.
+// CRCFromHeaderOrMetadata returns an object's CRC32C from its checksum header. If the header is missing or is a
+// composite of the parts' checksums, it uses the object's user metadata.
 func CRCFromHeaderOrMetadata(header string, composite bool, metadata string) (crc uint32, known bool) {
 	if !composite {
 		crc, known = httpstore.DecodeCRC(header)

@@ -89,7 +89,8 @@ func (s *scanner) scanResponse(ctx context.Context, r *partitionReader, answer *
 		if s.Backward {
 			r.at = max(b.first, r.Start)
 		}
-		// Check the byte budget only after a compressed batch: fetched bytes were counted above, so only decompression adds more.
+		// Check the byte budget only after a compressed batch: fetched bytes were counted above, so only decompression adds
+		// more.
 		if b.Compression() != recordbatch.None && s.bytes >= s.Bytes {
 			return
 		}
@@ -101,9 +102,9 @@ func (s *scanner) scanResponse(ctx context.Context, r *partitionReader, answer *
 	}
 }
 
-// adjustBackwardFetchWindow sets how many offsets before r.at the next Fetch of a backward scan starts, and reports whether batches extend
-// to r.at. Kafka only reads forwards, so batches that end earlier cannot be used yet. The distance then shrinks; a distance of
-// one offset always succeeds.
+// adjustBackwardFetchWindow sets how many offsets before r.at the next Fetch of a backward scan starts, and reports
+// whether batches extend to r.at. Kafka only reads forwards, so batches that end earlier cannot be used yet. The
+// distance then shrinks; a distance of one offset always succeeds.
 func (r *partitionReader) adjustBackwardFetchWindow(batches []batch, bytes int) bool {
 	first, next := batches[0].first, batches[len(batches)-1].next
 	fitting := max(1, int64(0.9*float64(next-first)*float64(r.bytes)/float64(max(bytes, int(r.bytes)/16))))
@@ -158,8 +159,8 @@ func (s *scanner) admitRecord(r *partitionReader, timestamp, firstOffset, lastOf
 	return !r.dropped
 }
 
-// matchingRecords returns the records of b in the offset range [first, next) that pass the filter, in scan order. It may omit
-// further matches once it has more records than fit on a page.
+// matchingRecords returns the records of b in the offset range [first, next) that pass the filter, in scan order. It
+// may omit further matches once it has more records than fit on a page.
 func (s *scanner) matchingRecords(b batch, first, next int64) (views []recordbatch.RecordView, err error) {
 	if err := b.Verify(); err != nil {
 		return nil, err

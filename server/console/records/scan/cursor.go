@@ -6,8 +6,8 @@ import (
 	"errors"
 )
 
-// Cursor is a position in a topic: one offset for each scanned partition, in partition order. It points just before each
-// offset. A partition without an entry, because it was added later, is at its log start.
+// Cursor is a position in a topic: one offset for each scanned partition, in partition order. It points just before
+// each offset. A partition without an entry, because it was added later, is at its log start.
 type Cursor []int64
 
 // unknownOffset is the cursor entry of a partition whose lookup by timestamp failed.

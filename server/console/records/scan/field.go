@@ -19,7 +19,8 @@ type Condition struct {
 	Quoted   bool // the operand was in quotes, so it is never compared as a number
 }
 
-var conditionSyntax = regexp.MustCompile(`^(?s)\s*(?:\$?\.)?([^=!<>~]*[^=!<>~\s])\s*(?:(==?|!=|<=?|>=?|~)\s*(.*?)\s*)?$`)
+var conditionSyntax = regexp.MustCompile(
+	`^(?s)\s*(?:\$?\.)?([^=!<>~]*[^=!<>~\s])\s*(?:(==?|!=|<=?|>=?|~)\s*(.*?)\s*)?$`)
 
 // ParseCondition reads PATH, or PATH OPERATOR OPERAND. The operand may be a JSON string.
 func ParseCondition(text string) (Condition, error) {
@@ -32,8 +33,8 @@ func ParseCondition(text string) (Condition, error) {
 	return c, nil
 }
 
-// Matches reports whether the JSON document has a field at c.Path that satisfies the condition. An array matches if any of its
-// elements does. Invalid JSON never matches.
+// Matches reports whether the JSON document has a field at c.Path that satisfies the condition. An array matches if any
+// of its elements does. Invalid JSON never matches.
 func (c Condition) Matches(document []byte) bool {
 	document = bytes.TrimPrefix(document, []byte("\ufeff"))
 	decoder := json.NewDecoder(bytes.NewReader(document))

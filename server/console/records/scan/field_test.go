@@ -11,12 +11,15 @@ func TestConditions(t *testing.T) {
 		"customer":{"name":"Zo\u00eb = Z","tags":["new","eu"]},"items":[{"sku":"tea","count":2},{"sku":"cup","count":10}],"a.b":{"c":1}}`
 	for want, conditions := range map[bool][]string{
 		true: {
-			"id=9007199254740993", "total=19.9", "total >= 19.9", "total<100", "zip=01067", `zip="01067"`, "big>99", "paid=true", "note=null", "note!=x",
-			"at>2026-01-30", "customer.name=Zoë = Z", "customer.name~oë", ".customer.tags==eu", "items.sku=cup", "items.count>9", "a.b.c=1", "customer", "$.items",
+			"id=9007199254740993", "total=19.9", "total >= 19.9",
+			"total<100", "zip=01067", `zip="01067"`, "big>99", "paid=true", "note=null", "note!=x",
+			"at>2026-01-30", "customer.name=Zoë = Z",
+			"customer.name~oë", ".customer.tags==eu", "items.sku=cup", "items.count>9", "a.b.c=1", "customer", "$.items",
 			"items[0].sku=tea", "customer.tags[1]=eu", "items[1]",
 		},
 		false: {
-			"id=9007199254740992", "total>19.9", `total="19.90"`, "zip=1067", "big<99", "paid>0", "note", "note<5", "at>5", "name=Zoë = Z", "customer=x",
+			"id=9007199254740992", "total>19.9", `total="19.90"`, "zip=1067", "big<99", "paid>0", "note", "note<5", "at>5",
+			"name=Zoë = Z", "customer=x",
 			"customer.name.x", "customer.na", "items.sku=te", "missing!=1", "paid!=true", "total=1e999999999",
 			"items[1].sku=tea", "items[2]", "items[-1]", "zip[0]",
 		},

@@ -112,7 +112,8 @@ func NewSearchFilter(recordPart, text string, decode Decoder) (Filter, error) {
 	value := func(v recordbatch.RecordView) bool { return either(v.Value, contains) }
 	header := func(v recordbatch.RecordView) bool {
 		for name, value := range v.Headers() {
-			if contains(name) || contains(value) || (paired && bytes.Equal(name, wantedName) && bytes.Contains(value, wantedValue)) {
+			if contains(name) || contains(value) ||
+				(paired && bytes.Equal(name, wantedName) && bytes.Contains(value, wantedValue)) {
 				return true
 			}
 		}
@@ -144,5 +145,6 @@ func keyEquals(key []byte, text string, decode Decoder) bool {
 		return true
 	}
 	d, unquoted := decode(key), ""
-	return d != nil && d.Err == nil && (string(d.JSON.Bytes) == text || (json.Unmarshal(d.JSON.Bytes, &unquoted) == nil && unquoted == text))
+	return d != nil && d.Err == nil &&
+		(string(d.JSON.Bytes) == text || (json.Unmarshal(d.JSON.Bytes, &unquoted) == nil && unquoted == text))
 }

@@ -35,8 +35,8 @@ type Query struct {
 	Count    int    // records in a page, at least 1
 	Keep     RecordLimits
 
-	// Bytes and Time (0: unlimited) limit a scan, but end it only once it has made progress. Bytes counts the fetched or the
-	// decompressed size, whichever is larger.
+	// Bytes and Time (0: unlimited) limit a scan, but end it only once it has made progress. Bytes counts the fetched or
+	// the decompressed size, whichever is larger.
 	Bytes int64
 	Time  time.Duration
 }
@@ -82,8 +82,8 @@ type rankedRecord struct {
 	reader *partitionReader
 }
 
-// scanner fills a page with the records that have the lowest sort keys (ranks). A rank is the record's timestamp, negated in a
-// backward scan, and raised if necessary to keep the offset order within a partition.
+// scanner fills a page with the records that have the lowest sort keys (ranks). A rank is the record's timestamp,
+// negated in a backward scan, and raised if necessary to keep the offset order within a partition.
 type scanner struct {
 	Query
 	readers []*partitionReader
@@ -168,7 +168,8 @@ func (s *scanner) needsFetch(r *partitionReader) bool {
 func (s *scanner) partitionsForNextFetch(previousLeader int32) []*partitionReader {
 	readers := slices.DeleteFunc(slices.Clone(s.readers), func(r *partitionReader) bool { return !s.needsFetch(r) })
 	slices.SortStableFunc(readers, func(a, b *partitionReader) int {
-		return cmp.Or(cmp.Compare(uint32(a.Leader-previousLeader-1), uint32(b.Leader-previousLeader-1)), cmp.Compare(a.rank, b.rank))
+		return cmp.Or(cmp.Compare(uint32(a.Leader-previousLeader-1), uint32(b.Leader-previousLeader-1)),
+			cmp.Compare(a.rank, b.rank))
 	})
 	room := min(fetchBytesMax, s.Bytes-s.bytes)
 	for i, r := range readers {
@@ -183,7 +184,11 @@ func (s *scanner) partitionsForNextFetch(previousLeader int32) []*partitionReade
 func (s *scanner) fetchAndScan(ctx context.Context, t *Topic, readers []*partitionReader) {
 	parts, asked := make([]consume.FetchPartition, len(readers)), map[int32]*partitionReader{}
 	for i, r := range readers {
-		parts[i], asked[r.Partition] = consume.FetchPartition{Partition: r.Partition, Offset: s.fetchOffset(r), BytesMax: r.bytes}, r
+		parts[i], asked[r.Partition] = consume.FetchPartition{
+			Partition: r.Partition,
+			Offset:    s.fetchOffset(r),
+			BytesMax:  r.bytes,
+		}, r
 	}
 	fetching, cancel := context.WithTimeout(ctx, remoteReadTimeout)
 	defer cancel()
@@ -211,7 +216,8 @@ func (s *scanner) fetchAndScan(ctx context.Context, t *Topic, readers []*partiti
 		case r.waiting.IsZero():
 			r.waiting = time.Now()
 		case time.Since(r.waiting) > remoteReadTimeout && r.Err == nil:
-			r.Err = client.KafkaErrorf(kerr.RequestTimedOut, "no records came within %s; try again, or see `strandline tier status`", remoteReadTimeout)
+			r.Err = client.KafkaErrorf(kerr.RequestTimedOut,
+				"no records came within %s; try again, or see `strandline tier status`", remoteReadTimeout)
 		}
 	}
 }

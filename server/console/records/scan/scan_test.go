@@ -32,9 +32,15 @@ type fakeLog struct {
 func topicOf(logs ...fakeLog) *Topic {
 	t := &Topic{}
 	for i, log := range logs {
-		t.Logs = append(t.Logs, Log{Partition: int32(i), Leader: int32(i % 2), End: int64(log.batches[len(log.batches)-1].NextOffset())})
+		t.Logs = append(t.Logs, Log{
+			Partition: int32(i),
+			Leader:    int32(i % 2),
+			End:       int64(log.batches[len(log.batches)-1].NextOffset()),
+		})
 	}
-	t.fetch = func(_ context.Context, parts []consume.FetchPartition) (answers []kmsg.FetchResponseTopicPartition, _ error) {
+	t.fetch = func(
+		_ context.Context, parts []consume.FetchPartition,
+	) (answers []kmsg.FetchResponseTopicPartition, _ error) {
 		first := true
 		for _, part := range parts {
 			answer := kmsg.FetchResponseTopicPartition{Partition: part.Partition}
@@ -75,7 +81,12 @@ func randomLog(t *testing.T, random *rand.Rand) (log fakeLog, committed []record
 	offset, now := cluster.Offset(0), int64(1000)
 	for range 1 + random.IntN(25) {
 		offset += []cluster.Offset{0, 0, 0, 3, 1 << 33}[random.IntN(5)]
-		o := recordbatch.Options{BaseOffset: offset, Codec: recordbatch.Codec(2 * random.IntN(2)), Transactional: random.IntN(3) == 0, Producer: &recordbatch.Producer{ID: 7}}
+		o := recordbatch.Options{
+			BaseOffset:    offset,
+			Codec:         recordbatch.Codec(2 * random.IntN(2)),
+			Transactional: random.IntN(3) == 0,
+			Producer:      &recordbatch.Producer{ID: 7},
+		}
 		abort, b := o.Transactional && random.IntN(2) == 0, recordbatch.NewBuilder(o)
 		for range 1 + random.IntN(12) {
 			now += random.Int64N(9) - 3
@@ -83,22 +94,33 @@ func randomLog(t *testing.T, random *rand.Rand) (log fakeLog, committed []record
 				b.Add(now, nil, nil) // compaction makes a gap of it
 				offset++
 			}
-			r := recordbatch.Record{Offset: offset, Timestamp: now, Key: []byte{byte('a' + random.IntN(4))}, Value: make([]byte, []int{0, 10, 10, 60 << 10}[random.IntN(4)])}
+			r := recordbatch.Record{
+				Offset:    offset,
+				Timestamp: now,
+				Key:       []byte{byte('a' + random.IntN(4))},
+				Value:     make([]byte, []int{0, 10, 10, 60 << 10}[random.IntN(4)]),
+			}
 			b.Add(r.Timestamp, r.Key, r.Value)
 			offset++
 			if !abort {
 				committed = append(committed, r)
 			}
 		}
-		compacted, _, err := new(recordbatch.Decoder).AppendFiltered(nil, b.Build(), recordbatch.Filter{Keep: func(r recordbatch.KeyedRecord) bool { return r.Key != nil }})
+		compacted, _, err := new(recordbatch.Decoder).AppendFiltered(nil, b.Build(), recordbatch.Filter{
+			Keep: func(r recordbatch.KeyedRecord) bool { return r.Key != nil },
+		})
 		require.NoError(t, err)
 		log.batches = append(log.batches, compacted)
 		if o.Transactional {
 			marker := recordbatch.Marker{Type: recordbatch.ControlCommit}
 			if abort {
-				marker.Type, log.aborted[int64(offset)] = recordbatch.ControlAbort, abortedTransaction{ProducerID: 7, FirstOffset: int64(o.BaseOffset)}
+				marker.Type, log.aborted[int64(offset)] = recordbatch.ControlAbort, abortedTransaction{
+					ProducerID:  7,
+					FirstOffset: int64(o.BaseOffset),
+				}
 			}
-			log.batches = append(log.batches, recordbatch.NewMarkerBatch(recordbatch.Options{BaseOffset: offset, Producer: o.Producer}, 1<<40, marker))
+			log.batches = append(log.batches,
+				recordbatch.NewMarkerBatch(recordbatch.Options{BaseOffset: offset, Producer: o.Producer}, 1<<40, marker))
 			offset++
 		}
 	}
@@ -203,7 +225,9 @@ func TestScanEndsWithItsTimeOrItsContext(t *testing.T) {
 		}
 		topic, fetches := topicOf(log), 0
 		fetch := topic.fetch
-		topic.fetch = func(ctx context.Context, parts []consume.FetchPartition) ([]kmsg.FetchResponseTopicPartition, error) {
+		topic.fetch = func(
+			ctx context.Context, parts []consume.FetchPartition,
+		) ([]kmsg.FetchResponseTopicPartition, error) {
 			fetches++
 			time.Sleep(400 * time.Millisecond)
 			return fetch(ctx, parts)
@@ -227,7 +251,9 @@ func TestFailedPartitionKeepsItsPlace(t *testing.T) {
 		log := fakeLog{batches: []recordbatch.Batch{batchOf(recordbatch.None, 0, nil, nil)}}
 		topic := topicOf(log, log)
 		fetch := topic.fetch
-		topic.fetch = func(ctx context.Context, parts []consume.FetchPartition) ([]kmsg.FetchResponseTopicPartition, error) {
+		topic.fetch = func(
+			ctx context.Context, parts []consume.FetchPartition,
+		) ([]kmsg.FetchResponseTopicPartition, error) {
 			if parts[0].Partition == 0 { // its store hangs
 				time.Sleep(500 * time.Millisecond)
 				return []kmsg.FetchResponseTopicPartition{{}}, nil
@@ -244,7 +270,8 @@ func TestFailedPartitionKeepsItsPlace(t *testing.T) {
 func TestSearchAndKeep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := recordbatch.NewBuilder(recordbatch.Options{})
-		b.Add(1, []byte("user-7"), []byte("paid"), recordbatch.Header{Key: "null"}, recordbatch.Header{Key: "trace", Value: []byte("abc")})
+		b.Add(1, []byte("user-7"), []byte("paid"), recordbatch.Header{Key: "null"},
+			recordbatch.Header{Key: "trace", Value: []byte("abc")})
 		topic := topicOf(fakeLog{batches: []recordbatch.Batch{b.Build()}})
 		for query, want := range map[string]bool{
 			"key user":       true,
@@ -265,7 +292,10 @@ func TestSearchAndKeep(t *testing.T) {
 			require.Equal(t, want, len(p.Records) == 1, query)
 		}
 		p, _ := topic.Scan(t.Context(), Query{Count: 1, Keep: RecordLimits{Bytes: 10, Headers: 5}})
-		require.Equal(t, []Header{{Name: Field{Bytes: []byte("null"), Size: 4}}, {Field{Bytes: []byte("trace"), Size: 5}, Field{Bytes: []byte("a"), Size: 3}}}, p.Records[0].Headers)
+		require.Equal(t, []Header{
+			{Name: Field{Bytes: []byte("null"), Size: 4}},
+			{Field{Bytes: []byte("trace"), Size: 5}, Field{Bytes: []byte("a"), Size: 3}},
+		}, p.Records[0].Headers)
 	})
 }
 

@@ -38,9 +38,11 @@ type Topic struct {
 	name   string
 }
 
-// Open looks up the start and end offsets of a partition, or of all partitions if partition is -1. An unreachable leader does not
-// fail the call; it sets Log.Err for the partitions that it leads.
-func Open(ctx context.Context, conn *client.Connection, name string, partition int32, isolation string) (*Topic, error) {
+// Open looks up the start and end offsets of a partition, or of all partitions if partition is -1. An unreachable
+// leader does not fail the call; it sets Log.Err for the partitions that it leads.
+func Open(
+	ctx context.Context, conn *client.Connection, name string, partition int32, isolation string,
+) (*Topic, error) {
 	ctx, cancel := context.WithTimeout(ctx, conn.Flags.Timeout)
 	defer cancel()
 	adm := conn.Admin()
@@ -82,7 +84,8 @@ func Open(ctx context.Context, conn *client.Connection, name string, partition i
 	return t, nil
 }
 
-// listedOffset returns a partition's offset from a ListOffsets result, or an error if the partition's leader did not answer.
+// listedOffset returns a partition's offset from a ListOffsets result, or an error if the partition's leader did not
+// answer.
 func (t *Topic) listedOffset(offsets kadm.ListedOffsets, err error, partition int32) (int64, error) {
 	if l, ok := offsets.Lookup(t.name, partition); ok {
 		return l.Offset, normalizeLeaderError(l.Err)
@@ -90,11 +93,13 @@ func (t *Topic) listedOffset(offsets kadm.ListedOffsets, err error, partition in
 	return 0, normalizeLeaderError(cmp.Or(client.FirstBrokerError(err), client.ErrNoAnswer))
 }
 
-var errNoLeaderAnswers = client.KafkaErrorf(kerr.BrokerNotAvailable, "no leader answers; try again, or see `strandline cluster status`")
+var errNoLeaderAnswers = client.KafkaErrorf(kerr.BrokerNotAvailable,
+	"no leader answers; try again, or see `strandline cluster status`")
 
 // normalizeLeaderError maps all errors that mean an absent leader to errNoLeaderAnswers.
 func normalizeLeaderError(err error) error {
-	if err != nil && (client.ConnectionLost(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.LeaderNotAvailable)) {
+	if err != nil && (client.ConnectionLost(err) || errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, kerr.LeaderNotAvailable)) {
 		return errNoLeaderAnswers
 	}
 	return err
