@@ -15,7 +15,7 @@ var edgeTime = time.UnixMilli(1_000_000)
 
 // planForSegment plans retention at edgeTime for a log with one segment, which was last written a minute ago.
 func planForSegment(stamp int64, limit time.Duration) RetentionPlan {
-	only := Segment{Next: 10, MaxTimestamp: stamp, Written: edgeTime.Add(-time.Minute)}
+	only := Segment{Next: 10, Bytes: 1, MaxTimestamp: stamp, Written: edgeTime.Add(-time.Minute)}
 	s := RetentionState{Now: edgeTime, Leading: true, HighWatermark: 10, Segments: []Segment{only}}
 	return PlanRetention(s, RetentionLimits{Delete: true, Age: limit, Bytes: -1, LocalAge: -1})
 }
@@ -41,7 +41,7 @@ func TestOldTimestampsDoNotExpireAnEarlierFreshSegment(t *testing.T) {
 	for _, stamp := range []int64{edgeTime.UnixMilli() + 1, -1} {
 		s := RetentionState{Now: edgeTime, Leading: true, HighWatermark: 11}
 		s.Segments = []Segment{
-			{Next: 10, MaxTimestamp: stamp, Written: edgeTime, Sealed: true},
+			{Next: 10, Bytes: 1, MaxTimestamp: stamp, Written: edgeTime, Sealed: true},
 			{Base: 10, Next: 11, MaxTimestamp: 1, Written: edgeTime},
 		}
 		require.Empty(t, PlanRetention(s, limits).Removals)
@@ -49,6 +49,15 @@ func TestOldTimestampsDoNotExpireAnEarlierFreshSegment(t *testing.T) {
 		s.Segments[0].Written = edgeTime.AddDate(10, 0, 0)
 		require.Len(t, PlanRetention(s, limits).Removals, 2, "the broker's own clock was wrong")
 	}
+}
+
+func TestAnEmptiedSegmentKeepsNoExpiredOne(t *testing.T) {
+	s := RetentionState{Now: edgeTime, Leading: true, HighWatermark: 11}
+	s.Segments = []Segment{
+		{Next: 10, MaxTimestamp: -1, Written: edgeTime, Sealed: true},
+		{Base: 10, Next: 11, Bytes: 1, MaxTimestamp: 1, Written: edgeTime},
+	}
+	require.Len(t, PlanRetention(s, RetentionLimits{Delete: true, Age: time.Minute, Bytes: -1}).Removals, 2)
 }
 
 func TestASizeLimitOfZeroKeepsOnlyUncommittedRecords(t *testing.T) {

@@ -28,7 +28,7 @@
 //   - R5 The active segment is sealed first where R1, R2 or R4 removes it.
 //   - R6 A segment whose largest timestamp is missing or in the future ages from its last
 //     write. Otherwise one bad clock would keep every later segment forever. It ages with
-//     the next segment only if the time of that write is unknown or in the future too,
+//     the next segment only if it is empty, or if the time of that write is unknown or in the future too,
 //     because the next segment may hold replayed records with old timestamps.
 //   - R7 If only its uncommitted end saves a segment from R2, LogStartOffset moves to the
 //     high watermark. Followers may need that room to copy the end.
