@@ -39,15 +39,8 @@ func (m *Manager) runBackfill() {
 			if err != nil && m.ctx.Err() == nil && !errors.Is(err, locallog.ErrSourceChanged) &&
 				m.hosted.lookup(r.TopicPartition()) == r && r.p.LogState().Offline == nil {
 				next = failures + 1
-				m.cfg.Logger.Warn(
-					"a replica cannot copy its oldest records from the tier that was switched off; it reads them there and tries again",
-					"partition",
-					r.Key.String(),
-					"dir",
-					r.dir.Path,
-					"err",
-					err,
-				)
+				const message = "a replica cannot copy its oldest records from the tier that was switched off; it reads them there and tries again"
+				m.cfg.Logger.Warn(message, "partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 			}
 			return now
 		})

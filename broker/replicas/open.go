@@ -232,13 +232,9 @@ func (m *Manager) logReplicasMissingFromOutdatedDirs(img *image.Image) {
 			if i := slices.IndexFunc(dirs, func(d *dir) bool {
 				return d.Outdated && (d.ID == placed || placed.IsZero())
 			}); i >= 0 {
-				m.cfg.Logger.Error(
-					"a log directory is older than the metadata and has no folder of a partition; any local records of it are lost, and it is made anew",
-					"partition",
-					logdir.Key{Topic: t.Name, Partition: int32(n)}.String(),
-					"dir",
-					dirs[i].Path,
-				)
+				const message = "a log directory is older than the metadata and has no folder of a partition; any local records of it are lost, and it is made anew"
+				m.cfg.Logger.Error(message, "partition", logdir.Key{Topic: t.Name, Partition: int32(n)}.String(),
+					"dir", dirs[i].Path)
 			}
 		}
 	}

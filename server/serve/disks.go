@@ -44,13 +44,7 @@ func (n *Node) diskChanged(dir string, hung bool) {
 	if n.isReadyAndClustered() {
 		n.server.DisconnectAll()
 	}
-	n.cfg.Logger.Error(
-		"the disk hangs: a call has not returned for disk.hang.timeout.ms; other in-sync replicas take over where they can, and the rest waits",
-		"dir",
-		dir,
-		"timeout",
-		n.cfg.Broker.DiskHangTimeout,
-		"remedy",
-		"check the volume and the kernel's log; the node comes back by itself with its disk",
-	)
+	const message = "the disk hangs: a call has not returned for disk.hang.timeout.ms; other in-sync replicas take over where they can, and the rest waits"
+	n.cfg.Logger.Error(message, "dir", dir, "timeout", n.cfg.Broker.DiskHangTimeout,
+		"remedy", "check the volume and the kernel's log; the node comes back by itself with its disk")
 }

@@ -367,17 +367,9 @@ func (o *Ownership) startWatching(c Claim) {
 	l, now := o.lease, time.Now()
 	l.watch = claimWatch{seen: c, since: now, beganMs: now.UnixMilli()}
 	o.setState(leaseWatching)
-	o.cfg.Logger.Info(
-		"the process that used the object store before has not said that it stopped; nothing is deleted there until it has been silent for a while",
-		"store",
-		o.cfg.Store.Location(),
-		"claim",
-		c.Number,
-		"incarnation",
-		c.Incarnation,
-		"wait",
-		l.takeoverWait(),
-	)
+	const message = "the process that used the object store before has not said that it stopped; nothing is deleted there until it has been silent for a while"
+	o.cfg.Logger.Info(message, "store", o.cfg.Store.Location(), "claim", c.Number, "incarnation", c.Incarnation,
+		"wait", l.takeoverWait())
 }
 
 // acquireClaim writes a claim that supersedes before, which may be nil. Deletions then

@@ -258,15 +258,9 @@ func (o *Ownership) proposeOwner(ctx context.Context) (Owner, error) {
 				suggestedOwnerJSON(former),
 			)
 	}
-	o.cfg.Logger.Error(
-		"the store has lost the object that says whose it is, and perhaps more: someone emptied it, or part of it; it is claimed again",
-		"store",
-		o.cfg.Store.Location(),
-		"location",
-		claim.LocationID,
-		"remedy",
-		"restore the bucket from a copy; segments that are missing cannot be read",
-	)
+	const message = "the store has lost the object that says whose it is, and perhaps more: someone emptied it, or part of it; it is claimed again"
+	o.cfg.Logger.Error(message, "store", o.cfg.Store.Location(), "location", claim.LocationID,
+		"remedy", "restore the bucket from a copy; segments that are missing cannot be read")
 	return claim, nil
 }
 

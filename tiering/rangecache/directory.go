@@ -93,15 +93,8 @@ func (c *Cache) chunkFileNames(names []string) (own []string) {
 		}
 	}
 	if len(foreign) > 0 {
-		c.cfg.Logger.Warn(
-			"the cache directory holds other files, which stay and do not count towards its limit; give remote.cache.dir a directory of its own",
-			"dir",
-			c.cfg.Dir,
-			"count",
-			len(foreign),
-			"example",
-			foreign[0],
-		)
+		const message = "the cache directory holds other files, which stay and do not count towards its limit; give remote.cache.dir a directory of its own"
+		c.cfg.Logger.Warn(message, "dir", c.cfg.Dir, "count", len(foreign), "example", foreign[0])
 	}
 	return own
 }

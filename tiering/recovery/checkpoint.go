@@ -156,13 +156,8 @@ func (r *Recovery) StartCheckpointer() *Checkpointer {
 			if err == nil {
 				written[dir] = img.Index()
 			} else if !failing[dir] {
-				r.cfg.Logger.Warn(
-					"the metadata checkpoint could not be written and is tried again; until then, a restore of metadata.log.dir may miss changes of topics",
-					"file",
-					path.Join(dir, checkpointName),
-					"err",
-					err,
-				)
+				const message = "the metadata checkpoint could not be written and is tried again; until then, a restore of metadata.log.dir may miss changes of topics"
+				r.cfg.Logger.Warn(message, "file", path.Join(dir, checkpointName), "err", err)
 			}
 			failing[dir] = err != nil
 		}

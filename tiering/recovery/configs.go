@@ -216,15 +216,7 @@ func (r *Recovery) reportConfigs(t *checkpointTopic) {
 	for _, o := range t.overrides {
 		set = append(set, fmt.Sprintf("%s=%s (was %s)", o.key, o.value, o.was))
 	}
-	r.cfg.Logger.Warn(
-		"a topic's configs may be out of date; it keeps more records until they are set again",
-		"topic",
-		t.Name,
-		"cause",
-		t.overrideReason,
-		"set",
-		strings.Join(set, ", "),
-		"remedy",
-		"check the topic's configs and the broker's log.* defaults, then set or delete these keys with strandline topic alter",
-	)
+	const remedy = "check the topic's configs and the broker's log.* defaults, then set or delete these keys with strandline topic alter"
+	r.cfg.Logger.Warn("a topic's configs may be out of date; it keeps more records until they are set again",
+		"topic", t.Name, "cause", t.overrideReason, "set", strings.Join(set, ", "), "remedy", remedy)
 }

@@ -173,15 +173,8 @@ func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 		if err := s.restoreTopics(ctx, j, p); err != nil {
 			return err
 		}
-		s.cfg.Logger.Warn(
-			"topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`",
-			"topics",
-			len(p.topics),
-			"groups",
-			p.plan.Groups,
-			"losses",
-			len(p.plan.Lost),
-		)
+		const message = "topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`"
+		s.cfg.Logger.Warn(message, "topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
 	}
 	if p.plan.RestoredDisks {
 		if err := s.advanceRestore(ctx, p.img, request.RestoreRecovered); err != nil {

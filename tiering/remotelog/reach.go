@@ -188,21 +188,11 @@ func (l *Log) runQueuedLookups() {
 		}
 		if errors.Is(err, ErrMissingObject) && r.missing != seg.ID {
 			r.missing = seg.ID
+			const remedy = "give every broker the same remote.store settings. If they have, a replica with the records uploads the object again; see `strandline tier status`"
 			l.cfg.Logger.Error(
 				"this broker's store lacks a remote segment, so the replica keeps its local segments from there on",
-				"topic",
-				l.topicName(tp.Topic),
-				"partition",
-				tp.Partition,
-				"offset",
-				at,
-				"store",
-				l.cfg.Store.Location(),
-				"error",
-				err,
-				"remedy",
-				"give every broker the same remote.store settings. If they have, a replica with the records uploads the object again; see `strandline tier status`",
-			)
+				"topic", l.topicName(tp.Topic), "partition", tp.Partition, "offset", at, "store", l.cfg.Store.Location(),
+				"error", err, "remedy", remedy)
 		}
 	}
 	l.reach.workers--
