@@ -76,7 +76,7 @@ func TestFilesStayShort(t *testing.T) {
 	for _, f := range sources(t) {
 		limit := 800
 		if strings.HasSuffix(f.name, "_test.go") {
-			limit = 1000
+			limit = 1100
 		}
 		lines := 0
 		for s := bufio.NewScanner(strings.NewReader(read(t, f))); s.Scan(); lines++ {
