@@ -289,7 +289,9 @@ func adminURLWithAdvertisedHost(admin, advertisedAddress string) string {
 // answerProbe reports this node's health, and the log ends of its replicas of the requested partitions.
 func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) report.ProbeResult {
 	answer := report.ProbeResult{Node: r.Self, Serving: r.Serving(), Certificates: r.Certificates.Warnings()}
-	answer.RecoveryWindowMs = r.recoveryWindowMs()
+	if answer.Serving { // a node that waits for its cluster has no image yet
+		answer.RecoveryWindowMs = r.recoveryWindowMs()
+	}
 	_, answer.Findings = r.readiness()
 	answer.Reasons = finding.Texts(answer.Findings)
 	answer.Directory, answer.Full = r.Mesh.Self().Directory.String(), []string{}
