@@ -49,7 +49,7 @@ run: check-store build ## a broker in the foreground on ./data, with a directory
 cluster: check-store build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs, and STORE=minio adds MinIO
 	@exec $(SHELL) cmd/cluster.sh $(BIN)
 
-test: build ## the quick loop, with only Go: format, unit tests and a smoke test of the binary; TESTFLAGS=-race adds the race detector
+test: build ## the quick loop, with only Go: gofmt, unit tests and a smoke test of the binary; TESTFLAGS=-race adds the race detector
 	$(STATIC) $(GO) run ./integration/testrun quick '-binary=$(abspath $(BIN))' $(TESTFLAGS)
 
 test-rest: tools ## the integration suites, and the unit tests that need tools; a missing tool is a failure
@@ -131,7 +131,7 @@ deadcode: ## fail for a function that the binary cannot reach
 test-all: tools ## make test, make test-rest and their nightly tests in one run, with the race detector
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race $(TESTFLAGS)
 
-test-deploy: tools tools-deploy ## the gate's tests of Terraform, the container and Kubernetes; some need root
+test-deploy: tools tools-deploy ## the tests of Terraform, the container and Kubernetes that .ci/run includes; some need root
 	$(STATIC) $(GO) run ./integration/testrun deploy $(TESTFLAGS)
 
 # Each day has 8 seeds of its own. A test with one seed takes the first.
