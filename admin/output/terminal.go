@@ -45,8 +45,8 @@ func escape(text, kept string) []byte {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(text[i:], string(utf8.RuneError)):
 			out = fmt.Appendf(out, `\x%02x`, text[i])
-		case unicode.IsControl(r) && !strings.ContainsRune(kept, r), r > unicode.MaxLatin1 &&
-			unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp):
+		case unicode.IsControl(r) && !strings.ContainsRune(kept, r),
+			r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp):
 			out = fmt.Appendf(out, `\u%04x`, r)
 		default:
 			out = utf8.AppendRune(out, r)

@@ -149,8 +149,8 @@ func (h *Handler) permittedTopic(
 	topic, code := lookUpTopic(img, byID, name, id)
 	switch {
 	case h.cfg.Authorizer == nil, c.forwarded, code == codeUnknownTopicID:
-	case code == codeNone && !c.aclCache.May(h.rights(c), op, topic.Name), code != codeNone &&
-		!h.rights(c).May(op, access.Topic, name):
+	case code == codeNone && !c.aclCache.May(h.rights(c), op, topic.Name),
+		code != codeNone && !h.rights(c).May(op, access.Topic, name):
 		return nil, codeTopicAuthorizationFailed
 	}
 	return topic, code

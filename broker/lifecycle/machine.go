@@ -127,8 +127,8 @@ func (m *stateMachine) handleHeartbeatResult(r request.HeartbeatResult) {
 // the node id is in use is retried, since this node's previous process may still be shutting down.
 func (m *stateMachine) handleError(err error, now time.Time) time.Duration {
 	switch {
-	case errors.Is(err, request.ErrStaleBrokerEpoch), errors.Is(err, request.ErrDuplicateBroker) &&
-		m.phase != Registering:
+	case errors.Is(err, request.ErrStaleBrokerEpoch),
+		errors.Is(err, request.ErrDuplicateBroker) && m.phase != Registering:
 		m.phase, m.fatal = Stopped, fmt.Errorf(
 			"%w, or it was unregistered (%w): give each node its own node.id and start this one again", ErrNodeIDTaken, err)
 		return 0

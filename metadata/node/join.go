@@ -60,8 +60,8 @@ func (n *Node) findCluster(ctx context.Context) error {
 	case v.self.ClusterID != "" || len(v.members()) > 0:
 		return errors.New("the cluster has no controller, which needs a majority of the voters with their metadata" +
 			v.describeProblems())
-	case joinsOnly && v.reachedOnlySelf() && n.cfg.Broker.HasRole(config.RoleController), !joinsOnly &&
-		v.mayCreateCluster():
+	case joinsOnly && v.reachedOnlySelf() && n.cfg.Broker.HasRole(config.RoleController),
+		!joinsOnly && v.mayCreateCluster():
 		return n.dir.initNewCluster(n.id)
 	case joinsOnly:
 		return errors.New(

@@ -258,8 +258,8 @@ func (s *session) commit(ctx context.Context) error {
 			switch verdict := rules.DecideCommit(s.table.Position(), p.from, p.to); {
 			case verdict == rules.Committed && (!p.to.Equal(p.from) || !p.to.NeedsRenewal(s.table.Position())):
 				return nil
-			case verdict == rules.Overtaken, len(p.uploaded) > 0 &&
-				time.Now().Unix()-p.since > int64(rules.UncommittedFileMaxAge.Seconds()):
+			case verdict == rules.Overtaken,
+				len(p.uploaded) > 0 && time.Now().Unix()-p.since > int64(rules.UncommittedFileMaxAge.Seconds()):
 				return errOtherWriterCommitted
 			case s.Plain.shape == nil && s.table.PlainSchema() != s.plain.stored: // another writer has a new --schema
 				return errOtherWriterCommitted

@@ -86,8 +86,8 @@ func (t *Table) history(ctx context.Context, meta table.Metadata) iter.Seq2[tabl
 				continue
 			}
 			switch loaded, err := table.NewFromLocation(ctx, nil, url, t.files.reader, nil); {
-			case errors.Is(err, objstore.ErrNotFound), errors.Is(err, objstore.ErrAccess) &&
-				!errors.Is(err, objstore.ErrEncryptionKey):
+			case errors.Is(err, objstore.ErrNotFound),
+				errors.Is(err, objstore.ErrAccess) && !errors.Is(err, objstore.ErrEncryptionKey):
 			case err != nil:
 				yield(nil, fmt.Errorf("read %s: %w", url, err))
 				return

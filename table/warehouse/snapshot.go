@@ -208,8 +208,9 @@ func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c snapshotCh
 	for _, m := range manifests {
 		switch {
 		case m.ManifestContent() != iceberg.ManifestContentData || int(m.PartitionSpecID()) != t.spec.ID():
-		case c.repaired[m.FilePath()], len(c.removed) > 0 &&
-			slices.ContainsFunc(t.manifests[m.FilePath()], func(e fileEntry) bool { return c.removed[e.Path].byDay }):
+		case c.repaired[m.FilePath()],
+			len(c.removed) > 0 &&
+				slices.ContainsFunc(t.manifests[m.FilePath()], func(e fileEntry) bool { return c.removed[e.Path].byDay }):
 			replaced[m.FilePath()] = true
 		case !t.warehouse.NoMaintenance:
 			others = append(others, rules.File{Path: m.FilePath(), Bytes: m.Length()})

@@ -197,8 +197,8 @@ func differences(
 				d.Now = "delete"
 			}
 			d.Own = d.Now != offered
-		case follows(v.Name) != "", v.Name == minISRKey &&
-			old.MinISR(replication) == config.EffectiveTopic(now).MinISR(replication):
+		case follows(v.Name) != "",
+			v.Name == minISRKey && old.MinISR(replication) == config.EffectiveTopic(now).MinISR(replication):
 			d.Now, d.Own = offered, false
 		}
 		diffs = append(diffs, d)

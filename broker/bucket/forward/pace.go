@@ -152,8 +152,8 @@ func (r *routeChooser) nextRoute(now time.Time, recordAge time.Duration) route {
 		if m.mostlyAtInFlightLimit() && (suspect || !now.Before(r.nextTrial)) {
 			return routeDirectTrial
 		}
-	case r.route == routeDirectTrial && r.directIsFaster(), r.route == routeDirect &&
-		m.rate() > gainToStayDirect*r.stored.rate():
+	case r.route == routeDirectTrial && r.directIsFaster(),
+		r.route == routeDirect && m.rate() > gainToStayDirect*r.stored.rate():
 		r.quietRate = 0
 		return routeDirect
 	case m.mostlyAtInFlightLimit(): // blocked even without the store: the leader is slow, so the sample is inconclusive

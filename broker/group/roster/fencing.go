@@ -87,8 +87,8 @@ func (m *Member) checkEpoch(c HeartbeatSender) error {
 	switch {
 	case m.MustRejoin(c.Owned):
 		return fmt.Errorf("%w: it is in a state that is not known here", group.ErrFencedMemberEpoch)
-	case c.Epoch == m.Epoch, c.Epoch < m.Epoch && c.Epoch == m.Previous && c.Owned != nil &&
-		ownsOnlyAssigned(c.Owned, m.Assigned):
+	case c.Epoch == m.Epoch,
+		c.Epoch < m.Epoch && c.Epoch == m.Previous && c.Owned != nil && ownsOnlyAssigned(c.Owned, m.Assigned):
 		return nil
 	}
 	return fmt.Errorf("%w: it is in epoch %d, not in %d", group.ErrFencedMemberEpoch, m.Epoch, c.Epoch)

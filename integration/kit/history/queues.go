@@ -162,8 +162,8 @@ func (c *checker) checkDeadLetters(q *queue) {
 			switch gone := c.removable(r) || r.Offset < c.highest(DeleteSent); {
 			case r.Marker != "" || (q.Kind == SubscribedCommitted && c.ledger.hidden(r.Txn, time.Unix(1<<40, 0)) != ""):
 				c.fail(DeadLettersHaveCause, "group %s has a dead letter for %v, which it may not read", q.Group, r)
-			case l.DeadLetter.Rejected && !rejected[place(r)], !l.DeadLetter.Rejected &&
-				l.DeadLetter.Deliveries != q.Deliveries:
+			case l.DeadLetter.Rejected && !rejected[place(r)],
+				!l.DeadLetter.Rejected && l.DeadLetter.Deliveries != q.Deliveries:
 				c.fail(DeadLettersHaveCause, "%v has the dead letter %+v", r, l.DeadLetter)
 			case (l.Sum != r.Sum || l.Tombstone != r.Tombstone) && (!gone || !l.Tombstone):
 				c.fail(DeadLettersHaveCause, "the dead letter of group %s for %v has another value", q.Group, r)
