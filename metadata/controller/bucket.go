@@ -79,9 +79,10 @@ func (c *Controller) nextLeaderEpochRecords(t *image.Topic) []command.Record {
 	return pack.records()
 }
 
-// raiseLevelForTopics raises the metadata level if any record creates a mirror topic, or sets deletion.protection or
-// write.path=bucket. If some nodes do not support that level, it returns an error that lists them.
-func (c *Controller) raiseLevelForTopics(records []command.Record) error {
+// raiseLevelForRecords raises the metadata level if any record creates a mirror topic, or sets deletion.protection or
+// write.path=bucket, or the recovery window. If some nodes do not support that level, it returns an error that lists
+// them.
+func (c *Controller) raiseLevelForRecords(records []command.Record) error {
 	if slices.ContainsFunc(records, setsRecoveryWindow) {
 		return c.requireMetadataLevel(image.UpkeepLevel, c.recoveryWindowUnsupportedReason())
 	}

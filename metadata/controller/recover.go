@@ -73,7 +73,7 @@ func (c *Controller) recoverTopics(r request.RecoverTopics) error {
 		}
 		records = append(records, more...)
 	}
-	if err := c.raiseLevelForTopics(records); err != nil {
+	if err := c.raiseLevelForRecords(records); err != nil {
 		return err
 	}
 	if err := c.raiseLevelForRecovery(); err != nil {

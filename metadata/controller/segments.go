@@ -131,7 +131,7 @@ func (c *Controller) catalogWithPendingEdits(tp cluster.TopicPartition) (*catalo
 // proposeTopics proposes records that create or change topics, raising the metadata format level first if they need it.
 // Catalog records are proposed before all other records.
 func (c *Controller) proposeTopics(records []command.Record) error {
-	if err := c.raiseLevelForTopics(records); err != nil {
+	if err := c.raiseLevelForRecords(records); err != nil {
 		return err
 	}
 	if c.img.Level() < image.CompactionLevel && slices.ContainsFunc(records, c.recordMakesTopicTierCompacted) {
