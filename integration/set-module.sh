@@ -15,17 +15,23 @@ address='^[a-z0-9-]+(\.[a-z0-9-]+)+(/[A-Za-z0-9_]([A-Za-z0-9._-]*[A-Za-z0-9_])?)
 if [[ ! $new =~ $address || $new =~ (\.git|/v[0-9]+)$ ]]; then
   refuse "MODULE=$new: want the repository's address without https:// or .git, such as github.com/acme/strandline"
 fi
+git ls-files --error-unmatch go.mod &>/dev/null ||
+  refuse "git does not track this source; use a clone, or run git init and commit all files"
+command -v gofmt >/dev/null || refuse "gofmt is missing; add Go's bin folder to PATH"
 changes=$(git status --porcelain --untracked-files=no)
 [[ -z $changes ]] || refuse "commit your changes first, so that git diff shows only the new path"
 
 old=$(GOWORK=off "$go" list -m)
-owner_of() { cut -d/ -f2 <<<"$1" | tr '[:upper:]' '[:lower:]'; }
-old_owner=OWNER
+# The release workflow names the image after the repository, in lower case.
+image_of() { cut -d/ -f2- <<<"$1" | tr '[:upper:]' '[:lower:]'; }
+old_image=OWNER/strandline
 old_repository=github.com/OWNER/strandline
 if [[ $old == */* ]]; then
-  old_owner=$(owner_of "$old")
+  old_image=$(image_of "$old")
   old_repository=$old
 fi
+old_owner=${old_image%%/*}
+new_image=$(image_of "$new")
 from=${old//./\\.}
 
 # rewrite SCRIPT PATHSPEC...: applies a script of sed to tracked files. BSD's sed needs the backup's suffix.
@@ -41,7 +47,8 @@ rewrite "s#module-path: $from\$#module-path: $new#" .golangci.yml
 rewrite "s#-require $from@#-require $new@#
   s#-replace $from=#-replace $new=#
   s#${old_repository//./\\.}([/@.])#$new\1#g
-  s#ghcr\.io/$old_owner([/\".])#ghcr.io/$(owner_of "$new")\1#g
+  s#ghcr\.io/$old_image:#ghcr.io/$new_image:#g
+  s#ghcr\.io/$old_owner([/\".])#ghcr.io/${new_image%%/*}\1#g
   s# \`OWNER\` stands for [^.]*\.##" README.md 'docs/*.md' 'integration/*_test.go'
 rewrite "s#^(module |replace |[[:space:]]+)$from(/table| |\$)#\1$new\2#" go.mod table/go.mod
 "$go" mod edit -fmt table/go.mod

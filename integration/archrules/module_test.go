@@ -20,9 +20,11 @@ func TestSetModuleRewritesOnlyPaths(t *testing.T) {
 		".golangci.yml": "module-path: {path}\n",
 		"a.go":          "package a\n\nimport (\n\tops \"{path}/admin/topic\"\n)\n\nconst stored = \"strandline/values\"\n",
 		"table/b.go":    "package b\n\nimport \"{path}/table/rules\"\n",
-		"docs/a.md":     "https://{repository}/releases ghcr.io/{owner}/strandline -require {path}@v0 /etc/strandline/x\n",
+		"docs/a.md":     "https://{repository}/releases ghcr.io/{owner}/{name}:v1 -require {path}@v0 /etc/strandline/x\n",
+		"docs/b.md":     "oci://ghcr.io/{owner}/charts/strandline\n",
 	}
 	fill := func(text, path, repository, owner string) string {
+		text = strings.ReplaceAll(text, "{name}", filepath.Base(repository))
 		return strings.NewReplacer("{path}", path, "{repository}", repository, "{owner}", owner).Replace(text)
 	}
 	dir := t.TempDir()
