@@ -40,7 +40,7 @@ func New(r CertificateRequest) (KeyPair, error) {
 	return sign(c, c, nil)
 }
 
-// Issue makes a key and a certificate that ca signs.
+// Issue makes a key and a certificate that p signs.
 func (p KeyPair) Issue(r CertificateRequest) (KeyPair, error) {
 	signer, err := tls.X509KeyPair(p.Certificate, p.Key)
 	if err != nil {

@@ -32,7 +32,8 @@ type callKind byte
 
 const (
 	// Calls from a session's broker to the partition's leader.
-	// replies whenever the next deliverable offset changes, until an error or kindUnwatch
+
+	// kindWatch replies whenever the next deliverable offset changes, until an error or kindUnwatch.
 	kindWatch       callKind = iota + 1
 	kindUnwatch              // has no reply
 	kindCheck                // replies once the state epoch is confirmed

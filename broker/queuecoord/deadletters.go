@@ -38,55 +38,55 @@ const (
 // errBatchRefused means that the dead-letter topic rejected a batch's content, so retrying the same batch cannot help.
 var errBatchRefused = errors.New("the topic refuses the dead letters")
 
-// startDeadLetterWriter starts to write dead letters if some are due, with q.mu held.
-func (q *leaderQueue) startDeadLetterWriter() {
-	if !q.writingDeadLetters && len(q.pendingDeadLetters) > 0 {
-		q.writingDeadLetters = q.q.spawn(q.writeDeadLetters)
+// startDeadLetterWriter starts to write dead letters if some are due, with lq.mu held.
+func (lq *leaderQueue) startDeadLetterWriter() {
+	if !lq.writingDeadLetters && len(lq.pendingDeadLetters) > 0 {
+		lq.writingDeadLetters = lq.q.spawn(lq.writeDeadLetters)
 	}
 }
 
 // writeDeadLetters copies records to the dead-letter topic once their rejected or exhausted state has been saved (V5).
-func (q *leaderQueue) writeDeadLetters() {
+func (lq *leaderQueue) writeDeadLetters() {
 	for failures := 0; ; {
-		img, changed := q.q.image()
-		q.mu.Lock()
-		state, runs := q.state, q.state.PendingDeadLetters(q.pendingDeadLetters)
-		if len(runs) == 0 || q.ctx.Err() != nil {
-			q.writingDeadLetters, q.deadLetterErr = false, nil
-			q.mu.Unlock()
+		img, changed := lq.q.image()
+		lq.mu.Lock()
+		state, runs := lq.state, lq.state.PendingDeadLetters(lq.pendingDeadLetters)
+		if len(runs) == 0 || lq.ctx.Err() != nil {
+			lq.writingDeadLetters, lq.deadLetterErr = false, nil
+			lq.mu.Unlock()
 			return
 		}
-		q.mu.Unlock()
-		settings := q.q.Settings(q.key.Group)
+		lq.mu.Unlock()
+		settings := lq.q.Settings(lq.key.Group)
 		var l deadLetterBatch
 		var err error
 		if settings.DeadLetterTopic != "" {
-			l, err = q.writeDeadLetterBatch(img, settings, runs)
+			l, err = lq.writeDeadLetterBatch(img, settings, runs)
 		} else {
-			l, err = q.separateDroppedFromGaps(runs)
+			l, err = lq.separateDroppedFromGaps(runs)
 		}
-		q.mu.Lock()
-		if state == q.state {
-			q.deadLetterErr = err
+		lq.mu.Lock()
+		if state == lq.state {
+			lq.deadLetterErr = err
 			for _, s := range l.gaps {
 				state.FinishPending(s.First, s.End)
 			}
 			for _, s := range l.covered {
 				state.FinishDeadLetters(s.First, s.End, settings.DeadLetterTopic != "")
 			}
-			q.notifyAndScheduleSave()
+			lq.notifyAndScheduleSave()
 		}
-		q.mu.Unlock()
+		lq.mu.Unlock()
 		if err == nil {
 			failures = 0
 			continue
 		}
 		wait := backoff.Pause(failures, deadLetterBackoffMin, deadLetterBackoffMax)
 		if failures++; wait == deadLetterBackoffMax && failures%60 == 10 {
-			q.q.cfg.Logger.Warn("a share group's dead letters cannot be written; they wait until that works",
-				"group", q.key.Group, "topic", settings.DeadLetterTopic, "reason", err)
+			lq.q.cfg.Logger.Warn("a share group's dead letters cannot be written; they wait until that works",
+				"group", lq.key.Group, "topic", settings.DeadLetterTopic, "reason", err)
 		}
-		pause(q.ctx, changed, wait)
+		pause(lq.ctx, changed, wait)
 	}
 }
 
@@ -132,29 +132,29 @@ func (q *Queues) createDeadLetterTopic(ctx context.Context, name string) error {
 
 // writeDeadLetterBatch appends one batch of dead letters. If the topic rejects the batch, it retries with half as many.
 // If a single dead letter is rejected, it retries without the original key and value. On error the result is empty.
-func (q *leaderQueue) writeDeadLetterBatch(
+func (lq *leaderQueue) writeDeadLetterBatch(
 	img *image.Image, s group.ShareSettings, runs []group.Run,
 ) (deadLetterBatch, error) {
-	ctx, cancel := context.WithTimeout(q.ctx, remoteReadTimeout)
+	ctx, cancel := context.WithTimeout(lq.ctx, remoteReadTimeout)
 	defer cancel()
-	target, err := q.q.deadLetterTopic(ctx, img, s)
+	target, err := lq.q.deadLetterTopic(ctx, img, s)
 	if err != nil {
 		return deadLetterBatch{}, err
 	}
-	topic, ok := img.TopicByID(q.key.Topic)
+	topic, ok := img.TopicByID(lq.key.Topic)
 	if !ok {
 		return deadLetterBatch{}, partition.ErrNotLeader
 	}
-	limits := q.q.cfg.TopicSettings(img, target)
-	to := cluster.TopicPartition{Topic: target.ID, Partition: q.key.Partition % int32(len(target.Partitions))}
+	limits := lq.q.cfg.TopicSettings(img, target)
+	to := cluster.TopicPartition{Topic: target.ID, Partition: lq.key.Partition % int32(len(target.Partitions))}
 	for countMax, copies := math.MaxInt, s.DeadLetterCopy; ; {
 		l := deadLetterBatch{
-			o:         q,
+			o:         lq,
 			topic:     topic.Name,
 			copies:    copies,
 			needsKeys: limits.CleanupPolicy.Compact(),
 			batch:     recordbatch.NewBuilder(recordbatch.Options{}),
-			reads:     s.DeadLetterCopy || q.topicIsCompacted(),
+			reads:     s.DeadLetterCopy || lq.topicIsCompacted(),
 			countMax:  countMax,
 			bytesMax:  int(min(int64(limits.MaxMessageBytes), int64(limits.SegmentBytes), deadLetterBytesMax)),
 		}
@@ -166,8 +166,8 @@ func (q *leaderQueue) writeDeadLetterBatch(
 		if count == 0 {
 			return l, nil
 		}
-		switch err := q.q.callLeader(to, call{kind: kindAppend, key: queueKeyOf("", to), bytes: l.batch.Build()}).
-			Wait(q.ctx); {
+		switch err := lq.q.callLeader(to, call{kind: kindAppend, key: queueKeyOf("", to), bytes: l.batch.Build()}).
+			Wait(lq.ctx); {
 		case err == nil:
 			return l, nil
 		case errors.Is(err, errBatchRefused) && count > 1:
@@ -182,18 +182,18 @@ func (q *leaderQueue) writeDeadLetterBatch(
 }
 
 // separateDroppedFromGaps separates dropped records from compaction gaps, for a group without a dead-letter topic.
-func (q *leaderQueue) separateDroppedFromGaps(runs []group.Run) (deadLetterBatch, error) {
-	ctx, cancel := context.WithTimeout(q.ctx, remoteReadTimeout)
+func (lq *leaderQueue) separateDroppedFromGaps(runs []group.Run) (deadLetterBatch, error) {
+	ctx, cancel := context.WithTimeout(lq.ctx, remoteReadTimeout)
 	defer cancel()
-	l := deadLetterBatch{o: q, reads: q.topicIsCompacted()}
+	l := deadLetterBatch{o: lq, reads: lq.topicIsCompacted()}
 	err := l.fill(ctx, runs)
 	return l, err
 }
 
-func (q *leaderQueue) topicIsCompacted() bool {
-	img := q.q.cfg.Watch.Image()
-	topic, ok := img.TopicByID(q.key.Topic)
-	return ok && q.q.cfg.TopicSettings(img, topic).CleanupPolicy.Compact()
+func (lq *leaderQueue) topicIsCompacted() bool {
+	img := lq.q.cfg.Watch.Image()
+	topic, ok := img.TopicByID(lq.key.Topic)
+	return ok && lq.q.cfg.TopicSettings(img, topic).CleanupPolicy.Compact()
 }
 
 // deadLetterBatch builds one batch of dead letters.

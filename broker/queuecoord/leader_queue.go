@@ -112,145 +112,145 @@ func (q *Queues) startLeaderQueue(key group.QueueKey) (*leaderQueue, error) {
 	return o, nil
 }
 
-// serve carries out a call, with q.mu held.
-func (q *leaderQueue) serve(from *caller, c call, answer func(reply)) {
+// serve carries out a call, with lq.mu held.
+func (lq *leaderQueue) serve(from *caller, c call, answer func(reply)) {
 	switch {
-	case q.ctx.Err() != nil || from.ctx.Err() != nil:
-		answer(reply{err: q.stopCause()})
+	case lq.ctx.Err() != nil || from.ctx.Err() != nil:
+		answer(reply{err: lq.stopCause()})
 		return
 	case c.kind == kindWatch:
-		q.watchers[watcherKey{from, c.number}] = answer
-		answer(reply{next: q.next, sequence: q.sequence})
+		lq.watchers[watcherKey{from, c.number}] = answer
+		answer(reply{next: lq.next, sequence: lq.sequence})
 		return
 	case c.kind == kindUnwatch:
-		q.unwatch(func(w watcherKey) bool { return w == watcherKey{from, c.number} })
+		lq.unwatch(func(w watcherKey) bool { return w == watcherKey{from, c.number} })
 		return
 	case c.kind == kindCheck, c.kind == kindRefresh:
-		q.checks = append(q.checks, answer)
-		chans.Signal(q.work)
+		lq.checks = append(lq.checks, answer)
+		chans.Signal(lq.work)
 		return
-	case c.kind == kindAcquire && (!q.loaded || q.coordinatorErr != nil):
-		answer(reply{next: q.next, sequence: q.sequence})
+	case c.kind == kindAcquire && (!lq.loaded || lq.coordinatorErr != nil):
+		answer(reply{next: lq.next, sequence: lq.sequence})
 		return
-	case !q.loaded:
-		q.parked = append(q.parked, func() { q.serve(from, c, answer) })
+	case !lq.loaded:
+		lq.parked = append(lq.parked, func() { lq.serve(from, c, answer) })
 		return
 	}
 	now, holder := time.Now(), queue.LockHolder{Member: c.member, CallerID: from.via}
 	var r reply
 	switch {
 	case c.kind == kindLeave:
-		q.state.ReleaseHeldBy(holder, now)
+		lq.state.ReleaseHeldBy(holder, now)
 	case c.kind == kindAcknowledge:
-		r.err = q.state.Acknowledge(c.member, c.acks, now)
-	case c.epoch < q.matchesLogSince || !q.q.cfg.Leads(partitionOf(q.key)):
+		r.err = lq.state.Acknowledge(c.member, c.acks, now)
+	case c.epoch < lq.matchesLogSince || !lq.q.cfg.Leads(partitionOf(lq.key)):
 		r.err = partition.ErrNotLeader
 	default:
-		q.state.Trim(q.replica.LogStartOffset())
-		r.deliveries = q.state.Acquire(holder, c.offer, now)
+		lq.state.Trim(lq.replica.LogStartOffset())
+		r.deliveries = lq.state.Acquire(holder, c.offer, now)
 	}
-	q.notifyAndScheduleSave()
-	if c.kind != kindAcquire && r.err == nil && q.state.Version() > q.savedVersion &&
+	lq.notifyAndScheduleSave()
+	if c.kind != kindAcquire && r.err == nil && lq.state.Version() > lq.savedVersion &&
 		!planted.On(planted.AcceptBeforeSave) {
-		q.awaitingSave = append(q.awaitingSave, replyAwaitingSave{q.state.Version(), answer})
+		lq.awaitingSave = append(lq.awaitingSave, replyAwaitingSave{lq.state.Version(), answer})
 		return
 	}
-	r.next, r.sequence = q.next, q.sequence
+	r.next, r.sequence = lq.next, lq.sequence
 	answer(r)
 }
 
 // stopCause returns the error for calls that reach a stopped leaderQueue.
-func (q *leaderQueue) stopCause() error {
-	if err := context.Cause(q.ctx); err != nil && !errors.Is(err, context.Canceled) {
+func (lq *leaderQueue) stopCause() error {
+	if err := context.Cause(lq.ctx); err != nil && !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return partition.ErrNotLeader
 }
 
-// notifyAndScheduleSave notifies watchers, schedules a save and resets the timer, as needed. The caller holds q.mu.
-func (q *leaderQueue) notifyAndScheduleSave() {
+// notifyAndScheduleSave notifies watchers, schedules a save and resets the timer, as needed. The caller holds lq.mu.
+func (lq *leaderQueue) notifyAndScheduleSave() {
 	next := cluster.NoOffset
-	if q.loaded && q.coordinatorErr == nil {
-		next = q.state.NextDeliverable()
+	if lq.loaded && lq.coordinatorErr == nil {
+		next = lq.state.NextDeliverable()
 	}
-	if next != q.next {
-		q.next, q.sequence = next, q.sequence+1
-		for _, tell := range q.watchers {
-			tell(reply{next: next, sequence: q.sequence})
+	if next != lq.next {
+		lq.next, lq.sequence = next, lq.sequence+1
+		for _, tell := range lq.watchers {
+			tell(reply{next: next, sequence: lq.sequence})
 		}
 	}
-	if q.state == nil {
+	if lq.state == nil {
 		return
 	}
-	if q.state.Version() > q.savedVersion || len(q.watchers) == 0 {
-		chans.Signal(q.work)
+	if lq.state.Version() > lq.savedVersion || len(lq.watchers) == 0 {
+		chans.Signal(lq.work)
 	}
-	if due := q.state.Deadline(); !due.IsZero() && (q.due.IsZero() || due.Before(q.due)) {
-		q.due = due
-		if q.timer == nil {
-			q.timer = time.AfterFunc(time.Until(due), q.tick)
+	if due := lq.state.Deadline(); !due.IsZero() && (lq.due.IsZero() || due.Before(lq.due)) {
+		lq.due = due
+		if lq.timer == nil {
+			lq.timer = time.AfterFunc(time.Until(due), lq.tick)
 		} else {
-			q.timer.Reset(time.Until(due))
+			lq.timer.Reset(time.Until(due))
 		}
 	}
 }
 
-func (q *leaderQueue) tick() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.due = time.Time{}
-	if q.ctx.Err() == nil {
-		q.state.Tick(time.Now())
-		q.notifyAndScheduleSave()
+func (lq *leaderQueue) tick() {
+	lq.mu.Lock()
+	defer lq.mu.Unlock()
+	lq.due = time.Time{}
+	if lq.ctx.Err() == nil {
+		lq.state.Tick(time.Now())
+		lq.notifyAndScheduleSave()
 	}
 }
 
-// unwatch ends the watches that match, with q.mu held.
-func (q *leaderQueue) unwatch(match func(watcherKey) bool) {
-	maps.DeleteFunc(q.watchers, func(w watcherKey, tell func(reply)) bool {
+// unwatch ends the watches that match, with lq.mu held.
+func (lq *leaderQueue) unwatch(match func(watcherKey) bool) {
+	maps.DeleteFunc(lq.watchers, func(w watcherKey, tell func(reply)) bool {
 		if match(w) {
-			tell(reply{err: q.stopCause()})
+			tell(reply{err: lq.stopCause()})
 		}
 		return match(w)
 	})
-	chans.Signal(q.work)
+	chans.Signal(lq.work)
 }
 
 // dropCaller cancels a caller's watches and releases the records that its sessions have locked.
-func (q *leaderQueue) dropCaller(from *caller) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.unwatch(func(w watcherKey) bool { return w.from == from })
-	if q.state != nil {
-		q.state.ReleaseHeldBy(queue.LockHolder{CallerID: from.via}, time.Now())
-		q.notifyAndScheduleSave()
+func (lq *leaderQueue) dropCaller(from *caller) {
+	lq.mu.Lock()
+	defer lq.mu.Unlock()
+	lq.unwatch(func(w watcherKey) bool { return w.from == from })
+	if lq.state != nil {
+		lq.state.ReleaseHeldBy(queue.LockHolder{CallerID: from.via}, time.Now())
+		lq.notifyAndScheduleSave()
 	}
 }
 
 // applyImage applies new metadata. A new leader epoch forces a reload even if the leader is the same.
-func (q *leaderQueue) applyImage(img *image.Image) {
-	leader, epoch := leaderOf(img, partitionOf(q.key))
-	if leader != q.q.cfg.Self {
-		q.stop(partition.ErrNotLeader)
+func (lq *leaderQueue) applyImage(img *image.Image) {
+	leader, epoch := leaderOf(img, partitionOf(lq.key))
+	if leader != lq.q.cfg.Self {
+		lq.stop(partition.ErrNotLeader)
 		return
 	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.state == nil {
+	lq.mu.Lock()
+	defer lq.mu.Unlock()
+	if lq.state == nil {
 		return
 	}
-	q.state.Settings, q.state.Compacted = q.q.Settings(q.key.Group), q.topicIsCompacted()
-	if epoch > q.header.LeaderEpoch {
-		q.loaded = false
-		chans.Signal(q.work)
+	lq.state.Settings, lq.state.Compacted = lq.q.Settings(lq.key.Group), lq.topicIsCompacted()
+	if epoch > lq.header.LeaderEpoch {
+		lq.loaded = false
+		chans.Signal(lq.work)
 	}
-	q.notifyAndScheduleSave()
+	lq.notifyAndScheduleSave()
 }
 
-// answerCallsAwaitingSave answers the calls that waited for a version up to q.savedVersion, with q.mu held.
-func (q *leaderQueue) answerCallsAwaitingSave(err error) {
-	q.awaitingSave = slices.DeleteFunc(q.awaitingSave, func(u replyAwaitingSave) bool {
-		if err == nil && u.version > q.savedVersion {
+// answerCallsAwaitingSave answers the calls that waited for a version up to lq.savedVersion, with lq.mu held.
+func (lq *leaderQueue) answerCallsAwaitingSave(err error) {
+	lq.awaitingSave = slices.DeleteFunc(lq.awaitingSave, func(u replyAwaitingSave) bool {
+		if err == nil && u.version > lq.savedVersion {
 			return false
 		}
 		u.answer(reply{err: err})
@@ -259,51 +259,51 @@ func (q *leaderQueue) answerCallsAwaitingSave(err error) {
 }
 
 // removeIfDone removes the leaderQueue if it has failed or nothing needs it. It reports whether it did.
-func (q *leaderQueue) removeIfDone() bool {
-	q.q.mu.Lock()
-	defer q.q.mu.Unlock()
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.ctx.Err() == nil && q.inUse() {
+func (lq *leaderQueue) removeIfDone() bool {
+	lq.q.mu.Lock()
+	defer lq.q.mu.Unlock()
+	lq.mu.Lock()
+	defer lq.mu.Unlock()
+	if lq.ctx.Err() == nil && lq.inUse() {
 		return false
 	}
-	q.stop(partition.ErrNotLeader)
-	delete(q.q.leaderQueues, q.key)
-	q.q.removedCounts.Add(q.counts())
-	if q.timer != nil {
-		q.timer.Stop()
+	lq.stop(partition.ErrNotLeader)
+	delete(lq.q.leaderQueues, lq.key)
+	lq.q.removedCounts.Add(lq.counts())
+	if lq.timer != nil {
+		lq.timer.Stop()
 	}
-	q.unwatch(func(watcherKey) bool { return true })
-	q.answerCallsAwaitingSave(q.stopCause())
-	q.resumeCalls(len(q.checks), q.stopCause())
+	lq.unwatch(func(watcherKey) bool { return true })
+	lq.answerCallsAwaitingSave(lq.stopCause())
+	lq.resumeCalls(len(lq.checks), lq.stopCause())
 	return true
 }
 
-// inUse reports whether the queue has watchers, waiting calls or unfinished work. The caller holds q.mu.
-func (q *leaderQueue) inUse() bool {
-	return len(q.watchers)+len(q.parked)+len(q.checks) > 0 ||
-		(q.state != nil &&
-			(q.state.Version() > q.savedVersion || q.state.HasPendingDeadLetters() || !q.state.Deadline().IsZero()))
+// inUse reports whether the queue has watchers, waiting calls or unfinished work. The caller holds lq.mu.
+func (lq *leaderQueue) inUse() bool {
+	return len(lq.watchers)+len(lq.parked)+len(lq.checks) > 0 ||
+		(lq.state != nil &&
+			(lq.state.Version() > lq.savedVersion || lq.state.HasPendingDeadLetters() || !lq.state.Deadline().IsZero()))
 }
 
 // resumeCalls answers the given number of state epoch checks, and serves the calls that waited for a
-// load. The caller holds q.mu.
-func (q *leaderQueue) resumeCalls(epochChecks int, err error) {
-	for _, answer := range q.checks[:epochChecks] {
+// load. The caller holds lq.mu.
+func (lq *leaderQueue) resumeCalls(epochChecks int, err error) {
+	for _, answer := range lq.checks[:epochChecks] {
 		answer(reply{err: err})
 	}
-	parked := q.parked
-	q.checks, q.parked = slices.Delete(q.checks, 0, epochChecks), nil
+	parked := lq.parked
+	lq.checks, lq.parked = slices.Delete(lq.checks, 0, epochChecks), nil
 	for _, serve := range parked {
 		serve()
 	}
 }
 
-// counts returns the queue's record counts across reloads. The caller holds q.mu.
-func (q *leaderQueue) counts() queue.RecordCounts {
-	counts := q.earlierCounts
-	if q.state != nil {
-		counts.Add(q.state.Counts)
+// counts returns the queue's record counts across reloads. The caller holds lq.mu.
+func (lq *leaderQueue) counts() queue.RecordCounts {
+	counts := lq.earlierCounts
+	if lq.state != nil {
+		counts.Add(lq.state.Counts)
 	}
 	return counts
 }

@@ -26,32 +26,32 @@ const (
 var errCoordinatorOverdue = errors.New("the group's coordinator has not answered yet")
 
 // run keeps the stored queue up to date until the leaderQueue is removed (V3).
-func (q *leaderQueue) run() {
+func (lq *leaderQueue) run() {
 	check := time.NewTicker(stateEpochCheckInterval)
 	defer check.Stop()
 	for failures := 0; ; {
-		_, changed := q.q.image()
-		switch busy, err := q.syncWithCoordinator(); {
+		_, changed := lq.q.image()
+		switch busy, err := lq.syncWithCoordinator(); {
 		case err == nil && busy:
 			failures = 0
 		case errors.Is(err, group.ErrQueueNotFound):
-			q.stop(err)
+			lq.stop(err)
 		case errors.Is(err, group.ErrQueueLeaderFenced), errors.Is(err, partition.ErrClosed):
-			q.stop(partition.ErrNotLeader)
+			lq.stop(partition.ErrNotLeader)
 		case errors.Is(err, partition.ErrStorage):
-			q.stop(partition.ErrStorage)
-		case q.removeIfDone():
+			lq.stop(partition.ErrStorage)
+		case lq.removeIfDone():
 			return
 		case err != nil:
-			q.suspendDeliveries(err)
-			pause(q.ctx, changed, backoff.Pause(failures, backoffMin, backoffMax))
+			lq.suspendDeliveries(err)
+			pause(lq.ctx, changed, backoff.Pause(failures, backoffMin, backoffMax))
 			failures++
 		default:
 			select {
-			case <-q.work:
+			case <-lq.work:
 			case <-check.C:
-				q.q.sendCall(q.q.cfg.Self, call{kind: kindRefresh, key: q.key}, nil)
-			case <-q.ctx.Done():
+				lq.q.sendCall(lq.q.cfg.Self, call{kind: kindRefresh, key: lq.key}, nil)
+			case <-lq.ctx.Done():
 			}
 		}
 	}
@@ -68,95 +68,95 @@ func pause(ctx context.Context, changed <-chan struct{}, d time.Duration) {
 }
 
 // suspendDeliveries stops the deliveries until the coordinator answers. A fenced queue is loaded again.
-func (q *leaderQueue) suspendDeliveries(err error) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.coordinatorErr = err
+func (lq *leaderQueue) suspendDeliveries(err error) {
+	lq.mu.Lock()
+	defer lq.mu.Unlock()
+	lq.coordinatorErr = err
 	if errors.Is(err, group.ErrQueueFenced) {
-		q.loaded = false
+		lq.loaded = false
 	}
-	q.notifyAndScheduleSave()
+	lq.notifyAndScheduleSave()
 }
 
 // syncWithCoordinator sends the group coordinator whichever call is due (load, save or state epoch check), and reports
 // whether it sent a call. Any successful call confirms the state epoch, so it answers the checks that were already
 // waiting (V4).
-func (q *leaderQueue) syncWithCoordinator() (busy bool, err error) {
-	q.mu.Lock()
-	checks := len(q.checks)
-	stateEpoch := q.header.StateEpoch
-	epoch := q.header.LeaderEpoch
-	loaded := q.loaded
-	changed := q.loaded && q.state.Version() > q.savedVersion
-	troubled := q.coordinatorErr != nil
-	q.mu.Unlock()
+func (lq *leaderQueue) syncWithCoordinator() (busy bool, err error) {
+	lq.mu.Lock()
+	checks := len(lq.checks)
+	stateEpoch := lq.header.StateEpoch
+	epoch := lq.header.LeaderEpoch
+	loaded := lq.loaded
+	changed := lq.loaded && lq.state.Version() > lq.savedVersion
+	troubled := lq.coordinatorErr != nil
+	lq.mu.Unlock()
 	switch {
-	case q.ctx.Err() != nil:
+	case lq.ctx.Err() != nil:
 		return false, nil
 	case !loaded:
-		err = q.load()
+		err = lq.load()
 	case changed:
-		err = q.save()
+		err = lq.save()
 	case checks > 0 || troubled:
-		err = q.callCoordinator(call{kind: kindLoad, epoch: epoch, number: stateEpoch}).err
+		err = lq.callCoordinator(call{kind: kindLoad, epoch: epoch, number: stateEpoch}).err
 	default:
 		return false, nil
 	}
 	if err == nil {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		q.coordinatorErr = nil
-		q.notifyAndScheduleSave()
-		q.resumeCalls(checks, nil)
-		q.startDeadLetterWriter()
+		lq.mu.Lock()
+		defer lq.mu.Unlock()
+		lq.coordinatorErr = nil
+		lq.notifyAndScheduleSave()
+		lq.resumeCalls(checks, nil)
+		lq.startDeadLetterWriter()
 	}
 	return true, err
 }
 
 // callCoordinator calls the group's coordinator.
-func (q *leaderQueue) callCoordinator(c call) reply {
-	t, ok := q.q.cfg.Watch.Image().Topic(q.q.cfg.GroupsTopic)
+func (lq *leaderQueue) callCoordinator(c call) reply {
+	t, ok := lq.q.cfg.Watch.Image().Topic(lq.q.cfg.GroupsTopic)
 	if !ok || len(t.Partitions) == 0 {
 		return reply{err: group.ErrQueueNotFound}
 	}
-	c.key = q.key
-	p := q.q.callLeader(cluster.TopicPartition{
+	c.key = lq.key
+	p := lq.q.callLeader(cluster.TopicPartition{
 		Topic:     t.ID,
-		Partition: cluster.CoordinatorPartition(q.key.Group, int32(len(t.Partitions))),
+		Partition: cluster.CoordinatorPartition(lq.key.Group, int32(len(t.Partitions))),
 	}, c)
-	soon, cancel := context.WithTimeout(q.ctx, coordinatorOverdueAfter)
+	soon, cancel := context.WithTimeout(lq.ctx, coordinatorOverdueAfter)
 	defer cancel()
 	r := p.wait(soon)
 	if errors.Is(r.err, context.DeadlineExceeded) {
-		q.suspendDeliveries(errCoordinatorOverdue)
-		r = p.wait(q.ctx)
+		lq.suspendDeliveries(errCoordinatorOverdue)
+		r = p.wait(lq.ctx)
 	}
 	return r
 }
 
-func (q *leaderQueue) save() error {
-	q.mu.Lock()
-	q.header.Sequence++
-	version, stored := q.state.Version(), q.state.Stored()
-	stored.StateEpoch = q.header.StateEpoch
-	stored.LeaderEpoch = q.header.LeaderEpoch
-	stored.Sequence = q.header.Sequence
-	q.mu.Unlock()
-	if err := q.sendSave(stored); err != nil {
+func (lq *leaderQueue) save() error {
+	lq.mu.Lock()
+	lq.header.Sequence++
+	version, stored := lq.state.Version(), lq.state.Stored()
+	stored.StateEpoch = lq.header.StateEpoch
+	stored.LeaderEpoch = lq.header.LeaderEpoch
+	stored.Sequence = lq.header.Sequence
+	lq.mu.Unlock()
+	if err := lq.sendSave(stored); err != nil {
 		return err
 	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.savedVersion, q.pendingDeadLetters = version, deadLetterRuns(stored)
-	q.answerCallsAwaitingSave(nil)
+	lq.mu.Lock()
+	defer lq.mu.Unlock()
+	lq.savedVersion, lq.pendingDeadLetters = version, deadLetterRuns(stored)
+	lq.answerCallsAwaitingSave(nil)
 	return nil
 }
 
-func (q *leaderQueue) sendSave(stored group.Queue) error {
-	err := q.callCoordinator(call{kind: kindSave, bytes: stored.Append(nil)}).err
-	q.q.saves.Add(1)
+func (lq *leaderQueue) sendSave(stored group.Queue) error {
+	err := lq.callCoordinator(call{kind: kindSave, bytes: stored.Append(nil)}).err
+	lq.q.saves.Add(1)
 	if err != nil {
-		q.q.failedSaves.Add(1)
+		lq.q.failedSaves.Add(1)
 	}
 	return err
 }
@@ -169,13 +169,13 @@ func deadLetterRuns(stored group.Queue) []group.Run {
 
 // load fences earlier leaders and reads the stored queue. If no other leader or reset has changed it since the last
 // load, the newer in-memory state is kept, including its record locks.
-func (q *leaderQueue) load() error {
-	leader, epoch := leaderOf(q.q.cfg.Watch.Image(), partitionOf(q.key))
-	if leader != q.q.cfg.Self {
+func (lq *leaderQueue) load() error {
+	leader, epoch := leaderOf(lq.q.cfg.Watch.Image(), partitionOf(lq.key))
+	if leader != lq.q.cfg.Self {
 		return group.ErrQueueLeaderFenced
 	}
-	replica, err := q.q.cfg.Replica(partitionOf(q.key))
-	if err == nil && replica != q.replica {
+	replica, err := lq.q.cfg.Replica(partitionOf(lq.key))
+	if err == nil && replica != lq.replica {
 		err = partition.ErrClosed
 	}
 	if err == nil {
@@ -184,7 +184,7 @@ func (q *leaderQueue) load() error {
 	if err != nil {
 		return err
 	}
-	r := q.callCoordinator(call{kind: kindLoad, epoch: epoch})
+	r := lq.callCoordinator(call{kind: kindLoad, epoch: epoch})
 	if r.err != nil {
 		return r.err
 	}
@@ -193,19 +193,19 @@ func (q *leaderQueue) load() error {
 		return err
 	}
 	if stored.Start == cluster.NoOffset {
-		if stored.Start, err = q.chooseStartOffset(epoch); err != nil {
+		if stored.Start, err = lq.chooseStartOffset(epoch); err != nil {
 			return err
 		}
 		stored.Sequence++
-		if err := q.sendSave(stored); err != nil {
+		if err := lq.sendSave(stored); err != nil {
 			return err
 		}
 	}
 	// Only this goroutine writes state and header.
-	keep := q.state != nil && stored.StateEpoch == q.header.StateEpoch && stored.SavedEpoch <= q.header.LeaderEpoch
+	keep := lq.state != nil && stored.StateEpoch == lq.header.StateEpoch && stored.SavedEpoch <= lq.header.LeaderEpoch
 	written := stored.SavedEpoch
 	if keep {
-		written = q.header.LeaderEpoch
+		written = lq.header.LeaderEpoch
 	}
 	if written == cluster.NoLeaderEpoch || written > epoch {
 		written = epoch // the current epoch ends at the log end
@@ -214,48 +214,48 @@ func (q *leaderQueue) load() error {
 	if err != nil {
 		return err
 	}
-	q.installLoadedQueue(stored, keep, end)
+	lq.installLoadedQueue(stored, keep, end)
 	return nil
 }
 
 // installLoadedQueue puts a loaded queue into use. It truncates the queue at end, where the log may have diverged.
-func (q *leaderQueue) installLoadedQueue(stored group.Queue, keepMemoryState bool, end cluster.Offset) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if !keepMemoryState || stored.LeaderEpoch > q.header.LeaderEpoch+1 { // another broker may have led in between
-		q.matchesLogSince = stored.LeaderEpoch
+func (lq *leaderQueue) installLoadedQueue(stored group.Queue, keepMemoryState bool, end cluster.Offset) {
+	lq.mu.Lock()
+	defer lq.mu.Unlock()
+	if !keepMemoryState || stored.LeaderEpoch > lq.header.LeaderEpoch+1 { // another broker may have led in between
+		lq.matchesLogSince = stored.LeaderEpoch
 	}
 	if !keepMemoryState {
-		q.answerCallsAwaitingSave(queue.ErrRecordNotLocked)
-		q.earlierCounts = q.counts()
-		q.savedVersion = 0
-		q.deadLetterErr = nil
-		q.state = queue.New(stored, q.q.Settings(q.key.Group))
-		q.state.Compacted = q.topicIsCompacted()
+		lq.answerCallsAwaitingSave(queue.ErrRecordNotLocked)
+		lq.earlierCounts = lq.counts()
+		lq.savedVersion = 0
+		lq.deadLetterErr = nil
+		lq.state = queue.New(stored, lq.q.Settings(lq.key.Group))
+		lq.state.Compacted = lq.topicIsCompacted()
 	}
 	if end != cluster.NoOffset {
-		q.state.Truncate(end)
+		lq.state.Truncate(end)
 	}
-	q.state.Trim(q.replica.LogStartOffset())
-	q.pendingDeadLetters = deadLetterRuns(stored)
-	q.header, q.header.Runs = stored, nil
-	_, epoch := leaderOf(q.q.cfg.Watch.Image(), partitionOf(q.key))
-	q.loaded = epoch <= stored.LeaderEpoch
+	lq.state.Trim(lq.replica.LogStartOffset())
+	lq.pendingDeadLetters = deadLetterRuns(stored)
+	lq.header, lq.header.Runs = stored, nil
+	_, epoch := leaderOf(lq.q.cfg.Watch.Image(), partitionOf(lq.key))
+	lq.loaded = epoch <= stored.LeaderEpoch
 }
 
 // chooseStartOffset applies share.auto.offset.reset.
-func (q *leaderQueue) chooseStartOffset(epoch cluster.LeaderEpoch) (cluster.Offset, error) {
-	ctx, cancel := context.WithTimeout(q.ctx, time.Minute)
+func (lq *leaderQueue) chooseStartOffset(epoch cluster.LeaderEpoch) (cluster.Offset, error) {
+	ctx, cancel := context.WithTimeout(lq.ctx, time.Minute)
 	defer cancel()
 	list := func(timestamp int64) (cluster.Offset, error) {
-		found, err := q.replica.ListOffset(ctx, partition.ListOffsetRequest{
+		found, err := lq.replica.ListOffset(ctx, partition.ListOffsetRequest{
 			Timestamp:          timestamp,
 			Replica:            cluster.NoBroker,
 			CurrentLeaderEpoch: epoch,
 		})
 		return found.Offset, err
 	}
-	settings := q.q.Settings(q.key.Group)
+	settings := lq.q.Settings(lq.key.Group)
 	if settings.Reset == group.ResetEarliest {
 		return list(partition.EarliestTimestamp)
 	}

@@ -60,7 +60,7 @@ func ParseIndex(key string, sum request.ObjectSummary, b []byte) (*Index, error)
 	return x.matching(sum)
 }
 
-// matching returns in if sum describes its object.
+// matching returns the index if sum describes its object.
 func (in *Index) matching(sum request.ObjectSummary) (*Index, error) {
 	if in.sum != sum {
 		return nil, corruptError(in.key, sum.IndexPosition,
