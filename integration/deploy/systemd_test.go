@@ -137,6 +137,7 @@ func (m *pkgMachine) hardening() {
 	m.sh(`systemctl stop strandline
 		printf 'STRANDLINE_%s_MS=100\n' LOG_{INITIAL_TASK_DELAY,RETENTION_CHECK_INTERVAL,SEGMENT_DELETE_DELAY,CLEANER_BACKOFF} \
 			REMOTE_{LOG_MANAGER_TASK_INTERVAL,MANIFEST_INTERVAL,OBJECT_DELETE_DELAY} GROUP_INITIAL_REBALANCE_DELAY >/etc/strandline/environment
+		echo STRANDLINE_REMOTE_RECOVERY_WINDOW_MS=0 >>/etc/strandline/environment
 		echo STRANDLINE_OFFSETS_TOPIC_NUM_PARTITIONS=1 >>/etc/strandline/environment`)
 	// Tracing systemd catches the server's first system call.
 	traces := t.TempDir()
