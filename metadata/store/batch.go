@@ -41,9 +41,9 @@ func (d *DB) newBatch(indexed bool) *WriteBatch {
 		return &WriteBatch{db: d, err: ErrClosed}
 	}
 	if indexed {
-		return &WriteBatch{db: d, batch: d.engine().NewIndexedBatch()}
+		return &WriteBatch{db: d, batch: pebbleDB(d).NewIndexedBatch()}
 	}
-	return &WriteBatch{db: d, batch: d.engine().NewBatch()}
+	return &WriteBatch{db: d, batch: pebbleDB(d).NewBatch()}
 }
 
 // Bytes is the size of the changes so far.
@@ -51,27 +51,27 @@ func (b *WriteBatch) Bytes() int {
 	if b.batch == nil {
 		return 0
 	}
-	return b.engine().Len()
+	return pebbleBatch(b).Len()
 }
 
 // Set stores value under key. It copies both slices.
 func (b *WriteBatch) Set(key, value []byte) {
 	if b.err == nil {
-		b.err = b.engine().Set(key, value, nil)
+		b.err = pebbleBatch(b).Set(key, value, nil)
 	}
 }
 
 // Delete removes a key; it need not exist.
 func (b *WriteBatch) Delete(key []byte) {
 	if b.err == nil {
-		b.err = b.engine().Delete(key, nil)
+		b.err = pebbleBatch(b).Delete(key, nil)
 	}
 }
 
 // DeleteRange removes every key of a range.
 func (b *WriteBatch) DeleteRange(r Range) {
 	if b.err == nil {
-		b.err = b.engine().DeleteRange(r.Lower, r.Upper, nil)
+		b.err = pebbleBatch(b).DeleteRange(r.Lower, r.Upper, nil)
 	}
 }
 
@@ -80,21 +80,21 @@ func (b *Batch) Get(key []byte) ([]byte, bool, error) {
 	if b.err != nil {
 		return nil, false, b.err
 	}
-	return get(b.db.dir, b.engine(), key)
+	return get(b.db.dir, pebbleBatch(b), key)
 }
 
 func (b *Batch) Scan(r Range) iter.Seq2[Entry, error] {
 	if b.err != nil {
 		return func(yield func(Entry, error) bool) { yield(Entry{}, b.err) }
 	}
-	return scan(b.db, b.engine(), r)
+	return scan(b.db, pebbleBatch(b), r)
 }
 
 func (b *Batch) Last(r Range) (Entry, bool, error) {
 	if b.err != nil {
 		return Entry{}, false, b.err
 	}
-	return last(b.db.dir, b.engine(), r)
+	return last(b.db.dir, pebbleBatch(b), r)
 }
 
 // Commit applies the changes atomically. If an earlier Set or Delete failed, it returns that error and changes nothing.
@@ -107,7 +107,7 @@ func (b *WriteBatch) Commit(durability Durability) error {
 	if durability == Sync {
 		opts = pebble.Sync
 	}
-	if err := b.engine().Commit(opts); err != nil {
+	if err := pebbleBatch(b).Commit(opts); err != nil {
 		return fmt.Errorf("committing to metadata store %s: %w", b.db.dir, err)
 	}
 	return nil
@@ -118,7 +118,7 @@ func (b *WriteBatch) Close() error {
 	if b.batch == nil {
 		return nil
 	}
-	err := b.engine().Close()
+	err := pebbleBatch(b).Close()
 	b.batch, b.err = nil, errors.Join(b.err, ErrClosed)
 	b.db.gate.leave()
 	return err

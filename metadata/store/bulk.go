@@ -65,7 +65,7 @@ func (b *BulkWriter) Set(key, value []byte) {
 		b.err = b.wrap(b.beginTable())
 	}
 	if b.err == nil {
-		b.err = b.wrap(b.engine().Set(key, value))
+		b.err = b.wrap(pebbleWriter(b).Set(key, value))
 	}
 }
 
@@ -77,7 +77,7 @@ func (b *BulkWriter) beginTable() error {
 		return err
 	}
 	b.out = &bufferedSSTableFile{file: f, background: b.db.fs.background, buf: make([]byte, 0, bulkWriteBufferBytes)}
-	b.writer = sstable.NewWriter(b.out, b.db.tableOptions())
+	b.writer = sstable.NewWriter(b.out, tableOptions(b.db))
 	return nil
 }
 
@@ -92,7 +92,7 @@ func (b *BulkWriter) finishTable() error {
 	if b.writer == nil {
 		return nil
 	}
-	w := b.engine()
+	w := pebbleWriter(b)
 	b.out.closing.Store(true)
 	b.writer, b.out = nil, nil
 	return b.wrap(w.Close())
@@ -109,10 +109,10 @@ func (b *BulkWriter) Commit() error {
 	}
 	// Sync the log first, so that no earlier batch can be lost once these tables
 	// are durable.
-	if err := b.db.engine().LogData(nil, pebble.Sync); err != nil {
+	if err := pebbleDB(b.db).LogData(nil, pebble.Sync); err != nil {
 		return b.wrap(err)
 	}
-	if err := b.db.engine().Ingest(context.Background(), b.names); err != nil {
+	if err := pebbleDB(b.db).Ingest(context.Background(), b.names); err != nil {
 		return b.wrap(err)
 	}
 	b.names = nil
@@ -123,7 +123,7 @@ func (b *BulkWriter) Commit() error {
 }
 
 // l0Sublevels returns how many unmerged (level 0) tables a read of one key may have to check.
-func (d *DB) l0Sublevels() int { return int(d.engine().Metrics().Levels[0].Sublevels) }
+func (d *DB) l0Sublevels() int { return int(pebbleDB(d).Metrics().Levels[0].Sublevels) }
 
 // Close discards uncommitted writes. It is idempotent.
 func (b *BulkWriter) Close() error {
@@ -135,7 +135,7 @@ func (b *BulkWriter) Close() error {
 		// table is discarded.
 		b.out.aborted.Store(true)
 		b.out.closing.Store(true)
-		_ = b.engine().Close()
+		_ = pebbleWriter(b).Close()
 	}
 	var errs []error
 	for _, name := range b.names {

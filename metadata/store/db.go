@@ -251,11 +251,11 @@ func (d *DB) Get(key []byte) ([]byte, bool, error) {
 		return nil, false, ErrClosed
 	}
 	defer d.gate.leave()
-	return get(d.dir, d.engine(), key)
+	return get(d.dir, pebbleDB(d), key)
 }
 
 // Scan implements Reader. The DB stays open while the sequence runs.
-func (d *DB) Scan(r Range) iter.Seq2[Entry, error] { return scan(d, d.engine(), r) }
+func (d *DB) Scan(r Range) iter.Seq2[Entry, error] { return scan(d, pebbleDB(d), r) }
 
 // Last implements Reader.
 func (d *DB) Last(r Range) (Entry, bool, error) {
@@ -263,7 +263,7 @@ func (d *DB) Last(r Range) (Entry, bool, error) {
 		return Entry{}, false, ErrClosed
 	}
 	defer d.gate.leave()
-	return last(d.dir, d.engine(), r)
+	return last(d.dir, pebbleDB(d), r)
 }
 
 // Snapshot returns a consistent, read-only snapshot of the DB. The caller must close it.
@@ -271,7 +271,7 @@ func (d *DB) Snapshot() (*Snapshot, error) {
 	if !d.gate.enter() {
 		return nil, ErrClosed
 	}
-	return &Snapshot{db: d, snap: d.engine().NewSnapshot()}, nil
+	return &Snapshot{db: d, snap: pebbleDB(d).NewSnapshot()}, nil
 }
 
 // Flush moves every committed batch into tables, durably.
@@ -280,7 +280,7 @@ func (d *DB) Flush() error {
 		return ErrClosed
 	}
 	defer d.gate.leave()
-	return wrapError(d.dir, nil, d.engine().Flush())
+	return wrapError(d.dir, nil, pebbleDB(d).Flush())
 }
 
 // SyncCommitted makes all previously committed batches durable. If Pebble fails, it calls Config.Fatal and does not
@@ -290,7 +290,7 @@ func (d *DB) SyncCommitted() error {
 		return ErrClosed
 	}
 	defer d.gate.leave()
-	return wrapError(d.dir, nil, d.engine().LogData(nil, pebble.Sync))
+	return wrapError(d.dir, nil, pebbleDB(d).LogData(nil, pebble.Sync))
 }
 
 // Checkpoint writes a durable, consistent copy of the database to dir, which must not exist. It hard-links the SSTables
@@ -301,7 +301,7 @@ func (d *DB) Checkpoint(dir string) (err error) {
 	}
 	defer d.gate.leave()
 	defer recoverAsError(&err)
-	return wrapError(d.dir, nil, d.engine().Checkpoint(dir, pebble.WithFlushedWAL()))
+	return wrapError(d.dir, nil, pebbleDB(d).Checkpoint(dir, pebble.WithFlushedWAL()))
 }
 
 // Stats describes a DB's use of memory and disk, in bytes.
@@ -318,7 +318,7 @@ func (d *DB) Stats() Stats {
 		return Stats{}
 	}
 	defer d.gate.leave()
-	m := d.engine().Metrics()
+	m := pebbleDB(d).Metrics()
 	return Stats{
 		DiskBytes:     int64(m.DiskSpaceUsage()),
 		LogBytes:      int64(m.WAL.PhysicalSize),
@@ -334,7 +334,7 @@ func (d *DB) Close() error {
 		return nil
 	}
 	d.phase.Store(phaseClosing)
-	return wrapError(d.dir, nil, d.engine().Close())
+	return wrapError(d.dir, nil, pebbleDB(d).Close())
 }
 
 // closeGuard counts running calls and lets none in after close.

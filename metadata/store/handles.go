@@ -6,23 +6,23 @@ import (
 )
 
 // The exported types hold Pebble's objects in fields of the type any, and these functions return them. With
-// Pebble's types in those fields, each importer would compile Pebble's generic maps again. An inlined
-// function would have the same effect.
+// Pebble's types in those fields, each importer would compile Pebble's generic maps again. A method with
+// such a type in its signature has the same effect, and so has an inlined function that uses one.
 
 //go:noinline
-func (d *DB) engine() *pebble.DB { return d.db.(*pebble.DB) }
+func pebbleDB(d *DB) *pebble.DB { return d.db.(*pebble.DB) }
 
 //go:noinline
-func (d *DB) tableOptions() sstable.WriterOptions { return d.tables.(sstable.WriterOptions) }
+func tableOptions(d *DB) sstable.WriterOptions { return d.tables.(sstable.WriterOptions) }
 
 //go:noinline
-func (b *WriteBatch) engine() *pebble.Batch { return b.batch.(*pebble.Batch) }
+func pebbleBatch(b *WriteBatch) *pebble.Batch { return b.batch.(*pebble.Batch) }
 
 //go:noinline
-func (s *Snapshot) engine() *pebble.Snapshot { return s.snap.(*pebble.Snapshot) }
+func pebbleSnapshot(s *Snapshot) *pebble.Snapshot { return s.snap.(*pebble.Snapshot) }
 
 //go:noinline
-func (s *Seeker) engine() *pebble.Iterator { return s.it.(*pebble.Iterator) }
+func pebbleIterator(s *Seeker) *pebble.Iterator { return s.it.(*pebble.Iterator) }
 
 //go:noinline
-func (b *BulkWriter) engine() *sstable.Writer { return b.writer.(*sstable.Writer) }
+func pebbleWriter(b *BulkWriter) *sstable.Writer { return b.writer.(*sstable.Writer) }

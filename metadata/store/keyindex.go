@@ -119,7 +119,7 @@ func (d *DB) NewSeeker(r Range) (*Seeker, error) {
 	if !d.gate.enter() {
 		return nil, ErrClosed
 	}
-	it, err := d.engine().NewIter(&pebble.IterOptions{LowerBound: r.Lower, UpperBound: r.Upper})
+	it, err := pebbleDB(d).NewIter(&pebble.IterOptions{LowerBound: r.Lower, UpperBound: r.Upper})
 	if err != nil {
 		d.gate.leave()
 		return nil, wrapError(d.dir, r.Lower, err)
@@ -130,13 +130,13 @@ func (d *DB) NewSeeker(r Range) (*Seeker, error) {
 // Get returns the value of a key, or false. The key must not be below that of the previous
 // call. The value is valid until the next call.
 func (s *Seeker) Get(key []byte) ([]byte, bool, error) {
-	if !s.engine().SeekGE(key) {
-		return nil, false, wrapError(s.db.dir, key, s.engine().Error())
+	if !pebbleIterator(s).SeekGE(key) {
+		return nil, false, wrapError(s.db.dir, key, pebbleIterator(s).Error())
 	}
-	if !bytes.Equal(s.engine().Key(), key) {
+	if !bytes.Equal(pebbleIterator(s).Key(), key) {
 		return nil, false, nil
 	}
-	value, err := s.engine().ValueAndErr()
+	value, err := pebbleIterator(s).ValueAndErr()
 	return value, err == nil, wrapError(s.db.dir, key, err)
 }
 
@@ -145,7 +145,7 @@ func (s *Seeker) Close() error {
 	if s.it == nil {
 		return nil
 	}
-	err := s.engine().Close()
+	err := pebbleIterator(s).Close()
 	s.it = nil
 	s.db.gate.leave()
 	return err

@@ -77,18 +77,18 @@ type Snapshot struct {
 }
 
 // Get implements Reader, as do the methods below.
-func (s *Snapshot) Get(key []byte) ([]byte, bool, error) { return get(s.db.dir, s.engine(), key) }
+func (s *Snapshot) Get(key []byte) ([]byte, bool, error) { return get(s.db.dir, pebbleSnapshot(s), key) }
 
-func (s *Snapshot) Scan(r Range) iter.Seq2[Entry, error] { return scan(s.db, s.engine(), r) }
+func (s *Snapshot) Scan(r Range) iter.Seq2[Entry, error] { return scan(s.db, pebbleSnapshot(s), r) }
 
-func (s *Snapshot) Last(r Range) (Entry, bool, error) { return last(s.db.dir, s.engine(), r) }
+func (s *Snapshot) Last(r Range) (Entry, bool, error) { return last(s.db.dir, pebbleSnapshot(s), r) }
 
 // Close ends the snapshot; a second Close does nothing.
 func (s *Snapshot) Close() error {
 	if s.snap == nil {
 		return nil
 	}
-	err := s.engine().Close()
+	err := pebbleSnapshot(s).Close()
 	s.snap = nil
 	s.db.gate.leave()
 	return err
