@@ -20,6 +20,7 @@ var Releases = map[int]string{
 	6: "eb7557c6",
 	7: "45cd591b",
 	8: "2c1a65fd",
+	9: "d94e550a",
 }
 
 // EarlierBuild builds the server of an earlier commit. It returns false in a
