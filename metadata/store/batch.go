@@ -83,6 +83,7 @@ func (b *Batch) Get(key []byte) ([]byte, bool, error) {
 	return get(b.db.dir, pebbleBatch(b), key)
 }
 
+//go:noinline
 func (b *Batch) Scan(r Range) iter.Seq2[Entry, error] {
 	if b.err != nil {
 		return func(yield func(Entry, error) bool) { yield(Entry{}, b.err) }

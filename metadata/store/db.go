@@ -255,6 +255,8 @@ func (d *DB) Get(key []byte) ([]byte, bool, error) {
 }
 
 // Scan implements Reader. The DB stays open while the sequence runs.
+//
+//go:noinline
 func (d *DB) Scan(r Range) iter.Seq2[Entry, error] { return scan(d, pebbleDB(d), r) }
 
 // Last implements Reader.

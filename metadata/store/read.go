@@ -79,6 +79,7 @@ type Snapshot struct {
 // Get implements Reader, as do the methods below.
 func (s *Snapshot) Get(key []byte) ([]byte, bool, error) { return get(s.db.dir, pebbleSnapshot(s), key) }
 
+//go:noinline
 func (s *Snapshot) Scan(r Range) iter.Seq2[Entry, error] { return scan(s.db, pebbleSnapshot(s), r) }
 
 func (s *Snapshot) Last(r Range) (Entry, bool, error) { return last(s.db.dir, pebbleSnapshot(s), r) }
