@@ -80,7 +80,7 @@ func (b *Batch) Get(key []byte) ([]byte, bool, error) {
 	if b.err != nil {
 		return nil, false, b.err
 	}
-	return get(b.db.dir, pebbleBatch(b), key)
+	return get(b.db.dir, pebbleBatch(b.WriteBatch), key)
 }
 
 //go:noinline
@@ -88,14 +88,14 @@ func (b *Batch) Scan(r Range) iter.Seq2[Entry, error] {
 	if b.err != nil {
 		return func(yield func(Entry, error) bool) { yield(Entry{}, b.err) }
 	}
-	return scan(b.db, pebbleBatch(b), r)
+	return scan(b.db, pebbleBatch(b.WriteBatch), r)
 }
 
 func (b *Batch) Last(r Range) (Entry, bool, error) {
 	if b.err != nil {
 		return Entry{}, false, b.err
 	}
-	return last(b.db.dir, pebbleBatch(b), r)
+	return last(b.db.dir, pebbleBatch(b.WriteBatch), r)
 }
 
 // Commit applies the changes atomically. If an earlier Set or Delete failed, it returns that error and changes nothing.
