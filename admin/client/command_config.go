@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -153,7 +154,7 @@ func (fl *Flags) setSecurity(values map[string]string) (err error) {
 		return usage.Errorf("--command-config %s: %w", strings.Join(slices.Compact(slices.Sorted(maps.Values(fl.fileOf))),
 			", "), err)
 	}
-	fl.security.ClientID = defaultClientID
+	fl.security.ClientID = cmp.Or(values["client.id"], defaultClientID) // a broker names a connection by its first id
 	fl.security.Name = "this command"
 	fl.security.Flag = "--command-config"
 	fl.adminToken = values["admin.token"]
