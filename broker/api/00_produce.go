@@ -109,7 +109,7 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (DeferredR
 			h.cfg.Errors.add(wire.KeyProduce, codeNotEnoughReplicas)
 		}
 		if p.failed || len(held) > 0 {
-			h.cfg.Errors.addProduce(&p.resp)
+			p.recordErrors()
 			return nil, ErrFailedWithoutResponse
 		}
 		return nil, nil
@@ -278,8 +278,7 @@ func (h *Handler) appendToPartition(
 			copy(records, header[:]) // restore the header: Append may have set offset, epoch and time
 			return nil, err
 		}
-		h.setProduceError(result, err)
-		p.warnIfOversized(topic.Name, err)
+		p.refuseBatch(at, err)
 		if errorCarriesLogStart(result.ErrorCode) {
 			if start, err := replica.ListOffset(h.ctx, logStartRequest); err == nil {
 				result.LogStartOffset = int64(start.Offset)
@@ -382,25 +381,22 @@ func (h *Handler) setProduceError(result *kmsg.ProduceResponseTopicPartition, er
 			result.ErrorRecords = append(result.ErrorRecords, e)
 		}
 	}
-	switch result.ErrorCode {
-	case codeUnknownServerError:
-		h.logFailedProduce(err)
-	case codeNotLeaderOrFollower, codeFencedLeaderEpoch:
-		return
+	if result.ErrorCode != codeNotLeaderOrFollower && result.ErrorCode != codeFencedLeaderEpoch {
+		result.ErrorMessage = kmsg.StringPtr(messageOf(err))
 	}
-	result.ErrorMessage = kmsg.StringPtr(messageOf(err))
 }
 
-// logFailedProduce logs the cause of an UNKNOWN_SERVER_ERROR, which many clients
-// do not show. A malformed batch is the client's fault and only gets a warning.
-func (h *Handler) logFailedProduce(err error) {
-	if !errors.Is(err, partition.ErrBadCompression) {
-		h.cfg.Logger.Error("produce failed", "error", err)
-		return
-	}
-	if minute := time.Now().Unix() / 60; h.badBatchMinute.Swap(minute) != minute {
-		h.cfg.Logger.Warn("refused a malformed batch; check the producer's compression library (logged once a minute)",
-			"error", err)
+// refuseBatch answers a batch with its partition's error. It logs the cause of an UNKNOWN_SERVER_ERROR, which many
+// clients do not show. Bad compression has that code too, but is the client's fault.
+func (p *produceState) refuseBatch(at partitionAck, err error) {
+	result := p.partitionResult(at)
+	p.h.setProduceError(result, err)
+	switch {
+	case result.ErrorCode != codeUnknownServerError:
+	case errors.Is(err, partition.ErrBadCompression):
+		p.h.warnOfClient(&p.call, codeCorruptMessage, p.describeRefusal(&p.resp.Topics[at.topic], result))
+	default:
+		p.h.cfg.Logger.Error("produce failed", "error", err)
 	}
 }
 

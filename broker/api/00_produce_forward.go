@@ -60,8 +60,7 @@ func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, recor
 		Origin:     partition.FromClient,
 	})
 	if err != nil {
-		p.h.setProduceError(result, err)
-		p.warnIfOversized(topic.Name, err)
+		p.refuseBatch(at, err)
 		return
 	}
 	p.h.cfg.Conversions.add(conversionFromLegacyFormat, prepared.Upgraded)

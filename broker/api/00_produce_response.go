@@ -30,7 +30,7 @@ func (p *produceState) respond(out *wire.Out) {
 			}
 		}
 	}
-	p.h.cfg.Errors.addProduce(&p.resp)
+	p.recordErrors()
 	p.h.cfg.ProduceTimes.observe(p)
 	p.resp.ThrottleMillis = p.call.Quota.ThrottleMillis()
 	respond(out, q, &p.resp)

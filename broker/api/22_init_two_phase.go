@@ -42,7 +42,7 @@ func (h *Handler) initProducerIDOrTwoPhase(ctx context.Context, c call, out *wir
 	default:
 		resp = h.initProducerID(ctx, c, req)
 	}
-	h.cfg.Errors.addResponse(resp)
+	h.recordErrors(&c, req, resp)
 	c.throttle(resp)
 	respond(out, &older, twoPhaseResponse{resp})
 	return nil, nil

@@ -185,7 +185,7 @@ func (f *shareFetchState) Complete(ctx context.Context, out *wire.Out) error {
 func (f *shareFetchState) writeResponse(out *wire.Out) (err error) {
 	e := fetchEncoder{out: out, flexible: true}
 	code := func(o outcome) {
-		f.h.cfg.Errors.add(wire.KeyShareFetch, o.code)
+		f.h.recordError(&f.call, o.code, func() refusedItem { return refusedItem{outcome: o, group: f.group} })
 		e.int16(o.code)
 		e.nullableString(o.text)
 	}

@@ -226,7 +226,7 @@ func (a *shareAcknowledgeState) Complete(ctx context.Context, out *wire.Out) err
 	resp.NodeEndpoints = mapSlice(a.leaders, func(e endpoint) kmsg.ShareAcknowledgeResponseNodeEndpoint {
 		return kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: e.id, Host: e.host, Port: e.port, Rack: e.rack}
 	})
-	a.h.cfg.Errors.addResponse(resp)
+	a.h.recordErrors(&a.call, nil, resp)
 	respond(out, &a.call.Request, resp)
 	return ctx.Err()
 }

@@ -17,7 +17,7 @@
 //
 // Errors: Serve returns an error only if the connection must be closed: the request is unsupported, cannot be decoded,
 // cannot be checked against the ACLs, or failed and expects no response. All other failures are error codes in the
-// response.
+// response. The log names a client that gets one of the codes in client_faults.go.
 //
 // Invariants:
 //

@@ -10,9 +10,10 @@ import (
 )
 
 func TestEveryAPIAndCodeCanBeCounted(t *testing.T) {
-	counts := NewErrorCounts(prometheus.NewRegistry())
+	h := New(Config{Errors: NewErrorCounts(prometheus.NewRegistry())})
+	defer h.Close()
 	for _, api := range Supported() {
-		require.NotEmpty(t, counts.fields[api.Key], api.Name)
+		require.NotEmpty(t, h.errorFields[api.Key], api.Name)
 	}
 	for _, c := range errorCodes {
 		require.Equal(t, c.code, kerr.TypedErrorForCode(c.code).Code)
@@ -20,5 +21,5 @@ func TestEveryAPIAndCodeCanBeCounted(t *testing.T) {
 	good := &kmsg.MetadataResponse{
 		Topics: []kmsg.MetadataResponseTopic{{Partitions: make([]kmsg.MetadataResponseTopicPartition, 9)}},
 	}
-	require.Zero(t, testing.AllocsPerRun(100, func() { counts.addResponse(good) }))
+	require.Zero(t, testing.AllocsPerRun(100, func() { h.recordErrors(&call{}, nil, good) }))
 }

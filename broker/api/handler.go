@@ -8,7 +8,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -118,9 +117,8 @@ type Handler struct {
 	deleted       recentDeletions
 	fenced        brokerFenceTimes
 	downConverter *downConverter
-	// badBatchMinute is when a malformed batch was last logged, in Unix minutes.
-	badBatchMinute atomic.Int64
-	oversized      ratelimit.Log
+	errorFields   errorFields
+	refusalLimits map[int16]*ratelimit.Log // by error code
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -172,7 +170,8 @@ func New(cfg Config) *Handler {
 	h.ids.lock = make(chan struct{}, 1)
 	h.create.names, h.create.refused.KindsMax = map[string]*autoCreation{}, ConcurrentTopicAutoCreationsMax
 	h.deleted = recentDeletions{noted: image.Empty(), at: map[string]time.Time{}}
-	h.oversized.KindsMax = oversizedWarningsMax
+	h.errorFields = newErrorFields()
+	h.refusalLimits = newRefusalLimits()
 	h.downConverter = newDownConverter()
 	return h
 }

@@ -113,7 +113,7 @@ func (h *Handler) authorizeRequest(c call, needs accessRule, out *wire.Out) (boo
 		if resp == nil {
 			return false, fmt.Errorf("%w: %s has no field for the error", ErrDenied, rights.API)
 		}
-		h.cfg.Errors.addResponse(resp)
+		h.recordErrors(&c, req, resp)
 		c.throttle(resp)
 		respond(out, &c.Request, resp)
 		return false, nil

@@ -539,7 +539,7 @@ func syncHandler[T any, Q requestPointer[T], R kmsg.Response](
 		}
 		resp := fn(h, ctx, c, req)
 		h.auditChange(c, req, resp)
-		h.cfg.Errors.addResponse(resp)
+		h.recordErrors(&c, req, resp)
 		c.throttle(resp)
 		respond(out, &c.Request, resp)
 		return nil, nil

@@ -2,6 +2,8 @@ package process
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -50,7 +52,13 @@ func TestAProducerIsNamedAndTimed(t *testing.T) {
 		require.Equal(t, 2, code, stderr)
 	}
 
+	settings := filepath.Join(t.TempDir(), "client.properties")
+	require.NoError(t, os.WriteFile(settings, []byte("client.id=sensor\n"), 0o600))
+	sh.fails(1, `{"value":"1","timestamp":9000000000000}`,
+		[]string{"produce", "t", "--input", "json", "--command-config", settings}, "INVALID_TIMESTAMP")
+
 	require.Zero(t, s.Stop())
+	require.Regexp(t, `code=INVALID_TIMESTAMP topic=t .* client_id=sensor `, s.Log())
 	require.Equal(t, 1, strings.Count(s.Log(), "refused records that are too large"))
 	require.Regexp(t, `topic=t client=\S+ user=ANONYMOUS client_id="<b>shop\\n\S+ library=oldlib .*bytes is 1000`,
 		s.Log())
