@@ -16,11 +16,16 @@ type advertisedError struct {
 func (e *advertisedError) Unwrap() error { return e.error }
 
 func (e *advertisedError) describe() string {
-	cause := e.error
-	if op, ok := errors.AsType[*net.OpError](cause); ok {
-		cause = op.Err
-	}
+	cause := dialCause(e.error)
 	return fmt.Sprintf("no broker answers at the advertised address %s: %v; %s", e.address, cause, advertisedRemedy)
+}
+
+// dialCause returns the error of an attempt to connect, without its address.
+func dialCause(err error) error {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Err
+	}
+	return err
 }
 
 var errSilent = errors.New("the attempt to connect got no answer")

@@ -69,6 +69,13 @@ func TestRollUpdatesClientsAfterTheBroker(t *testing.T) {
 	)
 }
 
+func TestRollShowsTheWarningsOfACheckThatPasses(t *testing.T) {
+	t.Parallel()
+	out, _, _ := runWithFakes(t, "roll.sh", `*outdated_brokers) echo '["1"]' ;;`,
+		`*) echo 'strandline: warning: a wrong address' >&2 ;;`)
+	require.Regexp(t, `warning: a wrong address\n.*replacing broker 1`, out)
+}
+
 func TestRollRefusesACheckThatAlwaysPasses(t *testing.T) {
 	t.Parallel()
 	for _, check := range []string{"strandline", "env ./strandline", "strandline cluster status -b host"} {

@@ -76,6 +76,11 @@ func TestCommandsNameTheAddressesOfTheirListener(t *testing.T) {
 	}), t}
 	s.does("x", "produce", "t")
 	require.Contains(t, s.does("", "cluster", "status", "--check", "-b", second), second)
+	for bootstrap, warning := range map[string]string{second: "^$", mapped: "advertised address " + closed} {
+		_, stderr, code := s.CLI("", "cluster", "status", "--check", "-b", bootstrap)
+		require.Zero(t, code)
+		require.Regexp(t, warning, stderr)
+	}
 	for _, line := range []string{"topic create u", "consume t --exit-at-end", "produce t"} {
 		s.fails(1, "x", strings.Fields(line+" --timeout 2s -b "+mapped), "advertised address "+closed)
 	}

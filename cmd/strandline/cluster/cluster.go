@@ -32,6 +32,9 @@ const statusHelp = `Show the nodes, the controller and the partitions that need 
 The first line has the worst cause. "Not healthy" and "Moving replicas" fail --check, and
 "Needs attention" does not.
 
+The command tries each serving broker's address for up to two seconds. It warns on standard
+error if one cannot be reached from here, or if brokers share one. That does not fail --check.
+
 In JSON, underReplicated, underMinIsr, offline and moving are counts, and partitions has the
 details. Without a quorum, quorum is false and controller is -1. moves is there while a
 rebalance or a drain runs. loadRun is the latest rebalance by load, and autoBalance says why
@@ -53,11 +56,13 @@ func newClusterStatus(c *client.Flags) *cobra.Command {
 		Args:  usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			status, err := clusterStatus(cmd.Context(), c)
-			switch {
-			case err != nil:
-			case c.JSON():
+			if err != nil {
+				return err
+			}
+			c.WarnOfBrokerAddresses(cmd.Context(), status.Nodes)
+			if c.JSON() {
 				err = output.PrintJSON([]*report.Cluster{status})
-			default:
+			} else {
 				err = printCluster(c, output.Stdout, status)
 			}
 			if err != nil || !check {

@@ -62,6 +62,8 @@ await_health() {
     fi
     sleep 5
   done
+  # A check that passes can still warn, as of a wrong advertised address.
+  grep '^strandline: warning:' <<<"$report" >&2 || true
 }
 
 replace() {
