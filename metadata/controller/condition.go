@@ -35,7 +35,7 @@ func (c *Controller) moveLeadershipOffUnhealthyBrokers() {
 		if s.unfitSince.IsZero() {
 			s.unfitSince = c.now
 		}
-		wait, reason := timeout/8, "its disk hangs, or the answers to its heartbeats come too late"
+		wait, reason := timeout/8, "it is stuck, or the answers to its heartbeats come too late; check its disks and CPU"
 		if s.condition != cluster.Unhealthy {
 			wait, reason = timeout/2, "most other brokers cannot connect to its inter-broker listener"
 		}

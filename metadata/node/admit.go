@@ -180,17 +180,25 @@ func (n *Node) verifyJoinerAddress(ctx context.Context, joiner *nodeInfo, former
 	if v, ok := n.cfg.Broker.Voter(int32(id)); ok {
 		places = append(places, v.Address())
 	}
+	member, registered := n.Image().Node(id)
+	memberTimedOut := false
 	for _, address := range slices.Compact(places) {
 		if address == "" {
 			continue
 		}
 		switch found, err := n.exchangeNodeInfo(ctx, address); {
+		case isProbeTimeout(err) && registered && member.Address == joiner.Node.Address:
+			memberTimedOut = true
 		case err != nil || found.Node.ID != id:
 		case found.Process == joiner.Process:
 			return nil
 		default:
 			return duplicateIDError(id, address)
 		}
+	}
+	if memberTimedOut {
+		return fmt.Errorf("it cannot reach node %d at %s in time: check the firewall, and the load of both nodes",
+			id, joiner.Node.Address)
 	}
 	return fmt.Errorf(
 		"it cannot reach node %d at %s: check the firewall, listeners, advertised.listeners and controller.quorum.voters",

@@ -110,9 +110,20 @@ func (n *Node) serveNodeInfoExchange(_ context.Context, _ peer.Identity, c nodeI
 func (n *Node) exchangeNodeInfo(ctx context.Context, address string) (nodeInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	return peer.Query[nodeInfo](ctx, n.cfg.Mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, helloMethod,
-		n.localInfo())
+	to := peer.Endpoint{Node: cluster.NoBroker, Address: address}
+	info, err := peer.Query[nodeInfo](ctx, n.cfg.Mesh, to, helloMethod, n.localInfo())
+	if deadline, _ := ctx.Deadline(); err != nil && !time.Now().Before(deadline) {
+		err = probeTimeoutError{err}
+	}
+	return info, err
 }
+
+// probeTimeoutError marks the error of a probe that used up its time. The error itself may only name a closed connection.
+type probeTimeoutError struct{ error }
+
+func (e probeTimeoutError) Unwrap() error { return e.error }
+
+func isProbeTimeout(err error) bool { return errors.As(err, new(probeTimeoutError)) }
 
 // probeTargets lists the addresses of all nodes that this one knows, its own included.
 func (n *Node) probeTargets() (all []peer.Endpoint) {

@@ -278,6 +278,8 @@ func (p *probeRound) describeProblems() string {
 			all = append(all, s.err.Error())
 		case errors.As(s.err, new(*net.DNSError)):
 			all = append(all, where+" has a name that does not resolve yet")
+		case isProbeTimeout(s.err) && p.self.ClusterID != "": // a member's settings have worked before
+			all = append(all, where+" does not answer in time: check its load and the network")
 		case s.err != nil && s.at.Node == p.self.Node.ID:
 			all = append(all,
 				fmt.Sprintf(

@@ -58,7 +58,7 @@ func (n *Node) resignControllerWhenUnhealthy(ctx context.Context) {
 		}
 		reason := "other nodes cannot connect to its controller listener"
 		if failing {
-			reason = "its disk hangs or is too slow"
+			reason = "it works too slowly; check its disk and CPU"
 		}
 		n.log.Warn("this node gives up the controller's role: "+reason, "successor", id)
 	}
