@@ -18,7 +18,7 @@ func (s *Server) LimitMemory(bytes int64) {
 		s.t.Attr("needs", "cgroup") // no make target can install this, so testrun allows the skip
 		s.t.Skipf("cannot make a cgroup with a memory limit: %v", reason)
 	}
-	own, ok := cgroup.OwnMemory(os.DirFS("/"))
+	own, ok := cgroup.Own(os.DirFS("/"), "memory")
 	if !ok {
 		skip("no memory controller is mounted")
 	}
@@ -32,7 +32,8 @@ func (s *Server) LimitMemory(bytes int64) {
 			s.t.Error(err)
 		}
 	})
-	if err := os.WriteFile(filepath.Join(dir, own.LimitFile), strconv.AppendInt(nil, bytes, 10), 0o644); err != nil {
+	limitFile := filepath.Join(dir, own.MemoryLimitFile())
+	if err := os.WriteFile(limitFile, strconv.AppendInt(nil, bytes, 10), 0o644); err != nil {
 		skip(err)
 	}
 	s.wrapper = append(slices.Clip(s.wrapper), "sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, dir)

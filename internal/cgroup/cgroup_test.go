@@ -28,11 +28,34 @@ func TestMemoryLimit(t *testing.T) {
 		"both versions": {"4:memory:/a\n0::/", v2 + v1, files{"mem/a/memory.limit_in_bytes": "100"}, 100},
 		"no limit in 1": {"4:memory:/", v1, files{"mem/memory.limit_in_bytes": "9223372036854771712"}, 0},
 		"a subtree":     {"4:cpu,memory:/docker/a", docker, files{"mem/memory.limit_in_bytes": "100"}, 100},
+		"a hidden parent": {"4:memory:/docker/a", docker, files{
+			"mem/memory.limit_in_bytes": "9223372036854771712",
+			"mem/memory.stat":           "cache 1\nhierarchical_memory_limit 70\nhierarchical_memsw_limit 140",
+		}, 70},
 	} {
 		root := fstest.MapFS{"proc/self/cgroup": {Data: []byte(c.groups)}, "proc/self/mountinfo": {Data: []byte(c.mounts)}}
 		for file, text := range c.files {
 			root[file] = &fstest.MapFile{Data: []byte(text + "\n")}
 		}
 		require.Equal(t, c.want, MemoryLimit(root), name)
+	}
+}
+
+func TestMachineMemory(t *testing.T) {
+	require.Zero(t, MachineMemory(fstest.MapFS{}))
+	require.EqualValues(t, 8192, MachineMemory(fstest.MapFS{"proc/meminfo": {Data: []byte("MemTotal:    8 kB\n")}}))
+}
+
+func TestCPUThrottling(t *testing.T) {
+	require.Empty(t, CPUThrottling(fstest.MapFS{}))
+	for groups, mount := range map[string]string{
+		"0::/a":                               "cgroup2 cgroup2 rw",
+		"3:cpuset:/b\n2:cpu,cpuacct:/a\n0::/": "cgroup cgroup rw,cpu,cpuacct",
+	} {
+		require.Equal(t, map[string]Throttling{"cg/a": {}, "cg": {Periods: 9, Throttled: 4}}, CPUThrottling(fstest.MapFS{
+			"proc/self/cgroup":    {Data: []byte(groups)},
+			"proc/self/mountinfo": {Data: []byte("1 0 0:1 / /cg rw - " + mount)},
+			"cg/cpu.stat":         {Data: []byte("usage_usec 1\nnr_periods 9\nnr_throttled 4\n")},
+		}))
 	}
 }
