@@ -34,7 +34,7 @@ func BySize(bytes int) Class {
 
 // Budget is safe for concurrent use.
 type Budget struct {
-	limit, share int64
+	limit int64
 
 	mu      sync.Mutex
 	counted int64 // towards limit: the bytes of each class, up to its share
@@ -42,6 +42,7 @@ type Budget struct {
 }
 
 type classState struct {
+	share      int64
 	used       int64
 	waiters    list.List // of *Lease, the oldest first
 	newestNext bool
@@ -55,15 +56,24 @@ type Lease struct {
 	granted chan struct{}
 }
 
-// New returns a budget of limit bytes, which must be positive.
-func New(limit int64) *Budget { return &Budget{limit: limit, share: max(limit/5*2, 1)} }
+// New returns a budget of limit bytes. The part forSlowSenders, which must be less, adds nothing to the shares of Bucket
+// and FullDisk.
+func New(limit, forSlowSenders int64) *Budget {
+	shareOf := func(bytes int64) int64 { return max(bytes/5*2, 1) }
+	return &Budget{limit: limit, classes: [classCount]classState{
+		Ordinary: {share: shareOf(limit)},
+		Huge:     {share: shareOf(limit)},
+		Bucket:   {share: shareOf(limit - forSlowSenders)},
+		FullDisk: {share: shareOf(limit - forSlowSenders)},
+	}}
+}
 
 // TakeIfPlenty fills an empty lease if half of the class's share stays free. It never waits.
 func (b *Budget) TakeIfPlenty(l *Lease, class Class, bytes int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c, n := &b.classes[class], int64(bytes)
-	if c.waiters.Len() > 0 || c.used+n > b.share/2 || b.counted+n > b.limit {
+	if c.waiters.Len() > 0 || c.used+n > c.share/2 || b.counted+n > b.limit {
 		return false
 	}
 	*l = Lease{class: class, bytes: n}
@@ -76,7 +86,7 @@ func (b *Budget) Ask(l *Lease, class Class, bytes int) <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.emptyLocked(l)
-	*l = Lease{class: class, bytes: min(int64(bytes), b.share), granted: make(chan struct{})}
+	*l = Lease{class: class, bytes: min(int64(bytes), b.classes[class].share), granted: make(chan struct{})}
 	l.waiting = b.classes[class].waiters.PushBack(l)
 	b.grantLocked()
 	return l.granted
@@ -87,7 +97,7 @@ func (b *Budget) Set(l *Lease, class Class, bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.emptyLocked(l)
-	*l = Lease{class: class, bytes: min(int64(bytes), b.share)}
+	*l = Lease{class: class, bytes: min(int64(bytes), b.classes[class].share)}
 	b.addLocked(class, l.bytes)
 	b.grantLocked()
 }
@@ -109,14 +119,14 @@ func (b *Budget) Used() (bytes int64) {
 func (b *Budget) Exhausted(class Class) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.classes[class].used >= b.share || b.classes[class].waiters.Len() > 0
+	return b.classes[class].used >= b.classes[class].share || b.classes[class].waiters.Len() > 0
 }
 
 // Overdrawn reports whether Set has taken a class to twice its share.
 func (b *Budget) Overdrawn(class Class) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.classes[class].used >= 2*b.share
+	return b.classes[class].used >= 2*b.classes[class].share
 }
 
 // Delays reports whether a waiter needs bytes that the leases of a class hold.
@@ -126,7 +136,7 @@ func (b *Budget) Delays(class Class) bool {
 	for i := range b.classes {
 		c := &b.classes[i]
 		// A waiter that fits into its own share waits for the whole budget.
-		if l := c.next(); l != nil && (l.class == class || c.used+l.bytes <= b.share) {
+		if l := c.next(); l != nil && (l.class == class || c.used+l.bytes <= c.share) {
 			return true
 		}
 	}
@@ -135,7 +145,7 @@ func (b *Budget) Delays(class Class) bool {
 
 func (b *Budget) addLocked(class Class, bytes int64) {
 	c := &b.classes[class]
-	b.counted += min(c.used+bytes, b.share) - min(c.used, b.share)
+	b.counted += min(c.used+bytes, c.share) - min(c.used, c.share)
 	c.used += bytes
 }
 
@@ -163,7 +173,7 @@ func (b *Budget) nextToGrantLocked() (best *Lease) {
 	for i := range b.classes {
 		c := &b.classes[i]
 		l := c.next()
-		if l == nil || c.used+l.bytes > b.share || b.counted+l.bytes > b.limit {
+		if l == nil || c.used+l.bytes > c.share || b.counted+l.bytes > b.limit {
 			continue
 		}
 		if best == nil || c.used < b.classes[best.class].used {

@@ -17,7 +17,7 @@ func isGranted(c <-chan struct{}) bool {
 }
 
 func TestTwoStuckClassesLeaveRoom(t *testing.T) {
-	b := New(100)
+	b := New(100, 0)
 	for _, class := range []Class{FullDisk, Huge} {
 		require.True(t, isGranted(b.Ask(new(Lease), class, 1000)), "a request above the budget runs")
 		require.False(t, isGranted(b.Ask(new(Lease), class, 1)), "and runs alone")
@@ -29,7 +29,7 @@ func TestTwoStuckClassesLeaveRoom(t *testing.T) {
 }
 
 func TestOldestAndNewestTakeTurns(t *testing.T) {
-	b := New(100)
+	b := New(100, 0)
 	leases := make([]Lease, 5)
 	var granted []<-chan struct{}
 	for i := range leases {
@@ -45,7 +45,7 @@ func TestEveryWaiterIsServedWithinTheLimit(t *testing.T) {
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		limit := 1 + rng.Int64N(500)
-		b := New(limit)
+		b := New(limit, rng.Int64N(limit))
 		leases, asked := make([]Lease, 30), map[int]<-chan struct{}{}
 		for range 300 {
 			i, class, bytes := rng.IntN(len(leases)), Class(rng.IntN(int(classCount))), 1+rng.IntN(100)
@@ -62,5 +62,15 @@ func TestEveryWaiterIsServedWithinTheLimit(t *testing.T) {
 		}
 		require.Empty(t, asked)
 		require.Zero(t, b.Used())
+	}
+}
+
+func TestMemoryForSlowSendersGoesToTwoClasses(t *testing.T) {
+	for class, share := range map[Class]int{Ordinary: 120, Huge: 120, Bucket: 40, FullDisk: 40} {
+		b := New(300, 200)
+		for range 300 {
+			b.Ask(new(Lease), class, 1)
+		}
+		require.EqualValues(t, share, b.Used())
 	}
 }

@@ -114,6 +114,7 @@ func (c *conn) awaitMemory(bytes int) (api.Admission, error) {
 	default:
 		c.server.cfg.Metrics.LimitHit(LimitRequestMemory)
 	}
+	long := time.After(longMemoryWait)
 	for {
 		var expired <-chan time.Time
 		if admission.Valid > 0 {
@@ -123,6 +124,8 @@ func (c *conn) awaitMemory(bytes int) (api.Admission, error) {
 		select {
 		case <-granted:
 			holds = true
+		case <-long:
+			c.warnOfMemoryWait(asked)
 		case <-expired:
 		case <-admission.Changed:
 		case <-c.server.draining:
@@ -133,6 +136,7 @@ func (c *conn) awaitMemory(bytes int) (api.Admission, error) {
 		admission = c.server.cfg.Admit(&c.info, &c.q, time.Since(began))
 		if admission.Class != asked {
 			granted = c.info.Budget.Ask(&c.large.lease, admission.Class, bytes)
+			long = time.After(longMemoryWait)
 		} else if holds {
 			return admission, nil
 		}

@@ -58,6 +58,8 @@ type Config struct {
 	MaxRequestBytes int
 	// RequestMemory is the budget of all large requests, from queued.max.request.bytes. 0 is unlimited.
 	RequestMemory int64
+	// SlowSenderMemory is the part of RequestMemory that is not for bucket topics or full disks; see budget.New.
+	SlowSenderMemory int64
 	// Admit classifies a large request; see api.Handler.Admit. Nil: by its size.
 	Admit func(c *api.Conn, q *wire.Request, waited time.Duration) api.Admission
 	// MaxInFlight and MaxInFlightBytes bound the requests of one connection

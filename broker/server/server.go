@@ -86,7 +86,7 @@ func New(cfg Config) *Server {
 	}
 	s.gate = wire.NewDiskReadLimiter(cfg.Dirs, func() { s.cfg.Metrics.LimitHit(LimitColdReads) })
 	if cfg.RequestMemory > 0 {
-		s.budget = budget.New(cfg.RequestMemory)
+		s.budget = budget.New(cfg.RequestMemory, cfg.SlowSenderMemory)
 		s.cfg.Metrics.budget.Store(s.budget)
 	}
 	s.ctx, s.abort = context.WithCancel(context.Background())

@@ -3,6 +3,7 @@ package server
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"strandline/broker/budget"
 )
@@ -37,6 +38,7 @@ type largeRequest struct {
 	phase  requestPhase
 	class  budget.Class
 	bytes  int
+	began  time.Time
 	checks int // since the last step of progress
 }
 
@@ -45,6 +47,7 @@ func (r *largeRequest) begin(class budget.Class, bytes int) {
 	defer r.mu.Unlock()
 	r.phase, r.checks = receiving, 0
 	r.class, r.bytes = class, bytes
+	r.began = time.Now()
 	r.received.Store(0)
 }
 
@@ -70,6 +73,7 @@ func (r *largeRequest) check(b *budget.Budget, closed bool) (stalled bool) {
 		waitsByDesign := r.class == budget.Bucket || r.class == budget.FullDisk
 		if (closed || (r.checks >= checksUntilHung && !waitsByDesign)) && b.Delays(r.class) {
 			b.Release(&r.lease)
+			r.phase = noLease
 		}
 	}
 	return false
