@@ -65,6 +65,9 @@ const CodeDirectoryOffline finding.Code = "log-directory-is-offline"
 // CodeDiskSlow marks a finding that names a directory with slow syncs. It does not make the cluster unhealthy.
 const CodeDiskSlow finding.Code = "disk-is-slow"
 
+// CodeCPUShort marks the finding of a node that is short of CPU time. It does not make the cluster unhealthy.
+const CodeCPUShort finding.Code = "short-of-cpu-time"
+
 // SlowDiskRemedy is the advice for a slow disk.
 const SlowDiskRemedy = "check the volume's IOPS and throughput limits, its other users and the kernel's log"
 

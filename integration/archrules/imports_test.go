@@ -278,11 +278,12 @@ var table = map[string][]string{
 	"admin/authority":  {},
 	"admin/configfile": {},
 	"server/ready":     {"metadata/image"},
+	"server/cpu":       {"admin/report", "internal/cgroup"},
 	"server/crash":     {},
 	"admin/release":    {},
 	"admin/units":      {},
 	"server/serve": {
-		"server/certificates", "metadata/longestlog", "metadata/moves", "internal/cgroup",
+		"server/certificates", "metadata/longestlog", "metadata/moves", "internal/cgroup", "server/cpu",
 		"broker/mirror/fetcher", "broker/mirror/source", "broker/mirrorcoord",
 		"broker/bucket/forward", "broker/security/initialusers", "broker/security/relay", "server/httpauth",
 		"broker/quota", "broker/bucket/traffic", "schema/importer", "schema/registrycoord", "schema/rest",
@@ -346,7 +347,7 @@ var table = map[string][]string{
 		"metadata/image", "metadata/request", "schema/registryclient",
 	},
 	"server/status": {
-		"server/certificates",
+		"server/certificates", "server/cpu",
 		"broker/mirror", "broker/mirrorcoord", "broker/txnage", "broker/cuts",
 		"broker/group", "broker/groupcoord", "broker/queue", "broker/queuecoord",
 		"broker/security/audit", "broker/security/authorizer",

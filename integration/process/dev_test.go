@@ -77,8 +77,8 @@ func TestDevServesEverythingAndLeavesNothing(t *testing.T) {
 	require.Contains(t, page, "would lose <strong>1,200 records")
 
 	require.Zero(t, s.Stop())
-	const busyMachine = `level=WARN msg="the disk is slow`
-	require.NotRegexp(t, "level=(WARN|ERROR)", strings.ReplaceAll(s.Log(), busyMachine, ""))
+	busyMachine := strings.NewReplacer(`WARN msg="the disk is slow`, "", `WARN msg="the node is short of CPU time`, "")
+	require.NotRegexp(t, "level=(WARN|ERROR)", busyMachine.Replace(s.Log()))
 	require.Len(t, namesIn(t, tmp), 1, "the other broker's folder stays")
 	shell{other, t}.does("hello\n", "produce", "t")
 	require.Empty(t, namesIn(t, s.Dir), "the working directory may be read-only")

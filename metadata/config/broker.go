@@ -73,6 +73,7 @@ type Broker struct {
 	SocketSendBytes       int32
 	SocketRequestMaxBytes int32
 	QueuedRequestBytes    int64 // the budget for large requests; 0 is unlimited
+	SlowSenderBytes       int64 // the part of that budget that FittedTo has added to the default
 	ConnectionsMaxIdle    time.Duration
 	FetchMaxBytes         int32
 	LegacyClients         bool        // compat.legacy.clients

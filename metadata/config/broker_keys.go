@@ -111,7 +111,7 @@ func brokerKeys() []Key {
 			ignored("each connection may have 256 requests in progress"),
 		defineKey(requestMemoryKey, Long, "268435456", nil,
 			"Memory for requests above 68 KiB, and for batches that wait for disk space. Further large requests wait unread. "+
-				"The default is at most a quarter of the cgroup's memory limit. -1 or 0: no limit."),
+				"On Linux the default is a quarter of the machine's memory, from 256 to 960 MiB, and at most a quarter of the cgroup's limit. -1 or 0: no limit."),
 		defineKey("fetch.max.bytes", Int, "57671680", atLeast(1024), "Maximum number of bytes in a fetch response."),
 		defineKey("compat.legacy.clients", Bool, "false", nil,
 			"Whether to serve clients of Kafka 0.8 to 0.10 (Produce 0 to 2, Fetch 0 to 3, ListOffsets 0). Kafka 4 no longer serves them.").
@@ -237,8 +237,8 @@ func storeKeys() []Key {
 		defineKey("remote.cache.dir", String, "./data/cache", notEmpty{},
 			"Directory that caches data from the tier that is read repeatedly or very slowly, or that finds no room in remote.cache.memory.bytes.").
 			notInKafka(),
-		defineKey("remote.cache.memory.bytes", Long, "268435456", atLeast(4<<20),
-			"Memory for data read from the tier, shared by all readers and freed when they are idle. It is raised to 4 chunks (remote.chunk.size.bytes) if it holds fewer.").
+		defineKey(cacheMemoryKey, Long, "268435456", atLeast(4<<20),
+			"Memory for data read from the tier, shared by all readers and freed when they are idle. The default is at most a quarter of the cgroup's memory limit. It is raised to 4 chunks (remote.chunk.size.bytes) if it holds fewer.").
 			notInKafka(),
 		defineKey("remote.cache.size.bytes", Long, gib, atLeast(4<<20),
 			"Hard limit of the cache directory. It must hold at least 4 chunks (remote.chunk.size.bytes).").notInKafka(),

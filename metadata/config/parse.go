@@ -294,14 +294,13 @@ func parseStore(b *Broker, v values) error {
 		}
 		s.URL = FileURL(filepath.ToSlash(dir))
 	}
-	const unit = 1 << 20 // cache chunks are rounded up to a multiple of this
-	chunkBytes := (b.Cache.ChunkBytes + unit - 1) / unit * unit
+	chunkBytes := b.roundedChunkBytes()
 	if chunkBytes > b.Cache.LimitBytes/4 {
 		return keyErr("remote.chunk.size.bytes",
 			"remote.chunk.size.bytes=%d is too large: at least 4 chunks must fit remote.cache.size.bytes=%d",
 			v.int64("remote.chunk.size.bytes"), v.int64("remote.cache.size.bytes"))
 	}
-	b.Cache.MemoryBytes = max(v.bytes("remote.cache.memory.bytes"), 4*chunkBytes)
+	b.Cache.MemoryBytes = max(v.bytes(cacheMemoryKey), 4*chunkBytes)
 	if (s.AccessKeyID == "") != (s.SecretAccessKey == "") {
 		return keyErr("remote.store.access.key.id",
 			"remote.store.access.key.id and remote.store.secret.access.key go together: one of them is missing")

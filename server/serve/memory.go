@@ -9,24 +9,25 @@ import (
 	"strandline/metadata/config"
 )
 
-// followCgroupMemory fits b to the memory limit of the process's cgroup, if there is one. It sets Go's memory limit
-// below that, unless GOMEMLIMIT has set one.
-func followCgroupMemory(b *config.Broker, logger *slog.Logger) {
-	limit := cgroup.MemoryLimit(os.DirFS("/"))
+// fitToMemory fits b to the memory of the machine and of the process's cgroup. It sets Go's memory limit below the
+// cgroup's, unless GOMEMLIMIT has set one.
+func fitToMemory(b *config.Broker, logger *slog.Logger) {
+	root := os.DirFS("/")
+	limit := cgroup.MemoryLimit(root)
+	*b = b.FittedTo(limit, cgroup.MachineMemory(root))
 	if limit == 0 {
 		return
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(b.HeapLimit(limit))
 	}
-	fitToMemory(b, limit, debug.SetMemoryLimit(-1), logger)
+	logMemoryLimits(b, limit, debug.SetMemoryLimit(-1), logger)
 }
 
-// fitToMemory lowers the default budget of requests. It warns if the heap and the remote cache can reach the limit.
-func fitToMemory(b *config.Broker, limit, heapLimit int64, logger *slog.Logger) {
-	*b = b.FittedTo(limit)
+// logMemoryLimits also warns if the operator's own values let the heap and the remote cache reach the cgroup's limit.
+func logMemoryLimits(b *config.Broker, limit, heapLimit int64, logger *slog.Logger) {
 	logger.Info("a cgroup limits the memory", "bytes", limit, "go_memory_limit", heapLimit,
-		"queued.max.request.bytes", b.QueuedRequestBytes)
+		"queued.max.request.bytes", b.QueuedRequestBytes, "remote.cache.memory.bytes", b.Cache.MemoryBytes)
 	readsStore := b.Static["remote.store.url"] != "" || b.Static["remote.attach.url"] != ""
 	if readsStore && heapLimit >= limit-b.Cache.MemoryBytes {
 		logger.Warn("the heap and the remote cache can reach the cgroup's limit, where the kernel ends the process: "+

@@ -49,6 +49,7 @@ import (
 	"strandline/metadata/node"
 	"strandline/metadata/quorum"
 	"strandline/metadata/watch"
+	"strandline/server/cpu"
 	"strandline/server/httpauth"
 	"strandline/server/ready"
 	"strandline/server/status"
@@ -91,6 +92,8 @@ type Config struct {
 	Profiles http.Handler
 	// Compacting, if set, is called with true when a part starts to compact logs, and with false when it stops.
 	Compacting func(bool)
+	// CPU, if set, tells whether the process is short of CPU time.
+	CPU *cpu.Watch
 	// Attach, if set, is carried out before the node is ready. It needs remote.attach.url.
 	Attach *recovery.Request
 	// Store, if set, is used instead of the object store configured in Broker.Store. It is for tests.
@@ -355,6 +358,7 @@ func (n *Node) listen(context.Context) error {
 		IdleMax:            b.ConnectionsMaxIdle,
 		MaxRequestBytes:    int(b.SocketRequestMaxBytes),
 		RequestMemory:      b.QueuedRequestBytes,
+		SlowSenderMemory:   b.SlowSenderBytes,
 		Admit:              lazyHandler{n}.Admit,
 		SendBufferBytes:    int(b.SocketSendBytes),
 		ReceiveBufferBytes: int(b.SocketReceiveBytes),

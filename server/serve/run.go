@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -15,6 +16,7 @@ import (
 	"strandline/internal/background"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
+	"strandline/server/cpu"
 	"strandline/server/httpauth"
 	"strandline/server/ready"
 	"strandline/tiering/recovery"
@@ -84,7 +86,9 @@ func Run(src configfile.Sources, p Process) error {
 	if !p.Shared {
 		cfg.Listening = func() { notifySystemd(logger) }
 		cfg.Compacting = background.SetCompacting
-		followCgroupMemory(&cfg.Broker, logger)
+		fitToMemory(&cfg.Broker, logger)
+		cfg.CPU = cpu.Start(os.DirFS("/"), logger)
+		defer cfg.CPU.Close()
 	}
 	var n *Node
 	err = runInterruptibly(ctx, func() (err error) {

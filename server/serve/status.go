@@ -20,6 +20,7 @@ func (n *Node) newReporter() *status.Reporter {
 		Meta:         n.meta,
 		Mesh:         n.mesh,
 		Disks:        n.disks,
+		CPU:          n.cfg.CPU,
 		Serving:      n.ready.Load,
 		Authorizer:   n.authorizer,
 		Audit:        n.audit,

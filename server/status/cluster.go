@@ -299,6 +299,7 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 	if answer.Serving && !answer.Hung {
 		answer.Findings = append(answer.Findings, r.metadataInodeFindings()...)
 	}
+	answer.Findings = append(answer.Findings, r.CPU.Warnings()...)
 	answer.Findings = append(answer.Findings, slowDiskFindings(r.Disks.Syncs(), r.Disks.HungDirs())...)
 	if !answer.Serving || r.Replicas == nil {
 		return answer

@@ -29,6 +29,7 @@ import (
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
 	"strandline/server/certificates"
+	"strandline/server/cpu"
 	"strandline/tiering/archive"
 	"strandline/tiering/attach"
 	"strandline/tiering/backup"
@@ -79,6 +80,7 @@ type Reporter struct {
 	Serving    func() bool // false while the node starts or stops
 
 	Certificates *certificates.Watch
+	CPU          *cpu.Watch
 
 	// TxnAges, Cuts, Replicas and Parts are set later in the start, and stay nil without the broker role.
 	TxnAges  *txnage.Ages
