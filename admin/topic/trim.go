@@ -30,7 +30,8 @@ type TrimPlan struct {
 	Topic, TopicID string
 	Cuts           []PartitionTrim
 	Warnings       []string
-	Undo           Undo `json:"-"` // set if the trim deletes any offset
+	Undo           Undo   `json:"-"` // set if the trim deletes any offset
+	AgeReading     string `json:"-"` // what OlderThan means, in words; set by Preview
 }
 
 // PartitionTrim is the change of one partition's log start offset: one line of `topic trim`.
@@ -172,7 +173,7 @@ func (t TrimOptions) Preview(ctx context.Context, c *client.Flags, name string) 
 		return plan, client.UnknownPartitionError(name, last, len(detail.Partitions))
 	}
 	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) (err error) {
-		plan = TrimPlan{Topic: name, TopicID: IDText(detail.ID)}
+		plan = TrimPlan{Topic: name, TopicID: IDText(detail.ID), AgeReading: t.ageReading(before.N)}
 		// If the configs cannot be read, for example without DescribeConfigs permission, leave this check to the broker.
 		if settings, err := readSettings(ctx, conn.Admin(), name); err == nil {
 			topic := config.EffectiveTopic(settings.layers())

@@ -55,6 +55,25 @@ func TestCommandsShareTimesAndUnits(t *testing.T) {
 	require.Contains(t, s.line(1, "cluster config set log.retention.hours=1w"), "edit the file and restart")
 }
 
+func TestCommandsSayHowTheyReadAUnit(t *testing.T) {
+	t.Parallel()
+	s, _ := newDev(t)
+	s.MustStart()
+	for _, c := range []struct{ line, note string }{
+		{"topic create t --config retention.ms=6m --config retention.bytes=1GB", `6m means 6 min .*\n.*1GB means 954 MiB`},
+		{"topic create plain --config retention.ms=360000", `^$`},
+		{"topic trim t --older-than 6m -o json", `6m means older than 6 min, so before \d{4}-`},
+		{"topic trim t --before end", `^$`},
+		{"quota set --user u producer_byte_rate=10Mb", `10Mb means 10000000 bytes a second \(9.5 MiB/s\)`},
+		{"quota set --user u producer_byte_rate=1e6 request_percentage=50", `^$`},
+	} {
+		stdout, stderr, code := s.CLI("", strings.Fields(c.line)...)
+		require.Zero(t, code, stderr)
+		require.Regexp(t, c.note, stderr, c.line)
+		require.NotContains(t, stdout, "means")
+	}
+}
+
 func TestVerifySkipsOldObjects(t *testing.T) {
 	t.Parallel()
 	s := shell{kit.Start(t, nil), t}

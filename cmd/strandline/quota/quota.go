@@ -139,6 +139,15 @@ func parseSetting(arg string) (key string, value float64, err error) {
 	return key, value, nil
 }
 
+// unitReading says in words what KEY=VALUE means, so that 10Mb is not taken for bits. It returns "" without a unit.
+func unitReading(arg string, bytes float64) string {
+	_, text, _ := strings.Cut(arg, "=")
+	if _, err := strconv.ParseFloat(text, 64); err == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s means %.0f bytes a second (%s/s) on each broker", arg, bytes, output.SizeText(int64(bytes)))
+}
+
 func set(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, args []string) error {
 	if len(args) == 0 {
 		return usage.Errorf("give a quota, as in producer_byte_rate=10MiB")
@@ -151,6 +160,9 @@ func set(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, ar
 			return err
 		}
 		r.Quotas[key], changes = value, append(changes, kadm.AlterClientQuotaOp{Key: key, Value: value})
+		if reading := unitReading(arg, value); reading != "" {
+			c.Notef("%s", reading)
+		}
 	}
 	if err := alter(ctx, c, entity, changes); err != nil {
 		return err

@@ -131,6 +131,9 @@ func (f *topicFlags) create(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	for _, reading := range ops.UnitReadings(f.configs) {
+		f.Notef("%s", reading)
+	}
 	if gap := ops.BackupWarning(r, f.Command); gap != "" {
 		defer f.Notef("warning: %s", gap)
 	}

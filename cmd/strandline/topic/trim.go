@@ -51,6 +51,9 @@ func newTrimCommand(c *client.Flags) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if plan.AgeReading != "" {
+				c.Notef("%s", plan.AgeReading)
+			}
 			if execute {
 				plan, err = plan.Apply(cmd.Context(), c)
 			}
