@@ -35,6 +35,9 @@ func (m *mergedConfig) readKafkaVariables(environ []string, dev *Dev) {
 			if strings.TrimSpace(value) != dev.Dir {
 				m.warnNoEffect(key, "the environment variable %s has no effect: the data is in %s", name, dev.Dir)
 			}
+		case dev != nil && name == TopicsVariable:
+			m.warnOfMalformedTopics(environ)
+		case dev != nil && name == separatorVariable:
 		case dev != nil && isBrokerKey(key):
 			m.setFromVariable(key, name, value)
 		case !isServiceLink(name, value):

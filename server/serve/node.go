@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"strandline/admin/configfile"
 	"strandline/broker/admin"
 	"strandline/broker/api"
 	"strandline/broker/bucket/forward"
@@ -37,6 +38,7 @@ import (
 	"strandline/broker/server"
 	"strandline/broker/storage/keyindex"
 	"strandline/broker/storage/logdir"
+	"strandline/broker/topiccreate"
 	"strandline/broker/txncoord"
 	"strandline/broker/txnroute"
 	"strandline/internal/descriptors"
@@ -96,6 +98,8 @@ type Config struct {
 	CPU *cpu.Watch
 	// Attach, if set, is carried out before the node is ready. It needs remote.attach.url.
 	Attach *recovery.Request
+	// Topics are created before a broker is ready, unless they exist.
+	Topics []configfile.DeclaredTopic
 	// Store, if set, is used instead of the object store configured in Broker.Store. It is for tests.
 	Store objstore.Store
 	// Registry replaces the node's own registry of metrics, for tests.
@@ -174,6 +178,7 @@ type Node struct {
 
 	replication *replication.Manager
 	router      *txnroute.Router
+	submitter   *topiccreate.Submitter
 	forwarder   *forward.Forwarder
 	coordinated coordruntime.Runtimes
 	groups      *groupcoord.Groups
@@ -316,6 +321,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.attachBrokerToStatusReporter,
 		n.openConsole,
 		n.attachAtStart,
+		// After the attachment, which refuses names that exist.
+		n.createDeclaredTopics,
 	} {
 		if err := part(ctx); err != nil {
 			return nil, err

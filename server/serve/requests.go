@@ -39,10 +39,11 @@ func (n *Node) serve(context.Context) error {
 		submits.Hung = n.leadership.DiskHung
 		submits.Timeout = n.cfg.Broker.RequestTimeout
 	}
+	n.submitter = topiccreate.New(submits)
 	n.forwarder = n.newForwarder()
 	n.queues = n.newSharePartitionManager()
 	n.handler = api.New(api.Config{
-		Cluster:            servingCluster{topiccreate.New(submits), n},
+		Cluster:            servingCluster{n.submitter, n},
 		Replicas:           hostedReplicas{n.replicas},
 		LogDirs:            logDirs{n.replicas},
 		ReportCordons:      n.reportCordonedLogDirs,

@@ -78,6 +78,7 @@ func Run(src configfile.Sources, p Process) error {
 		Hook:        stepHook(),
 		Console:     p.Console,
 		Attach:      p.Attach,
+		Topics:      src.DeclaredTopics(),
 		Profiles:    p.Profiles,
 		Network:     p.Network,
 		HTTPNetwork: p.Network,

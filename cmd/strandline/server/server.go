@@ -43,6 +43,8 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 			"defaults. KAFKA_* and KAFKA_CFG_* variables then set keys too, below STRANDLINE_*, and\n" +
 			"KAFKA_LOG_DIRS stands for --data-dir. With " + allAddressesEnv + "=true, which the image\n" +
 			"sets, it listens on all addresses, and a container set up for Kafka keeps its data where Kafka would.\n\n" +
+			"With --dev, KAFKA_CREATE_TOPICS lists topics as name:partitions:replicas[:policy], separated by commas\n" +
+			"or by KAFKA_CREATE_TOPICS_SEPARATOR. Missing ones are created with one replica before the broker is ready.\n\n" +
 			"--attach sets remote.attach.url in place of that tier, and does what `tier attach --execute` does\n" +
 			"before the broker is ready. It only gets and lists objects. A later start with the same flags and\n" +
 			"--data-dir keeps the topics. Without --writable, it adds those that the source has gained.",
