@@ -153,6 +153,9 @@ func askNode[T any](
 		return reply, peer.ErrNoAddress
 	}
 	limit := answerTimeout + time.Duration(img.ReplicaCounts(id).Replicas/replicasPerExtraTimeoutSecond)*time.Second
+	if method == trafficCall.method {
+		limit += trafficWindowMin // the broker may measure first
+	}
 	if b, ok := img.Broker(id); ok && b.Fenced {
 		limit = fencedAnswerTimeout
 	}

@@ -11,9 +11,10 @@ import (
 	"strandline/internal/cluster"
 )
 
-// The shortest and the longest time over which a broker measures traffic.
+// The shortest and the longest time over which a broker measures traffic. The shortest is well above a second, so that
+// it cannot fall between the requests of a client that sends one each second.
 const (
-	trafficWindowMin = 500 * time.Millisecond
+	trafficWindowMin = 1500 * time.Millisecond
 	trafficWindowMax = 30 * time.Second
 )
 

@@ -38,3 +38,18 @@ func TestTrafficIsMeasuredSinceThePreviousRequest(t *testing.T) {
 		require.Equal(t, trafficWindowMin, waited(), "an old reading says nothing about now")
 	})
 }
+
+func TestAWriteEachSecondAlwaysShows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		topic := cluster.TopicID{1}
+		replica := weak.Make(new(partition.Partition))
+		read := func() trafficCounts { return trafficCounts{replica: {topic: topic, in: 100 * time.Now().Unix()}} }
+		var m trafficMeter
+		for _, pause := range []time.Duration{600 * time.Millisecond, time.Minute + 130*time.Millisecond} {
+			for range 20 {
+				time.Sleep(pause)
+				require.InDelta(t, 100, m.measure(read)[topic.String()].In, 50)
+			}
+		}
+	})
+}
