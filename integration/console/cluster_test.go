@@ -34,6 +34,12 @@ func TestClusterPageShowsHealthNodesAndTraffic(t *testing.T) {
 	b.See(".graph .legend", "Broker 1", "Broker 3")
 	require.GreaterOrEqual(t, b.Count(".graph polygon"), 6)
 	b.Shoot("cluster")
+
+	for _, section := range []string{"Clients", "Load"} {
+		b.Follow(".top nav a", section)
+		b.See("h1", section)
+		require.Equal(t, section, b.Text(".top nav [aria-current]"))
+	}
 }
 
 func TestClusterPageNamesTheCauseAndTheRemedy(t *testing.T) {

@@ -45,7 +45,7 @@ type clientsView struct {
 func serveClients(w http.ResponseWriter, r *http.Request) {
 	var list report.ConnectedClients
 	err := visit.Client(r).GetStatus(r.Context(), report.ConnectedClientsPath, &list)
-	views.Render(w, r, "clients.html", page.View{Title: "Clients", Section: page.Cluster, Data: &clientsView{
+	views.Render(w, r, "clients.html", page.View{Title: "Clients", Section: page.Clients, Data: &clientsView{
 		Err:             err,
 		Table:           page.BuildTable(r, list.Clients, clientListing),
 		Missing:         cluster.MissingClientsTexts(list),

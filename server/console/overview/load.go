@@ -33,7 +33,7 @@ func serveLoad(w http.ResponseWriter, r *http.Request) {
 	judging.Go(func() { v.Verdict = judgeLoad(r) })
 	v.Err = visit.Client(r).GetStatus(r.Context(), report.LoadPath+"?top=20", &v.Load)
 	judging.Wait()
-	views.Render(w, r, "load.html", page.View{Title: "Load", Section: page.Cluster, Data: &v})
+	views.Render(w, r, "load.html", page.View{Title: "Load", Section: page.Load, Data: &v})
 }
 
 // judgeLoad asks for a plan, so that the page advises a rebalance only if that would move something.

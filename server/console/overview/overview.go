@@ -36,8 +36,8 @@ var views = page.NewViews(files, template.FuncMap{
 func Routes(mux *http.ServeMux) {
 	views.Mount(mux)
 	mux.HandleFunc("GET /{$}", serveOverview)
-	mux.HandleFunc("GET /console/load", serveLoad)
-	mux.HandleFunc("GET /console/clients", serveClients)
+	mux.HandleFunc("GET "+page.Load.Path, serveLoad)
+	mux.HandleFunc("GET "+page.Clients.Path, serveClients)
 	mux.HandleFunc("GET /console/traffic", serveTraffic)
 }
 

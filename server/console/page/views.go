@@ -29,12 +29,16 @@ var (
 	Cluster      = Section{"Cluster", "/"}
 	Topics       = Section{"Topics", "/console/topics"}
 	Groups       = Section{"Groups", "/console/groups"}
+	Clients      = Section{"Clients", "/console/clients"}
+	Load         = Section{"Load", "/console/load"}
 	Schemas      = Section{"Schemas", "/console/schemas"}
 	Transactions = Section{"Transactions", "/console/transactions"}
 	Tier         = Section{"Tier", "/console/tier"}
 	Mirrors      = Section{"Mirrors", "/console/mirrors"}
 	Access       = Section{"Access", "/console/access"}
 )
+
+var menu = []Section{Cluster, Topics, Groups, Schemas, Transactions, Tier, Mirrors, Clients, Load, Access}
 
 // Visitor is what the page layout shows about the user of a request.
 type Visitor struct {
@@ -104,7 +108,7 @@ func (v *Views) Render(w http.ResponseWriter, r *http.Request, name string, view
 		Visitor
 		Sections []Section
 		Main     template.HTML
-	}{view, VisitorOf(r), []Section{Cluster, Topics, Groups, Schemas, Transactions, Tier, Mirrors, Access}, main})
+	}{view, VisitorOf(r), menu, main})
 }
 
 func (v *Views) write(w http.ResponseWriter, status int, name string, data any) {

@@ -37,6 +37,9 @@ func lossText(b *report.Backup, damage []report.DamagedObjects) string {
 // Routes adds the page to mux.
 func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Tier.Path, serveTier) }
 
+// ordinaryTransactionSeconds is the clients' default transaction.timeout.ms. A younger transaction is no problem.
+const ordinaryTransactionSeconds = 60
+
 // topicUsage sums up the partitions of one topic, or of all.
 type topicUsage struct {
 	Topic                                 string
@@ -63,7 +66,10 @@ func (u *topicUsage) add(p *report.TierPartition) {
 	u.UnsavedRecords += p.UnsavedRecords
 	u.PendingSeconds, u.UnsavedSeconds = max(u.PendingSeconds, p.OldestPendingSeconds),
 		max(u.UnsavedSeconds, p.UnsavedSeconds)
-	troubles := []string{p.LastError, output.OpenTransactionText(p.OpenTransaction)}
+	troubles := []string{p.LastError}
+	if t := p.OpenTransaction; t != nil && t.AgeSeconds > ordinaryTransactionSeconds {
+		troubles = append(troubles, output.OpenTransactionText(t))
+	}
 	if p.TierCompaction != nil {
 		troubles = append(troubles, output.CompactionWarnings(p.TierCompaction)...)
 	}
