@@ -16,6 +16,7 @@
 #   Avro's Java library                Maven, into ~/.cache/strandline
 #   archives of Java classes           class-archives.sh, into ~/.cache/strandline
 #   Kafka clients of Python and Node   pip and npm, into ~/.cache/strandline
+#   oidc-provider                      npm, into ~/.cache/strandline
 #   pyiceberg and DuckDB               pip, into ~/.cache/strandline
 #   Iceberg's REST server              Maven, only with the argument iceberg-rest
 #   Spark with Iceberg's Java runtime  pip and Maven, only with the argument spark
@@ -39,6 +40,7 @@ minio_source_version=v0.0.0-20260212201848-7aac2a2c5b7c
 versitygw_version=v1.8.0
 fake_gcs_version=v1.56.1
 azurite_version=3.35.0
+oidc_provider_version=8.8.1
 python_clients="confluent-kafka[avro,json,protobuf]==2.16.1 fastavro==1.14.0 jsonschema==4.26.0 protobuf==7.37.1 kafka-python==3.0.12 aiokafka==0.14.0 cramjam==2.14.0 python-snappy==0.7.3 lz4==4.4.5 zstandard==0.25.0"
 table_readers="pyiceberg[pyarrow,pyiceberg-core]==0.12.0 duckdb==1.5.5 duckdb-extension-iceberg==1.5.5 duckdb-extension-avro==1.5.5 duckdb-extension-httpfs==1.5.5"
 iceberg_jars="org.apache.iceberg:iceberg-open-api:1.10.0:test-fixtures org.apache.iceberg:iceberg-core:1.10.0 org.apache.iceberg:iceberg-core:1.10.0:tests \
@@ -123,6 +125,7 @@ spark() {
 }
 node_modules() { npm install --no-audit --no-fund --loglevel=error --prefix . $node_clients; }
 azurite() { npm install --no-audit --no-fund --ignore-scripts --loglevel=error --prefix . "azurite@$azurite_version"; }
+oidc_provider() { npm install --no-audit --no-fund --ignore-scripts --loglevel=error --prefix . "oidc-provider@$oidc_provider_version"; }
 # The REST fixture of Apache Iceberg's Java library. Its pom does not list what the server needs.
 iceberg_rest() {
   local dependencies= artifact group name version classifier
@@ -167,6 +170,7 @@ once table-readers "$table_readers" readers_venv
 [[ " $* " != *" msk-iam "* ]] || once msk-iam "$msk_iam_version" msk_iam
 once node-clients "$node_clients" node_modules
 once azurite "$azurite_version" azurite
+once oidc-provider "$oidc_provider_version" oidc_provider
 once kafka-streams "$kafka_version" kafka_streams
 once kafka-connect "$connect_version with MirrorMaker" kafka_connect
 once kafka-tier "$kafka_version" kafka_tier

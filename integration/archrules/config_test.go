@@ -186,6 +186,8 @@ func readFields(t *testing.T) (broker, topic map[string]bool) {
 				broker["Store."+s.Sel.Name] = true
 			case "Settings":
 				broker["Bucket."+s.Sel.Name] = true
+			case "settings":
+				broker["Console.OIDC."+s.Sel.Name] = true
 			case "zones":
 				broker["Zones."+s.Sel.Name] = true
 			case "Cache":

@@ -79,7 +79,7 @@ var effects = []struct {
 		does: "opens sockets", uses: usesSockets,
 		only: []string{
 			"internal/peer", "broker/admin", "broker/server", "broker/security/sasl", "broker/security/clientauth",
-			"schema/registryclient",
+			"schema/registryclient", "server/httpauth/sso",
 			"tiering/objstore/minio", "tiering/objstore/objstoretest", "tiering/objstore/s3", "tiering/objstore/httpstore",
 			"tiering/objstore/gcs",
 			"internal/hostdial", "admin/client", "cmd/strandline/kubernetes", "table", "table/warehouse",

@@ -450,6 +450,7 @@ var engines = map[string]string{
 	"github.com/bufbuild/":                    "schema/format",
 	"github.com/santhosh-tekuri/":             "schema/format",
 	"google.golang.org/protobuf":              "schema/format",
+	"github.com/coreos/go-oidc":               "server/httpauth/sso",
 	"github.com/apache/":                      "table",
 }
 

@@ -357,6 +357,7 @@ func TestNodeKeys(t *testing.T) {
 	rows := map[string]func(*testing.T){}
 	for _, m := range []map[string]func(*testing.T){
 		nodeRows, shareRows, authorizerRows, tlsRows, consoleRows, loginRows, mirrorRows, attachRows, storeRows, tierRows,
+		signOnRows,
 		rateRows, quotaRows, offsetsRows, coordinatorRows, fetcherRows, zoneRows, bundleRows, groupRows, streamsRows,
 	} {
 		for k, row := range m {

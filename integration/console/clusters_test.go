@@ -53,6 +53,13 @@ var plain = kit.Shared(func(t testing.TB) *kit.Cluster {
 // secured has the super user admin, as which the kit's clients act. The user guest never has
 // a right. Tests grant alice, bob, carol and dave rights to names of their own.
 var secured = kit.Shared(func(t testing.TB) *kit.Cluster {
+	c := newSecuredCluster(t)
+	c.Start()
+	return c
+})
+
+// newSecuredCluster prepares a cluster like secured.
+func newSecuredCluster(t testing.TB) *kit.Cluster {
 	login := fmt.Sprintf(
 		`org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="%s"`, password)
 	users := login
@@ -79,9 +86,8 @@ var secured = kit.Shared(func(t testing.TB) *kit.Cluster {
 		s.Set("listeners", "CLIENT://"+site.Client+",CONTROLLER://"+site.Controller)
 		s.CommandConfig = file
 	}
-	c.Start()
 	return c
-})
+}
 
 // degraded has lost broker 3, and with it one partition of the topic stranded. Each partition
 // of stranded and replicated has ten records, of which the group readers has read four.

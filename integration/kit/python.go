@@ -42,6 +42,12 @@ func NodeClients(t testing.TB) string {
 	return filepath.Join(installed(t, "node-clients", ""), "node_modules")
 }
 
+// OIDCProvider is the folder of npm's package oidc-provider.
+func OIDCProvider(t testing.TB) string {
+	t.Helper()
+	return filepath.Join(installed(t, "oidc-provider", ""), "node_modules", "oidc-provider")
+}
+
 // TableReaders is the interpreter of an environment with pyiceberg and DuckDB.
 func TableReaders(t testing.TB) string {
 	t.Helper()

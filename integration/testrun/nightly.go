@@ -72,7 +72,7 @@ var nightlyTests = table{
 		"TestAccessPage", "TestAGroupWithoutMembersAndAGrowingLagStandsOut",
 		"TestATransactionThatHoldsBackUploadsStandsOut",
 		"TestTheCauseComesBeforeTheGraphs", "TestConfigsAreFilteredAndKeepTheirEdits",
-		"TestFollowingATopicThatIsCreatedAgain",
+		"TestFollowingATopicThatIsCreatedAgain", "TestSingleSignOn",
 		"TestTheConsoleOfSecurityInit", "TestClusterPageNamesTheCauseAndTheRemedy",
 		"TestClusterPageFollowsMovesAndTheLossOfTheQuorum",
 		"TestClusterAndTierNeedDescribeOnTheCluster", "TestALoneBrokerByKeyboardUntilItStops", "TestGroupBehindInTheBucket",

@@ -19,10 +19,11 @@ type Console struct {
 	Hosts    []string
 	// Registry has the keys console.schema.registry.* that are set, without "console.".
 	Registry map[string]string
+	OIDC     OIDC
 }
 
 func consoleKeys() []Key {
-	return []Key{
+	return append([]Key{
 		defineKey(
 			"console.enable",
 			String,
@@ -58,7 +59,7 @@ func consoleKeys() []Key {
 			"Password of that key store.").notInKafka(),
 		optionalKey("console.schema.registry.ssl.key.password", Password, nil,
 			"Password of the private key in that key store.").notInKafka(),
-	}
+	}, oidcKeys()...)
 }
 
 func parseConsole(b *Broker, v values) error {
@@ -72,6 +73,9 @@ func parseConsole(b *Broker, v values) error {
 			return keyErr("console.hosts",
 				"console.hosts: %q is no host name; write it without a scheme, a port or a wildcard", host)
 		}
+	}
+	if err := parseOIDC(&b.Console, v); err != nil {
+		return err
 	}
 	return parseConsoleRegistry(&b.Console, v)
 }

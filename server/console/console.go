@@ -4,8 +4,10 @@ package console
 
 import (
 	"embed"
+	"html/template"
 	"net/http"
 
+	"strandline/admin/output"
 	"strandline/server/console/access"
 	"strandline/server/console/groups"
 	"strandline/server/console/mirrors"
@@ -23,7 +25,12 @@ import (
 //go:embed *.html
 var files embed.FS
 
-var views = page.NewViews(files, nil)
+var views = page.NewViews(files, template.FuncMap{"grant": grantCommand})
+
+// grantCommand returns a command that admits a user of single sign-on, and lets them see the first page.
+func grantCommand(principal string) string {
+	return "strandline acl grant --principal " + output.ShellQuote(principal) + " --operation Describe --cluster"
+}
 
 // Pages returns all pages of the console.
 func Pages() *httpauth.Pages {

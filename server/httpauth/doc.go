@@ -6,7 +6,8 @@
 // Owns: whether the console is on, the checks of host and origin, the security headers,
 // logins and sessions, read-only mode, and the limits on requests.
 // May not touch: rights. Brokers decide those, since a page is a Kafka client of its own
-// cluster (see server/console/visit and broker/security/relay).
+// cluster (see server/console/visit and broker/security/relay). Single sign-on (package sso) only asks the
+// authorizer whether a grant names the user.
 //
 // # Goroutines
 //
@@ -17,4 +18,5 @@
 //
 // concurrentRequestsMax requests and concurrentLoginsMax password checks at once, bodies of requestBodyBytesMax bytes
 // within bodyTimeout, and sessionsMax sessions. Sessions are in memory, so a restart ends them.
+// At most concurrentSignOnsMax requests wait for the provider of single sign-on.
 package httpauth

@@ -14,12 +14,14 @@ import (
 
 	"strandline/broker/admin"
 	"strandline/broker/security/audit"
+	"strandline/broker/security/authorizer"
 	"strandline/broker/security/relay"
 	"strandline/broker/security/sasl"
 	"strandline/internal/keystore"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/server/console/visit"
+	"strandline/server/httpauth/sso"
 )
 
 const (
@@ -45,6 +47,8 @@ type Config struct {
 	Keys   *keystore.Set
 	Audit  *audit.Log
 	Ready  func() admin.Readiness
+	// Authorizer is nil without authorizer.class.name.
+	Authorizer *authorizer.Authorizer
 }
 
 // Cluster connects the console to the brokers. relay.Relay implements it.
@@ -62,8 +66,9 @@ type Handler struct {
 	end      context.CancelFunc
 	sessions sessions
 	registry *visit.ExternalRegistry
-	// Semaphores that limit concurrent requests and password checks.
-	requests, logins chan struct{}
+	provider *sso.Client
+	// Semaphores that limit concurrent requests, password checks and calls to the provider.
+	requests, logins, signOns chan struct{}
 }
 
 // New returns a Handler. Until Open is called, it answers that the broker is starting.
@@ -73,6 +78,8 @@ func New(cfg Config) *Handler {
 		policy:   consolePolicy(cfg.Broker),
 		requests: make(chan struct{}, concurrentRequestsMax),
 		logins:   make(chan struct{}, concurrentLoginsMax),
+		signOns:  make(chan struct{}, concurrentSignOnsMax),
+		provider: sso.New(cfg.Broker.Console.OIDC),
 	}
 	d.registry = visit.NewExternalRegistry(cfg.Broker.Console.Registry)
 	d.life, d.end = context.WithCancel(context.Background())
@@ -81,6 +88,9 @@ func New(cfg Config) *Handler {
 
 // Off returns why the console is off, or "".
 func (h *Handler) Off() string { return h.policy.off }
+
+// SignOnOff returns why single sign-on is off although a key asks for it, or "".
+func (h *Handler) SignOnOff() string { return h.policy.signOnOff }
 
 // URL returns the address of a console that is on. Call it once the ports are bound.
 func (h *Handler) URL() string { return h.policy.consoleURL(h.cfg.Broker) }
@@ -91,7 +101,7 @@ func (h *Handler) Anonymous() bool { return h.policy.off == "" && !h.policy.secu
 // Open begins to admit requests.
 func (h *Handler) Open(c Cluster) { h.cluster.Store(&c) }
 
-// UsersChanged ends the sessions whose password was changed or deleted, and cancels their requests.
+// UsersChanged ends the sessions that have lost their password or their last grant, and cancels their requests.
 func (h *Handler) UsersChanged() { h.sessions.dropExpired(time.Now()) }
 
 // Close ends the requests in progress, and refuses further ones.
@@ -118,6 +128,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.logOut(w, r)
 	case !h.policy.secured:
 		h.serveAs(w, r, relay.Client{Principal: peer.Anonymous, Listener: h.policy.listeners[0]}, visit.Visit{})
+	case (path == signOnPath || path == callbackPath) && r.Method == http.MethodGet:
+		h.signOn(w, r)
 	default:
 		h.authenticate(w, r)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"strandline/broker/security/audit"
 	"strandline/broker/security/relay"
+	"strandline/broker/security/sasl"
 	"strandline/server/console/visit"
 )
 
@@ -31,10 +32,13 @@ const (
 // LoginForm is the content of the login page.
 type LoginForm struct {
 	Status    int
-	Passwords bool   // false: only a certificate can log in
+	Passwords bool // without this and SignOn, only a certificate can log in
+	SignOn    bool
 	Next      string // the page to show after the login
 	User      string
 	Problem   string
+	// NeedsGrant is the principal of a single sign-on that was refused for lack of an ACL.
+	NeedsGrant string
 }
 
 // authenticate serves a page to the user of a session or a certificate, or asks for a login.
@@ -99,6 +103,7 @@ func (h *Handler) usableListeners(r *http.Request, listeners []string) []string 
 
 func (h *Handler) showLoginForm(w http.ResponseWriter, r *http.Request, form LoginForm) {
 	form.Passwords = len(h.usableListeners(r, h.policy.passwords)) > 0
+	form.SignOn = len(h.usableListeners(r, h.policy.signOns)) > 0
 	h.cfg.Pages.Login(w, r, form)
 }
 
@@ -130,9 +135,14 @@ func (h *Handler) logIn(w http.ResponseWriter, r *http.Request) {
 		h.showLoginForm(w, r, form)
 		return
 	}
+	h.startSession(w, r, login, form.Next)
+}
+
+// startSession replaces the browser's session, and leads it to the page next.
+func (h *Handler) startSession(w http.ResponseWriter, r *http.Request, login sasl.Login, next string) {
 	h.sessions.drop(sessionToken(r))
 	http.SetCookie(w, sessionCookie(r, h.sessions.add(login, time.Now())))
-	http.Redirect(w, r, form.Next, http.StatusSeeOther)
+	http.Redirect(w, r, next, http.StatusSeeOther)
 }
 
 func (h *Handler) logOut(w http.ResponseWriter, r *http.Request) {
@@ -170,8 +180,10 @@ func sessionCookie(r *http.Request, token string) *http.Cookie {
 	return c
 }
 
-func sessionToken(r *http.Request) string {
-	if c, err := r.Cookie(sessionCookie(r, "").Name); err == nil {
+func sessionToken(r *http.Request) string { return cookieValue(r, sessionCookie(r, "").Name) }
+
+func cookieValue(r *http.Request, name string) string {
+	if c, err := r.Cookie(name); err == nil {
 		return c.Value
 	}
 	return ""

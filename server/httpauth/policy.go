@@ -20,12 +20,18 @@ type authPolicy struct {
 	// accept a password, a bearer token (used only by the schema registry), or a client certificate without SASL.
 	listeners, passwords, tokens, certificates []string
 	hosts                                      admin.Hosts
+	// signOns names the listeners that a user of single sign-on may act on. It is empty if that is off.
+	signOns   []string
+	signOnOff string
 }
 
 const notOnLoopbackReason = "this address of admin.listeners is not on loopback; set console.enable=true to serve the console here"
 
 func consolePolicy(b *config.Broker) authPolicy {
 	p := listenerPolicy(b, config.AdminListener)
+	if b.Console.OIDC.Wanted() {
+		p.signOns, p.signOnOff = signOnListeners(b, p.listeners)
+	}
 	p.off = p.disabledReason(b)
 	return p
 }
@@ -40,8 +46,7 @@ func listenerPolicy(b *config.Broker, tlsConfigName string) authPolicy {
 	if i := slices.Index(p.listeners, b.InterBrokerListener); i >= 0 {
 		p.listeners = append(slices.Delete(p.listeners, i, i+1), b.InterBrokerListener)
 	}
-	own, https := b.TLS[tlsConfigName]
-	seesCertificates := https && own.ClientAuth != keystore.ClientAuthNone
+	seesCertificates := asksForCertificates(b, tlsConfigName)
 	for _, name := range p.listeners {
 		usable := seesCertificates || !needsCertificate(b, name)
 		if usable && slices.Contains(b.SASL.Listeners[name].Enabled, config.OAuthBearer) {
@@ -55,6 +60,40 @@ func listenerPolicy(b *config.Broker, tlsConfigName string) authPolicy {
 		}
 	}
 	return p
+}
+
+// signOnListeners returns those of the client listeners that single sign-on stands in for, or why it is off.
+func signOnListeners(b *config.Broker, listeners []string) (usable []string, off string) {
+	secured := slices.DeleteFunc(slices.Clone(listeners), func(name string) bool {
+		return !b.UsesTLS(name) && !b.UsesSASL(name)
+	})
+	for _, name := range secured {
+		// The nodes' own listener must be no way around the certificates that the others require.
+		forNodes := name == b.InterBrokerListener && len(secured) > 1
+		if !forNodes && (asksForCertificates(b, config.AdminListener) || !needsCertificate(b, name)) {
+			usable = append(usable, name)
+		}
+	}
+	switch {
+	case b.Console.OIDC.Issuer == "" || b.Console.OIDC.ClientID == "":
+		return nil, "it needs both console.oidc.issuer.url and console.oidc.client.id"
+	case len(secured) == 0:
+		return nil, "no client listener is secured; give one TLS or SASL"
+	case !b.Authorizer:
+		return nil, "without an authorizer, every user of the provider could do everything; set authorizer.class.name"
+	case b.AllowIfNoACL:
+		return nil, "allow.everyone.if.no.acl.found would open resources to its users; set it to false"
+	case b.AuthorizerReportOnly:
+		return nil, "authorizer.report.only would let its users do everything; set it to false"
+	case len(usable) == 0:
+		return nil, "clients need certificates; give admin.listeners an https address, and set listener.name.admin.ssl.client.auth=requested"
+	}
+	return usable, ""
+}
+
+func asksForCertificates(b *config.Broker, tlsConfigName string) bool {
+	own, https := b.TLS[tlsConfigName]
+	return https && own.ClientAuth != keystore.ClientAuthNone
 }
 
 func needsCertificate(b *config.Broker, listener string) bool {
@@ -71,9 +110,9 @@ func (p authPolicy) disabledReason(b *config.Broker) string {
 		return "this node is only a controller and serves no clients; open the console of a broker"
 	case b.Console.Enable == config.ConsoleAuto && !slices.ContainsFunc(b.AdminListeners, onLoopback):
 		return "admin.listeners is not on loopback; set console.enable=true to serve the console there"
-	case p.secured && len(p.passwords)+len(p.certificates) == 0:
+	case p.secured && len(p.passwords)+len(p.certificates)+len(p.signOns) == 0:
 		return "the cluster is secured, but has no login that a browser can use; give a client listener PLAIN or SCRAM, " +
-			"or use client certificates with an https address in admin.listeners and listener.name.admin.ssl.client.auth=requested"
+			"set up single sign-on, or use client certificates with an https address in admin.listeners and listener.name.admin.ssl.client.auth=requested"
 	case distrust != nil:
 		return "the brokers cannot check who uses it: " + distrust.Error()
 	case p.consoleURL(b) == "":

@@ -30,16 +30,15 @@ type RegistryAPI func(context.Context, authorizer.Rights, rest.Request) rest.Res
 // Registry is the HTTP handler of the schema registry. It accepts the same credentials as the console, with passwords
 // sent by HTTP Basic authentication, and also OAUTHBEARER tokens.
 type Registry struct {
-	auth       *Handler
-	authorizer *authorizer.Authorizer
-	api        atomic.Pointer[RegistryAPI] // nil until Open
+	auth *Handler
+	api  atomic.Pointer[RegistryAPI] // nil until Open
 	// salt is prefixed to credentials to form a session token, so that repeated requests skip the password check.
 	salt string
 }
 
 // NewRegistry returns a Registry, which responds that the broker is starting until Open is called. It fails if the
 // cluster requires authentication but has no mechanism that works over HTTP. Config.Pages is not used.
-func NewRegistry(cfg Config, a *authorizer.Authorizer) (*Registry, error) {
+func NewRegistry(cfg Config) (*Registry, error) {
 	d := New(cfg)
 	d.policy, d.requests = listenerPolicy(cfg.Broker, cfg.Broker.SchemaRegistry.TLS),
 		make(chan struct{}, admin.MaxConnections)
@@ -50,7 +49,7 @@ func NewRegistry(cfg Config, a *authorizer.Authorizer) (*Registry, error) {
 					"or use client certificates with an https address and listener.name.admin.ssl.client.auth=requested",
 			)
 	}
-	return &Registry{auth: d, authorizer: a, salt: rand.Text()}, nil
+	return &Registry{auth: d, salt: rand.Text()}, nil
 }
 
 // Open begins to admit requests.
@@ -105,7 +104,7 @@ func (re *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Res
 	case err != nil:
 		return none, registry.Errorf(http.StatusBadRequest, "The request did not arrive whole")
 	}
-	rights := authorizer.Rights{Caller: caller, Authorizer: re.authorizer}
+	rights := authorizer.Rights{Caller: caller, Authorizer: re.auth.cfg.Authorizer}
 	return (*re.api.Load())(r.Context(), rights, rest.Request{
 		Method: r.Method,
 		Target: r.URL.EscapedPath() + "?" + r.URL.RawQuery,

@@ -18,7 +18,7 @@ import (
 
 // registryOf returns a registry's handler over an RegistryAPI that answers with the caller's principal.
 func registryOf(t *testing.T, pairs ...string) *Registry {
-	g, err := NewRegistry(newRig(t, pairs...).cfg, nil)
+	g, err := NewRegistry(newRig(t, pairs...).cfg)
 	require.NoError(t, err)
 	g.Open(func(ctx context.Context, rights authorizer.Rights, r rest.Request) rest.Response {
 		if r.Target == "/slow?" {

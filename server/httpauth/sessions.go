@@ -17,7 +17,7 @@ const (
 	userSessionsMax    = 16
 )
 
-// session is a login with a password or a bearer token.
+// session is a login with a password, a bearer token or single sign-on.
 type session struct {
 	sasl.Login
 	expires time.Time

@@ -14,12 +14,13 @@ import (
 func (n *Node) withConsole(cfg admin.Config) admin.Config {
 	if n.cfg.Console != nil {
 		n.consoleAuth = httpauth.New(httpauth.Config{
-			Broker: &n.cfg.Broker,
-			Pages:  *n.cfg.Console,
-			Logins: n.sasl,
-			Keys:   n.keys,
-			Audit:  n.audit,
-			Ready:  cfg.Ready,
+			Broker:     &n.cfg.Broker,
+			Pages:      *n.cfg.Console,
+			Logins:     n.sasl,
+			Keys:       n.keys,
+			Audit:      n.audit,
+			Ready:      cfg.Ready,
+			Authorizer: n.authorizer,
 		})
 		cfg.Console, cfg.GuardConsole = n.consoleAuth, n.consoleAuth.Anonymous()
 	}
@@ -27,6 +28,9 @@ func (n *Node) withConsole(cfg admin.Config) admin.Config {
 }
 
 func (n *Node) announceConsole() {
+	if n.consoleAuth != nil && n.consoleAuth.SignOnOff() != "" {
+		n.cfg.Logger.Warn("single sign-on is off", "key", "console.oidc.*", "reason", n.consoleAuth.SignOnOff())
+	}
 	switch {
 	case n.consoleAuth == nil:
 	case n.consoleAuth.Off() != "":

@@ -41,12 +41,13 @@ func (n *Node) listenForSchemaRegistry() (err error) {
 		return nil
 	}
 	n.schemas.auth, err = httpauth.NewRegistry(httpauth.Config{
-		Broker: b,
-		Logins: n.sasl,
-		Keys:   n.keys,
-		Audit:  n.audit,
-		Ready:  n.status.Readiness,
-	}, n.authorizer)
+		Broker:     b,
+		Logins:     n.sasl,
+		Keys:       n.keys,
+		Audit:      n.audit,
+		Ready:      n.status.Readiness,
+		Authorizer: n.authorizer,
+	})
 	if err != nil && b.SchemaRegistry.Optional {
 		n.cfg.Logger.Warn("the schema registry does not listen", "reason", err)
 		return nil

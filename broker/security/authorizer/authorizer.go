@@ -70,6 +70,11 @@ func (a *Authorizer) Decide(q Question) Decision {
 	return a.rules().Decide(q)
 }
 
+// Names reports whether super.users or an Allow ACL has exactly this principal. An ACL for User:* does not count.
+func (a *Authorizer) Names(principal string) bool {
+	return slices.Contains(a.settings.SuperUsers, principal) || (a.loaded.Load() && a.rules().granted[principal])
+}
+
 // Rights checks the rights of one request's caller. The zero value allows everything.
 type Rights struct {
 	audit.Caller

@@ -71,12 +71,22 @@ type Rules struct {
 	// prefixes holds the lengths of the prefixed patterns, ascending. A decision looks
 	// up only those, so a long name costs no more than a short one.
 	prefixes map[access.ResourceType][]int
+	// granted holds the principals of the Allow ACLs.
+	granted map[string]bool
 }
 
 // NewRules indexes a snapshot of the ACLs, reading each once.
 func NewRules(s Settings, acls access.Table[access.ACL]) *Rules {
-	r := &Rules{Settings: s, tables: access.Tables{ACLs: acls}, prefixes: map[access.ResourceType][]int{}}
+	r := &Rules{
+		Settings: s,
+		tables:   access.Tables{ACLs: acls},
+		prefixes: map[access.ResourceType][]int{},
+		granted:  map[string]bool{},
+	}
 	for a := range acls.All() {
+		if a.Permission == access.Allow {
+			r.granted[a.Principal] = true
+		}
 		if a.Pattern != access.Prefixed {
 			continue
 		}

@@ -1,0 +1,118 @@
+package httpauth
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"strandline/broker/security/audit"
+	"strandline/broker/security/sasl"
+	"strandline/server/httpauth/sso"
+)
+
+const (
+	// signOnPath is reached by a link, because the content security policy stops a form that leads to another origin.
+	signOnPath   = "/console/oidc/login"
+	callbackPath = "/console/oidc/callback"
+	// concurrentSignOnsMax limits the requests that wait for the provider. They take no slot from password logins.
+	concurrentSignOnsMax = 16
+	signOnMechanism      = "OIDC"
+)
+
+var errNotNamed = errors.New("neither an Allow ACL nor super.users names this principal")
+
+// signOn serves both steps of a single sign-on.
+func (h *Handler) signOn(w http.ResponseWriter, r *http.Request) {
+	listeners := h.usableListeners(r, h.policy.signOns)
+	if len(listeners) == 0 {
+		h.showLoginForm(w, r, LoginForm{Status: http.StatusUnauthorized, Next: "/"})
+		return
+	}
+	if !tryAcquireSlot(w, h.signOns) {
+		return
+	}
+	defer func() { <-h.signOns }()
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(h.life, cancel)()
+	if r.URL.Path == signOnPath {
+		h.beginSignOn(w, r.WithContext(ctx))
+	} else {
+		h.finishSignOn(w, r.WithContext(ctx), listeners[0])
+	}
+}
+
+func (h *Handler) beginSignOn(w http.ResponseWriter, r *http.Request) {
+	next := safeRedirectPath(r.URL.Query().Get("next"))
+	page, sealed, err := h.provider.Begin(r.Context(), callbackURL(r), next)
+	if err != nil {
+		h.auditSignOn(r, "", err)
+		h.showLoginForm(w, r, signOnRefusal("", next, err))
+		return
+	}
+	http.SetCookie(w, attemptCookie(r, sealed))
+	http.Redirect(w, r, page, http.StatusSeeOther)
+}
+
+func (h *Handler) finishSignOn(w http.ResponseWriter, r *http.Request, listener string) {
+	removal := attemptCookie(r, "")
+	principal, next, err := h.provider.Finish(r.Context(), cookieValue(r, removal.Name), r.URL.Query())
+	if !errors.Is(err, sso.ErrStale) { // a stray answer must not end the attempt of another window
+		http.SetCookie(w, removal)
+	}
+	named := func() bool { return h.cfg.Authorizer.Names(principal) }
+	if err == nil && !named() {
+		err = errNotNamed
+	}
+	h.auditSignOn(r, principal, err)
+	next = safeRedirectPath(next)
+	if err != nil {
+		h.showLoginForm(w, r, signOnRefusal(principal, next, err))
+		return
+	}
+	h.startSession(w, r, sasl.Login{Principal: principal, Listener: listener, Current: named}, next)
+}
+
+func (h *Handler) auditSignOn(r *http.Request, principal string, err error) {
+	caller := audit.Caller{Principal: principal, Remote: r.RemoteAddr, Listener: auditListener}
+	h.cfg.Audit.Login(caller, signOnMechanism, err)
+}
+
+// signOnRefusal returns the page for a failure. Anyone can reach it, so it does not quote the provider's errors.
+func signOnRefusal(principal, next string, err error) LoginForm {
+	form := LoginForm{Status: http.StatusUnauthorized, Next: next}
+	switch {
+	case errors.Is(err, errNotNamed):
+		form.Status = http.StatusForbidden
+		form.Problem = "You are " + principal + ", but no Allow ACL names you."
+		form.NeedsGrant = principal
+	case errors.Is(err, sso.ErrUnavailable):
+		form.Status = http.StatusBadGateway
+		form.Problem = "The provider of single sign-on is unavailable. The broker's log has the reason."
+	case errors.Is(err, sso.ErrStale), errors.Is(err, sso.ErrClaim):
+		form.Problem = "Single sign-on failed, because " + err.Error() + "."
+	default:
+		form.Problem = "Single sign-on failed. The broker's log has the reason."
+	}
+	return form
+}
+
+// callbackURL returns the redirect URI at the address that the browser uses. A forged header gains nothing, because a
+// provider answers only at registered addresses.
+func callbackURL(r *http.Request) string {
+	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
+		return "https://" + r.Host + callbackPath
+	}
+	return "http://" + r.Host + callbackPath
+}
+
+// attemptCookie returns the cookie that ties a sign-on to its browser. With "" it removes that cookie.
+func attemptCookie(r *http.Request, sealed string) *http.Cookie {
+	c := sessionCookie(r, sealed)
+	c.Name += "-oidc"
+	c.MaxAge = int(sso.AttemptLifetime.Seconds())
+	if sealed == "" {
+		c.MaxAge = -1
+	}
+	return c
+}

@@ -1,0 +1,151 @@
+package sso
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"strandline/metadata/config"
+)
+
+// ErrUnavailable reports that the provider's metadata cannot be read or used.
+var ErrUnavailable = errors.New("the provider at console.oidc.issuer.url is unavailable")
+
+// Client is the console's client at one provider. It is safe for concurrent use.
+type Client struct {
+	settings config.OIDC
+	http     *http.Client
+	attempts sealer
+}
+
+// New returns a Client, without calling the provider.
+func New(settings config.OIDC) *Client {
+	return &Client{settings: settings, http: newHTTPClient(), attempts: newSealer()}
+}
+
+// Begin returns the provider's page for a login, which will answer at redirectURL. The browser must keep sealed for
+// Finish.
+func (c *Client) Begin(ctx context.Context, redirectURL, next string) (page, sealed string, err error) {
+	ctx, cancel := c.stepContext(ctx)
+	defer cancel()
+	provider, err := c.discover(ctx)
+	if err != nil {
+		return "", "", err
+	}
+	a := attempt{
+		State:       rand.Text(),
+		Nonce:       rand.Text(),
+		Verifier:    oauth2.GenerateVerifier(),
+		RedirectURL: redirectURL,
+		Next:        next,
+		Began:       time.Now(),
+	}
+	page = c.flow(provider, a).AuthCodeURL(a.State, oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier))
+	return page, c.attempts.seal(a), nil
+}
+
+// Finish returns the principal that the provider's answer proves. next is the value that Begin got, even beside an
+// error. It is "" with ErrStale, or if it was too long to keep.
+func (c *Client) Finish(ctx context.Context, sealed string, answer url.Values) (principal, next string, err error) {
+	a, err := c.attempts.open(sealed, answer.Get("state"), time.Now())
+	if err != nil {
+		return "", "", err
+	}
+	if answer.Get("code") == "" {
+		return "", a.Next, fmt.Errorf("the provider refuses the login: %.64s %.200s",
+			answer.Get("error"), answer.Get("error_description"))
+	}
+	user, err := c.redeem(ctx, a, answer.Get("code"))
+	if err != nil {
+		return "", a.Next, err
+	}
+	principal, err = user.principal(c.settings.PrincipalClaim)
+	return principal, a.Next, err
+}
+
+// stepContext bounds a step, and gives the libraries the HTTP client.
+func (c *Client) stepContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(oidc.ClientContext(ctx, c.http), providerTimeout)
+}
+
+func (c *Client) discover(ctx context.Context) (*oidc.Provider, error) {
+	provider, err := oidc.NewProvider(ctx, c.settings.Issuer)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	page, err := url.Parse(provider.Endpoint().AuthURL)
+	if err != nil || !config.IsHTTPSOrLoopback(page) {
+		return nil, fmt.Errorf("%w: %w", ErrUnavailable, errInTheClear)
+	}
+	return provider, nil
+}
+
+func (c *Client) flow(provider *oidc.Provider, a attempt) *oauth2.Config {
+	endpoint := provider.Endpoint()
+	if c.settings.ClientSecret == "" {
+		endpoint.AuthStyle = oauth2.AuthStyleInParams
+	}
+	return &oauth2.Config{
+		ClientID:     c.settings.ClientID,
+		ClientSecret: c.settings.ClientSecret,
+		Endpoint:     endpoint,
+		RedirectURL:  a.RedirectURL,
+		Scopes:       scopesFor(c.settings.PrincipalClaim),
+	}
+}
+
+// redeem exchanges a code for tokens, verifies them, and returns the user's claims.
+func (c *Client) redeem(ctx context.Context, a attempt, code string) (claims, error) {
+	ctx, cancel := c.stepContext(ctx)
+	defer cancel()
+	provider, err := c.discover(ctx)
+	if err != nil {
+		return nil, err
+	}
+	tokens, err := c.flow(provider, a).Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
+	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		// The rest of the answer may quote the request, and so the secret.
+		return nil, fmt.Errorf("the provider refuses the code (HTTP %d %.64s); check console.oidc.client.secret",
+			refusal.Response.StatusCode, refusal.ErrorCode)
+	}
+	if err != nil {
+		return nil, err
+	}
+	signed, _ := tokens.Extra("id_token").(string)
+	token, err := provider.Verifier(&oidc.Config{ClientID: c.settings.ClientID}).Verify(ctx, signed)
+	if err != nil {
+		return nil, err
+	}
+	var user claims
+	if err := token.Claims(&user); err != nil {
+		return nil, err
+	}
+	if err := checkToken(token, user, a, c.settings.ClientID, time.Now()); err != nil {
+		return nil, err
+	}
+	if user.has(c.settings.PrincipalClaim) || provider.UserInfoEndpoint() == "" {
+		return user, nil
+	}
+	return readUserInfo(ctx, provider, tokens, token.Subject)
+}
+
+// readUserInfo gets the claims that a provider may leave out of the ID token.
+func readUserInfo(ctx context.Context, provider *oidc.Provider, tokens *oauth2.Token, subject string) (claims, error) {
+	info, err := provider.UserInfo(ctx, oauth2.StaticTokenSource(tokens))
+	if err != nil {
+		return nil, fmt.Errorf("the UserInfo endpoint: %w", err)
+	}
+	if info.Subject != subject {
+		return nil, errors.New("the UserInfo endpoint describes another user than the ID token")
+	}
+	var user claims
+	err = info.Claims(&user)
+	return user, err
+}

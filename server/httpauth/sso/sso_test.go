@@ -1,0 +1,142 @@
+package sso
+
+import (
+	"cmp"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit/oidcmock"
+	"strandline/metadata/config"
+)
+
+type (
+	fields    = oidcmock.Fields
+	behaviour = oidcmock.Behaviour
+)
+
+// logIn goes through both steps, and returns the principal or the error's text.
+func logIn(t *testing.T, b behaviour, claim, secret string) string {
+	c := New(config.OIDC{
+		Issuer:         oidcmock.Start(t, b).URL,
+		ClientID:       oidcmock.ClientID,
+		ClientSecret:   secret,
+		PrincipalClaim: claim,
+	})
+	page, sealed, err := c.Begin(t.Context(), "http://localhost/back", "/next")
+	if err != nil {
+		return err.Error()
+	}
+	resp, err := c.http.Get(page)
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	back, err := resp.Location()
+	require.NoError(t, err)
+	principal, next, err := c.Finish(t.Context(), sealed, back.Query())
+	require.Equal(t, "/next", next)
+	if err != nil {
+		require.Empty(t, principal)
+		return err.Error()
+	}
+	return principal
+}
+
+func TestWhichTokensNameAUser(t *testing.T) {
+	const ann, address = "^User:oidc:ann$", "^User:oidc:a@b$"
+	hourAgo := time.Now().Add(-time.Hour).Unix()
+	both := []string{oidcmock.ClientID, "other"}
+	for _, c := range []struct {
+		claim, want string
+		token, info fields
+	}{
+		{want: ann},
+		{token: fields{"iss": "other"}, want: "different provider"},
+		{token: fields{"aud": "other"}, want: "expected audience"},
+		{token: fields{"aud": both}, want: "azp"},
+		{token: fields{"aud": both, "azp": oidcmock.ClientID}, want: ann},
+		{token: fields{"azp": "other"}, want: "azp"},
+		{token: fields{"azp": both}, want: "azp"},
+		{token: fields{"nonce": "other"}, want: "nonce"},
+		{token: fields{"nonce": nil}, want: "nonce"},
+		{token: fields{"exp": hourAgo}, want: "expired"},
+		{token: fields{"iat": hourAgo}, want: "not issued during"},
+		{token: fields{"iat": hourAgo + 7200}, want: "not issued during"},
+		{token: fields{"nbf": hourAgo + 7200}, want: "not before"},
+		{token: fields{"sub": ""}, want: "no subject"},
+		{token: fields{"sub": "ann\n"}, want: "control characters"},
+		{token: fields{"sub": strings.Repeat("a", nameBytesMax+1)}, want: "too long"},
+		{claim: "upn", want: "upn has no text"},
+		{claim: "upn", token: fields{"upn": both}, want: "upn has no text"},
+		{claim: "upn", token: fields{"upn": "a@b"}, want: address},
+		{claim: "email", token: fields{"email": "a@b", "email_verified": true}, want: address},
+		{claim: "email", token: fields{"email": "a@b", "email_verified": "true"}, want: address},
+		{claim: "email", token: fields{"email": "a@b", "email_verified": false}, want: "email_verified"},
+		{claim: "email", token: fields{"email": "a@b"}, info: fields{"email": "a@b"}, want: "email_verified"},
+		{claim: "email", token: fields{"email": "a@b"}, info: fields{"email_verified": true}, want: "no text"},
+		{claim: "email", info: fields{"email": "a@b", "email_verified": true}, want: address},
+		{claim: "email", info: fields{"sub": "bob", "email": "a@b", "email_verified": true}, want: "another user"},
+	} {
+		got := logIn(t, behaviour{Token: c.token, UserInfo: c.info}, cmp.Or(c.claim, "sub"), oidcmock.Secret)
+		require.Regexp(t, c.want, got, "%+v", c)
+	}
+}
+
+func TestFaultyProviders(t *testing.T) {
+	for want, b := range map[string]behaviour{
+		"signature":     {UnknownKey: true},
+		"did not match": {Metadata: fields{"issuer": "other"}},
+		"without HTTPS": {Metadata: fields{"authorization_endpoint": "/relative"}},
+		"too large":     {Metadata: fields{"padding": strings.Repeat("x", answerBytesMax)}},
+	} {
+		require.Contains(t, logIn(t, b, "sub", oidcmock.Secret), want)
+	}
+}
+
+func TestSecrets(t *testing.T) {
+	require.Equal(t, "User:oidc:ann", logIn(t, behaviour{PublicClient: true}, "sub", ""))
+	refusal := logIn(t, behaviour{}, "sub", "mistyped")
+	require.Contains(t, refusal, "console.oidc.client.secret")
+	require.NotContains(t, refusal, "mistyped", "the provider quotes the request")
+
+	_, err := guardedTransport{}.RoundTrip(httptest.NewRequest(http.MethodPost, "http://provider.invalid/token", nil))
+	require.ErrorIs(t, err, errInTheClear)
+}
+
+type silence struct{}
+
+func (silence) RoundTrip(r *http.Request) (*http.Response, error) {
+	<-r.Context().Done()
+	return nil, r.Context().Err()
+}
+
+func TestTheWaitForASilentProviderEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(config.OIDC{Issuer: "https://provider.invalid"})
+		c.http.Transport = silence{}
+		began := time.Now()
+		_, _, err := c.Begin(t.Context(), "", "")
+		require.ErrorIs(t, err, ErrUnavailable)
+		require.Equal(t, providerTimeout, time.Since(began))
+	})
+}
+
+func TestAnAttemptOpensOnlyInTimeAndWithItsState(t *testing.T) {
+	s := newSealer()
+	a := attempt{State: "state", Next: strings.Repeat("&", 1000), Began: time.Now()}
+	opens := func(sealed, state string, after time.Duration) bool {
+		_, err := s.open(sealed, state, a.Began.Add(after))
+		return err == nil
+	}
+	sealed := s.seal(a)
+	require.Less(t, len(sealed), 4000)
+	require.True(t, opens(sealed, "state", AttemptLifetime))
+	require.False(t, opens(sealed, "state", AttemptLifetime+time.Second))
+	require.False(t, opens(sealed, "other", 0))
+	require.False(t, opens("", "", 0))
+	require.False(t, opens(newSealer().seal(a), "state", 0))
+}
