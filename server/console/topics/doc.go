@@ -7,4 +7,8 @@
 // without colour.
 //
 // Goroutines: one for each part of a page, ended before the page is sent.
+//
+// The list counts offsets, so a topic can have fewer records. ≤ marks such topics: compacted, mirror and attached
+// ones, and all topics once the cluster has used transactions. A topic that was compacted or mirrored only in the
+// past has no mark. Without DescribeConfigs, every count has ≤, and the labels "compacted" and "bucket" are missing.
 package topics
