@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// ErrDamaged means that objects in the source failed their checksums. All other
+// ErrDamaged means that needed objects in the source failed their checksums. All other
 // objects were copied.
 var ErrDamaged = errors.New("the source has damaged objects")
 
@@ -43,12 +44,14 @@ type Report struct {
 	Removed int64 `json:"removedObjects"`
 	// Missing are the keys of live segments and runs that a manifest lists and neither store has.
 	Missing []string `json:"missingObjects,omitempty"`
+	// Skipped are the keys of damaged segments that were not copied, because they only await their deletion.
+	Skipped []string `json:"skippedObjects,omitempty"`
 }
 
 // Copy copies every object that the target lacks and reads it back. After an error,
 // a new Plan continues the work. done is called with the size of each finished object.
 func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error) {
-	c := &copier{slots: make(chan struct{}, concurrentCopiesMax), done: done}
+	c := &copier{slots: make(chan struct{}, concurrentCopiesMax), done: done, damaged: map[string]error{}}
 	for b, err := range p.batches(ctx) {
 		if err == nil {
 			err = c.copyBatch(ctx, b)
@@ -58,6 +61,7 @@ func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error)
 		}
 	}
 	slices.Sort(c.report.Missing)
+	slices.Sort(c.report.Skipped)
 	if err := c.copyBackups(ctx, p.newBatch()); err != nil {
 		return c.report, err
 	}
@@ -71,7 +75,7 @@ type copier struct {
 	mu      sync.Mutex
 	done    func(bytes int64)
 	report  Report
-	damaged []error
+	damaged map[string]error // by name
 	// unfinished is the last ErrSourceTooBusy of a partition. The other partitions are still copied.
 	unfinished error
 }
@@ -81,7 +85,11 @@ func (c *copier) damageError() error {
 		return nil
 	}
 	const remedy = "restore them from a backup (everything else is copied)"
-	return fmt.Errorf("%w; %s:\n%w", ErrDamaged, remedy, errors.Join(c.damaged...))
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(c.damaged)) {
+		errs = append(errs, c.damaged[name])
+	}
+	return fmt.Errorf("%w; %s:\n%w", ErrDamaged, remedy, errors.Join(errs...))
 }
 
 // copyBatch copies the listed objects apart from the manifests, and then finishes each partition.
@@ -113,7 +121,7 @@ func (c *copier) copyListed(ctx context.Context, b *batch, listed *manifest.Size
 			defer func() { <-c.slots }()
 			copied, err := b.copyObject(ctx, name, size)
 			if !errors.Is(err, objstore.ErrNotFound) || !b.from.lacks(ctx, name) {
-				return c.count(size, copied, err)
+				return c.count(name, size, copied, err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -127,12 +135,12 @@ func (c *copier) copyListed(ctx context.Context, b *batch, listed *manifest.Size
 }
 
 // count enters the outcome of one object's copy. It returns any error but damage, which stops no other object.
-func (c *copier) count(size int64, copied bool, err error) error {
+func (c *copier) count(name string, size int64, copied bool, err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case errors.Is(err, segmentobject.ErrCorrupt):
-		c.damaged = append(c.damaged, err)
+		c.damaged[name] = err
 	case err != nil:
 		return err
 	case copied:

@@ -12,6 +12,7 @@
 //     was found absent. Any other absence is a replacement, and the partition is read again.
 //   - C3 The snapshot and the group offsets are listed and copied last, so they are no older
 //     than those that the source had beside any copied manifest.
+//   - C4 A damaged segment fails the move, unless its records are deleted or the target has its replacement.
 //
 // Goroutines: Copy has a bounded number that end with it.
 //

@@ -199,10 +199,13 @@ func (p *partitionCopy) missingKeys(ctx context.Context, m *manifest.Manifest) (
 func (p *partitionCopy) publish(ctx context.Context, s sourceManifests, missing []string) error {
 	c := p.copier
 	copied, err := p.copyBytes(ctx, s.name, s.data)
-	if err := c.count(int64(len(s.data)), copied, err); err != nil {
+	if err := c.count(s.name, int64(len(s.data)), copied, err); err != nil {
 		return err
 	}
 	if err := c.copyListed(ctx, p.batch, s.listed, func(name string) bool { return name == s.name }); err != nil {
+		return err
+	}
+	if err := p.skipObsoleteDamage(ctx, s.newest); err != nil {
 		return err
 	}
 	removed, err := p.removeDead(ctx, s)

@@ -139,6 +139,13 @@ func tierMove(ctx context.Context, c *client.Flags, fromConfig, toConfig configf
 			key,
 		)
 	}
+	for _, key := range report.Skipped {
+		fmt.Fprintf(
+			output.Stderr,
+			"warning: %s is damaged and was not copied; it has been replaced, or its records are deleted\n",
+			key,
+		)
+	}
 	if c.Output == "json" {
 		return json.NewEncoder(output.Stdout).Encode(struct {
 			move.Report
