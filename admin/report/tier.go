@@ -180,6 +180,8 @@ type Backup struct {
 	MetadataError string `json:"metadataError,omitempty"`
 	// Waived says that the operator wants no backup: log.remote.copy.max.lag.ms is -1, and no topic asks for one.
 	Waived bool `json:"waived,omitempty"`
+	// StoreIsLocal says that the store would be lost with the broker: it is the default folder, or mem:.
+	StoreIsLocal bool `json:"storeIsLocal,omitempty"`
 }
 
 // UncoveredTopic is a topic with no time limit for copying its records to the object store.

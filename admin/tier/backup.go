@@ -3,6 +3,7 @@ package tier
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"strandline/admin/report"
 	"strandline/admin/units"
@@ -12,6 +13,9 @@ import (
 func DataAtRiskText(
 	b *report.Backup, damage []report.DamagedObjects, counted func(n int64, noun string) string,
 ) string {
+	if b.StoreIsLocal {
+		return "every record, because the store is on the broker itself; for a backup, set remote.store.url to a bucket"
+	}
 	lost := "no record"
 	if b.UnsavedRecords > 0 {
 		lost = fmt.Sprintf("%s, up to %s old",
@@ -24,4 +28,12 @@ func DataAtRiskText(
 		lost += ", apart from those of the bad objects"
 	}
 	return lost
+}
+
+// FolderCaveat returns the condition under which DataAtRiskText holds for a store in a folder, or "" for other stores.
+func FolderCaveat(b *report.Backup, storeURL string) string {
+	if b.StoreIsLocal || !strings.HasPrefix(storeURL, "file:") {
+		return ""
+	}
+	return "the store is a folder, so it is a backup only if it is on other disks than the brokers'"
 }

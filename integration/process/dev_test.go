@@ -75,6 +75,7 @@ func TestDevServesEverythingAndLeavesNothing(t *testing.T) {
 	sh.does(strings.Repeat("x\n", 1200), "produce", "t")
 	_, page = s.Get("/console/tier")
 	require.Contains(t, page, "would lose <strong>1,200 records")
+	require.Contains(t, page, "a backup only if it is on other disks")
 
 	require.Zero(t, s.Stop())
 	busyMachine := strings.NewReplacer(`WARN msg="the disk is slow`, "", `WARN msg="the node is short of CPU time`, "")

@@ -90,6 +90,7 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if err := cmp.Or(checkClusterSettings(&b), parseNodeSecurity(&b, set)); err != nil {
 		return Broker{}, warnings, err
 	}
+	warnings = withPluginWarning(warnings, props, b.Store)
 	return b, slices.Concat(warnings, connectionWarnings(b), tlsWarnings(b), loginWarnings(b), authorizerWarnings(b),
 		nodeWarnings(b)), nil
 }

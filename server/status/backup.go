@@ -17,8 +17,9 @@ func (r *Reporter) backupStatus(
 		return nil // nothing is backed up
 	}
 	b := &report.Backup{
-		NotCovered: []report.UncoveredTopic{},
-		Waived:     r.Broker.Static["log.remote.copy.max.lag.ms"] == "-1",
+		NotCovered:   []report.UncoveredTopic{},
+		Waived:       r.Broker.Static["log.remote.copy.max.lag.ms"] == "-1",
+		StoreIsLocal: !r.Broker.Store.Explicit || r.Broker.Store.URL == "mem:",
 	}
 	for _, row := range rows {
 		b.UnsavedRecords, b.UnsavedSeconds = b.UnsavedRecords+row.UnsavedRecords, max(b.UnsavedSeconds, row.UnsavedSeconds)

@@ -103,14 +103,18 @@ func flushSummaryText(f backup.FlushProgress) string {
 	return text
 }
 
-// printBackupStatus prints which data is not yet backed up to the object store. b is nil if the broker is too old to
-// report that.
-func printBackupStatus(w io.Writer, b *report.Backup, damage []report.DamagedObjects) {
+// printBackupStatus prints which data is not yet backed up to the object store. It prints nothing if the broker is
+// too old to report that.
+func printBackupStatus(w io.Writer, status *report.Tier) {
+	b := status.Backup
 	if b == nil || (b.Waived && b.MetadataError == "") {
 		return
 	}
 	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n",
-		ops.DataAtRiskText(b, damage, output.Pluralize))
+		ops.DataAtRiskText(b, status.Damage, output.Pluralize))
+	if caveat := ops.FolderCaveat(b, status.Store.URL); caveat != "" {
+		fmt.Fprintln(w, "note:", caveat)
+	}
 	if b.MetadataError != "" {
 		fmt.Fprintln(w, "metadata or group offsets do not reach the store:", b.MetadataError)
 	}

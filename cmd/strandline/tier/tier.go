@@ -120,7 +120,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	} else {
 		printTierPartitions(w, status.Partitions)
 	}
-	printBackupStatus(w, status.Backup, status.Damage)
+	printBackupStatus(w, &status)
 	wantsBackup := status.Backup == nil || !status.Backup.Waived
 	if window := status.Store.RecoveryWindowMs; window != nil && *window == 0 && wantsBackup &&
 		len(status.Partitions) > 0 {

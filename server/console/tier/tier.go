@@ -22,6 +22,7 @@ var files embed.FS
 var views = page.NewViews(files, template.FuncMap{
 	"bill":       tier.FormatCostEstimate,
 	"loss":       lossText,
+	"caveat":     tier.FolderCaveat,
 	"whyNoCost":  tier.WhyNoCostEstimate,
 	"tuning":     func() string { return tier.ProducerTuningAdvice },
 	"zoneBill":   tier.FormatCrossZoneBill,
