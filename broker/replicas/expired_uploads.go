@@ -40,7 +40,8 @@ type expiredUploads struct {
 	fullAt   sync.Map // partition -> when one of its replicas last reported a full disk
 }
 
-// NoteFullReplica tells a leader that one of its replicas is on a full disk, so that retention waits for no upload.
+// NoteFullReplica tells a leader that one of its replicas is on a full or low disk, so that retention waits for no
+// upload.
 func (re *Retention) NoteFullReplica(tp cluster.TopicPartition) {
 	re.uploads.fullAt.Store(tp, re.now())
 }
@@ -88,8 +89,10 @@ func (e *expiredUploads) obstacle(r *replica) string {
 		return "the object store fails"
 	case r.dir.room.full.Load() || r.dir.room.fewInodes.Load():
 		return "the log directory is full"
+	case r.dir.room.staysLow.Load():
+		return "the log directory is nearly full"
 	case e.hasFullReplica(r.TopicPartition()):
-		return "the log directory of a replica is full"
+		return "the log directory of a replica is full or nearly full"
 	}
 	return ""
 }
@@ -144,6 +147,6 @@ func (e *expiredUploads) holdOf(r *replica) *hold.Hold {
 		Pauses: []hold.Work{hold.Retention},
 		Reason: "expired records are uploaded first, so that " + config.RecoveryWindowKey + " covers them",
 		Remedy: fmt.Sprintf("it goes on by itself after the upload, after at most %s, "+
-			"or when the store fails or a disk is full", 2*e.patience()),
+			"or when the store fails or a disk is nearly full", 2*e.patience()),
 	}
 }

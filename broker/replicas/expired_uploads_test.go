@@ -59,3 +59,39 @@ func TestRetentionWaitsForAnUploadOnlyWhileItCan(t *testing.T) {
 		})
 	}
 }
+
+func TestRetentionStopsWaitingIfTheDiskIsLowAfterEviction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var spare atomic.Int64
+		spare.Store(1 << 30)
+		ctl, remote := newController(t), &tier{}
+		n := tieredNode(t, tableDisk{disktest.NewCrash(1), &spare}, ctl, remote, func(c *Config) {
+			c.Uploader = &idleUploader{}
+			c.Broker.TierRecoveryWindow = time.Hour
+		})
+		defer n.stop()
+		topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "true", "retention.ms": "1"})
+		n.sealSegments(topic, 2)
+		p := n.get(topic, 0)
+		spare.Store(n.m.Space.mirrorPauseThreshold() + p.LocalBytes())
+		pass()
+		require.Zero(t, p.LogStartOffset(), "a disk that only evicts is no obstacle")
+
+		remote.set(1)
+		spare.Add(-1)
+		pass()
+		require.EqualValues(t, 1, p.LogStartOffset(), "the uploaded segment has made enough room")
+		require.False(t, n.m.Space.AnyDirStaysLow())
+
+		spare.Store(n.m.Space.mirrorPauseThreshold() - 1)
+		pass()
+		require.EqualValues(t, 2, p.LogStartOffset())
+		require.Regexp(t, "WARN.*before their upload.*nearly full", n.log.String())
+		require.True(t, n.m.Space.AnyDirStaysLow())
+		require.Len(t, n.m.Space.ReplicasOnLowDisks(), 1)
+
+		spare.Store(1 << 30)
+		pass()
+		require.False(t, n.m.Space.AnyDirStaysLow())
+	})
+}

@@ -71,6 +71,8 @@ type headroom struct {
 	quota, fewInodes atomic.Bool
 	inodeWarning     atomic.Bool // see InodeWarnings
 	remeasuring      atomic.Bool // see remeasure
+	// staysLow: the directory was low (see diskLow) after the last eviction, and has been so ever since.
+	staysLow atomic.Bool
 	// holds is what kept the directory from freeing space when it was last found full.
 	holds atomic.Pointer[[]*hold.Hold]
 	// Only the housekeeping goroutine uses the fields below.
@@ -180,6 +182,13 @@ func (s *Space) LowDirs() (low []cluster.DirectoryID) {
 	return low
 }
 
+// AnyDirStaysLow reports whether a log directory is full, or low despite eviction. It does not wait for a disk.
+func (s *Space) AnyDirStaysLow() bool {
+	return slices.ContainsFunc(s.dirs, func(d *dir) bool {
+		return d.offlineErr() == nil && (d.room.full.Load() || d.room.staysLow.Load())
+	})
+}
+
 // newBallast reserves space for a directory's checkpoints. On a full disk,
 // freeing space may first require writing a new log start offset.
 func (s *Space) newBallast(d *dir) *disk.Ballast {
@@ -226,7 +235,12 @@ func (s *Space) check(ctx context.Context, now time.Time) {
 			s.logger.Info("log directory has room again: clients write",
 				"dir", d.Path, "free_bytes", usage.FreeBytes, "reserved_bytes", s.reserve)
 		}
-		if d.room.needsRoom() && (began || now.Sub(d.room.relieve) >= reclaimSpaceInterval) {
+		low := s.diskLow(d)
+		if !low {
+			d.room.staysLow.Store(false)
+		}
+		turnedLow := low && !d.room.staysLow.Load()
+		if d.room.needsRoom() && (began || turnedLow || now.Sub(d.room.relieve) >= reclaimSpaceInterval) {
 			d.room.relieve = now
 			s.reclaimSpace(ctx, d)
 			if d.room.full.Load() {
@@ -290,12 +304,36 @@ func (s *Space) largestTopic(d *dir) (string, int64) {
 }
 
 // reclaimSpace frees bytes and inodes in a directory, removing the least valuable data first: files waiting for their
-// deletion delay, then expired segments, then as many uploaded segments as needed, oldest first, and finally the
-// uploaded parts of the remaining segments. Meanwhile, package tiering/backup arranges the upload of the records that
-// are only local.
+// deletion delay, then expired segments, then as many uploaded segments as needed, oldest first, then the expired
+// segments that wait for their upload, and finally the uploaded parts of the remaining segments. Meanwhile, package
+// tiering/backup arranges the upload of the records that are only local.
 func (s *Space) reclaimSpace(ctx context.Context, d *dir) {
 	s.removeDeletedFoldersNow(d)
 	here := s.hosted.openReplicasIn(d)
+	s.applyRetention(ctx, here)
+	s.evictForInodes(ctx, d, here)
+	if !d.room.underPressure {
+		return
+	}
+	for _, l := range s.evictableSegments(here) {
+		if ctx.Err() != nil || s.hasEnoughSpace(d) {
+			break
+		}
+		s.evictBelow(l.r, l.removal.Segment.Next, cleaner.ReasonDiskPressure)
+	}
+	if _, err := s.measure(d); err != nil {
+		return
+	}
+	low := s.diskLow(d)
+	wasLow := d.room.staysLow.Swap(low)
+	if low && !wasLow {
+		s.applyRetention(ctx, here) // this time it waits for no upload
+	}
+	s.trimUploadedParts(ctx, d, here)
+}
+
+// applyRetention removes the replicas' expired segments, and deletes their files at once.
+func (s *Space) applyRetention(ctx context.Context, here []*replica) {
 	for _, r := range here {
 		if ctx.Err() != nil {
 			return
@@ -305,16 +343,10 @@ func (s *Space) reclaimSpace(ctx context.Context, d *dir) {
 		}
 		_ = r.p.PurgeDeletedFiles()
 	}
-	s.evictForInodes(ctx, d, here)
-	if !d.room.underPressure {
-		return
-	}
-	for _, l := range s.evictableSegments(here) {
-		if ctx.Err() != nil || s.hasEnoughSpace(d) {
-			return
-		}
-		s.evictBelow(l.r, l.removal.Segment.Next, cleaner.ReasonDiskPressure)
-	}
+}
+
+// trimUploadedParts removes the uploaded records from each replica's first segment, while the directory is full.
+func (s *Space) trimUploadedParts(ctx context.Context, d *dir, here []*replica) {
 	for _, r := range here {
 		if !r.p.Settings().Tiered || r.p.CheckWritable() != nil {
 			continue
@@ -346,6 +378,18 @@ func (s *Space) ReplicasOnFullDisks() (all []partition.Status) {
 	return all
 }
 
+// ReplicasOnLowDisks describes the replicas in the directories that are low despite eviction, but not full.
+func (s *Space) ReplicasOnLowDisks() (all []partition.Status) {
+	for _, d := range s.dirs {
+		if d.offlineErr() == nil && d.room.staysLow.Load() && !d.room.full.Load() {
+			for _, r := range s.hosted.openReplicasIn(d) {
+				all = append(all, r.p.Status())
+			}
+		}
+	}
+	return all
+}
+
 // MakeRoom removes local copies of uploaded segments, oldest first, until otherDir has the given bytes free beyond the
 // reserve; local retention alone might never free that space. It trims only the log directories that share
 // otherDir's space. They have its device, and also its size, because quotas can divide one device.
@@ -360,7 +404,7 @@ func (s *Space) MakeRoom(otherDir string, bytes int64) {
 			if usage, err := s.fs.Usage(d.Path); err != nil || usage.FreeBytes-bytes >= s.reserve {
 				break
 			}
-			s.evictBelow(l.r, l.removal.Segment.Next, cleaner.ReasonRewriteSpace)
+			s.evictBelow(l.r, l.removal.Segment.Next, cleaner.ReasonScratchSpace)
 		}
 	}
 }

@@ -63,7 +63,7 @@ const (
 	ReasonDiskPressure      RemovalReason = "in the remote tier and free disk space is below disk.reserved.bytes"
 	ReasonSmallSegments     RemovalReason = "in the remote tier and the replica has too many small segments"
 	ReasonFewInodes         RemovalReason = "in the remote tier and the file system has few free inodes"
-	ReasonRewriteSpace      RemovalReason = "in the remote tier and a rewrite needs the room"
+	ReasonScratchSpace      RemovalReason = "in the remote tier and a rewrite or compression needs the room"
 	ReasonCompactedRemotely RemovalReason = "compacted in the remote tier"
 )
 

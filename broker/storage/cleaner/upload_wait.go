@@ -44,12 +44,17 @@ func (w UploadWait) Plan(s RetentionState, limits RetentionLimits, patience time
 // planExpiry plans as if the uploads of the wait had not happened. R4 would leave them to tiering/sweep, and a slow
 // series of uploads could then keep the rest of the expired log for any time.
 func (w UploadWait) planExpiry(s RetentionState, limits RetentionLimits) RetentionPlan {
-	if wholeLogIsLocal := len(s.Segments) > 0 && s.Segments[0].Base <= s.LogStart; w.Active() && wholeLogIsLocal {
-		local := s
-		local.Tiered = false
-		if plan := PlanRetention(local, limits); plan.LogStart > s.LogStart {
-			return plan
-		}
+	if !w.Active() || len(s.Segments) == 0 {
+		return PlanRetention(s, limits)
+	}
+	local, localLimits := s, limits
+	local.Tiered = false
+	if s.Segments[0].Base > s.LogStart {
+		// The evicted records may have later timestamps. But all that precedes a segment beyond the size limit is beyond it.
+		localLimits.Age = -1
+	}
+	if plan := PlanRetention(local, localLimits); plan.LogStart > s.LogStart {
+		return plan
 	}
 	return PlanRetention(s, limits)
 }

@@ -91,3 +91,14 @@ func TestAWaitForUploadsDeletesNothingThatOnlyTheTierHas(t *testing.T) {
 	plan, _ := wait.Plan(s, expiresAtOnce, time.Minute)
 	require.Zero(t, plan.LogStart, "the offsets below 4 may have later timestamps")
 }
+
+func TestTheSizeLimitEndsAWaitAfterAnEviction(t *testing.T) {
+	_, wait := UploadWait{}.Plan(quietTieredLog(), expiresAtOnce, time.Minute)
+	s := quietTieredLog()
+	s.Segments = []Segment{{Base: 4, Next: 7, Bytes: 5, Sealed: true}, {Base: 7, Next: 10, Bytes: 5}}
+	s.RemoteEnd = 4
+	limits := expiresAtOnce
+	limits.Bytes = 5
+	plan, _ := wait.Plan(s, limits, 0)
+	require.EqualValues(t, 7, plan.LogStart)
+}
