@@ -357,7 +357,7 @@ var table = map[string][]string{
 		"metadata/catalog", "internal/cluster", "metadata/config", "internal/disk", "metadata/image", "internal/peer",
 		"metadata/moves", "metadata/placement", "broker/load",
 		"metadata/request", "internal/ratelimit", "metadata/watch", "tiering/archive", "tiering/billing",
-		"tiering/compaction", "tiering/restoreddisks",
+		"tiering/compaction", "tiering/compressor", "tiering/restoreddisks",
 		"tiering/attach", "tiering/backup", "tiering/location", "tiering/manifest", "tiering/objstore",
 		"tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
 	},

@@ -274,7 +274,7 @@ func storeKeys() []Key {
 		clusterWide(defineKey("remote.log.manager.fetch.max.bytes.per.second", Long, "9223372036854775807", atLeast(1),
 			"Maximum number of bytes per second that one broker serves to consumers from the tier, cached or not.")),
 		appliedAtNextStart(defineKey("remote.log.manager.copier.thread.pool.size", Int, "10", atLeast(1),
-			"Maximum number of partitions that upload at once. Those with a backlog share 2 * (this value - 1) further uploads.")),
+			"Maximum number of partitions that upload at once. Those with a backlog share 2 * (this value - 1) further uploads. A partition that waits for compression lends its place to a more urgent one.")),
 		clusterWide(defineKey("remote.log.manager.expiration.thread.pool.size", Int, "10", atLeast(1),
 			"Deletions at once.").
 			ignored("one worker deletes objects in batches")),

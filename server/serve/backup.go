@@ -32,7 +32,7 @@ func (n *Node) startBackup(context.Context) error {
 		MaySupersede:   n.recoveries.MaySupersede,
 		Damage:         n.remote.Damage,
 		ExpediteUpload: n.archiver.ExpediteUpload,
-		OnUrgentUpload: n.compressor.Suspend,
+		OnUrgentUpload: n.uploadUrgently,
 		OnFullReplica:  n.replicas.Retention.NoteFullReplica,
 		UploadError:    n.archiver.LastError,
 		ManifestCovers: n.sweeper.ManifestCovers,
@@ -44,6 +44,7 @@ func (n *Node) startBackup(context.Context) error {
 		CatchUp:     n.catchUpCatalog,
 		Mesh:        n.mesh,
 		OnFullDisks: n.replicas.Space.ReplicasOnFullDisks,
+		OnLowDisks:  n.replicas.Space.ReplicasOnLowDisks,
 	}
 	if n.attached() {
 		return nil
@@ -58,6 +59,11 @@ func (n *Node) startBackup(context.Context) error {
 		return nil
 	})
 	return nil
+}
+
+func (n *Node) uploadUrgently(tp cluster.TopicPartition, below cluster.Offset) {
+	n.compressor.Suspend()
+	n.archiver.Hurry(tp, below)
 }
 
 // saveBeforeDeletion looks up the flusher for each request, because the API handler is created first.

@@ -41,6 +41,7 @@ func (n *Node) attachBrokerToStatusReporter(context.Context) error {
 		Archiver:       n.archiver,
 		Sweeper:        n.sweeper,
 		Compactor:      n.compactor,
+		Compressor:     n.compressor,
 		CopyLimit:      &n.tierLimits.copy,
 		Guard:          n.guard,
 		Gate:           n.location,

@@ -10,16 +10,19 @@ import (
 	"strandline/server/status/metrics"
 	"strandline/tiering/archive"
 	"strandline/tiering/compressor"
+	"strandline/tiering/rangecache"
 	"strandline/tiering/sweep"
 )
 
 // openCompressor makes the compressor that uploads, rewrites and repairs share.
 func (n *Node) openCompressor(context.Context) error {
+	b := n.cfg.Broker
+	makeRoom := func(freeBytes int64) { n.replicas.Space.MakeRoom(b.Cache.Dir, freeBytes-b.DiskReservedBytes) }
 	n.compressor = compressor.New(compressor.Config{
 		Image:     n.meta.Image,
 		Submitter: n.meta,
-		NewSpool:  n.cache.NewSpool,
-		DiskLow:   func() bool { return len(n.replicas.Space.LowDirs()) > 0 },
+		NewSpool:  func() *rangecache.Spool { return n.cache.NewSpool(makeRoom) },
+		DiskLow:   func() bool { return n.replicas.Space.AnyDirStaysLow() },
 		Logger:    n.cfg.Logger,
 	})
 	n.registry.MustRegister(n.compressor.Collectors()...)
@@ -105,7 +108,7 @@ type uploaderOnceRunning struct{ node *Node }
 
 func (u uploaderOnceRunning) ExpediteUpload(tp cluster.TopicPartition, below cluster.Offset) {
 	if a := u.node.runningArchiver.Load(); a != nil {
-		a.ExpediteUpload(tp, below)
+		a.Hurry(tp, below)
 	}
 }
 

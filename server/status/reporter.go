@@ -36,6 +36,7 @@ import (
 	"strandline/tiering/billing"
 	"strandline/tiering/bundlestore"
 	tiercompaction "strandline/tiering/compaction"
+	"strandline/tiering/compressor"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
@@ -116,6 +117,7 @@ type BrokerParts struct {
 	Sweeper                      *sweep.Sweeper
 	Verifier                     *verify.Service
 	Compactor                    *tiercompaction.Compactor
+	Compressor                   *compressor.Compressor
 	CopyLimit                    *ratelimit.Limiter
 	Quotas                       *quota.Quotas
 	Clients                      *clients.Table

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -123,6 +124,9 @@ func (r *Reporter) describeStore(store archive.StoreStatus) report.Store {
 	described.RecoveryWindowMs = r.recoveryWindowMs()
 	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" && !described.Attached {
 		described.Warnings = append(described.Warnings, warning)
+	}
+	if warning := r.Parts.Compressor.Warning(); warning != "" {
+		described.Warnings = append(described.Warnings, fmt.Sprintf("broker %d: %s", r.Self, warning))
 	}
 	if err := r.Parts.Bundles.DeletionError(); err != nil {
 		described.Warnings = append(described.Warnings, objstore.SummaryInContext(err))

@@ -111,8 +111,7 @@ func (s uploadState) resumeBatchIsLost(firstLocal cluster.Offset) bool {
 // max.compaction.lag.ms are never delayed.
 func (s uploadState) delaysUpload(segment locallog.SegmentInfo, bytesAfterSegment int64) bool {
 	lag, bytes := s.settings.TierCopyLag, s.settings.TierCopyLagBytes
-	erases := s.settings.TierCompacted && s.settings.MaxCompactionLag < config.Forever
-	if lag == 0 || bytes == 0 || erases || s.summary.Importing() {
+	if lag == 0 || bytes == 0 || hasErasureDeadline(s.settings) || s.summary.Importing() {
 		return false
 	}
 	if (bytes > 0 && bytesAfterSegment >= bytes) ||
@@ -124,6 +123,11 @@ func (s uploadState) delaysUpload(segment locallog.SegmentInfo, bytesAfterSegmen
 		written = time.UnixMilli(stamp)
 	}
 	return s.now.Sub(written) < min(lag, s.settings.LocalRetentionTime)
+}
+
+// hasErasureDeadline reports whether max.compaction.lag.ms depends on a topic's uploads.
+func hasErasureDeadline(s config.Topic) bool {
+	return s.TierCompacted && s.MaxCompactionLag < config.Forever
 }
 
 // isPastRetention reports whether the topic's total retention would delete this segment and all earlier segments.

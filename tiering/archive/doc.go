@@ -37,8 +37,11 @@
 //     tiering/upload.
 //   - A11 An imported object is published only after other brokers have found it (location S7).
 //     It may take the place of intact objects, and no replica can repair it.
+//   - A12 The uploads of a compressed topic with a long lag are patient: they wait minutes for an
+//     encoder. Meanwhile they lend their workers to other topics, and to records that a deletion
+//     waits for. Both may then briefly upload at once.
 //
-// Goroutines: a scheduler, Config.Workers workers, one for each upload, and three that
+// Goroutines: a scheduler, one for each busy worker and each upload, and three that
 // probe, watch and inspect the store; Close cancels them and waits.
 //
 // Objects: segment objects, see tiering/segmentobject.

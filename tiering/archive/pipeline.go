@@ -136,7 +136,7 @@ func (p *uploadPipeline) startUpload(ctx context.Context, layout manifest.Layout
 	p.attempts = append(p.attempts, f)
 	go func() {
 		defer close(f.done)
-		f.err = p.a.upload(ctx, p.r, f)
+		f.err = p.a.upload(ctx, p.t, p.r, f)
 	}()
 }
 

@@ -61,6 +61,8 @@ type Flusher struct {
 	Mesh    *peer.Mesh
 	// OnFullDisks returns the status of this broker's replicas that are on full disks.
 	OnFullDisks func() []partition.Status
+	// OnLowDisks does so for the disks that are not full yet, but low despite eviction.
+	OnLowDisks func() []partition.Status
 
 	mu   sync.Mutex
 	runs map[string]*flushRun

@@ -19,7 +19,7 @@ type FlushItem struct {
 	Series    Series                 `json:"series"`
 	// Recovery is set if `tier recover` requests this write as its last step.
 	Recovery bool `json:"recovery,omitempty"`
-	// DiskFull is set if a replica on a full disk asks. Release 0.8 ignores it.
+	// DiskFull is set if a replica on a full or low disk asks. Release 0.8 ignores it.
 	DiskFull bool `json:"diskFull,omitempty"`
 	// Deletion is set if a deletion waits for the upload. Release 0.8 ignores it.
 	Deletion bool `json:"deletion,omitempty"`
@@ -135,13 +135,15 @@ func (w *Writer) advancePartitionFlush(it *FlushItem) error {
 			it.Bytes += segment.Bytes
 		}
 	}
-	if uploadedEndOffset(&s) < it.End {
-		if (it.DiskFull || it.Deletion) && w.cfg.OnUrgentUpload != nil {
-			w.cfg.OnUrgentUpload()
-		}
+	unsaved := uploadedEndOffset(&s) < it.End
+	urgent := (it.Deletion && unsaved) || (it.DiskFull && s.PendingSegments > 0)
+	if urgent && w.cfg.OnUrgentUpload != nil {
+		w.cfg.OnUrgentUpload(it.Partition, it.End)
+	}
+	if unsaved {
 		w.cfg.ExpediteUpload(it.Partition, it.End)
 	}
-	if it.Bytes > 0 || (!held && uploadedEndOffset(&s) < it.End) {
+	if it.Bytes > 0 || (!held && unsaved) {
 		it.Why = w.cfg.UploadError(it.Partition)
 		return nil
 	}

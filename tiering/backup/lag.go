@@ -2,6 +2,8 @@ package backup
 
 import (
 	"context"
+	"hash/crc32"
+	"math"
 	"time"
 
 	"strandline/broker/partition"
@@ -15,6 +17,8 @@ const (
 	// lagReserveDivisor makes leaders seal segments 1/60 of remote.copy.max.lag.ms early. A new leader cannot know
 	// the age of the previous leader's records, so it seals them within this safety margin.
 	lagReserveDivisor = 60
+	// sealSpread is the most by which sealLag shortens the lag, as a share of it.
+	sealSpread = 0.1
 )
 
 // UnboundedUploadLagReason returns why remote.copy.max.lag.ms does not apply to a topic, or "".
@@ -84,7 +88,18 @@ func (w *Writer) SealDeadline(s *partition.Status, settings config.Topic) time.T
 	if e.Records == 0 || UnboundedUploadLagReason(settings) != "" {
 		return time.Time{}
 	}
-	return (&leadership{lag: settings.TierCopyMaxLag}).uploadDueAt(uploadedEndOffset(s), e.Since)
+	return (&leadership{lag: sealLag(s.Partition, settings)}).uploadDueAt(uploadedEndOffset(s), e.Since)
+}
+
+// sealLag returns the lag by which a partition is sealed. Each compressed partition gets a slightly shorter one of its
+// own. So partitions that began together drift apart, and do not all need an encoder in the same second.
+func sealLag(tp cluster.TopicPartition, s config.Topic) time.Duration {
+	if !s.TierCompressed {
+		return s.TierCopyMaxLag
+	}
+	// Multiples of the golden ratio spread any number of partitions evenly.
+	_, share := math.Modf((float64(crc32.ChecksumIEEE(tp.Topic[:])) + float64(tp.Partition)) * math.Phi)
+	return s.TierCopyMaxLag - time.Duration(share*sealSpread*float64(s.TierCopyMaxLag))
 }
 
 // leadership is the state used to enforce remote.copy.max.lag.ms for one partition during one leader epoch.
@@ -112,7 +127,7 @@ func (w *Writer) sealDueSegments(ctx context.Context) {
 		if r, ok := w.cfg.Replica(tp); ok && ctx.Err() == nil {
 			epoch, leading := r.Leading()
 			if settings := r.Settings(); leading && UnboundedUploadLagReason(settings) == "" {
-				return w.sealIfDue(r, epoch, settings.TierCopyMaxLag)
+				return w.sealIfDue(r, epoch, sealLag(tp, settings))
 			}
 		}
 		delete(w.leaderships, tp)

@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/locallog"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
 
@@ -21,6 +22,16 @@ func TestRecordsLeaveWithinTheLagAcrossLeaders(t *testing.T) {
 		require.False(t, successor.uploadDueAt(0, due).After(written.Add(lag)))
 		require.Equal(t, due.Sub(written), successor.uploadDueAt(1, due).Sub(due), "its own records get the whole lag")
 	}
+}
+
+func TestCompressedPartitionsAreNotSealedTogether(t *testing.T) {
+	perMinute := map[int]int{}
+	for i := range int32(60) {
+		tp := cluster.TopicPartition{Topic: cluster.TopicID{7}, Partition: i}
+		require.Equal(t, time.Hour, sealLag(tp, config.Topic{TierCopyMaxLag: time.Hour}))
+		perMinute[int(sealLag(tp, config.Topic{TierCopyMaxLag: time.Hour, TierCompressed: true}).Minutes())]++
+	}
+	require.InDeltaMapValues(t, map[int]int{54: 10, 55: 10, 56: 10, 57: 10, 58: 10, 59: 10}, perMinute, 2)
 }
 
 func TestExposureCountsOnlyDecidedRecords(t *testing.T) {

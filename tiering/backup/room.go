@@ -11,9 +11,11 @@ import (
 const fullDiskFlushMinBytes = 1 << 20
 
 // FlushFullDisks asks the leaders to upload the records of this broker's replicas on full disks. A replica
-// can free space only by deleting uploaded records, and only the leader uploads.
+// can free space only by deleting uploaded records, and only the leader uploads. It also tells the leaders of
+// replicas on low disks, so that their retention and compression stop waiting.
 func (f *Flusher) FlushFullDisks(ctx context.Context) {
-	if items := flushItemsForUnsavedRecords(f.OnFullDisks()); len(items) > 0 {
+	items := append(flushItemsForUnsavedRecords(f.OnFullDisks()), noticesOfLowDisks(f.OnLowDisks())...)
+	if len(items) > 0 {
 		for i := range items {
 			items[i].DiskFull = true
 		}
@@ -33,6 +35,17 @@ func flushItemsForUnsavedRecords(replicas []partition.Status) (items []FlushItem
 	}
 	if bytes < fullDiskFlushMinBytes {
 		return nil
+	}
+	return items
+}
+
+// noticesOfLowDisks returns an item for each tiered follower with records that are not uploaded. The items ask for no
+// records. A low disk still takes writes, so its leaders would otherwise seal a segment every second.
+func noticesOfLowDisks(replicas []partition.Status) (items []FlushItem) {
+	for i := range replicas {
+		if s := &replicas[i]; s.Tiered && !s.Leading && uploadedEndOffset(s) < s.LogEndOffset {
+			items = append(items, FlushItem{Partition: s.Partition, Sealed: true})
+		}
 	}
 	return items
 }

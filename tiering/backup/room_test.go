@@ -16,3 +16,12 @@ func TestFullDiskAsksForUploadsThatFreeEnough(t *testing.T) {
 	require.Equal(t, []FlushItem{{Sealed: true, End: 7}, {Sealed: true, End: 7}},
 		flushItemsForUnsavedRecords([]partition.Status{half, untiered, saved, half}))
 }
+
+func TestAFollowerOnALowDiskAsksForNoSeal(t *testing.T) {
+	require.Equal(t, []FlushItem{{Sealed: true}}, noticesOfLowDisks([]partition.Status{
+		{Tiered: true, LogEndOffset: 7},
+		{Tiered: true, LogEndOffset: 7, Leading: true},
+		{Tiered: true, LogEndOffset: 7, RemoteEndOffset: 7},
+		{LogEndOffset: 7},
+	}))
+}

@@ -54,10 +54,10 @@ type Config struct {
 	// Committed reads the committed offsets in a partition of OffsetsTopic.
 	Committed    func(partition int32, fn func(groupID string, o group.StoredOffset)) error
 	OffsetsTopic string
-	// OnFullReplica, if set, is called on a leader each time that a replica on a full disk asks for an upload.
+	// OnFullReplica, if set, is called on a leader each time that a replica reports a full or low disk.
 	OnFullReplica func(cluster.TopicPartition)
-	// OnUrgentUpload, if set, is called again and again while a deletion or a full disk waits for an upload.
-	OnUrgentUpload func()
+	// OnUrgentUpload, if set, is called again and again while a deletion or a low disk waits for an upload.
+	OnUrgentUpload func(tp cluster.TopicPartition, below cluster.Offset)
 	// ExpediteUpload asks the archiver to upload the sealed records below an offset now.
 	ExpediteUpload func(tp cluster.TopicPartition, below cluster.Offset)
 	// UploadError returns why a partition's last upload failed, or "".

@@ -38,7 +38,7 @@ type Config struct {
 	Image     func() *image.Image
 	Submitter watch.Submitter
 	NewSpool  func() *rangecache.Spool
-	// DiskLow reports whether a log directory is nearly full. It must not wait for a disk.
+	// DiskLow reports whether a log directory is nearly full despite eviction. It must not wait for a disk.
 	DiskLow func() bool
 	Logger  *slog.Logger
 }
@@ -47,6 +47,8 @@ type Config struct {
 type Compressor struct {
 	cfg         Config
 	slots       slots
+	line        line
+	recent      tally
 	suspendedAt atomic.Pointer[time.Time]
 	logs        ratelimit.Log
 	compressed  prometheus.Counter
@@ -82,12 +84,20 @@ func (c *Compressor) Collectors() []prometheus.Collector {
 // workers. Call it again and again while something urgent waits for an upload.
 func (c *Compressor) Suspend() { c.suspendedAt.Store(new(time.Now())) }
 
+// Warning says that much has stayed plain lately, and why. Otherwise it returns "".
+func (c *Compressor) Warning() string { return c.recent.warning(time.Now()) }
+
 // Job is an object that is about to be uploaded.
 type Job struct {
 	Object   *segmentobject.Object
 	Settings config.Topic
-	// Backlog says that many segments wait behind this one, and Expired that retention waits to delete it.
-	Backlog, Expired bool
+	// Backlog says that many segments wait behind this one.
+	Backlog bool
+	// Urgent, if set, reports whether a deletion waits for the object by now.
+	Urgent func() bool
+	// PatientUntil is how long the object may wait for an encoder that no other job needs (Z9). It is zero for a job
+	// that must not wait long.
+	PatientUntil time.Time
 }
 
 // Apply returns the object to upload: the job's own, or its compressed form. The caller calls release after the upload.
@@ -100,48 +110,89 @@ func (c *Compressor) Apply(ctx context.Context, job Job) (_ *segmentobject.Objec
 	object, err := c.compress(ctx, job, spool)
 	if err == nil {
 		c.compressed.Inc()
+		c.recent.add(time.Now(), notSkipped, job.Object.Size())
 		return object, spool.Close, nil
 	}
 	spool.Close()
 	if ctx.Err() != nil {
 		return nil, nil, context.Cause(ctx)
 	}
-	c.recordSkipped(ctx, err)
+	c.recordSkipped(ctx, err, job.Object.Size())
 	return job.Object, func() {}, nil
 }
 
-func (c *Compressor) compress(
-	ctx context.Context, job Job, spool *rangecache.Spool,
-) (object *segmentobject.Object, err error) {
-	switch {
-	case job.Expired || c.urgent():
-		return nil, errUrgent
-	case job.Backlog:
+func (c *Compressor) compress(ctx context.Context, job Job, spool *rangecache.Spool) (*segmentobject.Object, error) {
+	if err := c.interruption(ctx, job); err != nil {
+		return nil, err
+	}
+	if job.Backlog {
 		return nil, errBacklog
 	}
 	if err := c.raiseLevel(ctx); err != nil {
 		return nil, fmt.Errorf("%w: %w", errFormatLevel, err)
 	}
+	if time.Now().Before(job.PatientUntil) {
+		object, err := c.compressPatiently(ctx, job, spool)
+		if !errors.Is(err, errNoTurn) {
+			return object, err
+		}
+	}
+	return c.compressPromptly(ctx, job, spool)
+}
+
+// compressPromptly takes a slot, if need be from a patient job.
+func (c *Compressor) compressPromptly(
+	ctx context.Context, job Job, spool *rangecache.Spool,
+) (*segmentobject.Object, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(max(job.Settings.TierCopyMaxLag/4, timeLimitMin), timeLimitMax))
 	defer cancel()
-	proceed := func() error {
-		background.Yield()
-		if c.urgent() {
-			return errUrgent
-		}
-		return ctx.Err()
-	}
+	proceed := func() error { return c.interruption(ctx, job) }
 	if err := c.slots.acquire(proceed); err != nil {
 		return nil, err
 	}
+	defer c.line.wake()
 	defer c.slots.release()
-	background.RunAtLowPriority(func() { object, err = job.Object.Compress(spool, proceed) })
+	return encode(job, spool, proceed)
+}
+
+// compressPatiently works only while a slot is free. It returns errNoTurn if the job's patience ends before it begins.
+func (c *Compressor) compressPatiently(
+	ctx context.Context, job Job, spool *rangecache.Spool,
+) (*segmentobject.Object, error) {
+	place := c.line.join()
+	defer c.line.leave(place)
+	awaitTurn := func(ctx context.Context) error {
+		return c.line.awaitTurn(place, c.slots.free, func() error { return c.interruption(ctx, job) })
+	}
+	waiting, endWait := context.WithDeadlineCause(ctx, job.PatientUntil, errNoTurn)
+	defer endWait()
+	if err := awaitTurn(waiting); err != nil {
+		return nil, err
+	}
+	working, endWork := context.WithDeadline(ctx, job.PatientUntil.Add(timeLimitMax))
+	defer endWork()
+	return encode(job, spool, func() error { return awaitTurn(working) })
+}
+
+// encode compresses at background priority, and calls proceed before each chunk.
+func encode(job Job, spool *rangecache.Spool, proceed func() error) (object *segmentobject.Object, err error) {
+	background.RunAtLowPriority(func() {
+		object, err = job.Object.Compress(spool, func() error {
+			background.Yield()
+			return proceed()
+		})
+	})
 	return object, err
 }
 
-func (c *Compressor) urgent() bool {
+// interruption returns why a job must stop waiting or working, or nil.
+func (c *Compressor) interruption(ctx context.Context, job Job) error {
 	at := c.suspendedAt.Load()
-	return (at != nil && time.Since(*at) < suspension) || c.cfg.DiskLow()
+	suspended := at != nil && time.Since(*at) < suspension
+	if suspended || c.cfg.DiskLow() || (job.Urgent != nil && job.Urgent()) {
+		return errUrgent
+	}
+	return context.Cause(ctx)
 }
 
 // raiseLevel returns nil once the cluster has committed the level of compressed objects (Z8).
@@ -173,8 +224,9 @@ func (c *Compressor) raiseLevel(ctx context.Context) error {
 	return nil
 }
 
-func (c *Compressor) recordSkipped(ctx context.Context, err error) {
+func (c *Compressor) recordSkipped(ctx context.Context, err error, bytes int64) {
 	reason := reasonOf(err)
+	c.recent.add(time.Now(), reason, bytes)
 	c.skipped.WithLabelValues(string(reason)).Inc()
 	if reason == Incompressible || !c.logs.Allow(string(reason), logInterval) {
 		return

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -45,7 +46,7 @@ func newWorld(t *testing.T, reservedBytes int64) *world {
 	w.Compressor = New(Config{
 		Image:     func() *image.Image { return w.img },
 		Submitter: w,
-		NewSpool:  cache.NewSpool,
+		NewSpool:  func() *rangecache.Spool { return cache.NewSpool(func(int64) {}) },
 		DiskLow:   func() bool { return w.diskLow },
 		Logger:    slog.New(slog.DiscardHandler),
 	})
@@ -121,7 +122,7 @@ func TestUrgentObjectsStayPlain(t *testing.T) {
 		w, job := newWorld(t, 1), jobOf(t, 10_000, 10)
 		w.expect(jobOf(t, 10_000, 9500), Incompressible)
 		w.expect(Job{Object: job.Object, Settings: job.Settings, Backlog: true}, Backlog)
-		w.expect(Job{Object: job.Object, Settings: job.Settings, Expired: true}, Urgent)
+		w.expect(Job{Object: job.Object, Settings: job.Settings, Urgent: func() bool { return true }}, Urgent)
 		w.Suspend()
 		w.expect(job, Urgent)
 		time.Sleep(suspension)
@@ -150,6 +151,44 @@ func TestTheWaitForAnEncoderEnds(t *testing.T) {
 		require.True(t, w.slots.takeFree())
 		time.AfterFunc(time.Second, w.slots.release)
 		require.Equal(t, time.Second, w.expect(job, ""))
+	})
+}
+
+func TestAPatientJobOutlastsABusyEncoder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, prompt := newWorld(t, 1), jobOf(t, 10_000, 10)
+		patient := prompt
+		patient.PatientUntil = time.Now().Add(10 * time.Minute)
+		ahead := w.line.join()
+		time.AfterFunc(5*time.Minute, func() { w.line.leave(ahead) })
+		require.Zero(t, w.expect(prompt, ""), "no other job waits for a patient one")
+		require.Equal(t, 5*time.Minute, w.expect(patient, ""))
+
+		require.True(t, w.slots.takeFree())
+		time.AfterFunc(time.Second, w.Suspend)
+		require.Less(t, w.expect(patient, Urgent), 2*time.Second)
+		time.Sleep(suspension)
+		w.expect(patient, Backlog)
+		require.WithinDuration(t, patient.PatientUntil, time.Now(), time.Second)
+		w.slots.release()
+		w.expect(patient, "")
+	})
+}
+
+func TestAPatientJobPausesForAnother(t *testing.T) {
+	job := jobOf(t, 7_000_000, 7000)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		takeSlot := sync.OnceFunc(func() {
+			w.slots.takeFree()
+			time.AfterFunc(3*time.Minute, w.slots.release)
+		})
+		w.disk.SetInjector(func(disktest.Op) error { // the job is half done when it first needs the disk
+			takeSlot()
+			return nil
+		})
+		job.PatientUntil = time.Now().Add(10 * time.Minute)
+		require.GreaterOrEqual(t, w.expect(job, ""), 3*time.Minute)
 	})
 }
 

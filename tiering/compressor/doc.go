@@ -14,10 +14,12 @@
 //     one key. On a store without conditional writes, a late request could otherwise replace
 //     the published object.
 //   - Z8 No object is compressed before this broker has seen the format level committed.
+//   - Z9 A patient job, whose upload may wait for minutes, delays no other job. It works only
+//     while a slot is free, and pauses between two chunks if another job takes that slot.
 //
-// Goroutines: one at background priority for each object that is being compressed, on at
-// most half of the processors. Each takes about 5 MiB, and its object up to 4 MiB more
-// until the upload ends.
+// Goroutines: one at background priority for each object that is being compressed. They work on at
+// most half of the processors, and as many may be paused. Each takes about 5 MiB, and its object
+// up to 4 MiB more until the upload ends.
 //
 // Files: the frames of a larger object, in a rangecache.Spool.
 package compressor

@@ -23,9 +23,19 @@ const (
 
 var reasons = []Reason{Incompressible, FormatLevel, Backlog, Urgent, Scratch, Failed}
 
+// explanations tell an operator the cause, and the remedy if there is one.
+var explanations = map[Reason]string{
+	FormatLevel: "the cluster is below the format level of compression; upgrade every node",
+	Backlog:     "uploads fell behind; if that lasts, add processors or brokers",
+	Urgent:      "a deletion or a nearly full disk waited for uploads",
+	Scratch:     "the disk of remote.cache.dir had no room, failed or hung; enlarge or repair it",
+	Failed:      "the broker's log has the error",
+}
+
 var (
 	errFormatLevel = errors.New("the format level is too low")
 	errBacklog     = errors.New("too many segments wait for their upload")
+	errNoTurn      = errors.New("no encoder has been free")
 	errUrgent      = errors.New("a deletion or a nearly full disk waits for uploads")
 )
 

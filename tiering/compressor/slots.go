@@ -14,7 +14,7 @@ const (
 	waitCheckInterval = 100 * time.Millisecond
 )
 
-// slots bounds the objects that are compressed at a time.
+// slots bounds the objects that are compressed at a time. Patient jobs take none, but use the free ones (see line).
 type slots struct {
 	taken chan struct{}
 
@@ -65,3 +65,5 @@ func (s *slots) overloaded(now time.Time) bool {
 }
 
 func (s *slots) release() { <-s.taken }
+
+func (s *slots) free() int { return cap(s.taken) - len(s.taken) }

@@ -104,6 +104,7 @@ type Cache struct {
 	writeSlots    chan struct{} // semaphore for writes of files
 	counts        counters
 	disk          diskGuard
+	makingRoom    diskGuard // bounds a Spool's wait for room; a slow eviction does not mean that the disk hangs
 	damageLogged  sync.Once
 	// The pools tell the holders of Regions when other readers lack memory or a bypass slot.
 	memoryPool, bypassPool disk.MemoryPool

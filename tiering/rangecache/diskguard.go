@@ -25,7 +25,7 @@ var (
 
 // diskGuard keeps a hanging disk from blocking the cache (C13).
 type diskGuard struct {
-	logger   *slog.Logger
+	logger   *slog.Logger // nil: late work is not logged
 	warnings ratelimit.Log
 	late     atomic.Int32 // work that has outlasted diskTimeout and still runs
 }
@@ -58,7 +58,7 @@ func (g *diskGuard) run(work func() error, undo func()) error {
 	}
 	g.late.Add(1)
 	close(gaveUp)
-	if g.warnings.Allow("late", lateDiskWarnInterval) {
+	if g.logger != nil && g.warnings.Allow("late", lateDiskWarnInterval) {
 		g.logger.Warn("the disk of remote.cache.dir does not answer; remote reads use only memory until it does",
 			"timeout", diskTimeout, "remedy", "check the volume and the kernel's log")
 	}

@@ -29,7 +29,7 @@
 //   - C7 No reader waits for another reader to release memory while it holds a range.
 //   - C8 A file is written only if it leaves more than ReservedBytes free on the
 //     disk, and a sixth of its inodes. Older files are evicted for that.
-//     A full or failed disk fails no read.
+//     A full or failed disk fails no read. A Spool keeps the reserve in bytes, and may ask others for room.
 //   - C9 Ranges that were read are evicted before unread ones, so that read-ahead is not
 //     wasted.
 //   - C10 The ranges in memory, those being downloaded included, never take more than

@@ -9,8 +9,14 @@ import (
 	"strandline/internal/disk"
 )
 
-// spoolMemoryBytes is how much a Spool holds before it needs a file.
-const spoolMemoryBytes = 4 << 20
+const (
+	// spoolMemoryBytes is how much a Spool holds before it needs a file.
+	spoolMemoryBytes = 4 << 20
+	// spoolRoomBytes is the room that a Spool asks for beyond one write, so that it need not ask for each.
+	spoolRoomBytes = 16 << 20
+	// spoolReserveMin stays free even with a smaller reserve, because several Spools may count on the same room.
+	spoolReserveMin = 16 << 20
+)
 
 // ErrSpool marks the errors of a Spool's file.
 var ErrSpool = errors.New("temporary file in remote.cache.dir")
@@ -20,13 +26,17 @@ var ErrSpool = errors.New("temporary file in remote.cache.dir")
 // last Write, ReadAt is safe for concurrent use. After a failed Write, only Close may be called.
 type Spool struct {
 	cache     *Cache
+	makeRoom  func(freeBytes int64)
 	head      []byte
 	file      disk.File // nil while head has everything
 	fileBytes int64
 }
 
-// NewSpool returns an empty Spool, without touching the disk.
-func (c *Cache) NewSpool() *Spool { return &Spool{cache: c} }
+// NewSpool returns an empty Spool, without touching the disk. If the cache's own files cannot make room for it, the
+// Spool calls makeRoom, which tries to raise the disk's free space to freeBytes.
+func (c *Cache) NewSpool(makeRoom func(freeBytes int64)) *Spool {
+	return &Spool{cache: c, makeRoom: makeRoom}
+}
 
 // Write appends p.
 func (s *Spool) Write(p []byte) (int, error) {
@@ -41,8 +51,8 @@ func (s *Spool) Write(p []byte) (int, error) {
 }
 
 func (s *Spool) appendToFile(p []byte) error {
-	if s.cache.bytesBelowDiskReserve(int64(len(p))) > 0 {
-		return errors.New("the disk has no room to spare")
+	if err := s.ensureRoom(int64(len(p))); err != nil {
+		return err
 	}
 	if s.file == nil {
 		if err := s.createFile(); err != nil {
@@ -55,6 +65,38 @@ func (s *Spool) appendToFile(p []byte) error {
 		_, err := s.file.WriteAt(own, position)
 		return err
 	}, nil)
+}
+
+// ensureRoom returns nil once the disk can take a write and keep its reserve.
+func (s *Spool) ensureRoom(size int64) error {
+	c := s.cache
+	needed := max(c.cfg.ReservedBytes, spoolReserveMin) + size
+	missing, err := s.missingBytes(needed)
+	if missing > 0 {
+		c.evictFiles(missing+spoolRoomBytes, 0)
+		missing, err = s.missingBytes(needed)
+	}
+	if missing > 0 {
+		// If this is late, it may still have freed enough.
+		_ = c.makingRoom.run(func() error {
+			s.makeRoom(needed + spoolRoomBytes)
+			return nil
+		}, nil)
+		missing, err = s.missingBytes(needed)
+	}
+	if missing > 0 {
+		return errors.New("the disk has no room to spare")
+	}
+	return err
+}
+
+// missingBytes returns by how much the disk's free space falls short, or 0 with an error.
+func (s *Spool) missingBytes(needed int64) (int64, error) {
+	usage, err := s.cache.DiskUsage()
+	if err != nil {
+		return 0, err
+	}
+	return needed - usage.FreeBytes, nil
 }
 
 func (s *Spool) createFile() error {

@@ -159,7 +159,7 @@ func (w *world) tier(r *tiertest.Replica) {
 		})
 		require.NoError(w.t, err)
 		if r.Settings().TierCompressed {
-			object, err = object.Compress(w.cache.NewSpool(), ctx.Err)
+			object, err = object.Compress(w.cache.NewSpool(func(int64) {}), ctx.Err)
 			require.NoError(w.t, err)
 		}
 		_, err = w.catalog.Submit(ctx, request.StartSegment{

@@ -1,0 +1,98 @@
+package archive
+
+import (
+	"context"
+	"time"
+
+	"strandline/broker/storage/locallog"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/tiering/compressor"
+	"strandline/tiering/segmentobject"
+)
+
+const (
+	// patientLagMin is the shortest remote.copy.max.lag.ms with which uploads are patient. It is that key's default.
+	patientLagMin = time.Hour
+	// encoderPatience is how long a patient upload may wait for a worker and an encoder. A longer wait would raise the
+	// alert StrandlineBackupBehind.
+	encoderPatience = 10 * time.Minute
+)
+
+// isPatient reports whether a topic's uploads may wait long for an encoder (A12).
+func isPatient(s config.Topic) bool {
+	return s.TierCompressed && s.TierCopyMaxLag >= patientLagMin && !hasErasureDeadline(s)
+}
+
+// Hurry is ExpediteUpload for records that a deletion or a full disk waits for. They stay plain, and do not wait
+// behind patient uploads.
+func (a *Archiver) Hurry(tp cluster.TopicPartition, below cluster.Offset) {
+	a.mu.Lock()
+	t := a.taskLocked(tp)
+	t.hurryBelow = max(t.hurryBelow, below)
+	if !t.hurried {
+		t.hurried = true
+		a.queue.makePrompt(t)
+		a.dispatchLocked()
+	}
+	a.mu.Unlock()
+	a.ExpediteUpload(tp, below)
+}
+
+func (a *Archiver) isHurried(t *partitionTask, from cluster.Offset) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return from < t.hurryBelow
+}
+
+// compress returns the form in which an object is uploaded; see compressor.Compressor.Apply.
+func (a *Archiver) compress(
+	ctx context.Context, t *partitionTask, r Replica, f *uploadAttempt, object *segmentobject.Object,
+) (_ *segmentobject.Object, release func(), _ error) {
+	job := compressor.Job{Object: object, Settings: r.Settings()}
+	if !job.Settings.TierCompressed {
+		return object, func() {}, nil
+	}
+	s := a.uploadStateOf(r)
+	later := localBytesFromOffset(r, f.segment.Next)
+	expired := s.isPastRetention(f.segment, later)
+	job.Backlog = s.hasBacklogAfter(f.segment, later)
+	job.Urgent = func() bool { return expired || a.isHurried(t, f.in.span.Base) }
+	deadlineRuns := !f.in.cancelAt.IsZero()
+	if isPatient(job.Settings) && !deadlineRuns {
+		job.PatientUntil = a.patienceEnd(t, f.segment)
+		a.lendWorker(t)
+		defer a.reclaimWorker(t)
+	}
+	return a.cfg.Compressor.Apply(ctx, job)
+}
+
+// patienceEnd counts from when a segment began to wait. For one that was sealed while its partition had other uploads
+// to do, that is its last write.
+func (a *Archiver) patienceEnd(t *partitionTask, segment locallog.SegmentInfo) time.Time {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	sinceWrite := max(0, a.cfg.Now().Sub(segment.Modified))
+	return time.Now().Add(encoderPatience - min(time.Since(t.busySince), sinceWrite))
+}
+
+// lendWorker lets a prompt task run in the place of t, until each call is matched by one of reclaimWorker.
+func (a *Archiver) lendWorker(t *partitionTask) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	t.compressing++
+	if t.compressing == 1 {
+		a.queue.lent++
+		a.dispatchLocked()
+	}
+}
+
+// reclaimWorker does not wait for the task that has borrowed the worker.
+func (a *Archiver) reclaimWorker(t *partitionTask) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	t.compressing--
+	if t.compressing == 0 {
+		a.queue.lent--
+	}
+}
