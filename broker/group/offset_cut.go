@@ -23,8 +23,16 @@ func (o CommittedOffset) AfterCuts(cuts cluster.Cuts, awaited bool) (_ Committed
 	if o.Mirrored || o.Offset <= 0 || o.NextEpoch == 0 {
 		return o, true
 	}
+	// A commit of records from a cut's own epoch came after that cut, even if the coordinator had not seen it yet.
+	// Nothing checks a client's epoch, so it counts for no other cut.
+	nextEpoch := o.NextEpoch
+	if own := slices.IndexFunc(cuts, func(c cluster.Cut) bool { return c.Epoch == o.LeaderEpoch }); own >= 0 {
+		cuts = slices.Concat(cuts[:own], cuts[own+1:])
+		nextEpoch = max(nextEpoch, o.LeaderEpoch+1)
+	}
 	limit, final := cuts.Limit(o.Offset, o.NextEpoch)
 	if limit < o.Offset {
+		o.NextEpoch = nextEpoch // the result may be stored, and must stay after its own cut without LeaderEpoch
 		o.Offset = limit
 		o.LeaderEpoch = cluster.NoLeaderEpoch // it belonged to a lost record, and a client would validate it
 	}

@@ -19,6 +19,10 @@ func TestOffsetsAfterCuts(t *testing.T) {
 		"between them":                   {CommittedOffset{NextEpoch: 3}, 150},
 		"after both, with a stale epoch": {CommittedOffset{NextEpoch: 5, LeaderEpoch: 1}, 200},
 		"with its own retention":         {CommittedOffset{NextEpoch: 3, ExpireTime: time.UnixMilli(9)}, 150},
+		"of the last cut's records":      {CommittedOffset{NextEpoch: 3, LeaderEpoch: 4}, 200},
+		"of the first cut's records":     {CommittedOffset{NextEpoch: 1, LeaderEpoch: 2}, 150},
+		"with the second cut's epoch":    {CommittedOffset{NextEpoch: 1, LeaderEpoch: 4}, 100},
+		"with a made-up epoch":           {CommittedOffset{NextEpoch: 1, LeaderEpoch: 1000}, 100},
 		"mirrored":                       {CommittedOffset{NextEpoch: 1, Mirrored: true}, 200},
 		"of 0.8, with a stale epoch":     {CommittedOffset{LeaderEpoch: 0}, 200},
 		"of 0.8, without":                {CommittedOffset{LeaderEpoch: cluster.NoLeaderEpoch}, 200},
@@ -31,5 +35,7 @@ func TestOffsetsAfterCuts(t *testing.T) {
 		require.Equal(t, c.want, got.Offset, name)
 		require.Equal(t, name, got.Metadata)
 		require.True(t, got.Offset == 200 || got.LeaderEpoch == cluster.NoLeaderEpoch, name)
+		again, _ := got.AfterCuts(cuts, false)
+		require.Equal(t, got, again, "%s: a stored result is not lowered further", name)
 	}
 }
