@@ -17,9 +17,12 @@ import (
 const (
 	// cutWaitPerRequest is how long an OffsetFetch waits for a cut, before the client is told to ask again.
 	cutWaitPerRequest = 2 * time.Second
-	// cutWaitMax is how long offsets are withheld in one leader epoch of their partition. Consumers fetch all their
-	// offsets together, so a partition that stays offline would otherwise stop the others too.
+	// cutWaitMax bounds each cutWait. Consumers fetch all their offsets together, so a partition that stays offline
+	// would otherwise stop the others too.
 	cutWaitMax = 30 * time.Second
+	// electionWaitAfterStart is how long after its own start a coordinator awaits elections. All machines may have lost
+	// power, and the others are then about to return.
+	electionWaitAfterStart = 30 * time.Second
 	// cutWarningInterval is the least time between two equal warnings about a group.
 	cutWarningInterval = time.Minute
 	cutWarningsMax     = 1000 // in that time, for all groups
@@ -80,8 +83,8 @@ func (g *Groups) warnOfCut(message, groupID string, o group.StoredOffset, detail
 	}
 }
 
-// toFetchedOffset answers for one offset, with ErrCutUnknown while a cut may still lower it. Only a request that names
-// the partition waits for an election: tools ask for all offsets, and must work while a partition is offline.
+// toFetchedOffset answers for one offset, with ErrCutUnknown while it waits for a cut. Only a request that names the
+// partition waits for an election: tools ask for all offsets, and must work while a partition is offline.
 func (g *Groups) toFetchedOffset(groupID string, o group.StoredOffset, named bool) group.FetchedOffset {
 	img := g.cfg.Watch.Image()
 	tp, p := findPartition(img, o.Topic, o.Partition)
@@ -90,9 +93,9 @@ func (g *Groups) toFetchedOffset(groupID string, o group.StoredOffset, named boo
 		o, final = g.afterCuts(groupID, o, img.Cuts(tp), named && img.MayAwaitCut(p))
 	}
 	if !final {
-		waited := g.cutWaits.waited(tp, p.LeaderEpoch)
+		waited, waits := g.cutWaits.check(img, tp, p, o.CommittedOffset)
 		switch {
-		case waited >= cutWaitMax:
+		case !waits:
 			g.warnOfCut(
 				"a group gets its offset although no leader has said which records survived; restart its consumers when the partition is back, or they may skip records",
 				groupID,
@@ -107,7 +110,7 @@ func (g *Groups) toFetchedOffset(groupID string, o group.StoredOffset, named boo
 				cutWaitMax,
 			)
 		}
-		if waited < cutWaitMax {
+		if waits {
 			return group.NothingCommitted(o.PartitionName, group.ErrCutUnknown)
 		}
 	}
@@ -134,35 +137,53 @@ func (g *Groups) FetchOffsets(
 	}
 }
 
-// cutWaits remembers since when the offsets of partitions have been withheld.
+// MarkStarted begins electionWaitAfterStart. Call it once the broker may lead, since opening its logs can take long.
+func (g *Groups) MarkStarted() {
+	g.cutWaits.mu.Lock()
+	defer g.cutWaits.mu.Unlock()
+	g.cutWaits.started = time.Now()
+}
+
+// cutWaits decides how long the offsets of partitions are withheld.
 type cutWaits struct {
-	mu    sync.Mutex
-	began map[partitionInEpoch]time.Time
+	mu      sync.Mutex
+	started time.Time // zero while the broker starts
+	began   map[cutWait]time.Time
 }
 
-type partitionInEpoch struct {
-	tp    cluster.TopicPartition
-	epoch cluster.LeaderEpoch
+// cutWait identifies a wait. A comparison of logs has its own, because it can begin late in a leader epoch.
+type cutWait struct {
+	tp        cluster.TopicPartition
+	epoch     cluster.LeaderEpoch
+	comparing bool
 }
 
-// waited returns the time since its first call with these arguments.
-func (c *cutWaits) waited(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) time.Duration {
+// check reports whether to withhold an offset that a cut may still lower, and how long that wait has lasted.
+func (c *cutWaits) check(
+	img *image.Image, tp cluster.TopicPartition, p *image.Partition, o group.CommittedOffset,
+) (waited time.Duration, waits bool) {
+	_, reported := o.AfterCuts(img.Cuts(tp), false)
+	key := cutWait{tp: tp, epoch: p.LeaderEpoch, comparing: img.AwaitsLogComparison(p)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	key := partitionInEpoch{tp, epoch}
+	starting := c.started.IsZero() || time.Since(c.started) < electionWaitAfterStart
+	if reported && !key.comparing && !starting {
+		return 0, false // nothing suggests that the partition returns soon
+	}
 	if c.began[key].IsZero() {
 		c.began[key] = time.Now()
 	}
-	return time.Since(c.began[key])
+	waited = time.Since(c.began[key])
+	return waited, waited < cutWaitMax
 }
 
 // forgetEnded drops the waits that are over.
 func (c *cutWaits) forgetEnded(img *image.Image) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.began, func(key partitionInEpoch, _ time.Time) bool {
+	maps.DeleteFunc(c.began, func(key cutWait, _ time.Time) bool {
 		_, p, ok := img.Partition(key.tp)
-		if !ok || p.LeaderEpoch != key.epoch {
+		if !ok || p.LeaderEpoch != key.epoch || (key.comparing && !img.AwaitsLogComparison(p)) {
 			return true
 		}
 		return p.Leader != cluster.NoBroker && len(img.Cuts(key.tp).Unknown()) == 0

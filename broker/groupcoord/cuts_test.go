@@ -10,6 +10,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
+	"strandline/metadata/request"
 )
 
 // electInTopic gives topic "t" a leader, or none, in the next leader epoch.
@@ -99,5 +100,49 @@ func TestTheWaitForASilentLeaderEndsAlthoughTheMetadataChanges(t *testing.T) {
 		<-time.After(cutWaitMax)
 		k.groups.cutWaits.forgetEnded(k.w.Image())
 		k.fetches(200, 200)
+	})
+}
+
+func TestOnlyANewCoordinatorAwaitsAnElection(t *testing.T) {
+	transacting(t, func(t *testing.T, k *kit) {
+		require.NoError(t, k.commit("g", "t", 200, group.JoinResponse{}))
+		<-time.After(electionWaitAfterStart)
+		k.electInTopic(cluster.NoBroker)
+		require.False(t, k.startFetch(group.OffsetFetchRequest{}).pending())
+		k.fetches(200, 200)
+		require.Contains(t, k.log.String(), "or they may skip records")
+
+		k.restart()
+		require.True(t, k.startFetch(group.OffsetFetchRequest{}).wait(t).AwaitsCut())
+	})
+}
+
+func TestAnOldCoordinatorAwaitsAComparisonAndThenTheCutsOffset(t *testing.T) {
+	transacting(t, func(t *testing.T, k *kit) {
+		waits := func() bool { return k.startFetch(group.OffsetFetchRequest{}).wait(t).AwaitsCut() }
+		require.NoError(t, k.commit("g", "t", 200, group.JoinResponse{}))
+		k.electInTopic(cluster.NoBroker)
+		require.True(t, waits())
+		<-time.After(cutWaitMax)
+		require.False(t, waits())
+
+		k.w.apply(command.BrokerRegistered{ID: self, Features: map[string]request.FeatureRange{image.CutsFeature: {}}})
+		b, _ := k.w.Image().Broker(self)
+		k.w.apply(command.BrokerState{ID: self, Epoch: b.Epoch})
+		tp, p := findPartition(k.w.Image(), "t", 0)
+		k.w.apply(command.PartitionsChanged{Topic: tp.Topic, Changes: []command.PartitionChange{{
+			PartitionEpoch: p.PartitionEpoch + 1,
+			LeaderEpoch:    p.LeaderEpoch,
+			Leader:         cluster.NoBroker,
+			LastKnownELR:   p.Replicas,
+			Layout:         &command.Layout{Replicas: p.Replicas, OutOfSync: []command.Copy{{Broker: self}}, MinISR: 1},
+		}}})
+		require.True(t, waits(), "the last leader is back")
+		<-time.After(cutWaitMax)
+		require.False(t, waits())
+
+		k.setCuts(cluster.Cut{Epoch: 2, Offset: cluster.NoOffset})
+		k.electInTopic(self)
+		require.True(t, waits(), "before the leader's report")
 	})
 }

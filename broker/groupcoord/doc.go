@@ -44,7 +44,8 @@
 //   - G6 A share member learns of a partition only after its queue is committed.
 //   - G7 A queue takes saves only from its last load, and only in ascending order.
 //   - G8 No offset is served above a cut of its partition that came after the commit, unless it
-//     is mirrored or from 0.8. While such a cut is not known, the offset is withheld for up to cutWaitMax.
+//     is mirrored or from 0.8. The offset is withheld for up to cutWaitMax while such a cut's offset is not known, or
+//     while logs are compared. Any other election is awaited only for electionWaitAfterStart.
 //
 // # Errors
 //

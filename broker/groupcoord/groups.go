@@ -96,7 +96,7 @@ func New(cfg Config) *Groups {
 			tallies:    map[*shard]sweepCounts{},
 		},
 	}
-	g.cutWaits.began = map[partitionInEpoch]time.Time{}
+	g.cutWaits.began = map[cutWait]time.Time{}
 	g.cutWarnings.KindsMax = cutWarningsMax
 	g.history.partitions = map[int32]*partitionHistory{}
 	g.rebalanceLines.KindsMax = rebalanceLinesMax

@@ -231,6 +231,7 @@ func (k *kit) open() {
 		NewMachine: k.groups.NewMachine,
 	})
 	k.groups.Start(k.runtime)
+	k.groups.MarkStarted()
 	topic, _ := k.w.Image().Topic(Topic)
 	k.replicas = nil
 	k.epoch++

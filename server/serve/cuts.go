@@ -18,6 +18,7 @@ func (n *Node) startCuts(context.Context) error {
 		Logger:      n.cfg.Logger,
 	})
 	n.status.Cuts = service
+	n.groups.MarkStarted()
 	n.onClose("work after cuts", func(context.Context) error {
 		service.Close()
 		return nil
