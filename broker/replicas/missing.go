@@ -12,15 +12,13 @@ import (
 
 // findMissingReplicas records which of the replicas assigned to this broker are missing or incomplete on disk.
 func (m *Manager) findMissingReplicas(img *image.Image) {
-	if !img.Clustered() {
-		return
-	}
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
 			switch r := m.hosted.lookup(tp); {
 			case !slices.Contains(p.Replicas, m.self):
-			case r == nil:
+			case r == nil && !img.Clustered() && m.isAbsentDir(p.Dir(m.self)): // it stays offline, and may return whole
+			case r == nil, len(p.Replicas) == 1 && r.lostRecoveryPoint():
 				m.missing = append(m.missing, tp)
 			case len(p.Replicas) > 1 && (isDamaged(r.err) || (r.p != nil && r.role.hole != cluster.NoOffset)):
 				m.incomplete = append(m.incomplete, tp)
@@ -29,8 +27,20 @@ func (m *Manager) findMissingReplicas(img *image.Image) {
 	}
 }
 
-// MissingReplicas returns the replicas that had no folder at startup. The broker reports them when it registers, so
-// that the controller does not elect a replica that has lost its records.
+func (m *Manager) isAbsentDir(id cluster.DirectoryID) bool {
+	return slices.ContainsFunc(m.absent, func(d *dir) bool { return d.ID == id })
+}
+
+// lostRecoveryPoint reports whether a log was opened without the recovery point that the clean stop wrote for it. That
+// is how an operator accepts the loss of a sole replica's newest records.
+func (r *replica) lostRecoveryPoint() bool {
+	_, listed := r.dir.Recovery.Get(r.Key)
+	return r.p != nil && r.dir.Clean && !listed
+}
+
+// MissingReplicas returns the replicas that had no folder at startup, and the sole replicas that may have lost their
+// newest records. The broker reports them when it registers. The controller then prefers any other replica, and
+// otherwise records a cut.
 func (m *Manager) MissingReplicas() []cluster.TopicPartition { return m.missing }
 
 // IncompleteReplicas returns the replicas of replicated partitions that were corrupt or lacked a segment at startup.
@@ -44,8 +54,10 @@ func (m *Manager) awaitingRegistration() map[cluster.TopicPartition]bool {
 		return nil
 	}
 	all := map[cluster.TopicPartition]bool{}
-	for _, tp := range m.missing {
-		all[tp] = true
+	if m.cfg.Watch.Image().Clustered() { // a lone broker's crash cuts all its partitions
+		for _, tp := range m.missing {
+			all[tp] = true
+		}
 	}
 	for _, f := range m.unknown {
 		all[f.TopicPartition()] = true

@@ -77,3 +77,19 @@ func TestAnUncleanElectionThatReplacesALeaderAtOnceIsACut(t *testing.T) {
 	f.has("leader=3")
 	require.Equal(t, f.part().LeaderEpoch, f.img.Cuts(f.tp()).LastEpoch())
 }
+
+func TestASoleReplicaThatLostFilesDuringACleanStopIsCut(t *testing.T) {
+	for _, brokers := range []cluster.BrokerID{1, 3} {
+		f := fleetWithCuts(t, brokers).on(1)
+		f.must(creation("whole", -1, -1, ids{1}))
+		level := f.img.Level()
+		f.must(request.Heartbeat{Broker: 1, Epoch: f.epoch(1), CaughtUpTo: f.index, WantShutdown: true})
+		f.machine(1).PreviousEpoch = f.epoch(1)
+		f.machine(1).Missing = []cluster.TopicPartition{f.tp()}
+		f.boot(1)
+		f.has("leader=1")
+		require.Equal(t, cluster.Cuts{{Epoch: f.part().LeaderEpoch, Offset: cluster.NoOffset}}, f.img.Cuts(f.tp()))
+		require.Empty(t, f.img.Cuts(cluster.TopicPartition{Topic: f.topic("whole").ID}))
+		require.Equal(t, level, f.img.Level())
+	}
+}

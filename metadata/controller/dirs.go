@@ -74,7 +74,7 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 // recordLostReplicas marks the replicas that a broker's new registration shows to have lost data. It skips losses that
 // are already detectable from a changed directory id. b is the previous registration, or nil for a new broker.
 func (c *Controller) recordLostReplicas(b *image.Broker, next request.RegisterBroker) error {
-	if err := c.reconcileAllPartitions(); err != nil || b == nil || !c.img.Clustered() {
+	if err := c.reconcileAllPartitions(); err != nil || b == nil {
 		return err
 	}
 	gone := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool {
@@ -91,6 +91,7 @@ func (c *Controller) recordLostReplicas(b *image.Broker, next request.RegisterBr
 		for n, p := range t.Partitions {
 			unknown := gone && p.Dir(b.ID).IsZero() // the replica may have been in the directory that is gone
 			unknown = unknown || slices.Contains(next.Incomplete, cluster.TopicPartition{Topic: t.ID, Partition: int32(n)})
+			unknown = unknown && set.clustered // a lone broker's disk never counts as replaced
 			empty := missing[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]
 			if !slices.Contains(p.Replicas, b.ID) || (!unknown && !empty) {
 				continue
@@ -99,7 +100,7 @@ func (c *Controller) recordLostReplicas(b *image.Broker, next request.RegisterBr
 			switch dir := d.lastInSyncDir(b.ID); {
 			case unknown:
 				d.markDiskReplaced(b.ID)
-			case dir.IsZero() || slices.Contains(next.LogDirs, dir):
+			case !set.clustered || dir.IsZero() || slices.Contains(next.LogDirs, dir):
 				d.emptied = []cluster.BrokerID{b.ID}
 			default:
 				continue // the disk was replaced, which is already detectable from the directory id

@@ -25,7 +25,7 @@ type partitionDraft struct {
 	uncleanly bool
 	// comparing is set if the election waits for a comparison of the logs.
 	comparing bool
-	// emptied lists the replicas whose partition folder is missing although their log directory still exists.
+	// emptied lists the replicas of RegisterBroker.Missing whose disk does not count as replaced.
 	emptied []cluster.BrokerID
 	// forced raises the partition epoch even if nothing else changes.
 	forced bool

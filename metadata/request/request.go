@@ -39,7 +39,7 @@ type RegisterBroker struct {
 	PreviousEpoch cluster.BrokerEpoch
 	// Defaults are the topic defaults in the broker's configuration, and its limit of replicas.
 	Defaults map[string]string
-	// Missing are the broker's replicas that had no folder at its start, and begin empty.
+	// Missing are the replicas that had no folder at the start, and sole replicas that may lack their newest records.
 	Missing []cluster.TopicPartition
 	// Incomplete lists the replicas that have lost records. Leader elections treat them as if their disk had been
 	// replaced.
