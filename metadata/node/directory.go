@@ -26,6 +26,8 @@ var (
 	ErrNewerFormat = errors.New("directory was written by a newer version")
 	// ErrWiped: the metadata is gone while log directories have data.
 	ErrWiped = errors.New("metadata is missing")
+	// ErrDamaged: a file of the state, the Raft log or a snapshot cannot be read.
+	ErrDamaged = errors.New("metadata is damaged")
 	// ErrDiverged: the metadata has another history than the cluster's.
 	ErrDiverged = errors.New("metadata has diverged")
 )
@@ -35,7 +37,7 @@ type DirError struct {
 	Dir    string
 	Reason string // a sentence for the operator
 	Remedy string // what the operator can do; may be empty
-	Cause  error  // disk.ErrLocked, ErrForeignDirectory, ErrNewerFormat, ErrWiped, ErrDiverged, or another
+	Cause  error  // disk.ErrLocked, ErrForeignDirectory, ErrNewerFormat, ErrWiped, ErrDamaged, ErrDiverged, or another
 }
 
 func (e *DirError) Error() string {

@@ -3,9 +3,7 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"path"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -116,23 +114,6 @@ func Open(cfg Config) (*Node, error) {
 	n.live, n.forwardingStopped = newLiveness(n), make(chan struct{})
 	n.initMembers()
 	return n, nil
-}
-
-// unreadableDirError wraps an error about the directory's contents in a *DirError.
-func (n *Node) unreadableDirError(err error) error {
-	if errors.Is(err, state.ErrNewerFormat) {
-		return n.dir.dirErrorf(errors.Join(ErrNewerFormat, err), "%v", err)
-	}
-	e := n.dir.dirErrorf(err, "%v", err)
-	if disk.IsNoSpace(err) { // nothing is damaged, so a rejoin would not help
-		return e
-	}
-	if errors.Is(err, state.ErrBadCurrentFolderFile) {
-		dir := path.Join(n.dir.path, "state")
-		e.Remedy = fmt.Sprintf(
-			"the next start rebuilds the state from the Raft log and its snapshot if you run: mv %s %s.damaged", dir, dir)
-	}
-	return n.withRejoinRemedy(e)
 }
 
 // onApplied passes the state's changes to the dispatcher. The dispatcher may be nil during a snapshot restore at

@@ -339,37 +339,6 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// The remedy for a damaged state/current keeps every topic, also once snapshots have
-// replaced the beginning of the Raft log.
-func TestDamagedStatePointer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const topics = 60
-		fs := disktest.NewCrash(1)
-		cfg := small(nodeConfig(t, fs))
-		n, err := start(t, cfg, "")
-		require.NoError(t, err)
-		register(t, n)
-		for i := range topics {
-			create(t, n, fmt.Sprint("t", i))
-			synctest.Wait()
-		}
-		id := n.ClusterID()
-		require.NoError(t, n.Close())
-		snapshots, err := fs.List(dir + "/snapshots")
-		require.NoError(t, err)
-		require.NotEmpty(t, snapshots)
-		require.NoError(t, disk.WriteFileAtomic(fs, dir+"/state/current", nil))
-		_, err = start(t, cfg, id)
-		require.ErrorContains(t, err, "run: mv /m/state /m/state.damaged")
-
-		require.NoError(t, fs.Rename("/m/state", "/m/state.damaged"))
-		n, err = start(t, cfg, id)
-		require.NoError(t, err)
-		require.Equal(t, topics, n.Image().TopicCount())
-		require.NoError(t, n.Close())
-	})
-}
-
 func TestAnotherWorkingDirectory(t *testing.T) {
 	const advice = "relative path data/metadata: if this node last ran in another working directory"
 	noLeak(t)

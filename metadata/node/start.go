@@ -172,7 +172,7 @@ func (n *Node) openExisting(ctx context.Context, logDirsClusterID string) (bool,
 	empty, err := n.quorum.Empty()
 	switch {
 	case err != nil:
-		err = n.unreadableDirError(err)
+		err = n.unreadableDirError(err, restoreRemedy)
 	case !empty:
 		err = n.checkNotOlderThanLogs()
 	case n.state.Applied() > 0:
@@ -251,13 +251,14 @@ func (n *Node) withRejoinRemedy(e *DirError) *DirError {
 func (n *Node) openStores() (err error) {
 	n.state, err = state.Open(state.Config{
 		FS:      n.cfg.FS,
-		Dir:     path.Join(n.dir.path, "state"),
+		Dir:     n.stateDir(),
 		Logger:  n.log,
-		Fatal:   n.fatalHandler(),
+		Fatal:   n.stateFatalHandler(),
+		Damaged: n.stateDamageHandler(),
 		Applied: n.onApplied,
 	})
 	if err != nil {
-		return n.unreadableDirError(err)
+		return n.unreadableDirError(err, n.rebuildRemedy())
 	}
 	n.dispatch = startDispatcher(n.state.Image())
 	n.quorum, err = quorum.Open(quorum.Config{
@@ -271,7 +272,7 @@ func (n *Node) openStores() (err error) {
 		Limits:  n.cfg.Limits,
 	})
 	if err != nil {
-		return n.unreadableDirError(err)
+		return n.unreadableDirError(err, restoreRemedy)
 	}
 	return nil
 }

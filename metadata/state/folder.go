@@ -34,7 +34,7 @@ func (f dbFolders) readCurrentFolderNumber() (uint64, error) {
 	}
 	n, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64)
 	if err != nil || n == 0 {
-		return 0, fmt.Errorf("%s %w: %q", path.Join(f.dir, currentFolderPointerFile), ErrBadCurrentFolderFile, data)
+		return 0, fmt.Errorf("%s names no folder: %q", path.Join(f.dir, currentFolderPointerFile), data)
 	}
 	return n, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"os"
 	"sync"
 	"sync/atomic"
 
@@ -20,11 +21,14 @@ import (
 var (
 	// ErrNewerFormat says that a newer version has written the state.
 	ErrNewerFormat = errors.New("metadata state was written by a newer version")
-	// ErrBadCurrentFolderFile reports that the "current" file, which names the database folder in use, is damaged.
-	ErrBadCurrentFolderFile = errors.New("names no folder")
 	// ErrStopped is returned by Apply once the state has stopped (T4).
 	ErrStopped = errors.New("metadata state has stopped")
 )
+
+// IsDamage reports whether an error given to Config.Fatal comes from a damaged or missing file of the state.
+func IsDamage(err error) bool {
+	return errors.As(err, new(*store.CorruptError)) || errors.Is(err, os.ErrNotExist)
+}
 
 // Change describes the effect of a command or a restore.
 type Change struct {
@@ -47,6 +51,8 @@ type Config struct {
 	// Fatal receives the error that stopped the state, and the store's failures
 	// (store.Config.Fatal). Nil ends the process.
 	Fatal func(err error)
+	// Damaged is store.Config.Damaged. May be nil.
+	Damaged func(err error)
 	// Applied is called after every command that changed anything, on the
 	// goroutine that applies; it must not block. May be nil.
 	Applied func(c Change)
@@ -146,6 +152,7 @@ func (s *State) load(folderNumber uint64) (l loadedDB, err error) {
 		Dir:        s.folders.path(folderNumber),
 		Logger:     s.log,
 		Fatal:      s.cfg.Fatal,
+		Damaged:    s.cfg.Damaged,
 		CacheBytes: blockCacheBytes,
 	})
 	if err != nil {

@@ -157,6 +157,7 @@ func Open(cfg Config) (*DB, error) {
 		Logger:                      engineLog,
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) {
+				err = withFileName(err)
 				if files.retries.failed(time.Now()) {
 					log.Error("metadata store background work failed", "err", err)
 				}
@@ -420,5 +421,14 @@ func wrapError(dir string, key []byte, err error) error {
 	if err == nil || !pebble.IsCorruptionError(err) {
 		return err
 	}
-	return &CorruptError{Dir: dir, Key: fmt.Sprintf("%x", key), Cause: err}
+	return &CorruptError{Dir: dir, Key: fmt.Sprintf("%x", key), Cause: withFileName(err)}
+}
+
+// withFileName replaces Pebble's error about a damaged table, whose text ends in a placeholder, with one that names
+// the file. It returns other errors as they are.
+func withFileName(err error) error {
+	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
+		return fmt.Errorf("%s: %w", info.Path, info.Details)
+	}
+	return err
 }

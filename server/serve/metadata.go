@@ -145,10 +145,10 @@ func withExitCode(err error) error {
 	return err
 }
 
-// withDivergedMetadataExitCode attaches an exit code to a run-time error about diverged metadata. It is the same code
-// with which the next start would fail.
-func withDivergedMetadataExitCode(err error) error {
-	if errors.Is(err, node.ErrDiverged) {
+// withUnusableMetadataExitCode attaches an exit code to a run-time error about diverged or damaged metadata. It is the
+// same code with which the next start would fail.
+func withUnusableMetadataExitCode(err error) error {
+	if errors.Is(err, node.ErrDiverged) || errors.Is(err, node.ErrDamaged) {
 		return withExitCode(err)
 	}
 	return err

@@ -120,7 +120,7 @@ func Run(src configfile.Sources, p Process) error {
 	}
 	if cause != errStopped {
 		closeFailedNode(ctx, logger, n)
-		return withDivergedMetadataExitCode(cause)
+		return withUnusableMetadataExitCode(cause)
 	}
 	stop, stopped := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer stopped()
@@ -152,7 +152,7 @@ func startError(ctx context.Context, err error) error {
 	case errStopped:
 		return nil
 	default:
-		return withDivergedMetadataExitCode(cause) // err only reports that the start was interrupted
+		return withUnusableMetadataExitCode(cause) // err only reports that the start was interrupted
 	}
 }
 
