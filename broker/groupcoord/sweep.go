@@ -39,6 +39,7 @@ type sweep struct {
 	deleted map[string]time.Time
 	seen    int64 // the last seen value of Groups.sweepRequests
 	tally   sweepCounts
+	expired *expiryLog
 	stored  groupBloomFilter // the new Bloom filter, filled as the sweep proceeds
 
 	// State of the group at the cursor.
@@ -126,6 +127,7 @@ func (s *shard) sweepStep(now time.Time, tx *coordruntime.Tx) {
 			expiry:  w.expiry,
 			deleted: s.g.deletedTopics(),
 			seen:    w.seen,
+			expired: &expiryLog{logger: s.g.cfg.Logger},
 			cursor:  []byte{byte(group.OffsetKind)},
 		}
 		w.tally.empty = map[group.Type]int64{}
@@ -135,6 +137,10 @@ func (s *shard) sweepStep(now time.Time, tx *coordruntime.Tx) {
 	switch w.phase {
 	case 0:
 		done, err = s.sweepOffsets(now, tx)
+		if done || err != nil {
+			log := w.expired
+			tx.AfterCommit(func(error) { log.end() })
+		}
 	case len(groupKinds) + 1:
 		done, err = s.sweepSharePartitionStates(tx)
 	default:
@@ -173,6 +179,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 	img := s.g.cfg.Watch.Image()
 	w.entered = false
 	var records []group.Record
+	var expired []expiredOffset
 	n, bytes := 0, 0
 	for e, err := range s.reader.ScanFrom([]byte{byte(group.OffsetKind)}, w.cursor) {
 		if err != nil {
@@ -180,7 +187,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 		}
 		if n++; n > sweepStepEntriesMax || len(records) >= sweepStepRecordsMax || bytes >= offsetTombstoneBatchBytesMax {
 			w.cursor = append(w.cursor[:0], e.ViewKey...)
-			s.appendSweptOffsets(tx, records)
+			s.appendSweptOffsets(tx, records, expired)
 			return false, nil
 		}
 		k, kerr := group.ParseRecordKey(e.Key)
@@ -194,9 +201,13 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 			continue
 		}
 		o.Pending = w.pending[o.PartitionName]
+		expires := group.OffsetExpired(now, s.g.offsets, w.rules, o)
+		if expires {
+			expired = append(expired, expiredOffset{k.Group, o.Topic})
+		}
 		// Skip a deleted topic's offset if a transaction is pending: the tombstone would also drop a recreated topic's
 		// offset.
-		if group.OffsetExpired(now, s.g.offsets, w.rules, o) || (!o.Pending && w.topicDeleted(img, o)) {
+		if expires || (!o.Pending && w.topicDeleted(img, o)) {
 			records = append(records, group.OffsetTombstone(k.Group, o.Topic, o.Partition))
 			bytes += recordBytes(records[len(records)-1:])
 			s.g.counts.expired.Add(1)
@@ -208,7 +219,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 			bytes += recordBytes(records[len(records)-1:])
 		}
 	}
-	s.appendSweptOffsets(tx, records)
+	s.appendSweptOffsets(tx, records, expired)
 	w.groupID = ""
 	w.rules = nil
 	w.pending = nil
@@ -256,13 +267,19 @@ func (s *sweep) topicDeleted(img *image.Image, o group.StoredOffset) bool {
 	return ok && o.TopicID.IsZero() && o.CommitTime.Before(at)
 }
 
-func (s *shard) appendSweptOffsets(tx *coordruntime.Tx, records []group.Record) {
+func (s *shard) appendSweptOffsets(tx *coordruntime.Tx, records []group.Record, expired []expiredOffset) {
 	if len(records) == 0 {
 		return
 	}
 	s.appendAndReply(tx, group.Effects{Records: records}, func(err error) {
 		s.g.cfg.Logger.Warn("offsets were not expired or lowered; the next pass tries again",
 			"partition", s.partition, "error", err)
+	})
+	log := s.sweep.expired
+	tx.AfterCommit(func(err error) {
+		if err == nil {
+			log.add(expired)
+		}
 	})
 }
 
