@@ -18,6 +18,8 @@ type GroupOffset struct {
 	Offset       cluster.Offset
 	Active       bool               // the group has members
 	Queue        *group.StoredQueue // nil unless it is a share group
+	// Partial means that further offsets of this group and topic may be left out.
+	Partial bool
 }
 
 // Offsets returns up to limit committed offsets of the groups that this broker coordinates, starting with groups that
@@ -82,8 +84,13 @@ type offsetCollector struct {
 }
 
 func (c *offsetCollector) read(partition int32, fn func(coordruntime.Reader) error) {
-	if !c.more {
-		_ = c.g.runtime.Read(partition, fn) // fails if leadership was lost or the limit is reached
+	if c.more {
+		return
+	}
+	before := len(c.offsets)
+	err := c.g.runtime.Read(partition, fn) // fails if leadership was lost or the limit is reached
+	if err != nil && !c.more && len(c.offsets) > before {
+		c.offsets[len(c.offsets)-1].Partial = true
 	}
 }
 
@@ -128,6 +135,10 @@ func (c *offsetCollector) addGroup(r coordruntime.Reader, id string, hasMembers 
 func (c *offsetCollector) add(o GroupOffset) error {
 	if len(c.offsets) >= c.limit || c.ctx.Err() != nil {
 		c.more = true
+		if len(c.offsets) > 0 { // the offsets of one group and topic follow each other
+			last := &c.offsets[len(c.offsets)-1]
+			last.Partial = last.Partial || (last.Group == o.Group && last.Topic == o.Topic)
+		}
 		return context.Canceled
 	}
 	c.offsets = append(c.offsets, o)

@@ -681,6 +681,7 @@ func TestMetricsOfGroups(t *testing.T) {
 		kit.Eventually(t, 20*time.Second, what, cond)
 	}
 	require.Equal(t, [2]float64{7, 0}, lags("g"))
+	eventually("the lag has an age", func() bool { return s.Metric("strandline_group_lag_seconds", `group="g"`) > 0 })
 	eventually("the group without members is counted", func() bool {
 		return count("classic", "Empty") == 1 && s.Metric("strandline_group_offsets") == 2
 	})
@@ -692,6 +693,8 @@ func TestMetricsOfGroups(t *testing.T) {
 		return count("classic", "Stable") == 1 && count("classic", "Empty") == 0
 	})
 	eventually("nothing is left", func() bool { return lags("g") == [2]float64{} })
+	_, caughtUp := s.Get("/metrics")
+	require.Contains(t, caughtUp, `strandline_group_lag_seconds{group="g",topic="t"} 0`+"\n")
 	require.Greater(t, s.Metric("strandline_group_offset_commits_total"), commits)
 	require.Greater(t, s.Metric("strandline_group_rebalances_total", `type="classic"`), rebalances)
 

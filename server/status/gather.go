@@ -63,6 +63,7 @@ func (r *Reporter) RegisterPeerHandlers() {
 	handle(r, report.ProbeMethod, peer.InterBroker|peer.Controller, r.serveProbe)
 	handle(r, logLevelMethod, peer.InterBroker|peer.Controller, r.serveLogLevel)
 	handle(r, watermarksMethod, peer.InterBroker, r.serveWatermarks)
+	handle(r, lagAgesMethod, peer.InterBroker, r.serveLagAges)
 	handle(r, sharePartitionStatesMethod, peer.InterBroker, r.serveSharePartitionStates)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -25,8 +24,6 @@ const (
 	// The timeout and the concurrency with which a leader reads record timestamps.
 	timestampsTimeout        = 700 * time.Millisecond
 	concurrentTimestampReads = 16
-	// cachedTimestampsMax is how many timestamps a leader remembers.
-	cachedTimestampsMax = 1 << 14
 )
 
 // sharePartitionStateRequest names a share partition, with the start offset that its coordinator has.
@@ -139,7 +136,7 @@ func (r *Reporter) serveSharePartitionStates(
 		if a.Loaded != nil {
 			q.Start = a.Loaded.Start
 		}
-		if oldest := (recordPosition{tp, max(q.Start, p.LogStartOffset())}); oldest.offset >= a.End {
+		if oldest := (Position{tp, max(q.Start, p.LogStartOffset())}); oldest.Offset >= a.End {
 			a.AgeMs = new(int64)
 		} else {
 			reading.Go(func() error { a.AgeMs = r.recordAgeMs(ctx, oldest); return nil })
@@ -148,35 +145,17 @@ func (r *Reporter) serveSharePartitionStates(
 	return answers, reading.Wait()
 }
 
-type recordPosition struct {
-	partition cluster.TopicPartition
-	offset    cluster.Offset
-}
-
-// timestampCache holds record timestamps, so that scrapes do not reread the store for a stalled share group.
-type timestampCache struct {
-	mu sync.Mutex
-	of map[recordPosition]time.Time
-}
-
-// recordAgeMs returns the age of a record, or nil if it cannot be read in time.
-func (r *Reporter) recordAgeMs(ctx context.Context, at recordPosition) *int64 {
-	t := &r.timestamps
-	t.mu.Lock()
-	written, ok := t.of[at]
-	t.mu.Unlock()
+// recordAgeMs returns the age of a record, or nil if it cannot be read in time. Its cache keeps scrapes from rereading
+// the store for a stalled share group.
+func (r *Reporter) recordAgeMs(ctx context.Context, at Position) *int64 {
+	written, ok := r.timestamps.get(at)
 	if !ok && ctx.Err() == nil {
-		written, ok = r.Parts.Queues.FirstBatchTimestamp(ctx, at.partition, at.offset)
+		written, ok = r.Parts.Queues.FirstBatchTimestamp(ctx, at.Partition, at.Offset)
 	}
 	if !ok {
 		return nil
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.of == nil || len(t.of) >= cachedTimestampsMax {
-		t.of = map[recordPosition]time.Time{}
-	}
-	t.of[at] = written
+	r.timestamps.put(at, written)
 	return new(max(r.Now().Sub(written).Milliseconds(), 1))
 }
 

@@ -91,7 +91,8 @@ type Reporter struct {
 
 	joined     sync.Map // ids of the configured voters that have been members since this process started
 	traffic    trafficMeter
-	timestamps timestampCache
+	timestamps recentCache[Position, time.Time]
+	searches   recordSearches
 	panics     ratelimit.Log
 	inodeCount singleflight.Group // keeps calls from piling up on a disk that hangs
 	loadPlans  singleflight.Group

@@ -66,8 +66,15 @@ const (
 func GroupLagCollector(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) prometheus.Collector {
 	return collector{
 		[]*prometheus.Desc{
-			groupLag, groupCommitted, groupActive, shareOldestUnfinishedAge, queueDeadLetters, shareDroppedRecords,
-		}, func(out sampleWriter) {
+			groupLag,
+			groupLagSeconds,
+			groupCommitted,
+			groupActive,
+			shareOldestUnfinishedAge,
+			queueDeadLetters,
+			shareDroppedRecords,
+		},
+		func(out sampleWriter) {
 			limit := int(r.Broker.PartitionSeriesMax)
 			if limit == 0 {
 				return
@@ -81,22 +88,26 @@ func GroupLagCollector(r *status.Reporter, g *groupcoord.Groups, limitHit func(s
 			img := r.Meta.Image()
 			commits, active := map[cluster.TopicPartition][]groupcoord.GroupOffset{}, map[string]bool{}
 			var queues []group.StoredQueue
+			positions := groupPositions{}
 			for _, o := range offsets {
 				topic, ok := img.Topic(o.Topic)
 				if !ok || (!o.TopicID.IsZero() && o.TopicID != topic.ID) || o.Offset < 0 || !utf8.ValidString(o.Group) {
 					continue // the topic is deleted, nothing is committed, or the group's name is not a valid label
 				}
 				active[o.Group] = o.Active
+				tp := cluster.TopicPartition{Topic: topic.ID, Partition: o.Partition}
+				positions.add(o, tp)
 				if o.Queue != nil {
 					queues = append(queues, *o.Queue)
 					continue
 				}
-				tp := cluster.TopicPartition{Topic: topic.ID, Partition: o.Partition}
 				commits[tp] = append(commits[tp], o)
 			}
+			positions.dropPartial(offsets)
 			var asking sync.WaitGroup
 			defer asking.Wait()
 			asking.Go(func() { out.collectSharePartitions(r, img, queues) })
+			asking.Go(func() { out.collectLagSeconds(r, img, positions) })
 			ends := r.Watermarks(img, slices.Collect(maps.Keys(commits)))
 			for tp, offsets := range commits {
 				for _, o := range offsets {

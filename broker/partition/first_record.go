@@ -1,0 +1,36 @@
+package partition
+
+import "strandline/internal/cluster"
+
+// FirstRecord is the result of FindFirstRecord.
+type FirstRecord struct {
+	// Offset is the record's, or else where the search ended.
+	Offset    cluster.Offset
+	Found     bool
+	Timestamp int64 // in ms; negative if the record has none
+	// TierEnd is above Offset if the search ended because only the tier has the offsets between them.
+	TierEnd cluster.Offset
+}
+
+// FindFirstRecord looks for the first committed record at or after an offset, apart from transaction markers. It reads
+// only the local log. A search that ended below the high watermark can be continued from there.
+func (p *Partition) FindFirstRecord(from cluster.Offset) (FirstRecord, error) {
+	if _, err := p.requireLeader(cluster.NoLeaderEpoch); err != nil {
+		return FirstRecord{}, err
+	}
+	b := p.bounds()
+	from = max(from, b.start)
+	local := p.firstLocalReadOffset()
+	switch tierEnd := min(local, p.remoteEnd()); {
+	case from >= b.highWatermark:
+		return FirstRecord{Offset: from}, nil
+	case from < tierEnd:
+		return FirstRecord{Offset: from, TierEnd: tierEnd}, nil
+	case from < local:
+		return FirstRecord{}, p.offsetNotFoundError(from)
+	}
+	p.log.moving.RLock()
+	match, found, err := p.log.log.Load().FirstRecord(from, b.highWatermark)
+	p.log.moving.RUnlock()
+	return FirstRecord{Offset: match.Offset, Found: found, Timestamp: match.Timestamp}, p.mapOffsetLookupError(err)
+}
