@@ -90,7 +90,7 @@ func WhyNoQuorum(s *report.Cluster) string {
 	}
 	if !slices.ContainsFunc(s.Nodes, func(n report.Node) bool { return n.Voter && (!n.Answers || n.VoteLost) }) {
 		return fmt.Sprintf(
-			"reaches no controller (%s); if this lasts, check the voters' logs, disks and controller listeners",
+			"reaches no controller (%s); if this lasts, check the voters' logs, CPU, disks and controller listeners",
 			VoterReachabilityText(s))
 	}
 	return fmt.Sprintf("reaches no controller (%s); start the missing voters or mend the network",
