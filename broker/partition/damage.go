@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -34,6 +35,44 @@ func (p *Partition) TrimPoint(d Damage) cluster.Offset {
 		return d.SegmentNext
 	}
 	return d.To
+}
+
+// DamageCosts compares the two ways to give up damaged offsets that have no other copy. It counts offsets.
+type DamageCosts struct {
+	// Trim is what a trim past all the damage deletes, and TrimInTier the part of it that is in the tier.
+	Trim, TrimInTier int64
+	// Removal is what is lost with the damaged segments, whose .log files are in Files.
+	Removal int64
+	Files   []string
+	// DecidesOthers is true if those segments may hold tombstones, newer values or markers for records outside them.
+	DecidesOthers bool
+}
+
+// CostsOf takes a result of Damage that is not empty. It does no I/O.
+func (p *Partition) CostsOf(damage []Damage) DamageCosts {
+	log := p.log.log.Load()
+	start, trimPoint := p.log.StartOffset(), p.TrimPoint(damage[len(damage)-1])
+	c := DamageCosts{
+		Trim:          int64(trimPoint - start),
+		TrimInTier:    int64(max(min(p.remoteEnd(), trimPoint)-start, 0)),
+		DecidesOthers: p.settings.Load().CleanupPolicy.Compact() || log.Compacted() || log.SawTxns(),
+	}
+	for _, d := range damage {
+		c.DecidesOthers = c.DecidesOthers || d.SegmentHasTxns
+		if file := log.SegmentFile(d.SegmentBase); !slices.Contains(c.Files, file) {
+			c.Files = append(c.Files, file)
+			c.Removal += int64(d.SegmentNext - max(d.SegmentBase, start, p.storedCopyEnd()))
+		}
+	}
+	return c
+}
+
+// SealAndSync puts all records into sealed, durable segments. No recovery then takes their damage for a torn write.
+func (p *Partition) SealAndSync(ctx context.Context) error {
+	if err := p.Roll(); err != nil {
+		return err
+	}
+	return p.flushOnce(ctx)
 }
 
 // RefetchPoint returns the offset at which Refetch(from) would truncate the log.
@@ -114,9 +153,9 @@ func (p *Partition) CheckCopy(c CopyCheck) (CopyProgress, error) {
 	return at, err
 }
 
-// verifySealedBatches makes damage known among batches that were read into memory at an offset, and returns its error.
-func (p *Partition) verifySealedBatches(batches []byte, from cluster.Offset) error {
-	for len(batches) > 0 && from < p.log.ActiveBase() {
+// verifyBatches makes damage known among batches that were read into memory at an offset, and returns its error.
+func (p *Partition) verifyBatches(batches []byte, from cluster.Offset) error {
+	for len(batches) > 0 {
 		b, rest, err := recordbatch.First(batches)
 		if err != nil || b.Verify() != nil {
 			_, err = p.RunCopyStep(func(log *locallog.Log) error {

@@ -40,6 +40,8 @@ func TestDamagedOffsetsComeFromTheTierOrGiveAnError(t *testing.T) {
 	_, err := f.read(consumer(20))
 	require.ErrorIs(t, err, ErrCorruptBatch)
 	require.Len(t, f.p.Damage(), 1)
+	files := []string{dir + "/" + segment.Name(20, segment.LogSuffix)}
+	require.Equal(t, DamageCosts{Trim: 30, TrimInTier: 20, Removal: 10, Files: files}, f.p.CostsOf(f.p.Damage()))
 
 	f.remote.down = errors.New("store down")
 	_, err = f.read(consumer(10))
@@ -95,8 +97,7 @@ func TestTruncationIntoUnknownDamageKeepsCommittedOffsets(t *testing.T) {
 			c.write(a, 1)
 		}
 		c.settle()
-		require.NoError(t, b.Roll())
-		spoil(t, b.fs, 0, 0)
+		spoil(t, b.fs, 0, 30) // only the checksum shows it
 		err := b.TruncateToLeader(c.state.LeaderEpoch, Divergence{LeaderEpoch: c.state.LeaderEpoch, EndOffset: 2})
 		require.True(t, isDamage(err), err)
 		require.NoError(t, b.LogState().Offline)

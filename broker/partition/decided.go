@@ -82,5 +82,5 @@ func (p *Partition) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) (
 	if err != nil {
 		return dst, p.handleLogError(err)
 	}
-	return dst, p.verifySealedBatches(dst[kept:], from)
+	return dst, p.verifyBatches(dst[kept:], from)
 }

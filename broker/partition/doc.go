@@ -82,7 +82,7 @@
 //     a move between log directories, a lack of descriptors, or a disk that is several segments behind.
 //   - P23 While a transaction from before a cut is open, the leader takes no batch or marker whose epoch shows that it
 //     belongs to a later transaction of that producer.
-//   - P24 Damage in a sealed segment leaves the replica online. Its offsets are read from the tier if that has
+//   - P24 Damage in a segment leaves the replica online. Its offsets are read from the tier if that has
 //     them, and give an error otherwise.
 //
 // # Errors

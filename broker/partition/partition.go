@@ -341,6 +341,8 @@ func (p *Partition) handleLogError(err error) error {
 		return err
 	case p.log.Err() == nil && isDamage(err):
 		return p.damageError(err)
+	case p.log.Err() == nil && errors.Is(err, disk.ErrUnreadable):
+		return p.wrap(ErrStorage, err) // the next read succeeds, or finds the Damage
 	case p.log.Err() == nil && (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)):
 		return p.wrap(ErrStorage, err) // out of descriptors for now: nothing is wrong with the log
 	}

@@ -115,6 +115,9 @@ func (p *Partition) truncateTo(to cluster.Offset) error {
 	if _, err := p.BatchBase(max(to, b.start)); err != nil { // makes any damage at the cut known
 		return err
 	}
+	if err := p.log.log.Load().FindDamageBelow(to); err != nil {
+		return p.handleLogError(err)
+	}
 	if point := p.RefetchPoint(to); point < to {
 		// The cut would take committed records with the damage. Healing does that, after a check of the leader's copy.
 		if err := p.checkUndamaged(point); err != nil {

@@ -370,7 +370,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 	}
 	m.hosted.put(r)
 	if r.p != nil && r.p.HasDamagedSegment() {
-		m.healing.set(tp, nil)
+		m.onDamage(tp)
 	}
 	if _, p, ok := m.cfg.Watch.Image().Partition(tp); !ok || p.Dir(m.self) != r.reportedDir(p) {
 		m.dirReportDue.Store(true)
@@ -390,7 +390,7 @@ func (m *Manager) handleOpenFailure(r *replica, o openOptions, replicated bool, 
 	_, damaged := damagedSegment(err)
 	again, remedy := isDiskFullError(err) || disk.IsOutOfDescriptors(err), openFailureAdvice(r.folder, err)
 	switch {
-	case replicated && damaged && (o.changed || errors.Is(err, segment.ErrTornTail)):
+	case replicated && damaged:
 		r.from.changed, remedy = true,
 			"the segment is copied again as soon as another replica leads; if none can, restore the file from a copy and restart"
 	case o.changed && segment.IsFileChanged(err):
@@ -501,23 +501,24 @@ func startsPastCheckpoint(settings config.Topic, cfg locallog.Config, log *local
 // replica's log.
 func (m *Manager) logConfig(settings config.Topic, f folder, o openOptions) (locallog.Config, cluster.Offset) {
 	cfg := locallog.Config{
-		FS:          m.cfg.Descriptors.GuardFS(m.fs),
-		Dir:         f.Path(),
-		Partition:   f.Key.String(),
-		Identity:    logIdentity(f.Meta.Topic, f.Key),
-		Settings:    partition.LogSettings(settings),
-		LogStart:    cluster.NoOffset,
-		RemoteBelow: m.cfg.Remote != nil,
-		FolderSync:  func() error { return f.Sync(m.fs) },
-		Producers:   producerstate.Config{Expiration: settings.ProducerIDExpiration},
-		Handles:     m.handles,
-		Recent:      m.recent,
-		Now:         m.cfg.Now,
-		Logger:      m.cfg.Logger,
-		Hook:        m.cfg.Hook,
-		Writers:     f.dir.writers,
-		OnDamage:    func() { m.healing.set(f.TopicPartition(), nil) },
-		OnSync:      func() { m.hosted.onLogSynced(f.TopicPartition()) },
+		FS:           m.cfg.Descriptors.GuardFS(m.fs),
+		Dir:          f.Path(),
+		Partition:    f.Key.String(),
+		Identity:     logIdentity(f.Meta.Topic, f.Key),
+		Settings:     partition.LogSettings(settings),
+		LogStart:     cluster.NoOffset,
+		RemoteBelow:  m.cfg.Remote != nil,
+		FolderSync:   func() error { return f.Sync(m.fs) },
+		Producers:    producerstate.Config{Expiration: settings.ProducerIDExpiration},
+		Handles:      m.handles,
+		Recent:       m.recent,
+		Now:          m.cfg.Now,
+		Logger:       m.cfg.Logger,
+		Hook:         m.cfg.Hook,
+		Writers:      f.dir.writers,
+		OnDamage:     func() { m.onDamage(f.TopicPartition()) },
+		OnUnreadable: func(file string) { m.onUnreadable(f, file) },
+		OnSync:       func() { m.hosted.onLogSynced(f.TopicPartition()) },
 	}
 	mark := cluster.NoOffset
 	if !o.made {
@@ -572,7 +573,7 @@ func (m *Manager) handleReplicaFailure(f replicaFailure) {
 // is about one replica's content.
 func (m *Manager) handleDirError(d *dir, err error) {
 	var corrupt *segment.CorruptError
-	if errors.As(err, &corrupt) || errors.Is(err, locallog.ErrBadAppend) {
+	if errors.As(err, &corrupt) || errors.Is(err, locallog.ErrBadAppend) || errors.Is(err, disk.ErrUnreadable) {
 		return
 	}
 	if isDiskFullError(err) {

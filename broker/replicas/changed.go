@@ -97,9 +97,7 @@ func firstLostOffsetAfterReopen(o openOptions, cfg locallog.Config, log *locallo
 func (m *Manager) reopenAfterFilesChanged(r *replica, settings config.Topic, p *image.Partition) (*replica, error) {
 	from, alone := r.from, len(p.Replicas) == 1
 	if base, ok := damagedSegment(r.err); ok && !alone {
-		replaceable := m.leading && p.Leader != cluster.NoBroker &&
-			m.verifyLeaderFiles(m.ctx, p.Leader, r.TopicPartition(), base) == nil
-		if !replaceable {
+		if !m.leaderCanReplace(r, p, base) {
 			return nil, nil // the files may hold the only copy of other records
 		}
 		m.cfg.Logger.Warn("a damaged segment is removed with those after it, and copied from the leader",

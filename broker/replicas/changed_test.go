@@ -109,8 +109,8 @@ func (i idle) recordLost(leader cluster.BrokerID, outOfSync ...command.Copy) {
 func forEachChange(t *testing.T, test func(t *testing.T, how string, base cluster.Offset)) {
 	for how := range fileChanges {
 		for _, base := range []cluster.Offset{0, 10, 20} {
-			if how == "zeroed" && base < 20 {
-				continue // damage in a sealed segment leaves the replica online
+			if how == "zeroed" {
+				continue // damage leaves the replica online
 			}
 			t.Run(fmt.Sprint(how, " ", base), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { test(t, how, base) })

@@ -2,12 +2,16 @@ package replicas
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/segment"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
+	"strandline/metadata/image"
 )
 
 // checkLeaderTimeout bounds one call of Config.CheckReplica, and verifyStepTimeout one that reads batches.
@@ -15,6 +19,9 @@ const (
 	checkLeaderTimeout = 3 * time.Second
 	verifyStepTimeout  = 30 * time.Second
 )
+
+// verifyRetryPause follows a failed leaderVerification.
+const verifyRetryPause = 10 * time.Second
 
 // FirstMissingOffset returns the first offset that a replica has lost and waits to copy, or NoOffset.
 func (m *Manager) FirstMissingOffset(tp cluster.TopicPartition) cluster.Offset {
@@ -105,4 +112,52 @@ func (m *Manager) verifyCopies(sources []cluster.BrokerID, tp cluster.TopicParti
 		}
 	}
 	return nil
+}
+
+// leaderVerification is a call of verifyCopies for a replica whose log does not open.
+type leaderVerification struct {
+	epoch cluster.LeaderEpoch
+	sound chan bool // cap 1
+}
+
+// leaderCanReplace reports whether a log that does not open may lose its segments from an offset on. Sound records
+// follow a bad block, so the leader first reads its copies (M11). That runs in the background, and the applier asks
+// again.
+func (m *Manager) leaderCanReplace(r *replica, p *image.Partition, from cluster.Offset) bool {
+	if !m.leading || p.Leader == cluster.NoBroker ||
+		m.verifyLeaderFiles(m.ctx, p.Leader, r.TopicPartition(), from) != nil {
+		return false
+	}
+	if m.cfg.CheckReplica == nil || errors.Is(r.err, segment.ErrTornTail) { // a cut file counts as a lost segment
+		return true
+	}
+	if r.verification == nil {
+		v := &leaderVerification{p.LeaderEpoch, make(chan bool, 1)}
+		r.verification = v
+		m.workers.Go(func() { v.sound <- m.verifyLeaderCopy(r, p.Leader, from) })
+	}
+	select {
+	case sound := <-r.verification.sound:
+		sameLeader := r.verification.epoch == p.LeaderEpoch
+		r.verification = nil
+		return sound && sameLeader
+	default:
+		return false
+	}
+}
+
+// verifyLeaderCopy pauses after a failure, so that retries do not keep the leader's disk busy.
+func (m *Manager) verifyLeaderCopy(r *replica, leader cluster.BrokerID, from cluster.Offset) (sound bool) {
+	err := m.verifyCopies([]cluster.BrokerID{leader}, r.TopicPartition(), from)
+	if err != nil && m.ctx.Err() == nil {
+		m.cfg.Logger.Warn(
+			"a damaged log stays offline until its leader has a sound copy",
+			"partition",
+			r.Key.String(),
+			"err",
+			err,
+		)
+		chans.Sleep(m.ctx, verifyRetryPause)
+	}
+	return err == nil
 }

@@ -27,6 +27,7 @@ type dir struct {
 	// for.
 	slots, earlySlots chan struct{}
 	replicas          atomic.Int64
+	unreadable        unreadableFiles
 }
 
 func wrapLogDirs(all []*logdir.Dir) (dirs []*dir) {

@@ -40,7 +40,8 @@
 // replica directories to the controller. Compaction adds one per log, up to
 // log.cleaner.threads. Each replica move adds one, though only a few copy at a
 // time. Once a partition has a second replica, one more changes roles and one checks
-// the ISRs. A new leader that must read the store adds one. Each log directory has a few while it
+// the ISRs. A new leader that must read the store adds one, and so does a damaged log that does not open.
+// Each log directory has a few while it
 // closes files (locallog.Writers). Recovery at start
 // uses a bounded, temporary pool. Close stops them all. Load adds at most one for each log directory, which ends when
 // the disk has told its free space.
@@ -89,7 +90,7 @@
 //     from the registration (MissingReplicas, IncompleteReplicas), or from a report of its directory as lost.
 //     It stays lost until another replica leads, or the controller has it down as incomplete.
 //
-//   - M11 A replica with a damaged sealed segment serves on until other in-sync replicas have read and verified
+//   - M11 A replica with a damaged segment serves on until other in-sync replicas have read and verified
 //     all that it must remove. Only then does it take the way of a lost segment: it is reported as lost, reopened
 //     and truncated, and fetches again. docs/decisions/0039-bad-blocks.md gives the reasons.
 //

@@ -67,6 +67,12 @@ func (d *damagedReplicas) current(hosted *registry) map[*replica]error {
 	return damaged
 }
 
+// onDamage has the next sweep seal a damaged active segment, and starts the healing.
+func (m *Manager) onDamage(tp cluster.TopicPartition) {
+	m.hosted.changes.Touch(tp)
+	m.healing.set(tp, nil)
+}
+
 // DamageReport describes a replica with damaged offsets that the tier does not have.
 type DamageReport struct {
 	Topic     string
@@ -76,6 +82,9 @@ type DamageReport struct {
 	// refuses that trim.
 	TrimBefore cluster.Offset
 	Deletes    bool
+	Costs      partition.DamageCosts
+	// Sole is true if the partition has no other replica.
+	Sole bool
 	// Obstacle is why the replica is not being healed, or nil.
 	Obstacle error
 }
@@ -90,6 +99,8 @@ func (m *Manager) DamagedReplicas() (all []DamageReport) {
 				Damage:     damage,
 				TrimBefore: r.p.TrimPoint(damage[len(damage)-1]),
 				Deletes:    r.p.Settings().CleanupPolicy.Delete(),
+				Costs:      r.p.CostsOf(damage),
+				Sole:       !hasPeers(m.cfg.Watch.Image(), r.TopicPartition()),
 				Obstacle:   obstacle,
 			})
 			if _, err := m.currentHealSources(r); err != nil {
@@ -173,6 +184,9 @@ func (m *Manager) beginHealing(r *replica) (obstacle error) {
 		err = m.verifyCopies(sources, r.TopicPartition(), from)
 	}
 	if err != nil {
+		return err
+	}
+	if err := r.p.SealAndSync(m.ctx); err != nil {
 		return err
 	}
 	// The check may have taken long. And without a controller, no other replica could take over.

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
@@ -151,4 +152,32 @@ func TestHealingKeepsALogThatMayStillBeNeeded(t *testing.T) {
 			require.Equal(t, c.end, r.p.LogEndOffset(), name)
 		})
 	}
+}
+
+func TestLogWithAnUnprovedEndIsCopiedFromAVerifiedLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newIdle(t, self, peer)
+		n.stop()
+		n.change("zeroed", 20)
+		require.NoError(t, n.fs.Remove(oneDir+"/t-0/"+segment.Name(30, segment.SnapshotSuffix)))
+		n.node = n.next(n.fs)
+		require.Len(t, n.m.IncompleteReplicas(), 1)
+		var sound atomic.Bool
+		n.m.cfg.CheckReplica = func(
+			_ context.Context, _ cluster.BrokerID, _ cluster.TopicPartition, c partition.CopyCheck,
+		) (partition.CopyProgress, error) {
+			if c.Verify && !sound.Load() {
+				return partition.CopyProgress{}, errors.New("a wrong checksum")
+			}
+			return soundCopy(c)
+		}
+		n.activate()
+		n.recordLost(peer)
+		time.Sleep(2 * verifyRetryPause)
+		require.True(t, exists(n.fs, oneDir+"/t-0/"+segment.Name(20, segment.LogSuffix)))
+		sound.Store(true)
+		time.Sleep(2 * verifyRetryPause)
+		at, _ := n.get(n.tp.Topic, 0).FetchPosition()
+		require.EqualValues(t, 20, at.Offset)
+	})
 }

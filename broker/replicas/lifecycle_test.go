@@ -318,11 +318,12 @@ func TestFailedDirectory(t *testing.T) {
 	})
 }
 
-// TestDiskThatFailsUnderAnAnswer: a disk error during a send counts as a failed
-// read. A short file, as after a truncation, does not.
+// TestDiskThatFailsUnderAnAnswer: a disk error during a send makes the next read find
+// that the disk has failed. A short file, as after a truncation, does not.
 func TestDiskThatFailsUnderAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := startNode(t, disktest.NewCrash(1), newController(t), nil, twoDirs...)
+		fs := disktest.NewFault(disktest.NewCrash(1), nil)
+		n := startNode(t, fs, newController(t), nil, twoDirs...)
 		n.activate()
 		topic := n.ctl.create("t", 2, nil)
 		synctest.Wait()
@@ -347,6 +348,12 @@ func TestDiskThatFailsUnderAnAnswer(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, n.m.OfflineDirs())
 		fail(0, os.NewSyscallError("sendfile", syscall.EIO))
+		fs.SetInjector(func(op disktest.Op) error {
+			if path.Base(path.Dir(op.Name)) == "t-0" {
+				return syscall.EIO
+			}
+			return nil
+		})
 		_, err = read(0)
 		require.ErrorIs(t, err, partition.ErrStorage)
 		require.ErrorIs(t, err, syscall.EIO)

@@ -23,6 +23,8 @@ type replica struct {
 	home       *atomic.Pointer[dir] // the current directory; shared with p, which outlives a move
 	logStartMu *disk.RWMutex        // read-locked to checkpoint a log start offset; a move locks it exclusively
 	role       *roleState           // set with p
+	// verification is the running or unread check of the leader's copy, or nil. Only the applier uses it.
+	verification *leaderVerification
 }
 
 // registry holds the hosted replicas. Reading it takes no lock.

@@ -2,8 +2,10 @@ package disk
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"sync/atomic"
+	"syscall"
 )
 
 // Handle is a file shared by reference count: the last Release closes it, so
@@ -47,7 +49,7 @@ func (h *Handle) Acquire() bool {
 	}
 }
 
-// ErrUnreadable tells that a file that was shared could not be read.
+// ErrUnreadable tells that bytes of a file could not be read. The rest of its disk may be sound.
 var ErrUnreadable = errors.New("the file could not be read")
 
 // Fail records a read error that cannot be returned to a client any more. The
@@ -64,6 +66,9 @@ func (h *Handle) Failed() error {
 	}
 	return nil
 }
+
+// ClearFailure makes Failed return nil again, once the file's owner has dealt with the cause.
+func (h *Handle) ClearFailure() { h.failed.Store(nil) }
 
 // Release gives a reference back; the last one closes the file.
 func (h *Handle) Release() {
@@ -97,7 +102,8 @@ type Region struct {
 	Deleted *atomic.Bool
 }
 
-// ReadAt fills p with the region's bytes from off (relative to the region).
+// ReadAt fills p with the region's bytes from off (relative to the region). EIO gives ErrUnreadable, and the file's
+// owner learns of it through Handle.Failed.
 func (r Region) ReadAt(p []byte, off int64) (int, error) {
 	if off >= r.Bytes {
 		return 0, io.EOF
@@ -109,6 +115,10 @@ func (r Region) ReadAt(p []byte, off int64) (int, error) {
 	n, err := r.Handle.file.ReadAt(p, r.Position+off)
 	if n < len(p) {
 		r.Handle.unreadable.Store(true)
+	}
+	if errors.Is(err, syscall.EIO) {
+		r.Handle.Fail(err)
+		return n, fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 	if err == nil && short {
 		err = io.EOF

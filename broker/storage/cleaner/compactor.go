@@ -1,6 +1,7 @@
 package cleaner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Source is a replica whose log is compacted.
@@ -384,6 +386,9 @@ func (p *pass) eachBatch(from, to cluster.Offset, fn func(b recordbatch.Batch) e
 			next, err = p.loadBatches(l, from, to)
 			return err
 		})
+		if errors.Is(err, disk.ErrUnreadable) {
+			return cmp.Or(p.locateDamage(from, to), err)
+		}
 		if err != nil {
 			return err
 		}
@@ -418,7 +423,7 @@ func (p *pass) eachBatch(from, to cluster.Offset, fn func(b recordbatch.Batch) e
 func (p *pass) locateDamage(from, to cluster.Offset) error {
 	return p.withLog(func(l *locallog.Log) (err error) {
 		for from < min(to, l.EndOffset()) && err == nil {
-			from, err = l.VerifyBatches(from, int64(len(p.buf)))
+			from, err = l.VerifyBatches(from, int64(max(len(p.buf), p.c.StepBytes)))
 		}
 		return err
 	})

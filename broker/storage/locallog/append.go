@@ -52,19 +52,12 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 		return info, err
 	}
 	settings := l.settings.Load()
-	active := l.active()
-	if l.mustRoll(active, info, len(batches), settings) {
-		if err := l.rollFor(info); err != nil {
-			return info, err
-		}
-		info.Rolled = true
-		active = l.active()
+	active, err := l.openSegmentFor(&info, len(batches), settings)
+	if err == nil && l.mustSealDamage() { // opening the file checks its last batch
+		active, err = l.openSegmentFor(&info, len(batches), settings)
 	}
-	if err := active.WriteIndexes(false); err != nil {
-		return info, l.classifyWriteError("write index", err)
-	}
-	if err := active.OpenFile(); err != nil {
-		return info, l.classifyWriteError("open segment", err)
+	if err != nil {
+		return info, err
 	}
 	if err := active.Write(batches); err != nil {
 		return info, l.undoFailedWrite(active, err)
@@ -75,6 +68,24 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	l.updateDerivedState(active, batches, now)
 	l.advanceEndOffset(info.Last+1, now)
 	return info, nil
+}
+
+// openSegmentFor returns the segment that takes an append, with its file open. It sets info.Rolled if that is a new one.
+func (l *Log) openSegmentFor(info *AppendInfo, bytes int, settings *Settings) (*segment.Segment, error) {
+	if l.mustSealDamage() || l.mustRoll(l.active(), *info, bytes, settings) {
+		if err := l.rollFor(*info); err != nil {
+			return nil, err
+		}
+		info.Rolled = true
+	}
+	active := l.active()
+	if err := active.WriteIndexes(false); err != nil {
+		return nil, l.classifyWriteError("write index", err)
+	}
+	if err := active.OpenFile(); err != nil {
+		return nil, l.classifyWriteError("open segment", err)
+	}
+	return active, nil
 }
 
 // rollFor begins a segment for an append. If an offset gap is too wide for one segment, an empty segment covers it.
@@ -184,6 +195,9 @@ func (l *Log) updateDerivedState(active *segment.Segment, batches []byte, now ti
 		if e := b.PartitionLeaderEpoch(); e > l.lastEpoch {
 			l.assignEpochAt(e, b.BaseOffset())
 		}
+		if b.IsTransactional() {
+			l.sawTxns.Store(true)
+		}
 		ended, ok, err := l.producers.Update(b, now)
 		if err != nil {
 			l.logger().Warn("control batch is not understood", "offset", b.BaseOffset(), "error", err)
@@ -217,10 +231,13 @@ func (l *Log) Roll() (bool, error) {
 }
 
 // RollIfDue starts a new segment if the active one has been open for SegmentAge of wall-clock time, even if the log is
-// idle.
+// idle. It also does so if the active one has damage.
 func (l *Log) RollIfDue(now time.Time) (bool, error) {
 	if err := l.checkUsable(); err != nil {
 		return false, err
+	}
+	if l.mustSealDamage() {
+		return l.Roll()
 	}
 	s := l.settings.Load()
 	created, written := l.active().Created()

@@ -71,8 +71,11 @@ type Config struct {
 	// OnSync, if set, is called after a background flush by Writers, and when a failed sync or an externally modified
 	// file takes the log offline. It must not block or append.
 	OnSync func()
-	// OnDamage, if set, is called when Damage has grown, even during Open. It must not block.
+	// OnDamage, if set, is called when Damage has grown, even during Open. It must not block. The owner then calls
+	// RollIfDue.
 	OnDamage func()
+	// OnUnreadable, if set, is called with each segment file that newly gives EIO, even during Open. It must not block.
+	OnUnreadable func(file string)
 	// Recent tracks which written bytes are still in the page cache. The logs of a machine
 	// share it. If nil, the log creates its own.
 	Recent *RecentWrites

@@ -1,6 +1,7 @@
 package locallog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -66,7 +67,8 @@ func (l *Log) CopyNextBatches(dst *Log, maxBytes int) (int64, error) {
 	for _, r := range slice.Regions {
 		batches := make([]byte, r.Bytes)
 		if _, err := r.ReadAt(batches, 0); err != nil {
-			return 0, &SourceError{err}
+			_, located := l.VerifyBatches(from, r.Bytes)
+			return 0, &SourceError{cmp.Or(located, err)}
 		}
 		if _, err := dst.Append(batches); err != nil {
 			return 0, err

@@ -5,16 +5,12 @@ import (
 	"path"
 	"strings"
 
-	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 )
 
-// Damage is a range of offsets that a sealed segment cannot serve, and the cause of a read's error there (L16).
+// Damage is a range of offsets that a segment cannot serve, and the cause of a read's error there (L16).
 type Damage = segment.Damage
-
-// errOpenedDamaged ends the recovery of a segment that stays as it is.
-var errOpenedDamaged = errors.New("the segment is damaged")
 
 // Damage returns the known damage in offset order, even below the log start offset. It does no I/O.
 func (l *Log) Damage() (all []Damage) {
@@ -30,13 +26,36 @@ func (l *Log) Damage() (all []Damage) {
 func (l *Log) onDamage(file string, d Damage) {
 	l.everDamaged.Store(true)
 	if d.To > max(l.StartOffset(), l.config.LogStart) { // a trim leaves the file, so each Open finds the damage again
-		l.logger().Error("a sealed segment is damaged; its other offsets are served",
-			"file", file, "position", d.Start, "from", d.From, "to", d.To-1,
+		l.logger().Error("a segment is damaged; its other offsets are served",
+			"file", file, "position", d.Start, "from", d.From, "to", d.To-1, "unreadable", d.Unreadable,
 			"remedy", "none if the store or another replica has a sound copy; otherwise see `strandline cluster status`")
 	}
 	if l.config.OnDamage != nil {
 		l.config.OnDamage()
 	}
+}
+
+// SawTxns reports whether the producer state has known a transaction since Open. It does no I/O.
+func (l *Log) SawTxns() bool { return l.sawTxns.Load() }
+
+// mustSealDamage reports whether the active segment has damage. Only the snapshot and the indexes of a sealed segment
+// can tell the next Open what the damaged batches held.
+func (l *Log) mustSealDamage() bool { return len(l.active().Damage()) > 0 }
+
+// FindDamageBelow reads the batches that TruncateTo(end) needs, so that their damage is known while the log is whole.
+func (l *Log) FindDamageBelow(end cluster.Offset) error {
+	err := l.withCurrentSegments(func(s *segmentList) error {
+		cut := s.list[s.indexOf(end)]
+		if _, _, err := cut.FindBatch(cut.Base()); err != nil {
+			return err
+		}
+		_, err := l.producersAt(end, s.list)
+		return err
+	})
+	if errors.As(err, new(Damage)) {
+		return nil
+	}
+	return err
 }
 
 // TruncationPoint lowers end to the first known damage of its segment. A truncation makes that segment the active
@@ -84,44 +103,6 @@ func (v *SealedView) FindDamage() error {
 		return nil
 	}
 	return v.segs[len(v.segs)-1].FindDamage()
-}
-
-// openDamaged opens bases[i] in spite of a bad batch. It returns nil unless the segment is sealed and was synced,
-// because the batch may otherwise be a torn write. The recovery point lags, so the snapshot counts as proof too (L7).
-func (l *Log) openDamaged(bases []cluster.Offset, i int) (*segment.Segment, error) {
-	if i+1 == len(bases) {
-		return nil, nil
-	}
-	base, next := bases[i], bases[i+1]
-	if !l.config.CleanStop && next > l.durableBelow() && !l.hasSnapshot(next) {
-		return nil, nil
-	}
-	trailer, _, err := readSnapshotTrailer(l.config.FS, l.snapshotName(next))
-	if err != nil {
-		return nil, err
-	}
-	s, err := segment.OpenDamaged(l.location, base, next, trailer.Segment.Bytes, l.settings.Load().IndexIntervalBytes)
-	if s == nil {
-		return nil, err
-	}
-	return l.verifyOpenedSegment(s, nil)
-}
-
-// resumeRecoveryAfter replaces what the scan of a damaged segment would have learned. The producer state comes from
-// the snapshot at its end, and the leader epochs from their checkpoint.
-func (l *Log) resumeRecoveryAfter(s *segment.Segment) {
-	l.producers = nil
-	l.scanning = false
-	l.recordMissingRange(s.DataEnd(), s.Next())
-	stored, err := leaderepoch.Parse(l.mu.epochsFile)
-	if err != nil {
-		return // correctEpochs reads them from the sound batches
-	}
-	for _, e := range stored.Entries() {
-		if e.Start < s.Next() && e.Epoch > l.lastEpoch {
-			l.assignEpochAt(e.Epoch, e.Start)
-		}
-	}
 }
 
 // noteDamageMark remembers a file for findMarkedDamage, if it is a mark.

@@ -71,6 +71,8 @@
 //     A missing or unreadable inventory proves nothing.
 //   - L15 The CompactionBasis is durable before the log lacks a record because of it. A truncation keeps it,
 //     unless it empties the log.
-//   - L16 Damage in a sealed segment costs only its offsets. It neither takes the log offline nor, once the
-//     segment is synced, makes Open cut the log. No read skips it (segment S7).
+//   - L16 Damage costs only its offsets, and no read skips it (segment S7). It does not take an open log offline.
+//     A damaged active segment is sealed by the next Append, RollIfDue or clean Close, or by its recovery.
+//     Open never cuts the log at damage in records that it knows were synced. It fails instead if the
+//     damage hides the log's end, or may hide the outcome of a transaction.
 package locallog

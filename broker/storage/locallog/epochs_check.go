@@ -35,15 +35,34 @@ func (l *Log) epochsMatch(segs []*segment.Segment) (bool, error) {
 		if o < start || o >= end {
 			continue
 		}
+		if ok, err := l.epochMatchesAt(segs, o); !ok || err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// epochMatchesAt compares the list with the first sound batch from an offset on. A damaged header can look sound, so
+// it verifies the segment's checksums before it blames the list.
+func (l *Log) epochMatchesAt(segs []*segment.Segment, o cluster.Offset) (bool, error) {
+	for verified := false; ; verified = true {
 		h, ok, err := firstBatchAtOrAfter(segs, o)
 		if err != nil && !errors.As(err, new(*segment.CorruptError)) { // readers report a damaged batch
 			return false, err
 		}
-		if e, _ := l.mu.epochs.EpochAt(max(o, h.Base)); ok && e != h.LeaderEpoch && h.LeaderEpoch != cluster.NoLeaderEpoch {
+		if e, _ := l.mu.epochs.EpochAt(
+			max(o, h.Base),
+		); !ok || e == h.LeaderEpoch ||
+			h.LeaderEpoch == cluster.NoLeaderEpoch {
+			return true, nil
+		}
+		if verified || l.epochsLost {
 			return false, nil
 		}
+		if err := segs[(&segmentList{list: segs}).indexOf(h.Base)].FindDamage(); err != nil {
+			return false, err
+		}
 	}
-	return true, nil
 }
 
 // correctEpochs rebuilds the leader epoch list from the batches if its checkpoint file is lost or disagrees with them.

@@ -35,6 +35,10 @@ type Log struct {
 	// damageMarks holds the base offsets of the segments that Open found marked as damaged.
 	damageMarks []cluster.Offset
 	everDamaged atomic.Bool
+	// failedReplays holds the base offsets of the segments that Open must recover, because an earlier attempt met a
+	// replayError there.
+	failedReplays []cluster.Offset
+	sawTxns       atomic.Bool
 	// segments is replaced as a whole, so that readers need no lock. A roll and a trim may run at once, so they
 	// hold mu from loading the list until they have replaced it.
 	segments atomic.Pointer[segmentList]

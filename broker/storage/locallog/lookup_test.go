@@ -273,15 +273,15 @@ func TestDamagedBatch(t *testing.T) {
 	synced.FS = fs.Kill()
 	require.EqualValues(t, 300, openLog(t, synced).EndOffset())
 
-	// Unsynced it is torn, and the log ends before it; partly synced it is corrupt.
+	// Unsynced it is torn, and the log ends before it; synced it costs only its offsets.
 	require.NoError(t, fs.Remove(l.snapshotName(in.Next)))
 	torn := cfg
 	torn.FS = fs.Kill()
 	require.Equal(t, b.Base, openLog(t, torn).EndOffset())
 	cfg.RecoveryPoint = in.Next - 1
-	_, err = Open(cfg)
-	require.ErrorAs(t, err, &corrupt)
-	require.Equal(t, b.Position, corrupt.Position)
+	l = openLog(t, cfg)
+	require.EqualValues(t, 300, l.EndOffset())
+	require.Equal(t, b.Position, l.Damage()[0].Start)
 }
 
 func TestMissingIndexesAreMadeAgain(t *testing.T) {

@@ -20,7 +20,20 @@ import (
 // Open opens the log in cfg.Dir, making folder and first segment (at LogStart,
 // or 0) if there are none, and recovering it unless the stop was clean.
 func Open(cfg Config) (*Log, error) {
+	var failedReplays []cluster.Offset
+	for {
+		l, err := openOnce(cfg, failedReplays)
+		failed, ok := errors.AsType[replayError](err)
+		if !ok || slices.Contains(failedReplays, failed.base) {
+			return l, err
+		}
+		failedReplays = append(failedReplays, failed.base)
+	}
+}
+
+func openOnce(cfg Config, failedReplays []cluster.Offset) (*Log, error) {
 	l := newLog(cfg)
+	l.failedReplays = failedReplays
 	if err := l.open(); err != nil {
 		if s := l.segments.Load(); s != nil {
 			for _, seg := range s.list {
@@ -60,10 +73,11 @@ func newLog(cfg Config) *Log {
 		l.recent = NewRecentWrites(0)
 	}
 	l.location = segment.Location{
-		FS:      cfg.FS,
-		Dir:     cfg.Dir,
-		Handles: l.config.Handles,
-		Damaged: l.onDamage,
+		FS:         cfg.FS,
+		Dir:        cfg.Dir,
+		Handles:    l.config.Handles,
+		Damaged:    l.onDamage,
+		Unreadable: cfg.OnUnreadable,
 		Reindexed: func(base cluster.Offset, cause error) {
 			l.logger().Warn("indexes of a segment are damaged and are made anew from its batches",
 				"base", base, "error", cause)
@@ -95,6 +109,7 @@ func (l *Log) open() error {
 	if err != nil {
 		return err
 	}
+	l.sawTxns.Store(l.producers.KnowsTxns())
 	if err := l.findMarkedDamage(); err != nil {
 		return err
 	}
@@ -316,6 +331,9 @@ func (l *Log) Close(clean bool) error {
 // saveStateForClose writes all unsaved state. A log that did not change since it was opened
 // costs no sync.
 func (l *Log) saveStateForClose() error {
+	if l.mustSealDamage() {
+		_, _ = l.Roll() // Flush reports a failed log, and a full disk leaves the roll to the next process
+	}
 	if err := l.Flush(context.Background()); err != nil {
 		return err
 	}

@@ -129,6 +129,7 @@ func (l *Log) checkInRange(o cluster.Offset, s *segmentList) error {
 // readFrom adds batches from consecutive segments to slice until it reaches the limits.
 func (l *Log) readFrom(s *segmentList, lim segment.ReadLimits, slice *Slice) error {
 	since := l.recent.windowStart()
+	lim.Now = l.now()
 	for i := s.indexOf(slice.NextOffset); i < len(s.list) && len(slice.Regions) < segmentsPerReadMax; i++ {
 		seg := s.list[i]
 		if seg.Base() >= lim.Bound {

@@ -3,6 +3,7 @@ package locallog
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path"
 	"slices"
@@ -26,7 +27,7 @@ func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 	}()
 	l.truncateEpochsBeforeRecovery(bases)
 	l.mu.folderBehind = true
-	recovered := false
+	var recovered, endsDamaged bool
 	for i := 0; i < len(bases); i++ {
 		s, err := l.openSegment(bases, i)
 		if err == nil {
@@ -42,22 +43,24 @@ func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 		}
 		cause := err
 		s, last, err := l.recoverSegment(bases, i, segs)
-		switch {
-		case errors.Is(cause, errUncleanShutdown), err == nil && len(s.Damage()) > 0:
-		case err == nil && i+1 == len(bases) && l.wasClosedInAHurry(s.Next()):
-			l.logger().Info("segment is recovered", "base", bases[i], "error", cause)
-		default:
-			l.logger().Warn("segment is recovered", "base", bases[i], "error", cause)
-		}
 		if err != nil {
 			return err
 		}
+		l.logRecovered(s, i+1 == len(bases), cause)
 		segs = append(segs, s)
 		recovered = true
 		if last {
 			bases = bases[:i+1]
+			endsDamaged = len(s.Damage()) > 0
 		}
 		l.runTestHook(StepRecovery)
+	}
+	if endsDamaged {
+		active, err := l.beginSegmentAfter(segs[len(segs)-1])
+		if err != nil {
+			return err
+		}
+		segs = append(segs, active)
 	}
 	if err := l.correctEpochs(segs); err != nil {
 		return err
@@ -73,6 +76,17 @@ func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 	// directory is durable.
 	l.mu.folderBehind = recovered || !l.config.CleanStop || !l.hasEndSnapshot(segs[len(segs)-1].Next())
 	return nil
+}
+
+// logRecovered logs why a segment needed recovery, unless that is normal or logged already.
+func (l *Log) logRecovered(s *segment.Segment, active bool, cause error) {
+	switch {
+	case errors.Is(cause, errUncleanShutdown), len(s.Damage()) > 0:
+	case active && l.wasClosedInAHurry(s.Next()):
+		l.logger().Info("segment is recovered", "base", s.Base(), "error", cause)
+	default:
+		l.logger().Warn("segment is recovered", "base", s.Base(), "error", cause)
+	}
 }
 
 // wasClosedInAHurry reports whether a log has all its synced records, but not the snapshot that Close(true) writes
@@ -120,6 +134,9 @@ func (l *Log) openSegment(bases []cluster.Offset, i int) (*segment.Segment, erro
 	if l.needsRecoveryScan(bases, i) {
 		return nil, errUncleanShutdown
 	}
+	if l.replayFailedIn(bases[i]) {
+		return nil, fmt.Errorf("%w: it has a bad batch, and no snapshot follows", segment.ErrNeedsRecovery)
+	}
 	if i+1 == len(bases) {
 		return l.verifyOpenedSegment(segment.OpenActive(l.location, bases[i], interval))
 	}
@@ -146,9 +163,10 @@ func (l *Log) recoverSegment(
 		if next = bases[i+1]; next <= l.durableBelow() || l.config.CleanStop {
 			durable = next
 		}
+	} else if l.replayFailedIn(base) { // the stop was clean, so no write is torn
+		durable = math.MaxInt64
 	}
-	var damaged *segment.Segment
-	s, r, err := segment.Recover(l.location, base, segment.RecoverOptions{
+	s, r, err := l.scanSegment(bases, i, segs, segment.RecoverOptions{
 		IntervalBytes: l.settings.Load().IndexIntervalBytes,
 		DurableBelow:  durable,
 		NextBase:      next,
@@ -156,19 +174,9 @@ func (l *Log) recoverSegment(
 		Rewrite:       l.config.Rewrite || l.syncUnconfirmed,
 		Unsynced:      !l.config.Rewrite && l.mayDeferSync(next, last),
 		BeforeSync:    l.prepareRecoverySync,
-		OnBadBatch: func() (err error) {
-			if damaged, err = l.openDamaged(bases, i); damaged != nil {
-				return errOpenedDamaged
-			}
-			return err
-		},
 	})
-	if damaged != nil {
-		l.resumeRecoveryAfter(damaged)
-		return damaged, false, nil
-	}
-	if err != nil {
-		return nil, false, err
+	if err != nil || s.Info().Sealed {
+		return s, last, err
 	}
 	l.producersEnd = r.Next
 	if !r.Synced && l.unsyncedFrom == cluster.NoOffset {
@@ -226,6 +234,9 @@ func (l *Log) sealRecovered(s *segment.Segment, next cluster.Offset, synced bool
 	}
 	s.CloseFile() // saves file descriptors; the next sync reopens the file
 	l.producersEnd = next
+	if len(s.Damage()) > 0 { // no summary vouches for indexes that lack batches, because those may be restored
+		return l.writeSnapshot(next, l.producers.Snapshot(), nil)
+	}
 	if synced {
 		return l.writeSnapshot(next, l.producers.Snapshot(), s)
 	}

@@ -125,6 +125,14 @@ func (l *Log) loadSnapshot(m *producerstate.Manager, at cluster.Offset) error {
 	return m.Load(data, l.now())
 }
 
+// replayError is a bad batch that the producer state needs, in the segment with that base offset.
+type replayError struct {
+	error
+	base cluster.Offset
+}
+
+func (e replayError) Unwrap() error { return e.error }
+
 // replay updates m with the batches from from (inclusive) to to (exclusive).
 func (l *Log) replay(m *producerstate.Manager, from, to cluster.Offset, segs []*segment.Segment) error {
 	for _, s := range segs {
@@ -132,13 +140,13 @@ func (l *Log) replay(m *producerstate.Manager, from, to cluster.Offset, segs []*
 			continue
 		}
 		h, ok, err := s.FindBatch(from)
+		if err == nil && ok {
+			err = l.replaySegment(m, s, h, to)
+		}
+		if errors.As(err, new(*segment.CorruptError)) {
+			return replayError{err, s.Base()}
+		}
 		if err != nil {
-			return err
-		}
-		if !ok {
-			continue
-		}
-		if err := l.replaySegment(m, s, h, to); err != nil {
 			return err
 		}
 	}

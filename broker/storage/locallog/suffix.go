@@ -22,7 +22,7 @@ func (l *Log) CopySuffix(from cluster.Offset) (*Rewrite, error) {
 			ErrSourceChanged, from)
 	}
 	out := PrefixRewrite{Rewrite: &Rewrite{log: l, first: from, next: info.Next, end: from, old: old}}
-	err := out.copyFrom(old[0])
+	err := old[0].Explain(out.copyFrom(old[0]))
 	if errors.Is(err, segment.ErrRemoved) {
 		err = ErrSourceChanged
 	} else if segment.IsFileChanged(err) {

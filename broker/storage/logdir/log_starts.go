@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // checkLogStarts validates a log start checkpoint that has no up-to-date checksummed copy. loadErr is the error from
@@ -75,11 +76,12 @@ func (l Loader) logEndsBelow(f Folder, offset cluster.Offset) bool {
 	if err != nil {
 		return false
 	}
+	end := base
 	for b, err := range segment.Batches(file, size, 0, base, name) {
 		if err != nil {
-			break // recovery ends the log here too
+			return end >= point && !errors.Is(err, disk.ErrUnreadable) // recovery ends the log only at a torn write
 		}
-		if b.Batch.NextOffset() >= offset {
+		if end = b.Batch.NextOffset(); end >= offset {
 			return false
 		}
 	}

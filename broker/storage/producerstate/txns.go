@@ -160,3 +160,13 @@ func (m *Manager) stableOffsetExcluding(id cluster.ProducerID, fallback cluster.
 func compareOpenTxns(a, b openTxn) int {
 	return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.producer, b.producer))
 }
+
+// KnowsTxns reports whether a known producer has begun or ended a transaction.
+func (m *Manager) KnowsTxns() bool {
+	for _, p := range m.producers {
+		if p.txnFirst != cluster.NoOffset || p.coordinatorEpoch != NoCoordinatorEpoch {
+			return true
+		}
+	}
+	return false
+}

@@ -59,12 +59,8 @@ func (s *Segment) checkLog(f disk.File) error {
 		return fmt.Errorf("%s: %w: it has %d bytes of %d", s.logName, ErrChanged, size, st.bytes)
 	}
 	if st.bytes > 0 {
-		b := make(recordbatch.Batch, recordbatch.HeaderBytes)
-		if err := readFull(f, b, st.last.position); err != nil {
-			return fmt.Errorf("%s: %w", s.logName, err)
-		}
-		if b.BaseOffset() != st.last.base || b.CRC() != st.last.crc {
-			return s.checkLastBatchIsDamaged(f, size)
+		if err := s.checkLastBatch(f, st.last, size == st.bytes); err != nil {
+			return err
 		}
 	}
 	if st = s.state(); size > st.bytes && st.handle == nil {
@@ -73,15 +69,27 @@ func (s *Segment) checkLog(f disk.File) error {
 	return nil
 }
 
-// checkLastBatchIsDamaged tells a bad block in a sealed segment, which costs only its offsets, from a replaced file.
-func (s *Segment) checkLastBatchIsDamaged(f disk.File, size int64) error {
-	if st := s.state(); size == st.bytes {
-		if err := s.findDamageIn(f, st.last.position); err != nil {
+// checkLastBatch passes a last batch that is unchanged or has a bad block, which costs only its offsets. Otherwise the
+// file was replaced.
+func (s *Segment) checkLastBatch(f disk.File, last lastBatch, sameSize bool) error {
+	b := make(recordbatch.Batch, recordbatch.HeaderBytes)
+	_, readErr := readAtLeast(f, b, last.position, len(b))
+	if readErr != nil && !isUnreadable(readErr) {
+		return fmt.Errorf("%s: %w", s.logName, readErr)
+	}
+	if readErr == nil && b.BaseOffset() == last.base && b.CRC() == last.crc {
+		return nil
+	}
+	if sameSize {
+		if err := s.findDamageIn(f, last.position); err != nil {
 			return err
 		}
-		if _, damaged := damageAt(s.Damage(), st.last.position); damaged {
+		if _, damaged := damageAt(s.Damage(), last.position); damaged {
 			return nil
 		}
+	}
+	if readErr != nil { // EIO does not show that the file was changed
+		return nil
 	}
 	return fmt.Errorf("%s: %w", s.logName, ErrReplaced)
 }

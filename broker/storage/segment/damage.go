@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path"
 	"slices"
+	"syscall"
 
 	"strandline/internal/cluster"
 )
@@ -14,7 +16,7 @@ import (
 // start search that segment again, so losing it delays the finding until a reader meets the damage.
 const DamageMarkSuffix = ".damage"
 
-// Damage is a stretch of a sealed .log file that holds no sound batch. It is the cause of the *CorruptError that
+// Damage is a stretch of a .log file that holds no sound batch. It is the cause of the *CorruptError that
 // readers of its offsets get (S7).
 type Damage struct {
 	// From and To span all offsets between the sound batches on both sides. To is exclusive.
@@ -23,16 +25,26 @@ type Damage struct {
 	SegmentBase, SegmentNext cluster.Offset
 	// Start and End are positions in the file. End is exclusive.
 	Start, End int64
+	// Unreadable is true if the stretch begins with a batch that gives EIO.
+	Unreadable bool
+	// SegmentHasTxns is true if a sound batch or the transaction index shows a transaction in the segment.
+	SegmentHasTxns bool
 }
 
 func (d Damage) Error() string { return fmt.Sprintf("offsets %d to %d are damaged", d.From, d.To-1) }
 
-// Damage returns the known damage in offset order. The caller must not change it.
+// Damage returns the known damage in offset order.
 func (s *Segment) Damage() []Damage {
-	if known := s.damage.Load(); known != nil {
-		return *known
+	known := s.damage.Load()
+	if known == nil {
+		return nil
 	}
-	return nil
+	all, st := slices.Clone(*known), s.state()
+	for i := range all { // an active segment may have grown since the search
+		all[i].SegmentBase, all[i].SegmentNext = s.base, st.next
+		all[i].SegmentHasTxns = all[i].SegmentHasTxns || st.txnCount > 0
+	}
+	return all
 }
 
 // CheckUndamaged returns the error of the first known damage that overlaps [from, to).
@@ -60,7 +72,7 @@ func isDamage(err error) bool {
 	return ok
 }
 
-// Explain returns an error with a Damage as its cause, if err is about bad bytes in this sealed segment's .log file.
+// Explain returns an error with a Damage as its cause, if err is about bad bytes in this segment's .log file.
 // Unless that damage is known, it reads the whole file. Any other error is returned unchanged.
 func (s *Segment) Explain(err error) error {
 	corrupt, ok := errors.AsType[*CorruptError](err)
@@ -79,7 +91,7 @@ func (s *Segment) Explain(err error) error {
 	return err
 }
 
-// FindDamage verifies every batch of a sealed segment, unless damage is known already. Damage returns the result.
+// FindDamage verifies every batch, unless damage is known already. Damage returns the result.
 func (s *Segment) FindDamage() error {
 	if len(s.Damage()) > 0 {
 		return nil
@@ -101,37 +113,60 @@ func (s *Segment) findDamageAt(position int64) error {
 func (s *Segment) findDamageIn(f io.ReaderAt, position int64) error {
 	s.searchingDamage.Lock()
 	defer s.searchingDamage.Unlock()
-	if _, known := damageAt(s.Damage(), position); known || !s.state().sealed {
+	if _, known := damageAt(s.Damage(), position); known {
 		return nil
 	}
-	found, _, err := s.searchDamage(f)
+	return s.findDamageLocked(f)
+}
+
+// findDamageLocked searches the batches that are published now; searchingDamage is held.
+func (s *Segment) findDamageLocked(f io.ReaderAt) error {
+	found, _, err := s.newDamageSearch(f).run()
 	if s.Removed() { // a truncation may have changed the file
 		return ErrRemoved
 	}
-	if err == nil {
-		s.recordDamage(found)
+	if err != nil {
+		return err
 	}
-	return err
+	return s.recordDamage(found)
 }
 
-func (s *Segment) recordDamage(found []Damage) {
-	known := s.Damage()
+// recordDamage makes the result of a search known. It fails if the whole disk has failed, not only a block.
+func (s *Segment) recordDamage(found []Damage) error {
+	var known []Damage
+	if stored := s.damage.Load(); stored != nil {
+		known = *stored
+	}
 	if len(found) == 0 || slices.Equal(found, known) {
-		return
+		return nil
+	}
+	markErr := s.createDamageMark()
+	if slices.ContainsFunc(found, func(d Damage) bool { return d.Unreadable }) {
+		if errors.Is(markErr, syscall.EIO) || errors.Is(markErr, syscall.EROFS) {
+			return fmt.Errorf("the disk of an unreadable segment takes no write: %w", markErr)
+		}
+		if s.location.Unreadable != nil && !errors.Is(markErr, os.ErrExist) {
+			s.location.Unreadable(s.logName)
+		}
 	}
 	s.damage.Store(&found)
 	s.mu.Lock()
 	s.mu.hints = boundaries{} // they may come from a damaged header
 	s.mu.Unlock()
 	s.reindexed.Store(false) // Reindex can now step over the damage
-	if touch(s.location.FS, s.damageMarkName()) == nil {
-		_ = s.location.FS.SyncDir(s.location.Dir)
-	}
 	for _, d := range found {
 		if s.location.Damaged != nil && !slices.Contains(known, d) {
 			s.location.Damaged(s.logName, d)
 		}
 	}
+	return nil
+}
+
+func (s *Segment) createDamageMark() error {
+	if err := touch(s.location.FS, s.damageMarkName()); err != nil {
+		return err
+	}
+	return s.location.FS.SyncDir(s.location.Dir)
 }
 
 func (s *Segment) damageMarkName() string {
@@ -163,22 +198,23 @@ func OpenDamaged(w Location, base, next cluster.Offset, sealedBytes int64, inter
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	found, last, err := s.searchDamage(f)
+	search := s.newDamageSearch(f)
+	found, last, err := search.run()
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
 	s.mu.dataEnd = last.Next
 	s.mu.last = lastBatch{last.Position, last.Base, last.crc}
 	if tail := found[len(found)-1]; tail.End == info.Bytes {
-		walk := headerWalk{src: f, name: s.logName, pos: tail.Start, limit: info.Bytes, from: base}
-		defer walk.close()
-		if !walk.next() && errors.Is(walk.err, ErrTornTail) && info.Bytes != sealedBytes {
+		if search.endsWithinBatchAt(tail.Start) && info.Bytes != sealedBytes {
 			return nil, nil
 		}
 		s.mu.dataEnd = next
 		s.mu.last = lastBatch{position: tail.Start}
 	}
-	s.recordDamage(found)
+	if err := s.recordDamage(found); err != nil {
+		return nil, err
+	}
 	if err := s.openIndexesBesideDamage(intervalBytes); err != nil {
 		s.Close()
 		return nil, err
@@ -199,4 +235,34 @@ func (s *Segment) openIndexesBesideDamage(intervalBytes int) error {
 	s.mu.txnCount = count
 	s.timeIndexSuspect.Store(false)
 	return s.Reindex(cause)
+}
+
+// SyncedDamage returns the damage that Recover may step over: it begins below syncedBelow or is unreadable, so it is
+// no torn write. next is the next segment's base offset, or NoOffset. The result is nil if there is no such damage, or
+// if nothing proves at which offset it ends. No file is changed.
+func SyncedDamage(w Location, base, next, syncedBelow cluster.Offset) ([]Damage, error) {
+	s := newSegment(w, base)
+	f, err := w.FS.OpenReadOnly(s.logName)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	search := s.newDamageSearch(f)
+	if search.bytes, err = f.Size(); err != nil {
+		return nil, err
+	}
+	search.next, search.syncedBelow = next, syncedBelow
+	if next == cluster.NoOffset {
+		search.next = base + segmentOffsetsMax
+	}
+	found, _, err := search.run()
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	tail := found[len(found)-1]
+	if tail.End == search.bytes &&
+		(next == cluster.NoOffset || next > syncedBelow || search.endsWithinBatchAt(tail.Start)) {
+		return nil, nil
+	}
+	return found, nil
 }

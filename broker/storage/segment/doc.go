@@ -34,7 +34,8 @@
 //     and VerifyMaxTimestamp confirm the segment's maximum, which a cut index would lower.
 //   - S6 A .log file that is opened again is used only if its size and its last batch's
 //     offset and checksum are as they were. Otherwise IsFileChanged is true of the error.
-//   - S7 Known Damage of a sealed segment is never in a Range, and a lookup never skips it: its
+//   - S7 Known Damage is never in a Range, and a lookup never skips it: its
 //     offsets give a *CorruptError whose cause is the Damage. The sound batches around it stay readable.
 //     A Range checks only the headers at its ends, so unknown damage can lie inside until readers repeat it.
+//   - S8 A batch that gives EIO counts as one with wrong bytes, except that Recover never cuts the file there.
 package segment

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"io"
+	"time"
 
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
@@ -27,6 +28,8 @@ type ReadLimits struct {
 	// MaxBytes limits the range's size. With MinOne, the first batch is included even if larger.
 	MaxBytes int64
 	MinOne   bool
+	// Now is the time of the read. In the active segment, it tells a stuck reader from several that follow the tail.
+	Now time.Time
 }
 
 // Range returns the byte range of the batches within lim, starting with the batch that contains or follows from. An
@@ -35,7 +38,7 @@ type ReadLimits struct {
 func (s *Segment) Range(from cluster.Offset, lim ReadLimits) (Range, error) {
 	r, err := s.findByteRange(from, lim, true)
 	if err == nil {
-		if err = s.verifyIfRepeated(r); isDamage(err) {
+		if err = s.verifyIfRepeated(r, from, lim.Now); isDamage(err) {
 			r, err = s.findByteRange(from, lim, true)
 		}
 	}
@@ -77,11 +80,12 @@ func (s *Segment) findByteRange(from cluster.Offset, lim ReadLimits, useIndex bo
 // seekCheckHeaders bounds the headers that checkStart checks after a seek.
 const seekCheckHeaders = 64
 
-// checkStart checks the header at which a read of a sealed segment starts, and the one after it. A bad block usually
+// checkStart checks the header at which a read starts, and the one after it. A bad block usually
 // begins inside a batch, and a reader that rejects that batch never asks for the next. A read that continues no
 // recent one checks more of its range, because a client that has crashed on bad bytes comes back with a seek.
+// A read of the active segment's tail checks nothing, so it needs no system call.
 func (v *view) checkStart(start int64, from cluster.Offset, maxBytes int64) error {
-	if !v.sealed {
+	if !v.sealed && v.bytes-start <= maxBytes {
 		return nil
 	}
 	w := v.walkHeaders(start)
@@ -93,6 +97,9 @@ func (v *view) checkStart(start int64, from cluster.Offset, maxBytes int64) erro
 		return &CorruptError{v.s.logName, start, ErrUnordered}
 	}
 	_, continues := v.cachedPosition(from)
+	if !v.sealed && !continues { // appends soon displace the cached position of a reader that lags
+		continues = v.s.recentReadEndsAt(start)
+	}
 	for checked := 2; w.nextSound(); checked++ {
 		if continues || checked == seekCheckHeaders || w.pos-start > maxBytes {
 			break
@@ -138,7 +145,8 @@ func (s *Segment) view(useIndex bool) (view, error) {
 	if err != nil {
 		return view{}, err
 	}
-	v := view{s: s, state: s.state(), log: h.File(), useIndex: useIndex, damage: s.Damage()}
+	damage := s.Damage() // before the state, so that it lies within the state's bytes
+	v := view{s: s, state: s.state(), log: h.File(), useIndex: useIndex, damage: damage}
 	v.holdHandle(h)
 	return v, nil
 }
@@ -267,9 +275,7 @@ func fraction(part, whole int64) float64 { return float64(part) / float64(max(wh
 
 func (v *view) walkHeaders(pos int64) headerWalk {
 	w := headerWalk{src: v.log, name: v.s.logName, pos: pos, limit: v.bytes, from: v.s.base, damage: v.damage}
-	if v.sealed {
-		w.past = v.next
-	}
+	w.past = v.next
 	return w
 }
 
@@ -405,8 +411,8 @@ func (v *view) firstAtTime(ts int64, from, bound cluster.Offset) (recordbatch.Ba
 
 func (v *view) read(h Header) (recordbatch.Batch, error) {
 	p := make([]byte, h.Bytes)
-	if err := readFull(v.log, p, h.Position); err != nil {
-		return nil, err
+	if _, err := readAtLeast(v.log, p, h.Position, len(p)); err != nil {
+		return nil, logReadError(v.s.logName, h.Position, err)
 	}
 	b := recordbatch.Batch(p)
 	if err := b.Verify(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"syscall"
 	"time"
 
 	"strandline/broker/storage/producerstate"
@@ -46,7 +47,7 @@ func readIndexEnd(fs disk.FS, name string, width int) (x indexFile, err error) {
 	if x.count > 0 {
 		err = readFull(f, x.last[:width], size-int64(width))
 	}
-	return x, err
+	return x, recoverIfUnreadable(name, err)
 }
 
 // unindexedTailSlackBytes is how much log, beyond the index interval, may follow the last
@@ -231,13 +232,13 @@ func OpenActive(w Location, base cluster.Offset, intervalBytes int) (_ *Segment,
 func (s *Segment) loadIndexes(st *state) error {
 	var err error
 	if st.index, err = disk.ReadFile(s.location.FS, s.indexName); err != nil {
-		return err
+		return recoverIfUnreadable(s.indexName, err)
 	}
 	if _, err := ParseOffsetIndex(st.index, s.base, s.indexName); err != nil {
 		return needsRecovery(s.indexName, "%v", err)
 	}
 	if st.timeIndex, err = disk.ReadFile(s.location.FS, s.timeName); err != nil {
-		return err
+		return recoverIfUnreadable(s.timeName, err)
 	}
 	if _, err := ParseTimeIndex(st.timeIndex, s.base, s.timeName); err != nil {
 		return needsRecovery(s.timeName, "%v", err)
@@ -248,7 +249,7 @@ func (s *Segment) loadIndexes(st *state) error {
 	}
 	data, err := disk.ReadFile(s.location.FS, s.txnName)
 	if err != nil {
-		return err
+		return recoverIfUnreadable(s.txnName, err)
 	}
 	if st.txns, err = ParseTxnIndex(data, s.txnName); err != nil {
 		return needsRecovery(s.txnName, "%v", err)
@@ -311,10 +312,14 @@ type RecoverOptions struct {
 	IntervalBytes int
 	// DurableBelow is the offset below which batches are known to have been synced. A bad
 	// batch there is corruption, not a torn write: Recover changes nothing and returns the
-	// *CorruptError.
+	// *CorruptError. It does the same for an unreadable batch at any offset.
 	DurableBelow cluster.Offset
-	// OnBadBatch, if set, runs before a bad batch changes any file. Its error ends the recovery.
-	OnBadBatch func() error
+	// OnBadBatch, if set, runs before a bad batch changes any file. Its error ends the recovery. torn is false if
+	// the batch may be anything but a torn write.
+	OnBadBatch func(torn bool) error
+	// Damage is a result of SyncedDamage. The scan steps over each stretch, and calls VisitDamage in place of Visit.
+	Damage      []Damage
+	VisitDamage func(Damage)
 	// NextBase, if positive, is the next segment's base offset. OnBadBatch also runs if a batch reaches past it.
 	NextBase cluster.Offset
 	// Visit is called for each valid batch in order. An aborted transaction that it returns is added to the transaction
@@ -355,13 +360,18 @@ func Recover(w Location, base cluster.Offset, o RecoverOptions) (_ *Segment, r R
 		return nil, r, err
 	}
 	r.Next, r.CutBytes = st.next, info.Bytes-st.bytes
+	mayCut := o.mayCutAt(&st, r.Cause)
 	if overlaps := o.NextBase > 0 && r.Next > o.NextBase; (r.Cause != nil || overlaps) && o.OnBadBatch != nil {
-		if err := o.OnBadBatch(); err != nil {
+		// After a raised base offset, the scan only seems to have passed DurableBelow.
+		if err := o.OnBadBatch(mayCut && !overlaps && !errors.Is(r.Cause, ErrUnordered)); err != nil {
 			return nil, r, err
 		}
 	}
-	if r.Cause != nil && st.next < o.DurableBelow {
+	if r.Cause != nil && !mayCut {
 		return nil, r, r.Cause
+	}
+	if err := s.recordDamage(o.Damage); err != nil {
+		return nil, r, err
 	}
 	if r.CutBytes > 0 {
 		if err := f.Truncate(st.bytes); err != nil {
@@ -374,7 +384,7 @@ func Recover(w Location, base cluster.Offset, o RecoverOptions) (_ *Segment, r R
 		return nil, r, err
 	}
 	if o.Rewrite && st.next > o.DurableBelow {
-		if err := rewrite(f, s.positionBelow(st.index, o.DurableBelow), st.bytes); err != nil {
+		if err := rewriteAround(f, s.positionBelow(st.index, o.DurableBelow), st.bytes, o.Damage); err != nil {
 			return nil, r, err
 		}
 	}
@@ -394,6 +404,14 @@ func Recover(w Location, base cluster.Offset, o RecoverOptions) (_ *Segment, r R
 	return s, r, nil
 }
 
+// mayCutAt reports whether the bad batch at which a scan has stopped can be a torn write.
+func (o RecoverOptions) mayCutAt(st *state, cause error) bool {
+	if n := len(o.Damage); n > 0 && st.bytes <= o.Damage[n-1].End { // the search has relied on that batch
+		return false
+	}
+	return st.next >= o.DurableBelow && !isUnreadable(cause)
+}
+
 // positionBelow returns the position of the last indexed batch that ends below an
 // offset, or 0.
 func (s *Segment) positionBelow(index []byte, o cluster.Offset) int64 {
@@ -403,6 +421,17 @@ func (s *Segment) positionBelow(index []byte, o cluster.Offset) int64 {
 		}
 	}
 	return 0
+}
+
+// rewriteAround is rewrite for the sound bytes only.
+func rewriteAround(f disk.File, from, to int64, damage []Damage) error {
+	for _, d := range damage {
+		if err := rewrite(f, from, d.Start); err != nil {
+			return err
+		}
+		from = max(from, d.End)
+	}
+	return rewrite(f, from, to)
 }
 
 // rewrite reads the bytes [from, to) of f and writes them back unchanged, so that the next sync writes them to disk.
@@ -422,7 +451,21 @@ func rewrite(f disk.File, from, to int64) error {
 
 // scan indexes every valid batch of the file. cause is why it stopped before the end.
 func (s *Segment) scan(f disk.File, size int64, st *state, o RecoverOptions) (cause, err error) {
-	for b, err := range Batches(f, size, 0, s.base, s.logName) {
+	for _, d := range o.Damage {
+		if cause, err = s.scanUpTo(f, d.Start, st, o); cause != nil || err != nil {
+			return cause, err
+		}
+		o.VisitDamage(d)
+		st.bytes, st.next = d.End, d.To
+		st.last = lastBatch{position: d.Start}
+		s.sinceEntryBytes = int64(o.IntervalBytes) + 1 // an index entry shows later searches where the damage ends
+	}
+	return s.scanUpTo(f, size, st, o)
+}
+
+// scanUpTo continues a scan up to a position.
+func (s *Segment) scanUpTo(f disk.File, limit int64, st *state, o RecoverOptions) (cause, err error) {
+	for b, err := range Batches(f, limit, st.bytes, st.next, s.logName) {
 		var corrupt *CorruptError
 		if errors.As(err, &corrupt) {
 			return err, nil
@@ -471,7 +514,7 @@ func (s *Segment) overwriteFile(name string, contents []byte, sync bool) error {
 		return err
 	}
 	same, err := fileEquals(f, contents)
-	if err == nil && !same {
+	if (err == nil && !same) || errors.Is(err, syscall.EIO) { // the truncation frees an unreadable block
 		err = f.Truncate(0)
 	}
 	if err == nil && len(contents) > 0 {

@@ -445,7 +445,8 @@ func TestReadsAmongLargeBatches(t *testing.T) {
 		if (4+batches)/3*3 < 4 {
 			toEnd = batches + 1
 		}
-		require.EqualValues(t, 2+toEnd, reads, "%d batches", batches)
+		checked := batches + 1 // a seek checks the headers of its range
+		require.EqualValues(t, 2+checked+toEnd, reads, "%d batches", batches)
 	}
 }
 
@@ -521,7 +522,7 @@ func TestLookupByTimeVerifiesWhatItAnswers(t *testing.T) {
 		err,
 		s.logName,
 		int(bad.Position),
-		Damage{headers[8].Next, headers[10].Base, 0, 5000, bad.Position, bad.End()},
+		Damage{From: headers[8].Next, To: headers[10].Base, SegmentNext: 5000, Start: bad.Position, End: bad.End()},
 	)
 	require.False(t, ok)
 }

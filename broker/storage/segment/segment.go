@@ -8,7 +8,6 @@ import (
 	"path"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"strandline/broker/storage/producerstate"
@@ -38,6 +37,8 @@ type Location struct {
 	Reindexed func(base cluster.Offset, cause error)
 	// Damaged, if set, is called once for each Damage that is found. It must not block.
 	Damaged func(file string, d Damage)
+	// Unreadable, if set, is called when a file that had no damage mark turns out to give EIO. It must not block.
+	Unreadable func(file string)
 }
 
 // Segment is a .log file with its indexes. While it is written its indexes are
@@ -268,7 +269,7 @@ func (s *Segment) Backdate(created, modified time.Time) {
 }
 
 // Acquire returns a reference to the .log file's handle. After ErrRemoved the caller looks up the segment again.
-// Acquire returns EIO if an earlier send from the file hit a disk error, which the sender had no way to report.
+// If an earlier reader of a Region has met EIO, Acquire first searches the file for damage.
 func (s *Segment) Acquire() (*disk.Handle, error) {
 	h := s.acquireWriteHandle()
 	if h == nil {
@@ -277,9 +278,9 @@ func (s *Segment) Acquire() (*disk.Handle, error) {
 			return nil, err
 		}
 	}
-	if err := h.Failed(); errors.Is(err, syscall.EIO) {
+	if err := s.findUnreadable(h); err != nil {
 		h.Release()
-		return nil, fmt.Errorf("%s: %w", s.logName, err)
+		return nil, err
 	}
 	return h, nil
 }

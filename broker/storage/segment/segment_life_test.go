@@ -234,9 +234,8 @@ func TestCloseGivesUpEveryFile(t *testing.T) {
 	require.ErrorIs(t, look(), ErrRemoved)
 }
 
-// TestAFailureUnderAnAnswerIsTold: EIO that a response met while it was sent ends
-// the next look into the segment; a file that ended early does not.
-func TestAFailureUnderAnAnswerIsTold(t *testing.T) {
+// TestAFailedSendThatDoesNotRepeatIsForgotten: the search that EIO causes finds the file sound.
+func TestAFailedSendThatDoesNotRepeatIsForgotten(t *testing.T) {
 	w := testWhere(t)
 	files := &openFiles{FS: w.FS}
 	w.FS = files
@@ -249,9 +248,11 @@ func TestAFailureUnderAnAnswerIsTold(t *testing.T) {
 	require.NoError(t, err)
 	h.Fail(syscall.EIO)
 	h.Release()
-	_, err = s.Acquire()
-	require.ErrorIs(t, err, syscall.EIO)
-	require.ErrorContains(t, err, s.logName)
+	h, err = s.Acquire()
+	require.NoError(t, err)
+	require.NoError(t, h.Failed())
+	require.Empty(t, s.Damage())
+	h.Release()
 	s.Close()
 	require.Zero(t, files.open.Load())
 }

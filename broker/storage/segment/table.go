@@ -73,11 +73,16 @@ func (t indexTable) lastWhereInFile(
 // readFull fills p from r at off, and treats a short read as an error.
 func readFull(r io.ReaderAt, p []byte, off int64) error {
 	n, err := r.ReadAt(p, off)
-	if n == len(p) {
+	return shortReadError(n, len(p), off, err)
+}
+
+// shortReadError returns the error of a read that gave n of the wanted bytes, or nil if it gave all.
+func shortReadError(n, want int, off int64, err error) error {
+	if n == want {
 		return nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
-	return fmt.Errorf("read %d bytes at %d: %w", len(p), off, err)
+	return fmt.Errorf("read %d bytes at %d: %w", want, off, err)
 }

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+	"syscall"
 
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
@@ -153,10 +154,10 @@ func (v *view) verifyTimeEntry(e TimeEntry) error {
 	return err
 }
 
-// indexError converts the error from a truncated or deleted index file to a *CorruptError, so that the index is
-// rebuilt. Other errors are disk failures and are returned unchanged.
+// indexError converts the error from a truncated, deleted or unreadable index file to a *CorruptError, so that the
+// index is rebuilt. Other errors are disk failures and are returned unchanged.
 func indexError(name string, err error) error {
-	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.EIO) {
 		return &CorruptError{name, 0, err}
 	}
 	return err

@@ -144,9 +144,9 @@ func (w *headerWalk) bufferHeader() bool {
 	if w.h.Bytes >= headerChunkBytes {
 		want = recordbatch.HeaderBytes
 	}
-	n := int(min(want, w.limit-w.pos))
-	if err := readFull(w.src, w.chunk[:n], w.pos); err != nil {
-		w.err = fmt.Errorf("%s: %w", w.name, err)
+	n, err := readAtLeast(w.src, w.chunk[:min(want, w.limit-w.pos)], w.pos, recordbatch.HeaderBytes)
+	if err != nil {
+		w.err = logReadError(w.name, w.pos, err)
 		return false
 	}
 	w.chunkStart, w.chunkBytes = w.pos, n
@@ -174,7 +174,7 @@ type LocatedBatch struct {
 // Batches yields the batches of a .log file between the positions from and size. It
 // verifies each checksum, and that offsets rise from base and fit one segment. A batch
 // is valid until the next iteration. An error ends the sequence: a read error, or a
-// *CorruptError with the file and position of the bad batch.
+// *CorruptError with the file and position of the bad or unreadable batch.
 func Batches(src io.ReaderAt, size int64, from int64, base cluster.Offset, name string) iter.Seq2[LocatedBatch, error] {
 	return func(yield func(LocatedBatch, error) bool) {
 		buf := make([]byte, 0, min(batchChunkBytes, max(size-from, 0)))
@@ -204,7 +204,7 @@ func Batches(src io.ReaderAt, size int64, from int64, base cluster.Offset, name 
 	}
 }
 
-// readError is a failed read, as opposed to wrong bytes.
+// readError is a failed read, as opposed to wrong bytes or an unreadable block.
 type readError struct{ error }
 
 func (e readError) Unwrap() error { return e.error }
@@ -223,11 +223,15 @@ func batchAt(src io.ReaderAt, size, pos int64, buf *[]byte, bufStart *int64) (re
 			if int64(cap(*buf)) < n {
 				*buf = make([]byte, 0, n)
 			}
-			*buf = (*buf)[:n]
-			*bufStart, at = pos, 0
-			if err := readFull(src, *buf, pos); err != nil {
+			got, err := readAtLeast(src, (*buf)[:n], pos, int(need))
+			if isUnreadable(err) {
+				return nil, err
+			}
+			if err != nil {
 				return nil, readError{err}
 			}
+			*buf = (*buf)[:got]
+			*bufStart, at = pos, 0
 		}
 		p := (*buf)[at:]
 		bytes, err := recordbatch.PeekSize(p)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
+	"syscall"
 
 	"strandline/internal/disk"
 )
@@ -51,6 +52,8 @@ type Op struct {
 	Name string
 	// Index counts all calls through one Fault, from 0.
 	Index int64
+	// Position and Bytes are set for OpReadAt.
+	Position, Bytes int64
 }
 
 // Injector is called before each file system call, from any goroutine. If it returns an error, the call fails with that
@@ -92,6 +95,16 @@ func FailFrom(n int64, kinds ...OpKind) Injector {
 	}
 }
 
+// BadSector fails with EIO each read that touches the bytes [from, to) of a file.
+func BadSector(name string, from, to int64) Injector {
+	return func(op Op) error {
+		if op.Kind == OpReadAt && op.Name == name && op.Position < to && from < op.Position+op.Bytes {
+			return syscall.EIO
+		}
+		return nil
+	}
+}
+
 // Fault wraps a file system and asks an Injector before each call.
 type Fault struct {
 	inner disk.FS
@@ -112,10 +125,12 @@ func (f *Fault) SetInjector(inj Injector) { f.inj.Store(&inj) }
 // Calls returns the number of calls so far.
 func (f *Fault) Calls() int64 { return f.calls.Load() }
 
-func (f *Fault) check(kind OpKind, name string) error {
-	index := f.calls.Add(1) - 1
+func (f *Fault) check(kind OpKind, name string) error { return f.checkOp(Op{Kind: kind, Name: name}) }
+
+func (f *Fault) checkOp(op Op) error {
+	op.Index = f.calls.Add(1) - 1
 	if inj := *f.inj.Load(); inj != nil {
-		return inj(Op{Kind: kind, Name: name, Index: index})
+		return inj(op)
 	}
 	return nil
 }
@@ -216,7 +231,7 @@ type faultFile struct {
 }
 
 func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
-	if err := f.fs.check(OpReadAt, f.Name()); err != nil {
+	if err := f.fs.checkOp(Op{Kind: OpReadAt, Name: f.Name(), Position: off, Bytes: int64(len(p))}); err != nil {
 		return 0, err
 	}
 	return f.File.ReadAt(p, off)

@@ -1,0 +1,155 @@
+package locallog
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+)
+
+// errScanMetDamage ends a recovery scan, before any file is changed, at a bad batch that is no torn write.
+var errScanMetDamage = errors.New("the segment is damaged")
+
+// scanSegment recovers bases[i], and keeps any damage in its synced records (L16). It returns a sealed segment if the
+// files beside it tell what the damaged batches held, and there is nothing to recover.
+func (l *Log) scanSegment(
+	bases []cluster.Offset, i int, segs []*segment.Segment, o segment.RecoverOptions,
+) (*segment.Segment, segment.RecoverResult, error) {
+	var sealed *segment.Segment
+	var damage []Damage
+	first := o
+	first.OnBadBatch = func(torn bool) (err error) {
+		sealed, err = l.openDamaged(bases, i)
+		if sealed == nil && err == nil && !torn {
+			damage, err = segment.SyncedDamage(l.location, bases[i], o.NextBase, o.DurableBelow)
+		}
+		if sealed != nil || damage != nil {
+			return errScanMetDamage
+		}
+		return err
+	}
+	s, r, err := segment.Recover(l.location, bases[i], first)
+	switch {
+	case sealed != nil:
+		l.resumeRecoveryAfter(sealed)
+		return sealed, r, nil
+	case damage != nil:
+		o.Damage = damage
+		return l.scanAroundDamage(bases[i], segs, o)
+	}
+	return s, r, err
+}
+
+// openDamaged opens bases[i] as a sealed segment in spite of a bad batch. It returns nil unless the whole file was
+// synced, because the batch may otherwise be a torn write.
+func (l *Log) openDamaged(bases []cluster.Offset, i int) (*segment.Segment, error) {
+	next, synced, err := l.syncedSegmentEnd(bases, i)
+	if !synced || err != nil || (l.replayFailedIn(bases[i]) && !l.hasSnapshot(next)) {
+		return nil, err
+	}
+	trailer, _, err := readSnapshotTrailer(l.config.FS, l.snapshotName(next))
+	if err != nil {
+		return nil, err
+	}
+	s, err := segment.OpenDamaged(l.location, bases[i], next, trailer.Segment.Bytes, l.settings.Load().IndexIntervalBytes)
+	if s == nil {
+		return nil, err
+	}
+	return l.verifyOpenedSegment(s, nil)
+}
+
+// syncedSegmentEnd returns the end offset of bases[i], if the whole file was synced. The recovery point lags, so a
+// snapshot counts as proof too (L7). For the last segment, it must name the file's present size.
+func (l *Log) syncedSegmentEnd(bases []cluster.Offset, i int) (next cluster.Offset, synced bool, _ error) {
+	if i+1 < len(bases) {
+		next = bases[i+1]
+		return next, l.config.CleanStop || next <= l.durableBelow() || l.hasSnapshot(next), nil
+	}
+	file, err := l.config.FS.Stat(l.SegmentFile(bases[i]))
+	if err != nil {
+		return 0, false, err
+	}
+	for _, at := range l.snapshotOffsets() {
+		if at <= bases[i] {
+			continue
+		}
+		trailer, ok, err := readSnapshotTrailer(l.config.FS, l.snapshotName(at))
+		if err != nil {
+			return 0, false, err
+		}
+		if ok && trailer.Segment.Base == bases[i] && trailer.Segment.Bytes == file.Bytes {
+			return at, l.hasSnapshot(at), nil
+		}
+	}
+	return 0, false, nil
+}
+
+// SegmentFile returns the path of the .log file of the segment with that base offset.
+func (l *Log) SegmentFile(base cluster.Offset) string {
+	return path.Join(l.config.Dir, segment.Name(base, segment.LogSuffix))
+}
+
+func (l *Log) replayFailedIn(base cluster.Offset) bool { return slices.Contains(l.failedReplays, base) }
+
+// resumeRecoveryAfter replaces what the scan of a damaged segment would have learned. The producer state comes from
+// the snapshot at its end, and the leader epochs from their checkpoint.
+func (l *Log) resumeRecoveryAfter(s *segment.Segment) {
+	l.producers = nil
+	l.scanning = false
+	l.recordMissingRange(s.DataEnd(), s.Next())
+	l.assignStoredEpochsBelow(s.Next())
+}
+
+func (l *Log) assignStoredEpochsBelow(end cluster.Offset) {
+	stored, err := leaderepoch.Parse(l.mu.epochsFile)
+	if err != nil {
+		return // correctEpochs reads them from the sound batches
+	}
+	for _, e := range stored.Entries() {
+		if e.Start < end && e.Epoch > l.lastEpoch {
+			l.assignEpochAt(e.Epoch, e.Start)
+		}
+	}
+}
+
+// scanAroundDamage repeats a scan that has stopped at o.Damage, and syncs the segment. Nothing tells what the damaged
+// batches held, so it refuses a log with transactions.
+func (l *Log) scanAroundDamage(
+	base cluster.Offset, segs []*segment.Segment, o segment.RecoverOptions,
+) (_ *segment.Segment, none segment.RecoverResult, _ error) {
+	if d := o.Damage[0]; d.SegmentHasTxns || l.producers.KnowsTxns() {
+		cause := fmt.Errorf("%w, and may hold the outcome of a transaction", d)
+		return nil, none, &segment.CorruptError{File: l.SegmentFile(base), Position: d.Start, Cause: cause}
+	}
+	l.scanning = false
+	if err := l.initScanEpoch(segs); err != nil {
+		return nil, none, err
+	}
+	visit := o.Visit
+	o.Visit = func(b segment.LocatedBatch) (*producerstate.AbortedTxn, error) { return visit(b) }
+	o.VisitDamage = func(d Damage) {
+		// Any producer may have written there, and an outdated sequence number would refuse its next batch.
+		l.producers = producerstate.New(l.config.Producers)
+		visit = l.recoveryVisitor(l.producers, l.recordScannedEpoch)
+		l.assignStoredEpochsBelow(d.To)
+	}
+	o.Unsynced = false
+	return segment.Recover(l.location, base, o)
+}
+
+// beginSegmentAfter seals the damaged last segment, and returns a new active one. The snapshot is durable first, so
+// after a power loss the next Open finds a sealed segment with its snapshot, or repeats the recovery.
+func (l *Log) beginSegmentAfter(damaged *segment.Segment) (*segment.Segment, error) {
+	if !damaged.Info().Sealed {
+		if err := l.sealRecovered(damaged, damaged.Next(), true); err != nil {
+			return nil, err
+		}
+	}
+	l.producers = nil // they are loaded from the snapshot, which Close then leaves as it is
+	return segment.Create(l.location, damaged.Next(), l.now())
+}
