@@ -353,7 +353,7 @@ var table = map[string][]string{
 		"broker/security/audit", "broker/security/authorizer",
 		"tiering/bundlestore", "broker/quota", "broker/bucket/traffic", "broker/clients",
 		"broker/admin", "broker/storage/cleaner", "broker/lifecycle", "broker/loglevel", "broker/partition",
-		"broker/replicas", "admin/report", "admin/units",
+		"broker/replicas", "admin/output", "admin/report", "admin/units",
 		"metadata/catalog", "internal/cluster", "metadata/config", "internal/disk", "metadata/image", "internal/peer",
 		"metadata/moves", "metadata/placement", "broker/load",
 		"metadata/request", "internal/ratelimit", "metadata/watch", "tiering/archive", "tiering/billing",

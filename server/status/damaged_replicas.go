@@ -2,7 +2,9 @@ package status
 
 import (
 	"fmt"
+	"strings"
 
+	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/broker/replicas"
 	"strandline/internal/cluster"
@@ -37,9 +39,33 @@ func damageRemedy(d replicas.DamageReport) string {
 	if cluster.IsInternalTopic(d.Topic) {
 		return text + ", or see \"Damaged files\" in docs/disks.md"
 	}
-	text += ". Or give up all records up to there, also those in the tier: "
+	text += fmt.Sprintf(". Or give up records. A trim deletes all up to offset %d: %s, with %d in the tier. ",
+		d.TrimBefore-1, output.Pluralize(d.Costs.Trim, "offset"), d.Costs.TrimInTier)
+	text += fmt.Sprintf("Moving %s away loses %d",
+		output.Pluralize(int64(len(d.Costs.Files)), "damaged segment"), d.Costs.Removal)
+	switch {
+	case !d.Sole:
+		text += ", but is safe only for a partition with one replica"
+	case d.Costs.DecidesOthers:
+		text += ", but can bring back deleted or aborted records"
+	case d.Costs.Removal < d.Costs.Trim:
+		return text + ". So stop this broker, run `" + moveCommand(d.Costs.Files) + "` on its machine, and start it again"
+	}
+	return text + ". So " + trimSteps(d)
+}
+
+// moveCommand renames files within their folder, which also works if they are unreadable.
+func moveCommand(files []string) string {
+	var commands []string
+	for _, file := range files {
+		commands = append(commands, "mv "+output.ShellQuote(file)+" "+output.ShellQuote(file+".bad"))
+	}
+	return strings.Join(commands, " && ")
+}
+
+func trimSteps(d replicas.DamageReport) (text string) {
 	if !d.Deletes {
-		text += "set cleanup.policy=compact,delete, retention.ms=-1 and retention.bytes=-1 in one command, and "
+		text = "set cleanup.policy=compact,delete, retention.ms=-1 and retention.bytes=-1 in one command, and "
 	}
 	return text + fmt.Sprintf("run `strandline topic trim %s --partition %d --before %d --execute`",
 		d.Topic, d.Partition, d.TrimBefore)

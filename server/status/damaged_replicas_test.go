@@ -1,0 +1,39 @@
+package status
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/partition"
+	"strandline/broker/replicas"
+)
+
+func TestDamageRemedyLosesLeast(t *testing.T) {
+	const move, trim = "`mv '/my logs/20.log' '/my logs/20.log.bad'`", "`strandline topic trim t --partition 0 --before 30"
+	for name, c := range map[string]struct {
+		change func(*replicas.DamageReport)
+		want   string
+	}{
+		"the move keeps the tier":    {func(*replicas.DamageReport) {}, move},
+		"other replicas":             {func(d *replicas.DamageReport) { d.Sole = false }, trim},
+		"compaction or transactions": {func(d *replicas.DamageReport) { d.Costs.DecidesOthers = true }, trim},
+		"the move loses more":        {func(d *replicas.DamageReport) { d.Costs.Removal = 100 }, trim},
+	} {
+		d := replicas.DamageReport{
+			Topic:      "t",
+			TrimBefore: 30,
+			Deletes:    true,
+			Sole:       true,
+			Costs:      partition.DamageCosts{Trim: 30, TrimInTier: 20, Removal: 10, Files: []string{"/my logs/20.log"}},
+			Obstacle:   errors.New("no other replica is in sync"),
+		}
+		c.change(&d)
+		text := damageRemedy(d)
+		require.Contains(t, text, c.want, name)
+		require.Contains(t, text, "30 offsets, with 20 in the tier. Moving 1 damaged segment away loses 10", name)
+		require.Equal(t, 2, strings.Count(text, "`"), "%s: one command", name)
+	}
+}
