@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -48,6 +49,11 @@ func (a afterLogin) Serve(
 }
 
 func startWithLogins(t testing.TB, sockets int, sessionMax time.Duration) *memory {
+	_, m := serverWithLogins(t, sockets, sessionMax)
+	return m
+}
+
+func serverWithLogins(t testing.TB, sockets int, sessionMax time.Duration) (*Server, *memory) {
 	logins, err := sasl.New(sasl.Config{
 		Broker: config.Broker{
 			SASL: config.SASL{FailureDelay: 100 * time.Millisecond, Listeners: map[string]config.SASLListener{
@@ -72,7 +78,7 @@ func startWithLogins(t testing.TB, sockets int, sessionMax time.Duration) *memor
 		MaxSockets: sockets,
 	})
 	t.Cleanup(func() { closeNow(t, s) })
-	return m
+	return s, m
 }
 
 func framed(req kmsg.Request) []byte { return kmsg.NewRequestFormatter().AppendRequest(nil, req, 1) }
@@ -225,6 +231,28 @@ func TestProgressDoesNotExtendTheLoginTimeout(t *testing.T) {
 		ended(t, c)
 		require.Equal(t, loginTimeout, time.Since(began))
 	})
+}
+
+func TestAWaitForAProcessorCountsTowardsNoTimeout(t *testing.T) {
+	for crowded, left := range map[bool]time.Duration{false: loginTimeout, true: loginGrace} {
+		synctest.Test(t, func(t *testing.T) {
+			s, m := serverWithLogins(t, 1, 0)
+			c := m.dial()
+			synctest.Wait()
+			s.mu.Lock()
+			accepted := slices.Collect(maps.Keys(s.conns))[0]
+			s.mu.Unlock()
+			resume := accepted.pauseTimeouts()
+			if crowded {
+				m.dial()
+			}
+			time.Sleep(2 * s.cfg.IdleMax)
+			resume()
+			resumed := time.Now()
+			ended(t, c)
+			require.Equal(t, left, time.Since(resumed))
+		})
+	}
 }
 
 // FuzzBeforeLogin covers frames, request headers, shapes, ApiVersions, SaslHandshake and

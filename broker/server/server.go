@@ -77,7 +77,7 @@ func New(cfg Config) *Server {
 		conns:    map[*conn]struct{}{},
 		perIP:    map[string]int{},
 		unauthenticated: unauthenticatedConns{
-			waiting:         map[string]map[*conn]pendingLogin{},
+			waiting:         map[string]map[*conn]*pendingLogin{},
 			largeFrameSlots: make(chan struct{}, preLoginLargeFramesMax),
 		},
 

@@ -37,13 +37,23 @@ func (c *conn) handshake() error {
 	if store == nil {
 		return nil
 	}
-	s, err := store.Accept(c.ctx, c.nc)
+	s, err := store.Accept(c.ctx, c.nc, c.pauseTimeouts)
 	if err != nil {
 		return err
 	}
 	c.stream, c.info.Principal = s, s.Principal()
 	c.sender = wire.NewSender(s, c.server.gate, c.server.cfg.Metrics.Stats(), &c.activity)
 	return nil
+}
+
+// pauseTimeouts keeps a connection from counting as idle or as a slow login, until resume is called.
+func (c *conn) pauseTimeouts() (resume func()) {
+	c.executing.Add(1)
+	resumeLogin := c.server.pauseLogin(c)
+	return func() {
+		resumeLogin()
+		c.executing.Add(-1)
+	}
 }
 
 // errWantsTLS ends a connection that starts TLS on a listener without it.

@@ -1,10 +1,14 @@
 package server
 
-import "time"
+import (
+	"time"
+
+	"strandline/internal/connlimit"
+)
 
 // Limits on unauthenticated connections.
 const (
-	loginTimeout            = 10 * time.Second // from the accept, so it includes a TLS handshake
+	loginTimeout            = 10 * time.Second // from the accept, so it includes a TLS handshake, but not its queue
 	unauthenticatedConnsMax = 1024             // per listener
 	// loginGrace is how long an unauthenticated connection is protected from eviction, after the accept and after each
 	// step of its login. Without it, legitimate clients that connect in a burst would evict each other.
@@ -20,8 +24,8 @@ const (
 
 // unauthenticatedConns holds the connections that have yet to log in. Server.mu guards waiting and spared.
 type unauthenticatedConns struct {
-	waiting         map[string]map[*conn]pendingLogin // by listener
-	spared          int                               // see sparedLoginsMax
+	waiting         map[string]map[*conn]*pendingLogin // by listener
+	spared          int                                // see sparedLoginsMax
 	largeFrameSlots chan struct{}
 }
 
@@ -34,10 +38,27 @@ func (u *unauthenticatedConns) trySpare() bool {
 	return true
 }
 
+// stopSparing gives back the place that a login may have among the spared ones.
+func (u *unauthenticatedConns) stopSparing(v *pendingLogin) {
+	if v.spared {
+		v.spared = false
+		u.spared--
+	}
+}
+
 type pendingLogin struct {
-	since   time.Time // the last progress
-	timeout *time.Timer
+	since   time.Time // the last progress, plus the pauses since then
+	timeout *connlimit.Timer
 	spared  bool
+	paused  bool // its TLS handshake waits for a processor
+}
+
+// silentSince returns since when the login has waited for its client.
+func (p *pendingLogin) silentSince(now time.Time) time.Time {
+	if p.paused {
+		return now
+	}
+	return p.since
 }
 
 // beginLoginLocked starts the SASL session and login timeout of a new connection, if its listener requires SASL.
@@ -52,11 +73,11 @@ func (s *Server) beginLoginLocked(c *conn) {
 	}
 	c.login = &login{Session: session}
 	if s.unauthenticated.waiting[listener] == nil {
-		s.unauthenticated.waiting[listener] = map[*conn]pendingLogin{}
+		s.unauthenticated.waiting[listener] = map[*conn]*pendingLogin{}
 	}
-	s.unauthenticated.waiting[listener][c] = pendingLogin{
+	s.unauthenticated.waiting[listener][c] = &pendingLogin{
 		since:   time.Now(),
-		timeout: time.AfterFunc(loginTimeout, func() { c.close(reasonLoginTimeout) }),
+		timeout: connlimit.AfterFunc(loginTimeout, func() { c.close(reasonLoginTimeout) }),
 		spared:  s.unauthenticated.trySpare(),
 	}
 }
@@ -65,22 +86,41 @@ func (s *Server) beginLoginLocked(c *conn) {
 func (s *Server) renewLoginGrace(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	waiting := s.unauthenticated.waiting[c.info.Listener]
-	if v, ok := waiting[c]; ok {
+	if v, ok := s.unauthenticated.waiting[c.info.Listener][c]; ok {
 		v.since = time.Now()
 		if !v.spared {
 			v.spared = s.unauthenticated.trySpare()
 		}
-		waiting[c] = v
+	}
+}
+
+// pauseLogin stops loginTimeout and loginGrace for a connection, until resume is called. A paused login cannot be
+// evicted, so it leaves the spared places to those that run.
+func (s *Server) pauseLogin(c *conn) (resume func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v, ok := s.unauthenticated.waiting[c.info.Listener][c]
+	if !ok {
+		return func() {}
+	}
+	resumeTimeout := v.timeout.Pause()
+	silence := time.Since(v.since)
+	v.paused = true
+	s.unauthenticated.stopSparing(v)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		resumeTimeout()
+		v.since = time.Now().Add(-silence)
+		v.paused = false
+		v.spared = s.unauthenticated.trySpare()
 	}
 }
 
 func (s *Server) endLoginLocked(c *conn) {
 	if v, ok := s.unauthenticated.waiting[c.info.Listener][c]; ok {
 		v.timeout.Stop()
-		if v.spared {
-			s.unauthenticated.spared--
-		}
+		s.unauthenticated.stopSparing(v)
 		delete(s.unauthenticated.waiting[c.info.Listener], c)
 	}
 }
@@ -114,6 +154,7 @@ func (s *Server) awaitConnectionSlotLocked(listener string) {
 // connections. It considers other listeners only if the limit that was reached is broker-wide.
 func (s *Server) pickConnToEvictLocked(listener string) (victim *conn, since time.Time) {
 	own := !s.listenerHasRoomLocked(listener)
+	now := time.Now()
 	type address struct {
 		count  int
 		oldest *conn
@@ -130,8 +171,8 @@ func (s *Server) pickConnToEvictLocked(listener string) (victim *conn, since tim
 			}
 			a := addresses[c.ip]
 			a.count++
-			if a.oldest == nil || v.since.Before(a.since) {
-				a.oldest, a.since = c, v.since
+			if silent := v.silentSince(now); a.oldest == nil || silent.Before(a.since) {
+				a.oldest, a.since = c, silent
 			}
 			addresses[c.ip] = a
 		}

@@ -159,10 +159,12 @@ var table = map[string][]string{
 		"broker/mirror", "broker/mirror/source", "broker/partition", "broker/storage/producerstate",
 		"broker/storage/recordbatch", "internal/ratelimit", "metadata/image", "metadata/request", "metadata/watch",
 	},
-	"broker/mirror":            {"broker/storage/producerstate", "broker/storage/recordbatch", "metadata/request"},
-	"broker/mirror/source":     {"broker/security/clientauth", "broker/wire", "internal/hostdial"},
-	"broker/security/relay":    {"internal/keystore", "metadata/image", "internal/peer"},
-	"broker/security/nodeauth": {"broker/security/audit", "metadata/image", "internal/keystore", "internal/peer"},
+	"broker/mirror":         {"broker/storage/producerstate", "broker/storage/recordbatch", "metadata/request"},
+	"broker/mirror/source":  {"broker/security/clientauth", "broker/wire", "internal/hostdial"},
+	"broker/security/relay": {"internal/keystore", "metadata/image", "internal/peer"},
+	"broker/security/nodeauth": {
+		"broker/security/audit", "metadata/image", "internal/connlimit", "internal/keystore", "internal/peer",
+	},
 	"broker/lifecycle": {
 		"metadata/watch", "metadata/image", "metadata/request", "internal/peer", "broker/partition", "broker/wire",
 	},
@@ -201,7 +203,7 @@ var table = map[string][]string{
 	},
 	"broker/server": {
 		"internal/ratelimit", "internal/descriptors", "broker/quota", "internal/keystore", "internal/disk", "internal/peer",
-		"broker/wire", "broker/api", "broker/security/sasl", "broker/budget", "broker/clients",
+		"broker/wire", "broker/api", "broker/security/sasl", "broker/budget", "broker/clients", "internal/connlimit",
 	},
 	"broker/admin":         {"internal/peer", "internal/keystore"},
 	"broker/security/sasl": {"broker/security/audit", "internal/keystore"},

@@ -1,5 +1,6 @@
 // Package connlimit bounds the connections that a listener has accepted but does not serve yet.
 // At the limit the oldest one is closed, so connections that stall cannot lock others out.
+// A Timer bounds how long one may take, apart from the time in which it waits for this node.
 package connlimit
 
 import (

@@ -29,3 +29,26 @@ func TestOldestIsAbortedAfterItsGrace(t *testing.T) {
 		require.Zero(t, l.Len())
 	})
 }
+
+func TestTimerDoesNotCountPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, expired := time.Now(), make(chan time.Duration, 2)
+		expire := func() { expired <- time.Since(began) }
+		timer := AfterFunc(3*time.Second, expire)
+		for range 2 {
+			time.Sleep(time.Second)
+			resume := timer.Pause()
+			time.Sleep(time.Minute)
+			resume()
+		}
+		require.Equal(t, 2*time.Minute+3*time.Second, <-expired)
+
+		timer.Pause()()
+		stopped := AfterFunc(time.Second, expire)
+		resume := stopped.Pause()
+		stopped.Stop()
+		resume()
+		time.Sleep(time.Minute)
+		require.Empty(t, expired, "an expired or stopped timer does not resume")
+	})
+}

@@ -125,7 +125,7 @@ func (s *bufferedSocket) Write(b []byte) (n int, err error) {
 		s.gathered = append(s.gathered, b...)
 		return len(b), nil
 	case s.closing.Load():
-		s.writeNonBlocking(b)
+		writeNonBlocking(s.Conn, b)
 		s.failed = net.ErrClosed
 		return 0, s.failed
 	}
@@ -134,8 +134,8 @@ func (s *bufferedSocket) Write(b []byte) (n int, err error) {
 }
 
 // writeNonBlocking writes what the socket takes without waiting.
-func (s *bufferedSocket) writeNonBlocking(b []byte) {
-	if tcp, ok := s.Conn.(syscall.Conn); ok {
+func writeNonBlocking(socket net.Conn, b []byte) {
+	if tcp, ok := socket.(syscall.Conn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			_ = raw.Control(func(fd uintptr) { _, _ = syscall.Write(int(fd), b) })
 		}

@@ -41,7 +41,7 @@ func FuzzHandshake(f *testing.F) {
 	f.Add([]byte("\x15\x03\x03\x00\x02\x02\x30"))
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"))
 	f.Fuzz(func(t *testing.T, input []byte) {
-		_, err := server.Accept(t.Context(), &script{in: bytes.NewReader(input)})
+		_, err := server.Accept(t.Context(), &script{in: bytes.NewReader(input)}, nil)
 		var failure *Failure
 		require.ErrorAs(t, err, &failure)
 		require.LessOrEqual(t, len([]rune(failure.Sentence)), 1000)

@@ -95,7 +95,7 @@ func meet(t *testing.T, server, client *Store, host string) (s, c *Conn, serverE
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if s, serverErr = server.Accept(t.Context(), &counted{Conn: accepted}); serverErr == nil {
+		if s, serverErr = server.Accept(t.Context(), &counted{Conn: accepted}, nil); serverErr == nil {
 			_, serverErr = s.Write([]byte{1})
 		}
 	}()
@@ -185,7 +185,7 @@ func TestUnfinishedHandshakesAreBounded(t *testing.T) {
 		silent := func() {
 			near, _ := net.Pipe()
 			go func() {
-				_, err := store.Accept(context.Background(), near)
+				_, err := store.Accept(context.Background(), near, nil)
 				ended <- classifyTLSError(err).Cause
 			}()
 		}
@@ -197,7 +197,7 @@ func TestUnfinishedHandshakesAreBounded(t *testing.T) {
 
 		near, far := net.Pipe()
 		go func() { _, _ = store.Connect(t.Context(), far, "host") }()
-		c, err := store.Accept(t.Context(), near)
+		c, err := store.Accept(t.Context(), near, nil)
 		require.NoError(t, err, "a real client takes the oldest one's place")
 		require.Equal(t, Busy, <-ended)
 		began := time.Now()

@@ -43,6 +43,10 @@ func OpenSet(listeners map[string]Settings, log *slog.Logger, registry prometheu
 		Name: "strandline_tls_handshake_failures_total",
 		Help: "TLS handshakes of clients and other nodes that failed, by cause.",
 	}, []string{"listener", "cause"})
+	queued := metrics.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "strandline_tls_handshakes_waiting",
+		Help: "TLS handshakes that wait for a processor, because many clients connect at once.",
+	}, []string{"listener"})
 	for _, name := range slices.Sorted(maps.Keys(listeners)) {
 		store, err := Open(listeners[name])
 		if err != nil {
@@ -50,6 +54,7 @@ func OpenSet(listeners map[string]Settings, log *slog.Logger, registry prometheu
 		}
 		store.failed = func(cause Cause) { failures.WithLabelValues(name, string(cause)).Inc() }
 		failures.WithLabelValues(name, string(Other))
+		store.queued = queued.WithLabelValues(name)
 		s.stores[name] = store
 		s.reportLoaded(name)
 	}

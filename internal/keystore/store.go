@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"strandline/internal/connlimit"
 )
 
@@ -17,8 +19,10 @@ type Store struct {
 	current    atomic.Pointer[loadedStores]
 	replacing  sync.Mutex
 	dials      atomic.Bool
-	unfinished connlimit.List // TLS handshakes in progress
-	failed     func(Cause)    // counts a failed Accept; may be nil
+	unfinished connlimit.List // TLS handshakes in progress, apart from those that wait in queue
+	queue      computeQueue
+	queued     prometheus.Gauge // the length of queue; may be nil
+	failed     func(Cause)      // counts a failed Accept; may be nil
 }
 
 // Open loads the key store and the trust store, both of which are optional for a client. Without a trust store, the
@@ -28,7 +32,7 @@ func Open(settings Settings) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{}
+	s := &Store{queue: computeQueue{free: computingMax()}}
 	s.current.Store(m)
 	return s, nil
 }

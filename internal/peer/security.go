@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"strandline/internal/connlimit"
 	"strandline/internal/ratelimit"
 )
 
@@ -19,8 +20,9 @@ const Anonymous = "User:ANONYMOUS"
 type Guard struct {
 	Listener string // the listener's name, for log messages
 	// TLS runs the server's side of a handshake and returns the certificate's principal.
+	// It applies its own timeout, and calls the Pause, if not nil, when it waits for a processor.
 	// nil: the listener has no TLS.
-	TLS func(context.Context, net.Conn) (c net.Conn, principal string, err error)
+	TLS func(context.Context, net.Conn, connlimit.Pause) (c net.Conn, principal string, err error)
 	// Login starts the server's side of a SASL exchange. nil: the listener has no SASL.
 	Login func(mechanism string) (SASLExchange, error)
 	// Watch, if not nil, monitors a completed login and calls revoke if it becomes invalid before stop is called. stop is

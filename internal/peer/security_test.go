@@ -198,7 +198,7 @@ func FuzzGreeting(f *testing.F) {
 		c := &script{in: bytes.NewReader(input)}
 		audited := false
 		g.NodesOnly, g.Audit = true, func(at AuthAttempt) { audited = at.Err == nil }
-		serve := (&splitListener{mesh: m, scope: Controller, guard: g}).handshakeAndRoute(t.Context(), c)
+		serve := (&splitListener{mesh: m, scope: Controller, guard: g}).handshakeAndRoute(t.Context(), c, nil)
 		require.True(t, serve == nil || audited)
 		if !admitted {
 			require.Nil(t, serve)

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"strandline/internal/connlimit"
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 	// unroutedConnsMax bounds a listener's connections that no server has taken yet. More
 	// wait in the listen queue.
 	unroutedConnsMax = 256
-	// handshakeTimeout bounds a TLS handshake, from the connect on.
+	// handshakeTimeout bounds the wait for the first byte of a handshake.
 	handshakeTimeout = 10 * time.Second
 	// tlsHandshakeByte is the first byte that a TLS client sends.
 	tlsHandshakeByte = 0x16
@@ -123,14 +125,15 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 		_ = c.Close()
 	case first == tlsHandshakeByte && s.guard.TLS != nil && !s.guard.NodesOnly:
 		// The handshake keeps its slot for as long as a silent connection may. That paces a storm of clients, which would
-		// otherwise evict each other from s.pending before any handshake ends.
+		// otherwise evict each other from s.pending before any handshake ends. Its wait for a processor does not count.
 		free := sync.OnceFunc(func() { <-s.unrouted })
 		defer free()
-		defer time.AfterFunc(firstByteTimeoutUnderLoad, free).Stop()
-		return s.handshakeAndRoute(ctx, c)
+		slot := connlimit.AfterFunc(firstByteTimeoutUnderLoad, free)
+		defer slot.Stop()
+		return s.handshakeAndRoute(ctx, c, slot.Pause)
 	case first == nodeMagicByte || s.guard.TLS != nil || s.guard.NodesOnly:
 		<-s.unrouted
-		return s.handshakeAndRoute(ctx, c)
+		return s.handshakeAndRoute(ctx, c, nil)
 	case first == tlsHandshakeByte && s.scope&InterBroker != 0 && (!s.served.Load() || s.ctx.Err() != nil):
 		// Close without a warning: when a starting or stopping broker hangs up, the command line probes for TLS, and that
 		// does not indicate a misconfiguration.
@@ -149,9 +152,9 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 
 // handshakeAndRoute runs the handshakes of a connection. For a node, it returns the function that
 // serves its stream. It passes on or closes any other connection.
-func (s *splitListener) handshakeAndRoute(ctx context.Context, raw net.Conn) (serve func()) {
+func (s *splitListener) handshakeAndRoute(ctx context.Context, raw net.Conn, pause connlimit.Pause) (serve func()) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	c, first, err := s.acceptTLS(ctx, raw)
+	c, first, err := s.acceptTLS(ctx, raw, pause)
 	switch {
 	case !stop():
 	case err != nil:
@@ -171,14 +174,16 @@ func (s *splitListener) handshakeAndRoute(ctx context.Context, raw net.Conn) (se
 
 // acceptTLS runs the TLS handshake if the listener uses TLS, and returns the first application byte, or 0 if the client
 // stays silent. A node that connects in plaintext is returned too, so that it can be answered.
-func (s *splitListener) acceptTLS(ctx context.Context, raw net.Conn) (incomingConn, byte, error) {
+func (s *splitListener) acceptTLS(
+	ctx context.Context,
+	raw net.Conn,
+	pause connlimit.Pause,
+) (incomingConn, byte, error) {
 	c, first, err := peekFirstByteWithin(raw, handshakeTimeout)
 	if err != nil || first == nodeMagicByte || s.guard.TLS == nil {
 		return incomingConn{conn: c, principal: Anonymous}, first, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	inner, principal, err := s.guard.TLS(ctx, c)
+	inner, principal, err := s.guard.TLS(ctx, c, pause)
 	if err != nil {
 		if s.guard.NodesOnly { // on other listeners the caller may be a Kafka client
 			s.guard.audit(raw, "", certificateMechanism, err)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/internal/connlimit"
 )
 
 // pipes is a listener in memory.
@@ -30,7 +32,7 @@ func (p pipes) dial() net.Conn {
 }
 
 func TestALateGreetingIsStillANodes(t *testing.T) {
-	oneByte := func(_ context.Context, c net.Conn) (net.Conn, string, error) {
+	oneByte := func(_ context.Context, c net.Conn, _ connlimit.Pause) (net.Conn, string, error) {
 		_, err := c.Read(make([]byte, 1))
 		return c, Anonymous, err
 	}
@@ -80,12 +82,25 @@ func TestManySilentClientsAreAllServedAndDelayNoNodeForLong(t *testing.T) {
 }
 
 func TestSlowTLSClientsDoNotEvictEachOther(t *testing.T) {
+	requireAllServed(t, func(connlimit.Pause) { time.Sleep(time.Second) })
+}
+
+func TestHandshakesThatWaitForAProcessorAreKept(t *testing.T) {
+	requireAllServed(t, func(pause connlimit.Pause) {
+		resume := pause()
+		time.Sleep(2 * handshakeTimeout)
+		resume()
+	})
+}
+
+// requireAllServed connects more TLS clients at once than may be pending.
+func requireAllServed(t *testing.T, handshake func(connlimit.Pause)) {
 	synctest.Test(t, func(t *testing.T) {
 		m, l := New(nil, Identity{Node: 1}), make(pipes)
 		defer m.Close()
-		slowTLS := func(_ context.Context, c net.Conn) (net.Conn, string, error) {
-			time.Sleep(time.Second)
-			return c, Anonymous, nil
+		slowTLS := func(ctx context.Context, c net.Conn, pause connlimit.Pause) (net.Conn, string, error) {
+			handshake(pause)
+			return c, Anonymous, ctx.Err()
 		}
 		others, served := m.Split(l, InterBroker, Guard{TLS: slowTLS}), make(chan net.Conn, 2*pendingConnsMax)
 		go func() {
@@ -96,7 +111,7 @@ func TestSlowTLSClientsDoNotEvictEachOther(t *testing.T) {
 		for range cap(served) {
 			_, _ = l.dial().Write([]byte{tlsHandshakeByte})
 		}
-		time.Sleep(handshakeTimeout)
+		time.Sleep(time.Minute)
 		require.Len(t, served, cap(served))
 	})
 }

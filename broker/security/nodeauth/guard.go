@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"strandline/broker/security/audit"
+	"strandline/internal/connlimit"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 )
@@ -56,8 +57,8 @@ func (a *Auth) guard(listener string) peer.Guard {
 		a.cfg.Audit.Login(caller, at.Mechanism, at.Err)
 	}
 	if store := a.cfg.Keys(listener); store != nil {
-		g.TLS = func(ctx context.Context, raw net.Conn) (net.Conn, string, error) {
-			c, err := store.Accept(ctx, raw)
+		g.TLS = func(ctx context.Context, raw net.Conn, pause connlimit.Pause) (net.Conn, string, error) {
+			c, err := store.Accept(ctx, raw, pause)
 			if err != nil {
 				return nil, "", closedAsEOF(err)
 			}
