@@ -54,7 +54,7 @@ func (c *conn) logIn() error {
 		c.server.cfg.Metrics.received.Add(float64(len(frame)))
 		progress := l.recordStep(frame)
 		if progress { // the broker's time for this step
-			c.server.renewLoginGrace(c)
+			c.server.recordLoginStep(c)
 		}
 		if l.rawTokens {
 			err = c.handleRawToken(frame)

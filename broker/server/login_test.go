@@ -171,25 +171,40 @@ func TestSilentConnectionsMakeRoom(t *testing.T) {
 }
 
 func TestSlowLoginsDoNotEvictEachOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := startWithLogins(t, 0, 0)
-		const clients = unauthenticatedConnsMax + 20
-		inside := make(chan bool, clients)
-		for range clients {
-			c := m.dial()
-			go func() {
-				ok := true
-				for _, step := range [][]byte{framed(&kmsg.ApiVersionsRequest{}), handshake(1), authenticate(goodToken)} {
-					time.Sleep(loginGrace * 9 / 10)
-					ok = ok && answered(c, step)
-				}
-				inside <- ok
-			}()
-		}
-		for range clients {
-			require.True(t, <-inside)
-		}
-	})
+	const slow = loginGrace * 9 / 10
+	for _, pauses := range [][]time.Duration{{slow, slow, slow}, {slow, 3 * slow, 6 * slow}} {
+		synctest.Test(t, func(t *testing.T) {
+			m := startWithLogins(t, 0, 0)
+			const clients = unauthenticatedConnsMax + 20
+			inside := make(chan bool, clients)
+			for range clients {
+				c := m.dial()
+				go func() {
+					ok := true
+					for i, step := range [][]byte{framed(&kmsg.ApiVersionsRequest{}), handshake(1), authenticate(goodToken)} {
+						time.Sleep(pauses[i])
+						ok = ok && answered(c, step)
+					}
+					inside <- ok
+				}()
+			}
+			for range clients {
+				require.True(t, <-inside)
+			}
+		})
+	}
+}
+
+func TestTheGraceFollowsThePaceOfLogins(t *testing.T) {
+	var p loginPace
+	now := time.Now()
+	p.record(5*time.Second, now)
+	require.Equal(t, loginGrace, p.grace(now), "one slow client")
+	for range 10 * paceSteps {
+		p.record(time.Second, now)
+	}
+	require.InDelta(t, gracePaces, p.grace(now).Seconds(), 0.01)
+	require.Equal(t, loginGrace, p.grace(now.Add(loginTimeout)))
 }
 
 func TestHalfOfVerySlowLoginsSurviveAStorm(t *testing.T) {

@@ -12,6 +12,7 @@ const (
 	unauthenticatedConnsMax = 1024             // per listener
 	// loginGrace is how long an unauthenticated connection is protected from eviction, after the accept and after each
 	// step of its login. Without it, legitimate clients that connect in a burst would evict each other.
+	// loginPace extends it while logins are slow.
 	loginGrace = time.Second
 	// sparedLoginsMax is how many logins are never evicted for unauthenticatedConnsMax. So a storm ends even if every
 	// step takes longer than loginGrace, the first one included. The other places still turn over.
@@ -22,10 +23,11 @@ const (
 	preLoginLargeFramesMax  = 32
 )
 
-// unauthenticatedConns holds the connections that have yet to log in. Server.mu guards waiting and spared.
+// unauthenticatedConns holds the connections that have yet to log in. Server.mu guards waiting, spared and pace.
 type unauthenticatedConns struct {
 	waiting         map[string]map[*conn]*pendingLogin // by listener
 	spared          int                                // see sparedLoginsMax
+	pace            loginPace
 	largeFrameSlots chan struct{}
 }
 
@@ -36,6 +38,14 @@ func (u *unauthenticatedConns) trySpare() bool {
 	}
 	u.spared++
 	return true
+}
+
+// renewGrace records a login's progress. It does not extend loginTimeout.
+func (u *unauthenticatedConns) renewGrace(v *pendingLogin) {
+	v.since = time.Now()
+	if !v.spared {
+		v.spared = u.trySpare()
+	}
 }
 
 // stopSparing gives back the place that a login may have among the spared ones.
@@ -82,15 +92,22 @@ func (s *Server) beginLoginLocked(c *conn) {
 	}
 }
 
-// renewLoginGrace records a step of a connection's first login. It does not extend loginTimeout.
+// recordLoginStep notes that a client has sent a step of its first login.
+func (s *Server) recordLoginStep(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if v, ok := s.unauthenticated.waiting[c.info.Listener][c]; ok {
+		s.unauthenticated.pace.record(time.Since(v.since), time.Now())
+		s.unauthenticated.renewGrace(v)
+	}
+}
+
+// renewLoginGrace notes that the broker has finished a step of a connection's first login.
 func (s *Server) renewLoginGrace(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v, ok := s.unauthenticated.waiting[c.info.Listener][c]; ok {
-		v.since = time.Now()
-		if !v.spared {
-			v.spared = s.unauthenticated.trySpare()
-		}
+		s.unauthenticated.renewGrace(v)
 	}
 }
 
@@ -134,10 +151,10 @@ func (s *Server) markAuthenticated(c *conn) {
 }
 
 // awaitConnectionSlotLocked waits until a connection slot may have become free; the caller must check again. To make
-// room, it evicts an unauthenticated connection that has made no progress for loginGrace.
+// room, it evicts an unauthenticated connection that has made no progress within its grace.
 func (s *Server) awaitConnectionSlotLocked(listener string) {
 	if victim, since := s.pickConnToEvictLocked(listener); victim != nil {
-		if left := loginGrace - time.Since(since); left > 0 {
+		if left := s.unauthenticated.pace.grace(time.Now()) - time.Since(since); left > 0 {
 			defer time.AfterFunc(left, func() {
 				s.mu.Lock()
 				defer s.mu.Unlock()
