@@ -12,7 +12,7 @@
 //
 // # Goroutines
 //
-// One sends. In a cluster, another asks for witnesses, and one pings the other brokers.
+// One sends. In a cluster, another starts one for each question to witnesses, and one pings the other brokers.
 // Close ends them. One watches for the loss of the quorum while HandOver asks the controller.
 //
 // # Invariants
@@ -26,7 +26,7 @@
 //     the image of its registration was applied.
 //   - F4 Leads is false once the session may have expired, counted from the sending
 //     of the last answered heartbeat. It stays true for a partition while witnesses
-//     show that no other replica has taken over.
+//     show that no other replica has taken over. A witness's answer counts from its question.
 //   - F5 The lease ends before a heartbeat reports a hung disk. It is renewed only once
 //     the image shows that the broker has given up its partitions, or the disk is back.
 //   - F6 If the broker registers config.SilenceFeature, its lease also ends within

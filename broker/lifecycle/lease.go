@@ -19,6 +19,7 @@ type lease struct {
 	sessionEnd time.Time     // one session after the last answered heartbeat was sent
 	timeout    time.Duration // the shortest silence for which a controller fences this broker; at most session
 	until      time.Time     // never after sessionEnd
+	dropped    time.Time     // when a hung disk last ended the lease (F5)
 	// noTakeoverUntil extends an expired lease: the time until which each other broker cannot have become leader.
 	noTakeoverUntil map[cluster.BrokerID]time.Time
 	// vouchedUntil is noTakeoverUntil without the extensions for brokers that only seemed to be down.
@@ -27,10 +28,7 @@ type lease struct {
 
 // extendedTo returns a copy of the lease that lasts at least until the given time, but not beyond its session.
 func (l lease) extendedTo(until time.Time) *lease {
-	if until.After(l.until) {
-		l.until = until
-	}
-	l.until = earlier(l.until, l.sessionEnd)
+	l.until = earlier(later(l.until, until), l.sessionEnd)
 	return &l
 }
 
@@ -47,10 +45,12 @@ func (l lease) extendedByContact(asked, answered time.Time) *lease {
 
 func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
 
+func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
+
 // extendedByPeerConfirmations returns a copy of the lease, extended with the result of a Cluster.LeaseWitnesses call
 // made at time asked. Brokers that vouched or are down cannot take over for half the timeout, because a new controller
 // waits at least that long. A broker that may have been leader when it went down does not count, since it may have
-// accepted records.
+// accepted records. Results may arrive in any order.
 func (l lease) extendedByPeerConfirmations(
 	asked time.Time, vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time,
 ) *lease {
@@ -58,13 +58,14 @@ func (l lease) extendedByPeerConfirmations(
 	maps.Copy(next, l.noTakeoverUntil)
 	vouched := map[cluster.BrokerID]time.Time{}
 	maps.Copy(vouched, l.vouchedUntil)
+	until := asked.Add(l.timeout / 2)
 	for _, id := range vouching {
-		next[id] = asked.Add(l.timeout / 2)
-		vouched[id] = next[id]
+		next[id] = later(next[id], until)
+		vouched[id] = later(vouched[id], until)
 	}
 	for id, since := range down {
 		if since.Before(l.until) || since.Before(l.noTakeoverUntil[id]) {
-			next[id] = asked.Add(l.timeout / 2)
+			next[id] = later(next[id], until)
 		}
 	}
 	l.noTakeoverUntil = next
@@ -183,33 +184,50 @@ func (l *Lifecycle) mustDropLease() bool {
 	return !ok || b.Active()
 }
 
+// changeLease replaces the lease with what change makes of it. change runs again if another change came between.
+func (l *Lifecycle) changeLease(change func(lease) *lease) {
+	for {
+		if s := l.lease.Load(); l.lease.CompareAndSwap(s, change(*s)) {
+			return
+		}
+	}
+}
+
 func (l *Lifecycle) dropLeaseIfDiskHung() {
-	s := l.lease.Load()
-	if l.mustDropLease() {
+	if !l.mustDropLease() {
+		return
+	}
+	l.changeLease(func(s lease) *lease {
 		now := time.Now()
-		l.lease.Store(&lease{
+		return &lease{
 			session:    s.session,
 			sessionEnd: earlier(s.sessionEnd, now),
 			timeout:    s.timeout,
 			until:      earlier(s.until, now),
-		})
-	}
+			dropped:    now,
+		}
+	})
 }
 
+// renewLease extends the lease for an answered heartbeat. What peers have confirmed stays, because it may outlast a
+// heartbeat that was answered late.
 func (l *Lifecycle) renewLease(sent time.Time, sessionTimeout time.Duration) {
-	s := lease{
-		session:    sessionTimeout,
-		sessionEnd: sent.Add(sessionTimeout),
-		timeout:    sessionTimeout,
-		until:      l.lease.Load().until,
-	}
-	if l.cfg.hasSilenceTimeout() {
-		s.timeout = min(s.timeout, config.SilenceTimeout)
-	}
 	l.reportLapse()
-	if !l.mustDropLease() {
-		l.lease.Store(s.extendedTo(sent.Add(s.timeout)))
-	}
+	l.changeLease(func(s lease) *lease {
+		if l.mustDropLease() {
+			return &s
+		}
+		if sessionTimeout < s.session { // peers have confirmed more than this controller grants
+			s.noTakeoverUntil, s.vouchedUntil = nil, nil
+		}
+		s.session = sessionTimeout
+		s.sessionEnd = sent.Add(sessionTimeout)
+		s.timeout = sessionTimeout
+		if l.cfg.hasSilenceTimeout() {
+			s.timeout = min(s.timeout, config.SilenceTimeout)
+		}
+		return s.extendedTo(sent.Add(s.timeout))
+	})
 	l.reportLapse()
 }
 
@@ -230,7 +248,7 @@ func (l *Lifecycle) pollPeersToExtendLease() {
 			// a heartbeat that waits for a disk must not look like silence
 			if l.cfg.hasSilenceTimeout() && l.Phase() != Registering {
 				ctx, cancel := context.WithDeadline(l.ctx, next)
-				l.cfg.Cluster.LeaseWitnesses(ctx)
+				l.cfg.Cluster.LeaseWitnesses(ctx, 0, func([]cluster.BrokerID, map[cluster.BrokerID]time.Time, bool) {})
 				cancel()
 			}
 			continue
@@ -238,15 +256,31 @@ func (l *Lifecycle) pollPeersToExtendLease() {
 		if next = s.until.Add(-s.timeout / 2); asked.Before(next) {
 			continue
 		}
-		next = asked.Add(s.timeout / 8)
-		ctx, cancel := context.WithDeadline(l.ctx, next)
-		vouching, down, heard := l.cfg.Cluster.LeaseWitnesses(ctx)
-		cancel()
-		extended := s.extendedByPeerConfirmations(asked, vouching, down)
-		if heard {
-			extended = extended.extendedByContact(asked, time.Now())
-		}
-		l.reportLapse()
-		l.lease.CompareAndSwap(s, extended)
+		next = asked.Add(s.pollInterval())
+		l.wg.Go(func() { l.askWitnesses(s, asked) })
 	}
+}
+
+// pollInterval is the time between two questions to the other nodes.
+func (l lease) pollInterval() time.Duration { return l.timeout / 8 }
+
+// askWitnesses asks the other nodes once, and extends the lease with each answer when it arrives. An answer counts for
+// half the timeout from the question, so it waits that long, and several calls overlap.
+func (l *Lifecycle) askWitnesses(whenAsked *lease, asked time.Time) {
+	ctx, cancel := context.WithDeadline(l.ctx, asked.Add(whenAsked.timeout/2))
+	defer cancel()
+	extend := func(vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time, heard bool) {
+		l.reportLapse()
+		l.changeLease(func(s lease) *lease {
+			if !s.dropped.Equal(whenAsked.dropped) || s.timeout != whenAsked.timeout { // the question was about another lease
+				return &s
+			}
+			extended := s.extendedByPeerConfirmations(asked, vouching, down)
+			if heard {
+				return extended.extendedByContact(asked, time.Now())
+			}
+			return extended
+		})
+	}
+	l.cfg.Cluster.LeaseWitnesses(ctx, whenAsked.pollInterval(), extend)
 }

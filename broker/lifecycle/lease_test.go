@@ -4,12 +4,14 @@ import (
 	"context"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
@@ -35,6 +37,8 @@ type fakeCluster struct {
 	vouching []cluster.BrokerID
 	dead     map[cluster.BrokerID]time.Time
 	heard    bool
+	delay    time.Duration // of the witnesses' answers
+	hung     atomic.Bool   // the broker's disk
 	log      strings.Builder
 }
 
@@ -42,10 +46,22 @@ func (c *fakeCluster) Image() *image.Image { return c.img }
 
 func (c *fakeCluster) Controller() (cluster.BrokerID, <-chan struct{}) { return 2, c.elected }
 
-func (c *fakeCluster) LeaseWitnesses(context.Context) ([]cluster.BrokerID, map[cluster.BrokerID]time.Time, bool) {
+func (c *fakeCluster) LeaseWitnesses(
+	ctx context.Context, _ time.Duration, report func([]cluster.BrokerID, map[cluster.BrokerID]time.Time, bool),
+) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.vouching, c.dead, c.heard
+	vouching, dead, heard, delay := c.vouching, c.dead, c.heard, c.delay
+	c.mu.Unlock()
+	if chans.Sleep(ctx, delay) {
+		report(vouching, dead, heard)
+	}
+}
+
+func (c *fakeCluster) disks() cluster.Condition {
+	if c.hung.Load() {
+		return cluster.Unhealthy
+	}
+	return cluster.Healthy
 }
 
 func (c *fakeCluster) Submit(ctx context.Context, req request.Request) (request.Result, error) {
@@ -91,6 +107,7 @@ func withFeaturesAndLease(
 			Activate:       func(cluster.BrokerEpoch) {},
 			AppliedIndex:   func() uint64 { return 42 },
 			OfflineDirs:    func() []cluster.DirectoryID { return nil },
+			Disks:          c.disks,
 			Failed:         func(err error) { c.failed <- err },
 			Logger:         slog.New(slog.NewTextHandler(&c.log, nil)),
 		})
@@ -128,14 +145,17 @@ func TestLeaseCountsFromTheSending(t *testing.T) {
 func TestLeaseEndsWithTheContact(t *testing.T) {
 	const ms = time.Millisecond
 	for name, row := range map[string]struct {
-		vouched        bool
-		from, to, ends time.Duration
+		vouched               bool
+		from, to, delay, ends time.Duration
 	}{
 		"no contact":                    {ends: config.SilenceTimeout},
 		"contact for a while":           {to: 5100 * ms, ends: 7000 * ms},
 		"contact beyond the session":    {to: time.Hour, ends: session},
 		"contact after the lease ended": {from: 3900 * ms, to: time.Hour, ends: config.SilenceTimeout},
 		"witnesses":                     {vouched: true, to: 12100 * ms, ends: 14000 * ms},
+		"late witnesses":                {vouched: true, to: 12100 * ms, delay: 1400 * ms, ends: 14000 * ms},
+		"late contact":                  {to: 5100 * ms, delay: 1400 * ms, ends: 7000 * ms},
+		"contact answered too late":     {to: time.Hour, delay: 1600 * ms, ends: config.SilenceTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFeaturesAndLease(t, map[string]request.FeatureRange{config.SilenceFeature: {}},
@@ -143,6 +163,7 @@ func TestLeaseEndsWithTheContact(t *testing.T) {
 					for at := time.Second; at < 2*session; at += 100 * ms {
 						c.set(func() {
 							c.down, c.heard, c.vouching = request.ErrNotController, row.from <= at && at < row.to, nil
+							c.delay = row.delay
 							if row.vouched && c.heard {
 								c.heard, c.vouching = false, []cluster.BrokerID{2, 3}
 							}
@@ -218,5 +239,28 @@ func TestOnlyAnswersConfirmALease(t *testing.T) {
 		require.True(t, l.Leads(replicated))
 		require.False(t, l.LeadsConfirmed(replicated))
 		require.True(t, l.LeadsConfirmed(unreplicated))
+	})
+}
+
+func TestOlderAnswersShortenNoLease(t *testing.T) {
+	withLease(t, func(t *testing.T, c *fakeCluster, l *Lifecycle) {
+		c.set(func() { c.down, c.vouching = request.ErrNotController, []cluster.BrokerID{2, 3} })
+		time.Sleep(2 * session)
+		longAgo := time.Now().Add(-session)
+		l.renewLease(longAgo, session)
+		require.True(t, l.LeadsConfirmed(replicated), "after a late heartbeat")
+		s := l.lease.Load()
+		require.Equal(t, s, s.extendedByPeerConfirmations(longAgo, c.vouching, map[cluster.BrokerID]time.Time{3: longAgo}))
+	})
+}
+
+// F5.
+func TestLateAnswersDoNotReviveADroppedLease(t *testing.T) {
+	withLease(t, func(t *testing.T, c *fakeCluster, l *Lifecycle) {
+		c.set(func() { c.down, c.vouching, c.delay = request.ErrNotController, []cluster.BrokerID{2, 3}, session/5 })
+		requireLeadsThroughout(t, l, true)
+		c.hung.Store(true)
+		l.DisksChanged()
+		requireLeadsThroughout(t, l, false)
 	})
 }

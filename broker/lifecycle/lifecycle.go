@@ -22,10 +22,15 @@ type Cluster interface {
 	Image() *image.Image
 	// Controller returns the controller, and a channel that is closed when it changes.
 	Controller() (cluster.BrokerID, <-chan struct{})
-	// LeaseWitnesses asks the other nodes to confirm this broker's lease. vouching lists the nodes that know of no
-	// controller and still see this broker as active. down gives the time since which each node is known to be down.
-	// heard says that the controller, if there is one, has noted the call as a contact.
-	LeaseWitnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time, heard bool)
+	// LeaseWitnesses asks the other nodes to confirm this broker's lease, and calls report after each answer. vouching
+	// lists the nodes that know of no controller and still see this broker as active. down gives the time since which
+	// each node is known to be down; a node has downAfter to refute that. heard says that the controller, if there is
+	// one, has noted the call as a contact.
+	LeaseWitnesses(
+		ctx context.Context,
+		downAfter time.Duration,
+		report func(vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time, heard bool),
+	)
 }
 
 // Config configures a Lifecycle. All fields but Cluster, Ping, Cordoned, ReplicaLimit, Disks, Failed and Logger are
@@ -75,8 +80,8 @@ type Lifecycle struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	lease  atomic.Pointer[lease]
-	poke   chan struct{} // cap 1; asks for the next heartbeat at once
+	lease  atomic.Pointer[lease] // written through changeLease
+	poke   chan struct{}         // cap 1; asks for the next heartbeat at once
 
 	unreached atomic.Pointer[[]cluster.BrokerID]
 

@@ -132,6 +132,19 @@ func (h *halfBroken) requireLeadsFor(lasts time.Duration, fault func(), ids ...i
 	}
 }
 
+// Answers take as long as between overloaded nodes, so the voters keep no controller.
+func TestLateAnswersKeepTheLeases(t *testing.T) {
+	withHalfBroken(t, "", func(_ *testing.T, c *halfBroken) {
+		time.Sleep(peer.KeepOpenInterval)
+		c.requireLeadsFor(20*time.Second, func() {
+			const oneWay = 300 * time.Millisecond
+			c.net.Slow("n1", "n2", oneWay)
+			c.net.Slow("n1", "n3", oneWay)
+			c.net.Slow("n2", "n3", oneWay)
+		}, 1, 2, 3)
+	})
+}
+
 func TestSlowDials(t *testing.T) {
 	withHalfBroken(t, "end no lease", func(_ *testing.T, c *halfBroken) {
 		time.Sleep(4 * peer.KeepOpenInterval) // unused connections close

@@ -103,6 +103,12 @@ var nodeRows = map[string]func(t *testing.T){
 		second := with(t, "node.id=2", "process.roles=broker", "controller.quorum.bootstrap.servers="+controller)
 		require.Equal(t, first.Ready.ClusterID, second.Ready.ClusterID)
 	},
+	"controller.quorum.fetch.timeout.ms": func(t *testing.T) {
+		with(t, "controller.quorum.fetch.timeout.ms=600000") // a sole voter does not wait for it
+		began := time.Now()
+		kit.StartCluster(t, 2, map[string]string{"controller.quorum.fetch.timeout.ms": "3000"})
+		require.GreaterOrEqual(t, time.Since(began), 3*time.Second, "several voters wait before their first election")
+	},
 	"controller.quorum.voters": func(t *testing.T) {
 		refused(t, "add controller.listener.names=CONTROLLER", "controller.quorum.voters=1@localhost:1,2@localhost:2")
 		with(t, "controller.quorum.voters=1@localhost:1")

@@ -57,6 +57,7 @@ type Broker struct {
 	ControlledShutdown           bool
 	HeartbeatInterval            time.Duration
 	SessionTimeout               time.Duration
+	QuorumTimeout                time.Duration // controller.quorum.fetch.timeout.ms
 	RegistrationTimeout          time.Duration
 	RetentionCheckEvery          time.Duration // log.retention.check.interval.ms
 	InitialTaskDelay             time.Duration // log.initial.task.delay.ms

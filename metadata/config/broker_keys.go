@@ -18,6 +18,9 @@ func brokerKeys() []Key {
 		optionalKey("broker.rack", String, nil, "Rack of this node; replicas are spread over racks."),
 		optionalKey("controller.quorum.voters", List, nil,
 			"Voters of the metadata quorum, as id@host:port separated by commas. A node that is not listed joins as an observer. If not set, this node is the only voter."),
+		defineKey("controller.quorum.fetch.timeout.ms", Int, "500", atLeast(0),
+			"How long a voter waits for the controller before an election, and the controller for a majority before it steps down. "+
+				"Values below 500 count as 500. Replacing a silent controller takes up to three times as long, so raise broker.session.timeout.ms with it."),
 		defineKey("controller.quorum.bootstrap.servers", List, "", nil,
 			"Controllers of a running cluster, as host:port. If it names other nodes, this node joins them and never founds a cluster."),
 		optionalKey("controller.listener.names", List, nil,

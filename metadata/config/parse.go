@@ -172,6 +172,7 @@ func parseScalarFields(v values) Broker {
 		ControlledShutdown:   v.bool("controlled.shutdown.enable"),
 		HeartbeatInterval:    v.ms("broker.heartbeat.interval.ms"),
 		SessionTimeout:       v.ms("broker.session.timeout.ms"),
+		QuorumTimeout:        v.ms("controller.quorum.fetch.timeout.ms"),
 		RegistrationTimeout:  v.ms("initial.broker.registration.timeout.ms"),
 		RequestTimeout:       v.ms("request.timeout.ms"),
 		PartitionSeriesMax:   v.int32("metrics.partition.series.max"),

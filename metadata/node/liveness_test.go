@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -146,7 +147,7 @@ func TestReturningControllerFencesNoBroker(t *testing.T) {
 func TestLastNodeKnowsThatTheOthersAreDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startTrio(t)
-		vouching, down, heard := c.a.LeaseWitnesses(t.Context())
+		vouching, down, heard := c.a.witnesses(t)
 		require.True(t, heard)
 		require.Empty(t, vouching)
 		require.Empty(t, down)
@@ -156,10 +157,60 @@ func TestLastNodeKnowsThatTheOthersAreDown(t *testing.T) {
 		killed := time.Now()
 		c.a.AwaitQuorumLoss(t.Context())
 		require.Less(t, time.Since(killed), time.Second)
-		_, down, heard = c.a.LeaseWitnesses(t.Context())
+		_, down, heard = c.a.witnesses(t)
 		require.False(t, heard)
 		for _, id := range []cluster.BrokerID{c.boss.id, c.b.id} {
 			require.WithinDuration(t, killed, down[id], 10*time.Millisecond)
 		}
+	})
+}
+
+// witnesses returns the last report of LeaseWitnesses.
+func (n *beatingNode) witnesses(
+	t *testing.T,
+) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time, heard bool) {
+	n.LeaseWitnesses(t.Context(), time.Second, func(v []cluster.BrokerID, d map[cluster.BrokerID]time.Time, h bool) {
+		vouching, down, heard = v, d, h
+	})
+	return vouching, down, heard
+}
+
+func TestAFrozenNodeDelaysNoOtherWitness(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const downAfter = 500 * time.Millisecond
+		c := startTrio(t)
+		c.b.host.Freeze()
+		defer c.b.host.Thaw()
+		until := func(bossDown bool) time.Duration {
+			began := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			c.a.LeaseWitnesses(ctx, downAfter, func(_ []cluster.BrokerID, down map[cluster.BrokerID]time.Time, heard bool) {
+				if _, isDown := down[c.boss.id]; isDown == bossDown && heard != bossDown {
+					cancel()
+				}
+			})
+			return time.Since(began)
+		}
+		require.Less(t, until(false), 50*time.Millisecond)
+		c.boss.host.Kill()
+		require.Equal(t, downAfter, until(true))
+	})
+}
+
+func TestALongerQuorumTimeoutOutlastsPauses(t *testing.T) {
+	onFarm(t, func(t *testing.T, f *farm, a, b, c *machine) {
+		for _, m := range f.machines {
+			m.set("controller.quorum.fetch.timeout.ms=4000")
+		}
+		f.up(a, b, c)
+		_, changed := a.Controller()
+		f.net.Cut(a.name, b.name)
+		f.net.Cut(a.name, c.name)
+		f.net.Cut(b.name, c.name)
+		began := time.Now()
+		<-changed
+		require.WithinRange(t, time.Now(), began.Add(3*time.Second), began.Add(12*time.Second))
+		f.net.RepairAll()
 	})
 }

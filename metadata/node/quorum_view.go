@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"strandline/internal/chans"
@@ -72,20 +71,33 @@ func (n *Node) serveQuorumView(ctx context.Context, from peer.Identity, q quorum
 func (n *Node) collectQuorumViews(
 	ctx context.Context, q quorumViewQuery, wanted func(cluster.BrokerID) bool,
 ) (answers []quorumView) {
-	if n.cfg.Mesh == nil {
-		return nil
+	for o := range n.askQuorumViews(ctx, q, wanted) {
+		answers = append(answers, o)
 	}
-	var mu sync.Mutex
-	peer.AskAll(slices.All(n.otherEndpoints()), func(_ int, to peer.Endpoint) {
-		if !wanted(to.Node) {
-			return
-		}
-		if o, err := peer.Query[quorumView](ctx, n.cfg.Mesh, to, methodQuorumView, q); err == nil {
-			mu.Lock()
-			defer mu.Unlock()
-			answers = append(answers, o)
-		}
-	})
+	return answers
+}
+
+// askQuorumViews is collectQuorumViews, but delivers each view when it arrives. The caller must read the channel until
+// it is closed.
+func (n *Node) askQuorumViews(
+	ctx context.Context, q quorumViewQuery, wanted func(cluster.BrokerID) bool,
+) <-chan quorumView {
+	answers := make(chan quorumView)
+	if n.cfg.Mesh == nil {
+		close(answers)
+		return answers
+	}
+	go func() {
+		defer close(answers)
+		peer.AskAll(slices.All(n.otherEndpoints()), func(_ int, to peer.Endpoint) {
+			if !wanted(to.Node) {
+				return
+			}
+			if o, err := peer.Query[quorumView](ctx, n.cfg.Mesh, to, methodQuorumView, q); err == nil {
+				answers <- o
+			}
+		})
+	}()
 	return answers
 }
 
@@ -108,31 +120,6 @@ func (n *Node) AwaitImagePropagation(ctx context.Context) {
 		b, ok := img.Broker(id)
 		return ok && !b.Fenced
 	})
-}
-
-// LeaseWitnesses returns the nodes that cannot have taken over this broker's partitions. confirming lists the nodes
-// that know of no controller and still see this broker as active. downSince maps each node that is down to when it went
-// down. heard says that the controller, if there is one, has noted this call as a contact.
-func (n *Node) LeaseWitnesses(
-	ctx context.Context,
-) (confirming []cluster.BrokerID, downSince map[cluster.BrokerID]time.Time, heard bool) {
-	answers := n.collectQuorumViews(ctx, quorumViewQuery{}, func(cluster.BrokerID) bool { return true })
-	downSince = map[cluster.BrokerID]time.Time{}
-	for _, to := range n.otherEndpoints() {
-		if e := n.live.evidenceFor(to.Node); e.down() {
-			downSince[to.Node] = e.firstRefusal
-		}
-	}
-	for _, o := range answers {
-		delete(downSince, o.Node)
-		if o.Leader == cluster.NoBroker && o.Unfenced == n.Incarnation() {
-			confirming = append(confirming, o.Node)
-		}
-	}
-	img := n.Image()
-	views := append(answers, n.localQuorumView(n.id))
-	return confirming, downSince, includesController(views, n.voterServers(), img.Controller(),
-		uint64(img.ControllerEpoch()))
 }
 
 // includesController reports whether views must include that of any controller that was active when they were

@@ -269,6 +269,7 @@ func (n *Node) openStores() (err error) {
 		Streams: n.members.streams,
 		Logger:  n.log,
 		Fatal:   n.fatalHandler(),
+		Timers:  quorum.TimersFor(n.cfg.Broker.QuorumTimeout),
 		Limits:  n.cfg.Limits,
 	})
 	if err != nil {

@@ -26,7 +26,7 @@ type Server struct {
 // Timers holds Raft's timeouts.
 type Timers struct {
 	Heartbeat time.Duration // silence of the leader before an election
-	Election  time.Duration // initial election timeout; see electionBackoff
+	Election  time.Duration // initial election timeout, if above Heartbeat; see electionBackoff
 	Lease     time.Duration // a leader without a majority steps down after this time
 	Commit    time.Duration // interval at which the leader sends its commit index
 }
@@ -53,6 +53,15 @@ var (
 		TrailingBytes: 2 << 20, TrailingEntries: 1024,
 	}
 )
+
+// TimersFor returns the timers with which a leader and its followers outlast each other's silence for timeout. They are
+// never shorter than DefaultTimers.
+func TimersFor(timeout time.Duration) Timers {
+	t := DefaultTimers
+	t.Heartbeat = max(t.Heartbeat, timeout)
+	t.Lease = max(t.Lease, timeout)
+	return t
+}
 
 // soleVoterTimeoutExtra is added to a sole voter's initial timeouts, so that they can be lowered after
 // startup. Lowering them wakes Raft's follower loop, which then starts an election immediately.
@@ -228,7 +237,7 @@ func (q *Quorum) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(q.cfg.ID)
 	c.HeartbeatTimeout = q.cfg.Timers.Heartbeat + soleVoterTimeoutExtra
-	c.ElectionTimeout = q.cfg.Timers.Election + soleVoterTimeoutExtra
+	c.ElectionTimeout = max(q.cfg.Timers.Election+soleVoterTimeoutExtra, c.HeartbeatTimeout)
 	c.LeaderLeaseTimeout = q.cfg.Timers.Lease
 	c.CommitTimeout = q.cfg.Timers.Commit
 	c.BatchApplyCh = true // Q9
