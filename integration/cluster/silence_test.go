@@ -132,17 +132,29 @@ func (h *halfBroken) requireLeadsFor(lasts time.Duration, fault func(), ids ...i
 	}
 }
 
-// Answers take as long as between overloaded nodes, so the voters keep no controller.
+// Answers take as long as between overloaded nodes, which is too long for Raft's default timers.
 func TestLateAnswersKeepTheLeases(t *testing.T) {
-	withHalfBroken(t, "", func(_ *testing.T, c *halfBroken) {
+	const oneWay = 300 * time.Millisecond
+	withHalfBroken(t, "within the session", func(_ *testing.T, c *halfBroken) {
 		time.Sleep(peer.KeepOpenInterval)
-		c.requireLeadsFor(20*time.Second, func() {
-			const oneWay = 300 * time.Millisecond
-			c.net.Slow("n1", "n2", oneWay)
-			c.net.Slow("n1", "n3", oneWay)
-			c.net.Slow("n2", "n3", oneWay)
-		}, 1, 2, 3)
+		c.requireLeadsFor(7*time.Second, func() { c.slowLinks(oneWay) }, 1, 2, 3)
 	})
+	patient := map[string]string{"controller.quorum.fetch.timeout.ms": "3000", "broker.session.timeout.ms": "20000"}
+	withHalfBroken(t, "for good with longer timeouts", func(t *testing.T, c *halfBroken) {
+		epoch := c.nodes[1].Image().ControllerEpoch()
+		c.requireLeadsFor(25*time.Second, func() { c.slowLinks(oneWay) }, 1, 2, 3)
+		require.Equal(t, epoch, c.nodes[1].Image().ControllerEpoch())
+		c.repair()
+		around(1, c.net.Cut)
+		require.InDelta(t, 20, c.untilReplaced(1).Seconds(), 5)
+		c.requireDeposed(1)
+	}, patient, patient, patient)
+}
+
+func (h *halfBroken) slowLinks(oneWay time.Duration) {
+	h.net.Slow("n1", "n2", oneWay)
+	h.net.Slow("n1", "n3", oneWay)
+	h.net.Slow("n2", "n3", oneWay)
 }
 
 func TestSlowDials(t *testing.T) {

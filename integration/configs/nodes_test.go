@@ -105,9 +105,14 @@ var nodeRows = map[string]func(t *testing.T){
 	},
 	"controller.quorum.fetch.timeout.ms": func(t *testing.T) {
 		with(t, "controller.quorum.fetch.timeout.ms=600000") // a sole voter does not wait for it
+		c := kit.StartCluster(t, 2, map[string]string{"controller.quorum.fetch.timeout.ms": "3000"})
+		kit.Eventually(t, time.Minute, "both nodes vote", func() bool {
+			return strings.Contains(c.Node(1).Log(), "voters=1,2")
+		})
+		c.KillAll()
 		began := time.Now()
-		kit.StartCluster(t, 2, map[string]string{"controller.quorum.fetch.timeout.ms": "3000"})
-		require.GreaterOrEqual(t, time.Since(began), 3*time.Second, "several voters wait before their first election")
+		c.Start()
+		require.GreaterOrEqual(t, time.Since(began), 3*time.Second, "the voters wait before an election")
 	},
 	"controller.quorum.voters": func(t *testing.T) {
 		refused(t, "add controller.listener.names=CONTROLLER", "controller.quorum.voters=1@localhost:1,2@localhost:2")
