@@ -16,6 +16,20 @@ PREFIX ?= /usr/local
 # No binary here keeps debug information, so the compiler need not write it.
 STATIC = CGO_ENABLED=0 GOFLAGS="-gcflags=all=-dwarf=false $$($(GO) env GOFLAGS) -trimpath"
 
+# Some libraries refuse a Go that they do not know. So if the installed Go is of a later series than
+# TESTED_GO, make uses TESTED_GO, unless the user has set GOTOOLCHAIN, also with `go env -w`.
+TESTED_GO := go1.27.3
+go-series = $(shell echo '$(1)' | sed -nE 's/^(devel )?go1\.([0-9]+).*/\2/p')
+INSTALLED_GO := $(shell GOTOOLCHAIN=local $(GO) env GOVERSION 2>/dev/null)
+OWN_TOOLCHAIN := $(or $(GOTOOLCHAIN),$(shell sed -n 's/^GOTOOLCHAIN=//p' "$$(GOTOOLCHAIN=local $(GO) env GOENV 2>/dev/null)" 2>/dev/null))
+ifneq ($(OWN_TOOLCHAIN),)
+  export GO_HINT := you have set GOTOOLCHAIN=$(OWN_TOOLCHAIN); if the errors come from Go or a library, repeat the command with GOTOOLCHAIN=$(TESTED_GO)
+  OR_HINT = $(if $(filter-out $(TESTED_GO),$(OWN_TOOLCHAIN)),|| { echo "$$GO_HINT" >&2; exit 1; })
+else ifeq ($(shell [[ '$(call go-series,$(INSTALLED_GO))' -gt $(call go-series,$(TESTED_GO)) ]] && echo newer),newer)
+  export GOTOOLCHAIN := $(TESTED_GO)
+  $(shell echo '$(INSTALLED_GO) is untested, so make uses $(TESTED_GO), which Go downloads once; GOTOOLCHAIN=local keeps yours' >&2)
+endif
+
 ##@ Every day
 
 .PHONY: help build build-table check-store run cluster test test-rest test-table tools lint install docs clean
@@ -24,10 +38,10 @@ help:
 	@sed -nE 's/^##@ (.*)/@\1/p; s/^([a-z-]+):[^#]*## /  \1	/p' $(MAKEFILE_LIST) | tr @ '\n' | expand -t 27
 
 build: ## bin/strandline, one static binary
-	$(STATIC) $(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/strandline
+	$(STATIC) $(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/strandline $(OR_HINT)
 
 build-table: ## bin/strandline-table, which `strandline table` runs; a Go module of its own
-	$(STATIC) $(GO) build -C table -ldflags '$(LDFLAGS)' -o '$(abspath $(BIN))-table' .
+	$(STATIC) $(GO) build -C table -ldflags '$(LDFLAGS)' -o '$(abspath $(BIN))-table' . $(OR_HINT)
 
 # Another program's STORE may be in the environment. One on the command line overrides this line.
 STORE := $(filter minio,$(STORE))

@@ -37,3 +37,17 @@ jobs:
           init-shell: none
       # The tests of disks, packages and containers need root.
       - run: sudo env "PATH=$PATH" .ci/run ${{ matrix.stage }}
+
+  # The README's commands, with the Go that a new user installs. The action sets GOTOOLCHAIN, so make keeps that Go.
+  newest-go:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          check-latest: true
+      - run: make test build-table

@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26" # go.mod would select the first patch
+          go-version: stable
           check-latest: true
           cache: false # the tests run as root, with root's caches
       - uses: mamba-org/setup-micromamba@v2

@@ -41,10 +41,13 @@ func TestWorkflows(t *testing.T) {
 
 	// With a version file, setup-go would install the first patch of go.mod's Go, and forbid a newer one.
 	series := boxShell(t, repoPath(t), `sed -nE 's/^go ([0-9]+\.[0-9]+).*/\1/p' go.mod`)
-	for _, name := range []string{"ci", "nightly", "release", "tidy", "vulnerabilities"} {
+	for _, name := range []string{"ci", "release", "tidy", "vulnerabilities"} {
 		workflow := repoText(t, ".github/workflows/"+name+".yml")
 		require.Regexp(t, `go-version: "`+series+`".*\n *check-latest: true`, workflow, name)
 		require.NotContains(t, workflow, "go-version-file", name)
+	}
+	for _, name := range []string{"ci", "nightly"} {
+		require.Contains(t, repoText(t, ".github/workflows/"+name+".yml"), "go-version: stable", name)
 	}
 }
 

@@ -1,9 +1,11 @@
 package kit
 
 import (
+	"go/version"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -23,6 +25,9 @@ var Releases = map[int]string{
 	9: "d94e550a",
 }
 
+// earlierToolchain builds the earlier releases if the tests run on a later series of Go, which their libraries refuse.
+const earlierToolchain = "go1.26.8"
+
 // EarlierBuild builds the server of an earlier commit. It returns false in a
 // checkout without that history, where the long forms fail instead. It builds nothing
 // if the folder TEST_EARLIER_BUILDS has a binary with the name of the commit.
@@ -34,6 +39,9 @@ func EarlierBuild(t testing.TB, commit string) (binary string, ok bool) {
 	run := func(dir, name string, args ...string) string {
 		cmd := exec.Command(name, args...)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0") // shares the cache of make build
+		if version.Lang(runtime.Version()) != version.Lang(earlierToolchain) {
+			cmd.Env = append(cmd.Env, "GOTOOLCHAIN="+earlierToolchain, "GOROOT=")
+		}
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s %v: %s", name, args, out)
 		return strings.TrimSpace(string(out))
