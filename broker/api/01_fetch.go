@@ -44,6 +44,7 @@ type fetchState struct {
 	deferred          bool // Complete has begun, so the caches of the connection's reader must not be used
 	denied            bool // the caller may not act as a follower
 	deadline          time.Time
+	throttleMillisMin int32 // the least throttle time to report (A8)
 }
 
 var fetchStatePool = sync.Pool{New: func() any { return new(fetchState) }}
@@ -80,7 +81,7 @@ type fetchPartition struct {
 	hasOffsets        bool          // result holds the partition's watermarks
 	needsConfirmation bool          // the controller must confirm an out-of-range or diverging result
 	position          fetchOffsetCheckState
-	omitted           bool // omitted from the response: unchanged in this session
+	omitted           bool // omitted from the response: unchanged in this session, or by A8
 }
 
 // readsRemote reports whether the partition needs a remote read and has a byte budget for it.
@@ -300,9 +301,12 @@ func (f *fetchState) canRespond(now time.Time) bool {
 
 // hasEnough reports whether the records read so far are worth a response (A6). min_bytes asks to wait for records that
 // do not exist yet, so it does not hold back a consumer that is behind. A response without records would only be asked
-// for again.
+// for again, or taken for a gap in the log (A7).
 func (f *fetchState) hasEnough() bool {
-	return f.bytes >= f.minBytes || (f.bytes > 0 && f.leavesRecordsOut())
+	if f.bytes == 0 {
+		return f.minBytes <= 0 && f.countAwaitingTier() == 0
+	}
+	return f.bytes >= f.minBytes || f.leavesRecordsOut()
 }
 
 // leavesRecordsOut reports whether a partition has more records for this consumer than the response holds.
@@ -354,9 +358,10 @@ func (f *fetchState) Complete(ctx context.Context, out *wire.Out) error {
 		}
 		f.readLocal()
 		span.End()
-		var turnBegun <-chan struct{}
+		var readAgain <-chan struct{}
 		if f.remote && !f.failed {
-			turnBegun = f.readRemoteRateLimited(ctx)
+			f.spreadRemoteBudgets()
+			readAgain = f.readRemoteRateLimited(ctx)
 		}
 		if _, old := f.legacyMessageFormat(); old {
 			f.downConvert(ctx)
@@ -377,7 +382,7 @@ func (f *fetchState) Complete(ctx context.Context, out *wire.Out) error {
 		f.releaseRegions()
 		select {
 		case <-changed:
-		case <-turnBegun:
+		case <-readAgain:
 		case <-timer.C:
 			f.deadline = time.Time{} // answer with the data at hand
 		case <-f.call.Draining:
@@ -389,6 +394,7 @@ func (f *fetchState) Complete(ctx context.Context, out *wire.Out) error {
 	defer f.call.Quota.MeasureWork().End()
 	f.chargeRemoteBytes()
 	f.dropUnauthorized()
+	f.omitIfTierWasSlow()
 	f.writeResponse(out)
 	return nil
 }

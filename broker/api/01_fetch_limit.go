@@ -18,8 +18,8 @@ type remoteFetchRateReservation struct {
 }
 
 // readRemoteRateLimited reads the remote partitions if the rate limit allows it now. Otherwise they
-// stay empty without an error, and the returned channel is closed once they may be read.
-func (f *fetchState) readRemoteRateLimited(ctx context.Context) (readAllowed <-chan struct{}) {
+// stay empty. The returned channel is closed once another attempt is due, and is nil if none will be.
+func (f *fetchState) readRemoteRateLimited(ctx context.Context) (readAgain <-chan struct{}) {
 	wanted := 0
 	for i := range f.parts {
 		if p := &f.parts[i]; p.readsRemote() {
@@ -28,7 +28,7 @@ func (f *fetchState) readRemoteRateLimited(ctx context.Context) (readAllowed <-c
 	}
 	limit, held := f.h.cfg.RemoteFetchLimit, &f.call.remoteReservation
 	if held.turn == nil {
-		turn := limit.TakeUpToBurst(int64(wanted))
+		turn := f.takeTurn(int64(wanted))
 		held.turn, held.stop = turn, context.AfterFunc(ctx, func() { turn.ChargeActual(0) })
 	}
 	if !held.turn.HasBegun() {
@@ -42,8 +42,35 @@ func (f *fetchState) readRemoteRateLimited(ctx context.Context) (readAllowed <-c
 	if burst := limit.BurstBytes(); burst < int64(wanted) {
 		f.capRemoteBudgets(int(burst))
 	}
-	f.readRemote(ctx)
-	return nil
+	if timedOut := f.readRemote(ctx); !timedOut {
+		return nil
+	}
+	now := make(chan struct{})
+	close(now)
+	return now
+}
+
+// takeTurn returns the turn of the fetch that this one repeats, or else a new turn.
+func (f *fetchState) takeTurn(bytes int64) *ratelimit.Turn {
+	if f.omitsSlowPartition() {
+		if turn, ok := f.h.keptTurns.take(f.retryKey()); ok {
+			return turn
+		}
+	}
+	return f.h.cfg.RemoteFetchLimit.TakeUpToBurst(bytes)
+}
+
+// keepTurnForRetry moves the connection's turn to the handler, where the next fetch of the same offset finds it.
+func (f *fetchState) keepTurnForRetry() {
+	held := &f.call.remoteReservation
+	if held.turn != nil && held.stop() {
+		f.h.keptTurns.keep(f.retryKey(), held.turn)
+		*held = remoteFetchRateReservation{}
+	}
+}
+
+func (f *fetchState) retryKey() fetchRetryKey {
+	return fetchRetryKey{partition: f.parts[0].key, offset: f.parts[0].read.Offset}
 }
 
 // capRemoteBudgets reduces the byte budgets of the remote reads so that they sum to at most totalBytes. It starts at a

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"strandline/broker/fetchsession"
 	"strandline/broker/partition"
 )
 
@@ -12,9 +13,79 @@ import (
 // remote data.
 const remoteCacheWait = 10 * time.Millisecond
 
+// omissionWaitMin is the shortest wait to which A8 applies. A healthy store often outlasts shorter ones, and kafka-go
+// reconnects after each such response.
+const omissionWaitMin = time.Second
+
+// awaitsTier reports whether the partition has records in the remote tier that this fetch has not read yet.
+func (p *fetchPartition) awaitsTier() bool {
+	return p.result.Remote && p.code == codeNone && p.redirect == nil
+}
+
+// countAwaitingTier counts the partitions that await the remote tier.
+func (f *fetchState) countAwaitingTier() int {
+	count := 0
+	for i := range f.parts {
+		if f.parts[i].awaitsTier() {
+			count++
+		}
+	}
+	return count
+}
+
+// pollsLocalPartitions reports whether the fetch must look for new local records while it waits for the store. A client
+// without min_bytes expects those at once (A7).
+func (f *fetchState) pollsLocalPartitions() bool {
+	return f.minBytes <= 0 && f.countAwaitingTier() < len(f.parts)+f.session.quiet
+}
+
+// omitsSlowPartition reports whether A8 applies to this request. Version 0 has no throttle time.
+func (f *fetchState) omitsSlowPartition() bool {
+	sessionless := f.req.Version < 7 || f.req.SessionEpoch == fetchsession.FinalEpoch
+	wait := time.Duration(f.req.MaxWaitMillis) * time.Millisecond
+	return f.req.Version > 0 && sessionless && len(f.parts) == 1 && wait >= omissionWaitMin
+}
+
+// omitIfTierWasSlow answers as Apache Kafka does under a quota: with a throttle time, and without the partition (A8).
+// Each other answer harms a client:
+//   - brod takes a partition without records for a gap from compaction, and skips a record.
+//   - kafka-go hands KAFKA_STORAGE_ERROR to the application.
+//   - kafkajs rejoins its group after NOT_LEADER_OR_FOLLOWER, and forgets a position that it has not committed.
+//   - sarama reports a missing partition as an error, unless the response has a throttle time.
+func (f *fetchState) omitIfTierWasSlow() {
+	if f.omitsSlowPartition() && f.parts[0].awaitsTier() {
+		f.parts[0].omitted = true
+		f.throttleMillisMin = 1
+		f.keepTurnForRetry()
+	}
+}
+
+// spreadRemoteBudgets divides the bytes that readLocal has reserved among the remote partitions, if some got none.
+// Otherwise one partition with a large limit would take them all, although a remote read often returns little. A share
+// always has room for the topic's largest batch.
+func (f *fetchState) spreadRemoteBudgets() {
+	reserved, leftOut := 0, false
+	for i := range f.parts {
+		if p := &f.parts[i]; p.awaitsTier() {
+			reserved += p.read.MaxBytes
+			leftOut = leftOut || !p.readsRemote()
+		}
+	}
+	if !leftOut {
+		return
+	}
+	share := reserved / f.countAwaitingTier()
+	for i := range f.parts {
+		if p := &f.parts[i]; p.awaitsTier() {
+			p.read.MaxBytes = min(max(share, p.partition.MaxBatchBytes()), p.maxBytes, reserved)
+			reserved -= p.read.MaxBytes
+		}
+	}
+}
+
 // readRemote reads all partitions in the remote tier in parallel, within the budget that
 // readLocal reserved. It returns when all are done or remoteTimeout has passed.
-func (f *fetchState) readRemote(parent context.Context) {
+func (f *fetchState) readRemote(parent context.Context) (timedOut bool) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
 	type answer struct {
@@ -46,6 +117,7 @@ func (f *fetchState) readRemote(parent context.Context) {
 				over.Reset(min(remoteCacheWait, f.remoteTimeout()))
 			}
 		case <-over.C:
+			timedOut = true
 			cancel()
 		}
 	}
@@ -58,6 +130,7 @@ func (f *fetchState) readRemote(parent context.Context) {
 	if f.bytes == 0 && !f.failed && parent.Err() == nil {
 		f.rereadLocal()
 	}
+	return timedOut
 }
 
 // remoteTimeout is how long the remote tier may take.
@@ -65,6 +138,9 @@ func (f *fetchState) remoteTimeout() time.Duration {
 	left := max(time.Until(f.deadline), 0)
 	if f.hasEnough() {
 		return min(left, remoteCacheWait)
+	}
+	if f.pollsLocalPartitions() {
+		return remoteCacheWait
 	}
 	// A client that does not wait still gets what is in the cache.
 	return max(left, remoteCacheWait)

@@ -21,7 +21,7 @@ func (f *fetchState) writeResponse(out *wire.Out) {
 	}
 	out.Begin(f.call.CorrelationID, e.flexible)
 	if e.version >= 1 {
-		e.int32(f.call.Quota.ThrottleMillis())
+		e.int32(max(f.call.Quota.ThrottleMillis(), f.throttleMillisMin))
 	}
 	id := f.updateSession(throttled)
 	if e.version >= 7 {

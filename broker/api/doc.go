@@ -40,4 +40,9 @@
 //	    client asked checks the rights and writes the audit log.
 //	A6  A fetch that has records waits for min_bytes only while each of its partitions is
 //	    read to the end of what the consumer may see, or waits for the remote tier.
+//	A7  A fetch without records waits for the remote tier until its deadline, even with a
+//	    min_bytes of 0. A local record ends such a wait within 10 ms.
+//	A8  A fetch of one partition outside a session that may wait for a second or more never
+//	    shows that partition as empty because of the store or its rate limit. The response
+//	    omits the partition, and the retry keeps its place in the limit's queue.
 package api

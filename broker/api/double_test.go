@@ -37,6 +37,8 @@ type double struct {
 
 func (d *double) DiskFull() bool { return d.full != nil && d.full() }
 
+func (d *double) MaxBatchBytes() int { return len(d.batch) }
+
 func newDouble(k *kit, count, bytes int) *double {
 	t := k.t
 	t.Helper()
@@ -255,7 +257,7 @@ func TestRemotePartitionsShareTheLimit(t *testing.T) {
 	sum, _ = total(1<<20, 1<<20)
 	require.Equal(t, len(ds[0].batch), sum)
 	sum, parts := total(10<<20, 4<<20)
-	require.Equal(t, 2*len(ds[0].batch), sum, "%v", parts)
+	require.Equal(t, 3*len(ds[0].batch), sum, "%v", parts)
 	sum, _ = total(40<<20, 4<<20)
 	require.Equal(t, 5*len(ds[0].batch), sum)
 

@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,25 +15,31 @@ import (
 	"strandline/internal/ratelimit"
 )
 
-// timedFetch calls the handler without a socket, so that it runs on a fake clock.
-func timedFetch(
-	t *testing.T, k *kit, conn *api.Conn, req *kmsg.FetchRequest,
-) (resp *kmsg.FetchResponse, bytes int, took time.Duration) {
-	began := time.Now()
+// serveFetch calls the handler without a socket, so that it runs on a fake clock. The connection lasts as long as ctx.
+func serveFetch(ctx context.Context, t *testing.T, k *kit, conn *api.Conn, req *kmsg.FetchRequest) *kmsg.FetchResponse {
 	out := wire.NewSender(nil, wire.NewDiskReadLimiter(nil, nil), &wire.Stats{}, &atomic.Uint64{}).NewOut()
 	defer out.Free()
-	deferred, err := k.handler.Serve(t.Context(), conn, &wire.Request{
+	deferred, err := k.handler.Serve(ctx, conn, &wire.Request{
 		Key:     wire.KeyFetch,
 		Version: req.Version,
 		Body:    req.AppendTo(nil),
 	}, out)
 	require.NoError(t, err)
 	if deferred != nil {
-		require.NoError(t, deferred.Complete(t.Context(), out))
+		require.NoError(t, deferred.Complete(ctx, out))
 	}
-	resp = &kmsg.FetchResponse{Version: req.Version}
+	resp := &kmsg.FetchResponse{Version: req.Version}
 	require.NoError(t, resp.ReadFrom(out.Buf[8:]))
 	require.Zero(t, resp.ErrorCode)
+	return resp
+}
+
+// timedFetch is serveFetch for a fetch that must succeed.
+func timedFetch(
+	t *testing.T, k *kit, conn *api.Conn, req *kmsg.FetchRequest,
+) (resp *kmsg.FetchResponse, bytes int, took time.Duration) {
+	began := time.Now()
+	resp = serveFetch(t.Context(), t, k, conn, req)
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
 			require.Zero(t, p.ErrorCode)
@@ -86,7 +93,11 @@ func TestMinBytesHoldsBackOnlyAConsumerAtTheEnd(t *testing.T) {
 			parts: []part{{local, 2}, {local, 1}}, partitionBytes: plenty, responseBytes: 2500, batches: 2, took: atOnce,
 		},
 		"no budget for a remote partition": {
-			parts: []part{{cached, 1}, {cached, 1}}, partitionBytes: plenty, responseBytes: plenty, batches: 1, took: atOnce,
+			parts: []part{{cached, 1}, {cached, 1}}, partitionBytes: plenty, responseBytes: 1500, batches: 1, took: atOnce,
+		},
+		"remote partitions share the response's limit": {
+			parts: []part{{cached, 1}, {cached, 1}, {cached, 5}}, partitionBytes: plenty, responseBytes: 7500, batches: 4,
+			took: atOnce,
 		},
 		"one of many is behind": {
 			parts: []part{{local, 0}, {local, 1}, {local, 3}, {local, 0}}, partitionBytes: 2500, batches: 3, took: atOnce,

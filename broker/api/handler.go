@@ -112,6 +112,7 @@ type Handler struct {
 	cfg           Config
 	ids           producerIDBlock
 	fetches       *fetchsession.Cache
+	keptTurns     keptTurns
 	fetchMetadata fetchMetadataVersions
 	create        topicAutoCreations
 	deleted       recentDeletions

@@ -75,6 +75,8 @@ type Partition interface {
 	Producers() ([]producerstate.Entry, error)
 	// DiskFull reports whether an append would find the disk full now.
 	DiskFull() bool
+	// MaxBatchBytes returns the topic's max.message.bytes.
+	MaxBatchBytes() int
 	EpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error)
 	ConsumerEpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error)
 }
@@ -90,6 +92,9 @@ func (h HostedPartition) Append(req partition.AppendRequest) (partition.AppendRe
 	}
 	return res, ack, err
 }
+
+// MaxBatchBytes implements Partition.
+func (h HostedPartition) MaxBatchBytes() int { return int(h.Settings().MaxMessageBytes) }
 
 // Cluster is this node's view of the cluster, and its way to change it.
 type Cluster interface {

@@ -42,8 +42,8 @@ type field struct {
 type driver interface {
 	produce(topic, codec string, idempotent bool, records []record) error
 	// consume reads count records of a partition from an offset on, without
-	// joining a group.
-	consume(topic string, partition int32, offset int64, count int) ([]record, error)
+	// joining a group. Each fetch may wait for fetchWait.
+	consume(topic string, partition int32, offset int64, count int, fetchWait time.Duration) ([]record, error)
 	// offsets looks up a partition's first and next offset and the first one
 	// that is not older than a timestamp; -1 is none.
 	offsets(topic string, partition int32, timestamp int64) (earliest, latest, at int64, err error)
@@ -51,6 +51,9 @@ type driver interface {
 	describe(topic string) (partitions int, err error)
 	remove(topic string) error
 }
+
+// shortWait is a wait of a fetch that lets a consumer close soon.
+const shortWait = 100 * time.Millisecond
 
 var allCodecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
@@ -206,7 +209,7 @@ func clone(b []byte) []byte {
 func consumes(t *testing.T, d driver, topic string, want []record, blurs bool) {
 	require.Greater(t, len(want), 100, "all have written")
 	for _, from := range []int{0, len(want) / 2} {
-		got, err := d.consume(topic, 1, int64(from), len(want)-from)
+		got, err := d.consume(topic, 1, int64(from), len(want)-from, shortWait)
 		require.NoError(t, err)
 		require.Equal(t, len(want)-from, len(got))
 		for i := range got {

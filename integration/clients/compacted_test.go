@@ -150,7 +150,7 @@ func readsFromEverywhere(t *testing.T, c client, d driver, topic string, left []
 	}
 	for offset := int64(0); offset <= left[len(left)-1].Offset; offset += step {
 		want := from(left, offset)
-		got, err := d.consume(topic, 0, offset, len(want))
+		got, err := d.consume(topic, 0, offset, len(want), shortWait)
 		require.NoError(t, err, "from %d", offset)
 		require.Len(t, got, len(want), "from %d", offset)
 		for i, r := range got {

@@ -116,7 +116,7 @@ func TestEveryClientReadsEmptiedObjects(t *testing.T) {
 			}
 			d, seen := c.start(t, s.Addr), reads()
 			waiting.Go(func() error {
-				got, err := d.consume(topic, 0, left[len(left)-1].Offset+1, 1)
+				got, err := d.consume(topic, 0, left[len(left)-1].Offset+1, 1, shortWait)
 				if err != nil || got[0].Offset != last {
 					return fmt.Errorf("%s got %v: %w", c.name, got, err)
 				}

@@ -63,10 +63,12 @@ func (f franz) produce(topic, codec string, idempotent bool, records []record) e
 	return cl.ProduceSync(ctx, out...).FirstErr()
 }
 
-func (f franz) consume(topic string, partition int32, offset int64, count int) ([]record, error) {
+func (f franz) consume(
+	topic string, partition int32, offset int64, count int, fetchWait time.Duration,
+) ([]record, error) {
 	cl, ctx, done, err := f.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
 		topic: {partition: kgo.NewOffset().At(offset)},
-	}), kgo.FetchMaxWait(100*time.Millisecond))
+	}), kgo.FetchMaxWait(fetchWait))
 	if err != nil {
 		return nil, err
 	}
@@ -177,8 +179,12 @@ func (s saramaDriver) produce(topic, codec string, idempotent bool, records []re
 	return p.SendMessages(out)
 }
 
-func (s saramaDriver) consume(topic string, partition int32, offset int64, count int) ([]record, error) {
-	c, err := sarama.NewConsumer(s.addr, s.plain)
+func (s saramaDriver) consume(
+	topic string, partition int32, offset int64, count int, fetchWait time.Duration,
+) ([]record, error) {
+	config := *s.plain
+	config.Consumer.MaxWaitTime = fetchWait
+	c, err := sarama.NewConsumer(s.addr, &config)
 	if err != nil {
 		return nil, err
 	}
@@ -284,13 +290,15 @@ func (k kafkaGo) produce(topic, codec string, _ bool, records []record) error {
 	return w.WriteMessages(ctx, out...)
 }
 
-func (k kafkaGo) consume(topic string, partition int32, offset int64, count int) ([]record, error) {
+func (k kafkaGo) consume(
+	topic string, partition int32, offset int64, count int, fetchWait time.Duration,
+) ([]record, error) {
 	r := kafkago.NewReader(kafkago.ReaderConfig{
 		Brokers:   []string{k.addr},
 		Topic:     topic,
 		Partition: int(partition),
 		MaxBytes:  32 << 20,
-		MaxWait:   100 * time.Millisecond,
+		MaxWait:   fetchWait,
 	})
 	defer r.Close()
 	if err := r.SetOffset(offset); err != nil {

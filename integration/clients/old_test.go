@@ -68,7 +68,7 @@ func oldSarama(addr string, version sarama.KafkaVersion) oldClient {
 			return p.SendMessages(out)
 		},
 		func(topic string, count int) ([]record, error) {
-			return saramaDriver{[]string{addr}, config()}.consume(topic, 0, 0, count)
+			return saramaDriver{[]string{addr}, config()}.consume(topic, 0, 0, count, shortWait)
 		},
 	}
 }
@@ -204,7 +204,7 @@ func TestOldClients(t *testing.T) {
 		}
 	}
 	for topic, plans := range stamped {
-		got, err := newest.consume(topic, 0, 0, len(plans)*len(plan))
+		got, err := newest.consume(topic, 0, 0, len(plans)*len(plan), shortWait)
 		check("franz-go", topic, got, err, true)
 		for name, c := range table {
 			python := strings.HasPrefix(name, "kafka-python")

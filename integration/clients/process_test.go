@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -137,13 +138,16 @@ func (p *process) produce(topic, codec string, idempotent bool, records []record
 	return err
 }
 
-func (p *process) consume(topic string, partition int32, offset int64, count int) ([]record, error) {
+func (p *process) consume(
+	topic string, partition int32, offset int64, count int, fetchWait time.Duration,
+) ([]record, error) {
 	var answer struct{ Records []told }
 	err := p.call("consume", map[string]any{
 		"topic":     topic,
 		"partition": partition,
 		"offset":    offset,
 		"count":     count,
+		"wait":      fetchWait.Milliseconds(),
 	}, &answer)
 	var out []record
 	for _, x := range answer.Records {
@@ -224,10 +228,12 @@ func (k kcat) produce(topic, codec string, idempotent bool, records []record) er
 	return err
 }
 
-func (k kcat) consume(topic string, partition int32, offset int64, count int) ([]record, error) {
+func (k kcat) consume(
+	topic string, partition int32, offset int64, count int, fetchWait time.Duration,
+) ([]record, error) {
 	out, err := k.run("", "-C", "-q", "-t", topic, "-p", strconv.Itoa(int(partition)),
 		"-o", strconv.FormatInt(offset, 10), "-c", strconv.Itoa(count),
-		"-X", "fetch.wait.max.ms=100", "-f", `%o %T %K %S %k%s%h\n`)
+		"-X", fmt.Sprint("fetch.wait.max.ms=", fetchWait.Milliseconds()), "-f", `%o %T %K %S %k%s%h\n`)
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,8 @@ var nightlyTests = table{
 		"TestKafkaVerifiableClients", "TestKafkaShareConsumerTools",
 		// The gate kills each broker under these clients on an ordinary topic, and simulates bucket topics.
 		"TestBucketTopicsThroughKills",
+		// This waits for each library's retries. The gate has the broker's rules in broker/api.
+		"TestEveryClientOutlastsASlowTier",
 	},
 	"integration/tier": {
 		// The gate runs the same job on MinIO, with one partition.

@@ -92,7 +92,7 @@ func TestLargeSegment(t *testing.T) {
 	c := kit.Dial(t, s.Addr)
 	kit.Eventually(t, 20*time.Second, "the record is read", func() bool {
 		req := kit.Fetch(12, "large", 0, records/2, 1)
-		req.MaxWaitMillis = 5000
+		req.MaxWaitMillis = 500 // after a longer wait, a slow store omits the partition
 		p := c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		require.Zero(t, p.ErrorCode)
 		return len(p.RecordBatches) > 0

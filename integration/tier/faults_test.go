@@ -374,7 +374,7 @@ func (f *faults) read(topic string, offset int64) error {
 	var err error
 	kit.Eventually(f.t, 30*time.Second, "the fetch is decided", func() bool {
 		req := kit.Fetch(12, topic, 0, offset, 1)
-		req.MaxWaitMillis = 1000
+		req.MaxWaitMillis = 500 // after a longer wait, a slow store omits the partition
 		p := c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		err = kerr.ErrorForCode(p.ErrorCode)
 		return (err != nil && !errors.Is(err, kerr.RequestTimedOut)) || len(p.RecordBatches) > 0

@@ -175,7 +175,7 @@ func glitches(f *faults) {
 		for offset := int64(0); offset < n; {
 			kit.Eventually(f.t, 20*time.Second, fmt.Sprintf("record %d after %+v", offset, bad), func() bool {
 				req := kit.Fetch(12, "glitch", 0, offset, 20_000)
-				req.MaxWaitMillis = 1000
+				req.MaxWaitMillis = 500 // after a longer wait, a slow store omits the partition
 				p := c.Call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 				got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: "glitch", Offset: offset}, &p,
 					kgo.DefaultDecompressor(), nil)

@@ -65,14 +65,14 @@ const ops = {
     return { earliest: Number(all.low), latest: Number(all.high), at: Number(at.offset) }
   }),
   // In a group of its own, from an offset on: kafkajs has no other consumer.
-  async consume({ topic, partition, offset, count }) {
-    const consumer = kafka.consumer({ groupId: 'reader-' + topic + '-' + offset, maxWaitTimeInMs: 100 })
+  async consume({ topic, partition, offset, count, wait }) {
+    const consumer = kafka.consumer({ groupId: 'reader-' + topic + '-' + offset, maxWaitTimeInMs: wait })
     await consumer.connect()
     try {
       const records = []
       await consumer.subscribe({ topics: [topic] })
       await new Promise((resolve, reject) => {
-        const late = setTimeout(() => reject(new Error(records.length + ' records of ' + count)), 20000)
+        const late = setTimeout(() => reject(new Error(records.length + ' records of ' + count)), 60000)
         consumer.run({
           autoCommit: false,
           eachMessage: async ({ message }) => {

@@ -53,11 +53,11 @@ class KafkaPython:
         p.close()
         return {'offsets': offsets}
 
-    def consumer(self):
-        return self.k.KafkaConsumer(bootstrap_servers=ADDR, consumer_timeout_ms=TIMEOUT * 1000)
+    def consumer(self, wait=100):
+        return self.k.KafkaConsumer(bootstrap_servers=ADDR, consumer_timeout_ms=TIMEOUT * 1000, fetch_max_wait_ms=wait)
 
-    def consume(self, topic, partition, offset, count):
-        c = self.consumer()
+    def consume(self, topic, partition, offset, count, wait):
+        c = self.consumer(wait)
         tp = self.k.TopicPartition(topic, partition)
         c.assign([tp])
         c.seek(tp, offset)
@@ -122,8 +122,8 @@ class AIOKafka:
     def consume(self, **args):
         return asyncio.run(self._consume(**args))
 
-    async def _consume(self, topic, partition, offset, count):
-        c = self.k.AIOKafkaConsumer(bootstrap_servers=ADDR)
+    async def _consume(self, topic, partition, offset, count, wait):
+        c = self.k.AIOKafkaConsumer(bootstrap_servers=ADDR, fetch_max_wait_ms=wait)
         await c.start()
         try:
             tp = self.k.TopicPartition(topic, partition)
@@ -203,12 +203,12 @@ class Confluent:
             raise RuntimeError('%s, %d left' % (errors[:3], left))
         return {'offsets': offsets}
 
-    def consumer(self):
+    def consumer(self, wait=100):
         return self.k.Consumer({'bootstrap.servers': ADDR, 'group.id': 'nobody', 'enable.auto.commit': False,
-                                'fetch.wait.max.ms': 100})
+                                'fetch.wait.max.ms': wait})
 
-    def consume(self, topic, partition, offset, count):
-        c = self.consumer()
+    def consume(self, topic, partition, offset, count, wait):
+        c = self.consumer(wait)
         c.assign([self.k.TopicPartition(topic, partition, offset)])
         got = []
         while len(got) < count:
