@@ -39,6 +39,21 @@ func TestCodecsRoundTrip(t *testing.T) {
 	}
 }
 
+func TestEveryLevelOfEveryCodec(t *testing.T) {
+	plain := bytes.Repeat([]byte("shore and sea, "), 200)
+	levels := []int{-131072, 1000} // zstd's lowest, and one that no codec has
+	for level := -8; level <= 23; level++ {
+		levels = append(levels, level)
+	}
+	for _, codec := range codecs {
+		for _, level := range levels {
+			got, err := codec.Decompress(nil, codec.CompressAt(level, nil, plain), len(plain))
+			require.NoError(t, err, "%v at %d", codec, level)
+			require.Equal(t, plain, got, "%v at %d", codec, level)
+		}
+	}
+}
+
 func TestDecompressKeepsToItsBound(t *testing.T) {
 	for _, codec := range codecs {
 		for _, n := range []int{1000, 100_000, 500_000} {

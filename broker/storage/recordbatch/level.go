@@ -77,6 +77,12 @@ func newLZ4Writer(level int) *lz4.Writer {
 	return w
 }
 
+// zstdSpeed maps a Kafka zstd level to a compressor. It leaves out the library's highest level, which takes about
+// 100 MB for each compressor.
+func zstdSpeed(level int) zstd.EncoderLevel {
+	return min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression)
+}
+
 func newZstdWriter(level zstd.EncoderLevel) *zstd.Encoder {
 	w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
 	if err != nil {
