@@ -23,13 +23,14 @@ import (
 
 var setWindow = []string{"cluster", "config", "set", "remote.recovery.window.ms=86400000"}
 
-// TestRollingUpgrade upgrades a cluster from the last release. A repair, a protected topic and a recovery window raise
-// the cluster's level while a node of that release runs, and every node can still go back afterwards.
-// Compression in the tier waits for the last node, and then locks that release out.
+var compress = []string{"topic", "alter", "t", "--config", "remote.compression.type=zstd"}
+
+// TestRollingUpgrade upgrades a cluster from the last release. A repair, a protected topic, a recovery window and
+// compression in the tier raise the cluster's level while a node of that release runs. Nodes can still go back.
 func TestRollingUpgrade(t *testing.T) {
 	// The build comes before t.Parallel, so that the compiler does not starve the clusters of other tests.
 	level := len(kit.Releases)
-	previous, isEarlier := kit.EarlierBuild(t, cmp.Or(os.Getenv("TEST_UPGRADE_FROM"), kit.Releases[level]))
+	previous, _ := kit.EarlierBuild(t, cmp.Or(os.Getenv("TEST_UPGRADE_FROM"), kit.Releases[level]))
 	t.Parallel()
 	u := upgradeAllButNode3(t, previous, level)
 
@@ -37,20 +38,13 @@ func TestRollingUpgrade(t *testing.T) {
 	u.awaitRepair()
 	u.CreateTopic("ledger", 1, -1, "deletion.protection=true")
 	u.openWindow()
+	u.turnCompressionOn()
 	u.stop(1)
 	u.start(1, previous)
 	require.True(t, u.verifies())
 	u.stop(3)
 	u.start(3, "")
 	u.stop(1)
-	compress := []string{"topic", "alter", "t", "--config", "remote.compression.type=zstd"}
-	if isEarlier {
-		kit.Eventually(t, kit.ClusterTimeout, "an upgraded controller names the stopped node", func() bool {
-			_, refusal, code := u.Node(2).CLI("", compress...)
-			require.Equal(t, 1, code)
-			return strings.Contains(refusal, "needs level 9 of strandline.version on every node: upgrade node 1")
-		})
-	}
 	u.start(1, "")
 
 	u.damaged.records()
@@ -59,15 +53,30 @@ func TestRollingUpgrade(t *testing.T) {
 	require.Equal(t, level, u.Node(1).Feature(levelFeature))
 	_, err := u.clients.admin.DeleteTopic(t.Context(), "ledger")
 	require.ErrorIs(t, err, kerr.PolicyViolation)
+}
 
-	kit.Eventually(t, kit.ClusterTimeout, "compression is on, and every node knows the new level", func() bool {
-		_, _, code := u.Node(2).CLI("", compress...)
-		isBehind := func(s *kit.Server) bool { return s.Feature(levelFeature) != levelAfterCompression }
-		return code == 0 && !slices.ContainsFunc(u.Nodes, isBehind)
+// TestUpgradeFromLevel8 requires that a node of level 8 allows a recovery window, but no compression in the tier. Once
+// it is upgraded, compression raises the format level and locks that release out.
+func TestUpgradeFromLevel8(t *testing.T) {
+	kit.OnlyLong(t, "test-long-upgrades")
+	previous, _ := kit.EarlierBuild(t, kit.Releases[8])
+	t.Parallel()
+	u := upgradeAllButNode3(t, previous, 8)
+
+	u.openWindow()
+	u.stop(3)
+	kit.Eventually(t, kit.ClusterTimeout, "an upgraded controller names the stopped node", func() bool {
+		_, refusal, code := u.Node(2).CLI("", compress...)
+		require.Equal(t, 1, code)
+		return strings.Contains(refusal, "needs level 9 of strandline.version on every node: upgrade node 3")
 	})
-	if isEarlier {
-		buildIsRefused(t, u.Cluster, previous, levelAfterCompression)
-	}
+	u.start(3, "")
+	u.damaged.records()
+	u.clients.stopAndCheck()
+	require.Equal(t, levelAfterWindow, u.Node(1).Feature(levelFeature))
+
+	u.turnCompressionOn()
+	buildIsRefused(t, u.Cluster, previous, levelAfterCompression)
 }
 
 // TestUpgradeFromLevel7 requires that a node of level 7 allows a protected topic, but no recovery window that is set at
@@ -260,6 +269,14 @@ func (u *rollingUpgrade) openWindow() {
 	require.Zero(u.t, code, stderr)
 	kit.Eventually(u.t, kit.ClusterTimeout, "node 3 knows the new level", func() bool {
 		return u.Node(3).Feature(levelFeature) == levelAfterWindow
+	})
+}
+
+func (u *rollingUpgrade) turnCompressionOn() {
+	kit.Eventually(u.t, kit.ClusterTimeout, "compression is on, and every node knows the new level", func() bool {
+		_, _, code := u.Node(2).CLI("", compress...)
+		isBehind := func(s *kit.Server) bool { return s.Feature(levelFeature) != levelAfterCompression }
+		return code == 0 && !slices.ContainsFunc(u.Nodes, isBehind)
 	})
 }
 
