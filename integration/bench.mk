@@ -7,7 +7,7 @@
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
 
-bench-kafka: ## the README's comparison with a warm Apache Kafka; half an hour; needs make tools, a C compiler and 20 GB of disk; LOAD=Fetch,CatchUp chooses the loads
+bench-kafka: ## the README's comparison with a warm Apache Kafka; half an hour; needs make tools, a C compiler, 20 GB of disk and 8 GB in /dev/shm; LOAD=Fetch,CatchUp chooses the loads
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test -v ./integration/cost -run '^$$' -bench '^BenchmarkKafka$$' -benchtime 1x -timeout 90m $(TESTFLAGS) -kafka.load='$(LOAD)'
 
 bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
@@ -25,8 +25,8 @@ bench-age: ## CPU, memory and store requests of the tier's operations after 3,00
 bench-mirror: ## a mirror of 2 GB from Kafka (LOAD=Copy), and 10,000 idle mirror partitions (LOAD=Idle)
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkMirror$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)
 
-bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store, also with real clients; seven minutes
-	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkBucket' -benchtime 1x -timeout 20m $(TESTFLAGS)
+bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store, also with real clients; twelve minutes; LOAD=Defaults runs only untuned producers with zstd
+	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkBucket$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
 bench-table: build build-table ## MB of JSON per CPU-second from a topic to its table, and the peak memory
 	$(TABLE) -run '^$$' -bench . -benchtime 1x -timeout 30m $(TESTFLAGS) ./integration

@@ -3,6 +3,7 @@ package cost
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -119,11 +120,13 @@ func fileOf(b *testing.B, lines ...string) string {
 	return path
 }
 
-// background runs a tool until the benchmark ends.
-func background(b *testing.B, tool string, args ...string) {
+// background runs a tool until the benchmark ends, and returns its standard input.
+func background(b *testing.B, tool string, args ...string) io.Writer {
 	var output bytes.Buffer
 	cmd := exec.Command(kit.Tool(b, tool), args...)
 	cmd.Stdout, cmd.Stderr = &output, &output
+	input, err := cmd.StdinPipe()
+	require.NoError(b, err)
 	require.NoError(b, kit.StartChild(cmd))
 	b.Cleanup(func() {
 		_ = cmd.Process.Kill()
@@ -132,4 +135,5 @@ func background(b *testing.B, tool string, args ...string) {
 			b.Log(output.String())
 		}
 	})
+	return input
 }

@@ -69,7 +69,7 @@ func BenchmarkBucket(b *testing.B) {
 			r := z.in(b).steady(path, lasting)
 			crossed[path] = r.crossedShare()
 			r.report(b)
-			r.reportBill(b)
+			r.reportBill(b, zoneBytesPerSecond, r.crossedShare())
 			if path == "bucket" && crossed["direct"] > 0 {
 				b.ReportMetric(100*crossed["bucket"]/crossed["direct"], "%-of-direct")
 			}
@@ -180,6 +180,8 @@ func (s *samples) add(d time.Duration) {
 }
 
 func (s *samples) report(b *testing.B, name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	slices.Sort(s.all)
 	if len(s.all) > 0 {
 		b.ReportMetric(s.all[len(s.all)/2].Seconds()*1000, name+"-p50-ms")
@@ -360,13 +362,13 @@ func (r *zoneRun) report(b *testing.B) {
 	r.delivered.report(b, "end-to-end")
 }
 
-// reportBill scales the counts to a month at 10 MiB/s, with the prices of docs/sizing.md.
-func (r *zoneRun) reportBill(b *testing.B) {
+// reportBill scales the counts to a month at a rate, with the prices of docs/sizing.md.
+func (r *zoneRun) reportBill(b *testing.B, bytesPerSecond, crossedShare float64) {
 	const month, gib = 730 * 3600, 1 << 30
-	seconds := float64(r.written.Load()) / zoneBytesPerSecond
+	seconds := float64(r.written.Load()) / bytesPerSecond
 	puts, gets := float64(r.store.Requests-r.store.Gets)/seconds, float64(r.store.Gets)/seconds
 	b.ReportMetric(puts, "PUT-or-LIST/s")
 	b.ReportMetric(gets, "GET/s")
 	b.ReportMetric((puts*5+gets*0.4)*month/1e6, "$-requests")
-	b.ReportMetric(r.crossedShare()*zoneBytesPerSecond*month/gib*0.02, "$-between-zones")
+	b.ReportMetric(crossedShare*bytesPerSecond*month/gib*0.02, "$-between-zones")
 }

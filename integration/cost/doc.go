@@ -19,12 +19,14 @@
 //     count before compression.
 //   - Upload: Four connections write 1 GB to four tiered partitions, in batches of 1 MiB. The
 //     clock runs until every sealed segment of 32 MiB is in the tier.
+//   - MemoryUpload: This is Upload with each side's tier in /dev/shm. The logs stay on the disk.
 //   - Replay: One connection reads 2 GB that are only in the tier, 1 MiB at a time.
 //   - Production: Three brokers use SASL_SSL and ACLs, among themselves too. Four idempotent
 //     producers together write 100 batches a second, each with 4 KiB of JSON in lz4. They choose
 //     unevenly among 200 partitions. Three groups of two members read all, and commit every second.
 //   - Commit: One consumer waits for a commit after each record. Every sync of the three brokers
 //     takes 2 ms, as on a cloud volume, and writes nothing.
+//   - UnsyncedCommit: This is Commit with the syncs of Strandline's offsets topic off, as Kafka's are.
 //
 // These run only if LOAD names them:
 //
@@ -68,7 +70,7 @@
 // the kernel sizes, as Strandline's are, and G1 regions of 16 MB. Its heap has the start script's
 // 1 GB, which is most of its resident memory.
 //
-// Only Upload and Replay have a tier, which is a directory on the disk of the logs. Kafka uses
+// Only the uploads and Replay have a tier, which is a directory. Kafka uses
 // LocalTieredStorage from its test fixtures. That copies and reads files, without the syncs and
 // checksums of Strandline's directory store. Strandline's cache is too small to hold the replay.
 //
@@ -88,6 +90,9 @@
 //     no checksums. If busy-cores is near the number of cores, they were the limit.
 //   - Attach, a load of Tier: each of 1,000 partitions has one object, and the time runs from the
 //     start of the process. The readers on the source and on the attached broker take turns.
+//   - BucketDefaults: a producer in each zone writes those JSON events to 30 partitions, together
+//     10 MB/s. A consumer of three partitions takes the latency from their timestamps. Bytes between
+//     zones are the brokers' own count, and all figures are for each byte of keys and values.
 //   - Mirror: 8 partitions hold uncompressed records of 1 kB.
 //   - Drain: one of four brokers is emptied of a topic with 12 partitions of three replicas.
 package cost

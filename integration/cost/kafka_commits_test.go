@@ -16,14 +16,25 @@ import (
 
 const jobsTopic = "jobs"
 
-func (c *comparison) commitEachRecord(b *testing.B) {
+func (c *comparison) commitSynced(b *testing.B) {
+	c.commitEachRecord(b, "one consumer's commits, only Strandline syncs (2 ms)", 1)
+}
+
+func (c *comparison) commitUnsynced(b *testing.B) {
+	c.commitEachRecord(b, "one consumer's commits, neither side syncs", math.MaxInt64)
+}
+
+// commitEachRecord gives Strandline's offsets topic this flush.messages. Kafka keeps its default, and never syncs.
+func (c *comparison) commitEachRecord(b *testing.B, name string, flushMessages int64) {
 	steps := map[*side]step{}
 	for _, s := range c.sides() {
 		s.fillJobs(b)
 		steps[s] = s.committer(b)
 	}
+	require.NoError(b, steps[c.ours].repeat(b.Context(), &turn{})) // creates the offsets topic
+	c.ours.setFlushMessages(b, "__consumer_offsets", flushMessages)
 	c.compare(b, workload{
-		name:      "one consumer's commits, with syncs of 2 ms",
+		name:      name,
 		topic:     jobsTopic,
 		step:      3 * time.Second,
 		round:     2 * time.Second,
@@ -48,9 +59,7 @@ func BenchmarkSyncs(b *testing.B) {
 	for range roundsOf(comparedRounds) {
 		for mode, messages := range map[string]int64{"synced": 1, "unsynced": math.MaxInt64} {
 			for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
-				config := fmt.Sprint("flush.messages=", messages)
-				_, stderr, code := kit.Run(kit.Binary(b), "topic", "alter", topic, "--config", config, "-b", s.nodes[0].addr)
-				require.Zero(b, code, stderr)
+				s.setFlushMessages(b, topic, messages)
 			}
 			for unit, step := range steps {
 				t := &turn{lasting: 1500 * time.Millisecond}
@@ -60,6 +69,12 @@ func BenchmarkSyncs(b *testing.B) {
 		}
 	}
 	results.report(b)
+}
+
+func (s *side) setFlushMessages(b *testing.B, topic string, messages int64) {
+	config := fmt.Sprint("flush.messages=", messages)
+	_, stderr, code := kit.Run(kit.Binary(b), "topic", "alter", topic, "--config", config, "-b", s.nodes[0].addr)
+	require.Zero(b, code, stderr)
 }
 
 // fillJobs writes millions of records, which is more than a consumer commits in all its turns.

@@ -3,12 +3,14 @@ package cost
 import (
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"golang.org/x/sys/unix"
 
 	"strandline/integration/kit"
 )
@@ -19,6 +21,8 @@ type setup struct {
 	brokers int
 	// tiered gives the brokers a directory as their tier.
 	tiered bool
+	// tierInMemory keeps that directory off the disk of the logs, as a real store is.
+	tierInMemory bool
 	// secured has applications and nodes use SASL_SSL and ACLs. Only the benchmark's own administration is plaintext.
 	secured bool
 	// slowSyncs makes each sync take 2 ms.
@@ -26,13 +30,14 @@ type setup struct {
 }
 
 var (
-	loneSetup     = &setup{name: "Lone", brokers: 1}
-	tieredSetup   = &setup{name: "Tiered", brokers: 1, tiered: true}
-	securedSetup  = &setup{name: "Secured", brokers: 3, secured: true}
-	slowSyncSetup = &setup{name: "SlowSyncs", brokers: 3, slowSyncs: true}
-	trioSetup     = &setup{name: "Trio", brokers: 3}
+	loneSetup       = &setup{name: "Lone", brokers: 1}
+	tieredSetup     = &setup{name: "Tiered", brokers: 1, tiered: true}
+	memoryTierSetup = &setup{name: "MemoryTier", brokers: 1, tiered: true, tierInMemory: true}
+	securedSetup    = &setup{name: "Secured", brokers: 3, secured: true}
+	slowSyncSetup   = &setup{name: "SlowSyncs", brokers: 3, slowSyncs: true}
+	trioSetup       = &setup{name: "Trio", brokers: 3}
 
-	setups = []*setup{securedSetup, tieredSetup, loneSetup, slowSyncSetup, trioSetup}
+	setups = []*setup{securedSetup, tieredSetup, memoryTierSetup, loneSetup, slowSyncSetup, trioSetup}
 )
 
 // sharedSettings returns what both sides set.
@@ -62,7 +67,7 @@ func (s *setup) startStrandline(b *testing.B) *side {
 	set := s.sharedSettings()
 	set["log.remote.storage.enable"] = "false"
 	if s.tiered {
-		set["remote.store.url"] = "file://" + b.TempDir()
+		set["remote.store.url"] = "file://" + s.tierDir(b)
 		// Expired objects leave the disk as quickly as Kafka's do.
 		set["remote.manifest.interval.ms"] = "500"
 		set["remote.object.delete.delay.ms"] = "100"
@@ -89,7 +94,7 @@ func (s *setup) startKafka(b *testing.B) *side {
 	set := s.sharedSettings()
 	set["replica.socket.receive.buffer.bytes"] = "-1"
 	if s.tiered {
-		maps.Copy(set, kafkaTierSettings(b))
+		maps.Copy(set, kafkaTierSettings(b, s.tierDir(b)))
 	}
 	kafka := &side{name: "Kafka", topics: map[string]bool{}}
 	nodes := kit.NewKafkaCluster(b, s.brokers)
@@ -106,12 +111,30 @@ func (s *setup) startKafka(b *testing.B) *side {
 	return kafka
 }
 
-func kafkaTierSettings(b *testing.B) map[string]string {
+// tierDir returns a new directory for one side's tier.
+func (s *setup) tierDir(b *testing.B) string {
+	if !s.tierInMemory {
+		return b.TempDir()
+	}
+	const memory = "/dev/shm"
+	var fs unix.Statfs_t
+	require.NoError(b, unix.Statfs(memory, &fs))
+	needed := scaled(8 * uploadedBytesPerTurn) // each side retains two turns, and deletes a little later
+	if fs.Type != unix.TMPFS_MAGIC || int(fs.Bavail)*int(fs.Bsize) < needed {
+		b.Fatalf("%s must be a tmpfs with %.1f GB free", memory, float64(needed)/1e9)
+	}
+	dir, err := os.MkdirTemp(memory, "strandline-tier-")
+	require.NoError(b, err)
+	b.Cleanup(func() { require.NoError(b, os.RemoveAll(dir)) })
+	return dir
+}
+
+func kafkaTierSettings(b *testing.B, dir string) map[string]string {
 	return map[string]string{
 		"remote.log.storage.system.enable":      "true",
 		"remote.log.storage.manager.class.name": "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
 		"remote.log.storage.manager.class.path": kit.KafkaTierJar(b),
-		"rsm.config.dir":                        b.TempDir(),
+		"rsm.config.dir":                        dir,
 
 		"remote.log.metadata.manager.listener.name":                "PLAINTEXT",
 		"rlmm.config.remote.log.metadata.topic.num.partitions":     "1",

@@ -19,8 +19,8 @@ import (
 
 var kafkaLoads = flag.String("kafka.load", "", "the loads of BenchmarkKafka, separated by commas")
 
-// defaultLoads give the README's rows, and fit in half an hour.
-const defaultLoads = "Gzip,Upload,Replay,Production,Commit"
+// defaultLoads give the README's rows, and take about half an hour.
+const defaultLoads = "Gzip,Upload,MemoryUpload,Replay,Production,Commit,UnsyncedCommit"
 
 // comparisonDiskBytes is more than the logs of both sides ever take together.
 const comparisonDiskBytes = 20e9
@@ -38,10 +38,12 @@ var parts = []part{
 	{"Fetch", loneSetup, (*comparison).fetchCached},
 	{"CatchUp", loneSetup, (*comparison).catchUp},
 	{"Gzip", loneSetup, (*comparison).gzip},
-	{"Upload", tieredSetup, (*comparison).upload},
+	{"Upload", tieredSetup, (*comparison).uploadToDisk},
+	{"MemoryUpload", memoryTierSetup, (*comparison).uploadToMemory},
 	{"Replay", tieredSetup, (*comparison).replay},
 	{"Production", securedSetup, (*comparison).production},
-	{"Commit", slowSyncSetup, (*comparison).commitEachRecord},
+	{"Commit", slowSyncSetup, (*comparison).commitSynced},
+	{"UnsyncedCommit", slowSyncSetup, (*comparison).commitUnsynced},
 	{"Saturation", trioSetup, (*comparison).saturation},
 	{"Steady", trioSetup, (*comparison).steady},
 	{"Java", trioSetup, (*comparison).producerPerformance},

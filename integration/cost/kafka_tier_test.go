@@ -25,8 +25,16 @@ func (s *side) ensureTiered(b *testing.B, topic string, partitions int32, retain
 	})
 }
 
+func (c *comparison) uploadToDisk(b *testing.B) {
+	c.upload(b, "write and upload, tier on the log's disk")
+}
+
+func (c *comparison) uploadToMemory(b *testing.B) {
+	c.upload(b, "write and upload, both sides' tiers in memory")
+}
+
 // upload counts a write only once it is in the tier, so no side gains by falling behind with its uploads.
-func (c *comparison) upload(b *testing.B) {
+func (c *comparison) upload(b *testing.B, name string) {
 	const topic, partitions = "uploaded", 4
 	producer := largeProducer(topic)
 	producer.connections = partitions
@@ -36,7 +44,7 @@ func (c *comparison) upload(b *testing.B) {
 		s.ensureTiered(b, topic, partitions, 2*producer.bytesMax/partitions)
 	}
 	c.compare(b, workload{
-		name:      "write and upload",
+		name:      name,
 		topic:     topic,
 		deletes:   true,
 		refills:   true,

@@ -91,7 +91,7 @@ func (c *comparison) gzip(b *testing.B) {
 			batch:       newCodecLoad(recordbatch.Gzip, batchBytes).batches[0],
 			connections: 4,
 		}
-		c.compare(b, workload{
+		w := workload{
 			name:      fmt.Sprintf("gzip batches of %d KiB", batchBytes>>10),
 			topic:     topic,
 			step:      2 * time.Second,
@@ -102,8 +102,13 @@ func (c *comparison) gzip(b *testing.B) {
 				t.bytes = t.bytes / len(producer.batch) * batchBytes
 				return err
 			},
-			units: []string{unitRate},
-		})
+		}
+		if batchBytes == 16<<10 { // Java's default batch.size has the README's row
+			w.units = []string{unitRate}
+		} else {
+			w.details = []string{unitRate}
+		}
+		c.compare(b, w)
 	}
 }
 
