@@ -143,6 +143,7 @@ deadcode: ## fail for a function that the binary cannot reach
 	  awk 'NR == FNR { kept["$(MODULE_PATH)/" $$1]; next } NF && !($$1 in kept) { print $$2 ": the product never calls " $$1; dead = 1 } END { exit dead }' $(KEPT) -
 
 test-all: tools ## make test, make test-rest and their nightly tests in one run, with the race detector
+	./integration/tools.sh msk-iam versitygw
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race $(TESTFLAGS)
 
 test-deploy: tools tools-deploy ## the tests of Terraform, the container and Kubernetes that .ci/run includes; some need root
@@ -159,7 +160,7 @@ test-nightly: tools tools-deploy ## the tests that .ci/run leaves out, and the r
 	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-seeds nightly-loops nightly-race
 
 nightly-tests: tools tools-deploy ## only the tests that .ci/run leaves out
-	./integration/tools.sh msk-iam
+	./integration/tools.sh msk-iam versitygw
 	./integration/deploy/tools.sh engine
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly
 

@@ -66,6 +66,7 @@ test-long-power: ## power losses at random and directed points, on the disk in m
 	$(LONG) -timeout 60m -run Power ./integration/disks ./integration/crashes ./broker/storage/locallog
 
 test-long-tier: ## 2 GiB through MinIO and back, a 1 GiB segment, the store's failures
+	./integration/tools.sh versitygw
 	$(LONG) -timeout 60m ./integration/tier -skip 'TestTierOnEqualsTierOff|$(SOAK)'
 	$(LONG) -timeout 30m ./tiering/objstore/drivers
 	$(LONG) -run MirrorBacklog ./integration/disks

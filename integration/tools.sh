@@ -6,8 +6,8 @@
 #   MinIO, SeaweedFS, Garage,          conda-forge, into ~/.cache/strandline, with
 #   golangci-lint                      links in Go's bin folder. Without micromamba,
 #                                      go install builds MinIO and golangci-lint
-#   versitygw, fake-gcs-server,        go install
-#   deadcode
+#   fake-gcs-server, deadcode          go install
+#   versitygw                          go install, only with the argument versitygw
 #   Azurite                            npm, into ~/.cache/strandline, with a link
 #   Apache Kafka's broker and tools    Maven, into ~/.cache/strandline
 #   Kafka Streams, and tools of 2.8    Maven, into ~/.cache/strandline
@@ -214,7 +214,7 @@ program deadcode "golang.org/x/tools/cmd/deadcode@$deadcode_version"
 program minio "github.com/minio/minio@$minio_source_version"
 program weed   # replace directives in its go.mod often break go install
 program garage # written in Rust
-program versitygw "github.com/versity/versitygw/cmd/versitygw@$versitygw_version"
+[[ " $* " != *" versitygw "* ]] || program versitygw "github.com/versity/versitygw/cmd/versitygw@$versitygw_version"
 program fake-gcs-server "github.com/fsouza/fake-gcs-server@$fake_gcs_version"
 [ ! -e "$cache/azurite/.complete" ] || ln -sf "$cache/azurite/node_modules/.bin/azurite-blob" "$gobin/azurite-blob"
 
