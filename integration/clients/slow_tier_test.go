@@ -33,7 +33,7 @@ func TestEveryClientOutlastsASlowTier(t *testing.T) {
 		replayWithEveryClient(t, s, func() {
 			// This is about ten fetches for each client, more than any default number of retries.
 			kit.Eventually(t, limit, "the clients have retried", func() bool {
-				return s.Metric("strandline_requests_total", `"Fetch"`) >= 100
+				return s.Metric("strandline_remote_reads_total") >= 100
 			})
 			store.Signal(syscall.SIGCONT)
 		})

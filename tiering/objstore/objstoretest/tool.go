@@ -24,9 +24,9 @@ func Tool(t testing.TB, name string) string {
 		}
 	}
 	if os.Getenv(RequireToolsEnv) == "1" {
-		t.Fatalf("%s is not installed (make tools), and %s=1 forbids skipping", name, RequireToolsEnv)
+		t.Fatalf("%s is not installed (see integration/tools.sh), and %s=1 forbids skipping", name, RequireToolsEnv)
 	}
-	t.Skipf("SKIP: %s is not installed (make tools)", name)
+	t.Skipf("SKIP: %s is not installed (see integration/tools.sh)", name)
 	return ""
 }
 
