@@ -92,7 +92,7 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	}
 	warnings = withPluginWarning(warnings, props, b.Store)
 	return b, slices.Concat(warnings, connectionWarnings(b), tlsWarnings(b), loginWarnings(b), authorizerWarnings(b),
-		nodeWarnings(b)), nil
+		nodeWarnings(b), quorumTimeoutWarnings(b)), nil
 }
 
 // connectionWarnings lists the connection limits that are valid but probably unintended.

@@ -1,6 +1,9 @@
 package config
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // SilenceTimeout is how long a broker may be out of all contact with the controller before it is fenced, ahead of its
 // session timeout. Brokers and controllers of all releases must agree on it, so another value needs another
@@ -17,4 +20,27 @@ const SilenceFeature = "strandline.silence.timeout"
 func (b *Broker) UsesSilenceTimeout() bool {
 	return b.CanFormCluster() && b.Static["broker.session.timeout.ms"] == "" &&
 		b.Static["broker.heartbeat.interval.ms"] == ""
+}
+
+// quorumTimeoutsPerLease is how many quorum timeouts a broker's lease should last. An election takes up to three, and
+// must fit into half of the lease.
+const quorumTimeoutsPerLease = 6
+
+// quorumTimeoutWarnings warns of a raised quorum timeout that is too long for the lease, as Kafka's default is.
+func quorumTimeoutWarnings(b Broker) []Warning {
+	const key = "controller.quorum.fetch.timeout.ms"
+	lease := b.SessionTimeout
+	if b.UsesSilenceTimeout() {
+		lease = SilenceTimeout
+	}
+	needed := quorumTimeoutsPerLease * b.QuorumTimeout
+	if !b.CanFormCluster() || needed <= max(lease, SilenceTimeout) {
+		return nil
+	}
+	return []Warning{{
+		Key: key,
+		Text: fmt.Sprintf("with %s=%d, all partitions can stop while a silent controller is replaced; "+
+			"remove the key, or set broker.session.timeout.ms to at least %d on every node",
+			key, b.QuorumTimeout.Milliseconds(), needed.Milliseconds()),
+	}}
 }
