@@ -68,3 +68,28 @@ func TestEvictionStopsAtExactlyTheSpaceThatIsNeeded(t *testing.T) {
 		require.EqualValues(t, 2, p.LocalLogStartOffset())
 	})
 }
+
+func TestMakeRoomDoesNotWaitForLocalRetention(t *testing.T) {
+	for _, key := range []string{"local.retention.ms", "local.retention.bytes"} {
+		synctest.Test(t, func(t *testing.T) {
+			var spare atomic.Int64
+			spare.Store(1 << 30)
+			ctl := newController(t)
+			remote := &tier{}
+			n := tieredNode(t, tableDisk{disktest.NewCrash(1), &spare}, ctl, remote)
+			defer n.stop()
+			topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "true", key: "1"})
+			n.sealSegments(topic, 3)
+			p := n.get(topic, 0)
+			pass() // measures the disk
+			remote.set(2)
+			_, _, err := p.TrimLocal(t.Context(), 1)
+			require.NoError(t, err)
+			room := spare.Load() - p.LocalBytes() - n.m.cfg.Broker.DiskReservedBytes
+			n.m.Space.MakeRoom("/data/cache", room)
+			require.EqualValues(t, 1, p.LocalLogStartOffset(), "the removed segment's file makes enough room")
+			n.m.Space.MakeRoom("/data/cache", spare.Load())
+			require.EqualValues(t, 2, p.LocalLogStartOffset(), "only uploaded segments go")
+		})
+	}
+}

@@ -210,10 +210,12 @@ func (re *Retention) plan(r *replica, diskPressure bool) (cleaner.RetentionPlan,
 	return cleaner.PlanRetention(re.stateOf(s, diskPressure), RetentionLimits(r.p.Settings())), s
 }
 
-// removalsFor returns the segments that a replica's plan removes for one reason, in log order.
-func (re *Retention) removalsFor(r *replica, why cleaner.RemovalReason) []cleaner.Removal {
-	plan, _ := re.plan(r, why == cleaner.ReasonDiskPressure)
-	return slices.DeleteFunc(plan.Removals, func(removal cleaner.Removal) bool { return removal.Reason != why })
+// removalsFor returns the segments that a replica's plan removes for any of the reasons, in log order.
+func (re *Retention) removalsFor(r *replica, reasons ...cleaner.RemovalReason) []cleaner.Removal {
+	plan, _ := re.plan(r, slices.Contains(reasons, cleaner.ReasonDiskPressure))
+	return slices.DeleteFunc(plan.Removals, func(removal cleaner.Removal) bool {
+		return !slices.Contains(reasons, removal.Reason)
+	})
 }
 
 func (re *Retention) stateOf(s partition.Status, diskPressure bool) cleaner.RetentionState {

@@ -392,7 +392,8 @@ func (s *Space) ReplicasOnLowDisks() (all []partition.Status) {
 
 // MakeRoom removes local copies of uploaded segments, oldest first, until otherDir has the given bytes free beyond the
 // reserve; local retention alone might never free that space. It trims only the log directories that share
-// otherDir's space. They have its device, and also its size, because quotas can divide one device.
+// otherDir's space. They have its device, and also its size, because quotas can divide one device. Files that
+// wait for their deletion delay go first.
 func (s *Space) MakeRoom(otherDir string, bytes int64) {
 	theirs, err := s.fs.Usage(otherDir)
 	for _, d := range s.dirs {
@@ -400,7 +401,11 @@ func (s *Space) MakeRoom(otherDir string, bytes int64) {
 		if err != nil || d.offlineErr() != nil || !shared {
 			continue
 		}
-		for _, l := range s.evictableSegments(s.hosted.openReplicasIn(d)) {
+		here := s.hosted.openReplicasIn(d)
+		for _, r := range here {
+			_ = r.p.PurgeDeletedFiles()
+		}
+		for _, l := range s.evictableSegments(here) {
 			if usage, err := s.fs.Usage(d.Path); err != nil || usage.FreeBytes-bytes >= s.reserve {
 				break
 			}
@@ -435,12 +440,13 @@ type evictableSegment struct {
 }
 
 // evictableSegments lists the removable segments, oldest first and in log order within a
-// replica.
+// replica. It includes those past local retention, whose next pass may be minutes away.
 func (s *Space) evictableSegments(hosted []*replica) []evictableSegment {
+	reasons := []cleaner.RemovalReason{cleaner.ReasonDiskPressure, cleaner.ReasonLocalAge, cleaner.ReasonLocalBytes}
 	var all []evictableSegment
 	for _, r := range hosted {
 		var age time.Time
-		for _, removal := range s.retention.removalsFor(r, cleaner.ReasonDiskPressure) {
+		for _, removal := range s.retention.removalsFor(r, reasons...) {
 			if removal.Segment.Written.After(age) {
 				age = removal.Segment.Written
 			}
