@@ -1,7 +1,6 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,16 +49,21 @@ func (r *Reader) batchAt(
 		req.MaxWaitMillis = int32(min(r.topic.Conn.Flags.Timeout/2, 5*time.Second).Milliseconds())
 	}
 	resp, err := req.RequestWith(ctx, r.topic.Conn.Broker(int(r.metadata.leaders[partition])))
-	if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1) {
-		err = cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errNoPartition)
-	}
 	if err != nil {
 		return nil, err
 	}
-	u := &resp.Topics[0].Partitions[0]
+	return batchIn(resp, offset)
+}
+
+// batchIn returns the result of batchAt. If the tier is slow, a leader omits the partition or leaves it empty.
+func batchIn(resp *kmsg.FetchResponse, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+	u := &kmsg.FetchResponseTopicPartition{ErrorCode: resp.ErrorCode}
+	if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
+		u = &resp.Topics[0].Partitions[0]
+	}
 	switch err := kerr.ErrorForCode(u.ErrorCode); {
 	case errors.Is(err, kerr.OffsetOutOfRange):
-		return nil, nil //nolint:nilnil // see the comment
+		return nil, nil //nolint:nilnil // see batchAt
 	case err == nil && len(u.RecordBatches) == 0:
 		return nil, fmt.Errorf(
 			"the leader does not send offset %d, which the writer compares with the table; `strandline tier status` shows whether it can read the tier",
