@@ -15,7 +15,7 @@ var groupLagSeconds = desc(
 	"strandline_group_lag_seconds",
 	"Age of a group's oldest uncommitted record, by its timestamp, over the topic's partitions in strandline_group_lag. "+
 		"It is 0 without lag. Transaction markers are no lag, but aborted records are. "+
-		"A record that only the tier serves is dated by the oldest record of its object, so the age can be too high by that object's time span. "+
+		"An offset only in the tier gets its object's oldest timestamp, so the age can be too high by the time from there to the next object. "+
 		"The series is left out if a partition's age is unknown, or if metrics.partition.series.max omits a partition. "+
 		"Where transactions are in use, the last 16 offsets that only the tier serves may be markers, so their age can be unknown.",
 	"group",
