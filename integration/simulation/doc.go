@@ -4,7 +4,7 @@
 // a deadlock then ends one seed only, and no sync.Pool carries a channel from one
 // synctest bubble into the next.
 //
-// docs/testing.md says how to run a seed and read its failure. The parts are in
+// integration/README.md says how to run a seed. The parts are in
 // integration/kit: sim runs the brokers over memnet, chaos has the workloads, the fault
 // scenarios and the final audit, and history has the rules that the events must satisfy.
 //
