@@ -314,3 +314,50 @@ func TestUnreadableIndexIsRebuilt(t *testing.T) {
 	cfg.CleanStop = true
 	requireBatches(t, all, readAll(t, openLog(t, cfg), 0, 1))
 }
+
+func TestRestoredFileRevealsAHiddenTransaction(t *testing.T) {
+	producer := &recordbatch.Producer{ID: 7}
+	for variant := range 16 {
+		aborts, rolls, clean, tidied := variant&1 > 0, variant&2 > 0, variant&4 > 0, variant&8 > 0
+		t.Run(fmt.Sprint(aborts, rolls, clean, tidied), func(t *testing.T) {
+			o := newOneSegment(t, func(t *testing.T, l *Log) {
+				_, err := l.Append(batchOf(0, 2, recordbatch.Options{Transactional: true, Producer: producer}))
+				require.NoError(t, err)
+				fill(t, l, 60)
+			})
+			backup := mustRead(t, o.fs, firstSegment)
+			o.spoil(0)
+			o.fs = o.fs.Kill()
+			o.cfg.FS = o.fs
+			l := openLog(t, o.cfg)
+			appendBatch(t, l, 1)
+			if aborts {
+				at := recordbatch.Options{BaseOffset: l.EndOffset(), Producer: producer}
+				_, err := l.Append(recordbatch.NewMarkerBatch(at, 1, recordbatch.Marker{Type: recordbatch.ControlAbort}))
+				require.NoError(t, err)
+			}
+			if rolls {
+				_, err := l.Roll()
+				require.NoError(t, err)
+			}
+			require.NoError(t, l.Close(true))
+			o.cfg.CleanStop, o.cfg.RecoveryPoint = clean, l.EndOffset()
+			overwrite(t, o.fs, firstSegment, 0, backup)
+			if tidied {
+				require.NoError(t, o.fs.Remove(path.Join(testDir, segment.Name(0, segment.DamageMarkSuffix))))
+				require.NoError(t, o.fs.Remove(path.Join(testDir, segment.Name(0, segment.IndexSuffix))))
+			}
+			o.fs.SyncAll()
+			check := func(l *Log) {
+				s, err := l.ReadCommitted(0, 2, 1<<20, true)
+				require.NoError(t, err)
+				s.Release()
+				require.Equal(t, aborts, len(s.Aborted) == 1, "aborted")
+				require.Equal(t, !aborts, len(l.Producers().OpenTxns()) == 1, "open")
+			}
+			o.requireRecovery(check)
+			require.NoError(t, openLog(t, o.cfg).Close(true)) // no reader has made it check the indexes
+			o.requireRecovery(check)
+		})
+	}
+}

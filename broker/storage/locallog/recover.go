@@ -29,7 +29,7 @@ func (l *Log) loadSegments(bases []cluster.Offset) (err error) {
 	l.mu.folderBehind = true
 	var recovered, endsDamaged bool
 	for i := 0; i < len(bases); i++ {
-		s, err := l.openSegment(bases, i)
+		s, err := l.openSegmentAndCheckSnapshot(bases, i)
 		if err == nil {
 			segs = append(segs, s)
 			l.scanning = false
@@ -234,8 +234,8 @@ func (l *Log) sealRecovered(s *segment.Segment, next cluster.Offset, synced bool
 	}
 	s.CloseFile() // saves file descriptors; the next sync reopens the file
 	l.producersEnd = next
-	if len(s.Damage()) > 0 { // no summary vouches for indexes that lack batches, because those may be restored
-		return l.writeSnapshot(next, l.producers.Snapshot(), nil)
+	if len(s.Damage()) > 0 {
+		return l.writeSnapshotWithSummary(next, l.producers.Snapshot(), partialSummary(s.Base()))
 	}
 	if synced {
 		return l.writeSnapshot(next, l.producers.Snapshot(), s)

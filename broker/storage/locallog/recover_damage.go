@@ -153,3 +153,46 @@ func (l *Log) beginSegmentAfter(damaged *segment.Segment) (*segment.Segment, err
 	l.producers = nil // they are loaded from the snapshot, which Close then leaves as it is
 	return segment.Create(l.location, damaged.Next(), l.now())
 }
+
+// partialSummary marks the snapshot after scanAroundDamage. It matches no file, so it confirms no index.
+func partialSummary(base cluster.Offset) segment.Summary {
+	return segment.Summary{Base: base, Bytes: -1}
+}
+
+// openSegmentAndCheckSnapshot is openSegment for a file that may have been restored since scanAroundDamage.
+func (l *Log) openSegmentAndCheckSnapshot(bases []cluster.Offset, i int) (*segment.Segment, error) {
+	s, openErr := l.openSegment(bases, i)
+	if i+1 == len(bases) || (openErr == nil && !s.SummaryMissing()) {
+		return s, openErr
+	}
+	if err := l.dropSnapshotsThatMissedTxn(bases[i], bases[i+1]); err != nil {
+		if openErr == nil {
+			s.Close()
+		}
+		return nil, err
+	}
+	return s, openErr
+}
+
+// dropSnapshotsThatMissedTxn removes the snapshots from a segment's end on, if damage hid a transaction from them that
+// can now be read. The producer state and the later transaction indexes then come from the batches.
+func (l *Log) dropSnapshotsThatMissedTxn(base, next cluster.Offset) error {
+	trailer, ok, err := readSnapshotTrailer(l.config.FS, l.snapshotName(next))
+	if !ok || trailer.Segment != partialSummary(base) {
+		return err
+	}
+	missed, err := segment.HasTxnBatch(l.location, base, next)
+	if err != nil || !missed {
+		return err
+	}
+	l.logger().Warn("damage had hidden a transaction; the producer state is rebuilt from the batches", "base", base)
+	for _, from := range []cluster.Offset{next + 1, next} { // the snapshot at next makes an interrupted Open repeat this
+		if err := l.dropSnapshots(func(at cluster.Offset) bool { return at >= from }); err != nil {
+			return err
+		}
+		if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -23,6 +23,14 @@ func (l *Log) Producers() *producerstate.Manager { return l.producers }
 
 // writeSnapshot durably writes data as the producer snapshot at offset o. ending is the segment that ends at o, or nil.
 func (l *Log) writeSnapshot(o cluster.Offset, data []byte, ending *segment.Segment) error {
+	var summary segment.Summary
+	if ending != nil {
+		summary = ending.Summary()
+	}
+	return l.writeSnapshotWithSummary(o, data, summary)
+}
+
+func (l *Log) writeSnapshotWithSummary(o cluster.Offset, data []byte, ending segment.Summary) error {
 	err := disk.WriteFileAtomic(l.config.FS, l.snapshotName(o),
 		l.producerSnapshotWithTrailer(data, o, ending))
 	if err != nil {

@@ -72,13 +72,10 @@ func (l *Log) snapshotTrailerMatches(s snapshotTrailer, o cluster.Offset) bool {
 	return s.Owner == identityChecksum(l.config.Identity) && s.Offset == o
 }
 
-// producerSnapshotWithTrailer returns the producer snapshot for offset o with its trailer appended. ending is the
-// segment that ends at o, or nil.
-func (l *Log) producerSnapshotWithTrailer(snapshot []byte, o cluster.Offset, ending *segment.Segment) []byte {
+// producerSnapshotWithTrailer returns the producer snapshot for offset o with its trailer appended.
+func (l *Log) producerSnapshotWithTrailer(snapshot []byte, o cluster.Offset, ending segment.Summary) []byte {
 	s := snapshotTrailer{Magic: snapshotTrailerMagic, Owner: identityChecksum(l.config.Identity), Offset: o}
-	if ending != nil {
-		s.Segment = ending.Summary()
-	}
+	s.Segment = ending
 	return producerstate.WithTrailer(snapshot, s.encode())
 }
 

@@ -266,3 +266,20 @@ func SyncedDamage(w Location, base, next, syncedBelow cluster.Offset) ([]Damage,
 	}
 	return found, nil
 }
+
+// HasTxnBatch reads a sealed segment's whole file, and reports whether a sound batch belongs to a transaction.
+func HasTxnBatch(w Location, base, next cluster.Offset) (bool, error) {
+	s := newSegment(w, base)
+	f, err := w.FS.OpenReadOnly(s.logName)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = f.Close() }()
+	search := s.newDamageSearch(f)
+	search.next = next
+	if search.bytes, err = f.Size(); err != nil {
+		return false, err
+	}
+	_, _, err = search.run()
+	return search.hasTxns, err
+}

@@ -19,6 +19,7 @@ type damageSearch struct {
 	index      []OffsetEntry  // the entries that the search has not passed yet
 	// syncedBelow is the offset from which wrong bytes are a torn write, and end the search.
 	syncedBelow cluster.Offset
+	hasTxns     bool // run has met a sound batch of a transaction
 }
 
 // soundRun is a sequence of adjacent sound batches.
@@ -52,13 +53,12 @@ func (s *Segment) newDamageSearch(src io.ReaderAt) *damageSearch {
 
 // run reads the whole file. It returns the damage, and the last batch unless that is damaged.
 func (d *damageSearch) run() (found []Damage, last Header, _ error) {
-	hasTxns := false
 	for at := (Header{Base: d.base}); at.Position < d.bytes; {
 		run, err := d.readRun(at.Position, d.bytes, at.Base)
 		if err != nil {
 			return nil, last, err
 		}
-		hasTxns = hasTxns || run.hasTxns
+		d.hasTxns = d.hasTxns || run.hasTxns
 		torn := run.next >= d.syncedBelow && !run.unreadable
 		if run.end == d.bytes || torn {
 			last = run.last
@@ -76,7 +76,7 @@ func (d *damageSearch) run() (found []Damage, last Header, _ error) {
 		)
 	}
 	for i := range found {
-		found[i].SegmentHasTxns = hasTxns
+		found[i].SegmentHasTxns = d.hasTxns
 	}
 	return found, last, nil
 }

@@ -23,6 +23,9 @@ type Summary struct {
 // Summary returns the segment's Summary. If the indexes are unverified or unreadable it returns the zero value, which
 // matches no non-empty segment.
 func (s *Segment) Summary() Summary {
+	if s.CheckForLostTxnIndex() != nil {
+		return Summary{}
+	}
 	sum, err := s.summary()
 	if err != nil || s.timeIndexSuspect.Load() || s.TxnIndexSuspect() {
 		return Summary{}
@@ -77,6 +80,9 @@ func (s *Segment) Verify(stored Summary) error {
 	}
 	return nil
 }
+
+// SummaryMissing reports whether Verify got no summary of these batches.
+func (s *Segment) SummaryMissing() bool { return s.summaryMissing }
 
 // TxnIndexSuspect reports whether the transaction index must be compared with the
 // batches before it is used.
