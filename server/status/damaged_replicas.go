@@ -45,7 +45,9 @@ func damageRemedy(d replicas.DamageReport) string {
 		output.Pluralize(int64(len(d.Costs.Files)), "damaged segment"), d.Costs.Removal)
 	switch {
 	case !d.Sole:
-		text += ", but is safe only for a partition with one replica"
+		return text + ", but is safe only for a partition with one replica. " +
+			"A sound replica loses nothing: start its broker, and make it the leader. " +
+			"Only if no replica is sound, " + trimSteps(d)
 	case d.Costs.DecidesOthers:
 		text += ", but can bring back deleted or aborted records"
 	case d.Costs.Removal < d.Costs.Trim:

@@ -18,7 +18,7 @@ func TestDamageRemedyLosesLeast(t *testing.T) {
 		want   string
 	}{
 		"the move keeps the tier":    {func(*replicas.DamageReport) {}, move},
-		"other replicas":             {func(d *replicas.DamageReport) { d.Sole = false }, trim},
+		"other replicas":             {func(d *replicas.DamageReport) { d.Sole = false }, "Only if no replica is sound, run " + trim},
 		"compaction or transactions": {func(d *replicas.DamageReport) { d.Costs.DecidesOthers = true }, trim},
 		"the move loses more":        {func(d *replicas.DamageReport) { d.Costs.Removal = 100 }, trim},
 	} {
