@@ -46,7 +46,7 @@ func damageRemedy(d replicas.DamageReport) string {
 	switch {
 	case !d.Sole:
 		return text + ", but is safe only for a partition with one replica. " +
-			"A sound replica loses nothing: start its broker, and make it the leader. " +
+			"A sound replica loses nothing: start its broker, list it first with topic reassign, and restart the leader. " +
 			"Only if no replica is sound, " + trimSteps(d)
 	case d.Costs.DecidesOthers:
 		text += ", but can bring back deleted or aborted records"
