@@ -50,10 +50,8 @@ func (l *Log) epochMatchesAt(segs []*segment.Segment, o cluster.Offset) (bool, e
 		if err != nil && !errors.As(err, new(*segment.CorruptError)) { // readers report a damaged batch
 			return false, err
 		}
-		if e, _ := l.mu.epochs.EpochAt(
-			max(o, h.Base),
-		); !ok || e == h.LeaderEpoch ||
-			h.LeaderEpoch == cluster.NoLeaderEpoch {
+		listed, _ := l.mu.epochs.EpochAt(max(o, h.Base))
+		if !ok || listed == h.LeaderEpoch || h.LeaderEpoch == cluster.NoLeaderEpoch {
 			return true, nil
 		}
 		if verified || l.epochsLost {

@@ -148,6 +148,32 @@ func TestPowerLossMidway(t *testing.T) {
 	}
 }
 
+// A power loss can leave a truncated file with its old size. No snapshot may then say that all of it was synced.
+func TestATruncationRemovesLaterSnapshotsFirst(t *testing.T) {
+	m := newMidway(1)
+	l, err := Open(config(m))
+	require.NoError(t, err)
+	defer func() { require.NoError(t, l.Close(false)) }()
+	l.AssignEpoch(1)
+	fill(t, l, 100)
+	require.NoError(t, l.Flush(t.Context()))
+	cut := l.Segments()[0]
+	require.True(t, l.hasSnapshot(cut.Next))
+
+	m.watch(4, func() { require.NoError(t, l.TruncateTo(cut.Base+5)) })
+	shortened := 0
+	for _, clone := range m.clones {
+		file, err := clone.Stat(l.SegmentFile(cut.Base))
+		require.NoError(t, err)
+		if file.Bytes < cut.Bytes {
+			shortened++
+			_, err := clone.Stat(l.snapshotName(cut.Next))
+			require.ErrorIs(t, err, os.ErrNotExist)
+		}
+	}
+	require.Positive(t, shortened)
+}
+
 func checkMidway(t *testing.T, where string, cfg Config, all []recordbatch.Batch, from, to cluster.Offset) {
 	t.Helper()
 	l, err := Open(cfg)

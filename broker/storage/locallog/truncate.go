@@ -77,8 +77,11 @@ func (l *Log) truncate(segs []*segment.Segment, i int, end cluster.Offset) error
 	if err := l.removeSegmentsNewestFirst(segs[i+1:], l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
 		return err
 	}
+	if err := l.dropSnapshots(func(at cluster.Offset) bool { return at > end }); err != nil {
+		return err
+	}
 	// Make the removals durable before truncating. If a removed segment reappeared after a power loss, recovery would
-	// keep it.
+	// keep it. A snapshot would vouch for the cut records, so recovery would take a half-done cut for damage.
 	if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 		return err
 	}
