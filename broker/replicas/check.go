@@ -150,13 +150,8 @@ func (m *Manager) leaderCanReplace(r *replica, p *image.Partition, from cluster.
 func (m *Manager) verifyLeaderCopy(r *replica, leader cluster.BrokerID, from cluster.Offset) (sound bool) {
 	err := m.verifyCopies([]cluster.BrokerID{leader}, r.TopicPartition(), from)
 	if err != nil && m.ctx.Err() == nil {
-		m.cfg.Logger.Warn(
-			"a damaged log stays offline until its leader has a sound copy",
-			"partition",
-			r.Key.String(),
-			"err",
-			err,
-		)
+		m.cfg.Logger.Warn("a damaged log stays offline until its leader has a sound copy",
+			"partition", r.Key.String(), "err", err)
 		chans.Sleep(m.ctx, verifyRetryPause)
 	}
 	return err == nil

@@ -41,8 +41,8 @@ func damageRemedy(d replicas.DamageReport) string {
 	}
 	text += fmt.Sprintf(". Or give up records. A trim deletes all up to offset %d: %s, with %d in the tier. ",
 		d.TrimBefore-1, output.Pluralize(d.Costs.Trim, "offset"), d.Costs.TrimInTier)
-	text += fmt.Sprintf("Moving %s away loses %d",
-		output.Pluralize(int64(len(d.Costs.Files)), "damaged segment"), d.Costs.Removal)
+	text += fmt.Sprintf("Moving %s away loses %s",
+		output.Pluralize(int64(len(d.Costs.Files)), "damaged segment"), output.Pluralize(d.Costs.Removal, "offset"))
 	switch {
 	case !d.Sole:
 		return text + ", but is safe only for a partition with one replica. " +
