@@ -144,7 +144,9 @@ func TestBodiesHaveADeadline(t *testing.T) {
 	for _, send := range []string{halfBody, strings.Replace(halfBody, "GET /livez", "POST /debug/pprof/symbol", 1)} {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := Config{Profiles: http.HandlerFunc(pprof.Symbol)}
-			require.Equal(t, requestTimeout, untilClosed(inMemory(t, cfg, nil)(send)))
+			took := untilClosed(inMemory(t, cfg, nil)(send))
+			require.GreaterOrEqual(t, took, requestTimeout)
+			require.Less(t, took, requestTimeout+time.Second) // since Go 1.27, net/http lingers before it closes
 		})
 	}
 }

@@ -95,16 +95,17 @@ func KafkaTierJar(t testing.TB) string {
 func newKafka(t testing.TB, dir, heap, addr, controller string, set map[string]string) *Kafka {
 	t.Helper()
 	all := map[string]string{
-		"process.roles":                            "broker,controller",
-		"node.id":                                  "1",
-		"controller.quorum.voters":                 "1@" + controller,
-		"listeners":                                "PLAINTEXT://" + addr + ",CONTROLLER://" + controller,
-		"advertised.listeners":                     "PLAINTEXT://" + addr,
-		"controller.listener.names":                "CONTROLLER",
-		"log.dirs":                                 filepath.Join(dir, "logs"),
-		"offsets.topic.replication.factor":         "1",
-		"transaction.state.log.replication.factor": "1",
-		"transaction.state.log.min.isr":            "1",
+		"process.roles":             "broker,controller",
+		"node.id":                   "1",
+		"controller.quorum.voters":  "1@" + controller,
+		"listeners":                 "PLAINTEXT://" + addr + ",CONTROLLER://" + controller,
+		"advertised.listeners":      "PLAINTEXT://" + addr,
+		"controller.listener.names": "CONTROLLER",
+		"log.dirs":                  filepath.Join(dir, "logs"),
+
+		"offsets.topic.replication.factor":                 "1",
+		"transaction.state.log.replication.factor":         "1",
+		"transaction.state.log.min.isr":                    "1",
 		"share.coordinator.state.topic.replication.factor": "1",
 		"share.coordinator.state.topic.min.isr":            "1",
 	}

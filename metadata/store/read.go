@@ -77,7 +77,9 @@ type Snapshot struct {
 }
 
 // Get implements Reader, as do the methods below.
-func (s *Snapshot) Get(key []byte) ([]byte, bool, error) { return get(s.db.dir, pebbleSnapshot(s), key) }
+func (s *Snapshot) Get(key []byte) ([]byte, bool, error) {
+	return get(s.db.dir, pebbleSnapshot(s), key)
+}
 
 //go:noinline
 func (s *Snapshot) Scan(r Range) iter.Seq2[Entry, error] { return scan(s.db, pebbleSnapshot(s), r) }

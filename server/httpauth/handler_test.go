@@ -254,6 +254,7 @@ func (l pipeListener) Close() error {
 
 func TestAStalledBrowserHoldsNoRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Second) // since Go 1.27, net/http lingers before it closes a connection
 		g := newRig(t)
 		g.cfg.Pages.Routes = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = w.Write(make([]byte, 1<<20))
