@@ -61,12 +61,13 @@ var loads = []load{
 	},
 	{
 		name: "Fetch of one batch of 1 KB", prepare: fetch(9, 1), check: fetched(1000), n: 2000, many: 5000,
-		allocations: 3.7, calls: map[string]float64{"read": 1, "pread64": 2, "write": 1},
+		allocations: 3.7, calls: map[string]float64{"read": 1, "pread64": 3, "write": 1},
 	},
 	{
+		// Most of these reads check headers, each time that the reader seeks back to the start.
 		name: "Fetch of 1 MiB in batches of 16 KiB", prepare: fetch(150, 1<<20), check: fetched(900_000),
 		n: 500, many: 2000,
-		allocations: 5, calls: map[string]float64{"read": 1, "pread64": 1, "sendmsg": 2, "sendfile": 20},
+		allocations: 5, calls: map[string]float64{"read": 1, "pread64": 11, "sendmsg": 2, "sendfile": 20},
 	},
 	{
 		name: "Produce of 100 B and the Fetch that waits for it", prepare: produce(1, 1), check: produced, n: 2000,
@@ -297,11 +298,15 @@ func produceIdempotent(b *bench, n int) []kmsg.Request {
 func fetch(records int, maxBytes int32) func(*bench, int) []kmsg.Request {
 	return func(b *bench, n int) []kmsg.Request {
 		topic, out := b.topic(), make([]kmsg.Request, n)
-		for range 1000 {
+		const batches = 1000
+		for range batches {
 			produced(b.t, b.conn.Call(kit.Produce(9, topic, 0, batch(records, recordbatch.Options{}))))
 		}
+		// The reader advances, because the broker verifies the checksums of a range that is read again and again.
+		batchesEach := max(1, int(maxBytes)/len(batch(records, recordbatch.Options{})))
 		for i := range out {
-			out[i] = kit.Fetch(12, topic, 0, 0, maxBytes)
+			first := i % (batches / batchesEach) * batchesEach
+			out[i] = kit.Fetch(12, topic, 0, int64(first*records), maxBytes)
 		}
 		return out
 	}
