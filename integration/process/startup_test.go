@@ -231,9 +231,12 @@ func TestOnePartitionThatCannotBeOpened(t *testing.T) {
 	name := filepath.Join(s.Dir, "logs", "hurt-0", "00000000000000000000")
 	log, err := os.ReadFile(name + ".log")
 	require.NoError(t, err)
-	log[16] = 9 // the format of the first batch
+	log[16] = 9          // the format of the first batch
+	log[len(log)-2] ^= 1 // a value in the last one
 	require.NoError(t, os.WriteFile(name+".log", log, 0o600))
 	require.NoError(t, os.Remove(name+".index"))
+	// Without the snapshot, nothing proves where the damaged log ends.
+	require.NoError(t, os.Remove(filepath.Join(filepath.Dir(name), "00000000000000000002.snapshot")))
 
 	s.Set("listeners", "PLAINTEXT://"+s.Addr)
 	s.Set("admin.listeners", s.Admin)

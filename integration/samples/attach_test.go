@@ -38,7 +38,11 @@ func TestAttachToClusterSamples(t *testing.T) {
 			out, stderr, _ := source.Node(1).CLI("", "tier", "flush")
 			require.Contains(t, out+stderr, "Flushed")
 			source.checkFollowed(attached, want)
-			require.Equal(t, int(image.AttachLevel), attached.Feature("strandline.version"))
+			attachedLevel := image.AttachLevel
+			if level >= int(image.CompressionLevel) { // the bucket has compressed objects
+				attachedLevel = image.CompressionLevel
+			}
+			require.Equal(t, int(attachedLevel), attached.Feature("strandline.version"))
 			require.Equal(t, level, source.Node(1).Feature("strandline.version"),
 				"a cluster that does not attach stays at its level")
 		})
