@@ -44,6 +44,6 @@ func TestTheJobThatDeclaresATopicCanRunAgain(t *testing.T) {
 	recipe := kit.Recipe(t, "../../docs/kubernetes.md", "Declaring topics", "yaml")
 	require.NoError(t, yaml.Unmarshal([]byte(recipe), &job))
 	command := strings.Join(job.Spec.Template.Spec.Containers[0].Args, " ")
-	require.Contains(t, sh.line(0, command), "created topic")
-	require.Contains(t, sh.line(0, command), "already exists")
+	require.Contains(t, sh.line(0, "%s", command), "created topic")
+	require.Contains(t, sh.line(0, "%s", command), "already exists")
 }
