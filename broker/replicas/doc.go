@@ -8,7 +8,7 @@
 // 128 MiB is free. Uploaded segments are evicted before that: near the reserve, or below a tenth of the inodes.
 //
 // A log is synced in the background when its oldest unsynced record is about 10 s old, at a limited rate
-// (sync_age.go). After a kill, that age counts from the next start.
+// (periodic_sync_age.go). After a kill, that age counts from the next start.
 //
 // Owns: the registry from partition to replica; when folders are made and removed,
 // and when checkpoints and clean-shutdown files are written.
@@ -31,6 +31,17 @@
 //
 // No periodic duty scans the registry. Each has a queue of the replicas that are due
 // (internal/due), and Queue makes one for a duty of the tier.
+//
+// The first word of a source file's name is its part:
+//
+//	manager   the type, the registry, live settings and the stop
+//	apply     follows the image: makes and removes replicas, and changes their roles
+//	open      lists the folders at start, and opens logs
+//	loss      finds, reports and heals lost or damaged records (M10, M11)
+//	dir       log directories: their load, and which one gets a replica
+//	periodic  checkpoints, syncs and other short tasks
+//
+// The files of the four parts above begin with retention, compaction, space and move.
 //
 // # Goroutines
 //
