@@ -115,6 +115,17 @@ func TestALogStartDoesNotWaitWithTheWatermark(t *testing.T) {
 	})
 }
 
+func TestAnOverdueAlarmIsNotPostponed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fired := make(chan time.Time, 1)
+		began := time.Now()
+		// The runtime is a millisecond late with this timer.
+		s := &session{alarmAt: began, alarm: time.AfterFunc(time.Millisecond, func() { fired <- time.Now() })}
+		s.scheduleWakeLocked(began.Add(longLinger))
+		require.Equal(t, time.Millisecond, (<-fired).Sub(began))
+	})
+}
+
 func TestANewLeaderWaitsForNoLinger(t *testing.T) {
 	for name, isr := range map[string][]cluster.BrokerID{"failover": {2, 3}, "preferred election": {2, 3, 1}} {
 		simulate(t, nil, func(w *world) {

@@ -47,7 +47,7 @@ type session struct {
 	parts   map[cluster.TopicPartition]*sessionPartition // only the session's goroutine writes
 	changed []*sessionPartition                          // to be read, oldest first
 	waiting bool                                         // a change must wake the link
-	alarmAt time.Time
+	alarmAt time.Time                                    // zero once the alarm has fired
 	// unreadSince is when the first high watermark moved during the current wait, or zero.
 	unreadSince time.Time
 }
@@ -83,7 +83,7 @@ func leaderOffsetsOf(r *partition.ReadResult) leaderOffsets {
 }
 
 func (s *session) run() error {
-	s.alarm = time.AfterFunc(time.Hour, s.link.wake)
+	s.alarm = time.AfterFunc(time.Hour, s.onAlarm)
 	defer s.alarm.Stop()
 	defer func() {
 		for _, p := range s.parts {
@@ -235,12 +235,20 @@ func (s *session) wakeLocked() {
 }
 
 // scheduleWakeLocked schedules a wake-up of the session's goroutine no later than at. It keeps an earlier timer: under
-// load, a rare needless wake-up is cheaper than resetting the timer for every fetch.
+// load, a rare needless wake-up is cheaper than resetting the timer for every fetch. It also keeps a timer that is due
+// but has not fired yet, because a reset would postpone the response that waits for it.
 func (s *session) scheduleWakeLocked(at time.Time) {
-	if now := time.Now(); at.Before(s.alarmAt) || !s.alarmAt.After(now) {
+	if s.alarmAt.IsZero() || at.Before(s.alarmAt) {
 		s.alarmAt = at
-		s.alarm.Reset(at.Sub(now))
+		s.alarm.Reset(time.Until(at))
 	}
+}
+
+func (s *session) onAlarm() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.alarmAt = time.Time{}
+	s.link.wake()
 }
 
 // readAndRespond reads the changed partitions. It then responds, or arranges to be woken.
