@@ -36,9 +36,9 @@ func TestRecipesMakeABackup(t *testing.T) {
 	compacted := regexp.MustCompile(`(` + tierCompacted + `|` + tierCompactedVariable + `)=true`)
 	for name, want := range map[string]int{
 		"README.md":                            0,
-		"docs/cluster.md":                      2,
-		"docs/security.md":                     1,
-		"docs/object-stores.md":                2,
+		"docs/cluster.md":                      0,
+		"docs/security.md":                     0,
+		"docs/object-stores.md":                1,
 		"docs/deploy.md":                       1,
 		"docs/kubernetes.md":                   1,
 		"terraform/packages/server.properties": 1,

@@ -22,12 +22,17 @@
 //   - Groups, members and topics may be listed in another order.
 //   - ApiVersions between SaslHandshake and SaslAuthenticate closes the connection. Kafka first answers
 //     ILLEGAL_SASL_STATE.
+//   - The kernel sizes socket buffers by default, and connections.max.idle.ms may be as low as 1.
+//   - The repeated SCRAM nonce of librdkafka before 2.6.1 is accepted.
 //
 // Reading:
 //
 //   - A fetch ends with a whole batch. Kafka fills the limit with a partial one, which clients discard.
 //   - The latest tiered offset is -1 once all tiered records are deleted. Kafka still names the last one.
 //   - Metadata 0 lists replicas that are down, as later versions do, without REPLICA_NOT_AVAILABLE.
+//   - A fetch past a follower's end gets NOT_LEADER_OR_FOLLOWER, not OFFSET_OUT_OF_RANGE. A client's
+//     fetch with a follower's replica id is refused.
+//   - ListOffsets for the largest timestamp ignores deleted records.
 //
 // Producers and transactions:
 //
@@ -41,6 +46,10 @@
 //   - DescribeTransactions also lists the partitions that already have their marker.
 //   - Until a deletion of records inside an open transaction reaches the followers, the last stable
 //     offset is unavailable. ListOffsets answers OFFSET_NOT_AVAILABLE, and a fetch shows -1.
+//   - zstd has four effective compression levels, and lz4 ten.
+//   - producer.id.expiration.ms counts from when the broker last saw the producer, not from its last
+//     record's timestamp.
+//   - After a restart, duplicates of a producer's last five batches are detected, not only of the last.
 //
 // Groups:
 //
@@ -59,6 +68,14 @@
 //   - An empty or repeated name in streams.rack.aware.assignment.tags is accepted.
 //   - A member of a Streams group that reports the wrong tasks gets its assignment again.
 //   - If Create is denied for some internal topics of a Streams group, the others are still created.
+//   - Only FindCoordinator creates __consumer_offsets, and by default it does not wait for three
+//     brokers.
+//   - A restarted static member of a classic group shows its new client id and host.
+//   - A share group's acknowledgement that cannot be saved gets REQUEST_TIMED_OUT after 5 s. The broker
+//     keeps trying to save it, whereas Kafka undoes it.
+//   - A share group's reset to an offset above 0 stops at the log's end, and needs the partition's
+//     leader.
+//   - Changing a Streams member's client id, rack or endpoint starts no rebalance.
 //
 // Administration:
 //
@@ -78,10 +95,16 @@
 //     item.
 //   - A quota gets INVALID_REQUEST and is not stored if its ip is a host name, its value is NaN or
 //     infinity, or its entity is repeated.
+//   - A failed compaction is retried after a configuration change, as well as after a restart.
+//   - DescribeConfigs normalises values (true for TRUE), and shows min.insync.replicas as a default, not
+//     a cluster-wide setting.
 //
 // Message formats v0 and v1, compared with Kafka 3.9:
 //
 //   - A response holds at most 8 MiB beyond its first message, and partitions take turns to be first.
 //     All converted responses share 64 MiB.
 //   - ListOffsets 0 counts a log's remote part as one segment.
+//   - A message set may have several compressed messages, or exceed max.message.bytes.
+//   - zstd batches are sent uncompressed, whereas Kafka answers with an error.
+//   - A response holds its whole first message, even above the fetch limit.
 package protocol

@@ -10,6 +10,9 @@
 // MiB is not shown. A search's limit counts bytes as they are fetched or as they decompress, whichever is more.
 // Binary data that looks like many schema ids can use up a page's time for the registry.
 //
+// Following a topic adds up to 50 records a second, keeps 200, and counts the offsets that it skips. A page waits
+// at most 3 s for the registry, then shows the bytes and marks a search as incomplete.
+//
 // An export fails at an unreadable partition, at a schema that its search cannot get, and at a record with over
 // 1,000 headers. If a topic is deleted while it is followed, the page waits for a new topic of that name.
 //

@@ -4,7 +4,8 @@
 //
 // A chart's horizontal axis is the partition's offsets, from log start to log end. It has a
 // row for the store, the disk and compaction, so position and pattern carry the meaning
-// without colour.
+// without colour. Each chart has its own scale. The row for compaction shows only amounts, not
+// where the dead records are.
 //
 // Goroutines: one for each part of a page, ended before the page is sent.
 //
