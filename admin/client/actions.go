@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/report"
-	"strandline/broker/api"
+	"strandline/broker/extension"
 )
 
 // RequestAction asks one broker to run the admin action at path, and decodes the JSON response into result.
@@ -23,14 +23,14 @@ func (conn *Connection) RequestActionWithBody(
 	ctx context.Context, broker kmsg.Requestor, path string, body, result any,
 ) error {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.ElectionType, req.Topics = api.AdminActionElectionType, []kmsg.ElectLeadersRequestTopic{}
-	req.UnknownTags.Set(api.ExtensionTag, []byte(path))
+	req.ElectionType, req.Topics = extension.AdminActionElectionType, []kmsg.ElectLeadersRequestTopic{}
+	req.UnknownTags.Set(extension.Tag, []byte(path))
 	if body != nil {
 		data, err := json.Marshal(body)
 		if err != nil {
 			return err
 		}
-		req.UnknownTags.Set(api.ActionBodyTag, data)
+		req.UnknownTags.Set(extension.ActionBodyTag, data)
 	}
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
@@ -40,7 +40,7 @@ func (conn *Connection) RequestActionWithBody(
 	switch err := kerr.ErrorForCode(resp.ErrorCode); {
 	case err != nil && !errors.Is(err, kerr.InvalidRequest):
 		return err
-	case json.Unmarshal(api.ExtensionTagOf(&resp.UnknownTags), &response) != nil:
+	case json.Unmarshal(extension.TagOf(&resp.UnknownTags), &response) != nil:
 		return errors.New("the broker does not know this command; upgrade it")
 	case response.Status == http.StatusServiceUnavailable:
 		return &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: response.Error}

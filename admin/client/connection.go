@@ -20,14 +20,14 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/usage"
-	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/broker/security/clientauth"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 )
 
 const (
-	defaultClientID = api.CLIClientID
+	defaultClientID = extension.CLIClientID
 	// maxDialTimeout is how long one of several brokers may take before the next is tried.
 	maxDialTimeout = 5 * time.Second
 	// closeGrace is how long an orderly close may take before it is cut short.
@@ -59,7 +59,7 @@ type Connection struct {
 
 // AllowZoneRouting returns a client option that lets brokers direct the client to replicas in its own zone, as they do
 // other clients. Without it, the client sees the real leaders of topics with write.path=bucket.
-func AllowZoneRouting() kgo.Opt { return kgo.SoftwareNameAndVersion(api.CLIClientID, "unknown") }
+func AllowZoneRouting() kgo.Opt { return kgo.SoftwareNameAndVersion(extension.CLIClientID, "unknown") }
 
 // Connect creates a client. The returned context ends with ctx or with an abort.
 // The client outlives ctx, so a consumer can still commit after a signal.
@@ -70,7 +70,7 @@ func (fl *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context,
 	base := []kgo.Opt{
 		kgo.SeedBrokers(fl.brokers.seeds(fl.Seeds)...), kgo.ClientID(defaultClientID), kgo.WithContext(life),
 		kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
-		kgo.SoftwareNameAndVersion(api.CLISoftwareName, "unknown"),
+		kgo.SoftwareNameAndVersion(extension.CLISoftwareName, "unknown"),
 		kgo.RetryTimeout(fl.Timeout), kgo.RequestRetries(3),
 		kgo.RequestTimeoutOverhead(min(max(fl.Timeout/3, 10*time.Second), 15*time.Minute)),
 		// Short pauses let a command notice a restarted broker well within --timeout.

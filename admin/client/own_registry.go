@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/schema/rest"
 )
 
@@ -43,7 +43,7 @@ func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error)
 	err = t.flags.WithConn(r.Context(), func(ctx context.Context, conn *Connection) error {
 		brokers, err := conn.brokersToTryForRegistry(ctx)
 		for _, broker := range brokers {
-			response, err := requestStatus(ctx, broker, api.SchemasPath+string(text))
+			response, err := requestStatus(ctx, broker, extension.SchemasPath+string(text))
 			switch {
 			case errors.Is(err, ErrStatusUnsupported) || (err == nil && response.Status == http.StatusNotImplemented):
 			case err == nil:

@@ -14,7 +14,7 @@ import (
 
 	"strandline/admin/output"
 	"strandline/admin/report"
-	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/metadata/config"
 )
 
@@ -164,13 +164,13 @@ func (conn *Connection) GetBrokerStatus(ctx context.Context, broker int32, path 
 
 func requestStatus(ctx context.Context, broker kmsg.Requestor, path string) (*report.StatusResponse, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(api.ExtensionTag, []byte(path))
+	req.UnknownTags.Set(extension.Tag, []byte(path))
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil && (ConnectionLost(err) || ctx.Err() != nil) {
 		return nil, err
 	}
 	var response report.StatusResponse
-	if err != nil || json.Unmarshal(api.ExtensionTagOf(&resp.UnknownTags), &response) != nil {
+	if err != nil || json.Unmarshal(extension.TagOf(&resp.UnknownTags), &response) != nil {
 		return nil, ErrStatusUnsupported
 	}
 	if response.Status == http.StatusServiceUnavailable {

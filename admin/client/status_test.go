@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/report"
-	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/internal/chans"
 )
 
@@ -26,13 +26,13 @@ type statusBroker struct {
 
 func (b *statusBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp, wait := kmsg.NewPtrDescribeClusterResponse(), b.greeting
-	if api.ExtensionTagOf(&req.(*kmsg.DescribeClusterRequest).UnknownTags) != nil {
+	if extension.TagOf(&req.(*kmsg.DescribeClusterRequest).UnknownTags) != nil {
 		response, err := json.Marshal(report.StatusResponse{Status: http.StatusOK, Stale: b.stale})
 		if err != nil {
 			return nil, err
 		}
 		b.statusRequests.Add(1)
-		resp.UnknownTags.Set(api.ExtensionTag, response)
+		resp.UnknownTags.Set(extension.Tag, response)
 		wait = b.work
 	}
 	if !chans.Sleep(ctx, wait) {

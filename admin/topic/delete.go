@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/client"
-	"strandline/broker/api"
+	"strandline/broker/extension"
 )
 
 // DeleteOptions changes the checks that precede a deletion.
@@ -44,7 +44,7 @@ func Delete(ctx context.Context, c *client.Flags, name string, opts DeleteOption
 		req.TopicNames = []string{name}
 		req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}
 		if deleted.Undo.Possible() {
-			req.UnknownTags.Set(api.ExtensionTag, []byte{1}) // asks for the records that were not uploaded
+			req.UnknownTags.Set(extension.Tag, []byte{1}) // asks for the records that were not uploaded
 		}
 		resp, err := req.RequestWith(ctx, conn)
 		if err != nil {
@@ -55,7 +55,7 @@ func Delete(ctx context.Context, c *client.Flags, name string, opts DeleteOption
 		}
 		t := &resp.Topics[0]
 		deleted.ID = t.TopicID
-		deleted.Undo.Unsaved = string(api.ExtensionTagOf(&t.UnknownTags))
+		deleted.Undo.Unsaved = string(extension.TagOf(&t.UnknownTags))
 		return ErrorWithBrokerMessage(name, kerr.ErrorForCode(t.ErrorCode), *cmp.Or(t.ErrorMessage, new(string)))
 	})
 	return deleted, err

@@ -4,13 +4,10 @@ import (
 	"sync"
 	"time"
 
+	"strandline/broker/extension"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
-
-// CLIClientID is the client id of the strandline CLI. Metadata responses to it omit fenced brokers, because the CLI
-// sends requests to, and places replicas on, every listed broker.
-const CLIClientID = "strandline-cli"
 
 // brokerFenceTimes records when this node saw each broker become fenced.
 type brokerFenceTimes struct {
@@ -46,7 +43,7 @@ func (h *Handler) shouldListBroker(img *image.Image, b *image.Broker, clientID [
 	if !b.Fenced {
 		return true
 	}
-	if _, started := img.TransactionVersion(); !started || string(clientID) == CLIClientID {
+	if _, started := img.TransactionVersion(); !started || string(clientID) == extension.CLIClientID {
 		return false
 	}
 	h.fenced.mu.Lock()

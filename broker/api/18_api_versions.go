@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/extension"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
@@ -18,7 +19,7 @@ var softwareNamePattern = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-z
 
 // apiVersions answers with the table of APIs.
 func (h *Handler) apiVersions(_ context.Context, c call, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
-	c.zone.command = req.ClientSoftwareName == CLISoftwareName
+	c.zone.command = req.ClientSoftwareName == extension.CLISoftwareName
 	c.forecast.Java = req.ClientSoftwareName == "apache-kafka-java"
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if resp.ErrorCode = h.validateAPIVersionsRequest(req); resp.ErrorCode == codeNone {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/extension"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
 	"strandline/metadata/image"
@@ -12,7 +13,7 @@ import (
 )
 
 // deleteTopics deletes topics, each independently. With a recovery window, it first uploads their records. If the
-// request has ExtensionTag, that tag of a deleted topic names the records that were not uploaded.
+// request has extension.Tag, that tag of a deleted topic names the records that were not uploaded.
 //
 // Versions: up to v5 topics are identified by name. v6 accepts a name or an id, and returns both.
 func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
@@ -83,8 +84,8 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 		quota.refundIfRefused(asked[i], o.code)
 		switch o.code {
 		case codeNone:
-			if text := unsaved[out.TopicID]; text != "" && len(ExtensionTagOf(&req.UnknownTags)) > 0 {
-				out.UnknownTags.Set(ExtensionTag, []byte(text))
+			if text := unsaved[out.TopicID]; text != "" && len(extension.TagOf(&req.UnknownTags)) > 0 {
+				out.UnknownTags.Set(extension.Tag, []byte(text))
 			}
 			continue
 		case codeUnknownTopicOrPartition:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/extension"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
@@ -16,7 +17,7 @@ import (
 //
 // Versions: 1 adds the kind of election and an error code for the whole request.
 func (h *Handler) electLeaders(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
-	if req.ElectionType == AdminActionElectionType && h.cfg.RunAction != nil {
+	if req.ElectionType == extension.AdminActionElectionType && h.cfg.RunAction != nil {
 		return h.runAdminAction(ctx, c, req)
 	}
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
@@ -63,7 +64,7 @@ func (h *Handler) elect(
 			elections = append(elections, request.Election{Topic: t.Topic, Partition: partition})
 		}
 	}
-	if int8(kind) == ChosenLeaderElectionType && setLeaderCandidates(elections, topics) {
+	if int8(kind) == extension.ChosenLeaderElectionType && setLeaderCandidates(elections, topics) {
 		kind = request.ElectNamed
 	} else if kind != request.ElectPreferred && kind != request.ElectUnclean {
 		err := request.Refuse(request.ErrInvalidRequest, "Election type %d is neither preferred (0) nor unclean (1).", kind)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/extension"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
 )
@@ -102,8 +103,8 @@ func auditClusterChanges(req kmsg.Request, resp kmsg.Response, log auditFunc) {
 			log(resp.ErrorCode, "feature %s to level %d", u.Feature, u.MaxVersionLevel)
 		}
 	case *kmsg.ElectLeadersResponse:
-		if req := req.(*kmsg.ElectLeadersRequest); req.ElectionType == AdminActionElectionType {
-			path, query, _ := strings.Cut(string(ExtensionTagOf(&req.UnknownTags)), "?")
+		if req := req.(*kmsg.ElectLeadersRequest); req.ElectionType == extension.AdminActionElectionType {
+			path, query, _ := strings.Cut(string(extension.TagOf(&req.UnknownTags)), "?")
 			values, _ := url.ParseQuery(query)
 			for _, key := range []string{"broker", "name", "topic", "execute"} {
 				if values.Has(key) {

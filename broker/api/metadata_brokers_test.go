@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/extension"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
@@ -66,7 +67,7 @@ func TestMetadataListsAFencedBrokerForOneSession(t *testing.T) {
 			fence(false)
 			h.BrokersChanged()
 			<-time.After(2 * session)
-			require.Len(t, ask(CLIClientID).Brokers, 1)
+			require.Len(t, ask(extension.CLIClientID).Brokers, 1)
 			fence(true)
 			require.Len(t, ask("app").Brokers, 1, "the image is ahead of the notification")
 			h.BrokersChanged()
@@ -74,7 +75,7 @@ func TestMetadataListsAFencedBrokerForOneSession(t *testing.T) {
 			register(1) // a restart neither ends nor extends the time
 			require.Len(t, ask("app").Brokers, 1)
 			require.EqualValues(t, cluster.NoBroker, ask("app").ControllerID)
-			require.Empty(t, ask(CLIClientID).Brokers)
+			require.Empty(t, ask(extension.CLIClientID).Brokers)
 			<-time.After(time.Millisecond)
 			require.Empty(t, ask("app").Brokers)
 		}

@@ -8,18 +8,13 @@ import (
 	"strandline/metadata/image"
 )
 
-// CLISoftwareName is the client software name that the strandline CLI sends in ApiVersions, except when producing or
-// consuming. Its connections are told the real partition leaders instead of same-zone replicas, regardless of client
-// id.
-const CLISoftwareName = "strandline-admin"
-
 // zoneCache caches a connection's client zone, with the client id and broker list that it was computed from. Only the
 // connection's reader goroutine uses it.
 type zoneCache struct {
 	clientID string
 	brokers  []*image.Broker
 	client   zone.Client
-	command  bool // the client sent CLISoftwareName in ApiVersions
+	command  bool // the client sent extension.CLISoftwareName in ApiVersions
 	// advertised holds the partitions that were fetched without a leader epoch while this broker
 	// was their advertised leader.
 	advertised map[cluster.TopicPartition]struct{}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
@@ -155,7 +156,7 @@ func TestMetadataNamesTheReplicaInTheClientsZone(t *testing.T) {
 
 	command := s.dial().as("zone=near")
 	ask[*kmsg.ApiVersionsResponse](command, &kmsg.ApiVersionsRequest{
-		ClientSoftwareName:    api.CLISoftwareName,
+		ClientSoftwareName:    extension.CLISoftwareName,
 		ClientSoftwareVersion: "1",
 	}, 3)
 	require.EqualValues(t, farLeader, command.named().Leader)

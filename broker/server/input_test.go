@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/broker/wire"
 )
 
@@ -35,7 +36,7 @@ func (h slowHandler) Serve(
 
 func schemaRequest(correlation int32) []byte {
 	b := append(request(kmsg.DescribeCluster.Int16(), correlation), 0)
-	b = append(b, api.SchemasPath...)
+	b = append(b, extension.SchemasPath...)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
 	return b
 }

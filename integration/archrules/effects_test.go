@@ -32,7 +32,7 @@ var pure = []string{
 	"metadata/access", "metadata/catalog", "metadata/command", "metadata/controller", "metadata/image",
 	"metadata/longestlog", "metadata/moves", "metadata/placement", "metadata/request", "metadata/watch",
 	"broker/group", "broker/group/classic", "broker/group/consumer", "broker/group/roster", "broker/group/share",
-	"broker/group/streams", "broker/queue", "broker/txn", "broker/bucket/zone",
+	"broker/group/streams", "broker/queue", "broker/txn", "broker/bucket/zone", "broker/extension",
 	"broker/storage/leaderepoch", "broker/storage/producerstate", "broker/storage/recordbatch",
 	"broker/storage/retention", "tiering/restoreddisks/rules",
 	"schema/registry", "admin/authority", "admin/report", "admin/units", "table/rules", "table/columns",

@@ -91,7 +91,8 @@ var table = map[string][]string{
 		"internal/due", "internal/disk", "broker/storage/segment", "broker/storage/recordbatch",
 		"broker/storage/producerstate", "broker/storage/leaderepoch",
 	},
-	"broker/load": {},
+	"broker/load":      {},
+	"broker/extension": {},
 	"broker/partition": {
 		"metadata/longestlog",
 		"broker/load", "internal/due", "broker/bucket/bundle", "internal/disk", "metadata/image", "broker/storage/locallog",
@@ -194,7 +195,7 @@ var table = map[string][]string{
 	},
 	"broker/wire": {"internal/disk"},
 	"broker/api": {
-		"broker/budget", "broker/clients",
+		"broker/budget", "broker/clients", "broker/extension",
 		"broker/queue", "broker/queuecoord", "broker/bucket/forward", "broker/bucket/zone", "broker/bucket/traffic",
 		"broker/security/audit", "broker/security/authorizer", "broker/loglevel", "broker/quota", "internal/ratelimit",
 		"internal/disk", "metadata/image", "metadata/request", "broker/wire", "broker/storage/recordbatch",
@@ -299,7 +300,7 @@ var table = map[string][]string{
 		"broker/storage/recordbatch", "broker/replicas",
 		"broker/queuecoord", "broker/security/nodeauth", "broker/replication", "broker/replicaquota",
 		"broker/security/sasl", "broker/server", "broker/txnage", "broker/txncoord", "broker/txn", "broker/txnroute",
-		"broker/wire",
+		"broker/wire", "broker/extension",
 		"tiering/archive", "tiering/backup", "tiering/billing", "tiering/bundlestore", "tiering/compaction",
 		"tiering/compressor", "tiering/location", "tiering/objstore",
 		"tiering/attach", "tiering/outage", "tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/repair",
@@ -315,7 +316,7 @@ var table = map[string][]string{
 	"admin/quota":   {"admin/client", "admin/output"},
 	"admin/tier":    {"admin/output", "admin/report", "admin/units", "tiering/billing"},
 	"admin/topic": {
-		"admin/client", "admin/group", "admin/output", "admin/report", "admin/units", "admin/usage", "broker/api",
+		"admin/client", "admin/group", "admin/output", "admin/report", "admin/units", "admin/usage", "broker/extension",
 		"tiering/backup",
 	},
 	"admin/txn":  {"admin/client", "admin/output"},
@@ -327,7 +328,7 @@ var table = map[string][]string{
 	}, family...),
 
 	"server/console": append([]string{
-		"broker/api", "broker/storage/recordbatch", "tiering/billing", "admin/cluster", "admin/consume", "admin/group",
+		"broker/storage/recordbatch", "tiering/billing", "admin/cluster", "admin/consume", "admin/group",
 		"admin/produce", "admin/tier", "admin/topic", "admin/txn", "admin/acl", "admin/quota", "admin/user", "admin/mirror",
 		"broker/mirror",
 		"schema/format", "schema/serde", "server/httpauth",
@@ -385,7 +386,7 @@ var table = map[string][]string{
 	"admin/progress": {"admin/output"},
 	"admin/usage":    {"admin/output"},
 	"admin/client": {
-		"schema/rest", "admin/output", "admin/usage", "admin/configfile", "admin/report", "broker/api",
+		"schema/rest", "admin/output", "admin/usage", "admin/configfile", "admin/report", "broker/extension",
 		"broker/security/clientauth", "schema/registryclient", "internal/keystore", "internal/peer",
 	},
 	"cmd/strandline/security": append([]string{"admin/authority", "admin/configfile"}, family...),
@@ -405,7 +406,7 @@ var table = map[string][]string{
 		"tiering/move", "tiering/storecheck", "tiering/verify", "tiering/objstore",
 	}, family...),
 	"cmd/strandline/cluster": append([]string{
-		"admin/cluster", "admin/topic", "broker/api", "broker/loglevel", "metadata/placement", "metadata/request",
+		"admin/cluster", "admin/topic", "broker/extension", "broker/loglevel", "metadata/placement", "metadata/request",
 	}, family...),
 	"cmd/strandline/produce": append([]string{"admin/consume", "admin/produce", "schema/serde"}, family...),
 	"cmd/strandline/consume": append([]string{"admin/consume", "schema/serde"}, family...),

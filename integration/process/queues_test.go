@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/report"
-	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/integration/kit"
 	"strandline/metadata/config"
 )
@@ -296,8 +296,8 @@ func (s shell) queuesStatus(group string) string {
 	require.NoError(s.t, err)
 	defer cl.Close()
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(api.ExtensionTag, []byte(report.QueuesPath+"?group="+group))
+	req.UnknownTags.Set(extension.Tag, []byte(report.QueuesPath+"?group="+group))
 	resp, err := req.RequestWith(s.t.Context(), cl)
 	require.NoError(s.t, err)
-	return string(api.ExtensionTagOf(&resp.UnknownTags))
+	return string(extension.TagOf(&resp.UnknownTags))
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"strandline/admin/report"
-	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/integration/kit/sim"
 	"strandline/tiering/backup"
 	"strandline/tiering/recovery"
@@ -175,10 +175,10 @@ func (c *cluster) actWithBody(path string, body, into any) {
 	if body != nil {
 		data, err := json.Marshal(body)
 		require.NoError(c.t, err)
-		req.UnknownTags.Set(api.ActionBodyTag, data)
+		req.UnknownTags.Set(extension.ActionBodyTag, data)
 	}
-	req.ElectionType, req.Topics = api.AdminActionElectionType, []kmsg.ElectLeadersRequestTopic{}
-	req.UnknownTags.Set(api.ExtensionTag, []byte(path))
+	req.ElectionType, req.Topics = extension.AdminActionElectionType, []kmsg.ElectLeadersRequestTopic{}
+	req.UnknownTags.Set(extension.Tag, []byte(path))
 	resp, err := req.RequestWith(ctx, c.client.SeedBrokers()[0])
 	require.NoError(c.t, err)
 	c.readStatus(path, &resp.UnknownTags, into)
@@ -187,7 +187,7 @@ func (c *cluster) actWithBody(path string, body, into any) {
 func (c *cluster) readStatus(path string, tags *kmsg.Tags, into any) {
 	c.t.Helper()
 	var response report.StatusResponse
-	require.NoError(c.t, json.Unmarshal(api.ExtensionTagOf(tags), &response))
+	require.NoError(c.t, json.Unmarshal(extension.TagOf(tags), &response))
 	require.Empty(c.t, response.Error, "%s on %s", path, c.name)
 	require.NoError(c.t, json.Unmarshal(response.Body, into))
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/sim"
 	ids "strandline/internal/cluster"
@@ -157,7 +157,7 @@ func (d *damaged) badOn(node int32) []verify.Finding {
 	var p verify.Progress
 	for d.runs++; !p.Ended; {
 		req := kmsg.NewPtrDescribeClusterRequest()
-		req.UnknownTags.Set(api.ExtensionTag, fmt.Appendf(nil, "%s?run=%d&rate=0&seen=0", verify.Path, d.runs))
+		req.UnknownTags.Set(extension.Tag, fmt.Appendf(nil, "%s?run=%d&rate=0&seen=0", verify.Path, d.runs))
 		resp := get(d.cluster, func() (*kmsg.DescribeClusterResponse, error) {
 			return req.RequestWith(ctx, d.client.Broker(int(node)))
 		})

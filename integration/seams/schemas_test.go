@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/schema/rest"
 )
 
@@ -18,11 +18,11 @@ func (c *cluster) ask(method, target, body string, into any) (status int) {
 	c.t.Helper()
 	text, _ := json.Marshal(rest.Request{Method: method, Target: target, Body: []byte(body)})
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(api.ExtensionTag, append([]byte(api.SchemasPath), text...))
+	req.UnknownTags.Set(extension.Tag, append([]byte(extension.SchemasPath), text...))
 	resp, err := req.RequestWith(ctx, c.client.SeedBrokers()[0])
 	require.NoError(c.t, err)
 	var response struct{ Body rest.Response }
-	require.NoError(c.t, json.Unmarshal(api.ExtensionTagOf(&resp.UnknownTags), &response))
+	require.NoError(c.t, json.Unmarshal(extension.TagOf(&resp.UnknownTags), &response))
 	require.NotZero(c.t, response.Body.Status, "%s has no registry", c.name)
 	require.Less(c.t, response.Body.Status, 500, "%s %s on %s: %s", method, target, c.name, response.Body.Body)
 	if response.Body.Status == http.StatusOK {

@@ -15,6 +15,7 @@ import (
 	"strandline/admin/report"
 	"strandline/broker/admin"
 	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/broker/security/authorizer"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
@@ -136,7 +137,7 @@ func (n *Node) startSchemaRegistry(ctx context.Context, restored bool) error {
 // statusOrSchemaHandler serves the status and schema registry requests that commands send over Kafka connections.
 func (n *Node) statusOrSchemaHandler() func(context.Context, authorizer.Rights, string) []byte {
 	return func(ctx context.Context, caller authorizer.Rights, path string) []byte {
-		text, found := strings.CutPrefix(path, api.SchemasPath)
+		text, found := strings.CutPrefix(path, extension.SchemasPath)
 		if !found {
 			return n.status.ResponseForClient(ctx, caller, path)
 		}

@@ -15,7 +15,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/usage"
-	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/internal/cluster"
 )
 
@@ -51,7 +51,7 @@ type election struct {
 	Elected   bool                `json:"elected"`
 	Protected bool                `json:"protected,omitempty"`
 
-	nominee api.LeaderCandidate
+	nominee extension.LeaderCandidate
 }
 
 func newClusterElect(c *client.Flags) *cobra.Command {
@@ -148,14 +148,14 @@ func chooseLeader(p report.Partition, abandonedBrokers []int32) (election, error
 		HoleAt:    best.HoleAt,
 		Protected: p.Protected,
 		LostFrom:  max(best.EndOffset, p.RemoteEndOffset),
-		nominee:   api.LeaderCandidate{Leader: best.Broker, BrokerEpoch: best.BrokerEpoch, LeaderEpoch: p.LeaderEpoch},
+		nominee:   extension.LeaderCandidate{Leader: best.Broker, BrokerEpoch: best.BrokerEpoch, LeaderEpoch: p.LeaderEpoch},
 	}, nil
 }
 
 // runElections sends the elections and marks those that succeeded.
 func runElections(ctx context.Context, conn *client.Connection, elections []election, failed *output.Failures) error {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.ElectionType, req.TimeoutMillis = api.ChosenLeaderElectionType, conn.Flags.TimeoutMillis()
+	req.ElectionType, req.TimeoutMillis = extension.ChosenLeaderElectionType, conn.Flags.TimeoutMillis()
 	var nominees []byte
 	for i, e := range elections {
 		if i == 0 || elections[i-1].Topic != e.Topic {
@@ -167,7 +167,7 @@ func runElections(ctx context.Context, conn *client.Connection, elections []elec
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, e.Partition)
-		t.UnknownTags.Set(api.ExtensionTag, nominees)
+		t.UnknownTags.Set(extension.Tag, nominees)
 	}
 	resp, err := req.RequestWith(ctx, conn)
 	if err == nil {

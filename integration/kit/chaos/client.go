@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/api"
+	"strandline/broker/extension"
 )
 
 const (
@@ -78,7 +78,7 @@ func (c *client) exchange(node int32, requests ...kmsg.Request) (responses []kms
 }
 
 func (c *client) encode(req kmsg.Request, correlation int32) []byte {
-	id := api.CLIClientID // checkISRs must see no fenced broker
+	id := extension.CLIClientID // checkISRs must see no fenced broker
 	if c.zone != "" {
 		id = "chaos,zone=" + c.zone
 	}

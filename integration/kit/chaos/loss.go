@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/report"
-	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/integration/kit/history"
 	"strandline/tiering/recovery"
 )
@@ -245,14 +245,14 @@ func (c *client) act(node int32, path string, into any) error {
 // actWith is act with a body, unless that is nil.
 func (c *client) actWith(node int32, path string, body, into any) error {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.Version, req.ElectionType, req.Topics = 2, api.AdminActionElectionType, []kmsg.ElectLeadersRequestTopic{}
-	req.UnknownTags.Set(api.ExtensionTag, []byte(path))
+	req.Version, req.ElectionType, req.Topics = 2, extension.AdminActionElectionType, []kmsg.ElectLeadersRequestTopic{}
+	req.UnknownTags.Set(extension.Tag, []byte(path))
 	if body != nil {
 		data, err := json.Marshal(body)
 		if err != nil {
 			return err
 		}
-		req.UnknownTags.Set(api.ActionBodyTag, data)
+		req.UnknownTags.Set(extension.ActionBodyTag, data)
 	}
 	resp, err := ask(c, node, req, func(r *kmsg.ElectLeadersResponse) int16 { return r.ErrorCode })
 	if err != nil {
@@ -264,7 +264,7 @@ func (c *client) actWith(node int32, path string, body, into any) error {
 // status reads a status response, as the command line does.
 func (c *client) status(node int32, path string, into any) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(api.ExtensionTag, []byte(path))
+	req.UnknownTags.Set(extension.Tag, []byte(path))
 	resp, err := ask(c, node, req, func(r *kmsg.DescribeClusterResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return err
@@ -274,7 +274,7 @@ func (c *client) status(node int32, path string, into any) error {
 
 func decodeStatus(tags *kmsg.Tags, into any) error {
 	var response report.StatusResponse
-	if err := json.Unmarshal(api.ExtensionTagOf(tags), &response); err != nil || response.Error != "" {
+	if err := json.Unmarshal(extension.TagOf(tags), &response); err != nil || response.Error != "" {
 		return errors.Join(errors.New(response.Error), err)
 	}
 	return json.Unmarshal(response.Body, into)
