@@ -1,9 +1,7 @@
 package archrules
 
 import (
-	"go/ast"
-	"go/parser"
-	"go/token"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -11,61 +9,56 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// heavyLibraries lists libraries with many generic types, by the package that wraps them and the names that it imports.
-var heavyLibraries = map[string][]string{
-	"internal/radix": {"iradix"},
-	"metadata/store": {"pebble", "sstable"},
+// heavyLibraries lists libraries with many generic types, by the package that wraps them.
+var heavyLibraries = map[string]string{
+	"internal/radix": "github.com/hashicorp/go-immutable-radix/",
+	"metadata/store": "github.com/cockroachdb/",
 }
 
-// The compiler compiles a generic type again in each package that can reach it. Through a field of
-// image.Image or store.DB, that would be most packages.
-func TestExportedTypesHideHeavyLibraries(t *testing.T) {
-	for _, f := range sources(t) {
-		libraries := heavyLibraries[f.pkg]
-		if len(libraries) == 0 || strings.HasSuffix(f.name, "_test.go") {
-			continue
+// The compiler compiles a generic type again in each package that can reach it through a field, a signature or an
+// inlined function. Through image.Image or store.DB, that would be most packages.
+func TestImportersDoNotCompileHeavyLibrariesAgain(t *testing.T) {
+	for wrapper, library := range heavyLibraries {
+		require.Positive(t, compiledFunctionsOf(t, library, wrapper), "the count does not find %s", library)
+		importers := map[string]bool{}
+		for _, f := range sources(t) {
+			if !strings.HasSuffix(f.name, "_test.go") && slices.Contains(f.imports, module+wrapper) {
+				importers[f.pkg] = true
+			}
 		}
-		for _, name := range typesThatName(t, read(t, f), libraries) {
-			t.Errorf(
-				"%s/%s: the type %s names a type of %v; give the field the type any, and read it in a function that is not inlined",
-				f.pkg,
-				f.name,
-				name,
-				libraries,
-			)
-		}
-	}
-}
-
-func TestTypesThatNameALibraryAreFound(t *testing.T) {
-	require.Equal(t, []string{"DB"}, typesThatName(t, `package p
-type DB struct{ dbs map[string]*pebble.DB }
-type Hidden struct{ db any; at time.Time }
-type scheduler struct{ db *pebble.DB }`, []string{"pebble"}))
-}
-
-// typesThatName returns the exported types whose definitions name one of the libraries.
-func typesThatName(t *testing.T, source string, libraries []string) (names []string) {
-	t.Helper()
-	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
-	require.NoError(t, err)
-	for node := range ast.Preorder(file) {
-		spec, ok := node.(*ast.TypeSpec)
-		if !ok || !spec.Name.IsExported() {
-			continue
-		}
-		for part := range ast.Preorder(spec.Type) {
-			if id, ok := part.(*ast.Ident); ok && slices.Contains(libraries, id.Name) {
-				names = append(names, spec.Name.Name)
-				break
+		require.NotEmpty(t, importers, wrapper)
+		for pkg := range importers {
+			if n := compiledFunctionsOf(t, library, pkg); n > 0 {
+				t.Errorf("%s compiles %d functions of %s again; in %s, give fields the type any, and read them "+
+					"only in functions that are not inlined", pkg, n, library, wrapper)
 			}
 		}
 	}
-	return names
 }
 
-// Every command and the table writer import these packages. None of them needs a database.
-func TestClientPackagesDoNotLinkTheStore(t *testing.T) {
+// compiledFunctionsOf counts a library's functions in the compiled form of one of our packages.
+func compiledFunctionsOf(t *testing.T, library, pkg string) (count int) {
+	t.Helper()
+	archive := goOutput(t, "list", "-export", "-f", "{{.Export}}", module+pkg)
+	for symbol := range strings.Lines(goOutput(t, "tool", "nm", archive)) {
+		if strings.Contains(symbol, " T "+library) {
+			count++
+		}
+	}
+	return count
+}
+
+func goOutput(t *testing.T, args ...string) string {
+	t.Helper()
+	cmd := exec.Command("go", args...)
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	require.NoError(t, err, "go %v", args)
+	return strings.TrimSpace(string(out))
+}
+
+// Every command and the table writer import these packages. None of them needs a database or a broker.
+func TestClientPackagesDoNotLinkTheServer(t *testing.T) {
 	imports := map[string][]string{}
 	for _, f := range sources(t) {
 		if !strings.HasSuffix(f.name, "_test.go") {
@@ -84,6 +77,8 @@ func TestClientPackagesDoNotLinkTheStore(t *testing.T) {
 			}
 		}
 		require.NotEmpty(t, importer, start)
-		require.Empty(t, importer["metadata/store"], "%s links metadata/store through this package", start)
+		for _, needless := range []string{"metadata/store", "broker/api", "broker/partition"} {
+			require.Empty(t, importer[needless], "%s links %s through this package", start, needless)
+		}
 	}
 }

@@ -47,6 +47,8 @@ func (d *DB) newBatch(indexed bool) *WriteBatch {
 }
 
 // Bytes is the size of the changes so far.
+//
+//go:noinline
 func (b *WriteBatch) Bytes() int {
 	if b.batch == nil {
 		return 0

@@ -7,7 +7,8 @@ import (
 
 // The exported types hold Pebble's objects in fields of the type any, and these functions return them. With
 // Pebble's types in those fields, each importer would compile Pebble's generic maps again. A method with
-// such a type in its signature has the same effect, and so has an inlined function that uses one.
+// such a type in its signature has the same effect, and so has an inlined function that uses one. So an exported
+// function that is small enough to be inlined needs go:noinline. integration/archrules counts the importers' functions.
 
 //go:noinline
 func pebbleDB(d *DB) *pebble.DB { return d.db.(*pebble.DB) }
