@@ -202,7 +202,8 @@ program() {
   elif [ $# = 2 ]; then
     say "building $2 (some minutes, once)"
     rm -f "$gobin/$1" # a link whose target is gone
-    (cd / && CGO_ENABLED=0 go install -trimpath -ldflags='-s -w' "$2") || left_out+=("$1")
+    # With the Makefile's flags, the standard library and shared modules are compiled once.
+    (cd / && CGO_ENABLED=0 go install -trimpath -gcflags=all=-dwarf=false -ldflags='-s -w' "$2") || left_out+=("$1")
   elif ! command -v "$1" >/dev/null; then
     say "$1 comes from conda-forge: install micromamba and run make tools again, or put $1 on the PATH"
     left_out+=("$1")

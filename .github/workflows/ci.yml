@@ -31,12 +31,20 @@ jobs:
         with:
           go-version: "1.26" # go.mod would select the first patch
           check-latest: true
-          cache: false # the tests run as root, with root's caches
+          cache: false # its one key cannot hold what each stage compiles
+      - uses: actions/cache@v5
+        with:
+          path: ${{ runner.temp }}/cache
+          key: go-${{ matrix.stage }}-${{ hashFiles('go.sum', 'table/go.sum', 'Makefile', 'integration/kit/builds.go') }}
+          restore-keys: go-${{ matrix.stage }}-
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
       # The tests of disks, packages and containers need root.
-      - run: sudo env "PATH=$PATH" .ci/run ${{ matrix.stage }}
+      - run: >-
+          sudo env "PATH=$PATH" "GOCACHE=$RUNNER_TEMP/cache/build" "GOMODCACHE=$RUNNER_TEMP/cache/modules"
+          "TEST_EARLIER_BUILDS=$RUNNER_TEMP/cache/releases" .ci/run ${{ matrix.stage }}
+      - run: sudo chown -R "$USER" "$RUNNER_TEMP/cache" # so that the runner can save it
 
   # The README's commands, with the Go that a new user installs. The action sets GOTOOLCHAIN, so make keeps that Go.
   newest-go:

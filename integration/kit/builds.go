@@ -1,11 +1,15 @@
 package kit
 
 import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
 	"go/version"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,14 +32,32 @@ var Releases = map[int]string{
 // earlierToolchain builds the earlier releases if the tests run on a later series of Go, which their libraries refuse.
 const earlierToolchain = "go1.26.8"
 
-// EarlierBuild builds the server of an earlier commit. It returns false in a
-// checkout without that history, where the long forms fail instead. It builds nothing
-// if the folder TEST_EARLIER_BUILDS has a binary with the name of the commit.
+// EarlierBuild returns the server of an earlier commit. It builds that once for each machine, and keeps it with the
+// tools. It returns false in a checkout without that history, where the long forms fail instead.
 func EarlierBuild(t testing.TB, commit string) (binary string, ok bool) {
 	t.Helper()
-	if dir := os.Getenv("TEST_EARLIER_BUILDS"); dir != "" && executable(filepath.Join(dir, commit)) {
-		return filepath.Join(dir, commit), true
+	binary = filepath.Join(cmp.Or(os.Getenv("TEST_EARLIER_BUILDS"), toolFolder("releases")), commit)
+	var flags []string
+	if _, benchmark := t.(*testing.B); !benchmark && !Long() && !executable(binary) {
+		// A short form measures no speed, and our packages compile a third faster unoptimised.
+		binary += "-unoptimised"
+		flags = []string{"-gcflags=./...=-N -l -dwarf=false"}
 	}
+	if executable(binary) {
+		return binary, true
+	}
+	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		require.False(t, Long(), "this checkout lacks commit %s; run git fetch --unshallow", commit)
+		t.Logf("this checkout lacks commit %s, so that build takes no part", commit)
+		return "", false
+	}
+	buildCommit(t, commit, flags, binary)
+	return binary, true
+}
+
+// buildCommit builds a commit's server. The binary appears whole, because other test processes may look for it.
+func buildCommit(t testing.TB, commit string, flags []string, binary string) {
+	t.Helper()
 	run := func(dir, name string, args ...string) string {
 		cmd := exec.Command(name, args...)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0") // shares the cache of make build
@@ -46,19 +68,12 @@ func EarlierBuild(t testing.TB, commit string) (binary string, ok bool) {
 		require.NoError(t, err, "%s %v: %s", name, args, out)
 		return strings.TrimSpace(string(out))
 	}
-	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		require.False(t, Long(), "this checkout lacks commit %s; run git fetch --unshallow", commit)
-		t.Logf("this checkout lacks commit %s, so that build takes no part", commit)
-		return "", false
-	}
 	dir := t.TempDir()
 	run(run("", "git", "rev-parse", "--show-toplevel"), "git", "archive", "-o", filepath.Join(dir, "source.tar"), commit)
 	run(dir, "tar", "xf", "source.tar")
-	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-w -X main.version=" + commit, "-o", "strandline"}
-	if _, benchmark := t.(*testing.B); !benchmark && !Long() {
-		// A short form measures no speed, and our packages compile a third faster unoptimised.
-		args = append(args, "-gcflags=./...=-N -l -dwarf=false")
-	}
-	run(dir, "go", append(args, "./cmd/strandline")...)
-	return filepath.Join(dir, "strandline"), true
+	require.NoError(t, os.MkdirAll(filepath.Dir(binary), 0o755))
+	unfinished := fmt.Sprintf("%s.%s.tmp", binary, rand.Text())
+	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-w -X main.version=" + commit, "-o", unfinished}
+	run(dir, "go", slices.Concat(args, flags, []string{"./cmd/strandline"})...)
+	require.NoError(t, os.Rename(unfinished, binary))
 }

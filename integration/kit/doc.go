@@ -6,6 +6,6 @@
 // it. Everything listens on loopback, on ports that the system chose. Outside integration,
 // only tests may import it.
 //
-// TEST_EARLIER_BUILDS=DIR uses the binary DIR/COMMIT, if it exists, instead of building that commit.
+// TEST_EARLIER_BUILDS=DIR keeps the builds of earlier commits as DIR/COMMIT, instead of with the tools.
 // TEST_UPGRADE_FROM=COMMIT gives TestRollingUpgrade another build of the last release's level.
 package kit
