@@ -65,7 +65,8 @@
 // exceed what the disk sustains.
 //
 // Settings are the defaults, with these exceptions. Retention runs twice a second, and deletes
-// files after 100 ms. In Saturation, Steady and Java, min.insync.replicas is 3, so neither side
+// files after 100 ms. In Upload and Replay it waits 10 s, or Kafka would delete segments before it
+// has synced them. In Saturation, Steady and Java, min.insync.replicas is 3, so neither side
 // gains by dropping a follower. Every broker is also a controller. Kafka gets socket buffers that
 // the kernel sizes, as Strandline's are, and G1 regions of 16 MB. Its heap has the start script's
 // 1 GB, which is most of its resident memory.

@@ -56,6 +56,10 @@ func (s *setup) sharedSettings() map[string]string {
 	if s.tiered {
 		set["remote.log.manager.task.interval.ms"] = "100" // Kafka uploads only at this interval
 	}
+	if s.tiered && !s.tierInMemory {
+		// The tier's writes delay the log's syncs. Kafka stops if it deletes a segment whose sync is still pending.
+		set["log.segment.delete.delay.ms"] = "10000"
+	}
 	if s.secured || s.slowSyncs {
 		// These loads delete nothing, and Kafka would pay for each check of their many partitions.
 		delete(set, "log.retention.check.interval.ms")
