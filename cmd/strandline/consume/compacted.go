@@ -11,9 +11,10 @@ const idleCheckDelay = 500 * time.Millisecond
 
 // exhaustedPartitions returns the partitions p that have no records between nextOffsets[p] and endOffsets[p]. That
 // happens when compaction removes a partition's last records, whose offsets kgo then skips silently. It stops at the
-// first partition that has a record or fails, because the caller must then keep reading anyway.
+// first partition that has a record or fails, because the caller must then keep reading anyway. It notes in c
+// if the broker cannot read that partition.
 func (f *consumeFlags) exhaustedPartitions(
-	ctx context.Context, topic string, nextOffsets, endOffsets map[int32]int64,
+	ctx context.Context, c *consumer, nextOffsets, endOffsets map[int32]int64,
 ) (partitions []int32) {
 	if len(endOffsets) == 0 {
 		return nil
@@ -23,13 +24,14 @@ func (f *consumeFlags) exhaustedPartitions(
 		return nil
 	}
 	defer conn.Shutdown()
-	topics, err := conn.Admin().ListTopicsWithInternal(ctx, topic)
+	topics, err := conn.Admin().ListTopicsWithInternal(ctx, c.topic)
 	if err != nil {
 		return nil
 	}
 	for p, end := range endOffsets {
 		for at := nextOffsets[p]; at < end; {
-			fetched, after := fetchOnce(ctx, conn, topics[topic], p, at, f.isolation)
+			fetched, after := fetchOnce(ctx, conn, topics[c.topic], p, at, f.isolation)
+			c.noteFailedRead(p, at, fetched.Err)
 			if fetched.Err != nil || after == at || (len(fetched.Records) > 0 && fetched.Records[0].Offset < end) {
 				return partitions
 			}

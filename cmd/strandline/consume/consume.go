@@ -259,7 +259,7 @@ func (f *consumeFlags) awaitRecords(
 		if ctx.Err() != nil || fetches.NumRecords() > 0 || !errors.Is(fetches.Err0(), context.DeadlineExceeded) {
 			return fetches
 		}
-		for _, p := range f.exhaustedPartitions(ctx, c.topic, nextOffsets, endOffsets) {
+		for _, p := range f.exhaustedPartitions(ctx, c, nextOffsets, endOffsets) {
 			delete(endOffsets, p)
 		}
 	}
@@ -292,7 +292,7 @@ func (f *consumeFlags) fetch(
 	case ctx.Err() != nil:
 		return nil, nil
 	case waiting.Err() != nil && fetches.NumRecords() == 0 && len(endOffsets) > 0:
-		return nil, f.stalledReadError(endOffsets)
+		return nil, f.stalledReadError(endOffsets, c.failedRead)
 	case len(errs) == 0:
 		return fetches, nil
 	case errors.Is(errs[0].Err, kerr.OffsetOutOfRange):
@@ -316,19 +316,6 @@ func outOfRangeError(topic string, partition int32) error {
 	return client.KafkaErrorf(kerr.OffsetOutOfRange,
 		"%s partition %d does not have the requested offset; `--offset earliest` and `--offset latest` read from its ends",
 		topic, partition)
-}
-
-// stalledReadError is the error for records that exist but do not arrive. The client library
-// retries failed reads without reporting them.
-func (f *consumeFlags) stalledReadError(endOffsets map[int32]int64) error {
-	first := slices.Min(slices.Collect(maps.Keys(endOffsets)))
-	return client.KafkaErrorf(
-		kerr.RequestTimedOut,
-		"partition %d has records below offset %d, but none came within %s; check `strandline cluster status` for damaged offsets, `strandline tier status` and the broker's log, or raise --timeout",
-		first,
-		endOffsets[first],
-		f.Timeout,
-	)
 }
 
 // removeFinishedPartitions deletes from endOffsets the partitions that fetches has read to the end. Control records

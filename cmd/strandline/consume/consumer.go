@@ -27,6 +27,8 @@ type consumer struct {
 	printing atomic.Bool
 	received atomic.Bool // records have arrived since the last probe
 	probeErr atomic.Pointer[error]
+	// failedRead is the latest one since records last arrived, or nil. Only the goroutine that polls uses it.
+	failedRead *failedRead
 }
 
 // newConsumer connects. Closing the consumer ends the goroutines started here.
@@ -90,6 +92,7 @@ func (c *consumer) deliver(fetches kgo.Fetches, write func() error) error {
 	if fetches.NumRecords() == 0 {
 		return nil
 	}
+	c.failedRead = nil
 	c.received.Store(true)
 	c.watchdog.Progressed.Store(true)
 	c.printing.Store(true)

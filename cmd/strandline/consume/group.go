@@ -205,7 +205,7 @@ func (g *groupReader) read(ctx context.Context) error {
 				return err
 			}
 			if waiting := g.stalledPartitions(fetches); len(waiting) > 0 {
-				return g.stalledReadError(waiting)
+				return g.stalledReadError(waiting, g.cl.failedRead)
 			}
 		}
 		g.cl.AllowRebalance()
@@ -429,7 +429,7 @@ func (g *groupReader) atEnd(ctx context.Context, fetches kgo.Fetches) (bool, err
 	g.mu.Lock()
 	own := g.ownedEndOffsetsLocked()
 	g.mu.Unlock()
-	for _, p := range g.exhaustedPartitions(ctx, g.topic, g.from, own) {
+	for _, p := range g.exhaustedPartitions(ctx, g.cl, g.from, own) {
 		g.next[p] = kgo.EpochOffset{Epoch: -1, Offset: own[p]}
 	}
 	passed := slices.Collect(maps.Keys(g.next))
