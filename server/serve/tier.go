@@ -5,6 +5,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/internal/hold"
 	"strandline/metadata/image"
 	"strandline/server/status/metrics"
@@ -29,6 +30,12 @@ func (n *Node) openCompressor(context.Context) error {
 	return nil
 }
 
+// createKeyScratch makes the temporary file for an object's key block. That block is optional, so no upload or repair
+// waits for the cache's disk.
+func (n *Node) createKeyScratch(bytes int64) (disk.File, error) {
+	return n.cache.CreateGuarded(n.scratch, bytes)
+}
+
 // startArchive starts uploading segments to the object store and deleting expired ones.
 func (n *Node) startArchive(context.Context) error {
 	b := n.cfg.Broker
@@ -49,7 +56,7 @@ func (n *Node) startArchive(context.Context) error {
 		ConfirmRewrite: n.location.ConfirmRewrite,
 		UploadDeadline: b.TierUploadDeadline,
 		Permit:         n.location.MayUpload,
-		Scratch:        n.scratch.Create,
+		Scratch:        n.createKeyScratch,
 		Compressor:     n.compressor,
 		Hook:           n.cfg.Hook,
 		Logger:         n.cfg.Logger,

@@ -53,7 +53,7 @@ func (n *Node) openObjectRepairer(context.Context) error {
 		Replica:        replicaLookupAs(n, func(p *partition.Partition) *partition.Partition { return p }),
 		Permit:         n.location.MayUpload,
 		Limit:          &n.tierLimits.copy,
-		Scratch:        n.scratch.Create,
+		Scratch:        n.createKeyScratch,
 		Compressor:     n.compressor,
 		UploadDeadline: n.cfg.Broker.TierUploadDeadline,
 		Logger:         n.cfg.Logger,

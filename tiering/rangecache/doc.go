@@ -40,7 +40,8 @@
 //     that take no responses stop no download. Otherwise the Regions' disk.MemoryPool reports the shortage,
 //     and the server disconnects such clients.
 //   - C13 After Open, no call to the disk is waited for longer than three seconds. While a call is late, the disk
-//     gets no others: writes count as refused, and ranges in files are downloaded again.
+//     gets no others: writes count as refused, and ranges in files are downloaded again. Scratch is exempt,
+//     unless it is used through CreateGuarded.
 //
 // Goroutines: one per download, queued or running, and one per file that is being written
 // or verified. Close cancels them and waits.

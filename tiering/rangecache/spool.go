@@ -1,7 +1,6 @@
 package rangecache
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +17,7 @@ const (
 	spoolReserveMin = 16 << 20
 )
 
-// ErrSpool marks the errors of a Spool's file.
+// ErrSpool marks the errors of a Spool's file, and the failed reads of a file from CreateGuarded.
 var ErrSpool = errors.New("temporary file in remote.cache.dir")
 
 // Spool holds bytes that their writer can do without: the first in memory, and the rest in a temporary file. Like the
@@ -55,16 +54,15 @@ func (s *Spool) appendToFile(p []byte) error {
 		return err
 	}
 	if s.file == nil {
-		if err := s.createFile(); err != nil {
+		file, err := s.cache.CreateGuarded(Scratch{FS: s.cache.cfg.FS, Dir: s.cache.cfg.Dir}, 0)
+		if err != nil {
 			return err
 		}
+		s.file = file
 	}
-	own, position := bytes.Clone(p), s.fileBytes // a late write outlives this call
-	s.fileBytes += int64(len(p))
-	return s.cache.disk.run(func() error {
-		_, err := s.file.WriteAt(own, position)
-		return err
-	}, nil)
+	n, err := s.file.WriteAt(p, s.fileBytes)
+	s.fileBytes += int64(n)
+	return err
 }
 
 // ensureRoom returns nil once the disk can take a write and keep its reserve.
@@ -99,19 +97,6 @@ func (s *Spool) missingBytes(needed int64) (int64, error) {
 	return needed - usage.FreeBytes, nil
 }
 
-func (s *Spool) createFile() error {
-	var file disk.File
-	create := func() (err error) {
-		file, err = Scratch{FS: s.cache.cfg.FS, Dir: s.cache.cfg.Dir}.Create(0)
-		return err
-	}
-	if err := s.cache.disk.run(create, func() { _ = file.Close() }); err != nil {
-		return err
-	}
-	s.file = file
-	return nil
-}
-
 // ReadAt implements io.ReaderAt.
 func (s *Spool) ReadAt(p []byte, off int64) (int, error) {
 	headBytes := int64(len(s.head))
@@ -122,25 +107,13 @@ func (s *Spool) ReadAt(p []byte, off int64) (int, error) {
 	if s.file == nil {
 		return n, io.EOF
 	}
-	own := make([]byte, len(p)-n) // a late read outlives this call
-	err := s.cache.disk.run(func() error {
-		if got, err := s.file.ReadAt(own, max(0, off-headBytes)); got < len(own) {
-			return err
-		}
-		return nil
-	}, nil)
-	if err != nil {
-		return n, fmt.Errorf("%w: %w", ErrSpool, err)
-	}
-	return n + copy(p[n:], own), nil
+	fromFile, err := s.file.ReadAt(p[n:], max(0, off-headBytes))
+	return n + fromFile, err
 }
 
 // Close frees the file's space, if need be once the disk answers again.
 func (s *Spool) Close() {
-	if s.file == nil {
-		return
-	}
-	if err := s.cache.disk.run(s.file.Close, nil); errors.Is(err, errDiskHangs) {
-		go func() { _ = s.file.Close() }()
+	if s.file != nil {
+		_ = s.file.Close()
 	}
 }
