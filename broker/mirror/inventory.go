@@ -13,8 +13,12 @@ import (
 	"strandline/metadata/config"
 )
 
-// maxNames limits the names in one note.
-const maxNames = 50
+const (
+	// maxNames limits the names in one note.
+	maxNames = 50
+	// maxTransactionalIDs is lower, because no id needs a step of its own, and one Flink job can have thousands.
+	maxTransactionalIDs = 3
+)
 
 // Inventory is what a source holds besides topics, records and group offsets, as far as the mirror's user may look.
 type Inventory struct {
@@ -110,16 +114,7 @@ func (i Inventory) Notes(here Destination) []finding.Finding {
 	notes.add("client-metrics-are-not-copied",
 		"client metrics subscriptions are not supported here: %s; collect those metrics from the clients themselves",
 		i.Subscriptions)
-	const transactionsRemedy = "producers get new producer ids here, so stop an application that resumes transactions, such as Flink, with a final savepoint"
-	notes.add("transactional-ids-are-not-copied", "transactional ids are not copied: %s; "+transactionsRemedy,
-		i.TransactionalIDs)
-	if i.RanTransactions && len(i.TransactionalIDs) == 0 {
-		notes = append(notes, Finding(
-			"transactional-ids-are-not-copied",
-			"transactional ids are not copied, and the source has run transactions; it lists only the ids that the mirror's user may describe, and none before Kafka 3.0; "+
-				transactionsRemedy,
-		))
-	}
+	notes = append(notes, i.transactionNotes()...)
 	if i.IssuesTokens {
 		notes = append(notes, Finding(
 			"delegation-tokens-are-not-copied",
@@ -133,6 +128,23 @@ func (i Inventory) Notes(here Destination) []finding.Finding {
 		))
 	}
 	return append(notes, i.unreadNotes()...)
+}
+
+// transactionsRemedy is for Flink's exactly-once sink. It keeps its last transaction even in a final savepoint, and
+// commits it again at the next start. This cluster lacks the id and refuses that, so the job must drop the sink's state.
+const transactionsRemedy = "a Flink job with an exactly-once sink cannot start here from its old state; stop it with a final savepoint, give the sink a new uid, and start it with execution.state-recovery.ignore-unclaimed-state=true, which also drops any other unmatched state; see \"Flink\" in docs/transactions.md"
+
+func (i Inventory) transactionNotes() noteList {
+	const code = "transactional-ids-are-not-copied"
+	switch {
+	case len(i.TransactionalIDs) > 0:
+		ids := joinNames(sortedOnce(i.TransactionalIDs), maxTransactionalIDs)
+		return noteList{Finding(code, "transactional ids are not copied: %s; "+transactionsRemedy, ids)}
+	case i.RanTransactions:
+		const unlisted = "transactional ids are not copied, and the source has run transactions; it lists only the ids that the mirror's user may describe, and none before Kafka 3.0; "
+		return noteList{Finding(code, unlisted+transactionsRemedy)}
+	}
+	return nil
 }
 
 func (i Inventory) missingGroupConfigs(here Destination) (missing, unreadable []string) {
@@ -304,13 +316,18 @@ type noteList []finding.Finding
 // add appends a note with the sorted names in place of its %s, unless there are none.
 func (l *noteList) add(code finding.Code, text string, names []string) {
 	if len(names) > 0 {
-		*l = append(*l, Finding(code, text, joinNames(slices.Compact(slices.Sorted(slices.Values(names))))))
+		*l = append(*l, Finding(code, text, joinNames(sortedOnce(names), maxNames)))
 	}
 }
 
-func joinNames(names []string) string {
-	if len(names) > maxNames {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
+func sortedOnce(names []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+// joinNames lists at most limit names, and counts the others.
+func joinNames(names []string, limit int) string {
+	if len(names) > limit {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
 	}
 	return strings.Join(names, ", ")
 }

@@ -103,11 +103,12 @@ func TestNotesOnWhatIsNeverHere(t *testing.T) {
 		"passwords: a (SCRAM-SHA-256 SCRAM-SHA-512);": {
 			Users: []User{{"a", access.SCRAMSHA512}, {"a", access.SCRAMSHA256}},
 		},
-		"supported here: all-clients;":     {Subscriptions: []string{"all-clients"}},
-		"id-49 and 2 more;":                {TransactionalIDs: many, RanTransactions: true},
-		"the source has run transactions":  {RanTransactions: true},
-		"delegation tokens":                {IssuesTokens: true},
-		"hidden; grant it DescribeConfigs": {GroupConfigs: []GroupConfig{{Group: "hidden"}}},
+		"supported here: all-clients;":       {Subscriptions: []string{"all-clients"}},
+		"id-49 and 2 more;":                  {Subscriptions: many},
+		": id-00, id-01, id-02 and 49 more;": {TransactionalIDs: many, RanTransactions: true},
+		"the source has run transactions":    {RanTransactions: true},
+		"delegation tokens":                  {IssuesTokens: true},
+		"hidden; grant it DescribeConfigs":   {GroupConfigs: []GroupConfig{{Group: "hidden"}}},
 		"ACLs, users; grant it Describe": {
 			Unread: []Unread{{What: "users", Right: "Describe"}, {What: "ACLs", Right: "Describe"}},
 		},
@@ -118,6 +119,14 @@ func TestNotesOnWhatIsNeverHere(t *testing.T) {
 		notes := v.Notes(here)
 		require.Len(t, notes, 1, want)
 		require.Contains(t, notes[0].Text, want)
+	}
+}
+
+func TestNotesOnTransactionsNameTheStepsForFlink(t *testing.T) {
+	for _, v := range []Inventory{{TransactionalIDs: []string{"sink-0-1"}}, {RanTransactions: true}} {
+		text := textOf(v.Notes(emptyDestination(t, "", "")))
+		require.Contains(t, text, "new uid")
+		require.Contains(t, text, "ignore-unclaimed-state=true, which also drops any other unmatched state")
 	}
 }
 

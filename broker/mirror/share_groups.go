@@ -44,7 +44,7 @@ func (g ShareGroup) notes(here Destination) []finding.Finding {
 	}
 	where := ""
 	if len(left) > 0 {
-		where = " (" + joinNames(left) + ")"
+		where = " (" + joinNames(left, maxNames) + ")"
 	} else if len(g.Topics) > 0 {
 		return nil
 	}
