@@ -200,8 +200,17 @@ func printRecoveryPlan(out io.Writer, p *recovery.Plan) error {
 		}
 	}
 	printLossesAndWarnings(w, p)
+	if p.TakesOverFrom != "" || p.Whole {
+		fmt.Fprintln(w, transactionsNote)
+	}
 	return w.Flush()
 }
+
+// transactionsNote follows the plan for any lost cluster, because its snapshot does not say whether it ran transactions.
+const transactionsNote = `note: transactional ids do not return, so a Flink job with an exactly-once sink cannot start from its old state.
+  Give the sink a new uid, and start the job with execution.state-recovery.ignore-unclaimed-state=true, which
+  also drops any other unmatched state. This is untested after a recovery. The job's offsets may lie past
+  the end, so it may skip or repeat records. See "Flink" in docs/transactions.md.`
 
 func printLossesAndWarnings(w io.Writer, p *recovery.Plan) {
 	fmt.Fprintln(w)

@@ -27,3 +27,15 @@ func TestARecoveryWithNothingToDoNamesTheWaysToUndoADeletion(t *testing.T) {
 	require.Contains(t, text, "--topic")
 	require.Contains(t, text, "--as-of")
 }
+
+func TestOnlyThePlanForALostClusterHasTheNoteOnTransactions(t *testing.T) {
+	printed := func(p recovery.Plan) string {
+		var out strings.Builder
+		require.NoError(t, printRecoveryPlan(&out, &p))
+		return out.String()
+	}
+	require.Contains(t, printed(recovery.Plan{TakesOverFrom: "old"}), transactionsNote)
+	require.Contains(t, printed(recovery.Plan{Whole: true}), transactionsNote)
+	undelete := recovery.Plan{Topics: []recovery.PlanTopic{{Name: "t", Action: recovery.Undelete}}}
+	require.NotContains(t, printed(undelete), transactionsNote)
+}
