@@ -217,6 +217,11 @@ func (p *planner) reportNameInUse(t *foundTopic) {
 		p.addLoss(newFinding("schemas-do-not-return"), schemas)
 	case t.Name == cluster.SchemasTopic:
 		p.warn(newFinding("schemas-do-not-return"), schemas)
+	case p.isRequested(t):
+		// Once the operator has deleted the existing topic, the name would choose that one, as the last deleted.
+		p.addObstacle(newFinding("name-is-in-use", t.Name),
+			"the name %s is in use by another topic; %s. Then give the id in place of the name: --topic %s brings back %s",
+			t.Name, remedy, t.ID, t.description())
 	case !p.recoversAll || p.plan.TakesOverFrom != "" || !p.img.IsPartlyRecovered():
 		p.addObstacle(newFinding("name-is-in-use", t.Name), "the name %s is in use by another topic; %s", t.Name, remedy)
 	case len(p.storeScan.topics[t.ID]) == 0:
@@ -231,6 +236,14 @@ func (p *planner) reportNameInUse(t *foundTopic) {
 			t.ID,
 		)
 	}
+}
+
+// description tells a topic from the others that had its name.
+func (t *foundTopic) description() string {
+	if t.deletedMs == 0 {
+		return "the old topic"
+	}
+	return "the topic that was deleted at " + time.UnixMilli(t.deletedMs).UTC().Format(time.RFC3339)
 }
 
 func (p *planner) isRequested(t *foundTopic) bool { return isNamed(p.Names, t.Name, t.ID) }
