@@ -12,7 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const maxManualWords = 48_000
+const (
+	maxManualWords    = 48_000
+	maxChecklistWords = 600
+)
 
 // generatedPages are written by make docs.
 var generatedPages = []string{"docs/apis.md", "docs/commands.md", "docs/configuration.md", "docs/metrics.md"}
@@ -26,6 +29,29 @@ func TestManualStaysShort(t *testing.T) {
 		}
 	}
 	require.LessOrEqual(t, words, maxManualWords, "move flags to --help, and mechanisms to docs/decisions or a doc.go")
+}
+
+func TestTheChecklistIsShortAndItsKeysExist(t *testing.T) {
+	pages := wholePages(t)
+	checklist := pages["docs/production.md"]
+	require.LessOrEqual(t, len(strings.Fields(checklist)), maxChecklistWords)
+	settings := regexp.MustCompile(`(?m)^    ([a-z.]+)=`).FindAllStringSubmatch(checklist, -1)
+	require.NotEmpty(t, settings)
+	for _, m := range settings {
+		require.True(t, strings.Contains(pages["docs/configuration.md"], "\n| `"+m[1]+"` |"), "%s is no key", m[1])
+	}
+}
+
+func TestPagesGiveTheNumberOfThisRelease(t *testing.T) {
+	source, err := os.ReadFile("../../admin/release/release.go")
+	require.NoError(t, err)
+	number := regexp.MustCompile(`const Number = "(\d+\.\d+)\.`).FindSubmatch(source)
+	require.NotNil(t, number)
+	series := string(number[1])
+	pages := wholePages(t)
+	require.Contains(t, pages["README.md"], "**version "+series+"**")
+	require.Contains(t, pages["docs/upgrading.md"], "This is release "+series+".")
+	require.Contains(t, pages["docs/upgrading.md"], "\n| "+series+" |")
 }
 
 // wholePages is markdownPages with the fenced code.

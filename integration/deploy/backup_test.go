@@ -52,8 +52,14 @@ func TestRecipesMakeABackup(t *testing.T) {
 		}
 		require.GreaterOrEqual(t, recipes, want, name)
 	}
-	require.Regexp(t, store, repoText(t, "cmd/cluster.sh"))
-	require.Regexp(t, compacted, repoText(t, "cmd/cluster.sh"))
+	for _, name := range []string{"cmd/cluster.sh", "docs/production.md"} {
+		require.Regexp(t, store, repoText(t, name), name)
+		require.Regexp(t, compacted, repoText(t, name), name)
+	}
+	// These recipes take their store from the checklist.
+	for _, name := range []string{"docs/cluster.md", "docs/security.md"} {
+		require.Contains(t, repoText(t, name), "Add the keys of the [production checklist](production.md)", name)
+	}
 }
 
 // An upgrade replaces these files, also a package's configuration if it was never edited.
