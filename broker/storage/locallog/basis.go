@@ -1,11 +1,8 @@
 package locallog
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 	"hash/crc32"
-	"os"
 	"path"
 
 	"strandline/internal/cluster"
@@ -70,26 +67,6 @@ func (l *Log) writeBasisFile(b CompactionBasis) error {
 		l.basis.Store(&b)
 	}
 	return err
-}
-
-// loadBasis reads the basis at Open. A compacted log without a usable file may have relied on every sealed segment.
-func (l *Log) loadBasis() error {
-	data, err := disk.ReadFile(l.config.FS, path.Join(l.config.Dir, BasisName))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	missing := err != nil
-	if missing && !l.Compacted() {
-		return nil
-	}
-	var b CompactionBasis
-	_, err = fmt.Sscanf(string(data), basisFormat, &b.End, &b.Epoch)
-	if err != nil || !bytes.Equal(data, b.encode(l.config.Identity)) {
-		b = l.BasisAt(l.ActiveBase())
-		l.basisAssumed = true
-	}
-	l.basis.Store(&b)
-	return l.dropBasisIfEmpty() // completes an interrupted truncation
 }
 
 // saveAssumedBasis runs before a truncation, after which loadBasis would assume too little.

@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"os"
 	"path"
 	"strconv"
 	"strings"
 
-	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
@@ -76,47 +74,6 @@ func (l *Log) compactionCheckpointPath() string {
 
 // errNewerCompactionVersion: a newer release wrote the compaction checkpoint.
 var errNewerCompactionVersion = errors.New("later version of " + CompactionCheckpointName)
-
-// loadCompactionCheckpoint reads the compaction checkpoint of a log with segments at bases.
-// If the file is damaged, it assumes that every sealed segment was rewritten and
-// lost tombstones. Tailing readers then start over, and recovery does not mistake
-// an offset gap for a torn write.
-func (l *Log) loadCompactionCheckpoint(bases []cluster.Offset) error {
-	data, err := disk.ReadFile(l.config.FS, l.compactionCheckpointPath())
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	c, err := parseCompactionCheckpoint(data)
-	if err == nil && bytes.Contains(data, []byte(compactionChecksumKey)) &&
-		!bytes.Equal(data, c.encode(l.config.Identity)) {
-		err = fmt.Errorf("%w: wrong checksum", errBadCompactionCheckpoint)
-	}
-	switch {
-	case errors.Is(err, errNewerCompactionVersion):
-		return &segment.CorruptError{File: l.compactionCheckpointPath(), Cause: err}
-	case err != nil:
-		l.logger().Warn(
-			"what compaction has done is not known any more: deletions of everything but the last segment may be gone",
-			"file", l.compactionCheckpointPath(), "error", err)
-		below := cluster.Offset(0)
-		if len(bases) > 0 {
-			below = bases[len(bases)-1]
-		}
-		return l.updateCompactionCheckpoint(func(c *compactionCheckpoint) {
-			*c = compactionCheckpoint{known: true, removedBelow: below, durableBelow: below}
-		})
-	}
-	l.mu.compaction = c
-	return nil
-}
-
-// durableBelow is the exclusive end of the records known to be durable at Open.
-func (l *Log) durableBelow() cluster.Offset {
-	return max(l.config.RecoveryPoint, l.mu.compaction.durableBelow)
-}
 
 // CompactedTombstonesBelow is one past the highest offset of a tombstone or
 // transaction marker that compaction may have removed from this log, 0 where it

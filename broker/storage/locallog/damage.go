@@ -2,8 +2,6 @@ package locallog
 
 import (
 	"errors"
-	"path"
-	"strings"
 
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
@@ -103,28 +101,4 @@ func (v *SealedView) FindDamage() error {
 		return nil
 	}
 	return v.segs[len(v.segs)-1].FindDamage()
-}
-
-// noteDamageMark remembers a file for findMarkedDamage, if it is a mark.
-func (l *Log) noteDamageMark(name string) {
-	if stem, marked := strings.CutSuffix(name, segment.DamageMarkSuffix); marked {
-		if base, _, ok := segment.ParseName(stem + segment.LogSuffix); ok {
-			l.damageMarks = append(l.damageMarks, base)
-		}
-	}
-}
-
-// findMarkedDamage finds again what an earlier process knew. It removes the marks of segments that are sound or gone.
-func (l *Log) findMarkedDamage() error {
-	s := l.segments.Load()
-	for _, base := range l.damageMarks {
-		seg := s.list[s.indexOf(base)]
-		if err := seg.FindDamage(); err != nil {
-			return err
-		}
-		if seg.Base() != base || len(seg.Damage()) == 0 {
-			_ = l.config.FS.Remove(path.Join(l.config.Dir, segment.Name(base, segment.DamageMarkSuffix)))
-		}
-	}
-	return nil
 }

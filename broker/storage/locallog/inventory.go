@@ -33,33 +33,6 @@ func (l *Log) LostSegments() []MissingRange { return l.lostSegments }
 
 func (l *Log) inventoryPath() string { return path.Join(l.config.Dir, InventoryName) }
 
-// checkInventory reads the inventory and compares it with the segments that Open has loaded.
-func (l *Log) checkInventory() error {
-	data, err := disk.ReadFile(l.config.FS, l.inventoryPath())
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	listed, err := parseInventory(data, l.config.Identity)
-	if err != nil { // a power loss can tear the file, because listSegments does not sync it
-		l.logger().Info("the inventory of segments is unreadable and starts again", "error", err)
-		return l.removeInventory()
-	}
-	l.inventory.listed = listed
-	present := filesOf(l.segments.Load().list)
-	neededFrom := max(l.config.LogStart, l.config.RemoteEnd)
-	activeBase := l.ActiveBase()
-	for _, f := range listed.sorted() {
-		if !present[f] && listed[f] > neededFrom && f.base < activeBase {
-			l.lostSegments = append(l.lostSegments, MissingRange{f.base, listed[f]})
-		}
-	}
-	// New records will take the offsets of a lost end. Other lost segments stay listed for the next Open.
-	return l.unlist(func(f segmentFile, _ cluster.Offset) bool { return f.base >= activeBase })
-}
-
 // listSegments adds the durable sealed segments to the inventory. It syncs nothing and does not fail, because a
 // shorter inventory only proves less. No truncation may run meanwhile.
 func (l *Log) listSegments() {

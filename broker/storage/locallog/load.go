@@ -1,17 +1,10 @@
 package locallog
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
-	"path"
 	"slices"
-	"strings"
-	"time"
 
-	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
@@ -46,45 +39,6 @@ func openOnce(cfg Config, failedReplays []cluster.Offset) (*Log, error) {
 		return nil, fmt.Errorf("open log %s: %w", cfg.Dir, err)
 	}
 	return l, nil
-}
-
-func newLog(cfg Config) *Log {
-	if cfg.Now == nil {
-		cfg.Now = time.Now
-	}
-	if cfg.OnSync == nil {
-		cfg.OnSync = func() {}
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	l := &Log{
-		config:         cfg,
-		recent:         cfg.Recent,
-		lastEpoch:      cluster.NoLeaderEpoch,
-		loadedSnapshot: cluster.NoOffset,
-		unsyncedFrom:   cluster.NoOffset,
-	}
-	if cfg.Handles == nil {
-		l.ownHandles = disk.NewHandleCache(cfg.FS, privateHandleCacheSize)
-		l.config.Handles = l.ownHandles
-	}
-	if l.recent == nil {
-		l.recent = NewRecentWrites(0)
-	}
-	l.location = segment.Location{
-		FS:         cfg.FS,
-		Dir:        cfg.Dir,
-		Handles:    l.config.Handles,
-		Damaged:    l.onDamage,
-		Unreadable: cfg.OnUnreadable,
-		Reindexed: func(base cluster.Offset, cause error) {
-			l.logger().Warn("indexes of a segment are damaged and are made anew from its batches",
-				"base", base, "error", cause)
-		},
-	}
-	l.SetSettings(cfg.Settings)
-	return l
 }
 
 func (l *Log) open() error {
@@ -154,101 +108,6 @@ func (l *Log) createFirstSegment() error {
 	return err
 }
 
-// cleanUpFolder removes leftovers, finishes or undoes interrupted rewrites, and returns
-// the base offsets of the segments.
-func (l *Log) cleanUpFolder() ([]cluster.Offset, error) {
-	fs, dir := l.config.FS, l.config.Dir
-	names, err := fs.List(dir)
-	if err != nil {
-		return nil, err
-	}
-	if names, err = l.recoverRewrites(names); err != nil {
-		return nil, err
-	}
-	l.syncUnconfirmed = slices.Contains(names, SyncMarkName)
-	l.syncMarked = l.syncUnconfirmed
-	changed := false
-	for _, name := range names {
-		if !isLeftover(name) {
-			continue
-		}
-		changed = true
-		if err := fs.Remove(path.Join(dir, name)); err != nil {
-			return nil, err
-		}
-	}
-	if changed {
-		if err := fs.SyncDir(dir); err != nil {
-			return nil, err
-		}
-		if names, err = fs.List(dir); err != nil {
-			return nil, err
-		}
-	}
-	return l.classifyFiles(names)
-}
-
-// isLeftover reports whether a file can be deleted once interrupted rewrites are recovered.
-func isLeftover(name string) bool {
-	for _, suffix := range []string{segment.DeletedSuffix, segment.CleanedSuffix, segment.SwapSuffix, ".tmp"} {
-		if strings.HasSuffix(name, suffix) {
-			return name != InventoryName && name != BasisName
-		}
-	}
-	return false
-}
-
-// classifyFiles finds segments and snapshots, and removes indexes without a log.
-func (l *Log) classifyFiles(names []string) ([]cluster.Offset, error) {
-	var bases []cluster.Offset
-	for _, name := range names {
-		switch o, suffix, ok := segment.ParseName(name); {
-		case !ok:
-			l.noteDamageMark(name)
-		case suffix == segment.LogSuffix:
-			bases = append(bases, o)
-		case suffix == segment.SnapshotSuffix:
-			l.addSnapshotOffset(o)
-		}
-	}
-	slices.Sort(bases)
-	for _, name := range names {
-		o, suffix, ok := segment.ParseName(name)
-		if !ok || suffix == segment.LogSuffix || suffix == segment.SnapshotSuffix {
-			continue
-		}
-		if _, found := slices.BinarySearch(bases, o); !found {
-			if err := l.config.FS.Remove(path.Join(l.config.Dir, name)); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return bases, nil
-}
-
-// loadEpochs reads the leader epoch checkpoint. If the file is missing or corrupt, the
-// list starts empty: loadSegments rebuilds it from the batch headers, and initOffsetsFromSegments
-// writes the file again.
-func (l *Log) loadEpochs() error {
-	data, err := disk.ReadFile(l.config.FS, l.epochCheckpointPath())
-	if errors.Is(err, os.ErrNotExist) {
-		l.mu.epochsDirty, l.epochsLost = true, true
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	list, err := leaderepoch.Parse(data)
-	if err != nil {
-		l.logger().Warn("leader epochs are read from the log again", "error", err)
-		l.mu.epochsDirty, l.epochsLost = true, true
-		return nil
-	}
-	l.mu.epochs, l.mu.epochsFile = *list, data
-	l.lastEpoch = latestEpochOf(list)
-	return nil
-}
-
 // initOffsetsFromSegments sets the log's offsets from the loaded segments.
 func (l *Log) initOffsetsFromSegments() error {
 	s := l.segments.Load()
@@ -296,80 +155,4 @@ func (l *Log) initOffsetsFromSegments() error {
 		return nil // the next sync writes the leader epochs
 	}
 	return l.syncEpochs(end)
-}
-
-// Close closes the log. If clean is true, it first flushes and writes the producer snapshot and indexes, so that the
-// next Open may set CleanStop. An error means that the close was not clean. Close is idempotent.
-func (l *Log) Close(clean bool) error {
-	if l.closed.Load() {
-		return l.closeErr
-	}
-	if clean {
-		l.closeErr = l.saveStateForClose()
-	}
-	own := l.lockSync()
-	if clean && l.closeErr == nil {
-		l.removeSyncMark()
-		l.listSegments()
-	}
-	l.closed.Store(true)
-	l.unlockSync(own)
-	segs := l.segments.Load().list
-	l.publishSegments(segs) // wakes readers that wait for a change
-	for _, seg := range segs {
-		seg.Close()
-	}
-	if l.config.Writers != nil {
-		l.config.Writers.releaseSlot(l)
-	}
-	if l.ownHandles != nil {
-		l.closeErr = errors.Join(l.closeErr, l.ownHandles.Close())
-	}
-	return l.closeErr
-}
-
-// saveStateForClose writes all unsaved state. A log that did not change since it was opened
-// costs no sync.
-func (l *Log) saveStateForClose() error {
-	if l.mustSealDamage() {
-		_, _ = l.Roll() // Flush reports a failed log, and a full disk leaves the roll to the next process
-	}
-	if err := l.Flush(context.Background()); err != nil {
-		return err
-	}
-	if err := l.syncFolder(); err != nil {
-		return l.fail("close: sync folder", err)
-	}
-	active := l.active()
-	if err := active.FinishIndexes(); err != nil {
-		return l.fail("close: write indexes", err)
-	}
-	if err := active.SyncIndexes(); err != nil {
-		return l.fail("close: sync indexes", err)
-	}
-	for _, s := range l.segments.Load().list {
-		if err := s.SaveIndexes(); err != nil {
-			return l.fail("close: write indexes that were made anew", err)
-		}
-	}
-	end := l.EndOffset()
-	if !l.hasEndSnapshot(end) {
-		s := l.segments.Load()
-		if err := l.writeSnapshot(end, l.producers.Snapshot(), s.list[s.indexOf(end-1)]); err != nil {
-			return l.fail("close: write producer snapshot", err)
-		}
-	}
-	// Keep only the latest snapshot and those at segment bases. The deletions need no sync.
-	err := l.dropSnapshots(func(at cluster.Offset) bool { return at != end && !l.isSegmentBase(at) })
-	if err == nil {
-		err = l.syncEpochs(end)
-	}
-	if err != nil {
-		return l.fail("close", err)
-	}
-	return nil
-}
-
-func (l *Log) isSegmentBase(o cluster.Offset) bool {
-	return l.SegmentBase(o) == o
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
-	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
@@ -89,11 +89,6 @@ func (l *Log) syncedSegmentEnd(bases []cluster.Offset, i int) (next cluster.Offs
 	return 0, false, nil
 }
 
-// SegmentFile returns the path of the .log file of the segment with that base offset.
-func (l *Log) SegmentFile(base cluster.Offset) string {
-	return path.Join(l.config.Dir, segment.Name(base, segment.LogSuffix))
-}
-
 func (l *Log) replayFailedIn(base cluster.Offset) bool { return slices.Contains(l.failedReplays, base) }
 
 // resumeRecoveryAfter replaces what the scan of a damaged segment would have learned. The producer state comes from
@@ -103,18 +98,6 @@ func (l *Log) resumeRecoveryAfter(s *segment.Segment) {
 	l.scanning = false
 	l.recordMissingRange(s.DataEnd(), s.Next())
 	l.assignStoredEpochsBelow(s.Next())
-}
-
-func (l *Log) assignStoredEpochsBelow(end cluster.Offset) {
-	stored, err := leaderepoch.Parse(l.mu.epochsFile)
-	if err != nil {
-		return // correctEpochs reads them from the sound batches
-	}
-	for _, e := range stored.Entries() {
-		if e.Start < end && e.Epoch > l.lastEpoch {
-			l.assignEpochAt(e.Epoch, e.Start)
-		}
-	}
 }
 
 // scanAroundDamage repeats a scan that has stopped at o.Damage, and syncs the segment. Nothing tells what the damaged
@@ -192,6 +175,30 @@ func (l *Log) dropSnapshotsThatMissedTxn(base, next cluster.Offset) error {
 		}
 		if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// noteDamageMark remembers a file for findMarkedDamage, if it is a mark.
+func (l *Log) noteDamageMark(name string) {
+	if stem, marked := strings.CutSuffix(name, segment.DamageMarkSuffix); marked {
+		if base, _, ok := segment.ParseName(stem + segment.LogSuffix); ok {
+			l.damageMarks = append(l.damageMarks, base)
+		}
+	}
+}
+
+// findMarkedDamage finds again what an earlier process knew. It removes the marks of segments that are sound or gone.
+func (l *Log) findMarkedDamage() error {
+	s := l.segments.Load()
+	for _, base := range l.damageMarks {
+		seg := s.list[s.indexOf(base)]
+		if err := seg.FindDamage(); err != nil {
+			return err
+		}
+		if seg.Base() != base || len(seg.Damage()) == 0 {
+			_ = l.config.FS.Remove(path.Join(l.config.Dir, segment.Name(base, segment.DamageMarkSuffix)))
 		}
 	}
 	return nil

@@ -2,10 +2,118 @@ package locallog
 
 import (
 	"errors"
+	"fmt"
+	"os"
 
+	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
+
+// loadEpochs reads the leader epoch checkpoint. If the file is missing or corrupt, the
+// list starts empty: loadSegments rebuilds it from the batch headers, and initOffsetsFromSegments
+// writes the file again.
+func (l *Log) loadEpochs() error {
+	data, err := disk.ReadFile(l.config.FS, l.epochCheckpointPath())
+	if errors.Is(err, os.ErrNotExist) {
+		l.mu.epochsDirty, l.epochsLost = true, true
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	list, err := leaderepoch.Parse(data)
+	if err != nil {
+		l.logger().Warn("leader epochs are read from the log again", "error", err)
+		l.mu.epochsDirty, l.epochsLost = true, true
+		return nil
+	}
+	l.mu.epochs, l.mu.epochsFile = *list, data
+	l.lastEpoch = latestEpochOf(list)
+	return nil
+}
+
+// truncateEpochsBeforeRecovery drops the leader epochs from where the recovery scan starts. The
+// scan adds them again.
+func (l *Log) truncateEpochsBeforeRecovery(bases []cluster.Offset) {
+	if l.config.CleanStop {
+		return
+	}
+	from := bases[0]
+	if l.mu.epochs.Len() > 0 {
+		for i := range bases {
+			if l.needsRecoveryScan(bases, i) {
+				from = bases[i]
+				break
+			}
+		}
+	}
+	l.mu.epochsDirty = l.mu.epochs.TruncateFromEnd(from) || l.mu.epochsDirty
+	l.lastEpoch = latestEpochOf(&l.mu.epochs)
+}
+
+// initScanEpoch gives the next recovery scan the leader epoch of the last batch in segs.
+// It reads the batch header, because the epoch checkpoint may be wrong.
+func (l *Log) initScanEpoch(segs []*segment.Segment) error {
+	if l.scanning {
+		return nil
+	}
+	l.scanning, l.scanEpoch = true, cluster.NoLeaderEpoch
+	if len(segs) == 0 {
+		return nil
+	}
+	before := segs[len(segs)-1]
+	h, ok, err := before.FindBatch(before.DataEnd() - 1)
+	if err != nil || !ok {
+		if errors.As(err, new(*segment.CorruptError)) {
+			return nil // reads of the damaged batch will report it
+		}
+		return err
+	}
+	l.scanEpoch = h.LeaderEpoch
+	l.detectEpochMismatch(h.LeaderEpoch, h.Base)
+	return nil
+}
+
+// detectEpochMismatch sets epochsMismatch if the leader epoch list disagrees with epoch e of the batch at offset start.
+// Batches below the log start are not in the list and are ignored.
+func (l *Log) detectEpochMismatch(e cluster.LeaderEpoch, start cluster.Offset) {
+	if known, ok := l.mu.epochs.EpochAt(start); ok && known != e && e != cluster.NoLeaderEpoch {
+		l.epochsMismatch = true
+	}
+}
+
+// recordScannedEpoch records the leader epoch of a batch that recovery scans.
+func (l *Log) recordScannedEpoch(e cluster.LeaderEpoch, start cluster.Offset) error {
+	if e == cluster.NoLeaderEpoch {
+		return nil
+	}
+	if e < l.scanEpoch {
+		return fmt.Errorf("leader epoch %d after %d: %w", e, l.scanEpoch, segment.ErrUnordered)
+	}
+	l.scanEpoch = e
+	if latest, ok := l.mu.epochs.Latest(); ok && (e <= latest.Epoch || start < latest.Start) {
+		l.detectEpochMismatch(e, start) // an old segment, recovered for its indexes alone
+		return nil
+	}
+	l.mu.epochs.Assign(e, start)
+	l.mu.epochsDirty = true
+	l.lastEpoch = e
+	return nil
+}
+
+func (l *Log) assignStoredEpochsBelow(end cluster.Offset) {
+	stored, err := leaderepoch.Parse(l.mu.epochsFile)
+	if err != nil {
+		return // correctEpochs reads them from the sound batches
+	}
+	for _, e := range stored.Entries() {
+		if e.Start < end && e.Epoch > l.lastEpoch {
+			l.assignEpochAt(e.Epoch, e.Start)
+		}
+	}
+}
 
 // firstBatchAtOrAfter finds the first sound batch in the segments whose last offset is at least o.
 func firstBatchAtOrAfter(segs []*segment.Segment, o cluster.Offset) (segment.Header, bool, error) {

@@ -4,14 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
-	"path"
 	"slices"
 
-	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
 )
 
 // loadSegments opens the segments. It recovers those whose indexes are inconsistent and, after an unclean shutdown,
@@ -97,25 +93,6 @@ func (l *Log) wasClosedInAHurry(end cluster.Offset) bool {
 
 // errUncleanShutdown is the cause given for recovering a segment only because the stop was unclean.
 var errUncleanShutdown = fmt.Errorf("%w: unclean stop", segment.ErrNeedsRecovery)
-
-// truncateEpochsBeforeRecovery drops the leader epochs from where the recovery scan starts. The
-// scan adds them again.
-func (l *Log) truncateEpochsBeforeRecovery(bases []cluster.Offset) {
-	if l.config.CleanStop {
-		return
-	}
-	from := bases[0]
-	if l.mu.epochs.Len() > 0 {
-		for i := range bases {
-			if l.needsRecoveryScan(bases, i) {
-				from = bases[i]
-				break
-			}
-		}
-	}
-	l.mu.epochsDirty = l.mu.epochs.TruncateFromEnd(from) || l.mu.epochsDirty
-	l.lastEpoch = latestEpochOf(&l.mu.epochs)
-}
 
 // needsRecoveryScan reports whether an unclean shutdown may have left the segment at bases[i] partly written. That is
 // so if it extends past the recovery point, or if it ends there and nothing proves that its indexes were synced (L7).
@@ -248,100 +225,4 @@ func (l *Log) sealRecovered(s *segment.Segment, next cluster.Offset, synced bool
 func (l *Log) removeSegmentsAfterTornWrite(bases []cluster.Offset, end cluster.Offset) error {
 	l.logger().Warn("segments after the torn end are removed", "end", end, "segments", len(bases), "first", bases[0])
 	return RemoveSegmentsFrom(l.config.FS, l.config.Dir, bases[0])
-}
-
-// RemoveSegmentsFrom deletes the segments in dir whose base offset is at least base, newest first. The log must not be
-// open.
-func RemoveSegmentsFrom(fs disk.FS, dir string, base cluster.Offset) error {
-	names, err := fs.List(dir)
-	if err != nil {
-		return err
-	}
-	for _, name := range slices.Backward(names) {
-		o, suffix, ok := segment.ParseName(name)
-		if !ok || suffix != segment.LogSuffix || o < base {
-			continue
-		}
-		// Remove the .log file first: after a crash, Open deletes any index that has no .log file.
-		for _, suffix := range []string{
-			segment.LogSuffix, segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix,
-		} {
-			if err := fs.Remove(path.Join(dir, segment.Name(o, suffix))); err != nil && !errors.Is(err, os.ErrNotExist) {
-				return err
-			}
-		}
-	}
-	return fs.SyncDir(dir)
-}
-
-// recoveryVisitor returns a callback that updates the producer state and calls onEpoch for each scanned batch. A
-// decreasing leader epoch means that previously truncated data has reappeared after a torn write.
-func (l *Log) recoveryVisitor(
-	m *producerstate.Manager, onEpoch func(e cluster.LeaderEpoch, start cluster.Offset) error,
-) func(segment.LocatedBatch) (*producerstate.AbortedTxn, error) {
-	now := l.now()
-	return func(b segment.LocatedBatch) (*producerstate.AbortedTxn, error) {
-		if err := onEpoch(b.Batch.PartitionLeaderEpoch(), b.Batch.BaseOffset()); err != nil {
-			return nil, err
-		}
-		ended, ok, err := m.Update(b.Batch, now)
-		if err != nil {
-			l.logger().Warn("control batch is not understood", "offset", b.Batch.BaseOffset(), "error", err)
-		}
-		if !ok || !ended.Aborted {
-			return nil, nil
-		}
-		txn := ended.AbortedTxn()
-		return &txn, nil
-	}
-}
-
-// initScanEpoch gives the next recovery scan the leader epoch of the last batch in segs.
-// It reads the batch header, because the epoch checkpoint may be wrong.
-func (l *Log) initScanEpoch(segs []*segment.Segment) error {
-	if l.scanning {
-		return nil
-	}
-	l.scanning, l.scanEpoch = true, cluster.NoLeaderEpoch
-	if len(segs) == 0 {
-		return nil
-	}
-	before := segs[len(segs)-1]
-	h, ok, err := before.FindBatch(before.DataEnd() - 1)
-	if err != nil || !ok {
-		if errors.As(err, new(*segment.CorruptError)) {
-			return nil // reads of the damaged batch will report it
-		}
-		return err
-	}
-	l.scanEpoch = h.LeaderEpoch
-	l.detectEpochMismatch(h.LeaderEpoch, h.Base)
-	return nil
-}
-
-// detectEpochMismatch sets epochsMismatch if the leader epoch list disagrees with epoch e of the batch at offset start.
-// Batches below the log start are not in the list and are ignored.
-func (l *Log) detectEpochMismatch(e cluster.LeaderEpoch, start cluster.Offset) {
-	if known, ok := l.mu.epochs.EpochAt(start); ok && known != e && e != cluster.NoLeaderEpoch {
-		l.epochsMismatch = true
-	}
-}
-
-// recordScannedEpoch records the leader epoch of a batch that recovery scans.
-func (l *Log) recordScannedEpoch(e cluster.LeaderEpoch, start cluster.Offset) error {
-	if e == cluster.NoLeaderEpoch {
-		return nil
-	}
-	if e < l.scanEpoch {
-		return fmt.Errorf("leader epoch %d after %d: %w", e, l.scanEpoch, segment.ErrUnordered)
-	}
-	l.scanEpoch = e
-	if latest, ok := l.mu.epochs.Latest(); ok && (e <= latest.Epoch || start < latest.Start) {
-		l.detectEpochMismatch(e, start) // an old segment, recovered for its indexes alone
-		return nil
-	}
-	l.mu.epochs.Assign(e, start)
-	l.mu.epochsDirty = true
-	l.lastEpoch = e
-	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -117,6 +118,45 @@ type Log struct {
 		deferred       []delayedDeletion
 		compaction     compactionCheckpoint
 	}
+}
+
+func newLog(cfg Config) *Log {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	if cfg.OnSync == nil {
+		cfg.OnSync = func() {}
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	l := &Log{
+		config:         cfg,
+		recent:         cfg.Recent,
+		lastEpoch:      cluster.NoLeaderEpoch,
+		loadedSnapshot: cluster.NoOffset,
+		unsyncedFrom:   cluster.NoOffset,
+	}
+	if cfg.Handles == nil {
+		l.ownHandles = disk.NewHandleCache(cfg.FS, privateHandleCacheSize)
+		l.config.Handles = l.ownHandles
+	}
+	if l.recent == nil {
+		l.recent = NewRecentWrites(0)
+	}
+	l.location = segment.Location{
+		FS:         cfg.FS,
+		Dir:        cfg.Dir,
+		Handles:    l.config.Handles,
+		Damaged:    l.onDamage,
+		Unreadable: cfg.OnUnreadable,
+		Reindexed: func(base cluster.Offset, cause error) {
+			l.logger().Warn("indexes of a segment are damaged and are made anew from its batches",
+				"base", base, "error", cause)
+		},
+	}
+	l.SetSettings(cfg.Settings)
+	return l
 }
 
 // segmentList is an immutable list of a log's segments, with the active segment last.
@@ -273,6 +313,11 @@ func (l *Log) Segments() []SegmentInfo {
 		out[i] = segmentInfoOf(s)
 	}
 	return out
+}
+
+// SegmentFile returns the path of the .log file of the segment with that base offset.
+func (l *Log) SegmentFile(base cluster.Offset) string {
+	return path.Join(l.config.Dir, segment.Name(base, segment.LogSuffix))
 }
 
 // Bytes is the size of all segments together.

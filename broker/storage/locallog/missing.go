@@ -2,7 +2,6 @@ package locallog
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"strandline/broker/storage/segment"
@@ -32,43 +31,6 @@ func (l *Log) MayLackFirstSegment() bool {
 		return false
 	}
 	return !slices.Contains(l.snapshotOffsets(), first)
-}
-
-func (l *Log) recordMissingRange(end, next cluster.Offset) {
-	if end < next {
-		l.missing = append(l.missing, MissingRange{end, next})
-	}
-}
-
-// coversWideGap reports whether a segment is the empty one that rollFor leaves in an offset gap that ends at next. Such
-// a gap may be shorter than 2^31, because the batch after it must fit a segment too.
-func coversWideGap(s *segment.Segment, next cluster.Offset) bool {
-	return s.Bytes() == 0 && next-s.Base() > 1<<30
-}
-
-var errBelowRecoveryPoint = errors.New("the log ends below its recovery point")
-
-// checkEndReachesRecoveryPoint refuses a log that ends below its recovery point: durable batches are lost,
-// and new records would reuse their offsets. The loss is accepted if the batches are
-// below the log start offset or in the remote tier.
-func (l *Log) checkEndReachesRecoveryPoint(start, end cluster.Offset) error {
-	point := l.config.RecoveryPoint
-	if max(start, end, l.config.RemoteEnd) >= point {
-		return nil
-	}
-	if l.config.Replicated {
-		l.recordMissingRange(end, point)
-		return nil
-	}
-	return &segment.CorruptError{
-		File: l.config.Dir, Position: 0,
-		Cause: fmt.Errorf(
-			"%w: offsets %d to %d were durable and are missing (restore the folder, or take the partition out of recovery-point-offset-checkpoint to go on without them)",
-			errBelowRecoveryPoint,
-			end,
-			point-1,
-		),
-	}
 }
 
 // DamagedOffsetRange checks the files of a closed log, and returns the offset range that spans all segments that have

@@ -181,3 +181,25 @@ func (l *Log) replaySegment(m *producerstate.Manager, s *segment.Segment, h segm
 	}
 	return nil
 }
+
+// recoveryVisitor returns a callback that updates the producer state and calls onEpoch for each scanned batch. A
+// decreasing leader epoch means that previously truncated data has reappeared after a torn write.
+func (l *Log) recoveryVisitor(
+	m *producerstate.Manager, onEpoch func(e cluster.LeaderEpoch, start cluster.Offset) error,
+) func(segment.LocatedBatch) (*producerstate.AbortedTxn, error) {
+	now := l.now()
+	return func(b segment.LocatedBatch) (*producerstate.AbortedTxn, error) {
+		if err := onEpoch(b.Batch.PartitionLeaderEpoch(), b.Batch.BaseOffset()); err != nil {
+			return nil, err
+		}
+		ended, ok, err := m.Update(b.Batch, now)
+		if err != nil {
+			l.logger().Warn("control batch is not understood", "offset", b.Batch.BaseOffset(), "error", err)
+		}
+		if !ok || !ended.Aborted {
+			return nil, nil
+		}
+		txn := ended.AbortedTxn()
+		return &txn, nil
+	}
+}

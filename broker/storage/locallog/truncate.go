@@ -2,6 +2,8 @@ package locallog
 
 import (
 	"errors"
+	"os"
+	"path"
 	"slices"
 	"time"
 
@@ -252,4 +254,28 @@ func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *p
 	l.mu.Unlock()
 	l.publishSegments([]*segment.Segment{active})
 	return l.unlist(func(segmentFile, cluster.Offset) bool { return true }) // the lost segments, as in truncate
+}
+
+// RemoveSegmentsFrom deletes the segments in dir whose base offset is at least base, newest first. The log must not be
+// open.
+func RemoveSegmentsFrom(fs disk.FS, dir string, base cluster.Offset) error {
+	names, err := fs.List(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Backward(names) {
+		o, suffix, ok := segment.ParseName(name)
+		if !ok || suffix != segment.LogSuffix || o < base {
+			continue
+		}
+		// Remove the .log file first: after a crash, Open deletes any index that has no .log file.
+		for _, suffix := range []string{
+			segment.LogSuffix, segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix,
+		} {
+			if err := fs.Remove(path.Join(dir, segment.Name(o, suffix))); err != nil && !errors.Is(err, os.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	return fs.SyncDir(dir)
 }

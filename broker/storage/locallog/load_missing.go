@@ -1,0 +1,75 @@
+package locallog
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+)
+
+func (l *Log) recordMissingRange(end, next cluster.Offset) {
+	if end < next {
+		l.missing = append(l.missing, MissingRange{end, next})
+	}
+}
+
+// coversWideGap reports whether a segment is the empty one that rollFor leaves in an offset gap that ends at next. Such
+// a gap may be shorter than 2^31, because the batch after it must fit a segment too.
+func coversWideGap(s *segment.Segment, next cluster.Offset) bool {
+	return s.Bytes() == 0 && next-s.Base() > 1<<30
+}
+
+var errBelowRecoveryPoint = errors.New("the log ends below its recovery point")
+
+// checkEndReachesRecoveryPoint refuses a log that ends below its recovery point: durable batches are lost,
+// and new records would reuse their offsets. The loss is accepted if the batches are
+// below the log start offset or in the remote tier.
+func (l *Log) checkEndReachesRecoveryPoint(start, end cluster.Offset) error {
+	point := l.config.RecoveryPoint
+	if max(start, end, l.config.RemoteEnd) >= point {
+		return nil
+	}
+	if l.config.Replicated {
+		l.recordMissingRange(end, point)
+		return nil
+	}
+	return &segment.CorruptError{
+		File: l.config.Dir, Position: 0,
+		Cause: fmt.Errorf(
+			"%w: offsets %d to %d were durable and are missing (restore the folder, or take the partition out of recovery-point-offset-checkpoint to go on without them)",
+			errBelowRecoveryPoint,
+			end,
+			point-1,
+		),
+	}
+}
+
+// checkInventory reads the inventory and compares it with the segments that Open has loaded.
+func (l *Log) checkInventory() error {
+	data, err := disk.ReadFile(l.config.FS, l.inventoryPath())
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	listed, err := parseInventory(data, l.config.Identity)
+	if err != nil { // a power loss can tear the file, because listSegments does not sync it
+		l.logger().Info("the inventory of segments is unreadable and starts again", "error", err)
+		return l.removeInventory()
+	}
+	l.inventory.listed = listed
+	present := filesOf(l.segments.Load().list)
+	neededFrom := max(l.config.LogStart, l.config.RemoteEnd)
+	activeBase := l.ActiveBase()
+	for _, f := range listed.sorted() {
+		if !present[f] && listed[f] > neededFrom && f.base < activeBase {
+			l.lostSegments = append(l.lostSegments, MissingRange{f.base, listed[f]})
+		}
+	}
+	// New records will take the offsets of a lost end. Other lost segments stay listed for the next Open.
+	return l.unlist(func(f segmentFile, _ cluster.Offset) bool { return f.base >= activeBase })
+}
