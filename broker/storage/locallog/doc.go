@@ -24,6 +24,9 @@
 // are safe for concurrent use. mu is never held over I/O. A second lock is held while a
 // transaction index is rebuilt, and a third while the inventory is written.
 //
+// Opening: Open gives a new Log to a loader, which holds what only recovery needs and is dropped when Open returns.
+// The loader's methods are in the files whose names begin with load. It calls the Log, which never calls it.
+//
 // Errors: ErrOffsetOutOfRange, ErrNotLocal, ErrClosed, ErrNoSpace (nothing was
 // written, or not all that a Flush needs; may be tried again), ErrStorage (sticky:
 // a failed write or sync, or a changed file, takes the log offline until it is opened

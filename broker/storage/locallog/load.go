@@ -26,8 +26,8 @@ func Open(cfg Config) (*Log, error) {
 
 func openOnce(cfg Config, failedReplays []cluster.Offset) (*Log, error) {
 	l := newLog(cfg)
-	l.failedReplays = failedReplays
-	if err := l.open(); err != nil {
+	ld := loader{log: l, failedReplays: failedReplays, unsyncedFrom: cluster.NoOffset}
+	if err := ld.load(); err != nil {
 		if s := l.segments.Load(); s != nil {
 			for _, seg := range s.list {
 				seg.Close()
@@ -41,118 +41,146 @@ func openOnce(cfg Config, failedReplays []cluster.Offset) (*Log, error) {
 	return l, nil
 }
 
-func (l *Log) open() error {
-	if err := disk.EnsureDir(l.config.FS, l.config.Dir); err != nil {
+// loader is one attempt to open a log. It reads the folder, repairs what a stop left unfinished, and fills in the log.
+// Nobody else has the log yet, so the loader uses the fields of its mu without the lock.
+type loader struct {
+	log *Log
+	// failedReplays holds the base offsets of the segments that must be recovered, because an earlier attempt met a
+	// replayError there.
+	failedReplays []cluster.Offset
+
+	// syncUnconfirmed is true if the folder has the file SyncMarkName: an earlier sync may have failed.
+	syncUnconfirmed bool
+	// damageMarks holds the base offsets of the segments that are marked as damaged.
+	damageMarks []cluster.Offset
+
+	// producersEnd is the offset that the log's producer state has reached.
+	producersEnd cluster.Offset
+	// unsyncedFrom is the base of the first segment that was recovered and not synced, or NoOffset.
+	unsyncedFrom cluster.Offset
+
+	// epochsLost is true if the leader epoch checkpoint is missing or unusable.
+	epochsLost bool
+	// epochsMismatch is true if the batches contradict that checkpoint.
+	epochsMismatch bool
+	// scanEpoch is the leader epoch of the batch before the recovery scan's position. It is valid while scanning is true.
+	scanEpoch cluster.LeaderEpoch
+	scanning  bool
+}
+
+// load runs the steps of opening in order.
+func (ld *loader) load() error {
+	if err := disk.EnsureDir(ld.log.config.FS, ld.log.config.Dir); err != nil {
 		return err
 	}
-	bases, err := l.cleanUpFolder()
+	bases, err := ld.cleanUpFolder()
 	if err != nil {
 		return err
 	}
-	if err := l.loadCompactionCheckpoint(bases); err != nil {
+	if err := ld.loadCompactionCheckpoint(bases); err != nil {
 		return err
 	}
-	if err := l.loadEpochs(); err != nil {
+	if err := ld.loadEpochs(); err != nil {
 		return err
 	}
 	if len(bases) == 0 {
-		err = l.createFirstSegment()
+		err = ld.createFirstSegment()
 	} else {
-		err = l.loadSegments(bases)
+		err = ld.loadSegments(bases)
 	}
 	if err != nil {
 		return err
 	}
-	l.sawTxns.Store(l.producers.KnowsTxns())
-	if err := l.findMarkedDamage(); err != nil {
+	ld.log.sawTxns.Store(ld.log.producers.KnowsTxns())
+	if err := ld.findMarkedDamage(); err != nil {
 		return err
 	}
-	if err := l.checkInventory(); err != nil {
+	if err := ld.checkInventory(); err != nil {
 		return err
 	}
-	if err := l.initOffsetsFromSegments(); err != nil {
+	if err := ld.initOffsetsFromSegments(); err != nil {
 		return err
 	}
-	if err := l.loadBasis(); err != nil {
+	if err := ld.loadBasis(); err != nil {
 		return err
 	}
-	l.listSegments()
-	if !l.FlushNeeded() {
-		l.removeSyncMark()
+	ld.log.listSegments()
+	if !ld.log.FlushNeeded() {
+		ld.log.removeSyncMark()
 	}
-	if l.syncUnconfirmed && l.FlushNeeded() { // recovery has written records again
-		l.writing.Lock()
-		defer l.writing.Unlock()
-		l.ensureOpenFileSlot()
+	if ld.syncUnconfirmed && ld.log.FlushNeeded() { // recovery has written records again
+		ld.log.writing.Lock()
+		defer ld.log.writing.Unlock()
+		ld.log.ensureOpenFileSlot()
 		return nil
 	}
-	l.active().CloseFile()
-	if l.FlushNeeded() && l.config.Writers != nil { // a killed process left records unsynced
-		l.config.Writers.flushLater(l)
+	ld.log.active().CloseFile()
+	if ld.log.FlushNeeded() && ld.log.config.Writers != nil { // a killed process left records unsynced
+		ld.log.config.Writers.flushLater(ld.log)
 	}
 	return nil
 }
 
 // createFirstSegment starts an empty log. An interrupted Reset may have left leader epochs and a
 // snapshot. The files' names become durable with the first sync.
-func (l *Log) createFirstSegment() error {
-	start := max(l.config.LogStart, 0)
-	active, err := segment.Create(l.location, start, l.now())
+func (ld *loader) createFirstSegment() error {
+	start := max(ld.log.config.LogStart, 0)
+	active, err := segment.Create(ld.log.location, start, ld.log.now())
 	if err != nil {
 		return err
 	}
 	segs := []*segment.Segment{active}
-	l.publishSegments(segs)
-	l.mu.folderBehind = true
-	l.producers, err = l.producersAt(start, segs)
+	ld.log.publishSegments(segs)
+	ld.log.mu.folderBehind = true
+	ld.log.producers, err = ld.log.producersAt(start, segs)
 	return err
 }
 
 // initOffsetsFromSegments sets the log's offsets from the loaded segments.
-func (l *Log) initOffsetsFromSegments() error {
-	s := l.segments.Load()
+func (ld *loader) initOffsetsFromSegments() error {
+	s := ld.log.segments.Load()
 	first, end := s.first().Base(), s.active().Next()
-	start := max(l.config.LogStart, 0)
-	if l.config.LogStart == cluster.NoOffset || !l.config.RemoteBelow {
+	start := max(ld.log.config.LogStart, 0)
+	if ld.log.config.LogStart == cluster.NoOffset || !ld.log.config.RemoteBelow {
 		start = max(start, first)
 	}
-	if err := l.checkEndReachesRecoveryPoint(start, end); err != nil {
+	if err := ld.checkEndReachesRecoveryPoint(start, end); err != nil {
 		return err
 	}
-	l.end.Store(int64(end))
-	l.flushed.Store(int64(end))
-	if l.unsyncedFrom != cluster.NoOffset {
-		l.flushed.Store(int64(max(l.unsyncedFrom, min(l.durableBelow(), end))))
-		l.mu.unflushedSince = l.now()
+	ld.log.end.Store(int64(end))
+	ld.log.flushed.Store(int64(end))
+	if ld.unsyncedFrom != cluster.NoOffset {
+		ld.log.flushed.Store(int64(max(ld.unsyncedFrom, min(ld.durableBelow(), end))))
+		ld.log.mu.unflushedSince = ld.log.now()
 	}
-	l.start.Store(int64(start))
-	l.pickRollJitter()
+	ld.log.start.Store(int64(start))
+	ld.log.pickRollJitter()
 	if start > end {
-		l.logger().Info("all local records are below the log start offset: the log starts again there",
+		ld.log.logger().Info("all local records are below the log start offset: the log starts again there",
 			"end", end, "start", start)
-		l.start.Store(int64(end))
-		return l.Reset(start, l.Epochs().Entries(), nil)
+		ld.log.start.Store(int64(end))
+		return ld.log.Reset(start, ld.log.Epochs().Entries(), nil)
 	}
-	l.mu.epochs.TruncateFromEnd(end + 1)
-	if l.mu.epochs.TruncateFromStart(start) {
-		l.mu.epochsDirty = true
+	ld.log.mu.epochs.TruncateFromEnd(end + 1)
+	if ld.log.mu.epochs.TruncateFromStart(start) {
+		ld.log.mu.epochsDirty = true
 	}
-	l.lastEpoch = latestEpochOf(&l.mu.epochs)
-	if err := l.truncateCompactionCheckpoint(end); err != nil { // completes an interrupted truncation
+	ld.log.lastEpoch = latestEpochOf(&ld.log.mu.epochs)
+	if err := ld.log.truncateCompactionCheckpoint(end); err != nil { // completes an interrupted truncation
 		return err
 	}
-	before := len(l.snapshotOffsets())
-	if err := l.dropSnapshots(func(at cluster.Offset) bool { return at > end || at < first }); err != nil {
+	before := len(ld.log.snapshotOffsets())
+	if err := ld.log.dropSnapshots(func(at cluster.Offset) bool { return at > end || at < first }); err != nil {
 		return err
 	}
 	// A deleted snapshot must not reappear after a crash, since new batches reuse its offsets.
-	if len(l.snapshotOffsets()) < before {
-		if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
+	if len(ld.log.snapshotOffsets()) < before {
+		if err := ld.log.config.FS.SyncDir(ld.log.config.Dir); err != nil {
 			return err
 		}
 	}
-	if !l.epochsLost || l.EndOffset() == first {
+	if !ld.epochsLost || ld.log.EndOffset() == first {
 		return nil // the next sync writes the leader epochs
 	}
-	return l.syncEpochs(end)
+	return ld.log.syncEpochs(end)
 }

@@ -16,8 +16,8 @@ import (
 // If the file is damaged, it assumes that every sealed segment was rewritten and
 // lost tombstones. Tailing readers then start over, and recovery does not mistake
 // an offset gap for a torn write.
-func (l *Log) loadCompactionCheckpoint(bases []cluster.Offset) error {
-	data, err := disk.ReadFile(l.config.FS, l.compactionCheckpointPath())
+func (ld *loader) loadCompactionCheckpoint(bases []cluster.Offset) error {
+	data, err := disk.ReadFile(ld.log.config.FS, ld.log.compactionCheckpointPath())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -26,49 +26,49 @@ func (l *Log) loadCompactionCheckpoint(bases []cluster.Offset) error {
 	}
 	c, err := parseCompactionCheckpoint(data)
 	if err == nil && bytes.Contains(data, []byte(compactionChecksumKey)) &&
-		!bytes.Equal(data, c.encode(l.config.Identity)) {
+		!bytes.Equal(data, c.encode(ld.log.config.Identity)) {
 		err = fmt.Errorf("%w: wrong checksum", errBadCompactionCheckpoint)
 	}
 	switch {
 	case errors.Is(err, errNewerCompactionVersion):
-		return &segment.CorruptError{File: l.compactionCheckpointPath(), Cause: err}
+		return &segment.CorruptError{File: ld.log.compactionCheckpointPath(), Cause: err}
 	case err != nil:
-		l.logger().Warn(
+		ld.log.logger().Warn(
 			"what compaction has done is not known any more: deletions of everything but the last segment may be gone",
-			"file", l.compactionCheckpointPath(), "error", err)
+			"file", ld.log.compactionCheckpointPath(), "error", err)
 		below := cluster.Offset(0)
 		if len(bases) > 0 {
 			below = bases[len(bases)-1]
 		}
-		return l.updateCompactionCheckpoint(func(c *compactionCheckpoint) {
+		return ld.log.updateCompactionCheckpoint(func(c *compactionCheckpoint) {
 			*c = compactionCheckpoint{known: true, removedBelow: below, durableBelow: below}
 		})
 	}
-	l.mu.compaction = c
+	ld.log.mu.compaction = c
 	return nil
 }
 
 // durableBelow is the exclusive end of the records known to be durable at Open.
-func (l *Log) durableBelow() cluster.Offset {
-	return max(l.config.RecoveryPoint, l.mu.compaction.durableBelow)
+func (ld *loader) durableBelow() cluster.Offset {
+	return max(ld.log.config.RecoveryPoint, ld.log.mu.compaction.durableBelow)
 }
 
 // loadBasis reads the basis at Open. A compacted log without a usable file may have relied on every sealed segment.
-func (l *Log) loadBasis() error {
-	data, err := disk.ReadFile(l.config.FS, path.Join(l.config.Dir, BasisName))
+func (ld *loader) loadBasis() error {
+	data, err := disk.ReadFile(ld.log.config.FS, path.Join(ld.log.config.Dir, BasisName))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	missing := err != nil
-	if missing && !l.Compacted() {
+	if missing && !ld.log.Compacted() {
 		return nil
 	}
 	var b CompactionBasis
 	_, err = fmt.Sscanf(string(data), basisFormat, &b.End, &b.Epoch)
-	if err != nil || !bytes.Equal(data, b.encode(l.config.Identity)) {
-		b = l.BasisAt(l.ActiveBase())
-		l.basisAssumed = true
+	if err != nil || !bytes.Equal(data, b.encode(ld.log.config.Identity)) {
+		b = ld.log.BasisAt(ld.log.ActiveBase())
+		ld.log.basisAssumed = true
 	}
-	l.basis.Store(&b)
-	return l.dropBasisIfEmpty() // completes an interrupted truncation
+	ld.log.basis.Store(&b)
+	return ld.log.dropBasisIfEmpty() // completes an interrupted truncation
 }

@@ -11,17 +11,17 @@ import (
 
 // cleanUpFolder removes leftovers, finishes or undoes interrupted rewrites, and returns
 // the base offsets of the segments.
-func (l *Log) cleanUpFolder() ([]cluster.Offset, error) {
-	fs, dir := l.config.FS, l.config.Dir
+func (ld *loader) cleanUpFolder() ([]cluster.Offset, error) {
+	fs, dir := ld.log.config.FS, ld.log.config.Dir
 	names, err := fs.List(dir)
 	if err != nil {
 		return nil, err
 	}
-	if names, err = l.recoverRewrites(names); err != nil {
+	if names, err = ld.recoverRewrites(names); err != nil {
 		return nil, err
 	}
-	l.syncUnconfirmed = slices.Contains(names, SyncMarkName)
-	l.syncMarked = l.syncUnconfirmed
+	ld.syncUnconfirmed = slices.Contains(names, SyncMarkName)
+	ld.log.syncMarked = ld.syncUnconfirmed
 	changed := false
 	for _, name := range names {
 		if !isLeftover(name) {
@@ -40,7 +40,7 @@ func (l *Log) cleanUpFolder() ([]cluster.Offset, error) {
 			return nil, err
 		}
 	}
-	return l.classifyFiles(names)
+	return ld.classifyFiles(names)
 }
 
 // isLeftover reports whether a file can be deleted once interrupted rewrites are recovered.
@@ -54,16 +54,16 @@ func isLeftover(name string) bool {
 }
 
 // classifyFiles finds segments and snapshots, and removes indexes without a log.
-func (l *Log) classifyFiles(names []string) ([]cluster.Offset, error) {
+func (ld *loader) classifyFiles(names []string) ([]cluster.Offset, error) {
 	var bases []cluster.Offset
 	for _, name := range names {
 		switch o, suffix, ok := segment.ParseName(name); {
 		case !ok:
-			l.noteDamageMark(name)
+			ld.noteDamageMark(name)
 		case suffix == segment.LogSuffix:
 			bases = append(bases, o)
 		case suffix == segment.SnapshotSuffix:
-			l.addSnapshotOffset(o)
+			ld.log.addSnapshotOffset(o)
 		}
 	}
 	slices.Sort(bases)
@@ -73,7 +73,7 @@ func (l *Log) classifyFiles(names []string) ([]cluster.Offset, error) {
 			continue
 		}
 		if _, found := slices.BinarySearch(bases, o); !found {
-			if err := l.config.FS.Remove(path.Join(l.config.Dir, name)); err != nil {
+			if err := ld.log.config.FS.Remove(path.Join(ld.log.config.Dir, name)); err != nil {
 				return nil, err
 			}
 		}

@@ -10,9 +10,9 @@ import (
 	"strandline/internal/disk"
 )
 
-func (l *Log) recordMissingRange(end, next cluster.Offset) {
+func (ld *loader) recordMissingRange(end, next cluster.Offset) {
 	if end < next {
-		l.missing = append(l.missing, MissingRange{end, next})
+		ld.log.missing = append(ld.log.missing, MissingRange{end, next})
 	}
 }
 
@@ -27,17 +27,17 @@ var errBelowRecoveryPoint = errors.New("the log ends below its recovery point")
 // checkEndReachesRecoveryPoint refuses a log that ends below its recovery point: durable batches are lost,
 // and new records would reuse their offsets. The loss is accepted if the batches are
 // below the log start offset or in the remote tier.
-func (l *Log) checkEndReachesRecoveryPoint(start, end cluster.Offset) error {
-	point := l.config.RecoveryPoint
-	if max(start, end, l.config.RemoteEnd) >= point {
+func (ld *loader) checkEndReachesRecoveryPoint(start, end cluster.Offset) error {
+	point := ld.log.config.RecoveryPoint
+	if max(start, end, ld.log.config.RemoteEnd) >= point {
 		return nil
 	}
-	if l.config.Replicated {
-		l.recordMissingRange(end, point)
+	if ld.log.config.Replicated {
+		ld.recordMissingRange(end, point)
 		return nil
 	}
 	return &segment.CorruptError{
-		File: l.config.Dir, Position: 0,
+		File: ld.log.config.Dir, Position: 0,
 		Cause: fmt.Errorf(
 			"%w: offsets %d to %d were durable and are missing (restore the folder, or take the partition out of recovery-point-offset-checkpoint to go on without them)",
 			errBelowRecoveryPoint,
@@ -47,29 +47,29 @@ func (l *Log) checkEndReachesRecoveryPoint(start, end cluster.Offset) error {
 	}
 }
 
-// checkInventory reads the inventory and compares it with the segments that Open has loaded.
-func (l *Log) checkInventory() error {
-	data, err := disk.ReadFile(l.config.FS, l.inventoryPath())
+// checkInventory reads the inventory and compares it with the loaded segments.
+func (ld *loader) checkInventory() error {
+	data, err := disk.ReadFile(ld.log.config.FS, ld.log.inventoryPath())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	listed, err := parseInventory(data, l.config.Identity)
+	listed, err := parseInventory(data, ld.log.config.Identity)
 	if err != nil { // a power loss can tear the file, because listSegments does not sync it
-		l.logger().Info("the inventory of segments is unreadable and starts again", "error", err)
-		return l.removeInventory()
+		ld.log.logger().Info("the inventory of segments is unreadable and starts again", "error", err)
+		return ld.log.removeInventory()
 	}
-	l.inventory.listed = listed
-	present := filesOf(l.segments.Load().list)
-	neededFrom := max(l.config.LogStart, l.config.RemoteEnd)
-	activeBase := l.ActiveBase()
+	ld.log.inventory.listed = listed
+	present := filesOf(ld.log.segments.Load().list)
+	neededFrom := max(ld.log.config.LogStart, ld.log.config.RemoteEnd)
+	activeBase := ld.log.ActiveBase()
 	for _, f := range listed.sorted() {
 		if !present[f] && listed[f] > neededFrom && f.base < activeBase {
-			l.lostSegments = append(l.lostSegments, MissingRange{f.base, listed[f]})
+			ld.log.lostSegments = append(ld.log.lostSegments, MissingRange{f.base, listed[f]})
 		}
 	}
 	// New records will take the offsets of a lost end. Other lost segments stay listed for the next Open.
-	return l.unlist(func(f segmentFile, _ cluster.Offset) bool { return f.base >= activeBase })
+	return ld.log.unlist(func(f segmentFile, _ cluster.Offset) bool { return f.base >= activeBase })
 }

@@ -14,7 +14,7 @@ import (
 
 // recoverRewrites undoes or finishes the rewrites that a crash interrupted, and returns
 // the names that are left in the folder.
-func (l *Log) recoverRewrites(names []string) ([]string, error) {
+func (ld *loader) recoverRewrites(names []string) ([]string, error) {
 	changed := false
 	for _, name := range names {
 		digits, ok := strings.CutSuffix(name, rewriteManifestSuffix+segment.SwapSuffix)
@@ -27,9 +27,9 @@ func (l *Log) recoverRewrites(names []string) ([]string, error) {
 		}
 		changed = true
 		if slices.Contains(names, segment.Name(cluster.Offset(first), segment.LogSuffix)+segment.CleanedSuffix) {
-			err = l.undoRewrite(name)
+			err = ld.undoRewrite(name)
 		} else {
-			err = l.finishRewrite(name, names)
+			err = ld.finishRewrite(name, names)
 		}
 		if err != nil {
 			return nil, err
@@ -38,13 +38,13 @@ func (l *Log) recoverRewrites(names []string) ([]string, error) {
 	if !changed {
 		return names, nil
 	}
-	return l.config.FS.List(l.config.Dir)
+	return ld.log.config.FS.List(ld.log.config.Dir)
 }
 
 // undoRewrite durably removes the .replaced file of an uncommitted rewrite, and then
 // the rewrite's other files.
-func (l *Log) undoRewrite(manifestName string) error {
-	fs, dir := l.config.FS, l.config.Dir
+func (ld *loader) undoRewrite(manifestName string) error {
+	fs, dir := ld.log.config.FS, ld.log.config.Dir
 	if err := fs.Remove(path.Join(dir, manifestName)); err != nil {
 		return err
 	}
@@ -67,8 +67,8 @@ func (l *Log) undoRewrite(manifestName string) error {
 
 // finishRewrite removes the replaced segments and gives the new files their
 // names.
-func (l *Log) finishRewrite(manifestName string, names []string) error {
-	fs, dir := l.config.FS, l.config.Dir
+func (ld *loader) finishRewrite(manifestName string, names []string) error {
+	fs, dir := ld.log.config.FS, ld.log.config.Dir
 	data, err := disk.ReadFile(fs, path.Join(dir, manifestName))
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func (l *Log) finishRewrite(manifestName string, names []string) error {
 	first := run[0]
 	next := run[1]
 	outs := run[2:]
-	l.logger().Info("a stop cut off a rewrite of segments, which is finished", "from", first, "to", next-1)
+	ld.log.logger().Info("a stop cut off a rewrite of segments, which is finished", "from", first, "to", next-1)
 	for _, name := range names {
 		base, suffix, ok := segment.ParseName(name)
 		if !ok || suffix == segment.SnapshotSuffix || base < first || base >= next {
@@ -102,7 +102,7 @@ func (l *Log) finishRewrite(manifestName string, names []string) error {
 		}
 	}
 	for _, base := range outs {
-		if err := segment.RenameFiles(l.location, base, segment.SwapSuffix, ""); err != nil {
+		if err := segment.RenameFiles(ld.log.location, base, segment.SwapSuffix, ""); err != nil {
 			return err
 		}
 	}

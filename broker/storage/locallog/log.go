@@ -33,13 +33,8 @@ type Log struct {
 	// lostSegments holds the segments of the inventory that Open did not find.
 	lostSegments []MissingRange
 	inventory    inventoryFile
-	// damageMarks holds the base offsets of the segments that Open found marked as damaged.
-	damageMarks []cluster.Offset
-	everDamaged atomic.Bool
-	// failedReplays holds the base offsets of the segments that Open must recover, because an earlier attempt met a
-	// replayError there.
-	failedReplays []cluster.Offset
-	sawTxns       atomic.Bool
+	everDamaged  atomic.Bool
+	sawTxns      atomic.Bool
 	// segments is replaced as a whole, so that readers need no lock. A roll and a trim may run at once, so they
 	// hold mu from loading the list until they have replaced it.
 	segments atomic.Pointer[segmentList]
@@ -56,19 +51,6 @@ type Log struct {
 	// loadedSnapshot is the offset of the producer snapshot that was loaded, or NoOffset.
 	// If it equals the log end offset, Close need not write a snapshot.
 	loadedSnapshot cluster.Offset
-	// Used by Open: the offset that the producer state has reached, and whether the epoch file is lost.
-	producersEnd cluster.Offset
-	epochsLost   bool
-	// scanEpoch is the leader epoch of the batch before the recovery scan's position.
-	// scanning is true if the scan itself read that batch. epochsMismatch is true if the
-	// batches contradict the leader epoch checkpoint.
-	scanEpoch                cluster.LeaderEpoch
-	scanning, epochsMismatch bool
-	// syncUnconfirmed is true if Open found the file SyncMarkName: an earlier sync may have failed.
-	syncUnconfirmed bool
-	// unsyncedFrom is the base of the first segment that was recovered and not
-	// synced, or NoOffset.
-	unsyncedFrom cluster.Offset
 
 	// writing is held during an append, and while Writers closes the active segment's
 	// file. It guards hasWriterSlot.
@@ -135,7 +117,6 @@ func newLog(cfg Config) *Log {
 		recent:         cfg.Recent,
 		lastEpoch:      cluster.NoLeaderEpoch,
 		loadedSnapshot: cluster.NoOffset,
-		unsyncedFrom:   cluster.NoOffset,
 	}
 	if cfg.Handles == nil {
 		l.ownHandles = disk.NewHandleCache(cfg.FS, privateHandleCacheSize)
