@@ -2,6 +2,8 @@ package txn
 
 import (
 	"encoding/hex"
+	"math"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -51,6 +53,46 @@ func TestRecordsAreKafkas(t *testing.T) {
 		_, err = ParseValue(value)
 		require.ErrorIs(t, err, ErrMalformedRecord, "a newer version")
 	}
+}
+
+func TestImpossibleRecordsAreRefused(t *testing.T) {
+	for name, change := range map[string]func(*Metadata){
+		"negative state": func(m *Metadata) { m.State = -1 },
+		"unknown state":  func(m *Metadata) { m.State = CompleteAbort + 1 },
+		"no id":          func(m *Metadata) { m.Producer.ID = -1 },
+		"no epoch":       func(m *Metadata) { m.Producer.Epoch = -1 },
+	} {
+		m := sample
+		change(&m)
+		_, err := ParseValue(m.Value())
+		require.ErrorIs(t, err, ErrMalformedRecord, name)
+	}
+}
+
+// Has searches the partitions, and Kafka stores them in any order.
+func TestPartitionsAreSortedWhenRead(t *testing.T) {
+	m := sample
+	m.Partitions = []Partition{{"b", 1}, {"a", 2}, {"a", 0}}
+	got, err := ParseValue(m.Value())
+	require.NoError(t, err)
+	require.Equal(t, sample, got)
+}
+
+func TestOnlyATransactionsKeyNamesAnID(t *testing.T) {
+	key := unhex(t, kafkaKey)
+	id, ok := ParseKey(key)
+	require.True(t, ok)
+	require.Equal(t, "orders", id)
+	for _, other := range [][]byte{key[:4], append(key, 0), append([]byte{0, 1}, key[2:]...)} {
+		_, ok := ParseKey(other)
+		require.False(t, ok, "%x", other)
+	}
+}
+
+func TestAnIDMustFitItsKey(t *testing.T) {
+	require.NoError(t, CheckID(strings.Repeat("x", math.MaxInt16)))
+	require.ErrorIs(t, CheckID(strings.Repeat("x", math.MaxInt16+1)), ErrInvalidRequest)
+	require.ErrorIs(t, CheckID(""), ErrInvalidRequest)
 }
 
 func FuzzRecords(f *testing.F) {
