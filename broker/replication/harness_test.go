@@ -140,11 +140,13 @@ type replica struct {
 	b     *broker
 	calls atomic.Int64
 
-	onRead   func(*partition.ReadResult) error
-	onAppend func(partition.Fetched) error
-	onTier   func(context.Context) error
-	prefers  bool
-	synced   chan struct{} // while it is open, appended records count as unsynced
+	onRequest  func(partition.ReadRequest)
+	onPosition func(*partition.FetchPosition)
+	onRead     func(*partition.ReadResult) error
+	onAppend   func(partition.Fetched) error
+	onTier     func(context.Context) error
+	prefers    bool
+	synced     chan struct{} // while it is open, appended records count as unsynced
 }
 
 func (b *broker) open(index int32) *replica {
@@ -229,6 +231,9 @@ func (w *world) same(a, b *replica) {
 
 func (r *replica) Read(req partition.ReadRequest) (partition.ReadResult, error) {
 	r.calls.Add(1)
+	if r.onRequest != nil {
+		r.onRequest(req)
+	}
 	result, err := r.Partition.Read(req)
 	if err == nil && r.onRead != nil {
 		if err := r.onRead(&result); err != nil {
@@ -246,6 +251,9 @@ func (r *replica) FetchPosition() (partition.FetchPosition, bool) {
 	case <-r.synced:
 	default:
 		at.Unsynced = at.Unsynced || (r.synced != nil && at.Offset > 0)
+	}
+	if r.onPosition != nil {
+		r.onPosition(&at)
 	}
 	return at, ok
 }
