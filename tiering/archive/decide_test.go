@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 )
 
@@ -75,4 +76,61 @@ func TestABacklogIsWhatIsDue(t *testing.T) {
 	require.False(t, s.hasBacklogAfter(segment(1), backlogBytes))
 	s.settings = config.EffectiveTopic(config.Layers{Topic: map[string]string{"remote.copy.lag.ms": "60000"}})
 	require.False(t, s.hasBacklogAfter(segment(0), 2*backlogBytes), "the later segments wait on purpose")
+}
+
+// An import discards every object of the partition.
+func TestWhenAnImportBegins(t *testing.T) {
+	emptyTier := func(s *uploadState) { s.summary = catalog.Summary{LogStart: 5, RemoteEnd: 5} }
+	importing := func(epoch cluster.LeaderEpoch) func(*uploadState) {
+		return func(s *uploadState) { s.summary.ImportEnd, s.summary.ImportEpoch = 20, epoch }
+	}
+	lacksHead := func(s *uploadState) { s.localStart = 6 }
+	type changes []func(*uploadState)
+	for name, c := range map[string]struct {
+		changes changes
+		want    uploadAction
+	}{
+		"tombstones are gone":           {nil, actionBeginImport},
+		"an object was rewritten":       {changes{func(s *uploadState) { s.summary.Floor = 6 }}, actionNone},
+		"the rewritten ones expired":    {changes{func(s *uploadState) { s.summary.Floor = 5 }}, actionBeginImport},
+		"a follower":                    {changes{func(s *uploadState) { s.leading = false }}, actionNone},
+		"only the tier has the head":    {changes{lacksHead}, actionNone},
+		"the tombstones were deleted":   {changes{func(s *uploadState) { s.logStart = 20 }}, actionNone},
+		"the catalog starts too early":  {changes{func(s *uploadState) { s.logStart = 6 }}, actionSetLogStart},
+		"an empty tier":                 {changes{emptyTier}, actionBeginImport},
+		"an empty tier, and no head":    {changes{emptyTier, lacksHead}, actionNone},
+		"it has begun":                  {changes{importing(2)}, actionNone},
+		"an earlier leader began it":    {changes{importing(1)}, actionBeginImport},
+		"it is due, but has no head":    {changes{importing(1), lacksHead}, actionRefuseImport},
+		"the catalog starts after them": {changes{func(s *uploadState) { s.summary.LogStart = 20 }}, actionNone},
+	} {
+		s := uploadState{
+			settings:        config.Topic{Tiered: true},
+			summary:         catalog.Summary{LogStart: 5, RemoteEnd: 10, LiveCount: 1},
+			leading:         true,
+			epoch:           2,
+			logStart:        5,
+			localStart:      5,
+			compactedBelow:  20,
+			tombstonesBelow: 20,
+		}
+		for _, change := range c.changes {
+			change(&s)
+		}
+		require.Equal(t, c.want, nextAction(s), name)
+	}
+}
+
+func TestUrgentRecordsAreUploadedDespiteTheirExpiry(t *testing.T) {
+	s := expiringUpload(0)
+	s.urgentBelow = 10
+	require.Equal(t, actionNone, nextAction(s))
+	s.urgentBelow = 11
+	require.Equal(t, actionUpload, nextAction(s))
+}
+
+func TestRetentionSkipsNoUploadOfATopicThatIsOnlyCompacted(t *testing.T) {
+	s := expiringUpload(0)
+	s.settings.CleanupPolicy = config.CleanupCompact
+	require.Equal(t, actionUpload, nextAction(s))
 }

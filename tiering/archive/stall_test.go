@@ -20,6 +20,10 @@ func TestDecidedPartOfASegment(t *testing.T) {
 		"deleted":          func(_ *uploadState, st *partition.Status) { st.LogStartOffset = 6 },
 		"not flushed":      func(_ *uploadState, st *partition.Status) { st.FlushedOffset = 5 },
 		"another epoch":    func(_ *uploadState, st *partition.Status) { st.LeaderEpoch++ },
+		"not sealed":       func(_ *uploadState, st *partition.Status) { st.Segments[0].Sealed = false },
+		"a later segment":  func(_ *uploadState, st *partition.Status) { st.Segments[0].Base = 1 },
+		"a whole segment":  func(_ *uploadState, st *partition.Status) { st.Segments[0].Next = 6 },
+		"an import":        func(s *uploadState, _ *partition.Status) { s.summary.ImportEnd = 10 },
 	} {
 		var w stallDetector
 		s := uploadState{now: time.Unix(1, 0), urgentBelow: 10}
