@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"os"
 	"path"
+	"syscall"
 
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/segment"
@@ -61,7 +62,14 @@ func readSnapshotTrailer(fs disk.FS, name string) (s snapshotTrailer, ok bool, e
 		return s, false, err
 	}
 	var data [snapshotTrailerBytes]byte
-	if n, err := f.ReadAt(data[:], size-snapshotTrailerBytes); n < snapshotTrailerBytes {
+	n, err := f.ReadAt(data[:], size-snapshotTrailerBytes)
+	if errors.Is(err, syscall.EIO) {
+		n, err = f.ReadAt(data[:], size-snapshotTrailerBytes)
+	}
+	if errors.Is(err, syscall.EIO) { // an unreadable trailer counts as a damaged one
+		return s, false, nil
+	}
+	if n < snapshotTrailerBytes {
 		return s, false, err
 	}
 	s, ok = parseSnapshotTrailer(data[:])

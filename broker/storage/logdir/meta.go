@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
@@ -30,11 +31,11 @@ type cleanShutdownFile struct {
 	BrokerEpoch cluster.BrokerEpoch `json:"brokerEpoch"`
 }
 
-// readCleanShutdownFile returns the broker epoch in dir's clean-shutdown file, or false if the file is missing or
-// malformed.
+// readCleanShutdownFile returns the broker epoch in dir's clean-shutdown file, or false if the file is missing,
+// unreadable or malformed.
 func readCleanShutdownFile(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
-	data, err := disk.ReadFile(fs, path.Join(dir, CleanShutdownName))
-	if errors.Is(err, os.ErrNotExist) {
+	data, err := segment.ReadSideFile(fs, path.Join(dir, CleanShutdownName))
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, disk.ErrUnreadable) {
 		return cluster.NoBrokerEpoch, false, nil
 	}
 	if err != nil {
