@@ -4,7 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
-  workflow_dispatch: # for tidy.yml
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -37,7 +37,7 @@ jobs:
           path: ${{ runner.temp }}/cache
           key: go-${{ matrix.stage }}-${{ hashFiles('go.sum', 'table/go.sum', 'Makefile', 'integration/kit/builds.go') }}
           restore-keys: go-${{ matrix.stage }}-
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       # The tests of disks, packages and containers need root.

@@ -26,7 +26,7 @@ jobs:
           go-version: stable
           check-latest: true
           cache: false # the tests run as root, with root's caches
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       # The tests of disks, packages and containers need root.
@@ -37,7 +37,7 @@ jobs:
       - if: failure()
         run: sudo find /tmp -maxdepth 1 -name 'strandline-se*' -exec tar -czf failed-seeds.tgz {} +
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: failed-seeds
           path: failed-seeds.tgz

@@ -15,7 +15,6 @@ jobs:
     timeout-minutes: 20
     # No step runs code of the updated modules.
     permissions:
-      actions: write
       contents: write
     steps:
       - uses: actions/checkout@v5
@@ -26,10 +25,9 @@ jobs:
           go-version: "1.26" # go.mod would select the first patch
           check-latest: true
           cache: false
-      # The mark in the message lets Dependabot still rebase. A push with this token starts no CI by itself.
-      - env:
-          GH_TOKEN: ${{ github.token }}
-        run: |
+      # The mark in the message lets Dependabot still rebase.
+      # After a push with this token, the pull request's CI waits until a maintainer approves it.
+      - run: |
           go mod tidy
           go -C table mod tidy
           if git diff --quiet; then exit 0; fi
@@ -37,4 +35,3 @@ jobs:
           git config user.email '41898282+github-actions[bot]@users.noreply.github.com'
           git commit -am 'table: follow the root module [dependabot skip]'
           git push
-          gh workflow run ci.yml --ref "$GITHUB_HEAD_REF"

@@ -42,14 +42,13 @@ func TestTidyWorkflow(t *testing.T) {
 		tfWrite(t, dir+"/clone/"+name, text)
 	}
 	sh := func(script string) string {
-		return boxShell(t, dir+"/clone", `export GOPROXY=off GITHUB_HEAD_REF=update; gh() { echo gh "$@"; }; `+script)
+		return boxShell(t, dir+"/clone", "export GOPROXY=off; "+script)
 	}
 	sh(`git init -q --bare ../remote; git init -qb update; git add -A; ` + pkgGit + `commit -qm update
 		git remote add origin ../remote; git push -qu origin update`)
 	require.Contains(t, sh("! go -C table build"), "go mod tidy")
 
-	require.Contains(t, sh(commands), "gh workflow run ci.yml --ref update")
+	sh(commands)
 	sh("git clone -qb update ../remote ../pushed; go -C ../pushed/table build")
 	require.Empty(t, sh(commands), "a tidy branch needs no commit")
-	require.Contains(t, repoText(t, ".github/workflows/ci.yml"), "workflow_dispatch:")
 }
