@@ -37,6 +37,7 @@ module "machines" {
       host = broker.host
       rack = broker.zone
       # NVMe disks are numbered in any order, but their serial is the volume's id.
+      # The install script waits without a limit for a disk with such a name.
       data_device = "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${replace(aws_ebs_volume.data[id].id, "-", "")}"
     }
   }

@@ -84,11 +84,23 @@ format_if_blank() {
   mkfs.ext4 -q -b 4096 -m 0 -L strandline "$data_device"
 }
 
+# A cloud attaches the volume after the machine has started.
+await_device() {
+  say "waiting for $data_device"
+  if [[ $data_device == */nvme-Amazon_Elastic_Block_Store_* ]]; then
+    # EC2 runs this script only once, and the apply that attaches the volume may come days later.
+    until retry 300 1 test -b "$data_device"; do
+      say "the volume is not attached yet: Terraform attaches it once all brokers have an instance." \
+        "If the apply has failed, as at the quota of vCPUs, correct that and apply again"
+    done
+  else
+    retry 3600 1 test -b "$data_device" || fail "$data_device did not appear: attach it and run this script again"
+  fi
+}
+
 mount_data() {
   local type uuid
-  # A cloud attaches the volume after the machine has started.
-  say "waiting for $data_device"
-  retry 3600 1 test -b "$data_device" || fail "$data_device did not appear: attach it and run this script again"
+  await_device
   if mountpoint -q $data; then
     [[ $(mountpoint -d $data) == "$(mountpoint -x "$data_device")" ]] || fail "another disk is mounted at $data: correct data_device"
   else

@@ -2,7 +2,8 @@ variable "nodes" {
   description = <<-EOT
     The machines, by node id. Clients and other nodes connect to host. Replicas
     are spread over racks. data_device is a disk to mount at /var/lib/strandline;
-    it is formatted only if it is blank.
+    it is formatted only if it is blank. The script waits an hour for that disk,
+    and without a limit for an EBS volume that is named by its id.
   EOT
   type = map(object({
     host        = string
