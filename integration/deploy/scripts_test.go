@@ -95,6 +95,67 @@ func TestRollWithTheModuleAsTheRoot(t *testing.T) {
 	require.Contains(t, calls, `-auto-approve -replace=aws_instance.broker["1"]`)
 }
 
+// rollCluster has the outputs of the AWS module, and an instance that keeps its first binary.
+const rollCluster = `
+variable "binary" {}
+resource "terraform_data" "protection" { for_each = toset(["1"]) }
+resource "terraform_data" "broker" {
+  for_each         = toset(["1"])
+  triggers_replace = var.binary
+  lifecycle { ignore_changes = [triggers_replace] }
+}
+output "bootstrap_servers" { value = "broker-1.strandline.internal:9092" }
+output "outdated_brokers" { value = [for id, b in terraform_data.broker : id if b.triggers_replace != var.binary] }
+output "instance" { value = terraform_data.broker["1"].id }
+`
+
+// rollRoot has two such clusters with the same names, as in two regions. Its outputs for roll.sh are those of a.
+const rollRoot = `
+variable "binary" {}
+module "a" {
+  source = "./cluster"
+  binary = var.binary
+}
+module "b" {
+  source = "./cluster"
+  binary = var.binary
+}
+output "bootstrap_servers" { value = module.a.bootstrap_servers }
+output "outdated_brokers" { value = module.a.outdated_brokers }
+output "instances" { value = { a = module.a.instance, b = module.b.instance } }
+`
+
+func TestRollReplacesNoBrokerOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	r := tfOpen(t, "examples/two")
+	tfWrite(t, filepath.Join(r.dir, "main.tf"), rollRoot)
+	tfWrite(t, filepath.Join(r.dir, "cluster/main.tf"), rollCluster)
+	// Without the provider, the instances have another type.
+	boxShell(t, r.dir, `echo "$1" >tf; chmod +x tf`,
+		"#!/bin/bash\nexec '"+r.program+`' "${@//aws_instance/terraform_data}"`)
+	r.run("init")
+	for _, binary := range []string{"old", "new"} {
+		r.vars["binary"] = binary
+		r.run("apply", "-auto-approve")
+	}
+	instances := func() map[string]string { return tfOutput[map[string]string](r, "instances") }
+	roll := func(module string) (string, error) {
+		return r.try("env", "TF=./tf", "MODULE="+module, "bash", "../../modules/aws/roll.sh", "true")
+	}
+	before := instances()
+
+	out, err := roll("module.b")
+	require.Error(t, err)
+	require.Equal(t, before, instances())
+	require.Contains(t, out, "does not belong to module.b")
+
+	out, err = roll("module.a")
+	require.NoError(t, err, out)
+	after := instances()
+	require.NotEqual(t, before["a"], after["a"])
+	require.Equal(t, before["b"], after["b"])
+}
+
 func TestResizeStopsAfterTheDrain(t *testing.T) {
 	t.Parallel()
 	for message, fault := range map[string]string{

@@ -66,6 +66,16 @@ await_health() {
   grep '^strandline: warning:' <<<"$report" >&2 || true
 }
 
+# The outputs name the brokers and the cluster to check. They belong to MODULE only if a
+# replacement there changes outdated_brokers. Names cannot tell, because two regions may share them.
+refuse_other_cluster() {
+  local events changed='"outdated_brokers":\{[^{}]*"action":"update"'
+  events=$("$tf" plan -input=false -json ${module:+"-target=$module"} -replace="$(instance "$1")") ||
+    fail "the plan that replaces $(instance "$1") fails"
+  [[ $events =~ $changed ]] ||
+    fail "the output outdated_brokers does not belong to ${module:-the root module}: set MODULE to its module's address"
+}
+
 replace() {
   # A resource that depends on the module passes its create_before_destroy on to the brokers, which
   # would attach the volume while the old instance has it. -target leaves such resources out.
@@ -94,8 +104,11 @@ esac
 # The applies below are not reviewed, so they must contain no other change.
 plan || fail "the plan fails or is not empty: apply first"
 outdated=$("$tf" output -json outdated_brokers | tr -c '0-9' ' ')
+state=$("$tf" state list)
+clusters=$(grep -cF 'terraform_data.protection["1"]' <<<"$state") || true
 
 for id in $outdated; do
+  ((clusters < 2)) || refuse_other_cluster "$id"
   await_health
   say "replacing broker $id"
   replace "$id"
