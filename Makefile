@@ -1,5 +1,9 @@
 # Everything a user or a script types. `make help` lists it.
 SHELL := /bin/bash
+# The URL of test-store is text. make would expand it to export it, since 4.4 even for $(shell).
+ifeq ($(origin URL),command line)
+  unexport URL
+endif
 GO ?= go
 BIN := bin/strandline
 NUMBER := $(shell sed -n 's/^const Number = "\(.*\)"$$/\1/p' admin/release/release.go)

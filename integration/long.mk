@@ -7,7 +7,7 @@
 .PHONY: test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak
 .PHONY: test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery
 .PHONY: test-long-operating test-long-bucket test-long-seeds test-long-terraform test-long-scale test-long-release
-.PHONY: test-long-helm test-apache fuzz
+.PHONY: test-long-helm test-apache test-store check-url fuzz
 
 # The full forms of what make test-all runs short, each a target of its own.
 LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
@@ -123,6 +123,16 @@ test-long-helm: tools ## the Helm chart with Helm 4 and Helm 3, also secured and
 
 test-apache: $(if $(BINARY),,build) ## Apache Kafka's own integration tests against Strandline; CLASSES chooses some; needs root, a JDK and Maven
 	BINARY='$(or $(BINARY),$(BIN))' ./integration/apache/run.sh $(foreach class,$(CLASSES),'$(class)')
+
+# Another program's URL may be in the environment.
+check-url:
+	@[[ '$(origin URL)' == 'command line' ]] || { echo "name your bucket on the command line, as in make test-store URL=s3://BUCKET/PREFIX" >&2; exit 2; }
+
+# The URL travels in a variable, so neither make nor the shell interprets it.
+test-store: export TEST_STORE_URL := $(if $(filter command,$(origin URL)),$(value URL))
+test-store: check-url build ## test your own bucket, in a new folder under URL=s3://BUCKET/PREFIX; needs only Go
+	$(STATIC) $(GO) build -ldflags=-w -o '$(BIN)-test-store' ./integration/teststore $(OR_HINT)
+	@exec '$(abspath $(BIN))-test-store' '$(abspath $(BIN))' "$$TEST_STORE_URL"
 
 fuzz: ## every fuzz target for FUZZTIME, one after the other
 	@grep -rlE '^func Fuzz' --include='*_test.go' admin broker internal cmd metadata schema server tiering | xargs -n1 dirname | sort -u | while read -r dir; do \

@@ -39,6 +39,10 @@ var nightlyTests = table{
 		// The gate has one S3 server, MinIO.
 		"TestOnSeaweedFS", "TestOnVersity", "TestOnGarage",
 	},
+	"integration/teststore": {
+		// Whole runs of make test-store. The gate has its refusals, its deleting and its hiding of secrets.
+		"TestNeighboursSurviveARun", "TestAnEarlyEndLeavesNothing",
+	},
 	"integration/recovery": {
 		// Minutes with a Java consumer. The gate has franz-go consumers cross a few steps.
 		"TestEveryClientCrosses300Steps",
