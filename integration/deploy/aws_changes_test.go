@@ -27,7 +27,11 @@ func TestAWSReadme(t *testing.T) {
 	}
 	r := motoStart(tfReadme(t))
 	delete(r.vars, "binary_url")
-	assert.Contains(t, r.changes("plan"), `create aws_instance.broker["3"]`)
+	assert.Subset(t, r.changes("plan"), []string{
+		`create aws_instance.broker["3"]`,
+		"create aws_ec2_instance_connect_endpoint.ssh[0]",
+		`create aws_vpc_security_group_ingress_rule.group["ssh-brokers-22"]`,
+	})
 }
 
 // A cluster of release 0.8 takes this module, and then a larger volume. It shares its root module with clients.

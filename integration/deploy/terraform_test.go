@@ -195,4 +195,12 @@ func TestTerraformReadmeInputs(t *testing.T) {
 		find . -name '*.tf' ! -name variables.tf -delete`)
 	r.run("init")
 	r.run("validate")
+
+	// The only way in is the endpoint for SSH, which needs an identity of the account and an instance's id.
+	tfWrite(t, filepath.Join(r.dir, "strandline/terraform/modules/aws/access.tf"),
+		`output "access" { value = { ssh = var.ssh_endpoint, networks = concat(var.client_cidrs, var.admin_cidrs) } }`)
+	tfWrite(t, filepath.Join(r.dir, "access.tf"), `output "access" { value = module.strandline.access }`)
+	r.run("apply", "-auto-approve", "-var=binary_sha256=0")
+	require.JSONEq(t, `{"ssh": true, "networks": []}`, r.run("output", "-json", "access"))
+	require.Regexp(t, `(?m)^brokers = `, r.run("output"))
 }
