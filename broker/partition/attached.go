@@ -16,32 +16,32 @@ type attachedOffsets struct{ start, end atomic.Int64 }
 func (p *Partition) attached() bool { return p.log.attached != nil }
 
 // endOr returns one of the log's offsets. In an attached replica, each of them is the end.
-func (c *currentLog) endOr(offset func(*locallog.Log) cluster.Offset) cluster.Offset {
-	if c.attached != nil {
-		return cluster.Offset(c.attached.end.Load())
+func (s *swappableLog) endOr(offset func(*locallog.Log) cluster.Offset) cluster.Offset {
+	if s.attached != nil {
+		return cluster.Offset(s.attached.end.Load())
 	}
-	return offset(c.log.Load())
+	return offset(s.raw())
 }
 
-func (c *currentLog) ActiveBase() cluster.Offset    { return c.endOr((*locallog.Log).ActiveBase) }
-func (c *currentLog) EndOffset() cluster.Offset     { return c.endOr((*locallog.Log).EndOffset) }
-func (c *currentLog) FlushedOffset() cluster.Offset { return c.endOr((*locallog.Log).FlushedOffset) }
+func (s *swappableLog) ActiveBase() cluster.Offset    { return s.endOr((*locallog.Log).ActiveBase) }
+func (s *swappableLog) EndOffset() cluster.Offset     { return s.endOr((*locallog.Log).EndOffset) }
+func (s *swappableLog) FlushedOffset() cluster.Offset { return s.endOr((*locallog.Log).FlushedOffset) }
 
-func (c *currentLog) LocalStartOffset() cluster.Offset {
-	return c.endOr((*locallog.Log).LocalStartOffset)
+func (s *swappableLog) LocalStartOffset() cluster.Offset {
+	return s.endOr((*locallog.Log).LocalStartOffset)
 }
 
-func (c *currentLog) StartOffset() cluster.Offset {
-	if c.attached != nil {
-		return cluster.Offset(c.attached.start.Load())
+func (s *swappableLog) StartOffset() cluster.Offset {
+	if s.attached != nil {
+		return cluster.Offset(s.attached.start.Load())
 	}
-	return c.log.Load().StartOffset()
+	return s.raw().StartOffset()
 }
 
-func (c *currentLog) Segments() []locallog.SegmentInfo {
-	segments := c.log.Load().Segments()
-	if c.attached != nil {
-		end := c.EndOffset()
+func (s *swappableLog) Segments() []locallog.SegmentInfo {
+	segments := s.raw().Segments()
+	if s.attached != nil {
+		end := s.EndOffset()
 		for i := range segments {
 			segments[i].Base, segments[i].Next = end, end
 		}

@@ -14,7 +14,7 @@ type CompactionBasis = locallog.CompactionBasis
 // MissingBasis returns the log's compaction basis if the log ends below it, and the zero value otherwise. Until the
 // replica has fetched those records, it has neither the old nor the new value of some keys.
 func (p *Partition) MissingBasis() CompactionBasis {
-	basis, end := p.log.log.Load().CompactionBasis(), p.log.EndOffset()
+	basis, end := p.log.raw().CompactionBasis(), p.log.EndOffset()
 	if basis.End <= end || p.log.StartOffset() >= end {
 		return CompactionBasis{}
 	}
@@ -52,7 +52,7 @@ func (p *Partition) mayBeElected(id cluster.BrokerID) bool {
 // basisForFollower returns the basis that a follower takes over with the batches that were just read at an offset.
 // The epoch is looked up anew, so that findLostBasis accepts what this leader has sent.
 func (p *Partition) basisForFollower(offset cluster.Offset) CompactionBasis {
-	log := p.log.log.Load()
+	log := p.log.raw()
 	if end := log.CompactionBasis().End; offset < end {
 		return log.BasisAt(end)
 	}
@@ -61,12 +61,12 @@ func (p *Partition) basisForFollower(offset cluster.Offset) CompactionBasis {
 
 // raisesBasis reports whether fetched batches rely on later records than this log does so far.
 func (p *Partition) raisesBasis(f Fetched) bool {
-	return f.Basis.End > p.log.log.Load().CompactionBasis().End
+	return f.Basis.End > p.log.raw().CompactionBasis().End
 }
 
 // dropMissingBasis makes a new leader's log the history as it stands; structure and writeMu are held.
 func (p *Partition) dropMissingBasis() error {
-	log := p.log.log.Load()
+	log := p.log.raw()
 	if log.CompactionBasis().End <= log.EndOffset() {
 		return nil
 	}

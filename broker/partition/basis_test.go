@@ -28,7 +28,7 @@ func withCompactedTrio(t *testing.T, test func(t *testing.T, c *trio, a, b, z *m
 		c.write(a, 2)
 		require.NoError(t, a.Roll())
 		a.flushers.Wait()
-		rw, err := a.log.log.Load().BeginRewrite(0, 3)
+		rw, err := a.log.raw().BeginRewrite(0, 3)
 		require.NoError(t, err)
 		require.NoError(t, rw.Append(kept))
 		rw.RelyOn(5)

@@ -19,7 +19,7 @@ func (p *Partition) DescribeForElection(q longestlog.Question) (longestlog.Log, 
 		End:             p.log.EndOffset(),
 		TombstonesBelow: p.log.CompactedTombstonesBelow(),
 	}
-	epochs := p.log.log.Load().Epochs().Range(log.Start, log.End).Entries()
+	epochs := p.log.raw().Epochs().Range(log.Start, log.End).Entries()
 	for _, e := range epochs[max(0, len(epochs)-longestlog.EpochsMax):] {
 		log.Epochs = append(log.Epochs, longestlog.Epoch(e))
 	}

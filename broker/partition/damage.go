@@ -20,13 +20,13 @@ type Damage = locallog.Damage
 // Damage returns the known damage that needs another replica's copy or a trim, in offset order. It leaves out damage
 // that the tier makes up for. It does no I/O.
 func (p *Partition) Damage() []Damage {
-	return slices.DeleteFunc(p.log.log.Load().Damage(), func(d Damage) bool {
+	return slices.DeleteFunc(p.log.raw().Damage(), func(d Damage) bool {
 		return p.TrimPoint(d) <= p.log.StartOffset() || d.SegmentNext <= p.storedCopyEnd()
 	})
 }
 
 // HasDamagedSegment is also true for what Damage leaves out, which counts again if the tier is switched off.
-func (p *Partition) HasDamagedSegment() bool { return len(p.log.log.Load().Damage()) > 0 }
+func (p *Partition) HasDamagedSegment() bool { return len(p.log.raw().Damage()) > 0 }
 
 // TrimPoint returns the lowest log start offset at which the damage does no more harm. Uploads and compaction need
 // whole segments.
@@ -50,7 +50,7 @@ type DamageCosts struct {
 
 // CostsOf takes a result of Damage that is not empty. It does no I/O.
 func (p *Partition) CostsOf(damage []Damage) DamageCosts {
-	log := p.log.log.Load()
+	log := p.log.raw()
 	start, trimPoint := p.log.StartOffset(), p.TrimPoint(damage[len(damage)-1])
 	c := DamageCosts{
 		Trim:          int64(trimPoint - start),
@@ -77,7 +77,7 @@ func (p *Partition) SealAndSync(ctx context.Context) error {
 
 // RefetchPoint returns the offset at which Refetch(from) would truncate the log.
 func (p *Partition) RefetchPoint(from cluster.Offset) cluster.Offset {
-	return p.log.log.Load().TruncationPoint(from)
+	return p.log.raw().TruncationPoint(from)
 }
 
 // storedCopyEnd returns the offset below which the tier can stand in for damaged local batches, or 0. It cannot for a
@@ -91,7 +91,7 @@ func (p *Partition) storedCopyEnd() cluster.Offset {
 
 // storedDamageEnd returns the end of the last damaged segment that the tier has, or 0.
 func (p *Partition) storedDamageEnd() (end cluster.Offset) {
-	for _, d := range p.log.log.Load().Damage() {
+	for _, d := range p.log.raw().Damage() {
 		if d.SegmentNext <= p.storedCopyEnd() {
 			end = d.SegmentNext
 		}

@@ -37,7 +37,7 @@ func (p *Partition) LogState() LogState {
 		LogStartOffset:           b.start,
 		HighWatermark:            b.highWatermark,
 		LogEndOffset:             b.end,
-		CompactedTombstonesBelow: p.log.log.Load().CompactedTombstonesBelow(),
+		CompactedTombstonesBelow: p.log.raw().CompactedTombstonesBelow(),
 		Cuts:                     p.log.changes.Load(),
 		MaxMessageBytes:          int(p.settings.Load().MaxMessageBytes),
 		Offline:                  p.checkOnline(),

@@ -30,7 +30,7 @@ func (p *Partition) FindFirstRecord(from cluster.Offset) (FirstRecord, error) {
 		return FirstRecord{}, p.offsetNotFoundError(from)
 	}
 	p.log.moving.RLock()
-	match, found, err := p.log.log.Load().FirstRecord(from, b.highWatermark)
+	match, found, err := p.log.raw().FirstRecord(from, b.highWatermark)
 	p.log.moving.RUnlock()
 	return FirstRecord{Offset: match.Offset, Found: found, Timestamp: match.Timestamp}, p.mapOffsetLookupError(err)
 }

@@ -59,7 +59,7 @@ func (p *Partition) UnsyncedSince() time.Time {
 	if p.checkOnline() != nil {
 		return time.Time{}
 	}
-	return p.log.log.Load().UnflushedSince()
+	return p.log.raw().UnflushedSince()
 }
 
 // becomeFlusherLocked makes the caller the flusher. It returns false if one is already running.
@@ -92,7 +92,7 @@ func (p *Partition) Flush() {
 }
 
 // Synced reports whether p's records and its sealed segments are durable.
-func (p *Partition) Synced() bool { return !p.log.log.Load().FlushNeeded() }
+func (p *Partition) Synced() bool { return !p.log.raw().FlushNeeded() }
 
 // runFlusher syncs until no append waits. A partition has at most one flusher.
 func (p *Partition) runFlusher() {

@@ -212,7 +212,7 @@ func (p *Partition) reconcileLogAndAppend(f Fetched) error {
 	// Store the leader's bound as this log's own. Otherwise the next response would show the same bound as a new one, and
 	// the copy would start over without end (P10).
 	if leaders != own {
-		if err := p.handleLogError(p.log.log.Load().SetCompactedTombstonesBelow(leaders)); err != nil {
+		if err := p.handleLogError(p.log.raw().SetCompactedTombstonesBelow(leaders)); err != nil {
 			return err
 		}
 	}
@@ -223,7 +223,7 @@ func (p *Partition) reconcileLogAndAppend(f Fetched) error {
 		defer p.publishLogStartLocked(start)
 	}
 	if p.raisesBasis(f) {
-		if err := p.handleLogError(p.log.log.Load().SetCompactionBasis(f.Basis)); err != nil {
+		if err := p.handleLogError(p.log.raw().SetCompactionBasis(f.Basis)); err != nil {
 			return err
 		}
 	}
@@ -266,7 +266,7 @@ func (p *Partition) writeReplicated(batches []byte, boundaries []Boundary) (roll
 			return false, p.diskFullError()
 		}
 	}
-	rolled, err = p.log.log.Load().AppendReplicated(batches, boundaries...)
+	rolled, err = p.log.raw().AppendReplicated(batches, boundaries...)
 	if errors.Is(err, locallog.ErrBadAppend) { // the fault is in the answer, not in this log
 		return rolled, p.wrap(ErrCorruptBatch, err)
 	}

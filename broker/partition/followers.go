@@ -65,7 +65,7 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 	}
 	// Send the segment boundaries. A follower that is catching up also gets the segment that contains its fetch offset,
 	// because it needs that segment's age.
-	result.Boundaries = p.log.log.Load().Boundaries(req.Offset, result.NextOffset, !electable)
+	result.Boundaries = p.log.raw().Boundaries(req.Offset, result.NextOffset, !electable)
 	result.Again = p.settings.Load().Bucket || req.Offset < p.log.EndOffset()
 	result.WatermarkMayWait = p.watermarkMayWait(r, req.Replica)
 	return result, nil

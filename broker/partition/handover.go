@@ -9,7 +9,7 @@ func (p *Partition) offerSealedForUpload() {
 	if p.cfg.OnOffer == nil || !p.settings.Load().Tiered {
 		return
 	}
-	base := p.log.log.Load().SegmentBase(p.log.FlushedOffset()) // a busy log may have rolled again since the sync
+	base := p.log.raw().SegmentBase(p.log.FlushedOffset()) // a busy log may have rolled again since the sync
 	if p.offered.Swap(int64(base)) != int64(base) {
 		p.cfg.OnOffer()
 	}

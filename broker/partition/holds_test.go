@@ -21,7 +21,7 @@ func TestADivergedReplicaSaysWhyItKeepsItsSegments(t *testing.T) {
 func TestALocallyCompactedReplicaSaysWhyItKeepsItsSegments(t *testing.T) {
 	f := tieredLog(t, 1, 1)
 	segments := f.p.Status().Segments
-	require.NoError(t, f.p.log.log.Load().SetCompactedTombstonesBelow(15))
+	require.NoError(t, f.p.log.raw().SetCompactedTombstonesBelow(15))
 	require.Empty(t, f.p.TierHolds(), "nothing could be evicted yet")
 	f.remote.publish(t, f.p, segments[0])
 	require.Zero(t, f.p.localDeletionLimit())

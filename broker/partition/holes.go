@@ -46,5 +46,5 @@ func (p *Partition) logMissingOffsets() {
 // RangeLostToFileChanges returns the offsets that a closed replica lost because another process changed its files.
 // Offsets that the remote tier has are ignored.
 func (p *Partition) RangeLostToFileChanges() (locallog.MissingRange, error) {
-	return p.log.log.Load().DamagedOffsetRange(max(p.log.StartOffset(), p.remoteEnd()))
+	return p.log.raw().DamagedOffsetRange(max(p.log.StartOffset(), p.remoteEnd()))
 }

@@ -50,7 +50,7 @@ func (p *Partition) mayNeedFullUpload() bool {
 // TrimBelowFloor seals and removes the local segments that start within the range compacted in the remote tier (P16),
 // because they may hold values that were erased there. It takes no lock if there is nothing to do.
 func (p *Partition) TrimBelowFloor(ctx context.Context) (removed int, bytes int64, err error) {
-	floor, log := p.remoteOnlyEndOffset(), p.log.log.Load()
+	floor, log := p.remoteOnlyEndOffset(), p.log.raw()
 	if floor <= log.SegmentBase(0) || p.attached() || p.checkOnline() != nil {
 		return 0, 0, nil
 	}

@@ -97,7 +97,7 @@ func TestShortReplicaSkipsNothingDuringAnImport(t *testing.T) {
 func TestNoRewriteEndsOnceTheTopicIsTiered(t *testing.T) {
 	f := tieredLog(t, 1)
 	f.append(f.batch(5))
-	rw, err := f.p.log.log.Load().BeginRewrite(0, 10)
+	rw, err := f.p.log.raw().BeginRewrite(0, 10)
 	require.NoError(t, err)
 	end, epoch, err := f.p.SealForImport()
 	require.NoError(t, err)

@@ -100,7 +100,7 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 	l := elected.Leadership
 	l.Leader = p.cfg.Self
 	if end := p.log.EndOffset(); p.log.CompactedTombstonesBelow() > end { // elected while still copying a compacted log
-		if err := p.handleLogError(p.log.log.Load().SetCompactedTombstonesBelow(end)); err != nil {
+		if err := p.handleLogError(p.log.raw().SetCompactedTombstonesBelow(end)); err != nil {
 			return err
 		}
 	}

@@ -280,7 +280,7 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 		p.log.Producers().SetExpiration(settings.ProducerIDExpiration)
 		p.log.Producers().Expire(now)
 		p.producerIDs.Store(int64(p.log.Producers().Len()))
-		next = p.log.log.Load().NextDue()
+		next = p.log.raw().NextDue()
 		p.verifications.Expire(now.Add(-verificationTTL))
 		if p.verifications.Len() > 0 {
 			next = due.Earliest(next, now.Add(time.Minute))
@@ -332,5 +332,5 @@ func (p *Partition) VerifyMaxTimestamps() error {
 	if p.checkOnline() != nil {
 		return nil
 	}
-	return p.handleLogError(p.log.log.Load().VerifyMaxTimestamps())
+	return p.handleLogError(p.log.raw().VerifyMaxTimestamps())
 }

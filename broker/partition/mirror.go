@@ -104,7 +104,7 @@ func (w *MirrorWriter) Append(records []byte) (bytes int, err error) {
 	for b := recordbatch.Batch(records); len(b) > 0; b = b[b.Bytes():] {
 		b.SetPartitionLeaderEpoch(r.LeaderEpoch)
 	}
-	rolled, err := p.log.log.Load().AppendAcrossSegments(records)
+	rolled, err := p.log.raw().AppendAcrossSegments(records)
 	p.afterAppend(req, AppendResult{}, rolled, settings) // a failed append may have stored some batches
 	if err != nil {
 		return 0, p.handleLogError(err)

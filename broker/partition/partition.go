@@ -84,7 +84,7 @@ type Config struct {
 type Partition struct {
 	cfg  Config
 	name string // topic-partition, for messages
-	log  *swappableLog
+	log  swappableLog
 
 	traffic Traffic
 
@@ -189,9 +189,9 @@ func New(cfg Config) *Partition {
 	}
 	p := &Partition{
 		cfg:  cfg,
-		log:  newSwappableLog(cfg.Log),
 		name: fmt.Sprintf("%s-%d", cfg.Topic, cfg.TopicPartition.Partition),
 	}
+	p.log.current.Store(cfg.Log)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.mu.waiters = map[*Waiter]struct{}{}
 	p.mu.followerWaiters = map[*Waiter]struct{}{}

@@ -150,7 +150,7 @@ func (p *Partition) readLogSlice(req *ReadRequest, bound cluster.Offset) (locall
 	p.log.moving.RLock()
 	defer p.log.moving.RUnlock()
 	bound = min(bound, p.LastStableOffset()) // a truncation may have removed a marker meanwhile
-	return p.log.log.Load().ReadCommitted(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
+	return p.log.raw().ReadCommitted(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
 }
 
 // withWatermarks adds the partition's watermarks and log start offset to a read's result.
@@ -303,7 +303,7 @@ func (p *Partition) epochEnd(epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cl
 	if p.cfg.Remote == nil {
 		return found, end, ok
 	}
-	if first, listed := p.log.log.Load().EarliestEpoch(); listed && epoch < first.Epoch &&
+	if first, listed := p.log.raw().EarliestEpoch(); listed && epoch < first.Epoch &&
 		first.Start > p.log.StartOffset() {
 		if f, e, known := p.cfg.Remote.EpochEnd(p.cfg.TopicPartition, epoch); known {
 			return f, e, true

@@ -16,109 +16,101 @@ import (
 // lock. File reads take a read lock on the mutex named moving, which blocks renames. Writes and the swap hold
 // Partition.writeMu.
 type swappableLog struct {
-	*currentLog
-	moving disk.RWMutex
-}
-
-// currentLog points to the log in use, and forwards the calls that do not need the swappableLog.moving lock.
-type currentLog struct {
-	log atomic.Pointer[locallog.Log]
+	current atomic.Pointer[locallog.Log]
 	// changes counts truncations and resets, which invalidate a copy in progress.
 	changes atomic.Int64
 	// attached is nil unless the topic is followed or frozen. It is set before the replica is shared.
 	attached *attachedOffsets
+	moving   disk.RWMutex
 }
 
-func newSwappableLog(log *locallog.Log) *swappableLog {
-	m := &swappableLog{currentLog: &currentLog{}}
-	m.log.Store(log)
-	return m
+// raw returns the log in use. Calls on it do not take moving, and do not see an attached replica's offsets.
+func (s *swappableLog) raw() *locallog.Log { return s.current.Load() }
+
+func (s *swappableLog) AssignEpoch(e cluster.LeaderEpoch)   { s.raw().AssignEpoch(e) }
+func (s *swappableLog) Bytes() int64                        { return s.raw().Bytes() }
+func (s *swappableLog) LostRanges() []locallog.MissingRange { return s.raw().LostRanges() }
+func (s *swappableLog) Compacted() bool                     { return s.raw().Compacted() }
+func (s *swappableLog) CompactedBelow() cluster.Offset      { return s.raw().CompactedBelow() }
+func (s *swappableLog) Err() error                          { return s.raw().Err() }
+func (s *swappableLog) FlushDue(now time.Time) bool         { return s.raw().FlushDue(now) }
+func (s *swappableLog) SetStartOffset(o cluster.Offset)     { s.raw().SetStartOffset(o) }
+func (s *swappableLog) SetSettings(to locallog.Settings)    { s.raw().SetSettings(to) }
+
+func (s *swappableLog) CompactedTombstonesBelow() cluster.Offset {
+	return s.raw().CompactedTombstonesBelow()
 }
 
-func (c *currentLog) AssignEpoch(e cluster.LeaderEpoch)   { c.log.Load().AssignEpoch(e) }
-func (c *currentLog) Bytes() int64                        { return c.log.Load().Bytes() }
-func (c *currentLog) LostRanges() []locallog.MissingRange { return c.log.Load().LostRanges() }
-func (c *currentLog) Compacted() bool                     { return c.log.Load().Compacted() }
-func (c *currentLog) CompactedBelow() cluster.Offset      { return c.log.Load().CompactedBelow() }
-func (c *currentLog) Err() error                          { return c.log.Load().Err() }
-func (c *currentLog) FlushDue(now time.Time) bool         { return c.log.Load().FlushDue(now) }
-func (c *currentLog) SetStartOffset(o cluster.Offset)     { c.log.Load().SetStartOffset(o) }
-func (c *currentLog) SetSettings(s locallog.Settings)     { c.log.Load().SetSettings(s) }
-
-func (c *currentLog) CompactedTombstonesBelow() cluster.Offset {
-	return c.log.Load().CompactedTombstonesBelow()
+func (s *swappableLog) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
+	return s.raw().EpochAt(o)
 }
 
-func (c *currentLog) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
-	return c.log.Load().EpochAt(o)
+func (s *swappableLog) EpochEnd(e cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
+	return s.raw().EpochEnd(e)
 }
 
-func (c *currentLog) EpochEnd(e cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
-	return c.log.Load().EpochEnd(e)
-}
-
-func (c *currentLog) LatestEpoch() (leaderepoch.Entry, bool) { return c.log.Load().LatestEpoch() }
+func (s *swappableLog) LatestEpoch() (leaderepoch.Entry, bool) { return s.raw().LatestEpoch() }
 
 // Producers and the methods up to Close require Partition.writeMu.
-func (c *currentLog) Producers() *producerstate.Manager { return c.log.Load().Producers() }
+func (s *swappableLog) Producers() *producerstate.Manager { return s.raw().Producers() }
 
-func (c *currentLog) Append(batches []byte) (locallog.AppendInfo, error) {
-	return c.log.Load().Append(batches)
+func (s *swappableLog) Append(batches []byte) (locallog.AppendInfo, error) {
+	return s.raw().Append(batches)
 }
 
-func (c *currentLog) Roll() (bool, error) { return c.log.Load().Roll() }
+func (s *swappableLog) Roll() (bool, error) { return s.raw().Roll() }
 
-func (c *currentLog) RollIfDue(now time.Time) (bool, error) { return c.log.Load().RollIfDue(now) }
+func (s *swappableLog) RollIfDue(now time.Time) (bool, error) { return s.raw().RollIfDue(now) }
 
-func (c *currentLog) Close(clean bool) error { return c.log.Load().Close(clean) }
+func (s *swappableLog) Close(clean bool) error { return s.raw().Close(clean) }
 
 // Read and the methods below use files concurrently with appends, so they block moves of the log.
 func (s *swappableLog) Read(from, bound cluster.Offset, maxBytes int, minOneBatch bool) (locallog.Slice, error) {
 	s.moving.RLock()
 	defer s.moving.RUnlock()
-	return s.log.Load().Read(from, bound, maxBytes, minOneBatch)
+	return s.raw().Read(from, bound, maxBytes, minOneBatch)
 }
 
 func (s *swappableLog) CheckedAbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error) {
 	s.moving.RLock()
 	defer s.moving.RUnlock()
-	return s.log.Load().CheckedAbortedTxns(from, to)
+	return s.raw().CheckedAbortedTxns(from, to)
 }
 
 func (s *swappableLog) FindBatch(o cluster.Offset) (locallog.BatchInfo, error) {
 	s.moving.RLock()
 	defer s.moving.RUnlock()
-	return s.log.Load().FindBatch(o)
+	return s.raw().FindBatch(o)
 }
 
 func (s *swappableLog) Flush(ctx context.Context) error {
 	s.moving.RLock()
 	defer s.moving.RUnlock()
-	return s.log.Load().Flush(ctx)
+	return s.raw().Flush(ctx)
 }
 
 func (s *swappableLog) MaxTimestamp(bound cluster.Offset) (locallog.TimestampMatch, bool, error) {
 	s.moving.RLock()
 	defer s.moving.RUnlock()
-	return s.log.Load().MaxTimestamp(bound)
+	return s.raw().MaxTimestamp(bound)
 }
 
 func (s *swappableLog) OffsetForTimestamp(ts int64, from, bound cluster.Offset) (locallog.TimestampMatch, bool, error) {
 	s.moving.RLock()
 	defer s.moving.RUnlock()
-	return s.log.Load().OffsetForTimestampFrom(ts, from, bound)
+	return s.raw().OffsetForTimestampFrom(ts, from, bound)
 }
 
 func (s *swappableLog) DeleteExpiredFiles(now time.Time) (time.Time, error) {
 	s.moving.RLock()
 	defer s.moving.RUnlock()
-	return s.log.Load().DeleteExpiredFiles(now)
+	return s.raw().DeleteExpiredFiles(now)
 }
 
 func (s *swappableLog) Sealed(base cluster.Offset) (*locallog.SealedView, error) {
 	s.moving.RLock()
 	defer s.moving.RUnlock()
-	return s.log.Load().Sealed(base)
+	return s.raw().Sealed(base)
 }
 
 // RunCopyStep runs one step of a copy of the log, during which no file is renamed. It returns
@@ -130,7 +122,7 @@ func (p *Partition) RunCopyStep(step func(log *locallog.Log) error) (truncationC
 		return 0, err
 	}
 	truncationCount = p.log.changes.Load()
-	return truncationCount, step(p.log.log.Load())
+	return truncationCount, step(p.log.raw())
 }
 
 // SwapLog replaces the log with the completed copy that replace returns, and closes the old log. Appends and reads
@@ -157,11 +149,11 @@ func (p *Partition) swapLog(truncationCount int64, replace func(old *locallog.Lo
 	if p.log.changes.Load() != truncationCount {
 		return locallog.ErrSourceChanged
 	}
-	old := p.log.log.Load()
+	old := p.log.raw()
 	fresh, err := replace(old)
 	if err != nil {
 		return err
 	}
-	p.log.log.Store(fresh)
+	p.log.current.Store(fresh)
 	return old.Close(false)
 }

@@ -56,7 +56,7 @@ func (f *fixture) requireContinuesTier() {
 		s.LogStartOffset, s.LocalLogStartOffset, s.HighWatermark, s.LogEndOffset,
 	})
 	require.Equal(f.t, []leaderepoch.Entry{{Epoch: 1}, {Epoch: 3, Start: 10}, {Epoch: 9, Start: 30}},
-		f.p.log.log.Load().Epochs().Entries())
+		f.p.log.raw().Epochs().Entries())
 	require.EqualValues(f.t, 20, f.append(f.batch(10, idempotent(7, 0, 20))).BaseOffset, "a retried batch is recognised")
 }
 

@@ -257,7 +257,7 @@ func TestInterruptedCopyInsideATransactionStartsOver(t *testing.T) {
 			require.NoError(t, verified(t, a.Partition, txnWrite{Sequence: sequence})())
 		}
 		mustMark(t, a.Partition, Marker{})
-		require.NoError(t, a.log.log.Load().SetCompactedTombstonesBelow(5))
+		require.NoError(t, a.log.raw().SetCompactedTombstonesBelow(5))
 		step := func() cluster.Offset {
 			c.ask(z, 1)
 			require.NoError(t, z.arrive())

@@ -18,7 +18,7 @@ func (p *Partition) TrimLocal(ctx context.Context, below cluster.Offset) (remove
 		return 0, 0, err
 	}
 	// The sync writes the producer snapshot at the new local start, which cannot be rebuilt without these segments.
-	if log := p.log.log.Load(); log.SyncedSealedEnd() < log.SegmentBase(below) {
+	if log := p.log.raw(); log.SyncedSealedEnd() < log.SegmentBase(below) {
 		if err := p.flushBeforeDeletion(ctx); err != nil {
 			return 0, 0, err
 		}
@@ -41,7 +41,7 @@ func (p *Partition) trimStep(below cluster.Offset) (removed int, bytes int64, er
 	if err := p.checkOnline(); err != nil {
 		return 0, 0, err
 	}
-	log := p.log.log.Load()
+	log := p.log.raw()
 	below = log.LimitToSegments(min(below, p.localDeletionLimit()), trimStepSegments)
 	removed, bytes, err = log.DeleteSealedBelow(below)
 	if removed > 0 {

@@ -14,7 +14,7 @@ import (
 func (p *Partition) TrimWithinSegment(
 	ctx context.Context, below cluster.Offset, copyBytesMax int64,
 ) (freed int64, err error) {
-	if below <= p.log.log.Load().SegmentBase(0) || p.attached() || p.checkOnline() != nil {
+	if below <= p.log.raw().SegmentBase(0) || p.attached() || p.checkOnline() != nil {
 		return 0, nil
 	}
 	if !p.trimming.CompareAndSwap(false, true) { // two copies would have the same file names
@@ -26,7 +26,7 @@ func (p *Partition) TrimWithinSegment(
 		return 0, nil
 	}
 	if below < first.Next {
-		if damage := p.log.log.Load().Damage(); len(damage) > 0 && damage[0].SegmentBase == first.Base {
+		if damage := p.log.raw().Damage(); len(damage) > 0 && damage[0].SegmentBase == first.Base {
 			return 0, nil // the copy needs every batch, for the producer state
 		}
 		batch, err := p.log.FindBatch(below)

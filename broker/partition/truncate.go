@@ -115,7 +115,7 @@ func (p *Partition) truncateTo(to cluster.Offset) error {
 	if _, err := p.BatchBase(max(to, b.start)); err != nil { // makes any damage at the cut known
 		return err
 	}
-	if err := p.log.log.Load().FindDamageBelow(to); err != nil {
+	if err := p.log.raw().FindDamageBelow(to); err != nil {
 		return p.handleLogError(err)
 	}
 	if point := p.RefetchPoint(to); point < to {
@@ -151,7 +151,7 @@ func (p *Partition) shortenLog(to cluster.Offset) error {
 		return err
 	}
 	// With an offset gap, the new log end may be below the truncation offset, but never below that segment's base offset.
-	ceiling := Checkpoints{noOffsetCap, p.log.log.Load().SegmentBase(to), to}
+	ceiling := Checkpoints{noOffsetCap, p.log.raw().SegmentBase(to), to}
 	if to < ceiling.RecoveryPoint {
 		ceiling.RecoveryPoint = 0 // every local segment goes
 	}
@@ -212,7 +212,7 @@ func (p *Partition) runTruncation(ceiling Checkpoints, change func(*locallog.Log
 	p.log.moving.Lock()
 	// A move to another directory may have copied the removed records already. The count makes SwapLog refuse that copy.
 	p.log.changes.Add(1)
-	err := change(p.log.log.Load())
+	err := change(p.log.raw())
 	p.log.moving.Unlock()
 	if err != nil {
 		return p.handleLogError(err)
