@@ -86,64 +86,64 @@ func (p *Partition) afterAppend(
 }
 
 // requireLeader returns the current role, or an error unless this replica is the leader in the given leader epoch.
-func (p *Partition) requireLeader(epoch cluster.LeaderEpoch) (*role, error) {
-	if err := p.checkOnline(); err != nil {
+func (rep *replica) requireLeader(epoch cluster.LeaderEpoch) (*role, error) {
+	if err := rep.checkOnline(); err != nil {
 		return nil, err
 	}
-	r := p.role.Load()
-	if err := p.checkLeaderEpoch(r, epoch); err != nil {
+	r := rep.role.Load()
+	if err := rep.checkLeaderEpoch(r, epoch); err != nil {
 		return nil, err
 	}
 	if !r.leading {
-		return nil, p.wrap(ErrNotLeader, nil)
+		return nil, rep.wrap(ErrNotLeader, nil)
 	}
 	return r, nil
 }
 
 // checkLeaderEpoch compares the leader epoch that a request names with the present one.
-func (p *Partition) checkLeaderEpoch(r *role, epoch cluster.LeaderEpoch) error {
+func (rep *replica) checkLeaderEpoch(r *role, epoch cluster.LeaderEpoch) error {
 	switch {
 	case epoch == cluster.NoLeaderEpoch || epoch == r.LeaderEpoch:
 		return nil
 	case epoch < r.LeaderEpoch:
-		return fmt.Errorf("%s: %w: %d, now %d", p.name, ErrFencedLeaderEpoch, epoch, r.LeaderEpoch)
+		return fmt.Errorf("%s: %w: %d, now %d", rep.name, ErrFencedLeaderEpoch, epoch, r.LeaderEpoch)
 	}
-	return fmt.Errorf("%s: %w: %d, here %d", p.name, ErrUnknownLeaderEpoch, epoch, r.LeaderEpoch)
+	return fmt.Errorf("%s: %w: %d, here %d", rep.name, ErrUnknownLeaderEpoch, epoch, r.LeaderEpoch)
 }
 
 // checkAppendAllowed runs the checks of an append that do not depend on its records.
-func (p *Partition) checkAppendAllowed(req AppendRequest, r *role, settings *config.Topic) error {
-	if err := p.CheckWritable(); err != nil {
+func (rep *replica) checkAppendAllowed(req AppendRequest, r *role, settings *config.Topic) error {
+	if err := rep.CheckWritable(); err != nil {
 		return err
 	}
 	if need := r.minISR(settings); req.RequiredAcks < 0 && len(r.ISR) < need {
-		return fmt.Errorf("%s: %w: %d in sync, %d needed", p.name, ErrNotEnoughReplicas, len(r.ISR), need)
+		return fmt.Errorf("%s: %w: %d in sync, %d needed", rep.name, ErrNotEnoughReplicas, len(r.ISR), need)
 	}
-	if req.Origin == FromClient && p.DiskFull() {
-		return p.diskFullError()
+	if req.Origin == FromClient && rep.DiskFull() {
+		return rep.diskFullError()
 	}
 	return nil
 }
 
 // checkNotReadOnly refuses an append or a deletion in a topic that shows another cluster's records (P19, P21).
-func (p *Partition) checkNotReadOnly(r *role) error {
+func (rep *replica) checkNotReadOnly(r *role) error {
 	switch {
 	case r.Mirror:
-		return p.wrap(ErrMirrorTopic, nil)
-	case p.attached() && !planted.On(planted.AttachTakesRecords):
-		return p.wrap(ErrAttachedTopic, nil)
+		return rep.wrap(ErrMirrorTopic, nil)
+	case rep.attached() && !planted.On(planted.AttachTakesRecords):
+		return rep.wrap(ErrAttachedTopic, nil)
 	}
 	return nil
 }
 
 // CheckWritable returns ErrWritesBlocked while the Config.Withheld callback reports a reason to block appends and
 // deletions.
-func (p *Partition) CheckWritable() error {
-	if p.cfg.Withheld == nil {
+func (rep *replica) CheckWritable() error {
+	if rep.cfg.Withheld == nil {
 		return nil
 	}
-	if why := p.cfg.Withheld(p.cfg.TopicPartition); why != nil {
-		return p.wrap(ErrWritesBlocked, why.Err())
+	if why := rep.cfg.Withheld(rep.cfg.TopicPartition); why != nil {
+		return rep.wrap(ErrWritesBlocked, why.Err())
 	}
 	return nil
 }

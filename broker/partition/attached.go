@@ -13,7 +13,7 @@ import (
 type attachedOffsets struct{ start, end atomic.Int64 }
 
 // attached reports whether the topic is followed or frozen. A branch has an ordinary log.
-func (p *Partition) attached() bool { return p.log.attached != nil }
+func (rep *replica) attached() bool { return rep.log.attached != nil }
 
 // endOr returns one of the log's offsets. In an attached replica, each of them is the end.
 func (s *swappableLog) endOr(offset func(*locallog.Log) cluster.Offset) cluster.Offset {

@@ -13,9 +13,9 @@ type CompactionBasis = locallog.CompactionBasis
 
 // MissingBasis returns the log's compaction basis if the log ends below it, and the zero value otherwise. Until the
 // replica has fetched those records, it has neither the old nor the new value of some keys.
-func (p *Partition) MissingBasis() CompactionBasis {
-	basis, end := p.log.raw().CompactionBasis(), p.log.EndOffset()
-	if basis.End <= end || p.log.StartOffset() >= end {
+func (rep *replica) MissingBasis() CompactionBasis {
+	basis, end := rep.log.raw().CompactionBasis(), rep.log.EndOffset()
+	if basis.End <= end || rep.log.StartOffset() >= end {
 		return CompactionBasis{}
 	}
 	return basis

@@ -70,11 +70,11 @@ func (p *Partition) handleRewriteError(err error) error {
 }
 
 // ActiveBase is the base offset of the segment that is being written.
-func (p *Partition) ActiveBase() cluster.Offset { return p.log.ActiveBase() }
+func (rep *replica) ActiveBase() cluster.Offset { return rep.log.ActiveBase() }
 
 // CompactedTombstonesBelow is one past the highest offset of a tombstone or
 // transaction marker that compaction may have removed, 0 where none was; see
 // locallog.Log.
-func (p *Partition) CompactedTombstonesBelow() cluster.Offset {
-	return p.log.CompactedTombstonesBelow()
+func (rep *replica) CompactedTombstonesBelow() cluster.Offset {
+	return rep.log.CompactedTombstonesBelow()
 }

@@ -26,12 +26,12 @@ func (p *Partition) Damage() []Damage {
 }
 
 // HasDamagedSegment is also true for what Damage leaves out, which counts again if the tier is switched off.
-func (p *Partition) HasDamagedSegment() bool { return len(p.log.raw().Damage()) > 0 }
+func (rep *replica) HasDamagedSegment() bool { return len(rep.log.raw().Damage()) > 0 }
 
 // TrimPoint returns the lowest log start offset at which the damage does no more harm. Uploads and compaction need
 // whole segments.
-func (p *Partition) TrimPoint(d Damage) cluster.Offset {
-	if settings := p.settings.Load(); settings.Tiered || settings.CleanupPolicy.Compact() {
+func (rep *replica) TrimPoint(d Damage) cluster.Offset {
+	if settings := rep.settings.Load(); settings.Tiered || settings.CleanupPolicy.Compact() {
 		return d.SegmentNext
 	}
 	return d.To
@@ -76,8 +76,8 @@ func (p *Partition) SealAndSync(ctx context.Context) error {
 }
 
 // RefetchPoint returns the offset at which Refetch(from) would truncate the log.
-func (p *Partition) RefetchPoint(from cluster.Offset) cluster.Offset {
-	return p.log.raw().TruncationPoint(from)
+func (rep *replica) RefetchPoint(from cluster.Offset) cluster.Offset {
+	return rep.log.raw().TruncationPoint(from)
 }
 
 // storedCopyEnd returns the offset below which the tier can stand in for damaged local batches, or 0. It cannot for a
@@ -105,11 +105,11 @@ func isDamage(err error) bool {
 }
 
 // damageError is the error for a reader of damaged offsets. Clients retry it if another replica may have them.
-func (p *Partition) damageError(cause error) error {
-	if len(p.role.Load().ISR) > 1 {
-		return p.wrap(ErrStorage, cause)
+func (rep *replica) damageError(cause error) error {
+	if len(rep.role.Load().ISR) > 1 {
+		return rep.wrap(ErrStorage, cause)
 	}
-	return p.wrap(ErrCorruptBatch, cause)
+	return rep.wrap(ErrCorruptBatch, cause)
 }
 
 // checkUndamaged returns the error of the first Damage that reaches past an offset.

@@ -46,11 +46,11 @@ func (p *Partition) LogState() LogState {
 
 // EpochAt returns the leader epoch of the record at an offset, or false if the log has
 // none there.
-func (p *Partition) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
-	if o < p.log.StartOffset() || o >= p.log.EndOffset() {
+func (rep *replica) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
+	if o < rep.log.StartOffset() || o >= rep.log.EndOffset() {
 		return cluster.NoLeaderEpoch, false
 	}
-	return p.log.EpochAt(o)
+	return rep.log.EpochAt(o)
 }
 
 // ReadDecided appends whole local batches below the high watermark to dst, in any role. It

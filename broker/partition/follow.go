@@ -96,12 +96,12 @@ func (p *Partition) AwaitSynced(ctx context.Context) error {
 }
 
 // requireFollower returns nil if the replica is online and a follower under the epoch.
-func (p *Partition) requireFollower(epoch cluster.LeaderEpoch) error {
-	if err := p.checkOnline(); err != nil {
+func (rep *replica) requireFollower(epoch cluster.LeaderEpoch) error {
+	if err := rep.checkOnline(); err != nil {
 		return err
 	}
-	if r := p.role.Load(); r.leading || r.LeaderEpoch != epoch {
-		return fmt.Errorf("%s: %w: fetched under %d, now %d", p.name, ErrFencedLeaderEpoch, epoch, r.LeaderEpoch)
+	if r := rep.role.Load(); r.leading || r.LeaderEpoch != epoch {
+		return fmt.Errorf("%s: %w: fetched under %d, now %d", rep.name, ErrFencedLeaderEpoch, epoch, r.LeaderEpoch)
 	}
 	return nil
 }

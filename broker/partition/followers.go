@@ -236,9 +236,12 @@ func (p *Partition) sendISRProposal(proposal *ISRProposal) {
 
 // ISRHealth reports whether the ISR is smaller than the replication factor, and whether it is smaller than
 // min.insync.replicas. Both results are false on a follower.
-func (p *Partition) ISRHealth() (underReplicated, underMinISR bool) {
-	r := p.role.Load()
-	return r.leading && len(r.ISR) < len(r.Replicas)-len(r.Adding), r.leading && len(r.ISR) < r.minISR(p.settings.Load())
+func (rep *replica) ISRHealth() (underReplicated, underMinISR bool) {
+	r := rep.role.Load()
+	if !r.leading {
+		return false, false
+	}
+	return len(r.ISR) < len(r.Replicas)-len(r.Adding), len(r.ISR) < r.minISR(rep.settings.Load())
 }
 
 // FollowerIsCopyingCompactedLog reports whether a follower is copying the compacted part of this log.

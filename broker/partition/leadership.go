@@ -84,7 +84,7 @@ func (p *Partition) continueLeadership(old *role, l Leadership) {
 }
 
 // Role returns the leadership state that was last applied. Its Leader is NoBroker after Resign.
-func (p *Partition) Role() Leadership { return p.role.Load().Leadership }
+func (rep *replica) Role() Leadership { return rep.role.Load().Leadership }
 
 // becomeLeader makes this replica the leader under a new epoch.
 func (p *Partition) becomeLeader(elected *role, state RemoteState) error {

@@ -82,9 +82,9 @@ func (p *Partition) mapOffsetLookupError(err error) error {
 	return p.handleLogError(err)
 }
 
-func (p *Partition) offsetNotAvailableError(b readBounds, r *role) error {
+func (rep *replica) offsetNotAvailableError(b readBounds, r *role) error {
 	return fmt.Errorf("%s: %w: high watermark %d, leader since %d",
-		p.name, ErrOffsetNotAvailable, b.highWatermark, r.epochStart)
+		rep.name, ErrOffsetNotAvailable, b.highWatermark, r.epochStart)
 }
 
 // offsetWithEpoch pairs an offset with its leader epoch. The log end offset gets the latest epoch.

@@ -79,9 +79,9 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Partition is one hosted replica. All methods may be called from several
-// goroutines at once.
-type Partition struct {
+// replica is what every part of a Partition needs: its identity, its log, its role and its settings. It checks roles
+// and words errors.
+type replica struct {
 	cfg  Config
 	name string // topic-partition, for messages
 	log  swappableLog
@@ -91,7 +91,27 @@ type Partition struct {
 	role     atomic.Pointer[role]
 	settings atomic.Pointer[config.Topic]
 	offline  atomic.Pointer[offlineError]
-	offered  atomic.Int64 // end of the sealed, flushed segments when OnOffer was last called
+}
+
+// init sets the replica up, without a role.
+func (rep *replica) init(cfg Config) {
+	rep.cfg = cfg
+	rep.name = fmt.Sprintf("%s-%d", cfg.Topic, cfg.TopicPartition.Partition)
+	rep.log.current.Store(cfg.Log)
+	if cfg.Settings.Attach.ReadOnly() {
+		rep.log.attached = &attachedOffsets{}
+	}
+	rep.traffic.Load.Start(cfg.Load)
+	rep.settings.Store(&rep.cfg.Settings)
+	rep.role.Store(&role{Leadership: Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}})
+}
+
+// Partition is one hosted replica. All methods may be called from several
+// goroutines at once.
+type Partition struct {
+	replica
+
+	offered atomic.Int64 // end of the sealed, flushed segments when OnOffer was last called
 
 	// These offsets are written under mu and read without a lock. Write highWatermark first and read lastStable first, so
 	// that readers never see lastStable above highWatermark (P1).
@@ -187,20 +207,13 @@ func New(cfg Config) *Partition {
 	if cfg.Counters == nil {
 		cfg.Counters = &ReplicationCounters{}
 	}
-	p := &Partition{
-		cfg:  cfg,
-		name: fmt.Sprintf("%s-%d", cfg.Topic, cfg.TopicPartition.Partition),
-	}
-	p.log.current.Store(cfg.Log)
+	p := &Partition{}
+	p.replica.init(cfg)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.mu.waiters = map[*Waiter]struct{}{}
 	p.mu.followerWaiters = map[*Waiter]struct{}{}
-	p.traffic.Load.Start(cfg.Load)
-	p.settings.Store(&p.cfg.Settings)
 	p.everBucket.Store(cfg.Settings.Bucket)
-	p.role.Store(&role{Leadership: Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}})
-	if cfg.Settings.Attach.ReadOnly() {
-		p.log.attached = &attachedOffsets{}
+	if p.attached() {
 		p.followCatalog()
 		return p
 	}
@@ -219,13 +232,13 @@ func New(cfg Config) *Partition {
 }
 
 // TopicPartition returns the topic id and the partition index.
-func (p *Partition) TopicPartition() cluster.TopicPartition { return p.cfg.TopicPartition }
+func (rep *replica) TopicPartition() cluster.TopicPartition { return rep.cfg.TopicPartition }
 
 // Topic returns the topic's name.
-func (p *Partition) Topic() string { return p.cfg.Topic }
+func (rep *replica) Topic() string { return rep.cfg.Topic }
 
 // Settings returns the topic's effective configuration.
-func (p *Partition) Settings() config.Topic { return *p.settings.Load() }
+func (rep *replica) Settings() config.Topic { return *rep.settings.Load() }
 
 // HighWatermark returns the offset after the last committed record. Consumers may read only below it.
 func (p *Partition) HighWatermark() cluster.Offset { return cluster.Offset(p.highWatermark.Load()) }
@@ -235,17 +248,17 @@ func (p *Partition) HighWatermark() cluster.Offset { return cluster.Offset(p.hig
 func (p *Partition) LastStableOffset() cluster.Offset { return cluster.Offset(p.lastStable.Load()) }
 
 // LogStartOffset returns the first offset that a client may read.
-func (p *Partition) LogStartOffset() cluster.Offset { return p.log.StartOffset() }
+func (rep *replica) LogStartOffset() cluster.Offset { return rep.log.StartOffset() }
 
 // LocalLogStartOffset returns the first offset on this replica's disk.
-func (p *Partition) LocalLogStartOffset() cluster.Offset { return p.log.LocalStartOffset() }
+func (rep *replica) LocalLogStartOffset() cluster.Offset { return rep.log.LocalStartOffset() }
 
 // LogEndOffset returns the next offset to be written.
-func (p *Partition) LogEndOffset() cluster.Offset { return p.log.EndOffset() }
+func (rep *replica) LogEndOffset() cluster.Offset { return rep.log.EndOffset() }
 
 // FlushedOffset returns the offset below which all records are synced to disk. It is checkpointed as the recovery
 // point.
-func (p *Partition) FlushedOffset() cluster.Offset { return p.log.FlushedOffset() }
+func (rep *replica) FlushedOffset() cluster.Offset { return rep.log.FlushedOffset() }
 
 // SetConfig changes the topic's effective configuration while the replica runs.
 func (p *Partition) SetConfig(settings config.Topic) {
@@ -298,8 +311,8 @@ func LogSettings(t config.Topic) locallog.Settings {
 func syncsEveryAppend(t *config.Topic) bool { return t.FlushMessages == 1 || t.FlushInterval == 0 }
 
 // checkOnline returns an error if the replica is offline or closed.
-func (p *Partition) checkOnline() error {
-	if o := p.offline.Load(); o != nil {
+func (rep *replica) checkOnline() error {
+	if o := rep.offline.Load(); o != nil {
 		return o.err
 	}
 	return nil
@@ -349,7 +362,7 @@ func (p *Partition) handleLogError(err error) error {
 	return p.fail(err)
 }
 
-func (p *Partition) wrap(kind, cause error) error { return wrapError(p.name, kind, cause) }
+func (rep *replica) wrap(kind, cause error) error { return wrapError(rep.name, kind, cause) }
 
 func wrapError(name string, kind, cause error) error {
 	if cause == nil || errors.Is(cause, kind) {

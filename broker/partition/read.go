@@ -71,12 +71,12 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 
 // requireReadableRole returns the role if this replica may serve reads in the given leader epoch. The leader always
 // may, and a follower may if anyReplica is set.
-func (p *Partition) requireReadableRole(epoch cluster.LeaderEpoch, anyReplica bool) (*role, error) {
-	r := p.role.Load()
-	if !anyReplica || r.leading || r.Leader == cluster.NoBroker || p.checkOnline() != nil {
-		return p.requireLeader(epoch)
+func (rep *replica) requireReadableRole(epoch cluster.LeaderEpoch, anyReplica bool) (*role, error) {
+	r := rep.role.Load()
+	if !anyReplica || r.leading || r.Leader == cluster.NoBroker || rep.checkOnline() != nil {
+		return rep.requireLeader(epoch)
 	}
-	return r, p.checkLeaderEpoch(r, epoch)
+	return r, rep.checkLeaderEpoch(r, epoch)
 }
 
 // followerMayServe reports whether a follower may answer a consumer's read. Offsets past its log are left to the
@@ -134,12 +134,12 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 	return ReadResult{}, p.offsetNotFoundError(req.Offset)
 }
 
-func (p *Partition) offsetOutOfRangeError(offset cluster.Offset, b readBounds) error {
+func (rep *replica) offsetOutOfRangeError(offset cluster.Offset, b readBounds) error {
 	kind := ErrOffsetOutOfRange
 	if offset >= b.start {
 		kind = ErrPastEnd
 	}
-	return fmt.Errorf("%s: %w: %d, log is [%d, %d)", p.name, kind, offset, b.start, b.end)
+	return fmt.Errorf("%s: %w: %d, log is [%d, %d)", rep.name, kind, offset, b.start, b.end)
 }
 
 // readLogSlice reads local batches below a bound.
@@ -217,11 +217,11 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 	return ReadResult{}, p.offsetNotFoundError(req.Offset)
 }
 
-func (p *Partition) mapRemoteError(ctx context.Context, err error) error {
+func (rep *replica) mapRemoteError(ctx context.Context, err error) error {
 	if ctx.Err() != nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return p.wrap(ErrRemoteTimeout, err)
+		return rep.wrap(ErrRemoteTimeout, err)
 	}
-	return p.wrap(ErrRemote, err)
+	return rep.wrap(ErrRemote, err)
 }
 
 // findDivergence compares the follower's last epoch with this log (KIP-595).

@@ -115,14 +115,14 @@ func (s *swappableLog) Sealed(base cluster.Offset) (*locallog.SealedView, error)
 
 // RunCopyStep runs one step of a copy of the log, during which no file is renamed. It returns
 // the count of truncations and resets, for SwapLog.
-func (p *Partition) RunCopyStep(step func(log *locallog.Log) error) (truncationCount int64, err error) {
-	p.log.moving.RLock()
-	defer p.log.moving.RUnlock()
-	if err := p.checkOnline(); err != nil {
+func (rep *replica) RunCopyStep(step func(log *locallog.Log) error) (truncationCount int64, err error) {
+	rep.log.moving.RLock()
+	defer rep.log.moving.RUnlock()
+	if err := rep.checkOnline(); err != nil {
 		return 0, err
 	}
-	truncationCount = p.log.changes.Load()
-	return truncationCount, step(p.log.raw())
+	truncationCount = rep.log.changes.Load()
+	return truncationCount, step(rep.log.raw())
 }
 
 // SwapLog replaces the log with the completed copy that replace returns, and closes the old log. Appends and reads

@@ -26,12 +26,12 @@ func (s DiskShortage) Error() string {
 }
 
 // DiskFull reports whether the log directory counts as full.
-func (p *Partition) DiskFull() bool { return p.cfg.DiskFull != nil && p.cfg.DiskFull() }
+func (rep *replica) DiskFull() bool { return rep.cfg.DiskFull != nil && rep.cfg.DiskFull() }
 
 // diskFullError is the error of an append to a full log directory.
-func (p *Partition) diskFullError() error {
-	if p.cfg.Shortage == nil {
-		return p.wrap(ErrDiskFull, nil)
+func (rep *replica) diskFullError() error {
+	if rep.cfg.Shortage == nil {
+		return rep.wrap(ErrDiskFull, nil)
 	}
-	return p.wrap(ErrDiskFull, p.cfg.Shortage())
+	return rep.wrap(ErrDiskFull, rep.cfg.Shortage())
 }

@@ -11,13 +11,13 @@ import (
 )
 
 // Leading returns the current leader epoch and whether this replica is the leader.
-func (p *Partition) Leading() (cluster.LeaderEpoch, bool) {
-	r := p.role.Load()
-	return r.LeaderEpoch, r.leading && p.checkOnline() == nil
+func (rep *replica) Leading() (cluster.LeaderEpoch, bool) {
+	r := rep.role.Load()
+	return r.LeaderEpoch, r.leading && rep.checkOnline() == nil
 }
 
 // LocalBytes is the size of the local segments together.
-func (p *Partition) LocalBytes() int64 { return p.log.Bytes() }
+func (rep *replica) LocalBytes() int64 { return rep.log.Bytes() }
 
 // BytesToReplicate estimates how many bytes a new replica must fetch from this one. It excludes uploaded segments,
 // because an empty replica starts after them (see ShouldRestartFromTier).

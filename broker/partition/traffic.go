@@ -35,15 +35,15 @@ func (r *role) keepsUp(follower cluster.BrokerID) bool {
 }
 
 // publishRole stores a role. If the role brings other traffic, the load is measured anew.
-func (p *Partition) publishRole(r *role) {
-	if old := p.role.Load(); old.leading != r.leading || old.keepsUp(p.cfg.Self) != r.keepsUp(p.cfg.Self) {
-		p.traffic.Load.Restart()
+func (rep *replica) publishRole(r *role) {
+	if old := rep.role.Load(); old.leading != r.leading || old.keepsUp(rep.cfg.Self) != r.keepsUp(rep.cfg.Self) {
+		rep.traffic.Load.Restart()
 	}
-	p.role.Store(r)
+	rep.role.Store(r)
 }
 
 // Traffic returns the replica's counters.
-func (p *Partition) Traffic() *Traffic { return &p.traffic }
+func (rep *replica) Traffic() *Traffic { return &rep.traffic }
 
 // RemoteBytes is the size of the partition's live segments in the remote tier.
 func (p *Partition) RemoteBytes() int64 {
