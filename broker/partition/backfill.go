@@ -17,11 +17,11 @@ const backfillStepBytes = 1 << 20
 
 // NeedsBackfill reports whether tiering has been disabled while some records exist only in the remote tier. The replica
 // reads those records from the tier, and must not be compacted until it has copied them (P14).
-func (p *Partition) NeedsBackfill() bool {
-	if p.settings.Load().Tiered || p.log.LocalStartOffset() == p.log.StartOffset() {
+func (v *tierView) NeedsBackfill() bool {
+	if v.settings.Load().Tiered || v.log.LocalStartOffset() == v.log.StartOffset() {
 		return false
 	}
-	return p.catalogLogStartOffset() < min(p.log.LocalStartOffset(), p.remoteEnd())
+	return v.catalogLogStartOffset() < min(v.log.LocalStartOffset(), v.remoteEnd())
 }
 
 // Backfill copies the records that only the tier has to the front of the local log,
@@ -72,10 +72,10 @@ func (p *Partition) Backfill(ctx context.Context) error {
 }
 
 // readRemoteBatches appends the next remote batches below a bound to dst.
-func (p *Partition) readRemoteBatches(
+func (v *tierView) readRemoteBatches(
 	ctx context.Context, dst []byte, from, bound cluster.Offset,
 ) (_ []byte, next cluster.Offset, err error) {
-	slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{
+	slice, err := v.cfg.Remote.Read(ctx, v.cfg.TopicPartition, RemoteRead{
 		Offset:      from,
 		Bound:       bound,
 		MaxBytes:    backfillStepBytes,
@@ -85,11 +85,11 @@ func (p *Partition) readRemoteBatches(
 	case errors.Is(err, ErrOffsetOutOfRange): // retention has deleted the offset meanwhile
 		return dst, from, locallog.ErrSourceChanged
 	case err != nil:
-		return dst, from, p.mapRemoteError(ctx, err)
+		return dst, from, v.mapRemoteError(ctx, err)
 	}
 	defer (&ReadResult{Regions: slice.Regions}).Release()
 	if slice.NextOffset <= from {
-		return dst, from, fmt.Errorf("%s: %w: the batch at offset %d reaches into the local log", p.name, ErrRemote, from)
+		return dst, from, fmt.Errorf("%s: %w: the batch at offset %d reaches into the local log", v.name, ErrRemote, from)
 	}
 	dst, err = appendRegions(dst, slice.Regions)
 	return dst, slice.NextOffset, err

@@ -19,9 +19,9 @@ type Damage = locallog.Damage
 
 // Damage returns the known damage that needs another replica's copy or a trim, in offset order. It leaves out damage
 // that the tier makes up for. It does no I/O.
-func (p *Partition) Damage() []Damage {
-	return slices.DeleteFunc(p.log.raw().Damage(), func(d Damage) bool {
-		return p.TrimPoint(d) <= p.log.StartOffset() || d.SegmentNext <= p.storedCopyEnd()
+func (v *tierView) Damage() []Damage {
+	return slices.DeleteFunc(v.log.raw().Damage(), func(d Damage) bool {
+		return v.TrimPoint(d) <= v.log.StartOffset() || d.SegmentNext <= v.storedCopyEnd()
 	})
 }
 
@@ -49,19 +49,19 @@ type DamageCosts struct {
 }
 
 // CostsOf takes a result of Damage that is not empty. It does no I/O.
-func (p *Partition) CostsOf(damage []Damage) DamageCosts {
-	log := p.log.raw()
-	start, trimPoint := p.log.StartOffset(), p.TrimPoint(damage[len(damage)-1])
+func (v *tierView) CostsOf(damage []Damage) DamageCosts {
+	log := v.log.raw()
+	start, trimPoint := v.log.StartOffset(), v.TrimPoint(damage[len(damage)-1])
 	c := DamageCosts{
 		Trim:          int64(trimPoint - start),
-		TrimInTier:    int64(max(min(p.remoteEnd(), trimPoint)-start, 0)),
-		DecidesOthers: p.settings.Load().CleanupPolicy.Compact() || log.Compacted() || log.SawTxns(),
+		TrimInTier:    int64(max(min(v.remoteEnd(), trimPoint)-start, 0)),
+		DecidesOthers: v.settings.Load().CleanupPolicy.Compact() || log.Compacted() || log.SawTxns(),
 	}
 	for _, d := range damage {
 		c.DecidesOthers = c.DecidesOthers || d.SegmentHasTxns
 		if file := log.SegmentFile(d.SegmentBase); !slices.Contains(c.Files, file) {
 			c.Files = append(c.Files, file)
-			c.Removal += int64(d.SegmentNext - max(d.SegmentBase, start, p.storedCopyEnd()))
+			c.Removal += int64(d.SegmentNext - max(d.SegmentBase, start, v.storedCopyEnd()))
 		}
 	}
 	return c
@@ -82,17 +82,17 @@ func (rep *replica) RefetchPoint(from cluster.Offset) cluster.Offset {
 
 // storedCopyEnd returns the offset below which the tier can stand in for damaged local batches, or 0. It cannot for a
 // log that has lost tombstones whose values the tier may hold (P15).
-func (p *Partition) storedCopyEnd() cluster.Offset {
-	if !p.hasRemotePrefix() || p.mayNeedFullUpload() {
+func (v *tierView) storedCopyEnd() cluster.Offset {
+	if !v.hasRemotePrefix() || v.mayNeedFullUpload() {
 		return 0
 	}
-	return p.remoteEnd()
+	return v.remoteEnd()
 }
 
 // storedDamageEnd returns the end of the last damaged segment that the tier has, or 0.
-func (p *Partition) storedDamageEnd() (end cluster.Offset) {
-	for _, d := range p.log.raw().Damage() {
-		if d.SegmentNext <= p.storedCopyEnd() {
+func (v *tierView) storedDamageEnd() (end cluster.Offset) {
+	for _, d := range v.log.raw().Damage() {
+		if d.SegmentNext <= v.storedCopyEnd() {
 			end = d.SegmentNext
 		}
 	}
@@ -113,10 +113,10 @@ func (rep *replica) damageError(cause error) error {
 }
 
 // checkUndamaged returns the error of the first Damage that reaches past an offset.
-func (p *Partition) checkUndamaged(from cluster.Offset) error {
-	for _, d := range p.Damage() {
-		if d.To > max(from, p.log.StartOffset()) {
-			return p.damageError(d)
+func (v *tierView) checkUndamaged(from cluster.Offset) error {
+	for _, d := range v.Damage() {
+		if d.To > max(from, v.log.StartOffset()) {
+			return v.damageError(d)
 		}
 	}
 	return nil

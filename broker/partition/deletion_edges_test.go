@@ -112,13 +112,13 @@ func TestTheFloorRemovesTheUploadedSegmentsThatStartBelowIt(t *testing.T) {
 func TestALogShorterThanTheTierKeepsItsUncommittedEnd(t *testing.T) {
 	f := followThreeRecords(t)
 	f.remote.setOffsets(0, 0, 3)
-	require.EqualValues(t, 3, f.p.localDeletionLimit())
+	require.EqualValues(t, 3, f.p.localDeletionLimit(f.p.HighWatermark()))
 	f.remote.setOffsets(0, 0, 4)
-	require.EqualValues(t, 1, f.p.localDeletionLimit())
+	require.EqualValues(t, 1, f.p.localDeletionLimit(f.p.HighWatermark()))
 	f.p.cfg.Remote = uncheckedRemote{f.remote}
-	require.Zero(t, f.p.localDeletionLimit(), "this broker has not seen the objects")
+	require.Zero(t, f.p.localDeletionLimit(f.p.HighWatermark()), "this broker has not seen the objects")
 	f.p.publishLogStart(1)
-	require.EqualValues(t, 1, f.p.localDeletionLimit(), "deleted records need no object")
+	require.EqualValues(t, 1, f.p.localDeletionLimit(f.p.HighWatermark()), "deleted records need no object")
 }
 
 func TestANewLeaderWaitsToDeleteOnlyWhatMayBeCommitted(t *testing.T) {

@@ -27,24 +27,24 @@ var (
 )
 
 // TierHolds lists what in a tiered replica's own log pauses its uploads or its eviction. It reads no file.
-func (p *Partition) TierHolds() (all []*hold.Hold) {
-	if p.cfg.Remote == nil {
+func (v *tierView) TierHolds() (all []*hold.Hold) {
+	if v.cfg.Remote == nil {
 		return nil
 	}
-	if _, leading := p.Leading(); leading && len(p.Damage()) > 0 {
+	if _, leading := v.Leading(); leading && len(v.Damage()) > 0 {
 		all = append(all, holdDamaged)
 	}
-	if p.mayNeedFullUpload() && p.hasRemotePrefix() {
+	if v.mayNeedFullUpload() && v.hasRemotePrefix() {
 		all = append(all, holdWholeLog)
 	}
 	// The exact comparison may read a segment, so take its last result. The epochs in memory show if that is outdated.
-	if p.diverged.Load() && p.epochsDiffer(RemoteState{}, p.listedEpochAt) {
+	if v.diverged.Load() && v.epochsDiffer(RemoteState{}, v.listedEpochAt) {
 		all = append(all, holdDiverged)
 	}
 	return all
 }
 
 // listedEpochAt is epochAtAllowingGaps without the gaps.
-func (p *Partition) listedEpochAt(o cluster.Offset, _ cluster.LeaderEpoch) (cluster.LeaderEpoch, bool) {
-	return p.log.EpochAt(o)
+func (v *tierView) listedEpochAt(o cluster.Offset, _ cluster.LeaderEpoch) (cluster.LeaderEpoch, bool) {
+	return v.log.EpochAt(o)
 }

@@ -9,13 +9,13 @@ import (
 
 // firstLocalReadOffset returns the first offset that is read from the local log: LocalLogStartOffset, or the end of the
 // remotely compacted range. It is higher if a later local segment was lost and the remote tier has its records.
-func (p *Partition) firstLocalReadOffset() cluster.Offset {
-	from := max(p.log.LocalStartOffset(), p.remoteOnlyEndOffset())
-	holes := p.log.LostRanges()
+func (v *tierView) firstLocalReadOffset() cluster.Offset {
+	from := max(v.log.LocalStartOffset(), v.remoteOnlyEndOffset())
+	holes := v.log.LostRanges()
 	if len(holes) == 0 {
 		return from
 	}
-	remoteEnd := p.remoteEnd()
+	remoteEnd := v.remoteEnd()
 	for _, hole := range holes {
 		if hole.From < remoteEnd {
 			from = max(from, min(hole.To, remoteEnd))
@@ -34,17 +34,17 @@ func (p *Partition) offsetNotFoundError(offset cluster.Offset) error {
 }
 
 // logMissingOffsets logs the range of offsets below the first local segment that the remote tier does not have either.
-func (p *Partition) logMissingOffsets() {
-	compacted := (p.log.Compacted() && !p.hasRemotePrefix()) || p.uploadingCompactedLog()
-	if local, end := p.log.LocalStartOffset(), p.remoteEnd(); end < local && !compacted {
-		p.cfg.Logger.Error("records are missing before the first local segment; consumers skip them",
-			"partition", p.name, "from", end, "to", local-1,
+func (v *tierView) logMissingOffsets() {
+	compacted := (v.log.Compacted() && !v.hasRemotePrefix()) || v.uploadingCompactedLog()
+	if local, end := v.log.LocalStartOffset(), v.remoteEnd(); end < local && !compacted {
+		v.cfg.Logger.Error("records are missing before the first local segment; consumers skip them",
+			"partition", v.name, "from", end, "to", local-1,
 			"remedy", "if a backup has the segment files, stop the broker and copy them into the partition's folder")
 	}
 }
 
 // RangeLostToFileChanges returns the offsets that a closed replica lost because another process changed its files.
 // Offsets that the remote tier has are ignored.
-func (p *Partition) RangeLostToFileChanges() (locallog.MissingRange, error) {
-	return p.log.raw().DamagedOffsetRange(max(p.log.StartOffset(), p.remoteEnd()))
+func (v *tierView) RangeLostToFileChanges() (locallog.MissingRange, error) {
+	return v.log.raw().DamagedOffsetRange(max(v.log.StartOffset(), v.remoteEnd()))
 }

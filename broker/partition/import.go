@@ -4,12 +4,20 @@ import (
 	"context"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/config"
 )
 
 // CompactedBelow returns the end of the offsets that local compaction may have changed, on this replica or, as far as
 // it knows, on another. All offsets below it must be uploaded from a single replica; that upload is called an import.
-func (p *Partition) CompactedBelow() cluster.Offset {
-	return max(p.log.CompactedBelow(), min(cluster.Offset(p.compactedUntil.Load()), p.log.EndOffset()))
+func (v *tierView) CompactedBelow() cluster.Offset {
+	return max(v.log.CompactedBelow(), min(cluster.Offset(v.compactedUntil.Load()), v.log.EndOffset()))
+}
+
+// noteEndOfCompaction remembers the log end offset if a change of the settings switches local compaction off.
+func (v *tierView) noteEndOfCompaction(was, settings *config.Topic) {
+	if was.CleanupPolicy.Compact() && !was.Tiered && !settings.CleanupPolicy.Compact() {
+		v.compactedUntil.Store(int64(v.log.EndOffset()))
+	}
 }
 
 // SealForImport seals the active segment before a locally compacted log is uploaded, and returns the log end offset and
@@ -26,8 +34,8 @@ func (p *Partition) SealForImport() (cluster.Offset, cluster.LeaderEpoch, error)
 	return p.log.EndOffset(), r.LeaderEpoch, p.afterRoll(p.log.Roll())
 }
 
-func (p *Partition) uploadingCompactedLog() bool {
-	return p.cfg.Remote != nil && p.cfg.Remote.Importing(p.cfg.TopicPartition)
+func (v *tierView) uploadingCompactedLog() bool {
+	return v.cfg.Remote != nil && v.cfg.Remote.Importing(v.cfg.TopicPartition)
 }
 
 // offerCompactedLogForUpload wakes the archiver if this leader may have to upload a locally compacted log.
@@ -43,8 +51,8 @@ func (p *Partition) offerCompactedLogForUpload() {
 // mayNeedFullUpload reports whether the log is entirely local and may have lost tombstones to compaction at offsets
 // that are not uploaded yet. Objects from another replica may still hold the deleted values, so this log cannot extend
 // them. It is kept complete instead, and is uploaded in full if this replica is elected (P15).
-func (p *Partition) mayNeedFullUpload() bool {
-	return p.log.CompactedTombstonesBelow() > p.remoteEnd() && p.log.LocalStartOffset() <= p.catalogLogStartOffset()
+func (v *tierView) mayNeedFullUpload() bool {
+	return v.log.CompactedTombstonesBelow() > v.remoteEnd() && v.log.LocalStartOffset() <= v.catalogLogStartOffset()
 }
 
 // TrimBelowFloor seals and removes the local segments that start within the range compacted in the remote tier (P16),
@@ -58,7 +66,7 @@ func (p *Partition) TrimBelowFloor(ctx context.Context) (removed int, bytes int6
 		err = p.Roll() // if the disk is too full to roll, still remove the sealed segments
 	}
 	// The producer snapshot at the new local start must be durable first.
-	bound, below := min(p.localDeletionLimit(), log.SyncedSealedEnd()), cluster.NoOffset
+	bound, below := min(p.localDeletionLimit(p.HighWatermark()), log.SyncedSealedEnd()), cluster.NoOffset
 	for _, s := range p.log.Segments() {
 		if s.Sealed && s.Base < floor && s.Next <= bound {
 			below = s.Next

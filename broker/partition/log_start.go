@@ -11,12 +11,12 @@ import (
 )
 
 // remoteEnd returns the last published RemoteEndOffset, or LogStartOffset if the partition has no remote segments.
-func (p *Partition) remoteEnd() cluster.Offset {
-	start := p.log.StartOffset()
-	if p.cfg.Remote == nil {
+func (v *tierView) remoteEnd() cluster.Offset {
+	start := v.log.StartOffset()
+	if v.cfg.Remote == nil {
 		return start
 	}
-	end, known := p.cfg.Remote.RemoteEndOffset(p.cfg.TopicPartition)
+	end, known := v.cfg.Remote.RemoteEndOffset(v.cfg.TopicPartition)
 	if !known {
 		return start
 	}
@@ -150,14 +150,14 @@ func (p *Partition) checkpointLogStart(ctx context.Context, to cluster.Offset) e
 
 // tiered reports whether the catalog holds the log start offset. It does if the
 // topic is tiered or still has a catalog entry.
-func (p *Partition) tiered() bool {
-	if p.cfg.Keeper == nil || p.cfg.Remote == nil {
+func (v *tierView) tiered() bool {
+	if v.cfg.Keeper == nil || v.cfg.Remote == nil {
 		return false
 	}
-	if p.settings.Load().Tiered {
+	if v.settings.Load().Tiered {
 		return true
 	}
-	_, known := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition)
+	_, known := v.cfg.Remote.LogStartOffset(v.cfg.TopicPartition)
 	return known
 }
 

@@ -38,13 +38,13 @@ func (p *Partition) mayHaveLostMarker(t producerstate.OpenTxn) bool {
 
 // UploadedOutcome returns how an open transaction had ended before its marker was lost. That is known only if the tier
 // has its first record, since only decided records are uploaded (P5). Only then does it read the object store.
-func (p *Partition) UploadedOutcome(ctx context.Context, t producerstate.OpenTxn) (commit, known bool, _ error) {
-	if end := p.remoteEnd(); t.First >= end || end <= p.catalogLogStartOffset() {
+func (v *tierView) UploadedOutcome(ctx context.Context, t producerstate.OpenTxn) (commit, known bool, _ error) {
+	if end := v.remoteEnd(); t.First >= end || end <= v.catalogLogStartOffset() {
 		return false, false, nil
 	}
-	state, err := p.cfg.Remote.State(ctx, p.cfg.TopicPartition)
+	state, err := v.cfg.Remote.State(ctx, v.cfg.TopicPartition)
 	if err != nil {
-		return false, false, p.mapRemoteError(ctx, err)
+		return false, false, v.mapRemoteError(ctx, err)
 	}
 	return state.committed(t), t.First < state.End, nil
 }

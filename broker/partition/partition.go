@@ -106,10 +106,32 @@ func (rep *replica) init(cfg Config) {
 	rep.role.Store(&role{Leadership: Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}})
 }
 
+// tierView knows which tier has an offset, and what may leave the disk. It takes no lock. It is no snapshot: each call
+// asks the log and the catalog again.
+//
+// The offsets of a tiered replica usually lie in this order:
+//
+//	log start     local start     floor         remote end     high watermark     log end
+//	|-------------|---------------|-------------|--------------|------------------|
+//	|<-------------- in the tier -------------->|
+//	              |<------------------------- on the disk ----------------------->|
+//	|<--- read from the tier ---->|<------------- read from the disk ------------>|
+//	|<----------- may leave the disk ---------->|
+//
+// Reads switch at firstLocalReadOffset, and localDeletionLimit bounds what may leave. The floor is often below the
+// local start. A follower's log may end below the remote end.
+type tierView struct {
+	replica
+
+	diverged atomic.Bool // the last result of divergesFromRemoteTier
+	// compactedUntil is the log end offset at which local compaction was switched off, or 0.
+	compactedUntil atomic.Int64
+}
+
 // Partition is one hosted replica. All methods may be called from several
 // goroutines at once.
 type Partition struct {
-	replica
+	tierView
 
 	offered atomic.Int64 // end of the sealed, flushed segments when OnOffer was last called
 
@@ -120,8 +142,6 @@ type Partition struct {
 	// nextStart is the log start offset that is being published, or 0.
 	nextStart atomic.Int64
 
-	// compactedUntil is the log end offset at which local compaction was switched off, or 0.
-	compactedUntil atomic.Int64
 	// checkpointCap caps the checkpointed offsets while the log is being truncated.
 	checkpointCap atomic.Pointer[Checkpoints]
 
@@ -131,7 +151,6 @@ type Partition struct {
 	// before writeMu.
 	structure disk.Mutex
 	trimming  atomic.Bool // set while TrimWithinSegment runs
-	diverged  atomic.Bool // the last result of divergesFromRemoteTier
 	// writeMu serialises appends, rolls, truncations and role changes.
 	writeMu disk.Mutex
 	hasLed  bool // this replica has been leader since the log was opened; under writeMu
@@ -264,9 +283,7 @@ func (rep *replica) FlushedOffset() cluster.Offset { return rep.log.FlushedOffse
 func (p *Partition) SetConfig(settings config.Topic) {
 	p.everBucket.CompareAndSwap(false, settings.Bucket)
 	was := p.settings.Swap(&settings)
-	if was.CleanupPolicy.Compact() && !was.Tiered && !settings.CleanupPolicy.Compact() {
-		p.compactedUntil.Store(int64(p.log.EndOffset()))
-	}
+	p.noteEndOfCompaction(was, &settings)
 	p.log.SetSettings(LogSettings(settings))
 	p.advanceWatermarks()
 	if settings.Bucket && !was.Bucket {

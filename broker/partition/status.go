@@ -21,12 +21,12 @@ func (rep *replica) LocalBytes() int64 { return rep.log.Bytes() }
 
 // BytesToReplicate estimates how many bytes a new replica must fetch from this one. It excludes uploaded segments,
 // because an empty replica starts after them (see ShouldRestartFromTier).
-func (p *Partition) BytesToReplicate() (bytes int64) {
-	if !p.hasRemotePrefix() {
-		return p.log.Bytes()
+func (v *tierView) BytesToReplicate() (bytes int64) {
+	if !v.hasRemotePrefix() {
+		return v.log.Bytes()
 	}
-	end := p.remoteEnd()
-	for _, segment := range p.log.Segments() {
+	end := v.remoteEnd()
+	for _, segment := range v.log.Segments() {
 		if segment.Next > end {
 			bytes += segment.Bytes
 		}

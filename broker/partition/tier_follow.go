@@ -12,13 +12,13 @@ import (
 // empty and the tier has records. If that fails, the leader may still have the records locally. The result is false
 // once tiering is disabled, because the objects may hold keys that compaction has since deleted. It is also false for
 // the schema registry's topic, which must stay available while the object store is down.
-func (p *Partition) ShouldRestartFromTier() bool {
-	if p.attached() {
+func (v *tierView) ShouldRestartFromTier() bool {
+	if v.attached() {
 		return false
 	}
-	end := p.log.EndOffset()
-	return p.settings.Load().Tiered && p.cfg.Topic != cluster.SchemasTopic && end == p.log.LocalStartOffset() &&
-		p.remoteEnd() > max(end, p.catalogLogStartOffset())
+	end := v.log.EndOffset()
+	return v.settings.Load().Tiered && v.cfg.Topic != cluster.SchemasTopic && end == v.log.LocalStartOffset() &&
+		v.remoteEnd() > max(end, v.catalogLogStartOffset())
 }
 
 // RestartFromTier empties a follower's log and starts it at RemoteEndOffset, with the
@@ -43,35 +43,35 @@ func (p *Partition) RestartFromTier(ctx context.Context, epoch cluster.LeaderEpo
 
 // hasRemotePrefix reports whether the local log continues records that are in the remote tier. The leader may then lack
 // the older records too, so copying its log again would not recover a missed tombstone.
-func (p *Partition) hasRemotePrefix() bool {
-	return p.settings.Load().Tiered && p.remoteEnd() > p.catalogLogStartOffset()
+func (v *tierView) hasRemotePrefix() bool {
+	return v.settings.Load().Tiered && v.remoteEnd() > v.catalogLogStartOffset()
 }
 
 // localDeletionLimit returns the offset below which local segments may be removed (P4): their records are either
 // deleted, or tiering is enabled and this broker can read them from the remote tier.
-func (p *Partition) localDeletionLimit() cluster.Offset {
-	start := p.log.StartOffset()
-	if p.cfg.Remote == nil || !p.settings.Load().Tiered || p.mayNeedFullUpload() ||
-		p.divergesFromRemoteTier(RemoteState{}) {
+func (v *tierView) localDeletionLimit(highWatermark cluster.Offset) cluster.Offset {
+	start := v.log.StartOffset()
+	if v.cfg.Remote == nil || !v.settings.Load().Tiered || v.mayNeedFullUpload() ||
+		v.divergesFromRemoteTier(RemoteState{}) {
 		return start
 	}
-	bound := p.readableRemoteEndOffset()
-	if p.log.EndOffset() < p.remoteEnd() {
+	bound := v.readableRemoteEndOffset()
+	if v.log.EndOffset() < v.remoteEnd() {
 		// A short log cannot be compared with the tier, and may end with uncommitted records.
-		bound = min(bound, p.HighWatermark())
+		bound = min(bound, highWatermark)
 	}
 	return max(start, bound)
 }
 
 // readableRemoteEndOffset returns the offset up to which this broker is known to be able to read the remote tier. It
 // also starts checking newly uploaded objects, for the next trim.
-func (p *Partition) readableRemoteEndOffset() cluster.Offset {
-	if p.cfg.Remote == nil {
+func (v *tierView) readableRemoteEndOffset() cluster.Offset {
+	if v.cfg.Remote == nil {
 		return 0
 	}
-	from := p.log.LocalStartOffset()
-	if from == p.log.EndOffset() && from < p.remoteEnd() {
+	from := v.log.LocalStartOffset()
+	if from == v.log.EndOffset() && from < v.remoteEnd() {
 		return from // a new or recovered replica has nothing to trim, and would check every object of the partition
 	}
-	return p.cfg.Remote.ReachableEnd(p.cfg.TopicPartition, from)
+	return v.cfg.Remote.ReachableEnd(v.cfg.TopicPartition, from)
 }

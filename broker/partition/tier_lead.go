@@ -52,10 +52,10 @@ func (p *Partition) needsTxnOutcomes(remoteEnd cluster.Offset) bool {
 }
 
 // catalogLogStartOffset returns the catalog's log start offset if it has one, else the log's own.
-func (p *Partition) catalogLogStartOffset() cluster.Offset {
-	start := p.log.StartOffset()
-	if p.cfg.Remote != nil {
-		if kept, known := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition); known {
+func (v *tierView) catalogLogStartOffset() cluster.Offset {
+	start := v.log.StartOffset()
+	if v.cfg.Remote != nil {
+		if kept, known := v.cfg.Remote.LogStartOffset(v.cfg.TopicPartition); known {
 			start = max(start, kept)
 		}
 	}
@@ -154,39 +154,39 @@ func (r RemoteState) committed(t producerstate.OpenTxn) bool {
 // epochs at the tier's end, since two logs with the same epoch at an offset are identical up to there (I3). The epochs
 // in state, if any, take precedence over the catalog, because they also cover offsets lost after the last uploaded
 // batch.
-func (p *Partition) divergesFromRemoteTier(state RemoteState) bool {
-	if p.cfg.Remote == nil {
+func (v *tierView) divergesFromRemoteTier(state RemoteState) bool {
+	if v.cfg.Remote == nil {
 		return false
 	}
-	diverges := p.epochsDiffer(state, p.epochAtAllowingGaps)
-	p.diverged.Store(diverges)
+	diverges := v.epochsDiffer(state, v.epochAtAllowingGaps)
+	v.diverged.Store(diverges)
 	return diverges
 }
 
 // epochsDiffer is the comparison of divergesFromRemoteTier.
-func (p *Partition) epochsDiffer(
+func (v *tierView) epochsDiffer(
 	state RemoteState, epochAt func(cluster.Offset, cluster.LeaderEpoch) (cluster.LeaderEpoch, bool),
 ) bool {
-	last, end := p.cfg.Remote.LastEpoch(p.cfg.TopicPartition)
-	if last == cluster.NoLeaderEpoch || end > p.log.EndOffset() {
+	last, end := v.cfg.Remote.LastEpoch(v.cfg.TopicPartition)
+	if last == cluster.NoLeaderEpoch || end > v.log.EndOffset() {
 		return false
 	}
-	start := p.catalogLogStartOffset()
+	start := v.catalogLogStartOffset()
 	if own, ok := epochAt(end-1, last); ok && end > start && own != last {
 		listed, _ := leaderepoch.FromEntries(state.Epochs).EpochAt(end - 1)
 		return state.End != end || own != listed
 	}
 	next := max(start, end)
 	own, ok := epochAt(next, last)
-	return ok && next < p.log.EndOffset() && own < last
+	return ok && next < v.log.EndOffset() && own < last
 }
 
 // epochAtAllowingGaps returns the leader epoch at an offset. Inside a compaction gap the exact epoch may be unknown, so
 // it returns want if want lies between the epochs before and after the gap.
-func (p *Partition) epochAtAllowingGaps(o cluster.Offset, want cluster.LeaderEpoch) (cluster.LeaderEpoch, bool) {
-	own, ok := p.log.EpochAt(o)
+func (v *tierView) epochAtAllowingGaps(o cluster.Offset, want cluster.LeaderEpoch) (cluster.LeaderEpoch, bool) {
+	own, ok := v.log.EpochAt(o)
 	if ok && own < want {
-		if after, err := p.log.FindBatch(o); err == nil && after.LeaderEpoch >= want {
+		if after, err := v.log.FindBatch(o); err == nil && after.LeaderEpoch >= want {
 			return want, true
 		}
 	}

@@ -46,9 +46,9 @@ func (rep *replica) publishRole(r *role) {
 func (rep *replica) Traffic() *Traffic { return &rep.traffic }
 
 // RemoteBytes is the size of the partition's live segments in the remote tier.
-func (p *Partition) RemoteBytes() int64 {
-	if p.cfg.Remote == nil {
+func (v *tierView) RemoteBytes() int64 {
+	if v.cfg.Remote == nil {
 		return 0
 	}
-	return p.cfg.Remote.LiveBytes(p.cfg.TopicPartition)
+	return v.cfg.Remote.LiveBytes(v.cfg.TopicPartition)
 }

@@ -42,7 +42,7 @@ func (p *Partition) trimStep(below cluster.Offset) (removed int, bytes int64, er
 		return 0, 0, err
 	}
 	log := p.log.raw()
-	below = log.LimitToSegments(min(below, p.localDeletionLimit()), trimStepSegments)
+	below = log.LimitToSegments(min(below, p.localDeletionLimit(p.HighWatermark())), trimStepSegments)
 	removed, bytes, err = log.DeleteSealedBelow(below)
 	if removed > 0 {
 		p.cfg.OnChange()

@@ -22,7 +22,7 @@ func (p *Partition) TrimWithinSegment(
 	}
 	defer p.trimming.Store(false)
 	first := p.log.Segments()[0]
-	if below, freed = min(below, p.localDeletionLimit()), first.Bytes; below <= first.Base {
+	if below, freed = min(below, p.localDeletionLimit(p.HighWatermark())), first.Bytes; below <= first.Base {
 		return 0, nil
 	}
 	if below < first.Next {
@@ -79,7 +79,7 @@ func (p *Partition) rewriteFirstSegmentFrom(from cluster.Offset) error {
 	defer func() { _ = suffix.Abort() }() // the next locallog.Open removes leftover files
 	p.structure.Lock()
 	defer p.structure.Unlock()
-	if p.localDeletionLimit() < from {
+	if p.localDeletionLimit(p.HighWatermark()) < from {
 		return locallog.ErrSourceChanged
 	}
 	return p.publishRewrite(suffix, 0)
