@@ -97,6 +97,7 @@ func (p *Partition) becomeAttachedLeader(elected *role) error {
 	}
 	l := elected.Leadership
 	l.Leader = p.cfg.Self
+	p.hasLed = true
 	p.setRole(&role{Leadership: l, leading: true, firstEpoch: l.LeaderEpoch}, true)
 	return nil
 }

@@ -24,9 +24,7 @@ func (p *Partition) DescribeForElection(q longestlog.Question) (longestlog.Log, 
 		log.Epochs = append(log.Epochs, longestlog.Epoch(e))
 	}
 	if log.Start < q.LogStart && q.LogStart <= log.End {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.followLogStartLocked(q.LogStart, nil)
+		p.requestLogStart(q.LogStart)
 	}
 	return log, true
 }

@@ -220,7 +220,7 @@ func (p *Partition) reconcileLogAndAppend(f Fetched) error {
 		if err := p.resetLogAt(base, RemoteState{}); err != nil {
 			return err
 		}
-		defer p.publishLogStartLocked(start)
+		defer p.raiseLogStart(start)
 	}
 	if p.raisesBasis(f) {
 		if err := p.handleLogError(p.log.raw().SetCompactionBasis(f.Basis)); err != nil {
@@ -237,6 +237,13 @@ func (p *Partition) writeFetched(f Fetched) error {
 	if err == nil && p.role.Load().keepsUp(p.cfg.Self) {
 		p.traffic.Load.Add(load.Written, len(f.Records))
 	}
+	p.afterFetch(f, rolled, err == nil)
+	return err
+}
+
+// afterFetch takes over the leader's high watermark and log start offset, and starts a sync if one is due; writeMu is
+// held. written says that the batches were appended.
+func (p *Partition) afterFetch(f Fetched, rolled, written bool) {
 	end, settings := p.log.EndOffset(), p.settings.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -249,10 +256,9 @@ func (p *Partition) writeFetched(f Fetched) error {
 	switch {
 	case rolled || (unflushed > 0 && (syncsEveryAppend(settings) || unflushed >= settings.FlushMessages)):
 		p.requestFlushLocked()
-	case err == nil:
+	case written:
 		p.syncEarlyLocked(len(f.Records))
 	}
-	return err
 }
 
 func (p *Partition) writeReplicated(batches []byte, boundaries []Boundary) (rolled bool, err error) {

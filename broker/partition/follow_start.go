@@ -9,6 +9,13 @@ type leaderLogStart struct {
 	running bool           // a goroutine is in followLogStart
 }
 
+// requestLogStart has a log start offset persisted and published in the background.
+func (p *Partition) requestLogStart(start cluster.Offset) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.followLogStartLocked(start, nil)
+}
+
 // followLogStartLocked has the leader's log start offset persisted in the background, while the follower keeps
 // fetching. The offset is published only once it is durable, because fetches report the published offset and the
 // leader answers DeleteRecords on that report (P9).

@@ -253,6 +253,14 @@ func (p *Partition) FollowerIsCopyingCompactedLog() bool {
 		slices.ContainsFunc(p.mu.sync.followers, func(f follower) bool { return f.end < f.copyUntil })
 }
 
+// followersHaveLogStart reports whether the followers have persisted the present log start offset (P9).
+func (p *Partition) followersHaveLogStart() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, behind := p.mu.sync.followerBehindLogStart(p.log.StartOffset(), p.role.Load().ELR, p.eligibleForISR)
+	return !behind
+}
+
 // awaitLogStart waits until the followers have persisted the given log start offset (P9).
 func (p *Partition) awaitLogStart(ctx context.Context, r *role, start cluster.Offset) error {
 	return p.awaitAsLeader(ctx, r, func() error {

@@ -15,6 +15,12 @@ func (p *Partition) offerSealedForUpload() {
 	}
 }
 
+// offerSealedAgain is offerSealedForUpload, even if the segment has been offered before.
+func (p *Partition) offerSealedAgain() {
+	p.offered.Store(0)
+	p.offerSealedForUpload()
+}
+
 // repeatUploadOfferLocked has the flusher offer the last sealed segment for upload again, if an
 // open transaction held it back and the last stable offset has now passed it.
 func (p *Partition) repeatUploadOfferLocked(wasStable, stable cluster.Offset) {

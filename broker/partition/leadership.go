@@ -74,13 +74,17 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 // can have led in between, so pending acks, verifications and the ISR's progress stay valid.
 func (p *Partition) continueLeadership(old *role, l Leadership) {
 	p.log.AssignEpoch(l.LeaderEpoch) // record the epoch before serving under it (P3)
-	p.mu.Lock()
-	p.mu.sync.advanceLeaderEpoch(l.LeaderEpoch)
-	p.mu.Unlock()
+	p.keepProgressUnder(l.LeaderEpoch)
 	p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart, firstEpoch: old.firstEpoch}, false)
-	p.offered.Store(0) // the uploads of the old epoch are fenced
-	p.offerSealedForUpload()
+	p.offerSealedAgain() // the uploads of the old epoch are fenced
 	p.offerCompactedLogForUpload()
+}
+
+// keepProgressUnder carries the followers' progress into a later leader epoch of the same leader.
+func (p *Partition) keepProgressUnder(epoch cluster.LeaderEpoch) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.sync.advanceLeaderEpoch(epoch)
 }
 
 // Role returns the leadership state that was last applied. Its Leader is NoBroker after Resign.
@@ -119,13 +123,13 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 	if err := p.endOrphanedTxns(state, l); err != nil {
 		return err
 	}
+	p.hasLed = true
 	p.setRole(&role{Leadership: l, leading: true, epochStart: p.log.EndOffset(), firstEpoch: l.LeaderEpoch}, true)
 	if syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset() {
 		p.FlushSoon()
 	}
 	if len(l.Replicas) > 1 {
-		p.offered.Store(0) // the previous leader may have left segments to upload
-		p.offerSealedForUpload()
+		p.offerSealedAgain() // the previous leader may have left segments to upload
 	}
 	p.offerCompactedLogForUpload()
 	return nil
@@ -145,7 +149,6 @@ func (p *Partition) setRole(r *role, failPendingAcks bool) {
 		p.mu.references = nil
 	}
 	if r.leading {
-		p.hasLed = true
 		shrank, grew := p.mu.sync.applyLeadership(r.Leadership, time.Now())
 		if shrank {
 			p.cfg.Counters.Shrinks.Add(1)

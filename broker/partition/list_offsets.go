@@ -19,9 +19,7 @@ func (p *Partition) ListOffset(ctx context.Context, req ListOffsetRequest) (List
 	if err != nil {
 		return noOffset, err
 	}
-	p.mu.Lock() // lock to read a consistent pair of last stable offset and high watermark
-	b := p.bounds()
-	p.mu.Unlock()
+	b := p.consistentBounds()
 	bound := b.visibleEnd(req.Replica, req.ReadCommitted)
 	switch req.Timestamp {
 	case LatestTimestamp:

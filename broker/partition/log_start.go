@@ -165,10 +165,12 @@ func (v *tierView) tiered() bool {
 func (p *Partition) publishLogStart(to cluster.Offset) cluster.Offset {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	return p.publishLogStartLocked(to)
+	return p.raiseLogStart(to)
 }
 
-func (p *Partition) publishLogStartLocked(to cluster.Offset) cluster.Offset {
+// raiseLogStart raises the log start offset and the watermarks with it, at most to the log end, and returns the
+// resulting log start offset; writeMu is held.
+func (p *Partition) raiseLogStart(to cluster.Offset) cluster.Offset {
 	if to = min(to, p.log.EndOffset()); to > p.log.StartOffset() {
 		// Tell readers the new start before the last stable offset moves. That offset may move into an open transaction,
 		// and a reader with the old start would take that transaction's deleted records for committed.
@@ -279,7 +281,7 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 	if p.checkOnline() == nil {
 		p.log.Producers().SetExpiration(settings.ProducerIDExpiration)
 		p.log.Producers().Expire(now)
-		p.producerIDs.Store(int64(p.log.Producers().Len()))
+		p.countProducerIDs()
 		next = p.log.raw().NextDue()
 		p.verifications.Expire(now.Add(-verificationTTL))
 		if p.verifications.Len() > 0 {

@@ -28,8 +28,7 @@ const (
 type MirrorWriter struct {
 	p          *Partition
 	firstEpoch cluster.LeaderEpoch
-	// recentEnds holds the log end offsets after the last two appends, the older first; under p.mu.
-	recentEnds [2]cluster.Offset
+	recentEnds recentEnds
 	// restartAt is the highest offset at which this writer began to restart the log; under p.writeMu.
 	restartAt cluster.Offset
 }
@@ -72,9 +71,7 @@ func (w *MirrorWriter) Ready() error {
 	if p.cfg.DiskLow != nil && p.cfg.DiskLow() {
 		return p.wrap(ErrDiskFull, errNearReserve)
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if w.recentEnds[0] > p.HighWatermark() {
+	if p.hasBacklog(&w.recentEnds) {
 		return ErrMirrorBacklog
 	}
 	return nil
@@ -111,9 +108,7 @@ func (w *MirrorWriter) Append(records []byte) (bytes int, err error) {
 	}
 	p.traffic.In.Add(int64(len(records)))
 	p.traffic.Load.Add(load.Written, len(records))
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	w.recentEnds = [2]cluster.Offset{w.recentEnds[1], p.mu.end}
+	p.recordEnd(&w.recentEnds)
 	return len(records), invalid
 }
 
@@ -226,16 +221,7 @@ func (w *MirrorWriter) FollowLogStart(ctx context.Context, sourceStart cluster.O
 }
 
 // LogStartConfirmed reports whether any future leader will know the log start offset (P9).
-func (w *MirrorWriter) LogStartConfirmed() bool {
-	p := w.p
-	if p.tiered() {
-		return true
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	_, behind := p.mu.sync.followerBehindLogStart(p.log.StartOffset(), p.role.Load().ELR, p.eligibleForISR)
-	return !behind
-}
+func (w *MirrorWriter) LogStartConfirmed() bool { return w.p.tiered() || w.p.followersHaveLogStart() }
 
 // LastBatch returns a copy of the last batch that still has records, committed or not, or nil if there is none. It may
 // read the object store.
@@ -293,4 +279,21 @@ func (w *MirrorWriter) OpenTxns() []producerstate.OpenTxn {
 	w.p.writeMu.Lock()
 	defer w.p.writeMu.Unlock()
 	return w.p.log.Producers().OpenTxns()
+}
+
+// recentEnds holds the log end offsets after a MirrorWriter's last two appends, the older first. The lock mu guards it.
+type recentEnds [2]cluster.Offset
+
+// recordEnd adds the present log end offset to ends.
+func (p *Partition) recordEnd(ends *recentEnds) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	*ends = recentEnds{ends[1], p.mu.end}
+}
+
+// hasBacklog reports whether neither of the last two appends is committed.
+func (p *Partition) hasBacklog(ends *recentEnds) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return ends[0] > p.HighWatermark()
 }

@@ -397,6 +397,16 @@ func classifyError(name string, kind, cause error) error {
 // next startup can skip the recovery scan unless Close fails. It is idempotent.
 func (p *Partition) Close(clean bool) error {
 	p.offline.CompareAndSwap(nil, &offlineError{p.wrap(ErrClosed, nil)})
+	p.stop()
+	p.structure.Lock()
+	defer p.structure.Unlock()
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
+	return p.log.Close(clean)
+}
+
+// stop fails the pending acks of a closed replica, wakes its waiters, and waits for its goroutines to end.
+func (p *Partition) stop() {
 	p.mu.Lock()
 	p.mu.closed = true
 	p.failAcksLocked(p.wrap(ErrClosed, nil))
@@ -404,11 +414,6 @@ func (p *Partition) Close(clean bool) error {
 	p.mu.Unlock()
 	p.cancel()
 	p.flushers.Wait()
-	p.structure.Lock()
-	defer p.structure.Unlock()
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
-	return p.log.Close(clean)
 }
 
 // TakeOffline takes the replica offline for an external cause, such as a failure

@@ -28,6 +28,13 @@ func (p *Partition) bounds() readBounds {
 	return b
 }
 
+// consistentBounds is bounds with a last stable offset and a high watermark of the same moment.
+func (p *Partition) consistentBounds() readBounds {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.bounds()
+}
+
 // visibleEnd is the exclusive bound of what the reader may see.
 func (b readBounds) visibleEnd(replica cluster.BrokerID, committed bool) cluster.Offset {
 	switch {

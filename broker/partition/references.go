@@ -83,13 +83,18 @@ func (t bundleReferenceTable) find(req *ReadRequest, end cluster.Offset) (refs [
 	return nil, end
 }
 
-// readBundleReferences answers a follower that accepts bundle references instead of batch bytes. It reads the log end
-// offset together with the reference table, so no batch is sent before its reference is recorded.
-func (p *Partition) readBundleReferences(req ReadRequest) (ReadResult, error) {
+// findReferences looks a follower's read up in the reference table. It reads the log end offset together with the
+// table, so no batch is sent before its reference is recorded.
+func (p *Partition) findReferences(req *ReadRequest) (refs []BundleReference, next cluster.Offset) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.mu.references.trim(p.HighWatermark())
-	refs, next := p.mu.references.find(&req, p.mu.end)
-	p.mu.Unlock()
+	return p.mu.references.find(req, p.mu.end)
+}
+
+// readBundleReferences answers a follower that accepts bundle references instead of batch bytes.
+func (p *Partition) readBundleReferences(req ReadRequest) (ReadResult, error) {
+	refs, next := p.findReferences(&req)
 	if len(refs) > 0 {
 		return p.withWatermarks(req, p.bounds(), ReadResult{References: refs, NextOffset: next}), nil
 	}

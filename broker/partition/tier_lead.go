@@ -99,10 +99,7 @@ func (p *Partition) alignWithTierAtLogLevel(state RemoteState, level slog.Level)
 	// transactions still limit the last stable offset.
 	uploaded := max(p.log.StartOffset(), min(p.remoteEnd(), p.log.EndOffset()))
 	p.raiseWatermarks(min(uploaded, p.log.LocalStartOffset()))
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.highWatermark.Store(max(p.highWatermark.Load(), int64(uploaded)))
-	p.refreshLogEndLocked(p.role.Load())
+	p.raiseHighWatermark(uploaded)
 	return nil
 }
 

@@ -82,6 +82,15 @@ func (p *Partition) raiseWatermarks(to cluster.Offset) {
 	p.lastStable.Store(max(p.lastStable.Load(), int64(to)))
 }
 
+// raiseHighWatermark raises the high watermark to an offset below which all records are committed; writeMu is held.
+// Open transactions still limit the last stable offset.
+func (p *Partition) raiseHighWatermark(to cluster.Offset) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.highWatermark.Store(max(p.highWatermark.Load(), int64(to)))
+	p.refreshLogEndLocked(p.role.Load())
+}
+
 // AddWaiter registers w; see Waiter.
 func (p *Partition) AddWaiter(w *Waiter) {
 	p.mu.Lock()
