@@ -106,29 +106,29 @@ func (q *ackQueue) failAll(err error) {
 	q.waiting = nil
 }
 
-func (p *Partition) failAcksLocked(err error) {
-	p.mu.flush.failAll(err)
-	p.mu.replicated.failAll(err)
-	p.mu.flusherDone.failAll(err)
+func (c *committer) failAcksLocked(err error) {
+	c.mu.flush.failAll(err)
+	c.mu.replicated.failAll(err)
+	c.mu.flusherDone.failAll(err)
 }
 
 // pendingAckLocked returns an ack that completes once all records below next are flushed and replicated as required, or
 // nil if they already are.
-func (p *Partition) pendingAckLocked(acks int16, next cluster.Offset, flush bool) *PendingAck {
+func (c *committer) pendingAckLocked(acks int16, next cluster.Offset, flush bool) *PendingAck {
 	if acks == 0 {
 		return nil
 	}
-	needFlush := flush && p.log.FlushedOffset() < next
-	needReplicas := acks < 0 && p.HighWatermark() < next && !planted.On(planted.AckBeforeReplication)
+	needFlush := flush && c.log.FlushedOffset() < next
+	needReplicas := acks < 0 && c.HighWatermark() < next && !planted.On(planted.AckBeforeReplication)
 	if !needFlush && !needReplicas {
 		return nil
 	}
-	c := &PendingAck{done: make(chan struct{})}
+	ack := &PendingAck{done: make(chan struct{})}
 	if needFlush {
-		p.mu.flush.add(next, c, &c.flushed)
+		c.mu.flush.add(next, ack, &ack.flushed)
 	}
 	if needReplicas {
-		p.mu.replicated.add(next, c, &c.replicated)
+		c.mu.replicated.add(next, ack, &ack.replicated)
 	}
-	return c
+	return ack
 }

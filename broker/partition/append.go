@@ -50,37 +50,37 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 // afterAppend advances the watermarks and returns the append's pending ack, if any;
 // writeMu is held. It starts the flusher if the append must be synced, or if it sealed a
 // segment, which cannot be uploaded before a sync.
-func (p *Partition) afterAppend(
+func (c *committer) afterAppend(
 	req AppendRequest, result AppendResult, rolled bool, settings *config.Topic,
 ) *PendingAck {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	r := p.role.Load()
-	p.refreshLogEndLocked(r)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.role.Load()
+	c.refreshLogEndLocked(r)
 	if f := req.Forwarded; f != nil && f.Bundled.Spans != nil && !result.Duplicate {
-		p.mu.references.trim(p.HighWatermark())
-		p.mu.references.add(req.Records, f.Bundled)
+		c.mu.references.trim(c.HighWatermark())
+		c.mu.references.add(req.Records, f.Bundled)
 	}
-	wakeAll(p.mu.followerWaiters)
-	unflushed := int64(p.log.EndOffset() - p.log.FlushedOffset())
+	wakeAll(c.mu.followerWaiters)
+	unflushed := int64(c.log.EndOffset() - c.log.FlushedOffset())
 	due := syncsEveryAppend(settings) || unflushed >= settings.FlushMessages || isUnreplicatedTxnWrite(r, req.Records)
 	var ack *PendingAck
 	if !req.FlushLater {
-		ack = p.pendingAckLocked(req.RequiredAcks, result.LastOffset+1, due)
+		ack = c.pendingAckLocked(req.RequiredAcks, result.LastOffset+1, due)
 	}
 	if ack != nil && len(r.ISR) < r.minISR(settings) { // the ISR shrank after checkAppendAllowed
-		p.advanceWatermarksLocked(r)
+		c.advanceWatermarksLocked(r)
 	}
 	switch {
 	case due && unflushed > 0:
-		p.markFlushDueLocked(!req.FlushLater)
+		c.markFlushDueLocked(!req.FlushLater)
 	case rolled:
-		p.requestFlushLocked()
+		c.requestFlushLocked()
 	default:
-		p.syncEarlyLocked(len(req.Records))
+		c.syncEarlyLocked(len(req.Records))
 	}
-	if err := p.checkOnline(); err != nil { // went offline after the write
-		p.failAcksLocked(err)
+	if err := c.checkOnline(); err != nil { // went offline after the write
+		c.failAcksLocked(err)
 	}
 	return ack
 }

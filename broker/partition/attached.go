@@ -50,41 +50,41 @@ func (s *swappableLog) Segments() []locallog.SegmentInfo {
 }
 
 // followCatalog raises an attached replica's start and end to the catalog's. It does no I/O.
-func (p *Partition) followCatalog() {
-	if p.cfg.Remote == nil {
+func (c *committer) followCatalog() {
+	if c.cfg.Remote == nil {
 		return
 	}
 	// The end is read second, so that it is not older than the start.
-	start, _ := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition)
-	end, _ := p.cfg.Remote.RemoteEndOffset(p.cfg.TopicPartition)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	start = max(start, p.log.StartOffset())
-	end = max(end, start, p.mu.end)
-	if start == p.log.StartOffset() && end == p.mu.end {
+	start, _ := c.cfg.Remote.LogStartOffset(c.cfg.TopicPartition)
+	end, _ := c.cfg.Remote.RemoteEndOffset(c.cfg.TopicPartition)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	start = max(start, c.log.StartOffset())
+	end = max(end, start, c.mu.end)
+	if start == c.log.StartOffset() && end == c.mu.end {
 		return
 	}
 	// Raise the offsets from the highest to the lowest, because readers load them in the opposite order (P1).
-	p.log.attached.end.Store(int64(end))
-	p.mu.end = end
-	p.highWatermark.Store(max(p.highWatermark.Load(), int64(start)))
-	p.advanceWatermarksLocked(p.role.Load())
-	p.log.attached.start.Store(int64(start))
-	for i := range p.mu.sync.followers {
-		if f := &p.mu.sync.followers[i]; f.hasFetched {
+	c.log.attached.end.Store(int64(end))
+	c.mu.end = end
+	c.highWatermark.Store(max(c.highWatermark.Load(), int64(start)))
+	c.advanceWatermarksLocked(c.role.Load())
+	c.log.attached.start.Store(int64(start))
+	for i := range c.mu.sync.followers {
+		if f := &c.mu.sync.followers[i]; f.hasFetched {
 			f.start, f.end = start, end
 		}
 	}
-	p.wakeWaitersLocked()
+	c.wakeWaitersLocked()
 }
 
 // attachedHighWatermarkLocked returns how far an attached replica may serve. A follower's catalog may be ahead of its
 // leader's, which would refuse a consumer that had read further.
-func (p *Partition) attachedHighWatermarkLocked(r *role) cluster.Offset {
+func (c *committer) attachedHighWatermarkLocked(r *role) cluster.Offset {
 	if r.leading {
-		return p.mu.end
+		return c.mu.end
 	}
-	return min(p.mu.end, p.mu.leaderMark)
+	return min(c.mu.end, c.mu.leaderMark)
 }
 
 // becomeAttachedLeader is becomeLeader for an attached replica. It reads no object and writes no marker.
@@ -115,13 +115,13 @@ func (p *Partition) readAttached(r *role, req ReadRequest) (ReadResult, error) {
 }
 
 // adoptAttachedLeaderMark is AppendFetched for an attached replica.
-func (p *Partition) adoptAttachedLeaderMark(f Fetched) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err := p.requireFollower(f.LeaderEpoch); err != nil {
+func (c *committer) adoptAttachedLeaderMark(f Fetched) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.requireFollower(f.LeaderEpoch); err != nil {
 		return err
 	}
-	p.mu.leaderMark = f.HighWatermark
-	p.advanceWatermarksLocked(p.role.Load())
+	c.mu.leaderMark = f.HighWatermark
+	c.advanceWatermarksLocked(c.role.Load())
 	return nil
 }

@@ -42,10 +42,10 @@ func (p *Partition) findLostBasis(req ReadRequest) (*Divergence, error) {
 }
 
 // mayBeElected is false only if this leader knows that a follower is outside the ISR and the ELR.
-func (p *Partition) mayBeElected(id cluster.BrokerID) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	r, f := p.role.Load(), p.mu.sync.find(id)
+func (c *committer) mayBeElected(id cluster.BrokerID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r, f := c.role.Load(), c.mu.sync.find(id)
 	return !r.leading || f == nil || f.countsForHighWatermark() || slices.Contains(r.ELR, id)
 }
 

@@ -7,25 +7,25 @@ import (
 )
 
 // FlushSoon starts a background sync of the log if it has unsynced data.
-func (p *Partition) FlushSoon() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.requestFlushLocked()
+func (c *committer) FlushSoon() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.requestFlushLocked()
 }
 
 // requestFlushLocked starts the flusher. A running flusher syncs once more, because its
 // current sync may have begun before this append.
-func (p *Partition) requestFlushLocked() { p.markFlushDueLocked(true) }
+func (c *committer) requestFlushLocked() { c.markFlushDueLocked(true) }
 
 // markFlushDueLocked records that the log needs a sync, and starts the flusher goroutine if start is true. Otherwise a
 // running flusher or FlushAppended performs the sync.
-func (p *Partition) markFlushDueLocked(start bool) {
-	if p.mu.closed || p.checkOnline() != nil {
+func (c *committer) markFlushDueLocked(start bool) {
+	if c.mu.closed || c.checkOnline() != nil {
 		return
 	}
-	p.mu.flushAgain = true
-	if start && p.becomeFlusherLocked() {
-		go p.runFlusher()
+	c.mu.flushAgain = true
+	if start && c.becomeFlusherLocked() {
+		go c.runFlusher()
 	}
 }
 
@@ -36,17 +36,17 @@ const earlySyncBytes = 4 << 20
 
 // syncEarlyLocked counts appended bytes and starts a background sync once they reach earlySyncBytes. No ack waits for
 // that sync. If the flusher or the disk is busy, the next append tries again.
-func (p *Partition) syncEarlyLocked(appendedBytes int) {
-	p.mu.unsyncedBytes += int64(appendedBytes)
-	if p.mu.unsyncedBytes < earlySyncBytes || p.mu.flushing || p.mu.closed || p.cfg.EarlySyncSlots == nil {
+func (c *committer) syncEarlyLocked(appendedBytes int) {
+	c.mu.unsyncedBytes += int64(appendedBytes)
+	if c.mu.unsyncedBytes < earlySyncBytes || c.mu.flushing || c.mu.closed || c.cfg.EarlySyncSlots == nil {
 		return
 	}
-	slots := p.cfg.EarlySyncSlots()
+	slots := c.cfg.EarlySyncSlots()
 	select {
 	case slots <- struct{}{}:
-		p.becomeFlusherLocked()
+		c.becomeFlusherLocked()
 		go func() {
-			p.runFlusher()
+			c.runFlusher()
 			<-slots
 		}()
 	default:
@@ -55,90 +55,90 @@ func (p *Partition) syncEarlyLocked(appendedBytes int) {
 
 // UnsyncedSince returns when the oldest unsynced record was appended, or the zero time if there is none or the replica
 // is offline. The owner starts the early sync of a slow log by that age, since it can share a disk among all logs.
-func (p *Partition) UnsyncedSince() time.Time {
-	if p.checkOnline() != nil {
+func (c *committer) UnsyncedSince() time.Time {
+	if c.checkOnline() != nil {
 		return time.Time{}
 	}
-	return p.log.raw().UnflushedSince()
+	return c.log.raw().UnflushedSince()
 }
 
 // becomeFlusherLocked makes the caller the flusher. It returns false if one is already running.
-func (p *Partition) becomeFlusherLocked() bool {
-	if p.mu.flushing {
+func (c *committer) becomeFlusherLocked() bool {
+	if c.mu.flushing {
 		return false
 	}
-	p.mu.flushing = true
-	p.flushers.Add(1)
+	c.mu.flushing = true
+	c.flushers.Add(1)
 	return true
 }
 
 // FlushAppended performs the sync that was deferred by AppendRequest.FlushLater, on the caller's goroutine, and
 // advances the watermarks. It returns at once if no sync is due or a flusher is running.
-func (p *Partition) FlushAppended() {
-	p.mu.Lock()
-	mine := p.mu.flushAgain && !p.mu.closed && p.becomeFlusherLocked()
-	p.mu.Unlock()
+func (c *committer) FlushAppended() {
+	c.mu.Lock()
+	mine := c.mu.flushAgain && !c.mu.closed && c.becomeFlusherLocked()
+	c.mu.Unlock()
 	if mine {
-		p.runFlusher()
+		c.runFlusher()
 	}
 }
 
-// Flush syncs p's log on the caller's goroutine. It returns at once if a flusher is running.
-func (p *Partition) Flush() {
-	p.mu.Lock()
-	p.markFlushDueLocked(false)
-	p.mu.Unlock()
-	p.FlushAppended()
+// Flush syncs the log on the caller's goroutine. It returns at once if a flusher is running.
+func (c *committer) Flush() {
+	c.mu.Lock()
+	c.markFlushDueLocked(false)
+	c.mu.Unlock()
+	c.FlushAppended()
 }
 
-// Synced reports whether p's records and its sealed segments are durable.
-func (p *Partition) Synced() bool { return !p.log.raw().FlushNeeded() }
+// Synced reports whether the records and the sealed segments are durable.
+func (c *committer) Synced() bool { return !c.log.raw().FlushNeeded() }
 
 // runFlusher syncs until no append waits. A partition has at most one flusher.
-func (p *Partition) runFlusher() {
-	defer p.flushers.Done()
+func (c *committer) runFlusher() {
+	defer c.flushers.Done()
 	for {
 		// Clear the request before the sync, not after it. The sync may miss an append that arrives while it runs, so that
 		// append's request must survive for the next round.
-		p.mu.Lock()
-		p.mu.flushAgain, p.mu.unsyncedBytes = false, 0
-		p.mu.Unlock()
-		err := p.flushOnce(p.ctx)
-		p.advanceWatermarks()
+		c.mu.Lock()
+		c.mu.flushAgain, c.mu.unsyncedBytes = false, 0
+		c.mu.Unlock()
+		err := c.flushOnce(c.ctx)
+		c.advanceWatermarks()
 		if err == nil {
-			p.offerSealedForUpload()
+			c.offerSealedForUpload()
 		}
-		p.mu.Lock()
+		c.mu.Lock()
 		if err != nil {
-			p.mu.flush.failAll(err) // the next sweep tries the sync again
+			c.mu.flush.failAll(err) // the next sweep tries the sync again
 		}
 		// Look for more work and clear flushing under one hold of mu. An append in between would find a running flusher and
 		// start none, and no sync would complete its ack.
-		more := p.mu.flushAgain || !p.mu.flush.empty() ||
-			(syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset())
-		if err != nil || p.mu.closed || !more {
-			p.mu.flushing = false
-			p.mu.flusherDone.complete(0, err)
-			p.mu.Unlock()
+		more := c.mu.flushAgain || !c.mu.flush.empty() ||
+			(syncsEveryAppend(c.settings.Load()) && c.log.FlushedOffset() < c.log.EndOffset())
+		if err != nil || c.mu.closed || !more {
+			c.mu.flushing = false
+			c.mu.flusherDone.complete(0, err)
+			c.mu.Unlock()
 			return
 		}
-		p.mu.Unlock()
+		c.mu.Unlock()
 	}
 }
 
 // flushBeforeDeletion syncs the log on the caller's goroutine. It ignores a sync that fails on a full disk, because
 // the deletion frees space.
-func (p *Partition) flushBeforeDeletion(ctx context.Context) error {
-	if err := p.flushOnce(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
+func (c *committer) flushBeforeDeletion(ctx context.Context) error {
+	if err := c.flushOnce(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
 		return err
 	}
-	p.advanceWatermarks()
+	c.advanceWatermarks()
 	return nil
 }
 
-func (p *Partition) flushOnce(ctx context.Context) error {
-	if p.cfg.FlushSlots != nil {
-		slots := p.cfg.FlushSlots()
+func (c *committer) flushOnce(ctx context.Context) error {
+	if c.cfg.FlushSlots != nil {
+		slots := c.cfg.FlushSlots()
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
@@ -146,5 +146,5 @@ func (p *Partition) flushOnce(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	return p.handleLogError(p.log.Flush(ctx))
+	return c.handleLogError(c.log.Flush(ctx))
 }

@@ -71,22 +71,22 @@ func (p *Partition) FetchPosition() (FetchPosition, bool) {
 	return at, true
 }
 
-func (p *Partition) fetchPositionNeedsSync(b readBounds) bool {
-	return syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < b.end
+func (c *committer) fetchPositionNeedsSync(b readBounds) bool {
+	return syncsEveryAppend(c.settings.Load()) && c.log.FlushedOffset() < b.end
 }
 
 // AwaitSynced blocks until the follower's fetch position is durable; call it when FetchPosition.Unsynced is set.
 // AppendFetched has already started the sync, so the partitions of one fetch response sync in parallel.
-func (p *Partition) AwaitSynced(ctx context.Context) error {
-	p.mu.Lock()
-	if err := p.checkOnline(); err != nil || !p.fetchPositionNeedsSync(p.bounds()) {
-		p.mu.Unlock()
+func (c *committer) AwaitSynced(ctx context.Context) error {
+	c.mu.Lock()
+	if err := c.checkOnline(); err != nil || !c.fetchPositionNeedsSync(c.bounds()) {
+		c.mu.Unlock()
 		return err
 	}
 	ack := &PendingAck{done: make(chan struct{})}
-	p.mu.flusherDone.add(0, ack, &ack.flushed)
-	p.requestFlushLocked()
-	p.mu.Unlock()
+	c.mu.flusherDone.add(0, ack, &ack.flushed)
+	c.requestFlushLocked()
+	c.mu.Unlock()
 	select {
 	case <-ack.Done():
 		return ack.Err()
@@ -243,21 +243,21 @@ func (p *Partition) writeFetched(f Fetched) error {
 
 // afterFetch takes over the leader's high watermark and log start offset, and starts a sync if one is due; writeMu is
 // held. written says that the batches were appended.
-func (p *Partition) afterFetch(f Fetched, rolled, written bool) {
-	end, settings := p.log.EndOffset(), p.settings.Load()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.mu.leaderMark = min(f.HighWatermark, end)
-	p.refreshLogEndLocked(p.role.Load())
-	unflushed := int64(end - p.log.FlushedOffset())
-	if start := min(f.LogStartOffset, end); start > p.log.StartOffset() {
-		p.followLogStartLocked(start, f.OnLogStart)
+func (c *committer) afterFetch(f Fetched, rolled, written bool) {
+	end, settings := c.log.EndOffset(), c.settings.Load()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.leaderMark = min(f.HighWatermark, end)
+	c.refreshLogEndLocked(c.role.Load())
+	unflushed := int64(end - c.log.FlushedOffset())
+	if start := min(f.LogStartOffset, end); start > c.log.StartOffset() {
+		c.followLogStartLocked(start, f.OnLogStart)
 	}
 	switch {
 	case rolled || (unflushed > 0 && (syncsEveryAppend(settings) || unflushed >= settings.FlushMessages)):
-		p.requestFlushLocked()
+		c.requestFlushLocked()
 	case written:
-		p.syncEarlyLocked(len(f.Records))
+		c.syncEarlyLocked(len(f.Records))
 	}
 }
 

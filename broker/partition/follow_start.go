@@ -2,7 +2,7 @@ package partition
 
 import "strandline/internal/cluster"
 
-// leaderLogStart is a follower's work on its leader's log start offset. Partition.mu guards it.
+// leaderLogStart is a follower's work on its leader's log start offset. committer.mu guards it.
 type leaderLogStart struct {
 	offset  cluster.Offset // yet to be persisted, or 0
 	report  func(error)    // Fetched.OnLogStart
@@ -10,34 +10,34 @@ type leaderLogStart struct {
 }
 
 // requestLogStart has a log start offset persisted and published in the background.
-func (p *Partition) requestLogStart(start cluster.Offset) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.followLogStartLocked(start, nil)
+func (c *committer) requestLogStart(start cluster.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.followLogStartLocked(start, nil)
 }
 
 // followLogStartLocked has the leader's log start offset persisted in the background, while the follower keeps
 // fetching. The offset is published only once it is durable, because fetches report the published offset and the
 // leader answers DeleteRecords on that report (P9).
-func (p *Partition) followLogStartLocked(start cluster.Offset, report func(error)) {
-	s := &p.mu.leaderStart
+func (c *committer) followLogStartLocked(start cluster.Offset, report func(error)) {
+	s := &c.mu.leaderStart
 	s.offset, s.report = start, report
-	if !s.running && !p.mu.closed {
+	if !s.running && !c.mu.closed {
 		s.running = true
-		p.flushers.Go(p.followLogStart)
+		c.flushers.Go(c.followLogStart)
 	}
 }
 
 // followLogStart adopts the leader's offsets until none is left. After a failure, the next fetch response brings the
 // offset again.
-func (p *Partition) followLogStart() {
+func (c *committer) followLogStart() {
 	for more := true; more; {
-		err := p.adoptLeaderLogStart()
-		p.mu.Lock()
-		more = err == nil && p.mu.leaderStart.offset != 0 && !p.mu.closed
-		p.mu.leaderStart.running = more
-		report := p.mu.leaderStart.report
-		p.mu.Unlock()
+		err := c.adoptLogStart()
+		c.mu.Lock()
+		more = err == nil && c.mu.leaderStart.offset != 0 && !c.mu.closed
+		c.mu.leaderStart.running = more
+		report := c.mu.leaderStart.report
+		c.mu.Unlock()
 		if report != nil {
 			report(err)
 		}
@@ -66,10 +66,10 @@ func (p *Partition) adoptLeaderLogStart() error {
 }
 
 // takeLeaderLogStart returns and clears the offset that is yet to be persisted.
-func (p *Partition) takeLeaderLogStart() cluster.Offset {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	offset := p.mu.leaderStart.offset
-	p.mu.leaderStart.offset = 0
+func (c *committer) takeLeaderLogStart() cluster.Offset {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	offset := c.mu.leaderStart.offset
+	c.mu.leaderStart.offset = 0
 	return offset
 }

@@ -83,67 +83,67 @@ func (p *Partition) watermarkMayWait(r *role, follower cluster.BrokerID) bool {
 
 // recordFollowerFetch records the progress of a follower whose log matches the leader's. It reports whether the
 // controller could elect that follower.
-func (p *Partition) recordFollowerFetch(
+func (c *committer) recordFollowerFetch(
 	r *role, req ReadRequest, tombstonesRemovedBelow cluster.Offset,
 ) (electable bool, err error) {
-	p.mu.Lock()
-	current := p.role.Load()
-	f := p.mu.sync.find(req.Replica)
+	c.mu.Lock()
+	current := c.role.Load()
+	f := c.mu.sync.find(req.Replica)
 	if !current.leading || current.LeaderEpoch != r.LeaderEpoch || f == nil {
-		p.mu.Unlock()
-		return false, p.wrap(ErrNotLeader, nil)
+		c.mu.Unlock()
+		return false, c.wrap(ErrNotLeader, nil)
 	}
-	if p.attached() { // the follower has the same catalog, a moment earlier or later
-		req.ReplicaLogStart, req.Offset = p.log.StartOffset(), p.mu.end
+	if c.attached() { // the follower has the same catalog, a moment earlier or later
+		req.ReplicaLogStart, req.Offset = c.log.StartOffset(), c.mu.end
 	}
 	electable = f.countsForHighWatermark() || slices.Contains(current.ELR, f.id)
-	if err := p.validateFollowerFetch(f, req, electable); err != nil {
-		p.mu.Unlock()
-		p.cfg.OnChange() // the follower's position may be unknown now
+	if err := c.validateFollowerFetch(f, req, electable); err != nil {
+		c.mu.Unlock()
+		c.cfg.OnChange() // the follower's position may be unknown now
 		return false, err
 	}
 	f.silence = 0
 	moved := !f.hasFetched || f.end != req.Offset
 	if f.start != req.ReplicaLogStart {
-		wakeAll(p.mu.waiters) // for awaitLogStart
+		wakeAll(c.mu.waiters) // for awaitLogStart
 	}
 	f.hasFetched = true
 	f.epoch = req.ReplicaEpoch
 	f.start = req.ReplicaLogStart
 	f.end = req.Offset
 	if req.Offset < tombstonesRemovedBelow && moved {
-		f.copyUntil, f.movedAt = p.mu.end, time.Now()
+		f.copyUntil, f.movedAt = c.mu.end, time.Now()
 	}
 	var proposal *ISRProposal
 	if !f.countsForHighWatermark() {
 		// a proposal's outcome calls OnChange
-		if proposal = p.nextISRProposalLocked(current, nil, time.Now()); proposal == nil {
-			p.cfg.OnChange()
+		if proposal = c.nextISRProposalLocked(current, nil, time.Now()); proposal == nil {
+			c.cfg.OnChange()
 		}
 	} else if moved {
-		p.advanceWatermarksLocked(current)
+		c.advanceWatermarksLocked(current)
 	}
-	p.mu.Unlock()
-	p.sendISRProposal(proposal)
+	c.mu.Unlock()
+	c.sendISRProposal(proposal)
 	return electable, nil
 }
 
 // validateFollowerFetch checks that the fetch offset can be trusted as the follower's progress.
-func (p *Partition) validateFollowerFetch(f *follower, req ReadRequest, electable bool) error {
-	if (!f.hasFetched || f.epoch != req.ReplicaEpoch) && p.cfg.Broker != nil {
-		if epoch, _ := p.cfg.Broker(f.id); req.ReplicaEpoch < epoch {
+func (c *committer) validateFollowerFetch(f *follower, req ReadRequest, electable bool) error {
+	if (!f.hasFetched || f.epoch != req.ReplicaEpoch) && c.cfg.Broker != nil {
+		if epoch, _ := c.cfg.Broker(f.id); req.ReplicaEpoch < epoch {
 			return fmt.Errorf("%s: %w: broker %d fetches under broker epoch %d, now %d",
-				p.name, ErrNotLeader, f.id, req.ReplicaEpoch, epoch)
+				c.name, ErrNotLeader, f.id, req.ReplicaEpoch, epoch)
 		}
 		f.hasFetched = false // the follower has another broker epoch now
 	}
-	b := p.bounds()
+	b := c.bounds()
 	// Reject a follower whose log is empty and starts after the leader's log start. It has no epoch to check for
 	// divergence, and an unclean election may have put new records at the offsets that it would skip.
-	unproven := !electable && !p.attached() && req.LastFetchedEpoch < 0 && req.ReplicaLogStart == req.Offset &&
-		req.Offset > p.catalogLogStartOffset()
+	unproven := !electable && !c.attached() && req.LastFetchedEpoch < 0 && req.ReplicaLogStart == req.Offset &&
+		req.Offset > c.catalogLogStartOffset()
 	if req.Offset < b.start || req.Offset > b.end || unproven {
-		return p.offsetOutOfRangeError(req.Offset, b)
+		return c.offsetOutOfRangeError(req.Offset, b)
 	}
 	return nil
 }
@@ -151,75 +151,75 @@ func (p *Partition) validateFollowerFetch(f *follower, req ReadRequest, electabl
 // CheckISR proposes removing followers that lag by more than lagMax from the ISR, and retries failed proposals. now
 // must be monotonic. A follower that has all records stays in sync without fetching, except in a bucket topic. The next
 // check is due at the returned time, or earlier if Config.OnChange is called.
-func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) (next time.Time) {
-	if r := p.role.Load(); !r.leading || len(r.Replicas) == 1 || p.checkOnline() != nil {
+func (c *committer) CheckISR(now time.Time, lagMax time.Duration) (next time.Time) {
+	if r := c.role.Load(); !r.leading || len(r.Replicas) == 1 || c.checkOnline() != nil {
 		return due.Never
 	}
 	var proposal *ISRProposal
-	p.mu.Lock()
-	if r := p.role.Load(); r.leading {
-		log := p.leaderOffsetsLocked(r)
-		late := p.mu.sync.laggingFollowers(log, lagMax, now)
-		if p.settings.Load().Bucket {
-			late, next = p.mu.sync.addSilentFollowers(late, lagMax, now), now.Add(min(lagMax/10, FollowerReadEvery/2))
+	c.mu.Lock()
+	if r := c.role.Load(); r.leading {
+		log := c.leaderOffsetsLocked(r)
+		late := c.mu.sync.laggingFollowers(log, lagMax, now)
+		if c.settings.Load().Bucket {
+			late, next = c.mu.sync.addSilentFollowers(late, lagMax, now), now.Add(min(lagMax/10, FollowerReadEvery/2))
 		}
-		proposal = p.nextISRProposalLocked(r, late, now)
-		next = due.Earliest(next, p.mu.sync.scheduleCheck(log, lagMax))
+		proposal = c.nextISRProposalLocked(r, late, now)
+		next = due.Earliest(next, c.mu.sync.scheduleCheck(log, lagMax))
 	}
-	p.mu.Unlock()
-	p.sendISRProposal(proposal)
+	c.mu.Unlock()
+	c.sendISRProposal(proposal)
 	return next
 }
 
-func (p *Partition) leaderOffsetsLocked(r *role) leaderOffsets {
+func (c *committer) leaderOffsetsLocked(r *role) leaderOffsets {
 	return leaderOffsets{
-		start:         p.log.StartOffset(),
+		start:         c.log.StartOffset(),
 		epochStart:    r.epochStart,
-		highWatermark: p.HighWatermark(),
-		end:           p.mu.end,
+		highWatermark: c.HighWatermark(),
+		end:           c.mu.end,
 	}
 }
 
-func (p *Partition) eligibleForISR(id cluster.BrokerID, epoch cluster.BrokerEpoch) bool {
-	if p.cfg.Broker == nil {
+func (c *committer) eligibleForISR(id cluster.BrokerID, epoch cluster.BrokerEpoch) bool {
+	if c.cfg.Broker == nil {
 		return true
 	}
-	registered, active := p.cfg.Broker(id)
+	registered, active := c.cfg.Broker(id)
 	return active && registered == epoch
 }
 
 // nextISRProposalLocked returns the ISR change to send to the controller now, or nil if there is none.
-func (p *Partition) nextISRProposalLocked(r *role, lagging []cluster.BrokerID, now time.Time) *ISRProposal {
-	if p.cfg.ISR == nil {
+func (c *committer) nextISRProposalLocked(r *role, lagging []cluster.BrokerID, now time.Time) *ISRProposal {
+	if c.cfg.ISR == nil {
 		return nil
 	}
-	isr := p.mu.sync.propose(r.ISR, lagging, p.leaderOffsetsLocked(r), p.eligibleForISR, now)
+	isr := c.mu.sync.propose(r.ISR, lagging, c.leaderOffsetsLocked(r), c.eligibleForISR, now)
 	if isr == nil {
 		return nil
 	}
 	epochs := make([]cluster.BrokerEpoch, len(isr))
 	for i, id := range isr {
 		epochs[i] = cluster.NoBrokerEpoch
-		if f := p.mu.sync.find(id); f != nil && !f.inSync {
+		if f := c.mu.sync.find(id); f != nil && !f.inSync {
 			epochs[i] = f.epoch
 		}
 	}
 	done := func(err error) {
 		if err == nil {
 			if len(lagging) > 0 {
-				p.cfg.Logger.Info("lagging followers left the ISR", "partition", p.name, "followers", lagging, "isr", isr)
+				c.cfg.Logger.Info("lagging followers left the ISR", "partition", c.name, "followers", lagging, "isr", isr)
 			}
 			return
 		}
-		p.cfg.Counters.FailedProposals.Add(1)
-		p.cfg.Logger.Debug("ISR change failed", "partition", p.name, "isr", isr, "err", err)
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.mu.sync.proposalFailed(r.LeaderEpoch, r.PartitionEpoch, time.Now())
-		p.cfg.OnChange()
+		c.cfg.Counters.FailedProposals.Add(1)
+		c.cfg.Logger.Debug("ISR change failed", "partition", c.name, "isr", isr, "err", err)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.mu.sync.proposalFailed(r.LeaderEpoch, r.PartitionEpoch, time.Now())
+		c.cfg.OnChange()
 	}
 	return &ISRProposal{
-		Partition:      p.cfg.TopicPartition,
+		Partition:      c.cfg.TopicPartition,
 		LeaderEpoch:    r.LeaderEpoch,
 		PartitionEpoch: r.PartitionEpoch,
 		ISR:            isr,
@@ -228,9 +228,9 @@ func (p *Partition) nextISRProposalLocked(r *role, lagging []cluster.BrokerID, n
 	}
 }
 
-func (p *Partition) sendISRProposal(proposal *ISRProposal) {
+func (c *committer) sendISRProposal(proposal *ISRProposal) {
 	if proposal != nil {
-		p.cfg.ISR.Propose(*proposal)
+		c.cfg.ISR.Propose(*proposal)
 	}
 }
 
@@ -246,27 +246,27 @@ func (rep *replica) ISRHealth() (underReplicated, underMinISR bool) {
 
 // FollowerIsCopyingCompactedLog reports whether a follower is copying the compacted part of this log.
 // Compaction should wait: if it removed another tombstone, the copy would start over.
-func (p *Partition) FollowerIsCopyingCompactedLog() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.role.Load().leading &&
-		slices.ContainsFunc(p.mu.sync.followers, func(f follower) bool { return f.end < f.copyUntil })
+func (c *committer) FollowerIsCopyingCompactedLog() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.role.Load().leading &&
+		slices.ContainsFunc(c.mu.sync.followers, func(f follower) bool { return f.end < f.copyUntil })
 }
 
 // followersHaveLogStart reports whether the followers have persisted the present log start offset (P9).
-func (p *Partition) followersHaveLogStart() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	_, behind := p.mu.sync.followerBehindLogStart(p.log.StartOffset(), p.role.Load().ELR, p.eligibleForISR)
+func (c *committer) followersHaveLogStart() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, behind := c.mu.sync.followerBehindLogStart(c.log.StartOffset(), c.role.Load().ELR, c.eligibleForISR)
 	return !behind
 }
 
 // awaitLogStart waits until the followers have persisted the given log start offset (P9).
-func (p *Partition) awaitLogStart(ctx context.Context, r *role, start cluster.Offset) error {
-	return p.awaitAsLeader(ctx, r, func() error {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if id, behind := p.mu.sync.followerBehindLogStart(start, p.role.Load().ELR, p.eligibleForISR); behind {
+func (c *committer) awaitLogStart(ctx context.Context, r *role, start cluster.Offset) error {
+	return c.awaitAsLeader(ctx, r, func() error {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if id, behind := c.mu.sync.followerBehindLogStart(start, c.role.Load().ELR, c.eligibleForISR); behind {
 			return fmt.Errorf("broker %d has not confirmed log start offset %d", id, start)
 		}
 		return nil
@@ -274,14 +274,14 @@ func (p *Partition) awaitLogStart(ctx context.Context, r *role, start cluster.Of
 }
 
 // awaitAsLeader waits until obstacle returns nil. It fails if this replica stops leading in r's leader epoch.
-func (p *Partition) awaitAsLeader(ctx context.Context, r *role, obstacle func() error) error {
+func (c *committer) awaitAsLeader(ctx context.Context, r *role, obstacle func() error) error {
 	w := NewWaiter()
-	p.AddWaiter(w)
-	defer p.RemoveWaiter(w)
+	c.AddWaiter(w)
+	defer c.RemoveWaiter(w)
 	for {
 		why := obstacle()
-		if epoch, leads := p.Leading(); !leads || epoch != r.LeaderEpoch {
-			return p.wrap(ErrNotLeader, nil)
+		if epoch, leads := c.Leading(); !leads || epoch != r.LeaderEpoch {
+			return c.wrap(ErrNotLeader, nil)
 		}
 		if why == nil {
 			return nil
@@ -290,7 +290,7 @@ func (p *Partition) awaitAsLeader(ctx context.Context, r *role, obstacle func() 
 		case <-w.C:
 		case <-time.After(time.Second): // fencing a broker outside the ISR wakes no waiter
 		case <-ctx.Done():
-			return fmt.Errorf("%s: %s: %w", p.name, why.Error(), ctx.Err())
+			return fmt.Errorf("%s: %s: %w", c.name, why.Error(), ctx.Err())
 		}
 	}
 }

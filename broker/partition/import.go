@@ -39,12 +39,12 @@ func (v *tierView) uploadingCompactedLog() bool {
 }
 
 // offerCompactedLogForUpload wakes the archiver if this leader may have to upload a locally compacted log.
-func (p *Partition) offerCompactedLogForUpload() {
-	if p.cfg.OnOffer == nil || !p.role.Load().leading || !p.settings.Load().Tiered {
+func (c *committer) offerCompactedLogForUpload() {
+	if c.cfg.OnOffer == nil || !c.role.Load().leading || !c.settings.Load().Tiered {
 		return
 	}
-	if p.settings.Load().TierCompacted || p.uploadingCompactedLog() || p.CompactedBelow() > p.remoteEnd() {
-		p.cfg.OnOffer()
+	if c.settings.Load().TierCompacted || c.uploadingCompactedLog() || c.CompactedBelow() > c.remoteEnd() {
+		c.cfg.OnOffer()
 	}
 }
 

@@ -81,10 +81,10 @@ func (p *Partition) continueLeadership(old *role, l Leadership) {
 }
 
 // keepProgressUnder carries the followers' progress into a later leader epoch of the same leader.
-func (p *Partition) keepProgressUnder(epoch cluster.LeaderEpoch) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.mu.sync.advanceLeaderEpoch(epoch)
+func (c *committer) keepProgressUnder(epoch cluster.LeaderEpoch) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.sync.advanceLeaderEpoch(epoch)
 }
 
 // Role returns the leadership state that was last applied. Its Leader is NoBroker after Resign.
@@ -137,29 +137,29 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 
 // setRole stores a new role, and fails the pending acks if failPendingAcks is set; writeMu is held. The watermarks
 // advance before the role is published, so that a leader without followers never shows a stale high watermark.
-func (p *Partition) setRole(r *role, failPendingAcks bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (c *committer) setRole(r *role, failPendingAcks bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	// Fail the acks before the watermarks move. A follower takes its high watermark from the new leader, which may have
 	// other records at these offsets. An ack that still waited would then report lost records as committed.
 	if failPendingAcks {
-		p.failAcksLocked(p.wrap(ErrNotLeader, nil))
+		c.failAcksLocked(c.wrap(ErrNotLeader, nil))
 	}
 	if !r.leading && !r.elected { // the log may now be truncated
-		p.mu.references = nil
+		c.mu.references = nil
 	}
 	if r.leading {
-		shrank, grew := p.mu.sync.applyLeadership(r.Leadership, time.Now())
+		shrank, grew := c.mu.sync.applyLeadership(r.Leadership, time.Now())
 		if shrank {
-			p.cfg.Counters.Shrinks.Add(1)
+			c.cfg.Counters.Shrinks.Add(1)
 		}
 		if grew {
-			p.cfg.Counters.Expands.Add(1)
+			c.cfg.Counters.Expands.Add(1)
 		}
 	}
-	p.refreshLogEndLocked(r)
-	p.publishRole(r)
-	p.wakeWaitersLocked()
+	c.refreshLogEndLocked(r)
+	c.publishRole(r)
+	c.wakeWaitersLocked()
 }
 
 // Resign gives up leadership. Reads and writes then fail with ErrNotLeader.

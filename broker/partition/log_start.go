@@ -170,32 +170,32 @@ func (p *Partition) publishLogStart(to cluster.Offset) cluster.Offset {
 
 // raiseLogStart raises the log start offset and the watermarks with it, at most to the log end, and returns the
 // resulting log start offset; writeMu is held.
-func (p *Partition) raiseLogStart(to cluster.Offset) cluster.Offset {
-	if to = min(to, p.log.EndOffset()); to > p.log.StartOffset() {
+func (c *committer) raiseLogStart(to cluster.Offset) cluster.Offset {
+	if to = min(to, c.log.EndOffset()); to > c.log.StartOffset() {
 		// Tell readers the new start before the last stable offset moves. That offset may move into an open transaction,
 		// and a reader with the old start would take that transaction's deleted records for committed.
-		p.nextStart.Store(int64(to))
+		c.nextStart.Store(int64(to))
 		// Raise the watermarks first, so that no reader sees them below the log start offset.
-		p.raiseWatermarks(to)
-		p.log.SetStartOffset(to)
-		p.nextStart.Store(0)
-		p.wakeWaiters()
+		c.raiseWatermarks(to)
+		c.log.SetStartOffset(to)
+		c.nextStart.Store(0)
+		c.wakeWaiters()
 	}
-	return p.log.StartOffset()
+	return c.log.StartOffset()
 }
 
 // lastStableUnconfirmed reports whether the last stable offset must be hidden from clients, because it could move
 // backwards after a leader change. That is the case if deleting records has pushed it into an open transaction, and an
 // electable replica has not persisted the new log start offset yet.
-func (p *Partition) lastStableUnconfirmed(b readBounds) bool {
-	if b.stable > b.start || b.start == 0 || p.tiered() {
+func (c *committer) lastStableUnconfirmed(b readBounds) bool {
+	if b.stable > b.start || b.start == 0 || c.tiered() {
 		return false
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	r := p.role.Load()
-	_, behind := p.mu.sync.followerBehindLogStart(b.start, r.ELR, p.eligibleForISR)
-	return r.leading && behind && p.mu.txns.LastStableOffset(b.highWatermark) < b.start
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.role.Load()
+	_, behind := c.mu.sync.followerBehindLogStart(b.start, r.ELR, c.eligibleForISR)
+	return r.leading && behind && c.mu.txns.LastStableOffset(b.highWatermark) < b.start
 }
 
 // refreshLogStart adopts the catalog's log start offset if it is higher, and
@@ -306,15 +306,15 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 }
 
 // FlushDue reports whether the log needs a sync, because flush.ms has passed or a sealed segment is unsynced.
-func (p *Partition) FlushDue() bool {
-	return p.checkOnline() == nil && (p.log.FlushDue(p.cfg.Now()) || p.log.FlushedOffset() < p.log.ActiveBase())
+func (c *committer) FlushDue() bool {
+	return c.checkOnline() == nil && (c.log.FlushDue(c.cfg.Now()) || c.log.FlushedOffset() < c.log.ActiveBase())
 }
 
 // Flushing reports whether a sync of the log is running or queued.
-func (p *Partition) Flushing() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.mu.flushing
+func (c *committer) Flushing() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.flushing
 }
 
 // PurgeDeletedFiles frees disk space by deleting the files of removed segments without waiting for

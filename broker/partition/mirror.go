@@ -285,15 +285,15 @@ func (w *MirrorWriter) OpenTxns() []producerstate.OpenTxn {
 type recentEnds [2]cluster.Offset
 
 // recordEnd adds the present log end offset to ends.
-func (p *Partition) recordEnd(ends *recentEnds) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	*ends = recentEnds{ends[1], p.mu.end}
+func (c *committer) recordEnd(ends *recentEnds) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	*ends = recentEnds{ends[1], c.mu.end}
 }
 
 // hasBacklog reports whether neither of the last two appends is committed.
-func (p *Partition) hasBacklog(ends *recentEnds) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return ends[0] > p.HighWatermark()
+func (c *committer) hasBacklog(ends *recentEnds) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return ends[0] > c.HighWatermark()
 }

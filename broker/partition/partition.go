@@ -128,10 +128,12 @@ type tierView struct {
 	compactedUntil atomic.Int64
 }
 
-// Partition is one hosted replica. All methods may be called from several
-// goroutines at once.
-type Partition struct {
+// committer knows what is synced and committed, and who waits for that. Only it takes mu.
+type committer struct {
 	tierView
+
+	// adoptLogStart is Partition.adoptLeaderLogStart. It is called without a lock.
+	adoptLogStart func() error
 
 	offered atomic.Int64 // end of the sealed, flushed segments when OnOffer was last called
 
@@ -141,27 +143,6 @@ type Partition struct {
 	lastStable    atomic.Int64
 	// nextStart is the log start offset that is being published, or 0.
 	nextStart atomic.Int64
-
-	// checkpointCap caps the checkpointed offsets while the log is being truncated.
-	checkpointCap atomic.Pointer[Checkpoints]
-
-	// startMu blocks truncations while a log start offset is written to the checkpoint file.
-	startMu disk.Mutex
-	// structure serialises the removal and replacement of segments. It is taken
-	// before writeMu.
-	structure disk.Mutex
-	trimming  atomic.Bool // set while TrimWithinSegment runs
-	// writeMu serialises appends, rolls, truncations and role changes.
-	writeMu disk.Mutex
-	hasLed  bool // this replica has been leader since the log was opened; under writeMu
-	// lastCopyStep records this follower's last fetch from the compacted part of the leader's log; under writeMu.
-	lastCopyStep compactedCopyFetch
-	// verifications holds the transaction verifications of the current leadership; under writeMu.
-	verifications producerstate.Verifications
-	// newcomers keeps a new producer's later batches from overtaking its first batch (P18); guarded by writeMu. It stays
-	// in use after the topic is switched away from write.path=bucket, because batches may still be in flight.
-	newcomers  producerstate.UnknownProducers
-	everBucket atomic.Bool
 
 	producerIDs atomic.Int64 // see ProducerIDCount
 
@@ -191,6 +172,41 @@ type Partition struct {
 		flushAgain bool
 		closed     bool
 	}
+}
+
+// init sets the committer up.
+func (c *committer) init(adoptLogStart func() error) {
+	c.adoptLogStart = adoptLogStart
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.mu.waiters = map[*Waiter]struct{}{}
+	c.mu.followerWaiters = map[*Waiter]struct{}{}
+}
+
+// Partition is one hosted replica. All methods may be called from several
+// goroutines at once.
+type Partition struct {
+	committer
+
+	// checkpointCap caps the checkpointed offsets while the log is being truncated.
+	checkpointCap atomic.Pointer[Checkpoints]
+
+	// startMu blocks truncations while a log start offset is written to the checkpoint file.
+	startMu disk.Mutex
+	// structure serialises the removal and replacement of segments. It is taken
+	// before writeMu.
+	structure disk.Mutex
+	trimming  atomic.Bool // set while TrimWithinSegment runs
+	// writeMu serialises appends, rolls, truncations and role changes.
+	writeMu disk.Mutex
+	hasLed  bool // this replica has been leader since the log was opened; under writeMu
+	// lastCopyStep records this follower's last fetch from the compacted part of the leader's log; under writeMu.
+	lastCopyStep compactedCopyFetch
+	// verifications holds the transaction verifications of the current leadership; under writeMu.
+	verifications producerstate.Verifications
+	// newcomers keeps a new producer's later batches from overtaking its first batch (P18); guarded by writeMu. It stays
+	// in use after the topic is switched away from write.path=bucket, because batches may still be in flight.
+	newcomers  producerstate.UnknownProducers
+	everBucket atomic.Bool
 }
 
 // role is the replica's leadership state. It is immutable once stored.
@@ -228,26 +244,34 @@ func New(cfg Config) *Partition {
 	}
 	p := &Partition{}
 	p.replica.init(cfg)
-	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.mu.waiters = map[*Waiter]struct{}{}
-	p.mu.followerWaiters = map[*Waiter]struct{}{}
+	p.committer.init(p.adoptLeaderLogStart)
 	p.everBucket.Store(cfg.Settings.Bucket)
+	p.loadOffsets()
+	return p
+}
+
+// loadOffsets takes a new replica's offsets from its log, its checkpoint and the catalog.
+func (p *Partition) loadOffsets() {
 	if p.attached() {
 		p.followCatalog()
-		return p
+		return
 	}
-	if cfg.Remote != nil {
+	if p.cfg.Remote != nil {
 		// Without a catalog entry, the partition has no remote data.
-		if _, known := cfg.Remote.LogStartOffset(cfg.TopicPartition); !known {
+		if _, known := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition); !known {
 			p.log.SetStartOffset(p.log.LocalStartOffset())
 		}
 	}
-	mark := max(p.log.StartOffset(), min(cfg.HighWatermark, p.log.EndOffset()))
-	p.highWatermark.Store(int64(mark))
+	p.restoreHighWatermark()
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	p.refreshLogEnd()
-	return p
+}
+
+// restoreHighWatermark sets the checkpointed high watermark, within the log's bounds. The replica is not shared yet.
+func (c *committer) restoreHighWatermark() {
+	mark := max(c.log.StartOffset(), min(c.cfg.HighWatermark, c.log.EndOffset()))
+	c.highWatermark.Store(int64(mark))
 }
 
 // TopicPartition returns the topic id and the partition index.
@@ -260,11 +284,11 @@ func (rep *replica) Topic() string { return rep.cfg.Topic }
 func (rep *replica) Settings() config.Topic { return *rep.settings.Load() }
 
 // HighWatermark returns the offset after the last committed record. Consumers may read only below it.
-func (p *Partition) HighWatermark() cluster.Offset { return cluster.Offset(p.highWatermark.Load()) }
+func (c *committer) HighWatermark() cluster.Offset { return cluster.Offset(c.highWatermark.Load()) }
 
 // LastStableOffset returns the exclusive bound below which every transaction is
 // decided.
-func (p *Partition) LastStableOffset() cluster.Offset { return cluster.Offset(p.lastStable.Load()) }
+func (c *committer) LastStableOffset() cluster.Offset { return cluster.Offset(c.lastStable.Load()) }
 
 // LogStartOffset returns the first offset that a client may read.
 func (rep *replica) LogStartOffset() cluster.Offset { return rep.log.StartOffset() }
@@ -336,47 +360,47 @@ func (rep *replica) checkOnline() error {
 }
 
 // fail takes the replica offline permanently. Pending and later requests fail.
-func (p *Partition) fail(cause error) error {
-	err := p.wrap(ErrStorage, cause)
-	if !p.offline.CompareAndSwap(nil, &offlineError{err}) {
-		return p.checkOnline()
+func (c *committer) fail(cause error) error {
+	err := c.wrap(ErrStorage, cause)
+	if !c.offline.CompareAndSwap(nil, &offlineError{err}) {
+		return c.checkOnline()
 	}
-	p.cfg.Logger.Error("replica offline", "partition", p.name, "err", cause)
-	p.mu.Lock()
-	p.failAcksLocked(err)
-	p.wakeWaitersLocked()
-	p.mu.Unlock()
-	if p.cfg.OnOffline != nil {
-		p.cfg.OnOffline(err)
+	c.cfg.Logger.Error("replica offline", "partition", c.name, "err", cause)
+	c.mu.Lock()
+	c.failAcksLocked(err)
+	c.wakeWaitersLocked()
+	c.mu.Unlock()
+	if c.cfg.OnOffline != nil {
+		c.cfg.OnOffline(err)
 	}
 	return err
 }
 
 // handleLogError maps an error of the log to this package's errors. It takes the replica offline
 // unless the log is still usable.
-func (p *Partition) handleLogError(err error) error {
+func (c *committer) handleLogError(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, locallog.ErrOffsetOutOfRange), errors.Is(err, locallog.ErrNotLocal):
-		return p.wrap(ErrOffsetOutOfRange, err)
+		return c.wrap(ErrOffsetOutOfRange, err)
 	case errors.Is(err, locallog.ErrNoSpace):
-		if p.cfg.OnNoSpace != nil {
-			p.cfg.OnNoSpace(err)
+		if c.cfg.OnNoSpace != nil {
+			c.cfg.OnNoSpace(err)
 		}
-		return p.wrap(ErrDiskFull, err)
+		return c.wrap(ErrDiskFull, err)
 	case errors.Is(err, locallog.ErrClosed):
-		return p.wrap(ErrClosed, err)
+		return c.wrap(ErrClosed, err)
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err
-	case p.log.Err() == nil && isDamage(err):
-		return p.damageError(err)
-	case p.log.Err() == nil && errors.Is(err, disk.ErrUnreadable):
-		return p.wrap(ErrStorage, err) // the next read succeeds, or finds the Damage
-	case p.log.Err() == nil && (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)):
-		return p.wrap(ErrStorage, err) // out of descriptors for now: nothing is wrong with the log
+	case c.log.Err() == nil && isDamage(err):
+		return c.damageError(err)
+	case c.log.Err() == nil && errors.Is(err, disk.ErrUnreadable):
+		return c.wrap(ErrStorage, err) // the next read succeeds, or finds the Damage
+	case c.log.Err() == nil && (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)):
+		return c.wrap(ErrStorage, err) // out of descriptors for now: nothing is wrong with the log
 	}
-	return p.fail(err)
+	return c.fail(err)
 }
 
 func (rep *replica) wrap(kind, cause error) error { return wrapError(rep.name, kind, cause) }
@@ -406,16 +430,16 @@ func (p *Partition) Close(clean bool) error {
 }
 
 // stop fails the pending acks of a closed replica, wakes its waiters, and waits for its goroutines to end.
-func (p *Partition) stop() {
-	p.mu.Lock()
-	p.mu.closed = true
-	p.failAcksLocked(p.wrap(ErrClosed, nil))
-	p.wakeWaitersLocked()
-	p.mu.Unlock()
-	p.cancel()
-	p.flushers.Wait()
+func (c *committer) stop() {
+	c.mu.Lock()
+	c.mu.closed = true
+	c.failAcksLocked(c.wrap(ErrClosed, nil))
+	c.wakeWaitersLocked()
+	c.mu.Unlock()
+	c.cancel()
+	c.flushers.Wait()
 }
 
 // TakeOffline takes the replica offline for an external cause, such as a failure
 // of its log directory.
-func (p *Partition) TakeOffline(cause error) { _ = p.fail(cause) }
+func (c *committer) TakeOffline(cause error) { _ = c.fail(cause) }

@@ -16,23 +16,23 @@ type readBounds struct {
 	start, stable, highWatermark, end cluster.Offset
 }
 
-func (p *Partition) bounds() readBounds {
+func (c *committer) bounds() readBounds {
 	var b readBounds
-	b.start = p.log.StartOffset()
-	b.stable = p.LastStableOffset()
+	b.start = c.log.StartOffset()
+	b.stable = c.LastStableOffset()
 	// Reload the log start offset. DeleteRecords can push the last stable offset into an open transaction, and with the
 	// old start a reader would treat that transaction's deleted records as committed.
-	b.start = max(b.start, min(b.stable, max(cluster.Offset(p.nextStart.Load()), p.log.StartOffset())))
-	b.highWatermark = p.HighWatermark()
-	b.end = p.log.EndOffset()
+	b.start = max(b.start, min(b.stable, max(cluster.Offset(c.nextStart.Load()), c.log.StartOffset())))
+	b.highWatermark = c.HighWatermark()
+	b.end = c.log.EndOffset()
 	return b
 }
 
 // consistentBounds is bounds with a last stable offset and a high watermark of the same moment.
-func (p *Partition) consistentBounds() readBounds {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.bounds()
+func (c *committer) consistentBounds() readBounds {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.bounds()
 }
 
 // visibleEnd is the exclusive bound of what the reader may see.

@@ -85,11 +85,11 @@ func (t bundleReferenceTable) find(req *ReadRequest, end cluster.Offset) (refs [
 
 // findReferences looks a follower's read up in the reference table. It reads the log end offset together with the
 // table, so no batch is sent before its reference is recorded.
-func (p *Partition) findReferences(req *ReadRequest) (refs []BundleReference, next cluster.Offset) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.mu.references.trim(p.HighWatermark())
-	return p.mu.references.find(req, p.mu.end)
+func (c *committer) findReferences(req *ReadRequest) (refs []BundleReference, next cluster.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.references.trim(c.HighWatermark())
+	return c.mu.references.find(req, c.mu.end)
 }
 
 // readBundleReferences answers a follower that accepts bundle references instead of batch bytes.

@@ -117,10 +117,10 @@ func (p *Partition) AbortedTxns(from, to cluster.Offset) ([]producerstate.Aborte
 }
 
 // ProducerIDCount returns how many producers the replica remembers. It takes no lock.
-func (p *Partition) ProducerIDCount() int64 { return p.producerIDs.Load() }
+func (c *committer) ProducerIDCount() int64 { return c.producerIDs.Load() }
 
 // countProducerIDs updates ProducerIDCount after producers have expired; writeMu is held.
-func (p *Partition) countProducerIDs() { p.producerIDs.Store(int64(p.log.Producers().Len())) }
+func (c *committer) countProducerIDs() { c.producerIDs.Store(int64(c.log.Producers().Len())) }
 
 // Producers describes the producers that the replica remembers, by id, in any role.
 func (p *Partition) Producers() ([]producerstate.Entry, error) {

@@ -125,10 +125,10 @@ func (p *Partition) mapProducerStateError(err error) error {
 
 // OpenTxns counts the transactions without a marker and returns the earliest, in any
 // role. It does not wait for the disk.
-func (p *Partition) OpenTxns() (count int, oldest producerstate.OpenTxn) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.mu.txns.Open, p.mu.txns.Oldest
+func (c *committer) OpenTxns() (count int, oldest producerstate.OpenTxn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.txns.Open, c.mu.txns.Oldest
 }
 
 // leadingControlBatches returns the prefix of batches that consists only of control batches.

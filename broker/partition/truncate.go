@@ -225,13 +225,13 @@ func (p *Partition) runTruncation(ceiling Checkpoints, change func(*locallog.Log
 	return nil
 }
 
-func (p *Partition) lowerWatermarks(to cluster.Offset) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.mu.leaderMark = 0
+func (c *committer) lowerWatermarks(to cluster.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.leaderMark = 0
 	// Truncating a marker reopens its transaction, which may start at any earlier offset, so reset the last stable
 	// offset.
-	p.mu.cutting = true
-	p.lastStable.Store(min(p.lastStable.Load(), int64(to), int64(p.log.StartOffset())))
-	p.highWatermark.Store(min(p.highWatermark.Load(), int64(to)))
+	c.mu.cutting = true
+	c.lastStable.Store(min(c.lastStable.Load(), int64(to), int64(c.log.StartOffset())))
+	c.highWatermark.Store(min(c.highWatermark.Load(), int64(to)))
 }

@@ -5,130 +5,130 @@ import "strandline/internal/cluster"
 // advanceWatermarks raises the high watermark and the last stable offset as far as they
 // may go, completes the appends that they were waiting for, and wakes waiters.
 // It is called after a sync, a follower's fetch, or a change of the settings.
-func (p *Partition) advanceWatermarks() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.advanceWatermarksLocked(p.role.Load())
+func (c *committer) advanceWatermarks() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.advanceWatermarksLocked(c.role.Load())
 }
 
 // refreshLogEnd copies the log end offset and the open transactions into the watermarks' state;
 // writeMu is held, so that no append comes between the two.
-func (p *Partition) refreshLogEnd() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.refreshLogEndLocked(p.role.Load())
+func (c *committer) refreshLogEnd() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.refreshLogEndLocked(c.role.Load())
 }
 
-func (p *Partition) refreshLogEndLocked(r *role) {
+func (c *committer) refreshLogEndLocked(r *role) {
 	// Update the open transactions first, so that the last stable offset cannot follow the high watermark past the first
 	// record of a new transaction.
-	producers := p.log.Producers()
-	producers.AdvanceHighWatermark(p.HighWatermark())
-	producers.CopyUnstableTxns(&p.mu.txns)
-	p.producerIDs.Store(int64(producers.Len()))
-	p.mu.end, p.mu.cutting = p.log.EndOffset(), false
-	p.advanceWatermarksLocked(r)
+	producers := c.log.Producers()
+	producers.AdvanceHighWatermark(c.HighWatermark())
+	producers.CopyUnstableTxns(&c.mu.txns)
+	c.producerIDs.Store(int64(producers.Len()))
+	c.mu.end, c.mu.cutting = c.log.EndOffset(), false
+	c.advanceWatermarksLocked(r)
 }
 
-func (p *Partition) advanceWatermarksLocked(r *role) {
-	settings := p.settings.Load()
-	mark, changed := p.HighWatermark(), false
-	wasStable := p.LastStableOffset()
+func (c *committer) advanceWatermarksLocked(r *role) {
+	settings := c.settings.Load()
+	mark, changed := c.HighWatermark(), false
+	wasStable := c.LastStableOffset()
 	held := wasStable < mark
-	flushedOffset := p.log.FlushedOffset()
-	next, starved := p.mu.leaderMark, r.leading && len(r.ISR) < r.minISR(settings)
+	flushedOffset := c.log.FlushedOffset()
+	next, starved := c.mu.leaderMark, r.leading && len(r.ISR) < r.minISR(settings)
 	switch {
-	case p.attached():
-		next = p.attachedHighWatermarkLocked(r)
+	case c.attached():
+		next = c.attachedHighWatermarkLocked(r)
 	case !r.leading:
 	case starved:
 		next = mark // the eligible leader replicas must keep all that is committed (KIP-966)
 	case syncsEveryAppend(settings):
-		next = p.mu.sync.replicatedOffset(min(p.mu.end, flushedOffset)) // only synced records count (P2)
+		next = c.mu.sync.replicatedOffset(min(c.mu.end, flushedOffset)) // only synced records count (P2)
 	default:
-		next = p.mu.sync.replicatedOffset(p.mu.end)
+		next = c.mu.sync.replicatedOffset(c.mu.end)
 	}
 	// Store the high watermark before the last stable offset. bounds loads them without mu in the opposite order, and so
 	// never sees the last stable offset above the high watermark (P1).
 	if next > mark {
 		mark, changed = next, true
-		p.highWatermark.Store(int64(mark))
+		c.highWatermark.Store(int64(mark))
 	}
-	if stable := min(mark, max(p.mu.txns.LastStableOffset(mark), p.log.StartOffset())); stable > wasStable &&
-		!p.mu.cutting {
-		p.lastStable.Store(int64(stable))
+	if stable := min(mark, max(c.mu.txns.LastStableOffset(mark), c.log.StartOffset())); stable > wasStable &&
+		!c.mu.cutting {
+		c.lastStable.Store(int64(stable))
 		changed = true
 		if held && r.leading {
-			p.repeatUploadOfferLocked(wasStable, stable)
+			c.repeatUploadOfferLocked(wasStable, stable)
 		}
 	}
-	p.mu.flush.complete(flushedOffset, nil)
-	p.mu.replicated.complete(mark, nil)
-	if starved && !p.mu.replicated.empty() {
-		p.mu.replicated.failAll(p.wrap(ErrNotEnoughReplicasAfterAppend, nil))
+	c.mu.flush.complete(flushedOffset, nil)
+	c.mu.replicated.complete(mark, nil)
+	if starved && !c.mu.replicated.empty() {
+		c.mu.replicated.failAll(c.wrap(ErrNotEnoughReplicasAfterAppend, nil))
 	}
 	if changed {
-		wakeAll(p.mu.waiters)
+		wakeAll(c.mu.waiters)
 	}
-	p.cfg.OnChange()
+	c.cfg.OnChange()
 }
 
 // raiseWatermarks raises the high watermark and the last stable offset to an offset below which all records are
 // committed and all transactions have ended.
-func (p *Partition) raiseWatermarks(to cluster.Offset) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.highWatermark.Store(max(p.highWatermark.Load(), int64(to)))
-	p.lastStable.Store(max(p.lastStable.Load(), int64(to)))
+func (c *committer) raiseWatermarks(to cluster.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.highWatermark.Store(max(c.highWatermark.Load(), int64(to)))
+	c.lastStable.Store(max(c.lastStable.Load(), int64(to)))
 }
 
 // raiseHighWatermark raises the high watermark to an offset below which all records are committed; writeMu is held.
 // Open transactions still limit the last stable offset.
-func (p *Partition) raiseHighWatermark(to cluster.Offset) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.highWatermark.Store(max(p.highWatermark.Load(), int64(to)))
-	p.refreshLogEndLocked(p.role.Load())
+func (c *committer) raiseHighWatermark(to cluster.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.highWatermark.Store(max(c.highWatermark.Load(), int64(to)))
+	c.refreshLogEndLocked(c.role.Load())
 }
 
 // AddWaiter registers w; see Waiter.
-func (p *Partition) AddWaiter(w *Waiter) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.waiterSetFor(w)[w] = struct{}{}
+func (c *committer) AddWaiter(w *Waiter) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.waiterSetFor(w)[w] = struct{}{}
 }
 
 // RemoveWaiter undoes AddWaiter.
-func (p *Partition) RemoveWaiter(w *Waiter) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.waiterSetFor(w), w)
+func (c *committer) RemoveWaiter(w *Waiter) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.waiterSetFor(w), w)
 }
 
-func (p *Partition) waiterSetFor(w *Waiter) map[*Waiter]struct{} {
+func (c *committer) waiterSetFor(w *Waiter) map[*Waiter]struct{} {
 	if w.follower {
-		return p.mu.followerWaiters
+		return c.mu.followerWaiters
 	}
 	if !w.roles {
-		return p.mu.waiters
+		return c.mu.waiters
 	}
-	if p.mu.roleWaiters == nil {
-		p.mu.roleWaiters = map[*Waiter]struct{}{}
+	if c.mu.roleWaiters == nil {
+		c.mu.roleWaiters = map[*Waiter]struct{}{}
 	}
-	return p.mu.roleWaiters
+	return c.mu.roleWaiters
 }
 
-func (p *Partition) wakeWaiters() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.wakeWaitersLocked()
+func (c *committer) wakeWaiters() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.wakeWaitersLocked()
 }
 
-func (p *Partition) wakeWaitersLocked() {
-	wakeAll(p.mu.waiters)
-	wakeAll(p.mu.followerWaiters)
-	wakeAll(p.mu.roleWaiters)
-	p.cfg.OnChange()
+func (c *committer) wakeWaitersLocked() {
+	wakeAll(c.mu.waiters)
+	wakeAll(c.mu.followerWaiters)
+	wakeAll(c.mu.roleWaiters)
+	c.cfg.OnChange()
 }
 
 func wakeAll(waiters map[*Waiter]struct{}) {
