@@ -43,26 +43,20 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	old := p.role.Load()
-	same := l.LeaderEpoch == old.LeaderEpoch
-	continues := old.leading && l.Mirror == old.Mirror
-	follows := l.Leader != p.cfg.Self && l.Leader != cluster.NoBroker
-	sameMode := l.Mirror == old.Mirror && l.Bucket == old.Bucket
-	switch {
-	case l.LeaderEpoch < old.LeaderEpoch, same && l.PartitionEpoch < old.PartitionEpoch:
-	case same && follows && l.Leader == old.Leader && sameMode:
+	switch decideRoleChange(old, l, p.cfg.Self) {
+	case ignoreStaleRole:
+	case keepFollowing:
 		p.publishRole(&role{Leadership: l}) // the ISR is of no concern to a follower's waiters and periodic tasks
-	case l.Leader != p.cfg.Self:
+	case beginFollowing:
 		p.setRole(&role{Leadership: l}, old.leading)
-	case same && continues:
+	case keepLeading:
 		p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart, firstEpoch: old.firstEpoch}, false)
-	case continues && l.LeaderEpoch == old.LeaderEpoch+1 && (l.Bucket || old.Bucket),
-		continues && l.LeaderEpoch-old.LeaderEpoch <= l.SameLeaderEpochs:
+	case leadLaterEpoch:
 		p.continueLeadership(old, l)
-	case same && old.elected && l.PartitionEpoch == old.PartitionEpoch && l.Mirror == old.Mirror:
-		// The same election, delivered again. becomeLeader compares roles by pointer, so a new role would cancel a finish
-		// that is still reading the tier.
+	case keepElection:
+		// becomeLeader compares roles by pointer, so a new role would cancel a finish that is still reading the tier.
 		return old
-	default:
+	case beginElection:
 		l.Leader = cluster.NoBroker
 		elected = &role{Leadership: l, elected: true}
 		p.setRole(elected, old.leading)
