@@ -78,15 +78,6 @@ func (c *committer) followCatalog() {
 	c.wakeWaitersLocked()
 }
 
-// attachedHighWatermarkLocked returns how far an attached replica may serve. A follower's catalog may be ahead of its
-// leader's, which would refuse a consumer that had read further.
-func (c *committer) attachedHighWatermarkLocked(r *role) cluster.Offset {
-	if r.leading {
-		return c.mu.end
-	}
-	return min(c.mu.end, c.mu.leaderMark)
-}
-
 // becomeAttachedLeader is becomeLeader for an attached replica. It reads no object and writes no marker.
 func (p *Partition) becomeAttachedLeader(elected *role) error {
 	p.followCatalog() // the catalog has all that an earlier leader has served

@@ -32,42 +32,37 @@ func (c *committer) refreshLogEndLocked(r *role) {
 
 func (c *committer) advanceWatermarksLocked(r *role) {
 	settings := c.settings.Load()
-	mark, changed := c.HighWatermark(), false
-	wasStable := c.LastStableOffset()
-	held := wasStable < mark
-	flushedOffset := c.log.FlushedOffset()
-	next, starved := c.mu.leaderMark, r.leading && len(r.ISR) < r.minISR(settings)
-	switch {
-	case c.attached():
-		next = c.attachedHighWatermarkLocked(r)
-	case !r.leading:
-	case starved:
-		next = mark // the eligible leader replicas must keep all that is committed (KIP-966)
-	case syncsEveryAppend(settings):
-		next = c.mu.sync.replicatedOffset(min(c.mu.end, flushedOffset)) // only synced records count (P2)
-	default:
-		next = c.mu.sync.replicatedOffset(c.mu.end)
+	s := commitState{
+		attached:      c.attached(),
+		leading:       r.leading,
+		belowMinISR:   r.leading && len(r.ISR) < r.minISR(settings),
+		onlySynced:    syncsEveryAppend(settings),
+		cutting:       c.mu.cutting,
+		highWatermark: c.HighWatermark(),
+		lastStable:    c.LastStableOffset(),
+		start:         c.log.StartOffset(),
+		flushed:       c.log.FlushedOffset(),
+		end:           c.mu.end,
+		leaderMark:    c.mu.leaderMark,
 	}
+	mark, stable := s.nextWatermarks(&c.mu.sync, &c.mu.txns)
 	// Store the high watermark before the last stable offset. bounds loads them without mu in the opposite order, and so
 	// never sees the last stable offset above the high watermark (P1).
-	if next > mark {
-		mark, changed = next, true
+	if mark > s.highWatermark {
 		c.highWatermark.Store(int64(mark))
 	}
-	if stable := min(mark, max(c.mu.txns.LastStableOffset(mark), c.log.StartOffset())); stable > wasStable &&
-		!c.mu.cutting {
+	if stable > s.lastStable {
 		c.lastStable.Store(int64(stable))
-		changed = true
-		if held && r.leading {
-			c.repeatUploadOfferLocked(wasStable, stable)
+		if s.lastStable < s.highWatermark && r.leading {
+			c.repeatUploadOfferLocked(s.lastStable, stable)
 		}
 	}
-	c.mu.flush.complete(flushedOffset, nil)
+	c.mu.flush.complete(s.flushed, nil)
 	c.mu.replicated.complete(mark, nil)
-	if starved && !c.mu.replicated.empty() {
+	if s.belowMinISR && !c.mu.replicated.empty() {
 		c.mu.replicated.failAll(c.wrap(ErrNotEnoughReplicasAfterAppend, nil))
 	}
-	if changed {
+	if mark > s.highWatermark || stable > s.lastStable {
 		wakeAll(c.mu.waiters)
 	}
 	c.cfg.OnChange()
