@@ -182,7 +182,7 @@ func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (Appe
 	}
 	result := AppendResult{LogAppendTime: -1, LogStartOffset: p.log.StartOffset(), LeaderEpoch: r.LeaderEpoch}
 	stamp := settings.TimestampType == config.LogAppendTime && req.Origin == FromClient
-	verdict, err := p.checkProducers(&req, settings)
+	verdict, err := p.checks.checkProducers(&req, settings)
 	if err != nil {
 		return AppendResult{}, false, err
 	}
@@ -216,37 +216,39 @@ func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (Appe
 		p.cfg.OnChange() // the log may have rolled first
 		return AppendResult{}, false, p.handleLogError(err)
 	}
-	p.endVerifications(&req)
+	p.checks.endVerifications(&req)
 	p.traffic.Load.Add(load.Written, len(req.Records))
 	return result, info.Rolled, nil
 }
 
 // checkProducers checks every batch against its producer's state. Only an append of a
 // single batch can be reported as a duplicate.
-func (p *Partition) checkProducers(req *AppendRequest, settings *config.Topic) (producerstate.CheckResult, error) {
+func (pc *producerChecks) checkProducers(
+	req *AppendRequest, settings *config.Topic,
+) (producerstate.CheckResult, error) {
 	var verdict producerstate.CheckResult
 	for rest := req.Records; len(rest) > 0; {
 		b, more, err := recordbatch.First(rest)
 		if err != nil {
-			return verdict, mapBatchError(p.name, err)
+			return verdict, mapBatchError(pc.name, err)
 		}
 		rest = more
 		if !b.HasProducerID() {
 			continue
 		}
 		if req.Origin == FromClient {
-			verdict, err = p.log.Producers().Check(b)
+			verdict, err = pc.log.Producers().Check(b)
 		} else {
-			err = p.log.Producers().CheckFromCoordinator(b)
+			err = pc.log.Producers().CheckFromCoordinator(b)
 		}
 		if err == nil && req.Origin == FromClient && !verdict.Duplicate {
-			err = p.checkForwardedOrder(req, b)
+			err = pc.checkForwardedOrder(req, b)
 		}
 		if err == nil && b.IsTransactional() && !verdict.Duplicate {
-			err = p.checkTxn(req, b, settings)
+			err = pc.checkTxn(req, b, settings)
 		}
 		if err != nil {
-			return verdict, p.mapProducerStateError(err)
+			return verdict, pc.mapProducerStateError(err)
 		}
 	}
 	return verdict, nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 )
 
@@ -111,7 +110,7 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 		return err
 	}
 	p.logMissingOffsets()
-	p.verifications = producerstate.Verifications{} // another leader may have written markers
+	p.checks.dropVerifications() // another leader may have written markers
 	// Record the leader epoch before serving under it (P3).
 	p.log.AssignEpoch(l.LeaderEpoch)
 	if err := p.endOrphanedTxns(state, l); err != nil {

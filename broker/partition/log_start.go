@@ -283,10 +283,7 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 		p.log.Producers().Expire(now)
 		p.countProducerIDs()
 		next = p.log.raw().NextDue()
-		p.verifications.Expire(now.Add(-verificationTTL))
-		if p.verifications.Len() > 0 {
-			next = due.Earliest(next, now.Add(time.Minute))
-		}
+		next = due.Earliest(next, p.checks.expireVerifications(now))
 	}
 	p.writeMu.Unlock()
 	if p.checkOnline() != nil {

@@ -16,23 +16,23 @@ func (p *Partition) TxnsOpenSinceCut(epoch cluster.LeaderEpoch) ([]producerstate
 	if _, err := p.requireLeader(epoch); err != nil {
 		return nil, err
 	}
-	if count, oldest := p.OpenTxns(); count == 0 || !p.mayHaveLostMarker(oldest) {
+	if count, oldest := p.OpenTxns(); count == 0 || !p.checks.mayHaveLostMarker(oldest) {
 		return nil, nil // without a wait for the disk
 	}
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	return slices.DeleteFunc(p.log.Producers().OpenTxns(), func(t producerstate.OpenTxn) bool {
-		return !p.mayHaveLostMarker(t)
+		return !p.checks.mayHaveLostMarker(t)
 	}), nil
 }
 
-// mayHaveLostMarker reports whether a transaction of this cluster began before the latest cut.
-func (p *Partition) mayHaveLostMarker(t producerstate.OpenTxn) bool {
-	r := p.role.Load()
-	if r.CutEpoch == 0 || r.Mirror || t.Mirrored() || p.attached() {
+// mayHaveLostMarker reports whether a transaction of this cluster began before the latest cut. It needs no lock.
+func (pc *producerChecks) mayHaveLostMarker(t producerstate.OpenTxn) bool {
+	r := pc.role.Load()
+	if r.CutEpoch == 0 || r.Mirror || t.Mirrored() || pc.attached() {
 		return false
 	}
-	_, cut, ok := p.log.EpochEnd(r.CutEpoch - 1)
+	_, cut, ok := pc.log.EpochEnd(r.CutEpoch - 1)
 	return ok && t.First < cut
 }
 
@@ -72,17 +72,16 @@ func (p *Partition) EndHangingTxn(epoch cluster.LeaderEpoch, t producerstate.Ope
 	return nil
 }
 
-// checkLostMarker keeps a transactional batch or marker from deciding another transaction than its own (P23); writeMu
-// is held.
-func (p *Partition) checkLostMarker(req *AppendRequest, b recordbatch.Batch) error {
+// checkLostMarker keeps a transactional batch or marker from deciding another transaction than its own (P23).
+func (pc *producerChecks) checkLostMarker(req *AppendRequest, b recordbatch.Batch) error {
 	if !b.IsControl() {
-		return p.checkEarlierTxnEnded(b.ProducerID(), b.ProducerEpoch())
+		return pc.checkEarlierTxnEnded(b.ProducerID(), b.ProducerEpoch())
 	}
-	t, open := p.log.Producers().OpenTxn(b.ProducerID())
+	t, open := pc.log.Producers().OpenTxn(b.ProducerID())
 	if req.ends != nil && (!open || t.First != req.ends.First || t.Last != req.ends.Last) {
 		return ErrTxnChanged
 	}
-	if !open || !p.mayHaveLostMarker(t) {
+	if !open || !pc.mayHaveLostMarker(t) {
 		return nil
 	}
 	marker, _, err := b.Marker()
@@ -93,11 +92,10 @@ func (p *Partition) checkLostMarker(req *AppendRequest, b recordbatch.Batch) err
 	return err
 }
 
-// checkEarlierTxnEnded refuses a producer's new epoch while its transaction from before a cut is open (P23); writeMu
-// is held.
-func (p *Partition) checkEarlierTxnEnded(id cluster.ProducerID, epoch cluster.ProducerEpoch) error {
-	t, open := p.log.Producers().OpenTxn(id)
-	if open && epoch > t.ProducerEpoch && p.mayHaveLostMarker(t) {
+// checkEarlierTxnEnded refuses a producer's new epoch while its transaction from before a cut is open (P23).
+func (pc *producerChecks) checkEarlierTxnEnded(id cluster.ProducerID, epoch cluster.ProducerEpoch) error {
+	t, open := pc.log.Producers().OpenTxn(id)
+	if open && epoch > t.ProducerEpoch && pc.mayHaveLostMarker(t) {
 		return lostMarkerError(t)
 	}
 	return nil

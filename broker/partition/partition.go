@@ -182,6 +182,24 @@ func (c *committer) init(adoptLogStart func() error) {
 	c.mu.followerWaiters = map[*Waiter]struct{}{}
 }
 
+// producerChecks decides whether a producer's batch may follow its earlier ones. It takes no lock: the caller holds
+// writeMu, except where a method says otherwise.
+type producerChecks struct {
+	*replica
+
+	// verifications holds the transaction verifications of the current leadership.
+	verifications producerstate.Verifications
+	// newcomers keeps a new producer's later batches from overtaking its first batch (P18). It stays in use after the
+	// topic is switched away from write.path=bucket, because batches may still be in flight.
+	newcomers  producerstate.UnknownProducers
+	everBucket atomic.Bool
+}
+
+// noteSettings must see each of the topic's settings before they apply. It needs no lock.
+func (pc *producerChecks) noteSettings(settings *config.Topic) {
+	pc.everBucket.CompareAndSwap(false, settings.Bucket)
+}
+
 // Partition is one hosted replica. All methods may be called from several
 // goroutines at once.
 type Partition struct {
@@ -201,12 +219,7 @@ type Partition struct {
 	hasLed  bool // this replica has been leader since the log was opened; under writeMu
 	// lastCopyStep records this follower's last fetch from the compacted part of the leader's log; under writeMu.
 	lastCopyStep compactedCopyFetch
-	// verifications holds the transaction verifications of the current leadership; under writeMu.
-	verifications producerstate.Verifications
-	// newcomers keeps a new producer's later batches from overtaking its first batch (P18); guarded by writeMu. It stays
-	// in use after the topic is switched away from write.path=bucket, because batches may still be in flight.
-	newcomers  producerstate.UnknownProducers
-	everBucket atomic.Bool
+	checks       producerChecks
 }
 
 // role is the replica's leadership state. It is immutable once stored.
@@ -245,7 +258,8 @@ func New(cfg Config) *Partition {
 	p := &Partition{}
 	p.replica.init(cfg)
 	p.committer.init(p.adoptLeaderLogStart)
-	p.everBucket.Store(cfg.Settings.Bucket)
+	p.checks.replica = &p.replica
+	p.checks.noteSettings(&cfg.Settings)
 	p.loadOffsets()
 	return p
 }
@@ -305,7 +319,7 @@ func (rep *replica) FlushedOffset() cluster.Offset { return rep.log.FlushedOffse
 
 // SetConfig changes the topic's effective configuration while the replica runs.
 func (p *Partition) SetConfig(settings config.Topic) {
-	p.everBucket.CompareAndSwap(false, settings.Bucket)
+	p.checks.noteSettings(&settings)
 	was := p.settings.Swap(&settings)
 	p.noteEndOfCompaction(was, &settings)
 	p.log.SetSettings(LogSettings(settings))

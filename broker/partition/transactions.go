@@ -8,6 +8,7 @@ import (
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/metadata/config"
 )
 
@@ -61,13 +62,18 @@ func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.V
 		(!w.Adds && !p.settings.Load().VerifyTransactions) {
 		return producerstate.VerificationGuard{}, err
 	}
+	return p.checks.beginVerification(w)
+}
+
+// beginVerification is Partition.BeginVerification, after the check of the role.
+func (pc *producerChecks) beginVerification(w producerstate.TxnWrite) (producerstate.VerificationGuard, error) {
 	// Refuse before the coordinator begins the next transaction, and so forgets how the last one ended.
-	if err := p.checkEarlierTxnEnded(w.ProducerID, w.ProducerEpoch); err != nil {
-		return producerstate.VerificationGuard{}, p.mapProducerStateError(err)
+	if err := pc.checkEarlierTxnEnded(w.ProducerID, w.ProducerEpoch); err != nil {
+		return producerstate.VerificationGuard{}, pc.mapProducerStateError(err)
 	}
-	guard, err := p.verifications.Begin(p.log.Producers(), w, p.cfg.Now())
-	p.cfg.OnChange() // so that Sweep expires the verification
-	return guard, p.mapProducerStateError(err)
+	guard, err := pc.verifications.Begin(pc.log.Producers(), w, pc.cfg.Now())
+	pc.cfg.OnChange() // so that Sweep expires the verification
+	return guard, pc.mapProducerStateError(err)
 }
 
 // isUnreplicatedTxnWrite reports whether an append is part of a transaction and has no other
@@ -77,50 +83,61 @@ func isUnreplicatedTxnWrite(r *role, records []byte) bool {
 	return len(r.ISR) == 1 && recordbatch.Batch(records).IsTransactional()
 }
 
-// checkTxn checks a transactional batch or marker against the request and the producer's
-// state; writeMu is held.
-func (p *Partition) checkTxn(req *AppendRequest, b recordbatch.Batch, settings *config.Topic) error {
-	if err := p.checkLostMarker(req, b); err != nil {
+// checkTxn checks a transactional batch or marker against the request and the producer's state.
+func (pc *producerChecks) checkTxn(req *AppendRequest, b recordbatch.Batch, settings *config.Topic) error {
+	if err := pc.checkLostMarker(req, b); err != nil {
 		return err
 	}
 	switch {
 	case b.IsControl() && req.TxnVersion >= 2:
-		return p.log.Producers().CheckMarkerEpochBump(b)
+		return pc.log.Producers().CheckMarkerEpochBump(b)
 	case !b.IsControl() && (settings.VerifyTransactions || req.Guard.Needed()):
-		return p.verifications.Check(p.log.Producers(), b, req.Guard)
+		return pc.verifications.Check(pc.log.Producers(), b, req.Guard)
 	}
 	return nil
 }
 
-// endVerifications drops the transaction verifications that an append has ended; writeMu is held.
-func (p *Partition) endVerifications(req *AppendRequest) {
-	for rest := req.Records; len(rest) > 0 && p.verifications.Len() > 0; {
+// endVerifications drops the transaction verifications that an append has ended.
+func (pc *producerChecks) endVerifications(req *AppendRequest) {
+	for rest := req.Records; len(rest) > 0 && pc.verifications.Len() > 0; {
 		var b recordbatch.Batch
 		if b, rest, _ = recordbatch.First(rest); b.IsTransactional() {
-			p.verifications.OnAppend(b, b.IsControl() && req.TxnVersion >= 2)
+			pc.verifications.OnAppend(b, b.IsControl() && req.TxnVersion >= 2)
 		}
 	}
 }
 
+// dropVerifications forgets all transaction verifications.
+func (pc *producerChecks) dropVerifications() { pc.verifications = producerstate.Verifications{} }
+
+// expireVerifications forgets the old transaction verifications, and returns when to call it again.
+func (pc *producerChecks) expireVerifications(now time.Time) (next time.Time) {
+	pc.verifications.Expire(now.Add(-verificationTTL))
+	if pc.verifications.Len() == 0 {
+		return due.Never
+	}
+	return now.Add(time.Minute)
+}
+
 // mapProducerStateError maps an error of broker/storage/producerstate to this package's errors.
-func (p *Partition) mapProducerStateError(err error) error {
+func (pc *producerChecks) mapProducerStateError(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, producerstate.ErrOutOfOrderSequence):
-		return classifyError(p.name, ErrOutOfOrderSequence, err)
+		return classifyError(pc.name, ErrOutOfOrderSequence, err)
 	case errors.Is(err, producerstate.ErrInvalidProducerEpoch):
-		return classifyError(p.name, ErrInvalidProducerEpoch, err)
+		return classifyError(pc.name, ErrInvalidProducerEpoch, err)
 	case errors.Is(err, producerstate.ErrInvalidTxnState):
-		return classifyError(p.name, ErrInvalidTxnState, err)
+		return classifyError(pc.name, ErrInvalidTxnState, err)
 	case errors.Is(err, producerstate.ErrCoordinatorFenced):
-		return classifyError(p.name, ErrCoordinatorFenced, err)
+		return classifyError(pc.name, ErrCoordinatorFenced, err)
 	case errors.Is(err, producerstate.ErrSendAgain), errors.Is(err, ErrTxnChanged):
-		return fmt.Errorf("%s: %w", p.name, err)
+		return fmt.Errorf("%s: %w", pc.name, err)
 	case errors.Is(err, producerstate.ErrUnverified):
-		return classifyError(p.name, ErrUnverified, err)
+		return classifyError(pc.name, ErrUnverified, err)
 	}
-	return p.wrap(ErrInvalidRecord, err)
+	return pc.wrap(ErrInvalidRecord, err)
 }
 
 // OpenTxns counts the transactions without a marker and returns the earliest, in any
