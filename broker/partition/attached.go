@@ -94,15 +94,15 @@ func (p *Partition) becomeAttachedLeader(elected *role) error {
 }
 
 // readAttached is Read for an attached replica. No log can diverge from it, and a follower has nothing to copy.
-func (p *Partition) readAttached(r *role, req ReadRequest) (ReadResult, error) {
-	if req.Offset > p.log.EndOffset() {
-		p.followCatalog() // RemoteAdvanced may be on its way
+func (rd *reader) readAttached(r *role, req ReadRequest) (ReadResult, error) {
+	if req.Offset > rd.log.EndOffset() {
+		rd.followCatalog() // RemoteAdvanced may be on its way
 	}
 	if req.Replica < 0 {
-		return p.readLocal(req)
+		return rd.readLocal(req)
 	}
-	_, err := p.recordFollowerFetch(r, req, 0)
-	return p.withWatermarks(req, p.bounds(), ReadResult{}), err
+	_, err := rd.recordFollowerFetch(r, req, 0)
+	return rd.withWatermarks(req, rd.bounds(), ReadResult{}), err
 }
 
 // adoptAttachedLeaderMark is AppendFetched for an attached replica.

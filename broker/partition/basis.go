@@ -24,20 +24,20 @@ func (rep *replica) MissingBasis() CompactionBasis {
 // findLostBasis tells a follower to empty its log if this leader lacks the records on which that log's compaction has
 // relied (P10). The leader decides, because only it knows whether the follower is electable. It does so before the
 // fetch counts as progress, so the follower cannot join the ISR first.
-func (p *Partition) findLostBasis(req ReadRequest) (*Divergence, error) {
+func (rd *reader) findLostBasis(req ReadRequest) (*Divergence, error) {
 	basis := req.MissingBasis
-	if basis.End <= p.log.StartOffset() || p.hasRemotePrefix() || planted.On(planted.IgnoreLostBasis) {
+	if basis.End <= rd.log.StartOffset() || rd.hasRemotePrefix() || planted.On(planted.IgnoreLostBasis) {
 		return nil, nil
 	}
-	epoch, _ := p.epochAtAllowingGaps(basis.End-1, basis.Epoch)
-	if (basis.End <= p.log.EndOffset() && epoch == basis.Epoch) || p.mayBeElected(req.Replica) {
+	epoch, _ := rd.epochAtAllowingGaps(basis.End-1, basis.Epoch)
+	if (basis.End <= rd.log.EndOffset() && epoch == basis.Epoch) || rd.mayBeElected(req.Replica) {
 		return nil, nil
 	}
-	if err := p.checkUndamaged(0); err != nil {
+	if err := rd.checkUndamaged(0); err != nil {
 		return nil, err // the follower may have the only sound copy of those offsets
 	}
-	p.cfg.Logger.Warn("a follower copies the log again: its compaction relied on records that were lost",
-		"partition", p.name, "follower", req.Replica, "relied_below", basis.End)
+	rd.cfg.Logger.Warn("a follower copies the log again: its compaction relied on records that were lost",
+		"partition", rd.name, "follower", req.Replica, "relied_below", basis.End)
 	return &Divergence{LeaderEpoch: req.LastFetchedEpoch, EndOffset: 0}, nil
 }
 
@@ -51,8 +51,8 @@ func (c *committer) mayBeElected(id cluster.BrokerID) bool {
 
 // basisForFollower returns the basis that a follower takes over with the batches that were just read at an offset.
 // The epoch is looked up anew, so that findLostBasis accepts what this leader has sent.
-func (p *Partition) basisForFollower(offset cluster.Offset) CompactionBasis {
-	log := p.log.raw()
+func (rd *reader) basisForFollower(offset cluster.Offset) CompactionBasis {
+	log := rd.log.raw()
 	if end := log.CompactionBasis().End; offset < end {
 		return log.BasisAt(end)
 	}

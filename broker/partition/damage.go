@@ -138,15 +138,15 @@ type CopyProgress struct {
 }
 
 // CheckCopy fails if the records that the other replica would fetch are damaged here.
-func (p *Partition) CheckCopy(c CopyCheck) (CopyProgress, error) {
-	if c.From < p.log.CompactedTombstonesBelow() {
+func (rd *reader) CheckCopy(c CopyCheck) (CopyProgress, error) {
+	if c.From < rd.log.CompactedTombstonesBelow() {
 		c.From = 0 // it would copy the whole log (P10)
 	}
-	at := CopyProgress{max(c.From, c.Next, p.log.LocalStartOffset(), p.storedCopyEnd()), p.log.EndOffset()}
-	if err := p.checkUndamaged(c.From); err != nil || !c.Verify || at.Next >= at.End {
+	at := CopyProgress{max(c.From, c.Next, rd.log.LocalStartOffset(), rd.storedCopyEnd()), rd.log.EndOffset()}
+	if err := rd.checkUndamaged(c.From); err != nil || !c.Verify || at.Next >= at.End {
 		return at, err
 	}
-	_, err := p.RunCopyStep(func(log *locallog.Log) (err error) {
+	_, err := rd.RunCopyStep(func(log *locallog.Log) (err error) {
 		at.Next, err = log.VerifyBatches(at.Next, verifyStepBytes)
 		return err
 	})
@@ -154,11 +154,11 @@ func (p *Partition) CheckCopy(c CopyCheck) (CopyProgress, error) {
 }
 
 // verifyBatches makes damage known among batches that were read into memory at an offset, and returns its error.
-func (p *Partition) verifyBatches(batches []byte, from cluster.Offset) error {
+func (rd *reader) verifyBatches(batches []byte, from cluster.Offset) error {
 	for len(batches) > 0 {
 		b, rest, err := recordbatch.First(batches)
 		if err != nil || b.Verify() != nil {
-			_, err = p.RunCopyStep(func(log *locallog.Log) error {
+			_, err = rd.RunCopyStep(func(log *locallog.Log) error {
 				bad, err := log.FindBatch(from)
 				if err == nil {
 					_, err = log.VerifyBatches(bad.Base, 1)
@@ -166,7 +166,7 @@ func (p *Partition) verifyBatches(batches []byte, from cluster.Offset) error {
 				return err
 			})
 			if isDamage(err) {
-				return fmt.Errorf("batch at offset %d: %w", from, p.damageError(err))
+				return fmt.Errorf("batch at offset %d: %w", from, rd.damageError(err))
 			}
 			return nil // the reader's own check reports it
 		}

@@ -29,18 +29,18 @@ type LogState struct {
 }
 
 // LogState describes the log for a reader that follows it.
-func (p *Partition) LogState() LogState {
-	r, b := p.role.Load(), p.bounds()
+func (rd *reader) LogState() LogState {
+	r, b := rd.role.Load(), rd.bounds()
 	return LogState{
 		LeaderEpoch:              r.LeaderEpoch,
-		Leading:                  r.leading && p.checkOnline() == nil,
+		Leading:                  r.leading && rd.checkOnline() == nil,
 		LogStartOffset:           b.start,
 		HighWatermark:            b.highWatermark,
 		LogEndOffset:             b.end,
-		CompactedTombstonesBelow: p.log.raw().CompactedTombstonesBelow(),
-		Cuts:                     p.log.changes.Load(),
-		MaxMessageBytes:          int(p.settings.Load().MaxMessageBytes),
-		Offline:                  p.checkOnline(),
+		CompactedTombstonesBelow: rd.log.raw().CompactedTombstonesBelow(),
+		Cuts:                     rd.log.changes.Load(),
+		MaxMessageBytes:          int(rd.settings.Load().MaxMessageBytes),
+		Offline:                  rd.checkOnline(),
 	}
 }
 
@@ -56,31 +56,31 @@ func (rep *replica) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
 // ReadDecided appends whole local batches below the high watermark to dst, in any role. It
 // starts with the batch that holds or follows from. It reads at most maxBytes, but at
 // least one batch if there is any. It fails with ErrOffsetOutOfRange outside the log.
-func (p *Partition) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) ([]byte, error) {
-	if err := p.checkOnline(); err != nil {
+func (rd *reader) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) ([]byte, error) {
+	if err := rd.checkOnline(); err != nil {
 		return dst, err
 	}
-	b := p.bounds()
+	b := rd.bounds()
 	if from < b.start || from > b.end {
-		return dst, p.offsetOutOfRangeError(from, b)
+		return dst, rd.offsetOutOfRangeError(from, b)
 	}
 	if from >= b.highWatermark {
 		return dst, nil
 	}
-	if local := p.log.LocalStartOffset(); from < local && from >= p.remoteEnd() {
+	if local := rd.log.LocalStartOffset(); from < local && from >= rd.remoteEnd() {
 		from = local // the first segments are lost
 	}
-	slice, err := p.log.Read(from, b.highWatermark, maxBytes, true)
+	slice, err := rd.log.Read(from, b.highWatermark, maxBytes, true)
 	if err != nil {
-		return dst, p.handleLogError(err)
+		return dst, rd.handleLogError(err)
 	}
 	defer slice.Release()
 	kept := len(dst)
 	if dst, err = appendRegions(dst, slice.Regions); errors.Is(err, io.ErrUnexpectedEOF) {
-		return dst, p.wrap(ErrStorage, fmt.Errorf("decided records at %d: %w", from, err))
+		return dst, rd.wrap(ErrStorage, fmt.Errorf("decided records at %d: %w", from, err))
 	}
 	if err != nil {
-		return dst, p.handleLogError(err)
+		return dst, rd.handleLogError(err)
 	}
-	return dst, p.verifyBatches(dst[kept:], from)
+	return dst, rd.verifyBatches(dst[kept:], from)
 }

@@ -14,23 +14,23 @@ type FirstRecord struct {
 
 // FindFirstRecord looks for the first committed record at or after an offset, apart from transaction markers. It reads
 // only the local log. A search that ended below the high watermark can be continued from there.
-func (p *Partition) FindFirstRecord(from cluster.Offset) (FirstRecord, error) {
-	if _, err := p.requireLeader(cluster.NoLeaderEpoch); err != nil {
+func (rd *reader) FindFirstRecord(from cluster.Offset) (FirstRecord, error) {
+	if _, err := rd.requireLeader(cluster.NoLeaderEpoch); err != nil {
 		return FirstRecord{}, err
 	}
-	b := p.bounds()
+	b := rd.bounds()
 	from = max(from, b.start)
-	local := p.firstLocalReadOffset()
-	switch tierEnd := min(local, p.remoteEnd()); {
+	local := rd.firstLocalReadOffset()
+	switch tierEnd := min(local, rd.remoteEnd()); {
 	case from >= b.highWatermark:
 		return FirstRecord{Offset: from}, nil
 	case from < tierEnd:
 		return FirstRecord{Offset: from, TierEnd: tierEnd}, nil
 	case from < local:
-		return FirstRecord{}, p.offsetNotFoundError(from)
+		return FirstRecord{}, rd.offsetNotFoundError(from)
 	}
-	p.log.moving.RLock()
-	match, found, err := p.log.raw().FirstRecord(from, b.highWatermark)
-	p.log.moving.RUnlock()
-	return FirstRecord{Offset: match.Offset, Found: found, Timestamp: match.Timestamp}, p.mapOffsetLookupError(err)
+	rd.log.moving.RLock()
+	match, found, err := rd.log.raw().FirstRecord(from, b.highWatermark)
+	rd.log.moving.RUnlock()
+	return FirstRecord{Offset: match.Offset, Found: found, Timestamp: match.Timestamp}, rd.mapOffsetLookupError(err)
 }

@@ -48,12 +48,12 @@ type Fetched struct {
 
 // FetchPosition returns the position for the follower's next fetch, or false unless the replica is online and follows a
 // leader. It does not wait for the disk.
-func (p *Partition) FetchPosition() (FetchPosition, bool) {
-	r := p.role.Load()
-	if r.leading || r.Leader == cluster.NoBroker || p.checkOnline() != nil {
+func (rd *reader) FetchPosition() (FetchPosition, bool) {
+	r := rd.role.Load()
+	if r.leading || r.Leader == cluster.NoBroker || rd.checkOnline() != nil {
 		return FetchPosition{}, false
 	}
-	b := p.bounds()
+	b := rd.bounds()
 	at := FetchPosition{
 		Leader:         r.Leader,
 		LeaderEpoch:    r.LeaderEpoch,
@@ -61,11 +61,11 @@ func (p *Partition) FetchPosition() (FetchPosition, bool) {
 		LastEpoch:      cluster.NoLeaderEpoch,
 		LogStartOffset: b.start,
 		HighWatermark:  b.highWatermark,
-		Unsynced:       p.fetchPositionNeedsSync(b),
-		Bucket:         p.settings.Load().Bucket,
-		MissingBasis:   p.MissingBasis(),
+		Unsynced:       rd.fetchPositionNeedsSync(b),
+		Bucket:         rd.settings.Load().Bucket,
+		MissingBasis:   rd.MissingBasis(),
 	}
-	if epoch, ok := p.log.EpochAt(b.end - 1); ok && b.start < b.end && !planted.On(planted.SkipTruncation) {
+	if epoch, ok := rd.log.EpochAt(b.end - 1); ok && b.start < b.end && !planted.On(planted.SkipTruncation) {
 		at.LastEpoch = epoch
 	}
 	return at, true

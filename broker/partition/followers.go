@@ -20,54 +20,54 @@ type ReplicationCounters struct {
 
 // readForFollower records a follower's progress and then reads, so the answer carries
 // the high watermark that this fetch produced.
-func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error) {
-	tombstones := p.log.CompactedTombstonesBelow()
-	electable, err := p.recordFollowerFetch(r, req, tombstones)
+func (rd *reader) readForFollower(r *role, req ReadRequest) (ReadResult, error) {
+	tombstones := rd.log.CompactedTombstonesBelow()
+	electable, err := rd.recordFollowerFetch(r, req, tombstones)
 	if err != nil {
 		return ReadResult{}, err
 	}
-	if !electable && req.Offset < tombstones && !p.hasRemotePrefix() {
+	if !electable && req.Offset < tombstones && !rd.hasRemotePrefix() {
 		// The follower would empty its log (P10), which may have the only sound copy of offsets that are damaged here.
-		if err := p.checkUndamaged(0); err != nil {
+		if err := rd.checkUndamaged(0); err != nil {
 			return ReadResult{}, err
 		}
 	}
 	var result ReadResult
 	if req.TakesReferences && electable {
-		result, err = p.readBundleReferences(req)
+		result, err = rd.readBundleReferences(req)
 	} else {
-		result, err = p.readLocal(req)
+		result, err = rd.readLocal(req)
 	}
 	switch {
 	case err != nil:
 		return ReadResult{}, err
 	case result.Remote:
-		return ReadResult{}, p.wrap(ErrMovedToTier, nil)
-	case p.role.Load().LeaderEpoch != r.LeaderEpoch:
+		return ReadResult{}, rd.wrap(ErrMovedToTier, nil)
+	case rd.role.Load().LeaderEpoch != r.LeaderEpoch:
 		result.Release() // the bytes may be from after a truncation
-		return ReadResult{}, p.wrap(ErrNotLeader, nil)
+		return ReadResult{}, rd.wrap(ErrNotLeader, nil)
 	}
 	// An electable follower has every record below the high watermark, so it has
 	// missed no tombstone and must not start over (P10).
 	if !electable {
 		// If compaction removed more tombstones during the read, discard the data: it does not match the new
 		// TombstonesBelow.
-		if result.TombstonesBelow = p.log.CompactedTombstonesBelow(); result.TombstonesBelow != tombstones {
+		if result.TombstonesBelow = rd.log.CompactedTombstonesBelow(); result.TombstonesBelow != tombstones {
 			result.Release()
 			result.Bytes, result.NextOffset = 0, req.Offset
 		}
 	}
 	if result.Bytes > 0 {
-		result.Basis = p.basisForFollower(req.Offset)
+		result.Basis = rd.basisForFollower(req.Offset)
 	}
 	if r.keepsUp(req.Replica) {
-		p.traffic.Load.Add(load.Replicated, result.Bytes)
+		rd.traffic.Load.Add(load.Replicated, result.Bytes)
 	}
 	// Send the segment boundaries. A follower that is catching up also gets the segment that contains its fetch offset,
 	// because it needs that segment's age.
-	result.Boundaries = p.log.raw().Boundaries(req.Offset, result.NextOffset, !electable)
-	result.Again = p.settings.Load().Bucket || req.Offset < p.log.EndOffset()
-	result.WatermarkMayWait = p.watermarkMayWait(r, req.Replica)
+	result.Boundaries = rd.log.raw().Boundaries(req.Offset, result.NextOffset, !electable)
+	result.Again = rd.settings.Load().Bucket || req.Offset < rd.log.EndOffset()
+	result.WatermarkMayWait = rd.watermarkMayWait(r, req.Replica)
 	return result, nil
 }
 
@@ -76,8 +76,8 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 //   - A follower outside the ISR needs the high watermark for its throttle.
 //   - The ISR would be below its minimum without this leader. The next leader could then not raise its high watermark
 //     (P8), so it would hide the committed records that it had not been told of.
-func (p *Partition) watermarkMayWait(r *role, follower cluster.BrokerID) bool {
-	settings := p.settings.Load()
+func (rd *reader) watermarkMayWait(r *role, follower cluster.BrokerID) bool {
+	settings := rd.settings.Load()
 	return !settings.Bucket && slices.Contains(r.ISR, follower) && len(r.ISR) > r.minISR(settings)
 }
 

@@ -26,11 +26,11 @@ func (v *tierView) firstLocalReadOffset() cluster.Offset {
 
 // offsetNotFoundError returns the error for an offset that neither tier holds. If the offset is within the log's
 // bounds, the error is retriable, because ErrOffsetOutOfRange would make the consumer reset its position.
-func (p *Partition) offsetNotFoundError(offset cluster.Offset) error {
-	if b := p.bounds(); offset < b.start || offset > b.end {
-		return p.offsetOutOfRangeError(offset, b)
+func (rd *reader) offsetNotFoundError(offset cluster.Offset) error {
+	if b := rd.bounds(); offset < b.start || offset > b.end {
+		return rd.offsetOutOfRangeError(offset, b)
 	}
-	return fmt.Errorf("%s: %w: no segment holds offset %d at the moment", p.name, ErrRemote, offset)
+	return fmt.Errorf("%s: %w: no segment holds offset %d at the moment", rd.name, ErrRemote, offset)
 }
 
 // logMissingOffsets logs the range of offsets below the first local segment that the remote tier does not have either.

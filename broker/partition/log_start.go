@@ -198,39 +198,35 @@ func (c *committer) lastStableUnconfirmed(b readBounds) bool {
 	return r.leading && behind && c.mu.txns.LastStableOffset(b.highWatermark) < b.start
 }
 
-// refreshLogStart adopts the catalog's log start offset if it is higher, and
-// returns the result. An attached replica adopts the end too.
-func (p *Partition) refreshLogStart() cluster.Offset {
+// RemoteAdvanced tells the partition that its entry in the catalog of remote segments has changed. It adopts the
+// catalog's log start offset if that is higher, and an attached replica adopts the end too. It may wait for an append
+// in progress.
+func (p *Partition) RemoteAdvanced() {
 	if p.attached() {
 		p.followCatalog()
 	} else if p.cfg.Remote != nil {
 		if start, known := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition); known && start > p.log.StartOffset() {
-			return p.publishLogStart(start)
+			p.publishLogStart(start)
 		}
 	}
-	return p.log.StartOffset()
 }
-
-// RemoteAdvanced tells the partition that its entry in the catalog of remote segments has changed. It may wait for an
-// append in progress.
-func (p *Partition) RemoteAdvanced() { p.refreshLogStart() }
 
 // BatchBase returns the base offset of the local batch that contains offset. It returns offset itself if that is the
 // log end offset or is not in the local log.
-func (p *Partition) BatchBase(offset cluster.Offset) (cluster.Offset, error) {
-	if offset >= p.log.EndOffset() {
+func (rd *reader) BatchBase(offset cluster.Offset) (cluster.Offset, error) {
+	if offset >= rd.log.EndOffset() {
 		return offset, nil
 	}
-	batch, err := p.log.FindBatch(offset)
+	batch, err := rd.log.FindBatch(offset)
 	// Local retention may remove the segment at any moment, so this check follows the lookup.
-	if offset < p.log.LocalStartOffset() {
+	if offset < rd.log.LocalStartOffset() {
 		return offset, nil
 	}
 	if d, damaged := errors.AsType[Damage](err); damaged {
 		return min(d.From, offset), nil
 	}
 	if err != nil {
-		return cluster.NoOffset, p.handleLogError(err)
+		return cluster.NoOffset, rd.handleLogError(err)
 	}
 	return min(batch.Base, offset), nil
 }

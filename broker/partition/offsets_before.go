@@ -10,8 +10,8 @@ import (
 // segments last written at or before timestamp, plus the log end offset unless timestamp is in the past. For
 // LatestTimestamp the list begins at the log end, and for EarliestTimestamp at the log start. The remote tier counts as
 // a single oldest segment.
-func (p *Partition) OffsetsBefore(timestamp int64, max int, replica cluster.BrokerID) ([]cluster.Offset, error) {
-	r, err := p.requireLeader(cluster.NoLeaderEpoch)
+func (rd *reader) OffsetsBefore(timestamp int64, max int, replica cluster.BrokerID) ([]cluster.Offset, error) {
+	r, err := rd.requireLeader(cluster.NoLeaderEpoch)
 	if err != nil {
 		return nil, err
 	}
@@ -19,13 +19,13 @@ func (p *Partition) OffsetsBefore(timestamp int64, max int, replica cluster.Brok
 		offset   cluster.Offset
 		modified time.Time
 	}
-	b := p.bounds()
+	b := rd.bounds()
 	if timestamp == LatestTimestamp && replica < 0 && b.highWatermark < r.epochStart {
-		return nil, p.offsetNotAvailableError(b, r)
+		return nil, rd.offsetNotAvailableError(b, r)
 	}
 	end := b.visibleEnd(replica, false)
 	places := []place{{offset: b.start}}
-	for _, s := range p.log.Segments() {
+	for _, s := range rd.log.Segments() {
 		at := place{offset: s.Base, modified: s.Modified}
 		if s.Next <= b.start && s.Sealed {
 			continue
@@ -38,7 +38,7 @@ func (p *Partition) OffsetsBefore(timestamp int64, max int, replica cluster.Brok
 		}
 	}
 	if last := places[len(places)-1]; last.offset < end {
-		places = append(places, place{offset: end, modified: p.cfg.Now()})
+		places = append(places, place{offset: end, modified: rd.cfg.Now()})
 	}
 	from := len(places) - 1
 	switch timestamp {

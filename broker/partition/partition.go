@@ -200,10 +200,19 @@ func (pc *producerChecks) noteSettings(settings *config.Topic) {
 	pc.everBucket.CompareAndSwap(false, settings.Bucket)
 }
 
-// Partition is one hosted replica. All methods may be called from several
-// goroutines at once.
-type Partition struct {
+// reader answers fetches, lookups and questions about the log. It changes neither the log nor the role.
+type reader struct {
 	committer
+
+	// refreshLogStart is Partition.RemoteAdvanced. It is called without a lock, when the tier no longer has an offset.
+	refreshLogStart func()
+}
+
+// Partition is one hosted replica. All methods may be called from several goroutines at once.
+//
+// Its own methods change the log or the role. The others come from the parts that it embeds.
+type Partition struct {
+	reader
 
 	// checkpointCap caps the checkpointed offsets while the log is being truncated.
 	checkpointCap atomic.Pointer[Checkpoints]
@@ -258,6 +267,7 @@ func New(cfg Config) *Partition {
 	p := &Partition{}
 	p.replica.init(cfg)
 	p.committer.init(p.adoptLeaderLogStart)
+	p.refreshLogStart = p.RemoteAdvanced
 	p.checks.replica = &p.replica
 	p.checks.noteSettings(&cfg.Settings)
 	p.loadOffsets()

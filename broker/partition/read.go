@@ -48,30 +48,30 @@ func (b readBounds) visibleEnd(replica cluster.BrokerID, committed bool) cluster
 
 // Read reads the local log and never blocks on the remote tier. The result is empty if the offset lies between the
 // reader's limit (the high watermark or last stable offset) and the log end offset.
-func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
-	r, err := p.requireReadableRole(req.CurrentLeaderEpoch, p.followerMayServe(req))
+func (rd *reader) Read(req ReadRequest) (ReadResult, error) {
+	r, err := rd.requireReadableRole(req.CurrentLeaderEpoch, rd.followerMayServe(req))
 	if err != nil {
 		return ReadResult{}, err
 	}
-	if p.attached() {
-		return p.readAttached(r, req)
+	if rd.attached() {
+		return rd.readAttached(r, req)
 	}
 	if req.LastFetchedEpoch >= 0 {
-		diverging, err := p.findDivergence(req)
+		diverging, err := rd.findDivergence(req)
 		if err == nil && diverging == nil {
-			diverging, err = p.findLostBasis(req)
+			diverging, err = rd.findLostBasis(req)
 		}
 		if err != nil || diverging != nil {
-			b := p.bounds()
-			return p.withWatermarks(req, b, ReadResult{Diverging: diverging}), err
+			b := rd.bounds()
+			return rd.withWatermarks(req, b, ReadResult{Diverging: diverging}), err
 		}
 	}
 	if req.Replica < 0 {
-		return p.readLocal(req)
+		return rd.readLocal(req)
 	}
-	result, err := p.readForFollower(r, req)
+	result, err := rd.readForFollower(r, req)
 	if err != nil {
-		result = p.withWatermarks(req, p.bounds(), result)
+		result = rd.withWatermarks(req, rd.bounds(), result)
 	}
 	return result, err
 }
@@ -88,43 +88,43 @@ func (rep *replica) requireReadableRole(epoch cluster.LeaderEpoch, anyReplica bo
 
 // followerMayServe reports whether a follower may answer a consumer's read. Offsets past its log are left to the
 // leader, because ErrOffsetOutOfRange from a lagging follower could make the consumer reset a valid position.
-func (p *Partition) followerMayServe(req ReadRequest) bool {
-	return req.AnyReplica && req.Replica < 0 && (req.PastEnd || req.Offset <= p.log.EndOffset())
+func (rd *reader) followerMayServe(req ReadRequest) bool {
+	return req.AnyReplica && req.Replica < 0 && (req.PastEnd || req.Offset <= rd.log.EndOffset())
 }
 
 // readAttemptsMax bounds how often a read restarts because its segment was trimmed meanwhile. Two
 // attempts suffice unless trims follow each other without a break.
 const readAttemptsMax = 4
 
-func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
+func (rd *reader) readLocal(req ReadRequest) (ReadResult, error) {
 	for range readAttemptsMax {
-		b := p.bounds()
+		b := rd.bounds()
 		if req.Offset < b.start || req.Offset > b.end {
-			return p.withWatermarks(req, b, ReadResult{}), p.offsetOutOfRangeError(req.Offset, b)
+			return rd.withWatermarks(req, b, ReadResult{}), rd.offsetOutOfRangeError(req.Offset, b)
 		}
 		bound := b.visibleEnd(req.Replica, req.ReadCommitted)
 		if req.below != nil {
 			bound = min(bound, *req.below)
 		}
 		if req.Offset >= bound {
-			return p.withWatermarks(req, b, ReadResult{}), nil
+			return rd.withWatermarks(req, b, ReadResult{}), nil
 		}
-		if local := p.firstLocalReadOffset(); req.Offset < local {
-			if req.Offset < p.log.StartOffset() {
+		if local := rd.firstLocalReadOffset(); req.Offset < local {
+			if req.Offset < rd.log.StartOffset() {
 				continue // deleted since the bounds were taken
 			}
-			if req.Offset < p.remoteEnd() || p.attached() {
-				return p.withWatermarks(req, b, ReadResult{Remote: true, Tier: Remote}), nil
+			if req.Offset < rd.remoteEnd() || rd.attached() {
+				return rd.withWatermarks(req, b, ReadResult{Remote: true, Tier: Remote}), nil
 			}
-			if req.Offset < p.remoteOnlyEndOffset() || p.uploadingCompactedLog() {
+			if req.Offset < rd.remoteOnlyEndOffset() || rd.uploadingCompactedLog() {
 				break // a repair of the catalog, or another replica's import, will bring the offset
 			}
 			req.Offset = local // neither tier has the offset: go on with the next record
 		}
-		slice, err := p.readLogSlice(&req, bound)
+		slice, err := rd.readLogSlice(&req, bound)
 		switch {
 		case err == nil:
-			return p.withWatermarks(req, b, ReadResult{
+			return rd.withWatermarks(req, b, ReadResult{
 				Regions:    slice.Regions,
 				Bytes:      int(slice.Bytes),
 				NextOffset: slice.NextOffset,
@@ -133,12 +133,12 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 			}), nil
 		case errors.Is(err, locallog.ErrNotLocal), errors.Is(err, locallog.ErrOffsetOutOfRange):
 			continue // trimmed since the bounds were taken
-		case isDamage(err) && req.Offset < p.storedCopyEnd():
-			return p.withWatermarks(req, b, ReadResult{Remote: true, Tier: Remote}), nil
+		case isDamage(err) && req.Offset < rd.storedCopyEnd():
+			return rd.withWatermarks(req, b, ReadResult{Remote: true, Tier: Remote}), nil
 		}
-		return ReadResult{}, p.handleLogError(err)
+		return ReadResult{}, rd.handleLogError(err)
 	}
-	return ReadResult{}, p.offsetNotFoundError(req.Offset)
+	return ReadResult{}, rd.offsetNotFoundError(req.Offset)
 }
 
 func (rep *replica) offsetOutOfRangeError(offset cluster.Offset, b readBounds) error {
@@ -150,22 +150,22 @@ func (rep *replica) offsetOutOfRangeError(offset cluster.Offset, b readBounds) e
 }
 
 // readLogSlice reads local batches below a bound.
-func (p *Partition) readLogSlice(req *ReadRequest, bound cluster.Offset) (locallog.Slice, error) {
+func (rd *reader) readLogSlice(req *ReadRequest, bound cluster.Offset) (locallog.Slice, error) {
 	if !req.ReadCommitted || req.Replica >= 0 {
-		return p.log.Read(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
+		return rd.log.Read(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
 	}
-	p.log.moving.RLock()
-	defer p.log.moving.RUnlock()
-	bound = min(bound, p.LastStableOffset()) // a truncation may have removed a marker meanwhile
-	return p.log.raw().ReadCommitted(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
+	rd.log.moving.RLock()
+	defer rd.log.moving.RUnlock()
+	bound = min(bound, rd.LastStableOffset()) // a truncation may have removed a marker meanwhile
+	return rd.log.raw().ReadCommitted(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
 }
 
 // withWatermarks adds the partition's watermarks and log start offset to a read's result.
-func (p *Partition) withWatermarks(req ReadRequest, b readBounds, r ReadResult) ReadResult {
+func (rd *reader) withWatermarks(req ReadRequest, b readBounds, r ReadResult) ReadResult {
 	r.HighWatermark = b.highWatermark
 	r.LastStableOffset = b.stable
 	r.LogStartOffset = b.start
-	if req.ReadCommitted && req.Replica < 0 && p.lastStableUnconfirmed(b) {
+	if req.ReadCommitted && req.Replica < 0 && rd.lastStableUnconfirmed(b) {
 		r.LastStableOffset = cluster.NoOffset
 	}
 	if r.NextOffset == 0 {
@@ -176,43 +176,43 @@ func (p *Partition) withWatermarks(req ReadRequest, b readBounds, r ReadResult) 
 
 // ReadRemote reads from the remote tier after Read has set ReadResult.Remote. It blocks, so callers run several
 // concurrently. If ctx ends first, it returns ErrRemoteTimeout and the download continues into the cache.
-func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult, error) {
+func (rd *reader) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult, error) {
 	for range readAttemptsMax {
-		if _, err := p.requireReadableRole(req.CurrentLeaderEpoch, p.followerMayServe(req)); err != nil {
+		if _, err := rd.requireReadableRole(req.CurrentLeaderEpoch, rd.followerMayServe(req)); err != nil {
 			return ReadResult{}, err
 		}
-		b := p.bounds()
+		b := rd.bounds()
 		if req.Offset < b.start || req.Offset > b.end {
-			return ReadResult{}, p.offsetOutOfRangeError(req.Offset, b)
+			return ReadResult{}, rd.offsetOutOfRangeError(req.Offset, b)
 		}
-		if p.cfg.Remote == nil || req.Offset >= min(p.firstLocalReadOffset(), p.remoteEnd()) {
-			result, err := p.readLocal(req)
+		if rd.cfg.Remote == nil || req.Offset >= min(rd.firstLocalReadOffset(), rd.remoteEnd()) {
+			result, err := rd.readLocal(req)
 			if err != nil || !result.Remote {
 				return result, err
 			}
 		}
 		bound := b.visibleEnd(req.Replica, req.ReadCommitted)
-		slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{
+		slice, err := rd.cfg.Remote.Read(ctx, rd.cfg.TopicPartition, RemoteRead{
 			Offset:      req.Offset,
 			Bound:       bound,
 			MaxBytes:    req.MaxBytes,
 			MinOneBatch: req.MinOneBatch,
 			Committed:   req.ReadCommitted && req.Replica < 0,
 			SkipEmptied: req.Replica < 0,
-			LocalFrom:   max(p.firstLocalReadOffset(), req.Offset+1),
+			LocalFrom:   max(rd.firstLocalReadOffset(), req.Offset+1),
 		})
 		if errors.Is(err, ErrOffsetOutOfRange) {
-			p.refreshLogStart()
+			rd.refreshLogStart()
 			continue // expired since the bounds were taken
 		}
 		if err != nil {
-			return ReadResult{}, p.mapRemoteError(ctx, err)
+			return ReadResult{}, rd.mapRemoteError(ctx, err)
 		}
 		if len(slice.Regions) == 0 && slice.NextOffset > req.Offset && slice.NextOffset <= b.end {
 			req.Offset = slice.NextOffset // the remote part ends with a hole
 			continue
 		}
-		return p.withWatermarks(req, b, ReadResult{
+		return rd.withWatermarks(req, b, ReadResult{
 			Regions:    slice.Regions,
 			Bytes:      slice.Bytes,
 			NextOffset: slice.NextOffset,
@@ -221,7 +221,7 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 			Tier:       Remote,
 		}), nil
 	}
-	return ReadResult{}, p.offsetNotFoundError(req.Offset)
+	return ReadResult{}, rd.offsetNotFoundError(req.Offset)
 }
 
 func (rep *replica) mapRemoteError(ctx context.Context, err error) error {
@@ -232,17 +232,17 @@ func (rep *replica) mapRemoteError(ctx context.Context, err error) error {
 }
 
 // findDivergence compares the follower's last epoch with this log (KIP-595).
-func (p *Partition) findDivergence(req ReadRequest) (*Divergence, error) {
-	found, end, ok := p.epochEnd(req.LastFetchedEpoch)
+func (rd *reader) findDivergence(req ReadRequest) (*Divergence, error) {
+	found, end, ok := rd.epochEnd(req.LastFetchedEpoch)
 	if !ok {
-		return nil, p.offsetOutOfRangeError(req.Offset, p.bounds())
+		return nil, rd.offsetOutOfRangeError(req.Offset, rd.bounds())
 	}
 	if found < req.LastFetchedEpoch || end < req.Offset {
 		return &Divergence{LeaderEpoch: found, EndOffset: end}, nil
 	}
-	if r := p.role.Load(); req.Replica >= 0 && found < r.LeaderEpoch &&
-		(r.Mirror || p.settings.Load().CleanupPolicy.Compact()) {
-		return p.findDivergenceInCompactedGap(req.Offset, found, end)
+	if r := rd.role.Load(); req.Replica >= 0 && found < r.LeaderEpoch &&
+		(r.Mirror || rd.settings.Load().CleanupPolicy.Compact()) {
+		return rd.findDivergenceInCompactedGap(req.Offset, found, end)
 	}
 	return nil, nil
 }
@@ -250,12 +250,12 @@ func (p *Partition) findDivergence(req ReadRequest) (*Divergence, error) {
 // findDivergenceInCompactedGap handles a follower whose last record falls in a compaction gap that extends to the end
 // of that record's epoch in the leader's log. A leader that copied an already compacted log does not know where in the
 // gap the epoch really ended, so it tells the follower to truncate to the start of the gap.
-func (p *Partition) findDivergenceInCompactedGap(
+func (rd *reader) findDivergenceInCompactedGap(
 	offset cluster.Offset, epoch cluster.LeaderEpoch, end cluster.Offset,
 ) (*Divergence, error) {
 	var failure error
 	inGap := func(o cluster.Offset) bool {
-		next, err := p.log.FindBatch(o)
+		next, err := rd.log.FindBatch(o)
 		if isDamage(err) {
 			return false
 		}
@@ -264,23 +264,23 @@ func (p *Partition) findDivergenceInCompactedGap(
 		}
 		return err == nil && next.Base >= end
 	}
-	start := p.log.LocalStartOffset()
+	start := rd.log.LocalStartOffset()
 	if offset <= start || !inGap(offset-1) {
-		return nil, p.handleLogError(failure)
+		return nil, rd.handleLogError(failure)
 	}
 	kept := sort.Search(int(offset-1-start), func(i int) bool { return inGap(start + cluster.Offset(i)) })
-	return &Divergence{LeaderEpoch: epoch, EndOffset: start + cluster.Offset(kept)}, p.handleLogError(failure)
+	return &Divergence{LeaderEpoch: epoch, EndOffset: start + cluster.Offset(kept)}, rd.handleLogError(failure)
 }
 
 // EpochEnd answers OffsetForLeaderEpoch. It returns the largest epoch at or below the requested one and its exclusive
 // end offset, or NoLeaderEpoch and NoOffset if there is none.
-func (p *Partition) EpochEnd(
+func (rd *reader) EpochEnd(
 	currentLeaderEpoch, epoch cluster.LeaderEpoch,
 ) (cluster.LeaderEpoch, cluster.Offset, error) {
-	if _, err := p.requireLeader(currentLeaderEpoch); err != nil {
+	if _, err := rd.requireLeader(currentLeaderEpoch); err != nil {
 		return cluster.NoLeaderEpoch, cluster.NoOffset, err
 	}
-	found, end, ok := p.epochEnd(epoch)
+	found, end, ok := rd.epochEnd(epoch)
 	if !ok {
 		return cluster.NoLeaderEpoch, cluster.NoOffset, nil
 	}
@@ -290,29 +290,29 @@ func (p *Partition) EpochEnd(
 // ConsumerEpochEnd is EpochEnd for a consumer that validates its position. For any epoch of the current unbroken
 // leadership it returns the log end offset, since nothing has been truncated. The exact end could make librdkafka
 // report a false truncation, because an in-flight fetch may already have moved its position into a later epoch.
-func (p *Partition) ConsumerEpochEnd(
+func (rd *reader) ConsumerEpochEnd(
 	currentLeaderEpoch, epoch cluster.LeaderEpoch,
 ) (cluster.LeaderEpoch, cluster.Offset, error) {
-	found, end, err := p.EpochEnd(currentLeaderEpoch, epoch)
-	if r := p.role.Load(); end != cluster.NoOffset && r.leading && epoch >= r.firstEpoch {
-		end = p.log.EndOffset()
+	found, end, err := rd.EpochEnd(currentLeaderEpoch, epoch)
+	if r := rd.role.Load(); end != cluster.NoOffset && r.leading && epoch >= r.firstEpoch {
+		end = rd.log.EndOffset()
 	}
 	return found, end, err
 }
 
 // epochEnd looks an epoch's end up in the log's leader epoch list. If that list was lost
 // and rebuilt from local batches, older epochs come from the catalog.
-func (p *Partition) epochEnd(epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
-	if p.attached() { // nothing is ever truncated
-		return epoch, p.log.EndOffset(), epoch >= 0 && epoch <= p.role.Load().LeaderEpoch
+func (rd *reader) epochEnd(epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
+	if rd.attached() { // nothing is ever truncated
+		return epoch, rd.log.EndOffset(), epoch >= 0 && epoch <= rd.role.Load().LeaderEpoch
 	}
-	found, end, ok := p.log.EpochEnd(epoch)
-	if p.cfg.Remote == nil {
+	found, end, ok := rd.log.EpochEnd(epoch)
+	if rd.cfg.Remote == nil {
 		return found, end, ok
 	}
-	if first, listed := p.log.raw().EarliestEpoch(); listed && epoch < first.Epoch &&
-		first.Start > p.log.StartOffset() {
-		if f, e, known := p.cfg.Remote.EpochEnd(p.cfg.TopicPartition, epoch); known {
+	if first, listed := rd.log.raw().EarliestEpoch(); listed && epoch < first.Epoch &&
+		first.Start > rd.log.StartOffset() {
+		if f, e, known := rd.cfg.Remote.EpochEnd(rd.cfg.TopicPartition, epoch); known {
 			return f, e, true
 		}
 	}

@@ -93,11 +93,11 @@ func (c *committer) findReferences(req *ReadRequest) (refs []BundleReference, ne
 }
 
 // readBundleReferences answers a follower that accepts bundle references instead of batch bytes.
-func (p *Partition) readBundleReferences(req ReadRequest) (ReadResult, error) {
-	refs, next := p.findReferences(&req)
+func (rd *reader) readBundleReferences(req ReadRequest) (ReadResult, error) {
+	refs, next := rd.findReferences(&req)
 	if len(refs) > 0 {
-		return p.withWatermarks(req, p.bounds(), ReadResult{References: refs, NextOffset: next}), nil
+		return rd.withWatermarks(req, rd.bounds(), ReadResult{References: refs, NextOffset: next}), nil
 	}
 	req.below = &next
-	return p.readLocal(req)
+	return rd.readLocal(req)
 }

@@ -35,32 +35,32 @@ func (v *tierView) BytesToReplicate() (bytes int64) {
 }
 
 // Status describes the replica.
-func (p *Partition) Status() Status {
-	r, b := p.role.Load(), p.bounds()
+func (rd *reader) Status() Status {
+	r, b := rd.role.Load(), rd.bounds()
 	s := Status{
-		Topic:               p.cfg.Topic,
-		Partition:           p.cfg.TopicPartition,
+		Topic:               rd.cfg.Topic,
+		Partition:           rd.cfg.TopicPartition,
 		Leader:              r.Leader,
 		LeaderEpoch:         r.LeaderEpoch,
 		Leading:             r.leading,
-		Tiered:              p.settings.Load().Tiered,
-		Remote:              p.tiered(),
+		Tiered:              rd.settings.Load().Tiered,
+		Remote:              rd.tiered(),
 		LogStartOffset:      b.start,
-		LocalLogStartOffset: p.log.LocalStartOffset(),
-		RemoteEndOffset:     p.remoteEnd(),
+		LocalLogStartOffset: rd.log.LocalStartOffset(),
+		RemoteEndOffset:     rd.remoteEnd(),
 		LastStableOffset:    b.stable,
 		HighWatermark:       b.highWatermark,
-		FlushedOffset:       p.log.FlushedOffset(),
+		FlushedOffset:       rd.log.FlushedOffset(),
 		LogEndOffset:        b.end,
-		LocalBytes:          p.log.Bytes(),
-		Segments:            p.log.Segments(),
-		Offline:             p.checkOnline(),
+		LocalBytes:          rd.log.Bytes(),
+		Segments:            rd.log.Segments(),
+		Offline:             rd.checkOnline(),
 	}
-	if p.cfg.Remote != nil {
-		s.RemoteBytes = p.cfg.Remote.LiveBytes(p.cfg.TopicPartition)
+	if rd.cfg.Remote != nil {
+		s.RemoteBytes = rd.cfg.Remote.LiveBytes(rd.cfg.TopicPartition)
 	}
-	s.OpenTxns, s.OldestTxn = p.OpenTxns()
-	uploads := s.Tiered && p.settings.Load().Attach == config.NotAttached
+	s.OpenTxns, s.OldestTxn = rd.OpenTxns()
+	uploads := s.Tiered && rd.settings.Load().Attach == config.NotAttached
 	for _, segment := range s.Segments {
 		if uploads && segment.Sealed && segment.Next > s.RemoteEndOffset {
 			s.PendingSegments++
@@ -79,14 +79,14 @@ func (p *Partition) Status() Status {
 // Archivable returns, in order, the sealed segments that end after from and may be
 // uploaded, and the leader epoch to publish them under. They lie wholly below the last
 // stable offset and the flushed offset (P5). Only a leader returns any.
-func (p *Partition) Archivable(from cluster.Offset) ([]locallog.SegmentInfo, cluster.LeaderEpoch) {
-	r := p.role.Load()
-	if (!r.leading && !planted.On(planted.PublishUnderOldEpoch)) || p.checkOnline() != nil {
+func (rd *reader) Archivable(from cluster.Offset) ([]locallog.SegmentInfo, cluster.LeaderEpoch) {
+	r := rd.role.Load()
+	if (!r.leading && !planted.On(planted.PublishUnderOldEpoch)) || rd.checkOnline() != nil {
 		return nil, r.LeaderEpoch
 	}
-	bound := min(p.LastStableOffset(), p.log.FlushedOffset())
+	bound := min(rd.LastStableOffset(), rd.log.FlushedOffset())
 	var out []locallog.SegmentInfo
-	for _, segment := range p.log.Segments() {
+	for _, segment := range rd.log.Segments() {
 		if segment.Sealed && segment.Next > from && segment.Next <= bound {
 			out = append(out, segment)
 		}
@@ -95,13 +95,13 @@ func (p *Partition) Archivable(from cluster.Offset) ([]locallog.SegmentInfo, clu
 }
 
 // OpenSealed opens the sealed segment with that base offset for the archive.
-func (p *Partition) OpenSealed(base cluster.Offset) (*locallog.SealedView, error) {
-	if err := p.checkOnline(); err != nil {
+func (rd *reader) OpenSealed(base cluster.Offset) (*locallog.SealedView, error) {
+	if err := rd.checkOnline(); err != nil {
 		return nil, err
 	}
-	view, err := p.log.Sealed(base)
+	view, err := rd.log.Sealed(base)
 	if err != nil {
-		return nil, fmt.Errorf("%s: sealed segment %d: %w", p.name, base, err)
+		return nil, fmt.Errorf("%s: sealed segment %d: %w", rd.name, base, err)
 	}
 	return view, nil
 }
@@ -109,11 +109,11 @@ func (p *Partition) OpenSealed(base cluster.Offset) (*locallog.SealedView, error
 // AbortedTxns returns the aborted transactions that overlap [from, to) of the local log,
 // wherever their markers are. Entries from an index that an earlier process wrote are
 // checked against the batches.
-func (p *Partition) AbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error) {
-	if err := p.checkOnline(); err != nil {
+func (rd *reader) AbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error) {
+	if err := rd.checkOnline(); err != nil {
 		return nil, err
 	}
-	return p.log.CheckedAbortedTxns(from, to)
+	return rd.log.CheckedAbortedTxns(from, to)
 }
 
 // ProducerIDCount returns how many producers the replica remembers. It takes no lock.
