@@ -58,15 +58,15 @@ func (rd *reader) FetchPosition() (FetchPosition, bool) {
 		Leader:         r.Leader,
 		LeaderEpoch:    r.LeaderEpoch,
 		Offset:         b.end,
-		LastEpoch:      cluster.NoLeaderEpoch,
+		LastEpoch:      rd.lastRecordEpoch(b.start, b.end),
 		LogStartOffset: b.start,
 		HighWatermark:  b.highWatermark,
 		Unsynced:       rd.fetchPositionNeedsSync(b),
 		Bucket:         rd.settings.Load().Bucket,
 		MissingBasis:   rd.MissingBasis(),
 	}
-	if epoch, ok := rd.log.EpochAt(b.end - 1); ok && b.start < b.end && !planted.On(planted.SkipTruncation) {
-		at.LastEpoch = epoch
+	if planted.On(planted.SkipTruncation) {
+		at.LastEpoch = cluster.NoLeaderEpoch
 	}
 	return at, true
 }

@@ -38,10 +38,8 @@ func (p *Partition) Prepare(req AppendRequest) (PreparedAppend, error) {
 	if err := p.checkOnline(); err != nil {
 		return PreparedAppend{}, err
 	}
-	at := ArrivalPosition{End: p.log.EndOffset(), LastEpoch: cluster.NoLeaderEpoch}
-	if epoch, ok := p.log.EpochAt(at.End - 1); ok && p.log.StartOffset() < at.End {
-		at.LastEpoch = epoch
-	}
+	end := p.log.EndOffset()
+	at := ArrivalPosition{End: end, LastEpoch: p.lastRecordEpoch(p.log.StartOffset(), end)}
 	s := appendBufferPool.Get().(*appendBuffers)
 	defer s.free()
 	form, err := batchValidator{p.name, p.cfg.Now}.validateAndConvert(req, p.settings.Load(), s)

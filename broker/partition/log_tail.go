@@ -9,8 +9,13 @@ func (rd *reader) LogTail() (cluster.LeaderEpoch, cluster.Offset, error) {
 		return cluster.NoLeaderEpoch, -1, err
 	}
 	b := rd.bounds()
-	if epoch, ok := rd.log.EpochAt(b.end - 1); ok && b.start < b.end {
-		return epoch, b.end, nil
+	return rd.lastRecordEpoch(b.start, b.end), b.end, nil
+}
+
+// lastRecordEpoch returns the leader epoch of the last record in [start, end), or NoLeaderEpoch if there is none.
+func (rep *replica) lastRecordEpoch(start, end cluster.Offset) cluster.LeaderEpoch {
+	if epoch, ok := rep.log.EpochAt(end - 1); ok && start < end {
+		return epoch
 	}
-	return cluster.NoLeaderEpoch, b.end, nil
+	return cluster.NoLeaderEpoch
 }
