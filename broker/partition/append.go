@@ -1,14 +1,9 @@
 package partition
 
 import (
-	"errors"
-	"fmt"
-
 	"strandline/broker/load"
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
-	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/config"
 )
 
@@ -83,92 +78,6 @@ func (c *committer) afterAppend(
 		c.failAcksLocked(err)
 	}
 	return ack
-}
-
-// requireLeader returns the current role, or an error unless this replica is the leader in the given leader epoch.
-func (rep *replica) requireLeader(epoch cluster.LeaderEpoch) (*role, error) {
-	if err := rep.checkOnline(); err != nil {
-		return nil, err
-	}
-	r := rep.role.Load()
-	if err := rep.checkLeaderEpoch(r, epoch); err != nil {
-		return nil, err
-	}
-	if !r.leading {
-		return nil, rep.wrap(ErrNotLeader, nil)
-	}
-	return r, nil
-}
-
-// checkLeaderEpoch compares the leader epoch that a request names with the present one.
-func (rep *replica) checkLeaderEpoch(r *role, epoch cluster.LeaderEpoch) error {
-	switch {
-	case epoch == cluster.NoLeaderEpoch || epoch == r.LeaderEpoch:
-		return nil
-	case epoch < r.LeaderEpoch:
-		return fmt.Errorf("%s: %w: %d, now %d", rep.name, ErrFencedLeaderEpoch, epoch, r.LeaderEpoch)
-	}
-	return fmt.Errorf("%s: %w: %d, here %d", rep.name, ErrUnknownLeaderEpoch, epoch, r.LeaderEpoch)
-}
-
-// checkAppendAllowed runs the checks of an append that do not depend on its records.
-func (rep *replica) checkAppendAllowed(req AppendRequest, r *role, settings *config.Topic) error {
-	if err := rep.CheckWritable(); err != nil {
-		return err
-	}
-	if need := r.minISR(settings); req.RequiredAcks < 0 && len(r.ISR) < need {
-		return fmt.Errorf("%s: %w: %d in sync, %d needed", rep.name, ErrNotEnoughReplicas, len(r.ISR), need)
-	}
-	if req.Origin == FromClient && rep.DiskFull() {
-		return rep.diskFullError()
-	}
-	return nil
-}
-
-// checkNotReadOnly refuses an append or a deletion in a topic that shows another cluster's records (P19, P21).
-func (rep *replica) checkNotReadOnly(r *role) error {
-	switch {
-	case r.Mirror:
-		return rep.wrap(ErrMirrorTopic, nil)
-	case rep.attached() && !planted.On(planted.AttachTakesRecords):
-		return rep.wrap(ErrAttachedTopic, nil)
-	}
-	return nil
-}
-
-// CheckWritable returns ErrWritesBlocked while the Config.Withheld callback reports a reason to block appends and
-// deletions.
-func (rep *replica) CheckWritable() error {
-	if rep.cfg.Withheld == nil {
-		return nil
-	}
-	if why := rep.cfg.Withheld(rep.cfg.TopicPartition); why != nil {
-		return rep.wrap(ErrWritesBlocked, why.Err())
-	}
-	return nil
-}
-
-// mapBatchError maps a recordbatch error to this package's errors.
-func mapBatchError(name string, err error) error {
-	var rejected *recordbatch.RejectedError
-	switch {
-	case errors.As(err, &rejected):
-		out := &InvalidRecordError{Reason: ErrInvalidRecord}
-		if errors.Is(rejected.Reason, recordbatch.ErrInvalidTimestamp) {
-			out.Reason = ErrInvalidTimestamp
-		}
-		for _, r := range rejected.Records {
-			out.Records = append(out.Records, RecordError{BatchIndex: r.Index, Message: r.Message})
-		}
-		return fmt.Errorf("%s: %w", name, out)
-	case errors.Is(err, recordbatch.ErrInvalid), errors.Is(err, recordbatch.ErrBadCount):
-		return classifyError(name, ErrInvalidRecord, err)
-	case errors.Is(err, recordbatch.ErrBadMagic):
-		return classifyError(name, ErrUnsupportedMagic, err)
-	case errors.Is(err, recordbatch.ErrUnknownCodec):
-		return classifyError(name, ErrUnsupportedCompression, err)
-	}
-	return classifyError(name, ErrCorruptBatch, err)
 }
 
 // writeLocked appends the request's batches to the log; writeMu is held. The boolean result reports whether the append

@@ -3,26 +3,15 @@ package partition
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
-	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
 
 // backfillStepBytes is how much Backfill reads and writes at a time.
 const backfillStepBytes = 1 << 20
-
-// NeedsBackfill reports whether tiering has been disabled while some records exist only in the remote tier. The replica
-// reads those records from the tier, and must not be compacted until it has copied them (P14).
-func (v *tierView) NeedsBackfill() bool {
-	if v.settings.Load().Tiered || v.log.LocalStartOffset() == v.log.StartOffset() {
-		return false
-	}
-	return v.catalogLogStartOffset() < min(v.log.LocalStartOffset(), v.remoteEnd())
-}
 
 // Backfill copies the records that only the tier has to the front of the local log,
 // atomically and in any role. Appends and reads go on. It fails with locallog.ErrSourceChanged
@@ -69,30 +58,6 @@ func (p *Partition) Backfill(ctx context.Context) error {
 		return nil
 	}
 	return p.InstallRewrite(prefix.Rewrite, 0)
-}
-
-// readRemoteBatches appends the next remote batches below a bound to dst.
-func (v *tierView) readRemoteBatches(
-	ctx context.Context, dst []byte, from, bound cluster.Offset,
-) (_ []byte, next cluster.Offset, err error) {
-	slice, err := v.cfg.Remote.Read(ctx, v.cfg.TopicPartition, RemoteRead{
-		Offset:      from,
-		Bound:       bound,
-		MaxBytes:    backfillStepBytes,
-		MinOneBatch: true,
-	})
-	switch {
-	case errors.Is(err, ErrOffsetOutOfRange): // retention has deleted the offset meanwhile
-		return dst, from, locallog.ErrSourceChanged
-	case err != nil:
-		return dst, from, v.mapRemoteError(ctx, err)
-	}
-	defer (&ReadResult{Regions: slice.Regions}).Release()
-	if slice.NextOffset <= from {
-		return dst, from, fmt.Errorf("%s: %w: the batch at offset %d reaches into the local log", v.name, ErrRemote, from)
-	}
-	dst, err = appendRegions(dst, slice.Regions)
-	return dst, slice.NextOffset, err
 }
 
 // CopyAndRelease copies the batches into memory, and releases the regions.

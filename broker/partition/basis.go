@@ -3,23 +3,9 @@ package partition
 import (
 	"slices"
 
-	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/internal/planted"
 )
-
-// CompactionBasis names the records because of which compaction has removed older ones from a log.
-type CompactionBasis = locallog.CompactionBasis
-
-// MissingBasis returns the log's compaction basis if the log ends below it, and the zero value otherwise. Until the
-// replica has fetched those records, it has neither the old nor the new value of some keys.
-func (rep *replica) MissingBasis() CompactionBasis {
-	basis, end := rep.log.raw().CompactionBasis(), rep.log.EndOffset()
-	if basis.End <= end || rep.log.StartOffset() >= end {
-		return CompactionBasis{}
-	}
-	return basis
-}
 
 // findLostBasis tells a follower to empty its log if this leader lacks the records on which that log's compaction has
 // relied (P10). The leader decides, because only it knows whether the follower is electable. It does so before the

@@ -68,13 +68,3 @@ func (p *Partition) handleRewriteError(err error) error {
 	}
 	return p.handleLogError(err)
 }
-
-// ActiveBase is the base offset of the segment that is being written.
-func (rep *replica) ActiveBase() cluster.Offset { return rep.log.ActiveBase() }
-
-// CompactedTombstonesBelow is one past the highest offset of a tombstone or
-// transaction marker that compaction may have removed, 0 where none was; see
-// locallog.Log.
-func (rep *replica) CompactedTombstonesBelow() cluster.Offset {
-	return rep.log.CompactedTombstonesBelow()
-}

@@ -44,15 +44,6 @@ func (rd *reader) LogState() LogState {
 	}
 }
 
-// EpochAt returns the leader epoch of the record at an offset, or false if the log has
-// none there.
-func (rep *replica) EpochAt(o cluster.Offset) (cluster.LeaderEpoch, bool) {
-	if o < rep.log.StartOffset() || o >= rep.log.EndOffset() {
-		return cluster.NoLeaderEpoch, false
-	}
-	return rep.log.EpochAt(o)
-}
-
 // ReadDecided appends whole local batches below the high watermark to dst, in any role. It
 // starts with the batch that holds or follows from. It reads at most maxBytes, but at
 // least one batch if there is any. It fails with ErrOffsetOutOfRange outside the log.

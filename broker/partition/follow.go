@@ -95,17 +95,6 @@ func (c *committer) AwaitSynced(ctx context.Context) error {
 	}
 }
 
-// requireFollower returns nil if the replica is online and a follower under the epoch.
-func (rep *replica) requireFollower(epoch cluster.LeaderEpoch) error {
-	if err := rep.checkOnline(); err != nil {
-		return err
-	}
-	if r := rep.role.Load(); r.leading || r.LeaderEpoch != epoch {
-		return fmt.Errorf("%s: %w: fetched under %d, now %d", rep.name, ErrFencedLeaderEpoch, epoch, r.LeaderEpoch)
-	}
-	return nil
-}
-
 // AppendFetched appends the leader's batches unchanged and adopts its high watermark and log start offset. It may
 // truncate the log instead, and it ignores a response whose fetch offset is not the log end offset. In every case, call
 // FetchPosition for the next fetch.

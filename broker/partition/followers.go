@@ -234,16 +234,6 @@ func (c *committer) sendISRProposal(proposal *ISRProposal) {
 	}
 }
 
-// ISRHealth reports whether the ISR is smaller than the replication factor, and whether it is smaller than
-// min.insync.replicas. Both results are false on a follower.
-func (rep *replica) ISRHealth() (underReplicated, underMinISR bool) {
-	r := rep.role.Load()
-	if !r.leading {
-		return false, false
-	}
-	return len(r.ISR) < len(r.Replicas)-len(r.Adding), len(r.ISR) < r.minISR(rep.settings.Load())
-}
-
 // FollowerIsCopyingCompactedLog reports whether a follower is copying the compacted part of this log.
 // Compaction should wait: if it removed another tombstone, the copy would start over.
 func (c *committer) FollowerIsCopyingCompactedLog() bool {

@@ -4,21 +4,7 @@ import (
 	"context"
 
 	"strandline/internal/cluster"
-	"strandline/metadata/config"
 )
-
-// CompactedBelow returns the end of the offsets that local compaction may have changed, on this replica or, as far as
-// it knows, on another. All offsets below it must be uploaded from a single replica; that upload is called an import.
-func (v *tierView) CompactedBelow() cluster.Offset {
-	return max(v.log.CompactedBelow(), min(cluster.Offset(v.compactedUntil.Load()), v.log.EndOffset()))
-}
-
-// noteEndOfCompaction remembers the log end offset if a change of the settings switches local compaction off.
-func (v *tierView) noteEndOfCompaction(was, settings *config.Topic) {
-	if was.CleanupPolicy.Compact() && !was.Tiered && !settings.CleanupPolicy.Compact() {
-		v.compactedUntil.Store(int64(v.log.EndOffset()))
-	}
-}
 
 // SealForImport seals the active segment before a locally compacted log is uploaded, and returns the log end offset and
 // leader epoch. Once it returns, no compaction that began before the topic was tiered can change the log (P15).
@@ -34,10 +20,6 @@ func (p *Partition) SealForImport() (cluster.Offset, cluster.LeaderEpoch, error)
 	return p.log.EndOffset(), r.LeaderEpoch, p.afterRoll(p.log.Roll())
 }
 
-func (v *tierView) uploadingCompactedLog() bool {
-	return v.cfg.Remote != nil && v.cfg.Remote.Importing(v.cfg.TopicPartition)
-}
-
 // offerCompactedLogForUpload wakes the archiver if this leader may have to upload a locally compacted log.
 func (c *committer) offerCompactedLogForUpload() {
 	if c.cfg.OnOffer == nil || !c.role.Load().leading || !c.settings.Load().Tiered {
@@ -46,13 +28,6 @@ func (c *committer) offerCompactedLogForUpload() {
 	if c.settings.Load().TierCompacted || c.uploadingCompactedLog() || c.CompactedBelow() > c.remoteEnd() {
 		c.cfg.OnOffer()
 	}
-}
-
-// mayNeedFullUpload reports whether the log is entirely local and may have lost tombstones to compaction at offsets
-// that are not uploaded yet. Objects from another replica may still hold the deleted values, so this log cannot extend
-// them. It is kept complete instead, and is uploaded in full if this replica is elected (P15).
-func (v *tierView) mayNeedFullUpload() bool {
-	return v.log.CompactedTombstonesBelow() > v.remoteEnd() && v.log.LocalStartOffset() <= v.catalogLogStartOffset()
 }
 
 // TrimBelowFloor seals and removes the local segments that start within the range compacted in the remote tier (P16),

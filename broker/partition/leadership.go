@@ -80,9 +80,6 @@ func (c *committer) keepProgressUnder(epoch cluster.LeaderEpoch) {
 	c.mu.sync.advanceLeaderEpoch(epoch)
 }
 
-// Role returns the leadership state that was last applied. Its Leader is NoBroker after Resign.
-func (rep *replica) Role() Leadership { return rep.role.Load().Leadership }
-
 // becomeLeader makes this replica the leader under a new epoch.
 func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 	p.structure.Lock()

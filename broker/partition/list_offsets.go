@@ -80,11 +80,6 @@ func (rd *reader) mapOffsetLookupError(err error) error {
 	return rd.handleLogError(err)
 }
 
-func (rep *replica) offsetNotAvailableError(b readBounds, r *role) error {
-	return fmt.Errorf("%s: %w: high watermark %d, leader since %d",
-		rep.name, ErrOffsetNotAvailable, b.highWatermark, r.epochStart)
-}
-
 // offsetWithEpoch pairs an offset with its leader epoch. The log end offset gets the latest epoch.
 func (rd *reader) offsetWithEpoch(o cluster.Offset) ListOffsetResult {
 	result := ListOffsetResult{Offset: o, Timestamp: -1, LeaderEpoch: cluster.NoLeaderEpoch}

@@ -10,19 +10,6 @@ import (
 	"strandline/internal/due"
 )
 
-// remoteEnd returns the last published RemoteEndOffset, or LogStartOffset if the partition has no remote segments.
-func (v *tierView) remoteEnd() cluster.Offset {
-	start := v.log.StartOffset()
-	if v.cfg.Remote == nil {
-		return start
-	}
-	end, known := v.cfg.Remote.RemoteEndOffset(v.cfg.TopicPartition)
-	if !known {
-		return start
-	}
-	return max(end, start)
-}
-
 // DeleteRecords advances LogStartOffset to offset, or to the high watermark for NoOffset. It returns the new start once
 // it is durable, on the followers too (P9). An offset at or below LogStartOffset changes nothing. An offset past the
 // high watermark, or any other negative offset, fails with ErrOffsetOutOfRange.
@@ -146,19 +133,6 @@ func (p *Partition) checkpointLogStart(ctx context.Context, to cluster.Offset) e
 		return fmt.Errorf("%s: keep log start %d: %w", p.name, to, err)
 	}
 	return nil
-}
-
-// tiered reports whether the catalog holds the log start offset. It does if the
-// topic is tiered or still has a catalog entry.
-func (v *tierView) tiered() bool {
-	if v.cfg.Keeper == nil || v.cfg.Remote == nil {
-		return false
-	}
-	if v.settings.Load().Tiered {
-		return true
-	}
-	_, known := v.cfg.Remote.LogStartOffset(v.cfg.TopicPartition)
-	return known
 }
 
 // publishLogStart raises the log's start and wakes waiters.

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -34,19 +33,6 @@ func (pc *producerChecks) mayHaveLostMarker(t producerstate.OpenTxn) bool {
 	}
 	_, cut, ok := pc.log.EpochEnd(r.CutEpoch - 1)
 	return ok && t.First < cut
-}
-
-// UploadedOutcome returns how an open transaction had ended before its marker was lost. That is known only if the tier
-// has its first record, since only decided records are uploaded (P5). Only then does it read the object store.
-func (v *tierView) UploadedOutcome(ctx context.Context, t producerstate.OpenTxn) (commit, known bool, _ error) {
-	if end := v.remoteEnd(); t.First >= end || end <= v.catalogLogStartOffset() {
-		return false, false, nil
-	}
-	state, err := v.cfg.Remote.State(ctx, v.cfg.TopicPartition)
-	if err != nil {
-		return false, false, v.mapRemoteError(ctx, err)
-	}
-	return state.committed(t), t.First < state.End, nil
 }
 
 // EndHangingTxn writes the marker of a transaction from TxnsOpenSinceCut. It fails with ErrTxnChanged if the producer

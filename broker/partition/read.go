@@ -3,7 +3,6 @@ package partition
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sort"
 
 	"strandline/broker/storage/locallog"
@@ -76,16 +75,6 @@ func (rd *reader) Read(req ReadRequest) (ReadResult, error) {
 	return result, err
 }
 
-// requireReadableRole returns the role if this replica may serve reads in the given leader epoch. The leader always
-// may, and a follower may if anyReplica is set.
-func (rep *replica) requireReadableRole(epoch cluster.LeaderEpoch, anyReplica bool) (*role, error) {
-	r := rep.role.Load()
-	if !anyReplica || r.leading || r.Leader == cluster.NoBroker || rep.checkOnline() != nil {
-		return rep.requireLeader(epoch)
-	}
-	return r, rep.checkLeaderEpoch(r, epoch)
-}
-
 // followerMayServe reports whether a follower may answer a consumer's read. Offsets past its log are left to the
 // leader, because ErrOffsetOutOfRange from a lagging follower could make the consumer reset a valid position.
 func (rd *reader) followerMayServe(req ReadRequest) bool {
@@ -139,14 +128,6 @@ func (rd *reader) readLocal(req ReadRequest) (ReadResult, error) {
 		return ReadResult{}, rd.handleLogError(err)
 	}
 	return ReadResult{}, rd.offsetNotFoundError(req.Offset)
-}
-
-func (rep *replica) offsetOutOfRangeError(offset cluster.Offset, b readBounds) error {
-	kind := ErrOffsetOutOfRange
-	if offset >= b.start {
-		kind = ErrPastEnd
-	}
-	return fmt.Errorf("%s: %w: %d, log is [%d, %d)", rep.name, kind, offset, b.start, b.end)
 }
 
 // readLogSlice reads local batches below a bound.
@@ -222,13 +203,6 @@ func (rd *reader) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult, 
 		}), nil
 	}
 	return ReadResult{}, rd.offsetNotFoundError(req.Offset)
-}
-
-func (rep *replica) mapRemoteError(ctx context.Context, err error) error {
-	if ctx.Err() != nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return rep.wrap(ErrRemoteTimeout, err)
-	}
-	return rep.wrap(ErrRemote, err)
 }
 
 // findDivergence compares the follower's last epoch with this log (KIP-595).

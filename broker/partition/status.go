@@ -10,30 +10,6 @@ import (
 	"strandline/metadata/config"
 )
 
-// Leading returns the current leader epoch and whether this replica is the leader.
-func (rep *replica) Leading() (cluster.LeaderEpoch, bool) {
-	r := rep.role.Load()
-	return r.LeaderEpoch, r.leading && rep.checkOnline() == nil
-}
-
-// LocalBytes is the size of the local segments together.
-func (rep *replica) LocalBytes() int64 { return rep.log.Bytes() }
-
-// BytesToReplicate estimates how many bytes a new replica must fetch from this one. It excludes uploaded segments,
-// because an empty replica starts after them (see ShouldRestartFromTier).
-func (v *tierView) BytesToReplicate() (bytes int64) {
-	if !v.hasRemotePrefix() {
-		return v.log.Bytes()
-	}
-	end := v.remoteEnd()
-	for _, segment := range v.log.Segments() {
-		if segment.Next > end {
-			bytes += segment.Bytes
-		}
-	}
-	return bytes
-}
-
 // Status describes the replica.
 func (rd *reader) Status() Status {
 	r, b := rd.role.Load(), rd.bounds()

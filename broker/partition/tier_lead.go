@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"slices"
 
-	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
@@ -49,17 +48,6 @@ func (p *Partition) needsTxnOutcomes(remoteEnd cluster.Offset) bool {
 	return slices.ContainsFunc(p.log.Producers().OpenTxns(), func(t producerstate.OpenTxn) bool {
 		return t.First < remoteEnd && (t.Mirrored() || remoteEnd == p.log.EndOffset())
 	})
-}
-
-// catalogLogStartOffset returns the catalog's log start offset if it has one, else the log's own.
-func (v *tierView) catalogLogStartOffset() cluster.Offset {
-	start := v.log.StartOffset()
-	if v.cfg.Remote != nil {
-		if kept, known := v.cfg.Remote.LogStartOffset(v.cfg.TopicPartition); known {
-			start = max(start, kept)
-		}
-	}
-	return start
 }
 
 // alignWithTier resets the local log if it ends before RemoteEndOffset or LogStartOffset, or diverges from the remote
@@ -139,53 +127,4 @@ func (p *Partition) endOrphanedTxns(state RemoteState, l Leadership) error {
 		p.FlushSoon()
 	}
 	return nil
-}
-
-// committed reports whether the tier records a commit of a transaction that has no marker below End.
-func (r RemoteState) committed(t producerstate.OpenTxn) bool {
-	return t.First < r.End &&
-		!slices.ContainsFunc(r.Aborted, func(a producerstate.AbortedTxn) bool { return a.ProducerID == t.ProducerID })
-}
-
-// divergesFromRemoteTier reports whether the local log and the tier have different histories. It compares their leader
-// epochs at the tier's end, since two logs with the same epoch at an offset are identical up to there (I3). The epochs
-// in state, if any, take precedence over the catalog, because they also cover offsets lost after the last uploaded
-// batch.
-func (v *tierView) divergesFromRemoteTier(state RemoteState) bool {
-	if v.cfg.Remote == nil {
-		return false
-	}
-	diverges := v.epochsDiffer(state, v.epochAtAllowingGaps)
-	v.diverged.Store(diverges)
-	return diverges
-}
-
-// epochsDiffer is the comparison of divergesFromRemoteTier.
-func (v *tierView) epochsDiffer(
-	state RemoteState, epochAt func(cluster.Offset, cluster.LeaderEpoch) (cluster.LeaderEpoch, bool),
-) bool {
-	last, end := v.cfg.Remote.LastEpoch(v.cfg.TopicPartition)
-	if last == cluster.NoLeaderEpoch || end > v.log.EndOffset() {
-		return false
-	}
-	start := v.catalogLogStartOffset()
-	if own, ok := epochAt(end-1, last); ok && end > start && own != last {
-		listed, _ := leaderepoch.FromEntries(state.Epochs).EpochAt(end - 1)
-		return state.End != end || own != listed
-	}
-	next := max(start, end)
-	own, ok := epochAt(next, last)
-	return ok && next < v.log.EndOffset() && own < last
-}
-
-// epochAtAllowingGaps returns the leader epoch at an offset. Inside a compaction gap the exact epoch may be unknown, so
-// it returns want if want lies between the epochs before and after the gap.
-func (v *tierView) epochAtAllowingGaps(o cluster.Offset, want cluster.LeaderEpoch) (cluster.LeaderEpoch, bool) {
-	own, ok := v.log.EpochAt(o)
-	if ok && own < want {
-		if after, err := v.log.FindBatch(o); err == nil && after.LeaderEpoch >= want {
-			return want, true
-		}
-	}
-	return own, ok
 }

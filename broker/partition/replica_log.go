@@ -27,15 +27,23 @@ type swappableLog struct {
 // raw returns the log in use. Calls on it do not take moving, and do not see an attached replica's offsets.
 func (s *swappableLog) raw() *locallog.Log { return s.current.Load() }
 
-func (s *swappableLog) AssignEpoch(e cluster.LeaderEpoch)   { s.raw().AssignEpoch(e) }
-func (s *swappableLog) Bytes() int64                        { return s.raw().Bytes() }
+func (s *swappableLog) AssignEpoch(e cluster.LeaderEpoch) { s.raw().AssignEpoch(e) }
+
+func (s *swappableLog) Bytes() int64 { return s.raw().Bytes() }
+
 func (s *swappableLog) LostRanges() []locallog.MissingRange { return s.raw().LostRanges() }
-func (s *swappableLog) Compacted() bool                     { return s.raw().Compacted() }
-func (s *swappableLog) CompactedBelow() cluster.Offset      { return s.raw().CompactedBelow() }
-func (s *swappableLog) Err() error                          { return s.raw().Err() }
-func (s *swappableLog) FlushDue(now time.Time) bool         { return s.raw().FlushDue(now) }
-func (s *swappableLog) SetStartOffset(o cluster.Offset)     { s.raw().SetStartOffset(o) }
-func (s *swappableLog) SetSettings(to locallog.Settings)    { s.raw().SetSettings(to) }
+
+func (s *swappableLog) Compacted() bool { return s.raw().Compacted() }
+
+func (s *swappableLog) CompactedBelow() cluster.Offset { return s.raw().CompactedBelow() }
+
+func (s *swappableLog) Err() error { return s.raw().Err() }
+
+func (s *swappableLog) FlushDue(now time.Time) bool { return s.raw().FlushDue(now) }
+
+func (s *swappableLog) SetStartOffset(o cluster.Offset) { s.raw().SetStartOffset(o) }
+
+func (s *swappableLog) SetSettings(to locallog.Settings) { s.raw().SetSettings(to) }
 
 func (s *swappableLog) CompactedTombstonesBelow() cluster.Offset {
 	return s.raw().CompactedTombstonesBelow()
@@ -123,37 +131,4 @@ func (rep *replica) RunCopyStep(step func(log *locallog.Log) error) (truncationC
 	}
 	truncationCount = rep.log.changes.Load()
 	return truncationCount, step(rep.log.raw())
-}
-
-// SwapLog replaces the log with the completed copy that replace returns, and closes the old log. Appends and reads
-// block meanwhile, but do not fail. truncationCount is the result of the copy's first RunCopyStep: if the log has been
-// truncated or reset since then, SwapLog returns locallog.ErrSourceChanged.
-func (p *Partition) SwapLog(truncationCount int64, replace func(old *locallog.Log) (*locallog.Log, error)) error {
-	if err := p.swapLog(truncationCount, replace); err != nil {
-		return err
-	}
-	p.advanceWatermarks()
-	return nil
-}
-
-func (p *Partition) swapLog(truncationCount int64, replace func(old *locallog.Log) (*locallog.Log, error)) error {
-	p.structure.Lock()
-	defer p.structure.Unlock()
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
-	p.log.moving.Lock()
-	defer p.log.moving.Unlock()
-	if err := p.checkOnline(); err != nil {
-		return err
-	}
-	if p.log.changes.Load() != truncationCount {
-		return locallog.ErrSourceChanged
-	}
-	old := p.log.raw()
-	fresh, err := replace(old)
-	if err != nil {
-		return err
-	}
-	p.log.current.Store(fresh)
-	return old.Close(false)
 }

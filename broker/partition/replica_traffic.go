@@ -34,21 +34,5 @@ func (r *role) keepsUp(follower cluster.BrokerID) bool {
 	return slices.Contains(r.ISR, follower) && !slices.Contains(r.Adding, follower)
 }
 
-// publishRole stores a role. If the role brings other traffic, the load is measured anew.
-func (rep *replica) publishRole(r *role) {
-	if old := rep.role.Load(); old.leading != r.leading || old.keepsUp(rep.cfg.Self) != r.keepsUp(rep.cfg.Self) {
-		rep.traffic.Load.Restart()
-	}
-	rep.role.Store(r)
-}
-
 // Traffic returns the replica's counters.
 func (rep *replica) Traffic() *Traffic { return &rep.traffic }
-
-// RemoteBytes is the size of the partition's live segments in the remote tier.
-func (v *tierView) RemoteBytes() int64 {
-	if v.cfg.Remote == nil {
-		return 0
-	}
-	return v.cfg.Remote.LiveBytes(v.cfg.TopicPartition)
-}
