@@ -42,44 +42,6 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 	return result, p.afterAppend(req, result, rolled, settings), nil
 }
 
-// afterAppend advances the watermarks and returns the append's pending ack, if any;
-// writeMu is held. It starts the flusher if the append must be synced, or if it sealed a
-// segment, which cannot be uploaded before a sync.
-func (c *committer) afterAppend(
-	req AppendRequest, result AppendResult, rolled bool, settings *config.Topic,
-) *PendingAck {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r := c.role.Load()
-	c.refreshLogEndLocked(r)
-	if f := req.Forwarded; f != nil && f.Bundled.Spans != nil && !result.Duplicate {
-		c.mu.references.trim(c.HighWatermark())
-		c.mu.references.add(req.Records, f.Bundled)
-	}
-	wakeAll(c.mu.followerWaiters)
-	unflushed := int64(c.log.EndOffset() - c.log.FlushedOffset())
-	due := syncsEveryAppend(settings) || unflushed >= settings.FlushMessages || isUnreplicatedTxnWrite(r, req.Records)
-	var ack *PendingAck
-	if !req.FlushLater {
-		ack = c.pendingAckLocked(req.RequiredAcks, result.LastOffset+1, due)
-	}
-	if ack != nil && len(r.ISR) < r.minISR(settings) { // the ISR shrank after checkAppendAllowed
-		c.advanceWatermarksLocked(r)
-	}
-	switch {
-	case due && unflushed > 0:
-		c.markFlushDueLocked(!req.FlushLater)
-	case rolled:
-		c.requestFlushLocked()
-	default:
-		c.syncEarlyLocked(len(req.Records))
-	}
-	if err := c.checkOnline(); err != nil { // went offline after the write
-		c.failAcksLocked(err)
-	}
-	return ack
-}
-
 // writeLocked appends the request's batches to the log; writeMu is held. The boolean result reports whether the append
 // sealed a segment, which then needs a sync.
 func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (AppendResult, bool, error) {

@@ -1,11 +1,6 @@
 package partition
 
-import (
-	"slices"
-
-	"strandline/internal/cluster"
-	"strandline/internal/planted"
-)
+import "strandline/internal/planted"
 
 // findLostBasis tells a follower to empty its log if this leader lacks the records on which that log's compaction has
 // relied (P10). The leader decides, because only it knows whether the follower is electable. It does so before the
@@ -25,24 +20,6 @@ func (rd *reader) findLostBasis(req ReadRequest) (*Divergence, error) {
 	rd.cfg.Logger.Warn("a follower copies the log again: its compaction relied on records that were lost",
 		"partition", rd.name, "follower", req.Replica, "relied_below", basis.End)
 	return &Divergence{LeaderEpoch: req.LastFetchedEpoch, EndOffset: 0}, nil
-}
-
-// mayBeElected is false only if this leader knows that a follower is outside the ISR and the ELR.
-func (c *committer) mayBeElected(id cluster.BrokerID) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r, f := c.role.Load(), c.mu.sync.find(id)
-	return !r.leading || f == nil || f.countsForHighWatermark() || slices.Contains(r.ELR, id)
-}
-
-// basisForFollower returns the basis that a follower takes over with the batches that were just read at an offset.
-// The epoch is looked up anew, so that findLostBasis accepts what this leader has sent.
-func (rd *reader) basisForFollower(offset cluster.Offset) CompactionBasis {
-	log := rd.log.raw()
-	if end := log.CompactionBasis().End; offset < end {
-		return log.BasisAt(end)
-	}
-	return CompactionBasis{}
 }
 
 // raisesBasis reports whether fetched batches rely on later records than this log does so far.

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -69,30 +68,6 @@ func (rd *reader) FetchPosition() (FetchPosition, bool) {
 		at.LastEpoch = cluster.NoLeaderEpoch
 	}
 	return at, true
-}
-
-func (c *committer) fetchPositionNeedsSync(b readBounds) bool {
-	return syncsEveryAppend(c.settings.Load()) && c.log.FlushedOffset() < b.end
-}
-
-// AwaitSynced blocks until the follower's fetch position is durable; call it when FetchPosition.Unsynced is set.
-// AppendFetched has already started the sync, so the partitions of one fetch response sync in parallel.
-func (c *committer) AwaitSynced(ctx context.Context) error {
-	c.mu.Lock()
-	if err := c.checkOnline(); err != nil || !c.fetchPositionNeedsSync(c.bounds()) {
-		c.mu.Unlock()
-		return err
-	}
-	ack := &PendingAck{done: make(chan struct{})}
-	c.mu.flusherDone.add(0, ack, &ack.flushed)
-	c.requestFlushLocked()
-	c.mu.Unlock()
-	select {
-	case <-ack.Done():
-		return ack.Err()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // AppendFetched appends the leader's batches unchanged and adopts its high watermark and log start offset. It may
@@ -228,26 +203,6 @@ func (p *Partition) writeFetched(f Fetched) error {
 	}
 	p.afterFetch(f, rolled, err == nil)
 	return err
-}
-
-// afterFetch takes over the leader's high watermark and log start offset, and starts a sync if one is due; writeMu is
-// held. written says that the batches were appended.
-func (c *committer) afterFetch(f Fetched, rolled, written bool) {
-	end, settings := c.log.EndOffset(), c.settings.Load()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.leaderMark = min(f.HighWatermark, end)
-	c.refreshLogEndLocked(c.role.Load())
-	unflushed := int64(end - c.log.FlushedOffset())
-	if start := min(f.LogStartOffset, end); start > c.log.StartOffset() {
-		c.followLogStartLocked(start, f.OnLogStart)
-	}
-	switch {
-	case rolled || (unflushed > 0 && (syncsEveryAppend(settings) || unflushed >= settings.FlushMessages)):
-		c.requestFlushLocked()
-	case written:
-		c.syncEarlyLocked(len(f.Records))
-	}
 }
 
 func (p *Partition) writeReplicated(batches []byte, boundaries []Boundary) (rolled bool, err error) {

@@ -20,16 +20,6 @@ func (p *Partition) SealForImport() (cluster.Offset, cluster.LeaderEpoch, error)
 	return p.log.EndOffset(), r.LeaderEpoch, p.afterRoll(p.log.Roll())
 }
 
-// offerCompactedLogForUpload wakes the archiver if this leader may have to upload a locally compacted log.
-func (c *committer) offerCompactedLogForUpload() {
-	if c.cfg.OnOffer == nil || !c.role.Load().leading || !c.settings.Load().Tiered {
-		return
-	}
-	if c.settings.Load().TierCompacted || c.uploadingCompactedLog() || c.CompactedBelow() > c.remoteEnd() {
-		c.cfg.OnOffer()
-	}
-}
-
 // TrimBelowFloor seals and removes the local segments that start within the range compacted in the remote tier (P16),
 // because they may hold values that were erased there. It takes no lock if there is nothing to do.
 func (p *Partition) TrimBelowFloor(ctx context.Context) (removed int, bytes int64, err error) {

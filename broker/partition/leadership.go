@@ -2,7 +2,6 @@ package partition
 
 import (
 	"context"
-	"time"
 
 	"strandline/internal/cluster"
 )
@@ -73,13 +72,6 @@ func (p *Partition) continueLeadership(old *role, l Leadership) {
 	p.offerCompactedLogForUpload()
 }
 
-// keepProgressUnder carries the followers' progress into a later leader epoch of the same leader.
-func (c *committer) keepProgressUnder(epoch cluster.LeaderEpoch) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.sync.advanceLeaderEpoch(epoch)
-}
-
 // becomeLeader makes this replica the leader under a new epoch.
 func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 	p.structure.Lock()
@@ -123,33 +115,6 @@ func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
 	}
 	p.offerCompactedLogForUpload()
 	return nil
-}
-
-// setRole stores a new role, and fails the pending acks if failPendingAcks is set; writeMu is held. The watermarks
-// advance before the role is published, so that a leader without followers never shows a stale high watermark.
-func (c *committer) setRole(r *role, failPendingAcks bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	// Fail the acks before the watermarks move. A follower takes its high watermark from the new leader, which may have
-	// other records at these offsets. An ack that still waited would then report lost records as committed.
-	if failPendingAcks {
-		c.failAcksLocked(c.wrap(ErrNotLeader, nil))
-	}
-	if !r.leading && !r.elected { // the log may now be truncated
-		c.mu.references = nil
-	}
-	if r.leading {
-		shrank, grew := c.mu.sync.applyLeadership(r.Leadership, time.Now())
-		if shrank {
-			c.cfg.Counters.Shrinks.Add(1)
-		}
-		if grew {
-			c.cfg.Counters.Expands.Add(1)
-		}
-	}
-	c.refreshLogEndLocked(r)
-	c.publishRole(r)
-	c.wakeWaitersLocked()
 }
 
 // Resign gives up leadership. Reads and writes then fail with ErrNotLeader.

@@ -142,36 +142,6 @@ func (p *Partition) publishLogStart(to cluster.Offset) cluster.Offset {
 	return p.raiseLogStart(to)
 }
 
-// raiseLogStart raises the log start offset and the watermarks with it, at most to the log end, and returns the
-// resulting log start offset; writeMu is held.
-func (c *committer) raiseLogStart(to cluster.Offset) cluster.Offset {
-	if to = min(to, c.log.EndOffset()); to > c.log.StartOffset() {
-		// Tell readers the new start before the last stable offset moves. That offset may move into an open transaction,
-		// and a reader with the old start would take that transaction's deleted records for committed.
-		c.nextStart.Store(int64(to))
-		// Raise the watermarks first, so that no reader sees them below the log start offset.
-		c.raiseWatermarks(to)
-		c.log.SetStartOffset(to)
-		c.nextStart.Store(0)
-		c.wakeWaiters()
-	}
-	return c.log.StartOffset()
-}
-
-// lastStableUnconfirmed reports whether the last stable offset must be hidden from clients, because it could move
-// backwards after a leader change. That is the case if deleting records has pushed it into an open transaction, and an
-// electable replica has not persisted the new log start offset yet.
-func (c *committer) lastStableUnconfirmed(b readBounds) bool {
-	if b.stable > b.start || b.start == 0 || c.tiered() {
-		return false
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r := c.role.Load()
-	_, behind := c.mu.sync.followerBehindLogStart(b.start, r.ELR, c.eligibleForISR)
-	return r.leading && behind && c.mu.txns.LastStableOffset(b.highWatermark) < b.start
-}
-
 // RemoteAdvanced tells the partition that its entry in the catalog of remote segments has changed. It adopts the
 // catalog's log start offset if that is higher, and an attached replica adopts the end too. It may wait for an append
 // in progress.
@@ -270,18 +240,6 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 	}
 	removal, err := p.log.DeleteExpiredFiles(now)
 	return due.Earliest(next, removal), p.handleLogError(err)
-}
-
-// FlushDue reports whether the log needs a sync, because flush.ms has passed or a sealed segment is unsynced.
-func (c *committer) FlushDue() bool {
-	return c.checkOnline() == nil && (c.log.FlushDue(c.cfg.Now()) || c.log.FlushedOffset() < c.log.ActiveBase())
-}
-
-// Flushing reports whether a sync of the log is running or queued.
-func (c *committer) Flushing() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.flushing
 }
 
 // PurgeDeletedFiles frees disk space by deleting the files of removed segments without waiting for

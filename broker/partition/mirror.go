@@ -280,20 +280,3 @@ func (w *MirrorWriter) OpenTxns() []producerstate.OpenTxn {
 	defer w.p.writeMu.Unlock()
 	return w.p.log.Producers().OpenTxns()
 }
-
-// recentEnds holds the log end offsets after a MirrorWriter's last two appends, the older first. The lock mu guards it.
-type recentEnds [2]cluster.Offset
-
-// recordEnd adds the present log end offset to ends.
-func (c *committer) recordEnd(ends *recentEnds) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	*ends = recentEnds{ends[1], c.mu.end}
-}
-
-// hasBacklog reports whether neither of the last two appends is committed.
-func (c *committer) hasBacklog(ends *recentEnds) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return ends[0] > c.HighWatermark()
-}

@@ -9,42 +9,6 @@ import (
 	"strandline/internal/cluster"
 )
 
-// readBounds is a snapshot of the offsets that one read uses. The offsets only rise and are loaded from lowest to
-// highest, so start <= stable <= highWatermark <= end holds without a lock (P1).
-type readBounds struct {
-	start, stable, highWatermark, end cluster.Offset
-}
-
-func (c *committer) bounds() readBounds {
-	var b readBounds
-	b.start = c.log.StartOffset()
-	b.stable = c.LastStableOffset()
-	// Reload the log start offset. DeleteRecords can push the last stable offset into an open transaction, and with the
-	// old start a reader would treat that transaction's deleted records as committed.
-	b.start = max(b.start, min(b.stable, max(cluster.Offset(c.nextStart.Load()), c.log.StartOffset())))
-	b.highWatermark = c.HighWatermark()
-	b.end = c.log.EndOffset()
-	return b
-}
-
-// consistentBounds is bounds with a last stable offset and a high watermark of the same moment.
-func (c *committer) consistentBounds() readBounds {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.bounds()
-}
-
-// visibleEnd is the exclusive bound of what the reader may see.
-func (b readBounds) visibleEnd(replica cluster.BrokerID, committed bool) cluster.Offset {
-	switch {
-	case replica >= 0:
-		return b.end
-	case committed:
-		return b.stable
-	}
-	return b.highWatermark
-}
-
 // Read reads the local log and never blocks on the remote tier. The result is empty if the offset lies between the
 // reader's limit (the high watermark or last stable offset) and the log end offset.
 func (rd *reader) Read(req ReadRequest) (ReadResult, error) {

@@ -92,12 +92,6 @@ func (rd *reader) AbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedT
 	return rd.log.CheckedAbortedTxns(from, to)
 }
 
-// ProducerIDCount returns how many producers the replica remembers. It takes no lock.
-func (c *committer) ProducerIDCount() int64 { return c.producerIDs.Load() }
-
-// countProducerIDs updates ProducerIDCount after producers have expired; writeMu is held.
-func (c *committer) countProducerIDs() { c.producerIDs.Store(int64(c.log.Producers().Len())) }
-
 // Producers describes the producers that the replica remembers, by id, in any role.
 func (p *Partition) Producers() ([]producerstate.Entry, error) {
 	p.writeMu.Lock()

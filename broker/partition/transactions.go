@@ -76,13 +76,6 @@ func (pc *producerChecks) beginVerification(w producerstate.TxnWrite) (producers
 	return guard, pc.mapProducerStateError(err)
 }
 
-// isUnreplicatedTxnWrite reports whether an append is part of a transaction and has no other
-// replica. Its ack then waits for a sync (P13). The coordinator's log is always synced, so
-// a power loss could otherwise keep a commit and lose its records or markers.
-func isUnreplicatedTxnWrite(r *role, records []byte) bool {
-	return len(r.ISR) == 1 && recordbatch.Batch(records).IsTransactional()
-}
-
 // checkTxn checks a transactional batch or marker against the request and the producer's state.
 func (pc *producerChecks) checkTxn(req *AppendRequest, b recordbatch.Batch, settings *config.Topic) error {
 	if err := pc.checkLostMarker(req, b); err != nil {
@@ -138,14 +131,6 @@ func (pc *producerChecks) mapProducerStateError(err error) error {
 		return classifyError(pc.name, ErrUnverified, err)
 	}
 	return pc.wrap(ErrInvalidRecord, err)
-}
-
-// OpenTxns counts the transactions without a marker and returns the earliest, in any
-// role. It does not wait for the disk.
-func (c *committer) OpenTxns() (count int, oldest producerstate.OpenTxn) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.txns.Open, c.mu.txns.Oldest
 }
 
 // leadingControlBatches returns the prefix of batches that consists only of control batches.

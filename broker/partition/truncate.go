@@ -224,14 +224,3 @@ func (p *Partition) runTruncation(ceiling Checkpoints, change func(*locallog.Log
 	p.wakeWaiters()
 	return nil
 }
-
-func (c *committer) lowerWatermarks(to cluster.Offset) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.leaderMark = 0
-	// Truncating a marker reopens its transaction, which may start at any earlier offset, so reset the last stable
-	// offset.
-	c.mu.cutting = true
-	c.lastStable.Store(min(c.lastStable.Load(), int64(to), int64(c.log.StartOffset())))
-	c.highWatermark.Store(min(c.highWatermark.Load(), int64(to)))
-}

@@ -1,13 +1,11 @@
 package partition
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/load"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 )
@@ -16,69 +14,6 @@ import (
 type ReplicationCounters struct {
 	Shrinks, Expands, FailedProposals atomic.Int64
 	Truncations                       atomic.Int64
-}
-
-// readForFollower records a follower's progress and then reads, so the answer carries
-// the high watermark that this fetch produced.
-func (rd *reader) readForFollower(r *role, req ReadRequest) (ReadResult, error) {
-	tombstones := rd.log.CompactedTombstonesBelow()
-	electable, err := rd.recordFollowerFetch(r, req, tombstones)
-	if err != nil {
-		return ReadResult{}, err
-	}
-	if !electable && req.Offset < tombstones && !rd.hasRemotePrefix() {
-		// The follower would empty its log (P10), which may have the only sound copy of offsets that are damaged here.
-		if err := rd.checkUndamaged(0); err != nil {
-			return ReadResult{}, err
-		}
-	}
-	var result ReadResult
-	if req.TakesReferences && electable {
-		result, err = rd.readBundleReferences(req)
-	} else {
-		result, err = rd.readLocal(req)
-	}
-	switch {
-	case err != nil:
-		return ReadResult{}, err
-	case result.Remote:
-		return ReadResult{}, rd.wrap(ErrMovedToTier, nil)
-	case rd.role.Load().LeaderEpoch != r.LeaderEpoch:
-		result.Release() // the bytes may be from after a truncation
-		return ReadResult{}, rd.wrap(ErrNotLeader, nil)
-	}
-	// An electable follower has every record below the high watermark, so it has
-	// missed no tombstone and must not start over (P10).
-	if !electable {
-		// If compaction removed more tombstones during the read, discard the data: it does not match the new
-		// TombstonesBelow.
-		if result.TombstonesBelow = rd.log.CompactedTombstonesBelow(); result.TombstonesBelow != tombstones {
-			result.Release()
-			result.Bytes, result.NextOffset = 0, req.Offset
-		}
-	}
-	if result.Bytes > 0 {
-		result.Basis = rd.basisForFollower(req.Offset)
-	}
-	if r.keepsUp(req.Replica) {
-		rd.traffic.Load.Add(load.Replicated, result.Bytes)
-	}
-	// Send the segment boundaries. A follower that is catching up also gets the segment that contains its fetch offset,
-	// because it needs that segment's age.
-	result.Boundaries = rd.log.raw().Boundaries(req.Offset, result.NextOffset, !electable)
-	result.Again = rd.settings.Load().Bucket || req.Offset < rd.log.EndOffset()
-	result.WatermarkMayWait = rd.watermarkMayWait(r, req.Replica)
-	return result, nil
-}
-
-// watermarkMayWait reports whether a follower can do with a late high watermark. It cannot in three cases:
-//   - The follower of a bucket topic serves consumers.
-//   - A follower outside the ISR needs the high watermark for its throttle.
-//   - The ISR would be below its minimum without this leader. The next leader could then not raise its high watermark
-//     (P8), so it would hide the committed records that it had not been told of.
-func (rd *reader) watermarkMayWait(r *role, follower cluster.BrokerID) bool {
-	settings := rd.settings.Load()
-	return !settings.Bucket && slices.Contains(r.ISR, follower) && len(r.ISR) > r.minISR(settings)
 }
 
 // recordFollowerFetch records the progress of a follower whose log matches the leader's. It reports whether the
@@ -243,44 +178,10 @@ func (c *committer) FollowerIsCopyingCompactedLog() bool {
 		slices.ContainsFunc(c.mu.sync.followers, func(f follower) bool { return f.end < f.copyUntil })
 }
 
-// followersHaveLogStart reports whether the followers have persisted the present log start offset (P9).
-func (c *committer) followersHaveLogStart() bool {
+// mayBeElected is false only if this leader knows that a follower is outside the ISR and the ELR.
+func (c *committer) mayBeElected(id cluster.BrokerID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, behind := c.mu.sync.followerBehindLogStart(c.log.StartOffset(), c.role.Load().ELR, c.eligibleForISR)
-	return !behind
-}
-
-// awaitLogStart waits until the followers have persisted the given log start offset (P9).
-func (c *committer) awaitLogStart(ctx context.Context, r *role, start cluster.Offset) error {
-	return c.awaitAsLeader(ctx, r, func() error {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if id, behind := c.mu.sync.followerBehindLogStart(start, c.role.Load().ELR, c.eligibleForISR); behind {
-			return fmt.Errorf("broker %d has not confirmed log start offset %d", id, start)
-		}
-		return nil
-	})
-}
-
-// awaitAsLeader waits until obstacle returns nil. It fails if this replica stops leading in r's leader epoch.
-func (c *committer) awaitAsLeader(ctx context.Context, r *role, obstacle func() error) error {
-	w := NewWaiter()
-	c.AddWaiter(w)
-	defer c.RemoveWaiter(w)
-	for {
-		why := obstacle()
-		if epoch, leads := c.Leading(); !leads || epoch != r.LeaderEpoch {
-			return c.wrap(ErrNotLeader, nil)
-		}
-		if why == nil {
-			return nil
-		}
-		select {
-		case <-w.C:
-		case <-time.After(time.Second): // fencing a broker outside the ISR wakes no waiter
-		case <-ctx.Done():
-			return fmt.Errorf("%s: %s: %w", c.name, why.Error(), ctx.Err())
-		}
-	}
+	r, f := c.role.Load(), c.mu.sync.find(id)
+	return !r.leading || f == nil || f.countsForHighWatermark() || slices.Contains(r.ELR, id)
 }

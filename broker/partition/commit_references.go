@@ -91,13 +91,3 @@ func (c *committer) findReferences(req *ReadRequest) (refs []BundleReference, ne
 	c.mu.references.trim(c.HighWatermark())
 	return c.mu.references.find(req, c.mu.end)
 }
-
-// readBundleReferences answers a follower that accepts bundle references instead of batch bytes.
-func (rd *reader) readBundleReferences(req ReadRequest) (ReadResult, error) {
-	refs, next := rd.findReferences(&req)
-	if len(refs) > 0 {
-		return rd.withWatermarks(req, rd.bounds(), ReadResult{References: refs, NextOffset: next}), nil
-	}
-	req.below = &next
-	return rd.readLocal(req)
-}

@@ -148,3 +148,39 @@ func (c *committer) flushOnce(ctx context.Context) error {
 	}
 	return c.handleLogError(c.log.Flush(ctx))
 }
+
+// FlushDue reports whether the log needs a sync, because flush.ms has passed or a sealed segment is unsynced.
+func (c *committer) FlushDue() bool {
+	return c.checkOnline() == nil && (c.log.FlushDue(c.cfg.Now()) || c.log.FlushedOffset() < c.log.ActiveBase())
+}
+
+// Flushing reports whether a sync of the log is running or queued.
+func (c *committer) Flushing() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.flushing
+}
+
+func (c *committer) fetchPositionNeedsSync(b readBounds) bool {
+	return syncsEveryAppend(c.settings.Load()) && c.log.FlushedOffset() < b.end
+}
+
+// AwaitSynced blocks until the follower's fetch position is durable; call it when FetchPosition.Unsynced is set.
+// AppendFetched has already started the sync, so the partitions of one fetch response sync in parallel.
+func (c *committer) AwaitSynced(ctx context.Context) error {
+	c.mu.Lock()
+	if err := c.checkOnline(); err != nil || !c.fetchPositionNeedsSync(c.bounds()) {
+		c.mu.Unlock()
+		return err
+	}
+	ack := &PendingAck{done: make(chan struct{})}
+	c.mu.flusherDone.add(0, ack, &ack.flushed)
+	c.requestFlushLocked()
+	c.mu.Unlock()
+	select {
+	case <-ack.Done():
+		return ack.Err()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -29,3 +29,13 @@ func (c *committer) repeatUploadOfferLocked(wasStable, stable cluster.Offset) {
 		c.requestFlushLocked()
 	}
 }
+
+// offerCompactedLogForUpload wakes the archiver if this leader may have to upload a locally compacted log.
+func (c *committer) offerCompactedLogForUpload() {
+	if c.cfg.OnOffer == nil || !c.role.Load().leading || !c.settings.Load().Tiered {
+		return
+	}
+	if c.settings.Load().TierCompacted || c.uploadingCompactedLog() || c.CompactedBelow() > c.remoteEnd() {
+		c.cfg.OnOffer()
+	}
+}

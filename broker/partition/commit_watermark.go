@@ -2,6 +2,12 @@ package partition
 
 import "strandline/internal/cluster"
 
+// restoreHighWatermark sets the checkpointed high watermark, within the log's bounds. The replica is not shared yet.
+func (c *committer) restoreHighWatermark() {
+	mark := max(c.log.StartOffset(), min(c.cfg.HighWatermark, c.log.EndOffset()))
+	c.highWatermark.Store(int64(mark))
+}
+
 // advanceWatermarks raises the high watermark and the last stable offset as far as they
 // may go, completes the appends that they were waiting for, and wakes waiters.
 // It is called after a sync, a follower's fetch, or a change of the settings.
@@ -86,58 +92,13 @@ func (c *committer) raiseHighWatermark(to cluster.Offset) {
 	c.refreshLogEndLocked(c.role.Load())
 }
 
-// AddWaiter registers w; see Waiter.
-func (c *committer) AddWaiter(w *Waiter) {
+func (c *committer) lowerWatermarks(to cluster.Offset) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.waiterSetFor(w)[w] = struct{}{}
-}
-
-// RemoveWaiter undoes AddWaiter.
-func (c *committer) RemoveWaiter(w *Waiter) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.waiterSetFor(w), w)
-}
-
-func (c *committer) waiterSetFor(w *Waiter) map[*Waiter]struct{} {
-	if w.follower {
-		return c.mu.followerWaiters
-	}
-	if !w.roles {
-		return c.mu.waiters
-	}
-	if c.mu.roleWaiters == nil {
-		c.mu.roleWaiters = map[*Waiter]struct{}{}
-	}
-	return c.mu.roleWaiters
-}
-
-func (c *committer) wakeWaiters() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.wakeWaitersLocked()
-}
-
-func (c *committer) wakeWaitersLocked() {
-	wakeAll(c.mu.waiters)
-	wakeAll(c.mu.followerWaiters)
-	wakeAll(c.mu.roleWaiters)
-	c.cfg.OnChange()
-}
-
-func wakeAll(waiters map[*Waiter]struct{}) {
-	for w := range waiters {
-		if w.Once {
-			delete(waiters, w)
-		}
-		if w.Notify != nil {
-			w.Notify()
-			continue
-		}
-		select {
-		case w.C <- struct{}{}:
-		default: // a wake-up is already pending
-		}
-	}
+	c.mu.leaderMark = 0
+	// Truncating a marker reopens its transaction, which may start at any earlier offset, so reset the last stable
+	// offset.
+	c.mu.cutting = true
+	c.lastStable.Store(min(c.lastStable.Load(), int64(to), int64(c.log.StartOffset())))
+	c.highWatermark.Store(min(c.highWatermark.Load(), int64(to)))
 }

@@ -1,0 +1,63 @@
+package partition
+
+import (
+	"strandline/broker/storage/producerstate"
+	"strandline/internal/cluster"
+)
+
+// HighWatermark returns the offset after the last committed record. Consumers may read only below it.
+func (c *committer) HighWatermark() cluster.Offset { return cluster.Offset(c.highWatermark.Load()) }
+
+// LastStableOffset returns the exclusive bound below which every transaction is
+// decided.
+func (c *committer) LastStableOffset() cluster.Offset { return cluster.Offset(c.lastStable.Load()) }
+
+// readBounds is a snapshot of the offsets that one read uses. The offsets only rise and are loaded from lowest to
+// highest, so start <= stable <= highWatermark <= end holds without a lock (P1).
+type readBounds struct {
+	start, stable, highWatermark, end cluster.Offset
+}
+
+func (c *committer) bounds() readBounds {
+	var b readBounds
+	b.start = c.log.StartOffset()
+	b.stable = c.LastStableOffset()
+	// Reload the log start offset. DeleteRecords can push the last stable offset into an open transaction, and with the
+	// old start a reader would treat that transaction's deleted records as committed.
+	b.start = max(b.start, min(b.stable, max(cluster.Offset(c.nextStart.Load()), c.log.StartOffset())))
+	b.highWatermark = c.HighWatermark()
+	b.end = c.log.EndOffset()
+	return b
+}
+
+// consistentBounds is bounds with a last stable offset and a high watermark of the same moment.
+func (c *committer) consistentBounds() readBounds {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.bounds()
+}
+
+// visibleEnd is the exclusive bound of what the reader may see.
+func (b readBounds) visibleEnd(replica cluster.BrokerID, committed bool) cluster.Offset {
+	switch {
+	case replica >= 0:
+		return b.end
+	case committed:
+		return b.stable
+	}
+	return b.highWatermark
+}
+
+// OpenTxns counts the transactions without a marker and returns the earliest, in any
+// role. It does not wait for the disk.
+func (c *committer) OpenTxns() (count int, oldest producerstate.OpenTxn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.txns.Open, c.mu.txns.Oldest
+}
+
+// ProducerIDCount returns how many producers the replica remembers. It takes no lock.
+func (c *committer) ProducerIDCount() int64 { return c.producerIDs.Load() }
+
+// countProducerIDs updates ProducerIDCount after producers have expired; writeMu is held.
+func (c *committer) countProducerIDs() { c.producerIDs.Store(int64(c.log.Producers().Len())) }
