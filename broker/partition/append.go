@@ -2,7 +2,6 @@ package partition
 
 import (
 	"strandline/broker/load"
-	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/metadata/config"
 )
@@ -90,37 +89,4 @@ func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (Appe
 	p.checks.endVerifications(&req)
 	p.traffic.Load.Add(load.Written, len(req.Records))
 	return result, info.Rolled, nil
-}
-
-// checkProducers checks every batch against its producer's state. Only an append of a
-// single batch can be reported as a duplicate.
-func (pc *producerChecks) checkProducers(
-	req *AppendRequest, settings *config.Topic,
-) (producerstate.CheckResult, error) {
-	var verdict producerstate.CheckResult
-	for rest := req.Records; len(rest) > 0; {
-		b, more, err := recordbatch.First(rest)
-		if err != nil {
-			return verdict, mapBatchError(pc.name, err)
-		}
-		rest = more
-		if !b.HasProducerID() {
-			continue
-		}
-		if req.Origin == FromClient {
-			verdict, err = pc.log.Producers().Check(b)
-		} else {
-			err = pc.log.Producers().CheckFromCoordinator(b)
-		}
-		if err == nil && req.Origin == FromClient && !verdict.Duplicate {
-			err = pc.checkForwardedOrder(req, b)
-		}
-		if err == nil && b.IsTransactional() && !verdict.Duplicate {
-			err = pc.checkTxn(req, b, settings)
-		}
-		if err != nil {
-			return verdict, pc.mapProducerStateError(err)
-		}
-	}
-	return verdict, nil
 }

@@ -2,12 +2,9 @@ package partition
 
 import (
 	"context"
-	"errors"
-	"io"
 
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
-	"strandline/internal/disk"
 )
 
 // backfillStepBytes is how much Backfill reads and writes at a time.
@@ -58,29 +55,4 @@ func (p *Partition) Backfill(ctx context.Context) error {
 		return nil
 	}
 	return p.InstallRewrite(prefix.Rewrite, 0)
-}
-
-// CopyAndRelease copies the batches into memory, and releases the regions.
-func (r ReadResult) CopyAndRelease() ([]byte, error) {
-	defer func() {
-		for _, region := range r.Regions {
-			region.Release()
-		}
-	}()
-	return appendRegions(nil, r.Regions)
-}
-
-// appendRegions appends the regions' bytes to dst. It returns io.ErrUnexpectedEOF if a file was truncated meanwhile.
-func appendRegions(dst []byte, regions []disk.Region) ([]byte, error) {
-	for _, region := range regions {
-		at := len(dst)
-		dst = append(dst, make([]byte, region.Bytes)...)
-		if n, err := region.ReadAt(dst[at:], 0); int64(n) < region.Bytes {
-			if err == nil || errors.Is(err, io.EOF) {
-				err = io.ErrUnexpectedEOF
-			}
-			return dst[:at], err
-		}
-	}
-	return dst, nil
 }

@@ -2,25 +2,8 @@ package partition
 
 import (
 	"strandline/broker/storage/locallog"
-	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 )
-
-// LastWriteByProducer returns each known producer's last write, on leaders and
-// followers. Compaction must keep those batches.
-func (p *Partition) LastWriteByProducer() (map[cluster.ProducerID]producerstate.Entry, error) {
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
-	if err := p.checkOnline(); err != nil {
-		return nil, err
-	}
-	entries := p.log.Producers().Entries()
-	out := make(map[cluster.ProducerID]producerstate.Entry, len(entries))
-	for _, e := range entries {
-		out[e.ProducerID] = e
-	}
-	return out, nil
-}
 
 // InstallRewrite replaces sealed segments with their rewrite. Appends wait only
 // for the swap, not for disk I/O. After an error that left the log unchanged, the

@@ -1,16 +1,6 @@
 package partition
 
-import (
-	"context"
-	"fmt"
-
-	"strandline/broker/storage/locallog"
-	"strandline/broker/storage/recordbatch"
-	"strandline/internal/cluster"
-)
-
-// verifyStepBytes is how much one CopyCheck reads.
-const verifyStepBytes = 16 << 20
+import "context"
 
 // SealAndSync puts all records into sealed, durable segments. No recovery then takes their damage for a torn write.
 func (p *Partition) SealAndSync(ctx context.Context) error {
@@ -18,57 +8,4 @@ func (p *Partition) SealAndSync(ctx context.Context) error {
 		return err
 	}
 	return p.flushOnce(ctx)
-}
-
-// CopyCheck asks whether a replica can replace what another one is about to remove.
-type CopyCheck struct {
-	// From is the offset at which the other replica will truncate its log.
-	From cluster.Offset
-	// Verify asks to read the next batches at or after Next. Otherwise only known damage counts.
-	Verify bool
-	Next   cluster.Offset
-}
-
-// CopyProgress answers a CopyCheck. Releases before 0.9 answer with the zero value.
-type CopyProgress struct {
-	// Next is the offset at which to continue, and End the log end offset.
-	Next, End cluster.Offset
-}
-
-// CheckCopy fails if the records that the other replica would fetch are damaged here.
-func (rd *reader) CheckCopy(c CopyCheck) (CopyProgress, error) {
-	if c.From < rd.log.CompactedTombstonesBelow() {
-		c.From = 0 // it would copy the whole log (P10)
-	}
-	at := CopyProgress{max(c.From, c.Next, rd.log.LocalStartOffset(), rd.storedCopyEnd()), rd.log.EndOffset()}
-	if err := rd.checkUndamaged(c.From); err != nil || !c.Verify || at.Next >= at.End {
-		return at, err
-	}
-	_, err := rd.RunCopyStep(func(log *locallog.Log) (err error) {
-		at.Next, err = log.VerifyBatches(at.Next, verifyStepBytes)
-		return err
-	})
-	return at, err
-}
-
-// verifyBatches makes damage known among batches that were read into memory at an offset, and returns its error.
-func (rd *reader) verifyBatches(batches []byte, from cluster.Offset) error {
-	for len(batches) > 0 {
-		b, rest, err := recordbatch.First(batches)
-		if err != nil || b.Verify() != nil {
-			_, err = rd.RunCopyStep(func(log *locallog.Log) error {
-				bad, err := log.FindBatch(from)
-				if err == nil {
-					_, err = log.VerifyBatches(bad.Base, 1)
-				}
-				return err
-			})
-			if isDamage(err) {
-				return fmt.Errorf("batch at offset %d: %w", from, rd.damageError(err))
-			}
-			return nil // the reader's own check reports it
-		}
-		from, batches = b.NextOffset(), rest
-	}
-	return nil
 }

@@ -11,23 +11,6 @@ import (
 	"strandline/internal/planted"
 )
 
-// FetchPosition holds the values that a follower sends in its next fetch request.
-type FetchPosition struct {
-	Leader         cluster.BrokerID
-	LeaderEpoch    cluster.LeaderEpoch
-	Offset         cluster.Offset
-	LastEpoch      cluster.LeaderEpoch // of the last record; NoLeaderEpoch in an empty log
-	LogStartOffset cluster.Offset      // the log start offset that is persisted on disk
-	HighWatermark  cluster.Offset
-	// Unsynced is true if the records below Offset are not synced yet. The position must not be sent, because the leader
-	// would count it as durable. Call AwaitSynced and then FetchPosition again.
-	Unsynced bool
-	// Bucket says that the topic has write.path=bucket.
-	Bucket bool
-	// MissingBasis is Partition.MissingBasis, for the leader to check.
-	MissingBasis CompactionBasis
-}
-
 // Fetched is a leader's fetch response for one partition, without an error or a divergence.
 type Fetched struct {
 	LeaderEpoch cluster.LeaderEpoch // the epoch in the fetch request
@@ -43,31 +26,6 @@ type Fetched struct {
 	OnLogStart func(error)
 	// Basis is ReadResult.Basis. Earlier releases send none.
 	Basis CompactionBasis
-}
-
-// FetchPosition returns the position for the follower's next fetch, or false unless the replica is online and follows a
-// leader. It does not wait for the disk.
-func (rd *reader) FetchPosition() (FetchPosition, bool) {
-	r := rd.role.Load()
-	if r.leading || r.Leader == cluster.NoBroker || rd.checkOnline() != nil {
-		return FetchPosition{}, false
-	}
-	b := rd.bounds()
-	at := FetchPosition{
-		Leader:         r.Leader,
-		LeaderEpoch:    r.LeaderEpoch,
-		Offset:         b.end,
-		LastEpoch:      rd.lastRecordEpoch(b.start, b.end),
-		LogStartOffset: b.start,
-		HighWatermark:  b.highWatermark,
-		Unsynced:       rd.fetchPositionNeedsSync(b),
-		Bucket:         rd.settings.Load().Bucket,
-		MissingBasis:   rd.MissingBasis(),
-	}
-	if planted.On(planted.SkipTruncation) {
-		at.LastEpoch = cluster.NoLeaderEpoch
-	}
-	return at, true
 }
 
 // AppendFetched appends the leader's batches unchanged and adopts its high watermark and log start offset. It may

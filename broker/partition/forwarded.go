@@ -2,13 +2,9 @@ package partition
 
 import (
 	"bytes"
-	"fmt"
 
 	"strandline/broker/bucket/bundle"
-	"strandline/broker/storage/producerstate"
-	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 )
 
 // Forwarded accompanies batches that Prepare has already validated on the receiving broker, which may not be the
@@ -49,33 +45,4 @@ func (p *Partition) Prepare(req AppendRequest) (PreparedAppend, error) {
 		Upgraded:     form.upgraded,
 		Recompressed: form.recompressed,
 	}, err
-}
-
-// checkForwardedOrder refuses a bucket topic's batch that may have arrived out of order (P17, P18).
-func (pc *producerChecks) checkForwardedOrder(req *AppendRequest, b recordbatch.Batch) error {
-	if f := req.Forwarded; f != nil && f.Arrival.End >= 0 && b.IsTransactional() &&
-		!planted.On(planted.BatchAfterItsMarker) {
-		// Assume a marker at the start of this leader epoch, since earlier markers may be known only from a producer
-		// snapshot.
-		afterMarker := max(pc.role.Load().epochStart, pc.log.Producers().OffsetAfterLastMarker(b.ProducerID()))
-		if pc.commonPrefixEnd(f.Arrival) < afterMarker {
-			return fmt.Errorf("%w: it may have arrived before the last marker of producer %d",
-				producerstate.ErrSendAgain, b.ProducerID())
-		}
-	}
-	if req.Forwarded == nil && !pc.everBucket.Load() {
-		return nil
-	}
-	return pc.newcomers.Check(pc.log.Producers(), b, pc.cfg.Now())
-}
-
-// commonPrefixEnd returns the offset up to which the forwarding broker's log matched this log, or NoOffset.
-func (pc *producerChecks) commonPrefixEnd(a ArrivalPosition) cluster.Offset {
-	if a.LastEpoch < 0 {
-		return a.End
-	}
-	if found, end, ok := pc.log.EpochEnd(a.LastEpoch); ok && found == a.LastEpoch {
-		return min(a.End, end)
-	}
-	return cluster.NoOffset
 }

@@ -155,26 +155,6 @@ func (p *Partition) RemoteAdvanced() {
 	}
 }
 
-// BatchBase returns the base offset of the local batch that contains offset. It returns offset itself if that is the
-// log end offset or is not in the local log.
-func (rd *reader) BatchBase(offset cluster.Offset) (cluster.Offset, error) {
-	if offset >= rd.log.EndOffset() {
-		return offset, nil
-	}
-	batch, err := rd.log.FindBatch(offset)
-	// Local retention may remove the segment at any moment, so this check follows the lookup.
-	if offset < rd.log.LocalStartOffset() {
-		return offset, nil
-	}
-	if d, damaged := errors.AsType[Damage](err); damaged {
-		return min(d.From, offset), nil
-	}
-	if err != nil {
-		return cluster.NoOffset, rd.handleLogError(err)
-	}
-	return min(batch.Base, offset), nil
-}
-
 // Roll seals the active segment unless it is empty.
 func (p *Partition) Roll() error {
 	p.writeMu.Lock()

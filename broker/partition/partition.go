@@ -5,36 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/storage/producerstate"
 	"strandline/internal/disk"
 	"strandline/metadata/config"
 )
-
-// producerChecks decides whether a producer's batch may follow its earlier ones. It takes no lock: the caller holds
-// writeMu, except where a method says otherwise.
-type producerChecks struct {
-	*replica
-
-	// verifications holds the transaction verifications of the current leadership.
-	verifications producerstate.Verifications
-	// newcomers keeps a new producer's later batches from overtaking its first batch (P18). It stays in use after the
-	// topic is switched away from write.path=bucket, because batches may still be in flight.
-	newcomers  producerstate.UnknownProducers
-	everBucket atomic.Bool
-}
-
-// noteSettings must see each of the topic's settings before they apply. It needs no lock.
-func (pc *producerChecks) noteSettings(settings *config.Topic) {
-	pc.everBucket.CompareAndSwap(false, settings.Bucket)
-}
-
-// reader answers fetches, lookups and questions about the log. It changes neither the log nor the role.
-type reader struct {
-	committer
-
-	// refreshLogStart is Partition.RemoteAdvanced. It is called without a lock, when the tier no longer has an offset.
-	refreshLogStart func()
-}
 
 // Partition is one hosted replica. All methods may be called from several goroutines at once.
 //

@@ -1,19 +1,12 @@
 package partition
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/due"
-	"strandline/metadata/config"
 )
-
-// verificationTTL is how long a transaction verification is kept while waiting for the producer's batch or its retry.
-const verificationTTL = 15 * time.Minute
 
 // Marker ends a producer's transaction in one partition.
 type Marker struct {
@@ -63,74 +56,6 @@ func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.V
 		return producerstate.VerificationGuard{}, err
 	}
 	return p.checks.beginVerification(w)
-}
-
-// beginVerification is Partition.BeginVerification, after the check of the role.
-func (pc *producerChecks) beginVerification(w producerstate.TxnWrite) (producerstate.VerificationGuard, error) {
-	// Refuse before the coordinator begins the next transaction, and so forgets how the last one ended.
-	if err := pc.checkEarlierTxnEnded(w.ProducerID, w.ProducerEpoch); err != nil {
-		return producerstate.VerificationGuard{}, pc.mapProducerStateError(err)
-	}
-	guard, err := pc.verifications.Begin(pc.log.Producers(), w, pc.cfg.Now())
-	pc.cfg.OnChange() // so that Sweep expires the verification
-	return guard, pc.mapProducerStateError(err)
-}
-
-// checkTxn checks a transactional batch or marker against the request and the producer's state.
-func (pc *producerChecks) checkTxn(req *AppendRequest, b recordbatch.Batch, settings *config.Topic) error {
-	if err := pc.checkLostMarker(req, b); err != nil {
-		return err
-	}
-	switch {
-	case b.IsControl() && req.TxnVersion >= 2:
-		return pc.log.Producers().CheckMarkerEpochBump(b)
-	case !b.IsControl() && (settings.VerifyTransactions || req.Guard.Needed()):
-		return pc.verifications.Check(pc.log.Producers(), b, req.Guard)
-	}
-	return nil
-}
-
-// endVerifications drops the transaction verifications that an append has ended.
-func (pc *producerChecks) endVerifications(req *AppendRequest) {
-	for rest := req.Records; len(rest) > 0 && pc.verifications.Len() > 0; {
-		var b recordbatch.Batch
-		if b, rest, _ = recordbatch.First(rest); b.IsTransactional() {
-			pc.verifications.OnAppend(b, b.IsControl() && req.TxnVersion >= 2)
-		}
-	}
-}
-
-// dropVerifications forgets all transaction verifications.
-func (pc *producerChecks) dropVerifications() { pc.verifications = producerstate.Verifications{} }
-
-// expireVerifications forgets the old transaction verifications, and returns when to call it again.
-func (pc *producerChecks) expireVerifications(now time.Time) (next time.Time) {
-	pc.verifications.Expire(now.Add(-verificationTTL))
-	if pc.verifications.Len() == 0 {
-		return due.Never
-	}
-	return now.Add(time.Minute)
-}
-
-// mapProducerStateError maps an error of broker/storage/producerstate to this package's errors.
-func (pc *producerChecks) mapProducerStateError(err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, producerstate.ErrOutOfOrderSequence):
-		return classifyError(pc.name, ErrOutOfOrderSequence, err)
-	case errors.Is(err, producerstate.ErrInvalidProducerEpoch):
-		return classifyError(pc.name, ErrInvalidProducerEpoch, err)
-	case errors.Is(err, producerstate.ErrInvalidTxnState):
-		return classifyError(pc.name, ErrInvalidTxnState, err)
-	case errors.Is(err, producerstate.ErrCoordinatorFenced):
-		return classifyError(pc.name, ErrCoordinatorFenced, err)
-	case errors.Is(err, producerstate.ErrSendAgain), errors.Is(err, ErrTxnChanged):
-		return fmt.Errorf("%s: %w", pc.name, err)
-	case errors.Is(err, producerstate.ErrUnverified):
-		return classifyError(pc.name, ErrUnverified, err)
-	}
-	return pc.wrap(ErrInvalidRecord, err)
 }
 
 // leadingControlBatches returns the prefix of batches that consists only of control batches.

@@ -3,11 +3,21 @@ package partition
 import (
 	"context"
 	"errors"
-	"sort"
+	"fmt"
+	"io"
 
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
+
+// reader answers fetches, lookups and questions about the log. It changes neither the log nor the role.
+type reader struct {
+	committer
+
+	// refreshLogStart is Partition.RemoteAdvanced. It is called without a lock, when the tier no longer has an offset.
+	refreshLogStart func()
+}
 
 // Read reads the local log and never blocks on the remote tier. The result is empty if the offset lies between the
 // reader's limit (the high watermark or last stable offset) and the log end offset.
@@ -169,90 +179,48 @@ func (rd *reader) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult, 
 	return ReadResult{}, rd.offsetNotFoundError(req.Offset)
 }
 
-// findDivergence compares the follower's last epoch with this log (KIP-595).
-func (rd *reader) findDivergence(req ReadRequest) (*Divergence, error) {
-	found, end, ok := rd.epochEnd(req.LastFetchedEpoch)
-	if !ok {
-		return nil, rd.offsetOutOfRangeError(req.Offset, rd.bounds())
+// readAttached is Read for an attached replica. No log can diverge from it, and a follower has nothing to copy.
+func (rd *reader) readAttached(r *role, req ReadRequest) (ReadResult, error) {
+	if req.Offset > rd.log.EndOffset() {
+		rd.followCatalog() // RemoteAdvanced may be on its way
 	}
-	if found < req.LastFetchedEpoch || end < req.Offset {
-		return &Divergence{LeaderEpoch: found, EndOffset: end}, nil
+	if req.Replica < 0 {
+		return rd.readLocal(req)
 	}
-	if r := rd.role.Load(); req.Replica >= 0 && found < r.LeaderEpoch &&
-		(r.Mirror || rd.settings.Load().CleanupPolicy.Compact()) {
-		return rd.findDivergenceInCompactedGap(req.Offset, found, end)
-	}
-	return nil, nil
+	_, err := rd.recordFollowerFetch(r, req, 0)
+	return rd.withWatermarks(req, rd.bounds(), ReadResult{}), err
 }
 
-// findDivergenceInCompactedGap handles a follower whose last record falls in a compaction gap that extends to the end
-// of that record's epoch in the leader's log. A leader that copied an already compacted log does not know where in the
-// gap the epoch really ended, so it tells the follower to truncate to the start of the gap.
-func (rd *reader) findDivergenceInCompactedGap(
-	offset cluster.Offset, epoch cluster.LeaderEpoch, end cluster.Offset,
-) (*Divergence, error) {
-	var failure error
-	inGap := func(o cluster.Offset) bool {
-		next, err := rd.log.FindBatch(o)
-		if isDamage(err) {
-			return false
+// offsetNotFoundError returns the error for an offset that neither tier holds. If the offset is within the log's
+// bounds, the error is retriable, because ErrOffsetOutOfRange would make the consumer reset its position.
+func (rd *reader) offsetNotFoundError(offset cluster.Offset) error {
+	if b := rd.bounds(); offset < b.start || offset > b.end {
+		return rd.offsetOutOfRangeError(offset, b)
+	}
+	return fmt.Errorf("%s: %w: no segment holds offset %d at the moment", rd.name, ErrRemote, offset)
+}
+
+// CopyAndRelease copies the batches into memory, and releases the regions.
+func (r ReadResult) CopyAndRelease() ([]byte, error) {
+	defer func() {
+		for _, region := range r.Regions {
+			region.Release()
 		}
-		if err != nil && !errors.Is(err, locallog.ErrOffsetOutOfRange) && !errors.Is(err, locallog.ErrNotLocal) {
-			failure = err
-		}
-		return err == nil && next.Base >= end
-	}
-	start := rd.log.LocalStartOffset()
-	if offset <= start || !inGap(offset-1) {
-		return nil, rd.handleLogError(failure)
-	}
-	kept := sort.Search(int(offset-1-start), func(i int) bool { return inGap(start + cluster.Offset(i)) })
-	return &Divergence{LeaderEpoch: epoch, EndOffset: start + cluster.Offset(kept)}, rd.handleLogError(failure)
+	}()
+	return appendRegions(nil, r.Regions)
 }
 
-// EpochEnd answers OffsetForLeaderEpoch. It returns the largest epoch at or below the requested one and its exclusive
-// end offset, or NoLeaderEpoch and NoOffset if there is none.
-func (rd *reader) EpochEnd(
-	currentLeaderEpoch, epoch cluster.LeaderEpoch,
-) (cluster.LeaderEpoch, cluster.Offset, error) {
-	if _, err := rd.requireLeader(currentLeaderEpoch); err != nil {
-		return cluster.NoLeaderEpoch, cluster.NoOffset, err
-	}
-	found, end, ok := rd.epochEnd(epoch)
-	if !ok {
-		return cluster.NoLeaderEpoch, cluster.NoOffset, nil
-	}
-	return found, end, nil
-}
-
-// ConsumerEpochEnd is EpochEnd for a consumer that validates its position. For any epoch of the current unbroken
-// leadership it returns the log end offset, since nothing has been truncated. The exact end could make librdkafka
-// report a false truncation, because an in-flight fetch may already have moved its position into a later epoch.
-func (rd *reader) ConsumerEpochEnd(
-	currentLeaderEpoch, epoch cluster.LeaderEpoch,
-) (cluster.LeaderEpoch, cluster.Offset, error) {
-	found, end, err := rd.EpochEnd(currentLeaderEpoch, epoch)
-	if r := rd.role.Load(); end != cluster.NoOffset && r.leading && epoch >= r.firstEpoch {
-		end = rd.log.EndOffset()
-	}
-	return found, end, err
-}
-
-// epochEnd looks an epoch's end up in the log's leader epoch list. If that list was lost
-// and rebuilt from local batches, older epochs come from the catalog.
-func (rd *reader) epochEnd(epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
-	if rd.attached() { // nothing is ever truncated
-		return epoch, rd.log.EndOffset(), epoch >= 0 && epoch <= rd.role.Load().LeaderEpoch
-	}
-	found, end, ok := rd.log.EpochEnd(epoch)
-	if rd.cfg.Remote == nil {
-		return found, end, ok
-	}
-	if first, listed := rd.log.raw().EarliestEpoch(); listed && epoch < first.Epoch &&
-		first.Start > rd.log.StartOffset() {
-		if f, e, known := rd.cfg.Remote.EpochEnd(rd.cfg.TopicPartition, epoch); known {
-			return f, e, true
+// appendRegions appends the regions' bytes to dst. It returns io.ErrUnexpectedEOF if a file was truncated meanwhile.
+func appendRegions(dst []byte, regions []disk.Region) ([]byte, error) {
+	for _, region := range regions {
+		at := len(dst)
+		dst = append(dst, make([]byte, region.Bytes)...)
+		if n, err := region.ReadAt(dst[at:], 0); int64(n) < region.Bytes {
+			if err == nil || errors.Is(err, io.EOF) {
+				err = io.ErrUnexpectedEOF
+			}
+			return dst[:at], err
 		}
 	}
-	return found, end, ok
+	return dst, nil
 }
