@@ -1,7 +1,7 @@
 package partition
 
 import (
-	"time"
+	"slices"
 
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
@@ -58,38 +58,41 @@ func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.V
 	return p.checks.beginVerification(w)
 }
 
-// leadingControlBatches returns the prefix of batches that consists only of control batches.
-func leadingControlBatches(batches []byte) []byte {
-	for rest := batches; ; {
-		b, more, err := recordbatch.First(rest)
-		if err != nil || !b.IsControl() {
-			return batches[:len(batches)-len(rest)]
-		}
-		rest = more
+// TxnsOpenSinceCut returns the open transactions that began before the latest cut, and so may have lost their markers.
+// The replica must lead in the given epoch.
+func (p *Partition) TxnsOpenSinceCut(epoch cluster.LeaderEpoch) ([]producerstate.OpenTxn, error) {
+	if _, err := p.requireLeader(epoch); err != nil {
+		return nil, err
 	}
+	if count, oldest := p.OpenTxns(); count == 0 || !p.checks.mayHaveLostMarker(oldest) {
+		return nil, nil // without a wait for the disk
+	}
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
+	return slices.DeleteFunc(p.log.Producers().OpenTxns(), func(t producerstate.OpenTxn) bool {
+		return !p.checks.mayHaveLostMarker(t)
+	}), nil
 }
 
-// compactedCopyInterruptedAfter is how long a follower must stop fetching before its copy of a compacted log counts as
-// interrupted. During shorter pauses the leader postpones compaction (see FollowerIsCopyingCompactedLog).
-const compactedCopyInterruptedAfter = 10 * time.Second
-
-// compactedCopyFetch records when, and under which epoch, a follower last fetched from the compacted
-// part of the leader's log.
-type compactedCopyFetch struct {
-	epoch cluster.LeaderEpoch
-	at    time.Time
-}
-
-// resumesCompactedCopyMidTxn reports whether this follower is resuming an interrupted copy of a compacted log in the
-// middle of a transaction; writeMu is held. The leader, which may be a new one, may have compacted the transaction's
-// marker away even though TombstonesBelow has not risen (P10).
-func (p *Partition) resumesCompactedCopyMidTxn(f Fetched) bool {
-	if f.Offset >= f.TombstonesBelow {
-		return false
+// EndHangingTxn writes the marker of a transaction from TxnsOpenSinceCut. It fails with ErrTxnChanged if the producer
+// has written since, or a marker has come.
+//
+// It does not wait for followers: readers see the marker only below the high watermark, and a next leader that lacks
+// it finds the transaction open again.
+func (p *Partition) EndHangingTxn(epoch cluster.LeaderEpoch, t producerstate.OpenTxn, commit bool) error {
+	// The marker keeps both epochs, so it fences neither the producer nor its coordinator.
+	req := Marker{
+		ProducerID:       t.ProducerID,
+		ProducerEpoch:    t.ProducerEpoch,
+		CoordinatorEpoch: max(t.CoordinatorEpoch, 0),
+		Commit:           commit,
+	}.Request(p.cfg.Now().UnixMilli())
+	req.CurrentLeaderEpoch = epoch
+	req.RequiredAcks = 0
+	req.ends = &t
+	if _, _, err := p.Append(req); err != nil {
+		return err
 	}
-	last := p.lastCopyStep
-	p.lastCopyStep = compactedCopyFetch{f.LeaderEpoch, time.Now()}
-	_, open := p.log.Producers().FirstUndecidedOffset()
-	return open && (last.at.IsZero() || last.epoch != f.LeaderEpoch ||
-		time.Since(last.at) > max(p.settings.Load().DeleteRetention, compactedCopyInterruptedAfter))
+	p.FlushSoon()
+	return nil
 }

@@ -49,3 +49,26 @@ func (p *Partition) trimStep(below cluster.Offset) (removed int, bytes int64, er
 	}
 	return removed, bytes, p.handleLogError(err)
 }
+
+// TrimBelowFloor seals and removes the local segments that start within the range compacted in the remote tier (P16),
+// because they may hold values that were erased there. It takes no lock if there is nothing to do.
+func (p *Partition) TrimBelowFloor(ctx context.Context) (removed int, bytes int64, err error) {
+	floor, log := p.remoteOnlyEndOffset(), p.log.raw()
+	if floor <= log.SegmentBase(0) || p.attached() || p.checkOnline() != nil {
+		return 0, 0, nil
+	}
+	if p.log.ActiveBase() < min(floor, p.log.EndOffset()) {
+		err = p.Roll() // if the disk is too full to roll, still remove the sealed segments
+	}
+	// The producer snapshot at the new local start must be durable first.
+	bound, below := min(p.localDeletionLimit(p.HighWatermark()), log.SyncedSealedEnd()), cluster.NoOffset
+	for _, s := range p.log.Segments() {
+		if s.Sealed && s.Base < floor && s.Next <= bound {
+			below = s.Next
+		}
+	}
+	if below == cluster.NoOffset {
+		return 0, 0, err
+	}
+	return p.TrimLocal(ctx, below)
+}

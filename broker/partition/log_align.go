@@ -7,9 +7,7 @@ import (
 	"slices"
 
 	"strandline/broker/storage/producerstate"
-	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/config"
 )
 
@@ -91,40 +89,16 @@ func (p *Partition) alignWithTierAtLogLevel(state RemoteState, level slog.Level)
 	return nil
 }
 
-// endOrphanedTxns has a new leader write the markers that no coordinator will send; writeMu is held. There are two
-// cases:
-//
-//   - The log was restarted at RemoteEndOffset. The transactions that are open there ended before the upload (I6).
-//   - The topic was a mirror topic, and some of the source's markers were not copied (P20).
-//
-// A transaction that began in the remote tier gets the outcome that the last object records. Any other is aborted.
-func (p *Partition) endOrphanedTxns(state RemoteState, l Leadership) error {
-	if l.Mirror && !planted.On(planted.MirrorEndsTxnEarly) {
-		return nil // the markers come from the source (P19)
+// restartIfBelowLogStart restarts the log at start if it ends before that. The records in
+// between were durably deleted.
+func (p *Partition) restartIfBelowLogStart(start cluster.Offset) error {
+	if start > p.log.EndOffset() {
+		p.cfg.Logger.Info("all local records are below the log start offset: the log starts again there",
+			"partition", p.name, "log_end_offset", p.log.EndOffset(), "log_start_offset", start)
+		if err := p.resetLogAt(start, RemoteState{}); err != nil {
+			return err
+		}
 	}
-	restarted := state.End == p.log.EndOffset()
-	for _, t := range p.log.Producers().OpenTxns() {
-		if !restarted && !t.Mirrored() {
-			continue
-		}
-		m := Marker{
-			ProducerID:       t.ProducerID,
-			ProducerEpoch:    t.ProducerEpoch,
-			CoordinatorEpoch: max(t.CoordinatorEpoch, 0),
-			Commit:           state.committed(t),
-		}
-		b := recordbatch.Batch(m.Request(p.cfg.Now().UnixMilli()).Records)
-		b.SetBaseOffset(p.log.EndOffset())
-		b.SetPartitionLeaderEpoch(l.LeaderEpoch)
-		if _, err := p.log.Append(b); err != nil {
-			return p.handleLogError(err)
-		}
-		message := "a transaction's marker was lost with the local log and is written again; its records after the tier's end are lost too"
-		if t.Mirrored() {
-			message = "a mirrored transaction is ended, because its marker was not copied before the failover"
-		}
-		p.cfg.Logger.Warn(message, "partition", p.name, "producer_id", t.ProducerID, "commit", m.Commit)
-		p.FlushSoon()
-	}
+	p.log.SetStartOffset(start)
 	return nil
 }

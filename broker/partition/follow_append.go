@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"strandline/broker/load"
 	"strandline/broker/storage/locallog"
@@ -179,4 +180,45 @@ func (p *Partition) writeReplicated(batches []byte, boundaries []Boundary) (roll
 		return rolled, p.wrap(ErrCorruptBatch, err)
 	}
 	return rolled, p.handleLogError(err)
+}
+
+// raisesBasis reports whether fetched batches rely on later records than this log does so far.
+func (p *Partition) raisesBasis(f Fetched) bool {
+	return f.Basis.End > p.log.raw().CompactionBasis().End
+}
+
+// leadingControlBatches returns the prefix of batches that consists only of control batches.
+func leadingControlBatches(batches []byte) []byte {
+	for rest := batches; ; {
+		b, more, err := recordbatch.First(rest)
+		if err != nil || !b.IsControl() {
+			return batches[:len(batches)-len(rest)]
+		}
+		rest = more
+	}
+}
+
+// compactedCopyInterruptedAfter is how long a follower must stop fetching before its copy of a compacted log counts as
+// interrupted. During shorter pauses the leader postpones compaction (see FollowerIsCopyingCompactedLog).
+const compactedCopyInterruptedAfter = 10 * time.Second
+
+// compactedCopyFetch records when, and under which epoch, a follower last fetched from the compacted
+// part of the leader's log.
+type compactedCopyFetch struct {
+	epoch cluster.LeaderEpoch
+	at    time.Time
+}
+
+// resumesCompactedCopyMidTxn reports whether this follower is resuming an interrupted copy of a compacted log in the
+// middle of a transaction; writeMu is held. The leader, which may be a new one, may have compacted the transaction's
+// marker away even though TombstonesBelow has not risen (P10).
+func (p *Partition) resumesCompactedCopyMidTxn(f Fetched) bool {
+	if f.Offset >= f.TombstonesBelow {
+		return false
+	}
+	last := p.lastCopyStep
+	p.lastCopyStep = compactedCopyFetch{f.LeaderEpoch, time.Now()}
+	_, open := p.log.Producers().FirstUndecidedOffset()
+	return open && (last.at.IsZero() || last.epoch != f.LeaderEpoch ||
+		time.Since(last.at) > max(p.settings.Load().DeleteRetention, compactedCopyInterruptedAfter))
 }

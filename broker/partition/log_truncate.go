@@ -32,56 +32,6 @@ func (p *Partition) Checkpoints() Checkpoints {
 	}
 }
 
-// TruncateToLeader removes the records that the leader of the epoch does not have. The
-// next fetch may diverge again, at an older epoch.
-func (p *Partition) TruncateToLeader(epoch cluster.LeaderEpoch, d Divergence) error {
-	if d.EndOffset < 0 {
-		return fmt.Errorf("%s: %w: the leader diverges at %d", p.name, ErrOffsetOutOfRange, d.EndOffset)
-	}
-	return p.changeFollowerLogAndCheckpoint(epoch, func() error {
-		to := d.EndOffset
-		if _, own, ok := p.log.EpochEnd(d.LeaderEpoch); ok {
-			to = min(to, own)
-		}
-		return p.truncateTo(to)
-	})
-}
-
-// RestartAtLogStart handles a leader's ErrOffsetOutOfRange: the log starts again,
-// empty, at the leader's log start offset. It refuses to discard records at or above
-// that offset. Only a divergence can show that those are wrong.
-func (p *Partition) RestartAtLogStart(epoch cluster.LeaderEpoch, leaderStart cluster.Offset) error {
-	return p.changeFollowerLogAndCheckpoint(epoch, func() error {
-		b := p.bounds()
-		if leaderStart < 0 || leaderStart == b.end || (leaderStart < b.end && b.start < b.end) {
-			return fmt.Errorf("%s: %w: the leader refuses offset %d, though its log starts at %d",
-				p.name, ErrOffsetOutOfRange, b.end, leaderStart)
-		}
-		p.cfg.Logger.Info("follower starts again at the leader's log start offset",
-			"partition", p.name, "log_end_offset", b.end, "log_start_offset", leaderStart)
-		return p.resetLogAndStartOffset(leaderStart)
-	})
-}
-
-// Refetch truncates a follower's log where records are lost or damaged, so that it fetches them again. The replica
-// must be neither in the ISR nor an eligible leader replica (ELR).
-func (p *Partition) Refetch(epoch cluster.LeaderEpoch, from cluster.Offset) error {
-	return p.changeFollowerLogAndCheckpoint(epoch, func() error {
-		p.cfg.Logger.Warn("follower has a lost or damaged segment and copies the log again from there",
-			"partition", p.name, "from", from)
-		if from < p.log.LocalStartOffset() {
-			return p.resetLogAndStartOffset(from)
-		}
-		return p.shortenLog(from)
-	})
-}
-
-// changeFollowerLogAndCheckpoint runs fn with the log's write locks held, provided that the replica is a follower in
-// the given leader epoch. If fn changes the log start offset, the new offset is then checkpointed.
-func (p *Partition) changeFollowerLogAndCheckpoint(epoch cluster.LeaderEpoch, fn func() error) error {
-	return p.changeLogAndCheckpoint(func() error { return p.requireFollower(epoch) }, fn)
-}
-
 // changeLogAndCheckpoint is changeFollowerLogAndCheckpoint for any role that checkRole accepts.
 func (p *Partition) changeLogAndCheckpoint(checkRole, fn func() error) error {
 	p.startMu.Lock()

@@ -72,51 +72,6 @@ func (p *Partition) continueLeadership(old *role, l Leadership) {
 	p.offerCompactedLogForUpload()
 }
 
-// becomeLeader makes this replica the leader under a new epoch.
-func (p *Partition) becomeLeader(elected *role, state RemoteState) error {
-	p.structure.Lock()
-	defer p.structure.Unlock()
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
-	// The tier was read without a lock. If the role has changed since, this election is over and must not replace the
-	// newer role.
-	if err := p.checkOnline(); err != nil || p.role.Load() != elected {
-		return err
-	}
-	l := elected.Leadership
-	l.Leader = p.cfg.Self
-	if end := p.log.EndOffset(); p.log.CompactedTombstonesBelow() > end { // elected while still copying a compacted log
-		if err := p.handleLogError(p.log.raw().SetCompactedTombstonesBelow(end)); err != nil {
-			return err
-		}
-	}
-	if err := p.dropMissingBasis(); err != nil {
-		return err
-	}
-	// Align before the epoch is recorded. A reset replaces the list of epochs, and moves the log end at which the new
-	// epoch starts.
-	if err := p.alignWithTier(state); err != nil {
-		return err
-	}
-	p.logMissingOffsets()
-	p.checks.dropVerifications() // another leader may have written markers
-	// Record the leader epoch before serving under it (P3).
-	p.log.AssignEpoch(l.LeaderEpoch)
-	if err := p.endOrphanedTxns(state, l); err != nil {
-		return err
-	}
-	p.hasLed = true
-	p.setRole(&role{Leadership: l, leading: true, epochStart: p.log.EndOffset(), firstEpoch: l.LeaderEpoch}, true)
-	if syncsEveryAppend(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset() {
-		p.FlushSoon()
-	}
-	if len(l.Replicas) > 1 {
-		p.offerSealedAgain() // the previous leader may have left segments to upload
-	}
-	p.offerCompactedLogForUpload()
-	return nil
-}
-
 // Resign gives up leadership. Reads and writes then fail with ErrNotLeader.
 func (p *Partition) Resign() {
 	p.writeMu.Lock()
@@ -128,18 +83,4 @@ func (p *Partition) Resign() {
 	l := old.Leadership
 	l.Leader = cluster.NoBroker
 	p.setRole(&role{Leadership: l}, true)
-}
-
-// restartIfBelowLogStart restarts the log at start if it ends before that. The records in
-// between were durably deleted.
-func (p *Partition) restartIfBelowLogStart(start cluster.Offset) error {
-	if start > p.log.EndOffset() {
-		p.cfg.Logger.Info("all local records are below the log start offset: the log starts again there",
-			"partition", p.name, "log_end_offset", p.log.EndOffset(), "log_start_offset", start)
-		if err := p.resetLogAt(start, RemoteState{}); err != nil {
-			return err
-		}
-	}
-	p.log.SetStartOffset(start)
-	return nil
 }
