@@ -11,16 +11,46 @@
 // May not touch: sockets, Kafka error codes, object stores, the controller. It reads and
 // writes local records only through broker/storage/locallog.
 //
+// # Parts
+//
+// A Partition is made of these types. Each uses only those above it, and none refers to Partition.
+//
+//	type            files                            job
+//	replica         replica*                         identity, the log, checks of the role, errors
+//	tierView        tier_*                           which tier has an offset, and what may leave the disk
+//	committer       commit*                          what is synced and committed, who waits, and the ISR
+//	producerChecks  producer_*                       whether a producer's batch may follow
+//	reader          read*                            fetches, lookups, divergence and status
+//	Partition       role_*, lead_*, follow_*, log_*  every change of the role or the log
+//
+// Partition embeds reader, which embeds committer, and so on up to replica. So callers reach all exported methods
+// directly. producerChecks is a field of Partition. Two calls go the other way, through functions that New sets:
+// committer.adoptLogStart and reader.refreshLogStart. Two rules are pure: decideRoleChange and nextWatermarks.
+//
 // # Locks
 //
-// writeMu serialises changes to the log: append, roll, truncate and role changes.
-// It is held during the file write. mu guards the watermarks, the waiters and the
-// pending acks, and is never held over I/O. A consumer's read takes neither; it loads
-// role, settings and offsets atomically. structure serialises the rare operations
-// that remove, truncate or replace segments, so a rewrite or trim can wait for the disk
-// without blocking appends. startMu orders writes of the log start checkpoint
-// with truncations. Order: startMu, structure, writeMu, mu. Reads of files also share the
-// lock moving, which a move or a truncation takes alone.
+// They are taken in this order, and only by these types. integration/archrules reads both tables, and checks the types.
+//
+//	lock       taken by
+//	startMu    Partition
+//	structure  Partition
+//	writeMu    Partition, MirrorWriter
+//	moving     Partition, reader, replica, swappableLog
+//	mu         committer
+//
+// Each has one job:
+//
+//   - startMu orders writes of the log start checkpoint with truncations.
+//   - structure serialises the rare operations that remove, truncate or replace segments. So a rewrite or a trim can
+//     wait for the disk without blocking appends.
+//   - writeMu serialises appends, rolls, truncations and role changes. It is held during the file write.
+//   - moving is shared by those who read or sync files. A move or a truncation takes it alone.
+//   - mu guards the watermarks, the waiters and the pending acks. It is never held over I/O.
+//
+// A consumer's read loads role, settings and offsets atomically, so it does not wait for an append.
+//
+// There is one exception to the order. publishRewrite takes moving before writeMu, while swapLog and runTruncation take
+// it after. That is safe only because all three hold structure.
 //
 // # Goroutines
 //
