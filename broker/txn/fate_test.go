@@ -44,3 +44,12 @@ func TestFates(t *testing.T) {
 		}
 	}
 }
+
+func TestALaterAbortProvesNothingAboutAnEarlierTransaction(t *testing.T) {
+	m := atEpochFour(CompleteAbort)
+	m.Version = Version2
+	require.Equal(t, FateAborted, m.FateOf(Unmarked{previous, orders}))
+	require.Equal(t, FateUnknown, m.FateOf(Unmarked{Producer{7, 2}, orders}))
+	m.State = Empty
+	require.Equal(t, FateUnknown, m.FateOf(Unmarked{previous, orders}), "Init has raised the epoch")
+}

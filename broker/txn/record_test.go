@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 var sample = Metadata{
@@ -76,6 +77,17 @@ func TestPartitionsAreSortedWhenRead(t *testing.T) {
 	got, err := ParseValue(m.Value())
 	require.NoError(t, err)
 	require.Equal(t, sample, got)
+}
+
+func TestOnlyOurTagHoldsTheLastEpoch(t *testing.T) {
+	for tag, field := range map[uint32][]byte{lastEpochTag + 1: {0, 2}, lastEpochTag: {2}} {
+		v := kmsg.NewTxnMetadataValue()
+		require.NoError(t, v.ReadFrom(sample.Value()))
+		v.UnknownTags.Set(tag, field)
+		got, err := ParseValue(v.AppendTo(nil))
+		require.NoError(t, err)
+		require.Equal(t, sample, got)
+	}
 }
 
 func TestOnlyATransactionsKeyNamesAnID(t *testing.T) {

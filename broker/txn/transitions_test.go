@@ -106,6 +106,7 @@ func TestEndSucceedsOnlyWithTheOutcomeThatItAsksFor(t *testing.T) {
 		"commit after an abort":           {CompleteAbort, current, 0, commit, ErrInvalidState},
 		"commit of nothing":               {Empty, current, 0, commit, ErrInvalidState},
 		"abort during a commit":           {PrepareCommit, current, 0, abort, ErrConcurrent},
+		"a fenced producer during an end": {PrepareAbort, previous, 0, commit, ErrProducerFenced},
 		"version 2: commit again":         {CompleteCommit, previous, Version2, commit, nil},
 		"version 2: abort again":          {CompleteAbort, previous, Version2, abort, nil},
 		"version 2: abort after a commit": {CompleteCommit, previous, Version2, abort, ErrInvalidState},
@@ -157,4 +158,10 @@ func TestAnIDWithAnOpenTransactionNeverExpires(t *testing.T) {
 		open := state == Ongoing || state == PrepareCommit || state == PrepareAbort
 		require.Equal(t, !open, atEpochFour(state).Expired(testEnv.Now, time.Second), state)
 	}
+}
+
+func TestAFenceNeverOverflowsTheEpoch(t *testing.T) {
+	m := atEpochFour(Ongoing)
+	m.Producer.Epoch = LastClientEpoch + 1
+	require.Equal(t, m.Producer, m.Fence(testEnv).Next.Producer)
 }
