@@ -95,6 +95,20 @@ func TestAnUnregisteredBrokerAcknowledgesNothing(t *testing.T) {
 	})
 }
 
+func TestAFollowerTriesTheTierBeforeItsFirstFetch(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		restarts := 0
+		w.pair(0, func(_, f *replica) {
+			f.prefers = true
+			f.onTier = func(context.Context) error {
+				restarts++
+				return nil
+			}
+		})
+		require.Equal(w, 1, restarts)
+	})
+}
+
 // loggedReplica notes how it is asked to change, and ends one offset later each time.
 type loggedReplica struct {
 	Partition
@@ -110,6 +124,8 @@ func (r *loggedReplica) change(what ...any) error {
 }
 
 func (r *loggedReplica) FetchPosition() (partition.FetchPosition, bool) { return r.position, !r.leads }
+
+func (r *loggedReplica) ShouldRestartFromTier() bool { return false }
 
 func (r *loggedReplica) AppendFetched(partition.Fetched) error { return r.change("append") }
 
@@ -163,6 +179,7 @@ func TestEachAnswerChangesTheReplicaInOneWay(t *testing.T) {
 		err := fo.apply(&answer)
 		require.Equal(t, c.want, r.changes, name)
 		require.Equal(t, c.want == nil, err != nil, name)
+		require.Empty(t, fo.fetcher.m.tierSlots, name)
 
 		cancel()
 		require.ErrorIs(t, fo.apply(&answer), errNotFollowing, name)
@@ -180,4 +197,5 @@ func TestAFollowerTakesNoPositionOfAnotherRole(t *testing.T) {
 	r.position = partition.FetchPosition{LeaderEpoch: 4, Offset: 9}
 	require.ErrorIs(t, fo.refreshPosition(), errNotFollowing)
 	require.Zero(t, fo.position.Offset)
+	require.False(t, fo.startWithoutWaiting())
 }

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/partition"
+	"strandline/internal/cluster"
 )
 
 func TestTheLeaderLearnsTheWholePosition(t *testing.T) {
@@ -63,6 +65,53 @@ func TestTheFollowerLearnsWhatLiesBesideTheRecords(t *testing.T) {
 		require.Equal(w, basis, got.Basis)
 		require.Equal(w, boundaries, got.Boundaries)
 		require.EqualValues(w, 8, got.TombstonesBelow)
+	})
+}
+
+// The records before the divergence may be committed, so the follower must keep them.
+func TestAFollowerTruncatesExactlyToTheDivergence(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		var fetchedFrom []cluster.Offset
+		leader, follower := w.pair(0, func(_, f *replica) {
+			f.onAppend = func(f partition.Fetched) error {
+				fetchedFrom = append(fetchedFrom, f.Offset)
+				return nil
+			}
+		})
+		leader.write(10)
+		leader.become(1, 1)
+		follower.become(1, 1)
+		leader.write(10)
+		follower.become(2, 2) // neither hears from the other while both lead
+		follower.write(20)
+		leader.write(30)
+		leader.become(1, 3)
+		follower.become(1, 3)
+		pass(time.Second)
+		w.same(leader, follower)
+		require.Equal(w, []cluster.Offset{0, 1, 2}, fetchedFrom)
+	})
+}
+
+func TestRecordsThatCannotBeReadFailOnlyTheirPartition(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		var unreadable atomic.Bool
+		leader, follower := w.pair(0, func(l, _ *replica) {
+			l.onRead = func(r *partition.ReadResult) error {
+				if unreadable.Load() && r.Bytes > 0 {
+					r.Regions[0].Position = 1 << 30
+				}
+				return nil
+			}
+		})
+		unreadable.Store(true)
+		leader.write(10)
+		require.Zero(w, follower.LogEndOffset())
+		require.Equal(w, 1, w.two.counted("errors"))
+		require.Len(w, w.one.sessions, 1)
+		unreadable.Store(false)
+		pass(time.Second)
+		w.same(leader, follower)
 	})
 }
 

@@ -80,6 +80,42 @@ func TestAFollowerThatCannotReadABundleAsksForTheBytes(t *testing.T) {
 	})
 }
 
+// A follower accepts gaps between batches, since compaction makes them.
+func TestNoBatchIsTakenAfterOneWhoseBundleFailed(t *testing.T) {
+	withBundles(t, func(w *world, store *bundletest.Store, leader, follower *replica) {
+		reads := 0
+		store.OnRead = func(context.Context) error {
+			reads++
+			if reads == 2 {
+				return errors.New("deleted")
+			}
+			return nil
+		}
+		w.two.Removed(follower.TopicPartition())
+		for range 3 {
+			leader.writeBundled(store)
+		}
+		w.two.RoleChanged(follower)
+		pass(time.Second)
+		w.same(leader, follower)
+		require.Equal(w, 2, reads)
+	})
+}
+
+func TestMalformedReferencesAreDroppedAsAWhole(t *testing.T) {
+	const tagAndSize = 3
+	encode := func(length int) []byte {
+		ref := bundle.Ref{Span: bundle.Span{Length: 99}, Length: length}
+		return appendBundleReferences(nil, []partition.BundleReference{{Ref: ref}})[tagAndSize:]
+	}
+	sound := encode(recordbatch.HeaderBytes)
+	require.Len(t, readBundleReferences(sound), 1)
+	require.Empty(t, readBundleReferences(encode(recordbatch.HeaderBytes-1)))
+	for n := range sound {
+		require.Empty(t, readBundleReferences(sound[:n]), "cut to %d bytes", n)
+	}
+}
+
 func TestAHangingStoreDelaysNoOtherPartitionAndShrinksNoISR(t *testing.T) {
 	withBundles(t, func(w *world, store *bundletest.Store, leader, follower *replica) {
 		store.OnRead = func(ctx context.Context) error {
