@@ -134,3 +134,10 @@ func TestRetentionSkipsNoUploadOfATopicThatIsOnlyCompacted(t *testing.T) {
 	s.settings.CleanupPolicy = config.CleanupCompact
 	require.Equal(t, actionUpload, nextAction(s))
 }
+
+func TestATopicWithoutATierIsNeverImported(t *testing.T) {
+	s := uploadState{leading: true, compactedBelow: 10}
+	require.Equal(t, actionNone, nextAction(s))
+	s.settings.Tiered = true
+	require.Equal(t, actionBeginImport, nextAction(s))
+}

@@ -10,15 +10,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/partition"
 	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/disk/disktest"
+	"strandline/internal/hold"
+	"strandline/metadata/config"
 	"strandline/metadata/request"
 	"strandline/tiering/archive"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/location"
+	"strandline/tiering/manifest"
 	"strandline/tiering/segmentobject"
 )
 
@@ -68,6 +72,8 @@ func TestAnObjectSaysWhereItBelongs(t *testing.T) {
 		require.Equal(t, r.Name, footer.TopicName)
 		require.Equal(t, r.TP, cluster.TopicPartition{Topic: footer.Topic, Partition: footer.Partition})
 		require.Equal(t, s.ID, footer.Segment)
+		require.Equal(t, s.Base, footer.Base)
+		require.Equal(t, s.End, footer.End)
 		require.Equal(t, s.LeaderEpoch, footer.LeaderEpoch)
 	})
 }
@@ -218,5 +224,251 @@ func TestASegmentThatCannotBeOpenedIsNotSkipped(t *testing.T) {
 		w.pass(time.Second)
 		require.Empty(t, w.live(r))
 		require.Contains(t, w.a.LastError(r.TP), disktest.ErrInjected.Error())
+	})
+}
+
+type unreadableBatches struct{ *tiertest.Replica }
+
+func (unreadableBatches) BatchBase(o cluster.Offset) (cluster.Offset, error) {
+	return o, disktest.ErrInjected
+}
+
+func TestTheCatalogGetsNoOffsetThatCouldNotBeLookedUp(t *testing.T) {
+	for name, change := range map[string]func(*tiertest.Replica){
+		"log start": func(r *tiertest.Replica) { r.SetLogStartOffset(1) },
+		"import":    func(r *tiertest.Replica) { r.SetCompacted(1, 0) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1)
+			r := w.replicas[0]
+			r.AddSegment(3, 10)
+			change(r)
+			w.host(unreadableBatches{r})
+			w.start()
+			w.pass(time.Second)
+			require.Empty(t, w.catalog.Requests(), name)
+			require.Contains(t, w.a.LastError(r.TP), disktest.ErrInjected.Error(), name)
+		})
+	}
+}
+
+// The recovery window covers expired records only if they reach the store before retention deletes them.
+func TestExpeditedRecordsAreUploadedAtOnceDespiteTheirExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		r := w.replicas[0]
+		backlog(r, 3)
+		r.ChangeSettings(func(s *config.Topic) { s.RetentionTime = time.Second })
+		below := r.Segments()[1].Next
+		w.cfg.Due = w.catalog.Due()
+		w.a = archive.New(w.cfg)
+		defer func() { require.NoError(t, w.a.Close()) }()
+		w.a.ExpediteUpload(r.TP, below)
+		w.a.ExpediteUpload(r.TP, 1)
+		w.a.Start()
+		synctest.Wait()
+		w.requireArchived(r, below)
+	})
+}
+
+func TestASegmentIsUploadedUnlessTheBytesAfterItExceedRetention(t *testing.T) {
+	for spare, uploads := range map[int64]int{0: 0, 1: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1)
+			r := w.replicas[0]
+			undecided := backlog(r, 2)
+			r.SetLastStableOffset(undecided.Base)
+			r.ChangeSettings(func(s *config.Topic) { s.RetentionBytes = undecided.Bytes + spare })
+			w.start()
+			w.pass(time.Second)
+			require.Len(t, w.live(r), uploads)
+		})
+	}
+}
+
+func TestABacklogStopsAsSoonAsItMayNotGoOn(t *testing.T) {
+	for name, stop := range map[string]func(*tiertest.Replica){
+		"withheld":        func(r *tiertest.Replica) { r.SetWritableError(disktest.ErrInjected) },
+		"copies disabled": func(r *tiertest.Replica) { r.ChangeSettings(func(s *config.Topic) { s.TierCopyDisabled = true }) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1)
+			r := w.replicas[0]
+			backlog(r, 3)
+			w.cfg.Hook = func(string) { stop(r) }
+			w.start()
+			w.pass(time.Second)
+			require.EqualValues(t, 1, w.store.puts.Load(), name)
+		})
+	}
+}
+
+// The log may have been truncated between the two epochs.
+func TestABacklogGoesOnUnderTheEpochThatOfferedIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		r := w.replicas[0]
+		end := backlog(r, 2).Next
+		w.cfg.Hook = func(step string) {
+			if step == archive.StepPublish {
+				r.SetLeader(2, true)
+			}
+		}
+		w.start()
+		w.pass(2 * time.Second)
+		w.requireArchived(r, end)
+		require.EqualValues(t, 2, submitted[request.StartSegment](w)[1].LeaderEpoch)
+	})
+}
+
+func TestAnObjectThatIsBuiltWhenAHoldBeginsIsNotSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		r := w.replicas[0]
+		r.AddSegment(3, 10)
+		var opened atomic.Bool
+		r.Opened = func(cluster.Offset) error {
+			opened.Store(true)
+			return nil
+		}
+		w.cfg.Permit = func() *hold.Hold {
+			if opened.Load() {
+				return &hold.Hold{Reason: "different stores"}
+			}
+			return nil
+		}
+		w.start()
+		w.pass(time.Second)
+		require.True(t, opened.Load())
+		require.Zero(t, w.store.puts.Load())
+	})
+}
+
+func TestALocationThatIsTakenOverBetweenProbesGetsNoUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		r := w.replicas[0]
+		w.cfg.ProbeInterval = time.Hour
+		r.AddSegment(3, 10)
+		w.start()
+		w.pass(time.Second)
+		id, _ := w.cfg.Ownership.Location()
+		other := location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "other"})
+		require.NoError(t, other.PutOwner(t.Context(), location.Owner{LocationID: id, Generation: 2}))
+		w.pass(2 * time.Minute)
+		r.AddSegment(3, 10)
+		w.pass(time.Second)
+		require.EqualValues(t, 1, w.store.puts.Load())
+	})
+}
+
+// A1, and the mark by which a recovery knows that an earlier object may never have arrived.
+func TestAnIntentOutlivesItsUploadAndSaysWhetherItOverlaps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		backlog(w.replicas[0], 3)
+		w.start()
+		w.pass(time.Second)
+		ahead := 0
+		for _, start := range submitted[request.StartSegment](w) {
+			require.Greater(t, start.Lasts, archive.DefaultUploadDeadline)
+			require.Greater(t, time.Until(start.Deadline), archive.DefaultUploadDeadline)
+			require.Equal(t, start.Ahead, manifest.IsOverlappingUpload(start.Span.ID))
+			if start.Ahead {
+				ahead++
+			}
+		}
+		require.Equal(t, 1, ahead)
+	})
+}
+
+// A11 holds for an upload that ends before the one ahead of it.
+func TestAnUnconfirmedObjectIsNotPublishedWithTheOneBeforeIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		r := w.replicas[0]
+		unconfirmed := backlog(r, 3).Base
+		w.demandImport(r)
+		w.cfg.ConfirmRewrite = func(ctx context.Context, o location.Object) error {
+			if base, _ := manifest.SegmentBase(o.Key); base == unconfirmed {
+				return location.ErrUnconfirmed
+			}
+			return sleep(ctx, time.Second)
+		}
+		w.start()
+		w.pass(5 * time.Second)
+		w.requireArchived(r, unconfirmed)
+	})
+}
+
+// loggedReplica reads its only segment from a real log, and has synced all of it.
+type loggedReplica struct {
+	*tiertest.Replica
+	log *locallog.Log
+}
+
+func (w *world) hostInLog(r *tiertest.Replica) *locallog.Log {
+	log, err := locallog.Open(locallog.Config{
+		FS:       w.fs,
+		Dir:      "/log",
+		Settings: partition.LogSettings(config.EffectiveTopic(config.Layers{})),
+	})
+	require.NoError(w.t, err)
+	w.t.Cleanup(func() { require.NoError(w.t, log.Close(false)) })
+	for _, b := range r.Batches() {
+		_, err := log.Append(b.Batch)
+		require.NoError(w.t, err)
+	}
+	_, err = log.Roll()
+	require.NoError(w.t, err)
+	require.NoError(w.t, log.Flush(w.t.Context()))
+	w.host(loggedReplica{r, log})
+	return log
+}
+
+func (r loggedReplica) OpenSealed(base cluster.Offset) (*locallog.SealedView, error) {
+	return r.log.Sealed(base)
+}
+
+func (r loggedReplica) Status() partition.Status {
+	s := r.Replica.Status()
+	s.FlushedOffset = r.log.FlushedOffset()
+	return s
+}
+
+// A3 and A7.
+func TestAnUrgentUploadEndsAtTheLastStableOffset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		r := w.replicas[0]
+		s := r.AddSegment(3, 10)
+		undecided := s.Batches[2]
+		r.SetLastStableOffset(undecided.BaseOffset())
+		w.hostInLog(r)
+		w.start()
+		w.a.ExpediteUpload(r.TP, s.Next)
+		w.pass(5 * time.Second)
+		w.requireArchived(r, undecided.BaseOffset())
+		require.Equal(t, undecided.Position, w.live(r)[0].Object.SegmentBytes)
+	})
+}
+
+// Only a replica that knows its damage is healed while the others still have the records.
+func TestAnUploadTellsTheLogOfTheDamageThatItMeets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		r := w.replicas[0]
+		s := r.AddSegment(3, 100)
+		log := w.hostInLog(r)
+		f, err := w.fs.Open(log.SegmentFile(0))
+		require.NoError(t, err)
+		at := s.Batches[1].Position - 1
+		_, err = f.WriteAt([]byte{^s.Batches[0].Batch[at]}, at)
+		require.NoError(t, err)
+		require.NoError(t, f.Close())
+		w.start()
+		w.pass(time.Second)
+		require.Empty(t, w.live(r))
+		require.NotEmpty(t, log.Damage())
 	})
 }
