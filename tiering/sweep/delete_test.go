@@ -13,6 +13,9 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
+	"strandline/tiering/archive/tiertest"
+	"strandline/tiering/location"
+	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
 )
@@ -107,9 +110,81 @@ func TestADeletedTopicStaysForTheWindowAfterItsMark(t *testing.T) {
 	})
 }
 
+// An undeleted topic takes its settings from the mark.
+func TestADeletionIsNotMarkedWithoutTheLastManifest(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		s.refuseManifestListsFrom(0)
+		s.dropTopic()
+		require.False(t, s.latest().Deleted)
+	})
+}
+
+func TestATopicThatIsDeletedAgainGetsANewMark(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		s.dropTopic()
+		mark := s.latest()
+		require.EqualValues(t, 2, mark.PartitionCount)
+		require.EqualValues(t, 20, mark.RemoteEnd)
+		require.NoError(t, s.store.Delete(t.Context(), s.writer.Layout.ManifestKey(s.r.TP, mark.Version)))
+		require.NoError(t, undelete(s))
+		s.sweep()
+		s.cfg.Catalog = s.catalog
+		s.dropTopic()
+		require.True(t, s.latest().Deleted)
+	})
+}
+
+// An older catalog may know nothing of the objects that a recovery would find under the topic's prefixes.
+func TestADeletedTopicThatTheCatalogDoesNotListKeepsItsWindow(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		s.catalog = tiertest.NewCatalog()
+		s.cfg.Catalog = s.catalog
+		s.dropTopic()
+		require.Len(t, s.objects(), 2)
+		time.Sleep(time.Minute)
+		s.sweep()
+		require.Empty(t, s.objects())
+	})
+}
+
+// A new controller's clock may be behind that of the one that published the objects.
+func TestAnObjectKeepsItsOwnDelayInADeletedTopic(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		s.cfg.RecoveryWindow = 0
+		s.dropTopic()
+		topic := s.catalog.DeletedTopics()[0]
+		topic.DeletedMs -= time.Hour.Milliseconds()
+		require.NoError(t, s.deleteTopic(t.Context(), topic))
+		require.Len(t, s.objects(), 2)
+	})
+}
+
+// W4.
+func TestNothingGoesFromALocationThatWasTakenOver(t *testing.T) {
+	for name, doom := range map[string]func(*stepped){"expired": (*stepped).expireFirst, "deleted": (*stepped).dropTopic} {
+		inSteps(t, func(t *testing.T, s *stepped) {
+			doom(s)
+			other := location.NewOwnership(location.OwnershipConfig{Store: s.store, ClusterID: "other"})
+			require.NoError(
+				t,
+				other.PutOwner(t.Context(), location.Owner{LocationID: s.writer.Layout.Location, Generation: 2}),
+			)
+			time.Sleep(time.Hour)
+			before := s.stored("")
+			s.sweep()
+			require.Equal(t, before, s.stored(""), name)
+			require.Zero(t, s.store.Calls(objstore.VerbDelete), name)
+		})
+	}
+}
+
 func TestAnExpiredObjectAndItsManifestGoOnlyWhileThatIsConfirmed(t *testing.T) {
 	for name, news := range map[string]func(*stepped) error{
-		"deposed":       depose,
+		"deposed": depose,
+		"deleted": func(s *stepped) error {
+			s.topic = nil
+			return nil
+		},
 		"longer window": lengthenWindow,
 		"cut off":       cutOff,
 	} {
@@ -203,6 +278,30 @@ func TestAnObjectOfAnotherLocationIsNotDeleted(t *testing.T) {
 		require.Error(t, s.deleteObjects(t.Context(), s.r.TP, 1, []catalog.Segment{upload}))
 		require.Len(t, s.objects(), 3)
 	})
+}
+
+// W11 and W12.
+func TestAnAbandonedImportGoesOnlyIfTheManifestsAllowIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		trouble func(*stepped)
+		objects int
+	}{
+		"they do":       {func(*stepped) {}, 2},
+		"one is ahead":  {func(s *stepped) { s.putManifest(func(m *manifest.Manifest) { m.Generation = 9 }) }, 3},
+		"no last check": {func(s *stepped) { s.refuseManifestListsFrom(1) }, 3},
+	} {
+		inSteps(t, func(t *testing.T, s *stepped) {
+			s.elect(2)
+			s.must(request.BeginImport{Partition: s.r.TP, LeaderEpoch: 2, End: 20})
+			s.begin(0)
+			s.elect(3)
+			time.Sleep(time.Hour)
+			c.trouble(s)
+			err := s.deleteAbandonedImports(t.Context(), s.r.TP, 3)
+			require.Equal(t, c.objects == 2, err == nil, name)
+			require.Len(t, s.objects(), c.objects, name)
+		})
+	}
 }
 
 func TestOnlyTheObjectsOfAnAbandonedImportSkipTheWindow(t *testing.T) {

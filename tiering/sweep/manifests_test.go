@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"context"
 	"iter"
 	"testing"
 	"time"
@@ -12,7 +13,9 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
+	"strandline/metadata/request"
 	"strandline/metadata/watch"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
@@ -25,6 +28,12 @@ func (s *stepped) putManifest(change func(*manifest.Manifest)) manifest.Version 
 	change(m)
 	s.put(s.writer.Layout.ManifestKey(s.r.TP, m.Version), m.Encode())
 	return m.Version
+}
+
+// refuseManifestListsFrom lets that many listings of the manifests succeed, and no later one.
+func (s *stepped) refuseManifestListsFrom(n int) {
+	prefix := s.writer.Layout.ManifestPrefix(s.r.TP)
+	s.store.Add(faultstore.Rule{Verb: objstore.VerbList, Key: prefix, From: n, Class: objstore.ErrThrottled})
 }
 
 func TestNoManifestIsWrittenByALeaderThatMayBeWrong(t *testing.T) {
@@ -41,8 +50,7 @@ func TestNoManifestIsWrittenByALeaderThatMayBeWrong(t *testing.T) {
 			s.elect(2)
 		},
 		"the manifests cannot be listed": func(s *stepped) {
-			prefix := s.writer.Layout.ManifestPrefix(s.r.TP)
-			s.store.Add(faultstore.Rule{Verb: objstore.VerbList, Key: prefix, Class: objstore.ErrThrottled})
+			s.refuseManifestListsFrom(0)
 			s.elect(2)
 		},
 		"the catalog cannot be read":        func(s *stepped) { s.cfg.Catalog = unreadable{s.catalog, 0} },
@@ -56,6 +64,30 @@ func TestNoManifestIsWrittenByALeaderThatMayBeWrong(t *testing.T) {
 			require.Equal(t, before, s.stored(""), name)
 		})
 	}
+}
+
+// W7. The earlier process may still run, on a copy of the disks.
+func TestNoManifestIsWrittenWhileAnEarlierProcessHasTheClaim(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		for range 2 {
+			process := location.NewOwnership(location.OwnershipConfig{
+				Store:     s.store,
+				ClusterID: "c",
+				Lease:     location.LeaseConfig{Interval: time.Second},
+			})
+			process.Start()
+			defer func() { require.NoError(t, process.Close(t.Context())) }()
+			_, err := process.Check(t.Context())
+			require.NoError(t, err)
+			s.cfg.Ownership = process
+		}
+		require.True(t, s.cfg.Ownership.AwaitsTakeover())
+		s.publish(s.begin(2))
+		before := s.stored("")
+		s.writeManifests(t.Context())
+		s.dropTopic()
+		require.Equal(t, before, s.stored(""))
+	})
 }
 
 // unreadable is a catalog whose live segment at one base offset comes with an error.
@@ -106,8 +138,9 @@ func TestAManifestFollowsItsTopic(t *testing.T) {
 	inSteps(t, func(t *testing.T, s *stepped) {
 		s.topic.ID = s.r.TP.Topic
 		s.topic.Internal = true
+		changed := &image.Delta{Topics: []image.TopicChange{{Old: s.topic, New: s.topic, Configs: true}}}
 		announce := func() *manifest.Manifest {
-			s.configsChanged(nil, &image.Delta{Topics: []image.TopicChange{{Old: s.topic, New: s.topic, Configs: true}}})
+			s.configsChanged(nil, changed)
 			s.writeManifests(t.Context())
 			return s.latest()
 		}
@@ -116,6 +149,12 @@ func TestAManifestFollowsItsTopic(t *testing.T) {
 		s.topic.Partitions = append(s.topic.Partitions, &image.Partition{})
 		require.EqualValues(t, 2, announce().PartitionCount)
 		require.True(t, s.latest().Internal)
+
+		second := cluster.TopicPartition{Topic: s.topic.ID, Partition: 1}
+		require.NoError(t, s.catalog.Apply(second, catalog.LogStartEvent{Offset: 1, BatchBase: 1}))
+		clear(s.dirty)
+		s.configsChanged(nil, changed)
+		require.True(t, s.manifestOutdated(second))
 	})
 }
 
@@ -127,6 +166,10 @@ func TestAManifestFollowsALogStartInsideAnObject(t *testing.T) {
 		s.writeManifests(t.Context())
 		require.EqualValues(t, 5, s.latest().LogStart)
 		require.Zero(t, s.latest().LiveStart)
+		_, err = s.r.AdvanceLogStart(t.Context(), 20)
+		require.NoError(t, err)
+		s.writeManifests(t.Context())
+		require.EqualValues(t, 20, s.latest().LiveStart)
 	})
 }
 
@@ -151,8 +194,7 @@ func TestANewLeaderTrustsItsCatalogOnlyAfterReadingTheManifest(t *testing.T) {
 		s.putManifest(func(m *manifest.Manifest) { m.Generation = 1 })
 		s.elect(2)
 		require.ErrorIs(t, s.CheckCatalog(t.Context(), s.r.TP, 2), ErrCatalogBehind)
-		prefix := s.writer.Layout.ManifestPrefix(s.r.TP)
-		s.store.Add(faultstore.Rule{Verb: objstore.VerbList, Key: prefix, Class: objstore.ErrThrottled})
+		s.refuseManifestListsFrom(0)
 		require.ErrorIs(t, s.CheckCatalog(t.Context(), s.r.TP, 2), objstore.ErrThrottled)
 	})
 }
@@ -170,4 +212,82 @@ func TestALeaderThatReturnsDeletesNothingByItsOldManifests(t *testing.T) {
 		s.sweep()
 		require.Len(t, s.objects(), 1)
 	})
+}
+
+// overtaken is a catalog in which something happens between a look at the summary and the view that follows.
+type overtaken struct {
+	watch.Catalog
+	event func()
+}
+
+func (c overtaken) View(tp cluster.TopicPartition, read func(catalog.Summary, catalog.Reader) error) error {
+	c.event()
+	return c.Catalog.View(tp, read)
+}
+
+// W11. During an import, the catalog lists only a part of the log.
+func TestAnImportThatHasJustBegunStopsManifestsAndRetention(t *testing.T) {
+	for name, step := range map[string]func(*Sweeper, context.Context){
+		"manifests": (*Sweeper).writeManifests,
+		"retention": (*Sweeper).sweepOnce,
+	} {
+		inSteps(t, func(t *testing.T, s *stepped) {
+			s.publish(s.begin(2))
+			s.r.ChangeSettings(func(c *config.Topic) { c.RetentionTime = time.Second })
+			s.cfg.Catalog = overtaken{s.catalog, func() {
+				s.must(request.BeginImport{Partition: s.r.TP, LeaderEpoch: 1, End: 30})
+				imported := s.begin(0)
+				imported.Object.Imported = true
+				s.publish(imported)
+			}}
+			before := s.latest()
+			step(s.Sweeper, t.Context())
+			require.Len(t, s.objects(), 4, name)
+			require.Equal(t, before, s.latest(), name)
+			require.Zero(t, s.r.LogStartOffset(), name)
+		})
+	}
+}
+
+// The topic's prefixes may be empty already, and a recovery would take the manifest for a topic.
+func TestAManifestThatLandsAfterItsTopicsDeletionIsTakenBack(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		s.publish(s.begin(2))
+		s.cfg.Catalog = overtaken{s.catalog, func() { s.topic = nil }}
+		before := s.stored("")
+		s.writeManifests(t.Context())
+		require.Equal(t, before, s.stored(""))
+	})
+}
+
+func TestADamagedLastManifestIsSuperseded(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		s.put(s.writer.Layout.ManifestKey(s.r.TP, manifest.Version{LeaderEpoch: 2, Sequence: 7}), []byte("damage"))
+		s.elect(2)
+		require.NoError(t, s.CheckCatalog(t.Context(), s.r.TP, 2))
+		s.publish(s.begin(2))
+		s.writeManifests(t.Context())
+		require.EqualValues(t, 8, s.latest().Sequence)
+		require.Len(t, s.latest().Segments, 3)
+	})
+}
+
+func TestNoObjectGoesWhileTheOldestProtectedManifestCannotBeRead(t *testing.T) {
+	for _, class := range []error{objstore.ErrThrottled, objstore.ErrNotFound} {
+		inSteps(t, func(t *testing.T, s *stepped) {
+			s.expireFirst()
+			oldest := s.writer.Layout.ManifestKey(s.r.TP, s.latest().Version)
+			s.elect(2)
+			s.markManifestOutdated(s.r.TP)
+			s.writeManifests(t.Context())
+			time.Sleep(modTimePrecision)
+			s.store.Add(faultstore.Rule{Verb: objstore.VerbGet, Key: oldest, Class: class})
+			s.sweep()
+			require.Len(t, s.objects(), 2, class)
+			s.store.Clear()
+			time.Sleep(time.Minute)
+			s.sweep()
+			require.Len(t, s.objects(), 1, class)
+		})
+	}
 }

@@ -121,10 +121,11 @@ func (s *stepped) elect(epoch cluster.LeaderEpoch) {
 	s.topic.Partitions[0].LeaderEpoch = epoch
 }
 
-// dropTopic deletes the topic, and lets one round mark that in the store.
+// dropTopic deletes the topic, and lets one round mark that in the store. The topic has a second partition, which has
+// uploaded nothing.
 func (s *stepped) dropTopic() {
 	s.topic = nil
-	s.catalog.DeleteTopic(s.r.TP.Topic, s.r.Name, 1)
+	s.catalog.DeleteTopic(s.r.TP.Topic, s.r.Name, 2)
 	s.sweep()
 }
 
