@@ -54,7 +54,7 @@ func TestADeletedTopicIsSweptOnlyWhileThatIsConfirmed(t *testing.T) {
 			t.Run(fmt.Sprint(name, " at call ", call), func(t *testing.T) {
 				inSteps(t, func(t *testing.T, s *stepped) {
 					s.dropTopic()
-					time.Sleep(time.Minute)
+					s.pass(time.Minute)
 					before := s.stored("")
 					s.onConfirm(call, func() error { return news(s) })
 					s.sweep()
@@ -94,17 +94,17 @@ func TestADeletedTopicStaysForTheWindowAfterItsMark(t *testing.T) {
 	inSteps(t, func(t *testing.T, s *stepped) {
 		s.store.Add(faultstore.Rule{Verb: objstore.VerbPut, Class: objstore.ErrThrottled})
 		s.dropTopic()
-		time.Sleep(time.Hour)
+		s.pass(time.Hour)
 		s.sweep()
 		require.Len(t, s.objects(), 2)
 
 		s.store.Clear()
-		time.Sleep(backoffMax)
+		s.pass(backoffMax)
 		s.sweep()
-		time.Sleep(time.Minute - time.Millisecond)
+		s.pass(time.Minute - time.Millisecond)
 		s.sweep()
 		require.Len(t, s.objects(), 2)
-		time.Sleep(time.Millisecond)
+		s.pass(time.Millisecond)
 		s.sweep()
 		require.Empty(t, s.stored(""))
 	})
@@ -141,7 +141,7 @@ func TestADeletedTopicThatTheCatalogDoesNotListKeepsItsWindow(t *testing.T) {
 		s.cfg.Catalog = s.catalog
 		s.dropTopic()
 		require.Len(t, s.objects(), 2)
-		time.Sleep(time.Minute)
+		s.pass(time.Minute)
 		s.sweep()
 		require.Empty(t, s.objects())
 	})
@@ -169,7 +169,7 @@ func TestNothingGoesFromALocationThatWasTakenOver(t *testing.T) {
 				t,
 				other.PutOwner(t.Context(), location.Owner{LocationID: s.writer.Layout.Location, Generation: 2}),
 			)
-			time.Sleep(time.Hour)
+			s.pass(time.Hour)
 			before := s.stored("")
 			s.sweep()
 			require.Equal(t, before, s.stored(""), name)
@@ -295,7 +295,7 @@ func TestAnAbandonedImportGoesOnlyIfTheManifestsAllowIt(t *testing.T) {
 			s.must(request.BeginImport{Partition: s.r.TP, LeaderEpoch: 2, End: 20})
 			s.begin(0)
 			s.elect(3)
-			time.Sleep(time.Hour)
+			s.pass(time.Hour)
 			c.trouble(s)
 			err := s.deleteAbandonedImports(t.Context(), s.r.TP, 3)
 			require.Equal(t, c.objects == 2, err == nil, name)

@@ -112,7 +112,7 @@ func (s *stepped) expireFirst() {
 	_, err := s.r.AdvanceLogStart(s.t.Context(), 10)
 	require.NoError(s.t, err)
 	s.writeManifests(s.t.Context())
-	time.Sleep(time.Minute)
+	s.pass(time.Minute)
 }
 
 // elect tells the catalog, the image and the replica of a new leader epoch.
@@ -130,6 +130,9 @@ func (s *stepped) dropTopic() {
 }
 
 func (s *stepped) sweep() { s.sweepOnce(s.t.Context()) }
+
+// pass lets fake time go by.
+func (s *stepped) pass(d time.Duration) { time.Sleep(d) }
 
 // onConfirm has f answer the n-th call of Config.Confirm from now on, and every later one. The first call is number 1.
 func (s *stepped) onConfirm(n int, f func() error) {
