@@ -17,8 +17,8 @@ import (
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/usage"
-	"strandline/broker/admin"
 	"strandline/internal/chans"
+	"strandline/server/admin"
 )
 
 const (

@@ -78,7 +78,7 @@ var effects = []struct {
 	{
 		does: "opens sockets", uses: usesSockets,
 		only: []string{
-			"internal/peer", "broker/admin", "broker/server", "broker/security/sasl", "broker/security/clientauth",
+			"internal/peer", "server/admin", "broker/server", "broker/security/sasl", "broker/security/clientauth",
 			"schema/registryclient", "server/httpauth/sso",
 			"tiering/objstore/minio", "tiering/objstore/objstoretest", "tiering/objstore/s3", "tiering/objstore/httpstore",
 			"tiering/objstore/gcs",

@@ -206,7 +206,6 @@ var table = map[string][]string{
 		"internal/ratelimit", "internal/descriptors", "broker/quota", "internal/keystore", "internal/disk", "internal/peer",
 		"broker/wire", "broker/api", "broker/security/sasl", "broker/budget", "broker/clients", "internal/connlimit",
 	},
-	"broker/admin":         {"internal/peer", "internal/keystore"},
 	"broker/security/sasl": {"broker/security/audit", "internal/keystore"},
 
 	"tiering/objstore": {"internal/disk", "internal/hostdial"},
@@ -280,6 +279,7 @@ var table = map[string][]string{
 
 	"admin/authority":  {},
 	"admin/configfile": {},
+	"server/admin":     {"internal/peer", "internal/keystore"},
 	"server/ready":     {"metadata/image"},
 	"server/cpu":       {"admin/report", "internal/cgroup"},
 	"server/crash":     {},
@@ -294,7 +294,7 @@ var table = map[string][]string{
 		"metadata/command", "internal/descriptors", "internal/due", "internal/disk", "metadata/image", "metadata/node",
 		"internal/peer", "metadata/quorum",
 		"internal/keystore", "metadata/request", "internal/ratelimit", "metadata/watch",
-		"broker/admin", "broker/api", "broker/security/audit", "broker/security/authorizer", "broker/coordruntime",
+		"server/admin", "broker/api", "broker/security/audit", "broker/security/authorizer", "broker/coordruntime",
 		"broker/topiccreate", "broker/groupcoord", "broker/cuts",
 		"broker/storage/keyindex", "broker/lifecycle", "broker/storage/logdir", "broker/partition",
 		"broker/storage/recordbatch", "broker/replicas",
@@ -336,7 +336,7 @@ var table = map[string][]string{
 	"server/console/page":  append([]string{"server/console/visit"}, family...),
 	"server/console/visit": family,
 	"server/httpauth": {
-		"schema/registry", "schema/rest", "broker/security/authorizer", "server/console/visit", "broker/admin",
+		"schema/registry", "schema/rest", "broker/security/authorizer", "server/console/visit", "server/admin",
 		"broker/security/audit", "broker/security/relay", "broker/security/sasl", "internal/keystore", "internal/peer",
 	},
 
@@ -355,7 +355,7 @@ var table = map[string][]string{
 		"broker/group", "broker/groupcoord", "broker/queue", "broker/queuecoord",
 		"broker/security/audit", "broker/security/authorizer",
 		"tiering/bundlestore", "broker/quota", "broker/bucket/traffic", "broker/clients",
-		"broker/admin", "broker/storage/cleaner", "broker/lifecycle", "broker/loglevel", "broker/partition",
+		"server/admin", "broker/storage/cleaner", "broker/lifecycle", "broker/loglevel", "broker/partition",
 		"broker/replicas", "admin/output", "admin/report", "admin/units",
 		"metadata/catalog", "internal/cluster", "metadata/config", "internal/disk", "metadata/image", "internal/peer",
 		"metadata/moves", "metadata/placement", "broker/load",
@@ -379,7 +379,7 @@ var table = map[string][]string{
 
 	"cmd/strandline": {
 		"admin/client", "admin/output", "admin/release", "admin/usage", "server/console", "server/crash", "server/serve",
-		"server/status/metrics", "broker/admin", "broker/api", "broker/storage/segment", "internal/disk",
+		"server/status/metrics", "server/admin", "broker/api", "broker/storage/segment", "internal/disk",
 		"tiering/manifest", "tiering/segmentobject",
 	},
 	"admin/output":   {"admin/report", "admin/units"},

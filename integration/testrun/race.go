@@ -21,6 +21,9 @@ var sequential = map[string]string{
 // inCore reports whether -race=core reaches a package. The others would have the clouds' and
 // the schemas' libraries compiled a second time. make nightly-race names them too.
 func inCore(pkg string) bool {
+	if pkg == module+"server/admin" { // it imports none of those libraries
+		return true
+	}
 	outside := []string{"admin/", "cmd/", "schema/", "server/", "strandlinetest", "tiering/objstore/drivers"}
 	return !slices.ContainsFunc(outside, func(prefix string) bool { return strings.HasPrefix(pkg, module+prefix) })
 }

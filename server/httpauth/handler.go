@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/admin"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
 	"strandline/broker/security/relay"
@@ -20,6 +19,7 @@ import (
 	"strandline/internal/keystore"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
+	"strandline/server/admin"
 	"strandline/server/console/visit"
 	"strandline/server/httpauth/sso"
 )

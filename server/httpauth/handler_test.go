@@ -19,10 +19,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/admin"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/relay"
 	"strandline/broker/security/sasl"
+	"strandline/server/admin"
 	"strandline/server/console/visit"
 )
 

@@ -3,8 +3,8 @@ package httpauth
 import (
 	"net/http"
 
-	"strandline/broker/admin"
 	"strandline/metadata/config"
+	"strandline/server/admin"
 )
 
 // setSecurityHeaders sets the browser security headers that every response carries.

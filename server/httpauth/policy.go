@@ -5,11 +5,11 @@ import (
 	"net/url"
 	"slices"
 
-	"strandline/broker/admin"
 	"strandline/broker/security/relay"
 	"strandline/broker/security/sasl"
 	"strandline/internal/keystore"
 	"strandline/metadata/config"
+	"strandline/server/admin"
 )
 
 // authPolicy says whether the console is on and which logins it accepts, by the node's config.

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/admin"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
 	"strandline/broker/security/sasl"
@@ -19,6 +18,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/schema/registry"
 	"strandline/schema/rest"
+	"strandline/server/admin"
 )
 
 // registryQueueTimeout is how long a request waits while admin.MaxConnections others are running.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/admin"
 	"strandline/broker/security/authorizer"
 	"strandline/schema/rest"
+	"strandline/server/admin"
 )
 
 // registryOf returns a registry's handler over an RegistryAPI that answers with the caller's principal.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"strandline/broker/admin"
 	"strandline/metadata/config"
+	"strandline/server/admin"
 	"strandline/server/ready"
 	"strandline/server/status/metrics"
 )

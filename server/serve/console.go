@@ -3,9 +3,9 @@ package serve
 import (
 	"context"
 
-	"strandline/broker/admin"
 	"strandline/broker/security/relay"
 	"strandline/metadata/image"
+	"strandline/server/admin"
 	"strandline/server/httpauth"
 )
 

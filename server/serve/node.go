@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/admin/configfile"
-	"strandline/broker/admin"
 	"strandline/broker/api"
 	"strandline/broker/bucket/forward"
 	"strandline/broker/bucket/traffic"
@@ -51,6 +50,7 @@ import (
 	"strandline/metadata/node"
 	"strandline/metadata/quorum"
 	"strandline/metadata/watch"
+	"strandline/server/admin"
 	"strandline/server/cpu"
 	"strandline/server/httpauth"
 	"strandline/server/ready"

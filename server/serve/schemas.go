@@ -13,7 +13,6 @@ import (
 	"syscall"
 
 	"strandline/admin/report"
-	"strandline/broker/admin"
 	"strandline/broker/api"
 	"strandline/broker/extension"
 	"strandline/broker/security/authorizer"
@@ -23,6 +22,7 @@ import (
 	"strandline/schema/importer"
 	"strandline/schema/registrycoord"
 	"strandline/schema/rest"
+	"strandline/server/admin"
 	"strandline/server/httpauth"
 	"strandline/tiering/backup"
 )

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"strandline/admin/report"
-	"strandline/broker/admin"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
+	"strandline/server/admin"
 	"strandline/tiering/archive"
 )
 
