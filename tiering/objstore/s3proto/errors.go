@@ -13,12 +13,39 @@ import (
 const (
 	credentialsRemedy = "check remote.store.access.key.id and remote.store.secret.access.key"
 	keyRemedy         = "check remote.store.kms.key.id; the key must be enabled, and the credentials need kms:GenerateDataKey and kms:Decrypt on it"
-	regionRemedy      = "set remote.store.region to the region of the bucket"
-	checksumRemedy    = "if the store does not know this checksum, set remote.store.checksum to auto, or to md5, sha256 or none"
+)
+
+// suspect is the part of a request that a refusal points to, where the driver acts on that.
+type suspect int
+
+const (
+	noSuspect suspect = iota
+	suspectChecksum
+	suspectRegion
+)
+
+// diagnosis is an httpstore.Diagnosis with its suspect.
+type diagnosis struct {
+	Class   error
+	Remedy  string
+	Suspect suspect
+}
+
+var (
+	unknownChecksum = diagnosis{
+		Class:   objstore.ErrInvalid,
+		Remedy:  "if the store does not know this checksum, set remote.store.checksum to auto, or to md5, sha256 or none",
+		Suspect: suspectChecksum,
+	}
+	wrongRegion = diagnosis{
+		Class:   objstore.ErrInvalid,
+		Remedy:  "set remote.store.region to the region of the bucket",
+		Suspect: suspectRegion,
+	}
 )
 
 // diagnosisByCode maps the error codes of S3, MinIO and others to a class and a remedy.
-var diagnosisByCode = map[string]httpstore.Diagnosis{
+var diagnosisByCode = map[string]diagnosis{
 	"NoSuchKey":    {Class: objstore.ErrNotFound},
 	"NotFound":     {Class: objstore.ErrNotFound},
 	"NoSuchUpload": {Class: objstore.ErrNotFound},
@@ -69,18 +96,18 @@ var diagnosisByCode = map[string]httpstore.Diagnosis{
 	"BadDigest":                      {Class: objstore.ErrChecksum},
 	"XAmzContentChecksumMismatch":    {Class: objstore.ErrChecksum},
 	"XAmzContentSHA256Mismatch":      {Class: objstore.ErrChecksum},
-	"InvalidDigest":                  {Class: objstore.ErrInvalid, Remedy: checksumRemedy},
-	"NotImplemented":                 {Class: objstore.ErrInvalid, Remedy: checksumRemedy},
+	"InvalidDigest":                  unknownChecksum,
+	"NotImplemented":                 unknownChecksum,
 	"InvalidStorageClass":            {Class: objstore.ErrInvalid, Remedy: "correct remote.store.storage.class"},
 	"EntityTooLarge":                 {Class: objstore.ErrInvalid, Remedy: "lower remote.store.part.size.bytes"},
 	"EntityTooSmall":                 {Class: objstore.ErrInvalid, Remedy: "raise remote.store.part.size.bytes"},
 	"KeyTooLongError": {
 		Class: objstore.ErrInvalidKey, Remedy: "shorten the prefix in remote.store.url",
 	},
-	"PermanentRedirect":                  {Class: objstore.ErrInvalid, Remedy: regionRemedy},
-	"TemporaryRedirect":                  {Class: objstore.ErrInvalid, Remedy: regionRemedy},
-	"AuthorizationHeaderMalformed":       {Class: objstore.ErrInvalid, Remedy: regionRemedy},
-	"IllegalLocationConstraintException": {Class: objstore.ErrInvalid, Remedy: regionRemedy},
+	"PermanentRedirect":                  wrongRegion,
+	"TemporaryRedirect":                  wrongRegion,
+	"AuthorizationHeaderMalformed":       wrongRegion,
+	"IllegalLocationConstraintException": wrongRegion,
 }
 
 // ErrorResponse holds the error fields of a store's response. It is zero if none
@@ -96,15 +123,15 @@ type ErrorResponse struct {
 // the messages of AccessDenied and NotImplemented, which have no other field that names the key as the cause.
 var kmsPattern = regexp.MustCompile(`^KMS\.|\bkms:[A-Z]| KMS `)
 
-func (e ErrorResponse) diagnose() httpstore.Diagnosis {
+func (e ErrorResponse) diagnose() diagnosis {
 	v, known := diagnosisByCode[e.Code]
 	transient := (e.Status >= 500 && e.Status != http.StatusNotImplemented) || errors.Is(v.Class, objstore.ErrThrottled)
 	switch {
 	case !transient && kmsPattern.MatchString(e.Code+" "+e.Message):
-		v = httpstore.Diagnosis{Class: objstore.ErrEncryptionKey, Remedy: keyRemedy}
+		v = diagnosis{Class: objstore.ErrEncryptionKey, Remedy: keyRemedy}
 	case known:
 	case e.Status == http.StatusBadRequest && e.mentionsChecksum(), e.Status == http.StatusNotImplemented:
-		v = httpstore.Diagnosis{Class: objstore.ErrInvalid, Remedy: checksumRemedy}
+		v = unknownChecksum
 	case e.Status == 0 && (e.Code == "InvalidArgument" || e.Code == "InvalidRequest"):
 		// one key of DeleteObjects has no status
 		v.Class = objstore.ErrInvalid
@@ -113,11 +140,12 @@ func (e ErrorResponse) diagnose() httpstore.Diagnosis {
 	case e.Status == http.StatusPreconditionFailed:
 		v.Class = objstore.ErrExists
 	case e.Status == http.StatusMovedPermanently, e.Status == http.StatusTemporaryRedirect:
-		v = httpstore.Diagnosis{Class: objstore.ErrInvalid, Remedy: regionRemedy}
+		v = wrongRegion
 	default:
-		v = httpstore.DiagnoseStatus(e.Status, credentialsRemedy+"; "+policyRemedy)
+		byStatus := httpstore.DiagnoseStatus(e.Status, credentialsRemedy+"; "+policyRemedy)
+		v = diagnosis{Class: byStatus.Class, Remedy: byStatus.Remedy}
 	}
-	if v.Remedy == regionRemedy && e.Region != "" {
+	if v.Suspect == suspectRegion && e.Region != "" {
 		v.Remedy = "set remote.store.region=" + e.Region
 	}
 	return v
@@ -136,7 +164,8 @@ func (e ErrorResponse) rejectsHeaders() bool {
 		// A gateway that drops a header it does not know breaks the signature.
 		return e.Code == "SignatureDoesNotMatch" || e.mentionsChecksum()
 	}
-	return errors.Is(v.Class, objstore.ErrInvalid) && (v.Remedy == "" || v.Remedy == checksumRemedy)
+	unexplained := errors.Is(v.Class, objstore.ErrInvalid) && v.Remedy == ""
+	return unexplained || v.Suspect == suspectChecksum
 }
 
 // headersRejectedError wraps the error of a request that may succeed with other headers; see

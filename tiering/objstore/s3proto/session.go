@@ -69,11 +69,11 @@ func (s *Session) WrapError(ctx context.Context, op objstore.Verb, key string, e
 	if a.rejectsHeaders() {
 		err = headersRejectedError{err}
 	}
-	diagnosis := a.diagnose()
-	if op == objstore.VerbListUploads && diagnosis.Remedy == checksumRemedy {
-		diagnosis.Remedy = "" // the store does not implement this call, so the checksum is not at fault
+	found := a.diagnose()
+	if op == objstore.VerbListUploads && found.Suspect == suspectChecksum {
+		found.Remedy = "" // the store does not implement this call, so the checksum is not at fault
 	}
-	return s.RequestError(ctx, op, key, err, diagnosis)
+	return s.RequestError(ctx, op, key, err, httpstore.Diagnosis{Class: found.Class, Remedy: found.Remedy})
 }
 
 // DecodeKey decodes a key that a listing returned URL-encoded.
