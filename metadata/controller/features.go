@@ -9,6 +9,31 @@ import (
 	"strandline/metadata/request"
 )
 
+// formatLevel describes one level of the metadata format.
+type formatLevel struct {
+	// purpose names the level's features in the plural, for the log.
+	purpose string
+	// unsupportedReason says why the cluster cannot have the level yet, or returns "".
+	unsupportedReason func(*image.Image) string
+}
+
+// formatLevels has every level that the controller raises a cluster to. A node's join sets image.ClusterLevel.
+var formatLevels = map[cluster.FeatureLevel]formatLevel{
+	image.TransactionsLevel: {"transactions", (*image.Image).TransactionsUnsupportedReason},
+	image.CompactionLevel: {
+		"compaction in the tier, overlapping uploads, moves, users, ACLs and quotas",
+		(*image.Image).CompactionUnsupportedReason,
+	},
+	image.BucketLevel: {"bucket topics, share groups and Streams groups", (*image.Image).BucketUnsupportedReason},
+	image.RepairLevel: {"mirrors and repairs of objects", (*image.Image).RepairUnsupportedReason},
+	image.AttachLevel: {"attached and protected topics", (*image.Image).AttachUnsupportedReason},
+	image.UpkeepLevel: {
+		"a cluster-wide recovery window, a mirror's skipped offsets and balancing by load",
+		func(img *image.Image) string { return img.UpkeepUnsupportedReason("The update") },
+	},
+	image.CompressionLevel: {"compressed objects", (*image.Image).CompressionUnsupportedReason},
+}
+
 // updateFeatures finalises the requested feature levels, all or none.
 func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 	var records []command.Record
@@ -47,22 +72,7 @@ func (c *Controller) raiseMetadataLevel(level, transactionVersion cluster.Featur
 	if err := c.appendCommand(c.sequence+1, image.MetadataLevelUpgradeRecords(level, transactionVersion)); err != nil {
 		return err
 	}
-	purpose := "transactions; releases without them"
-	switch level {
-	case image.CompressionLevel:
-		purpose = "compressed objects; releases without them"
-	case image.UpkeepLevel:
-		purpose = "a cluster-wide recovery window, a mirror's skipped offsets and balancing by load; releases without them"
-	case image.AttachLevel:
-		purpose = "attached and protected topics; releases without them"
-	case image.RepairLevel:
-		purpose = "mirrors and repairs of objects; releases without them"
-	case image.BucketLevel:
-		purpose = "bucket topics, share groups and Streams groups; releases without them"
-	case image.CompactionLevel:
-		purpose = "compaction in the tier, overlapping uploads, moves, users, ACLs and quotas; releases without them"
-	}
-	c.log.Info("metadata level raised for "+purpose+" are refused from now on",
+	c.log.Info("metadata level raised for "+formatLevels[level].purpose+"; releases without them are refused from now on",
 		image.VersionFeature, level, image.TransactionFeature, transactionVersion)
 	return nil
 }
@@ -70,14 +80,7 @@ func (c *Controller) raiseMetadataLevel(level, transactionVersion cluster.Featur
 // raiseMetadataLevelForTiering raises the metadata level to one that a catalog record needs. If some
 // nodes do not support the level, it returns an error that lists them.
 func (c *Controller) raiseMetadataLevelForTiering(level cluster.FeatureLevel) error {
-	why := c.img.CompactionUnsupportedReason()
-	switch level {
-	case image.RepairLevel:
-		why = c.img.RepairUnsupportedReason()
-	case image.CompressionLevel:
-		why = c.img.CompressionUnsupportedReason()
-	}
-	return c.requireMetadataLevel(level, why)
+	return c.requireMetadataLevel(level, formatLevels[level].unsupportedReason(c.img))
 }
 
 // requireMetadataLevel raises the metadata level if needed. It refuses with unsupportedReason if that is not "".
@@ -127,23 +130,11 @@ func (c *Controller) featureUpdateRefusal(u request.FeatureUpdate, currentLevel 
 // metadataLevelRefusalReason returns why the metadata level cannot change to want, or "" if it can. image.ClusterLevel
 // can be set only by a node's join, because the directories must first be converted to the cluster format.
 func (c *Controller) metadataLevelRefusalReason(want, currentLevel cluster.FeatureLevel) string {
-	switch {
+	switch level, known := formatLevels[want]; {
 	case want < currentLevel:
 		return "The metadata level cannot be lowered."
-	case want == image.TransactionsLevel:
-		return c.img.TransactionsUnsupportedReason()
-	case want == image.CompactionLevel:
-		return c.img.CompactionUnsupportedReason()
-	case want == image.CompressionLevel:
-		return c.img.CompressionUnsupportedReason()
-	case want == image.UpkeepLevel:
-		return c.img.UpkeepUnsupportedReason("The update")
-	case want == image.AttachLevel:
-		return c.img.AttachUnsupportedReason()
-	case want == image.RepairLevel:
-		return c.img.RepairUnsupportedReason()
-	case want == image.BucketLevel:
-		return c.img.BucketUnsupportedReason()
+	case known:
+		return level.unsupportedReason(c.img)
 	case want > currentLevel:
 		return "This level is set when a second node joins."
 	}

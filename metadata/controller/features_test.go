@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
@@ -84,4 +85,10 @@ func TestRestoredTransactionLogStartsTransactions(t *testing.T) {
 		Topics: []request.RestoredTopic{{ID: cluster.NewTopicID(), Name: "__transaction_state", Partitions: 1}},
 	})
 	f.hasTransactions(2, true)
+}
+
+func TestEveryFormatLevelAboveThatOfAClusterIsDescribed(t *testing.T) {
+	for level := image.ClusterLevel + 1; level <= command.Level; level++ {
+		require.Contains(t, formatLevels, level)
+	}
 }
