@@ -42,20 +42,6 @@ var (
 
 var errBadQuery = errors.New("invalid query parameter")
 
-// endpoints maps each status path to the builder of its response. All are read-only.
-var endpoints = map[string]responseBuilder{
-	report.TierPath:     jsonBuilder((*Reporter).Tier),
-	report.SegmentsPath: (*Reporter).segments,
-	report.TopicPath:    jsonBuilder((*Reporter).Topic),
-	report.SizesPath:    jsonBuilder((*Reporter).Sizes),
-	report.TrafficPath:  jsonBuilder((*Reporter).Traffic),
-	report.ClusterPath:  jsonBuilder((*Reporter).Cluster),
-	report.ClientsPath:  jsonBuilder((*Reporter).Clients),
-	report.MirrorsPath:  jsonBuilder((*Reporter).Mirrors),
-
-	report.ConnectedClientsPath: jsonBuilder((*Reporter).connectedClients),
-}
-
 type responseBuilder func(*Reporter, context.Context, Query) (json.RawMessage, error)
 
 func jsonBuilder[T any](build func(*Reporter, context.Context, Query) (T, error)) responseBuilder {
@@ -84,9 +70,9 @@ func (r *Reporter) Query(ctx context.Context, name string) (Query, error) {
 
 // buildResponse builds the status response at u.
 func (r *Reporter) buildResponse(
-	ctx context.Context, caller authorizer.Rights, build responseBuilder, u *url.URL,
+	ctx context.Context, caller authorizer.Rights, e endpoint, u *url.URL,
 ) report.StatusResponse {
-	if err := authorizeEndpoint(caller, u); err != nil {
+	if err := e.authorize(caller, u); err != nil {
 		return report.StatusResponse{Status: http.StatusForbidden, Error: err.Error()}
 	}
 	q, err := r.Query(ctx, u.Query().Get("topic"))
@@ -95,7 +81,7 @@ func (r *Reporter) buildResponse(
 		q.url = u
 		q.caller = caller
 		q.filter = redactionFilter(caller)
-		response.Body, err = build(r, ctx, q)
+		response.Body, err = e.build(r, ctx, q)
 	}
 	switch {
 	case errors.Is(err, ErrNotReady):
@@ -122,8 +108,10 @@ func (r *Reporter) metadataIsCurrent(ctx context.Context) bool {
 // Handlers returns the admin listener's status handlers, by path.
 func (r *Reporter) Handlers() map[string]http.Handler {
 	handlers := map[string]http.Handler{}
-	for path := range endpoints {
-		handlers[path] = http.HandlerFunc(r.serveStatus)
+	for path, e := range endpoints {
+		if e.listeners != kafkaOnly {
+			handlers[path] = http.HandlerFunc(r.serveStatus)
+		}
 	}
 	handlers[report.SegmentsPath] = http.HandlerFunc(r.serveSegments)
 	return handlers
@@ -152,23 +140,18 @@ func (r *Reporter) beginAnswer(w http.ResponseWriter, response report.StatusResp
 	return true
 }
 
-// ResponseForClient returns the status response for a request on a Kafka listener, or nil. A single-node broker serves
-// only the cluster, clients, traffic and mirror reports there. Its other reports are reserved for users of
-// admin.listeners, which includes the console.
+// ResponseForClient returns the status response for a request on a Kafka listener, or nil if the path is not served
+// there.
 func (r *Reporter) ResponseForClient(ctx context.Context, caller authorizer.Rights, path string) []byte {
 	u, err := url.Parse(path)
 	if err != nil {
 		return nil
 	}
-	build := kafkaOnlyEndpoints[u.Path]
-	if build == nil {
-		always := u.Path == report.ClusterPath || u.Path == report.ClientsPath || u.Path == report.TrafficPath ||
-			u.Path == report.MirrorsPath || u.Path == report.ConnectedClientsPath
-		if build = endpoints[u.Path]; build == nil || (!always && !caller.Console && !r.Meta.Image().Clustered()) {
-			return nil
-		}
+	e, known := endpoints[u.Path]
+	if !known || (e.listeners == adminIfLone && !caller.Console && !r.Meta.Image().Clustered()) {
+		return nil
 	}
-	response, err := json.Marshal(r.buildResponse(ctx, caller, build, u))
+	response, err := json.Marshal(r.buildResponse(ctx, caller, e, u))
 	if err != nil {
 		return nil
 	}

@@ -52,10 +52,10 @@ func TestALoneBrokerOffersClientsOnlyTheClusterStatus(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, response.Status)
 }
 
-func TestEveryEndpointDeclaresItsRight(t *testing.T) {
-	for _, table := range []map[string]responseBuilder{endpoints, kafkaOnlyEndpoints} {
-		for path := range table {
-			require.Contains(t, endpointRights, path)
-		}
-	}
+func TestTheAdminListenerLacksWhatDependsOnTheCaller(t *testing.T) {
+	handlers := new(Reporter).Handlers()
+	require.Contains(t, handlers, report.ClusterPath)
+	require.Contains(t, handlers, report.TierPath)
+	require.NotContains(t, handlers, report.WhoamiPath)
+	require.NotContains(t, handlers, report.PrepareTrimPath)
 }

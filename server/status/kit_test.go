@@ -76,7 +76,7 @@ func (testCatalog) Summary(cluster.TopicPartition) (catalog.Summary, bool) {
 	return catalog.Summary{RemoteEnd: 50, LiveBytes: 1000, LiveCount: 1}, true
 }
 
-func endpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
+func addressOf(id cluster.BrokerID) (peer.Endpoint, bool) {
 	return peer.Endpoint{Node: id, Address: fmt.Sprintf("b%d:9092", id)}, true
 }
 
@@ -100,7 +100,7 @@ func (k *kit) listen(id cluster.BrokerID) *peer.Mesh {
 	l, err := host.Listen(":9092")
 	require.NoError(k, err)
 	mesh := peer.New(host, peer.Identity{Node: id})
-	mesh.ResolveBrokers(endpoint)
+	mesh.ResolveBrokers(addressOf)
 	mesh.Split(l, peer.InterBroker, peer.Guard{})
 	k.Cleanup(func() { _ = mesh.Close() })
 	return mesh

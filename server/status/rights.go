@@ -12,76 +12,17 @@ import (
 	"strandline/broker/security/authorizer"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/tiering/verify"
 )
-
-// endpointRights holds the cluster operation that each status path needs on a Kafka listener.
-// Under an authorizer, a path that is not listed is denied. A response that names topics
-// must also leave out those for which Query.hidesTopic is true, and pass free text through Query.filter.
-var endpointRights = map[string]access.Operation{
-	report.TierPath:          access.Describe,
-	report.SegmentsPath:      access.Describe,
-	report.TopicPath:         access.Describe,
-	report.SizesPath:         access.Describe,
-	report.TrafficPath:       access.Describe,
-	report.ClusterPath:       access.Describe,
-	report.MirrorsPath:       access.Describe,
-	report.RecoveryPlanPath:  access.Describe,
-	report.AttachPlanPath:    access.Describe,
-	report.ExplainPath:       access.Describe, // the same permission as DescribeAcls
-	report.MissingRightsPath: access.Describe,
-	report.ClientsPath:       access.DescribeConfigs, // the same permission as DescribeClientQuotas
-	verify.Path:              access.Describe,
-	report.WhoamiPath:        noPermissionRequired,
-	report.QueuesPath:        noPermissionRequired, // the handler checks Describe on each group
-	report.TraitsPath:        noPermissionRequired, // the handler checks Describe on each topic
-	report.RecordCountsPath:  noPermissionRequired, // the same
-	report.UndoPath:          noPermissionRequired, // only Describe on the topic
-	report.PrepareTrimPath:   noPermissionRequired, // the handler checks Delete on the topic
-
-	report.GroupRebalancesPath: noPermissionRequired, // the handler checks Describe on each group
-
-	report.MovesPath:         access.Describe, // the same permission as ListPartitionReassignments
-	report.RebalancePlanPath: access.Describe,
-	report.LoadPath:          access.Describe,
-	report.LoadPlanPath:      access.Describe,
-
-	report.ConnectedClientsPath: access.DescribeConfigs, // the same permission as ClientsPath
-}
-
-const noPermissionRequired = access.AnyOperation
-
-// kafkaOnlyEndpoints are the status paths whose responses depend on the caller's rights.
-var kafkaOnlyEndpoints = map[string]responseBuilder{
-	report.RecoveryPlanPath:  jsonBuilder((*Reporter).recoveryPlan),
-	report.AttachPlanPath:    jsonBuilder((*Reporter).attachPlan),
-	report.WhoamiPath:        jsonBuilder((*Reporter).whoami),
-	report.QueuesPath:        jsonBuilder((*Reporter).describeShareGroups),
-	report.TraitsPath:        jsonBuilder((*Reporter).traits),
-	report.RecordCountsPath:  jsonBuilder((*Reporter).recordCounts),
-	report.UndoPath:          jsonBuilder((*Reporter).undoOrPreview),
-	report.PrepareTrimPath:   jsonBuilder((*Reporter).prepareTrim),
-	report.ExplainPath:       jsonBuilder((*Reporter).explainAccess),
-	report.MissingRightsPath: jsonBuilder((*Reporter).missingRights),
-	verify.Path:              jsonBuilder((*Reporter).verifyStore),
-
-	report.GroupRebalancesPath: jsonBuilder((*Reporter).groupRebalances),
-
-	report.MovesPath:         jsonBuilder((*Reporter).moveProgress),
-	report.RebalancePlanPath: jsonBuilder((*Reporter).rebalancePlan),
-	report.LoadPath:          jsonBuilder((*Reporter).load),
-	report.LoadPlanPath:      jsonBuilder((*Reporter).loadPlan),
-}
 
 var errDenied = errors.New("not authorized")
 
-// authorizeEndpoint checks the caller's rights to a status path, and to the topic that it names.
-func authorizeEndpoint(caller authorizer.Rights, u *url.URL) error {
-	switch op, topic := endpointRights[u.Path], u.Query().Get("topic"); {
+// authorize checks the caller's right to the endpoint, and to the topic that u names.
+func (e endpoint) authorize(caller authorizer.Rights, u *url.URL) error {
+	switch op, topic := e.right, u.Query().Get("topic"); {
 	case caller.Authorizer == nil:
 	case op == 0:
 		return fmt.Errorf("%w: the page declares no right", errDenied)
-	case op != noPermissionRequired && !caller.May(op, access.Cluster, access.ClusterName):
+	case op != noClusterRight && !caller.May(op, access.Cluster, access.ClusterName):
 		return fmt.Errorf("%w: %s needs %s on the cluster", errDenied, caller.Principal, op)
 	case topic != "" && !caller.May(access.Describe, access.Topic, topic):
 		return fmt.Errorf("%w: %s needs Describe on the topic", errDenied, caller.Principal)

@@ -21,7 +21,7 @@ func TestStatusRequestsNeedTheirRights(t *testing.T) {
 		k.topic("shop", images.Healthy(1))
 		k.topic("payroll", images.Healthy(1))
 		k.mayDescribe(nil)
-		for path := range endpointRights {
+		for path := range endpoints {
 			open := path == report.WhoamiPath || path == report.QueuesPath || path == report.TraitsPath ||
 				path == report.RecordCountsPath
 			open = open || path == report.UndoPath || path == report.PrepareTrimPath || path == report.GroupRebalancesPath

@@ -53,7 +53,8 @@ func (r *Reporter) serveSegments(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	var list segmentList
-	prepare := func(r *Reporter, _ context.Context, q Query) (_ json.RawMessage, err error) {
+	prepare := endpoints[report.SegmentsPath]
+	prepare.build = func(r *Reporter, _ context.Context, q Query) (_ json.RawMessage, err error) {
 		list, err = r.segmentList(q)
 		return nil, err
 	}

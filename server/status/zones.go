@@ -51,7 +51,7 @@ func (q Query) addCrossZoneTraffic(status *report.Tier, answers map[cluster.Brok
 		return
 	}
 	zones.ZoneEstimate = *billing.NewZoneEstimate(q.img, q.includesTopic, readings, first.Bucket, first.Prices)
-	if !q.caller.MayList(endpointRights[report.ClientsPath], access.Cluster, access.ClusterName) {
+	if !q.caller.MayList(clientsRight, access.Cluster, access.ClusterName) {
 		zones.Clients = nil
 		zones.HeldBack = nil
 		zones.ClientsHidden = true

@@ -1,0 +1,75 @@
+package status
+
+import (
+	"strandline/admin/report"
+	"strandline/metadata/access"
+	"strandline/tiering/verify"
+)
+
+// endpoint is what a status path serves, to whom and where.
+type endpoint struct {
+	build responseBuilder
+	// right is the operation on the cluster that a caller on a Kafka listener needs.
+	right     access.Operation
+	listeners listeners
+}
+
+// listeners says where an endpoint is served.
+type listeners int
+
+const (
+	// allListeners are the admin listener and the Kafka listeners.
+	allListeners listeners = iota
+	// adminIfLone is allListeners in a cluster. A lone broker serves only the admin listener and its console.
+	adminIfLone
+	// kafkaOnly is for responses that depend on the caller's rights.
+	kafkaOnly
+)
+
+const (
+	// noClusterRight is for an endpoint that is open to all, or checks the right to each topic or group itself.
+	noClusterRight = access.AnyOperation
+	// clientsRight shows the names of clients. DescribeClientQuotas needs the same.
+	clientsRight = access.DescribeConfigs
+)
+
+// endpoints has every status path. A response that names topics must leave out those for which Query.hidesTopic is
+// true, and pass free text through Query.filter.
+var endpoints = map[string]endpoint{
+	report.ClusterPath:          {jsonBuilder((*Reporter).Cluster), access.Describe, allListeners},
+	report.TrafficPath:          {jsonBuilder((*Reporter).Traffic), access.Describe, allListeners},
+	report.MirrorsPath:          {jsonBuilder((*Reporter).Mirrors), access.Describe, allListeners},
+	report.ClientsPath:          {jsonBuilder((*Reporter).Clients), clientsRight, allListeners},
+	report.ConnectedClientsPath: {jsonBuilder((*Reporter).connectedClients), clientsRight, allListeners},
+
+	report.TierPath:     {jsonBuilder((*Reporter).Tier), access.Describe, adminIfLone},
+	report.SegmentsPath: {(*Reporter).segments, access.Describe, adminIfLone},
+	report.TopicPath:    {jsonBuilder((*Reporter).Topic), access.Describe, adminIfLone},
+	report.SizesPath:    {jsonBuilder((*Reporter).Sizes), access.Describe, adminIfLone},
+
+	report.RecoveryPlanPath: {jsonBuilder((*Reporter).recoveryPlan), access.Describe, kafkaOnly},
+	report.AttachPlanPath:   {jsonBuilder((*Reporter).attachPlan), access.Describe, kafkaOnly},
+	verify.Path:             {jsonBuilder((*Reporter).verifyStore), access.Describe, kafkaOnly},
+
+	// DescribeAcls needs the same right.
+	report.ExplainPath:       {jsonBuilder((*Reporter).explainAccess), access.Describe, kafkaOnly},
+	report.MissingRightsPath: {jsonBuilder((*Reporter).missingRights), access.Describe, kafkaOnly},
+
+	// ListPartitionReassignments needs the same right.
+	report.MovesPath:         {jsonBuilder((*Reporter).moveProgress), access.Describe, kafkaOnly},
+	report.RebalancePlanPath: {jsonBuilder((*Reporter).rebalancePlan), access.Describe, kafkaOnly},
+	report.LoadPath:          {jsonBuilder((*Reporter).load), access.Describe, kafkaOnly},
+	report.LoadPlanPath:      {jsonBuilder((*Reporter).loadPlan), access.Describe, kafkaOnly},
+
+	report.WhoamiPath: {jsonBuilder((*Reporter).whoami), noClusterRight, kafkaOnly},
+
+	// These need Describe on each group.
+	report.QueuesPath:          {jsonBuilder((*Reporter).describeShareGroups), noClusterRight, kafkaOnly},
+	report.GroupRebalancesPath: {jsonBuilder((*Reporter).groupRebalances), noClusterRight, kafkaOnly},
+
+	// These need Describe on each topic, and the last one Delete too.
+	report.TraitsPath:       {jsonBuilder((*Reporter).traits), noClusterRight, kafkaOnly},
+	report.RecordCountsPath: {jsonBuilder((*Reporter).recordCounts), noClusterRight, kafkaOnly},
+	report.UndoPath:         {jsonBuilder((*Reporter).undoOrPreview), noClusterRight, kafkaOnly},
+	report.PrepareTrimPath:  {jsonBuilder((*Reporter).prepareTrim), noClusterRight, kafkaOnly},
+}
