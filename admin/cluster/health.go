@@ -9,6 +9,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 )
 
 // HealthProblem is a fault of the cluster, or another reason why no node should be stopped now.
@@ -19,6 +20,21 @@ type HealthProblem struct {
 	Severe  bool   // some requests of clients fail
 	// PassesCheck says that `cluster status --check` ignores the problem.
 	PassesCheck bool
+	// Code is set if a status could also show the problem below its headlines. For a problem that has the whole text of a
+	// Note, Code and Nodes are those of the note.
+	Code  finding.Code
+	Nodes []cluster.BrokerID
+}
+
+// Codes of the problems that have rows of their own in a status.
+const (
+	CodeMissingVoters finding.Code = "voters-are-missing"
+	CodeBadObjects    finding.Code = "objects-are-bad"
+)
+
+// HasHeadline reports whether one of the headlines has the code.
+func HasHeadline(headlines []*HealthProblem, code finding.Code) bool {
+	return slices.ContainsFunc(headlines, func(h *HealthProblem) bool { return h.Code == code })
 }
 
 // Verdict returns the words that go before the cause.

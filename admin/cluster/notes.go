@@ -6,11 +6,13 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 )
 
 // Note is one problem message, with the nodes that report it.
 type Note struct {
 	Nodes []cluster.BrokerID
+	Code  finding.Code // empty if the text is not that of a finding
 	Text  string
 }
 
@@ -21,28 +23,34 @@ type Notes []Note
 func CollectNodeProblems(nodes []report.Node) (all Notes) {
 	for _, n := range nodes {
 		for _, f := range n.Findings {
-			all.Add(n.ID, f.Text)
+			all.Add(n.ID, f.Code, f.Text)
 		}
 		if n.Findings == nil {
-			all.Add(n.ID, n.Note)
+			all.Add(n.ID, "", n.Note)
 		}
 	}
 	return all
 }
 
-func (no *Notes) Add(id cluster.BrokerID, text string) {
+func (no *Notes) Add(id cluster.BrokerID, code finding.Code, text string) {
 	if at := slices.IndexFunc(*no, func(n Note) bool { return n.Text == text }); at >= 0 {
 		(*no)[at].Nodes = append((*no)[at].Nodes, id)
 	} else if text != "" {
-		*no = append(*no, Note{[]cluster.BrokerID{id}, text})
+		*no = append(*no, Note{[]cluster.BrokerID{id}, code, text})
 	}
 }
 
 func (n Note) String() string { return nodesText(n.Nodes) + ": " + output.SafeName(n.Text) }
 
-// Quotes reports whether the problem's text has all that the note says.
-func (h *HealthProblem) Quotes(n Note) bool {
-	return h.Cause == n.String() || (len(n.Nodes) == 1 && (h.Cause == n.Text || h.Remedy == n.Text+"."))
+// Below removes the notes that the headlines show. A headline shows the first note of its code.
+func (no Notes) Below(headlines []*HealthProblem) Notes {
+	for _, h := range headlines {
+		at := slices.IndexFunc(no, func(n Note) bool { return n.Code == h.Code })
+		if at >= 0 && slices.Equal(no[at].Nodes, h.Nodes) {
+			no = slices.Concat(no[:at], no[at+1:])
+		}
+	}
+	return no
 }
 
 func nodesText(ids []cluster.BrokerID) string {

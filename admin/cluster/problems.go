@@ -34,16 +34,18 @@ func nodesWhere(s *report.Cluster, matches func(report.Node) bool) (ids []cluste
 	return ids
 }
 
-// notedProblem makes the first text that is not empty the cause, and names all nodes that have that text.
+// notedProblem makes the first text that is not empty the cause, and names all nodes that have that text. h has the
+// code of the findings with such texts.
 func notedProblem(s *report.Cluster, h HealthProblem, text func(report.Node) string) *HealthProblem {
 	var notes Notes
 	for _, n := range s.Nodes {
-		notes.Add(n.ID, text(n))
+		notes.Add(n.ID, h.Code, text(n))
 	}
 	if len(notes) == 0 {
 		return nil
 	}
 	h.Cause = notes[0].String()
+	h.Nodes = notes[0].Nodes
 	return &h
 }
 
@@ -65,7 +67,8 @@ func quorumProblem(s *report.Cluster) *HealthProblem {
 }
 
 func recoveryProblem(s *report.Cluster) *HealthProblem {
-	return notedProblem(s, HealthProblem{Severe: true}, func(n report.Node) string { return n.Recovery })
+	h := HealthProblem{Code: report.CodeNeedsRecovery, Severe: true}
+	return notedProblem(s, h, func(n report.Node) string { return n.Recovery })
 }
 
 // stateProblem names the nodes in the first of the states that any node is in. It leaves out drained nodes.
@@ -98,7 +101,7 @@ func idleNodeProblem(s *report.Cluster) *HealthProblem {
 }
 
 func offlineDirProblem(s *report.Cluster) *HealthProblem {
-	h := HealthProblem{Remedy: "Repair or replace the disk, and restart the broker."}
+	h := HealthProblem{Code: report.CodeDirectoryOffline, Remedy: "Repair or replace the disk, and restart the broker."}
 	return notedProblem(s, h, func(n report.Node) string { return findingText(n, report.CodeDirectoryOffline) })
 }
 
@@ -110,6 +113,8 @@ func fullDiskProblem(s *report.Cluster) *HealthProblem {
 	h := &HealthProblem{Cause: output.FullDiskText(s), Remedy: fullDiskRemedy(s.Nodes), Severe: true}
 	if len(ids) > 1 {
 		h.Cause = nodesText(ids) + ": a log directory is full, writes are refused"
+	} else {
+		h.Code, h.Nodes = report.CodeDirectoryFull, ids
 	}
 	return h
 }
@@ -146,6 +151,8 @@ func damagedReplicaProblem(s *report.Cluster) *HealthProblem {
 				return &HealthProblem{
 					Cause:  fmt.Sprintf("node %d has %s", n.ID, output.Pluralize(int64(n.DamagedReplicas), "damaged replica")),
 					Remedy: f.Text + ".",
+					Code:   f.Code,
+					Nodes:  []cluster.BrokerID{n.ID},
 				}
 			}
 		}
@@ -165,6 +172,7 @@ func DamagedObjectsProblem(s *report.Cluster) *HealthProblem {
 	return &HealthProblem{
 		Cause:  "the object store has at least " + output.Pluralize(int64(objects), "bad object"),
 		Remedy: "`strandline tier status` has the remedy. After a repair, run `strandline tier verify`.",
+		Code:   CodeBadObjects,
 	}
 }
 
@@ -175,6 +183,8 @@ func hangingTxnProblem(s *report.Cluster) *HealthProblem {
 				return &HealthProblem{
 					Cause:  f.Text,
 					Remedy: "Uploads and `read_committed` consumers stop there until `strandline txn abort` ends it.",
+					Code:   f.Code,
+					Nodes:  []cluster.BrokerID{n.ID},
 				}
 			}
 		}
@@ -205,7 +215,7 @@ func unopenedProblem(s *report.Cluster) *HealthProblem {
 }
 
 func linkProblem(s *report.Cluster) *HealthProblem {
-	h := HealthProblem{Remedy: "Check that link, and the broker's `advertised.listeners`."}
+	h := HealthProblem{Code: report.CodeLinkBroken, Remedy: "Check that link, and the broker's `advertised.listeners`."}
 	return notedProblem(s, h, func(n report.Node) string {
 		if len(n.Unreached) == 0 {
 			return ""
@@ -222,7 +232,7 @@ func voterProblem(s *report.Cluster) *HealthProblem {
 		}
 	}
 	if len(s.MissingVoters) > 0 {
-		return &HealthProblem{Cause: MissingVotersText(s)}
+		return &HealthProblem{Cause: MissingVotersText(s), Code: CodeMissingVoters}
 	}
 	return nil
 }
@@ -289,7 +299,10 @@ func moveProblem(s *report.Cluster) *HealthProblem {
 
 // storeProblem has only the first broker's error. Before 0.9, the texts differ by request even if the cause is the same.
 func storeProblem(s *report.Cluster) *HealthProblem {
-	fails := func(n report.Node) bool { return n.StoreError != "" && n.StoreError != n.Recovery }
+	fails := func(n report.Node) bool {
+		shownAsRecovery := n.StoreErrorCode != "" && n.StoreErrorCode == n.RecoveryCode
+		return n.StoreError != "" && !shownAsRecovery
+	}
 	at := slices.IndexFunc(s.Nodes, fails)
 	if at < 0 {
 		return nil

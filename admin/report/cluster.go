@@ -62,6 +62,15 @@ const CodeSegmentDamaged finding.Code = "segment-is-damaged"
 // CodeDirectoryOffline marks a finding that names a failed log directory.
 const CodeDirectoryOffline finding.Code = "log-directory-is-offline"
 
+// CodeDirectoryFull marks a finding that names a log directory of Node.Full.
+const CodeDirectoryFull finding.Code = "log-directory-is-full"
+
+// CodeNeedsRecovery marks the finding of Node.Recovery.
+const CodeNeedsRecovery finding.Code = "store-may-need-a-recovery"
+
+// CodeLinkBroken marks the finding of Node.Unreached.
+const CodeLinkBroken finding.Code = "link-is-broken"
+
 // CodeDiskSlow marks a finding that names a directory with slow syncs. It does not make the cluster unhealthy.
 const CodeDiskSlow finding.Code = "disk-is-slow"
 
@@ -101,6 +110,10 @@ type Node struct {
 	Recovery string `json:"recovery,omitempty"`
 	// StoreError says why the broker cannot use the object store.
 	StoreError string `json:"storeError,omitempty"`
+	// RecoveryCode and StoreErrorCode are the codes of what Recovery and StoreError say. They are equal if both have the
+	// same error. Either may be missing, and releases before 0.10 send neither.
+	RecoveryCode   finding.Code `json:"recoveryCode,omitempty"`
+	StoreErrorCode finding.Code `json:"storeErrorCode,omitempty"`
 	// Holds says what pauses work on the whole broker, or on the replicas of its full log directories.
 	Holds Holds `json:"holds,omitempty"`
 	// Unopened is true if the broker cannot open replicas that it should lead. The Note field names some of them.

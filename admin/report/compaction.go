@@ -1,6 +1,9 @@
 package report
 
-import "strandline/internal/cluster"
+import (
+	"strandline/internal/cluster"
+	"strandline/internal/finding"
+)
 
 // ActivityWaitingAfterError is the TierCompaction.Activity of a partition whose last step has failed.
 const ActivityWaitingAfterError = "waiting_after_error"
@@ -53,4 +56,6 @@ type CompactionFailure struct {
 	Error      string  `json:"error"`
 	AgeSeconds float64 `json:"ageSeconds"`
 	Count      int     `json:"count"` // consecutive failures
+	// Cause is the code of the store's fault, if Error reports one.
+	Cause finding.Code `json:"cause,omitempty"`
 }

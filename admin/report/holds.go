@@ -73,9 +73,6 @@ func (hs Holds) Stop(work hold.Work) bool {
 	return slices.ContainsFunc(hs, func(h Hold) bool { return h.Stops(work) })
 }
 
-// SeeStoreError stands for the object store's error in a text below the headline that has it.
-const SeeStoreError = "see the store's error above"
-
 // HoldsToPrint returns the holds that the store's warnings do not already show.
 func (t Tier) HoldsToPrint() Holds {
 	return slices.DeleteFunc(slices.Clone(t.Holds), func(h Hold) bool { return h.Code == hold.AwaitsResume })
@@ -85,16 +82,10 @@ func (t Tier) HoldsToPrint() Holds {
 func (c Cluster) HoldsToPrint() (all Holds) {
 	for _, n := range c.Nodes {
 		for _, h := range n.Holds {
-			switch {
-			case strings.Contains(n.Note, h.Hold.String()):
-				continue
-			case n.StoreError == "":
-			case h.Code == hold.StoreFails && strings.Contains(h.Reason, n.StoreError):
-				h.Reason = "the object store cannot be used"
-			default:
-				h.Reason = strings.ReplaceAll(h.Reason, n.StoreError, SeeStoreError)
+			if h.Code != n.RecoveryCode {
+				h.Hold = *h.Below(n.StoreErrorCode)
+				all.Add(n.ID, h)
 			}
-			all.Add(n.ID, h)
 		}
 	}
 	return all

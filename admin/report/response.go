@@ -85,6 +85,9 @@ type ProbeResult struct {
 	RecoveryWindowMs *int64 `json:"recoveryWindowMs,omitempty"`
 	// Certificates are the warnings of expiring certificates. They do not affect readiness.
 	Certificates []finding.Finding `json:"certificates,omitempty"`
+	// RecoveryCode and StoreErrorCode are as in Node.
+	RecoveryCode   finding.Code `json:"recoveryCode,omitempty"`
+	StoreErrorCode finding.Code `json:"storeErrorCode,omitempty"`
 	// Holds is as in Node.
 	Holds Holds `json:"holds,omitempty"`
 	// DamagedReplicas is as in Node.

@@ -18,7 +18,8 @@ type Tier struct {
 	ReadBackBytes int64 `json:"readBackBytes"`
 	// DeletionErrors say why the objects of deleted topics remain, and name each topic.
 	DeletionErrors []string `json:"deletionErrors,omitempty"`
-	// Undeleted is DeletionErrors in structured form. Only brokers send it to each other.
+	// Undeleted is DeletionErrors in structured form. Topics that wait for the same fault share a finding. Before 0.10,
+	// only brokers send it to each other.
 	Undeleted []finding.Finding `json:"undeleted,omitempty"`
 	// Holds says what pauses uploads, retention or eviction. Brokers before 0.9 report none.
 	Holds Holds `json:"holds,omitempty"`
@@ -60,6 +61,9 @@ type Store struct {
 	LastError string   `json:"lastError"`
 	Checksum  string   `json:"checksum,omitempty"`
 	Warnings  []string `json:"warnings,omitempty"`
+	// LastErrorFindings and WarningFindings are LastError and Warnings in structured form. Releases before 0.10 omit them.
+	LastErrorFindings []finding.Finding `json:"lastErrorFindings,omitempty"`
+	WarningFindings   []finding.Finding `json:"warningFindings,omitempty"`
 	// Attached says that the store is another cluster's, under remote.attach.url.
 	Attached bool `json:"attached,omitempty"`
 	// RecoveryWindowMs is remote.recovery.window.ms. It is absent for an attached store.
@@ -94,6 +98,9 @@ type TierPartition struct {
 	// RemoteBytes is what the store holds and bills: after compression, and with indexes. Release 0.8 leaves it out.
 	RemotePlainBytes int64 `json:"remotePlainBytes,omitempty"`
 
+	// LastErrorFindings is as in Store.
+	LastErrorFindings []finding.Finding `json:"lastErrorFindings,omitempty"`
+
 	ReportedBy cluster.BrokerID `json:"reportedBy"` // the leader, if it answers
 	// LeaderMissing says that the leader did not report, so the backlog and Unsaved are unknown.
 	LeaderMissing bool `json:"leaderMissing,omitempty"`
@@ -115,6 +122,8 @@ type Attachment struct {
 	LagSeconds *float64 `json:"lagSeconds,omitempty"`
 	// Waiting says why the partition does not follow its source, or is not served yet.
 	Waiting string `json:"waiting,omitempty"`
+	// WaitingCause is the code of the store's fault, if Waiting is its error.
+	WaitingCause finding.Code `json:"waitingCause,omitempty"`
 }
 
 // TierSegment is one line of `tier ls`.
@@ -178,6 +187,8 @@ type Backup struct {
 	NotCovered []UncoveredTopic `json:"notCovered"`
 	// MetadataError says why metadata or group offsets do not reach the store.
 	MetadataError string `json:"metadataError,omitempty"`
+	// MetadataFindings is MetadataError in structured form. Releases before 0.10 omit it.
+	MetadataFindings []finding.Finding `json:"metadataFindings,omitempty"`
 	// Waived says that the operator wants no backup: log.remote.copy.max.lag.ms is -1, and no topic asks for one.
 	Waived bool `json:"waived,omitempty"`
 	// StoreIsLocal says that the store would be lost with the broker: it is the default folder, or mem:.

@@ -7,6 +7,7 @@ import (
 
 	"strandline/admin/output"
 	"strandline/admin/report"
+	"strandline/internal/finding"
 	"strandline/internal/hold"
 )
 
@@ -58,60 +59,63 @@ func worstProblem(t *report.Tier) string {
 	return ""
 }
 
-// ReferToHeadline changes the texts that quote an error of the Headline, so that they only refer to it. It also
-// joins the deleted topics that wait for the same reason.
-func ReferToHeadline(t *report.Tier) {
-	var pairs []string
-	for _, b := range slices.Concat(t.Brokers, []report.BrokerTier{{Store: t.Store}}) {
-		if !b.Store.OK && b.Store.LastError != "" {
-			pairs = append(pairs, b.Store.LastError, report.SeeStoreError)
-		}
+// OmitRepeats prepares a status for printing below its Headline. Texts that have a cause of the headline only refer to
+// it, and deleted topics that wait for the same fault share a line. A text without a code stays as it is.
+func OmitRepeats(t *report.Tier) {
+	var headline []finding.Finding
+	if !t.Store.OK {
+		headline = t.Store.LastErrorFindings
 	}
-	refer := strings.NewReplacer(pairs...).Replace
-	for _, texts := range [][]string{t.Store.Warnings, t.DeletionErrors} {
-		for i := range texts {
-			texts[i] = refer(texts[i])
-		}
-	}
-	t.DeletionErrors = joinByReason(t.DeletionErrors)
 	t.Holds = slices.DeleteFunc(t.Holds, func(h report.Hold) bool {
-		return !t.Store.OK && strings.Contains(t.Store.LastError, h.Hold.String())
+		return slices.ContainsFunc(headline, func(f finding.Finding) bool { return f.Code == h.Code })
 	})
+	shown := causesOf(headline)
 	for i := range t.Holds {
-		t.Holds[i].Reason = refer(t.Holds[i].Reason)
+		t.Holds[i].Hold = *t.Holds[i].Below(shown...)
 	}
+	shown.shortenLines(&t.Store.Warnings, t.Store.WarningFindings)
+	shown.shortenLines(&t.DeletionErrors, t.Undeleted)
 	if t.Backup != nil {
-		t.Backup.MetadataError = refer(t.Backup.MetadataError)
+		shown.shortenLine(&t.Backup.MetadataError, t.Backup.MetadataFindings)
 	}
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
-		p.LastError = refer(p.LastError)
-		if c := p.TierCompaction; c != nil && c.Failure != nil {
-			c.Failure.Error = refer(c.Failure.Error)
+		shown.shortenLine(&p.LastError, p.LastErrorFindings)
+		if c := p.TierCompaction; c != nil && c.Failure != nil && slices.Contains(shown, c.Failure.Cause) {
+			c.Failure.Error = finding.SeeStoreError
 		}
-		if p.Attachment != nil {
-			p.Attachment.Waiting = refer(p.Attachment.Waiting)
+		if a := p.Attachment; a != nil && slices.Contains(shown, a.WaitingCause) {
+			a.Waiting = finding.SeeStoreError
 		}
 	}
 }
 
-// joinByReason joins lines of the form "topic: reason" that have the same reason. Other lines stay as they are.
-func joinByReason(lines []string) (joined []string) {
-	var reasons []string
-	topics := map[string][]string{}
-	for _, line := range lines {
-		topic, reason, ok := strings.Cut(line, ": ")
-		if !ok {
-			joined = append(joined, line)
-			continue
+// shownCauses are the codes of the faults whose errors the headline has.
+type shownCauses []finding.Code
+
+func causesOf(headline []finding.Finding) (shown shownCauses) {
+	for _, f := range headline {
+		if f.Cause != "" {
+			shown = append(shown, f.Cause)
 		}
-		if topics[reason] == nil {
-			reasons = append(reasons, reason)
-		}
-		topics[reason] = append(topics[reason], topic)
 	}
-	for _, reason := range reasons {
-		joined = append(joined, strings.Join(topics[reason], ", ")+": "+reason)
+	return shown
+}
+
+// shortenLines replaces lines with the texts of their findings, if the broker has sent any.
+func (s shownCauses) shortenLines(lines *[]string, found []finding.Finding) {
+	if len(found) == 0 {
+		return
 	}
-	return joined
+	*lines = nil
+	for _, f := range found {
+		*lines = append(*lines, f.TextBelow(s...))
+	}
+}
+
+// shortenLine is shortenLines for findings that share one line.
+func (s shownCauses) shortenLine(line *string, found []finding.Finding) {
+	parts := []string{*line}
+	s.shortenLines(&parts, found)
+	*line = strings.Join(parts, "; ")
 }

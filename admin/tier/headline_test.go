@@ -1,13 +1,14 @@
 package tier
 
 import (
-	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/report"
+	"strandline/internal/finding"
 	"strandline/internal/hold"
 )
 
@@ -22,21 +23,73 @@ func TestTheHeadlineIsTheWorstProblem(t *testing.T) {
 	require.Equal(t, "NOT OK: denied", Headline(status))
 }
 
-func TestOnlyTheHeadlineHasTheStoresError(t *testing.T) {
-	status := &report.Tier{
+// statusWithRevokedKey has the store's error "denied" in every text that can have it, and no codes.
+func statusWithRevokedKey() *report.Tier {
+	return &report.Tier{
 		Store:          report.Store{LastError: "brokers 1,2: denied", Warnings: []string{"no claim: denied"}},
-		Brokers:        []report.BrokerTier{{Store: report.Store{LastError: "denied"}}},
-		Holds:          report.Holds{{Hold: hold.Hold{Reason: "it fails: denied"}}},
+		Holds:          report.Holds{{Hold: hold.Hold{Code: hold.StoreFails, Reason: "it fails: denied"}}},
 		Backup:         &report.Backup{MetadataError: "broker 1: denied"},
 		DeletionErrors: []string{"a: denied", "b: locked", "c: denied"},
-		Partitions:     []report.TierPartition{{LastError: "denied; a bad block"}},
+		Partitions: []report.TierPartition{{
+			LastError:      "denied; a bad block",
+			TierCompaction: &report.TierCompaction{Failure: &report.CompactionFailure{Error: "denied"}},
+			Attachment:     &report.Attachment{Waiting: "denied"},
+		}},
 	}
-	ReferToHeadline(status)
+}
+
+func statusWithCodes() *report.Tier {
+	denied := finding.OfCause("no-access", "denied")
+	s := statusWithRevokedKey()
+	// The texts need not agree, because only the codes count.
+	s.Store.LastErrorFindings = []finding.Finding{finding.OfCause(denied.Cause, "other words")}
+	s.Store.WarningFindings = []finding.Finding{denied.Within("no claim: ", "")}
+	s.Holds[0].Hold = *s.Holds[0].Because(denied.Within("it fails: ", ""))
+	s.Backup.MetadataFindings = []finding.Finding{denied.Within("broker 1: ", "")}
+	s.Undeleted = []finding.Finding{denied.Within("a, c: ", ""), {Text: "b: locked"}}
+	s.Partitions[0].LastErrorFindings = []finding.Finding{denied, finding.OfCause("other-fault", "a bad block")}
+	s.Partitions[0].TierCompaction.Failure.Cause = denied.Cause
+	s.Partitions[0].Attachment.WaitingCause = denied.Cause
+	return s
+}
+
+func textsBelowHeadline(s *report.Tier) []string {
+	p := s.Partitions[0]
+	return slices.Concat(s.Store.Warnings, s.DeletionErrors, []string{
+		s.Holds[0].Reason, s.Backup.MetadataError, p.LastError, p.TierCompaction.Failure.Error, p.Attachment.Waiting,
+	})
+}
+
+func TestOnlyTheHeadlineHasTheStoresError(t *testing.T) {
+	const see = finding.SeeStoreError
+	status := statusWithCodes()
+	OmitRepeats(status)
 	require.Equal(t, "NOT OK: brokers 1,2: denied", Headline(status))
-	require.Equal(t, report.SeeStoreError+"; a bad block", status.Partitions[0].LastError)
-	require.Equal(t, []string{"a, c: " + report.SeeStoreError, "b: locked"}, status.DeletionErrors)
-	status.Brokers = nil // they are not printed
-	all, err := json.Marshal(status)
-	require.NoError(t, err)
-	require.Equal(t, 1, strings.Count(string(all), "denied"))
+	require.Equal(t, []string{
+		"no claim: " + see, "a, c: " + see, "b: locked", "it fails: " + see, "broker 1: " + see, see + "; a bad block",
+		see, see,
+	}, textsBelowHeadline(status))
+}
+
+func TestNothingRefersToAnErrorThatTheHeadlineLacks(t *testing.T) {
+	status := statusWithCodes()
+	status.Store.OK = true // its last error is past, and is not printed
+	OmitRepeats(status)
+	require.NotContains(t, strings.Join(textsBelowHeadline(status), "\n"), finding.SeeStoreError)
+}
+
+func TestAStatusWithoutCodesKeepsEveryText(t *testing.T) {
+	status := statusWithRevokedKey()
+	OmitRepeats(status)
+	require.Equal(t, statusWithRevokedKey(), status)
+}
+
+func TestAHoldThatIsTheHeadlineIsNotRepeated(t *testing.T) {
+	unmounted, other := hold.Hold{Code: "unmounted"}, hold.Hold{Code: "other"}
+	status := &report.Tier{
+		Store: report.Store{LastErrorFindings: []finding.Finding{unmounted.Finding()}},
+		Holds: report.Holds{{Hold: unmounted}, {Hold: other}},
+	}
+	OmitRepeats(status)
+	require.Equal(t, report.Holds{{Hold: other}}, status.Holds)
 }

@@ -2,6 +2,9 @@
 //
 // Free text, such as an error of a disk or a store, can name any topic. So only callers that
 // may describe all topics get it. Nothing searches a text for names.
+//
+// One fault of the object store fails uploads, deletions and backups alike. Their findings then have the same Cause,
+// by which a report prints the store's error once.
 package finding
 
 import (
@@ -18,8 +21,37 @@ type Finding struct {
 	Code   Code     `json:"code"`
 	Topics []string `json:"topics,omitempty"`
 	Text   string   `json:"text"`
+	// Cause is the code of the fault whose error Text quotes, and Brief is Text with SeeStoreError in place of that error.
+	// Both are empty if the fault has no code, and before release 0.10.
+	Cause Code   `json:"cause,omitempty"`
+	Brief string `json:"brief,omitempty"`
 	// Fixed says that Text cannot name a topic, so every caller may read it.
 	Fixed bool `json:"-"`
+}
+
+// SeeStoreError stands for the object store's error in a text below the headline that has it.
+const SeeStoreError = "see the store's error above"
+
+// OfCause returns a finding whose whole text is the error of the fault with the given code.
+func OfCause(cause Code, text string) Finding {
+	return Finding{Code: cause, Text: text, Cause: cause, Brief: SeeStoreError}
+}
+
+// Within returns f with words before and after its text.
+func (f Finding) Within(before, after string) Finding {
+	f.Text = before + f.Text + after
+	if f.Cause != "" {
+		f.Brief = before + f.Brief + after
+	}
+	return f
+}
+
+// TextBelow returns the text to print below a headline that shows the errors of the given causes.
+func (f Finding) TextBelow(shown ...Code) string {
+	if f.Cause != "" && slices.Contains(shown, f.Cause) {
+		return f.Brief
+	}
+	return f.Text
 }
 
 // Texts returns the text of each finding.
@@ -44,6 +76,7 @@ func (fi Filter) Redact(f Finding) Finding {
 	if f.Fixed {
 		return f
 	}
+	f.Cause, f.Brief = "", ""
 	f.Text = strings.ReplaceAll(string(f.Code), "-", " ")
 	if len(f.Topics) > 0 {
 		f.Text += ": " + strings.Join(f.Topics, ", ")

@@ -40,6 +40,9 @@ type Hold struct {
 	Pauses []Work       `json:"pauses"`
 	// Reason is a clause that can follow "because". It is the only text that may name a topic.
 	Reason string `json:"reason"`
+	// ReasonCause and BriefReason are to Reason what a finding's Cause and Brief are to its Text.
+	ReasonCause finding.Code `json:"reasonCause,omitempty"`
+	BriefReason string       `json:"briefReason,omitempty"`
 	// Remedy says what ends the hold: what the operator must do, or when it ends by itself. It deletes nothing.
 	Remedy string `json:"remedy"`
 	// Override is a way to end the hold although its cause lasts, with the price. Most holds have none.
@@ -58,6 +61,30 @@ func (h *Hold) String() string {
 		text += "; " + h.Override
 	}
 	return text
+}
+
+// Because returns a copy of h whose reason is the finding.
+func (h *Hold) Because(reason finding.Finding) *Hold {
+	h = new(*h)
+	h.Reason = reason.Text
+	h.ReasonCause = reason.Cause
+	h.BriefReason = reason.Brief
+	return h
+}
+
+// Below returns h as it is printed below a headline that shows the errors of the given causes.
+func (h *Hold) Below(shown ...finding.Code) *Hold {
+	reason := finding.Finding{Text: h.Reason, Cause: h.ReasonCause, Brief: h.BriefReason}
+	return h.Because(finding.Finding{Text: reason.TextBelow(shown...)})
+}
+
+// Finding returns the whole hold as a finding with the hold's code. Its cause is the error that the reason quotes, or
+// else the hold itself.
+func (h *Hold) Finding() finding.Finding {
+	if h.ReasonCause == "" {
+		return finding.OfCause(h.Code, h.String())
+	}
+	return finding.Finding{Code: h.Code, Text: h.String(), Cause: h.ReasonCause, Brief: h.Below(h.ReasonCause).String()}
 }
 
 // subject returns the paused work with its verb, as in "uploads and retention are".

@@ -8,7 +8,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/tiering/archive"
-	"strandline/tiering/objstore"
+	"strandline/tiering/location"
 )
 
 // attachPlan reports what `tier attach` would serve. It needs the same rights as the plan of a recovery.
@@ -36,7 +36,8 @@ func (r *Reporter) describeAttachment(t *image.Topic, tp cluster.TopicPartition,
 	if state, stepped := r.Parts.Follower.State(tp); stepped {
 		a.LagSeconds = new(max(0, now.Sub(state.CurrentAt).Seconds()))
 		if state.Waiting != nil {
-			a.Waiting = objstore.Summary(state.Waiting)
+			why := location.Describe(state.Waiting)
+			a.Waiting, a.WaitingCause = why.Text, why.Cause
 		}
 	}
 	return a
@@ -62,7 +63,7 @@ func (r *Reporter) ownStoreStatus() archive.StoreStatus {
 	}
 	probed, err := r.Parts.Follower.StoreError()
 	if err != nil {
-		return archive.StoreStatus{LastError: objstore.Summary(err)}
+		return archive.StoreStatus{LastError: location.DescribeOutage(err)}
 	}
 	return archive.StoreStatus{OK: probed}
 }

@@ -40,10 +40,10 @@ func (r *Reporter) backupStatus(
 	}
 	var failures brokerErrors
 	for _, id := range slices.Sorted(maps.Keys(answers)) {
-		if one := answers[id].Backup; one != nil && one.MetadataError != "" {
-			failures.add(id, one.MetadataError)
+		if one := answers[id].Backup; one != nil {
+			failures.add(id, one.MetadataFindings...)
 		}
 	}
-	b.MetadataError = failures.String()
+	b.MetadataFindings = failures.findings()
 	return b
 }

@@ -18,6 +18,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
+	"strandline/tiering/location"
 	"strandline/tiering/restoreddisks"
 )
 
@@ -223,21 +224,23 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 		note("cannot-vote", "it cannot vote yet: its disk is new or not open")
 	}
 	if node.BundleDeletionFails = answer.BundleDeletionFails; node.BundleDeletionFails {
-		note("bundle-deletion-fails", "it cannot delete old bundles")
+		note(codeBundleDeletionFails, "it cannot delete old bundles")
 	}
 	if node.Unreached = answer.Unreached; len(node.Unreached) > 0 {
-		note("link-is-broken", report.UnreachableBrokersText(node.Unreached))
+		note(report.CodeLinkBroken, report.UnreachableBrokersText(node.Unreached))
 	}
 	node.Findings = append(node.Findings, answer.Findings...)
 	if err != nil {
 		note("no-answer", err.Error())
 	}
-	if node.Recovery, node.StoreError = answer.Recovery, answer.StoreError; node.Recovery != "" {
-		note(codeNeedsRecovery, node.Recovery)
+	node.StoreError, node.StoreErrorCode = answer.StoreError, answer.StoreErrorCode
+	node.Recovery, node.RecoveryCode = answer.Recovery, answer.RecoveryCode
+	if node.Recovery != "" {
+		note(report.CodeNeedsRecovery, node.Recovery)
 	}
-	trouble := strings.Join(finding.Texts(node.Findings), "; ")
+	trouble := joinTexts(node.Findings)
 	node.Findings = append(node.Findings, answer.Certificates...)
-	node.Note = strings.Join(finding.Texts(node.Findings), "; ")
+	node.Note = joinTexts(node.Findings)
 	for i, c := range offline.copies {
 		if i >= len(answer.Copies) {
 			c.Error = cmp.Or(trouble, "it runs no broker")
@@ -304,16 +307,10 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 	if !answer.Serving || r.Replicas == nil {
 		return answer
 	}
-	if err := cmp.Or(r.Parts.Guard.Problem(), r.Parts.Ownership.ForeignOwnerError()); err != nil {
-		answer.Recovery = err.Error()
-	} else if img := r.Meta.Image(); img.Recovering() || len(img.TopicsWithHold(cluster.HoldOffline)) > 0 {
-		answer.Recovery = recoveryWarnings(img, hideEveryTopic)[0]
-	} else if img.RestoreAwaitsResume() {
-		answer.Recovery = restoreddisks.DeletionHold(img).String()
-	} else if img.RestoreNumber() > 0 && r.Parts.Ownership.FoundDiskCopyAtStart() {
-		answer.Recovery = restoreddisks.LaterClaimWarning
-	}
-	answer.StoreError = r.storeError()
+	recovery := r.needOfRecovery()
+	answer.Recovery, answer.RecoveryCode = recovery.Text, recovery.Code
+	outage := r.storeError()
+	answer.StoreError, answer.StoreErrorCode = outage.Text, outage.Cause
 	answer.Holds = r.brokerHolds()
 	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.UnreachableBrokers(ctx), r.countUnrepairableObjects()
 	if r.Parts.Follower != nil {
@@ -352,10 +349,27 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 	return answer
 }
 
-// storeError says why this broker cannot use the object store, or returns "".
-func (r *Reporter) storeError() string {
+// needOfRecovery says why the store needs `tier recover`, or may need it. Otherwise it returns the zero value. The
+// finding has a code only if a hold or the store's error can say the same.
+func (r *Reporter) needOfRecovery() finding.Finding {
+	err := cmp.Or(r.Parts.Guard.Problem(), r.Parts.Ownership.ForeignOwnerError())
+	switch img := r.Meta.Image(); {
+	case err != nil:
+		return location.Describe(err)
+	case img.Recovering() || len(img.TopicsWithHold(cluster.HoldOffline)) > 0:
+		return finding.Finding{Text: recoveryWarnings(img, hideEveryTopic)[0]}
+	case img.RestoreAwaitsResume():
+		return restoreddisks.DeletionHold(img).Finding()
+	case img.RestoreNumber() > 0 && r.Parts.Ownership.FoundDiskCopyAtStart():
+		return finding.Finding{Text: restoreddisks.LaterClaimWarning}
+	}
+	return finding.Finding{}
+}
+
+// storeError says why this broker cannot use the object store, or returns the zero value.
+func (r *Reporter) storeError() finding.Finding {
 	if store := r.storeStatus(); !store.OK && !r.Parts.Gate.TierIsOff() {
 		return store.LastError
 	}
-	return ""
+	return finding.Finding{}
 }

@@ -61,11 +61,9 @@ func (r *Reporter) addCost(status *report.Tier, img *image.Image, answers map[cl
 }
 
 func warnOfPriceMismatch(status *report.Tier, id, referenceBroker cluster.BrokerID) {
-	status.Store.Warnings = appendMissing(status.Store.Warnings, []string{
-		fmt.Sprintf(
-			"broker %d has other prices than broker %d, whose prices the estimate uses; give all brokers the same remote.price keys",
-			id,
-			referenceBroker,
-		),
-	})
+	warn(&status.Store, findingsOf("prices-differ", fmt.Sprintf(
+		"broker %d has other prices than broker %d, whose prices the estimate uses; give all brokers the same remote.price keys",
+		id,
+		referenceBroker,
+	))...)
 }

@@ -7,6 +7,7 @@ import (
 
 	"strandline/admin/report"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 )
 
 // localDamagedObjects summarizes, per partition and in object key order, the damaged objects that this broker has
@@ -45,11 +46,12 @@ func (r *Reporter) countUnrepairableObjects() (objects int) {
 	return objects
 }
 
-func damageText(d report.DamagedObjects) string {
+func describeDamagedObjects(d report.DamagedObjects) finding.Finding {
+	f := finding.Finding{Code: codeBadObject, Text: d.Error}
 	if d.Objects > 1 {
-		return fmt.Sprintf("%s (and %d more objects)", d.Error, d.Objects-1)
+		f.Text += fmt.Sprintf(" (and %d more objects)", d.Objects-1)
 	}
-	return d.Error
+	return f
 }
 
 // partitionKey names a partition in reports.
@@ -87,12 +89,13 @@ func mergeDamagedObjects(
 		row := &status.Partitions[i]
 		at := partitionKey{row.Topic, row.Partition}
 		if j, ok := index[at]; ok && !shown[at] {
-			row.LastError, shown[at] = joinMessages(row.LastError, damageText(status.Damage[j])), true
+			row.LastErrorFindings = appendDistinct(row.LastErrorFindings, describeDamagedObjects(status.Damage[j]))
+			shown[at] = true
 		}
 	}
 	for _, d := range status.Damage {
 		if !shown[partitionKey{d.Topic, d.Partition}] {
-			status.Store.Warnings = append(status.Store.Warnings, damageText(d))
+			warn(&status.Store, describeDamagedObjects(d))
 		}
 	}
 }

@@ -21,7 +21,7 @@ func (r *Reporter) localLoad(cluster.TopicID) moves.BrokerFigures {
 	dirs, window := r.Replicas.Load()
 	b := moves.BrokerFigures{
 		Window:     window,
-		StoreFails: r.storeError() != "",
+		StoreFails: r.storeError().Text != "",
 		Replicas:   map[string]map[int32]moves.ReplicaFigures{},
 	}
 	paths := map[cluster.DirectoryID]string{}

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"strandline/admin/report"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/metadata/image"
 )
 
@@ -18,15 +18,17 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	var status report.Tier
 	holds := r.gatherHoldsDuring(ctx, q, func() { status = r.mergeTier(ctx, q) })
 	status.Holds = holds
+	deriveTexts(&status)
 	return status, nil
 }
 
 func (r *Reporter) mergeTier(ctx context.Context, q Query) report.Tier {
 	answers, unanswered := tierCall.gather(ctx, r, q)
-	holds := recoveryWarnings(q.img, q.hidesTopic)
+	recovery := findingsOf(report.CodeNeedsRecovery, recoveryWarnings(q.img, q.hidesTopic)...)
 	for id, answer := range answers {
 		answer = redactTier(q.filter, answer)
-		answer.Undeleted, answer.Store.Warnings = nil, appendMissing(answer.Store.Warnings, holds)
+		addMissingFindings(&answer)
+		warn(&answer.Store, recovery...)
 		answers[id] = answer
 	}
 	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
@@ -101,13 +103,15 @@ func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierP
 	row := rows[0]
 	var others brokerErrors
 	for _, other := range rows[1:] {
-		if other.LastError != "" && other.LastError != rows[0].LastError {
-			others.add(other.ReportedBy, other.LastError)
+		for _, f := range other.LastErrorFindings {
+			if indexOfEqual(row.LastErrorFindings, f) < 0 {
+				others.add(other.ReportedBy, f)
+			}
 		}
 	}
-	row.LastError = joinMessages(row.LastError, others.String())
+	row.LastErrorFindings = slices.Concat(row.LastErrorFindings, others.findings())
 	if note := nonLeaderNote(p, row.ReportedBy); note != "" {
-		row.LastError = joinMessages(note, row.LastError)
+		row.LastErrorFindings = append(findingsOf("leader-did-not-report", note), row.LastErrorFindings...)
 		row.Upload = report.Upload{}
 		row.LeaderMissing = true
 	}
@@ -122,45 +126,23 @@ func mergeObjectStoreStatus(answers map[cluster.BrokerID]report.Tier) report.Tie
 		one := answers[id]
 		if i == 0 {
 			all.Store = one.Store
-			all.Store.LastError, all.Store.Warnings = "", nil
+			all.Store.WarningFindings = nil
 		}
 		all.Brokers = append(all.Brokers, report.BrokerTier{Broker: id, Store: one.Store, Cache: one.Cache})
 		all.Store.OK = all.Store.OK && one.Store.OK
-		if !one.Store.OK || one.Store.LastError != "" {
-			failures.add(id, cmp.Or(one.Store.LastError, "the store has not answered yet"))
+		failures.add(id, one.Store.LastErrorFindings...)
+		if !one.Store.OK && len(one.Store.LastErrorFindings) == 0 {
+			failures.add(id, finding.Finding{Code: "store-has-not-answered", Text: "the store has not answered yet"})
 		}
-		all.Store.Warnings = appendMissing(all.Store.Warnings, one.Store.Warnings)
+		warn(&all.Store, one.Store.WarningFindings...)
+		all.Undeleted = appendDistinct(all.Undeleted, one.Undeleted...)
 		all.DeletionErrors = appendMissing(all.DeletionErrors, one.DeletionErrors)
 		all.ReadBackBytes += one.ReadBackBytes
 		all.Cache.Bytes += one.Cache.Bytes
 		all.Cache.LimitBytes += one.Cache.LimitBytes
 	}
-	all.Store.LastError = failures.String()
+	all.Store.LastErrorFindings = failures.findings()
 	return all
-}
-
-// brokerErrors collects the errors of brokers, so that each cause is printed once.
-type brokerErrors struct {
-	causes  []string
-	brokers map[string][]string
-}
-
-func (b *brokerErrors) add(id cluster.BrokerID, cause string) {
-	if b.brokers == nil {
-		b.brokers = map[string][]string{}
-	}
-	b.causes, b.brokers[cause] = appendMissing(b.causes, []string{cause}), append(b.brokers[cause], fmt.Sprint(id))
-}
-
-func (b *brokerErrors) String() (text string) {
-	for _, cause := range b.causes {
-		noun := "broker "
-		if len(b.brokers[cause]) > 1 {
-			noun = "brokers "
-		}
-		text = joinMessages(text, noun+strings.Join(b.brokers[cause], ",")+": "+cause)
-	}
-	return text
 }
 
 func appendMissing[T comparable](list, more []T) []T {

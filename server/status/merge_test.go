@@ -6,7 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/report"
+	"strandline/integration/kit/images"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/metadata/image"
 )
 
@@ -23,31 +25,65 @@ func TestATierRowHasTheErrorsOfAllReplicas(t *testing.T) {
 	p := &image.Partition{Leader: 1}
 	now := report.Upload{NextUpload: "now"}
 	rows := []report.TierPartition{
-		{ReportedBy: 1, LastError: "denied", Upload: now},
-		{ReportedBy: 2, LastError: "denied", Upload: now},
-		{ReportedBy: 3, LastError: "damaged"},
+		{ReportedBy: 1, LastErrorFindings: findingsOf("any", "denied"), Upload: now},
+		{ReportedBy: 2, LastErrorFindings: findingsOf("any", "denied"), Upload: now},
+		{ReportedBy: 3, LastErrorFindings: findingsOf("any", "damaged")},
 	}
-	require.Equal(t, report.TierPartition{ReportedBy: 1, LastError: "denied; broker 3: damaged", Upload: now},
-		mergeTierRows(p, rows))
-	require.Equal(t, report.TierPartition{
-		ReportedBy:    2,
-		LeaderMissing: true,
-		LastError:     "its leader, broker 1, did not report it; the figures are those of broker 2; denied",
-	}, mergeTierRows(p, rows[1:2]), "a follower cannot predict an upload")
+	row := mergeTierRows(p, rows)
+	require.Equal(t, "denied; broker 3: damaged", joinTexts(row.LastErrorFindings))
+	require.Equal(t, now, row.Upload)
+	require.False(t, row.LeaderMissing)
+
+	row = mergeTierRows(p, rows[1:2])
+	require.Equal(t, "its leader, broker 1, did not report it; the figures are those of broker 2; denied",
+		joinTexts(row.LastErrorFindings))
+	require.Zero(t, row.Upload, "a follower cannot predict an upload")
+	require.True(t, row.LeaderMissing)
 }
 
 func TestTheStoreIsInOrderOnlyForAllBrokers(t *testing.T) {
 	cache := report.Cache{Bytes: 1, LimitBytes: 10}
-	good := report.Tier{Store: report.Store{OK: true, Warnings: []string{"w"}}, Cache: cache}
+	good := report.Tier{Store: report.Store{OK: true, WarningFindings: findingsOf("any", "w")}, Cache: cache}
 	all := mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: good, 2: good})
 	require.Equal(t, good.Store, all.Store)
 	require.Equal(t, report.Cache{Bytes: 2, LimitBytes: 20}, all.Cache)
 	all = mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: good, 2: {}})
 	require.False(t, all.Store.OK)
-	require.Equal(t, "broker 2: the store has not answered yet", all.Store.LastError)
-	down := report.Tier{Store: report.Store{LastError: "no route"}}
-	require.Equal(t, "brokers 1,3: no route",
-		mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: down, 2: good, 3: down}).Store.LastError)
+	require.Equal(t, "broker 2: the store has not answered yet", joinTexts(all.Store.LastErrorFindings))
+	down := report.Tier{Store: report.Store{LastErrorFindings: findingsOf("any", "no route")}}
+	all = mergeObjectStoreStatus(map[cluster.BrokerID]report.Tier{1: down, 2: good, 3: down})
+	require.Equal(t, "brokers 1,3: no route", joinTexts(all.Store.LastErrorFindings))
+}
+
+// Broker 2 stands for release 0.9, which sends texts without findings.
+func TestAMixedClusterReportsTheErrorsOfBothReleases(t *testing.T) {
+	bubble(t, func(k *kit) {
+		k.topic("shop", images.Healthy(1, 2))
+		denied := []finding.Finding{finding.OfCause("no-access", "denied")}
+		current := report.Tier{
+			Store:      report.Store{LastErrorFindings: denied},
+			Backup:     &report.Backup{MetadataFindings: denied},
+			Partitions: []report.TierPartition{{Topic: "shop", ReportedBy: 1, LastErrorFindings: denied}},
+		}
+		deriveTexts(&current)
+		k.answer(1, tierCall.method, current)
+		k.answer(2, tierCall.method, report.Tier{
+			Store:          report.Store{LastError: "no route", Warnings: []string{"no claim"}},
+			Backup:         &report.Backup{MetadataError: "no route"},
+			Partitions:     []report.TierPartition{{Topic: "shop", ReportedBy: 2, LastError: "a bad block"}},
+			DeletionErrors: []string{"old: no route"},
+		})
+		status := fetch[report.Tier](k, report.TierPath)
+		require.Equal(k, "broker 1: denied; broker 2: no route", status.Store.LastError)
+		require.Equal(k, "broker 1: denied; broker 2: no route", status.Backup.MetadataError)
+		require.Equal(k, "denied; broker 2: a bad block", status.Partitions[0].LastError)
+		require.Equal(k, []string{"no claim"}, status.Store.Warnings)
+		require.Equal(k, []string{"old: no route"}, status.DeletionErrors)
+
+		require.Equal(k, status.DeletionErrors, finding.Texts(status.Undeleted))
+		require.Equal(k, status.Store.Warnings, finding.Texts(status.Store.WarningFindings))
+		require.Equal(k, "broker 1: "+finding.SeeStoreError, status.Backup.MetadataFindings[0].TextBelow("no-access"))
+	})
 }
 
 func TestBytesReadBackAreSummed(t *testing.T) {

@@ -215,13 +215,26 @@ func describeMoves(q Query, s request.MovesStatus) report.MoveProgress {
 		}
 		m.Running = append(m.Running, row)
 	}
+	var reasons []string
 	for _, w := range s.Waits {
 		if w.Cause != waitingForObjectStore {
 			w.Message = q.filter.RedactText(finding.Code(w.Cause), w.Message)
 		}
-		m.Waiting = joinMessages(strings.TrimSuffix(m.Waiting, "."), w.Message)
+		reasons = appendMissing(reasons, []string{w.Message}) // redacted messages can be equal
 	}
+	m.Waiting = joinSentences(reasons)
 	return m
+}
+
+// joinSentences joins texts with semicolons, and keeps only the last full stop.
+func joinSentences(texts []string) (joined string) {
+	for i, text := range texts {
+		if i > 0 {
+			joined = strings.TrimSuffix(joined, ".") + "; "
+		}
+		joined += text
+	}
+	return joined
 }
 
 // moveProgress reports the replica moves with their sizes in bytes, at report.MovesPath.

@@ -22,12 +22,6 @@ const (
 // ReadinessCheck reports whether a part is ready, and why not.
 type ReadinessCheck func() (ok bool, reasons []string)
 
-// Finding codes for node problems that report.ProbeResult also carries in dedicated fields.
-const (
-	codeDirectoryFull finding.Code = "log-directory-is-full"
-	codeNeedsRecovery finding.Code = "store-may-need-a-recovery"
-)
-
 func findingsOf(code finding.Code, texts ...string) (all []finding.Finding) {
 	for _, text := range texts {
 		all = append(all, finding.Finding{Code: code, Text: text})
@@ -81,7 +75,7 @@ func (r *Reporter) readiness() (state admin.Readiness, found []finding.Finding) 
 		note("broker-is-not-active", r.Parts.Lifecycle.Ready)
 		ok, replicas := r.Replicas.Ready()
 		state.Ready, found = state.Ready && ok, append(found, replicas...)
-		note(codeDirectoryFull, r.Replicas.Space.Writable)
+		note(report.CodeDirectoryFull, r.Replicas.Space.Writable)
 		note("coordinators-are-not-ready", r.Parts.CoordinatorsReady)
 		if state.Ready && r.Parts.LeadershipReady != nil {
 			note("leadership-is-not-settled", r.Parts.LeadershipReady)
@@ -98,7 +92,7 @@ func (r *Reporter) tierState() string {
 		return tierDegraded
 	case r.ownStoreStatus().OK:
 		return tierOK
-	case r.ownStoreStatus().LastError != "":
+	case r.ownStoreStatus().LastError.Text != "":
 		return tierDegraded
 	}
 	return tierStarting
@@ -110,7 +104,7 @@ func (r *Reporter) storeStatus() archive.StoreStatus {
 	switch problem := r.Parts.Gate.Problem(); {
 	case problem == nil:
 	case r.Parts.Gate.InUse():
-		s.OK, s.LastError = false, problem.Error()
+		s.OK, s.LastError = false, finding.Finding{Code: "brokers-use-different-stores", Text: problem.Error()}
 	default:
 		s.Warnings = append(slices.Clone(s.Warnings), problem.Error())
 	}

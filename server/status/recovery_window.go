@@ -9,11 +9,14 @@ import (
 
 	"strandline/admin/report"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
+
+const codeWindowDiffers finding.Code = "recovery-window-differs"
 
 // recoveryWindowMs returns this node's window, or nil if its store is another cluster's.
 func (r *Reporter) recoveryWindowMs() *int64 {
@@ -101,8 +104,9 @@ func (r *Reporter) compareWindows(
 	if text := windows.difference(); text != "" {
 		shortest, _ := windows.bounds()
 		store.RecoveryWindowMs = &shortest
-		store.Warnings = append(store.Warnings, text+", so only the shortest window is certain; "+
-			"give every node the same value, or set it with `strandline cluster config set`")
+		text += ", so only the shortest window is certain; " +
+			"give every node the same value, or set it with `strandline cluster config set`"
+		warn(store, finding.Finding{Code: codeWindowDiffers, Text: text})
 	}
 }
 
@@ -117,8 +121,8 @@ func noteShorterWindows(nodes []report.Node) {
 		node := &nodes[i]
 		if ms, known := windows[node.ID]; known && ms < longest {
 			text := fmt.Sprintf("its %s is %d, and another node's is %d", config.RecoveryWindowKey, ms, longest)
-			node.Findings = append(node.Findings, findingsOf("recovery-window-differs", text)...)
-			node.Note = joinMessages(node.Note, text)
+			node.Findings = append(node.Findings, findingsOf(codeWindowDiffers, text)...)
+			node.Note = joinTexts(node.Findings)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strandline/broker/security/authorizer"
 	"strandline/internal/finding"
 	"strandline/metadata/access"
+	"strandline/tiering/location"
 	"strandline/tiering/verify"
 )
 
@@ -16,6 +17,8 @@ import (
 // Finding codes for the error fields that several status responses share.
 const (
 	codeStoreError     finding.Code = "store-error"
+	codeStoreWarning   finding.Code = "store-needs-attention"
+	codeWriteFails     finding.Code = "write-fails"
 	codeReplicaOffline finding.Code = "replica-is-offline"
 	codeBadObject      finding.Code = "object-cannot-be-read"
 )
@@ -53,8 +56,11 @@ func redactProbeResult(f finding.Filter, p report.ProbeResult) report.ProbeResul
 	p.Findings, p.Reasons = f.RedactAll(p.Findings), nil
 	p.Holds = redactHolds(f, p.Holds)
 	p.Certificates = f.RedactAll(p.Certificates)
-	p.Recovery, p.StoreError = f.RedactText(codeNeedsRecovery, p.Recovery), f.RedactText(codeStoreError, p.StoreError)
-	p.Full = editedCopy(p.Full, func(text *string) { *text = f.RedactText(codeDirectoryFull, *text) })
+	p.Recovery, p.StoreError = f.RedactText(report.CodeNeedsRecovery, p.Recovery), f.RedactText(codeStoreError, p.StoreError)
+	if f != nil { // the redacted texts no longer say what the codes stand for
+		p.RecoveryCode, p.StoreErrorCode = "", ""
+	}
+	p.Full = editedCopy(p.Full, func(text *string) { *text = f.RedactText(report.CodeDirectoryFull, *text) })
 	p.Copies = editedCopy(p.Copies, func(c *report.SurvivingReplica) {
 		c.Error = f.RedactText(codeReplicaOffline, c.Error)
 	})
@@ -66,11 +72,12 @@ func redactHolds(f finding.Filter, holds report.Holds) report.Holds {
 		return holds
 	}
 	return editedCopy(holds, func(h *report.Hold) {
-		h.Reason = f.RedactText(h.Code, h.Reason)
+		h.Hold = *h.Because(finding.Finding{Text: f.RedactText(h.Code, h.Reason)})
 		h.Replicas, h.Example = 0, ""
 	})
 }
 
+// redactTier redacts the texts of an answer. It drops the findings that addMissingFindings can make from those texts.
 func redactTier(f finding.Filter, t report.Tier) report.Tier {
 	if f == nil {
 		return t
@@ -80,17 +87,19 @@ func redactTier(f finding.Filter, t report.Tier) report.Tier {
 	}
 	t.Undeleted = f.RedactAll(t.Undeleted)
 	t.DeletionErrors = finding.Texts(t.Undeleted)
+	t.Store.LastErrorFindings, t.Store.WarningFindings = nil, nil
 	t.Store.LastError = f.RedactText(codeStoreError, t.Store.LastError)
-	t.Store.Warnings = finding.Texts(f.RedactAll(findingsOf("store-needs-attention", t.Store.Warnings...)))
+	t.Store.Warnings = finding.Texts(f.RedactAll(findingsOf(codeStoreWarning, t.Store.Warnings...)))
 	if t.Backup != nil {
 		t.Backup = &report.Backup{
-			MetadataError: f.RedactText("write-fails", t.Backup.MetadataError),
+			MetadataError: f.RedactText(codeWriteFails, t.Backup.MetadataError),
 			Waived:        t.Backup.Waived,
 		}
 	}
 	t.Damage = editedCopy(t.Damage, func(d *report.DamagedObjects) { d.Error = f.RedactText(codeBadObject, d.Error) })
 	t.Partitions = editedCopy(t.Partitions, func(p *report.TierPartition) {
-		p.LastError, p.TierCompaction = f.RedactText("tiering-error", p.LastError), redactCompaction(f, p.TierCompaction)
+		p.LastError, p.LastErrorFindings = f.RedactText(location.CodeOtherError, p.LastError), nil
+		p.TierCompaction = redactCompaction(f, p.TierCompaction)
 		p.Attachment = redactAttachment(f, p.Attachment)
 	})
 	return t
@@ -131,7 +140,7 @@ func redactCompaction(f finding.Filter, c *report.TierCompaction) *report.TierCo
 
 func redactQueue(f finding.Filter, q report.Queue) report.Queue {
 	q.DeadLetterError, q.SaveError = f.RedactText("dead-letters-wait", q.DeadLetterError),
-		f.RedactText("write-fails", q.SaveError)
+		f.RedactText(codeWriteFails, q.SaveError)
 	return q
 }
 

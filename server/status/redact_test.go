@@ -57,7 +57,7 @@ func requireHidden[T any](t *testing.T, hide func(finding.Filter, T) T, fixed st
 // A new field of text fails this test until it is filtered or listed. The listed ones have
 // no free text, or are set or filtered when the answers are merged.
 func TestNoFreeTextReachesACallerWithHiddenTopics(t *testing.T) {
-	const compaction = " Activity During Object"
+	const compaction = " Activity During Object Cause WaitingCause"
 	const tier = "Code URL Checksum Topic Key NextUpload Deleting Brokers Unanswered Usage Cost ZoneUsage Zones Mode" +
 		" Holds" + compaction
 	requireHidden(t, redactProbeResult, "Directory Code Pauses Remedy Override")
@@ -65,7 +65,7 @@ func TestNoFreeTextReachesACallerWithHiddenTopics(t *testing.T) {
 	requireHidden(t, redactTier, tier)
 	requireHidden(t, redactTier, tier+" Undeleted") // an older release
 	requireHidden(t, redactPartition, "Seals NextRetention Copies Mode"+compaction)
-	requireHidden(t, redactPartition, "Seals NextRetention Copies Mode TierCompaction")
+	requireHidden(t, redactPartition, "Seals NextRetention Copies Mode TierCompaction WaitingCause")
 	requireHidden(t, redactQueue, "Topic DeadLetterTopic")
 	requireHidden(t, redactVerification, "Store Run Key Problem Topic Unknown")
 }

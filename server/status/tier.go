@@ -2,7 +2,6 @@ package status
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,7 +15,10 @@ import (
 	"strandline/tiering/objstore"
 )
 
-const codeDeletionFails finding.Code = "deletion-fails"
+const (
+	codeDeletionFails       finding.Code = "deletion-fails"
+	codeBundleDeletionFails finding.Code = "bundle-deletion-fails"
+)
 
 // localTierStatus is this broker's view of the tier, with a row for each of its replicas.
 func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
@@ -37,13 +39,13 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 		uploads[u.Partition] = u
 	}
 	now := r.Now()
-	bad := map[partitionKey]string{}
+	bad := map[partitionKey]finding.Finding{}
 	status.Damage = r.localDamagedObjects(topic)
 	for _, d := range status.Damage {
-		bad[partitionKey{d.Topic, d.Partition}] = damageText(d)
+		bad[partitionKey{d.Topic, d.Partition}] = describeDamagedObjects(d)
 	}
 	if _, err := r.Parts.Backup.FailingFor(); err != nil {
-		status.Backup = &report.Backup{MetadataError: objstore.Summary(err)}
+		status.Backup = &report.Backup{MetadataFindings: []finding.Finding{location.Describe(err)}}
 	}
 	for p := range r.Replicas.All() {
 		s := p.Status()
@@ -71,14 +73,15 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 		if e := r.Parts.Backup.UnsavedRecords(&s); e.Records > 0 {
 			t.Unsaved = report.Unsaved{UnsavedRecords: e.Records, UnsavedSeconds: max(0, now.Sub(e.Since).Seconds())}
 		}
+		var uploadError finding.Finding
 		if u, ok := uploads[s.Partition]; ok {
-			t.LastError = u.LastError
+			uploadError = u.LastError
 			if !u.OldestPending.IsZero() && u.PendingSegments > 0 {
 				t.OldestPendingSeconds = max(0, now.Sub(u.OldestPending).Seconds())
 			}
 		}
 		if err := p.CheckWritable(); err != nil {
-			t.LastError = err.Error()
+			uploadError = location.Describe(err)
 		}
 		if topic, ok := r.Meta.Image().TopicByID(s.Partition.Topic); ok {
 			t.Attachment = r.describeAttachment(topic, s.Partition, now)
@@ -88,71 +91,101 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments
 			o.SealsBy = r.sealDeadline(&o)
 			_, waiting := r.Parts.CopyLimit.State()
-			t.Upload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
+			t.Upload = predictUpload(o, uploadError.Text != "" || !store.OK, waiting > 0, now)
 		}
-		t.LastError = joinMessages(joinMessages(t.LastError, sweeping[s.Partition]),
-			bad[partitionKey{t.Topic, t.Partition}])
+		t.LastErrorFindings = appendDistinct(nil, uploadError, sweeping[s.Partition], bad[partitionKey{t.Topic, t.Partition}])
 		status.Partitions = append(status.Partitions, t)
 	}
 	slices.SortFunc(status.Partitions, func(a, b report.TierPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
+	var undeleted []undeletedTopic
 	for _, d := range r.Meta.Catalog().DeletedTopics() {
-		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
-		if why := sweeping[deletion]; why != "" {
-			status.Undeleted = append(status.Undeleted, finding.Finding{
-				Code:   codeDeletionFails,
-				Topics: []string{d.Name},
-				Text:   d.Name + ": " + why,
-			})
+		if why, waits := sweeping[cluster.TopicPartition{Topic: d.Topic, Partition: -1}]; waits {
+			undeleted = append(undeleted, undeletedTopic{d.Name, why})
+			status.DeletionErrors = append(status.DeletionErrors, d.Name+": "+why.Text)
 		}
 	}
-	status.DeletionErrors = finding.Texts(status.Undeleted)
+	status.Undeleted = groupByFault(undeleted)
+	deriveTexts(&status)
 	return status
+}
+
+// undeletedTopic is a deleted topic whose objects remain.
+type undeletedTopic struct {
+	name string
+	why  finding.Finding
+}
+
+// groupByFault returns one finding for the topics that wait for the same fault of the store, and one for each other
+// topic.
+func groupByFault(topics []undeletedTopic) (groups []finding.Finding) {
+	for _, t := range topics {
+		at := slices.IndexFunc(groups, func(g finding.Finding) bool {
+			return g.Cause != "" && g.Cause == t.why.Cause && g.Code == t.why.Code
+		})
+		if at < 0 {
+			at = len(groups)
+			groups = append(groups, t.why)
+		}
+		groups[at].Topics = append(groups[at].Topics, t.name)
+	}
+	for i, g := range groups {
+		groups[i] = g.Within(strings.Join(g.Topics, ", ")+": ", "")
+		groups[i].Code = codeDeletionFails
+	}
+	return groups
 }
 
 // describeStore adds to the state of the store what else keeps this broker from using it.
 func (r *Reporter) describeStore(store archive.StoreStatus) report.Store {
 	described := report.Store{
-		OK:        store.OK,
-		URL:       r.Broker.Store.URL,
-		Attached:  r.Broker.Store.Attached,
-		LastError: store.LastError,
+		OK:                store.OK,
+		URL:               r.Broker.Store.URL,
+		Attached:          r.Broker.Store.Attached,
+		LastErrorFindings: appendDistinct(nil, store.LastError),
+		Checksum:          store.Checksum,
+		RecoveryWindowMs:  r.recoveryWindowMs(),
 	}
-	described.Checksum, described.Warnings = store.Checksum,
-		slices.Concat(store.Warnings, r.Parts.Sweeper.Warnings(), r.growthWarnings())
-	described.RecoveryWindowMs = r.recoveryWindowMs()
-	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" && !described.Attached {
-		described.Warnings = append(described.Warnings, warning)
+	warn(&described, findingsOf(codeStoreWarning, store.Warnings...)...)
+	warn(&described, r.Parts.Sweeper.Warnings()...)
+	warn(&described, findingsOf(codeStoreWarning, r.growthWarnings()...)...)
+	if !described.Attached {
+		warn(&described, finding.Finding{Code: codeStoreWarning, Text: backup.CredentialsWarning(r.Meta.Image(), *r.Broker)})
 	}
 	if warning := r.Parts.Compressor.Warning(); warning != "" {
-		described.Warnings = append(described.Warnings, fmt.Sprintf("broker %d: %s", r.Self, warning))
+		warn(&described, finding.Finding{Code: codeStoreWarning, Text: fmt.Sprintf("broker %d: %s", r.Self, warning)})
 	}
 	if err := r.Parts.Bundles.DeletionError(); err != nil {
-		described.Warnings = append(described.Warnings, objstore.SummaryInContext(err))
+		warn(&described, objstore.DescribeInContext(codeBundleDeletionFails, err))
 	}
-	switch err := r.Parts.Ownership.RenewalFailure(); {
-	case err == nil:
-	case store.OK, store.LastError == "": // store.OK ignores this failure, because uploads continue
-		described.OK, described.LastError = false, err.Error()
-	case err.Error() != store.LastError:
-		described.Warnings = append(described.Warnings, err.Error())
+	if err := r.Parts.Ownership.RenewalFailure(); err != nil {
+		addRenewalFailure(&described, location.Describe(err))
 	}
-	if err := r.Parts.Guard.Problem(); errors.Is(err, location.ErrUnmounted) { // the failures above only repeat it
-		described.OK, described.LastError = false, err.Error()
-	} else if err != nil {
-		described.OK, described.LastError = false, joinMessages(err.Error(), described.LastError)
+	if err := r.Parts.Guard.Problem(); err != nil {
+		addGuardProblem(&described, location.Describe(err))
 	}
 	return described
 }
 
-// joinMessages combines two messages, unless the first contains the second. Either may be empty.
-func joinMessages(a, b string) string {
+// addRenewalFailure makes a failed renewal the store's error, or a warning if the store has another. The archiver's
+// state ignores that failure, because uploads continue.
+func addRenewalFailure(s *report.Store, failure finding.Finding) {
 	switch {
-	case strings.Contains(a, b):
-		return a
-	case a == "":
-		return b
+	case s.OK, len(s.LastErrorFindings) == 0:
+		s.OK = false
+		s.LastErrorFindings = []finding.Finding{failure}
+	case s.LastErrorFindings[0].Code != failure.Code:
+		warn(s, failure)
 	}
-	return a + "; " + b
+}
+
+// addGuardProblem puts the problem before the store's other errors, and drops those with its cause.
+func addGuardProblem(s *report.Store, problem finding.Finding) {
+	others := slices.DeleteFunc(s.LastErrorFindings, func(f finding.Finding) bool {
+		followsFromProblem := problem.Code == location.CodeUnmounted
+		return followsFromProblem || f.Cause == problem.Cause
+	})
+	s.OK = false
+	s.LastErrorFindings = slices.Insert(others, 0, problem)
 }

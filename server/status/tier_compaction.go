@@ -8,7 +8,7 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	tiercompaction "strandline/tiering/compaction"
-	"strandline/tiering/objstore"
+	"strandline/tiering/location"
 )
 
 // tierCompaction describes the compaction of a partition's remote segments, or returns nil
@@ -54,10 +54,12 @@ func describeCompaction(s tiercompaction.Status, sum catalog.Summary, now time.T
 		c.WaitSeconds = new(max(0, s.Until.Sub(now).Seconds()))
 	}
 	if f := s.Failure; f != nil {
+		why := location.Describe(f.Err)
 		c.Failure = &report.CompactionFailure{
 			During:     string(f.During),
 			Object:     f.Object,
-			Error:      objstore.Summary(f.Err),
+			Error:      why.Text,
+			Cause:      why.Cause,
 			AgeSeconds: max(0, now.Sub(f.At).Seconds()),
 			Count:      f.Count,
 		}

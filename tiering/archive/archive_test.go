@@ -197,7 +197,7 @@ func TestSealedSegmentsAreCopiedInOrder(t *testing.T) {
 		require.Positive(t, bytes)
 		require.Equal(t, time.Second, oldest)
 		require.True(t, w.a.Store().OK)
-		require.Empty(t, w.a.Store().LastError)
+		require.Empty(t, w.a.Store().LastError.Text)
 
 		// A wake finds a new segment at once.
 		s := w.replicas[0].AddSegment(3, 100)
@@ -234,11 +234,11 @@ func TestFailuresStayWithTheirPartition(t *testing.T) {
 		}
 		require.Empty(t, w.live(bad))
 		status := w.a.Status()
-		require.Contains(t, status[0].LastError, "look at it")
+		require.Contains(t, status[0].LastError.Text, "look at it")
 		require.Contains(t, log.String(), fmt.Sprintf("topic=orders topic_id=%s partition=0 error=", bad.TP.Topic))
 		require.Equal(t, 3, status[0].PendingSegments)
-		require.Empty(t, status[1].LastError)
-		require.Contains(t, w.a.Store().LastError, "look at it")
+		require.Empty(t, status[1].LastError.Text)
+		require.Contains(t, w.a.Store().LastError.Text, "look at it")
 		sum, _ := w.catalog.Summary(bad.TP)
 		require.Zero(t, sum.LiveBytes, "what failed is not counted")
 
@@ -247,7 +247,7 @@ func TestFailuresStayWithTheirPartition(t *testing.T) {
 		w.requireArchived(bad, bad.Segments()[2].Next)
 		require.Len(t, w.live(bad), 3)
 		require.Len(t, w.keys(), 3*6+1, "one copy of each, and the owner object")
-		require.Empty(t, w.a.Status()[0].LastError)
+		require.Empty(t, w.a.Status()[0].LastError.Text)
 		require.True(t, w.a.Store().OK)
 	})
 }
@@ -277,7 +277,7 @@ func TestStoreAway(t *testing.T) {
 		w.start() // returns at once
 		w.pass(time.Minute)
 		require.False(t, w.a.Store().OK)
-		require.Contains(t, w.a.Store().LastError, "look at it")
+		require.Contains(t, w.a.Store().LastError.Text, "look at it")
 		require.Zero(t, w.store.puts.Load(), "no upload is tried")
 		for _, r := range w.replicas {
 			r.AddSegment(3, 100)
@@ -288,7 +288,7 @@ func TestStoreAway(t *testing.T) {
 			w.requireArchived(r, r.Segments()[1].Next)
 		}
 		require.True(t, w.a.Store().OK)
-		require.NotEmpty(t, w.a.Store().LastError, "says what happened")
+		require.NotEmpty(t, w.a.Store().LastError.Text, "says what happened")
 
 		// It goes away again under load.
 		down.Store(true)
@@ -538,7 +538,7 @@ func TestForeignLocationIsLeftAlone(t *testing.T) {
 		w.start()
 		w.pass(time.Minute)
 		require.Len(t, w.keys(), 1)
-		require.Contains(t, w.a.Store().LastError, "claimed by cluster other")
+		require.Contains(t, w.a.Store().LastError.Text, "claimed by cluster other")
 	})
 }
 
@@ -581,7 +581,7 @@ func TestDamagedLocalSegmentIsNotUploaded(t *testing.T) {
 		w.start()
 		w.pass(10 * time.Second)
 		require.Empty(t, w.live(bad))
-		require.Contains(t, w.a.Status()[0].LastError, "orrupt")
+		require.Contains(t, w.a.Status()[0].LastError.Text, "orrupt")
 		w.requireArchived(good, good.Segments()[0].Next)
 	})
 }
@@ -601,7 +601,7 @@ func TestLocalReadFailure(t *testing.T) {
 		}
 		w.start()
 		w.pass(5 * time.Second)
-		require.Contains(t, w.a.Status()[0].LastError, "disk on strike")
+		require.Contains(t, w.a.Status()[0].LastError.Text, "disk on strike")
 		failing.Store(false)
 		w.pass(15 * time.Second)
 		w.requireArchived(r, r.Segments()[0].Next)
@@ -654,7 +654,7 @@ func TestDeletedDuringItsUpload(t *testing.T) {
 					w.pass(5 * time.Second)
 					require.Empty(t, log.String())
 					for _, s := range w.a.Status() {
-						require.Empty(t, s.LastError)
+						require.Empty(t, s.LastError.Text)
 					}
 					if !all {
 						w.requireArchived(r, second.Next)
@@ -690,6 +690,6 @@ func TestLogThatBeganAnewGoesOn(t *testing.T) {
 		live := w.live(r)
 		require.Len(t, live, 1)
 		require.Equal(t, start, live[0].Base)
-		require.Empty(t, w.a.Status()[0].LastError)
+		require.Empty(t, w.a.Status()[0].LastError.Text)
 	})
 }

@@ -67,7 +67,7 @@ func TestAnOutageShowsWithinSeconds(t *testing.T) {
 				w.pass(c.within)
 				for second := range 200 {
 					require.False(t, w.a.Store().OK, "second %d", second)
-					require.NotEmpty(t, w.a.Store().LastError)
+					require.NotEmpty(t, w.a.Store().LastError.Text)
 					w.pass(time.Second)
 				}
 				faults.Clear()

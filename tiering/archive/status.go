@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/internal/hold"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
@@ -19,8 +20,8 @@ type uploadCounters struct{ segments, bytes, failures atomic.Int64 }
 type StoreStatus struct {
 	// OK reports whether the store is usable. It is false until the first probe succeeds.
 	OK bool
-	// LastError is the most recent failure, or "" if there was none. It is kept after the store recovers.
-	LastError   string
+	// LastError is the most recent failure, or zero if there was none. It is kept after the store recovers.
+	LastError   finding.Finding
 	LastErrorAt time.Time
 	objstore.Traits
 }
@@ -34,7 +35,7 @@ type PartitionStatus struct {
 	PendingBytes    int64
 	// OldestPending is when the oldest pending segment was last written, or zero if none is pending.
 	OldestPending time.Time
-	LastError     string
+	LastError     finding.Finding // zero unless the last upload has failed
 	Uploading     bool
 }
 
@@ -43,12 +44,9 @@ func (a *Archiver) Store() StoreStatus {
 	h := a.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := StoreStatus{OK: h.okLocked(), LastErrorAt: h.lastAt}
+	s := StoreStatus{OK: h.okLocked(), LastError: location.DescribeOutage(h.lastErr), LastErrorAt: h.lastAt}
 	if h.guard != nil {
 		s.Traits = h.guard.Traits()
-	}
-	if h.lastErr != nil {
-		s.LastError = objstore.Summary(h.lastErr)
 	}
 	return s
 }
@@ -86,9 +84,7 @@ func (a *Archiver) Status() []PartitionStatus {
 		a.mu.Lock()
 		if t := a.tasks[st.Partition]; t != nil {
 			p.Uploading = t.running
-			if t.lastErr != nil {
-				p.LastError = objstore.Summary(t.lastErr)
-			}
+			p.LastError = location.Describe(t.lastErr)
 		}
 		a.mu.Unlock()
 		out = append(out, p)

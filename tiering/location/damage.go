@@ -74,3 +74,9 @@ func (o *Ownership) corruptErrorWithRemedy(corrupt error, remedy string) error {
 		Remedy:   remedy,
 	}
 }
+
+// isDamagedOwnerOrClaim reports whether err is from corruptErrorWithRemedy. No error of a driver has such a class.
+func isDamagedOwnerOrClaim(err error) bool {
+	e, ok := errors.AsType[*objstore.Error](err)
+	return ok && errors.Is(e.Class, manifest.ErrCorrupt)
+}

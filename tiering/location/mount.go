@@ -3,12 +3,16 @@ package location
 import (
 	"errors"
 
+	"strandline/internal/finding"
 	"strandline/internal/hold"
 	"strandline/tiering/objstore"
 )
 
 // ErrUnmounted is the cause of the hold on a store whose disk is probably not mounted (O7).
 var ErrUnmounted = errors.New("the store's directory lacks this cluster's objects")
+
+// CodeUnmounted is the code of that hold.
+const CodeUnmounted finding.Code = "store-is-not-mounted"
 
 // HoldIfEmpty is for a starting broker that has found its store empty. It returns a hold if the store's disk is
 // probably not mounted (O7), and nil if the broker may use the store as it is.
@@ -33,7 +37,7 @@ func (g *Gate) holdIfEmpty() *hold.Hold {
 		return nil
 	}
 	return &hold.Hold{
-		Code:     "store-is-not-mounted",
+		Code:     CodeUnmounted,
 		Pauses:   []hold.Work{hold.Uploads, hold.Backup},
 		Reason:   ErrUnmounted.Error(),
 		Remedy:   "mount its disk at " + where.Bucket,

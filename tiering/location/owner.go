@@ -170,7 +170,8 @@ func HoldOf(err error) *hold.Hold {
 	if known := hold.Of(err); known != nil || err == nil {
 		return known
 	}
-	h := &hold.Hold{Pauses: []hold.Work{hold.Uploads}, Reason: err.Error(), Cause: err}
+	h := &hold.Hold{Pauses: []hold.Work{hold.Uploads}, Cause: err}
+	reason := DescribeOutage(err)
 	switch {
 	case errors.Is(err, ErrOwnedByOtherCluster):
 		h.Code = "store-has-another-owner"
@@ -184,10 +185,10 @@ func HoldOf(err error) *hold.Hold {
 		h.Remedy = "they go on once the store answers"
 	default:
 		h.Code = hold.StoreFails
-		h.Reason = "the object store cannot be used: " + objstore.Summary(err)
+		reason = reason.Within("the object store cannot be used: ", "")
 		h.Remedy = "mend the store's fault, and uploads go on by themselves"
 	}
-	return h
+	return h.Because(reason)
 }
 
 func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {

@@ -2,10 +2,10 @@ package location
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"strandline/internal/chans"
+	"strandline/internal/finding"
 	"strandline/internal/ratelimit"
 	"strandline/tiering/objstore"
 )
@@ -17,10 +17,17 @@ const renewalWarningInterval = 10 * time.Minute
 // callers do not mistake the renewal's store error for the result of their own deletion.
 type renewalError struct{ cause error }
 
-func (e *renewalError) Error() string {
-	return fmt.Sprintf(
-		"nothing is deleted and no manifest is written, because the claim to the object store cannot be renewed: %v; %s",
-		objstore.Summary(e.cause), e.remedy())
+func (e *renewalError) Error() string { return e.finding().Text }
+
+// finding has the cause of the renewal's error. If that has none, the failed renewal is itself the cause.
+func (e *renewalError) finding() finding.Finding {
+	const effect = "nothing is deleted and no manifest is written, because the claim to the object store cannot be renewed: "
+	f := Describe(e.cause).Within(effect, "; "+e.remedy())
+	if f.Cause == "" {
+		return finding.OfCause(codeNotRenewed, f.Text)
+	}
+	f.Code = codeNotRenewed
+	return f
 }
 
 func (e *renewalError) Is(target error) bool { return target == ErrClaimUncertain }

@@ -2,44 +2,69 @@ package objstore
 
 import (
 	"errors"
-	"slices"
 	"strings"
+
+	"strandline/internal/finding"
 )
 
-// storeWideClasses are the classes of errors that requests for many objects get alike.
-var storeWideClasses = []error{
-	ErrAccess, ErrEncryptionKey, ErrNoBucket, ErrThrottled, ErrUnavailable, ErrStalled, ErrFull,
+// storeWideFaults are the classes of errors that requests for many objects get alike, with their codes.
+var storeWideFaults = []struct {
+	class error
+	code  finding.Code
+}{
+	{ErrEncryptionKey, "store-cannot-use-its-key"}, // first, because it is also an ErrAccess
+	{ErrAccess, "store-denies-access"},
+	{ErrNoBucket, "store-lacks-the-bucket"},
+	{ErrThrottled, "store-throttles"},
+	{ErrUnavailable, "store-is-unavailable"},
+	{ErrStalled, "store-stalls"},
+	{ErrFull, "store-is-full"},
 }
+
+// codeWrongSetting is the fault of an ErrInvalid that has a remedy.
+const codeWrongSetting finding.Code = "store-refuses-a-setting"
 
 // Summary words an error for a status report. All requests that fail for one fault of the whole store get the same
-// text, so that the report can print it once. That text lacks the verb, the key, the request id and what callers have
-// put before the error. Any other error keeps its text. Logs should have the error itself.
+// text. That text lacks the verb, the key, the request id and what callers have put before the error. Any other error
+// keeps its text. Logs should have the error itself.
 func Summary(err error) string {
-	if inner := innermost(err); isStoreWide(inner) {
-		return SummaryInContext(inner)
+	if inner := innermost(err); FaultCode(inner) != "" {
+		return DescribeInContext("", inner).Text
 	}
-	return SummaryInContext(err)
+	return DescribeInContext("", err).Text
 }
 
-// SummaryInContext is like Summary, but keeps what callers have added to the store's error.
-func SummaryInContext(err error) string {
-	if !isStoreWide(err) {
-		return err.Error()
+// DescribeInContext returns a finding that words err like Summary, but keeps what callers have added to the store's
+// error.
+func DescribeInContext(code finding.Code, err error) finding.Finding {
+	f := finding.Finding{Code: code, Text: err.Error(), Cause: FaultCode(err)}
+	if f.Cause == "" {
+		return f
 	}
 	e, _ := errors.AsType[*Error](err)
 	general := *e
 	general.Op, general.Key = "a request", ""
 	general.Cause = e.generalCause()
-	return strings.ReplaceAll(err.Error(), e.Error(), general.Error())
+	f.Text = strings.ReplaceAll(err.Error(), e.Error(), general.Error())
+	f.Brief = strings.ReplaceAll(err.Error(), e.Error(), finding.SeeStoreError)
+	return f
 }
 
-func isStoreWide(err error) bool {
+// FaultCode returns the code of the fault of the whole store that err reports, or "" for any other error.
+func FaultCode(err error) finding.Code {
 	e, ok := errors.AsType[*Error](err)
 	if !ok {
-		return false
+		return ""
 	}
-	wrongSetting := errors.Is(e.Class, ErrInvalid) && e.Remedy != ""
-	return wrongSetting || slices.Contains(storeWideClasses, e.Class)
+	if errors.Is(e.Class, ErrInvalid) && e.Remedy != "" {
+		return codeWrongSetting
+	}
+	for _, fault := range storeWideFaults {
+		if errors.Is(e.Class, fault.class) {
+			return fault.code
+		}
+	}
+	return ""
 }
 
 // generalCause returns the driver's error without what differs between requests. Libraries put request ids, URLs and

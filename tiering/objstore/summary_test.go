@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/finding"
 	"strandline/tiering/objstore"
 )
 
@@ -18,7 +19,9 @@ func TestRequestsThatFailForOneFaultHaveOneSummary(t *testing.T) {
 		err := &objstore.Error{Op: verb, Key: key, Bucket: "b", Cause: cause, Remedy: "check the key"}
 		err.Class = objstore.ErrAccess
 		require.Equal(t, want, objstore.Summary(fmt.Errorf("upload %s: %w", key, err)))
-		require.Equal(t, "upload: "+want, objstore.SummaryInContext(fmt.Errorf("upload: %w", err)))
+		inContext := objstore.DescribeInContext("upload-fails", fmt.Errorf("upload: %w", err))
+		require.Equal(t, "upload: "+want, inContext.Text)
+		require.Equal(t, "upload: "+finding.SeeStoreError, inContext.TextBelow(objstore.FaultCode(err)))
 		require.Equal(t, "slow: "+want, objstore.Summary(fmt.Errorf("%w: %w", errors.New("slow"), err)))
 
 		err.Class = objstore.ErrStalled
@@ -30,5 +33,6 @@ func TestOtherErrorsKeepTheirText(t *testing.T) {
 	for _, cause := range []error{errors.New("disk"), &objstore.Error{Key: "k", Class: objstore.ErrNotFound}} {
 		err := fmt.Errorf("read: %w", cause)
 		require.Equal(t, err.Error(), objstore.Summary(err))
+		require.Empty(t, objstore.FaultCode(err))
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/hold"
 	"strandline/metadata/image"
-	"strandline/tiering/objstore"
+	"strandline/tiering/location"
 )
 
 const (
@@ -77,8 +77,7 @@ var (
 
 // withFailure returns a copy of h that also names the error which prolongs it.
 func withFailure(h *hold.Hold, err error) *hold.Hold {
-	h = new(*h)
-	h.Reason += " (" + objstore.Summary(err) + ")"
+	h = h.Because(location.Describe(err).Within(h.Reason+" (", ")"))
 	h.Cause = errors.Join(h.Cause, err)
 	return h
 }

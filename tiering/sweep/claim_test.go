@@ -59,7 +59,7 @@ func TestFullStoreHoldsDeletionsUpAndSaysWhy(t *testing.T) {
 		w.catalog.DeleteTopic(w.topic.ID, "orders", 1)
 		w.pass(time.Minute)
 		require.Len(t, w.keys(manifest.SegmentSuffix), 4)
-		require.Contains(t, w.s.Status().LastErrors[cluster.TopicPartition{Topic: w.topic.ID, Partition: -1}],
+		require.Contains(t, w.s.Status().LastErrors[cluster.TopicPartition{Topic: w.topic.ID, Partition: -1}].Text,
 			objstore.ErrFull.Error())
 		require.NotZero(t, w.failures())
 

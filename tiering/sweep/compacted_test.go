@@ -155,7 +155,7 @@ func TestManifestAheadOfTheCatalogStays(t *testing.T) {
 		w.pass(5 * time.Minute)
 		require.Equal(t, ahead.Version, w.manifest(r).Version)
 		require.Contains(t, w.keys(manifest.SegmentSuffix), output.Key)
-		require.Contains(t, w.s.Status().LastErrors[r.TP], "strandline tier recover")
+		require.Contains(t, w.s.Status().LastErrors[r.TP].Text, "strandline tier recover")
 		require.ErrorIs(t, w.s.CheckCatalog(t.Context(), r.TP, 2), sweep.ErrCatalogBehind)
 
 		w.swap(0, 1) // stands for a repair

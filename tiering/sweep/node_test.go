@@ -507,7 +507,7 @@ func TestFailingStoreThroughARealNode(t *testing.T) {
 		}
 		b.eventually("the outage is seen", func() bool {
 			store := b.archiver.Store()
-			return !store.OK && store.LastError != "" // it is not OK before the first probe either
+			return !store.OK && store.LastError.Text != "" // it is not OK before the first probe either
 		})
 		faults.SetOutage(false)
 		for _, p := range partitions {
@@ -527,6 +527,6 @@ func TestFailingStoreThroughARealNode(t *testing.T) {
 			}
 			return len(b.keys(manifest.SegmentSuffix)) == live
 		})
-		require.NotEmpty(t, b.archiver.Store().LastError)
+		require.NotEmpty(t, b.archiver.Store().LastError.Text)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strandline/internal/chans"
+	"strandline/internal/finding"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -68,13 +69,14 @@ func (q *abortQueue) record(err error) bool {
 }
 
 // Warnings describes failures of aborting unfinished multipart uploads.
-func (s *Sweeper) Warnings() []string {
+func (s *Sweeper) Warnings() []finding.Finding {
 	s.parts.mu.Lock()
 	defer s.parts.mu.Unlock()
 	if s.parts.lastErr == nil {
 		return nil
 	}
-	return []string{abortFailedWarning + ": " + objstore.SummaryInContext(s.parts.lastErr)}
+	failure := objstore.DescribeInContext("upload-parts-remain", s.parts.lastErr)
+	return []finding.Finding{failure.Within(abortFailedWarning+": ", "")}
 }
 
 // abortDeadUploads aborts the queued multipart uploads. It runs in its own goroutine, so that denied or hanging abort

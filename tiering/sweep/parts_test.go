@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -122,7 +123,7 @@ func TestCleaningDelaysNoDeletion(t *testing.T) {
 			if hangs {
 				return
 			}
-			require.Contains(t, strings.Join(w.s.Warnings(), ""), "access denied")
+			require.Contains(t, strings.Join(finding.Texts(w.s.Warnings()), ""), "access denied")
 			granted.Store(true)
 			w.pass(time.Minute)
 			require.Empty(t, uploads.keys)
@@ -152,7 +153,7 @@ func TestOneDeniedObjectKeepsNoOther(t *testing.T) {
 		w.pass(time.Minute)
 		require.Equal(t, []string{all[0], all[3]}, w.keys(manifest.SegmentSuffix))
 		require.EqualValues(t, 1, w.s.Status().WaitingObjects)
-		require.Contains(t, w.s.Status().LastErrors[r.TP], all[0])
+		require.Contains(t, w.s.Status().LastErrors[r.TP].Text, all[0])
 	})
 }
 
@@ -172,7 +173,7 @@ func TestADeniedManifestIsShownAndKeepsNoOther(t *testing.T) {
 		w.start()
 		w.pass(10 * time.Second)
 		require.NotNil(t, w.manifest(w.replicas[19]))
-		require.Contains(t, w.s.Status().LastErrors[w.replicas[0].TP], "access denied")
+		require.Contains(t, w.s.Status().LastErrors[w.replicas[0].TP].Text, "access denied")
 		granted.Store(true)
 		w.pass(10 * time.Second)
 		require.Empty(t, w.s.Status().LastErrors)

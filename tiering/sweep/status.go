@@ -6,7 +6,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/internal/cluster"
-	"strandline/tiering/objstore"
+	"strandline/internal/finding"
+	"strandline/internal/hold"
+	"strandline/tiering/location"
 )
 
 // detailedErrorsMax is the most failing partitions whose errors name their objects, which may be locked. If more fail,
@@ -22,7 +24,7 @@ type counters struct {
 // Status is the sweeper's current state.
 type Status struct {
 	// LastErrors holds the error of each partition whose last sweep failed. A deleted topic's error uses partition -1.
-	LastErrors map[cluster.TopicPartition]string
+	LastErrors map[cluster.TopicPartition]finding.Finding
 	// WaitingObjects and WaitingBytes count the objects that are not live and await deletion.
 	WaitingObjects, WaitingBytes int64
 	DeletedTopics                int
@@ -31,7 +33,10 @@ type Status struct {
 
 // Status returns the sweeper's errors, pending deletions and last scrub.
 func (s *Sweeper) Status() Status {
-	st := Status{LastErrors: make(map[cluster.TopicPartition]string), DeletedTopics: len(s.cfg.Catalog.DeletedTopics())}
+	st := Status{
+		LastErrors:    make(map[cluster.TopicPartition]finding.Finding),
+		DeletedTopics: len(s.cfg.Catalog.DeletedTopics()),
+	}
 	for tp := range s.cfg.Catalog.Partitions() {
 		sum, _ := s.cfg.Catalog.Summary(tp)
 		st.WaitingObjects += sum.DeadCount + sum.StartedCount
@@ -41,22 +46,24 @@ func (s *Sweeper) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for tp, err := range s.manifestErrs {
-		st.LastErrors[tp] = "write the manifest: " + objstore.Summary(err)
+		st.LastErrors[tp] = location.Describe(err).Within("write the manifest: ", "")
 	}
 	for tp, p := range s.retries {
 		switch {
 		case p.lastErr == nil:
+		case hold.Of(p.lastErr) != nil:
+			st.LastErrors[tp] = location.Describe(p.lastErr)
 		case withheld == nil && len(s.retries) <= detailedErrorsMax:
-			st.LastErrors[tp] = p.lastErr.Error()
+			st.LastErrors[tp] = finding.Finding{Code: location.CodeOtherError, Text: p.lastErr.Error()}
 		default:
-			st.LastErrors[tp] = "delete unneeded objects: " + objstore.Summary(p.lastErr)
+			st.LastErrors[tp] = location.Describe(p.lastErr).Within("delete unneeded objects: ", "")
 		}
 	}
 	for _, d := range s.cfg.Catalog.DeletedTopics() {
 		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
 		// without the claim no deletion is attempted (W7), so report why
-		if withheld != nil && st.LastErrors[deletion] == "" {
-			st.LastErrors[deletion] = withheld.Error()
+		if _, failed := st.LastErrors[deletion]; withheld != nil && !failed {
+			st.LastErrors[deletion] = location.Describe(withheld)
 		}
 	}
 	st.LastScrub = s.lastScrub

@@ -501,7 +501,7 @@ func TestDeletionIsTriedForEver(t *testing.T) {
 		require.NoError(t, err)
 		w.pass(10 * time.Minute)
 		require.Len(t, w.keys(manifest.SegmentSuffix), 2)
-		require.Contains(t, w.s.Status().LastErrors[r.TP], "slow down")
+		require.Contains(t, w.s.Status().LastErrors[r.TP].Text, "slow down")
 		require.Contains(t, log.String(), fmt.Sprintf("topic=%s topic_id=%s partition=0 error=", r.Topic(), r.TP.Topic))
 		require.Less(t, w.store.deletes.Load(), int64(200), "with pauses")
 		failing.Store(false)
@@ -610,7 +610,7 @@ func TestForeignLocationIsNeitherWrittenNorDeleted(t *testing.T) {
 		require.NoError(t, err)
 		w.pass(10 * time.Minute)
 		require.Equal(t, keys, w.keys(""))
-		require.Contains(t, w.a.Store().LastError, "belongs to another cluster")
+		require.Contains(t, w.a.Store().LastError.Text, "belongs to another cluster")
 	})
 }
 

@@ -77,7 +77,7 @@ func (m *moveCommand) rebalance(ctx context.Context, execute bool) error {
 	}
 	var silent ops.Notes
 	for _, u := range r.Unanswered {
-		silent.Add(u.Broker, u.Error)
+		silent.Add(u.Broker, "", u.Error)
 	}
 	for _, n := range silent {
 		m.Notef("warning: broker %s did not answer, so the sizes of its partitions are missing: %s",

@@ -25,9 +25,6 @@ const maxListedInternalPartitions = 3
 func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	headlines := ops.Headlines(s, ops.FirstProblem(s))
-	isHeadline := func(cause string) bool {
-		return slices.ContainsFunc(headlines, func(h *ops.HealthProblem) bool { return h.Cause == cause })
-	}
 	printHeadlines(w, s, headlines)
 	fmt.Fprintf(w, "cluster\t%s\n", s.ClusterID)
 	if s.Quorum {
@@ -36,7 +33,7 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 		fmt.Fprintf(w, "controller\tnone\nquorum\t%s\n\tLeaders and replicas below are as node %d last knew them.\n",
 			noQuorumText(s), s.ReportedBy)
 	}
-	if len(s.MissingVoters) > 0 && !isHeadline(ops.MissingVotersText(s)) {
+	if len(s.MissingVoters) > 0 && !ops.HasHeadline(headlines, ops.CodeMissingVoters) {
 		fmt.Fprintf(w, "\t%s\n", ops.MissingVotersText(s))
 	}
 	fmt.Fprintf(w, "partitions\t%d under-replicated, %d below min ISR, %d offline, %d moving\n",
@@ -47,7 +44,7 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	for _, text := range ops.BalanceTexts(s) {
 		fmt.Fprintf(w, "balance\t%s\n", text)
 	}
-	if t := ops.DamagedObjectsProblem(s); t != nil && !isHeadline(t.Cause) {
+	if t := ops.DamagedObjectsProblem(s); t != nil && !ops.HasHeadline(headlines, t.Code) {
 		fmt.Fprintf(w, "tier\t%s\n\t%s\n", t.Cause, t.Remedy)
 	}
 	for _, m := range s.Mirrors {
@@ -150,10 +147,8 @@ func printNodes(w io.Writer, s *report.Cluster, headlines []*ops.HealthProblem) 
 			output.OrDash(n.Version))
 		notes += drainOrCordonNote(n)
 	}
-	for _, note := range ops.CollectNodeProblems(s.Nodes) {
-		if !slices.ContainsFunc(headlines, func(h *ops.HealthProblem) bool { return h.Quotes(note) }) {
-			notes += note.String() + "\n"
-		}
+	for _, note := range ops.CollectNodeProblems(s.Nodes).Below(headlines) {
+		notes += note.String() + "\n"
 	}
 	for _, h := range s.HoldsToPrint() {
 		notes += h.String() + "\n"

@@ -13,6 +13,7 @@ import (
 	ops "strandline/admin/cluster"
 	"strandline/admin/report"
 	"strandline/internal/finding"
+	"strandline/internal/hold"
 )
 
 func TestStatusListsFewInternalPartitions(t *testing.T) {
@@ -81,12 +82,14 @@ func TestStatusAdvisesNoRecoveryDuringAnAttachment(t *testing.T) {
 
 func TestStatusPrintsEachCauseOnce(t *testing.T) {
 	const recovery = "run `strandline tier recover`; or else"
+	needsRecovery := finding.Finding{Code: report.CodeNeedsRecovery, Text: recovery}
 	status := report.Cluster{Quorum: true, Nodes: []report.Node{
-		{ID: 1, Note: recovery, Recovery: recovery, StoreError: "PUT a: no route"},
+		{ID: 1, Findings: []finding.Finding{needsRecovery}, Recovery: recovery, StoreError: "PUT a: no route"},
 		{
-			ID: 2, Note: "a disk is slow; " + recovery, Findings: []finding.Finding{
-				{Text: "a disk is slow"}, {Text: recovery},
-			}, Recovery: recovery, StoreError: "GET b: no route",
+			ID:         2,
+			Findings:   []finding.Finding{{Text: "a disk is slow"}, needsRecovery},
+			Recovery:   recovery,
+			StoreError: "GET b: no route",
 		},
 		{ID: 3, Note: "a disk is slow"},
 	}}
@@ -105,6 +108,52 @@ func TestStatusPrintsEachCauseOnce(t *testing.T) {
 	require.Contains(t, out.String(), "\nnodes 2,3: a disk is slow\n")
 	for _, cause := range []string{"tier recover", "is slow", "no route", "refuses connections"} {
 		require.Equal(t, 1, strings.Count(out.String(), cause), cause)
+	}
+}
+
+func clusterText(t *testing.T, nodes ...report.Node) string {
+	for i := range nodes {
+		nodes[i].State = report.Active
+	}
+	var out strings.Builder
+	require.NoError(t, printCluster(&client.Flags{}, &out, &report.Cluster{Quorum: true, Nodes: nodes}))
+	return out.String()
+}
+
+func TestStatusPrintsTheStoresErrorOnceByItsCode(t *testing.T) {
+	denied := finding.OfCause("no-access", "denied")
+	paused := (&hold.Hold{Code: hold.StoreFails, Remedy: "mend it"}).Because(denied)
+	node := report.Node{StoreError: "denied", StoreErrorCode: denied.Cause, Holds: report.Holds{{Hold: *paused}}}
+	require.Equal(t, 1, strings.Count(clusterText(t, node), "denied"))
+	require.Contains(t, clusterText(t, node), "mend it")
+
+	node.StoreErrorCode = "" // as from release 0.9
+	require.Equal(t, 2, strings.Count(clusterText(t, node), "denied"))
+}
+
+func TestStatusPrintsAnUnmountedStoreOnce(t *testing.T) {
+	unmounted := hold.Hold{Code: "unmounted", Remedy: "mount it"}
+	text := clusterText(t, report.Node{
+		Recovery:       unmounted.String(),
+		RecoveryCode:   unmounted.Code,
+		StoreError:     unmounted.String(),
+		StoreErrorCode: unmounted.Code,
+		Findings:       []finding.Finding{{Code: report.CodeNeedsRecovery, Text: unmounted.String()}},
+		Holds:          report.Holds{{Hold: unmounted}},
+	})
+	require.Equal(t, 1, strings.Count(text, "mount it"), text)
+}
+
+func TestAHeadlineHidesOnlyTheNoteThatItHas(t *testing.T) {
+	failed := func(dirs ...string) (all []finding.Finding) {
+		for _, dir := range dirs {
+			all = append(all, finding.Finding{Code: report.CodeDirectoryOffline, Text: dir + " has failed"})
+		}
+		return all
+	}
+	text := clusterText(t, report.Node{ID: 1, Findings: failed("/a", "/b")}, report.Node{ID: 2, Findings: failed("/c")})
+	for _, dir := range []string{"/a", "/b", "/c"} {
+		require.Equal(t, 1, strings.Count(text, dir+" has failed"), text)
 	}
 }
 

@@ -97,7 +97,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 		_, err := fmt.Fprintln(output.Stdout, string(raw))
 		return err
 	}
-	ops.ReferToHeadline(&status)
+	ops.OmitRepeats(&status)
 	state := ops.Headline(&status)
 	for _, h := range status.HoldsToPrint() {
 		state += "\n" + h.String()

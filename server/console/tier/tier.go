@@ -188,7 +188,7 @@ func serveTier(w http.ResponseWriter, r *http.Request) {
 		page.RenderError(w, r, page.Tier, err)
 		return
 	}
-	tier.ReferToHeadline(&v.Tier)
+	tier.OmitRepeats(&v.Tier)
 	topics, total := usageByTopic(&v.Tier)
 	v.Stale = c.Stale
 	v.Total = total

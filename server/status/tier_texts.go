@@ -1,0 +1,104 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"strandline/admin/report"
+	"strandline/internal/cluster"
+	"strandline/internal/finding"
+	"strandline/tiering/location"
+)
+
+// A report.Tier has its errors and warnings twice: as findings, and as texts for scripts and earlier releases. This
+// package collects and merges the findings, and derives the texts last.
+
+// deriveTexts sets the errors and warnings of a status from its findings.
+func deriveTexts(t *report.Tier) {
+	deriveStoreTexts(&t.Store)
+	for i := range t.Brokers {
+		deriveStoreTexts(&t.Brokers[i].Store)
+	}
+	for i, p := range t.Partitions {
+		t.Partitions[i].LastError = joinTexts(p.LastErrorFindings)
+	}
+	if t.Backup != nil {
+		t.Backup.MetadataError = joinTexts(t.Backup.MetadataFindings)
+	}
+}
+
+func deriveStoreTexts(s *report.Store) {
+	s.LastError = joinTexts(s.LastErrorFindings)
+	s.Warnings = finding.Texts(s.WarningFindings)
+}
+
+// addMissingFindings makes findings without a cause from the texts of an answer that has none. Such an answer is
+// redacted, or from a release before 0.10.
+func addMissingFindings(t *report.Tier) {
+	add := func(found *[]finding.Finding, code finding.Code, texts ...string) {
+		if len(*found) == 0 {
+			*found = appendDistinct(nil, findingsOf(code, texts...)...)
+		}
+	}
+	add(&t.Store.LastErrorFindings, codeStoreError, t.Store.LastError)
+	add(&t.Store.WarningFindings, codeStoreWarning, t.Store.Warnings...)
+	add(&t.Undeleted, codeDeletionFails, t.DeletionErrors...)
+	for i, p := range t.Partitions {
+		add(&t.Partitions[i].LastErrorFindings, location.CodeOtherError, p.LastError)
+	}
+	if t.Backup != nil {
+		add(&t.Backup.MetadataFindings, codeWriteFails, t.Backup.MetadataError)
+	}
+}
+
+func joinTexts(found []finding.Finding) string { return strings.Join(finding.Texts(found), "; ") }
+
+// indexOfEqual returns the index of the finding that would print the same line as f, or -1.
+func indexOfEqual(list []finding.Finding, f finding.Finding) int {
+	return slices.IndexFunc(list, func(known finding.Finding) bool { return known.Text == f.Text })
+}
+
+// appendDistinct appends the findings that the list lacks. It leaves out zero values.
+func appendDistinct(list []finding.Finding, more ...finding.Finding) []finding.Finding {
+	for _, f := range more {
+		if f.Text != "" && indexOfEqual(list, f) < 0 {
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+func warn(s *report.Store, warnings ...finding.Finding) {
+	s.WarningFindings = appendDistinct(s.WarningFindings, warnings...)
+}
+
+// brokerErrors collects the errors of brokers. Brokers with the same error share a finding.
+type brokerErrors struct {
+	found   []finding.Finding
+	brokers [][]string // for each of found
+}
+
+func (b *brokerErrors) add(id cluster.BrokerID, errs ...finding.Finding) {
+	for _, f := range errs {
+		at := indexOfEqual(b.found, f)
+		if at < 0 {
+			at = len(b.found)
+			b.found = append(b.found, f)
+			b.brokers = append(b.brokers, nil)
+		}
+		b.brokers[at] = append(b.brokers[at], fmt.Sprint(id))
+	}
+}
+
+// findings returns each error once, with its brokers in front.
+func (b *brokerErrors) findings() (all []finding.Finding) {
+	for i, f := range b.found {
+		noun := "broker "
+		if len(b.brokers[i]) > 1 {
+			noun = "brokers "
+		}
+		all = append(all, f.Within(noun+strings.Join(b.brokers[i], ",")+": ", ""))
+	}
+	return all
+}
