@@ -116,6 +116,8 @@ type Node struct {
 	StoreErrorCode finding.Code `json:"storeErrorCode,omitempty"`
 	// Holds says what pauses work on the whole broker, or on the replicas of its full log directories.
 	Holds Holds `json:"holds,omitempty"`
+	// ReplicaHolds are the other holds, which pause work on some replicas. Releases before 0.10 omit them.
+	ReplicaHolds Holds `json:"replicaHolds,omitempty"`
 	// Unopened is true if the broker cannot open replicas that it should lead. The Note field names some of them.
 	Unopened bool `json:"unopened,omitempty"`
 	// Opening counts the replicas that the broker has yet to open, or to lead.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/internal/hold"
 )
 
@@ -81,12 +82,17 @@ func (t Tier) HoldsToPrint() Holds {
 // HoldsToPrint merges the holds that the nodes' notes do not already show. They do not repeat a node's StoreError.
 func (c Cluster) HoldsToPrint() (all Holds) {
 	for _, n := range c.Nodes {
-		for _, h := range n.Holds {
-			if h.Code != n.RecoveryCode {
+		for _, h := range slices.Concat(n.Holds, n.ReplicaHolds) {
+			if !n.hasNoteOf(h.Code) {
 				h.Hold = *h.Below(n.StoreErrorCode)
 				all.Add(n.ID, h)
 			}
 		}
 	}
 	return all
+}
+
+// hasNoteOf reports whether the node's notes describe the hold with the given code.
+func (n Node) hasNoteOf(code finding.Code) bool {
+	return code == n.RecoveryCode || slices.ContainsFunc(n.Findings, func(f finding.Finding) bool { return f.Code == code })
 }

@@ -88,8 +88,9 @@ type ProbeResult struct {
 	// RecoveryCode and StoreErrorCode are as in Node.
 	RecoveryCode   finding.Code `json:"recoveryCode,omitempty"`
 	StoreErrorCode finding.Code `json:"storeErrorCode,omitempty"`
-	// Holds is as in Node.
-	Holds Holds `json:"holds,omitempty"`
+	// Holds and ReplicaHolds are as in Node.
+	Holds        Holds `json:"holds,omitempty"`
+	ReplicaHolds Holds `json:"replicaHolds,omitempty"`
 	// DamagedReplicas is as in Node.
 	DamagedReplicas int `json:"damagedReplicas,omitempty"`
 	// AttachedWaiting is as in Node.

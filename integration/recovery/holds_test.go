@@ -58,3 +58,13 @@ func TestAStoreInMemoryIsNeverUnmounted(t *testing.T) {
 	s.fill("t", 1, 1, "late")
 	s.flush("t")
 }
+
+func TestClusterStatusNamesThePausedUploadsOfOneReplica(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	s := startSite(t, 1, store)
+	s.create("other", 1)
+	s.create("t", 1, "remote.log.copy.disable=true")
+	s.awaitOutput(`broker 1 \(t-0\): uploads are paused, because a topic has remote.log.copy.disable`, "cluster", "status")
+	s.awaitCheck("")
+}

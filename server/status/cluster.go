@@ -213,6 +213,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	node.Answers = err == nil
 	node.Full = answer.Full
 	node.Holds = answer.Holds
+	node.ReplicaHolds = answer.ReplicaHolds
 	node.BadObjects = answer.BadObjects
 	node.DamagedReplicas = answer.DamagedReplicas
 	node.AttachedWaiting = answer.AttachedWaiting
@@ -321,6 +322,7 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 		_, unopened, starved := r.Replicas.Servable()
 		answer.Unopened = len(unopened)+starved > 0
 		answer.Opening = r.openingReplicas(ctx)
+		answer.ReplicaHolds = r.holdsOnSomeReplicas(answer.Holds)
 		answer.Findings = append(answer.Findings, r.hangingTxnFindings(ctx)...)
 	}
 	answer.Findings = append(answer.Findings, findingsOf(codeFewInodes, r.Replicas.Space.InodeWarnings()...)...)

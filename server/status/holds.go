@@ -49,6 +49,13 @@ func (r *Reporter) localHolds(topic cluster.TopicID) (all report.Holds) {
 	return all
 }
 
+// holdsOnSomeReplicas lists the holds of this broker's replicas, apart from those with a code that is known.
+func (r *Reporter) holdsOnSomeReplicas(known report.Holds) report.Holds {
+	return slices.DeleteFunc(r.localHolds(cluster.TopicID{}), func(h report.Hold) bool {
+		return slices.ContainsFunc(known, func(k report.Hold) bool { return k.Code == h.Code })
+	})
+}
+
 // gatherHoldsDuring asks all brokers for their holds while other runs, so that a silent broker costs one timeout and
 // not two. It leaves it to other to report such brokers.
 func (r *Reporter) gatherHoldsDuring(ctx context.Context, q Query, other func()) (all report.Holds) {

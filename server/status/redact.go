@@ -55,6 +55,7 @@ func redactProbeResult(f finding.Filter, p report.ProbeResult) report.ProbeResul
 	}
 	p.Findings, p.Reasons = f.RedactAll(p.Findings), nil
 	p.Holds = redactHolds(f, p.Holds)
+	p.ReplicaHolds = redactHolds(f, p.ReplicaHolds)
 	p.Certificates = f.RedactAll(p.Certificates)
 	p.Recovery, p.StoreError = f.RedactText(report.CodeNeedsRecovery, p.Recovery), f.RedactText(codeStoreError, p.StoreError)
 	if f != nil { // the redacted texts no longer say what the codes stand for

@@ -61,7 +61,7 @@ func TestNoFreeTextReachesACallerWithHiddenTopics(t *testing.T) {
 	const tier = "Code URL Checksum Topic Key NextUpload Deleting Brokers Unanswered Usage Cost ZoneUsage Zones Mode" +
 		" Holds" + compaction
 	requireHidden(t, redactProbeResult, "Directory Code Pauses Remedy Override")
-	requireHidden(t, redactProbeResult, "Directory Findings Certificates Holds") // an older release
+	requireHidden(t, redactProbeResult, "Directory Findings Certificates Holds ReplicaHolds") // an older release
 	requireHidden(t, redactTier, tier)
 	requireHidden(t, redactTier, tier+" Undeleted") // an older release
 	requireHidden(t, redactPartition, "Seals NextRetention Copies Mode"+compaction)
