@@ -185,6 +185,35 @@ func TestAnUnmountedStoreDoesNotHideARestore(t *testing.T) {
 	s.awaitCheck(restoredText)
 }
 
+func TestAStoreThatHasReturnedIsNotCalledEmpty(t *testing.T) {
+	t.Parallel()
+	const remedy = "mount its disk"
+	dir, store := folderStore(t)
+	s := startSite(t, 1, store)
+	s.create("t", 1)
+	s.fill("t", 1, 1, "early")
+	s.flush("t")
+	s.KillAll()
+	away := filepath.Join(t.TempDir(), "away")
+	require.NoError(t, os.Rename(dir, away))
+	s.Start()
+	s.awaitCheck(remedy)
+	s.fill("t", 1, 1, "late")
+	s.refused(remedy, "tier", "flush")
+	for _, family := range []string{"tier", "cluster"} {
+		status := s.run(family, "status")
+		require.Equal(t, 1, strings.Count(status, remedy), status)
+	}
+
+	s.Node(1).Freeze()
+	require.NoError(t, os.RemoveAll(dir))
+	require.NoError(t, os.Rename(away, dir))
+	s.Node(1).Signal(syscall.SIGCONT)
+	s.awaitCheck("")
+	require.NotContains(t, s.run("tier", "status"), remedy)
+	require.NotContains(t, s.run("cluster", "status"), remedy)
+}
+
 func TestAnEmptyMountPointGetsUploadsOnlyOnceItIsAccepted(t *testing.T) {
 	t.Parallel()
 	dir, store := folderStore(t)

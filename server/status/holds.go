@@ -29,7 +29,7 @@ func (r *Reporter) brokerHolds() (all report.Holds) {
 	for _, h := range hold.Distinct(append(found, r.Replicas.Space.HoldsOnFullDisks()...)...) {
 		all.Add(r.Self, report.Hold{Hold: *h})
 	}
-	return all
+	return r.withoutOutdated(all)
 }
 
 // localHolds lists the holds on this broker's replicas of a topic. For a zero id, it lists all of its holds.
@@ -46,7 +46,7 @@ func (r *Reporter) localHolds(topic cluster.TopicID) (all report.Holds) {
 			all.Add(r.Self, report.Hold{Hold: *h, Replicas: 1, Example: fmt.Sprintf("%s-%d", p.Topic(), tp.Partition)})
 		}
 	}
-	return all
+	return r.withoutOutdated(all)
 }
 
 // holdsOnSomeReplicas lists the holds of this broker's replicas, apart from those with a code that is known.

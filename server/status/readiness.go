@@ -101,6 +101,7 @@ func (r *Reporter) tierState() string {
 // storeStatus returns the object store's health, including whether the brokers use the same store.
 func (r *Reporter) storeStatus() archive.StoreStatus {
 	s := r.ownStoreStatus()
+	s.LastError = r.updated(s.LastError)
 	switch problem := r.Parts.Gate.Problem(); {
 	case problem == nil:
 	case r.Parts.Gate.InUse():

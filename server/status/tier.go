@@ -45,7 +45,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 		bad[partitionKey{d.Topic, d.Partition}] = describeDamagedObjects(d)
 	}
 	if _, err := r.Parts.Backup.FailingFor(); err != nil {
-		status.Backup = &report.Backup{MetadataFindings: []finding.Finding{location.Describe(err)}}
+		status.Backup = &report.Backup{MetadataFindings: []finding.Finding{r.updated(location.Describe(err))}}
 	}
 	for p := range r.Replicas.All() {
 		s := p.Status()
@@ -75,7 +75,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 		}
 		var uploadError finding.Finding
 		if u, ok := uploads[s.Partition]; ok {
-			uploadError = u.LastError
+			uploadError = r.updated(u.LastError)
 			if !u.OldestPending.IsZero() && u.PendingSegments > 0 {
 				t.OldestPendingSeconds = max(0, now.Sub(u.OldestPending).Seconds())
 			}
@@ -93,7 +93,8 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 			_, waiting := r.Parts.CopyLimit.State()
 			t.Upload = predictUpload(o, uploadError.Text != "" || !store.OK, waiting > 0, now)
 		}
-		t.LastErrorFindings = appendDistinct(nil, uploadError, sweeping[s.Partition], bad[partitionKey{t.Topic, t.Partition}])
+		sweepError := r.updated(sweeping[s.Partition])
+		t.LastErrorFindings = appendDistinct(nil, uploadError, sweepError, bad[partitionKey{t.Topic, t.Partition}])
 		status.Partitions = append(status.Partitions, t)
 	}
 	slices.SortFunc(status.Partitions, func(a, b report.TierPartition) int {
@@ -102,6 +103,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 	var undeleted []undeletedTopic
 	for _, d := range r.Meta.Catalog().DeletedTopics() {
 		if why, waits := sweeping[cluster.TopicPartition{Topic: d.Topic, Partition: -1}]; waits {
+			why = r.updated(why)
 			undeleted = append(undeleted, undeletedTopic{d.Name, why})
 			status.DeletionErrors = append(status.DeletionErrors, d.Name+": "+why.Text)
 		}
@@ -160,7 +162,7 @@ func (r *Reporter) describeStore(store archive.StoreStatus) report.Store {
 		warn(&described, objstore.DescribeInContext(codeBundleDeletionFails, err))
 	}
 	if err := r.Parts.Ownership.RenewalFailure(); err != nil {
-		addRenewalFailure(&described, location.Describe(err))
+		addRenewalFailure(&described, r.updated(location.Describe(err)))
 	}
 	if err := r.Parts.Guard.Problem(); err != nil {
 		addGuardProblem(&described, location.Describe(err))

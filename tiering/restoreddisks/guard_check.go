@@ -63,6 +63,9 @@ func (g *Guard) markRestore(ctx context.Context, f rules.Finding) bool {
 // restoreIsUnmarked reports whether this broker has found a restore that the metadata does not show yet.
 func (g *Guard) restoreIsUnmarked() bool { return g.cfg.Check.state.get().RestoreIsUnmarked() }
 
+// StoreHasReturned reports whether the store's directory was empty at the start, and has its objects again.
+func (g *Guard) StoreHasReturned() bool { return g.cfg.Check.state.get().Returned }
+
 // AwaitRestoreCheck returns nil once the disks are known to be current, or the metadata records their restore. It
 // returns a hold if ctx ends first, and at once if the store seems not to be mounted.
 func (g *Guard) AwaitRestoreCheck(ctx context.Context) *hold.Hold {

@@ -9,6 +9,8 @@ type State struct {
 	Claim     Claim
 	// Unmounted is set while the store's directory seems not to be mounted.
 	Unmounted *hold.Hold
+	// Returned is set once a store that was Unmounted has responded.
+	Returned bool
 	// Failed is set once an attempt has failed.
 	Failed bool
 	// LateFailure is the last error after the store has responded. The probes of the store do not meet it.
@@ -26,6 +28,7 @@ type State struct {
 func (s *State) Respond(c Claim) {
 	s.Responded = true
 	s.Claim = c
+	s.Returned = s.Returned || s.Unmounted != nil
 	s.Unmounted = nil
 }
 

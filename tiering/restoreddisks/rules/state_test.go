@@ -76,3 +76,9 @@ func TestWhatIsKnownOfTheStore(t *testing.T) {
 		require.Equal(t, c.late, s.LateFailure, name)
 	}
 }
+
+func TestOnlyAStoreThatWasEmptyReturns(t *testing.T) {
+	require.False(t, events{empty, fail}.state().Returned)
+	require.False(t, events{fail, respond}.state().Returned)
+	require.True(t, events{empty, fail, respond}.state().Returned)
+}
