@@ -174,7 +174,7 @@ func logIdleCost(t *testing.T, c *kit.Cluster) {
 	for _, s := range c.Nodes {
 		before[s] = kit.ProcessOf(t, s.Pid()).CPU
 	}
-	<-time.After(window)
+	kit.Pause(window)
 	for name, nodes := range map[string][]*kit.Server{"mean broker": c.Nodes, "controller": {controller}} {
 		var cpu, descriptors, bytes float64
 		for _, s := range nodes {

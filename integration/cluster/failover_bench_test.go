@@ -49,7 +49,7 @@ func BenchmarkFailover(b *testing.B) {
 				}
 				createLedBy(b, c, topic, victim)
 				// spreads the faults between two heartbeats
-				<-time.After(time.Second * time.Duration(i%samples) / time.Duration(samples))
+				kit.Pause(time.Second * time.Duration(i%samples) / time.Duration(samples))
 				gaps = append(gaps, failoverGap(b, c, links, topic, victim, kind.signal))
 				awaitReadyz(b, c.Node(victim))
 				c.AwaitInSync(topic)

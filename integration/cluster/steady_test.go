@@ -76,11 +76,11 @@ func TestSteadyThroughPauses(t *testing.T) {
 			for _, s := range nodes {
 				s.Signal(syscall.SIGSTOP)
 			}
-			<-time.After(lasts)
+			kit.Pause(lasts)
 			for _, s := range nodes {
 				s.Signal(syscall.SIGCONT)
 			}
-			<-time.After(5 * time.Second)
+			kit.Pause(5 * time.Second)
 		}
 		for _, all := range []time.Duration{3 * time.Second, 5 * time.Second, 20 * time.Second} {
 			pause(all, c.Nodes...)
@@ -100,7 +100,7 @@ func TestSteadyWithSlowSyncsBesideCompaction(t *testing.T) {
 			require.NoError(t, strace.Start())
 			t.Cleanup(func() { _ = strace.Wait() }) // the test's context has killed it
 		}
-		<-time.After(time.Minute)
+		kit.Pause(time.Minute)
 		for i, s := range c.Nodes {
 			trace, err := os.ReadFile(filepath.Join(traces, strconv.Itoa(i)))
 			require.NoError(t, err)
@@ -116,7 +116,7 @@ func TestSteadyWithSlowSyncsBesideCompaction(t *testing.T) {
 func TestSteadyAtFullLoad(t *testing.T) {
 	lasts, err := time.ParseDuration(cmp.Or(os.Getenv("TEST_LOAD_FOR"), "10m"))
 	require.NoError(t, err)
-	requireSteady(t, 10_000, "delete", func(*kit.Cluster) { <-time.After(lasts) })
+	requireSteady(t, 10_000, "delete", func(*kit.Cluster) { kit.Pause(lasts) })
 }
 
 // While a node of release 0.5 is registered, a frozen broker gets its whole session.

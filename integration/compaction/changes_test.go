@@ -215,7 +215,7 @@ func TestChangesWhileCompacting(t *testing.T) {
 		require.NoError(t, resp[0].Err)
 	}
 	for step := range steps {
-		<-time.After(time.Duration(r.IntN(500)) * time.Millisecond)
+		kit.Pause(time.Duration(r.IntN(500)) * time.Millisecond)
 		w := twins[r.IntN(len(twins))]
 		when := fmt.Sprint("step ", step)
 		switch step % 7 {
@@ -224,7 +224,7 @@ func TestChangesWhileCompacting(t *testing.T) {
 			s.MustStart()
 		case 1:
 			s.Signal(syscall.SIGSTOP)
-			<-time.After(200 * time.Millisecond)
+			kit.Pause(200 * time.Millisecond)
 			s.Signal(syscall.SIGCONT)
 		case 2:
 			alter(twins[0], "cleanup.policy", []string{"delete", "compact"}[step/7%2])

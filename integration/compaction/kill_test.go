@@ -187,7 +187,7 @@ func TestKilledWhileKeysAreMerged(t *testing.T) {
 	o.alter("t", "min.cleanable.dirty.ratio", "0.01")
 	merging := 0
 	for range kills {
-		<-time.After(time.Duration(rng.IntN(max(50, keys/800))) * time.Millisecond)
+		kit.Pause(time.Duration(rng.IntN(max(50, keys/800))) * time.Millisecond)
 		if left, err := os.ReadDir(filepath.Join(s.Dir, "metadata", "keyindex", "bulk")); err == nil && len(left) > 0 {
 			merging++
 		}

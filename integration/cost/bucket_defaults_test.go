@@ -54,11 +54,11 @@ func (z zones) produceWithDefaults(b *testing.B, client, topic string, lines eve
 	}
 	z.sampleDelivery(workers, r, topic)
 	z.awaitOffset(topic, 1)
-	<-time.After(warmUp)
+	kit.Pause(warmUp)
 
 	// The logs give the rate, because a producer accepts records that it cannot send yet.
 	before, began := z.countRecords(topic), time.Now()
-	z.measure(r, func(int, time.Time) { <-time.After(lasting) })
+	z.measure(r, func(int, time.Time) { kit.Pause(lasting) })
 	r.measure.Store(false)
 	written := float64(z.countRecords(topic)-before) * lines.recordBytes
 	r.written.Store(int64(written))

@@ -302,7 +302,7 @@ func (z zones) steady(path string, lasting time.Duration) *zoneRun {
 		var failed atomic.Pointer[error]
 		for i := range rounds * zonePartitions {
 			planned := time.Duration(i) * every
-			<-time.After(planned - time.Since(start))
+			kit.Pause(planned - time.Since(start))
 			value := binary.BigEndian.AppendUint64(make([]byte, 0, zoneRecordBytes), uint64(planned))[:zoneRecordBytes]
 			for n := range zoneBatchRecords {
 				producers[zone].Produce(ctx, &kgo.Record{Partition: int32((i + 21*zone) % zonePartitions), Value: value},

@@ -37,7 +37,7 @@ func BenchmarkDrain(b *testing.B) {
 		d := startDrained(b, map[string]string{"log.remote.storage.enable": "false"})
 		d.fill(size/3, nil)
 		for range rounds {
-			alone := d.p99While(func() { <-time.After(loadTime * time.Duration(rounds)) })
+			alone := d.p99While(func() { kit.Pause(loadTime * time.Duration(rounds)) })
 			draining := d.p99While(func() { d.figures.note("drain-s", d.drain()) })
 			d.figures.note("alone-p99-ms", alone)
 			d.figures.note("draining-p99-ms", draining)
@@ -154,7 +154,7 @@ func (d *drained) p99While(work func()) float64 {
 	sender := kit.NewWorkers(d)
 	sender.Go(func() {
 		for i, began := 0, time.Now(); working.Err() == nil; i++ {
-			<-time.After(time.Duration(i)*time.Millisecond - time.Since(began))
+			kit.Pause(time.Duration(i)*time.Millisecond - time.Since(began))
 			sent := time.Now()
 			producer.Produce(d.Context(), &kgo.Record{Partition: int32(i % drainPartitions), Value: value},
 				func(_ *kgo.Record, err error) {

@@ -138,7 +138,7 @@ func rest(b *testing.B, all []*contender, store bool, window time.Duration) {
 	for round, quiet := 0, false; !quiet; round++ {
 		require.Less(b, round, 8, "the brokers keep sending requests to the store")
 		before := each(requests)
-		<-time.After(idleSettles)
+		kit.Pause(idleSettles)
 		quiet = round > 0 || !store
 		for i, after := range each(requests) {
 			quiet = quiet && after-before[i] <= idleRequestsMax
@@ -147,7 +147,7 @@ func rest(b *testing.B, all []*contender, store bool, window time.Duration) {
 	// A scrape reads every partition, so the scrapes lie outside the time of the CPU figures.
 	scraped, requestsBefore := time.Now(), each(requests)
 	began, cpuBefore := time.Now(), each(cpu)
-	<-time.After(window)
+	kit.Pause(window)
 	took, cpuAfter := time.Since(began), each(cpu)
 	resident := each(func(n *kit.Server) float64 { return float64(kit.ProcessOf(b, n.Pid()).ResidentBytes) })
 	months, requestsAfter := time.Since(scraped).Hours()/730, each(requests)

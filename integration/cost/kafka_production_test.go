@@ -113,7 +113,7 @@ func (a *applications) runTurn(ctx context.Context, t *turn) error {
 	for i := range t.operations {
 		due := began.Add(time.Duration(i) * productionInterval)
 		records := a.nextBatch(due)
-		<-time.After(time.Until(due))
+		kit.Pause(time.Until(due))
 		for _, r := range records {
 			a.producers[i%len(a.producers)].Produce(ctx, r, produced.Promise())
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"strandline/integration/kit"
 )
 
 // The units of the figures, as the tables name them.
@@ -151,7 +153,7 @@ func (c *comparison) settle(b *testing.B) {
 	pids := slices.Concat(c.ours.pids(), c.kafka.pids())
 	for range 4 {
 		before := processCPU(b, pids...)
-		<-time.After(watched)
+		kit.Pause(watched)
 		if processCPU(b, pids...)-before < watched/5 {
 			return
 		}

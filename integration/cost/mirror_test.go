@@ -81,13 +81,13 @@ func idleMirror(b *testing.B) {
 	_, stderr, code := mirror.CLI("", "mirror", "create", "old", "--source", source.Addr)
 	require.Zero(b, code, stderr)
 	awaitRecords(b, connectTo(b, mirror.Addr), int64(len(topics)*idlePartitionsPerTopic), topics...)
-	<-time.After(idleSettles)
+	kit.Pause(idleSettles)
 	servers := map[string]*kit.Server{"source": source, "ordinary": ordinary, "mirror": mirror}
 	before := map[string]time.Duration{}
 	for name, s := range servers {
 		before[name] = kit.ProcessOf(b, s.Pid()).CPU
 	}
-	<-time.After(time.Minute)
+	kit.Pause(time.Minute)
 	b.ReportMetric(0, "ns/op")
 	for name, s := range servers {
 		b.ReportMetric(100*(kit.ProcessOf(b, s.Pid()).CPU-before[name]).Minutes(), name+"-%core")

@@ -135,7 +135,7 @@ func (t *trio) stream(topic string, from int64, perSecond int) int64 {
 	go func() {
 		for i := 0; i < records && ctx.Err() == nil; i++ {
 			if wait := time.Duration(i)*time.Second/time.Duration(perSecond) - time.Since(start); wait > 0 {
-				<-time.After(wait)
+				kit.Pause(wait)
 			}
 			value := make([]byte, 100)
 			binary.BigEndian.PutUint64(value, uint64(time.Since(start)))

@@ -81,7 +81,7 @@ func priceOfForm(b *testing.B, shape batchShape, form string, size int) {
 
 	// The producer's own CPU time is taken off that of the upload.
 	var aloneP99, p99 time.Duration
-	alone := r.measure(distant.Cloud, func() { aloneP99 = r.producerP99(func() { <-time.After(2 * time.Second) }) })
+	alone := r.measure(distant.Cloud, func() { aloneP99 = r.producerP99(func() { kit.Pause(2 * time.Second) }) })
 	upload := r.measure(distant.Cloud, func() {
 		p99 = r.producerP99(func() {
 			r.alter(off, "false")

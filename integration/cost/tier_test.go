@@ -177,7 +177,7 @@ func fetchLimit(b *testing.B, size int) {
 	r.srv.Set("remote.log.manager.fetch.max.bytes.per.second", strconv.Itoa(rateLimit))
 	r.restart()
 	defer r.warmMemory()()
-	alone := r.producerP99(func() { <-time.After(time.Duration(size) * time.Second / rateLimit) })
+	alone := r.producerP99(func() { kit.Pause(time.Duration(size) * time.Second / rateLimit) })
 	var got reading
 	var beside time.Duration
 	used := r.measure(distant.Cloud, func() { beside = r.producerP99(func() { got = r.read(0) }) })

@@ -274,7 +274,7 @@ func TestCommitsSurviveKills(t *testing.T) {
 	}
 	wg.Go(func() { l.deleteGroups(ctx, t, addr, ref) })
 	for round := range rounds {
-		<-time.After(time.Duration(100+r.IntN(900)) * time.Millisecond)
+		kit.Pause(time.Duration(100+r.IntN(900)) * time.Millisecond)
 		s.Kill()
 		s.MustStart()
 		l.check(t, addr, fmt.Sprint("after kill ", round))

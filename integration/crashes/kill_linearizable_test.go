@@ -289,7 +289,7 @@ func TestOffsetsAreLinearizable(t *testing.T) {
 		wg.Go(func() { h.run(ctx, t, mine, addr, places) })
 	}
 	for n := range restarts {
-		<-time.After(time.Duration(200+r.IntN(500)) * time.Millisecond)
+		kit.Pause(time.Duration(200+r.IntN(500)) * time.Millisecond)
 		s.Restart(n%3 != 2)
 	}
 	recorded := func() int {

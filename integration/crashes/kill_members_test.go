@@ -304,7 +304,7 @@ func TestCrowdThroughKillsAndPauses(t *testing.T) {
 	wg.Go(func() { c.produce(ctx) })
 	wg.Go(func() { c.describe(ctx) })
 	for step := range steps {
-		<-time.After(time.Duration(100+r.IntN(900)) * time.Millisecond)
+		kit.Pause(time.Duration(100+r.IntN(900)) * time.Millisecond)
 		switch step % 3 {
 		case 0:
 			s.Set("offsets.topic.segment.bytes", strconv.Itoa([]int{5000, 20000, 1 << 20}[r.IntN(3)]))
@@ -313,7 +313,7 @@ func TestCrowdThroughKillsAndPauses(t *testing.T) {
 			c.check(fmt.Sprint("after kill ", step))
 		case 1:
 			s.Signal(syscall.SIGSTOP)
-			<-time.After(time.Duration(r.IntN(3000)) * time.Millisecond)
+			kit.Pause(time.Duration(r.IntN(3000)) * time.Millisecond)
 			s.Signal(syscall.SIGCONT)
 			c.check(fmt.Sprint("after pause ", step))
 		default:

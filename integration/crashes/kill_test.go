@@ -245,7 +245,7 @@ func hitStep(t *testing.T, s *kit.Server, r *rand.Rand, step string, round int, 
 		if round%2 == 0 {
 			deleteATopic(t, s.Addr, fmt.Sprintf("doomed-%d", round), gone)
 		}
-		<-time.After(time.Duration(50+r.IntN(800)) * time.Millisecond)
+		kit.Pause(time.Duration(50+r.IntN(800)) * time.Millisecond)
 		return false
 	}
 	mark := filepath.Join(t.TempDir(), "paused")

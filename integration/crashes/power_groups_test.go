@@ -344,7 +344,7 @@ func groupsRun(t *testing.T, r *rand.Rand, clones int, total map[string]int) {
 	}
 	var moments []moment
 	for range clones - 1 {
-		<-time.After(time.Duration(5+r.IntN(150)) * time.Millisecond)
+		kit.Pause(time.Duration(5+r.IntN(150)) * time.Millisecond)
 		was := p.copy()
 		moments = append(moments, moment{fs.Clone(r), was})
 	}

@@ -137,7 +137,7 @@ func powerRun(t *testing.T, r *rand.Rand, clones int) {
 	}
 	var moments []moment
 	for range clones - 1 {
-		<-time.After(time.Duration(5+r.IntN(120)) * time.Millisecond)
+		kit.Pause(time.Duration(5+r.IntN(120)) * time.Millisecond)
 		was := p.copy()
 		moments = append(moments, moment{fs.Clone(r), was})
 	}

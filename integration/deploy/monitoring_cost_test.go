@@ -124,7 +124,7 @@ func BenchmarkStoreRequests(b *testing.B) {
 	c := startBilled(b, nil)
 	c.CreateTopic("quiet", 100, 3)
 	c.CreateTopic("orders", 1, 3, "local.retention.bytes=1")
-	<-time.After(time.Minute) // the start, and the new partitions' manifests
+	kit.Pause(time.Minute) // the start, and the new partitions' manifests
 
 	var idle map[string]float64 // a second
 	measure := func(work func()) map[string]float64 {
@@ -140,7 +140,7 @@ func BenchmarkStoreRequests(b *testing.B) {
 		b.Logf("%s: %.0f put, %.0f list, %.0f get, %.0f delete",
 			what, n["put"]*factor, n["list"]*factor, n["get"]*factor, n["delete"]*factor)
 	}
-	idle = measure(func() { <-time.After(2 * time.Minute) })
+	idle = measure(func() { kit.Pause(2 * time.Minute) })
 	for item := range idle {
 		idle[item] /= 120
 	}
@@ -151,7 +151,7 @@ func BenchmarkStoreRequests(b *testing.B) {
 			c.Write("orders", 0, slices.Repeat([]string{strings.Repeat("x", 500_000)}, 100)...)
 		}
 		c.awaitOffload(1)
-		<-time.After(15 * time.Second) // the manifest
+		kit.Pause(15 * time.Second) // the manifest
 	}), 1)
 	show("reading it from the store", measure(func() { c.Read("orders", 0, records) }), 1)
 	show("expiring it", measure(func() {
@@ -160,7 +160,7 @@ func BenchmarkStoreRequests(b *testing.B) {
 		require.NoError(b, err)
 		for waited := 0; c.Node(1).Metric("strandline_cluster_remote_bytes") > 0; waited++ {
 			require.Less(b, waited, 60, "the object is not deleted")
-			<-time.After(5 * time.Second)
+			kit.Pause(5 * time.Second)
 		}
 	}), 1)
 	b.Log(c.text("orders"))

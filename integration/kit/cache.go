@@ -9,7 +9,7 @@ func (s *Server) ReadIntoCacheFiles(read func()) {
 	const apart = 2100 * time.Millisecond // closer reads count as one
 	read()
 	Eventually(s.t, time.Minute, "the cache writes what is read again", func() bool {
-		<-time.After(apart)
+		Pause(apart)
 		read()
 		return s.Metric("strandline_cache_written_bytes_total") > 0
 	})

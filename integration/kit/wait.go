@@ -36,6 +36,10 @@ func Eventually(t testing.TB, limit time.Duration, what string, done func() bool
 	}
 }
 
+// Pause lets time pass where that is the point: it paces a load, spans a measurement, or picks the moment of a kill.
+// To wait for a result, use Eventually.
+func Pause(d time.Duration) { time.Sleep(d) }
+
 // Workers is a sync.WaitGroup for the goroutines of a test. A panic or a failed
 // require in one of them fails this test alone. A test that ends early waits for
 // them, because a goroutine that reports to a finished test ends the process.

@@ -153,7 +153,7 @@ func (tr *transcript) alterTopic(topic, key, value string) {
 	req.Resources = append(req.Resources, r)
 	req.Version = 1
 	tr.note("%s=%s: %d", key, value, ask[*kmsg.IncrementalAlterConfigsResponse](tr.c, req).Resources[0].ErrorCode)
-	pause(time.Second) // logs learn of it soon after
+	kit.Pause(time.Second) // logs learn of it soon after
 }
 
 var plainBatch = recordbatch.Options{}

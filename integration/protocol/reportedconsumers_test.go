@@ -252,7 +252,7 @@ var reportedOfConsumers = []reported{
 		s.tell("a", hello(id, "a", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = 2500 }, topic))
 		s.tell("b", hello(id, "b", nil, topic))
 		s.tell("a keeps", still(id, "a", 2, owning(tid, 0, 1)))
-		pause(300 * time.Millisecond)
+		kit.Pause(300 * time.Millisecond)
 		s.tell("a keeps", still(id, "a", 2, owning(tid, 0, 1)))
 		s.awaits("a keeps", still(id, "a", 2, owning(tid, 0, 1)), func(r kmsg.Response) bool {
 			return r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode != 0
@@ -281,10 +281,10 @@ var reportedOfConsumers = []reported{
 		alter("consumer.session.timeout.ms", "2000")
 		alter("odd", "1")
 		alter("consumer.session.timeout.ms", "x")
-		pause(300 * time.Millisecond)
+		kit.Pause(300 * time.Millisecond)
 		s.tell("a", hello(id, "a", nil, topic))
 		alter("consumer.heartbeat.interval.ms", "700")
-		pause(300 * time.Millisecond)
+		kit.Pause(300 * time.Millisecond)
 		s.tell("a goes on", still(id, "a", 2, nil))
 		req := &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: []string{id}}
 		s.awaits("a was silent", req, func(r kmsg.Response) bool {

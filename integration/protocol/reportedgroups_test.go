@@ -104,8 +104,6 @@ func (tr *transcript) listed(group string) {
 	tr.note("not listed")
 }
 
-func pause(d time.Duration) { <-time.After(d) }
-
 // commitOf is a commit of one partition.
 func commitOf(
 	version int16, group, member string, generation int32, topic string, tid [16]byte, offset int64,
@@ -162,7 +160,7 @@ var reportedOfGroups = []reported{
 	{name: "a client that was given an id and is not heard from", from: "KAFKA-9752", play: func(s *transcript) {
 		id := s.theGroup("g")
 		pending := s.join("first", id, "", func(r *kmsg.JoinGroupRequest) { r.Version = 4; r.SessionTimeoutMillis = 500 })
-		pause(2 * time.Second) // no request shows that a pending id has expired without using it
+		kit.Pause(2 * time.Second) // no request shows that a pending id has expired without using it
 		s.join("again", id, pending.MemberID, func(r *kmsg.JoinGroupRequest) { r.Version = 4 })
 		s.describe(id)
 		s.listed(id)
@@ -980,7 +978,7 @@ var reportedOfExpiry = []reported{
 				if ms < 1<<40 {
 					s.untilGone(id)
 				} else {
-					pause(2 * time.Second) // several passes must leave it alone
+					kit.Pause(2 * time.Second) // several passes must leave it alone
 					s.tell("its offsets", &kmsg.OffsetFetchRequest{
 						Version: 8,
 						Groups:  []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}},

@@ -246,16 +246,16 @@ func (l *life) event(name string, work func()) (c eventCost) {
 // open. It then waits until the brokers have used less than a third of a core together for
 // five seconds.
 func (l *life) settle() {
-	<-time.After(30 * time.Second)
+	kit.Pause(30 * time.Second)
 	kit.Eventually(l.t, waitTimeout, "the brokers are quiet", func() bool {
-		c := l.measure(func() { <-time.After(5 * time.Second) })
+		c := l.measure(func() { kit.Pause(5 * time.Second) })
 		return c.cpu < c.wall/3
 	})
 }
 
 // rest enters the mean CPU load of the settled brokers, and the most memory and descriptors of any.
 func (l *life) rest(when string) {
-	c := l.measure(func() { <-time.After(idle) })
+	c := l.measure(func() { kit.Pause(idle) })
 	var most kit.Process
 	for _, p := range l.processes() {
 		most.ResidentBytes, most.PeakResidentBytes = max(most.ResidentBytes, p.ResidentBytes),

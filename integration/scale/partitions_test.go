@@ -116,7 +116,7 @@ func walk(t *testing.T, rows *table, sys system, z size) {
 	cpu := func() time.Duration { return kit.ProcessOf(t, sys.Pid()).CPU }
 	rest := func(when string) {
 		c, m := cpu(), measure()
-		<-time.After(idle)
+		kit.Pause(idle)
 		spent := m.since(t, sys.Pid(), c)
 		p := kit.ProcessOf(t, sys.Pid())
 		put("idle CPU, "+when, "%.2f %%", 100*spent.cpu.Seconds()/spent.wall.Seconds())

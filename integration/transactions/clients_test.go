@@ -152,7 +152,7 @@ func (r *driverRun) transact(commit bool) (ok bool) {
 	err := r.driver.write(r.value, offset)
 	written := err == nil
 	if written {
-		<-time.After(driverPace)
+		kit.Pause(driverPace)
 		err = r.driver.end(commit)
 	}
 	if err != nil {

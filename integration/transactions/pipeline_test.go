@@ -210,7 +210,7 @@ func (p *pipeline) run(kills int) {
 		if i%2 == 0 {
 			p.awaitOutput(p.seen.Load() + 1)
 		}
-		<-time.After(rand.N(200 * time.Millisecond))
+		kit.Pause(rand.N(200 * time.Millisecond))
 		p.kill(i)
 	}
 	p.awaitOutput(p.fed.Load() + 1)
@@ -229,7 +229,7 @@ func (p *pipeline) run(kills int) {
 }
 
 func (p *pipeline) feed(ctx context.Context, producer *kgo.Client, input pipelineOrder) {
-	for ; ctx.Err() == nil; <-time.After(20 * time.Millisecond) {
+	for ; ctx.Err() == nil; kit.Pause(20 * time.Millisecond) {
 		var records []*kgo.Record
 		for range 8 {
 			key := fmt.Sprint(rand.IntN(pipelineKeys))

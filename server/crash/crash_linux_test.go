@@ -1,6 +1,7 @@
 package crash
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"runtime/debug"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/internal/chans"
 )
 
 const faultVariable = "TEST_CRASH_FAULT"
@@ -52,7 +55,7 @@ func TestMain(m *testing.M) {
 	_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &limit)
 	AbortOnCrash()
 	go fault()
-	<-time.After(time.Minute)
+	chans.Sleep(context.Background(), time.Minute) // the fault ends the process
 }
 
 func TestEveryCrashEndsBySIGABRT(t *testing.T) {
