@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -81,15 +82,17 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 		c.Write("t", i%3, strings.Repeat("x", 1500))
 	}
 	kit.Eventually(t, kit.ClusterTimeout, "each partition has an object", func() bool {
-		return strings.Count(c.does("tier ls t -o json"), `"live"`) == 3
+		states := kit.JSONFields(c.does("tier ls t -o json"), "state")
+		return len(slices.DeleteFunc(states, func(state string) bool { return state != "live" })) == 3
 	})
-	require.Equal(t, 3, strings.Count(c.does("topic describe t -o json"), `"highWatermark":2`))
+	require.Equal(t, []string{"2", "2", "2"}, kit.JSONFields(c.does("topic describe t -o json"), "highWatermark"))
 
 	c.says(1, "topic alter t --replication-factor 4", "INVALID_REPLICATION_FACTOR")
 	c.says(1, "topic alter typo --replication-factor 2", "there is no topic typo")
 	require.Contains(t, c.does("topic alter --all --replication-factor 3"),
 		"topic t has replication factor 3: all copies are complete")
-	require.Equal(t, 3, strings.Count(c.does("tier status t -o json"), `"logEndOffset":2`), "one row for each partition")
+	require.Equal(t, []string{"2", "2", "2"}, kit.JSONFields(c.does("tier status t -o json"), "logEndOffset"),
+		"one row for each partition")
 	require.Regexp(t, `min.insync.replicas +2 `, c.does("topic describe t"))
 	c.does("consume t --group g --count 6")
 
@@ -218,14 +221,23 @@ func TestStatusOfALoneBrokerShowsNoSecret(t *testing.T) {
 	s := kit.Start(t, map[string]string{"remote.store.access.key.id": "id", "remote.store.secret.access.key": secret})
 	out, stderr, code := s.CLI("", "cluster", "status", "--check", "-o", "json")
 	require.Zero(t, code, stderr)
-	require.Contains(t, out,
-		fmt.Sprintf(
-			`{"clusterId":%q,"controller":1,"nodes":[{"id":1,"roles":["broker","controller"],"state":"active","rack":"","host":%q,"admin":%q,"version":`,
-			s.Ready.ClusterID,
-			s.Addr,
-			s.Admin,
-		))
-	require.Contains(t, out, `"underReplicated":0,"underMinIsr":0,"offline":0,"moving":0`)
+	for field, want := range map[string]string{
+		"clusterId":       s.Ready.ClusterID,
+		"controller":      "1",
+		"id":              "1",
+		"roles":           `["broker","controller"]`,
+		"state":           "active",
+		"rack":            "",
+		"host":            s.Addr,
+		"admin":           s.Admin,
+		"underReplicated": "0",
+		"underMinIsr":     "0",
+		"offline":         "0",
+		"moving":          "0",
+	} {
+		require.Equal(t, []string{want}, kit.JSONFields(out, field), field)
+	}
+	require.Len(t, kit.JSONFields(out, "version"), 1)
 	for _, path := range []string{
 		"/debug/pprof/cmdline", "/debug/pprof/goroutine?debug=2", "/metrics", "/readyz", "/tier/status", report.ClusterPath,
 		report.SizesPath,

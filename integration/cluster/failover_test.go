@@ -163,7 +163,7 @@ func TestThawedLeaderAcknowledgesNothing(t *testing.T) {
 		require.Equal(t, p.want.Code, soleErrorCode(socket.Call(p.req)), "%T", p.req)
 	}
 	_, body := c.Node(old).Get("/readyz")
-	require.Contains(t, body, `"ready":false`)
+	require.Contains(t, kit.JSONFields(body, "ready"), "false")
 	for _, s := range c.Nodes {
 		s.Signal(syscall.SIGCONT)
 	}

@@ -91,7 +91,8 @@ func ownToken(t *testing.T) {
 	require.NoError(t, err)
 	claims, err := base64.RawURLEncoding.DecodeString(strings.Split(string(message), ".")[1])
 	require.NoError(t, err)
-	require.Contains(t, string(claims), `"scope":"all","sub":"node"`)
+	require.Contains(t, kit.JSONFields(string(claims), "scope"), "all")
+	require.Contains(t, kit.JSONFields(string(claims), "sub"), "node")
 }
 
 // stops is the row of settings that keep a broker with PLAIN from starting.

@@ -2,6 +2,7 @@ package configs
 
 import (
 	"crypto/rand"
+	"encoding/json"
 	"maps"
 	"net/http"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/admin/report"
 	"strandline/integration/kit"
 )
 
@@ -59,7 +61,7 @@ var bucketRows = map[string]func(t *testing.T, m *kit.MinIO){
 		n := start(t, set)
 		n.eventually("the store refuses", func() bool {
 			_, response := n.Get("/readyz")
-			return strings.Contains(response, `"tier":"degraded"`)
+			return kit.HasJSONField(response, "tier", "degraded")
 		})
 	},
 	"remote.store.region": func(t *testing.T, m *kit.MinIO) {
@@ -121,7 +123,13 @@ func priceRow(name string) func(*testing.T) {
 		item, _, _ := strings.Cut(name, ".")
 		require.Equal(t, 0.75, n.Metric("strandline_remote_price_dollars", `item="`+item+`"`))
 		_, response := n.Get("/tier/status")
-		require.Regexp(t, `"item":"`+item+`"[^}]*"price":0.75`, response)
+		var status report.Tier
+		require.NoError(t, json.Unmarshal([]byte(response), &status))
+		prices := map[string]float64{}
+		for _, line := range status.Cost.Items {
+			prices[line.Item] = line.Price
+		}
+		require.Equal(t, 0.75, prices[item])
 	}
 }
 
@@ -129,7 +137,7 @@ func zonePriceRow(t *testing.T) {
 	n := start(t, map[string]string{"broker.rack": "a", "remote.price.zone.traffic.per.gib": "0.75"})
 	require.Equal(t, 0.75, n.Metric("strandline_zone_price_dollars"))
 	_, response := n.Get("/tier/status")
-	require.Contains(t, response, `"zone":0.75`)
+	require.Contains(t, kit.JSONFields(response, "zone"), "0.75")
 }
 
 func isSegmentPut(r *http.Request) bool {

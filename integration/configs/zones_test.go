@@ -34,7 +34,7 @@ func steersToTheFollower(setting string) func(*testing.T) {
 			require.Zero(t, code, fmt.Sprint(args, stderr))
 			return stdout
 		}
-		require.Regexp(t, `"leader": ?1\b`, run("topic", "describe", "t", "-o", "json"))
+		require.Contains(t, kit.JSONFields(run("topic", "describe", "t", "-o", "json"), "leader"), "1")
 		require.Equal(t, "first\n", run("consume", "t", "--exit-at-end"))
 	}
 }

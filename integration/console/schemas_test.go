@@ -95,7 +95,7 @@ func TestRecordsByTheirSchema(t *testing.T) {
 	b.See("#key", `"id": "7"`, "as message Key")
 	exported, err = download(t, b.base+"/console/records/export?topic="+topic)
 	require.NoError(t, err)
-	require.Contains(t, exported, `"keyMessage":"Key"`)
+	require.Contains(t, kit.JSONFields(exported, "keyMessage"), "Key")
 	form, err := download(t, b.base+"/console/record/copy?partition=0&offset=0&topic="+topic)
 	require.NoError(t, err)
 	require.Contains(t, form, "&#34;item&#34;:&#34;tea&#34;")

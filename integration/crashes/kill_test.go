@@ -310,9 +310,8 @@ func catalogKeys(t *testing.T, s *kit.Server) []string {
 	require.Zero(t, code, errOut)
 	var keys []string
 	for l := range strings.Lines(out) {
-		if _, rest, ok := strings.Cut(l, `"key":"`); ok && strings.Contains(l, `"state":"live"`) {
-			key, _, _ := strings.Cut(rest, `"`)
-			keys = append(keys, key)
+		if kit.HasJSONField(l, "state", "live") {
+			keys = append(keys, kit.JSONFields(l, "key")...)
 		}
 	}
 	slices.Sort(keys)

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"strandline/integration/kit"
 	"strandline/tiering/manifest"
 )
 
@@ -62,6 +63,6 @@ func TestColdStorageRuleOfAWS(t *testing.T) {
 
 func TestColdStorageRulesOfGoogleAndAzure(t *testing.T) {
 	t.Parallel()
-	assert.Contains(t, string(coldRules(t, "Google")), `"matchesSuffix":["`+manifest.SegmentSuffix+`"]`)
-	assert.Contains(t, string(coldRules(t, "Azure")), `"tierToCold"`)
+	assert.Contains(t, kit.JSONFields(string(coldRules(t, "Google")), "matchesSuffix"), `["`+manifest.SegmentSuffix+`"]`)
+	assert.NotEmpty(t, kit.JSONFields(string(coldRules(t, "Azure")), "tierToCold"))
 }

@@ -132,7 +132,7 @@ func composeUp(t *testing.T, secure bool) {
 	kit.Eventually(t, boxTimeout, "the table has the records", func() bool {
 		out, _ := writer.run("", image.Entrypoint[0], "table", "status", "both",
 			"--warehouse", "s3://strandline/tables", "-o", "json")
-		return strings.Contains(out, `"rows":3,`)
+		return kit.HasJSONField(out, "rows", "3")
 	})
 	for _, server := range brokers {
 		require.NotRegexp(t, "level=ERROR|has no effect", server.output())

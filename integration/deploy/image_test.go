@@ -226,7 +226,7 @@ func (b *box) fillTier() {
 	b.cli("", "topic create tiered --config segment.bytes=1048576")
 	b.cli(imageLines(), "produce tiered --compression none")
 	kit.Eventually(b.t, boxTimeout, "a segment is in the tier", func() bool {
-		return strings.Contains(b.cli("", "tier ls tiered -o json"), `"live"`)
+		return kit.HasJSONField(b.cli("", "tier ls tiered -o json"), "state", "live")
 	})
 }
 

@@ -156,8 +156,9 @@ func TestKubernetes(t *testing.T) {
 	require.True(t, first.passes(first.Spec.Containers[0].LivenessProbe), "a pod that waits is not killed")
 	require.Greater(t, first.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds, 30,
 		"the next pod stops only after DNS caches have expired")
-	require.Regexp(t, `"clusterIP":"None".*"publishNotReadyAddresses":true`,
-		k.must("GET", "services/"+first.Spec.Subdomain, ""))
+	headless := k.must("GET", "services/"+first.Spec.Subdomain, "")
+	require.Contains(t, kit.JSONFields(headless, "clusterIP"), "None")
+	require.Contains(t, kit.JSONFields(headless, "publishNotReadyAddresses"), "true")
 	for _, name := range []string{first.Spec.Subdomain, "strandline-bootstrap"} {
 		var service struct {
 			Spec struct{ Selector map[string]string }

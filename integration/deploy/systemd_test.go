@@ -115,7 +115,7 @@ func (m *pkgMachine) lifecycle(install, upgrade, remove string) {
 	require.Equal(t, []string{pid, "enabled"}, []string{m.show("MainPID"), m.show("UnitFileState")},
 		"an upgrade leaves the service alone")
 	m.sh("systemctl restart strandline; strandline health --wait")
-	require.Contains(t, m.sh("strandline cluster status -o json"), `"version":"`+pkgTag+`"`)
+	require.Contains(t, kit.JSONFields(m.sh("strandline cluster status -o json"), "version"), pkgTag)
 	require.Contains(t, m.sh("strandline topic create after"), "2 partitions")
 	require.Contains(t, m.sh(pkgRead), "kept")
 

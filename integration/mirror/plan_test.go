@@ -100,7 +100,7 @@ func TestThePlanNamesWhatIsHiddenOrStaysBehind(t *testing.T) {
 
 	// The remedy for a share group.
 	here.pipe(source.run("group describe mailers -o json"), "group reset-offsets mailers --share --from-file - --execute")
-	require.Contains(t, here.run("group describe mailers -o json"), `"committedOffset":1`)
+	require.Contains(t, kit.JSONFields(here.run("group describe mailers -o json"), "committedOffset"), "1")
 	require.False(t, has(here.promotion(0, "promote old").Notes, "share-group-is-not-copied"))
 	here.run("group reset-offsets mailers --share --topic jobs --to 0 --execute")
 

@@ -28,14 +28,17 @@ func TestLagAndResetNamePartitionsWithoutACommit(t *testing.T) {
 	d.run("group reset-offsets g --topic orders:0 --to 1 --execute")
 	d.run("group reset-offsets whole --topic orders:0,1,2 --to 1 --execute")
 	const leftOut = "topic orders partition 1, 2, 3 (6 records)"
-	const field = `"totalLag":2,"uncommitted":[{"topic":"orders","partitions":[1,2,3],"records":6}]`
+	const uncommitted = `[{"partitions":[1,2,3],"records":6,"topic":"orders"}]`
 
 	require.Regexp(t, `total lag +2, without 3 partitions`, d.run("group describe g"))
 	require.Contains(t, d.run("group describe --all"), leftOut)
 	described := d.run("group describe g -o json")
-	require.Contains(t, described, field)
-	require.Equal(t, 1, strings.Count(described, "committedOffset"), "offsets has only what is committed or assigned")
-	require.Contains(t, d.run("group list -o json"), field)
+	require.Len(t, kit.JSONFields(described, "committedOffset"), 1, "offsets has only what is committed or assigned")
+	listed, _, _ := strings.Cut(d.run("group list -o json"), "\n") // g comes first
+	for _, g := range []string{described, listed} {
+		require.Equal(t, []string{"2"}, kit.JSONFields(g, "totalLag"))
+		require.Equal(t, []string{uncommitted}, kit.JSONFields(g, "uncommitted"))
+	}
 	out, stderr, _ := d.try("group list")
 	require.Regexp(t, `\ng .* 2\+\nwhole .* 6\n`, out, "an empty partition hides no lag")
 	require.Contains(t, stderr, "g: "+leftOut)

@@ -37,7 +37,9 @@ func TestAddingAndRetiringABroker(t *testing.T) {
 		`(?s)\n4 +- +0 -> 6 +0 -> 2 .*\norders .*B +topic\n.*even out a topic's replicas.*rebalance --execute --rate 1GiB`,
 		d.run("cluster rebalance --rate 1GiB"))
 	require.Equal(t, []int{8, 8, 8, 0}, d.replicas())
-	require.Contains(t, d.run("cluster rebalance --execute -o json"), `"executed":true,"complete":true`)
+	result := d.run("cluster rebalance --execute -o json")
+	require.Contains(t, kit.JSONFields(result, "executed"), "true")
+	require.Contains(t, kit.JSONFields(result, "complete"), "true")
 	require.Equal(t, []int{6, 6, 6, 6}, d.replicas())
 	require.Contains(t, d.run("cluster rebalance"), "Nothing to move.")
 	require.Contains(t, d.run("cluster rebalance --cancel"), "No rebalance is running.")

@@ -65,8 +65,8 @@ func TestWhatTheTierShowsAndStores(t *testing.T) {
 	require.Equal(t, 2, leftOut(), "broker 3 does not agree")
 	require.Contains(t, admin.run("tier status"), "true on broker 1,2 and false on broker 3")
 
-	require.Contains(t, viewer.run("tier verify --rate 0 -o json"), `"cappedBytesPerSecond":52428800`)
-	require.NotContains(t, operator.run("tier verify --rate 0 -o json"), "capped")
+	require.Contains(t, kit.JSONFields(viewer.run("tier verify --rate 0 -o json"), "cappedBytesPerSecond"), "52428800")
+	require.Empty(t, kit.JSONFields(operator.run("tier verify --rate 0 -o json"), "cappedBytesPerSecond"))
 	logs := d.Node(1).Log() + d.Node(2).Log() + d.Node(3).Log()
 	require.Equal(t, 2, strings.Count(logs, "began a verification"))
 	require.Regexp(t, `audit\W+verify.*CN=viewer.*bytes_per_second\W+52428800`, logs)

@@ -24,8 +24,8 @@ func TestCommandsMeetHabits(t *testing.T) {
 
 	run("", "topic create t --partitions 8 --config retention.ms=8d")
 	run("", "topic alter t --config retention.bytes=10GiB")
-	require.Contains(t, run("", "topic describe t -o json"), "691200000")
-	require.Contains(t, run("", "topic describe t -o json"), "10737418240")
+	require.Contains(t, kit.JSONFields(run("", "topic describe t -o json"), "value"), "691200000")
+	require.Contains(t, kit.JSONFields(run("", "topic describe t -o json"), "value"), "10737418240")
 	run("", "cluster config set log.retention.ms=9d")
 	require.Contains(t, run("", "cluster config list"), "777600000")
 	run("", "group alter g --config share.retry.backoff.ms=2s")
@@ -48,7 +48,8 @@ func TestCommandsShareTimesAndUnits(t *testing.T) {
 		"produce", "t", "--input", "json")
 	for _, nine := range []string{"2026-01-01T09:00Z", "2026-01-01 10:00:00+01:00", "2026-01-01T04:00:00-0500"} {
 		require.Equal(t, `{"at":9}`+"\n", s.does("", "consume", "t", "--exit-at-end", "--offset", nine))
-		require.Contains(t, s.does("", "topic", "trim", "t", "-o", "json", "--before", nine), `"newStartOffset":1`)
+		trimmed := s.does("", "topic", "trim", "t", "-o", "json", "--before", nine)
+		require.Contains(t, kit.JSONFields(trimmed, "newStartOffset"), "1")
 	}
 	require.Contains(t, s.line(2, "group reset-offsets g --topic t --to 2026-01-01T09:00"), "add Z for UTC")
 	require.Contains(t, s.line(2, "quota set --user u producer_byte_rate=1,5MB"), "write a point")

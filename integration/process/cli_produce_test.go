@@ -1,12 +1,14 @@
 package process
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/admin/report"
 	"strandline/integration/kit"
 )
 
@@ -50,7 +52,10 @@ func TestCommandsNameAFullDisk(t *testing.T) {
 		return code == 1 && strings.Contains(stderr, "not healthy: node 1: log directory")
 	})
 	stdout, _, _ := s.CLI("", "cluster", "status", "-o", "json")
-	require.Contains(t, stdout, `"full":["log directory `)
+	var status report.Cluster
+	require.NoError(t, json.Unmarshal([]byte(stdout), &status))
+	require.NotEmpty(t, status.Nodes[0].Full)
+	require.Contains(t, status.Nodes[0].Full[0], "log directory ")
 	kit.Eventually(t, time.Minute, "produce names the cause", func() bool {
 		_, stderr, code := s.CLI("x\n", "produce", "t", "--timeout", "300ms")
 		return code == 1 && strings.Contains(stderr, "is full, writes are refused")

@@ -89,20 +89,18 @@ func TestRecordsByTheirSchema(t *testing.T) {
 	s.does(`syntax = "proto3"; package shop; message A {} message B { int32 n = 1; }`, "schema", "register", "p", "-")
 	s.fails(1, `{"n":1}`, []string{"produce", "p", "--schema", "p"}, "message shop.A", "--message")
 	s.does(`{"n":1}`, "produce", "p", "--schema", "p", "--message", "B")
-	require.Contains(t, s.does("", "consume", "p", "--exit-at-end", "--decode", "-o", "json"), `"valueMessage":"shop.B"`)
+	decoded := s.does("", "consume", "p", "--exit-at-end", "--decode", "-o", "json")
+	require.Contains(t, kit.JSONFields(decoded, "valueMessage"), "shop.B")
 	s.fails(1, "{}", []string{"produce", "u", "--schema", "nope"}, `no subject "nope"`)
 
 	s.does("\x00\x00\x00\x00\x63\xff\nplain\n", "produce", "t", "--raw")
 	stdout, stderr, code := s.CLI("", "consume", "t", "--exit-at-end", "--decode", "-o", "json")
 	require.Zero(t, code)
 	require.Contains(t, stderr, "the value at partition 0 offset 3 is shown as bytes: the registry has no schema 99")
-	require.Contains(t, lines(stdout)[0],
-		`"key":{"k":1},"value":{"id":1,"note":null},"headers":[],"keySchemaId":2,"valueSchemaId":1}`)
-	require.Contains(
-		t,
-		lines(stdout)[3],
-		`"value":"AAAAAGP/","headers":[],"valueBase64":true,"valueSchemaId":99,"valueError":"the registry has no schema 99"}`,
-	)
+	require.Subset(t, keysOf(t, lines(stdout)[0]), keysOf(t,
+		`{"key":{"k":1},"value":{"id":1,"note":null},"headers":[],"keySchemaId":2,"valueSchemaId":1}`))
+	require.Subset(t, keysOf(t, lines(stdout)[3]), keysOf(t,
+		`{"value":"AAAAAGP/","headers":[],"valueBase64":true,"valueSchemaId":99,"valueError":"the registry has no schema 99"}`))
 
 	// A registry that fails costs a group no record.
 	broken := httptest.NewServer(http.NotFoundHandler())

@@ -423,5 +423,5 @@ func TestLogFormatJSON(t *testing.T) {
 	for _, l := range lines(s.Log()) {
 		keysOf(t, l)
 	}
-	require.Contains(t, s.Log(), `"msg":"broker ready"`)
+	require.Contains(t, kit.JSONFields(s.Log(), "msg"), "broker ready")
 }

@@ -128,8 +128,9 @@ func printedIsAccepted(s shell, name string) {
 		"-o", "json"), `"oldOffset":5,"newOffset":4,"executed":true`)
 	require.Equal(s.t, "e\n", s.does("", "consume", name, "--share", name, "--exit-at-end"))
 	s.fails(2, "", []string{"group", "delete-offsets", name, "--topic", name + ":0"}, "without partitions")
-	require.Contains(s.t, s.does("", "group", "delete-offsets", name, "--topic", name, "-o", "json"),
-		`"oldOffset":5,"deleted":true`)
+	deleted := s.does("", "group", "delete-offsets", name, "--topic", name, "-o", "json")
+	require.Equal(s.t, []string{"5"}, kit.JSONFields(deleted, "oldOffset"))
+	require.Equal(s.t, []string{"true"}, kit.JSONFields(deleted, "deleted"))
 	s.does("", "group", "delete", name)
 	s.fails(1, "", []string{"group", "describe", name}, "there is no group")
 }
@@ -145,8 +146,11 @@ func queueBegins(s shell, name string) {
 	require.Regexp(s.t, `share.auto.offset.reset +latest +group`, s.does("", "group", "configs", "start-own"))
 	require.Empty(s.t, rest("start-own"))
 	s.does("", "group", "alter", "start-own", "--delete-config", "share.auto.offset.reset")
-	require.Contains(s.t, s.does("", "group", "configs", "start-own", "-o", "json"),
-		`{"key":"share.auto.offset.reset","value":"latest","own":false}`)
+	var configs []map[string]any
+	for _, line := range lines(s.does("", "group", "configs", "start-own", "-o", "json")) {
+		configs = append(configs, keysOf(s.t, line))
+	}
+	require.Contains(s.t, configs, keysOf(s.t, `{"key":"share.auto.offset.reset","value":"latest","own":false}`))
 	s.does("", "group", "reset-offsets", "start-reset", "--share", "--topic", name, "--to", "1", "--execute")
 	require.Equal(s.t, "b\nc\n", rest("start-reset"))
 }
@@ -281,12 +285,12 @@ func queueRights(s shell, name string) {
 	require.NotContains(s.t, g.Queue.DeadLetterError, "secret")
 	s.fails(1, "", []string{"group", "configs", name}, "GROUP_AUTHORIZATION_FAILED")
 
-	require.Contains(s.t, s.queuesStatus(name), `"topic":"rights"`)
+	require.Contains(s.t, kit.JSONFields(s.queuesStatus(name), "topic"), "rights")
 	require.NotContains(s.t, s.queuesStatus(name), "secret")
 	for _, resource := range []string{"--topic", "--group"} {
 		rule := []string{"--principal", "ANONYMOUS", "--deny", "--operation", "Describe", resource, name}
 		s.does("", append([]string{"acl", "grant"}, rule...)...)
-		require.Contains(s.t, s.queuesStatus(name), `"body":[null]`, resource)
+		require.Contains(s.t, kit.JSONFields(s.queuesStatus(name), "body"), "[null]", resource)
 		s.does("", append([]string{"acl", "revoke"}, rule...)...)
 	}
 }

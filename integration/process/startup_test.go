@@ -342,7 +342,7 @@ func TestStoreThatRefusesAtStart(t *testing.T) {
 			s := kit.Start(t, all)
 			kit.Eventually(t, 20*time.Second, "degraded is said", func() bool {
 				code, body := s.Get("/readyz")
-				return code == 200 && strings.Contains(body, `"tier":"degraded"`)
+				return code == 200 && kit.HasJSONField(body, "tier", "degraded")
 			})
 			kit.Eventually(t, 20*time.Second, "one ERROR says what is wrong", func() bool {
 				return strings.Contains(s.Log(), "level=ERROR")

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -83,7 +84,9 @@ func TestSnapshotsOfRunningDisksAreNoticed(t *testing.T) {
 			require.Equal(t, want, s.records("t"))
 			require.Greater(t, s.register("c"), used)
 			s.awaitCheck(restoredText)
-			require.Contains(t, s.run("tier", "resume", "-o", "json"), `"local"`)
+			var resumed struct{ Topics []string }
+			require.NoError(t, json.Unmarshal([]byte(s.run("tier", "resume", "-o", "json")), &resumed))
+			require.Contains(t, resumed.Topics, "local")
 
 			// The claims may still be those of the lost history.
 			s.KillAll()

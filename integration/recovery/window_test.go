@@ -93,7 +93,7 @@ func TestADeletionDoesNotPromiseTheWindowOfANodeThatIsDown(t *testing.T) {
 	require.NotContains(t, s.notes(trim...), "unknown")
 	require.Zero(t, s.Node(3).Stop())
 	require.Contains(t, s.notes(trim...), doubt)
-	require.NotContains(t, s.run("topic", "delete", "empty", "-o", "json"), "undoUntilMs")
+	require.Empty(t, kit.JSONFields(s.run("topic", "delete", "empty", "-o", "json"), "undoUntilMs"))
 	s.run("cluster", "config", "set", windowKey+"=3600000")
 	kit.Eventually(t, kit.ClusterTimeout, "the cluster's window counts for every node", func() bool {
 		return !strings.Contains(s.notes(trim...), doubt)

@@ -428,7 +428,7 @@ func writeWindow(c *sampleCluster) {
 }
 
 func checkWindow(c *sampleCluster) {
-	require.Contains(c.t, c.run("tier", "status", "-o", "json"), runTimeWindow)
+	require.Contains(c.t, kit.JSONFields(c.run("tier", "status", "-o", "json"), "recoveryWindowMs"), runTimeWindow)
 }
 
 func writeBalancing(c *sampleCluster) {

@@ -87,7 +87,7 @@ func TestUserAndACLCommands(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, managed())
 	require.Equal(t, "set the password of user alice", manage(t, s, "hunter2\n", "user create alice --iterations 8192"))
-	require.Contains(t, manage(t, s, "", "user list -o json"), "8192")
+	require.Contains(t, kit.JSONFields(manage(t, s, "", "user list -o json"), "iterations"), "8192")
 	manage(t, s, "", "acl grant --principal alice --producer --topic ord --prefixed")
 	manage(t, s, "", "acl grant --principal bob --consumer --topic orders --group g --host 10.0.0.0/8")
 	manage(t, s, "", "acl grant --principal * --deny --operation write --topic *")

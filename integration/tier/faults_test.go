@@ -514,7 +514,7 @@ func fullStore(f *faults) {
 	})
 	f.reports("give it room")
 	_, response := f.Get("/readyz")
-	require.Contains(f.t, response, `"tier":"degraded"`)
+	require.Contains(f.t, kit.JSONFields(response, "tier"), "degraded")
 	f.remove("big")
 	kit.Eventually(f.t, 20*time.Second, "the deletion names the cause", func() bool {
 		return strings.Contains(strings.Join(f.status().DeletionErrors, "\n"), "raise the quota")
@@ -523,6 +523,6 @@ func fullStore(f *faults) {
 	f.proxy.Set(nil)
 	kit.Eventually(f.t, 30*time.Second, "the store is freed and in order", func() bool {
 		_, response = f.Get("/readyz")
-		return len(segments(f.keys(""))) == 0 && f.status().Store.OK && strings.Contains(response, `"tier":"ok"`)
+		return len(segments(f.keys(""))) == 0 && f.status().Store.OK && kit.HasJSONField(response, "tier", "ok")
 	})
 }

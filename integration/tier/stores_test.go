@@ -59,7 +59,7 @@ func TestAStoreWithShortcomingsWorksAndEachIsReported(t *testing.T) {
 			b.tiered("orders", 0, 3)
 			b.localOnlyTail("orders", 0)
 			_, response := b.Get("/tier/status")
-			require.Contains(t, response, `"checksum":"md5"`)
+			require.Contains(t, kit.JSONFields(response, "checksum"), "md5")
 
 			first := b.liveKeys()[0]
 			proxy.Set(func(r *http.Request) kit.Fault {

@@ -261,8 +261,8 @@ func TestStatusShowsWhatATransactionHoldsBack(t *testing.T) {
 				out, stderr)
 		}
 	}
-	require.Contains(t, c.run(0, "tier status -o json"), `"nextUpload":"when the open transaction ends"`)
-	require.Contains(t, c.run(0, "topic describe t -o json"), `"heldRecords":4`)
+	require.Contains(t, kit.JSONFields(c.run(0, "tier status -o json"), "nextUpload"), "when the open transaction ends")
+	require.Contains(t, kit.JSONFields(c.run(0, "topic describe t -o json"), "heldRecords"), "4")
 	require.EqualValues(t, 1, c.metric("strandline_open_transaction_partitions"))
 	require.EqualValues(t, 4, c.metric("strandline_partition_held_records", `topic="t"`, `partition="0"`))
 	require.Positive(t, c.metric("strandline_oldest_open_transaction_seconds"))

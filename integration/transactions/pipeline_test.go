@@ -10,7 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -217,7 +217,9 @@ func (p *pipeline) run(kills int) {
 	// The feeder still runs, because a short run may not have filled two segments yet.
 	kit.Eventually(p.t, kit.ClusterTimeout, "some of the output is only in the tier", func() bool {
 		status, _, _ := p.cluster.Node(1).CLI("", "tier", "status", "output", "-o", "json")
-		return regexp.MustCompile(`"localStartOffset":[1-9]`).MatchString(status)
+		return slices.ContainsFunc(kit.JSONFields(status, "localStartOffset"), func(offset string) bool {
+			return offset != "0" && offset != "-1"
+		})
 	})
 	stop()
 	feeder.Wait()

@@ -24,7 +24,13 @@ func TestTrafficBetweenZonesInWords(t *testing.T) {
 	require.NoError(t, json.Unmarshal(response, &status))
 	response, err := applyPrices(response, &status, config.Prices{billing.Zone: 3})
 	require.NoError(t, err)
-	require.Contains(t, string(response), `"later":1,"zones":{"dollarsPerMonth":3,`)
+	var priced struct {
+		Later int
+		Zones report.Zones
+	}
+	require.NoError(t, json.Unmarshal(response, &priced))
+	require.Equal(t, 1, priced.Later, "a field of a later release stays")
+	require.EqualValues(t, 3, priced.Zones.DollarsPerMonth)
 	var text strings.Builder
 	printCrossZoneTraffic(&text, status.Zones)
 	for _, want := range []string{
