@@ -94,5 +94,6 @@ func (c Cluster) HoldsToPrint() (all Holds) {
 
 // hasNoteOf reports whether the node's notes describe the hold with the given code.
 func (n Node) hasNoteOf(code finding.Code) bool {
-	return code == n.RecoveryCode || slices.ContainsFunc(n.Findings, func(f finding.Finding) bool { return f.Code == code })
+	return code == n.RecoveryCode ||
+		slices.ContainsFunc(n.Findings, func(f finding.Finding) bool { return f.Code == code })
 }

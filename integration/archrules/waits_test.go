@@ -26,7 +26,12 @@ func TestNoBareTimersInTests(t *testing.T) {
 			continue
 		}
 		for _, line := range bareTimers(t, read(t, f)) {
-			t.Errorf("%s/%s:%d sleeps: wait for the result, use testing/synctest, or pace with kit.Pause", f.pkg, f.name, line)
+			t.Errorf(
+				"%s/%s:%d sleeps: wait for the result, use testing/synctest, or pace with kit.Pause",
+				f.pkg,
+				f.name,
+				line,
+			)
 		}
 	}
 }

@@ -99,8 +99,10 @@ func TestRecordsByTheirSchema(t *testing.T) {
 	require.Contains(t, stderr, "the value at partition 0 offset 3 is shown as bytes: the registry has no schema 99")
 	require.Subset(t, keysOf(t, lines(stdout)[0]), keysOf(t,
 		`{"key":{"k":1},"value":{"id":1,"note":null},"headers":[],"keySchemaId":2,"valueSchemaId":1}`))
-	require.Subset(t, keysOf(t, lines(stdout)[3]), keysOf(t,
-		`{"value":"AAAAAGP/","headers":[],"valueBase64":true,"valueSchemaId":99,"valueError":"the registry has no schema 99"}`))
+	require.Subset(t, keysOf(t, lines(stdout)[3]), keysOf(
+		t,
+		`{"value":"AAAAAGP/","headers":[],"valueBase64":true,"valueSchemaId":99,"valueError":"the registry has no schema 99"}`,
+	))
 
 	// A registry that fails costs a group no record.
 	broken := httptest.NewServer(http.NotFoundHandler())

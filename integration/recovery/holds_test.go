@@ -65,6 +65,10 @@ func TestClusterStatusNamesThePausedUploadsOfOneReplica(t *testing.T) {
 	s := startSite(t, 1, store)
 	s.create("other", 1)
 	s.create("t", 1, "remote.log.copy.disable=true")
-	s.awaitOutput(`broker 1 \(t-0\): uploads are paused, because a topic has remote.log.copy.disable`, "cluster", "status")
+	s.awaitOutput(
+		`broker 1 \(t-0\): uploads are paused, because a topic has remote.log.copy.disable`,
+		"cluster",
+		"status",
+	)
 	s.awaitCheck("")
 }

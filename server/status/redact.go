@@ -57,7 +57,13 @@ func redactProbeResult(f finding.Filter, p report.ProbeResult) report.ProbeResul
 	p.Holds = redactHolds(f, p.Holds)
 	p.ReplicaHolds = redactHolds(f, p.ReplicaHolds)
 	p.Certificates = f.RedactAll(p.Certificates)
-	p.Recovery, p.StoreError = f.RedactText(report.CodeNeedsRecovery, p.Recovery), f.RedactText(codeStoreError, p.StoreError)
+	p.Recovery, p.StoreError = f.RedactText(
+		report.CodeNeedsRecovery,
+		p.Recovery,
+	), f.RedactText(
+		codeStoreError,
+		p.StoreError,
+	)
 	if f != nil { // the redacted texts no longer say what the codes stand for
 		p.RecoveryCode, p.StoreErrorCode = "", ""
 	}

@@ -28,5 +28,8 @@ func (r *Reporter) updated(f finding.Finding) finding.Finding {
 }
 
 func (r *Reporter) withoutOutdated(holds report.Holds) report.Holds {
-	return slices.DeleteFunc(holds, func(h report.Hold) bool { return r.isOutdated(h.Code) || r.isOutdated(h.ReasonCause) })
+	return slices.DeleteFunc(
+		holds,
+		func(h report.Hold) bool { return r.isOutdated(h.Code) || r.isOutdated(h.ReasonCause) },
+	)
 }

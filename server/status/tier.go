@@ -153,7 +153,10 @@ func (r *Reporter) describeStore(store archive.StoreStatus) report.Store {
 	warn(&described, r.Parts.Sweeper.Warnings()...)
 	warn(&described, findingsOf(codeStoreWarning, r.growthWarnings()...)...)
 	if !described.Attached {
-		warn(&described, finding.Finding{Code: codeStoreWarning, Text: backup.CredentialsWarning(r.Meta.Image(), *r.Broker)})
+		warn(
+			&described,
+			finding.Finding{Code: codeStoreWarning, Text: backup.CredentialsWarning(r.Meta.Image(), *r.Broker)},
+		)
 	}
 	if warning := r.Parts.Compressor.Warning(); warning != "" {
 		warn(&described, finding.Finding{Code: codeStoreWarning, Text: fmt.Sprintf("broker %d: %s", r.Self, warning)})
