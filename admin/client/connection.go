@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/admin/output"
+	"strandline/admin/release"
 	"strandline/admin/report"
 	"strandline/admin/usage"
 	"strandline/broker/extension"
@@ -33,6 +34,9 @@ const (
 	// closeGrace is how long an orderly close may take before it is cut short.
 	closeGrace = 500 * time.Millisecond
 )
+
+// SoftwareVersion is the version that commands give in ApiVersions.
+const SoftwareVersion = release.Number
 
 // clusterIdentity records which cluster a command talks to. The first broker that
 // answers sets the id, and it is always a bootstrap server.
@@ -59,7 +63,9 @@ type Connection struct {
 
 // AllowZoneRouting returns a client option that lets brokers direct the client to replicas in its own zone, as they do
 // other clients. Without it, the client sees the real leaders of topics with write.path=bucket.
-func AllowZoneRouting() kgo.Opt { return kgo.SoftwareNameAndVersion(extension.CLIClientID, "unknown") }
+func AllowZoneRouting() kgo.Opt {
+	return kgo.SoftwareNameAndVersion(extension.CLIClientID, SoftwareVersion)
+}
 
 // Connect creates a client. The returned context ends with ctx or with an abort.
 // The client outlives ctx, so a consumer can still commit after a signal.
@@ -70,7 +76,7 @@ func (fl *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context,
 	base := []kgo.Opt{
 		kgo.SeedBrokers(fl.brokers.seeds(fl.Seeds)...), kgo.ClientID(defaultClientID), kgo.WithContext(life),
 		kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
-		kgo.SoftwareNameAndVersion(extension.CLISoftwareName, "unknown"),
+		kgo.SoftwareNameAndVersion(extension.CLISoftwareName, SoftwareVersion),
 		kgo.RetryTimeout(fl.Timeout), kgo.RequestRetries(3),
 		kgo.RequestTimeoutOverhead(min(max(fl.Timeout/3, 10*time.Second), 15*time.Minute)),
 		// Short pauses let a command notice a restarted broker well within --timeout.

@@ -350,7 +350,7 @@ var table = map[string][]string{
 		"metadata/image", "metadata/request", "schema/registryclient",
 	},
 	"server/status": {
-		"server/certificates", "server/cpu",
+		"server/certificates", "server/cpu", "broker/extension",
 		"broker/mirror", "broker/mirrorcoord", "broker/txnage", "broker/cuts",
 		"broker/group", "broker/groupcoord", "broker/queue", "broker/queuecoord",
 		"broker/security/audit", "broker/security/authorizer",
@@ -387,7 +387,7 @@ var table = map[string][]string{
 	"admin/usage":    {"admin/output"},
 	"admin/client": {
 		"schema/rest", "admin/output", "admin/usage", "admin/configfile", "admin/report", "broker/extension",
-		"broker/security/clientauth", "schema/registryclient", "internal/keystore", "internal/peer",
+		"broker/security/clientauth", "schema/registryclient", "internal/keystore", "internal/peer", "admin/release",
 	},
 	"cmd/strandline/security": append([]string{"admin/authority", "admin/configfile"}, family...),
 	"cmd/strandline/server": append([]string{

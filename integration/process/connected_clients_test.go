@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"strandline/admin/release"
 	"strandline/admin/report"
 	"strandline/integration/kit"
 )
@@ -43,6 +44,10 @@ func TestAProducerIsNamedAndTimed(t *testing.T) {
 	require.Greater(t, busiest.BytesInPerSecond, busiest.BytesOutPerSecond)
 	require.Regexp(t, busiest.Address+` +ANONYMOUS +"<b>shop\\n\\x1b\[2J" +oldlib +1\.4\.2 `,
 		sh.does("", "cluster", "clients", "--by", "connections"))
+	sh.does("", "consume", "t", "--exit-at-end")
+	sh.does("", "cluster", "feature", "list")
+	require.ElementsMatch(t, []string{"1.4.2", release.Number},
+		kit.JSONFields(sh.does("", "cluster", "clients", "-o", "json"), "version"), "our commands have one row")
 	_, page := s.Get("/console/clients?q=oldlib")
 	require.Regexp(t, `(?s)&lt;b&gt;shop\\n.*oldlib 1\.4\.2`, page)
 	_, metrics := s.Get("/metrics")

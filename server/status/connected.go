@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/admin/report"
+	"strandline/broker/extension"
 	"strandline/internal/cluster"
 )
 
@@ -54,24 +55,50 @@ func (r *Reporter) connectedClients(ctx context.Context, q Query) (report.Connec
 	response := report.ConnectedClients{Unanswered: unanswered}
 	sums := map[report.ClientIdentity]report.ConnectedClient{}
 	addresses := map[string]int{}
+	var all []report.ConnectedClient
 	for _, share := range shares {
 		response.Omitted = max(response.Omitted, share.Omitted)
 		for _, a := range share.Addresses {
 			addresses[a.Address] += a.Connections
 		}
-		for _, c := range share.Clients {
-			sum := sums[c.ClientIdentity]
-			c.Connections += sum.Connections
-			c.RequestsPerSecond += sum.RequestsPerSecond
-			c.BytesInPerSecond += sum.BytesInPerSecond
-			c.BytesOutPerSecond += sum.BytesOutPerSecond
-			sums[c.ClientIdentity] = c
-		}
+		all = append(all, share.Clients...)
+	}
+	unifyOwnCommands(all)
+	for _, c := range all {
+		sum := sums[c.ClientIdentity]
+		c.Connections += sum.Connections
+		c.RequestsPerSecond += sum.RequestsPerSecond
+		c.BytesInPerSecond += sum.BytesInPerSecond
+		c.BytesOutPerSecond += sum.BytesOutPerSecond
+		sums[c.ClientIdentity] = c
 	}
 	response.Addresses = mostConnectedAddresses(addresses, clusterAddressesMax)
 	response.Clients = slices.AppendSeq([]report.ConnectedClient{}, maps.Values(sums))
 	report.RankConnectedClients(response.Clients, "bytes")
 	return response, nil
+}
+
+// unifyOwnCommands gives one identity to a user's strandline commands at one address. They send two software names,
+// which steer zone routing, and none on the connection that tests their login.
+func unifyOwnCommands(clients []report.ConnectedClient) {
+	isOwn := func(c report.ConnectedClient) bool {
+		return c.ClientID == extension.CLIClientID &&
+			slices.Contains([]string{"", extension.CLIClientID, extension.CLISoftwareName}, c.Library)
+	}
+	type origin struct{ address, user string }
+	versions := map[origin]string{}
+	for _, c := range clients {
+		if isOwn(c) {
+			at := origin{c.Address, c.User}
+			versions[at] = max(versions[at], c.Version)
+		}
+	}
+	for i, c := range clients {
+		if isOwn(c) {
+			clients[i].Library = "strandline"
+			clients[i].Version = cmp.Or(c.Version, versions[origin{c.Address, c.User}])
+		}
+	}
 }
 
 func mostConnectedAddresses(connections map[string]int, limit int) (most []report.AddressConnections) {

@@ -9,6 +9,7 @@ import (
 
 	"strandline/admin/report"
 	"strandline/broker/clients"
+	"strandline/broker/extension"
 	"strandline/internal/cluster"
 )
 
@@ -44,5 +45,24 @@ func TestConnectedClientsAreSummedAndAnIdleLeakIsKept(t *testing.T) {
 			{Address: "leak", Connections: 14},
 		}, got.Addresses)
 		require.Equal(k, []report.UnansweredBroker{{Broker: 3, Error: errMethodNotServed.Error()}}, got.Unanswered)
+	})
+}
+
+func TestOurOwnCommandsShareARow(t *testing.T) {
+	bubble(t, func(k *kit) {
+		client := func(library, version string) report.ConnectedClient {
+			id := report.ClientIdentity{Address: "a", ClientID: extension.CLIClientID, Library: library, Version: version}
+			return report.ConnectedClient{ClientIdentity: id, Connections: 1}
+		}
+		k.answer(1, connectedClientsCall.method, report.ConnectedClients{Clients: []report.ConnectedClient{
+			client("", ""), client(extension.CLISoftwareName, "1.2.3"), client("another", "7"),
+		}})
+		k.answer(2, connectedClientsCall.method, report.ConnectedClients{Clients: []report.ConnectedClient{
+			client(extension.CLIClientID, "1.2.3"),
+		}})
+		own := client("strandline", "1.2.3")
+		own.Connections = 3
+		require.Equal(k, []report.ConnectedClient{own, client("another", "7")},
+			fetch[report.ConnectedClients](k, report.ConnectedClientsPath).Clients)
 	})
 }

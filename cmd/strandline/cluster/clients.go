@@ -90,7 +90,7 @@ func printClients(list report.ConnectedClients) error {
 	w := tabwriter.NewWriter(output.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ADDRESS\tUSER\tCLIENT ID\tLIBRARY\tVERSION\tCONNECTIONS\tREQUESTS\tIN\tOUT")
 	for _, c := range list.Clients {
-		for _, name := range []string{c.Address, c.User, c.ClientID, c.Library, c.Version} {
+		for _, name := range []string{c.Address, c.User, shortClientID(c.ClientID), c.Library, c.Version} {
 			fmt.Fprintf(w, "%s\t", output.OrDash(output.SafeName(name)))
 		}
 		fmt.Fprintf(w, "%d\t%.1f/s\t%s/s\t%s/s\n",
@@ -100,4 +100,17 @@ func printClients(list report.ConnectedClients) error {
 		fmt.Fprintf(w, "\n%s\n", text)
 	}
 	return w.Flush()
+}
+
+// clientIDRunesMax bounds the width of the column of client ids.
+const clientIDRunesMax = 48
+
+// shortClientID cuts the middle out of a long id. The ids of one application often differ only at the end.
+func shortClientID(id string) string {
+	runes := []rune(id)
+	if len(runes) <= clientIDRunesMax {
+		return id
+	}
+	const half = clientIDRunesMax / 2
+	return string(runes[:half-1]) + "…" + string(runes[len(runes)-half:])
 }

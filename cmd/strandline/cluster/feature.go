@@ -14,6 +14,7 @@ import (
 	"strandline/admin/client"
 	"strandline/admin/output"
 	"strandline/admin/usage"
+	"strandline/broker/extension"
 	"strandline/metadata/request"
 )
 
@@ -58,8 +59,8 @@ func listFeatures(ctx context.Context, c *client.Flags) error {
 	var resp *kmsg.ApiVersionsResponse
 	err := c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) (err error) {
 		req := kmsg.NewPtrApiVersionsRequest()
-		req.ClientSoftwareName = "strandline"
-		req.ClientSoftwareVersion = "unknown"
+		req.ClientSoftwareName = extension.CLISoftwareName
+		req.ClientSoftwareVersion = client.SoftwareVersion
 		if resp, err = req.RequestWith(ctx, conn.SeedBrokers()[0]); err != nil {
 			return err
 		}
