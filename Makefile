@@ -18,7 +18,9 @@ TESTFLAGS ?=
 PREFIX ?= /usr/local
 # Tests and the linter compile as `build` does, so all three share the build cache.
 # No binary here keeps debug information, so the compiler need not write it.
-STATIC = CGO_ENABLED=0 GOFLAGS="-gcflags=all=-dwarf=false $$($(GO) env GOFLAGS) -trimpath"
+# Without inlining, the generated code of the S3 SDK compiles in half the time.
+GCFLAGS := -gcflags=all=-dwarf=false '-gcflags=github.com/aws/aws-sdk-go-v2/service/s3=-dwarf=false -l'
+STATIC = CGO_ENABLED=0 GOFLAGS="$(GCFLAGS) $$($(GO) env GOFLAGS) -trimpath"
 
 # Some libraries refuse a Go that they do not know. So if the installed Go is of a later series than
 # TESTED_GO, make uses TESTED_GO, unless the user has set GOTOOLCHAIN, also with `go env -w`.

@@ -33,8 +33,8 @@ func TestRelease(t *testing.T) {
 	sh := func(script string, args ...string) string {
 		t.Helper()
 		// With the flags of make, go install finds its packages compiled.
-		return boxShell(t, clone,
-			"export CGO_ENABLED=0 GOFLAGS='-gcflags=all=-dwarf=false -trimpath -buildvcs=auto'\n"+script, args...)
+		return boxShell(t, clone, `export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath -buildvcs=auto"`+"\n"+script,
+			args...)
 	}
 	packages := t.TempDir()
 	build := func(name, targets string) {
