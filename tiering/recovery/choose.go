@@ -271,7 +271,8 @@ func (p *planner) shouldRecover(t *foundTopic) bool {
 	case !stored || len(p.Names) > 0:
 	case p.recoversAll:
 		p.warn(newFinding("topic-is-left-out", t.Name),
-			"%s is left out, because the snapshot is later and lacks it; to bring it back, use --topic %[1]s", t.Name)
+			"%s is left out, because the snapshot is later and lacks its id %s; to bring it back, use --topic %[1]s",
+			t.Name, t.ID)
 	default:
 		p.warn(newFinding("topic-is-left-out", t.Name),
 			"the store has the topic %s, which this cluster lacks; to bring it back, use --topic %[1]s", t.Name)
