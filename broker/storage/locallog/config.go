@@ -74,7 +74,7 @@ type Config struct {
 	// OnDamage, if set, is called when Damage has grown, even during Open. It must not block. The owner then calls
 	// RollIfDue.
 	OnDamage func()
-	// OnUnreadable, if set, is called with each file that newly gives EIO, even during Open. It must not block.
+	// OnUnreadable, if set, is called with each segment file that newly gives EIO, even during Open. It must not block.
 	OnUnreadable func(file string)
 	// Recent tracks which written bytes are still in the page cache. The logs of a machine
 	// share it. If nil, the log creates its own.

@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // loadCompactionCheckpoint reads the compaction checkpoint of a log with segments at bases.
@@ -16,7 +17,7 @@ import (
 // lost tombstones. Tailing readers then start over, and recovery does not mistake
 // an offset gap for a torn write.
 func (ld *loader) loadCompactionCheckpoint(bases []cluster.Offset) error {
-	data, err := ld.log.config.readSideFile(ld.log.compactionCheckpointPath())
+	data, err := disk.ReadFile(ld.log.config.FS, ld.log.compactionCheckpointPath())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -54,7 +55,7 @@ func (ld *loader) durableBelow() cluster.Offset {
 
 // loadBasis reads the basis at Open. A compacted log without a usable file may have relied on every sealed segment.
 func (ld *loader) loadBasis() error {
-	data, err := ld.log.config.readSideFile(path.Join(ld.log.config.Dir, BasisName))
+	data, err := disk.ReadFile(ld.log.config.FS, path.Join(ld.log.config.Dir, BasisName))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

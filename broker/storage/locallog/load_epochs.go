@@ -8,13 +8,14 @@ import (
 	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // loadEpochs reads the leader epoch checkpoint. If the file is missing or corrupt, the
 // list starts empty: loadSegments rebuilds it from the batch headers, and initOffsetsFromSegments
 // writes the file again.
 func (ld *loader) loadEpochs() error {
-	data, err := ld.log.config.readSideFile(ld.log.epochCheckpointPath())
+	data, err := disk.ReadFile(ld.log.config.FS, ld.log.epochCheckpointPath())
 	if errors.Is(err, os.ErrNotExist) {
 		ld.log.mu.epochsDirty, ld.epochsLost = true, true
 		return nil

@@ -7,6 +7,7 @@ import (
 
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 func (ld *loader) recordMissingRange(end, next cluster.Offset) {
@@ -48,7 +49,7 @@ func (ld *loader) checkEndReachesRecoveryPoint(start, end cluster.Offset) error 
 
 // checkInventory reads the inventory and compares it with the loaded segments.
 func (ld *loader) checkInventory() error {
-	data, err := ld.log.config.readSideFile(ld.log.inventoryPath())
+	data, err := disk.ReadFile(ld.log.config.FS, ld.log.inventoryPath())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

@@ -123,7 +123,7 @@ func (l *Log) rebuildProducers(
 }
 
 func (l *Log) loadSnapshot(m *producerstate.Manager, at cluster.Offset) error {
-	data, err := l.config.readSideFile(l.snapshotName(at))
+	data, err := disk.ReadFile(l.config.FS, l.snapshotName(at))
 	if err != nil {
 		return err
 	}

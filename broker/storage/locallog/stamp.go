@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"os"
 	"path"
-	"syscall"
 
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/segment"
@@ -62,14 +61,7 @@ func readSnapshotTrailer(fs disk.FS, name string) (s snapshotTrailer, ok bool, e
 		return s, false, err
 	}
 	var data [snapshotTrailerBytes]byte
-	n, err := f.ReadAt(data[:], size-snapshotTrailerBytes)
-	if errors.Is(err, syscall.EIO) {
-		n, err = f.ReadAt(data[:], size-snapshotTrailerBytes)
-	}
-	if errors.Is(err, syscall.EIO) { // an unreadable trailer counts as a damaged one
-		return s, false, nil
-	}
-	if n < snapshotTrailerBytes {
+	if n, err := f.ReadAt(data[:], size-snapshotTrailerBytes); n < snapshotTrailerBytes {
 		return s, false, err
 	}
 	s, ok = parseSnapshotTrailer(data[:])

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
@@ -101,18 +100,15 @@ type Checkpoint struct {
 	written atomic.Uint64 // value of changes at the last write; stored under writing
 }
 
-// load reads the checkpoint file. A missing, unreadable or malformed file is treated as empty.
+// load reads the checkpoint file. A missing or malformed file is treated as empty.
 func (c *Checkpoint) load(fs disk.FS, name string) (malformed error, err error) {
 	c.fs = fs
 	c.name = name
 	c.offsets = map[Key]cluster.Offset{}
-	data, err := segment.ReadSideFile(fs, name)
+	data, err := disk.ReadFile(fs, name)
 	if errors.Is(err, os.ErrNotExist) {
 		c.absent = true
 		return nil, nil
-	}
-	if errors.Is(err, disk.ErrUnreadable) {
-		return err, nil
 	}
 	if err != nil {
 		return nil, err

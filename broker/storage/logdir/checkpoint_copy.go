@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 
-	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
@@ -53,19 +52,19 @@ func (c *checkpointCopy) confirms(f Folder, offset cluster.Offset) bool {
 	return c != nil && f.Meta.Index <= c.index && c.offsets[f.Key] == offset
 }
 
-// loadCheckpointCopy reads a checkpoint's checksummed copy, and returns nil if it is missing, unreadable or damaged. It
-// also makes later writes of the checkpoint write the copy first.
+// loadCheckpointCopy reads a checkpoint's checksummed copy, and returns nil if it is missing or damaged. It also makes
+// later writes of the checkpoint write the copy first.
 func (l Loader) loadCheckpointCopy(d *Dir, f *Checkpoint) (*checkpointCopy, error) {
 	name := path.Base(f.name) + CopySuffix
 	salt := d.ID.String() + name
 	f.encodeCopy = func(offsets map[Key]cluster.Offset) []byte {
 		return checkpointCopy{l.Index(), offsets}.encode(salt)
 	}
-	data, err := segment.ReadSideFile(l.FS, f.name+CopySuffix)
+	data, err := disk.ReadFile(l.FS, f.name+CopySuffix)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
-	if err != nil && !errors.Is(err, disk.ErrUnreadable) {
+	if err != nil {
 		return nil, &Error{Dir: d.Path, Reason: name + " cannot be read", Cause: err}
 	}
 	c, ok := parseCheckpointCopy(data, salt)

@@ -8,7 +8,6 @@ import (
 	"path"
 	"slices"
 
-	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
@@ -31,11 +30,11 @@ type cleanShutdownFile struct {
 	BrokerEpoch cluster.BrokerEpoch `json:"brokerEpoch"`
 }
 
-// readCleanShutdownFile returns the broker epoch in dir's clean-shutdown file, or false if the file is missing,
-// unreadable or malformed.
+// readCleanShutdownFile returns the broker epoch in dir's clean-shutdown file, or false if the file is missing or
+// malformed.
 func readCleanShutdownFile(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
-	data, err := segment.ReadSideFile(fs, path.Join(dir, CleanShutdownName))
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, disk.ErrUnreadable) {
+	data, err := disk.ReadFile(fs, path.Join(dir, CleanShutdownName))
+	if errors.Is(err, os.ErrNotExist) {
 		return cluster.NoBrokerEpoch, false, nil
 	}
 	if err != nil {

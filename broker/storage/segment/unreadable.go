@@ -64,16 +64,3 @@ func recoverIfUnreadable(name string, err error) error {
 	}
 	return err
 }
-
-// ReadSideFile is disk.ReadFile for a small file beside the records, such as a checkpoint. It returns
-// disk.ErrUnreadable if the file gives EIO twice.
-func ReadSideFile(fs disk.FS, name string) ([]byte, error) {
-	data, err := disk.ReadFile(fs, name)
-	if errors.Is(err, syscall.EIO) {
-		data, err = disk.ReadFile(fs, name)
-	}
-	if errors.Is(err, syscall.EIO) {
-		return nil, fmt.Errorf("%w: %w", disk.ErrUnreadable, err)
-	}
-	return data, err
-}
