@@ -93,9 +93,11 @@ func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, startsConfirm
 	} else if starts != nil {
 		l.correctCheckpoint(&d.Starts, l.raiseLogStarts(d, starts))
 	}
-	if current(points) {
-		// Only lower recovery points, never raise them: a low value costs just a scan, and operators remove entries on
-		// purpose.
+	if current(points) && d.recoveryLost {
+		// Without its recovery point, a log would take a bad block in synced records for a torn write, and cut there.
+		l.correctCheckpoint(&d.Recovery, points.offsets)
+	} else if current(points) {
+		// Only lower the recovery points of a well-formed file, because operators remove entries on purpose.
 		capped := d.Recovery.All()
 		for k, o := range capped {
 			capped[k] = min(o, points.offsets[k])

@@ -56,3 +56,43 @@ func TestLoadJudgesLogStartsByTheirCopy(t *testing.T) {
 		})
 	}
 }
+
+func TestLoadJudgesRecoveryPointsByTheirCopy(t *testing.T) {
+	const writtenAt = 10
+	key := Key{"t", 0}
+	for name, c := range map[string]struct {
+		text    string
+		lastRun cluster.BrokerEpoch
+		want    cluster.Offset
+	}{
+		"a current copy lowers a wrong digit":   {text: "0\n1\nt 0 82\n", lastRun: writtenAt, want: 32},
+		"a current copy replaces garbage":       {text: "garbage", lastRun: writtenAt, want: 32},
+		"a removed entry stays removed":         {text: "0\n0\n", lastRun: writtenAt},
+		"a stale copy does not replace garbage": {text: "garbage", lastRun: writtenAt + 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := initialised(t)
+			loader := Loader{
+				FS:                 fs,
+				Logger:             slog.New(slog.DiscardHandler),
+				LastRun:            c.lastRun,
+				Index:              func() uint64 { return writtenAt },
+				StartsByCheckpoint: func(cluster.TopicPartition) bool { return true },
+			}
+			load := func() *Dir {
+				dirs, err := Open(dirsConfig(fs, twoDirs...))
+				require.NoError(t, err)
+				defer func() { require.NoError(t, dirs.Close()) }()
+				require.NoError(t, loader.Load(dirs.Listed[0], fs))
+				return dirs.Listed[0]
+			}
+			d := load()
+			d.Recovery.Set(key, 32)
+			require.NoError(t, d.Recovery.WriteChanges())
+			require.NoError(t, disk.WriteFileAtomic(fs, d.Recovery.name, []byte(c.text)))
+
+			point, _ := load().HadRecords(key)
+			require.Equal(t, c.want, point)
+		})
+	}
+}
