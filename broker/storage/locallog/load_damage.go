@@ -49,8 +49,13 @@ func (ld *loader) scanSegment(
 // synced, because the batch may otherwise be a torn write.
 func (ld *loader) openDamaged(bases []cluster.Offset, i int) (*segment.Segment, error) {
 	next, synced, err := ld.syncedSegmentEnd(bases, i)
-	if !synced || err != nil || (ld.replayFailedIn(bases[i]) && !ld.log.hasSnapshot(next)) {
+	if !synced || err != nil {
 		return nil, err
+	}
+	if ld.replayFailedIn(bases[i]) {
+		if found, err := ld.log.hasSnapshot(next); !found {
+			return nil, err
+		}
 	}
 	trailer, _, err := readSnapshotTrailer(ld.log.config.FS, ld.log.snapshotName(next))
 	if err != nil {
@@ -69,7 +74,11 @@ func (ld *loader) openDamaged(bases []cluster.Offset, i int) (*segment.Segment, 
 func (ld *loader) syncedSegmentEnd(bases []cluster.Offset, i int) (next cluster.Offset, synced bool, _ error) {
 	if i+1 < len(bases) {
 		next = bases[i+1]
-		return next, ld.log.config.CleanStop || next <= ld.durableBelow() || ld.log.hasSnapshot(next), nil
+		if ld.log.config.CleanStop || next <= ld.durableBelow() {
+			return next, true, nil
+		}
+		synced, err := ld.log.hasSnapshot(next)
+		return next, synced, err
 	}
 	file, err := ld.log.config.FS.Stat(ld.log.SegmentFile(bases[i]))
 	if err != nil {
@@ -84,7 +93,8 @@ func (ld *loader) syncedSegmentEnd(bases []cluster.Offset, i int) (next cluster.
 			return 0, false, err
 		}
 		if ok && trailer.Segment.Base == bases[i] && trailer.Segment.Bytes == file.Bytes {
-			return at, ld.log.hasSnapshot(at), nil
+			synced, err := ld.log.hasSnapshot(at)
+			return at, synced, err
 		}
 	}
 	return 0, false, nil

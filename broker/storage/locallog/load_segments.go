@@ -103,7 +103,11 @@ func (ld *loader) needsRecoveryScan(bases []cluster.Offset, i int) bool {
 	if i+1 == len(bases) || bases[i+1] > ld.durableBelow() {
 		return true
 	}
-	return bases[i+1] == ld.durableBelow() && !ld.log.hasSnapshot(bases[i+1])
+	if bases[i+1] < ld.durableBelow() {
+		return false
+	}
+	found, _ := ld.log.hasSnapshot(bases[i+1]) // an unreadable one proves nothing, and a scan is safe
+	return !found
 }
 
 func (ld *loader) openSegment(bases []cluster.Offset, i int) (*segment.Segment, error) {
@@ -173,12 +177,15 @@ func (ld *loader) recoverSegment(
 			Cause: fmt.Errorf("offsets up to %d, the next segment starts at %d: %w", r.Next-1, next, segment.ErrUnordered),
 		}
 	case r.CutBytes == 0 && coversWideGap(s, next):
-	// Treat an offset gap before the next segment as a torn write, unless all batches are intact and a producer snapshot
-	// at next proves that the segment was synced (L7). In that case compaction made the gap, even if no checkpoint says
-	// so.
-	case r.Next < next && durable < next && (r.CutBytes > 0 || !ld.log.hasSnapshot(next)):
-		return s, true, ld.removeSegmentsAfterTornWrite(bases[i+1:], r.Next)
 	default:
+		torn, err := ld.endsInTornWrite(r, durable, next)
+		if err != nil {
+			s.Close()
+			return nil, false, err
+		}
+		if torn {
+			return s, true, ld.removeSegmentsAfterTornWrite(bases[i+1:], r.Next)
+		}
 		ld.recordMissingRange(r.Next, next)
 	}
 	if err := ld.sealRecovered(s, next, r.Synced); err != nil {
@@ -186,6 +193,20 @@ func (ld *loader) recoverSegment(
 		return nil, false, err
 	}
 	return s, false, nil
+}
+
+// endsInTornWrite reports whether an offset gap between a recovered segment and next is a torn write. It is none if all
+// batches are intact and a producer snapshot at next proves that the segment was synced (L7). In that case compaction
+// made the gap, even if no checkpoint says so.
+func (ld *loader) endsInTornWrite(r segment.RecoverResult, durable, next cluster.Offset) (bool, error) {
+	if r.Next >= next || durable >= next {
+		return false, nil
+	}
+	if r.CutBytes > 0 {
+		return true, nil
+	}
+	synced, err := ld.log.hasSnapshot(next)
+	return !synced, err
 }
 
 // prepareRecoverySync runs before Open syncs a segment, whose records then count as flushed. The process that created

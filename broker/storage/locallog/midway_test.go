@@ -158,7 +158,9 @@ func TestATruncationRemovesLaterSnapshotsFirst(t *testing.T) {
 	fill(t, l, 100)
 	require.NoError(t, l.Flush(t.Context()))
 	cut := l.Segments()[0]
-	require.True(t, l.hasSnapshot(cut.Next))
+	found, err := l.hasSnapshot(cut.Next)
+	require.NoError(t, err)
+	require.True(t, found)
 
 	m.watch(4, func() { require.NoError(t, l.TruncateTo(cut.Base+5)) })
 	shortened := 0

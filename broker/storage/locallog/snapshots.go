@@ -75,9 +75,19 @@ func (l *Log) dropSnapshots(drop func(o cluster.Offset) bool) error {
 	return errors.Join(errs...)
 }
 
-// hasSnapshot reports whether there is a usable snapshot at o.
-func (l *Log) hasSnapshot(o cluster.Offset) bool {
-	return l.loadSnapshot(producerstate.New(l.config.Producers), o) == nil
+// hasSnapshot reports whether there is a usable snapshot at o. It fails if the file cannot be read, because a recovery
+// cuts a log whose snapshot is missing.
+func (l *Log) hasSnapshot(o cluster.Offset) (bool, error) {
+	err := l.loadSnapshot(producerstate.New(l.config.Producers), o)
+	if isUnusableSnapshot(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// isUnusableSnapshot reports whether an error of loadSnapshot means a missing or damaged file.
+func isUnusableSnapshot(err error) bool {
+	return errors.Is(err, producerstate.ErrCorruptSnapshot) || errors.Is(err, os.ErrNotExist)
 }
 
 // hasEndSnapshot reports whether the producer state at the end offset is on the disk.
@@ -111,7 +121,7 @@ func (l *Log) rebuildProducers(
 			from, loaded = at, at
 			break
 		}
-		if !errors.Is(err, producerstate.ErrCorruptSnapshot) && !errors.Is(err, os.ErrNotExist) {
+		if !isUnusableSnapshot(err) {
 			return nil, loaded, err
 		}
 		l.logger().Warn("producer snapshot is of no use, taking an older one", "offset", at, "error", err)
