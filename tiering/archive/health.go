@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/internal/chans"
+	"strandline/internal/hold"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 )
@@ -37,7 +38,8 @@ type storeHealth struct {
 	putAt    time.Time
 	lastErr  error
 	lastAt   time.Time
-	down     bool // the last log line reported the store as unusable
+	lastHold *hold.Hold // lastErr as a hold; made once, because a status asks for it for each replica
+	down     bool       // the last log line reported the store as unusable
 	hanging  bool
 	logged   objstore.Traits
 }
@@ -66,14 +68,14 @@ func (h *storeHealth) Err() error {
 	return h.probeErr
 }
 
-// failure returns why the store is not usable. It returns nil also before the first outcome.
-func (h *storeHealth) failure() error {
+// uploadHold returns why the store is not usable. It returns nil also before the first outcome.
+func (h *storeHealth) uploadHold() *hold.Hold {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.okLocked() {
 		return nil
 	}
-	return h.lastErr
+	return h.lastHold
 }
 
 // run probes the object store periodically until ctx ends. It begins once the store is used, because a probe claims it.
@@ -163,6 +165,7 @@ func (h *storeHealth) failsLocked() bool {
 func (h *storeHealth) recordOutcomeLocked(err error) {
 	if err != nil {
 		h.lastErr, h.lastAt = err, time.Now()
+		h.lastHold = location.HoldOf(err)
 	}
 	where := h.store.Location()
 	switch ok := h.okLocked(); {

@@ -60,7 +60,7 @@ func (a *Archiver) StoreFails() bool {
 
 // Hold returns what pauses all uploads of this broker, or nil. It never waits for I/O.
 func (a *Archiver) Hold() *hold.Hold {
-	return cmp.Or(location.HoldOf(a.health.failure()), a.cfg.Permit())
+	return cmp.Or(a.health.uploadHold(), a.cfg.Permit())
 }
 
 // Status returns the state of every tiered partition that this broker leads.
