@@ -70,8 +70,10 @@ await_health() {
 # replacement there changes outdated_brokers. Names cannot tell, because two regions may share them.
 refuse_other_cluster() {
   local events changed='"outdated_brokers":\{[^{}]*"action":"update"'
-  events=$("$tf" plan -input=false -json ${module:+"-target=$module"} -replace="$(instance "$1")") ||
+  if ! events=$("$tf" plan -input=false -json ${module:+"-target=$module"} -replace="$(instance "$1")"); then
+    grep '"type":"diagnostic"' <<<"$events" >&2 || true # with -json, errors go to standard output
     fail "the plan that replaces $(instance "$1") fails"
+  fi
   [[ $events =~ $changed ]] ||
     fail "the output outdated_brokers does not belong to ${module:-the root module}: set MODULE to its module's address"
 }
