@@ -148,7 +148,11 @@ func chooseLeader(p report.Partition, abandonedBrokers []int32) (election, error
 		HoleAt:    best.HoleAt,
 		Protected: p.Protected,
 		LostFrom:  max(best.EndOffset, p.RemoteEndOffset),
-		nominee:   extension.LeaderCandidate{Leader: best.Broker, BrokerEpoch: best.BrokerEpoch, LeaderEpoch: p.LeaderEpoch},
+		nominee: extension.LeaderCandidate{
+			Leader:      best.Broker,
+			BrokerEpoch: best.BrokerEpoch,
+			LeaderEpoch: p.LeaderEpoch,
+		},
 	}, nil
 }
 
