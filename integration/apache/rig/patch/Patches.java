@@ -4,8 +4,12 @@ import static rig.patch.ClassPatch.call;
 
 import java.io.File;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import net.bytebuddy.asm.Advice;
+import org.apache.kafka.common.test.api.ClusterConfig;
+import org.apache.kafka.common.test.api.Type;
 import org.apache.kafka.test.TestSslUtils;
 import rig.cluster.Cluster;
 import rig.view.CompactionCalls;
@@ -62,7 +66,8 @@ public final class Patches {
             new ClassPatch("org.junit.jupiter.api.AssertTrue")
                 .advise("failNotTrue", SoftAssertions.NotTrue.class),
             new ClassPatch("kafka.server.GroupCoordinatorBaseRequestTest")
-                .empty("isUnstableApiEnabled"));
+                .empty("isUnstableApiEnabled")
+                .advise("closeSockets", AllowTimeForClose.class));
     }
 
     private static List<ClassPatch> servers() {
@@ -130,6 +135,9 @@ public final class Patches {
                 .empty("doExecute"),
             new ClassPatch(tiered + "actions.ExpectLeaderEpochCheckpointAction")
                 .empty("doExecute"),
+            new ClassPatch(tiered + "integration.TransactionsWithTieredStoreTest")
+                .advise("tieredStorageClusterConfigTV1", SeparateController.class)
+                .advise("tieredStorageClusterConfigTV2", SeparateController.class),
             new ClassPatch(tiered + "TieredStorageTestReport")
                 .empty("print"));
     }
@@ -157,6 +165,32 @@ public final class Patches {
             if (alternativeNames == null) {
                 builder.sanDnsNames("localhost");
             }
+        }
+    }
+
+    /**
+     * A test closes its connections, and needs their share sessions for its very next request. Nothing orders that
+     * request after the broker's reading of the other connections.
+     */
+    static final class AllowTimeForClose {
+        @Advice.OnMethodExit
+        static void exit() throws InterruptedException {
+            Thread.sleep(250);
+        }
+    }
+
+    /**
+     * These tests stop the broker that shares a node with the only controller, and rely on that controller afterwards.
+     * A Strandline process stops both.
+     */
+    static final class SeparateController {
+        @Advice.OnMethodExit
+        static void exit(@Advice.Return(readOnly = false) List<ClusterConfig> configs) {
+            var separate = new ArrayList<ClusterConfig>();
+            for (ClusterConfig config : configs) {
+                separate.add(ClusterConfig.builder(config).setTypes(Set.of(Type.KRAFT)).build());
+            }
+            configs = separate;
         }
     }
 
