@@ -122,10 +122,10 @@ func (c configs) compacts() bool { return c.has("compact") && !c.ignoresCompact(
 // newDefault draws a default for a running cluster, only on the first day. Later, a segment
 // may hold records of two days, and a shorter retention would delete more on one side.
 // No default ends a compaction, whose traces differ between the sides.
-func (w *world) newDefault() (key, value string, found bool) {
-	k := pick(w, knobs[0], pick(w, knobs[:5]...), pick(w, knobs...))
+func (w *world) newDefault() (k knob, value string, found bool) {
+	k = pick(w, knobs[0], pick(w, knobs[:5]...), pick(w, knobs...))
 	value = pick(w, k.values...)
-	return k.brokerKey, value, w.ahead == 0 && value != "delete"
+	return k, value, w.ahead == 0 && value != "delete"
 }
 
 // switchCompression gives each topic's next objects the other form.
@@ -144,9 +144,10 @@ func switchCompression(w *world) {
 
 // editFiles restarts the brokers with another default. Only this makes a tiered topic inherit compact.
 func editFiles(w *world) {
-	if key, value, ok := w.newDefault(); ok && w.chance(2) {
-		w.note("restart with %s=%s", key, value)
-		w.file[key] = value
+	if k, value, ok := w.newDefault(); ok && w.chance(2) {
+		w.note("restart with %s=%s", k.brokerKey, value)
+		w.both(func(c *cluster) { c.pinOnProtectedTopics(k.key) })
+		w.file[k.brokerKey] = value
 		w.both((*cluster).restart)
 	}
 }
@@ -156,15 +157,15 @@ func setDefault(w *world) {
 	w.both(func(c *cluster) {
 		c.alterOnly(kmsg.ConfigResourceTypeBroker, "", changes{"auto.rebalance.by": new("load")})
 	})
-	key, value, ok := w.newDefault()
+	k, value, ok := w.newDefault()
 	for name := range w.twin.topics() {
-		if t := w.twin.configs(name); key == knobs[0].brokerKey && t.tiered() && t.own[policyKey] == "" {
+		if t := w.twin.configs(name); k.key == policyKey && t.tiered() && t.own[policyKey] == "" {
 			return // the controller would refuse
 		}
 	}
 	if ok {
-		w.note("default %s=%s", key, value)
-		w.both(func(c *cluster) { c.alter(kmsg.ConfigResourceTypeBroker, "", changes{key: &value}) })
+		w.note("default %s=%s", k.brokerKey, value)
+		w.both(func(c *cluster) { c.alter(kmsg.ConfigResourceTypeBroker, "", changes{k.brokerKey: &value}) })
 	}
 }
 

@@ -37,6 +37,16 @@ func (c *cluster) liftForGood(topic string) {
 	}
 }
 
+// pinOnProtectedTopics gives each protected topic its present value of a key as its own. A broker does not start with a
+// file that would shorten such a topic, and its message names this remedy.
+func (c *cluster) pinOnProtectedTopics(key string) {
+	for _, topic := range c.topics().Sorted() {
+		if t := c.configs(topic.Topic); config.IsProtected(t.own) && !t.ignoresCompact() {
+			c.alterOnly(kmsg.ConfigResourceTypeTopic, topic.Topic, changes{key: new(t.all[key])})
+		}
+	}
+}
+
 func (c *cluster) setProtection(topics []string, on bool) {
 	for _, name := range topics {
 		c.alterOnly(kmsg.ConfigResourceTypeTopic, name, changes{config.ProtectionKey: new(strconv.FormatBool(on))})
