@@ -87,6 +87,7 @@ func (p *planner) findTopics() []*foundTopic {
 		t := find(d.Topic)
 		t.Name = d.Name
 		t.Partitions = max(t.Partitions, d.Partitions)
+		t.seenMs = d.DeletedMs
 		t.deletedMs = d.DeletedMs
 	}
 	for own := range v.img.Topics() {
@@ -99,7 +100,7 @@ func (p *planner) findTopics() []*foundTopic {
 	// Sort by name and then by precedence: if several topics share a name, chooseTopics gives the name to the first.
 	return slices.SortedFunc(maps.Values(all), func(a, b *foundTopic) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(p.precedence(b), p.precedence(a)),
-			cmp.Compare(cmp.Or(b.deletedMs, b.seenMs), cmp.Or(a.deletedMs, a.seenMs)), slices.Compare(a.ID[:], b.ID[:]))
+			cmp.Compare(b.existedMs(), a.existedMs()), slices.Compare(a.ID[:], b.ID[:]))
 	})
 }
 
@@ -114,6 +115,10 @@ func (p *planner) precedence(t *foundTopic) int {
 	}
 	return 0
 }
+
+// existedMs returns a time that orders the topics of one name, whose lives cannot overlap. deletedMs is the last
+// resort. It may be the time of a final manifest, and the sweeper writes those later and in any order.
+func (t *foundTopic) existedMs() int64 { return cmp.Or(t.seenMs, t.deletedMs) }
 
 func (t *foundTopic) mergeSnapshot(b *backup.Backup, saved *backup.Topic) {
 	t.saved = saved

@@ -6,8 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/tiering/backup"
+	"strandline/tiering/inventory"
+	"strandline/tiering/manifest"
 )
 
 func TestARefusalGivesTheIDThatBringsADeletedTopicBack(t *testing.T) {
@@ -36,4 +41,39 @@ func TestARefusalGivesTheIDThatBringsADeletedTopicBack(t *testing.T) {
 	require.Empty(t, advised.Obstacles)
 	require.Len(t, advised.Topics, 1)
 	require.Equal(t, old.Topic.String(), advised.Topics[0].ID)
+}
+
+// One round of the sweeper can mark several deletions in the store, in any order.
+func TestANameChoosesTheLastDeletedTopicOfALostCluster(t *testing.T) {
+	// evidence tells a scan that the topic of its partition existed at a time.
+	type evidence func(v *storeScan, p *inventory.ScannedPartition, atMs int64)
+	for name, show := range map[string]evidence{
+		"the deletion in the snapshot": func(v *storeScan, p *inventory.ScannedPartition, atMs int64) {
+			v.backups[0].Snapshot.Deleted[backup.TopicID(p.TP.Topic)] = image.DeletedTopic{DeletedMs: atMs, Replication: 1}
+		},
+		"a manifest": func(_ *storeScan, p *inventory.ScannedPartition, atMs int64) {
+			p.Manifest = &manifest.Manifest{Partition: p.TP, TopicName: "t", PartitionCount: 1, CreatedMs: atMs}
+		},
+		"an upload": func(_ *storeScan, p *inventory.ScannedPartition, atMs int64) { p.UploadedMs = atMs },
+	} {
+		t.Run(name, func(t *testing.T) {
+			fresh := newWorld(t, "fresh", 1, nil)
+			v := fresh.survey(newWorld(t, "lost", 1, nil))
+			v.now = time.UnixMilli(5000)
+			v.backups[0].Snapshot.Deleted = map[backup.TopicID]image.DeletedTopic{}
+			addDeleted := func(id cluster.TopicID, existedMs, markedMs int64) {
+				p := inventory.NewScannedPartition(cluster.TopicPartition{Topic: id})
+				p.Final = &manifest.Manifest{TopicName: "t", PartitionCount: 1, Deleted: true, CreatedMs: markedMs}
+				show(v, p, existedMs)
+				v.topics[id] = map[int32]*inventory.ScannedPartition{0: p}
+			}
+			addDeleted(idOf("first"), 1000, 4000)
+			addDeleted(idOf("second"), 2000, 3000)
+
+			plan := newPlan(v, Request{Names: []string{"t"}}, fresh.broker, "").plan
+
+			require.Len(t, plan.Topics, 1)
+			require.Equal(t, idOf("second").String(), plan.Topics[0].ID)
+		})
+	}
 }
