@@ -73,7 +73,7 @@ func (s *tieredState) readFrom(c *cluster) (portrait, error) {
 		for n := range served[name].Partitions {
 			start, end := c.offsetAt(name, n, earliest), c.offsetAt(name, n, latest)
 			if end > 0 {
-				p[fact{name, fmt.Sprint("offsets of partition ", n)}] = fmt.Sprint(start, " to ", end)
+				p[offsetsOfWrittenFact(name, n)] = fmt.Sprint(start, " to ", end)
 			}
 			records, err := c.read(name, n, start, end)
 			if err != nil {
@@ -92,6 +92,22 @@ func (s *tieredState) readFrom(c *cluster) (portrait, error) {
 		}
 	}
 	return p, nil
+}
+
+func offsetsOfWrittenFact(topic string, partition int32) fact {
+	return fact{topic, fmt.Sprint("offsets of partition ", partition)}
+}
+
+// hasUnwritten reports whether the state has a partition that was never written.
+func (s *tieredState) hasUnwritten() bool {
+	for name, t := range s.topics {
+		for n := range t.Partitions {
+			if s.records[offsetsOfWrittenFact(name, n)] == "" {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // differences returns errNotYet, with the facts that differ, unless two portraits are equal.
@@ -213,7 +229,8 @@ func viewThePast(w *world) {
 		return
 	}
 	c := w.attachToSubject("frozen")
-	plan := c.attach(recovery.Request{AsOfMs: s.at.UnixMilli(), Names: s.topics.Names()})
+	// If a partition's first records were deleted before their upload, the store cannot prove that it was empty earlier.
+	plan := c.attach(recovery.Request{AsOfMs: s.at.UnixMilli(), Names: s.topics.Names(), AcceptLoss: s.hasUnwritten()})
 	w.note("attach as of %v: %+v", s.at, *plan)
 	c.await("comparing with the past", func() error {
 		got, err := s.readFrom(c)

@@ -8,10 +8,16 @@ import (
 	"strandline/metadata/config"
 )
 
+const uncleanKey = "unclean.leader.election.enable"
+
 // protectTopic protects a topic. The portrait of the configs then shows whether the protection survives.
 func protectTopic(w *world) {
 	if t, ok := w.anyTopic(); ok && w.chance(2) && !w.twin.configs(t.Topic).ignoresCompact() {
 		w.note("protect %s", t.Topic)
+		// A recovery may have made the inherited value the subject's own, and only that counts for a protected topic.
+		if value, own := w.subject.configs(t.Topic).own[uncleanKey]; own {
+			w.twin.alterOnly(kmsg.ConfigResourceTypeTopic, t.Topic, changes{uncleanKey: &value})
+		}
 		w.both(func(c *cluster) { c.setProtection([]string{t.Topic}, true) })
 	}
 }
@@ -30,9 +36,8 @@ func (c *cluster) lift(topics ...string) (lifted []string) {
 // liftForGood lifts a topic's protection, and keeps its present rule for unclean elections. The default that the topic
 // would now inherit can differ from the twin's: a recovery must not copy it to a protected topic, where it would count.
 func (c *cluster) liftForGood(topic string) {
-	const key = "unclean.leader.election.enable"
 	if t := c.configs(topic); config.IsProtected(t.own) {
-		c.alterOnly(kmsg.ConfigResourceTypeTopic, topic, changes{key: new(t.all[key])})
+		c.alterOnly(kmsg.ConfigResourceTypeTopic, topic, changes{uncleanKey: new(t.all[uncleanKey])})
 		c.setProtection([]string{topic}, false)
 	}
 }
