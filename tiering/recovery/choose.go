@@ -98,9 +98,11 @@ func (p *planner) findTopics() []*foundTopic {
 		t.Partitions = max(t.Partitions, int32(len(own.Partitions)))
 	}
 	// Sort by name and then by precedence: if several topics share a name, chooseTopics gives the name to the first.
+	// Their lives cannot overlap, so seenMs orders them. deletedMs only breaks ties: it may come from a final manifest,
+	// and the sweeper writes those later and in any order.
 	return slices.SortedFunc(maps.Values(all), func(a, b *foundTopic) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(p.precedence(b), p.precedence(a)),
-			cmp.Compare(b.existedMs(), a.existedMs()), slices.Compare(a.ID[:], b.ID[:]))
+			cmp.Compare(b.seenMs, a.seenMs), cmp.Compare(b.deletedMs, a.deletedMs), slices.Compare(a.ID[:], b.ID[:]))
 	})
 }
 
@@ -115,10 +117,6 @@ func (p *planner) precedence(t *foundTopic) int {
 	}
 	return 0
 }
-
-// existedMs returns a time that orders the topics of one name, whose lives cannot overlap. deletedMs is the last
-// resort. It may be the time of a final manifest, and the sweeper writes those later and in any order.
-func (t *foundTopic) existedMs() int64 { return cmp.Or(t.seenMs, t.deletedMs) }
 
 func (t *foundTopic) mergeSnapshot(b *backup.Backup, saved *backup.Topic) {
 	t.saved = saved

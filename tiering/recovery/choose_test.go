@@ -64,11 +64,14 @@ func TestANameChoosesTheLastDeletedTopicOfALostCluster(t *testing.T) {
 			addDeleted := func(id cluster.TopicID, existedMs, markedMs int64) {
 				p := inventory.NewScannedPartition(cluster.TopicPartition{Topic: id})
 				p.Final = &manifest.Manifest{TopicName: "t", PartitionCount: 1, Deleted: true, CreatedMs: markedMs}
-				show(v, p, existedMs)
+				if existedMs != 0 {
+					show(v, p, existedMs)
+				}
 				v.topics[id] = map[int32]*inventory.ScannedPartition{0: p}
 			}
 			addDeleted(idOf("first"), 1000, 4000)
 			addDeleted(idOf("second"), 2000, 3000)
+			addDeleted(idOf("never uploaded"), 0, 4500)
 
 			plan := newPlan(v, Request{Names: []string{"t"}}, fresh.broker, "").plan
 
