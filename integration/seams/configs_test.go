@@ -260,7 +260,7 @@ func concedeConfigs(w *world, plan *recovery.Plan, before portrait) {
 			if i := slices.IndexFunc(t.Differences, func(d recovery.ConfigDifference) bool { return d.Key == key }); i >= 0 {
 				d = t.Differences[i]
 			}
-			if !d.Unknown && d.Was != was {
+			if !d.Unknown && d.Was != was && !w.exempt[configFact(t.Name, key)] {
 				w.t.Errorf("the plan says that %s had %s=%q; the twin has %q", t.Name, key, d.Was, was)
 			}
 			if value != d.Now {

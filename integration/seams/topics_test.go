@@ -101,7 +101,8 @@ func addPartition(w *world) {
 func moveTopic(w *world) {
 	if t, ok := w.anyTopic(); ok && w.chance(2) {
 		replicas, first := 1+w.rng.IntN(w.brokers()), w.rng.Int32N(12)
-		if w.losses > 0 && w.twin.configs(t.Topic).own["min.insync.replicas"] == "" {
+		inherits := func(c *cluster) bool { return c.configs(t.Topic).own["min.insync.replicas"] == "" }
+		if w.losses > 0 && (inherits(w.twin) || inherits(w.subject)) {
 			replicas = t.Partitions.NumReplicas() // that key's default may follow the replicas on one side only
 		}
 		w.note("%s moves to %d replicas", t.Topic, replicas)
