@@ -4,11 +4,8 @@ import static rig.patch.ClassPatch.call;
 
 import java.io.File;
 import java.io.IOException;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
 import net.bytebuddy.asm.Advice;
-import org.apache.kafka.common.test.api.ClusterConfig;
 import org.apache.kafka.common.test.api.Type;
 import org.apache.kafka.test.TestSslUtils;
 import rig.cluster.Cluster;
@@ -52,9 +49,10 @@ public final class Patches {
 
     private static List<ClassPatch> harness() {
         return List.of(
-            // These two look for leaked threads, so one failure would fail the JVM's later tests.
+            // The two emptied methods look for leaked threads, so one failure would fail the JVM's later tests.
             new ClassPatch("org.apache.kafka.common.test.junit.ClusterTestExtensions")
-                .empty("beforeEach"),
+                .empty("beforeEach")
+                .advise("invocationContextForClusterType", SeparateController.class),
             new ClassPatch("kafka.server.QuorumTestHarness$")
                 .empty("verifyNoUnexpectedThreads"),
             new ClassPatch("org.apache.kafka.common.test.junit.RaftClusterInvocationContext")
@@ -135,9 +133,6 @@ public final class Patches {
                 .empty("doExecute"),
             new ClassPatch(tiered + "actions.ExpectLeaderEpochCheckpointAction")
                 .empty("doExecute"),
-            new ClassPatch(tiered + "integration.TransactionsWithTieredStoreTest")
-                .advise("tieredStorageClusterConfigTV1", SeparateController.class)
-                .advise("tieredStorageClusterConfigTV2", SeparateController.class),
             new ClassPatch(tiered + "TieredStorageTestReport")
                 .empty("print"));
     }
@@ -184,13 +179,14 @@ public final class Patches {
      * A Strandline process stops both.
      */
     static final class SeparateController {
-        @Advice.OnMethodExit
-        static void exit(@Advice.Return(readOnly = false) List<ClusterConfig> configs) {
-            var separate = new ArrayList<ClusterConfig>();
-            for (ClusterConfig config : configs) {
-                separate.add(ClusterConfig.builder(config).setTypes(Set.of(Type.KRAFT)).build());
+        @Advice.OnMethodEnter
+        static void enter(
+                @Advice.Argument(value = 0, readOnly = false) Type layout,
+                @Advice.Argument(1) String method) {
+            String tests = "FailureToFenceEpoch|BumpTransactionalEpoch|GroupWithoutLeaders|PartitionNoneLeader";
+            if (method.matches(".*(" + tests + ").*")) {
+                layout = Type.KRAFT;
             }
-            configs = separate;
         }
     }
 
