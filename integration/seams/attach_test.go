@@ -73,7 +73,7 @@ func (s *tieredState) readFrom(c *cluster) (portrait, error) {
 		for n := range served[name].Partitions {
 			start, end := c.offsetAt(name, n, earliest), c.offsetAt(name, n, latest)
 			if end > 0 {
-				p[offsetsOfWrittenFact(name, n)] = fmt.Sprint(start, " to ", end)
+				p[offsetsFact(name, n)] = fmt.Sprint(start, " to ", end)
 			}
 			records, err := c.read(name, n, start, end)
 			if err != nil {
@@ -94,7 +94,7 @@ func (s *tieredState) readFrom(c *cluster) (portrait, error) {
 	return p, nil
 }
 
-func offsetsOfWrittenFact(topic string, partition int32) fact {
+func offsetsFact(topic string, partition int32) fact {
 	return fact{topic, fmt.Sprint("offsets of partition ", partition)}
 }
 
@@ -102,7 +102,7 @@ func offsetsOfWrittenFact(topic string, partition int32) fact {
 func (s *tieredState) hasUnwritten() bool {
 	for name, t := range s.topics {
 		for n := range t.Partitions {
-			if s.records[offsetsOfWrittenFact(name, n)] == "" {
+			if s.records[offsetsFact(name, n)] == "" {
 				return true
 			}
 		}

@@ -226,7 +226,7 @@ func portrayRecords(w *world, c *cluster, p portrait) error {
 		}
 		for n := range t.Partitions {
 			start, end := c.offsetAt(name, n, earliest), c.offsetAt(name, n, latest)
-			p[fact{name, fmt.Sprint("offsets of partition ", n)}] = fmt.Sprint(start, " to ", end)
+			p[offsetsFact(name, n)] = fmt.Sprint(start, " to ", end)
 			records, err := c.read(name, n, start, end)
 			if err != nil {
 				return err
