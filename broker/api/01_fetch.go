@@ -37,8 +37,9 @@ type fetchState struct {
 	bytes             int // record bytes read so far
 	maxBytes          int
 	minBytes          int
-	failed            bool // a read failed: answer now
+	failed            bool // a read failed: answer without waiting for more records
 	remote            bool // some partitions wait for the remote tier
+	budgetWasted      bool // a remote read failed after bytes were reserved for it
 	needsConfirmation bool // some partitions wait for confirmOutOfRange
 	needsLeaderCheck  bool // some partitions wait for checkPositionsWithLeaders
 	deferred          bool // Complete has begun, so the caches of the connection's reader must not be used
@@ -359,9 +360,15 @@ func (f *fetchState) Complete(ctx context.Context, out *wire.Out) error {
 		f.readLocal()
 		span.End()
 		var readAgain <-chan struct{}
-		if f.remote && !f.failed {
+		if f.remote {
 			f.spreadRemoteBudgets()
 			readAgain = f.readRemoteRateLimited(ctx)
+			if f.budgetWasted && f.bytes == 0 && ctx.Err() == nil {
+				// The next attempt skips the failed partition, so another one gets its bytes and its right to one batch.
+				f.budgetWasted = false
+				f.releaseRegions()
+				continue
+			}
 		}
 		if _, old := f.legacyMessageFormat(); old {
 			f.downConvert(ctx)

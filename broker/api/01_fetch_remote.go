@@ -9,8 +9,8 @@ import (
 	"strandline/broker/partition"
 )
 
-// remoteCacheWait is how long a fetch that already has enough data waits for cached
-// remote data.
+// remoteCacheWait is how long a fetch that already has enough data, or an error to report, waits for cached
+// remote data. Its downloads go on, so a later fetch finds their records.
 const remoteCacheWait = 10 * time.Millisecond
 
 // omissionWaitMin is the shortest wait to which A8 applies. A healthy store often outlasts shorter ones, and kafka-go
@@ -127,7 +127,7 @@ func (f *fetchState) readRemote(parent context.Context) (timedOut bool) {
 		}
 	}
 	f.trimToMaxBytes()
-	if f.bytes == 0 && !f.failed && parent.Err() == nil {
+	if f.bytes == 0 && parent.Err() == nil {
 		f.rereadLocal()
 	}
 	return timedOut
@@ -139,7 +139,7 @@ func (f *fetchState) remoteTimeout() time.Duration {
 	if f.hasEnough() {
 		return min(left, remoteCacheWait)
 	}
-	if f.pollsLocalPartitions() {
+	if f.failed || f.pollsLocalPartitions() {
 		return remoteCacheWait
 	}
 	// A client that does not wait still gets what is in the cache.
@@ -158,6 +158,7 @@ func (f *fetchState) mergeRemoteResult(p *fetchPartition, result partition.ReadR
 	default:
 		p.code = f.readErrorCode(p, err)
 		f.failed = true
+		f.budgetWasted = true
 	}
 }
 

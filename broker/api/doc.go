@@ -45,4 +45,6 @@
 //	A8  A fetch of one partition outside a session that may wait for a second or more never
 //	    shows that partition as empty because of the store or its rate limit. The response
 //	    omits the partition, and the retry keeps its place in the limit's queue.
+//	A9  A partition that fails stops no other's reads, from either tier. A fetch that knows of
+//	    the failure waits 10 ms for the remote tier.
 package api

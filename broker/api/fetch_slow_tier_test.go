@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
+	"strandline/broker/partition"
 )
 
 // eagerFetch is a fetch as brod sends it: without a session, and without min_bytes.
@@ -60,6 +61,47 @@ func TestALocalRecordEndsTheWaitForTheStore(t *testing.T) {
 			_, bytes, took := timedFetch(t, k, new(api.Conn), req)
 			require.Len(t, local.batch, bytes)
 			require.Equal(t, 310*time.Millisecond, took)
+		})
+	}
+}
+
+func TestAFailingPartitionStopsNoReplay(t *testing.T) {
+	for name, failure := range map[string]error{
+		"a bad block":            partition.ErrCorruptBatch,
+		"an offset out of range": partition.ErrOffsetOutOfRange,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHungStore(t, func(t *testing.T, k *kit, remote, local *double) {
+				req := tunedFetch(11, 2, 1<<20)
+				local.failure = failure
+				remote.asked = make(chan partition.ReadRequest, 2)
+				began := time.Now()
+				got := serveFetch(t.Context(), t, k, new(api.Conn), req).Topics[0].Partitions
+				require.Equal(t, 10*time.Millisecond, time.Since(began), "the error does not wait for the store")
+				require.NotZero(t, got[1].ErrorCode)
+				require.Len(t, remote.asked, 1, "the download has begun")
+
+				close(remote.fill)
+				got = serveFetch(t.Context(), t, k, new(api.Conn), req).Topics[0].Partitions
+				require.NotZero(t, got[1].ErrorCode)
+				require.Len(t, got[0].RecordBatches, len(remote.batch))
+			})
+		})
+	}
+}
+
+// Only the first partition with records may exceed its limit, and here every batch does.
+func TestABadObjectPassesItsBudgetOn(t *testing.T) {
+	for _, otherIsRemote := range []bool{true, false} {
+		withHungStore(t, func(t *testing.T, k *kit, bad, other *double) {
+			bad.failure = partition.ErrRemote
+			close(bad.fill)
+			other.count = 1
+			other.remote = otherIsRemote
+			other.fill = bad.fill
+			got := serveFetch(t.Context(), t, k, new(api.Conn), tunedFetch(11, 2, 10)).Topics[0].Partitions
+			require.NotZero(t, got[0].ErrorCode)
+			require.Len(t, got[1].RecordBatches, len(other.batch))
 		})
 	}
 }
