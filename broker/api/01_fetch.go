@@ -45,7 +45,8 @@ type fetchState struct {
 	deferred          bool // Complete has begun, so the caches of the connection's reader must not be used
 	denied            bool // the caller may not act as a follower
 	deadline          time.Time
-	throttleMillisMin int32 // the least throttle time to report (A8)
+	tierWaitExtra     time.Duration // how much longer the fetch waits while it awaits the tier (A8)
+	throttleMillisMin int32         // the least throttle time to report (A8)
 }
 
 var fetchStatePool = sync.Pool{New: func() any { return new(fetchState) }}
@@ -289,7 +290,7 @@ func (f *fetchState) readErrorCode(p *fetchPartition, err error) int16 {
 
 // canRespond reports whether the fetch can be answered now.
 func (f *fetchState) canRespond(now time.Time) bool {
-	if f.hasEnough() || f.failed || !now.Before(f.deadline) {
+	if f.hasEnough() || f.failed || !now.Before(f.waitEnd()) {
 		return true
 	}
 	for i := range f.parts {
@@ -338,10 +339,11 @@ func (f *fetchState) releaseRegions() {
 	f.bytes = 0
 }
 
-// Complete waits until there is enough data or the client's maximum wait ends.
+// Complete waits until there is enough data or the wait ends.
 func (f *fetchState) Complete(ctx context.Context, out *wire.Out) error {
 	defer f.returnToPool()
 	f.deferred = true
+	f.tierWaitExtra = f.extraWaitForTier()
 	var changed <-chan struct{}
 	if f.session.incremental {
 		changed = f.session.handle.Changes()
@@ -387,13 +389,13 @@ func (f *fetchState) Complete(ctx context.Context, out *wire.Out) error {
 			break
 		}
 		f.releaseRegions()
+		timer.Reset(time.Until(f.waitEnd()))
 		select {
 		case <-changed:
 		case <-readAgain:
 		case <-timer.C:
-			f.deadline = time.Time{} // answer with the data at hand
 		case <-f.call.Draining:
-			f.deadline = time.Time{}
+			f.deadline = time.Time{} // answer with the data at hand
 		case <-ctx.Done():
 			return ctx.Err()
 		}

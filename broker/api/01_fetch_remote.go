@@ -17,6 +17,10 @@ const remoteCacheWait = 10 * time.Millisecond
 // reconnects after each such response.
 const omissionWaitMin = time.Second
 
+// extendedWaitBelow bounds the waits that remote.fetch.max.wait.ms extends. kafka-go and kafkajs ask for 5 s or more by
+// default, and give up on a response that comes much later.
+const extendedWaitBelow = 5 * time.Second
+
 // awaitsTier reports whether the partition has records in the remote tier that this fetch has not read yet.
 func (p *fetchPartition) awaitsTier() bool {
 	return p.result.Remote && p.code == codeNone && p.redirect == nil
@@ -46,12 +50,32 @@ func (f *fetchState) omitsSlowPartition() bool {
 	return f.req.Version > 0 && sessionless && len(f.parts) == 1 && wait >= omissionWaitMin
 }
 
+// extraWaitForTier returns by how much remote.fetch.max.wait.ms exceeds the client's wait. It applies only to fetches
+// like those of brod:fetch, which raises an exception if its partition is omitted, and has no deadline of its own.
+func (f *fetchState) extraWaitForTier() time.Duration {
+	asked := time.Duration(f.req.MaxWaitMillis) * time.Millisecond
+	if !f.omitsSlowPartition() || !f.parts[0].read.ReadCommitted || asked >= extendedWaitBelow {
+		return 0
+	}
+	least := f.h.configLayers(f.img, nil).DynamicDuration("remote.fetch.max.wait.ms", f.h.cfg.Broker.RemoteFetchWait)
+	return max(least-asked, 0)
+}
+
+// waitEnd returns when the fetch must be answered, given what it has read.
+func (f *fetchState) waitEnd() time.Time {
+	if f.tierWaitExtra > 0 && f.parts[0].awaitsTier() {
+		return f.deadline.Add(f.tierWaitExtra)
+	}
+	return f.deadline
+}
+
 // omitIfTierWasSlow answers as Apache Kafka does under a quota: with a throttle time, and without the partition (A8).
 // Each other answer harms a client:
 //   - brod takes a partition without records for a gap from compaction, and skips a record.
 //   - kafka-go hands KAFKA_STORAGE_ERROR to the application.
 //   - kafkajs rejoins its group after NOT_LEADER_OR_FOLLOWER, and forgets a position that it has not committed.
 //   - sarama reports a missing partition as an error, unless the response has a throttle time.
+//   - kcat -e takes a lowered last stable offset for the end, and exits with success.
 func (f *fetchState) omitIfTierWasSlow() {
 	if f.omitsSlowPartition() && f.parts[0].awaitsTier() {
 		f.parts[0].omitted = true
@@ -84,7 +108,7 @@ func (f *fetchState) spreadRemoteBudgets() {
 }
 
 // readRemote reads all partitions in the remote tier in parallel, within the budget that
-// readLocal reserved. It returns when all are done or remoteTimeout has passed.
+// readLocal reserved. It returns when all are done, remoteTimeout has passed, or the server stops.
 func (f *fetchState) readRemote(parent context.Context) (timedOut bool) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
@@ -108,6 +132,7 @@ func (f *fetchState) readRemote(parent context.Context) (timedOut bool) {
 	}
 	over := time.NewTimer(f.remoteTimeout())
 	defer over.Stop()
+	draining := f.call.Draining
 	for pending > 0 {
 		select {
 		case a := <-answers:
@@ -116,6 +141,10 @@ func (f *fetchState) readRemote(parent context.Context) (timedOut bool) {
 			if pending > 0 && ctx.Err() == nil && f.hasEnough() {
 				over.Reset(min(remoteCacheWait, f.remoteTimeout()))
 			}
+		case <-draining:
+			draining = nil
+			f.deadline = time.Time{}
+			over.Reset(remoteCacheWait)
 		case <-over.C:
 			timedOut = true
 			cancel()
@@ -135,7 +164,7 @@ func (f *fetchState) readRemote(parent context.Context) (timedOut bool) {
 
 // remoteTimeout is how long the remote tier may take.
 func (f *fetchState) remoteTimeout() time.Duration {
-	left := max(time.Until(f.deadline), 0)
+	left := max(time.Until(f.waitEnd()), 0)
 	if f.hasEnough() {
 		return min(left, remoteCacheWait)
 	}

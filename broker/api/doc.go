@@ -44,7 +44,9 @@
 //	    min_bytes of 0. A local record ends such a wait within 10 ms.
 //	A8  A fetch of one partition outside a session that may wait for a second or more never
 //	    shows that partition as empty because of the store or its rate limit. The response
-//	    omits the partition, and the retry keeps its place in the limit's queue.
+//	    omits the partition, and the retry keeps its place in the limit's queue. If such a
+//	    fetch is read_committed and asks for less than 5 s, it first waits for the tier for at
+//	    least remote.fetch.max.wait.ms.
 //	A9  A partition that fails stops no other's reads, from either tier. A fetch that knows of
 //	    the failure waits 10 ms for the remote tier.
 package api

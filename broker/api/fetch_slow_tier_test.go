@@ -11,6 +11,8 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/partition"
+	"strandline/internal/ratelimit"
+	"strandline/metadata/config"
 )
 
 // eagerFetch is a fetch as brod sends it: without a session, and without min_bytes.
@@ -25,7 +27,11 @@ func eagerFetch(partitions int, waitMillis int32) *kmsg.FetchRequest {
 // withHungStore runs a test on a fake clock. Partition 0 is remote, and partition 1 is local and empty.
 func withHungStore(t *testing.T, test func(t *testing.T, k *kit, remote, local *double)) {
 	t.Helper()
-	k := newKit(t, legacy)
+	withHungStoreOf(t, newKit(t, legacy), test)
+}
+
+func withHungStoreOf(t *testing.T, k *kit, test func(t *testing.T, k *kit, remote, local *double)) {
+	t.Helper()
 	remote, local := newDouble(k, 1, 1000), newDouble(k, 1, 100)
 	remote.remote = true
 	local.count = 0
@@ -133,6 +139,87 @@ func TestWhichFetchesOmitASlowPartition(t *testing.T) {
 			})
 		})
 	}
+}
+
+const leastTierWait = 20 * time.Second
+
+func waitLongForTier(b *config.Broker) { b.RemoteFetchWait = leastTierWait }
+
+// broadwayFetch is a fetch as Broadway sends it.
+func broadwayFetch() *kmsg.FetchRequest {
+	req := eagerFetch(1, 1000)
+	req.IsolationLevel = 1
+	req.MinBytes = 1
+	return req
+}
+
+func TestWhichFetchesWaitLongerForTheTier(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*kmsg.FetchRequest)
+		took   time.Duration
+	}{
+		"Broadway":          {func(*kmsg.FetchRequest) {}, leastTierWait},
+		"without min_bytes": {func(r *kmsg.FetchRequest) { r.MinBytes = 0 }, leastTierWait},
+		"just under 5 s":    {func(r *kmsg.FetchRequest) { r.MaxWaitMillis = 4999 }, leastTierWait},
+		"5 s":               {func(r *kmsg.FetchRequest) { r.MaxWaitMillis = 5000 }, 5 * time.Second},
+		"a short wait":      {func(r *kmsg.FetchRequest) { r.MaxWaitMillis = 500 }, 500 * time.Millisecond},
+		"read_uncommitted":  {func(r *kmsg.FetchRequest) { r.IsolationLevel = 0 }, time.Second},
+		"a new session":     {func(r *kmsg.FetchRequest) { r.SessionEpoch = 0 }, time.Second},
+		"two partitions":    {func(r *kmsg.FetchRequest) { r.Topics = eagerFetch(2, 0).Topics }, time.Second},
+		"the local end":     {func(r *kmsg.FetchRequest) { r.Topics[0].Partitions[0].Partition = 1 }, time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHungStoreOf(t, newKit(t, waitLongForTier), func(t *testing.T, k *kit, _, _ *double) {
+				req := broadwayFetch()
+				c.change(req)
+				_, _, took := timedFetch(t, k, new(api.Conn), req)
+				require.Equal(t, c.took, took)
+			})
+		})
+	}
+	withHungStore(t, func(t *testing.T, k *kit, _, _ *double) {
+		_, _, took := timedFetch(t, k, new(api.Conn), broadwayFetch())
+		require.Equal(t, time.Second, took, "with the key's default")
+	})
+}
+
+func TestRecordsEndTheLongerWaitEvenBelowMinBytes(t *testing.T) {
+	for arrival, want := range map[time.Duration]time.Duration{
+		time.Millisecond: time.Second,
+		4 * time.Second:  4 * time.Second,
+	} {
+		withHungStoreOf(t, newKit(t, waitLongForTier), func(t *testing.T, k *kit, remote, _ *double) {
+			time.AfterFunc(arrival, func() { close(remote.fill) })
+			req := broadwayFetch()
+			req.MinBytes = 1 << 20
+			_, bytes, took := timedFetch(t, k, new(api.Conn), req)
+			require.Len(t, remote.batch, bytes)
+			require.Equal(t, want, took)
+		})
+	}
+}
+
+func TestAStopEndsTheWaitForTheStore(t *testing.T) {
+	withHungStoreOf(t, newKit(t, waitLongForTier), func(t *testing.T, k *kit, _, _ *double) {
+		draining := make(chan struct{})
+		time.AfterFunc(2*time.Second, func() { close(draining) })
+		resp, _, took := timedFetch(t, k, &api.Conn{Draining: draining}, broadwayFetch())
+		require.Empty(t, resp.Topics)
+		require.Equal(t, 2*time.Second+10*time.Millisecond, took)
+	})
+}
+
+func TestTheLongerWaitCoversTheLimitsQueue(t *testing.T) {
+	limit := new(ratelimit.Limiter)
+	k := newKit(t, waitLongForTier, func(c *api.Config) { c.RemoteFetchLimit = limit })
+	withHungStoreOf(t, k, func(t *testing.T, k *kit, remote, _ *double) {
+		close(remote.fill)
+		limit.SetRate(1000)
+		limit.Take(5000)
+		_, bytes, took := timedFetch(t, k, new(api.Conn), broadwayFetch())
+		require.Len(t, remote.batch, bytes)
+		require.Greater(t, took, 2*time.Second)
+	})
 }
 
 // fetchOnNewConnection fetches partition 0 with a wait of a second, and closes the connection.

@@ -91,6 +91,18 @@ var tierRows = map[string]func(t *testing.T){
 			return b.waiting() == 2 && n.Metric("strandline_remote_limited_total", `verb="get"`) > 0
 		})
 	},
+	"remote.fetch.max.wait.ms": func(t *testing.T) {
+		n, b := bucketed(t, "remote.fetch.max.wait.ms=1500")
+		topic := n.onlyRemote(10, 100)
+		b.hang("GET")
+		fetch := kit.Fetch(12, topic, 0, 0, 1<<20)
+		fetch.IsolationLevel = 1
+		fetch.MaxWaitMillis = 1000
+		fetch.SessionEpoch = -1
+		began := time.Now()
+		require.Empty(t, ask[*kmsg.FetchResponse](n, fetch).Topics)
+		require.GreaterOrEqual(t, time.Since(began), 1500*time.Millisecond)
+	},
 	"remote.list.offsets.request.timeout.ms": func(t *testing.T) {
 		n, b := bucketed(t, "remote.list.offsets.request.timeout.ms=200")
 		topic := n.onlyRemote(10, 100)

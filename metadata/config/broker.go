@@ -111,6 +111,7 @@ type Broker struct {
 	TierTaskEvery      time.Duration // remote.log.manager.task.interval.ms
 	TierCopiers        int32
 	TierReaders        int32
+	RemoteFetchWait    time.Duration // remote.fetch.max.wait.ms
 	RemoteListTimeout  time.Duration
 	TierUploadDeadline time.Duration
 	TierManifestEvery  time.Duration

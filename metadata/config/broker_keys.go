@@ -286,8 +286,8 @@ func storeKeys() []Key {
 		defineKey("remote.log.reader.max.pending.tasks", Int, "100", atLeast(1), "Reads that may wait for the store.").
 			ignored("each connection's limit on requests in progress bounds the waiting reads"),
 		clusterWide(defineKey("remote.fetch.max.wait.ms", Int, "500", atLeast(1),
-			"How long a fetch waits for remote data at most.").
-			ignored("a fetch waits for remote data for the client's fetch.max.wait.ms")),
+			"The least wait for the store of a fetch like Broadway's: read_committed, of one partition, without a session, "+
+				"and with a maximum wait of at least 1 s and under 5 s. Other fetches wait as long as their client asks.")),
 		clusterWide(defineKey("remote.list.offsets.request.timeout.ms", Long, "30000", atLeast(1),
 			"How long an offset lookup may take if the client's request has no timeout.")),
 	}

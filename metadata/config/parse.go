@@ -209,6 +209,7 @@ func parseScalarFields(v values) Broker {
 		RackAwareReads:       v.text("replica.selector.class") == rackAwareSelector,
 
 		TierTaskEvery:      v.ms("remote.log.manager.task.interval.ms"),
+		RemoteFetchWait:    v.ms("remote.fetch.max.wait.ms"),
 		RemoteListTimeout:  v.ms("remote.list.offsets.request.timeout.ms"),
 		TierUploadDeadline: v.timeout("remote.upload.deadline.ms"),
 		TierAttachEvery:    v.ms("remote.attach.interval.ms"),
