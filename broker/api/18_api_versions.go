@@ -17,6 +17,14 @@ import (
 // softwareNamePattern matches a valid client software name (KIP-511).
 var softwareNamePattern = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
+// Tools such as Kafbat UI derive a Kafka release from this feature, and hide quotas and the editing of ACLs without it.
+// The level is that of Kafka 4.1, because a tool does not know the levels of releases after its own. It is not stored
+// and controls nothing: image.VersionFeature is the level of the metadata.
+const (
+	kafkaMetadataFeature = "metadata.version"
+	kafkaMetadataLevel   = 27
+)
+
 // apiVersions answers with the table of APIs.
 func (h *Handler) apiVersions(_ context.Context, c call, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
 	c.zone.command = req.ClientSoftwareName == extension.CLISoftwareName
@@ -25,6 +33,9 @@ func (h *Handler) apiVersions(_ context.Context, c call, req *kmsg.ApiVersionsRe
 	if resp.ErrorCode = h.validateAPIVersionsRequest(req); resp.ErrorCode == codeNone {
 		c.Client.SetLibrary(req.ClientSoftwareName, req.ClientSoftwareVersion)
 		h.describeVersions(resp, req.Version)
+		if !c.zone.command { // `cluster feature list` shows only features that have an effect
+			addKafkaMetadataFeature(resp)
+		}
 	}
 	return resp
 }
@@ -94,6 +105,19 @@ func (h *Handler) describeVersions(resp *kmsg.ApiVersionsResponse, version int16
 			})
 		}
 	}
+}
+
+func addKafkaMetadataFeature(resp *kmsg.ApiVersionsResponse) {
+	resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{
+		Name:       kafkaMetadataFeature,
+		MinVersion: kafkaMetadataLevel,
+		MaxVersion: kafkaMetadataLevel,
+	})
+	resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{
+		Name:            kafkaMetadataFeature,
+		MinVersionLevel: kafkaMetadataLevel,
+		MaxVersionLevel: kafkaMetadataLevel,
+	})
 }
 
 type namedFeatureRange struct {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
+	"strandline/broker/extension"
 	"strandline/broker/partition"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
@@ -38,7 +39,15 @@ func TestApiVersions(t *testing.T) {
 		}
 		if version >= 3 {
 			require.Equal(t, int64(k.Image().Index()), resp.FinalizedFeaturesEpoch)
-			require.Empty(t, resp.FinalizedFeatures)
+			require.Equal(t, []kmsg.ApiVersionsResponseFinalizedFeature{
+				{Name: "metadata.version", MinVersionLevel: 27, MaxVersionLevel: 27},
+			}, resp.FinalizedFeatures)
+			require.Contains(t, resp.SupportedFeatures,
+				kmsg.ApiVersionsResponseSupportedFeature{Name: "metadata.version", MinVersion: 27, MaxVersion: 27})
+			req.ClientSoftwareName = extension.CLISoftwareName
+			own := ask[*kmsg.ApiVersionsResponse](c, req, version)
+			require.Empty(t, own.FinalizedFeatures)
+			require.Len(t, own.SupportedFeatures, len(resp.SupportedFeatures)-1)
 		}
 	}
 	bad := kmsg.NewPtrApiVersionsRequest()

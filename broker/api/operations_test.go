@@ -173,6 +173,30 @@ func TestUpdateFeatures(t *testing.T) {
 	}
 }
 
+func TestKafkasMetadataVersionKeepsItsLevel(t *testing.T) {
+	k := newKit(t, nil)
+	c := k.dial()
+	for version := range int16(3) {
+		for level, code := range map[int16]int16{0: 95, 26: 95, 27: 0, 28: 95} {
+			k.features = request.UpdateFeatures{}
+			req := kmsg.NewPtrUpdateFeaturesRequest()
+			req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
+				{Feature: "f", MaxVersionLevel: 4, UpgradeType: 1},
+				{Feature: "metadata.version", MaxVersionLevel: level, UpgradeType: 1},
+			}
+			resp := ask[*kmsg.UpdateFeaturesResponse](c, req, version)
+			require.Equal(t, code, resp.ErrorCode, "level %d", level)
+			if code != 0 {
+				require.Contains(t, *resp.ErrorMessage, "always 27")
+				require.Empty(t, k.features.Updates, "all or none")
+				continue
+			}
+			require.Len(t, resp.Results, []int{2, 2, 0}[version])
+			require.Equal(t, []request.FeatureUpdate{{Name: "f", Level: 4, Type: request.FeatureUpgrade}}, k.features.Updates)
+		}
+	}
+}
+
 func TestUnregisterBroker(t *testing.T) {
 	k := newKit(t, nil)
 	c := k.dial()

@@ -31,9 +31,12 @@ func TestKafkaCluster(t *testing.T) {
 func TestKafkaFeaturesAndQuorum(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, nil)
+	require.Contains(t, tool(t, s, "", "FeatureCommand", "upgrade", "--feature", "metadata.version=27"), "upgraded to 27")
+	features := tool(t, s, "", "FeatureCommand", "describe")
 	require.Regexp(t,
 		`Feature: strandline\.version\s+SupportedMinVersion: 1\s+SupportedMaxVersion: 9\s+FinalizedVersionLevel: 1`,
-		tool(t, s, "", "FeatureCommand", "describe"))
+		features)
+	require.Regexp(t, `Feature: metadata\.version\s.*FinalizedVersionLevel: 4\.1-IV1`, features)
 	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.FeatureCommand", "--bootstrap-server", s.Addr,
 		"downgrade", "--feature", "strandline.version=0")
 	require.NotZero(t, code)
