@@ -44,8 +44,10 @@ func contractOptions(folder place, traits objstore.Traits) objstoretest.Options 
 		SkipChecksums: folder.settings.Checksum == "none",
 		// Some servers that imitate S3 keep their keys in a tree of directories.
 		Folders: folder.location.Scheme == objstore.SchemeS3 && folder.settings.Endpoint != "",
-		// These keys lie outside the folder.
-		Except: []string{"InvalidKeys"},
+		Except: []string{
+			"InvalidKeys",              // these keys lie outside the folder
+			"StaleUploadsOfEmptyStore", // this needs an optional right; deleteFolder makes the same request, and warns
+		},
 	}
 	if traits.Unconditional { // a warning has said so
 		options.Except = append(options.Except, "OneOfManyConcurrentPuts")

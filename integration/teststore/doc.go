@@ -19,5 +19,5 @@
 // and its brokers before it deletes the folder. So a panic, a timeout or Ctrl-C leaves nothing
 // that still writes.
 //
-// It does not use integration/kit, which needs Linux and keeps the cloud's own credentials away.
+// It does not use integration/kit, which keeps the cloud's own credentials away.
 package main

@@ -51,7 +51,8 @@ func firstKey(ctx context.Context, p place, prefix string) (string, error) {
 }
 
 // deleteFolder removes a folder that requireEmpty has accepted. Nothing may write there any more.
-func deleteFolder(ctx context.Context, folder place) error {
+// The rights to list and abort uploads are optional, so their lack goes to warn.
+func deleteFolder(ctx context.Context, folder place, warn func(error)) error {
 	if !folder.location.IsBucket() {
 		return os.RemoveAll(folder.location.Bucket)
 	}
@@ -66,7 +67,12 @@ func deleteFolder(ctx context.Context, folder place) error {
 		problems = append(problems, fmt.Errorf("delete the folder's objects by hand: %w", err))
 	}
 	if err := abortUploads(ctx, store, prefix); err != nil {
-		problems = append(problems, fmt.Errorf("unfinished uploads may remain in the folder: %w", err))
+		err = fmt.Errorf("unfinished uploads may remain in the folder: %w", err)
+		if objstore.IsRefused(err) {
+			warn(err)
+		} else {
+			problems = append(problems, err)
+		}
 	}
 	return errors.Join(problems...)
 }
@@ -92,8 +98,8 @@ func abortUploads(ctx context.Context, store objstore.Store, prefix string) erro
 		return err
 	}
 	_, err := objstore.AbortUploads(ctx, store, "", isOurs)
-	if errors.Is(err, objstore.ErrAccess) {
-		return nil
+	if e, ok := errors.AsType[*objstore.Error](err); ok && e.Op == objstore.VerbListUploads && objstore.IsRefused(err) {
+		return nil // credentials are often limited to one prefix
 	}
 	return err
 }

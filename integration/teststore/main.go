@@ -72,7 +72,7 @@ func run(ctx context.Context, out io.Writer, environ []string, binary, url strin
 	fmt.Fprintf(out, "Deleting %s\n", folder.url())
 	deleteCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
 	defer cancel()
-	deleteErr := deleteFolder(deleteCtx, folder)
+	deleteErr := deleteFolder(deleteCtx, folder, func(err error) { printHidden("warning: " + err.Error()) })
 	if err := errors.Join(testErr, deleteErr); err != nil {
 		printHidden("FAILED: " + err.Error())
 		return 1

@@ -218,6 +218,22 @@ func TestNeighboursSurviveARun(t *testing.T) {
 			b.requireNoTrace(report.String())
 		})
 	}
+	t.Run("OnlyRequiredRights", func(t *testing.T) {
+		b := newBucket(t, startMinIO(t))
+		b.inject(func(r *http.Request) *objstoretest.Fault {
+			query := r.URL.Query()
+			lists := r.Method == http.MethodGet && query.Has("uploads")
+			aborts := r.Method == http.MethodDelete && query.Has("uploadId")
+			if lists || aborts || query.Has("versioning") {
+				return &objstoretest.Fault{Status: http.StatusForbidden, Code: "AccessDenied"}
+			}
+			return nil
+		})
+		cmd, report := b.command(binary, "scratch")
+		require.NoError(t, cmd.Run(), report)
+		require.Contains(t, report.String(), "warning: unfinished uploads may remain")
+		b.requireNoTrace(report.String())
+	})
 	t.Run("Directory", func(t *testing.T) {
 		dir := t.TempDir()
 		writeFile(t, filepath.Join(dir, "other"), "")

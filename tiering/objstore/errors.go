@@ -88,6 +88,9 @@ func IsRetriable(err error) bool {
 	return false
 }
 
+// IsRefused reports whether the credentials lack the right to a request, or the store does not support it.
+func IsRefused(err error) bool { return errors.Is(err, ErrAccess) || errors.Is(err, ErrInvalid) }
+
 // Remedy returns the operator's remedy for err, or "".
 func Remedy(err error) string {
 	var e *Error

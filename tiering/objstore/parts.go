@@ -117,7 +117,9 @@ func putInParts(
 	}
 	for i := 1; ; i++ {
 		info, err := (&multipartUpload{store: s, up: up, run: run, atOnce: maxParallelParts}).put(ctx, key, body, o)
-		if i == multipartChecksumVariantsMax || !errors.Is(err, ErrRestartUpload) || errors.Is(err, ErrUploadNotAborted) {
+		// The right to abort is optional. Only an upload that cannot complete is aborted, so a denial leaves just its parts.
+		unsettled := errors.Is(err, ErrUploadNotAborted) && !errors.Is(err, ErrAccess)
+		if i == multipartChecksumVariantsMax || !errors.Is(err, ErrRestartUpload) || unsettled {
 			return info, err
 		}
 	}
@@ -171,7 +173,7 @@ func (m *multipartUpload) complete(ctx context.Context, parts []Part, o PutOptio
 			}
 		}
 		_, err := m.up.CompleteUpload(ctx, u, parts, o)
-		refused := errors.Is(err, ErrExists) || errors.Is(err, ErrAccess) || errors.Is(err, ErrInvalid)
+		refused := errors.Is(err, ErrExists) || IsRefused(err)
 		unknown = unknown || !refused
 		return err
 	})

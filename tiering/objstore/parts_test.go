@@ -199,6 +199,25 @@ func TestFailedUploadLeavesNoParts(t *testing.T) {
 	})
 }
 
+func TestAnUploadRestartsWithoutTheRightToAbort(t *testing.T) {
+	s, begun := newPartStore(100), 0
+	s.fail = func(v objstore.Verb, _ int) (error, bool) {
+		switch {
+		case v == objstore.VerbBegin:
+			begun++
+		case v == objstore.VerbAbort:
+			return &objstore.Error{Op: v, Class: objstore.ErrAccess}, false
+		case v == objstore.VerbComplete && begun == 1:
+			return fmt.Errorf("%w: %w", objstore.ErrRestartUpload, &objstore.Error{Op: v, Class: objstore.ErrInvalid}), false
+		}
+		return nil, false
+	}
+	g := objstore.NewGuard(s, objstore.GuardConfig{})
+	_, err := g.Put(t.Context(), "k", objstore.NewBytesBody(randomBytes(250)), objstore.PutOptions{})
+	require.NoError(t, err)
+	require.Equal(t, 2, begun)
+}
+
 func TestUploadConditionAndChecksum(t *testing.T) {
 	s := newPartStore(100)
 	g := objstore.NewGuard(s, objstore.GuardConfig{})

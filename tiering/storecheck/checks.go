@@ -144,8 +144,14 @@ func (c *checker) overwrite(ctx context.Context, _ *Result) error {
 	return c.expectContent(ctx, c.smallKey(2), 0, content)
 }
 
-func (c *checker) abortUnfinishedUploads(ctx context.Context, _ *Result) error {
+func (c *checker) abortUnfinishedUploads(ctx context.Context, result *Result) error {
 	_, err := objstore.AbortUploads(ctx, c.Store, c.largeKey(), func(key string) bool { return key == c.largeKey() })
+	if objstore.IsRefused(err) {
+		result.Outcome = Unsupported
+		result.Warning = "brokers cannot remove the parts that a crash leaves, so add a lifecycle rule that aborts " +
+			"incomplete multipart uploads: " + err.Error()
+		return nil
+	}
 	return err
 }
 
@@ -165,10 +171,10 @@ func (c *checker) downloadLargeObject(ctx context.Context, result *Result) error
 	})
 }
 
-func (c *checker) deleteWrittenObjects(ctx context.Context, result *Result) error {
+func (c *checker) deleteWrittenObjects(ctx context.Context, _ *Result) error {
 	if err := c.Store.Delete(ctx, c.writtenKeys...); err != nil {
 		return err
 	}
-	_ = c.abortUnfinishedUploads(ctx, result) // an earlier check reports a store that refuses this
+	_ = c.abortUnfinishedUploads(ctx, new(Result)) // an earlier check reports a store that refuses this
 	return c.expectListing(ctx, "", nil)
 }

@@ -23,7 +23,7 @@ type Config struct {
 // Outcome says how a check ended.
 type Outcome string
 
-// The outcomes. Brokers work without an Unsupported feature, and the store's Traits say at what cost.
+// The outcomes. Brokers work without an Unsupported feature, and a warning says at what cost.
 const (
 	Passed      Outcome = "ok"
 	Unsupported Outcome = "unsupported"
@@ -36,6 +36,7 @@ type Result struct {
 	Check          string  `json:"check"`
 	Outcome        Outcome `json:"outcome"`
 	Error          string  `json:"error,omitempty"`
+	Warning        string  `json:"-"` // what an Unsupported feature costs, unless the store's Traits say it
 	MedianMs       float64 `json:"medianMs,omitempty"`
 	MaxMs          float64 `json:"maxMs,omitempty"`
 	BytesPerSecond int64   `json:"bytesPerSecond,omitempty"`

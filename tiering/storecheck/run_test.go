@@ -103,6 +103,38 @@ func TestAWrongStorageClassFailsTheLargeUpload(t *testing.T) {
 	})
 }
 
+// unlistedUploads is a store whose listing of unfinished uploads fails. It takes every object in one piece.
+type unlistedUploads struct {
+	objstore.Store
+	objstore.PartUploader
+	class error
+}
+
+func (unlistedUploads) PartBytes() int64 { return 1 << 30 }
+
+func (u unlistedUploads) ListUploads(context.Context, string) iter.Seq2[objstore.Upload, error] {
+	return func(yield func(objstore.Upload, error) bool) {
+		yield(objstore.Upload{}, &objstore.Error{Op: objstore.VerbListUploads, Class: u.class})
+	}
+}
+
+func TestARefusedListingOfUploadsIsAWarning(t *testing.T) {
+	for class, want := range map[error]Outcome{
+		objstore.ErrAccess:      Unsupported,
+		objstore.ErrInvalid:     Unsupported,
+		objstore.ErrUnavailable: Failed,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			results := map[string]Result{}
+			store := unlistedUploads{Store: mem.New(), class: class}
+			Run(t.Context(), configFor(store), func(r Result) { results[r.Check] = r })
+			require.Equal(t, want, results["unfinished uploads"].Outcome)
+			require.Equal(t, want == Unsupported, results["unfinished uploads"].Warning != "")
+			require.Equal(t, Result{Check: "delete", Outcome: Passed}, results["delete"])
+		})
+	}
+}
+
 func TestInterruptedRunReportsLatencyAndDeletesItsObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := faultstore.New(mem.New(), 1)

@@ -76,6 +76,7 @@ func tierCheck(ctx context.Context, c *client.Flags, src configfile.Sources, obj
 	}
 	var results []storecheck.Result
 	var failed int64
+	warnings := []string{}
 	cfg := storecheck.Config{
 		Store:            store,
 		ScratchName:      "store-check-" + rand.Text(),
@@ -87,11 +88,14 @@ func tierCheck(ctx context.Context, c *client.Flags, src configfile.Sources, obj
 		if r.Outcome == storecheck.Failed {
 			failed++
 		}
+		if r.Warning != "" {
+			warnings = append(warnings, r.Warning)
+		}
 		if asText {
 			fmt.Fprintf(output.Stdout, "%-20s%s\n", r.Check, checkResultText(r))
 		}
 	})
-	warnings := append([]string{}, store.Traits().Warnings...)
+	warnings = append(warnings, store.Traits().Warnings...)
 	if asText {
 		for _, warning := range warnings {
 			fmt.Fprintln(output.Stdout, "\nwarning:", warning)
