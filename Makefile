@@ -135,7 +135,7 @@ clean: ## remove what was built; never ./data
 
 ##@ More checks
 
-.PHONY: deadcode test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race tools-deploy
+.PHONY: deadcode test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race nightly-macos tools-deploy
 
 DEADCODE_VERSION = $(shell sed -n 's/^deadcode_version=//p' integration/tools.sh)
 DEADCODE = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v deadcode),$(GO) run golang.org/x/tools/cmd/deadcode@$(DEADCODE_VERSION))
@@ -163,7 +163,7 @@ SEEDED = STRANDLINE_SEED=$(SEED)-$$(($(SEED) + 7)) STRANDLINE_REQUIRE_TOOLS=1 $(
 
 # -k runs the seeds after a failure too, and -j1 keeps the parts from starving each other.
 test-nightly: tools tools-deploy ## the tests that .ci/run leaves out, and the randomised ones with today's seeds; SEED=N chooses the first; some need root
-	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-seeds nightly-loops nightly-race
+	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-seeds nightly-loops nightly-race nightly-macos
 
 nightly-tests: tools tools-deploy ## only the tests that .ci/run leaves out
 	./integration/tools.sh msk-iam versitygw
@@ -181,6 +181,11 @@ nightly-loops:
 # .ci/run gives the race detector only to the other packages.
 nightly-race: tools
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race '-skip=^TestOn(SeaweedFS|Versity|Garage)$$' ./{admin,cmd,schema,server,strandlinetest}/... ./tiering/objstore/drivers
+
+# go vet compiles the tests too. The hosted job macos runs them.
+nightly-macos: ## only go vet for macOS, on all that make test compiles
+	packages=$$($(STATIC) $(GO) run ./integration/testrun quick -packages) && \
+	  GOOS=darwin GOARCH=arm64 $(STATIC) $(GO) vet ./cmd/strandline $$packages
 
 tools-deploy: ## install the tools of test-deploy
 	./integration/deploy/tools.sh

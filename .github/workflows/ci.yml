@@ -59,3 +59,17 @@ jobs:
           go-version: stable
           check-latest: true
       - run: make test build-table
+
+  # The README's commands on a Mac, with its own make and bash.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: make test

@@ -3,6 +3,7 @@ package api_test
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -356,6 +357,9 @@ func TestFetchKeepsToItsLimits(t *testing.T) {
 }
 
 func TestLargeFetchesGoBySendfile(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs Linux for sendfile")
+	}
 	k := newKit(t, nil)
 	id := k.topic("t", 2)
 	c := k.dial()

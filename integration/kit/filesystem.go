@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"syscall"
 	"testing"
 	"unsafe"
@@ -23,6 +22,7 @@ type Disk struct {
 // neither can be mounted, as without root, it skips like for a missing tool.
 func NewDisk(t testing.TB, bytes int64) *Disk {
 	t.Helper()
+	onlyLinux(t, "to mount a file system")
 	root := t.TempDir()
 	d := &Disk{Path: filepath.Join(root, "mounted"), t: t, options: "loop", image: filepath.Join(root, "image")}
 	if err := os.Mkdir(d.Path, 0o755); err != nil {
@@ -30,7 +30,7 @@ func NewDisk(t testing.TB, bytes int64) *Disk {
 	}
 	if !mountLoop("ext4", d.image, d.Path, bytes) {
 		d.image = ""
-		if syscall.Mount("none", d.Path, "tmpfs", 0, "size="+strconv.FormatInt(bytes, 10)) != nil {
+		if mountTmpfs(d.Path, bytes) != nil {
 			Missing(t, "the right to mount a file system")
 		}
 	}
@@ -41,6 +41,7 @@ func NewDisk(t testing.TB, bytes int64) *Disk {
 // NewDiskOfKind makes an "ext4" or "xfs" file system in a file, or skips like for a missing tool.
 func NewDiskOfKind(t testing.TB, kind string, bytes int64) *Disk {
 	t.Helper()
+	onlyLinux(t, "to mount a file system")
 	d := &Disk{Path: t.TempDir(), t: t, options: "loop", image: filepath.Join(t.TempDir(), "image")}
 	if kind == "xfs" {
 		d.options += ",nouuid" // Repair mounts a copy, perhaps beside the original
@@ -54,7 +55,7 @@ func NewDiskOfKind(t testing.TB, kind string, bytes int64) *Disk {
 
 func (d *Disk) unmount() {
 	if err := syscall.Unmount(d.Path, 0); err != nil {
-		_ = syscall.Unmount(d.Path, syscall.MNT_DETACH)
+		_ = syscall.Unmount(d.Path, unmountBusy)
 		d.t.Errorf("unmount %s: %v", d.Path, err)
 	}
 }

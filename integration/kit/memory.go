@@ -5,14 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"golang.org/x/sys/unix"
 )
 
-const (
-	memoryFolder       = "/dev/shm"
-	memoryFreeBytesMin = 4 << 30
-)
+const memoryFolder = "/dev/shm"
 
 // MainInMemory is Main for a package that does not test the disk. Its short form
 // keeps temporary folders in memory, because syncs to a disk cost up to half of its
@@ -30,19 +25,4 @@ func MainInMemory(m *testing.M) {
 // benchmarking reads the command line itself, because Main sets flags before they are parsed.
 func benchmarking() bool {
 	return slices.ContainsFunc(os.Args, func(arg string) bool { return strings.HasPrefix(arg, "-test.bench") })
-}
-
-// suitable reports whether a folder has room, runs programs and keeps extended
-// attributes. versitygw needs those attributes.
-func suitable(dir string) bool {
-	var fs unix.Statfs_t
-	if unix.Statfs(dir, &fs) != nil || fs.Flags&unix.ST_NOEXEC != 0 || fs.Bavail*uint64(fs.Bsize) < memoryFreeBytesMin {
-		return false
-	}
-	probe, err := os.MkdirTemp(dir, "strandline-probe-")
-	if err != nil {
-		return false
-	}
-	defer os.RemoveAll(probe)
-	return unix.Setxattr(probe, "user.probe", []byte("1"), 0) == nil
 }

@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,6 +19,7 @@ const isolatedVariable = "TEST_IN_NAMESPACE"
 // the test has run, in the first. It needs root.
 func Isolated(t *testing.T) bool {
 	t.Helper()
+	onlyLinux(t, "for network namespaces")
 	if os.Getenv(isolatedVariable) != "" {
 		require.NoError(t, exec.Command("ip", "link", "set", "lo", "up").Run())
 		return true
@@ -79,7 +79,7 @@ func (n *Namespaces) run(node int32, format string, args ...any) {
 // Site implements Network.
 func (n *Namespaces) Site(node int32) Site {
 	holder := exec.Command("sleep", "infinity")
-	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	holder.SysProcAttr = inNewNetwork()
 	require.NoError(n.t, StartChild(holder))
 	n.t.Cleanup(func() {
 		_ = holder.Process.Kill()

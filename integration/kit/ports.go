@@ -3,13 +3,12 @@ package kit
 import (
 	"fmt"
 	"net/netip"
-	"syscall"
 	"testing"
 )
 
 // FreeAddr returns a loopback address that is reserved until the test ends. A
 // server can listen on it, also after a restart. While none does, connections to
-// it are refused.
+// it are refused. Outside Linux, the address is free but not reserved.
 func FreeAddr(t testing.TB) string {
 	t.Helper()
 	port, err := reservePort(t, 0)
@@ -25,28 +24,6 @@ func (s *Server) keepPort() {
 	if addr, err := netip.ParseAddrPort(s.Addr); err == nil {
 		_, _ = reservePort(s.t, int(addr.Port())) // fails if a successor already listens
 	}
-}
-
-// reservePort binds a socket without listening. Linux then does not hand the port
-// out for port 0 or for an outgoing connection, but a listener that names the port
-// and sets SO_REUSEADDR gets it. Go and Java set that option.
-func reservePort(t testing.TB, port int) (int, error) {
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return 0, err
-	}
-	t.Cleanup(func() { _ = syscall.Close(fd) })
-	if err := syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
-		return 0, err
-	}
-	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		return 0, err
-	}
-	bound, err := syscall.Getsockname(fd)
-	if err != nil {
-		return 0, err
-	}
-	return bound.(*syscall.SockaddrInet4).Port, nil
 }
 
 // FreePorts reserves count consecutive ports as FreeAddr does, and returns the first.

@@ -25,6 +25,7 @@ type Process struct {
 // ProcessOf reads a process's figures from /proc.
 func ProcessOf(t testing.TB, pid int) Process {
 	t.Helper()
+	onlyLinux(t, "to read /proc")
 	var p Process
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -22,6 +23,14 @@ func MissingFrom(t testing.TB, tool, target string) {
 		t.Fatalf("%s is missing; `make %s` installs it", tool, target)
 	}
 	t.Skipf("%s is missing; `make %s` installs it", tool, target)
+}
+
+// onlyLinux skips a test on other systems. The purpose completes "needs Linux".
+func onlyLinux(t testing.TB, purpose string) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("needs Linux " + purpose)
+	}
 }
 
 // Tool returns the path of a command, or skips.

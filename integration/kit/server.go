@@ -282,6 +282,7 @@ func (s *Server) awake() bool { return s.Running() && !s.frozen.Load() }
 // finishes its system call, which may still rename or delete a file.
 func (s *Server) Freeze() {
 	s.t.Helper()
+	onlyLinux(s.t, "to read /proc")
 	s.Signal(syscall.SIGSTOP)
 	Eventually(s.t, time.Minute, "every thread has stopped", func() bool {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", s.Pid()))

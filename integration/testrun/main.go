@@ -13,6 +13,8 @@
 // each failure, and what it waits for while nothing ends. Then it prints the CPU seconds
 // of each suite and part, the slowest packages and tests, and "N passed, N failed, N skipped".
 //
+// With -packages it runs nothing, and prints the packages that the set would test.
+//
 // With STRANDLINE_REQUIRE_TOOLS=1 every skip but that of kit.OnlyLong is a failure.
 package main
 
@@ -47,6 +49,13 @@ func main() {
 		fmt.Println(usage)
 		if !errors.Is(err, flag.ErrHelp) {
 			os.Exit(2)
+		}
+		return
+	}
+	if r.onlyLists {
+		if err := r.printPackages(); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
 		}
 		return
 	}
@@ -95,6 +104,7 @@ func toolsAreRequired() bool { return os.Getenv("STRANDLINE_REQUIRE_TOOLS") == "
 type run struct {
 	set          set
 	checksFormat bool
+	onlyLists    bool
 	race         bool
 	onlyCore     bool     // limits race
 	binary       string   // what make build made, or ""
@@ -122,6 +132,8 @@ func parse(args []string) (run, error) {
 		switch {
 		case a == "-h" || a == "-help" || a == "--help":
 			return run{}, flag.ErrHelp
+		case a == "-packages":
+			r.onlyLists = true
 		case a == "-race":
 			r.race = true
 		case a == "-race=core":

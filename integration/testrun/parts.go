@@ -78,6 +78,14 @@ func (r run) parts() (map[part][]string, error) {
 	return parts, nil
 }
 
+func (r run) printPackages() error {
+	parts, err := r.parts()
+	for _, packages := range parts {
+		fmt.Println(strings.Join(packages, "\n"))
+	}
+	return err
+}
+
 func (r run) partOf(p listed) part {
 	switch {
 	case p.ImportPath == module+"integration/simulation":

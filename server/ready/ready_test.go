@@ -3,6 +3,7 @@ package ready
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -24,7 +25,6 @@ func TestReadyFileThatCannotBeWrittenIsRefused(t *testing.T) {
 		filepath.Join(dir, "none", "ready"): "its folder " + filepath.Join(dir, "none") + " does not exist",
 		filepath.Join(dir, "dat", "ready"):  "does not exist",
 		filepath.Join(file, "ready"):        "not a",
-		"/proc/ready":                       "no file can be made in /proc",
 	} {
 		err := CheckFile(name, made)
 		require.ErrorContains(t, err, reason)
@@ -40,6 +40,13 @@ func TestReadyFileThatCannotBeWrittenIsRefused(t *testing.T) {
 	require.NoError(t, CheckFile("ready", nil))
 	require.NoError(t, CheckFile("data/ready", []string{"./data/logs"}))
 	require.Error(t, CheckFile("data/logs/0/ready", []string{"./data/logs"}))
+}
+
+func TestReadyFileInAFolderThatTakesNoFilesIsRefused(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs Linux for /proc, in which even root can make no file")
+	}
+	require.ErrorContains(t, CheckFile("/proc/ready", nil), "ready.file /proc/ready: no file can be made in /proc")
 }
 
 func TestTheTierIsNamedOnceItIsConfiguredOrUsed(t *testing.T) {

@@ -1,10 +1,13 @@
 package drivers_test
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/pem"
+	"errors"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -49,6 +52,18 @@ func TestEndpointThatOffersHTTP2(t *testing.T) {
 		require.Contains(t, objstore.Remedy(probe(strings.Replace(server.URL, "127.0.0.1", "localhost", 1))),
 			"not for localhost")
 		require.Contains(t, objstore.Remedy(probe(strings.Replace(server.URL, "https", "http", 1))), "write https://")
+	})
+}
+
+func TestACertificateThatMacOSRejectsIsNotTrusted(t *testing.T) {
+	eachDriver(t, func(t *testing.T, d driver) {
+		cfg, _ := stub(t, http.NotFound)
+		cfg.Transport = &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+			return nil, &tls.CertificateVerificationError{Err: errors.New("x509: certificate is not standards compliant")}
+		}}
+		err := objstore.Probe(t.Context(), d.open(t, cfg))
+		require.ErrorIs(t, err, objstore.ErrAccess)
+		require.Contains(t, objstore.Remedy(err), "is not trusted here")
 	})
 }
 

@@ -160,11 +160,6 @@ func (s *Session) diagnoseTransportError(err error) Diagnosis {
 	switch {
 	case errors.As(err, new(InvalidResponseError)):
 		return Diagnosis{objstore.ErrUnavailable, GatewayRemedy}
-	case errors.As(err, &unknownCA), errors.As(err, new(x509.SystemRootsError)):
-		return Diagnosis{
-			objstore.ErrAccess, "the certificate of " + endpoint +
-				" is not trusted here; install its CA on this machine, or name the CA's PEM file in " + s.protocol.CAVariables,
-		}
 	case errors.As(err, &hostname):
 		return Diagnosis{
 			objstore.ErrAccess,
@@ -175,6 +170,12 @@ func (s *Session) diagnoseTransportError(err error) Diagnosis {
 		return Diagnosis{
 			objstore.ErrAccess, "the certificate of " + endpoint +
 				" has expired or is not valid; renew it, and check the clock of this machine",
+		}
+	case errors.As(err, &unknownCA), errors.As(err, new(x509.SystemRootsError)),
+		errors.As(err, new(*tls.CertificateVerificationError)): // most reasons of macOS have no type of their own
+		return Diagnosis{
+			objstore.ErrAccess, "the certificate of " + endpoint +
+				" is not trusted here; install its CA on this machine, or name the CA's PEM file in " + s.protocol.CAVariables,
 		}
 	case errors.Is(err, errWantsTLS), strings.Contains(err.Error(), `malformed HTTP response "\x15\x03`): // a TLS alert
 		return Diagnosis{
