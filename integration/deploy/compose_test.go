@@ -17,7 +17,11 @@ import (
 
 // composeService is a service as `docker compose config` prints it.
 type composeService struct {
-	Build               struct{ Context, Dockerfile string }
+	Image string
+	Build struct {
+		Context, Dockerfile string
+		Args                map[string]string
+	}
 	Entrypoint, Command []string
 	WorkingDir          string `json:"working_dir"`
 	Environment         map[string]string
@@ -32,15 +36,63 @@ type composeService struct {
 
 func composePublish(t *testing.T, from, to string) { kit.Publish(t, from, to) }
 
-func TestCompose(t *testing.T) { composeUp(t, false) }
+func TestCompose(t *testing.T) {
+	t.Parallel()
+	composeUp(t, kit.Tool(t, "minio"), false)
+}
 
-func TestComposeSecured(t *testing.T) { composeUp(t, true) }
+func TestComposeSecured(t *testing.T) {
+	t.Parallel()
+	composeUp(t, kit.Tool(t, "minio"), true)
+}
 
-func composeUp(t *testing.T, secure bool) {
-	compose, minio := deployTool(t, "docker-compose"), kit.Tool(t, "minio")
+// builtMinIOVariable passes the program that was built to the test's process without a network.
+const builtMinIOVariable = "TEST_BUILT_MINIO"
+
+func TestComposeBuildsMinIO(t *testing.T) {
+	if os.Getenv(builtMinIOVariable) == "" {
+		build := composeServices(t, "")["minio"].Build
+		image := imageBuild(t, build.Context, build.Dockerfile, t.TempDir())
+		t.Setenv(builtMinIOVariable, image.Root+"/usr/local/bin/minio")
+	}
+	minio := os.Getenv(builtMinIOVariable)
+	require.FileExists(t, minio)
+	composeUp(t, minio, false)
+}
+
+// composeServices returns the services of all the compose files together.
+func composeServices(t *testing.T, minioImage string) map[string]composeService {
+	var file struct{ Services map[string]composeService }
+	text := boxShell(t, repoPath(t, "terraform/container"),
+		`MINIO_IMAGE=$2 "$1" -f compose.yaml $(printf -- '-f %s ' compose.*.yaml) --profile '*' config --format json`,
+		deployTool(t, "docker-compose"), minioImage)
+	require.NoError(t, json.Unmarshal([]byte(text), &file), text)
+	return file.Services
+}
+
+// An image that a service names could be withdrawn, and a build would overwrite it.
+func TestComposeBuildsEveryImage(t *testing.T) {
+	t.Parallel()
+	services := composeServices(t, "example.com/mine:1")
+	for name, s := range services {
+		require.Empty(t, s.Image, name)
+		require.FileExists(t, filepath.Join(s.Build.Context, s.Build.Dockerfile), name)
+	}
+	require.Equal(t, "example.com/mine:1", services["minio"].Build.Args["MINIO_IMAGE"])
+
+	build := composeServices(t, "")["minio"].Build
+	dockerfile := boxShell(t, build.Context, `cat "$1"`, build.Dockerfile)
+	require.Contains(t, dockerfile, "ARG MINIO_IMAGE="+build.Args["MINIO_IMAGE"]+"\n")
+	pinned := boxShell(t, repoPath(t), `sed -n 's/^minio_source_version=//p' integration/tools.sh`)
+	require.Contains(t, dockerfile, "github.com/minio/minio@"+pinned+"\n")
+}
+
+// composeUp runs the services in boxes, with the given program as MinIO.
+func composeUp(t *testing.T, minio string, secure bool) {
+	compose := deployTool(t, "docker-compose")
 	kit.Tool(t, "curl")
-	image, inside := imageIsolated(t)
-	if !inside {
+	image := imageBuilt(t)
+	if !kit.Isolated(t) {
 		return
 	}
 	var file struct{ Services map[string]composeService }

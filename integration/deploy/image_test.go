@@ -56,7 +56,9 @@ func imageBuilt(t *testing.T) (image imageConfig) {
 		var err error
 		imageDir, err = os.MkdirTemp("", "strandline-image-")
 		require.NoError(t, err)
-		text, err := json.Marshal(imageBuild(t))
+		context := pkgClone(t)
+		boxShell(t, context, `shopt -s globstar; rm -rf $(grep -v '^#' .dockerignore)`)
+		text, err := json.Marshal(imageBuild(t, context, "terraform/container/Dockerfile", imageDir))
 		require.NoError(t, err)
 		require.NoError(t, os.Setenv(imageVariable, string(text)))
 	})
@@ -64,13 +66,11 @@ func imageBuilt(t *testing.T) (image imageConfig) {
 	return image
 }
 
-// imageBuild runs the Dockerfile's steps. This machine's Go and CA roots stand in for
-// those of the golang image.
-func imageBuild(t *testing.T) (stage *imageConfig) {
-	context := pkgClone(t)
-	boxShell(t, context, `shopt -s globstar; rm -rf $(grep -v '^#' .dockerignore)`)
-	stages := map[string]string{}
-	for line := range strings.Lines(boxShell(t, context, `grep '^[^#]' terraform/container/Dockerfile`)) {
+// imageBuild runs a Dockerfile's steps, and gives each stage a folder in dir. This machine's Go and CA roots stand in
+// for those of the golang image.
+func imageBuild(t *testing.T, context, dockerfile, dir string) (stage *imageConfig) {
+	stages, globals := map[string]string{}, map[string]string{}
+	for line := range strings.Lines(boxShell(t, context, `grep '^[^#]' "$1"`, dockerfile)) {
 		words, flags := strings.Fields(line), map[string]string{}
 		verb, words := words[0], words[1:]
 		for ; strings.HasPrefix(words[0], "--"); words = words[1:] {
@@ -80,10 +80,14 @@ func imageBuild(t *testing.T) (stage *imageConfig) {
 		rest, last := strings.Join(words, " "), words[len(words)-1]
 		switch verb {
 		case "FROM":
-			stage = &imageConfig{Root: filepath.Join(imageDir, last)}
+			if root, ok := stages[os.Expand(rest, func(name string) string { return globals[name] })]; ok {
+				stage = &imageConfig{Root: root}
+				continue
+			}
+			stage = &imageConfig{Root: filepath.Join(dir, last)}
 			stages[last] = stage.Root
 			if version, ok := strings.CutPrefix(words[0], "golang:"); ok {
-				boxShell(t, context, `grep -q "^go $1" go.mod; install -D -m 644 "$2" "$3$2"`, version, imageRoots, stage.Root)
+				boxShell(t, repoPath(t), `grep -q "^go $1" go.mod; install -D -m 644 "$2" "$3$2"`, version, imageRoots, stage.Root)
 			} else {
 				require.Equal(t, "scratch", rest)
 			}
@@ -108,6 +112,11 @@ func imageBuild(t *testing.T) (stage *imageConfig) {
 			boxShell(t, stage.Root+stage.WorkDir, `umask 022; env "$@"`,
 				slices.Concat(stage.Env, []string{"sh", "-c", rest})...)
 		case "ARG":
+			if stage == nil {
+				name, value, _ := strings.Cut(rest, "=")
+				globals[name] = value
+				continue
+			}
 			stage.Env = append(stage.Env, rest+"="+map[string]string{"TARGETARCH": runtime.GOARCH}[rest])
 		case "ENV":
 			stage.Env = append(stage.Env, words...)

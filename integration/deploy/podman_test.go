@@ -128,8 +128,8 @@ func (e engine) recipe(heading, language string) string {
 	return strings.ReplaceAll(text, "ghcr.io/OWNER/strandline:vX.Y.Z", engineImage)
 }
 
-// prepareCompose copies terraform/container, and provides the images that Compose would pull or build.
-// MinIO's is made of this machine's programs.
+// prepareCompose copies terraform/container, and provides the images that Compose would build.
+// Go's image cannot be pulled, so MINIO_IMAGE names one that is made of this machine's programs.
 func (e engine) prepareCompose() {
 	e.sh(`umask 022; install -m 644 "$1"/{compose*.yaml,client.properties} .
 		for service in broker1 broker2 broker3 table; do docker tag "$2" docker.io/library/strandline-$service; done
@@ -138,5 +138,6 @@ func (e engine) prepareCompose() {
 		cp --parents $(ldd minio/bin/* | grep -oP '\s\K/\S+' | sort -u) minio
 		tar -c -C minio . | docker import --change 'ENV PATH=/bin' - localhost/minio
 		rm -r minio
-		echo MINIO_IMAGE=localhost/minio >.env`, repoPath(e.t, "terraform/container"), engineImage)
+		docker build --pull=never --build-arg MINIO_IMAGE=localhost/minio \
+			-t docker.io/library/strandline-minio "$1/minio"`, repoPath(e.t, "terraform/container"), engineImage)
 }

@@ -101,6 +101,8 @@ var nightlyTests = table{
 		"TestUserDataUnderSystemd",
 		// The gate runs the chart's manifests in TestKubernetes, and Compose without logins.
 		"TestHelm", "TestHelmManual", "TestHelmFirstMistakes", "TestHelmScheduling", "TestComposeSecured",
+		// This compiles MinIO for minutes. The gate checks the build's settings, and runs Compose with an installed MinIO.
+		"TestComposeBuildsMinIO",
 		// These need podman. The gate runs the image and the compose files in chroots.
 		"TestEngineRunsTheImage", "TestEngineRunsCompose", "TestEngineRunsComposeSecured",
 		"TestEngineRunsTheDevelopmentRecipes", "TestEngineRunsKafkasComposeFiles",

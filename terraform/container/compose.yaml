@@ -45,8 +45,12 @@ x-settings: &settings
 
 services:
   minio:
-    # MinIO no longer updates its images. MINIO_IMAGE names another build with sh and curl.
-    image: ${MINIO_IMAGE:-quay.io/minio/minio:RELEASE.2025-01-20T14-49-07Z}
+    # MINIO_IMAGE names an image with minio, sh and curl, which `up --build` uses instead of building MinIO.
+    # It is only the base here, because a build would overwrite an image that the key "image" names.
+    build:
+      context: minio
+      args:
+        MINIO_IMAGE: ${MINIO_IMAGE:-from-source}
     # On a single drive, a folder is a bucket.
     entrypoint: [/bin/sh, -c, "mkdir -p strandline && exec minio server --console-address :9001 $$PWD"]
     working_dir: /data
