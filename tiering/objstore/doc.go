@@ -33,7 +33,9 @@
 //   - O7 Put never aborts an upload that may have been completed. Some stores
 //     delete the finished object with the abort.
 //   - O8 Guard hedges (duplicates) a GET whose answer is much later than usual, and uses the
-//     earlier answer. From the 20th GET on, at most 5 % of them have been hedged.
+//     earlier answer. From the 20th GET on, at most 5 % of them have been hedged. A body that
+//     stalls for seconds is given up once, and its rest is requested again. That spends the same
+//     budget, and may overdraw it by ten.
 //   - O9 A key that the store fails to delete does not keep the others. Guard repeats no key that is
 //     known to be deleted, and goes on while the store deletes most keys. Each retry follows a pause.
 //

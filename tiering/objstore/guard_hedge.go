@@ -35,6 +35,12 @@ func (h *hedger) tryHedge(waited time.Duration) bool {
 	return h.rule.tryHedge(waited)
 }
 
+func (h *hedger) tryRepeatBody(idle time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.rule.tryRepeatBody(idle)
+}
+
 // getResponse is the outcome of a GET whose body is still unread. The attempt has not ended yet.
 type getResponse struct {
 	attempt *attempt

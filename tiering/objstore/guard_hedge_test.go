@@ -225,3 +225,84 @@ func TestTheRaceOfAGetAndItsRepeat(t *testing.T) {
 		})
 	}
 }
+
+// stalling is a store whose i-th GET, counted from 1, pauses after one byte of its body.
+type stalling struct {
+	objstore.Store
+	pause func(i int) time.Duration
+	gets  int
+}
+
+func (s *stalling) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
+	s.gets++
+	body, err := s.Store.Get(ctx, key, off, n)
+	return io.NopCloser(io.MultiReader(io.LimitReader(body, 1), bodyPause{ctx, s.pause(s.gets)}, body)), err
+}
+
+type bodyPause struct {
+	ctx    context.Context
+	length time.Duration
+}
+
+func (p bodyPause) Read([]byte) (int, error) {
+	select {
+	case <-time.After(p.length):
+		return 0, io.EOF
+	case <-p.ctx.Done():
+		return 0, &objstore.Error{Op: objstore.VerbGet, Class: objstore.ErrUnavailable, Cause: context.Cause(p.ctx)}
+	}
+}
+
+func TestAStalledBodyIsRepeated(t *testing.T) {
+	for name, c := range map[string]struct {
+		first, later time.Duration // the pauses
+		took         time.Duration
+		gets         int
+		outage       bool
+	}{
+		"a dead connection": {first: time.Hour, took: 2 * time.Second, gets: 2},
+		"a short pause":     {first: 1900 * time.Millisecond, took: 1900 * time.Millisecond, gets: 1},
+		"a slow store":      {first: 5 * time.Second, later: 5 * time.Second, took: 7 * time.Second, gets: 2},
+		"an outage":         {first: time.Hour, later: time.Hour, took: 32 * time.Second, gets: 2, outage: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &stalling{Store: mem.New(), pause: func(i int) time.Duration {
+					if i == 1 {
+						return c.first
+					}
+					return c.later
+				}}
+				require.NoError(t, putTen(s, "k", objstore.PutOptions{}))
+				reg := prometheus.NewRegistry()
+				g := objstore.NewGuard(s, objstore.GuardConfig{Attempts: 1, Metrics: objstore.NewMetrics(reg)})
+				began := time.Now()
+				got, err := objstore.ReadRange(t.Context(), g, "k", 2, 5)
+				require.Equal(t, c.took, time.Since(began))
+				require.Equal(t, c.gets, s.gets)
+				require.EqualValues(t, c.gets-1, count(t, reg, "strandline_remote_repeated_gets_total", "winner", "repeat"))
+				require.Zero(t, count(t, reg, "strandline_remote_requests_in_flight", "verb", "get"))
+				require.Equal(t, c.outage, g.Hanging() != nil)
+				if c.outage {
+					require.ErrorIs(t, err, objstore.ErrStalled)
+					return
+				}
+				require.NoError(t, err)
+				require.Equal(t, "23456", string(got))
+			})
+		})
+	}
+}
+
+func TestRepeatsAddLittleIfEveryBodyPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &stalling{Store: mem.New(), pause: func(int) time.Duration { return 3 * time.Second }}
+		require.NoError(t, putTen(s, "k", objstore.PutOptions{}))
+		g := objstore.NewGuard(s, objstore.GuardConfig{})
+		for range 1000 {
+			_, err := objstore.ReadRange(t.Context(), g, "k", 2, 5)
+			require.NoError(t, err)
+		}
+		require.LessOrEqual(t, s.gets-1000, s.gets/20+10)
+	})
+}

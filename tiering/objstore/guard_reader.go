@@ -19,6 +19,9 @@ type guardReader struct {
 	current  *attempt // the request in flight, or nil
 	body     io.ReadCloser
 	read     bool // some bytes were read, so off has moved from the requested position
+	// repeated is set once a stalled body was given up (O8). Later requests get the whole stall time, so a slow store
+	// still delivers, and an outage is reported.
+	repeated bool
 	err      error
 }
 
@@ -36,6 +39,9 @@ func (r *guardReader) open() error {
 		}
 		got := r.get(actx, a, bytes)
 		if got.err == nil {
+			if !r.repeated {
+				got.attempt.watchdog.abandonIf(r.g.hedger.tryRepeatBody)
+			}
 			r.current, r.body = got.attempt, &watchedReader{got.body, got.attempt.watchdog}
 			return nil
 		}
@@ -73,10 +79,25 @@ func (r *guardReader) Read(p []byte) (int, error) {
 	case errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF):
 		r.err = io.EOF
 		_ = r.finish(nil)
+	case r.current.watchdog.abandoned.Load() && r.ctx.Err() == nil:
+		r.err = r.repeat()
 	default:
 		r.err = r.resume(r.current.classifyError(err))
 	}
 	return n, r.err
+}
+
+// repeat requests the remaining bytes after a stalled body was abandoned. That is no failure of the store, so it takes
+// neither a pause nor one of the attempts.
+func (r *guardReader) repeat() error {
+	_ = r.finish(context.Canceled)
+	if r.n == 0 {
+		return io.EOF
+	}
+	r.repeated = true
+	r.attempts--
+	r.g.cfg.Metrics.countHedge(true)
+	return r.reopen()
 }
 
 // resume requests the remaining bytes after the response body was cut off.
@@ -88,7 +109,11 @@ func (r *guardReader) resume(err error) error {
 	if err := r.g.waitBeforeRetry(r.ctx, VerbGet, r.key, r.attempts, err); err != nil {
 		return err
 	}
-	err = r.open()
+	return r.reopen()
+}
+
+func (r *guardReader) reopen() error {
+	err := r.open()
 	if errors.Is(err, ErrRange) && r.read {
 		// The body was cut off only after its last byte.
 		return io.EOF

@@ -49,7 +49,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}, verb),
 		repeats: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "strandline_remote_repeated_gets_total",
-			Help: "GET requests that were sent a second time because the answer was late, by the request whose answer was used: first or repeat.",
+			Help: "GET requests that were sent a second time because the answer was late or stalled, by the request whose answer was used: first or repeat.",
 		}, []string{"winner"}),
 	}
 	m.repeats.WithLabelValues("first")

@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// abandonCheckInterval is how often a request without progress asks whether to abandon it.
+const abandonCheckInterval = 500 * time.Millisecond
+
 // watchdog cancels a request's context if the request makes no progress for the stall time, or exceeds its overall
 // deadline. Time spent paused counts towards neither limit.
 type watchdog struct {
@@ -24,6 +27,9 @@ type watchdog struct {
 	// last is the running time at the last progress, in nanoseconds.
 	last  atomic.Int64
 	fired atomic.Bool
+	// shouldAbandon, if set, may end the request before the stall time. That sets abandoned instead of fired.
+	shouldAbandon func(idle time.Duration) bool
+	abandoned     atomic.Bool
 }
 
 // newWatchdog returns a running watchdog and the context that it cancels. stop
@@ -74,9 +80,27 @@ func (w *watchdog) check() {
 		w.fireLocked(fmt.Errorf("%w: not done after %v", ErrStalled, w.deadline.Round(time.Millisecond)))
 	case idle >= w.stall:
 		w.fireLocked(fmt.Errorf("%w: no byte moved for %v", ErrStalled, w.stall))
+	case w.shouldAbandon != nil && w.shouldAbandon(idle):
+		w.shouldAbandon = nil
+		w.abandoned.Store(true)
+		w.cancel(context.Canceled)
 	default:
-		w.timer.Reset(min(w.stall-idle, w.deadline-now))
+		w.checkWithinLocked(min(w.stall-idle, w.deadline-now))
 	}
+}
+
+func (w *watchdog) checkWithinLocked(d time.Duration) {
+	if w.shouldAbandon != nil {
+		d = min(d, abandonCheckInterval)
+	}
+	w.timer.Reset(d)
+}
+
+// abandonIf sets shouldAbandon. The watchdog must be paused.
+func (w *watchdog) abandonIf(shouldAbandon func(idle time.Duration) bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.shouldAbandon = shouldAbandon
 }
 
 func (w *watchdog) fireLocked(cause error) {
@@ -100,7 +124,7 @@ func (w *watchdog) resume() {
 	}
 	w.running, w.resumed = true, time.Now()
 	w.last.Store(int64(w.spent))
-	w.timer.Reset(max(0, min(w.stall, w.deadline-w.spent)))
+	w.checkWithinLocked(max(0, min(w.stall, w.deadline-w.spent)))
 }
 
 // stop releases the context and the timer.
