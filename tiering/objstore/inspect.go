@@ -17,6 +17,8 @@ type Traits struct {
 	Checksum string
 	// Unconditional says that the store ignores or refuses conditional writes.
 	Unconditional bool
+	// KeepsDeleted says that the store is known to keep deleted objects, as versions or by soft delete.
+	KeepsDeleted bool
 	// Warnings each name a shortcoming, its consequence and the remedy.
 	Warnings []string
 }

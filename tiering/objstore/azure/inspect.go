@@ -34,7 +34,7 @@ func (s *Store) recordAccountSettings(r *http.Request, resp *http.Response) {
 
 // Traits implements objstore.Inspector.
 func (s *Store) Traits() objstore.Traits {
-	t := objstore.Traits{Checksum: "md5"}
+	t := objstore.Traits{Checksum: "md5", KeepsDeleted: s.softDelete.Load() || s.versioning.Load()}
 	if s.softDelete.Load() {
 		t.Warnings = append(
 			t.Warnings,

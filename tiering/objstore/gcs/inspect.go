@@ -46,13 +46,14 @@ func (s *Store) Inspect(ctx context.Context, _ string, _ []byte, _ string) error
 		)
 	}
 	s.warnings.Store(warnings)
+	s.keepsDeleted.Store(bucket.SoftDeletePolicy.RetentionDurationSeconds > 0 || bucket.Versioning.Enabled)
 	return nil
 }
 
 // Traits implements objstore.Inspector.
 func (s *Store) Traits() objstore.Traits {
 	warnings, _ := s.warnings.Load().([]string)
-	return objstore.Traits{Checksum: "crc32c", Warnings: slices.Clone(warnings)}
+	return objstore.Traits{Checksum: "crc32c", KeepsDeleted: s.keepsDeleted.Load(), Warnings: slices.Clone(warnings)}
 }
 
 var _ objstore.Inspector = (*Store)(nil)

@@ -24,6 +24,7 @@ type Store struct {
 	tokens       tokenCache
 	recentWrites recentWrites
 	warnings     atomic.Value // []string, set by Inspect
+	keepsDeleted atomic.Bool
 }
 
 // Open makes a client for a bucket. It sends nothing, and credentials is first called by a request. Requests to an

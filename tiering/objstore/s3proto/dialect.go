@@ -99,6 +99,7 @@ func deleteChecksumCandidates(configured Checksum) []Checksum {
 // traits describes the store's detected capabilities and shortcomings for the operator.
 func (d dialect) traits(configured Checksum, storageClass string) objstore.Traits {
 	t := objstore.Traits{Checksum: string(d.checksum), Unconditional: d.conditions != conditionsWork}
+	t.KeepsDeleted = d.versioning == versioningOn || (d.versioning == versioningUnreadable && d.versionIDs)
 	warn := func(applies bool, text string) {
 		if applies {
 			t.Warnings = append(t.Warnings, text)
@@ -109,7 +110,7 @@ func (d dialect) traits(configured Checksum, storageClass string) objstore.Trait
 		"give each cluster its own prefix, and never start a copy of a broker's disks beside it")
 	const markers = "each deleted segment or bundle leaves a delete marker, which slows listings; " +
 		"add a lifecycle rule that expires noncurrent versions and delete markers"
-	warn(d.versioning == versioningOn || (d.versioning == versioningUnreadable && d.versionIDs),
+	warn(t.KeepsDeleted,
 		"the bucket keeps versions, so retention and deleted topics free no space in it, and "+markers)
 	warn(d.versioning == versioningSuspended, "the bucket's versioning is suspended, but "+markers)
 	warn(configured == ChecksumAuto && (d.checksum == ChecksumNone || (d.checksum == ChecksumCRC32C && d.crcIgnored)),
