@@ -28,5 +28,5 @@ bench-mirror: ## a mirror of 2 GB from Kafka (LOAD=Copy), and 10,000 idle mirror
 bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store, also with real clients; twelve minutes; LOAD=Defaults runs only untuned producers with zstd
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkBucket$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
-bench-table: build build-table ## MB of JSON per CPU-second from a topic to its table, and the peak memory
+bench-table: build build-table ## MB of JSON per CPU-second from a topic to its table, the cost of a commit with --latest, and the peak memory
 	$(TABLE) -run '^$$' -bench . -benchtime 1x -timeout 30m $(TESTFLAGS) ./integration

@@ -64,7 +64,7 @@ func explainError(err error) string {
 const tableHelp = `Copy topics into Apache Iceberg tables, which DuckDB, Spark or Trino query.
 
 A table is the folder WAREHOUSE/NAMESPACE/TABLE, with metadata/ and the Parquet
-files (zstd) in data/DAY/. On Azure, it names its files with abfss:// URLs.
+files (zstd) under data/. On Azure, it names its files with abfss:// URLs.
 A REST catalog chooses the location itself, unless --warehouse is given too.
 A dot in --namespace separates its levels.
 

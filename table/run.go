@@ -27,6 +27,7 @@ import (
 	"strandline/schema/serde"
 	"strandline/table/columns"
 	"strandline/table/copier"
+	"strandline/table/rules"
 )
 
 // baseHeapLimitBytes is the soft limit of the heap, unless GOMEMLIMIT sets another. Each further table adds
@@ -38,6 +39,7 @@ type runFlags struct {
 	schema, metrics string
 	retention       time.Duration
 	noMaintenance   bool
+	latest          bool
 }
 
 func newRunCommand(c *client.Flags, where *warehouseFlags) *cobra.Command {
@@ -48,15 +50,19 @@ func newRunCommand(c *client.Flags, where *warehouseFlags) *cobra.Command {
 		Long: `Copy each committed record into a row of its topic's table, exactly once.
 
 A new table starts at the beginning of the topic. The table holds the position, so a later
-run continues there. The command waits through outages; with --exit-at-end, for --timeout.`,
+run continues there. The command waits through outages; with --exit-at-end, for --timeout.
+
+With --latest, the table has one row for each key, and none for a deleted key. Each commit
+rewrites the files that have a changed key. The table remembers the flag.`,
 		Example: `  strandline table run orders --warehouse ./tables --schema orders.schema.json --exit-at-end
-  strandline table run orders clicks --warehouse s3://lake/tables --interval 1m`,
+  strandline table run orders clicks --warehouse s3://lake/tables --interval 1m
+  strandline table run customers --warehouse ./tables --latest`,
 		Args: cobra.MatchAll(topicArgs, where.checkNames),
 		RunE: func(cmd *cobra.Command, topics []string) error { return r.run(cmd.Context(), where, topics) },
 	}
 	f := cmd.Flags()
 	usage.DurationVar(f, &r.Interval, "interval", 5*time.Minute,
-		"longest time between commits; 512 MiB of records also commits")
+		"longest time between commits; 512 MiB of records also commits, or with --latest a million changed keys")
 	f.StringVar(&r.schema, "schema", "",
 		"`FILE` with a JSON Schema that gives columns to plain JSON; the table remembers the latest, up to 64 KiB")
 	f.StringVar(&r.PartitionColumn, "partition-column", "",
@@ -67,6 +73,7 @@ run continues there. The command waits through outages; with --exit-at-end, for 
 	f.BoolVar(&r.ExitAtEnd, "exit-at-end", false, "exit once the table has the records that the topic had at the start")
 	usage.DurationVar(f, &r.retention, "retention", 0,
 		"drop whole days that are older than this, such as 90d (default: keep every day)")
+	f.BoolVar(&r.latest, "latest", false, "keep one row for each key, and none for a deleted key; only for a new table")
 	f.BoolVar(&r.KeepHistory, "keep-history", false,
 		"copy a compacted topic, though the table keeps values that the topic erases")
 	f.BoolVar(&r.AcceptGap, "accept-gap", false,
@@ -79,8 +86,19 @@ run continues there. The command waits through outages; with --exit-at-end, for 
 	return cmd
 }
 
+func (r *runFlags) mode() rules.Mode {
+	if r.latest {
+		return rules.Latest
+	}
+	return rules.History
+}
+
 func (r *runFlags) prepare(ctx context.Context, where *warehouseFlags) (err error) {
-	switch {
+	switch mode := r.mode(); {
+	case mode.KeepsLatest() && r.KeepHistory:
+		return usage.Errorf("%s keeps no history; leave out one of %[1]s and --keep-history", mode.Flag())
+	case mode.KeepsLatest() && r.retention > 0:
+		return usage.Errorf("%s keeps a row until its key changes; leave out one of %[1]s and --retention", mode.Flag())
 	case r.Interval <= 0:
 		return usage.Errorf("--interval %s: want a time above zero, as in 1m", r.Interval)
 	case r.retention > 0 && r.noMaintenance:
@@ -101,6 +119,7 @@ func (r *runFlags) prepare(ctx context.Context, where *warehouseFlags) (err erro
 	r.Codec = serde.New(registry)
 	if r.Warehouse, err = where.open(ctx, r.Flags, false); err == nil {
 		r.Warehouse.NoMaintenance, r.Warehouse.Retention = r.noMaintenance, r.retention
+		r.Warehouse.Mode = r.mode()
 	}
 	return err
 }
@@ -143,6 +162,7 @@ func (r *runFlags) run(ctx context.Context, where *warehouseFlags, topics []stri
 	}
 	r.Logger = slog.New(slog.NewTextHandler(bar, &slog.HandlerOptions{Level: level}))
 	r.Tables, r.Metrics = len(topics), &copier.Metrics{Registerer: registry}
+	r.Keys = &copier.KeyPool{Limit: copier.ChangedKeysMax}
 
 	var running sync.WaitGroup
 	stats, failures := make([]*copier.Stats, len(topics)), make([]error, len(topics))

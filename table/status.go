@@ -22,18 +22,22 @@ import (
 
 // status is one line of `table status -o json`.
 type status struct {
-	Topic        string                 `json:"topic"`
-	Location     string                 `json:"location"`
-	Metadata     string                 `json:"metadata"`
-	Rows         int64                  `json:"rows"`
-	BadRecords   int64                  `json:"bad_records"`
-	Lag          output.OptionalInt     `json:"lag"`
-	Files        int64                  `json:"files"`
-	Bytes        int64                  `json:"bytes"`
-	Snapshots    int                    `json:"snapshots"`
-	LastCommit   time.Time              `json:"last_commit,omitzero"`
-	Offsets      []int64                `json:"next_offsets"`
-	SparkRefuses []columns.SparkRefusal `json:"spark_refuses,omitempty"`
+	Topic      string             `json:"topic"`
+	Location   string             `json:"location"`
+	Mode       rules.Mode         `json:"mode,omitempty"`
+	Metadata   string             `json:"metadata"`
+	Rows       int64              `json:"rows"`
+	BadRecords int64              `json:"bad_records"`
+	Lag        output.OptionalInt `json:"lag"`
+	Files      int64              `json:"files"`
+	Bytes      int64              `json:"bytes"`
+	Snapshots  int                `json:"snapshots"`
+	LastCommit time.Time          `json:"last_commit,omitzero"`
+	// CommitMs and RewrittenBytes describe the last commit of records to a latest-value table.
+	CommitMs       *int64                 `json:"last_commit_ms,omitempty"`
+	RewrittenBytes *int64                 `json:"last_commit_rewritten_bytes,omitempty"`
+	Offsets        []int64                `json:"next_offsets"`
+	SparkRefuses   []columns.SparkRefusal `json:"spark_refuses,omitempty"`
 	// Stopped is the reason why copying cannot continue, if the log's start and end offsets reveal one.
 	Stopped string      `json:"stopped,omitempty"`
 	Warning string      `json:"warning,omitempty"`
@@ -98,6 +102,7 @@ func (wf *warehouseFlags) status(
 	s := &status{
 		Topic:        topic,
 		Location:     table.Location(),
+		Mode:         table.Mode(),
 		Metadata:     summary.MetadataURL,
 		Rows:         summary.Rows,
 		BadRecords:   summary.Bad,
@@ -108,6 +113,9 @@ func (wf *warehouseFlags) status(
 		Offsets:      table.Position().Offsets,
 		Gaps:         table.Gaps(),
 		SparkRefuses: table.Layout().SparkRefusals(),
+	}
+	if cost := table.LastCommitCost(); cost.DurationMs > 0 {
+		s.CommitMs, s.RewrittenBytes = &cost.DurationMs, &cost.RewrittenBytes
 	}
 	if rolledBack {
 		s.Stopped = gaps.Error()
@@ -162,13 +170,13 @@ func (s *status) compareWithTopic(ctx context.Context, c *client.Flags, position
 			return err
 		}
 		if gaps := position.Gaps(log); gaps != nil {
-			s.Stopped = gaps.Error()
+			s.Stopped = cmp.Or(gaps.Refusal(s.Mode), error(gaps)).Error()
 		}
 		if log.TopicID == position.TopicID {
 			s.Lag = output.IntOf(position.Lag(log.Ends))
 		}
 		// Ignore errors, so that a user who may not describe the topic's configs still sees the lag.
-		if cleanup, _ := topic.Cleanup(ctx); cleanup.Compacted {
+		if cleanup, _ := topic.Cleanup(ctx); cleanup.Compacted && !s.Mode.KeepsLatest() {
 			s.Warning = "the topic is compacted, so a writer without --keep-history stops"
 		}
 		return nil
@@ -180,12 +188,19 @@ func (s *status) String() string {
 	line := func(name string, value any) { fmt.Fprintf(&b, "%-13s%v\n", name, value) }
 	line("topic", s.Topic)
 	line("table", s.Location)
+	if s.Mode.KeepsLatest() {
+		line("keeps", "one row for each key ("+s.Mode.Flag()+")")
+	}
 	line("rows", s.Rows)
 	line("bad records", s.BadRecords)
 	line("lag", s.Lag)
 	line("files", fmt.Sprintf("%d (%s)", s.Files, output.SizeText(s.Bytes)))
 	if !s.LastCommit.IsZero() {
 		line("last commit", s.LastCommit.UTC().Format(time.RFC3339))
+	}
+	if s.CommitMs != nil {
+		line("commit took", time.Duration(*s.CommitMs)*time.Millisecond)
+		line("rewritten", output.SizeText(*s.RewrittenBytes))
 	}
 	for _, gap := range s.Gaps {
 		line("accepted gap", gap)

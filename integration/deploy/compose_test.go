@@ -103,7 +103,13 @@ func composeUp(t *testing.T, minio string, secure bool) {
 			"$1" security init --node-dir /run/secrets/strandline --node 1=broker1 --node 2=broker2 --node 3=broker3
 			chmod -R a+rX security/node-*`, image.Root+image.Entrypoint[0], repoPath(t, "terraform/container"))
 	}
-	text := boxShell(t, dir, `TABLE_TOPICS=both "$1" $2 --profile table config --format json`, compose, files)
+	text := boxShell(
+		t,
+		dir,
+		`TABLE_TOPICS=both TABLE_FLAGS=--latest "$1" $2 --profile table config --format json`,
+		compose,
+		files,
+	)
 	require.NoError(t, json.Unmarshal([]byte(strings.ReplaceAll(text, "$$", "$")), &file), text)
 	network, volumes := newBoxNetwork(t, "test"), map[string]bool{}
 	create := func(name string, image imageConfig) *box {
@@ -184,7 +190,7 @@ func composeUp(t *testing.T, minio string, secure bool) {
 	kit.Eventually(t, boxTimeout, "the table has the records", func() bool {
 		out, _ := writer.run("", image.Entrypoint[0], "table", "status", "both",
 			"--warehouse", "s3://strandline/tables", "-o", "json")
-		return kit.HasJSONField(out, "rows", "3")
+		return kit.HasJSONField(out, "rows", "3") && strings.Contains(out, `"latest"`)
 	})
 	for _, server := range brokers {
 		require.NotRegexp(t, "level=ERROR|has no effect", server.output())

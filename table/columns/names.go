@@ -14,7 +14,9 @@ import (
 // The initial names of the built-in columns that other packages read. Layout.BuiltinColumn follows a rename.
 const (
 	Partition = "_kafka_partition"
+	Offset    = "_offset"
 	Timestamp = "_timestamp"
+	Key       = "_key"
 	SchemaID  = "_schema_id"
 	Error     = "_error"
 	// Day is the name of the partition field.
@@ -26,9 +28,9 @@ const (
 // builtinColumns lists the columns of every table, in the order in which Rows.Add fills them.
 var builtinColumns = &node{kind: kindStruct, fields: []field{
 	{Partition, scalarTypeNode(kindInt)},
-	{"_offset", scalarTypeNode(kindLong)},
+	{Offset, scalarTypeNode(kindLong)},
 	{Timestamp, scalarTypeNode(kindTimestampTz)},
-	{"_key", scalarTypeNode(kindBinary)},
+	{Key, scalarTypeNode(kindBinary)},
 	{
 		"_headers", &node{
 			kind: kindList,

@@ -22,7 +22,7 @@ type EncodedValue struct {
 	SchemaID int32 // 0 if the value has no schema registry header
 	Shape    *Shape
 	Payload  []byte // the value without its schema registry header
-	Err      error  // why the value's schema is unusable
+	Err      error  // why the record is bad; with a Shape, its row still gets the value's columns
 }
 
 // Rows collects rows for one schema of a table.
@@ -67,7 +67,7 @@ func (r *Rows) Add(record *kgo.Record, encoded EncodedValue) (bad bool) {
 	if err = cmp.Or(err, r.budget.Spend(0, 0)); err != nil {
 		fields, r.size = nil, 0
 	}
-	err = cmp.Or(err, r.lost)
+	err = cmp.Or(err, encoded.Err, r.lost)
 	var reason, raw, plain value
 	switch {
 	case err != nil:

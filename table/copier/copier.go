@@ -39,6 +39,8 @@ type Config struct {
 	AcceptGap, KeepHistory, ExitAtEnd bool
 	// Tables is how many tables share the process's memory.
 	Tables int
+	// Keys is needed only for latest-value tables.
+	Keys *KeyPool
 
 	Logger  *slog.Logger
 	Metrics *Metrics
@@ -62,6 +64,12 @@ type Copier struct {
 	abandoned int
 	// warnedOfRetention is when the log last said that --retention cannot drop some rows.
 	warnedOfRetention time.Time
+
+	// These serve the warnings about a latest-value table.
+	backlog                            rules.BacklogTrend
+	backlogLog                         ratelimit.Log
+	keySchemas                         rules.KeySchemas
+	warnedOfKeySchemas, inspectedStore bool
 }
 
 func New(cfg Config, topic string) *Copier {

@@ -6,6 +6,9 @@
 // succeeds, and nothing is read meanwhile (table/rules T6). If another process has moved the table, the session
 // drops its work and a new one begins (table/rules T3).
 //
+// For a latest-value table, the session also notes each record's key in rules.Changes. Its commit is a
+// warehouse.Overwrite, with a step for each file that is rewritten.
+//
 // Goroutines: those of the session's source.Reader, and one for the current attempt of a step. An
 // attempt that does not return is abandoned with its session, and the log then shows all goroutines.
 //

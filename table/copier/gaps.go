@@ -21,8 +21,11 @@ func (s *session) handleGaps(ctx context.Context, gaps rules.Gaps) error {
 	if err := s.retryStep(stepRead, func() (err error) { log, err = s.topic.State(ctx); return err }); err != nil {
 		return err
 	}
+	if err := gaps.Refusal(s.mode); err != nil {
+		return err
+	}
 	for i, gap := range gaps {
-		if gap.Cause == rules.Truncated && int(gap.Partition) < len(log.Starts) {
+		if gap.Cause == rules.Truncated && !s.mode.KeepsLatest() && int(gap.Partition) < len(log.Starts) {
 			if _, err := s.findTruncation(ctx, &gaps[i], log); err != nil {
 				return err
 			}
@@ -31,15 +34,51 @@ func (s *session) handleGaps(ctx context.Context, gaps rules.Gaps) error {
 	if !s.AcceptGap {
 		return gaps
 	}
-	s.pending.to, s.pending.gaps = s.pending.to.AfterGaps(gaps, log), gaps
+	p := &s.pending
+	p.gaps = gaps
+	if s.mode.KeepsLatest() {
+		p.to = p.changes.AfterGaps(p.to, gaps, log, time.Now().UnixMilli())
+	} else {
+		p.to = p.to.AfterGaps(gaps, log)
+	}
 	if err := s.commit(ctx); err != nil {
 		return err
 	}
 	return errNewSession
 }
 
+// acceptRollback records that the table may have been rolled back to an unknown position. A latest-value table also
+// loses the rows that the log can replace.
+func (s *session) acceptRollback(ctx context.Context, gaps rules.Gaps) error {
+	position, changes := s.table.Position(), rules.NewChanges()
+	if !s.table.Mode().KeepsLatest() {
+		err := s.table.Append(ctx, nil, position, gaps)
+		if err == nil {
+			s.logAcceptedGaps(gaps, changes)
+		}
+		return err
+	}
+	if err := position.Gaps(s.first).Refusal(s.table.Mode()); err != nil {
+		return err
+	}
+	position = changes.AfterGaps(position, gaps, s.first, time.Now().UnixMilli())
+	overwrite := s.table.NewOverwrite(nil, changes, time.Now())
+	for ready := false; !ready; {
+		var err error
+		if ready, err = overwrite.Advance(ctx); err != nil {
+			return err
+		}
+	}
+	err := overwrite.Commit(ctx, position, gaps)
+	if err == nil {
+		s.logAcceptedGaps(gaps, changes)
+	}
+	return err
+}
+
 // findTruncation lowers gap.Resume to the offset of the first log record that the table lacks, and reports whether it
-// found one. It compares records, because leader epochs can repeat after disks are restored.
+// found one. It compares records, because leader epochs can repeat after disks are restored. It does not suit a
+// latest-value table, which lacks every record that a later one has replaced.
 func (s *session) findTruncation(
 	ctx context.Context, gap *rules.Gap, log rules.TopicState,
 ) (tableLacksRecord bool, err error) {
@@ -93,7 +132,7 @@ func (s *session) checkMissingOffsets(ctx context.Context, chunk *source.Chunk) 
 		err := s.retryStep(stepRead, func() error {
 			cleanup, err := s.topic.Cleanup(ctx)
 			p.cleanup = &cleanup
-			if client.IsAuthorizationError(err) {
+			if client.IsAuthorizationError(err) && !s.mode.KeepsLatest() {
 				return nil // without the cleanup settings, every missing offset counts as a gap
 			}
 			return err
@@ -106,6 +145,8 @@ func (s *session) checkMissingOffsets(ctx context.Context, chunk *source.Chunk) 
 	firstCopy := (i >= len(s.hadRead) || !s.hadRead[i]) && i < len(s.first.Ends) && hole.Offset < s.first.Ends[i]
 	switch harmless := p.to.HasEveryTombstone(*p.cleanup, time.Now()); {
 	case harmless && firstCopy:
+	case s.mode.KeepsLatest():
+		return s.judgeHoleForLatest(*hole, harmless, firstCopy)
 	case harmless || firstCopy:
 		if !s.warnedOfHoles {
 			s.log.Warn("the log has lost records before the table had them, as by compaction",
@@ -124,8 +165,30 @@ func (s *session) checkMissingOffsets(ctx context.Context, chunk *source.Chunk) 
 	return nil
 }
 
-func (s *session) logAcceptedGaps(gaps rules.Gaps) {
+// judgeHoleForLatest returns an error if a hole may have held the tombstone of a key that has a row. That can happen in
+// a first copy too, between the reads of the key's value and of its tombstone.
+func (s *session) judgeHoleForLatest(hole rules.Gap, hasEveryTombstone, firstCopy bool) error {
+	p, i := &s.pending, int(hole.Partition)
+	firstChunk := i >= len(p.to.Epochs) || p.to.Epochs[i] == rules.NoEpoch
+	switch {
+	case hasEveryTombstone, firstChunk:
+		return nil
+	case firstCopy && !p.cleanup.Compacted: // nothing removes tombstones any more
+		return nil
+	case firstCopy && !slices.Contains(s.hadRead, true): // reading the log again would end here again
+		return rules.Stopf(
+			"reading the topic from its start takes longer than its delete.retention.ms of %d, so the table may miss a tombstone; raise that setting, and run once with --accept-gap",
+			p.cleanup.TombstoneMs,
+		)
+	}
+	return rules.Gaps{hole}
+}
+
+func (s *session) logAcceptedGaps(gaps rules.Gaps, changes *rules.Changes) {
 	for _, gap := range gaps {
 		s.log.Warn("accepted a gap, and recorded it in the table", "gap", gap.String())
+	}
+	if partitions := changes.Reread(); partitions != nil {
+		s.log.Warn("removed the rows from the log's start on, and reads those records again", "partitions", partitions)
 	}
 }

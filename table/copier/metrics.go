@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"strandline/table/warehouse"
 )
 
 // Stats are the counts of one table. Any goroutine may read them.
@@ -16,6 +18,7 @@ type Stats struct {
 	Location  atomic.Pointer[string]
 
 	commits, lag, waitingSince atomic.Int64
+	commitMs, rewrittenBytes   atomic.Int64
 	stopped                    atomic.Bool
 }
 
@@ -23,6 +26,11 @@ func (s *Stats) recordCommit(rows, badRows int64) {
 	s.Rows.Add(rows)
 	s.Bad.Add(badRows)
 	s.commits.Add(1)
+}
+
+func (s *Stats) recordCost(cost warehouse.CommitCost) {
+	s.commitMs.Store(cost.DurationMs)
+	s.rewrittenBytes.Store(cost.RewrittenBytes)
 }
 
 // Metrics exports the Stats of all tables.
@@ -49,6 +57,11 @@ func (m *Metrics) statsFor(topic string) *Stats {
 	gauge("lag_offsets", "Offsets between the table's position and the last stable offsets.", func() float64 {
 		return float64(s.lag.Load())
 	})
+	gauge("last_commit_seconds", "How long the last commit of records took.", func() float64 {
+		return float64(s.commitMs.Load()) / 1000
+	})
+	gauge("last_commit_rewritten_bytes", "Bytes that the last commit wrote to replace files with stale rows.",
+		func() float64 { return float64(s.rewrittenBytes.Load()) })
 	gauge("waiting_seconds", "How long the cluster, registry, store or catalog has been failing; 0 if none is.",
 		func() float64 {
 			if since := s.waitingSince.Load(); since != 0 {

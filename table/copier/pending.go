@@ -39,6 +39,7 @@ const (
 type pendingCommit struct {
 	from, to rules.Position
 	gaps     rules.Gaps
+	changes  *rules.Changes // empty unless the table keeps latest values
 	cleanup  *rules.Cleanup // the topic's cleanup settings; nil until offsets without a record are met
 
 	held      map[rules.Day][]bufferedRecord
@@ -57,11 +58,12 @@ type bufferedRecord struct {
 }
 
 func newPendingCommit(from rules.Position) pendingCommit {
-	return pendingCommit{from: from, to: from.WithPartitions(0), held: map[rules.Day][]bufferedRecord{}}
-}
-
-func (p *pendingCommit) full() bool {
-	return p.bytes >= commitThresholdBytes || len(p.uploaded) >= commitThresholdFiles
+	return pendingCommit{
+		from:    from,
+		to:      from.WithPartitions(0),
+		changes: rules.NewChanges(),
+		held:    map[rules.Day][]bufferedRecord{},
+	}
 }
 
 // perTableLimit returns one table's share of a memory limit of the process.
@@ -79,6 +81,7 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 	p, i := &s.pending, chunk.Partition
 	if int(i) >= len(p.to.Offsets) {
 		p.to = p.to.WithPartitions(int(i) + 1)
+		s.warnOfNewPartition(i)
 	}
 	s.Stats.Offsets.Add(chunk.Next - p.to.Offsets[i])
 	var bytes int
@@ -96,12 +99,10 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 				return err
 			}
 		}
-		day := rules.DayOf(columns.TimestampMillis(record))
-		p.held[day] = append(p.held[day], bufferedRecord{record, reading})
+		s.hold(bufferedRecord{record, reading})
 		p.to.Offsets[i] = record.Offset + 1
 		p.to.Epochs[i] = record.LeaderEpoch
 		p.to.Sums[i] = source.Checksum(record)
-		p.rows, p.heldBytes = p.rows+1, p.heldBytes+recordOverheadBytes+recordHeaderOverheadBytes*len(record.Headers)
 		bytes += len(record.Key) + len(record.Value)
 		if len(p.held) >= bufferedDaysMax {
 			if err := s.commit(ctx); err != nil {
@@ -113,12 +114,27 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 	p.to.Epochs[i] = chunk.Epoch
 	p.to.Sums[i] = chunk.Sum
 	p.bytes += int64(bytes)
+	s.holdKeys(p.changes.Keys())
 	s.Stats.Records.Add(int64(len(chunk.Records)))
 	s.Stats.Bytes.Add(int64(bytes))
 	if p.heldBytes += chunk.Bytes; p.heldBytes >= s.perTableLimit(bufferedBytesMax) {
 		return s.flush(ctx)
 	}
 	return nil
+}
+
+// hold keeps a record until the next flush, if it needs a row.
+func (s *session) hold(r bufferedRecord) {
+	p := &s.pending
+	var day rules.Day // a latest-value table is not partitioned
+	if !s.mode.KeepsLatest() {
+		day = rules.DayOf(columns.TimestampMillis(r.Record))
+	} else if !s.noteChange(&r) {
+		return
+	}
+	p.held[day] = append(p.held[day], r)
+	p.rows++
+	p.heldBytes += recordOverheadBytes + recordHeaderOverheadBytes*len(r.Headers)
 }
 
 // resolveSchema finds a value's schema. It fails only if the registry cannot answer now; a bad record sets the result's
@@ -221,14 +237,19 @@ var errNoSchemaIDHeader = errors.New("the value does not start with a schema id,
 
 func (s *session) writeDay(ctx context.Context, rows *columns.Rows, day rules.Day) error {
 	p := &s.pending
-	for n, r := range p.held[day] {
+	// Leaving these out here often spares the commit a rewrite of the new file.
+	records := slices.DeleteFunc(p.held[day], func(r bufferedRecord) bool {
+		return s.mode.KeepsLatest() && p.changes.Superseded(rowOf(r.Record))
+	})
+	p.rows -= int64(len(p.held[day]) - len(records))
+	for n, r := range records {
 		if s.usesRegistry && r.Value != nil && r.reading.Shape == nil && r.reading.Err == nil {
 			r.reading.Err = errNoSchemaIDHeader
 		}
 		if rows.Add(r.Record, r.reading) {
 			p.bad++
 		}
-		if rows.Bytes < arrowBatchBytesMax && n+1 < len(p.held[day]) {
+		if rows.Bytes < arrowBatchBytesMax && n+1 < len(records) {
 			continue
 		}
 		var file *warehouse.DataFile
@@ -242,7 +263,11 @@ func (s *session) writeDay(ctx context.Context, rows *columns.Rows, day rules.Da
 		if err := file.Write(rows.TakeBatch()); err != nil {
 			return err
 		}
-		if err := s.closeFiles(ctx, openFilesMax, int64(s.perTableLimit(openFileBytesMax))); err != nil {
+		stayOpen := openFilesMax
+		if s.table.IsFull(file) {
+			stayOpen = 0
+		}
+		if err := s.closeFiles(ctx, stayOpen, int64(s.perTableLimit(openFileBytesMax))); err != nil {
 			return err
 		}
 	}

@@ -18,6 +18,7 @@ import (
 type session struct {
 	*Copier
 	table  *warehouse.Table
+	mode   rules.Mode
 	reader *source.Reader
 	// first is the topic's state when the session began. The initial copy runs up to its end offsets.
 	first    rules.TopicState
@@ -28,9 +29,10 @@ type session struct {
 	ends   []int64
 	endsMs int64
 
-	pending pendingCommit
-	shapes  columns.ShapeCache
-	plain   PlainSchema
+	pending  pendingCommit
+	heldKeys int64 // this table's part of the KeyPool
+	shapes   columns.ShapeCache
+	plain    PlainSchema
 
 	committed      time.Time
 	stalled        time.Duration // time spent fetching without getting records that the topic has
@@ -43,6 +45,7 @@ type session struct {
 func (c *Copier) runSession(ctx context.Context) (err error) {
 	s := &session{Copier: c, table: c.Warehouse.Table(c.topic.Name), shapes: columns.ShapeCache{}}
 	defer s.table.Close()
+	defer s.holdKeys(0)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if err := s.open(ctx); err != nil {
@@ -73,7 +76,7 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 		lag := s.pending.to.Lag(s.first.Ends)
 		arrived := !s.caughtUp && lag == 0 && s.reader.PositionVerified()
 		s.caughtUp = s.caughtUp || arrived
-		if arrived || s.pending.full() || time.Since(s.committed) >= c.Interval {
+		if arrived || s.full() || time.Since(s.committed) >= c.Interval {
 			if err := s.commit(ctx); err != nil {
 				return err
 			}
@@ -93,16 +96,17 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 }
 
 func (s *session) open(ctx context.Context) error {
+	var cleanup rules.Cleanup
 	err := s.retryStep(stepRead, func() (err error) {
 		if s.first, err = s.topic.State(s.signal); err == nil {
-			err = s.checkCleanupPolicy(s.signal)
+			cleanup, err = s.cleanupPolicy(s.signal)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if err := s.retryStep(stepWrite, func() error { return s.openTable(ctx) }); err != nil {
+	if err := s.retryStep(stepWrite, func() error { return s.openTable(ctx, cleanup) }); err != nil {
 		return err
 	}
 	if !s.started {
@@ -110,15 +114,22 @@ func (s *session) open(ctx context.Context) error {
 	}
 	s.started, s.committed = true, time.Now()
 	s.pending, s.usesRegistry = newPendingCommit(s.table.Position()), s.table.UsesRegistry()
-	hasGaps := s.table.Gaps() != nil
+	s.mode = s.table.Mode()
+	// After a gap, a latest-value table has only rows from before the log's start, whose tombstones it cannot get.
+	hasGaps := s.table.Gaps() != nil && !s.mode.KeepsLatest()
 	for _, epoch := range s.pending.from.Epochs {
 		s.hadRead = append(s.hadRead, epoch != rules.NoEpoch || hasGaps)
 	}
 	if !slices.Contains(s.hadRead, true) {
 		s.pending.to.CompleteMs = time.Now().UnixMilli() // an empty table needs no earlier tombstone
+		s.pending.to.TombstoneMs = 0
 	}
 	s.Stats.Location.Store(new(s.table.Location()))
 	s.Stats.lag.Store(s.pending.from.Lag(s.first.Ends))
+	s.Stats.recordCost(s.table.LastCommitCost())
+	if err := s.warnIfValuesStay(ctx); err != nil {
+		return err
+	}
 	if err := s.backfillColumnLabels(ctx); err != nil {
 		return err
 	}
@@ -132,18 +143,25 @@ func (s *session) open(ctx context.Context) error {
 }
 
 // openTable loads the table, after any commits that must come before its first records.
-func (s *session) openTable(ctx context.Context) error {
+func (s *session) openTable(ctx context.Context, cleanup rules.Cleanup) error {
 	for created := false; ; {
 		err := s.table.Load(ctx)
-		switch gaps, rolledBack := errors.AsType[rules.Gaps](err); {
+		gaps, rolledBack := errors.AsType[rules.Gaps](err)
+		if err == nil || rolledBack {
+			if refusal := s.request().Check(s.table.Mode(), cleanup); refusal != nil {
+				return refusal
+			}
+		}
+		switch {
 		case errors.Is(err, warehouse.ErrNoTable) && !created:
+			if refusal := s.request().Check(s.Warehouse.Mode, cleanup); refusal != nil {
+				return refusal
+			}
 			created, err = true, s.table.Create(ctx, rules.StartPosition(s.first.TopicID, s.first.Starts))
 		case rolledBack && !s.AcceptGap:
 			return &rules.StopError{Err: gaps}
 		case rolledBack:
-			if err = s.table.Append(ctx, nil, s.table.Position(), gaps); err == nil {
-				s.logAcceptedGaps(gaps)
-			}
+			err = s.acceptRollback(ctx, gaps)
 		case err == nil:
 			files, err := s.table.RepairBounds(ctx)
 			if err != nil || files == 0 {
@@ -158,21 +176,30 @@ func (s *session) openTable(ctx context.Context) error {
 	}
 }
 
-// checkCleanupPolicy rejects a compacted topic, unless KeepHistory is set. It then records the cleanup settings in the
-// position.
-func (s *session) checkCleanupPolicy(ctx context.Context) error {
+func (s *session) request() rules.Request {
+	return rules.Request{Mode: s.Warehouse.Mode, KeepHistory: s.KeepHistory, Retention: s.Warehouse.Retention > 0}
+}
+
+// watchesTombstones reports whether the table may be that of a compacted topic.
+func (s *session) watchesTombstones() bool { return s.KeepHistory || s.mode.KeepsLatest() }
+
+// cleanupPolicy returns the topic's cleanup settings. With KeepHistory, the right to describe them is optional.
+func (s *session) cleanupPolicy(ctx context.Context) (rules.Cleanup, error) {
 	cleanup, err := s.topic.Cleanup(ctx)
-	p := &s.pending
-	if s.KeepHistory { // with KeepHistory, the right to describe the topic's configs is optional
+	if s.KeepHistory {
+		return cleanup, nil
+	}
+	return cleanup, err
+}
+
+// checkCleanupPolicy rejects a topic that has become compacted, unless the table watches tombstones. It then records
+// the cleanup settings in the position.
+func (s *session) checkCleanupPolicy(ctx context.Context) error {
+	cleanup, err := s.cleanupPolicy(ctx)
+	if p := &s.pending; s.watchesTombstones() {
 		p.to = p.to.WithCleanup(cleanup, p.from)
-		return nil
 	}
-	if cleanup.Compacted {
-		return rules.Stopf(
-			"the topic is compacted, but its table would keep every value, also those that a tombstone erases; give --keep-history to accept that",
-		)
-	}
-	return err
+	return cmp.Or(s.request().Check(s.mode, cleanup), err)
 }
 
 // read adds the next chunk of fetched records, if any, to the pending commit.
@@ -225,61 +252,6 @@ func (s *session) recordEndOffsets(endOffsets []int64, millis int64) {
 		s.ends = endOffsets
 		s.endsMs = millis
 	}
-}
-
-// optionalRequestTimeout bounds requests to the cluster whose failure does not prevent a table commit.
-const optionalRequestTimeout = 5 * time.Second
-
-// commit commits all records read so far to the table. If there are none, it usually only reloads the table.
-func (s *session) commit(ctx context.Context) error {
-	p := &s.pending
-	if (p.rows > 0 || s.KeepHistory) && s.waits[stepRead] == nil {
-		side, cancel := context.WithTimeout(ctx, optionalRequestTimeout)
-		defer cancel()
-		if err := s.attemptWithTimeout(stepRead, func() error { return s.checkCleanupPolicy(side) }); errors.As(err,
-			new(*rules.StopError)) || errors.Is(err, errStepTimedOut) {
-			return err
-		}
-	}
-	if err := s.flush(ctx); err != nil {
-		return err
-	}
-	if err := s.closeFiles(ctx, 0, 0); err != nil {
-		return err
-	}
-	err := s.retryStep(stepWrite, func() error {
-		for {
-			if err := s.table.Load(ctx); err != nil {
-				return err
-			}
-			switch verdict := rules.DecideCommit(s.table.Position(), p.from, p.to); {
-			case verdict == rules.Committed && (!p.to.Equal(p.from) || !p.to.NeedsRenewal(s.table.Position())):
-				return nil
-			case verdict == rules.Overtaken,
-				len(p.uploaded) > 0 && time.Now().Unix()-p.since > int64(rules.UncommittedFileMaxAge.Seconds()):
-				return errOtherWriterCommitted
-			case s.Plain.shape == nil && s.table.PlainSchema() != s.plain.stored: // another writer has a new --schema
-				return errOtherWriterCommitted
-			}
-			if err := s.table.Append(ctx, p.uploaded, p.to, p.gaps); err != nil {
-				return err
-			}
-		}
-	})
-	if err != nil {
-		return err
-	}
-	s.committed = time.Now()
-	if !p.to.Equal(p.from) {
-		s.Stats.recordCommit(p.rows, p.bad)
-		if p.bad > 0 {
-			s.log.Warn("some records do not fit the columns; their rows have _raw and _error", "records", p.bad)
-		}
-		s.log.Debug("committed", "rows", p.rows, "files", len(p.uploaded))
-	}
-	s.logAcceptedGaps(p.gaps)
-	s.pending = newPendingCommit(p.to)
-	return s.publishPosition(ctx)
 }
 
 // publishPosition copies the position to the consumer group. It returns only errStepTimedOut; the next commit retries

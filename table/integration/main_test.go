@@ -111,7 +111,9 @@ type status struct {
 	SparkRefuses             []struct{ Column string } `json:"spark_refuses"`
 	Lag                      *int
 	Metadata, Query, Stopped string
-	Warning                  string
+	Warning, Mode            string
+	CommitMs                 int              `json:"last_commit_ms"`
+	Rewritten                *int             `json:"last_commit_rewritten_bytes"`
 	Gaps                     []map[string]any `json:"accepted_gaps"`
 }
 

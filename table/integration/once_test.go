@@ -2,7 +2,6 @@ package integration
 
 import (
 	"context"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -199,11 +198,7 @@ func TestPositions(t *testing.T) {
 	require.NoError(t, s.client().ProduceSync(t.Context(), added...).FirstErr())
 	var metrics string
 	kit.Eventually(t, waitTimeout, "the metrics count the rows", func() bool {
-		answer, err := http.Get("http://" + address + "/metrics")
-		require.NoError(t, err)
-		defer answer.Body.Close()
-		text, _ := io.ReadAll(answer.Body)
-		metrics = string(text)
+		metrics = metricsAt(t, address)
 		return strings.Contains(metrics, `strandline_table_rows_total{topic="events"} 5`) &&
 			strings.Contains(metrics, `strandline_table_lag_offsets{topic="events"} 0`)
 	})

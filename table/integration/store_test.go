@@ -204,21 +204,23 @@ func TestAMergeKeepsDeletedRowsDeleted(t *testing.T) {
 
 // copyInProcess runs a copier to the end of a topic.
 func (s *site) copyInProcess(w *warehouse.Warehouse, topic string) error {
-	flags := new(client.Flags)
+	return s.runCopier(s.t.Context(), copier.Config{Warehouse: w}, topic)
+}
+
+func (s *site) runCopier(ctx context.Context, config copier.Config, topic string) error {
+	config.Flags = new(client.Flags)
+	config.Interval = time.Hour
+	config.ExitAtEnd = true
+	config.Tables = 1
+	config.Logger = slog.New(slog.DiscardHandler)
+	config.Metrics = &copier.Metrics{Registerer: prometheus.NewRegistry()}
 	cmd := &cobra.Command{RunE: func(cmd *cobra.Command, _ []string) error {
-		return copier.New(copier.Config{
-			Flags:     flags,
-			Warehouse: w,
-			Interval:  time.Hour,
-			ExitAtEnd: true,
-			Tables:    1,
-			Logger:    slog.New(slog.DiscardHandler),
-			Metrics:   &copier.Metrics{Registerer: prometheus.NewRegistry()},
-		}, topic).Run(cmd.Context())
+		return copier.New(config, topic).Run(cmd.Context())
 	}}
-	flags.AddTo(cmd)
+	config.Flags.AddTo(cmd)
+	cmd.SilenceUsage, cmd.SilenceErrors = true, true
 	cmd.SetArgs([]string{"-b", s.broker.Addr, "--timeout", waitTimeout.String()})
-	return cmd.ExecuteContext(s.t.Context())
+	return cmd.ExecuteContext(ctx)
 }
 
 // offsetsIn reads a table with the Iceberg library.

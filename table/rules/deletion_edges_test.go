@@ -14,10 +14,10 @@ func TestSnapshotsAndTagsStayAtExactlyTheirAgeLimit(t *testing.T) {
 		{Name: "main", Head: 2},
 		{Name: "tag", Tag: true, Head: 2, Keep: Keep{RefAgeMs: snapshotAgeMax.Milliseconds()}},
 	}
-	ids, names := Expire(snapshots, refs, Keep{}, written.Add(snapshotAgeMax))
+	ids, names := Expire(History, snapshots, refs, Keep{}, written.Add(snapshotAgeMax))
 	require.Empty(t, ids)
 	require.Empty(t, names)
-	ids, names = Expire(snapshots, refs, Keep{}, written.Add(snapshotAgeMax+time.Millisecond))
+	ids, names = Expire(History, snapshots, refs, Keep{}, written.Add(snapshotAgeMax+time.Millisecond))
 	require.Equal(t, []int64{1}, ids)
 	require.Equal(t, []string{"tag"}, names)
 }

@@ -20,8 +20,21 @@
 //   - T7 A Gap stops the table, unless the operator accepts it. The table then records it.
 //   - T8 A table never holds retention back. Its position is copied to a group, and never read there.
 //   - T9 The writer merges small files and manifests, and expires snapshots. It deletes a file
-//     only if no snapshot has it and it is older than OrphanFileMinAge.
+//     only if no snapshot has it and it is older than OrphanFileMinAge, or U6 demands it.
 //   - T10 A bound of a file's column covers all its values, or is absent.
+//
+// A latest-value table has these too:
+//
+//   - U1 Each snapshot has one row for each key whose last committed record before the position is no deletion.
+//   - U2 A key is its bytes within its Kafka partition, as for compaction.
+//   - U3 The writer adds no delete file, and stays at format version 2.
+//   - U4 U1 depends on no file's name, order, size or partition.
+//   - U5 Memory grows with neither the table's rows nor the backlog.
+//   - U6 A replaced value leaves the store with its last snapshot. After a kill or a failure, it leaves with a sweep.
+//   - U7 An undecodable value replaces its key's row, with _error.
+//
+// Its position has a property name of its own, so that earlier releases stop. An unchanged number of rows does not
+// rule out a rollback there (T2), and an accepted Gap can make it read the log again (Changes.AfterGaps).
 //
 // Goroutines: none.
 package rules

@@ -85,6 +85,17 @@ func (gaps Gaps) Error() string {
 		". Run once with --accept-gap to go on and record the gap in the table, or start a new table in another --warehouse"
 }
 
+// Refusal returns the error with which a table of this mode stops although the operator accepts the gaps, or nil.
+// The keys of a new topic say nothing about the rows from the old one, so a latest-value table cannot go on.
+func (gaps Gaps) Refusal(mode Mode) error {
+	for _, g := range gaps {
+		if g.Cause == Recreated && mode.KeepsLatest() {
+			return Stopf("%s. A latest-value table cannot go on; start a new table with --table or in another --warehouse", g)
+		}
+	}
+	return nil
+}
+
 // TopicState is the state of a topic. Its slices are indexed by partition.
 type TopicState struct {
 	TopicID string

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// TargetFileBytes is the size that data files are merged towards.
-	TargetFileBytes = 128 << 20
-	// OrphanFileMinAge is how old a file that no snapshot refers to must be before it is deleted.
+	// TargetFileBytes and OrphanFileMinAge are those of a History table. See the methods of Mode.
+	TargetFileBytes  = 128 << 20
 	OrphanFileMinAge = 3 * 24 * time.Hour
-	// UncommittedFileMaxAge is how long files may wait for their commit. It is far below OrphanFileMinAge.
+	// UncommittedFileMaxAge is how long files may wait for their commit. It is below every mode's
+	// OrphanFileMinAge.
 	UncommittedFileMaxAge = 24 * time.Hour
 	// MetadataVersionsKept is how many metadata files a table keeps.
 	MetadataVersionsKept = 50
@@ -26,6 +26,10 @@ const (
 	snapshotAgeKept  = time.Hour
 	snapshotAgeMax   = 5 * 24 * time.Hour
 	snapshotBytesMax = 512 << 10
+
+	latestTargetFileBytes  = 32 << 20
+	latestOrphanFileMinAge = UncommittedFileMaxAge + time.Hour
+	latestSnapshotsMax     = 12
 
 	dayMillis = 24 * 60 * 60 * 1000
 )
@@ -58,6 +62,11 @@ type File struct {
 // ChooseDayFilesToMerge returns the data files of a day that should now be merged into one file, if any.
 func ChooseDayFilesToMerge(files []File, day Day, now time.Time) []File {
 	return chooseMerge(files, TargetFileBytes, day < DayOf(now.UnixMilli()) && len(files) > finishedDayFilesMax)
+}
+
+// ChooseLatestFilesToMerge returns the data files of a latest-value table that should now be merged into one, if any.
+func ChooseLatestFilesToMerge(files []File) []File {
+	return chooseMerge(files, latestTargetFileBytes, false)
 }
 
 // ChooseManifestsToMerge chooses the manifests that the next commit merges into its new manifest.
@@ -112,7 +121,12 @@ type Ref struct {
 // If a maximum age is configured, Expire follows Iceberg's specification. Otherwise it keeps all snapshots of branches
 // other than main. Of the rest, it keeps the newest 100 and those of the last hour, up to 512 KiB of metadata. It
 // removes a snapshot that was superseded five days ago, so that an idle table also frees its files.
-func Expire(snapshots []Snapshot, refs []Ref, table Keep, now time.Time) (snapshotIDs []int64, refNames []string) {
+//
+// Each snapshot of a latest-value table may be a whole copy. It keeps only those that were current in the last hour,
+// and at most twelve.
+func Expire(
+	mode Mode, snapshots []Snapshot, refs []Ref, table Keep, now time.Time,
+) (snapshotIDs []int64, refNames []string) {
 	refs = slices.Clone(refs) // copied, because the loop moves each Head down its branch
 	depths := make([]int64, len(refs))
 	bytes, replaced := 0, now
@@ -121,6 +135,9 @@ func Expire(snapshots []Snapshot, refs []Ref, table Keep, now time.Time) (snapsh
 		idle, ageMs := now.Sub(replaced), now.Sub(s.Time).Milliseconds()
 		usual := (i < snapshotsKept || idle < snapshotAgeKept) && (i < snapshotsMin || bytes <= snapshotBytesMax) &&
 			idle <= snapshotAgeMax
+		if mode.KeepsLatest() {
+			usual = usual && i < latestSnapshotsMax && idle < snapshotAgeKept
+		}
 		young := func(k Keep, unset bool) bool { return (k.AgeMs == 0 && unset) || (k.AgeMs > 0 && ageMs <= k.AgeMs) }
 		var kept, inBranch bool
 		for j, ref := range refs {

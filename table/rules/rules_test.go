@@ -148,7 +148,7 @@ func TestExpireHonoursSettings(t *testing.T) {
 			other: Ref{"old", true, 4, Keep{RefAgeMs: dayMillis}}, ids: []int64{2, 3, 4, 5, 6}, names: []string{"old"},
 		},
 	} {
-		ids, names := Expire(all, []Ref{{Name: "main", Head: 1, Keep: c.main}, c.other}, c.table, now)
+		ids, names := Expire(History, all, []Ref{{Name: "main", Head: 1, Keep: c.main}, c.other}, c.table, now)
 		require.Equal(t, []any{c.ids, c.names}, []any{ids, names}, name)
 	}
 }
@@ -165,7 +165,7 @@ func TestExpire(t *testing.T) {
 				Parent: int64(i + 1),
 			})
 		}
-		ids, _ := Expire(all, []Ref{{Name: "main"}, {Tag: true, Head: int64(count - 1)}}, Keep{}, now)
+		ids, _ := Expire(History, all, []Ref{{Name: "main"}, {Tag: true, Head: int64(count - 1)}}, Keep{}, now)
 		return count - len(ids) - 1 // without the oldest, which has a tag
 	}
 	require.Equal(t, 100, kept(1000, 1000, 5*time.Minute, 0))

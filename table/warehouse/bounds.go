@@ -100,13 +100,18 @@ func (t *Table) columnsWithSuspectBounds(schema *iceberg.Schema, f iceberg.DataF
 	return ids
 }
 
+// describeWithoutStats begins a copy of f's metadata.
+func describeWithoutStats(spec iceberg.PartitionSpec, f iceberg.DataFile) (*iceberg.DataFileBuilder, error) {
+	return iceberg.NewDataFileBuilder(spec, f.ContentType(), f.FilePath(), f.FileFormat(), f.Partition(), nil, nil,
+		f.Count(), f.FileSizeBytes())
+}
+
 // withCorrectedStats returns a copy of f's metadata with NaN counts added, and without min/max bounds for
 // dropBoundsOfIDs.
 func (t *Table) withCorrectedStats(
 	f iceberg.DataFile, nans map[int]int64, dropBoundsOfIDs []int,
 ) (iceberg.DataFile, error) {
-	b, err := iceberg.NewDataFileBuilder(t.spec, f.ContentType(), f.FilePath(), f.FileFormat(), f.Partition(),
-		map[int]string{t.spec.Field(0).FieldID: "date"}, nil, f.Count(), f.FileSizeBytes())
+	b, err := describeWithoutStats(t.spec, f)
 	if err != nil {
 		return nil, err
 	}

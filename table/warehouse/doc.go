@@ -10,4 +10,7 @@
 //
 // By default a table keeps 100 snapshots and all of the last hour, as far as they fit 512 KiB. Except
 // for those of tags and branches, no snapshot stays more than five days after the next one was made.
+//
+// A latest-value table is unpartitioned, and gets its records through an Overwrite. By default it keeps the snapshots
+// that were current in the last hour, at most twelve, and Expire deletes the files of the others at once.
 package warehouse

@@ -13,8 +13,9 @@ import (
 	"strandline/table/rules"
 )
 
-// Expire removes old snapshots, tags and branches from the table. Their files stay until deleteOrphans runs. It uses a
-// separate commit, so that a failure does not delay new records.
+// Expire removes old snapshots, tags and branches from the table. It uses a separate commit, so that a
+// failure does not delay new records. It deletes their files only in a latest-value table (table/rules U6). Other
+// tables keep them until deleteOrphans runs.
 func (t *Table) Expire(ctx context.Context, now time.Time) error {
 	if !t.gcEnabled() {
 		return nil
@@ -42,7 +43,7 @@ func (t *Table) Expire(ctx context.Context, now time.Time) error {
 			requirements = append(requirements, table.AssertRefSnapshotID(name, &ref.Head))
 		}
 	}
-	ids, names := rules.Expire(t.snapshots(), refs, keep, now)
+	ids, names := rules.Expire(t.mode, t.snapshots(), refs, keep, now)
 	for _, name := range names {
 		updates = append(updates, table.NewRemoveSnapshotRefUpdate(name))
 	}
@@ -53,8 +54,31 @@ func (t *Table) Expire(ctx context.Context, now time.Time) error {
 	if updates == nil {
 		return nil
 	}
+	// A snapshot that cannot be read must expire all the same. The sweep then finds its files.
+	files, listErr := t.filesToDeleteWith(ctx, ids)
 	err = t.commit(ctx, updates, requirements...)
-	return cmp.Or(t.Load(ctx), err)
+	if loadErr := t.Load(ctx); loadErr != nil || len(files) == 0 {
+		return cmp.Or(loadErr, err, listErr)
+	}
+	// The loaded table decides, because the commit may have taken effect despite an error.
+	return cmp.Or(t.deleteUnreferenced(ctx, files), err, listErr)
+}
+
+// filesToDeleteWith returns the keys of the files that may go as soon as the snapshots have expired.
+func (t *Table) filesToDeleteWith(ctx context.Context, snapshotIDs []int64) (keys map[string]bool, _ error) {
+	if !t.mode.KeepsLatest() {
+		return nil, nil //nolint:nilnil // no files
+	}
+	expiring := slices.DeleteFunc(slices.Clone(t.meta.Snapshots()), func(s table.Snapshot) bool {
+		return !slices.Contains(snapshotIDs, s.SnapshotID)
+	})
+	keys = map[string]bool{}
+	return keys, t.eachFile(ctx, expiring, func(url string) error {
+		if key, inside := t.keyInside(url); inside {
+			keys[key] = true
+		}
+		return nil
+	})
 }
 
 func (t *Table) snapshotRetention() (keep rules.Keep, _ error) {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	iceio "github.com/apache/iceberg-go/io"
+	"github.com/google/uuid"
 
 	"strandline/tiering/objstore"
 )
@@ -68,6 +69,21 @@ func (f fileStore) put(ctx context.Context, url string, body objstore.Body) erro
 		_, err = f.Put(ctx, key, body, objstore.PutOptions{})
 	}
 	return err
+}
+
+// inspect lets the driver examine a bucket, with an object in the table's folder at the key root.
+func (f fileStore) inspect(ctx context.Context, root string) (objstore.Traits, error) {
+	guard, guarded := f.Store.(*objstore.Guard)
+	if !guarded || !guard.Location().IsBucket() {
+		return objstore.Traits{}, nil
+	}
+	key := root + "/metadata/probe-" + uuid.NewString() + ".json"
+	if _, err := guard.Put(ctx, key, objstore.NewBytesBody([]byte("{}")), objstore.PutOptions{}); err != nil {
+		return objstore.Traits{}, err
+	}
+	err := guard.InspectWith(ctx, key)
+	_ = guard.Delete(ctx, key) // if this fails, maintenance deletes the probe object
+	return guard.Traits(), err
 }
 
 // reader returns the Iceberg library's read-only interface to the store.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
-	"github.com/google/uuid"
 
 	"strandline/table/rules"
 	"strandline/tiering/objstore"
@@ -141,16 +140,10 @@ func (f *folderCatalog) probeConditionalWrites(ctx context.Context) error {
 		return nil
 	}
 	if !f.probed {
-		key := f.root + "/metadata/probe-" + uuid.NewString() + ".json"
-		if _, err := guard.Put(ctx, key, objstore.NewBytesBody([]byte("{}")), objstore.PutOptions{}); err != nil {
+		if _, err := f.files.inspect(ctx, f.root); err != nil {
 			return err
 		}
-		err := guard.InspectWith(ctx, key)
-		_ = guard.Delete(ctx, key) // if this fails, maintenance deletes the probe object
-		f.probed = err == nil
-		if err != nil {
-			return err
-		}
+		f.probed = true
 	}
 	if guard.Traits().Unconditional {
 		return rules.Stopf(

@@ -19,12 +19,12 @@ import (
 // It compares the value too, unless that was split into columns.
 func (t *Table) HasRecord(ctx context.Context, r *kgo.Record) (bool, error) {
 	var names []string
-	for _, own := range []string{columns.Partition, "_offset", columns.Timestamp, "_key", "_value"} {
+	for _, own := range []string{columns.Partition, columns.Offset, columns.Timestamp, columns.Key, "_value"} {
 		if name := t.layout.BuiltinColumn(own).Name; name != "" {
 			names = append(names, name)
 		}
 	}
-	readable := table.New(nil, t.meta, t.metaURL, t.files.reader, nil)
+	readable := t.readable()
 	sameTime := iceberg.EqualTo(iceberg.Reference(t.layout.BuiltinColumn(columns.Timestamp).Name),
 		iceberg.Timestamp(columns.TimestampMillis(r)*1000))
 	tasks, err := readable.Scan(table.WithRowFilter(sameTime)).PlanFiles(ctx)

@@ -19,7 +19,7 @@ import (
 // rowGroupBytesMax bounds the Arrow data of a row group, and so the memory of its writer and its readers.
 const rowGroupBytesMax = 32 << 20
 
-// DataFile is a Parquet file with the rows of one day. It is in memory until Upload.
+// DataFile is a Parquet file with the rows of one day, or of any days in a latest-value table. It is in memory until Upload.
 type DataFile struct {
 	Day    rules.Day
 	schema *iceberg.Schema
@@ -33,16 +33,26 @@ type DataFile struct {
 
 // NewFile begins a file for batches that have a schema of this table.
 func (t *Table) NewFile(day rules.Day, schema *iceberg.Schema) *DataFile {
+	folder := t.Location() + "/data/"
+	if !t.mode.KeepsLatest() {
+		folder += day.String() + "/"
+	}
 	return &DataFile{
 		Day:    day,
 		schema: schema,
 		nans:   map[int]int64{},
-		url:    t.Location() + "/data/" + day.String() + "/" + t.uniqueFileName(verifiedDataFileSuffix),
+		url:    folder + t.uniqueFileName(verifiedDataFileSuffix),
 	}
 }
 
 // Bytes is an upper estimate of the file's memory.
 func (f *DataFile) Bytes() int64 { return f.out.Size() + f.group }
+
+// IsFull reports whether a file with new records should end. In a latest-value table it ends near the target size, which
+// it passes by up to a row group.
+func (t *Table) IsFull(f *DataFile) bool {
+	return t.mode.KeepsLatest() && f.out.Size() >= t.mode.TargetFileBytes()*3/4
+}
 
 // Write adds a batch and releases it.
 func (f *DataFile) Write(batch arrow.RecordBatch) (err error) {
@@ -87,6 +97,10 @@ func (t *Table) Upload(ctx context.Context, f *DataFile) (iceberg.DataFile, erro
 	if err := f.finish(); err != nil {
 		return nil, &rules.StopError{Err: err}
 	}
+	partition := map[int]any{}
+	if !t.mode.KeepsLatest() {
+		partition[t.spec.Field(0).FieldID] = iceberg.Date(f.Day)
+	}
 	described, err := table.DataFileFromMetadata(table.DataFileArgs{
 		Schema:          f.schema,
 		Spec:            t.spec,
@@ -95,7 +109,7 @@ func (t *Table) Upload(ctx context.Context, f *DataFile) (iceberg.DataFile, erro
 		FilePath:        f.url,
 		FileSize:        f.out.Size(),
 		Content:         iceberg.EntryContentData,
-		PartitionValues: map[int]any{t.spec.Field(0).FieldID: iceberg.Date(f.Day)},
+		PartitionValues: partition,
 		Properties:      t.meta.Properties(),
 		FormatVersion:   2,
 	})

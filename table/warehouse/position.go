@@ -24,15 +24,26 @@ type positionProperty struct {
 	Rows     string `json:"rows"`
 }
 
+// positionKeyOf returns the name of the position among a table's properties, and in its snapshots' summaries. A release
+// without latest-value tables finds no position in one, and stops.
+func positionKeyOf(mode rules.Mode) string {
+	if mode.KeepsLatest() {
+		return latestPositionKey
+	}
+	return positionKey
+}
+
 func summaryOf(s *table.Snapshot) iceberg.Properties { return orZero(orZero(s).Summary).Properties }
 
 // findPosition returns the topic offsets up to which the table has copied (table/rules T2). If the error is rules.Gaps,
 // it returns the offsets of the writer's last commit.
 func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Position, error) {
+	mode := modeOf(meta)
+	key := positionKeyOf(mode)
 	parse := func(text string, millis int64) (rules.Position, error) {
 		p, err := rules.ParsePosition(text)
 		if text == "" {
-			err = fmt.Errorf("the table has no property %s, so another program made it", positionKey)
+			err = fmt.Errorf("the table has no property %s, so another program made it", key)
 		}
 		if err != nil {
 			return p, rules.Stopf("%w; rename or drop the table at %s, or use another --warehouse", err, meta.Location())
@@ -41,7 +52,7 @@ func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Po
 		return p, nil
 	}
 	var last positionProperty
-	property := meta.Properties()[positionKey]
+	property := meta.Properties()[key]
 	_ = json.Unmarshal([]byte(property), &last) // parse reports a malformed property
 	oldest := orZero(meta.CurrentSnapshot())
 	next := oldest.SnapshotID
@@ -50,7 +61,7 @@ func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Po
 			return rules.Position{}, err
 		}
 		for _, oldest = range table.AncestorsOf(next, version.SnapshotByID) {
-			if text := summaryOf(&oldest)[positionKey]; text != "" {
+			if text := summaryOf(&oldest)[key]; text != "" {
 				return parse(text, oldest.TimestampMs)
 			}
 			// Some engines drop a snapshot's parent id when the parent expires. Earlier metadata still has it.
@@ -64,9 +75,11 @@ func (t *Table) findPosition(ctx context.Context, meta table.Metadata) (rules.Po
 		}
 	}
 	position, err := parse(property, meta.LastUpdatedMillis())
-	sameRows := last.Snapshot == 0 || (last.Rows != "" && last.Rows == summaryOf(meta.CurrentSnapshot())["total-records"])
+	// Updates change the rows of a latest-value table, but not their number.
+	sameCount := !mode.KeepsLatest() && last.Rows != "" && last.Rows == summaryOf(meta.CurrentSnapshot())["total-records"]
+	sameRows := last.Snapshot == 0 || sameCount
 	undone := slices.ContainsFunc(meta.Snapshots(), func(s table.Snapshot) bool {
-		return s.SequenceNumber > oldest.SequenceNumber && summaryOf(&s)[positionKey] != ""
+		return s.SequenceNumber > oldest.SequenceNumber && summaryOf(&s)[key] != ""
 	})
 	if err == nil && (undone || (next != last.Snapshot && !sameRows)) {
 		err = rules.Gaps{{Cause: rules.RolledBack, Snapshot: oldest.SnapshotID, Offsets: position.Offsets}}

@@ -24,9 +24,21 @@ type fileEntry struct {
 	rules.File
 	rows, bad int64
 	schemaID  int32     // the lowest schema id among the file's rows, or 0
-	day       rules.Day // unless byDay is set, the day of the oldest row, or unknownDay
-	byDay     bool      // false if another engine has partitioned the file in its own way
+	day       rules.Day // unless ownSpec is set, the day of the oldest row, or unknownDay; else 0 in a latest-value table
+	ownSpec   bool      // false if another engine has partitioned the file in its own way
 	doubtful  bool      // an earlier release may have written wrong column bounds for the file
+}
+
+func entryOf(f iceberg.DataFile) fileEntry {
+	return fileEntry{File: rules.File{Path: f.FilePath(), Bytes: f.FileSizeBytes()}, rows: f.Count()}
+}
+
+// badRows counts a file's rows with an error.
+func (t *Table) badRows(f iceberg.DataFile) int64 {
+	if nulls, counted := f.NullValueCounts()[t.layout.BuiltinColumn(columns.Error).ID]; counted {
+		return f.Count() - nulls
+	}
+	return 0
 }
 
 // unknownDay is earlier than every day, because a file without statistics may have rows of any age.
@@ -65,33 +77,41 @@ func (t *Table) liveFiles(ctx context.Context) (all []fileEntry, _ error) {
 }
 
 func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entries []fileEntry, _ error) {
-	reason, schema := t.layout.BuiltinColumn(columns.Error), t.Schema()
+	schema := t.Schema()
 	for listed, err := range m.Entries(reader{ctx, t.files}, true) {
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", m.FilePath(), err)
 		}
 		f := listed.DataFile()
-		e := fileEntry{File: rules.File{Path: f.FilePath(), Bytes: f.FileSizeBytes()}, rows: f.Count()}
-		if nulls, counted := f.NullValueCounts()[reason.ID]; counted {
-			e.bad = e.rows - nulls
-		}
+		e := entryOf(f)
+		e.bad = t.badRows(f)
 		if low := f.LowerBoundValues()[t.layout.BuiltinColumn(columns.SchemaID).ID]; len(low) == 4 {
 			e.schemaID = int32(binary.LittleEndian.Uint32(low))
 		}
-		switch day := f.Partition()[t.spec.Field(0).FieldID].(type) {
-		case iceberg.Date:
-			e.day, e.byDay = rules.Day(day), true
-		case int32:
-			e.day, e.byDay = rules.Day(day), true
+		if int(m.PartitionSpecID()) == t.spec.ID() {
+			e.day, e.ownSpec = t.partitionOf(f)
 		}
-		e.byDay = e.byDay && int(m.PartitionSpecID()) == t.spec.ID()
-		if !e.byDay {
+		if !e.ownSpec {
 			e.day = t.oldestDay(f)
 		}
-		e.doubtful = e.byDay && t.columnsWithSuspectBounds(schema, f) != nil
+		e.doubtful = e.ownSpec && t.columnsWithSuspectBounds(schema, f) != nil
 		entries = append(entries, e)
 	}
 	return entries, nil
+}
+
+// partitionOf returns the day of a file that has the writer's partition spec. It returns false if the day is null.
+func (t *Table) partitionOf(f iceberg.DataFile) (rules.Day, bool) {
+	if t.mode.KeepsLatest() {
+		return 0, true
+	}
+	switch day := f.Partition()[t.spec.Field(0).FieldID].(type) {
+	case iceberg.Date:
+		return rules.Day(day), true
+	case int32:
+		return rules.Day(day), true
+	}
+	return 0, false
 }
 
 // oldestDay returns the day of a file's oldest row, or unknownDay.
@@ -107,10 +127,12 @@ func (t *Table) oldestDay(f iceberg.DataFile) rules.Day {
 type snapshotChange struct {
 	operation  table.Operation
 	added      []iceberg.DataFile
-	removed    map[string]fileEntry // the files to remove, by path, from the latest call of liveFiles
+	removed    map[string]fileEntry // the files to remove, by path; unless the table keeps latest values, from liveFiles
 	repaired   map[string]bool      // the manifests to rewrite because their column bounds may be wrong
 	position   rules.Position
 	properties iceberg.Properties // the table properties to set
+	// dropsDeleteFiles removes all delete files, which must apply to no file that stays.
+	dropsDeleteFiles bool
 }
 
 // uniqueFileName returns a file name that no other commit has. It begins with the table's id.
@@ -120,7 +142,7 @@ func (t *Table) uniqueFileName(suffix string) string {
 
 func (t *Table) namePrefix() string { return t.meta.TableUUID().String()[:8] + "-" }
 
-// commitSnapshot writes one manifest and a manifest list, and commits them. A failure deletes
+// commitSnapshot writes manifests and a manifest list, and commits them. A failure deletes
 // nothing, because the commit may have taken effect.
 func (t *Table) commitSnapshot(ctx context.Context, c snapshotChange) error {
 	snapshot := &table.Snapshot{
@@ -129,13 +151,13 @@ func (t *Table) commitSnapshot(ctx context.Context, c snapshotChange) error {
 		SchemaID:       new(t.Schema().ID),
 		TimestampMs:    max(time.Now().UnixMilli(), t.meta.LastUpdatedMillis()),
 		ManifestList:   t.Location() + "/metadata/" + t.uniqueFileName("-list.avro"),
-		Summary:        c.summary(t.meta.CurrentSnapshot()),
+		Summary:        c.summary(positionKeyOf(t.mode), t.meta.CurrentSnapshot()),
 	}
 	var ref table.SnapshotRef
 	if parent := t.meta.CurrentSnapshot(); parent != nil {
 		snapshot.ParentSnapshotID, ref = &parent.SnapshotID, t.meta.Ref()
 	}
-	manifests, err := t.writeManifest(ctx, snapshot.SnapshotID, c)
+	manifests, err := t.writeManifests(ctx, snapshot.SnapshotID, c)
 	if err != nil {
 		return err
 	}
@@ -150,7 +172,7 @@ func (t *Table) commitSnapshot(ctx context.Context, c snapshotChange) error {
 	}
 	//nolint:errchkjson // only strings and numbers
 	text, _ := json.Marshal(positionProperty{c.position, snapshot.SnapshotID, summaryOf(snapshot)["total-records"]})
-	c.properties[positionKey] = string(text)
+	c.properties[positionKeyOf(t.mode)] = string(text)
 	return t.commit(ctx, []table.Update{
 		table.NewAddSnapshotUpdate(snapshot),
 		table.NewSetSnapshotRefUpdate(table.MainBranch, snapshot.SnapshotID, table.BranchRef, orZero(ref.MaxRefAgeMs),
@@ -166,93 +188,9 @@ func orZero[T any](p *T) (v T) {
 	return v
 }
 
-// writeManifest writes the new snapshot's manifest, and returns all manifests of that snapshot. The new manifest lists
-// the added files, and absorbs existing manifests that are small, need repair or list a removed file.
-func (t *Table) writeManifest(ctx context.Context, snapshotID int64, c snapshotChange) ([]iceberg.ManifestFile, error) {
-	manifests, err := t.currentManifests(ctx)
-	if err != nil || len(c.added)+len(c.removed)+len(c.repaired) == 0 {
-		return manifests, err
-	}
-	replaced := t.replacedManifests(manifests, c)
-	var out buffer
-	w, err := iceberg.NewManifestWriter(2, &out, t.spec, t.Schema(), snapshotID)
-	if err != nil {
-		return nil, err
-	}
-	for _, f := range c.added {
-		if err := w.Add(iceberg.NewManifestEntry(iceberg.EntryStatusADDED, &snapshotID, nil, nil, f)); err != nil {
-			return nil, err
-		}
-	}
-	var kept []iceberg.ManifestFile
-	for _, m := range manifests {
-		if !replaced[m.FilePath()] {
-			kept = append(kept, m)
-		} else if err := t.copyEntries(reader{ctx, t.files}, m, w, c.removed); err != nil {
-			return nil, fmt.Errorf("copy %s: %w", m.FilePath(), err)
-		}
-	}
-	if err := w.Close(); err != nil {
-		return nil, err
-	}
-	url := t.Location() + "/metadata/" + t.uniqueFileName("-m0.avro")
-	own, err := w.ToManifestFile(url, out.Size())
-	if err != nil {
-		return nil, err
-	}
-	return append([]iceberg.ManifestFile{own}, kept...), t.files.put(ctx, url, &out)
-}
-
-func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c snapshotChange) map[string]bool {
-	replaced := map[string]bool{}
-	var others []rules.File
-	for _, m := range manifests {
-		switch {
-		case m.ManifestContent() != iceberg.ManifestContentData || int(m.PartitionSpecID()) != t.spec.ID():
-		case c.repaired[m.FilePath()],
-			len(c.removed) > 0 &&
-				slices.ContainsFunc(t.manifests[m.FilePath()], func(e fileEntry) bool { return c.removed[e.Path].byDay }):
-			replaced[m.FilePath()] = true
-		case !t.warehouse.NoMaintenance:
-			others = append(others, rules.File{Path: m.FilePath(), Bytes: m.Length()})
-		}
-	}
-	for _, m := range rules.ChooseManifestsToMerge(others) {
-		replaced[m.Path] = true
-	}
-	return replaced
-}
-
-// copyEntries copies a manifest's entries to a new manifest, dropping column bounds that may be wrong.
-func (t *Table) copyEntries(
-	r reader, from iceberg.ManifestFile, to *iceberg.ManifestWriter, removed map[string]fileEntry,
-) error {
-	schema := t.Schema()
-	for e, err := range from.Entries(r, true) {
-		if err != nil {
-			return err
-		}
-		if ids := t.columnsWithSuspectBounds(schema, e.DataFile()); ids != nil {
-			f, err := t.withCorrectedStats(e.DataFile(), nil, ids)
-			if err != nil {
-				return err
-			}
-			e = iceberg.NewManifestEntry(e.Status(), new(e.SnapshotID()), new(e.SequenceNum()), e.FileSequenceNum(), f)
-		}
-		write := to.Existing
-		if _, gone := removed[e.DataFile().FilePath()]; gone {
-			write = to.Delete
-		}
-		if err := write(e); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // summary returns the snapshot summary with Iceberg's standard counts. It omits any total that the parent snapshot
 // lacks.
-func (c snapshotChange) summary(parent *table.Snapshot) *table.Summary {
+func (c snapshotChange) summary(positionKey string, parent *table.Snapshot) *table.Summary {
 	var added, removed [3]int64 // files, rows, bytes
 	for _, f := range c.added {
 		added = [3]int64{added[0] + 1, added[1] + f.Count(), added[2] + f.FileSizeBytes()}
@@ -282,6 +220,9 @@ func (c snapshotChange) summary(parent *table.Snapshot) *table.Summary {
 	}
 	for _, key := range []string{"total-delete-files", "total-position-deletes", "total-equality-deletes"} {
 		total(key, 0)
+		if c.dropsDeleteFiles {
+			properties[key] = "0"
+		}
 	}
 	return &table.Summary{Operation: c.operation, Properties: properties}
 }

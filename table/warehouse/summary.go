@@ -52,14 +52,14 @@ func (t *Table) countFilesWithDeletes(ctx context.Context, s *Summary) (map[stri
 		return nil, err
 	}
 	reason := t.layout.BuiltinColumn(columns.Error).Name // "" if another engine has dropped the column
-	scan := table.New(nil, t.meta, t.metaURL, t.files.reader, nil).
+	scan := t.readable().
 		Scan(table.WithSelectedFields(cmp.Or(reason, t.layout.BuiltinColumn(columns.Timestamp).Name)))
 	tasks, err := scan.PlanFiles(ctx)
 	if err != nil {
 		return nil, err
 	}
 	tasks = slices.DeleteFunc(tasks, func(task table.FileScanTask) bool {
-		return len(task.DeleteFiles)+len(task.EqualityDeleteFiles) == 0
+		return !hasDeleteFiles(task)
 	})
 	paths := map[string]bool{}
 	for _, task := range tasks {

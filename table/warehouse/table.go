@@ -21,9 +21,12 @@ import (
 // DefaultNamespace holds the tables, in the warehouse and in a catalog.
 const DefaultNamespace = "strandline"
 
-// The keys of table properties. positionKey is in snapshot summaries too.
+// The keys of table properties. The position is in snapshot summaries too.
 const (
 	positionKey          = "strandline.position"
+	latestPositionKey    = "strandline.latest-position"
+	modeProperty         = "strandline.mode"
+	commitCostProperty   = "strandline.last-commit"
 	topicNameProperty    = "strandline.topic"
 	acceptedGapsProperty = "strandline.gaps"
 	usesRegistryProperty = "strandline.registry"
@@ -54,6 +57,9 @@ type Warehouse struct {
 	// dots separate the levels of a namespace.
 	Namespace, Name string
 
+	// Mode is that of a new table.
+	Mode rules.Mode
+
 	ReadOnly      bool
 	NoMaintenance bool
 	Retention     time.Duration // 0 keeps every day
@@ -76,9 +82,10 @@ type Table struct {
 	files     fileStore
 
 	meta       table.Metadata
+	mode       rules.Mode
 	layout     *columns.Layout
 	metaURL    string
-	spec       iceberg.PartitionSpec // partitions the table by day
+	spec       iceberg.PartitionSpec // that of the writer's files: by day, or unpartitioned in a latest-value table
 	position   rules.Position
 	positionAt int64                  // the snapshot that is known to have the position, or 0
 	manifests  map[string][]fileEntry // the live files of the manifests that were read
@@ -127,13 +134,18 @@ func (t *Table) Create(ctx context.Context, start rules.Position) error {
 		Name:      columns.Day,
 		Transform: iceberg.DayTransform{},
 	})
+	mode := t.warehouse.Mode
 	properties := iceberg.Properties{
 		table.PropertyFormatVersion:          "2",
 		table.ParquetCompressionKey:          "zstd",
-		positionKey:                          start.String(),
+		positionKeyOf(mode):                  start.String(),
 		topicNameProperty:                    t.topic,
 		table.MetadataPreviousVersionsMaxKey: strconv.Itoa(rules.MetadataVersionsKept - 1),
-		table.WriteTargetFileSizeBytesKey:    strconv.Itoa(rules.TargetFileBytes),
+		table.WriteTargetFileSizeBytesKey:    strconv.FormatInt(mode.TargetFileBytes(), 10),
+	}
+	if mode.KeepsLatest() {
+		spec = iceberg.NewPartitionSpec()
+		properties[modeProperty] = string(mode)
 	}
 	if !t.warehouse.NoMaintenance {
 		properties[table.MetadataDeleteAfterCommitEnabledKey] = "true"
@@ -142,7 +154,7 @@ func (t *Table) Create(ctx context.Context, start rules.Position) error {
 }
 
 // Load reads the table's current state. If it returns rules.Gaps, the table is still loaded, but the next commit must
-// be an Append that records those gaps.
+// record those gaps.
 func (t *Table) Load(ctx context.Context) error {
 	meta, url, err := t.catalog.load(ctx)
 	switch {
@@ -154,6 +166,9 @@ func (t *Table) Load(ctx context.Context) error {
 		return rules.Stopf(
 			"the table has Iceberg's format version %d, and this writer knows only version 2; start a new table",
 			meta.Version())
+	case !slices.Contains([]rules.Mode{rules.History, rules.Latest, rules.Debezium}, modeOf(meta)):
+		return rules.Stopf("the table's property %s is %q, which this writer does not know; use a later release",
+			modeProperty, modeOf(meta))
 	case meta.Properties().Get(topicNameProperty, t.topic) != t.topic:
 		return rules.Stopf("the table at %s holds the topic %q, as its property %s says; choose another name with --table",
 			meta.Location(), meta.Properties()[topicNameProperty], topicNameProperty)
@@ -166,25 +181,57 @@ func (t *Table) Load(ctx context.Context) error {
 		return gap
 	}
 	layout := layoutOf(meta)
-	timestamp := layout.BuiltinColumn(columns.Timestamp)
-	specs := meta.PartitionSpecs()
-	byDay := slices.IndexFunc(specs, func(s iceberg.PartitionSpec) bool {
-		return s.NumFields() == 1 && s.Field(0).SourceID() == timestamp.ID && s.Field(0).Transform == iceberg.DayTransform{}
-	})
-	if byDay < 0 {
-		return rules.Stopf("the table is no longer partitioned by the day of %s; restore that column and that partitioning",
-			columns.Timestamp)
+	spec, err := writersSpec(meta, layout)
+	if err = cmp.Or(err, checkKeyColumns(meta, layout)); err != nil {
+		return err
 	}
 	t.meta = meta
+	t.mode = modeOf(meta)
 	t.layout = layout
 	t.metaURL = url
 	t.position = position
-	t.spec = specs[byDay]
+	t.spec = spec
 	t.positionAt = 0
 	if gap == nil {
 		t.positionAt = orZero(meta.CurrentSnapshot()).SnapshotID
 	}
 	return gap
+}
+
+func modeOf(meta table.Metadata) rules.Mode { return rules.Mode(meta.Properties()[modeProperty]) }
+
+// writersSpec returns the partition spec of the writer's files. Another engine may have changed the table's default.
+func writersSpec(meta table.Metadata, layout *columns.Layout) (iceberg.PartitionSpec, error) {
+	latest, timestamp := modeOf(meta).KeepsLatest(), layout.BuiltinColumn(columns.Timestamp)
+	for _, s := range meta.PartitionSpecs() {
+		byDay := s.NumFields() == 1 && s.Field(0).SourceID() == timestamp.ID &&
+			s.Field(0).Transform == iceberg.DayTransform{}
+		if (latest && s.NumFields() == 0) || (!latest && byDay) {
+			return s, nil
+		}
+	}
+	if latest {
+		return iceberg.PartitionSpec{}, rules.Stopf(
+			"the table no longer allows unpartitioned files; drop its partition fields with the engine that added them")
+	}
+	return iceberg.PartitionSpec{}, rules.Stopf(
+		"the table is no longer partitioned by the day of %s; restore that column and that partitioning", columns.Timestamp)
+}
+
+// checkKeyColumns refuses a latest-value table whose rows no longer show their keys. A column that was dropped and
+// added again is null in the old rows.
+func checkKeyColumns(meta table.Metadata, layout *columns.Layout) error {
+	if !modeOf(meta).KeepsLatest() {
+		return nil
+	}
+	first := slices.MinFunc(meta.Schemas(), func(a, b *iceberg.Schema) int { return cmp.Compare(a.ID, b.ID) })
+	for _, name := range keyColumns {
+		if _, original := first.FindFieldByID(layout.BuiltinColumn(name).ID); !original {
+			return rules.Stopf(
+				"another engine has dropped the column %s, by which the writer finds a key's row; start a new table", name)
+		}
+	}
+	return nil
 }
 
 func layoutOf(meta table.Metadata) *columns.Layout {
@@ -214,6 +261,7 @@ func (t *Table) openStoreAt(ctx context.Context, location string) error {
 // EscapeDirectory escapes a directory path for use in a file:// URL.
 var EscapeDirectory = strings.NewReplacer("%", "%25", "?", "%3F", "#", "%23").Replace
 
+func (t *Table) Mode() rules.Mode         { return t.mode }
 func (t *Table) Position() rules.Position { return t.position }
 func (t *Table) Layout() *columns.Layout  { return t.layout }
 func (t *Table) Schema() *iceberg.Schema  { return t.meta.CurrentSchema() }
@@ -289,21 +337,32 @@ func (t *Table) HasColumnsFor(shape *columns.Shape) bool {
 func (t *Table) Append(
 	ctx context.Context, added []iceberg.DataFile, newPosition rules.Position, gaps rules.Gaps,
 ) error {
+	c, err := t.newAppend(added, newPosition, gaps)
+	if err != nil {
+		return err
+	}
+	return t.commitSnapshot(ctx, c)
+}
+
+func (t *Table) newAppend(
+	added []iceberg.DataFile, newPosition rules.Position, gaps rules.Gaps,
+) (snapshotChange, error) {
 	properties := iceberg.Properties{}
 	if len(gaps) > 0 {
 		all := append(t.Gaps(), gaps...)
 		text, err := json.Marshal(all[max(0, len(all)-max(recordedGapsMax, len(gaps))):])
 		if err != nil {
-			return err
+			return snapshotChange{}, err
 		}
 		properties[acceptedGapsProperty] = string(text)
 	}
-	return t.commitSnapshot(ctx, snapshotChange{
+	return snapshotChange{
 		operation:  table.OpAppend,
 		added:      added,
+		removed:    map[string]fileEntry{},
 		position:   newPosition,
 		properties: properties,
-	})
+	}, nil
 }
 
 func (t *Table) commit(ctx context.Context, updates []table.Update, requirements ...table.Requirement) error {

@@ -95,12 +95,13 @@ services:
 
   # Copies topics into Iceberg tables in the bucket. It starts only when it is named:
   #   TABLE_TOPICS="orders clicks" docker compose -f terraform/container/compose.yaml up --detach table
+  # TABLE_FLAGS adds flags, such as --latest.
   table:
     <<: *broker
     profiles: [table]
     depends_on:
       broker1: {condition: service_healthy}
-    command: table run ${TABLE_TOPICS:-orders} --warehouse s3://strandline/tables --interval 10s --metrics :9650
+    command: table run ${TABLE_TOPICS:-orders} --warehouse s3://strandline/tables --interval 10s --metrics :9650 ${TABLE_FLAGS:-}
     environment: *settings
     healthcheck: {disable: true}
     ports: ["127.0.0.1:9650:9650"]

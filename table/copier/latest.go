@@ -1,0 +1,134 @@
+package copier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/table/rules"
+)
+
+// ChangedKeysMax is how many changed keys the latest-value tables of a process hold. They take about 55 MB.
+const ChangedKeysMax = 1_000_000
+
+// KeyPool counts the changed keys that the tables of a process hold (table/rules U5).
+type KeyPool struct {
+	Limit int64
+	held  atomic.Int64
+}
+
+var errNoKey = errors.New("the record has no key, so no later record replaces or deletes its row")
+
+func rowOf(r *kgo.Record) rules.Row {
+	return rules.Row{Partition: r.Partition, Offset: r.Offset, Key: r.Key}
+}
+
+// noteChange adds a record of a latest-value table to the pending changes, and reports whether it needs a row.
+func (s *session) noteChange(r *bufferedRecord) (needsRow bool) {
+	if r.Key == nil {
+		r.reading.Err = cmp.Or(r.reading.Err, errNoKey)
+		return true
+	}
+	s.pending.changes.Add(rowOf(r.Record))
+	return r.Value != nil
+}
+
+// holdKeys sets this table's part of the pool.
+func (s *session) holdKeys(keys int) {
+	if difference := int64(keys) - s.heldKeys; difference != 0 {
+		s.Keys.held.Add(difference)
+		s.heldKeys = int64(keys)
+	}
+}
+
+// full reports whether the pending commit must not wait for the end of the interval. Each commit of a latest-value
+// table may rewrite all of it, so bytes do not count there.
+func (s *session) full() bool {
+	p := &s.pending
+	switch {
+	case len(p.uploaded) >= commitThresholdFiles:
+		return true
+	case s.mode.KeepsLatest():
+		return rules.MustCommit(s.heldKeys, s.Keys.held.Load(), s.Keys.Limit, s.Tables)
+	}
+	return p.bytes >= commitThresholdBytes
+}
+
+// optionally makes one attempt of a step whose failure does not concern the table. It returns only errStepTimedOut.
+func (s *session) optionally(ctx context.Context, st step, limit time.Duration, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := s.attemptWithTimeout(st, func() error { return do(ctx) })
+	if errors.Is(err, errStepTimedOut) {
+		return err
+	}
+	if err != nil {
+		s.log.Debug("skipped an attempt to "+string(st), "error", err)
+	}
+	return nil
+}
+
+// warnIfValuesStay warns once if the store keeps the files that the writer replaces.
+func (s *session) warnIfValuesStay(ctx context.Context) error {
+	if !s.mode.KeepsLatest() || s.inspectedStore {
+		return nil
+	}
+	s.inspectedStore = true
+	return s.optionally(ctx, stepMaintain, s.Flags.Timeout, func(ctx context.Context) error {
+		cause, err := s.table.WhyValuesStay(ctx)
+		if cause != "" {
+			s.log.Warn("deleted values stay in the store, and each commit can add a whole copy of the table",
+				"because", cause)
+		}
+		return err
+	})
+}
+
+// warnIfFallingBehind watches the unread offsets at the start of a commit.
+func (s *session) warnIfFallingBehind(ctx context.Context) error {
+	p := &s.pending
+	if !s.mode.KeepsLatest() || p.changes.Keys() == 0 || s.waits[stepRead] != nil {
+		return nil
+	}
+	// The reader's end offsets may be from before the last commit.
+	return s.optionally(ctx, stepRead, optionalRequestTimeout, func(ctx context.Context) error {
+		log, err := s.topic.State(ctx)
+		if err != nil {
+			return err
+		}
+		if s.backlog.Observe(p.from.Lag(p.to.Offsets), p.to.Lag(log.Ends)) && s.backlogLog.Allow("lag", time.Minute) {
+			cost := s.table.LastCommitCost()
+			s.log.Warn(
+				"the lag keeps growing: keys change faster than the writer can rewrite the table; raise --interval, give the writer more CPU or a process of its own, or copy the topic with --keep-history",
+				"lag",
+				p.from.Lag(log.Ends),
+				"last_commit",
+				time.Duration(cost.DurationMs)*time.Millisecond,
+				"rewritten_bytes",
+				cost.RewrittenBytes,
+			)
+		}
+		return nil
+	})
+}
+
+// warnOfMixedKeySchemas warns once that keys were written with several schemas.
+func (s *session) warnOfMixedKeySchemas() {
+	if s.keySchemas.Mixed && !s.warnedOfKeySchemas {
+		s.warnedOfKeySchemas = true
+		s.log.Warn("the keys have more than one schema, which is a part of their bytes, so a key may have two rows; " +
+			"write a tombstone for each old key")
+	}
+}
+
+// warnOfNewPartition warns that producers may now send a key to another partition.
+func (s *session) warnOfNewPartition(partition int32) {
+	if s.mode.KeepsLatest() {
+		s.log.Warn("the topic has a new partition, so a key may have two rows; write a tombstone to its old partition",
+			"partition", partition)
+	}
+}
