@@ -331,5 +331,6 @@ func advisoryProblem(s *report.Cluster) *HealthProblem {
 	if slices.ContainsFunc(s.HoldsToPrint(), func(h report.Hold) bool { return h.Code == hold.AwaitsResume }) {
 		return &HealthProblem{Cause: "recovered topics wait for `strandline tier resume`", PassesCheck: true}
 	}
-	return nil
+	h := HealthProblem{Code: report.CodeRetentionDiffers, PassesCheck: true}
+	return notedProblem(s, h, func(n report.Node) string { return findingText(n, h.Code) })
 }

@@ -71,6 +71,9 @@ const CodeNeedsRecovery finding.Code = "store-may-need-a-recovery"
 // CodeLinkBroken marks the finding of Node.Unreached.
 const CodeLinkBroken finding.Code = "link-is-broken"
 
+// CodeRetentionDiffers is the code of a finding about a broker whose default retention is shorter than another's.
+const CodeRetentionDiffers finding.Code = "retention-differs"
+
 // CodeDiskSlow marks a finding that names a directory with slow syncs. It does not make the cluster unhealthy.
 const CodeDiskSlow finding.Code = "disk-is-slow"
 

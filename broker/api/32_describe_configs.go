@@ -61,7 +61,8 @@ func (h *Handler) configValues(
 		if !ok {
 			return nil, outcome{code: codeUnknownTopicOrPartition}
 		}
-		return config.DescribeTopic(h.configLayers(img, t)), outcome{}
+		layers := img.WithLongestRetention(cluster.BrokerID(h.cfg.Broker.NodeID), h.configLayers(img, t))
+		return config.DescribeTopic(layers), outcome{}
 	case kmsg.ConfigResourceTypeBroker:
 		layers := h.configLayers(img, nil)
 		if asked.ResourceName == "" {

@@ -274,6 +274,7 @@ func (m *Manager) hostReplica(img *image.Image, w assignedReplica) error {
 	}
 	if *w.settings != r.p.Settings() {
 		r.p.SetConfig(*w.settings)
+		m.hosted.changes.Touch(w.tp) // periodic tasks have scheduled it under the old settings
 	}
 	return m.applyLatestRole(r)
 }

@@ -79,8 +79,8 @@ func (i *changeInbox) onImage(img *image.Image, d *image.Delta) {
 			}
 		}
 		// Recheck every replica: a change of its own registration may fence or unfence this broker, and
-		// a changed broker config affects the settings of every topic.
-		if slices.ContainsFunc(d.Brokers, i.concernsSelf) || d.BrokerConfigsChanged() {
+		// a changed broker config, or another broker's retention, affects the settings of every topic.
+		if slices.ContainsFunc(d.Brokers, i.concernsSelf) || d.BrokerConfigsChanged() || d.RetentionFilesChanged() {
 			w.all = true
 		}
 	})

@@ -250,7 +250,8 @@ func New(cfg Config) *Manager {
 	m.settings = liveSettings{image: cfg.Watch.Image, broker: &m.cfg.Broker}
 	m.Retention = &Retention{
 		hosted:    &m.hosted,
-		image:     cfg.Watch.Image,
+		settings:  m.settings,
+		catalog:   cfg.Watch.Catalog,
 		delay:     cfg.Broker.InitialTaskDelay,
 		every:     cfg.Broker.RetentionCheckEvery,
 		now:       cfg.Now,

@@ -20,11 +20,29 @@ func (l liveSettings) layers(img *image.Image) config.Layers {
 	}
 }
 
-// topic returns a topic's effective configuration here.
-func (l liveSettings) topic(img *image.Image, t *image.Topic) config.Topic {
+func (l liveSettings) topicLayers(img *image.Image, t *image.Topic) config.Layers {
 	layers := l.layers(img)
 	layers.Topic, layers.TieredByDefault = t.Configs, t.TieredByDefault
+	return layers
+}
+
+// topic returns a topic's effective configuration here. Its total retention may be that of another broker's file. Its
+// local limits are always this broker's, because they guard this broker's disks.
+func (l liveSettings) topic(img *image.Image, t *image.Topic) config.Topic {
+	layers := l.topicLayers(img, t)
 	s := config.EffectiveTopic(layers)
+	longest := img.WithLongestRetention(cluster.BrokerID(l.broker.NodeID), layers)
+	s.RetentionTime, s.RetentionBytes = longest.TotalRetention()
+	return withoutSuspendedWork(s, t)
+}
+
+// topicByOwnFile is topic without regard to the other brokers' files.
+func (l liveSettings) topicByOwnFile(img *image.Image, t *image.Topic) config.Topic {
+	return withoutSuspendedWork(config.EffectiveTopic(l.topicLayers(img, t)), t)
+}
+
+// withoutSuspendedWork lifts the limits that do not apply to a mirror topic, an attached topic or one under a hold.
+func withoutSuspendedWork(s config.Topic, t *image.Topic) config.Topic {
 	if t.IsMirror() { // its log start follows the source's (mirror M6)
 		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
 	}

@@ -14,7 +14,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/hold"
 	"strandline/metadata/config"
-	"strandline/metadata/image"
+	"strandline/metadata/watch"
 )
 
 // retentionStepTimeout bounds one step of a retention pass that waits for the controller.
@@ -28,7 +28,8 @@ const segmentTrimCopyBytesMax = 64 << 20
 // counts the segments that are removed for any reason.
 type Retention struct {
 	hosted       *registry
-	image        func() *image.Image
+	settings     liveSettings
+	catalog      func() watch.Catalog
 	delay, every time.Duration // log.initial.task.delay.ms, log.retention.check.interval.ms
 	now          func() time.Time
 	logger       *slog.Logger
@@ -112,7 +113,7 @@ func (re *Retention) reportFailure(ctx context.Context, r *replica, err error) {
 		errors.Is(err, locallog.ErrSourceChanged) {
 		return
 	}
-	if _, ok := re.image().TopicByID(r.Meta.Topic); ok {
+	if _, ok := re.settings.image().TopicByID(r.Meta.Topic); ok {
 		re.failures.Add(1)
 		re.logger.Warn("retention pass failed; the next one tries again", "partition", r.Key.String(), "err", err)
 	}
@@ -136,9 +137,12 @@ func (re *Retention) applyToReplica(
 	if waits {
 		limits.Age, limits.Bytes = config.Forever, config.Unlimited
 	}
-	plan = re.uploads.plan(r, re.stateOf(r.p.Status(), false), limits)
+	state := re.stateOf(r.p.Status(), false)
+	plan = re.uploads.plan(r, state, limits)
 	if waits {
 		plan.Next = re.now() // the end of the wait makes no replica due
+	} else if own, applies := re.planUnderOwnLimits(r, state, limits); applies {
+		plan = own
 	}
 	if plan.Roll {
 		// Even if the disk is too full for a new segment, go on to remove the sealed segments.

@@ -44,6 +44,7 @@ type expiredUploads struct {
 // upload.
 func (re *Retention) NoteFullReplica(tp cluster.TopicPartition) {
 	re.uploads.fullAt.Store(tp, re.now())
+	re.hosted.changes.Touch(tp) // a shorter retention may apply now, and the writes that would make it due have stopped
 }
 
 func (e *expiredUploads) hasFullReplica(tp cluster.TopicPartition) bool {
@@ -84,9 +85,17 @@ func (e *expiredUploads) plan(r *replica, s cleaner.RetentionState, limits clean
 
 // obstacle says why a replica's retention must not wait, or returns "".
 func (e *expiredUploads) obstacle(r *replica) string {
-	switch {
-	case e.uploader.StoreFails():
+	if e.failing() {
 		return "the object store fails"
+	}
+	return e.shortage(r)
+}
+
+func (e *expiredUploads) failing() bool { return e.uploader != nil && e.uploader.StoreFails() }
+
+// shortage says which of a partition's disks lacks room, or returns "".
+func (e *expiredUploads) shortage(r *replica) string {
+	switch {
 	case r.dir.room.full.Load() || r.dir.room.fewInodes.Load():
 		return "the log directory is full"
 	case r.dir.room.staysLow.Load():

@@ -107,7 +107,7 @@ func (l Layers) inherits(key string) bool {
 }
 
 // retentionEntryPrefix begins the entries of SharedDefaults that hold a broker's static defaults for RetentionKeys.
-// They are not config keys, since each broker applies its own values.
+// They are not config keys, since each broker has its own values.
 const retentionEntryPrefix = "own:"
 
 // addRetentionEntries adds the static defaults for RetentionKeys to shared.

@@ -33,14 +33,14 @@ func (r *Reporter) localPartitions(topic cluster.TopicID) map[int32]report.Parti
 
 func (r *Reporter) configLayers(t *image.Topic) config.Layers {
 	img := r.Meta.Image()
-	return config.Layers{
+	return img.WithLongestRetention(r.Self, config.Layers{
 		Topic:           t.Configs,
 		Broker:          img.BrokerConfig(r.Self),
 		Cluster:         img.BrokerConfig(cluster.NoBroker),
 		Static:          img.WithRegisteredTopicDefaults(r.Broker.Static),
 		TieredByDefault: t.Tiered,
 		MinISRByDefault: t.Partitions[0].MinISR,
-	}
+	})
 }
 
 func (r *Reporter) topicConfig(t *image.Topic) config.Topic {

@@ -32,11 +32,14 @@ func SnapshotOf(img *image.Image, b config.Broker) *Snapshot {
 		s.GroupConfigs[id] = img.GroupConfig(id)
 	}
 	inherited := map[string]string{}
-	for _, v := range config.DescribeTopic(config.Layers{
-		Broker:  img.BrokerConfig(cluster.BrokerID(b.NodeID)),
+	self := cluster.BrokerID(b.NodeID)
+	defaults := config.Layers{
+		Broker:  img.BrokerConfig(self),
 		Cluster: img.BrokerConfig(cluster.NoBroker),
 		Static:  img.WithRegisteredTopicDefaults(b.Static),
-	}) {
+	}
+	// A recovery gives topics these values, so this broker's file alone could shorten their tier then.
+	for _, v := range config.DescribeTopic(defaults.WithLongestRetention(img.RetentionDefaultsBeside(self))) {
 		if v.Source != config.SourceDefault {
 			s.TopicDefaults[v.Key.Synonyms[0]] = v.Value
 		}

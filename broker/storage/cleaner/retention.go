@@ -129,6 +129,20 @@ func PlanRetention(s RetentionState, limits RetentionLimits) RetentionPlan {
 	return plan
 }
 
+// PlanWithoutUploads plans a pass under R11. tierMaxTimestamp is the highest timestamp in the tier, or negative if
+// there is none. frees is false if the plan must not be carried out, because it would remove nothing beyond the tier.
+func PlanWithoutUploads(
+	s RetentionState, limits RetentionLimits, tierMaxTimestamp int64,
+) (plan RetentionPlan, frees bool) {
+	tierExpired := tierMaxTimestamp >= 0 && retention.TooOld(s.Now.Sub(time.UnixMilli(tierMaxTimestamp)), limits.Age)
+	if s.LogStart < s.RemoteEnd && !tierExpired {
+		limits.Age = -1 // old timestamps in a later segment must not take younger records of the tier along
+	}
+	s.Tiered = false
+	plan = PlanRetention(s, limits)
+	return plan, plan.LogStart > max(s.LogStart, s.RemoteEnd)
+}
+
 func (s RetentionState) isUploaded(segment Segment) bool {
 	return s.Tiered && segment.Sealed && segment.Next <= s.RemoteEnd
 }

@@ -1,0 +1,139 @@
+package replicas
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+	"strandline/internal/disk/disktest"
+	"strandline/metadata/catalog"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+	"strandline/metadata/watch"
+)
+
+const (
+	week = 7 * 24 * time.Hour
+	year = 365 * 24 * time.Hour
+)
+
+// registerPeer registers a broker that runs no replica, with the given file and the highest level that it supports.
+func (c *controller) registerPeer(id cluster.BrokerID, level cluster.FeatureLevel, file map[string]string) {
+	if !c.Image().Clustered() {
+		c.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
+	}
+	b := brokerConfig(c.t, file)
+	c.apply(command.BrokerRegistered{
+		ID:          id,
+		Incarnation: cluster.NewIncarnationID(),
+		Features:    map[string]request.FeatureRange{image.VersionFeature: {Min: 1, Max: level}},
+		Defaults:    b.SharedDefaults(),
+	})
+	synctest.Wait()
+}
+
+func TestATieredTopicInheritsTheLongestRetention(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctl := newController(t)
+		n := tieredNode(t, disktest.NewCrash(1), ctl, &tier{}, func(c *Config) {
+			c.Broker = brokerConfig(t, map[string]string{"log.retention.bytes": "5000"})
+		})
+		defer n.stop()
+		const tiered = "remote.storage.enable"
+		inherits := ctl.create("inherits", 1, map[string]string{tiered: "true"})
+		ownKey := ctl.create("own", 1, map[string]string{tiered: "true", "retention.ms": "1000"})
+		untiered := ctl.create("untiered", 1, map[string]string{tiered: "false"})
+		uncopied := ctl.create("uncopied", 1, map[string]string{tiered: "true", "remote.log.copy.disable": "true"})
+		requireLimits := func(topic cluster.TopicID, age time.Duration, bytes int64) {
+			t.Helper()
+			synctest.Wait()
+			require.Equal(t, age, n.get(topic, 0).Settings().RetentionTime)
+			require.Equal(t, bytes, n.get(topic, 0).Settings().RetentionBytes)
+		}
+
+		ctl.registerPeer(2, image.ProtectionLevel-1, nil)
+		requireLimits(inherits, week, 5000) // that release does not register its file
+
+		ctl.registerPeer(2, image.ProtectionLevel, map[string]string{"log.retention.hours": "1"})
+		ctl.registerPeer(3, image.ProtectionLevel, map[string]string{
+			"log.retention.hours": "8760",
+			"log.retention.bytes": "1",
+		})
+		requireLimits(inherits, year, config.Unlimited)
+		require.Equal(t, week, n.get(inherits, 0).Settings().LocalRetentionTime)
+		require.EqualValues(t, 5000, n.get(inherits, 0).Settings().LocalRetentionBytes)
+		requireLimits(ownKey, time.Second, config.Unlimited)
+		requireLimits(untiered, week, 5000)
+		requireLimits(uncopied, week, 5000)
+
+		second, _ := ctl.Image().Broker(2)
+		ctl.apply(command.BrokerUnregistered{ID: 2, Epoch: second.Epoch})
+		requireLimits(inherits, year, 5000)
+		ctl.registerPeer(3, image.ProtectionLevel, map[string]string{"log.retention.ms": "-1", "log.retention.bytes": "1"})
+		requireLimits(inherits, config.Forever, 5000)
+
+		set := command.ChangesBetween(nil, map[string]string{"log.retention.ms": "2000"})
+		ctl.apply(command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.NoBroker, Changes: set})
+		requireLimits(inherits, 2*time.Second, 5000)
+	})
+}
+
+// stampedCatalog knows only the highest timestamp in the tier.
+type stampedCatalog struct {
+	watch.Catalog
+	newest *atomic.Int64
+}
+
+func (c stampedCatalog) Summary(cluster.TopicPartition) (catalog.Summary, bool) {
+	return catalog.Summary{MaxTimestamp: c.newest.Load()}, true
+}
+
+func TestTheLongestRetentionYieldsOnlyToFailingUploadsOnALowDisk(t *testing.T) {
+	for _, last := range []string{"uploads fail", "the disk is low", "a follower is full", "the tier has expired"} {
+		synctest.Test(t, func(t *testing.T) {
+			var spare, newest atomic.Int64
+			spare.Store(1 << 30)
+			newest.Store(time.Now().UnixMilli())
+			ctl, remote, uploader := newController(t), &tier{}, &idleUploader{}
+			n := tieredNode(t, tableDisk{disktest.NewCrash(1), &spare}, ctl, remote, func(c *Config) { c.Uploader = uploader })
+			defer n.stop()
+			n.m.Retention.catalog = func() watch.Catalog { return stampedCatalog{newest: &newest} }
+			ctl.registerPeer(2, image.ProtectionLevel, map[string]string{"log.retention.hours": "8760"})
+			topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "true"})
+			synctest.Wait()
+			p, old := n.get(topic, 0), time.Now().Add(-2*week)
+			for _, at := range []time.Time{old, old, time.Now()} {
+				n.produceAt(topic, at)
+				require.NoError(t, p.Roll())
+			}
+			remote.set(1)
+			conditions := map[string]func(){
+				"uploads fail":         func() { uploader.fails.Store(true) },
+				"the disk is low":      func() { spare.Store(n.m.Space.mirrorPauseThreshold() - 1) },
+				"the tier has expired": func() { newest.Store(old.UnixMilli()) },
+			}
+			if last == "a follower is full" {
+				delete(conditions, "the disk is low")
+				conditions[last] = func() { n.m.Retention.NoteFullReplica(p.TopicPartition()) }
+			}
+			for name, bringAbout := range conditions {
+				if name != last {
+					bringAbout()
+				}
+			}
+			pass()
+			require.Zero(t, p.LogStartOffset(), last)
+
+			conditions[last]()
+			pass()
+			require.EqualValues(t, 2, p.LogStartOffset(), last)
+			require.Regexp(t, "WARN.*before their upload.*another broker's is longer", n.log.String())
+		})
+	}
+}

@@ -1,0 +1,66 @@
+package operating
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/integration/kit"
+)
+
+func TestOneBrokersFileDoesNotShortenTheTier(t *testing.T) {
+	t.Parallel()
+	d := newDesk(t, map[string]string{
+		"remote.store.url":                    "file://" + t.TempDir(),
+		"remote.log.manager.task.interval.ms": "200",
+		"log.retention.check.interval.ms":     "200",
+		"log.initial.task.delay.ms":           "0",
+		"log.retention.hours":                 "8760",
+	}, "", "", "")
+	d.Start(1, 2, 3)
+	d.CreateTopic("ledger", 3, 1)
+	d.CreateTopic("witness", 3, 1)
+	d.CreateTopic("plain", 3, 1, "remote.storage.enable=false")
+	client := d.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	for _, topic := range []string{"ledger", "witness", "plain"} {
+		for p := range int32(3) {
+			old := &kgo.Record{Topic: topic, Partition: p, Timestamp: time.Now().Add(-30 * 24 * time.Hour)}
+			require.NoError(t, client.ProduceSync(t.Context(), old).FirstErr())
+		}
+	}
+	d.run("tier flush --timeout 2m")
+	awaitRecords := func(topic string, want int64) {
+		t.Helper()
+		kit.Eventually(t, kit.ClusterTimeout, topic+" has the expected records", func() bool {
+			starts, err := kadm.NewClient(client).ListStartOffsets(t.Context(), topic)
+			left := int64(3)
+			starts.Each(func(o kadm.ListedOffset) { left -= o.Offset })
+			return err == nil && starts.Error() == nil && left == want
+		})
+	}
+	dropKey := func(id int32) {
+		d.Node(id).Set("log.retention.hours", "-")
+		d.Node(id).Restart(false)
+		d.awaitHealth()
+	}
+
+	dropKey(3)
+	awaitRecords("plain", 2)
+	d.run("topic alter witness --config retention.ms=1000")
+	awaitRecords("witness", 0) // so each broker has also looked at ledger
+	awaitRecords("ledger", 3)
+	require.Regexp(t, "Needs attention.*log.retention.ms is 604800000 on node 3 and 31536000000 on node 1,2"+
+		".*cluster config set.*cluster forget", d.run("cluster status --check"))
+	described, _, _ := d.Node(3).CLI("", "topic", "describe", "ledger")
+	require.Regexp(t, "retention.ms +31536000000", described)
+
+	dropKey(2)
+	awaitRecords("plain", 1)
+	awaitRecords("ledger", 3)
+	dropKey(1)
+	awaitRecords("ledger", 0)
+	require.NotContains(t, d.run("cluster status"), "retention")
+}
