@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"strandline/admin/report"
 	"strandline/admin/units"
@@ -31,19 +29,7 @@ func IDList[ID ~int32](ids []ID) string {
 func SafeName(name string) string { return textfile.QuoteUnprintable(name) }
 
 // ShellQuote quotes a word so that it can be pasted into a shell.
-func ShellQuote(word string) string {
-	plain := func(r rune) bool {
-		return (r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r))) || strings.ContainsRune("-_.:@/+,", r)
-	}
-	switch {
-	case SafeName(word) != word:
-		quoted := strings.ReplaceAll(strconv.Quote(word), `\"`, `"`)
-		return "$'" + strings.ReplaceAll(quoted[1:len(quoted)-1], "'", `\'`) + "'"
-	case word == "" || strings.ContainsFunc(word, func(r rune) bool { return !plain(r) }):
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return word
-}
+func ShellQuote(word string) string { return textfile.ShellQuote(word) }
 
 // SettingText returns a topic config's value for display and, for a duration or size, a human-readable form of it.
 func SettingText(key, value string) (printed, meaning string) {

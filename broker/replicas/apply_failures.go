@@ -60,7 +60,8 @@ func (m *Manager) handleDirError(d *dir, err error) {
 	m.cfg.Logger.Error(
 		"log directory offline until the next start: its replicas answer KAFKA_STORAGE_ERROR, the other directories go on",
 		"dir", d.Path, "replicas", d.replicas.Load(), "err", err,
-		"remedy", "repair or replace the disk, then restart; to give its data up take it from log.dirs")
+		"remedy", "repair or replace the disk, then restart; to give its data up, take it from log.dirs, "+
+			"and remove its entry from log-dirs.json in metadata.log.dir")
 	for _, r := range m.hosted.openReplicasIn(d) {
 		r.p.TakeOffline(err)
 	}

@@ -2,6 +2,7 @@ package replicas
 
 import (
 	"path"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
 	"strandline/internal/disk/disktest"
 )
 
@@ -55,4 +57,45 @@ func TestUnreadableFilesCountOnceAndExpire(t *testing.T) {
 	files.add("a", now)
 	require.Equal(t, 2, files.add("b", now))
 	require.Equal(t, 1, files.add("c", now.Add(2*unreadableWindow)))
+}
+
+func TestARestartEndsAPassingReadError(t *testing.T) {
+	for _, metByStart := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var failing atomic.Bool
+			fs := disktest.NewFault(disktest.NewCrash(1), func(op disktest.Op) error {
+				if failing.Load() && op.Kind == disktest.OpReadAt && path.Ext(op.Name) == segment.LogSuffix {
+					return syscall.EIO
+				}
+				return nil
+			})
+			n := startNode(t, fs, newController(t), nil, oneDir)
+			n.activate()
+			topic := n.ctl.create("t", 1, nil)
+			synctest.Wait()
+			n.keys(topic, "a", "b", "c")
+			failing.Store(true)
+			if metByStart {
+				n.kill()
+				n = startNode(t, fs, n.ctl.fork(t), nil, oneDir)
+				n.activate()
+				require.Regexp(t, `remedy="[^;]*restart this broker first;`, n.log.String())
+			} else {
+				for range 2 { // the first reader only reports the error, and the next searches the file
+					_, err := n.get(topic, 0).ReadDecided(nil, 0, 1<<20)
+					require.Error(t, err)
+				}
+				pass()
+				require.True(t, n.m.DamagedReplicas()[0].Damage[0].Unreadable, "the status then advises the restart")
+			}
+
+			failing.Store(false)
+			_ = n.m.Close(t.Context()) // a replica that did not open makes the stop unclean
+			n = startNode(t, fs, n.ctl.fork(t), nil, oneDir)
+			defer n.stop()
+			n.activate()
+			require.Empty(t, n.m.DamagedReplicas())
+			require.Equal(t, []cluster.Offset{0, 1, 2}, n.offsets(topic))
+		})
+	}
 }

@@ -118,7 +118,8 @@ func (m *Manager) handleOpenFailure(r *replica, o openOptions, replicated bool, 
 		r.from = o
 	}
 	_, damaged := damagedSegment(err)
-	again, remedy := isDiskFullError(err) || disk.IsOutOfDescriptors(err), openFailureAdvice(r.folder, err)
+	again := isDiskFullError(err) || disk.IsOutOfDescriptors(err)
+	remedy := openFailureAdvice(r.folder, err, !hasPeers(m.cfg.Watch.Image(), r.TopicPartition()))
 	switch {
 	case replicated && damaged:
 		r.from.changed, remedy = true,
@@ -166,21 +167,6 @@ func openLog(cfg locallog.Config) (*locallog.Log, error) {
 		return nil, errors.Join(err, log.Close(false))
 	}
 	return log, nil
-}
-
-// openFailureAdvice returns the operator's remedy for a log that does not open.
-func openFailureAdvice(f folder, err error) string {
-	switch {
-	case isDiskFullError(err):
-		return "free some room; the replica is opened again by itself"
-	case disk.IsOutOfDescriptors(err):
-		return "the replica is opened again by itself; if this repeats, raise the limit of open files (ulimit -n) and restart"
-	case isDamaged(err):
-		return "restore the file from a copy and restart (strandline segment dump --deep tells what is damaged); or, where the leader, another replica or the object store has the records, move the folder " +
-			f.Path() +
-			" out of the log directory and restart: the replica is then made anew from those, and without them it begins empty"
-	}
-	return "repair the disk and restart; the folder is kept as it is"
 }
 
 // logMissingOffsetRanges logs the offset ranges that are missing after the first segment.

@@ -2,10 +2,12 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"strandline/admin/output"
 	"strandline/admin/report"
+	"strandline/broker/partition"
 	"strandline/broker/replicas"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
@@ -34,8 +36,12 @@ func damageRemedy(d replicas.DamageReport) string {
 	if d.Obstacle == nil {
 		return "Wait while they are copied from another replica"
 	}
-	text := fmt.Sprintf("They cannot be copied, because %v. If no replica has them, restore the segment file and restart",
-		d.Obstacle)
+	text := fmt.Sprintf("They cannot be copied, because %v. ", d.Obstacle)
+	if slices.ContainsFunc(d.Damage, func(damage partition.Damage) bool { return damage.Unreadable }) {
+		text += "The disk gave a read error, which can pass, so restart this broker first: it then reads them again. " +
+			"Go on only if they are still damaged after that. "
+	}
+	text += "If no replica has them, restore the segment file and restart"
 	if cluster.IsInternalTopic(d.Topic) {
 		return text + ", or see \"Damaged files\" in docs/disks.md"
 	}

@@ -37,3 +37,15 @@ func TestDamageRemedyLosesLeast(t *testing.T) {
 		require.Equal(t, 2, strings.Count(text, "`"), "%s: one command", name)
 	}
 }
+
+func TestAReadErrorGetsARestartBeforeAnyLoss(t *testing.T) {
+	d := replicas.DamageReport{
+		Topic:    "t",
+		Damage:   []partition.Damage{{From: 0, To: 1}, {From: 5, To: 6}},
+		Sole:     true,
+		Obstacle: errors.New("no other replica is in sync"),
+	}
+	require.NotContains(t, damageRemedy(d), "first", "a restart does not mend wrong bytes")
+	d.Damage[1].Unreadable = true
+	require.Regexp(t, "restart this broker first.*give up records", damageRemedy(d))
+}

@@ -39,7 +39,7 @@ func (ld *loader) checkEndReachesRecoveryPoint(start, end cluster.Offset) error 
 	return &segment.CorruptError{
 		File: ld.log.config.Dir, Position: 0,
 		Cause: fmt.Errorf(
-			"%w: offsets %d to %d were durable and are missing (restore the folder, or take the partition out of recovery-point-offset-checkpoint to go on without them)",
+			"%w: offsets %d to %d were durable and are missing (restore the folder; or, to go on without them, stop the broker, take the partition out of recovery-point-offset-checkpoint by deleting its line, and lower the count in line 2 by one)",
 			errBelowRecoveryPoint,
 			end,
 			point-1,
