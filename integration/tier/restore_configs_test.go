@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -77,7 +78,6 @@ func TestRestoredDisksLearnOfLaterTopicChanges(t *testing.T) {
 		return m.Partition.Partition == 0 && m.PartitionCount == 2
 	})
 	require.Zero(t, b.Stop())
-	newer := b.backUp("metadata")
 	logs()
 	metadata()
 	b.removeFiles("metadata/remote-claim.json")
@@ -86,12 +86,12 @@ func TestRestoredDisksLearnOfLaterTopicChanges(t *testing.T) {
 	require.Equal(t, "-1", b.configOf("raised", "retention.ms"))
 	b.check("raised", 0, 0, 20, 1000)
 	b.check("widened", 1, 0, uploaded, 1000)
-	b.requireWarning("does not know", "topic=since", "strandline tier recover --topic since")
+	b.requireWarning("does not know", "topic=since", "strandline tier recover --topic ")
 	require.Equal(t, 1, strings.Count(b.Log(), "does not know"))
 
-	require.Zero(t, b.Stop())
-	newer() // the warning's remedy
-	b.resume()
+	hint := regexp.MustCompile(`to serve them, run strandline (.*?);`).FindStringSubmatch(b.Log())[1]
+	_, stderr, code := b.CLI("", append(strings.Fields(hint), "--execute")...)
+	require.Zero(t, code, stderr)
 	b.check("since", 0, 0, 10, 1000)
 }
 

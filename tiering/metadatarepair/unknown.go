@@ -66,5 +66,6 @@ func (r *Repairer) reportUnknownTopic(
 	r.cfg.Logger.Warn(
 		"the object store has records of a topic that this broker does not know; they are neither served nor deleted",
 		"topic", name, "topic_id", tp.Topic, "objects", w.Layout.Root()+"*/"+tp.Topic.String()+"/",
-		"remedy", "to serve them, run strandline tier recover --topic "+name+"; to give them up, delete the objects")
+		"remedy", "to serve them, run strandline tier recover --topic "+tp.Topic.String()+
+			"; to give them up, delete the objects")
 }

@@ -258,6 +258,7 @@ func isNamed(names []string, name string, id cluster.TopicID) bool {
 // shouldRecover decides whether to recover a topic that this cluster lacks.
 func (p *planner) shouldRecover(t *foundTopic) bool {
 	stored := len(p.storeScan.topics[t.ID]) > 0
+	// The warnings give the id, because the name chooses the latest topic that had it.
 	switch {
 	case t.deletedMs != 0:
 		return p.isRequested(t) && p.now.Sub(time.UnixMilli(t.deletedMs)) < p.window
@@ -274,11 +275,11 @@ func (p *planner) shouldRecover(t *foundTopic) bool {
 	case !stored || len(p.Names) > 0:
 	case p.recoversAll:
 		p.warn(newFinding("topic-is-left-out", t.Name),
-			"%s is left out, because the snapshot is later and lacks its id %s; to bring it back, use --topic %[1]s",
+			"%s is left out, because the snapshot is later and lacks its id; to bring it back, use --topic %s",
 			t.Name, t.ID)
 	default:
 		p.warn(newFinding("topic-is-left-out", t.Name),
-			"the store has the topic %s, which this cluster lacks; to bring it back, use --topic %[1]s", t.Name)
+			"the store has the topic %s, which this cluster lacks; to bring it back, use --topic %s", t.Name, t.ID)
 	}
 	return false
 }

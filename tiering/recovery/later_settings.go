@@ -75,8 +75,8 @@ func (p *planner) reportUndeletedTopics() {
 		}
 		p.addLoss(newFinding("undeleted-topic-is-deleted-again", d.Name),
 			"%[1]s was undeleted after the backup, and `tier resume` would delete its records. To keep them, first "+
-				"run `strandline tier recover --topic %[1]s --execute`. That needs a %[2]s that reaches back to %[3]s",
-			d.Name, config.RecoveryWindowKey, time.UnixMilli(d.DeletedMs).UTC().Format(time.RFC3339))
+				"run `strandline tier recover --topic %[4]s --execute`. That needs a %[2]s that reaches back to %[3]s",
+			d.Name, config.RecoveryWindowKey, time.UnixMilli(d.DeletedMs).UTC().Format(time.RFC3339), d.Topic)
 	}
 }
 

@@ -114,7 +114,9 @@ func TestRestoredDisksDoNotSilentlyDeleteAnUndeletedTopic(t *testing.T) {
 	v.deleted = []catalog.DeletedTopic{{Topic: idOf("t"), Name: "t", Partitions: 1, DeletedMs: 5}}
 	require.NoError(t, newPlan(v, Request{}, w.broker, "").refusalError(), "the snapshot is older than the deletion")
 	v.later.CreatedMs = 6
-	require.ErrorIs(t, newPlan(v, Request{}, w.broker, "").refusalError(), errDataLossNotAccepted)
+	p := newPlan(v, Request{}, w.broker, "")
+	require.ErrorIs(t, p.refusalError(), errDataLossNotAccepted)
+	require.Contains(t, p.plan.Lost[0].Text, "--topic "+idOf("t").String()+" --execute")
 }
 
 func TestRestoredDisksRefuseATopicWhoseNameIsInUse(t *testing.T) {
