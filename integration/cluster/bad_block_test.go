@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -70,4 +71,47 @@ func TestBadBlocks(t *testing.T) {
 		_, _, code := c.Node(1).CLI("", "cluster", "status", "--check")
 		return code == 0
 	})
+}
+
+func TestRemediesForABadBlockThatIsNotHealed(t *testing.T) {
+	c := startPlaced(t)
+	configs := map[string]string{
+		"internal.segment.bytes": "2500", "compression.type": "uncompressed", "remote.storage.enable": "false",
+		"min.insync.replicas": "1",
+	}
+	c.create("both", configs, 1, 2)
+	c.create("one", configs, 1, 2)
+	var values []string
+	for i := range 3 {
+		values = append(values, strings.Repeat(fmt.Sprint(i), 1000))
+		c.Write("both", 0, values[i])
+		c.Write("one", 0, values[i])
+	}
+	run := func(line string) {
+		_, stderr, code := c.Node(3).CLI("", strings.Fields(line)...)
+		require.Zero(t, code, stderr)
+	}
+	awaitAdvice := func(topic, pattern string) (groups []string) {
+		reader := c.Client(kgo.ConsumeTopics(topic))
+		defer reader.Close()
+		kit.Eventually(t, kit.ClusterTimeout, pattern, func() bool {
+			status, _, _ := c.Node(3).CLI("", "cluster", "status")
+			groups = regexp.MustCompile(topic + "-0: offsets 0 to 0 are damaged.*" + pattern).FindStringSubmatch(status)
+			return groups != nil
+		})
+		return groups
+	}
+
+	c.zeroBlock(1, "both", 0, 0)
+	c.zeroBlock(2, "both", 0, 0)
+	run(awaitAdvice("both", "Only if no replica is sound, run `strandline (topic trim both .*?)`")[1])
+	require.Equal(t, values[1:], c.Read("both", 0, len(values)-1))
+
+	require.Zero(t, c.Node(2).Stop())
+	c.zeroBlock(1, "one", 0, 0)
+	awaitAdvice("one", "start its broker, list it first with topic reassign, and restart the leader")
+	c.Start(2)
+	run("topic reassign one --partition 0 --replicas 2,1")
+	c.Node(1).Restart(false)
+	require.Equal(t, values, c.Read("one", 0, len(values)))
 }
