@@ -87,7 +87,8 @@ func imageBuild(t *testing.T, context, dockerfile, dir string) (stage *imageConf
 			stage = &imageConfig{Root: filepath.Join(dir, last)}
 			stages[last] = stage.Root
 			if version, ok := strings.CutPrefix(words[0], "golang:"); ok {
-				boxShell(t, repoPath(t), `grep -q "^go $1" go.mod; install -D -m 644 "$2" "$3$2"`, version, imageRoots, stage.Root)
+				boxShell(t, repoPath(t), `grep -q "^go $1" go.mod; install -D -m 644 "$2" "$3$2"`,
+					version, imageRoots, stage.Root)
 			} else {
 				require.Equal(t, "scratch", rest)
 			}
