@@ -20,8 +20,19 @@ var module = gomodule.Prefix
 
 // universal lists the stateless packages that every package may import.
 var universal = []string{
-	"metadata/access", "internal/backoff", "internal/chans", "internal/cluster", "internal/finding", "metadata/config",
-	"internal/errkind", "internal/hold", "internal/jaas", "internal/planted", "internal/quantity", "internal/textfile",
+	"metadata/access",
+	"internal/backoff",
+	"internal/chans",
+	"internal/cluster",
+	"internal/finding",
+	"metadata/config",
+	"internal/errkind",
+	"internal/expiry",
+	"internal/hold",
+	"internal/jaas",
+	"internal/planted",
+	"internal/quantity",
+	"internal/textfile",
 }
 
 // table says which of our packages each package may import, besides universal and
@@ -38,6 +49,7 @@ var table = map[string][]string{
 	"internal/due":          {},
 	"internal/finding":      {},
 	"internal/errkind":      {},
+	"internal/expiry":       {},
 	"internal/hold":         {},
 	"internal/hostdial":     {},
 	"internal/jaas":         {},
@@ -67,6 +79,7 @@ var table = map[string][]string{
 		"metadata/request",
 	},
 	"metadata/longestlog": {},
+	"metadata/clocks":     {},
 	"metadata/store":      {"internal/background", "internal/disk"},
 	"metadata/state": {
 		"metadata/image", "metadata/request", "metadata/command", "metadata/catalog", "metadata/store", "internal/disk",
@@ -74,7 +87,7 @@ var table = map[string][]string{
 	"metadata/quorum": {"metadata/store", "internal/disk"},
 	"metadata/watch":  {"metadata/image", "metadata/command", "metadata/catalog", "metadata/request"},
 	"metadata/node": {
-		"metadata/longestlog",
+		"metadata/longestlog", "metadata/clocks",
 		"internal/ratelimit", "internal/metaprops", "internal/disk", "internal/peer", "metadata/command",
 		"metadata/controller", "metadata/image", "metadata/moves", "metadata/quorum", "metadata/request", "metadata/state",
 		"metadata/watch",
@@ -350,7 +363,7 @@ var table = map[string][]string{
 		"metadata/image", "metadata/request", "schema/registryclient",
 	},
 	"server/status": {
-		"server/certificates", "server/cpu", "broker/extension",
+		"server/certificates", "server/cpu", "broker/extension", "metadata/clocks",
 		"broker/mirror", "broker/mirrorcoord", "broker/txnage", "broker/cuts",
 		"broker/group", "broker/groupcoord", "broker/queue", "broker/queuecoord",
 		"broker/security/audit", "broker/security/authorizer",

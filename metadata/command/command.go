@@ -20,7 +20,7 @@ type Command struct {
 	Level           cluster.FeatureLevel // the metadata format version in which the command was written
 	ControllerEpoch cluster.ControllerEpoch
 	Sequence        uint64 // position within the controller epoch; ControllerStarted has 0
-	TimeMs          int64  // the controller's clock
+	TimeMs          int64  // the controller's clock, or the cluster's median if that clock is wrong
 	Records         []Record
 }
 

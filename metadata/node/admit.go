@@ -9,6 +9,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
+	"strandline/metadata/clocks"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -39,9 +40,12 @@ type joinReply struct {
 	Refusal string   `json:"refusal,omitempty"` // why the join is permanently refused; retriable failures are RPC errors
 	// Diverged makes the joining node stop until an operator tells it to rejoin.
 	Diverged bool `json:"diverged,omitempty"`
+	// Median is of the nodes' clocks. It is nil in a cluster of fewer than three nodes, and before release 0.11.
+	Median *clocks.Median `json:"median,omitempty"`
 }
 
 func (n *Node) serveJoin(ctx context.Context, _ peer.Identity, req joinRequest) (joinReply, error) {
+	report := clocks.Instant{Wall: req.Info.Clock, Uptime: n.clock.instant().Uptime}
 	err := n.admitNode(ctx, &req)
 	if errors.Is(err, errDivergedFromMajority) {
 		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Info.Node.ID, req.Info.Node.Address, err))
@@ -51,7 +55,25 @@ func (n *Node) serveJoin(ctx context.Context, _ peer.Identity, req joinRequest) 
 		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Info.Node.ID, req.Info.Node.Address, refusal))
 		return joinReply{Refusal: refusal.Message}, nil
 	}
-	return joinReply{Info: n.localInfo()}, err
+	reply := joinReply{Info: n.localInfo()}
+	if err == nil && req.Stage != stageRequestingPermission {
+		reply.Median = n.countClock(req.Info.Node.ID, report)
+	}
+	return reply, err
+}
+
+// serveOwnJoin is serveJoin for the controller's own request.
+func (n *Node) serveOwnJoin(ctx context.Context, req joinRequest) (joinReply, error) {
+	reply := joinReply{Info: req.Info}
+	// Count the clock first. A change of the membership that keeps failing must not keep the clock in doubt.
+	if n.checkActiveController() == nil {
+		n.countClock(n.id, n.clock.instant())
+	}
+	return reply, n.admitNode(ctx, &req)
+}
+
+func (n *Node) countClock(from cluster.BrokerID, report clocks.Instant) *clocks.Median {
+	return n.clock.countReport(n.id, from, report, len(n.Image().Nodes()))
 }
 
 // checkActiveController returns an error unless this node is the active controller. Its image then

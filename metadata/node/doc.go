@@ -45,13 +45,16 @@
 //     old id. Only a node with log directories can notice an older copy.
 //   - D9 No Raft stream opens between nodes whose histories differ (state.History).
 //     A node stops for that only if most voters agree with the controller (divergence.go).
+//   - D10 In a cluster, Start returns only after an exchange of clocks with the controller. A controller whose clock
+//     is in doubt (clocks.View) stores no stamp that expiry reads; Submit repeats such a request.
 //
 // # Joining
 //
 // A node probes the others (probe.go) and evaluates their answers (probe_round.go). It
 // then applies to the controller, follows the log, and reports that it has caught up
 // (join.go). One goroutine repeats that report until Close. The controller checks and
-// records the node (admit.go) and changes the voters (raft_members.go, voters.go).
+// records the node (admit.go) and changes the voters (raft_members.go, voters.go). Its
+// reply has the median of the nodes' clocks (clock.go).
 //
 // # Failover
 //

@@ -222,6 +222,9 @@ func (n *Node) handleAsController(ctx context.Context, req request.Request) (req
 	if _, ok := req.(request.DescribeMoves); ok {
 		return n.describeMoves(ctx)
 	}
+	if err := n.checkClockAllows(req); err != nil {
+		return nil, err
+	}
 	return n.submitInSteps(ctx, req)
 }
 

@@ -101,8 +101,9 @@ func (n *Node) askToJoin(ctx context.Context, controller peer.Endpoint, req join
 	defer cancel()
 	req = n.fillJoinRequest(req)
 	if req.Info.Running && n.quorum.Leader() == req.Info.raftServerID() {
-		return joinReply{Info: req.Info}, n.admitNode(ctx, &req)
+		return n.serveOwnJoin(ctx, req)
 	}
+	sent := n.clock.instant()
 	reply, err = peer.Call[joinReply](ctx, n.cfg.Mesh, controller, joinMethod, req)
 	switch {
 	case err != nil:
@@ -115,6 +116,7 @@ func (n *Node) askToJoin(ctx context.Context, controller peer.Endpoint, req join
 	if controller.Node != n.id {
 		n.recordReachable(controller)
 	}
+	n.clock.adoptReply(sent, &reply)
 	return reply, nil
 }
 
@@ -176,6 +178,10 @@ func (n *Node) joinAndCatchUp(ctx context.Context) error {
 		if err := n.announceToController(ctx, stageFollowing, n.probeAndCheckIdentity); err != nil {
 			return err
 		}
+		// Everything that deletes by age starts later, so it never has to trust this node's clock alone.
+		if n.clock.view.Load().Awaited {
+			return errors.New("the controller waits a few seconds for most nodes to report their clocks")
+		}
 		bounded, cancel := context.WithTimeout(ctx, 2*joinRequestRepeatInterval)
 		defer cancel()
 		if err := n.CatchUp(bounded); err != nil {
@@ -191,17 +197,22 @@ func (n *Node) joinAndCatchUp(ctx context.Context) error {
 }
 
 // repeatJoinRequests repeats this node's join request until the node closes. A new controller thereby
-// finishes the changes of membership that its predecessor began.
+// finishes the changes of membership that its predecessor began. Each request also compares the clocks.
 func (n *Node) repeatJoinRequests() {
 	ctx := n.members.ctx
 	look := func(ctx context.Context) (*probeRound, error) { return n.probeNodes(ctx), nil }
 	for failures := 0; ; {
 		n.checkForOtherController(ctx)
+		pause := joinRequestRepeatInterval
+		if failures == 0 && n.clock.inDoubt() {
+			pause = joinRetryInterval // the controller answers, and still waits for other nodes' clocks
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.quorum.LeaderChanged():
-		case <-time.After(joinRequestRepeatInterval):
+		case <-n.clock.exchangeWanted:
+		case <-time.After(pause):
 		}
 		if !n.Image().Clustered() {
 			continue

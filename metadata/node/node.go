@@ -72,6 +72,7 @@ type Node struct {
 	loop          *controllerLoop
 	dispatch      *dispatcher
 	members       membershipState
+	clock         *clusterClock
 	indexAdvanced broadcast // fires when the applied index advances
 
 	live               *livenessMonitor
@@ -111,6 +112,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.dir = dir
+	n.clock = newClusterClock(cfg.Now)
 	n.live, n.forwardingStopped = newLiveness(n), make(chan struct{})
 	n.initMembers()
 	return n, nil

@@ -10,11 +10,10 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
+	"strandline/metadata/clocks"
 )
 
 const (
-	// clockSkewMax is the largest accepted difference between two nodes' wall clocks.
-	clockSkewMax = 5 * time.Minute
 	// configMismatchTieBreakTimeout is how long a new node whose config conflicts with another node's waits for a third
 	// node to break the tie.
 	configMismatchTieBreakTimeout = 3 * time.Second
@@ -121,11 +120,11 @@ func describeVoterMismatch(self, other *nodeInfo) string {
 
 func describeClockSkew(self, other *nodeInfo) string {
 	skew := self.Clock.Sub(other.Clock).Abs()
-	if skew <= clockSkewMax {
+	if skew <= clocks.Tolerance {
 		return ""
 	}
 	return fmt.Sprintf(
-		"the clocks of node %d and node %d are %s apart, which makes retention delete at the wrong time; synchronise the machines' clocks, for example with NTP",
+		"the clocks of node %d and node %d are %s apart; synchronise the machines' clocks, for example with NTP",
 		self.Node.ID,
 		other.Node.ID,
 		skew.Round(time.Minute),

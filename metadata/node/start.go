@@ -9,6 +9,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
+	"strandline/metadata/clocks"
 	"strandline/metadata/controller"
 	"strandline/metadata/quorum"
 	"strandline/metadata/state"
@@ -27,7 +28,7 @@ type Logs interface {
 }
 
 // Start opens the metadata state and starts Raft. A node with empty directories creates or joins a cluster. Start
-// returns once the local image is up to date and Submit works, and waits for other nodes until ctx ends.
+// returns once the local image is up to date, and Submit and Clock work. It waits for other nodes until ctx ends.
 // logDirsClusterID is the cluster id found in the log directories, or "" if all are new. After an error the node must
 // be closed.
 func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
@@ -35,12 +36,13 @@ func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 	if err := n.prepareDirectory(ctx, logDirsClusterID); err != nil {
 		return err
 	}
-	if err := n.startRaftAndController(); err != nil {
-		return err
-	}
 	await := n.awaitLeadership
 	if n.dir.clustered() {
 		await = n.joinAndCatchUp
+		n.clock.view.Store(&clocks.View{Awaited: true})
+	}
+	if err := n.startRaftAndController(); err != nil {
+		return err
 	}
 	if err := await(ctx); err != nil {
 		return err
@@ -66,7 +68,7 @@ func (n *Node) startRaftAndController() error {
 		ClusterID:         n.dir.ClusterID,
 		Catalog:           n.state,
 		Logger:            n.log,
-		Wall:              n.cfg.Now,
+		Wall:              n.clock.stampAtOnce,
 		LastContact:       func(id cluster.BrokerID) time.Time { return n.live.evidenceFor(id).asked },
 		LastCommit:        barriers.lastCommit,
 		OnUncleanElection: func() { n.uncleanElections.Add(1) },
