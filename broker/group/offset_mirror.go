@@ -43,5 +43,5 @@ func (t MirrorTarget) Copy(now time.Time, cfg OffsetConfig, p CommitPartition) (
 	case !exists || o.Offset != p.Offset || o.Metadata != p.Metadata:
 		return MirrorStored, true
 	}
-	return MirrorStored, now.Sub(o.CommitTime) >= min(mirrorRefreshInterval, cfg.Retention/2)
+	return MirrorStored, cfg.StampAt(now).Sub(o.CommitTime) >= min(mirrorRefreshInterval, cfg.Retention/2)
 }

@@ -15,6 +15,16 @@ type OffsetConfig struct {
 	// Retention is how long an offset is kept once nothing needs it
 	// (offsets.retention.minutes).
 	Retention time.Duration
+	// Stamp returns the time to store where the retention of offsets counts from it. Nil: the time of the event.
+	Stamp func() time.Time
+}
+
+// StampAt returns the time to store for an event that the coordinator's own clock dates now.
+func (c OffsetConfig) StampAt(now time.Time) time.Time {
+	if c.Stamp == nil {
+		return now
+	}
+	return c.Stamp()
 }
 
 // OffsetRules decides when a group's offsets may be committed, deleted or expired. Each kind of group implements it.
@@ -63,9 +73,10 @@ func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Offset
 	if err := rules.CheckCommit(req); err != nil {
 		return Effects{Replies: []Reply{{Token: req.Token, Err: err}}}
 	}
+	stamp := cfg.StampAt(now)
 	var expires time.Time
 	if req.Retention >= 0 && !req.Transactional {
-		expires = now.Add(req.Retention)
+		expires = stamp.Add(req.Retention)
 	}
 	fx := Effects{Records: make([]Record, 0, len(req.Partitions))}
 	response := &CommitResponse{Partitions: make([]error, len(req.Partitions))}
@@ -84,7 +95,7 @@ func CommitOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Offset
 			Offset:      p.Offset,
 			LeaderEpoch: p.LeaderEpoch,
 			Metadata:    p.Metadata,
-			CommitTime:  now,
+			CommitTime:  stamp,
 			ExpireTime:  expires,
 			TopicID:     p.TopicID,
 			Mirrored:    p.Mirrored,

@@ -12,6 +12,7 @@ import (
 	"strandline/broker/group/classic"
 	"strandline/broker/group/consumer"
 	"strandline/internal/cluster"
+	"strandline/internal/expiry"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -49,6 +50,8 @@ type Config struct {
 	Node   cluster.BrokerID
 	Now    func() time.Time // defaults to time.Now
 	Logger *slog.Logger     // may be nil
+	// Expiry dates commits and tells their ages. Nil: Now does.
+	Expiry expiry.Clock
 }
 
 // Groups serves the groups of all partitions that this broker leads. It
@@ -88,6 +91,7 @@ func New(cfg Config) *Groups {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	cfg.Expiry = expiry.OrOwn(cfg.Expiry, cfg.Now)
 	g := &Groups{
 		cfg: cfg,
 		counts: groupMetrics{
@@ -102,7 +106,11 @@ func New(cfg Config) *Groups {
 	g.rebalanceLines.KindsMax = rebalanceLinesMax
 	g.departureLines.KindsMax = rebalanceLinesMax
 	g.newQueues = make(chan int32, 4096)
-	g.offsets = group.OffsetConfig{MetadataMax: int(cfg.Groups.OffsetMetadataMax), Retention: cfg.Groups.OffsetsRetention}
+	g.offsets = group.OffsetConfig{
+		MetadataMax: int(cfg.Groups.OffsetMetadataMax),
+		Retention:   cfg.Groups.OffsetsRetention,
+		Stamp:       cfg.Expiry.Stamp,
+	}
 	g.classic = classic.Config{
 		InitialRebalanceDelay: cfg.Groups.InitialRebalanceDelay,
 		MinSessionTimeout:     cfg.Groups.MinSessionTimeout, MaxSessionTimeout: cfg.Groups.MaxSessionTimeout,

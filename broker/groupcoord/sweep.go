@@ -78,7 +78,7 @@ func (s *shard) sweepIfRequested(now time.Time) {
 }
 
 func (g *Groups) rememberDeletedTopics(names []string) {
-	at := g.cfg.Now()
+	at := g.cfg.Expiry.Stamp()
 	g.drops.Lock()
 	for _, name := range names {
 		g.drops.names = append(g.drops.names, deletedTopic{name, at})
@@ -177,6 +177,7 @@ func (s *shard) sweepStep(now time.Time, tx *coordruntime.Tx) {
 func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err error) {
 	w := &s.sweep
 	img := s.g.cfg.Watch.Image()
+	expiryNow := s.g.cfg.Expiry.Now()
 	w.entered = false
 	var records []group.Record
 	var expired []expiredOffset
@@ -201,7 +202,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 			continue
 		}
 		o.Pending = w.pending[o.PartitionName]
-		expires := group.OffsetExpired(now, s.g.offsets, w.rules, o)
+		expires := group.OffsetExpired(expiryNow, s.g.offsets, w.rules, o)
 		if expires {
 			expired = append(expired, expiredOffset{k.Group, o.Topic})
 		}

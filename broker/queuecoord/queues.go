@@ -5,11 +5,13 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"strandline/broker/group"
 	"strandline/broker/partition"
 	"strandline/broker/queue"
 	"strandline/internal/cluster"
+	"strandline/internal/expiry"
 	"strandline/internal/peer"
 	"strandline/internal/peer/ordered"
 	"strandline/internal/ratelimit"
@@ -73,6 +75,8 @@ type Config struct {
 	Mesh        *peer.Mesh
 	LimitHit    func(limit string)
 	Logger      *slog.Logger
+	// Expiry tells which records a reset by duration skips. Nil: time.Now does.
+	Expiry expiry.Clock
 }
 
 // Queues holds one broker's share sessions and the queues that it leads. Its methods may
@@ -102,6 +106,7 @@ type Queues struct {
 
 // New returns Queues that serve calls from other brokers.
 func New(cfg Config) *Queues {
+	cfg.Expiry = expiry.OrOwn(cfg.Expiry, time.Now)
 	q := &Queues{
 		cfg:          cfg,
 		sessions:     map[sessionKey]*Session{},

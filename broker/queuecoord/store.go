@@ -264,7 +264,7 @@ func (lq *leaderQueue) chooseStartOffset(epoch cluster.LeaderEpoch) (cluster.Off
 	if err != nil || settings.Reset == group.ResetLatest {
 		return end, err
 	}
-	found, err := list(max(time.Now().Add(-settings.ResetAge).UnixMilli(), 0))
+	found, err := list(max(lq.q.cfg.Expiry.Now().Add(-settings.ResetAge).UnixMilli(), 0))
 	if found == cluster.NoOffset {
 		return end, err
 	}

@@ -18,6 +18,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/due"
+	"strandline/internal/expiry"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/store"
@@ -58,7 +59,8 @@ type Compaction struct {
 	onBusy   func(bool)                        // Config.OnCompaction
 	fs       disk.FS
 	guard    DeletionGuard
-	now      func() time.Time
+	now      func() time.Time // for pauses
+	expiry   expiry.Clock     // for lags and delete horizons
 	logger   *slog.Logger
 
 	pace ratelimit.Limiter
@@ -95,6 +97,7 @@ func newCompaction(
 		onBusy:   cfg.OnCompaction,
 		fs:       cfg.FS,
 		now:      cfg.Now,
+		expiry:   cfg.Expiry,
 		logger:   cfg.Logger,
 	}
 	c.candidates = map[cluster.TopicPartition]cleaner.CompactionBacklog{}
@@ -209,7 +212,7 @@ func (c *Compaction) run(ctx context.Context) {
 			}
 		}
 		looked = c.now()
-		c.queue.Visit(looked, func(tp cluster.TopicPartition) time.Time { return c.measureDirtiness(ctx, tp) })
+		c.queue.Visit(c.expiry.Now(), func(tp cluster.TopicPartition) time.Time { return c.measureDirtiness(ctx, tp) })
 		if looked.Sub(forgotten) >= indexCleanupEvery && c.stale.Swap(false) {
 			forgotten = looked
 			c.dropUnusedKeyIndexes()
@@ -227,7 +230,7 @@ func (c *Compaction) run(ctx context.Context) {
 				break
 			}
 			tell(true)
-			urgent, its := dirt.Overdue(c.now()), each
+			urgent, its := dirt.Overdue(c.expiry.Now()), each
 			workers.Begin(urgent)
 			go func() {
 				if !urgent {
@@ -258,13 +261,13 @@ func (c *Compaction) measureDirtiness(ctx context.Context, tp cluster.TopicParti
 		return due.Never
 	}
 	if ctx.Err() != nil || !c.compactable(tp, r) || c.guard.KeepsRecords(tp.Topic) != nil {
-		return c.now()
+		return c.expiry.Now()
 	}
 	d, err := c.compactor(compactionBudget{}, r).MeasureBacklog(compactionSource{ctx, c, r.p},
 		CompactionLimits(r.p.Settings()))
 	if err != nil {
 		c.handleFailure(ctx, r, err)
-		return c.now()
+		return c.expiry.Now()
 	}
 	if d.Due != "" {
 		c.candidates[tp] = d
@@ -278,7 +281,7 @@ func (c *Compaction) measureDirtiness(ctx context.Context, tp cluster.TopicParti
 // claimDirtiestReplica picks the replica that most needs compaction and marks it busy, or returns nil if none needs it.
 // The replica that has exceeded max.compaction.lag.ms the longest comes first.
 func (c *Compaction) claimDirtiestReplica(onlyOverdue bool) (*replica, cleaner.CompactionBacklog) {
-	for now := c.now(); ; {
+	for now := c.expiry.Now(); ; {
 		var chosen cluster.TopicPartition
 		var most cleaner.CompactionBacklog
 		for tp, d := range c.candidates {
@@ -395,7 +398,7 @@ func (c *Compaction) compactor(b compactionBudget, r *replica) *cleaner.Compacto
 			if !isCompactedLocally(r.p.Settings()) {
 				return errNotCompacted
 			}
-			if !b.until.IsZero() && c.now().After(b.until) {
+			if !b.until.IsZero() && c.expiry.Now().After(b.until) {
 				return errCompactionOverdue
 			}
 			if c.copying(r.TopicPartition()) {
@@ -408,7 +411,7 @@ func (c *Compaction) compactor(b compactionBudget, r *replica) *cleaner.Compacto
 			return free == 0 || free-bytes >= c.settings.broker.DiskReservedBytes/2
 		},
 		IndexRoom: c.HasIndexSpace,
-		Now:       c.now,
+		Clock:     c.expiry,
 		Logger:    c.logger,
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/descriptors"
 	"strandline/internal/disk"
+	"strandline/internal/expiry"
 	"strandline/internal/finding"
 	"strandline/internal/hold"
 	"strandline/metadata/config"
@@ -42,6 +43,8 @@ type Config struct {
 	Descriptors *descriptors.Budget
 	Now         func() time.Time // nil: time.Now
 	Logger      *slog.Logger     // nil: none
+	// Expiry tells the ages of segments and tombstones. Nil: Now does.
+	Expiry expiry.Clock
 	// OnOffer, if set, is called when a partition has a flushed, sealed segment
 	// for the tier. It must not block.
 	OnOffer func(tp cluster.TopicPartition)
@@ -204,6 +207,7 @@ func New(cfg Config) *Manager {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	cfg.Expiry = expiry.OrOwn(cfg.Expiry, cfg.Now)
 	if cfg.OnOffer == nil {
 		cfg.OnOffer = func(cluster.TopicPartition) {}
 	}
@@ -254,7 +258,8 @@ func New(cfg Config) *Manager {
 		catalog:   cfg.Watch.Catalog,
 		delay:     cfg.Broker.InitialTaskDelay,
 		every:     cfg.Broker.RetentionCheckEvery,
-		now:       cfg.Now,
+		now:       cfg.Expiry.Now,
+		ownNow:    cfg.Now,
 		logger:    cfg.Logger,
 		recheck:   cfg.Recheck,
 		tierHolds: cfg.TierHolds,

@@ -30,8 +30,9 @@ type Retention struct {
 	hosted       *registry
 	settings     liveSettings
 	catalog      func() watch.Catalog
-	delay, every time.Duration // log.initial.task.delay.ms, log.retention.check.interval.ms
-	now          func() time.Time
+	delay, every time.Duration    // log.initial.task.delay.ms, log.retention.check.interval.ms
+	now          func() time.Time // by Config.Expiry
+	ownNow       func() time.Time // the clock that dates the writes to segments
 	logger       *slog.Logger
 	guard        DeletionGuard
 	uploads      expiredUploads
@@ -233,17 +234,27 @@ func (re *Retention) stateOf(s partition.Status, diskPressure bool) cleaner.Rete
 		DiskPressure:  diskPressure && s.Tiered,
 		Segments:      make([]cleaner.Segment, 0, len(s.Segments)),
 	}
+	ownNow := re.ownNow()
 	for _, segment := range s.Segments {
 		state.Segments = append(state.Segments, cleaner.Segment{
 			Base:         segment.Base,
 			Next:         segment.Next,
 			Bytes:        segment.Bytes,
 			MaxTimestamp: segment.MaxTimestamp,
-			Written:      segment.Modified,
+			Written:      rebaseWriteTime(segment.Modified, ownNow, state.Now),
 			Sealed:       segment.Sealed,
 		})
 	}
 	return state
+}
+
+// rebaseWriteTime returns the time of a write by the clock that shows now. It goes by the monotonic clock, because the
+// wall clock may have been wrong at the write. The time of a file from before the start stays as it is.
+func rebaseWriteTime(written, ownNow, now time.Time) time.Time {
+	if written == written.Round(0) { // == also compares the monotonic readings, and Round strips one
+		return written
+	}
+	return now.Add(-ownNow.Sub(written))
 }
 
 // RetentionLimits derives the retention limits from a topic's configuration. If tiering is disabled, the

@@ -43,7 +43,7 @@ type expiredUploads struct {
 // NoteFullReplica tells a leader that one of its replicas is on a full or low disk, so that retention waits for no
 // upload.
 func (re *Retention) NoteFullReplica(tp cluster.TopicPartition) {
-	re.uploads.fullAt.Store(tp, re.now())
+	re.uploads.fullAt.Store(tp, re.uploads.now())
 	re.hosted.changes.Touch(tp) // a shorter retention may apply now, and the writes that would make it due have stopped
 }
 

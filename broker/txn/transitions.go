@@ -9,7 +9,7 @@ import (
 
 // TransitionEnv holds the inputs of a state transition that do not come from the request.
 type TransitionEnv struct {
-	Now time.Time // wall clock
+	Now time.Time // the time to store
 	// Version is the cluster's transaction.version.
 	Version int16
 	// FreshID is an unused producer id, or NoProducerID. See ErrNeedProducerID.

@@ -23,7 +23,7 @@ func (c *Coordinator) Ages() map[cluster.ProducerID]time.Duration {
 		return nil
 	}
 	ages := map[cluster.ProducerID]time.Duration{}
-	now := c.cfg.Now()
+	now := c.cfg.Expiry.Stamp()
 	for key := range c.starts.Range {
 		start := key.(*txnStart)
 		if c.cfg.Leads(cluster.TopicPartition{Topic: topic.ID, Partition: start.partition}) {

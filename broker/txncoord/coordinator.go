@@ -11,6 +11,7 @@ import (
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
 	"strandline/internal/cluster"
+	"strandline/internal/expiry"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -43,6 +44,8 @@ type Config struct {
 	Hook          func(step string)  // optional, for tests
 	LimitHit      func(limit string) // optional
 	Logger        *slog.Logger       // may be nil
+	// Expiry dates the changes of transactional ids and tells their ages. Nil: Now does.
+	Expiry expiry.Clock
 }
 
 // Coordinator serves the transactional ids of all partitions that this broker
@@ -63,6 +66,7 @@ func New(cfg Config) *Coordinator {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	cfg.Expiry = expiry.OrOwn(cfg.Expiry, cfg.Now)
 	if cfg.Hook == nil {
 		cfg.Hook = func(string) {}
 	}

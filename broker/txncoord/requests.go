@@ -97,7 +97,7 @@ func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listin
 		return nil, nil
 	}
 	var list []txn.Listing
-	now := c.cfg.Now()
+	now := c.cfg.Expiry.Stamp()
 	for i, p := range topic.Partitions {
 		if p.Leader != c.cfg.Node {
 			continue

@@ -46,7 +46,7 @@ func (c *Coordinator) newShard(partition int32, epoch cluster.LeaderEpoch) coord
 // Load finds the open transactions, and resumes writing markers for those in PrepareCommit or PrepareAbort.
 func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	wall := s.c.cfg.Now()
+	wall := s.c.cfg.Expiry.Now()
 	s.sweepAt = now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)
 	err := scanTxnMetadata(r, nil, func(id string, m txn.Metadata) bool {
 		switch {
@@ -88,7 +88,7 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Result {
 		return txn.Result{}
 	}
 	version, _ := s.c.cfg.Image().TransactionVersion()
-	step := c.apply(m, txn.TransitionEnv{Now: s.c.cfg.Now(), Version: int16(version), FreshID: c.freshID})
+	step := c.apply(m, txn.TransitionEnv{Now: s.c.cfg.Expiry.Stamp(), Version: int16(version), FreshID: c.freshID})
 	if step.Changed {
 		tx.Append(coordruntime.Record{Key: key, Value: step.Next.Value()})
 		if step.Next.State == txn.Ongoing {

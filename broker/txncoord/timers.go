@@ -84,7 +84,7 @@ func (s *shard) abortTimedOutTxn(now time.Time, tx *coordruntime.Tx, id string, 
 // deleteExpiredIDs writes tombstones for expired transactional ids. Each call scans a limited number of ids, starting
 // at sweepFrom.
 func (s *shard) deleteExpiredIDs(now time.Time, tx *coordruntime.Tx) {
-	wall, from := s.c.cfg.Now(), s.sweepFrom
+	wall, from := s.c.cfg.Expiry.Now(), s.sweepFrom
 	s.sweepFrom, s.sweepAt = nil, now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)
 	var tombstones []coordruntime.Record
 	seen, bytes := 0, 0

@@ -38,6 +38,7 @@ func (n *Node) startBackup(context.Context) error {
 		ManifestCovers: n.sweeper.ManifestCovers,
 		Logger:         n.cfg.Logger,
 		Now:            n.cfg.Now,
+		Expiry:         n.meta.Clock(),
 	})
 	n.flushes = &backup.Flusher{
 		Writer:      n.backup,

@@ -24,7 +24,7 @@ func (n *Node) openBucketWriteStore(context.Context) error {
 		},
 		Metrics: bundlestore.NewMetrics(n.registry),
 		Logger:  n.cfg.Logger,
-		Now:     n.cfg.Now,
+		Now:     n.meta.Clock().Stamp,
 		Brokers: func() int { return len(n.meta.Image().Brokers()) },
 	})
 	n.onClose("bundles", func(context.Context) error {

@@ -61,6 +61,7 @@ func (n *Node) startCompactor(context.Context) error {
 		Hook:            n.cfg.Hook,
 		Logger:          n.cfg.Logger,
 		Now:             n.cfg.Now,
+		Expiry:          n.meta.Clock(),
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))
 	if n.attached() {

@@ -20,6 +20,7 @@ func (n *Node) startGroupCoordinator(context.Context) error {
 		Node:     cluster.BrokerID(n.cfg.Broker.NodeID),
 		Groups:   n.cfg.Broker.Groups,
 		Now:      n.cfg.Now,
+		Expiry:   n.meta.Clock(),
 		Logger:   n.cfg.Logger,
 	})
 	runtime := coordruntime.New(coordruntime.Config{

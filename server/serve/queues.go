@@ -21,6 +21,7 @@ func (n *Node) newSharePartitionManager() *queuecoord.Queues {
 		Watch:       n.meta,
 		Groups:      n.groups,
 		GroupsTopic: groupcoord.Topic,
+		Expiry:      n.meta.Clock(),
 		Submit:      tierCheckingSubmitter{n}.Submit,
 		Replica: func(tp cluster.TopicPartition) (queuecoord.Replica, error) {
 			p, err := n.replicas.Get(tp)

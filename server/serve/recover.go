@@ -30,7 +30,7 @@ func (n *Node) startRecoveryService(context.Context) error {
 		RestoreOffsets: coordinators.RestoreOffsets,
 		Hook:           n.cfg.Hook,
 		Logger:         n.cfg.Logger,
-		Now:            n.cfg.Now,
+		Now:            n.meta.Clock().Stamp,
 		ReplicaLimit:   n.descriptors.ReplicaLimit,
 		RestoreQueues:  coordinators.RestoreQueues,
 		StoresDiffer:   n.location.Problem,

@@ -23,6 +23,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		Remote:        withPlantedBug(n.remote),
 		Keeper:        n.remote,
 		Now:           n.cfg.Now,
+		Expiry:        n.meta.Clock(),
 		Logger:        n.cfg.Logger,
 		Hook:          n.cfg.Hook,
 		Failed:        n.reportFatal,

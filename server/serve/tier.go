@@ -61,6 +61,7 @@ func (n *Node) startArchive(context.Context) error {
 		Hook:           n.cfg.Hook,
 		Logger:         n.cfg.Logger,
 		Now:            n.cfg.Now,
+		Expiry:         n.meta.Clock(),
 	})
 	n.registry.MustRegister(metrics.TierThrottleCollectors(&n.tierLimits.fetch, &n.tierLimits.copy)...)
 
@@ -86,6 +87,7 @@ func (n *Node) startArchive(context.Context) error {
 		RecoveryWindow:   b.TierRecoveryWindow,
 		Logger:           n.cfg.Logger,
 		Now:              n.cfg.Now,
+		Expiry:           n.meta.Clock(),
 	})
 	n.registry.MustRegister(n.sweeper.Collectors()...)
 	if n.attached() {

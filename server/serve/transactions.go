@@ -22,6 +22,7 @@ func (n *Node) startTransactions(context.Context) error {
 		Leads:         n.holdsLeadershipLease,
 		NewProducerID: func(ctx context.Context) (cluster.ProducerID, error) { return n.handler.NewProducerID(ctx) },
 		Now:           n.cfg.Now,
+		Expiry:        n.meta.Clock(),
 		Hook:          n.cfg.Hook,
 		LimitHit:      n.metrics.LimitHit,
 		Logger:        n.cfg.Logger,

@@ -57,7 +57,7 @@ func (n *Node) openObjectRepairer(context.Context) error {
 		Compressor:     n.compressor,
 		UploadDeadline: n.cfg.Broker.TierUploadDeadline,
 		Logger:         n.cfg.Logger,
-		Now:            n.cfg.Now,
+		Expiry:         n.meta.Clock(),
 	})
 	return nil
 }

@@ -16,10 +16,11 @@ var ErrOffsetGap = errors.New("local segments do not continue the remote ones")
 
 // uploadState holds the inputs of an upload decision.
 type uploadState struct {
-	now      time.Time
-	settings config.Topic
-	summary  catalog.Summary
-	logStart cluster.Offset
+	now       time.Time
+	expiryNow time.Time // the time that retention goes by
+	settings  config.Topic
+	summary   catalog.Summary
+	logStart  cluster.Offset
 	// archivable lists the sealed segments that may be uploaded, in order. tailBytes is
 	// the size of the local log after the last of them.
 	archivable []locallog.SegmentInfo
@@ -138,7 +139,7 @@ func (s uploadState) isPastRetention(segment locallog.SegmentInfo, bytesAfterSeg
 	if segment.Next <= s.logStart || retention.BeyondSize(bytesAfterSegment, s.settings.RetentionBytes) {
 		return true
 	}
-	now := s.now.Truncate(time.Millisecond)
+	now := s.expiryNow.Truncate(time.Millisecond)
 	// A missing or future timestamp says nothing about age, so such a segment is left to retention.
 	old := func(stamp int64) bool {
 		return stamp >= 0 && retention.TooOld(now.Sub(time.UnixMilli(stamp)), s.settings.RetentionTime)

@@ -59,6 +59,7 @@ func TestCopyLag(t *testing.T) {
 	} {
 		got := nextAction(uploadState{
 			now:        now,
+			expiryNow:  now,
 			settings:   c.settings,
 			archivable: []locallog.SegmentInfo{segment},
 			tailBytes:  c.tail,

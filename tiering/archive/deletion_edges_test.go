@@ -16,7 +16,7 @@ import (
 // expiringUpload has the segment [10, 20) waiting. Retention keeps 100 bytes, and the timestamps from 1000 on.
 func expiringUpload(stamp int64) uploadState {
 	return uploadState{
-		now: time.UnixMilli(2000).Add(time.Microsecond),
+		expiryNow: time.UnixMilli(2000).Add(time.Microsecond),
 		settings: config.Topic{
 			Tiered:         true,
 			CleanupPolicy:  config.CleanupDelete,

@@ -147,7 +147,7 @@ func (p *uploadPipeline) reuseOrCreateIntent(
 ) *uploadIntent {
 	in := &uploadIntent{
 		epoch:   p.epoch,
-		created: p.a.cfg.Now(),
+		created: p.a.cfg.Expiry.Stamp(),
 		span: request.SegmentSpan{
 			ID:          cluster.NewSegmentID(),
 			Base:        base,

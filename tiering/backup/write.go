@@ -366,7 +366,7 @@ func (w *Writer) writeIfChanged(
 		s.known, s.sum = true, c.sum
 		return nil
 	}
-	data, err := c.encode(w.cfg.Now())
+	data, err := c.encode(w.cfg.Expiry.Stamp())
 	if err != nil {
 		return err
 	}

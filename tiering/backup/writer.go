@@ -11,6 +11,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
+	"strandline/internal/expiry"
 	"strandline/internal/hold"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -70,6 +71,8 @@ type Config struct {
 	) (bool, error)
 	Logger *slog.Logger
 	Now    func() time.Time
+	// Expiry dates the backups, which a recovery compares with manifests and deletions. Nil: Now does.
+	Expiry expiry.Clock
 }
 
 // Writer saves metadata and group offsets to the store, and seals segments for remote.copy.max.lag.ms.
@@ -88,6 +91,7 @@ type Writer struct {
 
 // NewWriter returns a Writer that does nothing by itself before Start.
 func NewWriter(cfg Config) *Writer {
+	cfg.Expiry = expiry.OrOwn(cfg.Expiry, cfg.Now)
 	return &Writer{
 		cfg:         cfg,
 		cancel:      func() {},

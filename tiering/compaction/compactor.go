@@ -119,7 +119,7 @@ func (c *Compactor) schedule() {
 			return
 		case <-ended:
 		case <-timer.C:
-			c.cfg.Due.Visit(c.cfg.Now(), c.checkPartition)
+			c.cfg.Due.Visit(c.cfg.Expiry.Now(), c.checkPartition)
 			timer.Reset(min(max(c.cfg.Cleaner().Backoff, scanIntervalMin), scanIntervalMax))
 		}
 		if now := c.dispatch(ended) > 0; now != busy {
@@ -154,7 +154,7 @@ func (c *Compactor) checkPartition(tp cluster.TopicPartition) time.Time {
 		return due.Never
 	}
 	summary, _ := c.cfg.Catalog.Summary(tp)
-	switch now := c.cfg.Now(); {
+	switch now := c.cfg.Expiry.Now(); {
 	case t.running || t.hasWork(summary, t.replica.Settings(), now):
 		c.active[tp] = t
 		return now
@@ -169,7 +169,7 @@ func (c *Compactor) replaceTask(old *partitionTask, tp cluster.TopicPartition, c
 	t := &partitionTask{
 		leadership:   current,
 		tp:           tp,
-		since:        c.cfg.Now(),
+		since:        c.cfg.Expiry.Now(),
 		more:         true,
 		readFailures: map[cluster.SegmentID]readFailure{},
 	}
@@ -218,7 +218,7 @@ func (c *Compactor) dispatch(workerDone chan<- struct{}) int {
 		}
 		summary, _ := c.cfg.Catalog.Summary(t.tp)
 		settings := t.replica.Settings()
-		if !t.running && !t.due(summary, settings, c.cfg.Now()) {
+		if !t.running && !t.due(summary, settings, c.cfg.Expiry.Now()) {
 			continue
 		}
 		switch urgent := c.erasureIsUrgent(t, summary, settings); {

@@ -11,6 +11,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/due"
+	"strandline/internal/expiry"
 	"strandline/internal/hold"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
@@ -98,6 +99,8 @@ type Config struct {
 	Hook   func(step string)
 	Logger *slog.Logger
 	Now    func() time.Time
+	// Expiry tells when lags and delete.retention.ms end, and dates the rewrites. Nil: Now does.
+	Expiry expiry.Clock
 }
 
 func (c *Config) setDefaults() {
@@ -131,4 +134,5 @@ func (c *Config) setDefaults() {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
+	c.Expiry = expiry.OrOwn(c.Expiry, c.Now)
 }

@@ -104,7 +104,7 @@ func (c *Compactor) erasureIsUrgent(t *partitionTask, summary catalog.Summary, s
 	if since := c.unindexedSince(t, summary, t.planSummary); !since.IsZero() {
 		deadline = due.Earliest(deadline, erasureDeadline(settings, since))
 	}
-	return !deadline.IsZero() && deadline.Sub(c.cfg.Now()) <= settings.MaxCompactionLag/2
+	return !deadline.IsZero() && deadline.Sub(c.cfg.Expiry.Now()) <= settings.MaxCompactionLag/2
 }
 
 // erasureOverdue returns by how much the partition has missed max.compaction.lag.ms. Records that are not indexed yet
@@ -123,5 +123,5 @@ func (c *Compactor) erasureOverdue(t *partitionTask, summary catalog.Summary, ou
 	if deadline.IsZero() {
 		return 0
 	}
-	return max(0, c.cfg.Now().Sub(deadline))
+	return max(0, c.cfg.Expiry.Now().Sub(deadline))
 }

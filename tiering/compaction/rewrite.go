@@ -154,7 +154,7 @@ func (r *rewrite) filterInputs(ctx context.Context, file disk.File) (segmentobje
 		End:         r.span.End,
 		LeaderEpoch: r.task.epoch,
 		Batches:     file,
-		Created:     r.cfg.Now(),
+		Created:     r.cfg.Expiry.Stamp(),
 		Rewritten:   true,
 		FirstEpoch:  r.inputs[0].Object.FirstEpoch,
 	}
@@ -262,7 +262,7 @@ func (r *rewrite) uploadAndSwap(ctx context.Context, output *segmentobject.Objec
 		Partition:   tp,
 		LeaderEpoch: epoch,
 		Span:        r.span,
-		Deadline:    r.cfg.Now().Add(lasts),
+		Deadline:    r.cfg.Expiry.Now().Add(lasts),
 		Lasts:       lasts,
 		Rewrite:     true,
 	})

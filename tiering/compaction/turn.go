@@ -177,7 +177,7 @@ func (t *workerTurn) refreshPlanner() error {
 		return err
 	}
 	t.s = planner{
-		now:         t.cfg.Now(),
+		now:         t.cfg.Expiry.Now(),
 		settings:    t.replica.Settings(),
 		deleteDelay: t.cfg.DeleteDelay,
 		summary:     summary,

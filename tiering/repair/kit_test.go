@@ -20,6 +20,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
+	"strandline/internal/expiry"
 	"strandline/internal/hold"
 	"strandline/internal/peer"
 	"strandline/internal/ratelimit"
@@ -194,7 +195,7 @@ func (w *world) newBroker(id cluster.BrokerID) *broker {
 		Scratch:        func(int64) (disk.File, error) { return fs.Create("/data/scratch") },
 		UploadDeadline: time.Hour,
 		Logger:         slog.New(slog.NewTextHandler(w.t.Output(), nil)),
-		Now:            time.Now,
+		Expiry:         expiry.OrOwn(nil, time.Now),
 	}
 	cfg.Checker = location.NewChecker(location.CheckerConfig{
 		Mesh:   cfg.Mesh,

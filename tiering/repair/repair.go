@@ -13,6 +13,7 @@ import (
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/expiry"
 	"strandline/internal/hold"
 	"strandline/internal/peer"
 	"strandline/internal/ratelimit"
@@ -62,7 +63,7 @@ type Config struct {
 	Compressor     *compressor.Compressor
 	UploadDeadline time.Duration
 	Logger         *slog.Logger
-	Now            func() time.Time
+	Expiry         expiry.Clock // dates the uploads
 }
 
 // Repairer repairs the objects of one broker's replicas.

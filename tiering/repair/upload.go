@@ -54,7 +54,7 @@ func (r *Repairer) repair(p *partition.Partition, o remotelog.BadObject, t *task
 			return err
 		}
 		id := cluster.NewSegmentID()
-		*in = uploadIntent{created: r.cfg.Now(), span: request.SegmentSpan{
+		*in = uploadIntent{created: r.cfg.Expiry.Stamp(), span: request.SegmentSpan{
 			ID:          id,
 			Base:        old.Base,
 			End:         old.End,
@@ -163,7 +163,7 @@ func (r *Repairer) uploadAndSwap(
 			Partition:   tp,
 			LeaderEpoch: epoch,
 			Span:        span,
-			Deadline:    r.cfg.Now().Add(lasts),
+			Deadline:    r.cfg.Expiry.Now().Add(lasts),
 			Lasts:       lasts,
 			Rewrite:     true,
 		}

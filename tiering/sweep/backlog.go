@@ -36,7 +36,7 @@ func (b backlogScan) dueAt(sum catalog.Summary) time.Time {
 func (s *Sweeper) scanBacklog(
 	tp cluster.TopicPartition, sum catalog.Summary, omitted func(catalog.Segment) bool,
 ) (ripe []catalog.Segment, next time.Time, _ error) {
-	now := s.cfg.Now()
+	now := s.cfg.Expiry.Now()
 	scan := s.scans[tp]
 	if at := scan.dueAt(sum); now.Before(at) {
 		return nil, at, nil

@@ -41,7 +41,7 @@ func deleteInBatches[T any](all []T, deleteBatch func([]T) error) (first error) 
 // deletable reports whether a segment's object may be deleted now (W2, W3). absentFromManifests must report whether
 // every manifest in the recovery window omits the segment.
 func (s *Sweeper) deletable(seg catalog.Segment, absentFromManifests func(catalog.Segment) bool) bool {
-	now := s.cfg.Now()
+	now := s.cfg.Expiry.Now()
 	return seg.Removable(now) && !now.Before(s.deletionGracePeriodEnd(seg)) &&
 		(seg.State == catalog.Started || absentFromManifests(seg))
 }
@@ -66,16 +66,16 @@ func (s *Sweeper) deleteObsoleteObjects(
 		return next, nil
 	}
 	if s.postponesBacklog(left) {
-		return s.cfg.Now(), nil
+		return s.cfg.Expiry.Now(), nil
 	}
 	if sum.Importing() { // stay due, because deleteAbandonedImports uses a shorter grace period
-		next = s.cfg.Now()
+		next = s.cfg.Expiry.Now()
 	}
 	latest, written := s.latestManifestCoverage(tp, epoch)
 	if !written && compacted(r, sum) {
 		s.markManifestOutdated(tp)
 		// delete nothing yet: the stored manifest may list uploads that this catalog thinks unfinished (W11)
-		return s.cfg.Now(), nil
+		return s.cfg.Expiry.Now(), nil
 	}
 	omitted := func(seg catalog.Segment) bool {
 		if !written || !latest.omits(seg) {
@@ -180,7 +180,7 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 			return ctx.Err()
 		}
 	}
-	now := s.cfg.Now()
+	now := s.cfg.Expiry.Now()
 	if remaining || len(failures) > 0 || now.Sub(time.UnixMilli(topic.DeletedMs)) < s.cfg.gracePeriod() {
 		return errors.Join(failures...)
 	}
@@ -251,7 +251,7 @@ func (s *Sweeper) deletePartition(
 		return true, false, fmt.Errorf("final manifest of %s: %w", tp, err)
 	}
 	published := sum.LiveCount + sum.DeadCount
-	if s.cfg.Now().Sub(time.UnixMilli(topic.DeletedMs)) < s.cfg.gracePeriod() ||
+	if s.cfg.Expiry.Now().Sub(time.UnixMilli(topic.DeletedMs)) < s.cfg.gracePeriod() ||
 		(published > 0 && time.Since(since) < s.cfg.recoveryWindow()) || s.postponesBacklog(published) {
 		return true, false, nil
 	}

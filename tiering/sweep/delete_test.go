@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/internal/expiry"
 	"strandline/internal/hold"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
@@ -257,7 +258,7 @@ func TestAnOverdueUploadGoesOnlyOnceItCanNeverBecomeLive(t *testing.T) {
 	} {
 		inSteps(t, func(t *testing.T, s *stepped) {
 			upload := s.begin(2)
-			s.cfg.Now = func() time.Time { return time.Now().Add(time.Hour) }
+			s.cfg.Expiry = expiry.OrOwn(nil, func() time.Time { return time.Now().Add(time.Hour) })
 			s.catalog.Refuse = func(req request.Request, done bool) error {
 				if _, ok := req.(request.AbandonSegment); ok && !done {
 					return c.abandon(s, upload)

@@ -25,7 +25,7 @@ func (s *Sweeper) deleteAbandonedImports(
 		if err != nil {
 			return err
 		}
-		if seg.LeaderEpoch < epoch && mayBeFromAbandonedImport(seg, s.cfg.Now().Add(-s.cfg.DeleteDelay)) {
+		if seg.LeaderEpoch < epoch && mayBeFromAbandonedImport(seg, s.cfg.Expiry.Now().Add(-s.cfg.DeleteDelay)) {
 			left = append(left, seg)
 		}
 	}

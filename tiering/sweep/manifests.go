@@ -43,7 +43,7 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	var writers sync.WaitGroup
 	defer writers.Wait()
 	confirmed := sync.OnceValue(func() error { return s.confirmWithCluster(ctx) })
-	now := s.cfg.Now()
+	now := s.cfg.Expiry.Now()
 	s.toManifest.Visit(now, func(tp cluster.TopicPartition) time.Time {
 		r, epoch, leading := s.leader(tp)
 		if !s.manifestOutdated(tp) || !leading {
@@ -300,7 +300,7 @@ func (s *Sweeper) manifestHeader(topic string, tp cluster.TopicPartition) manife
 		ClusterID: s.cfg.ClusterID,
 		TopicName: topic,
 		Partition: tp,
-		CreatedMs: s.cfg.Now().UnixMilli(),
+		CreatedMs: s.cfg.Expiry.Stamp().UnixMilli(),
 	}
 	if t, ok := s.cfg.Topic(tp.Topic); ok {
 		m.PartitionCount = int32(len(t.Partitions))
@@ -381,11 +381,11 @@ func (s *Sweeper) nextManifestExpiry(
 		return due.Never
 	}
 	if len(p.history.obsoleteKeys(oldest)) > 0 {
-		return s.cfg.Now()
+		return s.cfg.Expiry.Now()
 	}
 	for _, m := range p.history.manifests {
 		if oldest.version.Less(m.version) {
-			return s.cfg.Now().Add(time.Until(m.since.Add(s.cfg.recoveryWindow())))
+			return s.cfg.Expiry.Now().Add(time.Until(m.since.Add(s.cfg.recoveryWindow())))
 		}
 	}
 	return due.Never

@@ -73,7 +73,7 @@ func (s *Sweeper) applyRetention(ctx context.Context, r Replica) (time.Time, err
 	if !known || sum.Readable().LiveCount == 0 {
 		return due.Never, nil
 	}
-	h := retentionInput{now: s.cfg.Now(), settings: r.Settings()}
+	h := retentionInput{now: s.cfg.Expiry.Now(), settings: r.Settings()}
 	local := r.Status().Segments
 	var start cluster.Offset
 	var future int

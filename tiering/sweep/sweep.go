@@ -13,6 +13,7 @@ import (
 	"strandline/internal/backoff"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
+	"strandline/internal/expiry"
 	"strandline/internal/hold"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
@@ -82,6 +83,8 @@ type Config struct {
 
 	Logger *slog.Logger
 	Now    func() time.Time
+	// Expiry tells the ages of segments, objects and deleted topics, and dates the manifests. Nil: Now does.
+	Expiry expiry.Clock
 }
 
 func (c *Config) setDefaults() {
@@ -110,6 +113,7 @@ func (c *Config) setDefaults() {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
+	c.Expiry = expiry.OrOwn(c.Expiry, c.Now)
 }
 
 // gracePeriod returns how long an object is kept after the last reference to it is gone.
@@ -253,7 +257,7 @@ func (s *Sweeper) sweepOnce(ctx context.Context) {
 		s.counts.failures.Add(1)
 	}
 	s.followRecoveryWindow()
-	now := s.cfg.Now()
+	now := s.cfg.Expiry.Now()
 	s.beginDeletionTurn()
 	s.toSweep.Visit(now, func(tp cluster.TopicPartition) time.Time {
 		r, epoch, leading := s.leader(tp)

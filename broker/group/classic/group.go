@@ -74,7 +74,7 @@ func New(cfg Config, id string, now time.Time) *Group {
 		id:         id,
 		state:      group.Empty,
 		previous:   group.Dead,
-		stateTime:  time.UnixMilli(now.UnixMilli()),
+		stateTime:  time.UnixMilli(cfg.Offsets.StampAt(now).UnixMilli()),
 		byID:       map[string]*member{},
 		static:     map[string]*member{},
 		pending:    map[string]*session{},
@@ -138,7 +138,7 @@ func (g *Group) Describe() group.Description {
 func (g *Group) transition(now time.Time, to group.State) {
 	g.previous = g.state
 	g.state = to
-	g.stateTime = time.UnixMilli(now.UnixMilli())
+	g.stateTime = time.UnixMilli(g.cfg.Offsets.StampAt(now).UnixMilli())
 }
 
 // eventEffects holds the current time and collects the records and replies produced while the group handles one request

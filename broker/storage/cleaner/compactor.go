@@ -15,6 +15,7 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/expiry"
 )
 
 // Source is a replica whose log is compacted.
@@ -50,7 +51,7 @@ type Compactor struct {
 	// IndexRoom says whether there is room on the disk for the key index to grow. Nil:
 	// always.
 	IndexRoom func() bool
-	Now       func() time.Time
+	Clock     expiry.Clock
 	Logger    *slog.Logger
 }
 
@@ -86,6 +87,7 @@ type pass struct {
 	src     Source
 	limits  CompactionLimits
 	now     time.Time
+	stamp   time.Time // new delete horizons count from here
 	index   *keyindex.Partition
 	log     *locallog.Log // the log at the start of the pass, to detect its replacement
 	changes int64
@@ -128,6 +130,7 @@ func (c *Compactor) Compact(ctx context.Context, src Source, limits CompactionLi
 		return p.result, nil
 	}
 	p.result.Due = d.Due
+	p.stamp = c.Clock.Stamp()
 	err = p.run(d.Bound)
 	p.result.Indexed = p.index.Position().Offset
 	return p.result, err
@@ -135,7 +138,7 @@ func (c *Compactor) Compact(ctx context.Context, src Source, limits CompactionLi
 
 // beginPass opens the partition's key index and checks that it matches the log (I10).
 func (c *Compactor) beginPass(ctx context.Context, src Source, limits CompactionLimits) (*pass, error) {
-	p := &pass{c: c, ctx: ctx, src: src, limits: limits, now: c.Now(), buf: make([]byte, 0, c.StepBytes)}
+	p := &pass{c: c, ctx: ctx, src: src, limits: limits, now: c.Clock.Now(), buf: make([]byte, 0, c.StepBytes)}
 	var start, end cluster.Offset
 	var fits bool
 	index, err := c.Index.Open(src.TopicPartition())

@@ -136,6 +136,6 @@ func TestAnExpiredTombstoneStaysAtTheBoundOfItsRun(t *testing.T) {
 }
 
 func TestUnlimitedDeleteRetentionSetsNoHorizon(t *testing.T) {
-	r := rewriter{pass: &pass{now: edgeTime, limits: CompactionLimits{DeleteRetention: forever}}}
+	r := rewriter{pass: &pass{stamp: edgeTime, limits: CompactionLimits{DeleteRetention: forever}}}
 	require.Zero(t, r.deleteHorizon())
 }

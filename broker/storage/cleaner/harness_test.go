@@ -19,6 +19,7 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/expiry"
 )
 
 const (
@@ -97,7 +98,7 @@ func (b *bench) open() (err error) {
 		MemoryBytes: 1,
 		StepBytes:   700,
 		Pace:        func(ctx context.Context, _ int) error { return ctx.Err() },
-		Now:         func() time.Time { return b.now },
+		Clock:       expiry.OrOwn(nil, func() time.Time { return b.now }),
 		Logger:      slog.New(slog.DiscardHandler),
 	}
 	return nil

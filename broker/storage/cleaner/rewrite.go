@@ -187,7 +187,7 @@ func (r *rewriter) deleteHorizon() int64 {
 	if r.limits.DeleteRetention >= forever {
 		return 0
 	}
-	return max(1, r.now.Add(r.limits.DeleteRetention).UnixMilli())
+	return max(1, r.stamp.Add(r.limits.DeleteRetention).UnixMilli())
 }
 
 func (r *rewriter) deleteHorizonPassed(b recordbatch.Batch) bool {

@@ -283,7 +283,7 @@ func (m *Manager) SetExpiration(d time.Duration) {
 }
 
 // Expire removes the producers that have been idle for Config.Expiration and have no open transaction (S3), and returns
-// their number. Idle time is measured by the broker's clock, not by record timestamps.
+// their number. Idle time is measured by the broker's monotonic clock, not by record timestamps.
 func (m *Manager) Expire(now time.Time) int {
 	count := 0
 	for p := m.idle.oldest; p != nil; {
