@@ -114,3 +114,19 @@ func TestAFailingStorePassesTheCheck(t *testing.T) {
 	nodes := []report.Node{{State: report.Active, StoreError: "denied"}}
 	require.Nil(t, FirstProblem(&report.Cluster{Quorum: true, Nodes: nodes}))
 }
+
+func TestOnlyAClockThatRefusesWritesFailsTheCheck(t *testing.T) {
+	for code, fails := range map[finding.Code]bool{
+		report.CodeClockRefusesWrites: true, report.CodeClockWrong: false, report.CodeClocksDiffer: false,
+	} {
+		s := &report.Cluster{Quorum: true, Nodes: []report.Node{
+			{ID: 1, State: report.Active},
+			{ID: 2, State: report.Active, Findings: []finding.Finding{{Code: code, Text: "its clock is off"}}},
+		}}
+		verdict := FirstProblem(s)
+		require.Equal(t, fails, verdict != nil, code)
+		headlines := Headlines(s, verdict)
+		require.Equal(t, "node 2: its clock is off", headlines[0].Cause)
+		require.Empty(t, CollectNodeProblems(s.Nodes).Below(headlines))
+	}
+}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -214,6 +215,15 @@ func unopenedProblem(s *report.Cluster) *HealthProblem {
 	}
 }
 
+func slowClockProblem(s *report.Cluster) *HealthProblem {
+	return findingProblem(s, HealthProblem{Code: report.CodeClockRefusesWrites, Severe: true})
+}
+
+// findingProblem returns h with the first finding that has its code.
+func findingProblem(s *report.Cluster, h HealthProblem) *HealthProblem {
+	return notedProblem(s, h, func(n report.Node) string { return findingText(n, h.Code) })
+}
+
 func linkProblem(s *report.Cluster) *HealthProblem {
 	h := HealthProblem{Code: report.CodeLinkBroken, Remedy: "Check that link, and the broker's `advertised.listeners`."}
 	return notedProblem(s, h, func(n report.Node) string {
@@ -331,6 +341,9 @@ func advisoryProblem(s *report.Cluster) *HealthProblem {
 	if slices.ContainsFunc(s.HoldsToPrint(), func(h report.Hold) bool { return h.Code == hold.AwaitsResume }) {
 		return &HealthProblem{Cause: "recovered topics wait for `strandline tier resume`", PassesCheck: true}
 	}
-	h := HealthProblem{Code: report.CodeRetentionDiffers, PassesCheck: true}
-	return notedProblem(s, h, func(n report.Node) string { return findingText(n, h.Code) })
+	return cmp.Or(
+		findingProblem(s, HealthProblem{Code: report.CodeClockWrong, PassesCheck: true}),
+		findingProblem(s, HealthProblem{Code: report.CodeClocksDiffer, PassesCheck: true}),
+		findingProblem(s, HealthProblem{Code: report.CodeRetentionDiffers, PassesCheck: true}),
+	)
 }

@@ -80,6 +80,13 @@ const CodeDiskSlow finding.Code = "disk-is-slow"
 // CodeCPUShort marks the finding of a node that is short of CPU time. It does not make the cluster unhealthy.
 const CodeCPUShort finding.Code = "short-of-cpu-time"
 
+// The codes of a node's finding about its clock. Only CodeClockRefusesWrites makes the cluster unhealthy.
+const (
+	CodeClockWrong         finding.Code = "clock-is-wrong"
+	CodeClockRefusesWrites finding.Code = "slow-clock-refuses-writes"
+	CodeClocksDiffer       finding.Code = "clocks-differ" // too few nodes agree to tell which clock is wrong
+)
+
 // SlowDiskRemedy is the advice for a slow disk.
 const SlowDiskRemedy = "check the volume's IOPS and throughput limits, its other users and the kernel's log"
 

@@ -21,6 +21,7 @@ import (
 	"strandline/internal/peer"
 	"strandline/metadata/access"
 	"strandline/metadata/catalog"
+	"strandline/metadata/clocks"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -57,6 +58,7 @@ func (m *testMetadata) Waiting() string               { return m.waiting }
 func (m *testMetadata) Catalog() watch.Catalog        { return m.catalog }
 func (m *testMetadata) ClusterID() string             { return "c" }
 func (m *testMetadata) Quorum() (watch.Quorum, error) { return m.quorum, nil }
+func (m *testMetadata) ClockSkew() clocks.Skew        { return clocks.Skew{} }
 func (m *testMetadata) CatchUp(context.Context) error { return m.err }
 
 func (m *testMetadata) Controller() (cluster.BrokerID, <-chan struct{}) { return m.controller, nil }

@@ -24,6 +24,7 @@ import (
 	"strandline/internal/disk"
 	"strandline/internal/peer"
 	"strandline/internal/ratelimit"
+	"strandline/metadata/clocks"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -55,6 +56,7 @@ type Metadata interface {
 	Catalog() watch.Catalog
 	Quorum() (watch.Quorum, error)
 	UncleanElections() int64
+	ClockSkew() clocks.Skew
 	CatchUp(ctx context.Context) error
 	Submit(ctx context.Context, req request.Request) (request.Result, error)
 	Subscribe(fn func(img *image.Image, d *image.Delta)) (cancel func())

@@ -721,6 +721,26 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_clock_skew_seconds{job="strandline", instance="a"}', values: 0+0x60 -86400+0x59 0+0x79}
+      - {series: 'strandline_clock_skew_seconds{job="strandline", instance="b"}', values: 0+0x60 301+0x59 0+0x79}
+      - {series: 'strandline_clock_skew_seconds{job="strandline", instance="c"}', values: 299+0x200}
+    alert_rule_test:
+      - {alertname: StrandlineClockWrong, eval_time: 60m, exp_alerts: []}
+      - alertname: StrandlineClockWrong
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, instance: a}
+            exp_annotations:
+              summary: "The clock of a is over five minutes from the other nodes'."
+              remedy: "Synchronise it, for example with NTP; `strandline cluster status` says how far it is off. A broker that is an hour behind refuses writes."
+          - exp_labels: {severity: warning, job: strandline, instance: b}
+            exp_annotations:
+              summary: "The clock of b is over five minutes from the other nodes'."
+              remedy: "Synchronise it, for example with NTP; `strandline cluster status` says how far it is off. A broker that is an hour behind refuses writes."
+      - {alertname: StrandlineClockWrong, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_tls_reload_failing{job="strandline", instance="a", listener="SSL"}', values: 0+0x60 1+0x59 0+0x79}
     alert_rule_test:
       - {alertname: StrandlineCertificateRefused, eval_time: 60m, exp_alerts: []}

@@ -67,9 +67,14 @@ var clusterGauges = []clusterGauge{
 var uncleanElections = desc("strandline_unclean_leader_elections_total",
 	"Unclean leader elections that this node has decided as the controller. Each may have lost acknowledged records.")
 
+var clockSkew = desc(
+	"strandline_clock_skew_seconds",
+	"How far this node's clock is ahead of the median of all nodes; negative if behind. Without a median, it is compared with the controller's.",
+)
+
 // Cluster exports cluster-wide metrics from this node's metadata. A scrape asks no other node.
 func Cluster(r *status.Reporter) prometheus.Collector {
-	descs := []*prometheus.Desc{uncleanElections}
+	descs := []*prometheus.Desc{uncleanElections, clockSkew}
 	for _, g := range clusterGauges {
 		descs = append(descs, g.desc)
 	}
@@ -82,6 +87,7 @@ func Cluster(r *status.Reporter) prometheus.Collector {
 			return // the node is stopping
 		}
 		out.counter(uncleanElections, float64(r.Meta.UncleanElections()))
+		out.gauge(clockSkew, r.Meta.ClockSkew().Ahead.Seconds())
 		img := r.Meta.Image()
 		s := clusterSample{Cluster: r.PartitionHealth(img), self: r.Self, brokers: img.Brokers(), quorum: quorum}
 		for _, g := range clusterGauges {

@@ -59,6 +59,14 @@ groups:
           summary: "{{ $labels.instance }} cannot reach the controller."
           remedy: "Check the network and the firewall between this node and the voters' controller listeners."
 
+      - alert: StrandlineClockWrong
+        expr: abs(strandline_clock_skew_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is over five minutes from the other nodes'."
+          remedy: "Synchronise it, for example with NTP; `strandline cluster status` says how far it is off. A broker that is an hour behind refuses writes."
+
       - alert: StrandlineBrokerFenced
         expr: max by (job) (strandline_cluster_fenced_brokers) > 0
         for: 5m
