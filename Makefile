@@ -135,7 +135,7 @@ clean: ## remove what was built; never ./data
 
 ##@ More checks
 
-.PHONY: deadcode test-all test-deploy test-nightly nightly-tests nightly-seeds nightly-loops nightly-race nightly-macos tools-deploy
+.PHONY: deadcode test-all test-deploy test-nightly nightly-tests nightly-table nightly-seeds nightly-loops nightly-race nightly-macos tools-deploy
 
 DEADCODE_VERSION = $(shell sed -n 's/^deadcode_version=//p' integration/tools.sh)
 DEADCODE = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v deadcode),$(GO) run golang.org/x/tools/cmd/deadcode@$(DEADCODE_VERSION))
@@ -163,12 +163,17 @@ SEEDED = STRANDLINE_SEED=$(SEED)-$$(($(SEED) + 7)) STRANDLINE_REQUIRE_TOOLS=1 $(
 
 # -k runs the seeds after a failure too, and -j1 keeps the parts from starving each other.
 test-nightly: tools tools-deploy ## the tests that .ci/run leaves out, and the randomised ones with today's seeds; SEED=N chooses the first; some need root
-	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-seeds nightly-loops nightly-race nightly-macos
+	$(MAKE) -k -j1 -o tools -o tools-deploy nightly-tests nightly-table nightly-seeds nightly-loops nightly-race nightly-macos
 
 nightly-tests: tools tools-deploy ## only the tests that .ci/run leaves out
 	./integration/tools.sh msk-iam versitygw
 	./integration/deploy/tools.sh engine
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly
+
+# testrun does not reach the module in table/.
+nightly-table: tools build build-table ## only the table writer's nightly tests: Debezium with PostgreSQL, and more seeds of latest-value tables
+	./integration/tools.sh debezium postgresql
+	STRANDLINE_LONG=1 STRANDLINE_REQUIRE_TOOLS=1 $(TABLE) -timeout 30m -run '^(TestDebeziumCopiesPostgreSQL|TestLatestValuesFollowTheModel)$$' $(TESTFLAGS) ./integration
 
 nightly-seeds: tools ## only the randomised tests, with the seeds from SEED on
 	@echo "to repeat these seeds: make nightly-seeds SEED=$(SEED)"

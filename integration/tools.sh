@@ -20,6 +20,8 @@
 #   pyiceberg and DuckDB               pip, into ~/.cache/strandline
 #   Iceberg's REST server              Maven, only with the argument iceberg-rest
 #   Spark with Iceberg's Java runtime  pip and Maven, only with the argument spark
+#   Debezium's PostgreSQL connector    Maven, only with the argument debezium
+#   PostgreSQL                         conda-forge, only with the argument postgresql
 #   Java's IAM login for Amazon MSK    Maven, only with the argument msk-iam
 #   Prometheus and promtool            from Debian's package, unpacked there and
 #                                      not installed: it would start a service
@@ -33,6 +35,8 @@ connect_version=4.3.0
 kafka_2_version=2.8.2
 avro_version=1.12.2
 msk_iam_version=2.3.6
+debezium_version=3.7.1.Final
+postgresql_version=17
 lint_version=2.12.2
 deadcode_version=v0.44.0
 conda_packages="golangci-lint=$lint_version minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0"
@@ -159,6 +163,9 @@ kafka_tier() { mvn -B -q dependency:copy "-Dartifact=org.apache.kafka:kafka-stor
 kafka_2() { maven_jars kafka_2.13 "$kafka_2_version"; }
 avro() { maven_jars avro "$avro_version" org.apache.avro; }
 msk_iam() { maven_jars aws-msk-iam-auth "$msk_iam_version" software.amazon.msk; }
+debezium() { maven_jars debezium-connector-postgres "$debezium_version" io.debezium; }
+# Debian's package would start a service.
+postgresql() { micromamba create -y -q -p "$PWD/env" --override-channels -c conda-forge "postgresql=$postgresql_version"; }
 # After Debian 12, and in Ubuntu, promtool can be a package of its own.
 unpack() { apt-get download -q "$1" && dpkg-deb -x "$1"_*.deb . && rm "$1"_*.deb; }
 prometheus() { unpack prometheus && { [ -x usr/bin/promtool ] || unpack promtool; } && usr/bin/promtool --version; }
@@ -168,6 +175,8 @@ once table-readers "$table_readers" readers_venv
 [[ " $* " != *" iceberg-rest "* ]] || once iceberg-rest "$iceberg_jars" iceberg_rest
 [[ " $* " != *" spark "* ]] || once spark "$spark_package $spark_iceberg" spark
 [[ " $* " != *" msk-iam "* ]] || once msk-iam "$msk_iam_version" msk_iam
+[[ " $* " != *" debezium "* ]] || once debezium "$debezium_version" debezium
+[[ " $* " != *" postgresql "* ]] || once postgresql "$postgresql_version" postgresql
 once node-clients "$node_clients" node_modules
 once azurite "$azurite_version" azurite
 once oidc-provider "$oidc_provider_version" oidc_provider

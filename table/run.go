@@ -36,10 +36,10 @@ const baseHeapLimitBytes, heapBytesPerExtraTable = 384 << 20, 24 << 20
 
 type runFlags struct {
 	copier.Config
-	schema, metrics string
-	retention       time.Duration
-	noMaintenance   bool
-	latest          bool
+	schema, metrics  string
+	retention        time.Duration
+	noMaintenance    bool
+	latest, debezium bool
 }
 
 func newRunCommand(c *client.Flags, where *warehouseFlags) *cobra.Command {
@@ -53,10 +53,12 @@ A new table starts at the beginning of the topic. The table holds the position, 
 run continues there. The command waits through outages; with --exit-at-end, for --timeout.
 
 With --latest, the table has one row for each key, and none for a deleted key. Each commit
-rewrites the files that have a changed key. The table remembers the flag.`,
+rewrites the files that have a changed key. --debezium does the same with Debezium's change
+events. The table remembers both flags.`,
 		Example: `  strandline table run orders --warehouse ./tables --schema orders.schema.json --exit-at-end
   strandline table run orders clicks --warehouse s3://lake/tables --interval 1m
-  strandline table run customers --warehouse ./tables --latest`,
+  strandline table run customers --warehouse ./tables --latest
+  strandline table run shop.public.orders --warehouse ./tables --debezium`,
 		Args: cobra.MatchAll(topicArgs, where.checkNames),
 		RunE: func(cmd *cobra.Command, topics []string) error { return r.run(cmd.Context(), where, topics) },
 	}
@@ -74,6 +76,12 @@ rewrites the files that have a changed key. The table remembers the flag.`,
 	usage.DurationVar(f, &r.retention, "retention", 0,
 		"drop whole days that are older than this, such as 90d (default: keep every day)")
 	f.BoolVar(&r.latest, "latest", false, "keep one row for each key, and none for a deleted key; only for a new table")
+	f.BoolVar(
+		&r.debezium,
+		"debezium",
+		false,
+		"as --latest, for Debezium's envelopes: the columns are the fields of after, which --schema describes for plain JSON",
+	)
 	f.BoolVar(&r.KeepHistory, "keep-history", false,
 		"copy a compacted topic, though the table keeps values that the topic erases")
 	f.BoolVar(&r.AcceptGap, "accept-gap", false,
@@ -87,7 +95,10 @@ rewrites the files that have a changed key. The table remembers the flag.`,
 }
 
 func (r *runFlags) mode() rules.Mode {
-	if r.latest {
+	switch {
+	case r.debezium:
+		return rules.Debezium
+	case r.latest:
 		return rules.Latest
 	}
 	return rules.History

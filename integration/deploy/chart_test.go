@@ -231,7 +231,7 @@ security: {enabled: true}
 zones: {lookup: false, required: true}
 external: {type: NodePort, domain: example.com, firstNodePort: 30100}
 tolerations: [{key: logs, operator: Exists}]
-tableWriters: {lake: {topics: [orders], warehouse: "azblob://account/container/tables", clientSecretName: lake, args: [--latest]}}
+tableWriters: {lake: {topics: [orders], warehouse: "azblob://account/container/tables", clientSecretName: lake, args: [--latest, --debezium]}}
 monitoring: {serviceMonitor: true, rules: true, clientSecretName: prometheus}`)
 	for name := range objects {
 		require.Contains(t, name, "/prod-strandline", "two releases can share a namespace")
@@ -254,7 +254,7 @@ monitoring: {serviceMonitor: true, rules: true, clientSecretName: prometheus}`)
 		0,
 		"args",
 	)
-	require.Contains(t, fmt.Sprint(writerArgs), " --latest -- orders]")
+	require.Contains(t, fmt.Sprint(writerArgs), " --latest --debezium -- orders]")
 	require.Contains(t, chartField(objects, "ConfigMap/prod-strandline-table", "data", "store.properties"),
 		"remote.store.kms.key.id=scope")
 	require.Contains(t, chartField(objects, "StatefulSet/prod-strandline", "spec", "template", "spec", "initContainers",

@@ -162,6 +162,16 @@ func KafkaConnect(t testing.TB) []string {
 		"org.apache.kafka.connect.cli.ConnectDistributed")
 }
 
+// Debezium returns the arguments with which java runs a standalone Connect worker that has Debezium's connector for
+// PostgreSQL. The names of the worker's and the connector's properties files come after them.
+func Debezium(t testing.TB) []string {
+	t.Helper()
+	path := filepath.Join(installed(t, "kafka-connect", ""), "*") + ":" +
+		filepath.Join(installedBy(t, "debezium", "nightly-table"), "*")
+	return append(javaFlags(t, noArchive), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", path,
+		"org.apache.kafka.connect.cli.ConnectStandalone")
+}
+
 // MirrorMaker returns the arguments with which java runs MirrorMaker 2. The name of its
 // properties file comes after them. Its consumers log where they begin.
 func MirrorMaker(t testing.TB) []string {

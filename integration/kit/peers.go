@@ -28,6 +28,21 @@ func installed(t testing.TB, name, complete string) string {
 	return dir
 }
 
+// installedBy returns the folder of a tool that only one make target installs.
+func installedBy(t testing.TB, name, target string) string {
+	t.Helper()
+	if _, err := os.Stat(filepath.Join(toolFolder(name), ".complete")); err != nil {
+		MissingFrom(t, name, target)
+	}
+	return toolFolder(name)
+}
+
+// PostgreSQL is the folder with the programs of PostgreSQL.
+func PostgreSQL(t testing.TB) string {
+	t.Helper()
+	return filepath.Join(installedBy(t, "postgresql", "nightly-table"), "env", "bin")
+}
+
 func toolFolder(name string) string {
 	cache := os.Getenv("XDG_CACHE_HOME")
 	if cache == "" {

@@ -18,9 +18,9 @@ import (
 
 // avroShape returns the shape of an Avro schema.
 func avroShape(schema *avro.Schema) *Shape {
-	names := &avroTypeBuilder{map[string]*node{}, shapeBudget()}
+	names := &avroTypeBuilder{nodes: map[string]*node{}, budget: shapeBudget()}
 	root := names.node(schema.Root(), "")
-	shape := &Shape{root: root, decode: func(d *decoding, payload []byte) (value, error) {
+	shape := &Shape{root: root, avro: schema, decode: func(d *decoding, payload []byte) (value, error) {
 		var decoded any
 		if _, err := schema.Decode(payload, &decoded, avro.TaggedUnions()); err != nil {
 			return value{}, err
@@ -67,6 +67,8 @@ var avroLogicalKinds = map[string]kind{
 type avroTypeBuilder struct {
 	nodes  map[string]*node
 	budget format.Budget
+	// connectTypes gives dates, times and decimals their types by the property connect.name too.
+	connectTypes bool
 }
 
 func fullName(namespace, name string) string {
@@ -77,6 +79,20 @@ func fullName(namespace, name string) string {
 }
 
 func (a *avroTypeBuilder) node(s *avro.SchemaNode, namespace string) *node {
+	t := a.declaredType(s, namespace)
+	name, _ := s.Props["connect.name"].(string)
+	if !a.connectTypes || name == "" {
+		return t
+	}
+	derived := connectType(name, t)
+	derived.name = t.name // the name of its branch in a union
+	if t.named() {
+		a.nodes[t.name] = derived
+	}
+	return derived
+}
+
+func (a *avroTypeBuilder) declaredType(s *avro.SchemaNode, namespace string) *node {
 	if a.budget.Spend(1, len(namespace)) != nil {
 		return scalarTypeNode(kindString)
 	}
@@ -133,6 +149,10 @@ func (a *avroTypeBuilder) node(s *avro.SchemaNode, namespace string) *node {
 
 // avroValue converts a value that the Avro library has decoded.
 func (d *decoding) avroValue(t *node, decoded any) (value, error) {
+	if t.encoded != nil {
+		v, err := d.avroValue(t.encoded, decoded)
+		return d.derive(t, v, err)
+	}
 	switch x := decoded.(type) {
 	case nil:
 		return value{}, nil

@@ -232,6 +232,11 @@ type jsonReader struct {
 	payload []byte
 }
 
+func (r *jsonReader) begin(payload []byte) {
+	r.in, r.payload = *bytes.NewBuffer(payload), payload
+	r.Reset(&r.in, jsontext.AllowDuplicateNames(true))
+}
+
 // raw returns the next JSON value as a subslice of the payload, so it stays valid after the next read.
 func (r *jsonReader) raw() ([]byte, error) {
 	v, err := r.ReadValue()
@@ -254,12 +259,15 @@ func (r *jsonReader) text() ([]byte, error) {
 }
 
 func (d *decoding) jsonDocument(t *node, payload []byte) (value, error) {
-	d.json.in, d.json.payload = *bytes.NewBuffer(payload), payload
-	d.json.Reset(&d.json.in, jsontext.AllowDuplicateNames(true))
+	d.json.begin(payload)
 	return d.jsonValue(t)
 }
 
 func (d *decoding) jsonValue(t *node) (value, error) {
+	if t.encoded != nil {
+		v, err := d.jsonValue(t.encoded)
+		return d.derive(t, v, err)
+	}
 	next := d.json.PeekKind()
 	if next == 'f' {
 		next = 't'

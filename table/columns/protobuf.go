@@ -23,6 +23,7 @@ func (names protoTypesByName) shape(message protoreflect.MessageDescriptor) *Sha
 	return &Shape{
 		Name:     string(message.FullName()),
 		root:     root,
+		message:  message,
 		messages: names,
 		decode: func(d *decoding, payload []byte) (value, error) {
 			m := dynamicpb.NewMessage(message)

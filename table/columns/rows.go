@@ -23,6 +23,20 @@ type EncodedValue struct {
 	Shape    *Shape
 	Payload  []byte // the value without its schema registry header
 	Err      error  // why the record is bad; with a Shape, its row still gets the value's columns
+
+	fromEnvelope bool
+}
+
+// raw returns the bytes for the column _raw. Of an envelope, that is only the row, because the field before holds a
+// replaced value (table/rules U6). It is nil if the row cannot be told from the rest.
+func (e EncodedValue) raw(record *kgo.Record) []byte {
+	switch {
+	case !e.fromEnvelope:
+		return record.Value
+	case e.Shape != nil && e.Shape.raw != nil:
+		return e.Shape.raw(e.Payload)
+	}
+	return e.Payload
 }
 
 // Rows collects rows for one schema of a table.
@@ -72,11 +86,11 @@ func (r *Rows) Add(record *kgo.Record, encoded EncodedValue) (bad bool) {
 	switch {
 	case err != nil:
 		reason, raw = textValue(strings.ToValidUTF8(fmt.Sprintf("%.*s", errorBytesMax, err), "\uFFFD")),
-			bytesValue(record.Value)
-	case encoded.Shape == nil && utf8.Valid(record.Value):
+			bytesValue(encoded.raw(record))
+	case encoded.Shape == nil && !encoded.fromEnvelope && utf8.Valid(record.Value):
 		plain = bytesValue(record.Value)
 	case encoded.Shape == nil, r.partial:
-		raw = bytesValue(record.Value)
+		raw = bytesValue(encoded.raw(record))
 	}
 	headers := value{set: true}
 	for _, h := range record.Headers {

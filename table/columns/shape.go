@@ -12,6 +12,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/go-json-experiment/json/jsontext"
+	"github.com/twmb/avro"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"strandline/schema/format"
@@ -65,6 +66,9 @@ type node struct {
 	closed  bool           // a JSON object that allows no other properties
 	// optional is the non-null branch of an Avro union of null and one other type. Only the decoder treats it as a union.
 	optional *node
+	// encoded, if set, is the type that the decoder reads. fromEncoded converts its values to this type.
+	encoded     *node
+	fromEncoded func(value) (value, error)
 }
 
 // unwrapOptional returns the non-null branch of an optional type, or else n.
@@ -135,10 +139,16 @@ func (v *value) decimal() decimal128.Num { return decimal128.New(v.high, uint64(
 // Shape is a record schema (Avro, Protobuf or JSON Schema) in a common form, with a decoder for its values.
 type Shape struct {
 	// Name is that of a Protobuf message, or the title of a JSON Schema. An Avro type has its name in its node.
-	Name     string
+	Name string
+	// Sequence orders the shapes that Envelopes returns by their first use.
+	Sequence int
 	root     *node
+	avro     *avro.Schema
+	message  protoreflect.MessageDescriptor
 	messages protoTypesByName // shared by the shapes of one Protobuf schema
 	decode   func(d *decoding, payload []byte) (value, error)
+	// raw, if set, returns the row's part of a payload that is a whole envelope.
+	raw func(payload []byte) []byte
 }
 
 // ShapeOf returns the shape of a schema. message, and the payloads to decode, come from Schema.Body.
@@ -178,12 +188,19 @@ func shapeBudget() format.Budget {
 // rejectIfOverBudget returns s, or a shape that refuses every value if reading the schema exceeded its budget.
 func (s *Shape) rejectIfOverBudget(budget *format.Budget) *Shape {
 	if err := budget.Spend(0, 0); err != nil {
-		return &Shape{
-			root:   scalarTypeNode(kindUnion),
-			decode: func(*decoding, []byte) (value, error) { return value{}, err },
-		}
+		refusing := refusingShape(err)
+		refusing.raw = s.raw
+		return refusing
 	}
 	return s
+}
+
+// refusingShape returns a shape without columns, for which every value is bad.
+func refusingShape(err error) *Shape {
+	return &Shape{
+		root:   scalarTypeNode(kindUnion),
+		decode: func(*decoding, []byte) (value, error) { return value{}, err },
+	}
 }
 
 // ShapeCache remembers the shapes of a registry's schemas.

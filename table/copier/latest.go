@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"strandline/table/columns"
 	"strandline/table/rules"
 )
 
@@ -28,13 +29,39 @@ func rowOf(r *kgo.Record) rules.Row {
 }
 
 // noteChange adds a record of a latest-value table to the pending changes, and reports whether it needs a row.
-func (s *session) noteChange(r *bufferedRecord) (needsRow bool) {
-	if r.Key == nil {
+func (s *session) noteChange(r *bufferedRecord) (needsRow bool, err error) {
+	operation := columns.Replace
+	if r.Value == nil {
+		operation = columns.Delete
+	} else if s.mode == rules.Debezium {
+		r.reading, operation, err = s.envelopes.Open(r.reading)
+	}
+	switch {
+	case err != nil:
+		return false, rules.Stopf(
+			"the envelope at offset %d of partition %d is JSON without a schema; give --schema with a JSON Schema of the source table's row, which is the field after",
+			r.Offset,
+			r.Partition,
+		)
+	case operation == columns.Truncate:
+		return false, s.noteTruncate(r.Record)
+	case r.Key == nil:
 		r.reading.Err = cmp.Or(r.reading.Err, errNoKey)
-		return true
+		return true, nil
 	}
 	s.pending.changes.Add(rowOf(r.Record))
-	return r.Value != nil
+	return operation == columns.Replace, nil
+}
+
+// noteTruncate stops the table at Debezium's record of a TRUNCATE, unless the operator accepts that gap.
+func (s *session) noteTruncate(r *kgo.Record) error {
+	gap := rules.Gap{Cause: rules.SourceTruncated, Partition: r.Partition, Offset: r.Offset, Resume: r.Offset + 1}
+	if !s.AcceptGap {
+		return rules.Gaps{gap}
+	}
+	s.pending.gaps = append(s.pending.gaps, gap)
+	s.pending.changes.Truncate(rowOf(r))
+	return nil
 }
 
 // holdKeys sets this table's part of the pool.

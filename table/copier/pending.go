@@ -99,7 +99,9 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 				return err
 			}
 		}
-		s.hold(bufferedRecord{record, reading})
+		if err := s.hold(bufferedRecord{record, reading}); err != nil {
+			return err
+		}
 		p.to.Offsets[i] = record.Offset + 1
 		p.to.Epochs[i] = record.LeaderEpoch
 		p.to.Sums[i] = source.Checksum(record)
@@ -124,17 +126,18 @@ func (s *session) addChunk(ctx context.Context, chunk *source.Chunk) error {
 }
 
 // hold keeps a record until the next flush, if it needs a row.
-func (s *session) hold(r bufferedRecord) {
+func (s *session) hold(r bufferedRecord) error {
 	p := &s.pending
 	var day rules.Day // a latest-value table is not partitioned
 	if !s.mode.KeepsLatest() {
 		day = rules.DayOf(columns.TimestampMillis(r.Record))
-	} else if !s.noteChange(&r) {
-		return
+	} else if needsRow, err := s.noteChange(&r); !needsRow {
+		return err
 	}
 	p.held[day] = append(p.held[day], r)
 	p.rows++
 	p.heldBytes += recordOverheadBytes + recordHeaderOverheadBytes*len(r.Headers)
+	return nil
 }
 
 // resolveSchema finds a value's schema. It fails only if the registry cannot answer now; a bad record sets the result's
@@ -205,7 +208,7 @@ func (s *session) flush(ctx context.Context) error {
 		}
 	}
 	shapes := slices.SortedFunc(maps.Keys(ids), func(a, b *columns.Shape) int {
-		return cmp.Or(cmp.Compare(ids[a], ids[b]), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(ids[a], ids[b]), cmp.Compare(a.Sequence, b.Sequence), cmp.Compare(a.Name, b.Name))
 	})
 	if err := s.extendColumns(ctx, shapes, len(s.shapes) > 0); err != nil {
 		return err

@@ -29,10 +29,11 @@ type session struct {
 	ends   []int64
 	endsMs int64
 
-	pending  pendingCommit
-	heldKeys int64 // this table's part of the KeyPool
-	shapes   columns.ShapeCache
-	plain    PlainSchema
+	pending   pendingCommit
+	heldKeys  int64 // this table's part of the KeyPool
+	shapes    columns.ShapeCache
+	envelopes columns.Envelopes
+	plain     PlainSchema
 
 	committed      time.Time
 	stalled        time.Duration // time spent fetching without getting records that the topic has
@@ -196,8 +197,8 @@ func (s *session) cleanupPolicy(ctx context.Context) (rules.Cleanup, error) {
 // the cleanup settings in the position.
 func (s *session) checkCleanupPolicy(ctx context.Context) error {
 	cleanup, err := s.cleanupPolicy(ctx)
-	if p := &s.pending; s.watchesTombstones() {
-		p.to = p.to.WithCleanup(cleanup, p.from)
+	if s.watchesTombstones() {
+		s.pending.to = s.pending.to.WithCleanup(cleanup, s.pending.from)
 	}
 	return cmp.Or(s.request().Check(s.mode, cleanup), err)
 }

@@ -202,7 +202,7 @@ func TestLatestAfterARollbackThatKeepsTheNumberOfRows(t *testing.T) {
 }
 
 // Each commit waits until the topic has more new records than the writer reads at once.
-func TestLatestWarnsOfAGrowingLag(t *testing.T) {
+func TestLatestWarnsOfVersionsAndOfAGrowingLag(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, nil)
 	s.cli("", "topic", "create", "users")
@@ -217,7 +217,9 @@ func TestLatestWarnsOfAGrowingLag(t *testing.T) {
 		}
 		return kit.Fault{}
 	})
+	require.NoError(t, s.minio.Client().EnableVersioning(t.Context(), s.minio.Bucket))
 	w := s.start("users", "--latest", "--interval", "1ns")
+	w.await(t, "the bucket has versioning or soft delete")
 	w.await(t, "the lag keeps growing")
 }
 

@@ -39,6 +39,7 @@ type site struct {
 	t         testing.TB
 	broker    *kit.Server
 	producer  *kgo.Client
+	minio     *kit.MinIO // set by onMinIO
 	warehouse string
 	flags     []string // of each table command
 	env       []string // of the engines
@@ -67,6 +68,7 @@ func (s *site) client(opts ...kgo.Opt) *kgo.Client {
 // onMinIO moves the warehouse to a bucket, which the writer reaches through the proxy.
 func (s *site) onMinIO() *kit.Proxy {
 	minio := kit.StartMinIO(s.t, "lake")
+	s.minio = minio
 	proxy := kit.StartProxy(s.t, minio.Addr)
 	s.warehouse, s.env = "s3://lake/tables", []string{
 		"S3_ENDPOINT=" + minio.Addr, "S3_KEY=" + kit.MinIOUser, "S3_SECRET=" + kit.MinIOPassword,

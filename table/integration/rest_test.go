@@ -180,4 +180,13 @@ func throughCatalog(t *testing.T, catalog http.Handler) {
 	s.produce(others...)
 	s.copyAll("others")
 	s.requireExactly(s.status("others").Metadata, others)
+
+	s.cli("", "topic", "create", "users")
+	for _, records := range [][]string{{"ann=1", "bob=1"}, {"ann=2", "cid=1"}, {"bob"}} {
+		s.put("users", records...)
+		s.copyAll("users", "--latest")
+	}
+	rows = s.read(s.status("users").Metadata)
+	require.Len(t, rows, 2)
+	requireRow(t, `{"_key": "ann", "_value": "2"}`, rows[0])
 }

@@ -12,6 +12,8 @@ type Changes struct {
 	seeds  [2]maphash.Seed
 	latest map[keyHash]int64 // the offset of each changed key's last record
 	reread map[int32]int64   // for each partition that is read again, the offset from which it is
+	// truncated has, for each partition, the offset before which all records are deleted.
+	truncated map[int32]int64
 }
 
 // keyHash stands for a key within its partition (U2). It has 128 bits, so memory does not depend on the keys' length.
@@ -26,9 +28,10 @@ type Row struct {
 
 func NewChanges() *Changes {
 	return &Changes{
-		seeds:  [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
-		latest: map[keyHash]int64{},
-		reread: map[int32]int64{},
+		seeds:     [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
+		latest:    map[keyHash]int64{},
+		reread:    map[int32]int64{},
+		truncated: map[int32]int64{},
 	}
 }
 
@@ -43,21 +46,27 @@ func (c *Changes) Add(r Row) {
 	}
 }
 
+// Truncate notes a record that deletes all earlier rows of its partition.
+func (c *Changes) Truncate(r Row) { c.truncated[r.Partition] = r.Offset }
+
 // Keys counts the changed keys.
 func (c *Changes) Keys() int { return len(c.latest) }
 
 // Empty reports whether no row can be stale.
-func (c *Changes) Empty() bool { return len(c.latest) == 0 && len(c.reread) == 0 }
+func (c *Changes) Empty() bool { return len(c.latest)+len(c.reread)+len(c.truncated) == 0 }
 
-// Superseded reports whether a later record has the key of r, which Add has seen.
+// Superseded reports whether a later record replaces or deletes r, which Add has seen.
 func (c *Changes) Superseded(r Row) bool {
-	return r.Key != nil && c.latest[c.hash(r)] > r.Offset
+	return r.Offset < c.truncated[r.Partition] || (r.Key != nil && c.latest[c.hash(r)] > r.Offset)
 }
 
 // Stale reports whether a row that the table already has must go. The row's offset does not count against a changed
 // key's, because offsets repeat after a cut.
 func (c *Changes) Stale(r Row) bool {
 	if from, again := c.reread[r.Partition]; again && r.Offset >= from {
+		return true
+	}
+	if _, truncated := c.truncated[r.Partition]; truncated {
 		return true
 	}
 	if r.Key == nil {

@@ -16,6 +16,8 @@ const (
 	Recreated  GapCause = "recreated"   // another topic has the name now
 	Removed    GapCause = "removed"     // offsets that the table needs have no record, and may have held tombstones
 	RolledBack GapCause = "rolled_back" // the table may have been rolled back to a snapshot with unknown offsets
+	// SourceTruncated is Debezium's record of a TRUNCATE. It has no order with the records of other partitions.
+	SourceTruncated GapCause = "truncate"
 )
 
 // Gap is a discontinuity between a table and its topic (T7). Offset is the next offset that the table needs, and Resume
@@ -54,6 +56,12 @@ func (g Gap) String() string {
 			"compaction or a loss has removed records among offsets %d to %d of partition %d before the table had them; if one was a tombstone, the table does not show that its key is deleted",
 			g.Offset,
 			g.Resume-1,
+			g.Partition,
+		)
+	case SourceTruncated:
+		return fmt.Sprintf(
+			"Debezium reports that the source table was truncated, at offset %d of partition %d; accepting that removes the earlier rows of this partition, and those of other partitions stay until another engine deletes them",
+			g.Offset,
 			g.Partition,
 		)
 	case RolledBack:

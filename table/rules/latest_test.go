@@ -21,6 +21,12 @@ func TestChangesMakeRowsStale(t *testing.T) {
 	require.True(t, c.Stale(Row{1, 0, []byte{}}), "an empty key is a key")
 	require.False(t, c.Stale(Row{1, 0, nil}))
 	require.False(t, c.Stale(Row{1, 0, []byte("a")}), "U2: another partition has other keys")
+
+	c.Truncate(Row{Partition: 0, Offset: 8})
+	require.True(t, c.Superseded(Row{0, 7, []byte("a")}))
+	require.False(t, c.Superseded(Row{0, 9, nil}))
+	require.True(t, c.Stale(Row{0, 1, []byte("z")}))
+	require.False(t, c.Stale(Row{1, 1, []byte("z")}))
 }
 
 func TestAcceptedGapsMakeATableReadAgain(t *testing.T) {

@@ -31,7 +31,8 @@ func (t *Table) writeManifests(
 	var kept, written []iceberg.ManifestFile
 	bySpec := map[int][]iceberg.ManifestFile{}
 	for _, m := range manifests {
-		if id := int(m.PartitionSpecID()); replaced[m.FilePath()] {
+		id := int(m.PartitionSpecID())
+		if replaced[m.FilePath()] {
 			bySpec[id] = append(bySpec[id], m)
 		} else {
 			kept = append(kept, m)

@@ -48,7 +48,7 @@ type Overwrite struct {
 	began   time.Time
 
 	inputs     []input
-	plannedFor string // the metadata file that inputs was made for
+	plannedFor *int64 // the id of the snapshot that inputs was made for, which is 0 if the table had none
 	outcomes   map[string]outcome
 	uploaded   []string // the URLs of all files that were written for this commit
 }
@@ -83,7 +83,8 @@ func (o *Overwrite) remember(files []iceberg.DataFile) {
 
 // plan lists the inputs for the loaded table.
 func (o *Overwrite) plan(ctx context.Context) (err error) {
-	if o.plannedFor == o.table.metaURL {
+	current := orZero(o.table.meta.CurrentSnapshot()).SnapshotID
+	if o.plannedFor != nil && *o.plannedFor == current {
 		return nil
 	}
 	var live []table.FileScanTask
@@ -104,7 +105,7 @@ func (o *Overwrite) plan(ctx context.Context) (err error) {
 	for _, f := range o.added {
 		o.inputs = append(o.inputs, input{table.FileScanTask{File: f, Length: f.FileSizeBytes()}, true, f.FilePath()})
 	}
-	o.plannedFor = o.table.metaURL
+	o.plannedFor = &current
 	return nil
 }
 

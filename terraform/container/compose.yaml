@@ -95,7 +95,7 @@ services:
 
   # Copies topics into Iceberg tables in the bucket. It starts only when it is named:
   #   TABLE_TOPICS="orders clicks" docker compose -f terraform/container/compose.yaml up --detach table
-  # TABLE_FLAGS adds flags, such as --latest.
+  # TABLE_FLAGS adds flags, such as --latest or --debezium.
   table:
     <<: *broker
     profiles: [table]

@@ -88,7 +88,7 @@ tableWriters: {}
 #  lake:
 #    topics: [orders, clicks]
 #    warehouse: s3://my-bucket/tables
-#    args: [--interval=1m]       # further flags of `strandline table run`, such as --latest
+#    args: [--interval=1m]       # further flags of `strandline table run`, such as --latest or --debezium
 #    clientSecretName: lake      # with security: a folder from `security init --client lake`
 #    serviceAccountName: lake    # the default is the brokers' account
 #    storeSecretName: lake-keys  # the default is the brokers' Secret
