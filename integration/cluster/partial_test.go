@@ -239,6 +239,9 @@ func TestDisksThatMoveNothing(t *testing.T) {
 		"all slow":        func(c *halfBroken) { c.delaySyncs("/", 150*time.Millisecond, 1, 2, 3) },
 		"all hung":        func(c *halfBroken) { c.delaySyncs("/", hang, 1, 2, 3) },
 		"all logs hung":   func(c *halfBroken) { c.delaySyncs("/logs", hang, 1, 2, 3) },
+		"all sync a backlog": func(c *halfBroken) {
+			c.delaySyncs("/logs/t", 45*time.Second, 1, 2, 3)
+		},
 		"a short pause": func(c *halfBroken) {
 			c.delaySyncs("/", hang, 1)
 			time.AfterFunc(6*time.Second, c.repair)

@@ -54,6 +54,8 @@ var nightlyTests = table{
 	"integration/disks": {
 		// This waits for real timers. The gate cuts the power of disks in memory, in the simulation's TestBlackouts.
 		"TestPowerCutOfRealFileSystems",
+		// A minute on volumes with a limited rate. The gate has long syncs on a fake clock, in TestDisksThatMoveNothing.
+		"TestABusyVolumeIsNotAHungOne",
 		// Gigabytes of requests, and a cgroup. The gate tests the budget in broker/server and broker/api.
 		"TestABrokerLivesWithinOneGiB",
 	},

@@ -2,6 +2,8 @@ package disk
 
 import (
 	"context"
+	"errors"
+	"io"
 	"path"
 	"slices"
 	"strings"
@@ -13,21 +15,12 @@ import (
 	"strandline/internal/cluster"
 )
 
-// The watchdog counts time in its own ticks, so a paused process does not look like a hung disk.
-const (
-	ticksUntilHung       = 20 // ticks in WatchdogConfig.Limit; an older call counts as hung
-	ticksUntilSlow       = 4  // a call that has run for this many ticks is slow
-	idleTicksBeforeProbe = 4  // ticks without a sync before a directory is probed
-	// ticks without a slow call until a hang is over; long enough for the next probe to count as slow
-	ticksUntilRecovered = 7
-	ticksUntilHealthy   = 12 // ticks without a slow call until the directory is no longer cluster.Degraded
-)
-
 // WatchdogConfig configures a Watchdog.
 type WatchdogConfig struct {
 	// Dirs are the directories to watch. Each has a file named .lock.
 	Dirs []string
-	// Limit is how long a call may take before its directory counts as hung.
+	// Limit is how long a call may take before its directory counts as hung. A sync may take twelve times as long while
+	// the directory's test writes succeed.
 	Limit time.Duration
 	// Probing reports whether idle directories should get test writes, which detect a hang before it affects a client.
 	Probing func() bool
@@ -53,6 +46,7 @@ type watchedDir struct {
 	name, dir string // the path as configured, and its cleaned form
 	current   atomic.Pointer[callsBegunInTick]
 	synced    atomic.Bool   // a sync has returned since the last tick
+	probed    atomic.Bool   // a test write has reached the disk since the last tick
 	probe     chan struct{} // unbuffered: the prober is idle when a send succeeds
 	condition atomic.Int32
 	blocks    atomic.Bool // calls other than syncs hang too
@@ -66,35 +60,14 @@ type watchedDir struct {
 
 // callsBegunInTick counts the running calls that began between two ticks.
 type callsBegunInTick struct {
-	running atomic.Int64
-	syncing atomic.Int64 // how many of the running calls are syncs
-	age     int          // in ticks
+	syncs, others runningCalls
+	age           int // in ticks
 }
 
-// dirHealth derives a directory's condition from the ages of its calls. It does no I/O.
-type dirHealth struct {
-	hung                 bool
-	sinceSlow, sinceSync int // ticks since a slow call was running, and since a sync returned
-}
+func (c *callsBegunInTick) ended() bool { return c.syncs.Load() == 0 && c.others.Load() == 0 }
 
-// tick returns the directory's condition, given the oldest running call's age and whether a sync has returned.
-func (d *dirHealth) tick(oldestCallTicks int, synced bool) cluster.Condition {
-	d.sinceSlow++
-	if oldestCallTicks > ticksUntilSlow {
-		d.sinceSlow = 0
-	}
-	d.sinceSync++
-	if synced {
-		d.sinceSync = 0
-	}
-	switch d.hung = oldestCallTicks > ticksUntilHung || (d.hung && d.sinceSlow < ticksUntilRecovered); {
-	case d.hung:
-		return cluster.Unhealthy
-	case d.sinceSlow < ticksUntilHealthy:
-		return cluster.Degraded
-	}
-	return cluster.Healthy
-}
+// runningCalls counts calls of one kind.
+type runningCalls struct{ atomic.Int64 }
 
 // StartWatchdog wraps fs and starts watching its calls for hangs.
 func StartWatchdog(fs FS, cfg WatchdogConfig) *Watchdog {
@@ -107,7 +80,7 @@ func StartWatchdog(fs FS, cfg WatchdogConfig) *Watchdog {
 				name:   name,
 				dir:    dir,
 				probe:  make(chan struct{}),
-				health: dirHealth{sinceSlow: ticksUntilHealthy},
+				health: newDirHealth(),
 			}
 			d.current.Store(&callsBegunInTick{})
 			w.dirs = append(w.dirs, d)
@@ -140,41 +113,61 @@ func (w *Watchdog) run(ctx context.Context) {
 }
 
 func (w *Watchdog) tick(d *watchedDir) {
-	// The newest callsBegunInTick is kept even if it is empty: a call may be about to join it.
-	d.earlier = slices.DeleteFunc(d.earlier, func(c *callsBegunInTick) bool { return c.running.Load() == 0 })
-	d.earlier = append(d.earlier, d.current.Swap(&callsBegunInTick{}))
-	for _, c := range d.earlier {
-		c.age++
-	}
-	v, wasHung := &d.health, d.health.hung
-	d.condition.Store(int32(v.tick(d.earlier[0].age, d.synced.Swap(false))))
-	d.blocks.Store(v.hung && slices.ContainsFunc(d.earlier, func(c *callsBegunInTick) bool {
-		return c.age > ticksUntilSlow && c.running.Load() > c.syncing.Load()
-	}))
+	wasHung := d.health.hung
+	seen := d.endTick()
+	d.condition.Store(int32(d.health.tick(seen)))
+	d.blocks.Store(d.health.hung && seen.oldestOther > ticksUntilSlow)
 	slow := d.slowMean.Load() > 0 // only further syncs can show that it has recovered
-	if v.hung || (v.sinceSync >= idleTicksBeforeProbe && (slow || w.cfg.Probing())) {
+	if d.health.hung || seen.syncWaits() || (d.health.idle() && (slow || w.cfg.Probing())) {
 		chans.Signal(d.probe)
 	}
-	if v.hung != wasHung {
-		w.cfg.Changed(d.name, v.hung)
+	if d.health.hung != wasHung {
+		w.cfg.Changed(d.name, d.health.hung)
 	}
 }
 
-// runProbes tests an idle disk for hangs by rewriting the lock file's first byte, which needs no free space. Errors are
-// ignored: only the duration matters here, and the directory's owner detects failures.
+// endTick ages the running calls by one tick, and returns what that tick has seen.
+func (d *watchedDir) endTick() tickObservation {
+	// The newest callsBegunInTick is kept even if it is empty: a call may be about to join it.
+	d.earlier = slices.DeleteFunc(d.earlier, (*callsBegunInTick).ended)
+	d.earlier = append(d.earlier, d.current.Swap(&callsBegunInTick{}))
+	seen := tickObservation{synced: d.synced.Swap(false), probed: d.probed.Swap(false)}
+	for _, c := range d.earlier {
+		c.age++
+		if c.syncs.Load() > 0 {
+			seen.oldestSync = max(seen.oldestSync, c.age)
+		}
+		if c.others.Load() > 0 {
+			seen.oldestOther = max(seen.oldestOther, c.age)
+		}
+	}
+	return seen
+}
+
+// runProbes tests a directory's disk on request. An error only means that the probe proves nothing: the directory's
+// owner detects failures.
 func (w *Watchdog) runProbes(d *watchedDir) {
 	for range d.probe {
-		f, err := w.Open(path.Join(d.dir, ".lock"))
-		if err != nil {
-			continue
+		if w.writeToLockFile(d.dir) == nil {
+			d.probed.Store(true)
 		}
-		first := make([]byte, 1)
-		if n, _ := f.ReadAt(first, 0); n == 1 {
-			_, _ = f.WriteAt(first, 0)
-		}
-		_ = f.SyncData()
-		_ = f.Close()
 	}
+}
+
+// writeToLockFile rewrites the lock file's first byte, which needs no free space, and syncs it. Without the write, the
+// sync could return although the disk hangs.
+func (w *Watchdog) writeToLockFile(dir string) error {
+	f, err := w.Open(path.Join(dir, ".lock"))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	first := []byte{'\n'} // for an empty file
+	if _, err := f.ReadAt(first, 0); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	_, err = f.WriteAt(first, 0)
+	return errors.Join(err, f.SyncData())
 }
 
 // Condition returns the worst condition among the watched directories.
@@ -220,34 +213,29 @@ func (w *Watchdog) dirOf(name string) *watchedDir {
 	return nil
 }
 
-// beginCall counts a call as running until endCall. d may be nil.
-func (d *watchedDir) beginCall() *callsBegunInTick {
+// beginCall counts a call other than a sync as running until end. d may be nil.
+func (d *watchedDir) beginCall() *runningCalls {
 	if d == nil {
 		return nil
 	}
-	c := d.current.Load()
-	c.running.Add(1)
-	return c
+	return d.current.Load().others.begin()
 }
 
-// beginSync counts a sync as running until endSync.
-func (d *watchedDir) beginSync() *callsBegunInTick {
-	c := d.beginCall()
-	if c != nil {
-		c.syncing.Add(1)
+// beginSync counts a sync as running until end. d may be nil.
+func (d *watchedDir) beginSync() *runningCalls {
+	if d == nil {
+		return nil
 	}
-	return c
+	return d.current.Load().syncs.begin()
 }
 
-func (c *callsBegunInTick) endSync() {
-	c.endCall()
-	if c != nil {
-		c.syncing.Add(-1)
-	}
+func (r *runningCalls) begin() *runningCalls {
+	r.Add(1)
+	return r
 }
 
-func (c *callsBegunInTick) endCall() {
-	if c != nil {
-		c.running.Add(-1)
+func (r *runningCalls) end() {
+	if r != nil {
+		r.Add(-1)
 	}
 }

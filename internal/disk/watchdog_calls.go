@@ -7,7 +7,7 @@ import "time"
 
 func (w *Watchdog) open(name string, open func(string) (File, error)) (File, error) {
 	d := w.dirOf(name)
-	defer d.beginCall().endCall()
+	defer d.beginCall().end()
 	f, err := open(name)
 	if err != nil || d == nil {
 		return f, err
@@ -23,39 +23,39 @@ func (w *Watchdog) Open(name string) (File, error) { return w.open(name, w.FS.Op
 func (w *Watchdog) OpenReadOnly(name string) (File, error) { return w.open(name, w.FS.OpenReadOnly) }
 
 func (w *Watchdog) Rename(oldName, newName string) error {
-	defer w.dirOf(newName).beginCall().endCall()
+	defer w.dirOf(newName).beginCall().end()
 	return w.FS.Rename(oldName, newName)
 }
 
 func (w *Watchdog) Link(oldName, newName string) error {
-	defer w.dirOf(newName).beginCall().endCall()
+	defer w.dirOf(newName).beginCall().end()
 	return w.FS.Link(oldName, newName)
 }
 
 func (w *Watchdog) List(dir string) ([]string, error) {
-	defer w.dirOf(dir).beginCall().endCall()
+	defer w.dirOf(dir).beginCall().end()
 	return w.FS.List(dir)
 }
 
 func (w *Watchdog) Stat(name string) (Info, error) {
-	defer w.dirOf(name).beginCall().endCall()
+	defer w.dirOf(name).beginCall().end()
 	return w.FS.Stat(name)
 }
 
 func (w *Watchdog) MkdirAll(dir string) error {
-	defer w.dirOf(dir).beginCall().endCall()
+	defer w.dirOf(dir).beginCall().end()
 	return w.FS.MkdirAll(dir)
 }
 
 func (w *Watchdog) SyncDir(dir string) error {
 	d := w.dirOf(dir)
 	defer d.recordSync(time.Now())
-	defer d.beginSync().endSync()
+	defer d.beginSync().end()
 	return w.FS.SyncDir(dir)
 }
 
 func (w *Watchdog) Usage(dir string) (Usage, error) {
-	defer w.dirOf(dir).beginCall().endCall()
+	defer w.dirOf(dir).beginCall().end()
 	return w.FS.Usage(dir)
 }
 
@@ -65,33 +65,33 @@ type watchedFile struct {
 }
 
 func (f *watchedFile) ReadAt(p []byte, off int64) (int, error) {
-	defer f.dir.beginCall().endCall()
+	defer f.dir.beginCall().end()
 	return f.File.ReadAt(p, off)
 }
 
 func (f *watchedFile) Preload(off, n int64) {
-	defer f.dir.beginCall().endCall()
+	defer f.dir.beginCall().end()
 	f.File.Preload(off, n)
 }
 
 func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
-	defer f.dir.beginCall().endCall()
+	defer f.dir.beginCall().end()
 	return f.File.WriteAt(p, off)
 }
 
 func (f *watchedFile) WriteV(bufs [][]byte, off int64) (int, error) {
-	defer f.dir.beginCall().endCall()
+	defer f.dir.beginCall().end()
 	return f.File.WriteV(bufs, off)
 }
 
 func (f *watchedFile) Truncate(size int64) error {
-	defer f.dir.beginCall().endCall()
+	defer f.dir.beginCall().end()
 	return f.File.Truncate(size)
 }
 
 func (f *watchedFile) SyncData() error {
 	defer f.dir.synced.Store(true)
 	defer f.dir.recordSync(time.Now())
-	defer f.dir.beginSync().endSync()
+	defer f.dir.beginSync().end()
 	return f.File.SyncData()
 }

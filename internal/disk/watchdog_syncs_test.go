@@ -61,14 +61,14 @@ func TestOccasionalLongSyncsAreOnlyCounted(t *testing.T) {
 			g.syncLogs2(t, 30, 50*time.Millisecond, time.Second)
 		}
 		before := g.syncsOf("/logs2")
-		g.syncLogs2(t, 5, time.Second, 2*time.Minute)
+		g.syncLogs2(t, 5, 400*time.Millisecond, 2*time.Minute) // a longer one would start a probe
 		require.Empty(t, g.speedChanges())
 
 		after := g.syncsOf("/logs2")
 		require.Equal(t, before.Count+5, after.Count)
-		require.Equal(t, before.Total+5*time.Second, after.Total)
-		require.Equal(t, before.AtMost[.5], after.AtMost[.5])
-		require.Equal(t, before.AtMost[1]+5, after.AtMost[1])
+		require.Equal(t, before.Total+2*time.Second, after.Total)
+		require.Equal(t, before.AtMost[.25], after.AtMost[.25])
+		require.Equal(t, before.AtMost[.5]+5, after.AtMost[.5])
 		require.Greater(t, after.Count, after.AtMost[10])
 	})
 }

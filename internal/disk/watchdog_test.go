@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,6 +24,8 @@ type guarded struct {
 	*disk.Watchdog
 	delay   atomic.Pointer[func(disktest.Op) time.Duration]
 	probing atomic.Bool
+	// failingInProbes is the kind of call that fails for lock files.
+	failingInProbes atomic.Pointer[disktest.OpKind]
 
 	mu      sync.Mutex
 	changes []string
@@ -42,6 +45,9 @@ func withWatchdog(t *testing.T, test func(*testing.T, *guarded)) {
 		g.slow("", 0)
 		g.Watchdog = disk.StartWatchdog(disktest.NewFault(crash, func(op disktest.Op) error {
 			time.Sleep((*g.delay.Load())(op))
+			if kind := g.failingInProbes.Load(); kind != nil && *kind == op.Kind && strings.HasSuffix(op.Name, ".lock") {
+				return syscall.EIO
+			}
 			return nil
 		}), disk.WatchdogConfig{
 			Dirs:    dirs,
@@ -114,9 +120,11 @@ func TestWatchdogSeesEveryKindOfCall(t *testing.T) {
 			withWatchdog(t, func(t *testing.T, g *guarded) {
 				f, err := g.Create(name)
 				require.NoError(t, err)
+				isSync := kind == disktest.OpSyncData || kind == disktest.OpSyncDir
 				g.delay.Store(new(func(op disktest.Op) time.Duration {
-					if op.Kind == kind && !strings.HasSuffix(op.Name, ".lock") {
-						return time.Minute
+					probe := op.Name == "/logs/meta/.lock"
+					if (op.Kind == kind && !probe) || (op.Kind == disktest.OpSyncData && probe && isSync) {
+						return 45 * time.Second
 					}
 					return 0
 				}))
@@ -126,12 +134,108 @@ func TestWatchdogSeesEveryKindOfCall(t *testing.T) {
 				time.Sleep(time.Second)
 				require.Equal(t, cluster.Unhealthy, g.Condition())
 				require.Equal(t, []string{"/logs/meta"}, g.HungDirs())
-				require.Equal(t, kind != disktest.OpSyncData && kind != disktest.OpSyncDir, g.Blocks(name))
+				require.Equal(t, !isSync, g.Blocks(name))
 				require.False(t, g.Blocks("/logs/t-0"))
+				g.slow("", 0)
 				time.Sleep(time.Minute)
 				require.Equal(t, cluster.Healthy, g.Condition())
 				require.Equal(t, "/logs/meta true, /logs/meta false", g.changed())
 			})
+		})
+	}
+}
+
+// syncBacklog starts a sync in /logs2 that takes the given time. Each probe takes as long as probe says.
+func (g *guarded) syncBacklog(t *testing.T, takes time.Duration, probe func() time.Duration) {
+	f, err := g.Create("/logs2/backlog")
+	require.NoError(t, err)
+	g.delay.Store(new(func(op disktest.Op) time.Duration {
+		switch {
+		case op.Kind != disktest.OpSyncData:
+			return 0
+		case op.Name == "/logs2/backlog":
+			return takes
+		case op.Name == "/logs2/.lock":
+			return probe()
+		}
+		return 0
+	}))
+	go func() { _ = f.SyncData() }()
+}
+
+func TestABusyDiskDoesNotHang(t *testing.T) {
+	for _, probe := range []time.Duration{0, 200 * time.Millisecond, 3 * time.Second, hangLimit - time.Second} {
+		for _, clustered := range []bool{false, true} {
+			withWatchdog(t, func(t *testing.T, g *guarded) {
+				g.probing.Store(clustered)
+				g.syncBacklog(t, 11*hangLimit, func() time.Duration { return probe })
+				time.Sleep(10 * hangLimit)
+				require.Equal(t, cluster.Degraded, g.Condition())
+				time.Sleep(10 * hangLimit)
+				require.Empty(t, g.changed(), "probes of %v", probe)
+			})
+		}
+	}
+}
+
+func TestOneSyncHangsAfterTwelveLimits(t *testing.T) {
+	withWatchdog(t, func(t *testing.T, g *guarded) {
+		g.syncBacklog(t, time.Hour, func() time.Duration { return 0 })
+		time.Sleep(12*hangLimit - time.Millisecond)
+		require.Empty(t, g.changed())
+		time.Sleep(time.Second)
+		require.Equal(t, []string{"/logs2"}, g.HungDirs())
+		time.Sleep(time.Hour)
+		require.Equal(t, "/logs2 true, /logs2 false", g.changed())
+	})
+}
+
+// The hang begins in the middle of a long sync. That sync is still running when the disk returns.
+func TestABusyDiskThatHangsIsNoticedInTime(t *testing.T) {
+	withWatchdog(t, func(t *testing.T, g *guarded) {
+		hangs := time.Now().Add(30 * time.Second)
+		returns := hangs.Add(30 * time.Second)
+		g.syncBacklog(t, 100*time.Second, func() time.Duration {
+			if time.Now().Before(hangs) {
+				return time.Millisecond
+			}
+			return time.Until(returns)
+		})
+		time.Sleep(time.Until(hangs) + hangLimit - time.Second)
+		require.Empty(t, g.changed())
+		time.Sleep(2 * time.Second)
+		require.Equal(t, "/logs2 true", g.changed())
+		time.Sleep(time.Until(returns) + 5*time.Second)
+		require.Equal(t, "/logs2 true, /logs2 false", g.changed())
+		time.Sleep(time.Minute)
+	})
+}
+
+// On a hung disk, the sync of an unchanged file can still return.
+func TestSyncsThatWriteNothingHideNoHang(t *testing.T) {
+	withWatchdog(t, func(t *testing.T, g *guarded) {
+		unchanged, err := g.Create("/logs2/unchanged")
+		require.NoError(t, err)
+		g.syncBacklog(t, time.Minute, func() time.Duration { return time.Minute })
+		for range hangLimit/time.Second + 1 {
+			require.NoError(t, unchanged.SyncData())
+			require.NoError(t, g.SyncDir("/logs2"))
+			time.Sleep(time.Second)
+		}
+		require.Equal(t, []string{"/logs2"}, g.HungDirs())
+		g.slow("", 0)
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestAFailingProbeHidesNoHang(t *testing.T) {
+	for _, kind := range []disktest.OpKind{disktest.OpOpen, disktest.OpReadAt, disktest.OpWriteAt, disktest.OpSyncData} {
+		withWatchdog(t, func(t *testing.T, g *guarded) {
+			g.failingInProbes.Store(&kind)
+			g.syncBacklog(t, time.Minute, func() time.Duration { return 0 })
+			time.Sleep(hangLimit + time.Second)
+			require.Equal(t, []string{"/logs2"}, g.HungDirs(), kind)
+			time.Sleep(time.Minute)
 		})
 	}
 }

@@ -130,7 +130,7 @@ func brokerKeys() []Key {
 			"Space to keep free in each log and metadata directory. Below it, produce requests get a retriable error. The remote cache leaves twice as much free.").
 			notInKafka(),
 		defineKey("disk.hang.timeout.ms", Int, "10000", atLeast(100),
-			"How long a call to metadata.log.dir or a log directory may take. The node then gives up the controller's role, and each partition that has another in-sync replica, until the disk responds again.").
+			"How long a call to metadata.log.dir or a log directory may take. A sync may take twelve times as long while test writes still return. The node then gives up the controller's role, and each partition that has another in-sync replica, until the disk responds again.").
 			notInKafka(),
 		initialUsersKey(),
 	}, topicDefaultKeys()...)
