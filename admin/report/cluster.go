@@ -88,7 +88,7 @@ const (
 )
 
 // SlowDiskRemedy is the advice for a slow disk.
-const SlowDiskRemedy = "check the volume's IOPS and throughput limits, its other users and the kernel's log"
+const SlowDiskRemedy = "the volume may be at its limit: find the busiest topics with `strandline cluster load`, and give their producers a quota, or raise the volume's throughput and IOPS; otherwise check its other users and the kernel's log"
 
 // Node is one member of the cluster.
 type Node struct {

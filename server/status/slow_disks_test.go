@@ -17,4 +17,7 @@ func TestASlowDiskIsNamedUnlessItHangs(t *testing.T) {
 	}, []string{"/hung"})
 	require.Len(t, found, 1)
 	require.Contains(t, found[0].Text, "the disk of /slow is slow: a sync takes 400 ms on average")
+	for _, remedy := range []string{"may be at its limit", "cluster load", "quota", "throughput"} {
+		require.Contains(t, found[0].Text, remedy)
+	}
 }

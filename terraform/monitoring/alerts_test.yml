@@ -349,7 +349,7 @@ tests:
           - exp_labels: {severity: warning, job: strandline, instance: a, dir: /logs}
             exp_annotations:
               summary: "Syncs of /logs on a take 100 ms or more on average."
-              remedy: "Check the volume's IOPS and throughput limits, its other users and the kernel's log. `strandline cluster status` shows how long a sync takes."
+              remedy: "The volume may be at its limit. Find the busiest topics with `strandline cluster load`, and give their producers a quota, or raise the volume's throughput and IOPS. Otherwise check its other users and the kernel's log. `strandline cluster status` shows how long a sync takes."
       - {alertname: StrandlineDiskSlow, eval_time: 160m, exp_alerts: []}
 
   - interval: 1m

@@ -223,7 +223,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Syncs of {{ $labels.dir }} on {{ $labels.instance }} take 100 ms or more on average."
-          remedy: "Check the volume's IOPS and throughput limits, its other users and the kernel's log. `strandline cluster status` shows how long a sync takes."
+          remedy: "The volume may be at its limit. Find the busiest topics with `strandline cluster load`, and give their producers a quota, or raise the volume's throughput and IOPS. Otherwise check its other users and the kernel's log. `strandline cluster status` shows how long a sync takes."
 
       - alert: StrandlineDiskOffline
         expr: strandline_disk_offline == 1
