@@ -2,7 +2,7 @@
 
 ##@ Benchmarks
 
-.PHONY: bench bench-kafka bench-tier bench-idle bench-partitions bench-age bench-mirror bench-bucket bench-table
+.PHONY: bench bench-kafka bench-tier bench-uploads bench-idle bench-partitions bench-age bench-mirror bench-bucket bench-table
 
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
@@ -12,6 +12,9 @@ bench-kafka: ## the README's comparison with a warm Apache Kafka; half an hour; 
 
 bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
+
+bench-uploads: ## the latency of writes beside uploads to MinIO over TLS, beside release 0.10; four minutes; needs make tools
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkWritesBesideUploads$$' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
 bench-idle: ## CPU, memory and store requests of 6,000 idle partitions, and busy ones, beside an earlier build; five minutes
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkIdle$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +14,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/recordbatch"
+	"strandline/internal/background"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
@@ -49,7 +49,7 @@ func newDownConverter() *downConverter {
 	return &downConverter{
 		bytes: semaphore.NewWeighted(convertedTotalBytesMax),
 		pool:  disk.MemoryPool{Name: "records converted for old clients"},
-		slots: make(chan struct{}, runtime.GOMAXPROCS(0)),
+		slots: make(chan struct{}, background.Processors()),
 		tools: sync.Pool{New: func() any { return &downConvertBuffers{reader: bufio.NewReaderSize(nil, 64<<10)} }},
 	}
 }

@@ -3,7 +3,6 @@ package groupcoord
 import (
 	"context"
 	"iter"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 	"strandline/broker/group"
 	"strandline/broker/group/consumer"
 	"strandline/broker/quota"
+	"strandline/internal/background"
 	"strandline/internal/cluster"
 )
 
@@ -215,7 +215,7 @@ func (g *Groups) List(ctx context.Context, filter group.ListFilter) ([]group.Lis
 	lists, errs := make([][]group.Listing, len(loaded)), make([]error, len(loaded))
 	var next atomic.Int64
 	var wg sync.WaitGroup
-	for range min(len(loaded), runtime.GOMAXPROCS(0)) {
+	for range min(len(loaded), background.Processors()) {
 		wg.Go(func() {
 			defer quota.FromContext(ctx).MeasureWork().End()
 			for i := next.Add(1) - 1; i < int64(len(loaded)); i = next.Add(1) - 1 {

@@ -60,6 +60,8 @@ var effects = []struct {
 			// These read what an operator supplies: settings, keys and certificates.
 			"internal/textfile", "internal/keystore", "broker/security/sasl", "broker/security/clientauth",
 			"tiering/objstore/minio", "admin/configfile",
+			// This reads the cgroup's limit.
+			"internal/background",
 			// These signal to a supervisor or a test.
 			"server/ready", "server/serve",
 			// These run in the command line or in tests.

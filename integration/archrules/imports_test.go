@@ -39,7 +39,7 @@ var universal = []string{
 // the packages in its own folder's subfolders. A package that is not listed fails
 // the test: it gets a row before it gets a second user.
 var table = map[string][]string{
-	"internal/background":   {},
+	"internal/background":   {"internal/cgroup"},
 	"internal/backoff":      {},
 	"internal/cgroup":       {},
 	"internal/chans":        {},
@@ -146,7 +146,7 @@ var table = map[string][]string{
 	"broker/group/streams":       {"broker/group", "broker/group/roster"},
 	"broker/group/consumer":      {"broker/group", "broker/group/classic", "broker/group/roster"},
 	"broker/groupcoord": {
-		"internal/ratelimit",
+		"internal/background", "internal/ratelimit",
 		"internal/peer", "broker/quota", "broker/group", "broker/coordruntime", "broker/partition", "broker/txn",
 		"broker/txnroute", "metadata/image",
 	},
@@ -208,7 +208,7 @@ var table = map[string][]string{
 	},
 	"broker/wire": {"internal/disk"},
 	"broker/api": {
-		"broker/budget", "broker/clients", "broker/extension",
+		"broker/budget", "broker/clients", "broker/extension", "internal/background",
 		"broker/queue", "broker/queuecoord", "broker/bucket/forward", "broker/bucket/zone", "broker/bucket/traffic",
 		"broker/security/audit", "broker/security/authorizer", "broker/loglevel", "broker/quota", "internal/ratelimit",
 		"internal/disk", "metadata/image", "metadata/request", "broker/wire", "broker/storage/recordbatch",

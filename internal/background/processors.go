@@ -4,51 +4,91 @@ import (
 	"os"
 	"runtime"
 	"sync"
+	"time"
+
+	"strandline/internal/cgroup"
 )
 
-// spareProcessors is added to GOMAXPROCS while logs are compacted: one for the compaction pass, and one for the key
-// index.
-//
-// When all of Go's processors are busy, the runtime may not poll the network for ten milliseconds. Spare processors
-// leave a thread free to poll, and the kernel runs that thread as soon as it wakes.
-const spareProcessors = 2
+const (
+	// spareProcessors is added to GOMAXPROCS while logs are compacted or segments are uploaded.
+	//
+	// When all of Go's processors are busy, the runtime may not poll the network for ten milliseconds, and a request
+	// then waits its turn behind that work. Spare processors leave a thread free to poll, and the kernel runs that
+	// thread as soon as it wakes. Decision 4 has the measurements.
+	spareProcessors = 14
+	// spareReviewInterval is the time between checks that the spare processors are still needed and allowed. Each
+	// change of GOMAXPROCS stops all goroutines, so the processors do not come and go with each upload.
+	spareReviewInterval = 10 * time.Second
+)
 
-// scheduler adjusts GOMAXPROCS for the whole process.
-var scheduler maxProcsAdjuster
+// spares adjusts GOMAXPROCS for the whole process.
+var spares = spareKeeper{allowed: onlyCPUsLimitTheProcess}
 
-// SetCompacting is called with true when a component starts compacting, and with false when it stops.
-func SetCompacting(compacting bool) { scheduler.setCompacting(compacting) }
+// SetBusy is called with true when a job that needs spare processors starts, and with false when it ends.
+func SetBusy(busy bool) { spares.setBusy(busy) }
 
-// maxProcsAdjuster raises GOMAXPROCS while any server in this process compacts logs.
-type maxProcsAdjuster struct {
+// Processors returns GOMAXPROCS without the spare processors. Size pools and semaphores by it.
+func Processors() int { return spares.processors() }
+
+// spareKeeper raises GOMAXPROCS while any server in this process has such a job.
+type spareKeeper struct {
+	allowed func() bool
+
 	mu struct {
 		sync.Mutex
-		servers int
-		raised  bool
+		jobs   int
+		used   bool // a job has started or ended since the last review
+		raised bool
 	}
 }
 
-// setCompacting records that a server has started or stopped compacting.
-func (p *maxProcsAdjuster) setCompacting(compacting bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if compacting {
-		p.mu.servers++
-	} else {
-		p.mu.servers--
+func (k *spareKeeper) setBusy(busy bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.mu.used = true
+	if !busy {
+		k.mu.jobs--
+		return
 	}
-	switch {
-	case p.mu.servers > 0 && !p.mu.raised && p.mayRaise():
-		p.mu.raised = true
+	k.mu.jobs++
+	if !k.mu.raised && runtime.GOMAXPROCS(0) == runtime.NumCPU() && k.allowed() {
+		k.mu.raised = true
 		runtime.GOMAXPROCS(runtime.NumCPU() + spareProcessors)
-	case p.mu.servers == 0 && p.mu.raised:
-		p.mu.raised = false
-		runtime.SetDefaultGOMAXPROCS() // a cgroup's limit may have changed meanwhile
+		time.AfterFunc(spareReviewInterval, k.review)
 	}
 }
 
-// mayRaise reports whether GOMAXPROCS may be raised, which requires that only the CPU count limits it. An operator's
-// setting must be kept, and exceeding a cgroup's CPU limit would get the whole process throttled.
-func (p *maxProcsAdjuster) mayRaise() bool {
-	return os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) == runtime.NumCPU()
+// review gives the spare processors back after an interval without a job. It also does so if a limit has appeared,
+// because Go does not follow a cgroup's limit while GOMAXPROCS is set.
+func (k *spareKeeper) review() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	needed := k.mu.jobs > 0 || k.mu.used
+	k.mu.used = false
+	if needed && k.allowed() {
+		time.AfterFunc(spareReviewInterval, k.review)
+		return
+	}
+	k.mu.raised = false
+	runtime.SetDefaultGOMAXPROCS()
+}
+
+func (k *spareKeeper) processors() int {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.mu.raised {
+		return runtime.NumCPU()
+	}
+	return runtime.GOMAXPROCS(0)
+}
+
+// onlyCPUsLimitTheProcess reports whether neither the operator nor a cgroup limits the processors. Exceeding a cgroup's
+// limit would get the whole process throttled. GOMAXPROCS alone cannot show that limit, since Go rounds it up to at
+// least two.
+func onlyCPUsLimitTheProcess() bool {
+	if os.Getenv("GOMAXPROCS") != "" {
+		return false
+	}
+	limit := cgroup.CPULimit(os.DirFS("/"))
+	return limit == 0 || limit >= float64(runtime.NumCPU())
 }

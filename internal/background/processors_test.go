@@ -2,49 +2,80 @@ package background
 
 import (
 	"runtime"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-// TestProcessorsWhileCompacting: some more while any server compacts, and what
-// they were after it.
-func TestProcessorsWhileCompacting(t *testing.T) {
-	t.Setenv("GOMAXPROCS", "")
+// withKeeper runs a test on a fake clock, with one processor for each CPU. Setting limited imitates a cgroup's limit.
+func withKeeper(t *testing.T, test func(t *testing.T, k *spareKeeper, limited *atomic.Bool)) {
 	t.Cleanup(runtime.SetDefaultGOMAXPROCS)
-	cpus := runtime.NumCPU()
-	runtime.GOMAXPROCS(cpus)
-	var p maxProcsAdjuster
-	p.setCompacting(true)
-	require.Equal(t, cpus+spareProcessors, runtime.GOMAXPROCS(0))
-	p.setCompacting(true)
-	require.Equal(t, cpus+spareProcessors, runtime.GOMAXPROCS(0))
-	p.setCompacting(false)
-	require.Equal(t, cpus+spareProcessors, runtime.GOMAXPROCS(0), "one still does")
-	p.setCompacting(false)
-	runtime.SetDefaultGOMAXPROCS()
-	usual := runtime.GOMAXPROCS(0)
-	p.setCompacting(true)
-	p.setCompacting(false)
-	require.Equal(t, usual, runtime.GOMAXPROCS(0))
+	runtime.GOMAXPROCS(runtime.NumCPU())
+	synctest.Test(t, func(t *testing.T) {
+		var limited atomic.Bool
+		test(t, &spareKeeper{allowed: func() bool { return !limited.Load() }}, &limited)
+	})
 }
 
-// TestProcessorsThatAreBounded, by the operator or a cgroup, stay as they are.
-func TestProcessorsThatAreBounded(t *testing.T) {
-	t.Setenv("GOMAXPROCS", "")
-	t.Cleanup(runtime.SetDefaultGOMAXPROCS)
-	var p maxProcsAdjuster
-	bounded := runtime.NumCPU() + 5 // a number that is not the machine's
-	runtime.GOMAXPROCS(bounded)
-	p.setCompacting(true)
-	require.Equal(t, bounded, runtime.GOMAXPROCS(0))
-	p.setCompacting(false)
-	require.Equal(t, bounded, runtime.GOMAXPROCS(0))
+func hasSpares() bool { return runtime.GOMAXPROCS(0) == runtime.NumCPU()+spareProcessors }
 
-	runtime.GOMAXPROCS(runtime.NumCPU())
-	t.Setenv("GOMAXPROCS", "3")
-	p.setCompacting(true)
-	require.Equal(t, runtime.NumCPU(), runtime.GOMAXPROCS(0))
-	p.setCompacting(false)
-	require.Equal(t, runtime.NumCPU(), runtime.GOMAXPROCS(0))
+func TestSpareProcessorsLastAsLongAsAnyJob(t *testing.T) {
+	withKeeper(t, func(t *testing.T, k *spareKeeper, _ *atomic.Bool) {
+		k.setBusy(true)
+		k.setBusy(true)
+		require.True(t, hasSpares())
+		require.Equal(t, runtime.NumCPU(), k.processors())
+		k.setBusy(false)
+		time.Sleep(time.Hour)
+		require.True(t, hasSpares(), "one job still runs")
+		k.setBusy(false)
+		time.Sleep(2*spareReviewInterval + time.Second)
+		require.False(t, hasSpares())
+		require.Equal(t, runtime.GOMAXPROCS(0), k.processors())
+	})
+}
+
+func TestSpareProcessorsStayBetweenShortJobs(t *testing.T) {
+	withKeeper(t, func(t *testing.T, k *spareKeeper, _ *atomic.Bool) {
+		for range 20 {
+			k.setBusy(true)
+			k.setBusy(false)
+			time.Sleep(spareReviewInterval - time.Second)
+			require.True(t, hasSpares())
+		}
+		time.Sleep(2 * spareReviewInterval)
+		require.False(t, hasSpares())
+	})
+}
+
+func TestALimitTakesTheSpareProcessorsAway(t *testing.T) {
+	withKeeper(t, func(t *testing.T, k *spareKeeper, limited *atomic.Bool) {
+		k.setBusy(true)
+		limited.Store(true)
+		time.Sleep(spareReviewInterval + time.Second)
+		require.False(t, hasSpares())
+		runtime.GOMAXPROCS(runtime.NumCPU())
+		k.setBusy(true)
+		require.False(t, hasSpares())
+	})
+}
+
+func TestAnotherNumberOfProcessorsStays(t *testing.T) {
+	withKeeper(t, func(t *testing.T, k *spareKeeper, _ *atomic.Bool) {
+		chosen := runtime.NumCPU() + 1
+		runtime.GOMAXPROCS(chosen)
+		k.setBusy(true)
+		k.setBusy(false)
+		time.Sleep(time.Hour)
+		require.Equal(t, chosen, runtime.GOMAXPROCS(0))
+		require.Equal(t, chosen, k.processors())
+	})
+}
+
+func TestTheOperatorsGOMAXPROCSAllowsNoSpares(t *testing.T) {
+	t.Setenv("GOMAXPROCS", "2")
+	require.False(t, onlyCPUsLimitTheProcess())
 }

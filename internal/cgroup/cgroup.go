@@ -1,4 +1,4 @@
-// Package cgroup reads the memory limit and the CPU throttling of the process's Linux control group, in version 1 or 2.
+// Package cgroup reads the limits and the CPU throttling of the process's Linux control group, in version 1 or 2.
 // Each function takes the root of the file system.
 //
 // Goroutines: none.

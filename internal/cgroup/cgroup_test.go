@@ -59,3 +59,29 @@ func TestCPUThrottling(t *testing.T) {
 		}))
 	}
 }
+
+func TestCPULimit(t *testing.T) {
+	const (
+		v2 = "1 0 0:1 / /cg rw - cgroup2 cgroup2 rw"
+		v1 = "1 0 0:1 / /cg rw - cgroup cgroup rw,cpu,cpuacct"
+	)
+	type files = map[string]string
+	for name, c := range map[string]struct {
+		groups, mounts string
+		files          files
+		want           float64
+	}{
+		"no cgroups":    {},
+		"no limit":      {"0::/", v2, files{"cg/cpu.max": "max 100000"}, 0},
+		"a container":   {"0::/", v2, files{"cg/cpu.max": "150000 100000"}, 1.5},
+		"an ancestor":   {"0::/a/b", v2, files{"cg/a/b/cpu.max": "400 100", "cg/a/cpu.max": "50 100"}, 0.5},
+		"version 1":     {"2:cpu,cpuacct:/", v1, files{"cg/cpu.cfs_quota_us": "300", "cg/cpu.cfs_period_us": "100"}, 3},
+		"no limit in 1": {"2:cpu,cpuacct:/", v1, files{"cg/cpu.cfs_quota_us": "-1", "cg/cpu.cfs_period_us": "100"}, 0},
+	} {
+		root := fstest.MapFS{"proc/self/cgroup": {Data: []byte(c.groups)}, "proc/self/mountinfo": {Data: []byte(c.mounts)}}
+		for file, text := range c.files {
+			root[file] = &fstest.MapFile{Data: []byte(text + "\n")}
+		}
+		require.Equal(t, c.want, CPULimit(root), name)
+	}
+}

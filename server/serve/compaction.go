@@ -57,7 +57,7 @@ func (n *Node) startCompactor(context.Context) error {
 		MayRewrite:      n.location.MayRewrite,
 		ConfirmRewrite:  n.location.ConfirmRewrite,
 		IndexRoom:       n.replicas.Compaction.HasIndexSpace,
-		OnBusy:          n.cfg.Compacting,
+		OnBusy:          n.cfg.OnBusy,
 		Hook:            n.cfg.Hook,
 		Logger:          n.cfg.Logger,
 		Now:             n.cfg.Now,

@@ -92,8 +92,8 @@ type Config struct {
 	Console *httpauth.Pages
 	// Profiles serves Go's profiles on the admin listener. Nil: the node serves none.
 	Profiles http.Handler
-	// Compacting, if set, is called with true when a part starts to compact logs, and with false when it stops.
-	Compacting func(bool)
+	// OnBusy, if set, is called with true when a part starts to compact or upload, and with false when it stops.
+	OnBusy func(bool)
 	// CPU, if set, tells whether the process is short of CPU time.
 	CPU *cpu.Watch
 	// Attach, if set, is carried out before the node is ready. It needs remote.attach.url.
@@ -217,8 +217,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	if cfg.Compacting == nil {
-		cfg.Compacting = func(bool) {}
+	if cfg.OnBusy == nil {
+		cfg.OnBusy = func(bool) {}
 	}
 	if cfg.LogLevel == nil {
 		cfg.LogLevel = new(slog.LevelVar)

@@ -41,7 +41,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		Hosting:      n.coordinated,
 		Index:        n.keyIndex,
 		CatchUp:      n.catchUpCatalog,
-		OnCompaction: n.cfg.Compacting,
+		OnCompaction: n.cfg.OnBusy,
 		Deletions:    n.guard,
 		Uploader:     uploaderOnceRunning{n},
 		TierHolds:    n.tierHolds,

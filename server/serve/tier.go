@@ -58,6 +58,7 @@ func (n *Node) startArchive(context.Context) error {
 		Permit:         n.location.MayUpload,
 		Scratch:        n.createKeyScratch,
 		Compressor:     n.compressor,
+		OnBusy:         n.cfg.OnBusy,
 		Hook:           n.cfg.Hook,
 		Logger:         n.cfg.Logger,
 		Now:            n.cfg.Now,
