@@ -56,7 +56,8 @@ func TestKafkaKeysAreKnown(t *testing.T) {
 		"socket.send.buffer.bytes":       true,
 		"socket.receive.buffer.bytes":    true,
 
-		"controller.quorum.fetch.timeout.ms": true,
+		"controller.quorum.fetch.timeout.ms":      true,
+		"log.flush.offset.checkpoint.interval.ms": true,
 	}
 	forLines(t, "testdata/kafka_keys.txt", func(f []string) {
 		scope, name, typ, dflt := f[0], f[1], f[2], f[3]
