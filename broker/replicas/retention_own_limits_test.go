@@ -101,7 +101,13 @@ func TestTheLongestRetentionYieldsOnlyToFailingUploadsOnALowDisk(t *testing.T) {
 			spare.Store(1 << 30)
 			newest.Store(time.Now().UnixMilli())
 			ctl, remote, uploader := newController(t), &tier{}, &idleUploader{}
-			n := tieredNode(t, tableDisk{disktest.NewCrash(1), &spare}, ctl, remote, func(c *Config) { c.Uploader = uploader })
+			n := tieredNode(
+				t,
+				tableDisk{disktest.NewCrash(1), &spare},
+				ctl,
+				remote,
+				func(c *Config) { c.Uploader = uploader },
+			)
 			defer n.stop()
 			n.m.Retention.catalog = func() watch.Catalog { return stampedCatalog{newest: &newest} }
 			ctl.registerPeer(2, image.ProtectionLevel, map[string]string{"log.retention.hours": "8760"})

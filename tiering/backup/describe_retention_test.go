@@ -24,7 +24,12 @@ func TestASnapshotHasTheLongestRetentionWhicheverBrokerWritesIt(t *testing.T) {
 			Defaults: longer.SharedDefaults(),
 		},
 	} {
-		c := command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: uint64(i), Records: []command.Record{record}}
+		c := command.Command{
+			Level:           command.Level,
+			ControllerEpoch: 1,
+			Sequence:        uint64(i),
+			Records:         []command.Record{record},
+		}
 		var err error
 		img, _, err = img.Apply(image.Position{Index: img.Index() + 1, Term: 1}, c)
 		require.NoError(t, err)
