@@ -119,3 +119,29 @@ func TestLeavingTheRestKeepsWhatWasRecovered(t *testing.T) {
 	s.recover("--topic", hint[0], "--execute")
 	require.Equal(t, rest, s.records("rest"))
 }
+
+func TestTheHintForAnUndeletedTopicKeepsItsRecords(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	store[windowKey] = "3600000"
+	s := startSite(t, 1, store)
+	s.create("t", 1)
+	s.fill("t", 1, 3, "early")
+	s.run("topic", "delete", "t")
+	s.flush()
+	restore := s.snapshotDisks()
+	s.recover("--topic", "t", "--execute")
+	s.run("tier", "resume")
+	s.fill("t", 1, 1, "late")
+	s.flush("t")
+	records := s.records("t")["t-0"]
+	require.Len(t, records, 4)
+	restore()
+	s.Start()
+
+	hint := s.says("t was undeleted after the backup.* first run `strandline (.*?)`", "tier", "recover")[0]
+	s.run(strings.Fields(hint)...)
+	s.recover("--execute")
+	s.run("tier", "resume")
+	s.requireRecordsAndUploads(records)
+}
