@@ -516,7 +516,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The table of {{ $labels.topic }} has stopped."
-          remedy: "The writer's log and `strandline table status TOPIC --warehouse URL` name the cause and the remedy."
+          remedy: "The writer's log names the cause and the remedy."
 
       # The average also finds a writer that its unit starts again and again.
       - alert: StrandlineTableWriterDown

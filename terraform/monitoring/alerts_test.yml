@@ -765,7 +765,7 @@ tests:
           - exp_labels: {severity: critical, job: strandline-table, topic: orders}
             exp_annotations:
               summary: "The table of orders has stopped."
-              remedy: "The writer's log and `strandline table status TOPIC --warehouse URL` name the cause and the remedy."
+              remedy: "The writer's log names the cause and the remedy."
       - {alertname: StrandlineTableStopped, eval_time: 160m, exp_alerts: []}
 
   - interval: 1m
