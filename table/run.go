@@ -54,7 +54,12 @@ run continues there. The command waits through outages; with --exit-at-end, for 
 
 With --latest, the table has one row for each key, and none for a deleted key. Each commit
 rewrites the files that have a changed key. --debezium does the same with Debezium's change
-events. The table remembers both flags.`,
+events. Flags apply to all topics of the command. A table remembers --latest, --debezium and
+--schema, so later runs need not repeat them.
+
+--debezium needs whole envelopes; flattened events (ExtractNewRecordState) need --latest. For
+JSON without a schema, --schema describes the field after as it is sent: dates are integers,
+and decimals are base64 strings unless the connector has decimal.handling.mode=string.`,
 		Example: `  strandline table run orders --warehouse ./tables --schema orders.schema.json --exit-at-end
   strandline table run orders clicks --warehouse s3://lake/tables --interval 1m
   strandline table run customers --warehouse ./tables --latest
@@ -75,7 +80,8 @@ events. The table remembers both flags.`,
 	f.BoolVar(&r.ExitAtEnd, "exit-at-end", false, "exit once the table has the records that the topic had at the start")
 	usage.DurationVar(f, &r.retention, "retention", 0,
 		"drop whole days that are older than this, such as 90d (default: keep every day)")
-	f.BoolVar(&r.latest, "latest", false, "keep one row for each key, and none for a deleted key; only for a new table")
+	f.BoolVar(&r.latest, "latest", false,
+		"keep one row for each key, and none for a deleted key; an existing table cannot be converted")
 	f.BoolVar(
 		&r.debezium,
 		"debezium",
@@ -204,6 +210,10 @@ func (r *runFlags) report(topics []string, stats []*copier.Stats, failures []err
 			rows, bad := s.Rows.Load(), s.Bad.Load()
 			line := fmt.Sprintf("%s: added %s, %d of them bad, to %s",
 				topics[i], output.Pluralize(rows, "row"), bad, *location)
+			if s.KeepsLatest.Load() {
+				line = fmt.Sprintf("%s: read %s; apart from any deletions, added or replaced %s, %d of them bad, in %s",
+					topics[i], output.Pluralize(s.Records.Load(), "record"), output.Pluralize(rows, "row"), bad, *location)
+			}
 			err = cmp.Or(err, r.Flags.Print(map[string]any{
 				"topic":             topics[i],
 				"location":          *location,

@@ -90,7 +90,7 @@ func TestASmallInputMakesASmallRow(t *testing.T) {
 				}
 				rows, err := NewRows(table.open())
 				require.NoError(t, err)
-				bad := rows.Add(&kgo.Record{Value: payload}, reading)
+				bad := rows.Add(&kgo.Record{Value: payload}, reading) != nil
 				estimate, output := rows.Bytes, int(util.TotalRecordSize(rows.TakeBatch()))
 				runtime.ReadMemStats(&after)
 

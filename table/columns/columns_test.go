@@ -92,7 +92,7 @@ func (s *stored) row(t testing.TB, w written) map[string]json.RawMessage {
 	require.False(t, extended && s.extend(reading.Shape), "a schema extends the table once: %s", w.source.Text)
 	rows, err := NewRows(s.open())
 	require.NoError(t, err)
-	rows.Add(&kgo.Record{Value: reading.Payload, Timestamp: time.UnixMilli(0)}, reading)
+	_ = rows.Add(&kgo.Record{Value: reading.Payload, Timestamp: time.UnixMilli(0)}, reading)
 	text, err := rows.TakeBatch().MarshalJSON()
 	require.NoError(t, err)
 	var decoded []map[string]json.RawMessage

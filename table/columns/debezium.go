@@ -26,11 +26,11 @@ var ErrNoRowSchema = errors.New("the envelope has no schema")
 
 // These errors quote nothing of a value, because the quote could be from its field before.
 var (
-	errNoEnvelope = errors.New(
-		"the value is not an envelope of Debezium, with the fields op and after; values that are rows need --latest in place of --debezium",
+	errNoEnvelope = FixedError(
+		"the value is not an envelope of Debezium, with the fields op and after; values that are rows need a new table with --latest",
 	)
-	errBrokenEnvelope = errors.New("the envelope does not fit its schema")
-	errNoAfter        = errors.New("the envelope's field after is null")
+	errBrokenEnvelope = FixedError("the envelope does not fit its schema")
+	errNoAfter        = FixedError("the envelope's field after is null")
 )
 
 // envelopeSchemasMax bounds the schemas that Envelopes remembers.
@@ -152,6 +152,19 @@ func fieldNamed(record *node, name string) *node {
 		return record.fields[i].node
 	}
 	return nil
+}
+
+// DescribesEnvelope reports whether a JSON Schema is that of an envelope, with or without Connect's wrapper. A source
+// table may have columns named op and after too, but Debezium sends a JSON column as a string.
+func (s *Shape) DescribesEnvelope() bool {
+	isEnvelope := func(n *node) bool {
+		if n == nil || fieldNamed(n, "op") == nil {
+			return false
+		}
+		after := fieldNamed(n, "after")
+		return after != nil && slices.Contains([]kind{kindStruct, kindMap, kindUnion, kindJSON}, after.kind)
+	}
+	return isEnvelope(s.root) || isEnvelope(fieldNamed(s.root, "payload"))
 }
 
 func (e *Envelopes) formatOf(envelope *Shape) envelopeFormat {

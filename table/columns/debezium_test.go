@@ -26,7 +26,7 @@ func rowOfEnvelope(t *testing.T, envelope EncodedValue) (row map[string]any, xTy
 	schema, labels := layout.Save()
 	rows, err := NewRows(Open(schema, schema.HighestFieldID(), labels, nil))
 	require.NoError(t, err)
-	rows.Add(&kgo.Record{Value: append([]byte("secret"), envelope.Payload...)}, reading)
+	_ = rows.Add(&kgo.Record{Value: append([]byte("secret"), envelope.Payload...)}, reading)
 	text, err := json.Marshal(rows.TakeBatch())
 	require.NoError(t, err)
 	var all []map[string]any
@@ -194,4 +194,32 @@ func TestPlainEnvelopes(t *testing.T) {
 		row, _ := rowOfEnvelope(t, other)
 		require.Contains(t, row["_error"], "--latest")
 	}
+}
+
+func TestASchemaOfTheEnvelopeIsToldFromOneOfTheRow(t *testing.T) {
+	const op = `"op": {"type": "string"}, `
+	for properties, want := range map[string]bool{
+		op + `"after": {"type": "object", "properties": {"id": {"type": "integer"}}}`: true,
+		op + `"after": {"type": ["object", "null"]}`:                                  true,
+		op + `"after": {}`: true,
+		`"payload": {"type": "object", "properties": {` + op + `"after": {"type": "object"}}}`: true,
+		op + `"before": {"type": "string"}, "after": {"type": ["string", "null"]}`:             false,
+		op + `"payload": {"type": "string"}`:                                                   false,
+		`"after": {"type": "object"}`:                                                          false,
+	} {
+		schema, err := format.Parse(format.Source{
+			Type: format.JSON,
+			Text: `{"type": "object", "properties": {` + properties + `}}`,
+		})
+		require.NoError(t, err)
+		require.Equal(t, want, ShapeOf(schema, nil).DescribesEnvelope(), properties)
+	}
+}
+
+func TestTheCauseForTheLogQuotesNoRecord(t *testing.T) {
+	require.Contains(t, CauseForLog(wrapErrorWithField("x", errUnavailableValue)), "REPLICA IDENTITY FULL")
+	row, _, err := new(Envelopes).Open(EncodedValue{Payload: []byte(`{"op": "secret"}`)})
+	require.NoError(t, err)
+	require.ErrorContains(t, row.Err, "secret")
+	require.NotContains(t, CauseForLog(row.Err), "secret")
 }

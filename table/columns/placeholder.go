@@ -3,7 +3,6 @@ package columns
 import (
 	"bytes"
 	"encoding/base64"
-	"errors"
 	"slices"
 )
 
@@ -16,7 +15,7 @@ var placeholderTexts = []string{
 	unavailableValue, base64.StdEncoding.EncodeToString([]byte(unavailableValue)), "b68a35a7-17ad-35b3-af2a-ae46edb4545a",
 }
 
-var errUnavailableValue = errors.New(
+var errUnavailableValue = FixedError(
 	"the database has not sent this large value, because it has not changed; set REPLICA IDENTITY FULL on the source table",
 )
 

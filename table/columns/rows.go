@@ -2,6 +2,7 @@ package columns
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -74,8 +75,21 @@ func (r *Rows) TakeBatch() arrow.RecordBatch {
 // errorBytesMax bounds the text of the _error column, which may quote the record.
 const errorBytesMax = 500
 
-// Add appends the row of a record, and reports whether the record is bad.
-func (r *Rows) Add(record *kgo.Record, encoded EncodedValue) (bad bool) {
+// FixedError is a reason for a bad record whose text has no part of the record.
+type FixedError string
+
+func (e FixedError) Error() string { return string(e) }
+
+// CauseForLog describes why a record is bad. It quotes nothing of the record, as the reason itself may.
+func CauseForLog(reason error) string {
+	if fixed, ok := errors.AsType[FixedError](reason); ok {
+		return fixed.Error()
+	}
+	return "the value cannot be read, or does not fit the columns"
+}
+
+// Add appends the row of a record. If the record is bad, it returns the reason that the row has in _error.
+func (r *Rows) Add(record *kgo.Record, encoded EncodedValue) (bad error) {
 	r.reset()
 	fields, name, err := r.decode(encoded)
 	if err = cmp.Or(err, r.budget.Spend(0, 0)); err != nil {
@@ -123,7 +137,7 @@ func (r *Rows) Add(record *kgo.Record, encoded EncodedValue) (bad bool) {
 	writeFields(r.builder.Field, len(r.builder.Fields()), r.count, fields)
 	r.Bytes += budgetBytesPerCell*r.layout.root.cells + max(r.size, len(record.Value)) + len(record.Key) + len(name) +
 		len(raw.bytes) + len(reason.bytes)
-	return err != nil
+	return err
 }
 
 // decode returns the converted fields of a row, and the name of its type.

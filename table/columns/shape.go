@@ -295,6 +295,8 @@ func (d *decoding) allocNested(n int) value {
 // fieldError names the innermost field of a failure.
 type fieldError struct{ error }
 
+func (e fieldError) Unwrap() error { return e.error }
+
 func wrapErrorWithField(name string, err error) error {
 	if _, named := errors.AsType[fieldError](err); err == nil || named {
 		return err

@@ -39,8 +39,9 @@ func (s *session) commit(ctx context.Context) error {
 	if !p.to.Equal(p.from) {
 		s.Stats.recordCost(s.costOfCommit(began))
 		s.Stats.recordCommit(p.rows, p.bad)
-		if p.bad > 0 {
-			s.log.Warn("some records do not fit the columns; their rows have _raw and _error", "records", p.bad)
+		if first := p.firstBad; first != nil && p.bad > 0 {
+			s.log.Warn("some records are bad; the column _error of their rows says why", "records", p.bad,
+				"first_partition", first.partition, "first_offset", first.offset, "first_cause", first.cause)
 		}
 		s.log.Debug("committed", "rows", p.rows, "files", len(p.uploaded))
 	}

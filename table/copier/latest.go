@@ -22,7 +22,7 @@ type KeyPool struct {
 	held  atomic.Int64
 }
 
-var errNoKey = errors.New("the record has no key, so no later record replaces or deletes its row")
+var errNoKey error = columns.FixedError("the record has no key, so no later record replaces or deletes its row")
 
 func rowOf(r *kgo.Record) rules.Row {
 	return rules.Row{Partition: r.Partition, Offset: r.Offset, Key: r.Key}

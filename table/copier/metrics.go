@@ -16,6 +16,8 @@ type Stats struct {
 	// Rows and Bad count what was committed.
 	Rows, Bad atomic.Int64
 	Location  atomic.Pointer[string]
+	// KeepsLatest says whether the table is a latest-value table. It is set before Location.
+	KeepsLatest atomic.Bool
 
 	commits, lag, waitingSince atomic.Int64
 	commitMs, rewrittenBytes   atomic.Int64

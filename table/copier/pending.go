@@ -50,6 +50,14 @@ type pendingCommit struct {
 	since     int64 // the Unix time of the first upload; a monotonic clock would miss a suspended machine
 
 	rows, bad, bytes int64
+	firstBad         *badRecord
+}
+
+// badRecord is what the log may say about a record whose row has _error.
+type badRecord struct {
+	partition int32
+	offset    int64
+	cause     string
 }
 
 type bufferedRecord struct {
@@ -236,7 +244,9 @@ func (s *session) flush(ctx context.Context) error {
 	return nil
 }
 
-var errNoSchemaIDHeader = errors.New("the value does not start with a schema id, as the others of this table do")
+var errNoSchemaIDHeader = columns.FixedError(
+	"the value does not start with a schema id, as the others of this table do",
+)
 
 func (s *session) writeDay(ctx context.Context, rows *columns.Rows, day rules.Day) error {
 	p := &s.pending
@@ -249,8 +259,11 @@ func (s *session) writeDay(ctx context.Context, rows *columns.Rows, day rules.Da
 		if s.usesRegistry && r.Value != nil && r.reading.Shape == nil && r.reading.Err == nil {
 			r.reading.Err = errNoSchemaIDHeader
 		}
-		if rows.Add(r.Record, r.reading) {
+		if reason := rows.Add(r.Record, r.reading); reason != nil {
 			p.bad++
+			if p.firstBad == nil {
+				p.firstBad = &badRecord{r.Partition, r.Offset, columns.CauseForLog(reason)}
+			}
 		}
 		if rows.Bytes < arrowBatchBytesMax && n+1 < len(records) {
 			continue

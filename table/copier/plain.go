@@ -42,6 +42,9 @@ func ParsePlainSchema(text string) (PlainSchema, error) {
 // choosePlainSchema saves the --schema JSON Schema in the table. Without that flag, it uses the one saved earlier.
 func (s *session) choosePlainSchema(ctx context.Context) (err error) {
 	s.plain = s.Plain
+	if s.mode == rules.Debezium && s.plain.shape != nil && s.plain.shape.DescribesEnvelope() {
+		return rules.Stopf("--schema describes Debezium's whole envelope; give the schema of its field after")
+	}
 	switch stored := s.table.PlainSchema(); {
 	case stored == schemaTooLargeMarker && s.plain.shape == nil:
 		return rules.Stopf(

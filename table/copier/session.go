@@ -125,6 +125,7 @@ func (s *session) open(ctx context.Context) error {
 		s.pending.to.CompleteMs = time.Now().UnixMilli() // an empty table needs no earlier tombstone
 		s.pending.to.TombstoneMs = 0
 	}
+	s.Stats.KeepsLatest.Store(s.mode.KeepsLatest())
 	s.Stats.Location.Store(new(s.table.Location()))
 	s.Stats.lag.Store(s.pending.from.Lag(s.first.Ends))
 	s.Stats.recordCost(s.table.LastCommitCost())

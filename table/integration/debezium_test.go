@@ -27,7 +27,7 @@ func TestDebeziumInAvroAndProtobuf(t *testing.T) {
 	_, stderr, code := kit.Run(kit.PythonClients(t), "testdata/envelopes.py", s.broker.Addr, registry)
 	require.Zero(t, code, stderr)
 	for _, topic := range []string{"avro", "protobuf"} {
-		require.Contains(t, s.copyAll(topic, "--debezium"), "added 2 rows, 0 of them bad")
+		require.Contains(t, s.copyAll(topic, "--debezium"), "added or replaced 2 rows, 0 of them bad")
 		rows := s.read(s.location(topic))
 		require.Len(t, rows, 2)
 		requireRow(t, `{"_key": "1", "id": 1, "name": "ann", "city": null, "_raw": null}`, rows[0])
@@ -44,9 +44,13 @@ func TestDebeziumInPlainJSON(t *testing.T) {
 	s.put("users", `1={"op": "c", "after": {"name": "ann"}}`, `2={"op": "c", "after": {"name": "bob"}}`,
 		`2={"op": "u", "before": {"name": "mark1x"}, "after": {"name": "cut off`)
 	require.Contains(t, s.fails(1, "run", "users", "--debezium"), "give --schema")
-	require.Contains(t, s.fails(1, "run", "users", "--latest"), "created with --debezium")
+	require.Regexp(t, "created with --debezium.*leave out --latest", s.fails(1, "run", "users", "--latest"))
+	envelope := writeFile(t, `{"type": "object", "properties": {"after": {"type": "object"}, "op": {"type": "string"}}}`)
+	require.Contains(t, s.fails(1, "run", "users", "--schema", envelope), "give the schema of its field after")
+	require.Contains(t, s.fails(1, "run", "users"), "give --schema", "the table has not kept the refused schema")
 	schema := writeFile(t, `{"type": "object", "properties": {"name": {"type": "string"}}}`)
-	require.Contains(t, s.copyAll("users", "--debezium", "--latest", "--schema", schema), "added 2 rows, 1 of them bad")
+	require.Contains(t, s.copyAll("users", "--debezium", "--latest", "--schema", schema),
+		"added or replaced 2 rows, 1 of them bad")
 	require.Empty(t, marksInStore(t, s.location("users")))
 
 	s.put("users", `3={"op": "c", "after": {"name": "cid"}}`)
@@ -59,6 +63,22 @@ func TestDebeziumInPlainJSON(t *testing.T) {
 	require.Len(t, rows, 1)
 	requireRow(t, `{"name": "dan"}`, rows[0])
 	require.Equal(t, "truncate", s.status("users").Gaps[0]["cause"])
+}
+
+func TestFlattenedEventsNeedANewTable(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.cli("", "topic", "create", "users")
+	s.put("users", `1={"schema": {"type": "struct"}, "payload": {"name": "mark1x"}}`)
+	log := s.fails(0, "run", "users", "--debezium", "--exit-at-end")
+	require.Regexp(t, "WARN.*first_offset=0 .*need a new table with --latest", log)
+	require.NotContains(t, log, "mark1x")
+	require.Contains(t, s.copyAll("users", "--latest", "--table", "new"), "1 row, 0 of them bad")
+	require.Regexp(t, "created with --latest.*leave out --debezium",
+		s.fails(1, "run", "users", "--debezium", "--table", "new"))
+	s.put("users", "1")
+	require.Contains(t, s.copyAll("users", "--table", "new"),
+		"read 1 record; apart from any deletions, added or replaced 0 rows")
 }
 
 // background starts a process that ends with the test, and shows its output if the test fails.

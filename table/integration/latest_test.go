@@ -55,7 +55,7 @@ func TestLatestKeepsOneRowForEachKey(t *testing.T) {
 	s.cli("", "topic", "create", "users", "--config", "cleanup.policy=compact")
 	s.put("users", "ann=1", "bob=1", "ann=2", "cid=1", "cid", "dan")
 	require.Regexp(t, "--latest .* --keep-history", s.fails(1, "run", "users"))
-	require.Contains(t, s.copyAll("users", "--latest"), "added 2 rows")
+	require.Contains(t, s.copyAll("users", "--latest"), "added or replaced 2 rows")
 	require.Equal(t, []string{"bob=1", "ann=2"}, s.pairs("users"))
 	s.put("users", "eve=1")
 	s.copyAll("users", "--latest")
@@ -99,7 +99,7 @@ func TestLatestRefusals(t *testing.T) {
 	s.copyAll("users", "--table", "all")
 	require.Contains(t, s.fails(1, "run", "users", "--table", "all", "--latest"), "cannot be converted")
 
-	require.Contains(t, s.copyAll("users", "--latest"), "added 3 rows, 2 of them bad")
+	require.Contains(t, s.copyAll("users", "--latest"), "added or replaced 3 rows, 2 of them bad")
 	require.Contains(t, s.read(s.location("users"))[1]["_error"], "has no key")
 	require.Contains(t, s.fails(1, "run", "users", "--keep-history"), "leave out --keep-history")
 	require.Contains(t, s.fails(1, "run", "users", "--retention", "1d"), "leave out --retention")

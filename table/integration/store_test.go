@@ -69,7 +69,7 @@ func (h *hand) append(at time.Time) error {
 	to.Offsets[0]++
 	rows, err := columns.NewRows(h.Layout())
 	require.NoError(h.t, err)
-	rows.Add(record, columns.EncodedValue{})
+	_ = rows.Add(record, columns.EncodedValue{})
 	file := h.NewFile(rules.DayOf(at.UnixMilli()), h.Schema())
 	require.NoError(h.t, file.Write(rows.TakeBatch()))
 	uploaded, err := h.Upload(h.t.Context(), file)

@@ -48,7 +48,7 @@ func (r Request) Check(table Mode, cleanup Cleanup) error {
 		return Stopf("the table has a row for every record, and cannot be converted; leave out %s, %s",
 			r.Mode.Flag(), remedy)
 	case r.Mode.KeepsLatest() && r.Mode != table:
-		return Stopf("the table was created with %s, and cannot be converted; give that in place of %s, %s",
+		return Stopf("the table was created with %s, and cannot be converted; leave out %s to continue it, %s",
 			table.Flag(), r.Mode.Flag(), remedy)
 	case table.KeepsLatest() && r.KeepHistory:
 		return Stopf("the table was created with %s, so it has no history; leave out --keep-history, %s",

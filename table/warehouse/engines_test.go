@@ -44,7 +44,10 @@ func TestTheSummaryLeavesOutDeletedRows(t *testing.T) {
 		rows, err := columns.NewRows(w.Layout())
 		require.NoError(t, err)
 		for i, reason := range []error{nil, errors.New("bad"), nil, nil, errors.New("bad")} {
-			rows.Add(&kgo.Record{Offset: 5*w.offset() + int64(i), Timestamp: day.Start()}, columns.EncodedValue{Err: reason})
+			_ = rows.Add(
+				&kgo.Record{Offset: 5*w.offset() + int64(i), Timestamp: day.Start()},
+				columns.EncodedValue{Err: reason},
+			)
 		}
 		f := w.NewFile(day, w.Schema())
 		require.NoError(t, f.Write(rows.TakeBatch()))

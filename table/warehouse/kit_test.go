@@ -76,7 +76,7 @@ func (w writer) upload(read func(value []byte) columns.EncodedValue, records ...
 	require.NoError(w.t, err)
 	file := w.NewFile(firstDay, w.Schema())
 	for _, r := range records {
-		require.False(w.t, rows.Add(r, read(r.Value)), "bad record")
+		require.NoError(w.t, rows.Add(r, read(r.Value)), "bad record")
 		require.NoError(w.t, file.Write(rows.TakeBatch()))
 		file.group = rowGroupBytesMax
 	}
