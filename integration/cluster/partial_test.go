@@ -192,7 +192,7 @@ func (h *halfBroken) fetchCode(id int32, topic string, offset int64) error {
 }
 
 func TestHungDisk(t *testing.T) {
-	for _, dir := range []string{"/", "/metadata", "/logs"} {
+	for _, dir := range []string{"/", "/metadata", "/metadata/raft", "/logs"} {
 		for victim, role := range map[int32]string{1: "controller", 2: "other"} {
 			withHalfBroken(t, role+" "+dir, func(t *testing.T, c *halfBroken) {
 				require.Less(t, c.longestPause(func() { c.delaySyncs(dir, hang, victim) }), healsWithin)

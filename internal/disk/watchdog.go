@@ -22,6 +22,8 @@ type WatchdogConfig struct {
 	// Limit is how long a call may take before its directory counts as hung. A sync may take twelve times as long while
 	// the directory's test writes succeed.
 	Limit time.Duration
+	// Prompt are folders within Dirs whose syncs never have a backlog, and so get no more than Limit.
+	Prompt []string
 	// Probing reports whether idle directories should get test writes, which detect a hang before it affects a client.
 	Probing func() bool
 	// Changed is called when a directory starts or stops hanging.
@@ -52,6 +54,7 @@ type watchedDir struct {
 	blocks    atomic.Bool // calls other than syncs hang too
 	syncs     syncTimes
 	slowMean  atomic.Int64 // as in SyncStats
+	overdue   atomic.Int64 // the age of a running sync that has outlasted Limit without a hang, or 0
 
 	// Only the ticking goroutine uses the fields below.
 	earlier []*callsBegunInTick // oldest first
@@ -60,11 +63,13 @@ type watchedDir struct {
 
 // callsBegunInTick counts the running calls that began between two ticks.
 type callsBegunInTick struct {
-	syncs, others runningCalls
-	age           int // in ticks
+	syncs, promptSyncs, others runningCalls
+	age                        int // in ticks
 }
 
-func (c *callsBegunInTick) ended() bool { return c.syncs.Load() == 0 && c.others.Load() == 0 }
+func (c *callsBegunInTick) ended() bool {
+	return c.syncs.Load() == 0 && c.promptSyncs.Load() == 0 && c.others.Load() == 0
+}
 
 // runningCalls counts calls of one kind.
 type runningCalls struct{ atomic.Int64 }
@@ -117,6 +122,7 @@ func (w *Watchdog) tick(d *watchedDir) {
 	seen := d.endTick()
 	d.condition.Store(int32(d.health.tick(seen)))
 	d.blocks.Store(d.health.hung && seen.oldestOther > ticksUntilSlow)
+	d.overdue.Store(int64(d.health.overdueTicks(seen)) * int64(w.cfg.Limit/ticksUntilHung))
 	slow := d.slowMean.Load() > 0 // only further syncs can show that it has recovered
 	if d.health.hung || seen.syncWaits() || (d.health.idle() && (slow || w.cfg.Probing())) {
 		chans.Signal(d.probe)
@@ -136,6 +142,9 @@ func (d *watchedDir) endTick() tickObservation {
 		c.age++
 		if c.syncs.Load() > 0 {
 			seen.oldestSync = max(seen.oldestSync, c.age)
+		}
+		if c.promptSyncs.Load() > 0 {
+			seen.oldestPromptSync = max(seen.oldestPromptSync, c.age)
 		}
 		if c.others.Load() > 0 {
 			seen.oldestOther = max(seen.oldestOther, c.age)
@@ -213,6 +222,11 @@ func (w *Watchdog) dirOf(name string) *watchedDir {
 	return nil
 }
 
+// isPrompt reports whether a folder is one of WatchdogConfig.Prompt.
+func (w *Watchdog) isPrompt(folder string) bool {
+	return slices.ContainsFunc(w.cfg.Prompt, func(prompt string) bool { return path.Clean(prompt) == path.Clean(folder) })
+}
+
 // beginCall counts a call other than a sync as running until end. d may be nil.
 func (d *watchedDir) beginCall() *runningCalls {
 	if d == nil {
@@ -222,9 +236,12 @@ func (d *watchedDir) beginCall() *runningCalls {
 }
 
 // beginSync counts a sync as running until end. d may be nil.
-func (d *watchedDir) beginSync() *runningCalls {
+func (d *watchedDir) beginSync(prompt bool) *runningCalls {
 	if d == nil {
 		return nil
+	}
+	if prompt {
+		return d.current.Load().promptSyncs.begin()
 	}
 	return d.current.Load().syncs.begin()
 }

@@ -1,6 +1,9 @@
 package disk
 
-import "time"
+import (
+	"path"
+	"time"
+)
 
 // Remove and RemoveAll are not watched. Each is many system calls, and may take long on
 // a healthy disk.
@@ -12,7 +15,7 @@ func (w *Watchdog) open(name string, open func(string) (File, error)) (File, err
 	if err != nil || d == nil {
 		return f, err
 	}
-	return &watchedFile{File: f, dir: d}, nil
+	return &watchedFile{File: f, dir: d, prompt: w.isPrompt(path.Dir(name))}, nil
 }
 
 // Create implements FS, as do the methods below.
@@ -50,7 +53,7 @@ func (w *Watchdog) MkdirAll(dir string) error {
 func (w *Watchdog) SyncDir(dir string) error {
 	d := w.dirOf(dir)
 	defer d.recordSync(time.Now())
-	defer d.beginSync().end()
+	defer d.beginSync(w.isPrompt(dir)).end()
 	return w.FS.SyncDir(dir)
 }
 
@@ -61,7 +64,8 @@ func (w *Watchdog) Usage(dir string) (Usage, error) {
 
 type watchedFile struct {
 	File
-	dir *watchedDir
+	dir    *watchedDir
+	prompt bool // see WatchdogConfig.Prompt
 }
 
 func (f *watchedFile) ReadAt(p []byte, off int64) (int, error) {
@@ -92,6 +96,6 @@ func (f *watchedFile) Truncate(size int64) error {
 func (f *watchedFile) SyncData() error {
 	defer f.dir.synced.Store(true)
 	defer f.dir.recordSync(time.Now())
-	defer f.dir.beginSync().end()
+	defer f.dir.beginSync(f.prompt).end()
 	return f.File.SyncData()
 }

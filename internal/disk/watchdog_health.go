@@ -17,10 +17,12 @@ const (
 
 // tickObservation is what one tick has seen of a directory.
 type tickObservation struct {
-	// The ages in ticks of the oldest running sync, and of the oldest other call. They are 0 without such a call.
-	oldestSync, oldestOther int
-	synced                  bool // a file's sync has returned
-	probed                  bool // a test write has reached the disk
+	// The ages in ticks of the oldest running calls of each kind, or 0: syncs that may have a backlog, syncs in
+	// WatchdogConfig.Prompt, and all other calls.
+	oldestSync, oldestPromptSync, oldestOther int
+
+	synced bool // a file's sync has returned
+	probed bool // a test write has reached the disk
 }
 
 // syncWaits reports whether a sync has run for so long that a probe must show whether the disk still works.
@@ -39,7 +41,7 @@ func newDirHealth() dirHealth { return dirHealth{sinceSlow: ticksUntilHealthy} }
 func (d *dirHealth) tick(seen tickObservation) cluster.Condition {
 	d.sinceSync = ticksSince(seen.synced, d.sinceSync)
 	d.sinceProbe = ticksSince(seen.probed, d.sinceProbe)
-	d.sinceSlow = ticksSince(max(seen.oldestSync, seen.oldestOther) > ticksUntilSlow, d.sinceSlow)
+	d.sinceSlow = ticksSince(max(seen.oldestSync, seen.oldestPromptSync, seen.oldestOther) > ticksUntilSlow, d.sinceSlow)
 	stall := d.stallTicks(seen)
 	d.sinceStalled = ticksSince(stall > ticksUntilSlow, d.sinceStalled)
 	d.hung = stall > ticksUntilHung || (d.hung && d.sinceStalled < ticksUntilRecovered)
@@ -62,7 +64,15 @@ func (d *dirHealth) stallTicks(seen tickObservation) int {
 	if syncStall <= syncTicksMax {
 		syncStall = min(syncStall, d.sinceProbe)
 	}
-	return max(syncStall, seen.oldestOther)
+	return max(syncStall, seen.oldestPromptSync, seen.oldestOther)
+}
+
+// overdueTicks returns the age of a sync that would count as hung if the probes did not return, or 0.
+func (d *dirHealth) overdueTicks(seen tickObservation) int {
+	if d.hung || seen.oldestSync <= ticksUntilHung {
+		return 0
+	}
+	return seen.oldestSync
 }
 
 // idle reports whether the directory has gone without a sync for long enough to be probed.

@@ -10,7 +10,7 @@ import (
 )
 
 // A directory becomes slow after periodsUntilChange slow periods in a row, and recovers after as many fast ones. So one
-// long sync, or a pause of the process, changes nothing. Periods without a sync do not count.
+// sync of seconds, or a pause of the process, changes nothing. Periods without a sync do not count.
 const (
 	syncPeriod         = 10 * time.Second
 	slowSyncMean       = 100 * time.Millisecond // a period is slow if its syncs take this long on average
@@ -28,7 +28,7 @@ type SyncStats struct {
 	Total time.Duration
 	// AtMost counts the syncs that took at most each number of seconds.
 	AtMost map[float64]uint64
-	// SlowMean is the mean sync of the latest slow period. It is 0 unless the directory is slow.
+	// SlowMean is the mean sync of the latest slow period, or the age of an overdue sync. It is 0 unless the directory is slow.
 	SlowMean time.Duration
 }
 
@@ -110,6 +110,15 @@ func (d *dirSpeed) endPeriod(count uint64, total time.Duration) {
 	}
 }
 
+// noteOverdue makes the directory slow at once if a sync has outlasted the limit of a hang. The periods count only
+// syncs that have returned, so nothing else would tell the operator what clients wait for.
+func (d *dirSpeed) noteOverdue(age time.Duration) {
+	if age > 0 {
+		d.slowMean = max(d.slowMean, age)
+		d.contrary = 0
+	}
+}
+
 // watchSpeed judges each period's syncs. It has its own goroutine, so that a log line that blocks on the disk cannot
 // hide a hang.
 func (w *Watchdog) watchSpeed(ctx context.Context) {
@@ -119,6 +128,7 @@ func (w *Watchdog) watchSpeed(ctx context.Context) {
 			speed := &speeds[i]
 			wasSlow := speed.slow()
 			speed.endPeriod(d.syncs.count(), time.Duration(d.syncs.total.Load()))
+			speed.noteOverdue(time.Duration(d.overdue.Load()))
 			d.slowMean.Store(int64(speed.slowMean))
 			if speed.slow() != wasSlow {
 				w.cfg.SpeedChanged(d.name, speed.slowMean)

@@ -57,7 +57,7 @@ func TestASlowDirectoryIsNamedOnceAndRecoversWhileIdle(t *testing.T) {
 func TestOccasionalLongSyncsAreOnlyCounted(t *testing.T) {
 	withWatchdog(t, func(t *testing.T, g *guarded) {
 		for range 5 {
-			g.syncLogs2(t, 1, 12*time.Second, 0)
+			g.syncLogs2(t, 1, 10*time.Second+time.Millisecond, 0)
 			g.syncLogs2(t, 30, 50*time.Millisecond, time.Second)
 		}
 		before := g.syncsOf("/logs2")

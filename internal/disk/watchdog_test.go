@@ -51,6 +51,7 @@ func withWatchdog(t *testing.T, test func(*testing.T, *guarded)) {
 			return nil
 		}), disk.WatchdogConfig{
 			Dirs:    dirs,
+			Prompt:  []string{"/logs2/raft/"},
 			Limit:   hangLimit,
 			Probing: g.probing.Load,
 			SpeedChanged: func(dir string, slowMean time.Duration) {
@@ -183,10 +184,26 @@ func TestOneSyncHangsAfterTwelveLimits(t *testing.T) {
 		g.syncBacklog(t, time.Hour, func() time.Duration { return 0 })
 		time.Sleep(12*hangLimit - time.Millisecond)
 		require.Empty(t, g.changed())
+		require.Len(t, g.speedChanges(), 1, "meanwhile the disk counts as slow")
+		require.Greater(t, g.syncsOf("/logs2").SlowMean, 10*hangLimit)
 		time.Sleep(time.Second)
 		require.Equal(t, []string{"/logs2"}, g.HungDirs())
 		time.Sleep(time.Hour)
 		require.Equal(t, "/logs2 true, /logs2 false", g.changed())
+	})
+}
+
+func TestAPromptSyncGetsNoAllowance(t *testing.T) {
+	withWatchdog(t, func(t *testing.T, g *guarded) {
+		require.NoError(t, g.MkdirAll("/logs2/raft"))
+		f, err := g.Create("/logs2/raft/1.log")
+		require.NoError(t, err)
+		g.slow("/logs2/raft", time.Minute)
+		go func() { _ = f.SyncData() }()
+		time.Sleep(hangLimit + time.Second)
+		require.Equal(t, []string{"/logs2"}, g.HungDirs())
+		require.False(t, g.Blocks("/logs2/t-0"))
+		time.Sleep(time.Minute)
 	})
 }
 

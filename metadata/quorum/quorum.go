@@ -144,7 +144,7 @@ func Open(cfg Config) (*Quorum, error) {
 	}
 	db, err := store.Open(store.Config{
 		FS:         cfg.FS,
-		Dir:        path.Join(cfg.Dir, "raft"),
+		Dir:        LogDir(cfg.Dir),
 		Logger:     cfg.Logger,
 		Fatal:      cfg.Fatal,
 		CacheBytes: 2 << 20,
@@ -179,7 +179,7 @@ func (q *Quorum) open() (err error) {
 	}
 	// Q3: no committed entry may be missing between the state and the log.
 	if first := q.logs.first; first > 1 && first > meta.Index+1 && first > q.cfg.Machine.Applied()+1 {
-		return &CorruptError{Name: path.Join(q.cfg.Dir, "raft"), Cause: fmt.Errorf(
+		return &CorruptError{Name: LogDir(q.cfg.Dir), Cause: fmt.Errorf(
 			"the log begins at %d, but the state ends at %d and the newest snapshot at %d",
 			first, q.cfg.Machine.Applied(), meta.Index)}
 	}
@@ -189,7 +189,7 @@ func (q *Quorum) open() (err error) {
 	last := max(q.logs.last, meta.Index)
 	q.stored = max(last, q.cfg.Machine.Applied())
 	if last > 0 && last < q.cfg.Machine.Applied() && !meta.Received {
-		return &CorruptError{Name: path.Join(q.cfg.Dir, "raft"), Cause: fmt.Errorf(
+		return &CorruptError{Name: LogDir(q.cfg.Dir), Cause: fmt.Errorf(
 			"the log ends at %d, but the state is of index %d: restore the directory from a backup",
 			last, q.cfg.Machine.Applied())}
 	}
@@ -470,3 +470,6 @@ func (q *Quorum) Abandon() {
 		close(q.stop)
 	})
 }
+
+// LogDir returns the folder of the Raft log within Config.Dir.
+func LogDir(dir string) string { return path.Join(dir, "raft") }

@@ -7,6 +7,7 @@ import (
 	"strandline/admin/report"
 	"strandline/internal/disk"
 	"strandline/metadata/config"
+	"strandline/metadata/quorum"
 )
 
 func (n *Node) watchedDirs() []string {
@@ -20,7 +21,9 @@ func (n *Node) watchedDirs() []string {
 // watchDisks routes the node's file operations through the watchdog that detects hung and slow disks.
 func (n *Node) watchDisks() {
 	n.disks = disk.StartWatchdog(n.cfg.FS, disk.WatchdogConfig{
-		Dirs:         n.watchedDirs(),
+		Dirs: n.watchedDirs(),
+		// While a sync of the controller's Raft log hangs, no broker can renew its lease.
+		Prompt:       []string{quorum.LogDir(n.cfg.Broker.MetadataLogDir)},
 		Limit:        n.cfg.Broker.DiskHangTimeout,
 		Probing:      n.isReadyAndClustered,
 		Changed:      n.diskChanged,
