@@ -85,6 +85,7 @@ const (
 	CodeClockWrong         finding.Code = "clock-is-wrong"
 	CodeClockRefusesWrites finding.Code = "slow-clock-refuses-writes"
 	CodeClocksDiffer       finding.Code = "clocks-differ" // too few nodes agree to tell which clock is wrong
+	CodeClockUnconfirmed   finding.Code = "clock-is-unconfirmed"
 )
 
 // SlowDiskRemedy is the advice for a slow disk.

@@ -85,9 +85,9 @@ func TestOneWrongClockIsOutvoted(t *testing.T) {
 				require.Equal(t, reading{min(by, 0), max(by, 0), true}, w.read(wrong))
 				w.rounds(2)
 				require.Equal(t, reading{expiry: min(by, 0)}, w.read(wrong))
-				require.Equal(t, Skew{by, true}, w.views[wrong].Skew)
+				require.Equal(t, Skew{Ahead: by, FromMedian: true}, w.views[wrong].Skew)
 				require.Zero(t, w.read(1))
-				require.Equal(t, Skew{0, true}, w.views[1].Skew)
+				require.Equal(t, Skew{FromMedian: true}, w.views[1].Skew)
 				w.ahead[wrong] = 0
 				require.Zero(t, w.read(wrong), "a corrected clock needs no exchange")
 			}
@@ -129,7 +129,7 @@ func TestAllClocksJumpTogether(t *testing.T) {
 		w.rounds(1)
 		for node := range w.ahead {
 			require.Equal(t, reading{expiry: by, stamp: by}, w.read(node))
-			require.Equal(t, Skew{0, true}, w.views[node].Skew)
+			require.Equal(t, Skew{FromMedian: true}, w.views[node].Skew)
 		}
 	}
 }
@@ -172,6 +172,32 @@ func TestTheLastNodeDoesNotOverruleTheMedian(t *testing.T) {
 	w.ahead[0] = day
 	w.rounds(20, 0)
 	require.Equal(t, reading{stamp: day}, w.read(0))
+}
+
+func TestASoleVoterThatStartsAloneExpiresNothing(t *testing.T) {
+	for _, by := range []time.Duration{365 * day, 0, -30 * day} {
+		w := newWorld(by, 0, 0)
+		w.rounds(20, 0)
+		require.Less(t, w.read(0).expiry, -50*365*day)
+		require.False(t, w.read(0).inDoubt, "it starts, and serves requests")
+		require.Equal(t, Skew{Unconfirmed: true}, w.views[0].Skew)
+		w.rounds(2, 0, 1)
+		require.Equal(t, reading{expiry: min(by, 0), stamp: max(by, 0)}, w.read(1), "its clock wins no tie")
+		w.rounds(2)
+		require.Zero(t, w.read(1))
+	}
+}
+
+func TestOnlyAnOutvotedClockIsBehind(t *testing.T) {
+	w := settled(3)
+	for ahead, behind := range map[time.Duration]time.Duration{-day: day, -Tolerance: 0, day: 0} {
+		w.ahead[1] = ahead
+		require.Equal(t, behind, w.views[1].Behind(w.now(1)))
+	}
+	split := newWorld(day, 0, 0)
+	split.rounds(2, 0, 1)
+	require.Zero(t, split.views[1].Behind(split.now(1)))
+	require.Zero(t, View{}.Behind(split.now(1)))
 }
 
 func TestTheWaitForMostNodesEnds(t *testing.T) {

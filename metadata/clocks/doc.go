@@ -12,4 +12,5 @@
 //   - K3 A node never stamps more than Tolerance before the median. After a jump of its own clock, and until its next
 //     exchange, it does not stamp before that clock either.
 //   - K4 A median counts no report from before the last jump that the controller has seen.
+//   - K5 In a cluster of three or more nodes, nothing expires by a clock that no second node has confirmed.
 package clocks

@@ -21,6 +21,9 @@ const (
 type Median struct {
 	// Pending says that too few nodes have reported yet. The times are then zero, and the receiver keeps what it has.
 	Pending bool `json:"pending,omitempty"`
+	// Unconfirmed says that only the controller has reported, and that no earlier median can check its clock. Earliest
+	// is then the beginning of Unix time, so nothing expires by age.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Earliest and Latest are equal, unless the clocks are split evenly. They are then the two middle ones.
 	Earliest time.Time `json:"earliest,omitzero"`
 	Latest   time.Time `json:"latest,omitzero"`
@@ -44,6 +47,11 @@ func (t *Tally) Report(uptime time.Duration, nodes int, reports map[cluster.Brok
 		return &Median{Pending: true}
 	}
 	earliest, latest := t.middle(last.agreed)
+	if len(t.reports) == 1 && !last.agreed.known() {
+		// A sole voter can start long before its brokers. If its clock counted as the median, it would delete by that
+		// clock, and later win a tie against a right one (K5).
+		return &Median{Unconfirmed: true, Earliest: time.Unix(0, 0).UTC(), Latest: latest.at(uptime)}
+	}
 	return &Median{Earliest: earliest.at(uptime), Latest: latest.at(uptime)}
 }
 

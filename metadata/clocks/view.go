@@ -21,6 +21,8 @@ type Skew struct {
 	// FromMedian says that Ahead is measured from the median, so this clock is to blame for it. Otherwise it is measured
 	// from the controller's clock, or from the other side of an even split.
 	FromMedian bool
+	// Unconfirmed is as in Median. Ahead is then 0.
+	Unconfirmed bool
 }
 
 // After returns the view after an exchange that has just ended. controller is the controller's own clock. m is nil if
@@ -35,6 +37,10 @@ func (v View) After(now Instant, controller time.Time, m *Median) View {
 		return v
 	}
 	next := View{own: own, earliest: originOf(m.Earliest), latest: originOf(m.Latest), agreed: v.agreed}
+	if m.Unconfirmed {
+		next.Skew.Unconfirmed = true
+		return next
+	}
 	next.Skew.Ahead = own.sub(next.earliest)
 	if m.Earliest.Equal(m.Latest) {
 		next.agreed = next.earliest
@@ -60,6 +66,18 @@ func (v View) Stamp(now Instant) time.Time {
 		return now.Wall
 	}
 	return v.latest.at(now.Uptime)
+}
+
+// Behind returns how far the node's clock is behind the median, or 0 if that is within Tolerance. In an even split it
+// goes by the earlier side, because either may be right.
+func (v View) Behind(now Instant) time.Duration {
+	if !v.earliest.known() {
+		return 0
+	}
+	if behind := v.earliest.sub(now.origin()); behind > Tolerance {
+		return behind
+	}
+	return 0
 }
 
 // InDoubt reports whether only an exchange can tell the right stamp. That is so before the first one, and after the

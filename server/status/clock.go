@@ -16,6 +16,11 @@ const refusesWritesFrom = time.Hour
 
 // clockFindings describes a node's clock if it is too far from the others.
 func clockFindings(skew clocks.Skew, isBroker bool) []finding.Finding {
+	if skew.Unconfirmed {
+		const text = "no other node has confirmed its clock since it started, so nothing expires by age; " +
+			"start another node, or remove those that are gone for good with `strandline cluster forget`"
+		return []finding.Finding{{Code: report.CodeClockUnconfirmed, Text: text, Fixed: true}}
+	}
 	if skew.Ahead.Abs() <= clocks.Tolerance {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 
 func TestClockFindings(t *testing.T) {
 	require.Empty(t, clockFindings(clocks.Skew{Ahead: -clocks.Tolerance, FromMedian: true}, true))
+	require.Equal(t, report.CodeClockUnconfirmed, clockFindings(clocks.Skew{Unconfirmed: true}, true)[0].Code)
 	for _, c := range []struct {
 		ahead                time.Duration
 		fromMedian, isBroker bool
