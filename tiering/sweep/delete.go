@@ -180,8 +180,7 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 			return ctx.Err()
 		}
 	}
-	now := s.cfg.Expiry.Now()
-	if remaining || len(failures) > 0 || now.Sub(time.UnixMilli(topic.DeletedMs)) < s.cfg.gracePeriod() {
+	if !s.deletionGraceEnded(topic) || remaining || len(failures) > 0 {
 		return errors.Join(failures...)
 	}
 	if intents && !s.mayClearDeletedTopicPrefixes(topic) {
@@ -223,6 +222,24 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 	return nil
 }
 
+// deletionGraceEnded reports whether a topic was deleted at least one grace period ago.
+func (s *Sweeper) deletionGraceEnded(topic catalog.DeletedTopic) bool {
+	return s.hasOutwaitedDeletion(topic) || s.cfg.Expiry.Now().Sub(time.UnixMilli(topic.DeletedMs)) >= s.cfg.gracePeriod()
+}
+
+// hasOutwaitedDeletion reports whether this process has known of a deletion for a whole grace period. The deletion's
+// stamp errs on the late side while the nodes' clocks disagree. By that stamp alone, a topic could stay for years.
+func (s *Sweeper) hasOutwaitedDeletion(topic catalog.DeletedTopic) bool {
+	s.mu.Lock()
+	seen, known := s.deletionSeen[topic]
+	if !known {
+		seen = time.Now()
+		s.deletionSeen[topic] = seen
+	}
+	s.mu.Unlock()
+	return time.Since(seen) >= s.cfg.gracePeriod()
+}
+
 // mayClearDeletedTopicPrefixes reports whether to delete everything under a deleted topic's prefixes while uploads may
 // still arrive. That is allowed once, one grace period after the manifests recorded the deletion.
 func (s *Sweeper) mayClearDeletedTopicPrefixes(topic catalog.DeletedTopic) bool {
@@ -251,7 +268,7 @@ func (s *Sweeper) deletePartition(
 		return true, false, fmt.Errorf("final manifest of %s: %w", tp, err)
 	}
 	published := sum.LiveCount + sum.DeadCount
-	if s.cfg.Expiry.Now().Sub(time.UnixMilli(topic.DeletedMs)) < s.cfg.gracePeriod() ||
+	if !s.deletionGraceEnded(topic) ||
 		(published > 0 && time.Since(since) < s.cfg.recoveryWindow()) || s.postponesBacklog(published) {
 		return true, false, nil
 	}
@@ -262,8 +279,9 @@ func (s *Sweeper) deletePartition(
 	segmentsRemain = len(page) == deletesPerRoundMax
 	omitted := func(catalog.Segment) bool { return time.Since(since) >= s.cfg.recoveryWindow() }
 	var ripe []catalog.Segment
+	outwaited := s.hasOutwaitedDeletion(topic) // the segments' stamps may be as wrong as the topic's
 	for _, seg := range page {
-		if s.deletable(topic.SegmentAfterDeletion(seg), omitted) {
+		if s.deletable(topic.SegmentAfterDeletion(seg), omitted) || (outwaited && seg.State != catalog.Started && omitted(seg)) {
 			ripe = append(ripe, seg)
 		} else if seg.State == catalog.Started {
 			uploadsPending = true

@@ -160,6 +160,22 @@ func TestAnObjectKeepsItsOwnDelayInADeletedTopic(t *testing.T) {
 	})
 }
 
+// While the nodes' clocks are split evenly, a deletion gets the later one's time.
+func TestATopicWithAStampInTheFutureGoesAfterItsWindow(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		s.dropTopic()
+		s.cfg.Expiry = expiry.OrOwn(nil, func() time.Time { return time.Now().AddDate(-1, 0, 0) })
+		s.sweep()
+		s.pass(time.Minute - time.Millisecond)
+		s.sweep()
+		require.Len(t, s.objects(), 2)
+		s.pass(time.Millisecond)
+		s.sweep()
+		require.Empty(t, s.stored(""))
+		require.Empty(t, s.catalog.DeletedTopics())
+	})
+}
+
 // W4.
 func TestNothingGoesFromALocationThatWasTakenOver(t *testing.T) {
 	for name, doom := range map[string]func(*stepped){"expired": (*stepped).expireFirst, "deleted": (*stepped).dropTopic} {

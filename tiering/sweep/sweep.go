@@ -149,6 +149,8 @@ type Sweeper struct {
 	dirty     map[cluster.TopicPartition]bool
 	manifests map[cluster.TopicPartition]*manifestState
 	finals    map[cluster.TopicPartition]time.Time // when each deleted partition's final manifest became durable
+	// when this process first saw each deletion of a topic, by the monotonic clock
+	deletionSeen map[catalog.DeletedTopic]time.Time
 	// deleted topics whose prefixes were emptied while uploads might still arrive
 	emptied   map[cluster.TopicID]bool
 	lastScrub ScrubReport
@@ -165,6 +167,7 @@ func New(cfg Config) *Sweeper {
 		dirty:        make(map[cluster.TopicPartition]bool),
 		manifests:    make(map[cluster.TopicPartition]*manifestState),
 		finals:       make(map[cluster.TopicPartition]time.Time),
+		deletionSeen: make(map[catalog.DeletedTopic]time.Time),
 		emptied:      make(map[cluster.TopicID]bool),
 		manifestErrs: make(map[cluster.TopicPartition]error),
 	}
@@ -312,6 +315,7 @@ func (s *Sweeper) sweepOnce(ctx context.Context) {
 		return tp.Partition < 0 && !(sweeps && waiting[tp.Topic])
 	})
 	maps.DeleteFunc(s.finals, func(tp cluster.TopicPartition, _ time.Time) bool { return !waiting[tp.Topic] })
+	maps.DeleteFunc(s.deletionSeen, func(d catalog.DeletedTopic, _ time.Time) bool { return !waiting[d.Topic] })
 	maps.DeleteFunc(s.emptied, func(id cluster.TopicID, _ bool) bool { return !waiting[id] })
 }
 
