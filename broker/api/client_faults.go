@@ -58,7 +58,7 @@ var clientFaults = map[int16]clientFault{
 	},
 	codeInvalidTimestamp: {
 		"refused records for their timestamps",
-		"correct the producer's clock, or raise message.timestamp.after.max.ms or message.timestamp.before.max.ms",
+		"correct the producer's clock or this broker's, or raise message.timestamp.after.max.ms or message.timestamp.before.max.ms",
 	},
 	codeInvalidRequiredAcks: {
 		"refused a producer's acks",

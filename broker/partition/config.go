@@ -65,6 +65,8 @@ type Config struct {
 	// follower's position have changed. Every append calls it, so it must be cheap. It
 	// must not block and must not call back.
 	OnChange func()
+	// ClockBehind says how far Now is behind the other nodes' clocks. It may wait a few seconds. Nil: it never is.
+	ClockBehind func() time.Duration
 	// Now is the clock; nil: time.Now.
 	Now    func() time.Time
 	Logger *slog.Logger

@@ -24,6 +24,9 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 	if err := p.checkAppendAllowed(req, r, settings); err != nil {
 		return AppendResult{}, nil, err
 	}
+	if err := p.checks.checkClockCanStamp(req, settings); err != nil {
+		return AppendResult{}, nil, err
+	}
 	s := appendBufferPool.Get().(*appendBuffers)
 	defer s.free()
 	form, err := batchValidator{p.name, p.cfg.Now}.validateAndConvert(req, settings, s)

@@ -45,6 +45,8 @@ type Config struct {
 	Logger      *slog.Logger     // nil: none
 	// Expiry tells the ages of segments and tombstones. Nil: Now does.
 	Expiry expiry.Clock
+	// ClockBehind is as in partition.Config.
+	ClockBehind func() time.Duration
 	// OnOffer, if set, is called when a partition has a flushed, sealed segment
 	// for the tier. It must not block.
 	OnOffer func(tp cluster.TopicPartition)

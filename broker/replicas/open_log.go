@@ -85,6 +85,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 			DiskFull:       func() bool { return m.Space.diskFull(home.Load()) },
 			DiskLow:        func() bool { return m.Space.diskLowNow(home.Load()) },
 			Withheld:       m.cfg.Withheld,
+			ClockBehind:    m.cfg.ClockBehind,
 			Load:           m.load,
 			OnNoSpace:      func(err error) { home.Load().recordNoSpace(err) },
 			Shortage:       func() partition.DiskShortage { return home.Load().shortage() },

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/integration/kit/chaos"
@@ -138,6 +139,24 @@ func TestOneWrongClockLeavesNoWrongStamps(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Retention would believe the timestamps that such a broker gives, and delete acknowledged records at once.
+func TestASlowClockStampsNoRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t)
+		c.createOn("stamped", "message.timestamp.type=LogAppendTime message.timestamp.after.max.ms=3600000", 2, 3)
+		time.Sleep(rest)
+		produce := func() error {
+			return c.connect().ProduceSync(t.Context(), &kgo.Record{Topic: "stamped"}).FirstErr()
+		}
+		c.setClock(2, slow)
+		require.NoError(t, produce())
+		c.setClock(2, -2*time.Hour)
+		require.ErrorIs(t, produce(), kerr.InvalidTimestamp)
+		c.setClock(2, 0)
+		require.NoError(t, produce())
+	})
 }
 
 // A broker must upload what only its own clock takes for expired, and go on deleting what has expired.

@@ -46,6 +46,15 @@ func (n *Node) Clock() expiry.Clock { return n.clock }
 // ClockSkew says how far this node's clock was from the others at its last exchange with the controller.
 func (n *Node) ClockSkew() clocks.Skew { return n.clock.view.Load().Skew }
 
+// ClockBehind says how far this node's clock is behind the others, or returns 0. Just after that clock has jumped, it may
+// wait a few seconds for them.
+func (n *Node) ClockBehind() time.Duration {
+	if n.clock.inDoubt() {
+		n.clock.awaitExchange()
+	}
+	return n.clock.view.Load().Behind(n.clock.instant())
+}
+
 func (c *clusterClock) instant() clocks.Instant {
 	return clocks.Instant{Wall: c.wall(), Uptime: time.Since(c.began)}
 }

@@ -24,6 +24,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		Keeper:        n.remote,
 		Now:           n.cfg.Now,
 		Expiry:        n.meta.Clock(),
+		ClockBehind:   n.meta.ClockBehind,
 		Logger:        n.cfg.Logger,
 		Hook:          n.cfg.Hook,
 		Failed:        n.reportFatal,
