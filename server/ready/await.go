@@ -45,7 +45,7 @@ func Await(ctx context.Context, b Broker) error {
 			served = time.Now()
 			if len(unopened) > 0 {
 				const message = "clients are served, but partitions cannot be opened: the broker is ready once they are gone or can be read"
-				const remedy = "bring their folders back from a copy and restart, or delete the topics, which also deletes their other partitions and their tier"
+				const remedy = "each partition's own error says what loses least; otherwise bring their folders back from a copy and restart, or delete the topics, which also deletes their other partitions and their tier"
 				b.Logger.Error(message, "partitions", strings.Join(unopened, "; "), "remedy", remedy)
 			}
 		}

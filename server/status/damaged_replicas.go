@@ -47,6 +47,7 @@ func damageRemedy(d replicas.DamageReport) string {
 	}
 	text += fmt.Sprintf(". Or give up records. A trim deletes all up to offset %d: %s, with %d in the tier. ",
 		d.TrimBefore-1, output.Pluralize(d.Costs.Trim, "offset"), d.Costs.TrimInTier)
+	text += soundRecordsInTrim(d)
 	text += fmt.Sprintf("Moving %s away loses %s",
 		output.Pluralize(int64(len(d.Costs.Files)), "damaged segment"), output.Pluralize(d.Costs.Removal, "offset"))
 	switch {
@@ -60,6 +61,19 @@ func damageRemedy(d replicas.DamageReport) string {
 		return text + ". So stop this broker, run `" + moveCommand(d.Costs.Files) + "` on its machine, and start it again"
 	}
 	return text + ". So " + trimSteps(d)
+}
+
+// soundRecordsInTrim names the records after the damage that the trim deletes too, or returns "".
+func soundRecordsInTrim(d replicas.DamageReport) string {
+	if len(d.Damage) == 0 {
+		return ""
+	}
+	end := d.Damage[len(d.Damage)-1].To
+	if end >= d.TrimBefore {
+		return ""
+	}
+	return fmt.Sprintf("Offsets %d to %d are readable, so copy them elsewhere first: "+
+		"uploads and compaction need the whole segment gone. ", end, d.TrimBefore-1)
 }
 
 // moveCommand renames files within their folder, which also works if they are unreadable.

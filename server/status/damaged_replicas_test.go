@@ -38,6 +38,18 @@ func TestDamageRemedyLosesLeast(t *testing.T) {
 	}
 }
 
+func TestDamageRemedyNamesTheSoundRecordsThatItGivesUp(t *testing.T) {
+	d := replicas.DamageReport{
+		Topic:      "t",
+		Damage:     []partition.Damage{{From: 5, To: 10}},
+		TrimBefore: 30,
+		Obstacle:   errors.New("no other replica is in sync"),
+	}
+	require.Contains(t, damageRemedy(d), "Offsets 10 to 29 are readable")
+	d.TrimBefore = 10
+	require.NotContains(t, damageRemedy(d), "readable")
+}
+
 func TestAReadErrorGetsARestartBeforeAnyLoss(t *testing.T) {
 	d := replicas.DamageReport{
 		Topic:    "t",

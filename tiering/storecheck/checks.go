@@ -148,8 +148,8 @@ func (c *checker) abortUnfinishedUploads(ctx context.Context, result *Result) er
 	_, err := objstore.AbortUploads(ctx, c.Store, c.largeKey(), func(key string) bool { return key == c.largeKey() })
 	if objstore.IsRefused(err) {
 		result.Outcome = Unsupported
-		result.Warning = "brokers cannot remove the parts that a crash leaves, so add a lifecycle rule that aborts " +
-			"incomplete multipart uploads: " + err.Error()
+		result.Warning = "brokers cannot remove the parts that a crash leaves, so grant the right to list and abort " +
+			"unfinished uploads, or add a lifecycle rule that aborts incomplete multipart uploads: " + err.Error()
 		return nil
 	}
 	return err
