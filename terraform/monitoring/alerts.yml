@@ -527,7 +527,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The table writer at {{ $labels.instance }} is down, so its tables get no rows."
-          remedy: "The writer exits once its last table has stopped. `journalctl -u strandline-table` and `strandline table status TOPIC --warehouse URL` name the cause and the remedy."
+          remedy: "The writer exits once its last table has stopped. `journalctl -u strandline-table` names the cause and the remedy."
 
       - alert: StrandlineTableWaiting
         expr: strandline_table_waiting_seconds > 600

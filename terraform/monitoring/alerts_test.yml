@@ -781,7 +781,7 @@ tests:
           - exp_labels: {severity: critical, job: strandline-table, instance: a}
             exp_annotations:
               summary: "The table writer at a is down, so its tables get no rows."
-              remedy: "The writer exits once its last table has stopped. `journalctl -u strandline-table` and `strandline table status TOPIC --warehouse URL` name the cause and the remedy."
+              remedy: "The writer exits once its last table has stopped. `journalctl -u strandline-table` names the cause and the remedy."
       - {alertname: StrandlineTableWriterDown, eval_time: 160m, exp_alerts: []}
 
   - interval: 1m
