@@ -118,7 +118,7 @@ func (wf *warehouseFlags) status(
 		s.CommitMs, s.RewrittenBytes = &cost.DurationMs, &cost.RewrittenBytes
 	}
 	if rolledBack {
-		s.Stopped = gaps.Error()
+		s.Stopped = gaps.Stop(s.Mode).Error()
 	}
 	// A table in a REST catalog has no version hint file, so the query names its current metadata.
 	scanned := s.Location
@@ -170,7 +170,7 @@ func (s *status) compareWithTopic(ctx context.Context, c *client.Flags, position
 			return err
 		}
 		if gaps := position.Gaps(log); gaps != nil {
-			s.Stopped = cmp.Or(gaps.Refusal(s.Mode), error(gaps)).Error()
+			s.Stopped = cmp.Or(gaps.Refusal(s.Mode), gaps.Stop(s.Mode)).Error()
 		}
 		if log.TopicID == position.TopicID {
 			s.Lag = output.IntOf(position.Lag(log.Ends))

@@ -161,8 +161,6 @@ func countedTime(k kind, unit time.Duration, count int64) (value, error) {
 		return value{}, errTimeOutOfRange
 	}
 	switch {
-	case k == kindTime && (micros < 0 || micros >= daySeconds*1e6):
-		return value{}, errors.New("the time of day is outside a day")
 	case micros < timestampMillisMin*1000 || micros/1000 > timestampMillisMax:
 		return value{}, errTimeOutOfRange
 	case k == kindDate:

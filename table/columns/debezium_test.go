@@ -26,7 +26,10 @@ func rowOfEnvelope(t *testing.T, envelope EncodedValue) (row map[string]any, xTy
 	schema, labels := layout.Save()
 	rows, err := NewRows(Open(schema, schema.HighestFieldID(), labels, nil))
 	require.NoError(t, err)
-	_ = rows.Add(&kgo.Record{Value: append([]byte("secret"), envelope.Payload...)}, reading)
+	_ = rows.Add(&kgo.Record{
+		Value:   append([]byte("secret"), envelope.Payload...),
+		Headers: []kgo.RecordHeader{{Key: "__debezium.oldkey", Value: []byte("old")}, {Key: "trace"}},
+	}, reading)
 	text, err := json.Marshal(rows.TakeBatch())
 	require.NoError(t, err)
 	var all []map[string]any
@@ -79,6 +82,9 @@ func TestTheTypesOfConnect(t *testing.T) {
 		{named("int32", "io.debezium.time.Date"), "-1", "date", "1969-12-31"},
 		{named("int32", "org.apache.kafka.connect.data.Time"), "1500", "string", "00:00:01.5"},
 		{named("int64", "io.debezium.time.MicroTime"), "3600000001", "string", "01:00:00.000001"},
+		{named("int64", "io.debezium.time.MicroTime"), "86400000000", "string", "24:00:00"},
+		{named("int64", "io.debezium.time.MicroTime"), "-3020399000000", "string", "-838:59:59"},
+		{named("int64", "io.debezium.time.MicroTime"), "-500000", "string", "-00:00:00.5"},
 		{named("int64", "io.debezium.time.Timestamp"), "1000", "timestamp", "1970-01-01T00:00:01"},
 		{named("int64", "io.debezium.time.NanoTimestamp"), "-1", "timestamp", "1969-12-31T23:59:59.999999"},
 		{named("string", "io.debezium.time.ZonedTimestamp"), `"2020-01-01T01:00:00.5+01:00"`, "timestamptz", "2020-01-01T00:00:00.5Z"},
@@ -222,4 +228,9 @@ func TestTheCauseForTheLogQuotesNoRecord(t *testing.T) {
 	require.NoError(t, err)
 	require.ErrorContains(t, row.Err, "secret")
 	require.NotContains(t, CauseForLog(row.Err), "secret")
+}
+
+func TestARowLacksTheOldPrimaryKey(t *testing.T) {
+	row, _ := rowOfEnvelope(t, wrapped(`"type": "int32"`, "1"))
+	require.Equal(t, []any{map[string]any{"key": "trace", "value": nil}}, row["_headers"])
 }

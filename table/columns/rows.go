@@ -75,6 +75,9 @@ func (r *Rows) TakeBatch() arrow.RecordBatch {
 // errorBytesMax bounds the text of the _error column, which may quote the record.
 const errorBytesMax = 500
 
+// oldKeyHeader is where Debezium puts the deleted key after a change of primary key. No row keeps it (table/rules U6).
+const oldKeyHeader = "__debezium.oldkey"
+
 // FixedError is a reason for a bad record whose text has no part of the record.
 type FixedError string
 
@@ -108,6 +111,9 @@ func (r *Rows) Add(record *kgo.Record, encoded EncodedValue) (bad error) {
 	}
 	headers := value{set: true}
 	for _, h := range record.Headers {
+		if encoded.fromEnvelope && h.Key == oldKeyHeader {
+			continue
+		}
 		headers.children = append(headers.children, value{
 			set:      true,
 			children: []value{textValue(strings.ToValidUTF8(h.Key, "\uFFFD")), bytesValue(h.Value)},

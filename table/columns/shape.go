@@ -374,7 +374,7 @@ func scalarText(t *node, v *value) (_ string, unquoted bool) {
 	case kindDate:
 		return time.Unix(v.n*daySeconds, 0).UTC().Format(time.DateOnly), false
 	case kindTime:
-		return time.UnixMicro(v.n).UTC().Format("15:04:05.999999"), false
+		return timeText(v.n), false
 	case kindTimestamp:
 		return time.UnixMicro(v.n).UTC().Format("2006-01-02T15:04:05.999999"), false
 	case kindTimestampTz:
@@ -384,6 +384,17 @@ func scalarText(t *node, v *value) (_ string, unquoted bool) {
 	default:
 		return string(v.bytes), false
 	}
+}
+
+// timeText formats the microseconds since midnight. PostgreSQL also has 24:00:00, and MySQL has negative times and
+// those of several days.
+func timeText(micros int64) string {
+	sign := ""
+	if micros < 0 {
+		sign, micros = "-", -micros
+	}
+	hours := micros / time.Hour.Microseconds()
+	return fmt.Sprintf("%s%02d:%s", sign, hours, time.UnixMicro(micros).UTC().Format("04:05.999999"))
 }
 
 const daySeconds = 24 * 60 * 60

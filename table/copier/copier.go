@@ -69,6 +69,7 @@ type Copier struct {
 	backlog                            rules.BacklogTrend
 	backlogLog                         ratelimit.Log
 	keySchemas                         rules.KeySchemas
+	checkedKeySamples                  int
 	warnedOfKeySchemas, inspectedStore bool
 }
 

@@ -32,7 +32,7 @@ func (s *session) handleGaps(ctx context.Context, gaps rules.Gaps) error {
 		}
 	}
 	if !s.AcceptGap {
-		return gaps
+		return gaps.Stop(s.mode)
 	}
 	p := &s.pending
 	p.gaps = gaps
@@ -186,7 +186,11 @@ func (s *session) judgeHoleForLatest(hole rules.Gap, hasEveryTombstone, firstCop
 
 func (s *session) logAcceptedGaps(gaps rules.Gaps, changes *rules.Changes) {
 	for _, gap := range gaps {
-		s.log.Warn("accepted a gap, and recorded it in the table", "gap", gap.String())
+		attributes := []any{"gap", gap.String()}
+		if effect := gap.Effect(s.table.Mode()); effect != "" {
+			attributes = append(attributes, "effect", effect)
+		}
+		s.log.Warn("accepted a gap, and recorded it in the table", attributes...)
 	}
 	if partitions := changes.Reread(); partitions != nil {
 		s.log.Warn("removed the rows from the log's start on, and reads those records again", "partitions", partitions)

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"strandline/schema/serde"
 	"strandline/table/columns"
 	"strandline/table/rules"
 )
@@ -34,6 +36,11 @@ func (s *session) noteChange(r *bufferedRecord) (needsRow bool, err error) {
 	if r.Value == nil {
 		operation = columns.Delete
 	} else if s.mode == rules.Debezium {
+		if r.reading.Err != nil {
+			if err := s.noteUnknownSchema(r); err != nil {
+				return false, err
+			}
+		}
 		r.reading, operation, err = s.envelopes.Open(r.reading)
 	}
 	switch {
@@ -61,6 +68,29 @@ func (s *session) noteTruncate(r *kgo.Record) error {
 	}
 	s.pending.gaps = append(s.pending.gaps, gap)
 	s.pending.changes.Truncate(rowOf(r))
+	return nil
+}
+
+// noteUnknownSchema stops the table at an envelope whose schema id gives no schema, unless the operator accepts that
+// gap. A commit records one such gap for each partition, however many records it has.
+func (s *session) noteUnknownSchema(r *bufferedRecord) error {
+	p := &s.pending
+	gap := rules.Gap{
+		Cause:     rules.UnknownSchema,
+		Partition: r.Partition,
+		Offset:    r.Offset,
+		Resume:    r.Offset + 1,
+		SchemaID:  r.reading.SchemaID,
+	}
+	if !s.AcceptGap {
+		return rules.Gaps{gap}
+	}
+	i := slices.IndexFunc(p.gaps, func(g rules.Gap) bool { return g.Cause == gap.Cause && g.Partition == gap.Partition })
+	if i >= 0 {
+		p.gaps[i].Resume = gap.Resume
+	} else {
+		p.gaps = append(p.gaps, gap)
+	}
 	return nil
 }
 
@@ -145,11 +175,35 @@ func (s *session) warnIfFallingBehind(ctx context.Context) error {
 
 // warnOfMixedKeySchemas warns once that keys were written with several schemas.
 func (s *session) warnOfMixedKeySchemas() {
-	if s.keySchemas.Mixed && !s.warnedOfKeySchemas {
+	if !s.warnedOfKeySchemas && (s.keySchemas.Mixed || s.keysHaveSeveralRegisteredSchemas()) {
 		s.warnedOfKeySchemas = true
 		s.log.Warn("the keys have more than one schema, which is a part of their bytes, so a key may have two rows; " +
 			"write a tombstone for each old key")
 	}
+}
+
+// keysHaveSeveralRegisteredSchemas asks the registry about the keys that begin like those with a schema id. It asks
+// again only after another id has appeared, or if the registry could not answer.
+func (s *session) keysHaveSeveralRegisteredSchemas() bool {
+	samples := s.keySchemas.Samples()
+	if len(samples) < 2 || len(samples) == s.checkedKeySamples {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(s.signal, optionalRequestTimeout)
+	defer cancel()
+	registered, answered := 0, true
+	for _, key := range samples {
+		_, err := s.Codec.SchemaOf(ctx, key)
+		if err == nil {
+			registered++
+		} else if errors.As(err, new(*serde.UnavailableError)) {
+			answered = false
+		}
+	}
+	if answered {
+		s.checkedKeySamples = len(samples)
+	}
+	return registered > 1
 }
 
 // warnOfNewPartition warns that producers may now send a key to another partition.

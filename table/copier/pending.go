@@ -168,6 +168,8 @@ func (s *session) resolveSchema(ctx context.Context, value []byte) (columns.Enco
 	case !errors.Is(err, client.ErrNoRegistry) || len(s.shapes) > 0 || s.usesRegistry:
 		// If the table has used a schema registry before, retry: the brokers that run it may just be down.
 		return columns.EncodedValue{}, err
+	case s.mode == rules.Debezium: // no envelope in JSON begins like this
+		return columns.EncodedValue{SchemaID: int32(id), Err: client.ErrNoRegistry}, nil
 	case !s.warnedOfFrames:
 		s.log.Warn(
 			"values begin like those with a schema id, but the cluster has no schema registry, so they get no columns; --schema-registry names another",

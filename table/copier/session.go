@@ -36,6 +36,7 @@ type session struct {
 	plain     PlainSchema
 
 	committed      time.Time
+	nextExpiry     time.Time
 	stalled        time.Duration // time spent fetching without getting records that the topic has
 	published      rules.Position
 	usesRegistry   bool
@@ -82,6 +83,11 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 				return err
 			}
 			if err := s.maintain(ctx); err != nil {
+				return err
+			}
+		} else if s.mode.KeepsLatest() && time.Now().After(s.nextExpiry) {
+			// Otherwise replaced values would stay in the store until the end of a long interval.
+			if err := s.expire(ctx); err != nil {
 				return err
 			}
 		}
@@ -161,7 +167,7 @@ func (s *session) openTable(ctx context.Context, cleanup rules.Cleanup) error {
 			}
 			created, err = true, s.table.Create(ctx, rules.StartPosition(s.first.TopicID, s.first.Starts))
 		case rolledBack && !s.AcceptGap:
-			return &rules.StopError{Err: gaps}
+			return gaps.Stop(s.table.Mode())
 		case rolledBack:
 			err = s.acceptRollback(ctx, gaps)
 		case err == nil:
@@ -282,9 +288,15 @@ func (s *session) publishPosition(ctx context.Context) error {
 	return nil
 }
 
-// maintain runs table maintenance for about one interval, or to completion before an ExitAtEnd
-// exit. A failed step is retried after the next commit. A returned error ends the session.
-func (s *session) maintain(ctx context.Context) error {
+// Between the commits of a latest-value table, the writer looks this often for snapshots to expire. That needs no
+// request unless one is due.
+const (
+	expiryCheckInterval = time.Second
+	expiryRetryInterval = time.Minute
+)
+
+// expire makes one attempt to expire the snapshots that are due. A returned error ends the session.
+func (s *session) expire(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.signal, cancel)()
@@ -298,7 +310,23 @@ func (s *session) maintain(ctx context.Context) error {
 	if ctx.Err() == nil && !errors.Is(err, warehouse.ErrConflict) {
 		s.trackWaiting(stepExpire, began, err)
 	}
-	began = time.Now()
+	s.nextExpiry = time.Now().Add(expiryCheckInterval)
+	if err != nil {
+		s.nextExpiry = time.Now().Add(expiryRetryInterval)
+	}
+	return nil
+}
+
+// maintain runs table maintenance for about one interval, or to completion before an ExitAtEnd
+// exit. A failed step is retried after the next commit. A returned error ends the session.
+func (s *session) maintain(ctx context.Context) error {
+	if err := s.expire(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.signal, cancel)()
+	began := time.Now()
 	for conflicts := 0; conflicts < 3 &&
 		((s.caughtUp && s.ExitAtEnd) || time.Since(began) < max(s.Interval, time.Second)); {
 		var tidy bool

@@ -81,6 +81,49 @@ func TestFlattenedEventsNeedANewTable(t *testing.T) {
 		"read 1 record; apart from any deletions, added or replaced 0 rows")
 }
 
+func TestDebeziumStopsAtAnUnknownSchema(t *testing.T) {
+	t.Parallel()
+	right := "http://" + kit.FreeAddr(t)
+	newSite(t, map[string]string{"schema.registry.listeners": right}).register("users-value", "json",
+		`{"type": "object", "properties": {"op": {"type": "string"},
+			"after": {"type": "object", "properties": {"name": {"type": "string"}}}}}`)
+	for name, settings := range map[string]map[string]string{
+		"no registry":    nil,
+		"wrong registry": {"schema.registry.listeners": "http://" + kit.FreeAddr(t)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, settings)
+			s.cli("", "topic", "create", "users")
+			const known, lost = "\x00\x00\x00\x00\x01", "\x00\x00\x00\x00\x09"
+			s.put("users", `1={"op": "c", "after": {"name": "ann"}}`, `2={"op": "c", "after": {"name": "bob"}}`,
+				"1="+known+`{"op": "u", "after": {"name": "anne"}}`, "2="+known+`{"op": "d"}`)
+			schema := writeFile(t, `{"type": "object", "properties": {"name": {"type": "string"}}}`)
+			run := []string{"run", "users", "--debezium", "--schema", schema, "--exit-at-end"}
+			require.Regexp(t, "offset 2 .*schema id 1,.*--schema-registry.*--accept-gap", s.fails(1, run...))
+			got := s.status("users")
+			require.Equal(t, []int{2, 0}, []int{got.Rows, got.Bad})
+			require.Contains(t, s.copyAll("users", "--table", "other", "--debezium", "--schema", schema, "--accept-gap"),
+				"2 of them bad")
+
+			run = append(run, "--schema-registry", right)
+			require.Empty(t, s.fails(0, run...))
+			rows := s.read(s.location("users"))
+			require.Len(t, rows, 1)
+			requireRow(t, `{"name": "anne", "_error": null}`, rows[0])
+
+			s.put("users", "1="+lost+"mark1x", "1="+lost+"mark2x", "3="+known+`{"op": "c", "after": {"name": "cid"}}`)
+			require.Contains(t, s.fails(1, run...), "schema id 9,")
+			require.Contains(t, s.fails(0, append(run, "--accept-gap")...), "up to offset 5")
+			rows = s.read(s.location("users"))
+			require.Len(t, rows, 2)
+			requireRow(t, `{"name": null, "_raw": null, "_error": "the registry has no schema 9"}`, rows[0])
+			requireRow(t, `{"name": "cid"}`, rows[1])
+			require.Len(t, s.status("users").Gaps, 1)
+			require.Empty(t, s.fails(0, run...))
+		})
+	}
+}
+
 // background starts a process that ends with the test, and shows its output if the test fails.
 func background(t *testing.T, cmd *exec.Cmd, stop syscall.Signal) {
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))

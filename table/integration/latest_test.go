@@ -141,6 +141,64 @@ func TestLatestFromTheTier(t *testing.T) {
 	}
 }
 
+func TestLatestAfterATrim(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.cli("", "topic", "create", "users")
+	s.put("users", "ann=1")
+	s.copyAll("users", "--latest")
+	s.put("users", "ann", "bob=1")
+	s.cli("", "topic", "trim", "users", "--before", "2", "--execute")
+	const effect = "keeps the outdated row"
+	require.Contains(t, s.fails(1, "run", "users", "--exit-at-end"), effect)
+	require.Contains(t, s.status("users").Stopped, effect)
+	require.Regexp(t, "WARN.*"+effect, s.fails(0, "run", "users", "--exit-at-end", "--accept-gap"))
+	require.Equal(t, []string{"ann=1", "bob=1"}, s.pairs("users"))
+}
+
+func TestLatestDeletesReplacedValuesBetweenCommits(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.cli("", "topic", "create", "users")
+	s.put("users", "ann=1")
+	s.copyAll("users", "--latest")
+	folder := strings.TrimPrefix(s.location("users"), "file://")
+	old, err := filepath.Glob(folder + "/data/*.parquet")
+	require.NoError(t, err)
+	require.Len(t, old, 1)
+	metadata := strings.TrimPrefix(s.status("users").Metadata, "file://")
+	text, err := os.ReadFile(metadata)
+	require.NoError(t, err)
+	brief := strings.Replace(string(text), `"properties":{`,
+		`"properties":{"history.expire.max-snapshot-age-ms":"5000",`, 1)
+	require.NoError(t, os.WriteFile(metadata, []byte(brief), 0o600))
+
+	s.put("users", "ann=2")
+	s.start("users", "--interval", "6h")
+	kit.Eventually(t, waitTimeout, "the replaced file is deleted", func() bool {
+		_, err := os.Stat(old[0])
+		return os.IsNotExist(err)
+	})
+	require.Equal(t, []string{"ann=2"}, s.pairs("users"))
+}
+
+func TestLatestWarnsOnlyOfRegisteredKeySchemas(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[string]string{"schema.registry.listeners": "http://" + kit.FreeAddr(t)})
+	s.cli("", "topic", "create", "users")
+	s.register("users-value", "avro", `"string"`)
+	s.register("users-key", "avro", `"int"`)
+	const value = "=\x00\x00\x00\x00\x01\x02a"
+	// These are the longs 1<<24, 2<<24 and 3<<24.
+	s.put("users", "\x00\x00\x00\x00\x01\x00\x00\x00"+value, "\x00\x00\x00\x00\x02\x00\x00\x00"+value,
+		"\x00\x00\x00\x00\x03\x00\x00\x00"+value)
+	require.Empty(t, s.fails(0, "run", "users", "--latest", "--exit-at-end"))
+
+	s.cli("", "topic", "create", "framed")
+	s.put("framed", "\x00\x00\x00\x00\x01\x02a"+value, "\x00\x00\x00\x00\x02\x02"+value)
+	require.Contains(t, s.fails(0, "run", "framed", "--latest", "--exit-at-end"), "more than one schema")
+}
+
 func TestLatestAfterAMissedTombstone(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, map[string]string{"log.initial.task.delay.ms": "100", "log.cleaner.backoff.ms": "100"})
@@ -153,7 +211,7 @@ func TestLatestAfterAMissedTombstone(t *testing.T) {
 		s.put("users", "cid=1")
 		return !strings.Contains(s.cli("", "consume", "users", "--offset", "0", "--exit-at-end", "-o", "json"), `"ann"`)
 	})
-	require.Regexp(t, "tombstone.*--accept-gap", s.fails(1, "run", "users", "--exit-at-end"))
+	require.Regexp(t, "tombstone.*--accept-gap.*snapshot without the rows", s.fails(1, "run", "users", "--exit-at-end"))
 	s.cli("", "topic", "alter", "users", "--config", "delete.retention.ms=86400000")
 	require.Contains(t, s.fails(0, "run", "users", "--exit-at-end", "--accept-gap"), "reads those records again")
 	require.Equal(t, []string{"bob=1", "cid=1"}, s.pairs("users"))
@@ -196,7 +254,7 @@ func TestLatestAfterARollbackThatKeepsTheNumberOfRows(t *testing.T) {
 	for n := 1; fmt.Sprint(n) != hint(location); n++ {
 		_ = os.Remove(fmt.Sprintf("%s/metadata/v%d.metadata.json", strings.TrimPrefix(location, "file://"), n))
 	}
-	require.Regexp(t, "rolled back.*--accept-gap", s.fails(1, "run", "users"))
+	require.Regexp(t, "rolled back.*--accept-gap.*snapshot without the rows", s.fails(1, "run", "users"))
 	s.copyAll("users", "--accept-gap")
 	require.Equal(t, []string{"bob=1", "ann=2"}, s.pairs("users"))
 }

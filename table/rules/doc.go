@@ -31,7 +31,8 @@
 //   - U4 U1 depends on no file's name, order, size or partition.
 //   - U5 Memory grows with neither the table's rows nor the backlog.
 //   - U6 A replaced value leaves the store with its last snapshot. After a kill or a failure, it leaves with a sweep.
-//   - U7 An undecodable value replaces its key's row, with _error.
+//   - U7 An undecodable value replaces its key's row, with _error. An envelope of Debezium whose schema is unknown is
+//     a Gap first, because another registry may have the schema, and the row keeps none of the value's bytes.
 //
 // Its position has a property name of its own, so that earlier releases stop. An unchanged number of rows does not
 // rule out a rollback there (T2), and an accepted Gap can make it read the log again (Changes.AfterGaps).

@@ -3,6 +3,7 @@ package rules
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -18,11 +19,14 @@ const (
 	RolledBack GapCause = "rolled_back" // the table may have been rolled back to a snapshot with unknown offsets
 	// SourceTruncated is Debezium's record of a TRUNCATE. It has no order with the records of other partitions.
 	SourceTruncated GapCause = "truncate"
+	// UnknownSchema is an envelope of Debezium whose schema id gives no schema. Its row could keep nothing of it (U7).
+	UnknownSchema GapCause = "unknown_schema"
 )
 
 // Gap is a discontinuity between a table and its topic (T7). Offset is the next offset that the table needs, and Resume
 // is where the log continues. A Recreated gap covers all partitions, and sets OldID and NewID instead. A RolledBack gap
-// sets Snapshot to the current snapshot's oldest known ancestor, and Offsets to those of the last commit.
+// sets Snapshot to the current snapshot's oldest known ancestor, and Offsets to those of the last commit. An
+// UnknownSchema gap runs from the first such record to the last one of a commit, and sets SchemaID to the first one's.
 type Gap struct {
 	Cause     GapCause `json:"cause"`
 	Partition int32    `json:"partition"`
@@ -32,6 +36,7 @@ type Gap struct {
 	NewID     string   `json:"new_topic_id,omitempty"`
 	Snapshot  int64    `json:"snapshot_id,omitempty"`
 	Offsets   []int64  `json:"offsets,omitempty"`
+	SchemaID  int32    `json:"schema_id,omitempty"`
 }
 
 func (g Gap) String() string {
@@ -64,6 +69,17 @@ func (g Gap) String() string {
 			g.Offset,
 			g.Partition,
 		)
+	case UnknownSchema:
+		text := fmt.Sprintf(
+			"the value at offset %d of partition %d has the schema id %d, but there is no registry, or it has no usable schema with that id",
+			g.Offset,
+			g.Partition,
+			g.SchemaID,
+		)
+		if last := g.Resume - 1; last > g.Offset {
+			text += fmt.Sprintf("; more such values follow, up to offset %d", last)
+		}
+		return text
 	case RolledBack:
 		return fmt.Sprintf(
 			"the table may have been rolled back: it descends from another engine's snapshot %d, whose ancestors have expired; rows before the offsets %v may be missing",
@@ -74,6 +90,27 @@ func (g Gap) String() string {
 		return fmt.Sprintf(
 			"the topic was deleted and created again: the table has topic id %s, and the cluster has %s; offsets begin again",
 			g.OldID, g.NewID)
+	}
+}
+
+// Effect says what accepting the gap does to the rows of a latest-value table. It is empty for other tables, and where
+// String or Refusal says it.
+func (g Gap) Effect(mode Mode) string {
+	if !mode.KeepsLatest() {
+		return ""
+	}
+	const reread = " from the log's start on, and then reads those records again; queries miss those rows until the writer has caught up"
+	switch g.Cause {
+	case Expired:
+		return "keeps the outdated row of each key whose last update or deletion was in the gap"
+	case Truncated:
+		return "first commits a snapshot without the partition's rows" + reread
+	case Removed, RolledBack:
+		return "first commits a snapshot without the rows of all partitions" + reread
+	case UnknownSchema:
+		return "replaces the row of each such value's key with an empty one that has _error, even if the value is a deletion"
+	default:
+		return ""
 	}
 }
 
@@ -89,8 +126,22 @@ func (gaps Gaps) Error() string {
 	if len(gaps) > shown {
 		lines = append(lines, fmt.Sprintf("%d more partitions have a gap", len(gaps)-shown))
 	}
-	return strings.Join(lines, "; ") +
-		". Run once with --accept-gap to go on and record the gap in the table, or start a new table in another --warehouse"
+	remedy := "Run once with --accept-gap to go on and record the gap in the table, or start a new table in another --warehouse"
+	if slices.ContainsFunc(gaps, func(g Gap) bool { return g.Cause == UnknownSchema }) {
+		remedy = "Name the right registry with --schema-registry. If the schema is lost for good, run once with --accept-gap"
+	}
+	return strings.Join(lines, "; ") + ". " + remedy
+}
+
+// Stop returns the error with which a table of this mode stops at the gaps. It says what accepting them would do.
+func (gaps Gaps) Stop(mode Mode) error {
+	var effects string
+	for _, g := range gaps {
+		if effect := g.Effect(mode); !strings.Contains(effects, effect) {
+			effects += ". Accepting " + effect
+		}
+	}
+	return Stopf("%w%s", gaps, effects)
 }
 
 // Refusal returns the error with which a table of this mode stops although the operator accepts the gaps, or nil.

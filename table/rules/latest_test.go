@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -74,18 +75,39 @@ func TestOnlyABacklogThatKeepsGrowingCounts(t *testing.T) {
 }
 
 func TestKeysWithSeveralSchemas(t *testing.T) {
-	mixed := func(framed bool, keys ...string) bool {
-		k := KeySchemas{Framed: framed}
+	after := func(framed bool, keys ...string) *KeySchemas {
+		k := &KeySchemas{Framed: framed}
 		for _, key := range keys {
 			k.Add([]byte(key))
 		}
-		return k.Mixed
+		return k
 	}
-	require.True(t, mixed(true, "\x00\x00\x00\x00\x01a", "text", "\x00\x00\x00\x00\x02a"))
-	require.False(t, mixed(true, "\x00\x00\x00\x00\x01a", "\x00\x00\x00\x00\x01b", "\x00\x00\x00\x00\x00\x00\x00\x07"))
-	require.False(t, mixed(false, "\x00\x00\x00\x00\x01a", "\x00\x00\x00\x00\x02a"))
-	require.True(t, mixed(false, `{"schema":{"type":"int32"},"payload":1}`, `{"schema":{"type":"int64"},"payload":1}`))
-	require.False(t, mixed(false, `{"schema":{"type":"int32"},"payload":1}`, `{"schema":{"type":"int32"},"payload":2}`))
+	const a1, b1, a2 = "\x00\x00\x00\x00\x01a", "\x00\x00\x00\x00\x01b", "\x00\x00\x00\x00\x02a"
+	k := after(true, a1, "text", b1, "\x00\x00\x00\x00\x00\x00\x00\x07", a2)
+	require.Equal(t, [][]byte{[]byte(a1), []byte(a2)}, k.Samples())
+	require.False(t, k.Mixed)
+	for id := range byte(100) {
+		k.Add([]byte{0, 0, 0, 1, id, 0})
+	}
+	require.Len(t, k.Samples(), keySamplesMax)
+	require.Empty(t, after(false, a1, a2).Samples())
+	const int32Key = `{"schema":{"type":"int32"},"payload":1}`
+	require.True(t, after(false, int32Key, `{"schema":{"type":"int64"},"payload":1}`).Mixed)
+	require.False(t, after(false, int32Key, `{"schema":{"type":"int32"},"payload":2}`).Mixed)
+}
+
+func TestAStopSaysWhatAcceptingDoes(t *testing.T) {
+	for cause, effect := range map[GapCause]string{
+		Expired:       "keeps the outdated row",
+		Truncated:     "first commits a snapshot without the partition's rows",
+		Removed:       "first commits a snapshot without the rows of all partitions",
+		RolledBack:    "first commits a snapshot without the rows of all partitions",
+		UnknownSchema: "replaces the row",
+	} {
+		gaps := Gaps{{Cause: cause}, {Cause: cause, Partition: 1}}
+		require.Equal(t, 1, strings.Count(gaps.Stop(Debezium).Error(), ". Accepting "+effect), cause)
+		require.EqualError(t, gaps.Stop(History), gaps.Error())
+	}
 }
 
 func TestALatestValueTableKeepsFewSnapshots(t *testing.T) {
