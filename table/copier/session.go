@@ -85,11 +85,8 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 			if err := s.maintain(ctx); err != nil {
 				return err
 			}
-		} else if s.mode.KeepsLatest() && time.Now().After(s.nextExpiry) {
-			// Otherwise replaced values would stay in the store until the end of a long interval.
-			if err := s.expire(ctx); err != nil {
-				return err
-			}
+		} else if err := s.expireBetweenCommits(ctx); err != nil {
+			return err
 		}
 		c.Stats.Remaining.Store(lag)
 		if arrived && c.ExitAtEnd {
@@ -295,12 +292,31 @@ const (
 	expiryRetryInterval = time.Minute
 )
 
-// expire makes one attempt to expire the snapshots that are due. A returned error ends the session.
-func (s *session) expire(ctx context.Context) error {
+// expireBetweenCommits keeps replaced values from staying in the store until the end of a long interval.
+func (s *session) expireBetweenCommits(ctx context.Context) error {
+	now := time.Now()
+	if !s.mode.KeepsLatest() || now.Before(s.nextExpiry) {
+		return nil
+	}
+	s.nextExpiry = now.Add(expiryCheckInterval)
+	if !s.table.ExpiryDue(now) {
+		return nil
+	}
+	return s.attemptExpiry(ctx, func(ctx context.Context, now time.Time) error {
+		// Since the last load, another engine may have tagged a snapshot, or changed what the table keeps.
+		if err := s.table.Load(ctx); err != nil {
+			return err
+		}
+		return s.table.Expire(ctx, now)
+	})
+}
+
+// attemptExpiry calls expire once. A returned error ends the session.
+func (s *session) attemptExpiry(ctx context.Context, expire func(context.Context, time.Time) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.signal, cancel)()
-	began, err := time.Now(), s.attemptWithTimeout(stepExpire, func() error { return s.table.Expire(ctx, time.Now()) })
+	began, err := time.Now(), s.attemptWithTimeout(stepExpire, func() error { return expire(ctx, time.Now()) })
 	if errors.Is(err, errStepTimedOut) {
 		return err
 	}
@@ -310,7 +326,6 @@ func (s *session) expire(ctx context.Context) error {
 	if ctx.Err() == nil && !errors.Is(err, warehouse.ErrConflict) {
 		s.trackWaiting(stepExpire, began, err)
 	}
-	s.nextExpiry = time.Now().Add(expiryCheckInterval)
 	if err != nil {
 		s.nextExpiry = time.Now().Add(expiryRetryInterval)
 	}
@@ -320,7 +335,7 @@ func (s *session) expire(ctx context.Context) error {
 // maintain runs table maintenance for about one interval, or to completion before an ExitAtEnd
 // exit. A failed step is retried after the next commit. A returned error ends the session.
 func (s *session) maintain(ctx context.Context) error {
-	if err := s.expire(ctx); err != nil {
+	if err := s.attemptExpiry(ctx, s.table.Expire); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -102,8 +102,9 @@ func TestDebeziumStopsAtAnUnknownSchema(t *testing.T) {
 			require.Regexp(t, "offset 2 .*schema id 1,.*--schema-registry.*--accept-gap", s.fails(1, run...))
 			got := s.status("users")
 			require.Equal(t, []int{2, 0}, []int{got.Rows, got.Bad})
-			require.Contains(t, s.copyAll("users", "--table", "other", "--debezium", "--schema", schema, "--accept-gap"),
-				"2 of them bad")
+			other := s.copyAll("users", "--table", "other", "--group-suffix", "other", "--debezium", "--schema", schema,
+				"--accept-gap")
+			require.Contains(t, other, "2 of them bad")
 
 			run = append(run, "--schema-registry", right)
 			require.Empty(t, s.fails(0, run...))

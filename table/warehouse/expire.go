@@ -17,12 +17,40 @@ import (
 // failure does not delay new records. It deletes their files only in a latest-value table (table/rules U6). Other
 // tables keep them until deleteOrphans runs.
 func (t *Table) Expire(ctx context.Context, now time.Time) error {
+	e, err := t.planExpiry(now)
+	if e.updates == nil {
+		return err
+	}
+	// A snapshot that cannot be read must expire all the same. The sweep then finds its files.
+	files, listErr := t.filesToDeleteWith(ctx, e.snapshotIDs)
+	err = t.commit(ctx, e.updates, e.requirements...)
+	if loadErr := t.Load(ctx); loadErr != nil || len(files) == 0 {
+		return cmp.Or(loadErr, err, listErr)
+	}
+	// The loaded table decides, because the commit may have taken effect despite an error.
+	return cmp.Or(t.deleteUnreferenced(ctx, files), err, listErr)
+}
+
+// ExpiryDue reports whether Expire has work in the table as it was loaded. It makes no request.
+func (t *Table) ExpiryDue(now time.Time) bool {
+	e, _ := t.planExpiry(now) // Expire reports the error after each commit
+	return e.updates != nil
+}
+
+// expiry is the commit that removes what has expired.
+type expiry struct {
+	snapshotIDs  []int64
+	updates      []table.Update
+	requirements []table.Requirement
+}
+
+func (t *Table) planExpiry(now time.Time) (expiry, error) {
 	if !t.gcEnabled() {
-		return nil
+		return expiry{}, nil
 	}
 	keep, err := t.snapshotRetention()
 	if err != nil {
-		return err
+		return expiry{}, err
 	}
 	var updates []table.Update
 	var requirements []table.Requirement
@@ -51,17 +79,7 @@ func (t *Table) Expire(ctx context.Context, now time.Time) error {
 	for _, id := range ids {
 		updates = append(updates, table.NewRemoveSnapshotsUpdate([]int64{id}, false))
 	}
-	if updates == nil {
-		return nil
-	}
-	// A snapshot that cannot be read must expire all the same. The sweep then finds its files.
-	files, listErr := t.filesToDeleteWith(ctx, ids)
-	err = t.commit(ctx, updates, requirements...)
-	if loadErr := t.Load(ctx); loadErr != nil || len(files) == 0 {
-		return cmp.Or(loadErr, err, listErr)
-	}
-	// The loaded table decides, because the commit may have taken effect despite an error.
-	return cmp.Or(t.deleteUnreferenced(ctx, files), err, listErr)
+	return expiry{ids, updates, requirements}, nil
 }
 
 // filesToDeleteWith returns the keys of the files that may go as soon as the snapshots have expired.
