@@ -94,6 +94,8 @@
 //   - BucketDefaults: a producer in each zone writes those JSON events to 30 partitions, together
 //     10 MB/s. A consumer of three partitions takes the latency from their timestamps. Bytes between
 //     zones are the brokers' own count, and all figures are for each byte of keys and values.
+//   - WritesBesideUploads: four connections write batches of 128 KB on a fixed schedule, to four
+//     partitions whose segments of 32 MiB are sealed together.
 //   - Mirror: 8 partitions hold uncompressed records of 1 kB.
 //   - Drain: one of four brokers is emptied of a topic with 12 partitions of three replicas.
 package cost

@@ -79,7 +79,7 @@ func (s uploadSide) takeTurn(b *testing.B) {
 	})
 	producer := rawProducer{
 		topic:       "steady",
-		batch:       randomBatch(16, 1000),
+		batch:       randomBatch(128, 1000),
 		connections: writtenPartitions,
 		lasting:     writeTurn,
 		perSecond:   writtenBytesPerSecond,
