@@ -77,7 +77,12 @@ func (v *volume) startServer(t *testing.T) string {
 		_ = unix.Unmount(dir, unix.MNT_DETACH)
 	})
 	file := filepath.Join(dir, volumeFile)
-	kit.Eventually(t, time.Minute, "the volume's file is served", func() bool { return unix.Access(file, unix.F_OK) == nil })
+	kit.Eventually(
+		t,
+		time.Minute,
+		"the volume's file is served",
+		func() bool { return unix.Access(file, unix.F_OK) == nil },
+	)
 	return file
 }
 

@@ -62,7 +62,8 @@ func retentionDifference(
 			"Remove it with `strandline cluster config unset %s --node %d`",
 			output.IDList(overridden), longest.BrokerKey, overridden[0]), shorter
 	}
-	return text + fmt.Sprintf("Tiered topics that inherit it keep the longest while they upload, unless a broker before 0.11 leads them. "+
+	return text + fmt.Sprintf("Tiered topics that inherit it keep the longest while they upload, "+
+		"unless a broker before 0.11 leads them. "+
 		"Other topics follow their leader's value. Give every broker's file the value that you intend, "+
 		"or set one for all, as `strandline cluster config set %s=%s` does for the longest. "+
 		"A stopped broker counts until `strandline cluster forget` removes it, "+

@@ -281,7 +281,8 @@ func (s *Sweeper) deletePartition(
 	var ripe []catalog.Segment
 	outwaited := s.hasOutwaitedDeletion(topic) // the segments' stamps may be as wrong as the topic's
 	for _, seg := range page {
-		if s.deletable(topic.SegmentAfterDeletion(seg), omitted) || (outwaited && seg.State != catalog.Started && omitted(seg)) {
+		ripeByOwnWait := outwaited && seg.State != catalog.Started && omitted(seg)
+		if ripeByOwnWait || s.deletable(topic.SegmentAfterDeletion(seg), omitted) {
 			ripe = append(ripe, seg)
 		} else if seg.State == catalog.Started {
 			uploadsPending = true

@@ -15,8 +15,11 @@ import (
 // gatherTimeout is how long a scrape waits for collectors that may be waiting for a disk.
 const gatherTimeout = 2 * time.Second
 
-var diskHung = desc("strandline_disk_hung",
-	"1 while a call to a log or metadata directory has not returned for disk.hang.timeout.ms, else 0. A sync on a busy disk may take twelve times as long.", "dir")
+var diskHung = desc(
+	"strandline_disk_hung",
+	"1 while a call to a log or metadata directory has not returned for disk.hang.timeout.ms, else 0. A sync on a busy disk may take twelve times as long.",
+	"dir",
+)
 
 // Watchdog knows which disks hang or are slow, and answers without touching them.
 type Watchdog interface {
