@@ -141,12 +141,16 @@ func (fl *Flags) CanFailOver() bool {
 	return fl.brokers.hasSeveralBrokers() || (len(fl.Seeds) > 1 && fl.cluster.id() != "")
 }
 
-// IsFailoverError reports whether err may go away once another broker has taken over.
+// IsFailoverError reports whether err may go away once a broker has taken over.
 func (fl *Flags) IsFailoverError(err error) bool {
-	if err == nil || !fl.CanFailOver() || errors.As(err, new(*ExplainedError)) {
+	if err == nil || errors.As(err, new(*ExplainedError)) {
 		return false
 	}
 	err = FirstBrokerError(err)
+	if !fl.CanFailOver() {
+		// A lone broker gives this answer while it opens new partitions, as after a recovery.
+		return errors.Is(err, kerr.NotLeaderForPartition)
+	}
 	// Match "unknown broker" by its text, because kgo does not export its error for a broker missing from the metadata.
 	return ConnectionLost(err) || strings.HasSuffix(err.Error(), "unknown broker") || slices.ContainsFunc([]error{
 		kerr.LeaderNotAvailable, kerr.NotLeaderForPartition, kerr.OffsetNotAvailable, kerr.FencedLeaderEpoch,
