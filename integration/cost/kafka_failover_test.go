@@ -48,7 +48,7 @@ func (c *comparison) failLeaders(b *testing.B, name string, signal syscall.Signa
 		revive(leader)
 		s.leaders(b, failoverTopic) // waits until it is in sync again
 	}
-	c.addRows(name, results, []string{unitSeconds}, nil)
+	c.addRows(name, results, []string{unitSeconds})
 }
 
 // awaitWrite tries each broker until one acknowledges a record, and returns that broker's index.

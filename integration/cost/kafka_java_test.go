@@ -34,8 +34,7 @@ func (c *comparison) producerPerformance(b *testing.B) {
 		round:     5 * time.Second,
 		warmUpMax: 130 * time.Second,
 		run:       startJavaProducer(b).runTurn,
-		units:     []string{unitRate},
-		details:   []string{unitCPU},
+		units:     []string{unitRate, unitCPU},
 	})
 }
 

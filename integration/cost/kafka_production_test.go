@@ -41,8 +41,7 @@ func (c *comparison) production(b *testing.B) {
 		warmUpMax: 300 * time.Second,
 		run:       func(t *turn) error { return apps[t.side].runTurn(b.Context(), t) },
 		after:     func(t *turn) { t.values[unitMemory] = t.residentMB(b) },
-		units:     []string{unitCPUEach, unitDeliveryP99, unitMemory},
-		details:   []string{unitDeliveryP50},
+		units:     []string{unitCPUEach, unitDeliveryP99, unitMemory, unitDeliveryP50},
 	})
 }
 

@@ -43,8 +43,7 @@ func (c *comparison) fetchCached(b *testing.B) {
 		round:     2 * time.Second,
 		warmUpMax: 90 * time.Second,
 		run:       func(t *turn) error { return t.fetchRepeatedly(b, nil) },
-		units:     []string{unitRate},
-		details:   []string{unitCPU},
+		units:     []string{unitRate, unitCPU},
 	})
 	for s, f := range results {
 		if most := slices.Max(f[unitDisk]); most > 1 {
@@ -65,8 +64,7 @@ func (c *comparison) catchUp(b *testing.B) {
 		after: func(t *turn) {
 			t.values[unitPlainRead] = 100 * t.values[unitRate] / plainRead(b, t.segments(b, storedTopic))
 		},
-		units:   []string{unitPlainRead},
-		details: []string{unitCPU},
+		units: []string{unitPlainRead, unitCPU},
 	})
 	for s, f := range results {
 		if least := slices.Min(f[unitDisk]); least < 95 {

@@ -19,7 +19,7 @@ import (
 
 var kafkaLoads = flag.String("kafka.load", "", "the loads of BenchmarkKafka, separated by commas")
 
-// defaultLoads give the README's rows, and take about half an hour.
+// defaultLoads give the table in docs/performance.md, and take about half an hour.
 const defaultLoads = "Gzip,Upload,MemoryUpload,Replay,Production,Commit,UnsyncedCommit"
 
 // comparisonDiskBytes is more than the logs of both sides ever take together.
@@ -50,7 +50,7 @@ var parts = []part{
 	{"Failover", trioSetup, (*comparison).failover},
 }
 
-// BenchmarkKafka prints the comparisons with Apache Kafka for README.md and docs/performance.md,
+// BenchmarkKafka prints the comparison with Apache Kafka for docs/performance.md,
 // which has the method. A part that fails does not stop the others. With -short it only shows
 // that it works.
 //
@@ -85,7 +85,7 @@ func BenchmarkKafka(b *testing.B) {
 		})
 	}
 	c.logf("done")
-	c.printTables()
+	c.printTable()
 }
 
 func chosenParts(b *testing.B) []part {
@@ -127,7 +127,7 @@ type comparison struct {
 	// capacity is Kafka's median MB/s at saturation, or 0 until that is measured.
 	capacity float64
 
-	readmeRows, allRows, warnings []string
+	rows, warnings []string
 }
 
 func (c *comparison) sides() []*side { return []*side{c.ours, c.kafka} }
@@ -136,35 +136,27 @@ func (c *comparison) logf(format string, args ...any) {
 	fmt.Printf("%4.0f s  %s\n", time.Since(c.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// warn prints a reason to doubt the figures, now and again below the tables.
+// warn prints a reason to doubt the figures, now and again below the table.
 func (c *comparison) warn(format string, args ...any) {
 	warning := "WARNING: " + fmt.Sprintf(format, args...)
 	c.warnings = append(c.warnings, warning)
 	c.logf("%s", warning)
 }
 
-// addRows prints a row for each unit. The README leaves out the units in details.
-func (c *comparison) addRows(load string, results map[*side]figures, units, details []string) {
-	for _, unit := range slices.Concat(units, details) {
-		row := func(cell func([]float64) string) string {
-			ours, kafka := results[c.ours][unit], results[c.kafka][unit]
-			return fmt.Sprintf("| %s: %s | %s | %s |", load, unit, cell(ours), cell(kafka))
-		}
-		fmt.Println(row(medianAndRange))
-		c.allRows = append(c.allRows, row(medianAndRange))
-		if slices.Contains(units, unit) {
-			c.readmeRows = append(c.readmeRows, row(func(v []float64) string { return rounded(median(v)) }))
-		}
+// addRows prints a row for each unit.
+func (c *comparison) addRows(load string, results map[*side]figures, units []string) {
+	for _, unit := range units {
+		ours := medianAndRange(results[c.ours][unit])
+		kafka := medianAndRange(results[c.kafka][unit])
+		row := fmt.Sprintf("| %s: %s | %s | %s |", load, unit, ours, kafka)
+		fmt.Println(row)
+		c.rows = append(c.rows, row)
 	}
 }
 
-func (c *comparison) printTables() {
+func (c *comparison) printTable() {
 	header := "| load | Strandline | Kafka " + kit.KafkaVersion + " |\n|---|--:|--:|\n"
-	fmt.Printf("\nFor docs/performance.md:\n\n%s%s\n", header, strings.Join(c.allRows, "\n"))
-	if *kafkaLoads == "" { // the README's rows come from one run
-		fmt.Printf("\nFor README.md:\n\n%s%s\n", header, strings.Join(c.readmeRows, "\n"))
-	}
-	fmt.Println()
+	fmt.Printf("\nFor docs/performance.md:\n\n%s%s\n\n", header, strings.Join(c.rows, "\n"))
 	for _, warning := range c.warnings {
 		fmt.Println(warning)
 	}

@@ -60,8 +60,7 @@ func (c *comparison) upload(b *testing.B, name string) {
 			t.took = time.Since(began)
 			return nil
 		},
-		units:   []string{unitRate},
-		details: []string{unitCPU, unitP99},
+		units: []string{unitRate, unitCPU, unitP99},
 	})
 }
 
@@ -119,7 +118,6 @@ func (c *comparison) replay(b *testing.B) {
 			t.took = time.Since(began)
 			return err
 		},
-		units:   []string{unitRate},
-		details: []string{unitCPU},
+		units: []string{unitRate, unitCPU},
 	})
 }

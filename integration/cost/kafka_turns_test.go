@@ -52,8 +52,8 @@ type workload struct {
 	run       func(t *turn) error
 	// after, if set, adds values to a counted turn once its CPU time has been read.
 	after func(t *turn)
-	// units and details are the rows, as for addRows.
-	units, details []string
+	// units are the rows of the table.
+	units []string
 }
 
 // turn is one side's load for some seconds.
@@ -101,7 +101,7 @@ func (c *comparison) compare(b *testing.B, w workload) map[*side]figures {
 			c.warn("%s: %s's retention did not delete throughout the rounds.", w.name, s.name)
 		}
 	}
-	c.addRows(w.name, results, w.units, w.details)
+	c.addRows(w.name, results, w.units)
 	return results
 }
 

@@ -76,8 +76,7 @@ func (c *comparison) produce(b *testing.B) {
 		round:     4 * time.Second,
 		warmUpMax: 130 * time.Second,
 		run:       largeProducer(topic).runTurn,
-		units:     []string{unitRate},
-		details:   []string{unitCPU},
+		units:     []string{unitRate, unitCPU},
 	})
 }
 
@@ -94,6 +93,7 @@ func (c *comparison) gzip(b *testing.B) {
 		w := workload{
 			name:      fmt.Sprintf("gzip batches of %d KiB", batchBytes>>10),
 			topic:     topic,
+			units:     []string{unitRate},
 			step:      2 * time.Second,
 			round:     2 * time.Second,
 			warmUpMax: 80 * time.Second,
@@ -102,11 +102,6 @@ func (c *comparison) gzip(b *testing.B) {
 				t.bytes = t.bytes / len(producer.batch) * batchBytes
 				return err
 			},
-		}
-		if batchBytes == 16<<10 { // Java's default batch.size has the README's row
-			w.units = []string{unitRate}
-		} else {
-			w.details = []string{unitRate}
 		}
 		c.compare(b, w)
 	}
@@ -141,7 +136,6 @@ func (c *comparison) steady(b *testing.B) {
 		warmUpMax: 120 * time.Second,
 		run:       replicatedProducer(c.capacity * 1e6 / 2).runTurn,
 		after:     func(t *turn) { t.values[unitMemory] = t.residentMB(b) },
-		units:     []string{unitP50, unitP99, unitP999, unitMemory},
-		details:   []string{unitRate, unitCPU},
+		units:     []string{unitP50, unitP99, unitP999, unitMemory, unitRate, unitCPU},
 	})
 }
