@@ -14,7 +14,8 @@ const NeedAllReplicasRemedy = "Lower min.insync.replicas with `strandline topic 
 
 // NeedAllReplicasText describes report.Cluster.NeedAllReplicas in a sentence.
 func NeedAllReplicasText(s *report.TopicSample) string {
-	text := "Stopping one broker can stop writes with acks=all to " + output.Pluralize(int64(s.Count), "topic")
+	topics := output.Pluralize(int64(s.Count), "replicated topic")
+	text := "Stopping one broker can stop writes with acks=all to " + topics
 	if len(s.Topics) == 0 {
 		return text + " that you may not describe."
 	}
