@@ -177,10 +177,11 @@ nightly-tests: tools tools-deploy
 	./integration/deploy/tools.sh engine kubelet containerd cloud-providers
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly
 
-# Debezium with PostgreSQL, and more seeds of latest-value tables.
+# The table writer's long forms that take under two minutes.
+NIGHTLY_TABLE = TestDebeziumCopiesPostgreSQL|TestLatestValuesFollowTheModel|TestExactlyOnceThroughFailovers|TestIcebergsRESTServer
 nightly-table: tools build build-table
-	./integration/tools.sh debezium postgresql
-	STRANDLINE_LONG=1 STRANDLINE_REQUIRE_TOOLS=1 $(TABLE) -timeout 30m -run '^(TestDebeziumCopiesPostgreSQL|TestLatestValuesFollowTheModel)$$' $(TESTFLAGS) ./integration
+	./integration/tools.sh debezium postgresql iceberg-rest
+	STRANDLINE_LONG=1 STRANDLINE_REQUIRE_TOOLS=1 $(TABLE) -timeout 30m -run '^($(NIGHTLY_TABLE))$$' $(TESTFLAGS) ./integration
 
 nightly-seeds: tools
 	@echo "to repeat these seeds: make nightly-seeds SEED=$(SEED)"
