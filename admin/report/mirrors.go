@@ -14,6 +14,7 @@ const (
 	// PromoteMirrorPath and FailOverMirrorPath return a mirror.Promotion. They take "topic" any number
 	// of times, and change the topics only with "execute=true". "timeout", such as 30s, limits the checks of a promotion.
 	// With "allow-hidden-groups=true", a promotion accepts that the source may not list all groups.
+	// Attempts with the same "run", a unique text, share one comparison of schemas.
 	PromoteMirrorPath  = "/mirrors/promote"
 	FailOverMirrorPath = "/mirrors/failover"
 )

@@ -32,6 +32,8 @@ type PromotionRequest struct {
 	AllowHiddenGroups bool
 	// Timeout limits the checks, but not the change that follows them. With 0, only checksTimeout applies.
 	Timeout time.Duration
+	// Run is the same in all attempts of one command, which then share a comparison of schemas. Release 0.10 sends none.
+	Run string
 }
 
 var errRequestTimeout = errors.New("the checks did not finish in time")
@@ -129,7 +131,7 @@ func (w *worker) check(ctx context.Context, req PromotionRequest) (mirror.Observ
 	since := time.Now()
 	if err == nil && len(p.Obstacles) == 0 && w.settings.Schemas != "" {
 		// after the records, so that it finds every id that they use
-		p.Obstacles, p.SchemaSteps, err = w.compareSchemas(ctx, first.Ends)
+		p.Obstacles, p.SchemaSteps, err = w.compareSchemas(ctx, req.Run, first.Ends)
 	}
 	if err == nil && !req.Execute && p.SchemaSteps == 0 {
 		w.refreshInventoryWithin(ctx, mirror.StandstillPeriod)

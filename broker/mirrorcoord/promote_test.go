@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	wholeMirror = PromotionRequest{Mirror: oldMirror.Name, Execute: true}
+	wholeMirror = PromotionRequest{Mirror: oldMirror.Name, Execute: true, Run: "first"}
 	errInjected = errors.New("injected")
 )
 

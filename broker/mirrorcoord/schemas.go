@@ -3,6 +3,7 @@ package mirrorcoord
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 	"strandline/internal/finding"
 )
 
-// comparisonLifetime is how long a finished comparison waits for the next attempt to promote. A later command needs its
+// comparisonLifetime is how long a finished comparison waits for the next attempt to promote. A later attempt needs its
 // own, because either registry may have changed.
 const comparisonLifetime = checksTimeout
 
@@ -20,6 +21,7 @@ const comparisonLifetime = checksTimeout
 // several requests for each subject, so it can outlast many attempts to promote.
 type schemaComparison struct {
 	ends  map[mirror.Partition]cluster.Offset // of the source, before the round began
+	runs  []string                            // the runs of the command that had begun before the round
 	steps atomic.Int64
 	done  chan struct{} // closed once the fields below are set
 
@@ -27,8 +29,25 @@ type schemaComparison struct {
 	endedAt  time.Time
 }
 
-// covers reports whether a promotion that has observed these ends may rely on the comparison.
-func (s *schemaComparison) covers(ends map[mirror.Partition]cluster.Offset, now time.Time) bool {
+// newComparison returns the comparison that replaces previous, which may be nil. It serves the runs of previous too.
+// Otherwise two commands would keep restarting each other's.
+func newComparison(previous *schemaComparison, run string, ends map[mirror.Partition]cluster.Offset) *schemaComparison {
+	s := &schemaComparison{ends: ends, done: make(chan struct{})}
+	s.steps.Store(1) // its start
+	if previous != nil {
+		s.runs = previous.runs
+	}
+	if run != "" && !slices.Contains(s.runs, run) {
+		s.runs = append(s.runs, run)
+	}
+	return s
+}
+
+// covers reports whether a run that has observed these ends may rely on the comparison.
+func (s *schemaComparison) covers(run string, ends map[mirror.Partition]cluster.Offset, now time.Time) bool {
+	if !slices.Contains(s.runs, run) {
+		return false // the round may have missed a schema that was registered before the user started the command
+	}
 	if !maps.Equal(s.ends, ends) {
 		return false // a later record may use a schema that was registered after the round had read its subject
 	}
@@ -41,13 +60,13 @@ func (s *schemaComparison) covers(ends map[mirror.Partition]cluster.Offset, now 
 }
 
 // compareSchemas returns the obstacles among the schemas, once all records up to ends are copied. If the comparison
-// outlasts the standstill, it goes on for the next attempt, and steps says how far it is. The caller holds roundTurn.
+// outlasts the standstill, it goes on for the run's next attempt, and steps says how far it is. An attempt without a
+// run waits for its end. The caller holds roundTurn.
 func (w *worker) compareSchemas(
-	ctx context.Context, ends map[mirror.Partition]cluster.Offset,
+	ctx context.Context, run string, ends map[mirror.Partition]cluster.Offset,
 ) (obstacles []finding.Finding, steps int64, _ error) {
-	if w.comparison == nil || !w.comparison.covers(ends, time.Now()) {
-		fresh := &schemaComparison{ends: ends, done: make(chan struct{})}
-		fresh.steps.Store(1) // its start
+	if w.comparison == nil || !w.comparison.covers(run, ends, time.Now()) {
+		fresh := newComparison(w.comparison, run, ends)
 		select {
 		case w.comparisons <- fresh:
 			w.comparison = fresh
@@ -56,11 +75,15 @@ func (w *worker) compareSchemas(
 		}
 	}
 	comparison := w.comparison
+	var standstillOver <-chan time.Time
+	if run != "" {
+		standstillOver = time.After(mirror.StandstillPeriod)
+	}
 	select {
 	case <-comparison.done:
 		w.comparison = nil
 		return comparison.problems, 0, nil
-	case <-time.After(mirror.StandstillPeriod):
+	case <-standstillOver:
 		steps = comparison.steps.Load()
 		return []finding.Finding{mirror.Finding("schemas-are-being-compared",
 			"the schemas are still being compared with the source's, after %d steps", steps)}, steps, nil

@@ -51,7 +51,7 @@ func TestAComparisonOfSchemasServesOnlyItsRecordsAndOnlySoon(t *testing.T) {
 			time.Sleep(manySubjects * time.Second)
 			w.set(func(f *facts) { f.sourceEnds["orders"], f.copiedEnds["orders"] = 11, 11 })
 		},
-		"the command has gone": func(*world) { time.Sleep(manySubjects*time.Second + comparisonLifetime) },
+		"the next attempt is late": func(*world) { time.Sleep(manySubjects*time.Second + comparisonLifetime) },
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.set(func(f *facts) { f.subjects = manySubjects })
@@ -61,6 +61,39 @@ func TestAComparisonOfSchemasServesOnlyItsRecordsAndOnlySoon(t *testing.T) {
 			require.Equal(t, 2, comparisonsBegun(w), name)
 		})
 	}
+}
+
+// An interrupted command leaves its comparison behind. It lacks the schemas that were registered before the next one.
+func TestAnotherCommandGetsItsOwnComparisonOfSchemas(t *testing.T) {
+	for name, pause := range map[string]time.Duration{"it runs": time.Second, "it has ended": manySubjects * time.Second} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.set(func(f *facts) { f.subjects = manySubjects })
+			attemptToPromote(t, w)
+			time.Sleep(pause)
+			second := wholeMirror
+			second.Run = "second"
+			p, err := w.brokers[2].Promote(t.Context(), second)
+			require.NoError(t, err)
+			require.False(t, p.Done, name)
+			require.Equal(t, 2, comparisonsBegun(w), name)
+
+			attemptToPromote(t, w)
+			require.Equal(t, 2, comparisonsBegun(w), "%s: the first command shares the later comparison", name)
+		})
+	}
+}
+
+func TestAnAttemptWithoutARunWaitsForItsOwnComparison(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.set(func(f *facts) { f.subjects = 15 })
+		attemptToPromote(t, w)
+		old := wholeMirror
+		old.Run = ""
+		p, err := w.brokers[2].Promote(t.Context(), old)
+		require.NoError(t, err)
+		requireWholeMirrorPromoted(t, w, p)
+		require.Equal(t, 2, comparisonsBegun(w))
+	})
 }
 
 func TestALongComparisonStillFindsRefusedSchemas(t *testing.T) {

@@ -61,6 +61,7 @@ func MirrorActions(mirrors *mirrorcoord.Coordinator, caller authorizer.Rights, b
 				Execute:           query.Get("execute") == "true",
 				AllowHiddenGroups: query.Get("allow-hidden-groups") == "true",
 				Timeout:           timeout,
+				Run:               query.Get("run"),
 			})
 			p.Topics, p.Groups = v.topics(p.Topics), v.groups(p.Groups)
 			p.Obstacles = v.findings(p.Obstacles)

@@ -136,10 +136,11 @@ func TestPromoteWaitsForSchemasWhileTheirComparisonAdvances(t *testing.T) {
 		steps    func(attempt int64) int64
 		finishes bool
 	}{
-		"it advances":       {true, func(attempt int64) int64 { return attempt }, true},
-		"a plan":            {false, func(attempt int64) int64 { return attempt }, true},
-		"it stalls":         {true, func(int64) int64 { return 7 }, false},
-		"it keeps starting": {true, func(attempt int64) int64 { return 1 + attempt%5 }, false},
+		"it advances":           {true, func(attempt int64) int64 { return attempt }, true},
+		"a plan":                {false, func(attempt int64) int64 { return attempt }, true},
+		"it starts again twice": {true, func(attempt int64) int64 { return attempt % 400 }, true},
+		"it stalls":             {true, func(int64) int64 { return 7 }, false},
+		"it keeps starting":     {true, func(attempt int64) int64 { return 1 + attempt%5 }, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := promotion{Flags: &client.Flags{Stderr: io.Discard}, execute: c.execute}

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/url"
@@ -73,6 +74,7 @@ type promotion struct {
 	failover, execute bool
 	allowHiddenGroups bool
 
+	id             string    // tells the broker which attempts belong together
 	checksDeadline time.Time // the broker enforces it, because only the broker knows whether the change has begun
 	unanswered     bool      // some request has an unknown outcome
 }
@@ -96,6 +98,7 @@ func (p *promotion) run(ctx context.Context) error {
 	if err := ops.CheckSupport(ctx, p.Flags); err != nil {
 		return err
 	}
+	p.id = rand.Text()
 	limit := p.Timeout
 	p.Timeout = max(limit, attemptTimeout)
 	result, err := p.await(ctx, limit, p.attempt)
@@ -133,6 +136,7 @@ func (p *promotion) attempt(ctx context.Context) (result mirror.Promotion, err e
 		path = report.FailOverMirrorPath
 	}
 	query := url.Values{"name": {p.name}, "topic": p.topics, "execute": {strconv.FormatBool(p.execute)}}
+	query.Set("run", p.id)
 	if p.allowHiddenGroups {
 		query.Set("allow-hidden-groups", "true")
 	}
@@ -158,7 +162,7 @@ func (p *promotion) await(
 	var shown string
 	var shownAt time.Time
 	var previous mirror.Promotion
-	var mostSteps int64
+	var schemas schemaProgress
 	for deadline := p.restartTimeout(limit); ; {
 		result, err := attempt(ctx)
 		if len(previous.Obstacles) > 0 && len(result.Obstacles) > 0 &&
@@ -166,10 +170,7 @@ func (p *promotion) await(
 			return previous, err
 		}
 		previous = result
-		// Only the furthest comparison counts as progress. Otherwise a source that keeps restarting it would keep the
-		// command waiting for good.
-		if result.SchemaSteps > mostSteps {
-			mostSteps = result.SchemaSteps
+		if schemas.advances(result.SchemaSteps) {
 			deadline = p.restartTimeout(limit)
 		}
 		planIsComplete := !p.execute && result.SchemaSteps == 0
@@ -185,6 +186,30 @@ func (p *promotion) await(
 			return result, nil
 		}
 	}
+}
+
+// comparisonRestartsMax is how often a comparison of schemas may start again, and still count as progress. Without a
+// limit, a source that keeps restarting it would keep the command waiting for good.
+const comparisonRestartsMax = 2
+
+// schemaProgress follows the comparison of schemas from one attempt to the next.
+type schemaProgress struct {
+	steps    int64
+	restarts int
+}
+
+// advances takes the steps that an attempt reports, and tells whether they are progress. An attempt that met another
+// obstacle reports 0.
+func (s *schemaProgress) advances(steps int64) bool {
+	restarted := 0 < steps && steps < s.steps
+	switch {
+	case restarted && s.restarts < comparisonRestartsMax:
+		s.restarts++
+	case steps <= s.steps:
+		return false
+	}
+	s.steps = steps
+	return true
 }
 
 // restartTimeout lets the limit count from now, and returns when the last attempt may begin.
