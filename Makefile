@@ -159,7 +159,10 @@ SEEDED = STRANDLINE_SEED=$(SEED)-$$(($(SEED) + 7)) STRANDLINE_REQUIRE_TOOLS=1 $(
 
 # RUN_PARTS makes each target in PARTS, also after a failure, and then prints their results and seconds.
 # They run one at a time, so that they do not starve each other.
-RUN_PARTS = results=; failed=0; \
+# Without the check of the names, an empty PARTS or a folder's name would pass.
+RUN_PARTS = $(if $(or $(filter-out $(RELEASE_PARTS),$(PARTS)),$(if $(strip $(PARTS)),,none)), \
+    echo "PARTS=$(PARTS): want some of $(RELEASE_PARTS)" >&2; exit 2;) \
+  results=; failed=0; \
   for part in $(PARTS); do \
     began=$$SECONDS; result=ok; \
     $(MAKE) -j1 -o tools -o tools-deploy "$$part" || { result=FAIL; failed=1; }; \
@@ -168,6 +171,7 @@ RUN_PARTS = results=; failed=0; \
   echo "$$results"; exit $$failed
 
 NIGHTLY_PARTS := nightly-tests nightly-table nightly-seeds nightly-loops nightly-race nightly-macos
+RELEASE_PARTS := $(NIGHTLY_PARTS) release-long release-table release-packages test-apache
 test-nightly: PARTS = $(NIGHTLY_PARTS)
 test-nightly: tools tools-deploy ## the first parts of test-release, with today's seeds; SEED=N chooses the first; some need root
 	@$(RUN_PARTS)

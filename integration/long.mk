@@ -7,11 +7,11 @@
 LONG = STRANDLINE_LONG=1 $(STATIC) $(if $(filter -race,$(TESTFLAGS)),CGO_ENABLED=1) $(GO) test -count=1 -parallel=2 -timeout 3h -v
 FUZZTIME ?= 30s
 
-test-release: PARTS = $(NIGHTLY_PARTS) release-long release-table release-packages test-apache
+test-release: PARTS = $(RELEASE_PARTS)
 test-release: tools tools-deploy ## every test that make test and .ci/run leave out; needs root and hours; PARTS=release-long runs one part
 	@$(RUN_PARTS)
 
-# The tests that call kit.OnlyLong. They include the upgrades from each format level, and the arm64 binary.
+# The tests that call kit.OnlyLong or kit.AllCases. They include the upgrades from each format level, and the arm64 binary.
 release-long: tools tools-deploy
 	./integration/deploy/tools.sh aws-provider moto qemu
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun long $(TESTFLAGS)
@@ -28,7 +28,7 @@ release-packages: tools tools-deploy
 
 SUITE_PACKAGES = ./$(if $(wildcard integration/$(SUITE)/*_test.go),integration/)$(SUITE)
 # The tag planted compiles most packages again, so only the suites that look for planted bugs get it.
-SUITE_TAGS = $(if $(filter simulation tiering/compaction,$(SUITE)),planted,deploy)
+SUITE_TAGS = $(if $(filter %simulation tiering/compaction tiering/...,$(SUITE)),planted,deploy)
 
 check-suite:
 	@[[ -n '$(SUITE)' && -d '$(SUITE_PACKAGES:%/...=%)' ]] || { echo "SUITE=$(SUITE): want a folder of integration/ such as tier, table, or packages such as broker/..." >&2; exit 2; }

@@ -24,7 +24,7 @@ func TestBucketTopicsThroughKills(t *testing.T) {
 	set["broker.session.timeout.ms"] = "9000" // Metadata lists a killed broker for that long
 	c := kit.StartZones(t, set)
 	kinds := []string{"java consumer", "confluent eager", "franz-go cooperative"}
-	if kit.Long() {
+	if kit.AllCases() {
 		kinds = append(kinds, "sarama eager", "kafka-go eager", "kafka-python eager", "kafkajs eager")
 	}
 	if only := os.Getenv("TEST_CLIENT"); only != "" {

@@ -76,7 +76,7 @@ func TestGroupsGoOnWhileEachBrokerIsKilled(t *testing.T) {
 	c := kit.StartCluster(t, 3, quickGroups())
 	c.CreateTopic("t", groupPartitions, -1)
 	kinds := []string{"kcat eager", "java consumer", "franz-go cooperative"}
-	if kit.Long() {
+	if kit.AllCases() {
 		kinds = append(kinds, "java eager", "franz-go consumer", "confluent consumer", "sarama eager", "kafka-python eager",
 			"kafkajs eager")
 	}

@@ -18,7 +18,7 @@ import (
 func TestLostCompactedSegmentAfterUpgrade(t *testing.T) {
 	const alarm = "records are missing"
 	previous := "" // in the short form, this build stands in for the old one
-	if kit.Long() {
+	if kit.AllCases() {
 		previous, _ = kit.EarlierBuild(t, kit.Releases[7])
 	}
 	t.Parallel()

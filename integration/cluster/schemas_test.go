@@ -138,7 +138,7 @@ func TestTheRegistryIsCurrentAndItsTopicIsProtected(t *testing.T) {
 	c.Node(3).Kill()
 	_, err = registries[0].SchemaByID(ctx, id)
 	require.NoError(t, err)
-	if kit.Long() { // the refusal takes eight seconds
+	if kit.AllCases() { // the refusal takes eight seconds
 		_, err = registries[0].SchemaByID(ctx, id+1)
 		require.ErrorContains(t, err, "cannot answer now")
 	}

@@ -205,7 +205,7 @@ func TestLossOfTheLargestZone(t *testing.T) {
 		{8, []int32{3, 4, 5}},
 		{8, []int32{1, 4, 5}},
 	} {
-		if row.brokers > 4 && !kit.Long() {
+		if row.brokers > 4 && !kit.AllCases() {
 			continue
 		}
 		withHalfBroken(t, fmt.Sprint(row.lost, " of ", row.brokers), func(t *testing.T, c *halfBroken) {

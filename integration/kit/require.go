@@ -69,6 +69,10 @@ func goBin() string {
 // Long reports whether the full forms run (make test-long).
 func Long() bool { return os.Getenv("STRANDLINE_LONG") == "1" }
 
+// AllCases is Long for a test whose short form leaves out cases, such as other clients or the build of an old release.
+// make test-release runs such tests too, and finds them as it finds those of OnlyLong.
+func AllCases() bool { return Long() }
+
 // OnlyLong skips a test that has no short form. make test-release finds such tests by this call, which must be in the
 // test's own package. CI allows this skip: testrun knows it by the attribute.
 func OnlyLong(t testing.TB) {

@@ -98,7 +98,7 @@ func TestMirrorOfKafkaWithZooKeeper(t *testing.T) {
 	require.Equal(t, "86400000", strandline.config("orders", "message.timestamp.after.max.ms"))
 	require.Empty(t, strandline.config("orders", "mirror.source.id"))
 
-	if kit.Long() {
+	if kit.AllCases() {
 		old.Stop()
 		old.Set(map[string]string{"inter.broker.protocol.version": "2.8"})
 		old.Start()

@@ -225,7 +225,7 @@ func TestCompressedBatchesAreChecked(t *testing.T) {
 	require.Contains(t, srv.Log(), "refused a malformed batch")
 	require.NotContains(t, srv.Log(), "level=ERROR", "a client's mistake is not the operator's")
 
-	if kit.Long() { // confirms that the expected codes are Apache Kafka's
+	if kit.AllCases() { // confirms that the expected codes are Apache Kafka's
 		kafka := kit.NewKafka(t, t.TempDir(), "512M", nil)
 		produceAllPacked(t, kafka.Start(), func(string, *kmsg.FetchResponseTopicPartition) {})
 	}

@@ -86,7 +86,7 @@ func TestOldBuildOpensTheDirectoriesUntilANodeJoins(t *testing.T) {
 		return count
 	}
 	build := "" // in the short form, this build stands in for the old one
-	if kit.Long() {
+	if kit.AllCases() {
 		build, _ = kit.EarlierBuild(t, kit.Releases[1])
 	}
 	t.Run("or a transactional id is used", func(t *testing.T) { untilATransaction(t, build) })

@@ -56,7 +56,7 @@ func contents(t *testing.T, dir string) (all []byte) {
 func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
 	t.Parallel()
 	bucket, earlier := t.TempDir(), ""
-	if kit.Long() {
+	if kit.AllCases() {
 		earlier, _ = kit.EarlierBuild(t, lastWithoutSeed)
 	}
 	c := kit.NewCluster(t, 3, map[string]string{

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// findLongOnly returns the tests of a package that call kit.OnlyLong, directly or through the package's own helpers.
-// It follows helpers by name alone. So it may return too many tests, which only costs time.
+// findLongOnly returns the tests of a package that call kit.OnlyLong or kit.AllCases, directly or through the
+// package's own helpers. It follows helpers by name alone. So it may return too many tests, which only costs time.
 func findLongOnly(testFiles []string) (tests []string, _ error) {
 	callers := map[string][]string{} // by the name of the called function
 	for _, path := range testFiles {
@@ -25,7 +25,7 @@ func findLongOnly(testFiles []string) (tests []string, _ error) {
 			}
 		}
 	}
-	reached := []string{"OnlyLong"}
+	reached := []string{"OnlyLong", "AllCases"}
 	for i := 0; i < len(reached); i++ {
 		for _, caller := range callers[reached[i]] {
 			if !slices.Contains(reached, caller) {

@@ -13,6 +13,7 @@ func TestLongOnlyTestsAreFoundThroughHelpers(t *testing.T) {
 	for name, source := range map[string]string{
 		"a_test.go": `package a
 			func TestDirect(t *testing.T) { kit.OnlyLong(t) }
+			func TestCases(t *testing.T) { if kit.AllCases() { t.Log("more") } }
 			func TestInASubtest(t *testing.T) { t.Run("x", func(t *testing.T) { kit.OnlyLong(t) }) }
 			func TestThroughAMethod(t *testing.T) { start(t).steady() }
 			func TestPassesAHelper(t *testing.T) { t.Run("x", helper) }
@@ -28,7 +29,8 @@ func TestLongOnlyTestsAreFoundThroughHelpers(t *testing.T) {
 	}
 	tests, err := findLongOnly(files)
 	require.NoError(t, err)
-	require.Equal(t, []string{"TestDirect", "TestInASubtest", "TestPassesAHelper", "TestThroughAMethod"}, tests)
+	want := []string{"TestCases", "TestDirect", "TestInASubtest", "TestPassesAHelper", "TestThroughAMethod"}
+	require.Equal(t, want, tests)
 }
 
 func TestTheSetLongHasOnlyWhatTheOthersSkip(t *testing.T) {

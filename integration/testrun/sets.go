@@ -9,7 +9,8 @@ import (
 
 // A set is the part of the tests that one run takes. Each test is in exactly one of quick,
 // rest, deploy and nightly. The first three are the gate, which a change must pass.
-// The set long has the tests that skip in those, because they call kit.OnlyLong.
+// The set long has the tests that skip in those, because they call kit.OnlyLong. It also repeats
+// those that call kit.AllCases.
 type set string
 
 const (

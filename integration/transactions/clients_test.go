@@ -105,7 +105,7 @@ func libraries() []library {
 	if i := slices.IndexFunc(all, func(l library) bool { return l.name == os.Getenv("TEST_CLIENT") }); i >= 0 {
 		return all[i : i+1]
 	}
-	if kit.Long() {
+	if kit.AllCases() {
 		return all
 	}
 	return all[:2]
