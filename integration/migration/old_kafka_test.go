@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"crypto/tls"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -86,6 +87,10 @@ func TestMirrorOfKafkaWithZooKeeper(t *testing.T) {
 		_, stderr, code := node.CLI("", "mirror", "create", "old", "--source", secured, "--source-config", file, "--acls")
 		return stderr, code
 	}
+	// On a busy machine, a JVM's first handshake outlasts the time that `mirror create` gives a source.
+	first, err := (&tls.Dialer{Config: ca.Client()}).DialContext(t.Context(), "tcp", secured)
+	require.NoError(t, err)
+	_ = first.Close()
 	stderr, code := create("mistyped")
 	require.Equal(t, 1, code)
 	require.Contains(t, stderr, "Invalid username or password")
@@ -107,7 +112,7 @@ func TestMirrorOfKafkaWithZooKeeper(t *testing.T) {
 		})
 	}
 	kafka.write(kafka.writer, "unread")
-	_, err := kafka.admin.CreatePartitions(t.Context(), 1, "prices")
+	_, err = kafka.admin.CreatePartitions(t.Context(), 1, "prices")
 	require.NoError(t, err)
 	kafka.command("rum=3\n", "produce", "prices", "--key-separator", "=", "--partition", "1")
 

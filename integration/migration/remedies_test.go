@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,6 +16,11 @@ import (
 // The large batch has 1,100 records of 100 KiB, which is over the mirror's limit of 100 MiB.
 const largeBatchRecords = 1100
 
+// batchedRecords is a hook of franz-go that counts the records which have joined a batch.
+type batchedRecords struct{ atomic.Int64 }
+
+func (b *batchedRecords) OnProduceRecordPartitioned(*kgo.Record, int32) { b.Add(1) }
+
 // writeUncopyable creates a topic that begins with records which a mirror cannot copy, and returns their number.
 // The record "after" follows them.
 func (s *side) writeUncopyable(topic string, large bool) (count int) {
@@ -24,14 +30,17 @@ func (s *side) writeUncopyable(topic string, large bool) (count int) {
 		format, value, count = "0.10.2", []byte("old"), 3
 	}
 	s.command("", "topic", "create", topic, "--config", "message.format.version="+format)
+	var batched batchedRecords
 	client := s.client(kgo.DisableIdempotentWrite(), kgo.ManualFlushing(), kgo.ProducerBatchMaxBytes(200<<20),
 		kgo.BrokerMaxWriteBytes(200<<20), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.ProduceRequestTimeout(waitTimeout))
+		kgo.ProduceRequestTimeout(waitTimeout), kgo.WithHooks(&batched))
 	defer client.Close()
 	promise := kgo.AbortingFirstErrPromise(client)
 	for range count {
 		client.Produce(s.t.Context(), &kgo.Record{Topic: topic, Value: value}, promise.Promise())
 	}
+	// The client batches records in the background, once it knows the topic. An earlier Flush would split the batch.
+	kit.Eventually(s.t, waitTimeout, "all records are batched", func() bool { return batched.Load() == int64(count) })
 	require.NoError(s.t, client.Flush(s.t.Context()))
 	require.NoError(s.t, promise.Err())
 	s.command("", "topic", "alter", topic, "--config", "message.format.version=1.0")

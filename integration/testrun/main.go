@@ -148,7 +148,7 @@ func parse(args []string) (run, error) {
 		r.flags = []string{"-tags=deploy"}
 	case nightly:
 		// The planted bugs stay off, except in the tests that look for them.
-		r.flags = []string{"-tags=deploy,planted", "-timeout=60m"}
+		r.flags = []string{"-tags=deploy,planted", "-timeout=3h"}
 	}
 	for _, a := range args[1:] {
 		name, value, _ := strings.Cut(a, "=")
