@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -138,8 +139,11 @@ func TestTheRegistryIsCurrentAndItsTopicIsProtected(t *testing.T) {
 	c.Node(3).Kill()
 	_, err = registries[0].SchemaByID(ctx, id)
 	require.NoError(t, err)
-	if kit.AllCases() { // the refusal takes eight seconds
-		_, err = registries[0].SchemaByID(ctx, id+1)
+	if kit.AllCases() {
+		// The refusal takes eight seconds, and this library waits only five by default.
+		patient, err := sr.NewClient(append(registries[0].Opts(), sr.HTTPClient(&http.Client{}))...)
+		require.NoError(t, err)
+		_, err = patient.SchemaByID(ctx, id+1)
 		require.ErrorContains(t, err, "cannot answer now")
 	}
 }
