@@ -121,12 +121,6 @@ func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
 	for _, address := range logins {
 		require.Zero(t, kit.Dial(t, address).LogIn(scram.Auth{User: "alice", Pass: "third"}.AsSha256Mechanism()).ErrorCode)
 	}
-	c.CreateTopic("t", 1, 3)
-	c.Write("t", 0, "v")
-	manage(t, s, "", "tier flush")
-	stored := string(contents(t, bucket))
-	require.Contains(t, stored, `"access"`)
-	require.NotContains(t, stored, string(secret))
 	for n, node := range c.Nodes {
 		req := &kmsg.DescribeConfigsRequest{Version: 4, IncludeSynonyms: true}
 		for _, name := range []string{"", "-2", fmt.Sprint(n + 1)} {
@@ -138,8 +132,16 @@ func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
 		described := string(kit.Dial(t, node.Addr).Call(req).AppendTo(nil))
 		require.Contains(t, described, "sasl.enabled.mechanisms")
 		require.NotRegexp(t, "decoy|"+string(secret), described+node.Log())
-		node.Build = ""
 	}
+	if earlier != "" {
+		restart(c.Node(3), "") // users stay out of the backup while a broker is too old to report its setting
+	}
+	c.CreateTopic("t", 1, 3)
+	c.Write("t", 0, "v")
+	manage(t, s, "", "tier flush")
+	stored := string(contents(t, bucket))
+	require.Contains(t, stored, `"access"`)
+	require.NotContains(t, stored, string(secret))
 	c.KillAll()
 	c.Start()
 	require.Equal(t, eve, shown(), "a restart")
