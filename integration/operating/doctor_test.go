@@ -67,7 +67,7 @@ func TestTheRemediesOfDoctorEndItsFindings(t *testing.T) {
 	mustRun(t, s, "topic reassign crowded --partition 0 --replicas 2,3,4")
 	kit.Eventually(t, time.Minute, "the check passes, and names the strict topic", func() bool {
 		stdout, _, code := s.CLI("", "cluster", "status", "--check")
-		return code == 0 && strings.Contains(stdout, "1 topic: strict.")
+		return code == 0 && strings.Contains(stdout, "1 replicated topic: strict.")
 	})
 
 	found, unchecked, code := examine(t, s)
