@@ -26,9 +26,7 @@ type pendingCall struct {
 type shardRequestFunc func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken)
 
 // runOnGroup runs ev on the goroutine that owns the group's offsets partition, and waits for the reply. It gives up
-// when ctx ends or the timeout, if positive, expires. It waits briefly for a partition that is loading, as it is when a
-// cluster's first group joins: after COORDINATOR_LOAD_IN_PROGRESS, kafkajs reports a crash, and other clients pause for
-// seconds.
+// when ctx ends or the timeout, if positive, expires. It waits briefly for a partition that is loading.
 func (g *Groups) runOnGroup(
 	ctx context.Context, groupID string, timeout time.Duration, ev shardRequestFunc,
 ) (group.Reply, error) {
@@ -36,8 +34,15 @@ func (g *Groups) runOnGroup(
 	if err != nil {
 		return group.Reply{}, err
 	}
+	return retryWhileLoading(ctx, func() (group.Reply, error) { return g.runOnPartition(ctx, p, timeout, ev) })
+}
+
+// retryWhileLoading repeats call for about a second while it fails with ErrCoordinatorLoading, as it does for a
+// cluster's first group. After that error, kafkajs reports a crash or fails its transaction, and other clients pause
+// for seconds.
+func retryWhileLoading[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	for pause := time.Millisecond; ; pause *= 2 {
-		r, err := g.runOnPartition(ctx, p, timeout, ev)
+		r, err := call()
 		if !errors.Is(err, group.ErrCoordinatorLoading) || pause > loadingPauseMax || !chans.Sleep(ctx, pause) {
 			return r, err
 		}

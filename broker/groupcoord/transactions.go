@@ -30,7 +30,9 @@ func (g *Groups) CommitInTransaction(
 	}
 	req.Transactional = true
 	for range txnVerificationAttemptsMax {
-		producer, err := g.verifyTransaction(ctx, p, t)
+		producer, err := retryWhileLoading(ctx, func() (coordruntime.Producer, error) {
+			return g.verifyTransaction(ctx, p, t)
+		})
 		if err != nil {
 			return group.CommitResponse{}, err
 		}

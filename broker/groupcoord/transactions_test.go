@@ -186,6 +186,21 @@ func TestPendingOffsetOfADeletedTopicNeverCounts(t *testing.T) {
 	})
 }
 
+// kafkajs does not retry the error that TxnOffsetCommit gives it while the offsets partition loads.
+func TestOffsetsWaitForALoadingPartition(t *testing.T) {
+	transacting(t, func(t *testing.T, k *kit) {
+		r := k.of("g")
+		for o := range cluster.Offset(20) {
+			k.resign(r)
+			k.epoch++
+			k.lead(r, k.epoch) // the load begins, and the commit does not wait for it here
+			require.NoError(t, k.offer(1, o))
+			k.end(1, true)
+			k.fetches(o, o)
+		}
+	})
+}
+
 func TestLateOffsetsOpenNoTransaction(t *testing.T) {
 	transacting(t, func(t *testing.T, k *kit) {
 		k.verify = func(v txnroute.Verification) error {
