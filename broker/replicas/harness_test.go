@@ -106,7 +106,9 @@ func (c *controller) apply(records ...command.Record) {
 // register registers a new incarnation as the controller does: fenced, then
 // everything that it led at a higher leader epoch, then unfenced.
 func (c *controller) register() cluster.BrokerEpoch {
-	c.apply(command.BrokerRegistered{ID: self, Incarnation: cluster.NewIncarnationID()})
+	c.apply(
+		command.BrokerRegistered{ID: self, Incarnation: cluster.NewIncarnationID(), Features: image.SupportedFeatures()},
+	)
 	epoch := cluster.BrokerEpoch(c.Image().Index())
 	for topic := range c.Image().Topics() {
 		change := command.PartitionsChanged{Topic: topic.ID}

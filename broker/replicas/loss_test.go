@@ -488,15 +488,85 @@ func TestLogBelowItsStartWithAStaleCopy(t *testing.T) {
 		older := "image_index: 1\n0\n1\nt 0 32\n"
 		sum := crc32.Checksum([]byte(n.m.dirs[0].ID.String()+logdir.LogStartCheckpointName+logdir.CopySuffix+older),
 			crc32.MakeTable(crc32.Castagnoli))
-		for file, text := range map[string][]byte{
-			name:                     []byte("0\n1\nt 0 82\n"), // a wrong digit
-			name + logdir.CopySuffix: fmt.Appendf(nil, "crc32c: %08x\n%s", sum, older),
+		for _, c := range []struct{ file, text, reason string }{
+			{name, "0\n1\nt 0 82\n", "copy from an earlier run has 32"}, // a wrong digit
+			{name + logdir.CopySuffix, fmt.Sprintf("crc32c: %08x\n%s", sum, older), "past the end of its log"},
 		} {
 			hurt := fs.Kill()
-			require.NoError(t, disk.WriteFileAtomic(hurt, file, text))
+			require.NoError(t, disk.WriteFileAtomic(hurt, c.file, []byte(c.text)))
 			_, err := tryNode(t, hurt, ctl.fork(t), nil, nil, dir)
-			require.ErrorContains(t, err, "past the end of its log", file)
+			require.ErrorContains(t, err, c.reason)
 		}
+	})
+}
+
+// TestRaisedLogStartWithAStaleCopy: a run dies before it renews the copies, and then a log start offset gets a wrong
+// digit that is still inside the log.
+func TestRaisedLogStartWithAStaleCopy(t *testing.T) {
+	const dir = "/data/logs"
+	name := path.Join(dir, logdir.LogStartCheckpointName)
+	synctest.Test(t, func(t *testing.T) {
+		fs, ctl := disktest.NewCrash(1), newController(t)
+		n := startNode(t, fs, ctl, nil, dir)
+		n.activate()
+		topic := ctl.create("t", 1, nil)
+		synctest.Wait()
+		n.produce(topic, 0, 20)
+		_, err := n.get(topic, 0).DeleteRecords(t.Context(), 12)
+		require.NoError(t, err)
+		n.stop()
+		// startsAt starts a broker on a copy of the files, and returns the log start offset.
+		startsAt := func(files *disktest.Crash, ctl *controller) cluster.Offset {
+			again := startNode(t, files.Kill(), ctl.fork(t), nil, dir)
+			defer again.kill()
+			again.activate()
+			return again.get(topic, 0).LogStartOffset()
+		}
+		raised := fs.Kill()
+		require.NoError(t, disk.WriteFileAtomic(raised, name, []byte("0\n1\nt 0 17\n")))
+
+		ctl.registerPeer(self, 1, nil)
+		require.EqualValues(t, 17, startsAt(raised, ctl), "release 0.1 raises the offset without its copy")
+
+		ctl.register()
+		require.EqualValues(t, 12, startsAt(fs, ctl), "without damage")
+		_, err = tryNode(t, raised.Kill(), ctl.fork(t), nil, nil, dir)
+		require.ErrorContains(t, err, "starts t-0 at offset 17, but its checksummed copy from an earlier run has 12")
+
+		corrected := raised.Kill()
+		require.NoError(t, disk.WriteFileAtomic(corrected, name, []byte("0\n1\nt 0 12\n")))
+		require.EqualValues(t, 12, startsAt(corrected, ctl), "the first remedy")
+		require.NoError(t, raised.Remove(name+logdir.CopySuffix))
+		require.EqualValues(t, 17, startsAt(raised, ctl), "the second remedy")
+	})
+}
+
+// TestRestoredCopyOfLogStarts: a copy that alone is from an earlier run neither revives records nor stops the start.
+func TestRestoredCopyOfLogStarts(t *testing.T) {
+	const dir = "/data/logs"
+	name := path.Join(dir, logdir.LogStartCheckpointName+logdir.CopySuffix)
+	synctest.Test(t, func(t *testing.T) {
+		fs, ctl := disktest.NewCrash(1), newController(t)
+		n := startNode(t, fs, ctl, nil, dir)
+		n.activate()
+		topic := ctl.create("t", 1, nil)
+		synctest.Wait()
+		n.produce(topic, 0, 20)
+		n.stop()
+		earlier, err := disk.ReadFile(fs, name)
+		require.NoError(t, err)
+
+		n = startNode(t, fs, ctl, nil, dir)
+		n.activate()
+		_, err = n.get(topic, 0).DeleteRecords(t.Context(), 12)
+		require.NoError(t, err)
+		n.stop()
+		require.NoError(t, disk.WriteFileAtomic(fs, name, earlier))
+
+		n = startNode(t, fs, ctl, nil, dir)
+		defer n.stop()
+		n.activate()
+		require.EqualValues(t, 12, n.get(topic, 0).LogStartOffset())
 	})
 }
 

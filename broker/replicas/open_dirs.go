@@ -25,6 +25,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 	}
 	if b, ok := m.cfg.Watch.Image().Broker(m.self); ok {
 		loader.LastRun = b.Epoch
+		loader.LastRunKeptCopies = b.Features[image.VersionFeature].Max >= image.ClusterLevel // the copies came with it
 	}
 	var found []folder
 	for _, d := range m.dirs {

@@ -75,28 +75,31 @@ func (l Loader) loadCheckpointCopy(d *Dir, f *Checkpoint) (*checkpointCopy, erro
 	return &c, nil
 }
 
+// current reports whether c, which may be nil, was written after the broker's last registration.
+func (l Loader) current(c *checkpointCopy) bool {
+	return c != nil && int64(c.index) >= int64(l.LastRun)
+}
+
 // verifyCheckpoints corrects a directory's loaded checkpoints and clean-shutdown state using the checksummed copies. It
-// returns the copy of the log start checkpoint, or nil, and whether that copy is up to date and so confirms the log
-// start offsets.
-func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, startsConfirmed bool, err error) {
+// returns the copies of the log start offsets and of the recovery points. Each may be nil.
+func (l Loader) verifyCheckpoints(d *Dir) (starts, points *checkpointCopy, err error) {
 	starts, err = l.loadCheckpointCopy(d, &d.Starts)
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
-	points, err := l.loadCheckpointCopy(d, &d.Recovery)
+	points, err = l.loadCheckpointCopy(d, &d.Recovery)
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
-	current := func(c *checkpointCopy) bool { return c != nil && int64(c.index) >= int64(l.LastRun) }
-	if current(starts) {
+	if l.current(starts) {
 		l.correctCheckpoint(&d.Starts, starts.offsets)
 	} else if starts != nil {
 		l.correctCheckpoint(&d.Starts, l.raiseLogStarts(d, starts))
 	}
-	if current(points) && d.recoveryLost {
+	if l.current(points) && d.recoveryLost {
 		// Without its recovery point, a log would take a bad block in synced records for a torn write, and cut there.
 		l.correctCheckpoint(&d.Recovery, points.offsets)
-	} else if current(points) {
+	} else if l.current(points) {
 		// Only lower the recovery points of a well-formed file, because operators remove entries on purpose.
 		capped := d.Recovery.All()
 		for k, o := range capped {
@@ -106,12 +109,12 @@ func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, startsConfirm
 	}
 	// A clean-shutdown file from another run says nothing about the logs as they are now, and would make the start skip
 	// their recovery.
-	if d.Clean && d.Epoch >= 0 && (d.Epoch < l.LastRun || (current(points) && uint64(d.Epoch) > points.index)) {
+	if d.Clean && d.Epoch >= 0 && (d.Epoch < l.LastRun || (l.current(points) && uint64(d.Epoch) > points.index)) {
 		l.Logger.Warn("the clean-shutdown file is not from the last run and is ignored",
 			"dir", d.Path, "broker_epoch", d.Epoch, "last_broker_epoch", l.LastRun)
 		d.Clean, d.Outdated = false, d.Epoch < l.LastRun
 	}
-	return starts, current(starts), nil
+	return starts, points, nil
 }
 
 // raiseLogStarts returns d's log start offsets, each raised to its value in an outdated checkpoint copy. Partition

@@ -19,6 +19,8 @@ type Loader struct {
 	Index func() uint64
 	// LastRun is the epoch of the broker's last registration, or NoBrokerEpoch.
 	LastRun cluster.BrokerEpoch
+	// LastRunKeptCopies is true if the release of that registration is known to write the checksummed copies.
+	LastRunKeptCopies bool
 	// StartsByCheckpoint reports whether the checkpoint file is the only record of a partition's log start offset.
 	StartsByCheckpoint func(cluster.TopicPartition) bool
 }
@@ -47,15 +49,22 @@ func (l Loader) Load(d *Dir, dirFS disk.FS) error {
 	if startsLost == nil && d.Starts.absent && d.wroteCheckpoints() {
 		startsLost = errMissingCheckpoint
 	}
-	copied, certain, err := l.verifyCheckpoints(d)
+	starts, points, err := l.verifyCheckpoints(d)
 	if err != nil {
 		return err
 	}
-	d.StartsCertain = certain
-	if certain {
+	d.StartsCertain = l.current(starts)
+	if d.StartsCertain {
 		return nil
 	}
-	return l.checkLogStarts(d, copied, startsLost)
+	// A run renews both copies together. If only one is stale, it was restored, and its checkpoint may well be ahead.
+	lastRunEndedEarly := l.LastRunKeptCopies && starts != nil && !l.current(points)
+	if lastRunEndedEarly {
+		if err := l.checkLogStartsUnchanged(d, starts); err != nil {
+			return err
+		}
+	}
+	return l.checkLogStarts(d, starts, startsLost)
 }
 
 // wroteCheckpoints reports whether an earlier run must have written the log start checkpoint. That is so after a clean

@@ -52,6 +52,34 @@ func (l Loader) checkLogStarts(d *Dir, stale *checkpointCopy, loadErr error) err
 	return nil
 }
 
+// checkLogStartsUnchanged fails startup if a log start offset is higher than in a copy that the last run ended too
+// early to renew. Every write of the checkpoint writes the copy first, so that run cannot have raised the offset. Either
+// the checkpoint is damaged and would delete records, or the copies were restored and would revive deleted records.
+func (l Loader) checkLogStartsUnchanged(d *Dir, stale *checkpointCopy) error {
+	for k, start := range d.Starts.All() {
+		copied := stale.offsets[k]
+		if start <= copied {
+			continue
+		}
+		f, empty, err := ReadFolder(l.FS, d, k)
+		if err != nil || empty || !l.StartsByCheckpoint(f.TopicPartition()) {
+			continue
+		}
+		return &Error{
+			Dir: d.Path,
+			Reason: fmt.Sprintf("%s starts %s at offset %d, but its checksummed copy from an earlier run has %d",
+				LogStartCheckpointName, k, start, copied),
+			Remedy: fmt.Sprintf(
+				"to keep the records in between, change the offset to %d in %s; if they were deleted, remove %s",
+				copied,
+				d.Starts.name,
+				d.Starts.name+CopySuffix,
+			),
+		}
+	}
+	return nil
+}
+
 // logEndsBelow reports whether an unopened log ends below the offset. It reads the last segment only if no other file
 // shows that the log got that far. It returns false if the segment cannot be opened; opening the log reports that error
 // later.
