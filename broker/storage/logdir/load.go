@@ -60,7 +60,7 @@ func (l Loader) Load(d *Dir, dirFS disk.FS) error {
 	// A run renews both copies together. If only one is stale, it was restored, and its checkpoint may well be ahead.
 	lastRunEndedEarly := l.LastRunKeptCopies && starts != nil && !l.current(points)
 	if lastRunEndedEarly {
-		if err := l.checkLogStartsUnchanged(d, starts); err != nil {
+		if err := l.rejectRaisedLogStarts(d, starts); err != nil {
 			return err
 		}
 	}

@@ -57,6 +57,33 @@ func TestLoadJudgesLogStartsByTheirCopy(t *testing.T) {
 	}
 }
 
+// An internal topic takes no DeleteRecords, so a start offset that is too low revives nothing.
+func TestLoadLowersARaisedStartOfAnInternalTopic(t *testing.T) {
+	const writtenAt = 10
+	fs, key := initialised(t), Key{"__consumer_offsets", 0}
+	loader := Loader{
+		FS:                 fs,
+		Logger:             slog.New(slog.DiscardHandler),
+		LastRun:            writtenAt + 1,
+		LastRunKeptCopies:  true,
+		Index:              func() uint64 { return writtenAt },
+		StartsByCheckpoint: func(cluster.TopicPartition) bool { return false },
+	}
+	load := func() *Dir {
+		dirs, err := Open(dirsConfig(fs, twoDirs...))
+		require.NoError(t, err)
+		defer func() { require.NoError(t, dirs.Close()) }()
+		require.NoError(t, loader.Load(dirs.Listed[0], fs))
+		return dirs.Listed[0]
+	}
+	d := load()
+	require.NoError(t, MakeFolder(fs, d.NewFolder(key, PartitionMeta{Topic: cluster.NewTopicID(), Index: 1})))
+	d.Starts.Set(key, 0)
+	require.NoError(t, d.Starts.WriteChanges())
+	require.NoError(t, disk.WriteFileAtomic(fs, d.Starts.name, []byte("0\n1\n__consumer_offsets 0 8\n")))
+	require.Equal(t, map[Key]cluster.Offset{key: 0}, load().Starts.All())
+}
+
 func TestLoadJudgesRecoveryPointsByTheirCopy(t *testing.T) {
 	const writtenAt = 10
 	key := Key{"t", 0}

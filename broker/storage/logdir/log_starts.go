@@ -52,31 +52,34 @@ func (l Loader) checkLogStarts(d *Dir, stale *checkpointCopy, loadErr error) err
 	return nil
 }
 
-// checkLogStartsUnchanged fails startup if a log start offset is higher than in a copy that the last run ended too
-// early to renew. Every write of the checkpoint writes the copy first, so that run cannot have raised the offset. Either
-// the checkpoint is damaged and would delete records, or the copies were restored and would revive deleted records.
-func (l Loader) checkLogStartsUnchanged(d *Dir, stale *checkpointCopy) error {
-	for k, start := range d.Starts.All() {
+// rejectRaisedLogStarts handles log start offsets that are higher than in a copy that the last run ended too early to
+// renew. Every write of the checkpoint writes the copy first, so that run cannot have raised them. Either the checkpoint
+// is damaged and would delete records, or the copies were restored and would revive deleted records. Startup fails if
+// both would do harm. For other partitions, such as those of internal topics, the copy's offset counts.
+func (l Loader) rejectRaisedLogStarts(d *Dir, stale *checkpointCopy) error {
+	starts := d.Starts.All()
+	for k, start := range starts {
 		copied := stale.offsets[k]
 		if start <= copied {
 			continue
 		}
 		f, empty, err := ReadFolder(l.FS, d, k)
-		if err != nil || empty || !l.StartsByCheckpoint(f.TopicPartition()) {
-			continue
+		if err == nil && !empty && l.StartsByCheckpoint(f.TopicPartition()) {
+			return &Error{
+				Dir: d.Path,
+				Reason: fmt.Sprintf("%s starts %s at offset %d, but its checksummed copy from an earlier run has %d",
+					LogStartCheckpointName, k, start, copied),
+				Remedy: fmt.Sprintf(
+					"to keep the records in between, change the offset to %d in %s; if they were deleted, remove %s",
+					copied,
+					d.Starts.name,
+					d.Starts.name+CopySuffix,
+				),
+			}
 		}
-		return &Error{
-			Dir: d.Path,
-			Reason: fmt.Sprintf("%s starts %s at offset %d, but its checksummed copy from an earlier run has %d",
-				LogStartCheckpointName, k, start, copied),
-			Remedy: fmt.Sprintf(
-				"to keep the records in between, change the offset to %d in %s; if they were deleted, remove %s",
-				copied,
-				d.Starts.name,
-				d.Starts.name+CopySuffix,
-			),
-		}
+		starts[k] = copied
 	}
+	l.correctCheckpoint(&d.Starts, starts)
 	return nil
 }
 
