@@ -190,14 +190,22 @@ func TestPendingOffsetOfADeletedTopicNeverCounts(t *testing.T) {
 func TestOffsetsWaitForALoadingPartition(t *testing.T) {
 	transacting(t, func(t *testing.T, k *kit) {
 		r := k.of("g")
-		for o := range cluster.Offset(20) {
-			k.resign(r)
-			k.epoch++
-			k.lead(r, k.epoch) // the load begins, and the commit does not wait for it here
-			require.NoError(t, k.offer(1, o))
-			k.end(1, true)
-			k.fetches(o, o)
-		}
+		r.hold()
+		undecided := start(func() (bool, error) { return true, k.commit("g", "t", 3, group.JoinResponse{}) })
+		k.resign(r)
+		require.False(t, undecided.pending())
+		k.again(r) // the load lasts until the high watermark has passed that commit
+
+		began := time.Now()
+		require.ErrorIs(t, k.offer(1, 5), group.ErrCoordinatorLoading)
+		require.InDelta(t, time.Second, time.Since(began), float64(100*time.Millisecond), "the wait has an end")
+
+		offer := k.startOffer(1, 7)
+		require.True(t, offer.pending())
+		r.let()
+		offer.wait(t)
+		k.end(1, true)
+		k.fetches(7, 7)
 	})
 }
 
