@@ -25,6 +25,7 @@ import (
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
+	"strandline/metadata/request"
 	"strandline/metadata/watch"
 )
 
@@ -106,9 +107,8 @@ func (c *controller) apply(records ...command.Record) {
 // register registers a new incarnation as the controller does: fenced, then
 // everything that it led at a higher leader epoch, then unfenced.
 func (c *controller) register() cluster.BrokerEpoch {
-	c.apply(
-		command.BrokerRegistered{ID: self, Incarnation: cluster.NewIncarnationID(), Features: image.SupportedFeatures()},
-	)
+	features := map[string]request.FeatureRange{image.VersionFeature: {Min: 1, Max: 1}, image.CutsFeature: {}}
+	c.apply(command.BrokerRegistered{ID: self, Incarnation: cluster.NewIncarnationID(), Features: features})
 	epoch := cluster.BrokerEpoch(c.Image().Index())
 	for topic := range c.Image().Topics() {
 		change := command.PartitionsChanged{Topic: topic.ID}

@@ -25,7 +25,9 @@ func (m *Manager) openAll(ctx context.Context) error {
 	}
 	if b, ok := m.cfg.Watch.Image().Broker(m.self); ok {
 		loader.LastRun = b.Epoch
-		loader.LastRunKeptCopies = b.Features[image.VersionFeature].Max >= image.ClusterLevel // the copies came with it
+		// Every release that registers this feature writes the copies. The registered format level cannot tell, because a
+		// lone broker may register level 1, as the one release without copies did.
+		_, loader.LastRunKeptCopies = b.Features[image.CutsFeature]
 	}
 	var found []folder
 	for _, d := range m.dirs {

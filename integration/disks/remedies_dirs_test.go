@@ -44,6 +44,35 @@ func TestRemediesForDamagedLogStarts(t *testing.T) {
 	})
 }
 
+// A run that is killed right after it registers leaves the checksummed copies of the run before it.
+func TestRemediesForARaisedLogStartWithStaleCopies(t *testing.T) {
+	t.Parallel()
+	withRaisedStart := func(t *testing.T) (b *broker, name string) {
+		b = withEightRecords(t, nil)
+		b.deleteRecords("t", 4)
+		b.stop()
+		earlier := t.TempDir()
+		b.shell(`cp "$1"/*.copy "$2"`, b.path("logs"), earlier)
+		b.MustStart()
+		b.Kill()
+		b.shell(`cp "$1"/*.copy "$2"`, earlier, b.path("logs"))
+		name = b.path("logs", "log-start-offset-checkpoint")
+		require.NoError(t, os.WriteFile(name, []byte("0\n1\nt 0 6\n"), 0o600))
+		return b, name
+	}
+	t.Run("keep the records", func(t *testing.T) {
+		b, name := withRaisedStart(t)
+		offset := b.startSays(`to keep the records in between, change the offset to (\d+)`)[0]
+		b.shell(`sed -i "s/6/$2/" "$1"`, name, offset)
+		b.requireRecords(0, 4, 5, 6, 7)
+	})
+	t.Run("they were deleted", func(t *testing.T) {
+		b, _ := withRaisedStart(t)
+		b.shell(`rm "$1"`, b.startSays(`if they were deleted, remove (\S+\.copy)`)[0])
+		b.requireRecords(0, 6, 7)
+	})
+}
+
 // withTwoDirs returns a stopped broker with the records 0 and 1 in t-0, and 2 and 3 in t-1. Each partition is in the
 // directory of its number.
 func withTwoDirs(t *testing.T) (b *broker, dirs []string) {
