@@ -155,8 +155,10 @@ def kafka_python():
     uncommitted = False
     while not stop.is_set():
         try:
-            # A poll that ends while it joins forgets what it was assigned, in
-            # version 3.0.12.
+            # If a poll ends while it joins, version 3.0.12 forgets what it was assigned. If new
+            # metadata caused that join, it also never joins again, and sends no heartbeats.
+            if c._coordinator.rejoining:
+                c._coordinator.request_rejoin()
             got = c.poll(timeout_ms=2000)
             for tp, records in got.items():
                 say('read', tp.partition, *[r.offset for r in records])
