@@ -29,7 +29,8 @@ func (s *side) writeUncopyable(topic string, large bool) (count int) {
 	if !large {
 		format, value, count = "0.10.2", []byte("old"), 3
 	}
-	s.command("", "topic", "create", topic, "--config", "message.format.version="+format)
+	s.command("", "topic", "create", topic, "--config", "message.format.version="+format,
+		"--config", "message.downconversion.enable=true", "--config", "retention.ms=-1")
 	var batched batchedRecords
 	client := s.client(kgo.DisableIdempotentWrite(), kgo.ManualFlushing(), kgo.ProducerBatchMaxBytes(200<<20),
 		kgo.BrokerMaxWriteBytes(200<<20), kgo.ProducerBatchCompression(kgo.NoCompression()),
@@ -70,7 +71,7 @@ func TestRemediesForRecordsThatAMirrorCannotCopy(t *testing.T) {
 	})
 	old.SetHeap("1G")
 	old.Start()
-	node := kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
+	node := kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "auto.create.topics.enable": "false"})
 	kafka, strandline := newSide(t, old.Addr), newSide(t, node.Addr)
 	uncopyable := map[string]int{}
 	for _, topic := range []string{"large-trimmed", "large-copied", "old-trimmed", "old-copied"} {
@@ -110,6 +111,9 @@ func TestRemediesForRecordsThatAMirrorCannotCopy(t *testing.T) {
 		"strandline.status.storage.replication.factor=1", "offset-syncs.topic.replication.factor=1",
 		"checkpoints.topic.replication.factor=1", "heartbeats.topic.replication.factor=1")
 	for _, topic := range []string{"large-copied", "old-copied"} {
+		kit.Eventually(t, waitTimeout, "MirrorMaker creates "+topic+" with its retention", func() bool {
+			return strandline.config(topic, "retention.ms") == "-1"
+		})
 		values := strandline.awaitEnd(topic, uncopyable[topic]+1)
 		require.Len(t, values, uncopyable[topic]+1)
 		require.Equal(t, "after", values[len(values)-1])
