@@ -119,7 +119,14 @@ func (s *Store) moveTempFileToKey(tmp, key string, ifAbsent bool) error {
 		if _, err = s.fs.Stat(s.root); err != nil {
 			return s.wrapError(objstore.VerbPut, key, err)
 		}
-		if err = s.fs.MkdirAll(path.Dir(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		err = s.fs.MkdirAll(path.Dir(name))
+		if errors.Is(err, os.ErrExist) {
+			// Another Put made the folder, and a Delete removed it before MkdirAll had checked it. Passing this error on
+			// would tell the caller that the object exists.
+			err = fmt.Errorf("the object's folder: %v", err)
+			continue
+		}
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			break
 		}
 		if ifAbsent {

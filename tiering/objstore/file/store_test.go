@@ -3,6 +3,7 @@ package file_test
 import (
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,6 +32,38 @@ func TestSuiteOnCrashDisk(t *testing.T) {
 	objstoretest.Run(t, objstoretest.Options{}, func(t *testing.T) objstore.Store {
 		return open(t, disktest.NewCrash(1), "/var/tier")
 	})
+}
+
+// vanishingFolders answers as MkdirAll does when others make a folder and remove it again during the call.
+type vanishingFolders struct {
+	disk.FS
+
+	races int // how many more calls fail
+}
+
+func (v *vanishingFolders) MkdirAll(dir string) error {
+	if v.races == 0 {
+		return v.FS.MkdirAll(dir)
+	}
+	v.races--
+	return &os.PathError{Op: "mkdir", Path: dir, Err: syscall.EEXIST}
+}
+
+func TestPutSurvivesAVanishingFolder(t *testing.T) {
+	fs := &vanishingFolders{FS: disk.OS()}
+	s := open(t, fs, t.TempDir())
+	fs.races = 3
+	require.NoError(t, putOne(s, "folder/object"))
+	_, err := s.Head(t.Context(), "folder/object")
+	require.NoError(t, err)
+}
+
+// MkdirAll says "exists" of a link whose target is missing, as on a disk that is not mounted.
+func TestPutBelowABrokenLinkIsNotReportedAsExisting(t *testing.T) {
+	dir := t.TempDir()
+	s := open(t, disk.OS(), dir)
+	require.NoError(t, os.Symlink(filepath.Join(dir, "missing"), filepath.Join(dir, "folder")))
+	require.ErrorIs(t, putOne(s, "folder/object"), objstore.ErrUnavailable)
 }
 
 func TestReadOnlyStoreChangesNothing(t *testing.T) {
