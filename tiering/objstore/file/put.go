@@ -57,7 +57,7 @@ func (s *Store) writeTempFile(
 		}
 	}
 	if err != nil {
-		return 0, s.wrapError(objstore.VerbPut, key, maskExistenceError(err))
+		return 0, s.wrapError(objstore.VerbPut, key, maskNotExist(err))
 	}
 	crc, err := s.copy(ctx, f, key, body)
 	if err == nil && o.HasCRC && crc != o.CRC32C {
@@ -75,10 +75,9 @@ func (s *Store) writeTempFile(
 	return crc, err
 }
 
-// maskExistenceError keeps an "exists" or "does not exist" error about a temporary
-// file from being taken for an error about the object's key.
-func maskExistenceError(err error) error {
-	if errors.Is(err, os.ErrExist) || errors.Is(err, os.ErrNotExist) {
+// maskNotExist keeps a missing temporary file from being taken for a missing object.
+func maskNotExist(err error) error {
+	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("temporary file: %v", err)
 	}
 	return err

@@ -108,14 +108,12 @@ func (s *Store) rootError(op objstore.Verb, cause error) error {
 	return err
 }
 
-// wrapError wraps an error of the file system.
+// wrapError wraps an error of the file system. It never gives ErrExists, because what exists may be a folder or a link.
 func (s *Store) wrapError(op objstore.Verb, key string, cause error) error {
 	e := &objstore.Error{Op: op, Key: key, Bucket: s.root, Cause: cause, Class: objstore.ErrUnavailable}
 	switch {
 	case errors.Is(cause, objstore.ErrInvalidKey):
 		e.Class = objstore.ErrInvalidKey
-	case errors.Is(cause, os.ErrExist):
-		e.Class = objstore.ErrExists
 	case errors.Is(cause, os.ErrNotExist):
 		e.Class = objstore.ErrNotFound
 		if info, err := s.fs.Stat(s.root); (err != nil || !info.Dir) && !s.untouched() {

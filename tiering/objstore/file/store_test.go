@@ -64,6 +64,9 @@ func TestPutBelowABrokenLinkIsNotReportedAsExisting(t *testing.T) {
 	s := open(t, disk.OS(), dir)
 	require.NoError(t, os.Symlink(filepath.Join(dir, "missing"), filepath.Join(dir, "folder")))
 	require.ErrorIs(t, putOne(s, "folder/object"), objstore.ErrUnavailable)
+
+	linkAsRoot := open(t, disk.OS(), filepath.Join(dir, "folder"))
+	require.ErrorIs(t, putOne(linkAsRoot, "object"), objstore.ErrUnavailable)
 }
 
 func TestReadOnlyStoreChangesNothing(t *testing.T) {
