@@ -209,6 +209,7 @@ type partitionStatus struct {
 	RemoteBytes      int64  `json:"remoteBytes"`
 	RemoteSegments   int64  `json:"remoteSegments"`
 	PendingSegments  int64  `json:"pendingSegments"`
+	NextUpload       string `json:"nextUpload"`
 	LastError        string `json:"lastError"`
 }
 

@@ -316,6 +316,10 @@ func TestCopyDisabledAndEnabledAgain(t *testing.T) {
 		"local retention would never hold")
 	require.NoError(t,
 		b.alter("paused", "remote.log.copy.disable", "true", "local.retention.bytes", "-2", "local.retention.ms", "-2"))
+	// The reply can precede the replica's new settings. A segment that is sealed in between is still uploaded.
+	kit.Eventually(t, 20*time.Second, "the replica has stopped its uploads", func() bool {
+		return b.partition("paused", 0).NextUpload == "never (remote.log.copy.disable)"
+	})
 	before := b.partition("paused", 0)
 	b.write("paused", 0, 50, 100, size, time.Time{})
 	b.again(true)
