@@ -5,8 +5,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
 )
 
 // TestAllocations bounds what a request allocates in the server's process, from
@@ -19,8 +22,7 @@ func TestAllocations(t *testing.T) {
 	for _, l := range loads {
 		t.Run(l.name, func(t *testing.T) {
 			b := b.with(t)
-			// A round in which the server did something besides, or the reading of
-			// counters cost more than on average, shows too many.
+			// A round in which the server did something besides shows too many.
 			const rounds = 4
 			least := allocated{count: math.Inf(1)}
 			for range rounds {
@@ -43,10 +45,15 @@ func (b *bench) measure(l load) allocated {
 	const warm = 200 // pools and buffers have what they need
 	requests := l.prepare(b, warm+l.many)
 	b.run(l, requests[:warm])
-	reading := b.reading()
 	before := b.allocated()
+	began := time.Now()
 	b.run(l, requests[warm:])
-	spent := b.allocated().sub(before).sub(reading)
+	took := time.Since(began)
+	after := b.allocated()
+	// The server's timers allocate too, so a slow machine would show more. So does the reading of the counters.
+	kit.Pause(took)
+	idle := b.allocated().sub(after)
+	spent := after.sub(before).sub(idle)
 	return allocated{spent.count / float64(l.many), spent.bytes / float64(l.many)}
 }
 
@@ -54,12 +61,13 @@ type allocated struct{ count, bytes float64 }
 
 func (a allocated) sub(b allocated) allocated { return allocated{a.count - b.count, a.bytes - b.bytes} }
 
-// allocated returns the server's allocations so far.
+// allocated returns the server's allocations so far. The heap profile reads the counters before it allocates anything.
+// A scrape of /metrics reads them at a random point, which moves the result by thousands.
 func (b *bench) allocated() (a allocated) {
-	_, page := b.srv.Get("/metrics")
+	_, page := b.srv.Get("/debug/pprof/heap?debug=1")
 	for line := range strings.Lines(page) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		into := map[string]*float64{"go_memstats_mallocs_total": &a.count, "go_memstats_alloc_bytes_total": &a.bytes}[name]
+		name, value, _ := strings.Cut(strings.TrimSpace(line), " = ")
+		into := map[string]*float64{"# Mallocs": &a.count, "# TotalAlloc": &a.bytes}[name]
 		if into == nil {
 			continue
 		}
@@ -69,15 +77,4 @@ func (b *bench) allocated() (a allocated) {
 	}
 	require.NotZero(b.t, a.count)
 	return a
-}
-
-// reading returns the average allocations of reading the counters.
-func (b *bench) reading() allocated {
-	const times = 10
-	first := b.allocated()
-	for range times - 1 {
-		b.allocated()
-	}
-	all := b.allocated().sub(first)
-	return allocated{all.count / times, all.bytes / times}
 }

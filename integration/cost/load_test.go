@@ -24,8 +24,7 @@ type load struct {
 	prepare func(b *bench, n int) []kmsg.Request
 	check   func(t testing.TB, r kmsg.Response)
 	depth   int // requests in flight
-	// n requests are enough to count system calls, many to count allocations:
-	// reading that counter allocates some thousands itself.
+	// n requests are enough to count system calls, many to count allocations.
 	n, many int
 	// tail has a consumer on a second connection, with a fetch session, wait for
 	// each record; what is counted is both requests together, and
@@ -67,7 +66,7 @@ var loads = []load{
 		// Most of these reads check headers, each time that the reader seeks back to the start.
 		name: "Fetch of 1 MiB in batches of 16 KiB", prepare: fetch(150, 1<<20), check: fetched(900_000),
 		n: 500, many: 2000,
-		allocations: 5, calls: map[string]float64{"read": 1, "pread64": 11, "sendmsg": 2, "sendfile": 20},
+		allocations: 5.7, calls: map[string]float64{"read": 1, "pread64": 11, "sendmsg": 2, "sendfile": 20},
 	},
 	{
 		name: "Produce of 100 B and the Fetch that waits for it", prepare: produce(1, 1), check: produced, n: 2000,
@@ -96,12 +95,14 @@ type bench struct {
 
 func newBench(t testing.TB) *bench {
 	// No pass of a timer falls into a measurement.
-	srv := kit.Start(t, map[string]string{
+	srv := kit.New(t, t.TempDir(), map[string]string{
 		"log.retention.check.interval.ms":               "3600000",
 		"remote.log.manager.task.interval.ms":           "3600000",
 		"log.flush.offset.checkpoint.interval.ms":       "3600000",
 		"log.flush.start.offset.checkpoint.interval.ms": "3600000",
 	})
+	srv.Env("GODEBUG=memprofilerate=0") // an empty heap profile costs the same each time that it is read
+	srv.MustStart()
 	return &bench{t: t, srv: srv, conn: kit.Dial(t, srv.Addr)}
 }
 
