@@ -13,12 +13,14 @@ import org.apache.kafka.common.security.auth.KafkaPrincipalBuilder;
 import org.apache.kafka.common.security.auth.PlaintextAuthenticationContext;
 import org.apache.kafka.common.security.plain.PlainLoginModule;
 import org.apache.kafka.common.utils.Utils;
+import org.apache.kafka.server.util.Csv;
 
 /** The listeners of one start of a node: those of the test, and one through which the rig has all rights. */
 final class Listeners {
     private static final String EXTRA_LISTENER = "RIG";
     private static final String RIG_USER = "rig";
     private static final String PRINCIPAL_BUILDER = "principal.builder.class";
+    private static final String PROTOCOL_MAP = "listener.security.protocol.map";
 
     private final KafkaConfig config;
     private final Ports ports;
@@ -63,7 +65,10 @@ final class Listeners {
         }
         properties.keySet().removeIf(key -> key.endsWith(PRINCIPAL_BUILDER));
         properties.put("listeners", String.join(",", bound));
-        properties.put("listener.security.protocol.map", protocolMap());
+        // A test may compare the text of this key with what it has set, so an unchanged map keeps its order.
+        if (!protocols.equals(Csv.parseCsvMap(properties.getOrDefault(PROTOCOL_MAP, "")))) {
+            properties.put(PROTOCOL_MAP, protocolMap());
+        }
         properties.put("admin.listeners", "");
         if (isBroker) {
             properties.put("advertised.listeners", String.join(",", advertised));
