@@ -48,3 +48,22 @@ func TestAnObjectThatTheStoreWithholdsIsReported(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAnOutagesFailureIsForgottenWithoutAnotherRead(t *testing.T) {
+	for class, remaining := range map[error]int{objstore.ErrUnavailable: 0, objstore.ErrAccess: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 16<<20)
+			r := w.replica(0, 2, 2, 16)
+			w.store.before = func(key string, _, _ int64) error {
+				return &objstore.Error{Op: objstore.VerbGet, Key: key, Class: class}
+			}
+			_, err := w.read(r, w.live(r)[0].Base, 1<<20)
+			require.ErrorIs(t, err, class)
+
+			time.Sleep(59 * time.Second) // on the fake clock
+			require.Len(t, w.log.BadObjects(), 1, class)
+			time.Sleep(2 * time.Second)
+			require.Len(t, w.log.BadObjects(), remaining, class)
+		})
+	}
+}
