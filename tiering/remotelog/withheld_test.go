@@ -62,7 +62,7 @@ func TestOnlyAnOutagesFailureIsForgottenWithoutAnotherRead(t *testing.T) {
 
 			time.Sleep(59 * time.Second) // on the fake clock
 			require.Len(t, w.log.BadObjects(), 1, class)
-			time.Sleep(2 * time.Second)
+			time.Sleep(5 * time.Second) // also past a refusal's backoff
 			require.Len(t, w.log.BadObjects(), remaining, class)
 		})
 	}
