@@ -47,6 +47,8 @@ linters:
         - -ST1022
 
   exclusions:
+    # Exceptions go here, and never into comments. Checkouts share the linter's cache, whose findings name the files of
+    # the first checkout. Once that is gone, the linter cannot read its comments.
     rules:
       # A test that walks through a scenario reads better in one piece.
       - path: _test\.go
@@ -65,10 +67,24 @@ linters:
         linters:
           - errorlint
       # Sentences that Apache Kafka's clients are shown, word for word.
-      - path: metadata/controller/placement\.go
+      - path: (metadata/controller/placement|broker/security/sasl/session)\.go
         linters:
           - staticcheck
         text: ST1005
+      # A wrapped error would be retried, or be explained as a broker's. A comment at each place says which.
+      - path: (admin/client/(connection|own_registry)|warehouse/rest)\.go
+        linters:
+          - errorlint
+      # Deprecated functions for formats that are still in use: openssl's traditional keys, S2 and Grafana's first schema.
+      - path: (internal/keystore/pem|integration/(process/compressed|deploy/monitoring_files)_test)\.go
+        linters:
+          - staticcheck
+        text: SA1019
+      # Each of the equal calls runs another transaction.
+      - path: integration/transactions/clients_test\.go
+        linters:
+          - staticcheck
+        text: SA4000
 
 issues:
   max-issues-per-linter: 0

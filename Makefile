@@ -89,9 +89,8 @@ TOOLBIN = $(or $(shell $(GO) env GOBIN),$(firstword $(subst :, ,$(shell $(GO) en
 LINT_VERSION = $(shell sed -n 's/^lint_version=//p' integration/tools.sh)
 INSTALLED_LINTER = $(shell PATH="$(TOOLBIN):$$PATH"; command -v golangci-lint)
 GOLANGCI = $(or $(INSTALLED_LINTER),$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(LINT_VERSION))
-# The linter's cache holds paths. Shared between checkouts, it misses the nolint comments of one that is gone.
 # The linter spends much of its time collecting garbage, unless it may use more memory.
-LINT = GOGC=400 GOMEMLIMIT=6GiB $(STATIC) GOLANGCI_LINT_CACHE='$(CURDIR)/bin/lint-cache' $(GOLANGCI) run
+LINT = GOGC=400 GOMEMLIMIT=6GiB $(STATIC) $(GOLANGCI) run
 
 installed-linter:
 	@echo '$(INSTALLED_LINTER)'

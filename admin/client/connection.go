@@ -175,7 +175,7 @@ func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn
 // will accept the command's security settings.
 func (conn *Connection) handleDialError(ctx context.Context, address string, err error) error {
 	c := conn.Flags
-	if op, ok := err.(*net.OpError); ok && op.Op == "dial" { //nolint:errorlint // only the bare error of the socket
+	if op, ok := err.(*net.OpError); ok && op.Op == "dial" { // only the bare error of the socket
 		return err
 	}
 	var refused *clientauth.RefusedError

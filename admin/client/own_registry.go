@@ -49,7 +49,7 @@ func (t registryTunnel) RoundTrip(r *http.Request) (_ *http.Response, err error)
 			case err == nil:
 				return json.Unmarshal(response.Body, &answer)
 			case r.Method == http.MethodDelete: // never retry: deleting version "latest" twice would remove two versions
-				//nolint:errorlint // wrapping would make WithConn try again
+				// Wrapping would make WithConn try again.
 				return fmt.Errorf("the deletion may or may not have been made: %v", err)
 			default:
 				return err

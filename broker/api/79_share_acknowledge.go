@@ -183,7 +183,7 @@ func (h *Handler) shareAcknowledge(_ context.Context, c call, _ *wire.Out) (Defe
 	var err error
 	if a.session, err = h.cfg.Queues.ContinueSession(a.group, *req.MemberID, req.ShareSessionEpoch); err != nil {
 		a.outcome = outcomeOf(err)
-		return a, nil //nolint:nilerr // the response carries the error
+		return a, nil // the response carries the error
 	}
 	for _, t := range req.Topics {
 		for _, asked := range t.Partitions {

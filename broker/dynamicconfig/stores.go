@@ -72,7 +72,7 @@ func (s *TLSStores) checkOrApplyChange(c request.AlterConfig, apply bool) error 
 		return nil
 	}
 	if id, err := strconv.Atoi(c.Name); err != nil || id != int(s.broker.NodeID) {
-		return nil //nolint:nilerr // the cluster's default has no stores
+		return nil // the cluster's default has no stores
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

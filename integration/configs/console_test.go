@@ -35,7 +35,6 @@ var consoleRows = map[string]func(*testing.T){
 	"schema.registry.listeners": func(t *testing.T) {
 		address := kit.FreeAddr(t)
 		with(t, "schema.registry.listeners=http://"+address)
-		//nolint:noctx // the registry has a deadline
 		resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" +
 			address + "/subjects")
 		require.NoError(t, err)

@@ -182,12 +182,11 @@ func TestDashboardsFitGrafanasSchema(t *testing.T) {
 	schemas.RegisterPanelcfgVariant(timeseries.VariantConfig())
 	files := dashFiles(t)
 	for name, d := range files {
-		var decoded dashboard.Dashboard                            //nolint:staticcheck // the files use the first schema
+		var decoded dashboard.Dashboard
 		require.Empty(t, decoded.UnmarshalJSONStrict(d.raw), name) // success is an empty list of errors
 		require.Empty(t, decoded.Validate(), name)
 		for _, field := range []string{"colorMode", "legendFormat", "gridPos"} {
 			misspelt := strings.Replace(string(d.raw), field, "misspelt", 1)
-			//nolint:staticcheck // the files use the first schema
 			require.ErrorContains(t, new(dashboard.Dashboard).UnmarshalJSONStrict([]byte(misspelt)), "misspelt", field)
 		}
 		require.Equal(t, "strandline-"+name, d.UID)

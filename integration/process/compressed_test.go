@@ -117,7 +117,7 @@ func framingCases(t *testing.T) []packedCase {
 		{"two bytes after the frame", snappy, followed(snappy, "ab"), nil},
 		{"bytes after the frame", snappy, followed(snappy, "some more bytes"), unreadable},
 		{"version 0", snappy, flip(followed(snappy, ""), 11), nil},
-		{"s2 extensions", snappy, s2.Encode(nil, good), unreadable}, //nolint:staticcheck // a producer may still send it
+		{"s2 extensions", snappy, s2.Encode(nil, good), unreadable}, // a producer may still send it
 		{"the official stream format", snappy, through(s2.NewWriter(&out, s2.WriterSnappyCompat())), unreadable},
 
 		{"empty", lz, nil, unreadable},

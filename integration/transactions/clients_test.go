@@ -139,7 +139,7 @@ func (b bed) drive(l library) *driverRun {
 
 // cycle ends with an abort, so a reader has to pass aborted records to reach the end.
 func (r *driverRun) cycle() (ok bool) {
-	//nolint:staticcheck // each call runs another transaction
+	// Each call runs another transaction.
 	if ok = r.transact(true) && r.transact(true) && r.transact(false); ok {
 		r.cycles.Add(1)
 	}

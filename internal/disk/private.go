@@ -26,7 +26,7 @@ func MakePrivate(dir string) error {
 	var failed error
 	_ = filepath.WalkDir(dir+"/", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.Type() == fs.ModeSymlink {
-			return nil //nolint:nilerr // opening the directory reports what cannot be read
+			return nil // opening the directory reports what cannot be read
 		}
 		if info, err := entry.Info(); err == nil && info.Mode()&otherUsersPerm != 0 {
 			failed = errors.Join(failed, os.Chmod(name, info.Mode()&^otherUsersPerm))

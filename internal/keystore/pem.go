@@ -55,7 +55,7 @@ func decryptKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 	der, err := block.Bytes, error(nil)
 	switch {
 	case block.Headers["DEK-Info"] != "":
-		//nolint:staticcheck // openssl's traditional format needs it
+		// openssl's traditional format needs it.
 		der, err = x509.DecryptPEMBlock(block, []byte(password))
 	case block.Type != "ENCRYPTED PRIVATE KEY":
 		return parseKey(der)

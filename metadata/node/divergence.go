@@ -180,7 +180,7 @@ func (d *metadataDir) markDiverged(controller cluster.BrokerID) error {
 func (d *metadataDir) checkNotDiverged() error {
 	reason, err := disk.ReadFile(d.fs, path.Join(d.path, divergedFileName))
 	if err != nil {
-		return nil //nolint:nilerr // the controller repeats a verdict that cannot be read
+		return nil // the controller repeats a verdict that cannot be read
 	}
 	return d.divergedError(strings.TrimSpace(string(reason)))
 }

@@ -33,7 +33,7 @@ func start(t *testing.T, cfg Config) string {
 
 func get(t *testing.T, url string) (int, string) {
 	t.Helper()
-	r, err := http.Get(url) //nolint:noctx // a test
+	r, err := http.Get(url)
 	require.NoError(t, err)
 	defer r.Body.Close()
 	b, err := io.ReadAll(r.Body)
@@ -77,7 +77,7 @@ func TestPaths(t *testing.T) {
 	status, body := get(t, a+"/readyz")
 	require.Equal(t, 200, status)
 	require.Equal(t, `{"ready":true,"reasons":[],"tier":"degraded"}`+"\n", body)
-	r, err := http.Post(a+"/livez", "text/plain", nil) //nolint:noctx // a test
+	r, err := http.Post(a+"/livez", "text/plain", nil)
 	require.NoError(t, err)
 	require.NoError(t, r.Body.Close())
 	require.Equal(t, 405, r.StatusCode)
@@ -102,7 +102,7 @@ func TestRequestsAreBounded(t *testing.T) {
 	done := make(chan struct{})
 	for range MaxConnections {
 		go func() {
-			if r, err := http.Get(a + "/slow"); err == nil { //nolint:noctx // a test
+			if r, err := http.Get(a + "/slow"); err == nil {
 				_ = r.Body.Close()
 			}
 			done <- struct{}{}

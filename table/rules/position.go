@@ -97,7 +97,7 @@ func ParsePosition(text string) (p Position, err error) {
 }
 
 func (p Position) String() string {
-	text, _ := json.Marshal(p) //nolint:errchkjson // only strings and numbers
+	text, _ := json.Marshal(p) // only strings and numbers
 	return string(text)
 }
 

@@ -66,7 +66,7 @@ func batchIn(resp *kmsg.FetchResponse, offset int64) (*kmsg.FetchResponseTopicPa
 	}
 	switch err := kerr.ErrorForCode(u.ErrorCode); {
 	case errors.Is(err, kerr.OffsetOutOfRange):
-		return nil, nil //nolint:nilnil // see batchAt
+		return nil, nil
 	case err == nil && len(u.RecordBatches) == 0:
 		return nil, fmt.Errorf(
 			"the leader does not send offset %d, which the writer compares with the table; `strandline tier status` shows whether it can read the tier",
@@ -111,7 +111,7 @@ func (r *Reader) FirstRecord(ctx context.Context, partition int32, from, to int6
 		}
 		from = max(next, from+1)
 	}
-	return nil, nil //nolint:nilnil // see the comment
+	return nil, nil
 }
 
 // FirstNewerRecord returns a committed record before a position that is newer than all that the table has read there,
@@ -119,7 +119,7 @@ func (r *Reader) FirstRecord(ctx context.Context, partition int32, from, to int6
 func (t Topic) FirstNewerRecord(ctx context.Context, p rules.Position, partition int32) (*kgo.Record, error) {
 	newest, known := p.Newest[partition]
 	if !known || newest.Ms == math.MaxInt64 {
-		return nil, nil //nolint:nilnil // see the comment
+		return nil, nil
 	}
 	l, err := t.fetchMetadata(ctx)
 	if err != nil || int(partition) >= len(l.leaders) {

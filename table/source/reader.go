@@ -148,7 +148,7 @@ func (r *Reader) Next(ctx context.Context) (*Chunk, error) {
 			return chunk, err
 		}
 	}
-	return nil, nil //nolint:nilnil // see the comment
+	return nil, nil
 }
 
 func (r *Reader) receive(ctx context.Context) error {
@@ -278,14 +278,14 @@ func (r *Reader) readPartition(ctx context.Context, u *kmsg.FetchResponseTopicPa
 		return nil, r.explainOffsetOutOfRange(ctx, i)
 	case err != nil:
 		r.recordError(i, err)
-		return nil, nil //nolint:nilnil // see the comment
+		return nil, nil
 	case diverges && u.DivergingEpoch.EndOffset < offset:
 		return nil, rules.Gaps{{Cause: rules.Truncated, Partition: i, Offset: offset, Resume: u.DivergingEpoch.EndOffset}}
 	case diverges:
 		// The log is not truncated: compaction has only removed all records of the epoch. Continue, as Kafka's consumer
 		// does.
 		r.position.Epochs[i] = u.DivergingEpoch.Epoch
-		return nil, nil //nolint:nilnil // see the comment
+		return nil, nil
 	}
 	p, hasRead := &r.parts[i], r.position.Epochs[i] != rules.NoEpoch
 	// An idle partition's last record is compared only once, because it may be in tiered storage.
@@ -295,7 +295,7 @@ func (r *Reader) readPartition(ctx context.Context, u *kmsg.FetchResponseTopicPa
 		switch sum, err = r.lastChecksum(ctx, i); {
 		case err != nil:
 			r.recordError(i, err)
-			return nil, nil //nolint:nilnil // see the comment
+			return nil, nil
 		case r.position.Sums[i] == 0: // earlier releases stored no checksums
 			r.position.Sums[i] = sum
 		case sum != 0 && sum != r.position.Sums[i]:
@@ -310,7 +310,7 @@ func (r *Reader) readPartition(ctx context.Context, u *kmsg.FetchResponseTopicPa
 	chunk := r.decodeChunk(u)
 	chunk.Uncompared = compare && sum == 0
 	if chunk.Next == offset && (!compare || p.lastErr != nil) {
-		return nil, nil //nolint:nilnil // see the comment
+		return nil, nil
 	}
 	r.position.Offsets[i] = chunk.Next
 	r.position.Epochs[i] = chunk.Epoch

@@ -85,7 +85,7 @@ func (t *Table) planExpiry(now time.Time) (expiry, error) {
 // filesToDeleteWith returns the keys of the files that may go as soon as the snapshots have expired.
 func (t *Table) filesToDeleteWith(ctx context.Context, snapshotIDs []int64) (keys map[string]bool, _ error) {
 	if !t.mode.KeepsLatest() {
-		return nil, nil //nolint:nilnil // no files
+		return nil, nil // no files
 	}
 	expiring := slices.DeleteFunc(slices.Clone(t.meta.Snapshots()), func(s table.Snapshot) bool {
 		return !slices.Contains(snapshotIDs, s.SnapshotID)

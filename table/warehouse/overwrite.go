@@ -212,7 +212,7 @@ func (o *Overwrite) Commit(ctx context.Context, newPosition rules.Position, gaps
 	// Every live file was an input, and none that has a delete file stays.
 	c.dropsDeleteFiles = !o.changes.Empty()
 	if len(o.inputs) > 0 {
-		text, _ := json.Marshal(cost) //nolint:errchkjson // only numbers
+		text, _ := json.Marshal(cost) // only numbers
 		c.properties[commitCostProperty] = string(text)
 	}
 	return t.commitSnapshot(ctx, c)

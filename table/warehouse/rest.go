@@ -59,7 +59,7 @@ func (r *restCatalog) call(ctx context.Context, do func(context.Context) error) 
 		)
 	}
 	if errors.As(err, new(*net.OpError)) {
-		//nolint:errorlint // a wrapped dial error is explained as a broker's
+		// A wrapped dial error is explained as a broker's.
 		return fmt.Errorf("the catalog does not answer: %v", err)
 	}
 	return fmt.Errorf("catalog: %w", err)

@@ -188,7 +188,7 @@ func (t *Table) commitSnapshot(ctx context.Context, c snapshotChange) error {
 	if err := t.files.put(ctx, snapshot.ManifestList, &list); err != nil {
 		return err
 	}
-	//nolint:errchkjson // only strings and numbers
+	// Strings and numbers always encode.
 	text, _ := json.Marshal(positionProperty{c.position, snapshot.SnapshotID, summaryOf(snapshot)["total-records"]})
 	c.properties[key] = string(text)
 	return t.commit(ctx, append(updates,

@@ -31,7 +31,7 @@ func (t *Table) SetStopReason(ctx context.Context, reason string) error {
 	if t.StopReason() == reason {
 		return nil
 	}
-	text, _ := json.Marshal(stopRecord{reason, t.position.Offsets}) //nolint:errchkjson // only strings and numbers
+	text, _ := json.Marshal(stopRecord{reason, t.position.Offsets}) // only strings and numbers
 	return t.commitAndLoad(ctx, table.NewSetPropertiesUpdate(iceberg.Properties{stoppedProperty: string(text)}))
 }
 

@@ -357,7 +357,7 @@ func (t *Table) Append(
 }
 
 func gapsText(gaps []rules.Gap) string {
-	text, _ := json.Marshal(gaps) //nolint:errchkjson // only strings and numbers
+	text, _ := json.Marshal(gaps) // only strings and numbers
 	return string(text)
 }
 

@@ -75,7 +75,7 @@ func New(cfg Config) *Forwarder {
 	f.memory = semaphore.NewWeighted(f.maxPendingWriteBytes())
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.draining, f.startDrain = context.WithCancel(f.ctx)
-	f.numbers.Store(rand.Uint64N(1 << 40)) //nolint:gosec // need only differ from the numbers used before a restart
+	f.numbers.Store(rand.Uint64N(1 << 40)) // need only differ from the numbers used before a restart
 	f.own = f.newInbox(f.ctx, cfg.Self)
 	f.peerStreams = ordered.New(ordered.Config{
 		Mesh:     cfg.Mesh,

@@ -15,7 +15,7 @@ import (
 var (
 	ErrMechanismNotEnabled = errors.New("the SASL mechanism is not enabled")
 	ErrUnexpectedRequest   = errors.New("unexpected request during SASL authentication")
-	//nolint:staticcheck // Kafka's words, which operators search for
+	// Kafka's words, which operators search for.
 	ErrAuthenticationFailed = errors.New("Authentication failed")
 )
 

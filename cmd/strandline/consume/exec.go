@@ -27,7 +27,7 @@ const (
 // execute runs the --exec command for a record. A failure unrelated to the record, such as a missing program, stops the
 // worker, because continuing would use up the delivery attempts of every record.
 func (w *shareWorker) execute(r ops.DisplayRecord) recordOutcome {
-	cmd := exec.Command("/bin/sh", "-c", w.exec) //nolint:noctx // a signal lets the command finish
+	cmd := exec.Command("/bin/sh", "-c", w.exec) // a signal lets the command finish
 	cmd.Stdin = bytes.NewReader(w.execInput(r))
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
