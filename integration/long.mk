@@ -2,20 +2,39 @@
 
 ##@ Long tests
 
-.PHONY: test-release release-long release-packages test-long check-suite test-apache test-store check-url fuzz
+.PHONY: test-release release-long release-upgrades release-deploy release-packages test-long check-suite test-apache test-store check-url fuzz
 
 LONG = STRANDLINE_LONG=1 $(STATIC) $(if $(filter -race,$(TESTFLAGS)),CGO_ENABLED=1) $(GO) test -count=1 -parallel=2 -timeout 3h -v
 FUZZTIME ?= 30s
 
-test-release: PARTS = $(RELEASE_PARTS)
+# A release leaves out the parts whose subject has not changed since the last release. With an empty SINCE, or one
+# that this checkout lacks, everything counts as changed.
+SINCE = $(shell sed -nE 's/^[[:space:]]+[0-9]+: +"([0-9a-f]+)",$$/\1/p' integration/kit/builds.go | tail -n 1)
+unchanged = $(and $(SINCE),$(shell git diff --quiet '$(SINCE)' -- $(1) 2>/dev/null && echo yes))
+# The format levels, and the code that sends or serves calls between nodes.
+BETWEEN_NODES = metadata/command metadata/request internal/peer $(shell git grep -l '/internal/peer"' -- '*.go') ':!*_test.go'
+DEPLOYMENT = terraform integration/deploy Makefile .goreleaser.yaml
+LEFT_OUT = $(strip $(if $(call unchanged,$(BETWEEN_NODES)),release-upgrades) \
+  $(if $(call unchanged,$(DEPLOYMENT)),release-deploy release-packages))
+
+test-release: PARTS = $(filter-out $(LEFT_OUT),$(RELEASE_PARTS))
 test-release: export NIGHTLY_FLAGS = -release
-test-release: tools tools-deploy ## every test that make test and .ci/run leave out; needs root and hours; PARTS=release-long runs one part
+test-release: tools tools-deploy ## the tests that .ci/run leaves out; needs root and hours; PARTS=release-long runs one part, and SINCE= also the unchanged ones
+	@echo 'not run: $(or $(filter-out $(PARTS),$(RELEASE_PARTS)),nothing)'
 	@$(RUN_PARTS)
 
-# The tests that call kit.OnlyLong or kit.AllCases. They include the upgrades from each format level, and the arm64 binary.
+# These three parts share the tests that call kit.OnlyLong or kit.AllCases.
+LONG_SET = STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun long
+
 release-long: tools tools-deploy
+	TEST_LOAD_FOR=$${TEST_LOAD_FOR:-3m} $(LONG_SET) $(TESTFLAGS)
+
+release-upgrades: tools
+	$(LONG_SET) -group=upgrades $(TESTFLAGS)
+
+release-deploy: tools tools-deploy
 	./integration/deploy/tools.sh aws-provider moto qemu
-	TEST_LOAD_FOR=$${TEST_LOAD_FOR:-3m} STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun long $(TESTFLAGS)
+	$(LONG_SET) -group=deploy $(TESTFLAGS)
 
 # The long form builds all four targets, and upgrades between the packages of two releases. The other runs use Helm 4.
 release-packages: tools tools-deploy

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,4 +33,44 @@ func TestTheReleaseRunGoesOnAfterAFailure(t *testing.T) {
 		require.Error(t, err, out)
 		require.Contains(t, out, "want some of broken sound")
 	}
+}
+
+func TestTheReleaseRunLeavesOutWhatHasNotChanged(t *testing.T) {
+	for _, tool := range []string{"make", "git"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skip("needs " + tool)
+		}
+	}
+	repo := t.TempDir()
+	run := func(name string, args ...string) string {
+		cmd := exec.Command(name, args...)
+		cmd.Dir = repo
+		cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=0", "GIT_CONFIG_GLOBAL="+os.DevNull)
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		return strings.TrimSpace(string(out))
+	}
+	write := func(name, text string) {
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(repo, name)), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(repo, name), []byte(text), 0o600))
+		run("git", "add", name)
+	}
+	rules, err := os.ReadFile("../long.mk")
+	require.NoError(t, err)
+	run("git", "init", "-q")
+	write("Makefile", "RELEASE_PARTS = release-long release-upgrades release-deploy release-packages\n"+
+		"tools tools-deploy:\n"+string(rules))
+	write("tiering/call.go", `import "example/internal/peer"`)
+	run("git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-qm", "the last release")
+	write("integration/kit/builds.go", "\t1: \"994409a\",\n\t2: \""+run("git", "rev-parse", "HEAD")+"\",\n")
+
+	write("tiering/rule.go", "")
+	write("metadata/command/codec_test.go", "")
+	require.Equal(t, "not run: release-upgrades release-deploy release-packages", run("make", "test-release"))
+	require.Equal(t, "not run: nothing", run("make", "test-release", "SINCE="))
+	require.Equal(t, "not run: nothing", run("make", "test-release", "SINCE=unknown"))
+	write("tiering/call.go", `import "example/internal/peer" // changed`)
+	require.Equal(t, "not run: release-deploy release-packages", run("make", "test-release"))
+	write("terraform/main.tf", "")
+	require.Equal(t, "not run: nothing", run("make", "test-release"))
 }

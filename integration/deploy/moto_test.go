@@ -67,7 +67,7 @@ func (r motoRoot) start(cmd *exec.Cmd) {
 func (r motoRoot) startProvider() {
 	found, _ := filepath.Glob(filepath.Join(toolsDir(r.t),
 		"aws-provider/env/plugins/*/hashicorp/aws/*/*/terraform-provider-aws*"))
-	require.NotEmpty(r.t, found, "make release-long installs the provider")
+	require.NotEmpty(r.t, found, "make release-deploy installs the provider")
 	cmd := exec.Command(found[0], "-debug")
 	cmd.Env = []string{"TF_LOG_SDK=off", "TF_LOG_PROVIDER_AWS=off", "TMPDIR=" + r.t.TempDir()}
 	out, err := cmd.StdoutPipe()

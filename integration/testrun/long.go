@@ -8,6 +8,47 @@ import (
 	"strings"
 )
 
+// A longGroup is the share of the set long that one part of make test-release runs. A release can then leave out
+// the costly tests whose subject has not changed.
+type longGroup string
+
+const (
+	mainGroup     longGroup = ""         // make release-long
+	upgradesGroup longGroup = "upgrades" // make release-upgrades
+	deployGroup   longGroup = "deploy"   // make release-deploy
+)
+
+// olderReleaseTests names the long tests that build a release before the last one.
+var olderReleaseTests = table{
+	"integration/cluster": {
+		"TestUpgradeFromLevel2", "TestUpgradeFromLevel5", "TestUpgradeFromLevel6", "TestUpgradeFromLevel7",
+		"TestUpgradeFromLevel8", "TestUpgradeToCompactionInTheTier", "TestLostCompactedSegmentAfterUpgrade",
+		"TestSilenceThroughUpgradeAndRollback",
+	},
+	"integration/recovery": {"TestUpgradeEndsTheWayBackForTheStore"},
+	"integration/samples":  {"TestOldBuildOpensTheDirectoriesUntilANodeJoins"},
+	"integration/security": {"TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes"},
+}
+
+// groupOf returns the group of a long test. pkg is an import path.
+func groupOf(pkg, test string) longGroup {
+	pkg = strings.TrimPrefix(pkg, module)
+	switch {
+	case pkg == deployPackage:
+		return deployGroup
+	case slices.Contains(olderReleaseTests[pkg], test):
+		return upgradesGroup
+	default:
+		return mainGroup
+	}
+}
+
+// testsIn returns the group's tests in a package.
+func (g longGroup) testsIn(p listed) ([]string, error) {
+	tests, err := findLongOnly(p.testFiles())
+	return slices.DeleteFunc(tests, func(test string) bool { return groupOf(p.ImportPath, test) != g }), err
+}
+
 // findLongOnly returns the tests of a package that call kit.OnlyLong or kit.AllCases, directly or through the
 // package's own helpers. It follows helpers by name alone. So it may return too many tests, which only costs time.
 func findLongOnly(testFiles []string) (tests []string, _ error) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,4 +67,23 @@ func TestAReleaseLeavesOutOnlyWhatItRunsInTheLongForm(t *testing.T) {
 		}
 	}
 	require.ElementsMatch(t, longInARelease, leftOut)
+}
+
+func TestEachLongTestIsInOneGroup(t *testing.T) {
+	for _, pkg := range append(slices.Collect(maps.Keys(olderReleaseTests)), deployPackage) {
+		files, err := filepath.Glob(filepath.Join("../..", pkg, "*_test.go"))
+		require.NoError(t, err)
+		want, err := findLongOnly(files)
+		require.NoError(t, err)
+		found := map[longGroup][]string{}
+		for _, g := range []longGroup{mainGroup, upgradesGroup, deployGroup} {
+			r, err := parse([]string{"long", "-group=" + string(g)})
+			require.NoError(t, err)
+			found[g], err = r.group.testsIn(listed{ImportPath: module + pkg, TestGoFiles: files})
+			require.NoError(t, err)
+		}
+		require.ElementsMatch(t, want, slices.Concat(found[mainGroup], found[upgradesGroup], found[deployGroup]))
+		require.ElementsMatch(t, olderReleaseTests[pkg], found[upgradesGroup], "the table names a test that is gone")
+		require.Equal(t, pkg == deployPackage, len(found[deployGroup]) > 0)
+	}
 }

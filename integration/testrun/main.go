@@ -14,7 +14,7 @@
 // of each suite and part, the slowest packages and tests, and "N passed, N failed, N skipped".
 //
 // The set long runs one package at a time, in the long form. With -C=DIR it tests the
-// module in that folder.
+// module in that folder. It leaves out the tests of -group=upgrades and -group=deploy.
 //
 // With -release, the set nightly leaves out the tests whose long form a release runs.
 //
@@ -122,6 +122,7 @@ type run struct {
 	onlyCore     bool                // limits race
 	binary       string              // what make build made, or ""
 	dir          string              // of the module
+	group        longGroup           // of the set long
 	longOnly     map[string][]string // the tests of the set long, by import path
 	flags        []string            // of go test
 	patterns     []string            // of packages
@@ -167,6 +168,8 @@ func parse(args []string) (run, error) {
 		case a == "-race=core":
 			r.race = true
 			r.onlyCore = true
+		case name == "-group":
+			r.group = longGroup(value)
 		case name == "-C":
 			r.dir = value
 		case name == "-binary":

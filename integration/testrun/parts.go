@@ -99,7 +99,7 @@ func (r run) parts() (map[part][]string, error) {
 	parts := map[part][]string{}
 	for _, p := range longestFirst(packages) {
 		if r.set == long {
-			if r.longOnly[p.ImportPath], err = findLongOnly(p.testFiles()); err != nil {
+			if r.longOnly[p.ImportPath], err = r.group.testsIn(p); err != nil {
 				return nil, err
 			}
 		}
