@@ -10,8 +10,11 @@ import (
 	"time"
 
 	"strandline/admin/output"
+	"strandline/admin/report"
 	"strandline/admin/units"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
+	"strandline/internal/hold"
 	"strandline/metadata/config"
 	"strandline/tiering/backup"
 	"strandline/tiering/objstore"
@@ -72,24 +75,37 @@ func (e *examination) checkAttachedTopics() {
 
 func (e *examination) checkStoreAccess() {
 	faults, noBucket := nodesByText{}, nodesByText{}
+	unusable := Finding{
+		Code: codeStoreFails,
+		Text: "The brokers cannot rely on the store, so the backup may be falling behind.",
+	}
 	for _, n := range e.statusNodes() {
 		if n.StoreErrorCode == objstore.CodeNoBucket {
 			noBucket.add(n.StoreError, n.ID)
 		} else if text := cmp.Or(n.StoreError, n.Recovery); text != "" {
 			faults.add(text, n.ID)
+			unusable.addRemedy(unusableStoreRemedy(n))
+			unusable.addCase(unusableStoreCauses(n)...)
 		}
 		e.storeFaults = append(e.storeFaults, n.StoreErrorCode, n.RecoveryCode)
 	}
 	e.addDetailed(noBucket, Finding{
 		Code:   codeNoBucket,
 		Text:   "The store's bucket does not exist, so there is no backup.",
-		Remedy: "Create the bucket, or correct the store's URL on every node.",
+		Remedy: faultRemedies[objstore.CodeNoBucket],
 	})
-	e.addDetailed(faults, Finding{
-		Code:   codeStoreFails,
-		Text:   "The brokers cannot rely on the store, so the backup may be falling behind.",
-		Remedy: "`strandline tier status` names the cause and its remedy.",
-	})
+	e.addDetailed(faults, unusable)
+}
+
+// unusableStoreCauses returns the findings that may say better why a node cannot rely on the store.
+func unusableStoreCauses(n report.Node) []finding.Code {
+	switch {
+	case n.StoreError == "" && (n.RecoveryCode == "" || n.RecoveryCode == hold.AwaitsResume):
+		return []finding.Code{report.CodeNeedsRecovery}
+	case n.StoreErrorCode == "": // the error of differing stores has no code
+		return []finding.Code{report.CodeStoresDiffer}
+	}
+	return nil
 }
 
 func (e *examination) checkTopicBackups() {

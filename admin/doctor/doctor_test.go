@@ -218,11 +218,12 @@ func TestEachRiskHasItsFinding(t *testing.T) {
 			*f = *sound(4)
 			f.Nodes[3].Broker, f.Nodes[3].Rack = false, ""
 		}, "warning voter-has-no-rack [4] []"},
-		"min ISR above replicas": {with(topic("t", all, "min.insync.replicas=5")), "warning topic-needs-all-replicas [] [t]"},
-		"two voters":             {func(f *Facts) { f.Status.Nodes[1].Voter = false }, "warning too-few-voters [1 3] []"},
-		"long retention":         {with(topic("t", all, "retention.ms=604800001")), "warning offsets-expire-before-records [] [t]"},
-		"a long default":         {everywhere("log.retention.ms=-1"), "warning offsets-expire-before-records [1 2 3] []"},
-		"only compacted":         {with(topic("t", all, "retention.ms=-1", "cleanup.policy=compact")), ""},
+		"two of four voters in one rack": {func(f *Facts) { *f = *sound(4) }, "warning voters-share-a-rack [1 4] []"},
+		"min ISR above replicas":         {with(topic("t", all, "min.insync.replicas=5")), "warning topic-needs-all-replicas [] [t]"},
+		"two voters":                     {func(f *Facts) { f.Status.Nodes[1].Voter = false }, "warning too-few-voters [1 3] []"},
+		"long retention":                 {with(topic("t", all, "retention.ms=604800001")), "warning offsets-expire-before-records [] [t]"},
+		"a long default":                 {everywhere("log.retention.ms=-1"), "warning offsets-expire-before-records [1 2 3] []"},
+		"only compacted":                 {with(topic("t", all, "retention.ms=-1", "cleanup.policy=compact")), ""},
 		"a value set at run time": {
 			func(f *Facts) { f.Nodes[1].Config.Broker = keysOf([]string{"min.insync.replicas=3"}) }, differ,
 		},
@@ -251,6 +252,7 @@ func TestEachRiskHasItsFinding(t *testing.T) {
 		assert.Equal(t, facts.Nodes[0].Config == nil, len(r.Unchecked) > 0, name)
 		for _, f := range r.Findings {
 			assert.NotEmpty(t, f.Remedy, name)
+			assert.NotContains(t, f.Remedy, "tier status", name)
 			assert.NotRegexp(t, `insync.replicas=[^2]|limited retention|topic (delete|trim)`, f.Remedy, name)
 			assert.NotEmpty(t, f.Lines(), name)
 		}
@@ -279,6 +281,19 @@ func TestTheRemedyForOffsetsSuffices(t *testing.T) {
 		everywhere(setting)(facts)
 		require.Empty(t, Examine(facts, nil).Findings)
 	}
+}
+
+func TestATopicThatIsKeptForEverMayBeIgnoredFirst(t *testing.T) {
+	facts := sound(3)
+	with(topic("restored", ids{1, 2, 3}, "retention.ms=-1"))(facts)
+	remedy := func() string { return Examine(facts, nil).Findings[0].Remedy }
+	require.Regexp(t, "^If .*`--ignore offsets-expire-before-records:restored`. Otherwise .*=2147483647 ", remedy())
+	require.Empty(t, Examine(facts, []Acceptance{{codeOffsetsExpire, "restored"}}).Findings)
+
+	with(topic("month", ids{1, 2, 3}, "retention.ms=2592000000"))(facts)
+	require.Regexp(t, "^Set [a-z.]+=43200 .*--ignore ", remedy())
+	everywhere("log.retention.ms=-1")(facts)
+	require.NotContains(t, remedy(), "--ignore", "no flag accepts the default alone")
 }
 
 func TestTheRemedyForABackupNamesTheKeysThatApply(t *testing.T) {

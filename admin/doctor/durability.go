@@ -7,6 +7,7 @@ import (
 
 	ops "strandline/admin/cluster"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/metadata/config"
 )
 
@@ -36,7 +37,21 @@ func (e *examination) checkDurability() {
 		Text:   "With min ISR 1, a leader whose followers lag acknowledges writes alone, and can lose them.",
 		Topics: e.topicsWhere(func(t Topic) bool { return isReplicated(t) && t.Config.MinInsyncReplicas == 1 }),
 	})
+	e.joinWithDefault(codeOneReplica, codeDefaultOneReplica)
+	e.joinWithDefault(codeNeedsAllReplicas, codeDefaultNeedsAll)
 	e.checkUncleanElections()
+}
+
+// joinWithDefault makes a default the cause of the same risk in existing topics. A new default does not change those,
+// so its finding gets their remedy too.
+func (e *examination) joinWithDefault(ofTopics, ofDefault finding.Code) {
+	topics, hasTopics := e.found[ofTopics]
+	defaults, hasDefault := e.found[ofDefault]
+	if hasTopics && hasDefault {
+		defaults.addRemedy("The existing topics need their own change. " + topics.Remedy)
+		e.found[ofDefault] = defaults
+		e.followsFrom(ofTopics, ofDefault)
+	}
 }
 
 // addReplicationRisk adds f with the defaults that match. Its remedy is three replicas and a min ISR of 2.

@@ -15,6 +15,8 @@ type examination struct {
 	unchecked []Unchecked
 	// storeFaults has the codes of the faults that checkStoreAccess has reported.
 	storeFaults []finding.Code
+	// firstWithFault has, for each other fault of the store and each hold, the first finding that shows it.
+	firstWithFault map[finding.Code]finding.Code
 }
 
 // add records a finding, unless it affects nothing.
@@ -28,6 +30,15 @@ func (e *examination) add(f Finding) {
 func (e *examination) addDetailed(details nodesByText, f Finding) {
 	f.Nodes, f.Details = details.nodes(), details.lines()
 	e.add(f)
+}
+
+// followsFrom notes that the remedy of any of causes ends the finding with the given code, if there is one. That
+// finding must have no other cases.
+func (e *examination) followsFrom(effect finding.Code, causes ...finding.Code) {
+	if f, found := e.found[effect]; found {
+		f.addCase(causes...)
+		e.found[effect] = f
+	}
 }
 
 func (e *examination) skip(u Unchecked) { e.unchecked = append(e.unchecked, u) }

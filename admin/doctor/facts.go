@@ -131,3 +131,7 @@ func (n nodesByText) lines() (lines []string) {
 	}
 	return lines
 }
+
+func isSubset(some, all []cluster.BrokerID) bool {
+	return !slices.ContainsFunc(some, func(id cluster.BrokerID) bool { return !slices.Contains(all, id) })
+}

@@ -18,14 +18,14 @@ func (e *examination) checkRacks() {
 		return
 	}
 	rackOf := map[cluster.BrokerID]string{}
-	racks := map[string]bool{}
+	racks := e.racks()
 	var without []cluster.BrokerID
 	for _, n := range brokers {
 		if n.Rack == "" {
 			without = append(without, n.ID)
 			continue
 		}
-		rackOf[n.ID], racks[n.Rack] = n.Rack, true
+		rackOf[n.ID] = n.Rack
 	}
 	e.add(Finding{
 		Code:   codeNoRack,
@@ -34,7 +34,7 @@ func (e *examination) checkRacks() {
 		Remedy: "Set broker.rack to each broker's zone, restart it, and run `strandline cluster rebalance --execute`.",
 	})
 	f := Finding{Code: codeSharedRack, Remedy: "Spread them with `strandline cluster rebalance --execute`."}
-	if len(racks) < enoughToSpareOne {
+	if e.hasFewRacks() {
 		f.Remedy = fmt.Sprintf(
 			"The brokers are in %s. Put them into three, and run `strandline cluster rebalance --execute`.",
 			output.Pluralize(int64(len(racks)), "rack"),

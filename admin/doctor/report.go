@@ -122,6 +122,10 @@ type Finding struct {
 	Nodes   []cluster.BrokerID `json:"nodes,omitempty"`
 	Topics  []string           `json:"topics,omitempty"`
 	Remedy  string             `json:"remedy"` // whole sentences, with commands in backquotes
+	// CausedBy is the code of another finding whose remedy ends this one too. People are shown this one as a line of that.
+	CausedBy finding.Code `json:"causedBy,omitempty"`
+
+	cases [][]finding.Code // see addCase
 }
 
 // Unchecked is something that could not be checked.
@@ -133,7 +137,13 @@ type Unchecked struct {
 }
 
 func runChecks(facts *Facts) *examination {
-	e := &examination{Facts: facts, local: isLocal(facts), found: map[finding.Code]Finding{}, unchecked: []Unchecked{}}
+	e := &examination{
+		Facts:          facts,
+		local:          isLocal(facts),
+		found:          map[finding.Code]Finding{},
+		unchecked:      []Unchecked{},
+		firstWithFault: map[finding.Code]finding.Code{},
+	}
 	e.noteMissingFacts()
 	e.checkSecurity()
 	e.checkRights()
@@ -171,6 +181,7 @@ func Examine(facts *Facts, ignore []Acceptance) Report {
 			r.Ignored = append(r.Ignored, *accepted)
 		}
 	}
+	linkToCauses(r.Findings)
 	return r
 }
 
@@ -184,10 +195,13 @@ func (r Report) Failures() (codes []string) {
 	return codes
 }
 
-// Headline sums the report up.
+// Headline sums the report up. It counts the Causes.
 func (r Report) Headline() string {
-	failures := len(r.Failures())
-	text := fmt.Sprintf("Found %s and %s", countText(failures, "failure"), countText(len(r.Findings)-failures, "warning"))
+	counts := map[Level]int{}
+	for _, c := range r.Causes() {
+		counts[c.Level]++
+	}
+	text := fmt.Sprintf("Found %s and %s", countText(counts[Failure], "failure"), countText(counts[Warning], "warning"))
 	if len(r.Unchecked) > 0 {
 		text += ", but not everything could be checked"
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"strandline/admin/report"
+	"strandline/internal/finding"
 	"strandline/metadata/config"
 )
 
@@ -212,6 +213,12 @@ func (e *examination) checkSecurity() {
 		Text:   "Whoever reaches these schema registries can change and delete schemas.",
 		Remedy: "Secure the client listeners, whose logins the registry takes, or give it a loopback address.",
 	})
+	// Consoles and registries take the logins of their node's client listeners.
+	for _, code := range []finding.Code{codeConsoleOpen, codeReadOnlyConsoleOpen, codeRegistryListenerOpen} {
+		if isSubset(e.found[code].Nodes, x.clients.nodes()) {
+			e.followsFrom(code, codeClientListenerOpen)
+		}
+	}
 	e.addDetailed(x.users, Finding{
 		Code:   codeNoACLs,
 		Text:   "Every user who logs in may read, write and delete all data.",

@@ -10,6 +10,7 @@ import (
 	ops "strandline/admin/cluster"
 	"strandline/admin/report"
 	"strandline/internal/cluster"
+	"strandline/internal/finding"
 	"strandline/metadata/config"
 )
 
@@ -113,6 +114,13 @@ func (e *examination) checkRetention() {
 	e.add(f)
 }
 
+// findingsOfKeys has the findings that say more about a key which differs.
+var findingsOfKeys = map[string][]finding.Code{
+	config.RecoveryWindowKey:           {codeNoWindow, report.CodeWindowDiffers},
+	"remote.store.url":                 {codeNoStore, report.CodeStoresDiffer},
+	"remote.backup.credentials.enable": {report.CodeCredentialsLeftOut},
+}
+
 func (e *examination) checkSharedKeys() {
 	byKey := map[string]nodesByText{}
 	isSet := map[string]bool{}
@@ -143,6 +151,7 @@ func (e *examination) checkSharedKeys() {
 		}
 		f.Details = append(f.Details, key+" is "+strings.Join(parts, " and "))
 		f.Nodes = append(f.Nodes, values.nodes()...)
+		f.addCase(findingsOfKeys[key]...)
 		switch {
 		case key == minISRKey, key == transactionsMinISRKey:
 			f.Remedy += " Give " + key + " at least 2, or one machine can lose acknowledged records."

@@ -1,13 +1,14 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/internal/finding"
+	"strandline/internal/hold"
 	"strandline/tiering/objstore"
 )
 
@@ -21,7 +22,8 @@ const (
 	codeTransactionHolds finding.Code = "transaction-holds-uploads"
 )
 
-// tierKinds are the warnings that are passed on from `tier status`. Each Summary is also the finding's text.
+// tierKinds are the warnings that are passed on from `tier status`. Each Summary is also the finding's text,
+// and tierRemedies has the remedies.
 var tierKinds = []Kind{
 	{objstore.CodeExpires, Warning, "a lifecycle rule will delete records or the backup"},
 	{report.CodeBadObject, Warning, "an object in the store is missing or unreadable"},
@@ -68,48 +70,114 @@ func (e *examination) checkTier() {
 	if len(silent.Nodes) > 0 {
 		e.skip(silent)
 	}
-	for _, d := range t.Damage {
-		text := fmt.Sprintf("%s could not be read, such as: %s", output.Pluralize(int64(d.Objects), "object"), d.Error)
-		e.passOn(report.CodeBadObject, d.Topic, finding.Finding{Text: text})
-	}
-	for _, f := range findingsOrTexts(t.Store.WarningFindings, t.Store.Warnings...) {
-		if code := f.SpecificCode(); code != report.CodeBadObject {
-			e.passOn(code, "", f)
-		}
-	}
+	// Of the findings with one fault, the first is shown in full. So the work that matters most comes first.
 	for _, h := range t.HoldsToPrint() {
-		e.passOn(codeTieringPaused, "", finding.Finding{Text: h.String(), Cause: h.Finding().Cause})
+		e.passOn(tierCase{
+			code:   codeTieringPaused,
+			text:   h.String(),
+			fault:  h.Finding().Cause,
+			causes: holdCauses[h.Code],
+		})
 	}
-	e.passOn(report.CodeDeletionFails, "", findingsOrTexts(t.Undeleted, t.DeletionErrors...)...)
-	if b := t.Backup; b != nil {
-		e.passOn(codeBackupFails, "", findingsOrTexts(b.MetadataFindings, b.MetadataError)...)
+	if t.Backup != nil {
+		e.checkMetadataBackup(t.Backup)
 	}
 	for _, p := range t.Partitions {
 		e.checkTierPartition(p)
 	}
+	for _, f := range findingsOrTexts(t.Undeleted, t.DeletionErrors...) {
+		e.passOn(caseOf(report.CodeDeletionFails, f))
+	}
+	e.checkStoreWarnings(t.Store)
+	e.checkBadObjects(t.Damage)
+}
+
+func (e *examination) checkMetadataBackup(b *report.Backup) {
+	// Nothing is saved until a recovery has finished. That error has no code, and neither has such a Recovery.
+	recovering := slices.ContainsFunc(e.statusNodes(), func(n report.Node) bool {
+		return n.Recovery != "" && n.RecoveryCode == ""
+	})
+	for _, f := range findingsOrTexts(b.MetadataFindings, b.MetadataError) {
+		c := caseOf(codeBackupFails, f)
+		if recovering && f.Cause == "" {
+			c.causes = []finding.Code{report.CodeNeedsRecovery}
+		}
+		e.passOn(c)
+	}
+}
+
+func (e *examination) checkStoreWarnings(s report.Store) {
+	for _, f := range findingsOrTexts(s.WarningFindings, s.Warnings...) {
+		c := caseOf(f.SpecificCode(), f)
+		if c.code == report.CodeWindowDiffers {
+			c.causes = []finding.Code{codeNoWindow}
+		}
+		if c.code != report.CodeBadObject { // checkBadObjects has it
+			e.passOn(c)
+		}
+	}
+	for _, f := range s.LastErrorFindings {
+		if f.Code == report.CodeStoresDiffer { // it is an error, and no warning, once a topic is tiered
+			e.passOn(caseOf(f.Code, f))
+		}
+	}
+}
+
+func (e *examination) checkBadObjects(damage []report.DamagedObjects) {
+	for _, d := range damage {
+		c := tierCase{
+			code:   report.CodeBadObject,
+			topic:  d.Topic,
+			text:   fmt.Sprintf("%s could not be read, such as: %s", output.Pluralize(int64(d.Objects), "object"), d.Error),
+			remedy: faultRemedies[d.Cause],
+		}
+		if e.isReportedFault(d.Cause) { // the objects may well be intact
+			c.causes = []finding.Code{codeNoBucket, codeStoreFails}
+		}
+		e.passOn(c)
+	}
 }
 
 func (e *examination) checkTierPartition(p report.TierPartition) {
-	passOn := func(code finding.Code, f finding.Finding) {
-		e.passOn(code, p.Topic, f.Within(fmt.Sprintf("%s-%d: ", p.Topic, p.Partition), ""))
+	passOn := func(c tierCase) {
+		c.topic = p.Topic
+		c.text = fmt.Sprintf("%s-%d: %s", p.Topic, p.Partition, c.text)
+		e.passOn(c)
 	}
 	for _, f := range findingsOrTexts(p.LastErrorFindings, p.LastError) {
 		if f.Code != report.CodeBadObject && f.Code != report.CodeLeaderSilent { // checkTier has both
-			passOn(codePartitionFails, f)
+			passOn(caseOf(codePartitionFails, f))
 		}
 	}
 	if txn := p.OpenTransaction; txn != nil && txn.HeldSegments > 0 {
-		passOn(codeTransactionHolds, finding.Finding{Text: output.OpenTransactionText(txn)})
+		passOn(tierCase{code: codeTransactionHolds, text: output.OpenTransactionText(txn)})
 	}
 	if c := p.TierCompaction; c != nil && c.Failure != nil {
-		passOn(codeCompactionFails, finding.Finding{Text: c.Failure.Error, Cause: c.Failure.Cause})
+		failure := tierCase{code: codeCompactionFails, text: c.Failure.Error, fault: c.Failure.Cause}
+		if c.Failure.Object != "" {
+			failure.remedy = cmp.Or(faultRemedies[c.Failure.Cause], tierRemedies[report.CodeBadObject])
+			failure.causes = []finding.Code{report.CodeBadObject}
+		}
+		passOn(failure)
 	}
 	if c := p.TierCompaction; c != nil && c.OverdueSeconds > 0 {
-		passOn(codeErasureOverdue, finding.Finding{Text: c.Detail})
+		passOn(tierCase{code: codeErasureOverdue, text: c.Detail, causes: e.lateErasureCauses(p)})
 	}
 	if a := p.Attachment; a != nil && a.Waiting != "" {
-		passOn(report.CodeAttachmentWaits, finding.Finding{Text: a.Waiting, Cause: a.WaitingCause})
+		passOn(tierCase{code: report.CodeAttachmentWaits, text: a.Waiting, fault: a.WaitingCause})
 	}
+}
+
+// lateErasureCauses returns the findings that may stop the compaction of a partition which has a TierCompaction.
+func (e *examination) lateErasureCauses(p report.TierPartition) []finding.Code {
+	causes := []finding.Code{codeNoBucket, codeStoreFails}
+	if p.TierCompaction.Failure != nil {
+		causes = append(causes, codeCompactionFails)
+	}
+	if txn := p.OpenTransaction; txn != nil && txn.HeldSegments > 0 {
+		causes = append(causes, codeTransactionHolds)
+	}
+	return causes
 }
 
 // findingsOrTexts returns the findings, or makes them from the texts of a release before 0.10.
@@ -125,27 +193,62 @@ func findingsOrTexts(found []finding.Finding, texts ...string) []finding.Finding
 	return found
 }
 
-// passOn adds each text as a detail to the finding with the given code. topic may be "". It leaves out what only
-// follows from an unusable store, so that one outage is one finding.
-func (e *examination) passOn(code finding.Code, topic string, found ...finding.Finding) {
-	at := slices.IndexFunc(tierKinds, func(k Kind) bool { return k.Code == code })
-	if at < 0 { // as from a later release
-		e.passOn(report.CodeStoreWarning, topic, found...)
+// tierCase is one thing that `tier status` warns of.
+type tierCase struct {
+	code  finding.Code
+	topic string // may be ""
+	text  string
+	// fault is as a finding.Finding's Cause.
+	fault finding.Code
+	// remedy replaces that of the fault or the code. It may be "".
+	remedy string
+	// causes is as for addCase.
+	causes []finding.Code
+}
+
+func caseOf(code finding.Code, f finding.Finding) tierCase {
+	return tierCase{code: code, text: f.Text, fault: f.Cause}
+}
+
+func (e *examination) isReportedFault(fault finding.Code) bool {
+	return fault != "" && slices.Contains(e.storeFaults, fault)
+}
+
+// passOn adds a case as a detail to the finding with its code. It leaves out what only repeats the error of an
+// unusable store.
+func (e *examination) passOn(c tierCase) {
+	if e.isReportedFault(c.fault) {
 		return
 	}
-	summary := tierKinds[at].Summary
-	for _, one := range found {
-		if one.Cause != "" && slices.Contains(e.storeFaults, one.Cause) {
-			continue
-		}
-		f := e.found[code]
-		f.Code = code
-		f.Text = strings.ToUpper(summary[:1]) + summary[1:] + "."
-		f.Remedy = "`strandline tier status` shows each case, with its remedy."
-		f.Details = append(f.Details, one.Text)
-		if topic != "" && !slices.Contains(f.Topics, topic) {
-			f.Topics = append(f.Topics, topic)
-		}
-		e.found[code] = f
+	at := slices.IndexFunc(tierKinds, func(k Kind) bool { return k.Code == c.code })
+	if at < 0 { // as from a later release
+		c.code = report.CodeStoreWarning
+		e.passOn(c)
+		return
 	}
+	f := e.found[c.code]
+	f.Code = c.code
+	f.Text = hold.Sentences(tierKinds[at].Summary)
+	f.Details = append(f.Details, c.text)
+	if c.topic != "" && !slices.Contains(f.Topics, c.topic) {
+		f.Topics = append(f.Topics, c.topic)
+	}
+	f.addRemedy(cmp.Or(c.remedy, e.remedyOfFault(c.fault), tierRemedies[c.code]))
+	if first, shown := e.firstWithFault[c.fault]; shown {
+		c.causes = append(slices.Clone(c.causes), first)
+	} else if c.fault != "" {
+		e.firstWithFault[c.fault] = c.code
+	}
+	f.addCase(c.causes...)
+	e.found[c.code] = f
+}
+
+// remedyOfFault returns the remedy for a fault of the store or for a hold, or "".
+func (e *examination) remedyOfFault(fault finding.Code) string {
+	for _, h := range e.Tier.Holds {
+		if h.Finding().Cause == fault {
+			return holdRemedy(h.Hold)
+		}
+	}
+	return faultRemedies[fault]
 }

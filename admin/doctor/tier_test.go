@@ -8,6 +8,7 @@ import (
 	"strandline/admin/report"
 	"strandline/internal/finding"
 	"strandline/internal/hold"
+	"strandline/tiering/objstore"
 )
 
 func TestEachWarningOfTheStoreCanBeIgnoredAlone(t *testing.T) {
@@ -24,6 +25,9 @@ func TestEachWarningOfTheStoreCanBeIgnoredAlone(t *testing.T) {
 		require.Len(t, r.Ignored, 1)
 		require.Len(t, r.Ignored[0].Details, 1)
 		require.Empty(t, r.Failures())
+		require.Equal(t, tierRemedies[kind.Code], r.Ignored[0].Remedy)
+		require.NotEmpty(t, r.Ignored[0].Remedy, kind.Code)
+		require.NotRegexp(t, "tier status|topic (delete|trim)", r.Ignored[0].Remedy)
 	}
 }
 
@@ -63,4 +67,35 @@ func TestAnOutageOfTheStoreIsOneFinding(t *testing.T) {
 		Partitions: []report.TierPartition{{LastErrorFindings: []finding.Finding{outage}}},
 	}
 	require.Equal(t, "warning store-is-unusable [1] []", summary(Examine(facts, nil)))
+}
+
+func TestTheRemedyFitsTheFault(t *testing.T) {
+	ahead := report.Hold{Hold: hold.Hold{Code: "store-is-ahead", Remedy: "run `strandline tier recover --execute`"}}
+	differ := report.Hold{Hold: hold.Hold{Code: hold.StoresDiffer, Remedy: "see `strandline tier status`"}}
+	for want, node := range map[string]report.Node{
+		"Renew the brokers' credentials":           {StoreError: "403", StoreErrorCode: objstore.CodeAccess},
+		"Raise the bucket's quota":                 {StoreError: "507", StoreErrorCode: objstore.CodeFull},
+		"Mend what the error names":                {StoreError: "new", StoreErrorCode: "of-a-later-release"},
+		"the same remote.store.url":                {StoreError: "differ", Holds: report.Holds{differ}},
+		"Run `strandline tier recover --execute`.": {Recovery: "ahead", RecoveryCode: ahead.Code, Holds: report.Holds{ahead}},
+		"Finish an unfinished":                     {Recovery: "unfinished"},
+	} {
+		facts := sound(3)
+		node.ID, node.Voter, node.Answers, node.Version = 1, true, true, "0.11.0"
+		facts.Status.Nodes[0] = node
+		r := Examine(facts, nil)
+		require.Equal(t, "warning store-is-unusable [1] []", summary(r))
+		require.Contains(t, r.Findings[0].Remedy, want)
+	}
+
+	facts := sound(3)
+	facts.Tier = &report.Tier{
+		Holds:     report.Holds{ahead},
+		Backup:    &report.Backup{MetadataFindings: []finding.Finding{ahead.Finding()}},
+		Undeleted: []finding.Finding{finding.OfCause(objstore.CodeFull, "507"), finding.OfCause(objstore.CodeFull, "507")},
+	}
+	found := Examine(facts, nil).Findings
+	require.Equal(t, "Run `strandline tier recover --execute`.", found[0].Remedy)
+	require.Equal(t, found[0].Remedy, found[1].Remedy)
+	require.Equal(t, faultRemedies[objstore.CodeFull], found[2].Remedy)
 }

@@ -45,6 +45,13 @@ func (e *examination) checkVoterRacks() {
 		Remedy: "Spread the voters over three racks. Give a node in another rack the role controller, and a vote with " +
 			"`strandline cluster add-voter`. Then run `strandline cluster remove-voter` for one of these.",
 	})
+	var brokers []cluster.BrokerID
+	for _, n := range e.brokers() {
+		brokers = append(brokers, n.ID)
+	}
+	if e.hasFewRacks() && isSubset(byRack.nodes(), brokers) && len(brokers) == len(voters) {
+		e.followsFrom(codeVotersShareRack, codeSharedRack) // to spread the brokers is to spread the voters
+	}
 	e.add(Finding{
 		Code:   codeVoterNoRack,
 		Text:   "These voters have no rack, so most of the quorum may lie in one zone.",
@@ -85,7 +92,24 @@ func (e *examination) checkWritesWithoutARack() {
 		return
 	}
 	f.Remedy = "Run brokers that take new replicas in three racks, and then `strandline cluster rebalance --execute`."
+	if e.hasFewRacks() {
+		f.addCase(codeSharedRack)
+	}
 	e.addDetailed(e.defaultsWhere(stopsNewTopic), f)
+}
+
+// hasFewRacks reports whether the brokers are in too few racks to spare one.
+func (e *examination) hasFewRacks() bool { return len(e.racks()) < enoughToSpareOne }
+
+// racks returns the racks that have a broker.
+func (e *examination) racks() map[string]bool {
+	racks := map[string]bool{}
+	for _, n := range e.brokers() {
+		if n.Rack != "" {
+			racks[n.Rack] = true
+		}
+	}
+	return racks
 }
 
 // brokersForNewReplicas returns none without a status, because the stopped brokers are then unknown.

@@ -66,6 +66,8 @@ type DamagedObjects struct {
 	// Key and Error are those of the first object. Error ends with the remedy.
 	Key   string `json:"key"`
 	Error string `json:"error"`
+	// Cause is the code of the store's fault, if Error reports one. Release 0.12 omits it.
+	Cause finding.Code `json:"cause,omitempty"`
 }
 
 // BrokerTier is one broker's view of the store, and its cache.

@@ -10,13 +10,13 @@ import (
 
 var (
 	holdCopyDisabled = &hold.Hold{
-		Code:   "uploads-are-disabled",
+		Code:   hold.UploadsDisabled,
 		Pauses: []hold.Work{hold.Uploads},
 		Reason: "a topic has remote.log.copy.disable=true",
 		Remedy: "set that config to false to upload its records",
 	}
 	holdOpenTransaction = &hold.Hold{
-		Code:   "transaction-is-open",
+		Code:   hold.TransactionOpen,
 		Pauses: []hold.Work{hold.Uploads},
 		Reason: "a partition has an open transaction in a sealed segment",
 		Remedy: "they go on when it ends; see `strandline txn list` and `strandline txn find-hanging`",

@@ -6,12 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/internal/finding"
 	"strandline/internal/hold"
 	"strandline/metadata/config"
 )
-
-const codeBrokerKeepsMore finding.Code = "another-broker-keeps-more"
 
 // raisedLimitsHold names the keys and the brokers whose values keep records of these replicas on their disk, beyond
 // what this broker's file keeps. It returns nil if there are none.
@@ -35,7 +32,7 @@ func (re *Retention) raisedLimitsHold(replicas []*replica) *hold.Hold {
 		return nil
 	}
 	return &hold.Hold{
-		Code:   codeBrokerKeepsMore,
+		Code:   hold.BrokerKeepsMore,
 		Pauses: slices.Sorted(maps.Keys(paused)),
 		Reason: "the brokers' defaults differ, and records are kept for " +
 			strings.Join(slices.Sorted(maps.Keys(keepers)), " and "),
@@ -62,7 +59,7 @@ func workDelayedBy(limit config.Limit, t config.Topic) (_ hold.Work, delays bool
 func (d *dir) keeperNote() string {
 	if noted := d.room.holds.Load(); noted != nil {
 		for _, h := range *noted {
-			if h.Code == codeBrokerKeepsMore {
+			if h.Code == hold.BrokerKeepsMore {
 				return "; " + h.Reason
 			}
 		}

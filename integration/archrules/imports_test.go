@@ -341,6 +341,7 @@ var table = map[string][]string{
 		"admin/report",
 		"admin/units",
 		"tiering/backup",
+		"tiering/location",
 		"tiering/objstore",
 	},
 	"admin/group":   {"admin/client", "admin/output", "admin/report", "admin/units", "admin/usage"},

@@ -31,6 +31,13 @@ const (
 const (
 	StoreFails   finding.Code = "store-fails"         // an outage of the object store
 	AwaitsResume finding.Code = "topics-await-resume" // a recovery or a restore, until `tier resume`
+
+	AwaitsRepair      finding.Code = "object-awaits-repair"
+	ObjectUnconfirmed finding.Code = "object-is-not-confirmed"
+	StoresDiffer      finding.Code = "stores-differ"
+	UploadsDisabled   finding.Code = "uploads-are-disabled"
+	TransactionOpen   finding.Code = "transaction-is-open"
+	BrokerKeepsMore   finding.Code = "another-broker-keeps-more"
 )
 
 // Hold says which work is paused, why, and what ends the pause. It does not change once it is returned.

@@ -8,6 +8,7 @@ import (
 	"strandline/admin/report"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
+	"strandline/tiering/objstore"
 )
 
 // localDamagedObjects summarizes, per partition and in object key order, the damaged objects that this broker has
@@ -29,6 +30,7 @@ func (r *Reporter) localDamagedObjects(topic cluster.TopicID) (all []report.Dama
 				Partition: tp.Partition,
 				Key:       o.Key,
 				Error:     o.Err.Error() + "; " + o.Remedy(),
+				Cause:     objstore.FaultCode(o.Err),
 			})
 		}
 		all[index[tp]].Objects++

@@ -108,7 +108,10 @@ func redactTier(f finding.Filter, t report.Tier) report.Tier {
 	}
 	t.Damage = editedCopy(
 		t.Damage,
-		func(d *report.DamagedObjects) { d.Error = f.RedactText(report.CodeBadObject, d.Error) },
+		func(d *report.DamagedObjects) {
+			d.Error = f.RedactText(report.CodeBadObject, d.Error)
+			d.Cause = ""
+		},
 	)
 	t.Partitions = editedCopy(t.Partitions, func(p *report.TierPartition) {
 		p.LastError, p.LastErrorFindings = f.RedactText(location.CodeOtherError, p.LastError), nil

@@ -12,6 +12,8 @@ import (
 const (
 	// CodeOtherError marks an error that has no code of its own.
 	CodeOtherError finding.Code = "tiering-error"
+	// CodeOtherOwner marks an ErrOwnedByOtherCluster.
+	CodeOtherOwner finding.Code = "owner-is-another-cluster"
 
 	codeNotRenewed  finding.Code = "claim-cannot-be-renewed"
 	codeOtherOutage finding.Code = "store-cannot-be-used"
@@ -23,7 +25,7 @@ var locationFaults = []struct {
 	err  error
 	code finding.Code
 }{
-	{ErrOwnedByOtherCluster, "owner-is-another-cluster"},
+	{ErrOwnedByOtherCluster, CodeOtherOwner},
 	{ErrClaimedByDiskCopy, "claim-is-taken-by-a-copy"},
 	{ErrClaimUncertain, "claim-is-uncertain"},
 	{ErrNotTheSource, "store-is-not-the-source"},

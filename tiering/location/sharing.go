@@ -173,7 +173,7 @@ func (c *Checker) MayUpload() *hold.Hold {
 	switch t := c.tallyComparisons(isUnfenced); {
 	case t.different != nil:
 		return &hold.Hold{
-			Code:   "stores-differ",
+			Code:   hold.StoresDiffer,
 			Pauses: []hold.Work{hold.Uploads},
 			Reason: ErrDifferentStores.Error(),
 			Remedy: "give every broker the same store; `strandline tier status` shows which ones differ",

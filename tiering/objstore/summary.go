@@ -12,17 +12,25 @@ var storeWideFaults = []struct {
 	class error
 	code  finding.Code
 }{
-	{ErrEncryptionKey, "store-cannot-use-its-key"}, // first, because it is also an ErrAccess
-	{ErrAccess, "store-denies-access"},
+	{ErrEncryptionKey, CodeEncryptionKey}, // first, because it is also an ErrAccess
+	{ErrAccess, CodeAccess},
 	{ErrNoBucket, CodeNoBucket},
-	{ErrThrottled, "store-throttles"},
-	{ErrUnavailable, "store-is-unavailable"},
-	{ErrStalled, "store-stalls"},
-	{ErrFull, "store-is-full"},
+	{ErrThrottled, CodeThrottled},
+	{ErrUnavailable, CodeUnavailable},
+	{ErrStalled, CodeStalled},
+	{ErrFull, CodeFull},
 }
 
-// CodeNoBucket is the fault of an ErrNoBucket.
-const CodeNoBucket finding.Code = "store-lacks-the-bucket"
+// The codes of storeWideFaults.
+const (
+	CodeEncryptionKey finding.Code = "store-cannot-use-its-key"
+	CodeAccess        finding.Code = "store-denies-access"
+	CodeNoBucket      finding.Code = "store-lacks-the-bucket"
+	CodeThrottled     finding.Code = "store-throttles"
+	CodeUnavailable   finding.Code = "store-is-unavailable"
+	CodeStalled       finding.Code = "store-stalls"
+	CodeFull          finding.Code = "store-is-full"
+)
 
 // CodePartsRemain is the finding of an AbortUploads that fails.
 const CodePartsRemain finding.Code = "upload-parts-remain"

@@ -7,13 +7,13 @@ import (
 
 var (
 	holdBadObject = &hold.Hold{
-		Code:   "object-awaits-repair",
+		Code:   hold.AwaitsRepair,
 		Pauses: []hold.Work{hold.Eviction},
 		Reason: "an object in the store is damaged or missing, and the local segments may be its only copy",
 		Remedy: "this ends with the object's repair; `strandline tier status` names it",
 	}
 	holdUnconfirmed = &hold.Hold{
-		Code:   "object-is-not-confirmed",
+		Code:   hold.ObjectUnconfirmed,
 		Pauses: []hold.Work{hold.Eviction},
 		Reason: "the broker cannot find an uploaded segment in its store",
 		Remedy: "check the store and the broker's remote.store settings; the broker keeps looking",

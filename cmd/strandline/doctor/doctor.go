@@ -32,7 +32,8 @@ a silent node or an older release keeps it from checking is listed as unchecked.
 failure only if no node's keys could be read, so a script should also look at the list.
 
 JSON has the lists findings, ignored and unchecked, with all names. A finding has code, level,
-text and remedy, and may have nodes, topics and details. The codes are:
+text and remedy, and may have nodes, topics and details. One that only follows from another
+names it in causedBy, and the text shows it as a line of that one. The codes are:
 `
 
 func Command(c *client.Flags) *cobra.Command {
@@ -99,7 +100,7 @@ func noteUnusedTopics(c *client.Flags, r ops.Report, accepted []ops.Acceptance) 
 func reportText(r ops.Report) string {
 	var text strings.Builder
 	fmt.Fprintln(&text, r.Headline())
-	for _, f := range r.Findings {
+	for _, f := range r.Causes() {
 		fmt.Fprintf(&text, "\n%s %s: %s\n", f.Level, f.Code, f.Text)
 		for _, line := range f.Lines() {
 			fmt.Fprintf(&text, "  %s\n", output.EscapeLine(line))
