@@ -37,6 +37,12 @@ const (
 	CodeArchives      finding.Code = "storage-class-archives"
 )
 
+// VersionsAdvice ends each warning with CodeKeepsVersions. No driver reads a bucket's lifecycle rules, so the warning
+// stays after the advice is followed.
+const VersionsAdvice = "the broker cannot see whether a lifecycle rule expires old versions and delete markers; " +
+	"add one unless you already have it, and then accept this with `strandline doctor --ignore " +
+	string(CodeKeepsVersions) + "`"
+
 // Warn adds a warning.
 func (t *Traits) Warn(code finding.Code, text string) {
 	t.Warnings = append(t.Warnings, finding.Finding{Code: code, Text: text})

@@ -45,7 +45,7 @@ func (s *Store) Traits() objstore.Traits {
 	if s.versioning.Load() {
 		t.Warn(
 			objstore.CodeKeepsVersions,
-			"the account keeps versions, so retention and deleted topics free no space in it; add a lifecycle rule that deletes previous versions",
+			"the account keeps versions, so deleted objects are billed until they expire; "+objstore.VersionsAdvice,
 		)
 	}
 	if strings.EqualFold(s.Config.StorageClass, "Archive") {

@@ -43,7 +43,7 @@ func (s *Store) Inspect(ctx context.Context, _ string, _ []byte, _ string) error
 	if bucket.Versioning.Enabled {
 		found.Warn(
 			objstore.CodeKeepsVersions,
-			"the bucket keeps versions, so retention and deleted topics free no space in it; add a lifecycle rule that deletes noncurrent versions",
+			"the bucket keeps versions, so deleted objects are billed until they expire; "+objstore.VersionsAdvice,
 		)
 	}
 	s.warnings.Store(found.Warnings)

@@ -110,10 +110,9 @@ func (d dialect) traits(configured Checksum, storageClass string) objstore.Trait
 		"the store "+string(d.conditions)+" conditional writes (If-None-Match), "+
 			"so two brokers that claim this prefix at the same moment can both succeed; "+
 			"give each cluster its own prefix, and never start a copy of a broker's disks beside it")
-	const markers = "each deleted segment or bundle leaves a delete marker, which slows listings; " +
-		"add a lifecycle rule that expires noncurrent versions and delete markers"
+	const markers = "each deleted segment or bundle leaves a delete marker, which slows listings; " + objstore.VersionsAdvice
 	warn(t.KeepsDeleted, objstore.CodeKeepsVersions,
-		"the bucket keeps versions, so retention and deleted topics free no space in it, and "+markers)
+		"the bucket keeps versions, so deleted objects are billed until they expire, and "+markers)
 	warn(d.versioning == versioningSuspended, objstore.CodeKeepsVersions,
 		"the bucket's versioning is suspended, but "+markers)
 	warn(configured == ChecksumAuto && (d.checksum == ChecksumNone || (d.checksum == ChecksumCRC32C && d.crcIgnored)),
