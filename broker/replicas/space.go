@@ -76,6 +76,8 @@ type headroom struct {
 	staysLow atomic.Bool
 	// holds is what kept the directory from freeing space when it was last found full.
 	holds atomic.Pointer[[]*hold.Hold]
+	// usable caches the result of Space.usableBytes.
+	usable atomic.Pointer[usableSpace]
 	// Only the housekeeping goroutine uses the fields below.
 	underPressure           bool // full, or short of bytes
 	inodes                  inodePressure

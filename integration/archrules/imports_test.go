@@ -239,7 +239,7 @@ var table = map[string][]string{
 		"internal/varint",
 	},
 	"tiering/pace":        {"tiering/objstore"},
-	"tiering/upload":      {"tiering/objstore", "tiering/segmentobject"},
+	"tiering/upload":      {"metadata/request", "tiering/objstore", "tiering/segmentobject"},
 	"tiering/billing":     {"broker/bucket/traffic", "metadata/image"},
 	"tiering/bundlestore": {"broker/bucket/bundle", "tiering/manifest", "tiering/objstore"},
 	"tiering/rangecache":  {"internal/ratelimit", "internal/disk"},

@@ -11,7 +11,7 @@
 // A segment goes
 //
 //	started -> live -> replaced | expired -> gone
-//	started (given up, or past its deadline) -> gone
+//	started (known to have ended, or past its deadline) -> gone
 //	live -> gone, in an attached partition, whose objects are another cluster's
 //
 // where gone means that the catalog has forgotten it. The segments of a

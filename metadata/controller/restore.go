@@ -163,7 +163,7 @@ func eventsToRetireObjects(
 	return events, nil
 }
 
-// removeStartedUpload removes the catalog entry of a started upload whose object turned out to be complete. The
+// removeStartedUpload removes the catalog entry of a started upload that is known to have ended. The
 // catalog refuses that before the upload's deadline, so the command uses the deadline as its timestamp.
 func (c *Controller) removeStartedUpload(
 	tp cluster.TopicPartition, epoch cluster.LeaderEpoch, s catalog.Segment,

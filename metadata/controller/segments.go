@@ -23,6 +23,11 @@ func (c *Controller) handleSegmentRequest(req request.Request) (request.Result, 
 	if r, ok := req.(request.RemoveDeletedTopic); ok {
 		return nil, c.removeDeletedTopic(r.Topic)
 	}
+	if r, ok := req.(request.AbandonSegment); ok {
+		if forgotten, err := c.forgetEndedUpload(r); forgotten || err != nil {
+			return nil, err
+		}
+	}
 	tp, ev := catalog.EventForRequest(req, c.wall)
 	if ev == nil {
 		return nil, fmt.Errorf("request %T is not known to the controller", req)
@@ -37,6 +42,30 @@ func (c *Controller) handleSegmentRequest(req request.Request) (request.Result, 
 		return request.LogStart{Offset: sum.LogStart}, nil
 	}
 	return nil, err
+}
+
+// forgetEndedUpload removes an abandoned upload from the catalog before its deadline, if no object can be left behind
+// (catalog C5). Otherwise the deletion of its topic would wait for that deadline.
+func (c *Controller) forgetEndedUpload(r request.AbandonSegment) (forgotten bool, _ error) {
+	epoch := cluster.NoLeaderEpoch
+	_, p, exists := c.img.Partition(r.Partition)
+	if exists {
+		epoch = p.LeaderEpoch
+	}
+	// The sweeper deletes every key of a deleted topic. But a topic that returns needs entries for all its objects.
+	sweptAnyway := r.Outcome == request.ObjectStored && !exists && c.recoveryWindow() == 0
+	if r.Outcome != request.ObjectAbsent && !sweptAnyway {
+		return false, nil
+	}
+	remote, err := c.catalogWithPendingEdits(r.Partition)
+	if err != nil {
+		return false, err
+	}
+	s, known, err := remote.reader.Segment(r.ID)
+	if !known || s.State != catalog.Started || s.StartEpoch != r.LeaderEpoch {
+		return false, err
+	}
+	return true, c.removeStartedUpload(r.Partition, epoch, s)
 }
 
 func (c *Controller) publishSegments(r request.PublishSegments) error {

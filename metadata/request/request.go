@@ -362,7 +362,20 @@ type AbandonSegment struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch
 	ID          cluster.SegmentID
+	// Outcome lets the controller forget the upload at once, even after its leader epoch or its topic has ended. Only
+	// the uploader may set it. Release 0.12 ignores it.
+	Outcome UploadOutcome
 }
+
+// UploadOutcome is what an uploader knows about the object of an upload that it has ended.
+type UploadOutcome int8
+
+// The values of UploadOutcome.
+const (
+	ObjectMayArrive UploadOutcome = iota
+	ObjectAbsent                  // the store has nothing of it, and never will
+	ObjectStored                  // the store has it, and no request is running
+)
 
 // AdvanceLogStart advances a tiered partition's log start offset, for DeleteRecords or retention. It must succeed
 // before the broker acts on the new offset. Remote segments entirely below Offset expire, in steps if many. If Offset

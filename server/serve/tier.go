@@ -51,6 +51,7 @@ func (n *Node) startArchive(context.Context) error {
 		Workers:        int(b.TierCopiers),
 		Interval:       b.TierTaskEvery,
 		AllowsOverlap:  func() bool { return n.meta.Image().UploadsMayOverlap() },
+		HasRoom:        n.replicas.Space.HasRoom,
 		ReadFailures:   n.remote.StateFailures,
 		MayRewrite:     n.location.MayRewrite,
 		ConfirmRewrite: n.location.ConfirmRewrite,

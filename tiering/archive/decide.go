@@ -202,8 +202,7 @@ func (s uploadState) isUnhurried() bool {
 const idleDivisor = 10
 
 // timingOfFirst says how much time is left for the upload of the first segment, which has waited for some already.
-// The upload also ends before the partition fills another segment. Otherwise the pace would itself cause a backlog,
-// and need more disk.
+// The upload also ends before the partition fills another segment. Otherwise the pace would itself cause a backlog.
 func (s uploadState) timingOfFirst(waited, uploadDeadline time.Duration) pace.Segment {
 	first := s.archivable[0]
 	sealed := s.now.Add(-waited)

@@ -42,7 +42,10 @@
 //     waits for. Both may then briefly upload at once.
 //   - A13 A large upload that nothing waits for is paced, see tiering/pace. It takes a worker only
 //     once it has its turn. Any other large upload lifts the pace for the whole broker. So does
-//     whatever suspends compression, and a partition that paced uploads keep from a worker.
+//     whatever suspends compression, a partition that paced uploads keep from a worker, and a disk
+//     without room for another segment of each paced partition.
+//   - A14 A large upload is cancelled once its leader epoch or its topic has ended, and any upload by Close. The
+//     archiver then tells the controller whether the object can still arrive. If not, no deletion waits for it.
 //
 // Goroutines: a scheduler, one for each busy worker and each upload, and three that
 // probe, watch and inspect the store; Close cancels them and waits.

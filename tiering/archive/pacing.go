@@ -5,6 +5,7 @@ import (
 
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
+	"strandline/metadata/request"
 	"strandline/tiering/pace"
 )
 
@@ -68,10 +69,11 @@ func (t *partitionTask) endPace() {
 }
 
 // awaitUpload waits for the end of an attempt, and lifts the broker's pace for as long as there is a reason.
-func (p *uploadPipeline) awaitUpload(attempt *uploadAttempt) {
+// It fails if the attempt is to be cancelled, because its leader epoch is over (A14).
+func (p *uploadPipeline) awaitUpload(attempt *uploadAttempt) error {
 	if p.bytes <= pace.SmallBytes {
 		<-attempt.done
-		return
+		return nil
 	}
 	if attempt.pace != nil {
 		p.a.pacedWorkers.Add(1)
@@ -84,19 +86,27 @@ func (p *uploadPipeline) awaitUpload(attempt *uploadAttempt) {
 		if attempt.pace == nil || p.mustHurry(attempt) {
 			p.a.pacer.Lift()
 		}
+		// Once the store may have the last byte, only its answer tells whether the object exists.
+		if !p.a.leads(p.t.tp, p.epoch) && attempt.intent.tracker.Stop() == request.ObjectAbsent {
+			return request.ErrFencedLeaderEpoch
+		}
 		select {
 		case <-attempt.done:
-			return
+			return nil
 		case <-check.C:
 		}
 	}
 }
 
-// mustHurry reports whether something has begun to wait for a paced upload, or for its worker or its file.
+// mustHurry reports whether something has begun to wait for a paced upload, or for its worker or its space.
 func (p *uploadPipeline) mustHurry(attempt *uploadAttempt) bool {
 	a := p.a
 	holdsMostWorkers := 2*int(a.pacedWorkers.Load()) > a.cfg.Workers
 	if a.cfg.Compressor.Suspended() || (holdsMostWorkers && a.workersContended()) {
+		return true
+	}
+	// Each partition can write another segment during its paced upload, and the sealed one cannot be evicted meanwhile.
+	if !a.cfg.HasRoom(a.pacer.Bytes()) {
 		return true
 	}
 	s := a.pacingStateOf(p.r)

@@ -10,7 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/chans"
 	"strandline/metadata/config"
+	"strandline/metadata/request"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/compressor"
 	"strandline/tiering/manifest"
@@ -22,12 +24,15 @@ import (
 type pacedWorld struct {
 	*world
 	diskLow atomic.Bool
+	room    atomic.Int64
 }
 
 func newPacedWorld(t *testing.T) *pacedWorld {
 	w := &pacedWorld{world: newWorld(t, 3)}
 	w.cfg.Store = objstore.NewGuard(w.store, objstore.GuardConfig{Attempts: 1})
 	w.cfg.Compressor = compressor.New(compressor.Config{DiskLow: w.diskLow.Load})
+	w.room.Store(16 << 20)
+	w.cfg.HasRoom = func(bytes int64) bool { return bytes <= w.room.Load() }
 	w.cfg.Interval = time.Hour
 	w.changeSettings(func(s *config.Topic) { s.TierCopyMaxLag = time.Hour })
 	for _, r := range w.replicas[:2] {
@@ -84,6 +89,7 @@ func TestWhatEndsThePace(t *testing.T) {
 		"a backlog":                {during: func(w *pacedWorld) { w.sealSmall(w.replicas[0]) }},
 		"a follower's low disk":    {during: func(w *pacedWorld) { w.cfg.Compressor.Suspend() }},
 		"a low disk":               {during: func(w *pacedWorld) { w.diskLow.Store(true) }},
+		"room for one segment":     {during: func(w *pacedWorld) { w.room.Store(8 << 20) }},
 		"a lost leadership":        {during: func(w *pacedWorld) { w.replicas[0].SetLeader(2, false) }},
 		"no free worker":           {before: func(w *pacedWorld) { w.cfg.Workers = 1 }},
 		"an inherited segment":     {before: func(w *pacedWorld) { w.replicas[1].SetLeader(2, true) }},
@@ -107,7 +113,7 @@ func TestWhatEndsThePace(t *testing.T) {
 				}
 				w.pass(200 * time.Millisecond)
 				require.NotEmpty(t, w.live(w.replicas[1]))
-				if c.during != nil {
+				if _, leads := w.replicas[0].Leading(); leads && c.during != nil { // otherwise its upload is cancelled
 					require.GreaterOrEqual(t, w.store.puts.Load(), int64(2), "the whole broker hurries")
 				}
 			})
@@ -133,5 +139,60 @@ func TestARetryIsNotPaced(t *testing.T) {
 		synctest.Wait()
 		require.NotEmpty(t, w.live(w.replicas[0]))
 		require.NotEmpty(t, w.live(w.replicas[1]))
+	})
+}
+
+// abandoned returns the outcomes with which the first partition's uploads were given up.
+func (w *pacedWorld) abandoned() (outcomes []request.UploadOutcome) {
+	for _, req := range w.catalog.Requests() {
+		if r, ok := req.(request.AbandonSegment); ok && r.Partition == w.replicas[0].TP {
+			outcomes = append(outcomes, r.Outcome)
+		}
+	}
+	return outcomes
+}
+
+// A14.
+func TestAnUploadThatCannotBePublishedIsGivenUpAtOnce(t *testing.T) {
+	for name, end := range map[string]func(*pacedWorld){
+		"another leader": func(w *pacedWorld) { w.replicas[0].SetLeader(2, false) },
+		"another epoch":  func(w *pacedWorld) { w.replicas[0].SetLeader(2, true) },
+		"a shutdown":     func(w *pacedWorld) { require.NoError(w.t, w.a.Close()) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newPacedWorld(t)
+			w.store.put = func(ctx context.Context, key string) error {
+				if !strings.HasSuffix(key, manifest.SegmentSuffix) {
+					return nil
+				}
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			w.begin()
+			w.pass(time.Second)
+			require.Empty(t, w.abandoned(), name)
+			end(w)
+			w.pass(200 * time.Millisecond)
+			require.Equal(t, []request.UploadOutcome{request.ObjectAbsent}, w.abandoned(), name)
+			require.Empty(t, w.a.LastError(w.replicas[0].TP), name)
+		})
+	}
+}
+
+func TestAnUploadThatEndsAfterItsTopicsDeletionIsReportedAsStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newPacedWorld(t)
+		r := w.replicas[0]
+		w.store.post = func(key string) error {
+			if strings.HasSuffix(key, manifest.SegmentSuffix) && w.partitionOf(key) == r.TP {
+				w.catalog.DeleteTopic(r.TP.Topic, r.Name, 3)
+				r.SetLeader(1, false)
+				chans.Sleep(t.Context(), time.Second) // the store's answer is late
+			}
+			return nil
+		}
+		w.begin()
+		w.pass(5 * time.Second)
+		require.Equal(t, []request.UploadOutcome{request.ObjectStored}, w.abandoned())
 	})
 }

@@ -55,7 +55,9 @@ func (p *uploadPipeline) run(ctx context.Context, first locallog.SegmentInfo) er
 	p.startUpload(flying, layout, first)
 	for len(p.attempts) > 0 {
 		attempt := p.attempts[0]
-		p.awaitUpload(attempt)
+		if err := p.awaitUpload(attempt); err != nil {
+			return err
+		}
 		p.t.endPace()
 		if attempt.err != nil {
 			p.t.timeout.Failed(attempt.err)

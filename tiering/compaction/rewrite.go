@@ -272,7 +272,9 @@ func (r *rewrite) uploadAndSwap(ctx context.Context, output *segmentobject.Objec
 		return fmt.Errorf("announce the output: %w", err)
 	}
 	r.cfg.Hook(StepAnnounced)
-	if err = upload.Put(uploadCtx, r.cfg.Store, r.span.Key, output, output.PutOptions(), allowed); err != nil {
+	var tracker upload.Tracker
+	err = upload.Put(uploadCtx, r.cfg.Store, r.span.Key, output, output.PutOptions(), allowed, &tracker)
+	if err != nil {
 		r.task.uploadTimeout.Failed(err)
 		err = fmt.Errorf("upload %q: %w", r.span.Key, err)
 	} else {
@@ -286,7 +288,14 @@ func (r *rewrite) uploadAndSwap(ctx context.Context, output *segmentobject.Objec
 	}
 	// Mark the upload as abandoned, so that the sweeper deletes the output object (X3). If this request fails too,
 	// the sweeper does so after the upload's deadline.
-	_ = r.submit(ctx, request.AbandonSegment{Partition: tp, LeaderEpoch: epoch, ID: r.span.ID})
+	abandonCtx, stop := upload.ContextForAbandoning(ctx)
+	defer stop()
+	_ = r.submit(abandonCtx, request.AbandonSegment{
+		Partition:   tp,
+		LeaderEpoch: epoch,
+		ID:          r.span.ID,
+		Outcome:     tracker.Stop(),
+	})
 	if s, ok, _ := r.cfg.Catalog.Find(tp, r.span.ID); ok && s.State == catalog.Live {
 		return nil
 	}

@@ -49,7 +49,7 @@ type Segment struct {
 // Add queues an upload, which the caller must End. onTurn is called once it may begin. That can happen during any call
 // to the Pacer or its uploads, so make none under a lock that onTurn takes.
 func (p *Pacer) Add(s Segment, onTurn func()) *Upload {
-	u := &Upload{pacer: p}
+	u := &Upload{pacer: p, segmentBytes: s.Bytes}
 	if s.IdleMax > 0 {
 		u.idleRate = float64(s.Bytes) / s.IdleMax.Seconds()
 	}
@@ -79,6 +79,16 @@ func (p *Pacer) Rate() float64 {
 		return 0
 	}
 	return p.rate
+}
+
+// Bytes returns the total size of the segments whose uploads have not ended.
+func (p *Pacer) Bytes() (sum int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, u := range p.uploads {
+		sum += u.segmentBytes
+	}
+	return sum
 }
 
 // Close stops the timer, and forgets the uploads that await their turn. The others must have ended.

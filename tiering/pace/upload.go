@@ -12,6 +12,7 @@ import (
 // Upload is the pace of one segment's upload. It implements objstore.Pace, and is safe for concurrent use.
 type Upload struct {
 	pacer        *Pacer
+	segmentBytes int64
 	verification *stream
 	idleRate     float64 // the least rate of its verification while nothing is sent
 	hasTurn      atomic.Bool

@@ -176,7 +176,7 @@ func (r *Repairer) uploadAndSwap(
 	defer cancel()
 	options := object.PutOptions()
 	options.ConfiguredClass = !p.Settings().TierCompacted
-	err := upload.Put(ctx, r.cfg.Store, span.Key, object, options, allowed)
+	err := upload.Put(ctx, r.cfg.Store, span.Key, object, options, allowed, new(upload.Tracker))
 	t.timeout.Failed(err)
 	if err == nil {
 		swap := request.SwapSegments{

@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"context"
 	"errors"
 	"time"
 )
@@ -34,4 +35,18 @@ func (a *AdaptiveTimeout) Succeeded(took, allowed time.Duration) {
 // timeout, because a cancelled request may still reach the store.
 func PendingUploadTTL(uploadTimeout time.Duration) time.Duration {
 	return uploadTimeout + max(time.Second, uploadTimeout/10)
+}
+
+// abandonGrace bounds how long the request that abandons an upload can delay a shutdown.
+const abandonGrace = 2 * time.Second
+
+// ContextForAbandoning returns a context that ends a moment after ctx. An upload is often given up because its context
+// has ended, and the catalog should still learn of that.
+func ContextForAbandoning(ctx context.Context) (context.Context, context.CancelFunc) {
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(abandonGrace, cancel) })
+	return later, func() {
+		stop()
+		cancel()
+	}
 }
