@@ -13,7 +13,10 @@ import (
 
 	"strandline/integration/kit"
 	"strandline/tiering/location"
+	"strandline/tiering/manifest"
+	"strandline/tiering/recovery"
 	"strandline/tiering/restoreddisks"
+	"strandline/tiering/verify"
 )
 
 const restoredText = "the disks were restored"
@@ -55,10 +58,13 @@ func TestSnapshotsOfRunningDisksAreNoticed(t *testing.T) {
 	for _, brokers := range []int{1, 3} {
 		t.Run(fmt.Sprint(brokers), func(t *testing.T) {
 			t.Parallel()
-			_, store := folderStore(t)
+			dir, store := folderStore(t)
 			store["schema.registry.listeners"] = "http://127.0.0.1:0"
+			store[windowKey] = "3600000"
 			s := startSite(t, brokers, store)
 			s.create("t", 1)
+			s.create("deleted", 1)
+			s.fill("deleted", 1, 1, "early")
 			s.create("local", 1, "remote.storage.enable=false", "retention.ms=86400000")
 			s.fill("t", 1, 1, "early")
 			s.register("a")
@@ -69,6 +75,7 @@ func TestSnapshotsOfRunningDisksAreNoticed(t *testing.T) {
 			s.fill("t", 1, 1, "late")
 			used := s.register("b")
 			s.run("user", "delete", "mallory")
+			s.deleteAndAwaitMark(dir, "deleted")
 			s.run("topic", "alter", "local", "--config", "retention.ms=-1", "--config", "deletion.protection=true")
 			s.flush("t")
 			want := s.records("t")
@@ -80,6 +87,7 @@ func TestSnapshotsOfRunningDisksAreNoticed(t *testing.T) {
 			s.refused("tier recover --execute", "tier", "resume")
 			warnings := strings.Join(s.recover("--execute").Warnings, "\n")
 			require.Contains(t, warnings, "mallory")
+			require.Contains(t, warnings, "deleted was deleted, and has returned")
 			require.Contains(t, warnings, "deletion.protection:true retention.ms:-1")
 			require.Contains(t, s.run("topic", "describe", "local"), "deletion.protection")
 			require.Equal(t, want, s.records("t"))
@@ -88,6 +96,8 @@ func TestSnapshotsOfRunningDisksAreNoticed(t *testing.T) {
 			var resumed struct{ Topics []string }
 			require.NoError(t, json.Unmarshal([]byte(s.run("tier", "resume", "-o", "json")), &resumed))
 			require.Contains(t, resumed.Topics, "local")
+			s.fill("deleted", 1, 1, "late")
+			s.flush("deleted")
 
 			// The claims may still be those of the lost history.
 			s.KillAll()
@@ -95,6 +105,57 @@ func TestSnapshotsOfRunningDisksAreNoticed(t *testing.T) {
 			s.requireNoRestore()
 		})
 	}
+}
+
+// deleteAndAwaitMark deletes a topic, and returns the file of the manifest that marks its only partition as deleted.
+func (s *site) deleteAndAwaitMark(dir, topic string) (mark string) {
+	s.run("topic", "delete", topic)
+	kit.Eventually(s.t, kit.ClusterTimeout, "the store marks the deletion", func() bool {
+		for _, file := range filesIn(s.t, dir, "") {
+			data, _ := os.ReadFile(file)
+			key, _ := filepath.Rel(dir, file)
+			if m, err := manifest.Decode(key, data); err == nil && m.Deleted && m.TopicName == topic {
+				mark = file
+			}
+		}
+		return mark != ""
+	})
+	return mark
+}
+
+// Release 0.12 left the mark behind after a restore, so this test puts it back.
+func TestAnOutdatedMarkOfADeletionIsReportedAndRemoved(t *testing.T) {
+	t.Parallel()
+	dir, store := folderStore(t)
+	store[windowKey] = "3600000"
+	s := startSite(t, 1, store)
+	s.create("t", 1)
+	s.fill("t", 1, 1, "early")
+	s.flush("t")
+	restore := s.snapshotDisks()
+	mark := s.deleteAndAwaitMark(dir, "t")
+	content, err := os.ReadFile(mark)
+	require.NoError(t, err)
+	restore()
+	s.Start()
+	s.recover("--execute")
+	s.run("tier", "resume")
+	s.KillAll()
+	require.NoError(t, os.WriteFile(mark, content, 0o600))
+	s.Start()
+
+	s.fill("t", 1, 1, "late")
+	for _, command := range []string{"tier status", "cluster status", "doctor", "tier verify"} {
+		kit.Eventually(t, kit.ClusterTimeout, command+" names the remedy", func() bool {
+			out, _, _ := s.try(strings.Fields(command)...)
+			return strings.Contains(out, "`strandline tier recover --execute`, which removes the mark")
+		})
+	}
+	require.Equal(t, verify.MarksDeletion, s.verified().Bad[0].Problem)
+	require.Equal(t, recovery.Unmark, s.recover("--execute").Topics[0].Action)
+	s.flush("t")
+	s.awaitCheck("")
+	require.Empty(t, s.verified().Bad)
 }
 
 func TestARestoreIsNoticedOnceTheStoreAnswers(t *testing.T) {

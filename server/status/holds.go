@@ -42,7 +42,7 @@ func (r *Reporter) localHolds(topic cluster.TopicID) (all report.Holds) {
 		if !topic.IsZero() && tp.Topic != topic {
 			continue
 		}
-		for _, h := range r.Replicas.Holds(tp) {
+		for _, h := range hold.Distinct(append(r.Replicas.Holds(tp), r.Parts.Sweeper.Hold(tp))...) {
 			all.Add(r.Self, report.Hold{Hold: *h, Replicas: 1, Example: fmt.Sprintf("%s-%d", p.Topic(), tp.Partition)})
 		}
 	}

@@ -31,6 +31,8 @@ type foundTopic struct {
 	ownSource string
 	// seenMs is when the topic was last known to exist, and deletedMs is 0 unless it was deleted.
 	seenMs, deletedMs int64
+	// marked is set if a manifest marks the topic as deleted.
+	marked bool
 	// deletedEpoch is the topic's highest leader epoch at its last deletion.
 	deletedEpoch cluster.LeaderEpoch
 	// manifest is the latest manifest of any of the topic's partitions, or nil.
@@ -81,7 +83,11 @@ func (p *planner) findTopics() []*foundTopic {
 		takeDeleted("this cluster's metadata", v.img.ClusterID(), id, d)
 	}
 	for id, partitions := range v.topics {
-		find(id).mergePartitions(v.layout, partitions)
+		t := find(id)
+		t.mergePartitions(v.layout, partitions)
+		if t.marked && !p.Attach && v.lastSeenMs(id) > t.deletedMs { // V6
+			t.deletedMs = 0
+		}
 	}
 	for _, d := range v.deleted {
 		t := find(d.Topic)
@@ -145,7 +151,8 @@ func (t *foundTopic) mergePartitions(l manifest.Layout, partitions map[int32]*in
 		if m := p.Final; m != nil {
 			t.Name = m.TopicName
 			t.Partitions = max(t.Partitions, m.PartitionCount)
-			t.deletedMs = m.CreatedMs
+			t.deletedMs = max(t.deletedMs, m.CreatedMs)
+			t.marked = true
 		}
 		if m := p.Manifest; m != nil {
 			t.Name, t.Partitions = m.TopicName, max(t.Partitions, m.PartitionCount)
@@ -194,6 +201,10 @@ func (p *planner) chooseTopics() {
 		default:
 			p.warn(newFinding("earlier-topic-is-left-out", t.Name),
 				"an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
+		}
+		// An offline topic is one that an earlier run has begun to undelete.
+		if t.marked && t.deletedMs == 0 && (t.existing == nil || t.existing.Hold != cluster.HoldOffline) {
+			p.marked = append(p.marked, t)
 		}
 		if chosen {
 			p.topics = append(p.topics, t)

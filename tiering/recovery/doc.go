@@ -16,7 +16,7 @@
 // factor and without its queues.
 //
 // May not touch: records or segment objects; it only reads them. Service removes the final
-// manifests of an undeleted topic, and supersedes a manifest that names lost objects.
+// manifests of a topic that has returned, and supersedes a manifest that names lost objects.
 //
 // Invariants:
 //
@@ -32,6 +32,8 @@
 //     difference. A new topic config is carried unless inherited.go lists it.
 //   - V5 After a restore, a snapshot with later protection, retention, rights or schemas stays the
 //     newest, and `tier resume` is refused, until a recovery has read it.
+//   - V6 A manifest that marks a deletion is outdated if the topic exists after a catch-up, or if a later
+//     snapshot has it. A recovery removes such a mark, and takes no topic offline for that alone.
 //
 // Goroutines: each run of a Service, ReadPastTopic and ReadHistories have a bounded number that end with them.
 //

@@ -178,6 +178,9 @@ func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 		const message = "topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`"
 		s.cfg.Logger.Warn(message, "topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
 	}
+	if err := s.removeOutdatedMarks(ctx, j, p); err != nil {
+		return err
+	}
 	if p.plan.RestoredDisks {
 		if err := s.advanceRestore(ctx, p.img, request.RestoreRecovered); err != nil {
 			return err
@@ -344,6 +347,13 @@ func (s *Service) restorePartition(
 	if t.deletedMs == 0 && part.Final == nil && len(part.Lost) == 0 {
 		return nil
 	}
+	return s.changeManifests(ctx, j, func(ctx context.Context) error {
+		return s.correctManifests(ctx, w, t, part, state.LeaderEpoch)
+	})
+}
+
+// changeManifests calls change once this broker has its claim to the store, and again if a manifest has disappeared.
+func (s *Service) changeManifests(ctx context.Context, j *job, change func(context.Context) error) error {
 	retriable := func(err error) bool {
 		return errors.Is(err, location.ErrClaimUncertain) || errors.Is(err, objstore.ErrNotFound)
 	}
@@ -353,9 +363,7 @@ func (s *Service) restorePartition(
 			return err
 		}
 		// A long manifest may take longer than an attempt. The store bounds each of its requests.
-		return s.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error {
-			return s.correctManifests(ctx, w, t, part, state.LeaderEpoch)
-		})
+		return s.cfg.Ownership.WhileOwner(ctx, change)
 	})
 }
 

@@ -53,6 +53,9 @@ type planner struct {
 
 	plan   Plan
 	topics []*foundTopic
+	// marked lists the topics whose marks of a deletion are outdated. unmarks lists the partitions that only lose theirs.
+	marked  []*foundTopic
+	unmarks []cluster.TopicPartition
 	// waiting names the topics that are left for a recovery of the whole cluster.
 	waiting []string
 	// leftProtected names the lost cluster's protected topics that wait, are given up, or have lost their name.
@@ -120,6 +123,7 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p.checkReplicaLimits()
 	p.warnOfConfigDifferences()
 	p.planOffsets()
+	p.planOutdatedMarks()
 	if !p.recoversAll {
 		p.planShareGroupConfigs(unrecovered)
 	}

@@ -129,6 +129,8 @@ const (
 	// Repair brings the catalog of an existing topic up to date with the store.
 	Repair Action = "mend"
 	Attach Action = "attach"
+	// Unmark only removes the store's mark of a deletion that an existing topic has outlived.
+	Unmark Action = "unmark"
 )
 
 // PlanTopic is one topic of a Plan.

@@ -123,7 +123,7 @@ func hasNewHolds(before, after *image.Image) bool {
 func (s *Service) scanPartitions(ctx context.Context, j *job, v *storeScan, thorough bool) error {
 	w := s.writer(j, v.owner)
 	read := func(ctx context.Context, p *inventory.LoadedPartition) error {
-		err := p.ReadUntilSettled(ctx, w, func() error { return s.readPartition(ctx, j, w, p, thorough) })
+		err := p.ReadUntilSettled(ctx, w, func() error { return s.readPartition(ctx, j, v, p, thorough) })
 		if errors.Is(err, inventory.ErrPartitionGone) {
 			return nil
 		} else if err != nil {
@@ -148,13 +148,14 @@ func (s *Service) scanPartitions(ctx context.Context, j *job, v *storeScan, thor
 
 // readPartition compares a listed partition with the catalog.
 func (s *Service) readPartition(
-	ctx context.Context, j *job, w manifest.Writer, p *inventory.LoadedPartition, thorough bool,
+	ctx context.Context, j *job, v *storeScan, p *inventory.LoadedPartition, thorough bool,
 ) error {
 	// Catch up after listing. Uploads are registered in the catalog before they begin, so the catalog then
 	// contains every listed object, unless the metadata is older than the store.
 	if err := retry(ctx, alwaysRetriable, s.cfg.CatchUp); err != nil {
 		return err
 	}
+	w := s.writer(j, v.owner)
 	id, known := p.TP.Topic, s.cfg.Metadata.Catalog()
 	own, exists := s.cfg.Metadata.Image().TopicByID(id)
 	if sum, ok := known.Summary(p.TP); ok {
@@ -163,8 +164,9 @@ func (s *Service) readPartition(
 	if err := p.ReadManifests(ctx, w); err != nil {
 		return err
 	}
-	// No manifest describes a running import. A deleted topic comes back only if the request names it.
-	if p.Summary.Importing() || (p.Final != nil && !exists && !isNamed(j.Names, p.Final.TopicName, id)) {
+	// A deleted topic comes back only if the request names it, or if a snapshot may show that it has returned (V6).
+	staysDeleted := p.Final != nil && !exists && !isNamed(j.Names, p.Final.TopicName, id) && v.lastSeenMs(id) == 0
+	if p.Summary.Importing() || staysDeleted { // no manifest describes a running import
 		return nil
 	}
 	// A partition that is served, and whose catalog is up to date, has nothing to recover.

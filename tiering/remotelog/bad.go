@@ -34,6 +34,8 @@ type BadObject struct {
 	onlyCompacted bool
 	// attached is set if the object is another cluster's.
 	attached bool
+	// remedy is Finding.Remedy.
+	remedy string
 }
 
 // damagePosition returns the byte position of the damage in the object, or -1 if it is unknown.
@@ -51,6 +53,9 @@ func (b BadObject) IsPersistent() bool { return b.verified || !b.withheld }
 
 // Remedy returns advice for the operator on how to deal with the bad object.
 func (b BadObject) Remedy() string {
+	if b.remedy != "" {
+		return b.remedy
+	}
 	restore := "put the object back from a copy of the bucket; it is read again by itself, and `strandline tier verify` confirms that. "
 	if b.Segment.Repairable() {
 		restore = "a replica that still has its records uploads it again, or logs why it cannot. Otherwise " + restore

@@ -21,6 +21,8 @@ type Finding struct {
 	// Withheld says that the object may be intact, but cannot be read.
 	Withheld bool   `json:"withheld,omitempty"`
 	Problem  string `json:"problem"`
+	// Remedy, if set, replaces the usual advice. Release 0.12 ignores it.
+	Remedy string `json:"remedy,omitempty"`
 }
 
 // VerifyResult is the result of `tier verify`. All objects in its scope, except those in Bad, are intact or no longer
@@ -115,6 +117,7 @@ func (l *Log) RecheckLater(key string) {
 // badObjectOf converts a Finding to a BadObject. It returns false if the object's segment is no longer live.
 func (l *Log) badObjectOf(f Finding) (BadObject, bool) {
 	o := BadObject{Key: f.Key, Partition: f.Partition, Err: errors.New(f.Problem), withheld: f.Withheld, verified: true}
+	o.remedy = f.Remedy
 	if f.Segment == (cluster.SegmentID{}) {
 		return o, true
 	}

@@ -2,8 +2,8 @@
 // retention to remote segments, writes manifests, deletes the objects of dead
 // segments and deleted topics, and compares bucket and catalog.
 //
-// A deletion that the store throttles is retried after a pause. After a crash, a deleted topic stays listed as
-// deleting for remote.upload.deadline.ms, because an interrupted upload may still arrive.
+// A deletion that the store throttles is retried after a pause. A deleted topic stays listed as deleting until the
+// deadline of each upload that may still arrive, as after a crash (archive A14).
 //
 // Owns: the timing and order of these tasks. May not touch: local segments; live
 // objects.
@@ -47,6 +47,8 @@
 //     partition's dead segments, and none of a deleted topic within its grace period.
 //   - W14 A leader looks for its latest manifest and that one's runs once a day and at each flush.
 //     After a loss it writes a later manifest with new runs, under the same guards as any other.
+//   - W15 No manifest follows the one that marks a deletion. If the topic exists nevertheless, its leaders
+//     show a hold, and look again each round until tiering/recovery has removed the mark.
 //
 // Goroutines: one for retention and deletion, one for manifests, one for the
 // scrubber, one for unfinished uploads; Close cancels them and waits.

@@ -12,6 +12,7 @@ import (
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
+	"strandline/internal/hold"
 	"strandline/metadata/catalog"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -43,6 +44,9 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	if s.cfg.Ownership.MayDelete() != nil {
 		return // writing manifests needs the same claim as deleting (W7)
 	}
+	s.mu.Lock()
+	clear(s.changedSinceRound)
+	s.mu.Unlock()
 	slots, failed := make(chan struct{}, concurrentManifestWritesMax), make(chan struct{}, 1)
 	defer s.healed.Log(s.cfg.Logger, "manifests")
 	var writers sync.WaitGroup
@@ -98,7 +102,8 @@ func (s *Sweeper) ManifestCovers(
 func (s *Sweeper) WriteManifestsNow() { chans.Signal(s.writeNow) }
 
 // refreshManifest writes one partition's manifest, and reports whether to continue with the other partitions. It
-// continues after errors that may affect only this one: a denied or archived object, or an outdated catalog.
+// continues after errors that may affect only this one: a denied or archived object, an outdated catalog,
+// or the mark of a deletion.
 func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.LeaderEpoch) bool {
 	tp := r.TopicPartition()
 	s.mu.Lock()
@@ -126,7 +131,8 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 		s.cfg.Logger.Warn("a manifest could not be written and is tried again",
 			"topic", r.Topic(), "partition", tp.Partition, "error", err)
 	}
-	return errors.Is(err, ErrCatalogBehind) || errors.Is(err, objstore.ErrAccess) || errors.Is(err, objstore.ErrArchived)
+	return errors.Is(err, ErrCatalogBehind) || hold.Of(err) == holdMarkedDeleted ||
+		errors.Is(err, objstore.ErrAccess) || errors.Is(err, objstore.ErrArchived)
 }
 
 // manifestOutdated reports whether a partition is marked for a new manifest. It drops
@@ -176,7 +182,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 		}
 	}
 	if p.latest != nil && p.latest.Deleted {
-		return nil // never write a manifest after the one that marks the topic as deleted
+		return s.checkMarkedTopic(ctx, tp.Topic)
 	}
 	previous := manifest.Previous{
 		Manifest: p.latest,

@@ -34,7 +34,7 @@ type Status struct {
 // Status returns the sweeper's errors, pending deletions and last scrub.
 func (s *Sweeper) Status() Status {
 	st := Status{
-		LastErrors:    make(map[cluster.TopicPartition]finding.Finding),
+		LastErrors:    s.manifestsAwaitingClaim(),
 		DeletedTopics: len(s.cfg.Catalog.DeletedTopics()),
 	}
 	for tp := range s.cfg.Catalog.Partitions() {

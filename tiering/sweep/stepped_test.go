@@ -65,7 +65,7 @@ func inSteps(t *testing.T, test func(t *testing.T, s *stepped)) {
 			DeleteDelay:    time.Second,
 			RecoveryWindow: time.Minute,
 		})
-		s.catalog.SubscribeCatalog(s.markManifestOutdated)
+		s.catalog.SubscribeCatalog(s.catalogChanged)
 		s.publish(s.begin(0))
 		s.publish(s.begin(1))
 		s.writeManifests(t.Context())

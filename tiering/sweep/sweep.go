@@ -152,6 +152,8 @@ type Sweeper struct {
 	lastScrub ScrubReport
 	// manifestErrs holds the partitions whose last manifest could not be written.
 	manifestErrs map[cluster.TopicPartition]error
+	// changedSinceRound holds the partitions whose catalog has changed since manifests could last be written.
+	changedSinceRound map[cluster.TopicPartition]bool
 }
 
 // New returns a Sweeper that does nothing before Start. It panics if a required guard is missing.
@@ -176,6 +178,7 @@ func New(cfg Config) *Sweeper {
 	s.toSweep, s.toManifest = cfg.Due(), cfg.Due()
 	s.scans = make(map[cluster.TopicPartition]backlogScan)
 	s.ownWaits = ownWaits{}
+	s.changedSinceRound = make(map[cluster.TopicPartition]bool)
 	s.roundWindow = cfg.recoveryWindow()
 	s.writeNow = make(chan struct{}, 1)
 	s.parts.todo = make(chan abortableUploads, abortQueueCapacity)
@@ -185,7 +188,7 @@ func New(cfg Config) *Sweeper {
 
 // Start begins the background goroutines. It returns at once.
 func (s *Sweeper) Start() {
-	s.stop = append(s.stop, s.cfg.Catalog.SubscribeCatalog(s.markManifestOutdated))
+	s.stop = append(s.stop, s.cfg.Catalog.SubscribeCatalog(s.catalogChanged))
 	if s.cfg.Subscribe != nil {
 		s.stop = append(s.stop, s.cfg.Subscribe(s.topicsChanged))
 	}

@@ -16,6 +16,9 @@ import (
 // metadataObjectBytesMax limits the size of a manifest or backup object that is read. Valid objects are smaller.
 const metadataObjectBytesMax = 256 << 20
 
+// unmarkRemedy is the remedy for MarksDeletion.
+const unmarkRemedy = "run `strandline tier recover --execute`, which removes the mark"
+
 var (
 	errWrongSize   = errors.New("the size differs")
 	errOtherObject = errors.New("it is intact, but not the object that the catalog describes")
@@ -106,6 +109,8 @@ func (ve *verification) checkMetadataObject(
 		_, err = backup.Decode[backup.Offsets](key, data)
 	}
 	switch problem := problemOf(err); {
+	case err == nil && m != nil && m.Deleted:
+		return ve.checkDeletionMark(ctx, key, m.Partition)
 	case err == nil && m != nil:
 		return ve.checkManifestRuns(ctx, key, m, listed)
 	case problem == Missing:
@@ -114,6 +119,27 @@ func (ve *verification) checkMetadataObject(
 		return []Finding{ve.finding(key, problem, err.Error())}, nil
 	}
 	return nil, err
+}
+
+// checkDeletionMark reports a manifest that marks a topic as deleted although it exists (sweep W15).
+func (ve *verification) checkDeletionMark(
+	ctx context.Context, key string, tp cluster.TopicPartition,
+) ([]Finding, error) {
+	if _, exists := ve.Image().TopicByID(tp.Topic); !exists {
+		return nil, nil
+	}
+	if err := ve.CatchUp(ctx); err != nil { // the topic may just have been deleted (Y1)
+		return nil, fmt.Errorf("no controller confirms the catalog: %w", err)
+	}
+	// A recovery removes the mark before the topic gets leaders. An attached topic may outlive its source's.
+	if t, exists := ve.Image().TopicByID(tp.Topic); !exists || t.Hold == cluster.HoldOffline || t.IsAttached() {
+		return nil, nil
+	}
+	stored, err := manifest.Writer{Store: ve.Store, Layout: ve.layout}.List(ctx, tp)
+	if len(stored) == 0 || stored[len(stored)-1].Key != key {
+		return nil, err
+	}
+	return []Finding{ve.finding(key, MarksDeletion, "the topic exists, but gets no later manifest; "+unmarkRemedy)}, nil
 }
 
 // checkManifestRuns reports the run objects that manifest m refers to but that are missing from the store. It reports

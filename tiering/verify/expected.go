@@ -107,7 +107,10 @@ func (ve *verification) needsManifest(tp cluster.TopicPartition) bool {
 func (ve *verification) isManifestOverdue(tp cluster.TopicPartition) bool {
 	sum, _ := ve.Catalog.Summary(tp)
 	// An import gets its first manifest after its last object, which ends at the floor.
-	for s, err := range ve.Catalog.Live(tp, max(0, sum.Floor-1)) {
+	if last, found, err := ve.Catalog.FindOffset(tp, sum.Floor-1); found || err != nil {
+		return found && ve.Backup.IsOverdue(last.ChangedMs)
+	}
+	for s, err := range ve.Catalog.Live(tp, sum.Floor) {
 		return err == nil && ve.Backup.IsOverdue(s.ChangedMs)
 	}
 	t, exists := ve.Image().TopicByID(tp.Topic)

@@ -16,6 +16,8 @@ const (
 	Damaged   Problem = "damaged"
 	// Unreadable is an object that is archived, denied, or of a newer format.
 	Unreadable Problem = "unreadable"
+	// MarksDeletion is the latest manifest of an existing topic's partition, if it says that the topic is deleted.
+	MarksDeletion Problem = "marks a deletion"
 	// Unknown is an object that the catalog does not name.
 	Unknown Problem = "unknown"
 )

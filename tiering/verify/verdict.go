@@ -27,7 +27,12 @@ const (
 
 func (f Finding) toRemoteFinding() remotelog.Finding {
 	detail := strings.TrimSuffix(f.Detail, flushAdvice) // the status adds its own remedy
+	var remedy string
+	if f.Problem == MarksDeletion {
+		detail, remedy = strings.TrimSuffix(detail, "; "+unmarkRemedy), unmarkRemedy
+	}
 	return remotelog.Finding{
+		Remedy:    remedy,
 		Key:       f.Key,
 		Partition: f.of,
 		Segment:   f.segment,

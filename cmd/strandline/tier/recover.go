@@ -224,12 +224,20 @@ func printLossesAndWarnings(w io.Writer, p *recovery.Plan) {
 
 // nextStepsText tells the user what to do after a successful `tier recover`.
 func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string {
-	switch topics := len(p.Topics) + p.HiddenTopics; {
+	topics, unmarked := p.HiddenTopics, 0
+	for _, t := range p.Topics {
+		if t.Action == recovery.Unmark {
+			unmarked++
+		} else {
+			topics++
+		}
+	}
+	switch {
 	case p.RestoredDisks && r.Execute:
 		return "The restored disks have caught up with the store. Nothing is deleted or compacted yet.\n" +
 			"Check the warnings and the topics' retention, then run:\n  " + c.Command("tier resume")
 	case p.RestoredDisks: // the plan has to be carried out even without topics
-	case topics == 0 && p.TakesOverFrom == "" && !p.Whole && !r.AbandonUnrecovered:
+	case topics+unmarked == 0 && p.TakesOverFrom == "" && !p.Whole && !r.AbandonUnrecovered:
 		return "No topic needs a recovery. Within remote.recovery.window.ms, --topic NAME brings back a deleted topic.\n" +
 			"For records that retention, a trim or compaction has removed, " +
 			"see --as-of in `strandline topic restore --help`."
@@ -243,6 +251,9 @@ func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string
 		)
 	}
 	r.AcceptLoss = len(p.Lost) > 0
+	if unmarked > 0 && topics == 0 && !p.RestoredDisks && !p.Whole {
+		return "Nothing was changed. This plan interrupts no client. To carry it out, run:\n  " + recoverCommandLine(c, r)
+	}
 	return "Records that were never uploaded do not return. Partitions may end at different moments, so a transaction\n" +
 		"may return in part, and a group may have passed input whose output is gone. The last deletions may be undone.\n" +
 		"Nothing was changed. To carry this plan out, run:\n  " + recoverCommandLine(c, r)

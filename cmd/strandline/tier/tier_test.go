@@ -39,3 +39,8 @@ func TestOnlyThePlanForALostClusterHasTheNoteOnTransactions(t *testing.T) {
 	undelete := recovery.Plan{Topics: []recovery.PlanTopic{{Name: "t", Action: recovery.Undelete}}}
 	require.NotContains(t, printed(undelete), transactionsNote)
 }
+
+func TestRemovingAMarkNeedsNoResume(t *testing.T) {
+	plan := &recovery.Plan{Topics: []recovery.PlanTopic{{Action: recovery.Unmark}}}
+	require.Equal(t, "The recovery is complete.", nextStepsText(nil, recovery.Request{Execute: true}, plan))
+}

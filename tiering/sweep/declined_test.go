@@ -1,0 +1,85 @@
+package sweep
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/tiering/location"
+)
+
+// restoreDisks brings the topic back after its deletion was marked in the store, and returns the mark's key.
+func (s *stepped) restoreDisks() (mark string) {
+	topic := s.topic
+	s.dropTopic()
+	s.topic = topic
+	s.cfg.Catalog = undeleted{s.catalog}
+	clear(s.manifests)
+	return s.writer.Layout.ManifestKey(s.r.TP, s.latest().Version)
+}
+
+// W15.
+func TestALeaderReportsTheMarkOfADeletionUntilItIsRemoved(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		mark := s.restoreDisks()
+		s.writeManifests(t.Context())
+		require.True(t, s.latest().Deleted)
+		require.Equal(t, holdMarkedDeleted, s.Hold(s.r.TP))
+		require.Contains(t, s.Status().LastErrors[s.r.TP].Text, "tier recover --execute")
+
+		require.NoError(t, s.store.Delete(t.Context(), mark))
+		s.pass(time.Second)
+		s.writeManifests(t.Context())
+		covered, err := s.ManifestCovers(s.r.TP, 1, 0, 20, 0)
+		require.NoError(t, err)
+		require.True(t, covered)
+		require.Nil(t, s.Hold(s.r.TP))
+	})
+}
+
+func TestALeaderThatHasYetToLearnOfADeletionReportsNothing(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		s.restoreDisks()
+		s.onConfirm(2, func() error {
+			s.topic = nil
+			return nil
+		})
+		s.writeManifests(t.Context())
+		require.Empty(t, s.Status().LastErrors)
+	})
+}
+
+func TestAManifestThatAwaitsTheClaimIsReported(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		claimed := s.cfg.Ownership
+		s.cfg.Ownership = location.NewOwnership(location.OwnershipConfig{
+			Store:     s.store,
+			ClusterID: "c",
+			Lease:     location.LeaseConfig{Interval: time.Second},
+		})
+		require.Empty(t, s.Status().LastErrors, "the manifest has every upload")
+		s.publish(s.begin(2))
+		s.writeManifests(t.Context())
+		require.Contains(t, s.Status().LastErrors[s.r.TP].Text, "write the manifest")
+
+		s.cfg.Ownership = claimed
+		require.Empty(t, s.Status().LastErrors)
+	})
+}
+
+func TestADeletedTopicSaysUntilWhenItWaitsForAnUpload(t *testing.T) {
+	inSteps(t, func(t *testing.T, s *stepped) {
+		s.cfg.RecoveryWindow = 0
+		s.begin(2)
+		require.Empty(t, UploadWaits(s.catalog, time.Second), "the topic exists")
+		s.dropTopic()
+		until := time.UnixMilli(UploadWaits(s.catalog, time.Second)[s.r.TP.Topic.String()])
+		s.pass(time.Until(until) - time.Millisecond)
+		s.sweep()
+		require.Len(t, s.catalog.DeletedTopics(), 1)
+		s.pass(time.Millisecond)
+		s.sweep()
+		require.Empty(t, s.catalog.DeletedTopics())
+	})
+}
