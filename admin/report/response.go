@@ -53,6 +53,9 @@ type TopicSizes struct {
 	Remote     map[string]int64   `json:"remoteBytes"`
 	Deleting   []string           `json:"deleting"` // deleted topics that still have objects
 	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
+	// AwaitsUploadsUntilMs has the deleted topics with an upload that may still arrive, and when that wait ends at the
+	// latest. Release 0.12 omits it.
+	AwaitsUploadsUntilMs map[string]int64 `json:"awaitsUploadsUntilMs,omitempty"`
 }
 
 // ProbeMethod names the node-to-node RPC that takes a ProbeRequest and returns a ProbeResult. A node serves it as soon

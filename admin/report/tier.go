@@ -40,6 +40,8 @@ type Tier struct {
 	// Undeleted is DeletionErrors in structured form. Topics that wait for the same fault share a finding. Before 0.10,
 	// only brokers send it to each other.
 	Undeleted []finding.Finding `json:"undeleted,omitempty"`
+	// AwaitsUploadsUntilMs is as in TopicSizes.
+	AwaitsUploadsUntilMs map[string]int64 `json:"awaitsUploadsUntilMs,omitempty"`
 	// Holds says what pauses uploads, retention or eviction. Brokers before 0.9 report none.
 	Holds Holds `json:"holds,omitempty"`
 	// Damage lists unreadable objects. Each entry also appears in its partition's LastError, or else in Store.Warnings.
@@ -195,7 +197,7 @@ type Zones struct {
 	GetsFail []cluster.BrokerID `json:"getsFailOn,omitempty"`
 }
 
-// Unsaved describes the records below the last stable offset that are not in the store yet.
+// Unsaved describes the records that are not in the store yet. Release 0.12 counts only up to the last stable offset.
 type Unsaved struct {
 	UnsavedRecords int64   `json:"unsavedRecords"` // counts offsets, so it includes transaction markers
 	UnsavedSeconds float64 `json:"unsavedSeconds"` // age of the oldest record that is not in the store
@@ -206,6 +208,8 @@ type Backup struct {
 	// Unsaved sums up the tiered partitions, apart from UnknownPartitions, whose leaders did not report.
 	Unsaved
 	UnknownPartitions int `json:"unknownPartitions"`
+	// Held is set if open transactions keep some of those records from being uploaded. Release 0.12 omits it.
+	Held *HeldRecords `json:"heldByTransactions,omitempty"`
 	// NotCovered lists the topics to which remote.copy.max.lag.ms does not apply.
 	NotCovered []UncoveredTopic `json:"notCovered"`
 	// MetadataError says why metadata or group offsets do not reach the store.
@@ -216,6 +220,17 @@ type Backup struct {
 	Waived bool `json:"waived,omitempty"`
 	// StoreIsLocal says that the store would be lost with the broker: it is the default folder, or mem:.
 	StoreIsLocal bool `json:"storeIsLocal,omitempty"`
+}
+
+// HeldRecords counts the unsaved records that belong to or follow an open transaction. Its other fields name the oldest
+// such transaction.
+type HeldRecords struct {
+	Records    int64              `json:"records"`
+	Topic      string             `json:"topic"`
+	Partition  int32              `json:"partition"`
+	ProducerID cluster.ProducerID `json:"producerId"`
+	// OtherPartitions counts the further partitions with such records.
+	OtherPartitions int `json:"otherPartitions"`
 }
 
 // UncoveredTopic is a topic with no time limit for copying its records to the object store.

@@ -30,7 +30,20 @@ func DataAtRiskText(
 	if slices.ContainsFunc(damage, func(d report.DamagedObjects) bool { return d.Metadata }) {
 		lost += "; but the backup's metadata has bad objects, so a recovery may lack topics, records, settings or groups"
 	}
+	if b.Held != nil {
+		lost += "; " + heldText(b.Held, counted)
+	}
 	return lost
+}
+
+// heldText names the open transaction that keeps records from the store.
+func heldText(h *report.HeldRecords, counted func(n int64, noun string) string) string {
+	text := fmt.Sprintf("%s cannot be uploaded before the open transaction of producer id %d in %s-%d ends",
+		counted(h.Records, "record"), h.ProducerID, h.Topic, h.Partition)
+	if h.OtherPartitions > 0 {
+		text += ", and those in " + counted(int64(h.OtherPartitions), "other partition")
+	}
+	return text
 }
 
 // FolderCaveat returns the condition under which DataAtRiskText holds for a store in a folder, or "" for other stores.

@@ -121,6 +121,8 @@ func TestADeletionUploadsTheRecordsBeforeAnOpenTransaction(t *testing.T) {
 	producer := s.transactor("t")
 	require.NoError(t, producer.BeginTransaction())
 	require.NoError(t, producer.ProduceSync(t.Context(), kgo.StringRecord("open")).FirstErr())
+	require.Regexp(t, `would lose [0-9] records?, .*; 1 record cannot be uploaded before the open transaction .* t-0`,
+		s.run("tier", "status"))
 	require.Contains(t, s.notes("topic", "delete", "t"), "cannot return: offsets 2 to 2 ")
 	s.recover("--topic", "t", "--execute")
 	s.run("tier", "resume")

@@ -17,6 +17,7 @@ func (r *Reporter) backupStatus(
 		return nil // nothing is backed up
 	}
 	b := &report.Backup{
+		Held:         heldRecords(rows),
 		NotCovered:   []report.UncoveredTopic{},
 		Waived:       r.Broker.Static["log.remote.copy.max.lag.ms"] == "-1",
 		StoreIsLocal: !r.Broker.Store.Explicit || r.Broker.Store.URL == "mem:",
@@ -46,4 +47,37 @@ func (r *Reporter) backupStatus(
 	}
 	b.MetadataFindings = failures.findings()
 	return b
+}
+
+// heldRecords sums up the records that open transactions keep from the store. It returns nil if there are none.
+func heldRecords(rows []report.TierPartition) *report.HeldRecords {
+	var oldest *report.TierPartition
+	var records int64
+	var partitions int
+	for i := range rows {
+		row := &rows[i]
+		if row.OpenTransaction == nil || recordsFrom(row, row.OpenTransaction.StartOffset) == 0 {
+			continue
+		}
+		records += recordsFrom(row, row.OpenTransaction.StartOffset)
+		partitions++
+		if oldest == nil || row.OpenTransaction.AgeSeconds > oldest.OpenTransaction.AgeSeconds {
+			oldest = row
+		}
+	}
+	if oldest == nil {
+		return nil
+	}
+	return &report.HeldRecords{
+		Records:         records,
+		Topic:           oldest.Topic,
+		Partition:       oldest.Partition,
+		ProducerID:      oldest.OpenTransaction.ProducerID,
+		OtherPartitions: partitions - 1,
+	}
+}
+
+// recordsFrom counts a partition's unsaved records from an offset on.
+func recordsFrom(row *report.TierPartition, from cluster.Offset) int64 {
+	return int64(max(0, row.LogEndOffset-max(from, row.RemoteEndOffset, row.LogStartOffset)))
 }

@@ -11,6 +11,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
 	"strandline/metadata/image"
+	"strandline/tiering/sweep"
 )
 
 // Tier returns the cluster's tiered storage status, merged from all brokers, with one row per partition.
@@ -18,6 +19,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	var status report.Tier
 	holds := r.gatherHoldsDuring(ctx, q, func() { status = r.mergeTier(ctx, q) })
 	status.Holds = holds
+	status.AwaitsUploadsUntilMs = sweep.UploadWaits(r.Meta.Catalog(), r.Broker.TierDeleteDelay)
 	deriveTexts(&status)
 	return status, nil
 }
@@ -107,6 +109,9 @@ func (r *Reporter) tierStatusFromCatalog(t *image.Topic, index int32) report.Tie
 // mergeTierRows merges the replicas' rows of a partition: the first row's figures, and every row's errors.
 func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierPartition {
 	row := rows[0]
+	if row.OpenTransaction != nil { // a broker of release 0.12 leaves out the records from the transaction on
+		row.UnsavedRecords = recordsFrom(&row, 0)
+	}
 	var others brokerErrors
 	for _, other := range rows[1:] {
 		for _, f := range other.LastErrorFindings {
@@ -261,6 +266,7 @@ func (r *Reporter) Sizes(ctx context.Context, q Query) (report.TopicSizes, error
 		Deleting:   r.deletedTopics(),
 		Unanswered: unanswered,
 	}
+	sizes.AwaitsUploadsUntilMs = sweep.UploadWaits(r.Meta.Catalog(), r.Broker.TierDeleteDelay)
 	for _, answer := range answers {
 		for id, bytes := range answer {
 			sizes.Local[id] += bytes

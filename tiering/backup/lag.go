@@ -47,7 +47,7 @@ func uploadsDisabledReason(s config.Topic) string {
 	return ""
 }
 
-// UnsavedRecords describes a partition's records below the last stable offset that are not in the object store yet.
+// UnsavedRecords describes a partition's records that are not in the object store yet.
 type UnsavedRecords struct {
 	// Records counts offsets, so it includes markers and aborted records.
 	Records int64
@@ -60,22 +60,33 @@ func uploadedEndOffset(s *partition.Status) cluster.Offset {
 	return max(s.RemoteEndOffset, s.LogStartOffset)
 }
 
-// UnsavedRecords returns the records of a partition that would be lost if all disks were lost now.
+// UnsavedRecords returns the records of a partition that would be lost if all disks were lost now. They reach to the log
+// end offset, because acks=1 acknowledges records above the high watermark.
 func (w *Writer) UnsavedRecords(s *partition.Status) UnsavedRecords {
+	return w.unsavedBelow(s, s.LogEndOffset)
+}
+
+// uploadableRecords returns the unsaved records below the last stable offset. Sealing and the alert go by these,
+// because no upload can save the others (I6).
+func (w *Writer) uploadableRecords(s *partition.Status) UnsavedRecords {
+	return w.unsavedBelow(s, s.LastStableOffset)
+}
+
+func (w *Writer) unsavedBelow(s *partition.Status, end cluster.Offset) UnsavedRecords {
 	t, ok := w.cfg.Image().TopicByID(s.Partition.Topic)
 	if !ok {
 		return UnsavedRecords{}
 	}
-	return unsavedRecordsOf(s, time.UnixMilli(t.CreatedMs))
+	return unsavedRecordsOf(s, end, time.UnixMilli(t.CreatedMs))
 }
 
-// unsavedRecordsOf describes a partition's records that are not uploaded yet. Since is never before
+// unsavedRecordsOf describes a partition's records below end that are not uploaded yet. Since is never before
 // topicCreated, because after a restart a segment's age comes from a producer's timestamp.
-func unsavedRecordsOf(s *partition.Status, topicCreated time.Time) UnsavedRecords {
+func unsavedRecordsOf(s *partition.Status, end cluster.Offset, topicCreated time.Time) UnsavedRecords {
 	from := uploadedEndOffset(s)
 	for _, segment := range s.Segments {
-		if segment.Next > from && s.LastStableOffset > from {
-			e := UnsavedRecords{Records: int64(s.LastStableOffset - from), Since: segment.Created}
+		if segment.Next > from && end > from {
+			e := UnsavedRecords{Records: int64(end - from), Since: segment.Created}
 			if e.Since.Before(topicCreated) {
 				e.Since = topicCreated
 			}
@@ -87,7 +98,7 @@ func unsavedRecordsOf(s *partition.Status, topicCreated time.Time) UnsavedRecord
 
 // SealDeadline returns when remote.copy.max.lag.ms seals a partition's active segment at the latest, or zero.
 func (w *Writer) SealDeadline(s *partition.Status, settings config.Topic) time.Time {
-	e := w.UnsavedRecords(s)
+	e := w.uploadableRecords(s)
 	if e.Records == 0 || UnboundedUploadLagReason(settings) != "" {
 		return time.Time{}
 	}
@@ -211,7 +222,7 @@ func (w *Writer) sealIfDue(r Replica, epoch cluster.LeaderEpoch, settings config
 		t = &leadership{epoch: epoch, began: now, inherited: s.LogEndOffset}
 		w.leaderships[tp] = t
 	}
-	e := w.UnsavedRecords(&s)
+	e := w.uploadableRecords(&s)
 	if e.Records == 0 {
 		return due.Never
 	}

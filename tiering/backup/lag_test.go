@@ -9,7 +9,9 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
+	"strandline/metadata/command"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 )
 
 func TestRecordsLeaveWithinTheLagAcrossLeaders(t *testing.T) {
@@ -44,11 +46,46 @@ func TestExposureCountsOnlyDecidedRecords(t *testing.T) {
 			{Base: 0, Next: 10, Created: time.Unix(1, 0)}, {Base: 10, Next: 20, Created: created.Add(time.Hour)},
 		},
 	}
-	require.Equal(t, UnsavedRecords{8, created}, unsavedRecordsOf(s, created))
+	require.Equal(t, UnsavedRecords{8, created}, unsavedRecordsOf(s, s.LastStableOffset, created))
 	s.LogStartOffset = 10
-	require.Equal(t, UnsavedRecords{2, created.Add(time.Hour)}, unsavedRecordsOf(s, created))
+	require.Equal(t, UnsavedRecords{2, created.Add(time.Hour)}, unsavedRecordsOf(s, s.LastStableOffset, created))
 	s.RemoteEndOffset = 12
-	require.Zero(t, unsavedRecordsOf(s, created))
+	require.Zero(t, unsavedRecordsOf(s, s.LastStableOffset, created))
+}
+
+func TestOnlyTheStatusCountsRecordsFromAnOpenTransactionOn(t *testing.T) {
+	w := &Writer{cfg: Config{Image: func() *image.Image { return imageWithTopic(t, cluster.TopicID{7}) }}}
+	s := &partition.Status{
+		Partition:        cluster.TopicPartition{Topic: cluster.TopicID{7}},
+		RemoteEndOffset:  4,
+		LastStableOffset: 4,
+		HighWatermark:    15,
+		LogEndOffset:     20,
+		Segments:         []locallog.SegmentInfo{{Base: 4, Next: 20, Created: time.Unix(1e9, 0)}},
+	}
+	require.EqualValues(t, 16, w.UnsavedRecords(s).Records)
+	require.Zero(t, w.uploadableRecords(s))
+	require.Zero(t, w.SealDeadline(s, config.Topic{Tiered: true, TierCopyMaxLag: time.Hour}))
+}
+
+func imageWithTopic(t *testing.T, id cluster.TopicID) *image.Image {
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           image.Empty().Level(),
+		ControllerEpoch: 1,
+		Records: []command.Record{
+			command.ControllerStarted{Node: 1},
+			command.ClusterCreated{ClusterID: "c"},
+			command.TopicCreated{ID: id, Name: "t", Partitions: 1},
+			command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{
+				Leader:   1,
+				Replicas: []cluster.BrokerID{1},
+				ISR:      []cluster.BrokerID{1},
+				Dirs:     make([]cluster.DirectoryID, 1),
+			}}},
+		},
+	})
+	require.NoError(t, err)
+	return img
 }
 
 func TestOtherSettingsWinOverTheLag(t *testing.T) {

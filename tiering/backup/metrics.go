@@ -68,7 +68,7 @@ func (w *Writer) sumUnsaved() (sum unsavedTotals) {
 			continue
 		}
 		s := r.Status()
-		if e := w.UnsavedRecords(&s); e.Records > 0 {
+		if e := w.uploadableRecords(&s); e.Records > 0 {
 			age := w.cfg.Now().Sub(e.Since)
 			sum.records, sum.oldest = sum.records+e.Records, max(sum.oldest, age)
 			if UnboundedUploadLagReason(settings) == "" {

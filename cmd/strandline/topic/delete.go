@@ -1,11 +1,13 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"strandline/admin/client"
 	"strandline/admin/report"
@@ -19,7 +21,13 @@ const deleteHelp = `Delete a topic and its objects in the tier.
 With a recovery window (remote.recovery.window.ms), the brokers first upload the
 topic's newest records, and its objects stay for that long. The command says until
 when the deletion can be undone; in JSON, that is undoUntilMs. --wait then lasts as
-long as the window. If --timeout is shorter, it deletes and exits with 1 at once.`
+long as the window. If --timeout is shorter, it deletes and exits with 1 at once.
+
+--wait also waits for an upload that may still arrive, as after a broker's crash,
+and says until when.`
+
+// uploadNoteDelay is how long leaders get to give up a deleted topic's uploads, before --wait mentions them.
+const uploadNoteDelay = 2 * time.Second
 
 func (f *topicFlags) remove(ctx context.Context, name string) error {
 	deleted, err := ops.Delete(ctx, f.Flags, name, ops.DeleteOptions{Force: f.force, WillWait: f.wait})
@@ -56,6 +64,8 @@ func (f *topicFlags) awaitDeletion(ctx context.Context, id string, windowMs int6
 	ctx, cancel := f.withWaitTimeout(ctx)
 	defer cancel()
 	announceWindow := sync.OnceValue(func() error { return f.announceWindow(windowMs) })
+	began := time.Now()
+	var uploadWait string // why the deletion waits for an upload, once that was said
 	for lone := false; ; {
 		var sizes report.TopicSizes
 		var err error
@@ -64,7 +74,7 @@ func (f *topicFlags) awaitDeletion(ctx context.Context, id string, windowMs int6
 			lone = errors.Is(err, client.ErrStatusUnsupported)
 		}
 		if lone {
-			err = f.GetFromAdmin(ctx, report.TierPath, &sizes) // the tier's status has the same "deleting" field
+			err = f.GetFromAdmin(ctx, report.TierPath, &sizes) // the tier's status has the same fields for deletions
 		}
 		switch _, hosted := sizes.Local[id]; {
 		case err == nil && !f.Stale && !hosted && !slices.Contains(sizes.Deleting, id):
@@ -76,14 +86,28 @@ func (f *topicFlags) awaitDeletion(ctx context.Context, id string, windowMs int6
 				return nil, err
 			}
 		}
-		if !chans.Sleep(ctx, client.RetryPause) {
-			return nil, &client.ExplainedError{
-				Err: errors.New(
-					"the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms and remote.recovery.window.ms, and `strandline tier status` names any other cause",
-				),
+		if text := uploadWaitText(sizes, id); err == nil && text != uploadWait && time.Since(began) >= uploadNoteDelay {
+			uploadWait = text
+			if text != "" {
+				f.Notef("%s", text)
 			}
 		}
+		if !chans.Sleep(ctx, client.RetryPause) {
+			return nil, &client.ExplainedError{Err: errors.New(cmp.Or(uploadWait, objectsRemainText))}
+		}
 	}
+}
+
+const objectsRemainText = "the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms and remote.recovery.window.ms, and `strandline tier status` names any other cause"
+
+// uploadWaitText says until when the deletion of a topic waits for an upload, or returns "" if it waits for none.
+func uploadWaitText(sizes report.TopicSizes, id string) string {
+	untilMs, waits := sizes.AwaitsUploadsUntilMs[id]
+	if !waits {
+		return ""
+	}
+	return "the topic is deleted, but an unfinished upload may still reach the store; the brokers wait for it until " +
+		time.UnixMilli(untilMs).UTC().Format(time.RFC3339) + ", and then delete what is left"
 }
 
 // announceWindow says how long the recovery window keeps the objects. It fails if the wait would time out before.
