@@ -107,23 +107,22 @@ func TestSnapshotsOfRunningDisksAreNoticed(t *testing.T) {
 	}
 }
 
-// deleteAndAwaitMark deletes a topic, and returns the file of the manifest that marks its only partition as deleted.
-func (s *site) deleteAndAwaitMark(dir, topic string) (mark string) {
+// deleteAndAwaitMark deletes a topic, and waits for the manifest that marks its only partition as deleted.
+func (s *site) deleteAndAwaitMark(dir, topic string) {
 	s.run("topic", "delete", topic)
 	kit.Eventually(s.t, kit.ClusterTimeout, "the store marks the deletion", func() bool {
 		for _, file := range filesIn(s.t, dir, "") {
 			data, _ := os.ReadFile(file)
 			key, _ := filepath.Rel(dir, file)
 			if m, err := manifest.Decode(key, data); err == nil && m.Deleted && m.TopicName == topic {
-				mark = file
+				return true
 			}
 		}
-		return mark != ""
+		return false
 	})
-	return mark
 }
 
-// Release 0.12 left the mark behind after a restore, so this test puts it back.
+// A `tier resume` without a recovery leaves the mark behind, as every restore by release 0.12 did.
 func TestAnOutdatedMarkOfADeletionIsReportedAndRemoved(t *testing.T) {
 	t.Parallel()
 	dir, store := folderStore(t)
@@ -133,16 +132,11 @@ func TestAnOutdatedMarkOfADeletionIsReportedAndRemoved(t *testing.T) {
 	s.fill("t", 1, 1, "early")
 	s.flush("t")
 	restore := s.snapshotDisks()
-	mark := s.deleteAndAwaitMark(dir, "t")
-	content, err := os.ReadFile(mark)
-	require.NoError(t, err)
+	s.deleteAndAwaitMark(dir, "t")
 	restore()
 	s.Start()
-	s.recover("--execute")
+	s.awaitCheck(restoredText)
 	s.run("tier", "resume")
-	s.KillAll()
-	require.NoError(t, os.WriteFile(mark, content, 0o600))
-	s.Start()
 
 	s.fill("t", 1, 1, "late")
 	for _, command := range []string{"tier status", "cluster status", "doctor", "tier verify"} {
