@@ -65,7 +65,7 @@ func FirstProblem(s *report.Cluster) *HealthProblem {
 	if s.Offline+s.UnderReplicated > 0 {
 		lost = cmp.Or(lost, offlineDirProblem(s))
 	}
-	lost = cmp.Or(lost, stateProblem(s, report.Stopping, report.Starting))
+	lost = cmp.Or(lost, strandedReplicasProblem(s), stateProblem(s, report.Stopping, report.Starting))
 	refusal := cmp.Or(fullDiskProblem(s), recoveryProblem(s))
 	if s.Offline > 0 { // such partitions serve no reads either
 		refusal = cmp.Or(recoveryProblem(s), lost, refusal)

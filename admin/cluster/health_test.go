@@ -130,3 +130,13 @@ func TestOnlyAClockThatRefusesWritesFailsTheCheck(t *testing.T) {
 		require.Empty(t, CollectNodeProblems(s.Nodes).Below(headlines))
 	}
 }
+
+func TestAFormerBrokerFailsTheCheckOnlyWithReplicas(t *testing.T) {
+	former := report.Node{ID: 1, State: report.Active, Replicas: 1}
+	former.Findings = []finding.Finding{{Code: report.CodeFormerBroker, Text: "drain it"}}
+	s := &report.Cluster{Quorum: true, Nodes: []report.Node{former}, UnderReplicated: 1}
+	require.Equal(t, "node 1: drain it", FirstProblem(s).Cause)
+	s.Nodes[0].Replicas, s.UnderReplicated = 0, 0
+	require.Nil(t, FirstProblem(s))
+	require.Equal(t, "node 1: drain it", Headlines(s, nil)[0].Cause)
+}

@@ -104,6 +104,16 @@ func idleNodeProblem(s *report.Cluster) *HealthProblem {
 	return nil
 }
 
+// strandedReplicasProblem names a former broker whose replicas are out of sync until a drain has moved them.
+func strandedReplicasProblem(s *report.Cluster) *HealthProblem {
+	return notedProblem(s, HealthProblem{Code: report.CodeFormerBroker}, func(n report.Node) string {
+		if n.Replicas == 0 {
+			return ""
+		}
+		return findingText(n, report.CodeFormerBroker)
+	})
+}
+
 func offlineDirProblem(s *report.Cluster) *HealthProblem {
 	h := HealthProblem{Code: report.CodeDirectoryOffline, Remedy: "Repair or replace the disk, and restart the broker."}
 	return notedProblem(s, h, func(n report.Node) string { return findingText(n, report.CodeDirectoryOffline) })
@@ -351,6 +361,7 @@ func advisoryProblem(s *report.Cluster) *HealthProblem {
 		return &HealthProblem{Cause: "recovered topics wait for `strandline tier resume`", PassesCheck: true}
 	}
 	return cmp.Or(
+		findingProblem(s, HealthProblem{Code: report.CodeFormerBroker, PassesCheck: true}),
 		findingProblem(s, HealthProblem{Code: report.CodeClockWrong, PassesCheck: true}),
 		findingProblem(s, HealthProblem{Code: report.CodeClocksDiffer, PassesCheck: true}),
 		findingProblem(s, HealthProblem{Code: report.CodeRetentionDiffers, PassesCheck: true}),

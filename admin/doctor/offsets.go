@@ -24,7 +24,7 @@ const (
 func (e *examination) offsetsKept() int64 {
 	keepsMost := map[cluster.BrokerID]bool{}
 	for _, n := range e.statusNodes() {
-		keepsMost[n.ID] = isAtLeast(n.Version, keepsMostSince)
+		keepsMost[n.ID] = n.RunsAtLeast(keepsMostSince)
 	}
 	kept := int64(offsetsForever)
 	var shared []int64

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -210,13 +209,6 @@ const (
 	keepsMostSince    = 12 // a broker applies the longest retention of offsets
 )
 
-// isAtLeast reports whether a version is 0.minor or later.
-func isAtLeast(version string, minor int) bool {
-	var hasMajor, hasMinor int
-	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d", &hasMajor, &hasMinor)
-	return err == nil && (hasMajor > 0 || hasMinor >= minor)
-}
-
 func (e *examination) checkClocks() {
 	e.addDetailed(e.statusNotes(report.CodeClockWrong, report.CodeClockRefusesWrites, report.CodeClocksDiffer), Finding{
 		Code:   report.CodeClocksDiffer,
@@ -229,7 +221,7 @@ func (e *examination) checkClocks() {
 		case !n.Answers: // noteMissingFacts has listed it
 		case len(e.Nodes) == 1:
 			unknown.add("there is no other node to compare it with", n.ID)
-		case !isAtLeast(n.Version, reportsClockSince):
+		case !n.RunsAtLeast(reportsClockSince):
 			unknown.add("only release 0.11 and later report it", n.ID)
 		}
 	}

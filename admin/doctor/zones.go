@@ -116,7 +116,7 @@ func (e *examination) racks() map[string]bool {
 func (e *examination) brokersForNewReplicas() (ids []cluster.BrokerID) {
 	open := map[cluster.BrokerID]bool{}
 	for _, n := range e.statusNodes() {
-		open[n.ID] = n.Drain == "" && !n.Cordoned
+		open[n.ID] = n.Drain == "" && !n.Cordoned && !n.FormerBroker
 	}
 	for _, n := range e.brokers() {
 		if open[n.ID] {

@@ -77,6 +77,9 @@ const CodeDirectoryFull finding.Code = "log-directory-is-full"
 // CodeNeedsRecovery marks the finding of Node.Recovery.
 const CodeNeedsRecovery finding.Code = "store-may-need-a-recovery"
 
+// CodeFormerBroker marks the finding of a running node with Node.FormerBroker.
+const CodeFormerBroker finding.Code = "broker-role-is-missing"
+
 // CodeLinkBroken marks the finding of Node.Unreached.
 const CodeLinkBroken finding.Code = "link-is-broken"
 
@@ -160,7 +163,11 @@ type Node struct {
 	// BundleDeletionFails says that the broker keeps failing to delete expired bundles (objects of write.path=bucket
 	// topics).
 	BundleDeletionFails bool `json:"bundleDeletionFails,omitempty"`
-	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty.
+	// FormerBroker says that the node has given up the broker role, and is still registered as a broker. Release 0.12
+	// omits it, and shows such a node as fenced.
+	FormerBroker bool `json:"formerBroker,omitempty"`
+	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty. A former broker that keeps its vote
+	// is never Drained, because its machine must stay.
 	Drain string `json:"drain,omitempty"`
 	// Cordoned says that all the node's log directories are in cordoned.log.dirs.
 	Cordoned bool `json:"cordoned,omitempty"`
@@ -172,6 +179,16 @@ type Node struct {
 	RecoveryWindowMs *int64 `json:"recoveryWindowMs,omitempty"`
 	// ForgetShortens has the old and new value of each default that keeps less once this broker is forgotten.
 	ForgetShortens []string `json:"forgetShortens,omitempty"`
+}
+
+// StaysAsController reports whether `cluster drain` and `cluster forget` leave the node running, with its vote.
+func (n Node) StaysAsController() bool { return n.FormerBroker && n.Answers }
+
+// RunsAtLeast reports whether the node's release is 0.minor or later.
+func (n Node) RunsAtLeast(minor int) bool {
+	var hasMajor, hasMinor int
+	_, err := fmt.Sscanf(strings.TrimPrefix(n.Version, "v"), "%d.%d", &hasMajor, &hasMinor)
+	return err == nil && (hasMajor > 0 || hasMinor >= minor)
 }
 
 // ForgetWarning returns sentences to append to any advice to forget the node, or "" if that deletes nothing.

@@ -71,6 +71,54 @@ func TestAddingAndRetiringABroker(t *testing.T) {
 	check()
 }
 
+// TestAVoterGivesUpItsBrokerRole follows the steps of docs/cluster.md. Node 4 could take the vote.
+func TestAVoterGivesUpItsBrokerRole(t *testing.T) {
+	t.Parallel()
+	d := newDesk(t, nil, "", "", "", "")
+	d.Node(1).Set("log.retention.hours", "999")
+	d.Start()
+	d.CreateTopic("orders", 4, 3)
+	check := d.fill("orders", 4, 2)
+	d.flags = []string{"-b", d.Node(2).Addr}
+	voter := d.Node(1)
+	restart := func(roles, listeners string) {
+		require.Zero(t, voter.Stop())
+		voter.Set("process.roles", roles)
+		voter.Set("listeners", listeners)
+		voter.Set("advertised.listeners", "-")
+		voter.Spawn()
+	}
+	controller := "CONTROLLER://" + d.Site(1).BindController
+	restart("controller", controller)
+	d.awaitStatus("the role is missing", func(s report.Cluster) bool {
+		return s.Quorum && s.Nodes[0].StaysAsController() && s.Nodes[0].State == report.Active
+	})
+	require.Regexp(t, `Not healthy: node 1: process.roles lacks the broker role.*drain 1.*forget 1(?s).*3 of 3 voters`,
+		d.run("cluster status"))
+	d.fails(1, "cluster forget 1", "still has 3 replicas")
+	require.Regexp(t, `keep it running.*log.retention.ms.*\n  strandline cluster forget 1`, d.run("cluster drain 1"))
+	d.awaitHealth()
+	out, warning, code := d.try("cluster forget 1")
+	require.Zero(t, code, warning)
+	require.Contains(t, warning, "log.retention.ms")
+	require.Contains(t, out, "stays a controller")
+	d.awaitStatus("only a voter is left", func(s report.Cluster) bool {
+		n := s.Nodes[0]
+		return n.Voter && n.Answers && !n.FormerBroker && n.Drain == "" && !s.Nodes[3].Voter
+	})
+	d.fails(1, "cluster forget 1", "is running")
+	require.Equal(t, []int{0, 4, 4, 4}, d.replicas())
+
+	restart("broker,controller", "PLAINTEXT://"+voter.Addr+","+controller)
+	d.awaitStatus("it is a broker again", func(s report.Cluster) bool {
+		return s.Quorum && s.Nodes[0].Host == voter.Addr && s.Nodes[0].State == report.Active
+	})
+	d.run("cluster rebalance --execute")
+	require.Equal(t, []int{3, 3, 3, 3}, d.replicas())
+	d.awaitHealth()
+	check()
+}
+
 func TestAPlanCountsOnlyWhatTheTierLacks(t *testing.T) {
 	t.Parallel()
 	d := newDesk(t, map[string]string{

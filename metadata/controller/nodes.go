@@ -7,6 +7,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
@@ -28,6 +29,9 @@ func (c *Controller) registerNode(n request.Node) error {
 	if old, ok := c.img.Node(n.ID); ok && reflect.DeepEqual(old, n) {
 		return nil
 	}
+	if c.img.IsFormerBroker(n.ID) && slices.Contains(n.Roles, config.RoleBroker) {
+		return c.restoreBrokerRole(record)
+	}
 	if c.img.Clustered() {
 		return c.propose([]command.Record{record})
 	}
@@ -39,6 +43,18 @@ func (c *Controller) registerNode(n request.Node) error {
 	c.dirty = true
 	c.reconcilePartitions()
 	return nil
+}
+
+// restoreBrokerRole registers a former broker that has that role again, and cancels its drain. Otherwise the drain
+// would now take its vote too.
+func (c *Controller) restoreBrokerRole(record command.NodeRegistered) error {
+	m, id := c.img.Movement(), record.Node.ID
+	if m.IsDrained(id) {
+		m.Drained = without(m.Drained, []cluster.BrokerID{id})
+		c.mover.discardPlan(nil)
+		c.log.Info("drain cancelled, because the node has the broker role again", "broker", id)
+	}
+	return c.proposeMovementState(m, []command.Record{record})
 }
 
 // metadataLevelForRecords returns the metadata level at which to encode the records: the level that they set, or else

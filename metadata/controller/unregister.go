@@ -1,13 +1,14 @@
 package controller
 
 import (
+	"strandline/internal/cluster"
 	"strandline/internal/event"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
 )
 
 // unregisterBroker removes the registrations of a broker and its node. It rejects a running broker, which would
-// otherwise keep running without leading any partition.
+// otherwise keep running without leading any partition. Of a former broker, it removes only the broker's registration.
 func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 	var records []command.Record
 	if b, ok := c.img.Broker(r.Broker); ok {
@@ -20,7 +21,11 @@ func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 		}
 		records = append(records, command.BrokerUnregistered{ID: b.ID, Epoch: b.Epoch})
 	}
-	if _, ok := c.img.Node(r.Broker); ok {
+	m := c.img.Movement()
+	if c.img.IsFormerBroker(r.Broker) {
+		// The drain ends in the same command. A drained node that is only a controller would lose its vote.
+		m.Drained = without(m.Drained, []cluster.BrokerID{r.Broker})
+	} else if _, ok := c.img.Node(r.Broker); ok {
 		records = append(records, command.NodeUnregistered{ID: r.Broker})
 	}
 	if len(records) == 0 {
@@ -28,13 +33,12 @@ func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 	}
 	lowered := c.img.Limits().LoweredWithout(r.Broker)
 	delete(c.sessions, r.Broker)
-	if err := c.propose(records); err != nil {
+	if err := c.proposeMovementState(m, records); err != nil {
 		return err
 	}
 	for _, l := range lowered {
 		c.log.Warn("without the unregistered broker, a default keeps less: "+l.String(), "broker", r.Broker)
 	}
-	m := c.img.Movement()
 	m.Drained = filter(m.Drained, c.isKnownNode) // a new machine may take the id
 	if err := c.proposeMovementState(m, nil); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/config"
 	"strandline/metadata/request"
 )
 
@@ -31,6 +32,13 @@ func (i *Image) Node(id cluster.BrokerID) (request.Node, bool) {
 		}
 	}
 	return request.Node{}, false
+}
+
+// IsFormerBroker reports whether a node has last started as a controller alone, and is still registered as a broker.
+func (i *Image) IsFormerBroker(id cluster.BrokerID) bool {
+	n, _ := i.Node(id)
+	_, registered := i.Broker(id)
+	return registered && slices.Equal(n.Roles, []string{config.RoleController})
 }
 
 // withNode returns a copy of nodes, sorted by id, in which n replaces any node with its id.

@@ -37,5 +37,6 @@
 // the controller begins one by itself.
 //
 // Package node hands over the vote of a drained node: it promotes an observer, and then
-// demotes the node. That happens once the node has no replicas, or at once if it is down.
+// demotes the node. That happens once the node has no replicas, or at once if it is down. A node
+// that has given up its broker role can keep its vote (request.Drain).
 package moves

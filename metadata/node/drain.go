@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/image"
 	"strandline/metadata/moves"
 	"strandline/metadata/request"
 )
@@ -51,29 +52,57 @@ func (v voterReplacementPlan) votersAfterDrain(currentVoters int) (int, bool) {
 
 const noReplacementVoterMessage = "No other node can take the vote of node %d. Start a node that has the controller role; it joins as an observer."
 
+// drainedOfVote returns the drained nodes whose votes the controller hands over. It leaves out former brokers, whose
+// machines stay as controllers.
+func drainedOfVote(img *image.Image) []cluster.BrokerID {
+	return slices.DeleteFunc(slices.Clone(img.Movement().Drained), img.IsFormerBroker)
+}
+
 // drain refuses to drain a voter that no observer can replace, and submits any other drain
 // to the controller. The caller holds the membership lock.
-func (n *Node) drain(ctx context.Context, req request.Drain) error {
+func (n *Node) drain(ctx context.Context, req request.Drain) (err error) {
 	img, r := n.Image(), n.raftMembers()
-	m := img.Movement()
-	req.Voters = 0
-	if voters := r.voterIDs(); !req.Cancel && !m.IsDrained(req.Broker) && slices.Contains(voters, req.Broker) {
-		now := len(voters)
-		if len(r.planVoterReplacement(m.Drained).leaving) > 0 { // an earlier drain has not transferred its vote yet
-			now = int(m.Voters)
-		}
-		after, ok := r.planVoterReplacement(append(slices.Clone(m.Drained), req.Broker)).votersAfterDrain(now)
-		if !ok {
-			why := fmt.Sprintf("Broker %d cannot be drained.", req.Broker)
-			if err := moves.CheckDrainCapacity(img, req.Broker, nil); err != nil {
-				why = err.Error()
-			}
-			return request.Refuse(request.ErrInvalidRequest, "%s "+noReplacementVoterMessage, why, req.Broker)
-		}
-		req.Voters = int32(after)
+	former := img.IsFormerBroker(req.Broker)
+	if req.KeepVote && !former {
+		return request.Refuse(request.ErrInvalidRequest,
+			"The roles of node %d have just changed. Check them in `strandline cluster status`.", req.Broker)
 	}
-	_, err := n.loop.submit(ctx, req, n.failed)
-	return err
+	voter, votes := r.find(func(s raftMember) bool { return s.node == req.Broker && s.voter })
+	req.Voters = 0
+	if votes && !req.Cancel && !slices.Contains(drainedOfVote(img), req.Broker) {
+		if req.Voters, err = r.votersAfter(req, img); err != nil {
+			return err
+		}
+	}
+	if _, err := n.loop.submit(ctx, req, n.failed); err != nil {
+		return err
+	}
+	if !former || !votes || req.Cancel || req.KeepVote {
+		return nil
+	}
+	// The metadata cannot say that this former broker's vote goes too, so hand it over now.
+	return n.handOverVote(ctx, r.planVoterReplacement(append(drainedOfVote(img), req.Broker)), voter)
+}
+
+// votersAfter returns how many voters the quorum has after the drain of a voter, or a refusal.
+func (r raftMembers) votersAfter(req request.Drain, img *image.Image) (int32, error) {
+	drained, now := drainedOfVote(img), len(r.voterIDs())
+	if len(r.planVoterReplacement(drained).leaving) > 0 { // an earlier drain has not transferred its vote yet
+		now = int(img.Movement().Voters)
+	}
+	if req.KeepVote {
+		// A controller of release 0.12 would take this vote. With the count, it cannot shrink the quorum.
+		return int32(now), nil
+	}
+	after, ok := r.planVoterReplacement(append(drained, req.Broker)).votersAfterDrain(now)
+	if ok {
+		return int32(after), nil
+	}
+	why := fmt.Sprintf("Broker %d cannot be drained.", req.Broker)
+	if err := moves.CheckDrainCapacity(img, req.Broker, nil); err != nil {
+		why = err.Error()
+	}
+	return 0, request.Refuse(request.ErrInvalidRequest, "%s "+noReplacementVoterMessage, why, req.Broker)
 }
 
 // describeMoves answers DescribeMoves, and adds which drained nodes are still voters and why.
@@ -83,8 +112,8 @@ func (n *Node) describeMoves(ctx context.Context) (request.Result, error) {
 	if !ok {
 		return nil, err
 	}
-	m, r := n.Image().Movement(), n.raftMembers()
-	b := r.planVoterReplacement(m.Drained)
+	img, r := n.Image(), n.raftMembers()
+	m, b := img.Movement(), r.planVoterReplacement(drainedOfVote(img))
 	for i, d := range status.Drains {
 		s, votes := b.leaving.find(func(s raftMember) bool { return s.node == d.Broker })
 		status.Drains[i].Voter = votes
@@ -129,7 +158,7 @@ func (n *Node) runDrainedVoterReplacement(ctx context.Context) {
 // no replicas, so cancelling a drain before then leaves the voters unchanged. The caller must hold the membership lock.
 func (n *Node) replaceDrainedVoter(ctx context.Context) error {
 	img, r := n.Image(), n.raftMembers()
-	b := r.planVoterReplacement(img.Movement().Drained)
+	b := r.planVoterReplacement(drainedOfVote(img))
 	s, due := b.leaving.find(func(s raftMember) bool { return !s.live })
 	if !due {
 		s, due = b.leaving.find(func(s raftMember) bool { return moves.ReplicaCount(img, s.node) == 0 })
@@ -137,8 +166,13 @@ func (n *Node) replaceDrainedVoter(ctx context.Context) error {
 	if !due {
 		return nil
 	}
+	return n.handOverVote(ctx, b, s)
+}
+
+// handOverVote demotes s, one of b.leaving. It first promotes an observer, unless the quorum may shrink.
+func (n *Node) handOverVote(ctx context.Context, b voterReplacementPlan, s raftMember) error {
 	// Each drained voter is replaced before the next, so the quorum grows by one at most.
-	if len(b.staying)+len(b.leaving) <= int(img.Movement().Voters) {
+	if len(b.staying)+len(b.leaving) <= int(n.Image().Movement().Voters) {
 		if len(b.replacements) == 0 {
 			return fmt.Errorf("no observer with the controller role can take the vote of node %d", s.node)
 		}

@@ -181,12 +181,20 @@ func (n *Node) removeVoter(ctx context.Context, req request.RemoveVoter) error {
 	return n.commitMemberChange(demoteMember, s)
 }
 
-// unregister forgets a stopped broker, and removes it from Raft if it is an observer.
+// unregister forgets a stopped broker, and removes it from Raft if it is an observer. A former broker that runs or
+// votes loses only its registration as a broker.
 func (n *Node) unregister(ctx context.Context, req request.UnregisterBroker) error {
 	id := req.Broker
 	servers := slices.DeleteFunc(n.raftMembers(), func(s raftMember) bool { return s.node != id })
 	if err := n.mayUnregister(id, servers); err != nil {
 		return err
+	}
+	if n.Image().IsFormerBroker(id) {
+		// The controller then removes only the broker's registration, and the node's at a second request.
+		_, stays := servers.find(func(s raftMember) bool { return s.live || s.voter })
+		if _, err := n.loop.submit(ctx, req, n.failed); err != nil || stays {
+			return err
+		}
 	}
 	if _, err := n.loop.submit(ctx, req, n.failed); err != nil {
 		return err

@@ -78,7 +78,8 @@ type HeartbeatResult struct {
 	Session        time.Duration // the controller's broker.session.timeout.ms
 }
 
-// UnregisterBroker removes the registration of a stopped broker. The answer is nil.
+// UnregisterBroker removes the registration of a stopped broker, and that of its node. A former broker
+// (image.IsFormerBroker) that runs or votes stays registered as a node. The answer is nil.
 type UnregisterBroker struct{ Broker cluster.BrokerID }
 
 // UpdateFeatures finalises levels of features, all or none. The answer is nil.

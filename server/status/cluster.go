@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -55,7 +56,27 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 	showListener(q.img, q.caller.Listener, c.Nodes)
 	noteShorterWindows(c.Nodes)
 	noteDifferingLimits(q.img.Limits(), c.Nodes)
+	noteFormerBrokers(c.Nodes)
 	return c, nil
+}
+
+// noteFormerBrokers tells how to finish giving up the broker role. It runs after noteDifferingLimits, which finds what
+// forgetting would shorten.
+func noteFormerBrokers(nodes []report.Node) {
+	for i := range nodes {
+		node := &nodes[i]
+		if !node.StaysAsController() {
+			continue
+		}
+		text := fmt.Sprintf("process.roles lacks the broker role, but it is still registered as a broker. "+
+			"`strandline cluster drain %d` moves any replicas, and `strandline cluster forget %[1]d` then drops "+
+			"that registration. It stays a controller", node.ID)
+		if warning := node.ForgetWarning(); warning != "" {
+			text += ". " + strings.TrimSuffix(warning, ".")
+		}
+		node.Findings = append(node.Findings, finding.Finding{Code: report.CodeFormerBroker, Text: text})
+		node.Note = joinTexts(node.Findings)
+	}
 }
 
 // PartitionHealth returns a report that lists and counts the offline, under-replicated and reassigning partitions.
@@ -130,6 +151,9 @@ func listNodes(img *image.Image, quorum watch.Quorum) []report.Node {
 	for _, b := range img.Brokers() {
 		node := at(b.ID)
 		node.Rack = b.Rack
+		if node.FormerBroker = img.IsFormerBroker(b.ID); node.FormerBroker {
+			continue // its listeners are closed, and its being fenced says nothing about the node
+		}
 		if len(b.Listeners) > 0 {
 			node.Host = net.JoinHostPort(b.Listeners[0].Host, strconv.Itoa(int(b.Listeners[0].Port)))
 		}
@@ -162,7 +186,7 @@ func listNodes(img *image.Image, quorum watch.Quorum) []report.Node {
 func showListener(img *image.Image, name string, nodes []report.Node) {
 	for i, node := range nodes {
 		b, ok := img.Broker(node.ID)
-		if !ok {
+		if !ok || node.FormerBroker {
 			continue
 		}
 		if l, ok := b.Listener(name); ok {

@@ -2,6 +2,7 @@ package status
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -10,6 +11,7 @@ import (
 	"strandline/integration/kit/images"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
+	"strandline/internal/peer"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -129,5 +131,36 @@ func TestWhenANodeWithoutABrokerIsReady(t *testing.T) {
 		requireUnready("starting-or-stopping")
 		k.meta.waiting = "no voter answers"
 		requireUnready("waiting-for-the-quorum")
+	})
+}
+
+func TestAFormerBrokerIsAskedAsAController(t *testing.T) {
+	bubble(t, func(k *kit) {
+		k.Apply(command.NodeRegistered{Node: request.Node{ID: 3, Roles: []string{"controller"}, Address: "b8:9092"}})
+		k.SetBroker(command.BrokerState{ID: 3, Fenced: true})
+		k.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{3}}})
+		k.meta.quorum.Replicas = []watch.QuorumReplica{{Node: 3, Voter: true}}
+		k.net.Host("b3").Kill()
+		status := func() (report.Cluster, report.Node) {
+			c := fetch[report.Cluster](k, report.ClusterPath)
+			return c, c.Nodes[2]
+		}
+		_, node := status()
+		require.Equal(k, report.Unreachable, node.State)
+		require.NotContains(k, node.Note, "stays a controller")
+
+		l, err := k.net.Host("b8").Listen(":9092")
+		require.NoError(k, err)
+		k.brokers[3] = peer.New(k.net.Host("b8"), peer.Identity{Node: 3})
+		k.brokers[3].Split(l, peer.InterBroker, peer.Guard{})
+		defer k.brokers[3].Close()
+		k.answer(3, report.ProbeMethod, report.ProbeResult{Serving: true})
+		time.Sleep(time.Minute)
+		c, node := status()
+		require.Equal(k, report.Active, node.State)
+		require.Equal(k, "b8:9092", node.Host)
+		require.Regexp(k, "lacks the broker role.*cluster drain 3.*cluster forget 3", node.Note)
+		require.Equal(k, report.Draining, node.Drain, "a voter's machine must stay")
+		require.Nil(k, c.Moves, "the drain does not wait for the vote")
 	})
 }

@@ -43,6 +43,7 @@ type brokerCallRequest struct {
 var (
 	errNotServing      = errors.New("it is starting or stopping")
 	errMethodNotServed = errors.New("it is starting or runs an older release")
+	errNoBrokerRole    = errors.New("it has given up the broker role")
 	errPanicked        = errors.New("a bug kept it from answering; its log has the details")
 )
 
@@ -142,6 +143,10 @@ func (c brokerCall[T]) gather(
 	brokers := q.img.Brokers()
 	replies, errs := make([]T, len(brokers)), make([]error, len(brokers))
 	peer.AskAll(slices.All(brokers), func(i int, b *image.Broker) {
+		if q.img.IsFormerBroker(b.ID) {
+			errs[i] = errNoBrokerRole
+			return
+		}
 		replies[i], errs[i] = askAnyNode(ctx, r, q.img, b.ID, c.method, c.handlerOf(r), req)
 	})
 	answers := map[cluster.BrokerID]T{}
@@ -162,9 +167,10 @@ func askNode[T any](
 	ctx context.Context, r *Reporter, img *image.Image, id cluster.BrokerID, method string, req any,
 ) (reply T, err error) {
 	to, err := r.Mesh.Broker(id)
-	if err != nil {
+	former := img.IsFormerBroker(id)
+	if err != nil || former {
 		node, _ := img.Node(id)
-		to.Address = node.Address
+		to = peer.Endpoint{Node: id, Address: node.Address}
 	}
 	if to.Address == "" {
 		return reply, peer.ErrNoAddress
@@ -173,7 +179,7 @@ func askNode[T any](
 	if method == trafficCall.method {
 		limit += trafficWindowMin // the broker may measure first
 	}
-	if b, ok := img.Broker(id); ok && b.Fenced {
+	if b, ok := img.Broker(id); ok && b.Fenced && !former {
 		limit = fencedAnswerTimeout
 	}
 	if method == eventsMethod {

@@ -36,7 +36,8 @@ func (r *Reporter) Drain(ctx context.Context, query url.Values) (any, error) {
 	if err = errors.Join(idErr, err); err != nil {
 		return nil, err
 	}
-	return r.submit(ctx, request.Drain{Broker: id, Rate: rate, Sizes: r.MoveSizes(ctx)})
+	keepVote := query.Get("keep-vote") == "true"
+	return r.submit(ctx, request.Drain{Broker: id, KeepVote: keepVote, Rate: rate, Sizes: r.MoveSizes(ctx)})
 }
 
 // CancelDrain asks the controller to stop moving replicas off a broker. It serves report.CancelDrainPath.

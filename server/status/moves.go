@@ -278,10 +278,12 @@ func (r *Reporter) addReassignmentStatus(ctx context.Context, q Query, c *report
 		n.ReplicaLimit, n.ReplicasCounted = room[n.ID].Limit, room[n.ID].Held
 		if movement.IsDrained(n.ID) {
 			d := request.DrainStatus{Broker: n.ID, Replicas: int32(n.Replicas), Voter: n.Voter}
-			known.Drains, n.Drain = append(known.Drains, d), report.Draining
+			n.Drain = report.Draining
 			if d.Done() {
 				n.Drain = report.Drained
 			}
+			d.Voter = d.Voter && !n.FormerBroker // the drain does not wait for that vote
+			known.Drains = append(known.Drains, d)
 		}
 	}
 	c.Moves, c.LoadRun = nilIfIdle(describeMoves(q, known)), describeLoadRun(q.img)

@@ -24,7 +24,8 @@ func newDrain(c *client.Flags) *cobra.Command {
 		Args:  usage.ExactArgs(1, "one node id"),
 		Long: "Move all replicas and the vote off a node, so that its machine may go.\n\n" +
 			"The node may be running or dead. It gets no new replicas until --cancel or `cluster forget`.\n" +
-			"The command refuses at once if the other nodes cannot hold the replicas or take the vote.\n" + waitHelp,
+			"The command refuses at once if the other nodes cannot hold the replicas or take the vote.\n" +
+			"A running node that has given up the broker role loses only its replicas, and keeps its vote.\n" + waitHelp,
 		Example: "  strandline cluster drain 4\n  strandline cluster drain 4 --rate 200MiB\n  strandline cluster drain 4 --cancel",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := m.readFlags(cmd); err != nil {
@@ -45,6 +46,12 @@ func newDrain(c *client.Flags) *cobra.Command {
 			m.query.Set("broker", fmt.Sprint(node.ID))
 			if m.cancel {
 				return m.cancelDrain(cmd.Context(), node.Node)
+			}
+			if node.StaysAsController() {
+				if err := node.checkOthersKeepItsVote(); err != nil {
+					return err
+				}
+				m.query.Set("keep-vote", "true")
 			}
 			return m.drain(cmd.Context(), node.Node)
 		},
@@ -68,8 +75,12 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 	}
 	result := drainResult{Node: node.ID, Replicas: node.Replicas}
 	if m.noWait {
-		return m.Print(result, fmt.Sprintf("Node %d is being drained. To wait until its machine may go, run:\n  %s",
-			node.ID, m.Command(fmt.Sprint("cluster drain ", node.ID))))
+		goal := "its machine may go"
+		if node.StaysAsController() {
+			goal = "it has no replicas"
+		}
+		return m.Print(result, fmt.Sprintf("Node %d is being drained. To wait until %s, run:\n  %s",
+			node.ID, goal, m.Command(fmt.Sprint("cluster drain ", node.ID))))
 	}
 	asked := func(s report.MoveProgress) bool {
 		return slices.ContainsFunc(s.Drains, func(d report.DrainProgress) bool { return d.Node == node.ID && !d.Automatic })
@@ -98,6 +109,12 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 	if !asked(last) && (!forgotten || countUnregisteredNodeReplicas(node.ID, status) > 0) {
 		return fmt.Errorf("the drain of node %d was cancelled; keep its machine", node.ID)
 	}
+	result.Complete = true
+	// A node can also give up its broker role during a drain.
+	stays := func(n report.Node) bool { return n.ID == node.ID && n.FormerBroker && (n.Voter || n.Answers) }
+	if slices.ContainsFunc(status.Nodes, stays) {
+		return m.Print(result, m.formerBrokerDrainedText(node))
+	}
 	text := fmt.Sprintf("Node %d is drained: it has no replicas and no vote. Its machine may go.", node.ID)
 	if !forgotten {
 		m.replaceBootstrapServer(node, status)
@@ -106,13 +123,20 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 		}
 		text += " Once the node has stopped, run:\n  " + m.Command(fmt.Sprint("cluster forget ", node.ID))
 	}
-	result.Complete = true
 	if node.Voter {
 		result.Voters = quorumVotersConfigValue(status)
 		text += "\nThe voters have changed. Put this into the nodes' files, so that new nodes find them. It needs no restart:\n  controller.quorum.voters=" +
 			result.Voters
 	}
 	return m.Print(result, text)
+}
+
+func (m *moveCommand) formerBrokerDrainedText(node report.Node) string {
+	text := fmt.Sprintf("Node %d has no replicas. It stays a controller, so keep it running.", node.ID)
+	if warning := node.ForgetWarning(); warning != "" {
+		text += " " + warning
+	}
+	return text + " To drop its registration as a broker, run:\n  " + m.Command(fmt.Sprint("cluster forget ", node.ID))
 }
 
 // countUnregisteredNodeReplicas counts an unregistered node's replicas. All are out of sync, so s.Partitions lists them

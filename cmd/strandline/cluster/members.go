@@ -48,6 +48,9 @@ func newForgetCommand(c *client.Flags) *cobra.Command {
 		Short: "Remove a node that will not return",
 		Long: `Remove a node that will not return.
 
+A running node that has given up the broker role loses only its registration as a broker,
+and keeps its vote.
+
 A stopped broker's defaults, such as its retention, count until it is forgotten. If no
 other broker keeps as much, the command warns with the old and new values. If standard
 error is a terminal, it first waits ten seconds, so that Ctrl-C can cancel it.`,
@@ -152,27 +155,79 @@ func removeVoter(ctx context.Context, c *client.Flags, nodeID string) error {
 	})
 }
 
-func forgetNode(ctx context.Context, c *client.Flags, nodeID string, force, yes bool) error {
-	m, err := findMember(ctx, c, nodeID, kerr.BrokerIDNotRegistered)
-	refuse := func(format string, args ...any) error {
-		return &client.KafkaError{Kafka: kerr.InvalidRequest, Sentence: fmt.Sprintf(format, args...)}
+// keepsVotesSince is the first release that lets a former broker keep its vote.
+const keepsVotesSince = 13
+
+// checkOthersKeepItsVote refuses while a node of an earlier release could handle the request. It would take the former
+// broker's vote, or its registration as a node.
+func (m member) checkOthersKeepItsVote() error {
+	var old []cluster.BrokerID
+	for _, n := range m.status.Nodes {
+		// The reporting node knows former brokers, even if its version is no number.
+		asReporter := slices.ContainsFunc(m.status.Nodes, func(o report.Node) bool {
+			return o.ID == m.status.ReportedBy && o.Version == n.Version
+		})
+		if (n.Voter || n.Answers) && !n.RunsAtLeast(keepsVotesSince) && !asReporter {
+			old = append(old, n.ID)
+		}
 	}
+	if len(old) == 0 {
+		return nil
+	}
+	return invalidRequest(
+		"node %d has given up the broker role, which needs release 0.%d on every node; first upgrade node %s",
+		m.ID,
+		keepsVotesSince,
+		output.IDList(old),
+	)
+}
+
+func invalidRequest(format string, args ...any) error {
+	return &client.KafkaError{Kafka: kerr.InvalidRequest, Sentence: fmt.Sprintf(format, args...)}
+}
+
+// checkMayForget returns the reason why the node cannot be forgotten yet, with its remedy.
+func (m member) checkMayForget(c *client.Flags, force bool) error {
+	drain, replicas := c.Command(fmt.Sprint("cluster drain ", m.ID)), output.Pluralize(int64(m.Replicas), "replica")
 	switch {
-	case err != nil:
-		return err
-	case m.Answers:
-		return refuse("node %d is running; stop it first", m.ID)
-	case m.Voter:
-		return refuse("node %d is a voter; first hand its vote to another node with `%s`, or drop the vote with `%s`",
-			m.ID, c.Command("cluster drain "+nodeID), c.Command("cluster remove-voter "+nodeID))
-	case m.Replicas > 0 && !force:
-		return refuse(
-			"node %d still has %s; start a new machine under its node.id, or move them with `%s`. With --force their partitions stay a replica short%s",
+	case m.StaysAsController() && m.Replicas > 0 && !force:
+		return invalidRequest(
+			"node %d still has %s; move them with `%s`. With --force their partitions stay a replica short until you reassign them%s",
 			m.ID,
-			output.Pluralize(int64(m.Replicas), "replica"),
-			c.Command("cluster drain "+nodeID),
+			replicas,
+			drain,
 			m.protectedTopicsNote(),
 		)
+	case m.StaysAsController():
+		return m.checkOthersKeepItsVote()
+	case m.Answers:
+		return invalidRequest("node %d is running; stop it first", m.ID)
+	case m.Voter:
+		return invalidRequest(
+			"node %d is a voter; first hand its vote to another node with `%s`, or drop the vote with `%s`",
+			m.ID,
+			drain,
+			c.Command(fmt.Sprint("cluster remove-voter ", m.ID)),
+		)
+	case m.Replicas > 0 && !force:
+		return invalidRequest(
+			"node %d still has %s; start a new machine under its node.id, or move them with `%s`. With --force their partitions stay a replica short%s",
+			m.ID,
+			replicas,
+			drain,
+			m.protectedTopicsNote(),
+		)
+	}
+	return nil
+}
+
+func forgetNode(ctx context.Context, c *client.Flags, nodeID string, force, yes bool) error {
+	m, err := findMember(ctx, c, nodeID, kerr.BrokerIDNotRegistered)
+	if err != nil {
+		return err
+	}
+	if err := m.checkMayForget(c, force); err != nil {
+		return err
 	}
 	if warning := m.ForgetWarning(); warning != "" {
 		shortening := topic.Shortening{Losses: []string{warning}}
@@ -189,8 +244,11 @@ func forgetNode(ctx context.Context, c *client.Flags, nodeID string, force, yes 
 		if err != nil {
 			return err
 		}
-		return c.Print(map[string]any{"node": m.ID, "forgotten": true},
-			fmt.Sprintf("forgot node %d%s", m.ID, m.protectedTopicsNote()))
+		text := fmt.Sprint("forgot node ", m.ID)
+		if m.StaysAsController() {
+			text = fmt.Sprintf("forgot broker %d; its node stays a controller", m.ID)
+		}
+		return c.Print(map[string]any{"node": m.ID, "forgotten": true}, text+m.protectedTopicsNote())
 	})
 }
 

@@ -121,6 +121,7 @@ func printHeadlines(w io.Writer, s *report.Cluster, headlines []*ops.HealthProbl
 // cordoned.
 func drainOrCordonNote(n report.Node) string {
 	switch {
+	case n.StaysAsController(): // its finding has the next step
 	case n.Drain == report.Drained && n.ForgetWarning() != "":
 		return fmt.Sprintf("node %d: drained; its machine may go. %s\n", n.ID, n.ForgetWarning())
 	case n.Drain == report.Drained:

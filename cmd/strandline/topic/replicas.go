@@ -248,7 +248,7 @@ func readBrokerCapacity(
 	}
 	capacity = placement.Capacity{}
 	for _, n := range status.Nodes {
-		if n.Drain != "" || n.Cordoned {
+		if n.Drain != "" || n.Cordoned || n.FormerBroker {
 			excludedBrokers = append(excludedBrokers, int32(n.ID))
 		} else if n.ReplicaLimit > 0 {
 			capacity[n.ID] = placement.ReplicaUsage{Held: n.ReplicasCounted, Limit: n.ReplicaLimit}
