@@ -59,6 +59,8 @@ var nightlyTests = table{
 		"TestABranchMovesToANewBrokerAfterItsObjectsAreGone",
 		// These wait for the backup's own timers. The gate has TestEveryDiskIsLost, and the simulation's TestTotalLoss.
 		"TestTheStoreFollowsWithoutAFlush", "TestEveryDiskIsLostUnderLoad",
+		// Four servers of MinIO, and its client. The gate recovers from MinIO in TestEveryDiskIsLost.
+		"TestRecoveryFromAReplicatedBucket",
 		// This waits 30 s for the next check of the owner. The gate has the takeover by another cluster.
 		"TestRemediesForAClusterThatStillRuns/stop_a_copy_of_its_disks",
 	},
