@@ -184,7 +184,7 @@ test-nightly: tools tools-deploy ## the first parts of test-release, with today'
 
 nightly-tests: tools tools-deploy
 	./integration/tools.sh msk-iam versitygw
-	./integration/deploy/tools.sh engine kubelet containerd cloud-providers
+	./integration/deploy/tools.sh engine kubelet containerd busybox cloud-providers
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun nightly $(NIGHTLY_FLAGS)
 
 # The table writer's tests that call kit.OnlyLong or kit.AllCases.

@@ -296,6 +296,7 @@ var nodeRows = map[string]func(t *testing.T){
 	},
 	"producer.id.expiration.ms":                 producerExpiration,
 	"transaction.partition.verification.enable": partitionVerification,
+	"maintenance.file":                          maintenanceFile,
 	"ready.file": func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "r.json")
 		with(t, "ready.file="+file)

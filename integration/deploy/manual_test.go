@@ -21,8 +21,13 @@ func manualBlocks(t *testing.T, heading string) []string {
 }
 
 // pageBlocks is manualBlocks for any page.
-func pageBlocks(t *testing.T, page, heading string) (blocks []string) {
-	_, section, found := strings.Cut(repoText(t, page), "# "+heading+"\n\n")
+func pageBlocks(t *testing.T, page, heading string) []string {
+	return sectionBlocks(t, repoText(t, page), heading)
+}
+
+// sectionBlocks is pageBlocks for a page's text.
+func sectionBlocks(t *testing.T, text, heading string) (blocks []string) {
+	_, section, found := strings.Cut(text, "# "+heading+"\n\n")
 	require.True(t, found, heading)
 	section, _, _ = strings.Cut(section, "\n#")
 	for block := range strings.SplitSeq(section, "\n\n") {

@@ -83,6 +83,7 @@ type realNode struct {
 }
 
 // nodeImages builds the Dockerfile's last stage in podman, as startEngine does, and saves it with the tags v1 and v2.
+// The node cannot pull, so it also gets images of pause and BusyBox.
 func nodeImages(t *testing.T, dir string) {
 	if _, err := exec.LookPath("podman"); err != nil {
 		kit.MissingFrom(t, "podman", "nightly-tests")
@@ -90,6 +91,12 @@ func nodeImages(t *testing.T, dir string) {
 	image, work := imageBuilt(t), t.TempDir()
 	boxShell(t, "", `CGO_ENABLED=0 go build -o "$1/pause/pause" ./testdata/pause`, work)
 	tfWrite(t, work+"/pause/Dockerfile", "FROM scratch\nCOPY --chmod=755 pause /\nUSER 65535\nENTRYPOINT [\"/pause\"]\n")
+	busybox := filepath.Join(toolsDir(t), "busybox/bin/busybox")
+	if _, err := os.Stat(busybox); err != nil {
+		kit.MissingFrom(t, "busybox", "nightly-tests")
+	}
+	boxShell(t, work, `install -D "$1" busybox/touch`, busybox)
+	tfWrite(t, work+"/busybox/Dockerfile", "FROM scratch\nCOPY --chmod=755 touch /bin/\n")
 	tfWrite(t, work+"/containers.conf", engineSettings)
 	tfWrite(t, work+"/storage.conf", fmt.Sprintf(engineStorage, work+"/engine"))
 	boxShell(t, work, `CONTAINERS_CONF=$PWD/containers.conf CONTAINERS_STORAGE_CONF=$PWD/storage.conf \
@@ -98,7 +105,8 @@ func nodeImages(t *testing.T, dir string) {
 		sed -n '/^FROM scratch/,$p' "$1" >context/Dockerfile
 		podman build --format docker --layers=false --build-context "build=$2" -t strandline:v1 -t strandline:v2 context
 		podman build -t pause:1 pause
-		podman save --multi-image-archive -o "$3" strandline:v1 strandline:v2 pause:1; chmod 644 "$3"`,
+		podman build -t busybox:1 busybox
+		podman save --multi-image-archive -o "$3" strandline:v1 strandline:v2 pause:1 busybox:1; chmod 644 "$3"`,
 		repoPath(t, "terraform/container/Dockerfile"), filepath.Join(image.Root, "../build"), dir+"/images.tar")
 }
 
@@ -236,9 +244,10 @@ func TestRealKubelet(t *testing.T) {
 		boxShell(
 			t,
 			dir,
-			`install "$1" bin; cp -r "$2" chart; chmod -R a+rX chart`,
+			`install "$1" bin; cp -r "$2" chart; chmod -R a+rX chart; install -m 644 "$3" .`,
 			kit.Tool(t, "minio"),
 			repoPath(t, chartDir),
+			repoPath(t, "docs/kubernetes.md"),
 		)
 		nodeImages(t, dir)
 	}
@@ -282,7 +291,9 @@ func TestRealKubelet(t *testing.T) {
 				"-o=jsonpath={.items[*].spec.containers[0].image}",
 			),
 		))
+		n.rejoin()
 		verify()
 		require.Equal(t, imageLines(), n.cli("", "consume tiered --exit-at-end"))
+		n.loseTwoVolumes()
 	})
 }

@@ -95,6 +95,7 @@ if [[ $wanted == *" kubelet "* ]]; then
 fi
 if [ $# -gt 0 ]; then
   once containerd "containerd runc" unpacked
+  once busybox busybox-static unpacked
   once qemu qemu-execve-aarch64=10.2.2 conda
 fi
 

@@ -49,6 +49,8 @@ type Broker struct {
 	LogFormat string // text or json
 	LogLevel  string // debug, info, warn, error
 	ReadyFile string
+	// MaintenanceFile delays the start while it exists.
+	MaintenanceFile string
 
 	AutoCreateTopics             bool
 	DeleteTopicEnable            bool

@@ -49,6 +49,9 @@ func brokerKeys() []Key {
 			"Lowest severity that the server logs.").notInKafka(),
 		optionalKey("ready.file", String, nil,
 			"File to which the broker writes the ready line, as JSON, once it serves clients.").notInKafka(),
+		optionalKey("maintenance.file", String, nil,
+			"If this file exists at a start, the server leaves its directories alone until the file is gone. "+
+				"It answers only health probes meanwhile, so that commands can repair a container's volume.").notInKafka(),
 		defineKey("auto.create.topics.enable", Bool, "true", nil,
 			"Whether a client that asks for a missing topic creates it."),
 		defineKey("delete.topic.enable", Bool, "true", nil, "Whether topics can be deleted."),

@@ -165,6 +165,8 @@ func parseScalarFields(v values) Broker {
 		LogLevel:  v.text("log.level"),
 		ReadyFile: v.text("ready.file"),
 
+		MaintenanceFile: v.text("maintenance.file"),
+
 		AutoCreateTopics:     v.bool("auto.create.topics.enable"),
 		DeleteTopicEnable:    v.bool("delete.topic.enable"),
 		MaxRequestPartitions: v.int32("max.request.partition.size.limit"),

@@ -16,6 +16,18 @@ import (
 	"strandline/server/status/metrics"
 )
 
+// listenAdminOn binds one address of admin.listeners. Its error is an ExitError.
+func listenAdminOn(s *admin.Server, address string) (bound string, _ error) {
+	bound, err := s.Listen(address)
+	switch {
+	case errors.Is(err, admin.ErrAddress):
+		return "", &ExitError{Code: ExitConfig, Err: fmt.Errorf("admin.listeners: %w", err)}
+	case err != nil:
+		return "", &ExitError{Code: ExitListen, Err: fmt.Errorf("admin.listeners: %w", err)}
+	}
+	return bound, nil
+}
+
 func (n *Node) listenAdmin() error {
 	n.status = n.newReporter()
 	n.status.Certificates = n.watchCertificates()
@@ -35,12 +47,9 @@ func (n *Node) listenAdmin() error {
 	n.onClose("admin listener", n.admin.Close)
 	var addresses []string
 	for _, address := range n.cfg.Broker.AdminListeners {
-		bound, err := n.admin.Listen(address)
-		switch {
-		case errors.Is(err, admin.ErrAddress):
-			return &ExitError{Code: ExitConfig, Err: fmt.Errorf("admin.listeners: %w", err)}
-		case err != nil:
-			return &ExitError{Code: ExitListen, Err: fmt.Errorf("admin.listeners: %w", err)}
+		bound, err := listenAdminOn(n.admin, address)
+		if err != nil {
+			return err
 		}
 		if n.announcement.Admin == "" {
 			n.announcement.Admin = bound

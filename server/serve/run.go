@@ -67,6 +67,12 @@ func Run(src configfile.Sources, p Process) error {
 	if err != nil {
 		return startError(ctx, err)
 	}
+	if inMaintenance(broker) {
+		if err := awaitEndOfMaintenance(ctx, broker, src.Files, p); err != nil {
+			return startError(ctx, err)
+		}
+		return Run(src, p) // a repair may have changed the configuration
+	}
 	level := new(slog.LevelVar)
 	recorder := events.New(disk.PrivateOS(broker.MetadataLogDir), broker.MetadataLogDir, cluster.BrokerID(broker.NodeID))
 	logger := recorder.Logger(newLogger(broker, level, p.Stderr))

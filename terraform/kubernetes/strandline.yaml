@@ -145,6 +145,9 @@ spec:
               value: PLAINTEXT://$(POD_NAME).$(DOMAIN):9092
             - name: STRANDLINE_CONTROLLER_QUORUM_VOTERS
               value: 0@strandline-0.$(DOMAIN):9093,1@strandline-1.$(DOMAIN):9093,2@strandline-2.$(DOMAIN):9093
+            # A key with the pod's name in the ConfigMap strandline-maintenance delays the broker's start.
+            - name: STRANDLINE_MAINTENANCE_FILE
+              value: /run/maintenance/$(POD_NAME)
             # `tier move` needs temporary files, and /tmp is read-only.
             - name: TMPDIR
               value: /var/lib/strandline
@@ -178,9 +181,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/strandline}
             - {name: config, mountPath: /etc/strandline, readOnly: true}
+            - {name: maintenance, mountPath: /run/maintenance, readOnly: true}
       volumes:
         - name: config
           configMap: {name: strandline}
+        - name: maintenance
+          configMap: {name: strandline-maintenance, optional: true}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -173,6 +173,9 @@ spec:
             {{- end }}
             - name: STRANDLINE_CONTROLLER_QUORUM_VOTERS
               value: 0@{{ $name }}-0.$(DOMAIN):9093,1@{{ $name }}-1.$(DOMAIN):9093,2@{{ $name }}-2.$(DOMAIN):9093
+            # A key with the pod's name in the ConfigMap {{ $name }}-maintenance delays the broker's start.
+            - name: STRANDLINE_MAINTENANCE_FILE
+              value: /run/maintenance/$(POD_NAME)
             # `tier move` needs temporary files, and /tmp is read-only.
             - name: TMPDIR
               value: /var/lib/strandline
@@ -216,6 +219,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/strandline}
             - {name: config, mountPath: /etc/strandline, readOnly: true}
+            - {name: maintenance, mountPath: /run/maintenance, readOnly: true}
             {{- if $secure }}
             {{- include "strandline.securityMount" . | nindent 12 }}
             {{- end }}
@@ -228,6 +232,8 @@ spec:
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
+        - name: maintenance
+          configMap: {name: {{ $name }}-maintenance, optional: true}
         {{- if $secure }}
         {{- include "strandline.securityVolume" . | nindent 8 }}
         {{- end }}
