@@ -19,6 +19,7 @@ import (
 	"strandline/admin/produce"
 	"strandline/admin/topic"
 	"strandline/internal/chans"
+	"strandline/internal/cluster"
 )
 
 // TopicPrefix begins the name of the topic, unless the user gives one.
@@ -26,6 +27,9 @@ const TopicPrefix = "strandline-bench-"
 
 // pollInterval is how often a run reports its progress, and looks for a stall or a new leader.
 const pollInterval = 100 * time.Millisecond
+
+// discardTimeout bounds the wait for DeleteRecords, which a stopped replica can hold up.
+const discardTimeout = 5 * time.Second
 
 // Progress begins the display of a phase that moves up to totalBytes.
 type Progress func(totalBytes int64) (show func(records, bytes int64), stop func())
@@ -52,12 +56,11 @@ func Run(ctx context.Context, c *client.Flags, l Load, progress Progress) (*Resu
 		return nil, r.explainDenial(err, "Create")
 	}
 	r.result = Result{
-		Topic:             r.Topic,
-		Partitions:        l.Partitions,
-		ReplicationFactor: created.ReplicationFactor,
-		RecordBytes:       l.RecordBytes,
-		Compression:       strings.ToLower(l.Compression),
-		Rate:              l.Rate,
+		Topic:       r.Topic,
+		Partitions:  l.Partitions,
+		RecordBytes: l.RecordBytes,
+		Compression: strings.ToLower(l.Compression),
+		Rate:        l.Rate,
 	}
 	if path := created.Configs["write.path"]; path.MaybeValue() == "bucket" {
 		c.Notef(
@@ -108,6 +111,8 @@ func (r *run) createTopic(ctx context.Context) (created kadm.CreateTopicResponse
 }
 
 func (r *run) deleteTopic(ctx context.Context, id kadm.TopicID) error {
+	// If this fails, the topic's deletion still removes the records.
+	_ = r.discardRecords(ctx, id)
 	_, err := topic.Delete(ctx, r.flags, r.Topic, topic.DeleteOptions{ID: id})
 	if err == nil || isUnknownTopic(err) { // as after a lost response
 		return nil
@@ -120,6 +125,41 @@ func (r *run) deleteTopic(ctx context.Context, id kadm.TopicID) error {
 			r.flags.Command("topic delete "+r.Topic),
 		),
 	}
+}
+
+// discardRecords empties the topic. With a recovery window, its deletion would otherwise upload the records first. The
+// store would then keep them for the whole window, and `doctor` would warn of the uncompressed upload.
+func (r *run) discardRecords(ctx context.Context, id kadm.TopicID) error {
+	ctx, cancel := context.WithTimeout(ctx, discardTimeout)
+	defer cancel()
+	return r.flags.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		// DeleteRecords takes only a name, which may belong to someone else's topic by now.
+		t, err := r.describeTopic(ctx, adm)
+		if err != nil || t.ID != id {
+			return err
+		}
+		var ends kadm.Offsets
+		for p := range t.Partitions {
+			ends.AddOffset(r.Topic, p, int64(cluster.NoOffset), -1) // stands for the high watermark
+		}
+		_, err = adm.DeleteRecords(ctx, ends)
+		return err
+	})
+}
+
+func (r *run) describeTopic(ctx context.Context, adm *kadm.Client) (kadm.TopicDetail, error) {
+	topics, err := adm.ListTopics(ctx, r.Topic)
+	if err != nil {
+		return kadm.TopicDetail{}, err
+	}
+	return client.TopicByName(topics, r.Topic)
+}
+
+// countReplicas asks the metadata, because CreateTopics tells the number only to a caller with DescribeConfigs.
+func (r *run) countReplicas(ctx context.Context, adm *kadm.Client) error {
+	t, err := r.describeTopic(ctx, adm)
+	r.result.ReplicationFactor = int16(t.Partitions.NumReplicas())
+	return err
 }
 
 func isUnknownTopic(err error) bool {
@@ -138,6 +178,9 @@ func (r *run) explainDenial(err error, right string) error {
 // writeAndRead runs the load with a consumer beside it.
 func (r *run) writeAndRead(ctx context.Context, producerOptions []kgo.Opt) (*written, error) {
 	if _, err := r.listOffsets(ctx, (*kadm.Client).ListEndOffsets); err != nil { // waits for all leaders
+		return nil, err
+	}
+	if err := r.askUntilLed(ctx, r.countReplicas); err != nil {
 		return nil, err
 	}
 	ctx, reader, err := r.newReader(ctx, client.AllowZoneRouting())
@@ -197,28 +240,34 @@ func (r *run) writeAndRead(ctx context.Context, producerOptions []kgo.Opt) (*wri
 // offsetsCall is one of kadm's methods that list offsets.
 type offsetsCall func(*kadm.Client, context.Context, ...string) (kadm.ListedOffsets, error)
 
-// listOffsets returns an offset of each partition. It waits up to --timeout for those that have no leader yet.
+// listOffsets returns an offset of each partition.
 func (r *run) listOffsets(ctx context.Context, list offsetsCall) ([]int64, error) {
 	offsets := make([]int64, r.Partitions)
+	err := r.askUntilLed(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		listed, err := list(adm, ctx, r.Topic)
+		if err = cmp.Or(err, listed.Error()); err != nil {
+			return client.FirstBrokerError(err)
+		}
+		for p := range r.Partitions {
+			o, err := client.ListedOffset(listed, r.Topic, p)
+			if err != nil {
+				return err
+			}
+			offsets[p] = o.Offset
+		}
+		return nil
+	})
+	return offsets, err
+}
+
+// askUntilLed repeats a question for up to --timeout, while the topic is unknown or a partition has no leader.
+func (r *run) askUntilLed(ctx context.Context, ask func(context.Context, *kadm.Client) error) error {
 	for began := time.Now(); ctx.Err() == nil; chans.Sleep(ctx, pollInterval) {
-		err := r.flags.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-			listed, err := list(adm, ctx, r.Topic)
-			if err = cmp.Or(err, listed.Error()); err != nil {
-				return client.FirstBrokerError(err)
-			}
-			for p := range r.Partitions {
-				o, err := client.ListedOffset(listed, r.Topic, p)
-				if err != nil {
-					return err
-				}
-				offsets[p] = o.Offset
-			}
-			return nil
-		})
+		err := r.flags.WithAdmin(ctx, ask)
 		passes := kerr.IsRetriable(err) || client.ConnectionLost(err)
 		if !passes || time.Since(began) > r.flags.Timeout {
-			return offsets, r.explainDenial(err, "Write and Read")
+			return r.explainDenial(err, "Write and Read")
 		}
 	}
-	return nil, context.Cause(ctx)
+	return context.Cause(ctx)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/bench"
+	"strandline/admin/report"
 	"strandline/integration/kit"
 )
 
@@ -109,6 +110,20 @@ func TestBenchMeasuresAndCleansUp(t *testing.T) {
 	require.NotContains(t, topics, bench.TopicPrefix)
 }
 
+// With a recovery window, the deletion of a topic first uploads its records.
+func TestBenchLeavesNoRecordsOrWarningBehind(t *testing.T) {
+	t.Parallel()
+	s := kit.Start(t, map[string]string{
+		"remote.store.url":            "file://" + t.TempDir(),
+		"remote.recovery.window.ms":   "86400000",
+		"log.remote.compression.type": "zstd",
+	})
+	startBench(t, s.Addr, "--rate 0 --max-bytes 30MB --record-size 10KB").result(0, "")
+	require.Zero(t, s.Metric("strandline_remote_segments_copied_total"))
+	found, _, _ := examine(t, s)
+	require.NotContains(t, found, string(report.CodeCompressionSkipped))
+}
+
 func TestBenchFailsForLostRecords(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, map[string]string{
@@ -157,6 +172,7 @@ func TestBenchNamesMissingRights(t *testing.T) {
 	mustRun(t, s, "topic delete Delete")
 	grant("t", all...)
 	r := startBench(t, s.Addr, flags+" --topic t --replay").result(0, "Alter on the cluster")
+	require.EqualValues(t, 1, r.ReplicationFactor)
 	require.Equal(t, r.Write.Records, r.Replay.TierRecords)
 }
 
