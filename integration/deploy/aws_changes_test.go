@@ -35,6 +35,34 @@ func TestAWSReadme(t *testing.T) {
 	})
 }
 
+// The steps of "If no broker starts" in docs/terraform.md.
+func TestAWSWithoutTheBinary(t *testing.T) {
+	kit.OnlyLong(t)
+	t.Parallel()
+	if !kit.Isolated(t) {
+		return
+	}
+	r := motoOpen(t, "three-zones")
+	uploaded := r.vars["binary_url"]
+	r.vars["binary_url"], r.vars["security_url"] = "s3://releases/1/strandline", "s3://releases/keys"
+	r.vars["deletion_protection"] = false
+	r.aws("@", "s3api put-object --bucket releases --key keys/node-1/node.pem")
+	r.aws("@", "s3api put-object --bucket releases --key keys/node-3/node.pem")
+	assert.Contains(t, r.applyText(), "without s3://releases/1/strandline and s3://releases/keys/node-2/node.pem. Upload")
+	r.expectEmptyPlan()
+	before := r.brokers()
+
+	r.vars["binary_url"] = uploaded
+	r.aws("@", "s3api put-object --bucket releases --key keys/node-2/node.pem")
+	out, err := r.try("bash", "-ec",
+		`terraform() { "$TF" "$@" -auto-approve; }`+pageBlocks(t, "docs/terraform.md", "If no broker starts")[0])
+	require.NoError(t, err, out)
+	assert.NotContains(t, out, "cannot start its broker")
+	r.expectReplaced(before, "1", "2", "3")
+	assert.Empty(t, tfOutput[[]string](r.tfRoot, "outdated_brokers"))
+	r.destroy()
+}
+
 // A cluster of release 0.8 takes this module, and then a larger volume. It shares its root module with clients.
 func TestAWSAfterAnUpgrade(t *testing.T) {
 	kit.OnlyLong(t)
@@ -54,7 +82,11 @@ func TestAWSAfterAnUpgrade(t *testing.T) {
 	r.apply()
 	before := r.brokers()
 	boxShell(t, home, "rm -r terraform/modules; cp -r present/. terraform")
-	require.Equal(t, []string{`create terraform_data.volume_id["1"]`}, r.apply())
+	require.ElementsMatch(
+		t,
+		[]string{`create terraform_data.volume_id["1"]`, "create terraform_data.s3_urls_changed"},
+		r.apply(),
+	)
 	r.expectReplaced(before)
 
 	out, err := r.try("bash", "../../modules/aws/roll.sh", "true")

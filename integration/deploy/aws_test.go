@@ -55,7 +55,11 @@ func TestAWSThreeZones(t *testing.T) {
 	// A new binary, image and instance type touch no instance.
 	r.vars["binary_url"], r.vars["instance_type"] = "s3://releases/2/strandline_linux_arm64", "m7g.xlarge"
 	r.edit(fmt.Sprintf("ami_id = %q", r.aws("Images[0].ImageId", "ec2 describe-images")))
-	assert.Equal(t, []string{"update aws_iam_role_policy.binary[0]"}, r.apply())
+	assert.ElementsMatch(
+		t,
+		[]string{"update aws_iam_role_policy.binary[0]", "replace terraform_data.s3_urls_changed"},
+		r.apply(),
+	)
 	assert.Equal(t, []string{"1", "2", "3"}, tfOutput[[]string](r.tfRoot, "outdated_brokers"))
 
 	// The roll stops at a cluster that is unhealthy after the first replacement.

@@ -50,6 +50,8 @@ func motoStart(root *tfRoot) motoRoot {
 		return err == nil && conn.Close() == nil
 	})
 	r.vars["binary_url"], r.vars["binary_sha256"] = "s3://releases/1/strandline_linux_arm64", machineSum(t, kit.Binary(t))
+	r.aws("@", "s3api create-bucket --bucket releases")
+	r.aws("@", "s3api put-object --bucket releases --key 1/strandline_linux_arm64")
 	return r
 }
 
@@ -103,7 +105,7 @@ func (r motoRoot) changes(args ...string) (changes []string) {
 			}
 		}
 		require.NoError(r.t, json.Unmarshal([]byte(line), &event), line)
-		if event.Type == "planned_change" {
+		if event.Type == "planned_change" && event.Change.Action != "read" {
 			changes = append(changes, event.Change.Action+" "+event.Change.Resource.Resource)
 		}
 	}
@@ -152,6 +154,7 @@ func (r motoRoot) expectReplaced(before map[string]motoBroker, ids ...string) {
 
 func (r motoRoot) destroy() {
 	r.t.Helper()
+	r.aws("@", "s3 rb --force s3://releases") // the destroy must not need the binary
 	r.apply("-destroy")
 	assert.Empty(r.t, strings.TrimSpace(r.run("state", "list")))
 	const ours = " --filters Name=tag-key,Values=strandline:cluster"

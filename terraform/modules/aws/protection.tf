@@ -40,5 +40,6 @@ resource "terraform_data" "protection" {
     aws_vpc_security_group_ingress_rule.network,
     terraform_data.first_voter_count,
     terraform_data.identity,
+    terraform_data.s3_urls_changed,
   ]
 }
