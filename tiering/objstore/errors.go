@@ -28,6 +28,11 @@ var (
 
 	// ErrEncryptionKey is also an ErrAccess: the objects are intact, and an operator has to act.
 	ErrEncryptionKey = fmt.Errorf("%w: the encryption key is disabled, missing or not permitted", ErrAccess)
+	// ErrNoCredentials is also an ErrAccess. The store was not asked.
+	ErrNoCredentials = fmt.Errorf(
+		"%w: no credentials found, because the role or identity is missing or refused",
+		ErrAccess,
+	)
 )
 
 // Error is a failed operation, with the details that an operator needs.

@@ -72,10 +72,10 @@ func (s *Store) diagnoseResponse(status int, code, refusedHeader string) httpsto
 func (s *Store) wrapError(ctx context.Context, op objstore.Verb, key string, err error) error {
 	var diagnosis httpstore.Diagnosis
 	if errors.Is(err, errNoToken) {
-		diagnosis = httpstore.Diagnosis{Class: objstore.ErrAccess, Remedy: credentialsRemedy}
+		diagnosis = httpstore.Diagnosis{Class: objstore.ErrNoCredentials, Remedy: credentialsRemedy}
 		if failure, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok &&
 			!httpstore.IsPermanentStatus(valueOf(failure.RawResponse).StatusCode) {
-			diagnosis.Class = objstore.ErrUnavailable
+			diagnosis = httpstore.IssuerFails
 		}
 		err = fmt.Errorf("%.1000s", strings.Join(strings.Fields(err.Error()), " "))
 	} else if failure, ok := errors.AsType[*azcore.ResponseError](err); ok {

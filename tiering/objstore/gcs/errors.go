@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"strings"
 
-	"golang.org/x/oauth2"
-
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/httpstore"
 )
@@ -96,11 +94,11 @@ func (e errorResponse) diagnose(r request) httpstore.Diagnosis {
 }
 
 func diagnoseTokenError(err error) httpstore.Diagnosis {
-	refusal, answered := errors.AsType[*oauth2.RetrieveError](err)
-	if errors.Is(err, errNoCredentials) || (answered && httpstore.IsPermanentStatus(refusal.Response.StatusCode)) {
-		return httpstore.Diagnosis{Class: objstore.ErrAccess, Remedy: credentialsRemedy}
+	failure, _ := errors.AsType[httpstore.CredentialsError](err)
+	if errors.Is(err, errNoCredentials) || httpstore.IsPermanentStatus(failure.Status) {
+		return httpstore.Diagnosis{Class: objstore.ErrNoCredentials, Remedy: credentialsRemedy}
 	}
-	return httpstore.Diagnosis{Class: objstore.ErrUnavailable, Remedy: credentialsRemedy}
+	return httpstore.IssuerFails
 }
 
 // checkResponse rejects a download that does not come from the store, such as a gateway's page.

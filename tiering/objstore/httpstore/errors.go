@@ -153,8 +153,8 @@ func DiagnoseStatus(status int, accessRemedy string) Diagnosis {
 	return Diagnosis{}
 }
 
-// diagnoseTransportError classifies errors without a response. Two cases go by the error's text: net/http has
-// no type for a malformed response, nor the AWS SDK for missing credentials.
+// diagnoseTransportError classifies errors without a response. One case goes by the error's text, because net/http has
+// no type for a malformed response.
 func (s *Session) diagnoseTransportError(err error) Diagnosis {
 	endpoint := cmp.Or(s.location.Endpoint, s.protocol.Cloud)
 	mayBeTLS := s.UsesPlainHTTP() && !s.answered.Load()
@@ -194,12 +194,6 @@ func (s *Session) diagnoseTransportError(err error) Diagnosis {
 	case errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):
 		return Diagnosis{
 			objstore.ErrInvalid, "the store at " + endpoint + " does not speak TLS; write http:// in remote.store.endpoint",
-		}
-	case strings.Contains(err.Error(), "get identity") ||
-		strings.Contains(err.Error(), "failed to refresh cached credentials"):
-		return Diagnosis{
-			objstore.ErrAccess,
-			"no credentials found; set remote.store.access.key.id and remote.store.secret.access.key, or the AWS environment",
 		}
 	case errors.As(err, &dns):
 		return Diagnosis{

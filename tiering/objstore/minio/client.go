@@ -10,7 +10,6 @@ import (
 	"os"
 
 	miniogo "github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/httpstore"
@@ -73,15 +72,6 @@ func caBundle() (*x509.CertPool, error) {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s holds no certificate in PEM format", name)
 	}
 	return pool, nil
-}
-
-func credentialsOf(c httpstore.Config) *credentials.Credentials {
-	if c.AccessKeyID != "" {
-		return credentials.NewStaticV4(c.AccessKeyID, c.SecretAccessKey, c.SessionToken)
-	}
-	return credentials.NewChainCredentials([]credentials.Provider{
-		&credentials.EnvAWS{}, &credentials.EnvMinio{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
-	})
 }
 
 // errorResponseOf extracts the store's response from a minio-go error.

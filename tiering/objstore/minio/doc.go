@@ -8,7 +8,7 @@
 //
 // Credentials that are not set come from the environment (AWS_ACCESS_KEY_ID or
 // MINIO_ROOT_USER and the like), from ~/.aws/credentials, or from the machine's
-// role.
+// role. Without any, requests fail.
 //
 // Goroutines: those of net/http; Close ends idle connections.
 //

@@ -90,14 +90,16 @@ func noAcceptEncoding(stack *middleware.Stack) error {
 // request would not be valid at the new address.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// errorResponseOf extracts the store's response from an SDK error.
+// errorResponseOf extracts the HTTP response from an SDK error.
 func errorResponseOf(err error) (a s3proto.ErrorResponse) {
+	// The service for containers' credentials has a type of error of its own.
+	var answered interface{ HTTPStatusCode() int }
+	if errors.As(err, &answered) {
+		a.Status = answered.HTTPStatusCode()
+	}
 	var response *smithyhttp.ResponseError
-	if errors.As(err, &response) {
-		a.Status = response.HTTPStatusCode()
-		if response.Response != nil {
-			a.Region = response.Response.Header.Get("X-Amz-Bucket-Region")
-		}
+	if errors.As(err, &response) && response.Response != nil {
+		a.Region = response.Response.Header.Get("X-Amz-Bucket-Region")
 	}
 	var api smithy.APIError
 	if errors.As(err, &api) {

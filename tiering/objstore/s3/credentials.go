@@ -9,6 +9,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
+
+	"strandline/tiering/objstore/httpstore"
 )
 
 // rereadInterval is how often requests look for renewed keys.
@@ -31,13 +33,19 @@ func newRenewingCredentials(first aws.Config, options []func(*awsconfig.LoadOpti
 	return r
 }
 
-// Retrieve implements aws.CredentialsProvider.
+// Retrieve implements aws.CredentialsProvider. It fails with an httpstore.CredentialsError, because the SDK's own error
+// has a status that looks like the store's.
 func (r *renewingCredentials) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	if r.reading.TryLock() {
 		r.rereadIfDue(ctx)
 		r.reading.Unlock()
 	}
-	return (*r.chain.Load()).Retrieve(ctx)
+	keys, err := (*r.chain.Load()).Retrieve(ctx)
+	if err != nil {
+		answer := errorResponseOf(err)
+		return keys, httpstore.CredentialsError{Status: answer.Status, Code: answer.Code, Cause: err}
+	}
+	return keys, nil
 }
 
 // rereadIfDue keeps the chain if the files have no usable keys, as while another program rewrites them.

@@ -12,6 +12,7 @@ import (
 
 const (
 	credentialsRemedy = "check remote.store.access.key.id and remote.store.secret.access.key"
+	roleRemedy        = "attach a role to the instance or pod and check its trust policy, or set remote.store.access.key.id and remote.store.secret.access.key"
 	keyRemedy         = "check remote.store.kms.key.id; the key must be enabled, and the credentials need kms:GenerateDataKey and kms:Decrypt on it"
 )
 
@@ -149,6 +150,17 @@ func (e ErrorResponse) diagnose() diagnosis {
 		v.Remedy = "set remote.store.region=" + e.Region
 	}
 	return v
+}
+
+// diagnoseCredentials blames the role unless the issuer reports a passing fault. No answer counts as a missing role,
+// since a machine outside AWS has no metadata service.
+func diagnoseCredentials(e httpstore.CredentialsError) httpstore.Diagnosis {
+	// STS sends these two with status 400.
+	passes := e.Code == "IDPCommunicationError" || errors.Is(diagnosisByCode[e.Code].Class, objstore.ErrThrottled)
+	if passes || (e.Status >= http.StatusBadRequest && !httpstore.IsPermanentStatus(e.Status)) {
+		return httpstore.IssuerFails
+	}
+	return httpstore.Diagnosis{Class: objstore.ErrNoCredentials, Remedy: roleRemedy}
 }
 
 func (e ErrorResponse) mentionsChecksum() bool {

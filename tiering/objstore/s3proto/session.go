@@ -70,6 +70,9 @@ func (s *Session) WrapError(ctx context.Context, op objstore.Verb, key string, e
 	if err == nil {
 		return nil
 	}
+	if failure, ok := errors.AsType[httpstore.CredentialsError](err); ok {
+		return s.RequestError(ctx, op, key, failure, diagnoseCredentials(failure))
+	}
 	page, isPage := errors.AsType[httpstore.InvalidResponseError](err)
 	isErrorPage := isPage && isFailureStatus(page.Status)
 	if isErrorPage {

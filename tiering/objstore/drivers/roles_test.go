@@ -1,0 +1,245 @@
+package drivers_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
+	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/google"
+	"golang.org/x/oauth2/google/externalaccount"
+
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/azure"
+	"strandline/tiering/objstore/gcs"
+	"strandline/tiering/objstore/httpstore"
+	"strandline/tiering/objstore/minio"
+	"strandline/tiering/objstore/s3"
+)
+
+// refusal is an issuer's answer to a request for credentials.
+type refusal struct {
+	status int
+	code   string
+	passes bool
+}
+
+// issuer imitates the services that give a machine its credentials. Without a refusal, it gives those of AWS.
+type issuer struct {
+	*httptest.Server
+	refusal atomic.Pointer[refusal]
+}
+
+func startIssuer(t *testing.T) *issuer {
+	i := &issuer{}
+	i.Server = httptest.NewServer(i)
+	t.Cleanup(i.Close)
+	return i
+}
+
+func (i *issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	const (
+		namespace = `xmlns="https://sts.amazonaws.com/doc/2011-06-15/"`
+		expiry    = "2100-01-01T00:00:00Z"
+	)
+	switch refused := i.refusal.Load(); {
+	case r.URL.Path == "/latest/api/token": // an instance without a role has this too
+		w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "21600")
+		fmt.Fprint(w, "session")
+	case refused != nil:
+		w.WriteHeader(refused.status)
+		if refused.code != "" {
+			fmt.Fprintf(w, `<ErrorResponse %s><Error><Code>%s</Code></Error></ErrorResponse>`, namespace, refused.code)
+		}
+	case r.URL.Path == "/latest/meta-data/iam/security-credentials/":
+		fmt.Fprint(w, "brokers")
+	case r.Method == http.MethodPost:
+		fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse %s><AssumeRoleWithWebIdentityResult><Credentials>
+			<AccessKeyId>role</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>
+			<Expiration>%s</Expiration></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`,
+			namespace, expiry)
+	default:
+		fmt.Fprintf(w, `{"Code":"Success","AccessKeyId":"role","SecretAccessKey":"s","Token":"t","Expiration":%q}`, expiry)
+	}
+}
+
+// loopbackOnly keeps a library that ignores a test's endpoint from reaching a real service.
+type loopbackOnly struct{}
+
+func (loopbackOnly) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Hostname() != "127.0.0.1" {
+		return nil, errors.New("a request for another host: " + r.URL.Host)
+	}
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+// useAWSIssuer hides the machine's own AWS settings, and points every source of a role at the issuer.
+func useAWSIssuer(t *testing.T, i *issuer) {
+	for _, pair := range os.Environ() {
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "MINIO_") {
+			t.Setenv(name, "")
+		}
+	}
+	t.Setenv("AWS_CONFIG_FILE", os.DevNull)
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
+	t.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", i.URL)
+	t.Setenv("AWS_ENDPOINT_URL_STS", i.URL)
+}
+
+func tokenFile(t *testing.T) string {
+	name := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(name, []byte("token"), 0o600))
+	return name
+}
+
+// requireRefusalsAreNamed checks that reads, listings and deletions blame the credentials, and not an object.
+func requireRefusalsAreNamed(t *testing.T, s objstore.Store, i *issuer, refusals ...refusal) {
+	t.Helper()
+	for _, r := range refusals {
+		i.refusal.Store(&r)
+		_, get := s.Get(t.Context(), "k", 0, 1)
+		_, head := s.Head(t.Context(), "k")
+		var list error
+		for _, err := range s.List(t.Context(), "", "") {
+			list = cmp.Or(list, err)
+		}
+		for _, err := range []error{get, head, list, s.Delete(t.Context(), "k"), s.Delete(t.Context(), "k", "l")} {
+			require.Error(t, err, r)
+			require.NotErrorIs(t, err, objstore.ErrNotFound, r)
+			require.Equal(t, r.passes, objstore.IsRetriable(err), "%v: %v", r, err)
+			require.Equal(t, !r.passes, errors.Is(err, objstore.ErrNoCredentials), "%v: %v", r, err)
+			require.Contains(t, objstore.Summary(err), "credentials", r)
+			require.NotContains(t, err.Error(), "s3:GetObject", r)
+		}
+	}
+	i.refusal.Store(nil)
+}
+
+var s3DriversByName = map[string]func(context.Context, httpstore.Config) (objstore.Store, error){
+	"aws":   func(ctx context.Context, c httpstore.Config) (objstore.Store, error) { return s3.Open(ctx, c) },
+	"minio": func(ctx context.Context, c httpstore.Config) (objstore.Store, error) { return minio.Open(ctx, c) },
+}
+
+// openEmptyBucket opens a store without objects, which admits only the role's keys.
+func openEmptyBucket(t *testing.T, driver string) objstore.Store {
+	bucket := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.Contains(r.Header.Get("Authorization"), "Credential=role/") {
+			t.Errorf("%s %s lacks the role's keys", r.Method, r.URL)
+		}
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprint(w, "<Error><Code>NoSuchKey</Code></Error>")
+	}))
+	t.Cleanup(bucket.Close)
+	cfg := httpstore.Config{Bucket: "logs", Endpoint: bucket.URL, PathStyle: true, Transport: loopbackOnly{}}
+	s, err := s3DriversByName[driver](t.Context(), cfg)
+	require.NoError(t, err)
+	return s
+}
+
+func TestAMissingOrRefusedAWSRoleIsNoMissingObject(t *testing.T) {
+	for driver := range s3DriversByName {
+		for _, source := range []string{"instance", "container", "web identity"} {
+			t.Run(driver+"/"+source, func(t *testing.T) {
+				i := startIssuer(t)
+				useAWSIssuer(t, i)
+				refusals := []refusal{{404, "", false}, {403, "AccessDenied", false}, {429, "", true}, {503, "", true}}
+				switch source {
+				case "container":
+					t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", i.URL+"/container")
+				case "web identity":
+					t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", tokenFile(t))
+					t.Setenv("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/brokers")
+					refusals = append(refusals, refusal{400, "ExpiredTokenException", false},
+						refusal{400, "Throttling", true}, refusal{400, "IDPCommunicationError", true})
+				}
+				s := openEmptyBucket(t, driver)
+				requireRefusalsAreNamed(t, s, i, refusals...)
+
+				// The remedy needs no restart, and the role's keys are then kept.
+				for range 2 {
+					_, err := s.Get(t.Context(), "k", 0, 1)
+					require.ErrorIs(t, err, objstore.ErrNotFound)
+					i.refusal.Store(&refusals[0])
+				}
+			})
+		}
+	}
+}
+
+func TestADisabledMetadataServiceGivesNoRole(t *testing.T) {
+	useAWSIssuer(t, startIssuer(t))
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	for driver := range s3DriversByName {
+		_, err := openEmptyBucket(t, driver).Head(t.Context(), "k")
+		require.ErrorIs(t, err, objstore.ErrNoCredentials, driver)
+	}
+}
+
+func TestKeysInTheEnvironmentComeBeforeARole(t *testing.T) {
+	i := startIssuer(t)
+	i.refusal.Store(&refusal{status: 404})
+	useAWSIssuer(t, i)
+	t.Setenv("AWS_ACCESS_KEY_ID", "role")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "s")
+	for driver := range s3DriversByName {
+		_, err := openEmptyBucket(t, driver).Head(t.Context(), "k")
+		require.ErrorIs(t, err, objstore.ErrNotFound, driver)
+	}
+}
+
+// unaskedStore fails the test if a request reaches the store.
+func unaskedStore(t *testing.T, bucket string) httpstore.Config {
+	return httpstore.Config{Bucket: bucket, Transport: handlerTransport(func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("%s %s was sent without credentials", r.Method, r.URL)
+	})}
+}
+
+func TestAMissingOrRefusedGoogleIdentityIsNamed(t *testing.T) {
+	i := startIssuer(t)
+	t.Setenv("GCE_METADATA_HOST", i.Listener.Addr().String())
+	machine, err := gcs.Open(unaskedStore(t, "logs"), func(context.Context) (oauth2.TokenSource, error) {
+		return google.ComputeTokenSource(""), nil
+	})
+	require.NoError(t, err)
+	requireRefusalsAreNamed(t, machine, i, refusal{status: 404}, refusal{status: 403})
+
+	federation := externalaccount.Config{
+		Audience:         "brokers",
+		SubjectTokenType: "urn:ietf:params:oauth:token-type:jwt",
+		TokenURL:         i.URL,
+		CredentialSource: &externalaccount.CredentialSource{File: tokenFile(t)},
+	}
+	federated, err := gcs.Open(unaskedStore(t, "logs"), func(ctx context.Context) (oauth2.TokenSource, error) {
+		return externalaccount.NewTokenSource(ctx, federation)
+	})
+	require.NoError(t, err)
+	requireRefusalsAreNamed(t, federated, i, refusal{status: 404}, refusal{status: 400}, refusal{503, "", true})
+}
+
+func TestAMissingOrRefusedAzureIdentityIsNamed(t *testing.T) {
+	i := startIssuer(t)
+	t.Setenv("IDENTITY_ENDPOINT", i.URL)
+	t.Setenv("IDENTITY_HEADER", "secret")
+	s, err := azure.Open(unaskedStore(t, "acme/logs"), func() (azcore.TokenCredential, error) {
+		return azidentity.NewManagedIdentityCredential(&azidentity.ManagedIdentityCredentialOptions{
+			ClientOptions: policy.ClientOptions{
+				Transport: &http.Client{Transport: loopbackOnly{}},
+				Retry:     policy.RetryOptions{MaxRetries: -1},
+			},
+		})
+	})
+	require.NoError(t, err)
+	requireRefusalsAreNamed(t, s, i, refusal{status: 404}, refusal{status: 400}, refusal{503, "", true})
+}
