@@ -6,6 +6,8 @@ updates:
     directories: [/, /table]
     schedule:
       interval: weekly
+    ignore:
+      - dependency-name: github.com/Shopify/sarama # a test needs this old client
     groups:
       modules:
         patterns: ["*"]

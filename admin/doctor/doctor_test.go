@@ -210,6 +210,7 @@ func TestEachRiskHasItsFinding(t *testing.T) {
 		"All denied":                          {everyone(access.Deny, access.All, "*"), ""},
 		"a repartition topic":                 {with(topic("app-x-repartition", all, "retention.ms=-1")), ""},
 		"a topic of a join":                   {with(topic("app-x-subscription-response-topic", all, "retention.ms=-1")), ""},
+		"an old client":                       {refusedProducer, "warning old-client-is-refused [1 3] []"},
 		"a forgotten throttle":                {throttled("0:2", nil), "warning throttle-without-a-move [] [t]"},
 		"a list without a rate":               {throttled("0:1", nil), ""},
 		"a move's throttle":                   {throttled("0:2", map[int]report.Partition{0: {Adding: ids{2}, Removing: ids{4}}}), ""},

@@ -26,6 +26,9 @@ type Facts struct {
 	// EveryonesACLs are those of AnyUser. ACLsError says why they could not be read.
 	EveryonesACLs []access.ACL
 	ACLsError     string
+	// RefusedClients have lately sent too old a version. RefusedClientsError says why they could not be read.
+	RefusedClients      []report.RefusedClient
+	RefusedClientsError string
 }
 
 // Node is a member of the cluster.

@@ -99,6 +99,7 @@ var clusterKinds = []Kind{
 	{codeFewVoters, Warning, "the quorum cannot spare a node"},
 	{codeVotersShareRack, Warning, "the quorum cannot spare a rack"},
 	{codeVoterNoRack, Warning, "the zone of a voter without a broker is unknown"},
+	{codeOldClient, Warning, "a client's requests are too old"},
 	{codeIdleThrottle, Warning, "a forgotten throttle slows replicas that fall behind"},
 	{codeOffsetsExpire, Warning, "an idle group's offsets expire before the records"},
 }
@@ -157,6 +158,7 @@ func runChecks(facts *Facts) *examination {
 	e.checkWritesWithoutARack()
 	e.checkThrottles()
 	e.checkOffsets()
+	e.checkOldClients()
 	return e
 }
 

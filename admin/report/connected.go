@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"strandline/internal/cluster"
 )
 
 // ConnectedClientsPath is the status path of `cluster clients`. Releases before 0.9 lack it.
@@ -17,6 +19,19 @@ type ConnectedClients struct {
 	// Omitted is the largest number of quiet clients that any broker has left out.
 	Omitted    int                `json:"omitted,omitempty"`
 	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
+	// Refused has the clients of the last hour whose requests were too old, the latest first. Release 0.12 omits it.
+	Refused []RefusedClient `json:"refused,omitempty"`
+}
+
+// RefusedClient is a client that has sent too old a version of an API.
+type RefusedClient struct {
+	ClientIdentity
+	API        string `json:"api"`
+	APIVersion int16  `json:"apiVersion"`
+	// NeedsLegacyKey says that compat.legacy.clients would let the request pass.
+	NeedsLegacyKey bool               `json:"needsLegacyKey"`
+	AgeMs          int64              `json:"ageMs"` // of the latest refusal
+	Brokers        []cluster.BrokerID `json:"brokers,omitempty"`
 }
 
 // AddressConnections counts the open connections of all clients at one IP address.

@@ -60,6 +60,31 @@ func hungry(id [16]byte, partitions int) *kmsg.FetchRequest {
 	return req
 }
 
+func TestOnlyOldProduceAndFetchNeedTheKey(t *testing.T) {
+	k := newKit(t, nil)
+	c := k.dial()
+	lowest := map[int16]int16{}
+	for _, a := range ask[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest(), 0).ApiKeys {
+		lowest[a.ApiKey] = a.MinVersion
+	}
+	for key, advertised := range map[kmsg.Key]int16{kmsg.ListOffsets: 1, kmsg.OffsetCommit: 2, kmsg.OffsetFetch: 1} {
+		require.Equal(t, advertised, lowest[key.Int16()], key.Name())
+		for version := range advertised {
+			ask[kmsg.Response](c, key.Request(), version)
+		}
+	}
+	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.CreateTopics} {
+		c = k.dial()
+		c.send(key.Request(), 1)
+		c.closed()
+	}
+	needsKey := map[string]bool{}
+	for _, r := range k.server.Clients().Refusals(time.Now()) {
+		needsKey[r.API] = r.NeedsLegacyKey
+	}
+	require.Equal(t, map[string]bool{"Produce": true, "Fetch": true, "CreateTopics": false}, needsKey)
+}
+
 // A converted answer holds at most 8 MiB. Up to Fetch version 2 it may exceed that
 // by one message.
 func TestAnOldAnswerIsBounded(t *testing.T) {

@@ -22,7 +22,6 @@ import (
 	"strandline/broker/group/streams"
 	"strandline/broker/server"
 	"strandline/internal/cluster"
-	"strandline/metadata/config"
 )
 
 // groupsDouble answers as its test says, and keeps what it was asked.
@@ -277,7 +276,7 @@ func TestLeaveGroup(t *testing.T) {
 }
 
 func TestOffsetCommit(t *testing.T) {
-	k := newKit(t, func(b *config.Broker) { b.LegacyClients = true })
+	k := newKit(t, nil)
 	c := k.dial()
 	id := k.topic("t", 2)
 	ask1 := func(version int16) *kmsg.OffsetCommitResponse {
@@ -362,7 +361,7 @@ func TestOffsetCommit(t *testing.T) {
 // TestOffsetFetch asks in every version. A partition without an offset is
 // answered with -1, -1 and "", and no error (WI-09).
 func TestOffsetFetch(t *testing.T) {
-	k := newKit(t, func(b *config.Broker) { b.LegacyClients = true })
+	k := newKit(t, nil)
 	c := k.dial()
 	id := k.topic("t", 2)
 	k.groups.fetch = func(_ string, req group.OffsetFetchRequest) (group.OffsetFetchResponse, error) {

@@ -199,7 +199,7 @@ func (h *Handler) decode(q *wire.Request, req kmsg.Request, zeroCopy bool) (err 
 		if p := recover(); p != nil {
 			h.cfg.Logger.Error("decoder failed",
 				"key", q.Key, "version", q.Version, "panic", p, "stack", string(debug.Stack()))
-			err = fmt.Errorf("%w: key %d version %d: decoder failed", wire.ErrMalformed, q.Key, q.Version)
+			err = fmt.Errorf("%w: %s: decoder failed", wire.ErrMalformed, q.APIText())
 		}
 	}()
 	req.SetVersion(q.Version)
@@ -209,7 +209,7 @@ func (h *Handler) decode(q *wire.Request, req kmsg.Request, zeroCopy bool) (err 
 		err = req.ReadFrom(q.Body)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: key %d version %d: %w", wire.ErrMalformed, q.Key, q.Version, err)
+		return fmt.Errorf("%w: %s: %w", wire.ErrMalformed, q.APIText(), err)
 	}
 	return nil
 }

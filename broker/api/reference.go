@@ -31,7 +31,13 @@ func ReferenceMarkdown() string {
 			a.Min-1,
 		)
 	}
-	b.WriteString("\nWith `compat.legacy.clients=true` (off by default), the broker also advertises and serves:\n\n")
+	b.WriteString("\nThese versions are always served, but advertised only with `compat.legacy.clients=true`:\n\n")
+	for _, a := range Supported() {
+		if a.Min < a.AdvertisedMin {
+			fmt.Fprintf(&b, "- %s %d to %d\n", a.Name, a.Min, a.AdvertisedMin-1)
+		}
+	}
+	b.WriteString("\nWith that key, which is off by default, the broker also advertises and serves:\n\n")
 	for _, a := range Supported() {
 		if a.Older > 0 {
 			fmt.Fprintf(&b, "- %s %d to %d\n", a.Name, a.LowestDecoded(), a.Min-1)

@@ -55,7 +55,7 @@ var apiTable = []apiEntry{
 		reads: true,
 	},
 	{
-		API:   wire.API{Key: 2, Name: "ListOffsets", Min: 1, Max: 11, AdvertisedMin: 1, Older: 1, Flexible: 6},
+		API:   wire.API{Key: 2, Name: "ListOffsets", Min: 0, Max: 11, AdvertisedMin: 1, Flexible: 6},
 		shape: "i32 i8@2- [ str [ i32 i32@4- i64 i32@-0 ] ] i32@10-",
 		needs: perItemAccessRule("Describe on each topic"),
 		serve: syncHandler((*Handler).listOffsets),
@@ -68,13 +68,13 @@ var apiTable = []apiEntry{
 		serve: syncHandler((*Handler).metadata),
 	},
 	{
-		API:   wire.API{Key: 8, Name: "OffsetCommit", Min: 2, Max: 10, AdvertisedMin: 2, Older: 2, Flexible: 8},
+		API:   wire.API{Key: 8, Name: "OffsetCommit", Min: 0, Max: 10, AdvertisedMin: 2, Flexible: 8},
 		shape: "str i32@1- str@1- str?@7- i64@2-4 [ str@-9 uuid@10- [ i32 i64 i64@1-1 i32@6- str? ] ]",
 		needs: readGroupAccessRule.and(perItemAccessRule("Read on each topic")),
 		serve: syncHandler((*Handler).offsetCommit),
 	},
 	{
-		API:   wire.API{Key: 9, Name: "OffsetFetch", Min: 1, Max: 10, AdvertisedMin: 1, Older: 1, Flexible: 6},
+		API:   wire.API{Key: 9, Name: "OffsetFetch", Min: 0, Max: 10, AdvertisedMin: 1, Flexible: 6},
 		shape: "str@-7 [ str ( i32 ) ]@-7 [ str str?@9- i32@9- [ str@-9 uuid@10- ( i32 ) ] ]@8- i8@7-",
 		needs: perItemAccessRule("Describe on each group and topic"),
 		serve: syncHandler((*Handler).offsetFetch),
@@ -501,12 +501,12 @@ func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire
 	api, ok := Lookup(q.Key)
 	switch {
 	case !ok:
-		return nil, fmt.Errorf("%w: key %d", wire.ErrUnsupported, q.Key)
+		return nil, fmt.Errorf("%w: %s", wire.ErrUnsupported, q.APIText())
 	case q.Key == wire.KeyAPIVersions && (q.Version < api.Min || q.Version > api.Max):
 		h.refuseVersion(api, q, out)
 		return nil, nil
 	case q.Version < api.Min && !h.cfg.Broker.LegacyClients:
-		return nil, fmt.Errorf("%w: key %d version %d, compat.legacy.clients is off", wire.ErrUnsupported, q.Key, q.Version)
+		return nil, wire.OldVersionError{API: api, Version: q.Version}
 	}
 	if err := api.CheckShape(q); err != nil {
 		return nil, err

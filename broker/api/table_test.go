@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"errors"
 	"math/rand/v2"
 	"reflect"
 	"runtime"
@@ -115,7 +116,7 @@ func TestTheTableIsWhatKmsgKnows(t *testing.T) {
 		require.NotNil(t, apisByKey[api.Key].serve, api.Name)
 		require.Equal(t, kmsg.NameForKey(api.Key), cmp.Or(kmsgNames[api.Key], api.Name))
 		require.LessOrEqual(t, api.Max, req.MaxVersion(), api.Name)
-		require.LessOrEqual(t, api.AdvertisedMin, api.Min, api.Name)
+		require.LessOrEqual(t, api.LowestDecoded(), api.AdvertisedMin, api.Name)
 		found, ok := Lookup(api.Key)
 		require.True(t, ok)
 		require.Equal(t, api.Name, found.Name)
@@ -141,6 +142,25 @@ func TestHeadersThatAreNotServed(t *testing.T) {
 	require.ErrorIs(t, err, wire.ErrMalformed)
 	_, err = wire.ParseRequest([]byte{0, 3}, Lookup)
 	require.ErrorIs(t, err, wire.ErrMalformed)
+}
+
+func TestARefusalNamesTheAPIAndKeepsTheClientID(t *testing.T) {
+	for _, c := range []struct {
+		key, version byte
+		text         string
+		old          bool
+	}{
+		{19, 1, "CreateTopics version 1, the client must send version 2 or later", true},
+		{19, 99, "CreateTopics version 99", false},
+		{38, 0, "CreateDelegationToken version 0", false},
+		{200, 0, "key 200 version 0", false},
+	} {
+		q, err := wire.ParseRequest([]byte{0, c.key, 0, c.version, 0, 0, 0, 9, 0, 1, 'x'}, Lookup)
+		require.ErrorIs(t, err, wire.ErrUnsupported)
+		require.ErrorContains(t, err, c.text)
+		require.Equal(t, c.old, errors.As(err, new(wire.OldVersionError)), c.text)
+		require.Equal(t, "x", string(q.ClientID))
+	}
 }
 
 func TestAnnouncedElementsAreRefusedBeforeTheyAreMade(t *testing.T) {

@@ -18,6 +18,7 @@ type Table struct {
 	open      map[*Meter]struct{}
 	closed    map[Identity]*traffic
 	sweptSlot int64
+	refusals  []Refusal // the oldest first
 }
 
 // NewTable returns an empty table.

@@ -104,7 +104,7 @@ func decodeRequest(frame []byte, req *kmsg.FetchRequest) (correlation int32, err
 		return 0, err
 	}
 	if q.Version != fetchVersion {
-		return 0, fmt.Errorf("%w: key %d version %d", wire.ErrUnsupported, q.Key, q.Version)
+		return 0, fmt.Errorf("%w: %s", wire.ErrUnsupported, q.APIText())
 	}
 	if err := wire.Fetch.CheckShape(&q); err != nil {
 		return 0, err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"strandline/broker/api"
+	"strandline/broker/clients"
 	"strandline/broker/quota"
 	"strandline/broker/wire"
 	"strandline/internal/chans"
@@ -434,6 +435,7 @@ func (c *conn) reportClose(err error) {
 		reason, level = "malformed", loud
 	case errors.Is(err, wire.ErrUnsupported):
 		reason, level = "unsupported", loud
+		c.noteOldVersion(err)
 	case errors.Is(err, quota.ErrFarOverQuota), errors.Is(err, errConnectionRate):
 		reason, level = reasonQuota, loud
 	case isNetworkError(err):
@@ -460,6 +462,19 @@ func (c *conn) reportClose(err error) {
 		}
 	}
 	c.server.cfg.Logger.Log(context.Background(), level, "connection closed", attrs...)
+}
+
+// noteOldVersion remembers the client for `doctor`, if err has refused its version as too old.
+func (c *conn) noteOldVersion(err error) {
+	if old, ok := errors.AsType[wire.OldVersionError](err); ok {
+		c.server.clients.NoteRefusal(clients.Refusal{
+			Client:         c.info.Client.Identity(),
+			API:            old.API.Name,
+			Version:        old.Version,
+			NeedsLegacyKey: old.NeedsLegacyKey(),
+			At:             time.Now(),
+		})
+	}
 }
 
 func isDeadlineError(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }

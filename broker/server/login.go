@@ -184,7 +184,7 @@ func (c *conn) decodeAfterEarlierResponses(q *wire.Request, req kmsg.Request) er
 	}
 	req.SetVersion(q.Version)
 	if err := req.ReadFrom(q.Body); err != nil {
-		return fmt.Errorf("%w: key %d: %w", wire.ErrMalformed, q.Key, err)
+		return fmt.Errorf("%w: %s: %w", wire.ErrMalformed, q.APIText(), err)
 	}
 	return nil
 }

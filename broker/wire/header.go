@@ -19,7 +19,7 @@ type Request struct {
 }
 
 // ParseRequest decodes a frame's request header. For an unsupported API or version it returns ErrUnsupported, along
-// with a Request whose key, version and correlation id are set.
+// with a Request that lacks the body. For a version that is too old, that error is an OldVersionError.
 func ParseRequest(frame []byte, lookupAPI func(key int16) (*API, bool)) (Request, error) {
 	if len(frame) < requestHeaderFixedBytes {
 		return Request{}, fmt.Errorf("%w: header of %d bytes", ErrMalformed, len(frame))
@@ -30,19 +30,22 @@ func ParseRequest(frame []byte, lookupAPI func(key int16) (*API, bool)) (Request
 		CorrelationID: int32(binary.BigEndian.Uint32(frame[4:])),
 		Bytes:         len(frame),
 	}
-	api, ok := lookupAPI(q.Key)
-	if !ok || q.Version < api.LowestDecoded() || q.Version > api.Max+api.Unstable {
-		return q, fmt.Errorf("%w: key %d version %d", ErrUnsupported, q.Key, q.Version)
-	}
 	c := cursor{b: frame[requestHeaderFixedBytes:]}
 	if n := c.int16(); n >= 0 {
 		q.ClientID = c.take(int(n))
+	}
+	api, ok := lookupAPI(q.Key)
+	switch {
+	case !ok || q.Version < 0 || q.Version > api.Max+api.Unstable:
+		return q, fmt.Errorf("%w: %s", ErrUnsupported, q.APIText())
+	case q.Version < api.LowestDecoded():
+		return q, OldVersionError{API: api, Version: q.Version}
 	}
 	if api.IsFlexible(q.Version) {
 		c.skipTags()
 	}
 	if c.bad {
-		return q, fmt.Errorf("%w: header of key %d version %d", ErrMalformed, q.Key, q.Version)
+		return q, fmt.Errorf("%w: header of %s", ErrMalformed, q.APIText())
 	}
 	q.Body = c.b
 	return q, nil

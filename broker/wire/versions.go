@@ -23,8 +23,9 @@ type API struct {
 	Name string
 	// Min and Max are the versions that are decoded and answered.
 	Min, Max int16
-	// AdvertisedMin is the minimum version that ApiVersions reports. It may be below Min, as in Apache Kafka 4: old
-	// librdkafka disables compression unless Produce v0 is advertised.
+	// AdvertisedMin is the minimum version that ApiVersions reports, which is that of Apache Kafka 4. It may be below Min:
+	// old librdkafka disables compression unless Produce v0 is advertised. It may be above Min: sarama before 1.41 sends
+	// OffsetCommit v1 whatever is advertised.
 	AdvertisedMin int16
 	// Older is how many versions below Min are decoded too. They are served and
 	// advertised only with compat.legacy.clients.

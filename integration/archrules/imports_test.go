@@ -499,6 +499,7 @@ var engines = map[string]string{
 	"github.com/santhosh-tekuri/":             "schema/format",
 	"google.golang.org/protobuf":              "schema/format",
 	"github.com/coreos/go-oidc":               "server/httpauth/sso",
+	"github.com/Shopify/sarama":               "integration",
 	"github.com/apache/":                      "table",
 }
 

@@ -219,7 +219,7 @@ func TestOldClients(t *testing.T) {
 	require.EqualValues(t, old, s.Metric("strandline_converted_records_total", `kind="up"`))
 }
 
-// Without the setting an old client is refused: its connection ends.
+// Without the setting an old client is refused: its connection ends. `doctor` names it, with a remedy that works.
 func TestOldClientsAreOffByDefault(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, nil)
@@ -231,4 +231,14 @@ func TestOldClientsAreOffByDefault(t *testing.T) {
 	newest := newFranz(t, s.Addr)
 	require.NoError(t, newest.create("t", 1))
 	require.NoError(t, newest.produce("t", "none", false, oldPlan()))
+
+	require.Contains(t, s.Log(), "Produce version 0, compat.legacy.clients is off")
+	stdout, _, _ := s.CLI("", "doctor")
+	require.Contains(t, stdout, "client sarama at 127.0.0.1 sent Produce version 2")
+	require.Contains(t, stdout, "compat.legacy.clients=true")
+	s.Set("compat.legacy.clients", "true")
+	s.Restart(false)
+	require.NoError(t, oldSarama(s.Addr, sarama.V0_10_2_0).produce("t", "none", oldPlan()))
+	stdout, _, _ = s.CLI("", "doctor")
+	require.NotContains(t, stdout, "old-client-is-refused")
 }

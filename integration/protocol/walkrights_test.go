@@ -167,7 +167,7 @@ func (w rightsWorld) walk(t *testing.T, addr string, apis []kmsg.ApiVersionsResp
 		for _, a := range apis {
 			served, _ := api.Lookup(a.ApiKey)
 			for w.key, w.version = a.ApiKey,
-				served.Min; w.version <= min(a.MaxVersion, served.Max, kmsg.RequestForKey(w.key).MaxVersion()); w.version++ {
+				max(served.Min, served.AdvertisedMin); w.version <= min(a.MaxVersion, served.Max, kmsg.RequestForKey(w.key).MaxVersion()); w.version++ {
 				for _, w.subject = range map[bool][]string{false: {"open"}, true: {"open", "shut"}}[caller[0] == "partly"] {
 					req := kmsg.RequestForKey(w.key)
 					w.fill(reflect.ValueOf(req).Elem(), "")

@@ -122,7 +122,7 @@ func brokerKeys() []Key {
 		defineKey("fetch.verify.checksums", String, verifyTLS, oneOf{verifyTLS, verifyAlways, verifyNever},
 			"Which consumers' fetches are verified before local records are sent: those under TLS, all, or none. Records that were just written are exempt. Verifying keeps a disk's bad block from clients that check no checksums, and costs CPU time for consumers that lag.").notInKafka(),
 		defineKey("compat.legacy.clients", Bool, "false", nil,
-			"Whether to serve clients of Kafka 0.8 to 0.10 (Produce 0 to 2, Fetch 0 to 3, ListOffsets 0). Kafka 4 no longer serves them.").
+			"Whether to serve clients of Kafka 0.8 to 0.10 (Produce 0 to 2, Fetch 0 to 3). Kafka 4 no longer serves them.").
 			notInKafka(),
 		defineKey("max.incremental.fetch.session.cache.slots", Int, "1000", atLeast(0),
 			"Maximum number of fetch sessions. With 0, every fetch is a full fetch."),

@@ -46,13 +46,14 @@ func (r *Reporter) localConnectedClients(cluster.TopicID) report.ConnectedClient
 		Clients:   slices.Collect(maps.Keys(busiest)),
 		Addresses: mostConnectedAddresses(addresses, brokerAddressesMax),
 		Omitted:   len(all) - len(busiest),
+		Refused:   r.localRefusedClients(time.Now()),
 	}
 }
 
 // connectedClients sums each client's connections and rates over all brokers.
 func (r *Reporter) connectedClients(ctx context.Context, q Query) (report.ConnectedClients, error) {
 	shares, unanswered := connectedClientsCall.gather(ctx, r, q)
-	response := report.ConnectedClients{Unanswered: unanswered}
+	response := report.ConnectedClients{Unanswered: unanswered, Refused: mergeRefusedClients(shares)}
 	sums := map[report.ClientIdentity]report.ConnectedClient{}
 	addresses := map[string]int{}
 	var all []report.ConnectedClient

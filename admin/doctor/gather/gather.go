@@ -41,6 +41,9 @@ func Facts(ctx context.Context, c *client.Flags) (*doctor.Facts, error) {
 		r := reader{conn: conn, facts: facts, stepTimeout: c.Timeout / steps}
 		return r.read(ctx)
 	})
+	if err == nil {
+		readRefusedClients(ctx, c, facts)
+	}
 	// An interrupted run is no report with unchecked parts.
 	return facts, cmp.Or(err, ctx.Err())
 }
@@ -109,7 +112,10 @@ func listNodes(status *report.Cluster, meta *kmsg.MetadataResponse) (nodes []doc
 	return nodes
 }
 
-const noAnswer = "no answer"
+const (
+	noAnswer             = "no answer"
+	needsDescribeConfigs = "you need DescribeConfigs on the cluster"
+)
 
 // reasonOf says why a request failed.
 func reasonOf(err error) string {

@@ -30,7 +30,7 @@ func (r reader) readNodeConfigs(ctx context.Context, seed kmsg.Requestor) {
 	for i := range r.facts.Nodes {
 		switch n := &r.facts.Nodes[i]; {
 		case denied:
-			n.ConfigError = "you need DescribeConfigs on the cluster"
+			n.ConfigError = needsDescribeConfigs
 		case n.ConfigError != "":
 		case n.Broker:
 			asking.Go(func() { n.Config, n.ConfigError = r.brokerConfig(ctx, n.ID) })
