@@ -66,7 +66,7 @@ var tierRemedies = map[finding.Code]string{
 // faultRemedies has the remedies for faults of the whole store, whatever work they fail.
 var faultRemedies = map[finding.Code]string{
 	objstore.CodeEncryptionKey: "Enable the encryption key, and allow the brokers' credentials to use it. " + checkStoreRemedy,
-	objstore.CodeAccess: "Renew the brokers' credentials, or give them the right that the error names. " +
+	objstore.CodeAccess: "Give the brokers valid keys or a role, with any right that the error names. " +
 		`"Permissions" in docs/object-stores.md lists all. ` + checkStoreRemedy,
 	objstore.CodeNoBucket:    "Create the bucket, or correct the store's URL on every node.",
 	objstore.CodeThrottled:   "Raise the store's limit of requests, or reduce its other load. The brokers try again by themselves.",

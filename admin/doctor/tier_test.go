@@ -73,7 +73,7 @@ func TestTheRemedyFitsTheFault(t *testing.T) {
 	ahead := report.Hold{Hold: hold.Hold{Code: "store-is-ahead", Remedy: "run `strandline tier recover --execute`"}}
 	differ := report.Hold{Hold: hold.Hold{Code: hold.StoresDiffer, Remedy: "see `strandline tier status`"}}
 	for want, node := range map[string]report.Node{
-		"Renew the brokers' credentials":           {StoreError: "403", StoreErrorCode: objstore.CodeAccess},
+		"Give the brokers valid keys or a role":    {StoreError: "403", StoreErrorCode: objstore.CodeAccess},
 		"Raise the bucket's quota":                 {StoreError: "507", StoreErrorCode: objstore.CodeFull},
 		"Mend what the error names":                {StoreError: "new", StoreErrorCode: "of-a-later-release"},
 		"the same remote.store.url":                {StoreError: "differ", Holds: report.Holds{differ}},
