@@ -12,19 +12,24 @@ import (
 
 const codeOldClient finding.Code = "old-client-is-refused"
 
+const (
+	upgradeClientRemedy = "Upgrade each client, or raise the Kafka version in its settings."
+	legacyKeyRemedy     = "To serve old versions of Produce and Fetch instead, set compat.legacy.clients=true on every broker, and restart them."
+)
+
 // checkOldClients names the clients whose requests were too old. Such a client sees only a closed connection.
 func (e *examination) checkOldClients() {
 	if e.RefusedClientsError != "" {
 		e.skip(Unchecked{Subject: "refused clients", Reason: e.RefusedClientsError})
 	}
-	remedy := "Upgrade each client, or raise the Kafka version in its settings."
+	remedy := upgradeClientRemedy
 	details := nodesByText{}
 	for _, c := range e.RefusedClients {
+		wholeSeconds := max(c.AgeMs/1000, 1)
 		text := fmt.Sprintf("%s sent %s version %d, last %s ago",
-			clientText(c.ClientIdentity), c.API, c.APIVersion, units.Millis(c.AgeMs/1000*1000))
+			clientText(c.ClientIdentity), c.API, c.APIVersion, units.Millis(wholeSeconds*1000))
 		if c.NeedsLegacyKey {
-			remedy = "Upgrade each client, or raise the Kafka version in its settings. " +
-				"To serve old versions of Produce and Fetch instead, set compat.legacy.clients=true on every broker, and restart them."
+			remedy = upgradeClientRemedy + " " + legacyKeyRemedy
 		}
 		for _, id := range c.Brokers {
 			details.add(text, id)

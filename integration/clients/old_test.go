@@ -234,7 +234,7 @@ func TestOldClientsAreOffByDefault(t *testing.T) {
 
 	require.Contains(t, s.Log(), "Produce version 0, compat.legacy.clients is off")
 	stdout, _, _ := s.CLI("", "doctor")
-	require.Contains(t, stdout, "client sarama at 127.0.0.1 sent Produce version 2")
+	require.Contains(t, stdout, "client sarama of user ANONYMOUS at 127.0.0.1 sent Produce version 2")
 	require.Contains(t, stdout, "compat.legacy.clients=true")
 	s.Set("compat.legacy.clients", "true")
 	s.Restart(false)
