@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -23,8 +25,11 @@ import (
 const CheckInterval = 24 * time.Hour
 
 const (
-	saveInterval       = 30 * time.Second
-	saveTimeout        = 2 * time.Minute
+	saveInterval = 30 * time.Second
+	saveTimeout  = 2 * time.Minute
+	// loadGrace is how long a coordinator may take to load its offsets before that counts as a failure of the backup.
+	// It is below saveInterval, so the second periodic save reports it.
+	loadGrace          = 20 * time.Second
 	concurrentSavesMax = 8
 	// versionsKept is how many versions of a backup object are kept, as fallbacks in case the newest is damaged.
 	versionsKept = 3
@@ -35,6 +40,7 @@ const (
 
 var (
 	errNotWriter  = errors.New("another broker has taken over")
+	errUnread     = errors.New("the coordinator cannot hand out the group offsets")
 	errRecovering = errors.New("a recovery is unfinished; run `strandline tier recover --execute`")
 )
 
@@ -113,6 +119,29 @@ type seriesState struct {
 	// Guarded by Writer.mu.
 	failingSince time.Time
 	err          error
+	unreadSince  time.Time // of the first of the latest saves that all ended with errUnread, or zero
+}
+
+// record notes the result of a save that began at the given time. It reports whether a failure has begun.
+func (s *seriesState) record(err error, began time.Time) (isNew bool) {
+	since := began
+	if errors.Is(err, errUnread) {
+		s.unreadSince = cmp.Or(s.unreadSince, began)
+		since = s.unreadSince
+	} else {
+		s.unreadSince = time.Time{}
+	}
+	switch {
+	case err == nil || errors.Is(err, errNotWriter):
+		s.err = nil
+	case s.err != nil:
+		s.err = err
+	case errors.Is(err, errUnread) && began.Sub(since) < loadGrace: // every new leader loads first
+	default:
+		s.err, s.failingSince = err, since
+		return true
+	}
+	return false
 }
 
 // snapshotWriterBroker returns the broker that writes metadata snapshots. The controller is not used, as it may have no
@@ -158,7 +187,10 @@ func (w *Writer) readContent(id Series, s *seriesState) (seriesContent, error) {
 		return c, nil
 	}
 	o, err := w.readGroupOffsets(int32(id))
-	return contentOf(o, &o.CreatedMs, len(o.Groups)+len(o.Queues) == 0), err
+	if err != nil {
+		return seriesContent{}, fmt.Errorf("%w: %w", errUnread, err)
+	}
+	return contentOf(o, &o.CreatedMs, len(o.Groups)+len(o.Queues) == 0), nil
 }
 
 // saveAll saves each backup that this broker is responsible for: the metadata snapshot, group offsets, or both.
@@ -319,17 +351,9 @@ func (w *Writer) save(ctx context.Context, id Series, trigger saveTrigger) error
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch {
-	case err == nil || errors.Is(err, errNotWriter):
-		s.err = nil
-	case s.err == nil:
-		s.err, s.failingSince = err, began
-		if !errors.Is(ctx.Err(), context.Canceled) {
-			w.cfg.Logger.Warn("metadata or group offsets did not reach the store, and are tried again",
-				"series", id, "error", err)
-		}
-	default:
-		s.err = err
+	if isNew := s.record(err, began); isNew && !errors.Is(ctx.Err(), context.Canceled) {
+		w.cfg.Logger.Warn("metadata or group offsets did not reach the store, and are tried again",
+			"series", id, "error", err)
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/group"
 	"strandline/internal/cluster"
 	"strandline/internal/expiry/expirytest"
 	"strandline/metadata/command"
@@ -61,4 +62,27 @@ func TestChangesOfProtectedTopicsAreSavedAtOnce(t *testing.T) {
 	require.True(t, alter("retention.bytes", "-1"))
 	require.True(t, alterDefault("-1"))
 	require.True(t, create("u", map[string]string{config.ProtectionKey: "true"}))
+}
+
+func TestACoordinatorThatLoadsIsNoFailureAtFirst(t *testing.T) {
+	w := NewWriter(Config{
+		MaySupersede: supersedeAny,
+		Expiry:       expirytest.Clock(time.Now),
+		Queues:       func(int32, func(group.StoredQueue)) error { return group.ErrCoordinatorLoading },
+	})
+	var s seriesState
+	_, loading := w.readContent(0, &s)
+	start := time.Unix(1000, 0)
+	require.False(t, s.record(loading, start))
+	require.False(t, s.record(loading, start.Add(time.Second)))
+	require.NoError(t, s.err)
+
+	require.True(t, s.record(loading, start.Add(saveInterval)), "a load that never ends is a failure")
+	require.ErrorIs(t, s.err, group.ErrCoordinatorLoading)
+	require.Equal(t, start, s.failingSince)
+
+	require.False(t, s.record(nil, start.Add(2*saveInterval)))
+	require.False(t, s.record(loading, start.Add(3*saveInterval)), "each load has its own grace")
+	require.NoError(t, s.err)
+	require.True(t, s.record(errRecovering, start.Add(3*saveInterval)), "other errors have none")
 }
