@@ -48,6 +48,7 @@ func TestAddingAndRetiringABroker(t *testing.T) {
 	via2 := desk{d.Cluster, t, []string{"-b", d.Node(2).Addr}}
 	out := via2.run("cluster drain 2")
 	require.Regexp(t, `Its machine may go.*\n  strandline cluster forget 2 -b `, out)
+	require.Contains(t, out, "clients' bootstrap.servers")
 	require.NotContains(t, out, d.Node(2).Addr)
 	require.Contains(t, out, fmt.Sprintf("controller.quorum.voters=1@%s,3@%s,4@%s\n", d.Site(1).Controller,
 		d.Site(3).Controller, d.Site(4).Controller))

@@ -113,7 +113,7 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 	// A node can also give up its broker role during a drain.
 	stays := func(n report.Node) bool { return n.ID == node.ID && n.FormerBroker && (n.Voter || n.Answers) }
 	if slices.ContainsFunc(status.Nodes, stays) {
-		return m.Print(result, m.formerBrokerDrainedText(node))
+		return m.Print(result, m.formerBrokerDrainedText(node)+bootstrapReminder(node, status))
 	}
 	text := fmt.Sprintf("Node %d is drained: it has no replicas and no vote. Its machine may go.", node.ID)
 	if !forgotten {
@@ -128,7 +128,7 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 		text += "\nThe voters have changed. Put this into the nodes' files, so that new nodes find them. It needs no restart:\n  controller.quorum.voters=" +
 			result.Voters
 	}
-	return m.Print(result, text)
+	return m.Print(result, text+bootstrapReminder(node, status))
 }
 
 func (m *moveCommand) formerBrokerDrainedText(node report.Node) string {
@@ -158,6 +158,24 @@ func (m *moveCommand) replaceBootstrapServer(leaving report.Node, s *report.Clus
 			m.Bootstrap = n.Host
 		}
 	}
+}
+
+// bootstrapReminder returns lines to append to the end of a drain, or "" for a node to which no client connects.
+// Running clients learn of other brokers by themselves, so an outdated list shows only at their next start.
+func bootstrapReminder(leaving report.Node, s *report.Cluster) string {
+	isBroker := func(n report.Node) bool { return slices.Contains(n.Roles, "broker") }
+	if !isBroker(leaving) && !leaving.FormerBroker && leaving.Replicas == 0 {
+		return ""
+	}
+	var hosts []string
+	for _, n := range s.Nodes {
+		if n.ID != leaving.ID && n.Drain == "" && n.Host != "" && isBroker(n) {
+			hosts = append(hosts, n.Host)
+		}
+	}
+	return "\nIf clients' bootstrap.servers, a DNS name or a load balancer lists this node, replace it there. " +
+		"A client that lists no running broker fails at its next start. The brokers that stay are:\n  " +
+		strings.Join(hosts, ",")
 }
 
 func quorumVotersConfigValue(s *report.Cluster) string {

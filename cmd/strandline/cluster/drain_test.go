@@ -36,3 +36,16 @@ func TestAFormerBrokerWaitsForTheUpgradeOfAllNodes(t *testing.T) {
 	m.Answers = false
 	require.ErrorContains(t, m.checkMayForget(&client.Flags{}, true), "is a voter")
 }
+
+func TestADrainRemindsOfTheBootstrapServers(t *testing.T) {
+	broker := []string{"broker"}
+	s := &report.Cluster{Nodes: []report.Node{
+		{ID: 1, Roles: broker, Host: "a:1"},
+		{ID: 2, Roles: broker, Host: "b:1", Drain: report.Drained},
+		{ID: 3, Roles: []string{"controller"}, Host: "c:2"},
+		{ID: 4, Roles: broker, Host: "d:1"},
+		{ID: 5, Roles: broker, Host: "e:1"},
+	}}
+	require.Regexp(t, `bootstrap.servers.*\n  d:1,e:1$`, bootstrapReminder(s.Nodes[0], s))
+	require.Empty(t, bootstrapReminder(s.Nodes[2], s))
+}
