@@ -89,6 +89,19 @@ func AddTimeLag(ctx context.Context, conn *client.Connection, wait time.Duration
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	probes := chooseRecordAgeProbes(groups)
+	runProbes(ctx, conn, probes, readUncommitted)
+	for _, p := range probes {
+		for _, o := range p.offsets {
+			// if the probe found no age, a share group keeps the age that the broker reported
+			if p.AgeMs.OK || !o.Unread.AgeMs.OK {
+				o.Unread = p.Unread
+			}
+		}
+	}
+}
+
+// runProbes looks for each probe's record, and leaves the result in its Unread.
+func runProbes(ctx context.Context, conn *client.Connection, probes []*recordAgeProbe, level isolation) {
 	if len(probes) == 0 {
 		return
 	}
@@ -113,17 +126,9 @@ func AddTimeLag(ctx context.Context, conn *client.Connection, wait time.Duration
 	}
 	var reading sync.WaitGroup
 	for leader, probes := range byLeader {
-		reading.Go(func() { fetchRecordAges(ctx, conn.Broker(int(leader)), meta.Topics, probes) })
+		reading.Go(func() { fetchRecordAges(ctx, conn.Broker(int(leader)), meta.Topics, probes, level) })
 	}
 	reading.Wait()
-	for _, p := range probes {
-		for _, o := range p.offsets {
-			// if the probe found no age, a share group keeps the age that the broker reported
-			if p.AgeMs.OK || !o.Unread.AgeMs.OK {
-				o.Unread = p.Unread
-			}
-		}
-	}
 }
 
 // deniesRead reports whether the broker has listed the caller's rights to a topic, and Read is not among them.
@@ -222,12 +227,15 @@ func chooseRecordAgeProbes(groups []Group) (probes []*recordAgeProbe) {
 }
 
 // fetchRecordAges fetches from one leader until its probes are done or a limit is reached.
-func fetchRecordAges(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDetails, probes []*recordAgeProbe) {
+func fetchRecordAges(
+	ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDetails, probes []*recordAgeProbe, level isolation,
+) {
 	for bytes := 0; bytes < ageBytesMax; {
 		if probes = slices.DeleteFunc(probes, (*recordAgeProbe).done); len(probes) == 0 {
 			return
 		}
 		req, asked := newRecordAgeFetchRequest(topics, probes)
+		req.IsolationLevel = int8(level)
 		resp, err := req.RequestWith(ctx, leader)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
@@ -252,7 +260,7 @@ func fetchRecordAges(ctx context.Context, leader kmsg.Requestor, topics kadm.Top
 			for _, part := range t.Partitions {
 				if p := asked[topicPartition{t.Topic, part.Partition}]; p != nil {
 					bytes += len(part.RecordBatches)
-					p.applyResponse(&part, time.Now())
+					p.applyResponse(&part, level, time.Now())
 				}
 			}
 		}
@@ -289,12 +297,12 @@ func newRecordAgeFetchRequest(
 
 // applyResponse updates the probe from one partition of a Fetch response. It skips transaction markers, because a final
 // marker leaves a lag of 1 even for a group that has read every record.
-func (p *recordAgeProbe) applyResponse(part *kmsg.FetchResponseTopicPartition, now time.Time) {
-	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
-		Offset:    p.next,
-		Topic:     p.topic,
-		Partition: p.partition,
-	}, part, kgo.DefaultDecompressor(), nil)
+func (p *recordAgeProbe) applyResponse(part *kmsg.FetchResponseTopicPartition, level isolation, now time.Time) {
+	opts := kgo.ProcessFetchPartitionOpts{Offset: p.next, Topic: p.topic, Partition: p.partition}
+	if level == readCommitted {
+		opts.IsolationLevel = kgo.ReadCommitted() // it skips aborted records too
+	}
+	got, next := kgo.ProcessFetchPartition(opts, part, kgo.DefaultDecompressor(), nil)
 	switch p.next = max(p.next, next); {
 	case len(got.Records) == 0:
 		p.Err, p.AgeMs.OK = got.Err, got.Err == nil && p.next >= p.end

@@ -88,6 +88,8 @@ type Offset struct {
 	Host        *string            `json:"host"`
 	Error       string             `json:"error,omitempty"`
 	Unread      Unread             `json:"-"` // set by AddTimeLag
+	// OpenTransaction is set by AddOpenTransactions.
+	OpenTransaction *OpenTransaction `json:"openTransaction,omitempty"`
 	// Queue is set for a share group. Committed is then the start offset.
 	Queue *report.QueueWork `json:"queue,omitempty"`
 }

@@ -152,13 +152,29 @@ const (
 	logStart = -2
 )
 
+// isolation is the isolation level of a ListOffsets or a Fetch.
+type isolation int8
+
+const (
+	readUncommitted isolation = 0
+	readCommitted   isolation = 1
+)
+
 // listOffsets returns an offset or an error for each partition. Unlike the library's
 // call, it keeps the other answers when a topic is denied or a leader is down.
 func listOffsets(
 	ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet, timestamp int64,
 ) (ends kadm.ListedOffsets, leaderErr error) {
+	return listOffsetsAt(ctx, conn, partitions, timestamp, readUncommitted)
+}
+
+// listOffsetsAt is listOffsets at an isolation level. With readCommitted, a log ends at its last stable offset.
+func listOffsetsAt(
+	ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet, timestamp int64, level isolation,
+) (ends kadm.ListedOffsets, leaderErr error) {
 	ends = kadm.ListedOffsets{}
 	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel = int8(level)
 	req.TimeoutMillis = conn.Flags.TimeoutMillis()
 	for topic, numbers := range partitions {
 		ends[topic] = map[int32]kadm.ListedOffset{}

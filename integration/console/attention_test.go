@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -47,6 +48,12 @@ func TestATransactionThatHoldsBackUploadsStandsOut(t *testing.T) {
 	}
 	b.Reloading("#open", topic+" holds back uploads")
 	b.Shoot("transactions-held")
+	var start kadm.Offsets
+	start.AddOffset(topic, 0, 0, -1)
+	require.NoError(t, kadm.NewClient(writer).CommitAllOffsets(t.Context(), topic, start))
+	b.Open("/console/group?name=" + topic)
+	b.Reloading("#transaction", "stands at an open transaction", "transactional id "+topic)
+	b.Shoot("group-at-transaction")
 	require.NoError(t, writer.EndTransaction(t.Context(), kgo.TryCommit))
 }
 

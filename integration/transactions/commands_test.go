@@ -274,12 +274,39 @@ func TestStatusShowsWhatATransactionHoldsBack(t *testing.T) {
 	require.Positive(t, c.metric("strandline_oldest_open_transaction_seconds"))
 	require.Zero(t, c.metric("strandline_late_transaction_partitions"))
 
+	c.requireOnlyAStalledGroupToName(client)
+
 	c.end("app", client, kgo.TryCommit)
+	require.NotContains(t, c.run(0, "group describe --all"), "open transaction")
 	kit.Eventually(t, kit.ClusterTimeout, "the segments are uploaded", func() bool {
 		return c.column("state", "tier ls") == "live live"
 	})
 	require.NotContains(t, c.run(0, "tier status")+c.run(0, "topic describe t"), "open transaction")
 	require.Zero(t, c.metric("strandline_oldest_open_transaction_seconds"))
+}
+
+// requireOnlyAStalledGroupToName extends the open transaction of "app" to t-1, where it follows a record, an aborted
+// record and a marker.
+func (c console) requireOnlyAStalledGroupToName(app *kgo.Client) {
+	t := c.t
+	c.Write("t", 1, "before")
+	c.end("failed", c.begin("failed", 1), kgo.TryAbort)
+	require.NoError(t, app.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: 1}).FirstErr())
+	c.Write("t", 1, "after")
+	admin := kadm.NewClient(c.Client())
+	for group, at := range map[string]int64{"slow": 0, "at-aborted": 1, "at-marker": 2, "at-start": 3, "uncommitted": 4} {
+		var offsets kadm.Offsets
+		offsets.AddOffset("t", 1, at, -1)
+		require.NoError(t, admin.CommitAllOffsets(t.Context(), group, offsets))
+	}
+	const stalled = "t-1: an open transaction (transactional id app, producer id "
+	for _, group := range []string{"at-aborted", "at-marker", "at-start"} {
+		kit.Eventually(t, kit.ClusterTimeout, group+" names the transaction", func() bool {
+			return strings.Contains(c.run(0, "group describe "+group), stalled)
+		})
+	}
+	require.Equal(t, []string{"2"}, kit.JSONFields(c.run(0, "group describe at-start -o json"), "heldRecords"))
+	require.NotContains(t, c.run(0, "group describe slow uncommitted"), "transaction")
 }
 
 func TestATransactionKeepsItsAgeOverARestart(t *testing.T) {

@@ -44,6 +44,8 @@ func newGroupDescribe(c *client.Flags) *cobra.Command {
 			"\"behind\" is the age of the first unread record, by its timestamp. The command fetches\n" +
 			"that record in up to 100 partitions, those with the most lag. It leaves an age out if\n" +
 			"you lack Read on the topic, or the record takes over a fifteenth of --timeout.\n\n" +
+			"\"stalled\" names an open transaction at which read_committed consumers wait, once it is\n" +
+			"10 seconds old. In JSON, it is a partition's openTransaction.\n\n" +
 			"\"rebalances\" covers the last hour, or the time since the coordinator took over.\n" +
 			"\"last rebalance\" gives the reason and the member. \"last departure\" is the latest member\n" +
 			"that left or timed out before that. A consumer leaves when it closes, and also when it\n" +
@@ -132,10 +134,12 @@ func (f *groupDescribeFlags) describeAll(ctx context.Context, _ []string) (group
 	return groups, groupErrs, nil
 }
 
-// addTimeLag adds the ages if the output shows them. It waits only 2 s by default, because the store may be down.
+// addTimeLag adds the ages and the open transactions if the output shows them. It waits only 2 s for each by default,
+// because the store may be down.
 func (f *groupDescribeFlags) addTimeLag(ctx context.Context, conn *client.Connection, groups []ops.Group) {
 	if f.showsOffsets() {
 		ops.ReportTimeLag(ctx, conn, f.Timeout/15, groups)
+		ops.AddOpenTransactions(ctx, conn, f.Timeout/15, groups)
 	}
 }
 
@@ -179,6 +183,9 @@ func printOffsets(w *tabwriter.Writer, d ops.Group) {
 		return
 	}
 	fmt.Fprintf(w, "total lag\t%s\n", d.LagText())
+	for _, line := range d.StallLines() {
+		fmt.Fprintf(w, "stalled\t%s\n", line)
+	}
 	if d.IsShare() {
 		printQueueTotals(w, d)
 		printSharePartitions(w, d)

@@ -145,6 +145,7 @@ func serveGroup(w http.ResponseWriter, r *http.Request) {
 		func(ctx context.Context, conn *client.Connection) (err error) {
 			if g, err = describeVisible(ctx, conn, name); err == nil {
 				group.AddTimeLag(ctx, conn, unreadAgeTimeout, []group.Group{g})
+				group.AddOpenTransactions(ctx, conn, unreadAgeTimeout, []group.Group{g})
 				abandoned = group.FindAbandoned(ctx, conn, unreadAgeTimeout, []group.Group{g}, time.Now().Add(-lagGrowthWindow))
 			}
 			return err
