@@ -8,6 +8,7 @@ import (
 
 	"strandline/admin/output"
 	"strandline/admin/report"
+	"strandline/internal/event"
 )
 
 // leadingAttrs come first, in this order, because they say what an event is about.
@@ -25,8 +26,9 @@ var leadingAttrs = []string{
 }
 
 // Attrs returns an event's attributes as key=value on one line. It quotes any text that could pass for
-// another attribute or line.
+// another attribute or line. A long error is replaced by its short form.
 func Attrs(e report.Event) string {
+	e.Attrs = withBriefErrors(e.Attrs)
 	rank := func(key string) int {
 		if i := slices.Index(leadingAttrs, key); i >= 0 {
 			return i
@@ -43,6 +45,17 @@ func Attrs(e report.Event) string {
 		pairs[i] = quoteUnlessWord(key) + "=" + quoteUnlessWord(e.Attrs[key])
 	}
 	return strings.Join(pairs, " ")
+}
+
+func withBriefErrors(attrs map[string]string) map[string]string {
+	shown := maps.Clone(attrs)
+	for key, brief := range attrs {
+		if long, ok := strings.CutPrefix(key, event.BriefPrefix); ok {
+			shown[long] = brief
+			delete(shown, key)
+		}
+	}
+	return shown
 }
 
 func quoteUnlessWord(text string) string {

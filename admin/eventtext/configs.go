@@ -70,7 +70,7 @@ func askedConfigDeed(e report.Event, owner string) string {
 func configOwner(e report.Event) string {
 	item := e.Attrs["item"]
 	if entity, ok := strings.CutPrefix(item, "quotas of "); ok {
-		return strings.NewReplacer("[", "", "=]", " (default)", "]", "", "= ", " (default) ", "=", " ").Replace(entity)
+		return quotaOwner(entity)
 	}
 	var kind, name string
 	_, _ = fmt.Sscanf(item, "%s %q", &kind, &name) // a broker's item always has this form
@@ -85,6 +85,26 @@ func configOwner(e report.Event) string {
 		return "the cluster"
 	}
 	return "broker " + name
+}
+
+// quotaOwner words an entity such as "[user=alice]". An empty name stands for the default.
+//
+// A name can have any character, so nothing shows where the first name of a pair ends. What follows the first type
+// therefore stays as it is.
+func quotaOwner(entity string) string {
+	entity = strings.TrimSuffix(strings.TrimPrefix(entity, "["), "]")
+	kind, rest, _ := strings.Cut(entity, "=")
+	other := " client-id="
+	if kind == "client-id" {
+		other = " user="
+	}
+	if strings.HasSuffix(rest, other) {
+		rest += "(default)"
+	}
+	if rest == "" || strings.HasPrefix(rest, other) {
+		rest = "(default)" + rest
+	}
+	return kind + " " + rest
 }
 
 // settingsText words an attribute such as "partitions=3, retention.ms=60000, segment.ms deleted".

@@ -57,6 +57,32 @@ func TestEachChangeIsASentence(t *testing.T) {
 	}
 }
 
+func TestAQuotaKeepsItsOwnersName(t *testing.T) {
+	for entity, want := range map[string]string{
+		"[user=CN=alice,OU=eng,O=Acme Inc]": "user CN=alice,OU=eng,O=Acme Inc",
+		"[user=c2VydmljZQ==]":               "user c2VydmljZQ==",
+		"[client-id=[worker[1]]]":           "client-id [worker[1]]",
+		"[client-id=a= b]":                  "client-id a= b",
+		"[ip=::1]":                          "ip ::1",
+		"[ip=]":                             "ip (default)",
+		"[user=CN=a client-id=b[2]]":        "user CN=a client-id=b[2]",
+		"[user= client-id=]":                "user (default) client-id=(default)",
+		"[client-id=b user=]":               "client-id b user=(default)",
+	} {
+		line := lineOf(change("AlterClientQuotas|new.request_percentage=5|item=quotas of " + entity))
+		assert.Contains(t, line.Text, " of "+want+" to 5")
+	}
+}
+
+func TestAStoresErrorIsShownInShortAndItsRepeatsFold(t *testing.T) {
+	failure := func(id string) report.Event { return eventOf(event.Problem, "brief.error=denied|error=request "+id) }
+	events := []report.Event{failure("1"), failure("2")}
+	lines := Lines(events)
+	assert.Len(t, lines, 1)
+	assert.Equal(t, "problem (2 times)  error=denied", lines[0].String())
+	assert.Equal(t, "request 1", events[0].Attrs["error"])
+}
+
 func TestFoldingKeepsTheOrderThatMatters(t *testing.T) {
 	create, remove, other := change(
 		"CreateTopics|topic=t",

@@ -46,5 +46,9 @@ const (
 	MoreKeysKey = "more_keys"
 )
 
+// BriefPrefix comes before the key of an attribute that has a long error. Its value is that error in short, which people
+// are shown instead. Release 0.12 wrote none.
+const BriefPrefix = "brief."
+
 // Hidden stands for a value that DescribeConfigs would not show.
 const Hidden = "(hidden)"

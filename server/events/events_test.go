@@ -137,6 +137,21 @@ func TestWhichLinesAreEvents(t *testing.T) {
 	})
 }
 
+type longError string
+
+func (e longError) Error() string { return "a long text about " + string(e) }
+func (e longError) Brief() string { return string(e) }
+
+func TestALongErrorIsAlsoKeptInShort(t *testing.T) {
+	bubble(t, func(t *testing.T, n *node) {
+		err := fmt.Errorf("upload: %w", errors.Join(longError("a"), fmt.Errorf("again: %w", longError("b"))))
+		n.log.Warn("it failed", "error", err, "other", errors.New("plain"))
+		synctest.Wait()
+		require.Equal(t, map[string]string{"error": err.Error(), "brief.error": "upload: a\nagain: b", "other": "plain"},
+			n.read().Events[0].Attrs)
+	})
+}
+
 func TestAFloodOfWarningsPushesOutNoChange(t *testing.T) {
 	bubble(t, func(t *testing.T, n *node) {
 		n.change("first")

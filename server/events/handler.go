@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -102,12 +103,42 @@ func (s *attrSet) add(a slog.Attr) {
 	case repeated, a.Key == "", a.Key == event.Key, a.Key == audit.Key:
 	case a.Key == "panic", a.Key == "stack": // a panic's value can be anything, such as a record
 	default:
-		text := cut(valueText(value))
-		s.bytes += len(a.Key) + len(text)
-		if s.bytes <= attrBytesMax {
-			s.values[a.Key] = text
+		text := valueText(value)
+		s.set(a.Key, text)
+		err, _ := value.Any().(error)
+		if brief := shorten(text, err); brief != text {
+			s.set(event.BriefPrefix+a.Key, brief)
 		}
 	}
+}
+
+func (s *attrSet) set(key, text string) {
+	text = cut(text)
+	s.bytes += len(key) + len(text)
+	if s.bytes <= attrBytesMax {
+		s.values[key] = text
+	}
+}
+
+// briefError is an error with a short form, as those of the object store are.
+type briefError interface {
+	error
+	Brief() string
+}
+
+// shorten puts the short form of each briefError in err's tree into text. What callers have added around it stays.
+func shorten(text string, err error) string {
+	if long, ok := errors.AsType[briefError](err); ok {
+		text = strings.ReplaceAll(text, long.Error(), long.Brief())
+	}
+	for ; err != nil; err = errors.Unwrap(err) {
+		if joined, ok := err.(interface{ Unwrap() []error }); ok {
+			for _, one := range joined.Unwrap() {
+				text = shorten(text, one)
+			}
+		}
+	}
+	return text
 }
 
 func valueText(v slog.Value) string {

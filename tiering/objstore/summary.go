@@ -2,6 +2,7 @@ package objstore
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"strandline/internal/finding"
@@ -100,4 +101,25 @@ func innermost(err error) error {
 		err = errors.Unwrap(err)
 	}
 	return err
+}
+
+// briefCauseRunes is how much of the driver's error Brief keeps.
+const briefCauseRunes = 100
+
+// Brief words the error in one short sentence, for the list of events. It has no remedy, and names the request only
+// if the fault is not one of the whole store.
+func (e *Error) Brief() string {
+	text := fmt.Sprint(e.Class)
+	if FaultCode(e) == "" && e.Key != "" {
+		text = fmt.Sprintf("%s %q: %s", e.Op, e.Key, text)
+	}
+	cause := e.generalCause()
+	if cause == nil {
+		return text
+	}
+	runes := []rune(cause.Error())
+	if len(runes) > briefCauseRunes {
+		return fmt.Sprintf("%s (%s...)", text, string(runes[:briefCauseRunes]))
+	}
+	return fmt.Sprintf("%s (%v)", text, cause)
 }

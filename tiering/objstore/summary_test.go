@@ -3,6 +3,7 @@ package objstore_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,4 +36,21 @@ func TestOtherErrorsKeepTheirText(t *testing.T) {
 		require.Equal(t, err.Error(), objstore.Summary(err))
 		require.Empty(t, objstore.FaultCode(err))
 	}
+}
+
+func TestBriefIsOneShortSentence(t *testing.T) {
+	cause := fmt.Errorf("RequestID: 7, %w", errors.New("no right"))
+	err := &objstore.Error{
+		Op:     objstore.VerbGet,
+		Key:    "k",
+		Bucket: "b",
+		Class:  objstore.ErrAccess,
+		Cause:  cause,
+		Remedy: "r",
+	}
+	require.Equal(t, "access denied (no right)", err.Brief())
+	err.Cause = errors.New(strings.Repeat("ü", 1000))
+	require.Equal(t, "access denied ("+strings.Repeat("ü", 100)+"...)", err.Brief())
+	err.Class, err.Cause = objstore.ErrNotFound, nil
+	require.Contains(t, err.Brief(), `"k": no such object`)
 }
