@@ -220,6 +220,8 @@ func TestEachRiskHasItsFinding(t *testing.T) {
 			f.Nodes[3].Broker, f.Nodes[3].Rack = false, ""
 		}, "warning voter-has-no-rack [4] []"},
 		"two of four voters in one rack": {func(f *Facts) { *f = *sound(4) }, "warning voters-share-a-rack [1 4] []"},
+		"a forgotten cordon":             {cordoned(2), "warning cordon-stops-new-topics [2] []"},
+		"a broker without replicas":      {grown(50), "warning broker-has-no-replicas [6] []"},
 		"min ISR above replicas":         {with(topic("t", all, "min.insync.replicas=5")), "warning topic-needs-all-replicas [] [t]"},
 		"two voters":                     {func(f *Facts) { f.Status.Nodes[1].Voter = false }, "warning too-few-voters [1 3] []"},
 		"long retention":                 {with(topic("t", all, "retention.ms=604800001")), "warning offsets-expire-before-records [] [t]"},

@@ -53,6 +53,8 @@ const (
 	codeVoterNoRack          finding.Code = "voter-has-no-rack"
 	codeIdleThrottle         finding.Code = "throttle-without-a-move"
 	codeOffsetsExpire        finding.Code = "offsets-expire-before-records"
+	codeCordonStopsTopics    finding.Code = "cordon-stops-new-topics"
+	codeEmptyBroker          finding.Code = "broker-has-no-replicas"
 )
 
 // Kind describes a code.
@@ -100,6 +102,8 @@ var clusterKinds = []Kind{
 	{codeVotersShareRack, Warning, "the quorum cannot spare a rack"},
 	{codeVoterNoRack, Warning, "the zone of a voter without a broker is unknown"},
 	{codeOldClient, Warning, "a client's requests are too old"},
+	{codeCordonStopsTopics, Warning, "too few brokers take the replicas of a new topic"},
+	{codeEmptyBroker, Warning, "a broker waits for a rebalance"},
 	{codeIdleThrottle, Warning, "a forgotten throttle slows replicas that fall behind"},
 	{codeOffsetsExpire, Warning, "an idle group's offsets expire before the records"},
 }
@@ -156,6 +160,8 @@ func runChecks(facts *Facts) *examination {
 	e.checkDurability()
 	e.checkVoterRacks()
 	e.checkWritesWithoutARack()
+	e.checkCordons()
+	e.checkEmptyBrokers()
 	e.checkThrottles()
 	e.checkOffsets()
 	e.checkOldClients()

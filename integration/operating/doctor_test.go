@@ -122,6 +122,13 @@ func TestTheRemediesOfDoctorEndItsFindings(t *testing.T) {
 	carryOutRemedy(t, s, "min-isr-is-one", "crowded")
 	carryOutRemedy(t, s, "unclean-election-is-allowed", "crowded")
 
+	mustRun(t, s, "cluster drain 3")
+	mustRun(t, s, "cluster config set cordoned.log.dirs=* --node 4")
+	carryOutRemedy(t, s, "cordon-stops-new-topics", "")
+	mustRun(t, s, "topic create later --partitions 3")
+	mustRun(t, s, "cluster drain 3 --cancel")
+	carryOutRemedy(t, s, "broker-has-no-replicas", "")
+
 	c.Node(5).Kill()
 	_, unchecked, code = examine(t, s)
 	require.Zero(t, code)
