@@ -45,10 +45,10 @@
 //
 // # Goroutines
 //
-// One each: applies image changes; runs retention; removes surplus small segments; schedules compaction; copies
-// records back from a tier that was switched off; heals damaged replicas; runs short periodic tasks (free
-// space, checkpoints, delayed deletions); plans the syncs by age, with one more for each log directory; reports
-// replica directories to the controller. Compaction adds one per log, up to
+// One each: applies image changes; runs retention; runs it for the full disks of followers; removes surplus small
+// segments; schedules compaction; copies records back from a tier that was switched off; heals damaged replicas;
+// runs short periodic tasks (free space, checkpoints, delayed deletions); plans the syncs by age, with one more for
+// each log directory; reports replica directories to the controller. Compaction adds one per log, up to
 // log.cleaner.threads. Each replica move adds one, though only a few copy at a
 // time. Once a partition has a second replica, one more changes roles and one checks
 // the ISRs. A new leader that must read the store adds one, and so does a damaged log that does not open.

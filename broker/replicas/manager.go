@@ -260,17 +260,18 @@ func New(cfg Config) *Manager {
 	m.inbox.self, m.inbox.kick = m.self, make(chan struct{}, 1)
 	m.settings = liveSettings{image: cfg.Watch.Image, broker: &m.cfg.Broker}
 	m.Retention = &Retention{
-		hosted:    &m.hosted,
-		settings:  m.settings,
-		catalog:   cfg.Watch.Catalog,
-		delay:     cfg.Broker.InitialTaskDelay,
-		every:     cfg.Broker.RetentionCheckEvery,
-		now:       cfg.Expiry.Now,
-		ownNow:    cfg.Now,
-		logger:    cfg.Logger,
-		recheck:   cfg.Recheck,
-		tierHolds: cfg.TierHolds,
-		guard:     cfg.deletionGuard(),
+		hosted:     &m.hosted,
+		settings:   m.settings,
+		catalog:    cfg.Watch.Catalog,
+		delay:      cfg.Broker.InitialTaskDelay,
+		every:      cfg.Broker.RetentionCheckEvery,
+		now:        cfg.Expiry.Now,
+		ownNow:     cfg.Now,
+		logger:     cfg.Logger,
+		recheck:    cfg.Recheck,
+		tierHolds:  cfg.TierHolds,
+		guard:      cfg.deletionGuard(),
+		roomWanted: make(chan struct{}, 1),
 		uploads: expiredUploads{
 			uploader: cfg.Uploader,
 			window:   func() time.Duration { return cfg.Watch.Image().RecoveryWindow(cfg.Broker.TierRecoveryWindow) },
@@ -326,6 +327,7 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.workers.Go(m.runHousekeeping)
 	m.workers.Go(m.runAgeSyncs)
 	m.workers.Go(func() { m.Retention.run(m.ctx) })
+	m.workers.Go(func() { m.Retention.runForFullReplicas(m.ctx) })
 	m.workers.Go(func() { m.Retention.runSmallSegments(m.ctx) })
 	m.workers.Go(m.runBackfill)
 	m.workers.Go(m.runHealing)

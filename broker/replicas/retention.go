@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,6 +39,8 @@ type Retention struct {
 	uploads      expiredUploads
 	tierHolds    func(*partition.Partition) []*hold.Hold
 	recheck      func(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset)
+	awaitingRoom sync.Map      // the partitions that NoteFullReplica has named since their last pass
+	roomWanted   chan struct{} // cap 1
 
 	segments, bytes, failures, future atomic.Int64
 }
@@ -97,7 +100,7 @@ func (re *Retention) applyAndReschedule(ctx context.Context, r *replica) (next t
 	if r.p.CheckWritable() != nil || re.guard.KeepsLocalSegments() != nil {
 		return now, 0
 	}
-	plan, err := re.applyToReplica(ctx, r, true)
+	plan, err := re.applyToReplica(ctx, r, scheduledPass)
 	// Check the replica again in the next pass if a roll may have found the disk full, if a removal may still be waiting
 	// for the object store, or if it has segments with future timestamps, which each pass counts anew.
 	next = plan.Next
@@ -120,12 +123,21 @@ func (re *Retention) reportFailure(ctx context.Context, r *replica, err error) {
 	}
 }
 
-// applyToReplica applies the limits of age and size to one replica. A scheduled pass checks the object store before
-// removing local copies. The other passes run every second while a disk is short of space, so they never wait for the
-// store, and seal no segment for local.retention.*.
-func (re *Retention) applyToReplica(
-	ctx context.Context, r *replica, scheduled bool,
-) (plan expiryPlan, err error) {
+// passKind is the occasion of a retention pass. The passes for a disk run every second while it is short of space, so
+// they never wait for the store, and seal no segment for local.retention.*.
+type passKind int
+
+const (
+	// scheduledPass checks the object store before it removes local copies.
+	scheduledPass passKind = iota
+	// passForOwnDisk removes local copies without that check.
+	passForOwnDisk
+	// passForReplicasDisk keeps the local copies, because their removal would free nothing on another broker.
+	passForReplicasDisk
+)
+
+// applyToReplica applies the limits of age and size to one replica.
+func (re *Retention) applyToReplica(ctx context.Context, r *replica, kind passKind) (plan expiryPlan, err error) {
 	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
 		if err := r.p.VerifyMaxTimestamps(); err != nil {
 			return plan, err
@@ -134,7 +146,10 @@ func (re *Retention) applyToReplica(
 	waits := re.guard.KeepsRecords(r.Meta.Topic) != nil
 	limits := RetentionLimits(r.p.Settings())
 	limits.SmallBytes = 0 // left to runSmallSegments
-	limits.LocalSeals = limits.LocalSeals && scheduled
+	limits.LocalSeals = limits.LocalSeals && kind == scheduledPass
+	if kind == passForReplicasDisk {
+		limits.LocalAge, limits.LocalBytes = -1, -1
+	}
 	if waits {
 		limits.Age, limits.Bytes = config.Forever, config.Unlimited
 	}
@@ -161,7 +176,7 @@ func (re *Retention) applyToReplica(
 	}
 	re.uploads.commit(r, plan)
 	if plan.TrimBelow != cluster.NoOffset {
-		if scheduled {
+		if kind == scheduledPass {
 			re.recheckBelow(ctx, r, plan.TrimBelow)
 		}
 		if err := re.removeBelow(ctx, r, plan.TrimBelow, plan.Removals[0].Reason); err != nil {

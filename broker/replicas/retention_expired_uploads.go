@@ -41,13 +41,6 @@ type expiredUploads struct {
 	fullAt   sync.Map // partition -> when one of its replicas last reported a full disk
 }
 
-// NoteFullReplica tells a leader that one of its replicas is on a full or low disk, so that retention waits for no
-// upload.
-func (re *Retention) NoteFullReplica(tp cluster.TopicPartition) {
-	re.uploads.fullAt.Store(tp, re.uploads.now())
-	re.hosted.changes.Touch(tp) // a shorter retention may apply now, and the writes that would make it due have stopped
-}
-
 func (e *expiredUploads) hasFullReplica(tp cluster.TopicPartition) bool {
 	at, noted := e.fullAt.Load(tp)
 	return noted && e.now().Sub(at.(time.Time)) < fullReplicaTTL
@@ -110,7 +103,11 @@ func (e *expiredUploads) shortage(r *replica) string {
 // commit begins, continues or ends a replica's wait. Call it once the plan's log start offset is durable.
 func (e *expiredUploads) commit(r *replica, plan expiryPlan) {
 	if plan.unsavedReason != "" {
-		e.logger.Warn("retention has deleted records before their upload; they cannot return",
+		message := "retention has deleted records before their upload; they cannot return"
+		if !copiesToStore(r.p.Settings()) {
+			message = "retention has deleted records early; they cannot return"
+		}
+		e.logger.Warn(message,
 			"partition", r.Key.String(), "first_offset", plan.unsavedFrom, "last_offset", plan.LogStart-1,
 			"reason", plan.unsavedReason)
 	}

@@ -192,3 +192,50 @@ func TestAnUntieredTopicFallsBackOnlyToAWrittenRetention(t *testing.T) {
 		})
 	}
 }
+
+func TestAFollowersFullDiskGetsAPassAtOnce(t *testing.T) {
+	for name, peersHours := range map[string]string{"equal files": "168", "a stopped broker keeps more": "8760"} {
+		synctest.Test(t, func(t *testing.T) {
+			ctl := newController(t)
+			n := startNode(t, disktest.NewCrash(1), ctl, map[string]string{
+				"log.retention.hours": "168", "log.initial.task.delay.ms": "3600000",
+			}, "/data/logs")
+			defer n.kill()
+			n.m.Retention.catalog = func() watch.Catalog { return stampedCatalog{newest: new(atomic.Int64)} }
+			n.activate()
+			ctl.registerPeer(2, image.ProtectionLevel, map[string]string{"log.retention.hours": peersHours})
+			topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "false"})
+			synctest.Wait()
+			p := n.get(topic, 0)
+			for _, at := range []time.Time{time.Now().Add(-2 * week), time.Now()} {
+				n.produceAt(topic, at)
+				require.NoError(t, p.Roll())
+			}
+			pass()
+			require.Zero(t, p.LogStartOffset(), name)
+
+			n.m.Retention.NoteFullReplica(p.TopicPartition())
+			synctest.Wait()
+			require.EqualValues(t, 1, p.LogStartOffset(), name)
+			require.NotContains(t, n.log.String(), "their upload", "the topic is not tiered")
+		})
+	}
+}
+
+func TestAPassForAFollowersDiskKeepsTheLeadersLocalCopies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctl, remote := newController(t), &tier{}
+		n := tieredNode(t, disktest.NewCrash(1), ctl, remote, func(c *Config) { c.Broker.InitialTaskDelay = time.Hour })
+		defer n.stop()
+		topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "true", "local.retention.bytes": "1"})
+		n.sealSegments(topic, 3)
+		remote.set(3)
+		p := n.get(topic, 0)
+		n.m.Retention.NoteFullReplica(p.TopicPartition())
+		pass()
+		require.Zero(t, p.LocalLogStartOffset(), "nobody has checked that the store has them")
+		time.Sleep(time.Hour)
+		pass()
+		require.Positive(t, p.LocalLogStartOffset())
+	})
+}

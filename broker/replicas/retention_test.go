@@ -147,7 +147,7 @@ func TestRetentionOfWhatIsDeleted(t *testing.T) {
 		require.NotEmpty(t, plan.Removals, "there is something to do")
 		n.ctl.apply(command.TopicDeleted{Topic: topic})
 		synctest.Wait()
-		_, err := n.m.Retention.applyToReplica(t.Context(), r, true)
+		_, err := n.m.Retention.applyToReplica(t.Context(), r, scheduledPass)
 		require.ErrorIs(t, err, partition.ErrClosed)
 		n.m.Retention.applyAndReschedule(t.Context(), r)
 		require.Zero(t, n.m.Retention.Stats().RetentionFailures)
@@ -428,7 +428,7 @@ func TestOnlyScheduledPassesSealForLocalRetention(t *testing.T) {
 		synctest.Wait()
 		n.produceAt(topic, time.Now().Add(-time.Hour))
 		p := n.get(topic, 0)
-		plan, err := n.m.Retention.applyToReplica(t.Context(), n.m.hosted.lookup(p.TopicPartition()), false)
+		plan, err := n.m.Retention.applyToReplica(t.Context(), n.m.hosted.lookup(p.TopicPartition()), passForOwnDisk)
 		require.NoError(t, err)
 		require.False(t, plan.Roll)
 		for range 3 {

@@ -345,7 +345,7 @@ func (s *Space) applyRetention(ctx context.Context, here []*replica) {
 		if ctx.Err() != nil {
 			return
 		}
-		if _, err := s.retention.applyToReplica(ctx, r, false); err != nil {
+		if _, err := s.retention.applyToReplica(ctx, r, passForOwnDisk); err != nil {
 			s.logger.Debug("retention under disk pressure failed", "partition", r.Key.String(), "err", err)
 		}
 		_ = r.p.PurgeDeletedFiles()

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"strandline/broker/partition"
-	"strandline/metadata/config"
 )
 
 // fullDiskFlushMinBytes is the minimum space that uploads must be able to free for a full disk to trigger a flush.
@@ -19,9 +18,7 @@ func (f *Flusher) FlushFullDisks(ctx context.Context) {
 	img := f.Writer.cfg.Image()
 	full, low := f.OnFullDisks(), f.OnLowDisks()
 	items := append(flushItemsForUnsavedRecords(full), noticesOfLowDisks(low)...)
-	if img.Limits().Differ(config.AgeLimit) {
-		items = append(items, noticesOfUntieredFollowers(slices.Concat(full, low))...)
-	}
+	items = append(items, noticesOfUntieredFollowers(slices.Concat(full, low))...)
 	if len(items) > 0 {
 		for i := range items {
 			items[i].DiskFull = true
@@ -57,8 +54,8 @@ func noticesOfLowDisks(replicas []partition.Status) (items []FlushItem) {
 	return items
 }
 
-// noticesOfUntieredFollowers returns an item for each follower that does not upload. Its leader may then fall back to
-// its own, shorter retention (cleaner R11).
+// noticesOfUntieredFollowers returns an item for each follower that does not upload. Its leader then applies
+// retention at once, and may fall back to its own, shorter one (cleaner R11).
 func noticesOfUntieredFollowers(replicas []partition.Status) (items []FlushItem) {
 	for i := range replicas {
 		if s := &replicas[i]; !s.Tiered && !s.Leading && s.LocalBytes > 0 {

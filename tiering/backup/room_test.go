@@ -25,3 +25,12 @@ func TestAFollowerOnALowDiskAsksForNoSeal(t *testing.T) {
 		{LogEndOffset: 7},
 	}))
 }
+
+func TestAnUntieredFollowerTellsItsLeaderOfAFullDisk(t *testing.T) {
+	require.Equal(t, []FlushItem{{Sealed: true}}, noticesOfUntieredFollowers([]partition.Status{
+		{LocalBytes: 1},
+		{LocalBytes: 1, Leading: true},
+		{LocalBytes: 1, Tiered: true},
+		{},
+	}))
+}
