@@ -181,6 +181,16 @@ func (c *committer) FollowerIsCopyingCompactedLog() bool {
 		slices.ContainsFunc(c.mu.sync.followers, func(f follower) bool { return f.end < f.copyUntil })
 }
 
+// FollowerEndOffset returns a follower's log end offset as of its last fetch from this leader.
+func (c *committer) FollowerEndOffset(id cluster.BrokerID) (_ cluster.Offset, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if f := c.mu.sync.find(id); c.role.Load().leading && f != nil && f.hasFetched {
+		return f.end, true
+	}
+	return cluster.NoOffset, false
+}
+
 // mayBeElected is false only if this leader knows that a follower is outside the ISR and the ELR.
 func (c *committer) mayBeElected(id cluster.BrokerID) bool {
 	c.mu.Lock()

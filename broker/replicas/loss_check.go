@@ -90,7 +90,7 @@ func (m *Manager) verifyCopies(sources []cluster.BrokerID, tp cluster.TopicParti
 		defer cancel()
 		at, err := m.cfg.CheckReplica(ctx, source, tp, c)
 		if err != nil {
-			return at, fmt.Errorf("broker %d cannot confirm its copy: %w", source, err)
+			return at, fmt.Errorf("broker %d %w: %w", source, ErrCopyUnconfirmed, err)
 		}
 		// An empty answer, or a step without progress, verifies nothing. This replica must not discard records on its word.
 		if at.End == 0 || (c.Verify && at.Next <= c.Next) {

@@ -27,6 +27,9 @@ var (
 	errRolesChanged    = errors.New("the leader or the ISR changed during the check")
 )
 
+// ErrCopyUnconfirmed is the obstacle to healing if a replica in sync does not vouch for its copy, which may be damaged.
+var ErrCopyUnconfirmed = errors.New("cannot confirm its copy")
+
 // healPlan is why a damaged replica goes offline: to be reported as lost, reopened and truncated (M11).
 type healPlan struct {
 	from    cluster.Offset
@@ -83,8 +86,16 @@ type DamageReport struct {
 	TrimBefore cluster.Offset
 	Deletes    bool
 	Costs      partition.DamageCosts
-	// Sole is true if the partition has no other replica.
-	Sole bool
+	// Broker has this replica.
+	Broker cluster.BrokerID
+	// Follows is true if the partition has other replicas, and this one does not lead. The next four fields are then
+	// empty, as they are for a sole replica.
+	Follows bool
+	Others  OtherCopies
+	// OnlyOriginal is true if a move is adding all the other replicas.
+	OnlyOriginal bool
+	// Drained and Rebalancing say that the controller could start a cancelled move again.
+	Drained, Rebalancing bool
 	// Obstacle is why the replica is not being healed, or nil.
 	Obstacle error
 }
@@ -93,19 +104,20 @@ type DamageReport struct {
 func (m *Manager) DamagedReplicas() (all []DamageReport) {
 	for r, obstacle := range m.healing.current(&m.hosted) {
 		if damage := r.p.Damage(); len(damage) > 0 {
-			all = append(all, DamageReport{
+			d := DamageReport{
 				Topic:      r.Key.Topic,
 				Partition:  r.Key.Partition,
 				Damage:     damage,
 				TrimBefore: r.p.TrimPoint(damage[len(damage)-1]),
 				Deletes:    r.p.Settings().CleanupPolicy.Delete(),
 				Costs:      r.p.CostsOf(damage),
-				Sole:       !hasPeers(m.cfg.Watch.Image(), r.TopicPartition()),
 				Obstacle:   obstacle,
-			})
-			if _, err := m.currentHealSources(r); err != nil {
-				all[len(all)-1].Obstacle = err
 			}
+			if _, err := m.currentHealSources(r); err != nil {
+				d.Obstacle = err
+			}
+			m.describeOtherCopies(&d, r)
+			all = append(all, d)
 		}
 	}
 	slices.SortFunc(all, func(a, b DamageReport) int {

@@ -13,6 +13,11 @@ import (
 
 const restartFirstAdvice = "the disk gave a read error, which can pass, so restart this broker first; if the error returns, "
 
+// cancelMoveAdvice is for a damaged log whose only other replicas are being added. They seldom have all the records, and
+// the remedies of a sole replica lose less than their election.
+const cancelMoveAdvice = "restore the file from a copy and restart; or, unless the replica that a move is adding " +
+	"is in sync, cancel that move and any drain of this broker, and restart: this error then names what loses least"
+
 // openFailureAdvice returns the operator's remedy for a log that does not open. sole is true if the partition has no
 // other replica.
 func openFailureAdvice(f folder, err error, sole bool) string {

@@ -131,6 +131,9 @@ func (m *Manager) handleOpenFailure(r *replica, o openOptions, replicated bool, 
 	default:
 		r.from.changed = o.changed && again
 	}
+	if _, p, ok := m.cfg.Watch.Image().Partition(r.TopicPartition()); ok && damaged && isOnlyOriginal(p, m.self) {
+		remedy = cancelMoveAdvice
+	}
 	m.cfg.Logger.Error("replica cannot be opened",
 		"partition", r.Key.String(), "dir", r.dir.Path, "err", err, "remedy", remedy)
 	m.countUnreadableSideFile(r.folder, err)

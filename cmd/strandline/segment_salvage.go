@@ -68,7 +68,8 @@ func salvageFile(name string, execute bool) error {
 	cfg := locallog.Config{FS: fs, Dir: folder.Path(), Identity: logdir.LogIdentity(folder.Meta.Topic, folder.Key)}
 	plan, err := locallog.PlanSalvage(cfg, base)
 	if txns, ok := errors.AsType[locallog.SalvageTxnsError](err); ok {
-		return fmt.Errorf("%w; restore the file from a copy, or start the broker and give up all earlier records too, "+
+		return fmt.Errorf("%w; restore the file from a copy, or start the broker, which heals from any sound replica. "+
+			"Only if `strandline cluster status` then advises it, give up all earlier records too, "+
 			"tier included: `strandline topic trim %s --partition %d --before %d` shows that plan "+
 			"(a tiered or compacted topic needs --before %d, so copy its sound records elsewhere first)",
 			err, folder.Key.Topic, folder.Key.Partition, txns.Last.To, txns.Last.SegmentNext)
@@ -131,7 +132,7 @@ func printSalvageCautions(plan *locallog.Salvage) {
 	}
 	fmt.Fprintln(
 		output.Stdout,
-		"if the partition has another replica or the tier has this segment, the broker undoes the salvage and uses that copy",
+		"if the partition has another replica, even one that a move is adding, or the tier has this segment, the broker undoes the salvage",
 	)
 	fmt.Fprintln(output.Stdout, "nothing is changed until --execute is given")
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -21,6 +22,13 @@ func (p placed) zeroBlock(node int32, topic string, base, position int64) {
 	require.NoError(p.t, err)
 	_, err = f.WriteAt(make([]byte, 200), position)
 	require.NoError(p.t, errors.Join(err, f.Close()))
+}
+
+// secondBatchPosition returns where the first batch of a replica's first segment ends.
+func (p placed) secondBatchPosition(node int32, topic string) int64 {
+	data, err := os.ReadFile(filepath.Join(p.folder(node, topic), fmt.Sprintf("%020d.log", 0)))
+	require.NoError(p.t, err)
+	return 12 + int64(binary.BigEndian.Uint32(data[8:]))
 }
 
 func TestBadBlocks(t *testing.T) {
@@ -81,11 +89,14 @@ func TestRemediesForABadBlockThatIsNotHealed(t *testing.T) {
 	}
 	c.create("both", configs, 1, 2)
 	c.create("one", configs, 1, 2)
+	c.create("moved", configs, 1)
+	c.create("twice", configs, 1, 2)
 	var values []string
 	for i := range 3 {
 		values = append(values, strings.Repeat(fmt.Sprint(i), 1000))
-		c.Write("both", 0, values[i])
-		c.Write("one", 0, values[i])
+		for _, topic := range []string{"both", "one", "moved", "twice"} {
+			c.Write(topic, 0, values[i])
+		}
 	}
 	run := func(line string) {
 		_, stderr, code := c.Node(3).CLI("", strings.Fields(line)...)
@@ -96,7 +107,7 @@ func TestRemediesForABadBlockThatIsNotHealed(t *testing.T) {
 		defer reader.Close()
 		kit.Eventually(t, kit.ClusterTimeout, pattern, func() bool {
 			status, _, _ := c.Node(3).CLI("", "cluster", "status")
-			groups = regexp.MustCompile(topic + "-0: offsets 0 to 0 are damaged.*" + pattern).FindStringSubmatch(status)
+			groups = regexp.MustCompile(topic + `-0: offsets \d to \d are damaged.*` + pattern).FindStringSubmatch(status)
 			return groups != nil
 		})
 		return groups
@@ -107,6 +118,30 @@ func TestRemediesForABadBlockThatIsNotHealed(t *testing.T) {
 	run(awaitAdvice("both", "Only if no replica is sound, run `strandline (topic trim both .*?)`")[1])
 	require.Equal(t, values[1:], c.Read("both", 0, len(values)-1))
 
+	// A trim would take the first record too. The salvage needs a sole replica, whether the other is unfinished or damaged.
+	const salvage = "`strandline (topic reassign .*?)`. Then stop this broker, run `strandline (segment salvage .*?)`"
+	secondBatch := c.secondBatchPosition(1, "moved")
+	c.zeroBlock(1, "moved", 0, secondBatch)
+	run("topic reassign moved --partition 0 --replicas 2")
+	moved := awaitAdvice("moved", "So cancel the move.*"+salvage)
+	c.zeroBlock(1, "twice", 0, secondBatch)
+	c.zeroBlock(2, "twice", 0, secondBatch)
+	twice := awaitAdvice("twice", "Only if no replica is sound, make this the only replica with "+salvage)
+	run(moved[1])
+	run(twice[1])
+	require.Zero(t, c.Node(1).Stop())
+	for _, command := range []string{moved[2], twice[2]} {
+		_, stderr, code := kit.Run(kit.Binary(t), strings.Fields(command)...)
+		require.Zero(t, code, stderr)
+	}
+	c.Start(1)
+	for _, topic := range []string{"moved", "twice"} {
+		run("topic reassign " + topic + " --partition 0 --replicas 1,2")
+		c.AwaitInSync(topic)
+		require.Equal(t, []string{values[0], values[2]}, c.Read(topic, 0, 2))
+	}
+
+	c.AwaitInSync("one")
 	require.Zero(t, c.Node(2).Stop())
 	c.zeroBlock(1, "one", 0, 0)
 	awaitAdvice("one", "start its broker, list it first with topic reassign, and restart the leader")
