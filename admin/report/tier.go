@@ -1,6 +1,8 @@
 package report
 
 import (
+	"slices"
+
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
 	"strandline/metadata/config"
@@ -33,6 +35,8 @@ type Tier struct {
 	Partitions []TierPartition `json:"partitions"`
 	Backup     *Backup         `json:"backup,omitempty"`
 	Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
+	// Undoable lists those of Deleting that can still return, the last deleted first. Release 0.12 omits it.
+	Undoable []UndoableTopic `json:"undoable,omitempty"`
 	// ReadBackBytes counts the bytes of records that consumers have got from the store, since each broker's start.
 	ReadBackBytes int64 `json:"readBackBytes"`
 	// DeletionErrors say why the objects of deleted topics remain, and name each topic.
@@ -55,6 +59,25 @@ type Tier struct {
 	// ZoneUsage is sent between brokers, and Zones to clients. Both are set only if broker.rack is configured.
 	ZoneUsage *ZoneUsage `json:"zoneUsage,omitempty"`
 	Zones     *Zones     `json:"zones,omitempty"`
+}
+
+// UndoableTopic is a topic that was deleted within the recovery window.
+type UndoableTopic struct {
+	// Topic and Command are empty if the caller may not describe the topic.
+	Topic       string `json:"topic,omitempty"`
+	ID          string `json:"id"`
+	UndoUntilMs int64  `json:"undoUntilMs"`
+	// Command holds the arguments of the command with which the undo begins.
+	Command string `json:"command,omitempty"`
+}
+
+// BeyondUndo returns the ids of the deleted topics that still have objects, and cannot return.
+func (t *Tier) BeyondUndo() []string {
+	undoable := map[string]bool{}
+	for _, u := range t.Undoable {
+		undoable[u.ID] = true
+	}
+	return slices.DeleteFunc(slices.Clone(t.Deleting), func(id string) bool { return undoable[id] })
 }
 
 // DamagedObjects sums up the objects of one partition that a reader or `tier verify` could not read.

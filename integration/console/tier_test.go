@@ -46,6 +46,12 @@ func TestTierPageShowsBacklogLossAndBill(t *testing.T) {
 	b.Fill("[type=search]", markup)
 	b.See("#tier-topics .empty", markup)
 
+	cli(t, c, "cluster", "config", "set", "remote.recovery.window.ms=1h")
+	cli(t, c, "topic", "delete", "large")
+	b.Open("/console/tier")
+	b.Reloading("#undoable tbody", "large", "UTC", "strandline tier recover --topic large")
+	b.See("#tier .stats", "1 more can return")
+
 	store.Kill()
 	for range 3 {
 		c.Write("small", 0, strings.Repeat("x", 600<<10))

@@ -20,6 +20,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	holds := r.gatherHoldsDuring(ctx, q, func() { status = r.mergeTier(ctx, q) })
 	status.Holds = holds
 	status.AwaitsUploadsUntilMs = sweep.UploadWaits(r.Meta.Catalog(), r.Broker.TierDeleteDelay)
+	status.Undoable = r.undoableTopics(q, status.Store)
 	deriveTexts(&status)
 	return status, nil
 }

@@ -88,6 +88,7 @@ func redactTier(f finding.Filter, t report.Tier) report.Tier {
 	if f == nil {
 		return t
 	}
+	t.Undoable = nil        // it is listed after the merge, for the caller
 	if t.Undeleted == nil { // a broker of an older release does not send this field
 		t.Undeleted = findingsOf(report.CodeDeletionFails, t.DeletionErrors...)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/hold"
 	"strandline/metadata/access"
+	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 )
 
@@ -70,4 +72,33 @@ func (r *Reporter) prepareTrim(ctx context.Context, q Query) (undo report.Undo, 
 	undo, err = r.undo(ctx, q)
 	undo.Unsaved = unsaved
 	return undo, err
+}
+
+// undoableTopics lists the deleted topics that are within the store's recovery window, the last deleted first.
+func (r *Reporter) undoableTopics(q Query, store report.Store) (all []report.UndoableTopic) {
+	windowMs := cmp.Or(store.RecoveryWindowMs, r.recoveryWindowMs())
+	if windowMs == nil || *windowMs == 0 || q.img.AttachedLocation() != "" {
+		return nil
+	}
+	deleted := slices.SortedStableFunc(slices.Values(r.Meta.Catalog().DeletedTopics()),
+		func(a, b catalog.DeletedTopic) int { return cmp.Compare(b.DeletedMs, a.DeletedMs) })
+	namesakes := map[string]int{}
+	for _, d := range deleted {
+		namesakes[d.Name]++
+	}
+	for _, d := range deleted {
+		u := report.UndoableTopic{ID: d.Topic.String(), UndoUntilMs: d.DeletedMs + *windowMs}
+		if r.Now().UnixMilli() >= u.UndoUntilMs {
+			break
+		}
+		if !q.hidesTopic(d.Name) {
+			u.Topic = d.Name
+			u.Command = "tier recover --topic " + d.Name
+			if _, inUse := q.img.Topic(d.Name); inUse || namesakes[d.Name] > 1 { // the name may choose another topic
+				u.Command = "tier recover --topic " + u.ID
+			}
+		}
+		all = append(all, u)
+	}
+	return all
 }

@@ -22,6 +22,7 @@ func tierStatusHelp() string {
 		"The text lists the 20 largest topics. The figures of clients and of direct bytes cover all topics.\n\n" +
 		"JSON fields include:\n\n" +
 		"  unanswered  the brokers that did not answer\n" +
+		"  undoable    the deleted topics that can return: topic, id, undoUntilMs, command\n" +
 		"  damage      the missing or damaged objects\n" +
 		"  cost        dollarsPerMonth, items, observedSeconds, rough, startingBrokers, missingBrokers\n" +
 		"  zones       the last four of those, topics, clientsWithoutZone, clientsHeldBack, direct,\n" +

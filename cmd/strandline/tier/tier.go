@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -126,10 +127,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 		len(status.Partitions) > 0 {
 		fmt.Fprintln(w, "\nremote.recovery.window.ms is 0, so records that are deleted by mistake cannot be brought back")
 	}
-	if len(status.Deleting) > 0 {
-		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n",
-			output.Pluralize(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
-	}
+	printDeletedTopics(w, &status, c.Command)
 	for _, e := range status.DeletionErrors {
 		fmt.Fprintln(w, "cannot be deleted yet:", e)
 	}
@@ -140,6 +138,25 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	}
 	printCrossZoneTraffic(w, status.Zones)
 	return w.Flush()
+}
+
+// printDeletedTopics lists the deleted topics that still have objects. command turns arguments into a command line.
+func printDeletedTopics(w io.Writer, status *report.Tier, command func(args string) string) {
+	if len(status.Undoable) > 0 {
+		fmt.Fprintln(w, "\ndeleted topic\tcan return until\tthe undo begins with")
+	}
+	for _, u := range status.Undoable {
+		until := time.UnixMilli(u.UndoUntilMs).UTC().Format(time.RFC3339)
+		if u.Topic == "" {
+			fmt.Fprintf(w, "(hidden from you)\t%s\t-\n", until)
+		} else {
+			fmt.Fprintf(w, "%s\t%s\t%s\n", u.Topic, until, command(u.Command))
+		}
+	}
+	if ids := status.BeyondUndo(); len(ids) > 0 {
+		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n",
+			output.Pluralize(int64(len(ids)), "deleted topic"), strings.Join(ids, ", "))
+	}
 }
 
 func printTierPartitions(w io.Writer, partitions []report.TierPartition) {

@@ -44,3 +44,17 @@ func TestRemovingAMarkNeedsNoResume(t *testing.T) {
 	plan := &recovery.Plan{Topics: []recovery.PlanTopic{{Action: recovery.Unmark}}}
 	require.Equal(t, "The recovery is complete.", nextStepsText(nil, recovery.Request{Execute: true}, plan))
 }
+
+func TestATopicThatCanReturnIsNotCalledDeleting(t *testing.T) {
+	var out strings.Builder
+	printDeletedTopics(&out, &report.Tier{
+		Deleting: []string{"id1", "id2", "id3"},
+		Undoable: []report.UndoableTopic{
+			{Topic: "shop", ID: "id1", UndoUntilMs: 1000, Command: "tier recover --topic shop"},
+			{ID: "id2", UndoUntilMs: 2000},
+		},
+	}, func(args string) string { return "strandline " + args })
+	require.Contains(t, out.String(), "shop\t1970-01-01T00:00:01Z\tstrandline tier recover --topic shop\n")
+	require.Contains(t, out.String(), "(hidden from you)\t1970-01-01T00:00:02Z\t-\n")
+	require.Contains(t, out.String(), "deleting what is left of 1 deleted topic: id3\n")
+}

@@ -139,6 +139,15 @@ var topicsWithoutBackupListing = page.TableSpec[report.UncoveredTopic]{
 	Columns: []page.Column[report.UncoveredTopic]{{Title: "Topic"}, {Title: "Reason"}},
 }
 
+var undoableListing = page.TableSpec[report.UndoableTopic]{
+	Noun:    "topic",
+	Prefix:  "undoable.",
+	PerPage: 10,
+	Columns: []page.Column[report.UndoableTopic]{
+		{Title: "Topic"}, {Title: "Can return until"}, {Title: "The undo begins with"},
+	},
+}
+
 func crossZoneCostListing() page.TableSpec[*billing.ZoneTopic] {
 	type topic = *billing.ZoneTopic
 	name := func(t topic) string { return t.Topic }
@@ -178,6 +187,8 @@ type view struct {
 	Attached   page.Table[*attachedTopic]
 	Uncovered  page.Table[report.UncoveredTopic]
 	ZoneTopics page.Table[*billing.ZoneTopic]
+	Deleted    page.Table[report.UndoableTopic]
+	Erasing    int // deleted topics that still have objects, and cannot return
 }
 
 func serveTier(w http.ResponseWriter, r *http.Request) {
@@ -192,6 +203,8 @@ func serveTier(w http.ResponseWriter, r *http.Request) {
 	topics, total := usageByTopic(&v.Tier)
 	v.Stale = c.Stale
 	v.Total = total
+	v.Deleted = page.BuildTable(r, v.Undoable, undoableListing)
+	v.Erasing = len(v.BeyondUndo())
 	v.Topics = page.BuildTable(r, topics, usageListing(v.Cost != nil))
 	if v.Store.Attached {
 		v.Attached = page.BuildTable(r, attachedTopics(&v.Tier), attachedListing)
