@@ -195,7 +195,7 @@ func TestRemediesForATopicThatAnAttachmentLeavesOut(t *testing.T) {
 		view := startSite(t, 1, attachedTo(store))
 		view.run("topic", "create", "t")
 		view.Write("t", 0, "own")
-		command := view.says("if that one may go, stop its clients and run `strandline (topic delete t)`",
+		command := view.says("use a new cluster. Or, if that one may go, stop its clients and run `strandline (topic delete t)`",
 			"tier", "attach", "--execute")[0]
 		view.run(strings.Fields(command)...)
 		view.attach("--execute")

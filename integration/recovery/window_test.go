@@ -65,6 +65,9 @@ func TestDeletionsUploadFirstUnderAWindowSetAtRunTime(t *testing.T) {
 	want := s.records("deleted")
 	_, err := s.admin().DeleteTopic(t.Context(), "deleted")
 	require.NoError(t, err)
+	kit.Eventually(t, kit.ClusterTimeout, "the status names the deleted topic", func() bool {
+		return strings.Contains(s.run("tier", "status"), "strandline tier recover --topic deleted")
+	})
 	s.recover("--topic", "deleted", "--execute")
 	s.run("tier", "resume")
 	require.Equal(t, want, s.records("deleted"))
@@ -127,4 +130,34 @@ func TestADeletionUploadsTheRecordsBeforeAnOpenTransaction(t *testing.T) {
 	s.recover("--topic", "t", "--execute")
 	s.run("tier", "resume")
 	require.Equal(t, want, s.records("t"))
+}
+
+func TestRemediesForAnUndoWhoseNameIsInUse(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	store[windowKey] = "3600000"
+	s := startSite(t, 1, store)
+	for _, policy := range []string{"delete", "compact"} {
+		s.create(policy, 2, "cleanup.policy="+policy, "remote.storage.enable=true")
+		s.fill(policy, 2, 3, "old")
+		old := s.records(policy)
+		s.run("topic", "delete", policy)
+		s.create(policy, 1)
+		s.fill(policy, 1, 1, "new")
+		present := s.records(policy)
+
+		ways := s.says("`strandline (topic restore .*?)`.*`strandline (topic delete .*?)`. Then (--topic \\S+)",
+			"tier", "recover", "--topic", policy, "--execute")
+		s.run(strings.Fields(ways[0])...)
+		restored := s.records(policy + "-restored")
+		for _, partition := range []string{"-0", "-1"} {
+			require.Equal(t, old[policy+partition], restored[policy+"-restored"+partition])
+		}
+		require.Equal(t, present, s.records(policy))
+
+		s.run(strings.Fields(ways[1])...)
+		s.recover(append(strings.Fields(ways[2]), "--execute")...)
+		s.run("tier", "resume")
+		require.Equal(t, old, s.records(policy))
+	}
 }

@@ -156,7 +156,8 @@ func (p *attachPlanner) admit(t sourceTopic) {
 	case old == nil && nameInUse:
 		p.addObstacle(
 			newFinding("name-is-in-use", t.Name),
-			"the name %s is in use by another topic; if that one may go, stop its clients and run `strandline topic delete %[1]s`",
+			"the name %s is in use by another topic; name other topics with --topic, or use a new cluster. "+
+				"Or, if that one may go, stop its clients and run `strandline topic delete %[1]s`",
 			t.Name,
 		)
 	case old != nil && (old.AttachMode() != p.modeFor(t.Name) || old.AttachedAsOfMs() != p.asOfFor(t.Name)):

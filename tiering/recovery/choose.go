@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -33,6 +32,8 @@ type foundTopic struct {
 	seenMs, deletedMs int64
 	// marked is set if a manifest marks the topic as deleted.
 	marked bool
+	// settingsDeletedMs is the time of the deletion in the topic's saved settings, or 0.
+	settingsDeletedMs int64
 	// deletedEpoch is the topic's highest leader epoch at its last deletion.
 	deletedEpoch cluster.LeaderEpoch
 	// manifest is the latest manifest of any of the topic's partitions, or nil.
@@ -66,6 +67,7 @@ func (p *planner) findTopics() []*foundTopic {
 			t.clusterID = clusterID
 			t.described = true
 			t.seenMs = d.DeletedMs
+			t.settingsDeletedMs = d.DeletedMs
 			t.deletedEpoch = d.LeaderEpoch
 		}
 	}
@@ -229,40 +231,23 @@ func (p *planner) isJustRecovered(t *image.Topic) bool {
 // recovery, except for the schemas topic or when finishing a partial recovery, since the cluster may need the existing
 // topic by then.
 func (p *planner) reportNameInUse(t *foundTopic) {
-	remedy := fmt.Sprintf("if that one may go, stop its clients and run `strandline topic delete %s`", t.Name)
 	const schemas = "the schemas in the store do not return, because this cluster has registered others under their ids; to get them, recover into an empty cluster"
 	switch {
 	case t.Name == cluster.SchemasTopic && p.inherits && len(p.storeScan.topics[t.ID]) > 0:
 		p.addLoss(newFinding("schemas-do-not-return"), schemas)
 	case t.Name == cluster.SchemasTopic:
 		p.warn(newFinding("schemas-do-not-return"), schemas)
-	case p.isRequested(t):
-		// Once the operator has deleted the existing topic, the name would choose that one, as the last deleted.
+	case p.isRequested(t), !p.recoversAll, p.plan.TakesOverFrom != "", !p.img.IsPartlyRecovered():
 		p.addObstacle(newFinding("name-is-in-use", t.Name),
-			"the name %s is in use by another topic; %s. Then give the id in place of the name: --topic %s brings back %s",
-			t.Name, remedy, t.ID, t.description())
-	case !p.recoversAll || p.plan.TakesOverFrom != "" || !p.img.IsPartlyRecovered():
-		p.addObstacle(newFinding("name-is-in-use", t.Name), "the name %s is in use by another topic; %s", t.Name, remedy)
+			"the name %s is in use by another topic. %s", t.Name, p.waysPastNameInUse(t))
 	case len(p.storeScan.topics[t.ID]) == 0:
 		p.warn(newFinding("topic-stays-as-it-is", t.Name),
 			"%s stays as it is in this cluster; the lost cluster's topic of that name had no records in the store", t.Name)
 	default:
-		p.addLoss(
-			newFinding("name-is-in-use", t.Name),
-			"the records of the old %s do not return, because the name is in use by another topic; %s. Once the name is free, --topic %s brings them back",
-			t.Name,
-			remedy,
-			t.ID,
-		)
+		p.addLoss(newFinding("name-is-in-use", t.Name),
+			"the records of the old %s do not return, because the name is in use by another topic. %s",
+			t.Name, p.waysPastNameInUse(t))
 	}
-}
-
-// description tells a topic from the others that had its name.
-func (t *foundTopic) description() string {
-	if t.deletedMs == 0 {
-		return "the old topic"
-	}
-	return "the topic that was deleted at " + time.UnixMilli(t.deletedMs).UTC().Format(time.RFC3339)
 }
 
 func (p *planner) isRequested(t *foundTopic) bool { return isNamed(p.Names, t.Name, t.ID) }

@@ -160,8 +160,7 @@ func TestThePlanNamesWhatExistingTopicsInherit(t *testing.T) {
 func TestANameInUseDoesNotBlockOtherTopics(t *testing.T) {
 	old, w := lostCluster(t), newWorld(t, "new", 1, nil)
 	w.recoverTopic("urgent")
-	w.do(command.TopicCreated{ID: idOf("again"), Name: "rest", Partitions: 1},
-		command.PartitionsAdded{Topic: idOf("again"), Total: 1, Partitions: []command.NewPartition{newPartition(1)}})
+	w.createAgain("rest")
 	require.NoError(t, w.plan(Request{}, old).refusalError(), "the old topic has no objects")
 	v := w.survey(old)
 	v.partition(cluster.TopicPartition{Topic: idOf("rest")})

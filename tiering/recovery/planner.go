@@ -38,6 +38,8 @@ type planner struct {
 	*storeScan
 	window time.Duration
 	self   cluster.BrokerID
+	// storeURL is remote.store.url.
+	storeURL string
 	// static and defaults are this cluster's static and dynamic broker configs, as they will be after the recovery.
 	static, defaults map[string]string
 	topicDefaults    config.TopicDefaults
@@ -76,6 +78,7 @@ func newPlanner(v *storeScan, r Request, b config.Broker, store string) *planner
 		window:     v.img.RecoveryWindow(b.TierRecoveryWindow),
 		generation: v.owner.Generation,
 		self:       cluster.BrokerID(b.NodeID),
+		storeURL:   b.Store.URL,
 		static:     v.img.WithRegisteredTopicDefaults(b.Static),
 		defaults:   mergeConfigs(v.img.BrokerConfig(cluster.NoBroker), nil),
 		plan:       Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},

@@ -251,10 +251,14 @@ func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string
 		)
 	}
 	r.AcceptLoss = len(p.Lost) > 0
+	lead := "To carry this plan out"
+	if r.AcceptLoss {
+		lead = "First put back what the plan names as lost, if you have a copy, and plan again.\nTo go on without it"
+	}
 	if unmarked > 0 && topics == 0 && !p.RestoredDisks && !p.Whole {
 		return "Nothing was changed. This plan interrupts no client. To carry it out, run:\n  " + recoverCommandLine(c, r)
 	}
 	return "Records that were never uploaded do not return. Partitions may end at different moments, so a transaction\n" +
 		"may return in part, and a group may have passed input whose output is gone. The last deletions may be undone.\n" +
-		"Nothing was changed. To carry this plan out, run:\n  " + recoverCommandLine(c, r)
+		"Nothing was changed. " + lead + ", run:\n  " + recoverCommandLine(c, r)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/admin/client"
 	"strandline/admin/report"
 	"strandline/tiering/recovery"
 )
@@ -57,4 +58,12 @@ func TestATopicThatCanReturnIsNotCalledDeleting(t *testing.T) {
 	require.Contains(t, out.String(), "shop\t1970-01-01T00:00:01Z\tstrandline tier recover --topic shop\n")
 	require.Contains(t, out.String(), "(hidden from you)\t1970-01-01T00:00:02Z\t-\n")
 	require.Contains(t, out.String(), "deleting what is left of 1 deleted topic: id3\n")
+}
+
+func TestAPlanAdvisesAcceptLossOnlyAfterPuttingObjectsBack(t *testing.T) {
+	plan := &recovery.Plan{TakesOverFrom: "old"}
+	require.NotContains(t, nextStepsText(&client.Flags{}, recovery.Request{}, plan), "--accept-loss")
+	plan.Lost = []recovery.Loss{{}}
+	require.Regexp(t, "(?s)First put back.*To go on without it.*--accept-loss",
+		nextStepsText(&client.Flags{}, recovery.Request{}, plan))
 }
