@@ -55,7 +55,8 @@ check-store:
 	@[[ '$(STORE)' =~ ^(minio)?$$ ]] || { echo "STORE=$(STORE): want minio, or nothing for a directory" >&2; exit 2; }
 
 # Small segments, little local retention and short pauses, so that the tier and
-# compaction are seen at work after a few megabytes. The last line restores two
+# compaction are seen at work after a few megabytes. A recovery window of a day
+# lets the README's example undo a deletion. The last line restores two
 # defaults that --dev changes, so that the quick start shows the state of the backup
 # and keeps the usual disk reserve.
 run: SERVER = $(if $(STORE),@exec $(SHELL) cmd/run-minio.sh ./$(BIN),./$(BIN) server --dev --data-dir ./data)
@@ -64,6 +65,7 @@ run: check-store build ## a broker in the foreground on ./data, with a directory
 	  --set log.segment.bytes=1048576 --set log.roll.ms=10000 --set log.local.retention.bytes=4194304 \
 	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 \
 	  --set remote.log.manager.task.interval.ms=1000 --set log.cleaner.backoff.ms=2000 \
+	  --set remote.recovery.window.ms=86400000 \
 	  --set log.remote.copy.max.lag.ms=3600000 --set disk.reserved.bytes=268435456
 
 cluster: check-store build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs, and STORE=minio adds MinIO

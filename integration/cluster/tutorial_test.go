@@ -20,7 +20,7 @@ import (
 const pagePrelude = `
 trap 'for job in $(jobs -p); do kill $job; done; wait' EXIT
 await_eviction() {
-  while [ -n "$(find data/cluster*/*/logs/[a-z]*-[0-9] -name 00000000000000000000.log -size +0)" ]; do
+  while [ -n "$(find data -path '*/logs/[a-z]*-[0-9]/00000000000000000000.log' -size +0)" ]; do
     sleep 0.2
   done
 }
@@ -54,12 +54,23 @@ func TestTutorial(t *testing.T) {
 	})
 }
 
-// The brokers of make cluster have the segment size and local retention of make run.
+// The broker is that of make run, on other ports.
 func TestReadmeReadsFromTheTier(t *testing.T) {
 	t.Parallel()
 	kit.Tool(t, "kcat")
-	out := followSteps(t, pageSteps(t, "../../README.md"), "data/cluster")
+	line, err := exec.Command(kit.Tool(t, "make"), "-C", "../..", "-s", "-n", "-o", "build", "-o", "check-store", "run",
+		"BIN=bin/strandline").Output()
+	require.NoError(t, err)
+	clone, port := newClone(t), kit.FreePorts(t, 1)
+	broker := exec.Command("sh", "-c", fmt.Sprintf("exec %s --set listeners=PLAINTEXT://localhost:%d "+
+		"--set admin.listeners=http://localhost:0 --set schema.registry.listeners=http://localhost:0",
+		strings.TrimSpace(string(line)), port))
+	broker.Dir = clone
+	startScript(t, broker)("ready")
+
+	out := runSteps(t, pageSteps(t, "../../README.md"), clone, port)
 	require.Regexp(t, `read back: [1-9]`, out)
+	require.Contains(t, out, "deleted topic numbers")
 }
 
 // pageSteps joins a page's sh blocks.
@@ -69,18 +80,27 @@ func pageSteps(t *testing.T, name string) string {
 	return strings.Join(firstGroups(shellBlock, string(page)), "")
 }
 
-// followSteps runs a page's steps in one shell, and returns their output. Beside them, make cluster runs
-// in dir with the given variables. Each wc -l must print the number in its comment.
-func followSteps(t *testing.T, steps, dir string, variables ...string) string {
-	clone, port := t.TempDir(), kit.FreePorts(t, 6)
+// newClone returns a folder that has the binary where make builds it.
+func newClone(t *testing.T) string {
+	clone := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(clone, "bin"), 0o700))
 	require.NoError(t, os.Symlink(kit.Binary(t), filepath.Join(clone, "bin/strandline")))
+	return clone
+}
+
+// followSteps is runSteps beside make cluster, which runs in dir with the given variables.
+func followSteps(t *testing.T, steps, dir string, variables ...string) string {
+	clone, port := newClone(t), kit.FreePorts(t, 6)
 	script := clusterScript(t, filepath.Join(clone, dir), port, "SECURE=0")
 	script.Env = append(script.Env, variables...)
-	printed := startScript(t, script)
+	pid := startScript(t, script)(`zone b  pid (\d+)\n`)[1]
+	return runSteps(t, strings.ReplaceAll(steps, "PID", pid), clone, port)
+}
 
+// runSteps runs a page's steps in one shell, and returns their output. port replaces 9092. Each wc -l must print the
+// number in its comment.
+func runSteps(t *testing.T, steps, clone string, port int) string {
 	commands := strings.NewReplacer(
-		"PID", printed(`zone b  pid (\d+)\n`)[1],
 		"9092", strconv.Itoa(port),
 		"9094", strconv.Itoa(port+2),
 		"9096", strconv.Itoa(port+4),

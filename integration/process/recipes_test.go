@@ -168,6 +168,7 @@ func TestMakeRunKeepsItsFoldersAndSettings(t *testing.T) {
 		"log.remote.storage.compacted.enable": "true",
 		"log.remote.copy.max.lag.ms":          "3600000",
 		"disk.reserved.bytes":                 "268435456",
+		"remote.recovery.window.ms":           "86400000",
 		"group.initial.rebalance.delay.ms":    "0",
 		"schema.registry.listeners":           "http://localhost:8081",
 	} {
