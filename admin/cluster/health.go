@@ -106,8 +106,9 @@ func CheckHealth(s *report.Cluster, command func(args string) string) *HealthPro
 
 const OfflineRemedy = "An offline partition recovers by itself when a replica that was in sync returns with its disk."
 
-// WaitAdvice returns advice to wait for a comparison of logs, or for starting brokers with replicas of offline
-// partitions. Otherwise it returns "". An unclean election meanwhile could lose records needlessly.
+// WaitAdvice returns advice to wait for a comparison of logs or for starting brokers with replicas of offline
+// partitions, or to repair the source of a move. Otherwise it returns "". An unclean election meanwhile could lose
+// records needlessly.
 func WaitAdvice(s *report.Cluster, offline []report.Partition) string {
 	if slices.ContainsFunc(offline, func(p report.Partition) bool { return p.Electing }) {
 		return "The controller is comparing logs to elect leaders. Check again in a few seconds."
@@ -120,7 +121,7 @@ func WaitAdvice(s *report.Cluster, offline []report.Partition) string {
 		}
 	}
 	if len(starting) == 0 {
-		return ""
+		return unfinishedCopyAdvice(s, offline)
 	}
 	return fmt.Sprintf("Brokers with replicas of offline partitions are starting: %s. Check again when they are ready.",
 		output.IDList(starting))
@@ -188,4 +189,24 @@ func ElectCommandArgs(offline []report.Partition) (args string) {
 		args += " --without " + output.IDList(slices.Compact(without))
 	}
 	return args
+}
+
+// unfinishedCopyAdvice returns advice if an election would prefer a move's unfinished copy to an original replica whose
+// broker runs. A repair of the original usually loses much less.
+func unfinishedCopyAdvice(s *report.Cluster, offline []report.Partition) string {
+	running := nodesWhere(s, func(n report.Node) bool { return n.State == report.Active })
+	for _, p := range offline {
+		best, unknown := p.Longest()
+		if best == nil || !slices.Contains(p.Adding, best.Broker) {
+			continue
+		}
+		for _, c := range unknown {
+			if slices.Contains(running, c.Broker) && !slices.Contains(p.Adding, c.Broker) {
+				return fmt.Sprintf("The longest survivor of %s-%d is only the unfinished copy of a move, so follow the "+
+					"remedy in the log of broker %d first. If its disk is lost, stop that broker and check again.",
+					p.Topic, p.Partition, c.Broker)
+			}
+		}
+	}
+	return ""
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -139,4 +140,59 @@ func TestAFormerBrokerFailsTheCheckOnlyWithReplicas(t *testing.T) {
 	s.Nodes[0].Replicas, s.UnderReplicated = 0, 0
 	require.Nil(t, FirstProblem(s))
 	require.Equal(t, "node 1: drain it", Headlines(s, nil)[0].Cause)
+}
+
+func TestAFullDiskGetsNoShorterRetentionWhileSomethingElseHelps(t *testing.T) {
+	full := []cluster.BrokerID{1}
+	stopBroker := func(s *report.Cluster) { s.Nodes[1].State = report.Fenced }
+	for want, change := range map[string]func(*report.Cluster){
+		"Cancel the moves that add": func(s *report.Cluster) { s.Partitions = []report.Partition{{Adding: full}} },
+		"Wait for the moves":        func(s *report.Cluster) { s.Partitions = []report.Partition{{Removing: full}} },
+		"Bring node 2 back": func(s *report.Cluster) {
+			stopBroker(s)
+			s.UnderMinISR = 1
+		},
+		"Otherwise shorten the retention": func(s *report.Cluster) {
+			stopBroker(s) // the others commit without it
+			s.Partitions = []report.Partition{{Adding: []cluster.BrokerID{2}}}
+		},
+	} {
+		s := &report.Cluster{Quorum: true, Nodes: []report.Node{
+			{ID: 1, State: report.Active, Full: []string{"/data"}}, {ID: 2, State: report.Active},
+		}}
+		change(s)
+		remedy := fullDiskProblem(s).Remedy
+		require.Contains(t, remedy, want)
+		require.Equal(t, strings.Contains(want, "retention"), strings.Contains(remedy, "retention"), remedy)
+	}
+}
+
+func TestAnUnfinishedCopyIsNotElectedWhileItsSourceRuns(t *testing.T) {
+	for name, c := range map[string]struct {
+		source string
+		adding []cluster.BrokerID
+		elect  bool
+	}{
+		"the source runs":    {report.Active, []cluster.BrokerID{2}, false},
+		"the source is down": {report.Fenced, []cluster.BrokerID{2}, true},
+		"no move":            {report.Active, nil, true},
+	} {
+		s := &report.Cluster{
+			Quorum:  true,
+			Offline: 1,
+			Nodes:   []report.Node{{ID: 1, State: c.source}, {ID: 2, State: report.Active}},
+			Partitions: []report.Partition{{
+				Topic:  "t",
+				Leader: cluster.NoBroker,
+				Adding: c.adding,
+				Copies: []report.SurvivingReplica{{Broker: 1, Error: "damaged"}, {Broker: 2, EndOffset: 5}},
+			}},
+		}
+		remedy := CheckHealth(s, strings.TrimSpace).Remedy
+		require.Equal(t, c.elect, strings.Contains(remedy, "cluster elect"), name)
+		require.Equal(t, !c.elect, strings.Contains(remedy, "the log of broker 1 first"), name)
+		if c.elect {
+			require.Contains(t, remedy, OfflineRemedy+" If none will", name)
+		}
+	}
 }

@@ -124,7 +124,7 @@ func fullDiskProblem(s *report.Cluster) *HealthProblem {
 	if len(ids) == 0 {
 		return nil
 	}
-	h := &HealthProblem{Cause: output.FullDiskText(s), Remedy: fullDiskRemedy(s.Nodes), Severe: true}
+	h := &HealthProblem{Cause: output.FullDiskText(s), Remedy: fullDiskRemedy(s, ids), Severe: true}
 	if len(ids) > 1 {
 		h.Cause = nodesText(ids) + ": a log directory is full, writes are refused"
 	} else {
@@ -133,15 +133,27 @@ func fullDiskProblem(s *report.Cluster) *HealthProblem {
 	return h
 }
 
-// fullDiskRemedy names the store first if any broker cannot use it, because a follower's disk fills when its leader
-// does not upload.
-func fullDiskRemedy(nodes []report.Node) string {
-	advice := "grow its disk, or shorten the retention of its untiered topics"
-	if slices.ContainsFunc(nodes, func(n report.Node) bool { return n.StoreError != "" }) {
+// fullDiskRemedy names a shorter retention only if nothing else explains the full disks of these nodes. It names the
+// store first if any broker cannot use it, because a follower's disk fills when its leader does not upload.
+func fullDiskRemedy(s *report.Cluster, full []cluster.BrokerID) string {
+	isFull := func(id cluster.BrokerID) bool { return slices.Contains(full, id) }
+	anyNode := func(is func(report.Node) bool) bool { return slices.ContainsFunc(s.Nodes, is) }
+	anyPartition := func(is func(report.Partition) bool) bool { return slices.ContainsFunc(s.Partitions, is) }
+	stopped := nodesWhere(s, func(n report.Node) bool { return n.State == report.Fenced && n.Drain != report.Drained })
+	advice := "grow its disk or move replicas off it. Otherwise shorten the retention of its untiered topics"
+	switch {
+	case anyNode(func(n report.Node) bool { return n.StoreError != "" }):
 		advice = "mend the object store first, because only uploaded segments can leave the disk. " +
 			"`strandline tier status` says what waits. Meanwhile, grow the disk"
-	} else if slices.ContainsFunc(nodes, func(n report.Node) bool { return len(n.Holds) > 0 }) {
+	case anyNode(func(n report.Node) bool { return len(n.Holds) > 0 }):
 		advice = "first end the pause that `strandline tier status` names. Meanwhile, grow the disk"
+	case anyPartition(func(p report.Partition) bool { return slices.ContainsFunc(p.Adding, isFull) }):
+		advice = "cancel the moves that add replicas to it, which frees their copies, or grow its disk"
+	case len(stopped) > 0 && s.UnderMinISR > 0:
+		advice = "bring " + nodesText(stopped) + " back first, because records that too few replicas have " +
+			"can neither be uploaded nor expire. Meanwhile, grow the disk"
+	case anyPartition(func(p report.Partition) bool { return slices.ContainsFunc(p.Removing, isFull) }):
+		advice = "wait for the moves that take replicas off it, or grow its disk"
 	}
 	return hold.Sentences(advice, hold.TieredDeletionWarning)
 }

@@ -81,7 +81,7 @@ func (o Observation) topicObstacle(t Topic) (code finding.Code, why string) {
 		return CodeTopicStopped, t.Stopped
 	case !listed:
 		return "source-lacks-topic",
-			"the source does not list it; grant Read on it there, delete it here, or use `mirror failover --topic`"
+			"the source does not list it; grant Read on it there, or keep it with `mirror failover --topic`; if its records may be lost, delete it here"
 	case len(source.Partitions) != len(t.Leaders):
 		return "partition-counts-differ", fmt.Sprintf("it has %d partitions here and %d at the source",
 			len(t.Leaders), len(source.Partitions))

@@ -113,3 +113,9 @@ func TestAGroupThatReadsHereWithoutAnOffsetIsAnObstacle(t *testing.T) {
 	require.Equal(t, "group-is-behind", codesOf(o.Obstacles()))
 	require.Contains(t, o.Obstacles()[0].Text, "stop them until it is copied")
 }
+
+func TestATopicThatTheSourceLacksIsKeptBeforeItIsDeleted(t *testing.T) {
+	o := exactCopy()
+	clear(o.Source)
+	require.Regexp(t, "grant Read.*mirror failover.*if its records may be lost, delete it here", o.Obstacles()[0].Text)
+}

@@ -65,11 +65,7 @@ func (m *Manager) backfill(r *replica) error {
 		return err
 	}
 	if need > room {
-		return fmt.Errorf(
-			"they need about %d bytes and the directory can spare %d: add room, delete old records, or set remote.storage.enable=true",
-			need,
-			max(room, 0),
-		)
+		return noRoomForBackfill(need, room)
 	}
 	if err := r.p.Backfill(m.ctx); err != nil {
 		return err
@@ -77,4 +73,9 @@ func (m *Manager) backfill(r *replica) error {
 	m.cfg.Logger.Info("replica copied its oldest records from the tier that was switched off",
 		"partition", r.Key.String(), "from", s.LogStartOffset, "to", s.LocalLogStartOffset-1)
 	return nil
+}
+
+func noRoomForBackfill(need, room int64) error {
+	return fmt.Errorf("they need about %d bytes and the directory can spare %d: "+
+		"add room, or set remote.storage.enable=true; otherwise delete old records", need, max(room, 0))
 }

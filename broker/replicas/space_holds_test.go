@@ -84,6 +84,11 @@ func TestAdviceForTieredReplicasBeginsWithTheStore(t *testing.T) {
 	} {
 		require.Regexp(t, "^Check.*the store works.*untiered topics.*retention.bytes", diskShortageAdvice(s, nil, true))
 		require.NotContains(t, diskShortageAdvice(s, nil, false), "tier")
+		require.Regexp(
+			t,
+			"cancel moves to this broker.*move replicas off.*delete topics",
+			diskShortageAdvice(s, nil, false),
+		)
 	}
 }
 
@@ -165,4 +170,12 @@ func TestAHoldKeepsUploadedSegmentsOnTheDisk(t *testing.T) {
 			require.Positive(t, p.LocalLogStartOffset(), reason)
 		})
 	}
+}
+
+func TestABackfillWithoutRoomNamesDeletionLast(t *testing.T) {
+	require.Regexp(
+		t,
+		"can spare 0: add room.*remote.storage.enable=true.*otherwise delete",
+		noRoomForBackfill(9, -1).Error(),
+	)
 }

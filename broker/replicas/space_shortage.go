@@ -64,7 +64,10 @@ func diskShortageAdvice(s partition.DiskShortage, holds []*hold.Hold, hasTieredR
 	if hasTieredReplicas && len(holds) == 0 {
 		steps = append(steps, "check in `strandline tier status` that the store works and uploads keep up")
 	}
-	steps = append(steps, "to make room, "+roomAdvice(s)+", or move replicas to another log directory")
+	steps = append(
+		steps,
+		"to make room, "+roomAdvice(s)+", cancel moves to this broker, or move replicas off this directory",
+	)
 	switch {
 	case len(holds) > 0:
 		steps = append(steps, "as a last resort, trim untiered topics")

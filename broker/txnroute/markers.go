@@ -66,7 +66,7 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 		case <-slow.C:
 			slow.Reset(warnInterval)
 			r.warn(
-				"a transaction cannot end until its marker is committed; bring the partition's replicas back, or delete the topic",
+				"a transaction cannot end until its marker is committed; bring the partition's replicas back, as `strandline cluster status` advises",
 				"transactional_id",
 				m.TransactionalID,
 				"partitions",

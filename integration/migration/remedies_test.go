@@ -79,8 +79,8 @@ func TestRemediesForRecordsThatAMirrorCannotCopy(t *testing.T) {
 	}
 	strandline.command("", "mirror", "create", "old", "--source", old.Addr)
 
-	const remedy = "; delete the records up to there at the source, or leave the topic out with " +
-		"`strandline mirror alter --exclude`, delete it here, and copy it with MirrorMaker"
+	const remedy = "; leave the topic out with `strandline mirror alter --exclude`, delete it here, and copy it with " +
+		"MirrorMaker; or, if they may be lost, delete the records up to there at the source"
 	var status string
 	t.Cleanup(func() {
 		if t.Failed() {

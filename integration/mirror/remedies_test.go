@@ -20,7 +20,7 @@ import (
 
 // The tests of remedies read a message as an operator does, carry it out, and compare the records that remain.
 
-const copyAgainOrKeep = "delete the topic here to copy it again, or keep it with `strandline mirror failover --topic`"
+const copyAgainOrKeep = "keep the topic with `strandline mirror failover --topic`, or delete the topic here to copy it again"
 
 func (s side) statusSays(pattern string) {
 	s.t.Helper()

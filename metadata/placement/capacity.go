@@ -66,6 +66,6 @@ func (c Capacity) ExplainShortage(fullBrokers []cluster.BrokerID) string {
 		fills = append(fills, fmt.Sprintf("%d more brokers lack room", len(fullBrokers)-most))
 	}
 	return "The replicas do not fit: " + strings.Join(fills, "; ") +
-		". Delete topics, add a broker, or restart with a higher " +
-		"limit of open files (ulimit -n). broker.replicas.max overrides the limit."
+		". Add a broker, or restart with a higher limit of open files (ulimit -n). " +
+		"broker.replicas.max overrides the limit. Otherwise delete topics that you no longer need."
 }

@@ -85,3 +85,8 @@ func TestMovesFitInAnyOrderAndComeToAnEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestAShortageNamesDeletionLast(t *testing.T) {
+	text := Capacity{1: {Held: 4, Limit: 4}}.ExplainShortage([]cluster.BrokerID{1})
+	require.Regexp(t, `Add a broker.*ulimit.*broker\.replicas\.max.*Otherwise delete topics`, text)
+}

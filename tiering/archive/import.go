@@ -40,7 +40,7 @@ func (a *Archiver) beginImport(ctx context.Context, t *partitionTask, r Replica,
 // log. Importing anyway would lose records that another replica may still have.
 func errLeaderLacksLogStart(s uploadState) error {
 	return fmt.Errorf("the import of the compacted log waits, because this replica lacks the offsets %d to %d: "+
-		"elect a replica that has them; if none does, set retention.ms=-1, retention.bytes=-1 and "+
+		"start any stopped replica, and elect one that has them; if none does, set retention.ms=-1, retention.bytes=-1 and "+
 		"cleanup.policy=compact,delete, and delete the records below offset %d",
 		s.summary.LogStart, s.localStart-1, s.localStart)
 }

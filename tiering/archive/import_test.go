@@ -201,7 +201,8 @@ func TestLeaderWithoutTheHeadOfTheLogImportsNothing(t *testing.T) {
 		w.pass(time.Minute)
 		require.Zero(t, w.store.puts.Load())
 		require.Zero(t, w.summary(r).LogStart)
-		require.Contains(t, w.a.Status()[0].LastError.Text, "lacks the offsets")
+		require.Regexp(t, "lacks the offsets.*start any stopped replica.*if none does.*delete the records",
+			w.a.Status()[0].LastError.Text)
 		r.SetLogStartOffset(head)
 		w.pass(time.Minute)
 		w.requireArchived(r, end)

@@ -97,6 +97,7 @@ func TestAnotherStoreNeedsACompleteCopy(t *testing.T) {
 
 		g := newGate(t, files, moved)
 		requireRefusal(t, g.Verify(ctx), "strandline tier move s3://b/old s3://b/new")
+		require.Regexp(t, "tier move.*set it to.*a new node.*if those records may be lost, delete", g.Verify(ctx).Error())
 		require.NoError(t, g.ownership.PutOwner(ctx, Owner{LocationID: "loc", Generation: 1}))
 		requireRefusal(t, g.Verify(ctx), "1 of 1 live remote segments are missing")
 		overwrite(t, moved, segmentKey("new"), "ab")

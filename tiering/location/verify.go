@@ -132,7 +132,7 @@ func (g *Gate) compareStores(
 		configured = "not set, which means " + configured
 	}
 	return fmt.Errorf(
-		"%s is %s, but %d live remote segments are in %s (location %s): %s, or delete their topics first, or give a new node log.dirs, metadata.log.dir and remote.cache.dir of its own",
+		"%s is %s, but %d live remote segments are in %s (location %s): %s, or give a new node log.dirs, metadata.log.dir and remote.cache.dir of its own; or, if those records may be lost, delete their topics first",
 		key,
 		configured,
 		segments,

@@ -58,7 +58,7 @@ func (b BadObject) Remedy() string {
 	}
 	restore := "put the object back from a copy of the bucket; it is read again by itself, and `strandline tier verify` confirms that. "
 	if b.Segment.Repairable() {
-		restore = "a replica that still has its records uploads it again, or logs why it cannot. Otherwise " + restore
+		restore = "a replica that still has its records uploads it again, or logs why it cannot, so start any stopped broker. Otherwise " + restore
 	}
 	restore += "Before you delete anything, check that the store is the right one, and that a directory's disk is mounted. "
 	switch noRecords := b.Segment.ID == (cluster.SegmentID{}); {

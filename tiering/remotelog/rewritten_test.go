@@ -372,6 +372,7 @@ func TestRemedyForATopicThatRefusesDeleteRecords(t *testing.T) {
 		require.NoError(t, w.store.Delete(t.Context(), w.live(r)[0].Key))
 		_, err := w.read(r, 0, 1)
 		require.ErrorIs(t, err, remotelog.ErrMissingObject)
-		require.Contains(t, w.log.BadObjects()[0].Remedy(), "cleanup.policy=compact,delete")
+		require.Regexp(t, "start any stopped broker.*put the object back.*If there is no copy.*compact,delete.*topic trim",
+			w.log.BadObjects()[0].Remedy())
 	})
 }

@@ -35,7 +35,7 @@ type stopError string
 func (e stopError) Error() string { return string(e) }
 
 const (
-	remedyCopyAgain      = "delete the topic here to copy it again, or keep it with `strandline mirror failover --topic`"
+	remedyCopyAgain      = "keep the topic with `strandline mirror failover --topic`, or delete the topic here to copy it again"
 	remedyRaiseRetention = "raise delete.retention.ms at the source, then " + remedyCopyAgain
 	// Keeping the topic is no remedy here: it would lack all records after the transaction.
 	remedyPauseCompaction = "pause compaction at the source until the copy has caught up, with a min.compaction.lag.ms above the age of the " +
@@ -53,8 +53,8 @@ func isTooLarge(err error) bool {
 // waitReason explains an error to the operator.
 func waitReason(err error) string {
 	// MirrorMaker cannot write to a mirror topic, and the mirror would create a deleted one again.
-	const remedy = "; delete the records up to there at the source, or leave the topic out with " +
-		"`strandline mirror alter --exclude`, delete it here, and copy it with MirrorMaker"
+	const remedy = "; leave the topic out with `strandline mirror alter --exclude`, delete it here, and copy it with " +
+		"MirrorMaker; or, if they may be lost, delete the records up to there at the source"
 	switch {
 	case isTooLarge(err):
 		return "the source's next batch is larger than 100 MiB" + remedy
