@@ -47,8 +47,8 @@ type Config struct {
 	DiskFull func() bool
 	// DiskLow says that free space is so close to the reserve that mirrors must pause. Nil: never.
 	DiskLow func() bool
-	// Withheld returns a hold while the leader must neither append nor raise the log start offset. It must not block,
-	// and may be nil.
+	// Withheld returns a hold while the leader must neither append, raise the log start offset, nor let a reader
+	// skip offsets that the catalog lacks. It must not block, and may be nil.
 	Withheld func(cluster.TopicPartition) *hold.Hold
 	// Shortage returns the reason why the log directory counts as full, which wraps a DiskShortage. It may be nil.
 	Shortage func() error

@@ -82,6 +82,9 @@ func (rd *reader) readLocal(req ReadRequest) (ReadResult, error) {
 			if req.Offset < rd.remoteOnlyEndOffset() || rd.uploadingCompactedLog() {
 				break // a repair of the catalog, or another replica's import, will bring the offset
 			}
+			if rd.CheckWritable() != nil {
+				break // the catalog may be stale, and a follower would keep the gap after `tier recover` has filled it
+			}
 			req.Offset = local // neither tier has the offset: go on with the next record
 		}
 		slice, err := rd.readLogSlice(&req, bound)
