@@ -12,5 +12,14 @@ const (
 	HoldOffline RecoveryHold = 2
 )
 
-// ProducerIDGap is how far a recovery raises the next producer id above all known ones.
-const ProducerIDGap = 1_000_000
+// A recovery raises these counters so far above the highest known values, because clients may have seen higher values
+// that were never saved.
+const (
+	LeaderEpochGap = 1000
+	ProducerIDGap  = 1_000_000
+	SchemaIDGap    = 2000
+)
+
+// LastResortWithoutQuorum follows the advice to start the missing voters.
+const LastResortWithoutQuorum = "if half of them or more have lost their disks for good, " +
+	"the last resort is `strandline cluster force-quorum` on a stopped survivor"

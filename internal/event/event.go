@@ -20,6 +20,7 @@ const (
 	Broker         = "broker"          // the controller has registered, unfenced or unregistered a broker
 	Fenced         = "fenced"          // the controller has fenced or sidelined a broker
 	Controller     = "controller"      // the node has become the active controller
+	ForcedQuorum   = "forced-quorum"   // the node leads after `strandline cluster force-quorum`
 	Leaders        = "leaders"         // partitions have changed their leaders
 	OffsetsExpired = "offsets-expired" // a group has lost offsets to offsets.retention.minutes
 	FailedLogins   = "failed-logins"   // a count of failed logins
@@ -32,7 +33,7 @@ const (
 // Kinds lists every kind.
 var Kinds = []string{
 	Change, Start, Stop, UncleanStop, Broker, Fenced, Controller, Leaders, OffsetsExpired, FailedLogins, Denied, Resolved,
-	Dropped, Problem,
+	Dropped, Problem, ForcedQuorum,
 }
 
 // The attributes with the effect of a change of configs or quotas. Release 0.11 wrote none of them.

@@ -169,7 +169,7 @@ func (c *Controller) OnLogs(q longestlog.Query, answers []longestlog.Answer, now
 	if b, ok := c.img.Broker(q.Broker); !c.active || !ok || b.Epoch != q.BrokerEpoch {
 		return Output{}
 	}
-	c.resetOutputAndSetTime(now)
+	c.beginCall(now)
 	delete(c.comparisons.asking, q.Broker)
 	for _, a := range answers {
 		l := c.comparisons.byPartition[a.Question.Partition]

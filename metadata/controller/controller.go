@@ -166,6 +166,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 	records = append(records, c.scramDecoySeedRecords(img.Access())...) // an earlier release stored users without a seed
 	c.sequence = 0
 	_ = c.appendCommand(0, records) // fails, and logs the error, if epoch is older than the image's controller epoch
+	c.completeForcedQuorum()
 	c.reconcilePartitions()
 	return c.takeOutput(nil)
 }
@@ -214,7 +215,7 @@ func (c *Controller) OnCommitted(img *image.Image, now time.Time) Output {
 	if !c.active || img.ControllerEpoch() != c.epoch {
 		return Output{}
 	}
-	c.resetOutputAndSetTime(now)
+	c.beginCall(now)
 	done, registered := img.Meta().Sequence, false
 	n := 0
 	for ; n < len(c.inflight) && c.inflight[n].Sequence <= done; n++ {
@@ -251,7 +252,7 @@ func (c *Controller) OnCommitted(img *image.Image, now time.Time) Output {
 
 // Handle processes one request. Later calls assume that the returned commands have been proposed.
 func (c *Controller) Handle(req request.Request, now time.Time) Output {
-	c.resetOutputAndSetTime(now)
+	c.beginCall(now)
 	if !c.active || c.img.ControllerEpoch() != c.epoch {
 		return c.takeOutputWithResult(nil,
 			request.Refuse(request.ErrNotController, "node %d is not the active controller", c.cfg.Node))
@@ -349,7 +350,7 @@ func (c *Controller) Tick(now time.Time) Output {
 	if !c.active {
 		return Output{}
 	}
-	c.resetOutputAndSetTime(now)
+	c.beginCall(now)
 	c.noteOwnFaults(now.Sub(c.lastTick))
 	c.fenceSilentBrokers(now.Sub(c.lastTick))
 	c.expireSessions()
@@ -370,10 +371,18 @@ func (c *Controller) FenceDeadBroker(id cluster.BrokerID, epoch cluster.BrokerEp
 	if !c.active || !ok || b.Epoch != epoch || b.Fenced {
 		return Output{}
 	}
-	c.resetOutputAndSetTime(now)
+	c.beginCall(now)
 	c.fence(b)
 	c.reconcilePartitions()
 	return c.takeOutput(nil)
+}
+
+// beginCall starts the output of a call. After a Reset, that may have to complete a forced quorum first (N18).
+func (c *Controller) beginCall(now time.Time) {
+	c.resetOutputAndSetTime(now)
+	if c.active {
+		c.completeForcedQuorum()
+	}
 }
 
 func (c *Controller) resetOutputAndSetTime(now time.Time) {

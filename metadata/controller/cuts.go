@@ -13,12 +13,19 @@ func (d *partitionDraft) cutsLog() bool {
 	// While a partition has a leader, a replica can join the ISR and take over in one change.
 	elected := d.Leader != cluster.NoBroker && (d.old.Leader == cluster.NoBroker || d.uncleanly)
 	complete := slices.Contains(d.old.ISR, d.Leader) || slices.Contains(d.old.ELR, d.Leader)
-	return elected && !complete && !d.topic.AttachMode().ReadOnly() // such replicas keep no records
+	return elected && !complete
 }
 
 // trackCut adds the cut of a finished draft to the set, if it has one.
 func (c *changeSet) trackCut(d *partitionDraft) {
-	if !d.cutsLog() || !c.c.img.RecordsCuts() {
+	if d.cutsLog() {
+		c.addCut(d)
+	}
+}
+
+// addCut adds a cut at the leader epoch of a finished draft to the set.
+func (c *changeSet) addCut(d *partitionDraft) {
+	if d.topic.AttachMode().ReadOnly() || !c.c.img.RecordsCuts() { // read-only replicas keep no records
 		return
 	}
 	if c.cuts == nil {

@@ -60,6 +60,8 @@
 //   - N16 No broker registers with a file that shortens a protected topic. A client can protect
 //     a topic only if all brokers keep the same records of it.
 //   - N17 A rebalance by load starts only the moves of its request, under the controller that took it.
+//   - N18 After a forced quorum, nothing else is decided until the topics are held, and leader epochs,
+//     producer ids and schema ids have jumped (forced_quorum.go).
 //
 // Errors: *request.Error with one of that package's sentinels; ErrUnfinished.
 package controller

@@ -27,6 +27,8 @@ type partitionDraft struct {
 	comparing bool
 	// emptied lists the replicas of RegisterBroker.Missing whose disk does not count as replaced.
 	emptied []cluster.BrokerID
+	// doubted lists the replicas that the stale metadata of a forced quorum may wrongly show as complete.
+	doubted []cluster.BrokerID
 	// forced raises the partition epoch even if nothing else changes.
 	forced bool
 }
@@ -101,7 +103,8 @@ func (d *partitionDraft) mayHaveLostRecords(id cluster.BrokerID) bool {
 	b := d.set.brokers[id]
 	// An unclean stop may have lost unsynced records. It counts only while the broker is fenced, because the broker is
 	// unfenced only after it has left every ISR and ELR (N3).
-	return d.diskReplaced(id) || (b.Fenced && b.Unclean) || d.isReplicaOffline(b) || slices.Contains(d.emptied, id)
+	return d.diskReplaced(id) || (b.Fenced && b.Unclean) || d.isReplicaOffline(b) || slices.Contains(d.emptied, id) ||
+		slices.Contains(d.doubted, id)
 }
 
 func (d *partitionDraft) isReplica(id cluster.BrokerID) bool { return slices.Contains(d.Replicas, id) }

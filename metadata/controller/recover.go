@@ -36,31 +36,36 @@ func (c *Controller) markRecovery(r request.MarkRecovery) error {
 }
 
 func (c *Controller) markRestore(r request.MarkRestore) error {
-	mark := image.RestoreRecords(r.Number, r.Stage)
 	switch known := c.img.RestoreNumber(); {
 	case r.Number == known && r.Stage > c.img.RestoreStage():
-		return c.propose(mark)
+		return c.propose(image.RestoreRecords(r.Number, r.Stage))
 	case r.Number <= known:
 		return nil
 	}
+	if _, exists := c.img.Topic(cluster.SchemasTopic); !exists {
+		r.SkipSchemaIDs = 0
+	}
+	return c.beginRestore(r)
+}
+
+// beginRestore holds all topics, skips producer ids and schema ids, and records the restore.
+func (c *Controller) beginRestore(r request.MarkRestore) error {
 	if err := c.raiseLevelForRecovery(); err != nil {
 		return err
 	}
 	var records []command.Record
 	for t := range c.img.Topics() {
-		if t.Hold == cluster.NoHold && !cluster.IsCoordinatorTopic(t.Name) {
+		// An attached topic deletes nothing, and a hold would mean that its attachment is unfinished.
+		if t.Hold == cluster.NoHold && !cluster.IsCoordinatorTopic(t.Name) && !t.IsAttached() {
 			records = append(records, command.TopicHeld{Topic: t.ID, Hold: cluster.HoldDeletion})
 		}
 	}
-	if _, exists := c.img.Topic(cluster.SchemasTopic); exists {
-		last := min(c.img.LastSchemaID()+r.SkipSchemaIDs, math.MaxInt32)
-		records = append(records, c.img.LastSchemaIDRecords(last)...)
-	}
+	records = append(records, c.img.LastSchemaIDRecords(min(c.img.LastSchemaID()+r.SkipSchemaIDs, math.MaxInt32))...)
 	if next := c.img.NextProducerID() + cluster.ProducerIDGap; next < producerIDLimit {
 		records = append(records, command.ProducerIDsAllocated{Next: next})
 	}
 	// The mark goes last. The records may take several commands, and a repeated request stops at the mark.
-	return c.propose(append(records, mark...))
+	return c.propose(append(records, image.RestoreRecords(r.Number, r.Stage)...))
 }
 
 func (c *Controller) recoverTopics(r request.RecoverTopics) error {

@@ -20,6 +20,7 @@ const (
 	loneDefaultsPseudoBroker    cluster.BrokerID = -31   // a lone broker's static retention defaults
 	loadRunPseudoBroker         cluster.BrokerID = -34   // the latest rebalance by load
 	skippedOffsetsPseudoBroker  cluster.BrokerID = -35   // the offsets that mirrors have skipped
+	forcedQuorumPseudoBroker    cluster.BrokerID = -36   // the forced quorums
 	cutsPseudoBrokerMax         cluster.BrokerID = -1000 // the cuts, in cutsPseudoBrokers ids from here downwards
 )
 

@@ -25,6 +25,7 @@ type HistoryPoint struct {
 }
 
 // RestoreNumber identifies the last restore of disks that the cluster has noticed. It is 0 without one, and only rises.
+// A forced quorum counts as a restore.
 func (i *Image) RestoreNumber() uint32 {
 	number, _ := strconv.ParseUint(i.configs[restorePseudoBroker][restoreNumberKey], 10, 32)
 	return uint32(number)
@@ -32,7 +33,11 @@ func (i *Image) RestoreNumber() uint32 {
 
 // RestoreStage says how far the operator has dealt with that restore. It is 0 without one.
 func (i *Image) RestoreStage() request.RestoreStage {
-	stage, _ := strconv.Atoi(i.configs[restorePseudoBroker][restoreStageKey])
+	text, restored := i.configs[restorePseudoBroker][restoreStageKey]
+	if !restored {
+		return 0 // each append asks, and the error of Atoi would be an allocation
+	}
+	stage, _ := strconv.Atoi(text)
 	return request.RestoreStage(stage)
 }
 

@@ -47,9 +47,9 @@ type joinReply struct {
 func (n *Node) serveJoin(ctx context.Context, _ peer.Identity, req joinRequest) (joinReply, error) {
 	report := clocks.Instant{Wall: req.Info.Clock, Uptime: n.clock.instant().Uptime}
 	err := n.admitNode(ctx, &req)
-	if errors.Is(err, errDivergedFromMajority) {
+	if errors.Is(err, errDivergedFromMajority) || errors.Is(err, errGivenUp) {
 		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Info.Node.ID, req.Info.Node.Address, err))
-		return joinReply{Diverged: true}, nil
+		return joinReply{Info: n.localInfo(), Diverged: true}, nil
 	}
 	if refusal, ok := errors.AsType[*ConfigError](err); ok {
 		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Info.Node.ID, req.Info.Node.Address, refusal))
@@ -125,6 +125,10 @@ func (n *Node) admitNode(ctx context.Context, req *joinRequest) error {
 		return err
 	}
 	self, c := n.localInfo(), &req.Info
+	// A node that asks for permission discards its metadata next, and returns with a new directory id.
+	if req.Stage != stageRequestingPermission && self.GivenUp.has(c.raftServerID()) {
+		return errGivenUp
+	}
 	if c.Process != self.Process {
 		if err := n.checkJoiner(ctx, &self, c); err != nil {
 			return err

@@ -27,11 +27,16 @@ const (
 	divergedFileName = "diverged"
 )
 
-// serveHistoryCheckedStream sends this node's metadata history on an incoming connection, then passes the connection to
-// Raft.
+// streamHeader is what the accepting node sends first on a historyCheckedRaftStream.
+type streamHeader struct {
+	state.History
+	GivenUp givenUpDirectories `json:"givenUp,omitempty"`
+}
+
+// serveHistoryCheckedStream sends a streamHeader on an incoming connection, then passes the connection to Raft.
 func (s *raftStreamLayer) serveHistoryCheckedStream(c net.Conn, from peer.Identity) {
-	history, _ := json.Marshal(s.n.state.History()) // numbers always encode
-	if _, err := c.Write(history); err != nil {
+	header, _ := json.Marshal(streamHeader{s.n.state.History(), s.n.givenUp()}) // numbers and strings always encode
+	if _, err := c.Write(header); err != nil {
 		_ = c.Close()
 		return
 	}
@@ -42,7 +47,7 @@ func (s *raftStreamLayer) serveHistoryCheckedStream(c net.Conn, from peer.Identi
 // empty if the peer runs an older release that does not send it.
 func (n *Node) openRaftStreamAndReadHistory(
 	ctx context.Context, to peer.Endpoint,
-) (c net.Conn, found peer.Identity, h state.History, err error) {
+) (c net.Conn, found peer.Identity, h streamHeader, err error) {
 	c, found, err = n.cfg.Mesh.Open(ctx, to, historyCheckedRaftStream)
 	if errors.Is(err, peer.ErrNotServed) {
 		var plain net.Conn
@@ -120,7 +125,11 @@ func (n *Node) checkJoinerHistory(req *joinRequest) error {
 			}
 		}
 	}
-	if majorityOverrulesNode(agreeing, len(voters), req.Voters) {
+	nodeVoters := req.Voters
+	if !req.Info.GivenUp.includes(n.givenUp()) {
+		nodeVoters = nil // a forced quorum has replaced them
+	}
+	if majorityOverrulesNode(agreeing, len(voters), nodeVoters) {
 		return errDivergedFromMajority
 	}
 	return err
@@ -153,9 +162,33 @@ func (n *Node) checkForOtherController(ctx context.Context) {
 	}
 	reply, err := peer.Call[joinReply](ctx, n.cfg.Mesh, rival, joinMethod,
 		n.fillJoinRequest(joinRequest{Stage: stageFollowing}))
-	if err == nil && reply.Diverged && n.cfg.Fatal != nil {
-		n.fatalHandler()(n.dir.markDiverged(rival.Node))
+	if err != nil || !reply.Diverged {
+		return
 	}
+	if err := n.takeVerdict(rival.Node, &reply.Info); isPermanent(err) {
+		n.failIfPossible(err)
+	} else {
+		n.warn(err.Error())
+	}
+}
+
+// takeVerdict acts on a controller's finding that this node's metadata has diverged. The error is permanent unless that
+// controller has missed a forced quorum, and so is the one that has diverged (D11).
+func (n *Node) takeVerdict(controller cluster.BrokerID, info *nodeInfo) error {
+	switch self := n.localInfo(); {
+	case !info.GivenUp.includes(self.GivenUp):
+		return fmt.Errorf(
+			"node %d acts as a controller without knowing of the forced quorum; %s",
+			controller,
+			stopRivalRemedy,
+		)
+	case info.GivenUp.excludes(&self):
+		return n.dir.markDiverged(givenUpReason(controller))
+	}
+	return n.dir.markDiverged(fmt.Sprintf(
+		"its metadata has diverged from that of the controller, node %d, and of most voters, as after a restore from backups",
+		controller,
+	))
 }
 
 // fillJoinRequest adds this node's info, history and voters to a join request.
@@ -166,12 +199,8 @@ func (n *Node) fillJoinRequest(req joinRequest) joinRequest {
 	return req
 }
 
-// markDiverged records on disk that the controller found this metadata diverged, and returns the error.
-func (d *metadataDir) markDiverged(controller cluster.BrokerID) error {
-	reason := fmt.Sprintf(
-		"its metadata has diverged from that of the controller, node %d, and of most voters, as after a restore from backups",
-		controller,
-	)
+// markDiverged records on disk why the cluster has refused this metadata, and returns the error.
+func (d *metadataDir) markDiverged(reason string) error {
 	err := disk.WriteFileAtomic(d.fs, path.Join(d.path, divergedFileName), []byte(reason+"\n"))
 	return errors.Join(d.divergedError(reason), err)
 }
@@ -191,9 +220,7 @@ func (n *Node) finishRejoin(ctx context.Context) error {
 	if !n.dir.rejoinRequested() {
 		return nil
 	}
-	// The logs have also diverged, even without the marker file, if they refer to a metadata index that the cluster
-	// lacks.
-	if logs := n.cfg.Logs; logs != nil && (n.dir.checkNotDiverged() != nil || logs.SeenIndex() > n.Image().Index()) {
+	if logs := n.cfg.Logs; logs != nil && n.logsHaveDiverged(logs) {
 		if err := logs.Adopt(ctx); err != nil {
 			return fmt.Errorf("fitting the logs to the cluster's metadata: %w", err)
 		}
@@ -204,6 +231,13 @@ func (n *Node) finishRejoin(ctx context.Context) error {
 		return err
 	}
 	return n.dir.remove(rejoinFileName)
+}
+
+// logsHaveDiverged reports whether the logs of a rejoining node may have been written under other metadata than the
+// cluster's. The marker file alone cannot tell, because it is lost with the metadata's disk.
+func (n *Node) logsHaveDiverged(logs Logs) bool {
+	img := n.Image()
+	return n.dir.checkNotDiverged() != nil || logs.SeenIndex() > img.Index() || missedForcedQuorum(img, n.id, logs.IDs())
 }
 
 func (d *metadataDir) divergedError(reason string) error {

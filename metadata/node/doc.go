@@ -47,6 +47,9 @@
 //     A node stops for that only if most voters agree with the controller (divergence.go).
 //   - D10 In a cluster, Start returns only after an exchange of clocks with the controller. A controller whose clock
 //     is in doubt (clocks.View) stores no stamp that expiry reads; Submit repeats such a request.
+//   - D11 A directory that a forced quorum has given up gets no Raft stream and no answer to a request. Its node stops
+//     once it meets one that knows, and its logs count as diverged. A controller that has missed a forced quorum stops
+//     no node that knows of it (given_up.go).
 //
 // # Joining
 //
@@ -66,6 +69,11 @@
 // fences dead brokers, and the voters replace a dead or stopping controller (succession.go). A
 // controller that cannot do its job nominates a successor (resign.go). See docs/decisions/0011 and 0023.
 //
-// Errors: *DirError from Open, Start and Config.Fatal; *ConfigError from Start; from
+// # Forcing a quorum
+//
+// ForceQuorum takes the place of Start. It asks the other nodes, lets package force judge their answers, and makes this
+// node the only voter (force.go). See docs/decisions/0046.
+//
+// Errors: *force.RefusedError from ForceQuorum; *DirError from it, Open, Start and Config.Fatal; *ConfigError from Start; from
 // Submit the sentinels of package request.
 package node

@@ -248,12 +248,14 @@ func (m *machine) ask(req request.Request) error {
 type fakeLogs struct {
 	clustered bool
 	seen      uint64
+	ids       []cluster.DirectoryID
 	mark      func() error
 	adopted   *atomic.Int32
 }
 
-func (l fakeLogs) Clustered() bool   { return l.clustered }
-func (l fakeLogs) SeenIndex() uint64 { return l.seen }
+func (l fakeLogs) Clustered() bool            { return l.clustered }
+func (l fakeLogs) SeenIndex() uint64          { return l.seen }
+func (l fakeLogs) IDs() []cluster.DirectoryID { return l.ids }
 
 func (l fakeLogs) Adopt(context.Context) error {
 	l.adopted.Add(1)

@@ -246,7 +246,10 @@ func (n *Node) startForwardingHandlersAndMonitors() {
 	}
 }
 
-func (n *Node) answerForwarded(ctx context.Context, _ peer.Identity, f forwardedRequest) (forwardedReply, error) {
+func (n *Node) answerForwarded(ctx context.Context, from peer.Identity, f forwardedRequest) (forwardedReply, error) {
+	if n.refusesGivenUp(from) { // its heartbeat would unfence a broker whose logs have diverged
+		return forwardedReply{NotActive: true}, nil
+	}
 	var (
 		req   request.Request
 		reply request.Reply

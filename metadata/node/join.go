@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"strandline/internal/cluster"
 	"strandline/internal/metaprops"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
@@ -19,9 +20,12 @@ const (
 	joinRequestRepeatInterval = 2 * time.Second
 	// initialVotersTimeout bounds how long a cluster's first node waits for the other voters to join.
 	initialVotersTimeout = 15 * time.Second
+
+	noQuorumRemedy = "; start the missing voters; " + cluster.LastResortWithoutQuorum
 )
 
-// probeAndCheckIdentity probes the other nodes. It fails if this node's id is in use, or they are another cluster.
+// probeAndCheckIdentity probes the other nodes. It fails if this node's id is in use, they are another cluster, or they
+// have given its metadata up.
 func (n *Node) probeAndCheckIdentity(ctx context.Context) (*probeRound, error) {
 	v := n.probeNodes(ctx)
 	if s, ok := v.findDuplicateID(); ok {
@@ -33,6 +37,11 @@ func (n *Node) probeAndCheckIdentity(ctx context.Context) (*probeRound, error) {
 		e := n.dir.dirErrorf(ErrForeignDirectory, "it belongs to cluster.id %s, but %s", v.self.ClusterID, text)
 		e.Remedy = "two clusters cannot merge: correct controller.quorum.voters, or give this node empty directories to join the other"
 		return v, e
+	}
+	for _, c := range v.otherNodes() {
+		if !v.self.Joining && c.GivenUp.excludes(&v.self) {
+			return v, n.dir.markDiverged(givenUpReason(c.Node.ID))
+		}
 	}
 	return v, nil
 }
@@ -59,7 +68,7 @@ func (n *Node) findCluster(ctx context.Context) error {
 		return n.requestJoinPermission(ctx, controller)
 	case v.self.ClusterID != "" || len(v.members()) > 0:
 		return errors.New("the cluster has no controller, which needs a majority of the voters with their metadata" +
-			v.describeProblems())
+			v.describeProblems() + noQuorumRemedy)
 	case joinsOnly && v.reachedOnlySelf() && n.cfg.Broker.HasRole(config.RoleController),
 		!joinsOnly && v.mayCreateCluster():
 		return n.dir.initNewCluster(n.id)
@@ -109,7 +118,7 @@ func (n *Node) askToJoin(ctx context.Context, controller peer.Endpoint, req join
 	case err != nil:
 		return reply, fmt.Errorf("asking the controller, node %d: %w", controller.Node, err)
 	case reply.Diverged:
-		return reply, n.dir.markDiverged(controller.Node)
+		return reply, n.takeVerdict(controller.Node, &reply.Info)
 	case reply.Refusal != "":
 		return reply, configErrorf("%s", reply.Refusal)
 	}
@@ -139,7 +148,8 @@ func (n *Node) announceToController(
 	}
 	controller, known := v.controller()
 	if !known {
-		return errors.New("the cluster has no controller, which needs a majority of the voters" + v.describeProblems())
+		return errors.New("the cluster has no controller, which needs a majority of the voters" + v.describeProblems() +
+			noQuorumRemedy)
 	}
 	return n.sendJoinRequestUntilLeaderChanges(ctx, controller, stage, n.quorum.LeaderChanged())
 }

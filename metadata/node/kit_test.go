@@ -80,20 +80,25 @@ func submit[R any](t require.TestingT, n *node.Node, req request.Request) R {
 	return out
 }
 
-// register makes node 1 an active broker, and returns its epoch.
-func register(t require.TestingT, n *node.Node) cluster.BrokerEpoch {
-	features := map[string]request.FeatureRange{}
-	for _, f := range image.InitialFeatures() {
-		features[f.Name] = request.FeatureRange{Min: 0, Max: max(f.Level, image.ClusterLevel)}
-	}
-	r := submit[request.BrokerRegistered](t, n, request.RegisterBroker{
+// registrationOfNode1 is that of a new broker process that supports the features.
+func registrationOfNode1(features map[string]request.FeatureRange) request.RegisterBroker {
+	return request.RegisterBroker{
 		Broker:        1,
 		Incarnation:   cluster.NewIncarnationID(),
 		Features:      features,
 		Listeners:     []request.Listener{{Name: "PLAINTEXT", Host: "localhost", Port: 9092, Security: "PLAINTEXT"}},
 		LogDirs:       []cluster.DirectoryID{{7}},
 		PreviousEpoch: cluster.NoBrokerEpoch,
-	})
+	}
+}
+
+// register makes node 1 an active broker, and returns its epoch.
+func register(t require.TestingT, n *node.Node) cluster.BrokerEpoch {
+	features := map[string]request.FeatureRange{}
+	for _, f := range image.InitialFeatures() {
+		features[f.Name] = request.FeatureRange{Min: 0, Max: max(f.Level, image.ClusterLevel)}
+	}
+	r := submit[request.BrokerRegistered](t, n, registrationOfNode1(features))
 	b, ok := n.Image().Broker(1)
 	require.True(t, ok)
 	require.Equal(t, r.Epoch, b.Epoch, "the image shows it at once")

@@ -31,7 +31,8 @@ type membershipState struct {
 	ctx         context.Context // ends when the node closes or fails
 	cancel      context.CancelFunc
 	wg          sync.WaitGroup
-	founded     bool // this process created the cluster, and several voters are configured
+	founded     bool   // this process created the cluster, and several voters are configured
+	seenAtStart uint64 // Logs.SeenIndex when the metadata was opened
 
 	running  atomic.Bool // state, quorum and loop may be used
 	joinable atomic.Bool // other nodes may join; set by Node.AllowJoins
@@ -84,6 +85,14 @@ func (n *Node) setMeshIdentity(clusterID string, dir cluster.DirectoryID) {
 
 // serveMembershipCalls fills in this node's info and begins to answer other nodes.
 func (n *Node) serveMembershipCalls() {
+	n.members.self = n.describeProcess()
+	peer.Handle(n.cfg.Mesh, helloMethod, peer.Controller, n.serveNodeInfoExchange)
+	peer.Handle(n.cfg.Mesh, joinMethod, peer.Controller, n.serveJoin)
+	peer.Handle(n.cfg.Mesh, describeMethod, peer.Controller, n.serveDescribe)
+}
+
+// describeProcess returns the parts of this node's info that come from its configuration, with a new process id.
+func (n *Node) describeProcess() nodeInfo {
 	b := n.cfg.Broker
 	if n.cfg.Bound != nil {
 		b = n.cfg.Bound()
@@ -109,10 +118,7 @@ func (n *Node) serveMembershipCalls() {
 	for _, l := range b.AdvertisedListeners {
 		c.Listeners = append(c.Listeners, l.Name)
 	}
-	n.members.self = c
-	peer.Handle(n.cfg.Mesh, helloMethod, peer.Controller, n.serveNodeInfoExchange)
-	peer.Handle(n.cfg.Mesh, joinMethod, peer.Controller, n.serveJoin)
-	peer.Handle(n.cfg.Mesh, describeMethod, peer.Controller, n.serveDescribe)
+	return c
 }
 
 // shouldLog reports whether a message should be logged now. The same message is logged at most once per

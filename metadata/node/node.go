@@ -84,6 +84,8 @@ type Node struct {
 
 	describeLogs atomic.Pointer[DescribeLogsFunc] // set by AnswerLogQueries
 
+	previewed atomic.Pointer[image.Image] // set by ForceQuorum
+
 	uncleanElections atomic.Int64
 
 	closeOnce sync.Once
@@ -143,6 +145,13 @@ func (n *Node) fatalHandler() func(error) {
 	}
 }
 
+// failIfPossible reports a fatal error to Config.Fatal, if there is one.
+func (n *Node) failIfPossible(err error) {
+	if fatal := n.fatalHandler(); fatal != nil {
+		fatal(err)
+	}
+}
+
 // ClusterID is the cluster's id, once Start returned.
 func (n *Node) ClusterID() string { return n.dir.ClusterID }
 
@@ -164,10 +173,10 @@ func (n *Node) HasLost(p image.HistoryPoint) (lost, known bool) { return n.state
 // Image implements watch.Watch, as do the methods below.
 func (n *Node) Image() *image.Image { return n.state.Image() }
 
-// ImageIfOpen returns nil until Start has opened the metadata. It may be called at any time.
+// ImageIfOpen returns nil until Start or ForceQuorum has opened the metadata. It may be called at any time.
 func (n *Node) ImageIfOpen() *image.Image {
 	if !n.members.running.Load() {
-		return nil
+		return n.previewed.Load()
 	}
 	return n.Image()
 }

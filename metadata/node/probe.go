@@ -11,6 +11,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/request"
+	"strandline/metadata/state"
 )
 
 const (
@@ -35,6 +36,14 @@ type nodeInfo struct {
 	// Founder identifies the process that this voter allows to create the cluster. It is set only while
 	// the voter has no metadata.
 	Founder string `json:"founder"`
+	// Joining says that the process has no metadata, or is about to discard it. Release 0.12 does not send it.
+	Joining bool `json:"joining,omitempty"`
+	// GivenUp is image.Image.GivenUpDirectories, once the metadata is open.
+	GivenUp givenUpDirectories `json:"givenUp,omitempty"`
+	// Inquiry marks the probe of a command on a stopped node. Only its answer has Position, and only if the node is
+	// Running a release after 0.12.
+	Inquiry  bool              `json:"inquiry,omitempty"`
+	Position *metadataPosition `json:"position,omitempty"`
 
 	Voters      []cluster.BrokerID `json:"voters"` // as configured, sorted
 	InterBroker string             `json:"interBroker"`
@@ -43,6 +52,13 @@ type nodeInfo struct {
 	Uptime      time.Duration      `json:"uptime"`
 
 	received time.Time
+}
+
+// metadataPosition says how far a node's metadata has got.
+type metadataPosition struct {
+	History state.History `json:"history"`
+	// Seen is Logs.SeenIndex at the node's start. After a power loss it can be beyond the History.
+	Seen uint64 `json:"seen,omitempty"`
 }
 
 // isConfiguredVoter reports whether the node's own configuration makes it a voter.
@@ -76,6 +92,8 @@ func (n *Node) localInfo() nodeInfo {
 	c.ClusterID, c.Node.Directory = self.ClusterID, self.Directory
 	c.Clock, c.Uptime = n.cfg.Now().Round(0), time.Since(m.began)
 	if c.Running = m.running.Load(); c.Running {
+		c.Joining = false
+		c.GivenUp = n.givenUp()
 		if c.Leader, _ = n.controllerEndpoint(); c.Leader.Node == n.id {
 			c.Leader.Address = c.Node.Address
 		}
@@ -85,6 +103,9 @@ func (n *Node) localInfo() nodeInfo {
 
 // serveNodeInfoExchange stores the caller's node info and answers with this node's.
 func (n *Node) serveNodeInfoExchange(_ context.Context, _ peer.Identity, c nodeInfo) (nodeInfo, error) {
+	if c.Inquiry {
+		return n.answerInquiry(), nil
+	}
 	if c.Node.ID == n.id {
 		return n.localInfo(), nil
 	}
@@ -104,6 +125,14 @@ func (n *Node) serveNodeInfoExchange(_ context.Context, _ peer.Identity, c nodeI
 		chans.Signal(m.infoChanged)
 	}
 	return n.localInfo(), nil
+}
+
+func (n *Node) answerInquiry() nodeInfo {
+	info := n.localInfo()
+	if info.Running {
+		info.Position = &metadataPosition{History: n.state.History(), Seen: n.members.seenAtStart}
+	}
+	return info
 }
 
 // exchangeNodeInfo sends this node's info to an address, and returns that of the process there.

@@ -209,11 +209,18 @@ func (p *probeRound) members() []nodeInfo {
 	return slices.DeleteFunc(p.otherNodes(), func(c nodeInfo) bool { return c.ClusterID == "" })
 }
 
+// isGivenUp reports whether this node, or one that answered, knows that a forced quorum has given up a node's directory.
+func (p *probeRound) isGivenUp(c *nodeInfo) bool {
+	server := c.raftServerID()
+	return p.self.GivenUp.has(server) ||
+		slices.ContainsFunc(p.results, func(s probeResult) bool { return s.info.GivenUp.has(server) })
+}
+
 // controller returns the active controller, as the other nodes know it.
 func (p *probeRound) controller() (leader peer.Endpoint, ok bool) {
 	for _, s := range p.results {
 		switch l := s.info.Leader; {
-		case l.Address == "":
+		case l.Address == "", p.isGivenUp(&s.info):
 		case l.Node == s.info.Node.ID:
 			return peer.Endpoint{Node: l.Node, Address: s.at.Address}, true
 		default:

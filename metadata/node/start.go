@@ -23,6 +23,8 @@ type Logs interface {
 	MarkClustered() error
 	// SeenIndex is the highest metadata index that the log directories refer to.
 	SeenIndex() uint64
+	// IDs are the ids of the log directories.
+	IDs() []cluster.DirectoryID
 	// Adopt reconciles logs that were written under diverged metadata with the current image. It may call Submit.
 	Adopt(ctx context.Context) error
 }
@@ -142,6 +144,9 @@ func (n *Node) prepareDirectory(ctx context.Context, logDirsClusterID string) er
 
 // createOrJoinCluster founds or joins a cluster, for a node without metadata.
 func (n *Node) createOrJoinCluster(ctx context.Context) (err error) {
+	n.members.mu.Lock()
+	n.members.self.Joining = true
+	n.members.mu.Unlock()
 	if len(n.cfg.Broker.Peers()) == 0 && n.dir.fresh {
 		err = n.dir.initNewCluster(n.id)
 	} else {
@@ -202,7 +207,8 @@ func (n *Node) checkNotOlderThanLogs() error {
 	if logs == nil || !logs.Clustered() {
 		return nil
 	}
-	if seen, last := logs.SeenIndex(), n.quorum.HighestIndexAtOpen(); seen > last || !n.dir.clustered() {
+	n.members.seenAtStart = logs.SeenIndex()
+	if seen, last := n.members.seenAtStart, n.quorum.HighestIndexAtOpen(); seen > last || !n.dir.clustered() {
 		return n.withRejoinRemedy(n.dir.dirErrorf(ErrWiped,
 			"it is an older copy: it ends at metadata index %d, and the log directories have seen %d", last, seen))
 	}
@@ -226,6 +232,7 @@ func (n *Node) checkPeersBeforeStart(ctx context.Context) error {
 	_, returning := n.Image().Node(n.id)
 	n.members.mu.Lock()
 	n.members.self.Returning = returning
+	n.members.self.GivenUp = n.givenUp()
 	n.members.mu.Unlock()
 	v, err := n.probeAndCheckIdentity(ctx)
 	if err != nil {

@@ -52,7 +52,7 @@ func (c *raftConn) Close() error {
 }
 
 func (s *raftStreamLayer) serve(c net.Conn, from peer.Identity) {
-	if from.ClusterID == "" {
+	if from.ClusterID == "" || s.n.refusesGivenUp(from) {
 		_ = c.Close()
 		return
 	}
@@ -94,7 +94,7 @@ func (s *raftStreamLayer) dial(server string) (*raftConn, error) {
 func (s *raftStreamLayer) open(server string, to peer.Endpoint) (*raftConn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, peer.ConnectTimeout)
 	defer cancel()
-	raw, found, history, err := s.n.openRaftStreamAndReadHistory(ctx, to)
+	raw, found, header, err := s.n.openRaftStreamAndReadHistory(ctx, to)
 	if err != nil {
 		return nil, err
 	}
@@ -104,13 +104,17 @@ func (s *raftStreamLayer) open(server string, to peer.Endpoint) (*raftConn, erro
 		_ = raw.Close()
 		return nil, fmt.Errorf("node %d has another metadata directory now", to.Node)
 	}
-	if err := s.n.checkSameHistory(to.Node, history); err != nil {
+	err = s.n.stopIfGivenUp(to.Node, header.GivenUp)
+	if err == nil {
+		err = s.n.checkSameHistory(to.Node, header.History)
+	}
+	if err != nil {
 		_ = raw.Close()
 		return nil, err
 	}
 	s.n.recordReachable(to)
 	c := s.wrapConn(raw)
-	c.history = history
+	c.history = header.History
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dialled[c] = to.Node

@@ -54,6 +54,8 @@
 //     than the follower's, and neither makes progress.
 //   - Q9 Proposals and barriers that arrive during a sync of the log share the next one, in
 //     batches of BatchEntries. Each is answered, at the latest by Close or Abandon.
+//   - Q10 Force writes the new term, membership and its command in one synced batch. All entries
+//     up to that command count as committed, and the Machine has them when Open returns.
 //
 // Errors: ErrNotLeader, ErrOutcomeUnknown, ErrClosed; *CorruptError for a
 // snapshot or log entry that cannot be read; else those of store and disk.

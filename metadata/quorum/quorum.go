@@ -89,7 +89,8 @@ type Leadership struct {
 }
 
 // Quorum is this node's Raft server in the metadata quorum. All methods may be called from
-// several goroutines, apart from Open, Bootstrap and Start, which come in that order.
+// several goroutines, apart from Open, Bootstrap and Start, which come in that order. ReadLog and Force
+// take the place of Start.
 type Quorum struct {
 	cfg    Config
 	log    *slog.Logger
@@ -195,9 +196,11 @@ func (q *Quorum) open() (err error) {
 	}
 	q.snaps.received = q.logs.resetLogToSnapshot
 	if meta.Received { // the node may have stopped between storing the snapshot and restarting the log
-		return q.logs.resetLogToSnapshot(meta.Index, meta.Term)
+		if err := q.logs.resetLogToSnapshot(meta.Index, meta.Term); err != nil {
+			return err
+		}
 	}
-	return nil
+	return q.applyForcedEntries()
 }
 
 // HighestIndexAtOpen is the highest index that Open found in log, snapshot or state.
@@ -373,11 +376,14 @@ func (q *Quorum) Servers() ([]Server, error) {
 	if err := f.Error(); err != nil {
 		return nil, translateRaftError(err)
 	}
-	var out []Server
-	for _, s := range f.Configuration().Servers {
-		out = append(out, Server{ID: string(s.ID), Voter: s.Suffrage == raft.Voter})
+	return serversOf(f.Configuration()), nil
+}
+
+func serversOf(c raft.Configuration) (servers []Server) {
+	for _, s := range c.Servers {
+		servers = append(servers, Server{ID: string(s.ID), Voter: s.Suffrage == raft.Voter})
 	}
-	return out, nil
+	return servers
 }
 
 // Snapshot takes a snapshot now and shortens the log.

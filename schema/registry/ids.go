@@ -9,10 +9,10 @@ import (
 
 // reservedIDsAhead is the minimum number of schema ids reserved in advance. That many schemas can be registered while
 // the object store is unavailable.
-const reservedIDsAhead = 1000
+const reservedIDsAhead = ReservedIDsMax / 2
 
-// ReservedIDsMax is the number of ids that a new reservation covers.
-const ReservedIDsMax = 2 * reservedIDsAhead
+// ReservedIDsMax is the number of ids that a new reservation covers. A recovery skips as many.
+const ReservedIDsMax = cluster.SchemaIDGap
 
 // ErrReservationNotStored means that a registration must wait until the latest id reservation is in the object store.
 var ErrReservationNotStored = errors.New("the object store does not have the reservation of schema ids yet")

@@ -70,6 +70,12 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		return &ExitError{Code: ExitDirectory, Err: err}
 	}
 	n.onClose("log directories", func(context.Context) error { return n.dirs.Close() })
+	return nil
+}
+
+// openCache locks and opens the cache of remote reads.
+func (n *Node) openCache(context.Context) (err error) {
+	b := n.cfg.Broker
 	// The cache may be another volume below a watched directory. The broker keeps serving if that volume hangs.
 	unwatched := n.disks.FS
 	n.cache, err = rangecache.Open(rangecache.Config{
@@ -98,6 +104,8 @@ type localLogs struct{ n *Node }
 
 func (l localLogs) Clustered() bool      { return l.n.dirs.Clustered() }
 func (l localLogs) MarkClustered() error { return l.n.dirs.MarkClustered() }
+
+func (l localLogs) IDs() []cluster.DirectoryID { return l.n.dirs.IDs() }
 
 func (l localLogs) SeenIndex() uint64 {
 	return metadatarepair.HighestMetadataIndexInLogDirs(l.n.cfg.FS, l.n.cfg.Broker.LogDirs, l.n.dirs)

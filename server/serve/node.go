@@ -207,10 +207,8 @@ type closer struct {
 	close func(ctx context.Context) error
 }
 
-// Start makes a node and returns once it is ready. On an error everything that
-// was started is closed again.
-func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
-	began := time.Now()
+// newNode fills in the defaults of cfg, and makes what all parts need. The caller must close the node.
+func newNode(cfg Config) (*Node, error) {
 	onDisk := cfg.FS == nil
 	if onDisk {
 		cfg.FS = disk.PrivateOS(cfg.Broker.MetadataLogDir)
@@ -237,13 +235,6 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		registry:    cmp.Or(cfg.Registry, metrics.NewRegistry(cfg.Version, cfg.Commit)),
 		coordinated: coordruntime.Runtimes{},
 	}
-	defer func() {
-		if err != nil {
-			stop, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
-			defer cancel()
-			err = errors.Join(err, n.Close(stop))
-		}
-	}()
 	n.descriptors = descriptors.New(descriptors.ProcessLimit(), int(cfg.Broker.ReplicasMax))
 	if err := n.descriptors.CheckTotal(cfg.Logger); err != nil {
 		return nil, &ExitError{Code: ExitConfig, Err: err}
@@ -253,6 +244,28 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.traffic = traffic.New(cfg.Broker.Rack, n.Image)
 	n.watchDisks()
 	n.keepMetadataSpaceReserved(onDisk)
+	return n, nil
+}
+
+func (n *Node) closeInTime() error {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
+	defer cancel()
+	return n.Close(ctx)
+}
+
+// Start makes a node and returns once it is ready. On an error everything that
+// was started is closed again.
+func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
+	began := time.Now()
+	n, err := newNode(cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, n.closeInTime())
+		}
+	}()
 	if !cfg.Broker.HasRole(config.RoleBroker) {
 		if cfg.Attach != nil {
 			return nil, &ExitError{Code: ExitConfig, Err: errAttachWithoutBroker}
@@ -272,6 +285,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		// Lock the directories and bind the ports before the metadata starts. A second process or a port in use then fails
 		// the start before this node has founded or joined a cluster.
 		n.openDirectories,
+		n.openCache,
 		n.listen,
 		// While topics are tiered, the controller compares a joining node's store with its own. So the store opens first.
 		n.openStoreBeforeJoin,

@@ -11,7 +11,7 @@ import (
 const (
 	// A recovery or repair raises leader epochs and producer ids this far above the highest known values, because
 	// clients may have seen higher values that were never saved.
-	LeaderEpochGap = 1000
+	LeaderEpochGap = cluster.LeaderEpochGap
 	ProducerIDGap  = cluster.ProducerIDGap
 	// CounterJumpFactorMax bounds how far a log can raise a counter, in multiples of LeaderEpochGap or
 	// ProducerIDGap. A higher value is a damaged batch header or a producer id that a client made up.

@@ -1,0 +1,74 @@
+package image
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"strandline/metadata/command"
+)
+
+const (
+	givenUpKeyPrefix = "given-up."
+	forcePendingKey  = "pending"
+	forcedRestoreKey = "restore"
+)
+
+// GivenUpDirectories returns the Raft server ids of the metadata directories that forced quorums have given up, sorted.
+// The list only grows, and is empty if the quorum was never forced.
+func (i *Image) GivenUpDirectories() (servers []string) {
+	for key := range i.configs[forcedQuorumPseudoBroker] {
+		if server, ok := strings.CutPrefix(key, givenUpKeyPrefix); ok {
+			servers = append(servers, server)
+		}
+	}
+	slices.Sort(servers)
+	return servers
+}
+
+// IsGivenUp reports whether a forced quorum has given the broker's node up since this registration.
+func (i *Image) IsGivenUp(b *Broker) bool {
+	prefix := fmt.Sprintf("%s%d-", givenUpKeyPrefix, b.ID)
+	for key, value := range i.configs[forcedQuorumPseudoBroker] {
+		index, _ := strconv.ParseInt(value, 10, 64) // only ForceRecords writes it
+		if strings.HasPrefix(key, prefix) && index > int64(b.Epoch) {
+			return true
+		}
+	}
+	return false
+}
+
+// ForceIsPending reports whether the quorum was forced, and no controller has drawn all consequences yet.
+func (i *Image) ForceIsPending() bool {
+	return i.configs[forcedQuorumPseudoBroker][forcePendingKey] != ""
+}
+
+// RestoreCause says for a message what the last restore was.
+func (i *Image) RestoreCause() string {
+	number, forced := i.configs[forcedQuorumPseudoBroker][forcedRestoreKey]
+	if i.ForceIsPending() || (forced && number == i.configs[restorePseudoBroker][restoreNumberKey]) {
+		return "the quorum was forced"
+	}
+	return "the disks were restored from a backup"
+}
+
+// ForceRecords returns the records that give up Raft servers and set ForceIsPending. index is that of their command.
+func ForceRecords(givenUp []string, index uint64) []command.Record {
+	changes := []command.ConfigChange{{Key: forcePendingKey, Value: "true"}}
+	for _, server := range givenUp {
+		changes = append(
+			changes,
+			command.ConfigChange{Key: givenUpKeyPrefix + server, Value: strconv.FormatUint(index, 10)},
+		)
+	}
+	return pseudoBrokerConfigRecords(forcedQuorumPseudoBroker, changes)
+}
+
+// ForceCompletedRecords returns the records that clear ForceIsPending, and note that the last restore is this force.
+func (i *Image) ForceCompletedRecords() []command.Record {
+	return pseudoBrokerConfigRecords(forcedQuorumPseudoBroker, []command.ConfigChange{
+		{Key: forcedRestoreKey, Value: strconv.FormatUint(uint64(i.RestoreNumber()), 10)},
+		{Key: forcePendingKey, Delete: true},
+	})
+}
