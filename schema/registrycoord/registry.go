@@ -249,7 +249,7 @@ func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, 
 			"the store may have schemas of the lost cluster; finish `strandline tier recover --execute`, or give the rest up with --leave-rest",
 		)
 	case !exists && img.RestoreAwaitsRecovery():
-		return at, false, unavailableError("the disks were restored, and the store may have later schemas; " +
+		return at, false, unavailableError(img.RestoreCause() + ", and the store may have later schemas; " +
 			"run `strandline tier recover --execute`")
 	case !exists:
 		return at, false, nil

@@ -15,13 +15,16 @@ func (w *Writer) Collectors() []prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f)
 	}
 	return []prometheus.Collector{
-		gauge("strandline_remote_restore_pending", "1 from a start on restored disks until `tier resume`, else 0.",
+		gauge(
+			"strandline_remote_restore_pending",
+			"1 from a start on restored disks or a forced quorum until `tier resume`, else 0.",
 			func() float64 {
 				if w.cfg.Image().RestoreAwaitsResume() {
 					return 1
 				}
 				return 0
-			}),
+			},
+		),
 		gauge("strandline_remote_unsaved_records",
 			"Decided records of the tiered partitions led here that are not in the store.", func() float64 {
 				return float64(w.sumUnsaved().records)

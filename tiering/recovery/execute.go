@@ -61,9 +61,7 @@ func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
 		return nil, err
 	}
 	if !found {
-		return nil, cmp.Or(s.cfg.Ownership.ForeignOwnerError(),
-			fmt.Errorf("%s has no object under owner/; set remote.store.url to the store of the lost cluster",
-				s.cfg.Store.Location()))
+		return nil, cmp.Or(s.cfg.Ownership.ForeignOwnerError(), s.emptyStoreError())
 	}
 	if j.Execute && owner.ClusterID != s.cfg.Metadata.Image().ClusterID() {
 		if preview, err := s.takeOver(ctx, j, owner); err != nil {
@@ -85,6 +83,15 @@ func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
 		return &p.plan, fmt.Errorf("the recovery is incomplete; run the command again to continue: %w", err)
 	}
 	return &p.plan, nil
+}
+
+// emptyStoreError is for a store without an owner.
+func (s *Service) emptyStoreError() error {
+	remedy := "set remote.store.url to the store of the lost cluster"
+	if s.cfg.Metadata.Image().RestoreAwaitsResume() {
+		remedy = "if this cluster has never used a store, nothing is to be recovered, so run `strandline tier resume`"
+	}
+	return fmt.Errorf("%s has no object under owner/; %s", s.cfg.Store.Location(), remedy)
 }
 
 // plan scans the store and plans the recovery. final is set for the plan that is carried out.

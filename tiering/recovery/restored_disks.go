@@ -15,7 +15,7 @@ import (
 var holdLaterSettings = &hold.Hold{
 	Code:   "store-has-later-settings",
 	Pauses: []hold.Work{hold.Backup},
-	Reason: "the disks were restored, and the store has later topic configs, rights or schemas",
+	Reason: "the metadata went back in time, and the store has later topic configs, rights or schemas",
 	Remedy: "run `strandline tier recover --execute` first",
 }
 
@@ -62,7 +62,11 @@ func (s *Service) mayResumeWithoutRecovery(ctx context.Context) error {
 		stored, _, err = backup.ReadSnapshotAfter(ctx, s.cfg.Store, layout, "")
 	}
 	if err != nil {
-		return fmt.Errorf("the disks were restored, and the store's later configs cannot be read: %w", err)
+		return fmt.Errorf(
+			"%s, and the store's later configs cannot be read: %w",
+			s.cfg.Metadata.Image().RestoreCause(),
+			err,
+		)
 	}
 	if h := s.MaySupersede(stored); h != nil {
 		return errors.New(h.Reason + "; " + h.Remedy)

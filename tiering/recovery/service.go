@@ -251,7 +251,8 @@ func (s *Service) startOrJoinJob(r Request, id string) (*job, error) {
 
 // Resume re-enables retention, compaction and deletion for recovered topics. It returns a ResumeResponse.
 func (s *Service) Resume(ctx context.Context, _ url.Values) (any, error) {
-	if s.cfg.Broker.Store.Attached {
+	attached := s.cfg.Broker.Store.Attached
+	if attached && !s.cfg.Metadata.Image().RestoreAwaitsResume() { // only a forced quorum pauses an attached cluster
 		return nil, location.ErrAttached
 	}
 	if err := s.cfg.CatchUp(ctx); err != nil {
@@ -261,14 +262,14 @@ func (s *Service) Resume(ctx context.Context, _ url.Values) (any, error) {
 	if img.Recovering() || len(img.TopicsWithHold(cluster.HoldOffline)) > 0 {
 		return nil, errors.New("the recovery has not finished; run `strandline tier recover --execute` first")
 	}
-	if img.RestoreAwaitsRecovery() {
+	if img.RestoreAwaitsRecovery() && !attached {
 		if err := s.mayResumeWithoutRecovery(ctx); err != nil {
 			return nil, err
 		}
 	}
 	resumed, ease := ResumeResponse{Topics: []string{}}, request.EaseHolds{To: cluster.NoHold}
 	for t := range img.Topics() {
-		if t.Hold == cluster.HoldDeletion {
+		if t.Hold == cluster.HoldDeletion && !t.IsAttached() {
 			resumed.Topics, ease.Topics = append(resumed.Topics, t.Name), append(ease.Topics, t.ID)
 		}
 	}

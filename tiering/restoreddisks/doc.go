@@ -13,6 +13,7 @@
 //   - D1 After a start that suggests old metadata, a broker changes a tiered partition only
 //     once its store is known not to be ahead. The check lasts, across restarts, until that
 //     holds for every partition. A broker that finds one ahead has the others check.
+//     A running broker checks too once the metadata records a restore, such as a forced quorum.
 //   - D2 Disks count as restored if the quorum lacks a command or an upload that the store names.
 //     Until that is ruled out or in the metadata, a broker does not claim the store (location O6)
 //     and expires no tiered record. Writes do not wait, and other deletions only for a bounded time.

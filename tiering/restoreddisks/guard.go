@@ -77,6 +77,9 @@ type Guard struct {
 
 	causeMu sync.Mutex // serialises changes of active and of the comparison-pending file
 	active  atomic.Bool
+	// comparedRestore is the number of the last restore for which this process has begun a comparison.
+	comparedRestore atomic.Uint32
+	unsubscribe     func()
 
 	mu          sync.Mutex
 	comparisons storeComparisons
@@ -102,6 +105,12 @@ func StartGuard(ctx context.Context, cfg GuardConfig) (*Guard, error) {
 	}
 	checked := cfg.Check.state.nextChange()
 	g.actOnRestoreCheck(ctx)
+	g.actOnRecordedRestore()
+	g.unsubscribe = cfg.Metadata.Subscribe(func(img *image.Image, _ *image.Delta) {
+		if g.restoreIsNew(img) {
+			chans.Signal(g.raised)
+		}
+	})
 	peer.Handle(cfg.Mesh, methodCompare, peer.InterBroker,
 		func(_ context.Context, from peer.Identity, _ struct{}) (bool, error) {
 			return true, g.blockWritesUntilStoreCompared(fmt.Sprintf("broker %d has found the store ahead", from.Node))
@@ -113,6 +122,7 @@ func StartGuard(ctx context.Context, cfg GuardConfig) (*Guard, error) {
 
 // Close stops the Guard. A pending comparison continues at the next start.
 func (g *Guard) Close() {
+	g.unsubscribe()
 	g.cancel()
 	g.done.Wait()
 }
@@ -175,12 +185,19 @@ func (g *Guard) removeComparisonPending() {
 // Withheld returns a hold if the partition's metadata may be older than the store. The partition must then not be
 // written to, uploaded, expired, compacted or deleted. Withheld never waits for I/O.
 func (g *Guard) Withheld(tp cluster.TopicPartition) *hold.Hold {
-	if !g.active.Load() {
+	// The replicas can see the image of a forced quorum before the Guard's goroutine does. Read this before active, which
+	// that goroutine sets first.
+	img := g.cfg.Metadata.Image()
+	unnoticed := g.restoreIsNew(img)
+	if !unnoticed && !g.active.Load() {
 		return nil
 	}
-	if t, ok := g.cfg.Metadata.Image().TopicByID(tp.Topic); ok && !g.guards(t) {
+	switch t, ok := img.TopicByID(tp.Topic); {
+	case ok && !g.guards(t):
 		return nil
-	} else if ok && t.Name == cluster.SchemasTopic && g.restoreIsUnmarked() {
+	case unnoticed:
+		return holdNotCompared
+	case ok && t.Name == cluster.SchemasTopic && g.restoreIsUnmarked():
 		return holdNotCompared // the reserved ids are not skipped yet
 	}
 	g.mu.Lock()
@@ -199,6 +216,9 @@ func (g *Guard) guards(t *image.Topic) bool {
 
 // Problem returns the error of the hold for which writes or uploads wait, or nil.
 func (g *Guard) Problem() error {
+	if g.restoreIsNew(g.cfg.Metadata.Image()) {
+		return holdNotCompared.Err()
+	}
 	if err := g.blockedPartitionsError(); err != nil {
 		return err
 	}
@@ -297,6 +317,7 @@ func (g *Guard) run(ctx context.Context, checked <-chan struct{}) {
 		case <-next:
 		}
 		g.actOnRestoreCheck(ctx)
+		g.actOnRecordedRestore()
 		if g.active.Load() {
 			g.compareDuePartitions(ctx)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/hold"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/restoreddisks/rules"
 )
@@ -24,17 +25,41 @@ func (g *Guard) actOnRestoreCheck(ctx context.Context) {
 	if !s.Answered || s.Settled {
 		return
 	}
-	img := g.cfg.Metadata.Image()
-	foundElsewhere := img.Clustered() && img.RestoreAwaitsRecovery()
-	if !g.active.Load() && (foundElsewhere || (s.Finding.Restored() && !g.cfg.RepairIsFinal)) {
-		if err := g.blockWritesUntilStoreCompared(causeRestoredDisks); err != nil {
-			g.cfg.Logger.Warn("the pending comparison with the object store could not be recorded", "err", err)
-		}
+	if s.Finding.Restored() && !g.cfg.RepairIsFinal {
+		g.compareForRestore(s.Finding.Number, causeRestoredDisks)
 	}
 	if s.Finding.Restored() && !g.markRestore(ctx, s.Finding) {
 		return
 	}
 	g.cfg.Check.state.update((*rules.State).Settle)
+}
+
+// actOnRecordedRestore begins a comparison for a restore that another broker has found, or for a forced quorum. It does
+// not wait for the Check, because the metadata is known to be old even while the store is down.
+func (g *Guard) actOnRecordedRestore() {
+	if img := g.cfg.Metadata.Image(); g.restoreIsNew(img) {
+		g.compareForRestore(img.RestoreNumber(), img.RestoreCause())
+	}
+}
+
+// restoreIsNew reports whether a cluster awaits `tier recover`, and this process has begun no comparison for that.
+func (g *Guard) restoreIsNew(img *image.Image) bool {
+	return img.RestoreAwaitsRecovery() && img.RestoreNumber() > g.comparedRestore.Load() &&
+		img.Clustered() && !g.cfg.Broker.Store.Attached
+}
+
+// compareForRestore has every partition compared anew, once for each restore.
+func (g *Guard) compareForRestore(number uint32, cause string) {
+	if number <= g.comparedRestore.Load() {
+		return
+	}
+	g.mu.Lock()
+	clear(g.comparisons) // a comparison that is under way has judged other metadata
+	g.mu.Unlock()
+	if err := g.blockWritesUntilStoreCompared(cause); err != nil {
+		g.cfg.Logger.Warn("the pending comparison with the object store could not be recorded", "err", err)
+	}
+	g.comparedRestore.Store(number)
 }
 
 // markRestore has the controller hold all topics, and reports whether this broker's metadata shows that.

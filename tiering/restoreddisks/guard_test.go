@@ -10,8 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/internal/hold"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
 	"strandline/tiering/inventory/inventorytest"
+	"strandline/tiering/location"
 	"strandline/tiering/restoreddisks/rules"
 )
 
@@ -56,7 +62,7 @@ func TestDeletionsWaitForTheRestoreCheck(t *testing.T) {
 
 func TestARestoreThatTheControllerHasNotRecordedIsAProblem(t *testing.T) {
 	check := &Check{}
-	g := &Guard{cfg: GuardConfig{Check: check}}
+	g := &Guard{cfg: GuardConfig{Metadata: newFakeMetadata(t), Check: check}}
 	require.NoError(t, g.Problem())
 	check.state.update(findRestore)
 	require.ErrorContains(t, g.Problem(), "upgrade those of an earlier release")
@@ -101,6 +107,42 @@ func TestNobodyWaitsForAnUnmountedStore(t *testing.T) {
 		require.Nil(t, g.AwaitRestoreCheck(t.Context()))
 		require.True(t, check.state.get().Settled, "a mount alone does not answer the check")
 	})
+}
+
+func TestARunningBrokerComparesAfterEachForcedQuorum(t *testing.T) {
+	meta := newFakeMetadata(t)
+	meta.do(command.NodeRegistered{Node: request.Node{ID: 1}})
+	meta.create("t", nil)
+	tp := cluster.TopicPartition{Topic: inventorytest.TopicIDOf("t")}
+	fs := disktest.NewCrash(1)
+	require.NoError(t, disk.EnsureDir(fs, "/m"))
+	g := &Guard{
+		cfg: GuardConfig{
+			Metadata: meta,
+			Check:    &Check{}, // the store has not answered
+			Files:    location.Files{FS: fs, Ballast: disk.NewBallast(fs, disk.BallastConfig{}), MetadataDir: "/m"},
+			Logger:   slog.New(slog.DiscardHandler),
+		},
+		comparisons: storeComparisons{},
+	}
+	require.Nil(t, g.Withheld(tp))
+	for number := range uint32(2) {
+		meta.do(image.RestoreRecords(number+1, request.RestoreNoticed)...)
+		require.Same(t, holdNotCompared, g.Withheld(tp), "the Guard's goroutine has not run yet")
+		require.ErrorIs(t, g.Problem(), ErrNotComparedWithStore)
+		g.actOnRecordedRestore()
+		require.Same(t, holdNotCompared, g.Withheld(tp))
+		g.comparisons.record(tp, storeComparison{})
+		g.actOnRecordedRestore()
+		require.Nil(t, g.Withheld(tp))
+	}
+	_, err := fs.Stat(g.comparisonPendingPath())
+	require.NoError(t, err)
+
+	g.endComparison()
+	g.cfg.Broker.Store.Attached = true
+	meta.do(image.RestoreRecords(3, request.RestoreNoticed)...)
+	require.Nil(t, g.Withheld(tp), "a source's store is always ahead")
 }
 
 func findRestore(s *rules.State) { s.Answer(rules.Finding{Number: 1}) }

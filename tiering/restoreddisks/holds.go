@@ -95,9 +95,9 @@ func DeletionHold(img *image.Image) *hold.Hold {
 		Remedy: "check the topics' retention, and run `strandline tier resume`",
 	}
 	if img.RestoreAwaitsResume() {
-		h.Reason = "the disks were restored from a backup"
+		h.Reason = img.RestoreCause()
 	}
-	if img.RestoreAwaitsRecovery() {
+	if img.RestoreAwaitsRecovery() && img.AttachedLocation() == "" {
 		h.Remedy = recoverRemedy + ", and then `strandline tier resume`"
 	}
 	return h

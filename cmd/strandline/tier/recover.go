@@ -234,7 +234,7 @@ func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string
 	}
 	switch {
 	case p.RestoredDisks && r.Execute:
-		return "The restored disks have caught up with the store. Nothing is deleted or compacted yet.\n" +
+		return "The cluster has caught up with the store. Nothing is deleted or compacted yet.\n" +
 			"Check the warnings and the topics' retention, then run:\n  " + c.Command("tier resume")
 	case p.RestoredDisks: // the plan has to be carried out even without topics
 	case topics+unmarked == 0 && p.TakesOverFrom == "" && !p.Whole && !r.AbandonUnrecovered:
