@@ -93,6 +93,6 @@ func WhyNoQuorum(s *report.Cluster) string {
 			"reaches no controller (%s); if this lasts, check the voters' logs, CPU, disks and controller listeners",
 			VoterReachabilityText(s))
 	}
-	return fmt.Sprintf("reaches no controller (%s); start the missing voters or mend the network",
-		VoterReachabilityText(s))
+	return fmt.Sprintf("reaches no controller (%s); start the missing voters or mend the network; %s",
+		VoterReachabilityText(s), cluster.LastResortWithoutQuorum)
 }

@@ -23,7 +23,8 @@ func Command(c *client.Flags) *cobra.Command {
 	c.AddTo(cmd)
 	cmd.AddCommand(newClusterStatus(c), newClusterElect(c), newRebalance(c), newDrain(c), newAddVoter(c),
 		newRemoveVoter(c), newForgetCommand(c), newLogLevel(c))
-	cmd.AddCommand(newConfigCommand(c), newFeatureCommand(c), newLoad(c), newClients(c), newEvents(c))
+	cmd.AddCommand(newConfigCommand(c), newFeatureCommand(c), newLoad(c), newClients(c), newEvents(c),
+		newForceQuorum(c))
 	return cmd
 }
 

@@ -24,6 +24,9 @@ import (
 	"strandline/tiering/recovery"
 )
 
+// BrokerConnectionFlags are refused by the commands that take a server's configuration, and talk to no broker.
+var BrokerConnectionFlags = []string{"bootstrap-server", "admin", "command-config"}
+
 // Command returns `strandline server`. The console argument builds the web console pages that the server serves.
 func Command(version, commit string, console func() *httpauth.Pages) *cobra.Command {
 	var files, sets []string

@@ -40,7 +40,7 @@ func newTierCheck(c *client.Flags) *cobra.Command {
 			case len(args) > 1:
 				return usage.Errorf("want one URL, as in `strandline tier check s3://BUCKET/PREFIX`; got %d arguments",
 					len(args))
-			case slices.ContainsFunc(brokerConnectionFlags, cmd.Flags().Changed):
+			case slices.ContainsFunc(server.BrokerConnectionFlags, cmd.Flags().Changed):
 				return usage.Errorf(
 					"tier check does not talk to a broker; name the store with its URL or with the server's --config file")
 			case objectMiB < 1 || objectMiB > checkObjectMiBMax:

@@ -22,9 +22,6 @@ import (
 	"strandline/tiering/objstore/drivers"
 )
 
-// brokerConnectionFlags are refused by the commands that talk only to a store.
-var brokerConnectionFlags = []string{"bootstrap-server", "admin", "command-config"}
-
 func newTierMove(c *client.Flags) *cobra.Command {
 	var files, sets, toSets []string
 	cmd := &cobra.Command{
@@ -43,7 +40,7 @@ func newTierMove(c *client.Flags) *cobra.Command {
 				return usage.Errorf("want the new store's URL, as in `strandline tier move s3://BUCKET/PREFIX`; got %s",
 					output.Pluralize(int64(len(args)), "argument"))
 			}
-			if slices.ContainsFunc(brokerConnectionFlags, cmd.Flags().Changed) {
+			if slices.ContainsFunc(server.BrokerConnectionFlags, cmd.Flags().Changed) {
 				return usage.Errorf(
 					"tier move does not talk to a broker; name the source with FROM-URL or with the server's --config file")
 			}
