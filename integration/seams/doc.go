@@ -25,6 +25,10 @@
 // The compared facts must not depend on timing. So a compacted topic shows only the last
 // value of each key, and retention.bytes is never reached.
 //
+// TestOneSurvivorIsEnough destroys a majority of the voters under writes and transactions, and forces the quorum. Each
+// acknowledged record that a remaining replica or the store had is then read at its offset. No transaction hangs or
+// shows aborted records, and no group is beyond its log.
+//
 // The other tests recover after damaged objects were repaired, lose a cluster with a new
 // queue without a flush, and keep a share group's member through an undelete.
 //

@@ -190,19 +190,28 @@ func deleteRecords(w *world) {
 const latest, earliest = -1, -2
 
 // read returns the committed records of a range of offsets.
-func (c *cluster) read(topic string, partition int32, from, to int64) (records []*kgo.Record, _ error) {
+func (c *cluster) read(topic string, partition int32, from, to int64) ([]*kgo.Record, error) {
+	return c.readAt(kgo.ReadCommitted(), topic, partition, from, to)
+}
+
+func (c *cluster) readAt(
+	level kgo.IsolationLevel, topic string, partition int32, from, to int64,
+) (records []*kgo.Record, _ error) {
 	for began := time.Now(); from < to; {
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, from, 1<<20
 		req := kmsg.NewPtrFetchRequest()
-		req.MinBytes, req.MaxWaitMillis, req.IsolationLevel = 1, 500, 1
+		req.MinBytes, req.MaxWaitMillis = 1, 500
+		if level == kgo.ReadCommitted() {
+			req.IsolationLevel = 1
+		}
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		resp, err := req.RequestWith(ctx, c.leader(topic, partition))
 		if err = refusal(resp, err); err != nil || time.Since(began) > waitTimeout {
 			// retention may have passed the reader
 			return nil, fmt.Errorf("%w: reading %s-%d at %d: %w", errNotYet, topic, partition, from, err)
 		}
-		opts := kgo.ProcessFetchPartitionOpts{Offset: from, IsolationLevel: kgo.ReadCommitted()}
+		opts := kgo.ProcessFetchPartitionOpts{Offset: from, IsolationLevel: level}
 		fetched, next := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 		require.NoError(c.t, fetched.Err)
 		records, from = append(records, fetched.Records...), next

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,8 +19,10 @@ import (
 type Plain struct {
 	Seed  uint64
 	Nodes int32
-	Store objstore.Store
-	Log   io.Writer
+	// Voters is how many of the first nodes vote. 0 means three at most.
+	Voters int32
+	Store  objstore.Store
+	Log    io.Writer
 	// Ahead is how far the machines' wall clocks are ahead of the bubble's.
 	Ahead time.Duration
 	// Neighbor, if set, is a cluster whose network this one shares. HostPrefix must then tell their hosts apart.
@@ -36,8 +39,8 @@ type Plain struct {
 // Start starts all nodes, and does not wait until they are ready. A single node is a
 // lone broker. Nothing observes the cluster.
 func (p Plain) Start() *Cluster {
-	c := newCluster(chaos.Plan{Seed: p.Seed, Nodes: p.Nodes, Voters: min(p.Nodes, 3)}, new(history.Recorder),
-		p.Log, p.Store)
+	plan := chaos.Plan{Seed: p.Seed, Nodes: p.Nodes, Voters: cmp.Or(p.Voters, min(p.Nodes, 3))}
+	c := newCluster(plan, new(history.Recorder), p.Log, p.Store)
 	c.stopObserver()
 	if p.Neighbor != nil {
 		c.net, c.hostPrefix = p.Neighbor.net, p.HostPrefix

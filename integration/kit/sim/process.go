@@ -82,11 +82,16 @@ func (c *Cluster) Start(node int32, alone bool) {
 	p.metrics = prometheus.NewRegistry()
 	p.logger.Info("START")
 	m.process.Store(p)
+	settings := c.configuredSettings(node, alone)
+	c.goroutines.Go(func() { p.die(chaos.Kill, p.run(settings)) })
+}
+
+func (c *Cluster) configuredSettings(node int32, alone bool) map[string]string {
 	settings := c.settings(node, alone)
 	if c.configure != nil {
 		c.configure(c.hostOf(node), settings)
 	}
-	c.goroutines.Go(func() { p.die(chaos.Kill, p.run(settings)) })
+	return settings
 }
 
 func (p *process) run(settings map[string]string) error {
