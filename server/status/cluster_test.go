@@ -2,7 +2,6 @@ package status
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -141,6 +140,7 @@ func TestAFormerBrokerIsAskedAsAController(t *testing.T) {
 		k.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{3}}})
 		k.meta.quorum.Replicas = []watch.QuorumReplica{{Node: 3, Voter: true}}
 		k.net.Host("b3").Kill()
+		k.meta.err = request.ErrNotController // the moves then come from this node's own metadata
 		status := func() (report.Cluster, report.Node) {
 			c := fetch[report.Cluster](k, report.ClusterPath)
 			return c, c.Nodes[2]
@@ -155,7 +155,6 @@ func TestAFormerBrokerIsAskedAsAController(t *testing.T) {
 		k.brokers[3].Split(l, peer.InterBroker, peer.Guard{})
 		defer k.brokers[3].Close()
 		k.answer(3, report.ProbeMethod, report.ProbeResult{Serving: true})
-		time.Sleep(time.Minute)
 		c, node := status()
 		require.Equal(k, report.Active, node.State)
 		require.Equal(k, "b8:9092", node.Host)
