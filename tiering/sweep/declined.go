@@ -1,7 +1,6 @@
 package sweep
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -21,12 +20,9 @@ var holdMarkedDeleted = &hold.Hold{
 }
 
 // checkMarkedTopic returns why a leader writes no manifest after finding its topic marked as deleted. It returns nil
-// if the topic is deleted indeed.
-func (s *Sweeper) checkMarkedTopic(ctx context.Context, id cluster.TopicID) error {
-	// Catch up after reading the mark. Otherwise a deletion that this broker has yet to learn of would look the same.
-	if err := s.confirmWithCluster(ctx); err != nil {
-		return err
-	}
+// if the topic is deleted indeed. A cluster's marks have the highest epoch, so loadManifestsAsLeader has caught up
+// after reading one. Otherwise a deletion that this broker has yet to learn of would look the same.
+func (s *Sweeper) checkMarkedTopic(id cluster.TopicID) error {
 	if _, exists := s.cfg.Topic(id); !exists {
 		return nil
 	}

@@ -47,6 +47,7 @@ func TestALeaderThatHasYetToLearnOfADeletionReportsNothing(t *testing.T) {
 		})
 		s.writeManifests(t.Context())
 		require.Empty(t, s.Status().LastErrors)
+		require.NoError(t, s.checkMarkedTopic(s.r.TP.Topic), "a lone broker has no controller to catch up with")
 	})
 }
 

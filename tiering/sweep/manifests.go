@@ -182,7 +182,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 		}
 	}
 	if p.latest != nil && p.latest.Deleted {
-		return s.checkMarkedTopic(ctx, tp.Topic)
+		return s.checkMarkedTopic(tp.Topic)
 	}
 	previous := manifest.Previous{
 		Manifest: p.latest,
