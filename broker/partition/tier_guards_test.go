@@ -142,14 +142,17 @@ func TestALostLocalSegmentIsReadFromTheTier(t *testing.T) {
 
 func TestNobodySkipsAGapThatAStaleCatalogMayExplain(t *testing.T) {
 	f := tieredLog(t, 1, 1, 1)
+	f.publishOthers(t, 1)
 	require.NoError(t, f.p.Close(true))
-	require.NoError(t, f.fs.Remove(dir+"/"+segment.Name(0, segment.LogSuffix)))
+	for _, evicted := range []cluster.Offset{0, 10} {
+		require.NoError(t, f.fs.Remove(dir+"/"+segment.Name(evicted, segment.LogSuffix)))
+	}
 	f.open(locallog.Config{CleanStop: true, RecoveryPoint: 30})
 	f.lead(2)
 	f.p.cfg.Withheld = func(cluster.TopicPartition) *hold.Hold { return &hold.Hold{Reason: "by the test"} }
-	require.ErrorIs(t, errOf(f.p.Read(consumer(0))), ErrRemote)
+	require.ErrorIs(t, errOf(f.p.Read(consumer(10))), ErrRemote)
 	f.p.cfg.Withheld = nil
-	require.EqualValues(t, 10, f.batchesFrom(0)[0].BaseOffset())
+	require.EqualValues(t, 20, f.batchesFrom(10)[0].BaseOffset())
 }
 
 func TestABackfillStopsWhenItsReasonOrItsRoomIsGone(t *testing.T) {

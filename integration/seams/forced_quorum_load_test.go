@@ -12,7 +12,7 @@ import (
 )
 
 // writer sends raw requests through a client of its own. A kgo.Client that produces, or that goroutines share, waits
-// for a mutex during a request, which stops the fake clock.
+// for a mutex during a request, which stops the fake clock of synctest.
 type writer struct {
 	*disaster
 	own  *kgo.Client

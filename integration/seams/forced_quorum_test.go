@@ -44,7 +44,7 @@ type place struct {
 	offset    int64
 }
 
-// disaster is the state of one seed of TestOneSurvivorIsEnough.
+// disaster is the state of one seed of TestOneSurvivorIsEnough. Its times are those of the fake clock of synctest.
 type disaster struct {
 	*world
 	*cluster
@@ -323,7 +323,8 @@ func (d *disaster) replaceAndElect() {
 			if !p.Offline() {
 				continue
 			}
-			if err = fmt.Errorf("%w: %+v", errNotYet, p); best == nil || len(unknown) > 0 {
+			err = fmt.Errorf("%w: %+v", errNotYet, p)
+			if best == nil || len(unknown) > 0 {
 				continue
 			}
 			d.note("elect %+v of %+v", best, p)

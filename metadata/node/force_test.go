@@ -4,6 +4,7 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -59,6 +60,7 @@ func (f *farm) withTopic(machines ...*machine) {
 	register(f.t, machines[0].Node)
 	create(f.t, machines[0].Node, "t")
 	time.Sleep(time.Second)
+	synctest.Wait()
 }
 
 func (m *machine) hasTopic(name string) bool {

@@ -74,7 +74,8 @@ func TestAPowerLossLeavesTheOldQuorumOrTheForcedOne(t *testing.T) {
 		for _, fs := range left {
 			q, c := openStopped(t, fs, "1-a")
 			servers, unapplied := readLog(t, q)
-			if sizes = append(sizes, len(servers)); len(servers) == 1 {
+			sizes = append(sizes, len(servers))
+			if len(servers) == 1 {
 				require.Equal(t, []string{"in the snapshot", "in the log", "forced"}, c.commands())
 				require.NoError(t, q.Start())
 				require.NoError(t, lead(q))
