@@ -3,6 +3,7 @@ package txnroute
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"sync"
@@ -34,6 +35,15 @@ type world struct {
 	written  []string // "producer>topic-partition@broker"
 	markers  []Marker
 	onAppend func(partition int32, m Marker) (Ack, error)
+	log      []byte
+}
+
+// Write takes the routers' log.
+func (w *world) Write(line []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.log = append(w.log, line...)
+	return len(line), nil
 }
 
 type broker struct {
@@ -62,7 +72,7 @@ func bubble(t *testing.T, run func(t *testing.T, w *world)) {
 			mesh.ResolveBrokers(func(to cluster.BrokerID) (peer.Endpoint, bool) {
 				return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true
 			})
-			b.Router = New(Config{Self: id, Watch: b, Logs: b, Mesh: mesh})
+			b.Router = New(Config{Self: id, Watch: b, Logs: b, Mesh: mesh, Logger: slog.New(slog.NewTextHandler(w, nil))})
 			defer b.Close()
 			w.brokers[id] = b
 		}

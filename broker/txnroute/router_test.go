@@ -49,6 +49,8 @@ func TestOfflinePartitionWaitsForItsElection(t *testing.T) {
 		w.elect("t", 1, 3)
 		w.finished(done)
 		w.expect("7>t-1@3")
+		require.Contains(t, string(w.log), "bring the partition's replicas back")
+		require.NotContains(t, string(w.log), "delete", "an election loses less than the topic's deletion")
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -64,10 +65,11 @@ func TestBallast(t *testing.T) {
 	inner.limit.Store(16 << 20)
 	require.NoError(t, inner.MkdirAll("/m"))
 	released := 0
+	var log strings.Builder
 	cfg := disk.BallastConfig{
 		Name:      "/m/ballast",
 		MaxBytes:  16 << 20,
-		Logger:    slog.New(slog.DiscardHandler),
+		Logger:    slog.New(slog.NewTextHandler(&log, nil)),
 		OnRelease: func(error) { released++ },
 	}
 	b := disk.NewBallast(inner, cfg)
@@ -91,6 +93,7 @@ func TestBallast(t *testing.T) {
 	}
 	require.False(t, b.Held())
 	require.Equal(t, 1, released)
+	require.Regexp(t, "check the store.*grow the volume.*untiered topics", log.String(), "a deletion comes last")
 	_, err = inner.Stat("/m/ballast")
 	require.ErrorIs(t, err, os.ErrNotExist)
 	g, err := b.Create("/m/more")
