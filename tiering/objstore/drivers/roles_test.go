@@ -136,7 +136,9 @@ var s3DriversByName = map[string]func(context.Context, httpstore.Config) (objsto
 func openEmptyBucket(t *testing.T, driver string) objstore.Store {
 	bucket := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.Contains(r.Header.Get("Authorization"), "Credential=role/") {
-			t.Errorf("%s %s lacks the role's keys", r.Method, r.URL)
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprint(w, "<Error><Code>AccessDenied</Code></Error>")
+			return
 		}
 		w.WriteHeader(http.StatusNotFound)
 		fmt.Fprint(w, "<Error><Code>NoSuchKey</Code></Error>")
@@ -185,6 +187,20 @@ func TestADisabledMetadataServiceGivesNoRole(t *testing.T) {
 		_, err := openEmptyBucket(t, driver).Head(t.Context(), "k")
 		require.ErrorIs(t, err, objstore.ErrNoCredentials, driver)
 	}
+}
+
+func TestTheMinioDriverUsesAnOpenBucketWithoutCredentials(t *testing.T) {
+	i := startIssuer(t)
+	i.refusal.Store(&refusal{status: 404})
+	useAWSIssuer(t, i)
+	bucket := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	t.Cleanup(bucket.Close)
+	cfg := httpstore.Config{Bucket: "logs", Endpoint: bucket.URL, PathStyle: true, Transport: loopbackOnly{}}
+	s, err := minio.Open(t.Context(), cfg)
+	require.NoError(t, err)
+	require.NoError(t, s.Delete(t.Context(), "k"))
 }
 
 func TestKeysInTheEnvironmentComeBeforeARole(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 const awsEndpoint = "https://s3.amazonaws.com"
 
 // newClient creates a minio-go client without the features that objstore provides, such as retries.
-func newClient(session *s3proto.Session) (*miniogo.Core, error) {
+func newClient(session *s3proto.Session, missing *missingRole) (*miniogo.Core, error) {
 	c := session.Config
 	endpoint := c.Endpoint
 	if endpoint == "" {
@@ -44,7 +44,7 @@ func newClient(session *s3proto.Session) (*miniogo.Core, error) {
 		lookup = miniogo.BucketLookupPath
 	}
 	client, err := miniogo.NewCore(u.Host, &miniogo.Options{
-		Creds:        credentialsOf(c),
+		Creds:        credentialsOf(c, missing),
 		Secure:       u.Scheme == "https",
 		Transport:    session.WrapTransport(transport),
 		Region:       c.Region,
@@ -96,5 +96,9 @@ func (s *Store) wrapError(ctx context.Context, op objstore.Verb, key string, err
 	if err == nil {
 		return nil
 	}
-	return s.WrapError(ctx, op, key, withErrorCode(err), errorResponseOf(err))
+	answer := errorResponseOf(err)
+	if unsigned := s.missingRole.Load(); unsigned != nil && answer.Status == http.StatusForbidden {
+		return s.WrapError(ctx, op, key, *unsigned, answer)
+	}
+	return s.WrapError(ctx, op, key, withErrorCode(err), answer)
 }

@@ -8,7 +8,7 @@
 //
 // Credentials that are not set come from the environment (AWS_ACCESS_KEY_ID or
 // MINIO_ROOT_USER and the like), from ~/.aws/credentials, or from the machine's
-// role. Without any, requests fail.
+// role. Without any, requests go unsigned, and a refusal names the missing role.
 //
 // Goroutines: those of net/http; Close ends idle connections.
 //

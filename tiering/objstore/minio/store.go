@@ -16,7 +16,8 @@ import (
 // Store is an objstore.Store and objstore.PartUploader in an S3 bucket.
 type Store struct {
 	*s3proto.Session
-	client *miniogo.Core
+	client      *miniogo.Core
+	missingRole *missingRole
 }
 
 // Open makes a client for a bucket. Nothing is sent to the store yet.
@@ -25,11 +26,12 @@ func Open(_ context.Context, cfg httpstore.Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := newClient(session)
+	missing := new(missingRole)
+	client, err := newClient(session, missing)
 	if err != nil {
 		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: cfg.Endpoint, Class: objstore.ErrInvalid, Cause: err}
 	}
-	s := &Store{Session: session, client: client}
+	s := &Store{Session: session, client: client, missingRole: missing}
 	session.SetDriverCalls(s3proto.DriverCalls{
 		Put:        s.put,
 		Head:       s.head,
