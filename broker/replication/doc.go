@@ -12,9 +12,10 @@
 // # Protocol
 //
 // A follower opens a peer stream to the leader's inter-broker listener and sends Kafka's
-// Fetch requests, one at a time. The connection is the fetch session: a request names
+// Fetch requests. The connection is the fetch session: a request names
 // only new positions, and a response only partitions with news. Many positions are
-// spread over several requests. An empty frame from the follower ends a long poll.
+// spread over several requests. An empty frame from the follower ends a long poll. The next
+// request travels with it, so two requests can be open. The leader serves them one at a time.
 // docs/decisions/0015-replication-stream.md gives the reasons.
 //
 // A tagged field of the response says where the leader's segments begin, and how old they are.
@@ -30,7 +31,8 @@
 //
 // # Goroutines
 //
-// A fetcher has its loop and a watcher of stuck appends. A session has one goroutine.
+// A fetcher has its loop, a watcher of stuck appends, and a goroutine while it writes a
+// second open request. A session has one goroutine.
 // Each connection has a watcher of silence. A follower has a goroutine only while it
 // syncs, repairs its log, reads bundles, appends slowly, or waits to retry or for its throttle. So has
 // a session's partition while it waits for its throttle. One goroutine sends
@@ -57,4 +59,6 @@
 //	R6  A new high watermark waits at most 200 ms for records to travel with. It waits at
 //	    most 5 ms where a consumer, a throttle or the next leader may depend on it, and so
 //	    does a new log start offset. Nothing waits during a controlled shutdown.
+//	R7  An answer is applied only if the follower's current position was in that response's
+//	    request or an earlier one. Records for an older position could leave a gap in the log.
 package replication

@@ -18,8 +18,11 @@ import (
 )
 
 // backgroundJobWait is how long the fetch loop waits for newly started background jobs before it sends a request
-// without new fetch offsets. An fsync often finishes in that time, which saves a round trip.
+// without new fetch offsets. An fsync often finishes in that time, which saves a request.
 const backgroundJobWait = time.Millisecond
+
+// openRequestsMax bounds the unanswered requests of a connection: a long poll, and the request that ends it.
+const openRequestsMax = 2
 
 // fetcher copies the partitions that one broker leads, over one connection.
 type fetcher struct {
@@ -44,6 +47,10 @@ type fetcher struct {
 	frame              []byte
 	retry              retryBackoff
 	warned             bool // the current failures have been logged
+	// sent and answered count the connection's requests and responses.
+	sent, answered int64
+	// writing waits for the goroutine that writes frame while the loop reads.
+	writing sync.WaitGroup
 
 	mu    sync.Mutex
 	link  *frameConn  // nil: not connected; only the loop writes it
@@ -138,7 +145,7 @@ func (f *fetcher) connect() error {
 		return err
 	}
 	f.req.SessionID = 0
-	f.req.SessionEpoch = 0
+	f.sent, f.answered = 0, 0
 	f.req.ForgottenTopics = nil
 	f.due = nil
 	for _, p := range f.parts { // a new session needs every follower's position
@@ -162,6 +169,7 @@ func (f *fetcher) disconnect(cause error) error {
 	if f.link != nil {
 		cause = f.link.close(cause)
 		f.setConn(nil)
+		f.writing.Wait()
 	}
 	f.req.ForgottenTopics, f.due = nil, nil
 	return cause
@@ -172,7 +180,7 @@ func (f *fetcher) queueForFetch(p *follower) {
 	f.due = append(f.due, p)
 }
 
-// fetchOnce sends one request and turns its response into jobs.
+// fetchOnce sends the requests that are due, and turns the next response into jobs.
 func (f *fetcher) fetchOnce() error {
 	if err := f.ctx.Err(); err != nil {
 		return err
@@ -182,30 +190,25 @@ func (f *fetcher) fetchOnce() error {
 			return err
 		}
 	}
-	if f.leftBackgroundWork && len(f.due) == 0 {
+	if f.leftBackgroundWork && len(f.due) == 0 && f.openRequests() == 0 {
 		f.pause(backgroundJobWait)
 	}
 	f.leftBackgroundWork = false
-	f.drainFollowerInbox()
-	if err := f.send(); err != nil {
-		return err
-	}
-	frame, err := f.receive()
+	frame, err := f.exchange()
 	if err != nil {
 		return err
 	}
-	if err := decodeResponse(frame, f.req.SessionEpoch, &f.resp); err != nil {
+	if err := decodeResponse(frame, sessionEpochAfter(f.answered), &f.resp); err != nil {
 		return err
 	}
-	f.req.SessionID, f.req.SessionEpoch = f.resp.SessionID, f.req.SessionEpoch%math.MaxInt32+1
+	f.answered++
 	f.m.metrics.fetches.Inc()
 	for i := range f.resp.Topics {
 		t := &f.resp.Topics[i]
 		for j := range t.Partitions {
 			a := &t.Partitions[j]
-			// Skip a follower that is busy in the background. It will send its position again.
-			if p := f.parts[cluster.TopicPartition{Topic: t.TopicID, Partition: a.Partition}]; p != nil &&
-				p.state == stateRequested {
+			p := f.parts[cluster.TopicPartition{Topic: t.TopicID, Partition: a.Partition}]
+			if p != nil && p.awaitsResponse(f.answered) {
 				p.state = stateBusy
 				f.jobs = append(f.jobs, applyJob{p, toPartitionResponse(a, p.position)})
 			}
@@ -259,11 +262,74 @@ func (f *fetcher) renewRequestedPosition(p *follower) {
 // and a leader refuses a request with more than wire.MaxRequestTaggedFields.
 const defaultPartitionsPerFetchMax = wire.MaxRequestTaggedFields / 4
 
-func (f *fetcher) send() error {
+// sessionEpochAfter returns the session epoch, and so the correlation id, of the request that follows n others.
+func sessionEpochAfter(n int64) int32 {
+	if n == 0 {
+		return 0
+	}
+	return int32((n-1)%math.MaxInt32 + 1)
+}
+
+func (f *fetcher) openRequests() int64 { return f.sent - f.answered }
+
+// exchange returns the response to the oldest open request. While it waits, it sends the requests that become due.
+func (f *fetcher) exchange() ([]byte, error) {
+	for {
+		if err := f.sendIfDue(); err != nil {
+			return nil, err
+		}
+		frame, err := f.link.nextFrame()
+		if !errors.Is(err, errReadInterrupted) {
+			return frame, err
+		}
+	}
+}
+
+// sendIfDue sends a request if none is open. Behind an open request, it sends one only if it has news for the leader.
+func (f *fetcher) sendIfDue() error {
+	open := f.openRequests()
+	if open == openRequestsMax {
+		return nil
+	}
+	f.drainFollowerInbox()
+	if open > 0 && len(f.due) == 0 && len(f.req.ForgottenTopics) == 0 {
+		return nil
+	}
+	// The leader has answered every request before the last one, so it reads that one whether or not this loop reads.
+	f.writing.Wait()
+	if err := f.encodeRequest(); err != nil {
+		return err
+	}
+	if open > 0 {
+		f.sendBehindOpenRequest()
+		return nil
+	}
+	_, err := f.link.conn.Write(f.frame)
+	return err
+}
+
+// sendBehindOpenRequest sends an empty frame and then the request. The leader answers the open request at the empty
+// frame, and reads no further until it has written that response. If the loop wrote instead of reading, full socket
+// buffers would leave both ends waiting. So another goroutine writes.
+func (f *fetcher) sendBehindOpenRequest() {
+	var emptyFrame [frameLengthBytes]byte
+	f.frame = slices.Insert(f.frame, 0, emptyFrame[:]...)
+	link, frames := f.link, f.frame
+	f.writing.Go(func() {
+		if _, err := link.conn.Write(frames); err != nil {
+			link.end(err)
+		}
+	})
+}
+
+// encodeRequest puts the next request into f.frame, and counts it and its positions as sent.
+func (f *fetcher) encodeRequest() error {
 	epoch := f.m.cfg.BrokerEpoch()
 	if epoch == cluster.NoBrokerEpoch {
 		return errors.New("this broker is not registered")
 	}
+	f.req.SessionEpoch = sessionEpochAfter(f.sent)
+	f.sent++
 	f.req.ReplicaState.Epoch, f.req.Topics = int64(epoch), f.req.Topics[:0]
 	sent := min(len(f.due), cmp.Or(f.m.cfg.positionsMax, defaultPartitionsPerFetchMax))
 	f.req.MaxWaitMillis = int32(f.m.cfg.longPollTimeout().Milliseconds())
@@ -272,30 +338,13 @@ func (f *fetcher) send() error {
 	}
 	for _, p := range f.due[:sent] {
 		if f.parts[p.tp] == p {
-			p.state = stateRequested
+			p.state, p.sentIn = stateRequested, f.sent
 			addFetchPosition(&f.req, p.tp, p.positionToSend(), int32(p.maxBytes), p.acceptsBundleReferences())
 		}
 	}
 	setLowDirs(&f.req, f.m.cfg.LowDirs())
 	f.frame = f.formatter.AppendRequest(f.frame[:0], &f.req, f.req.SessionEpoch)
 	f.due, f.req.ForgottenTopics = slices.Delete(f.due, 0, sent), nil
-	_, err := f.link.conn.Write(f.frame)
-	return err
-}
-
-// receive waits for the fetch response. If a follower is enqueued meanwhile, it sends an empty frame, which asks the
-// leader to end the long poll and respond at once.
-func (f *fetcher) receive() ([]byte, error) {
-	for hurried := false; ; {
-		frame, err := f.link.nextFrame()
-		if !errors.Is(err, errReadInterrupted) {
-			return frame, err
-		}
-		if !hurried && len(f.signal) > 0 {
-			hurried = true
-			if _, err := f.link.conn.Write(make([]byte, frameLengthBytes)); err != nil {
-				return nil, err
-			}
-		}
-	}
+	f.req.SessionID = sessionID // only the first request has none
+	return nil
 }

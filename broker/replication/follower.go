@@ -45,7 +45,9 @@ type follower struct {
 	// epoch shares the old lock, because the partition cannot use the epoch to reject the old follower's responses.
 	applyLock chan struct{}
 
-	state followerState // used only by the fetch loop
+	// Only the fetch loop uses these two fields.
+	state  followerState
+	sentIn int64 // the number of the connection's request, from 1, that last carried the position
 
 	// Only the goroutine that is working on the follower uses the fields below (R1).
 	position partition.FetchPosition
@@ -58,6 +60,12 @@ type follower struct {
 	copy       replicaquota.ReplicaThrottle
 	maxBytes   int            // the size limit of the next fetch
 	leaderMark cluster.Offset // the high watermark in the last answer; NoOffset before the first
+}
+
+// awaitsResponse reports whether the connection's nth response answers the follower's current position (R7). If not,
+// the follower has sent a later position or will send one, and the leader answers that.
+func (fo *follower) awaitsResponse(n int64) bool {
+	return fo.state == stateRequested && fo.sentIn <= n
 }
 
 // startWithoutWaiting does the work of start, unless that could block. A goroutine for each of thousands of new

@@ -28,8 +28,8 @@ const (
 	idleChecksPerTimeout = 4
 )
 
-// frameConn is a connection that a single goroutine reads and writes. Local events interrupt that goroutine's blocking
-// read, so a fetch round trip needs no switch between goroutines.
+// frameConn is a connection that a single goroutine reads. Local events interrupt its blocking read, so that it can
+// write too, and a fetch round trip needs no switch between goroutines.
 type frameConn struct {
 	conn net.Conn
 	ctx  context.Context // ends with the link
