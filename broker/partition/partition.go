@@ -62,8 +62,9 @@ func (p *Partition) loadOffsets() {
 		p.followCatalog()
 		return
 	}
-	if p.cfg.Remote != nil {
-		// Without a catalog entry, the partition has no remote data.
+	// Without a catalog entry, the partition has no remote data. But a stale catalog may lack the entry, and a raised log
+	// start offset would delete what `tier recover` brings back.
+	if p.cfg.Remote != nil && p.CheckWritable() == nil {
 		if _, known := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition); !known {
 			p.log.SetStartOffset(p.log.LocalStartOffset())
 		}

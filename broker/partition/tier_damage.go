@@ -60,6 +60,9 @@ func (v *tierView) CostsOf(damage []Damage) DamageCosts {
 
 // logMissingOffsets logs the range of offsets below the first local segment that the remote tier does not have either.
 func (v *tierView) logMissingOffsets() {
+	if v.CheckWritable() != nil {
+		return // the catalog may be stale
+	}
 	compacted := (v.log.Compacted() && !v.hasRemotePrefix()) || v.uploadingCompactedLog()
 	if local, end := v.log.LocalStartOffset(), v.remoteEnd(); end < local && !compacted {
 		v.cfg.Logger.Error("records are missing before the first local segment; consumers skip them",

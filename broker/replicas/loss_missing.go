@@ -74,7 +74,9 @@ func hasPeers(img *image.Image, tp cluster.TopicPartition) bool {
 
 // firstOffsetToRefetch returns the offset from which a replica must fetch again because it has lost a segment that is
 // not in the remote tier. It returns NoOffset if nothing was lost or the partition has no other replica.
-func firstOffsetToRefetch(settings config.Topic, cfg locallog.Config, log *locallog.Log) cluster.Offset {
+func firstOffsetToRefetch(
+	settings config.Topic, cfg locallog.Config, log *locallog.Log, catalogMayBeStale bool,
+) cluster.Offset {
 	if !cfg.Replicated {
 		return cluster.NoOffset
 	}
@@ -84,7 +86,7 @@ func firstOffsetToRefetch(settings config.Topic, cfg locallog.Config, log *local
 	dense, needed := gapsMeanLostSegments(settings, log), max(cfg.LogStart, cfg.RemoteEnd)
 	// Offsets are missing between the deleted or uploaded records and the first local segment. Where compaction leaves no
 	// gaps, that means a lost segment.
-	if dense && cfg.LogStart != cluster.NoOffset && needed < log.LocalStartOffset() {
+	if dense && !catalogMayBeStale && cfg.LogStart != cluster.NoOffset && needed < log.LocalStartOffset() {
 		return cfg.LogStart
 	}
 	for _, gone := range provenLosses(settings, log) {

@@ -56,11 +56,14 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 		m.handleOpenFailure(r, o, cfg.Replicated, err)
 	} else {
 		m.logMissingOffsetRanges(settings, f, log)
-		if o == openExistingFolder || o.changed {
+		// A stale catalog may lack the uploads of segments that were evicted, so a late first segment proves no loss.
+		stale := m.cfg.Withheld(tp) != nil
+		if (o == openExistingFolder || o.changed) && !stale {
 			m.logLostLeadingOffsets(settings, f, cfg, log)
 		}
+		hole := firstOffsetToRefetch(settings, cfg, log, stale)
 		r.role = &roleState{
-			hole:     minKnownOffset(firstOffsetToRefetch(settings, cfg, log), firstLostOffsetAfterReopen(o, cfg, log)),
+			hole:     minKnownOffset(hole, firstLostOffsetAfterReopen(o, cfg, log)),
 			heal:     o.heal,
 			notified: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch},
 		}
@@ -261,6 +264,9 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o openOptions) (loc
 	if m.cfg.Remote != nil && !settings.Attach.ReadOnly() { // an attached replica's log stays empty, at offset 0
 		if start, known := m.cfg.Remote.LogStartOffset(f.TopicPartition()); known {
 			cfg.LogStart = start
+		} else if m.cfg.Withheld(f.TopicPartition()) != nil {
+			// The catalog may be stale, so the first segment need not be the log's start. Eviction writes no checkpoint.
+			cfg.LogStart = max(cfg.LogStart, 0)
 		}
 		if end, known := m.cfg.Remote.RemoteEndOffset(f.TopicPartition()); known {
 			cfg.RemoteEnd = end

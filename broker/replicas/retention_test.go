@@ -296,10 +296,10 @@ func tieredNode(t *testing.T, fs disk.FS, ctl *controller, remote *tier, changes
 	require.NoError(t, n.dirs.Init(clusterID))
 	cfg := Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, nil), Watch: ctl, Remote: remote, Keeper: remote}
 	cfg.Logger = slog.New(slog.NewTextHandler(&n.log, nil))
+	cfg.Withheld = withholdNothing
 	for _, change := range changes {
 		change(&cfg)
 	}
-	cfg.Withheld = withholdNothing
 	cfg.Expiry = expirytest.Clock(time.Now)
 	n.m = New(cfg)
 	remote.changed = func() {
