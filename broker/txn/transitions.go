@@ -14,6 +14,8 @@ type TransitionEnv struct {
 	Version int16
 	// FreshID is an unused producer id, or NoProducerID. See ErrNeedProducerID.
 	FreshID cluster.ProducerID
+	// FirstCurrentID is the lowest producer id whose state cannot have gone back in time, as after a restore of disks.
+	FirstCurrentID cluster.ProducerID
 }
 
 // Result is the outcome of applying a request to a transactional id.
@@ -57,9 +59,11 @@ func (m Metadata) Init(env TransitionEnv, p Producer, timeoutMs int32) Result {
 	next.TimeoutMs = timeoutMs
 	next.StartMs = -1
 	next.LastEpoch = p.Epoch
+	// An older id may have used its next epoch already. Partitions would then drop new batches as duplicates.
+	keepsID := m.Known() && m.Producer.ID >= env.FirstCurrentID
 	switch {
-	case retry && m.Producer.Epoch <= LastClientEpoch:
-	case m.Known() && m.Producer.Epoch < LastClientEpoch:
+	case keepsID && retry && m.Producer.Epoch <= LastClientEpoch:
+	case keepsID && m.Producer.Epoch < LastClientEpoch:
 		next.Producer.Epoch++
 	case env.FreshID == cluster.NoProducerID:
 		return m.unchangedResult(ErrNeedProducerID)
@@ -80,7 +84,7 @@ func (m Metadata) isPreviousEpoch(p Producer) bool {
 	return p.ID == m.Producer.ID
 }
 
-// withNewProducerID replaces a producer id that has run out of epochs.
+// withNewProducerID replaces a producer id that has no usable epoch left.
 func (m Metadata) withNewProducerID(id cluster.ProducerID) Metadata {
 	m.PreviousID = m.Producer.ID
 	m.Producer = Producer{ID: id}

@@ -82,6 +82,19 @@ func TestAProducerWhoseIDHasExpiredStartsAfresh(t *testing.T) {
 		ErrInvalidProducerIDMapping)
 }
 
+func TestAProducerIDFromBeforeARestoreIsReplacedOnce(t *testing.T) {
+	restored := testEnv
+	restored.FirstCurrentID = 8
+	for _, p := range []Producer{NoProducer, current, previous} {
+		first := atEpochFour(CompleteCommit).Init(restored, p, 1).Next
+		require.Equal(t, Producer{8, 0}, first.Producer)
+		require.Equal(t, Producer{8, 1}, first.Init(restored, NoProducer, 1).Next.Producer)
+		if p != NoProducer {
+			require.Equal(t, first.Producer, first.Init(restored, p, 1).Next.Producer, "a retry")
+		}
+	}
+}
+
 func TestInitForgetsTheLastTransaction(t *testing.T) {
 	want := atEpochFour(Empty)
 	want.Producer.Epoch = 5

@@ -87,8 +87,14 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Result {
 		c.done <- txn.Result{Err: toTxnError(err)}
 		return txn.Result{}
 	}
-	version, _ := s.c.cfg.Image().TransactionVersion()
-	step := c.apply(m, txn.TransitionEnv{Now: s.c.cfg.Expiry.Stamp(), Version: int16(version), FreshID: c.freshID})
+	img := s.c.cfg.Image()
+	version, _ := img.TransactionVersion()
+	step := c.apply(m, txn.TransitionEnv{
+		Now:            s.c.cfg.Expiry.Stamp(),
+		Version:        int16(version),
+		FreshID:        c.freshID,
+		FirstCurrentID: img.FirstProducerIDSinceRestore(),
+	})
 	if step.Changed {
 		tx.Append(coordruntime.Record{Key: key, Value: step.Next.Value()})
 		if step.Next.State == txn.Ongoing {

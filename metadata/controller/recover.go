@@ -38,6 +38,7 @@ func (c *Controller) markRecovery(r request.MarkRecovery) error {
 func (c *Controller) markRestore(r request.MarkRestore) error {
 	switch known := c.img.RestoreNumber(); {
 	case r.Number == known && r.Stage > c.img.RestoreStage():
+		c.dirty = true // elections may have waited for the end of a forced quorum's pause
 		return c.propose(image.RestoreRecords(r.Number, r.Stage))
 	case r.Number <= known:
 		return nil
@@ -63,6 +64,7 @@ func (c *Controller) beginRestore(r request.MarkRestore) error {
 	records = append(records, c.img.LastSchemaIDRecords(min(c.img.LastSchemaID()+r.SkipSchemaIDs, math.MaxInt32))...)
 	if next := c.img.NextProducerID() + cluster.ProducerIDGap; next < producerIDLimit {
 		records = append(records, command.ProducerIDsAllocated{Next: next})
+		records = append(records, image.FirstProducerIDRecords(next)...)
 	}
 	// The mark goes last. The records may take several commands, and a repeated request stops at the mark.
 	return c.propose(append(records, image.RestoreRecords(r.Number, r.Stage)...))

@@ -3,13 +3,15 @@ package image
 import (
 	"strconv"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
 )
 
 const (
-	restoreNumberKey = "number"
-	restoreStageKey  = "stage"
+	restoreNumberKey     = "number"
+	restoreStageKey      = "stage"
+	restoreProducerIDKey = "producer-id"
 )
 
 // HistoryPoint names a committed metadata command. Claims and snapshots carry one to the object store, so that a
@@ -54,5 +56,23 @@ func RestoreRecords(number uint32, stage request.RestoreStage) []command.Record 
 	return pseudoBrokerConfigRecords(restorePseudoBroker, []command.ConfigChange{
 		{Key: restoreNumberKey, Value: strconv.FormatUint(uint64(number), 10)},
 		{Key: restoreStageKey, Value: strconv.Itoa(int(stage))},
+	})
+}
+
+// FirstProducerIDSinceRestore returns the lowest producer id that the cluster has allocated since its last restore, or
+// 0. A lower id may have had epochs that its transaction coordinator has lost.
+func (i *Image) FirstProducerIDSinceRestore() cluster.ProducerID {
+	text, restored := i.configs[restorePseudoBroker][restoreProducerIDKey]
+	if !restored {
+		return 0 // the error of ParseInt would be an allocation
+	}
+	id, _ := strconv.ParseInt(text, 10, 64)
+	return cluster.ProducerID(id)
+}
+
+// FirstProducerIDRecords returns the records that set FirstProducerIDSinceRestore.
+func FirstProducerIDRecords(id cluster.ProducerID) []command.Record {
+	return pseudoBrokerConfigRecords(restorePseudoBroker, []command.ConfigChange{
+		{Key: restoreProducerIDKey, Value: strconv.FormatInt(int64(id), 10)},
 	})
 }
