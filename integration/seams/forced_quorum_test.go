@@ -32,7 +32,7 @@ import (
 //
 // A seed's remainder by three chooses three voters, five, or three controllers beside three brokers. Its next digit in
 // that base chooses survivors that were current, were down, or replicated without getting metadata. So nine seeds in a
-// row have every pair.
+// row have every pair. If the third digit is 1, survivors lag from before the first upload.
 func TestOneSurvivorIsEnough(t *testing.T) {
 	runSeeds(t, []uint64{1, 2, 3, 5, 7}, 180, func(w *world) { newDisaster(w).run() })
 }
@@ -130,7 +130,9 @@ func (d *disaster) run() {
 	d.newProducer(new("first")) // creates the transactions' topic while all brokers run
 	d.commit("readers", "local", 0, 0)
 	stop := d.load("tiered", "local")
-	time.Sleep(time.Duration(2000+d.rng.IntN(2000)) * time.Millisecond)
+	if d.seed/9%3 != 1 {
+		time.Sleep(time.Duration(2000+d.rng.IntN(2000)) * time.Millisecond)
+	}
 	stopUnknown := d.letSurvivorsLag(tiered)
 	before, stored := d.destroy()
 	stop()
@@ -161,6 +163,8 @@ func (d *disaster) run() {
 	d.note("%d of %d acknowledged records had a copy", promised, len(d.acked))
 	require.Greater(t, promised, 50, "that is too little to prove anything")
 	d.requireServiceGoesOn()
+	again := d.newProducer(new("into tiered"))
+	require.Greater(t, again.ProducerID, int64(before.NextProducerID()), "a lost epoch of the old id could be used twice")
 }
 
 // reconnect gives the test a new client. Its first broker is the preferred one, or else any.

@@ -50,6 +50,9 @@ func (d *partitionDraft) comparisonKey() cluster.TopicPartition {
 // electLongestLog elects the last leader, or a replica whose log continues the last leader's. It leaves the partition
 // without a leader while answers may still come.
 func (d *partitionDraft) electLongestLog(last cluster.BrokerID) {
+	if d.awaitsOperator(last) {
+		return
+	}
 	leader := last
 	if l := d.updateComparison(last); l != nil {
 		if !l.complete() {
@@ -65,6 +68,13 @@ func (d *partitionDraft) electLongestLog(last cluster.BrokerID) {
 		d.set.longerLogsElected++
 	}
 	d.Leader, d.ISR = leader, []cluster.BrokerID{leader}
+}
+
+// awaitsOperator reports whether only `strandline cluster elect` may choose, because the quorum was forced. An election
+// of the last leader could truncate the later log of a given-up node that is on its way back.
+func (d *partitionDraft) awaitsOperator(last cluster.BrokerID) bool {
+	l := d.set.c.comparisons.byPartition[d.comparisonKey()]
+	return (l == nil || !l.waived) && d.set.c.img.MayHaveLogFromLostMetadata(d.old, last)
 }
 
 // updateComparison starts the partition's comparison, or adapts it to the state of the brokers. It returns nil if no

@@ -9,6 +9,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
+	"strandline/metadata/longestlog"
 	"strandline/metadata/request"
 )
 
@@ -40,6 +41,7 @@ func TestAForcedQuorumHoldsTopicsAndSkipsNumbers(t *testing.T) {
 	require.Equal(t, epoch+cluster.LeaderEpochGap, f.part().LeaderEpoch)
 	require.Equal(t, f.part().LeaderEpoch, f.img.Cuts(f.tp()).LastEpoch(), "groups must follow a shortened log")
 	require.Equal(t, before.NextProducerID()+cluster.ProducerIDGap, f.img.NextProducerID())
+	require.Equal(t, f.img.NextProducerID(), f.img.FirstProducerIDSinceRestore())
 	require.Equal(t, cluster.SchemaIDGap, f.img.LastSchemaID(), "the lost changes may have created the registry")
 
 	after := f.img
@@ -76,6 +78,35 @@ func TestTheISROfAGivenUpLeaderElectsNobody(t *testing.T) {
 	f.has("leader=-1")
 	f.must(election(request.ElectUnclean))
 	f.has("leader=2")
+}
+
+func TestACrashedSurvivorIsNotElectedWhileAGivenUpLogMayReturn(t *testing.T) {
+	for name, end := range map[string]func(*fleet){
+		"the operator elects": func(f *fleet) { f.must(election(request.ElectUnclean)) },
+		"both disks are replaced": func(f *fleet) {
+			for _, id := range []cluster.BrokerID{2, 3} {
+				f.wipe(id)
+				f.boot(id)
+			}
+		},
+		"the cluster is resumed": func(f *fleet) {
+			f.must(request.MarkRestore{Number: f.img.RestoreNumber(), Stage: request.RestoreResumed})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := fleetWithCuts(t, 3).describingLogs().on(1, 2, 3)
+			f.force(2, 3)
+			f.fence(1)
+			f.boot(1)
+			f.tickFor(2*longestlog.WaitMax, 1)
+			f.has("leader=-1")
+			_, p, _ := f.img.Partition(f.tp())
+			require.False(t, f.img.AwaitsLogComparison(p), "the status must not advise waiting")
+			end(f)
+			f.tickFor(2*longestlog.WaitMax, 1)
+			f.has("leader=1")
+		})
+	}
 }
 
 func TestAnOfflinePartitionKeepsItsELRThroughAForce(t *testing.T) {

@@ -110,7 +110,7 @@ func (i *Image) AwaitsLogComparison(p *Partition) bool {
 		return false
 	}
 	last, ok := i.Broker(p.LastKnownELR[0])
-	if !ok || !last.Active() {
+	if !ok || !last.Active() || i.MayHaveLogFromLostMetadata(p, last.ID) {
 		return false
 	}
 	dir := p.Dir(last.ID)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 )
 
@@ -39,6 +40,29 @@ func (i *Image) IsGivenUp(b *Broker) bool {
 	return false
 }
 
+// IsReturningAfterForce reports whether a node was given up, and the cluster has not been resumed since a force. Its
+// logs may then be later than the metadata shows.
+func (i *Image) IsReturningAfterForce(id cluster.BrokerID) bool {
+	if !i.RestoreAwaitsResume() || !i.lastRestoreIsAForce() {
+		return false
+	}
+	prefix := fmt.Sprintf("%d-", id)
+	return slices.ContainsFunc(
+		i.GivenUpDirectories(),
+		func(server string) bool { return strings.HasPrefix(server, prefix) },
+	)
+}
+
+// MayHaveLogFromLostMetadata reports whether such a node has, or may return with, its old log of the partition.
+// The log may continue any other, in ways that a comparison cannot prove. The last leader's log does not count.
+func (i *Image) MayHaveLogFromLostMetadata(p *Partition, lastLeader cluster.BrokerID) bool {
+	return slices.ContainsFunc(p.OutOfSync, func(c command.Copy) bool {
+		b, ok := i.Broker(c.Broker)
+		hasItsDisk := ok && (c.Dir.IsZero() || slices.Contains(b.LogDirs, c.Dir))
+		return c.Broker != lastLeader && hasItsDisk && i.IsReturningAfterForce(c.Broker)
+	})
+}
+
 // ForceIsPending reports whether the quorum was forced, and no controller has drawn all consequences yet.
 func (i *Image) ForceIsPending() bool {
 	return i.configs[forcedQuorumPseudoBroker][forcePendingKey] != ""
@@ -46,11 +70,15 @@ func (i *Image) ForceIsPending() bool {
 
 // RestoreCause says for a message what the last restore was.
 func (i *Image) RestoreCause() string {
-	number, forced := i.configs[forcedQuorumPseudoBroker][forcedRestoreKey]
-	if i.ForceIsPending() || (forced && number == i.configs[restorePseudoBroker][restoreNumberKey]) {
+	if i.lastRestoreIsAForce() {
 		return "the quorum was forced"
 	}
 	return "the disks were restored from a backup"
+}
+
+func (i *Image) lastRestoreIsAForce() bool {
+	number, forced := i.configs[forcedQuorumPseudoBroker][forcedRestoreKey]
+	return i.ForceIsPending() || (forced && number == i.configs[restorePseudoBroker][restoreNumberKey])
 }
 
 // ForceRecords returns the records that give up Raft servers and set ForceIsPending. index is that of their command.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/inventory"
 )
@@ -26,7 +27,7 @@ func AdoptClusterMetadata(ctx context.Context, cfg Config) error {
 	kept := map[cluster.TopicPartition]cluster.LeaderEpoch{}
 	for tp := range cfg.Dirs.Inventory().Folders {
 		_, p, ok := img.Partition(tp)
-		if ok && slices.Contains(p.Replicas, r.self()) && (p.Leader == cluster.NoBroker || p.Leader == r.self()) {
+		if ok && keepsLog(p, r.self(), img.IsReturningAfterForce) {
 			kept[tp] = max(p.LeaderEpoch, used[tp.Topic]) + inventory.LeaderEpochGap
 		}
 	}
@@ -64,4 +65,17 @@ func AdoptClusterMetadata(ctx context.Context, cfg Config) error {
 		return err
 	}
 	return r.writeCheckpoint(cfg.Metadata.Image(), cfg.Broker.LogDirs...)
+}
+
+// keepsLog reports whether a node's log of the partition stays in use. After a forced quorum, a survivor in the ISR or
+// ELR counts as the leader. It is elected as soon as it runs, and a kept log would then lose its later records.
+func keepsLog(p *image.Partition, self cluster.BrokerID, wasGivenUp func(cluster.BrokerID) bool) bool {
+	switch {
+	case !slices.Contains(p.Replicas, self):
+		return false
+	case p.Leader != cluster.NoBroker:
+		return p.Leader == self
+	}
+	survives := func(id cluster.BrokerID) bool { return !wasGivenUp(id) }
+	return survives(self) || !slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), survives)
 }
