@@ -255,10 +255,18 @@ func (s *Service) Resume(ctx context.Context, _ url.Values) (any, error) {
 	if attached && !s.cfg.Metadata.Image().RestoreAwaitsResume() { // only a forced quorum pauses an attached cluster
 		return nil, location.ErrAttached
 	}
+	asked := s.cfg.Metadata.Image().RestoreNumber()
 	if err := s.cfg.CatchUp(ctx); err != nil {
 		return nil, err
 	}
 	img := s.cfg.Metadata.Image()
+	// Without a quorum, a request can outlast its client. It must not end the pause of the force that follows.
+	if img.RestoreNumber() != asked {
+		return nil, fmt.Errorf(
+			"%s while this request waited; check the topics' retention, and repeat it",
+			img.RestoreCause(),
+		)
+	}
 	if img.Recovering() || len(img.TopicsWithHold(cluster.HoldOffline)) > 0 {
 		return nil, errors.New("the recovery has not finished; run `strandline tier recover --execute` first")
 	}
