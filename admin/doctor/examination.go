@@ -65,7 +65,10 @@ func (e *examination) noteMissingFacts() {
 			Reason:  e.StatusError,
 		})
 	case !e.Status.Quorum:
-		e.skip(Unchecked{Subject: "clocks and recent changes", Reason: "the broker that answered reaches no controller"})
+		e.skip(Unchecked{
+			Subject: "clocks and recent changes",
+			Reason:  "the broker that answered reaches no controller; see `strandline cluster status`",
+		})
 	}
 	silent := Unchecked{Subject: "certificates, clock and access to the store", Reason: "no answer"}
 	for _, n := range e.statusNodes() {

@@ -47,7 +47,12 @@ func forcePlanText(p *force.Plan) string {
 		)
 	}
 	fmt.Fprintln(w, "Keep the given-up machines off. If a majority of the old voters runs and cannot reach this node,")
-	fmt.Fprintln(w, "both sides take writes, and both can delete objects.")
+	fmt.Fprintln(
+		w,
+		"both sides take writes, and both can delete objects. On release 0.12 they do so even if they reach it,",
+	)
+	fmt.Fprintln(w, "and a rejoin deletes the logs of later topics. So upgrade those machines before they start again.")
+	fmt.Fprintln(w, "A node that joined after the time above was not asked. It will stop as diverged, and keep its logs.")
 	fmt.Fprintln(w, "\nNext:")
 	for n, step := range stepsAfterForce(p) {
 		fmt.Fprintf(w, "%d. %s\n", n+1, strings.ReplaceAll(step, "\n", "\n   "))
@@ -111,6 +116,9 @@ func stepsAfterForce(p *force.Plan) (steps []string) {
 	steps = append(steps, start, replace)
 	if len(p.GivenUpBrokers) > 0 {
 		steps[len(steps)-1] += "\nIf one still has its logs, keep them: create the file rejoin in its metadata.log.dir, and start it now."
+	}
+	steps = append(steps, "Wait until every node that you have started is up:\n  strandline cluster status")
+	if len(p.GivenUpBrokers) > 0 {
 		steps = append(steps, "Elect the longest remaining replica of each offline partition:\n"+
 			"  strandline cluster elect --all --without "+output.IDList(p.GivenUpBrokers))
 	}
@@ -124,7 +132,8 @@ func stepsAfterForce(p *force.Plan) (steps []string) {
 	if p.VotesOnlyMeanwhile {
 		steps = append(
 			steps,
-			fmt.Sprintf("Once the replacements vote, take this node's vote away, and put the old settings back:\n"+
+			fmt.Sprintf("Once the replacements vote, take this node's vote away, which causes an election. Then put the\n"+
+				"old settings back, also in the replacements' files, and restart those nodes one at a time:\n"+
 				"  strandline cluster remove-voter %d", p.Node),
 		)
 	}
