@@ -142,3 +142,13 @@ func TestATopicWithoutATierIsNeverImported(t *testing.T) {
 	s.settings.Tiered = true
 	require.Equal(t, actionBeginImport, nextAction(s))
 }
+
+func TestAnUploadThatAnErasureWaitsForIsNotPaced(t *testing.T) {
+	s := uploadState{
+		settings:   config.Topic{Tiered: true, TierCompacted: true, MaxCompactionLag: config.Forever},
+		archivable: []locallog.SegmentInfo{{Next: 10, Bytes: 1 << 30}},
+	}
+	require.True(t, s.isUnhurried())
+	s.settings.MaxCompactionLag = 24 * time.Hour
+	require.False(t, s.isUnhurried())
+}

@@ -22,6 +22,7 @@ func TestTheRate(t *testing.T) {
 		"a busy broker":          {40e6, []work{upload(1e9, 1e9, 300)}, 60e6, false},
 		"both passes need time":  {0, []work{upload(1e9, 1e9, 10)}, 250e6, false},
 		"the passes overlap":     {0, []work{upload(0, 1e9, 10), upload(1e9, 1e9, 10)}, 250e6, false},
+		"two wait to be sent":    {0, []work{upload(0, 1e9, 10), upload(0, 1e9, 10)}, 250e6, false},
 		"the first is due early": {0, []work{upload(0, 1e8, 1), upload(1e9, 1e9, 300)}, 125e6, false},
 		"the time is up":         {0, []work{upload(0, 1, 0)}, 16e6, true},
 		"only the answer is due": {0, []work{upload(0, 0, -1)}, 16e6, false},
