@@ -9,6 +9,7 @@ import (
 	"strandline/internal/finding"
 	"strandline/internal/hold"
 	"strandline/tiering/location"
+	"strandline/tiering/objstore"
 )
 
 // detailedErrorsMax is the most failing partitions whose errors name their objects, which may be locked. If more fail,
@@ -53,7 +54,8 @@ func (s *Sweeper) Status() Status {
 		case p.lastErr == nil:
 		case hold.Of(p.lastErr) != nil:
 			st.LastErrors[tp] = location.Describe(p.lastErr)
-		case withheld == nil && len(s.retries) <= detailedErrorsMax:
+		// The whole error names the object, which may be locked. An outage concerns no single object.
+		case withheld == nil && len(s.retries) <= detailedErrorsMax && !objstore.IsRetriable(p.lastErr):
 			st.LastErrors[tp] = finding.Finding{Code: location.CodeOtherError, Text: p.lastErr.Error()}
 		default:
 			st.LastErrors[tp] = location.Describe(p.lastErr).Within("delete unneeded objects: ", "")

@@ -512,6 +512,7 @@ func TestDeletionIsTriedForEver(t *testing.T) {
 		w.pass(10 * time.Minute)
 		require.Len(t, w.keys(manifest.SegmentSuffix), 2)
 		require.Contains(t, w.s.Status().LastErrors[r.TP].Text, "slow down")
+		require.Equal(t, objstore.CodeThrottled, w.s.Status().LastErrors[r.TP].Cause, "doctor must not blame a lock")
 		require.Contains(t, log.String(), fmt.Sprintf("topic=%s topic_id=%s partition=0 error=", r.Topic(), r.TP.Topic))
 		require.Less(t, w.store.deletes.Load(), int64(200), "with pauses")
 		failing.Store(false)
