@@ -175,6 +175,7 @@ func (t *foundTopic) mergePartitions(l manifest.Layout, partitions map[int32]*in
 // chooseTopics selects the topics to recover, and says why others are left out.
 func (p *planner) chooseTopics() {
 	names := map[string]*foundTopic{} // the topic that has each name
+	var blocked []*foundTopic
 	for _, t := range p.findTopics() {
 		holder, chosen := names[t.Name], false
 		switch {
@@ -193,6 +194,7 @@ func (p *planner) chooseTopics() {
 			names[t.Name], chosen = t, true
 		case holder.existing != nil && !p.isJustRecovered(holder.existing) && !slices.Contains(p.topics, holder):
 			p.reportNameInUse(t)
+			blocked = append(blocked, t)
 		// The two topics come from different lost clusters, and the older one has objects. So leaving it out counts as a
 		// loss, and a warning is not enough.
 		case p.recoversAll && t.backup != nil && holder.backup != nil && holder.backup != t.backup &&
@@ -215,7 +217,8 @@ func (p *planner) chooseTopics() {
 		}
 	}
 	for _, name := range p.Names {
-		if names[name] == nil && !slices.ContainsFunc(p.topics, func(t *foundTopic) bool { return t.ID.String() == name }) {
+		hasID := func(t *foundTopic) bool { return t.ID.String() == name }
+		if names[name] == nil && !slices.ContainsFunc(p.topics, hasID) && !slices.ContainsFunc(blocked, hasID) {
 			p.addObstacle(newFinding("store-lacks-the-topic", name),
 				"the store has no topic %s, or it was deleted longer ago than remote.recovery.window.ms (%v)", name, p.window)
 		}

@@ -52,6 +52,8 @@ func TestARefusedUndoFirstNamesARestore(t *testing.T) {
 		require.Equal(t, "strandline topic restore "+tp.Topic.String()+c.flags+" --execute", parts[1], name)
 		require.Contains(t, parts[2], "costs all records of the present one", name)
 		require.Equal(t, "strandline topic delete t", parts[3], name)
+		byID := newPlan(v, Request{Names: []string{tp.Topic.String()}}, w.broker, "").obstacleError()
+		require.EqualError(t, byID, refusal, "the status prints the id")
 	}
 }
 
