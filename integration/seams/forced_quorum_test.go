@@ -34,7 +34,7 @@ import (
 // that base chooses survivors that were current, were down, or replicated without getting metadata. So nine seeds in a
 // row have every pair. If the third digit is 1, survivors lag from before the first upload.
 func TestOneSurvivorIsEnough(t *testing.T) {
-	runSeeds(t, []uint64{1, 2, 3, 5, 7}, 180, func(w *world) { newDisaster(w).run() })
+	runSeeds(t, []uint64{1, 2, 3, 5, 7, 43}, 180, func(w *world) { newDisaster(w).run() })
 }
 
 // place is where a record is.
