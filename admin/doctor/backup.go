@@ -16,7 +16,7 @@ import (
 	"strandline/internal/finding"
 	"strandline/internal/hold"
 	"strandline/metadata/config"
-	"strandline/tiering/backup"
+	"strandline/tiering/archive"
 	"strandline/tiering/objstore"
 )
 
@@ -118,7 +118,7 @@ func (e *examination) checkTopicBackups() {
 		if t.Config == nil || cluster.IsCoordinatorTopic(t.Name) || t.Config.Attach.ReadOnly() {
 			continue
 		}
-		if reason := backup.UnboundedUploadLagReason(*t.Config); reason != "" {
+		if reason := archive.UnboundedUploadLagReason(*t.Config); reason != "" {
 			f.Topics = append(f.Topics, t.Name)
 			counts[reason]++
 			for _, setting := range settingsForBackup(*t.Config) {
@@ -142,7 +142,7 @@ func (e *examination) checkTopicBackups() {
 	e.add(f)
 }
 
-// settingsForBackup returns the settings that end every backup.UnboundedUploadLagReason of a topic.
+// settingsForBackup returns the settings that end every archive.UnboundedUploadLagReason of a topic.
 func settingsForBackup(t config.Topic) (settings []string) {
 	if !t.Tiered {
 		settings = append(settings, "remote.storage.enable=true")

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/metadata/config"
-	"strandline/tiering/backup"
+	"strandline/tiering/archive"
 )
 
 // BackupWarning explains why a new topic is not backed up to the object store, and how to fix that. It returns "" if
@@ -20,7 +20,7 @@ func BackupWarning(created kadm.CreateTopicResponse, command func(args string) s
 		}
 	}
 	settings := config.EffectiveTopic(config.Layers{Topic: values})
-	why := backup.UnboundedUploadLagReason(settings)
+	why := archive.UnboundedUploadLagReason(settings)
 	const lagKey = "remote.copy.max.lag.ms"
 	waived := values[lagKey] == "-1" && config.Source(created.Configs[lagKey].Source) != config.SourceTopic
 	if why == "" || waived || values[lagKey] == "" {

@@ -250,13 +250,12 @@ var table = map[string][]string{
 		"tiering/rangecache", "tiering/segmentobject",
 	},
 	"tiering/archive": append([]string{
-		"broker/storage/retention", "internal/ratelimit", "tiering/compressor", "tiering/upload", "tiering/backup",
-		"tiering/pace",
+		"broker/storage/retention", "internal/ratelimit", "tiering/compressor", "tiering/upload", "tiering/pace",
 	}, archive...),
 	"tiering/compaction": append([]string{
 		"tiering/compressor", "tiering/upload", "internal/background", "broker/storage/keyindex",
 	}, archive...),
-	"tiering/backup": append([]string{"tiering/pace", "broker/group", "internal/peer"}, archive...),
+	"tiering/backup": append([]string{"tiering/archive", "tiering/pace", "broker/group", "internal/peer"}, archive...),
 	"tiering/verify": append([]string{
 		"internal/peer", "internal/ratelimit", "tiering/backup", "tiering/remotelog", "tiering/sweep",
 	}, archive...),
@@ -404,7 +403,7 @@ var table = map[string][]string{
 		"admin/output",
 		"admin/report",
 		"admin/units",
-		"tiering/backup",
+		"tiering/archive",
 		"tiering/location",
 		"tiering/objstore",
 	},
@@ -415,7 +414,7 @@ var table = map[string][]string{
 	"admin/tier":    {"admin/output", "admin/report", "admin/units", "tiering/billing"},
 	"admin/topic": {
 		"admin/client", "admin/group", "admin/output", "admin/report", "admin/units", "admin/usage", "broker/extension",
-		"tiering/backup",
+		"tiering/archive",
 	},
 	"admin/txn":  {"admin/client", "admin/output"},
 	"admin/user": {"admin/client"},

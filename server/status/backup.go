@@ -6,7 +6,7 @@ import (
 
 	"strandline/admin/report"
 	"strandline/internal/cluster"
-	"strandline/tiering/backup"
+	"strandline/tiering/archive"
 )
 
 // backupStatus sums up the data that is not yet backed up in the object store.
@@ -33,7 +33,7 @@ func (r *Reporter) backupStatus(
 		if cluster.IsCoordinatorTopic(t.Name) || !q.includesTopic(t) {
 			continue
 		}
-		if why := backup.UnboundedUploadLagReason(r.topicConfig(t)); why != "" {
+		if why := archive.UnboundedUploadLagReason(r.topicConfig(t)); why != "" {
 			b.NotCovered = append(b.NotCovered, report.UncoveredTopic{Topic: t.Name, Reason: why})
 		} else if !cluster.IsInternalTopic(t.Name) {
 			b.Waived = false

@@ -9,7 +9,6 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
-	"strandline/tiering/backup"
 	"strandline/tiering/pace"
 )
 
@@ -211,7 +210,7 @@ func (s uploadState) timingOfFirst(waited, uploadDeadline time.Duration) pace.Se
 	}
 	timing := pace.Segment{Bytes: first.Bytes, FilledIn: sealed.Sub(first.Created)}
 	timing.Within = min(pace.DelayMax, uploadDeadline/2, timing.FilledIn) - waited
-	if due, bounded := backup.UploadDueAt(s.settings, first.Created); bounded {
+	if due, bounded := UploadDueAt(s.settings, first.Created); bounded {
 		lagLeft := due.Sub(s.now)
 		timing.Within = min(timing.Within, lagLeft)
 		timing.IdleMax = lagLeft / idleDivisor

@@ -15,6 +15,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
+	"strandline/tiering/archive"
 )
 
 const (
@@ -141,7 +142,7 @@ func (f *Flusher) advanceBeforeDeletion(ctx context.Context, open []FlushItem) [
 		if !exists { // another request has deleted it, and has reported what is lost
 			it.Done = true
 		} else if !it.Done && it.Why == "" {
-			it.Why = uploadsDisabledReason(config.EffectiveTopic(f.Writer.configLayers(img, t)))
+			it.Why = archive.UploadsDisabledReason(config.EffectiveTopic(f.Writer.configLayers(img, t)))
 		}
 	}
 	return after

@@ -17,6 +17,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
+	"strandline/tiering/archive"
 	"strandline/tiering/location"
 )
 
@@ -163,7 +164,7 @@ func (run *flushRun) plan(k *Writer, onlyTopic string) error {
 	}
 	run.uploadsNothing = map[cluster.TopicID]bool{}
 	for t := range img.Topics() {
-		why := uploadsDisabledReason(config.EffectiveTopic(k.configLayers(img, t)))
+		why := archive.UploadsDisabledReason(config.EffectiveTopic(k.configLayers(img, t)))
 		switch {
 		case t.Name == k.cfg.OffsetsTopic:
 			for i := range t.Partitions {

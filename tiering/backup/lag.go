@@ -10,42 +10,16 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 	"strandline/metadata/config"
+	"strandline/tiering/archive"
 	"strandline/tiering/pace"
 )
 
 const (
-	sealInterval = time.Second
-	// lagReserveDivisor makes leaders seal segments 1/60 of remote.copy.max.lag.ms early. A new leader cannot know
-	// the age of the previous leader's records, so it seals them within this safety margin.
-	lagReserveDivisor = 60
 	// sealSpread is the most by which sealLag shortens the lag, as a share of it.
 	sealSpread = 0.1
 	// largeSealLead is the least by which it does so for a large segment. The paced upload has that time.
 	largeSealLead = sealSpread / 3
 )
-
-// UnboundedUploadLagReason returns why remote.copy.max.lag.ms does not apply to a topic, or "".
-func UnboundedUploadLagReason(s config.Topic) string {
-	switch {
-	case uploadsDisabledReason(s) != "":
-		return uploadsDisabledReason(s)
-	case s.TierCopyLag != 0 && s.TierCopyLagBytes != 0:
-		return "remote.copy.lag.ms and .bytes delay its uploads"
-	case s.TierCopyMaxLag == config.Forever:
-		return "remote.copy.max.lag.ms is -1"
-	}
-	return ""
-}
-
-func uploadsDisabledReason(s config.Topic) string {
-	switch {
-	case !s.Tiered:
-		return "it is not tiered (remote.storage.enable)"
-	case s.TierCopyDisabled:
-		return "remote.log.copy.disable is set"
-	}
-	return ""
-}
 
 // UnsavedRecords describes a partition's records that are not in the object store yet.
 type UnsavedRecords struct {
@@ -99,24 +73,10 @@ func unsavedRecordsOf(s *partition.Status, end cluster.Offset, topicCreated time
 // SealDeadline returns when remote.copy.max.lag.ms seals a partition's active segment at the latest, or zero.
 func (w *Writer) SealDeadline(s *partition.Status, settings config.Topic) time.Time {
 	e := w.uploadableRecords(s)
-	if e.Records == 0 || UnboundedUploadLagReason(settings) != "" {
+	if e.Records == 0 || archive.UnboundedUploadLagReason(settings) != "" {
 		return time.Time{}
 	}
-	return dueAfter(e.Since, sealLag(s.Partition, settings, firstUnsavedIsLarge(s)))
-}
-
-// UploadDueAt returns when the upload of a segment that this leader began at a time is hurried (B3). It returns false
-// if remote.copy.max.lag.ms does not apply.
-func UploadDueAt(s config.Topic, begun time.Time) (time.Time, bool) {
-	if UnboundedUploadLagReason(s) != "" {
-		return time.Time{}, false
-	}
-	return dueAfter(begun, s.TierCopyMaxLag), true
-}
-
-// dueAfter returns the end of a lag, less the reserve.
-func dueAfter(since time.Time, lag time.Duration) time.Time {
-	return since.Add(lag - lag/lagReserveDivisor - sealInterval)
+	return archive.LagDueAt(e.Since, sealLag(s.Partition, settings, firstUnsavedIsLarge(s)))
 }
 
 // firstUnsavedIsLarge reports whether the next segment to upload is large enough to be paced.
@@ -155,8 +115,8 @@ type leadership struct {
 
 // dueAt returns when a lag ends for the unsaved records from an offset on (B3).
 func (l *leadership) dueAt(lag time.Duration, from cluster.Offset, since time.Time) time.Time {
-	at := dueAfter(since, lag)
-	if soon := l.began.Add(lag / lagReserveDivisor); from < l.inherited && soon.Before(at) {
+	at := archive.LagDueAt(since, lag)
+	if soon := l.began.Add(lag / archive.LagReserveDivisor); from < l.inherited && soon.Before(at) {
 		return soon
 	}
 	return at
@@ -201,7 +161,7 @@ func (w *Writer) sealDueSegments(ctx context.Context) {
 	w.cfg.Due.Visit(w.cfg.Now(), func(tp cluster.TopicPartition) time.Time {
 		if r, ok := w.cfg.Replica(tp); ok && ctx.Err() == nil {
 			epoch, leading := r.Leading()
-			if settings := r.Settings(); leading && UnboundedUploadLagReason(settings) == "" {
+			if settings := r.Settings(); leading && archive.UnboundedUploadLagReason(settings) == "" {
 				return w.sealIfDue(r, epoch, settings)
 			}
 		}

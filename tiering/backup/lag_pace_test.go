@@ -12,6 +12,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/storage/locallog"
 	"strandline/metadata/config"
+	"strandline/tiering/archive"
 	"strandline/tiering/pace"
 	"strandline/tiering/pace/pacetest"
 )
@@ -37,7 +38,7 @@ func awaitStep(s *partition.Status, since, now time.Time) (lagStep, time.Time) {
 
 func TestOnlyLargeSegmentsAreSealedEarly(t *testing.T) {
 	begun := time.Unix(1e9, 0)
-	due, _ := UploadDueAt(hourly, begun)
+	due, _ := archive.UploadDueAt(hourly, begun)
 	minutes := map[int]int{}
 	for i := range int32(100) {
 		_, sealed := awaitStep(statusOfOneSegment(i, pace.SmallBytes), begun, begun)
@@ -83,7 +84,7 @@ func TestTheSizingExamplesKeepTheirLag(t *testing.T) {
 					RoundTrip:  30 * time.Millisecond,
 				}
 				begun := time.Now()
-				due, _ := UploadDueAt(hourly, begun)
+				due, _ := archive.UploadDueAt(hourly, begun)
 				var leaders sync.WaitGroup
 				for i := range c.leaders {
 					leaders.Go(func() {

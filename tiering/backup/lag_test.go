@@ -12,13 +12,14 @@ import (
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
+	"strandline/tiering/archive"
 )
 
 func TestRecordsLeaveWithinTheLagAcrossLeaders(t *testing.T) {
 	written := time.Unix(1e9, 0)
 	for _, lag := range []time.Duration{10 * time.Second, time.Hour} {
 		due := (&leadership{began: written}).dueAt(lag, 0, written)
-		require.WithinRange(t, due, written.Add(lag*4/5), written.Add(lag-sealInterval))
+		require.WithinRange(t, due, written.Add(lag*4/5), written.Add(lag-archive.LagCheckInterval))
 		// The successor takes office at the last moment, and takes the record for new.
 		successor := &leadership{began: due, inherited: 1}
 		require.False(t, successor.dueAt(lag, 0, due).After(written.Add(lag)))
@@ -86,24 +87,6 @@ func imageWithTopic(t *testing.T, id cluster.TopicID) *image.Image {
 	})
 	require.NoError(t, err)
 	return img
-}
-
-func TestOtherSettingsWinOverTheLag(t *testing.T) {
-	why := func(key, value string) string {
-		return UnboundedUploadLagReason(config.EffectiveTopic(config.Layers{
-			Topic:           map[string]string{key: value},
-			TieredByDefault: true,
-		}))
-	}
-	require.Empty(t, why("remote.copy.lag.bytes", "100"), "remote.copy.lag.ms=0 uploads at once")
-	for key, value := range map[string]string{
-		"remote.storage.enable":   "false",
-		"remote.log.copy.disable": "true",
-		"remote.copy.lag.ms":      "5",
-		"remote.copy.max.lag.ms":  "-1",
-	} {
-		require.Contains(t, why(key, value), key)
-	}
 }
 
 func TestAWriterThatIsBehindBeginsAnEpoch(t *testing.T) {

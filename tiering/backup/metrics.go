@@ -7,6 +7,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
+	"strandline/tiering/archive"
 )
 
 // Collectors returns the metrics for the caller to register.
@@ -50,7 +51,7 @@ func (w *Writer) Collectors() []prometheus.Collector {
 				}
 				for t := range img.Topics() {
 					if !cluster.IsCoordinatorTopic(t.Name) &&
-						UnboundedUploadLagReason(config.EffectiveTopic(w.configLayers(img, t))) != "" {
+						archive.UnboundedUploadLagReason(config.EffectiveTopic(w.configLayers(img, t))) != "" {
 						count++
 					}
 				}
@@ -74,7 +75,7 @@ func (w *Writer) sumUnsaved() (sum unsavedTotals) {
 		if e := w.uploadableRecords(&s); e.Records > 0 {
 			age := w.cfg.Now().Sub(e.Since)
 			sum.records, sum.oldest = sum.records+e.Records, max(sum.oldest, age)
-			if UnboundedUploadLagReason(settings) == "" {
+			if archive.UnboundedUploadLagReason(settings) == "" {
 				sum.overdue = max(sum.overdue, age-settings.TierCopyMaxLag)
 			}
 		}

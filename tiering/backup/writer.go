@@ -16,6 +16,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
+	"strandline/tiering/archive"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 )
@@ -129,7 +130,7 @@ func (w *Writer) Start(tasks ...func(context.Context)) {
 			}
 		}
 	}
-	w.done.Go(func() { every(sealInterval, w.sealDueSegments) })
+	w.done.Go(func() { every(archive.LagCheckInterval, w.sealDueSegments) })
 	w.done.Go(func() { every(saveInterval, w.saveAll) })
 	for _, task := range tasks {
 		w.done.Go(func() { every(time.Second, task) })
