@@ -14,7 +14,7 @@ import (
 	"strandline/admin/client"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
-	"strandline/tiering/backup"
+	"strandline/tiering/flush"
 )
 
 const (
@@ -64,13 +64,13 @@ func recordsBelow(a, b []int64) (records int64) {
 // flush uploads the topic if it may, and returns how long to wait for the local copies to go.
 func (r *run) flush(ctx context.Context) (time.Duration, error) {
 	wait := cmp.Or(r.ReplayWait, retentionCheck+waitMargin)
-	path := backup.FlushPath + "?" + url.Values{"run": {cluster.NewUUID().String()}, "topic": {r.Topic}}.Encode()
+	path := flush.Path + "?" + url.Values{"run": {cluster.NewUUID().String()}, "topic": {r.Topic}}.Encode()
 	var uploaded int64
 	noted := false
 	for moved := time.Now(); ; {
-		var flush backup.FlushProgress
+		var progress flush.Progress
 		err := r.flags.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-			return conn.RequestAction(ctx, conn.SeedBrokers()[0], path, &flush)
+			return conn.RequestAction(ctx, conn.SeedBrokers()[0], path, &progress)
 		})
 		switch {
 		case ctx.Err() != nil:
@@ -81,19 +81,19 @@ func (r *run) flush(ctx context.Context) (time.Duration, error) {
 				whyNoFlush(err),
 			)
 			return cmp.Or(r.ReplayWait, 2*retentionCheck+waitMargin), nil
-		case flush.Done:
+		case progress.Done:
 			r.flags.Notef(
 				"the topic is flushed; waiting until the brokers have removed the local copies, which takes up to five minutes by default",
 			)
 			return wait, nil
-		case flush.Bytes != uploaded:
-			uploaded, moved = flush.Bytes, time.Now()
+		case progress.Bytes != uploaded:
+			uploaded, moved = progress.Bytes, time.Now()
 		case time.Since(moved) > max(wait, r.flags.Timeout): // only whole segments count, and one can take minutes
 			return 0, fmt.Errorf("the flush has uploaded no segment for %s: %s; see `%s`, or raise --replay-wait",
-				time.Since(moved).Round(time.Second), flush.Waiting, r.flags.Command("tier status"))
+				time.Since(moved).Round(time.Second), progress.Waiting, r.flags.Command("tier status"))
 		case time.Since(moved) > r.flags.WaitNoticeDelay() && !noted:
 			noted = true
-			r.flags.Notef("waiting up to %s for the flush: %s", max(wait, r.flags.Timeout), flush.Waiting)
+			r.flags.Notef("waiting up to %s for the flush: %s", max(wait, r.flags.Timeout), progress.Waiting)
 		}
 		chans.Sleep(ctx, waitPollInterval)
 	}

@@ -255,7 +255,10 @@ var table = map[string][]string{
 	"tiering/compaction": append([]string{
 		"tiering/compressor", "tiering/upload", "internal/background", "broker/storage/keyindex",
 	}, archive...),
-	"tiering/backup": append([]string{"tiering/archive", "tiering/pace", "broker/group", "internal/peer"}, archive...),
+	"tiering/backup": append([]string{"broker/group"}, archive...),
+	"tiering/flush": append([]string{
+		"internal/peer", "tiering/archive", "tiering/backup", "tiering/compressor", "tiering/pace", "tiering/sweep",
+	}, archive...),
 	"tiering/verify": append([]string{
 		"internal/peer", "internal/ratelimit", "tiering/backup", "tiering/remotelog", "tiering/sweep",
 	}, archive...),
@@ -380,6 +383,7 @@ var table = map[string][]string{
 		"tiering/bundlestore",
 		"tiering/compaction",
 		"tiering/compressor",
+		"tiering/flush",
 		"tiering/location",
 		"tiering/objstore",
 		"tiering/attach",
@@ -419,7 +423,7 @@ var table = map[string][]string{
 	"admin/txn":  {"admin/client", "admin/output"},
 	"admin/user": {"admin/client"},
 
-	"admin/bench": {"admin/client", "admin/output", "admin/produce", "admin/topic", "admin/usage", "tiering/backup"},
+	"admin/bench": {"admin/client", "admin/output", "admin/produce", "admin/topic", "admin/usage", "tiering/flush"},
 
 	"admin/eventtext":     {"admin/output", "admin/report", "admin/units"},
 	"admin/doctor/gather": {"admin/acl", "admin/client", "admin/doctor", "admin/report"},
@@ -464,7 +468,7 @@ var table = map[string][]string{
 		"metadata/moves", "metadata/placement", "broker/load",
 		"metadata/request", "internal/ratelimit", "metadata/watch", "tiering/archive", "tiering/billing",
 		"tiering/compaction", "tiering/compressor", "tiering/restoreddisks",
-		"tiering/attach", "tiering/backup", "tiering/location", "tiering/manifest", "tiering/objstore",
+		"tiering/attach", "tiering/backup", "tiering/flush", "tiering/location", "tiering/manifest", "tiering/objstore",
 		"tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
 	},
 	"server/status/metrics": {
@@ -475,7 +479,7 @@ var table = map[string][]string{
 		"broker/replicaquota",
 		"broker/queuecoord", "broker/server", "broker/txncoord", "admin/report", "server/status", "internal/cluster",
 		"metadata/image", "internal/ratelimit",
-		"metadata/watch", "tiering/archive", "tiering/backup", "tiering/billing", "tiering/compaction", "tiering/objstore",
+		"metadata/watch", "tiering/archive", "tiering/flush", "tiering/billing", "tiering/compaction", "tiering/objstore",
 		"tiering/compressor", "tiering/rangecache",
 		"tiering/attach", "tiering/bundlestore", "tiering/remotelog", "tiering/sweep", "metadata/config",
 	},
@@ -509,7 +513,7 @@ var table = map[string][]string{
 	"cmd/strandline/quota":  append([]string{"admin/quota"}, family...),
 	"cmd/strandline/txn":    append([]string{"admin/txn"}, family...),
 	"cmd/strandline/tier": append([]string{
-		"admin/tier", "cmd/strandline/server", "server/serve", "tiering/backup", "tiering/billing", "tiering/recovery",
+		"admin/tier", "cmd/strandline/server", "server/serve", "tiering/flush", "tiering/billing", "tiering/recovery",
 		"tiering/move", "tiering/storecheck", "tiering/verify", "tiering/objstore",
 	}, family...),
 	"cmd/strandline/cluster": append([]string{

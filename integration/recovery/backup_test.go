@@ -14,6 +14,7 @@ import (
 
 	"strandline/integration/kit"
 	"strandline/tiering/backup"
+	"strandline/tiering/flush"
 )
 
 func lastBackupObject[T backup.Snapshot | backup.Offsets](t *testing.T, dir, series string) *T {
@@ -47,7 +48,7 @@ func TestFlushCoversAllBrokersAndNamesTheRest(t *testing.T) {
 	require.Contains(t, status, "not covered: delayed: remote.copy.lag.ms")
 
 	require.NoError(t, s.client().ProduceSync(t.Context(), &kgo.Record{Topic: "open"}).FirstErr())
-	var flushed backup.FlushProgress
+	var flushed flush.Progress
 	var named sync.WaitGroup
 	named.Go(func() {
 		out, stderr, code := s.try("tier", "flush", "open")

@@ -18,7 +18,7 @@ import (
 
 	"strandline/admin/report"
 	"strandline/integration/kit"
-	"strandline/tiering/backup"
+	"strandline/tiering/flush"
 	"strandline/tiering/recovery"
 )
 
@@ -187,13 +187,13 @@ func (s *site) offsets(group string) map[string]string {
 // flush returns once the store has everything. The given topics must be covered.
 func (s *site) flush(topics ...string) {
 	s.t.Helper()
-	var flushed backup.FlushProgress
+	var flushed flush.Progress
 	kit.Eventually(s.t, kit.ClusterTimeout, "a flush succeeds", func() bool {
 		out, stderr, _ := s.try("tier", "flush", "-o", "json")
-		flushed = backup.FlushProgress{}
+		flushed = flush.Progress{}
 		// A partition may have no leader yet. An open transaction fails the command too, and is left to the caller.
 		if json.Unmarshal([]byte(out), &flushed) != nil || !flushed.Done ||
-			slices.ContainsFunc(flushed.NotCovered, func(g backup.FlushGap) bool { return g.Offline }) {
+			slices.ContainsFunc(flushed.NotCovered, func(g flush.Gap) bool { return g.Offline }) {
 			s.t.Log(stderr)
 			return false
 		}

@@ -21,7 +21,7 @@ import (
 	"strandline/admin/report"
 	"strandline/broker/extension"
 	"strandline/integration/kit/sim"
-	"strandline/tiering/backup"
+	"strandline/tiering/flush"
 	"strandline/tiering/recovery"
 )
 
@@ -196,8 +196,8 @@ func (c *cluster) readStatus(path string, tags *kmsg.Tags, into any) {
 func (c *cluster) flush() {
 	c.runs++
 	c.await("flushing", func() error {
-		var f backup.FlushProgress
-		c.act(fmt.Sprintf("%s?run=%d", backup.FlushPath, c.runs), &f)
+		var f flush.Progress
+		c.act(fmt.Sprintf("%s?run=%d", flush.Path, c.runs), &f)
 		if !f.Done {
 			return fmt.Errorf("%w: %s", errNotYet, f.Waiting)
 		}

@@ -22,7 +22,7 @@ import (
 	ids "strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/catalog"
-	"strandline/tiering/backup"
+	"strandline/tiering/flush"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
 	"strandline/tiering/objstore/mem"
@@ -140,14 +140,14 @@ func (d *damaged) flip(s catalog.Segment) {
 }
 
 // uncovered is `tier flush`, and returns the gaps that fail the command.
-func (d *damaged) uncovered() []backup.FlushGap {
-	var f backup.FlushProgress
+func (d *damaged) uncovered() []flush.Gap {
+	var f flush.Progress
 	d.runs++
 	d.until("the flush ends", func() bool {
-		d.act(fmt.Sprintf("%s?run=%d", backup.FlushPath, d.runs), &f)
+		d.act(fmt.Sprintf("%s?run=%d", flush.Path, d.runs), &f)
 		return f.Done
 	})
-	return slices.DeleteFunc(f.NotCovered, func(g backup.FlushGap) bool { return g.Partition < 0 })
+	return slices.DeleteFunc(f.NotCovered, func(g flush.Gap) bool { return g.Partition < 0 })
 }
 
 // bad is `tier verify`.

@@ -7,7 +7,7 @@ import (
 	"strandline/admin/report"
 	"strandline/broker/security/authorizer"
 	"strandline/server/status"
-	"strandline/tiering/backup"
+	"strandline/tiering/flush"
 	"strandline/tiering/recovery"
 )
 
@@ -19,7 +19,7 @@ func (n *Node) runAction(ctx context.Context, caller authorizer.Rights, path str
 	actions := status.MirrorActions(n.mirrors, caller, body)
 	maps.Copy(actions, map[string]status.Action{
 		report.LogLevelPath:  n.status.LogLevels,
-		backup.FlushPath:     n.flush,
+		flush.Path:           n.flush,
 		recovery.RecoverPath: n.recoveries.Recover,
 		recovery.AttachPath:  n.recoveries.Attach,
 		recovery.ResumePath:  n.recoveries.Resume,

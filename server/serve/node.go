@@ -64,6 +64,7 @@ import (
 	"strandline/tiering/bundlestore"
 	tiercompaction "strandline/tiering/compaction"
 	"strandline/tiering/compressor"
+	"strandline/tiering/flush"
 	"strandline/tiering/location"
 	"strandline/tiering/metadatarepair"
 	"strandline/tiering/objstore"
@@ -176,7 +177,7 @@ type Node struct {
 	throttles       *replicaquota.Set
 	sweeper         *sweep.Sweeper
 	backup          *backup.Writer
-	flushes         *backup.Flusher
+	flushes         *flush.Flusher
 	compactor       *tiercompaction.Compactor
 	metrics         *server.Metrics
 

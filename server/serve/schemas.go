@@ -24,7 +24,7 @@ import (
 	"strandline/schema/rest"
 	"strandline/server/admin"
 	"strandline/server/httpauth"
-	"strandline/tiering/backup"
+	"strandline/tiering/flush"
 )
 
 // schemaRegistry holds the components of the schema registry. log and api exist on every broker, because any broker may
@@ -103,7 +103,7 @@ func (n *Node) startSchemaRegistry(ctx context.Context, restored bool) error {
 			return sum.RemoteEnd
 		},
 		Upload: func(ctx context.Context, tp cluster.TopicPartition) string {
-			return n.backup.AdvanceFlush(ctx, []backup.FlushItem{{Partition: tp}})[0].Why
+			return n.flushes.AdvanceFlush(ctx, []flush.Item{{Partition: tp}})[0].Why
 		},
 	})
 	if restored {

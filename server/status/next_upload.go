@@ -43,7 +43,7 @@ func (r *Reporter) sealDeadline(replica *replicas.ReplicaReport) time.Time {
 	if !replica.Settings.Tiered {
 		return replica.SealsBy
 	}
-	byLag := r.Parts.Backup.SealDeadline(&replica.Status, replica.Settings)
+	byLag := r.Parts.Flusher.SealDeadline(&replica.Status, replica.Settings)
 	if byLag.IsZero() || (!replica.SealsBy.IsZero() && replica.SealsBy.Before(byLag)) {
 		return replica.SealsBy
 	}

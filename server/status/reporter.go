@@ -39,6 +39,7 @@ import (
 	"strandline/tiering/bundlestore"
 	tiercompaction "strandline/tiering/compaction"
 	"strandline/tiering/compressor"
+	"strandline/tiering/flush"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
@@ -118,7 +119,7 @@ type BrokerParts struct {
 	Follower                     *attach.Follower // nil without remote.attach.url
 	Archiver                     *archive.Archiver
 	Backup                       *backup.Writer
-	Flusher                      *backup.Flusher
+	Flusher                      *flush.Flusher
 	Sweeper                      *sweep.Sweeper
 	Verifier                     *verify.Service
 	Compactor                    *tiercompaction.Compactor

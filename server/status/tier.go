@@ -65,7 +65,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 			OpenTransaction:  r.describeOldestOpenTransaction(&s),
 			TierCompaction:   r.tierCompaction(s.Partition, p.Settings()),
 		}
-		if e := r.Parts.Backup.UnsavedRecords(&s); e.Records > 0 {
+		if e := r.Parts.Flusher.UnsavedRecords(&s); e.Records > 0 {
 			t.Unsaved = report.Unsaved{UnsavedRecords: e.Records, UnsavedSeconds: max(0, now.Sub(e.Since).Seconds())}
 		}
 		var uploadError finding.Finding

@@ -38,7 +38,7 @@ func UploadsDisabledReason(s config.Topic) string {
 	return ""
 }
 
-// UploadDueAt returns when the upload of a segment that this leader began at a time is hurried (backup B3). It
+// UploadDueAt returns when the upload of a segment that this leader began at a time is hurried (flush F1). It
 // returns false if remote.copy.max.lag.ms does not apply.
 func UploadDueAt(s config.Topic, begun time.Time) (time.Time, bool) {
 	if UnboundedUploadLagReason(s) != "" {

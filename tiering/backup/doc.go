@@ -1,6 +1,6 @@
 // Package backup keeps in the object store what manifests lack: a snapshot of the
-// cluster's metadata, and the committed offsets of consumer groups (FORMAT.md). It also
-// enforces remote.copy.max.lag.ms, carries out `tier flush`, and uploads records before their deletion.
+// cluster's metadata, and the committed offsets of consumer groups (FORMAT.md). It writes
+// and reads those objects. tiering/flush asks for a write that must not wait.
 //
 // Owns: the objects under <location id>/backup/. May not touch: segments and manifests.
 //
@@ -9,8 +9,6 @@
 //   - B1 Objects are immutable. Of one series, the highest version that is intact counts.
 //   - B2 A cluster writes and deletes only under its own owner generation, so a recovery
 //     can always read again what the lost cluster left.
-//   - B3 A leader seals a segment before its first record is as old as the lag. It seals
-//     inherited records within a sixtieth of the lag, which every leader keeps in reserve.
 //   - B4 A cluster that was restored from older disks deletes nothing that is ahead of it.
 //     It begins a new epoch, and prunes only within that.
 //   - B5 An object is written only under the claim, and only if its content has changed or the
@@ -22,9 +20,7 @@
 //   - B8 A writer reads its series from the store again once a day and at each flush. It replaces
 //     a lost or damaged object under the same guards as any other write.
 //
-// Goroutines: one seals segments, three write objects, and one flushes for full disks;
-// Writer.Close waits for them. An upload before a deletion has one for each leader. It does not
-// wait for them past its deadline, because a disk may hang.
+// Goroutines: three write objects; Writer.Close waits for them.
 //
 // Errors: those of the store. Damaged and newer objects give the errors of tiering/manifest.
 package backup

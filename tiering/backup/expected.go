@@ -25,8 +25,13 @@ func NeedsManifest(sum catalog.Summary) bool {
 
 // WriterOf returns the broker that writes a series, or cluster.NoBroker.
 func (w *Writer) WriterOf(id Series) cluster.BrokerID {
-	_, broker := FlushItem{Series: id}.locate(w.cfg.Image(), w.cfg.OffsetsTopic)
-	return broker
+	img := w.cfg.Image()
+	if t, ok := img.Topic(w.cfg.OffsetsTopic); ok && id != SnapshotSeries {
+		if _, p, ok := img.Partition(cluster.TopicPartition{Topic: t.ID, Partition: int32(id)}); ok {
+			return p.Leader
+		}
+	}
+	return SnapshotWriter(img)
 }
 
 // AllSeries returns the series of the snapshot, and those of the group offsets.
@@ -52,7 +57,7 @@ func (w *Writer) Expects(ctx context.Context, layout manifest.Layout, id Series)
 	at, writes := w.writerPositionOf(id)
 	switch {
 	case !writes:
-		return nil, errNotWriter
+		return nil, ErrNotWriter
 	case s.newest != nil:
 		return &Expected{Prefix: first.SeriesPrefix(layout), Key: s.newest.Key(layout)}, nil
 	case s.current && at.term == s.at.term: // the series was empty at the last save

@@ -12,6 +12,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/internal/expiry/expirytest"
+	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/tiering/location"
@@ -22,7 +23,6 @@ import (
 
 // healingWorld is the coordinator of one group. Its log stays at one position.
 type healingWorld struct {
-	Replica
 	t         *testing.T
 	writer    *Writer
 	store     objstore.Store
@@ -34,6 +34,26 @@ type healingWorld struct {
 
 func (*healingWorld) Status() partition.Status {
 	return partition.Status{Leading: true, HighWatermark: 5}
+}
+
+func imageWithTopic(t *testing.T, id cluster.TopicID) *image.Image {
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           image.Empty().Level(),
+		ControllerEpoch: 1,
+		Records: []command.Record{
+			command.ControllerStarted{Node: 1},
+			command.ClusterCreated{ClusterID: "c"},
+			command.TopicCreated{ID: id, Name: "t", Partitions: 1},
+			command.PartitionsAdded{Topic: id, Total: 1, Partitions: []command.NewPartition{{
+				Leader:   1,
+				Replicas: []cluster.BrokerID{1},
+				ISR:      []cluster.BrokerID{1},
+				Dirs:     make([]cluster.DirectoryID, 1),
+			}}},
+		},
+	})
+	require.NoError(t, err)
+	return img
 }
 
 func newHealingWorld(t *testing.T) *healingWorld {
@@ -71,7 +91,7 @@ func newHealingWorld(t *testing.T) *healingWorld {
 // save returns the keys of the series afterwards, in order.
 func (w *healingWorld) save(trigger saveTrigger) (keys []string) {
 	require.NoError(w.t, w.writer.save(w.t.Context(), 0, trigger))
-	w.writer.logHealed()
+	w.writer.LogHealed()
 	for info, err := range w.store.List(w.t.Context(), Prefix(w.layout), "") {
 		require.NoError(w.t, err)
 		keys = append(keys, info.Key)

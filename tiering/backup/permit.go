@@ -18,8 +18,6 @@ type Gate interface {
 type Guard interface {
 	// Problem returns an error while partitions are kept out of service because the metadata may be older than the store.
 	Problem() error
-	// Ahead returns an error if the store is ahead of the metadata, which only a recovery resolves.
-	Ahead() error
 }
 
 // StoreInUse reports whether the cluster uses its store. If not, only a flush writes there.

@@ -37,8 +37,8 @@ func imageWith(t *testing.T, records ...command.Record) *image.Image {
 
 // permits is a Gate and a Guard with fixed answers.
 type permits struct {
-	inUse, off                    bool
-	upload, sweep, problem, ahead error
+	inUse, off             bool
+	upload, sweep, problem error
 }
 
 func (p permits) InUse() bool                        { return p.inUse }
@@ -46,7 +46,6 @@ func (p permits) TierIsOff() bool                    { return p.off }
 func (p permits) MayUpload() *hold.Hold              { return location.HoldOf(p.upload) }
 func (p permits) ConfirmSweep(context.Context) error { return p.sweep }
 func (p permits) Problem() error                     { return p.problem }
-func (p permits) Ahead() error                       { return p.ahead }
 
 func (p permits) keeper(img *image.Image, url string) *Writer {
 	return NewWriter(Config{
@@ -75,17 +74,6 @@ func TestOnlyAClustersBrokerAsksTheGate(t *testing.T) {
 	for _, p := range []permits{{problem: no}, {upload: no}, {sweep: no}} {
 		require.ErrorIs(t, p.keeper(clustered, "").confirmMayWrite(ctx), no)
 	}
-}
-
-func TestAFlushWaitsForAComparisonButNotForARecovery(t *testing.T) {
-	no, caughtUp := errors.New("no"), 0
-	begin := func(p permits) error {
-		f := &Flusher{Writer: p.keeper(nil, ""), CatchUp: func(context.Context) error { caughtUp++; return nil }}
-		return f.prepareFlush(t.Context())
-	}
-	require.ErrorIs(t, begin(permits{problem: no, ahead: no}), no)
-	require.NoError(t, begin(permits{problem: no}))
-	require.Equal(t, 1, caughtUp)
 }
 
 func supersedeAny(*Snapshot) *hold.Hold { return nil }

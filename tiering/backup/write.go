@@ -39,9 +39,11 @@ const (
 )
 
 var (
-	errNotWriter  = errors.New("another broker has taken over")
-	errUnread     = errors.New("the coordinator cannot hand out the group offsets")
-	errRecovering = errors.New("a recovery is unfinished; run `strandline tier recover --execute`")
+	// ErrNotWriter means that this broker is no longer the one to write a series or a partition.
+	ErrNotWriter = errors.New("another broker has taken over")
+	errUnread    = errors.New("the coordinator cannot hand out the group offsets")
+	// ErrRecovering means that nothing is saved until a recovery has finished (B6).
+	ErrRecovering = errors.New("a recovery is unfinished; run `strandline tier recover --execute`")
 )
 
 // saveTrigger says why a snapshot or group offsets are saved.
@@ -132,7 +134,7 @@ func (s *seriesState) record(err error, began time.Time) (isNew bool) {
 		s.unreadSince = time.Time{}
 	}
 	switch {
-	case err == nil || errors.Is(err, errNotWriter):
+	case err == nil || errors.Is(err, ErrNotWriter):
 		s.err = nil
 	case s.err != nil:
 		s.err = err
@@ -144,9 +146,9 @@ func (s *seriesState) record(err error, began time.Time) (isNew bool) {
 	return false
 }
 
-// snapshotWriterBroker returns the broker that writes metadata snapshots. The controller is not used, as it may have no
+// SnapshotWriter returns the broker that writes metadata snapshots. The controller is not used, as it may have no
 // object store.
-func snapshotWriterBroker(img *image.Image) cluster.BrokerID {
+func SnapshotWriter(img *image.Image) cluster.BrokerID {
 	writer := cluster.NoBroker
 	for _, b := range img.Brokers() {
 		if b.Active() && (writer == cluster.NoBroker || b.ID < writer) {
@@ -161,7 +163,7 @@ func snapshotWriterBroker(img *image.Image) cluster.BrokerID {
 func (w *Writer) writerPositionOf(id Series) (writerPosition, bool) {
 	img := w.cfg.Image()
 	if id == SnapshotSeries {
-		return writerPosition{position: img.Index()}, snapshotWriterBroker(img) == w.self()
+		return writerPosition{position: img.Index()}, SnapshotWriter(img) == w.self()
 	}
 	t, ok := img.Topic(w.cfg.OffsetsTopic)
 	if !ok || int(id) >= len(t.Partitions) || t.Partitions[id].Leader != w.self() {
@@ -217,10 +219,11 @@ func (w *Writer) saveAll(ctx context.Context) {
 	}
 	_ = saves.Wait() // FailingFor reports the errors
 	_ = save(SnapshotSeries)
-	w.logHealed()
+	w.LogHealed()
 }
 
-func (w *Writer) logHealed() { w.healed.Log(w.cfg.Logger, "metadata and group offsets") }
+// LogHealed warns of the lost objects that were replaced since the last call. Call it after a round of saves.
+func (w *Writer) LogHealed() { w.healed.Log(w.cfg.Logger, "metadata and group offsets") }
 
 // saveFirstSnapshot writes a metadata snapshot as soon as a new cluster uploads a segment, without waiting
 // for the periodic save. A recovery would report data loss if it found segments but no snapshot.
@@ -265,7 +268,7 @@ func (w *Writer) saveUrgentChanges(ctx context.Context) {
 				return true
 			}
 			err := w.save(round, id, on)
-			return err == nil || errors.Is(err, errNotWriter)
+			return err == nil || errors.Is(err, ErrNotWriter)
 		})
 		cancel()
 		failures++
@@ -332,6 +335,14 @@ func (w *Writer) lockSeries(ctx context.Context, id Series) (_ *seriesState, unl
 	}
 }
 
+// SaveForFlush returns nil once the stored copy of a series is current. It looks in the store first (B8).
+func (w *Writer) SaveForFlush(ctx context.Context, id Series) error { return w.save(ctx, id, onFlush) }
+
+// SaveForRecovery saves a series as the last step of a recovery, which has not ended yet (B6).
+func (w *Writer) SaveForRecovery(ctx context.Context, id Series) error {
+	return w.save(ctx, id, onRecovery)
+}
+
 // save backs up the metadata snapshot or one partition of group offsets. It returns nil once the stored copy is
 // current.
 func (w *Writer) save(ctx context.Context, id Series, trigger saveTrigger) error {
@@ -362,9 +373,9 @@ func (w *Writer) updateBackupObject(ctx context.Context, id Series, s *seriesSta
 	at, writes := w.writerPositionOf(id)
 	switch {
 	case !writes:
-		return errNotWriter
+		return ErrNotWriter
 	case trigger.mustAwaitRecovery(w.cfg.Image(), id):
-		return errRecovering
+		return ErrRecovering
 	case at != s.at:
 		s.known = s.known && at.term == s.at.term
 		s.at = at
@@ -411,9 +422,9 @@ func (w *Writer) writeIfChanged(
 	}
 	at, writes := w.writerPositionOf(id)
 	if !writes || at.term != s.at.term {
-		return errNotWriter
+		return ErrNotWriter
 	} else if trigger.mustAwaitRecovery(w.cfg.Image(), id) {
-		return errRecovering
+		return ErrRecovering
 	}
 	c, err := w.readContent(id, s)
 	if err != nil {

@@ -84,5 +84,13 @@ func TestACoordinatorThatLoadsIsNoFailureAtFirst(t *testing.T) {
 	require.False(t, s.record(nil, start.Add(2*saveInterval)))
 	require.False(t, s.record(loading, start.Add(3*saveInterval)), "each load has its own grace")
 	require.NoError(t, s.err)
-	require.True(t, s.record(errRecovering, start.Add(3*saveInterval)), "other errors have none")
+	require.True(t, s.record(ErrRecovering, start.Add(3*saveInterval)), "other errors have none")
+}
+
+func TestAWriterThatIsBehindBeginsAnEpoch(t *testing.T) {
+	first := ObjectName{}.next(100)
+	again := first.next(100)
+	require.Equal(t, ObjectName{Sequence: first.Sequence + 1}, again)
+	require.Equal(t, ObjectName{Sequence: 101 << sequenceCounterBits}, again.next(101))
+	require.Equal(t, ObjectName{Epoch: 1, Sequence: 99 << sequenceCounterBits}, again.next(99))
 }

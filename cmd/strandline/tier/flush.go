@@ -19,7 +19,7 @@ import (
 	ops "strandline/admin/tier"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
-	"strandline/tiering/backup"
+	"strandline/tiering/flush"
 )
 
 const (
@@ -48,7 +48,7 @@ func newTierFlush(c *client.Flags) *cobra.Command {
 			if err := c.Print(flushed, flushSummaryText(flushed)); err != nil {
 				return err
 			}
-			if slices.ContainsFunc(flushed.NotCovered, func(g backup.FlushGap) bool {
+			if slices.ContainsFunc(flushed.NotCovered, func(g flush.Gap) bool {
 				return g.Partition >= 0 || len(args) > 0
 			}) {
 				return errors.New("the flush is incomplete; mend what is not covered, and run it again")
@@ -61,12 +61,12 @@ func newTierFlush(c *client.Flags) *cobra.Command {
 // pollFlushUntilDone polls a flush until it has ended. If the broker restarts, the flush begins again.
 func pollFlushUntilDone(
 	ctx context.Context, c *client.Flags, topic []string, timeoutGiven bool,
-) (last backup.FlushProgress, _ error) {
-	path := backup.FlushPath + "?" + url.Values{"run": {cluster.NewUUID().String()}, "topic": topic}.Encode()
+) (last flush.Progress, _ error) {
+	path := flush.Path + "?" + url.Values{"run": {cluster.NewUUID().String()}, "topic": topic}.Encode()
 	bar := progress.Start(os.Stderr, "partition", 0)
 	defer bar.Stop()
 	for moved := time.Now(); ; {
-		var now backup.FlushProgress
+		var now flush.Progress
 		if err := requestActionOnSeed(ctx, c, path, &now); err != nil || now.Done {
 			return now, err
 		}
@@ -91,7 +91,7 @@ func pollFlushUntilDone(
 	}
 }
 
-func flushSummaryText(f backup.FlushProgress) string {
+func flushSummaryText(f flush.Progress) string {
 	text := fmt.Sprintf("Flushed %s, the cluster's metadata and the group offsets.",
 		output.Pluralize(f.Partitions, "partition"))
 	for _, g := range f.NotCovered {

@@ -21,9 +21,9 @@ import (
 	"strandline/internal/keystore"
 	"strandline/schema/rest"
 	"strandline/tiering/archive"
-	"strandline/tiering/backup"
 	"strandline/tiering/bundlestore"
 	"strandline/tiering/compressor"
+	"strandline/tiering/flush"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/remotelog"
@@ -76,7 +76,7 @@ func describeMetrics() ([]metricDesc, error) {
 	r.MustRegister(new(queuecoord.Queues), Mirrors(MirrorInputs{}), Attachments(AttachmentInputs{}))
 	r.MustRegister(slices.Concat(
 		Replicas(nil, nil), FetchSessions(nil), TierThrottleCollectors(nil, nil), new(rangecache.Cache).Collectors(),
-		new(backup.Writer).Collectors(),
+		new(flush.Flusher).Collectors(),
 		remotelog.New(remotelog.Config{}).Collectors(), new(archive.Archiver).Collectors(),
 		compressor.New(compressor.Config{}).Collectors(),
 		new(sweep.Sweeper).Collectors(),

@@ -1,4 +1,4 @@
-package backup
+package flush
 
 import (
 	"time"
@@ -11,7 +11,7 @@ import (
 )
 
 // Collectors returns the metrics for the caller to register.
-func (w *Writer) Collectors() []prometheus.Collector {
+func (f *Flusher) Collectors() []prometheus.Collector {
 	gauge := func(name, help string, f func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f)
 	}
@@ -20,7 +20,7 @@ func (w *Writer) Collectors() []prometheus.Collector {
 			"strandline_remote_restore_pending",
 			"1 from a start on restored disks or a forced quorum until `tier resume`, else 0.",
 			func() float64 {
-				if w.cfg.Image().RestoreAwaitsResume() {
+				if f.cfg.Image().RestoreAwaitsResume() {
 					return 1
 				}
 				return 0
@@ -28,30 +28,30 @@ func (w *Writer) Collectors() []prometheus.Collector {
 		),
 		gauge("strandline_remote_unsaved_records",
 			"Decided records of the tiered partitions led here that are not in the store.", func() float64 {
-				return float64(w.sumUnsaved().records)
+				return float64(f.sumUnsaved().records)
 			}),
 		gauge("strandline_remote_unsaved_seconds",
 			"Age of the oldest decided record of the tiered partitions led here that is not in the store.", func() float64 {
-				return w.sumUnsaved().oldest.Seconds()
+				return f.sumUnsaved().oldest.Seconds()
 			}),
 		gauge(
 			"strandline_remote_overdue_seconds",
 			"How far a record that is not in the store is past remote.copy.max.lag.ms, or how long writes of metadata or group offsets have failed.",
 			func() float64 {
-				failing, _ := w.FailingFor()
-				return max(w.sumUnsaved().overdue, failing).Seconds()
+				failing, _ := f.cfg.Backup.FailingFor()
+				return max(f.sumUnsaved().overdue, failing).Seconds()
 			},
 		),
 		gauge("strandline_remote_uncovered_topics",
 			"Topics to which remote.copy.max.lag.ms does not apply. It is 0 in a cluster that does not use its store.",
 			func() float64 {
-				img, count := w.cfg.Image(), 0.0
-				if !w.StoreInUse() || w.cfg.Broker.Store.Attached {
+				img, count := f.cfg.Image(), 0.0
+				if !f.cfg.Backup.StoreInUse() || f.cfg.Broker.Store.Attached {
 					return 0
 				}
 				for t := range img.Topics() {
 					if !cluster.IsCoordinatorTopic(t.Name) &&
-						archive.UnboundedUploadLagReason(config.EffectiveTopic(w.configLayers(img, t))) != "" {
+						archive.UnboundedUploadLagReason(config.EffectiveTopic(f.configLayers(img, t))) != "" {
 						count++
 					}
 				}
@@ -65,15 +65,15 @@ type unsavedTotals struct {
 	oldest, overdue time.Duration
 }
 
-func (w *Writer) sumUnsaved() (sum unsavedTotals) {
-	for r := range w.cfg.Replicas() {
+func (f *Flusher) sumUnsaved() (sum unsavedTotals) {
+	for r := range f.cfg.Replicas() {
 		settings := r.Settings()
 		if _, leading := r.Leading(); !leading || !settings.Tiered || r.CheckWritable() != nil {
 			continue
 		}
 		s := r.Status()
-		if e := w.uploadableRecords(&s); e.Records > 0 {
-			age := w.cfg.Now().Sub(e.Since)
+		if e := f.uploadableRecords(&s); e.Records > 0 {
+			age := f.cfg.Now().Sub(e.Since)
 			sum.records, sum.oldest = sum.records+e.Records, max(sum.oldest, age)
 			if archive.UnboundedUploadLagReason(settings) == "" {
 				sum.overdue = max(sum.overdue, age-settings.TierCopyMaxLag)

@@ -1,4 +1,4 @@
-package backup
+package flush
 
 import (
 	"context"
@@ -36,18 +36,18 @@ func uploadedEndOffset(s *partition.Status) cluster.Offset {
 
 // UnsavedRecords returns the records of a partition that would be lost if all disks were lost now. They reach to the log
 // end offset, because acks=1 acknowledges records above the high watermark.
-func (w *Writer) UnsavedRecords(s *partition.Status) UnsavedRecords {
-	return w.unsavedBelow(s, s.LogEndOffset)
+func (f *Flusher) UnsavedRecords(s *partition.Status) UnsavedRecords {
+	return f.unsavedBelow(s, s.LogEndOffset)
 }
 
 // uploadableRecords returns the unsaved records below the last stable offset. Sealing and the alert go by these,
 // because no upload can save the others (I6).
-func (w *Writer) uploadableRecords(s *partition.Status) UnsavedRecords {
-	return w.unsavedBelow(s, s.LastStableOffset)
+func (f *Flusher) uploadableRecords(s *partition.Status) UnsavedRecords {
+	return f.unsavedBelow(s, s.LastStableOffset)
 }
 
-func (w *Writer) unsavedBelow(s *partition.Status, end cluster.Offset) UnsavedRecords {
-	t, ok := w.cfg.Image().TopicByID(s.Partition.Topic)
+func (f *Flusher) unsavedBelow(s *partition.Status, end cluster.Offset) UnsavedRecords {
+	t, ok := f.cfg.Image().TopicByID(s.Partition.Topic)
 	if !ok {
 		return UnsavedRecords{}
 	}
@@ -71,8 +71,8 @@ func unsavedRecordsOf(s *partition.Status, end cluster.Offset, topicCreated time
 }
 
 // SealDeadline returns when remote.copy.max.lag.ms seals a partition's active segment at the latest, or zero.
-func (w *Writer) SealDeadline(s *partition.Status, settings config.Topic) time.Time {
-	e := w.uploadableRecords(s)
+func (f *Flusher) SealDeadline(s *partition.Status, settings config.Topic) time.Time {
+	e := f.uploadableRecords(s)
 	if e.Records == 0 || archive.UnboundedUploadLagReason(settings) != "" {
 		return time.Time{}
 	}
@@ -113,7 +113,7 @@ type leadership struct {
 	inherited cluster.Offset
 }
 
-// dueAt returns when a lag ends for the unsaved records from an offset on (B3).
+// dueAt returns when a lag ends for the unsaved records from an offset on (F1).
 func (l *leadership) dueAt(lag time.Duration, from cluster.Offset, since time.Time) time.Time {
 	at := archive.LagDueAt(since, lag)
 	if soon := l.began.Add(lag / archive.LagReserveDivisor); from < l.inherited && soon.Before(at) {
@@ -157,32 +157,32 @@ func (l *leadership) nextStep(s *partition.Status, settings config.Topic, since,
 }
 
 // sealDueSegments seals and uploads the records that are about to exceed remote.copy.max.lag.ms.
-func (w *Writer) sealDueSegments(ctx context.Context) {
-	w.cfg.Due.Visit(w.cfg.Now(), func(tp cluster.TopicPartition) time.Time {
-		if r, ok := w.cfg.Replica(tp); ok && ctx.Err() == nil {
+func (f *Flusher) sealDueSegments(ctx context.Context) {
+	f.cfg.Due.Visit(f.cfg.Now(), func(tp cluster.TopicPartition) time.Time {
+		if r, ok := f.cfg.Replica(tp); ok && ctx.Err() == nil {
 			epoch, leading := r.Leading()
 			if settings := r.Settings(); leading && archive.UnboundedUploadLagReason(settings) == "" {
-				return w.sealIfDue(r, epoch, settings)
+				return f.sealIfDue(r, epoch, settings)
 			}
 		}
-		delete(w.leaderships, tp)
+		delete(f.leaderships, tp)
 		return due.Never
 	})
 }
 
 // sealIfDue seals and uploads a partition's unsaved records if they are due, and returns their due time.
-func (w *Writer) sealIfDue(r Replica, epoch cluster.LeaderEpoch, settings config.Topic) time.Time {
-	tp, now := r.TopicPartition(), w.cfg.Now()
+func (f *Flusher) sealIfDue(r Replica, epoch cluster.LeaderEpoch, settings config.Topic) time.Time {
+	tp, now := r.TopicPartition(), f.cfg.Now()
 	if r.CheckWritable() != nil {
-		delete(w.leaderships, tp)
+		delete(f.leaderships, tp)
 		return due.Poll
 	}
-	s, t := r.Status(), w.leaderships[tp]
+	s, t := r.Status(), f.leaderships[tp]
 	if t == nil || t.epoch != epoch {
 		t = &leadership{epoch: epoch, began: now, inherited: s.LogEndOffset}
-		w.leaderships[tp] = t
+		f.leaderships[tp] = t
 	}
-	e := w.uploadableRecords(&s)
+	e := f.uploadableRecords(&s)
 	if e.Records == 0 {
 		return due.Never
 	}
@@ -191,7 +191,7 @@ func (w *Writer) sealIfDue(r Replica, epoch cluster.LeaderEpoch, settings config
 	case lagSeal:
 		_ = r.Roll() // the partition reports a failed disk, and the next round tries again
 	case lagHurry:
-		w.cfg.ExpediteUpload(tp, uploadedEndOffset(&s)+1)
+		f.cfg.Archiver.ExpediteUpload(tp, uploadedEndOffset(&s)+1)
 	}
 	return at
 }

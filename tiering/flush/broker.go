@@ -1,4 +1,4 @@
-package backup
+package flush
 
 import (
 	"context"
@@ -9,14 +9,15 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
+	"strandline/tiering/backup"
 )
 
-// FlushItem is one piece of a flush: a partition's records, the metadata snapshot or group offsets. The
+// Item is one piece of a flush: a partition's records, the metadata snapshot or group offsets. The
 // broker that works on it keeps no state, so a new leader continues where the old one stopped.
-type FlushItem struct {
+type Item struct {
 	// Partition has a zero topic if the item is the snapshot or group offsets.
 	Partition cluster.TopicPartition `json:"partition"`
-	Series    Series                 `json:"series"`
+	Series    backup.Series          `json:"series"`
 	// Recovery is set if `tier recover` requests this write as its last step.
 	Recovery bool `json:"recovery,omitempty"`
 	// DiskFull is set if a replica on a full or low disk asks. Release 0.8 ignores it.
@@ -51,31 +52,34 @@ const methodFlush = "backup.flush"
 
 // RegisterHandler starts serving the flush requests of other brokers.
 func (f *Flusher) RegisterHandler() {
-	peer.Handle(f.Mesh, methodFlush, peer.InterBroker,
-		func(ctx context.Context, _ peer.Identity, items []FlushItem) ([]FlushItem, error) {
-			if err := f.CatchUp(ctx); err != nil {
+	peer.Handle(f.cfg.Mesh, methodFlush, peer.InterBroker,
+		func(ctx context.Context, _ peer.Identity, items []Item) ([]Item, error) {
+			if err := f.cfg.CatchUp(ctx); err != nil {
 				return nil, err
 			}
-			return f.Writer.AdvanceFlush(ctx, items), nil
+			return f.AdvanceFlush(ctx, items), nil
 		})
 }
 
-const flushStepTimeout = 20 * time.Second
+const (
+	flushStepTimeout   = 20 * time.Second
+	concurrentStepsMax = 8
+)
 
 // AdvanceFlush takes each item one step further, and returns them in order. It does not wait for uploads.
-func (w *Writer) AdvanceFlush(ctx context.Context, items []FlushItem) []FlushItem {
+func (f *Flusher) AdvanceFlush(ctx context.Context, items []Item) []Item {
 	ctx, cancel := context.WithTimeout(ctx, flushStepTimeout)
 	defer cancel()
 	// Ask for all checks before any step starts a round of manifests, so that one round and one warning cover them.
 	for i := range items {
 		if it := &items[i]; it.CheckManifest {
-			w.cfg.CheckManifest(it.Partition)
+			f.cfg.Sweeper.CheckManifest(it.Partition)
 			it.CheckManifest = false
 		}
 	}
-	defer w.logHealed()
+	defer f.cfg.Backup.LogHealed()
 	var steps errgroup.Group
-	steps.SetLimit(concurrentSavesMax)
+	steps.SetLimit(concurrentStepsMax)
 	for i := range items {
 		it := &items[i]
 		it.Held, it.Why = false, ""
@@ -84,19 +88,19 @@ func (w *Writer) AdvanceFlush(ctx context.Context, items []FlushItem) []FlushIte
 			switch {
 			case err != nil:
 			case it.Partition.Topic.IsZero():
-				on := onFlush
+				save := f.cfg.Backup.SaveForFlush
 				if it.Recovery {
-					on = onRecovery
+					save = f.cfg.Backup.SaveForRecovery
 				}
-				err = w.save(ctx, it.Series, on)
+				err = save(ctx, it.Series)
 				it.Done = err == nil
 			default:
-				err = w.advancePartitionFlush(it)
+				err = f.advancePartitionFlush(it)
 			}
 			if err != nil {
 				it.Why = err.Error()
 			}
-			it.AwaitsTakeover = !it.Done && w.cfg.Ownership.AwaitsTakeover()
+			it.AwaitsTakeover = !it.Done && f.cfg.Ownership.AwaitsTakeover()
 			return nil
 		})
 	}
@@ -104,20 +108,20 @@ func (w *Writer) AdvanceFlush(ctx context.Context, items []FlushItem) []FlushIte
 	return items
 }
 
-func (w *Writer) advancePartitionFlush(it *FlushItem) error {
-	r, ok := w.cfg.Replica(it.Partition)
+func (f *Flusher) advancePartitionFlush(it *Item) error {
+	r, ok := f.cfg.Replica(it.Partition)
 	if !ok {
-		return errNotWriter
+		return backup.ErrNotWriter
 	}
 	s := r.Status()
 	if !s.Leading || s.Offline != nil {
-		return errNotWriter
+		return backup.ErrNotWriter
 	}
-	if it.DiskFull && w.cfg.OnFullReplica != nil {
-		w.cfg.OnFullReplica(it.Partition)
+	if it.DiskFull {
+		f.cfg.OnFullReplica(it.Partition)
 	}
-	damage := w.cfg.Damage(it.Partition)
-	sum, _ := w.cfg.Catalog.Summary(it.Partition)
+	damage := f.cfg.Damage(it.Partition)
+	sum, _ := f.cfg.Catalog.Summary(it.Partition)
 	if it.Damaged {
 		it.Generation = sum.Generation
 	}
@@ -148,23 +152,24 @@ func (w *Writer) advancePartitionFlush(it *FlushItem) error {
 	}
 	unsaved := uploadedEndOffset(&s) < it.End
 	urgent := (it.Deletion && unsaved) || (it.DiskFull && s.PendingSegments > 0)
-	if urgent && w.cfg.OnUrgentUpload != nil {
-		w.cfg.OnUrgentUpload(it.Partition, it.End)
+	if urgent {
+		f.cfg.Compressor.Suspend()
+		f.cfg.Archiver.Hurry(it.Partition, it.End)
 	}
-	if it.Bytes > 0 && w.cfg.LiftPace != nil {
-		w.cfg.LiftPace()
+	if it.Bytes > 0 {
+		f.cfg.Archiver.LiftPace()
 	}
 	if unsaved {
-		w.cfg.ExpediteUpload(it.Partition, it.End)
+		f.cfg.Archiver.ExpediteUpload(it.Partition, it.End)
 	}
 	// The flush is not done while records await their upload. Those that an open transaction holds back are reported
 	// below, since waiting may not help.
 	if it.Bytes > 0 || (!held && unsaved) {
-		it.Why = w.cfg.UploadError(it.Partition)
+		it.Why = f.cfg.Archiver.LastError(it.Partition)
 		return nil
 	}
-	if sum, _ = w.cfg.Catalog.Summary(it.Partition); sum.RemoteEnd > 0 || NeedsManifest(sum) {
-		written, err := w.cfg.ManifestCovers(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd),
+	if sum, _ = f.cfg.Catalog.Summary(it.Partition); sum.RemoteEnd > 0 || backup.NeedsManifest(sum) {
+		written, err := f.cfg.Sweeper.ManifestCovers(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd),
 			it.Generation)
 		if !written {
 			return err

@@ -1,4 +1,4 @@
-package backup
+package flush
 
 import (
 	"testing"
@@ -55,7 +55,7 @@ func TestExposureCountsOnlyDecidedRecords(t *testing.T) {
 }
 
 func TestOnlyTheStatusCountsRecordsFromAnOpenTransactionOn(t *testing.T) {
-	w := &Writer{cfg: Config{Image: func() *image.Image { return imageWithTopic(t, cluster.TopicID{7}) }}}
+	f := &Flusher{cfg: Config{Image: func() *image.Image { return imageWithTopic(t, cluster.TopicID{7}) }}}
 	s := &partition.Status{
 		Partition:        cluster.TopicPartition{Topic: cluster.TopicID{7}},
 		RemoteEndOffset:  4,
@@ -64,9 +64,9 @@ func TestOnlyTheStatusCountsRecordsFromAnOpenTransactionOn(t *testing.T) {
 		LogEndOffset:     20,
 		Segments:         []locallog.SegmentInfo{{Base: 4, Next: 20, Created: time.Unix(1e9, 0)}},
 	}
-	require.EqualValues(t, 16, w.UnsavedRecords(s).Records)
-	require.Zero(t, w.uploadableRecords(s))
-	require.Zero(t, w.SealDeadline(s, config.Topic{Tiered: true, TierCopyMaxLag: time.Hour}))
+	require.EqualValues(t, 16, f.UnsavedRecords(s).Records)
+	require.Zero(t, f.uploadableRecords(s))
+	require.Zero(t, f.SealDeadline(s, config.Topic{Tiered: true, TierCopyMaxLag: time.Hour}))
 }
 
 func imageWithTopic(t *testing.T, id cluster.TopicID) *image.Image {
@@ -87,12 +87,4 @@ func imageWithTopic(t *testing.T, id cluster.TopicID) *image.Image {
 	})
 	require.NoError(t, err)
 	return img
-}
-
-func TestAWriterThatIsBehindBeginsAnEpoch(t *testing.T) {
-	first := ObjectName{}.next(100)
-	again := first.next(100)
-	require.Equal(t, ObjectName{Sequence: first.Sequence + 1}, again)
-	require.Equal(t, ObjectName{Sequence: 101 << sequenceCounterBits}, again.next(101))
-	require.Equal(t, ObjectName{Epoch: 1, Sequence: 99 << sequenceCounterBits}, again.next(99))
 }

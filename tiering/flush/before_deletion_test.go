@@ -1,4 +1,4 @@
-package backup
+package flush
 
 import (
 	"context"
@@ -26,7 +26,7 @@ func TestADeletionWaitsOnlyBriefly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				step := func(_ context.Context, open []FlushItem) []FlushItem {
+				step := func(_ context.Context, open []Item) []Item {
 					after := slices.Clone(open)
 					switch it := &after[0]; {
 					case it.Partition.Partition == 1:
@@ -44,9 +44,9 @@ func TestADeletionWaitsOnlyBriefly(t *testing.T) {
 				ctx, cancel := withDeletionDeadline(request)
 				defer cancel()
 				began := time.Now()
-				healthy := FlushItem{Partition: cluster.TopicPartition{Partition: 1}, Bytes: 3}
-				after := awaitShares(ctx, map[cluster.BrokerID][]FlushItem{1: {{}}, 2: {healthy}}, step)
-				require.ElementsMatch(t, []FlushItem{{Why: c.why}, {Partition: healthy.Partition, Done: true}}, after)
+				healthy := Item{Partition: cluster.TopicPartition{Partition: 1}, Bytes: 3}
+				after := awaitShares(ctx, map[cluster.BrokerID][]Item{1: {{}}, 2: {healthy}}, step)
+				require.ElementsMatch(t, []Item{{Why: c.why}, {Partition: healthy.Partition, Done: true}}, after)
 				require.WithinDuration(t, began.Add(c.wait), time.Now(), deletionPollMax)
 			})
 		})
@@ -54,16 +54,16 @@ func TestADeletionWaitsOnlyBriefly(t *testing.T) {
 }
 
 func TestUnsavedRecordsAreNamed(t *testing.T) {
-	require.Equal(t, "any offsets from 4 on", FlushItem{}.unsavedText(4))
-	require.Equal(t, "offsets 4 to 4", FlushItem{Sealed: true, End: 5}.unsavedText(4))
-	require.Equal(t, "perhaps some offsets below 5", FlushItem{Sealed: true, End: 5}.unsavedText(5))
+	require.Equal(t, "any offsets from 4 on", Item{}.unsavedText(4))
+	require.Equal(t, "offsets 4 to 4", Item{Sealed: true, End: 5}.unsavedText(4))
+	require.Equal(t, "perhaps some offsets below 5", Item{Sealed: true, End: 5}.unsavedText(5))
 }
 
 func TestRecordsThatArriveDuringTheWaitAreUploadedOrNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const stuck, idle, growing = 0, 1, 2
 		ends := []cluster.Offset{stuck: 5, idle: 5, growing: 5}
-		upload := func(ctx context.Context, items []FlushItem) (after []FlushItem) {
+		upload := func(ctx context.Context, items []Item) (after []Item) {
 			require.NoError(t, ctx.Err())
 			for _, it := range items {
 				it.Sealed = true
@@ -77,9 +77,9 @@ func TestRecordsThatArriveDuringTheWaitAreUploadedOrNamed(t *testing.T) {
 			ends[growing] += 10
 			return after
 		}
-		var items []FlushItem
+		var items []Item
 		for n := range int32(len(ends)) {
-			items = append(items, FlushItem{Partition: cluster.TopicPartition{Partition: n}})
+			items = append(items, Item{Partition: cluster.TopicPartition{Partition: n}})
 		}
 		ctx, cancel := withDeletionDeadline(t.Context())
 		defer cancel()

@@ -1,4 +1,4 @@
-package backup
+package flush
 
 import (
 	"testing"
@@ -13,12 +13,12 @@ func TestFullDiskAsksForUploadsThatFreeEnough(t *testing.T) {
 	untiered, saved := half, half
 	untiered.Tiered, saved.RemoteEndOffset = false, 9
 	require.Empty(t, flushItemsForUnsavedRecords([]partition.Status{half, untiered, saved}))
-	require.Equal(t, []FlushItem{{Sealed: true, End: 7}, {Sealed: true, End: 7}},
+	require.Equal(t, []Item{{Sealed: true, End: 7}, {Sealed: true, End: 7}},
 		flushItemsForUnsavedRecords([]partition.Status{half, untiered, saved, half}))
 }
 
 func TestAFollowerOnALowDiskAsksForNoSeal(t *testing.T) {
-	require.Equal(t, []FlushItem{{Sealed: true}}, noticesOfLowDisks([]partition.Status{
+	require.Equal(t, []Item{{Sealed: true}}, noticesOfLowDisks([]partition.Status{
 		{Tiered: true, LogEndOffset: 7},
 		{Tiered: true, LogEndOffset: 7, Leading: true},
 		{Tiered: true, LogEndOffset: 7, RemoteEndOffset: 7},
@@ -27,7 +27,7 @@ func TestAFollowerOnALowDiskAsksForNoSeal(t *testing.T) {
 }
 
 func TestAnUntieredFollowerTellsItsLeaderOfAFullDisk(t *testing.T) {
-	require.Equal(t, []FlushItem{{Sealed: true}}, noticesOfUntieredFollowers([]partition.Status{
+	require.Equal(t, []Item{{Sealed: true}}, noticesOfUntieredFollowers([]partition.Status{
 		{LocalBytes: 1},
 		{LocalBytes: 1, Leading: true},
 		{LocalBytes: 1, Tiered: true},

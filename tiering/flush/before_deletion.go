@@ -1,4 +1,4 @@
-package backup
+package flush
 
 import (
 	"cmp"
@@ -38,9 +38,9 @@ func (f *Flusher) SaveBeforeDeletion(ctx context.Context, topics []request.Topic
 	}
 	ctx, cancel := withDeletionDeadline(ctx)
 	defer cancel()
-	_ = f.CatchUp(ctx) // a protection may just have been lifted; after a failure, the local metadata must do
-	img := f.Writer.cfg.Image()
-	var items []FlushItem
+	_ = f.cfg.CatchUp(ctx) // a protection may just have been lifted; after a failure, the local metadata must do
+	img := f.cfg.Image()
+	var items []Item
 	for _, ref := range topics {
 		t, ok := img.Topic(ref.Name)
 		if ref.Name == "" {
@@ -50,24 +50,24 @@ func (f *Flusher) SaveBeforeDeletion(ctx context.Context, topics []request.Topic
 			continue
 		}
 		for i := range t.Partitions {
-			items = append(items, FlushItem{Partition: cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}})
+			items = append(items, Item{Partition: cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}})
 		}
 	}
-	upload := func(ctx context.Context, items []FlushItem) []FlushItem { return f.awaitUploads(ctx, img, items) }
-	return f.reportUnsaved(img, uploadTwice(ctx, items, upload), FlushItem.lostWithTopicText)
+	upload := func(ctx context.Context, items []Item) []Item { return f.awaitUploads(ctx, img, items) }
+	return f.reportUnsaved(img, uploadTwice(ctx, items, upload), Item.lostWithTopicText)
 }
 
 // uploadTwice uploads partitions, and then what producers have written to them meanwhile. It returns those that are
 // not done, and those that are done but still growing. ctx must have a deadline.
-func uploadTwice(ctx context.Context, items []FlushItem, upload flushStep) (unsaved []FlushItem) {
+func uploadTwice(ctx context.Context, items []Item, upload flushStep) (unsaved []Item) {
 	deadline, _ := ctx.Deadline()
 	first, cancel := context.WithTimeout(ctx, time.Until(deadline)*4/5) // a slow partition leaves time for the others
 	defer cancel()
-	var again []FlushItem
+	var again []Item
 	ends := map[cluster.TopicPartition]cluster.Offset{}
 	for _, it := range upload(first, items) {
 		if it.Done || it.Why == "" {
-			again = append(again, FlushItem{Partition: it.Partition})
+			again = append(again, Item{Partition: it.Partition})
 			ends[it.Partition] = it.End
 		} else {
 			unsaved = append(unsaved, it)
@@ -92,20 +92,20 @@ func (f *Flusher) SaveBeforeTrim(ctx context.Context, t *image.Topic, starts map
 	}
 	ctx, cancel := withDeletionDeadline(ctx)
 	defer cancel()
-	var items []FlushItem
+	var items []Item
 	for i := range int32(len(t.Partitions)) {
 		if start := starts[i]; start > 0 {
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: i}
-			items = append(items, FlushItem{Partition: tp, Sealed: true, End: start})
+			items = append(items, Item{Partition: tp, Sealed: true, End: start})
 		}
 	}
-	img := f.Writer.cfg.Image()
-	unsaved := slices.DeleteFunc(f.awaitUploads(ctx, img, items), func(it FlushItem) bool { return it.Done })
-	return f.reportUnsaved(img, unsaved, FlushItem.unsavedText)[t.ID]
+	img := f.cfg.Image()
+	unsaved := slices.DeleteFunc(f.awaitUploads(ctx, img, items), func(it Item) bool { return it.Done })
+	return f.reportUnsaved(img, unsaved, Item.unsavedText)[t.ID]
 }
 
 func (f *Flusher) hasRecoveryWindow() bool {
-	cfg := &f.Writer.cfg
+	cfg := &f.cfg
 	return !cfg.Broker.Store.Attached && cfg.Image().RecoveryWindow(cfg.Broker.TierRecoveryWindow) > 0
 }
 
@@ -122,8 +122,8 @@ func withDeletionDeadline(ctx context.Context) (context.Context, context.CancelF
 }
 
 // awaitUploads flushes partitions until ctx ends, and returns how far each has come.
-func (f *Flusher) awaitUploads(ctx context.Context, img *image.Image, items []FlushItem) []FlushItem {
-	shares := map[cluster.BrokerID][]FlushItem{}
+func (f *Flusher) awaitUploads(ctx context.Context, img *image.Image, items []Item) []Item {
+	shares := map[cluster.BrokerID][]Item{}
 	for _, it := range items {
 		_, leader := it.locate(img, "")
 		it.Deletion = true
@@ -133,8 +133,8 @@ func (f *Flusher) awaitUploads(ctx context.Context, img *image.Image, items []Fl
 }
 
 // advanceBeforeDeletion takes each item one step further, and marks those for which waiting cannot help.
-func (f *Flusher) advanceBeforeDeletion(ctx context.Context, open []FlushItem) []FlushItem {
-	img := f.Writer.cfg.Image()
+func (f *Flusher) advanceBeforeDeletion(ctx context.Context, open []Item) []Item {
+	img := f.cfg.Image()
 	after := f.advanceFlushOnBrokers(ctx, img, open)
 	for i := range after {
 		it := &after[i]
@@ -142,18 +142,18 @@ func (f *Flusher) advanceBeforeDeletion(ctx context.Context, open []FlushItem) [
 		if !exists { // another request has deleted it, and has reported what is lost
 			it.Done = true
 		} else if !it.Done && it.Why == "" {
-			it.Why = archive.UploadsDisabledReason(config.EffectiveTopic(f.Writer.configLayers(img, t)))
+			it.Why = archive.UploadsDisabledReason(config.EffectiveTopic(f.configLayers(img, t)))
 		}
 	}
 	return after
 }
 
 // flushStep returns the items one step further, in a new slice.
-type flushStep func(context.Context, []FlushItem) []FlushItem
+type flushStep func(context.Context, []Item) []Item
 
 // awaitShares advances each leader's items on their own, so that a silent leader holds up no other. It returns the
 // unfinished items when ctx ends, even if a step hangs.
-func awaitShares(ctx context.Context, shares map[cluster.BrokerID][]FlushItem, step flushStep) (after []FlushItem) {
+func awaitShares(ctx context.Context, shares map[cluster.BrokerID][]Item, step flushStep) (after []Item) {
 	var all []*leaderShare
 	for _, items := range shares {
 		share := &leaderShare{open: items, ended: make(chan struct{})}
@@ -175,16 +175,16 @@ type leaderShare struct {
 	ended chan struct{}
 
 	mu         sync.Mutex
-	open, done []FlushItem // only run changes them
+	open, done []Item // only run changes them
 }
 
-func (s *leaderShare) items() []FlushItem {
+func (s *leaderShare) items() []Item {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Concat(s.open, s.done)
 }
 
-func (s *leaderShare) record(stepped []FlushItem) {
+func (s *leaderShare) record(stepped []Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open = nil
@@ -206,7 +206,7 @@ func (s *leaderShare) run(ctx context.Context, step flushStep) {
 			return
 		}
 		s.record(stepped)
-		if slices.ContainsFunc(s.open, func(it FlushItem) bool { return it.Why == "" }) {
+		if slices.ContainsFunc(s.open, func(it Item) bool { return it.Why == "" }) {
 			lastAdvancing = time.Now()
 		}
 		if len(s.open) == 0 || time.Since(lastAdvancing) >= deletionWaitOnFailure {
@@ -221,17 +221,17 @@ func (s *leaderShare) run(ctx context.Context, step flushStep) {
 // reportUnsaved logs each unsaved partition, and sums them up by topic. The summaries leave out the causes, because
 // the store's errors are not for every client that may delete.
 func (f *Flusher) reportUnsaved(
-	img *image.Image, unsaved []FlushItem, text func(it FlushItem, uploaded cluster.Offset) string,
+	img *image.Image, unsaved []Item, text func(it Item, uploaded cluster.Offset) string,
 ) map[cluster.TopicID]string {
-	slices.SortFunc(unsaved, func(a, b FlushItem) int {
+	slices.SortFunc(unsaved, func(a, b Item) int {
 		return cmp.Compare(a.Partition.Partition, b.Partition.Partition)
 	})
 	losses := map[cluster.TopicID][]string{}
 	for _, it := range unsaved {
 		where, _ := it.locate(img, "")
-		sum, _ := f.Writer.cfg.Catalog.Summary(it.Partition)
+		sum, _ := f.cfg.Catalog.Summary(it.Partition)
 		records := text(it, max(sum.RemoteEnd, sum.LogStart))
-		f.Writer.cfg.Logger.Warn("a deletion waits no longer; records that are not uploaded cannot return",
+		f.cfg.Logger.Warn("a deletion waits no longer; records that are not uploaded cannot return",
 			"topic", where.Topic, "partition", where.Partition, "records", records,
 			"reason", cmp.Or(it.Why, "the upload did not finish in time"))
 		id := it.Partition.Topic
@@ -248,7 +248,7 @@ func (f *Flusher) reportUnsaved(
 }
 
 // unsavedText names the records that an unfinished item lacks, if the uploaded ones end at the given offset.
-func (it FlushItem) unsavedText(uploaded cluster.Offset) string {
+func (it Item) unsavedText(uploaded cluster.Offset) string {
 	switch {
 	case !it.Sealed: // no leader has said where the log ends
 		return fmt.Sprintf("any offsets from %d on", uploaded)
@@ -259,7 +259,7 @@ func (it FlushItem) unsavedText(uploaded cluster.Offset) string {
 }
 
 // lostWithTopicText is unsavedText for the deletion of a topic, which also takes the records after the item's end.
-func (it FlushItem) lostWithTopicText(uploaded cluster.Offset) string {
+func (it Item) lostWithTopicText(uploaded cluster.Offset) string {
 	switch {
 	case it.Done:
 		return fmt.Sprintf("any offsets from %d on", it.End)
