@@ -257,7 +257,7 @@ var table = map[string][]string{
 	}, archive...),
 	"tiering/backup": append([]string{"broker/group"}, archive...),
 	"tiering/flush": append([]string{
-		"internal/peer", "tiering/archive", "tiering/backup", "tiering/compressor", "tiering/pace", "tiering/sweep",
+		"internal/peer", "tiering/archive", "tiering/backup", "tiering/pace", "tiering/sweep",
 	}, archive...),
 	"tiering/verify": append([]string{
 		"internal/peer", "internal/ratelimit", "tiering/backup", "tiering/remotelog", "tiering/sweep",

@@ -39,7 +39,6 @@ func (n *Node) startBackup(context.Context) error {
 		Archiver:      n.archiver,
 		Sweeper:       n.sweeper,
 		Backup:        n.backup,
-		Compressor:    n.compressor,
 		Ownership:     n.ownership,
 		Mesh:          n.mesh,
 		Image:         n.meta.Image,

@@ -52,7 +52,7 @@ func (n *Node) startCompactor(context.Context) error {
 		Pace:            n.replicas.Compaction.ThrottleIO,
 		Permit:          n.location.MayUpload,
 		CheckCatalog:    n.sweeper.CheckCatalog,
-		ExpediteUpload:  n.archiver.ExpediteUpload,
+		ExpediteUpload:  n.expediteUpload,
 		ReportBadObject: n.remote.ReportBadObject,
 		MayRewrite:      n.location.MayRewrite,
 		ConfirmRewrite:  n.location.ConfirmRewrite,

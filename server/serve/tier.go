@@ -114,12 +114,17 @@ func (n *Node) notifyArchiver(tp cluster.TopicPartition) {
 	}
 }
 
+// expediteUpload asks for the upload of the sealed records that compaction waits for.
+func (n *Node) expediteUpload(tp cluster.TopicPartition, below cluster.Offset) {
+	n.archiver.Hurry(tp, below, archive.HurryDue)
+}
+
 // uploaderOnceRunning gives retention the archiver, which starts later. Each retention pass repeats its requests.
 type uploaderOnceRunning struct{ node *Node }
 
 func (u uploaderOnceRunning) Hurry(tp cluster.TopicPartition, below cluster.Offset) {
 	if a := u.node.runningArchiver.Load(); a != nil {
-		a.Hurry(tp, below)
+		a.Hurry(tp, below, archive.HurryRetention)
 	}
 }
 

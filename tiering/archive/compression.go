@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/tiering/compressor"
 	"strandline/tiering/segmentobject"
@@ -21,27 +20,6 @@ const (
 // isPatient reports whether a topic's uploads may wait long for an encoder (A12).
 func isPatient(s config.Topic) bool {
 	return s.TierCompressed && s.TierCopyMaxLag >= patientLagMin && !hasErasureDeadline(s)
-}
-
-// Hurry is ExpediteUpload for records that a deletion or a full disk waits for. They stay plain, and do not wait
-// behind patient uploads.
-func (a *Archiver) Hurry(tp cluster.TopicPartition, below cluster.Offset) {
-	a.mu.Lock()
-	t := a.taskLocked(tp)
-	t.hurryBelow = max(t.hurryBelow, below)
-	if !t.hurried {
-		t.hurried = true
-		a.queue.makePrompt(t)
-		a.dispatchLocked()
-	}
-	a.mu.Unlock()
-	a.ExpediteUpload(tp, below)
-}
-
-func (a *Archiver) isHurried(t *partitionTask, from cluster.Offset) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return from < t.hurryBelow
 }
 
 // compress returns the form in which an object is uploaded; see compressor.Compressor.Apply.

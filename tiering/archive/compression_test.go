@@ -13,6 +13,7 @@ import (
 
 	"strandline/integration/kit/images"
 	"strandline/metadata/config"
+	"strandline/tiering/archive"
 	"strandline/tiering/compressor"
 	"strandline/tiering/manifest"
 	"strandline/tiering/rangecache"
@@ -96,7 +97,7 @@ func TestAWaveIsCompressedAndDelaysNoOtherUpload(t *testing.T) {
 
 		shortLag.ChangeSettings(func(t *config.Topic) { t.TierCopyMaxLag = 5 * time.Minute })
 		w.a.Wake(shortLag.TP)
-		w.a.Hurry(deleted.TP, 1)
+		w.a.Hurry(deleted.TP, 1, archive.HurryRetention)
 		w.pass(15 * time.Second)
 		require.True(t, w.live(shortLag)[0].Object.Compressed())
 		require.False(t, w.live(deleted)[0].Object.Compressed())

@@ -18,9 +18,6 @@ type pacedUpload struct {
 	segment cluster.Offset // its base offset
 }
 
-// LiftPace lets all uploads go at full speed for a moment. Call it again and again while someone waits for an upload.
-func (a *Archiver) LiftPace() { a.pacer.Lift() }
-
 // choosePace sets t.paced for a partition's next upload, or clears it if that goes at full speed (A13).
 func (a *Archiver) choosePace(t *partitionTask, r Replica) {
 	a.mu.Lock()

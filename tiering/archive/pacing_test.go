@@ -13,6 +13,7 @@ import (
 	"strandline/internal/chans"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
+	"strandline/tiering/archive"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/compressor"
 	"strandline/tiering/manifest"
@@ -83,17 +84,23 @@ func TestUnhurriedUploadsArePacedAndDelayNoSmallOne(t *testing.T) {
 
 func TestWhatEndsThePace(t *testing.T) {
 	for name, c := range map[string]struct{ before, during func(*pacedWorld) }{
-		"a flush of another topic": {during: func(w *pacedWorld) { w.a.LiftPace() }},
-		"the running one is due":   {during: func(w *pacedWorld) { w.a.ExpediteUpload(w.replicas[0].TP, 1) }},
-		"the waiting one is due":   {during: func(w *pacedWorld) { w.a.Hurry(w.replicas[1].TP, 1) }},
-		"a backlog":                {during: func(w *pacedWorld) { w.sealSmall(w.replicas[0]) }},
-		"a follower's low disk":    {during: func(w *pacedWorld) { w.cfg.Compressor.Suspend() }},
-		"a low disk":               {during: func(w *pacedWorld) { w.diskLow.Store(true) }},
-		"room for one segment":     {during: func(w *pacedWorld) { w.room.Store(8 << 20) }},
-		"a lost leadership":        {during: func(w *pacedWorld) { w.replicas[0].SetLeader(2, false) }},
-		"no free worker":           {before: func(w *pacedWorld) { w.cfg.Workers = 1 }},
-		"an inherited segment":     {before: func(w *pacedWorld) { w.replicas[1].SetLeader(2, true) }},
-		"a short deadline":         {before: func(w *pacedWorld) { w.cfg.UploadDeadline = 400 * time.Millisecond }},
+		"a flush of another topic": {during: func(w *pacedWorld) {
+			w.a.Hurry(w.replicas[2].TP, 1, archive.HurryFlush)
+		}},
+		"the running one is due": {during: func(w *pacedWorld) {
+			w.a.Hurry(w.replicas[0].TP, 1, archive.HurryDue)
+		}},
+		"the waiting one is due": {during: func(w *pacedWorld) {
+			w.a.Hurry(w.replicas[1].TP, 1, archive.HurryRetention)
+		}},
+		"a backlog":             {during: func(w *pacedWorld) { w.sealSmall(w.replicas[0]) }},
+		"a follower's low disk": {during: func(w *pacedWorld) { w.cfg.Compressor.Suspend() }},
+		"a low disk":            {during: func(w *pacedWorld) { w.diskLow.Store(true) }},
+		"room for one segment":  {during: func(w *pacedWorld) { w.room.Store(8 << 20) }},
+		"a lost leadership":     {during: func(w *pacedWorld) { w.replicas[0].SetLeader(2, false) }},
+		"no free worker":        {before: func(w *pacedWorld) { w.cfg.Workers = 1 }},
+		"an inherited segment":  {before: func(w *pacedWorld) { w.replicas[1].SetLeader(2, true) }},
+		"a short deadline":      {before: func(w *pacedWorld) { w.cfg.UploadDeadline = 400 * time.Millisecond }},
 		"a flood": {before: func(w *pacedWorld) {
 			w.replicas[1].Segments()[0].Created = time.Now().Add(-100 * time.Millisecond)
 		}},
@@ -194,5 +201,18 @@ func TestAnUploadThatEndsAfterItsTopicsDeletionIsReportedAsStored(t *testing.T) 
 		w.begin()
 		w.pass(5 * time.Second)
 		require.Equal(t, []request.UploadOutcome{request.ObjectStored}, w.abandoned())
+	})
+}
+
+func TestOnlyAnUrgentUploadSuspendsCompression(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newPacedWorld(t)
+		w.begin()
+		for _, why := range []archive.HurryReason{archive.HurryDue, archive.HurryFlush, archive.HurryRetention} {
+			w.a.Hurry(w.replicas[2].TP, 1, why)
+			require.False(t, w.cfg.Compressor.Suspended())
+		}
+		w.a.Hurry(w.replicas[2].TP, 1, archive.HurryUrgent)
+		require.True(t, w.cfg.Compressor.Suspended())
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
+	"strandline/tiering/archive"
 	"strandline/tiering/backup"
 )
 
@@ -151,16 +152,13 @@ func (f *Flusher) advancePartitionFlush(it *Item) error {
 		}
 	}
 	unsaved := uploadedEndOffset(&s) < it.End
-	urgent := (it.Deletion && unsaved) || (it.DiskFull && s.PendingSegments > 0)
-	if urgent {
-		f.cfg.Compressor.Suspend()
-		f.cfg.Archiver.Hurry(it.Partition, it.End)
-	}
-	if it.Bytes > 0 {
-		f.cfg.Archiver.LiftPace()
-	}
-	if unsaved {
-		f.cfg.Archiver.ExpediteUpload(it.Partition, it.End)
+	switch {
+	case (it.Deletion && unsaved) || (it.DiskFull && s.PendingSegments > 0):
+		f.cfg.Archiver.Hurry(it.Partition, it.End, archive.HurryUrgent)
+	case it.Bytes > 0:
+		f.cfg.Archiver.Hurry(it.Partition, it.End, archive.HurryFlush)
+	case unsaved: // a faster link would not help, as when an open transaction holds the records back
+		f.cfg.Archiver.Hurry(it.Partition, it.End, archive.HurryDue)
 	}
 	// The flush is not done while records await their upload. Those that an open transaction holds back are reported
 	// below, since waiting may not help.

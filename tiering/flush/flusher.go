@@ -16,7 +16,6 @@ import (
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
-	"strandline/tiering/compressor"
 	"strandline/tiering/location"
 	"strandline/tiering/sweep"
 )
@@ -36,14 +35,13 @@ type Replica interface {
 type Config struct {
 	Broker config.Broker
 	// Archiver uploads the segments, Sweeper writes the manifests, and Backup the metadata and the group offsets.
-	Archiver   *archive.Archiver
-	Sweeper    *sweep.Sweeper
-	Backup     *backup.Writer
-	Compressor *compressor.Compressor
-	Ownership  *location.Ownership
-	Mesh       *peer.Mesh
-	Image      func() *image.Image
-	Catalog    watch.Catalog
+	Archiver  *archive.Archiver
+	Sweeper   *sweep.Sweeper
+	Backup    *backup.Writer
+	Ownership *location.Ownership
+	Mesh      *peer.Mesh
+	Image     func() *image.Image
+	Catalog   watch.Catalog
 	// CatchUp waits until this broker has applied all metadata that the controller has committed.
 	CatchUp  func(context.Context) error
 	Replicas func() iter.Seq[Replica]

@@ -191,7 +191,7 @@ func (f *Flusher) sealIfDue(r Replica, epoch cluster.LeaderEpoch, settings confi
 	case lagSeal:
 		_ = r.Roll() // the partition reports a failed disk, and the next round tries again
 	case lagHurry:
-		f.cfg.Archiver.ExpediteUpload(tp, uploadedEndOffset(&s)+1)
+		f.cfg.Archiver.Hurry(tp, uploadedEndOffset(&s)+1, archive.HurryDue)
 	}
 	return at
 }
