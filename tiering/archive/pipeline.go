@@ -20,8 +20,28 @@ const (
 	deadlineSafetyFactor = 8
 )
 
-// uploadPipeline runs several uploads of one partition at once, and publishes them in
-// order (A2). Only the worker that runs the partition calls its methods.
+// uploadPipeline takes one partition's sealed segments to the store, and publishes them in order (A2).
+//
+// A seal wakes the partition's task, which queues for one of the broker's few workers. If nextAction finds an upload
+// due, the worker makes a pipeline. Only that worker calls its methods. Each upload has a goroutine of its own. It
+// verifies the segment, may compress it, records an intent in the catalog, and then sends the object. The intent comes
+// first, so that a crash cannot leave an object that nobody knows of (A1). The worker waits for the oldest upload. It
+// publishes that one and the finished ones directly after it in one request.
+//
+// One upload at a time would be simpler. But a small segment spends most of its upload in round trips, so a backlog
+// would leave the link idle. The pipeline therefore overlaps uploads. The first goes alone, and its speed tells how
+// many bytes may be in flight without missing the deadline (A10). Further uploads take slots that all partitions
+// share, and no worker. None begins while another partition waits for a worker.
+//
+// Full speed is not always best either. Equally busy partitions seal together, and their uploads would take the
+// processors, the disk and the link from the producers. So a large upload that nothing waits for is paced (A13). Until
+// its turn it has no pipeline and no worker. While it runs, its worker keeps asking whether something has begun to wait
+// for its records, its worker or its disk space. If so, the worker lifts the pace for the whole broker. Other packages
+// say what waits with Archiver.Hurry.
+//
+// The first failure cancels the later uploads, because the catalog allows no gap. The task keeps their intents, frees
+// the worker and backs off (A5). A retry reuses an intent's key if it can, and so finds an object that was stored after
+// all. A pipeline belongs to one leader epoch, and to one side of an import's end. It starts no upload beyond either.
 type uploadPipeline struct {
 	a         *Archiver
 	t         *partitionTask
