@@ -18,6 +18,28 @@ const (
 // Apply validates one event against a partition's catalog and returns the resulting writes, without performing them. If
 // the event is refused, the error wraps a sentinel error of package request. Any other error is a read error from r.
 //
+// The catalog and the store cannot change in one step, and a leader can fail between the two. Listing only finished
+// objects would be simpler, but a crash would then leave objects that nothing deletes. So a segment's entry is made
+// before its object can exist, and stays until the object is deleted (C5). Its state says what the object is good for.
+//
+// StartedEvent makes the entry, as Started and with a deadline. PublishedEvent makes it Live, if it begins at the
+// remote end offset (C1). That must happen before the deadline, and in the leader epoch that started it (C4).
+// AbandonedEvent forbids the publication. The segment stays Started, because its object may still arrive.
+//
+// Readers see only Live segments. LogStartEvent makes those Expired that lie wholly below the new log start offset.
+// SwappedEvent makes adjacent ones Replaced, and in the same edit makes their Started rewrite or repair Live. So a
+// reader finds neither a gap nor an overlap. ImportEvent and ResetEvent make all Live segments Replaced.
+// CleanPointEvent changes no segment.
+//
+// Expired and Replaced segments keep their objects for now, because a reader or a manifest may still need them (I5).
+// The sweeper deletes the objects later, and its RemovedEvent then forgets the entries. That event refuses a Live
+// segment, and a Started one before its deadline. A deleted topic accepts only this event, and its Live segments count
+// as Expired.
+//
+// Two events list objects that are in the store already, so their segments are Live at once. RestoredEvent appends one
+// that a recovery or a repair of the metadata has found. AdoptedEvent follows the manifest of another cluster. It
+// forgets dropped segments at once, because their objects are not this cluster's to delete.
+//
 // Every event except AdoptedEvent can be repeated, so a leader can retry after a lost response.
 func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 	if err := checkLeaderEpoch(ctx, ev.epoch()); err != nil && !plantedBugAllowsSwap(ctx, ev) {
