@@ -88,8 +88,8 @@ func (s *Source) Execute(ctx context.Context, p *Plan, t *Target, progress func(
 func (r *run) failure(cause string) error {
 	state := "no record was written"
 	if r.began {
-		state = fmt.Sprintf("topic %s is incomplete, with %s acknowledged; delete it or give --to a new name, "+
-			"and repeat the restore", r.plan.Target, output.Pluralize(r.records.Load(), "record"))
+		state = fmt.Sprintf("topic %s is incomplete, with %s acknowledged; repeat the restore with a new name for --to, "+
+			"or delete the topic first if its records may be lost", r.plan.Target, output.Pluralize(r.records.Load(), "record"))
 	}
 	return &client.ExplainedError{Err: fmt.Errorf("%s\n%s", cause, state)}
 }

@@ -63,3 +63,11 @@ func TestOnlyCommittedRecordsAreRestored(t *testing.T) {
 	require.NoError(t, b.flush())
 	require.Equal(t, []string{"of another producer", "of the next transaction"}, got)
 }
+
+func TestANewTargetIsAdvisedBeforeADeletion(t *testing.T) {
+	r := &run{plan: &Plan{Target: "t"}}
+	require.NotContains(t, r.failure("interrupted").Error(), "delete", "the restore has not touched the target")
+	r.began = true
+	require.Regexp(t, "new name for --to.*delete the topic.*may be lost", r.failure("interrupted").Error())
+	require.Regexp(t, "--to a new name.*If an interrupted restore.*delete it", usedTargetError("t").Error())
+}

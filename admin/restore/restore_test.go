@@ -103,5 +103,23 @@ func TestBatchesKeepTheirBoundSequenceAndTimestamps(t *testing.T) {
 	require.EqualValues(t, 1, b.skipped)
 
 	b.acceptLoss = false
-	require.ErrorIs(t, b.add(stored.Build(), history.OffsetRange{From: 16, To: 99}), errKeyless)
+	err := b.add(stored.Build(), history.OffsetRange{From: 16, To: 99})
+	require.ErrorIs(t, err, errKeyless)
+	require.Regexp(t, "a target with --config cleanup.policy=delete.*--accept-loss", err.Error())
+}
+
+func TestUndecodableRecordsAreSkippedOnlyAsAnAcceptedLoss(t *testing.T) {
+	builder := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 10})
+	builder.Add(1, nil, []byte("value"))
+	stored := builder.Build()
+	const firstRecordLength = 61 // its position, behind the batch's header
+	stored[firstRecordLength] = 0x7e
+	b := &batcher{bytesMax: 400}
+	err := b.add(stored, history.OffsetRange{To: 99})
+	require.Regexp(t, "^offset 10 cannot be restored: .*; --accept-loss skips such records$", err)
+	require.Zero(t, b.skipped)
+
+	b.acceptLoss = true
+	require.NoError(t, b.add(stored, history.OffsetRange{To: 99}))
+	require.EqualValues(t, 1, b.skipped)
 }

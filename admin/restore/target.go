@@ -82,12 +82,16 @@ func (s *Source) checkUnused(ctx context.Context, name string) error {
 		}
 		for _, end := range ends[name] {
 			if end.Offset > 0 {
-				return fmt.Errorf("topic %s has records, or has had some; give --to a new name. "+
-					"If an interrupted restore has left the topic, it is incomplete, and you can delete it", name)
+				return usedTargetError(name)
 			}
 		}
 		return ends.Error()
 	})
+}
+
+func usedTargetError(name string) error {
+	return fmt.Errorf("topic %s has records, or has had some; give --to a new name. "+
+		"If an interrupted restore has left the topic, it is incomplete, and you can delete it", name)
 }
 
 // creationCall is kadm's method that creates topics, or the one that only validates them.

@@ -182,6 +182,11 @@ func TestAnUntieredTopicFallsBackOnlyToAWrittenRetention(t *testing.T) {
 			}
 			require.Zero(t, p.LogStartOffset(), name)
 			require.Regexp(t, "ERROR.*is full.*Retention is paused.*"+c.keptFor, n.log.String())
+			require.Regexp(
+				t,
+				c.keptFor+"; make room.*cluster status.*set the key on that topic, which deletes",
+				n.log.String(),
+			)
 			_, _, err := p.Append(
 				partition.AppendRequest{Origin: partition.FromClient, CurrentLeaderEpoch: cluster.NoLeaderEpoch},
 			)

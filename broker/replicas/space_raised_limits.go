@@ -36,7 +36,7 @@ func (re *Retention) raisedLimitsHold(replicas []*replica) *hold.Hold {
 		Pauses: slices.Sorted(maps.Keys(paused)),
 		Reason: "the brokers' defaults differ, and records are kept for " +
 			strings.Join(slices.Sorted(maps.Keys(keepers)), " and "),
-		Remedy:   "`strandline cluster status` has the values",
+		Remedy:   "make room on the disk, and compare the values in `strandline cluster status`",
 		Override: "if a topic should keep less, set the key on that topic, which deletes those records",
 	}
 }

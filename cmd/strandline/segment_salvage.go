@@ -68,11 +68,7 @@ func salvageFile(name string, execute bool) error {
 	cfg := locallog.Config{FS: fs, Dir: folder.Path(), Identity: logdir.LogIdentity(folder.Meta.Topic, folder.Key)}
 	plan, err := locallog.PlanSalvage(cfg, base)
 	if txns, ok := errors.AsType[locallog.SalvageTxnsError](err); ok {
-		return fmt.Errorf("%w; restore the file from a copy, or start the broker, which heals from any sound replica. "+
-			"Only if `strandline cluster status` then advises it, give up all earlier records too, "+
-			"tier included: `strandline topic trim %s --partition %d --before %d` shows that plan "+
-			"(a tiered or compacted topic needs --before %d, so copy its sound records elsewhere first)",
-			err, folder.Key.Topic, folder.Key.Partition, txns.Last.To, txns.Last.SegmentNext)
+		return withTrimAdvice(err, folder.Key, txns.Last)
 	}
 	if err != nil {
 		return err
@@ -96,6 +92,15 @@ func salvageFile(name string, execute bool) error {
 		original,
 	)
 	return nil
+}
+
+// withTrimAdvice adds the remaining ways past a segment's last damage to the refusal of a salvage.
+func withTrimAdvice(err error, partition logdir.Key, last locallog.Damage) error {
+	return fmt.Errorf("%w; restore the file from a copy, or start the broker, which heals from any sound replica. "+
+		"Only if `strandline cluster status` then advises it, give up all earlier records too, "+
+		"tier included: `strandline topic trim %s --partition %d --before %d` shows that plan "+
+		"(a tiered or compacted topic needs --before %d, so copy its sound records elsewhere first)",
+		err, partition.Topic, partition.Partition, last.To, last.SegmentNext)
 }
 
 // checkBrokerWillOwnCopy refuses root in another user's folder, because the broker could not write root's files.

@@ -203,8 +203,10 @@ func TestTheTierOfACompactedTopicStaysOn(t *testing.T) {
 	start, swap := f.rewriteOfA()
 	f.must(start)
 	f.must(swap)
-	require.ErrorContains(t, f.ask(f.switchOff(0, 0, 0)), "holds the only copy")
-	require.ErrorContains(t, f.ask(setting("remote.log.copy.disable", "true")), "only uploaded records are compacted")
+	require.Regexp(t, "holds the only copy.*Copy the topic.*To delete those keys instead, set cleanup.policy=delete",
+		f.ask(f.switchOff(0, 0, 0)))
+	require.Regexp(t, "only uploaded records are compacted. Set it to false, or set cleanup.policy=delete",
+		f.ask(setting("remote.log.copy.disable", "true")))
 
 	f.must(setting(policyKey, "delete"))
 	require.EqualValues(t, 100, f.summary().Floor)

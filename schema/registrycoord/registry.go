@@ -255,7 +255,7 @@ func (r *Registry) findLeader(ctx context.Context) (at leadership, exists bool, 
 		return at, false, nil
 	case !t.Internal:
 		return at, true, unavailableError("a client or an earlier release has made the topic " + cluster.SchemasTopic +
-			"; if a recovery made it, recover again with this release, and otherwise delete it")
+			"; if a recovery made it, recover again with this release, and otherwise copy the records that you need to another topic, and delete it")
 	case len(t.Partitions) == 0 || t.Partitions[0].Leader == cluster.NoBroker:
 		return at, true, errors.New(cluster.SchemasTopic + " has no leader; see `strandline cluster status`")
 	}

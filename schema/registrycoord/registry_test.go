@@ -244,3 +244,10 @@ func TestTheTopicIsTieredOnceTheClusterHasAStore(t *testing.T) {
 		require.True(k, k.topic().Tiered)
 	})
 }
+
+func TestAClientsTopicIsCopiedBeforeItIsDeleted(t *testing.T) {
+	bubble(t, func(k *kit) {
+		k.meta.AddTopic(command.TopicCreated{Name: cluster.SchemasTopic}, images.Healthy(1))
+		require.Regexp(k, "recover again.*copy the records.*delete it", k.other.Read(k.Context(), anyQuery))
+	})
+}

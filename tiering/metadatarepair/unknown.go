@@ -67,5 +67,5 @@ func (r *Repairer) reportUnknownTopic(
 		"the object store has records of a topic that this broker does not know; they are neither served nor deleted",
 		"topic", name, "topic_id", tp.Topic, "objects", w.Layout.Root()+"*/"+tp.Topic.String()+"/",
 		"remedy", "to serve them, run strandline tier recover --topic "+tp.Topic.String()+
-			"; to give them up, delete the objects")
+			"; if they may be lost and no copy of this broker uses them, delete the objects")
 }

@@ -88,7 +88,7 @@ func printTopic(s report.Topic) error {
 var attachModeTexts = map[config.AttachMode]string{
 	config.AttachFollowed: "read-only, and follows the source's uploads, retention and compaction",
 	config.AttachFrozen:   "read-only, and never changes",
-	config.AttachBranch:   "no retention or compaction runs, so free space with `strandline topic trim`",
+	config.AttachBranch:   "no retention or compaction runs; if a disk fills, add room, or else delete the oldest records with `strandline topic trim`",
 }
 
 func readOnlyPartitionText(a *report.Attachment) string {
