@@ -39,6 +39,13 @@ variable "security_url" {
   default     = null
 }
 
+variable "check_downloads" {
+  description = "Whether an apply with a new binary.url or security_url warns of a missing file. Set it to false if Terraform may not list those buckets."
+  type        = bool
+  default     = true
+  nullable    = false
+}
+
 # Network
 
 locals {
