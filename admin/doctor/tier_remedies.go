@@ -15,8 +15,8 @@ import (
 const (
 	checkStoreRemedy = "`strandline tier check --config FILE` on a broker's machine tests the store with that broker's settings."
 	retriedRemedy    = "Mend what the error names, and the brokers try again by themselves. " + checkStoreRemedy
-	deletionRemedy   = "Allow the brokers to delete objects, and remove any object lock or retention policy from the bucket. " +
-		"They try again by themselves."
+	deletionRemedy   = "Mend what the error names, and the brokers try again by themselves. " +
+		"If the store refuses the deletion, allow it, and look for an object lock or a retention policy."
 	unreachableRemedy = "Check that the store runs, and that the brokers reach it through DNS, firewalls and proxies. " +
 		"They try again by themselves, and their disks fill meanwhile."
 )
