@@ -3,6 +3,7 @@ package quorum_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -58,7 +59,10 @@ func TestAPowerLossLeavesTheOldQuorumOrTheForcedOne(t *testing.T) {
 		fs := withoutMajority(t)
 		var left []*disktest.Crash
 		var watching atomic.Bool
+		var mu sync.Mutex // Pebble reads in the background
 		q, _ := openStopped(t, disktest.NewFault(fs, func(op disktest.Op) error {
+			mu.Lock()
+			defer mu.Unlock()
 			for seed := uint64(0); seed < 3 && watching.Load(); seed++ {
 				left = append(left, fs.Clone(rand.New(rand.NewPCG(uint64(op.Index), seed))))
 			}
@@ -66,8 +70,10 @@ func TestAPowerLossLeavesTheOldQuorumOrTheForcedOne(t *testing.T) {
 		}), "1-a")
 		watching.Store(true)
 		require.NoError(t, q.Force(time.Now(), func(uint64, uint64) ([]byte, error) { return []byte("forced"), nil }))
+		mu.Lock()
 		watching.Store(false)
 		left = append(left, fs.CloneSynced())
+		mu.Unlock()
 		require.NoError(t, q.Close())
 
 		var sizes []int
