@@ -44,7 +44,7 @@ func TestFlushCoversAllBrokersAndNamesTheRest(t *testing.T) {
 	require.NoError(t, txn.ProduceSync(t.Context(), &kgo.Record{Topic: "open"}).FirstErr())
 	require.EqualValues(t, 6, s.tier("orders").Backup.UnsavedRecords)
 	status := s.run("tier", "status")
-	require.Contains(t, status, "would lose 8 records")
+	require.Contains(t, status, "would lose 9 records", "one is in the open transaction")
 	require.Contains(t, status, "not covered: delayed: remote.copy.lag.ms")
 
 	require.NoError(t, s.client().ProduceSync(t.Context(), &kgo.Record{Topic: "open"}).FirstErr())
@@ -65,7 +65,7 @@ func TestFlushCoversAllBrokersAndNamesTheRest(t *testing.T) {
 	require.Contains(t, flushed.NotCovered[1].Reason, "open transaction")
 	require.Len(t, lastBackupObject[backup.Snapshot](t, dir, "cluster-").Topics, 4)
 	require.EqualValues(t, 2, lastBackupObject[backup.Offsets](t, dir, "offsets-0-").Groups[0].Offsets[0].Offset)
-	require.Contains(t, s.run("tier", "status"), "would lose no record")
+	require.Contains(t, s.run("tier", "status"), "would lose 2 records", "the open transaction holds both back")
 	s.refused("incomplete", "tier", "flush", "local")
 	s.refused("no topic", "tier", "flush", "absent")
 
