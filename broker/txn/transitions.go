@@ -18,6 +18,10 @@ type TransitionEnv struct {
 	FirstCurrentID cluster.ProducerID
 }
 
+// predatesRestore reports whether a producer id may have used later epochs than its state shows. Partitions would drop
+// new batches with such an epoch as duplicates, so the id is replaced instead of getting its next epoch.
+func (env TransitionEnv) predatesRestore(id cluster.ProducerID) bool { return id < env.FirstCurrentID }
+
 // Result is the outcome of applying a request to a transactional id.
 type Result struct {
 	// Next is the id's state after the request.
@@ -59,8 +63,7 @@ func (m Metadata) Init(env TransitionEnv, p Producer, timeoutMs int32) Result {
 	next.TimeoutMs = timeoutMs
 	next.StartMs = -1
 	next.LastEpoch = p.Epoch
-	// An older id may have used its next epoch already. Partitions would then drop new batches as duplicates.
-	keepsID := m.Known() && m.Producer.ID >= env.FirstCurrentID
+	keepsID := m.Known() && !env.predatesRestore(m.Producer.ID)
 	switch {
 	case keepsID && retry && m.Producer.Epoch <= LastClientEpoch:
 	case keepsID && m.Producer.Epoch < LastClientEpoch:
@@ -163,6 +166,7 @@ func (m Metadata) withDecision(version int16, commit bool) Metadata {
 // endWithNewEpoch implements End for transaction version 2 (KIP-890). It allows an abort when no transaction is
 // ongoing, because a client cannot know whether a failed produce began one.
 func (m Metadata) endWithNewEpoch(env TransitionEnv, p Producer, commit bool) Result {
+	needsID := p.Epoch == LastClientEpoch || env.predatesRestore(p.ID)
 	switch err := m.checkProducer(p); {
 	case m.State.Completing():
 		return m.unchangedResult(ErrConcurrent)
@@ -173,9 +177,9 @@ func (m Metadata) endWithNewEpoch(env TransitionEnv, p Producer, commit bool) Re
 		return m.unchangedResult(err)
 	case commit && m.State != Ongoing:
 		return m.unchangedResult(ErrInvalidState)
-	case p.Epoch == LastClientEpoch && env.FreshID == cluster.NoProducerID:
+	case needsID && env.FreshID == cluster.NoProducerID:
 		return m.unchangedResult(ErrNeedProducerID)
-	case p.Epoch == LastClientEpoch:
+	case needsID:
 		m.NextID = env.FreshID
 	}
 	if m.State != Ongoing {
@@ -196,12 +200,12 @@ func (m Metadata) handleRepeatedEnd(env TransitionEnv, commit bool) Result {
 		return m.unchangedResult(ErrProducerFenced)
 	case !m.endedWith(commit):
 		return m.unchangedResult(ErrInvalidState)
-	case m.Producer.Epoch <= LastClientEpoch:
+	case m.Producer.Epoch <= LastClientEpoch && !env.predatesRestore(m.Producer.ID):
 		return m.unchangedResult(nil)
 	case env.FreshID == cluster.NoProducerID:
 		return m.unchangedResult(ErrNeedProducerID)
 	}
-	return m.withNewProducerID(env.FreshID).changedResult(env) // the timeout's abort used up the last epoch
+	return m.withNewProducerID(env.FreshID).changedResult(env) // the timeout's abort has left no usable epoch
 }
 
 // Fence aborts an ongoing transaction and bumps the producer epoch, so that partitions reject the producer's late

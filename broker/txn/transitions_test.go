@@ -95,6 +95,18 @@ func TestAProducerIDFromBeforeARestoreIsReplacedOnce(t *testing.T) {
 	}
 }
 
+// Such a producer may have been fenced in the lost state, by an instance that then used the next epoch.
+func TestARunningProducerLeavesAnIDFromBeforeARestoreAtItsNextEnd(t *testing.T) {
+	restored := testEnv
+	restored.FirstCurrentID = 8
+	ended := atEpochFour(Ongoing).End(restored, current, Version2, false).Next.Complete(restored).Next
+	require.Equal(t, Producer{8, 0}, ended.Producer)
+	require.Equal(t, Result{Next: ended}, ended.End(restored, current, Version2, false), "a retry")
+
+	timedOut := atEpochFour(Ongoing).Fence(restored).Next.Complete(restored).Next
+	require.Equal(t, Producer{8, 0}, timedOut.End(restored, current, Version2, false).Next.Producer)
+}
+
 func TestInitForgetsTheLastTransaction(t *testing.T) {
 	want := atEpochFour(Empty)
 	want.Producer.Epoch = 5
