@@ -133,6 +133,7 @@ func TestAnOutdatedMarkOfADeletionIsReportedAndRemoved(t *testing.T) {
 	s.flush("t")
 	restore := s.snapshotDisks()
 	s.deleteAndAwaitMark(dir, "t")
+	s.flush() // the mark can precede the snapshot and the claim, which alone show a restore
 	restore()
 	s.Start()
 	s.awaitCheck(restoredText)
