@@ -100,16 +100,14 @@ installed-linter:
 check-format: ## show what `golangci-lint fmt` would change in either module, and fail if anything; compiles nothing
 	$(GOLANGCI) fmt --diff .
 
-# With other tags the linter analyses all imports again, so one pass has the tags together. It
-# leaves out planted, which would compile most packages again. The last passes are small.
-# They take the files that these tags or Linux leave out.
+# With other tags the linter analyses all imports again, so one pass has the tags together.
+# The last passes are small. They take the files that these tags or Linux leave out.
 LINT_TAGS := --build-tags steps,deploy,moto
 lint: deadcode ## deadcode, and golangci-lint on all code, also that behind build tags or for other systems
 	$(LINT) $(LINT_TAGS) ./...
 	cd table && $(LINT) ./...
 	$(LINT) $(LINT_TAGS) --disable unused,revive server/serve/steps_off.go
-	$(LINT) --build-tags planted ./internal/planted
-	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./internal/background ./internal/disk ./internal/planted
+	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./internal/background ./internal/disk
 
 # An existing server is not rebuilt, so `make build && sudo make install` needs no Go as root.
 # Only with Go is the table writer built, if it is missing or has another version.

@@ -43,8 +43,6 @@ release-packages: tools tools-deploy
 	STRANDLINE_REQUIRE_TOOLS=1 TEST_HELM=helm3 $(LONG) -tags deploy -run 'TestHelm|TestChart' ./integration/deploy
 
 SUITE_PACKAGES = ./$(if $(wildcard integration/$(SUITE)/*_test.go),integration/)$(SUITE)
-# The tag planted compiles most packages again, so only the suites that look for planted bugs get it.
-SUITE_TAGS = $(if $(filter %simulation tiering/compaction tiering/...,$(SUITE)),planted,deploy)
 
 check-suite:
 	@[[ -n '$(SUITE)' && -d '$(SUITE_PACKAGES:%/...=%)' ]] || { echo "SUITE=$(SUITE): want a folder of integration/ such as tier, table, or packages such as broker/..." >&2; exit 2; }
@@ -53,7 +51,7 @@ test-long: check-suite tools build $(if $(filter table,$(SUITE)),build-table) ##
 ifeq ($(SUITE),table)
 	STRANDLINE_LONG=1 $(TABLE) -timeout 3h -v ./... $(TESTFLAGS)
 else
-	$(LONG) -tags $(SUITE_TAGS) $(SUITE_PACKAGES) $(TESTFLAGS)
+	$(LONG) -tags deploy $(SUITE_PACKAGES) $(TESTFLAGS)
 endif
 
 test-apache: $(if $(BINARY),,build) ## Apache Kafka's own integration tests against Strandline; CLASSES chooses some; needs root, a JDK and Maven

@@ -15,7 +15,6 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/access"
 	"strandline/metadata/image"
 )
@@ -238,7 +237,7 @@ func (h *Handler) appendToPartition(
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
 		return nil, nil
 	}
-	if out := outcomeOf(topic.CheckWritable()); out.code != codeNone && !planted.On(planted.AttachTakesRecords) {
+	if out := outcomeOf(topic.CheckWritable()); out.code != codeNone {
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
 		return nil, nil
 	}

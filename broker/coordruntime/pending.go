@@ -9,7 +9,6 @@ import (
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/store"
 )
 
@@ -111,10 +110,6 @@ func (v *view) snapshot() (snapshotReader, error) {
 func (v *view) addPending(
 	b *store.WriteBatch, producer cluster.ProducerID, viewKey []byte, r recordbatch.Record,
 ) error {
-	if planted.On(planted.PendingOffsetVisible) {
-		v.setLatestRecord(b, viewKey, r)
-		return nil
-	}
 	v.value = appendRecord(v.value[:0], viewKey, r)
 	e := store.Entry{Key: store.ViewOpenTxnRecordKey(v.tp, producer, r.Offset), Value: v.value}
 	b.Set(e.Key, e.Value)

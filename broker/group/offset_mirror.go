@@ -2,8 +2,6 @@ package group
 
 import (
 	"time"
-
-	"strandline/internal/planted"
 )
 
 // MirrorOutcome says what became of an offset that a mirror copied from its source.
@@ -36,7 +34,7 @@ func (t MirrorTarget) Copy(now time.Time, cfg OffsetConfig, p CommitPartition) (
 	switch {
 	case !exists && (t.Subscribed || t.Pending):
 		return MirrorBlocked, false
-	case t.Subscribed, t.Pending, exists && !o.Mirrored && !planted.On(planted.MirrorReplacesLocalCommit):
+	case t.Subscribed, t.Pending, exists && !o.Mirrored:
 		return MirrorMoved, false
 	case len(p.Metadata) > recordStringBytesMax:
 		return MirrorRefused, false

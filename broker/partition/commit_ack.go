@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 )
 
 // PendingAck tracks an append that has been written but is not yet flushed or replicated as its acks setting requires.
@@ -119,7 +118,7 @@ func (c *committer) pendingAckLocked(acks int16, next cluster.Offset, flush bool
 		return nil
 	}
 	needFlush := flush && c.log.FlushedOffset() < next
-	needReplicas := acks < 0 && c.HighWatermark() < next && !planted.On(planted.AckBeforeReplication)
+	needReplicas := acks < 0 && c.HighWatermark() < next
 	if !needFlush && !needReplicas {
 		return nil
 	}

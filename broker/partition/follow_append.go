@@ -9,7 +9,6 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 )
 
 // Fetched is a leader's fetch response for one partition, without an error or a divergence.
@@ -76,9 +75,6 @@ func verifyFetched(f Fetched) ([]byte, error) {
 		}
 		if err != nil {
 			break // the next fetch begins with this batch
-		}
-		if planted.On(planted.SkipTruncation) && b.BaseOffset() < f.Offset {
-			f.Records = more
 		}
 		rest = more
 	}

@@ -10,7 +10,6 @@ import (
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 )
 
 const (
@@ -134,7 +133,7 @@ func (p *Partition) prepareMirrored(records []byte) ([]byte, error) {
 		if err != nil {
 			return valid, p.wrap(ErrCorruptBatch, fmt.Errorf("at offset %d: %w", b.BaseOffset(), err))
 		}
-		if b.HasProducerID() && !planted.On(planted.MirrorKeepsProducerID) {
+		if b.HasProducerID() {
 			b.SetProducerID(b.ProducerID() | producerstate.MirroredBit)
 		}
 		rest, next = more, b.NextOffset()

@@ -8,7 +8,6 @@ import (
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/config"
 )
 
@@ -65,8 +64,7 @@ func (pc *producerChecks) checkProducers(
 
 // checkForwardedOrder refuses a bucket topic's batch that may have arrived out of order (P17, P18).
 func (pc *producerChecks) checkForwardedOrder(req *AppendRequest, b recordbatch.Batch) error {
-	if f := req.Forwarded; f != nil && f.Arrival.End >= 0 && b.IsTransactional() &&
-		!planted.On(planted.BatchAfterItsMarker) {
+	if f := req.Forwarded; f != nil && f.Arrival.End >= 0 && b.IsTransactional() {
 		// Assume a marker at the start of this leader epoch, since earlier markers may be known only from a producer
 		// snapshot.
 		afterMarker := max(pc.role.Load().epochStart, pc.log.Producers().OffsetAfterLastMarker(b.ProducerID()))

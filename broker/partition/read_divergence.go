@@ -6,7 +6,6 @@ import (
 
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 )
 
 // findDivergence compares the follower's last epoch with this log (KIP-595).
@@ -55,7 +54,7 @@ func (rd *reader) findDivergenceInCompactedGap(
 // fetch counts as progress, so the follower cannot join the ISR first.
 func (rd *reader) findLostBasis(req ReadRequest) (*Divergence, error) {
 	basis := req.MissingBasis
-	if basis.End <= rd.log.StartOffset() || rd.hasRemotePrefix() || planted.On(planted.IgnoreLostBasis) {
+	if basis.End <= rd.log.StartOffset() || rd.hasRemotePrefix() {
 		return nil, nil
 	}
 	epoch, _ := rd.epochAtAllowingGaps(basis.End-1, basis.Epoch)

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 )
 
 // FetchPosition holds the values that a follower sends in its next fetch request.
@@ -42,9 +41,6 @@ func (rd *reader) FetchPosition() (FetchPosition, bool) {
 		Unsynced:       rd.fetchPositionNeedsSync(b),
 		Bucket:         rd.settings.Load().Bucket,
 		MissingBasis:   rd.MissingBasis(),
-	}
-	if planted.On(planted.SkipTruncation) {
-		at.LastEpoch = cluster.NoLeaderEpoch
 	}
 	return at, true
 }

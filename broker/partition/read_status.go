@@ -6,7 +6,6 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/config"
 )
 
@@ -58,7 +57,7 @@ func (rd *reader) Status() Status {
 // stable offset and the flushed offset (P5). Only a leader returns any.
 func (rd *reader) Archivable(from cluster.Offset) ([]locallog.SegmentInfo, cluster.LeaderEpoch) {
 	r := rd.role.Load()
-	if (!r.leading && !planted.On(planted.PublishUnderOldEpoch)) || rd.checkOnline() != nil {
+	if !r.leading || rd.checkOnline() != nil {
 		return nil, r.LeaderEpoch
 	}
 	bound := min(rd.LastStableOffset(), rd.log.FlushedOffset())

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/config"
 )
 
@@ -128,7 +127,7 @@ func (rep *replica) checkNotReadOnly(r *role) error {
 	switch {
 	case r.Mirror:
 		return rep.wrap(ErrMirrorTopic, nil)
-	case rep.attached() && !planted.On(planted.AttachTakesRecords):
+	case rep.attached():
 		return rep.wrap(ErrAttachedTopic, nil)
 	}
 	return nil

@@ -3,7 +3,6 @@ package partition
 import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/longestlog"
 )
 
@@ -110,7 +109,7 @@ func (p *Partition) dropMissingBasis() error {
 //
 // A transaction that began in the remote tier gets the outcome that the last object records. Any other is aborted.
 func (p *Partition) endOrphanedTxns(state RemoteState, l Leadership) error {
-	if l.Mirror && !planted.On(planted.MirrorEndsTxnEarly) {
+	if l.Mirror {
 		return nil // the markers come from the source (P19)
 	}
 	restarted := state.End == p.log.EndOffset()

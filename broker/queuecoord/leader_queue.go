@@ -13,7 +13,6 @@ import (
 	"strandline/broker/queue"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/image"
 )
 
@@ -150,8 +149,7 @@ func (lq *leaderQueue) serve(from *caller, c call, answer func(reply)) {
 		r.deliveries = lq.state.Acquire(holder, c.offer, now)
 	}
 	lq.notifyAndScheduleSave()
-	if c.kind != kindAcquire && r.err == nil && lq.state.Version() > lq.savedVersion &&
-		!planted.On(planted.AcceptBeforeSave) {
+	if c.kind != kindAcquire && r.err == nil && lq.state.Version() > lq.savedVersion {
 		lq.awaitingSave = append(lq.awaitingSave, replyAwaitingSave{lq.state.Version(), answer})
 		return
 	}

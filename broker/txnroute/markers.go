@@ -11,7 +11,6 @@ import (
 	"strandline/internal/backoff"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/image"
 )
 
@@ -29,9 +28,6 @@ const (
 // The caller must not start the producer's next transaction until WriteMarkers has returned nil. It must not call
 // WriteMarkers again for the same transaction until the first call has returned or its ctx has ended.
 func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Partition) error {
-	if planted.On(planted.MarkerToOnePartition) && len(partitions) > 1 {
-		partitions = partitions[:1]
-	}
 	d := newMarkerDelivery(r, m, partitions)
 	slow := time.NewTimer(slowMarkerThreshold)
 	defer slow.Stop()

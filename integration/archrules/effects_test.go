@@ -27,7 +27,7 @@ const (
 
 // pure lists the packages that do no I/O, read no clock, take no lock and start no goroutine.
 var pure = []string{
-	"internal/backoff", "internal/cluster", "internal/finding", "internal/jaas", "internal/metaprops", "internal/planted",
+	"internal/backoff", "internal/cluster", "internal/finding", "internal/jaas", "internal/metaprops",
 	"internal/errkind", "internal/hold", "internal/quantity", "internal/radix", "internal/varint",
 	"metadata/access", "metadata/catalog", "metadata/command", "metadata/controller", "metadata/image",
 	"internal/event", "internal/expiry", "metadata/clocks",

@@ -16,7 +16,6 @@ import (
 	"strandline/integration/kit/history"
 	"strandline/integration/kit/sim"
 	"strandline/internal/disk"
-	"strandline/internal/planted"
 )
 
 const (
@@ -31,7 +30,6 @@ const (
 // job is the input of a child process.
 type job struct {
 	Plan chaos.Plan
-	Bug  planted.Bug
 	Dir  string
 }
 
@@ -48,14 +46,15 @@ type result struct {
 	cpu time.Duration
 }
 
-// simulate runs a plan in a child process. The caller removes the result's folder.
-func simulate(t *testing.T, plan chaos.Plan, bug planted.Bug) (r result) {
+// simulate runs a plan in a child process of a test binary, with further variables. The caller removes the result's
+// folder.
+func simulate(t *testing.T, plan chaos.Plan, binary string, env ...string) (r result) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", fmt.Sprintf("strandline-seed-%d-", plan.Seed))
 	require.NoError(t, err)
-	input, err := json.Marshal(job{plan, bug, dir})
+	input, err := json.Marshal(job{plan, dir})
 	require.NoError(t, err)
-	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeeds$")
+	child := exec.CommandContext(t.Context(), binary, "-test.run=^TestSeeds$")
 	// One processor is much cheaper. Two give other interleavings.
 	processors := 1
 	if plan.Seed%8 == 0 {
@@ -63,6 +62,7 @@ func simulate(t *testing.T, plan chaos.Plan, bug planted.Bug) (r result) {
 	}
 	child.Env = append(os.Environ(), jobVariable+"="+string(input), fmt.Sprint("GOMAXPROCS=", processors),
 		"GOTRACEBACK=all")
+	child.Env = append(child.Env, env...)
 	output, exit := child.CombinedOutput()
 	require.NotNil(t, child.ProcessState, "starting the child: %v", exit)
 	data, err := os.ReadFile(filepath.Join(dir, resultFile))
@@ -82,7 +82,6 @@ func simulate(t *testing.T, plan chaos.Plan, bug planted.Bug) (r result) {
 func runChild(t *testing.T, input string) {
 	var j job
 	require.NoError(t, json.Unmarshal([]byte(input), &j))
-	planted.Set(j.Bug)
 	disk.UseSynctestLocks()
 	log, err := os.Create(filepath.Join(j.Dir, "nodes.log"))
 	require.NoError(t, err)

@@ -30,8 +30,8 @@
 // of the Raft log's WAL are slow or hang. Those of the metadata state, the coordinators'
 // views and the key index always return at once.
 //
-// For two rare planted bugs, the short form plays only the scenario that exposes them. The
-// planted bugs of mirrors run only in the long form.
+// TestPlantedBugsAreCaught builds the simulation with the deliberate bugs of testdata/planted.patch. For two rare
+// bugs, its short form plays only the scenario that exposes them. Those of mirrors run only in the long form.
 //
 // # Blackouts
 //

@@ -1,7 +1,9 @@
 package simulation
 
 import (
+	"maps"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,83 +11,77 @@ import (
 	"strandline/integration/kit"
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
-	"strandline/internal/planted"
+	"strandline/integration/kit/planted"
 )
+
+// plantedBug says how the simulation finds a bug of testdata/planted.patch.
+type plantedBug struct {
+	planOf func(seed uint64) chaos.Plan
+	breaks history.Rule
+}
+
+var plantedBugs = map[string]plantedBug{
+	"ack-before-replication":  {chaos.NewPlan, history.NothingLost},
+	"skip-truncation":         {chaos.NewPlan, history.ReplicasIdentical},
+	"publish-under-old-epoch": {chaos.NewPlan, history.CurrentPublishes},
+	"count-wiped-follower":    {chaos.NewPlan, history.NothingLost},
+	"marker-to-one-partition": {chaos.NewPlan, history.Atomic},
+	"pending-offset-visible":  {chaos.NewPlan, history.PendingHidden},
+	"ignore-lost-basis":       {chaos.NewLostBasisPlan, history.ReplicasIdentical},
+	"purge-tombstone-early":   {chaos.NewTablePlan, history.TombstonesStay},
+	"swap-by-deposed-leader":  {chaos.NewTablePlan, history.CurrentSwaps},
+	"bundles-out-of-order":    {chaos.NewBucketPlan, history.ConnectionOrder},
+	"batch-after-its-marker":  {chaos.NewBucketPlan, history.Atomic},
+	"accept-before-save":      {chaos.NewQueuePlan, history.StaysFinished},
+
+	"mirror-ends-txn-early":        {chaos.NewMirrorPlan, history.MirrorExact},
+	"mirror-keeps-producer-id":     {chaos.NewMirrorPlan, history.MirrorExact},
+	"mirror-skips-comparison":      {chaos.NewMirrorPlan, history.MirrorExact},
+	"mirror-replaces-local-commit": {chaos.NewMirrorPlan, history.MirrorExact},
+
+	"attach-writes-proofs":         {chaos.NewAttachPlan, history.SourceUntouched},
+	"attach-keeps-replaced-object": {chaos.NewAttachPlan, history.ListsOneManifest},
+	"attach-takes-records":         {chaos.NewAttachPlan, history.StaysReadOnly},
+}
 
 // exposedBy names the scenario for each bug that random faults find only after many seeds.
 // The short form goes straight to it.
-var exposedBy = map[planted.Bug]string{
-	planted.CountWipedFollower:   chaos.WipedFollowerLeads,
-	planted.PublishUnderOldEpoch: chaos.LateUpload,
+var exposedBy = map[string]string{
+	"count-wiped-follower":    chaos.WipedFollowerLeads,
+	"publish-under-old-epoch": chaos.LateUpload,
+}
+
+func TestThePatchOfPlantedBugsApplies(t *testing.T) {
+	_, bugs := planted.Apply(t)
+	require.Equal(t, slices.Sorted(maps.Keys(plantedBugs)), bugs)
 }
 
 // TestPlantedBugsAreCaught shows that the plans of TestSeeds, TestTables, TestBuckets, TestQueues, TestMirrors
 // and TestAttach can fail. Each bug must break the safety rule that guards against it. A crash or a timeout does
 // not count.
 func TestPlantedBugsAreCaught(t *testing.T) {
-	if !planted.Built {
-		t.Skip("needs -tags planted: make test-nightly")
-	}
-	for bug, rule := range map[planted.Bug]history.Rule{
-		planted.AckBeforeReplication: history.NothingLost,
-		planted.SkipTruncation:       history.ReplicasIdentical,
-		planted.IgnoreLostBasis:      history.ReplicasIdentical,
-		planted.PublishUnderOldEpoch: history.CurrentPublishes,
-		planted.CountWipedFollower:   history.NothingLost,
-		planted.MarkerToOnePartition: history.Atomic,
-		planted.PendingOffsetVisible: history.PendingHidden,
-		planted.PurgeTombstoneEarly:  history.TombstonesStay,
-		planted.SwapByDeposedLeader:  history.CurrentSwaps,
-		planted.BundlesOutOfOrder:    history.ConnectionOrder,
-		planted.BatchAfterItsMarker:  history.Atomic,
-		planted.AcceptBeforeSave:     history.StaysFinished,
-
-		planted.MirrorEndsTxnEarly:        history.MirrorExact,
-		planted.MirrorKeepsProducerID:     history.MirrorExact,
-		planted.MirrorSkipsComparison:     history.MirrorExact,
-		planted.MirrorReplacesLocalCommit: history.MirrorExact,
-
-		planted.AttachWritesProofs:        history.SourceUntouched,
-		planted.AttachKeepsReplacedObject: history.ListsOneManifest,
-		planted.AttachTakesRecords:        history.StaysReadOnly,
-	} {
-		t.Run(string(bug), func(t *testing.T) {
+	binary := planted.Build(t)
+	for name, bug := range plantedBugs {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			planOf := chaos.NewPlan
-			if rule == history.TombstonesStay || rule == history.CurrentSwaps {
-				planOf = chaos.NewTablePlan
-			}
-			if bug == planted.BundlesOutOfOrder || bug == planted.BatchAfterItsMarker {
-				planOf = chaos.NewBucketPlan
-			}
-			if bug == planted.IgnoreLostBasis {
-				planOf = chaos.NewLostBasisPlan
-			}
-			if rule == history.StaysFinished {
-				planOf = chaos.NewQueuePlan
-			}
-			if rule == history.MirrorExact {
+			if bug.breaks == history.MirrorExact {
 				kit.OnlyLong(t)
-				planOf = chaos.NewMirrorPlan
-			}
-			if rule == history.SourceUntouched || rule == history.ListsOneManifest || rule == history.StaysReadOnly {
-				planOf = chaos.NewAttachPlan
 			}
 			for _, seed := range chaos.Seeds(t, 50) {
-				plan := planOf(seed)
+				plan := bug.planOf(seed)
 				if !kit.Long() && plan.Scenario == "" {
-					plan.Scenario = exposedBy[bug]
+					plan.Scenario = exposedBy[name]
 				}
-				r := simulate(t, plan, bug)
+				r := simulate(t, plan, binary, planted.Variable+"="+name)
 				require.NoError(t, os.RemoveAll(r.dir))
 				for _, v := range r.Violations {
-					if v.Rule == rule {
+					if v.Rule == bug.breaks {
 						t.Logf("caught by seed %d: %v", seed, v)
 						return
 					}
 				}
 			}
-			t.Errorf("no seed broke the rule %q", rule)
+			t.Errorf("no seed broke the rule %q", bug.breaks)
 		})
 	}
 }

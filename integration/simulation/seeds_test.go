@@ -160,7 +160,7 @@ func runSeeds(t *testing.T, count, longCount uint64, planOf func(seed uint64) ch
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			r := simulate(t, planOf(seed), "")
+			r := simulate(t, planOf(seed), os.Args[0])
 			results <- r
 			t.Logf(
 				"%d records acknowledged, %d transactions committed and %d objects rewritten in %v of fake time, %.2f CPU seconds",

@@ -146,13 +146,12 @@ func parse(args []string) (run, error) {
 	chosen := all
 	switch named {
 	case long:
-		r.flags = []string{"-tags=deploy,moto,planted", "-timeout=3h", "-parallel=2"}
+		r.flags = []string{"-tags=deploy,moto", "-timeout=3h", "-parallel=2"}
 		chosen = long // a package's other tests can take hours in the long form
 	case deploy:
 		r.flags = []string{"-tags=deploy"}
 	case nightly:
-		// The planted bugs stay off, except in the tests that look for them.
-		r.flags = []string{"-tags=deploy,planted", "-timeout=3h"}
+		r.flags = []string{"-tags=deploy", "-timeout=3h"}
 	}
 	for _, a := range args[1:] {
 		name, value, _ := strings.Cut(a, "=")

@@ -91,9 +91,6 @@ func (r run) buildServer(binary string) bool {
 func (r run) simulation(j job) bool {
 	half := max(1, runtime.GOMAXPROCS(0)/2)
 	j.flags = []string{"-count=1", fmt.Sprint("-parallel=", half)}
-	if r.set == all {
-		j.flags = append(j.flags, "-tags=planted") // for TestPlantedBugsAreCaught
-	}
 	return r.each(1, j)
 }
 

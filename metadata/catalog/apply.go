@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/request"
 )
 
@@ -42,7 +41,7 @@ const (
 //
 // Every event except AdoptedEvent can be repeated, so a leader can retry after a lost response.
 func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
-	if err := checkLeaderEpoch(ctx, ev.epoch()); err != nil && !plantedBugAllowsSwap(ctx, ev) {
+	if err := checkLeaderEpoch(ctx, ev.epoch()); err != nil {
 		return Edit{}, err
 	}
 	if ctx.Deleted {
@@ -77,21 +76,11 @@ func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 	return Edit{}, fmt.Errorf("catalog event %T is not known", ev)
 }
 
-// plantedBugAllowsSwap reports whether the deliberate test bug planted.SwapByDeposedLeader accepts an event.
-func plantedBugAllowsSwap(ctx Context, ev Event) bool {
-	started, _ := ev.(StartedEvent)
-	_, swapped := ev.(SwappedEvent)
-	return planted.On(planted.SwapByDeposedLeader) && (started.Rewrite || swapped) && !ctx.Deleted &&
-		ev.epoch() < ctx.LeaderEpoch
-}
-
 func checkLeaderEpoch(ctx Context, eventEpoch cluster.LeaderEpoch) error {
 	switch {
 	case ctx.Deleted && eventEpoch != cluster.NoLeaderEpoch:
 		return request.Refuse(request.ErrUnknownTopicID, "the topic is deleted")
 	case ctx.Deleted || eventEpoch == ctx.LeaderEpoch:
-		return nil
-	case eventEpoch < ctx.LeaderEpoch && planted.On(planted.PublishUnderOldEpoch):
 		return nil
 	case eventEpoch < ctx.LeaderEpoch:
 		return request.Refuse(request.ErrFencedLeaderEpoch,
@@ -245,8 +234,7 @@ func checkPublishable(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
 // that epoch.
 func CheckObject(id cluster.SegmentID, o request.ObjectSummary, epoch cluster.LeaderEpoch) error {
 	recordsPossible := o.RecordCount >= 0 && o.MaxTimestamp >= -1 && o.FirstEpoch <= o.LastEpoch
-	epochAllowed := o.LastEpoch <= epoch ||
-		planted.On(planted.PublishUnderOldEpoch) || planted.On(planted.SwapByDeposedLeader)
+	epochAllowed := o.LastEpoch <= epoch
 	if !sectionsFit(o) || !recordsPossible || !epochAllowed {
 		return request.Refuse(request.ErrInvalidRequest, "segment %s: the object's summary contradicts itself", id)
 	}

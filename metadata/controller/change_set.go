@@ -5,7 +5,6 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/event"
-	"strandline/internal/planted"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -190,7 +189,7 @@ func (c *Controller) reconcileAllPartitions() error {
 func (c *changeSet) needsNoChange(part *image.Partition, settings config.Election) bool {
 	// A short ISR is settled if it needs no ELR and the other replicas are on record. Only its leader can expand it.
 	settled := len(part.ISR) == len(part.Replicas) || (len(part.ISR)+len(part.OutOfSync) == len(part.Replicas) &&
-		len(part.ISR) >= int(part.MinISR) && len(part.ELR) == 0 && !planted.On(planted.CountWipedFollower))
+		len(part.ISR) >= int(part.MinISR) && len(part.ELR) == 0)
 	if part.Leader == cluster.NoBroker || !settled || part.Reassigning() ||
 		(c.clustered && part.MinISR != minISR(c.c.img, settings, len(part.Replicas))) {
 		return false

@@ -5,15 +5,11 @@ import (
 	"slices"
 
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 )
 
 // applyElectionRules gives a partition the leader, ISR and ELR that follow from the state of the
 // brokers, and completes its reassignment if it can.
 func (d *partitionDraft) applyElectionRules() {
-	if planted.On(planted.CountWipedFollower) {
-		d.plantWipedReplicaBug()
-	}
 	// A leader in controlled shutdown stays while no replica can take over.
 	stays := d.shuttingDown(d.Leader) && !slices.ContainsFunc(union(d.ISR, d.eligibleLeaderReplicas()), d.electable)
 	d.ISR = filter(d.ISR, func(id cluster.BrokerID) bool { return d.isReplicaAvailable(id) || (stays && id == d.Leader) })
@@ -145,15 +141,4 @@ func (d *partitionDraft) forceLeader(id cluster.BrokerID) {
 	d.Leader = id
 	d.ISR = []cluster.BrokerID{id}
 	d.uncleanly = true
-}
-
-// plantWipedReplicaBug is a deliberate bug for testing the tests: a replica on a new disk takes the place of the old
-// one.
-func (d *partitionDraft) plantWipedReplicaBug() {
-	for _, id := range d.outOfSync() {
-		if d.isReplicaAvailable(id) && d.diskReplaced(id) {
-			d.ISR = append(slices.Clip(d.ISR), id)
-			d.electPreferred()
-		}
-	}
 }

@@ -5,7 +5,6 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/hold"
-	"strandline/internal/planted"
 	"strandline/server/status/metrics"
 	"strandline/tiering/backup"
 	"strandline/tiering/location"
@@ -34,7 +33,7 @@ func (n *Node) openStore(ctx context.Context) error {
 			return &ExitError{Code: ExitConfig, Err: err}
 		}
 		n.store = store
-	} else if s.Attached && !planted.On(planted.AttachWritesProofs) {
+	} else if s.Attached {
 		n.store = objstore.ReadOnly(n.store)
 	}
 	n.onClose("object store", func(context.Context) error { return n.store.Close() })

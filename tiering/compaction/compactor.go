@@ -14,7 +14,6 @@ import (
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
-	"strandline/internal/planted"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
@@ -154,7 +153,7 @@ func (c *Compactor) checkPartition(tp cluster.TopicPartition) time.Time {
 		c.tasks[tp] = t
 	case t == nil:
 		return due.Never
-	case led.replica == nil && !planted.On(planted.SwapByDeposedLeader):
+	case led.replica == nil:
 		t.cancel()
 		delete(c.tasks, tp)
 		return due.Never

@@ -7,7 +7,6 @@ import (
 
 	"strandline/broker/storage/keyindex"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 )
@@ -75,9 +74,6 @@ func (p *planner) fullyCompactedOffset() cluster.Offset {
 
 // tombstonePurgeOffset is the offset below which tombstones and markers may be removed.
 func (p *planner) tombstonePurgeOffset() cluster.Offset {
-	if planted.On(planted.PurgeTombstoneEarly) {
-		return p.position
-	}
 	return p.summary.PurgePoint
 }
 

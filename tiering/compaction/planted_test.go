@@ -1,26 +1,31 @@
 package compaction
 
 import (
+	"os"
+	"os/exec"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/planted"
+	"strandline/integration/kit/planted"
 )
 
-func plant(t *testing.T, bug planted.Bug) {
-	if !planted.Built {
-		t.Attr("form", "long") // as kit.OnlyLong
-		t.Skip("needs -tags planted: make test-nightly")
+// withBug runs the calling test again in a process that has a deliberate bug. Only there does it call test.
+func withBug(t *testing.T, bug string, test func(w *world)) {
+	if os.Getenv(planted.Variable) == bug {
+		inWorld(t, test)
+		return
 	}
-	planted.Set(bug)
-	t.Cleanup(func() { planted.Set("") })
+	child := exec.CommandContext(t.Context(), planted.Build(t), "-test.v", "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), planted.Variable+"="+bug)
+	output, err := child.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	require.Contains(t, string(output), "--- PASS: "+t.Name())
 }
 
 func TestPlantedEarlyPurgeRevivesAKey(t *testing.T) {
-	plant(t, planted.PurgeTombstoneEarly)
-	inWorld(t, func(w *world) {
+	withBug(t, "purge-tombstone-early", func(w *world) {
 		w.object(values("a", 60)...)
 		w.object("a0")
 		w.start()
@@ -30,8 +35,7 @@ func TestPlantedEarlyPurgeRevivesAKey(t *testing.T) {
 }
 
 func TestPlantedDeposedLeaderSwaps(t *testing.T) {
-	plant(t, planted.SwapByDeposedLeader)
-	inWorld(t, func(w *world) {
+	withBug(t, "swap-by-deposed-leader", func(w *world) {
 		w.start()
 		w.pass(time.Second)
 		w.replica.SetLeader(2, true)

@@ -15,7 +15,6 @@ import (
 	"strandline/internal/background"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
-	"strandline/internal/planted"
 	"strandline/metadata/catalog"
 	"strandline/metadata/request"
 	"strandline/tiering/compressor"
@@ -113,7 +112,7 @@ func (r *rewrite) run(ctx context.Context) error {
 
 // checkMayWrite asks whether this broker may write to the store, before anything is downloaded.
 func (r *rewrite) checkMayWrite(ctx context.Context) (manifest.Layout, error) {
-	if err := r.cfg.mayRewrite(ctx, r.task.tp, r.task.epoch); err != nil && !planted.On(planted.SwapByDeposedLeader) {
+	if err := r.cfg.mayRewrite(ctx, r.task.tp, r.task.epoch); err != nil {
 		return manifest.Layout{}, err
 	}
 	if err := r.cfg.MayRewrite(ctx); err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"strandline/broker/storage/leaderepoch"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 	"strandline/metadata/catalog"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
@@ -160,9 +159,6 @@ func adoptionRequests(sum catalog.Summary, ours []counterpart, v *View) ([]adopt
 		return ours[i], true
 	}
 	added := slices.DeleteFunc(slices.Clone(v.Segments), func(s *inventory.CandidateSegment) bool {
-		if planted.On(planted.AttachKeepsReplacedObject) && s.End <= sum.RemoteEnd {
-			return true
-		}
 		have, _ := endingAt(s.End)
 		return s.End <= start || have == counterpart{s.ID(), s.Base, s.End}
 	})

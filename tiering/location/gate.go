@@ -9,7 +9,6 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/hold"
 	"strandline/internal/peer"
-	"strandline/internal/planted"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -70,7 +69,7 @@ func New(cfg Config) *Gate {
 		Others:   g.otherBrokers,
 		InUse:    g.InUse,
 		Logger:   cfg.Logger,
-		Attached: cfg.Broker.Store.Attached && !planted.On(planted.AttachWritesProofs),
+		Attached: cfg.Broker.Store.Attached,
 		Forming:  func() bool { return len(cfg.Metadata().Image().Nodes()) < cfg.Broker.ConfiguredVoters() },
 	})
 	return g

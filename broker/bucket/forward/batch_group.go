@@ -8,7 +8,6 @@ import (
 	"strandline/broker/bucket/traffic"
 	"strandline/internal/cluster"
 	"strandline/internal/peer/ordered"
-	"strandline/internal/planted"
 	"strandline/internal/varint"
 )
 
@@ -146,9 +145,6 @@ func (f *Forwarder) putBundle(l *batchGroup, parts []bundle.Part, items []*pendi
 // markGroupReadyLocked marks a group as ready, and sends the ready groups at the head of the queue.
 func (f *Forwarder) markGroupReadyLocked(l *batchGroup) {
 	l.ready = true
-	if planted.On(planted.BundlesOutOfOrder) {
-		f.queue = append([]*batchGroup{l}, slices.DeleteFunc(f.queue, func(o *batchGroup) bool { return o == l })...)
-	}
 	for len(f.queue) > 0 && f.queue[0].ready {
 		next := f.queue[0]
 		f.queue = slices.Delete(f.queue, 0, 1)

@@ -8,14 +8,13 @@ import (
 
 	"strandline/broker/mirror"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 )
 
 // maxComparisons bounds how many partitions of a mirror compare a range of offsets at once, and so their memory.
 const maxComparisons = 4
 
 func (c *copier) loadLastRecord() error {
-	if c.last != nil || planted.On(planted.MirrorSkipsComparison) {
+	if c.last != nil {
 		return nil
 	}
 	f, err := c.readCopied(c.log.LogEndOffset()-1, func(ctx context.Context) ([]byte, error) {
