@@ -113,7 +113,7 @@ func TestAWaveIsCompressedAndDelaysNoOtherUpload(t *testing.T) {
 func TestThePatienceOfAWaveIncludesItsWaitForWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWave(t, 30, 20*time.Second)
-		w.pass(15 * time.Minute)
+		w.pass(time.Hour) // the wave takes 13 to 16 minutes, by the order in which equal timers fire
 		plain := 0
 		for _, r := range w.replicas {
 			require.Len(t, w.live(r), 1)
