@@ -81,9 +81,7 @@ func (y *yieldThrottle) yield(now func() time.Duration, giveWay func()) {
 
 func schedYield() { _, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
 
-// monotonicNow reads the kernel's clock, which also runs inside a test with a fake clock.
-func monotonicNow() time.Duration {
-	var ts unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts)
-	return time.Duration(ts.Nano())
-}
+var processStart = time.Now()
+
+// monotonicNow needs no system call, which matters because a pass yields every few tens of microseconds.
+func monotonicNow() time.Duration { return time.Since(processStart) }

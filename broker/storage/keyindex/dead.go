@@ -47,28 +47,58 @@ func (p *Partition) DeadOffsets(from, to cluster.Offset) iter.Seq2[cluster.Offse
 	}
 }
 
+// cursorChunkOffsets is how many offsets a DeadCursor pulls at once. Each pull costs two switches of goroutines.
+const cursorChunkOffsets = 512
+
 // DeadCursor tells whether the record at an offset is removable. Query offsets in ascending order.
 type DeadCursor struct {
-	next func() (cluster.Offset, error, bool)
-	stop func()
-	at   cluster.Offset
-	more bool
-	err  error
+	next  func() ([]cluster.Offset, error, bool)
+	stop  func()
+	chunk []cluster.Offset // the pulled offsets from the last query on
+	more  bool
+	err   error
 }
 
 // DeadCursor returns a cursor over DeadOffsets(from, to). The caller closes it.
 func (p *Partition) DeadCursor(from, to cluster.Offset) *DeadCursor {
-	d := &DeadCursor{at: cluster.NoOffset, more: true}
-	d.next, d.stop = iter.Pull2(p.DeadOffsets(from, to))
+	return newDeadCursor(p.DeadOffsets(from, to))
+}
+
+func newDeadCursor(offsets iter.Seq2[cluster.Offset, error]) *DeadCursor {
+	d := &DeadCursor{more: true}
+	d.next, d.stop = iter.Pull2(func(yield func([]cluster.Offset, error) bool) {
+		var chunk []cluster.Offset
+		for o, err := range offsets {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if len(chunk) == cursorChunkOffsets {
+				if !yield(chunk, nil) {
+					return
+				}
+				chunk = chunk[:0]
+			}
+			chunk = append(chunk, o)
+		}
+		yield(chunk, nil)
+	})
 	return d
 }
 
 // Has reports whether the record at o is dead, meaning that compaction may remove it.
 func (d *DeadCursor) Has(o cluster.Offset) (bool, error) {
-	for d.more && d.err == nil && d.at < o {
-		d.at, d.err, d.more = d.next()
+	for d.more && d.err == nil {
+		switch {
+		case len(d.chunk) == 0:
+			d.chunk, d.err, d.more = d.next()
+		case d.chunk[0] < o:
+			d.chunk = d.chunk[1:]
+		default:
+			return d.chunk[0] == o, nil
+		}
 	}
-	return d.more && d.at == o, d.err
+	return false, d.err
 }
 
 // Close releases the database.

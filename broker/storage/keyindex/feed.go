@@ -18,9 +18,11 @@ const (
 	// and the buffered offsets of removable records get 1/deadOffsetsMemoryDivisor. Half of the budget is headroom for
 	// the garbage collector.
 	tableMemoryDivisor, deadOffsetsMemoryDivisor = 4, 8
-	// recordsPerYield is how many keys or records are processed before yielding the CPU: some
-	// tens of microseconds of work.
-	recordsPerYield = 32
+	// These are how many records are hashed, and how many keys are looked up in the database, before yielding the CPU.
+	// Each is some tens of microseconds of work.
+	recordsPerYield, lookupsPerYield = 128, 32
+	// stagedKeysMax is how many keys enter the table together.
+	stagedKeysMax   = 32
 	bufferedKeysMin = 64
 )
 
@@ -29,6 +31,7 @@ const (
 type Feed struct {
 	p       *Partition
 	table   *table
+	staged  []slot // the latest keys, in log order, which are not in the table yet
 	dead    []cluster.Offset
 	deadMax int
 	decoder recordbatch.Decoder
@@ -94,17 +97,30 @@ func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 
 // mergeIfFull merges the in-memory table into the database if it has no room for the given number of records.
 func (f *Feed) mergeIfFull(records int) error {
-	if (f.table.used > 0 && !f.table.roomFor(records)) || len(f.dead) >= f.deadMax {
+	full := f.table.used+len(f.staged) > 0 && !f.table.roomFor(len(f.staged)+records)
+	if full || len(f.dead) >= f.deadMax {
 		return f.mergeIntoDB()
 	}
 	return nil
 }
 
-// put adds the latest record of a key into the table.
+// put stages the latest record of a key for the table.
 func (f *Feed) put(h hash, l latestRecord) {
-	if old, replaced := f.table.put(newSlot(h, l)); replaced {
-		f.markSuperseded(old.latest(), l.offset)
+	f.staged = append(f.staged, newSlot(h, l))
+	if len(f.staged) == stagedKeysMax {
+		f.putStaged()
 	}
+}
+
+// putStaged moves the staged keys into the table, and marks the records that they supersede there.
+func (f *Feed) putStaged() {
+	f.table.prefetch(f.staged)
+	for _, s := range f.staged {
+		if old, replaced := f.table.put(s); replaced {
+			f.markSuperseded(old.latest(), s.offset)
+		}
+	}
+	f.staged = f.staged[:0]
 }
 
 // countBatch adds a batch's records to the counts in s. It passes aborted and keyless records to onDead, and all other
@@ -228,6 +244,7 @@ func (b batchWriter) Commit() error { return b.WriteBatch.Commit(store.NoSync) }
 // the segment counts and the index's position (K1).
 func (f *Feed) mergeIntoDB() error {
 	p := f.p
+	f.putStaged()
 	keys := f.table.sorted()
 	f.stats.Merges++
 	f.stats.KeysMax = max(f.stats.KeysMax, len(keys))
@@ -277,7 +294,7 @@ func (f *Feed) updateKeys(to mergeWriter, keys []slot) (newKeys int64, err error
 	to.NextTable()
 	var key, value, text []byte
 	for i, s := range keys {
-		if i%recordsPerYield == 0 {
+		if i%lookupsPerYield == 0 {
 			background.Yield()
 		}
 		text = s.hash.append(text[:0])

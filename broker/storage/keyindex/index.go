@@ -1,13 +1,13 @@
 package keyindex
 
 import (
-	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
+	"sort"
 	"sync"
 
 	"strandline/internal/cluster"
@@ -331,9 +331,9 @@ func (p *Partition) Segment(base cluster.Offset) (Segment, bool) {
 }
 
 func (p *Partition) findSegment(base cluster.Offset) (int, bool) {
-	return slices.BinarySearchFunc(p.segments, base, func(s Segment, o cluster.Offset) int {
-		return cmp.Compare(s.Base, o)
-	})
+	// This runs for each dead record, and slices.BinarySearchFunc would copy each segment that it compares.
+	i := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].Base >= base })
+	return i, i < len(p.segments) && p.segments[i].Base == base
 }
 
 // segmentContaining returns the index in p.segments of the segment that holds o, or -1.

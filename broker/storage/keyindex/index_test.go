@@ -455,7 +455,7 @@ func TestTableGrowsPastItsSize(t *testing.T) {
 
 func TestSortOffsets(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	for _, within := range []int64{1, 100, 1 << 20, math.MaxInt64} {
+	for _, within := range []int64{1, 100, countedSpanMax, countedSpanMax + 1, 1 << 20, math.MaxInt64} {
 		for _, n := range []int{0, 1, sortWithoutYieldMax, sortWithoutYieldMax + 1, 100_000} {
 			a := make([]cluster.Offset, n)
 			for i := range a {

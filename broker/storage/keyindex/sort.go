@@ -14,14 +14,15 @@ const (
 	// sortYieldInterval is how many offsets are scanned between yields of the CPU.
 	sortYieldInterval = 1 << 14
 	radixBits         = 8
+	// countedSpanMax is the widest range of offsets that is sorted by counting.
+	countedSpanMax = 1 << 13
 )
 
 // sortOffsets sorts in place and yields the CPU regularly. It partitions the offsets
-// by their highest differing bits (radix sort) until the buckets are small.
+// by their highest differing bits (radix sort) until the buckets are small or dense.
 func sortOffsets(a []cluster.Offset) {
 	if len(a) <= sortWithoutYieldMax {
 		slices.Sort(a)
-		background.Yield()
 		return
 	}
 	low, high := a[0], a[0]
@@ -29,7 +30,11 @@ func sortOffsets(a []cluster.Offset) {
 		low, high = min(low, slices.Min(part)), max(high, slices.Max(part))
 		background.Yield()
 	}
-	shift := max(0, bits.Len64(uint64(high-low))-radixBits)
+	if high-low < countedSpanMax {
+		sortByCounting(a, low)
+		return
+	}
+	shift := bits.Len64(uint64(high-low)) - radixBits
 	of := func(o cluster.Offset) int { return int(uint64(o-low) >> shift) }
 	var next, end [1 << radixBits]int
 	for part := range slices.Chunk(a, sortYieldInterval) {
@@ -59,10 +64,26 @@ func sortOffsets(a []cluster.Offset) {
 			next[i]++
 		}
 	}
-	if shift == 0 {
-		return // all offsets within a bucket are equal
-	}
+	yieldedAt := 0
 	for i := range begin {
 		sortOffsets(a[begin[i]:end[i]])
+		if end[i]-yieldedAt >= sortWithoutYieldMax/2 {
+			yieldedAt = end[i]
+			background.Yield()
+		}
+	}
+}
+
+// sortByCounting sorts offsets that lie within countedSpanMax of the lowest.
+func sortByCounting(a []cluster.Offset, lowest cluster.Offset) {
+	var counts [countedSpanMax]int32
+	for _, o := range a {
+		counts[o-lowest]++
+	}
+	for i, count := range counts[:] {
+		for n := range count {
+			a[n] = lowest + cluster.Offset(i)
+		}
+		a = a[count:]
 	}
 }

@@ -30,6 +30,8 @@ type table struct {
 	shift int    // hash.hi >> shift is a key's home slot
 	used  int
 	max   int
+	// touched keeps the compiler from removing the loads of prefetch.
+	touched uint64
 }
 
 const (
@@ -57,6 +59,16 @@ func (t *table) allocate(slots int) {
 
 // roomFor reports whether the table stays within its size with n more keys.
 func (t *table) roomFor(n int) bool { return t.used+n <= t.max }
+
+// prefetch brings the places of the entries into the processor's cache. A large table misses it for nearly every key.
+// These loads wait for the memory together, whereas each put would wait alone.
+func (t *table) prefetch(entries []slot) {
+	var sum uint64
+	for i := range entries {
+		sum += t.slots[entries[i].hash.hi>>t.shift].meta
+	}
+	t.touched = sum
+}
 
 // put stores s. If the table already had an entry for the same key, put replaces and returns that entry.
 func (t *table) put(s slot) (old slot, replaced bool) {
