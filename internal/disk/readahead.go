@@ -66,19 +66,22 @@ func (r *sequentialReader) windowRunsLow() bool {
 // Load returns when the bytes [from, to) of h's file have been loaded. If they continue an earlier read, it
 // also loads the following bytes in the background. It leaves a very large range to the kernel, so that
 // the caller can send one part while the disk reads the next.
-func (a *ReadAhead) Load(h *Handle, from, to int64) {
+//
+// cached is true if it has seen all those bytes in the page cache, so that the caller need not ask again.
+func (a *ReadAhead) Load(h *Handle, from, to int64) (cached bool) {
 	if to <= from || to-from > readAheadBytesMax {
-		return
+		return false
 	}
 	r := a.continueReader(from, to)
 	if r == nil {
-		if InPageCache(h.file, to-1, 1) {
-			return
+		if InPageCache(h.file, from, to-from) {
+			return true
 		}
 		r = a.addReader(from, to)
 	}
 	a.loadUpTo(h.file, r, to)
 	a.startFillingWindow(h, r)
+	return false
 }
 
 // continueReader advances the reader that is closest behind a read, or returns nil if none is near.

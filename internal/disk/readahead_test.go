@@ -42,7 +42,7 @@ func TestReadAhead(t *testing.T) {
 				for i := range int64(reads) {
 					for reader := range c.readers {
 						from := reader<<30 + i*c.stride
-						a.Load(h, from, from+mib)
+						require.False(t, a.Load(h, from, from+mib))
 						synctest.Wait()
 					}
 					time.Sleep(c.pause)
@@ -61,7 +61,17 @@ func TestReadAhead(t *testing.T) {
 func TestReadAheadLeavesCachedFilesAlone(t *testing.T) {
 	f := &preloadCounter{File: MemoryFile("f", nil)}
 	var a ReadAhead
-	a.Load(NewHandle(f, nil), 0, mib)
+	require.True(t, a.Load(NewHandle(f, nil), 0, mib))
 	require.Zero(t, f.bytes.Load())
 	require.Empty(t, a.readers)
+}
+
+func TestReadAheadSeesAMissAnywhereInTheRange(t *testing.T) {
+	file, err := OS().Create(t.TempDir() + "/f")
+	require.NoError(t, err)
+	h := NewHandle(file, nil)
+	defer h.Release()
+	_, err = file.WriteAt([]byte{1}, 4*mib-1) // the hole before it is not in the page cache
+	require.NoError(t, err)
+	require.False(t, new(ReadAhead).Load(h, 0, 4*mib))
 }

@@ -95,8 +95,8 @@ type Region struct {
 	Handle   *Handle
 	Position int64
 	Bytes    int64
-	// Resident is true if the bytes were written or read so recently that they are assumed to be in the page cache.
-	// Sending them should then not block on the disk.
+	// Resident is true if the bytes were written, read or seen in the page cache so recently that they are assumed to be
+	// there. Sending them should then not block on the disk.
 	Resident bool
 	// Deleted, if not nil, becomes true when the owner deletes the file. The Region then keeps its disk space taken.
 	Deleted *atomic.Bool

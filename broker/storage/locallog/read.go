@@ -155,7 +155,7 @@ func (l *Log) readFrom(s *segmentList, lim segment.ReadLimits, slice *Slice) err
 			if err != nil {
 				return err
 			}
-			region.Resident = seg.InPageCache(r.Start, since)
+			region.Resident = r.Cached || seg.InPageCache(r.Start, since)
 			region, err = l.config.Handles.CopyIfTooManyOpenFiles(region)
 			if err != nil {
 				return err

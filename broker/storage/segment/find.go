@@ -19,6 +19,8 @@ type Range struct {
 	Next cluster.Offset
 	// AtEnd says that the range reaches the end of the segment's file.
 	AtEnd bool
+	// Cached says that the lookup has seen the whole range in the page cache.
+	Cached bool
 }
 
 // ReadLimits restrict the offsets and size of the byte range that Segment.Range returns.
@@ -141,10 +143,10 @@ func (v *view) rangeFrom(start int64, from cluster.Offset, lim ReadLimits) (Rang
 		limit = start + max(lim.MaxBytes, 0)
 	}
 	if limit == v.bytes && lim.Bound >= v.next {
-		return Range{start, limit, v.next, true}, nil
+		return Range{Start: start, End: limit, Next: v.next, AtEnd: true}, nil
 	}
 	if end, ok := v.cachedPosition(lim.Bound); ok && end <= limit && end > start {
-		return Range{start, end, lim.Bound, end == v.bytes}, nil
+		return Range{Start: start, End: end, Next: lim.Bound, AtEnd: end == v.bytes}, nil
 	}
 	r, err := v.rangeWithinLimits(start, limit, from, lim)
 	if err == nil && r.End > r.Start {
@@ -302,6 +304,8 @@ func fraction(part, whole int64) float64 { return float64(part) / float64(max(wh
 func (v *view) walkHeaders(pos int64) headerWalk {
 	w := headerWalk{src: v.log, name: v.s.logName, pos: pos, limit: v.bytes, from: v.s.base, damage: v.damage}
 	w.past = v.next
+	// The offset index has at most one entry for each batch, and by default about one for each chunk.
+	w.largeBatches = v.bytes > 2*headerChunkBytes*int64(v.indexCount+1)
 	return w
 }
 
@@ -316,10 +320,9 @@ func (v *view) rangeWithinLimits(start, limit int64, from cluster.Offset, lim Re
 	}
 	indexed = indexed && e.Position >= start
 	r := Range{Start: start, End: max(start, e.Position), Next: from}
-	if limit > start {
-		// The walk reads at the end of the range. The bytes before it come first, so that the disk is read in order.
-		v.s.readAhead.Load(v.logHandle(), start, min(r.End+headerChunkBytes, v.bytes))
-	}
+	// The walk reads at the end of the range. The bytes before it come first, so that the disk is read in order.
+	loadedEnd := min(r.End+headerChunkBytes, v.bytes)
+	r.Cached = limit > start && v.s.readAhead.Load(v.logHandle(), start, loadedEnd)
 	w := v.walkHeaders(r.End)
 	defer w.close()
 	if err := v.verifyOffsetEntry(e, indexed, &w); err != nil {
@@ -334,6 +337,7 @@ func (v *view) rangeWithinLimits(start, limit int64, from cluster.Offset, lim Re
 			return r, nil
 		}
 		r.End, r.Next = w.h.End(), w.h.Next
+		r.Cached = r.Cached && r.End <= loadedEnd
 	}
 	r.AtEnd = r.End == v.bytes
 	return r, w.err

@@ -121,7 +121,7 @@ func requireRange(t *testing.T, s *Segment, headers []Header, from cluster.Offse
 		in = in[1:]
 	}
 	if len(in) == 0 {
-		require.Equal(t, Range{s.Bytes(), s.Bytes(), from, true}, got, "from %d, %+v", from, lim)
+		require.Equal(t, Range{s.Bytes(), s.Bytes(), from, true, false}, got, "from %d, %+v", from, lim)
 		return
 	}
 	start, end, n := in[0].Position, in[0].Position, 0
@@ -279,7 +279,7 @@ func TestLookupsInAnEmptySegment(t *testing.T) {
 		for from := cluster.Offset(69); from <= 71; from++ {
 			r, err := s.Range(from, ReadLimits{Bound: 100, MaxBytes: 100, MinOne: true})
 			require.NoError(t, err)
-			require.Equal(t, Range{0, 0, from, true}, r)
+			require.Equal(t, Range{Next: from, AtEnd: true}, r)
 			_, ok, err := s.FindBatch(from)
 			require.NoError(t, err)
 			require.False(t, ok)
@@ -314,6 +314,34 @@ func even(t *testing.T, w Location, base cluster.Offset, count int) *Segment {
 	require.NoError(t, s.Write(all))
 	s.PublishBatches(all, 0, time.UnixMilli(2000), 0)
 	return s
+}
+
+func withoutCached(r Range) Range {
+	r.Cached = false
+	return r
+}
+
+// The files of this test have no descriptor, so whatever a lookup asks about is in the page cache.
+func TestARangeIsCachedOnlyIfItsLookupHasSeenAllOfIt(t *testing.T) {
+	crash := disktest.NewCrash(1)
+	require.NoError(t, crash.MkdirAll(testDir))
+	s, err := Create(Location{FS: crash, Dir: testDir, Handles: disk.NewHandleCache(crash, 8)}, 0, time.UnixMilli(1))
+	require.NoError(t, err)
+	for i := range cluster.Offset(4) {
+		b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: i})
+		b.Add(1, nil, make([]byte, 3*headerChunkBytes))
+		batch := b.Build()
+		require.NoError(t, s.Write(batch))
+		s.PublishBatches(batch, 0, time.UnixMilli(2), 0)
+	}
+	cached := func(maxBytes int64) bool {
+		r, err := s.Range(0, ReadLimits{Bound: 4, MaxBytes: maxBytes, MinOne: true})
+		require.NoError(t, err)
+		return r.Cached
+	}
+	require.True(t, cached(s.Bytes()/2+1))
+	require.False(t, cached(1), "the one batch reaches beyond what was asked about")
+	require.False(t, cached(s.Bytes()), "a range to the end needs no lookup")
 }
 
 // TestReadsOfALookup: in a sealed segment of even batches a lookup reads one page
@@ -351,31 +379,31 @@ func TestReadsOfALookup(t *testing.T) {
 		require.LessOrEqual(t, read[s.logName], 1, "offset %d", o)
 	}
 	part := func(from, to cluster.Offset) Range {
-		return Range{int64(from) * size, int64(to) * size, base + to, to == 4000}
+		return Range{int64(from) * size, int64(to) * size, base + to, to == 4000, false}
 	}
 	for o := cluster.Offset(3); o < 3900; o += 100 {
 		r, err := s.Range(base+o, ReadLimits{Bound: base + 4000, MaxBytes: 10*size + size/2})
 		require.NoError(t, err)
-		require.Equal(t, part(o, o+10), r)
+		require.Equal(t, part(o, o+10), withoutCached(r))
 		clear(read)
 		r, err = s.Range(base+o+10, ReadLimits{Bound: base + 4000, MaxBytes: 20*size + size/2})
 		require.NoError(t, err)
-		require.Equal(t, part(o+10, o+30), r)
+		require.Equal(t, part(o+10, o+30), withoutCached(r))
 		require.Equal(t, map[string]int{s.indexName: 1, s.logName: 2}, read, "the start is checked, the end is looked up")
 		clear(read)
 		r, err = s.Range(base+o+10, ReadLimits{Bound: base + o + 30, MaxBytes: 1 << 30})
 		require.NoError(t, err)
-		require.Equal(t, part(o+10, o+30), r)
+		require.Equal(t, part(o+10, o+30), withoutCached(r))
 		require.Equal(t, map[string]int{s.logName: 1}, read, "both ends are known, and the start is checked")
 	}
 	clear(read)
 	r, err := s.Range(base+4000, ReadLimits{Bound: base + 4000, MaxBytes: 1 << 30})
 	require.NoError(t, err)
-	require.Equal(t, Range{s.Bytes(), s.Bytes(), base + 4000, true}, r)
+	require.Equal(t, Range{s.Bytes(), s.Bytes(), base + 4000, true, false}, r)
 	for _, bytes := range []int64{s.Bytes(), 1 << 30} {
 		r, err = s.Range(base, ReadLimits{Bound: base + 4000, MaxBytes: bytes})
 		require.NoError(t, err)
-		require.Equal(t, part(0, 4000), r)
+		require.Equal(t, part(0, 4000), withoutCached(r))
 	}
 	require.Zero(t, read[s.indexName], "the ends of the segment are known")
 	require.LessOrEqual(t, int64(read[s.logName]), 2*(seekCheckHeaders*size/headerChunkBytes+2), "the first headers")
@@ -410,7 +438,7 @@ func TestReadsAmongLargeBatches(t *testing.T) {
 	reads = 0
 	r, err := s.Range(46, ReadLimits{Bound: 48, MaxBytes: 1 << 30})
 	require.NoError(t, err)
-	require.Equal(t, Range{23 * size, 24 * size, 48, true}, r)
+	require.Equal(t, Range{23 * size, 24 * size, 48, true, false}, withoutCached(r))
 	require.Zero(t, reads)
 	// Written, the index is in memory, so that all reads are of the log.
 	index, err := s.OffsetIndex()
@@ -438,7 +466,8 @@ func TestReadsAmongLargeBatches(t *testing.T) {
 		reads = 0
 		r, err := s.Range(8, ReadLimits{Bound: 48, MaxBytes: batches*size + 7})
 		require.NoError(t, err)
-		require.Equal(t, Range{4 * size, (4 + batches) * size, cluster.Offset(8 + 2*batches), false}, r)
+		want := Range{Start: 4 * size, End: (4 + batches) * size, Next: cluster.Offset(8 + 2*batches)}
+		require.Equal(t, want, withoutCached(r))
 		// The start from the entry before it; the end from the last entry in
 		// reach, or from the start, and the header that is too much.
 		toEnd := (4+batches)%3 + 1

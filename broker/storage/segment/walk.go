@@ -68,6 +68,8 @@ type headerWalk struct {
 	past  cluster.Offset // exclusive offset limit; 0: the initial from plus segmentOffsetsMax
 	// damage ends the walk with its error, even where the header looks sound.
 	damage []Damage
+	// largeBatches says that a chunk would probably hold only the first header.
+	largeBatches bool
 
 	chunk      *[headerChunkBytes]byte
 	chunkStart int64
@@ -159,7 +161,7 @@ func (w *headerWalk) bufferHeader() bool {
 		return true
 	}
 	want := int64(headerChunkBytes)
-	if w.h.Bytes >= headerChunkBytes {
+	if w.h.Bytes >= headerChunkBytes || (w.h.Bytes == 0 && w.largeBatches) {
 		want = recordbatch.HeaderBytes
 	}
 	n, err := readAtLeast(w.src, w.chunk[:min(want, w.limit-w.pos)], w.pos, recordbatch.HeaderBytes)
