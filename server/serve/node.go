@@ -96,7 +96,8 @@ type Config struct {
 	Console *httpauth.Pages
 	// Profiles serves Go's profiles on the admin listener. Nil: the node serves none.
 	Profiles http.Handler
-	// OnBusy, if set, is called with true when a part starts to compact or upload, and with false when it stops.
+	// OnBusy, if set, is called with true when a part starts to compact or to upload at full speed, and with false
+	// when it stops.
 	OnBusy func(bool)
 	// CPU, if set, tells whether the process is short of CPU time.
 	CPU *cpu.Watch

@@ -41,6 +41,8 @@ func (a *Archiver) compress(
 		a.lendWorker(t)
 		defer a.reclaimWorker(t)
 	}
+	a.cfg.OnBusy(true) // an encoder keeps its processor while its low-priority thread waits for a core
+	defer a.cfg.OnBusy(false)
 	return a.cfg.Compressor.Apply(ctx, job)
 }
 

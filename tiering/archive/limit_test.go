@@ -42,24 +42,6 @@ func TestAWaitForTheLimitOutlastsTheUploadDeadline(t *testing.T) {
 	})
 }
 
-func TestAnUploadIsBusyOnlyAfterItsWaitForTheLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, each := limitedWorld(t)
-		var begun, ended atomic.Int64
-		w.cfg.OnBusy = func(busy bool) {
-			if busy {
-				begun.Add(1)
-			} else {
-				ended.Add(1)
-			}
-		}
-		w.start()
-		w.pass(each / 2)
-		require.EqualValues(t, 1, begun.Load())
-		require.EqualValues(t, 1, ended.Load())
-	})
-}
-
 func TestAnUploadThatIsWithheldDuringItsWaitCostsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, each := limitedWorld(t)

@@ -71,6 +71,13 @@ func (p *Pacer) Lift() {
 	p.update(func(now time.Time) { p.liftedUntil = now.Add(liftDuration) })
 }
 
+// Lifted reports whether uploads go at full speed, because of Lift or because one is late.
+func (p *Pacer) Lifted() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lifted
+}
+
 // Rate returns the bytes per second that uploads may send. It is 0 if none is paced.
 func (p *Pacer) Rate() float64 {
 	p.mu.Lock()
