@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -276,6 +277,10 @@ func (w *worker) produce(acks int16, kind history.Kind, batches ...batch) (acked
 		if i != acked {
 			continue
 		}
+		if w.p.keyed() && wasCompactedAway(refusal, responses[i+1:]) {
+			acked++
+			continue
+		}
 		if refusal != nil {
 			err = fmt.Errorf("producing with acks=%d: %w", acks, refusal)
 			continue
@@ -287,6 +292,13 @@ func (w *worker) produce(acks int16, kind history.Kind, batches ...batch) (acked
 		}
 	}
 	return acked, err
+}
+
+// wasCompactedAway reports whether a repeated batch is in the past of a compacted log. A leader that has copied the log
+// after compaction removed the batch does not recognise it, as in Kafka. But it then acknowledges a later one.
+func wasCompactedAway(refusal error, later []kmsg.Response) bool {
+	return errors.Is(refusal, kerr.OutOfOrderSequenceNumber) &&
+		slices.ContainsFunc(later, func(resp kmsg.Response) bool { return answerIn(resp).ErrorCode == 0 })
 }
 
 func answerIn(resp kmsg.Response) kmsg.ProduceResponseTopicPartition {
