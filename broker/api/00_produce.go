@@ -19,8 +19,26 @@ import (
 	"strandline/metadata/image"
 )
 
-// produceState is one produce request and its response. It is reused, so that a
-// small request costs few allocations.
+// produceState is one produce request and its response. It is reused, so that a small request costs few allocations.
+//
+// A producer's batches must reach each log in the order in which they were sent. But their acknowledgements may wait for
+// followers or a sync. Finishing each request before reading the next would keep the order, and allow a connection only
+// one such wait at a time. So the work has two halves. The connection's reader appends the batches, in order and straight
+// from the request's buffer. What is left waits in Complete, while the reader goes on. Responses still leave in order.
+//
+// Each batch takes one of four ways. The request is answered at once only if all of its batches take the first.
+//
+//   - Done. The batch was refused, or its append already meets acks, as on a lone broker that does not sync.
+//   - Deferred. The append has returned a PendingAck, which ends when the ISR has the batch and any sync is over. If
+//     the request times out first, the batch stays in the log.
+//   - Held. The disk is full. No error code makes every client wait for that, so a copy of the batch joins the
+//     connection's diskFullQueue, and is tried again for most of the request's timeout. Later batches of that partition
+//     queue behind it. If one batch is given up, all held ones are, or they would overtake the client's retry.
+//   - Forwarded. For a bucket topic, this broker validates the batch and gives it to the forwarder. That writes it to
+//     the store, and sends the leader a reference. There it becomes another produceState, with inbound set.
+//
+// The request's buffer is reused once the reader goes on, so a state that waits first detaches from it. With acks=0
+// nothing waits. A failure then closes the connection, which is the only signal that such a client gets.
 //
 // Versions: v0-v2 carry legacy message sets; as in Kafka 4 they are advertised but refused, unless
 // compat.legacy.clients is set. v3-v8 use topic names and have no tagged fields. v8 reports per-record errors, v10

@@ -21,6 +21,31 @@ import (
 
 // fetchState is one fetch request in progress. It is pooled.
 //
+// A fetch works in rounds. Each round reads its partitions from their fetch offsets, within one budget of bytes, and
+// then asks canRespond. Keeping a round's records and adding to them would look cheaper. But they are regions of open
+// files, and a waiting fetch would keep the disk space of deleted segments. A read also copies nothing, so a round that
+// does not answer releases all that it has, and the next begins afresh. In a session, a round takes only the partitions
+// that have changed or have records left.
+//
+// The first round runs on the connection's reader, and reads only local logs. Most busy fetches end there. All others
+// go to Complete, which sets deferred. Its rounds may wait for the tier and for other nodes. The next round begins when
+// a partition changes, when the limit of remote reads allows more, or at the deadline.
+//
+// These flags end the rounds:
+//
+//   - failed: a partition has an error, which the client should see now. The other partitions return what they have.
+//   - denied: the caller poses as a follower without the right. Every partition then has an error.
+//
+// These forbid an answer from the first round, because they need a step that can block:
+//
+//   - remote: an offset is only in the tier. The local read reserves bytes for it, and the remote read fills them.
+//   - needsLeaderCheck: this follower lacks an offset. Only the leader knows whether it is invalid or just new.
+//   - needsConfirmation: an offset is past this log's end, or diverges. That makes a consumer reset its position, so the
+//     controller must first confirm that there is no newer leader.
+//
+// Only budgetWasted repeats a round at once. A remote read has failed with the bytes that were reserved for it, and the
+// response would be empty although other partitions have records.
+//
 // Versions: v4-v12 use topic names, and v13 and later topic ids. v5 adds the log start offset, v7 sessions, v9 leader
 // epochs, v11 racks, and v12 tagged fields and diverging epochs. v15 moves the replica id into a tagged field, and v16
 // returns the current leader to a client that asked the wrong broker.

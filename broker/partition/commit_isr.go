@@ -52,9 +52,25 @@ func (f *follower) countsForHighWatermark() bool { return f.inSync || f.proposed
 
 // isrTracker holds the leader's rules for the ISR. It does no I/O and reads no clock.
 //
-// Only the metadata image changes the ISR. A rejected proposal may still have a duplicate in flight to the controller,
-// so its outcome is unknown until the partition epoch changes. After a failure, the leader therefore proposes the
-// unchanged ISR to force a new partition epoch.
+// The leader knows how far each follower is, but the controller owns the ISR, and elects from it. So the leader only
+// proposes, and learns the outcome from the metadata image. Meanwhile the high watermark must wait for every replica
+// that the controller may elect (P8). Acting on the controller's answer would be simpler, but a request that was
+// refused or timed out may still have a duplicate in flight. Only a new partition epoch rules that out.
+//
+// A follower is in one of three states:
+//
+//   - Out. The high watermark ignores it. Its fetches move its offsets. Once it has caught up, and its broker is active
+//     under the epoch with which it fetched, propose adds it to a proposal.
+//   - Proposed. The high watermark waits for it from before the proposal leaves. An image with a new partition epoch
+//     makes it a member, or puts it out again. If the proposal fails, the leader proposes the ISR without additions,
+//     only to get such an epoch.
+//   - In sync. The image lists it. It must keep reaching catchUpTarget, a recent log end offset, within the allowed lag.
+//     Otherwise CheckISR proposes its removal. The controller also removes it by itself, as when its broker is fenced.
+//     Either way the high watermark waits for it until the image has dropped it.
+//
+// A follower that is put out is forgotten, so that an old fetch cannot bring back a replica that has failed since. At
+// most one proposal is open at a time. Fetches read no clock, and a partition whose followers have everything needs no
+// check at all: scheduleCheck says when the next one can have a new outcome.
 type isrTracker struct {
 	leaderEpoch    cluster.LeaderEpoch
 	partitionEpoch cluster.PartitionEpoch
@@ -105,16 +121,20 @@ func (t *isrTracker) applyLeadership(l Leadership, now time.Time) (shrank, grew 
 		if id == l.Leader {
 			continue
 		}
-		f, member := follower{id: id, targetSetAt: now}, slices.Contains(l.ISR, id)
+		f := follower{id: id, targetSetAt: now}
+		member := slices.Contains(l.ISR, id)
 		switch old := t.find(id); {
 		case old == nil:
 		case old.inSync && !member:
 			shrank = true // only a new fetch brings the follower back into the ISR
 		case old.proposed && settled && !member: // the controller refused the follower, whose replica may have failed
 		default:
-			f, grew = *old, grew || (member && !old.inSync)
+			f = *old
+			joined := member && !old.inSync
+			grew = grew || joined
 		}
-		f.inSync, f.proposed = member, f.proposed && !settled
+		f.inSync = member
+		f.proposed = f.proposed && !settled
 		next = append(next, f)
 	}
 	t.followers = next
@@ -204,7 +224,10 @@ func (t *isrTracker) addSilentFollowers(
 	t.checkedAt = now
 	for i := range t.followers {
 		f := &t.followers[i]
-		if f.silence += step; f.inSync && f.silence-2*FollowerReadEvery > lagMax && !slices.Contains(lagging, f.id) {
+		f.silence += step
+		// The leader re-reads an idle follower's session only at intervals, so that much silence is normal.
+		overdue := f.silence-2*FollowerReadEvery > lagMax
+		if f.inSync && overdue && !slices.Contains(lagging, f.id) {
 			lagging = append(lagging, f.id)
 		}
 	}
