@@ -157,7 +157,7 @@ func PartitionState(p report.Partition) string {
 		states = append(states, "under-replicated")
 	}
 	if len(p.Throttled) > 0 {
-		states = append(states, "a throttle slows "+nodesText(p.Throttled))
+		states = append(states, "a throttle slows "+output.NodesText(p.Throttled))
 	}
 	if p.Moving() {
 		states = append(states,

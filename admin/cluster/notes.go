@@ -40,7 +40,7 @@ func (no *Notes) Add(id cluster.BrokerID, code finding.Code, text string) {
 	}
 }
 
-func (n Note) String() string { return nodesText(n.Nodes) + ": " + output.SafeName(n.Text) }
+func (n Note) String() string { return output.NodesText(n.Nodes) + ": " + output.SafeName(n.Text) }
 
 // Below removes the notes that the headlines show. A headline shows the first note of its code.
 func (no Notes) Below(headlines []*HealthProblem) Notes {
@@ -51,13 +51,6 @@ func (no Notes) Below(headlines []*HealthProblem) Notes {
 		}
 	}
 	return no
-}
-
-func nodesText(ids []cluster.BrokerID) string {
-	if len(ids) > 1 {
-		return "nodes " + output.IDList(ids)
-	}
-	return "node " + output.IDList(ids)
 }
 
 // NodeFaults names what keeps a node from serving all requests, although its state may be active.

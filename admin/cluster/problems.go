@@ -78,9 +78,9 @@ func stateProblem(s *report.Cluster, states ...string) *HealthProblem {
 		ids := nodesWhere(s, func(n report.Node) bool { return n.State == state && n.Drain != report.Drained })
 		switch {
 		case len(ids) == 1:
-			return &HealthProblem{Cause: nodesText(ids) + " is " + state, Remedy: stateRemedies[state]}
+			return &HealthProblem{Cause: output.NodesText(ids) + " is " + state, Remedy: stateRemedies[state]}
 		case len(ids) > 1:
-			return &HealthProblem{Cause: nodesText(ids) + " are " + state, Remedy: "For each: " + stateRemedies[state]}
+			return &HealthProblem{Cause: output.NodesText(ids) + " are " + state, Remedy: "For each: " + stateRemedies[state]}
 		}
 	}
 	return nil
@@ -126,7 +126,7 @@ func fullDiskProblem(s *report.Cluster) *HealthProblem {
 	}
 	h := &HealthProblem{Cause: output.FullDiskText(s), Remedy: fullDiskRemedy(s, ids), Severe: true}
 	if len(ids) > 1 {
-		h.Cause = nodesText(ids) + ": a log directory is full, writes are refused"
+		h.Cause = output.NodesText(ids) + ": a log directory is full, writes are refused"
 	} else {
 		h.Code, h.Nodes = report.CodeDirectoryFull, ids
 	}
@@ -150,7 +150,7 @@ func fullDiskRemedy(s *report.Cluster, full []cluster.BrokerID) string {
 	case anyPartition(func(p report.Partition) bool { return slices.ContainsFunc(p.Adding, isFull) }):
 		advice = "cancel the moves that add replicas to it, which frees their copies, or grow its disk"
 	case len(stopped) > 0 && s.UnderMinISR > 0:
-		advice = "bring " + nodesText(stopped) + " back first, because records that too few replicas have " +
+		advice = "bring " + output.NodesText(stopped) + " back first, because records that too few replicas have " +
 			"can neither be uploaded nor expire. Meanwhile, grow the disk"
 	case anyPartition(func(p report.Partition) bool { return slices.ContainsFunc(p.Removing, isFull) }):
 		advice = "wait for the moves that take replicas off it, or grow its disk"
@@ -262,7 +262,7 @@ func linkProblem(s *report.Cluster) *HealthProblem {
 func voterProblem(s *report.Cluster) *HealthProblem {
 	if ids := nodesWhere(s, func(n report.Node) bool { return n.VoteLost }); len(ids) > 0 {
 		return &HealthProblem{
-			Cause:  nodesText(ids) + " cannot vote yet",
+			Cause:  output.NodesText(ids) + " cannot vote yet",
 			Remedy: "Its disk is new or not open. Wait until it has caught up. If this lasts, read its log.",
 		}
 	}
@@ -310,7 +310,7 @@ func catchUpRemedy(s *report.Cluster) string {
 	for _, p := range s.Partitions {
 		if len(p.Throttled) > 0 {
 			return fmt.Sprintf("A replication throttle slows the copy of %s-%d on %s. %s",
-				p.Topic, p.Partition, nodesText(p.Throttled), ThrottleRemedy(p.Topic))
+				p.Topic, p.Partition, output.NodesText(p.Throttled), ThrottleRemedy(p.Topic))
 		}
 	}
 	behind := nodesWhere(s, func(n report.Node) bool {
@@ -320,7 +320,7 @@ func catchUpRemedy(s *report.Cluster) string {
 	})
 	where := "their brokers" // s.Partitions omits topics that the caller may not describe
 	if len(behind) > 0 {
-		where = nodesText(behind)
+		where = output.NodesText(behind)
 	}
 	return "Replicas catch up by themselves. If this lasts, check the disks and links of " + where + "."
 }
@@ -350,7 +350,7 @@ func storeProblem(s *report.Cluster) *HealthProblem {
 	}
 	cause := strings.TrimSuffix(output.SafeName(s.Nodes[at].StoreError), ".")
 	return &HealthProblem{
-		Cause:       nodesText(nodesWhere(s, fails)) + " cannot use the object store",
+		Cause:       output.NodesText(nodesWhere(s, fails)) + " cannot use the object store",
 		Remedy:      "The last error: " + cause + ". `strandline tier status` shows what waits for upload.",
 		Severe:      true,
 		PassesCheck: true,

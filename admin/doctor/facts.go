@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
@@ -130,7 +131,7 @@ func (n nodesByText) nodes() []cluster.BrokerID {
 // lines returns each text after its nodes.
 func (n nodesByText) lines() (lines []string) {
 	for _, text := range n.texts() {
-		lines = append(lines, nodesText(n[text])+": "+text)
+		lines = append(lines, output.NodesText(n[text])+": "+text)
 	}
 	return lines
 }

@@ -3,12 +3,12 @@ package doctor
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
+	"strandline/internal/textfile"
 )
 
 // Level says whether a finding fails the command.
@@ -239,7 +239,7 @@ func (f Finding) Lines() []string {
 		lines = append(lines, fmt.Sprintf("and %d more", more))
 	}
 	if len(f.Details) == 0 && len(f.Nodes) > 0 {
-		lines = append(lines, nodesText(f.Nodes))
+		lines = append(lines, output.NodesText(f.Nodes))
 	}
 	if len(f.Topics) > 0 {
 		lines = append(lines, topicsText(f.Topics))
@@ -250,7 +250,7 @@ func (f Finding) Lines() []string {
 func (u Unchecked) String() string {
 	text := u.Subject
 	if len(u.Nodes) > 0 {
-		text += " of " + nodesText(u.Nodes)
+		text += " of " + output.NodesText(u.Nodes)
 	}
 	if len(u.Topics) > 0 {
 		text += " of " + topicsText(u.Topics)
@@ -258,19 +258,9 @@ func (u Unchecked) String() string {
 	return text + ": " + u.Reason
 }
 
-func nodesText(ids []cluster.BrokerID) string {
-	if len(ids) > 1 {
-		return "nodes " + output.IDList(ids)
-	}
-	return "node " + output.IDList(ids)
-}
-
 func topicsText(names []string) string {
-	switch {
-	case len(names) == 1:
+	if len(names) == 1 {
 		return "topic " + names[0]
-	case len(names) <= shownNames:
-		return "topics " + strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("topics %s and %d more", strings.Join(names[:shownNames], ", "), len(names)-shownNames)
+	return "topics " + textfile.JoinFirst(names, shownNames)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	ops "strandline/admin/cluster"
+	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
@@ -80,9 +81,7 @@ func (e *examination) checkSettings() {
 func (e *examination) limits(keys ...config.DeletingKey) config.Limits {
 	limits := config.Limits{}
 	for _, n := range e.brokersWithConfig() {
-		for _, key := range keys {
-			limits[key] = append(limits[key], n.Config.Limit(key, n.ID))
-		}
+		limits.Add(n.ID, *n.Config, keys...)
 	}
 	return limits
 }
@@ -146,7 +145,7 @@ func (e *examination) checkSharedKeys() {
 		}
 		var parts []string
 		for _, value := range values.texts() {
-			parts = append(parts, value+" on "+nodesText(values[value]))
+			parts = append(parts, value+" on "+output.NodesText(values[value]))
 		}
 		f.Details = append(f.Details, key+" is "+strings.Join(parts, " and "))
 		f.Nodes = append(f.Nodes, values.nodes()...)

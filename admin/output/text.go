@@ -9,6 +9,7 @@ import (
 
 	"strandline/admin/report"
 	"strandline/admin/units"
+	"strandline/internal/cluster"
 	"strandline/internal/textfile"
 	"strandline/metadata/config"
 )
@@ -16,12 +17,14 @@ import (
 func IntUnlessNegative(n int64) OptionalInt { return OptionalInt{n, n >= 0} }
 
 // IDList joins broker ids with commas.
-func IDList[ID ~int32](ids []ID) string {
-	words := make([]string, len(ids))
-	for i, id := range ids {
-		words[i] = strconv.Itoa(int(id))
+func IDList[ID ~int32](ids []ID) string { return OrDash(cluster.JoinIDs(ids)) }
+
+// NodesText returns "node 1" or "nodes 1,2".
+func NodesText[ID ~int32](ids []ID) string {
+	if len(ids) > 1 {
+		return "nodes " + IDList(ids)
 	}
-	return OrDash(strings.Join(words, ","))
+	return "node " + IDList(ids)
 }
 
 // SafeName makes a client-chosen name safe to print on one line. It quotes a name that

@@ -128,12 +128,8 @@ func (h *Handler) inheritedValues(r configResource, own map[string]string) map[s
 func limitsOfFiles(img *image.Image) config.Limits {
 	limits := config.Limits{}
 	for _, b := range img.Brokers() {
-		static, known := img.StaticRetentionDefaults(b)
-		if !known {
-			continue
-		}
-		for _, key := range config.DeletingKeys {
-			limits[key] = append(limits[key], config.Layers{Static: static}.Limit(key, b.ID))
+		if static, known := img.StaticRetentionDefaults(b); known {
+			limits.Add(b.ID, config.Layers{Static: static}, config.DeletingKeys...)
 		}
 	}
 	return limits

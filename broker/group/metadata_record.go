@@ -47,8 +47,8 @@ func MetadataRecord(group string, m Metadata) Record {
 		Version:               groupMetadataVersionWritten,
 		ProtocolType:          m.ProtocolType,
 		Generation:            m.Generation,
-		Protocol:              nilIfEmpty(m.Protocol),
-		Leader:                nilIfEmpty(m.Leader),
+		Protocol:              NilIfEmpty(m.Protocol),
+		Leader:                NilIfEmpty(m.Leader),
 		CurrentStateTimestamp: -1,
 	}
 	if !m.StateTime.IsZero() {
@@ -57,7 +57,7 @@ func MetadataRecord(group string, m Metadata) Record {
 	for _, member := range m.Members {
 		v.Members = append(v.Members, kmsg.GroupMetadataValueMember{
 			MemberID:               member.MemberID,
-			InstanceID:             nilIfEmpty(member.InstanceID),
+			InstanceID:             NilIfEmpty(member.InstanceID),
 			ClientID:               member.Client.ID,
 			ClientHost:             member.Client.Host,
 			RebalanceTimeoutMillis: int32(member.RebalanceTimeout.Milliseconds()),
@@ -82,8 +82,8 @@ func ParseMetadata(value []byte) (Metadata, error) {
 	m := Metadata{
 		ProtocolType: v.ProtocolType,
 		Generation:   v.Generation,
-		Protocol:     emptyIfNil(v.Protocol),
-		Leader:       emptyIfNil(v.Leader),
+		Protocol:     EmptyIfNil(v.Protocol),
+		Leader:       EmptyIfNil(v.Leader),
 	}
 	if v.CurrentStateTimestamp >= 0 {
 		m.StateTime = time.UnixMilli(v.CurrentStateTimestamp)
@@ -95,7 +95,7 @@ func ParseMetadata(value []byte) (Metadata, error) {
 		}
 		m.Members = append(m.Members, MemberMetadata{
 			MemberID:         member.MemberID,
-			InstanceID:       emptyIfNil(member.InstanceID),
+			InstanceID:       EmptyIfNil(member.InstanceID),
 			Client:           Client{ID: member.ClientID, Host: member.ClientHost},
 			RebalanceTimeout: time.Duration(rebalance) * time.Millisecond,
 			SessionTimeout:   time.Duration(member.SessionTimeoutMillis) * time.Millisecond,
@@ -106,14 +106,16 @@ func ParseMetadata(value []byte) (Metadata, error) {
 	return m, nil
 }
 
-func nilIfEmpty(s string) *string {
+// NilIfEmpty returns a nullable string of a record or response.
+func NilIfEmpty(s string) *string {
 	if s == "" {
 		return nil
 	}
 	return &s
 }
 
-func emptyIfNil(s *string) string {
+// EmptyIfNil is the inverse of NilIfEmpty.
+func EmptyIfNil(s *string) string {
 	if s == nil {
 		return ""
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"strandline/internal/finding"
+	"strandline/internal/textfile"
 	"strandline/metadata/access"
 	"strandline/metadata/config"
 )
@@ -138,7 +139,7 @@ func (i Inventory) transactionNotes() noteList {
 	const code = "transactional-ids-are-not-copied"
 	switch {
 	case len(i.TransactionalIDs) > 0:
-		ids := joinNames(sortedOnce(i.TransactionalIDs), maxTransactionalIDs)
+		ids := textfile.JoinFirst(sortedOnce(i.TransactionalIDs), maxTransactionalIDs)
 		return noteList{Finding(code, "transactional ids are not copied: %s; "+transactionsRemedy, ids)}
 	case i.RanTransactions:
 		const unlisted = "transactional ids are not copied, and the source has run transactions; it lists only the ids that the mirror's user may describe, and none before Kafka 3.0; "
@@ -316,18 +317,10 @@ type noteList []finding.Finding
 // add appends a note with the sorted names in place of its %s, unless there are none.
 func (l *noteList) add(code finding.Code, text string, names []string) {
 	if len(names) > 0 {
-		*l = append(*l, Finding(code, text, joinNames(sortedOnce(names), maxNames)))
+		*l = append(*l, Finding(code, text, textfile.JoinFirst(sortedOnce(names), maxNames)))
 	}
 }
 
 func sortedOnce(names []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(names)))
-}
-
-// joinNames lists at most limit names, and counts the others.
-func joinNames(names []string, limit int) string {
-	if len(names) > limit {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
-	}
-	return strings.Join(names, ", ")
 }

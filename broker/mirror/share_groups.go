@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"strandline/internal/finding"
+	"strandline/internal/textfile"
 )
 
 // ShareGroup is a share group of the source.
@@ -44,7 +45,7 @@ func (g ShareGroup) notes(here Destination) []finding.Finding {
 	}
 	where := ""
 	if len(left) > 0 {
-		where = " (" + joinNames(left, maxNames) + ")"
+		where = " (" + textfile.JoinFirst(left, maxNames) + ")"
 	} else if len(g.Topics) > 0 {
 		return nil
 	}

@@ -34,3 +34,18 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return true
 	}
 }
+
+// Every calls work at each interval, and after each signal on now, until ctx ends. now may be nil.
+func Every(ctx context.Context, interval time.Duration, now <-chan struct{}, work func(context.Context)) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		case <-now:
+		}
+		work(ctx)
+	}
+}

@@ -26,3 +26,16 @@ func TestSleepEndsWithItsContext(t *testing.T) {
 		require.Equal(t, 3*time.Second, time.Since(began))
 	})
 }
+
+func TestEvery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+		defer cancel()
+		now := make(chan struct{}, 1)
+		Signal(now)
+		began := time.Now()
+		var calls []time.Duration
+		Every(ctx, time.Second, now, func(context.Context) { calls = append(calls, time.Since(began)) })
+		require.Equal(t, []time.Duration{0, time.Second, 2 * time.Second}, calls)
+	})
+}

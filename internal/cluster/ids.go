@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 )
 
 // BrokerID is a node id (Kafka: node.id). NoBroker stands for "none".
@@ -129,3 +131,12 @@ func NewIncarnationID() IncarnationID { return IncarnationID(NewUUID()) }
 
 // NewSegmentID returns a random segment id.
 func NewSegmentID() SegmentID { return SegmentID(NewUUID()) }
+
+// JoinIDs lists brokers or partitions, as in "1,2,3".
+func JoinIDs[ID ~int32](ids []ID) string {
+	words := make([]string, len(ids))
+	for i, id := range ids {
+		words[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(words, ",")
+}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -20,6 +21,12 @@ type RemoteError struct {
 }
 
 func (e *RemoteError) Error() string { return e.Message }
+
+// IsUnserved reports whether a call failed with RemoteError.Unserved.
+func IsUnserved(err error) bool {
+	remote, ok := errors.AsType[*RemoteError](err)
+	return ok && remote.Unserved
+}
 
 type callFrame struct {
 	Method string          `json:"method,omitempty"`

@@ -1,5 +1,5 @@
 // Package textfile decodes text as editors, spreadsheets and PowerShell save it. Settings,
-// passwords and PEM stores pass through it.
+// passwords and PEM stores pass through it. It also quotes and lists names for messages.
 //
 // Owns: encodings, byte order marks and line ends. May not touch: the syntax of the text.
 //

@@ -125,6 +125,13 @@ func (l Limit) keepingAlso(other Limit) Limit {
 // Limits holds the known values of each key, in the order of the brokers' ids.
 type Limits map[DeletingKey][]Limit
 
+// Add appends one broker's values of the keys.
+func (ls Limits) Add(broker cluster.BrokerID, l Layers, keys ...DeletingKey) {
+	for _, key := range keys {
+		ls[key] = append(ls[key], l.Limit(key, broker))
+	}
+}
+
 // Most returns the value that keeps whatever any broker keeps.
 func (ls Limits) Most(key DeletingKey) (most Limit, known bool) {
 	if len(ls[key]) == 0 {

@@ -114,7 +114,11 @@ func (s *Survey) checkWithout() error {
 		case id == s.self():
 			return Refuse("--without names node %d, which is this one; name only the lost nodes", id)
 		case !configured && !slices.Contains(s.members(), id):
-			return Refuse("--without names node %d, but this node knows only %s; leave it out", id, idList(s.members()))
+			return Refuse(
+				"--without names node %d, but this node knows only %s; leave it out",
+				id,
+				cluster.JoinIDs(s.members()),
+			)
 		}
 	}
 	return nil
@@ -138,7 +142,7 @@ func (s *Survey) checkQuorumIsLost() error {
 	if 2*len(remaining) > len(s.Voters) {
 		return Refuse("a majority could still form: of the voters %s, nodes %s remain; "+
 			"start them, which loses nothing, or add those whose metadata is lost to --without",
-			idList(s.Voters), idList(remaining))
+			cluster.JoinIDs(s.Voters), cluster.JoinIDs(remaining))
 	}
 	return nil
 }
@@ -207,12 +211,4 @@ func (s *Survey) objectionToKeeping(id cluster.BrokerID, node string, a Answer) 
 			"start this node again and run the command on node %d, %s", node, a.Applied, s.Image.Index(), id, orGiveUp)
 	}
 	return ""
-}
-
-func idList(ids []cluster.BrokerID) string {
-	texts := make([]string, len(ids))
-	for i, id := range ids {
-		texts[i] = fmt.Sprint(id)
-	}
-	return strings.Join(texts, ",")
 }

@@ -24,7 +24,7 @@ func (i *Image) resolveLimits() config.Limits {
 		layers := i.LimitLayers(b.ID, static)
 		for _, key := range config.DeletingKeys {
 			if _, registered := static[key.BrokerKey]; registered || key.TopicKey != "" {
-				limits[key] = append(limits[key], layers.Limit(key, b.ID))
+				limits.Add(b.ID, layers, key)
 			}
 		}
 	}

@@ -243,10 +243,10 @@ func (n *Node) checkNewNodeConfig(ctx context.Context, self *nodeInfo, req *join
 		return configErrorf(
 			"the voters disagree: controller.quorum.voters names nodes %s on node %d, but the controller, node %d, has %s; "+
 				"set the same list on every node (a node that is not in it joins as an observer, and `strandline cluster add-voter` gives it a vote)",
-			formatIDs(c.Voters),
+			cluster.JoinIDs(c.Voters),
 			c.Node.ID,
 			n.id,
-			formatIDs(voters),
+			cluster.JoinIDs(voters),
 		)
 	}
 	for _, b := range n.Image().Brokers() {

@@ -155,7 +155,7 @@ func (p *probeResult) toAnswer(own state.History) (cluster.BrokerID, force.Answe
 	}
 	info := &p.info
 	switch {
-	case isMethodNotServed(p.err):
+	case peer.IsUnserved(p.err):
 		a.State = force.Starting
 		return p.at.Node, a
 	case p.err != nil:

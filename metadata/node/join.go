@@ -253,13 +253,13 @@ func (n *Node) AllowJoins(ctx context.Context) error {
 	defer cancel()
 	err := n.retryStartupStep(bounded, func(context.Context) error {
 		if have, want := n.raftMembers().voterIDs(), n.localInfo().Voters; !slices.Equal(have, want) {
-			return fmt.Errorf("of the voters %s, only %s can vote so far", formatIDs(want), formatIDs(have))
+			return fmt.Errorf("of the voters %s, only %s can vote so far", cluster.JoinIDs(want), cluster.JoinIDs(have))
 		}
 		return nil
 	})
 	if err != nil && ctx.Err() == nil {
 		n.log.Warn("going on before all voters have joined; their logs say what they wait for",
-			"voters", formatIDs(n.raftMembers().voterIDs()))
+			"voters", cluster.JoinIDs(n.raftMembers().voterIDs()))
 	}
 	return ctx.Err()
 }

@@ -101,19 +101,15 @@ func (p *probeRound) describeOtherCluster() (text string, outnumbered bool) {
 // A mismatchCheck describes how two nodes disagree, with the remedy, or returns "".
 type mismatchCheck func(self, other *nodeInfo) string
 
-func formatIDs(ids []cluster.BrokerID) string {
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
-}
-
 func describeVoterMismatch(self, other *nodeInfo) string {
 	if len(self.Voters) == 0 || len(other.Voters) == 0 || slices.Equal(self.Voters, other.Voters) {
 		return ""
 	}
 	return fmt.Sprintf(
 		"the voters disagree: controller.quorum.voters names nodes %s on node %d, but %s on node %d; set the same list on every node",
-		formatIDs(self.Voters),
+		cluster.JoinIDs(self.Voters),
 		self.Node.ID,
-		formatIDs(other.Voters),
+		cluster.JoinIDs(other.Voters),
 		other.Node.ID,
 	)
 }
@@ -292,7 +288,7 @@ func (p *probeRound) describeProblems() string {
 					"this node cannot reach itself at %s: make its entry in controller.quorum.voters match its controller listener",
 					s.at.Address,
 				))
-		case errors.Is(s.err, peer.ErrNoGreeting) || isMethodNotServed(s.err):
+		case errors.Is(s.err, peer.ErrNoGreeting) || peer.IsUnserved(s.err):
 			all = append(all, where+" is starting, or that port is not its controller listener")
 		case s.err != nil:
 			all = append(all, where+" does not answer")
@@ -309,9 +305,4 @@ func (p *probeRound) describeProblems() string {
 		return ""
 	}
 	return ": " + strings.Join(all, "; ")
-}
-
-func isMethodNotServed(err error) bool {
-	remote, ok := errors.AsType[*peer.RemoteError](err)
-	return ok && remote.Unserved
 }

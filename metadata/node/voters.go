@@ -82,7 +82,7 @@ func (n *Node) commitMemberChange(what memberChange, s raftMember) error {
 		delete(m.replacedVoters, s.node)
 	}
 	n.log.Info(text, "node", s.node, "directory", directoryIDFromServerID(s.server).String(),
-		"voters", formatIDs(n.raftMembers().voterIDs()))
+		"voters", cluster.JoinIDs(n.raftMembers().voterIDs()))
 	return nil
 }
 
@@ -161,7 +161,7 @@ func (n *Node) removeVoter(ctx context.Context, req request.RemoveVoter) error {
 	switch {
 	case !ok:
 		return request.Refuse(request.ErrUnknownVoter, "Node %d is not a voter. The voters are %s.",
-			id, formatIDs(r.voterIDs()))
+			id, cluster.JoinIDs(r.voterIDs()))
 	case !req.Directory.IsZero() && req.Directory != directoryIDFromServerID(s.server):
 		return request.Refuse(request.ErrUnknownVoter, "Voter %d has the metadata directory %s, not %s.",
 			id, directoryIDFromServerID(s.server), req.Directory)

@@ -190,15 +190,10 @@ func askNode[T any](
 	switch reply, err = peer.Call[T](ctx, r.Mesh, to, method, req); {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		err = fmt.Errorf("%s refuses connections", to.Address)
-	case isMethodNotServed(err):
+	case peer.IsUnserved(err):
 		err = errMethodNotServed
 	case errors.Is(err, context.DeadlineExceeded):
 		err = fmt.Errorf("%s gave no answer within %s", to.Address, limit)
 	}
 	return reply, err
-}
-
-func isMethodNotServed(err error) bool {
-	remote, ok := errors.AsType[*peer.RemoteError](err)
-	return ok && remote.Unserved
 }

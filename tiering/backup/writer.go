@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/partition"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/expiry"
 	"strandline/internal/hold"
@@ -86,19 +87,7 @@ func NewWriter(cfg Config) *Writer {
 func (w *Writer) Start() {
 	var ctx context.Context
 	ctx, w.cancel = context.WithCancel(context.Background())
-	every := func(interval time.Duration, f func(context.Context)) {
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-ticker.C:
-				f(ctx)
-			}
-		}
-	}
-	w.done.Go(func() { every(saveInterval, w.saveAll) })
+	w.done.Go(func() { chans.Every(ctx, saveInterval, nil, w.saveAll) })
 	w.done.Go(func() { w.saveFirstSnapshot(ctx) })
 	w.done.Go(func() { w.saveUrgentChanges(ctx) })
 }

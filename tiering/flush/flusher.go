@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 	"strandline/internal/peer"
@@ -92,21 +93,8 @@ func New(cfg Config) *Flusher {
 func (f *Flusher) Start() {
 	var ctx context.Context
 	ctx, f.cancel = context.WithCancel(context.Background())
-	f.done.Go(func() { every(ctx, archive.LagCheckInterval, f.sealDueSegments) })
-	f.done.Go(func() { every(ctx, time.Second, f.flushFullDisks) })
-}
-
-func every(ctx context.Context, interval time.Duration, work func(context.Context)) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			work(ctx)
-		}
-	}
+	f.done.Go(func() { chans.Every(ctx, archive.LagCheckInterval, nil, f.sealDueSegments) })
+	f.done.Go(func() { chans.Every(ctx, time.Second, nil, f.flushFullDisks) })
 }
 
 // Close cancels running work and waits for it.

@@ -1,11 +1,13 @@
 package remotelog
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 )
@@ -78,20 +80,13 @@ func (o *cachedObjects) markLive(tp cluster.TopicPartition, id cluster.SegmentID
 // live (R8), and to free the memory of readers that have left. The caller must report every change of the catalog to
 // CatalogChanged.
 func (l *Log) Start() {
-	l.jobs.Go(func() {
-		ticker := time.NewTicker(cacheCleanupInterval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-l.ctx.Done():
-				return
-			case <-ticker.C:
-				l.readers.releaseIdle()
-				l.cfg.Cache.Trim()
-				l.evictObjectsNoLongerLive()
-			}
-		}
-	})
+	l.jobs.Go(func() { chans.Every(l.ctx, cacheCleanupInterval, nil, l.cleanUp) })
+}
+
+func (l *Log) cleanUp(context.Context) {
+	l.readers.releaseIdle()
+	l.cfg.Cache.Trim()
+	l.evictObjectsNoLongerLive()
 }
 
 // CatalogChanged takes note that a partition's catalog entry has changed. It does not block.

@@ -11,6 +11,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/internal/backoff"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/internal/due"
 	"strandline/internal/expiry"
@@ -195,8 +196,8 @@ func (s *Sweeper) Start() {
 	for tp := range s.cfg.Catalog.Partitions() {
 		s.markManifestOutdated(tp)
 	}
-	s.done.Go(func() { s.runEvery(s.cfg.Interval, nil, s.sweepOnce) })
-	s.done.Go(func() { s.runEvery(s.cfg.ManifestInterval, s.writeNow, s.writeManifests) })
+	s.done.Go(func() { chans.Every(s.ctx, s.cfg.Interval, nil, s.sweepOnce) })
+	s.done.Go(func() { chans.Every(s.ctx, s.cfg.ManifestInterval, s.writeNow, s.writeManifests) })
 	s.done.Go(s.abortDeadUploads)
 	if s.cfg.ScrubInterval > 0 {
 		s.done.Go(s.scrubOnSchedule)
@@ -212,20 +213,6 @@ func (s *Sweeper) Close() error {
 	s.stop = nil
 	s.done.Wait()
 	return nil
-}
-
-func (s *Sweeper) runEvery(interval time.Duration, runNow <-chan struct{}, f func(ctx context.Context)) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case <-ticker.C:
-		case <-runNow:
-		}
-		f(s.ctx)
-	}
 }
 
 func (s *Sweeper) markManifestOutdated(tp cluster.TopicPartition) {

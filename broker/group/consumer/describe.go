@@ -53,7 +53,7 @@ func (g *Group) Describe(env Env) Description {
 		d.Members = append(d.Members, MemberDescription{
 			MemberID:         id,
 			InstanceID:       m.instanceID(),
-			RackID:           stringOrEmpty(m.rack),
+			RackID:           group.EmptyIfNil(m.rack),
 			Epoch:            m.Epoch,
 			Client:           group.Client{ID: m.clientID, Host: m.clientHost},
 			SubscribedTopics: slices.Clone(m.topics),

@@ -37,7 +37,7 @@ func readClassicSubscription(topics Topics, protocols []group.Protocol) (classic
 		topics:  sortedUniqueNames(m.Topics),
 		owned:   []group.TopicPartitions{},
 	}
-	if stringOrEmpty(m.Rack) != "" {
+	if group.EmptyIfNil(m.Rack) != "" {
 		s.rack = m.Rack
 	}
 	for _, o := range m.OwnedPartitions {

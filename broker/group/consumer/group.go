@@ -41,8 +41,8 @@ type member struct {
 	memberValue
 }
 
-func (m *member) instanceID() string      { return stringOrEmpty(m.instance) }
-func (m *member) subscribedRegex() string { return stringOrEmpty(m.regex) }
+func (m *member) instanceID() string      { return group.EmptyIfNil(m.instance) }
+func (m *member) subscribedRegex() string { return group.EmptyIfNil(m.regex) }
 func (m *member) speaksClassic() bool     { return m.classic != nil }
 
 func (m *member) cause(kind group.RebalanceKind, clientReason string) group.RebalanceCause {

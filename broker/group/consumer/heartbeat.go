@@ -77,7 +77,7 @@ func (g *groupUpdate) heartbeat(req group.ConsumerHeartbeatRequest) (group.Consu
 		return group.ConsumerHeartbeatResponse{}, err
 	}
 	about := updatedMetadata(old, req)
-	if err := g.checkRegex(stringOrEmpty(about.regex)); err != nil {
+	if err := g.checkRegex(group.EmptyIfNil(about.regex)); err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
 	m := old
@@ -209,10 +209,10 @@ func (g *groupUpdate) updateMember(
 		changed = assignor != g.preferredAssignor(g.Config)
 	}
 	newNames := !slices.Equal(old.topics, metadata.topics)
-	newRegex := stringOrEmpty(old.regex) != stringOrEmpty(metadata.regex)
-	_, matched := g.regexes[stringOrEmpty(metadata.regex)]
-	g.dropRegex(stringOrEmpty(old.regex))
-	newTopics := newNames || (newRegex && (matched || stringOrEmpty(metadata.regex) == ""))
+	newRegex := group.EmptyIfNil(old.regex) != group.EmptyIfNil(metadata.regex)
+	_, matched := g.regexes[group.EmptyIfNil(metadata.regex)]
+	g.dropRegex(group.EmptyIfNil(old.regex))
+	newTopics := newNames || (newRegex && (matched || group.EmptyIfNil(metadata.regex) == ""))
 	switch {
 	case !changed && !newTopics:
 		g.bumpEpoch()

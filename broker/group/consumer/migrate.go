@@ -87,7 +87,7 @@ func (g *groupUpdate) importClassicMembers(old *classic.Group) error {
 			return fmt.Errorf("member %q: %w", m.MemberID, err)
 		}
 		about := memberValue{
-			instance:         nilIfEmpty(m.InstanceID),
+			instance:         group.NilIfEmpty(m.InstanceID),
 			rack:             said.rack,
 			clientID:         m.Client.ID,
 			clientHost:       m.Client.Host,

@@ -161,18 +161,3 @@ func readRegex(r *roster.Reader) recordValue {
 	r.Tags(nil)
 	return v
 }
-
-// nilIfEmpty returns nil for the empty string.
-func nilIfEmpty(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
-}
-
-func stringOrEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}

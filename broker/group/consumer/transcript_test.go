@@ -553,7 +553,7 @@ func recordText(t testing.TB, r group.Record) string {
 				out += " " + []string{"instance", "rack", "assignor"}[i] + "=" + *p
 			}
 		}
-		if stringOrEmpty(v.regex) != "" {
+		if group.EmptyIfNil(v.regex) != "" {
 			out += " regex=" + *v.regex
 		}
 		if v.classic != nil {

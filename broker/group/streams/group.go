@@ -102,7 +102,7 @@ func (g *Group) apply(k group.RecordType, name string, v roster.RecordValue) {
 	case memberValue:
 		m := g.Member(name)
 		m.memberValue = v
-		g.SetMemberInfo(m, stringOrEmpty(v.instance), v.rebalanceTimeout)
+		g.SetMemberInfo(m, group.EmptyIfNil(v.instance), v.rebalanceTimeout)
 	case Topology:
 		g.topology, g.inputs = &v, map[string]taskTopicID{}
 		for _, s := range v.Subtopologies {
@@ -114,13 +114,6 @@ func (g *Group) apply(k group.RecordType, name string, v roster.RecordValue) {
 	default:
 		g.Apply(k, name, v)
 	}
-}
-
-func stringOrEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }
 
 // groupUpdate holds the group, settings and time for handling one request or timer, and collects the effects.

@@ -65,7 +65,7 @@ func (g *Group) Heartbeat(now time.Time, env Env, req Request) (Response, group.
 
 // leave removes a member. A static member that will return keeps its tasks until its session expires.
 func (g *groupUpdate) leave(req Request) (Response, error) {
-	m, err := g.FindMember(req.MemberID, stringOrEmpty(req.InstanceID), false)
+	m, err := g.FindMember(req.MemberID, group.EmptyIfNil(req.InstanceID), false)
 	if err != nil {
 		return Response{}, err
 	}
@@ -83,7 +83,7 @@ func (g *groupUpdate) leave(req Request) (Response, error) {
 func (g *groupUpdate) heartbeat(req Request) (Response, error) {
 	claim := roster.HeartbeatSender{
 		MemberID:   req.MemberID,
-		InstanceID: stringOrEmpty(req.InstanceID),
+		InstanceID: group.EmptyIfNil(req.InstanceID),
 		Epoch:      req.MemberEpoch,
 	}
 	var owned roster.Assignment

@@ -5,17 +5,15 @@ import (
 	"fmt"
 	"os"
 	"path"
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/textfile"
 )
 
 // ErrUnknownFile: the name is not one of a file of a log directory.
@@ -363,15 +361,6 @@ func sizeOf(p []byte) int {
 	return len(p)
 }
 
-// quoteIfUnprintable quotes text that has unprintable characters. Headers come from clients
-// and could contain newlines or terminal escapes.
-func quoteIfUnprintable(text string) string {
-	if utf8.ValidString(text) && strings.IndexFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
-		return text
-	}
-	return strconv.Quote(text)
-}
-
 // String is the item on one line.
 func (i DumpItem) String() string {
 	var b strings.Builder
@@ -386,7 +375,7 @@ func (i DumpItem) String() string {
 		case "key", "payload":
 			fmt.Fprintf(&b, "%s: %q", f.Name, f.Value)
 		default:
-			fmt.Fprintf(&b, "%s: %s", quoteIfUnprintable(f.Name), quoteIfUnprintable(fmt.Sprint(f.Value)))
+			fmt.Fprintf(&b, "%s: %s", textfile.QuoteUnprintable(f.Name), textfile.QuoteUnprintable(fmt.Sprint(f.Value)))
 		}
 	}
 	return b.String()

@@ -9,6 +9,7 @@ import (
 
 	"strandline/admin/output"
 	"strandline/admin/units"
+	"strandline/internal/textfile"
 	"strandline/metadata/force"
 )
 
@@ -84,11 +85,11 @@ func printForcedRetention(out io.Writer, topics []force.TopicRetention) {
 }
 
 func namesText(names []string) string {
-	switch more := len(names) - forcePlanNamesMax; {
+	switch {
 	case len(names) == 0:
 		return "none"
-	case more > 0:
-		return fmt.Sprintf("%s and %d more; -o json lists all", strings.Join(names[:forcePlanNamesMax], ", "), more)
+	case len(names) > forcePlanNamesMax:
+		return textfile.JoinFirst(names, forcePlanNamesMax) + "; -o json lists all"
 	}
 	return strings.Join(names, ", ")
 }

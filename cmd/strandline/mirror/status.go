@@ -15,6 +15,7 @@ import (
 	"strandline/admin/report"
 	"strandline/broker/mirror"
 	"strandline/internal/finding"
+	"strandline/internal/textfile"
 )
 
 // maxNamedTopics limits the topics that are named before a reason which they share.
@@ -147,11 +148,7 @@ func printReasons(w io.Writer, topics []mirror.TopicStatus) {
 		}
 	}
 	for _, reason := range reasons {
-		names, more := topicsOf[reason], ""
-		if len(names) > maxNamedTopics {
-			names, more = names[:maxNamedTopics], fmt.Sprintf(" and %d more", len(names)-maxNamedTopics)
-		}
-		fmt.Fprintf(w, "%s%s: %s\n", strings.Join(names, ", "), more, output.EscapeLine(reason))
+		fmt.Fprintf(w, "%s: %s\n", textfile.JoinFirst(topicsOf[reason], maxNamedTopics), output.EscapeLine(reason))
 	}
 }
 

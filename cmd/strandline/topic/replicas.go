@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,6 +20,7 @@ import (
 	"strandline/admin/report"
 	ops "strandline/admin/topic"
 	"strandline/internal/cluster"
+	"strandline/internal/textfile"
 	"strandline/metadata/placement"
 )
 
@@ -410,8 +410,5 @@ func (r *replicationChange) adviseMinISR(ctx context.Context, topics []string) {
 
 func abbreviateNames(names []string) string {
 	const most = 5
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
+	return textfile.JoinFirst(names, most)
 }
