@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// spareProcessors is added to GOMAXPROCS while logs are compacted or large segments are uploaded at full speed.
+	// spareProcessors is added to GOMAXPROCS while logs are compacted or much is uploaded at full speed.
 	//
 	// When all of Go's processors are busy, the runtime may not poll the network for ten milliseconds, and a request
 	// then waits its turn behind that work. Spare processors leave a thread free to poll, and the kernel runs that

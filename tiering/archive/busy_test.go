@@ -17,6 +17,7 @@ import (
 	"strandline/tiering/archive"
 	"strandline/tiering/compressor"
 	"strandline/tiering/manifest"
+	"strandline/tiering/pace"
 	"strandline/tiering/rangecache"
 )
 
@@ -87,6 +88,25 @@ func TestAnUploadAtFullSpeedIsBusyOnlyAfterItsWaitForTheLimit(t *testing.T) {
 		require.EqualValues(t, 2, busy.begun.Load())
 		require.Zero(t, busy.running.Load())
 	})
+}
+
+func TestSmallUploadsAreBusyOnlyInAWave(t *testing.T) {
+	for pause, wantBusy := range map[time.Duration]bool{0: true, 2 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 4)
+			busy := countBusy(w)
+			w.start()
+			for _, r := range w.replicas {
+				r.ZeroBytes = 100_000
+				require.Less(t, r.AddSegment(10, r.ZeroBytes).Bytes, int64(pace.SmallBytes))
+				w.a.Wake(r.TP)
+				w.pass(pause)
+			}
+			w.pass(10 * time.Second)
+			require.Equal(t, wantBusy, busy.begun.Load() > 0)
+			require.Zero(t, busy.running.Load())
+		})
+	}
 }
 
 func TestCompressionIsBusy(t *testing.T) {

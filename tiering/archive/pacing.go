@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"strandline/broker/storage/locallog"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/pace"
@@ -80,13 +81,12 @@ func (p *uploadPipeline) awaitUpload(attempt *uploadAttempt) error {
 	defer check.Stop()
 	busy := busyFlag{report: p.a.cfg.OnBusy}
 	defer busy.set(false)
-	admission := attempt.admitted // nil once the wait for Config.Limit is over
 	for {
 		// Beside large uploads at full speed, a pace would spare the producers nothing, and hold the store's connections.
 		if attempt.pace == nil || p.mustHurry(attempt) {
 			p.a.pacer.Lift()
 		}
-		busy.set(admission == nil && p.a.pacer.Lifted())
+		busy.set(attempt.pace != nil && chans.Closed(attempt.admitted) && p.a.pacer.Lifted())
 		// Once the store may have the last byte, only its answer tells whether the object exists.
 		if !p.a.leads(p.t.tp, p.epoch) && attempt.intent.tracker.Stop() == request.ObjectAbsent {
 			return request.ErrFencedLeaderEpoch
@@ -94,23 +94,8 @@ func (p *uploadPipeline) awaitUpload(attempt *uploadAttempt) error {
 		select {
 		case <-attempt.done:
 			return nil
-		case <-admission:
-			admission = nil
 		case <-check.C:
 		}
-	}
-}
-
-// busyFlag reports each change of its value, which starts as false.
-type busyFlag struct {
-	report func(busy bool)
-	busy   bool
-}
-
-func (b *busyFlag) set(busy bool) {
-	if busy != b.busy {
-		b.busy = busy
-		b.report(busy)
 	}
 }
 
