@@ -18,9 +18,9 @@ const (
 	// and the buffered offsets of removable records get 1/deadOffsetsMemoryDivisor. Half of the budget is headroom for
 	// the garbage collector.
 	tableMemoryDivisor, deadOffsetsMemoryDivisor = 4, 8
-	// These are how many records are hashed, and how many keys are looked up in the database, before yielding the CPU.
-	// Each is some tens of microseconds of work.
-	recordsPerYield, lookupsPerYield = 128, 32
+	// recordsPerYield is how many keys or records are processed before yielding the CPU: some
+	// tens of microseconds of work.
+	recordsPerYield = 32
 	// stagedKeysMax is how many keys enter the table together.
 	stagedKeysMax   = 32
 	bufferedKeysMin = 64
@@ -294,7 +294,7 @@ func (f *Feed) updateKeys(to mergeWriter, keys []slot) (newKeys int64, err error
 	to.NextTable()
 	var key, value, text []byte
 	for i, s := range keys {
-		if i%lookupsPerYield == 0 {
+		if i%recordsPerYield == 0 {
 			background.Yield()
 		}
 		text = s.hash.append(text[:0])

@@ -156,7 +156,7 @@ func (r *Recount) lookUpKeys() (err error) {
 	defer func() { err = errors.Join(err, seeker.Close()) }()
 	var key, text []byte
 	for i, s := range r.slots {
-		if i%lookupsPerYield == 0 {
+		if i%recordsPerYield == 0 {
 			background.Yield()
 		}
 		text = s.hash.append(text[:0])
