@@ -90,6 +90,19 @@ func TestAnUploadAtFullSpeedIsBusyOnlyAfterItsWaitForTheLimit(t *testing.T) {
 	})
 }
 
+func TestAHurriedUploadIsNotBusyWhileItWaitsForTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newPacedWorld(t)
+		busy := countBusy(w.world)
+		w.cfg.Limit = new(ratelimit.Limiter)
+		w.cfg.Limit.SetRate(1)
+		w.begin()
+		w.a.Hurry(w.replicas[2].TP, 1, archive.HurryFlush)
+		w.pass(150 * time.Millisecond)
+		require.EqualValues(t, 1, busy.running.Load(), "only the first has passed the limit")
+	})
+}
+
 func TestSmallUploadsAreBusyOnlyInAWave(t *testing.T) {
 	for pause, wantBusy := range map[time.Duration]bool{0: true, 2 * time.Second: false} {
 		synctest.Test(t, func(t *testing.T) {
