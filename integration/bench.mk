@@ -7,14 +7,14 @@
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
 
-bench-kafka: ## the README's comparison with a warm Apache Kafka; half an hour; needs make tools, a C compiler, 20 GB of disk and 8 GB in /dev/shm; LOAD=Fetch,CatchUp chooses the loads
+bench-kafka: ## the README's comparison with a warm Apache Kafka; up to 45 minutes; needs make tools, a C compiler, 20 GB of disk and 8 GB in /dev/shm; LOAD=Fetch,CatchUp chooses the loads
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test -v ./integration/cost -run '^$$' -bench '^BenchmarkKafka$$' -benchtime 1x -timeout 90m $(TESTFLAGS) -kafka.load='$(LOAD)'
 
 bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
-bench-uploads: ## the latency of writes beside uploads to MinIO over TLS, beside release 0.11, also with GOMAXPROCS=2; seven minutes; needs make tools
-	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkWritesBesideUploads$$' -benchtime 1x -timeout 30m $(TESTFLAGS)
+bench-uploads: ## the latency of writes beside uploads to MinIO over TLS, beside release 0.12, also with GOMAXPROCS=2; a quarter of an hour; needs make tools; LOAD=Small or LOAD=Large runs one load
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkWritesBesideUploads$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
 bench-idle: ## CPU, memory and store requests of 6,000 idle partitions, and busy ones, beside an earlier build; five minutes
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkIdle$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)

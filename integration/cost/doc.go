@@ -15,11 +15,21 @@
 //
 // In a round, each side does one of the following loads, which LOAD names. These run by default:
 //
+//   - Fetch: One connection reads 2 GB from the page cache for at least a second, and asks for 1 MiB of each partition.
+//     They are one partition in batches of 1 MiB, and then 48 in batches of 16 KiB. Each is read on shared cores, and
+//     with one core for the client and another for the broker.
+//   - Compaction: A first pass covers 2 million records of 125 bytes, with 400,000 random keys, in segments of 32 MiB. A
+//     later pass follows the change of a tenth of the keys. The clock runs from a lowering of
+//     min.cleanable.dirty.ratio until the dead records have left the files. Both sides sync what they rewrite.
+//   - Copy: A second broker copies 1 GB in four partitions, in batches of 16 KiB and without a throttle. The clock runs
+//     from the reassignment until the ISR is whole and a sync has ended.
+//   - Start: A lone broker with 2,000 small partitions gets SIGKILL. The clock runs from the start of its process until
+//     every partition has acknowledged a write. There are three rounds.
 //   - Gzip: Four connections write JSON for 2 s, in batches of 16 KiB and then of 256 KiB. Bytes
 //     count before compression.
 //   - Upload: Four connections write 1 GB to four tiered partitions, in batches of 1 MiB. The
-//     clock runs until every sealed segment of 32 MiB is in the tier.
-//   - MemoryUpload: This is Upload with each side's tier in /dev/shm. The logs stay on the disk.
+//     clock runs until every sealed segment of 32 MiB is in the tier, and a sync has ended.
+//   - MemoryUpload: This is Upload with each side's tier in /dev/shm, and without the sync. The logs stay on the disk.
 //   - Replay: One connection reads 2 GB that are only in the tier, 1 MiB at a time.
 //   - Production: Three brokers use SASL_SSL and ACLs, among themselves too. Four idempotent
 //     producers together write 100 batches a second, each with 4 KiB of JSON in lz4. They choose
@@ -36,9 +46,8 @@
 //     acknowledges a write.
 //   - Produce: One connection writes batches of 1 MiB for 4 s. The partition retains 4 GiB, in
 //     segments of 512 MiB.
-//   - Fetch: One connection reads 2 GB repeatedly for 2 s, 1 MiB at a time.
-//   - CatchUp: One connection reads those 2 GB after they were dropped from the page cache. Its rate
-//     is given as a share of a plain read of the same files in the same turn.
+//   - CatchUp: One connection reads the one partition of Fetch after it was dropped from the page cache.
+//     Its rate is given as a share of a plain read of the same files in the same turn.
 //   - Steady: The requests of Saturation are sent for 10 s on a fixed schedule, at half of Kafka's
 //     rate in Saturation.
 //   - Java: Kafka's ProducerPerformance writes records of 1 kB to that topic for about 5 s, with
@@ -61,13 +70,14 @@
 // The sides take turns, in alternating order, while the other side idles. Each turn prints what
 // that idling cost. Before each load, and each turn of Produce, free memory is filled with page
 // cache. Otherwise a virtual machine must first get those pages back from its host. Before each
-// turn, all files are synced. That sync is not timed, and turns last seconds. So a write rate can
-// exceed what the disk sustains.
+// turn, all files are synced. That sync is not timed, and turns last seconds. So except in Upload
+// and Copy, a write rate can exceed what the disk sustains.
 //
 // Settings are the defaults, with these exceptions. Retention runs twice a second, and deletes
 // files after 100 ms. In Upload and Replay it waits 10 s, or Kafka would delete segments before it
 // has synced them. In Saturation, Steady and Java, min.insync.replicas is 3, so neither side
-// gains by dropping a follower. Every broker is also a controller. Kafka gets socket buffers that
+// gains by dropping a follower. In Compaction, the cleaners look for work every 10 ms.
+// Every broker is also a controller. Kafka gets socket buffers that
 // the kernel sizes, as Strandline's are, and G1 regions of 16 MB. Its heap has the start script's
 // 1 GB, which is most of its resident memory.
 //
@@ -94,8 +104,8 @@
 //   - BucketDefaults: a producer in each zone writes those JSON events to 30 partitions, together
 //     10 MB/s. A consumer of three partitions takes the latency from their timestamps. Bytes between
 //     zones are the brokers' own count, and all figures are for each byte of keys and values.
-//   - WritesBesideUploads: four connections write batches of 128 KB on a fixed schedule, to four
-//     partitions whose segments of 32 MiB are sealed together.
+//   - WritesBesideUploads: each partition's connection writes on a fixed schedule, and all segments are sealed
+//     together. Large has four partitions with segments of 32 MiB, and Small has 64 with segments of 1 MiB.
 //   - Mirror: 8 partitions hold uncompressed records of 1 kB.
 //   - Drain: one of four brokers is emptied of a topic with 12 partitions of three replicas.
 package cost

@@ -26,6 +26,7 @@ func (c *comparison) commitUnsynced(b *testing.B) {
 
 // commitEachRecord gives Strandline's offsets topic this flush.messages. Kafka keeps its default, and never syncs.
 func (c *comparison) commitEachRecord(b *testing.B, name string, flushMessages int64) {
+	warm := c.kafka.topics[jobsTopic] // both loads are the same for Kafka
 	steps := map[*side]step{}
 	for _, s := range c.sides() {
 		s.fillJobs(b)
@@ -35,6 +36,7 @@ func (c *comparison) commitEachRecord(b *testing.B, name string, flushMessages i
 	c.ours.setFlushMessages(b, "__consumer_offsets", flushMessages)
 	c.compare(b, workload{
 		name:      name,
+		warm:      warm,
 		topic:     jobsTopic,
 		step:      3 * time.Second,
 		round:     2 * time.Second,

@@ -2,6 +2,7 @@ package cost
 
 import (
 	"fmt"
+	"iter"
 	"math"
 	"os"
 	"slices"
@@ -18,16 +19,30 @@ import (
 	"strandline/integration/kit"
 )
 
-// Nothing writes to this topic while it is read, and retention deletes none of it.
-const storedTopic, storedBytes = "stored", 2e9
+// storedTopic is a topic that nothing writes to while it is read, and of which retention deletes nothing.
+type storedTopic struct {
+	name       string
+	partitions int
+	producer   rawProducer
+}
 
-func (c *comparison) ensureStored(b *testing.B) {
-	p := largeProducer(storedTopic)
+const storedBytes = 2e9
+
+func storedInOnePartition() storedTopic { return storedTopic{"stored", 1, largeProducer("stored")} }
+
+// storedInManyPartitions has small batches, as a producer makes that divides its records among many partitions.
+func storedInManyPartitions() storedTopic {
+	const name, partitions = "stored-in-many", 48
+	return storedTopic{name, partitions, smallBatchProducer(name, partitions)}
+}
+
+func (c *comparison) ensureStored(b *testing.B, topic storedTopic) {
+	p := topic.producer
 	p.bytesMax = scaled(storedBytes)
 	p.lasting = 5 * time.Minute
 	for _, s := range c.sides() {
-		if s.ensureTopic(b, storedTopic, 1, nil) {
-			_, _, err := p.run(s.leaders(b, storedTopic))
+		if s.ensureTopic(b, topic.name, int32(topic.partitions), nil) {
+			_, _, err := p.run(s.leaders(b, topic.name))
 			require.NoError(b, err)
 			unix.Sync()
 		}
@@ -35,16 +50,30 @@ func (c *comparison) ensureStored(b *testing.B) {
 }
 
 func (c *comparison) fetchCached(b *testing.B) {
-	c.ensureStored(b)
-	results := c.compare(b, workload{
-		name:      "fetch from the page cache",
-		topic:     storedTopic,
-		step:      2 * time.Second,
-		round:     2 * time.Second,
-		warmUpMax: 90 * time.Second,
-		run:       func(t *turn) error { return t.fetchRepeatedly(b, nil) },
+	c.fetchCachedOf(b, "fetch of 1 partition", storedInOnePartition())
+	c.fetchCachedOf(b, "fetch of 48 partitions", storedInManyPartitions())
+}
+
+func (c *comparison) fetchCachedOf(b *testing.B, name string, topic storedTopic) {
+	c.ensureStored(b, topic)
+	w := workload{
+		name:      name + ", shared cores",
+		topic:     topic.name,
+		step:      time.Second,
+		round:     time.Second,
+		warmUpMax: 60 * time.Second,
+		run:       func(t *turn) error { return t.fetchRepeatedly(b, topic, nil) },
 		units:     []string{unitRate, unitCPU},
-	})
+	}
+	c.warnOfDiskReads(c.compare(b, w))
+
+	defer c.separateCores(b)()
+	w.name = name + ", a core each"
+	w.warm = true
+	c.warnOfDiskReads(c.compare(b, w))
+}
+
+func (c *comparison) warnOfDiskReads(results map[*side]figures) {
 	for s, f := range results {
 		if most := slices.Max(f[unitDisk]); most > 1 {
 			c.warn("%s read %.0f %% of a round from the disk instead of the page cache.", s.name, most)
@@ -53,16 +82,17 @@ func (c *comparison) fetchCached(b *testing.B) {
 }
 
 func (c *comparison) catchUp(b *testing.B) {
-	c.ensureStored(b)
+	topic := storedInOnePartition()
+	c.ensureStored(b, topic)
 	results := c.compare(b, workload{
 		name:      "catch up from the disk",
-		topic:     storedTopic,
+		topic:     topic.name,
 		step:      time.Second,
 		round:     time.Second,
 		warmUpMax: 90 * time.Second,
-		run:       func(t *turn) error { return t.fetchRepeatedly(b, t.segments(b, storedTopic)) },
+		run:       func(t *turn) error { return t.fetchRepeatedly(b, topic, t.segments(b, topic.name)) },
 		after: func(t *turn) {
-			t.values[unitPlainRead] = 100 * t.values[unitRate] / plainRead(b, t.segments(b, storedTopic))
+			t.values[unitPlainRead] = 100 * t.values[unitRate] / plainRead(b, t.segments(b, topic.name))
 		},
 		units: []string{unitPlainRead, unitCPU},
 	})
@@ -75,7 +105,7 @@ func (c *comparison) catchUp(b *testing.B) {
 
 // fetchRepeatedly reads the whole topic until the turn is over. It drops the uncached files
 // from the page cache before each pass, while the clock stands still.
-func (t *turn) fetchRepeatedly(b *testing.B, uncached []string) error {
+func (t *turn) fetchRepeatedly(b *testing.B, topic storedTopic, uncached []string) error {
 	conn, err := dialRaw(t.leaderAddrs[0], t.lasting)
 	if err != nil {
 		return err
@@ -86,7 +116,7 @@ func (t *turn) fetchRepeatedly(b *testing.B, uncached []string) error {
 	for t.took < t.lasting {
 		dropFromCache(b, uncached)
 		began := time.Now()
-		bytes, err := fetchUpTo(conn, storedTopic, math.MaxInt64)
+		bytes, err := fetchUpTo(conn, topic.name, topic.partitions, math.MaxInt64)
 		if err != nil {
 			return err
 		}
@@ -97,30 +127,50 @@ func (t *turn) fetchRepeatedly(b *testing.B, uncached []string) error {
 	return nil
 }
 
-// fetchUpTo reads from the start to an offset, or to the high watermark. It asks for 1 MiB at a time, as consumers do by
-// default. A response has at most one whole batch. Any part of the next one does not count, because a consumer
-// discards it.
-func fetchUpTo(conn *rawConn, topic string, end int64) (bytes int, err error) {
-	for offset := int64(0); ; {
-		resp, err := conn.call(kit.Fetch(11, topic, 0, offset, mib))
+// fetchUpTo reads every partition from the start to an offset, or to the high watermark. It asks for 1 MiB of each and
+// 50 MiB in all, as consumers do by default.
+func fetchUpTo(conn *rawConn, topic string, partitions int, end int64) (bytes int, err error) {
+	req := kit.Fetch(11, topic, 0, 0, mib)
+	req.MaxBytes = 50 * mib
+	unread := slices.Repeat(req.Topics[0].Partitions, partitions)
+	for i := range unread {
+		unread[i].Partition = int32(i)
+	}
+	for len(unread) > 0 {
+		req.Topics[0].Partitions = unread
+		resp, err := conn.call(req)
 		if err != nil {
 			return 0, err
 		}
-		p := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
-		if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-			return 0, err
+		asked := unread
+		unread = nil
+		for i, p := range resp.(*kmsg.FetchResponse).Topics[0].Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				return 0, err
+			}
+			next := asked[i]
+			// There may be no batch, if a read of the tier has outlasted the fetch.
+			for batch := range wholeBatches(p.RecordBatches) {
+				bytes += len(batch)
+				next.FetchOffset = int64(batch.NextOffset())
+			}
+			if next.FetchOffset < min(end, p.HighWatermark) {
+				unread = append(unread, next)
+			}
 		}
-		if len(p.RecordBatches) == 0 {
-			continue // a read of the tier has outlasted the fetch
-		}
-		first, _, err := recordbatch.First(p.RecordBatches)
-		if err != nil {
-			return 0, err
-		}
-		bytes += len(first)
-		offset = int64(first.NextOffset())
-		if offset >= min(end, p.HighWatermark) {
-			return bytes, nil
+	}
+	return bytes, nil
+}
+
+// wholeBatches leaves out the part of a batch at the end, which a consumer discards.
+func wholeBatches(records []byte) iter.Seq[recordbatch.Batch] {
+	return func(yield func(recordbatch.Batch) bool) {
+		for len(records) > 0 {
+			batch, rest, err := recordbatch.First(records)
+			if err != nil || !yield(batch) {
+				return
+			}
+			records = rest
 		}
 	}
 }

@@ -27,17 +27,27 @@ type setup struct {
 	secured bool
 	// slowSyncs makes each sync take 2 ms.
 	slowSyncs bool
+	// manyPartitions is for loads that delete nothing. Kafka would pay for each check of their retention.
+	manyPartitions bool
+	// compacts has the cleaner look for work without delay.
+	compacts bool
 }
 
 var (
 	loneSetup       = &setup{name: "Lone", brokers: 1}
 	tieredSetup     = &setup{name: "Tiered", brokers: 1, tiered: true}
 	memoryTierSetup = &setup{name: "MemoryTier", brokers: 1, tiered: true, tierInMemory: true}
-	securedSetup    = &setup{name: "Secured", brokers: 3, secured: true}
-	slowSyncSetup   = &setup{name: "SlowSyncs", brokers: 3, slowSyncs: true}
+	securedSetup    = &setup{name: "Secured", brokers: 3, secured: true, manyPartitions: true}
+	slowSyncSetup   = &setup{name: "SlowSyncs", brokers: 3, slowSyncs: true, manyPartitions: true}
+	compactingSetup = &setup{name: "Compacting", brokers: 1, compacts: true}
+	restartingSetup = &setup{name: "Restarting", brokers: 1, manyPartitions: true}
+	pairSetup       = &setup{name: "Pair", brokers: 2}
 	trioSetup       = &setup{name: "Trio", brokers: 3}
 
-	setups = []*setup{securedSetup, tieredSetup, memoryTierSetup, loneSetup, slowSyncSetup, trioSetup}
+	setups = []*setup{
+		loneSetup, compactingSetup, pairSetup, restartingSetup, securedSetup, tieredSetup, memoryTierSetup, slowSyncSetup,
+		trioSetup,
+	}
 )
 
 // sharedSettings returns what both sides set.
@@ -60,9 +70,11 @@ func (s *setup) sharedSettings() map[string]string {
 		// The tier's writes delay the log's syncs. Kafka stops if it deletes a segment whose sync is still pending.
 		set["log.segment.delete.delay.ms"] = "10000"
 	}
-	if s.secured || s.slowSyncs {
-		// These loads delete nothing, and Kafka would pay for each check of their many partitions.
+	if s.manyPartitions {
 		delete(set, "log.retention.check.interval.ms")
+	}
+	if s.compacts {
+		set["log.cleaner.backoff.ms"] = "10"
 	}
 	return set
 }

@@ -105,8 +105,8 @@ func (s *side) leaders(b *testing.B, topic string) (addrs []string) {
 	return addrs
 }
 
-// leadersKnownTo returns nothing unless the broker answers, and lists all replicas as in sync.
-func (s *side) leadersKnownTo(n node, topic string) []string {
+// partitionsKnownTo returns nothing unless the broker answers.
+func partitionsKnownTo(n node, topic string) []kmsg.MetadataResponseTopicPartition {
 	conn, err := dialRaw(n.addr, 0)
 	if err != nil {
 		return nil
@@ -116,10 +116,15 @@ func (s *side) leadersKnownTo(n node, topic string) []string {
 	if err != nil {
 		return nil
 	}
-	partitions := kit.PartitionsOf(resp.(*kmsg.MetadataResponse), topic)
+	return kit.PartitionsOf(resp.(*kmsg.MetadataResponse), topic)
+}
+
+// leadersKnownTo returns nothing unless the broker lists all replicas as in sync.
+func (s *side) leadersKnownTo(n node, topic string) []string {
+	partitions := partitionsKnownTo(n, topic)
 	addrs := make([]string, len(partitions))
 	for _, p := range partitions {
-		if p.Leader < 1 || len(p.ISR) < len(s.nodes) {
+		if p.Leader < 1 || len(p.ISR) < len(p.Replicas) {
 			return nil
 		}
 		addrs[p.Partition] = s.nodes[p.Leader-1].addr
@@ -143,9 +148,14 @@ func (s *side) logStart(b *testing.B, topic string) int64 {
 	return slices.Min(offsets)
 }
 
+// folderOf returns the first broker's folder of partition 0.
+func (s *side) folderOf(topic string) string {
+	return filepath.Join(s.nodes[0].dir, "logs", topic+"-0")
+}
+
 // segments returns the first broker's files with the records of partition 0, oldest first.
 func (s *side) segments(b *testing.B, topic string) (paths []string) {
-	dir := filepath.Join(s.nodes[0].dir, "logs", topic+"-0")
+	dir := s.folderOf(topic)
 	for _, name := range slices.Sorted(maps.Keys(kit.Files(b, dir, ".log"))) {
 		paths = append(paths, filepath.Join(dir, name))
 	}

@@ -19,8 +19,8 @@ import (
 
 var kafkaLoads = flag.String("kafka.load", "", "the loads of BenchmarkKafka, separated by commas")
 
-// defaultLoads give the table in docs/performance.md, and take about half an hour.
-const defaultLoads = "Gzip,Upload,MemoryUpload,Replay,Production,Commit,UnsyncedCommit"
+// defaultLoads give the table in docs/performance.md, and must take under 45 minutes.
+const defaultLoads = "Fetch,Gzip,Compaction,Upload,MemoryUpload,Replay,Production,Commit,UnsyncedCommit,Copy,Start"
 
 // comparisonDiskBytes is more than the logs of both sides ever take together.
 const comparisonDiskBytes = 20e9
@@ -38,12 +38,15 @@ var parts = []part{
 	{"Fetch", loneSetup, (*comparison).fetchCached},
 	{"CatchUp", loneSetup, (*comparison).catchUp},
 	{"Gzip", loneSetup, (*comparison).gzip},
+	{"Compaction", compactingSetup, (*comparison).compaction},
 	{"Upload", tieredSetup, (*comparison).uploadToDisk},
 	{"MemoryUpload", memoryTierSetup, (*comparison).uploadToMemory},
 	{"Replay", tieredSetup, (*comparison).replay},
 	{"Production", securedSetup, (*comparison).production},
 	{"Commit", slowSyncSetup, (*comparison).commitSynced},
 	{"UnsyncedCommit", slowSyncSetup, (*comparison).commitUnsynced},
+	{"Copy", pairSetup, (*comparison).copyReplica},
+	{"Start", restartingSetup, (*comparison).startAfterKill},
 	{"Saturation", trioSetup, (*comparison).saturation},
 	{"Steady", trioSetup, (*comparison).steady},
 	{"Java", trioSetup, (*comparison).producerPerformance},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"golang.org/x/sys/unix"
 
 	"strandline/integration/kit"
 )
@@ -26,15 +27,16 @@ func (s *side) ensureTiered(b *testing.B, topic string, partitions int32, retain
 }
 
 func (c *comparison) uploadToDisk(b *testing.B) {
-	c.upload(b, "write and upload, tier on the log's disk")
+	c.upload(b, "write and upload, tier on the log's disk", unix.Sync)
 }
 
 func (c *comparison) uploadToMemory(b *testing.B) {
-	c.upload(b, "write and upload, both sides' tiers in memory")
+	c.upload(b, "write and upload, both sides' tiers in memory", func() {})
 }
 
-// upload counts a write only once it is in the tier, so no side gains by falling behind with its uploads.
-func (c *comparison) upload(b *testing.B, name string) {
+// upload counts a write only once it is in the tier, so no side gains by falling behind with its uploads. The clock
+// stops after finish. Kafka's directory store does not sync, so without a sync there it would leave half of its work.
+func (c *comparison) upload(b *testing.B, name string, finish func()) {
 	const topic, partitions = "uploaded", 4
 	producer := largeProducer(topic)
 	producer.connections = partitions
@@ -57,6 +59,7 @@ func (c *comparison) upload(b *testing.B, name string) {
 				return err
 			}
 			t.awaitActiveSegments(b, topic, (*kadm.Client).ListLatestRemoteOffsets)
+			finish()
 			t.took = time.Since(began)
 			return nil
 		},
@@ -114,7 +117,7 @@ func (c *comparison) replay(b *testing.B) {
 			}
 			defer conn.Close()
 			began := time.Now()
-			t.bytes, err = fetchUpTo(conn, topic, localStart[t.side])
+			t.bytes, err = fetchUpTo(conn, topic, 1, localStart[t.side])
 			t.took = time.Since(began)
 			return err
 		},

@@ -47,9 +47,13 @@ type workload struct {
 	refills bool
 	// step and round are the lengths of a turn, during the warm-up and after it.
 	step, round time.Duration
-	// warmUpMax bounds Kafka's warm-up. The bounds keep the default loads within half an hour.
+	// warmUpMax bounds Kafka's warm-up. The bounds keep the default loads within 45 minutes.
 	warmUpMax time.Duration
-	run       func(t *turn) error
+	// warm says that Kafka has just been warmed with the same requests.
+	warm bool
+	// before, if set, prepares each turn. Neither its time nor its CPU time counts.
+	before func(t *turn)
+	run    func(t *turn) error
 	// after, if set, adds values to a counted turn once its CPU time has been read.
 	after func(t *turn)
 	// units are the rows of the table.
@@ -70,6 +74,13 @@ type turn struct {
 	values     map[string]float64
 }
 
+// setDuration is for a turn that is one long operation.
+func (t *turn) setDuration(took time.Duration) {
+	t.operations = 1
+	t.took = took
+	t.values[unitSeconds] = took.Seconds()
+}
+
 // compare warms both sides, gives them turns, and adds the rows.
 func (c *comparison) compare(b *testing.B, w workload) map[*side]figures {
 	if testing.Short() {
@@ -78,7 +89,9 @@ func (c *comparison) compare(b *testing.B, w workload) map[*side]figures {
 		w.warmUpMax = 5 * time.Second
 	}
 	c.filler.fill(b) // not for each step, because it can take longer than a turn
-	c.warmKafka(b, w)
+	if !w.warm {
+		c.warmKafka(b, w)
+	}
 	c.warmStrandline(b, w)
 	results := map[*side]figures{}
 	starts := map[*side]int64{}
@@ -87,11 +100,6 @@ func (c *comparison) compare(b *testing.B, w workload) map[*side]figures {
 		starts[s] = s.logStart(b, w.topic)
 	}
 	for _, s := range c.inTurns(comparedRounds) {
-		unix.Sync()
-		if w.refills {
-			c.filler.fill(b)
-		}
-		c.settle(b)
 		for unit, value := range c.takeTurn(b, w, s, true) {
 			results[s].note(unit, value)
 		}
@@ -175,6 +183,7 @@ func (c *comparison) takeTurn(b *testing.B, w workload, s *side, counted bool) m
 			counted:     counted,
 			values:      map[string]float64{},
 		}
+		c.prepare(b, w, t)
 		err := c.measure(b, w, t)
 		if err == nil {
 			c.logf("%s, %s, %s: %s", w.name, s.name, phase, describeValues(t.values))
@@ -184,6 +193,21 @@ func (c *comparison) takeTurn(b *testing.B, w workload, s *side, counted bool) m
 		c.warn("%s: %s failed in a %s, and repeats the turn: %v", w.name, s.name, phase, err)
 		c.settle(b)
 	}
+}
+
+// prepare does the untimed work before a turn.
+func (c *comparison) prepare(b *testing.B, w workload, t *turn) {
+	if w.before != nil {
+		w.before(t)
+	}
+	if !t.counted {
+		return
+	}
+	unix.Sync()
+	if w.refills {
+		c.filler.fill(b)
+	}
+	c.settle(b)
 }
 
 // measure runs the load, and adds the values that every load has.

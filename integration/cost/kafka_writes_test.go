@@ -53,15 +53,21 @@ func largeProducer(topic string) rawProducer {
 	}
 }
 
-// replicatedProducer sends batches of 16 KiB, the default size of Java's producer. It has many
-// connections, because Kafka works on one request of each at a time.
-func replicatedProducer(perSecond float64) rawProducer {
+// smallBatchProducer sends batches of 16 KiB, the default size of Java's producer.
+func smallBatchProducer(topic string, connections int) rawProducer {
 	return rawProducer{
-		topic:       replicatedTopic,
+		topic:       topic,
 		batch:       randomBatch(150, 100),
-		connections: 48,
-		perSecond:   perSecond,
+		connections: connections,
+		lasting:     5 * time.Minute,
 	}
+}
+
+// replicatedProducer has many connections, because Kafka works on one request of each at a time.
+func replicatedProducer(perSecond float64) rawProducer {
+	p := smallBatchProducer(replicatedTopic, 48)
+	p.perSecond = perSecond
+	return p
 }
 
 func (c *comparison) produce(b *testing.B) {

@@ -17,19 +17,28 @@ import (
 var uploadsProcessors = flag.String("uploads.processors", "2",
 	"values of GOMAXPROCS, such as 4,8; each adds both builds to BenchmarkWritesBesideUploads")
 
-// releaseWithoutPace is release 0.11, which uploads each segment at full speed.
-const releaseWithoutPace = "4ba94bfe"
+// releaseWithSparesForAll is release 0.12, which gives spare processors to every upload.
+const releaseWithSparesForAll = "03051cac"
 
-const (
-	writtenPartitions     = 4
-	writtenSegmentBytes   = 32 * mib
-	writtenBytesPerSecond = 40e6
-	// writeTurn covers three waves of uploads, since the partitions seal together.
-	writeTurn = 12 * time.Second
-)
+// writeTurn covers three waves of uploads, since the partitions seal together.
+const writeTurn = 12 * time.Second
+
+// uploadLoad is a steady load of writes, and the segments that it fills.
+type uploadLoad struct {
+	name                     string
+	partitions, segmentBytes int
+	batchRecords             int // of 1 KB each
+	bytesPerSecond           float64
+}
+
+var uploadLoads = []uploadLoad{
+	{name: "Large", partitions: 4, segmentBytes: 32 * mib, batchRecords: 128, bytesPerSecond: 40e6},
+	{name: "Small", partitions: 64, segmentBytes: mib, batchRecords: 32, bytesPerSecond: 20e6},
+}
 
 // uploadSide is one broker of BenchmarkWritesBesideUploads.
 type uploadSide struct {
+	uploadLoad
 	name       string
 	build      string
 	processors string // GOMAXPROCS; "" leaves it to the broker
@@ -38,22 +47,28 @@ type uploadSide struct {
 }
 
 // BenchmarkWritesBesideUploads reports the latency of steady writes while their segments go to MinIO over TLS. This
-// tree takes turns with release 0.11, and with itself without uploads. All files are in memory, so no write waits for a
+// tree takes turns with release 0.12, and with itself without uploads. All files are in memory, so no write waits for a
 // disk.
 //
 //	make bench-uploads
 func BenchmarkWritesBesideUploads(b *testing.B) {
-	earlier, ok := kit.EarlierBuild(b, releaseWithoutPace)
+	for _, load := range uploadLoads {
+		b.Run(load.name, load.compare)
+	}
+}
+
+func (l uploadLoad) compare(b *testing.B) {
+	earlier, ok := kit.EarlierBuild(b, releaseWithSparesForAll)
 	require.True(b, ok, "run git fetch --unshallow")
 	sides := []uploadSide{
-		{name: "this", build: kit.Binary(b), tiered: true, figures: figures{}},
-		{name: "0.11", build: earlier, tiered: true, figures: figures{}},
-		{name: "this without uploads", build: kit.Binary(b), figures: figures{}},
+		{l, "this", kit.Binary(b), "", true, figures{}},
+		{l, "0.12", earlier, "", true, figures{}},
+		{l, "this without uploads", kit.Binary(b), "", false, figures{}},
 	}
 	for n := range strings.FieldsFuncSeq(*uploadsProcessors, func(r rune) bool { return r == ',' }) {
 		sides = append(sides,
-			uploadSide{"this with GOMAXPROCS=" + n, kit.Binary(b), n, true, figures{}},
-			uploadSide{"0.11 with GOMAXPROCS=" + n, earlier, n, true, figures{}})
+			uploadSide{l, "this with GOMAXPROCS=" + n, kit.Binary(b), n, true, figures{}},
+			uploadSide{l, "0.12 with GOMAXPROCS=" + n, earlier, n, true, figures{}})
 	}
 	b.Setenv("TMPDIR", "/dev/shm")
 	for round := range roundsOf(5) {
@@ -75,25 +90,25 @@ func (s uploadSide) takeTurn(b *testing.B) {
 	r.srv.Build = s.build
 	r.srv.Env("AWS_CA_BUNDLE="+store.CA.File, "GOMAXPROCS="+s.processors)
 	r.srv.MustStart()
-	r.create("steady", writtenPartitions, map[string]string{
+	r.create("steady", s.partitions, map[string]string{
 		"remote.storage.enable": strconv.FormatBool(s.tiered),
-		"segment.bytes":         strconv.Itoa(writtenSegmentBytes),
+		"segment.bytes":         strconv.Itoa(s.segmentBytes),
 	})
 	producer := rawProducer{
 		topic:       "steady",
-		batch:       randomBatch(128, 1000),
-		connections: writtenPartitions,
+		batch:       randomBatch(s.batchRecords, 1000),
+		connections: s.partitions,
 		lasting:     writeTurn,
-		perSecond:   writtenBytesPerSecond,
+		perSecond:   s.bytesPerSecond,
 	}
 	defer prepareLoad(b, 0)()
 	before := kit.ProcessOf(b, r.srv.Pid()).CPU
-	latencies, _, err := producer.run(slices.Repeat([]string{r.srv.Addr}, writtenPartitions))
+	latencies, _, err := producer.run(slices.Repeat([]string{r.srv.Addr}, s.partitions))
 	require.NoError(b, err)
 	cpu := kit.ProcessOf(b, r.srv.Pid()).CPU - before
 	if s.tiered {
 		uploaded := slices.DeleteFunc(store.Keys("tier"), func(key string) bool { return !strings.HasSuffix(key, ".seg") })
-		require.GreaterOrEqual(b, len(uploaded), 2*writtenPartitions, "the uploads keep up")
+		require.GreaterOrEqual(b, len(uploaded), 2*s.partitions, "the uploads keep up")
 	}
 	s.figures.note("p50-ms", latencies[len(latencies)/2])
 	s.figures.note("p99-ms", latencies[len(latencies)*99/100])
