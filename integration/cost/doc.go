@@ -29,7 +29,6 @@
 //     count before compression.
 //   - Upload: Four connections write 1 GB to four tiered partitions, in batches of 1 MiB. The
 //     clock runs until every sealed segment of 32 MiB is in the tier, and a sync has ended.
-//   - MemoryUpload: This is Upload with each side's tier in /dev/shm, and without the sync. The logs stay on the disk.
 //   - Replay: One connection reads 2 GB that are only in the tier, 1 MiB at a time.
 //   - Production: Three brokers use SASL_SSL and ACLs, among themselves too. Four idempotent
 //     producers together write 100 batches a second, each with 4 KiB of JSON in lz4. They choose
@@ -40,6 +39,7 @@
 //
 // These run only if LOAD names them:
 //
+//   - MemoryUpload: This is Upload with each side's tier in /dev/shm, and without the sync. The logs stay on the disk.
 //   - Saturation: 48 connections write batches of 16 KiB for 8 s, each with five in flight. Six
 //     partitions each retain 256 MiB, in segments of 32 MiB.
 //   - Failover: The leader gets SIGSTOP or SIGKILL. The clock runs until another broker
@@ -68,8 +68,9 @@
 // further warm-up, because Kafka's default session timeout of 9 s decides them.
 //
 // The sides take turns, in alternating order, while the other side idles. Each turn prints what
-// that idling cost. Before each load, and each turn of Produce, free memory is filled with page
-// cache. Otherwise a virtual machine must first get those pages back from its host. Before each
+// that idling cost. Before each load that writes much, and each turn of Produce, free memory
+// is filled with page cache.
+// Otherwise a virtual machine must first get those pages back from its host. Before each
 // turn, all files are synced. That sync is not timed, and turns last seconds. So except in Upload
 // and Copy, a write rate can exceed what the disk sustains.
 //

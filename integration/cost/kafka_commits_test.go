@@ -35,14 +35,15 @@ func (c *comparison) commitEachRecord(b *testing.B, name string, flushMessages i
 	require.NoError(b, steps[c.ours].repeat(b.Context(), &turn{})) // creates the offsets topic
 	c.ours.setFlushMessages(b, "__consumer_offsets", flushMessages)
 	c.compare(b, workload{
-		name:      name,
-		warm:      warm,
-		topic:     jobsTopic,
-		step:      3 * time.Second,
-		round:     2 * time.Second,
-		warmUpMax: 180 * time.Second,
-		run:       func(t *turn) error { return steps[t.side].repeat(b.Context(), t) },
-		units:     []string{unitEachSecond},
+		name:         name,
+		warm:         warm,
+		writesLittle: true,
+		topic:        jobsTopic,
+		step:         3 * time.Second,
+		round:        2 * time.Second,
+		warmUpMax:    180 * time.Second,
+		run:          func(t *turn) error { return steps[t.side].repeat(b.Context(), t) },
+		units:        []string{unitEachSecond},
 	})
 }
 

@@ -41,7 +41,7 @@ func (c *comparison) compaction(b *testing.B) {
 	pass := workload{
 		name:      "compaction, first pass",
 		topic:     compactedTopic,
-		warmUpMax: 80 * time.Second,
+		warmUpMax: 130 * time.Second,
 		before: func(t *turn) {
 			t.deleteTopics(b)
 			logs[t.side] = newKeyedLog(b, t.side)
@@ -59,7 +59,8 @@ func (c *comparison) compaction(b *testing.B) {
 	c.compare(b, pass)
 
 	pass.name = "compaction, later pass"
-	pass.warmUpMax = 30 * time.Second
+	pass.warmUpMax = 40 * time.Second
+	pass.writesLittle = true
 	pass.before = func(t *turn) {
 		changed := random.Perm(keys)[:keys/10]
 		logs[t.side].write(b, changed, keyedBatches(changed))

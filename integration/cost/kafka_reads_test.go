@@ -57,13 +57,14 @@ func (c *comparison) fetchCached(b *testing.B) {
 func (c *comparison) fetchCachedOf(b *testing.B, name string, topic storedTopic) {
 	c.ensureStored(b, topic)
 	w := workload{
-		name:      name + ", shared cores",
-		topic:     topic.name,
-		step:      time.Second,
-		round:     time.Second,
-		warmUpMax: 60 * time.Second,
-		run:       func(t *turn) error { return t.fetchRepeatedly(b, topic, nil) },
-		units:     []string{unitRate, unitCPU},
+		name:         name + ", shared cores",
+		topic:        topic.name,
+		step:         time.Second,
+		round:        time.Second,
+		warmUpMax:    60 * time.Second,
+		writesLittle: true,
+		run:          func(t *turn) error { return t.fetchRepeatedly(b, topic, nil) },
+		units:        []string{unitRate, unitCPU},
 	}
 	c.warnOfDiskReads(c.compare(b, w))
 

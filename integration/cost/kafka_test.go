@@ -20,7 +20,7 @@ import (
 var kafkaLoads = flag.String("kafka.load", "", "the loads of BenchmarkKafka, separated by commas")
 
 // defaultLoads give the table in docs/performance.md, and must take under 45 minutes.
-const defaultLoads = "Fetch,Gzip,Compaction,Upload,MemoryUpload,Replay,Production,Commit,UnsyncedCommit,Copy,Start"
+const defaultLoads = "Fetch,Gzip,Compaction,Upload,Replay,Production,Commit,UnsyncedCommit,Copy,Start"
 
 // comparisonDiskBytes is more than the logs of both sides ever take together.
 const comparisonDiskBytes = 20e9

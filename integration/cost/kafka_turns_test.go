@@ -45,6 +45,8 @@ type workload struct {
 	deletes bool
 	// refills has the page cache filled before each counted turn. It is for a load whose cost is mostly new pages.
 	refills bool
+	// writesLittle spares the first filling too, which would evict what the load reads.
+	writesLittle bool
 	// step and round are the lengths of a turn, during the warm-up and after it.
 	step, round time.Duration
 	// warmUpMax bounds Kafka's warm-up. The bounds keep the default loads within 45 minutes.
@@ -88,8 +90,12 @@ func (c *comparison) compare(b *testing.B, w workload) map[*side]figures {
 		w.round = time.Second
 		w.warmUpMax = 5 * time.Second
 	}
-	c.filler.fill(b) // not for each step, because it can take longer than a turn
-	if !w.warm {
+	if !w.writesLittle {
+		c.filler.fill(b) // not for each step, because it can take longer than a turn
+	}
+	if w.warm {
+		c.takeTurn(b, w, c.kafka, false)
+	} else {
 		c.warmKafka(b, w)
 	}
 	c.warmStrandline(b, w)
