@@ -18,8 +18,8 @@
 //   - Fetch: One connection reads 2 GB from the page cache for at least a second, and asks for 1 MiB of each partition.
 //     They are one partition in batches of 1 MiB, and then 48 in batches of 16 KiB. Each is read on shared cores, and
 //     with one core for the client and another for the broker.
-//   - Compaction: A first pass covers 2 million records of 125 bytes, with 400,000 random keys, in segments of 32 MiB. A
-//     later pass follows the change of a tenth of the keys. The clock runs from a lowering of
+//   - Compaction: A first pass covers 2 million records of 125 bytes, with 400,000 random keys, in segments of 32 MiB.
+//     A later pass follows the change of a tenth of the keys. The clock runs from a lowering of
 //     min.cleanable.dirty.ratio until the dead records have left the files. Both sides sync what they rewrite.
 //   - Copy: A second broker copies 1 GB in four partitions, in batches of 16 KiB and without a throttle. The clock runs
 //     from the reassignment until the ISR is whole and a sync has ended.
