@@ -96,7 +96,8 @@ func TestAVoterGivesUpItsBrokerRole(t *testing.T) {
 	})
 	require.Regexp(t, `Not healthy: node 1: process.roles lacks the broker role.*drain 1.*forget 1(?s).*3 of 3 voters`,
 		d.run("cluster status"))
-	d.fails(1, "cluster forget 1", "still has 3 replicas")
+	// The placement breaks ties at random, so node 1 has two to four replicas.
+	d.fails(1, "cluster forget 1", fmt.Sprintf("still has %d replicas", d.replicas()[0]))
 	require.Regexp(t, `keep it running.*log.retention.ms.*\n  strandline cluster forget 1`, d.run("cluster drain 1"))
 	d.awaitHealth()
 	out, warning, code := d.try("cluster forget 1")
