@@ -2,7 +2,8 @@
 // begin with the format check.
 //
 // Unit tests mostly compute and those of integration/ mostly wait, so both run at the
-// same time. The unit tests run with -short, beside two integration packages at a time.
+// same time. The unit tests run beside two integration packages at a time, and with -short
+// except in the set nightly.
 // In the set quick they use Go's test cache, unless -count=1 is given. The flag -race
 // reaches only the unit tests of concurrent packages, and -race=core only those of the
 // log, the metadata and the tier. The tests of integration/ drive a server process,

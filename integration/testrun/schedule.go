@@ -120,9 +120,11 @@ func cCompiler() string {
 }
 
 // unit runs unit tests with -short, which cuts the seeded loops. make test-long
-// runs them whole.
+// runs them whole. The set nightly names its tests because they are slow, and -short would skip some.
 func (r run) unit(j job) bool {
-	j.flags = append(j.flags, "-short")
+	if r.set != nightly {
+		j.flags = append(j.flags, "-short")
+	}
 	if r.set != quick {
 		j.flags = append(j.flags, "-count=1") // the cache does not know the tools
 	}
