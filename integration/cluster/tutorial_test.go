@@ -58,8 +58,9 @@ func TestTutorial(t *testing.T) {
 func TestReadmeReadsFromTheTier(t *testing.T) {
 	t.Parallel()
 	kit.Tool(t, "kcat")
-	line, err := exec.Command(kit.Tool(t, "make"), "-C", "../..", "-s", "-n", "-o", "build", "-o", "check-store", "run",
-		"BIN=bin/strandline").Output()
+	// Under make test-release, make inherits a flag that prints its directory, despite -s.
+	line, err := exec.Command(kit.Tool(t, "make"), "-C", "../..", "--no-print-directory", "-s", "-n",
+		"-o", "build", "-o", "check-store", "run", "BIN=bin/strandline").Output()
 	require.NoError(t, err)
 	clone, port := newClone(t), kit.FreePorts(t, 1)
 	broker := exec.Command("sh", "-c", fmt.Sprintf("exec %s --set listeners=PLAINTEXT://localhost:%d "+
