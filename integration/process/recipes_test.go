@@ -152,8 +152,8 @@ func TestCIJobRecipe(t *testing.T) {
 // `make run` must open the data of earlier releases, and show the backup as the manual's examples do.
 func TestMakeRunKeepsItsFoldersAndSettings(t *testing.T) {
 	t.Parallel()
-	line, err := exec.Command(kit.Tool(t, "make"), "-C", "../..", "-s", "-n", "-o", "build", "-o", "check-store", "run",
-		"BIN=strandline").Output()
+	line, err := exec.Command(kit.Tool(t, "make"), "-C", "../..", "--no-print-directory", "-s", "-n",
+		"-o", "build", "-o", "check-store", "run", "BIN=strandline").Output()
 	require.NoError(t, err)
 	cmd := exec.Command("sh", "-c", strings.TrimSpace(string(line))+" --check-config")
 	cmd.Dir = t.TempDir()
