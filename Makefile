@@ -38,7 +38,7 @@ endif
 
 ##@ Every day
 
-.PHONY: help build build-table check-store run cluster test test-rest test-table tools installed-linter check-format lint install docs clean
+.PHONY: help build build-table check-store run cluster test test-rest test-steady test-table tools installed-linter check-format lint install docs clean
 
 help:
 	@sed -nE 's/^##@ (.*)/@\1/p; s/^([a-z-]+):[^#]*## /  \1	/p' $(MAKEFILE_LIST) | tr @ '\n' | expand -t 27
@@ -76,6 +76,9 @@ test: build ## the quick loop, with only Go: gofmt, unit tests and a smoke test 
 
 test-rest: tools ## the integration suites, and the unit tests that need tools; a missing tool is a failure
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun rest $(TESTFLAGS)
+
+test-steady: ## repeat the tests that were added or changed since the last release, or SINCE=COMMIT, within FOR=5m; TESTFLAGS=./broker/... limits the packages
+	$(STATIC) $(GO) run ./integration/testrun steady '-since=$(SINCE)' $(if $(FOR),'-for=$(FOR)') $(TESTFLAGS)
 
 # The tests of table/ run the two binaries as make builds them.
 TABLE = TEST_STRANDLINE_BINARY='$(abspath $(BIN))' $(STATIC) $(GO) test -C table -count=1 -ldflags=-w

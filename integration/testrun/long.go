@@ -66,22 +66,28 @@ func findLongOnly(testFiles []string) (tests []string, _ error) {
 			}
 		}
 	}
-	reached := []string{"OnlyLong", "AllCases"}
-	for i := 0; i < len(reached); i++ {
-		for _, caller := range callers[reached[i]] {
-			if !slices.Contains(reached, caller) {
-				reached = append(reached, caller)
-			}
-		}
-	}
+	reached := withUsers([]string{"OnlyLong", "AllCases"}, callers)
 	tests = slices.DeleteFunc(reached, func(name string) bool { return !strings.HasPrefix(name, "Test") })
 	slices.Sort(tests)
 	return tests, nil
 }
 
-// namesIn returns every identifier of a function. A helper may be called, or be passed to t.Run.
-func namesIn(fn *ast.FuncDecl) (names []string) {
-	ast.Inspect(fn, func(n ast.Node) bool {
+// withUsers returns the names, and those of everything that uses one of them, directly or not.
+func withUsers(names []string, users map[string][]string) []string {
+	reached := slices.Clone(names)
+	for i := 0; i < len(reached); i++ {
+		for _, user := range users[reached[i]] {
+			if !slices.Contains(reached, user) {
+				reached = append(reached, user)
+			}
+		}
+	}
+	return reached
+}
+
+// namesIn returns every identifier of a declaration. A helper may be called, or be passed to t.Run.
+func namesIn(decl ast.Node) (names []string) {
+	ast.Inspect(decl, func(n ast.Node) bool {
 		if id, ok := n.(*ast.Ident); ok {
 			names = append(names, id.Name)
 		}

@@ -22,6 +22,9 @@
 // With -packages it runs nothing, and prints the packages that the set would test.
 //
 // With STRANDLINE_REQUIRE_TOOLS=1 every skip but that of kit.OnlyLong is a failure.
+//
+// With steady in place of a set, it repeats the tests that were added or changed since a commit.
+// changed.go finds them, repeats.go shares the time among them, and runner.go runs them.
 package main
 
 import (
@@ -50,6 +53,9 @@ package, -run or -skip, the choice is among all tests, not only the target's:
 var module = gomodule.Prefix
 
 func main() {
+	if len(os.Args) > 1 && os.Args[1] == "steady" {
+		os.Exit(steadyMain(os.Args[2:], os.Stdout))
+	}
 	r, err := parse(os.Args[1:])
 	if err != nil {
 		fmt.Println(usage)

@@ -78,8 +78,13 @@ type job struct {
 	packages   []string
 }
 
+// serverBuild returns the arguments of go that build the server for the integration tests.
+func serverBuild(binary string) []string {
+	return []string{"build", "-tags", "steps", "-ldflags=-w", "-o", binary, module + "cmd/strandline"}
+}
+
 func (r run) buildServer(binary string) bool {
-	cmd := exec.Command("go", "build", "-tags", "steps", "-ldflags=-w", "-o", binary, module+"cmd/strandline")
+	cmd := exec.Command("go", serverBuild(binary)...)
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stdout
 	err := cmd.Run()
