@@ -37,6 +37,8 @@ import (
 //   - Forwarded. For a bucket topic, this broker validates the batch and gives it to the forwarder. That writes it to
 //     the store, and sends the leader a reference. There it becomes another produceState, with inbound set.
 //
+// Whichever way a batch takes, the connection's refusedBatches learns of its refusal at once.
+//
 // The request's buffer is reused once the reader goes on, so a state that waits first detaches from it. With acks=0
 // nothing waits. A failure then closes the connection, which is the only signal that such a client gets.
 //
@@ -48,10 +50,14 @@ type produceState struct {
 	req         kmsg.ProduceRequest
 	resp        kmsg.ProduceResponse
 	pendingAcks []partitionAck
-	failed      bool
-	deniedCode  int16 // the error code for every partition, if the transactional id is denied
-	h           *Handler
-	call        call
+	// firstBatches are the sources whose first batch this request has stored.
+	firstBatches []batchSource
+	// abandonedConn says that a producer of this request has since used a newer connection.
+	abandonedConn bool
+	failed        bool
+	deniedCode    int16 // the error code for every partition, if the transactional id is denied
+	h             *Handler
+	call          call
 	// txn holds the transactional batches of a request with a transactional id.
 	txn map[cluster.TopicPartition]*txnBatch
 	// outbound holds the batches to forward for bucket topics. inbound is set if another broker forwarded this request.
@@ -83,6 +89,8 @@ func (p *produceState) returnToPool() {
 	}
 	clear(p.pendingAcks)
 	p.pendingAcks = p.pendingAcks[:0]
+	p.firstBatches = p.firstBatches[:0]
+	p.abandonedConn = false
 	p.failed = false
 	p.holding = false
 	p.h = nil
@@ -113,6 +121,9 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (DeferredR
 	held := h.appendAllBatches(p, img, c.holds.retryAppends())
 	p.began, p.appended = began, time.Now()
 	c.metFullDisk = len(held) > 0
+	if p.abandonedConn || c.refused.hasOverflowed() {
+		c.CloseAfterResponse = true
+	}
 	c.Quota.ChargeRequestTime()
 	if err := p.submitForward(ctx); err != nil {
 		p.returnToPool()
@@ -183,13 +194,12 @@ func (h *Handler) appendAllBatches(
 			result.Default()
 			result.Partition = from.Partitions[j].Partition
 			result.BaseOffset = int64(cluster.NoOffset)
+			at, records := partitionAck{topic: i, partition: j}, from.Partitions[j].Records
 			if code != codeNone {
 				result.ErrorCode = code
-				p.failed = true
-				h.cfg.Refusals.countCode(result.ErrorCode)
+				p.countRefusal(at, records)
 				continue
 			}
-			at, records := partitionAck{topic: i, partition: j}, from.Partitions[j].Records
 			tp := cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}
 			p.countTraffic(client, topic, tp, records)
 			full := diskFullPartitions[tp]
@@ -214,12 +224,18 @@ func (h *Handler) appendAllBatches(
 				p.pendingAcks = append(p.pendingAcks, at)
 			}
 			if result.ErrorCode != codeNone {
-				p.failed = true
-				h.cfg.Refusals.countCode(result.ErrorCode)
+				p.countRefusal(at, records)
 			}
 		}
 	}
 	return held
+}
+
+// countRefusal records a refusal that the connection's reader has decided.
+func (p *produceState) countRefusal(at partitionAck, records []byte) {
+	p.failed = true
+	p.h.cfg.Refusals.countCode(p.partitionResult(at).ErrorCode)
+	p.noteIfRefused(at, records)
 }
 
 // appendToPartition appends records to one partition and fills in its response entry. If the disk is full, it returns
@@ -264,7 +280,8 @@ func (h *Handler) appendToPartition(
 	}
 	var guard producerstate.VerificationGuard
 	set, out := p.checkRecordFormat(records)
-	if !set && out.code == codeNone && recordbatch.Batch(records).IsTransactional() {
+	transactional := !set && out.code == codeNone && recordbatch.Batch(records).IsTransactional()
+	if transactional {
 		guard, out = p.txnGuard(topic, result.Partition)
 	}
 	if out.code != codeNone {
@@ -275,21 +292,34 @@ func (h *Handler) appendToPartition(
 		result.ErrorCode = codeInvalidRequiredAcks
 		return nil, nil
 	}
-	var forwarded *partition.Forwarded
-	if p.inbound != nil {
-		forwarded = &p.inbound.batches[at.topic].Forwarded
-	}
-	var header [recordbatch.HeaderBytes]byte
-	copy(header[:], records)
-	res, ack, err := replica.Append(partition.AppendRequest{
+	return p.appendToReplica(replica, at, transactional, partition.AppendRequest{
 		Records:            records,
 		MessageSet:         set,
 		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
 		RequiredAcks:       p.req.Acks,
 		Origin:             partition.FromClient,
 		Guard:              guard,
-		Forwarded:          forwarded,
 	})
+}
+
+// appendToReplica is the end of appendToPartition. It adds to req what the connection knows of the batch.
+func (p *produceState) appendToReplica(
+	replica Partition, at partitionAck, transactional bool, req partition.AppendRequest,
+) (_ PendingAck, diskFullErr error) {
+	h, result, records := p.h, p.partitionResult(at), req.Records
+	if p.inbound != nil {
+		req.Forwarded = &p.inbound.batches[at.topic].Forwarded
+	}
+	if transactional && p.req.Version < produceAddsPartitionsVersion { // later, the epoch fences a late batch
+		req.Connection = p.call.Number
+	}
+	batch, sequenced := p.identifyBatch(at, records)
+	if sequenced {
+		req.RefusedSequence, req.BehindRefusal = p.call.refused.refusalBefore(batch)
+	}
+	var header [recordbatch.HeaderBytes]byte
+	copy(header[:], records)
+	res, ack, err := replica.Append(req)
 	if err != nil {
 		if isDiskFullError(err) {
 			copy(records, header[:]) // restore the header: Append may have set offset, epoch and time
@@ -302,6 +332,9 @@ func (h *Handler) appendToPartition(
 			}
 		}
 		return nil, nil
+	}
+	if sequenced {
+		p.noteStored(batch, res.FirstOfProducer, ack)
 	}
 	if hosted, ok := replica.(HostedPartition); ok && !res.Duplicate {
 		hosted.Traffic().In.Add(int64(len(records)))
@@ -338,7 +371,8 @@ var logStartRequest = partition.ListOffsetRequest{
 }
 
 // errorCarriesLogStart reports whether this error response carries the log start offset.
-// Clients use it to detect deleted records.
+// Clients use it to detect deleted records. UNKNOWN_PRODUCER_ID must not: Java and kafka-python could then number their
+// batches from 0 again under the same epoch.
 func errorCarriesLogStart(code int16) bool {
 	switch code {
 	case codeInvalidRecord, codeInvalidTimestamp, codeOutOfOrderSequence, codeInvalidProducerEpoch:
@@ -409,6 +443,10 @@ func (p *produceState) refuseBatch(at partitionAck, err error) {
 	result := p.partitionResult(at)
 	p.h.setProduceError(result, err)
 	switch {
+	case errors.Is(err, partition.ErrAbandonedConnection):
+		p.abandonedConn = true
+	case result.ErrorCode == codeUnknownProducerID && p.req.Version >= produceAddsPartitionsVersion:
+		result.ErrorCode = codeOutOfOrderSequence // Java would retry until its delivery timeout
 	case result.ErrorCode != codeUnknownServerError:
 	case errors.Is(err, partition.ErrBadCompression):
 		p.h.warnOfClient(&p.call, codeCorruptMessage, p.describeRefusal(&p.resp.Topics[at.topic], result))

@@ -71,12 +71,16 @@ func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, recor
 	if p.req.Version >= produceAddsPartitionsVersion {
 		prepared.Arrival.End = cluster.NoOffset
 	}
-	p.outbound.places = append(p.outbound.places, at)
-	p.outbound.batches = append(p.outbound.batches, forward.Batch{
+	batch := forward.Batch{
 		TP:        cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition},
 		Records:   prepared.Records,
 		Forwarded: partition.Forwarded{Arrival: prepared.Arrival},
-	})
+	}
+	if sequenced, ok := p.identifyBatch(at, records); ok {
+		batch.Order = forwardedOrder{&p.call.refused, sequenced}
+	}
+	p.outbound.places = append(p.outbound.places, at)
+	p.outbound.batches = append(p.outbound.batches, batch)
 }
 
 // submitForward passes the outbound batches to the forwarder. It blocks the connection while the forwarder's buffer is

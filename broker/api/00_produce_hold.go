@@ -172,6 +172,7 @@ func (q *diskFullQueue) retryAppends() map[cluster.TopicPartition]error {
 		if b.at.ack, blocked[tp] = q.h.appendToPartition(b.produce, b.topic, b.records, b.at); b.at.ack != nil {
 			b.produce.pendingAcks = append(b.produce.pendingAcks, b.at)
 		}
+		b.produce.noteIfRefused(b.at, b.records)
 		return blocked[tp] == nil
 	})
 	if len(q.batches) == 0 {
@@ -205,6 +206,7 @@ func (q *diskFullQueue) refuseAllLocked() {
 	for i := range q.batches {
 		b := &q.batches[i]
 		b.result().ErrorCode, b.result().ErrorMessage = codeNotEnoughReplicas, kmsg.StringPtr(b.cause.Error())
+		b.produce.noteIfRefused(b.at, b.records)
 	}
 	q.clearLocked()
 }

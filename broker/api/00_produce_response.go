@@ -107,6 +107,9 @@ func (p *produceState) awaitResults(ctx context.Context) error {
 			setTimedOut(result)
 		}
 	}
+	for _, source := range p.firstBatches {
+		p.call.refused.dropAcknowledged(source)
+	}
 	return p.awaitForwardedResults(ctx)
 }
 

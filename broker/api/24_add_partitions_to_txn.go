@@ -96,7 +96,7 @@ func (h *Handler) addOrVerifyPartitions(
 	}
 	p := txnProducer(t.ProducerID, t.ProducerEpoch)
 	if version < 4 {
-		err := h.cfg.Transactions.Add(ctx, t.TransactionalID, p, 0, partitions)
+		err := h.cfg.Transactions.Add(ctx, t.TransactionalID, p, 0, partitions, c.Number)
 		return slices.Repeat([]int16{h.txnErrorCode(t.TransactionalID, err, version >= 2)}, len(partitions))
 	}
 	codes = make([]int16, len(partitions))

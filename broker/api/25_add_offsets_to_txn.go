@@ -14,7 +14,7 @@ import (
 //
 // Versions: v2 adds the PRODUCER_FENCED error.
 func (h *Handler) addOffsetsToTxn(
-	ctx context.Context, _ call, req *kmsg.AddOffsetsToTxnRequest,
+	ctx context.Context, c call, req *kmsg.AddOffsetsToTxnRequest,
 ) *kmsg.AddOffsetsToTxnResponse {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
 	t, ok := h.awaitInternalTopic(ctx, groupsTopic, offsetsTopicSpec)
@@ -27,7 +27,7 @@ func (h *Handler) addOffsetsToTxn(
 		Partition: cluster.CoordinatorPartition(req.Group, int32(len(t.Partitions))),
 	}
 	err := h.cfg.Transactions.Add(ctx, req.TransactionalID, txnProducer(req.ProducerID, req.ProducerEpoch), 0,
-		[]txn.Partition{offsets})
+		[]txn.Partition{offsets}, c.Number)
 	resp.ErrorCode = h.txnErrorCode(req.TransactionalID, err, req.Version >= 2)
 	return resp
 }

@@ -73,6 +73,7 @@ const (
 	codeOperationNotAttempted      int16 = 55
 	codeKafkaStorageError          int16 = 56
 	codeLogDirNotFound             int16 = 57
+	codeUnknownProducerID          int16 = 59
 	codeNonEmptyGroup              int16 = 68
 	codeGroupIDNotFound            int16 = 69
 	codeFetchSessionIDNotFound     int16 = 70
@@ -146,6 +147,8 @@ var errorCodes = []struct {
 	{partition.ErrInvalidTimestamp, codeInvalidTimestamp},
 	{partition.ErrInvalidRecord, codeInvalidRecord},
 	{partition.ErrOutOfOrderSequence, codeOutOfOrderSequence},
+	// librdkafka then aborts and takes a new epoch. OUT_OF_ORDER_SEQUENCE_NUMBER would be fatal to it.
+	{partition.ErrSequenceReused, codeUnknownProducerID},
 	{partition.ErrInvalidProducerEpoch, codeInvalidProducerEpoch},
 	{partition.ErrInvalidTxnState, codeInvalidTxnState},
 	{partition.ErrCoordinatorFenced, codeCoordinatorFenced},
@@ -234,6 +237,7 @@ var errorCodes = []struct {
 	{txn.ErrNotCoordinator, codeNotCoordinator},
 	{txn.ErrCoordinatorLoading, codeCoordinatorLoadInProgress},
 	{txn.ErrCoordinatorNotAvailable, codeCoordinatorNotAvailable},
+	{txn.ErrAbandonedConnection, codeCoordinatorNotAvailable},
 
 	{fetchsession.ErrUnknownSession, codeFetchSessionIDNotFound},
 	{fetchsession.ErrInvalidEpoch, codeInvalidFetchSessionEpoch},

@@ -17,6 +17,8 @@ import (
 // Conn is the handlers' state for one connection. A DeferredResponse may read the fields
 // that never change. Only the connection's reader goroutine uses CloseAfterResponse.
 type Conn struct {
+	// Number is higher for each connection that the server accepts. It is 0 for requests that arrive otherwise.
+	Number uint64
 	// Listener is the name of the listener that accepted the connection.
 	Listener string
 	// Remote is the address of the client.
@@ -40,7 +42,7 @@ type Conn struct {
 	// data that they have.
 	Draining <-chan struct{}
 	// CloseAfterResponse is set by a handler. The server closes the connection after that response,
-	// so that the client asks another broker.
+	// so that the client connects again, or asks another broker.
 	CloseAfterResponse bool
 
 	// forwarded says that another broker has passed the request on, and has authorized it.
@@ -48,7 +50,9 @@ type Conn struct {
 
 	// holds has the batches that wait for disk space. It has its own lock, because deferred responses use it too.
 	holds diskFullQueue
-	gaps  refusalGaps
+	// refused decides which batches behind a refusal may be stored, and gaps which error the others get.
+	refused refusedBatches
+	gaps    refusalGaps
 	// memoryWait is about the current produce request, and metFullDisk about the one before it.
 	memoryWait  memoryWait
 	metFullDisk bool

@@ -11,13 +11,27 @@ import (
 
 // Transactions is this broker's transaction coordinator. A call returns once its
 // record is committed. Errors are those of package txn. version is the transaction
-// version that the request follows.
+// version that the request follows, and connection its Conn.Number.
 type Transactions interface {
 	txnroute.Coordinator
 	// Init and End return the id and epoch to continue with, or txn.NoProducer.
 	Init(ctx context.Context, id string, p txn.Producer, timeoutMs int32) (txn.Producer, error)
-	End(ctx context.Context, id string, p txn.Producer, version int16, commit bool) (txn.Producer, error)
-	Add(ctx context.Context, id string, p txn.Producer, version int16, partitions []txn.Partition) error
+	End(
+		ctx context.Context,
+		id string,
+		p txn.Producer,
+		version int16,
+		commit bool,
+		connection uint64,
+	) (txn.Producer, error)
+	Add(
+		ctx context.Context,
+		id string,
+		p txn.Producer,
+		version int16,
+		partitions []txn.Partition,
+		connection uint64,
+	) error
 	Describe(ctx context.Context, id string) (txn.Metadata, error)
 	List(ctx context.Context, filter txn.Filter) ([]txn.Listing, error)
 }
@@ -33,11 +47,11 @@ func (noTransactions) Init(context.Context, string, txn.Producer, int32) (txn.Pr
 	return txn.NoProducer, txn.ErrNotCoordinator
 }
 
-func (noTransactions) End(context.Context, string, txn.Producer, int16, bool) (txn.Producer, error) {
+func (noTransactions) End(context.Context, string, txn.Producer, int16, bool, uint64) (txn.Producer, error) {
 	return txn.NoProducer, txn.ErrNotCoordinator
 }
 
-func (noTransactions) Add(context.Context, string, txn.Producer, int16, []txn.Partition) error {
+func (noTransactions) Add(context.Context, string, txn.Producer, int16, []txn.Partition, uint64) error {
 	return txn.ErrNotCoordinator
 }
 

@@ -117,6 +117,9 @@
 //     belongs to a later transaction of that producer.
 //   - P24 Damage in a segment leaves the replica online. Its offsets are read from the tier if that has
 //     them, and give an error otherwise.
+//   - P25 A batch behind a refused one is appended only if the log's sequence numbers show that no batch of its
+//     producer or its transaction is missing.
+//   - P26 A batch with a Connection is not appended once its producer has been served here on a newer one.
 //
 // # Errors
 //

@@ -40,6 +40,7 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 	if err != nil {
 		return AppendResult{}, nil, err
 	}
+	result.FirstOfProducer = p.checks.noteServed(&req, result.BaseOffset)
 	result.Upgraded, result.Recompressed = form.upgraded, form.recompressed
 	return result, p.afterAppend(req, result, rolled, settings), nil
 }

@@ -50,7 +50,7 @@ func (pc *producerChecks) checkProducers(
 			err = pc.log.Producers().CheckFromCoordinator(b)
 		}
 		if err == nil && req.Origin == FromClient && !verdict.Duplicate {
-			err = pc.checkForwardedOrder(req, b)
+			err = pc.checkOrder(req, b)
 		}
 		if err == nil && b.IsTransactional() && !verdict.Duplicate {
 			err = pc.checkTxn(req, b, settings)
@@ -60,6 +60,34 @@ func (pc *producerChecks) checkProducers(
 		}
 	}
 	return verdict, nil
+}
+
+// checkOrder refuses a client's batch that may have arrived too early or too late.
+func (pc *producerChecks) checkOrder(req *AppendRequest, b recordbatch.Batch) error {
+	if req.BehindRefusal {
+		if err := pc.log.Producers().CheckBehindRefusal(b, req.RefusedSequence); err != nil {
+			return err
+		}
+	}
+	if req.Connection != 0 {
+		if err := pc.log.Producers().CheckConnection(b, req.Connection); err != nil {
+			return err
+		}
+	}
+	return pc.checkForwardedOrder(req, b)
+}
+
+// noteServed must follow an append or a duplicate, whose first offset is base. It returns
+// AppendResult.FirstOfProducer.
+func (pc *producerChecks) noteServed(req *AppendRequest, base cluster.Offset) (first bool) {
+	b, _, err := recordbatch.First(req.Records)
+	if err != nil || req.Origin != FromClient || !b.HasProducerID() {
+		return false
+	}
+	if req.Connection != 0 {
+		pc.log.Producers().NoteConnection(b.ProducerID(), req.Connection)
+	}
+	return pc.log.Producers().IsOldestBatch(b.ProducerID(), base)
 }
 
 // checkForwardedOrder refuses a bucket topic's batch that may have arrived out of order (P17, P18).
@@ -103,7 +131,7 @@ func (pc *producerChecks) mapProducerStateError(err error) error {
 		return classifyError(pc.name, ErrInvalidTxnState, err)
 	case errors.Is(err, producerstate.ErrCoordinatorFenced):
 		return classifyError(pc.name, ErrCoordinatorFenced, err)
-	case errors.Is(err, producerstate.ErrSendAgain), errors.Is(err, ErrTxnChanged):
+	case errors.Is(err, ErrSendAgain), errors.Is(err, ErrSequenceReused), errors.Is(err, ErrTxnChanged):
 		return fmt.Errorf("%s: %w", pc.name, err)
 	case errors.Is(err, producerstate.ErrUnverified):
 		return classifyError(pc.name, ErrUnverified, err)

@@ -46,13 +46,12 @@ func TestAVerificationExpires(t *testing.T) {
 	require.ErrorIs(t, late(), ErrUnverified)
 }
 
-func TestARetryAfterItsMarkerIsStillADuplicate(t *testing.T) {
+func TestARetryAfterItsMarkerIsNoDuplicate(t *testing.T) {
 	f := leadAlone(t, testSettings())
 	retry := arrive(t, f.p, f.batch(1, idempotent(0, 0, 0), inTxn))
 	require.NoError(t, retry(f.p))
 	mustMark(t, f.p, Marker{})
-	f.p.SetConfig(verifying())
-	require.NoError(t, retry(f.p))
+	require.ErrorIs(t, retry(f.p), ErrSequenceReused)
 	require.EqualValues(t, 2, f.p.LogEndOffset())
 }
 
@@ -126,4 +125,25 @@ func TestProducersAreRememberedForTheTopicsExpiration(t *testing.T) {
 	require.Len(t, last, 3, "compaction keeps their last batches")
 	_, highest := f.p.HighestEpochAndProducerID(9)
 	require.EqualValues(t, 7, highest)
+}
+
+func TestWhatAnAppendSaysOfItsConnection(t *testing.T) {
+	f := leadAlone(t, testSettings())
+	send := func(sequence int32, req AppendRequest) (AppendResult, error) {
+		req.Records = f.batch(1, idempotent(0, 0, sequence))
+		req.CurrentLeaderEpoch = cluster.NoLeaderEpoch
+		res, _, err := f.p.Append(req)
+		return res, err
+	}
+	_, err := send(1, AppendRequest{BehindRefusal: true})
+	require.ErrorIs(t, err, ErrSendAgain, "P25")
+	for _, sequence := range []int32{0, 1, 0} {
+		res, err := send(sequence, AppendRequest{Connection: 2})
+		require.NoError(t, err)
+		require.Equal(t, sequence == 0, res.FirstOfProducer)
+	}
+	_, err = send(2, AppendRequest{Connection: 1})
+	require.ErrorIs(t, err, ErrAbandonedConnection, "P26")
+	_, err = send(2, AppendRequest{})
+	require.NoError(t, err)
 }

@@ -39,6 +39,13 @@ type AppendRequest struct {
 	TxnVersion int16
 	// Guard comes from BeginVerification, if Records is a transactional batch.
 	Guard producerstate.VerificationGuard
+	// BehindRefusal says that the batch in Records follows a refused one on its connection. RefusedSequence is the first
+	// sequence number of that one (P25).
+	BehindRefusal   bool
+	RefusedSequence int32
+	// Connection numbers the connection of the batch in Records. Newer ones have higher numbers, and 0 is not checked
+	// (P26).
+	Connection uint64
 	// Forwarded is set if Records comes from Prepare.
 	Forwarded *Forwarded
 	// ends, if set, is the transaction that the marker in Records must find unchanged.
@@ -53,6 +60,8 @@ type AppendResult struct {
 	LogStartOffset cluster.Offset
 	LeaderEpoch    cluster.LeaderEpoch
 	Duplicate      bool // the batch had been appended before
+	// FirstOfProducer says that the partition knows no earlier batch of this client's producer.
+	FirstOfProducer bool
 	// Upgraded counts the records that were converted from an old message format. Recompressed counts the records that
 	// were recompressed with the topic's codec.
 	Upgraded, Recompressed int

@@ -85,6 +85,7 @@ func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 	c.lastUsed.Store(time.Now().UnixNano())
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.info = api.Conn{
+		Number:    s.accepted.Add(1),
 		Listener:  listener,
 		Remote:    nc.RemoteAddr().String(),
 		Principal: api.Anonymous,

@@ -7,6 +7,7 @@ import (
 	"net"
 	"runtime/pprof"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -36,6 +37,8 @@ type Server struct {
 	gate    *wire.DiskReadLimiter
 	budget  *budget.Budget // nil: unlimited
 	clients *clients.Table
+	// accepted numbers the connections of all listeners.
+	accepted atomic.Uint64
 
 	// ctx is cancelled to abort all connections. draining is closed to make them finish
 	// their requests in flight.

@@ -27,6 +27,8 @@ var (
 var (
 	// ErrConcurrent: the markers of the previous transaction are still being written.
 	ErrConcurrent = errors.New("the previous transaction is still completing")
+	// ErrAbandonedConnection: the request may be a late one of an earlier transaction. It may succeed on a new connection.
+	ErrAbandonedConnection = errors.New("the producer has since used a newer connection")
 	// ErrNotCoordinator: another broker coordinates the transactional id.
 	ErrNotCoordinator = errors.New("not the coordinator of the transactional id")
 	// ErrCoordinatorLoading: this broker is about to coordinate the transactional id.

@@ -16,6 +16,8 @@ type TransitionEnv struct {
 	FreshID cluster.ProducerID
 	// FirstCurrentID is the lowest producer id whose state cannot have gone back in time, as after a restore of disks.
 	FirstCurrentID cluster.ProducerID
+	// OlderConnection says that the ongoing transaction was served on a newer connection than the request's.
+	OlderConnection bool
 }
 
 // predatesRestore reports whether a producer id may have used later epochs than its state shows. Partitions would drop
@@ -147,6 +149,10 @@ func (m Metadata) End(env TransitionEnv, p Producer, version int16, commit bool)
 		return step
 	case m.State != Ongoing:
 		return m.unchangedResult(ErrInvalidState)
+	// Transactions of this version share an epoch. The request may have been held up while the client repeated it, and
+	// would then end the next transaction halfway (KAFKA-17754).
+	case env.OlderConnection:
+		return m.unchangedResult(ErrAbandonedConnection)
 	}
 	return m.withDecision(version, commit).changedResult(env)
 }

@@ -26,6 +26,9 @@ const (
 // transition applies one request to a transactional id's state.
 type transition func(txn.Metadata, txn.TransitionEnv) txn.Result
 
+// noConnection is the connection of a call that X5 does not concern.
+const noConnection = 0
+
 // Phases of a call.
 const (
 	running int32 = iota
@@ -35,11 +38,13 @@ const (
 
 // call is a request that is queued or running on a shard, with the channel for its result.
 type call struct {
-	id      string
-	apply   transition
-	freshID cluster.ProducerID
-	phase   atomic.Int32
-	done    chan txn.Result // capacity 1, so the shard never blocks
+	id    string
+	apply transition
+	// connection numbers the client's connection, or is noConnection.
+	connection uint64
+	freshID    cluster.ProducerID
+	phase      atomic.Int32
+	done       chan txn.Result // capacity 1, so the shard never blocks
 }
 
 func newCall(id string, apply transition) *call {
@@ -48,14 +53,19 @@ func newCall(id string, apply transition) *call {
 
 // runTransition runs a transition on the id's shard and returns the committed state. With an error,
 // it returns txn.UnknownMetadata.
-func (c *Coordinator) runTransition(ctx context.Context, id string, apply transition) (txn.Metadata, error) {
-	step := c.submit(ctx, newCall(id, apply))
+func (c *Coordinator) runTransition(
+	ctx context.Context, id string, connection uint64, apply transition,
+) (txn.Metadata, error) {
+	first := newCall(id, apply)
+	first.connection = connection
+	step := c.submit(ctx, first)
 	if errors.Is(step.Err, txn.ErrNeedProducerID) {
 		fresh, err := c.cfg.NewProducerID(ctx) // may ask the controller, so not on the shard
 		if err != nil {
 			return txn.UnknownMetadata(), fmt.Errorf("%w: no producer id: %s", txn.ErrCoordinatorLoading, err.Error())
 		}
 		again := newCall(id, apply)
+		again.connection = connection
 		again.freshID = fresh
 		step = c.submit(ctx, again)
 	}

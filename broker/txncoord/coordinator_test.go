@@ -71,7 +71,7 @@ func TestAnswersAndMarkersWaitForTheCommit(t *testing.T) {
 		require.ErrorIs(t, k.add("x", p), txn.ErrCoordinatorNotAvailable)
 		retried := k.waiting(func() error { return k.add("x", p) })
 		ended := k.waiting(func() error {
-			_, err := k.End(t.Context(), "x", p, 0, true)
+			_, err := k.End(t.Context(), "x", p, 0, true, 0)
 			return err
 		})
 		require.Len(t, k.written(), 1)
@@ -97,7 +97,7 @@ func TestTheNextCoordinatorCompletesADecision(t *testing.T) {
 		require.ErrorIs(t, err, txn.ErrCoordinatorLoading, "the image names this broker")
 
 		early := k.waiting(func() error {
-			again, err := k.End(t.Context(), "x", p, txn.Version2, true)
+			again, err := k.End(t.Context(), "x", p, txn.Version2, true, 0)
 			assert.Equal(t, next, again)
 			return err
 		})
@@ -135,7 +135,7 @@ func TestRefusedAppendsChangeNothingAndAreRepeated(t *testing.T) {
 		release()
 		_, err := k.Init(t.Context(), "open", txn.NoProducer, 1000)
 		require.ErrorIs(t, err, txn.ErrCoordinatorNotAvailable)
-		_, err = k.End(t.Context(), "open", p, 0, true)
+		_, err = k.End(t.Context(), "open", p, 0, true, 0)
 		require.ErrorIs(t, err, txn.ErrCoordinatorNotAvailable)
 		require.Equal(t, txn.Ongoing, k.after(2*time.Minute, "open"))
 		require.Equal(t, txn.PrepareCommit, k.after(0, "decided"))
@@ -166,7 +166,7 @@ func TestTimeouts(t *testing.T) {
 				p := k.begin("x")
 				k.after(30*time.Second, "x")
 				k.skew.Store(int64(row.jump))
-				require.NoError(t, k.Add(t.Context(), "x", p, 0, []txn.Partition{{Topic: "later"}}))
+				require.NoError(t, k.Add(t.Context(), "x", p, 0, []txn.Partition{{Topic: "later"}}, 0))
 				if row.failover {
 					k.elect(1)
 				}
@@ -196,10 +196,10 @@ func TestTheLargestTransactionCanEnd(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
 		p, err := k.Init(t.Context(), "x", txn.NoProducer, 1000)
 		require.NoError(t, err)
-		err = k.Add(t.Context(), "x", p, 0, []txn.Partition{{Topic: fmt.Sprintf("%065200d", 0)}})
+		err = k.Add(t.Context(), "x", p, 0, []txn.Partition{{Topic: fmt.Sprintf("%065200d", 0)}}, 0)
 		require.NoError(t, err)
 		for i := int32(0); err == nil; i++ {
-			err = k.Add(t.Context(), "x", p, 0, []txn.Partition{{Topic: "t", Partition: i}})
+			err = k.Add(t.Context(), "x", p, 0, []txn.Partition{{Topic: "t", Partition: i}}, 0)
 		}
 		require.ErrorIs(t, err, coordruntime.ErrTooLarge)
 		k.commit("x", p)

@@ -25,6 +25,8 @@
 //     therefore leaves nothing to undo.
 //   - X4 A waiting request never runs after it has been answered with
 //     txn.ErrConcurrent.
+//   - X5 Under the older protocol, no request ends a transaction that this shard has
+//     served on a newer connection. A new shard knows no connections.
 //
 // # Errors
 //

@@ -184,11 +184,11 @@ func (k *kit) begin(id string) txn.Producer {
 }
 
 func (k *kit) add(id string, p txn.Producer) error {
-	return k.Add(k.t.Context(), id, p, txn.Version2, both)
+	return k.Add(k.t.Context(), id, p, txn.Version2, both, 0)
 }
 
 func (k *kit) commit(id string, p txn.Producer) txn.Producer {
-	p, err := k.End(k.t.Context(), id, p, txn.Version2, true)
+	p, err := k.End(k.t.Context(), id, p, txn.Version2, true, 0)
 	require.NoError(k.t, err)
 	return p
 }

@@ -20,17 +20,18 @@ func (c *Coordinator) Init(ctx context.Context, id string, p txn.Producer, timeo
 		return txn.NoProducer, fmt.Errorf("%w: %d ms, and transaction.max.timeout.ms is %d",
 			txn.ErrInvalidTimeout, timeoutMs, longest.Milliseconds())
 	}
-	m, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
+	m, err := c.runTransition(ctx, id, noConnection, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
 		return m.Init(env, p, timeoutMs)
 	})
 	return m.ClientProducer(), err
 }
 
-// Add adds partitions to the producer's transaction.
+// Add adds partitions to the producer's transaction. connection numbers the client's connection: newer ones have
+// higher numbers, and 0 is not checked (X5).
 func (c *Coordinator) Add(
-	ctx context.Context, id string, p txn.Producer, version int16, partitions []txn.Partition,
+	ctx context.Context, id string, p txn.Producer, version int16, partitions []txn.Partition, connection uint64,
 ) error {
-	_, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
+	_, err := c.runTransition(ctx, id, connection, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
 		return m.Add(env, p, version, partitions)
 	})
 	return err
@@ -40,12 +41,17 @@ func (c *Coordinator) Add(
 // returns nil if the producer may write to all of them, and otherwise one result per partition.
 func (c *Coordinator) Verify(ctx context.Context, v txnroute.Verification) []error {
 	p := txn.Producer{ID: v.ProducerID, Epoch: v.ProducerEpoch}
-	m, err := c.runTransition(ctx, v.TransactionalID, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
-		if v.Add {
-			return m.Add(env, p, txn.Version2, v.Partitions)
-		}
-		return m.Verify(p)
-	})
+	m, err := c.runTransition(
+		ctx,
+		v.TransactionalID,
+		noConnection,
+		func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
+			if v.Add {
+				return m.Add(env, p, txn.Version2, v.Partitions)
+			}
+			return m.Verify(p)
+		},
+	)
 	if err == nil {
 		err = txn.ErrAbortable
 	}
@@ -63,11 +69,11 @@ func (c *Coordinator) Verify(ctx context.Context, v txnroute.Verification) []err
 }
 
 // End commits or aborts the producer's transaction. It returns once the decision is committed; the markers are written
-// in the background.
+// in the background. connection is as for Add.
 func (c *Coordinator) End(
-	ctx context.Context, id string, p txn.Producer, version int16, commit bool,
+	ctx context.Context, id string, p txn.Producer, version int16, commit bool, connection uint64,
 ) (txn.Producer, error) {
-	m, err := c.runTransition(ctx, id, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
+	m, err := c.runTransition(ctx, id, connection, func(m txn.Metadata, env txn.TransitionEnv) txn.Result {
 		return m.End(env, p, version, commit)
 	})
 	return m.ClientProducer(), err

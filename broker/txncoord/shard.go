@@ -27,9 +27,12 @@ type shard struct {
 	open       map[string]openTxn // by transactional id; follows the committed records (X3)
 	completing int                // how many open transactions wait for their markers
 	parked     map[string][]*call
-	checkAt    time.Time // next check for timeouts; zero while no transaction is ongoing
-	sweepAt    time.Time // next sweep for expired transactional ids
-	sweepFrom  []byte    // the key at which the sweep continues
+	// connections has the newest connection on which each open transaction was served. Unlike open, it follows the
+	// records that are not committed yet, because the next call may run before they are.
+	connections map[string]uint64
+	checkAt     time.Time // next check for timeouts; zero while no transaction is ongoing
+	sweepAt     time.Time // next sweep for expired transactional ids
+	sweepFrom   []byte    // the key at which the sweep continues
 }
 
 // openTxn is a transaction that is ongoing or completing.
@@ -40,7 +43,14 @@ type openTxn struct {
 }
 
 func (c *Coordinator) newShard(partition int32, epoch cluster.LeaderEpoch) coordruntime.Machine {
-	return &shard{c: c, partition: partition, epoch: epoch, open: map[string]openTxn{}, parked: map[string][]*call{}}
+	return &shard{
+		c:           c,
+		partition:   partition,
+		epoch:       epoch,
+		open:        map[string]openTxn{},
+		parked:      map[string][]*call{},
+		connections: map[string]uint64{},
+	}
 }
 
 // Load finds the open transactions, and resumes writing markers for those in PrepareCommit or PrepareAbort.
@@ -90,11 +100,13 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Result {
 	img := s.c.cfg.Image()
 	version, _ := img.TransactionVersion()
 	step := c.apply(m, txn.TransitionEnv{
-		Now:            s.c.cfg.Expiry.Stamp(),
-		Version:        int16(version),
-		FreshID:        c.freshID,
-		FirstCurrentID: img.FirstProducerIDSinceRestore(),
+		Now:             s.c.cfg.Expiry.Stamp(),
+		Version:         int16(version),
+		FreshID:         c.freshID,
+		FirstCurrentID:  img.FirstProducerIDSinceRestore(),
+		OlderConnection: c.connection != noConnection && c.connection < s.connections[c.id],
 	})
+	s.noteConnection(c, step)
 	if step.Changed {
 		tx.Append(coordruntime.Record{Key: key, Value: step.Next.Value()})
 		if step.Next.State == txn.Ongoing {
@@ -107,6 +119,9 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Result {
 		if err != nil {
 			step = txn.Result{Err: toTxnError(err)}
 			s.failParked(c.id, step.Err) // parked calls may wait for a decision that was not stored
+			if _, open := s.open[c.id]; !open {
+				delete(s.connections, c.id)
+			}
 		} else if step.Changed {
 			s.trackTransaction(now, c.id, step.Next)
 		}
@@ -115,6 +130,17 @@ func (s *shard) run(now time.Time, tx *coordruntime.Tx, c *call) txn.Result {
 		}
 	})
 	return step
+}
+
+// noteConnection records the connection of an accepted call, until its transaction is complete (X5). A new epoch
+// completes the transaction first, so the note is always about the current producer.
+func (s *shard) noteConnection(c *call, step txn.Result) {
+	switch {
+	case !step.Next.State.IsOpen():
+		delete(s.connections, c.id)
+	case step.Err == nil && c.connection > s.connections[c.id]:
+		s.connections[c.id] = c.connection
+	}
 }
 
 // trackTransaction updates the open transactions from a committed record. If that begins a

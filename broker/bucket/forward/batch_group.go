@@ -170,7 +170,8 @@ func (f *Forwarder) sendToLeadersLocked(p *PendingWrite) {
 	for i := range p.items {
 		switch it, leader := &p.items[i], leaderFor(img, p.items[i].TP, f.cfg.Self); {
 		case it.finished:
-		case dropped || leader == cluster.NoBroker || it.wouldOvertakeEarlierBatch(leader):
+		case dropped || leader == cluster.NoBroker || it.wouldOvertakeEarlierBatch(leader),
+			it.Order != nil && !it.Order.MaySend():
 			it.finishLocked(Result{Err: ErrNoLeader})
 		default:
 			it.leader, byLeader[leader] = leader, append(byLeader[leader], it)

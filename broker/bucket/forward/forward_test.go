@@ -333,3 +333,28 @@ func FuzzForwardedProduce(f *testing.F) {
 		}
 	})
 }
+
+// afterNoFailure is an Order that sends nothing once a batch has failed.
+type afterNoFailure struct{ failures []Result }
+
+func (o *afterNoFailure) MaySend() bool   { return len(o.failures) == 0 }
+func (o *afterNoFailure) Failed(r Result) { o.failures = append(o.failures, r) }
+
+func TestAnOrderHoldsABatchBackAndLearnsOfEachFailure(t *testing.T) {
+	bubble(t, options{}, func(w *world) {
+		l, order := w.stream(1), new(afterNoFailure)
+		submit := func(name string, partition int32) Result {
+			write := request(name, partition)
+			write.Batches[0].Order = order
+			p, err := l.Submit(write, oneBatch)
+			require.NoError(w, err)
+			return outcome(p)
+		}
+		require.Zero(w, submit("a", 1))
+		require.ErrorIs(w, submit("b", 99).Err, ErrNoLeader)
+		require.ErrorIs(w, submit("c", 1).Err, ErrNoLeader)
+		require.Len(w, order.failures, 2)
+		w.expect(1, "a@2")
+		w.empty()
+	})
+}

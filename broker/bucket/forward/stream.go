@@ -196,6 +196,9 @@ func (b *pendingBatch) setResultLocked(r Result) {
 	b.result = r
 	b.finished = true
 	b.Records = nil
+	if r.failed() && b.Order != nil {
+		b.Order.Failed(r)
+	}
 	delete(f.sent, b.produceNumber)
 	p.stream.lost = p.stream.lost || (p.write.Acks == 0 && r.failed())
 	if p.left--; p.left == 0 {

@@ -30,6 +30,17 @@ type Batch struct {
 	TP      cluster.TopicPartition
 	Records []byte
 	partition.Forwarded
+	// Order may be nil. It stays on the receiver.
+	Order Order
+}
+
+// Order lets the caller hold a batch back behind an earlier one that has failed, but is not answered yet. The Forwarder
+// calls it with its lock held, so no failure comes between MaySend and the sending.
+type Order interface {
+	// MaySend is asked once, just before the batch would be sent. If it says no, the batch fails with ErrNoLeader.
+	MaySend() bool
+	// Failed is called as soon as the batch has failed.
+	Failed(Result)
 }
 
 // Result is the outcome of forwarding a batch. If Err is nil, the other fields come from the leader's Produce response.

@@ -18,11 +18,13 @@
 // # Invariants
 //
 //   - S1 A batch that is among the last RecentBatchesPerProducer of its producer and epoch is
-//     found to be a duplicate, whatever came after it.
+//     found to be a duplicate, unless its transaction has ended. Any transactional batch that
+//     begins within such an ended batch is refused.
 //   - S2 A batch that is not a duplicate and is accepted continues its
 //     producer's sequence, or begins a later epoch at 0, or comes from a
 //     producer that the partition does not know; the last with any sequence
-//     number, because idle producers are forgotten (KIP-360).
+//     number, because idle producers are forgotten (KIP-360). A marker alone does
+//     not make a transactional producer known.
 //   - S3 A producer with an open transaction is never forgotten.
 //   - S4 Check changes nothing.
 //   - S5 UnstableTxns.LastStableOffset stops at the first offset of a transaction that is open,
@@ -31,10 +33,14 @@
 //     could have ended it was appended since Begin.
 //   - S7 UnknownProducers.Check accepts an unknown producer above sequence 0 only at the lowest
 //     sequence that it has refused.
+//   - S8 CheckBehindRefusal refuses an unknown producer, and a batch whose predecessor has the
+//     sequence of an ended transaction.
+//   - S9 CheckConnection refuses a batch from an older connection than the newest that was noted
+//     for its producer and epoch. Snapshots do not store connections.
 //
 // # Errors
 //
-// ErrOutOfOrderSequence, ErrInvalidProducerEpoch, ErrInvalidTxnState, ErrUnverified,
-// ErrSendAgain and ErrCoordinatorFenced refuse a batch. Load returns errors that match
+// ErrOutOfOrderSequence, ErrSequenceReused, ErrInvalidProducerEpoch, ErrInvalidTxnState,
+// ErrUnverified, ErrSendAgain and ErrCoordinatorFenced refuse a batch. Load returns errors that match
 // ErrCorruptSnapshot; the owner then deletes the file and takes an older one.
 package producerstate

@@ -29,6 +29,8 @@ const NoCoordinatorEpoch int32 = -1
 var (
 	// ErrOutOfOrderSequence: the sequence does not continue the producer's.
 	ErrOutOfOrderSequence = errors.New("out of order sequence number")
+	// ErrSequenceReused: a transaction that has ended stored this sequence. The producer needs a new epoch.
+	ErrSequenceReused = errors.New("the sequence number belongs to a transaction that has ended")
 	// ErrInvalidProducerEpoch: a later instance of the producer has written.
 	ErrInvalidProducerEpoch = errors.New("producer epoch is fenced")
 	// ErrInvalidTxnState: a producer with an open transaction sent a non-transactional batch.
@@ -139,6 +141,12 @@ func (m *Manager) Check(b recordbatch.Batch) (CheckResult, error) {
 	}
 	if p == nil {
 		return CheckResult{}, nil
+	}
+	// After an abort, librdkafka and kafkajs use the sequence numbers of unacknowledged batches again. To take the new
+	// batch for a duplicate would acknowledge records that are stored nowhere.
+	if b.IsTransactional() && p.endedTxnStored(b.ProducerEpoch(), b.BaseSequence()) {
+		return CheckResult{}, fmt.Errorf("%w: producer %d, sequence %d; abort, and begin a new producer epoch",
+			ErrSequenceReused, p.id, b.BaseSequence())
 	}
 	if dup, ok := p.findDuplicate(b); ok {
 		return CheckResult{

@@ -23,6 +23,10 @@ func (b batchMeta) firstSequence() int32 {
 	return recordbatch.DecrementSequence(b.lastSequence, b.offsetDelta)
 }
 
+func (b batchMeta) holds(sequence int32) bool {
+	return (b.lastSequence-sequence)&math.MaxInt32 <= b.offsetDelta // sequence numbers wrap
+}
+
 // producer is the state of one producer id.
 type producer struct {
 	id               cluster.ProducerID
@@ -31,6 +35,7 @@ type producer struct {
 	lastTimestamp    int64
 	txnFirst         cluster.Offset
 	afterMarker      cluster.Offset // see Manager.OffsetAfterLastMarker
+	connection       uint64         // of this epoch; see Manager.NoteConnection
 	lastSeen         time.Time
 
 	batches      [RecentBatchesPerProducer]batchMeta // of this epoch, oldest first
@@ -54,6 +59,7 @@ func (p *producer) setEpoch(e cluster.ProducerEpoch) {
 	if p.epoch != e {
 		p.epoch = e
 		p.batchesCount = 0
+		p.connection = 0
 	}
 }
 
@@ -81,6 +87,24 @@ func (p *producer) findDuplicate(b recordbatch.Batch) (batchMeta, bool) {
 		}
 	}
 	return batchMeta{}, false
+}
+
+// knowsSequence reports whether a batch of the producer, which may be nil, is remembered. A marker alone tells no
+// sequence number.
+func (p *producer) knowsSequence() bool { return p != nil && p.batchesCount > 0 }
+
+// endedTxnStored reports whether a remembered batch from before the producer's last marker holds a sequence number.
+func (p *producer) endedTxnStored(e cluster.ProducerEpoch, sequence int32) bool {
+	if e != p.epoch {
+		return false
+	}
+	for _, k := range p.recentBatches() {
+		ended := p.txnFirst == cluster.NoOffset || k.lastOffset < p.txnFirst
+		if ended && k.holds(sequence) {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *producer) lastSequence() int32 {
@@ -118,6 +142,11 @@ func (p *producer) checkSequence(b recordbatch.Batch) error {
 			return fmt.Errorf("%w: producer %d begins epoch %d at sequence %d",
 				ErrOutOfOrderSequence, p.id, b.ProducerEpoch(), first)
 		}
+		return nil
+	}
+	// The producer may have expired, and then aborted a transaction that wrote nothing here (KAFKA-7298).
+	// Verifications.Check still demands 0 under transaction version 2.
+	if b.IsTransactional() && !p.knowsSequence() {
 		return nil
 	}
 	last := p.lastSequence()

@@ -41,7 +41,8 @@ func (u *UnknownProducers) Check(m *Manager, b recordbatch.Batch, now time.Time)
 	epoch := b.ProducerEpoch()
 	sequence := b.BaseSequence()
 	lowest, refused := u.lowest[id]
-	if m.producers[id] != nil || sequence <= 0 || (refused && epoch == lowest.epoch && sequence == lowest.sequence) {
+	known := m.producers[id].knowsSequence()
+	if known || sequence <= 0 || (refused && epoch == lowest.epoch && sequence == lowest.sequence) {
 		delete(u.lowest, id)
 		return nil
 	}

@@ -91,7 +91,7 @@ func (vs *Verifications) Check(m *Manager, b recordbatch.Batch, g VerificationGu
 		return nil
 	case v == nil || v != g.of:
 		return fmt.Errorf("%w: producer %d", ErrUnverified, id)
-	case p != nil || b.ProducerEpoch() != v.ProducerEpoch:
+	case p.knowsSequence() || b.ProducerEpoch() != v.ProducerEpoch:
 		return nil
 	}
 	// An unknown producer may start at any sequence (S2). It must still not overtake an

@@ -1,0 +1,49 @@
+package producerstate
+
+import (
+	"fmt"
+
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+)
+
+// ErrAbandonedConnection is ErrSendAgain for a batch that came on an older connection than its producer's last one.
+var ErrAbandonedConnection = fmt.Errorf("%w on a new connection", ErrSendAgain)
+
+// CheckBehindRefusal judges a batch that has passed Check, but follows a refused batch on its connection. refused is
+// the first sequence number of that one. The batch may be stored only if the sequence numbers prove that its producer's
+// earlier batches are stored too (S8). librdkafka takes its success for theirs.
+func (m *Manager) CheckBehindRefusal(b recordbatch.Batch, refused int32) error {
+	p := m.producers[b.ProducerID()]
+	if p.knowsSequence() && (!b.IsTransactional() || !p.endedTxnStored(b.ProducerEpoch(), refused)) {
+		return nil
+	}
+	return fmt.Errorf(
+		"%w: an earlier batch of producer %d was refused, and must come first",
+		ErrSendAgain,
+		b.ProducerID(),
+	)
+}
+
+// IsOldestBatch reports whether no batch of the producer before the given offset is remembered. If the log then loses
+// that offset, the producer may be unknown again.
+func (m *Manager) IsOldestBatch(id cluster.ProducerID, base cluster.Offset) bool {
+	p := m.producers[id]
+	return p.knowsSequence() && p.batches[0].firstOffset() == base
+}
+
+// CheckConnection refuses a batch if its producer has been served on a newer connection in this epoch (S9). The batch
+// may have been held up, and belong to a transaction that has ended. Newer connections have higher numbers.
+func (m *Manager) CheckConnection(b recordbatch.Batch, connection uint64) error {
+	if p := m.producers[b.ProducerID()]; p != nil && p.epoch == b.ProducerEpoch() && connection < p.connection {
+		return fmt.Errorf("%w: producer %d has used a newer one", ErrAbandonedConnection, p.id)
+	}
+	return nil
+}
+
+// NoteConnection records the connection of a batch that was appended, or found to be a duplicate.
+func (m *Manager) NoteConnection(id cluster.ProducerID, connection uint64) {
+	if p := m.producers[id]; p != nil {
+		p.connection = max(p.connection, connection)
+	}
+}
