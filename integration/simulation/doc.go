@@ -57,6 +57,14 @@
 // cluster, transactions avoid the topics that may lose records, since those may lose
 // markers too.
 //
+// # Short-lived producers
+//
+// On one partition, new producers keep starting, also during outages. They have up to five batches in flight. Like
+// librdkafka, they take an acknowledgement for that of the earlier batches too. The transactional ones abort after a
+// failed batch, and use its sequence numbers again.
+//
+//   - Each record that a producer takes for delivered is in the final log.
+//
 // # Lost records and markers
 //
 // TestCuts cuts the power of all machines just after commits and markers, in turn with clean

@@ -27,6 +27,8 @@ var plantedBugs = map[string]plantedBug{
 	"count-wiped-follower":    {chaos.NewPlan, history.NothingLost},
 	"marker-to-one-partition": {chaos.NewPlan, history.Atomic},
 	"pending-offset-visible":  {chaos.NewPlan, history.PendingHidden},
+	"overtake-refused-batch":  {chaos.NewPlan, history.NothingLost},
+	"duplicate-of-ended-txn":  {chaos.NewPlan, history.OneContent},
 	"ignore-lost-basis":       {chaos.NewLostBasisPlan, history.ReplicasIdentical},
 	"purge-tombstone-early":   {chaos.NewTablePlan, history.TombstonesStay},
 	"swap-by-deposed-leader":  {chaos.NewTablePlan, history.CurrentSwaps},

@@ -154,6 +154,7 @@ func (r *run) underLoad() {
 	defer stop()
 	r.startWorkload(ctx)
 	r.startQueues(ctx)
+	r.startShortLived(ctx)
 	if r.awaitWrites() && r.plan.Grows {
 		r.grow()
 	}

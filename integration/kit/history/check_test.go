@@ -84,6 +84,7 @@ func TestEachRuleCanFail(t *testing.T) {
 	}
 	for rule, cases := range map[Rule]map[string][]Event{
 		NothingLost: {
+			"a conclusion":     {span(Concluded, 0, "a"), span(Final, 0, "b")},
 			"the tail":         {span(Acked, 0, "ab"), span(Final, 0, "a")},
 			"an uploaded key":  {{Kind: Unprotected}, {Kind: TierOnly}, span(Published, 0, "km"), span(Final, 0, ".m")},
 			"the head":         {span(Acked, 0, "ab"), span(Final, 1, "b")},

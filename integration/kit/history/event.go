@@ -18,6 +18,8 @@ const (
 	Sent Kind = "sent"
 	// Acked: Node acknowledged Records with acks=all. A producer without idempotence never sends them again.
 	Acked Kind = "acked"
+	// Concluded: a producer takes Records for delivered, because a later batch was acknowledged. They have no offsets.
+	Concluded Kind = "concluded"
 	// AckedByLeader: Node acknowledged Records with acks=1. They are never sent again.
 	AckedByLeader Kind = "acked-by-leader"
 	// Read: Node answered a consumer's fetch with Records for [Offset, End).

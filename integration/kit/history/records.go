@@ -161,6 +161,20 @@ func (c *checker) checkFinal(final Event) {
 	if r, ok := c.missing(final.Records, final.Offset, 1<<62); ok {
 		c.fail(NothingLost, "%v is not in the final log [%d, %d)", r, final.Offset, final.End)
 	}
+	stored := c.contents(Final)
+	for _, e := range c.of(Concluded) {
+		for _, r := range e.Records {
+			if !stored[r.Content] {
+				c.fail(
+					NothingLost,
+					"record %d of producer %d was %s, but is not in the final log",
+					r.Number,
+					r.Producer,
+					source(e),
+				)
+			}
+		}
+	}
 	if deleted := c.highest(Deleted); final.Offset < deleted {
 		c.fail(StaysDeleted, "the log starts at %d, but records below %d were deleted", final.Offset, deleted)
 	}
