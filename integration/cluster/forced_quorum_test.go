@@ -40,7 +40,7 @@ func TestForcingTheQuorumOnDisksOfTheLastRelease(t *testing.T) {
 			return strings.Contains(output, text)
 		})
 	}
-	says("restart it with this release")
+	says("would become the only voter") // the last release says how far its metadata has got
 	observer.Kill()
 	for _, s := range []*kit.Server{c.Node(1), survivor, observer} {
 		s.Build = ""
