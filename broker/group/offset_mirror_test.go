@@ -45,9 +45,3 @@ func TestACopiedOffsetReplacesOnlyACopy(t *testing.T) {
 		require.Equal(t, c.write, write, name)
 	}
 }
-
-func TestAFreshCopyOutlastsALongEmptyGroup(t *testing.T) {
-	empty, copied := Expiry{Since: noon.Add(-2 * time.Hour)}, CommittedOffset{Mirrored: true, CommitTime: noon}
-	require.False(t, empty.Expired(noon, time.Hour, copied))
-	require.True(t, empty.Expired(noon.Add(time.Hour), time.Hour, copied))
-}

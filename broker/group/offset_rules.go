@@ -40,28 +40,8 @@ type OffsetRules interface {
 	CheckDelete() error
 	// Subscribed reports whether members subscribe to the topic, or might because their subscriptions are unknown.
 	Subscribed(topic string) bool
-	// Expiry returns when the retention of offsets starts, or false while none may expire.
-	Expiry() (Expiry, bool)
-}
-
-// Expiry says when the retention period of a group's offsets starts.
-type Expiry struct {
-	// Since is when the group became empty. If it is zero, retention starts at each offset's CommitTime.
-	Since time.Time
-}
-
-// Expired reports whether the offset may be dropped. Its own ExpireTime wins over the retention.
-func (e Expiry) Expired(now time.Time, retention time.Duration, o CommittedOffset) bool {
-	if !o.ExpireTime.IsZero() {
-		return !now.Before(o.ExpireTime)
-	}
-	since := e.Since
-	// A mirror's copy ages from its last write. It would otherwise expire at once in a group that has long been empty
-	// here.
-	if since.IsZero() || (o.Mirrored && o.CommitTime.After(since)) {
-		since = o.CommitTime
-	}
-	return now.Sub(since) >= retention
+	// OffsetsMayExpire is false while the group cannot tell which topics it will read, as during a rebalance.
+	OffsetsMayExpire() bool
 }
 
 // MatchesTopic reports whether the offset belongs to the topic with this id. A missing id
@@ -160,10 +140,20 @@ type StoredOffset struct {
 	Pending bool
 }
 
-// OffsetExpired reports whether a group no longer needs one of its offsets.
-func OffsetExpired(now time.Time, cfg OffsetConfig, rules OffsetRules, o StoredOffset) bool {
-	expiry, ok := rules.Expiry()
+// OffsetExpired reports whether a group no longer needs one of its offsets. The retention counts from the commit or
+// from groupChanged, whichever is later.
+//
+// groupChanged is the timestamp of the group's metadata record, or zero if it has none. Each kind of group writes that
+// record when a topic loses its last reader, or else refuses OffsetsMayExpire until it has.
+func OffsetExpired(now time.Time, cfg OffsetConfig, rules OffsetRules, groupChanged time.Time, o StoredOffset) bool {
+	retention := cfg.Retention
+	if !o.ExpireTime.IsZero() {
+		retention = o.ExpireTime.Sub(o.CommitTime)
+	}
+	if now.Sub(o.CommitTime) < retention || now.Sub(groupChanged) < retention {
+		return false
+	}
 	// An offset stays while a transaction has one pending, because the tombstone would drop that too. It also stays while
 	// the group subscribes to its topic, or a consumer of a quiet partition would fall back to auto.offset.reset.
-	return ok && !o.Pending && expiry.Expired(now, cfg.Retention, o.CommittedOffset) && !rules.Subscribed(o.Topic)
+	return !o.Pending && !rules.Subscribed(o.Topic) && rules.OffsetsMayExpire()
 }

@@ -15,7 +15,7 @@ import (
 type aGroup struct {
 	refuses error
 	topics  map[string]bool
-	expiry  Expiry
+	changed time.Time
 	keeps   bool
 }
 
@@ -23,7 +23,7 @@ func (g aGroup) CheckCommit(CommitRequest) error { return g.refuses }
 func (g aGroup) CheckOffsetDelete() error        { return g.refuses }
 func (g aGroup) CheckDelete() error              { return g.refuses }
 func (g aGroup) Subscribed(topic string) bool    { return g.topics[topic] }
-func (g aGroup) Expiry() (Expiry, bool)          { return g.expiry, !g.keeps }
+func (g aGroup) OffsetsMayExpire() bool          { return !g.keeps }
 
 var noon = time.UnixMilli(1_700_000_000_000)
 
@@ -102,7 +102,7 @@ func TestExpiry(t *testing.T) {
 	cfg := OffsetConfig{Retention: time.Hour}
 	pending := offset("pending", 3*time.Hour)
 	pending.Pending = true
-	explicit := offset("explicit", 0)
+	explicit := offset("explicit", time.Minute)
 	explicit.ExpireTime = noon
 	later := offset("later", 3*time.Hour)
 	later.ExpireTime = noon.Add(time.Millisecond)
@@ -114,16 +114,11 @@ func TestExpiry(t *testing.T) {
 	}{
 		{"from the commit on", aGroup{}, []StoredOffset{offset("a", time.Hour), offset("b", time.Hour-1)}, []string{"a"}},
 		{"all", aGroup{}, []StoredOffset{offset("a", time.Hour), offset("b", 2*time.Hour)}, []string{"a", "b"}},
+		{"from the group's change", aGroup{changed: noon.Add(-time.Hour + 1)}, []StoredOffset{offset("a", 3*time.Hour)}, nil},
 		{
-			"from when it was empty",
-			aGroup{expiry: Expiry{Since: noon.Add(-time.Hour + 1)}},
-			[]StoredOffset{offset("a", 3*time.Hour)},
-			nil,
-		},
-		{
-			"from when it was empty, over",
-			aGroup{expiry: Expiry{Since: noon.Add(-time.Hour)}},
-			[]StoredOffset{offset("a", 0)},
+			"from the later of the change and the commit",
+			aGroup{changed: noon.Add(-time.Hour)},
+			[]StoredOffset{offset("a", 3*time.Hour), offset("fresh", time.Hour-1)},
 			[]string{"a"},
 		},
 		{"members are there", aGroup{keeps: true}, []StoredOffset{offset("a", 3*time.Hour)}, nil},
@@ -135,10 +130,12 @@ func TestExpiry(t *testing.T) {
 		},
 		{"a transaction", aGroup{}, []StoredOffset{pending}, nil},
 		{"its own time", aGroup{}, []StoredOffset{explicit, later}, []string{"explicit"}},
+		{"its own time, from the change", aGroup{changed: noon.Add(-time.Minute + 1)}, []StoredOffset{explicit}, nil},
+		{"its own time, over", aGroup{changed: noon.Add(-time.Minute)}, []StoredOffset{explicit}, []string{"explicit"}},
 	} {
 		var gone []string
 		for _, o := range c.offsets {
-			if OffsetExpired(noon, cfg, c.group, o) {
+			if OffsetExpired(noon, cfg, c.group, c.group.changed, o) {
 				gone = append(gone, o.Topic)
 			}
 		}

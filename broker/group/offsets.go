@@ -17,7 +17,8 @@ type CommittedOffset struct {
 	Metadata string
 	// CommitTime is when the coordinator received the commit.
 	CommitTime time.Time
-	// ExpireTime overrides offsets.retention.minutes unless it is zero. Only OffsetCommit v2 to v4 can set it.
+	// ExpireTime is CommitTime plus a retention that overrides offsets.retention.minutes, or zero. Only OffsetCommit v2
+	// to v4 can set it.
 	ExpireTime time.Time
 	// TopicID is zero if the client did not use ids (KIP-848).
 	TopicID cluster.TopicID

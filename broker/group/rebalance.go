@@ -13,6 +13,7 @@ const (
 	MemberChanged       RebalanceKind = "member-changed"
 	TopicsChanged       RebalanceKind = "topics-changed"
 	StreamsInputChanged RebalanceKind = "topics-or-settings-changed"
+	PartitionUnassigned RebalanceKind = "partition-unassigned"
 
 	MemberLeft       RebalanceKind = "left"
 	MemberRemoved    RebalanceKind = "removed"
@@ -37,6 +38,7 @@ var rebalanceKinds = map[RebalanceKind]struct {
 	MemberChanged:       {false, "the member changed its assignor, process id or client tags"},
 	TopicsChanged:       {false, "the subscribed topics, their partitions or their racks changed"},
 	StreamsInputChanged: {false, "the topology's topics or the group's standby settings changed"},
+	PartitionUnassigned: {false, "a partition of a subscribed topic was assigned to no member"},
 
 	MemberLeft:       {true, "the member left"},
 	MemberRemoved:    {true, "an admin client removed the member"},

@@ -223,7 +223,7 @@ func TestEmptyGroupsMakeRoomForTheOtherProtocol(t *testing.T) {
 // TestAChangeOfProtocolThatTheLogRefuses leaves the group as it was.
 func TestAChangeOfProtocolThatTheLogRefuses(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
-		k.w.topic("t", 2)
+		k.w.topic("t", 1)
 		old := k.stable("g", "t")
 		r := k.of("g")
 		r.fail(partition.ErrNotEnoughReplicas)

@@ -50,7 +50,8 @@ type Config struct {
 	Node   cluster.BrokerID
 	Now    func() time.Time // defaults to time.Now
 	Logger *slog.Logger     // may be nil
-	// Expiry dates commits and tells their ages. It is required.
+	// Expiry dates commits and tells their ages. It is required. Its Stamp must also be the runtime's
+	// coordruntime.Config.Timestamp, because offsets age from the timestamps of their groups' records.
 	Expiry expiry.Clock
 }
 
@@ -81,6 +82,7 @@ type Groups struct {
 
 	history                        rebalanceHistory
 	rebalanceLines, departureLines ratelimit.Log
+	oversizedLines                 ratelimit.Log
 }
 
 // New returns Groups that do not serve yet. Build a runtime with NewMachine, and pass it to Start.
@@ -108,6 +110,7 @@ func New(cfg Config) *Groups {
 	g.history.partitions = map[int32]*partitionHistory{}
 	g.rebalanceLines.KindsMax = rebalanceLinesMax
 	g.departureLines.KindsMax = rebalanceLinesMax
+	g.oversizedLines.KindsMax = rebalanceLinesMax
 	g.newQueues = make(chan int32, 4096)
 	g.offsets = group.OffsetConfig{
 		MetadataMax: int(cfg.Groups.OffsetMetadataMax),
@@ -118,6 +121,7 @@ func New(cfg Config) *Groups {
 		InitialRebalanceDelay: cfg.Groups.InitialRebalanceDelay,
 		MinSessionTimeout:     cfg.Groups.MinSessionTimeout, MaxSessionTimeout: cfg.Groups.MaxSessionTimeout,
 		MaxSize: int(cfg.Groups.MaxSize), Offsets: g.offsets,
+		Topics: func() classic.Topics { return g.topics.get() },
 	}
 	g.topics = &latestTopics{watch: cfg.Watch, last: newTopics(cfg.Watch.Image())}
 	return g

@@ -3,6 +3,7 @@ package groupcoord
 import (
 	"bytes"
 	"iter"
+	"slices"
 	"time"
 
 	"strandline/broker/coordruntime"
@@ -12,12 +13,18 @@ import (
 // groupKinds lists all kinds of groups. If a log has records of several kinds for one group id, the first listed wins.
 var groupKinds = []groupKind{consumerKind, shareKind, streamsKind, classicKind}
 
+// kindOf returns the kind of the groups of a type.
+func kindOf(typ group.Type) groupKind {
+	return groupKinds[slices.IndexFunc(groupKinds, func(k groupKind) bool { return k.typ == typ })]
+}
+
 // groupKind describes how one type of group (classic, consumer, share or Streams) is stored and loaded. The shared code
 // for offsets, deletion, expiry, listing, timers and metrics depends only on groupKind and liveGroup.
 type groupKind struct {
 	typ  group.Type
 	view group.ViewKind
-	// head is the type of the group's main metadata record, of which each group has exactly one.
+	// head is the type of the group's main metadata record, of which each group has exactly one. The retention of
+	// offsets counts from its timestamp: see group.OffsetExpired.
 	head group.RecordType
 	// member is the type of the records that store members. A group with no record of this type is idle.
 	member group.RecordType

@@ -236,6 +236,7 @@ func (k *kit) open() {
 		Views:      k.views,
 		Schema:     Schema{},
 		NewMachine: k.groups.NewMachine,
+		Timestamp:  k.groups.cfg.Expiry.Stamp,
 	})
 	k.groups.Start(k.runtime)
 	k.groups.MarkStarted()

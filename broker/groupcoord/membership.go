@@ -113,6 +113,14 @@ func (s *shard) createClassicGroupAndJoin(
 	if req.MemberID != "" {
 		return group.ErrUnknownMember
 	}
+	c := s.g.newSimpleGroup(now, id)
+	joined := c.Join(now, req)
+	if c.Idle() {
+		// The join was refused. Without the old group's record, its offsets would age from their commits.
+		s.replyAfterCommit(tx, joined.Replies[0])
+		s.rescheduleOrEvictGroup(old)
+		return nil
+	}
 	var fx group.Effects
 	if old != nil {
 		if fx, err = old.group.Delete(now); err != nil {
@@ -120,8 +128,7 @@ func (s *shard) createClassicGroupAndJoin(
 		}
 		s.remove(old)
 	}
-	c := s.g.newSimpleGroup(now, id)
-	fx.Append(c.Join(now, req))
+	fx.Append(joined)
 	s.apply(tx, s.insert(id, c), fx)
 	return nil
 }

@@ -184,3 +184,17 @@ func TestTheHistoryOfRebalancesIsBounded(t *testing.T) {
 	h.removePartition(0)
 	require.Zero(t, h.bytes)
 }
+
+func TestALoadedGroupRebalancesOnceForAnUnassignedPartition(t *testing.T) {
+	bubble(t, func(t *testing.T, k *kit) {
+		k.w.topic("t", 2)
+		j := k.stable("g", "t") // it assigns only the first partition
+		require.NoError(t, k.heartbeat("g", j))
+		k.restart()
+		require.ErrorIs(t, k.heartbeat("g", j), group.ErrRebalanceInProgress)
+		j = k.join(t.Context(), "g", j.MemberID, "t").wait(t)
+		k.sync("g", j, group.Assignment{MemberID: j.MemberID, Assignment: assigned("t", 0)}).wait(t)
+		require.NoError(t, k.heartbeat("g", j))
+		k.rebalanced(1, group.PartitionUnassigned, "")
+	})
+}

@@ -2,7 +2,6 @@ package groupcoord
 
 import (
 	"math"
-	"slices"
 
 	"strandline/broker/coordruntime"
 	"strandline/broker/group"
@@ -40,9 +39,7 @@ func (s *shard) offsetsReset(e *groupEntry, id string, req group.CommitRequest) 
 // hadMembersAfter reports whether a group had members after a position in its log. The last member's departure writes
 // the group's metadata record, and a commit does not. So their order in the log tells, also after a failover.
 func (s *shard) hadMembersAfter(e *groupEntry, position cluster.Offset) bool {
-	typ := e.group.Listing().Type
-	kind := groupKinds[slices.IndexFunc(groupKinds, func(k groupKind) bool { return k.typ == typ })]
-	head, ok, err := kind.readGroupMetadataRecord(s.reader, e.id)
+	head, ok, err := kindOf(e.group.Listing().Type).readGroupMetadataRecord(s.reader, e.id)
 	return err == nil && ok && logPosition(head) >= position
 }
 

@@ -166,7 +166,13 @@ func recordBytes(records []group.Record) int {
 func (s *shard) apply(tx *coordruntime.Tx, e *groupEntry, fx group.Effects) {
 	e.group = classicGroupIfDowngraded(e.group)
 	s.reportRebalance(tx, e, fx.Causes)
-	s.appendAndReply(tx, fx, func(err error) { s.reloadAfterFailure(e, err) })
+	bytes := recordBytes(fx.Records)
+	s.appendAndReply(tx, fx, func(err error) {
+		if errors.Is(err, coordruntime.ErrTooLarge) {
+			s.g.logOversizedGroup(e.id, bytes, err)
+		}
+		s.reloadAfterFailure(e, err)
+	})
 	s.rescheduleOrEvictGroup(e)
 }
 

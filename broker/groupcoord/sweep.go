@@ -44,8 +44,9 @@ type sweep struct {
 
 	// State of the group at the cursor.
 	groupID string
-	entered bool // rules and pending have been loaded for groupID in this step
+	entered bool // the fields below have been loaded for groupID in this step
 	rules   group.OffsetRules
+	changed time.Time // the timestamp of the group's metadata record; zero if it has none
 	pending map[group.PartitionName]bool
 }
 
@@ -204,7 +205,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 			continue
 		}
 		o.Pending = w.pending[o.PartitionName]
-		expires := group.OffsetExpired(expiryNow, offsets, w.rules, o)
+		expires := group.OffsetExpired(expiryNow, offsets, w.rules, w.changed, o)
 		if expires {
 			expired = append(expired, expiredOffset{k.Group, o.Topic})
 		}
@@ -230,7 +231,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordruntime.Tx) (done bool, err
 	return true, nil
 }
 
-// beginGroupSweep loads a group's rules and pending offsets before its offsets are swept.
+// beginGroupSweep loads a group's rules, last change and pending offsets before its offsets are swept.
 func (s *shard) beginGroupSweep(now time.Time, id string) error {
 	w := &s.sweep
 	if w.entered && w.groupID == id {
@@ -250,6 +251,9 @@ func (s *shard) beginGroupSweep(now time.Time, id string) error {
 	if w.pending, err = s.g.pendingOffsets(s.reader, id); err != nil {
 		return err
 	}
+	if w.changed, err = s.lastChange(g); err != nil {
+		return err
+	}
 	if g == nil {
 		g = s.g.newSimpleGroup(now, id)
 		if first {
@@ -259,6 +263,20 @@ func (s *shard) beginGroupSweep(now time.Time, id string) error {
 	w.rules = g
 	w.entered = true
 	return nil
+}
+
+// lastChange returns the timestamp of a group's metadata record, or zero if g is nil or has no record. The log keeps
+// that time for every kind of group, whichever coordinator or release wrote the record.
+func (s *shard) lastChange(g liveGroup) (time.Time, error) {
+	if g == nil {
+		return time.Time{}, nil
+	}
+	l := g.Listing()
+	head, ok, err := kindOf(l.Type).readGroupMetadataRecord(s.reader, l.GroupID)
+	if err != nil || !ok {
+		return time.Time{}, err
+	}
+	return time.UnixMilli(head.Timestamp), nil
 }
 
 // topicDeleted reports whether the topic of an offset was deleted.

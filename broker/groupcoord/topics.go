@@ -41,7 +41,7 @@ func (l *latestTopics) applyImage(img *image.Image, d *image.Delta) {
 	l.last = l.last.withDelta(img, d)
 }
 
-// imageTopics adapts the metadata image to consumer.Topics.
+// imageTopics adapts the metadata image to consumer.Topics and classic.Topics.
 type imageTopics struct {
 	img *image.Image
 	// version is a metadata log index at or after the last change of a topic, its partitions
@@ -113,6 +113,14 @@ func (t *imageTopics) TopicByID(id cluster.TopicID) (consumer.Topic, bool) {
 		return consumer.Topic{}, false
 	}
 	return t.topic(found), true
+}
+
+func (t *imageTopics) PartitionCount(name string) int32 {
+	found, ok := t.img.Topic(name)
+	if !ok {
+		return 0
+	}
+	return int32(len(found.Partitions))
 }
 
 func (t *imageTopics) topic(found *image.Topic) consumer.Topic {

@@ -1,7 +1,7 @@
 // Package expiry declares the clock of everything that deletes by age. In a cluster, package metadata/clocks provides
 // one that a single wrong machine cannot move (docs/decisions/0042).
 //
-// Timers, leases and the timestamps of records do not use it.
+// Timers, leases and the timestamps of producers' records do not use it.
 package expiry
 
 import "time"

@@ -30,6 +30,7 @@ func (n *Node) startGroupCoordinator(context.Context) error {
 		NewMachine: n.groups.NewMachine,
 		Codec:      recordbatch.Codec(n.cfg.Broker.OffsetsTopic.Codec),
 		Now:        n.cfg.Now,
+		Timestamp:  n.meta.Clock().Stamp,
 		LimitHit:   n.metrics.LimitHit,
 		Logger:     n.cfg.Logger,
 	})

@@ -112,9 +112,11 @@ func DowngradeFromConsumerGroup(
 		}
 		g.members[i].assignment = assignment
 	}
-	g.generation, g.recorded = generation, true
+	g.generation = generation
 	g.transition(now, group.Stable)
 	g.updateSubscribedTopics()
+	g.stored = new(g.snapshot())
+	g.watch.on = true
 	return g, nil
 }
 

@@ -1,8 +1,8 @@
 // Package classic is a group of the classic protocol: members join, their leader
 // assigns partitions, and each member receives its assignment (JoinGroup,
 // SyncGroup, Heartbeat, LeaveGroup). Eager, cooperative and static members
-// (KIP-345) differ only in what they send; to the group, metadata and assignments
-// are opaque.
+// (KIP-345) differ only in what they send. Of metadata and assignments, the group
+// reads only a consumer's topics and partitions.
 //
 // Owns: the membership, generation, leader, protocol and deadlines of one Group.
 //
@@ -22,6 +22,11 @@
 // subscription, client id and host apply at once. The first member to join becomes
 // leader, and the first vote breaks a tie between protocols.
 //
+// Unlike in Kafka, a static member that returns with other topics causes a
+// rebalance. So does an unassigned partition, when a member restarts or rejoins, and
+// while no leader watches the topics (see partitionWatch). SyncGroup never checks
+// that, because an assignor may leave partitions out on purpose.
+//
 // Invariants, which the tests hold it to:
 //
 //   - C1 Every token is answered exactly once. A member's new request replaces
@@ -34,5 +39,6 @@
 //   - C5 A member has one session, a client that was told its id (KIP-394) has
 //     one, and the group one timer for each phase of a rebalance.
 //   - C6 Load of the records so far gives the generation, leader, members and
-//     assignments of the group as it was last Stable or Empty.
+//     assignments of the group as it was last Stable or Empty. A static member
+//     has the id that it was last told.
 package classic

@@ -18,6 +18,8 @@ type Config struct {
 	// MaxSize is how many members a group may have (group.max.size).
 	MaxSize int
 	Offsets group.OffsetConfig
+	// Topics returns the cluster's current topics.
+	Topics func() Topics
 }
 
 // newMemberJoinTimeout limits how long a new member's JoinGroup may wait. The member cannot send heartbeats yet, so
@@ -57,9 +59,11 @@ type Group struct {
 
 	topics      map[string]struct{} // the members' subscriptions
 	topicsKnown bool
+	watch       partitionWatch
 
 	newMember bool // a member joined during the initial rebalance delay
-	recorded  bool // the group has a record in the log
+	// stored is the group's record in the log, or nil if it has none. It falls behind the group during a rebalance.
+	stored *group.Metadata
 
 	sessions     sessionHeap
 	join         joinTimer

@@ -105,18 +105,6 @@ func TestARecordThatContradictsItself(t *testing.T) {
 	check(t, g, nil)
 }
 
-// The log of before Kafka 2.1 does not say since when a group is empty: its
-// offsets then count from their commits.
-func TestExpiryOfAnOldEmptyGroup(t *testing.T) {
-	g, err := Load(generous, "g", start, []group.Record{
-		group.MetadataRecord("g", group.Metadata{ProtocolType: "consumer", Generation: 1}),
-	})
-	require.NoError(t, err)
-	expiry, ok := g.Expiry()
-	require.True(t, ok)
-	require.Equal(t, group.Expiry{}, expiry)
-}
-
 func TestADowngradeNeedsAProtocol(t *testing.T) {
 	members := []Member{
 		{MemberID: "a", Protocols: []group.Protocol{{Name: "range"}}},

@@ -118,3 +118,15 @@ func checkPhase(t *testing.T, g *Group) {
 		require.True(t, g.pending[s.id] == s || (m != nil && m.session == s), "C5: a session of nobody")
 	}
 }
+
+// partitionCounts is a cluster's topics, which only grow.
+type partitionCounts map[string]int32
+
+func (c partitionCounts) PartitionCount(topic string) int32 { return c[topic] }
+
+func (c partitionCounts) Version() (total int64) {
+	for _, n := range c {
+		total += int64(n)
+	}
+	return total
+}

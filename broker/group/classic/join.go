@@ -14,9 +14,8 @@ func (g *Group) Join(now time.Time, req group.JoinRequest) group.Effects {
 	ev := &eventEffects{now: now}
 	req.Protocols = group.DistinctProtocols(req.Protocols)
 	g.handleJoin(ev, req)
-	if !g.recorded && (len(g.members) > 0 || len(g.pending) > 0) {
-		ev.record(group.MetadataRecord(g.id, group.Metadata{Generation: g.generation, StateTime: g.stateTime}))
-		g.recorded = true
+	if g.stored == nil && (len(g.members) > 0 || len(g.pending) > 0) {
+		g.store(ev, group.Metadata{Generation: g.generation, StateTime: g.stateTime})
 	}
 	return ev.Effects
 }
@@ -128,19 +127,27 @@ func (g *Group) rejoin(ev *eventEffects, req group.JoinRequest) {
 	case g.state == group.PreparingRebalance:
 		g.updateMember(ev, m, req)
 		g.maybeCompleteJoin(ev)
+	case g.changesTopics(m, req.Protocols):
+		g.rebalanceForRejoin(ev, m, req, group.SubscriptionChanged)
 	case !m.hasSameProtocols(req.Protocols):
-		g.addCause(ev, m, m.rejoinKind(req), req.Reason)
-		g.updateMember(ev, m, req)
-		g.prepareRebalance(ev)
+		g.rebalanceForRejoin(ev, m, req, group.MemberRejoined)
 	case g.state == group.Stable && g.leader == m.id:
 		// The leader's join always rebalances: it may know of changes that no member's metadata shows.
-		g.addCause(ev, m, group.MemberRejoined, req.Reason)
-		g.updateMember(ev, m, req)
-		g.prepareRebalance(ev)
+		g.rebalanceForRejoin(ev, m, req, group.MemberRejoined)
+	case g.state == group.Stable && g.hasUnassignedPartition():
+		// Some clients' leaders watch only their own topics, and each member rejoins when one of its topics grows.
+		g.rebalanceForRejoin(ev, m, req, group.PartitionUnassigned)
 	default:
 		// Nothing has changed, so repeat the response, which may have been lost.
 		ev.reply(group.Reply{Token: req.Token, Join: g.joinResponse(m)})
 	}
+}
+
+// rebalanceForRejoin starts a rebalance in which m has already joined.
+func (g *Group) rebalanceForRejoin(ev *eventEffects, m *member, req group.JoinRequest, why group.RebalanceKind) {
+	g.addCause(ev, m, why, req.Reason)
+	g.updateMember(ev, m, req)
+	g.prepareRebalance(ev)
 }
 
 // joinResponse builds m's JoinGroup response for the current generation.

@@ -8,7 +8,10 @@ import (
 )
 
 // Record encodes the group's metadata record. The group must be Stable or Empty.
-func (g *Group) Record() group.Record {
+func (g *Group) Record() group.Record { return group.MetadataRecord(g.id, g.snapshot()) }
+
+// snapshot returns the group in its stored form.
+func (g *Group) snapshot() group.Metadata {
 	m := group.Metadata{
 		ProtocolType: g.protocolType,
 		Generation:   g.generation,
@@ -27,7 +30,7 @@ func (g *Group) Record() group.Record {
 			Assignment:       o.assignment,
 		})
 	}
-	return group.MetadataRecord(g.id, m)
+	return m
 }
 
 // Load rebuilds a group from its last metadata record, or returns a simple group if there
@@ -53,7 +56,7 @@ func Load(cfg Config, id string, now time.Time, records []group.Record) (*Group,
 }
 
 func (g *Group) restore(now time.Time, metadata group.Metadata) {
-	g.recorded, g.stateTime = true, metadata.StateTime
+	g.stored, g.stateTime = &metadata, metadata.StateTime
 	g.generation = metadata.Generation
 	g.protocolType = metadata.ProtocolType
 	g.protocol = metadata.Protocol
@@ -78,6 +81,7 @@ func (g *Group) restore(now time.Time, metadata group.Metadata) {
 	}
 	if len(g.members) > 0 {
 		g.state = group.Stable
+		g.watch.on = true
 	}
 	g.updateSubscribedTopics()
 	if len(g.members) > g.cfg.MaxSize {

@@ -46,18 +46,15 @@ func (m *member) hasSameProtocols(protocols []group.Protocol) bool {
 	})
 }
 
-// rejoinKind tells a consumer that rejoins with other topics from a member whose metadata differs otherwise, as in the
-// second round of a cooperative rebalance.
-func (m *member) rejoinKind(req group.JoinRequest) group.RebalanceKind {
+// changesTopics reports whether m is a consumer that subscribes to another set of topics in the given protocols.
+func (g *Group) changesTopics(m *member, protocols []group.Protocol) bool {
 	topics := func(protocols []group.Protocol) []string {
-		names, _ := group.SubscribedTopics(protocols[0].Metadata) // unreadable metadata has no topics
+		chosen := slices.IndexFunc(protocols, func(p group.Protocol) bool { return p.Name == g.protocol })
+		names, _ := group.SubscribedTopics(protocols[max(chosen, 0)].Metadata) // unreadable metadata has no topics
 		slices.Sort(names)
-		return names
+		return slices.Compact(names)
 	}
-	if req.ProtocolType == group.ConsumerProtocol && !slices.Equal(topics(m.protocols), topics(req.Protocols)) {
-		return group.SubscriptionChanged
-	}
-	return group.MemberRejoined
+	return g.protocolType == group.ConsumerProtocol && !slices.Equal(topics(m.protocols), topics(protocols))
 }
 
 // exemptFromHeartbeats reports whether an established member waits for a join or sync response, so its session must not

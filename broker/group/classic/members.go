@@ -77,10 +77,13 @@ func (g *Group) syncResponse(m *member) *group.SyncResponse {
 // Heartbeat renews a member's session. Errors: ErrRebalanceInProgress (join again),
 // ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration, ErrCoordinatorNotAvailable.
 func (g *Group) Heartbeat(now time.Time, req group.HeartbeatRequest) group.Effects {
-	return group.Effects{Replies: []group.Reply{{Token: req.Token, Err: g.heartbeat(now, req)}}}
+	ev := &eventEffects{now: now}
+	err := g.heartbeat(ev, req)
+	ev.reply(group.Reply{Token: req.Token, Err: err})
+	return ev.Effects
 }
 
-func (g *Group) heartbeat(now time.Time, req group.HeartbeatRequest) error {
+func (g *Group) heartbeat(ev *eventEffects, req group.HeartbeatRequest) error {
 	if g.state == group.Dead {
 		return group.ErrCoordinatorNotAvailable
 	}
@@ -91,7 +94,8 @@ func (g *Group) heartbeat(now time.Time, req group.HeartbeatRequest) error {
 	case req.Generation != g.generation:
 		return group.ErrIllegalGeneration
 	}
-	g.renewSession(now, m, m.sessionTimeout)
+	g.renewSession(ev.now, m, m.sessionTimeout)
+	g.rebalanceIfWatchFindsPartition(ev)
 	if g.state == group.PreparingRebalance {
 		return group.ErrRebalanceInProgress
 	}

@@ -73,19 +73,16 @@ func (g *Group) Subscribed(topic string) bool {
 	return ok
 }
 
-// Expiry implements group.OffsetRules. In a group that has had members, offset retention starts when the group becomes
-// empty (KIP-211). It starts at the commit for a simple group, and for topics that a stable consumer group does not
-// subscribe to.
-func (g *Group) Expiry() (group.Expiry, bool) {
-	switch {
-	case g.protocolType == "":
-		return group.Expiry{}, g.state != group.Dead
-	case g.state == group.Empty:
-		return group.Expiry{Since: g.stateTime}, true
-	case g.state == group.Stable && g.protocolType == group.ConsumerProtocol && g.topicsKnown:
-		return group.Expiry{}, true
+// OffsetsMayExpire implements group.OffsetRules. They may if the group is empty and no client is joining it, or if it
+// is stable and its subscriptions are known.
+func (g *Group) OffsetsMayExpire() bool {
+	switch g.state {
+	case group.Empty:
+		return len(g.pending) == 0
+	case group.Stable:
+		return g.topicsKnown
 	}
-	return group.Expiry{}, false
+	return false
 }
 
 // Delete makes an empty group dead and returns its tombstone. The caller deletes

@@ -42,6 +42,7 @@ func newStorm(t *testing.T, pick func(int) int) *storm {
 	s.cfg = Config{
 		InitialRebalanceDelay: time.Duration(pick(3)) * time.Second, MaxSessionTimeout: time.Minute,
 		MaxSize: 2 + pick(5), Offsets: group.OffsetConfig{MetadataMax: 8, Retention: time.Hour},
+		Topics: func() Topics { return partitionCounts{"t1": 1} },
 	}
 	s.g = New(s.cfg, "g", s.now)
 	return s
@@ -256,7 +257,7 @@ func (s *storm) happened(fx group.Effects) {
 	}
 	require.GreaterOrEqual(s.t, s.g.Generation(), s.last, "generations do not go back")
 	s.last = s.g.Generation()
-	if s.g.State() == group.Stable || (s.g.State() == group.Empty && s.g.recorded) {
+	if s.g.State() == group.Stable || (s.g.State() == group.Empty && s.g.stored != nil) {
 		s.stable++
 		cfg := s.cfg
 		cfg.MaxSize = 100

@@ -41,6 +41,7 @@ func (g *Group) prepareRebalance(ev *eventEffects) {
 		}
 	}
 	g.clearPendingSyncs()
+	g.watch = partitionWatch{}
 	first := g.state == group.Empty
 	g.transition(ev.now, group.PreparingRebalance)
 	switch {
@@ -136,6 +137,7 @@ func (g *Group) completeJoin(ev *eventEffects) {
 	}
 	g.transition(ev.now, group.CompletingRebalance)
 	g.updateSubscribedTopics()
+	g.storeStaticMemberIDs(ev)
 	for _, m := range g.members {
 		g.answerJoin(ev, m, group.Reply{Join: g.joinResponse(m)})
 		g.renewSession(ev.now, m, m.sessionTimeout)
@@ -207,7 +209,10 @@ func (g *Group) updateSubscribedTopics() {
 }
 
 // persist adds the group's metadata record to the event.
-func (g *Group) persist(ev *eventEffects) {
-	ev.record(g.Record())
-	g.recorded = true
+func (g *Group) persist(ev *eventEffects) { g.store(ev, g.snapshot()) }
+
+// store adds a metadata record to the event.
+func (g *Group) store(ev *eventEffects, m group.Metadata) {
+	ev.record(group.MetadataRecord(g.id, m))
+	g.stored = &m
 }

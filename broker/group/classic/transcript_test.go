@@ -1,6 +1,7 @@
 package classic
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"iter"
@@ -49,6 +50,8 @@ type script struct {
 	open    map[group.RequestToken]bool
 	records []group.Record
 	view    map[string]group.Record
+	changed time.Time // when the group's record was written
+	topics  partitionCounts
 }
 
 var start = time.UnixMilli(1_000_000_000_000)
@@ -119,7 +122,9 @@ func (s *script) start(d *datadriven.TestData) {
 		MaxSessionTimeout:     30 * time.Minute,
 		MaxSize:               1<<31 - 1,
 		Offsets:               group.OffsetConfig{MetadataMax: 4096, Retention: 24 * time.Hour},
+		Topics:                func() Topics { return s.topics },
 	}
+	s.changed, s.topics = time.Time{}, partitionCounts{}
 	s.config(d)
 	s.ids, s.tokens, s.records = 0, nil, nil
 	s.open, s.view = map[group.RequestToken]bool{}, map[string]group.Record{}
@@ -215,7 +220,7 @@ func (s *script) command(d *datadriven.TestData) group.Effects {
 	case "expire":
 		kept := false
 		fx := group.Effects{Records: dropOffsets(s.t, s.offsets(), func(o group.StoredOffset) bool {
-			expired := group.OffsetExpired(s.now, s.cfg.Offsets, s.g, o)
+			expired := group.OffsetExpired(s.now, s.cfg.Offsets, s.g, s.changed, o)
 			kept = kept || !expired
 			return expired
 		})}
@@ -350,6 +355,9 @@ func (s *script) apply(r group.Record) {
 	key, err := group.AppendViewKey(nil, r.Key)
 	require.NoError(s.t, err)
 	s.view[string(key)] = r
+	if bytes.Equal(r.Key, group.MetadataKey("g").Append(nil)) {
+		s.changed = s.now
+	}
 	if r.Value == nil {
 		delete(s.view, string(key))
 	}

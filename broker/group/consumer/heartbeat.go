@@ -112,6 +112,10 @@ func updatedMetadata(m *member, req group.ConsumerHeartbeatRequest) memberValue 
 	v.clientID = req.Client.ID
 	v.clientHost = req.Client.Host
 	v.classic = nil
+	if req.MemberEpoch == group.JoinEpoch {
+		// A join has the whole subscription. A static member that inherited more would get partitions that it never reads.
+		v.topics, v.regex = nil, nil
+	}
 	if req.InstanceID != "" {
 		v.instance = &req.InstanceID
 	}

@@ -98,7 +98,13 @@ func (g *groupUpdate) importClassicMembers(old *classic.Group) error {
 		}
 		g.putRecord(recordMemberMetadata, m.MemberID, about.clone())
 	}
-	g.putRecord(recordGroupMetadata, "", groupValue{Epoch: generation, Hash: roster.HashTopics(g.Topics, g.topicNames())})
+	// The hash says that the assignment was computed for these members and topics. Without it, the joining member's
+	// heartbeat begins a new epoch, even if it only replaces a static member.
+	epoch := groupValue{Epoch: generation}
+	if old.State() == group.Stable && g.coversSubscriptions(members, assigned) {
+		epoch.Hash = roster.HashTopics(g.Topics, g.topicNames())
+	}
+	g.putRecord(recordGroupMetadata, "", epoch)
 	for i, m := range members {
 		g.putRecord(recordMemberTargetAssignment, m.MemberID, targetMemberValue{Partitions: assigned[i]})
 	}
@@ -115,6 +121,39 @@ func (g *groupUpdate) importClassicMembers(old *classic.Group) error {
 	return nil
 }
 
+// coversSubscriptions reports whether each partition of the subscribed topics is assigned to one of its subscribers.
+// assigned has the assignment of each of the imported members, and no partition twice.
+func (g *groupUpdate) coversSubscriptions(members []classic.Member, assigned []assignment) bool {
+	topics := roster.CacheTopics(g.Topics)
+	unassigned := 0
+	for name := range g.topicNames() {
+		t, _ := topics.Topic(name)
+		unassigned += int(t.Partitions)
+	}
+	for i, m := range members {
+		for id, partitions := range g.subscribedPart(topics, g.Members[m.MemberID], assigned[i]) {
+			t, _ := topics.TopicByID(id)
+			for _, p := range partitions {
+				if p >= 0 && p < t.Partitions {
+					unassigned--
+				}
+			}
+		}
+	}
+	return unassigned == 0
+}
+
+// subscribedPart returns a without the topics that m does not subscribe to.
+func (g *Group) subscribedPart(topics Topics, m *member, a assignment) assignment {
+	part := assignment{}
+	for id, partitions := range a {
+		if g.subscribesTo(topics, m, id) {
+			part[id] = partitions
+		}
+	}
+	return part
+}
+
 // mayDowngrade reports whether the group can become a classic group after the leaving members are removed: at least one
 // member remains, all remaining members use the classic protocol, and the policy allows it.
 func (g *groupUpdate) mayDowngrade(leaving []*member) bool {
@@ -127,8 +166,11 @@ func (g *groupUpdate) mayDowngrade(leaving []*member) bool {
 	return size > 0 && speakers == size && g.Config.Migration.allowsDowngrade() && size <= g.Config.Classic.MaxSize
 }
 
-// downgrade builds a classic group from all but the leaving members, giving each its target assignment. If it returns
-// ErrInconsistentProtocol, the group is unchanged. If there are causes, the classic group rebalances.
+// downgrade builds a classic group from all but the leaving members. If it returns ErrInconsistentProtocol, the group
+// is unchanged. If there are causes, the classic group rebalances.
+//
+// The record cannot say that a rebalance is due, so a coordinator that loads it goes by unassigned partitions. Each
+// member is therefore stored with the partitions that it reads. Its target may have some that it was never given.
 func (g *groupUpdate) downgrade(leaving []*member, causes ...group.RebalanceCause) error {
 	var members []classic.Member
 	for _, id := range sortedKeys(g.Members) {
@@ -145,10 +187,13 @@ func (g *groupUpdate) downgrade(leaving []*member, causes ...group.RebalanceCaus
 			Protocols:        m.classic.protocols,
 		})
 	}
+	topics := roster.CacheTopics(g.Topics)
 	to, err := classic.DowngradeFromConsumerGroup(g.Config.Classic, g.ID(), g.now, g.Epoch, members,
 		func(m classic.Member, protocol string) ([]byte, error) {
 			said, err := readClassicSubscription(g.Topics, []group.Protocol{{Name: protocol, Metadata: m.Metadata(protocol)}})
-			return encodeClassicAssignment(g.Topics, said.version, g.Targets[m.MemberID]), err
+			stays := g.Members[m.MemberID]
+			reads := g.subscribedPart(topics, stays, stays.Assigned.Assignment())
+			return encodeClassicAssignment(topics, said.version, reads), err
 		})
 	if err != nil {
 		return err

@@ -40,5 +40,14 @@ func (g *Group) CheckOffsetDelete() error { return nil }
 // Subscribed reports whether a member reads the topic.
 func (g *Group) Subscribed(topic string) bool { return g.byName[topic] > 0 || g.byRegex[topic] > 0 }
 
-// Expiry implements group.OffsetRules. Each offset's retention period starts when it is committed.
-func (g *Group) Expiry() (group.Expiry, bool) { return group.Expiry{}, true }
+// OffsetsMayExpire implements group.OffsetRules. They may not while an assignment is pending, or while the topics of a
+// regular expression are unknown.
+func (g *Group) OffsetsMayExpire() bool {
+	for expression := range g.regexMembers {
+		if _, resolved := g.regexes[expression]; !resolved {
+			return false
+		}
+	}
+	state := g.State()
+	return state == group.Empty || state == group.Stable
+}

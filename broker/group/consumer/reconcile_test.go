@@ -397,7 +397,7 @@ func (s *scene) migrate() {
 	for _, id := range sortedKeys(s.group.Members) {
 		if m := s.group.Members[id]; m.speaksClassic() {
 			stay = append(stay, id)
-			before[id] = s.group.Targets[id]
+			before[id] = s.group.subscribedPart(s.topics, m, m.Assigned.Assignment())
 		} else {
 			req.Members = append(req.Members, group.LeavingMember{MemberID: id})
 		}

@@ -70,6 +70,7 @@ func TestTranscripts(t *testing.T) {
 		w := newWorld()
 		c := DefaultConfig()
 		c.AssignmentInterval = 0
+		c.Classic.Topics = func() classic.Topics { return w }
 		s := &script{
 			t:      t,
 			now:    time.UnixMilli(1_000_000),

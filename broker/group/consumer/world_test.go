@@ -64,6 +64,8 @@ func (w *world) Topic(name string) (Topic, bool) { t, ok := w.byName[name]; retu
 func (w *world) Version() int64                  { return w.version }
 func (w *world) CreatedVersion() int64           { return w.created }
 
+func (w *world) PartitionCount(name string) int32 { return w.byName[name].Partitions }
+
 func (w *world) TopicByID(id cluster.TopicID) (Topic, bool) {
 	for _, t := range w.byName {
 		if t.ID == id {

@@ -17,8 +17,9 @@ type HeartbeatSender struct {
 }
 
 // ResolveSender returns the member that sent a heartbeat. For a join, it returns the existing member that the sender
-// replaces, or a new member that is not in the group yet. A static member can be replaced only if it has left
-// temporarily or the optional replaceable callback returns true.
+// replaces, or a new member that is not in the group yet. A static member may join again under its own
+// member id, as after a lost response. Another id replaces it only if it has left temporarily or the optional
+// replaceable callback returns true.
 //
 // Errors: ErrGroupMaxSize, ErrUnknownMember, ErrFencedInstance, ErrUnreleasedInstance,
 // ErrFencedMemberEpoch.
@@ -36,7 +37,8 @@ func (r *Roster[M]) ResolveSender(c HeartbeatSender, maxSize int, replaceable fu
 		return m, m.member().checkEpoch(c)
 	}
 	if static, ok := r.Members[r.Instances[c.InstanceID]]; ok && c.InstanceID != "" {
-		if static.member().Epoch != group.LeaveStaticEpoch && (replaceable == nil || !replaceable(static)) {
+		isRival := static.member().ID != c.MemberID && static.member().Epoch != group.LeaveStaticEpoch
+		if isRival && (replaceable == nil || !replaceable(static)) {
 			return none, errkind.Errorf(group.ErrUnreleasedInstance,
 				"Member %s cannot join with instance id %s, because member %s still has it.",
 				c.MemberID, c.InstanceID, static.member().ID)

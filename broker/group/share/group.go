@@ -180,8 +180,8 @@ func (g *Group) CheckOffsetDelete() error {
 // Subscribed reports whether a member reads the topic.
 func (g *Group) Subscribed(topic string) bool { return g.readers[topic] > 0 }
 
-// Expiry implements group.OffsetRules. It returns false, because nothing in a share group expires.
-func (g *Group) Expiry() (group.Expiry, bool) { return group.Expiry{}, false }
+// OffsetsMayExpire implements group.OffsetRules. Nothing in a share group expires.
+func (g *Group) OffsetsMayExpire() bool { return false }
 
 // Description is a group as ShareGroupDescribe shows it.
 type Description struct {

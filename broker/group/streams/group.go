@@ -275,5 +275,8 @@ func (g *Group) CheckOffsetDelete() error { return nil }
 // Subscribed reports whether the group has members, and its topology reads the topic.
 func (g *Group) Subscribed(topic string) bool { return !g.Empty() && !g.inputs[topic].IsZero() }
 
-// Expiry implements group.OffsetRules. Each offset's retention period starts when it is committed.
-func (g *Group) Expiry() (group.Expiry, bool) { return group.Expiry{}, true }
+// OffsetsMayExpire implements group.OffsetRules. They may not while an assignment is pending.
+func (g *Group) OffsetsMayExpire() bool {
+	state := g.State()
+	return state == group.Empty || state == group.Stable
+}

@@ -168,6 +168,7 @@ func TestAGroupWaitsForItsTopicsAndTheInitialDelay(t *testing.T) {
 	w.resize("users", 4)
 	require.Equal(t, []StatusCode{MissingInternalTopics}, codes(c.beat()))
 	require.Equal(t, group.NotReady, w.g.State())
+	require.False(t, w.g.OffsetsMayExpire())
 	w.reload()
 	for _, topic := range c.last.Missing {
 		w.resize(topic.Name, topic.Partitions)
@@ -176,6 +177,7 @@ func TestAGroupWaitsForItsTopicsAndTheInitialDelay(t *testing.T) {
 	require.Len(t, c.told.Active, 6)
 	w.reload()
 	require.Equal(t, group.Stable, w.g.State())
+	require.True(t, w.g.OffsetsMayExpire())
 	epoch := c.last.MemberEpoch
 	require.Equal(t, epoch, c.beat().MemberEpoch, "a reload begins no epoch")
 	require.Nil(t, c.last.Assignment)
@@ -245,6 +247,9 @@ func TestAStaticMemberReturnsToItsTasks(t *testing.T) {
 	_, err := w.send(back.request())
 	require.ErrorIs(t, err, group.ErrUnreleasedInstance)
 	epoch := a.last.MemberEpoch
+	repeated, err := w.send((&client{w: w, id: "a", process: "pa", instance: new("i")}).request())
+	require.NoError(t, err, "a member may repeat its own join")
+	require.Equal(t, epoch, repeated.MemberEpoch)
 	a.beat(func(r *Request) { r.MemberEpoch = group.LeaveStaticEpoch })
 	w.reload()
 	require.Equal(t, epoch, back.beat().MemberEpoch)
