@@ -91,7 +91,7 @@ func (g *Groups) logOversizedGroup(id string, bytes int, err error) {
 		return
 	}
 	// Twice the size leaves room for the batch's headers, and for the group to grow.
-	remedy := fmt.Sprintf("strandline topic alter %s --set max.message.bytes=%d", Topic, 2*bytes)
+	remedy := fmt.Sprintf("strandline topic alter %s --config max.message.bytes=%d", Topic, 2*bytes)
 	g.cfg.Logger.Error("a group is too large to be stored, so it cannot finish a rebalance; raise the limit",
 		"group", boundedText(id), "remedy", remedy, "error", err)
 }

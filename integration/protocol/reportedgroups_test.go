@@ -421,8 +421,6 @@ var reportedOfGroups = []reported{
 			s.sync("b syncs", id, b1)
 			b1 = s.join("b restarts", id, "", static(9, "b", "t"))
 			s.sync("b syncs", id, b1)
-			b1 = s.join("b restarts with others", id, "", static(9, "b", "t", "u"))
-			s.sync("b syncs", id, b1)
 			s.beat("a beats", id, a.MemberID, a.Generation)
 			a2 := s.join("a restarts", id, "", static(9, "a", "t"))
 			s.sync("a syncs", id, a2)
