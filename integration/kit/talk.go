@@ -35,6 +35,12 @@ func JavaClient(t testing.TB, source string, args ...string) *Talk {
 	return startTalk(t, Tool(t, "java"), append(JavaClass(t, source), args...)...)
 }
 
+// JavaStreamsClient is JavaClient for a source file that also needs Kafka Streams.
+func JavaStreamsClient(t testing.TB, source string, args ...string) *Talk {
+	t.Helper()
+	return startTalk(t, Tool(t, "java"), append(JavaClass(t, source, KafkaStreams(t)...), args...)...)
+}
+
 // PythonProgram starts a script with the clients of PythonClients.
 func PythonProgram(t testing.TB, source string, args ...string) *Talk {
 	t.Helper()
@@ -116,4 +122,19 @@ func (t *Talk) Hear(limit time.Duration) string {
 		t.t.Fatalf("%s says nothing for %s", t.name, limit)
 	}
 	return ""
+}
+
+// End closes the program's input, and waits until its output ends. It drops the remaining lines.
+func (t *Talk) End(limit time.Duration) {
+	t.t.Helper()
+	_ = t.in.Close()
+	late := time.NewTimer(limit)
+	defer late.Stop()
+	for open := true; open; {
+		select {
+		case _, open = <-t.lines:
+		case <-late.C:
+			t.t.Fatalf("%s does not end within %s", t.name, limit)
+		}
+	}
 }

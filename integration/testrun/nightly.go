@@ -29,6 +29,10 @@ var nightlyTests = table{
 		// and Java's members in both protocols.
 		"TestGroups/java_.*_static", "TestGroups/java_eager",
 		"TestAnInstanceIsOneMember/java", "TestMembersSubscribeByExpression/java",
+		// Each deployment starts a process. The gate has librdkafka in a classic group.
+		"TestAStaticMemberGetsNewPartitionsAndTopics/(java|streams|.*_consumer|.*_pattern).*",
+		// This waits for two minutes of real retention. The gate has a fake clock, in broker/groupcoord.
+		"TestOffsetsOutlastAShortStop",
 		// Old releases of Kafka and of its clients, and comparisons with a running Kafka or with Java's Avro.
 		"TestOldClients", "TestOldKafkaTools", "TestDumpsAgreeOnKafkasSegments", "TestAvroVerdictsEqualJavas",
 		// Kafka's tools that need virtual machines of their own. The gate has the same clients as libraries.
