@@ -1,8 +1,8 @@
 package clients
 
 import (
+	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -106,6 +106,18 @@ func (s *site) committed(a application) (sum int64) {
 	return sum
 }
 
+// hasLeft reports whether the application's group has settled without it.
+func (s *site) hasLeft(a application) bool {
+	out, problem, code := s.server.CLI("", "group", "describe", a.name(), "-o", "json")
+	require.Zero(s.t, code, problem)
+	var g struct {
+		State   string
+		Members []struct{ ClientID string }
+	}
+	require.NoError(s.t, json.Unmarshal([]byte(out), &g))
+	return g.State == "Empty" || (g.State == "Stable" && len(g.Members) == 1 && g.Members[0].ClientID == "kgo")
+}
+
 // deploy starts an application on the topics, whose names begin with "in-". It returns once the application has read
 // the last record that was written, and has committed all. It must read no other record first.
 func (s *site) deploy(a application, instance, last string, topics ...string) (stop func()) {
@@ -188,12 +200,7 @@ func TestOffsetsOutlastAShortStop(t *testing.T) {
 
 	for i, a := range applications {
 		stops[i]()
-		kit.Eventually(t, groupLimit, a.name()+" has left", func() bool {
-			out, _, _ := s.server.CLI("", "group", "describe", a.name(), "-o", "json")
-			isApplication := func(id string) bool { return id != "kgo" && id != "null" }
-			settled := kit.HasJSONField(out, "state", "Empty") || kit.HasJSONField(out, "state", "Stable")
-			return settled && !slices.ContainsFunc(kit.JSONFields(out, "clientId"), isApplication)
-		})
+		kit.Eventually(t, groupLimit, a.name()+" has left", func() bool { return s.hasLeft(a) })
 		kit.Pause(time.Second) // two sweeps
 		require.EqualValues(t, 1, s.committed(a), a.name())
 	}
