@@ -28,8 +28,8 @@ var (
 	wordBeforeLabel = regexp.MustCompile(`(\(?)\b([a-z][a-z0-9/]*)\s+$`)
 	// A message of a test cites a label at its start, or in brackets.
 	labelInMessage = regexp.MustCompile(`^"(?:[a-z/]+ )?` + labelPattern + `[":,]|^".*[( ]` + labelPattern + `\)`)
-	// Amazon's store, a codec and a garbage collector have names that look like labels.
-	productNames = regexp.MustCompile(`^(?:S3\b|S2\s+extensions|G1\s+regions)`)
+	// Three object stores, a codec and a garbage collector have names that look like labels.
+	productNames = regexp.MustCompile(`^(?:S3\b|[BR]2\s+buckets|S2\s+extensions|G1\s+regions)`)
 )
 
 // labelIndex holds the labels that each package, and sharedLabelsPage, defines.

@@ -27,7 +27,7 @@
 //     success.
 //   - O5 Through Guard every call ends: each attempt has a deadline, and is cut
 //     where no byte moves for the stall time. (A driver that is stuck in the
-//     kernel, as file on a dead disk, ends when the kernel lets it.)
+//     kernel, as file on a dead disk, ends when the kernel lets it.) The retry takes a new connection.
 //   - O6 Keys are whole. A Store adds no prefix to a key and takes none away;
 //     Location().Prefix is for the caller to build keys with.
 //   - O7 Put never aborts an upload that may have been completed. Some stores

@@ -33,6 +33,8 @@ var (
 		"%w: no credentials found, because the role or identity is missing or refused",
 		ErrAccess,
 	)
+	// ErrBadCredentials is also an ErrAccess. The store has refused the sender, whatever the request was for.
+	ErrBadCredentials = fmt.Errorf("%w: the store does not accept the credentials", ErrAccess)
 )
 
 // Error is a failed operation, with the details that an operator needs.
@@ -95,6 +97,11 @@ func IsRetriable(err error) bool {
 
 // IsRefused reports whether the credentials lack the right to a request, or the store does not support it.
 func IsRefused(err error) bool { return errors.Is(err, ErrAccess) || errors.Is(err, ErrInvalid) }
+
+// IsCredentialsFault reports whether the credentials are missing, wrong or expired. That says nothing about an object.
+func IsCredentialsFault(err error) bool {
+	return errors.Is(err, ErrNoCredentials) || errors.Is(err, ErrBadCredentials)
+}
 
 // Remedy returns the operator's remedy for err, or "".
 func Remedy(err error) string {

@@ -29,12 +29,13 @@ type Traits struct {
 
 // The codes of Traits.Warnings.
 const (
-	CodeExpires       finding.Code = "bucket-rule-deletes-objects"
-	CodeKeepsVersions finding.Code = "bucket-keeps-versions"
-	CodeSoftDelete    finding.Code = "bucket-has-soft-delete"
-	CodeUnconditional finding.Code = "no-conditional-writes"
-	CodeNoChecksum    finding.Code = "store-verifies-no-checksum"
-	CodeArchives      finding.Code = "storage-class-archives"
+	CodeExpires         finding.Code = "bucket-rule-deletes-objects"
+	CodeKeepsVersions   finding.Code = "bucket-keeps-versions"
+	CodeSoftDelete      finding.Code = "bucket-has-soft-delete"
+	CodeUnconditional   finding.Code = "no-conditional-writes"
+	CodeNoChecksum      finding.Code = "store-verifies-no-checksum"
+	CodeArchives        finding.Code = "storage-class-archives"
+	CodeDirectoryBucket finding.Code = "directory-bucket"
 )
 
 // VersionsAdvice ends each warning with CodeKeepsVersions. No driver reads a bucket's lifecycle rules, so the warning

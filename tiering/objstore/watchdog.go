@@ -90,7 +90,7 @@ func (w *watchdog) check() {
 	case w.shouldAbandon != nil && w.shouldAbandon(idle):
 		w.shouldAbandon = nil
 		w.abandoned.Store(true)
-		w.cancel(context.Canceled)
+		w.cancel(fmt.Errorf("%w: the body is requested again", ErrStalled))
 	default:
 		w.checkWithinLocked(min(w.stall-idle, w.deadline-now))
 	}

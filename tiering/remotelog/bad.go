@@ -98,6 +98,9 @@ const (
 	transientFailureTTL = time.Minute
 )
 
+// isOutage reports whether a failed read says nothing about its object.
+func isOutage(err error) bool { return objstore.IsRetriable(err) || objstore.IsCredentialsFault(err) }
+
 // MaxBadObjects bounds each of the two lists of bad objects: those reported as a Finding, and those whose reads
 // failed. When the second list is full, the entry with the earliest retry time is dropped.
 const MaxBadObjects = 1000
@@ -130,7 +133,7 @@ func (b *badObjects) add(bad BadObject) bool {
 		b.objects = make(map[cluster.SegmentID]BadObject)
 	}
 	before, known := b.objects[bad.Segment.ID]
-	if known && objstore.IsRetriable(bad.Err) && !objstore.IsRetriable(before.Err) {
+	if known && isOutage(bad.Err) && !isOutage(before.Err) {
 		return false // an outage does not replace a lasting cause
 	}
 	bad.Key, bad.failedAt = bad.Segment.Key, time.Now()
@@ -234,7 +237,7 @@ func (l *Log) BadObjects() []BadObject {
 	all := slices.DeleteFunc(l.bad.all(), func(o BadObject) bool {
 		seg, ok, err := l.cfg.Catalog.Find(o.Partition, o.Segment.ID)
 		gone := (err == nil && (!ok || seg.State != catalog.Live)) ||
-			(objstore.IsRetriable(o.Err) && time.Since(o.retryAt) > transientFailureTTL)
+			(isOutage(o.Err) && time.Since(o.retryAt) > transientFailureTTL)
 		if gone {
 			l.bad.forget(o.Segment.ID)
 		}

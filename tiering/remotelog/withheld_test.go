@@ -50,7 +50,12 @@ func TestAnObjectThatTheStoreWithholdsIsReported(t *testing.T) {
 }
 
 func TestOnlyAnOutagesFailureIsForgottenWithoutAnotherRead(t *testing.T) {
-	for class, remaining := range map[error]int{objstore.ErrUnavailable: 0, objstore.ErrAccess: 1} {
+	for class, remaining := range map[error]int{
+		objstore.ErrUnavailable:    0,
+		objstore.ErrNoCredentials:  0,
+		objstore.ErrBadCredentials: 0,
+		objstore.ErrAccess:         1,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 16<<20)
 			r := w.replica(0, 2, 2, 16)

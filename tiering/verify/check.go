@@ -27,6 +27,8 @@ var (
 // problemOf classifies a read error. It returns "" if the error, such as an outage, is not the object's fault (Y2).
 func problemOf(err error) Problem {
 	switch {
+	case objstore.IsCredentialsFault(err):
+		return ""
 	case errors.Is(err, objstore.ErrNotFound):
 		return Missing
 	case errors.Is(err, errWrongSize):

@@ -8,7 +8,7 @@
 //
 //   - Y1 A segment is bad only if the controller's catalog still has it live after the
 //     failed read. Retention and compaction may go on during a run.
-//   - Y2 An outage of the store fails the run. It makes no object bad.
+//   - Y2 An outage of the store, or a fault of the credentials, fails the run. It makes no object bad.
 //   - Y3 A run ends when its command stops asking for it.
 //   - Y4 Every broker that answers has a run's verdict before the command ends. So the findings
 //     outlive a restart of this broker, and any leader's reads can lead to another check.

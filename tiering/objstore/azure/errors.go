@@ -38,8 +38,8 @@ var diagnosisByCode = map[bloberror.Code]httpstore.Diagnosis{
 	bloberror.BlobBeingRehydrated: {
 		Class: objstore.ErrArchived, Remedy: "wait until Azure has rehydrated the blob",
 	},
-	bloberror.AuthenticationFailed:      {Class: objstore.ErrAccess, Remedy: credentialsRemedy},
-	bloberror.InvalidAuthenticationInfo: {Class: objstore.ErrAccess, Remedy: credentialsRemedy},
+	bloberror.AuthenticationFailed:      {Class: objstore.ErrBadCredentials, Remedy: credentialsRemedy},
+	bloberror.InvalidAuthenticationInfo: {Class: objstore.ErrBadCredentials, Remedy: credentialsRemedy},
 	bloberror.LeaseIDMissing:            {Class: objstore.ErrAccess, Remedy: protectedRemedy},
 	bloberror.SnapshotsPresent:          {Class: objstore.ErrAccess, Remedy: protectedRemedy},
 	bloberror.BlobImmutableDueToPolicy:  {Class: objstore.ErrAccess, Remedy: protectedRemedy},

@@ -2,6 +2,8 @@ package drivers_test
 
 import (
 	"bytes"
+	"context"
+	"io"
 	"net/http"
 	"sync"
 	"testing"
@@ -48,5 +50,53 @@ func TestManyGetsAtOnceKeepTheirConnections(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		require.Len(t, connections, atOnce)
+	})
+}
+
+// A firewall drops all connections without a word. New ones work.
+func TestTheRequestAfterAStallTakesANewConnection(t *testing.T) {
+	const pooled = 4
+	eachDriver(t, func(t *testing.T, d driver) {
+		for cause, wantsNew := range map[error]bool{
+			objstore.ErrStalled:      true,
+			context.DeadlineExceeded: true,
+			context.Canceled:         false,
+		} {
+			ctx, cut := context.WithCancelCause(t.Context())
+			var pool sync.Map
+			var filling sync.WaitGroup
+			filling.Add(pooled)
+			cfg, _ := stub(t, func(w http.ResponseWriter, r *http.Request) {
+				_, isOld := pool.LoadOrStore(r.RemoteAddr, true)
+				switch r.URL.Path {
+				case "/bucket/fill":
+					filling.Done()
+					filling.Wait()
+				case "/bucket/stall":
+					cut(cause)
+					<-r.Context().Done()
+				default:
+					assert.Equal(t, wantsNew, !isOld, cause)
+				}
+				http.ServeContent(w, r, "", time.Now(), bytes.NewReader([]byte("content")))
+			})
+			s := d.open(t, cfg)
+			read := func(ctx context.Context, key string) error {
+				body, err := s.Get(ctx, key, 0, -1)
+				if err != nil {
+					return err
+				}
+				defer body.Close()
+				_, err = io.ReadAll(body)
+				return err
+			}
+			var reads sync.WaitGroup
+			for range pooled {
+				reads.Go(func() { assert.NoError(t, read(t.Context(), "fill")) })
+			}
+			reads.Wait()
+			require.ErrorIs(t, read(ctx, "stall"), cause)
+			require.NoError(t, read(t.Context(), "retry"))
+		}
 	})
 }

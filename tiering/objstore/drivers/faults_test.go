@@ -124,7 +124,6 @@ func errorsNameTheRemedy(t *testing.T, d driver) {
 		{301, "PermanentRedirect", objstore.ErrInvalid, "remote.store.region=eu-central-1"},
 		{400, "AuthorizationHeaderMalformed", objstore.ErrInvalid, "remote.store.region=eu-central-1"},
 		{507, "XMinioStorageFull", objstore.ErrFull, "free space"},
-		{501, "NotImplemented", objstore.ErrInvalid, "remote.store.checksum"},
 	} {
 		cfg, _ := stub(t, answer(c.status, c.code))
 		s := d.open(t, cfg)
@@ -135,6 +134,9 @@ func errorsNameTheRemedy(t *testing.T, d driver) {
 		require.Contains(t, err.Error(), strings.TrimPrefix(cfg.Endpoint, "http://"))
 		require.NotContains(t, err.Error(), "secret\"")
 	}
+	refusing, _ := stub(t, answer(501, "NotImplemented"))
+	_, err := d.open(t, refusing).Put(t.Context(), "k", objstore.NewBytesBody(nil), objstore.PutOptions{})
+	require.Contains(t, objstore.Remedy(err), "remote.store.checksum")
 	for status, class := range map[int]error{412: objstore.ErrExists, 409: objstore.ErrConflict} {
 		cfg, _ := stub(t, answer(status, ""))
 		_, err := d.open(t, cfg).Put(t.Context(), "k", objstore.NewBytesBody(nil), objstore.PutOptions{IfAbsent: true})

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
@@ -31,7 +32,7 @@ import (
 
 // refusal is an issuer's answer to a request for credentials.
 type refusal struct {
-	status int
+	status int // 0 ends the connection without an answer
 	code   string
 	passes bool
 }
@@ -40,24 +41,26 @@ type refusal struct {
 type issuer struct {
 	*httptest.Server
 	refusal atomic.Pointer[refusal]
+	expiry  atomic.Pointer[time.Time] // of the credentials
 }
 
 func startIssuer(t *testing.T) *issuer {
 	i := &issuer{}
+	i.expiry.Store(new(time.Now().AddDate(1, 0, 0)))
 	i.Server = httptest.NewServer(i)
 	t.Cleanup(i.Close)
 	return i
 }
 
 func (i *issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	const (
-		namespace = `xmlns="https://sts.amazonaws.com/doc/2011-06-15/"`
-		expiry    = "2100-01-01T00:00:00Z"
-	)
+	const namespace = `xmlns="https://sts.amazonaws.com/doc/2011-06-15/"`
+	expiry := i.expiry.Load().UTC().Format(time.RFC3339)
 	switch refused := i.refusal.Load(); {
 	case r.URL.Path == "/latest/api/token": // an instance without a role has this too
 		w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "21600")
 		fmt.Fprint(w, "session")
+	case refused != nil && refused.status == 0:
+		panic(http.ErrAbortHandler)
 	case refused != nil:
 		w.WriteHeader(refused.status)
 		if refused.code != "" {
@@ -160,11 +163,12 @@ func TestAMissingOrRefusedAWSRoleIsNoMissingObject(t *testing.T) {
 				switch source {
 				case "container":
 					t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", i.URL+"/container")
+					refusals = append(refusals, refusal{passes: true})
 				case "web identity":
 					t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", tokenFile(t))
 					t.Setenv("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/brokers")
 					refusals = append(refusals, refusal{400, "ExpiredTokenException", false},
-						refusal{400, "Throttling", true}, refusal{400, "IDPCommunicationError", true})
+						refusal{400, "Throttling", true}, refusal{400, "IDPCommunicationError", true}, refusal{passes: true})
 				}
 				s := openEmptyBucket(t, driver)
 				requireRefusalsAreNamed(t, s, i, refusals...)
@@ -178,6 +182,40 @@ func TestAMissingOrRefusedAWSRoleIsNoMissingObject(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAnUnansweredRenewalOfAnInstancesRoleIsNoMissingRole(t *testing.T) {
+	i := startIssuer(t)
+	useAWSIssuer(t, i)
+	i.expiry.Store(new(time.Now().Add(-time.Hour))) // so each request renews
+	s := openEmptyBucket(t, "minio")                // the AWS SDK goes on with an instance's old keys
+	_, err := s.Get(t.Context(), "k", 0, 1)
+	require.ErrorIs(t, err, objstore.ErrNotFound)
+	requireRefusalsAreNamed(t, s, i, refusal{passes: true})
+}
+
+func TestKeysOutlastTheirIssuerUntilShortlyBeforeTheyExpire(t *testing.T) {
+	for driver := range s3DriversByName {
+		i := startIssuer(t)
+		useAWSIssuer(t, i)
+		t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", tokenFile(t))
+		t.Setenv("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/brokers")
+		i.expiry.Store(new(time.Now().Add(httpstore.RenewalLead))) // the SDK's own cache has given these keys up
+		s := openEmptyBucket(t, driver)
+		for range 2 {
+			_, err := s.Get(t.Context(), "k", 0, 1)
+			require.ErrorIs(t, err, objstore.ErrNotFound, driver)
+			i.refusal.Store(&refusal{})
+		}
+	}
+}
+
+func TestExpiredKeysAreAFaultOfTheCredentials(t *testing.T) {
+	eachDriver(t, func(t *testing.T, d driver) {
+		cfg, _ := stub(t, answer(http.StatusBadRequest, "ExpiredToken"))
+		_, err := d.open(t, cfg).Get(t.Context(), "k", 0, 1)
+		require.True(t, objstore.IsCredentialsFault(err), err)
+	})
 }
 
 func TestADisabledMetadataServiceGivesNoRole(t *testing.T) {

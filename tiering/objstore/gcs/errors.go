@@ -70,7 +70,7 @@ func (e errorResponse) diagnose(r request) httpstore.Diagnosis {
 			return httpstore.Diagnosis{Class: objstore.ErrAccess, Remedy: "use a bucket without a retention policy or holds"}
 		}
 	case http.StatusUnauthorized:
-		return httpstore.Diagnosis{Class: objstore.ErrAccess, Remedy: credentialsRemedy}
+		return httpstore.Diagnosis{Class: objstore.ErrBadCredentials, Remedy: credentialsRemedy}
 	case http.StatusNotFound:
 		switch {
 		case !e.isJSON:

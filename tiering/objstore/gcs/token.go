@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"cloud.google.com/go/compute/metadata"
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/google"
-	"golang.org/x/sync/singleflight"
 
 	"strandline/tiering/objstore/httpstore"
 )
@@ -26,46 +24,33 @@ func DefaultCredentials(ctx context.Context) (oauth2.TokenSource, error) {
 	return google.DefaultTokenSource(ctx, "https://www.googleapis.com/auth/devstorage.read_write")
 }
 
-// tokenRequestTimeout bounds each HTTP request for a token.
-const tokenRequestTimeout = 20 * time.Second
-
 var errNoCredentials = errors.New("no source of tokens")
 
 // tokenCache holds the current access token. Unlike oauth2.ReuseTokenSource, it lets a caller stop waiting, and it can
 // discard a token that the store has rejected.
 type tokenCache struct {
 	credentials Credentials
-	current     atomic.Pointer[oauth2.Token]
-	fetches     singleflight.Group
+	renewer     httpstore.Renewer[*oauth2.Token]
 }
 
 // get returns a token, and whether it came from the cache.
 func (c *tokenCache) get(ctx context.Context) (_ *oauth2.Token, cached bool, _ error) {
-	if token := c.current.Load(); token.Valid() {
-		return token, true, nil
-	}
-	select {
-	case result := <-c.fetches.DoChan("", func() (any, error) { return c.fetch() }):
-		token, _ := result.Val.(*oauth2.Token)
-		return token, false, result.Err
-	case <-ctx.Done():
-		return nil, false, context.Cause(ctx)
-	}
+	return c.renewer.Get(ctx, c.fetch)
 }
 
-func (c *tokenCache) fetch() (*oauth2.Token, error) {
+func (c *tokenCache) fetch() (_ *oauth2.Token, expiry time.Time, _ error) {
 	recorder := &httpstore.StatusRecorder{Next: http.DefaultTransport}
-	client := &http.Client{Transport: recorder, Timeout: tokenRequestTimeout}
+	client := &http.Client{Transport: recorder, Timeout: httpstore.IssuerTimeout}
 	source, err := c.credentials(context.WithValue(context.Background(), oauth2.HTTPClient, client))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errNoCredentials, err)
+		return nil, time.Time{}, fmt.Errorf("%w: %w", errNoCredentials, err)
 	}
 	token, err := source.Token()
 	if err != nil {
-		return nil, httpstore.CredentialsError{Status: cmp.Or(metadataStatus(err), recorder.Status()), Cause: err}
+		status := cmp.Or(metadataStatus(err), recorder.Status())
+		return nil, time.Time{}, httpstore.CredentialsError{Status: status, Cause: err}
 	}
-	c.current.Store(token)
-	return token, nil
+	return token, token.Expiry, nil
 }
 
 // metadataStatus returns the status in an error of the metadata server, whose library has its own HTTP client, or 0.
@@ -79,4 +64,4 @@ func metadataStatus(err error) int {
 	return 0
 }
 
-func (c *tokenCache) discard(rejected *oauth2.Token) { c.current.CompareAndSwap(rejected, nil) }
+func (c *tokenCache) discard(rejected *oauth2.Token) { c.renewer.Discard(rejected) }

@@ -1,7 +1,10 @@
 package httpstore
 
 import (
+	"context"
+	"errors"
 	"net/http"
+	"net/url"
 	"sync/atomic"
 
 	"strandline/tiering/objstore"
@@ -14,11 +17,21 @@ type CredentialsError struct {
 	Status int
 	Code   string
 	Cause  error
+	// IsRenewal is set if this process has got credentials before, so the issuer exists.
+	IsRenewal bool
 }
 
 func (e CredentialsError) Error() string { return e.Cause.Error() }
 
 func (e CredentialsError) Unwrap() error { return e.Cause }
+
+// IsUnanswered reports whether the issuer was asked, and its answer did not arrive whole.
+func (e CredentialsError) IsUnanswered() bool {
+	if e.Status != 0 {
+		return e.Status/100 == 2
+	}
+	return errors.As(e.Cause, new(*url.Error)) || errors.Is(e.Cause, context.DeadlineExceeded)
+}
 
 // IssuerFails is the diagnosis for a passing failure of the service that issues credentials.
 var IssuerFails = Diagnosis{

@@ -90,6 +90,7 @@ func (s *Session) RequestError(ctx context.Context, op objstore.Verb, key string
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
+		s.closeIdleAfterStall(context.Cause(ctx))
 		// The context's cause, a stall or a cancellation, says more than the library's error.
 		return s.NewError(op, key, objstore.ErrUnavailable, context.Cause(ctx))
 	case d.Class == nil:

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"strandline/internal/hostdial"
+	"strandline/tiering/objstore"
 )
 
 // ConfigureTransport tunes t for object stores. It sets no request timeout, because objstore.Guard cancels requests
@@ -49,6 +50,15 @@ func (s *Session) WrapTransport(transport http.RoundTripper) http.RoundTripper {
 		s.idle = t.CloseIdleConnections
 	}
 	return observingTransport{s, transport}
+}
+
+// closeIdleAfterStall gives the next request a new connection, if a request has ended for lack of time. A firewall that
+// silently drops one connection has often dropped all, and each retry would wait on another of them.
+func (s *Session) closeIdleAfterStall(cause error) {
+	stalled := errors.Is(cause, objstore.ErrStalled) || errors.Is(cause, context.DeadlineExceeded)
+	if stalled && s.idle != nil {
+		s.idle()
+	}
 }
 
 // NewHTTPClient returns a client whose responses the session sees. It follows no redirects.

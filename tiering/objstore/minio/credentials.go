@@ -1,15 +1,19 @@
 package minio
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"net/http"
 	"os"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"strandline/tiering/objstore/httpstore"
+	"strandline/tiering/objstore/s3proto"
 )
 
 func credentialsOf(c httpstore.Config, missing *missingRole) *credentials.Credentials {
@@ -29,7 +33,7 @@ type missingRole struct {
 // would drop the role's error. credentials.Credentials serializes the calls.
 type keysOrRole struct {
 	keys     credentials.Chain
-	role     credentials.IAM
+	role     httpstore.Renewer[credentials.Value]
 	usesRole bool
 	missing  *missingRole
 }
@@ -42,45 +46,53 @@ func (p *keysOrRole) Retrieve() (credentials.Value, error) {
 // RetrieveWithCredContext implements credentials.Provider. A machine without a role sends its requests unsigned, which
 // an open bucket accepts. Any other failure is an httpstore.CredentialsError.
 func (p *keysOrRole) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
-	value, err := p.keys.RetrieveWithCredContext(cc)
-	p.usesRole = err != nil || value.SignerType.IsAnonymous()
-	var failure *httpstore.CredentialsError
-	if p.usesRole {
-		value, failure = p.retrieveRole(cc)
+	if !p.usesRole || !p.role.IsFresh() {
+		value, err := p.keys.RetrieveWithCredContext(cc)
+		p.usesRole = err != nil || value.SignerType.IsAnonymous()
+		if !p.usesRole {
+			p.missing.Store(nil)
+			return value, nil
+		}
 	}
-	if failure != nil && failure.Status != 0 && failure.Status != http.StatusNotFound {
-		return value, *failure
-	}
-	p.missing.Store(failure)
-	if failure != nil {
+	value, _, err := p.role.Get(cmp.Or(cc.Context, context.Background()), func() (credentials.Value, time.Time, error) {
+		value, err := fetchRole(cc.Client.Transport)
+		return value, value.Expiration, err
+	})
+	if failure, ok := errors.AsType[httpstore.CredentialsError](err); ok && hasNoRole(failure) {
+		p.missing.Store(&failure)
 		return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
 	}
-	return value, nil
+	if err == nil {
+		p.missing.Store(nil)
+	}
+	return value, err
 }
 
-func (p *keysOrRole) retrieveRole(cc *credentials.CredContext) (credentials.Value, *httpstore.CredentialsError) {
+func hasNoRole(failure httpstore.CredentialsError) bool {
+	return (failure.Status == 0 || failure.Status == http.StatusNotFound) && !s3proto.IsIssuerFault(failure)
+}
+
+// fetchRole fails with an httpstore.CredentialsError.
+func fetchRole(transport http.RoundTripper) (credentials.Value, error) {
 	endpoint, err := roleEndpoint()
 	if err != nil {
-		return credentials.Value{}, &httpstore.CredentialsError{Cause: err}
+		return credentials.Value{}, httpstore.CredentialsError{Cause: err}
 	}
-	recorder := &httpstore.StatusRecorder{Next: cc.Client.Transport}
-	p.role.Endpoint = endpoint
-	p.role.Client = &http.Client{Transport: recorder}
-	value, err := p.role.RetrieveWithCredContext(cc)
+	recorder := &httpstore.StatusRecorder{Next: transport}
+	role := credentials.IAM{
+		Endpoint: endpoint,
+		Client:   &http.Client{Transport: recorder, Timeout: httpstore.IssuerTimeout},
+	}
+	value, err := role.RetrieveWithCredContext(&credentials.CredContext{Client: role.Client})
 	if err != nil {
 		answer, _ := errors.AsType[credentials.ErrorResponse](err)
-		return value, &httpstore.CredentialsError{Status: recorder.Status(), Code: answer.STSError.Code, Cause: err}
+		return value, httpstore.CredentialsError{Status: recorder.Status(), Code: answer.STSError.Code, Cause: err}
 	}
 	return value, nil
 }
 
-// IsExpired implements credentials.Provider.
-func (p *keysOrRole) IsExpired() bool {
-	if p.usesRole {
-		return p.role.IsExpired()
-	}
-	return p.keys.IsExpired()
-}
+// IsExpired implements credentials.Provider. Each request takes a role's keys from the Renewer, which may have new ones.
+func (p *keysOrRole) IsExpired() bool { return p.usesRole || p.keys.IsExpired() }
 
 // roleEndpoint returns where the environment sends requests for a role, as the AWS SDK reads it. "" leaves the choice
 // to minio-go, which knows only the variables of containers.

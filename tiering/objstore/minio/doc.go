@@ -10,7 +10,7 @@
 // MINIO_ROOT_USER and the like), from ~/.aws/credentials, or from the machine's
 // role. Without any, requests go unsigned, and a refusal names the missing role.
 //
-// Goroutines: those of net/http; Close ends idle connections.
+// Goroutines: those of net/http, and one that renews credentials. Close ends idle connections.
 //
 // Errors: *objstore.Error.
 package minio

@@ -9,6 +9,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 	"github.com/aws/smithy-go/logging"
@@ -26,7 +27,14 @@ func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error
 	// The SDK adds the CA bundle of its configuration only to a BuildableClient.
 	buildable := awshttp.NewBuildableClient().WithTransportOptions(httpstore.ConfigureTransport)
 	opts := []func(*awsconfig.LoadOptions) error{
-		awsconfig.WithHTTPClient(buildable),
+		// These two clients ask for credentials. The requests to S3 take only the transport of the first.
+		awsconfig.WithHTTPClient(buildable.WithTimeout(httpstore.IssuerTimeout)),
+		awsconfig.WithEndpointCredentialOptions(func(o *endpointcreds.Options) {
+			o.HTTPClient = awshttp.NewBuildableClient().WithTimeout(httpstore.IssuerTimeout)
+		}),
+		awsconfig.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) {
+			o.ExpiryWindow = httpstore.RenewalLead
+		}),
 		awsconfig.WithRetryer(func() aws.Retryer { return aws.NopRetryer{} }),
 		awsconfig.WithRequestChecksumCalculation(aws.RequestChecksumCalculationWhenRequired),
 		awsconfig.WithResponseChecksumValidation(aws.ResponseChecksumValidationWhenRequired),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 
 	"strandline/tiering/objstore/httpstore"
 )
@@ -17,10 +18,10 @@ import (
 const rereadInterval = 5 * time.Second
 
 // renewingCredentials is the SDK's default chain, built again whenever the keys in AWS's files change. The SDK reads
-// those files only once. It renews all other kinds of credentials by itself.
+// those files only once. A credentialChain renews all other kinds of credentials.
 type renewingCredentials struct {
 	options []func(*awsconfig.LoadOptions) error
-	chain   atomic.Pointer[aws.CredentialsProvider]
+	chain   atomic.Pointer[credentialChain]
 
 	reading sync.Mutex // nobody waits for it, so a file that hangs holds up only one request
 	readAt  time.Time
@@ -29,23 +30,42 @@ type renewingCredentials struct {
 
 func newRenewingCredentials(first aws.Config, options []func(*awsconfig.LoadOptions) error) *renewingCredentials {
 	r := &renewingCredentials{options: options, readAt: time.Now()}
-	r.chain.Store(&first.Credentials)
+	r.chain.Store(&credentialChain{provider: first.Credentials})
 	return r
 }
 
-// Retrieve implements aws.CredentialsProvider. It fails with an httpstore.CredentialsError, because the SDK's own error
-// has a status that looks like the store's.
+// Retrieve implements aws.CredentialsProvider.
 func (r *renewingCredentials) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	if r.reading.TryLock() {
 		r.rereadIfDue(ctx)
 		r.reading.Unlock()
 	}
-	keys, err := (*r.chain.Load()).Retrieve(ctx)
-	if err != nil {
+	chain := r.chain.Load()
+	keys, _, err := chain.renewer.Get(ctx, chain.fetch)
+	return keys, err
+}
+
+// credentialChain is one build of the SDK's chain. The SDK's own cache would fail a request whose renewal fails, although
+// the old keys still work.
+type credentialChain struct {
+	provider aws.CredentialsProvider
+	renewer  httpstore.Renewer[aws.Credentials]
+}
+
+// fetch fails with an httpstore.CredentialsError, because the SDK's own error has a status that looks like the store's.
+func (c *credentialChain) fetch() (_ aws.Credentials, expiry time.Time, _ error) {
+	keys, err := c.provider.Retrieve(context.Background())
+	switch {
+	case err != nil:
 		answer := errorResponseOf(err)
-		return keys, httpstore.CredentialsError{Status: answer.Status, Code: answer.Code, Cause: err}
+		return keys, time.Time{}, httpstore.CredentialsError{Status: answer.Status, Code: answer.Code, Cause: err}
+	case !keys.CanExpire:
+		return keys, time.Time{}, nil
+	case keys.Source == ec2rolecreds.ProviderName: // this provider does not always subtract the ExpiryWindow
+		return keys, keys.Expires, nil
+	default: // the SDK's cache has subtracted its ExpiryWindow, so that it asks the issuer when the Renewer does
+		return keys, keys.Expires.Add(httpstore.RenewalLead), nil
 	}
-	return keys, nil
 }
 
 // rereadIfDue keeps the chain if the files have no usable keys, as while another program rewrites them.
@@ -63,7 +83,7 @@ func (r *renewingCredentials) rereadIfDue(ctx context.Context) {
 		return
 	}
 	r.keys = keys
-	r.chain.Store(&cfg.Credentials)
+	r.chain.Store(&credentialChain{provider: cfg.Credentials})
 }
 
 // keysInFiles returns the keys of the selected profile, or those with which it assumes a role. A failure gives none.

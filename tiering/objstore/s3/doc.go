@@ -7,7 +7,7 @@
 // read once, payloads are not signed (the checksum header is), and over plain HTTP the SDK
 // gets a seekable reader.
 //
-// Goroutines: those of net/http; Close ends idle connections.
+// Goroutines: those of net/http, and one that renews credentials. Close ends idle connections.
 //
 // Errors: *objstore.Error.
 package s3

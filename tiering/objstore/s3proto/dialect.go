@@ -22,8 +22,8 @@ type dialect struct {
 	plainHead  bool
 	conditions conditionalWriteSupport
 	versioning versioning
-	// versionIDs is true if an upload's response had a version id. Garage sends one without keeping versions, so this is
-	// used only if the bucket's versioning status cannot be read.
+	// versionIDs is true if the response to a read had a version id. It is used only if the bucket's versioning status
+	// cannot be read. Uploads prove nothing, because Garage and R2 buckets give them ids without keeping versions.
 	versionIDs bool
 }
 

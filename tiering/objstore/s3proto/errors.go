@@ -3,7 +3,9 @@ package s3proto
 import (
 	"errors"
 	"net/http"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"strandline/tiering/objstore"
@@ -65,15 +67,15 @@ var diagnosisByCode = map[string]diagnosis{
 	"AccountProblem": {
 		Class: objstore.ErrAccess, Remedy: "the account of the bucket has a problem at its provider",
 	},
-	"InvalidAccessKeyId": {Class: objstore.ErrAccess, Remedy: credentialsRemedy},
-	"XAdminUserNotFound": {Class: objstore.ErrAccess, Remedy: credentialsRemedy}, // versitygw, with a 404
+	"InvalidAccessKeyId": {Class: objstore.ErrBadCredentials, Remedy: credentialsRemedy},
+	"XAdminUserNotFound": {Class: objstore.ErrBadCredentials, Remedy: credentialsRemedy}, // versitygw, with a 404
 	"SignatureDoesNotMatch": {
-		Class: objstore.ErrAccess, Remedy: credentialsRemedy + " (the secret is wrong)",
+		Class: objstore.ErrBadCredentials, Remedy: credentialsRemedy + " (the secret is wrong)",
 	},
-	"InvalidToken": {Class: objstore.ErrAccess, Remedy: credentialsRemedy},
-	"ExpiredToken": {Class: objstore.ErrAccess, Remedy: "the session credentials have expired"},
+	"InvalidToken": {Class: objstore.ErrBadCredentials, Remedy: credentialsRemedy},
+	"ExpiredToken": {Class: objstore.ErrBadCredentials, Remedy: "the session credentials have expired"},
 	"RequestTimeTooSkewed": {
-		Class:  objstore.ErrAccess,
+		Class:  objstore.ErrBadCredentials,
 		Remedy: "set the clock of this machine: it differs from the store's by more than 15 minutes",
 	},
 	"SlowDown":                       {Class: objstore.ErrThrottled},
@@ -152,15 +154,28 @@ func (e ErrorResponse) diagnose() diagnosis {
 	return v
 }
 
-// diagnoseCredentials blames the role unless the issuer reports a passing fault. No answer counts as a missing role,
-// since a machine outside AWS has no metadata service.
+// diagnoseCredentials blames the role, unless the issuer has a passing fault.
 func diagnoseCredentials(e httpstore.CredentialsError) httpstore.Diagnosis {
-	// STS sends these two with status 400.
-	passes := e.Code == "IDPCommunicationError" || errors.Is(diagnosisByCode[e.Code].Class, objstore.ErrThrottled)
-	if passes || (e.Status >= http.StatusBadRequest && !httpstore.IsPermanentStatus(e.Status)) {
+	if IsIssuerFault(e) {
 		return httpstore.IssuerFails
 	}
 	return httpstore.Diagnosis{Class: objstore.ErrNoCredentials, Remedy: roleRemedy}
+}
+
+// issuerVariables are the environment variables with which EKS and ECS give a role.
+var issuerVariables = []string{
+	"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+}
+
+// IsIssuerFault reports whether a request for credentials may succeed if it is repeated. No answer counts only if the
+// issuer is known to exist, since a machine outside AWS has no metadata service.
+func IsIssuerFault(e httpstore.CredentialsError) bool {
+	if e.IsUnanswered() {
+		return e.IsRenewal || slices.ContainsFunc(issuerVariables, func(name string) bool { return os.Getenv(name) != "" })
+	}
+	// STS sends these two with status 400.
+	passes := e.Code == "IDPCommunicationError" || errors.Is(diagnosisByCode[e.Code].Class, objstore.ErrThrottled)
+	return passes || (e.Status >= http.StatusBadRequest && !httpstore.IsPermanentStatus(e.Status))
 }
 
 func (e ErrorResponse) mentionsChecksum() bool {

@@ -173,7 +173,8 @@ func (s *Session) Head(ctx context.Context, key string) (objstore.Info, error) {
 	ctx = WithExpirationCheck(ctx, key, SizeInResponse)
 	info, err := s.send.Head(ctx, key, withChecksum)
 	// Reading the checksum of a KMS-encrypted object needs extra permissions.
-	if withChecksum && (headersRejected(err) || errors.Is(err, objstore.ErrAccess)) {
+	lacksRight := errors.Is(err, objstore.ErrAccess) && !objstore.IsCredentialsFault(err)
+	if withChecksum && (headersRejected(err) || lacksRight) {
 		if info, err = s.send.Head(ctx, key, false); httpstore.IgnoreNotFound(err) == nil {
 			s.updateDialect(func(d *dialect) { d.plainHead = true })
 		}
@@ -283,6 +284,9 @@ func (s *Session) inspectVersioning(ctx context.Context) error {
 // Traits implements objstore.Inspector.
 func (s *Session) Traits() objstore.Traits {
 	t := s.currentDialect().traits(s.configuredChecksum, s.Config.StorageClass)
+	if s.isDirectoryBucket() {
+		t.Warn(objstore.CodeDirectoryBucket, directoryBucketAdvice)
+	}
 	t.Warnings = append(t.Warnings, s.expirations.Warnings()...)
 	return t
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"sync"
 
 	"strandline/tiering/objstore"
@@ -55,7 +57,7 @@ func (s *Session) checkResponse(r *http.Request, resp *http.Response) error {
 	}
 	if id := resp.Header.Get("X-Amz-Version-Id"); id != "" && id != "null" {
 		s.updateDialect(func(d *dialect) {
-			d.versionIDs = d.versionIDs || r.Method == http.MethodPut
+			d.versionIDs = d.versionIDs || r.Method == http.MethodGet || r.Method == http.MethodHead
 			if r.Method == http.MethodDelete && resp.Header.Get("X-Amz-Delete-Marker") == "true" {
 				d.versioning = versioningOn
 			}
@@ -63,6 +65,20 @@ func (s *Session) checkResponse(r *http.Request, resp *http.Response) error {
 	}
 	s.recordExpiration(r, resp)
 	return checkListing(r, resp)
+}
+
+// verbsWithoutChecksum neither send a checksum nor ask for one, so none can be the reason of their refusal.
+var verbsWithoutChecksum = []objstore.Verb{
+	objstore.VerbGet, objstore.VerbList, objstore.VerbListUploads, objstore.VerbAbort,
+}
+
+const directoryBucketAdvice = "the name is that of an S3 directory bucket (Express One Zone), which cannot list " +
+	"objects in order, so brokers cannot use it; name a general purpose bucket in remote.store.url"
+
+// isDirectoryBucket goes by the suffixes that AWS reserves for such buckets and their access points. Another store may
+// allow those names, so nothing is refused for the name alone.
+func (s *Session) isDirectoryBucket() bool {
+	return strings.HasSuffix(s.Config.Bucket, "--x-s3") || strings.HasSuffix(s.Config.Bucket, "--xa-s3")
 }
 
 // WrapError turns an error of the client library into an *objstore.Error; nil stays nil.
@@ -83,8 +99,11 @@ func (s *Session) WrapError(ctx context.Context, op objstore.Verb, key string, e
 		err = headersRejectedError{err}
 	}
 	found := a.diagnose()
-	if op == objstore.VerbListUploads && found.Suspect == suspectChecksum {
-		found.Remedy = "" // the store does not implement this call, so the checksum is not at fault
+	if found.Suspect == suspectChecksum && slices.Contains(verbsWithoutChecksum, op) {
+		found.Remedy = ""
+	}
+	if op == objstore.VerbList && errors.Is(found.Class, objstore.ErrInvalid) && s.isDirectoryBucket() {
+		found.Remedy = directoryBucketAdvice
 	}
 	if isErrorPage {
 		found.Remedy = httpstore.ErrorPageRemedy(page.Status)
