@@ -26,7 +26,7 @@ const (
 // and tierRemedies has the remedies.
 var tierKinds = []Kind{
 	{objstore.CodeExpires, Warning, "a lifecycle rule will delete records or the backup"},
-	{report.CodeBadObject, Warning, "an object in the store is missing or unreadable"},
+	{report.CodeBadObject, Warning, "an object in the store is missing or damaged, or its last read failed"},
 	{codeBackupFails, Warning, "metadata or group offsets do not reach the store"},
 	{report.CodeNeedsRecovery, Warning, "a recovery is unfinished, or awaits `tier resume`"},
 	{report.CodeStoresDiffer, Warning, "the brokers do not share one store"},
@@ -38,6 +38,7 @@ var tierKinds = []Kind{
 	{report.CodeAttachmentWaits, Warning, "an attached topic does not follow its source"},
 	{report.CodeCredentialsLeftOut, Warning, "the backup may lack SCRAM credentials"},
 	{report.CodeWindowDiffers, Warning, "the nodes have different recovery windows"},
+	{objstore.CodeDirectoryBucket, Warning, "brokers cannot use an S3 directory bucket"},
 	{objstore.CodeArchives, Warning, "brokers cannot read the configured storage class"},
 	{objstore.CodeUnconditional, Warning, "two brokers could claim the store at once"},
 	{objstore.CodeNoChecksum, Warning, "the store may accept a damaged upload"},
@@ -130,6 +131,11 @@ func (e *examination) checkBadObjects(damage []report.DamagedObjects) {
 			topic:  d.Topic,
 			text:   fmt.Sprintf("%s could not be read, such as: %s", output.Pluralize(int64(d.Objects), "object"), d.Error),
 			remedy: faultRemedies[d.Cause],
+		}
+		if d.MayBeIntact {
+			c.text = fmt.Sprintf("%s may be intact, but the last read failed, such as: %s",
+				output.Pluralize(int64(d.Objects), "object"), d.Error)
+			c.remedy = cmp.Or(c.remedy, failedReadRemedy)
 		}
 		if e.isReportedFault(d.Cause) { // the objects may well be intact
 			c.causes = []finding.Code{codeNoBucket, codeStoreFails}

@@ -17,6 +17,7 @@ const (
 	retriedRemedy    = "Mend what the error names, and the brokers try again by themselves. " + checkStoreRemedy
 	deletionRemedy   = "Mend what the error names, and the brokers try again by themselves. " +
 		"If the store refuses the deletion, allow it, and look for an object lock or a retention policy."
+	failedReadRemedy  = "Mend what the error names. `strandline tier verify` then shows whether the objects are intact."
 	unreachableRemedy = "Check that the store runs, and that the brokers reach it through DNS, firewalls and proxies. " +
 		"They try again by themselves, and their disks fill meanwhile."
 )
@@ -44,7 +45,8 @@ var tierRemedies = map[finding.Code]string{
 		"If the source has deleted or replaced the topic, attach it again with `strandline tier attach`.",
 	report.CodeCredentialsLeftOut: "Give every broker's file the same remote.backup.credentials.enable, " +
 		"and upgrade the brokers that do not report it.",
-	report.CodeWindowDiffers: "Give every node the longest window, with `strandline cluster config set remote.recovery.window.ms=WINDOW`.",
+	report.CodeWindowDiffers:     "Give every node the longest window, with `strandline cluster config set remote.recovery.window.ms=WINDOW`.",
+	objstore.CodeDirectoryBucket: "Create a general purpose bucket, and name it in remote.store.url.",
 	objstore.CodeArchives: "Set remote.store.storage.class to a class with immediate reads. " +
 		"Restore the archived objects with the store's own tools.",
 	objstore.CodeUnconditional: "Use a store with conditional writes. " +

@@ -88,6 +88,8 @@ type DamagedObjects struct {
 	Objects   int    `json:"objects"`
 	// Metadata is set if one of them is a manifest, a run, a snapshot or group offsets. Release 0.11 omits it.
 	Metadata bool `json:"metadata,omitempty"`
+	// MayBeIntact is set if the store has only failed or refused the last read of each. Release 0.13 omits it.
+	MayBeIntact bool `json:"mayBeIntact,omitempty"`
 	// Key and Error are those of the first object. Error ends with the remedy.
 	Key   string `json:"key"`
 	Error string `json:"error"`

@@ -24,10 +24,13 @@ func DataAtRiskText(
 	if b.UnknownPartitions > 0 {
 		lost += ", and an unknown number in " + counted(int64(b.UnknownPartitions), "partition")
 	}
-	if slices.ContainsFunc(damage, func(d report.DamagedObjects) bool { return d.Partition >= 0 }) {
+	bad := slices.DeleteFunc(slices.Clone(damage), func(d report.DamagedObjects) bool { return d.MayBeIntact })
+	if slices.ContainsFunc(bad, func(d report.DamagedObjects) bool { return d.Partition >= 0 }) {
 		lost += ", apart from those of the bad objects"
+	} else if len(bad) < len(damage) {
+		lost += ", provided that the objects whose last read failed can be read again"
 	}
-	if slices.ContainsFunc(damage, func(d report.DamagedObjects) bool { return d.Metadata }) {
+	if slices.ContainsFunc(bad, func(d report.DamagedObjects) bool { return d.Metadata }) {
 		lost += "; but the backup's metadata has bad objects, so a recovery may lack topics, records, settings or groups"
 	}
 	if b.Held != nil {

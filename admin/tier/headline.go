@@ -23,9 +23,13 @@ func Headline(t *report.Tier) string {
 }
 
 func worstProblem(t *report.Tier) string {
-	var bad, overdue, failing, held int64
+	var bad, unread, overdue, failing, held int64
 	for _, d := range t.Damage {
-		bad += int64(d.Objects)
+		if d.MayBeIntact {
+			unread += int64(d.Objects)
+		} else {
+			bad += int64(d.Objects)
+		}
 	}
 	for _, p := range t.Partitions {
 		c := cmp.Or(p.TierCompaction, &report.TierCompaction{})
@@ -41,6 +45,8 @@ func worstProblem(t *report.Tier) string {
 	switch {
 	case bad > 0:
 		return output.Pluralize(bad, "object") + " cannot be read"
+	case unread > 0:
+		return "the last read of " + output.Pluralize(unread, "object") + " failed"
 	case overdue > 0:
 		return "erasure is overdue in " + output.Pluralize(overdue, "partition")
 	case held > 0 && failing == 0:

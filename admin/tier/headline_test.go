@@ -17,7 +17,10 @@ func TestTheHeadlineIsTheWorstProblem(t *testing.T) {
 	require.Equal(t, "ok", Headline(status))
 	status.Partitions = []report.TierPartition{{LastError: "any"}}
 	require.Equal(t, "ok, but there is a problem with 1 partition", Headline(status))
-	status.Damage = []report.DamagedObjects{{Objects: 2}}
+	status.Damage = []report.DamagedObjects{{Objects: 1, MayBeIntact: true}}
+	require.Equal(t, "ok, but the last read of 1 object failed", Headline(status))
+	require.NotContains(t, DataAtRiskText(&report.Backup{}, status.Damage, nil), "bad object")
+	status.Damage = append(status.Damage, report.DamagedObjects{Objects: 2})
 	require.Equal(t, "ok, but 2 objects cannot be read", Headline(status))
 	status.Store.OK = false
 	require.Equal(t, "NOT OK: denied", Headline(status))

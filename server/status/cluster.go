@@ -387,9 +387,9 @@ func (r *Reporter) needOfRecovery() finding.Finding {
 	case err != nil:
 		return location.Describe(err)
 	case img.Recovering() || len(img.TopicsWithHold(cluster.HoldOffline)) > 0:
-		return finding.Finding{Text: recoveryWarnings(img, hideEveryTopic)[0]}
+		return finding.Finding{Text: recoveryWarnings(img, r.Broker, hideEveryTopic)[0]}
 	case img.RestoreAwaitsResume():
-		return restoreddisks.DeletionHold(img).Finding()
+		return restoreddisks.DeletionHold(img, r.Broker).Finding()
 	case img.RestoreNumber() > 0 && r.Parts.Ownership.FoundDiskCopyAtStart():
 		return finding.Finding{Text: restoreddisks.LaterClaimWarning}
 	}

@@ -26,12 +26,16 @@ func (r *Reporter) localDamagedObjects(topic cluster.TopicID) (all []report.Dama
 		if _, ok := index[tp]; !ok {
 			index[tp] = len(all)
 			all = append(all, report.DamagedObjects{
-				Topic:     name,
-				Partition: tp.Partition,
-				Key:       o.Key,
-				Error:     o.Err.Error() + "; " + o.Remedy(),
-				Cause:     objstore.FaultCode(o.Err),
+				Topic:       name,
+				Partition:   tp.Partition,
+				Key:         o.Key,
+				Error:       o.Err.Error() + "; " + o.Remedy(),
+				Cause:       objstore.FaultCode(o.Err),
+				MayBeIntact: true,
 			})
+		}
+		if o.IsPersistent() {
+			all[index[tp]].MayBeIntact = false
 		}
 		all[index[tp]].Objects++
 		if o.Segment.ID == (cluster.SegmentID{}) {
@@ -53,12 +57,23 @@ func (r *Reporter) countUnrepairableObjects() (objects int) {
 
 func describeDamagedObjects(d report.DamagedObjects) finding.Finding {
 	f := finding.Finding{Code: report.CodeBadObject, Text: d.Error}
+	if d.MayBeIntact {
+		f.Text = "the last read of an object failed, but it may be intact: " + f.Text
+	}
 	if d.Objects == 2 {
 		f.Text += " (and 1 more object)"
 	} else if d.Objects > 2 {
 		f.Text += fmt.Sprintf(" (and %d more objects)", d.Objects-1)
 	}
 	return f
+}
+
+// isWorseDamage compares what two brokers know of one partition. Failed reads must not hide a proven fault.
+func isWorseDamage(d, than report.DamagedObjects) bool {
+	if d.MayBeIntact != than.MayBeIntact {
+		return than.MayBeIntact
+	}
+	return d.Objects > than.Objects
 }
 
 // partitionKey names a partition in reports.
@@ -80,7 +95,7 @@ func mergeDamagedObjects(
 		for _, d := range answers[id].Damage {
 			at := partitionKey{d.Topic, d.Partition}
 			own[at] = true
-			if i, ok := index[at]; ok && d.Objects > status.Damage[i].Objects {
+			if i, ok := index[at]; ok && isWorseDamage(d, status.Damage[i]) {
 				status.Damage[i] = d
 			} else if !ok && (d.Topic == "" || !isTopicHidden(d.Topic)) {
 				index[at], status.Damage = len(status.Damage), append(status.Damage, d)

@@ -30,3 +30,18 @@ func TestDamageShowsOnceWhicheverBrokerKnowsIt(t *testing.T) {
 	require.Equal(t, "second (and 2 more objects)", status.Partitions[1].LastError)
 	require.Equal(t, []string{"snapshot"}, status.Store.Warnings)
 }
+
+func TestFailedReadsAreNoDamageAndHideNone(t *testing.T) {
+	failed := report.Tier{Damage: []report.DamagedObjects{{Objects: 2, MayBeIntact: true, Error: "timeout"}}}
+	damaged := report.Tier{Damage: []report.DamagedObjects{{Objects: 1, Error: "damaged"}}}
+	merged := func(first, second report.Tier) []string {
+		var status report.Tier
+		mergeDamagedObjects(&status, map[cluster.BrokerID]report.Tier{1: first, 2: second}, hideEveryTopic)
+		deriveTexts(&status)
+		return status.Store.Warnings
+	}
+	require.Equal(t, []string{"the last read of an object failed, but it may be intact: timeout (and 1 more object)"},
+		merged(failed, failed))
+	require.Equal(t, []string{"damaged"}, merged(failed, damaged))
+	require.Equal(t, []string{"damaged"}, merged(damaged, failed))
+}

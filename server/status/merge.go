@@ -33,7 +33,7 @@ func (r *Reporter) tierHealth(ctx context.Context, q Query) (report.Tier, error)
 
 func (r *Reporter) mergeTier(ctx context.Context, q Query) report.Tier {
 	answers, unanswered := tierCall.gather(ctx, r, q)
-	recovery := findingsOf(report.CodeNeedsRecovery, recoveryWarnings(q.img, q.hidesTopic)...)
+	recovery := findingsOf(report.CodeNeedsRecovery, recoveryWarnings(q.img, r.Broker, q.hidesTopic)...)
 	for id, answer := range answers {
 		answer = redactTier(q.filter, answer)
 		addMissingFindings(&answer)

@@ -14,6 +14,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
 	"strandline/metadata/command"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
 
@@ -79,7 +80,8 @@ func TestFindingsNameTheTopicsThatTheCallerMayDescribe(t *testing.T) {
 		Topics: []string{"shop"},
 		Text:   "replica is offline: shop (details need Describe on all topics)",
 	}}, shown.Findings)
-	require.Contains(t, recoveryWarnings(pausedImage(t, "payroll", "shop"), onlyShop)[0], "(topics: 2, such as shop)")
+	warnings := recoveryWarnings(pausedImage(t, "payroll", "shop"), &config.Broker{}, onlyShop)
+	require.Contains(t, warnings[0], "(topics: 2, such as shop)")
 }
 
 func TestAFencedBrokerThatAnswersMayBeStarting(t *testing.T) {

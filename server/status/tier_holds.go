@@ -7,12 +7,15 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/tiering/restoreddisks"
 )
 
 // recoveryWarnings describes what an unfinished recovery from the object store is waiting for.
-func recoveryWarnings(img *image.Image, isTopicHidden func(topic string) bool) (warnings []string) {
+func recoveryWarnings(
+	img *image.Image, broker *config.Broker, isTopicHidden func(topic string) bool,
+) (warnings []string) {
 	if offline := img.TopicsWithHold(cluster.HoldOffline); len(offline) > 0 && img.AttachedLocation() != "" {
 		warnings = append(warnings,
 			fmt.Sprintf(
@@ -33,7 +36,7 @@ func recoveryWarnings(img *image.Image, isTopicHidden func(topic string) bool) (
 		)
 	}
 	if img.RestoreAwaitsResume() {
-		return append(warnings, restoreddisks.DeletionHold(img).String())
+		return append(warnings, restoreddisks.DeletionHold(img, broker).String())
 	}
 	if paused, example := img.TopicsWithHold(cluster.HoldDeletion), ""; len(paused) > 0 {
 		if at := slices.IndexFunc(paused, func(topic string) bool { return !isTopicHidden(topic) }); at >= 0 {

@@ -77,7 +77,7 @@ func (g *Guard) markRestore(ctx context.Context, f rules.Finding) bool {
 	if err == nil {
 		g.cfg.Check.removeFinding()
 		g.cfg.Logger.Warn("the disks were restored from a backup; retention and compaction of all topics are paused",
-			"cause", f.Cause, "remedy", "run `strandline tier recover --execute`, and then `strandline tier resume`")
+			"cause", f.Cause, "remedy", DeletionHold(g.cfg.Metadata.Image(), &g.cfg.Broker).Remedy)
 	} else if g.warnings.Allow("unmarked", restoreWarningInterval) {
 		g.cfg.Logger.Warn("the disks were restored from a backup; uploads and deletions wait for the controller",
 			"cause", f.Cause, "err", err, "remedy", holdUnmarked.Remedy)
@@ -141,7 +141,7 @@ func (g *Guard) KeepsRecords(id cluster.TopicID) *hold.Hold {
 	case rules.NoWait:
 		return nil
 	case rules.ForResume:
-		return DeletionHold(img)
+		return DeletionHold(img, &g.cfg.Broker)
 	case rules.ForController:
 		return holdUnmarked
 	case rules.BrieflyForStore:

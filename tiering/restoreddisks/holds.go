@@ -5,6 +5,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/hold"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/tiering/location"
 )
@@ -87,7 +88,7 @@ const LaterClaimWarning = "a broker uploads nothing, because a later run of it h
 	"ended for good, stop each such broker, remove remote-claim.json from its metadata.log.dir, and start it again"
 
 // DeletionHold describes cluster.HoldDeletion, which topics have from a recovery or a restore until `tier resume`.
-func DeletionHold(img *image.Image) *hold.Hold {
+func DeletionHold(img *image.Image, broker *config.Broker) *hold.Hold {
 	h := &hold.Hold{
 		Code:   hold.AwaitsResume,
 		Pauses: allDeletions,
@@ -97,7 +98,9 @@ func DeletionHold(img *image.Image) *hold.Hold {
 	if img.RestoreAwaitsResume() {
 		h.Reason = img.RestoreCause()
 	}
-	if img.RestoreAwaitsRecovery() && img.AttachedLocation() == "" {
+	// Without remote.store.url, only a lone broker has a store.
+	hasStore := broker.Store.Explicit || !img.Clustered()
+	if hasStore && img.RestoreAwaitsRecovery() && img.AttachedLocation() == "" {
 		h.Remedy = recoverRemedy + ", and then `strandline tier resume`"
 	}
 	return h
@@ -112,7 +115,7 @@ func (g *Guard) TopicHolds(id cluster.TopicID) []*hold.Hold {
 		unmounted = g.cfg.Check.Unmounted()
 	}
 	if exists && t.Hold == cluster.HoldDeletion {
-		recovered = DeletionHold(img)
+		recovered = DeletionHold(img, &g.cfg.Broker)
 	}
 	return hold.Distinct(unmounted, g.KeepsRecords(id), recovered)
 }

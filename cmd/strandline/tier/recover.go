@@ -56,15 +56,28 @@ func newTierRecover(c *client.Flags) *cobra.Command {
 }
 
 func requestActionOnSeed(ctx context.Context, c *client.Flags, path string, into any) error {
-	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+	err := c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		return conn.RequestAction(ctx, conn.SeedBrokers()[0], path, into)
 	})
+	return withStoreHint(c, err)
+}
+
+// withStoreHint adds the object store to the causes of a timeout, because the broker's answer waits for the store.
+func withStoreHint(c *client.Flags, err error) error {
+	if explained, ok := errors.AsType[*client.ExplainedError](err); !ok || !explained.TimedOut {
+		return err
+	}
+	return fmt.Errorf(
+		"%w. A broker that runs may be waiting for the object store; see `%s`",
+		err,
+		c.Command("tier status"),
+	)
 }
 
 func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error {
 	run, err := runAndPrintPlan(ctx, c, r, printRecoveryPlan)
 	if err == nil && !c.JSON() {
-		fmt.Fprintln(output.Stdout, nextStepsText(c, r, run.Plan))
+		fmt.Fprintln(output.Stdout, takeoverNote(r, run.Plan)+nextStepsText(c, r, run.Plan))
 	}
 	return err
 }
@@ -220,6 +233,14 @@ func printLossesAndWarnings(w io.Writer, p *recovery.Plan) {
 	for _, warning := range p.Warnings {
 		fmt.Fprintln(w, "warning:", warning)
 	}
+}
+
+// takeoverNote returns a line about the brokers that have yet to read the store's new owner, or "".
+func takeoverNote(r recovery.Request, p *recovery.Plan) string {
+	if !r.Execute || p.TakesOverFrom == "" {
+		return ""
+	}
+	return "For about 10 s, other brokers may still say that the store belongs to another cluster. Do not recover again.\n"
 }
 
 // nextStepsText tells the user what to do after a successful `tier recover`.

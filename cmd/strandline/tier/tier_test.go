@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -39,6 +40,20 @@ func TestOnlyThePlanForALostClusterHasTheNoteOnTransactions(t *testing.T) {
 	require.Contains(t, printed(recovery.Plan{Whole: true}), transactionsNote)
 	undelete := recovery.Plan{Topics: []recovery.PlanTopic{{Name: "t", Action: recovery.Undelete}}}
 	require.NotContains(t, printed(undelete), transactionsNote)
+}
+
+func TestOnlyAnExecutedTakeoverWarnsOfLateBrokers(t *testing.T) {
+	takeover := &recovery.Plan{TakesOverFrom: "old"}
+	require.Contains(t, takeoverNote(recovery.Request{Execute: true}, takeover), "Do not recover again")
+	require.Empty(t, takeoverNote(recovery.Request{}, takeover))
+	require.Empty(t, takeoverNote(recovery.Request{Execute: true}, &recovery.Plan{}))
+}
+
+func TestATimeoutNamesTheStore(t *testing.T) {
+	failure := &client.ExplainedError{Err: errors.New("no answer")}
+	require.Equal(t, "no answer", client.ExplainError(withStoreHint(&client.Flags{}, failure)))
+	failure.TimedOut = true
+	require.Contains(t, client.ExplainError(withStoreHint(&client.Flags{}, failure)), "waiting for the object store")
 }
 
 func TestRemovingAMarkNeedsNoResume(t *testing.T) {

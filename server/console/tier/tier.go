@@ -210,7 +210,9 @@ func serveTier(w http.ResponseWriter, r *http.Request) {
 		v.Attached = page.BuildTable(r, attachedTopics(&v.Tier), attachedListing)
 	}
 	for _, d := range v.Damage {
-		v.BadObjects += d.Objects
+		if !d.MayBeIntact { // the warnings and topics name failed reads
+			v.BadObjects += d.Objects
+		}
 	}
 	if v.Backup != nil && v.Backup.Waived && v.Backup.MetadataError == "" {
 		v.Backup = nil
