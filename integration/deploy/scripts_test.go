@@ -197,14 +197,22 @@ func TestResizeCountsTheBrokersInTheState(t *testing.T) {
 		"half applied":    {state: brokers("", 4) + volumes, refusal: "half applied"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			out, calls, err := runWithFakes(t, "resize.sh", `
+			out, calls, err := runWithFakes(
+				t,
+				"resize.sh",
+				`
 				state*) echo "$STATE" ;;
 				output*) echo b:9092 ;;
 				plan*count=3) printf '%s\n' "$SHRINK" ;;
 				plan*) echo "$PLAN" ;;
 				console) grep -q module.b && echo '"b:9092"'
 					printf '%s\n' 'Acquiring state lock...' 3 'Releasing state lock...' ;;`,
-				"", "STATE="+c.state, "MODULE="+c.module, "PLAN="+c.plan, "SHRINK="+c.shrink)
+				"*forget*) echo 'warning: keeps less' >&2 ;;",
+				"STATE="+c.state,
+				"MODULE="+c.module,
+				"PLAN="+c.plan,
+				"SHRINK="+c.shrink,
+			)
 			if c.refusal != "" {
 				require.Error(t, err)
 				require.Contains(t, out, c.refusal)
@@ -218,6 +226,7 @@ func TestResizeCountsTheBrokersInTheState(t *testing.T) {
 				calls,
 			)
 			require.NotRegexp(t, "drain [^4]", calls)
+			require.Contains(t, out, "warning: keeps less")
 		})
 	}
 }

@@ -36,6 +36,7 @@ await() {
     ((SECONDS < end)) || fail "$report"$'\n'"$remedy"
     sleep 5
   done
+  [[ -z $report ]] || echo "$report"
 }
 
 prefixes() { sed -nE 's/^(.*\.)?terraform_data\.protection\[.*/\1/p' <<<"$state" | sort -u; }
