@@ -25,13 +25,18 @@ const (
 	driverInput = 20000
 )
 
-// driver runs a client library. The library's name is also its topic, group and
-// transactional id.
+// driver runs a client library. Its name is its topic, group and transactional id.
 type driver interface {
 	// init replaces the producer, which ends the transaction of the one before.
 	init() error
 	// write begins a transaction, with the value for each partition and the offset for input-0.
 	write(value int, offset int64) error
+	// begin begins an empty transaction.
+	begin() error
+	// send hands the client a batch, and does not wait for the outcome.
+	send(partition int32, values []string) error
+	// flush waits for the outcomes of the transaction's sends, and returns an error if one has failed.
+	flush() error
 	end(commit bool) error
 	// read returns what read_committed shows until the consumer's position is end.
 	read(partition int32, end int64) ([]string, error)
@@ -60,6 +65,14 @@ func (d driverProcess) write(value int, offset int64) error {
 	return d.do("write %d %d", value, offset)
 }
 
+func (d driverProcess) begin() error { return d.do("begin") }
+
+func (d driverProcess) send(partition int32, values []string) error {
+	return d.do("send %d %s", partition, strings.Join(values, " "))
+}
+
+func (d driverProcess) flush() error { return d.do("flush") }
+
 func (d driverProcess) end(commit bool) error {
 	if commit {
 		return d.do("commit")
@@ -75,8 +88,10 @@ func newJavaDriver(b bed, name string) driver {
 	return driverProcess{kit.JavaClient(b.t, "testdata/Driver.java", strings.Join(b.addrs, ","), name)}
 }
 
-func newPythonDriver(b bed, name string) driver {
-	return driverProcess{kit.PythonProgram(b.t, "testdata/driver.py", strings.Join(b.addrs, ","), name)}
+func pythonDriver(library string) func(b bed, name string) driver {
+	return func(b bed, name string) driver {
+		return driverProcess{kit.PythonProgram(b.t, "testdata/driver.py", strings.Join(b.addrs, ","), library, name)}
+	}
 }
 
 func newNodeDriver(b bed, name string) driver {
@@ -91,16 +106,16 @@ type library struct {
 	seamless bool
 }
 
-// libraries returns those of the short or the long form, or the one that TEST_CLIENT names.
-func libraries() []library {
+// libraries returns the one that TEST_CLIENT names, or all in the long form, or else those named in short.
+func libraries(short ...string) []library {
 	all := []library{
 		{"java", newJavaDriver, true},
 		{"franz-go", newFranzDriver, false},
-		{"confluent-kafka", newPythonDriver, true},
+		{"confluent-kafka", pythonDriver("confluent-kafka"), true},
 		{"sarama", newSaramaDriver, false},
 		{"kafkajs", newNodeDriver, false},
-		{"aiokafka", newPythonDriver, false},
-		{"kafka-python", newPythonDriver, false},
+		{"aiokafka", pythonDriver("aiokafka"), false},
+		{"kafka-python", pythonDriver("kafka-python"), false},
 	}
 	if i := slices.IndexFunc(all, func(l library) bool { return l.name == os.Getenv("TEST_CLIENT") }); i >= 0 {
 		return all[i : i+1]
@@ -108,7 +123,7 @@ func libraries() []library {
 	if kit.AllCases() {
 		return all
 	}
-	return all[:2]
+	return slices.DeleteFunc(all, func(l library) bool { return !slices.Contains(short, l.name) })
 }
 
 // driverRun commits two of three transactions. Each commit raises the group's offset by one.
@@ -188,7 +203,7 @@ func (r *driverRun) check() {
 // and meets no error. A new producer aborts what the one before left open.
 func TestClientsOnALoneBroker(t *testing.T) {
 	t.Parallel()
-	for _, l := range libraries() {
+	for _, l := range libraries("java", "franz-go") {
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
 			b := bed{t, []string{kit.Start(t, nil).Addr}}
@@ -224,7 +239,7 @@ func TestClientsGoOnWhileEachBrokerIsKilled(t *testing.T) {
 	c.CreateTopic("input", 1, -1)
 	b.fillInput()
 	var runs []*driverRun
-	for _, l := range libraries() {
+	for _, l := range libraries("java", "franz-go") {
 		c.CreateTopic(l.name, driverPartitions, -1)
 		runs, topics = append(runs, b.drive(l)), append(topics, l.name)
 	}

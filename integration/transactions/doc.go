@@ -9,6 +9,9 @@
 // franz-go. Their long forms add confluent-kafka, sarama, kafkajs, aiokafka and
 // kafka-python.
 //
-// TEST_CLIENT=sarama runs those two tests with one library, and TestBucketTopicsThroughKills of
+// TestAbortsDuringAnOutage uses confluent-kafka and kafkajs. Its long form has all seven
+// libraries, more cases, and both protocols. With -v it prints what each producer did.
+//
+// TEST_CLIENT=sarama runs those three tests with one library, and TestBucketTopicsThroughKills of
 // integration/clients too.
 package transactions

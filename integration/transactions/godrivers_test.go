@@ -14,12 +14,38 @@ import (
 	"strandline/integration/kit"
 )
 
+// outcomes has a channel for each of a transaction's sends, which yields its error once.
+type outcomes []chan error
+
+func (o *outcomes) add() chan<- error {
+	outcome := make(chan error, 1)
+	*o = append(*o, outcome)
+	return outcome
+}
+
+// await waits for all outcomes, and forgets them.
+func (o *outcomes) await(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*kit.ClusterTimeout)
+	defer cancel()
+	for _, outcome := range *o {
+		select {
+		case failure := <-outcome:
+			err = errors.Join(err, failure)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	*o = nil
+	return err
+}
+
 // franzDriver consumes one record of the input in each transaction, because franz-go
 // commits only offsets that it has consumed.
 type franzDriver struct {
 	bed
 	name    string
 	session *kgo.GroupTransactSession
+	sent    outcomes
 }
 
 func newFranzDriver(b bed, name string) driver { return &franzDriver{bed: b, name: name} }
@@ -51,6 +77,22 @@ func (d *franzDriver) write(value int, offset int64) error {
 	return d.session.ProduceSync(d.t.Context(), records...).FirstErr()
 }
 
+func (d *franzDriver) begin() error {
+	d.sent = nil
+	return d.session.Begin()
+}
+
+func (d *franzDriver) send(partition int32, values []string) error {
+	for _, value := range values {
+		outcome := d.sent.add()
+		record := &kgo.Record{Topic: d.name, Partition: partition, Value: []byte(value)}
+		d.session.Produce(d.t.Context(), record, func(_ *kgo.Record, err error) { outcome <- err })
+	}
+	return nil
+}
+
+func (d *franzDriver) flush() error { return d.sent.await(d.t.Context()) }
+
 func (d *franzDriver) end(commit bool) error {
 	committed, err := d.session.End(d.t.Context(), kgo.TransactionEndTry(commit))
 	if err == nil && committed != commit {
@@ -68,6 +110,9 @@ type saramaDriver struct {
 	name     string
 	config   *sarama.Config
 	producer sarama.SyncProducer
+	sent     outcomes
+	// lastSend is closed when the latest send has returned.
+	lastSend chan struct{}
 	// written and committed are the last such values. Sarama's consumer hides its position.
 	written, committed string
 }
@@ -83,6 +128,9 @@ func newSaramaDriver(b bed, name string) driver {
 }
 
 func (d *saramaDriver) close() {
+	if d.lastSend != nil {
+		<-d.lastSend // a send would panic on a closed producer
+	}
 	if d.producer != nil {
 		_ = d.producer.Close()
 	}
@@ -113,8 +161,35 @@ func (d *saramaDriver) write(value int, offset int64) error {
 	}, d.name)
 }
 
+func (d *saramaDriver) begin() error { return d.producer.BeginTxn() }
+
+// send waits in the background for the send before it, which keeps their order.
+func (d *saramaDriver) send(partition int32, values []string) error {
+	var messages []*sarama.ProducerMessage
+	for _, value := range values {
+		messages = append(
+			messages,
+			&sarama.ProducerMessage{Topic: d.name, Partition: partition, Value: sarama.StringEncoder(value)},
+		)
+	}
+	outcome := d.sent.add()
+	previous, done := d.lastSend, make(chan struct{})
+	d.lastSend = done
+	go func() {
+		defer close(done)
+		if previous != nil {
+			<-previous
+		}
+		outcome <- d.producer.SendMessages(messages)
+	}()
+	return nil
+}
+
+func (d *saramaDriver) flush() error { return d.sent.await(d.t.Context()) }
+
 func (d *saramaDriver) end(commit bool) error {
 	if !commit {
+		_ = d.flush() // a send must not run beside the abort
 		return d.producer.AbortTxn()
 	}
 	d.committed = d.written

@@ -20,6 +20,7 @@ public class Driver {
     static String bootstrap, name;
     static KafkaProducer<String, String> producer;
     static KafkaConsumer<String, String> consumer;
+    static final List<Future<?>> sent = new ArrayList<>();
 
     static void init() {
         if (producer != null) {
@@ -30,16 +31,30 @@ public class Driver {
         producer.initTransactions();
     }
 
-    static void write(String value, long offset) throws Exception {
+    static void begin() {
+        sent.clear();
         producer.beginTransaction();
-        List<Future<?>> sent = new ArrayList<>();
+    }
+
+    static void send(int partition, List<String> values) {
+        for (String value : values) {
+            sent.add(producer.send(new ProducerRecord<>(name, partition, null, value)));
+        }
+    }
+
+    static void flush() throws Exception {
+        for (Future<?> future : sent) {
+            future.get();
+        }
+    }
+
+    static void write(String value, long offset) throws Exception {
+        begin();
         for (int partition = 0; partition < 3; partition++) {
             sent.add(producer.send(new ProducerRecord<>(name, partition, null, value)));
         }
         producer.sendOffsetsToTransaction(Map.of(new TopicPartition("input", 0), new OffsetAndMetadata(offset)), consumer.groupMetadata());
-        for (Future<?> future : sent) {
-            future.get();
-        }
+        flush();
     }
 
     static void read(int partition, long end, StringBuilder answer) {
@@ -64,6 +79,9 @@ public class Driver {
             try {
                 switch (words[0]) {
                     case "init" -> init();
+                    case "begin" -> begin();
+                    case "send" -> send(Integer.parseInt(words[1]), List.of(words).subList(2, words.length));
+                    case "flush" -> flush();
                     case "write" -> write(words[1], Long.parseLong(words[2]));
                     case "commit" -> producer.commitTransaction();
                     case "abort" -> producer.abortTransaction();

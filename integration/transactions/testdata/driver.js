@@ -6,6 +6,7 @@ const { Kafka, logLevel } = require(require('path').join(modules, 'kafkajs'))
 
 const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING })
 let producer, transaction
+let sent = []
 
 const commands = {
   async init() {
@@ -15,15 +16,36 @@ const commands = {
     await producer.connect()
     transaction = await producer.transaction() // this sends InitProducerId
   },
-  async write(value, offset) {
+  async begin() {
+    sent = []
     if (!transaction.isActive()) transaction = await producer.transaction()
+  },
+  send(partition, ...values) {
+    const messages = values.map(value => ({ partition: Number(partition), value }))
+    // Sends that overlap can swap their order at a retry, or take each other's sequence.
+    const result = Promise.allSettled([...sent]).then(() => transaction.send({ topic: name, messages }))
+    result.catch(() => {}) // flush reports it
+    sent.push(result)
+  },
+  async flush() {
+    await Promise.all(sent)
+  },
+  async write(value, offset) {
+    await commands.begin()
     const acks = await transaction.send({ topic: name, messages: [0, 1, 2].map(partition => ({ partition, value })) })
     // A retry skips the brokers that have answered, even if a partition has moved to one.
     if (new Set(acks.map(ack => ack.partition)).size < 3) throw new Error('the client has dropped a record')
     await transaction.sendOffsets({ consumerGroupId: name, topics: [{ topic: 'input', partitions: [{ partition: 0, offset }] }] })
   },
   commit: () => transaction.commit(),
-  abort: () => transaction.abort(),
+  async abort() {
+    try {
+      await transaction.abort()
+    } finally {
+      // A send that still retries would join the next transaction.
+      await Promise.allSettled(sent)
+    }
+  },
   async read(partition, end) {
     const consumer = kafka.consumer({ groupId: `${name}-reader-${partition}`, readUncommitted: false, maxWaitTimeInMs: 100 })
     const values = []

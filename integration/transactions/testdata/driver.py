@@ -1,19 +1,24 @@
 """A Python client, driven line by line. clients_test.go lists the commands.
 
-usage: driver.py BOOTSTRAP confluent-kafka|kafka-python|aiokafka
+usage: driver.py BOOTSTRAP confluent-kafka|kafka-python|aiokafka NAME
 """
 import asyncio
 import inspect
 import logging
 import signal
 import sys
+import threading
 
-BOOTSTRAP, NAME = sys.argv[1:]
+BOOTSTRAP, LIBRARY, NAME = sys.argv[1:]
 PARTITIONS = range(3)
 
 
 class Driver:
     producer = None
+
+    def begin(self):
+        self.sent = []
+        return self.producer.begin_transaction()
 
     def commit(self):
         return self.producer.commit_transaction()
@@ -30,11 +35,31 @@ class Confluent(Driver):
                                          'isolation.level': 'read_committed', 'enable.partition.eof': True})
 
     def init(self):
-        self.producer = self.k.Producer({'bootstrap.servers': BOOTSTRAP, 'transactional.id': NAME})
+        # Without a limit, sends that wait for AddPartitionsToTxn would leave as one batch.
+        self.producer = self.k.Producer({'bootstrap.servers': BOOTSTRAP, 'transactional.id': NAME, 'batch.num.messages': 2})
         self.producer.init_transactions()
 
+    def send(self, partition, *values):
+        for value in values:
+            self.producer.produce(NAME, b'%d' % value, partition=partition, on_delivery=lambda error, _: self.sent.append(error))
+
+    def flush(self):
+        self.producer.flush()
+        for error in self.sent:
+            if error:
+                raise self.k.KafkaException(error)
+
+    def abort(self):
+        # Each call drops the batches that wait for a retry. It waits for one that was in flight, until that is delivered.
+        while True:
+            try:
+                return self.producer.abort_transaction(0.5)
+            except self.k.KafkaException as e:
+                if not e.args[0].retriable():
+                    raise
+
     def write(self, value, offset):
-        self.producer.begin_transaction()
+        self.begin()
         for partition in PARTITIONS:
             self.producer.produce(NAME, b'%d' % value, partition=partition)
         self.producer.send_offsets_to_transaction([self.k.TopicPartition('input', 0, offset)], self.consumer.consumer_group_metadata())
@@ -79,8 +104,15 @@ class KafkaPython(Driver):
         self.producer = self.k.KafkaProducer(bootstrap_servers=BOOTSTRAP.split(','), transactional_id=NAME)
         self.producer.init_transactions()
 
+    def send(self, partition, *values):
+        self.sent += [self.producer.send(NAME, b'%d' % value, partition=partition) for value in values]
+
+    def flush(self):
+        for sent in self.sent:
+            sent.get()
+
     def write(self, value, offset):
-        self.producer.begin_transaction()
+        self.begin()
         for sent in [self.producer.send(NAME, b'%d' % value, partition=p) for p in PARTITIONS]:
             sent.get()
         self.producer.send_offsets_to_transaction({self.k.TopicPartition('input', 0): self.k.OffsetAndMetadata(offset, '', -1)}, NAME)
@@ -108,8 +140,14 @@ class AIOKafka(Driver):
         self.producer = self.k.AIOKafkaProducer(bootstrap_servers=BOOTSTRAP, transactional_id=NAME)
         await self.producer.start()
 
+    async def send(self, partition, *values):
+        self.sent += [await self.producer.send(NAME, b'%d' % value, partition=partition) for value in values]
+
+    async def flush(self):
+        await asyncio.gather(*self.sent)
+
     async def write(self, value, offset):
-        await self.producer.begin_transaction()
+        await self.begin()
         await asyncio.gather(*[await self.producer.send(NAME, b'%d' % value, partition=p) for p in PARTITIONS])
         await self.producer.send_offsets_to_transaction({self.k.TopicPartition('input', 0): offset}, NAME)
 
@@ -124,14 +162,15 @@ class AIOKafka(Driver):
 
 
 def main():
-    driver = {'confluent-kafka': Confluent, 'kafka-python': KafkaPython, 'aiokafka': AIOKafka}[NAME]()
+    driver = {'confluent-kafka': Confluent, 'kafka-python': KafkaPython, 'aiokafka': AIOKafka}[LIBRARY]()
     loop = asyncio.new_event_loop()
+    threading.Thread(target=loop.run_forever, daemon=True).start()  # aiokafka also sends between commands
     for line in sys.stdin:
         command, *args = line.split()
         try:
             values = getattr(driver, command)(*map(int, args))
             if inspect.isawaitable(values):
-                values = loop.run_until_complete(values)
+                values = asyncio.run_coroutine_threadsafe(values, loop).result()
             print('ok', *[v.decode() for v in values or []])
         except Exception as e:
             print(repr(e).replace('\n', ' '))
