@@ -40,10 +40,13 @@ func (i *Image) IsGivenUp(b *Broker) bool {
 	return false
 }
 
+// ForceAwaitsResume reports whether the quorum was forced, and `tier resume` has not run since.
+func (i *Image) ForceAwaitsResume() bool { return i.RestoreAwaitsResume() && i.lastRestoreIsAForce() }
+
 // IsReturningAfterForce reports whether a node was given up, and the cluster has not been resumed since a force. Its
 // logs may then be later than the metadata shows.
 func (i *Image) IsReturningAfterForce(id cluster.BrokerID) bool {
-	if !i.RestoreAwaitsResume() || !i.lastRestoreIsAForce() {
+	if !i.ForceAwaitsResume() {
 		return false
 	}
 	prefix := fmt.Sprintf("%d-", id)
