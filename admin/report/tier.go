@@ -35,7 +35,7 @@ type Tier struct {
 	Partitions []TierPartition `json:"partitions"`
 	Backup     *Backup         `json:"backup,omitempty"`
 	Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
-	// Undoable lists those of Deleting that can still return, the last deleted first. Release 0.12 omits it.
+	// Undoable lists the deleted topics that can still return, the last deleted first. Release 0.12 omits it.
 	Undoable []UndoableTopic `json:"undoable,omitempty"`
 	// ReadBackBytes counts the bytes of records that consumers have got from the store, since each broker's start.
 	ReadBackBytes int64 `json:"readBackBytes"`

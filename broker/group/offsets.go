@@ -66,7 +66,7 @@ type CommitPartition struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Metadata    string
 	Mirrored    bool // never set for a client's commit
-	// NextEpoch is as in CommittedOffset. The coordinator sets it.
+	// NextEpoch is as in CommittedOffset. The coordinator sets it, unless a recovery has.
 	NextEpoch cluster.LeaderEpoch
 }
 

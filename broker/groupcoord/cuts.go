@@ -28,11 +28,11 @@ const (
 	cutWarningsMax     = 1000 // in that time, for all groups
 )
 
-// withNextEpochs returns a copy of the partitions in which NextEpoch is set.
+// withNextEpochs returns a copy of the partitions in which NextEpoch is set. A restored offset may bring its own.
 func withNextEpochs(img *image.Image, partitions []group.CommitPartition) []group.CommitPartition {
 	partitions = slices.Clone(partitions)
 	for i, c := range partitions {
-		if _, p := findPartition(img, c.Topic, c.Partition); p != nil {
+		if _, p := findPartition(img, c.Topic, c.Partition); p != nil && c.NextEpoch == 0 {
 			partitions[i].NextEpoch = p.LeaderEpoch + 1
 		}
 	}

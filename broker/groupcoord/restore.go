@@ -19,7 +19,7 @@ func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.Co
 			e, err := s.findOrLoadGroup(now, groupID)
 			var missing []group.CommitPartition
 			for _, o := range offsets {
-				_, has, readErr := s.reader.Get(group.OffsetKey(groupID, o.Topic, o.Partition).ViewKey())
+				has, readErr := g.hasCurrentOffset(s.reader, groupID, o)
 				err = errors.Join(err, readErr)
 				if !has {
 					missing = append(missing, o)
@@ -35,6 +35,56 @@ func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.Co
 		return errors.Join(append(r.Commit.Partitions, err)...)
 	}
 	return err
+}
+
+// hasCurrentOffset reports whether a group has an offset that a restore of o must leave in place.
+func (g *Groups) hasCurrentOffset(r coordruntime.Reader, groupID string, o group.CommitPartition) (bool, error) {
+	e, found, err := r.Get(group.OffsetKey(groupID, o.Topic, o.Partition).ViewKey())
+	if !found || err != nil {
+		return false, err
+	}
+	stored, err := group.ParseOffset(e.Value)
+	if err != nil {
+		return true, nil // a record that is damaged or has a newer version stays, as in the sweep
+	}
+	t, exists := g.cfg.Watch.Image().Topic(o.Topic)
+	return !exists || isCurrent(stored, t), nil
+}
+
+// isCurrent reports whether a stored offset belongs to t as it is now. Offsets are stored by topic name, and a deleted
+// topic's stay until the next sweep. So an undo may find another topic's, or its own from beyond the recovered end.
+func isCurrent(o group.CommittedOffset, t *image.Topic) bool {
+	precedesRecovery := t.Hold == cluster.HoldOffline && o.CommitTime.UnixMilli() < t.CreatedMs
+	return o.MatchesTopic(t.ID) && !precedesRecovery
+}
+
+// PartitionsWithProgress returns the partitions in which Restore and RestoreQueues would leave a group as it is.
+func (g *Groups) PartitionsWithProgress(ctx context.Context, groupID string) ([]cluster.TopicPartition, error) {
+	queues, err := g.Queues(ctx, groupID)
+	if err != nil {
+		return nil, err
+	}
+	var partitions []cluster.TopicPartition
+	for _, q := range queues {
+		partitions = append(partitions, cluster.TopicPartition{Topic: q.Topic, Partition: q.Partition})
+	}
+	p, err := g.offsetsPartitionFor(groupID)
+	if err != nil {
+		return nil, err
+	}
+	err = g.runtime.Read(p, func(r coordruntime.Reader) error {
+		img := g.cfg.Watch.Image()
+		for o, err := range storedOffsets(r.Scan(group.ViewPrefix(group.OffsetKind, groupID)), nil) {
+			if err != nil {
+				return err
+			}
+			if t, exists := img.Topic(o.Topic); exists && isCurrent(o.CommittedOffset, t) {
+				partitions = append(partitions, cluster.TopicPartition{Topic: t.ID, Partition: o.Partition})
+			}
+		}
+		return nil
+	})
+	return partitions, toGroupError(err)
 }
 
 // commitForeignOffsets encodes offsets that another cluster has accepted, without asking the group.

@@ -30,7 +30,8 @@
 // shows aborted records, and no group is beyond its log.
 //
 // The other tests recover after damaged objects were repaired, lose a cluster with a new
-// queue without a flush, and keep a share group's member through an undelete.
+// queue without a flush, keep a share group's member through an undelete, and bring groups'
+// offsets back after an undelete and after a forced quorum.
 //
 // seams_test.go has the course of a seed, and features_test.go the table of features.
 package seams

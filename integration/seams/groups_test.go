@@ -75,14 +75,9 @@ func portrayOffsets(_ *world, c *cluster, p portrait) error {
 	return nil
 }
 
-// concedeOffsets drops the offsets of an undeleted topic, and takes those of an emptied one to its end.
+// concedeOffsets takes the offsets of an emptied topic to its end.
 func concedeOffsets(w *world, plan *recovery.Plan, before portrait) {
 	for _, group := range committers() {
-		for _, t := range plan.Topics {
-			if t.Action == recovery.Undelete {
-				w.twin.forget(group, t.Name)
-			}
-		}
 		for _, name := range w.emptied(plan) {
 			for n := range w.twin.topics()[name].Partitions {
 				if before[offsetFact(group, name, n)] != "" {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -262,14 +263,25 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 		}
 	}
 	if len(deleted) > 0 {
-		records = append(c.img.DeletedTopicRecords(deleted, c.wall.UnixMilli(), c.recoveryWindow().Milliseconds()),
-			records...)
+		settings := c.img.DeletedTopicRecords(deleted, c.wall.UnixMilli(), c.recoveryWindow().Milliseconds(), c.hasUploads)
+		records = append(settings, records...)
 		records = append(records, c.img.CutsDeletionRecords(deleted)...)
 	}
 	if err := c.propose(records); err != nil {
 		return nil, err
 	}
 	return result, nil
+}
+
+// hasUploads reports whether the catalog may have an entry for any of a topic's partitions.
+func (c *Controller) hasUploads(t *image.Topic) bool {
+	for n := range int32(len(t.Partitions)) {
+		sum, _, err := c.cfg.Catalog.Partition(cluster.TopicPartition{Topic: t.ID, Partition: n})
+		if err != nil || sum != catalog.NewSummary() {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *Controller) findTopic(ref request.TopicRef) (*image.Topic, error) {

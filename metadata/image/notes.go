@@ -220,12 +220,21 @@ type DeletedTopic struct {
 	LeaderEpoch cluster.LeaderEpoch `json:"leaderEpoch,omitempty"`
 	// Name is empty if a release up to 0.7 wrote the entry.
 	Name string `json:"name,omitempty"`
+	// EmptyPartitions is the partition count of a topic that had uploaded nothing, and so has left no tombstone in the
+	// catalog. It is 0 for any other topic, and if a release up to 0.13 wrote the entry.
+	EmptyPartitions int32 `json:"emptyPartitions,omitempty"`
 }
 
 // ExistsOrRecoverable reports whether a topic exists, or was deleted and may still be recovered.
 func (i *Image) ExistsOrRecoverable(id cluster.TopicID) bool {
 	_, exists := i.TopicByID(id)
-	return exists || i.configs[deletedTopicsPseudoBroker][cluster.UUID(id).String()] != ""
+	return exists || i.RemembersDeletion(id)
+}
+
+// RemembersDeletion reports whether a topic's settings were saved at a deletion. They stay after its recovery, until
+// the next deletion of any topic.
+func (i *Image) RemembersDeletion(id cluster.TopicID) bool {
+	return i.configs[deletedTopicsPseudoBroker][cluster.UUID(id).String()] != ""
 }
 
 // DeletedTopics yields the remembered deleted topics that have not been recovered, in a stable order.
@@ -247,8 +256,10 @@ func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
 
 // DeletedTopicRecords returns records that save the settings of topics that are about to be deleted; propose them
 // before the deletion. They also drop the saved settings of topics that have been recovered or are past the recovery
-// window.
-func (i *Image) DeletedTopicRecords(topics []*Topic, nowMs, windowMs int64) []command.Record {
+// window. hasUploads reports whether the catalog knows any of a topic's partitions.
+func (i *Image) DeletedTopicRecords(
+	topics []*Topic, nowMs, windowMs int64, hasUploads func(*Topic) bool,
+) []command.Record {
 	notes := map[string]string{}
 	for id, t := range i.DeletedTopics() {
 		key := cluster.UUID(id).String()
@@ -261,7 +272,17 @@ func (i *Image) DeletedTopicRecords(topics []*Topic, nowMs, windowMs int64) []co
 		for _, p := range t.Partitions {
 			epoch = max(epoch, p.LeaderEpoch)
 		}
-		deleted := DeletedTopic{nowMs, t.Replication(), t.TieredByDefault, t.Configs, epoch, t.Name}
+		deleted := DeletedTopic{
+			DeletedMs:       nowMs,
+			Replication:     t.Replication(),
+			TieredByDefault: t.TieredByDefault,
+			Configs:         t.Configs,
+			LeaderEpoch:     epoch,
+			Name:            t.Name,
+		}
+		if windowMs > 0 && t.Tiered && !hasUploads(t) {
+			deleted.EmptyPartitions = int32(len(t.Partitions))
+		}
 		text, _ := json.Marshal(deleted) // the type always encodes
 		if windowMs > 0 && t.Tiered && len(notes) < maxRememberedDeletedTopics && len(text) <= maxDeletedTopicBytes {
 			notes[cluster.UUID(t.ID).String()] = string(text)

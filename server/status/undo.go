@@ -15,6 +15,7 @@ import (
 	"strandline/metadata/access"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 )
 
 // undo says whether a deletion in the query's topic could be undone.
@@ -74,14 +75,28 @@ func (r *Reporter) prepareTrim(ctx context.Context, q Query) (undo report.Undo, 
 	return undo, err
 }
 
+// withEmptyTopics returns the catalog's deleted topics, and those that were deleted before any upload.
+func withEmptyTopics(tombstones []catalog.DeletedTopic, img *image.Image) []catalog.DeletedTopic {
+	all, listed := slices.Clone(tombstones), map[cluster.TopicID]bool{}
+	for _, d := range tombstones {
+		listed[d.Topic] = true
+	}
+	for id, d := range img.DeletedTopics() {
+		if d.EmptyPartitions > 0 && !listed[id] {
+			all = append(all, catalog.DeletedTopic{Topic: id, Name: d.Name, DeletedMs: d.DeletedMs})
+		}
+	}
+	return all
+}
+
 // undoableTopics lists the deleted topics that are within the store's recovery window, the last deleted first.
 func (r *Reporter) undoableTopics(q Query, store report.Store) (all []report.UndoableTopic) {
 	windowMs := cmp.Or(store.RecoveryWindowMs, r.recoveryWindowMs())
 	if windowMs == nil || *windowMs == 0 || q.img.AttachedLocation() != "" {
 		return nil
 	}
-	deleted := slices.SortedStableFunc(slices.Values(r.Meta.Catalog().DeletedTopics()),
-		func(a, b catalog.DeletedTopic) int { return cmp.Compare(b.DeletedMs, a.DeletedMs) })
+	deleted := withEmptyTopics(r.Meta.Catalog().DeletedTopics(), q.img)
+	slices.SortStableFunc(deleted, func(a, b catalog.DeletedTopic) int { return cmp.Compare(b.DeletedMs, a.DeletedMs) })
 	namesakes := map[string]int{}
 	for _, d := range deleted {
 		namesakes[d.Name]++

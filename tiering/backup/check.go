@@ -88,7 +88,14 @@ func (s *Snapshot) check() error {
 		}
 	}
 	for id, t := range s.Deleted {
-		if err := checkTopicSettings(t.Replication, t.LeaderEpoch, t.Configs); err != nil {
+		err := cmp.Or(
+			manifest.CheckRange("the partition count", t.EmptyPartitions, 0, manifest.PartitionsMax),
+			checkTopicSettings(t.Replication, t.LeaderEpoch, t.Configs),
+		)
+		if err == nil && t.EmptyPartitions > 0 { // only then does a recovery use the name
+			err = manifest.CheckTopicName(t.Name)
+		}
+		if err != nil {
 			return fmt.Errorf("deleted topic %s: %w", cluster.TopicID(id), err)
 		}
 	}
@@ -106,11 +113,9 @@ func checkTopicSettings(replication int, epoch cluster.LeaderEpoch, configs map[
 // check returns an error if no coordinator can have written o. Offsets are not bounded, because clients commit what
 // they like.
 func (o *Offsets) check() error {
-	for _, g := range o.Groups {
-		for _, offset := range g.Offsets {
-			if err := checkGroupEntry(g.ID, offset.Partition, offset.Metadata); err != nil {
-				return err
-			}
+	for id, offset := range o.All() {
+		if err := checkGroupEntry(id, offset.Partition, offset.Metadata); err != nil {
+			return err
 		}
 	}
 	for _, q := range o.Queues {

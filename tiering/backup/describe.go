@@ -120,6 +120,7 @@ func (w *Writer) readGroupOffsets(partition int32) (*Offsets, error) {
 			Offset:    o.Offset,
 			Metadata:  o.Metadata,
 			Mirrored:  o.Mirrored,
+			NextEpoch: o.NextEpoch,
 		})
 	})
 }

@@ -10,7 +10,8 @@
 //   - B2 A cluster writes and deletes only under its own owner generation, so a recovery
 //     can always read again what the lost cluster left.
 //   - B4 A cluster that was restored from older disks deletes nothing that is ahead of it.
-//     It begins a new epoch, and prunes only within that.
+//     It begins a new epoch, and prunes only within that. Group offsets begin one after every restore, which
+//     includes a forced quorum.
 //   - B5 An object is written only under the claim, and only if its content has changed or the
 //     store has lost it. A flush always writes the snapshot.
 //   - B6 A snapshot names a recovered topic only once its generation has all the topic's group
@@ -19,6 +20,8 @@
 //     a broker of an older release is registered, a snapshot repeats those of the last one.
 //   - B8 A writer reads its series from the store again once a day and at each flush. It replaces
 //     a lost or damaged object under the same guards as any other write.
+//   - B9 An object of group offsets repeats the last saved offsets in each deleted topic, for as long as that topic
+//     can return. Beyond deletedBytesMax, the earliest deletions go first.
 //
 // Goroutines: three write objects; Writer.Close waits for them.
 //

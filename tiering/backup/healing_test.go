@@ -23,12 +23,16 @@ import (
 
 // healingWorld is the coordinator of one group. Its log stays at one position.
 type healingWorld struct {
-	t         *testing.T
-	writer    *Writer
-	store     objstore.Store
-	layout    manifest.Layout
-	now       time.Time
+	t      *testing.T
+	writer *Writer
+	store  objstore.Store
+	layout manifest.Layout
+	now    time.Time
+	img    *image.Image
+	// committed is the group's offset in the topic "orders", or 0 if it has none.
 	committed cluster.Offset
+	// bystander is another group's offset in another topic, likewise.
+	bystander cluster.Offset
 	log       bytes.Buffer
 }
 
@@ -58,16 +62,17 @@ func imageWithTopic(t *testing.T, id cluster.TopicID) *image.Image {
 
 func newHealingWorld(t *testing.T) *healingWorld {
 	w := &healingWorld{t: t, store: mem.New(), now: time.Unix(1e9, 0), committed: 10}
-	img := imageWithTopic(t, cluster.TopicID{7})
+	w.img = imageWithTopic(t, cluster.TopicID{7})
 	owner := location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "c"})
 	var err error
 	w.layout, err = owner.Check(t.Context())
 	require.NoError(t, err)
 	w.writer = NewWriter(Config{
-		Broker:       config.Broker{NodeID: 1},
+		Broker:       config.Broker{NodeID: 1, TierRecoveryWindow: time.Hour},
 		Store:        w.store,
 		Ownership:    owner,
-		Image:        func() *image.Image { return img },
+		Image:        func() *image.Image { return w.img },
+		Catalog:      noTombstones{},
 		Replica:      func(cluster.TopicPartition) (Replica, bool) { return w, true },
 		Gate:         permits{inUse: true},
 		Guard:        permits{},
@@ -76,14 +81,19 @@ func newHealingWorld(t *testing.T) *healingWorld {
 		Queues:       func(int32, func(group.StoredQueue)) error { return nil },
 		Committed: func(_ int32, fn func(string, group.StoredOffset)) error {
 			var o group.StoredOffset
-			o.TopicID = cluster.TopicID{8}
-			o.Offset = w.committed
-			fn("g", o)
+			o.TopicID, o.Offset = orders, w.committed
+			if o.Offset > 0 {
+				fn("g", o)
+			}
+			o.TopicID, o.Offset = cluster.TopicID{9}, w.bystander
+			if o.Offset > 0 {
+				fn("other", o)
+			}
 			return nil
 		},
 		Logger: slog.New(slog.NewTextHandler(&w.log, nil)),
 		Now:    func() time.Time { return w.now },
-		Expiry: expirytest.Clock(time.Now),
+		Expiry: expirytest.Clock(func() time.Time { return w.now }),
 	})
 	return w
 }
@@ -125,7 +135,7 @@ func (w *healingWorld) recovered(keys []string) cluster.Offset {
 func TestAReplacementCountsEvenIfTheLostObjectReturns(t *testing.T) {
 	w := newHealingWorld(t)
 	lost := w.save(onTick)[0]
-	old, err := w.writer.readContent(0, nil)
+	old, err := w.writer.readContent(0, &seriesState{})
 	require.NoError(t, err)
 	data, err := old.encode(w.now)
 	require.NoError(t, err)

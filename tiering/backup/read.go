@@ -80,20 +80,30 @@ func (b Backup) lacksListedObject() bool {
 	return slices.ContainsFunc(b.Damaged, func(d DamagedObject) bool { return errors.Is(d.Err, objstore.ErrNotFound) })
 }
 
-func listAndRead(ctx context.Context, store objstore.Store, l manifest.Layout) ([]Backup, error) {
-	r := &reader{store: store, layout: l, sizes: map[ObjectName]int64{}}
+// list returns the names of all objects in order, by generation and series. It notes their sizes.
+func (r *reader) list(ctx context.Context) (map[uint64]map[Series][]ObjectName, error) {
+	r.sizes = map[ObjectName]int64{}
 	names := map[uint64]map[Series][]ObjectName{}
-	for info, err := range store.List(ctx, Prefix(l), "") {
+	for info, err := range r.store.List(ctx, Prefix(r.layout), "") {
 		if err != nil {
 			return nil, err
 		}
-		if n, ok := ParseKey(l, info.Key); ok {
+		if n, ok := ParseKey(r.layout, info.Key); ok {
 			r.sizes[n] = info.Bytes
 			if names[n.Generation] == nil {
 				names[n.Generation] = map[Series][]ObjectName{}
 			}
 			names[n.Generation][n.Series] = append(names[n.Generation][n.Series], n)
 		}
+	}
+	return names, nil
+}
+
+func listAndRead(ctx context.Context, store objstore.Store, l manifest.Layout) ([]Backup, error) {
+	r := &reader{store: store, layout: l}
+	names, err := r.list(ctx)
+	if err != nil {
+		return nil, err
 	}
 	var all []Backup
 	for _, generation := range slices.Backward(slices.Sorted(maps.Keys(names))) {

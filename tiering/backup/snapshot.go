@@ -1,6 +1,9 @@
 package backup
 
 import (
+	"iter"
+	"slices"
+
 	"strandline/broker/group"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
@@ -74,6 +77,34 @@ type Offsets struct {
 	Groups    []Group `json:"groups"`
 	// Queues holds the share groups' state in this partition of __consumer_offsets, ordered by group.
 	Queues []Queue `json:"queues,omitempty"`
+	// Deleted holds the last saved offsets in deleted topics that can still return, the last deleted first (B9).
+	Deleted []DeletedOffsets `json:"deleted,omitempty"`
+	// Restores and ForceAwaitsResume are as in the writer's image. Release 0.13 leaves them out.
+	Restores          uint32 `json:"restores,omitempty"`
+	ForceAwaitsResume bool   `json:"forceAwaitsResume,omitempty"`
+}
+
+// DeletedOffsets holds the groups' offsets in one deleted topic.
+type DeletedOffsets struct {
+	Topic  TopicID `json:"topicId"`
+	Groups []Group `json:"groups"`
+}
+
+// All yields each offset with its group's id. Those of deleted topics come last.
+func (o *Offsets) All() iter.Seq2[string, Offset] {
+	lists := [][]Group{o.Groups}
+	for _, d := range o.Deleted {
+		lists = append(lists, d.Groups)
+	}
+	return func(yield func(string, Offset) bool) {
+		for _, g := range slices.Concat(lists...) {
+			for _, offset := range g.Offsets {
+				if !yield(g.ID, offset) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Queue is a share group's state in one partition.
@@ -88,6 +119,8 @@ type Queue struct {
 	DeadLetters int64          `json:"deadLetters,omitempty"`
 	Expired     int64          `json:"expired,omitempty"`
 	Dropped     int64          `json:"dropped,omitempty"`
+	// NextEpoch is as in Offset.
+	NextEpoch cluster.LeaderEpoch `json:"nextEpoch,omitempty"`
 }
 
 // QueueRun is a range of offsets with one delivery state: the JSON form of group.Run.
@@ -108,6 +141,7 @@ func shareQueueFromStored(q group.StoredQueue) Queue {
 		DeadLetters: q.DeadLetters,
 		Expired:     q.Expired,
 		Dropped:     q.Dropped,
+		NextEpoch:   q.SavedEpoch + 1,
 	}
 	for _, r := range q.Runs {
 		saved.Runs = append(saved.Runs, QueueRun(r))
@@ -146,4 +180,6 @@ type Offset struct {
 	Offset    cluster.Offset `json:"offset"`
 	Metadata  string         `json:"metadata,omitempty"`
 	Mirrored  bool           `json:"mirrored,omitempty"`
+	// NextEpoch is the first leader epoch whose cut can lower the offset, or 0 if that is not known.
+	NextEpoch cluster.LeaderEpoch `json:"nextEpoch,omitempty"`
 }

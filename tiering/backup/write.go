@@ -16,6 +16,7 @@ import (
 	"strandline/internal/backoff"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
 	"strandline/metadata/image"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -70,10 +71,11 @@ type digest [sha256.Size]byte
 
 // seriesContent is the content of one backup object: a metadata Snapshot or the Offsets of groups.
 type seriesContent struct {
-	sum    digest
-	empty  bool
-	access []byte // Snapshot.Access; nil for group offsets
-	encode func(now time.Time) ([]byte, error)
+	sum     digest
+	empty   bool
+	access  []byte   // Snapshot.Access; nil for group offsets
+	offsets *Offsets // nil for a snapshot
+	encode  func(now time.Time) ([]byte, error)
 }
 
 func contentOf[T Snapshot | Offsets](c *T, createdMs *int64, empty bool) seriesContent {
@@ -113,6 +115,8 @@ type seriesState struct {
 	lost   bool
 	// checked is the latest object that this broker has written, or has read and may supersede. It may be nil.
 	checked *ObjectName
+	// offsets describes the newest intact object of group offsets that this broker knows of. It may be nil.
+	offsets *storedOffsets
 	current bool // the last save has succeeded
 	// checks counts the saves at this log position. Two are needed, as the coordinator may lag behind its log at the
 	// first.
@@ -192,7 +196,24 @@ func (w *Writer) readContent(id Series, s *seriesState) (seriesContent, error) {
 	if err != nil {
 		return seriesContent{}, fmt.Errorf("%w: %w", errUnread, err)
 	}
-	return contentOf(o, &o.CreatedMs, len(o.Groups)+len(o.Queues) == 0), nil
+	// The image must be no older than the offsets. Otherwise a topic that was deleted in between would be in neither.
+	img := w.cfg.Image()
+	o.Restores = img.RestoreNumber()
+	o.ForceAwaitsResume = img.ForceAwaitsResume()
+	if s.offsets != nil {
+		window := img.RecoveryWindow(w.cfg.Broker.TierRecoveryWindow)
+		var tombstones []catalog.DeletedTopic
+		if window > 0 {
+			tombstones = w.cfg.Catalog.DeletedTopics()
+		}
+		o.Deleted, err = s.offsets.nextDeleted(findUndoableTopics(img, tombstones, window, w.cfg.Expiry.Now()))
+		if err != nil {
+			return seriesContent{}, err
+		}
+	}
+	c := contentOf(o, &o.CreatedMs, len(o.Groups)+len(o.Queues)+len(o.Deleted) == 0)
+	c.offsets = o
+	return c, nil
 }
 
 // saveAll saves each backup that this broker is responsible for: the metadata snapshot, group offsets, or both.
@@ -338,6 +359,11 @@ func (w *Writer) lockSeries(ctx context.Context, id Series) (_ *seriesState, unl
 // SaveForFlush returns nil once the stored copy of a series is current. It looks in the store first (B8).
 func (w *Writer) SaveForFlush(ctx context.Context, id Series) error { return w.save(ctx, id, onFlush) }
 
+// SaveBeforeDeletion is the periodic save of a series, ahead of its time.
+func (w *Writer) SaveBeforeDeletion(ctx context.Context, id Series) error {
+	return w.save(ctx, id, onTick)
+}
+
 // SaveForRecovery saves a series as the last step of a recovery, which has not ended yet (B6).
 func (w *Writer) SaveForRecovery(ctx context.Context, id Series) error {
 	return w.save(ctx, id, onRecovery)
@@ -448,6 +474,9 @@ func (w *Writer) writeIfChanged(
 		w.cfg.Logger.Warn(
 			"the store has later metadata or group offsets than this cluster, as after a restore; that object is kept",
 			"key", last.Key(layout))
+	} else if s.offsets != nil && s.offsets.restores != c.offsets.Restores {
+		// The position alone does not show every loss: an emptied coordinator soon passes that of a quiet one (B4).
+		name.Epoch++
 	}
 	_, err = w.cfg.Store.Put(ctx, name.Key(layout), objstore.NewBytesBody(data), objstore.PutOptions{
 		IfAbsent: true,
@@ -466,6 +495,9 @@ func (w *Writer) writeIfChanged(
 	s.known = true
 	s.sum = c.sum
 	s.access = c.access
+	if c.offsets != nil {
+		s.offsets = rememberOffsets(c.offsets, data)
+	}
 	s.names = append(slices.DeleteFunc(s.names, func(n ObjectName) bool { return n.Epoch != name.Epoch }), name)
 	w.deleteOldBackupVersions(ctx, layout, s)
 	return nil
@@ -512,7 +544,8 @@ func (w *Writer) loadStoredBackupVersions(
 	last := s.names[max(0, len(s.names)-1):]
 	if len(last) > 0 && (s.newest == nil || last[0].Key(layout) > s.newest.Key(layout)) {
 		s.newest = new(last[0])
-		s.access = nil // another writer's snapshot has replaced the one that it is from
+		s.access = nil // another writer's object has replaced the one that these are from
+		s.offsets = nil
 	}
 	s.lost = s.newest != nil && !slices.Contains(last, *s.newest)
 	if first.Series == SnapshotSeries {
@@ -527,12 +560,34 @@ func (w *Writer) loadStoredBackupVersions(
 		}
 		return err
 	}
-	c, damaged, err := readNewestIntactObject[Offsets](ctx, &reader{store: w.cfg.Store, layout: layout}, last)
+	return s.loadOffsets(ctx, &reader{store: w.cfg.Store, layout: layout}, last)
+}
+
+// loadOffsets reads the last listed object of group offsets. If that is damaged and this broker has not written it,
+// an earlier one supplies what the next object must carry on (B9).
+func (s *seriesState) loadOffsets(ctx context.Context, r *reader, last []ObjectName) error {
+	o, damaged, err := readNewestIntactObject[Offsets](ctx, r, last)
 	s.lost = s.lost || len(damaged) > 0
-	if c != nil {
-		s.sum = contentOf(c, &c.CreatedMs, false).sum
+	if o != nil {
+		s.sum = contentOf(o, &o.CreatedMs, false).sum
 	}
-	return err
+	if err != nil || s.offsets != nil {
+		return err
+	}
+	if len(damaged) > 0 {
+		o, _, err = readNewestIntactObject[Offsets](ctx, r, s.names[:len(s.names)-1])
+	}
+	if errors.Is(err, objstore.ErrArchived) {
+		return nil // a recovery cannot read it either
+	} else if o == nil {
+		return err
+	}
+	encoded, err := Encode(o)
+	if err != nil {
+		return err
+	}
+	s.offsets = rememberOffsets(o, encoded)
+	return nil
 }
 
 // FailingFor returns for how long this broker has failed to write metadata or group offsets, and why.

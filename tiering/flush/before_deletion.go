@@ -16,6 +16,7 @@ import (
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/archive"
+	"strandline/tiering/backup"
 )
 
 const (
@@ -23,15 +24,17 @@ const (
 	deletionWaitMax = 10 * time.Second
 	// deletionWaitOnFailure ends that wait once a leader has reported only failures and obstacles for so long.
 	deletionWaitOnFailure = 3 * time.Second
-	deletionPollMin       = 10 * time.Millisecond
-	deletionPollMax       = 200 * time.Millisecond
+	// offsetsWait is how long a deletion waits for the groups' offsets, unless its uploads take longer anyway.
+	offsetsWait     = time.Second
+	deletionPollMin = 10 * time.Millisecond
+	deletionPollMax = 200 * time.Millisecond
 	// lossesInSummaryMax is how many partitions a client is told of. The log names all.
 	lossesInSummaryMax = 5
 )
 
-// SaveBeforeDeletion uploads the records of topics that are about to be deleted, if there is a recovery window. It
-// takes at most half the time that ctx has left. It logs what it could not save, and returns a summary for each topic
-// with such records.
+// SaveBeforeDeletion uploads the records of topics that are about to be deleted, and the groups' offsets, if there is a
+// recovery window. It takes at most half the time that ctx has left. It logs what it could not save, and returns a
+// summary for each topic with such records.
 func (f *Flusher) SaveBeforeDeletion(ctx context.Context, topics []request.TopicRef) map[cluster.TopicID]string {
 	if !f.hasRecoveryWindow() {
 		return nil
@@ -53,8 +56,35 @@ func (f *Flusher) SaveBeforeDeletion(ctx context.Context, topics []request.Topic
 			items = append(items, Item{Partition: cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}})
 		}
 	}
+	if len(items) == 0 {
+		return nil
+	}
+	awaitOffsets := f.beginSavingOffsets(ctx, img)
+	defer awaitOffsets()
 	upload := func(ctx context.Context, items []Item) []Item { return f.awaitUploads(ctx, img, items) }
 	return f.reportUnsaved(img, uploadTwice(ctx, items, upload), Item.lostWithTopicText)
+}
+
+// beginSavingOffsets saves the changed group offsets beside the uploads. wait returns when they are saved, after
+// offsetsWait, or when ctx ends. If the deletion comes first, an undo gets the offsets of the save before.
+func (f *Flusher) beginSavingOffsets(ctx context.Context, img *image.Image) (wait func()) {
+	var items []Item
+	if t, exists := img.Topic(f.cfg.OffsetsTopic); exists {
+		for i := range t.Partitions {
+			items = append(items, Item{Series: backup.Series(i), Deletion: true})
+		}
+	}
+	waiting, stopWaiting := context.WithTimeout(ctx, offsetsWait)
+	go func() {
+		defer stopWaiting()
+		// A cancelled save would count as a failure of the backup, which reports its own errors.
+		saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushStepTimeout)
+		defer cancel()
+		// An undo needs the store's owner object, which a new cluster without uploads may not have written yet.
+		_, _ = f.cfg.Ownership.Check(saving)
+		f.advanceFlushOnBrokers(saving, img, items)
+	}()
+	return func() { <-waiting.Done() }
 }
 
 // uploadTwice uploads partitions, and then what producers have written to them meanwhile. It returns those that are

@@ -23,7 +23,7 @@ type Item struct {
 	Recovery bool `json:"recovery,omitempty"`
 	// DiskFull is set if a replica on a full or low disk asks. Release 0.8 ignores it.
 	DiskFull bool `json:"diskFull,omitempty"`
-	// Deletion is set if a deletion waits for the upload. Release 0.8 ignores it.
+	// Deletion is set if a deletion waits for the upload. Release 0.8 ignores it, and 0.13 does for group offsets.
 	Deletion bool `json:"deletion,omitempty"`
 	// CheckManifest asks the leader to look for the partition's manifest in the store. The leader clears it. Release
 	// 0.11 ignores it.
@@ -92,6 +92,8 @@ func (f *Flusher) AdvanceFlush(ctx context.Context, items []Item) []Item {
 				save := f.cfg.Backup.SaveForFlush
 				if it.Recovery {
 					save = f.cfg.Backup.SaveForRecovery
+				} else if it.Deletion {
+					save = f.cfg.Backup.SaveBeforeDeletion
 				}
 				err = save(ctx, it.Series)
 				it.Done = err == nil

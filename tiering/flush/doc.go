@@ -14,8 +14,8 @@
 //     inherited records within a sixtieth of the lag, which every leader keeps in reserve.
 //
 // Goroutines: one seals segments, and one flushes for full disks; Flusher.Close waits for
-// them. An upload before a deletion has one for each leader. It does not wait for them past
-// its deadline, because a disk may hang.
+// them. An upload before a deletion has one for each leader, and one for the groups' offsets. It does not wait for
+// them past its deadline, because a disk may hang.
 //
 // Errors: a flush fails only if it cannot begin, or during a recovery. Its Progress names
 // all other obstacles.

@@ -195,7 +195,7 @@ func (s *Service) applyAttachment(ctx context.Context, j *job, p *attachPlanner)
 			})
 		}
 	}
-	s.restoreGroups(workCtx, work, j, p.planner)
+	s.restoreGroups(workCtx, work, j, p.groupProgress)
 	if err := work.Wait(); err != nil {
 		return err
 	}

@@ -32,6 +32,8 @@ type foundTopic struct {
 	seenMs, deletedMs int64
 	// marked is set if a manifest marks the topic as deleted.
 	marked bool
+	// empty is set if the topic was deleted before any upload, so that only its saved settings describe it.
+	empty bool
 	// settingsDeletedMs is the time of the deletion in the topic's saved settings, or 0.
 	settingsDeletedMs int64
 	// deletedEpoch is the topic's highest leader epoch at its last deletion.
@@ -59,6 +61,13 @@ func (p *planner) findTopics() []*foundTopic {
 		find(id)
 	}
 	takeDeleted := func(source, clusterID string, id cluster.TopicID, d image.DeletedTopic) {
+		if d.EmptyPartitions > 0 && len(v.topics[id]) == 0 && !p.Attach {
+			t := find(id)
+			t.Name = d.Name
+			t.Partitions = d.EmptyPartitions
+			t.deletedMs = d.DeletedMs
+			t.empty = true
+		}
 		if t := all[id]; t != nil {
 			t.own = d.Configs
 			t.ownSource = source
@@ -100,7 +109,7 @@ func (p *planner) findTopics() []*foundTopic {
 	}
 	for own := range v.img.Topics() {
 		t := find(own.ID)
-		t.existing, t.deletedMs = own, 0
+		t.existing, t.deletedMs, t.empty = own, 0, false
 		t.Name = own.Name
 		t.Configs = own.Configs
 		t.Partitions = max(t.Partitions, int32(len(own.Partitions)))
@@ -122,6 +131,8 @@ func (p *planner) precedence(t *foundTopic) int {
 		return 2
 	case p.inherits && p.isUnrecovered(t):
 		return 1
+	case t.empty: // usually a client has created it again, and the operator has deleted it to free the name
+		return -1
 	}
 	return 0
 }
@@ -129,6 +140,7 @@ func (p *planner) precedence(t *foundTopic) int {
 func (t *foundTopic) mergeSnapshot(b *backup.Backup, saved *backup.Topic) {
 	t.saved = saved
 	t.backup = b
+	t.deletedMs, t.empty = 0, false // an earlier snapshot's deletion was undone
 	t.seenMs = b.Snapshot.CreatedMs
 	t.Name = saved.Name
 	t.Partitions = saved.Partitions
@@ -202,6 +214,9 @@ func (p *planner) chooseTopics() {
 			p.addLoss(newFinding("name-is-in-use", t.Name),
 				"the records of the old %s do not return, because a later cluster has used the name for another topic. "+
 					"Once the name is free, --topic %s brings them back", t.Name, t.ID)
+		case t.empty:
+			p.warn(newFinding("empty-topic-is-left-out", t.Name),
+				"an empty topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
 		default:
 			p.warn(newFinding("earlier-topic-is-left-out", t.Name),
 				"an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)

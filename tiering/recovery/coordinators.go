@@ -10,7 +10,10 @@ import (
 	"strandline/metadata/image"
 )
 
-const methodRestoreOffsets = "groups.restore"
+const (
+	methodRestoreOffsets  = "groups.restore"
+	methodGroupPartitions = "groups.partitions"
+)
 
 // restoredOffsets is the request of methodRestoreOffsets.
 type restoredOffsets struct {
@@ -34,6 +37,8 @@ type Coordinators struct {
 	Restore func(ctx context.Context, groupID string, offsets []group.CommitPartition) error
 	// RestoreShare restores a share group's per-partition state in this broker's group coordinator.
 	RestoreShare func(ctx context.Context, groupID string, queues []group.StoredQueue) error
+	// Partitions asks this broker's group coordinator in which partitions a group has an offset or a queue.
+	Partitions func(ctx context.Context, groupID string) ([]cluster.TopicPartition, error)
 }
 
 // RegisterHandler starts serving other brokers' requests to restore group offsets.
@@ -45,6 +50,27 @@ func (c Coordinators) RegisterHandler() {
 			}
 			return true, c.restore(ctx, r)
 		})
+	peer.Handle(c.Mesh, methodGroupPartitions, peer.InterBroker,
+		func(ctx context.Context, _ peer.Identity, groupID string) ([]cluster.TopicPartition, error) {
+			return c.Partitions(ctx, groupID)
+		})
+}
+
+// GroupPartitions implements ServiceConfig.GroupPartitions. It does not create OffsetsTopic, because a plan calls it.
+func (c Coordinators) GroupPartitions(ctx context.Context, id string) ([]cluster.TopicPartition, error) {
+	t, ok := c.Image().Topic(c.OffsetsTopic)
+	if !ok {
+		return nil, nil
+	}
+	leader := coordinatorOf(t, id)
+	if leader == c.Self {
+		return c.Partitions(ctx, id)
+	}
+	return peer.CallBroker[[]cluster.TopicPartition](ctx, c.Mesh, leader, methodGroupPartitions, id)
+}
+
+func coordinatorOf(offsetsTopic *image.Topic, groupID string) cluster.BrokerID {
+	return offsetsTopic.Partitions[cluster.CoordinatorPartition(groupID, int32(len(offsetsTopic.Partitions)))].Leader
 }
 
 func (c Coordinators) restore(ctx context.Context, r restoredOffsets) error {
@@ -70,7 +96,7 @@ func (c Coordinators) send(ctx context.Context, r restoredOffsets) error {
 	if !ok {
 		return group.ErrCoordinatorNotAvailable
 	}
-	leader := t.Partitions[cluster.CoordinatorPartition(r.Group, int32(len(t.Partitions)))].Leader
+	leader := coordinatorOf(t, r.Group)
 	if leader == c.Self {
 		return c.restore(ctx, r)
 	}

@@ -34,6 +34,9 @@
 //     newest, and `tier resume` is refused, until a recovery has read it.
 //   - V6 A manifest that marks a deletion is outdated if the topic exists after a catch-up, or if a later
 //     snapshot has it. A recovery removes such a mark, and takes no topic offline for that alone.
+//   - V7 No restored offset skips a record. It is lowered to the recovered end in a partition that the recovery
+//     creates, and to the cuts since its save in one that a forced quorum still has. The latter get their
+//     missing offsets only until `tier resume`, which is refused until a recovery has restored them.
 //
 // Goroutines: each run of a Service, ReadPastTopic and ReadHistories have a bounded number that end with them.
 //

@@ -100,6 +100,9 @@ func (s *Service) plan(ctx context.Context, j *job, owner location.Owner, final 
 	if err != nil {
 		return nil, err
 	}
+	if err := s.readOwnOffsets(ctx, j, v); err != nil {
+		return nil, err
+	}
 	if len(j.Names) == 0 {
 		v.later = s.laterSnapshot(v.img, v.latestSnapshot())
 	}
@@ -178,12 +181,18 @@ func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 	if err := s.restoreSettings(ctx, p); err != nil {
 		return err
 	}
+	// The missing offsets come first, so that the consumers of a mended topic find them. Their failure must not keep
+	// that topic from taking writes.
+	missingErr := s.restoreMissingOffsets(ctx, j, p)
 	if len(p.topics) > 0 {
 		if err := s.restoreTopics(ctx, j, p); err != nil {
 			return err
 		}
 		const message = "topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`"
 		s.cfg.Logger.Warn(message, "topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
+	}
+	if missingErr != nil {
+		return missingErr
 	}
 	if err := s.removeOutdatedMarks(ctx, j, p); err != nil {
 		return err
@@ -259,12 +268,12 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 			})
 		}
 	}
-	s.restoreGroups(workCtx, work, j, p)
+	s.restoreGroups(workCtx, work, j, p.groupProgress)
 	if err := work.Wait(); err != nil {
 		return err
 	}
 	s.hook("restored")
-	if p.plan.Groups > 0 {
+	if countGroups(p.groupProgress) > 0 {
 		// Back up the restored group offsets now: after new writes, another recovery could not clamp them to the same log
 		// ends.
 		if err := retry(ctx, alwaysRetriable, func(ctx context.Context) error {
@@ -282,9 +291,16 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 	return s.cfg.CatchUp(ctx)
 }
 
-// restoreGroups adds the restoring of the plan's group offsets and share partitions to work.
-func (s *Service) restoreGroups(ctx context.Context, work *errgroup.Group, j *job, p *planner) {
-	for id, offsets := range p.offsets {
+func (s *Service) restoreMissingOffsets(ctx context.Context, j *job, p *planner) error {
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(inventory.ConcurrentPartitionsMax)
+	s.restoreGroups(ctx, work, j, p.missing)
+	return work.Wait()
+}
+
+// restoreGroups adds the restoring of group offsets and share partitions to work.
+func (s *Service) restoreGroups(ctx context.Context, work *errgroup.Group, j *job, progress groupProgress) {
+	for id, offsets := range progress.offsets {
 		for some := range slices.Chunk(offsets, offsetsPerCommit) {
 			work.Go(func() error {
 				defer j.advance(0, 0)
@@ -297,7 +313,7 @@ func (s *Service) restoreGroups(ctx context.Context, work *errgroup.Group, j *jo
 			})
 		}
 	}
-	work.Go(func() error { return s.restoreSharePartitions(ctx, j, p.queues) })
+	work.Go(func() error { return s.restoreSharePartitions(ctx, j, progress.queues) })
 }
 
 // restoreSharePartitions raises the format level that share groups need, and restores their per-partition state.

@@ -33,6 +33,7 @@ func (p Progress) Hiding(hides finding.Filter) any {
 		}
 	}
 	plan.LeftOut.ACLs = nil
+	plan.RefilledGroups = nil
 	plan.Obstacles, plan.Warnings = finding.Texts(hides.RedactAll(plan.obstacles)),
 		finding.Texts(hides.RedactAll(plan.warnings))
 	if plan.HiddenTopics = len(p.Plan.Topics) - len(plan.Topics); plan.HiddenTopics > 0 {

@@ -100,8 +100,7 @@ func TestAnUndeletedTopicHasItsLastSettings(t *testing.T) {
 	old := newWorld(t, "old", 3, nil)
 	old.create("t", 3, map[string]string{"retention.ms": "-1"})
 	topic, _ := old.img.Topic("t")
-	old.do(append(old.img.DeletedTopicRecords([]*image.Topic{topic}, 5, time.Hour.Milliseconds()),
-		command.TopicDeleted{Topic: topic.ID})...)
+	old.delete("t", true)
 	here, elsewhere := old.survey(old), newWorld(t, "new", 3, nil).survey(old)
 	here.backups, here.deleted = nil, []catalog.DeletedTopic{{Topic: topic.ID, Name: "t", Partitions: 1, DeletedMs: 5}}
 	for _, v := range []*storeScan{here, elsewhere} {

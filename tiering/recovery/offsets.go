@@ -10,48 +10,190 @@ import (
 	"strandline/tiering/backup"
 )
 
-// planOffsets selects the latest committed offsets and share partitions of each group. It searches the
-// backups from newest to oldest, stopping at the first whose snapshot has the topic. Offsets are clamped to
-// the recovered log end, because new records will reuse the higher ones.
-func (p *planner) planOffsets() {
-	byID := map[backup.TopicID]*foundTopic{}
-	for _, t := range p.topics {
-		byID[backup.TopicID(t.ID)] = t
+// position names a group's committed offset, or a share group's queue, in one partition.
+type position struct {
+	group string
+	tp    cluster.TopicPartition
+}
+
+func positionOf(groupID string, topic backup.TopicID, partition int32) position {
+	return position{groupID, cluster.TopicPartition{Topic: cluster.TopicID(topic), Partition: partition}}
+}
+
+// groupProgress holds the offsets and queues that a plan restores. The zero value is empty.
+type groupProgress struct {
+	offsets map[string][]group.CommitPartition // by group
+	queues  map[string][]group.StoredQueue     // by share group
+}
+
+// addOffset adds a saved offset, lowered to limit. nextEpoch is as in group.CommitPartition.
+func (g *groupProgress) addOffset(
+	groupID, topic string, o backup.Offset, limit cluster.Offset, nextEpoch cluster.LeaderEpoch,
+) {
+	if g.offsets == nil {
+		g.offsets = map[string][]group.CommitPartition{}
 	}
-	type position struct {
-		group string
-		tp    cluster.TopicPartition
+	g.offsets[groupID] = append(g.offsets[groupID], group.CommitPartition{
+		Topic:       topic,
+		TopicID:     cluster.TopicID(o.Topic),
+		Partition:   o.Partition,
+		Offset:      min(o.Offset, limit),
+		LeaderEpoch: cluster.NoLeaderEpoch,
+		Metadata:    o.Metadata,
+		Mirrored:    o.Mirrored,
+		NextEpoch:   nextEpoch,
+	})
+}
+
+// addQueue adds a share partition's state, truncated at limit. An unset start offset becomes logStart, because the
+// leader may have initialized it after the save, and left any record unacknowledged.
+func (g *groupProgress) addQueue(saved backup.Queue, logStart, limit cluster.Offset) {
+	if g.queues == nil {
+		g.queues = map[string][]group.StoredQueue{}
 	}
-	taken, leftOut := map[position]bool{}, map[string]bool{}
-	later := exclusionSet{}.with(p.img.RecoveryExclusions()) // what the clusters after b's have recovered or deleted
+	q := saved.Stored()
+	if q.Check() != nil || q.Start == cluster.NoOffset {
+		q.Start, q.Runs = logStart, nil
+	}
+	q.Queue = q.Truncate(limit)
+	g.queues[q.Group] = append(g.queues[q.Group], q)
+}
+
+// ids lists each group once for its offsets, and once for its queues.
+func (g *groupProgress) ids() []string {
+	return slices.AppendSeq(slices.Collect(maps.Keys(g.offsets)), maps.Keys(g.queues))
+}
+
+// countGroups counts the groups that get anything back.
+func countGroups(all ...groupProgress) int {
+	ids := map[string]bool{}
+	for _, g := range all {
+		for _, id := range g.ids() {
+			ids[id] = true
+		}
+	}
+	return len(ids)
+}
+
+// offsetSource is a saved object of group offsets.
+type offsetSource struct {
+	*backup.Offsets
+	// covers reports whether the object counts for a partition's committed offsets or, if share is set, its queues.
+	covers func(t *foundTopic, partition int32, share bool) bool
+	// own is set if this cluster wrote the object.
+	own bool
+	// excluded lists what the clusters after the object's have recovered or deleted.
+	excluded exclusionSet
+}
+
+// offsetSources returns the objects to search, the latest first.
+func (p *planner) offsetSources() (sources []offsetSource) {
+	later := exclusionSet{}.with(p.img.RecoveryExclusions())
 	for _, b := range p.backups {
+		if b.Generation == p.generation {
+			sources = append(sources, p.ownOffsetSources(b.Offsets)...)
+		}
 		if b.Generation >= p.generation {
 			continue
 		}
-		for _, offsets := range b.Offsets {
-			// take returns the topic if this group's offset for the partition should be restored from this backup, or else
-			// nil.
-			take := func(id string, topic backup.TopicID, partition int32, share bool) *foundTopic {
-				t, at := byID[topic], position{id, cluster.TopicPartition{Topic: cluster.TopicID(topic), Partition: partition}}
-				// The newest backup wins (taken). An offset from an older one would rewind the group.
-				if t == nil || partition >= t.Partitions || taken[at] || !t.restoresGroupOffsetsFrom(&b, share) {
-					return nil
-				}
-				taken[at] = true
-				if later[image.GroupExclusion(id)] {
-					leftOut[id] = true
-					return nil
-				}
-				p.plan.OffsetsMs = max(p.plan.OffsetsMs, offsets.CreatedMs)
-				return t
-			}
-			p.planGroupOffsetsAndShareState(offsets.Groups, offsets.Queues, take)
+		covers := func(t *foundTopic, _ int32, _ bool) bool { return t.restoresGroupOffsetsFrom(&b) }
+		for _, o := range b.Offsets {
+			sources = append(sources, offsetSource{Offsets: o, covers: covers, excluded: later})
 		}
 		if b.Snapshot != nil {
 			later = later.with(b.Snapshot.Settled)
 		}
 	}
-	p.plan.Groups = len(p.offsets) + len(p.queues)
+	return sources
+}
+
+// restoresGroupOffsetsFrom reports whether an earlier cluster's backup counts for the topic. For a deleted topic, that
+// is the cluster that deleted it. For any other, the search stops at the first backup whose snapshot has it.
+func (t *foundTopic) restoresGroupOffsetsFrom(b *backup.Backup) bool {
+	if t.deletedMs != 0 {
+		return b.Snapshot != nil && b.Snapshot.ClusterID == t.clusterID
+	}
+	return t.backup == nil || t.backup.Generation <= b.Generation
+}
+
+// ownOffsetSources returns this cluster's objects. They count only for partitions that the recovery creates.
+func (p *planner) ownOffsetSources(newest []*backup.Offsets) (sources []offsetSource) {
+	add := func(objects []*backup.Offsets, wanted func(t *foundTopic, share bool) bool) {
+		covers := func(t *foundTopic, partition int32, share bool) bool {
+			return !p.hasOwnLog(cluster.TopicPartition{Topic: t.ID, Partition: partition}) && wanted(t, share)
+		}
+		for _, o := range objects {
+			sources = append(sources, offsetSource{Offsets: o, covers: covers, own: true})
+		}
+	}
+	// The coordinator keeps a deleted topic's queues.
+	add(newest, func(t *foundTopic, share bool) bool { return !share || !p.isUndeleted(t) })
+	add(p.savedBeforeForce(), func(*foundTopic, bool) bool { return true })
+	// A topic that a restore has lost has its offsets in an earlier epoch. Those of a deleted topic are outdated there.
+	add(slices.Concat(p.history.Series...), func(t *foundTopic, _ bool) bool { return !p.isUndeleted(t) })
+	return sources
+}
+
+// hasOwnLog reports whether a partition has served in this cluster, so that its log may differ from the store's. An
+// interrupted recovery leaves the partitions that it has created offline, and without cuts.
+func (s *storeScan) hasOwnLog(tp cluster.TopicPartition) bool {
+	t, _, exists := s.img.Partition(tp)
+	return exists && (t.Hold != cluster.HoldOffline || len(s.img.Cuts(tp)) > 0)
+}
+
+// isUndeleted reports whether the plan undoes a topic's deletion, or finishes such an undo.
+func (p *planner) isUndeleted(t *foundTopic) bool {
+	unfinished := t.existing != nil && t.existing.Hold == cluster.HoldOffline && p.img.RemembersDeletion(t.ID)
+	return !p.Attach && (t.deletedMs != 0 || unfinished)
+}
+
+// planOffsets selects the latest committed offsets and share partitions of each group in the recovered topics.
+// Offsets are clamped to the recovered log end, because new records will reuse the higher ones.
+func (p *planner) planOffsets() {
+	byID := map[cluster.TopicID]*foundTopic{}
+	for _, t := range p.topics {
+		byID[t.ID] = t
+	}
+	taken, leftOut := map[position]bool{}, map[string]bool{}
+	named := map[cluster.TopicID]map[string]bool{}
+	for _, source := range p.offsetSources() {
+		// take reports whether the position should be restored from this source.
+		take := func(at position, share bool) bool {
+			t := byID[at.tp.Topic]
+			// The newest source wins (taken). An offset from an older one would rewind the group.
+			if t == nil || at.tp.Partition >= t.Partitions || taken[at] || !source.covers(t, at.tp.Partition, share) {
+				return false
+			}
+			taken[at] = true
+			if source.excluded[image.GroupExclusion(at.group)] {
+				leftOut[at.group] = true
+				return false
+			}
+			p.plan.OffsetsMs = max(p.plan.OffsetsMs, source.CreatedMs)
+			if source.own || p.isUndeleted(t) {
+				if named[t.ID] == nil {
+					named[t.ID] = map[string]bool{}
+				}
+				named[t.ID][at.group] = true
+			}
+			return true
+		}
+		for id, o := range source.All() {
+			if at := positionOf(id, o.Topic, o.Partition); take(at, false) {
+				p.addOffset(id, byID[at.tp.Topic].Name, o, p.partition(at.tp).End, 0)
+			}
+		}
+		for _, q := range source.Queues {
+			if at := positionOf(q.Group, q.Topic, q.Partition); take(at, true) {
+				part := p.partition(at.tp)
+				p.addQueue(q, part.Start, part.End)
+			}
+		}
+	}
+	p.plan.Groups = countGroups(p.groupProgress, p.missing)
+	for _, t := range p.topics {
+		p.reportGroups(t, slices.Sorted(maps.Keys(named[t.ID])))
+	}
 	if len(leftOut) > 0 {
 		p.plan.LeftOut.Groups = slices.Sorted(maps.Keys(leftOut))
 		p.warn(newFinding("deleted-groups-are-left-out"),
@@ -60,51 +202,27 @@ func (p *planner) planOffsets() {
 	}
 }
 
-// restoresGroupOffsetsFrom reports whether to restore the topic's committed offsets (or, if share is set, its share
-// group state) from b. For a deleted topic only share group state is restored, from the cluster that deleted it.
-func (t *foundTopic) restoresGroupOffsetsFrom(b *backup.Backup, share bool) bool {
-	if t.deletedMs != 0 {
-		return share && b.Snapshot != nil && b.Snapshot.ClusterID == t.clusterID
+// reportGroups names the groups that return with a topic. After a deletion, it also says what to do for the others:
+// nothing records which groups had offsets that were not saved.
+func (p *planner) reportGroups(t *foundTopic, groups []string) {
+	if len(groups) > 0 {
+		at := slices.IndexFunc(p.plan.Topics, func(planned PlanTopic) bool { return planned.ID == t.ID.String() })
+		p.plan.Topics[at].Groups = groups
+		p.warn(newFinding("group-offsets-return", t.Name), "these groups get their offsets in %s back: %s",
+			t.Name, joinTruncated(groups, ", "))
 	}
-	return t.backup == nil || t.backup.Generation <= b.Generation
-}
-
-// planGroupOffsetsAndShareState adds a backup's committed offsets and share partitions to the plan, except where take
-// returns nil.
-func (p *planner) planGroupOffsetsAndShareState(
-	groups []backup.Group, queues []backup.Queue, take func(string, backup.TopicID, int32, bool) *foundTopic,
-) {
-	for _, g := range groups {
-		for _, o := range g.Offsets {
-			if t := take(g.ID, o.Topic, o.Partition, false); t != nil {
-				end := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: o.Partition}).End
-				p.offsets[g.ID] = append(p.offsets[g.ID], group.CommitPartition{
-					Topic:       t.Name,
-					TopicID:     t.ID,
-					Partition:   o.Partition,
-					Offset:      min(o.Offset, end),
-					LeaderEpoch: cluster.NoLeaderEpoch,
-					Metadata:    o.Metadata,
-					Mirrored:    o.Mirrored,
-				})
-			}
-		}
+	if !p.isUndeleted(t) {
+		return
 	}
-	for _, q := range queues {
-		if take(q.Group, q.Topic, q.Partition, true) != nil {
-			p.planSharePartitionRestore(q.Stored())
-		}
+	const reset = "may skip its unread records. Stop its consumers, and after the recovery run " +
+		"`strandline group reset-offsets GROUP --topic %[1]s --to earliest --execute`"
+	if len(groups) > 0 {
+		p.warn(newFinding("other-groups-need-a-reset", t.Name), "any other consumer group of %[1]s "+reset, t.Name)
+	} else {
+		p.warn(newFinding("group-offsets-cannot-return", t.Name),
+			"consumer groups' offsets in %[1]s cannot return, because the store has none, as after a deletion by "+
+				"release 0.13. A group that has read it "+reset, t.Name)
 	}
-}
-
-// planSharePartitionRestore adds a share partition's state to the plan, truncated at the recovered log end. An unset
-// start offset becomes the log start offset, because the lost cluster may have initialized it later and left any
-// record unacknowledged.
-func (p *planner) planSharePartitionRestore(q group.StoredQueue) {
-	part := p.partition(cluster.TopicPartition{Topic: q.Topic, Partition: q.Partition})
-	if q.Check() != nil || q.Start == cluster.NoOffset {
-		q.Start, q.Runs = part.Start, nil
-	}
-	q.Queue = q.Truncate(part.End)
-	p.queues[q.Group] = append(p.queues[q.Group], q)
+	p.warn(newFinding("consumers-need-a-restart", t.Name),
+		"restart the consumers that have read another topic named %s, or they keep their position in that one", t.Name)
 }

@@ -35,7 +35,6 @@ func TestOffsetsComeFromTheLatestGenerationThatHasThem(t *testing.T) {
 			storeScan:  v,
 			generation: 3,
 			topics:     []*foundTopic{topic},
-			offsets:    map[string][]group.CommitPartition{},
 		}
 		p.planOffsets()
 		all := map[string][]cluster.Offset{}
@@ -81,7 +80,7 @@ func TestQueuesAreCutAtTheEndAndSkipNothing(t *testing.T) {
 	}
 	part := v.partition(cluster.TopicPartition{Topic: topic.ID})
 	part.Start, part.End = 40, 250
-	p := &planner{storeScan: v, generation: 2, topics: []*foundTopic{topic}, queues: map[string][]group.StoredQueue{}}
+	p := &planner{storeScan: v, generation: 2, topics: []*foundTopic{topic}}
 	p.planOffsets()
 	got := map[string]group.Queue{}
 	for id, queues := range p.queues {

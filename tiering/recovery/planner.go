@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"strandline/broker/group"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
 	"strandline/metadata/access"
@@ -66,8 +65,9 @@ type planner struct {
 	counters request.RaiseCounters
 	configs  []request.AlterConfig
 	access   []access.Row
-	offsets  map[string][]group.CommitPartition // by group
-	queues   map[string][]group.StoredQueue     // by share group
+	// groupProgress belongs to the recovered partitions, and missing to those that a forced quorum still has.
+	groupProgress
+	missing groupProgress
 }
 
 // newPlanner returns a planner with an empty plan.
@@ -86,8 +86,6 @@ func newPlanner(v *storeScan, r Request, b config.Broker, store string) *planner
 			LeaderEpochs:   map[cluster.TopicPartition]cluster.LeaderEpoch{},
 			NextProducerID: v.img.NextProducerID(),
 		},
-		offsets: map[string][]group.CommitPartition{},
-		queues:  map[string][]group.StoredQueue{},
 	}
 	p.topicDefaults = b.TopicDefaults(p.static)
 	p.brokers = max(len(v.img.Brokers()), p.topicDefaults.Voters)
@@ -125,6 +123,9 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p.checkCompression()
 	p.checkReplicaLimits()
 	p.warnOfConfigDifferences()
+	if len(r.Names) == 0 {
+		p.planMissingOffsets()
+	}
 	p.planOffsets()
 	p.planOutdatedMarks()
 	if !p.recoversAll {
@@ -191,11 +192,8 @@ func (p *planner) planTopic(t *foundTopic) {
 		}
 	case t.deletedMs != 0:
 		out.Action = Undelete
-		p.warn(
-			newFinding("only-uploaded-records-return", t.Name),
-			"%s returns without its group offsets, except those of share groups; if it had records that were not uploaded, they do not return either",
-			t.Name,
-		)
+		p.warn(newFinding("only-uploaded-records-return", t.Name),
+			"%s returns from the store; if it had records that were not uploaded, they do not return", t.Name)
 	case len(p.storeScan.topics[t.ID]) == 0:
 		p.warn(newFinding("topic-returns-empty", t.Name),
 			"%s returns empty: it was not tiered, or nothing of it was uploaded", t.Name)

@@ -59,6 +59,8 @@ type Plan struct {
 	LeavesUnrecovered bool        `json:"restWaits"`
 	Topics            []PlanTopic `json:"topics"`
 	Groups            int         `json:"groups"`
+	// RefilledGroups lists the groups that get offsets back which a forced quorum has lost, in topics that it still has.
+	RefilledGroups []string `json:"refilledGroups,omitempty"`
 	// RestoredDisks is set if the plan covers a cluster on restored disks, whose topics all wait for `tier resume`.
 	RestoredDisks bool `json:"restoredDisks,omitempty"`
 	// Credentials, ACLs and Quotas count the entries that this cluster lacks.
@@ -142,6 +144,8 @@ type PlanTopic struct {
 	// Replication and Differences are absent for a topic that exists.
 	Replication int                `json:"replication,omitempty"`
 	Differences []ConfigDifference `json:"differences,omitempty"`
+	// Groups lists the groups that get their offsets back, if the topic was deleted or only a restore has lost it.
+	Groups []string `json:"groups,omitempty"`
 	// Mirror is the name of the mirror if the topic returns as a read-only mirror topic.
 	Mirror string `json:"mirror,omitempty"`
 	// Protected says that the topic has deletion.protection=true.

@@ -71,7 +71,10 @@ func (s *Service) mayResumeWithoutRecovery(ctx context.Context) error {
 	if h := s.MaySupersede(stored); h != nil {
 		return errors.New(h.Reason + "; " + h.Remedy)
 	}
-	return nil
+	if !found {
+		return nil
+	}
+	return s.mayResumeWithoutOffsets(ctx, owner)
 }
 
 // advanceRestore moves the restore that img shows to a later stage.

@@ -28,6 +28,11 @@ type storeScan struct {
 	limits  moves.ReplicaLimits // this broker's own replica limit
 	// later is the snapshot that this cluster wrote after the backup of its restored disks, or nil.
 	later *backup.Snapshot
+	// history holds this cluster's own group offsets. It is empty unless the cluster has had a restore.
+	history backup.History
+	// present has the partitions in which a group of savedBeforeForce has an offset or a queue now. It lacks the groups
+	// whose coordinator has not answered.
+	present map[string]map[cluster.TopicPartition]bool
 
 	adding sync.Mutex // guards topics while the store is read
 }

@@ -47,6 +47,8 @@ type ServiceConfig struct {
 	RestoreOffsets func(ctx context.Context, groupID string, offsets []group.CommitPartition) error
 	// RestoreQueues restores a share group's state for the partitions in which the group has none. It is idempotent.
 	RestoreQueues func(ctx context.Context, groupID string, queues []group.StoredQueue) error
+	// GroupPartitions returns the partitions in which a group has an offset or a queue.
+	GroupPartitions func(ctx context.Context, groupID string) ([]cluster.TopicPartition, error)
 	// SaveRecovered writes the group offsets and the snapshot to the store. It may be repeated.
 	SaveRecovered func(context.Context) error
 	Hook          func(step string) // for tests; may be nil

@@ -70,6 +70,14 @@ func (w *world) create(name string, replicas int, configs map[string]string) {
 		command.PartitionsAdded{Topic: idOf(name), Total: 1, Partitions: []command.NewPartition{newPartition(replicas)}})
 }
 
+// delete deletes a topic, 5 ms after the epoch.
+func (w *world) delete(name string, hasUploads bool) {
+	t, _ := w.img.Topic(name)
+	settings := w.img.DeletedTopicRecords([]*image.Topic{t}, 5, time.Hour.Milliseconds(),
+		func(*image.Topic) bool { return hasUploads })
+	w.do(append(settings, command.TopicDeleted{Topic: t.ID})...)
+}
+
 // brokerConfig sets a config of all brokers, or with "" deletes it.
 func brokerConfig(key, value string) command.Record {
 	return command.ConfigsChanged{

@@ -193,13 +193,16 @@ func printRecoveryPlan(out io.Writer, p *recovery.Plan) error {
 	if p.TakesOverFrom != "" {
 		fmt.Fprintf(w, "owner: cluster %s, which loses the store to this one\n", p.TakesOverFrom)
 	}
-	if p.TakesOverFrom != "" || p.Whole || p.Groups+p.Credentials+p.ACLs+p.Quotas > 0 {
+	ofLostCluster := p.TakesOverFrom != "" || p.Whole || p.Credentials+p.ACLs+p.Quotas > 0
+	if ofLostCluster || (p.Groups > 0 && p.SnapshotMs != 0) {
 		settings := "its users, ACLs and quotas are not part of this run"
 		if p.Whole || p.Credentials+p.ACLs+p.Quotas > 0 {
 			settings = fmt.Sprintf("%s, %s, %s", output.Pluralize(int64(p.Credentials), "credential"),
 				output.Pluralize(int64(p.ACLs), "ACL"), output.Pluralize(int64(p.Quotas), "quota"))
 		}
 		fmt.Fprintf(w, "snapshot: %s; %s\n", timeAndAgeText("written", p.SnapshotMs), settings)
+	}
+	if ofLostCluster || p.Groups > 0 {
 		fmt.Fprintf(w, "group offsets: %s; %s\n",
 			timeAndAgeText("last changed", p.OffsetsMs), output.Pluralize(int64(p.Groups), "group"))
 	}

@@ -1,0 +1,198 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/tiering/backup"
+	"strandline/tiering/inventory"
+	"strandline/tiering/location"
+)
+
+// coordinatorWait bounds the questions to all coordinators, which may still be loading after an election.
+const coordinatorWait = 10 * time.Second
+
+var errOffsetsAreMissing = errors.New(
+	"the forced quorum may have lost group offsets that the store has; run `strandline tier recover --execute` first")
+
+// savedBeforeForce returns the last objects from before a forced quorum, until `tier resume`. Afterwards they would
+// bring back offsets that were deleted on purpose.
+func (s *storeScan) savedBeforeForce() []*backup.Offsets {
+	if !s.img.ForceAwaitsResume() {
+		return nil
+	}
+	return s.history.BeforeForce(s.img.RestoreNumber())
+}
+
+// coordinatorIsOffline reports whether a group's partition of __consumer_offsets has no leader.
+func (s *storeScan) coordinatorIsOffline(groupID string) bool {
+	t, exists := s.img.Topic(cluster.OffsetsTopic)
+	return exists && coordinatorOf(t, groupID) == cluster.NoBroker
+}
+
+// readOwnOffsets adds to a scan what this cluster had saved before its restores, and what its groups have now.
+func (s *Service) readOwnOffsets(ctx context.Context, j *job, v *storeScan) (err error) {
+	if v.img.RestoreNumber() == 0 || v.owner.ClusterID != v.img.ClusterID() {
+		return nil
+	}
+	v.history, err = backup.ReadHistory(ctx, s.writer(j, v.owner).Store, v.layout, v.owner.Generation)
+	if err != nil || len(j.Names) > 0 {
+		return err
+	}
+	groups := map[string]bool{}
+	for _, saved := range v.savedBeforeForce() {
+		for id := range saved.All() {
+			groups[id] = true
+		}
+		for _, q := range saved.Queues {
+			groups[q.Group] = true
+		}
+	}
+	maps.DeleteFunc(groups, func(id string, _ bool) bool { return v.coordinatorIsOffline(id) })
+	v.present = s.askCoordinators(ctx, j, groups)
+	return ctx.Err()
+}
+
+// askCoordinators returns storeScan.present for the groups.
+func (s *Service) askCoordinators(
+	ctx context.Context, j *job, groups map[string]bool,
+) map[string]map[cluster.TopicPartition]bool {
+	ctx, cancel := context.WithTimeout(ctx, coordinatorWait)
+	defer cancel()
+	present := map[string]map[cluster.TopicPartition]bool{}
+	retriable := func(err error) bool { return !peer.IsUnserved(err) } // release 0.13 cannot say
+	var mu sync.Mutex
+	var asks errgroup.Group
+	asks.SetLimit(inventory.ConcurrentPartitionsMax)
+	for id := range groups {
+		asks.Go(func() error {
+			return retry(ctx, retriable, func(ctx context.Context) error {
+				j.advance(0, 0)
+				partitions, err := s.cfg.GroupPartitions(ctx, id)
+				if err != nil {
+					return err
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				present[id] = map[cluster.TopicPartition]bool{}
+				for _, tp := range partitions {
+					present[id][tp] = true
+				}
+				return nil
+			})
+		})
+	}
+	_ = asks.Wait() // a group without an answer counts as missing, and its coordinator later keeps what it has
+	return present
+}
+
+// planMissingOffsets restores the offsets and queues that a forced quorum has lost in partitions that it still has.
+func (p *planner) planMissingOffsets() {
+	taken, blocked := map[position]bool{}, map[string]bool{}
+	for _, saved := range p.savedBeforeForce() {
+		take := func(at position) bool {
+			if taken[at] || p.present[at.group][at.tp] || !p.hasOwnLog(at.tp) {
+				return false
+			}
+			taken[at] = true
+			p.plan.OffsetsMs = max(p.plan.OffsetsMs, saved.CreatedMs)
+			if p.coordinatorIsOffline(at.group) {
+				blocked[at.group] = true
+			}
+			return true
+		}
+		for id, o := range saved.All() {
+			at := positionOf(id, o.Topic, o.Partition)
+			if !take(at) {
+				continue
+			}
+			// With the offset's own epoch, the coordinator applies a cut whose offset is reported later. Release 0.13,
+			// which gives no answer, would replace that epoch.
+			from := firstEpochAfterSave(o.NextEpoch)
+			limit, final := limitAfterForce(p.img.Cuts(at.tp), from)
+			if !final && p.present[id] == nil {
+				blocked[id] = true
+			}
+			t, _ := p.img.TopicByID(at.tp.Topic)
+			p.missing.addOffset(id, t.Name, o, limit, from)
+		}
+		for _, q := range saved.Queues {
+			at := positionOf(q.Group, q.Topic, q.Partition)
+			if !take(at) {
+				continue
+			}
+			limit, final := limitAfterForce(p.img.Cuts(at.tp), firstEpochAfterSave(q.NextEpoch))
+			if !final {
+				blocked[q.Group] = true
+			}
+			p.missing.addQueue(q, 0, limit)
+		}
+	}
+	p.reportMissingOffsets(slices.Sorted(maps.Keys(blocked)))
+}
+
+// firstEpochAfterSave returns the first leader epoch whose cut can lower a saved position. Release 0.13 saves none, but
+// no forced quorum's cut is below the gap.
+func firstEpochAfterSave(saved cluster.LeaderEpoch) cluster.LeaderEpoch {
+	return cmp.Or(saved, cluster.LeaderEpochGap)
+}
+
+// limitAfterForce returns the offset below which a partition still has the records that it had before an epoch. Neither
+// the store's end nor the log's end will do: the log may be longer than the store, and has taken new records since.
+// final is false while a leader has yet to report a cut.
+func limitAfterForce(cuts cluster.Cuts, from cluster.LeaderEpoch) (limit cluster.Offset, final bool) {
+	if cuts.LastEpoch() < from { // the force has cut every partition, so this one was added later
+		return 0, true
+	}
+	return cuts.Limit(math.MaxInt64, from)
+}
+
+func (p *planner) reportMissingOffsets(blocked []string) {
+	if !p.img.ForceAwaitsResume() {
+		return
+	}
+	for _, err := range p.history.Unreadable {
+		p.warn(newFinding("earlier-backup-is-used"), "saved group offsets cannot be read, and do not return: %v", err)
+	}
+	p.plan.RefilledGroups = slices.Compact(slices.Sorted(slices.Values(p.missing.ids())))
+	if len(p.plan.RefilledGroups) > 0 {
+		p.warn(newFinding("missing-offsets-return"),
+			"where these groups have no offsets, they get the last ones that were saved before the force: %s",
+			joinTruncated(p.plan.RefilledGroups, ", "))
+	}
+	if len(blocked) > 0 {
+		p.addObstacle(newFinding("offsets-await-an-election"),
+			"the offsets of these groups cannot return before their coordinators and topics have leaders: %s. "+
+				"Elect those that `strandline cluster status` names, and run this command again",
+			joinTruncated(blocked, ", "))
+	}
+}
+
+// mayResumeWithoutOffsets returns nil unless `tier resume` would give up offsets that a recovery can bring back.
+func (s *Service) mayResumeWithoutOffsets(ctx context.Context, owner location.Owner) error {
+	if !s.cfg.Metadata.Image().ForceAwaitsResume() {
+		return nil
+	}
+	v := &storeScan{owner: owner, layout: s.writer(nil, owner).Layout}
+	s.takeMetadata(v)
+	if err := s.readOwnOffsets(ctx, &job{}, v); err != nil {
+		return fmt.Errorf("the quorum was forced, and the store's group offsets cannot be read: %w", err)
+	}
+	p := newPlanner(v, Request{}, s.cfg.Broker, "")
+	p.planMissingOffsets()
+	if len(p.plan.RefilledGroups) > 0 {
+		return errOffsetsAreMissing
+	}
+	return nil
+}
