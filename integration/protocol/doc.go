@@ -58,6 +58,8 @@
 //     answered only once.
 //   - A group that has only offsets disappears with its last offset, not at the next expiry check.
 //   - In a KIP-848 group, an unknown classic member that claims partitions gets UNKNOWN_MEMBER_ID.
+//   - A refused JoinGroup leaves an empty KIP-848 or Streams group as it is.
+//   - During the rebalance that follows a downgrade, members show their partitions, not their targets.
 //   - In a share group, acknowledging offsets past all delivered ones always gives
 //     INVALID_RECORD_STATE.
 //   - A deleted topic leaves a share member's assignment with the next target assignment, up to

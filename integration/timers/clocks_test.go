@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit/chaos"
 )
@@ -62,6 +63,7 @@ func (c *cluster) stock() {
 	var offsets kadm.Offsets
 	offsets.AddOffset("read", 0, 0, -1)
 	for i := range idsPerKind {
+		c.joinAndLeave(fmt.Sprint("group", i))
 		require.NoError(c.t, c.admin.CommitAllOffsets(c.t.Context(), fmt.Sprint("group", i), offsets))
 		producer := c.connect(kgo.TransactionalID(fmt.Sprint("id", i)))
 		_, _, err := producer.ProducerID(c.t.Context())
@@ -69,6 +71,20 @@ func (c *cluster) stock() {
 		producer.Close()
 	}
 	time.Sleep(5 * rest)
+}
+
+// joinAndLeave gives a group a last change, from which its offsets age too.
+func (c *cluster) joinAndLeave(group string) {
+	member := c.connect()
+	defer member.Close()
+	for _, epoch := range []int32{0, -1} {
+		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		req.Group, req.MemberID, req.MemberEpoch, req.RebalanceTimeoutMillis = group, "member", epoch, 1000
+		req.SubscribedTopicNames, req.Topics = []string{"read"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		resp, err := req.RequestWith(c.t.Context(), member)
+		require.NoError(c.t, err)
+		require.Zero(c.t, resp.ErrorCode)
+	}
 }
 
 // checkStock checks that all of the stock is there, or none.

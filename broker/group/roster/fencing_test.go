@@ -39,6 +39,7 @@ func TestWhoMaySendAHeartbeat(t *testing.T) {
 		"join of a full group":        {id: "new", err: group.ErrGroupMaxSize},
 		"rejoin of a full group":      {id: "m", want: "m"},
 		"instance in use":             {id: "new", instance: "i", err: group.ErrUnreleasedInstance},
+		"instance that joins again":   {id: "static", instance: "i", want: "static"},
 		"instance that yields":        {id: "new", instance: "i", replaceable: true, want: "static"},
 		"instance that returns":       {id: "new", instance: "j", want: "away"},
 	} {
