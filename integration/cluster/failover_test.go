@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"net/http"
 	"strings"
 	"syscall"
@@ -174,8 +175,15 @@ func TestThawedLeaderAcknowledgesNothing(t *testing.T) {
 
 // OP-07
 func TestRollingRestartPacedByReadyz(t *testing.T) {
-	c := kit.StartCluster(t, 3, endlessSessions)
-	c.CreateTopic("t", 6, 3)
+	set := maps.Clone(endlessSessions)
+	set["remote.store.url"] = "file://" + t.TempDir()
+	set["remote.log.manager.task.interval.ms"] = "100"
+	set["remote.manifest.interval.ms"] = "100"
+	c := kit.StartCluster(t, 3, set)
+	c.CreateTopic("t", 6, 3, "remote.storage.enable=true", "segment.ms=50") // so that stops meet uploads
+	requireNoAlarm := func(s *kit.Server) {
+		require.NotRegexp(t, "level=ERROR|a metadata change failed", s.Log())
+	}
 	client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	var acked []string
 	stop, done := make(chan struct{}), make(chan error, 1)
@@ -202,7 +210,7 @@ func TestRollingRestartPacedByReadyz(t *testing.T) {
 	for i := range 3 * rounds {
 		id := i%3 + 1
 		require.Zero(t, c.Node(id).Stop())
-		require.NotContains(t, c.Node(id).Log(), "level=ERROR")
+		requireNoAlarm(c.Node(id))
 		require.NotContains(t, c.Node(id).Log(), "without handing partitions over")
 		c.Start(id)
 		awaitReadyz(t, c.Node(id))
@@ -213,6 +221,12 @@ func TestRollingRestartPacedByReadyz(t *testing.T) {
 	close(stop)
 	require.NoError(t, <-done)
 	require.Equal(t, acked, c.Read("t", 0, len(acked)))
+	kit.Eventually(t, kit.ClusterTimeout, "segments are uploaded", func() bool {
+		return len(kit.Files(t, strings.TrimPrefix(set["remote.store.url"], "file://"), ".seg")) > 0
+	})
+	for _, s := range c.Nodes {
+		requireNoAlarm(s)
+	}
 }
 
 // OP-07

@@ -390,7 +390,7 @@ func (l *controllerLoop) finishItem(it *inFlightItem) {
 		it.err = errEarlierChangeFailed
 	case current && it.err != nil:
 		// The controller computed every later command as if this one had succeeded, so they are dropped with it (D4).
-		l.log.Warn("a metadata change failed", "err", it.err)
+		l.logFailedChange(it.err)
 		l.discardInFlight()
 	case current && it.proposal != nil:
 		img := l.state.Image()
@@ -403,6 +403,16 @@ func (l *controllerLoop) finishItem(it *inFlightItem) {
 		}
 	}
 	l.answer(it)
+}
+
+// logFailedChange warns of a failed proposal, unless this node's own stop has interrupted it.
+func (l *controllerLoop) logFailedChange(err error) {
+	lostLead := errors.Is(err, quorum.ErrNotLeader) || errors.Is(err, quorum.ErrOutcomeUnknown)
+	if lostLead && l.live.n.retiring.Load() {
+		l.log.Info("a metadata change is left to the next controller, because this node stops", "err", err)
+		return
+	}
+	l.log.Warn("a metadata change failed", "err", err)
 }
 
 // errEarlierChangeFailed is the error for a request whose result depended on earlier commands that failed.

@@ -129,3 +129,20 @@ func TestTheKeyOfAnUploadLeftBehindNeverBecomesLive(t *testing.T) {
 		require.NotEqual(t, left, w.live(w.replicas[0])[0].Key)
 	})
 }
+
+func TestAStopDuringACheckOfTheOwnerBlamesNoStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		faults, log := faultstore.New(w.store, 1), new(bytes.Buffer)
+		w.cfg.Ownership = location.NewOwnership(location.OwnershipConfig{Store: faults, ClusterID: "c"})
+		w.cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+		w.start()
+		w.pass(time.Second)
+		faults.Add(faultstore.Rule{Hang: true})
+		w.cfg.Ownership.ForgetCheck()
+		w.replicas[0].AddSegment(3, 100)
+		w.pass(2 * time.Second)
+		require.NoError(t, w.a.Close())
+		require.NotContains(t, log.String(), "level=ERROR")
+	})
+}

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -69,7 +70,9 @@ func (p *uploadPipeline) run(ctx context.Context, first locallog.SegmentInfo) er
 	}()
 	layout, err := p.a.cfg.Ownership.Check(ctx)
 	if err != nil {
-		p.a.health.ownershipCheckFailed(err)
+		if !errors.Is(ctx.Err(), context.Canceled) { // a stop or a change of leader says nothing about the store
+			p.a.health.ownershipCheckFailed(err)
+		}
 		return err
 	}
 	p.startUpload(flying, layout, first)

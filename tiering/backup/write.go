@@ -18,6 +18,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/image"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -143,6 +144,7 @@ func (s *seriesState) record(err error, began time.Time) (isNew bool) {
 	case s.err != nil:
 		s.err = err
 	case errors.Is(err, errUnread) && began.Sub(since) < loadGrace: // every new leader loads first
+	case errors.Is(err, location.ErrAwaitsClaim):
 	default:
 		s.err, s.failingSince = err, since
 		return true

@@ -13,6 +13,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
+	"strandline/tiering/location"
 )
 
 func TestChangesOfProtectedTopicsAreSavedAtOnce(t *testing.T) {
@@ -85,6 +86,15 @@ func TestACoordinatorThatLoadsIsNoFailureAtFirst(t *testing.T) {
 	require.False(t, s.record(loading, start.Add(3*saveInterval)), "each load has its own grace")
 	require.NoError(t, s.err)
 	require.True(t, s.record(ErrRecovering, start.Add(3*saveInterval)), "other errors have none")
+}
+
+func TestTheOrdinaryWaitForTheClaimIsNoFailure(t *testing.T) {
+	var s seriesState
+	start := time.Unix(1000, 0)
+	require.False(t, s.record(location.ErrAwaitsClaim, start))
+	require.False(t, s.record(location.ErrAwaitsClaim, start.Add(saveInterval)))
+	require.NoError(t, s.err)
+	require.True(t, s.record(location.ErrClaimUncertain, start.Add(2*saveInterval)))
 }
 
 func TestAWriterThatIsBehindBeginsAnEpoch(t *testing.T) {

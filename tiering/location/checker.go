@@ -64,7 +64,7 @@ type Checker struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 	wake   chan struct{}
-	holds  atomic.Pointer[func() bool] // reports whether this broker holds its claim; set by Start
+	claim  atomic.Pointer[func() error] // as Ownership.MayDelete; set by Start
 	// sourceID is the location id of an attached store, once it is known.
 	sourceID atomic.Pointer[string]
 	// rewriteUnconfirmed is set from a failed ConfirmRewrite until the next confirmation.
@@ -92,9 +92,9 @@ func NewChecker(cfg CheckerConfig) *Checker {
 }
 
 // Start begins comparing stores in the background. From then on, brokers that start later check their store against
-// this broker's store. holdsClaim reports whether this broker holds its claim.
-func (c *Checker) Start(holdsClaim func() bool) {
-	c.holds.Store(&holdsClaim)
+// this broker's store. checkClaim is Ownership.MayDelete.
+func (c *Checker) Start(checkClaim func() error) {
+	c.claim.Store(&checkClaim)
 	c.done.Go(c.run)
 }
 

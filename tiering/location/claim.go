@@ -20,6 +20,10 @@ var ErrClaimedByDiskCopy = errors.New("a copy of this broker's disks uses the ob
 // condition is temporary, unless Ownership.RenewalFailure returns an error.
 var ErrClaimUncertain = errors.New("it is not certain that this broker alone uses the object store")
 
+// ErrAwaitsClaim is the ErrClaimUncertain of the ordinary wait for a claim after a start, which ends by itself. It is
+// no fault to report. A wait that outlasts its time gives a plain ErrClaimUncertain.
+var ErrAwaitsClaim = fmt.Errorf("%w yet", ErrClaimUncertain)
+
 // Claim is the content of a claim object. It states that a process of a broker
 // uses the location.
 type Claim struct {

@@ -64,7 +64,7 @@
 //
 // Errors: *RefusedError for a start with the wrong store. ErrOwnedByOtherCluster for a location of
 // another cluster, ErrClaimedByDiskCopy for one that another process of this broker has, and
-// ErrClaimUncertain while that is not known or the claim cannot be renewed.
+// ErrClaimUncertain while that is not known or the claim cannot be renewed. ErrAwaitsClaim is its ordinary case.
 // ErrDifferentStores and ErrSharingUnproved for a comparison, and ErrUnconfirmed for S6 and S7.
 // ErrUnmounted for O7. Damaged and newer objects give the errors of tiering/manifest.
 package location

@@ -122,7 +122,7 @@ func (g *Gate) ForgetClaimsOfReplacedDisk() {
 // Start compares the stores now, and again whenever a broker joins or restarts. The first topic that uses the store
 // wakes a dormant Ownership.
 func (g *Gate) Start() {
-	g.Checker.Start(func() bool { return g.ownership.MayDelete() == nil })
+	g.Checker.Start(g.ownership.MayDelete)
 	g.unsubscribe = g.cfg.Metadata().Subscribe(func(_ *image.Image, d *image.Delta) {
 		if d.Meta || len(d.Brokers) > 0 {
 			g.Wake()

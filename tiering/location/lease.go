@@ -1,6 +1,7 @@
 package location
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -78,6 +79,7 @@ type lease struct {
 	mu              sync.Mutex
 	state           leaseState
 	lostErr         error
+	firstAttempt    time.Time // when this process first tried to get the claim
 	renewed         time.Time // when the last renewal that succeeded began
 	deleteNotBefore time.Time
 	// failures counts consecutive failed renewals, and failure is the latest error.
@@ -102,6 +104,21 @@ func newLease(cfg LeaseConfig) *lease {
 
 func (l *lease) duration() time.Duration     { return leaseValidIntervals * l.cfg.Interval }
 func (l *lease) takeoverWait() time.Duration { return takeoverWaitIntervals * l.cfg.Interval }
+
+// ordinaryWaitMax is the longest that a start after a crash waits for the right to delete. It has one interval to find
+// the earlier claim, one to notice its end, and the delay that acquireClaim may add.
+func (l *lease) ordinaryWaitMax() time.Duration {
+	return l.takeoverWait() + 2*l.cfg.Interval + l.duration()
+}
+
+// waitError returns the error of a process that has not had the right to delete yet; mu is held.
+func (l *lease) waitError(now time.Time) error {
+	waited := now.Sub(l.firstAttempt)
+	if l.firstAttempt.IsZero() || waited <= l.ordinaryWaitMax() {
+		return ErrAwaitsClaim
+	}
+	return fmt.Errorf("%w: it has waited over %v for its claim", ErrClaimUncertain, l.ordinaryWaitMax())
+}
 
 func (l *lease) currentState() leaseState {
 	l.mu.Lock()
@@ -204,7 +221,7 @@ func (l *lease) remaining(now time.Time) (time.Duration, error) {
 	case l.failure != nil && (l.state != leaseHeld || age >= l.duration()):
 		return 0, l.failure
 	case l.state != leaseHeld || now.Before(l.deleteNotBefore):
-		return 0, fmt.Errorf("%w yet", ErrClaimUncertain)
+		return 0, l.waitError(now)
 	case age >= l.duration():
 		return 0, fmt.Errorf("%w: its claim was not renewed for %v", ErrClaimUncertain, age.Round(time.Millisecond))
 	}
@@ -290,6 +307,9 @@ func (o *Ownership) acquireOrRenewLease(ctx context.Context, location string) er
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	l.mu.Lock()
+	l.firstAttempt = cmp.Or(l.firstAttempt, time.Now())
+	l.mu.Unlock()
 	var err error
 	switch l.currentState() {
 	case leaseUnknown, leaseWatching:

@@ -268,7 +268,9 @@ func TestKilledProcessIsFollowedWhenItsLeaseHasEnded(t *testing.T) {
 		second.requireWaiting(t)
 		after(takeoverWaitIntervals * leaseTick)
 		second.requireWaiting(t)
+		require.ErrorIs(t, second.MayDelete(), ErrAwaitsClaim)
 		require.ErrorIs(t, first.MayDelete(), ErrClaimUncertain, "it could not have deleted any more")
+		require.NotErrorIs(t, first.MayDelete(), ErrAwaitsClaim)
 		after(leaseTick)
 		second.requireOwner(t)
 		// A kill while it waits is no different.
@@ -278,6 +280,20 @@ func TestKilledProcessIsFollowedWhenItsLeaseHasEnded(t *testing.T) {
 		fourth := runOn(t, store, d)
 		after((takeoverWaitIntervals + 1) * leaseTick)
 		fourth.requireOwner(t)
+	})
+}
+
+func TestAWaitThatOutlastsItsTimeIsNoLongerOrdinary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, d := mem.New(), &testDisk{}
+		runOn(t, store, d).kill()
+		second := runOn(t, store, d)
+		second.kill() // it takes no further step
+		after(second.lease.ordinaryWaitMax())
+		require.ErrorIs(t, second.MayDelete(), ErrAwaitsClaim)
+		after(leaseTick)
+		require.ErrorIs(t, second.MayDelete(), ErrClaimUncertain)
+		require.NotErrorIs(t, second.MayDelete(), ErrAwaitsClaim)
 	})
 }
 

@@ -16,6 +16,7 @@ const claimPollCacheTTL = time.Second
 type claimTally struct {
 	at            time.Time
 	held, notHeld int
+	awaiting      int  // those of notHeld that are in the ordinary wait for their claims
 	lowerHolds    bool // an unfenced broker with a lower id holds its claim
 }
 
@@ -37,6 +38,9 @@ func (c *Checker) pollClaims(ctx context.Context) claimTally {
 			sum.lowerHolds = sum.lowerHolds || (b.Unfenced && b.Node < self)
 		} else if err == nil {
 			sum.notHeld++
+			if d.AwaitsClaim {
+				sum.awaiting++
+			}
 		}
 	})
 	c.mu.Lock()
@@ -55,8 +59,12 @@ func (c *Checker) MayDelete(ctx context.Context) error {
 		return different
 	}
 	if sum := c.pollClaims(ctx); sum.notHeld > sum.held {
+		kind := ErrClaimUncertain
+		if sum.notHeld-sum.awaiting <= sum.held+sum.awaiting { // the waits alone will make the majority
+			kind = ErrAwaitsClaim
+		}
 		return fmt.Errorf("%w: %d of %d running brokers do not hold their claims, and their logs say why",
-			ErrClaimUncertain, sum.notHeld, sum.notHeld+sum.held+1)
+			kind, sum.notHeld, sum.notHeld+sum.held+1)
 	}
 	return ctx.Err()
 }

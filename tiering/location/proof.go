@@ -39,6 +39,8 @@ type brokerStoreInfo struct {
 	Admitted bool `json:"admitted"`
 	// Holds says that the broker holds its claim to the store.
 	Holds bool `json:"holds"`
+	// AwaitsClaim says that it is in the ordinary wait for its claim. Release 0.13 omits it.
+	AwaitsClaim bool `json:"awaitsClaim,omitempty"`
 	// Attached says that the store is another cluster's. SourceID is then its location id, or "" while that is unknown.
 	Attached bool   `json:"attached,omitempty"`
 	SourceID string `json:"sourceId,omitempty"`
@@ -61,12 +63,17 @@ func (c *Checker) registerHandlers() {
 	const scope = peer.Controller | peer.InterBroker
 	peer.Handle(c.cfg.Mesh, methodDescribe, scope,
 		func(ctx context.Context, _ peer.Identity, _ struct{}) (brokerStoreInfo, error) {
-			holds := c.holds.Load()
+			checkClaim := c.claim.Load()
+			withheld := ErrAwaitsClaim // the broker is still starting
+			if checkClaim != nil {
+				withheld = (*checkClaim)()
+			}
 			info := brokerStoreInfo{
-				Store:    c.cfg.Store.Location(),
-				Admitted: holds != nil,
-				Holds:    holds != nil && (*holds)(),
-				Attached: c.cfg.Attached,
+				Store:       c.cfg.Store.Location(),
+				Admitted:    checkClaim != nil,
+				Holds:       withheld == nil,
+				AwaitsClaim: errors.Is(withheld, ErrAwaitsClaim),
+				Attached:    c.cfg.Attached,
 			}
 			if info.Attached {
 				ctx, cancel := context.WithTimeout(ctx, describeTimeout/2)

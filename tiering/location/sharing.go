@@ -72,7 +72,7 @@ func (c *Checker) CheckJoin(ctx context.Context, joiner peer.Endpoint) error {
 	if !c.cfg.InUse() {
 		return nil
 	}
-	if c.holds.Load() == nil {
+	if c.claim.Load() == nil {
 		return fmt.Errorf("%w: the controller is still checking its own store", ErrSharingUnproved)
 	}
 	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)

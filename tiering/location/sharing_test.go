@@ -25,9 +25,20 @@ type broker struct {
 	host          *memnet.Host
 	mesh          *peer.Mesh
 	holds, fenced atomic.Bool
+	awaits        atomic.Bool
 }
 
-func (b *broker) start() { b.Start(b.holds.Load) }
+func (b *broker) start() {
+	b.Start(func() error {
+		switch {
+		case b.holds.Load():
+			return nil
+		case b.awaits.Load():
+			return location.ErrAwaitsClaim
+		}
+		return location.ErrClaimUncertain
+	})
+}
 
 // newBrokers returns one broker for each store. None has started.
 func newBrokers(t *testing.T, cfg location.CheckerConfig, stores ...objstore.Store) (all []*broker) {
@@ -142,6 +153,11 @@ func TestClaimsDecideWhichBrokerDeletes(t *testing.T) {
 		}
 		all[2].holds.Store(true)
 		require.ErrorIs(t, all[2].MayDelete(t.Context()), location.ErrClaimUncertain, "a clone that won one claim")
+		require.NotErrorIs(t, all[2].MayDelete(t.Context()), location.ErrAwaitsClaim)
+
+		all[1].awaits.Store(true)
+		time.Sleep(2 * time.Second)
+		require.ErrorIs(t, all[2].MayDelete(t.Context()), location.ErrAwaitsClaim, "the end of that wait suffices")
 
 		all[1].holds.Store(true)
 		time.Sleep(2 * time.Second)

@@ -48,11 +48,12 @@ func (s *Sweeper) catalogChanged(tp cluster.TopicPartition) {
 }
 
 // manifestsAwaitingClaim describes the partitions led here whose changes reach no manifest, because this process has no
-// claim yet (W7). The store's own state shows a claim that is lost or cannot be renewed.
+// claim (W7), although its ordinary wait is over. The store's own state shows a claim that is lost or cannot be renewed.
 func (s *Sweeper) manifestsAwaitingClaim() map[cluster.TopicPartition]finding.Finding {
 	found := map[cluster.TopicPartition]finding.Finding{}
 	withheld := s.cfg.Ownership.MayDelete()
-	if !errors.Is(withheld, location.ErrClaimUncertain) || s.cfg.Ownership.RenewalFailure() != nil {
+	if !errors.Is(withheld, location.ErrClaimUncertain) || onlyWaits(withheld) ||
+		s.cfg.Ownership.RenewalFailure() != nil {
 		return found
 	}
 	s.mu.Lock()
@@ -65,3 +66,6 @@ func (s *Sweeper) manifestsAwaitingClaim() map[cluster.TopicPartition]finding.Fi
 	}
 	return found
 }
+
+// onlyWaits reports whether err is an ordinary wait for claims, and so no failure.
+func onlyWaits(err error) bool { return errors.Is(err, location.ErrAwaitsClaim) }

@@ -51,22 +51,44 @@ func TestALeaderThatHasYetToLearnOfADeletionReportsNothing(t *testing.T) {
 	})
 }
 
-func TestAManifestThatAwaitsTheClaimIsReported(t *testing.T) {
+func TestAManifestThatAwaitsTheClaimTooLongIsReported(t *testing.T) {
 	inSteps(t, func(t *testing.T, s *stepped) {
 		claimed := s.cfg.Ownership
-		s.cfg.Ownership = location.NewOwnership(location.OwnershipConfig{
-			Store:     s.store,
-			ClusterID: "c",
-			Lease:     location.LeaseConfig{Interval: time.Second},
-		})
+		var record []byte
+		for range 2 { // the first process never releases its claim, and the second never takes it over
+			s.cfg.Ownership = location.NewOwnership(location.OwnershipConfig{
+				Store:     s.store,
+				ClusterID: "c",
+				Lease: location.LeaseConfig{
+					Interval: time.Second,
+					Load:     func() ([]byte, error) { return record, nil },
+					Save:     func(b []byte) error { record = b; return nil },
+				},
+			})
+			_, err := s.cfg.Ownership.Check(t.Context())
+			require.NoError(t, err)
+		}
 		require.Empty(t, s.Status().LastErrors, "the manifest has every upload")
 		s.publish(s.begin(2))
 		s.writeManifests(t.Context())
+		require.Empty(t, s.Status().LastErrors, "the wait after a crash is ordinary")
+		s.pass(10 * time.Second)
 		require.Contains(t, s.Status().LastErrors[s.r.TP].Text, "write the manifest")
 
 		s.cfg.Ownership = claimed
 		require.Empty(t, s.Status().LastErrors)
 	})
+}
+
+func TestOnlyAnOrdinaryWaitForOtherBrokersClaimsIsNoError(t *testing.T) {
+	for err, reported := range map[error]int{location.ErrAwaitsClaim: 0, location.ErrClaimUncertain: 1} {
+		inSteps(t, func(t *testing.T, s *stepped) {
+			s.publish(s.begin(2))
+			s.onConfirm(1, func() error { return err })
+			s.writeManifests(t.Context())
+			require.Len(t, s.Status().LastErrors, reported)
+		})
+	}
 }
 
 func TestADeletedTopicSaysUntilWhenItWaitsForAnUpload(t *testing.T) {

@@ -47,11 +47,13 @@ func (s *Sweeper) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for tp, err := range s.manifestErrs {
-		st.LastErrors[tp] = location.Describe(err).Within("write the manifest: ", "")
+		if !onlyWaits(err) {
+			st.LastErrors[tp] = location.Describe(err).Within("write the manifest: ", "")
+		}
 	}
 	for tp, p := range s.retries {
 		switch {
-		case p.lastErr == nil:
+		case p.lastErr == nil, onlyWaits(p.lastErr):
 		case hold.Of(p.lastErr) != nil:
 			st.LastErrors[tp] = location.Describe(p.lastErr)
 		// The whole error names the object, which may be locked. An outage concerns no single object.
@@ -64,7 +66,7 @@ func (s *Sweeper) Status() Status {
 	for _, d := range s.cfg.Catalog.DeletedTopics() {
 		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
 		// without the claim no deletion is attempted (W7), so report why
-		if _, failed := st.LastErrors[deletion]; withheld != nil && !failed {
+		if _, failed := st.LastErrors[deletion]; withheld != nil && !onlyWaits(withheld) && !failed {
 			st.LastErrors[deletion] = location.Describe(withheld)
 		}
 	}
