@@ -292,7 +292,7 @@ func (h *Handler) appendToPartition(
 		result.ErrorCode = codeInvalidRequiredAcks
 		return nil, nil
 	}
-	return p.appendToReplica(replica, at, transactional, partition.AppendRequest{
+	return p.appendToReplica(topic, replica, at, transactional, partition.AppendRequest{
 		Records:            records,
 		MessageSet:         set,
 		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
@@ -304,7 +304,7 @@ func (h *Handler) appendToPartition(
 
 // appendToReplica is the end of appendToPartition. It adds to req what the connection knows of the batch.
 func (p *produceState) appendToReplica(
-	replica Partition, at partitionAck, transactional bool, req partition.AppendRequest,
+	topic *image.Topic, replica Partition, at partitionAck, transactional bool, req partition.AppendRequest,
 ) (_ PendingAck, diskFullErr error) {
 	h, result, records := p.h, p.partitionResult(at), req.Records
 	if p.inbound != nil {
@@ -341,6 +341,7 @@ func (p *produceState) appendToReplica(
 	}
 	h.cfg.Conversions.add(conversionFromLegacyFormat, res.Upgraded)
 	h.cfg.Conversions.add(conversionCodec, res.Recompressed)
+	p.warnIfExpired(topic.Name, res.Expired)
 	result.BaseOffset = int64(res.BaseOffset)
 	result.LogAppendTime = res.LogAppendTime
 	result.LogStartOffset = int64(res.LogStartOffset)

@@ -65,6 +65,7 @@ func (p *produceState) prepareForward(topic *image.Topic, at partitionAck, recor
 	}
 	p.h.cfg.Conversions.add(conversionFromLegacyFormat, prepared.Upgraded)
 	p.h.cfg.Conversions.add(conversionCodec, prepared.Recompressed)
+	p.warnIfExpired(topic.Name, prepared.Expired)
 	// Under transaction version 2, the leader need not check for a transaction marker written since the batch arrived.
 	// The producer epoch already fences batches of a finished transaction, and a valid batch of the next transaction may
 	// arrive before the previous transaction's marker.

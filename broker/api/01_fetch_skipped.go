@@ -103,6 +103,6 @@ func (f *fetchState) warnOfSkippedRecords(p *fetchPartition) {
 		"suppressed",
 		suppressed,
 		"remedy",
-		"raise the topic's retention, or keep the consumer's lag below it",
+		"raise the topic's retention, or keep the consumer's lag below it; if the records arrived already expired, an earlier event has the remedy",
 	)
 }

@@ -123,6 +123,8 @@ type Handler struct {
 	skips         skipWarnings
 	actionRuns    ratelimit.Log
 
+	expiredWarnings ratelimit.Log // by topic
+
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -175,6 +177,7 @@ func New(cfg Config) *Handler {
 	h.deleted = recentDeletions{noted: image.Empty(), at: map[string]time.Time{}}
 	h.errorFields = newErrorFields()
 	h.refusalLimits = newRefusalLimits()
+	h.expiredWarnings.KindsMax = expiredWarningsMax
 	h.actionRuns.KindsMax, h.actionRuns.ResetWhenFull = actionRunsMax, true
 	h.downConverter = newDownConverter()
 	return h

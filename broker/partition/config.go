@@ -7,6 +7,7 @@ import (
 	"strandline/broker/load"
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
+	"strandline/internal/expiry"
 	"strandline/internal/hold"
 	"strandline/metadata/config"
 )
@@ -67,6 +68,8 @@ type Config struct {
 	OnChange func()
 	// ClockBehind says how far Now is behind the other nodes' clocks. It may wait a few seconds. Nil: it never is.
 	ClockBehind func() time.Duration
+	// Expiry is the clock of retention. Nil: no batch is reported as expired.
+	Expiry expiry.Clock
 	// Now is the clock; nil: time.Now.
 	Now    func() time.Time
 	Logger *slog.Logger

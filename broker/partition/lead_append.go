@@ -34,6 +34,7 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 		return AppendResult{}, nil, err
 	}
 	req.Records = form.records
+	expired := p.findExpiredBatch(req, settings)
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	result, rolled, err := p.writeLocked(req, settings, correction)
@@ -42,6 +43,7 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 	}
 	result.FirstOfProducer = p.checks.noteServed(&req, result.BaseOffset)
 	result.Upgraded, result.Recompressed = form.upgraded, form.recompressed
+	result.Expired = expired
 	return result, p.afterAppend(req, result, rolled, settings), nil
 }
 

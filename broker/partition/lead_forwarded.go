@@ -26,6 +26,7 @@ type PreparedAppend struct {
 	Records                []byte // a copy
 	Arrival                ArrivalPosition
 	Upgraded, Recompressed int // as in AppendResult
+	Expired                ExpiredBatch
 }
 
 // Prepare checks and converts a client's records as Append would, in any role. The leader
@@ -39,11 +40,14 @@ func (p *Partition) Prepare(req AppendRequest) (PreparedAppend, error) {
 	correction := p.clockCorrection(req)
 	s := appendBufferPool.Get().(*appendBuffers)
 	defer s.free()
-	form, err := batchValidator{p.name, p.cfg.Now().Add(correction)}.validateAndConvert(req, p.settings.Load(), s)
+	settings := p.settings.Load()
+	form, err := batchValidator{p.name, p.cfg.Now().Add(correction)}.validateAndConvert(req, settings, s)
+	req.Records = form.records
 	return PreparedAppend{
 		Records:      bytes.Clone(form.records),
 		Arrival:      at,
 		Upgraded:     form.upgraded,
 		Recompressed: form.recompressed,
+		Expired:      p.findExpiredBatch(req, settings),
 	}, err
 }

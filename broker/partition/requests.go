@@ -65,6 +65,7 @@ type AppendResult struct {
 	// Upgraded counts the records that were converted from an old message format. Recompressed counts the records that
 	// were recompressed with the topic's codec.
 	Upgraded, Recompressed int
+	Expired                ExpiredBatch
 }
 
 // Tier says where bytes were read from.

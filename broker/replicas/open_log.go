@@ -90,6 +90,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 			DiskLow:        func() bool { return m.Space.diskLowNow(home.Load()) },
 			Withheld:       m.cfg.Withheld,
 			ClockBehind:    m.cfg.ClockBehind,
+			Expiry:         m.cfg.Expiry,
 			Load:           m.load,
 			OnNoSpace:      func(err error) { home.Load().recordNoSpace(err) },
 			Shortage:       func() error { return home.Load().shortageError() },

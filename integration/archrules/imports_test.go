@@ -110,7 +110,7 @@ var table = map[string][]string{
 	"broker/load":      {},
 	"broker/extension": {},
 	"broker/partition": {
-		"metadata/longestlog",
+		"metadata/longestlog", "broker/storage/retention",
 		"broker/load", "internal/due", "broker/bucket/bundle", "internal/disk", "metadata/image", "broker/storage/locallog",
 		"broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate",
 		"broker/storage/leaderepoch",
@@ -398,7 +398,7 @@ var table = map[string][]string{
 	},
 
 	"admin/acl":     {"admin/client", "broker/security/aclwire"},
-	"admin/cluster": {"admin/output", "admin/report", "metadata/placement"},
+	"admin/cluster": {"admin/output", "admin/report", "admin/units", "metadata/placement"},
 	"admin/consume": {"admin/client"},
 	"admin/doctor": {
 		"admin/cluster",
