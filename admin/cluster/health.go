@@ -61,7 +61,7 @@ func Headlines(s *report.Cluster, verdict *HealthProblem) []*HealthProblem {
 // FirstProblem returns the worst problem that fails `cluster status --check`, or nil. A cause comes before its effects.
 // It ignores the Note field of active nodes, which may be transient.
 func FirstProblem(s *report.Cluster) *HealthProblem {
-	lost := stateProblem(s, report.Hung, report.Fenced, report.Unreachable)
+	lost := cmp.Or(stoppedByErrorProblem(s), stateProblem(s, report.Hung, report.Fenced, report.Unreachable))
 	if s.Offline+s.UnderReplicated > 0 {
 		lost = cmp.Or(lost, offlineDirProblem(s))
 	}

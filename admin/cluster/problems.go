@@ -373,6 +373,7 @@ func advisoryProblem(s *report.Cluster) *HealthProblem {
 		return &HealthProblem{Cause: "recovered topics wait for `strandline tier resume`", PassesCheck: true}
 	}
 	return cmp.Or(
+		findingProblem(s, HealthProblem{Code: report.CodeKeepsCrashing, PassesCheck: true}),
 		findingProblem(s, HealthProblem{Code: report.CodeFormerBroker, PassesCheck: true}),
 		findingProblem(s, HealthProblem{Code: report.CodeClockWrong, PassesCheck: true}),
 		findingProblem(s, HealthProblem{Code: report.CodeClocksDiffer, PassesCheck: true}),

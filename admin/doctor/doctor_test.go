@@ -167,6 +167,7 @@ func TestEachRiskHasItsFinding(t *testing.T) {
 		}, "failure config-is-unreadable [1 2 3] []"},
 		"no authorizer":           {everywhere("authorizer.class.name="), "warning acls-are-not-enforced [1 2 3] []"},
 		"ACLs that only report":   {everywhere("authorizer.report.only=true"), "warning acls-are-not-enforced [1 2 3] []"},
+		"a crash loop":            {noted(report.CodeKeepsCrashing), "warning node-keeps-crashing [2] []"},
 		"an expired certificate":  {noted(report.CertificateExpired), "failure certificate-has-expired [2] []"},
 		"an expiring certificate": {noted(report.CertificateExpiring), "warning certificate-expires-soon [2] []"},
 		"no store":                {everywhere("remote.store.url=", "remote.recovery.window.ms=0"), "failure no-backup-store [1 2 3] []"},
@@ -261,6 +262,7 @@ func TestEachRiskHasItsFinding(t *testing.T) {
 		}
 		seen += summary(r)
 	}
+	seen += string(codeNodeDown) // it leaves facts unchecked, and so has its own test
 	for _, kind := range clusterKinds {
 		assert.Contains(t, seen, kind.Code)
 	}
@@ -338,7 +340,7 @@ func TestMissingFactsAreUnchecked(t *testing.T) {
 	for want, change := range map[string]change{
 		"certificates, versions, clocks": func(f *Facts) { f.Status, f.StatusError = nil, "denied" },
 		"reaches no controller":          func(f *Facts) { f.Status.Quorum = false },
-		"store of node 2: no answer":     func(f *Facts) { f.Status.Nodes[1].Answers = false },
+		"store of node 2: no answer":     func(f *Facts) { f.Status.Nodes[1].Answers, f.Status.Nodes[1].State = false, report.Starting },
 		"keys of node 2: denied":         func(f *Facts) { f.Nodes[1].Config, f.Nodes[1].ConfigError = nil, "denied" },
 		"ACLs of User:*: denied":         func(f *Facts) { f.ACLsError = "denied" },
 		"unlisted topics: denied":        func(f *Facts) { f.TopicsError = "denied" },

@@ -76,6 +76,8 @@ var clusterKinds = []Kind{
 	{codeNoStore, Failure, "there is no store, or only the default folder"},
 	{codeNoBucket, Failure, "the store has no bucket of the configured name"},
 	{report.CodeRetentionDiffers, Failure, "the brokers' defaults for retention differ"},
+	{codeNodeDown, Warning, "a node is stopped or cut off"},
+	{report.CodeKeepsCrashing, Warning, "a node has crashed three times within an hour"},
 	{codeNodeListenerOpen, Warning, "any program can act as a node"},
 	{codeAdminListenerOpen, Warning, "an admin listener beyond loopback has no login"},
 	{codeReadOnlyConsoleOpen, Warning, "a read-only console beyond loopback has no login"},
@@ -150,6 +152,8 @@ func runChecks(facts *Facts) *examination {
 		firstWithFault: map[finding.Code]finding.Code{},
 	}
 	e.noteMissingFacts()
+	e.checkStoppedNodes()
+	e.checkCrashes()
 	e.checkSecurity()
 	e.checkRights()
 	e.checkBackup()

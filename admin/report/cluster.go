@@ -123,6 +123,8 @@ type Node struct {
 	Answers  bool             `json:"answers"`
 	Replicas int              `json:"replicas"`
 	Leaders  int              `json:"leaders"`
+	// UptimeSeconds is how long the node's process has run. It is nil without an answer, and before release 0.14.
+	UptimeSeconds *int64 `json:"uptimeSeconds,omitempty"`
 	// ReplicasCounted is the node's number of replicas, excluding internal topics, and ReplicaLimit is the most allowed.
 	// Both are omitted if the node has no limit.
 	ReplicaLimit    int `json:"replicaLimit,omitempty"`

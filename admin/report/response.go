@@ -100,4 +100,8 @@ type ProbeResult struct {
 	DamagedReplicas int `json:"damagedReplicas,omitempty"`
 	// AttachedWaiting is as in Node.
 	AttachedWaiting int `json:"attachedWaiting,omitempty"`
+	// UptimeSeconds is as in Node.
+	UptimeSeconds *int64 `json:"uptimeSeconds,omitempty"`
+	// StopReasons has the errors that have stopped other nodes, as those have told this one. Release 0.13 omits it.
+	StopReasons map[cluster.BrokerID]string `json:"stopReasons,omitempty"`
 }

@@ -130,8 +130,9 @@ func TestTheRemediesOfDoctorEndItsFindings(t *testing.T) {
 	carryOutRemedy(t, s, "broker-has-no-replicas", "")
 
 	c.Node(5).Kill()
-	_, unchecked, code = examine(t, s)
+	found, unchecked, code = examine(t, s)
 	require.Zero(t, code)
+	require.Equal(t, "[5]", fmt.Sprint(found["node-is-down"].Nodes))
 	require.Contains(t, unchecked, "keys of node 5: no answer")
 }
 

@@ -69,6 +69,8 @@
 // fences dead brokers, and the voters replace a dead or stopping controller (succession.go). A
 // controller that cannot do its job nominates a successor (resign.go). See docs/decisions/0011 and 0023.
 //
+// A node that an error stops tells the voters why (stop_reports.go). They keep that only in memory and in their events.
+//
 // # Forcing a quorum
 //
 // ForceQuorum takes the place of Start. It asks the other nodes, lets package force judge their answers, and makes this

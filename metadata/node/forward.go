@@ -46,6 +46,8 @@ type forwardedReply struct {
 	NotActive bool            `json:"notActive,omitempty"`
 	Reply     json.RawMessage `json:"reply,omitempty"`
 	Index     uint64          `json:"index,omitempty"` // Raft index of an image that includes the request's effect
+	// StopNoted answers a heartbeat with a request.StopReport. Release 0.13 omits it.
+	StopNoted bool `json:"stopNoted,omitempty"`
 }
 
 // Submit implements watch.Watch by sending req to the active controller, waiting until ctx ends if there is none. On
@@ -257,6 +259,10 @@ func (n *Node) answerForwarded(ctx context.Context, from peer.Identity, f forwar
 	)
 	if f.Request != nil {
 		req, err = request.Decode(f.Request)
+	}
+	if beat, ok := req.(request.Heartbeat); ok && beat.Stop.Reason != "" {
+		n.noteStop(from.Node, beat.Stop)
+		return forwardedReply{StopNoted: true}, nil
 	}
 	if err != nil {
 		reply.Err = request.Refuse(request.ErrInvalidRequest, "controller %d: %v", n.id, err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/request"
 )
 
 const (
@@ -37,6 +38,10 @@ type livenessEvidence struct {
 	firstRefusal time.Time
 	lastRefusal  time.Time
 	downSince    time.Time // zero: not known to be down
+
+	stop request.StopReport // from the last heartbeat that had one
+	// stopCovers is stop's incarnation, or running if stop came from a later process that never answered.
+	stopCovers cluster.IncarnationID
 }
 
 // recordConnect records a successful connection. It reports whether the node has restarted.
@@ -74,6 +79,24 @@ func (e *livenessEvidence) recordDialFailure(err error, now time.Time) bool {
 }
 
 func (e livenessEvidence) everConnected() bool { return e.running != cluster.IncarnationID{} }
+
+// recordStop records why a process of the node stops.
+func (e *livenessEvidence) recordStop(report request.StopReport) {
+	e.stop = report
+	e.stopCovers = report.Incarnation
+	if !e.open { // a start can fail before this node has connected
+		e.stopCovers = e.running
+	}
+}
+
+// stopReason returns the error that has stopped the node, or "". It does not count once another process answers: the
+// node may have started again, or the report may be from a second process with its id.
+func (e livenessEvidence) stopReason() string {
+	if e.running != e.stop.Incarnation && e.running != e.stopCovers {
+		return ""
+	}
+	return e.stop.Reason
+}
 
 // down reports whether the node has repeatedly refused connections and has sent no heartbeat since.
 func (e livenessEvidence) down() bool { return e.downSince.After(e.heard) }

@@ -88,6 +88,8 @@ type Node struct {
 
 	uncleanElections atomic.Int64
 
+	stopReport sync.WaitGroup // see ReportStop
+
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -209,6 +211,7 @@ func (n *Node) Close() error {
 }
 
 func (n *Node) shutDown() error {
+	defer n.stopReport.Wait()
 	if n.loop != nil {
 		n.HandOver(n.live.ctx)
 		giveUp := time.AfterFunc(commitWaitAtClose, n.quorum.StopWaiting)

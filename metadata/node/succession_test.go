@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"log/slog"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -9,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/quorum"
+	"strandline/metadata/request"
 )
 
 func TestNominee(t *testing.T) {
@@ -124,4 +128,37 @@ func TestHeir(t *testing.T) {
 		got, _ := c.bestSuccessor()
 		require.Equal(t, c.want, got, name)
 	}
+}
+
+func TestAStopsReasonLastsUntilAnotherProcessAnswers(t *testing.T) {
+	var e livenessEvidence
+	first, second, third := cluster.IncarnationID{1}, cluster.IncarnationID{2}, cluster.IncarnationID{3}
+	e.recordConnect(first)
+	e.recordStop(request.StopReport{Incarnation: second, Reason: "a twin"})
+	require.Empty(t, e.stopReason(), "the node still runs")
+	e.recordStop(request.StopReport{Incarnation: first, Reason: "its disk"})
+	e.open = false
+	require.Equal(t, "its disk", e.stopReason())
+	e.recordStop(request.StopReport{Incarnation: second, Reason: "its start"})
+	require.Equal(t, "its start", e.stopReason(), "that process never answered")
+	e.recordConnect(second)
+	require.Equal(t, "its start", e.stopReason())
+	e.recordConnect(third)
+	require.Empty(t, e.stopReason())
+}
+
+func TestOnlyAChangeThatTheNodesOwnStopInterruptsIsNoWarning(t *testing.T) {
+	var log strings.Builder
+	n := &Node{}
+	l := &controllerLoop{log: slog.New(slog.NewTextHandler(&log, nil)), live: &livenessMonitor{n: n}}
+	warns := func(err error) bool {
+		log.Reset()
+		l.logFailedChange(err)
+		return strings.Contains(log.String(), "level=WARN")
+	}
+	require.True(t, warns(quorum.ErrNotLeader))
+	n.retiring.Store(true)
+	require.False(t, warns(quorum.ErrNotLeader))
+	require.False(t, warns(quorum.ErrOutcomeUnknown))
+	require.True(t, warns(syscall.EIO))
 }

@@ -68,6 +68,15 @@ type Heartbeat struct {
 	Cordoned []cluster.DirectoryID `json:",omitempty"`
 	// ReplicaLimit is the broker's limit of replicas at present. 0: it has none.
 	ReplicaLimit int `json:",omitempty"`
+	// Stop is set only in the last heartbeat of a node that an error stops, with or without a broker. That heartbeat
+	// changes no metadata. Its Epoch is NoBrokerEpoch, so a controller of release 0.13 refuses it.
+	Stop StopReport `json:",omitempty"`
+}
+
+// StopReport says which error stops a node's process.
+type StopReport struct {
+	Incarnation cluster.IncarnationID
+	Reason      string // holds no secret
 }
 
 // HeartbeatResult answers Heartbeat.

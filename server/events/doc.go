@@ -2,7 +2,8 @@
 // and errors. docs/decisions/0045 has the reasons.
 //
 // Owns: the folder "events" in metadata.log.dir; the queues in front of it; the form of an answer to another node,
-// and the merging of such answers. May not touch: rights or the network, which server/status has.
+// and the merging of such answers; the count of recent crashes. May not touch: rights or the network, which
+// server/status has.
 //
 // # Lanes
 //

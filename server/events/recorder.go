@@ -50,6 +50,8 @@ type Recorder struct {
 	counts   []count
 	denials  func() []audit.DenialCount // nil before Start
 	writeErr error                      // of the last attempt
+	// crashMarks are the events for which marksCrash holds, from CrashWindow before the start on.
+	crashMarks []report.Event
 }
 
 // Config has what a Recorder needs to write.
@@ -120,6 +122,9 @@ func (r *Recorder) add(e report.Event) {
 	line := stored.encode()
 	r.mu.Lock()
 	r.queues[laneOf(&e)].push(&stored, line)
+	if marksCrash(&e) {
+		r.crashMarks = append(r.crashMarks, e)
+	}
 	r.mu.Unlock()
 	r.wakeWriter()
 }
@@ -188,6 +193,7 @@ func denialEvent(d audit.DenialCount) report.Event {
 
 func (r *Recorder) run(cfg Config) {
 	defer close(r.closed)
+	r.loadCrashMarks()
 	if r.folder.lastRunLacksStop(cfg.StopEpoch) || r.neverHadSpace(cfg) {
 		cfg.OnMissingStop()
 	}

@@ -20,7 +20,7 @@ func (n *Node) openKeyIndex(context.Context) (err error) {
 		FS:     n.ballast,
 		Dir:    path.Join(n.cfg.Broker.MetadataLogDir, keyIndexDirName),
 		Logger: n.cfg.Logger,
-		Fatal:  n.cfg.Failed,
+		Fatal:  n.failureOf(metadataFailed),
 	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: err}

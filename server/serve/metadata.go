@@ -37,7 +37,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		Bound:     func() config.Broker { return n.cfg.Broker },
 		Mesh:      n.mesh,
 		Now:       n.cfg.Now,
-		Fatal:     n.cfg.Failed,
+		Fatal:     n.failureOf(metadataFailed),
 		CheckJoin: n.checkJoiningNodeObjectStore,
 		Disks:     n.disks.Condition,
 		// a closure, because n.status is not set yet

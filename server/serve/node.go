@@ -265,6 +265,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	defer func() {
 		if err != nil {
+			n.reportFailedStart(ctx, err)
 			err = errors.Join(err, n.closeInTime())
 		}
 	}()

@@ -27,7 +27,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		ClockBehind:   n.meta.ClockBehind,
 		Logger:        n.cfg.Logger,
 		Hook:          n.cfg.Hook,
-		Failed:        n.reportFatal,
+		Failed:        func(err error) { n.reportFatal(partError{err, logDirsFailed}) },
 		Assign:        n.assignDirs,
 		Ballast:       n.onDisk,
 		OnDirOffline: func() {

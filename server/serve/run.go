@@ -175,7 +175,10 @@ const failedHandoverTimeout = time.Second
 func closeFailedNode(ctx context.Context, logger *slog.Logger, n *Node) {
 	stop, stopped := context.WithTimeout(context.Background(), failedHandoverTimeout)
 	defer stopped()
-	err := runInterruptibly(ctx, func() error { return n.Close(stop) })
+	err := runInterruptibly(ctx, func() error {
+		n.meta.ReportStop(stopReason(context.Cause(ctx)))
+		return n.Close(stop)
+	})
 	if errors.Is(err, errAbandoned) { // in place of other errors, the original failure is reported
 		logger.Warn("some parts have not ended; the process does")
 	}

@@ -17,6 +17,7 @@ func (n *Node) newReporter() *status.Reporter {
 		Broker:       &n.cfg.Broker,
 		Version:      n.cfg.Version,
 		Now:          n.cfg.Now,
+		Began:        n.began,
 		Meta:         n.meta,
 		Mesh:         n.mesh,
 		Disks:        n.disks,

@@ -52,7 +52,11 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 			r.listOfflineReplicas(q.img, p, offline)
 		}
 	}
-	peer.AskAll(slices.All(c.Nodes), func(i int, node report.Node) { r.probeNode(ctx, q, &c.Nodes[i], offline[node.ID]) })
+	stopReasons := make([]map[cluster.BrokerID]string, len(c.Nodes))
+	peer.AskAll(slices.All(c.Nodes), func(i int, node report.Node) {
+		stopReasons[i] = r.probeNode(ctx, q, &c.Nodes[i], offline[node.ID]).StopReasons
+	})
+	noteStopReasons(q.filter, c.Nodes, stopReasons)
 	showListener(q.img, q.caller.Listener, c.Nodes)
 	noteShorterWindows(c.Nodes)
 	noteDifferingLimits(q.img.Limits(), c.Nodes)
@@ -225,8 +229,11 @@ func (r *Reporter) listOfflineReplicas(
 	}
 }
 
-// probeNode asks a node for its state, and fills in its row and those of its offline replicas.
-func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, offline *offlineReplicaProbe) {
+// probeNode asks a node for its state, and fills in its row and those of its offline replicas. It returns the
+// node's answer.
+func (r *Reporter) probeNode(
+	ctx context.Context, q Query, node *report.Node, offline *offlineReplicaProbe,
+) report.ProbeResult {
 	answer, err := askAnyNode(ctx, r, q.img, node.ID, report.ProbeMethod, r.serveProbe, offline.probe)
 	if node.ID == r.Self {
 		node.Roles = r.Broker.Roles
@@ -238,6 +245,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	node.Admin, node.State = adminURLWithAdvertisedHost(node.Admin, node.Host),
 		nodeStateAfterProbe(node.State, registered && !now.Fenced, answer, err)
 	node.Answers = err == nil
+	node.UptimeSeconds = answer.UptimeSeconds
 	node.Full = answer.Full
 	node.Holds = answer.Holds
 	node.ReplicaHolds = answer.ReplicaHolds
@@ -283,6 +291,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 			c.Error = "it is " + node.State
 		}
 	}
+	return answer
 }
 
 // nodeStateAfterProbe corrects a node's state as listed in the metadata, by the outcome of its
@@ -330,6 +339,9 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 	if answer.Serving && !answer.Hung {
 		answer.Findings = append(answer.Findings, r.metadataInodeFindings()...)
 	}
+	answer.UptimeSeconds = new(int64(r.Now().Sub(r.Began).Seconds()))
+	answer.StopReasons = r.Meta.StopReasons()
+	answer.Findings = append(answer.Findings, crashFindings(r.Self, r.Events.RecentCrashes())...)
 	answer.Findings = append(answer.Findings, r.CPU.Warnings()...)
 	answer.Findings = append(answer.Findings, clockFindings(r.Meta.ClockSkew())...)
 	answer.Findings = append(answer.Findings, slowDiskFindings(r.Disks.Syncs(), r.Disks.HungDirs())...)

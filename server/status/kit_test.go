@@ -61,6 +61,8 @@ func (m *testMetadata) Quorum() (watch.Quorum, error) { return m.quorum, nil }
 func (m *testMetadata) ClockSkew() clocks.Skew        { return clocks.Skew{} }
 func (m *testMetadata) CatchUp(context.Context) error { return m.err }
 
+func (m *testMetadata) StopReasons() map[cluster.BrokerID]string { return nil }
+
 func (m *testMetadata) Controller() (cluster.BrokerID, <-chan struct{}) { return m.controller, nil }
 
 func (m *testMetadata) Submit(_ context.Context, req request.Request) (request.Result, error) {

@@ -59,6 +59,7 @@ type Metadata interface {
 	Quorum() (watch.Quorum, error)
 	UncleanElections() int64
 	ClockSkew() clocks.Skew
+	StopReasons() map[cluster.BrokerID]string
 	CatchUp(ctx context.Context) error
 	Submit(ctx context.Context, req request.Request) (request.Result, error)
 	Subscribe(fn func(img *image.Image, d *image.Delta)) (cancel func())
@@ -72,6 +73,7 @@ type Reporter struct {
 	Version  string
 	Admin    string // URL of the admin listener
 	Now      func() time.Time
+	Began    time.Time // when the node began to start, by Now
 	Meta     Metadata
 	Mesh     *peer.Mesh
 	Disks    *disk.Watchdog

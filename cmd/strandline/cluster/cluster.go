@@ -45,6 +45,7 @@ auto.rebalance.by=load does or does not act. A node's fields include:
 
   state            active, starting, stopping, fenced or unreachable
   findings         the parts of its note, each with code, text and any topics
+  uptimeSeconds    how long its process has run
   drain            draining or drained
   full             its log directories that refuse writes until they have room
   replicaLimit     how many replicas it takes

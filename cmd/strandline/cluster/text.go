@@ -141,16 +141,16 @@ func noQuorumText(s *report.Cluster) string {
 
 func printNodes(w io.Writer, s *report.Cluster, headlines []*ops.HealthProblem) {
 	notes := ""
-	fmt.Fprintln(w, "\nnode\troles\tquorum\tstate\track\thost\treplicas\tleaders\tadmin\tversion")
+	fmt.Fprintln(w, "\nnode\troles\tquorum\tstate\track\thost\treplicas\tleaders\tadmin\tversion\tuptime")
 	for _, n := range s.Nodes {
 		quorumRole := "observer"
 		if n.Voter {
 			quorumRole = "voter"
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, output.OrDash(strings.Join(n.Roles, ",")),
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\n", n.ID, output.OrDash(strings.Join(n.Roles, ",")),
 			quorumRole, n.State,
 			output.OrDash(output.SafeName(n.Rack)), output.OrDash(n.Host), n.Replicas, n.Leaders, output.OrDash(n.Admin),
-			output.OrDash(n.Version))
+			output.OrDash(n.Version), ops.UptimeText(n))
 		notes += drainOrCordonNote(n)
 	}
 	for _, note := range ops.CollectNodeProblems(s.Nodes).Below(headlines) {

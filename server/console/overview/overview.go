@@ -30,6 +30,7 @@ var views = page.NewViews(files, template.FuncMap{
 	"votersText":     cluster.VoterReachabilityText,
 	"nodeFaults":     cluster.NodeFaults,
 	"partitionState": cluster.PartitionState,
+	"uptime":         cluster.UptimeText,
 })
 
 // Routes adds the page and its parts to mux.
