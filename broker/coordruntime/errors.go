@@ -1,6 +1,9 @@
 package coordruntime
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // Outcomes of Do, Read and Tx.AfterCommit.
 var (
@@ -18,6 +21,15 @@ var (
 	// ErrClosed: the runtime is closed.
 	ErrClosed = errors.New("coordinator is closed")
 )
+
+// TooLargeError is ErrTooLarge with the size of the event's records and the topic's max.message.bytes.
+type TooLargeError struct{ Bytes, Limit int }
+
+func (e *TooLargeError) Error() string {
+	return fmt.Sprintf("%v: %d bytes, max.message.bytes %d", ErrTooLarge, e.Bytes, e.Limit)
+}
+
+func (e *TooLargeError) Unwrap() error { return ErrTooLarge }
 
 // errViewReplaced stops a shard whose view must be rebuilt. A new shard then starts.
 var errViewReplaced = errors.New("the view is built again")

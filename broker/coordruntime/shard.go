@@ -383,7 +383,7 @@ func (s *shard) runEvent(st partition.LogState, now time.Time, run func()) {
 	run()
 	tx, limits := &s.tx, s.r.cfg.Limits
 	if tx.err == nil && tx.bytes+recordbatch.HeaderBytes > st.MaxMessageBytes {
-		tx.err = fmt.Errorf("%w: %d bytes, max.message.bytes %d", ErrTooLarge, tx.bytes, st.MaxMessageBytes)
+		tx.err = &TooLargeError{Bytes: tx.bytes, Limit: st.MaxMessageBytes}
 	}
 	count := s.collector.builder.Count()
 	addsRecords := tx.err == nil && len(tx.records) > 0

@@ -86,12 +86,12 @@ func (g *Groups) logRebalance(id string, r Rebalance, recent int64) {
 
 // logOversizedGroup names the remedy for a group whose records take more bytes than a batch may have. Its clients get
 // only UNKNOWN_SERVER_ERROR, and each of their rebalances fails in the same way.
-func (g *Groups) logOversizedGroup(id string, bytes int, err error) {
+func (g *Groups) logOversizedGroup(id string, err *coordruntime.TooLargeError) {
 	if !g.oversizedLines.Allow(id, rebalanceLogInterval) {
 		return
 	}
 	// Twice the size leaves room for the batch's headers, and for the group to grow.
-	remedy := fmt.Sprintf("strandline topic alter %s --config max.message.bytes=%d", Topic, 2*bytes)
+	remedy := fmt.Sprintf("strandline topic alter %s --config max.message.bytes=%d", Topic, 2*err.Bytes)
 	g.cfg.Logger.Error("a group is too large to be stored, so it cannot finish a rebalance; raise the limit",
 		"group", boundedText(id), "remedy", remedy, "error", err)
 }

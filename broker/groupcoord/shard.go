@@ -166,10 +166,9 @@ func recordBytes(records []group.Record) int {
 func (s *shard) apply(tx *coordruntime.Tx, e *groupEntry, fx group.Effects) {
 	e.group = classicGroupIfDowngraded(e.group)
 	s.reportRebalance(tx, e, fx.Causes)
-	bytes := recordBytes(fx.Records)
 	s.appendAndReply(tx, fx, func(err error) {
-		if errors.Is(err, coordruntime.ErrTooLarge) {
-			s.g.logOversizedGroup(e.id, bytes, err)
+		if tooLarge, ok := errors.AsType[*coordruntime.TooLargeError](err); ok {
+			s.g.logOversizedGroup(e.id, tooLarge)
 		}
 		s.reloadAfterFailure(e, err)
 	})
