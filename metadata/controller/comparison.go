@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
-	"strandline/metadata/command"
 	"strandline/metadata/longestlog"
 )
 
@@ -28,7 +27,6 @@ func newLogComparisons() logComparisons {
 // logComparison lasts while a partition has no ISR and no ELR, and its last leader could be elected.
 type logComparison struct {
 	deadline time.Time
-	waived   bool               // the last leader is elected without a comparison
 	awaited  []cluster.BrokerID // the replicas that may have their original disk, the last leader among them
 	running  []cluster.BrokerID // those of them that could be elected now
 	logs     longestlog.Logs
@@ -73,8 +71,7 @@ func (d *partitionDraft) electLongestLog(last cluster.BrokerID) {
 // awaitsOperator reports whether only `strandline cluster elect` may choose, because the quorum was forced. An election
 // of the last leader could truncate the later log of a given-up node that is on its way back.
 func (d *partitionDraft) awaitsOperator(last cluster.BrokerID) bool {
-	l := d.set.c.comparisons.byPartition[d.comparisonKey()]
-	return (l == nil || !l.waived) && d.set.c.img.MayHaveLogFromLostMetadata(d.old, last)
+	return d.set.c.img.MayHaveLogFromLostMetadata(d.old, last)
 }
 
 // updateComparison starts the partition's comparison, or adapts it to the state of the brokers. It returns nil if no
@@ -95,9 +92,6 @@ func (d *partitionDraft) updateComparison(last cluster.BrokerID) *logComparison 
 		l.logs.ByBroker = map[cluster.BrokerID]longestlog.Log{}
 		c.comparisons.byPartition[d.comparisonKey()] = l
 	}
-	if l.waived {
-		return nil
-	}
 	l.logs.LastLeader = last
 	l.awaited = awaited
 	l.running = filter(awaited, d.electable)
@@ -111,23 +105,6 @@ func (d *partitionDraft) updateComparison(last cluster.BrokerID) *logComparison 
 func (d *partitionDraft) cannotDescribeLogs(id cluster.BrokerID) bool {
 	_, can := d.set.brokers[id].Features[longestlog.Feature]
 	return !can
-}
-
-// waiveComparisons lets the topics that the records bring online after a recovery elect at once. Their replicas are
-// empty. Call it before the records are proposed.
-func (c *Controller) waiveComparisons(records []command.Record) {
-	for _, r := range records {
-		held, ok := r.(command.TopicHeld)
-		if !ok {
-			continue
-		}
-		if t, ok := c.img.TopicByID(held.Topic); ok && t.Hold == cluster.HoldOffline {
-			for n := range t.Partitions {
-				tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
-				c.comparisons.byPartition[tp] = &logComparison{waived: true}
-			}
-		}
-	}
 }
 
 // expireComparisons has the next reconciliation end the comparisons whose time is up.

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
-	"strandline/metadata/command"
 	"strandline/metadata/longestlog"
 	"strandline/metadata/request"
 )
@@ -40,6 +39,17 @@ func (f *fleet) tickFor(d time.Duration, running ...cluster.BrokerID) {
 		f.beat(running...)
 		f.play(f.c.Tick(f.now))
 	}
+}
+
+// beginMending takes the topic offline, as a recovery does if the store is ahead of it.
+func (f *fleet) beginMending() {
+	var topic request.RecoveredTopic
+	topic.ID = f.tp().Topic
+	f.must(request.RecoverTopics{Topics: []request.RecoveredTopic{topic}})
+}
+
+func (f *fleet) endMending() {
+	f.must(request.EaseHolds{Topics: []cluster.TopicID{f.tp().Topic}, To: cluster.HoldDeletion})
 }
 
 // Each case begins after a crash of all brokers, when all but the last leader have returned.
@@ -127,14 +137,15 @@ func TestLongestLogIsElected(t *testing.T) {
 			f.boot(1)
 			f.has("leader=1")
 		},
-		"not at the end of a recovery": func(t *testing.T, f *fleet) {
-			held := command.TopicHeld{Topic: f.tp().Topic, Hold: cluster.HoldOffline}
-			require.NoError(t, f.c.raiseLevelForRecovery())
-			require.NoError(t, f.c.proposeRecoveryHolds([]command.Record{held}))
-			f.play(f.c.takeOutput(nil))
+		"at the end of a recovery too": func(_ *testing.T, f *fleet) {
+			f.beginMending()
 			f.boot(1)
-			f.must(request.EaseHolds{Topics: []cluster.TopicID{held.Topic}, To: cluster.HoldOffline - 1})
-			f.has("leader=1")
+			f.endMending()
+			f.has("leader=-1")
+			f.answerLog(1, 0, 100)
+			f.answerLog(2, 0, 900)
+			f.answerLog(3, 0, 100)
+			f.has("leader=2")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

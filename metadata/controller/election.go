@@ -56,8 +56,10 @@ func (d *partitionDraft) lastLeader() cluster.BrokerID {
 	if len(d.old.LastKnownELR) > 0 {
 		last = d.old.LastKnownELR[0]
 	}
-	// A recovered partition has had no leader, and its replicas are all empty.
-	if slices.Contains(d.emptied, last) || (last == cluster.NoBroker && d.topic.Hold == cluster.HoldOffline) {
+	// A partition that a recovery has just created has an ISR but has had no leader, and its replicas are all empty. One
+	// that the recovery only mends has records, and must not get a last leader that it never had.
+	created := last == cluster.NoBroker && d.topic.Hold == cluster.HoldOffline && len(d.old.ISR) > 0
+	if slices.Contains(d.emptied, last) || created {
 		return d.replicasByRecency()[0]
 	}
 	return last

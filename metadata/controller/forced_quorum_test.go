@@ -109,6 +109,21 @@ func TestACrashedSurvivorIsNotElectedWhileAGivenUpLogMayReturn(t *testing.T) {
 	}
 }
 
+func TestARecoveryElectsNobodyWhileAGivenUpLogMayReturn(t *testing.T) {
+	f := fleetWithCuts(t, 3).describingLogs().on(1, 2, 3)
+	f.force(2, 3)
+	f.fence(1)
+	f.boot(1)
+	require.True(t, f.img.AwaitsElectionAfterForce(f.topic("t"), f.part()))
+	f.beginMending()
+	require.False(t, f.img.AwaitsElectionAfterForce(f.topic("t"), f.part()), "only the recovery can end its hold")
+	f.endMending()
+	f.tickFor(2*longestlog.WaitMax, 1)
+	f.has("leader=-1")
+	f.must(election(request.ElectUnclean))
+	require.False(t, f.img.AwaitsElectionAfterForce(f.topic("t"), f.part()))
+}
+
 func TestAnOfflinePartitionKeepsItsELRThroughAForce(t *testing.T) {
 	f := fleetWithCuts(t, 3).on(1, 2, 3)
 	f.fence(1, 2, 3)

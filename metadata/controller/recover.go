@@ -148,7 +148,6 @@ func (c *Controller) relaxRecoveryHolds(r request.EaseHolds) error {
 // proposeRecoveryHolds proposes records that change the restrictions on recovered topics, then the resulting leader
 // changes.
 func (c *Controller) proposeRecoveryHolds(records []command.Record) error {
-	c.waiveComparisons(records)
 	err := c.propose(records)
 	c.dirty = true
 	c.reconcilePartitions()

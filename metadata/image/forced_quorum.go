@@ -66,6 +66,13 @@ func (i *Image) MayHaveLogFromLostMetadata(p *Partition, lastLeader cluster.Brok
 	})
 }
 
+// AwaitsElectionAfterForce reports whether a partition of t has no leader, and a replica on a node for which
+// IsReturningAfterForce holds. A topic that a recovery keeps offline does not count, because it refuses elections.
+func (i *Image) AwaitsElectionAfterForce(t *Topic, p *Partition) bool {
+	return p.Leader == cluster.NoBroker && t.Hold != cluster.HoldOffline &&
+		slices.ContainsFunc(p.Replicas, i.IsReturningAfterForce)
+}
+
 // ForceIsPending reports whether the quorum was forced, and no controller has drawn all consequences yet.
 func (i *Image) ForceIsPending() bool {
 	return i.configs[forcedQuorumPseudoBroker][forcePendingKey] != ""
