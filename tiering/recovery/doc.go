@@ -37,6 +37,8 @@
 //   - V7 No restored offset skips a record. It is lowered to the recovered end in a partition that the recovery
 //     creates, and to the cuts since its save in one that a forced quorum still has. The latter get their
 //     missing offsets only until `tier resume`, which is refused until a recovery has restored them.
+//   - V8 A recovery elects nobody whom the controller would not elect without it. After a forced quorum, it and
+//     `tier resume` are refused while partitions wait for an election.
 //
 // Goroutines: each run of a Service, ReadPastTopic and ReadHistories have a bounded number that end with them.
 //

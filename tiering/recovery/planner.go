@@ -106,6 +106,7 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 		p.window = max(p.window, config.RecoveryWindow(p.earlierBackups[0].Snapshot.BrokerConfigs, 0))
 	}
 	p.chooseTopics()
+	p.checkElections()
 	p.checkPartitionCounts()
 	var unrecovered savedSettings
 	if p.inherits {

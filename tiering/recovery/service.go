@@ -16,6 +16,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/hold"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
 	"strandline/tiering/location"
@@ -271,6 +272,10 @@ func (s *Service) Resume(ctx context.Context, _ url.Values) (any, error) {
 	}
 	if img.Recovering() || len(img.TopicsWithHold(cluster.HoldOffline)) > 0 {
 		return nil, errors.New("the recovery has not finished; run `strandline tier recover --execute` first")
+	}
+	// After the resume, the controller would elect a crashed survivor past the later log of a given-up node.
+	if f, pending := pendingElections(img, func(*image.Topic) bool { return true }); pending {
+		return nil, errors.New(f.Text)
 	}
 	if img.RestoreAwaitsRecovery() && !attached {
 		if err := s.mayResumeWithoutRecovery(ctx); err != nil {

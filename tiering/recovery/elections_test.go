@@ -1,0 +1,69 @@
+package recovery
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// force gives node 1 up, and leaves the topic's partition without a leader.
+func (w *world) force(offline string) {
+	w.do(image.ForceRecords([]string{"1-directory"}, w.img.Index()+1)...)
+	w.do(image.RestoreRecords(1, request.RestoreRecovered)...)
+	w.do(w.img.ForceCompletedRecords()...)
+	w.setLeader(offline, cluster.NoBroker)
+}
+
+func (w *world) setLeader(topic string, leader cluster.BrokerID) {
+	t, _ := w.img.Topic(topic)
+	p := t.Partitions[0]
+	change := command.PartitionChange{
+		Leader:         leader,
+		LeaderEpoch:    p.LeaderEpoch + 1,
+		PartitionEpoch: p.PartitionEpoch + 1,
+	}
+	if leader != cluster.NoBroker {
+		change.ISR = []cluster.BrokerID{leader}
+	}
+	w.do(command.PartitionsChanged{Topic: t.ID, Changes: []command.PartitionChange{change}})
+}
+
+func TestARecoveryWaitsForTheElectionsThatItNeeds(t *testing.T) {
+	refuses := func(w *world, names ...string) bool {
+		p := newPlanner(w.survey(w), Request{Names: names}, w.broker, "")
+		for _, name := range names {
+			chosen := &foundTopic{}
+			chosen.ID = idOf(name)
+			p.topics = append(p.topics, chosen)
+		}
+		p.checkElections()
+		return p.obstacleError() != nil
+	}
+	w := newWorld(t, "own", 3, nil)
+	for _, name := range []string{"offline", "other", cluster.OffsetsTopic} {
+		w.create(name, 3, nil)
+	}
+	w.force("offline")
+	require.ErrorContains(t, w.plan(Request{}, w).obstacleError(), "partitions of offline wait for an election")
+	require.True(t, refuses(w, "offline"))
+	require.False(t, refuses(w, "other"))
+	w.setLeader("offline", 2)
+	require.False(t, refuses(w))
+	w.setLeader(cluster.OffsetsTopic, cluster.NoBroker)
+	require.True(t, refuses(w, "other"))
+}
+
+func TestAResumeWaitsForTheElections(t *testing.T) {
+	s := newScanner(t, "owner")
+	s.create("offline", 1, nil)
+	s.force("offline")
+	service := &Service{cfg: ServiceConfig{Metadata: s, CatchUp: func(context.Context) error { return nil }}}
+	_, err := service.Resume(t.Context(), nil)
+	require.ErrorContains(t, err, "run `strandline cluster elect --all` first")
+}
