@@ -68,7 +68,7 @@ func FirstProblem(s *report.Cluster) *HealthProblem {
 	lost = cmp.Or(lost, strandedReplicasProblem(s), stateProblem(s, report.Stopping, report.Starting))
 	refusal := cmp.Or(fullDiskProblem(s), recoveryProblem(s))
 	if s.Offline > 0 { // such partitions serve no reads either
-		refusal = cmp.Or(recoveryProblem(s), lost, refusal)
+		refusal = cmp.Or(electionProblem(s), recoveryProblem(s), lost, refusal)
 	}
 	worst := cmp.Or(
 		quorumProblem(s), refusal, lost,

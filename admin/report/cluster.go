@@ -74,6 +74,10 @@ const CodeDirectoryOffline finding.Code = "log-directory-is-offline"
 // CodeDirectoryFull marks a finding that names a log directory of Node.Full.
 const CodeDirectoryFull finding.Code = "log-directory-is-full"
 
+// CodeStrayFolders marks a finding that names folders whose records are not served. It does not make the cluster
+// unhealthy.
+const CodeStrayFolders finding.Code = "records-were-set-aside"
+
 // CodeNeedsRecovery marks the finding of Node.Recovery.
 const CodeNeedsRecovery finding.Code = "store-may-need-a-recovery"
 
@@ -238,6 +242,8 @@ type Partition struct {
 	Attaching bool `json:"attaching,omitempty"`
 	// Electing says that the controller is about to elect a leader by itself, after a comparison of the logs.
 	Electing bool `json:"electing,omitempty"`
+	// AwaitsElection says that a forced quorum has left the partition to `cluster elect`. Release 0.13 omits it.
+	AwaitsElection bool `json:"awaitsElection,omitempty"`
 }
 
 // Offline reports whether the partition has no leader.

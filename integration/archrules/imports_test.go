@@ -456,6 +456,7 @@ var table = map[string][]string{
 	},
 	"server/status": {
 		"server/certificates", "server/cpu", "broker/extension", "metadata/clocks", "server/events",
+		"broker/storage/logdir",
 		"broker/mirror", "broker/mirrorcoord", "broker/txnage", "broker/cuts",
 		"broker/group", "broker/groupcoord", "broker/queue", "broker/queuecoord",
 		"broker/security/audit", "broker/security/authorizer",

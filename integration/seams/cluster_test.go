@@ -171,6 +171,12 @@ func (c *cluster) act(path string, into any) {
 
 func (c *cluster) actWithBody(path string, body, into any) {
 	c.t.Helper()
+	require.NoError(c.t, c.tryAct(path, body, into), "%s on %s", path, c.name)
+}
+
+// tryAct is actWithBody for a request that may be refused.
+func (c *cluster) tryAct(path string, body, into any) error {
+	c.t.Helper()
 	req := kmsg.NewPtrElectLeadersRequest()
 	if body != nil {
 		data, err := json.Marshal(body)
@@ -181,15 +187,23 @@ func (c *cluster) actWithBody(path string, body, into any) {
 	req.UnknownTags.Set(extension.Tag, []byte(path))
 	resp, err := req.RequestWith(ctx, c.client.SeedBrokers()[0])
 	require.NoError(c.t, err)
-	c.readStatus(path, &resp.UnknownTags, into)
+	return decodeStatus(&resp.UnknownTags, into)
 }
 
 func (c *cluster) readStatus(path string, tags *kmsg.Tags, into any) {
 	c.t.Helper()
+	require.NoError(c.t, decodeStatus(tags, into), "%s on %s", path, c.name)
+}
+
+func decodeStatus(tags *kmsg.Tags, into any) error {
 	var response report.StatusResponse
-	require.NoError(c.t, json.Unmarshal(extension.TagOf(tags), &response))
-	require.Empty(c.t, response.Error, "%s on %s", path, c.name)
-	require.NoError(c.t, json.Unmarshal(response.Body, into))
+	if err := json.Unmarshal(extension.TagOf(tags), &response); err != nil {
+		return err
+	}
+	if response.Error != "" {
+		return errors.New(response.Error)
+	}
+	return json.Unmarshal(response.Body, into)
 }
 
 // flush is `tier flush`. It may leave out only whole topics, as it does untiered ones.

@@ -28,7 +28,8 @@ import (
 	"strandline/tiering/objstore/mem"
 )
 
-// TestOneSurvivorIsEnough destroys half of the voters or more under load, and follows docs/cluster.md.
+// TestOneSurvivorIsEnough destroys half of the voters or more under load, and follows docs/cluster.md. Before
+// that, it tries the steps after the force in a random order. That must lose nothing more.
 //
 // A seed's remainder by three chooses three voters, five, or three controllers beside three brokers. Its next digit in
 // that base chooses survivors that were current, were down, or replicated without getting metadata. So nine seeds in a
@@ -54,6 +55,8 @@ type disaster struct {
 	soundLogs int32
 	// files holds what the operator has added to each node's settings.
 	files map[int32][]string
+	// replaced says that the lost nodes have been started again.
+	replaced bool
 
 	mu      sync.Mutex
 	acked   map[place]string
@@ -141,9 +144,11 @@ func (d *disaster) run() {
 	remaining := d.recordsOnDisks(d.survivors, false)
 	onSoundLogs := d.recordsOnDisks([]int32{d.soundLogs}, false)
 	d.forceQuorum()
-	d.replaceAndElect()
+	undecided := d.awaitForce(before)
+	d.shuffleSteps()
+	d.replace()
+	d.await("electing", d.elect)
 	d.reconnect(d.brokers[0])
-	d.requireNumbersAbove(before)
 	d.cluster.recover()
 	if _, known := d.topics()["unknown"]; !known && stored["unknown"] != nil {
 		d.cluster.recover("unknown")
@@ -152,10 +157,12 @@ func (d *disaster) run() {
 
 	read := d.readAll()
 	strays := d.recordsOnDisks([]int32{d.soundLogs}, true)
+	d.requireStatusNamesStrays(strays)
 	promised := 0
 	for at, value := range d.acked {
 		uploaded := stored[at.topic] != nil && at.offset < stored[at.topic][at.partition]
-		if remaining[at] == value || uploaded || (onSoundLogs[at] == value && strays[at] != value) {
+		setAside := strays[at] == value && !undecided[place{topic: at.topic, partition: at.partition}]
+		if remaining[at] == value || uploaded || (onSoundLogs[at] == value && !setAside) {
 			require.Equal(t, value, read[at], "%+v; uploaded: %v, on a survivor: %v", at, uploaded, remaining[at] == value)
 			promised++
 		}
@@ -313,54 +320,24 @@ func (d *disaster) forceQuorum() {
 	d.world.t.Fatal("every survivor has refused")
 }
 
-// replaceAndElect starts the replacements, and does what `cluster elect --all` does.
-func (d *disaster) replaceAndElect() {
-	time.Sleep(time.Duration(d.rng.IntN(5000)) * time.Millisecond)
-	for _, node := range d.lost {
-		d.sim.Start(node, false)
-	}
-	require.NoError(d.world.t, d.sim.AwaitReady(2*waitTimeout))
-	d.reconnect(d.brokers[0])
-	d.await("electing", func() (err error) {
-		for _, p := range d.status().Partitions {
-			best, unknown := p.Longest()
-			if !p.Offline() {
-				continue
-			}
-			err = fmt.Errorf("%w: %+v", errNotYet, p)
-			if best == nil || len(unknown) > 0 {
-				continue
-			}
-			d.note("elect %+v of %+v", best, p)
-			_, _ = d.sim.Metadata(d.brokers[0]).Submit(ctx, request.ElectLeaders{ // the next round checks the result
-				Kind: request.ElectNamed,
-				Partitions: []request.Election{{
-					Topic:       p.Topic,
-					Partition:   p.Partition,
-					Leader:      best.Broker,
-					LeaderEpoch: p.LeaderEpoch,
-					BrokerEpoch: best.BrokerEpoch,
-				}},
-			})
-		}
-		return err
-	})
-}
-
 func (d *disaster) status() (s report.Cluster) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(extension.Tag, []byte(report.ClusterPath))
-	resp := get(
-		d.cluster,
-		func() (*kmsg.DescribeClusterResponse, error) { return req.RequestWith(ctx, d.client.SeedBrokers()[0]) },
-	)
-	d.readStatus(report.ClusterPath, &resp.UnknownTags, &s)
+	d.await("the status", func() error { return d.tryStatus(&s) })
 	return s
 }
 
+func (d *disaster) tryStatus(into *report.Cluster) error {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(extension.Tag, []byte(report.ClusterPath))
+	resp, err := req.RequestWith(ctx, d.client.SeedBrokers()[0])
+	if err != nil {
+		return err
+	}
+	return decodeStatus(&resp.UnknownTags, into)
+}
+
 // requireNumbersAbove checks that the forced quorum is beyond the lost one's numbers, and deletes nothing yet.
-func (d *disaster) requireNumbersAbove(lost *image.Image) {
-	t, img := d.world.t, d.sim.Metadata(d.brokers[0]).Image()
+func (d *disaster) requireNumbersAbove(lost, img *image.Image) {
+	t := d.world.t
 	require.Greater(t, img.NextProducerID(), lost.NextProducerID())
 	for _, name := range []string{"tiered", "local"} {
 		old, _ := lost.Topic(name)

@@ -114,6 +114,7 @@ func (r *Reporter) PartitionHealth(img *image.Image) report.Cluster {
 				Electing:    t.Hold != cluster.HoldOffline && img.AwaitsLogComparison(p),
 				Protected:   t.Protected(),
 			}
+			row.AwaitsElection = !row.Electing && len(p.ISR) == 0 && img.AwaitsElectionAfterForce(t, p)
 			if row.MinISR == 0 { // metadata of format level 1 does not record a partition's minimum ISR
 				row.MinISR = settings().MinISR(factor)
 			}
@@ -364,6 +365,7 @@ func (r *Reporter) answerProbe(ctx context.Context, probe report.ProbeRequest) r
 		answer.Opening = r.openingReplicas(ctx)
 		answer.ReplicaHolds = r.holdsOnSomeReplicas(answer.Holds)
 		answer.Findings = append(answer.Findings, r.hangingTxnFindings(ctx)...)
+		answer.Findings = append(answer.Findings, r.strayFolderFindings()...)
 	}
 	answer.Findings = append(answer.Findings, findingsOf(codeFewInodes, r.Replicas.Space.InodeWarnings()...)...)
 	answer.Findings = append(answer.Findings, r.offlineDirFindings()...)

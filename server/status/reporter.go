@@ -103,6 +103,7 @@ type Reporter struct {
 	panics     ratelimit.Log
 	inodeCount singleflight.Group // keeps calls from piling up on a disk that hangs
 	loadPlans  singleflight.Group
+	strays     strayFolders
 }
 
 // BrokerParts holds the broker components that a Reporter queries. They are accessed only while the broker is serving.

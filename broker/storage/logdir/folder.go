@@ -47,6 +47,15 @@ func SuffixedFolderName(k Key, suffix string) string {
 	return k.Topic[:min(len(k.Topic), fileNameBytesMax-len(tail))] + tail
 }
 
+// ParseStrayName returns the partition in the name of a stray folder. A long topic may be shortened there.
+func ParseStrayName(name string) (Key, bool) {
+	dot := strings.LastIndexByte(name, '.')
+	if dot < 0 || !strings.HasSuffix(name, StraySuffix) {
+		return Key{}, false
+	}
+	return ParseKey(name[:dot])
+}
+
 // PartitionMeta is the content of partition.metadata: Kafka's two lines, followed by lines that Kafka ignores. Index is
 // the metadata index at which the folder was created, so a topic that is missing from a later image must have been
 // deleted. Moves counts the replica's moves between log directories; if a replica has two folders, the higher count
