@@ -52,6 +52,9 @@ type election struct {
 	Protected bool                `json:"protected,omitempty"`
 
 	nominee extension.LeaderCandidate
+	// unread are the given-up brokers whose replicas cannot be read. longer are those that have records from LostFrom on,
+	// which are of an older leader epoch.
+	unread, longer []cluster.BrokerID
 }
 
 func newClusterElect(c *client.Flags) *cobra.Command {
@@ -139,7 +142,7 @@ func chooseLeader(p report.Partition, abandonedBrokers []int32) (election, error
 			)}
 		}
 	}
-	return election{
+	e := election{
 		Topic:     p.Topic,
 		Partition: p.Partition,
 		Leader:    best.Broker,
@@ -153,7 +156,28 @@ func chooseLeader(p report.Partition, abandonedBrokers []int32) (election, error
 			BrokerEpoch: best.BrokerEpoch,
 			LeaderEpoch: p.LeaderEpoch,
 		},
-	}, nil
+	}
+	for _, c := range p.Copies {
+		if c.Error != "" {
+			e.unread = append(e.unread, c.Broker)
+		} else if c.EndOffset > e.LostFrom {
+			e.longer = append(e.longer, c.Broker)
+		}
+	}
+	return e, nil
+}
+
+// lossText says what is known of the records beyond the new leader's log and the tier. lost is the verb for a loss.
+func (e election) lossText(lost string) string {
+	switch {
+	case len(e.longer) > 0:
+		return fmt.Sprintf("the records from offset %d on %s, which an earlier leader wrote to %s",
+			e.LostFrom, lost, output.NodesText(e.longer))
+	case len(e.unread) > 0:
+		return fmt.Sprintf("it is unknown whether there is more on %s; if so, those records from offset %d on %s",
+			output.NodesText(e.unread), e.LostFrom, lost)
+	}
+	return fmt.Sprintf("no replica has records from offset %d on, and it is unknown whether any were written", e.LostFrom)
 }
 
 // runElections sends the elections and marks those that succeeded.
@@ -210,9 +234,9 @@ func (f *electFlags) print(elections []election) error {
 			notes += "; topic " + e.Topic + " is protected, but deletion.protection does not stop an election"
 		}
 		_, err := fmt.Fprintf(output.Stdout,
-			"%s-%d: %s broker %d (last epoch %s, end offset %d); any records from offset %d on %s%s\n",
+			"%s-%d: %s broker %d (last epoch %s, end offset %d); %s%s\n",
 			e.Topic, e.Partition, verb, e.Leader, output.IntUnlessNegative(int64(e.LastEpoch)), e.EndOffset,
-			e.LostFrom, lost, notes)
+			e.lossText(lost), notes)
 		if err != nil {
 			return err
 		}

@@ -72,3 +72,20 @@ func TestLastResortsNameProtectedTopics(t *testing.T) {
 		member{Node: report.Node{ID: 2}, status: status}.protectedTopicsNote())
 	require.Empty(t, member{Node: report.Node{ID: 3}, status: status}.protectedTopicsNote())
 }
+
+func TestAnElectionReportsOnlyKnownLosses(t *testing.T) {
+	for want, other := range map[string]report.SurvivingReplica{
+		"no replica has records from offset 50 on, and it is unknown whether any were written": {
+			LastEpoch: 4,
+			EndOffset: 50,
+		},
+		"the records from offset 50 on are lost, which an earlier leader wrote to node 2":                {LastEpoch: 3, EndOffset: 51},
+		"it is unknown whether there is more on node 2; if so, those records from offset 50 on are lost": {Error: "down"},
+	} {
+		other.Broker = 2
+		copies := []report.SurvivingReplica{{Broker: 1, LastEpoch: 4, EndOffset: 50}, other}
+		e, err := chooseLeader(report.Partition{Copies: copies}, []int32{2})
+		require.NoError(t, err)
+		require.Equal(t, want, e.lossText("are lost"))
+	}
+}

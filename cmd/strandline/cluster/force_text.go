@@ -24,8 +24,8 @@ func forcePlanText(p *force.Plan) string {
 	}
 	fmt.Fprintf(w, "Node %d %s the only voter of cluster %s, in place of %s. Given up: %s.\n",
 		p.Node, becomes, p.ClusterID, output.IDList(p.Voters), output.IDList(p.Without))
-	fmt.Fprintf(w, "Its metadata is from %s, and %s old (index %d).\n",
-		time.UnixMilli(p.MetadataMs).UTC().Format(time.RFC3339), units.Millis(p.AgeMs), p.MetadataIndex)
+	known := time.UnixMilli(p.MetadataMs).UTC().Format(time.RFC3339)
+	fmt.Fprintf(w, "Its metadata is from %s, and %s old (index %d).\n", known, units.Millis(p.AgeMs), p.MetadataIndex)
 	fmt.Fprintln(w, "Later changes of topics, configs, users and ACLs are lost, so revoked rights return.")
 	printForcedRetention(w, p.Topics)
 	fmt.Fprintln(w)
@@ -34,11 +34,10 @@ func forcePlanText(p *force.Plan) string {
 		"Partitions that had no other replica, and keep only what is in the tier:",
 		namesText(p.NoOtherReplica),
 	)
-	fmt.Fprintln(
-		w,
-		"Partitions whose remaining replicas were out of sync, and may lack records:",
-		namesText(p.NoneInSync),
-	)
+	fmt.Fprintf(w, "Partitions whose remaining replicas were out of sync at %s, and may lack records: %s\n",
+		known, namesText(p.NoneInSync))
+	fmt.Fprintln(w, "If the cluster went on without this node after that time, any partition may lack records.")
+	fmt.Fprintln(w, "Where a survivor still leads, a rejoining node sets its log aside, and `cluster status` names it.")
 	fmt.Fprintln(w)
 	fmt.Fprintln(w, "Retention and compaction pause until `tier resume`. Do not go back to release 0.12 before that.")
 	if p.UsesStore {
@@ -114,19 +113,23 @@ func stepsAfterForce(p *force.Plan) (steps []string) {
 	if p.VotersSetting != "" {
 		replace += "\nKeep them off until their files have this line, or they could found another cluster:\n  " + p.VotersSetting
 	}
-	steps = append(steps, start, replace)
+	steps = append(steps, keepClientsAwayStep(p), start, replace)
 	if len(p.GivenUpBrokers) > 0 {
 		steps[len(steps)-1] += "\nIf one still has its logs, keep them: create the file rejoin in its metadata.log.dir, and start it now."
 	}
 	steps = append(steps, "Wait until every node that you have started is up:\n  strandline cluster status")
 	if len(p.GivenUpBrokers) > 0 {
 		steps = append(steps, "Elect the longest remaining replica of each offline partition:\n"+
+			"  strandline cluster elect --all\n"+
+			"That refuses while a given-up node is down. Only if its logs will not return, run:\n"+
 			"  strandline cluster elect --all --without "+output.IDList(p.GivenUpBrokers))
 	}
 	if p.UsesStore {
 		steps = append(steps, "Take over what only the object store knows, and read its warnings:\n"+
 			"  strandline tier recover --execute")
 	}
+	steps = append(steps, "Let the clients in. Restart transactional and idempotent producers that use librdkafka,\n"+
+		"because they can hang after the loss of their brokers.")
 	steps = append(steps, "Check the topics' retention, the users and the ACLs. Then end the pause:\n"+
 		"  strandline tier resume\n"+
 		"  strandline cluster status --check")
@@ -139,4 +142,11 @@ func stepsAfterForce(p *force.Plan) (steps []string) {
 		)
 	}
 	return steps
+}
+
+func keepClientsAwayStep(p *force.Plan) string {
+	if p.UsesStore {
+		return "Keep clients away until the recovery below has finished."
+	}
+	return "Keep clients away until every partition has a leader."
 }
