@@ -67,6 +67,7 @@ type Flags struct {
 	fileOf                   map[string]string // the --command-config file that each key came from
 	settings                 map[string]string // the merged keys of the --command-config files
 	Stderr                   io.Writer
+	completer                commandCompleter
 
 	cluster         clusterIdentity
 	brokers         brokerTracker
@@ -138,6 +139,7 @@ func (fl *Flags) resolve(cmd *cobra.Command) error {
 		return usage.Errorf("%s %s: want the host:port of a %s listener, or several separated by commas",
 			name, output.ShellQuote(fl.Bootstrap), fl.security.Protocol())
 	}
+	fl.completePrintedCommands(cmd.Root())
 	return nil
 }
 

@@ -12,10 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/broker/extension"
-	"strandline/metadata/config"
 )
 
 // hedgeDelay is how long one broker may be silent before the next is asked too.
@@ -195,17 +193,4 @@ func (fl *Flags) WarnIfIncomplete(unanswered []report.UnansweredBroker) {
 	for _, u := range unanswered {
 		fl.Notef("warning: broker %d did not answer, so its replicas are not included: %s", u.Broker, u.Error)
 	}
-}
-
-// Command returns a strandline command line made of args and the connection flags needed to reach the current cluster.
-func (fl *Flags) Command(args string) string {
-	if fl.bootstrapFrom >= fromFile {
-		args += " -b " + output.ShellQuote(fl.Bootstrap)
-	}
-	for _, name := range fl.commandConfigs {
-		if fl.security.Protocol() != config.Plaintext {
-			args += " --command-config " + output.ShellQuote(name)
-		}
-	}
-	return "strandline " + args
 }

@@ -10,9 +10,17 @@ import (
 	"unicode/utf8"
 )
 
-// Stdout and Stderr are the writers for all command output. They escape terminal control characters other than newlines
-// and tabs. Text that must stay on one line also needs SafeName or EscapeLine.
-var Stdout, Stderr = NewEscapingWriter(os.Stdout), NewEscapingWriter(os.Stderr)
+// These are the writers for all command output. They escape terminal control characters other than newlines and tabs.
+// Text that must stay on one line also needs SafeName or EscapeLine.
+var (
+	// Stdout and Stderr also apply SetEditing, which adds the connection flags to printed commands.
+	Stdout io.Writer = stdoutEditor
+	Stderr           = NewMessageWriter(os.Stderr)
+	// Verbatim is standard output for users' text, such as records and lists of names.
+	Verbatim = NewEscapingWriter(os.Stdout)
+
+	stdoutEditor = &lineEditor{w: Verbatim}
+)
 
 // NewEscapingWriter returns a writer that escapes terminal control characters. It is safe for concurrent use.
 func NewEscapingWriter(w io.Writer) io.Writer { return &escaper{w: w} }

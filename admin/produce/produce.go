@@ -99,7 +99,7 @@ func AddAdviceToError(topic string, partition int32, recordLabel string, cause e
 	case errors.Is(cause, kerr.PolicyViolation): // the client library drops the broker's message
 		return client.KafkaErrorf(kerr.PolicyViolation,
 			"topic %s refuses the write; a mirror topic is read-only until `strandline mirror promote`, "+
-				"and an attached one unless a new cluster runs `strandline tier attach --writable`; `strandline topic describe %s` names its mirror or its attach.mode",
+				"and an attached one unless you run `strandline tier attach --writable` on a new cluster; `strandline topic describe %s` names its mirror or its attach.mode",
 			topic, topic)
 	case errors.Is(cause, kerr.UnknownTopicOrPartition) && partition < 0:
 		return client.TopicError(topic, cause)

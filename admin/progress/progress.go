@@ -65,7 +65,7 @@ func TerminalColumns(f *os.File) int {
 // pipe or a file gets their exact bytes.
 func StdoutForRecords() io.Writer {
 	if TerminalColumns(os.Stdout) > 0 {
-		return output.Stdout
+		return output.Verbatim
 	}
 	return os.Stdout
 }
@@ -115,7 +115,7 @@ func (b *Bar) Write(lines []byte) (int, error) {
 		fmt.Fprint(b.out, eraseLine)
 		b.drawn = false
 	}
-	return output.NewEscapingWriter(b.out).Write(lines)
+	return output.NewMessageWriter(b.out).Write(lines)
 }
 
 func (b *Bar) line(elapsed time.Duration) string {

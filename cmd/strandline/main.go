@@ -7,6 +7,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,7 +51,7 @@ func main() {
 	crash.AbortOnCrash()
 	root := newRootCommand()
 	err := root.ExecuteContext(signalContext())
-	if err == nil {
+	if err = cmp.Or(err, output.Flush()); err == nil {
 		return
 	}
 	code := usage.ExitFailed

@@ -128,7 +128,7 @@ func TestARecoveryReadsTheObjectsThatAnAttachmentCannot(t *testing.T) {
 	store["remote.store.url"] = "file://" + earlier
 
 	view := startSite(t, 1, attachedTo(store))
-	view.says("If it is gone, only `strandline tier recover` reads them", "tier", "attach", "--execute")
+	view.says("If it is gone, only `strandline tier recover` on a new cluster reads them", "tier", "attach", "--execute")
 	require.Equal(t, records[:3], view.records("t")["t-0"])
 	s := startSite(t, 1, store)
 	s.recover("--execute")

@@ -231,7 +231,7 @@ func (p *attachPlanner) warnOfUnlistedObjects() {
 	if len(names) > 0 {
 		p.warn(newFinding("objects-are-in-no-manifest", names...),
 			"the last objects of these topics are in no manifest, and are not served: %s. "+
-				"A running source soon lists them. If it is gone, only `strandline tier recover` reads them",
+				"A running source soon lists them. If it is gone, only `strandline tier recover` on a new cluster reads them",
 			joinTruncated(names, ", "))
 	}
 }

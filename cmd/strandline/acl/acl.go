@@ -51,7 +51,7 @@ func printACLs(c *client.Flags, verb string, acls []access.ACL) error {
 	if verb != "" {
 		fmt.Fprintf(output.Stdout, "%s %s\n", verb, output.Pluralize(int64(len(rows)), "ACL"))
 	}
-	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Verbatim, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "principal\tpermission\toperation\tresource\tname\tpattern\thost")
 	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",

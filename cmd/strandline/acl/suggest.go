@@ -99,9 +99,9 @@ func printSuggestions(c *client.Flags, list []suggestion) error {
 	}
 	for _, s := range list {
 		if s.DeniedBy != "" {
-			fmt.Fprintf(output.Stdout, "# %s  # no use while this ACL exists: %s\n", s.Command, output.SafeName(s.DeniedBy))
+			fmt.Fprintf(output.Verbatim, "# %s  # no use while this ACL exists: %s\n", s.Command, output.SafeName(s.DeniedBy))
 		} else {
-			fmt.Fprintf(output.Stdout, "%s  # %s\n", s.Command, output.Pluralize(s.Denials, "denial"))
+			fmt.Fprintf(output.Verbatim, "%s  # %s\n", s.Command, output.Pluralize(s.Denials, "denial"))
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ func Whoami(c *client.Flags) *cobra.Command {
 			if c.JSON() {
 				return output.PrintJSON([]report.Whoami{me})
 			}
-			w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
+			w := tabwriter.NewWriter(output.Verbatim, 0, 4, 2, ' ', 0)
 			fmt.Fprintf(w, "principal\t%s\nhost\t%s\nlistener\t%s\nsuper user\t%t\nACLs\t%s\n",
 				output.SafeName(me.Principal), me.Host, me.Listener, me.SuperUser, me.ACLs)
 			for _, group := range me.Groups {

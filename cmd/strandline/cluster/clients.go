@@ -87,7 +87,7 @@ func showClients(ctx context.Context, c *client.Flags, rankBy string, limit int)
 
 func printClients(list report.ConnectedClients) error {
 	size := func(bytes float64) string { return output.SizeText(int64(math.Round(bytes))) }
-	w := tabwriter.NewWriter(output.Stdout, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Verbatim, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ADDRESS\tUSER\tCLIENT ID\tLIBRARY\tVERSION\tCONNECTIONS\tREQUESTS\tIN\tOUT")
 	for _, c := range list.Clients {
 		for _, name := range []string{c.Address, c.User, shortClientID(c.ClientID), c.Library, c.Version} {

@@ -128,7 +128,7 @@ func (f *configFlags) printSettings(settings []setting) error {
 	if f.JSON() {
 		return output.PrintJSON(settings)
 	}
-	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Verbatim, 0, 4, 2, ' ', 0)
 	// The values are not a column of w, because one long value would widen every line.
 	const line = "%s\t%-20s  %-7s  %s\n"
 	fmt.Fprintf(w, line, "key", "value", "source", "nodes")

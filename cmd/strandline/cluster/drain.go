@@ -155,7 +155,7 @@ func countUnregisteredNodeReplicas(id cluster.BrokerID, s *report.Cluster) (n in
 func (m *moveCommand) replaceBootstrapServer(leaving report.Node, s *report.Cluster) {
 	for _, n := range s.Nodes {
 		if m.Bootstrap == leaving.Host && n.State == report.Active && n.Drain == "" && slices.Contains(n.Roles, "broker") {
-			m.Bootstrap = n.Host
+			m.SuggestBootstrap(n.Host)
 		}
 	}
 }

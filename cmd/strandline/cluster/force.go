@@ -63,6 +63,7 @@ func newForceQuorum(c *client.Flags) *cobra.Command {
 			return f.run(cmd.Context())
 		},
 	}
+	client.MarkLocal(cmd)
 	flags := cmd.Flags()
 	flags.Int32SliceVar(&f.without, "without", nil, "give up these `NODES` and their metadata; comma-separated")
 	flags.StringArrayVar(&f.files, "config", nil, "the server's properties or YAML file; may be given several times")

@@ -50,7 +50,7 @@ func newGroupConfigs(c *client.Flags) *cobra.Command {
 			if err != nil || c.JSON() {
 				return cmp.Or(err, output.PrintJSON(all))
 			}
-			w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
+			w := tabwriter.NewWriter(output.Verbatim, 0, 4, 2, ' ', 0)
 			fmt.Fprintln(w, "key\tvalue\tsource")
 			for _, s := range all {
 				source := "default"

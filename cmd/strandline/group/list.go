@@ -106,7 +106,7 @@ func (f *groupListFlags) run(ctx context.Context) error {
 }
 
 func (f *groupListFlags) print(rows []listedGroup) error {
-	out := bufio.NewWriter(output.Stdout)
+	out := bufio.NewWriter(output.Verbatim)
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "group\ttype\tprotocol\tstate\tcoordinator\tlag")
 	var unknown, partial []listedGroup

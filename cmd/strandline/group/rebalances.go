@@ -58,7 +58,7 @@ func (f *groupListFlags) listRebalanced(ctx context.Context, types, states []str
 }
 
 func printRebalancedGroups(rows []rebalancedGroup) error {
-	out := bufio.NewWriter(output.Stdout)
+	out := bufio.NewWriter(output.Verbatim)
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "group\ttype\tstate\trebalances\tlast rebalance")
 	for _, g := range rows {

@@ -209,7 +209,7 @@ func list(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, _
 		c.Notef("no quotas")
 		return nil
 	}
-	w := tabwriter.NewWriter(output.Stdout, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Verbatim, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ENTITY\tQUOTA\tVALUE")
 	for _, l := range ops.LinesOf(rows) {
 		fmt.Fprintf(w, "%s\t%s\t%s\n", l.Entity, l.Key, l.Value)

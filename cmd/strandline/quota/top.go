@@ -58,7 +58,7 @@ func printTopClients(ctx context.Context, c *client.Flags, rankBy string, limit 
 	if c.JSON() {
 		return output.PrintJSON(clients)
 	}
-	w := tabwriter.NewWriter(output.Stdout, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Verbatim, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "USER\tCLIENT ID\tPRODUCED\tFETCHED\tREQUESTS\tTIME\tTHROTTLED\tCONNECTIONS")
 	for _, u := range clients {
 		perSecond := func(n int64) float64 { return float64(n) * 1000 / float64(max(u.PeriodMs, 1)) }

@@ -122,7 +122,7 @@ func newList(c *client.Flags) *cobra.Command {
 		if s.JSON() {
 			return output.PrintJSON(rows)
 		}
-		w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
+		w := tabwriter.NewWriter(output.Verbatim, 0, 4, 2, ' ', 0)
 		fmt.Fprintln(w, "SUBJECT\tVERSION\tID\tTYPE\tREFERENCES")
 		for _, v := range rows {
 			var references []string

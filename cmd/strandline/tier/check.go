@@ -56,6 +56,7 @@ func newTierCheck(c *client.Flags) *cobra.Command {
 	f.StringArrayVar(&src.Sets, "set", nil, "key=value; may be given several times")
 	f.Int64Var(&objectMiB, "object-mib", 64,
 		"size of the object that measures throughput; above the part size, it is uploaded in parts")
+	client.MarkLocal(cmd)
 	return cmd
 }
 

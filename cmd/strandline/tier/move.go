@@ -57,6 +57,7 @@ func newTierMove(c *client.Flags) *cobra.Command {
 	f.StringArrayVar(&files, "config", nil, "the server's properties or YAML file; may be given several times")
 	f.StringArrayVar(&sets, "set", nil, "key=value for both stores; may be given several times")
 	f.StringArrayVar(&toSets, "to-set", nil, "key=value for the target alone, such as its endpoint or credentials")
+	client.MarkLocal(cmd)
 	return cmd
 }
 

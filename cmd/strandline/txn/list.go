@@ -91,7 +91,7 @@ func (f *txnListFlags) run(ctx context.Context) error {
 	if f.JSON() {
 		return cmp.Or(output.PrintJSON(rows), err)
 	}
-	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Verbatim, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "transactional id\tstate\topen for\tpartitions\tproducer id\tcoordinator")
 	for _, r := range rows {
 		id := []rune(output.SafeName(r.ID))
@@ -126,7 +126,7 @@ func printTxn(c *client.Flags, d kadm.DescribedTransaction) error {
 	if c.JSON() {
 		return output.PrintJSON([]ops.Row{r})
 	}
-	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Verbatim, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(
 		w,
 		"transactional id\t%s\nstate\t%s\ncoordinator\t%d\nproducer id\t%d\nproducer epoch\t%d\ntimeout\t%s\nopen for\t%s\n",

@@ -174,7 +174,7 @@ func printUsers(c *client.Flags, rows []ops.Row) error {
 	if c.JSON() {
 		return output.PrintJSON(rows)
 	}
-	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Verbatim, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "user\tmechanism\titerations")
 	for _, r := range rows {
 		for _, credential := range r.Credentials {

@@ -1,0 +1,110 @@
+package client
+
+import (
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"strandline/admin/output"
+	"strandline/metadata/config"
+)
+
+const (
+	program       = "strandline"
+	bootstrapFlag = "bootstrap-server"
+	// localAnnotation marks a command that inherits the connection flags, and refuses them.
+	localAnnotation = "talks-to-no-broker"
+)
+
+// urlLogin matches the user and password in a URL, or in each of a list.
+var urlLogin = regexp.MustCompile(`(^|//)[^/]*@`)
+
+// MarkLocal says that cmd refuses the connection flags of its parent, so that no printed command gets them.
+func MarkLocal(cmd *cobra.Command) { cmd.Annotations = map[string]string{localAnnotation: "true"} }
+
+// Command returns a strandline command line made of args and the connection flags needed to reach the current cluster.
+// Output gets those flags by itself, so this is needed only for JSON and for a cell of a table.
+func (fl *Flags) Command(args string) string {
+	line := program + " " + args
+	commands, _ := splitShellCommands(line, 0)
+	fl.completer.mu.Lock()
+	defer fl.completer.mu.Unlock()
+	return fl.completer.completeAll(line, commands)
+}
+
+// KeepVerbatim says that users have chosen these texts, so that what looks like a command in them is printed as it is.
+func (fl *Flags) KeepVerbatim(texts ...string) {
+	fl.completer.mu.Lock()
+	defer fl.completer.mu.Unlock()
+	for _, text := range texts {
+		if strings.Contains(text, "`"+program+" ") {
+			fl.completer.usersTexts = append(fl.completer.usersTexts, text)
+		}
+	}
+}
+
+// SuggestBootstrap sets the address that messages and printed commands name from now on.
+func (fl *Flags) SuggestBootstrap(address string) {
+	fl.completer.mu.Lock()
+	defer fl.completer.mu.Unlock()
+	fl.Bootstrap = address
+	fl.completer.flags = fl.connectionFlags()
+	fl.completer.address = output.ShellQuote(address)
+}
+
+// completePrintedCommands adds the connection flags to the commands in all later output, whoever wrote them. Without
+// the flags, a pasted command would act on the shell's default cluster.
+func (fl *Flags) completePrintedCommands(root *cobra.Command) {
+	fl.completer.root = root
+	fl.SuggestBootstrap(fl.Bootstrap)
+	fl.KeepVerbatim(os.Args[1:]...)
+	output.SetEditing(output.Editing{Edit: fl.completer.completeText, MessagesOnly: fl.JSON()})
+}
+
+// connectionFlag is a flag that chooses the cluster or the login.
+type connectionFlag struct {
+	name, spelling string
+	value          string // quoted for a shell
+}
+
+// connectionFlags returns the flags that lead to this cluster. It leaves out what came from the environment, which a
+// pasted command has too.
+func (fl *Flags) connectionFlags() (flags []connectionFlag) {
+	add := func(name, value string) {
+		flags = append(flags, connectionFlag{name, "--" + name, output.ShellQuote(value)})
+	}
+	addURL := func(name, address string) {
+		// An @ that remains may end a password that has a slash.
+		if public := urlLogin.ReplaceAllString(address, "$1"); !strings.Contains(public, "@") {
+			add(name, public)
+		}
+	}
+	if fl.bootstrapFrom >= fromFile {
+		flags = append(flags, connectionFlag{bootstrapFlag, "-b", output.ShellQuote(fl.Bootstrap)})
+	}
+	if fl.adminFrom == fromFlag {
+		addURL("admin", fl.Admin)
+	}
+	if fl.needsCommandConfigs() {
+		for _, name := range fl.commandConfigs {
+			add("command-config", name)
+		}
+	}
+	if fl.registryURL != "" {
+		addURL(registryFlag, fl.registryURL)
+	}
+	return flags
+}
+
+// needsCommandConfigs reports whether the --command-config files say more about the connection than -b can, or replace
+// the environment's file.
+func (fl *Flags) needsCommandConfigs() bool {
+	for key := range fl.settings {
+		if registryKeyPattern.MatchString(key) {
+			return true
+		}
+	}
+	return fl.security.Protocol() != config.Plaintext || fl.adminToken != "" || os.Getenv(CommandConfigEnv) != ""
+}
