@@ -224,3 +224,15 @@ func TestAnswersAboutAnEarlierStateOfThePartitionAreIgnored(t *testing.T) {
 		f.has("leader=2")
 	}
 }
+
+func TestARecoveryReturnsAPartitionToItsLastLeader(t *testing.T) {
+	f := newFleet(t, 3).on(1, 2, 3)
+	f.fence(1)
+	f.boot(1)
+	f.has("leader=2")
+	f.inSync(1, 2, 3)
+	f.beginMending()
+	f.has("leader=-1")
+	f.endMending()
+	f.has("leader=2")
+}

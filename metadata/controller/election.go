@@ -68,10 +68,16 @@ func (d *partitionDraft) lastLeader() cluster.BrokerID {
 // elect chooses from the ISR, then the ELR, then the last leader or a log that continues its own, and then, if the
 // topic allows unclean elections, from the other replicas.
 func (d *partitionDraft) elect() {
+	last := d.lastLeader()
+	// Only a recovery leaves a former leader in the ISR. It may have records of acks=1 that the others lack.
+	if d.old.Leader == cluster.NoBroker && slices.Contains(d.ISR, last) && d.electable(last) {
+		d.Leader = last
+		return
+	}
 	if d.Leader = d.chooseLeader(d.ISR); d.Leader != cluster.NoBroker {
 		return
 	}
-	elr, last := d.eligibleLeaderReplicas(), d.lastLeader()
+	elr := d.eligibleLeaderReplicas()
 	for _, id := range d.outOfSync() {
 		// If the ISR is not empty, wait for its members' heartbeats: they have more records than any ELR member except the
 		// last leader, so only the last leader may be elected instead.
