@@ -57,6 +57,12 @@ func (d *disaster) shuffleSteps() {
 	}
 }
 
+func (d *disaster) replaceAndElect() {
+	d.replace()
+	d.reconnect(d.brokers[0])
+	d.await("electing", d.elect)
+}
+
 // replace starts the replacements, unless they run.
 func (d *disaster) replace() {
 	if d.replaced {

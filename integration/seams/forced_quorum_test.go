@@ -146,9 +146,7 @@ func (d *disaster) run() {
 	d.forceQuorum()
 	undecided := d.awaitForce(before)
 	d.shuffleSteps()
-	d.replace()
-	d.await("electing", d.elect)
-	d.reconnect(d.brokers[0])
+	d.replaceAndElect()
 	d.cluster.recover()
 	if _, known := d.topics()["unknown"]; !known && stored["unknown"] != nil {
 		d.cluster.recover("unknown")

@@ -12,8 +12,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// force gives node 1 up, and leaves the topic's partition without a leader.
-func (w *world) force(offline string) {
+// forceWithOffline gives node 1 up, and leaves the topic's partition without a leader.
+func (w *world) forceWithOffline(offline string) {
 	w.do(image.ForceRecords([]string{"1-directory"}, w.img.Index()+1)...)
 	w.do(image.RestoreRecords(1, request.RestoreRecovered)...)
 	w.do(w.img.ForceCompletedRecords()...)
@@ -49,7 +49,7 @@ func TestARecoveryWaitsForTheElectionsThatItNeeds(t *testing.T) {
 	for _, name := range []string{"offline", "other", cluster.OffsetsTopic} {
 		w.create(name, 3, nil)
 	}
-	w.force("offline")
+	w.forceWithOffline("offline")
 	require.ErrorContains(t, w.plan(Request{}, w).obstacleError(), "partitions of offline wait for an election")
 	require.True(t, refuses(w, "offline"))
 	require.False(t, refuses(w, "other"))
@@ -62,7 +62,7 @@ func TestARecoveryWaitsForTheElectionsThatItNeeds(t *testing.T) {
 func TestAResumeWaitsForTheElections(t *testing.T) {
 	s := newScanner(t, "owner")
 	s.create("offline", 1, nil)
-	s.force("offline")
+	s.forceWithOffline("offline")
 	service := &Service{cfg: ServiceConfig{Metadata: s, CatchUp: func(context.Context) error { return nil }}}
 	_, err := service.Resume(t.Context(), nil)
 	require.ErrorContains(t, err, "run `strandline cluster elect --all` first")
