@@ -15,7 +15,7 @@ import (
 var (
 	// Stdout and Stderr also apply SetEditing, which adds the connection flags to printed commands.
 	Stdout io.Writer = stdoutEditor
-	Stderr           = NewMessageWriter(os.Stderr)
+	Stderr io.Writer = messageEditor{NewEscapingWriter(os.Stderr)}
 	// Verbatim is standard output for users' text, such as records and lists of names.
 	Verbatim = NewEscapingWriter(os.Stdout)
 

@@ -42,7 +42,7 @@ func (d *disaster) awaitForce(lost *image.Image) (undecided map[place]bool) {
 	return undecided
 }
 
-// shuffleSteps takes each step after the force twice, in a random order.
+// shuffleSteps takes each step after the force twice, in a random order. Its pauses are on the clock of synctest.
 func (d *disaster) shuffleSteps() {
 	steps := slices.Repeat([]func() error{
 		func() error { d.replace(); return nil },
