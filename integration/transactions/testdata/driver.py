@@ -44,7 +44,9 @@ class Confluent(Driver):
             self.producer.produce(NAME, b'%d' % value, partition=partition, on_delivery=lambda error, _: self.sent.append(error))
 
     def flush(self):
-        self.producer.flush()
+        # After an error, a batch that waits for a retry stays until the abort or until message.timeout.ms.
+        while self.producer.flush(0.1) and not any(self.sent):
+            pass
         for error in self.sent:
             if error:
                 raise self.k.KafkaException(error)
