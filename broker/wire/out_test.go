@@ -367,3 +367,29 @@ func TestManySmallRegionsAreNotHeldInMemory(t *testing.T) {
 	o.Free()
 	file.done(t)
 }
+
+func TestAResponseOfManySmallRegionsReusesItsBuffer(t *testing.T) {
+	file := newSharedFile(t, disk.OS(), folder(t, disk.OS())+"/f", 1<<20)
+	server, _ := tcpPair(t)
+	sender, _ := newSender(server)
+	for name, done := range map[string]func(*Out){"Free": (*Out).Free, "ReleaseBuffers": (*Out).ReleaseBuffers} {
+		o := sender.NewOut()
+		o.Begin(1, false)
+		require.LessOrEqual(t, cap(o.Buf), pooledOutBufferBytesMax, "what a waiting fetch holds")
+		want, largeBuffers := bytes.Clone(o.Buf), map[*byte]bool{}
+		for i := range 250 {
+			require.NoError(t, o.AddRegion(file.region(i, 1000), LocalTier))
+			want = append(want, file.bytes[i:i+1000]...)
+			if cap(o.Buf) > pooledOutBufferBytesMax {
+				largeBuffers[&o.Buf[0]] = true
+			}
+		}
+		require.True(t, bytes.Equal(want, o.Buf), name)
+		require.Equal(t, map[*byte]bool{&o.wide[0]: true}, largeBuffers, name)
+		o.Discard()
+		done(o)
+		require.Nil(t, o.wide, name)
+		require.LessOrEqual(t, cap(o.Buf), pooledOutBufferBytesMax, name)
+	}
+	file.done(t)
+}
