@@ -16,7 +16,8 @@ type replica struct {
 	name string // topic-partition, for messages
 	log  swappableLog
 
-	traffic Traffic
+	// traffic is allocated apart, because the load's tracker keeps it for load.window.ms after the last write.
+	traffic *Traffic
 
 	role     atomic.Pointer[role]
 	settings atomic.Pointer[config.Topic]
@@ -31,6 +32,7 @@ func (rep *replica) init(cfg Config) {
 	if cfg.Settings.Attach.ReadOnly() {
 		rep.log.attached = &attachedOffsets{}
 	}
+	rep.traffic = new(Traffic)
 	rep.traffic.Load.Start(cfg.Load)
 	rep.settings.Store(&rep.cfg.Settings)
 	rep.role.Store(&role{Leadership: Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}})

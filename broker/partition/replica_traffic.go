@@ -35,4 +35,4 @@ func (r *role) keepsUp(follower cluster.BrokerID) bool {
 }
 
 // Traffic returns the replica's counters.
-func (rep *replica) Traffic() *Traffic { return &rep.traffic }
+func (rep *replica) Traffic() *Traffic { return rep.traffic }

@@ -2,6 +2,7 @@
 // touches. Brokers look at a partition only when it is due, so a wake-up could get lost.
 // It also searches every replica's files for the records that a setting or a deletion removes, and checks
 // that no write waits for the syncs of these tasks. One wrong clock must make none of them expire anything early.
+// None may keep a removed replica in memory.
 //
 // It holds tests alone. They run three brokers on a fake clock.
 //

@@ -74,13 +74,18 @@ func (n *Node) attachBrokerToStatusReporter(context.Context) error {
 	return nil
 }
 
-// PartitionStatus describes a replica of this node, by topic name.
-func (n *Node) PartitionStatus(topic string, index int32) (partition.Status, error) {
+// Replica returns a replica of this node, by topic name.
+func (n *Node) Replica(topic string, index int32) (*partition.Partition, error) {
 	t, ok := n.meta.Image().Topic(topic)
 	if !ok {
-		return partition.Status{}, fmt.Errorf("no topic %q", topic)
+		return nil, fmt.Errorf("no topic %q", topic)
 	}
-	p, err := n.replicas.Get(cluster.TopicPartition{Topic: t.ID, Partition: index})
+	return n.replicas.Get(cluster.TopicPartition{Topic: t.ID, Partition: index})
+}
+
+// PartitionStatus describes a replica of this node, by topic name.
+func (n *Node) PartitionStatus(topic string, index int32) (partition.Status, error) {
+	p, err := n.Replica(topic, index)
 	if err != nil {
 		return partition.Status{}, err
 	}

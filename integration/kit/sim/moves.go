@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"strandline/broker/partition"
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
 	"strandline/internal/cluster"
@@ -20,6 +21,11 @@ func (c *Cluster) Metadata(node int32) watch.Watch {
 		return n.Metadata()
 	}
 	return nil
+}
+
+// Replica returns a ready node's replica of a topic's first partition.
+func (c *Cluster) Replica(node int32, topic string) (*partition.Partition, error) {
+	return c.machines[node-1].readyNode().Replica(topic, 0)
 }
 
 // observeMoves judges each change of a partition that a node sees on its own.
