@@ -53,6 +53,8 @@ type refusedBatch struct {
 	sequence int32
 	// ahead counts the refused batches before it, since the client last went back.
 	ahead int
+	// reused says that it, or one of those, had the sequence of an ended transaction.
+	reused bool
 	// ack is set if the batch was appended as its producer's first. It counts as refused until that ack succeeds, because
 	// a change of leader may remove it from the log.
 	ack PendingAck
@@ -85,19 +87,25 @@ func (o *refusedBatches) refusalBefore(b sequencedBatch) (sequence int32, behind
 
 // noteRefused records that b was not stored. A final refusal holds no later batch back, but neither does it release
 // those that are behind an earlier refusal.
-func (o *refusedBatches) noteRefused(b sequencedBatch, retriable bool) {
+//
+// It returns true if b follows a batch with a reused sequence. b must then get that batch's final error too: librdkafka
+// sends nothing more in such a transaction, so its flush would wait until a retriable batch has timed out.
+func (o *refusedBatches) noteRefused(b sequencedBatch, code int16) (behindReused bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	next := refusedBatch{epoch: b.epoch, sequence: b.sequence}
+	next := refusedBatch{epoch: b.epoch, sequence: b.sequence, reused: code == codeUnknownProducerID}
 	switch r, ok := o.latest[b.batchSource]; {
 	case ok && r.precedes(b):
 		next.ahead = r.ahead + 1
+		next.reused = next.reused || r.reused
 		o.setLocked(b.batchSource, next)
-	case retriable:
+		return r.reused
+	case isRetriable(code):
 		o.setLocked(b.batchSource, next)
 	default:
 		delete(o.latest, b.batchSource)
 	}
+	return false
 }
 
 // noteAccepted records that b was stored, or sent to its leader.
@@ -157,12 +165,25 @@ func (f forwardedOrder) MaySend() bool {
 	return true
 }
 
-func (f forwardedOrder) Failed(r forward.Result) {
-	appended := r.Code == codeRequestTimedOut || r.Code == codeNotEnoughReplicasAppended
-	if r.Err != nil || (isRetriable(r.Code) && !appended) {
-		f.refused.noteRefused(f.batch, true)
+func (f forwardedOrder) Failed(r forward.Result) forward.Result {
+	code := r.Code
+	if r.Err != nil {
+		code = codeNotLeaderOrFollower
+	}
+	appended := code == codeRequestTimedOut || code == codeNotEnoughReplicasAppended
+	if appended || !isRetriable(code) || !f.refused.noteRefused(f.batch, code) {
+		return r
+	}
+	return forward.Result{
+		Code:           codeUnknownProducerID,
+		Message:        new(textBehindReused),
+		BaseOffset:     -1,
+		LogAppendTime:  -1,
+		LogStartOffset: -1,
 	}
 }
+
+const textBehindReused = "An earlier batch had the sequence number of a transaction that has ended; abort this one"
 
 // isRetriable reports whether some client repeats a batch after this error. Java does so after two that are not
 // retriable by the protocol.
@@ -191,12 +212,13 @@ func (p *produceState) identifyBatch(at partitionAck, records []byte) (sequenced
 
 // noteIfRefused must follow each decision about a batch, before the next batch of its partition is judged.
 func (p *produceState) noteIfRefused(at partitionAck, records []byte) {
-	code := p.partitionResult(at).ErrorCode
-	if code == codeNone {
+	result := p.partitionResult(at)
+	if result.ErrorCode == codeNone {
 		return
 	}
-	if b, ok := p.identifyBatch(at, records); ok {
-		p.call.refused.noteRefused(b, isRetriable(code))
+	b, sequenced := p.identifyBatch(at, records)
+	if sequenced && p.call.refused.noteRefused(b, result.ErrorCode) && isRetriable(result.ErrorCode) {
+		result.ErrorCode, result.ErrorMessage = codeUnknownProducerID, new(textBehindReused)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 func TestRefusalsHoldBackAcrossTheWrapOfSequences(t *testing.T) {
 	var o refusedBatches
-	o.noteRefused(sequencedBatch{sequence: math.MaxInt32 - 1}, true)
+	o.noteRefused(sequencedBatch{sequence: math.MaxInt32 - 1}, codeNotEnoughReplicas)
 	for sequence, want := range map[int32]bool{math.MaxInt32 - 2: false, math.MaxInt32: true, 0: true, 500: true} {
 		_, behind := o.refusalBefore(sequencedBatch{sequence: sequence})
 		require.Equal(t, want, behind, sequence)
@@ -22,7 +22,7 @@ func TestEveryBatchIsHeldBackOnceARefusalWasNotNoted(t *testing.T) {
 	var o refusedBatches
 	var last sequencedBatch
 	for last.partition = range int32(refusedBatchesMax + 1) {
-		o.noteRefused(last, true)
+		o.noteRefused(last, codeNotEnoughReplicas)
 	}
 	require.Len(t, o.latest, refusedBatchesMax)
 	last.sequence++
@@ -52,6 +52,19 @@ func TestAForwardedBatchWaitsForTheRetryOfAFailedOne(t *testing.T) {
 			require.True(t, batch(sequence).MaySend())
 		}
 	}
+}
+
+func TestAForwardedBatchBehindAReusedSequenceFailsForGood(t *testing.T) {
+	var o refusedBatches
+	unsent := forward.Result{Err: forward.ErrNoLeader}
+	forwardedOrder{&o, sequencedBatch{sequence: 3}}.Failed(forward.Result{Code: codeUnknownProducerID})
+	for _, sequence := range []int32{4, 5} {
+		r := forwardedOrder{&o, sequencedBatch{sequence: sequence}}.Failed(unsent)
+		require.NoError(t, r.Err)
+		require.Equal(t, codeUnknownProducerID, r.Code)
+		require.EqualValues(t, -1, r.LogStartOffset)
+	}
+	require.Equal(t, unsent, forwardedOrder{&o, sequencedBatch{epoch: 1}}.Failed(unsent))
 }
 
 func TestTheUsualBatchCostsRefusedBatchesNoAllocation(t *testing.T) {

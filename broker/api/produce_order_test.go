@@ -343,8 +343,9 @@ func TestANewTransactionCannotContinueAnAbortedOnesSequence(t *testing.T) {
 		c.expect(kerr.NotEnoughReplicas, sendAgain)
 
 		c.write("orders", 1, 2)
-		require.EqualValues(t, -1, c.expect(kerr.UnknownProducerID).LogStartOffset)
-		c.expect(sendAgain)
+		for range 2 {
+			require.EqualValues(t, -1, c.expect(kerr.UnknownProducerID).LogStartOffset)
+		}
 
 		c.epoch++
 		c.write("orders", 0, 1)

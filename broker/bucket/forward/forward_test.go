@@ -337,8 +337,12 @@ func FuzzForwardedProduce(f *testing.F) {
 // afterNoFailure is an Order that sends nothing once a batch has failed.
 type afterNoFailure struct{ failures []Result }
 
-func (o *afterNoFailure) MaySend() bool   { return len(o.failures) == 0 }
-func (o *afterNoFailure) Failed(r Result) { o.failures = append(o.failures, r) }
+func (o *afterNoFailure) MaySend() bool { return len(o.failures) == 0 }
+
+func (o *afterNoFailure) Failed(r Result) Result {
+	o.failures = append(o.failures, r)
+	return Result{Code: int16(len(o.failures))}
+}
 
 func TestAnOrderHoldsABatchBackAndLearnsOfEachFailure(t *testing.T) {
 	bubble(t, options{}, func(w *world) {
@@ -351,9 +355,9 @@ func TestAnOrderHoldsABatchBackAndLearnsOfEachFailure(t *testing.T) {
 			return outcome(p)
 		}
 		require.Zero(w, submit("a", 1))
-		require.ErrorIs(w, submit("b", 99).Err, ErrNoLeader)
-		require.ErrorIs(w, submit("c", 1).Err, ErrNoLeader)
-		require.Len(w, order.failures, 2)
+		require.Equal(w, Result{Code: 1}, submit("b", 99))
+		require.Equal(w, Result{Code: 2}, submit("c", 1))
+		require.Equal(w, []Result{{Err: ErrNoLeader}, {Err: ErrNoLeader}}, order.failures)
 		w.expect(1, "a@2")
 		w.empty()
 	})

@@ -197,7 +197,7 @@ func (b *pendingBatch) setResultLocked(r Result) {
 	b.finished = true
 	b.Records = nil
 	if r.failed() && b.Order != nil {
-		b.Order.Failed(r)
+		b.result = b.Order.Failed(r)
 	}
 	delete(f.sent, b.produceNumber)
 	p.stream.lost = p.stream.lost || (p.write.Acks == 0 && r.failed())

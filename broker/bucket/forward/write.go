@@ -39,8 +39,8 @@ type Batch struct {
 type Order interface {
 	// MaySend is asked once, just before the batch would be sent. If it says no, the batch fails with ErrNoLeader.
 	MaySend() bool
-	// Failed is called as soon as the batch has failed.
-	Failed(Result)
+	// Failed is called as soon as the batch has failed. It returns the failure to report.
+	Failed(Result) Result
 }
 
 // Result is the outcome of forwarding a batch. If Err is nil, the other fields come from the leader's Produce response.
