@@ -48,6 +48,7 @@ var table = map[string][]string{
 	"internal/descriptors":  {"internal/disk"},
 	"internal/disk":         {"internal/background"},
 	"internal/due":          {},
+	"internal/fieldtest":    {},
 	"internal/finding":      {},
 	"internal/errkind":      {},
 	"internal/event":        {},
