@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -74,6 +75,35 @@ func TestADamageReportTellsAMovesCopyFromAReplica(t *testing.T) {
 
 		n.ctl.place(n.tp, peer, self, peer)
 		require.True(t, n.m.DamagedReplicas()[0].Follows)
+	})
+}
+
+func TestAFollowerThatEndsBeforeTheLastDamageLacksIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newIdle(t, self, peer)
+		read := func(replica cluster.BrokerID, offset cluster.Offset) error {
+			result, err := n.get(n.tp.Topic, 0).Read(partition.ReadRequest{
+				Offset:             offset,
+				MinOneBatch:        true,
+				CurrentLeaderEpoch: cluster.NoLeaderEpoch,
+				LastFetchedEpoch:   cluster.NoLeaderEpoch,
+				Replica:            replica,
+				Verify:             true,
+			})
+			result.Release()
+			return err
+		}
+		require.NoError(t, read(peer, 10))
+		time.Sleep(4 * disk.IdleFileCheckInterval)
+		synctest.Wait()
+		for _, base := range []cluster.Offset{0, 10} {
+			n.change("zeroed", base)
+			require.ErrorAs(t, read(cluster.NoBroker, base), new(partition.Damage))
+		}
+		time.Sleep(5 * healEvery)
+		d := n.m.DamagedReplicas()[0]
+		require.Len(t, d.Damage, 2)
+		require.Equal(t, OtherCopies{Lacking: []cluster.BrokerID{peer}}, d.Others)
 	})
 }
 

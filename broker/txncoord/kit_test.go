@@ -31,6 +31,7 @@ type kit struct {
 	*Coordinator
 	t       *testing.T
 	log     *replica
+	image   atomic.Pointer[image.Image]
 	epoch   cluster.LeaderEpoch
 	skew    atomic.Int64 // of the wall clock
 	deposed atomic.Bool
@@ -85,6 +86,7 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 			}, image.MetadataLevelUpgradeRecords(image.TransactionsLevel, 2)...),
 		})
 		require.NoError(t, err)
+		k.image.Store(img)
 		views, err := coordruntime.OpenViews(coordruntime.ViewsConfig{FS: fs, Dir: dir + "/views"})
 		require.NoError(t, err)
 		defer views.Close()
@@ -124,7 +126,7 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 			Views:         views,
 			Markers:       k,
 			Now:           now,
-			Image:         func() *image.Image { return img },
+			Image:         k.image.Load,
 			Leads:         func(cluster.TopicPartition) bool { return !k.deposed.Load() },
 			NewProducerID: func(context.Context) (cluster.ProducerID, error) { return cluster.ProducerID(ids.Add(1)), nil },
 		})
@@ -133,6 +135,19 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 		k.elect(1)
 		run(t, k)
 	})
+}
+
+// apply commits records to the metadata.
+func (k *kit) apply(records ...command.Record) {
+	old := k.image.Load()
+	img, _, err := old.Apply(image.Position{Index: old.Index() + 1, Term: 1}, command.Command{
+		Level:           command.Level,
+		ControllerEpoch: 1,
+		Sequence:        old.Index(),
+		Records:         records,
+	})
+	require.NoError(k.t, err)
+	k.image.Store(img)
 }
 
 // elect begins a leader epoch. This broker is number 1.
