@@ -55,7 +55,7 @@ var exposedBy = map[string]string{
 
 func TestThePatchOfPlantedBugsApplies(t *testing.T) {
 	_, bugs := planted.Apply(t)
-	require.Equal(t, slices.Sorted(maps.Keys(plantedBugs)), bugs)
+	require.ElementsMatch(t, slices.Concat(slices.Collect(maps.Keys(plantedBugs)), planted.SeamBugs), bugs)
 }
 
 // TestPlantedBugsAreCaught shows that the plans of TestSeeds, TestTables, TestBuckets, TestQueues, TestMirrors

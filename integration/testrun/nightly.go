@@ -45,6 +45,8 @@ var nightlyTests = table{
 	"integration/tier": {
 		// The gate runs the same job on MinIO, with one partition.
 		"TestMainJobOnVersity", "TestMainJobOnSeaweedFS", "TestMainJobOnGarage", "TestMainJobEightPartitions",
+		// This tests a test, and needs a build of its own.
+		"TestPlantedSeamBugsAreCaught",
 	},
 	"tiering/objstore/drivers": {
 		// The gate has one S3 server, MinIO.

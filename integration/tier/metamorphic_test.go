@@ -13,6 +13,7 @@ import (
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/integration/kit"
+	"strandline/integration/kit/planted"
 	"strandline/internal/cluster"
 )
 
@@ -67,7 +68,8 @@ type variant struct {
 	tiered       bool
 	segmentBytes int
 	restarts     int
-	plant        string
+	// plant names a deliberate bug, and build is a server that has it.
+	plant, build string
 }
 
 // seen is a client's view of a partition: everything that can be fetched, and the
@@ -95,7 +97,8 @@ func play(t *testing.T, m *kit.MinIO, v variant, ops []operation) ([2]seen, erro
 		configs["local.retention.bytes"] = "1"
 	}
 	s := kit.New(t, t.TempDir(), set)
-	s.Env("STRANDLINE_PLANT=" + v.plant)
+	s.Build = v.build
+	s.Env(planted.Variable + "=" + v.plant)
 	s.MustStart()
 	defer s.Kill()
 	createTopic(t, s.Addr, "m", 2, configs)
@@ -240,7 +243,6 @@ func wholeBatches(b []byte, offset int64, batches *[]recordbatch.Batch) (next in
 }
 
 // TestTierOnEqualsTierOff compares batches and lookups by time across the variants.
-// Two planted bugs at the seam show that the comparison can fail.
 func TestTierOnEqualsTierOff(t *testing.T) {
 	t.Parallel()
 	m := kit.StartMinIO(t, "strandline")
@@ -270,10 +272,20 @@ func TestTierOnEqualsTierOff(t *testing.T) {
 			}
 		})
 	}
-	for _, plant := range []string{"seam-shift", "seam-drop"} {
-		t.Run("catches "+plant, func(t *testing.T) {
+}
+
+// TestPlantedSeamBugsAreCaught shows that the comparison of TestTierOnEqualsTierOff can fail.
+func TestPlantedSeamBugsAreCaught(t *testing.T) {
+	t.Parallel()
+	build := planted.BuildServer(t)
+	m := kit.StartMinIO(t, "strandline")
+	ops := workload(kit.Seed(t), 300)
+	want, err := play(t, m, variant{name: "off", segmentBytes: 1 << 20}, ops)
+	require.NoError(t, err)
+	for _, plant := range planted.SeamBugs {
+		t.Run(plant, func(t *testing.T) {
 			t.Parallel()
-			got, err := play(t, m, variant{name: plant, tiered: true, segmentBytes: 20_000, plant: plant}, ops)
+			got, err := play(t, m, variant{name: plant, tiered: true, segmentBytes: 20_000, plant: plant, build: build}, ops)
 			t.Logf("found: %v", err)
 			require.True(t, err != nil || !bytes.Equal(want[0].batches, got[0].batches) ||
 				!bytes.Equal(want[1].batches, got[1].batches), "the planted bug is seen")

@@ -20,7 +20,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		Broker:        n.cfg.Broker,
 		Watch:         n.meta,
 		ImageComplete: true,
-		Remote:        withPlantedBug(n.remote),
+		Remote:        n.remote,
 		Keeper:        n.remote,
 		Now:           n.cfg.Now,
 		Expiry:        n.meta.Clock(),

@@ -16,10 +16,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit/gomodule"
 )
 
 // Variable is the environment variable that names the one bug that a process of a Build has.
 const Variable = "TEST_PLANTED_BUG"
+
+// SeamBugs are the bugs of remote reads, which integration/tier finds. The simulation finds all the others.
+var SeamBugs = []string{"seam-drop", "seam-shift"}
 
 const patchPath = "integration/simulation/testdata/planted.patch"
 
@@ -35,12 +40,23 @@ var (
 // so -short skips the calling test.
 func Build(t *testing.T) (binary string) {
 	t.Helper()
+	return build(t, ".", "test", "-c", "-vet=off")
+}
+
+// BuildServer is like Build, but compiles cmd/strandline.
+func BuildServer(t *testing.T) (binary string) {
+	t.Helper()
+	return build(t, gomodule.Prefix+"cmd/strandline", "build")
+}
+
+func build(t *testing.T, pkg string, goCommand ...string) (binary string) {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("needs a build with the planted bugs: make test-nightly")
 	}
 	overlay, _ := Apply(t)
-	binary = filepath.Join(t.TempDir(), "planted.test")
-	run(t, "", "go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", overlay, "-o", binary, ".")
+	binary = filepath.Join(t.TempDir(), "planted")
+	run(t, "", "go", slices.Concat(goCommand, []string{"-ldflags=-w", "-overlay", overlay, "-o", binary, pkg})...)
 	return binary
 }
 
