@@ -65,8 +65,9 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		m.requests[a.Key] = latency.WithLabelValues(a.Name)
 	}
 	for _, l := range []string{
-		LimitConnections, LimitConnectionsPerIP, LimitRequestBytes, LimitInFlight, LimitInFlightBytes, LimitIdle,
-		LimitRequestMemory, LimitColdReads, api.LimitAutoCreate, api.LimitFetchSessions, api.LimitConvertedBytes,
+		LimitConnections, LimitConnectionsPerIP, LimitConnectionRate, LimitRequestBytes, LimitInFlight,
+		LimitInFlightBytes, LimitIdle, LimitRequestMemory, LimitColdReads,
+		api.LimitAutoCreate, api.LimitFetchSessions, api.LimitConvertedBytes,
 	} {
 		m.limits.WithLabelValues(l)
 	}

@@ -8,6 +8,8 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -593,6 +595,19 @@ func TestHalfClosedClientsGetTheirAnswers(t *testing.T) {
 	require.Equal(t, 2, bytes.Count(all, []byte("answer")))
 	require.NoError(t, c.Close())
 	closeNow(t, s)
+}
+
+// Prometheus's rate() misses the first hit of a series that appears only with that hit.
+func TestLimitsAreExportedBeforeTheirFirstHit(t *testing.T) {
+	source, err := os.ReadFile("metrics.go") // so that the test covers a new limit too
+	require.NoError(t, err)
+	limits := regexp.MustCompile(`\tLimit\w+ += "(\w+)"`).FindAllStringSubmatch(string(source), -1)
+	require.NotEmpty(t, limits)
+	m := NewMetrics(nil)
+	for _, limit := range limits {
+		existed := m.limits.DeleteLabelValues(limit[1])
+		require.True(t, existed, limit[1])
+	}
 }
 
 func TestLimitsAreCountedTogetherWithOthers(t *testing.T) {
