@@ -26,6 +26,9 @@ import (
 // one such wait at a time. So the work has two halves. The connection's reader appends the batches, in order and straight
 // from the request's buffer. What is left waits in Complete, while the reader goes on. Responses still leave in order.
 //
+// Before it appends, the reader itself can wait for two things: for the transaction coordinator to verify partitions
+// (verifyTxn), and for the bytes that a full disk holds back to fall below their limit (waitWhileOverLimit).
+//
 // Each batch takes one of four ways. The request is answered at once only if all of its batches take the first.
 //
 //   - Done. The batch was refused, or its append already meets acks, as on a lone broker that does not sync.

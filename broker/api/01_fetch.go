@@ -31,12 +31,14 @@ import (
 // go to Complete, which sets deferred. Its rounds may wait for the tier and for other nodes. The next round begins when
 // a partition changes, when the limit of remote reads allows more, or at the deadline.
 //
-// These flags end the rounds:
+// canRespond ends the rounds once the fetch has enough bytes (hasEnough), at the deadline, and in these cases:
 //
-//   - failed: a partition has an error, which the client should see now. The other partitions return what they have.
-//   - denied: the caller poses as a follower without the right. Every partition then has an error.
+//   - failed is set: a replica or its read has an error, which the client should see now. The other partitions return
+//     what they have. An unknown or forbidden topic does not set it, so the fetch still waits for the others.
+//   - A partition diverges, or redirects the consumer to another replica.
+//   - No partition can get records (mayGetMoreData). That covers denied, which gives every partition an error.
 //
-// These forbid an answer from the first round, because they need a step that can block:
+// These flags forbid an answer from the first round, because they need a step that can block:
 //
 //   - remote: an offset is only in the tier. The local read reserves bytes for it, and the remote read fills them.
 //   - needsLeaderCheck: this follower lacks an offset. Only the leader knows whether it is invalid or just new.

@@ -34,7 +34,7 @@ type follower struct {
 	start, end cluster.Offset
 
 	// catchUpTarget is the leader's log end offset as of targetSetAt. CheckISR updates both fields once the follower
-	// reaches the target, so that handling a fetch does not have to read the clock.
+	// reaches the target, so that an in-sync follower's fetch does not have to read the clock.
 	catchUpTarget cluster.Offset
 	targetSetAt   time.Time
 
@@ -69,8 +69,8 @@ func (f *follower) countsForHighWatermark() bool { return f.inSync || f.proposed
 //     Either way the high watermark waits for it until the image has dropped it.
 //
 // A follower that is put out is forgotten, so that an old fetch cannot bring back a replica that has failed since. At
-// most one proposal is open at a time. Fetches read no clock, and a partition whose followers have everything needs no
-// check at all: scheduleCheck says when the next one can have a new outcome.
+// most one proposal is open at a time. A fetch reads the clock only if its follower is out, or copies a compacted log.
+// A partition whose followers have everything needs no check: scheduleCheck says when one can have a new outcome.
 type isrTracker struct {
 	leaderEpoch    cluster.LeaderEpoch
 	partitionEpoch cluster.PartitionEpoch
