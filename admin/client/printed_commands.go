@@ -45,6 +45,16 @@ func (fl *Flags) KeepVerbatim(texts ...string) {
 	}
 }
 
+// keepArgumentsVerbatim also keeps what follows each equals sign, because a refusal may quote only that value.
+func (fl *Flags) keepArgumentsVerbatim(args []string) {
+	for _, text := range args {
+		for more := true; more; {
+			fl.KeepVerbatim(text)
+			_, text, more = strings.Cut(text, "=")
+		}
+	}
+}
+
 // SuggestBootstrap sets the address that messages and printed commands name from now on.
 func (fl *Flags) SuggestBootstrap(address string) {
 	fl.completer.mu.Lock()
@@ -59,7 +69,7 @@ func (fl *Flags) SuggestBootstrap(address string) {
 func (fl *Flags) completePrintedCommands(root *cobra.Command) {
 	fl.completer.root = root
 	fl.SuggestBootstrap(fl.Bootstrap)
-	fl.KeepVerbatim(os.Args[1:]...)
+	fl.keepArgumentsVerbatim(os.Args[1:])
 	output.SetEditing(output.Editing{Edit: fl.completer.completeText, MessagesOnly: fl.JSON()})
 }
 

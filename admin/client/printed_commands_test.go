@@ -43,8 +43,10 @@ func resolvedFlags(t *testing.T, args ...string) *Flags {
 func TestPrintedCommandsGetTheConnectionFlags(t *testing.T) {
 	fl := resolvedFlags(t, "-b", "x:1")
 	fl.KeepVerbatim("my `strandline topic delete mine` group")
+	fl.keepArgumentsVerbatim([]string{"--config=retention.ms=`strandline tier flush --topic value`"})
 	// A tilde stands for a backquote, and <B> for the place of the flag.
 	for _, text := range []string{
+		"Invalid value ~strandline tier flush --topic value~",
 		"run ~strandline topic delete orders<B>~. Then see ~strandline tier recover<B>~ (it's safe)",
 		"To go on, run:\n  strandline tier recover --execute<B>\nand wait\n",
 		"strandline topic delete a<B>  # a comment",

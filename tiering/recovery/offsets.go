@@ -220,8 +220,8 @@ func (p *planner) reportGroups(t *foundTopic, groups []string) {
 		p.warn(newFinding("other-groups-need-a-reset", t.Name), "any other consumer group of %[1]s "+reset, t.Name)
 	} else {
 		p.warn(newFinding("group-offsets-cannot-return", t.Name),
-			"consumer groups' offsets in %[1]s cannot return, because the store has none, as after a deletion by "+
-				"release 0.13. A group that has read it "+reset, t.Name)
+			"consumer groups' offsets in %[1]s cannot return, because the store has none: no group had any, or release 0.13 "+
+				"deleted the topic. A group that has read it "+reset, t.Name)
 	}
 	p.warn(newFinding("consumers-need-a-restart", t.Name),
 		"restart the consumers that have read another topic named %s, or they keep their position in that one", t.Name)
