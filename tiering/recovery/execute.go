@@ -235,6 +235,9 @@ func (s *Service) restoreSettings(ctx context.Context, p *planner) error {
 }
 
 func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
+	if err := checkCoordinatorsCanCommit(p.img, p.groupProgress); err != nil {
+		return err
+	}
 	create, ease := request.RecoverTopics{}, request.EaseHolds{To: cluster.HoldDeletion}
 	for _, t := range p.topics {
 		create.Topics, ease.Topics = append(create.Topics, t.RecoveredTopic), append(ease.Topics, t.ID)
@@ -292,6 +295,9 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 }
 
 func (s *Service) restoreMissingOffsets(ctx context.Context, j *job, p *planner) error {
+	if err := checkCoordinatorsCanCommit(p.img, p.missing); err != nil {
+		return err
+	}
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(inventory.ConcurrentPartitionsMax)
 	s.restoreGroups(ctx, work, j, p.missing)

@@ -274,7 +274,7 @@ func (s *Service) Resume(ctx context.Context, _ url.Values) (any, error) {
 		return nil, errors.New("the recovery has not finished; run `strandline tier recover --execute` first")
 	}
 	// After the resume, the controller would elect a crashed survivor past the later log of a given-up node.
-	if f, pending := pendingElections(img, func(*image.Topic) bool { return true }); pending {
+	if f, pending := pendingElections(img, func(*image.Topic, *image.Partition) bool { return true }); pending {
 		return nil, errors.New(f.Text)
 	}
 	if img.RestoreAwaitsRecovery() && !attached {
