@@ -21,6 +21,9 @@ func (d *disaster) awaitForce(lost *image.Image) (undecided map[place]bool) {
 	brokers := slices.DeleteFunc(slices.Clone(d.brokers), func(node int32) bool { return slices.Contains(d.lost, node) })
 	d.reconnect(brokers[0])
 	d.await("completing the force", func() error {
+		if d.sim.Metadata(brokers[0]) == nil { // it answers before it is ready
+			return errNotYet
+		}
 		var s report.Cluster
 		err := d.tryStatus(&s)
 		isDown := func(n report.Node) bool { return slices.Contains(brokers, int32(n.ID)) && n.State != report.Active }
