@@ -1,6 +1,7 @@
 package seams
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -28,7 +29,7 @@ func (d *disaster) awaitForce(lost *image.Image) (undecided map[place]bool) {
 		err := d.tryStatus(&s)
 		isDown := func(n report.Node) bool { return slices.Contains(brokers, int32(n.ID)) && n.State != report.Active }
 		if err != nil || !s.Quorum || slices.ContainsFunc(s.Nodes, isDown) {
-			return fmt.Errorf("%w: %v, %+v", errNotYet, err, s.Nodes)
+			return errors.Join(fmt.Errorf("%w: %+v", errNotYet, s.Nodes), err)
 		}
 		return nil
 	})

@@ -91,8 +91,11 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 		if wait := ops.WaitAdvice(s, offline); wait != "" {
 			fmt.Fprintln(w, wait)
 		} else if args := ops.ElectCommandArgs(offline); args != "" {
-			fmt.Fprintf(w, "If none will, elect the longest survivor. Later records are then lost, unless the tier has them:\n  %s\n",
-				c.Command(args))
+			fmt.Fprintf(
+				w,
+				"If none will, elect the longest survivor. Later records are then lost, unless the tier has them:\n  %s\n",
+				c.Command(args),
+			)
 		}
 	}
 	return w.Flush()
