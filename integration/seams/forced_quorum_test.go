@@ -133,7 +133,8 @@ func (d *disaster) run() {
 	d.newProducer(new("first")) // creates the transactions' topic while all brokers run
 	d.commit("readers", "local", 0, 0)
 	stop := d.load("tiered", "local")
-	if d.seed/9%3 != 1 {
+	lagsFromTheStart := d.seed/9%3 == 1 && d.seed/3%3 != 0 // without a lag, only this wait gives the load time
+	if !lagsFromTheStart {
 		time.Sleep(time.Duration(2000+d.rng.IntN(2000)) * time.Millisecond)
 	}
 	stopUnknown := d.letSurvivorsLag(tiered)
