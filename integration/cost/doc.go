@@ -109,4 +109,25 @@
 //     together. Large has four partitions with segments of 32 MiB, and Small has 64 with segments of 1 MiB.
 //   - Mirror: 8 partitions hold uncompressed records of 1 kB.
 //   - Drain: one of four brokers is emptied of a topic with 12 partitions of three replicas.
+//
+// # Growing and replacing
+//
+// BenchmarkGrowAndReplace writes records of 64 KiB to a tiered topic with three replicas. A cycle is the time in which
+// every partition fills one segment. Each turn has a new cluster, and warms up for two of its own cycles. A round of
+// the steady phase lasts one cycle of the large size, so both sizes upload the same bytes. The figures are:
+//
+//   - CPU-ms/MB: the CPU time of all brokers, for each MB that the producer wrote.
+//   - p50-ms, p99-ms: the time from when a write was due until its acknowledgement.
+//   - at-risk: the acknowledged records that are not in the tier, averaged over time. A sealed segment counts until its
+//     upload has ended. That takes more of a cycle if a broker leads few partitions.
+//   - planned: the bytes in the plan of the rebalance.
+//   - backlog: what the new replicas lacked when each began to copy. A throttle counts only these bytes.
+//   - copied: what they held when each joined the ISR. That includes the records that arrived meanwhile.
+//   - time-explained: for a rebalance, the backlog of the busiest sender or receiver, divided by the rate. A
+//     replacement has no throttle, so it is the copied bytes divided by the highest rate that lasted 100 ms.
+//   - time-before-copying, time-after-copying: the parts of the unexplained time before the first byte, and after the
+//     last replica is in sync. The flag -v adds each replica's times.
+//
+// The store discards the bodies of the steady phase's objects. So the last check compares each log's first and last
+// offset with the acknowledgements, and reads back only the later records.
 package cost
