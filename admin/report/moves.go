@@ -111,6 +111,20 @@ type RebalancePlan struct {
 	// UndoesLoad says that this plan by count makes the load less even.
 	UndoesLoad bool      `json:"undoesLoad,omitempty"`
 	Load       *LoadPlan `json:"load,omitempty"`
+	// Estimate is absent in releases up to 0.13.
+	Estimate CopyEstimate `json:"estimate,omitzero"`
+}
+
+// CopyEstimate tells how long the moves of a plan take: BusiestBytes divided by Rate. DrainPath answers with one.
+type CopyEstimate struct {
+	Bytes int64 `json:"bytes"`
+	// BusiestBytes is the most that one broker sends, or receives.
+	BusiestBytes int64 `json:"busiestBrokerBytes"`
+	// LargeSegmentBytes is the part of Bytes in topics that upload segments of over 128 MiB.
+	LargeSegmentBytes int64 `json:"largeSegmentBytes"`
+	// Rate is each broker's limit in bytes per second, or 0 for none. A broker gives the limit that applied before the
+	// request, and the command line puts its --rate here.
+	Rate int64 `json:"bytesPerSecond"`
 }
 
 // BrokerLoad counts a broker's replicas and preferred leaderships before and after a rebalance.

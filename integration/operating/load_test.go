@@ -81,7 +81,8 @@ func TestBalancingByLoadThroughAKillOfTheController(t *testing.T) {
 	_, page := d.Node(1).Get("/console/load")
 	require.Regexp(t, `(?s)id="verdict".*cluster rebalance.*Busiest partitions.*>orders<`, page)
 
-	require.Contains(t, d.run("cluster rebalance --by load --execute --no-wait --rate 1KiB"), "to even out traffic")
+	require.Regexp(t, `(?s)to even out traffic.*At 1.0 KiB/s, the moves take about`,
+		d.run("cluster rebalance --by load --execute --no-wait --rate 1KiB"))
 	d.awaitStatus("moves run", func(s report.Cluster) bool { return s.Moves != nil && len(s.Moves.Running) > 0 })
 	controller := d.Controller()
 	d.Node(controller).Kill()

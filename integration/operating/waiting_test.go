@@ -21,8 +21,13 @@ func TestWaitingForMoves(t *testing.T) {
 	d.awaitHealth()
 	copying := func(s report.Cluster) bool { return s.Moves != nil && len(s.Moves.Running) > 0 }
 
+	const advice = "--rate 1MiB ends them within 10 min"
+	d.plan() // waits until the brokers give their sizes
+	require.NotContains(t, d.run("cluster rebalance"), advice)
+	require.Contains(t, d.run("cluster rebalance --rate 1KiB"), advice)
+
 	// At this rate, no copy ends.
-	d.run("cluster rebalance --execute --rate 1KiB --no-wait")
+	require.Contains(t, d.run("cluster rebalance --execute --rate 1KiB --no-wait"), advice)
 	d.awaitStatus("a copy has begun", copying)
 	require.Regexp(t, `\nmoves +rebalancing, \d partitions? left, at up to 1.0 KiB/s`, d.run("cluster status"))
 	d.fails(1, "cluster status --check", "not healthy")
@@ -48,6 +53,7 @@ func TestWaitingForMoves(t *testing.T) {
 	d.run("cluster drain 3 --cancel")
 	out, code = wait()
 	require.Equal(t, 1, code, out)
+	require.Contains(t, out, advice)
 	require.NotContains(t, out, "may go")
 	require.Equal(t, []int{4, 4, 4, 0}, d.replicas())
 

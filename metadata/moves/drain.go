@@ -15,6 +15,13 @@ func ReplicaCount(img *image.Image, id cluster.BrokerID) int32 {
 	return int32(img.ReplicaCounts(id).Replicas)
 }
 
+// PreviewDrain returns the moves that a drain of a broker would start, with those of the other drains. It ignores the
+// disks, so the controller may choose other targets.
+func PreviewDrain(img *image.Image, id cluster.BrokerID, sizes request.Sizes, limits ReplicaLimits) []placement.Move {
+	leaving := append(slices.Clone(img.Movement().Drained), id)
+	return placement.Drain(Members(img, leaving), Partitions(img, leaving, sizes), Capacity(img, limits), nil).Moves
+}
+
 // CheckDrainCapacity refuses a drain if the other brokers cannot hold the replicas. Partitions that
 // cannot move yet need capacity too. It ignores the disks, because a drain waits for room on them.
 func CheckDrainCapacity(img *image.Image, id cluster.BrokerID, limits ReplicaLimits) error {

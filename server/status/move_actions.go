@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/moves"
 	"strandline/metadata/request"
 )
 
@@ -29,7 +30,8 @@ func (r *Reporter) CancelRebalance(ctx context.Context, _ url.Values) (any, erro
 	return r.submit(ctx, request.Rebalance{Cancel: true})
 }
 
-// Drain asks the controller to move all replicas off a broker. It serves report.DrainPath.
+// Drain asks the controller to move all replicas off a broker, and returns a report.CopyEstimate. It serves
+// report.DrainPath.
 func (r *Reporter) Drain(ctx context.Context, query url.Values) (any, error) {
 	id, idErr := parseBrokerID(query)
 	rate, err := parseRate(query)
@@ -37,7 +39,12 @@ func (r *Reporter) Drain(ctx context.Context, query url.Values) (any, error) {
 		return nil, err
 	}
 	keepVote := query.Get("keep-vote") == "true"
-	return r.submit(ctx, request.Drain{Broker: id, KeepVote: keepVote, Rate: rate, Sizes: r.MoveSizes(ctx)})
+	img := r.Meta.Image() // a later image would count the first moves as finished
+	sizes := r.MoveSizes(ctx)
+	if _, err := r.submit(ctx, request.Drain{Broker: id, KeepVote: keepVote, Rate: rate, Sizes: sizes}); err != nil {
+		return nil, err
+	}
+	return r.estimateCopies(img, moves.PreviewDrain(img, id, sizes, r.localReplicaLimit())), nil
 }
 
 // CancelDrain asks the controller to stop moving replicas off a broker. It serves report.CancelDrainPath.

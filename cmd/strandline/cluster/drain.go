@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/client"
+	ops "strandline/admin/cluster"
+	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/usage"
 	"strandline/internal/cluster"
@@ -70,8 +72,12 @@ type drainResult struct {
 }
 
 func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
-	if err := m.requestAction(ctx, report.DrainPath); err != nil {
+	var estimate report.CopyEstimate
+	if err := m.requestActionInto(ctx, report.DrainPath, &estimate); err != nil {
 		return err
+	}
+	if advice := ops.LongMovesAdvice(m.atOwnRate(estimate)); advice != "" && !m.JSON() {
+		fmt.Fprintln(output.Stdout, advice)
 	}
 	result := drainResult{Node: node.ID, Replicas: node.Replicas}
 	if m.noWait {

@@ -41,6 +41,7 @@ type moveCommand struct {
 	*client.Flags
 	cancel, noWait bool
 	rate           string
+	bytesPerSecond int64 // the value of rate
 
 	query url.Values // the parameters of the rebalance or drain request
 	stall time.Duration
@@ -75,8 +76,17 @@ func (m *moveCommand) readFlags(cmd *cobra.Command) error {
 		return usage.Errorf("--cancel starts no move, so it takes no --rate")
 	}
 	rate, err := usage.ParseRate(m.rate)
+	m.bytesPerSecond = rate
 	m.query.Set("rate", fmt.Sprint(rate))
 	return err
+}
+
+// atOwnRate returns a broker's estimate with the command's --rate, if it has one.
+func (m *moveCommand) atOwnRate(e report.CopyEstimate) report.CopyEstimate {
+	if m.query.Has("rate") {
+		e.Rate = m.bytesPerSecond
+	}
+	return e
 }
 
 // retryWhileNoController retries try for up to --timeout while the cluster has no controller. Operators often drain a

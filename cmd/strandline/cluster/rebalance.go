@@ -69,6 +69,7 @@ func (m *moveCommand) rebalance(ctx context.Context, execute bool) error {
 	if err != nil {
 		return err
 	}
+	plan.Estimate = m.atOwnRate(plan.Estimate)
 	r := rebalanceResult{RebalancePlan: plan, Executed: execute}
 	if !m.JSON() {
 		if err := printPlan(output.Stdout, &r.RebalancePlan); err != nil {
@@ -227,6 +228,9 @@ func printPlan(out io.Writer, p *report.RebalancePlan) error {
 	}
 	if p.Load != nil {
 		printLoadNotes(w, p)
+	}
+	if advice := ops.LongMovesAdvice(p.Estimate); advice != "" {
+		fmt.Fprintln(w, advice)
 	}
 	return w.Flush()
 }

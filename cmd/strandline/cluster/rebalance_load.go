@@ -30,6 +30,7 @@ func (m *moveCommand) rebalanceByLoad(ctx context.Context, execute bool) error {
 	if err != nil {
 		return err
 	}
+	plan.Estimate = m.atOwnRate(plan.Estimate)
 	r := rebalanceResult{RebalancePlan: plan, Executed: execute}
 	switch lacks := output.SafeName(plan.Load.Lacks); {
 	case len(plan.Brokers) == 1:
