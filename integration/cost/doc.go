@@ -117,6 +117,7 @@
 // the steady phase lasts one cycle of the large size, so both sizes upload the same bytes. The figures are:
 //
 //   - CPU-ms/MB: the CPU time of all brokers, for each MB that the producer wrote.
+//   - busy-cores: brokers, store and client together. If that is near the number of cores, lower -growth.write.
 //   - p50-ms, p99-ms: the time from when a write was due until its acknowledgement.
 //   - at-risk: the acknowledged records that are not in the tier, averaged over time. A sealed segment counts until its
 //     upload has ended. That takes more of a cycle if a broker leads few partitions.

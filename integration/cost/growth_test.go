@@ -141,9 +141,9 @@ func (g *growing) steadyRound(lasting time.Duration) {
 // measure notes what the load sees during a phase, and what the running brokers spend. It returns the bytes written.
 func (g *growing) measure(phase string, work func()) (written float64) {
 	g.load.takeSamples()
-	before := g.cpu()
+	before, ownBefore, began := g.cpu(), processCPU(g, os.Getpid()), time.Now()
 	work()
-	cpu := g.cpu() - before
+	cpu, own, took := g.cpu()-before, processCPU(g, os.Getpid())-ownBefore, time.Since(began)
 	samples := g.load.takeSamples()
 	written = float64(len(samples.latencies)) * growthRecordBytes
 	require.NotZero(g, written, "writes are acknowledged")
@@ -153,6 +153,7 @@ func (g *growing) measure(phase string, work func()) (written float64) {
 		line += fmt.Sprintf("  %s %.2f", unit, value)
 	}
 	note("CPU-ms/MB", cpu.Seconds()*1000/(written/1e6))
+	note("busy-cores", float64(cpu+own)/float64(took))
 	note("p50-ms", samples.latencies[len(samples.latencies)/2])
 	note("p99-ms", samples.latencies[len(samples.latencies)*99/100])
 	if len(samples.atRisk) > 0 {
