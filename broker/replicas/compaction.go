@@ -469,6 +469,9 @@ func (c *Compaction) compactOne(ctx context.Context, r *replica, b compactionBud
 	if _, stuck := c.mu.stuck[r.TopicPartition()]; stuck || errors.Is(err, errCompactionOverdue) {
 		return
 	}
+	if c.hosted.lookup(r.TopicPartition()) == nil {
+		return // measureDirtiness may have seen the removal already, and nothing else drops a time to retry
+	}
 	noProgress := result.Records == 0 && result.SegmentsBefore == 0
 	if result.NoRoom > 0 || err != nil || noProgress {
 		c.mu.later[r.TopicPartition()] = c.now().Add(max(compactRetryDelay, b.backoff))

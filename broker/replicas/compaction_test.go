@@ -469,6 +469,10 @@ func TestTopicIsDeletedDuringAPass(t *testing.T) {
 			known, err := n.m.cfg.Index.Partitions()
 			require.NoError(t, err)
 			require.Equal(t, []cluster.TopicPartition{{Topic: again}}, known)
+			n.m.Compaction.mu.Lock()
+			_, awaitsRetry := n.m.Compaction.mu.later[cluster.TopicPartition{Topic: topic}]
+			n.m.Compaction.mu.Unlock()
+			require.False(t, awaitsRetry)
 			names, err := n.fs.List("/data/logs")
 			require.NoError(t, err)
 			for _, name := range names {
