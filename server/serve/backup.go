@@ -46,7 +46,7 @@ func (n *Node) startBackup(context.Context) error {
 		CatchUp:       n.catchUpCatalog,
 		Replicas:      replicaIteratorAs(n, func(p *partition.Partition) flush.Replica { return p }),
 		Replica:       replicaLookupAs(n, func(p *partition.Partition) flush.Replica { return p }),
-		Due:           n.newReplicaWorkQueue(),
+		Due:           n.newTierWorkQueue(),
 		OffsetsTopic:  groupcoord.Topic,
 		StoreAhead:    n.guard.Ahead,
 		Damage:        n.remote.Damage,

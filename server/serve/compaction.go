@@ -46,7 +46,7 @@ func (n *Node) startCompactor(context.Context) error {
 		DeleteDelay:     b.TierDeleteDelay,
 		MakeRoom:        func(bytes int64) { n.replicas.Space.MakeRoom(b.Cache.Dir, bytes) },
 		Replica:         replicaLookupAs(n, func(p *partition.Partition) tiercompaction.Replica { return p }),
-		Due:             n.newReplicaWorkQueue(),
+		Due:             n.newTierWorkQueue(),
 		Topic:           n.topic,
 		Cleaner:         n.replicas.Compaction.Config,
 		Pace:            n.replicas.Compaction.ThrottleIO,

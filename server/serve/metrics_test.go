@@ -18,10 +18,15 @@ import (
 // startNode runs a whole node in this process, with a store in memory.
 func startNode(t *testing.T) *Node {
 	t.Helper()
+	return startNodeWithStore(t, "remote.store.url", "mem:")
+}
+
+func startNodeWithStore(t *testing.T, key, url string) *Node {
+	t.Helper()
 	dir := t.TempDir()
 	b, _, err := config.ParseBroker(map[string]string{
 		"log.dirs": filepath.Join(dir, "logs"), "metadata.log.dir": filepath.Join(dir, "metadata"),
-		"remote.cache.dir": filepath.Join(dir, "cache"), "remote.store.url": "mem:",
+		"remote.cache.dir": filepath.Join(dir, "cache"), key: url,
 		"listeners": "PLAINTEXT://127.0.0.1:0", "admin.listeners": "http://127.0.0.1:0",
 	})
 	require.NoError(t, err)

@@ -81,4 +81,11 @@ func replicaLookupAs[R any](n *Node, convert func(*partition.Partition) R) func(
 	}
 }
 
-func (n *Node) newReplicaWorkQueue() *due.Queue { return n.replicas.Queue() }
+// newTierWorkQueue returns the work queue of a part that writes to the store. An attached node never starts those
+// parts, so their queues get no changes. Deleted partitions would otherwise pile up in them.
+func (n *Node) newTierWorkQueue() *due.Queue {
+	if n.attached() {
+		return new(due.ChangeFeed).NewQueue()
+	}
+	return n.replicas.Queue()
+}
