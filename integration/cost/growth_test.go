@@ -20,10 +20,10 @@ import (
 )
 
 var (
-	growthSegmentMiB = flag.Int64("growth.segment", 64, "MiB of the large segments; the small ones have an eighth")
+	growthSegmentMiB = flag.Int64("growth.segment", 40, "MiB of the large segments; the small ones have an eighth")
 	growthPartitions = flag.Int("growth.partitions", 24, "partitions of the topic")
-	growthWriteMB    = flag.Float64("growth.write", 50, "MB that are written a second")
-	growthRateMiB    = flag.Int64("growth.rate", 50, "MiB a second for the --rate of the rebalance")
+	growthWriteMB    = flag.Float64("growth.write", 30, "MB that are written a second")
+	growthRateMiB    = flag.Int64("growth.rate", 20, "MiB a second for the --rate of the rebalance")
 	growthRounds     = flag.Int("growth.rounds", 4, "rounds of the steady phase for each size; an even number")
 	growthSteadyOnly = flag.Bool("growth.steady", false, "run only the steady phase")
 )
@@ -40,7 +40,7 @@ const (
 // brokers, grows them to six, and then replaces one with an empty disk. The package's comment explains the figures.
 //
 //	make bench-growth
-//	make bench-growth TESTFLAGS='-growth.steady -growth.segment=1024 -growth.partitions=3 -growth.write=75'
+//	make bench-growth TESTFLAGS='-growth.steady -growth.segment=1024 -growth.partitions=3 -growth.write=50'
 func BenchmarkGrowAndReplace(b *testing.B) {
 	require.Zero(b, *growthRounds%2, "the small size runs half of -growth.rounds in each of two turns")
 	largeBytes := *growthSegmentMiB * mib
