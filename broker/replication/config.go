@@ -69,6 +69,8 @@ type Config struct {
 	LowDirs func() []cluster.DirectoryID
 	// ServesConsumers reports whether consumers may be redirected to a follower (KIP-392). It must not block.
 	ServesConsumers func(follower cluster.BrokerID) bool
+	// Fetchers returns num.replica.fetchers, from 1 to config.ReplicaFetchersMax. It must not block.
+	Fetchers func() int
 
 	PartitionBytes int32         // replica.fetch.max.bytes
 	ResponseBytes  int32         // replica.fetch.response.max.bytes

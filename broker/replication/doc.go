@@ -5,7 +5,7 @@
 // deleted key returns. In a tiered topic, it starts at the tier's end. If the last object cannot be read, an empty
 // replica starts where its leader's disk does.
 //
-// Owns: a fetcher for each broker that leads a replica hosted here, a session for each
+// Owns: the fetchers of each broker that leads a replica hosted here, the sessions of each
 // broker that follows this one, and their connections.
 // May not touch: files, the image, client connections.
 //
@@ -17,6 +17,9 @@
 // spread over several requests. An empty frame from the follower ends a long poll. The next
 // request travels with it, so two requests can be open. The leader serves them one at a time.
 // docs/decisions/0015-replication-stream.md gives the reasons.
+//
+// With num.replica.fetchers above 1, a follower splits each leader's partitions into that many shares. Each share has
+// its own connection, fetcher and session. A leader of an earlier release refuses such connections, and gets one.
 //
 // A tagged field of the response says where the leader's segments begin, and how old they are.
 //
@@ -61,4 +64,7 @@
 //	    does a new log start offset. Nothing waits during a controlled shutdown.
 //	R7  An answer is applied only if the follower's current position was in that response's
 //	    request or an earlier one. Records for an older position could leave a gap in the log.
+//	R8  One session at a time has a follower's position in a partition. Two would overwrite
+//	    each other's. So a connection names its share, and the leader first ends the follower's
+//	    sessions that may overlap with it, or that have an older broker epoch.
 package replication

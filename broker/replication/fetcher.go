@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,6 +16,7 @@ import (
 	"strandline/broker/wire"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 // backgroundJobWait is how long the fetch loop waits for newly started background jobs before it sends a request
@@ -24,14 +26,16 @@ const backgroundJobWait = time.Millisecond
 // openRequestsMax bounds the unanswered requests of a connection: a long poll, and the request that ends it.
 const openRequestsMax = 2
 
-// fetcher copies the partitions that one broker leads, over one connection.
+// fetcher copies a share of the partitions that one broker leads, over one connection.
 type fetcher struct {
 	m      *Manager
-	source FetchSource
+	set    *fetcherSet
+	share  share
 	ctx    context.Context
 	cancel context.CancelFunc
 	// assigned counts the fetcher's followers; guarded by the manager's lock.
 	assigned int
+	failing  atomic.Bool // the last fetch failed
 	stall    stallGuard
 	signal   chan struct{} // inbox has grown
 
@@ -46,7 +50,6 @@ type fetcher struct {
 	resp               kmsg.FetchResponse
 	frame              []byte
 	retry              retryBackoff
-	warned             bool // the current failures have been logged
 	// sent and answered count the connection's requests and responses.
 	sent, answered int64
 	// writing waits for the goroutine that writes frame while the loop reads.
@@ -58,10 +61,11 @@ type fetcher struct {
 	stale []*follower // followers whose positions must be sent again
 }
 
-func (m *Manager) startFetcher(source FetchSource) *fetcher {
+func (m *Manager) startFetcher(set *fetcherSet, part share) *fetcher {
 	f := &fetcher{
 		m:         m,
-		source:    source,
+		set:       set,
+		share:     part,
 		signal:    make(chan struct{}, 1),
 		parts:     map[cluster.TopicPartition]*follower{},
 		req:       kmsg.NewFetchRequest(),
@@ -104,24 +108,19 @@ func (f *fetcher) run() {
 	for f.runJobs() {
 		err := f.fetchOnce()
 		if err == nil {
-			if f.warned {
-				f.m.cfg.Logger.Info("fetching from the leader again", "leader", f.source.Node)
-			}
-			f.retry, f.warned = retryBackoff{}, false
+			f.reportSuccess()
+			f.retry = retryBackoff{}
 			continue
 		}
 		err = f.disconnect(err)
+		if f.share != everything && errors.Is(err, peer.ErrNotServed) {
+			f.m.useOneConnection(f.set) // which cancels this fetcher
+		}
 		if f.ctx.Err() != nil {
 			return
 		}
 		f.m.metrics.linkErrors.Inc()
-		if f.retry.worthLogging() && f.m.warnings.Allow("link", repeatWarningEvery) {
-			f.warned = true
-			f.m.cfg.Logger.Warn(
-				"cannot fetch from a leader; check that it runs and that this broker can reach its inter-broker listener; "+
-					"`strandline cluster status` lists all replicas that are behind",
-				"leader", f.source.Node, "address", f.source.Address, "error", err)
-		}
+		f.reportFailure(err)
 		f.drainFollowerInbox()
 		f.pause(f.retry.next(f.m.cfg.Backoff))
 	}
@@ -137,10 +136,10 @@ func (f *fetcher) pause(d time.Duration) {
 }
 
 func (f *fetcher) connect() error {
-	if f.source.Address == "" {
+	if f.set.source.Address == "" {
 		return errors.New("it has registered no listener of the name in inter.broker.listener.name")
 	}
-	conn, _, err := f.m.cfg.Mesh.Open(f.ctx, f.source.Endpoint, FetchStreamKind)
+	conn, _, err := f.m.cfg.Mesh.Open(f.ctx, f.set.source.Endpoint, f.share.streamKind())
 	if err != nil {
 		return err
 	}
@@ -154,6 +153,7 @@ func (f *fetcher) connect() error {
 		}
 	}
 	f.setConn(f.m.newFrameConn(f.ctx, conn))
+	f.m.metrics.connections.Inc()
 	return nil
 }
 
@@ -169,6 +169,7 @@ func (f *fetcher) disconnect(cause error) error {
 	if f.link != nil {
 		cause = f.link.close(cause)
 		f.setConn(nil)
+		f.m.metrics.connections.Dec()
 		f.writing.Wait()
 	}
 	f.req.ForgottenTopics, f.due = nil, nil
@@ -343,6 +344,9 @@ func (f *fetcher) encodeRequest() error {
 		}
 	}
 	setLowDirs(&f.req, f.m.cfg.LowDirs())
+	if f.req.SessionEpoch == 0 {
+		addShare(&f.req, f.share)
+	}
 	f.frame = f.formatter.AppendRequest(f.frame[:0], &f.req, f.req.SessionEpoch)
 	f.due, f.req.ForgottenTopics = slices.Delete(f.due, 0, sent), nil
 	f.req.SessionID = sessionID // only the first request has none

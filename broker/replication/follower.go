@@ -62,6 +62,8 @@ type follower struct {
 	leaderMark cluster.Offset // the high watermark in the last answer; NoOffset before the first
 }
 
+func (fo *follower) leader() cluster.BrokerID { return fo.fetcher.set.source.Node }
+
 // awaitsResponse reports whether the connection's nth response answers the follower's current position (R7). If not,
 // the follower has sent a later position or will send one, and the leader answers that.
 func (fo *follower) awaitsResponse(n int64) bool {
@@ -208,7 +210,7 @@ func (fo *follower) backOff(cause error) {
 	if fo.retry.worthLogging() && f.m.warnings.Allow("partition", repeatWarningEvery) {
 		f.m.cfg.Logger.Warn(
 			"a replica cannot follow its leader and keeps trying; `strandline cluster status` lists all that are behind",
-			"topic", fo.replica.Topic(), "partition", fo.tp.Partition, "leader", f.source.Node, "error", cause)
+			"topic", fo.replica.Topic(), "partition", fo.tp.Partition, "leader", fo.leader(), "error", cause)
 	}
 	chans.Sleep(fo.ctx, fo.retry.next(f.m.cfg.Backoff))
 }

@@ -31,6 +31,7 @@ type world struct {
 	net      *memnet.Net
 	one, two *broker
 	sources  sync.Map
+	fetchers atomic.Int32 // num.replica.fetchers of both brokers; 0 means 1
 	change   func(*Config)
 	settings map[string]string // of new replicas
 }
@@ -91,6 +92,7 @@ func (w *world) start(id cluster.BrokerID, host, clusterID string) *broker {
 		Logger:         slog.New(slog.NewTextHandler(&b.log, nil)),
 		Registry:       b.registry,
 		LimitHit:       func(string) {},
+		Fetchers:       func() int { return int(max(w.fetchers.Load(), 1)) },
 		LowDirs:        func() []cluster.DirectoryID { return nil },
 
 		ServesConsumers: func(cluster.BrokerID) bool { return false },

@@ -18,8 +18,8 @@ const (
 	// backgroundAfterStall is how long all appends run in the background after one was stuck. Other
 	// partitions probably share its disk.
 	backgroundAfterStall = time.Second
-	// backgroundBytesMax bounds the bytes of records that a fetcher's background appends hold. At the limit, the fetch
-	// loop appends synchronously instead.
+	// backgroundBytesMax bounds the bytes of one leader's records that background appends hold. At the limit, its
+	// fetch loops append synchronously instead.
 	backgroundBytesMax = 128 << 20
 )
 
@@ -35,7 +35,6 @@ type stallGuard struct {
 	// goroutine and watchForStall race to make it even again, and the winner continues the fetch loop.
 	appendSeq atomic.Uint64
 	busy      chan struct{} // signals that the fetch loop has jobs to watch
-	bytes     atomic.Int64  // size of the records in background jobs
 	// backgroundUntil is when appends may run inline again. Only the fetch loop uses it.
 	backgroundUntil time.Time
 }
@@ -59,7 +58,7 @@ func (f *fetcher) runJobs() bool {
 }
 
 func (f *fetcher) hasBackgroundRoom() bool {
-	room := f.stall.bytes.Load() < backgroundBytesMax
+	room := f.set.backgroundBytes.Load() < backgroundBytesMax
 	if !room {
 		f.m.cfg.LimitHit(LimitPendingBytes)
 	}
@@ -70,7 +69,7 @@ func (f *fetcher) runInBackground(j applyJob) {
 	records := wire.GetBuffer(len(j.answer.Records))
 	records.B = append(records.B, j.answer.Records...)
 	j.answer.Records, f.leftBackgroundWork = records.B, true
-	f.stall.bytes.Add(int64(cap(records.B)))
+	f.set.backgroundBytes.Add(int64(cap(records.B)))
 	f.m.wg.Go(func() {
 		err := j.follower.apply(&j.answer)
 		f.release(records)
@@ -79,7 +78,7 @@ func (f *fetcher) runInBackground(j applyJob) {
 }
 
 func (f *fetcher) release(b *wire.Buffer) {
-	f.stall.bytes.Add(-int64(cap(b.B)))
+	f.set.backgroundBytes.Add(-int64(cap(b.B)))
 	b.Free()
 }
 
@@ -93,7 +92,7 @@ func (f *fetcher) runInline(j applyJob) bool {
 	err := p.apply(&j.answer)
 	switch {
 	case !f.stall.appendSeq.CompareAndSwap(turn, turn+1):
-		f.stall.bytes.Add(-frameBytes)
+		f.set.backgroundBytes.Add(-frameBytes)
 		p.returnToFetchLoop(err)
 		return false
 	case err != nil || p.position.Unsynced:
@@ -127,7 +126,7 @@ func (f *fetcher) watchForStall() {
 			return
 		}
 		if turn%2 == 1 && f.hasBackgroundRoom() && r.appendSeq.CompareAndSwap(turn, turn+1) {
-			r.bytes.Add(int64(cap(f.link.replaceBuffer(0).B)))
+			f.set.backgroundBytes.Add(int64(cap(f.link.replaceBuffer(0).B)))
 			r.backgroundUntil = time.Now().Add(backgroundAfterStall)
 			f.m.wg.Go(f.run)
 		}

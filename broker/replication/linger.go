@@ -48,7 +48,7 @@ func (m *Manager) BeginShutdown() {
 	m.stopping.Store(true)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, s := range m.sessions {
+	for s := range m.allSessionsLocked() {
 		s.link.wake()
 	}
 }

@@ -23,6 +23,9 @@ const (
 	// preallocBytesMax bounds the memory allocated for a frame on the basis of its length prefix, before the data
 	// arrives.
 	preallocBytesMax = 2 << 20
+	// smallFramesToShrink is after how many consecutive small frames a connection gives up a buffer that has grown
+	// beyond preallocBytesMax. Otherwise every connection would keep the memory of its last catching up.
+	smallFramesToShrink = 64
 	// idleChecksPerTimeout is how many consecutive checks without traffic make up a connection's idle timeout. Counting
 	// checks instead of elapsed time keeps a pause of this process from being mistaken for a silent peer.
 	idleChecksPerTimeout = 4
@@ -40,6 +43,8 @@ type frameConn struct {
 
 	buf  *wire.Buffer // B holds what has been received
 	used int          // bytes of buf that nextFrame has returned
+	// smallFrames counts the frames since the last one above preallocBytesMax.
+	smallFrames int
 }
 
 // newFrameConn takes over conn. It is closed when ctx ends or the peer is silent.
@@ -80,7 +85,7 @@ func (f *frameConn) wake() {
 // call continues with the same frame.
 func (f *frameConn) nextFrame() ([]byte, error) {
 	if f.used > 0 {
-		f.buf.B, f.used = f.buf.B[:copy(f.buf.B, f.buf.B[f.used:])], 0
+		f.dropFrame()
 	}
 	if err := f.fill(frameLengthBytes); err != nil {
 		return nil, err
@@ -94,6 +99,19 @@ func (f *frameConn) nextFrame() ([]byte, error) {
 	}
 	f.used = frameLengthBytes + size
 	return f.buf.B[frameLengthBytes:f.used], nil
+}
+
+// dropFrame removes the frame that nextFrame has returned from the buffer.
+func (f *frameConn) dropFrame() {
+	f.smallFrames++
+	if f.used > preallocBytesMax {
+		f.smallFrames = 0
+	}
+	if f.smallFrames == smallFramesToShrink && cap(f.buf.B) > 2*preallocBytesMax {
+		f.replaceBuffer(0).Free()
+		return
+	}
+	f.buf.B, f.used = f.buf.B[:copy(f.buf.B, f.buf.B[f.used:])], 0
 }
 
 func (f *frameConn) fill(n int) error {

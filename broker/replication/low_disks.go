@@ -33,7 +33,8 @@ func (m *Manager) setLowDirsLocked(follower cluster.BrokerID, dirs []cluster.Dir
 	m.lowDirs.Store(&low)
 }
 
-// takeLowDirs records the report in the session's request, unless a newer session has replaced this one.
+// takeLowDirs records the report in the session's request, unless a newer session has replaced this one. Every
+// request lists all low directories, so the latest request of any of the follower's connections counts.
 func (s *session) takeLowDirs() {
 	dirs := lowDirsOf(&s.req)
 	if slices.Equal(dirs, s.m.LowDirsOfFollowers()[s.follower]) {
@@ -41,7 +42,7 @@ func (s *session) takeLowDirs() {
 	}
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
-	if s.m.sessions[s.follower] == s {
+	if slices.Contains(s.m.sessions[s.follower], s) {
 		s.m.setLowDirsLocked(s.follower, dirs)
 	}
 }

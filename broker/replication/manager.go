@@ -2,9 +2,6 @@ package replication
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 
@@ -39,8 +36,8 @@ type Manager struct {
 
 	mu        sync.Mutex
 	followers map[cluster.TopicPartition]*follower
-	fetchers  map[cluster.BrokerID]*fetcher
-	sessions  map[cluster.BrokerID]*session
+	leaders   map[cluster.BrokerID]*fetcherSet
+	sessions  map[cluster.BrokerID][]*session // by follower; no list is empty
 }
 
 // Start returns a manager that accepts followers' connections.
@@ -52,13 +49,14 @@ func Start(cfg Config) *Manager {
 		tierSlots:  make(chan struct{}, concurrentTierRestartsMax),
 		startSlots: make(chan struct{}, concurrentTierRestartsMax),
 		followers:  map[cluster.TopicPartition]*follower{},
-		fetchers:   map[cluster.BrokerID]*fetcher{},
-		sessions:   map[cluster.BrokerID]*session{},
+		leaders:    map[cluster.BrokerID]*fetcherSet{},
+		sessions:   map[cluster.BrokerID][]*session{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.proposals.added = make(chan struct{}, 1)
 	m.wg.Go(m.sendProposals)
 	cfg.Mesh.HandleStream(FetchStreamKind, peer.InterBroker, m.accept)
+	cfg.Mesh.HandleStream(ShareStreamKind, peer.InterBroker, m.accept)
 	peer.Handle(cfg.Mesh, methodCheckFiles, peer.InterBroker, m.checkFiles)
 	peer.Handle(cfg.Mesh, methodStartState, peer.InterBroker, m.startState)
 	return m
@@ -94,11 +92,11 @@ func (m *Manager) RoleChanged(replica Partition) {
 	switch old := m.followers[tp]; {
 	case !follows:
 		m.unfollowLocked(tp)
-	case old == nil || old.replica != replica || old.epoch != at.LeaderEpoch || old.fetcher.source.Node != at.Leader:
+	case old == nil || old.replica != replica || old.epoch != at.LeaderEpoch || old.leader() != at.Leader:
 		m.unfollowLocked(tp)
 		m.followLocked(replica, at.Leader, at.LeaderEpoch, make(chan struct{}, 1))
 	}
-	for _, s := range m.sessions {
+	for s := range m.allSessionsLocked() {
 		s.reread(tp)
 	}
 }
@@ -112,27 +110,26 @@ func (m *Manager) Removed(tp cluster.TopicPartition) {
 }
 
 // BrokersChanged is called when registrations have changed. A leader with a new
-// registration gets a new connection, and an unfenced follower may join ISRs.
+// registration gets new connections, and an unfenced follower may join ISRs.
 func (m *Manager) BrokersChanged() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	stale := map[*fetcher]bool{}
-	for id, f := range m.fetchers {
-		stale[f] = m.cfg.Source(id) != f.source
+	stale := map[*fetcherSet]bool{}
+	for id, set := range m.leaders {
+		stale[set] = m.cfg.Source(id) != set.source
 	}
 	var moved []*follower
 	for tp, p := range m.followers {
-		if stale[p.fetcher] {
+		if stale[p.fetcher.set] {
 			moved = append(moved, p)
 			m.unfollowLocked(tp)
 		}
 	}
 	for _, p := range moved {
-		m.followLocked(p.replica, p.fetcher.source.Node, p.epoch, p.applyLock)
+		m.followLocked(p.replica, p.leader(), p.epoch, p.applyLock)
 	}
-	for _, s := range m.sessions {
-		s.sweepDue.Store(true)
-		s.link.wake()
+	for s := range m.allSessionsLocked() {
+		s.sweep()
 	}
 }
 
@@ -142,11 +139,7 @@ func (m *Manager) followLocked(
 	if m.ctx.Err() != nil {
 		return
 	}
-	f := m.fetchers[leader]
-	if f == nil {
-		f = m.startFetcher(m.cfg.Source(leader))
-		m.fetchers[leader] = f
-	}
+	f := m.fetcherLocked(leader, replica.TopicPartition())
 	f.assigned++
 	p := &follower{
 		replica:    replica,
@@ -164,6 +157,20 @@ func (m *Manager) followLocked(
 	}
 }
 
+// fetcherLocked returns the fetcher that copies a partition from a leader. It starts that fetcher if necessary.
+func (m *Manager) fetcherLocked(leader cluster.BrokerID, tp cluster.TopicPartition) *fetcher {
+	set := m.leaders[leader]
+	if set == nil {
+		set = &fetcherSet{source: m.cfg.Source(leader), fetchers: map[share]*fetcher{}, shares: uint8(m.cfg.Fetchers())}
+		m.leaders[leader] = set
+	}
+	part := shareOf(tp, set.shares)
+	if set.fetchers[part] == nil {
+		set.fetchers[part] = m.startFetcher(set, part)
+	}
+	return set.fetchers[part]
+}
+
 func (m *Manager) unfollowLocked(tp cluster.TopicPartition) {
 	p := m.followers[tp]
 	if p == nil {
@@ -177,7 +184,10 @@ func (m *Manager) unfollowLocked(tp cluster.TopicPartition) {
 		return
 	}
 	f.cancel()
-	delete(m.fetchers, f.source.Node)
+	delete(f.set.fetchers, f.share)
+	if len(f.set.fetchers) == 0 {
+		delete(m.leaders, p.leader())
+	}
 }
 
 // replica returns nil for a partition that is not hosted here.
@@ -185,47 +195,4 @@ func (m *Manager) replica(tp cluster.TopicPartition) Partition {
 	v, _ := m.replicas.Load(tp)
 	p, _ := v.(Partition)
 	return p
-}
-
-// accept takes a follower's connection. The mesh has refused other clusters.
-func (m *Manager) accept(conn net.Conn, from peer.Identity) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.ctx.Err() != nil || from.ClusterID == "" || from.Node < 0 {
-		_ = conn.Close()
-		return
-	}
-	s := &session{
-		m:        m,
-		follower: from.Node,
-		epoch:    cluster.NoBrokerEpoch,
-		link:     m.newFrameConn(m.ctx, conn),
-		parts:    map[cluster.TopicPartition]*sessionPartition{},
-	}
-	s.sender = wire.NewSender(conn, m.gate, &m.metrics.sent, &s.link.progress)
-	s.sender.AlwaysCork()
-	m.wg.Go(func() {
-		err := s.link.close(s.run())
-		m.cfg.Logger.Debug("a follower's connection ended", "follower", s.follower, "error", err)
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		if m.sessions[s.follower] == s {
-			delete(m.sessions, s.follower)
-			m.setLowDirsLocked(s.follower, nil) // it could not report that it has room again
-		}
-	})
-}
-
-// registerSession makes s its follower's only session. It fails if a session with a higher broker epoch exists.
-func (m *Manager) registerSession(s *session, epoch cluster.BrokerEpoch) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if old := m.sessions[s.follower]; old != nil && old != s {
-		if epoch < old.epoch {
-			return fmt.Errorf("broker epoch %d is older than %d", epoch, old.epoch)
-		}
-		old.link.end(errors.New("the follower has connected again"))
-	}
-	s.epoch, m.sessions[s.follower] = epoch, s
-	return nil
 }

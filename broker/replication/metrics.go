@@ -11,7 +11,7 @@ type metrics struct {
 	referenced                  prometheus.Counter
 	received, fetches           prometheus.Counter
 	linkErrors, partitionErrors prometheus.Counter
-	failing                     prometheus.Gauge
+	failing, connections        prometheus.Gauge
 }
 
 // DescribeMetrics registers unused copies of the metrics, for the generated reference.
@@ -36,8 +36,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		failing: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "strandline_replication_failing_partitions", Help: "Follower replicas that wait to retry after an error.",
 		}),
+		connections: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "strandline_replication_connections", Help: "Open connections on which this broker fetches from leaders.",
+		}),
 	}
-	reg.MustRegister(m.failing, prometheus.NewCounterFunc(prometheus.CounterOpts{
+	reg.MustRegister(m.failing, m.connections, prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "strandline_replication_sent_bytes_total", Help: "Bytes of records sent to followers.",
 	}, func() float64 {
 		return float64(m.sent.Bytes(wire.LocalTier, wire.SendfilePath) + m.sent.Bytes(wire.LocalTier, wire.CopyPath))

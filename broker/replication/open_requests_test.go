@@ -60,7 +60,7 @@ func simulateFar(t *testing.T, test func(*farWorld)) {
 	})
 }
 
-func (w *farWorld) fetcher() *fetcher { return w.two.fetchers[1] }
+func (w *farWorld) fetcher() *fetcher { return w.two.leaders[1].fetchers[everything] }
 
 // openRequests reads the count of a fetch loop that waits for the network.
 func (w *farWorld) openRequests() int64 {

@@ -383,13 +383,14 @@ func TestReplicasConvergeUnderElectionsAndFaults(t *testing.T) {
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			simulate(t, func(c *Config) { c.ResponseBytes = 5000 }, func(w *world) {
-				converge(w, rand.New(rand.NewPCG(seed, 0)))
+				converge(w, rand.New(rand.NewPCG(seed, 0)), func() {})
 			})
 		})
 	}
 }
 
-func converge(w *world, rng *rand.Rand) {
+// converge calls disturb after each of its steps.
+func converge(w *world, rng *rand.Rand, disturb func()) {
 	w.net.SetLatency(time.Millisecond)
 	sometimesSlow := func(f partition.Fetched) error {
 		<-time.After(map[int]time.Duration{0: 2 * slowAppendThreshold, 1: 3 * stuckAppendThreshold}[len(f.Records)%16])
@@ -416,6 +417,7 @@ func converge(w *world, rng *rand.Rand) {
 		if event == 3 {
 			w.net.Reset("one", "two")
 		}
+		disturb()
 	}
 	pass(time.Second)
 	for _, pair := range pairs {
@@ -430,7 +432,7 @@ func (f submitFunc) Submit(ctx context.Context, req request.Request) (request.Re
 }
 
 func TestAFailedDialVisitsNoFollower(t *testing.T) {
-	f := &fetcher{parts: map[cluster.TopicPartition]*follower{{}: {state: stateRequested}}}
+	f := &fetcher{set: new(fetcherSet), parts: map[cluster.TopicPartition]*follower{{}: {state: stateRequested}}}
 	require.Error(t, f.disconnect(f.connect()))
 	require.Empty(t, f.due)
 }

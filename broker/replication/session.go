@@ -21,11 +21,12 @@ import (
 // responseBytesMax bounds a fetch response, so that it fits in one frame even if its last batch exceeds the limit.
 const responseBytesMax = 1 << 30
 
-// session is the leader's end of one follower's connection.
+// session is the leader's end of one of a follower's connections.
 type session struct {
 	m        *Manager
 	follower cluster.BrokerID
 	epoch    cluster.BrokerEpoch // the follower's; written under the manager's lock
+	share    share               // written under the manager's lock
 	link     *frameConn
 	sender   *wire.Sender
 	alarm    *time.Timer // interrupts the connection's read
@@ -118,11 +119,8 @@ func (s *session) applyRequest(frame []byte) (err error) {
 	if s.open || cluster.BrokerID(s.req.ReplicaState.ID) != s.follower {
 		return fmt.Errorf("%w: a fetch out of turn, or for another broker", wire.ErrMalformed)
 	}
-	if epoch := cluster.BrokerEpoch(s.req.ReplicaState.Epoch); epoch != s.epoch || s.req.SessionEpoch == 0 {
-		if err := s.m.registerSession(s, epoch); err != nil {
-			return err
-		}
-		s.sweepDue.Store(true)
+	if err := s.register(); err != nil {
+		return err
 	}
 	s.takeLowDirs() // before the positions, which let a mirror append more
 	for i := range s.req.ForgottenTopics {
@@ -147,6 +145,27 @@ func (s *session) applyRequest(frame []byte) (err error) {
 	}
 	s.open, s.answerBy = true, now.Add(min(wait, time.Duration(s.req.MaxWaitMillis)*time.Millisecond))
 	return nil
+}
+
+// register registers the session at its first request, and again when the follower has a new broker epoch.
+func (s *session) register() (err error) {
+	epoch, part := cluster.BrokerEpoch(s.req.ReplicaState.Epoch), s.share
+	switch {
+	case s.req.SessionEpoch == 0:
+		if part, err = shareIn(&s.req); err != nil {
+			return err
+		}
+	case epoch == s.epoch:
+		return nil
+	}
+	s.sweepDue.Store(true)
+	return s.m.registerSession(s, epoch, part)
+}
+
+// sweep has the session read all its partitions again. Any goroutine may call it.
+func (s *session) sweep() {
+	s.sweepDue.Store(true)
+	s.link.wake()
 }
 
 func (s *session) queueRereads() {
@@ -304,7 +323,7 @@ func (s *session) readChangedPartitions() (respondNow bool) {
 	room := min(max(int(s.req.MaxBytes), 1), responseBytesMax)
 	unserved := s.reading[:0]
 	for _, p := range s.reading {
-		if !p.asked {
+		if !p.asked || s.link.ctx.Err() != nil { // an ended session's positions may be out of date (R8)
 			continue
 		}
 		done := s.read(p, room)

@@ -20,6 +20,16 @@ const (
 var fetcherRows = map[string]func(*testing.T){
 	"replica.fetch.max.bytes":          oneBatchPerFetch("replica.fetch.max.bytes=1"),
 	"replica.fetch.response.max.bytes": oneBatchPerFetch("replica.fetch.response.max.bytes=1"),
+	"num.replica.fetchers": func(t *testing.T) {
+		leader, follower := following(t, "num.replica.fetchers=3")
+		createOnBoth(t, leader, "wide", 40)
+		awaitConnections(t, follower, 3)
+		for set, used := range map[string]float64{"2": 2, "1000": 16} {
+			_, stderr, code := leader.CLI("", "cluster", "config", "set", "num.replica.fetchers="+set)
+			require.Zero(t, code, stderr)
+			awaitConnections(t, follower, used)
+		}
+	},
 	"replica.fetch.wait.max.ms": func(t *testing.T) {
 		_, follower := following(t, "replica.fetch.wait.max.ms=10")
 		awaitCount(t, follower, 150, fetchesMetric)
@@ -66,20 +76,28 @@ func following(t *testing.T, settings ...string) (leader, follower *kit.Server) 
 	c := kit.NewCluster(t, 1, set)
 	leader, follower = c.Node(1), c.Add(map[string]string{"broker.rack": "far"})
 	c.Start()
-	req := &kmsg.CreateTopicsRequest{
-		Version:       5,
-		TimeoutMillis: 30_000,
-		Topics: []kmsg.CreateTopicsRequestTopic{{
-			Topic:             "t",
-			NumPartitions:     -1,
-			ReplicationFactor: -1,
-			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
-		}},
-	}
-	require.Zero(t, kit.Dial(t, leader.Addr).Call(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+	createOnBoth(t, leader, "t", 1)
 	c.AwaitInSync("t")
 	c.Write("t", 0, "first")
 	return leader, follower
+}
+
+// createOnBoth creates a topic that broker 1 leads and broker 2 follows.
+func createOnBoth(t *testing.T, leader *kit.Server, name string, partitions int32) {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	for p := range partitions {
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment,
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{1, 2}})
+	}
+	req := &kmsg.CreateTopicsRequest{Version: 5, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+	require.Zero(t, kit.Dial(t, leader.Addr).Call(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+}
+
+func awaitConnections(t *testing.T, follower *kit.Server, count float64) {
+	t.Helper()
+	kit.Eventually(t, 25*time.Second, "the number of connections changes", func() bool {
+		return follower.Metric("strandline_replication_connections") == count
+	})
 }
 
 func awaitCount(t *testing.T, s *kit.Server, count float64, metric string, labels ...string) {

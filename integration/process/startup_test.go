@@ -136,9 +136,9 @@ func TestUnknownAndUnsafeKeys(t *testing.T) {
 	refused(t, s, 2, "log.segmnt.bytes", "log.segment.bytes")
 	s = kit.New(t, t.TempDir(), map[string]string{"authorizer.class.name": "com.example.Authorizer"})
 	refused(t, s, 2, "authorizer.class.name")
-	s = kit.New(t, t.TempDir(), map[string]string{"num.replica.fetchers": "4"})
+	s = kit.New(t, t.TempDir(), map[string]string{"replica.fetch.min.bytes": "4"})
 	s.MustStart()
-	require.Contains(t, s.Log(), "num.replica.fetchers", "a known key without effect is one warning")
+	require.Contains(t, s.Log(), "replica.fetch.min.bytes", "a known key without effect is one warning")
 }
 
 func TestReadyFileThatCannotBeWritten(t *testing.T) {
@@ -163,9 +163,9 @@ func TestCheckConfigTouchesNothing(t *testing.T) {
 	entries, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Empty(t, entries)
-	_, errOut, code = s.CLI("", "server", "--check-config", "--set", "num.replica.fetchers=4")
+	_, errOut, code = s.CLI("", "server", "--check-config", "--set", "replica.fetch.min.bytes=4")
 	require.Zero(t, code)
-	require.Contains(t, errOut, "num.replica.fetchers has no effect")
+	require.Contains(t, errOut, "replica.fetch.min.bytes has no effect")
 	_, errOut, code = s.CLI("", "server", "--check-config",
 		"--set", "controller.quorum.voters=1@localhost:1,2@localhost:2")
 	require.Equal(t, 2, code)

@@ -33,7 +33,7 @@ type Budget struct {
 	// lowestFree returns the number of the next descriptor that the process would get.
 	lowestFree func() int
 
-	clients, peers atomic.Int64
+	clients, peerSockets atomic.Int64
 }
 
 // New returns the budget of a process that may open total descriptors. replicasMax is broker.replicas.max, or 0 if
@@ -61,7 +61,7 @@ func (b *Budget) ReplicaLimit() int {
 }
 
 func (b *Budget) availableForLogsAndClients() int {
-	return b.total - b.reserve - min(idleNodeDescriptors+idleDescriptorsPerPeer*int(b.peers.Load()), b.total/4)
+	return b.total - b.reserve - min(idleNodeDescriptors+int(b.peerSockets.Load()), b.total/4)
 }
 
 // guaranteedSockets returns how many sockets each kind of listener may hold even if only reserved descriptors are left.
@@ -70,8 +70,11 @@ func (b *Budget) guaranteedSockets() int { return b.reserve / 4 }
 // exhausted reports whether only the reserved file descriptors are left.
 func (b *Budget) exhausted() bool { return b.lowestFree() >= b.total-b.reserve }
 
-// SetPeers records the number of other nodes in the cluster.
-func (b *Budget) SetPeers(n int) { b.peers.Store(int64(n)) }
+// SetPeers records the number of other nodes in the cluster, and num.replica.fetchers. Each fetcher after the first
+// adds a connection to every peer, and probably one from it.
+func (b *Budget) SetPeers(n, fetchers int) {
+	b.peerSockets.Store(int64(n * (idleDescriptorsPerPeer + 2*(fetchers-1))))
+}
 
 // SetClients records the number of open client connections.
 func (b *Budget) SetClients(n int) { b.clients.Store(int64(n)) }

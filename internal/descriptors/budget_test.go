@@ -30,16 +30,24 @@ func TestLimits(t *testing.T) {
 		524288: {4194304, 453250},
 	} {
 		b := budget(t, total, nil)
-		b.SetPeers(2)
+		b.SetPeers(2, 1)
 		require.Equal(t, want, [2]int{b.ReplicaLimit(), b.WritersMax(0)}, total)
 	}
 	require.Equal(t, 5000, budget(t, 2000, map[string]string{"broker.replicas.max": "5000"}).ReplicaLimit())
 }
 
+func TestFurtherFetchersTakeDescriptorsFromClients(t *testing.T) {
+	b := budget(t, 4096, nil)
+	b.SetPeers(5, 1)
+	before := b.ClientsMax()
+	b.SetPeers(5, 4)
+	require.Equal(t, before-5*2*3, b.ClientsMax())
+}
+
 func TestSharesFitAtEveryFill(t *testing.T) {
 	for _, total := range []int{256, 1024, 2000, 20000, 65536} {
 		b := budget(t, total, nil)
-		b.SetPeers(2)
+		b.SetPeers(2, 1)
 		lent := disk.EvictedOpenFilesPerSlot * b.ReadHandlesMax()
 		for _, clients := range []int{0, 20, total / 10, b.ClientsMax()} {
 			b.SetClients(clients)

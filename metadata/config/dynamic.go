@@ -93,6 +93,14 @@ func (b *Broker) SetPoolSizes(l Layers) {
 	b.TierReaders = size("remote.log.reader.threads")
 }
 
+// ReplicaFetchersMax caps num.replica.fetchers, because every connection takes a descriptor and buffers at both ends.
+const ReplicaFetchersMax = 16
+
+// EffectiveReplicaFetchers returns over how many connections a follower spreads each leader's partitions.
+func EffectiveReplicaFetchers(l Layers) int {
+	return int(min(l.BrokerInt("num.replica.fetchers"), ReplicaFetchersMax))
+}
+
 // ValidateDynamicBroker validates a dynamic update of the keys in changed. l holds the configs after the update, which
 // applies to l.Cluster if allBrokers is true and otherwise to l.Broker. As in Kafka, unknown keys are accepted and any
 // key may be deleted.

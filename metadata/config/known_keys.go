@@ -20,9 +20,8 @@ group.streams.assignor.offload.enable BOOLEAN true cluster
 offsets.load.buffer.size INT 5242880
 `},
 	{
-		"a follower has one connection to each leader, which sends records as soon as it has any; the operating system sizes the buffers",
+		"a leader sends records to a follower as soon as it has any, and the operating system sizes the buffers",
 		`
-num.replica.fetchers INT 1 cluster 1
 replica.fetch.min.bytes INT 1
 replica.socket.receive.buffer.bytes INT 65536
 `,

@@ -7,11 +7,13 @@ import (
 	"strandline/broker/replicaquota"
 	"strandline/broker/replication"
 	"strandline/internal/cluster"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
 
 // startReplication starts the replication manager. It must run before the replicas start, because they report role
-// changes to it.
+// changes to it. It must also run before the broker registers: a follower that it has refused keeps to one connection
+// until it sees a new registration.
 func (n *Node) startReplication(context.Context) error {
 	b := n.cfg.Broker
 	if class := b.Static["replica.selector.class"]; class != "" && !b.RackAwareReads {
@@ -45,6 +47,7 @@ func (n *Node) startReplication(context.Context) error {
 			return n.replicas.CheckCopy(tp, c)
 		},
 		LowDirs:        func() []cluster.DirectoryID { return n.replicas.Space.LowDirs() },
+		Fetchers:       n.replicaFetchers,
 		PartitionBytes: b.ReplicaFetchBytes,
 		ResponseBytes:  b.ReplicaResponseBytes,
 		Wait:           b.ReplicaFetchWait,
@@ -63,6 +66,9 @@ func (n *Node) startReplication(context.Context) error {
 		if len(d.Brokers) > 0 {
 			n.replication.BrokersChanged()
 		}
+		if d.BrokerConfigsChanged() {
+			n.replication.FetchersChanged()
+		}
 	})
 	n.onClose("replication", func(ctx context.Context) error {
 		unsubscribe()
@@ -70,6 +76,16 @@ func (n *Node) startReplication(context.Context) error {
 		return nil
 	})
 	return nil
+}
+
+// replicaFetchers returns num.replica.fetchers as of the latest image.
+func (n *Node) replicaFetchers() int {
+	img := n.meta.Image()
+	return config.EffectiveReplicaFetchers(config.Layers{
+		Broker:  img.BrokerConfig(cluster.BrokerID(n.cfg.Broker.NodeID)),
+		Cluster: img.BrokerConfig(cluster.NoBroker),
+		Static:  n.cfg.Broker.Static,
+	})
 }
 
 func (n *Node) replicationSource(id cluster.BrokerID) (s replication.FetchSource) {

@@ -28,6 +28,10 @@ type conn struct {
 	peer *conn
 	// route is the same at both ends.
 	route route
+	// firstWrite is kept only at the dialling end.
+	dialling   bool
+	firstWrite []byte
+	deaf       bool // nothing reaches this end any more
 
 	inbox      []packet
 	inboxBytes int
@@ -42,7 +46,7 @@ type conn struct {
 // hears reports whether bytes of the peer reach this end now.
 func (c *conn) hears() bool {
 	from := c.peer.host
-	return !c.host.frozen && !from.frozen && !from.silent && !c.net.cut[link{from.name, c.host.name}] &&
+	return !c.deaf && !c.host.frozen && !from.frozen && !from.silent && !c.net.cut[link{from.name, c.host.name}] &&
 		!c.net.dropped[c.route]
 }
 
@@ -118,6 +122,9 @@ func (c *conn) Write(p []byte) (int, error) {
 			}
 			c.peer.inbox = append(c.peer.inbox, packet{bytes.Clone(p), c.arrival()})
 			c.peer.inboxBytes += len(p)
+			if c.dialling && c.firstWrite == nil {
+				c.firstWrite = bytes.Clone(p)
+			}
 			c.host.writes++
 			return len(p), nil
 		}

@@ -166,7 +166,7 @@ func (h *Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, opError("dial", syscall.ECONNREFUSED)
 	}
 	l := to.listeners[port]
-	c := &conn{net: n, host: h, addr: &net.TCPAddr{IP: h.ip, Port: n.ephemeralPort()}, route: way}
+	c := &conn{net: n, host: h, addr: &net.TCPAddr{IP: h.ip, Port: n.ephemeralPort()}, route: way, dialling: true}
 	c.peer = &conn{net: n, host: to, addr: l.addr, peer: c, route: way}
 	n.conns[c], n.conns[c.peer] = struct{}{}, struct{}{}
 	l.backlog = append(l.backlog, c.peer)

@@ -130,8 +130,7 @@ func (n *Net) Reset(a, b string) {
 	n.change(func() {
 		for c := range n.conns {
 			if l := (link{c.host.name, c.peer.host.name}); l == (link{a, b}) || l == (link{b, a}) {
-				c.inbox, c.inboxBytes = nil, 0
-				c.hangUp(errReset, time.Now())
+				c.reset()
 			}
 		}
 	})

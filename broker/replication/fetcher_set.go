@@ -1,0 +1,99 @@
+package replication
+
+import (
+	"sync/atomic"
+)
+
+// fetcherSet is the fetchers that copy from one registration of a leader, and what they count together.
+type fetcherSet struct {
+	source FetchSource
+	// backgroundBytes is the size of the records that the fetchers' background jobs hold.
+	backgroundBytes atomic.Int64
+
+	// The manager's lock guards the other fields.
+	fetchers map[share]*fetcher // those that have followers
+	shares   uint8              // over how many connections the leader's partitions are spread
+	// refusesShares says that the leader serves only one connection, as releases before 0.14 do.
+	refusesShares bool
+	warned        bool // the log says that this leader cannot be reached, and not yet that it can again
+}
+
+// FetchersChanged is called when Config.Fetchers may return another number.
+func (m *Manager) FetchersChanged() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, set := range m.leaders {
+		m.spreadLocked(set)
+	}
+}
+
+// useOneConnection is called when a leader refuses the stream of a share. A leader that is still starting refuses it
+// too. That one registers afterwards, and so gets a new set.
+func (m *Manager) useOneConnection(set *fetcherSet) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	set.refusesShares = true
+	m.spreadLocked(set)
+}
+
+// spreadLocked gives a set the number of shares that it should have. If that is a new number, all its connections
+// close, because every share changes (R8).
+func (m *Manager) spreadLocked(set *fetcherSet) {
+	shares := uint8(m.cfg.Fetchers())
+	if set.refusesShares {
+		shares = 1
+	}
+	if shares == set.shares {
+		return
+	}
+	set.shares = shares
+	for _, f := range set.fetchers {
+		f.cancel() // and with it the fetcher's followers
+	}
+	clear(set.fetchers)
+	for _, p := range m.followers {
+		if p.fetcher.set == set {
+			m.followLocked(p.replica, set.source.Node, p.epoch, p.applyLock)
+		}
+	}
+}
+
+// reportFailure logs that a fetcher's connection keeps failing, unless such a warning is recent.
+func (f *fetcher) reportFailure(err error) {
+	m := f.m
+	f.failing.Store(true)
+	if !f.retry.worthLogging() || !m.warnings.Allow("link", repeatWarningEvery) {
+		return
+	}
+	m.mu.Lock()
+	f.set.warned = true
+	m.mu.Unlock()
+	m.cfg.Logger.Warn(
+		"cannot fetch from a leader; check that it runs and that this broker can reach its inter-broker listener; "+
+			"`strandline cluster status` lists all replicas that are behind",
+		"leader", f.set.source.Node, "address", f.set.source.Address, "error", err)
+}
+
+// reportSuccess takes the warning of reportFailure back, once every connection to the leader works.
+func (f *fetcher) reportSuccess() {
+	if !f.failing.Swap(false) {
+		return
+	}
+	f.m.mu.Lock()
+	recovered := f.set.warned && !f.set.anyFailing()
+	f.set.warned = f.set.warned && !recovered
+	f.m.mu.Unlock()
+	if recovered {
+		f.m.cfg.Logger.Info("fetching from the leader again", "leader", f.set.source.Node)
+	}
+}
+
+// anyFailing needs the manager's lock.
+func (s *fetcherSet) anyFailing() bool {
+	for _, f := range s.fetchers {
+		if f.failing.Load() {
+			return true
+		}
+	}
+	return false
+}
