@@ -59,6 +59,7 @@ var usedWhileParsing = map[string]string{
 	"remote.log.manager.copy.max.bytes.per.second":  "config.EffectiveTierRates passes it to the archiver",
 	"remote.log.manager.fetch.max.bytes.per.second": "config.EffectiveTierRates passes it to the request handler",
 
+	"num.replica.fetchers":                           "config.EffectiveReplicaFetchers passes it to broker/replication",
 	"leader.replication.throttled.rate":              "config.EffectiveThrottles passes it to broker/replicaquota",
 	"follower.replication.throttled.rate":            "config.EffectiveThrottles passes it to broker/replicaquota",
 	"replica.alter.log.dirs.io.max.bytes.per.second": "config.EffectiveThrottles passes it to broker/replicaquota",

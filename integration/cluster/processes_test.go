@@ -174,7 +174,7 @@ func (p *processes) Supports(kind chaos.Kind) bool {
 	switch kind {
 	case chaos.FailDisk, chaos.FillDisk:
 		return len(p.disks) > 0
-	case chaos.PowerLoss, chaos.ClockJump, chaos.Reset, chaos.Refuse,
+	case chaos.PowerLoss, chaos.ClockJump, chaos.Reset, chaos.BreakFetch, chaos.Refuse,
 		chaos.DropControllerPort, chaos.DropBrokerPort, chaos.HangDisk, chaos.SlowDisk:
 		return false
 	default:

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/sim"
 	"strandline/tiering/objstore"
 )
@@ -98,6 +99,9 @@ func (w *world) shape(nodes int32, store objstore.Store) sim.Plain {
 			f.configure(w, file)
 		}
 	})
+	if chaos.HasSeveralFetchers(w.seed) {
+		file["num.replica.fetchers"] = "3"
+	}
 	w.file = file
 	w.note("a cluster of %d with %v", nodes, file)
 	return sim.Plain{

@@ -83,6 +83,9 @@ const (
 // Reset breaks a node's open connections, once.
 const Reset Kind = "reset"
 
+// BreakFetch breaks one of the connections on which a node follows a leader. An end may notice only at its timeout.
+const BreakFetch Kind = "break-fetch"
+
 // Disk names some of a machine's storage.
 type Disk string
 

@@ -16,6 +16,7 @@ import (
 // NewCutPlan returns the plan of a seed for RunCuts. Every third seed has a lone broker.
 func NewCutPlan(seed uint64) Plan {
 	p := Plan{Seed: seed, Nodes: 3, Voters: 3, Cuts: true, Transactions: true, Episodes: 4, RecoveryTimeout: time.Minute}
+	p.SeveralFetchers = HasSeveralFetchers(seed)
 	if seed%3 == 0 {
 		p.Nodes, p.Voters = 1, 1
 	}

@@ -117,6 +117,7 @@ func (e episode) around(kind Kind, node int32, amount time.Duration) {
 
 // pause waits a moment, or about as long as an election or a session takes.
 func (e episode) pause() {
+	e.breakFetches()
 	time.Sleep(upTo(e.rng, pick(e.rng, 20*time.Millisecond, sessionTimeout/2, 3*sessionTimeout/2)))
 }
 

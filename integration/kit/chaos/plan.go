@@ -49,6 +49,8 @@ type Plan struct {
 	Mirrored bool
 	// Moves starts only the voters. Its episodes add the others, rebalance and drain.
 	Moves bool
+	// SeveralFetchers raises and changes num.replica.fetchers, and breaks single connections of followers.
+	SeveralFetchers bool
 	// SteadyClocks rules out clock jumps, so that waits can be checked.
 	SteadyClocks bool
 	// Episodes is the number of rounds of faults, of about four seconds each.
@@ -72,6 +74,7 @@ func NewPlan(seed uint64) Plan {
 	p.Grows, p.Flushed, p.Recreates = r.IntN(6) == 0, r.IntN(4) == 0, r.IntN(6) == 0
 	p.Blackouts = !p.Flushed && r.IntN(5) == 0
 	p.Transactions = r.IntN(5) > 0
+	p.SeveralFetchers = HasSeveralFetchers(seed)
 	return p
 }
 
@@ -113,6 +116,9 @@ func (p Plan) Settings() map[string]string {
 	}
 	if p.Cuts { // the coordinator must remember outcomes through a restart
 		delete(settings, "transactional.id.expiration.ms")
+	}
+	if p.SeveralFetchers {
+		settings[fetchersKey] = "3"
 	}
 	if p.freezes() {
 		settings["remote.recovery.window.ms"] = "3600000"

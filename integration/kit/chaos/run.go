@@ -155,6 +155,7 @@ func (r *run) underLoad() {
 	r.startWorkload(ctx)
 	r.startQueues(ctx)
 	r.startShortLived(ctx)
+	r.startChangingFetchers(ctx)
 	if r.awaitWrites() && r.plan.Grows {
 		r.grow()
 	}

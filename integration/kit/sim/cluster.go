@@ -50,6 +50,7 @@ type Cluster struct {
 	history  *history.Recorder
 	log      io.Writer
 	rng      *rand.Rand
+	breaks   *rand.Rand // for breakFetch
 	net      *memnet.Net
 	store    objstore.Store
 	logDirs  []string
@@ -90,6 +91,7 @@ func newCluster(plan chaos.Plan, recorder *history.Recorder, log io.Writer, stor
 		history: recorder,
 		log:     log,
 		rng:     rand.New(rand.NewPCG(plan.Seed, 1)),
+		breaks:  rand.New(rand.NewPCG(plan.Seed, 2)),
 		net:     memnet.New(),
 		store:   store,
 	}
@@ -219,6 +221,8 @@ func (c *Cluster) Inject(f chaos.Fault) {
 		for _, other := range c.machines {
 			c.net.Reset(host, c.hostOf(other.id))
 		}
+	case chaos.BreakFetch:
+		breakFetch(c.net, host, c.breaks)
 	case chaos.Refuse:
 		c.net.Refuse(host, peer)
 	case chaos.DropControllerPort:
