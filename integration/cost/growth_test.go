@@ -40,7 +40,7 @@ const (
 // brokers, grows them to six, and then replaces one with an empty disk. The package's comment explains the figures.
 //
 //	make bench-growth
-//	make bench-growth TESTFLAGS='-growth.steady -growth.segment=1024 -growth.partitions=3 -growth.write=50'
+//	make bench-growth TESTFLAGS='-growth.steady -growth.segment=1024 -growth.partitions=2 -growth.write=35'
 func BenchmarkGrowAndReplace(b *testing.B) {
 	require.Zero(b, *growthRounds%2, "the small size runs half of -growth.rounds in each of two turns")
 	largeBytes := *growthSegmentMiB * mib
@@ -112,8 +112,9 @@ func cycleOf(segmentBytes int64) time.Duration {
 }
 
 func (g *growing) run(largeBytes int64, rounds int) {
-	// The partitions begin during the first cycle, and seal their first segments during the second.
-	kit.Pause(2 * cycleOf(g.segmentBytes))
+	// The partitions begin during the first cycle, and seal their first segments during the second. That wait is as long
+	// for both sizes, or the small one's first round would meet the removal of the previous cluster's files.
+	kit.Pause(cycleOf(g.segmentBytes) + cycleOf(largeBytes))
 	for range rounds {
 		g.steadyRound(cycleOf(largeBytes))
 	}
