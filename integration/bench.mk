@@ -16,7 +16,7 @@ bench-tier: ## the tier with a store as far away as S3, beside plain requests; L
 bench-uploads: ## the latency of writes beside uploads to MinIO over TLS, beside release 0.12, also with GOMAXPROCS=2; a quarter of an hour; needs make tools; LOAD=Small or LOAD=Large runs one load
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkWritesBesideUploads$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
-bench-growth: ## adding and replacing brokers under a steady load, with segments of two sizes and a distant store; eight minutes; integration/cost/growth_test.go has flags for other sizes
+bench-growth: ## adding and replacing brokers under a steady load, with segments of two sizes and a distant store; ten minutes; integration/cost/growth_test.go has flags for other sizes
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkGrowAndReplace$$' -benchtime 1x -timeout 90m $(TESTFLAGS)
 
 bench-idle: ## CPU, memory and store requests of 6,000 idle partitions, and busy ones, beside an earlier build; five minutes
