@@ -32,8 +32,8 @@ func LongMovesAdvice(e report.CopyEstimate) string {
 		"At %s/s, the moves take about %s; if the disks and the network allow, --rate %dMiB ends them within 10 min.",
 		units.Bytes(e.Rate), units.Millis(minutes*time.Minute.Milliseconds()), neededMiB)
 	if 2*e.LargeSegmentBytes > e.Bytes {
-		advice += fmt.Sprintf(" Most of the bytes are large segments that the tier lacks, so busy tiered topics copy "+
-			"less after `strandline topic alter TOPIC --config segment.bytes=%dMiB`.", SmallSegmentBytes>>20)
+		advice += fmt.Sprintf(" Most of the bytes are records that the tier lacks. After `strandline tier flush`, moves "+
+			"that have not begun copy less. For later moves, give busy topics segment.bytes=%dMiB.", SmallSegmentBytes>>20)
 	}
 	return advice
 }

@@ -13,8 +13,8 @@ func TestLongMovesAdvice(t *testing.T) {
 		mib, gib = 1 << 20, 1 << 30
 		faster   = "At 50 MiB/s, the moves take about 26 min; " +
 			"if the disks and the network allow, --rate 128MiB ends them within 10 min."
-		smaller = " Most of the bytes are large segments that the tier lacks, so busy tiered topics copy less after " +
-			"`strandline topic alter TOPIC --config segment.bytes=128MiB`."
+		smaller = " Most of the bytes are records that the tier lacks. After `strandline tier flush`, moves that have " +
+			"not begun copy less. For later moves, give busy topics segment.bytes=128MiB."
 	)
 	for name, c := range map[string]struct {
 		rate, busiest, large int64

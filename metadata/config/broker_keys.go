@@ -82,8 +82,9 @@ func brokerKeys() []Key {
 		defineKey("log.flush.start.offset.checkpoint.interval.ms", Int, "60000", atLeast(0),
 			"How often log start offsets are saved. 0 turns the periodic save off."),
 		clusterWide(defineKey("num.replica.fetchers", Int, "1", atLeast(1),
-			"Connections over which a follower spreads each leader's partitions. Each can use a core at both ends, "+
-				"and the memory of one response. Values above 16 count as 16. A leader of a release before 0.14 gets one.")),
+			"Most connections over which a follower spreads each leader's partitions, by a hash. "+
+				"Each can use a core at both ends, and the memory of one response. Values above 16 count as 16. "+
+				"A leader of a release before 0.14 gets one. The metric strandline_replication_connections counts them.")),
 		defineKey("replica.fetch.max.bytes", Int, "1048576", atLeast(0),
 			"Bytes that a follower fetches per partition and request. A larger batch is still fetched."),
 		defineKey("replica.fetch.response.max.bytes", Int, "10485760", atLeast(0),

@@ -69,6 +69,8 @@ type drainResult struct {
 	Complete bool             `json:"complete"`
 	// Voters is the new controller.quorum.voters, if the node had a vote.
 	Voters string `json:"voters,omitempty"`
+	// Estimate covers the moves that had not begun. A broker of a release up to 0.13 gives none.
+	Estimate report.CopyEstimate `json:"estimate,omitzero"`
 }
 
 func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
@@ -76,10 +78,11 @@ func (m *moveCommand) drain(ctx context.Context, node report.Node) error {
 	if err := m.requestActionInto(ctx, report.DrainPath, &estimate); err != nil {
 		return err
 	}
-	if advice := ops.LongMovesAdvice(m.atOwnRate(estimate)); advice != "" && !m.JSON() {
+	estimate = m.atOwnRate(estimate)
+	if advice := ops.LongMovesAdvice(estimate); advice != "" && !m.JSON() {
 		fmt.Fprintln(output.Stdout, advice)
 	}
-	result := drainResult{Node: node.ID, Replicas: node.Replicas}
+	result := drainResult{Node: node.ID, Replicas: node.Replicas, Estimate: estimate}
 	if m.noWait {
 		goal := "its machine may go"
 		if node.StaysAsController() {

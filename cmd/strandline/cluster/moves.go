@@ -81,9 +81,10 @@ func (m *moveCommand) readFlags(cmd *cobra.Command) error {
 	return err
 }
 
-// atOwnRate returns a broker's estimate with the command's --rate, if it has one.
+// atOwnRate returns a broker's estimate with the command's --rate, if it has one. An older broker gives no
+// estimate, and a rate alone would make that look like moves that take no time.
 func (m *moveCommand) atOwnRate(e report.CopyEstimate) report.CopyEstimate {
-	if m.query.Has("rate") {
+	if m.query.Has("rate") && e != (report.CopyEstimate{}) {
 		e.Rate = m.bytesPerSecond
 	}
 	return e

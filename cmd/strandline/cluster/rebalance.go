@@ -32,7 +32,8 @@ func newRebalance(c *client.Flags) *cobra.Command {
 			"offline or below min ISR, and brokers that are down, drained or cordoned. A running rebalance goes\n" +
 			"on without a broker that has been down for 30 s. A move that does not fit on a disk is left out.\n\n" +
 			byLoadHelp + waitHelp +
-			"\nThe plan has moves and bytes. A move's reason is drain, racks, disk, traffic, topic, brokers or leaders.",
+			"\nThe plan has moves and bytes. A move's reason is drain, racks, disk, traffic, topic, brokers or leaders.\n" +
+			"In its estimate, busiestBrokerBytes divided by bytesPerSecond gives the seconds that the moves take.",
 		Example: "  strandline cluster rebalance\n  strandline cluster rebalance --execute --rate 20MiB\n" +
 			"  strandline cluster rebalance --by load\n  strandline cluster rebalance --cancel",
 		RunE: func(cmd *cobra.Command, _ []string) error {
