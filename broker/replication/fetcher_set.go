@@ -9,13 +9,14 @@ type fetcherSet struct {
 	source FetchSource
 	// backgroundBytes is the size of the records that the fetchers' background jobs hold.
 	backgroundBytes atomic.Int64
+	// warned is set while the log says that this leader cannot be reached.
+	warned atomic.Bool
 
 	// The manager's lock guards the other fields.
 	fetchers map[share]*fetcher // those that have followers
 	shares   uint8              // over how many connections the leader's partitions are spread
 	// refusesShares says that the leader serves only one connection, as releases before 0.14 do.
 	refusesShares bool
-	warned        bool // the log says that this leader cannot be reached, and not yet that it can again
 }
 
 // FetchersChanged is called when Config.Fetchers may return another number.
@@ -65,9 +66,7 @@ func (f *fetcher) reportFailure(err error) {
 	if !f.retry.worthLogging() || !m.warnings.Allow("link", repeatWarningEvery) {
 		return
 	}
-	m.mu.Lock()
-	f.set.warned = true
-	m.mu.Unlock()
+	f.set.warned.Store(true)
 	m.cfg.Logger.Warn(
 		"cannot fetch from a leader; check that it runs and that this broker can reach its inter-broker listener; "+
 			"`strandline cluster status` lists all replicas that are behind",
@@ -76,21 +75,16 @@ func (f *fetcher) reportFailure(err error) {
 
 // reportSuccess takes the warning of reportFailure back, once every connection to the leader works.
 func (f *fetcher) reportSuccess() {
-	if !f.failing.Swap(false) {
-		return
-	}
-	f.m.mu.Lock()
-	recovered := f.set.warned && !f.set.anyFailing()
-	f.set.warned = f.set.warned && !recovered
-	f.m.mu.Unlock()
-	if recovered {
+	f.failing.Store(false)
+	if f.set.warned.Load() && !f.m.anyFailing(f.set) && f.set.warned.Swap(false) {
 		f.m.cfg.Logger.Info("fetching from the leader again", "leader", f.set.source.Node)
 	}
 }
 
-// anyFailing needs the manager's lock.
-func (s *fetcherSet) anyFailing() bool {
-	for _, f := range s.fetchers {
+func (m *Manager) anyFailing(set *fetcherSet) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, f := range set.fetchers {
 		if f.failing.Load() {
 			return true
 		}

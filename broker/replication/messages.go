@@ -208,6 +208,7 @@ func decodeResponse(frame []byte, correlation int32, resp *kmsg.FetchResponse) e
 	if len(frame) < headerBytes || int32(binary.BigEndian.Uint32(frame)) != correlation {
 		return errors.New("the response does not match the request")
 	}
+	clear(resp.Topics) // their records would keep a buffer alive that the connection has given up
 	*resp = kmsg.FetchResponse{Version: fetchVersion, Topics: resp.Topics[:0]}
 	if err := resp.ReadFrom(frame[headerBytes:]); err != nil {
 		return err

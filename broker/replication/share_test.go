@@ -5,11 +5,13 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -322,20 +324,30 @@ func TestAConnectionGivesUpTheBufferOfItsCatchingUp(t *testing.T) {
 	simulate(t, nil, func(w *world) {
 		w.settings = map[string]string{"max.message.bytes": "9000000"}
 		leader, follower := w.pair(0, nil)
-		size := func() int {
+		otherTopic, _ := w.pair(1, nil)
+		buffer := func() weak.Pointer[byte] {
 			synctest.Wait()
 			defer w.two.host.Traffic() // takes the network's lock, which orders the read before the loop's next write
-			return cap(w.two.leaders[1].fetchers[everything].link.buf.B)
+			return weak.Make(&w.two.leaders[1].fetchers[everything].link.buf.B[:1][0])
 		}
+		w.net.Refuse("one", "two") // so that one response has both topics
+		leader.write(2_500_000)
+		otherTopic.write(2_500_000)
+		w.net.RepairAll()
+		pass(time.Second)
+		large := buffer()
 		for range 3 {
-			leader.write(5_000_000)
+			leader.write(3_000_000)
 			for range smallFramesToShrink / 2 {
 				leader.write(10)
 			}
-			require.Greater(w, size(), 5_000_000, "large responses are frequent")
+			require.Same(w, large.Value(), buffer().Value(), "large responses are frequent")
 		}
+
 		pass(time.Minute)
-		require.Less(w, size(), 100_000)
+		runtime.GC()
+		runtime.GC() // a pool keeps its entries through one collection
+		require.Nil(w, large.Value(), "the buffer is collected")
 		leader.write(5_000_000)
 		pass(time.Second)
 		w.same(leader, follower)
