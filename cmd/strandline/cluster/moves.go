@@ -81,10 +81,13 @@ func (m *moveCommand) readFlags(cmd *cobra.Command) error {
 	return err
 }
 
-// atOwnRate returns a broker's estimate with the command's --rate, if it has one. An older broker gives no
-// estimate, and a rate alone would make that look like moves that take no time.
+// atOwnRate returns a broker's estimate with the command's --rate, if it has one. An estimate without bytes stays
+// empty. It may be from an older broker, and must not look like moves that take no time.
 func (m *moveCommand) atOwnRate(e report.CopyEstimate) report.CopyEstimate {
-	if m.query.Has("rate") && e != (report.CopyEstimate{}) {
+	if e.Bytes == 0 {
+		return report.CopyEstimate{}
+	}
+	if m.query.Has("rate") {
 		e.Rate = m.bytesPerSecond
 	}
 	return e
