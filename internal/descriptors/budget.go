@@ -23,6 +23,9 @@ const (
 	replicasPerDescriptor = 8
 	// transientFiles is the descriptors set aside for briefly opened files, such as indexes and snapshots.
 	transientFiles = 64
+	// descriptorsPerFetcher is what each fetcher after the first adds for a peer: a connection to it, and probably one
+	// from it.
+	descriptorsPerFetcher = 2
 )
 
 // Budget divides the process's file descriptors among logs, clients and other nodes. It is safe for concurrent use.
@@ -61,8 +64,11 @@ func (b *Budget) ReplicaLimit() int {
 }
 
 func (b *Budget) availableForLogsAndClients() int {
-	return b.total - b.reserve - min(idleNodeDescriptors+int(b.peerSockets.Load()), b.total/4)
+	return b.total - b.reserve - min(idleNodeDescriptors+int(b.peerSockets.Load()), b.nodeShareMax())
 }
+
+// nodeShareMax bounds the descriptors that are set aside for the node itself and its peers.
+func (b *Budget) nodeShareMax() int { return b.total / 4 }
 
 // guaranteedSockets returns how many sockets each kind of listener may hold even if only reserved descriptors are left.
 func (b *Budget) guaranteedSockets() int { return b.reserve / 4 }
@@ -70,10 +76,15 @@ func (b *Budget) guaranteedSockets() int { return b.reserve / 4 }
 // exhausted reports whether only the reserved file descriptors are left.
 func (b *Budget) exhausted() bool { return b.lowestFree() >= b.total-b.reserve }
 
-// SetPeers records the number of other nodes in the cluster, and num.replica.fetchers. Each fetcher after the first
-// adds a connection to every peer, and probably one from it.
+// FetchersMax returns the highest num.replica.fetchers whose connections take no descriptors from logs and clients.
+func (b *Budget) FetchersMax(peers int) int {
+	spare := b.nodeShareMax() - idleNodeDescriptors - peers*idleDescriptorsPerPeer
+	return 1 + max(spare, 0)/(max(peers, 1)*descriptorsPerFetcher)
+}
+
+// SetPeers records the number of other nodes in the cluster, and num.replica.fetchers.
 func (b *Budget) SetPeers(n, fetchers int) {
-	b.peerSockets.Store(int64(n * (idleDescriptorsPerPeer + 2*(fetchers-1))))
+	b.peerSockets.Store(int64(n * (idleDescriptorsPerPeer + descriptorsPerFetcher*(fetchers-1))))
 }
 
 // SetClients records the number of open client connections.

@@ -44,6 +44,12 @@ func TestFurtherFetchersTakeDescriptorsFromClients(t *testing.T) {
 	require.Equal(t, before-5*2*3, b.ClientsMax())
 }
 
+func TestFewDescriptorsAllowFewFetchers(t *testing.T) {
+	for _, c := range []struct{ total, peers, want int }{{256, 2, 1}, {1024, 5, 11}, {1024, 9, 1}, {1024, 0, 113}} {
+		require.Equal(t, c.want, budget(t, c.total, nil).FetchersMax(c.peers), c)
+	}
+}
+
 func TestSharesFitAtEveryFill(t *testing.T) {
 	for _, total := range []int{256, 1024, 2000, 20000, 65536} {
 		b := budget(t, total, nil)

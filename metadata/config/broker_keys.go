@@ -84,6 +84,7 @@ func brokerKeys() []Key {
 		clusterWide(defineKey("num.replica.fetchers", Int, "1", atLeast(1),
 			"Most connections over which a follower spreads each leader's partitions, by a hash. "+
 				"Each can use a core at both ends, and the memory of one response. Values above 16 count as 16. "+
+				"A broker with few file descriptors uses fewer. "+
 				"A leader of a release before 0.14 gets one. The metric strandline_replication_connections counts them.")),
 		defineKey("replica.fetch.max.bytes", Int, "1048576", atLeast(0),
 			"Bytes that a follower fetches per partition and request. A larger batch is still fetched."),

@@ -9,7 +9,7 @@ import (
 // reservePeerDescriptors reserves file descriptors for connections to the other nodes. It runs before the logs are
 // opened.
 func (n *Node) reservePeerDescriptors(context.Context) error {
-	count := func() { n.descriptors.SetPeers(max(len(n.meta.Image().Nodes())-1, 0), n.replicaFetchers()) }
+	count := func() { n.descriptors.SetPeers(n.peerCount(), n.replicaFetchers()) }
 	unsubscribe := n.meta.Subscribe(func(*image.Image, *image.Delta) { count() })
 	count()
 	n.onClose("count of peers", func(context.Context) error {
@@ -18,3 +18,5 @@ func (n *Node) reservePeerDescriptors(context.Context) error {
 	})
 	return nil
 }
+
+func (n *Node) peerCount() int { return max(len(n.meta.Image().Nodes())-1, 0) }

@@ -66,7 +66,7 @@ func (n *Node) startReplication(context.Context) error {
 		if len(d.Brokers) > 0 {
 			n.replication.BrokersChanged()
 		}
-		if d.BrokerConfigsChanged() {
+		if len(d.Brokers) > 0 || d.BrokerConfigsChanged() {
 			n.replication.FetchersChanged()
 		}
 	})
@@ -78,14 +78,15 @@ func (n *Node) startReplication(context.Context) error {
 	return nil
 }
 
-// replicaFetchers returns num.replica.fetchers as of the latest image.
+// replicaFetchers returns num.replica.fetchers as of the latest image, or as many as the file descriptors allow.
 func (n *Node) replicaFetchers() int {
 	img := n.meta.Image()
-	return config.EffectiveReplicaFetchers(config.Layers{
+	wanted := config.EffectiveReplicaFetchers(config.Layers{
 		Broker:  img.BrokerConfig(cluster.BrokerID(n.cfg.Broker.NodeID)),
 		Cluster: img.BrokerConfig(cluster.NoBroker),
 		Static:  n.cfg.Broker.Static,
 	})
+	return min(wanted, n.descriptors.FetchersMax(n.peerCount()))
 }
 
 func (n *Node) replicationSource(id cluster.BrokerID) (s replication.FetchSource) {
