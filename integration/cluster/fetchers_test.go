@@ -17,7 +17,10 @@ import (
 // release 0.13 ignores. That release would end each of a follower's connections when the next one opens.
 func TestSeveralFetchersThroughAnUpgradeAndARollback(t *testing.T) {
 	const fetchers, partitions = 4, 32
-	previous, _ := kit.EarlierBuild(t, kit.Releases[9])
+	previous, found := kit.EarlierBuild(t, kit.Releases[9])
+	if !found {
+		t.Skip("this checkout lacks release 0.13; run git fetch --unshallow")
+	}
 	t.Parallel()
 	c := kit.NewCluster(t, 3, map[string]string{
 		"num.replica.fetchers":                    fmt.Sprint(fetchers),
