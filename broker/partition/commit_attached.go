@@ -18,7 +18,7 @@ func (c *committer) followCatalog() {
 	// Raise the offsets from the highest to the lowest, because readers load them in the opposite order (P1).
 	c.log.attached.end.Store(int64(end))
 	c.mu.end = end
-	c.highWatermark.Store(max(c.highWatermark.Load(), int64(start)))
+	c.raiseWatermarksLocked(start)
 	c.advanceWatermarksLocked(c.role.Load())
 	c.log.attached.start.Store(int64(start))
 	for i := range c.mu.sync.followers {

@@ -5,12 +5,18 @@ import (
 	"strandline/internal/cluster"
 )
 
+// watermarks are the high watermark and the last stable offset of one moment. They are published together, because
+// a client takes any distance between them for an open transaction.
+type watermarks struct {
+	high, stable cluster.Offset
+}
+
 // HighWatermark returns the offset after the last committed record. Consumers may read only below it.
-func (c *committer) HighWatermark() cluster.Offset { return cluster.Offset(c.highWatermark.Load()) }
+func (c *committer) HighWatermark() cluster.Offset { return c.marks.Load().high }
 
 // LastStableOffset returns the exclusive bound below which every transaction is
 // decided.
-func (c *committer) LastStableOffset() cluster.Offset { return cluster.Offset(c.lastStable.Load()) }
+func (c *committer) LastStableOffset() cluster.Offset { return c.marks.Load().stable }
 
 // readBounds is a snapshot of the offsets that one read uses. The offsets only rise and are loaded from lowest to
 // highest, so start <= stable <= highWatermark <= end holds without a lock (P1).
@@ -21,20 +27,13 @@ type readBounds struct {
 func (c *committer) bounds() readBounds {
 	var b readBounds
 	b.start = c.log.StartOffset()
-	b.stable = c.LastStableOffset()
+	marks := c.marks.Load()
+	b.stable, b.highWatermark = marks.stable, marks.high
 	// Reload the log start offset. DeleteRecords can push the last stable offset into an open transaction, and with the
 	// old start a reader would treat that transaction's deleted records as committed.
 	b.start = max(b.start, min(b.stable, max(cluster.Offset(c.nextStart.Load()), c.log.StartOffset())))
-	b.highWatermark = c.HighWatermark()
 	b.end = c.log.EndOffset()
 	return b
-}
-
-// consistentBounds is bounds with a last stable offset and a high watermark of the same moment.
-func (c *committer) consistentBounds() readBounds {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.bounds()
 }
 
 // visibleEnd is the exclusive bound of what the reader may see.

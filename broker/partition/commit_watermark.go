@@ -5,7 +5,7 @@ import "strandline/internal/cluster"
 // restoreHighWatermark sets the checkpointed high watermark, within the log's bounds. The replica is not shared yet.
 func (c *committer) restoreHighWatermark() {
 	mark := max(c.log.StartOffset(), min(c.cfg.HighWatermark, c.log.EndOffset()))
-	c.highWatermark.Store(int64(mark))
+	c.marks.Store(&watermarks{high: mark})
 }
 
 // advanceWatermarks raises the high watermark and the last stable offset as far as they
@@ -52,23 +52,19 @@ func (c *committer) advanceWatermarksLocked(r *role) {
 		leaderMark:    c.mu.leaderMark,
 	}
 	mark, stable := s.nextWatermarks(&c.mu.sync, &c.mu.txns)
-	// Store the high watermark before the last stable offset. bounds loads them without mu in the opposite order, and so
-	// never sees the last stable offset above the high watermark (P1).
-	if mark > s.highWatermark {
-		c.highWatermark.Store(int64(mark))
+	advanced := mark > s.highWatermark || stable > s.lastStable
+	if advanced {
+		c.marks.Store(&watermarks{high: mark, stable: stable})
 	}
-	if stable > s.lastStable {
-		c.lastStable.Store(int64(stable))
-		if s.lastStable < s.highWatermark && r.leading {
-			c.repeatUploadOfferLocked(s.lastStable, stable)
-		}
+	if stable > s.lastStable && s.lastStable < s.highWatermark && r.leading {
+		c.repeatUploadOfferLocked(s.lastStable, stable)
 	}
 	c.mu.flush.complete(s.flushed, nil)
 	c.mu.replicated.complete(mark, nil)
 	if s.belowMinISR && !c.mu.replicated.empty() {
 		c.mu.replicated.failAll(c.wrap(ErrNotEnoughReplicasAfterAppend, nil))
 	}
-	if mark > s.highWatermark || stable > s.lastStable {
+	if advanced {
 		wakeAll(c.mu.waiters)
 	}
 	c.cfg.OnChange()
@@ -79,8 +75,12 @@ func (c *committer) advanceWatermarksLocked(r *role) {
 func (c *committer) raiseWatermarks(to cluster.Offset) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.highWatermark.Store(max(c.highWatermark.Load(), int64(to)))
-	c.lastStable.Store(max(c.lastStable.Load(), int64(to)))
+	c.raiseWatermarksLocked(to)
+}
+
+func (c *committer) raiseWatermarksLocked(to cluster.Offset) {
+	was := c.marks.Load()
+	c.marks.Store(&watermarks{high: max(was.high, to), stable: max(was.stable, to)})
 }
 
 // raiseHighWatermark raises the high watermark to an offset below which all records are committed; writeMu is held.
@@ -88,7 +88,8 @@ func (c *committer) raiseWatermarks(to cluster.Offset) {
 func (c *committer) raiseHighWatermark(to cluster.Offset) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.highWatermark.Store(max(c.highWatermark.Load(), int64(to)))
+	was := c.marks.Load()
+	c.marks.Store(&watermarks{high: max(was.high, to), stable: was.stable})
 	c.refreshLogEndLocked(c.role.Load())
 }
 
@@ -99,6 +100,6 @@ func (c *committer) lowerWatermarks(to cluster.Offset) {
 	// Truncating a marker reopens its transaction, which may start at any earlier offset, so reset the last stable
 	// offset.
 	c.mu.cutting = true
-	c.lastStable.Store(min(c.lastStable.Load(), int64(to), int64(c.log.StartOffset())))
-	c.highWatermark.Store(min(c.highWatermark.Load(), int64(to)))
+	was := c.marks.Load()
+	c.marks.Store(&watermarks{high: min(was.high, to), stable: min(was.stable, to, c.log.StartOffset())})
 }

@@ -22,10 +22,8 @@ type committer struct {
 
 	offered atomic.Int64 // end of the sealed, flushed segments when OnOffer was last called
 
-	// These offsets are written under mu and read without a lock. Write highWatermark first and read lastStable first, so
-	// that readers never see lastStable above highWatermark (P1).
-	highWatermark atomic.Int64
-	lastStable    atomic.Int64
+	// marks is replaced under mu and read without a lock.
+	marks atomic.Pointer[watermarks]
 	// nextStart is the log start offset that is being published, or 0.
 	nextStart atomic.Int64
 
@@ -62,6 +60,7 @@ type committer struct {
 // init sets the committer up.
 func (c *committer) init(adoptLogStart func() error) {
 	c.adoptLogStart = adoptLogStart
+	c.marks.Store(&watermarks{})
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.mu.waiters = map[*Waiter]struct{}{}
 	c.mu.followerWaiters = map[*Waiter]struct{}{}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -82,8 +83,27 @@ func TestAReaderSeesTheNewLogStartWithTheRaisedLastStableOffset(t *testing.T) {
 		return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte(").raiseWatermarks("))
 	}, time.Minute, time.Millisecond)
 	require.Equal(t, readBounds{0, 0, 5, 5}, f.p.bounds())
-	f.p.lastStable.Store(3) // the first step
+	f.p.raiseWatermarksLocked(3) // the first step
 	require.Equal(t, readBounds{3, 3, 5, 5}, f.p.bounds(), "the open transaction's records below 3 are not readable")
+}
+
+func TestWithoutATransactionAReadGivesEqualWatermarks(t *testing.T) {
+	f := leadAlone(t, testSettings())
+	var appended atomic.Bool
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	defer appended.Store(true)
+	reads.Go(func() {
+		for !appended.Load() {
+			if b := f.p.bounds(); b.stable != b.highWatermark {
+				t.Errorf("last stable offset %d, high watermark %d", b.stable, b.highWatermark)
+				return
+			}
+		}
+	})
+	for range 5000 {
+		f.append(f.batch(1))
+	}
 }
 
 func TestASyncThatIsRequestedDuringAnotherIsNotForgotten(t *testing.T) {

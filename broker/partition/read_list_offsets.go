@@ -19,7 +19,7 @@ func (rd *reader) ListOffset(ctx context.Context, req ListOffsetRequest) (ListOf
 	if err != nil {
 		return noOffset, err
 	}
-	b := rd.consistentBounds()
+	b := rd.bounds()
 	bound := b.visibleEnd(req.Replica, req.ReadCommitted)
 	switch req.Timestamp {
 	case LatestTimestamp:
