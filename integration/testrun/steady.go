@@ -75,6 +75,11 @@ func parseSteady(args []string, out io.Writer) (s steadyRun, _ error) {
 		if err := flags.Parse(args); err != nil {
 			return s, err
 		}
+		if s.limit <= 0 {
+			err := fmt.Errorf("FOR=%s: want a positive time, such as 5m", s.limit)
+			fmt.Fprintln(out, err)
+			return s, err
+		}
 		if flags.NArg() == 0 {
 			return s, nil
 		}

@@ -54,6 +54,14 @@ func TestWhichTestsHaveChanged(t *testing.T) {
 	require.Len(t, tests, 5, "a new TestMain changes every test")
 }
 
+func TestSteadyRefusesATimeThatIsNotPositive(t *testing.T) {
+	for _, limit := range []string{"0", "-1m"} {
+		var out strings.Builder
+		require.Equal(t, 2, steadyMain([]string{"-for=" + limit}, &out))
+		require.Contains(t, out.String(), "want a positive time")
+	}
+}
+
 func TestTheTimeIsShared(t *testing.T) {
 	plan := repeats{runsMax: 100}
 	seconds := map[string]time.Duration{"Fast": 1, "Slow": 4, "A": 5, "B": 5, "C": 5, "D": 5}
