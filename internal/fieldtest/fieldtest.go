@@ -56,7 +56,7 @@ const listLength = 2
 
 func (f *filler) fill(v, shape reflect.Value, path string) {
 	if !v.CanSet() {
-		panic(fmt.Sprintf("fieldtest: %s is not exported", path))
+		panic(fmt.Sprintf("fieldtest: %s is not exported", strings.TrimSuffix(path, ".")))
 	}
 	switch {
 	case v.Kind() == reflect.Interface:
