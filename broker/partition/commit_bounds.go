@@ -18,8 +18,8 @@ func (c *committer) HighWatermark() cluster.Offset { return c.marks.Load().high 
 // decided.
 func (c *committer) LastStableOffset() cluster.Offset { return c.marks.Load().stable }
 
-// readBounds is a snapshot of the offsets that one read uses. The offsets only rise and are loaded from lowest to
-// highest, so start <= stable <= highWatermark <= end holds without a lock (P1).
+// readBounds is a snapshot of the offsets that one read uses. They are loaded from lowest to highest, and only a
+// truncation lowers them. Otherwise start <= stable <= highWatermark <= end holds without a lock (P1).
 type readBounds struct {
 	start, stable, highWatermark, end cluster.Offset
 }
