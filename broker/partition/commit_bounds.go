@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"sync"
+
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 )
@@ -11,15 +13,34 @@ type watermarks struct {
 	high, stable cluster.Offset
 }
 
+// sharedWatermarks publishes watermarks. It has its own lock, so a fetch does not wait for the committer's. An atomic
+// pointer would cost an allocation for each append.
+type sharedWatermarks struct {
+	marksMu sync.Mutex
+	current watermarks
+}
+
+func (s *sharedWatermarks) load() watermarks {
+	s.marksMu.Lock()
+	defer s.marksMu.Unlock()
+	return s.current
+}
+
+func (s *sharedWatermarks) store(w watermarks) {
+	s.marksMu.Lock()
+	defer s.marksMu.Unlock()
+	s.current = w
+}
+
 // HighWatermark returns the offset after the last committed record. Consumers may read only below it.
-func (c *committer) HighWatermark() cluster.Offset { return c.marks.Load().high }
+func (c *committer) HighWatermark() cluster.Offset { return c.marks.load().high }
 
 // LastStableOffset returns the exclusive bound below which every transaction is
 // decided.
-func (c *committer) LastStableOffset() cluster.Offset { return c.marks.Load().stable }
+func (c *committer) LastStableOffset() cluster.Offset { return c.marks.load().stable }
 
 // readBounds is a snapshot of the offsets that one read uses. They are loaded from lowest to highest, and only a
-// truncation lowers them. Otherwise start <= stable <= highWatermark <= end holds without a lock (P1).
+// truncation lowers them. Otherwise start <= stable <= highWatermark <= end holds without mu (P1).
 type readBounds struct {
 	start, stable, highWatermark, end cluster.Offset
 }
@@ -27,7 +48,7 @@ type readBounds struct {
 func (c *committer) bounds() readBounds {
 	var b readBounds
 	b.start = c.log.StartOffset()
-	marks := c.marks.Load()
+	marks := c.marks.load()
 	b.stable, b.highWatermark = marks.stable, marks.high
 	// Reload the log start offset. DeleteRecords can push the last stable offset into an open transaction, and with the
 	// old start a reader would treat that transaction's deleted records as committed.

@@ -5,7 +5,7 @@ import "strandline/internal/cluster"
 // restoreHighWatermark sets the checkpointed high watermark, within the log's bounds. The replica is not shared yet.
 func (c *committer) restoreHighWatermark() {
 	mark := max(c.log.StartOffset(), min(c.cfg.HighWatermark, c.log.EndOffset()))
-	c.marks.Store(&watermarks{high: mark})
+	c.marks.store(watermarks{high: mark})
 }
 
 // advanceWatermarks raises the high watermark and the last stable offset as far as they
@@ -38,14 +38,15 @@ func (c *committer) refreshLogEndLocked(r *role) {
 
 func (c *committer) advanceWatermarksLocked(r *role) {
 	settings := c.settings.Load()
+	was := c.marks.load()
 	s := commitState{
 		attached:      c.attached(),
 		leading:       r.leading,
 		belowMinISR:   r.leading && len(r.ISR) < r.minISR(settings),
 		onlySynced:    syncsEveryAppend(settings),
 		cutting:       c.mu.cutting,
-		highWatermark: c.HighWatermark(),
-		lastStable:    c.LastStableOffset(),
+		highWatermark: was.high,
+		lastStable:    was.stable,
 		start:         c.log.StartOffset(),
 		flushed:       c.log.FlushedOffset(),
 		end:           c.mu.end,
@@ -54,7 +55,7 @@ func (c *committer) advanceWatermarksLocked(r *role) {
 	mark, stable := s.nextWatermarks(&c.mu.sync, &c.mu.txns)
 	advanced := mark > s.highWatermark || stable > s.lastStable
 	if advanced {
-		c.marks.Store(&watermarks{high: mark, stable: stable})
+		c.marks.store(watermarks{high: mark, stable: stable})
 	}
 	if stable > s.lastStable && s.lastStable < s.highWatermark && r.leading {
 		c.repeatUploadOfferLocked(s.lastStable, stable)
@@ -79,8 +80,8 @@ func (c *committer) raiseWatermarks(to cluster.Offset) {
 }
 
 func (c *committer) raiseWatermarksLocked(to cluster.Offset) {
-	was := c.marks.Load()
-	c.marks.Store(&watermarks{high: max(was.high, to), stable: max(was.stable, to)})
+	was := c.marks.load()
+	c.marks.store(watermarks{high: max(was.high, to), stable: max(was.stable, to)})
 }
 
 // raiseHighWatermark raises the high watermark to an offset below which all records are committed; writeMu is held.
@@ -88,8 +89,8 @@ func (c *committer) raiseWatermarksLocked(to cluster.Offset) {
 func (c *committer) raiseHighWatermark(to cluster.Offset) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	was := c.marks.Load()
-	c.marks.Store(&watermarks{high: max(was.high, to), stable: was.stable})
+	was := c.marks.load()
+	c.marks.store(watermarks{high: max(was.high, to), stable: was.stable})
 	c.refreshLogEndLocked(c.role.Load())
 }
 
@@ -100,6 +101,6 @@ func (c *committer) lowerWatermarks(to cluster.Offset) {
 	// Truncating a marker reopens its transaction, which may start at any earlier offset, so reset the last stable
 	// offset.
 	c.mu.cutting = true
-	was := c.marks.Load()
-	c.marks.Store(&watermarks{high: min(was.high, to), stable: min(was.stable, to, c.log.StartOffset())})
+	was := c.marks.load()
+	c.marks.store(watermarks{high: min(was.high, to), stable: min(was.stable, to, c.log.StartOffset())})
 }

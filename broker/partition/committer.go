@@ -22,8 +22,8 @@ type committer struct {
 
 	offered atomic.Int64 // end of the sealed, flushed segments when OnOffer was last called
 
-	// marks is replaced under mu and read without a lock.
-	marks atomic.Pointer[watermarks]
+	// marks is written under mu and read without it.
+	marks sharedWatermarks
 	// nextStart is the log start offset that is being published, or 0.
 	nextStart atomic.Int64
 
@@ -60,7 +60,6 @@ type committer struct {
 // init sets the committer up.
 func (c *committer) init(adoptLogStart func() error) {
 	c.adoptLogStart = adoptLogStart
-	c.marks.Store(&watermarks{})
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.mu.waiters = map[*Waiter]struct{}{}
 	c.mu.followerWaiters = map[*Waiter]struct{}{}

@@ -40,6 +40,7 @@
 //	writeMu    Partition, MirrorWriter
 //	moving     Partition, reader, replica, swappableLog
 //	mu         committer
+//	marksMu    sharedWatermarks
 //
 // Each has one job:
 //
@@ -49,6 +50,7 @@
 //   - writeMu serialises appends, rolls, truncations and role changes. It is held during the file write.
 //   - moving is shared by those who read or sync files. A move or a truncation takes it alone.
 //   - mu guards the watermarks, the waiters and the pending acks. It is never held over I/O.
+//   - marksMu is held only to copy the two watermarks in or out.
 //
 // A consumer's read loads role, settings and offsets atomically, so it does not wait for an append.
 //
