@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -215,6 +216,37 @@ func TestHookSteps(t *testing.T) {
 	for _, step := range []string{StepAppend, StepRoll, StepLocalTrim, StepRecovery} {
 		require.Positive(t, seen[step], step)
 	}
+}
+
+func TestTheLastSegmentIsNotListedAsSealedDuringARoll(t *testing.T) {
+	cfg := config(disktest.NewCrash(1))
+	var onRoll func()
+	cfg.Hook = func(step string) {
+		if step == StepRoll && onRoll != nil {
+			onRoll()
+		}
+	}
+	l := openLog(t, cfg)
+	fill(t, l, 1)
+	old := l.active()
+
+	// With this lock held, the roll stops after it has sealed the old segment, and before it lists the new one.
+	onRoll = l.mu.Lock
+	rolled := make(chan error)
+	go func() {
+		_, err := l.Roll()
+		rolled <- err
+	}()
+	for !old.Info().Sealed {
+		runtime.Gosched()
+	}
+	during := l.Segments()
+	l.mu.Unlock()
+	require.NoError(t, <-rolled)
+
+	require.Len(t, during, 1)
+	require.False(t, during[0].Sealed, "Sealed refuses the last segment")
+	require.True(t, l.Segments()[0].Sealed)
 }
 
 func TestResidentIsWhatWasWrittenLast(t *testing.T) {

@@ -293,6 +293,8 @@ func (l *Log) Segments() []SegmentInfo {
 	for i, s := range segs {
 		out[i] = segmentInfoOf(s)
 	}
+	// A roll seals the active segment before it lists the next one. Until then, Sealed would refuse to open it.
+	out[len(out)-1].Sealed = false
 	return out
 }
 
