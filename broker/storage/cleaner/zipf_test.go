@@ -101,12 +101,13 @@ func TestManyKeys(t *testing.T) {
 		before>>20,
 		b.index.DiskBytes()>>20,
 	)
-	require.LessOrEqual(t, int64(result.KeysMax)*keyBytesMax, memory)
+	require.LessOrEqual(t, int64(result.KeysMax)*keyBytesMin, memory)
 	checkLatest(t, b, latest)
 }
 
-// keyBytesMax bounds the memory accounted to one key in a table.
-const keyBytesMax = 171
+// keyBytesMin is the least memory that a key accounts for. A table of 32-byte slots gets a quarter of the memory, and
+// is at most three quarters full.
+const keyBytesMin = 32 * 4 * 4 / 3
 
 func heapBytes() uint64 {
 	runtime.GC()
