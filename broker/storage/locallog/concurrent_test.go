@@ -238,7 +238,12 @@ func TestTheLastSegmentIsNotListedAsSealedDuringARoll(t *testing.T) {
 		rolled <- err
 	}()
 	for !old.Info().Sealed {
-		runtime.Gosched()
+		select {
+		case err := <-rolled:
+			t.Fatalf("the roll ended without sealing the segment: %v", err)
+		default:
+			runtime.Gosched()
+		}
 	}
 	during := l.Segments()
 	l.mu.Unlock()
