@@ -96,7 +96,7 @@ func CheckHealth(s *report.Cluster, command func(args string) string) *HealthPro
 		t.Remedy = strings.TrimSpace(t.Remedy + " " + wait)
 		return t
 	}
-	t.Remedy = strings.TrimSpace(t.Remedy + " " + OfflineRemedy)
+	t.Remedy = strings.TrimSpace(t.Remedy + " " + OfflineRemedy(offline))
 	if args := ElectCommandArgs(offline); args != "" {
 		t.Remedy += fmt.Sprintf(" If none will, `%s` elects the longest survivor, and records beyond its end are lost.",
 			command(args))
@@ -104,7 +104,19 @@ func CheckHealth(s *report.Cluster, command func(args string) string) *HealthPro
 	return t
 }
 
-const OfflineRemedy = "An offline partition recovers by itself when a replica that was in sync returns with its disk."
+// OfflineRemedy says what the offline partitions wait for.
+func OfflineRemedy(offline []report.Partition) string {
+	const remedy = "An offline partition recovers by itself when a replica that was in sync returns with its disk."
+	for _, p := range offline {
+		for _, c := range p.Copies {
+			if c.Error == "" && slices.Contains(p.Adding, c.Broker) && !p.Electing {
+				return fmt.Sprintf("The copy of %s-%d on broker %d belongs to an unfinished move and may lack most records, "+
+					"so it is not elected automatically. %s", p.Topic, p.Partition, c.Broker, remedy)
+			}
+		}
+	}
+	return remedy
+}
 
 // WaitAdvice returns advice to wait for a comparison of logs or for starting brokers with replicas of offline
 // partitions, or to repair the source of a move. Otherwise it returns "". An unclean election meanwhile could lose

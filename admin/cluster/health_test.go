@@ -192,7 +192,23 @@ func TestAnUnfinishedCopyIsNotElectedWhileItsSourceRuns(t *testing.T) {
 		require.Equal(t, c.elect, strings.Contains(remedy, "cluster elect"), name)
 		require.Equal(t, !c.elect, strings.Contains(remedy, "the log of broker 1 first"), name)
 		if c.elect {
-			require.Contains(t, remedy, OfflineRemedy+" If none will", name)
+			require.Contains(t, remedy, OfflineRemedy(nil)+" If none will", name)
 		}
 	}
+}
+
+func TestOfflineRemedySaysWhyAMovesCopyIsNotElected(t *testing.T) {
+	const why = "The copy of t-0 on broker 2 belongs to an unfinished move"
+	offline := []report.Partition{{
+		Topic:  "t",
+		Leader: -1,
+		Adding: []cluster.BrokerID{2},
+		Copies: []report.SurvivingReplica{{Broker: 1, Error: "down"}, {Broker: 2, EndOffset: 5}},
+	}}
+	status := report.Cluster{Quorum: true, Partitions: offline, UnderReplicated: 1, Offline: 1}
+	remedy := CheckHealth(&status, func(args string) string { return args }).Remedy
+	require.Contains(t, remedy, why)
+	require.Contains(t, remedy, "cluster elect t --partition 0 --without 1")
+	offline[0].Adding = nil
+	require.NotContains(t, OfflineRemedy(offline), why)
 }

@@ -93,7 +93,7 @@ func (d *partitionDraft) elect() {
 	case len(elr) == 0 && d.isReplica(last) && d.electable(last) && !d.diskReplaced(last):
 		d.electLongestLog(last)
 	case d.uncleanAllowed():
-		d.electUnclean()
+		d.electUnclean(d.beforeUnfinishedCopies(d.uncleanCandidates()))
 	}
 }
 
@@ -129,14 +129,19 @@ func (d *partitionDraft) electPreferred() bool {
 	return ok
 }
 
-// electUnclean elects the running replica that was in sync most recently, and reports whether it found a leader. A
-// replica whose disk was replaced is considered only if every replica's disk was replaced.
-func (d *partitionDraft) electUnclean() bool {
+// uncleanCandidates lists the replicas for an unclean election, those that were in sync most recently first. A replica
+// whose disk was replaced is considered only if every replica's disk was replaced.
+func (d *partitionDraft) uncleanCandidates() []cluster.BrokerID {
 	all := union(d.ISR, d.outOfSync())
 	candidates := without(all, filter(all, d.diskReplaced))
 	if len(candidates) == 0 {
-		candidates = all
+		return all
 	}
+	return candidates
+}
+
+// electUnclean elects the first running candidate, and reports whether it found a leader.
+func (d *partitionDraft) electUnclean(candidates []cluster.BrokerID) bool {
 	at := slices.IndexFunc(candidates, d.electable)
 	if at >= 0 {
 		d.forceLeader(candidates[at])

@@ -43,7 +43,7 @@ func (d *partitionDraft) electOnRequest(kind request.ElectionKind, e request.Ele
 		return d.electRequestedReplica(e)
 	case kind == request.ElectPreferred && !d.electPreferred():
 		return request.Refuse(request.ErrPreferredUnavailable, "The preferred leader was not available.")
-	case kind == request.ElectUnclean && !d.electUnclean():
+	case kind == request.ElectUnclean && !d.electUnclean(d.uncleanCandidates()):
 		return request.Refuse(request.ErrNoEligibleLeader,
 			"No replica that still has its disk is running. Start one of the brokers %v.", d.Replicas)
 	}

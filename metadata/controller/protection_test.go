@@ -248,6 +248,7 @@ func TestCancellingAMoveKeepsAProtectedTopicsRecords(t *testing.T) {
 	f.must(move(2, 3))
 	f.inSync(1, 2)
 	f.fence(1)
+	f.boot(1)
 	f.has("leader=2")
 	require.ErrorIs(t, f.ask(move()), request.ErrPolicyViolation)
 	require.NoError(t, f.alter(editT(protectionOff))[0])

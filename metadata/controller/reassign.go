@@ -76,10 +76,13 @@ func (d *partitionDraft) setReplicas(replicas []cluster.BrokerID) {
 	d.ISR = filter(d.ISR, d.isReplica)
 }
 
-// cancelReassignment restores the original replicas, unless only added replicas have the records.
+// cancelReassignment restores the original replicas, unless the records or the min ISR need the added ones.
 func (d *partitionDraft) cancelReassignment() error {
 	if !d.Reassigning() {
 		return request.Refuse(request.ErrNoReassignment, "No partition reassignment is in progress.")
+	}
+	if err := d.checkCancellationKeepsMinISR(); err != nil {
+		return err
 	}
 	holders := d.ISR
 	if len(holders) == 0 {

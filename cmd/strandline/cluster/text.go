@@ -87,7 +87,7 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	}
 	if len(offline) > 0 {
 		printSurvivingReplicas(w, offline)
-		fmt.Fprintln(w, "\n"+ops.OfflineRemedy)
+		fmt.Fprintln(w, "\n"+ops.OfflineRemedy(offline))
 		if wait := ops.WaitAdvice(s, offline); wait != "" {
 			fmt.Fprintln(w, wait)
 		} else if args := ops.ElectCommandArgs(offline); args != "" {
