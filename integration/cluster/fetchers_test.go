@@ -17,10 +17,9 @@ import (
 // release 0.13 ignores. That release would end each of a follower's connections when the next one opens.
 func TestSeveralFetchersThroughAnUpgradeAndARollback(t *testing.T) {
 	const fetchers, partitions = 4, 32
-	previous, found := kit.EarlierBuild(t, kit.Releases[9])
-	if !found {
-		t.Skip("this checkout lacks release 0.13; run git fetch --unshallow")
-	}
+	const release013 = "04068c83"
+	kit.OnlyLong(t)
+	previous, _ := kit.EarlierBuild(t, release013)
 	t.Parallel()
 	c := kit.NewCluster(t, 3, map[string]string{
 		"num.replica.fetchers":                    fmt.Sprint(fetchers),

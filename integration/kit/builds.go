@@ -26,7 +26,7 @@ var Releases = map[int]string{
 	6: "eb7557c6",
 	7: "45cd591b",
 	8: "2c1a65fd",
-	9: "04068c83",
+	9: "afd6530b",
 }
 
 // earlierToolchain builds the earlier releases if the tests run on a later series of Go, which their libraries refuse.

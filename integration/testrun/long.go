@@ -23,7 +23,7 @@ var olderReleaseTests = table{
 	"integration/cluster": {
 		"TestUpgradeFromLevel2", "TestUpgradeFromLevel5", "TestUpgradeFromLevel6", "TestUpgradeFromLevel7",
 		"TestUpgradeFromLevel8", "TestUpgradeToCompactionInTheTier", "TestLostCompactedSegmentAfterUpgrade",
-		"TestSilenceThroughUpgradeAndRollback",
+		"TestSilenceThroughUpgradeAndRollback", "TestSeveralFetchersThroughAnUpgradeAndARollback",
 	},
 	"integration/recovery": {"TestUpgradeEndsTheWayBackForTheStore"},
 	"integration/samples":  {"TestOldBuildOpensTheDirectoriesUntilANodeJoins"},
