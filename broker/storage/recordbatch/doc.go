@@ -22,7 +22,7 @@
 //   - B4 Decompression never yields more bytes than it was allowed.
 //   - B5 A record that AppendFiltered keeps is the same record: offset,
 //     timestamp, key, value and headers, null told from empty.
-//   - B6 The memory that ValidateProduced uses depends neither on how far a batch
+//   - B6 The memory that ValidateProduced and Compare use depends neither on how far a batch
 //     expands nor on the number of callers.
 //
 // # Errors

@@ -49,13 +49,17 @@ func acquireWorkspace(slots chan struct{}) *workspace {
 }
 
 func (w *workspace) release(slots chan struct{}) {
+	w.returnToPool()
+	<-slots
+}
+
+func (w *workspace) returnToPool() {
 	if len(w.buf) > workspaceBytesMax {
 		w.buf = nil
 	}
 	w.deflated.Reset(nil)
 	w.lz4.rest, w.snappy.rest = nil, nil
 	workspaces.Put(w)
-	<-slots
 }
 
 // withDecompressedRecords calls use with a batch's records, decompressed to at most
