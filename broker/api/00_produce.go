@@ -27,7 +27,8 @@ import (
 // from the request's buffer. What is left waits in Complete, while the reader goes on. Responses still leave in order.
 //
 // Before it appends, the reader itself can wait for two things: for the transaction coordinator to verify partitions
-// (verifyTxn), and for the bytes that a full disk holds back to fall below their limit (waitWhileOverLimit).
+// (verifyTxn), and for the bytes that a full disk holds back to fall below their limit (waitWhileOverLimit). An append
+// that repeats sequence numbers also waits for a read of the stored batch (partition P27).
 //
 // Each batch takes one of four ways. The request is answered at once only if all of its batches take the first.
 //
@@ -40,7 +41,11 @@ import (
 //   - Forwarded. For a bucket topic, this broker validates the batch and gives it to the forwarder. That writes it to
 //     the store, and sends the leader a reference. There it becomes another produceState, with inbound set.
 //
-// Whichever way a batch takes, the connection's refusedBatches learns of its refusal at once.
+// No batch may overtake a refused one. Which guard sees to that depends on the batch:
+//
+//	has a producer id                        refusedBatches, which learns of a refusal at once, whatever the way
+//	has none, and meets a full disk          diskFullRefusalWindow
+//	can reach its leader by several routes   producerstate.UnknownProducers
 //
 // The request's buffer is reused once the reader goes on, so a state that waits first detaches from it. With acks=0
 // nothing waits. A failure then closes the connection, which is the only signal that such a client gets.
@@ -53,8 +58,8 @@ type produceState struct {
 	req         kmsg.ProduceRequest
 	resp        kmsg.ProduceResponse
 	pendingAcks []partitionAck
-	// firstBatches are the sources whose first batch this request has stored.
-	firstBatches []batchSource
+	// storedBatches are the batches of idempotent producers that wait for their acknowledgement.
+	storedBatches []storedBatch
 	// abandonedConn says that a producer of this request has since used a newer connection.
 	abandonedConn bool
 	failed        bool
@@ -92,7 +97,7 @@ func (p *produceState) returnToPool() {
 	}
 	clear(p.pendingAcks)
 	p.pendingAcks = p.pendingAcks[:0]
-	p.firstBatches = p.firstBatches[:0]
+	p.storedBatches = p.storedBatches[:0]
 	p.abandonedConn = false
 	p.failed = false
 	p.holding = false
@@ -310,11 +315,12 @@ func (p *produceState) appendToReplica(
 	topic *image.Topic, replica Partition, at partitionAck, transactional bool, req partition.AppendRequest,
 ) (_ PendingAck, diskFullErr error) {
 	h, result, records := p.h, p.partitionResult(at), req.Records
+	req.Connection = p.call.Number
+	// Under the newer protocol, the epoch fences a late batch. A forwarded one is judged by its arrival (forward B6).
+	req.AllowOlderConnection = !transactional || p.req.Version >= produceAddsPartitionsVersion || p.inbound != nil
 	if p.inbound != nil {
 		req.Forwarded = &p.inbound.batches[at.topic].Forwarded
-	}
-	if transactional && p.req.Version < produceAddsPartitionsVersion { // later, the epoch fences a late batch
-		req.Connection = p.call.Number
+		req.Route, req.Connection = p.inbound.origin.Route, p.inbound.origin.Connection
 	}
 	batch, sequenced := p.identifyBatch(at, records)
 	if sequenced {
@@ -337,7 +343,7 @@ func (p *produceState) appendToReplica(
 		return nil, nil
 	}
 	if sequenced {
-		p.noteStored(batch, res.FirstOfProducer, ack)
+		p.noteStored(at, batch, res.FirstOfProducer, ack)
 	}
 	if hosted, ok := replica.(HostedPartition); ok && !res.Duplicate {
 		hosted.Traffic().In.Add(int64(len(records)))

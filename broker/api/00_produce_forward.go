@@ -94,7 +94,7 @@ func (p *produceState) submitForward(ctx context.Context) (err error) {
 		return nil
 	}
 	if p.call.forwardStream == nil {
-		p.call.forwardStream = p.h.cfg.Forwarder.Open(ctx)
+		p.call.forwardStream = p.h.cfg.Forwarder.Open(ctx, p.call.Number)
 	}
 	w := forward.Write{Version: p.req.Version, Acks: p.req.Acks, Timeout: p.timeout(), Batches: p.outbound.batches}
 	if id := p.req.TransactionID; id != nil {
@@ -157,6 +157,7 @@ func (p *produceState) awaitForwardedResults(ctx context.Context) error {
 // batch is one topic entry of the request.
 type inboundProduce struct {
 	receiver cluster.BrokerID
+	origin   forward.Origin
 	batches  []forward.Batch
 }
 
@@ -189,7 +190,7 @@ func (s *forwardSession) Append(
 	p := &produceState{
 		h:       s.h,
 		call:    call{Conn: &s.conn, Request: wire.Request{Version: w.Version}},
-		inbound: &inboundProduce{receiver, w.Batches},
+		inbound: &inboundProduce{receiver, w.Origin, w.Batches},
 	}
 	p.req = kmsg.ProduceRequest{
 		Version:       w.Version,

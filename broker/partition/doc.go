@@ -62,6 +62,9 @@
 // One flusher while a sync is due, an early one included. One more while a follower
 // persists its leader's log start offset. Both end by themselves, and Close waits for them.
 //
+// One for each read of a batch whose sequence numbers a client repeats, up to comparisonReadsMax. On a hung disk it
+// outlives its append. It only reads, so Close does not wait for it.
+//
 // # Periodic duties
 //
 // The owner calls Sweep and CheckISR after Config.OnChange, and at the times that they
@@ -122,6 +125,8 @@
 //   - P25 A batch behind a refused one is appended only if the log's sequence numbers show that no batch of its
 //     producer or its transaction is missing.
 //   - P26 A batch with a Connection is not appended once its producer has been served here on a newer one.
+//   - P27 A batch is a duplicate only of a stored batch with the same records, or of one that the local log no longer
+//     has whole. A comparison holds no lock that an append needs, and never reads the tier.
 //
 // # Errors
 //

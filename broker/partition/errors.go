@@ -56,11 +56,11 @@ var (
 	ErrUnverified = errors.New("unverified transaction")
 	// ErrTxnChanged: the transaction given to EndHangingTxn has ended, or has more records. Nothing was appended.
 	ErrTxnChanged = errors.New("the transaction has changed")
-	// ErrSendAgain: a batch may have arrived out of order. Nothing was appended.
+	// ErrSendAgain: a batch may have arrived out of order, or could not be compared with a stored one. Nothing was appended.
 	ErrSendAgain = producerstate.ErrSendAgain
 	// ErrAbandonedConnection is ErrSendAgain for a batch whose producer has since used a newer connection.
 	ErrAbandonedConnection = producerstate.ErrAbandonedConnection
-	// ErrSequenceReused: a transactional batch has the sequence of a transaction that has ended.
+	// ErrSequenceReused: a transactional batch has the sequence of an ended transaction, or of other records.
 	ErrSequenceReused = producerstate.ErrSequenceReused
 	// ErrCoordinatorFenced: a marker of a former transaction coordinator.
 	ErrCoordinatorFenced = errors.New("fenced transaction coordinator")

@@ -1,9 +1,11 @@
 package partition
 
 import (
+	"errors"
 	"time"
 
 	"strandline/broker/load"
+	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/metadata/config"
 )
@@ -13,7 +15,7 @@ import (
 //
 // Batches are validated before the write lock is taken, so appends from several connections validate in parallel.
 // Sequence checks, offset assignment and the write are serialised. A duplicate of one of the producer's recent batches
-// gets the original's offsets, and waits for the same acknowledgement.
+// gets the original's offsets, and waits for the same acknowledgement (P27).
 func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error) {
 	r, err := p.requireLeader(req.CurrentLeaderEpoch)
 	if err != nil {
@@ -35,16 +37,44 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 	}
 	req.Records = form.records
 	expired := p.findExpiredBatch(req, settings)
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
-	result, rolled, err := p.writeLocked(req, settings, correction)
+	result, ack, err := p.appendComparing(&req, settings, correction)
 	if err != nil {
 		return AppendResult{}, nil, err
 	}
-	result.FirstOfProducer = p.checks.noteServed(&req, result.BaseOffset)
 	result.Upgraded, result.Recompressed = form.upgraded, form.recompressed
 	result.Expired = expired
-	return result, p.afterAppend(req, result, rolled, settings), nil
+	return result, ack, nil
+}
+
+// appendComparing calls tryAppend until that needs no further comparison with a stored batch. Comparisons run between
+// the tries, so that a slow read holds up no other writer.
+func (p *Partition) appendComparing(
+	req *AppendRequest, settings *config.Topic, clockCorrection time.Duration,
+) (AppendResult, *PendingAck, error) {
+	for {
+		result, ack, err := p.tryAppend(req, settings, clockCorrection)
+		uncompared, ok := errors.AsType[*producerstate.UncomparedError](err)
+		if !ok {
+			return result, ack, err
+		}
+		if err := p.checks.compare(req, uncompared.BaseOffset); err != nil {
+			return AppendResult{}, nil, err
+		}
+	}
+}
+
+// tryAppend is the part of Append that holds writeMu.
+func (p *Partition) tryAppend(
+	req *AppendRequest, settings *config.Topic, clockCorrection time.Duration,
+) (AppendResult, *PendingAck, error) {
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
+	result, rolled, err := p.writeLocked(req, settings, clockCorrection)
+	if err != nil {
+		return AppendResult{}, nil, err
+	}
+	result.FirstOfProducer = p.checks.noteServed(req, result.BaseOffset)
+	return result, p.afterAppend(*req, result, rolled, settings), nil
 }
 
 // clockCorrection returns what to add to Config.Now to validate and stamp a client's records. By a slow clock, sound
@@ -59,7 +89,7 @@ func (rep *replica) clockCorrection(req AppendRequest) time.Duration {
 // writeLocked appends the request's batches to the log; writeMu is held. The boolean result reports whether the append
 // sealed a segment, which then needs a sync.
 func (p *Partition) writeLocked(
-	req AppendRequest, settings *config.Topic, clockCorrection time.Duration,
+	req *AppendRequest, settings *config.Topic, clockCorrection time.Duration,
 ) (AppendResult, bool, error) {
 	// Append checked the role before it took writeMu, and an election may have come since. This second check keeps a
 	// deposed leader from appending (P3).
@@ -69,7 +99,7 @@ func (p *Partition) writeLocked(
 	}
 	result := AppendResult{LogAppendTime: -1, LogStartOffset: p.log.StartOffset(), LeaderEpoch: r.LeaderEpoch}
 	stamp := settings.TimestampType == config.LogAppendTime && req.Origin == FromClient
-	verdict, err := p.checks.checkProducers(&req, settings)
+	verdict, err := p.checks.checkProducers(req, settings)
 	if err != nil {
 		return AppendResult{}, false, err
 	}
@@ -103,7 +133,7 @@ func (p *Partition) writeLocked(
 		p.cfg.OnChange() // the log may have rolled first
 		return AppendResult{}, false, p.handleLogError(err)
 	}
-	p.checks.endVerifications(&req)
+	p.checks.endVerifications(req)
 	p.traffic.Load.Add(load.Written, len(req.Records))
 	return result, info.Rolled, nil
 }

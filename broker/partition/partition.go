@@ -51,6 +51,7 @@ func New(cfg Config) *Partition {
 	p.committer.init(p.adoptLeaderLogStart)
 	p.refreshLogStart = p.RemoteAdvanced
 	p.checks.replica = &p.replica
+	p.checks.comparisonReads = make(chan struct{}, comparisonReadsMax)
 	p.checks.noteSettings(&cfg.Settings)
 	p.loadOffsets()
 	return p

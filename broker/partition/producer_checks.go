@@ -22,6 +22,8 @@ type producerChecks struct {
 	// topic is switched away from write.path=bucket, because batches may still be in flight.
 	newcomers  producerstate.UnknownProducers
 	everBucket atomic.Bool
+	// comparisonReads has an element for each read of a stored batch that is under way.
+	comparisonReads chan struct{}
 }
 
 // noteSettings must see each of the topic's settings before they apply. It needs no lock.
@@ -49,6 +51,9 @@ func (pc *producerChecks) checkProducers(
 		} else {
 			err = pc.log.Producers().CheckFromCoordinator(b)
 		}
+		if verdict.Duplicate || errors.Is(err, ErrSequenceReused) {
+			verdict, err = pc.checkRepeat(req, b)
+		}
 		if err == nil && req.Origin == FromClient && !verdict.Duplicate {
 			err = pc.checkOrder(req, b)
 		}
@@ -69,8 +74,8 @@ func (pc *producerChecks) checkOrder(req *AppendRequest, b recordbatch.Batch) er
 			return err
 		}
 	}
-	if req.Connection != 0 {
-		if err := pc.log.Producers().CheckConnection(b, req.Connection); err != nil {
+	if !req.AllowOlderConnection {
+		if err := pc.log.Producers().CheckConnection(b, req.connection()); err != nil {
 			return err
 		}
 	}
@@ -84,9 +89,7 @@ func (pc *producerChecks) noteServed(req *AppendRequest, base cluster.Offset) (f
 	if err != nil || req.Origin != FromClient || !b.HasProducerID() {
 		return false
 	}
-	if req.Connection != 0 {
-		pc.log.Producers().NoteConnection(b.ProducerID(), req.Connection)
-	}
+	pc.log.Producers().NoteConnection(b.ProducerID(), req.connection())
 	return pc.log.Producers().IsOldestBatch(b.ProducerID(), base)
 }
 
@@ -120,9 +123,9 @@ func (pc *producerChecks) commonPrefixEnd(a ArrivalPosition) cluster.Offset {
 
 // mapProducerStateError maps an error of broker/storage/producerstate to this package's errors.
 func (pc *producerChecks) mapProducerStateError(err error) error {
-	switch {
-	case err == nil:
-		return nil
+	switch _, uncompared := errors.AsType[*producerstate.UncomparedError](err); {
+	case err == nil, uncompared:
+		return err
 	case errors.Is(err, producerstate.ErrOutOfOrderSequence):
 		return classifyError(pc.name, ErrOutOfOrderSequence, err)
 	case errors.Is(err, producerstate.ErrInvalidProducerEpoch):

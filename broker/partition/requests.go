@@ -40,16 +40,26 @@ type AppendRequest struct {
 	// Guard comes from BeginVerification, if Records is a transactional batch.
 	Guard producerstate.VerificationGuard
 	// BehindRefusal says that the batch in Records follows a refused one on its connection. RefusedSequence is the first
-	// sequence number of that one (P25).
+	// sequence number of that one, or NoSequence if it only waits for its acknowledgement (P25).
 	BehindRefusal   bool
 	RefusedSequence int32
 	// Connection numbers the connection of the batch in Records. Newer ones have higher numbers, and 0 is not checked
 	// (P26).
 	Connection uint64
+	// Route names the link on which another broker forwarded the batch. Only connections of one route are compared.
+	Route uint64
+	// AllowOlderConnection lifts P26, but not P27.
+	AllowOlderConnection bool
 	// Forwarded is set if Records comes from Prepare.
 	Forwarded *Forwarded
 	// ends, if set, is the transaction that the marker in Records must find unchanged.
 	ends *producerstate.OpenTxn
+	// compared is filled while Append runs.
+	compared comparisons
+}
+
+func (r *AppendRequest) connection() producerstate.Connection {
+	return producerstate.Connection{Route: r.Route, Number: r.Connection}
 }
 
 // AppendResult is the outcome of an append.

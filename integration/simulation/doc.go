@@ -63,6 +63,9 @@
 // librdkafka, they take an acknowledgement for that of the earlier batches too. The transactional ones abort after a
 // failed batch, and use its sequence numbers again.
 //
+// Another producer acts as kafkajs does. It loses every sixth answer, takes the sequence numbers of a failed batch
+// back, and chooses a partition anew for each retry. So it sends other records under numbers that a log has.
+//
 //   - Each record that a producer takes for delivered is in the final log.
 //
 // # Lost records and markers

@@ -29,6 +29,7 @@ var plantedBugs = map[string]plantedBug{
 	"pending-offset-visible":  {chaos.NewPlan, history.PendingHidden},
 	"overtake-refused-batch":  {chaos.NewPlan, history.NothingLost},
 	"duplicate-of-ended-txn":  {chaos.NewPlan, history.OneContent},
+	"duplicate-by-sequence":   {chaos.NewPlan, history.OneContent},
 	"ignore-lost-basis":       {chaos.NewLostBasisPlan, history.ReplicasIdentical},
 	"purge-tombstone-early":   {chaos.NewTablePlan, history.TombstonesStay},
 	"swap-by-deposed-leader":  {chaos.NewTablePlan, history.CurrentSwaps},

@@ -191,7 +191,7 @@ func TestASilentLeaderTimesOutAndDelaysNoOtherStream(t *testing.T) {
 func TestAClosedConnectionDropsItsUnsentBatchesUnlessNoAckIsDue(t *testing.T) {
 	bubble(t, options{}, func(w *world) {
 		conn, end := context.WithCancel(w.Context())
-		l, unacknowledged := w.brokers[1].Open(conn), request("acks=0", 2)
+		l, unacknowledged := w.open(conn, 1), request("acks=0", 2)
 		unacknowledged.Acks = 0
 		w.write(l, "a", 1)
 		_, err := l.Submit(unacknowledged, oneBatch)
@@ -217,7 +217,7 @@ func TestAFullBufferPausesTheProducer(t *testing.T) {
 			w.write(l, "a", 1, 2)
 			conn, end := context.WithTimeout(w.Context(), linger/2)
 			defer end()
-			_, err := w.brokers[1].Open(conn).Submit(request("gone", 1), oneBatch)
+			_, err := w.open(conn, 1).Submit(request("gone", 1), oneBatch)
 			require.ErrorIs(w, err, context.DeadlineExceeded)
 			large := w.write(l, "larger than the buffer", 0, 1, 2)
 			require.Equal(w, linger, time.Since(began))

@@ -76,14 +76,14 @@ func New(cfg Config) *Forwarder {
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.draining, f.startDrain = context.WithCancel(f.ctx)
 	f.numbers.Store(rand.Uint64N(1 << 40)) // need only differ from the numbers used before a restart
-	f.own = f.newInbox(f.ctx, cfg.Self)
+	f.own = f.newInbox(f.ctx, cfg.Self, 0)
 	f.peerStreams = ordered.New(ordered.Config{
 		Mesh:     cfg.Mesh,
 		Kind:     streamKind,
 		BytesMax: cfg.Settings.BufferBytes + 2*cfg.RequestBytesMax,
 		CallsMax: callsMax,
 		Accept: func(ctx context.Context, from cluster.BrokerID) ordered.CallHandler {
-			return f.newInbox(ctx, from).serve
+			return f.newInbox(ctx, from, f.numbers.Add(1)).serve
 		},
 		Logger: cfg.Logger,
 	})

@@ -17,6 +17,7 @@ type leaderInbox struct {
 	f        *Forwarder
 	ctx      context.Context // ends with the connection from the forwarding broker
 	receiver cluster.BrokerID
+	route    uint64 // see Origin
 
 	mu      sync.Mutex
 	last    map[cluster.TopicPartition]*produceProgress // the latest unanswered produce of each partition
@@ -31,11 +32,12 @@ type produceProgress struct {
 	loaded, appended, answered chan struct{}
 }
 
-func (f *Forwarder) newInbox(ctx context.Context, receiver cluster.BrokerID) *leaderInbox {
+func (f *Forwarder) newInbox(ctx context.Context, receiver cluster.BrokerID, route uint64) *leaderInbox {
 	return &leaderInbox{
 		f:        f,
 		ctx:      ctx,
 		receiver: receiver,
+		route:    route,
 		last:     map[cluster.TopicPartition]*produceProgress{},
 		streams:  map[uint64]*produceProgress{},
 	}
@@ -64,6 +66,7 @@ func (l *leaderInbox) serve(in *varint.Reader, reply func(ordered.BodyAppender))
 // startProduce serves a forwarded produce without blocking. answer gets nil if nothing was appended.
 func (l *leaderInbox) startProduce(p *forwardedProduce, answer func([]Result)) {
 	t := &produceProgress{loaded: make(chan struct{}), appended: make(chan struct{}), answered: make(chan struct{})}
+	p.Origin = Origin{Route: l.route, Connection: p.stream}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var before []*produceProgress

@@ -45,6 +45,8 @@ type world struct {
 	brokers map[cluster.BrokerID]*Forwarder
 	dialled atomic.Int64 // bytes that callers have written
 	paused  atomic.Int64
+	// connections numbers the clients' connections.
+	connections atomic.Uint64
 
 	// onAppend gives a batch's code. onAwait may delay its result.
 	onAppend func(name string) int16
@@ -173,7 +175,11 @@ func (l leader) Append(ctx context.Context, _ cluster.BrokerID, write Write) fun
 	}
 }
 
-func (w *world) stream(broker cluster.BrokerID) *Stream { return w.brokers[broker].Open(w.Context()) }
+func (w *world) stream(broker cluster.BrokerID) *Stream { return w.open(w.Context(), broker) }
+
+func (w *world) open(conn context.Context, broker cluster.BrokerID) *Stream {
+	return w.brokers[broker].Open(conn, w.connections.Add(1))
+}
 
 func request(name string, partitions ...int32) Write {
 	write := Write{Version: 9, Acks: -1, Timeout: 30 * time.Second}

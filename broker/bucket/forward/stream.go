@@ -54,9 +54,10 @@ type pendingBatch struct {
 	finished      bool
 }
 
-// Open returns a new Stream for a client connection. The Stream does not need to be closed.
-func (f *Forwarder) Open(connCtx context.Context) *Stream {
-	return &Stream{f: f, number: f.numbers.Add(1), ctx: connCtx, open: map[cluster.TopicPartition][]*pendingBatch{}}
+// Open returns a new Stream for a client connection, whose number becomes Origin.Connection. The Stream does not need
+// to be closed.
+func (f *Forwarder) Open(connCtx context.Context, connection uint64) *Stream {
+	return &Stream{f: f, number: connection, ctx: connCtx, open: map[cluster.TopicPartition][]*pendingBatch{}}
 }
 
 // Submit queues w for forwarding and takes ownership of it. w must have at least one batch. Submit blocks while the

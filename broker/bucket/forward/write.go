@@ -23,6 +23,17 @@ type Write struct {
 	Timeout         time.Duration // how long the leader may wait for replication
 	TransactionalID *string
 	Batches         []Batch
+	// Origin is set on the leader.
+	Origin Origin
+}
+
+// Origin identifies the client connection of a forwarded write.
+type Origin struct {
+	// Route is 0 for the leader's own clients. It differs for each peer stream, because a receiver that has restarted
+	// numbers its connections anew.
+	Route uint64
+	// Connection is higher for a route's newer connections, and 0 if unknown.
+	Connection uint64
 }
 
 // Batch is the records for one partition, as partition.Prepare returned them.

@@ -9,8 +9,8 @@
 //
 // # Use
 //
-// The leader asks Check about a client's batch, assigns offsets, appends, and
-// calls Update. A follower, and recovery, call Update alone, for every batch,
+// The leader asks Check about a client's batch, and CheckRepeat if the log has its sequence numbers. It then
+// assigns offsets, appends, and calls Update. A follower, and recovery, call Update alone, for every batch,
 // those without a producer id included, in offset order. After truncation the
 // owner makes a new manager, loads the latest snapshot at or below the end, and
 // updates it with the batches from there.
@@ -33,10 +33,13 @@
 //     could have ended it was appended since Begin.
 //   - S7 UnknownProducers.Check accepts an unknown producer above sequence 0 only at the lowest
 //     sequence that it has refused.
-//   - S8 CheckBehindRefusal refuses an unknown producer, and a batch whose predecessor has the
-//     sequence of an ended transaction.
+//   - S8 CheckBehindRefusal refuses an unknown producer, and a transactional batch whose refused
+//     predecessor has a remembered sequence number.
 //   - S9 CheckConnection refuses a batch from an older connection than the newest that was noted
 //     for its producer and epoch. Snapshots do not store connections.
+//   - S10 CheckRepeat finds no duplicate among batches with other records. As an exception to S1 and S2, it accepts
+//     other records under the producer's newest sequence numbers, unless a transaction is open or the connection is an
+//     older one. Both batches are then remembered.
 //
 // # Errors
 //

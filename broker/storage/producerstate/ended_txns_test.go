@@ -86,7 +86,8 @@ func TestWhichBatchesMayFollowARefusal(t *testing.T) {
 
 	l.inTxn(nil, 0, 4, 1)
 	next := batch(1, 0, 5, 1, true)
-	require.NoError(t, l.m.CheckBehindRefusal(next, 4))
+	require.NoError(t, l.m.CheckBehindRefusal(next, recordbatch.NoSequence), "the first batch waits for its ack")
+	require.ErrorIs(t, l.m.CheckBehindRefusal(next, 4), producerstate.ErrSendAgain, "the log may have other records")
 	l.store(marker(1, 0, 0, recordbatch.ControlAbort))
 	require.ErrorIs(t, l.m.CheckBehindRefusal(next, 4), producerstate.ErrSendAgain)
 	require.NoError(t, l.m.CheckBehindRefusal(next, 3), "the refusal is older than the remembered batches")
@@ -104,13 +105,15 @@ func TestOldestBatch(t *testing.T) {
 func TestOnlyOlderConnectionsOfTheSameEpochAreRefused(t *testing.T) {
 	l := newLog(t, producerstate.Config{})
 	l.inTxn(nil, 0, 0, 1)
-	l.m.NoteConnection(1, 5)
-	l.m.NoteConnection(1, 3)
+	l.m.NoteConnection(1, numbered(5))
+	l.m.NoteConnection(1, numbered(3))
 	for connection, want := range map[uint64]error{4: producerstate.ErrAbandonedConnection, 5: nil, 6: nil} {
-		require.ErrorIs(t, l.m.CheckConnection(batch(1, 0, 1, 1, true), connection), want)
+		require.ErrorIs(t, l.m.CheckConnection(batch(1, 0, 1, 1, true), numbered(connection)), want)
 	}
-	require.NoError(t, l.m.CheckConnection(batch(2, 0, 1, 1, true), 4))
-	require.NoError(t, l.m.CheckConnection(batch(1, 1, 0, 1, true), 4))
+	require.NoError(t, l.m.CheckConnection(batch(2, 0, 1, 1, true), numbered(4)))
+	require.NoError(t, l.m.CheckConnection(batch(1, 1, 0, 1, true), numbered(4)))
 	l.store(marker(1, 1, 0, recordbatch.ControlAbort))
-	require.NoError(t, l.m.CheckConnection(batch(1, 1, 0, 1, true), 4))
+	require.NoError(t, l.m.CheckConnection(batch(1, 1, 0, 1, true), numbered(4)))
 }
+
+func numbered(n uint64) producerstate.Connection { return producerstate.Connection{Number: n} }

@@ -29,8 +29,8 @@ const NoCoordinatorEpoch int32 = -1
 var (
 	// ErrOutOfOrderSequence: the sequence does not continue the producer's.
 	ErrOutOfOrderSequence = errors.New("out of order sequence number")
-	// ErrSequenceReused: a transaction that has ended stored this sequence. The producer needs a new epoch.
-	ErrSequenceReused = errors.New("the sequence number belongs to a transaction that has ended")
+	// ErrSequenceReused: an ended transaction, or other records, have this sequence. The producer needs a new epoch.
+	ErrSequenceReused = errors.New("the sequence number was used before")
 	// ErrInvalidProducerEpoch: a later instance of the producer has written.
 	ErrInvalidProducerEpoch = errors.New("producer epoch is fenced")
 	// ErrInvalidTxnState: a producer with an open transaction sent a non-transactional batch.
@@ -130,7 +130,7 @@ func New(c Config) *Manager {
 
 // Check validates a client's batch or a coordinator's transaction marker against the producer's epoch, sequence numbers
 // and open transaction, and detects duplicates (S1, S2). It changes no state (S4) and ignores the batch's offsets. A
-// batch without a producer id always passes.
+// batch without a producer id always passes. A duplicate and ErrSequenceReused are provisional: see CheckRepeat.
 func (m *Manager) Check(b recordbatch.Batch) (CheckResult, error) {
 	if !b.HasProducerID() {
 		return CheckResult{}, nil
@@ -145,16 +145,10 @@ func (m *Manager) Check(b recordbatch.Batch) (CheckResult, error) {
 	// After an abort, librdkafka and kafkajs use the sequence numbers of unacknowledged batches again. To take the new
 	// batch for a duplicate would acknowledge records that are stored nowhere.
 	if b.IsTransactional() && p.endedTxnStored(b.ProducerEpoch(), b.BaseSequence()) {
-		return CheckResult{}, fmt.Errorf("%w: producer %d, sequence %d; abort, and begin a new producer epoch",
-			ErrSequenceReused, p.id, b.BaseSequence())
+		return CheckResult{}, p.endedTxnError(b)
 	}
 	if dup, ok := p.findDuplicate(b); ok {
-		return CheckResult{
-			Duplicate:  true,
-			BaseOffset: dup.firstOffset(),
-			LastOffset: dup.lastOffset,
-			Timestamp:  dup.timestamp,
-		}, nil
+		return dup.asDuplicate(), nil
 	}
 	if err := p.checkEpoch(b); err != nil {
 		return CheckResult{}, err

@@ -3,6 +3,7 @@ package producerstate
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"strandline/broker/storage/recordbatch"
@@ -27,6 +28,14 @@ func (b batchMeta) holds(sequence int32) bool {
 	return (b.lastSequence-sequence)&math.MaxInt32 <= b.offsetDelta // sequence numbers wrap
 }
 
+func (b batchMeta) hasSequencesOf(other recordbatch.Batch) bool {
+	return b.lastSequence == other.LastSequence() && b.firstSequence() == other.BaseSequence()
+}
+
+func (b batchMeta) asDuplicate() CheckResult {
+	return CheckResult{Duplicate: true, BaseOffset: b.firstOffset(), LastOffset: b.lastOffset, Timestamp: b.timestamp}
+}
+
 // producer is the state of one producer id.
 type producer struct {
 	id               cluster.ProducerID
@@ -35,7 +44,7 @@ type producer struct {
 	lastTimestamp    int64
 	txnFirst         cluster.Offset
 	afterMarker      cluster.Offset // see Manager.OffsetAfterLastMarker
-	connection       uint64         // of this epoch; see Manager.NoteConnection
+	connection       Connection     // of this epoch; see Manager.NoteConnection
 	lastSeen         time.Time
 
 	batches      [RecentBatchesPerProducer]batchMeta // of this epoch, oldest first
@@ -59,7 +68,7 @@ func (p *producer) setEpoch(e cluster.ProducerEpoch) {
 	if p.epoch != e {
 		p.epoch = e
 		p.batchesCount = 0
-		p.connection = 0
+		p.connection = Connection{}
 	}
 }
 
@@ -80,9 +89,8 @@ func (p *producer) findDuplicate(b recordbatch.Batch) (batchMeta, bool) {
 	if b.ProducerEpoch() != p.epoch {
 		return batchMeta{}, false
 	}
-	first, last := b.BaseSequence(), b.LastSequence()
 	for _, k := range p.recentBatches() {
-		if k.lastSequence == last && k.firstSequence() == first {
+		if k.hasSequencesOf(b) {
 			return k, true
 		}
 	}
@@ -99,12 +107,28 @@ func (p *producer) endedTxnStored(e cluster.ProducerEpoch, sequence int32) bool 
 		return false
 	}
 	for _, k := range p.recentBatches() {
-		ended := p.txnFirst == cluster.NoOffset || k.lastOffset < p.txnFirst
-		if ended && k.holds(sequence) {
+		if p.hasEnded(k) && k.holds(sequence) {
 			return true
 		}
 	}
 	return false
+}
+
+// remembers reports whether a remembered batch holds a sequence number, which may be NoSequence.
+func (p *producer) remembers(e cluster.ProducerEpoch, sequence int32) bool {
+	return e == p.epoch && sequence != recordbatch.NoSequence &&
+		slices.ContainsFunc(p.recentBatches(), func(b batchMeta) bool { return b.holds(sequence) })
+}
+
+// hasEnded reports whether a remembered batch lies outside the producer's open transaction.
+func (p *producer) hasEnded(b batchMeta) bool {
+	return p.txnFirst == cluster.NoOffset || b.lastOffset < p.txnFirst
+}
+
+func (p *producer) endedTxnError(b recordbatch.Batch) error {
+	return fmt.Errorf(
+		"%w: it belongs to a transaction that has ended: producer %d, sequence %d; abort, and begin a new producer epoch",
+		ErrSequenceReused, p.id, b.BaseSequence())
 }
 
 func (p *producer) lastSequence() int32 {

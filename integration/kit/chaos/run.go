@@ -156,6 +156,7 @@ func (r *run) underLoad() {
 	r.startQueues(ctx)
 	r.startShortLived(ctx)
 	r.startChangingFetchers(ctx)
+	r.startSequenceReuser(ctx)
 	if r.awaitWrites() && r.plan.Grows {
 		r.grow()
 	}
