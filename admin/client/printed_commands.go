@@ -79,8 +79,8 @@ type connectionFlag struct {
 	value          string // quoted for a shell
 }
 
-// connectionFlags returns the flags that lead to this cluster. It leaves out what came from the environment, which a
-// pasted command has too.
+// connectionFlags returns the flags that lead to this cluster. That includes an address from the environment, because
+// the variable may have been set for this command alone.
 func (fl *Flags) connectionFlags() (flags []connectionFlag) {
 	add := func(name, value string) {
 		flags = append(flags, connectionFlag{name, "--" + name, output.ShellQuote(value)})
@@ -91,10 +91,10 @@ func (fl *Flags) connectionFlags() (flags []connectionFlag) {
 			add(name, public)
 		}
 	}
-	if fl.bootstrapFrom >= fromFile {
+	if fl.bootstrapFrom != FromDefault {
 		flags = append(flags, connectionFlag{bootstrapFlag, "-b", output.ShellQuote(fl.Bootstrap)})
 	}
-	if fl.adminFrom == fromFlag {
+	if fl.adminFrom == fromFlag || fl.adminURLSelectsCluster() {
 		addURL("admin", fl.Admin)
 	}
 	if fl.needsCommandConfigs() {

@@ -11,10 +11,15 @@ import (
 )
 
 // resolvedFlags returns the Flags of `strandline schema delete` with args, in a small tree of commands.
-func resolvedFlags(t *testing.T, args ...string) *Flags {
+func resolvedFlags(t *testing.T, args ...string) *Flags { return resolvedFlagsWith(t, nil, args...) }
+
+// resolvedFlagsWith is resolvedFlags with only the given variables set.
+func resolvedFlagsWith(t *testing.T, env map[string]string, args ...string) *Flags {
 	for _, variable := range []string{BootstrapEnv, AdminEnv, CommandConfigEnv} {
-		t.Setenv(variable, "")
-		require.NoError(t, os.Unsetenv(variable))
+		t.Setenv(variable, env[variable])
+		if env[variable] == "" {
+			require.NoError(t, os.Unsetenv(variable))
+		}
 	}
 	fl, root := &Flags{}, &cobra.Command{Use: program}
 	family := func(name string, verbs ...string) *cobra.Command {
@@ -98,4 +103,19 @@ func TestConnectionFlagsHaveNoSecret(t *testing.T) {
 
 	fl = resolvedFlags(t, "--schema-registry", "http://me:sec/ret@x:3")
 	require.Equal(t, "strandline schema delete a", fl.Command("schema delete a"))
+}
+
+func TestPrintedCommandsCarryAnAddressFromAVariable(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "client.properties")
+	require.NoError(t, os.WriteFile(file, []byte("bootstrap.servers=file:1\n"), 0o600))
+	for flags, env := range map[string]map[string]string{
+		"":                    nil,
+		" -b x:1":             {BootstrapEnv: "x:1"},
+		" -b file:1":          {CommandConfigEnv: file},
+		" --admin http://x:2": {AdminEnv: "http://me:secret@x:2"},
+		" -b y:1":             {BootstrapEnv: "y:1", AdminEnv: "http://y:2"},
+	} {
+		want := "strandline topic delete a" + flags
+		require.Equal(t, want, resolvedFlagsWith(t, env).Command("topic delete a"))
+	}
 }

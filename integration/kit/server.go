@@ -378,7 +378,8 @@ lines:
 }
 
 // CLI runs a client command of the binary against this server and returns its
-// standard output and error and its exit code.
+// standard output and error and its exit code. Unless args has -b, the commands in
+// that output come without this server's address, so that tests can compare them.
 func (s *Server) CLI(stdin string, args ...string) (stdout, stderr string, code int) {
 	s.t.Helper()
 	cmd := exec.Command(Binary(s.t), args...)
@@ -390,5 +391,10 @@ func (s *Server) CLI(stdin string, args ...string) (stdout, stderr string, code 
 	var out, errOut bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errOut
 	_ = cmd.Run()
-	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
+	stdout, stderr = out.String(), errOut.String()
+	if !slices.Contains(args, "-b") {
+		stdout = strings.ReplaceAll(stdout, " -b "+s.Addr, "")
+		stderr = strings.ReplaceAll(stderr, " -b "+s.Addr, "")
+	}
+	return stdout, stderr, cmd.ProcessState.ExitCode()
 }
