@@ -68,6 +68,8 @@ type CommitPartition struct {
 	Mirrored    bool // never set for a client's commit
 	// NextEpoch is as in CommittedOffset. The coordinator sets it, unless a recovery has.
 	NextEpoch cluster.LeaderEpoch
+	// Saved lets a recovery raise an older offset too. It is nil for any other commit.
+	Saved *SavePoint
 }
 
 // CommitResponse answers a CommitRequest. Its lists are in the order of the request's partitions.

@@ -12,7 +12,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// Restore commits the given offsets for partitions in which the group has none, even if the group has members.
+// Restore commits the given offsets for partitions in which the group has none, or one that yields to them. It does
+// so even if the group has members.
 func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.CommitPartition) error {
 	r, err := g.runOnGroup(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout,
 		func(s *shard, now time.Time, tx *coordruntime.Tx, token group.RequestToken) {
@@ -47,8 +48,34 @@ func (g *Groups) hasCurrentOffset(r coordruntime.Reader, groupID string, o group
 	if err != nil {
 		return true, nil // a record that is damaged or has a newer version stays, as in the sweep
 	}
-	t, exists := g.cfg.Watch.Image().Topic(o.Topic)
-	return !exists || isCurrent(stored, t), nil
+	img := g.cfg.Watch.Image()
+	t, exists := img.Topic(o.Topic)
+	if !exists {
+		return true, nil
+	}
+	cuts := img.Cuts(cluster.TopicPartition{Topic: t.ID, Partition: o.Partition})
+	yields := o.Saved != nil && t.ID == o.TopicID && stored.YieldsTo(o.Offset, *o.Saved, cuts)
+	return isCurrent(stored, t) && !yields, nil
+}
+
+// WouldRestore returns those of the offsets that Restore would commit.
+func (g *Groups) WouldRestore(groupID string, offsets []group.CommitPartition) ([]group.CommitPartition, error) {
+	p, err := g.offsetsPartitionFor(groupID)
+	if err != nil {
+		return nil, err
+	}
+	var taken []group.CommitPartition
+	err = g.runtime.Read(p, func(r coordruntime.Reader) error {
+		for _, o := range offsets {
+			if has, err := g.hasCurrentOffset(r, groupID, o); err != nil {
+				return err
+			} else if !has {
+				taken = append(taken, o)
+			}
+		}
+		return nil
+	})
+	return taken, toGroupError(err)
 }
 
 // isCurrent reports whether a stored offset belongs to t as it is now. Offsets are stored by topic name, and a deleted

@@ -56,3 +56,24 @@ func TestACutLowersAnOffsetThatWasRestoredBeforeItsReport(t *testing.T) {
 		require.EqualValues(t, 500, k.committed("g", "t"))
 	})
 }
+
+func TestARestoreRaisesOnlyAnOffsetFromBeforeItsSave(t *testing.T) {
+	transacting(t, func(t *testing.T, k *kit) {
+		topic, _ := k.w.Image().Topic("t")
+		raise := func(to cluster.Offset, savedAt time.Time) (announced bool) {
+			offsets := []group.CommitPartition{
+				{Topic: "t", TopicID: topic.ID, Offset: to, Saved: &group.SavePoint{AtMs: savedAt.UnixMilli()}},
+			}
+			taken, err := k.groups.WouldRestore("g", offsets)
+			require.NoError(t, err)
+			require.NoError(t, k.groups.Restore(t.Context(), "g", offsets))
+			return len(taken) == 1
+		}
+		k.restore(250, 0)
+		require.False(t, raise(600, time.Now().Add(-time.Minute)))
+		require.False(t, raise(100, time.Now()))
+		require.EqualValues(t, 250, k.committed("g", "t"))
+		require.True(t, raise(600, time.Now()))
+		require.EqualValues(t, 600, k.committed("g", "t"))
+	})
+}

@@ -72,6 +72,9 @@ func TestReadmeReadsFromTheTier(t *testing.T) {
 	out := runSteps(t, pageSteps(t, "../../README.md"), clone, port)
 	require.Regexp(t, `read back: [1-9]`, out)
 	require.Contains(t, out, "deleted topic numbers")
+	_, undo, _ := strings.Cut(out, "deleted topic numbers")
+	require.NotRegexp(t, `(?m)^(warning|note):`, undo)
+	require.Contains(t, undo, "Only uploaded records return.")
 }
 
 // pageSteps joins a page's sh blocks.

@@ -113,7 +113,7 @@ func TestAForcedQuorumGetsItsGroupsBack(t *testing.T) {
 		d.nodes, d.voters, d.brokers = all, all, all
 		d.lost, d.survivors, d.soundLogs = all[:2], all[2:], 0
 		d.loseGroups(w.seed%2 == 0)
-		d.recoverGroups()
+		d.recoverGroups(10 + 10*int64(w.seed%2))
 	})
 }
 
@@ -161,7 +161,7 @@ func (d *disaster) loseGroups(survivorKnowsGroups bool) {
 	d.destroy()
 }
 
-func (d *disaster) recoverGroups() {
+func (d *disaster) recoverGroups(storedRecords int64) {
 	t := d.world.t
 	d.forceQuorum()
 	d.replaceAndElect()
@@ -169,10 +169,15 @@ func (d *disaster) recoverGroups() {
 	d.supersedeOffsets("active", "local")
 	require.Contains(t, d.refusalOf(recovery.ResumePath), "run `strandline tier recover --execute`")
 
-	require.Equal(t, []string{"ahead", "behind"}, d.cluster.recover().RefilledGroups)
+	plan := d.cluster.recover()
+	require.Equal(t, []string{"ahead", "behind"}, plan.RefilledGroups)
 	require.Equal(t, map[string]int64{"active": 4, "ahead": 10, "behind": 4},
 		d.positions("local", "active", "ahead", "behind"))
-	require.Equal(t, map[string]int64{"ahead": 10, "behind": 7}, d.positions("stored", "ahead", "behind"))
+	if storedRecords > 10 { // the store is ahead
+		require.Equal(t, []string{"ahead", "behind"}, plan.RaisedGroups)
+	}
+	require.Equal(t, map[string]int64{"ahead": min(15, storedRecords), "behind": 7},
+		d.positions("stored", "ahead", "behind"))
 	d.resume()
 
 	d.forget("ahead", "local")

@@ -20,8 +20,11 @@ func (n *Node) startRecoveryService(context.Context) error {
 		Restore:      n.groups.Restore,
 		RestoreShare: n.groups.RestoreQueues,
 		Partitions:   n.groups.PartitionsWithProgress,
+		WouldRestore: n.groups.WouldRestore,
 	}
 	coordinators.RegisterHandler()
+	leaders := recovery.Leaders{Self: coordinators.Self, Image: n.meta.Image, Mesh: n.mesh, OwnTail: n.logTail}
+	leaders.RegisterHandler()
 	n.recoveries = recovery.NewService(recovery.ServiceConfig{
 		Broker:          n.cfg.Broker,
 		Store:           n.store,
@@ -35,6 +38,8 @@ func (n *Node) startRecoveryService(context.Context) error {
 		ReplicaLimit:    n.descriptors.ReplicaLimit,
 		RestoreQueues:   coordinators.RestoreQueues,
 		GroupPartitions: coordinators.GroupPartitions,
+		OutdatedOffsets: coordinators.OutdatedOffsets,
+		LogTail:         leaders.LogTail,
 		StoresDiffer:    n.location.Problem,
 		History:         n.meta,
 		Holds:           n.guard.Holds,
@@ -46,4 +51,20 @@ func (n *Node) startRecoveryService(context.Context) error {
 		return nil
 	})
 	return nil
+}
+
+// logTail implements recovery.Leaders.OwnTail.
+func (n *Node) logTail(tp cluster.TopicPartition) (recovery.LogTail, error) {
+	p, err := n.replicas.Get(tp)
+	if err != nil {
+		return recovery.LogTail{}, err
+	}
+	status := p.Status()
+	tail := recovery.LogTail{End: status.LogEndOffset}
+	for _, segment := range status.Segments {
+		if segment.Bytes > 0 {
+			tail.WrittenMs = max(tail.WrittenMs, segment.Modified.UnixMilli())
+		}
+	}
+	return tail, status.Offline
 }

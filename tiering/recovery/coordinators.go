@@ -13,9 +13,10 @@ import (
 const (
 	methodRestoreOffsets  = "groups.restore"
 	methodGroupPartitions = "groups.partitions"
+	methodOutdatedOffsets = "groups.outdated"
 )
 
-// restoredOffsets is the request of methodRestoreOffsets.
+// restoredOffsets is the request of methodRestoreOffsets and methodOutdatedOffsets.
 type restoredOffsets struct {
 	Group   string                  `json:"group"`
 	Offsets []group.CommitPartition `json:"offsets"`
@@ -39,6 +40,8 @@ type Coordinators struct {
 	RestoreShare func(ctx context.Context, groupID string, queues []group.StoredQueue) error
 	// Partitions asks this broker's group coordinator in which partitions a group has an offset or a queue.
 	Partitions func(ctx context.Context, groupID string) ([]cluster.TopicPartition, error)
+	// WouldRestore asks this broker's group coordinator which of the offsets Restore would commit.
+	WouldRestore func(groupID string, offsets []group.CommitPartition) ([]group.CommitPartition, error)
 }
 
 // RegisterHandler starts serving other brokers' requests to restore group offsets.
@@ -54,6 +57,26 @@ func (c Coordinators) RegisterHandler() {
 		func(ctx context.Context, _ peer.Identity, groupID string) ([]cluster.TopicPartition, error) {
 			return c.Partitions(ctx, groupID)
 		})
+	peer.Handle(c.Mesh, methodOutdatedOffsets, peer.InterBroker,
+		func(_ context.Context, _ peer.Identity, r restoredOffsets) ([]group.CommitPartition, error) {
+			return c.WouldRestore(r.Group, r.Offsets)
+		})
+}
+
+// OutdatedOffsets implements ServiceConfig.OutdatedOffsets. It does not create OffsetsTopic, because a plan calls it.
+func (c Coordinators) OutdatedOffsets(
+	ctx context.Context, id string, offsets []group.CommitPartition,
+) ([]group.CommitPartition, error) {
+	t, ok := c.Image().Topic(c.OffsetsTopic)
+	if !ok {
+		return offsets, nil
+	}
+	leader := coordinatorOf(t, id)
+	if leader == c.Self {
+		return c.WouldRestore(id, offsets)
+	}
+	req := restoredOffsets{Group: id, Offsets: offsets}
+	return peer.CallBroker[[]group.CommitPartition](ctx, c.Mesh, leader, methodOutdatedOffsets, req)
 }
 
 // GroupPartitions implements ServiceConfig.GroupPartitions. It does not create OffsetsTopic, because a plan calls it.

@@ -39,6 +39,9 @@
 //     missing offsets only until `tier resume`, which is refused until a recovery has restored them.
 //   - V8 A recovery elects nobody whom the controller would not elect without it. After a forced quorum, it and
 //     `tier resume` are refused while partitions wait for an election.
+//   - V9 The first recovery after a restore or a force raises groups to their saved offsets, at most to the store's
+//     end. It leaves alone a partition that will keep a record from after the save, and an offset that was committed
+//     after the save. `tier resume` is refused while it would raise any.
 //
 // Goroutines: each run of a Service, ReadPastTopic and ReadHistories have a bounded number that end with them.
 //

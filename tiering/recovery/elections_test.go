@@ -45,7 +45,7 @@ func (w *world) activate(brokers ...cluster.BrokerID) {
 func TestOffsetsAreRefusedAtOnceWhileTooFewReplicasRun(t *testing.T) {
 	w := newWorld(t, "own", 3, nil)
 	var progress groupProgress
-	progress.addOffset("readers", "t", backup.Offset{}, 0, 0)
+	progress.addOffset("readers", restoredOffset("t", backup.Offset{}, 0))
 	require.NoError(t, checkCoordinatorsCanCommit(w.img, progress), "the recovery creates the topic")
 
 	offsets, id := newPartition(3), idOf(cluster.OffsetsTopic)

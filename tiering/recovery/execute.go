@@ -183,16 +183,24 @@ func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 	}
 	// The missing offsets come first, so that the consumers of a mended topic find them. Their failure must not keep
 	// that topic from taking writes.
-	missingErr := s.restoreMissingOffsets(ctx, j, p)
+	missingErr := s.restoreProgress(ctx, j, p, p.missing)
 	if len(p.topics) > 0 {
 		if err := s.restoreTopics(ctx, j, p); err != nil {
+			return err
+		}
+	}
+	// Offsets are raised while the mended topics are offline. Earlier they would lie beyond the log's end, and later a
+	// consumer could fetch the old ones. A failure must not keep those topics offline either.
+	raiseErr := s.restoreProgress(ctx, j, p, p.raised)
+	if len(p.topics) > 0 {
+		if err := s.bringTopicsOnline(ctx, p); err != nil {
 			return err
 		}
 		const message = "topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`"
 		s.cfg.Logger.Warn(message, "topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
 	}
-	if missingErr != nil {
-		return missingErr
+	if err := cmp.Or(missingErr, raiseErr); err != nil {
+		return err
 	}
 	if err := s.removeOutdatedMarks(ctx, j, p); err != nil {
 		return err
@@ -238,9 +246,9 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 	if err := checkCoordinatorsCanCommit(p.img, p.groupProgress); err != nil {
 		return err
 	}
-	create, ease := request.RecoverTopics{}, request.EaseHolds{To: cluster.HoldDeletion}
+	var create request.RecoverTopics
 	for _, t := range p.topics {
-		create.Topics, ease.Topics = append(create.Topics, t.RecoveredTopic), append(ease.Topics, t.ID)
+		create.Topics = append(create.Topics, t.RecoveredTopic)
 	}
 	for _, req := range []request.Request{create, p.counters} {
 		if _, err := s.submit(ctx, req); err != nil {
@@ -286,6 +294,14 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 			return fmt.Errorf("writing the restored group offsets to the store: %w", err)
 		}
 	}
+	return nil
+}
+
+func (s *Service) bringTopicsOnline(ctx context.Context, p *planner) error {
+	ease := request.EaseHolds{To: cluster.HoldDeletion}
+	for _, t := range p.topics {
+		ease.Topics = append(ease.Topics, t.ID)
+	}
 	// Only this request gives the topics leaders (V2). An earlier leader would give new records the offsets of segments
 	// that are not restored yet. The hold that it eases also tells a later run which topics to finish.
 	if _, err := s.submit(ctx, ease); err != nil {
@@ -294,13 +310,14 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 	return s.cfg.CatchUp(ctx)
 }
 
-func (s *Service) restoreMissingOffsets(ctx context.Context, j *job, p *planner) error {
-	if err := checkCoordinatorsCanCommit(p.img, p.missing); err != nil {
+// restoreProgress restores offsets and queues in partitions that the cluster had before the recovery.
+func (s *Service) restoreProgress(ctx context.Context, j *job, p *planner, progress groupProgress) error {
+	if err := checkCoordinatorsCanCommit(p.img, progress); err != nil {
 		return err
 	}
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(inventory.ConcurrentPartitionsMax)
-	s.restoreGroups(ctx, work, j, p.missing)
+	s.restoreGroups(ctx, work, j, progress)
 	return work.Wait()
 }
 

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -34,11 +33,21 @@ func (p Progress) Hiding(hides finding.Filter) any {
 	}
 	plan.LeftOut.ACLs = nil
 	plan.RefilledGroups = nil
-	plan.Obstacles, plan.Warnings = finding.Texts(hides.RedactAll(plan.obstacles)),
-		finding.Texts(hides.RedactAll(plan.warnings))
+	plan.RaisedGroups = nil
+	plan.Obstacles = finding.Texts(hides.RedactAll(plan.obstacles))
+	plan.Findings = nil
+	for _, f := range p.Plan.Findings {
+		plan.Findings = append(plan.Findings, PlanFinding{hides.Redact(f.Finding), f.Level})
+	}
 	if plan.HiddenTopics = len(p.Plan.Topics) - len(plan.Topics); plan.HiddenTopics > 0 {
-		plan.Warnings = append(plan.Warnings,
-			fmt.Sprintf("the recovery also covers topics that you may not describe (topics: %d)", plan.HiddenTopics))
+		hidden := withText(newFinding("topics-are-hidden"),
+			"the recovery also covers topics that you may not describe (topics: %d)", plan.HiddenTopics)
+		plan.Findings = append(plan.Findings, PlanFinding{hidden, Warning})
+	}
+	plan.Findings = slices.CompactFunc(plan.Findings, func(a, b PlanFinding) bool { return a.Text == b.Text })
+	plan.Warnings = []string{}
+	for _, f := range plan.Findings {
+		plan.Warnings = append(plan.Warnings, f.Text)
 	}
 	p.Plan = &plan
 	if len(plan.Obstacles) > 0 {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -20,8 +21,8 @@ import (
 	"strandline/tiering/location"
 )
 
-// coordinatorWait bounds the questions to all coordinators, which may still be loading after an election.
-const coordinatorWait = 10 * time.Second
+// answerWait bounds a question to all coordinators or leaders, which may still be loading after an election.
+const answerWait = 10 * time.Second
 
 var errOffsetsAreMissing = errors.New(
 	"the forced quorum may have lost group offsets that the store has; run `strandline tier recover --execute` first")
@@ -47,54 +48,84 @@ func (s *Service) readOwnOffsets(ctx context.Context, j *job, v *storeScan) (err
 		return nil
 	}
 	v.history, err = backup.ReadHistory(ctx, s.writer(j, v.owner).Store, v.layout, v.owner.Generation)
-	if err != nil || len(j.Names) > 0 {
+	if err != nil {
 		return err
 	}
+	if len(j.Names) == 0 {
+		v.present = s.askCoordinators(ctx, j, v.groupsThatMayLackProgress())
+	}
+	s.readLaterOffsets(ctx, j, v)
+	return ctx.Err()
+}
+
+// groupsThatMayLackProgress returns the groups for storeScan.present.
+func (s *storeScan) groupsThatMayLackProgress() map[string]bool {
 	groups := map[string]bool{}
-	for _, saved := range v.savedBeforeForce() {
+	for _, saved := range s.savedBeforeForce() {
 		for id := range saved.All() {
 			groups[id] = true
 		}
+	}
+	for _, saved := range slices.Concat(s.savedBeforeForce(), s.savedBeforeRestore()) {
 		for _, q := range saved.Queues {
 			groups[q.Group] = true
 		}
 	}
-	maps.DeleteFunc(groups, func(id string, _ bool) bool { return v.coordinatorIsOffline(id) })
-	v.present = s.askCoordinators(ctx, j, groups)
-	return ctx.Err()
+	maps.DeleteFunc(groups, func(id string, _ bool) bool { return s.coordinatorIsOffline(id) })
+	return groups
 }
 
-// askCoordinators returns storeScan.present for the groups.
+// askCoordinators returns storeScan.present for the groups. A group without an answer counts as missing, and its
+// coordinator later keeps what it has.
 func (s *Service) askCoordinators(
 	ctx context.Context, j *job, groups map[string]bool,
 ) map[string]map[cluster.TopicPartition]bool {
-	ctx, cancel := context.WithTimeout(ctx, coordinatorWait)
-	defer cancel()
 	present := map[string]map[cluster.TopicPartition]bool{}
-	retriable := func(err error) bool { return !peer.IsUnserved(err) } // release 0.13 cannot say
 	var mu sync.Mutex
-	var asks errgroup.Group
-	asks.SetLimit(inventory.ConcurrentPartitionsMax)
-	for id := range groups {
-		asks.Go(func() error {
-			return retry(ctx, retriable, func(ctx context.Context) error {
+	askEach(ctx, j, maps.Keys(groups), func(ctx context.Context, id string) error {
+		partitions, err := s.cfg.GroupPartitions(ctx, id)
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		present[id] = map[cluster.TopicPartition]bool{}
+		for _, tp := range partitions {
+			present[id][tp] = true
+		}
+		return nil
+	})
+	return present
+}
+
+// askEach calls ask for several subjects at a time, and repeats the calls that fail for up to answerWait in all.
+func askEach[T any](ctx context.Context, j *job, subjects iter.Seq[T], ask func(context.Context, T) error) {
+	ctx, cancel := context.WithTimeout(ctx, answerWait)
+	defer cancel()
+	// Each round asks every open subject once. Retries in place would let a broker that is down use up the others' time.
+	open := slices.Collect(subjects)
+	_ = retry(ctx, alwaysRetriable, func(ctx context.Context) error { // the caller sees which answers are missing
+		var mu sync.Mutex
+		var failed []T
+		var asks errgroup.Group
+		asks.SetLimit(inventory.ConcurrentPartitionsMax)
+		for _, subject := range open {
+			asks.Go(func() error {
 				j.advance(0, 0)
-				partitions, err := s.cfg.GroupPartitions(ctx, id)
-				if err != nil {
-					return err
+				err := ask(ctx, subject)
+				if err == nil || peer.IsUnserved(err) { // an earlier release cannot say
+					return nil
 				}
 				mu.Lock()
 				defer mu.Unlock()
-				present[id] = map[cluster.TopicPartition]bool{}
-				for _, tp := range partitions {
-					present[id][tp] = true
-				}
-				return nil
+				failed = append(failed, subject)
+				return err
 			})
-		})
-	}
-	_ = asks.Wait() // a group without an answer counts as missing, and its coordinator later keeps what it has
-	return present
+		}
+		err := asks.Wait()
+		open = failed
+		return err
+	})
 }
 
 // planMissingOffsets restores the offsets and queues that a forced quorum has lost in partitions that it still has.
@@ -102,7 +133,7 @@ func (p *planner) planMissingOffsets() {
 	taken, blocked := map[position]bool{}, map[string]bool{}
 	for _, saved := range p.savedBeforeForce() {
 		take := func(at position) bool {
-			if taken[at] || p.present[at.group][at.tp] || !p.hasOwnLog(at.tp) {
+			if taken[at] || p.raisedPositions[at] || p.present[at.group][at.tp] || !p.hasOwnLog(at.tp) {
 				return false
 			}
 			taken[at] = true
@@ -125,7 +156,9 @@ func (p *planner) planMissingOffsets() {
 				blocked[id] = true
 			}
 			t, _ := p.img.TopicByID(at.tp.Topic)
-			p.missing.addOffset(id, t.Name, o, limit, from)
+			refilled := restoredOffset(t.Name, o, limit)
+			refilled.NextEpoch = from
+			p.missing.addOffset(id, refilled)
 		}
 		for _, q := range saved.Queues {
 			at := positionOf(q.Group, q.Topic, q.Partition)
@@ -181,18 +214,19 @@ func (p *planner) reportMissingOffsets(blocked []string) {
 
 // mayResumeWithoutOffsets returns nil unless `tier resume` would give up offsets that a recovery can bring back.
 func (s *Service) mayResumeWithoutOffsets(ctx context.Context, owner location.Owner) error {
-	if !s.cfg.Metadata.Image().ForceAwaitsResume() {
-		return nil
-	}
 	v := &storeScan{owner: owner, layout: s.writer(nil, owner).Layout}
 	s.takeMetadata(v)
 	if err := s.readOwnOffsets(ctx, &job{}, v); err != nil {
-		return fmt.Errorf("the quorum was forced, and the store's group offsets cannot be read: %w", err)
+		return fmt.Errorf("%s, and the store's group offsets cannot be read: %w", v.img.RestoreCause(), err)
 	}
 	p := newPlanner(v, Request{}, s.cfg.Broker, "")
+	p.planLaterOffsets()
 	p.planMissingOffsets()
-	if len(p.plan.RefilledGroups) > 0 {
+	switch {
+	case len(p.plan.RefilledGroups) > 0:
 		return errOffsetsAreMissing
+	case len(p.plan.RaisedGroups) > 0:
+		return errStoreHasLaterOffsets
 	}
 	return nil
 }

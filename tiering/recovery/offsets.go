@@ -26,14 +26,9 @@ type groupProgress struct {
 	queues  map[string][]group.StoredQueue     // by share group
 }
 
-// addOffset adds a saved offset, lowered to limit. nextEpoch is as in group.CommitPartition.
-func (g *groupProgress) addOffset(
-	groupID, topic string, o backup.Offset, limit cluster.Offset, nextEpoch cluster.LeaderEpoch,
-) {
-	if g.offsets == nil {
-		g.offsets = map[string][]group.CommitPartition{}
-	}
-	g.offsets[groupID] = append(g.offsets[groupID], group.CommitPartition{
+// restoredOffset returns the commit of a saved offset, lowered to limit.
+func restoredOffset(topic string, o backup.Offset, limit cluster.Offset) group.CommitPartition {
+	return group.CommitPartition{
 		Topic:       topic,
 		TopicID:     cluster.TopicID(o.Topic),
 		Partition:   o.Partition,
@@ -41,8 +36,14 @@ func (g *groupProgress) addOffset(
 		LeaderEpoch: cluster.NoLeaderEpoch,
 		Metadata:    o.Metadata,
 		Mirrored:    o.Mirrored,
-		NextEpoch:   nextEpoch,
-	})
+	}
+}
+
+func (g *groupProgress) addOffset(groupID string, o group.CommitPartition) {
+	if g.offsets == nil {
+		g.offsets = map[string][]group.CommitPartition{}
+	}
+	g.offsets[groupID] = append(g.offsets[groupID], o)
 }
 
 // addQueue adds a share partition's state, truncated at limit. An unset start offset becomes logStart, because the
@@ -120,7 +121,11 @@ func (t *foundTopic) restoresGroupOffsetsFrom(b *backup.Backup) bool {
 func (p *planner) ownOffsetSources(newest []*backup.Offsets) (sources []offsetSource) {
 	add := func(objects []*backup.Offsets, wanted func(t *foundTopic, share bool) bool) {
 		covers := func(t *foundTopic, partition int32, share bool) bool {
-			return !p.hasOwnLog(cluster.TopicPartition{Topic: t.ID, Partition: partition}) && wanted(t, share)
+			tp := cluster.TopicPartition{Topic: t.ID, Partition: partition}
+			// After an interruption, hasOwnLog does not tell a mended partition from a created one.
+			ends, asked := p.laterOffsets.ends[tp]
+			tookWrites := asked && !ends.hasOnlyEarlierRecords(p.laterOffsets.beforeRestoreMs)
+			return !p.hasOwnLog(tp) && !tookWrites && wanted(t, share)
 		}
 		for _, o := range objects {
 			sources = append(sources, offsetSource{Offsets: o, covers: covers, own: true})
@@ -156,6 +161,7 @@ func (p *planner) planOffsets() {
 	}
 	taken, leftOut := map[position]bool{}, map[string]bool{}
 	named := map[cluster.TopicID]map[string]bool{}
+	pastEnd := map[cluster.TopicID][]string{}
 	for _, source := range p.offsetSources() {
 		// take reports whether the position should be restored from this source.
 		take := func(at position, share bool) bool {
@@ -180,7 +186,11 @@ func (p *planner) planOffsets() {
 		}
 		for id, o := range source.All() {
 			if at := positionOf(id, o.Topic, o.Partition); take(at, false) {
-				p.addOffset(id, byID[at.tp.Topic].Name, o, p.partition(at.tp).End, 0)
+				t, end := byID[at.tp.Topic], p.partition(at.tp).End
+				p.addOffset(id, restoredOffset(t.Name, o, end))
+				if o.Offset > end && !o.Mirrored {
+					pastEnd[t.ID] = append(pastEnd[t.ID], id)
+				}
 			}
 		}
 		for _, q := range source.Queues {
@@ -190,9 +200,12 @@ func (p *planner) planOffsets() {
 			}
 		}
 	}
-	p.plan.Groups = countGroups(p.groupProgress, p.missing)
+	p.plan.Groups = countGroups(p.groupProgress, p.missing, p.raised)
 	for _, t := range p.topics {
 		p.reportGroups(t, slices.Sorted(maps.Keys(named[t.ID])))
+		if p.isUndeleted(t) {
+			p.reportRisksOfUndo(t, len(named[t.ID]) > 0, slices.Compact(slices.Sorted(slices.Values(pastEnd[t.ID]))))
+		}
 	}
 	if len(leftOut) > 0 {
 		p.plan.LeftOut.Groups = slices.Sorted(maps.Keys(leftOut))
@@ -202,27 +215,13 @@ func (p *planner) planOffsets() {
 	}
 }
 
-// reportGroups names the groups that return with a topic. After a deletion, it also says what to do for the others:
-// nothing records which groups had offsets that were not saved.
+// reportGroups names the groups that return with a topic.
 func (p *planner) reportGroups(t *foundTopic, groups []string) {
-	if len(groups) > 0 {
-		at := slices.IndexFunc(p.plan.Topics, func(planned PlanTopic) bool { return planned.ID == t.ID.String() })
-		p.plan.Topics[at].Groups = groups
-		p.warn(newFinding("group-offsets-return", t.Name), "these groups get their offsets in %s back: %s",
-			t.Name, joinTruncated(groups, ", "))
-	}
-	if !p.isUndeleted(t) {
+	if len(groups) == 0 {
 		return
 	}
-	const reset = "may skip its unread records. Stop its consumers, and after the recovery run " +
-		"`strandline group reset-offsets GROUP --topic %[1]s --to earliest --execute`"
-	if len(groups) > 0 {
-		p.warn(newFinding("other-groups-need-a-reset", t.Name), "any other consumer group of %[1]s "+reset, t.Name)
-	} else {
-		p.warn(newFinding("group-offsets-cannot-return", t.Name),
-			"consumer groups' offsets in %[1]s cannot return, because the store has none: no group had any, or release 0.13 "+
-				"deleted the topic. A group that has read it "+reset, t.Name)
-	}
-	p.warn(newFinding("consumers-need-a-restart", t.Name),
-		"restart the consumers that have read another topic named %s, or they keep their position in that one", t.Name)
+	at := slices.IndexFunc(p.plan.Topics, func(planned PlanTopic) bool { return planned.ID == t.ID.String() })
+	p.plan.Topics[at].Groups = groups
+	p.report(Note, newFinding("group-offsets-return", t.Name), "these groups get their offsets in %s back: %s",
+		t.Name, joinTruncated(groups, ", "))
 }

@@ -65,9 +65,11 @@ type planner struct {
 	counters request.RaiseCounters
 	configs  []request.AlterConfig
 	access   []access.Row
-	// groupProgress belongs to the recovered partitions, and missing to those that a forced quorum still has.
+	// groupProgress belongs to the recovered partitions, and missing to those that a forced quorum still has. raised
+	// has the store's later offsets in partitions that the cluster has, and raisedPositions lists them.
 	groupProgress
-	missing groupProgress
+	missing, raised groupProgress
+	raisedPositions map[position]bool
 }
 
 // newPlanner returns a planner with an empty plan.
@@ -124,6 +126,7 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 	p.checkCompression()
 	p.checkReplicaLimits()
 	p.warnOfConfigDifferences()
+	p.planLaterOffsets()
 	if len(r.Names) == 0 {
 		p.planMissingOffsets()
 	}
@@ -163,8 +166,13 @@ func withText(f finding.Finding, format string, args ...any) finding.Finding {
 }
 
 func (p *planner) warn(f finding.Finding, format string, args ...any) {
+	p.report(Warning, f, format, args...)
+}
+
+func (p *planner) report(level Level, f finding.Finding, format string, args ...any) {
 	f = withText(f, format, args...)
-	p.plan.warnings, p.plan.Warnings = append(p.plan.warnings, f), append(p.plan.Warnings, f.Text)
+	p.plan.Findings = append(p.plan.Findings, PlanFinding{f, level})
+	p.plan.Warnings = append(p.plan.Warnings, f.Text)
 }
 
 func (p *planner) addObstacle(f finding.Finding, format string, args ...any) {
@@ -193,7 +201,7 @@ func (p *planner) planTopic(t *foundTopic) {
 		}
 	case t.deletedMs != 0:
 		out.Action = Undelete
-		p.warn(newFinding("only-uploaded-records-return", t.Name),
+		p.report(Detail, newFinding("only-uploaded-records-return", t.Name),
 			"%s returns from the store; if it had records that were not uploaded, they do not return", t.Name)
 	case len(p.storeScan.topics[t.ID]) == 0:
 		p.warn(newFinding("topic-returns-empty", t.Name),

@@ -61,6 +61,8 @@ type Plan struct {
 	Groups            int         `json:"groups"`
 	// RefilledGroups lists the groups that get offsets back which a forced quorum has lost, in topics that it still has.
 	RefilledGroups []string `json:"refilledGroups,omitempty"`
+	// RaisedGroups lists the groups that get later offsets from the store, in partitions that the cluster still has.
+	RaisedGroups []string `json:"raisedGroups,omitempty"`
 	// RestoredDisks is set if the plan covers a cluster on restored disks, whose topics all wait for `tier resume`.
 	RestoredDisks bool `json:"restoredDisks,omitempty"`
 	// Credentials, ACLs and Quotas count the entries that this cluster lacks.
@@ -73,7 +75,9 @@ type Plan struct {
 	// Lost lists data losses, which stop the recovery unless --accept-loss is given. Obstacles always stop it.
 	Lost      []Loss   `json:"lost"`
 	Obstacles []string `json:"obstacles"`
-	Warnings  []string `json:"warnings"`
+	// Warnings has the text of each of the Findings. Releases up to 0.14 leave Findings out.
+	Warnings []string      `json:"warnings"`
+	Findings []PlanFinding `json:"findings,omitempty"`
 	// HiddenTopics counts the topics that Topics lacks, because the caller may not describe them.
 	HiddenTopics int `json:"hiddenTopics,omitempty"`
 
@@ -86,8 +90,26 @@ type Plan struct {
 	EarliestUsableMs int64        `json:"earliestUsableMs,omitempty"`
 	Listing          *ListingCost `json:"listing,omitempty"`
 
-	// obstacles and warnings are the structured forms of Obstacles and Warnings.
-	obstacles, warnings []finding.Finding
+	// obstacles is the structured form of Obstacles.
+	obstacles []finding.Finding
+}
+
+// Level says how much attention a PlanFinding needs.
+type Level string
+
+// The values of Level.
+const (
+	Warning Level = "warning"
+	// Note is for what the reader should know, although nothing is known to be wrong.
+	Note Level = "note"
+	// Detail is for what can never be ruled out. Only JSON has it.
+	Detail Level = "detail"
+)
+
+// PlanFinding is something that a plan reports, and that does not stop it.
+type PlanFinding struct {
+	finding.Finding
+	Level Level `json:"level"`
 }
 
 // OmittedSettings names settings of the lost cluster that a plan does not bring back.

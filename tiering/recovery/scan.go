@@ -30,9 +30,10 @@ type storeScan struct {
 	later *backup.Snapshot
 	// history holds this cluster's own group offsets. It is empty unless the cluster has had a restore.
 	history backup.History
-	// present has the partitions in which a group of savedBeforeForce has an offset or a queue now. It lacks the groups
-	// whose coordinator has not answered.
-	present map[string]map[cluster.TopicPartition]bool
+	// present has the partitions in which a group of savedBeforeForce, or a share group of savedBeforeRestore, has an
+	// offset or a queue now. It lacks the groups whose coordinator has not answered.
+	present      map[string]map[cluster.TopicPartition]bool
+	laterOffsets laterOffsets
 
 	adding sync.Mutex // guards topics while the store is read
 }

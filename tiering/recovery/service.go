@@ -44,8 +44,15 @@ type ServiceConfig struct {
 	ReplicaLimit func() int
 	// CatchUp waits until this broker has applied all metadata that the controller has committed.
 	CatchUp func(context.Context) error
-	// RestoreOffsets commits the given offsets for the partitions in which the group has none. It is idempotent.
+	// RestoreOffsets commits the given offsets for the partitions in which the group has none, or one that yields to
+	// them. It is idempotent.
 	RestoreOffsets func(ctx context.Context, groupID string, offsets []group.CommitPartition) error
+	// OutdatedOffsets returns those of the offsets that RestoreOffsets would commit.
+	OutdatedOffsets func(
+		ctx context.Context, groupID string, offsets []group.CommitPartition,
+	) ([]group.CommitPartition, error)
+	// LogTail describes the log of a partition's leader.
+	LogTail func(context.Context, cluster.TopicPartition) (LogTail, error)
 	// RestoreQueues restores a share group's state for the partitions in which the group has none. It is idempotent.
 	RestoreQueues func(ctx context.Context, groupID string, queues []group.StoredQueue) error
 	// GroupPartitions returns the partitions in which a group has an offset or a queue.

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -233,8 +234,14 @@ func printLossesAndWarnings(w io.Writer, p *recovery.Plan) {
 	for _, loss := range p.Lost {
 		fmt.Fprintln(w, "LOST:", loss.Text)
 	}
-	for _, warning := range p.Warnings {
-		fmt.Fprintln(w, "warning:", warning)
+	levels := map[string]recovery.Level{} // stays empty for a broker of release 0.14
+	for _, f := range p.Findings {
+		levels[f.Text] = f.Level
+	}
+	for _, text := range p.Warnings {
+		if level := cmp.Or(levels[text], recovery.Warning); level != recovery.Detail {
+			fmt.Fprintf(w, "%s: %s\n", level, text)
+		}
 	}
 }
 
@@ -268,11 +275,9 @@ func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string
 	case r.Execute && topics == 0 && p.TakesOverFrom == "":
 		return "The recovery is complete."
 	case r.Execute:
-		return fmt.Sprintf(
-			"Recovered %s. Nothing in them is deleted or compacted yet. Check their records and their retention, then run:\n  %s",
-			output.Pluralize(int64(topics), "topic"),
-			c.Command("tier resume"),
-		)
+		return fmt.Sprintf("Recovered %s. Only uploaded records return. Nothing recovered is deleted or compacted yet.\n"+
+			"Check the records and the retention, then run:\n  %s",
+			output.Pluralize(int64(topics), "topic"), c.Command("tier resume"))
 	}
 	r.AcceptLoss = len(p.Lost) > 0
 	lead := "To carry this plan out"
@@ -282,7 +287,10 @@ func nextStepsText(c *client.Flags, r recovery.Request, p *recovery.Plan) string
 	if unmarked > 0 && topics == 0 && !p.RestoredDisks && !p.Whole {
 		return "Nothing was changed. This plan interrupts no client. To carry it out, run:\n  " + recoverCommandLine(c, r)
 	}
-	return "Records that were never uploaded do not return. Partitions may end at different moments, so a transaction\n" +
-		"may return in part, and a group may have passed input whose output is gone. The last deletions may be undone.\n" +
-		"Nothing was changed. " + lead + ", run:\n  " + recoverCommandLine(c, r)
+	return "Only uploaded records return. Partitions may end at different moments, so a transaction may return in part.\n" +
+		"An application's input may count as processed although its output is lost. The last deletions may be undone.\n" +
+		"Nothing was changed. " + lead + ", run:\n  " + recoverCommandLine(
+		c,
+		r,
+	)
 }

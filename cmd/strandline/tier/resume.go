@@ -13,8 +13,12 @@ import (
 	"strandline/admin/report"
 	"strandline/admin/usage"
 	"strandline/internal/hold"
+	"strandline/internal/textfile"
 	"strandline/tiering/recovery"
 )
+
+// resumedTopicsNamedMax bounds the topics that the text of `tier resume` names.
+const resumedTopicsNamedMax = 5
 
 const resumeHelp = `Let retention, compaction and deletion go on after a recovery.
 
@@ -61,8 +65,8 @@ func resumeRecoveredTopics(ctx context.Context, c *client.Flags) error {
 	case len(resumed.Topics) == 0:
 		return c.Print(resumed, "No topic is paused.")
 	}
-	return c.Print(resumed, fmt.Sprintf("Retention, compaction and deletion go on for %s.",
-		output.Pluralize(int64(len(resumed.Topics)), "topic")))
+	return c.Print(resumed, fmt.Sprintf("Retention and compaction apply again to %s.",
+		textfile.JoinFirst(resumed.Topics, resumedTopicsNamedMax)))
 }
 
 func resumeWithoutStore(ctx context.Context, c *client.Flags) error {

@@ -82,3 +82,19 @@ func TestAPlanAdvisesAcceptLossOnlyAfterPuttingObjectsBack(t *testing.T) {
 	require.Regexp(t, "(?s)First put back.*To go on without it.*--accept-loss",
 		nextStepsText(&client.Flags{}, recovery.Request{}, plan))
 }
+
+func TestAPlanPrintsItsFindingsByLevel(t *testing.T) {
+	plan := &recovery.Plan{Warnings: []string{"a risk", "a fact", "never ruled out"}}
+	printed := func() string {
+		var out strings.Builder
+		printLossesAndWarnings(&out, plan)
+		return out.String()
+	}
+	require.Equal(t, 3, strings.Count(printed(), "warning: "), "a broker of release 0.14 gives no levels")
+	for i, level := range []recovery.Level{recovery.Warning, recovery.Note, recovery.Detail} {
+		f := recovery.PlanFinding{Level: level}
+		f.Text = plan.Warnings[i]
+		plan.Findings = append(plan.Findings, f)
+	}
+	require.Equal(t, "\nwarning: a risk\nnote: a fact\n", printed())
+}

@@ -1,0 +1,81 @@
+package recovery
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+)
+
+func TestRestoredDisksGetTheStoresGroupOffsets(t *testing.T) {
+	t.Parallel()
+	for _, brokers := range []int{1, 3} {
+		t.Run(fmt.Sprint(brokers), func(t *testing.T) {
+			t.Parallel()
+			if brokers > 1 {
+				kit.OnlyLong(t)
+			}
+			_, store := folderStore(t)
+			s := startSite(t, brokers, store)
+			for _, topic := range []string{"t", "quiet", "written"} {
+				s.create(topic, 1)
+				s.fill(topic, 1, 2, "early")
+			}
+			s.commit("known", "t", 0, 1)
+			s.commit("reset", "t", 0, 1)
+			s.flush("t", "quiet", "written")
+			restore := s.snapshotDisks()
+			s.fill("t", 1, 4, "late")
+			s.commit("known", "t", 0, 5)
+			s.commit("reset", "t", 0, 5)
+			s.commit("later", "t", 0, 4)
+			s.commit("later", "quiet", 0, 1)
+			// These offsets stand for records that were read, but never uploaded.
+			s.commit("further", "t", 0, 9)
+			s.commit("further", "written", 0, 9)
+			s.flush("t")
+			restore()
+			s.Start()
+
+			s.awaitCheck("strandline tier recover --execute")
+			s.commit("reset", "t", 0, 0)
+			s.fill("written", 1, 3, "since")
+			s.refused("tier recover --execute", "tier", "resume")
+			require.Equal(t, []string{"further", "known", "later"}, s.recover().RaisedGroups)
+			require.Empty(t, s.offsets("later"), "a plan changes nothing")
+			require.Contains(t, s.run("tier", "recover", "--execute"), "cannot tell: further.")
+			s.run("tier", "resume")
+			for group, want := range map[string]map[string]string{
+				"known":   {"t-0": "5 note"},
+				"reset":   {"t-0": "0 note"},
+				"later":   {"t-0": "4 note", "quiet-0": "1 note"},
+				"further": {"t-0": "6 note"},
+			} {
+				require.Equal(t, want, s.offsets(group), group)
+			}
+		})
+	}
+}
+
+func TestAnUndoNamesTheGroupsThatReadALostTail(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	store[windowKey] = "3600000"
+	s := startSite(t, 1, store)
+	s.create("t", 1)
+	s.fill("t", 1, 2, "early")
+	s.commit("within", "t", 0, 2)
+	s.commit("further", "t", 0, 5) // stands for records that were read, but never uploaded
+	s.run("topic", "delete", "t")
+	plan := s.run("tier", "recover", "--topic", "t", "--execute")
+	require.Equal(t, 1, strings.Count(plan, "warning:"), plan)
+	remedy := said(t, plan, "do not return: further. Stop their consumers before the recovery.*`strandline (.*?)`")[0]
+
+	s.fill("t", 1, 4, "new")
+	s.commit("further", "t", 0, 6) // a consumer has kept its position
+	s.run(strings.Fields(strings.NewReplacer("GROUP", "further", "PARTITION", "0", "OFFSET", "2").Replace(remedy))...)
+	require.Regexp(t, "^2 ", s.offsets("further")["t-0"])
+}
