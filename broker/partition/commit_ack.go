@@ -13,7 +13,8 @@ import (
 type PendingAck struct {
 	done       chan struct{}
 	err        error
-	queuesLeft int // how many ack queues still hold this ack
+	queuesLeft int  // how many ack queues still hold this ack
+	leaderOnly bool // the write has acks=1
 
 	flushed, replicated waitEnd
 }
@@ -96,6 +97,15 @@ func (q *ackQueue) complete(bound cluster.Offset, err error) {
 	}
 }
 
+// completeLeaderAcks is complete for the writes with acks=1. It leaves them in the queue, for failAll to remove.
+func (q *ackQueue) completeLeaderAcks(bound cluster.Offset) {
+	for _, w := range q.waiting {
+		if w.next <= bound && w.ack.leaderOnly {
+			w.ack.resolve(nil)
+		}
+	}
+}
+
 func (q *ackQueue) empty() bool { return len(q.waiting) == 0 }
 
 func (q *ackQueue) failAll(err error) {
@@ -122,7 +132,7 @@ func (c *committer) pendingAckLocked(acks int16, next cluster.Offset, flush bool
 	if !needFlush && !needReplicas {
 		return nil
 	}
-	ack := &PendingAck{done: make(chan struct{})}
+	ack := &PendingAck{done: make(chan struct{}), leaderOnly: acks == 1}
 	if needFlush {
 		c.mu.flush.add(next, ack, &ack.flushed)
 	}

@@ -78,6 +78,9 @@ func (c *committer) afterFetch(f Fetched, rolled, written bool) {
 func (c *committer) setRole(r *role, failPendingAcks bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !r.leading && !r.elected {
+		c.endPausesLocked() // the paused appends then wait for writeMu, and so find the new role
+	}
 	// Fail the acks before the watermarks move. A follower takes its high watermark from the new leader, which may have
 	// other records at these offsets. An ack that still waited would then report lost records as committed.
 	if failPendingAcks {

@@ -29,6 +29,9 @@ type committer struct {
 
 	producerIDs atomic.Int64 // see ProducerIDCount
 
+	pause     atomic.Pointer[Pause] // one of mu.pauses, or nil; written under mu
+	appending atomic.Bool           // a leader's append holds writeMu
+
 	flushers sync.WaitGroup
 	ctx      context.Context // ends with Close
 	cancel   context.CancelFunc
@@ -54,6 +57,8 @@ type committer struct {
 		// flushAgain is set if a sync was requested after the last one began.
 		flushAgain bool
 		closed     bool
+		pauses     []*Pause
+		handedOver handedOver
 	}
 }
 
@@ -69,6 +74,7 @@ func (c *committer) init(adoptLogStart func() error) {
 func (c *committer) stop() {
 	c.mu.Lock()
 	c.mu.closed = true
+	c.endPausesLocked()
 	c.failAcksLocked(c.wrap(ErrClosed, nil))
 	c.wakeWaitersLocked()
 	c.mu.Unlock()
@@ -88,6 +94,7 @@ func (c *committer) fail(cause error) error {
 	}
 	c.cfg.Logger.Error("replica offline", "partition", c.name, "err", cause)
 	c.mu.Lock()
+	c.endPausesLocked()
 	c.failAcksLocked(err)
 	c.wakeWaitersLocked()
 	c.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 //
 // Batches are validated before the write lock is taken, so appends from several connections validate in parallel.
 // Sequence checks, offset assignment and the write are serialised. A duplicate of one of the producer's recent batches
-// gets the original's offsets, and waits for the same acknowledgement (P27).
+// gets the original's offsets, and waits for the same acknowledgement (P27). During a Pause, Append waits.
 func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error) {
 	r, err := p.requireLeader(req.CurrentLeaderEpoch)
 	if err != nil {
@@ -67,8 +67,8 @@ func (p *Partition) appendComparing(
 func (p *Partition) tryAppend(
 	req *AppendRequest, settings *config.Topic, clockCorrection time.Duration,
 ) (AppendResult, *PendingAck, error) {
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
+	p.lockForAppend()
+	defer p.unlockAfterAppend()
 	result, rolled, err := p.writeLocked(req, settings, clockCorrection)
 	if err != nil {
 		return AppendResult{}, nil, err

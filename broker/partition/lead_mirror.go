@@ -84,8 +84,8 @@ var errNearReserve = errors.New("free disk space is close to disk.reserved.bytes
 func (w *MirrorWriter) Append(records []byte) (bytes int, err error) {
 	p := w.p
 	records, invalid := p.prepareMirrored(records)
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
+	p.lockForAppend()
+	defer p.unlockAfterAppend()
 	r, err := w.role()
 	if err != nil {
 		return 0, err

@@ -31,6 +31,7 @@ var pure = []string{
 	"internal/errkind", "internal/hold", "internal/quantity", "internal/radix", "internal/varint",
 	"metadata/access", "metadata/catalog", "metadata/command", "metadata/controller", "metadata/image",
 	"internal/event", "internal/expiry", "metadata/clocks",
+	"metadata/handover",
 	"metadata/force", "metadata/longestlog", "metadata/moves", "metadata/placement", "metadata/request", "metadata/watch",
 	"broker/group", "broker/group/classic", "broker/group/consumer", "broker/group/roster", "broker/group/share",
 	"broker/group/streams", "broker/queue", "broker/txn", "broker/bucket/zone", "broker/extension",

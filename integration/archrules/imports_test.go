@@ -77,11 +77,12 @@ var table = map[string][]string{
 	"metadata/placement": {},
 	"metadata/moves":     {"metadata/placement", "metadata/image", "metadata/request"},
 	"metadata/controller": {
-		"metadata/longestlog",
+		"metadata/longestlog", "metadata/handover",
 		"metadata/moves", "metadata/placement", "metadata/image", "metadata/command", "metadata/catalog",
 		"metadata/request",
 	},
 	"metadata/longestlog": {},
+	"metadata/handover":   {},
 	"metadata/clocks":     {},
 	"metadata/store":      {"internal/background", "internal/disk"},
 	"metadata/state": {
@@ -91,7 +92,7 @@ var table = map[string][]string{
 	"metadata/watch":  {"metadata/image", "metadata/command", "metadata/catalog", "metadata/request"},
 	"metadata/force":  {"metadata/image"},
 	"metadata/node": {
-		"metadata/force", "metadata/longestlog", "metadata/clocks",
+		"metadata/force", "metadata/longestlog", "metadata/handover", "metadata/clocks",
 		"internal/ratelimit", "internal/metaprops", "internal/disk", "internal/peer", "metadata/command",
 		"metadata/controller", "metadata/image", "metadata/moves", "metadata/quorum", "metadata/request", "metadata/state",
 		"metadata/watch",
@@ -111,7 +112,7 @@ var table = map[string][]string{
 	"broker/load":      {},
 	"broker/extension": {},
 	"broker/partition": {
-		"metadata/longestlog", "broker/storage/retention",
+		"metadata/longestlog", "metadata/handover", "broker/storage/retention",
 		"broker/load", "internal/due", "broker/bucket/bundle", "internal/disk", "metadata/image", "broker/storage/locallog",
 		"broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate",
 		"broker/storage/leaderepoch",
@@ -188,6 +189,7 @@ var table = map[string][]string{
 	"broker/lifecycle": {
 		"metadata/watch", "metadata/image", "metadata/request", "internal/peer", "broker/partition", "broker/wire",
 	},
+	"broker/stepdown": {"metadata/handover", "metadata/image"},
 	"broker/topiccreate": {
 		"metadata/image", "metadata/watch", "metadata/request", "internal/peer", "broker/partition",
 	},
@@ -316,6 +318,8 @@ var table = map[string][]string{
 		"metadata/force",
 		"server/certificates",
 		"metadata/longestlog",
+		"metadata/handover",
+		"broker/stepdown",
 		"metadata/moves",
 		"internal/cgroup",
 		"server/cpu",

@@ -1,0 +1,118 @@
+package partition
+
+import (
+	"slices"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/handover"
+)
+
+// Pause holds a leader's appends back for a planned change of leader (P28). It ends with End, with the leadership, or
+// when the replica goes offline. Several may overlap, and appends wait until all have ended.
+type Pause struct {
+	c    *committer
+	done chan struct{}
+}
+
+// handedOver says that the successor of a leader epoch has the records below end.
+type handedOver struct {
+	epoch cluster.LeaderEpoch
+	end   cluster.Offset
+}
+
+// PauseAppends makes later appends wait. It returns nil unless this replica leads in that epoch, or has been elected in
+// it. It does not wait for a running append, which may hang: Progress reports that as Busy.
+func (c *committer) PauseAppends(epoch cluster.LeaderEpoch) *Pause {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.role.Load()
+	if r.LeaderEpoch != epoch || (!r.leading && !r.elected) || c.checkOnline() != nil {
+		return nil
+	}
+	pause := &Pause{c: c, done: make(chan struct{})}
+	c.mu.pauses = append(c.mu.pauses, pause)
+	c.pause.Store(pause)
+	return pause
+}
+
+// Done is closed when the pause has ended.
+func (p *Pause) Done() <-chan struct{} { return p.done }
+
+// End ends the pause. It is idempotent.
+func (p *Pause) End() {
+	p.c.mu.Lock()
+	defer p.c.mu.Unlock()
+	p.c.endPauseLocked(p)
+}
+
+func (c *committer) endPauseLocked(p *Pause) {
+	at := slices.Index(c.mu.pauses, p)
+	if at < 0 {
+		return
+	}
+	c.mu.pauses = slices.Delete(c.mu.pauses, at, at+1)
+	var next *Pause
+	if len(c.mu.pauses) > 0 {
+		next = c.mu.pauses[0]
+	}
+	c.pause.Store(next)
+	close(p.done)
+}
+
+// endPausesLocked ends all pauses, because the leadership ends. Call it before the pending acks fail. A write with
+// acks=1 that still waits for its sync succeeds if the successor has it, or its producer would send it twice.
+func (c *committer) endPausesLocked() {
+	if len(c.mu.pauses) > 0 && c.mu.handedOver.epoch == c.role.Load().LeaderEpoch {
+		c.mu.flush.completeLeaderAcks(c.mu.handedOver.end)
+	}
+	for len(c.mu.pauses) > 0 {
+		c.endPauseLocked(c.mu.pauses[0])
+	}
+}
+
+// Progress says how far the followers are, if this replica leads in that epoch. During a pause, it starts the sync that
+// a paused writer has left for later (AppendRequest.FlushLater).
+func (c *committer) Progress(epoch cluster.LeaderEpoch) handover.Progress {
+	// Read appending first. If it is clear during a pause, the log has its final end.
+	progress := handover.Progress{Leading: true, Busy: c.appending.Load()}
+	diskFull := c.DiskFull()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if current, leads := c.Leading(); !leads || current != epoch {
+		return handover.Progress{}
+	}
+	progress.End = c.mu.end
+	progress.Replicated = c.mu.sync.replicatedOffset(c.mu.end)
+	for _, f := range c.mu.sync.followers {
+		if f.hasFetched {
+			progress.Followers = append(progress.Followers, handover.Follower{ID: f.id, End: f.end})
+		}
+	}
+	unsynced := syncsEveryAppend(c.settings.Load()) && c.log.FlushedOffset() < c.mu.end
+	if (unsynced || !c.mu.flush.empty()) && !diskFull { // on a full disk, the sync may never succeed
+		progress.Busy = true
+	}
+	if unsynced && len(c.mu.pauses) > 0 && !c.mu.flushing {
+		c.requestFlushLocked()
+	}
+	// A sync that has just ended may not have raised the high watermark yet.
+	if len(c.mu.pauses) > 0 && !progress.Busy {
+		c.advanceWatermarksLocked(c.role.Load())
+	}
+	return progress
+}
+
+// NoteHandover records that the controller will choose a successor for that leader epoch which has the records below
+// end.
+func (c *committer) NoteHandover(epoch cluster.LeaderEpoch, end cluster.Offset) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.handedOver = handedOver{epoch, end}
+}
+
+// HandedOver reports whether a planned successor has an append, which then counts for acks=1 under any leader.
+func (c *committer) HandedOver(stored AppendResult) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return stored.LeaderEpoch == c.mu.handedOver.epoch && stored.LastOffset < c.mu.handedOver.end
+}

@@ -1,0 +1,88 @@
+package handover
+
+import (
+	"slices"
+	"time"
+
+	"strandline/internal/cluster"
+)
+
+// Feature is registered by a broker that answers a Query. It has no levels, and is never finalised.
+const Feature = "strandline.handover"
+
+const (
+	// FollowMax bounds the leader's wait for its followers before the pause. A stalled follower causes no pause.
+	FollowMax = 500 * time.Millisecond
+	// DrainMax bounds the leader's wait for its followers during the pause.
+	DrainMax = 500 * time.Millisecond
+	// ValidFor is how long after sending a query the controller acts on its answers.
+	ValidFor = 1500 * time.Millisecond
+	// PauseMax ends a pause if the leader cannot learn whether an election has followed.
+	PauseMax = 3 * time.Second
+)
+
+// Query asks a broker to pause the appends to partitions that it leads.
+type Query struct {
+	Broker    cluster.BrokerID
+	Questions []Question
+	// Insist says that the elections follow in any case. The leader then pauses and answers even if followers lag.
+	Insist bool
+	// SentAt is on the controller's clock, and stays there.
+	SentAt time.Time `json:"-"`
+}
+
+// Question names a leadership that is to end.
+type Question struct {
+	Partition   cluster.TopicPartition
+	LeaderEpoch cluster.LeaderEpoch
+	// Successors are the replicas among which the controller will choose. They need not be in the ISR.
+	Successors []cluster.BrokerID
+}
+
+// Answer says that a partition takes no appends until it has another leader, or at least ValidFor has passed. A
+// partition that goes on gets no Answer.
+type Answer struct {
+	Partition cluster.TopicPartition
+	Progress  Progress
+}
+
+// Progress says how far a leader's followers are.
+type Progress struct {
+	// Leading is false if the replica is offline, or has yet to take its role. The other fields are then zero.
+	Leading bool
+	// Busy says that an append is running, or waits for a sync.
+	Busy bool
+	End  cluster.Offset // of the leader's log
+	// Replicated is the offset that the whole ISR has reached, or NoOffset if a member has not fetched yet.
+	Replicated cluster.Offset
+	Followers  []Follower // those that have fetched
+}
+
+// Follower is the log end offset of a follower, as of its last fetch.
+type Follower struct {
+	ID  cluster.BrokerID
+	End cluster.Offset
+}
+
+// Furthest returns the highest log end offset of the given followers, or NoOffset if none of them has fetched.
+func (p Progress) Furthest(ids ...cluster.BrokerID) cluster.Offset {
+	furthest := cluster.NoOffset
+	for _, f := range p.Followers {
+		if slices.Contains(ids, f.ID) {
+			furthest = max(furthest, f.End)
+		}
+	}
+	return furthest
+}
+
+// Reached reports whether the whole ISR, and one of the successors, have the records below end. The ISR alone would
+// not do: a successor may be outside it. Nor would the successor: a write with acks=all that still waits for another
+// follower fails at the election, and its producer then sends it twice.
+func (p Progress) Reached(end cluster.Offset, successors []cluster.BrokerID) bool {
+	return p.Leading && p.Replicated >= end && p.Furthest(successors...) >= end
+}
+
+// Drained reports whether one of the successors can take over from a paused leader without a lost or failed write.
+func (p Progress) Drained(successors []cluster.BrokerID) bool {
+	return !p.Busy && p.Reached(p.End, successors)
+}
