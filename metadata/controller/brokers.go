@@ -19,14 +19,15 @@ type brokerSession struct {
 	last  time.Time
 	heard bool // a heartbeat has arrived in this controller epoch
 	// stopping keeps a heartbeat that arrives late from undoing a controlled shutdown.
-	stopping     bool
-	condition    cluster.Condition
-	onlyLate     bool // see request.Heartbeat
-	unreached    []cluster.BrokerID
-	reported     time.Time // when the last heartbeat arrived; unlike last, not adjusted for pauses of this node
-	contact      time.Time // silence counts from here if that is after last; see fenceSilentBrokers
-	unfitSince   time.Time // when the broker became unhealthy; see moveLeadershipOffUnhealthyBrokers
-	replicaLimit int       // maximum number of replicas on the broker; 0 if it has reported no limit
+	stopping      bool
+	stoppingSince time.Time
+	condition     cluster.Condition
+	onlyLate      bool // see request.Heartbeat
+	unreached     []cluster.BrokerID
+	reported      time.Time // when the last heartbeat arrived; unlike last, not adjusted for pauses of this node
+	contact       time.Time // silence counts from here if that is after last; see fenceSilentBrokers
+	unfitSince    time.Time // when the broker became unhealthy; see moveLeadershipOffUnhealthyBrokers
+	replicaLimit  int       // maximum number of replicas on the broker; 0 if it has reported no limit
 }
 
 func (c *Controller) registerBroker(r request.RegisterBroker) Output {
@@ -154,7 +155,9 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 	}
 	s.last = c.now
 	s.heard = true
-	s.stopping = s.stopping || r.WantShutdown
+	if r.WantShutdown && !s.stopping {
+		s.stopping, s.stoppingSince = true, c.now
+	}
 	s.condition = r.Condition
 	s.unreached = r.Unreached
 	s.reported = c.now
@@ -196,7 +199,7 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 
 func (c *Controller) heartbeatResult(r request.Heartbeat, caughtUp bool) (request.Result, error) {
 	b, _ := c.img.Broker(r.Broker)
-	done := r.WantShutdown && !c.dirty
+	done := r.WantShutdown && !c.dirty && !c.isHandingOver(b.ID)
 	if done && !b.Fenced && c.anyOtherBrokerActive(b.ID) {
 		// Fence the broker, since it is about to stop. Partitions that no other broker can lead stay offline until it
 		// returns.
@@ -210,6 +213,7 @@ func (c *Controller) heartbeatResult(r request.Heartbeat, caughtUp bool) (reques
 		Fenced:         b.Fenced,
 		ShouldShutDown: done,
 		Session:        c.cfg.Broker.SessionTimeout,
+		Handovers:      true,
 	}, nil
 }
 

@@ -23,6 +23,8 @@ type changeSet struct {
 
 	longerLogsElected, comparisonsCutShort int // see logComparisonOutcomes
 	leadersMoved, leadersLost              int // see logLeaderChanges
+	leadersBalanced                        int // those of leadersMoved that auto.leader.rebalance.enable has moved
+	insisted                               insistedHandovers
 
 	pack    recordPacker
 	changed map[cluster.TopicPartition]*image.Partition // new partition states that are not in the image yet
@@ -57,11 +59,12 @@ func (c *changeSet) electionSettings(t *image.Topic) config.Election {
 
 // newDraft returns a working copy of a partition, including the changes already in this set.
 func (c *changeSet) newDraft(t *image.Topic, partitionIndex int32) *partitionDraft {
-	old := c.changed[cluster.TopicPartition{Topic: t.ID, Partition: partitionIndex}]
+	tp := cluster.TopicPartition{Topic: t.ID, Partition: partitionIndex}
+	old := c.changed[tp]
 	if old == nil {
 		old = t.Partitions[partitionIndex]
 	}
-	return &partitionDraft{
+	d := &partitionDraft{
 		Partition: *old,
 		old:       old,
 		topic:     t,
@@ -69,6 +72,10 @@ func (c *changeSet) newDraft(t *image.Topic, partitionIndex int32) *partitionDra
 		settings:  c.electionSettings(t),
 		set:       c,
 	}
+	if h := c.c.handovers.byPartition[tp]; h != nil {
+		d.handover.wishes = h.wishes
+	}
+	return d
 }
 
 // draftByName is like newDraft, but looks the topic up by name and returns an error if the partition does not exist.
@@ -87,14 +94,16 @@ func (c *changeSet) draftByName(topic string, partitionIndex int32) (*partitionD
 func (c *changeSet) add(d *partitionDraft) {
 	d.applyElectionRules()
 	if !d.comparing {
-		delete(c.c.comparisons.byPartition, d.comparisonKey())
+		delete(c.c.comparisons.byPartition, d.partition())
 	}
+	c.c.handovers.record(d, c.c.now)
+	c.insisted.add(d)
 	change, ok := d.toChange()
 	if !ok {
 		return
 	}
 	c.pack.add(d.topic.ID, change)
-	c.changed[cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number}] = &d.Partition
+	c.changed[d.partition()] = &d.Partition
 	switch d.Leader {
 	case d.old.Leader:
 	case cluster.NoBroker:
@@ -132,6 +141,10 @@ func (c *changeSet) logLeaderChanges() {
 		c.c.log.Info("partitions change their leaders",
 			"moved", c.leadersMoved, "without_leader", c.leadersLost, event.Key, event.Leaders)
 	}
+	if c.leadersBalanced > 0 {
+		c.c.log.Info("leaders moved back to their preferred replicas", "partitions", c.leadersBalanced)
+	}
+	c.logInsistedHandovers()
 }
 
 // reconcilePartitions proposes the partition changes, such as elections, that the brokers' current states require, up

@@ -41,10 +41,6 @@ func (l *logComparison) complete() bool {
 	return l.logs.ByBroker[best].Start >= start
 }
 
-func (d *partitionDraft) comparisonKey() cluster.TopicPartition {
-	return cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number}
-}
-
 // electLongestLog elects the last leader, or a replica whose log continues the last leader's. It leaves the partition
 // without a leader while answers may still come.
 func (d *partitionDraft) electLongestLog(last cluster.BrokerID) {
@@ -86,11 +82,11 @@ func (d *partitionDraft) updateComparison(last cluster.BrokerID) *logComparison 
 		return nil
 	}
 	c := d.set.c
-	l := c.comparisons.byPartition[d.comparisonKey()]
+	l := c.comparisons.byPartition[d.partition()]
 	if l == nil {
 		l = &logComparison{deadline: c.now.Add(longestlog.WaitMax - TickInterval)} // only a tick notices the deadline
 		l.logs.ByBroker = map[cluster.BrokerID]longestlog.Log{}
-		c.comparisons.byPartition[d.comparisonKey()] = l
+		c.comparisons.byPartition[d.partition()] = l
 	}
 	l.logs.LastLeader = last
 	l.awaited = awaited

@@ -10,6 +10,7 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
+	"strandline/metadata/handover"
 	"strandline/metadata/image"
 	"strandline/metadata/longestlog"
 	"strandline/metadata/request"
@@ -70,13 +71,19 @@ type Output struct {
 	// Commands are to be proposed in this order, each on its own.
 	Commands []command.Command
 	// Reply returns the response to the request. Call it after all Commands have been applied. It is nil
-	// if the output was not caused by a request.
+	// if the output was not caused by a request, or has a Ticket.
 	Reply func(img *image.Image) (request.Result, error)
+	// Ticket, if not 0, says that the request waits for handovers. A later Output has its result in Finished, unless
+	// Stop or Reset comes first.
+	Ticket   Ticket
+	Finished []Finished
 	// Plan, if not nil, computes a plan of replica moves. That can take seconds, so the node calls it on another
 	// goroutine and passes the result to SetPlan.
 	Plan func(Brokers) *Plan
 	// LogQueries are to be sent to their brokers on other goroutines. The node passes each outcome to OnLogs.
 	LogQueries []longestlog.Query
+	// PauseQueries are sent like LogQueries. The node passes each outcome to OnPaused.
+	PauseQueries []handover.Query
 }
 
 // Controller turns requests and ticks into metadata commands. It is not safe for concurrent use.
@@ -105,6 +112,8 @@ type Controller struct {
 	policy     config.TopicPolicy // as last used, so that its pattern is not compiled for each topic
 
 	comparisons logComparisons
+	handovers   handovers
+	lastTicket  Ticket
 
 	anyQuiet    bool      // at the last tick, a broker had been silent for quietAfter
 	manyQuietAt time.Time // when that was last true of over a third of the brokers
@@ -148,6 +157,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 	c.joining = map[cluster.BrokerID]time.Time{}
 	c.stranded = 0
 	c.comparisons = newLogComparisons()
+	c.handovers = newHandovers()
 	c.mover = replicaMoveState{down: map[cluster.BrokerID]brokerOutage{}, recovered: now}
 	c.inheritLoadRun()
 	records := []command.Record{command.ControllerStarted{Node: c.cfg.Node}}
@@ -179,6 +189,7 @@ func (c *Controller) Stop() {
 	c.partitions = nil
 	c.sessions = nil
 	c.comparisons = logComparisons{}
+	c.handovers = handovers{}
 	c.anyQuiet = false
 }
 
@@ -199,6 +210,7 @@ func (c *Controller) Reset(img *image.Image, now time.Time) {
 	c.inflight = nil
 	c.dirty = true
 	c.comparisons = newLogComparisons()
+	c.handovers = newHandovers()
 	c.mover.plan, c.mover.pendingPlan = nil, nil
 	c.mover.run.stop("the controller could not commit a change")
 	c.partitions, c.sequence = map[cluster.TopicPartition]*catalogOverlay{}, img.Meta().Sequence
@@ -301,7 +313,7 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 	case request.RegisterNode:
 		return c.takeOutputWithResult(nil, c.registerNode(r.Node))
 	case request.Reassign:
-		return c.takeOutputWithResult(c.reassign(r))
+		return c.takeOutputOrWait(c.reassign(r))
 	case request.Rebalance:
 		return c.takeOutputWithResult(nil, c.rebalance(r))
 	case request.RebalanceByLoad:
@@ -311,7 +323,7 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 	case request.DescribeMoves:
 		return c.takeOutputWithResult(c.describeMoves(), nil)
 	case request.ElectLeaders:
-		return c.takeOutputWithResult(c.electLeaders(r))
+		return c.takeOutputOrWait(c.electLeaders(r))
 	case request.AssignDirs:
 		return c.takeOutputWithResult(c.assignDirs(r))
 	case request.RestoreTopics:
@@ -358,6 +370,7 @@ func (c *Controller) Tick(now time.Time) Output {
 	c.expireComparisons()
 	c.reconcilePartitions()
 	c.askForLogs()
+	c.reviewHandovers()
 	c.balanceLeaders()
 	c.moveReplicas()
 	c.balanceLoad()
@@ -395,6 +408,7 @@ func (c *Controller) resetOutputAndSetTime(now time.Time) {
 }
 
 func (c *Controller) takeOutput(reply func(*image.Image) (request.Result, error)) Output {
+	c.askForPauses()
 	out := c.out
 	out.Reply, c.out = reply, Output{}
 	return out

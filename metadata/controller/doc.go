@@ -24,6 +24,10 @@
 // A partition without ISR and ELR waits for its last leader. The controller then asks the replicas about
 // their logs, for at most longestlog.WaitMax (comparison.go). The node passes the answers to OnLogs.
 //
+// A planned change of leader waits for a handover (handover.go). The controller asks the leader to pause
+// (handover_queries.go), and the node passes the answers to OnPaused. Stops and reassignments follow from the image.
+// Preferred elections and cancellations are wishes in memory, and their requests wait for them (wishes.go).
+//
 // # Invariants
 //
 //   - N1 Records follow from the image with everything in flight applied, so
@@ -62,6 +66,8 @@
 //   - N17 A rebalance by load starts only the moves of its request, under the controller that took it.
 //   - N18 After a forced quorum, nothing else is decided until the topics are held, and leader epochs,
 //     producer ids and schema ids have jumped (forced_quorum.go).
+//   - N19 A working leader is replaced only after it has paused with its records on the whole ISR and on its successor.
+//     Only a stop, a reassignment or a cancellation insists in the end. The replacement of a failed leader never waits.
 //
 // Errors: *request.Error with one of that package's sentinels; ErrUnfinished.
 package controller

@@ -31,6 +31,12 @@ type partitionDraft struct {
 	doubted []cluster.BrokerID
 	// forced raises the partition epoch even if nothing else changes.
 	forced bool
+
+	handover draftHandover
+}
+
+func (d *partitionDraft) partition() cluster.TopicPartition {
+	return cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number}
 }
 
 // minISR returns the effective min.insync.replicas of a partition with the given number of replicas.
@@ -60,9 +66,10 @@ func (d *partitionDraft) isReplicaAvailable(id cluster.BrokerID) bool {
 
 // electable reports whether a replica is available and its broker has sent this controller a heartbeat. The heartbeat
 // is required because, after a crash of the whole cluster, the image still shows dead brokers as unfenced. Electing a
-// dead broker would overwrite the information about which replica really led last.
+// dead broker would overwrite the information about which replica really led last. A handover also rules out the
+// replicas that lack records.
 func (d *partitionDraft) electable(id cluster.BrokerID) bool {
-	return d.isReplicaAvailable(id) && (!d.set.clustered || d.set.c.HasHeartbeat(id))
+	return d.isReplicaAvailable(id) && (!d.set.clustered || d.set.c.HasHeartbeat(id)) && !d.isPassedOver(id)
 }
 
 // shuttingDown reports whether the replica is online and its broker is in controlled shutdown.

@@ -8,10 +8,10 @@ import (
 )
 
 // applyElectionRules gives a partition the leader, ISR and ELR that follow from the state of the
-// brokers, and completes its reassignment if it can.
+// brokers, and completes its reassignment and its wishes if it can.
 func (d *partitionDraft) applyElectionRules() {
-	// A leader in controlled shutdown stays while no replica can take over.
-	stays := d.shuttingDown(d.Leader) && !slices.ContainsFunc(union(d.ISR, d.eligibleLeaderReplicas()), d.electable)
+	cancelling := d.pursueWishes(false, d.tryOriginal)
+	stays := d.staysDuringShutdown()
 	d.ISR = filter(d.ISR, func(id cluster.BrokerID) bool { return d.isReplicaAvailable(id) || (stays && id == d.Leader) })
 	if d.topic.Hold == cluster.HoldOffline {
 		d.Leader = cluster.NoBroker
@@ -19,8 +19,12 @@ func (d *partitionDraft) applyElectionRules() {
 		if !slices.Contains(d.ISR, d.Leader) {
 			d.elect()
 		}
-		d.completeReassignment()
+		// A leader that is about to stop would count as an in-sync replica of the target.
+		if stopping := stays && len(d.handover.successors) > 0; !cancelling && !stopping {
+			d.completeReassignment()
+		}
 	}
+	d.pursueWishes(true, d.tryPreferred)
 
 	// Replicas outside the ISR stay eligible to lead only while the ISR is too small for the high watermark to advance.
 	need := d.minISR(d.Replication())
@@ -117,16 +121,6 @@ func (d *partitionDraft) chooseLeader(isr []cluster.BrokerID) cluster.BrokerID {
 	id := slices.MinFunc(candidates, func(a, b cluster.BrokerID) int { return cmp.Compare(won[a], won[b]) })
 	won[id]++
 	return id
-}
-
-// electPreferred makes the first replica the leader if it is in sync.
-func (d *partitionDraft) electPreferred() bool {
-	first := d.Replicas[0]
-	ok := slices.Contains(d.ISR, first) && d.electable(first)
-	if ok {
-		d.Leader = first
-	}
-	return ok
 }
 
 // uncleanCandidates lists the replicas for an unclean election, those that were in sync most recently first. A replica

@@ -10,28 +10,33 @@ const leaderMovesPerTickMax = 1000
 
 // electLeaders runs the leader elections that an operator requested. An operator may request an unclean election for
 // any topic, including internal topics.
-func (c *Controller) electLeaders(r request.ElectLeaders) (request.Result, error) {
+func (c *Controller) electLeaders(r request.ElectLeaders) (*waitingRequest, error) {
 	if r.Kind < request.ElectPreferred || r.Kind > request.ElectNamed {
 		return nil, request.Refuse(request.ErrInvalidRequest, "Unknown election type %d", r.Kind)
 	}
 	if err := c.reconcileAllPartitions(); err != nil {
 		return nil, err
 	}
-	result := request.Outcomes{Errs: make([]error, len(r.Partitions))}
+	result := c.newWaitingRequest(len(r.Partitions), r.Wait)
 	set := c.newChangeSet()
 	for n, e := range r.Partitions {
 		d, err := set.draftByName(e.Topic, e.Partition)
 		if err == nil {
 			err = d.electOnRequest(r.Kind, e)
 		}
-		result.Errs[n] = err
-		if err == nil {
-			set.add(d)
+		result.errs[n] = err
+		if err != nil {
+			continue
 		}
+		if r.Kind == request.ElectPreferred {
+			d.addWish(wish{goal: leadByPreferred, giveUpAt: result.deadline, request: result, item: n})
+		}
+		set.add(d)
 	}
 	return result, set.propose()
 }
 
+// electOnRequest holds an unclean election, or checks that a preferred one is possible.
 func (d *partitionDraft) electOnRequest(kind request.ElectionKind, e request.Election) error {
 	switch {
 	case d.Leader == d.Replicas[0], kind != request.ElectPreferred && d.Leader != cluster.NoBroker:
@@ -41,8 +46,8 @@ func (d *partitionDraft) electOnRequest(kind request.ElectionKind, e request.Ele
 			"The topic is being recovered. Run `strandline tier recover --execute` to finish that.")
 	case kind == request.ElectNamed:
 		return d.electRequestedReplica(e)
-	case kind == request.ElectPreferred && !d.electPreferred():
-		return request.Refuse(request.ErrPreferredUnavailable, "The preferred leader was not available.")
+	case kind == request.ElectPreferred && !d.preferredIsAvailable():
+		return errPreferredUnavailable
 	case kind == request.ElectUnclean && !d.electUnclean(d.uncleanCandidates()):
 		return request.Refuse(request.ErrNoEligibleLeader,
 			"No replica that still has its disk is running. Start one of the brokers %v.", d.Replicas)
@@ -72,28 +77,29 @@ func (c *Controller) balanceLeaders() {
 		return
 	}
 	set := c.newChangeSet()
-	moved := set.electPreferredLeaders(func() bool { return len(set.changed) >= leaderMovesPerTickMax })
-	if moved < leaderMovesPerTickMax {
+	limitReached := func() bool { return len(set.changed) >= leaderMovesPerTickMax }
+	set.electPreferredLeaders(balanceByPreferred, limitReached)
+	if !limitReached() {
 		c.balanced = c.now
 	}
-	if set.propose() == nil && moved > 0 {
-		c.log.Info("leaders moved back to their preferred replicas", "partitions", moved)
-	}
+	_ = set.propose() // fails only on a bug, which appendCommand logs
 }
 
 // electPreferredLeaders moves leadership to preferred replicas until limitReached returns true. It returns how many
-// leaders moved.
-func (c *changeSet) electPreferredLeaders(limitReached func() bool) (moved int) {
+// leaders have moved, or wait for their handovers.
+func (c *changeSet) electPreferredLeaders(g goal, limitReached func() bool) (count int) {
 	for t := range c.c.img.Topics() {
 		for n, part := range t.Partitions {
 			if part.Leader == part.Replicas[0] || part.Reassigning() || limitReached() {
 				continue
 			}
-			if d := c.newDraft(t, int32(n)); d.electPreferred() {
+			if h := c.c.handovers.byPartition[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]; h != nil {
+				count++
+			} else if d := c.newDraft(t, int32(n)); d.wishForPreferred(g) {
 				c.add(d)
-				moved++
+				count++
 			}
 		}
 	}
-	return moved
+	return count
 }

@@ -111,7 +111,7 @@ func (r *replicaMoveTick) continueLoadRun(brokerJoined bool) {
 	if len(run.pending)+len(r.Moving)+len(r.changeSet().changed) > 0 {
 		return
 	}
-	if r.changeSet().electPreferredLeaders(r.recordSizeLimitReached) > 0 {
+	if r.awaitsPreferredLeaders() {
 		return
 	}
 	if missed := c.missedMoves(run.planned); missed > 0 {

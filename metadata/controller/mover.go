@@ -48,6 +48,7 @@ type replicaMoveState struct {
 	// overfilled collects placement.Plan.Overfilled until the rebalance or the drains end.
 	overfilled []cluster.BrokerID
 	origin     rebalanceOrigin
+	elections  finalElections
 
 	run  loadRun
 	auto autoLoadState
@@ -105,6 +106,7 @@ func (r *replicaMoveState) discardPlan(sizes request.Sizes) {
 	r.sizes = sizes
 	r.unknownRoom = nil
 	r.overfilled = nil
+	r.elections = finalElections{}
 	for id, o := range r.down {
 		r.down[id] = brokerOutage{since: o.since, accepted: true}
 	}
@@ -205,6 +207,7 @@ func (c *Controller) moveReplicas() {
 		c.log.Info("rebalance started by auto.rebalance.enable", "brokers", joined)
 		m.Rebalancing = true
 		c.mover.origin = startedAutomatically
+		c.mover.elections = finalElections{}
 	}
 	s := &replicaMoveTick{Movement: m, c: c, leaving: leaving, replacing: auto.ReplaceAfter != config.Forever}
 	s.pruneRunningMoves()

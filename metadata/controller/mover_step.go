@@ -2,6 +2,7 @@ package controller
 
 import (
 	"slices"
+	"time"
 
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
@@ -23,6 +24,8 @@ const (
 	// which must fit in one command.
 	maxMovesExaminedPerTick   = 2000
 	maxMoveRecordBytesPerTick = command.RecordsMaxBytes / 4
+	// finalElectionsPatience is how long a rebalance waits for its last elections without progress.
+	finalElectionsPatience = 10 * time.Second
 )
 
 // replicaMoveTick holds the working state while one tick starts and cancels replica moves. Its slices are shared with
@@ -71,9 +74,12 @@ func (r *replicaMoveTick) pruneRunningMoves() {
 		}
 		t, _ := r.c.img.TopicByID(move.Partition.Topic)
 		d := r.changeSet().newDraft(t, move.Partition.Partition)
-		if (!r.isMoveStillNeeded(d) || r.moveCannotComplete(d)) && !r.recordSizeLimitReached() && d.cancelMove(move.From) {
+		if (!r.isMoveStillNeeded(d) || r.moveCannotComplete(d)) && !r.recordSizeLimitReached() && d.mayCancelMove() {
+			d.cancelMove(move.From)
 			r.changeSet().add(d)
-			continue
+			if !d.Reassigning() {
+				continue
+			}
 		}
 		running = append(running, move)
 		r.countRunningReplicaCopies(d)
@@ -113,14 +119,21 @@ func (r *replicaMoveTick) moveCannotComplete(d *partitionDraft) bool {
 	})
 }
 
-// cancelMove cancels a move, unless a newly added replica is needed because an original replica is out of sync.
-func (d *partitionDraft) cancelMove(originalReplicas []cluster.BrokerID) bool {
+// mayCancelMove is false if a newly added replica is needed, as when an original replica is out of sync.
+func (d *partitionDraft) mayCancelMove() bool {
 	counted := len(without(d.Adding, union(d.ISR, d.ELR, d.LastKnownELR))) < len(d.Adding)
-	if (counted && len(without(d.Replicas, union(d.Adding, d.ISR))) > 0) || d.cancelReassignment() != nil {
-		return false
+	standsIn := counted && len(without(d.Replicas, union(d.Adding, d.ISR))) > 0
+	return !standsIn && d.checkCancellation() == nil
+}
+
+// cancelMove cancels a move. If an added replica leads, that hands over first, and a later tick cancels.
+func (d *partitionDraft) cancelMove(originalReplicas []cluster.BrokerID) {
+	if len(d.originalSuccessors()) > 0 && d.leaderCanPause() {
+		d.addWish(wish{goal: leadByOriginal, insistAt: d.set.c.now.Add(movePatience)})
+		return
 	}
+	d.restoreOriginalReplicas()
 	d.setReplicas(union(filter(originalReplicas, d.isReplica), d.Replicas)) // restores the earlier preferred leader
-	return true
 }
 
 // startMoves starts planned moves within the concurrency limits, and returns those that must wait.
@@ -163,6 +176,7 @@ func (r *replicaMoveTick) tryStartMove(move placement.Move) bool {
 		r.Moving = slices.Delete(r.Moving, at, at+1)
 	}
 	added := without(move.Target, d.Replicas)
+	d.dropCancellations()
 	d.moveTo(move.Target)
 	for _, id := range added {
 		if dir, ok := move.Dirs[id]; ok {
@@ -170,7 +184,7 @@ func (r *replicaMoveTick) tryStartMove(move placement.Move) bool {
 		}
 	}
 	if r.byLoad && len(added) == 0 { // this relieves a broker at once, so it does not wait for the copies
-		d.electPreferred()
+		d.wishForPreferred(leadByPreferred)
 	}
 	r.changeSet().add(d)
 	if d.Reassigning() {
@@ -190,6 +204,30 @@ func (r *replicaMoveTick) dirsAreOpen(move placement.Move) bool {
 	return true
 }
 
+// finalElections tracks the preferred elections with which a rebalance ends.
+type finalElections struct {
+	left    int
+	since   time.Time // when left last fell
+	givenUp bool
+}
+
+// awaitsPreferredLeaders holds the elections with which a rebalance ends, and reports whether it must wait for them.
+// It gives up on leaders whose followers keep lagging.
+func (r *replicaMoveTick) awaitsPreferredLeaders() bool {
+	left, last := r.changeSet().electPreferredLeaders(leadByPreferred, r.recordSizeLimitReached), &r.c.mover.elections
+	if left < last.left || last.left == 0 || r.changeSet().leadersMoved > 0 {
+		*last = finalElections{left: left, since: r.c.now}
+	}
+	if left == 0 || r.c.now.Sub(last.since) < finalElectionsPatience {
+		return left > 0
+	}
+	if !last.givenUp {
+		r.c.log.Warn("the rebalance leaves some leaders where they are, because their followers lag", "partitions", left)
+	}
+	last.givenUp = true
+	return false
+}
+
 // finishRebalanceOrDrain ends the rebalance or drain once a plan has found nothing to move.
 func (r *replicaMoveTick) finishRebalanceOrDrain(plan *Plan) {
 	c := r.c
@@ -203,8 +241,7 @@ func (r *replicaMoveTick) finishRebalanceOrDrain(plan *Plan) {
 		return
 	}
 	// A broker that has just returned gets time to catch up, so that it gets its full share.
-	if r.changeSet().electPreferredLeaders(r.recordSizeLimitReached) > 0 ||
-		(plan.catchingUp && c.now.Sub(c.mover.recovered) < downBrokerTimeout) {
+	if r.awaitsPreferredLeaders() || (plan.catchingUp && c.now.Sub(c.mover.recovered) < downBrokerTimeout) {
 		return
 	}
 	r.Rebalancing, r.Balanced = false, union(r.Balanced, c.brokersTakingReplicas())

@@ -10,22 +10,24 @@ import (
 
 // reassign starts, replaces or cancels reassignments. While one runs, the target is
 // Replicas without Removing, and the origin is Replicas without Adding.
-func (c *Controller) reassign(r request.Reassign) (request.Result, error) {
+func (c *Controller) reassign(r request.Reassign) (*waitingRequest, error) {
 	if err := c.reconcileAllPartitions(); err != nil {
 		return nil, err
 	}
-	result := request.Outcomes{Errs: make([]error, len(r.Partitions))}
+	result := c.newWaitingRequest(len(r.Partitions), r.Wait)
 	set := c.newChangeSet()
 	for n, a := range r.Partitions {
 		d, err := set.draftByName(a.Topic, a.Partition)
 		switch {
 		case err != nil:
 		case a.Cancel:
-			err = d.cancelReassignment()
+			if err = d.checkCancellation(); err == nil {
+				d.wishForCancellation(result, n)
+			}
 		default:
 			err = d.reassign(a.Replicas, r.KeepReplication)
 		}
-		result.Errs[n] = err
+		result.errs[n] = err
 		if err == nil {
 			set.add(d)
 		}
@@ -46,6 +48,7 @@ func (d *partitionDraft) reassign(target []cluster.BrokerID, keepReplicationFact
 		if err := d.set.load.reserveReplicas(d.topic.Name, without(target, d.Replicas)); err != nil {
 			return err
 		}
+		d.dropCancellations()
 		d.moveTo(target)
 	case !slices.Equal(target, d.Replicas):
 		return request.Refuse(request.ErrInvalidAssignment, "Replicas cannot move until a second node has joined.")
@@ -76,8 +79,8 @@ func (d *partitionDraft) setReplicas(replicas []cluster.BrokerID) {
 	d.ISR = filter(d.ISR, d.isReplica)
 }
 
-// cancelReassignment restores the original replicas, unless the records or the min ISR need the added ones.
-func (d *partitionDraft) cancelReassignment() error {
+// checkCancellation refuses to cancel a reassignment if the records or the min ISR need the added replicas.
+func (d *partitionDraft) checkCancellation() error {
 	if !d.Reassigning() {
 		return request.Refuse(request.ErrNoReassignment, "No partition reassignment is in progress.")
 	}
@@ -99,9 +102,12 @@ func (d *partitionDraft) cancelReassignment() error {
 	case d.topic.Protected():
 		return protectedCancellationError(d.topic.Name, d.number)
 	}
+	return nil
+}
+
+func (d *partitionDraft) restoreOriginalReplicas() {
 	d.setReplicas(without(d.Replicas, d.Adding))
 	d.Adding, d.Removing = nil, nil
-	return nil
 }
 
 // completeReassignment switches the partition to its target replicas once all added replicas are in sync. It does
@@ -116,17 +122,17 @@ func (d *partitionDraft) completeReassignment() {
 		return
 	}
 	if !slices.Contains(isr, d.Leader) {
-		next := d.chooseLeader(isr)
-		if next == cluster.NoBroker {
+		successors := filter(isr, d.electable)
+		if len(successors) == 0 || !d.mayHandOverForReassignment(successors) {
 			return
 		}
-		d.Leader = next
+		d.Leader = d.chooseLeader(successors)
 	}
 	grown := d.topic.Internal && len(d.Removing) == 0 && len(target) == d.set.defaults.InternalReplication(d.topic.Name)
 	d.setReplicas(target)
 	d.Adding, d.Removing = nil, nil
 	if grown {
-		d.electPreferred() // otherwise the first broker would coordinate every group
+		d.wishForPreferred(leadByPreferred) // otherwise the first broker would coordinate every group
 	}
 }
 

@@ -53,10 +53,10 @@ type forwardedReply struct {
 // Submit implements watch.Watch by sending req to the active controller, waiting until ctx ends if there is none. On
 // success, the local image already includes the change (D3).
 func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result, error) {
-	if _, ok := req.(request.AdvanceLogStart); ok {
+	if slots := n.slotsFor(req); slots != nil {
 		select {
-		case n.logStartSlots <- struct{}{}:
-			defer func() { <-n.logStartSlots }()
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
 		case <-ctx.Done():
 			return nil, fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, ctx.Err())
 		}
@@ -89,6 +89,17 @@ func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result,
 			return nil, fmt.Errorf("%w (%w)", cmp.Or(unknown, err), ctx.Err())
 		}
 	}
+}
+
+// slotsFor returns the semaphore of a request that can take long, and nil for any other.
+func (n *Node) slotsFor(req request.Request) chan struct{} {
+	if _, ok := req.(request.AdvanceLogStart); ok {
+		return n.logStartSlots
+	}
+	if mayWaitForHandovers(req) {
+		return n.handoverSlots
+	}
+	return nil
 }
 
 // CatchUp returns once the local image and catalog hold everything that was

@@ -36,6 +36,8 @@ type pendingRequest struct {
 	reply chan requestOutcome // capacity 1
 	// nextStep says that the brokers have had time to apply the earlier steps; see takeStep.
 	nextStep bool
+	// waited says that the controller has held the request for handovers. The loop sets it before it replies.
+	waited bool
 }
 
 type requestOutcome struct {
@@ -75,6 +77,7 @@ type controllerLoop struct {
 	startBarrierDone chan startBarrierResult
 	planned          chan *controller.Plan
 	logsDescribed    chan answeredLogQuery
+	paused           chan answeredPauseQuery
 	stop             chan struct{}
 	stopped          chan struct{}
 	activated        chan struct{} // closed once this node has become the active controller
@@ -93,6 +96,7 @@ type controllerLoop struct {
 	leadership          quorum.Leadership
 	startBarrierPending bool
 	activeSince         time.Time
+	waiting             map[controller.Ticket]*pendingRequest
 }
 
 // startBarrierResult is the outcome of the Raft barrier with which a new leader waits for earlier commands to be
@@ -125,6 +129,8 @@ func startControllerLoop(
 		done:             make(chan *inFlightItem, proposalQueueCapacity),
 		planned:          make(chan *controller.Plan),
 		logsDescribed:    make(chan answeredLogQuery),
+		paused:           make(chan answeredPauseQuery),
+		waiting:          map[controller.Ticket]*pendingRequest{},
 		startBarrierDone: make(chan startBarrierResult),
 		stop:             make(chan struct{}),
 		stopped:          make(chan struct{}),
@@ -197,6 +203,8 @@ func (l *controllerLoop) run() {
 			l.ctrl.SetPlan(p)
 		case a := <-l.logsDescribed:
 			l.proposeOutput(l.ctrl.OnLogs(a.query, a.answers, l.now()), nil)
+		case a := <-l.paused:
+			l.onPaused(a)
 		case <-ticks:
 			l.tick()
 		case <-died:
@@ -239,6 +247,7 @@ func (l *controllerLoop) drain() {
 			l.startBarrierPending = false
 		}
 	}
+	l.abandonWaiting()
 	close(l.queue)
 }
 
@@ -249,6 +258,7 @@ func (l *controllerLoop) onLeadershipChange(t quorum.Leadership) {
 	// image that lacks that node's commands.
 	l.ctrl.Stop()
 	l.generation++
+	l.abandonWaiting()
 	if t.Leader {
 		l.requestStartBarrier()
 	} else {
@@ -307,6 +317,20 @@ func (l *controllerLoop) proposeOutput(out controller.Output, c *pendingRequest)
 	for _, q := range out.LogQueries {
 		l.startLogQuery(q)
 	}
+	for _, q := range out.PauseQueries {
+		l.startPauseQuery(q)
+	}
+	if out.Ticket != 0 {
+		c.waited = true
+		l.waiting[out.Ticket] = c
+		c = nil
+	}
+	l.proposeCommands(out, c)
+	l.answerFinished(out.Finished)
+}
+
+// proposeCommands is the part of proposeOutput that concerns Raft.
+func (l *controllerLoop) proposeCommands(out controller.Output, c *pendingRequest) {
 	last := &inFlightItem{generation: l.generation, reply: out.Reply, call: c, first: len(out.Commands) <= 1}
 	for n, cmd := range out.Commands {
 		data, err := command.Encode(cmd)
@@ -421,6 +445,7 @@ var errEarlierChangeFailed = errors.New("an earlier change failed")
 // discardInFlight drops all in-flight commands, and resets the controller to the committed image.
 func (l *controllerLoop) discardInFlight() {
 	l.generation++
+	l.abandonWaiting()
 	l.ctrl.Reset(l.state.Image(), l.now())
 }
 
@@ -472,9 +497,9 @@ func (l *controllerLoop) submitPending(
 	select {
 	case o := <-c.reply:
 		if o.barrier != nil && !l.confirmLeadership(ctx, o.barrier, o.term, nodeFailed) {
-			return nil, errNoActiveController
+			return nil, c.finalError(errNoActiveController)
 		}
-		return o.result, o.err
+		return o.result, c.finalError(o.err)
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, ctx.Err())
 	case <-nodeFailed:

@@ -80,9 +80,11 @@ type Node struct {
 	forwardingStopped  chan struct{} // closed by StopForwarding
 	stopForwardingOnce sync.Once
 	logStartSlots      chan struct{} // see concurrentLogStartsMax
+	handoverSlots      chan struct{} // see concurrentWaitingRequestsMax
 	stepTurn           chan struct{} // full while takeStep runs
 
 	describeLogs atomic.Pointer[DescribeLogsFunc] // set by AnswerLogQueries
+	pauseLeaders atomic.Pointer[PauseFunc]        // set by AnswerPauseQueries
 
 	previewed atomic.Pointer[image.Image] // set by ForceQuorum
 
@@ -110,6 +112,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, id: cluster.BrokerID(cfg.Broker.NodeID), log: cfg.Logger, failed: make(chan struct{})}
 	n.logStartSlots = make(chan struct{}, concurrentLogStartsMax)
+	n.handoverSlots = make(chan struct{}, concurrentWaitingRequestsMax)
 	n.stepTurn = make(chan struct{}, 1)
 	dir, err := openDirectory(cfg.FS, cfg.Dir, n.id)
 	if err != nil {

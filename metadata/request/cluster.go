@@ -2,6 +2,8 @@ package request
 
 import (
 	"errors"
+	"slices"
+	"time"
 
 	"strandline/internal/cluster"
 )
@@ -63,6 +65,13 @@ type Reassign struct {
 	Partitions []Reassignment
 	// KeepReplication refuses a change of the number of replicas.
 	KeepReplication bool
+	// Wait is how long a cancellation may wait for a leader to hand over. Release 0.14 omits it.
+	Wait time.Duration
+}
+
+// Cancels reports whether the request cancels any reassignment.
+func (r Reassign) Cancels() bool {
+	return slices.ContainsFunc(r.Partitions, func(p Reassignment) bool { return p.Cancel })
 }
 
 // Reassignment names the target replicas of one partition.
@@ -88,6 +97,8 @@ const (
 type ElectLeaders struct {
 	Kind       ElectionKind
 	Partitions []Election
+	// Wait is how long a preferred election may wait for the leader to hand over. Release 0.14 omits it.
+	Wait time.Duration
 }
 
 // Election names a partition in ElectLeaders. Leader and the epochs are used only by ElectNamed. They are the values

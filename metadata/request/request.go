@@ -85,6 +85,9 @@ type HeartbeatResult struct {
 	Fenced         bool
 	ShouldShutDown bool
 	Session        time.Duration // the controller's broker.session.timeout.ms
+	// Handovers says that the controller has a stopping broker's leaders pause before it replaces them. Release 0.14
+	// omits it.
+	Handovers bool
 }
 
 // UnregisterBroker removes the registration of a stopped broker, and that of its node. A former broker
