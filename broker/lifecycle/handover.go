@@ -20,17 +20,14 @@ const (
 	clientIdleThreshold = 150 * time.Millisecond // this long without a request ends the wait for clients
 )
 
-// HandOver transfers this node's leaderships to other nodes before a shutdown, while it still serves clients. Writes
-// are paused during the transfer, so that every accepted append reaches the new leader, and every later write is
-// rejected with an error that names the new leader.
+// HandOver transfers this node's leaderships to other nodes before a shutdown, while it still serves clients.
 func HandOver(ctx context.Context, cfg HandoverConfig, t *WriteGate, lease Lease) {
-	resume := t.pause()
-	drainAppends(ctx, cfg, t)
-	err := resignLeaderships(ctx, cfg, lease)
-	spreading, cancel := context.WithTimeout(ctx, propagationTimeout)
-	defer cancel()
-	cfg.Metadata.AwaitImagePropagation(spreading)
-	resume()
+	var err error
+	if lease.ControllerPausesLeaders() {
+		err = resignLeaderships(ctx, cfg, lease)
+	} else {
+		err = resignBehindGate(ctx, cfg, t, lease)
+	}
 	if err != nil {
 		cfg.Logger.Warn(
 			"stopping without handing partitions over, because no controller agreed; this is normal for the last nodes of a cluster",
@@ -41,6 +38,20 @@ func HandOver(ctx context.Context, cfg HandoverConfig, t *WriteGate, lease Lease
 	if slices.ContainsFunc(cfg.Metadata.Image().Brokers(), (*image.Broker).Active) {
 		t.awaitClientsIdle(ctx)
 	}
+}
+
+// resignBehindGate is resignLeaderships under a controller of release 0.14, which elects without asking the leaders to
+// pause. It holds all writes back meanwhile, so that every accepted append reaches the new leader, and every later write
+// is rejected with an error that names the new leader.
+func resignBehindGate(ctx context.Context, cfg HandoverConfig, t *WriteGate, lease Lease) error {
+	resume := t.pause()
+	defer resume()
+	drainAppends(ctx, cfg, t)
+	err := resignLeaderships(ctx, cfg, lease)
+	spreading, cancel := context.WithTimeout(ctx, propagationTimeout)
+	defer cancel()
+	cfg.Metadata.AwaitImagePropagation(spreading)
+	return err
 }
 
 // drainAppends waits until the followers have all records of the partitions led here.

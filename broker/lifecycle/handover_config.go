@@ -39,6 +39,7 @@ type Lease interface {
 	SinceLeaseExpiry() time.Duration
 	Epoch() cluster.BrokerEpoch
 	HeartbeatNow()
+	ControllerPausesLeaders() bool
 	Shutdown(ctx context.Context) error
 }
 

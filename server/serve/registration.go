@@ -10,6 +10,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/handover"
 	"strandline/metadata/image"
 	"strandline/metadata/longestlog"
 	"strandline/metadata/request"
@@ -37,6 +38,8 @@ func (n *Node) register(ctx context.Context) error {
 	}
 	n.meta.AnswerLogQueries(n.replicas.DescribeLogs)
 	reg.Features[longestlog.Feature] = request.FeatureRange{}
+	n.meta.AnswerPauseQueries(n.newStepDown().Answer)
+	reg.Features[handover.Feature] = request.FeatureRange{}
 	for _, a := range b.AdvertisedListeners {
 		reg.Listeners = append(reg.Listeners, request.Listener{
 			Name:     a.Name,

@@ -1,0 +1,207 @@
+package stepdown
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"strandline/internal/backoff"
+	"strandline/internal/chans"
+	"strandline/internal/cluster"
+	"strandline/metadata/handover"
+	"strandline/metadata/image"
+)
+
+// The pauses between two looks at the followers. A follower outside the ISR wakes no waiter of its partition.
+const (
+	pollMin = time.Millisecond
+	pollMax = 20 * time.Millisecond
+)
+
+// Config configures a Leaders. All fields are required.
+type Config struct {
+	Self     cluster.BrokerID
+	Metadata Metadata
+	// Replica returns a hosted replica. It returns nil if there is none, and then says whether it is offline.
+	Replica func(cluster.TopicPartition) (_ Replica, offline bool)
+}
+
+// Metadata gives access to the cluster metadata; see node.Node.
+type Metadata interface {
+	Image() *image.Image
+	CatchUp(ctx context.Context) error
+}
+
+// Replica is an open replica; see partition.Partition.
+type Replica interface {
+	// Pause returns nil unless the replica leads in that epoch, or has been elected in it.
+	Pause(epoch cluster.LeaderEpoch) Pause
+	Progress(epoch cluster.LeaderEpoch) handover.Progress
+	NoteHandover(epoch cluster.LeaderEpoch, end cluster.Offset)
+}
+
+// Pause holds a replica's appends back; see partition.Pause.
+type Pause interface {
+	Done() <-chan struct{}
+	End()
+}
+
+// Leaders answers the controller's queries for one broker. It is safe for concurrent use.
+type Leaders struct {
+	cfg      Config
+	lastWave atomic.Pointer[[]<-chan struct{}] // the ends of the pauses in the last answer
+}
+
+// New returns a Leaders.
+func New(cfg Config) *Leaders { return &Leaders{cfg: cfg} }
+
+// leader is the state of one question.
+type leader struct {
+	handover.Question
+	replica  Replica
+	target   cluster.Offset // what the followers must reach before the pause; NoOffset until the replica leads
+	progress handover.Progress
+	pause    Pause
+}
+
+// Answer pauses the partitions of a query, and answers for those that another replica can now take over.
+func (l *Leaders) Answer(ctx context.Context, q handover.Query) (answers []handover.Answer) {
+	received := time.Now()
+	var leaders []*leader
+	for _, asked := range q.Questions {
+		switch replica, offline := l.cfg.Replica(asked.Partition); {
+		case replica != nil:
+			leaders = append(leaders, &leader{Question: asked, replica: replica, target: cluster.NoOffset})
+		case offline:
+			answers = append(answers, handover.Answer{Partition: asked.Partition})
+		}
+	}
+	if !q.Insist {
+		leaders = l.awaitFollowers(ctx, leaders)
+	}
+	leaders = pauseAll(leaders)
+	if len(leaders) == 0 {
+		return answers
+	}
+	time.AfterFunc(handover.PauseMax, func() { endAll(leaders) }) // H3
+	answered := drain(ctx, leaders, q.Insist)
+	var wave []<-chan struct{}
+	for _, e := range answered {
+		e.replica.NoteHandover(e.LeaderEpoch, e.progress.Furthest(e.Successors...))
+		answers = append(answers, handover.Answer{Partition: e.Partition, Progress: e.progress})
+		wave = append(wave, e.pause.Done())
+	}
+	l.lastWave.Store(&wave)
+	time.AfterFunc(handover.ValidFor-time.Since(received), func() { l.resumeUnlessMoved(answered) })
+	return answers
+}
+
+// awaitFollowers returns the leaders that may pause: those whose followers keep up, and those that still lack their
+// role and so take no writes.
+func (l *Leaders) awaitFollowers(ctx context.Context, leaders []*leader) []*leader {
+	ctx, cancel := context.WithTimeout(ctx, handover.FollowMax)
+	defer cancel()
+	l.awaitLastWave(ctx)
+	lagging := poll(ctx, leaders, (*leader).followersKeepUp)
+	return without(leaders, slices.DeleteFunc(lagging, func(e *leader) bool { return !e.progress.Leading }))
+}
+
+// awaitLastWave waits until the partitions of the last answer have moved. If the waves overlapped, a connection that
+// writes to all of them would wait from the first to the last.
+func (l *Leaders) awaitLastWave(ctx context.Context) {
+	wave := l.lastWave.Swap(nil)
+	if wave == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, handover.FollowMax/2) // the followers need the rest
+	defer cancel()
+	for _, done := range *wave {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// followersKeepUp reports whether the followers have what the log had at the first call as leader.
+func (e *leader) followersKeepUp() bool {
+	e.progress = e.replica.Progress(e.LeaderEpoch)
+	if e.progress.Leading && e.target == cluster.NoOffset {
+		e.target = e.progress.End
+	}
+	return e.progress.Reached(e.target, e.Successors)
+}
+
+// pauseAll returns the leaders that have paused.
+func pauseAll(leaders []*leader) (paused []*leader) {
+	for _, e := range leaders {
+		if e.pause = e.replica.Pause(e.LeaderEpoch); e.pause != nil {
+			paused = append(paused, e)
+		}
+	}
+	return paused
+}
+
+// drain waits until the followers have every record. It returns the leaders that stay paused, and resumes the others.
+func drain(ctx context.Context, leaders []*leader, insist bool) []*leader {
+	ctx, cancel := context.WithTimeout(ctx, handover.DrainMax)
+	defer cancel()
+	lagging := poll(ctx, leaders, func(e *leader) bool {
+		e.progress = e.replica.Progress(e.LeaderEpoch)
+		return !e.progress.Leading || e.progress.Drained(e.Successors)
+	})
+	if insist {
+		return leaders
+	}
+	endAll(lagging)
+	return without(leaders, lagging)
+}
+
+// resumeUnlessMoved ends the pauses that no election has followed, once the controller no longer acts on the answer.
+// An election may still be on its way here, and a write that came before it would be lost. So the image must be
+// current first. If the controller does not answer, the pauses last until handover.PauseMax.
+func (l *Leaders) resumeUnlessMoved(leaders []*leader) {
+	if !slices.ContainsFunc(leaders, func(e *leader) bool { return !chans.Closed(e.pause.Done()) }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), handover.PauseMax-handover.ValidFor)
+	defer cancel()
+	if l.cfg.Metadata.CatchUp(ctx) != nil {
+		return
+	}
+	img := l.cfg.Metadata.Image()
+	for _, e := range leaders {
+		if _, p, ok := img.Partition(e.Partition); ok && p.Leader == l.cfg.Self {
+			e.pause.End()
+		}
+	}
+}
+
+// poll calls ready for each leader until it is true, and returns those for which it was not when ctx ended.
+func poll(ctx context.Context, leaders []*leader, ready func(*leader) bool) []*leader {
+	left := slices.Clone(leaders)
+	for round := 0; ; round++ {
+		last := ctx.Err() != nil
+		left = slices.DeleteFunc(left, ready)
+		if len(left) == 0 || last {
+			return left
+		}
+		chans.Sleep(ctx, backoff.Pause(round/4, pollMin, pollMax))
+	}
+}
+
+func endAll(leaders []*leader) {
+	for _, e := range leaders {
+		e.pause.End()
+	}
+}
+
+func without(leaders, drop []*leader) []*leader {
+	dropped := map[*leader]bool{}
+	for _, e := range drop {
+		dropped[e] = true
+	}
+	return slices.DeleteFunc(slices.Clone(leaders), func(e *leader) bool { return dropped[e] })
+}

@@ -1,0 +1,35 @@
+package serve
+
+import (
+	"errors"
+
+	"strandline/broker/partition"
+	"strandline/broker/replicas"
+	"strandline/broker/stepdown"
+	"strandline/internal/cluster"
+)
+
+// newStepDown returns what pauses this broker's leaders for the controller.
+func (n *Node) newStepDown() *stepdown.Leaders {
+	return stepdown.New(stepdown.Config{
+		Self:     cluster.BrokerID(n.cfg.Broker.NodeID),
+		Metadata: n.meta,
+		Replica: func(tp cluster.TopicPartition) (stepdown.Replica, bool) {
+			p, err := n.replicas.Get(tp)
+			if err != nil {
+				return nil, errors.Is(err, replicas.ErrOffline)
+			}
+			return pausableReplica{p}, false
+		},
+	})
+}
+
+// pausableReplica adapts a partition to stepdown.Replica.
+type pausableReplica struct{ *partition.Partition }
+
+func (r pausableReplica) Pause(epoch cluster.LeaderEpoch) stepdown.Pause {
+	if pause := r.PauseAppends(epoch); pause != nil {
+		return pause
+	}
+	return nil
+}
