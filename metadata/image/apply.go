@@ -386,7 +386,10 @@ func (b *builder) applyPartitionsChanged(r command.PartitionsChanged) error {
 				c.Leader, t.now.Name, c.Partition, c.LeaderEpoch, old.LeaderEpoch)
 		}
 		n := *old
-		if bucket && c.Leader == old.Leader && c.LeaderEpoch == old.LeaderEpoch+1 {
+		removesReplica := c.Layout != nil && slices.ContainsFunc(old.Replicas, func(id cluster.BrokerID) bool {
+			return !slices.Contains(c.Layout.Replicas, id)
+		})
+		if (bucket || removesReplica) && c.Leader == old.Leader && c.LeaderEpoch == old.LeaderEpoch+1 {
 			n.SameLeaderEpochs++
 		} else if c.LeaderEpoch != old.LeaderEpoch {
 			n.SameLeaderEpochs = 0

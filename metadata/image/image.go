@@ -99,7 +99,8 @@ type Partition struct {
 	// and the topic's configuration applies.
 	MinISR int32
 	// SameLeaderEpochs counts how often in a row the leader epoch has risen without a change of leader, as it does
-	// with write.path=bucket. It is not persisted, so it is a lower bound and may differ between nodes.
+	// with write.path=bucket and when a follower is removed. It is not persisted, so it is a lower bound and may differ
+	// between nodes.
 	SameLeaderEpochs cluster.LeaderEpoch
 }
 
