@@ -60,6 +60,7 @@ type produceState struct {
 	pendingAcks []partitionAck
 	// storedBatches are the batches of idempotent producers that wait for their acknowledgement.
 	storedBatches []storedBatch
+	lastAppend    storedAppend // for appendAsLeader
 	// abandonedConn says that a producer of this request has since used a newer connection.
 	abandonedConn bool
 	failed        bool
@@ -102,6 +103,7 @@ func (p *produceState) returnToPool() {
 	p.failed = false
 	p.holding = false
 	p.h = nil
+	p.lastAppend = storedAppend{}
 	// The request's records and strings point into a frame that has been released.
 	clear(p.req.Topics[:cap(p.req.Topics)])
 	p.req.TransactionID, p.txn = nil, nil
@@ -342,6 +344,7 @@ func (p *produceState) appendToReplica(
 		}
 		return nil, nil
 	}
+	p.lastAppend = storedAppend{replica, res}
 	if sequenced {
 		p.noteStored(at, batch, res.FirstOfProducer, ack)
 	}

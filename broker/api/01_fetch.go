@@ -29,7 +29,8 @@ import (
 //
 // The first round runs on the connection's reader, and reads only local logs. Most busy fetches end there. All others
 // go to Complete, which sets deferred. Its rounds may wait for the tier and for other nodes. The next round begins when
-// a partition changes, when the limit of remote reads allows more, or at the deadline.
+// a partition changes, when the limit of remote reads allows more, or at the deadline. The reader waits only if this
+// broker is about to lead a partition of the fetch (awaitElections).
 //
 // canRespond ends the rounds once the fetch has enough bytes (hasEnough), at the deadline, and in these cases:
 //
@@ -142,6 +143,10 @@ func (h *Handler) fetch(_ context.Context, c call, out *wire.Out) (DeferredRespo
 	}
 	f.readLocal()
 	c.Quota.ChargeRequestTime()
+	if f.awaitElections() {
+		f.releaseRegions()
+		f.readLocal()
+	}
 	if !f.remote && !f.needsConfirmation && !f.needsLeaderCheck && f.canRespond(time.Now()) {
 		f.writeResponse(out)
 		f.returnToPool()

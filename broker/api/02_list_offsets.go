@@ -33,9 +33,10 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 	defer cancel()
 	resp := kmsg.NewPtrListOffsetsResponse()
 	var (
-		lookups sync.WaitGroup
-		slots   = make(chan struct{}, concurrentTimestampLookupsMax)
-		leaders forwardedOffsetRequests
+		lookups  sync.WaitGroup
+		slots    = make(chan struct{}, concurrentTimestampLookupsMax)
+		leaders  forwardedOffsetRequests
+		election electionWait
 	)
 	twice := duplicatePartitions(req.Topics)
 	for i := range req.Topics {
@@ -56,6 +57,10 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 			}
 			t.Partitions = append(t.Partitions, emptyListOffsetsResult(a.Partition, code))
 			p := &t.Partitions[len(t.Partitions)-1]
+			topic := topic
+			if code == codeNone {
+				topic = election.await(h, topic, a.Partition, cluster.LeaderEpoch(a.CurrentLeaderEpoch))
+			}
 			switch {
 			case code == codeTopicAuthorizationFailed:
 			case twice[at] > 0:

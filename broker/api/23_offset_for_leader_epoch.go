@@ -19,6 +19,7 @@ func (h *Handler) offsetForLeaderEpoch(
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	var leaders forwardedEpochRequests
+	var election electionWait
 	epochEnd := Partition.EpochEnd
 	if req.ReplicaID < 0 {
 		epochEnd = Partition.ConsumerEpochEnd
@@ -36,6 +37,9 @@ func (h *Handler) offsetForLeaderEpoch(
 			a, p := &asked.Partitions[j], &t.Partitions[j]
 			p.Partition, p.ErrorCode = a.Partition, code
 			p.LeaderEpoch, p.EndOffset = int32(cluster.NoLeaderEpoch), int64(cluster.NoOffset)
+			if code == codeNone {
+				topic = election.await(h, topic, a.Partition, cluster.LeaderEpoch(a.CurrentLeaderEpoch))
+			}
 			if code == codeNone && h.shouldForward(c, topic, a.Partition) {
 				queueEpochLookupForLeader(&leaders, req.ReplicaID, topic, p, *a)
 			} else if code == codeNone {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,7 +14,8 @@ import (
 )
 
 // electLeaders holds preferred or unclean elections. Null topics mean all
-// partitions, and the answer then leaves out those that needed no election.
+// partitions, and the answer then leaves out those that needed no election. A preferred election is answered once its
+// leader has moved, or has failed to in time.
 //
 // Versions: 1 adds the kind of election and an error code for the whole request.
 func (h *Handler) electLeaders(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
@@ -72,10 +74,18 @@ func (h *Handler) elect(
 	}
 	done, err := h.submitItemsWithRequestError(
 		ctx,
-		request.ElectLeaders{Kind: kind, Partitions: elections},
+		request.ElectLeaders{Kind: kind, Partitions: elections, Wait: handoverWait(ctx)},
 		len(elections),
 	)
 	return done.Errs, err
+}
+
+// handoverWait returns how long the controller may wait for leaders to hand over. The rest of the request's time is
+// for the answer, which says more than a timeout would.
+func handoverWait(ctx context.Context) time.Duration {
+	deadline, _ := ctx.Deadline()
+	left := time.Until(deadline)
+	return max(left-min(left/2, time.Second), time.Millisecond)
 }
 
 func everyPartition(img *image.Image) []kmsg.ElectLeadersRequestTopic {

@@ -22,7 +22,7 @@ func (h *Handler) alterReassignments(
 		return resp
 	}
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
-	change := request.Reassign{KeepReplication: !req.AllowReplicationFactorChange}
+	change := request.Reassign{KeepReplication: !req.AllowReplicationFactorChange, Wait: handoverWait(ctx)}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			change.Partitions = append(change.Partitions, request.Reassignment{

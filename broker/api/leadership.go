@@ -93,12 +93,25 @@ func (h *Handler) mayHaveLostGroupCoordination(img *image.Image, group string) b
 		h.mayHaveLostLeadership(t, cluster.CoordinatorPartition(group, int32(len(t.Partitions))))
 }
 
+// storedAppend is a batch that a replica has stored.
+type storedAppend struct {
+	replica Partition
+	result  partition.AppendResult
+}
+
+// handedOver reports whether a planned successor has the batch. Refusing it would make the producer write it twice.
+func (s *storedAppend) handedOver() bool {
+	hosted, ok := s.replica.(HostedPartition)
+	return ok && hosted.HandedOver(s.result)
+}
+
 // appendAsLeader calls appendToPartition. If this broker has just been elected, it waits briefly for the replica to
 // become leader and tries again, so that the client does not have to back off and retry.
 func (h *Handler) appendAsLeader(
 	p *produceState, topic *image.Topic, records []byte, at partitionAck,
 ) (ack PendingAck, diskFullErr error) {
 	result := p.partitionResult(at)
+	p.lastAppend = storedAppend{}
 	ack, diskFullErr = h.appendToPartition(p, topic, records, at)
 	if result.ErrorCode == codeNotLeaderOrFollower && h.cfg.Leadership != nil &&
 		h.cfg.Leadership.AwaitRole(cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}) {
@@ -108,7 +121,7 @@ func (h *Handler) appendAsLeader(
 	// With acks=1, recheck leadership: the process may have been paused during the append. With acks=all, replication
 	// detects a lost leadership.
 	if p.req.Acks == 1 && diskFullErr == nil && result.ErrorCode == codeNone &&
-		h.mayHaveLostLeadership(topic, result.Partition) {
+		h.mayHaveLostLeadership(topic, result.Partition) && !p.lastAppend.handedOver() {
 		h.setProduceError(result, partition.ErrNotLeader)
 		return nil, nil
 	}

@@ -1,0 +1,74 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// newerEpochWaitMax bounds a request's wait for metadata that its client already has.
+const newerEpochWaitMax = 250 * time.Millisecond
+
+// electionWait lets one reading request wait briefly while this broker becomes a leader. Clients hear of a planned move
+// from the old leader, and can arrive here first. After an error they would back off, some for seconds.
+type electionWait struct{ caughtUp bool }
+
+// await waits until the image has the leader epoch that the client knows, and then until the replica leads, if it is to.
+// It returns the topic as it is afterwards.
+func (w *electionWait) await(h *Handler, topic *image.Topic, index int32, known cluster.LeaderEpoch) *image.Topic {
+	if h.cfg.Leadership == nil || !hasPartition(topic, index) {
+		return topic
+	}
+	if known > topic.Partitions[index].LeaderEpoch {
+		w.catchUp(h)
+		if newer, ok := h.cfg.Cluster.Image().TopicByID(topic.ID); ok {
+			topic = newer
+		}
+	}
+	if topic.Partitions[index].Leader == cluster.BrokerID(h.cfg.Broker.NodeID) {
+		h.cfg.Leadership.AwaitRole(cluster.TopicPartition{Topic: topic.ID, Partition: index})
+	}
+	return topic
+}
+
+func (w *electionWait) catchUp(h *Handler) {
+	if w.caughtUp {
+		return
+	}
+	w.caughtUp = true
+	ctx, cancel := context.WithTimeout(h.ctx, newerEpochWaitMax)
+	defer cancel()
+	h.cfg.Leadership.ConfirmMetadataCurrent(ctx)
+}
+
+// awaitElections gives the partitions that failed because their election has yet to arrive a second chance. It reports
+// whether there are any; the fetch must then read again.
+func (f *fetchState) awaitElections() (again bool) {
+	if !f.failed || f.h.cfg.Leadership == nil {
+		return false
+	}
+	var wait electionWait
+	for i := range f.parts {
+		p := &f.parts[i]
+		if p.image == nil || (p.code != codeUnknownLeaderEpoch && p.code != codeNotLeaderOrFollower) {
+			continue
+		}
+		known := p.read.CurrentLeaderEpoch
+		if known <= p.image.LeaderEpoch && p.image.Leader != cluster.BrokerID(f.h.cfg.Broker.NodeID) {
+			continue
+		}
+		topic := wait.await(f.h, p.topic, p.key.Partition, known)
+		f.img = f.h.cfg.Cluster.Image()
+		f.findReplica(p, topic)
+		again = true
+	}
+	if again {
+		f.failed = false
+		for i := range f.parts {
+			f.failed = f.failed || (f.parts[i].image != nil && f.parts[i].code != codeNone)
+		}
+	}
+	return again
+}
