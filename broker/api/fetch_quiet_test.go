@@ -42,6 +42,7 @@ type quietSession struct {
 }
 
 func (s *quietSession) LeaderMayBeStale(*image.Partition) bool { return s.leaseLost.Load() }
+func (s *quietSession) AwaitRole(cluster.TopicPartition) bool  { return false }
 
 func (s *quietSession) SinceLeaseExpiry() time.Duration {
 	if s.leaseLost.Load() {

@@ -17,6 +17,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
+	"strandline/metadata/request"
 )
 
 const ms = time.Millisecond
@@ -35,6 +36,7 @@ type broker struct {
 	led        chan struct{}
 	cutOff     bool
 	handedOver bool
+	handovers  bool // the controller has leaders pause
 }
 
 func newBroker(t *testing.T, leader cluster.BrokerID, isr ...cluster.BrokerID) (*broker, HandoverConfig) {
@@ -72,6 +74,7 @@ func (b *broker) HandOver(context.Context)              { b.handedOver = true }
 func (b *broker) Shutdown(ctx context.Context) error    { return b.shutdown(ctx) }
 func (b *broker) Leads(cluster.TopicPartition) bool     { return !b.cutOff }
 func (b *broker) HeartbeatNow()                         {}
+func (b *broker) ControllerPausesLeaders() bool         { return b.handovers }
 func (b *broker) Topic() string                         { return "t" }
 func (b *broker) TopicPartition() cluster.TopicPartition {
 	return cluster.TopicPartition{Topic: cluster.TopicID{1}}
@@ -132,6 +135,30 @@ func TestLeadersMoveOnceTheLastWriteIsReplicated(t *testing.T) {
 			require.True(t, b.handedOver)
 			require.Nil(t, b.waiter.Load())
 		})
+	}
+}
+
+func TestAStopHoldsNoWriteBackIfTheControllerPausesTheLeaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, cfg := newBroker(t, 1, 1, 2)
+		b.handovers = true
+		var gate WriteGate
+		began := time.Now()
+		b.shutdown = func(context.Context) error {
+			require.True(t, gate.Enter(&wire.Request{Key: wire.KeyProduce}))
+			require.Zero(t, time.Since(began), "the follower lags, but that is for the controller to deal with")
+			return nil
+		}
+		HandOver(t.Context(), cfg, &gate, b)
+		require.True(t, b.handedOver)
+	})
+}
+
+func TestTheLastAnswerSaysWhetherTheControllerPausesLeaders(t *testing.T) {
+	m := newMachine(Config{}, time.Time{})
+	for _, announced := range []bool{true, false} {
+		m.handleResponse(request.HeartbeatResult{Handovers: announced}, nil, time.Time{})
+		require.Equal(t, announced, m.handovers)
 	}
 }
 

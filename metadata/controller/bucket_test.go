@@ -167,3 +167,13 @@ func TestTheImageCountsTheEpochsOfOneLeader(t *testing.T) {
 	f.fence(1)
 	require.Zero(t, count())
 }
+
+// Otherwise the leader would take the new epoch for an election, and fail the writes that wait for its followers.
+func TestRemovingAFollowerContinuesTheLeadership(t *testing.T) {
+	f := newFleet(t, 3).on(1, 2, 3)
+	f.must(move(1, 2))
+	require.EqualValues(t, 1, f.part().LeaderEpoch)
+	require.EqualValues(t, 1, f.part().SameLeaderEpochs)
+	f.must(move(2))
+	require.Zero(t, f.part().SameLeaderEpochs)
+}

@@ -84,7 +84,8 @@ func (f *fleet) newController() {
 }
 
 func (f *fleet) play(out Output) {
-	require.NotContains(f.t, f.take(Output{Commands: out.Commands, LogQueries: out.LogQueries}), "refused")
+	out.Reply = nil
+	require.NotContains(f.t, f.take(out), "refused")
 }
 
 // ask returns the error of a request, or that of its first item.

@@ -19,6 +19,7 @@ import (
 	"strandline/metadata/catalog/catalogtest"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
+	"strandline/metadata/handover"
 	"strandline/metadata/image"
 	"strandline/metadata/longestlog"
 	"strandline/metadata/request"
@@ -27,23 +28,25 @@ import (
 // world is a node without Raft: the committed image and catalog, and one
 // controller. Commands are encoded, decoded and applied as on a real node.
 type world struct {
-	t       testing.TB
-	cfg     Config
-	c       *Controller
-	img     *image.Image
-	tables  map[cluster.TopicPartition]*catalogtest.Table
-	deleted map[cluster.TopicID]catalog.DeletedTopic
-	now     time.Time
-	index   uint64
-	term    uint64
-	ids     uint64
-	held    []command.Command
-	waiting []waiting
-	queries []longestlog.Query // not answered yet
-	hold    bool
-	quiet   bool                                // print no records
-	small   bool                                // commands and calls hold little
-	applied func(command.Command, *image.Delta) // may be nil
+	t        testing.TB
+	cfg      Config
+	c        *Controller
+	img      *image.Image
+	tables   map[cluster.TopicPartition]*catalogtest.Table
+	deleted  map[cluster.TopicID]catalog.DeletedTopic
+	now      time.Time
+	index    uint64
+	term     uint64
+	ids      uint64
+	held     []command.Command
+	waiting  []waiting
+	queries  []longestlog.Query // not answered yet
+	pauses   []handover.Query   // not answered yet
+	finished []Finished
+	hold     bool
+	quiet    bool                                // print no records
+	small    bool                                // commands and calls hold little
+	applied  func(command.Command, *image.Delta) // may be nil
 }
 
 // controller makes a new controller on this node.
@@ -173,6 +176,8 @@ func (w *world) applyCatalog(img *image.Image, now int64, r command.Record) erro
 // take handles an output: prints its records and, unless held, commits them.
 func (w *world) take(out Output) string {
 	w.queries = append(w.queries, out.LogQueries...)
+	w.pauses = append(w.pauses, out.PauseQueries...)
+	w.finished = append(w.finished, out.Finished...)
 	var b strings.Builder
 	for _, cmd := range out.Commands {
 		if !w.quiet {

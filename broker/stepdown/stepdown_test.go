@@ -1,0 +1,239 @@
+package stepdown
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/chans"
+	"strandline/internal/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/handover"
+	"strandline/metadata/image"
+)
+
+const (
+	ms    = time.Millisecond
+	never = time.Hour
+)
+
+var topic = cluster.TopicID{1}
+
+// replica takes a record each millisecond unless it is paused. Broker 2 follows it with a delay.
+type replica struct {
+	began     time.Time
+	delay     time.Duration
+	stallsAt  cluster.Offset // the follower gets no further; 0: no limit
+	lacksRole bool
+
+	mu         sync.Mutex
+	pause      *pause
+	handedOver cluster.Offset
+}
+
+type pause struct {
+	began, ended time.Time
+	done         chan struct{}
+	once         sync.Once
+}
+
+func (p *pause) Done() <-chan struct{} { return p.done }
+
+func (p *pause) End() {
+	p.once.Do(func() {
+		p.ended = time.Now()
+		close(p.done)
+	})
+}
+
+// lasted waits for the end of the pause.
+func (p *pause) lasted() time.Duration {
+	<-p.done
+	return p.ended.Sub(p.began)
+}
+
+func (r *replica) Pause(cluster.LeaderEpoch) Pause {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pause = &pause{began: time.Now(), done: make(chan struct{})}
+	return r.pause
+}
+
+func (r *replica) endAt(t time.Time) cluster.Offset {
+	if r.pause != nil && r.pause.began.Before(t) {
+		t = r.pause.began
+	}
+	return cluster.Offset(max(t.Sub(r.began)/ms, 0))
+}
+
+func (r *replica) Progress(cluster.LeaderEpoch) handover.Progress {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.lacksRole {
+		return handover.Progress{}
+	}
+	copied := r.endAt(time.Now().Add(-r.delay))
+	if r.stallsAt > 0 {
+		copied = min(copied, r.stallsAt)
+	}
+	followers := []handover.Follower{{ID: 2, End: copied}}
+	return handover.Progress{Leading: true, End: r.endAt(time.Now()), Replicated: copied, Followers: followers}
+}
+
+func (r *replica) NoteHandover(_ cluster.LeaderEpoch, end cluster.Offset) { r.handedOver = end }
+
+// broker is broker 1. Its image names leader as that of all partitions.
+type broker struct {
+	*Leaders
+	t         *testing.T
+	replicas  []*replica // nil: offline
+	leader    cluster.BrokerID
+	catchUpIn time.Duration
+}
+
+// withBroker runs a test with replicas that have 1,000 records.
+func withBroker(t *testing.T, replicas []*replica, test func(t *testing.T, b *broker)) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &broker{t: t, replicas: replicas, leader: 1}
+		for _, r := range replicas {
+			if r != nil {
+				r.began = time.Now().Add(-time.Second)
+			}
+		}
+		b.Leaders = New(Config{Self: 1, Metadata: b, Replica: b.replica})
+		test(t, b)
+		time.Sleep(handover.PauseMax)
+	})
+}
+
+func (b *broker) replica(tp cluster.TopicPartition) (Replica, bool) {
+	switch {
+	case int(tp.Partition) >= len(b.replicas):
+		return nil, false
+	case b.replicas[tp.Partition] == nil:
+		return nil, true
+	}
+	return b.replicas[tp.Partition], false
+}
+
+func (b *broker) CatchUp(ctx context.Context) error {
+	chans.Sleep(ctx, b.catchUpIn)
+	return ctx.Err()
+}
+
+func (b *broker) Image() *image.Image {
+	both := []cluster.BrokerID{1, 2}
+	partitions := slices.Repeat([]command.NewPartition{{Leader: b.leader, Replicas: both, ISR: both}}, len(b.replicas))
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{
+		Level:           1,
+		ControllerEpoch: 1,
+		Records: []command.Record{
+			command.ControllerStarted{Node: 2},
+			command.TopicCreated{ID: topic, Name: "t", Partitions: int32(len(partitions))},
+			command.PartitionsAdded{Topic: topic, Total: int32(len(partitions)), Partitions: partitions},
+		},
+	})
+	require.NoError(b.t, err)
+	return img
+}
+
+// ask returns the answers by partition.
+func (b *broker) ask(insist bool, partitions ...int32) map[int32]handover.Progress {
+	q := handover.Query{Broker: 1, Insist: insist}
+	for _, n := range partitions {
+		tp := cluster.TopicPartition{Topic: topic, Partition: n}
+		q.Questions = append(q.Questions, handover.Question{Partition: tp, Successors: []cluster.BrokerID{2}})
+	}
+	answers := map[int32]handover.Progress{}
+	for _, a := range b.Answer(b.t.Context(), q) {
+		answers[a.Partition.Partition] = a.Progress
+	}
+	return answers
+}
+
+func TestTheAnswerComesOnceTheFollowerHasTheLastRecord(t *testing.T) {
+	r := &replica{delay: 10 * ms}
+	withBroker(t, []*replica{r}, func(t *testing.T, b *broker) {
+		began := time.Now()
+		progress := b.ask(false, 0)[0]
+		require.True(t, progress.Drained([]cluster.BrokerID{2}))
+		require.Greater(t, progress.End, cluster.Offset(1000), "writes went on until the follower had kept up")
+		require.Equal(t, progress.End, r.handedOver)
+		require.Less(t, time.Since(began), 30*ms)
+		require.False(t, chans.Closed(r.pause.done))
+	})
+}
+
+func TestALaggingFollowerCausesNoPause(t *testing.T) {
+	slow, quick := &replica{delay: never}, &replica{delay: ms}
+	withBroker(t, []*replica{slow, quick}, func(t *testing.T, b *broker) {
+		answers := b.ask(false, 0, 1)
+		require.NotContains(t, answers, int32(0))
+		require.Nil(t, slow.pause)
+		require.Contains(t, answers, int32(1))
+		require.Less(t, time.Since(quick.pause.began), 5*ms, "it did not pause while the other was waited for")
+	})
+}
+
+func TestAPartitionResumesIfItsFollowerStallsDuringThePause(t *testing.T) {
+	r := &replica{delay: 10 * ms, stallsAt: 1001}
+	withBroker(t, []*replica{r}, func(t *testing.T, b *broker) {
+		require.Empty(t, b.ask(false, 0))
+		require.Equal(t, handover.DrainMax, r.pause.lasted())
+		require.Zero(t, r.handedOver)
+	})
+}
+
+func TestAnInsistingQueryIsAnsweredDespiteTheLag(t *testing.T) {
+	r := &replica{stallsAt: 700}
+	withBroker(t, []*replica{r}, func(t *testing.T, b *broker) {
+		began := time.Now()
+		require.EqualValues(t, 1000, b.ask(true, 0)[0].End)
+		require.Equal(t, handover.DrainMax, time.Since(began))
+		require.False(t, chans.Closed(r.pause.done))
+		require.EqualValues(t, 700, r.handedOver)
+	})
+}
+
+func TestAReplicaThatTakesNoWritesHoldsNoChangeUp(t *testing.T) {
+	elected := &replica{lacksRole: true}
+	withBroker(t, []*replica{elected, nil}, func(t *testing.T, b *broker) {
+		require.Equal(t, map[int32]handover.Progress{0: {}, 1: {}}, b.ask(false, 0, 1, 2))
+		require.False(t, chans.Closed(elected.pause.done), "it may still take its role")
+	})
+}
+
+func TestEveryPauseEnds(t *testing.T) {
+	for name, c := range map[string]struct {
+		leader          cluster.BrokerID
+		catchUpIn, want time.Duration
+	}{
+		"no election has followed":         {1, 7 * ms, handover.ValidFor + 7*ms},
+		"the controller is gone":           {1, never, handover.PauseMax},
+		"the replica has yet to step down": {2, ms, handover.PauseMax},
+	} {
+		r := &replica{}
+		withBroker(t, []*replica{r}, func(t *testing.T, b *broker) {
+			b.leader, b.catchUpIn = c.leader, c.catchUpIn
+			require.Len(t, b.ask(false, 0), 1)
+			require.Equal(t, c.want, r.pause.lasted(), name)
+		})
+	}
+}
+
+func TestAWaveWaitsForTheOneBeforeIt(t *testing.T) {
+	for movesIn, want := range map[time.Duration]time.Duration{40 * ms: 40 * ms, time.Second: handover.FollowMax / 2} {
+		first, second := &replica{}, &replica{}
+		withBroker(t, []*replica{first, second}, func(t *testing.T, b *broker) {
+			b.ask(false, 0)
+			time.AfterFunc(movesIn, first.pause.End)
+			require.Len(t, b.ask(false, 1), 1)
+			require.Equal(t, want, second.pause.began.Sub(first.pause.began))
+		})
+	}
+}
