@@ -21,8 +21,9 @@ type witnessed struct {
 	lapsed atomic.Int64
 }
 
-func (*witnessed) LeaderMayBeStale(*image.Partition) bool { return false }
-func (w *witnessed) SinceLeaseExpiry() time.Duration      { return time.Duration(w.lapsed.Load()) }
+func (*witnessed) LeaderMayBeStale(*image.Partition) bool  { return false }
+func (w *witnessed) AwaitRole(cluster.TopicPartition) bool { return false }
+func (w *witnessed) SinceLeaseExpiry() time.Duration       { return time.Duration(w.lapsed.Load()) }
 
 func TestABrokerThatMayLagServesNoCompactedTier(t *testing.T) {
 	lease := &witnessed{}

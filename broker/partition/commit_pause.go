@@ -39,10 +39,12 @@ func (c *committer) PauseAppends(epoch cluster.LeaderEpoch) *Pause {
 func (p *Pause) Done() <-chan struct{} { return p.done }
 
 // End ends the pause. It is idempotent.
-func (p *Pause) End() {
-	p.c.mu.Lock()
-	defer p.c.mu.Unlock()
-	p.c.endPauseLocked(p)
+func (p *Pause) End() { p.c.endPause(p) }
+
+func (c *committer) endPause(p *Pause) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.endPauseLocked(p)
 }
 
 func (c *committer) endPauseLocked(p *Pause) {
