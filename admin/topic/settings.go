@@ -42,7 +42,7 @@ type Change struct {
 	Partitions int32    // the new partition count; -1: unchanged
 	Set        []string // KEY=VALUE
 	Reset      []string // the config keys to reset to their defaults
-	Force      bool     // add partitions even to the transaction log
+	Force      bool     // change even what makes coordinators lose their state
 }
 
 // layers sorts the values into config layers by their source.
@@ -99,6 +99,18 @@ func (s Settings) Losses(name string, change Change) (losses []string) {
 		losses = append(losses, "With more partitions, "+harm+".")
 	}
 	return losses
+}
+
+// endsCompaction reports whether change alters the topic's own cleanup.policy to anything but compact.
+func (s Settings) endsCompaction(change Change) bool {
+	const key = "cleanup.policy"
+	after, valid := s.layersAfter(change)
+	was, wasSet := s.layers().Topic[key]
+	now, isSet := after.Topic[key]
+	if !valid || (was == now && wasSet == isSet) {
+		return false
+	}
+	return config.EffectiveTopic(config.Layers{Topic: map[string]string{key: now}}).CleanupPolicy != config.CleanupCompact
 }
 
 // layersAfter returns the config layers with a change applied. valid is false if a value has a wrong unit.

@@ -73,3 +73,16 @@ func TestLossesOfAChange(t *testing.T) {
 	require.Empty(t, Settings{}.Losses("t", Change{Partitions: 60}))
 	require.Len(t, Settings{}.Losses("__consumer_offsets", Change{Partitions: 60}), 1)
 }
+
+func TestWhichChangesEndCompaction(t *testing.T) {
+	with := func(policy string) Settings {
+		return Settings{{Key: "cleanup.policy", Value: &policy, Source: kmsg.ConfigSourceDynamicTopicConfig}}
+	}
+	deletes := Change{Set: []string{"cleanup.policy=delete"}}
+	require.True(t, with("compact").endsCompaction(deletes))
+	require.True(t, with("compact").endsCompaction(Change{Set: []string{"cleanup.policy=compact,delete"}}))
+	require.True(t, with("compact").endsCompaction(Change{Reset: []string{"cleanup.policy"}}))
+	require.False(t, with("delete").endsCompaction(deletes))
+	require.False(t, with("delete").endsCompaction(Change{Set: []string{"retention.ms=-1"}}))
+	require.False(t, with("delete").endsCompaction(Change{Set: []string{"cleanup.policy=compact"}}))
+}

@@ -84,9 +84,8 @@ func Create(
 // IDText is a topic id as Kafka writes it.
 func IDText(id kadm.TopicID) string { return cluster.TopicID(id).String() }
 
-// guardInternalTopic checks a request to delete a coordinator's internal topic or add partitions to it. Coordinators
-// map ids to that topic's partitions by hash, so either change loses their state. The broker allows both, as Apache
-// Kafka does.
+// guardInternalTopic checks a request to delete a coordinator's internal topic. The broker allows that, as Apache Kafka
+// does.
 func guardInternalTopic(c *client.Flags, name string, force bool) error {
 	switch loss := InternalTopicWarning(name); {
 	case name == cluster.TransactionsTopic && !force:
@@ -95,6 +94,23 @@ func guardInternalTopic(c *client.Flags, name string, force bool) error {
 		c.Notef("warning: after this change of %s, %s", name, loss)
 	}
 	return nil
+}
+
+// guardCoordinatorState demands --force for a change that can make coordinators lose their state. The broker refuses
+// such a change of other clients, and leaves this check to the CLI.
+func guardCoordinatorState(ctx context.Context, c *client.Flags, name string, change Change) error {
+	loss := InternalTopicWarning(name)
+	if loss == "" || change.Force {
+		return nil
+	}
+	if change.Partitions >= 0 {
+		return usage.Errorf("with more partitions of %s, %s; add --force to do it anyway", name, loss)
+	}
+	settings, err := ReadSettings(ctx, c, name)
+	if err == nil && settings.endsCompaction(change) {
+		return usage.Errorf("unless %s has cleanup.policy=compact, %s; add --force to change it anyway", name, loss)
+	}
+	return err
 }
 
 // InternalTopicWarning describes the harm of deleting or repartitioning a coordinator's internal topic. For others it
@@ -112,10 +128,8 @@ func InternalTopicWarning(name string) string {
 // Alter applies a change to a topic. Configs and partitions take a request each, so it first checks that the broker
 // accepts the partitions. Otherwise a refused change could leave its configs behind.
 func Alter(ctx context.Context, c *client.Flags, name string, change Change) error {
-	if change.Partitions >= 0 {
-		if err := guardInternalTopic(c, name, change.Force); err != nil {
-			return err
-		}
+	if err := guardCoordinatorState(ctx, c, name, change); err != nil {
+		return err
 	}
 	set, err := parseKeyValuePairs(change.Set)
 	if err != nil {

@@ -59,8 +59,8 @@ func (h *Handler) createPartitions(
 	if len(asked) == 0 {
 		return resp
 	}
-	for i, err := range h.submitItemsToController(ctx,
-		request.CreatePartitions{Topics: asked, ValidateOnly: req.ValidateOnly}, len(asked)) {
+	grow := request.CreatePartitions{Topics: asked, ValidateOnly: req.ValidateOnly, Force: c.guardsInternalTopics()}
+	for i, err := range h.submitItemsToController(ctx, grow, len(asked)) {
 		o := outcomeOf(err)
 		quota.refundIfRefused(asked[i], o.code)
 		if o.code == codeUnknownTopicOrPartition {

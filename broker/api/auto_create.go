@@ -196,13 +196,24 @@ func (h *Handler) createTopicSync(topic request.NewTopic) int16 {
 	case h.ctx.Err() != nil:
 		return codeLeaderNotAvailable
 	case h.create.refused.Allow(topic.Name, autoCreateFailureLogInterval):
-		h.cfg.Logger.Warn("topic not created although a client asked for it; this is said once a minute",
-			"topic", topic.Name, "error", err)
+		h.logFailedCreation(topic, err)
 	}
 	if code == codeNotController || code == codeRequestTimedOut || errors.Is(err, request.ErrBrokersPending) {
 		return codeLeaderNotAvailable
 	}
 	return codeUnknownTopicOrPartition
+}
+
+func (h *Handler) logFailedCreation(topic request.NewTopic, err error) {
+	key := explicitReplicationKey(h.cfg.Broker, topic.Name)
+	if key == "" || !errors.Is(err, request.ErrInvalidReplicas) {
+		h.cfg.Logger.Warn("topic not created although a client asked for it; this is said once a minute",
+			"topic", topic.Name, "error", err)
+		return
+	}
+	h.cfg.Logger.Warn("groups or transactions cannot work, because a key asks for too many replicas of their topic",
+		"topic", topic.Name, "key", key, "error", err,
+		"remedy", "remove the key from every broker's file and restart them, or add brokers")
 }
 
 func (h *Handler) submitAutoCreation(ctx context.Context, topic request.NewTopic) error {

@@ -113,7 +113,7 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 	defer cancel()
 	before := h.imageBeforeLifting(ctx, asked)
 	done, _ := h.submitItemsWithRequestError(ctx,
-		request.AlterConfigs{Resources: asked, ValidateOnly: validateOnly}, len(asked))
+		request.AlterConfigs{Resources: asked, ValidateOnly: validateOnly, Force: from.guardsInternalTopics()}, len(asked))
 	for i, err := range done.Errs {
 		o := outcomeOf(err)
 		if o.code == codeUnknownTopicOrPartition {

@@ -99,3 +99,19 @@ func (h *Handler) awaitInternalTopic(
 	t, ok := h.cfg.Cluster.Image().Topic(name)
 	return t, ok && len(t.Partitions) > 0
 }
+
+// guardsInternalTopics reports whether the client is the strandline CLI, which itself demands --force before it harms
+// a coordinators' topic. Its software name counts, because the CLI of earlier releases does not send that flag.
+func (c call) guardsInternalTopics() bool { return c.zone.command }
+
+// explicitReplicationKey returns the key of the broker's file that sets the replication factor of a coordinators'
+// topic, or "".
+func explicitReplicationKey(b config.Broker, topic string) string {
+	switch {
+	case topic == groupsTopic && b.OffsetsTopic.ReplicationSet:
+		return "offsets.topic.replication.factor"
+	case topic == txn.Topic && b.Transactions.ReplicationSet:
+		return "transaction.state.log.replication.factor"
+	}
+	return ""
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -353,7 +354,26 @@ func TestTransactionTopicChangesOnlyByForce(t *testing.T) {
 	require.Contains(t, c.run(2, "topic delete __transaction_state"), "--force")
 	require.Contains(t, c.run(2, "topic alter __transaction_state --partitions 60"), "--force")
 	c.run(0, "topic alter __transaction_state --config min.cleanable.dirty.ratio=0.2")
+	require.Contains(t, c.run(2, "topic alter __transaction_state --config cleanup.policy=delete"), "--force")
+	require.Contains(t, c.run(2, "topic alter __transaction_state --delete-config cleanup.policy"), "--force")
 	require.Equal(t, "Ongoing", c.column("state", "txn describe open"))
+
+	// Other clients have no way to force it.
+	other, err := kgo.NewClient(kgo.SeedBrokers(c.Node(1).Addr))
+	require.NoError(t, err)
+	defer other.Close()
+	grown, err := kadm.NewClient(other).UpdatePartitions(t.Context(), 60, "__transaction_state")
+	require.NoError(t, err)
+	require.ErrorIs(t, grown.Error(), kerr.InvalidRequest)
+	replaced, err := kadm.NewClient(other).AlterTopicConfigsState(t.Context(), nil, "__transaction_state")
+	require.NoError(t, err)
+	require.ErrorIs(t, replaced[0].Err, kerr.InvalidConfig)
+
+	const repair = "topic alter __transaction_state --config cleanup.policy=compact"
+	c.run(0, "topic alter __transaction_state --partitions 60 --config cleanup.policy=delete --force")
+	require.Contains(t, c.run(0, "doctor"), repair)
+	c.run(0, repair)
+	require.NotContains(t, c.run(0, "doctor"), repair)
 	c.run(0, "topic delete __transaction_state --force")
 }
 

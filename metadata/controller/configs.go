@@ -179,10 +179,14 @@ func (c *Controller) alterTopic(a request.AlterConfig, batch *configBatch) ([]co
 		return nil, err
 	}
 	records, err := c.topicConfigRecords(t, after, diff, a)
-	if err == nil {
-		batch.topics[t.ID] = after
+	if err == nil && !batch.force {
+		err = checkCoordinatorsStayCompacted(t.Name, after, diff)
 	}
-	return records, err
+	if err != nil {
+		return nil, err
+	}
+	batch.topics[t.ID] = after
+	return records, nil
 }
 
 // checkClientConfigChanges refuses the changes to a topic's configs that no client may make. t is empty for a new

@@ -20,7 +20,7 @@ const namedProtectedTopicsMax = 10
 type configBatch struct {
 	// onlyProtection says that the request changes no key but deletion.protection.
 	onlyProtection bool
-	restore        bool // see request.AlterConfigs
+	restore, force bool // see request.AlterConfigs
 	topics         map[cluster.TopicID]map[string]string
 	brokers        map[cluster.BrokerID]map[string]string
 }
@@ -29,6 +29,7 @@ func (c *Controller) newConfigBatch(r request.AlterConfigs) *configBatch {
 	return &configBatch{
 		onlyProtection: !slices.ContainsFunc(r.Resources, c.changesMoreThanProtection),
 		restore:        r.Restore,
+		force:          r.Force,
 		topics:         map[cluster.TopicID]map[string]string{}, brokers: map[cluster.BrokerID]map[string]string{},
 	}
 }

@@ -99,6 +99,9 @@ func (c *Controller) createTopic(
 		return nil
 	}
 	internal := nt.Internal || cluster.IsInternalTopic(nt.Name)
+	if nt.Configs, out.Err = compactedForCoordinators(nt); out.Err != nil {
+		return nil
+	}
 	nt.Configs = c.configsWithDefaultWritePath(nt, internal)
 	layers := c.configLayers(nt.Configs, false)
 	defaults := c.topicDefaults()
@@ -318,6 +321,8 @@ func (c *Controller) createPartitions(r request.CreatePartitions) (request.Resul
 		case total > maxNewPartitionsPerRequest:
 			result.Errs[n] = request.Refuse(request.ErrPolicyViolation,
 				"Excessively large number of additional partitions per request.")
+		case exists && holdsCoordinatorState(t.Name) && int(mp.Total) > len(t.Partitions) && !r.Force:
+			result.Errs[n] = coordinatorPartitionsError(t.Name)
 		default:
 			rs, err := c.addPartitions(mp, load)
 			result.Errs[n] = err

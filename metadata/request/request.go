@@ -173,6 +173,8 @@ type StoredConfigs struct{ Before, After map[string]string }
 type CreatePartitions struct {
 	Topics       []MorePartitions
 	ValidateOnly bool
+	// Force allows more partitions for the topics of groups and transactions, although they then lose their state.
+	Force bool
 }
 
 // MorePartitions is the new partition count of one topic.
@@ -240,6 +242,8 @@ type AlterConfigs struct {
 	// Restore says that a recovery brings back saved configs. It may protect a topic even if the brokers' retention
 	// defaults differ, because a refusal would leave the topic unprotected.
 	Restore bool
+	// Force allows any cleanup.policy for the topics of groups and transactions.
+	Force bool
 }
 
 // ChangeISR proposes a new ISR for a partition. The answer is a

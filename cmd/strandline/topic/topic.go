@@ -119,7 +119,8 @@ func Command(c *client.Flags) *cobra.Command {
 	}
 	del.Flags().BoolVar(&f.wait, "wait", false,
 		"wait until the topic's objects are deleted too; only an explicit --timeout limits the wait")
-	alter.Flags().BoolVar(&f.force, "force", false, "add partitions even to "+cluster.TransactionsTopic)
+	alter.Flags().BoolVar(&f.force, "force", false,
+		"add partitions to the topic of groups or of transactions, or end its compaction")
 	del.Flags().BoolVar(&f.force, "force", false, "delete even "+cluster.TransactionsTopic)
 	cmd.AddCommand(create, list, describe, alter, newReassignCommand(c), newTrimCommand(c), newRestoreCommand(c), del)
 	return cmd
