@@ -59,7 +59,7 @@ type Compaction struct {
 	onBusy   func(bool)                        // Config.OnCompaction
 	fs       disk.FS
 	guard    DeletionGuard
-	now      func() time.Time // for pauses
+	now      func() time.Time // for pauses; it also dates the writes to segments
 	expiry   expiry.Clock     // for lags and delete horizons
 	logger   *slog.Logger
 
@@ -372,6 +372,7 @@ func CompactionLimits(t config.Topic) cleaner.CompactionLimits {
 		MaxLag:          t.MaxCompactionLag,
 		DeleteRetention: t.DeleteRetention,
 		SegmentBytes:    t.SegmentBytes,
+		MergeSpan:       cleaner.MergeSpan(RetentionLimits(t), t.SegmentAge),
 	}
 }
 
@@ -414,6 +415,7 @@ func (c *Compaction) compactor(b compactionBudget, r *replica) *cleaner.Compacto
 		},
 		IndexRoom: c.HasIndexSpace,
 		Clock:     c.expiry,
+		WriteTime: func(modified time.Time) time.Time { return rebaseWriteTime(modified, c.now(), c.expiry.Now()) },
 		Logger:    c.logger,
 	}
 }

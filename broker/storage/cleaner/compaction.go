@@ -2,6 +2,7 @@ package cleaner
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"strandline/broker/storage/keyindex"
@@ -15,6 +16,17 @@ type CompactionLimits struct {
 	MinLag, MaxLag  time.Duration
 	DeleteRetention time.Duration
 	SegmentBytes    int64
+	// MergeSpan bounds how far apart the timestamps in a merged segment may be (C7). 0 means no limit.
+	MergeSpan time.Duration
+}
+
+// MergeSpan returns CompactionLimits.MergeSpan for a topic's retention and segment.ms. Retention deletes a segment only
+// when its newest record expires, so a merge delays the deletion of the older records by up to that span.
+func MergeSpan(retention RetentionLimits, segmentAge time.Duration) time.Duration {
+	if !retention.Delete || retention.Age < 0 || retention.Age == forever {
+		return 0
+	}
+	return max(min(segmentAge, retention.Age/10), time.Millisecond)
 }
 
 // forever is a duration without a limit.
@@ -37,8 +49,9 @@ func (l CompactionLimits) rewriteThreshold() float64 {
 type CompactionSegment struct {
 	Base, Next     cluster.Offset // Next is exclusive
 	Bytes          int64
-	MaxTimestamp   int64 // ms; negative: none
-	FirstTimestamp int64 // ms, of the first batch; 0 or negative: not known
+	MaxTimestamp   int64     // ms; negative: none
+	FirstTimestamp int64     // ms, of the first batch; 0 or negative: not known
+	Written        time.Time // the last write; zero: not known
 	Sealed         bool
 	// Known is true if Counts matches this segment file. Counts covers only the records
 	// below CompactionState.Indexed.
@@ -147,15 +160,35 @@ func (s CompactionState) nextDeadline(l CompactionLimits, d CompactionBacklog) (
 		}
 	}
 	consider(d.OverdueAt)
-	for _, seg := range s.Segments {
+	lagStarts := s.minLagStarts()
+	for i, seg := range s.Segments {
 		if seg.Known {
 			consider(time.UnixMilli(seg.Counts.Horizon))
 		}
 		if seg.Sealed && seg.Next > d.Bound && l.MinLag > 0 && l.MinLag < forever {
-			consider(time.UnixMilli(seg.MaxTimestamp).Add(l.MinLag))
+			consider(time.UnixMilli(lagStarts[i]).Add(l.MinLag))
 		}
 	}
 	return next
+}
+
+// writeTimeAheadMax is how far in the future the time of a write may lie. A later one is from a wrong clock.
+const writeTimeAheadMax = time.Hour
+
+// minLagStarts returns the time, in ms, from which min.compaction.lag.ms counts for each segment (C9).
+func (s CompactionState) minLagStarts() []int64 {
+	starts := make([]int64, len(s.Segments))
+	var written time.Time
+	for i, seg := range slices.Backward(s.Segments) {
+		// After a restart, a rewritten or copied file shows the time of that rewrite or copy. Its records are no younger
+		// than those of any later segment.
+		known := !seg.Written.IsZero() && seg.Written.Sub(s.Now) <= writeTimeAheadMax
+		if known && (written.IsZero() || seg.Written.Before(written)) {
+			written = seg.Written
+		}
+		starts[i] = max(seg.MaxTimestamp, written.UnixMilli())
+	}
+	return starts
 }
 
 // cleanableEnd returns the end of the leading segments that may be compacted: sealed,
@@ -165,8 +198,9 @@ func (s CompactionState) cleanableEnd(l CompactionLimits) cluster.Offset {
 	if len(s.Segments) > 0 {
 		bound = s.Segments[0].Base
 	}
-	for _, seg := range s.Segments {
-		young := l.MinLag > 0 && (l.MinLag == forever || seg.MaxTimestamp > s.Now.Add(-l.MinLag).UnixMilli())
+	lagStarts := s.minLagStarts()
+	for i, seg := range s.Segments {
+		young := l.MinLag > 0 && (l.MinLag == forever || lagStarts[i] > s.Now.Add(-l.MinLag).UnixMilli())
 		// An undecided record may yet be truncated or aborted, so it must not make an older value dead (C1). The minimum
 		// lag holds back only segments that are not in the key index yet.
 		if !seg.Sealed || seg.Next > s.Decided || (young && seg.Next > s.Indexed) {
@@ -266,6 +300,29 @@ type segmentGroup struct {
 	needed      bool
 	unknown     bool // its dead records are not counted, so the group is not rewritten
 	raw, live   int64
+	times       timeSpan
+}
+
+// timeSpan is a range of timestamps, in ms. It is empty if oldest is above newest.
+type timeSpan struct{ oldest, newest int64 }
+
+func (t timeSpan) join(other timeSpan) timeSpan {
+	return timeSpan{min(t.oldest, other.oldest), max(t.newest, other.newest)}
+}
+
+func (t timeSpan) exceeds(limit time.Duration) bool {
+	return t.newest > t.oldest && t.newest-t.oldest > limit.Milliseconds()
+}
+
+// retentionSpan returns the timestamps by which retention judges what a rewrite keeps of the segment.
+func (c CompactionSegment) retentionSpan(liveBytes int64, now time.Time) timeSpan {
+	switch {
+	case liveBytes == 0: // nothing is left whose deletion a merge could delay
+		return timeSpan{math.MaxInt64, c.MaxTimestamp}
+	case c.FirstTimestamp <= 0 || c.MaxTimestamp > now.UnixMilli():
+		return timeSpan{0, math.MaxInt64} // it may age from its last write (R6), which a merge would renew
+	}
+	return timeSpan{c.FirstTimestamp, c.MaxTimestamp}
 }
 
 // PlanRewrites plans the rewrites of a compaction pass, in the order to run them. s is the
@@ -281,6 +338,7 @@ func PlanRewrites(s CompactionState, l CompactionLimits, cleanableEnd cluster.Of
 	for i, seg := range segments {
 		g := segmentGroup{first: i, last: i, needed: needed[i], unknown: !seg.Known, raw: seg.Bytes}
 		g.live = int64(math.Round(float64(seg.Bytes) * (1 - seg.Counts.DeadShare())))
+		g.times = seg.retentionSpan(g.live, s.Now)
 		for len(stack) > 0 && shouldMerge(segments, stack[len(stack)-1], g, l) {
 			before := stack[len(stack)-1]
 			g = segmentGroup{
@@ -289,6 +347,7 @@ func PlanRewrites(s CompactionState, l CompactionLimits, cleanableEnd cluster.Of
 				needed: before.needed || g.needed,
 				raw:    before.raw + g.raw,
 				live:   before.live + g.live,
+				times:  before.times.join(g.times),
 			}
 			stack = stack[:len(stack)-1]
 		}
@@ -317,7 +376,7 @@ func groupsToRuns(s CompactionState, segments []CompactionSegment, groups []segm
 }
 
 // shouldMerge reports whether two groups fit one segment (segment.bytes, 31-bit relative
-// offsets) and merging them is worth the copying.
+// offsets, MergeSpan) and merging them is worth the copying.
 func shouldMerge(segments []CompactionSegment, a, b segmentGroup, l CompactionLimits) bool {
 	span := segments[b.last].Next - segments[a.first].Base
 	if a.unknown || b.unknown || a.live+b.live > l.SegmentBytes || a.raw+b.raw > rewriteInputSegmentsMax*l.SegmentBytes ||
@@ -325,6 +384,8 @@ func shouldMerge(segments []CompactionSegment, a, b segmentGroup, l CompactionLi
 		return false
 	}
 	switch {
+	case l.MergeSpan > 0 && a.times.join(b.times).exceeds(l.MergeSpan):
+		return false
 	case a.needed && b.needed:
 		return true
 	case a.needed:

@@ -52,6 +52,8 @@ type Compactor struct {
 	// always.
 	IndexRoom func() bool
 	Clock     expiry.Clock
+	// WriteTime converts the time of a segment's last write to Clock's time. Nil: the log uses the same clock.
+	WriteTime func(modified time.Time) time.Time
 	Logger    *slog.Logger
 }
 
@@ -220,11 +222,17 @@ func (p *pass) state() (CompactionState, error) {
 				Next:         seg.Next,
 				Bytes:        seg.Bytes,
 				MaxTimestamp: seg.MaxTimestamp,
+				Written:      seg.Modified,
 				Sealed:       seg.Sealed,
+			}
+			if p.c.WriteTime != nil {
+				c.Written = p.c.WriteTime(seg.Modified)
 			}
 			c.Counts, c.Known = p.index.Segment(seg.Base)
 			c.Known = c.Known && c.Counts.Next == seg.Next && c.Counts.Bytes == seg.Bytes
-			if p.limits.MaxLag < forever && seg.Sealed && c.mayHoldDeadRecords(s.Indexed) {
+			mayBeOverdue := p.limits.MaxLag < forever && c.mayHoldDeadRecords(s.Indexed)
+			mayBeMerged := p.limits.MergeSpan > 0 && p.result.Due != "" && c.Known // a measurement merges nothing
+			if seg.Sealed && (mayBeOverdue || mayBeMerged) {
 				if b, err := l.FindBatch(max(seg.Base, start)); err == nil {
 					c.FirstTimestamp = b.MaxTimestamp
 				}

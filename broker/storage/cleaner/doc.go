@@ -66,9 +66,12 @@
 //   - C6 Records of aborted transactions are dead. A marker is removed
 //     delete.retention.ms after a pass finds no batch of its transaction left.
 //   - C7 Rewritten segments are joined up to segment.bytes, 31 bits of relative
-//     offsets and positions, and the size of an index.
+//     offsets and positions, and the size of an index. Where retention.ms applies too, the
+//     timestamps of a joined segment span at most segment.ms and a tenth of the retention.
 //   - C8 The highest offset of a removed tombstone or marker is durable before
 //     the removal takes effect.
+//   - C9 min.compaction.lag.ms counts from a segment's last write or its largest timestamp,
+//     whichever is later. A rewrite does not restart it.
 //
 // Goroutines: none. Files: through broker/storage/locallog. Errors: the Compactor returns
 // log and index errors, and ErrInterrupted.
