@@ -218,6 +218,8 @@ func (m *Manager) renameAsStray(f folder) (newPath string, ok bool) {
 // schedules its removal unless it is a stray.
 func (m *Manager) handleLeftoverFolder(d *dir, name string) bool {
 	switch {
+	case !logdir.IsSuffixedFolderName(name):
+		return false
 	case m.Moves.recordInterruptedMove(d, name), strings.HasSuffix(name, logdir.DeleteSuffix):
 		m.removals = append(m.removals, pendingRemoval{dir: d, path: path.Join(d.Path, name), due: m.cfg.Now()})
 	case strings.HasSuffix(name, logdir.StraySuffix):

@@ -138,6 +138,7 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 				logdir.ErrBadPartitionMeta, logdir.RecoveryCheckpointName, below))
 		}
 		switch {
+		case (empty || err != nil) && f.IsForeign(m.fs):
 		case errors.Is(err, logdir.ErrTornMeta) && f.NeverSynced(m.fs):
 			// A power loss left this folder incomplete. Nothing in it counted as flushed (M8).
 			if aside, ok := m.renameAsStray(f); ok {

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,16 +11,17 @@ import (
 )
 
 func TestOnlyTheNewestSnapshotAndThoseBeingReadStay(t *testing.T) {
-	s := snapshotStore{fs: disktest.NewCrash(1), dir: "/snapshots", readers: map[string]int{"1": 1}}
-	for _, folder := range []string{"/snapshots", "/snapshots/1", "/snapshots/2", "/snapshots/3"} {
+	id := func(index int) string { return fmt.Sprintf("%020d-%020d", index, 1) }
+	s := snapshotStore{fs: disktest.NewCrash(1), dir: "/snapshots", readers: map[string]int{id(1): 1}}
+	for _, folder := range []string{"/snapshots", "/snapshots/" + id(1), "/snapshots/" + id(2), "/snapshots/" + id(3)} {
 		require.NoError(t, disk.EnsureDir(s.fs, folder))
 	}
 	s.removeOldSnapshots()
 	ids, err := s.ids()
 	require.NoError(t, err)
-	require.Equal(t, []string{"3", "1"}, ids)
-	s.release("1")
+	require.Equal(t, []string{id(3), id(1)}, ids)
+	s.release(id(1))
 	ids, err = s.ids()
 	require.NoError(t, err)
-	require.Equal(t, []string{"3"}, ids)
+	require.Equal(t, []string{id(3)}, ids)
 }

@@ -178,11 +178,11 @@ func (q *Quorum) open() (err error) {
 			return fmt.Errorf("restoring metadata snapshot %s: %w", id, err)
 		}
 	}
-	// Q3: no committed entry may be missing between the state and the log.
-	if first := q.logs.first; first > 1 && first > meta.Index+1 && first > q.cfg.Machine.Applied()+1 {
-		return &CorruptError{Name: LogDir(q.cfg.Dir), Cause: fmt.Errorf(
-			"the log begins at %d, but the state ends at %d and the newest snapshot at %d",
-			first, q.cfg.Machine.Applied(), meta.Index)}
+	// Q3: a snapshot must cover the trimmed entries, even if the state has them. Raft reads its membership from the
+	// snapshot and every later entry, and panics if one is missing.
+	if first := q.logs.first; first > meta.Index+1 {
+		return &CorruptError{Name: q.snaps.dir, Cause: fmt.Errorf(
+			"the log begins at %d, but the snapshot of the entries before that is missing", first)}
 	}
 	// Every applied command was first made durable in the log, so a log that ends before the applied index has lost
 	// entries, and Raft would reuse their indexes. The exception is a snapshot received from the leader, which may

@@ -398,3 +398,44 @@ func TestThreeVotersAndAnObserver(t *testing.T) {
 		}
 	})
 }
+
+func TestMissingSnapshotIsRefusedEvenWithAState(t *testing.T) {
+	noLeak(t)
+	fs := disktest.NewCrash(1)
+	q, _ := mustStart(t, fs, small)
+	require.NoError(t, lead(q))
+	for i := range 60 {
+		propose(t, q, fmt.Sprint(i))
+	}
+	require.NoError(t, q.Snapshot())
+	require.NoError(t, q.Close())
+	require.NoError(t, fs.RemoveAll(dir+"/snapshots"))
+	_, _, err := start(fs, small)
+	require.ErrorContains(t, err, "the snapshot of the entries before that is missing")
+}
+
+func TestForeignNamesAreNoSnapshots(t *testing.T) {
+	noLeak(t)
+	fs := disktest.NewCrash(1)
+	foreign := []string{".DS_Store", "@eaDir", "Thumbs.db", "download.tmp"}
+	for _, name := range foreign {
+		require.NoError(t, fs.MkdirAll(dir+"/snapshots/"+name))
+	}
+	q, c := mustStart(t, fs, small)
+	require.NoError(t, lead(q))
+	for i := range 60 {
+		propose(t, q, fmt.Sprint(i))
+	}
+	require.NoError(t, q.Snapshot())
+	require.NoError(t, q.Close())
+
+	require.NoError(t, fs.Remove(dir+"/state.json"))
+	q, restored := mustStart(t, fs, small)
+	require.NoError(t, lead(q))
+	require.Equal(t, c.commands(), restored.commands())
+	require.NoError(t, q.Close())
+	names, err := fs.List(dir + "/snapshots")
+	require.NoError(t, err)
+	require.Subset(t, names, foreign)
+	require.Len(t, names, len(foreign)+1)
+}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +24,9 @@ const (
 	checkpointDirName    = "checkpoint"
 	unfinishedSuffix     = ".tmp"
 )
+
+// snapshotID matches the folder of a finished snapshot. Other programs can leave files beside those folders.
+var snapshotID = regexp.MustCompile(`^\d{20}-\d{20}$`)
 
 // snapshotMeta is the contents of meta.json.
 type snapshotMeta struct {
@@ -92,7 +96,7 @@ func openSnapshots(fs disk.FS, dir string, log *slog.Logger) (*snapshotStore, er
 		return nil, err
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, unfinishedSuffix) {
+		if id, unfinished := strings.CutSuffix(name, unfinishedSuffix); unfinished && snapshotID.MatchString(id) {
 			if err := fs.RemoveAll(path.Join(dir, name)); err != nil {
 				return nil, err
 			}
@@ -123,7 +127,7 @@ func (s *snapshotStore) ids() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	names = slices.DeleteFunc(names, func(n string) bool { return strings.HasSuffix(n, unfinishedSuffix) })
+	names = slices.DeleteFunc(names, func(n string) bool { return !snapshotID.MatchString(n) })
 	slices.Reverse(names)
 	return names, nil
 }

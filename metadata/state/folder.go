@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"strandline/internal/disk"
+	"strandline/metadata/store"
 )
 
 const currentFolderPointerFile = "current"
@@ -55,7 +56,7 @@ func (f dbFolders) removeAllExcept(keep uint64) (highest uint64, err error) {
 	}
 	for _, name := range names {
 		n, err := strconv.ParseUint(name, 10, 64)
-		if err != nil {
+		if err != nil || name != folderName(n) {
 			continue
 		}
 		highest = max(highest, n)
@@ -78,7 +79,7 @@ func (f dbFolders) copyCheckpoint(n uint64, checkpoint string) error {
 	if err := disk.EnsureDir(f.fs, to); err != nil {
 		return err
 	}
-	names, err := f.fs.List(checkpoint)
+	names, err := store.ListFiles(f.fs, checkpoint)
 	if err != nil {
 		return err
 	}

@@ -172,7 +172,7 @@ func (a *fsAdapter) ReuseForWrite(
 
 func (a *fsAdapter) MkdirAll(dir string, _ os.FileMode) error { return a.disk.MkdirAll(dir) }
 func (a *fsAdapter) Lock(name string) (io.Closer, error)      { return a.disk.Lock(name) }
-func (a *fsAdapter) List(dir string) ([]string, error)        { return a.disk.List(dir) }
+func (a *fsAdapter) List(dir string) ([]string, error)        { return ListFiles(a.disk, dir) }
 func (a *fsAdapter) PathBase(name string) string              { return path.Base(name) }
 func (a *fsAdapter) PathJoin(elem ...string) string           { return path.Join(elem...) }
 func (a *fsAdapter) PathDir(name string) string               { return path.Dir(name) }

@@ -27,7 +27,7 @@ func (ld *loader) cleanUpFolder() ([]cluster.Offset, error) {
 	ld.log.syncMarked = ld.syncUnconfirmed
 	changed := false
 	for _, name := range names {
-		if !isLeftover(name) {
+		if !isLeftover(name) || ld.isFolder(name) {
 			continue
 		}
 		changed = true
@@ -54,6 +54,12 @@ func isLeftover(name string) bool {
 		}
 	}
 	return false
+}
+
+// isFolder reports whether a name is that of a folder. A log makes none, so it belongs to another program.
+func (ld *loader) isFolder(name string) bool {
+	info, err := ld.log.config.FS.Stat(path.Join(ld.log.config.Dir, name))
+	return err == nil && info.Dir
 }
 
 // classifyFiles finds segments and snapshots, and removes indexes without a log.

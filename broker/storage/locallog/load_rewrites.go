@@ -56,7 +56,8 @@ func (ld *loader) undoRewrite(manifestName string) error {
 		return err
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, segment.SwapSuffix) || strings.HasSuffix(name, segment.CleanedSuffix) {
+		ofRewrite := strings.HasSuffix(name, segment.SwapSuffix) || strings.HasSuffix(name, segment.CleanedSuffix)
+		if ofRewrite && !ld.isFolder(name) {
 			if err := fs.Remove(path.Join(dir, name)); err != nil {
 				return err
 			}

@@ -77,7 +77,7 @@ func (s *Salvage) findSegmentEnd() (cluster.Offset, error) {
 	for _, name := range names {
 		offset, suffix, _ := segment.ParseName(name)
 		switch {
-		case path.Ext(name) == segment.SwapSuffix:
+		case path.Ext(name) == segment.SwapSuffix && !s.loader.isFolder(name):
 			return 0, fmt.Errorf("a rewrite of this partition's segments was interrupted: %w", ErrNeedsOpen)
 		case suffix == segment.SnapshotSuffix:
 			l.addSnapshotOffset(offset)

@@ -302,7 +302,7 @@ func TestFolderNames(t *testing.T) {
 		require.Equal(t, want, k)
 		require.Equal(t, name, k.String())
 	}
-	for _, name := range []string{"t", "-1", "t-", "t-x", "t-+1", "meta.properties", "t-0.0123-delete"} {
+	for _, name := range []string{"t", "-1", "t-", "t-x", "t-+1", "t-01", "meta.properties", "t-0.0123-delete"} {
 		_, ok := ParseKey(name)
 		require.False(t, ok, name)
 	}

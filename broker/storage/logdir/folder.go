@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -33,7 +34,7 @@ func ParseKey(name string) (Key, bool) {
 		return Key{}, false
 	}
 	n, err := strconv.ParseInt(name[dash+1:], 10, 32)
-	if err != nil || n < 0 || name[dash+1] == '+' {
+	if err != nil || name[dash+1:] != strconv.FormatInt(n, 10) { // orders-01 is not the folder of orders-1
 		return Key{}, false
 	}
 	return Key{Topic: name[:dash], Partition: int32(n)}, true
@@ -46,6 +47,12 @@ func SuffixedFolderName(k Key, suffix string) string {
 	tail := fmt.Sprintf("-%d.%s%s", k.Partition, hex.EncodeToString(id[:]), suffix)
 	return k.Topic[:min(len(k.Topic), fileNameBytesMax-len(tail))] + tail
 }
+
+var suffixedFolderName = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-[a-z]+$`)
+
+// IsSuffixedFolderName reports whether SuffixedFolderName could have made a name. Another program's folder may end in
+// one of the suffixes too.
+func IsSuffixedFolderName(name string) bool { return suffixedFolderName.MatchString(name) }
 
 // ParseStrayName returns the partition in the name of a stray folder. A long topic may be shortened there.
 func ParseStrayName(name string) (Key, bool) {
@@ -208,15 +215,34 @@ func (f Folder) SegmentWithData(fs disk.FS) (string, error) {
 		return "", err
 	}
 	for _, name := range names {
+		if _, suffix, _ := segment.ParseName(name); suffix != segment.LogSuffix {
+			continue
+		}
 		info, err := fs.Stat(path.Join(f.Path(), name))
 		if err != nil {
 			return "", err
 		}
-		if strings.HasSuffix(name, ".log") && info.Bytes > 0 {
+		if info.Bytes > 0 {
 			return name, nil
 		}
 	}
 	return "", nil
+}
+
+// IsForeign reports whether the name only looks like a replica's, as backup-2024 does. It is then a file, or a folder
+// with contents of which none is a replica's.
+func (f Folder) IsForeign(fs disk.FS) bool {
+	if _, had := f.in.HadRecords(f.Key); had {
+		return false
+	}
+	if info, err := fs.Stat(f.Path()); err == nil && !info.Dir {
+		return true
+	}
+	names, _ := fs.List(f.Path()) // a folder that cannot be listed may be a replica's
+	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
+		_, _, ofSegment := segment.ParseName(name)
+		return ofSegment || name == PartitionMetadataName || name == segment.LeaderEpochCheckpointName
+	})
 }
 
 // ErrFolderOccupied: a new replica's folder name is still taken by a replica of another topic.

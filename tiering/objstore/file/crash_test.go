@@ -273,7 +273,7 @@ func TestFoldersArePrunedAndKeysAreFiles(t *testing.T) {
 func TestLivingInstancesAreLeftAlone(t *testing.T) {
 	dir := t.TempDir()
 	a := open(t, disk.OS(), dir)
-	dead := filepath.Join(dir, ".strandline-tmp", "dead")
+	dead := filepath.Join(dir, ".strandline-tmp", "000000000000dead")
 	require.NoError(t, os.MkdirAll(dead, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dead, "1"), []byte("half"), 0o644))
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "left/over/by"), 0o755))

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"regexp"
 	"strings"
 
 	"strandline/internal/disk"
@@ -19,6 +20,9 @@ const (
 	tmpFolder  = objstore.ReservedPrefix + "tmp"
 	lockSuffix = ".lock"
 )
+
+// tempDirName matches the name of a tempDir. Other programs can leave files beside those folders.
+var tempDirName = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
 // tempDir is the temporary folder of one open store.
 type tempDir struct {
@@ -87,7 +91,7 @@ func removeStaleTempDirs(fs disk.FS, root string) (bool, error) {
 	seen := map[string]bool{}
 	for _, name := range names {
 		id := strings.TrimSuffix(name, lockSuffix)
-		if seen[id] {
+		if seen[id] || !tempDirName.MatchString(id) {
 			continue
 		}
 		seen[id] = true
