@@ -21,6 +21,8 @@ import (
 type storeContents struct {
 	key   crypto.PrivateKey // nil in a trust store
 	certs []*x509.Certificate
+	// hasKeysChain says that the store is a PKCS12 key store, and that certs has more than the key's own certificate.
+	hasKeysChain bool
 }
 
 const jksMagic = "\xfe\xed\xfe\xed"
@@ -62,7 +64,7 @@ func decodePKCS12(data []byte, password string, withKey bool) (storeContents, er
 	case err != nil:
 		return storeContents{}, fmt.Errorf("a PKCS12 key store must hold one private key and its certificate: %w", err)
 	}
-	return storeContents{key, append([]*x509.Certificate{first}, rest...)}, nil
+	return storeContents{key: key, certs: append([]*x509.Certificate{first}, rest...), hasKeysChain: len(rest) > 0}, nil
 }
 
 func decodeJKS(data []byte, s Source, withKey bool) (c storeContents, err error) {

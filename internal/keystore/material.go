@@ -27,6 +27,8 @@ type loadedStores struct {
 	rules    []mappingRule
 	base     *tls.Config
 	server   *tls.Config
+	// trustsKeysChain says that trusted has the issuers in a key's chain, which Java would not trust.
+	trustsKeysChain bool
 }
 
 // readSource returns the bytes of a store, or nil if none is configured.
@@ -85,6 +87,7 @@ func loadStores(settings Settings, old *loadedStores) (*loadedStores, error) {
 			return nil, trustErr(err)
 		}
 		m.trusted, m.roots = c.certs, x509.NewCertPool()
+		m.trustsKeysChain = c.hasKeysChain
 		for _, cert := range c.certs {
 			m.roots.AddCert(cert)
 		}
