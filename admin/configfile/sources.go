@@ -61,6 +61,13 @@ func (s Sources) load() (*mergedConfig, error) {
 			return nil, err
 		}
 	}
+	if overrides(l.set, "log.dirs") && !overrides(l.set, "metadata.log.dir") {
+		l.warn(
+			"metadata.log.dir",
+			"log.dirs is set but metadata.log.dir is not, so the metadata is in ./data/metadata under the working directory, "+
+				"and the logs cannot be served without it; stop the node, move that folder to a disk that lasts, and set metadata.log.dir to its path",
+		)
+	}
 	for _, key := range slices.Sorted(maps.Keys(l.set)) {
 		p := l.set[key]
 		if text := firstWarning(p.Value, pathWarnings); text != "" && pathKey.MatchString(key) {

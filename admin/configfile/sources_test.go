@@ -3,6 +3,7 @@ package configfile
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +20,26 @@ func parseText(t *testing.T, name, text string) (config.Broker, []config.Warning
 	name = filepath.Join(t.TempDir(), name)
 	require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
 	b, warnings, _, err := Parse(Sources{Files: []string{name}})
-	return b, warnings, err
+	// Many of the texts set only log.dirs, which has its own test.
+	return b, slices.DeleteFunc(warnings, warnsOfUnsetMetadataDir), err
+}
+
+func warnsOfUnsetMetadataDir(w config.Warning) bool {
+	return strings.Contains(w.Text, "metadata.log.dir is not")
+}
+
+func TestLogDirsWithoutMetadataDirGetAWarning(t *testing.T) {
+	for sets, want := range map[string]bool{
+		"":                                false,
+		"log.dirs=/a":                     true,
+		"log.dir=/a":                      true,
+		"metadata.log.dir=/m":             false,
+		"log.dirs=/a metadata.log.dir=/m": false,
+	} {
+		_, warnings, _, err := Parse(Sources{Sets: strings.Fields(sets)})
+		require.NoError(t, err)
+		require.Equal(t, want, slices.ContainsFunc(warnings, warnsOfUnsetMetadataDir), sets)
+	}
 }
 
 func TestConfigFilesAsEditorsSaveThem(t *testing.T) {

@@ -25,6 +25,8 @@ type Announcement struct {
 	StartMS   int64    `json:"start_ms"`
 	// Console is the console's URL, or "off" and the reason. Only the banner has it.
 	Console string `json:"-"`
+	// BackupGaps is the result of the function of that name. The ready file lacks it.
+	BackupGaps string `json:"-"`
 	// Temporary is the folder that the stop removes, if any.
 	Temporary string `json:"temporary,omitempty"`
 	// Schemas is the URL of the schema registry, if it listens.
@@ -49,6 +51,23 @@ func TierLabel(b config.Broker, topics iter.Seq[*image.Topic], switchedOff bool)
 		}
 	}
 	return TierOff
+}
+
+// BackupGaps says what the backup in a configured store lacks, with the keys that add it. It returns "" if nothing is
+// lacking, or if the broker keeps no backup.
+func BackupGaps(b config.Broker, img *image.Image) string {
+	waived := config.EffectiveTopic(config.Layers{Static: b.Static}).TierCopyMaxLag == config.Forever
+	if !b.Store.Explicit || b.Store.Attached || waived {
+		return ""
+	}
+	var gaps []string
+	if img.RecoveryWindow(b.TierRecoveryWindow) == 0 {
+		gaps = append(gaps, "a deletion cannot be undone ("+config.RecoveryWindowKey+"=0)")
+	}
+	if !b.TopicDefaults(img.WithRegisteredTopicDefaults(b.Static)).TieredCompacted {
+		gaps = append(gaps, "new compacted topics are not saved (log.remote.storage.compacted.enable=false)")
+	}
+	return strings.Join(gaps, ", and ")
 }
 
 // Announce writes the ready file and then prints the banner, so the file exists
@@ -142,6 +161,10 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 		flag += " --command-config CLIENT.properties"
 	}
 	member := len(b.Peers()) > 0 || !b.HasRole(config.RoleBroker)
+	metadata, err := filepath.Abs(b.MetadataLogDir)
+	if err != nil {
+		metadata = b.MetadataLogDir
+	}
 	fmt.Fprintf(out, "strandline %s is ready\n", version)
 	if member {
 		fmt.Fprintf(out, "  node       %d (%s) of cluster %s\n",
@@ -153,7 +176,7 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 			flag = " -b BROKER:PORT"
 		}
 		fmt.Fprintf(out, "  admin      %s\n  data       %s\n\nTry, in another terminal:\n  %s cluster status%s\n",
-			announcement.Admin, b.MetadataLogDir, command, flag)
+			announcement.Admin, metadata, command, flag)
 		return
 	}
 	first := fmt.Sprintf("echo hello | %[1]s produce greetings%[2]s\n  %[1]s consume greetings --exit-at-end%[2]s",
@@ -163,6 +186,9 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 		storeLabel = "source"
 		announcement.Tier += " (another cluster's store, which this one only reads)"
 		first = fmt.Sprintf("%s topic list%s", command, flag)
+	}
+	if announcement.BackupGaps != "" {
+		announcement.Tier += "\n  backup     " + announcement.BackupGaps
 	}
 	if announcement.Temporary != "" {
 		announcement.Tier += "\n  temporary  " + announcement.Temporary +
@@ -176,13 +202,14 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
   admin      %s
   console    %[7]s%[8]s
   data       %[3]s
+  metadata   %[11]s
   %-10[10]s %[4]s
 
 Try, in another terminal:
   %[9]s
   %[5]s tier status%[6]s
 `, strings.Join(announcement.Listeners, ", "), announcement.Admin, announcement.Data, announcement.Tier, command, flag,
-		announcement.Console, schemas, first, storeLabel)
+		announcement.Console, schemas, first, storeLabel, metadata)
 	if member {
 		fmt.Fprintf(out, "  %s cluster status%s\n", command, flag)
 	}

@@ -81,3 +81,38 @@ func TestTheBannerOfAnAttachedNodeNamesItsSourceAndSuggestsNoWrite(t *testing.T)
 	require.Contains(t, banner(true), "\n  source     s3://events/prod (")
 	require.NotContains(t, banner(true), "produce")
 }
+
+func TestTheBannerNamesTheMetadataByItsAbsolutePath(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	for _, role := range []string{config.RoleBroker, config.RoleController} {
+		var out strings.Builder
+		b := config.Broker{Roles: []string{role}, MetadataLogDir: "./data/metadata"}
+		printBanner(&out, "strandline", "1.0", b, Announcement{})
+		require.Contains(t, out.String(), " "+filepath.Join(dir, "data", "metadata")+"\n")
+	}
+}
+
+func TestBackupGapsNameTheirKeys(t *testing.T) {
+	const store, window, compacted = "remote.store.url", config.RecoveryWindowKey, "log.remote.storage.compacted.enable"
+	for _, c := range []struct {
+		file map[string]string
+		want []string
+	}{
+		{map[string]string{}, nil},
+		{map[string]string{store: "s3://b/p"}, []string{window, compacted}},
+		{map[string]string{store: "s3://b/p", window: "1000"}, []string{compacted}},
+		{map[string]string{store: "s3://b/p", compacted: "true"}, []string{window}},
+		{map[string]string{store: "s3://b/p", window: "1000", compacted: "true"}, nil},
+		{map[string]string{store: "s3://b/p", "log.remote.copy.max.lag.ms": "-1"}, nil},
+		{map[string]string{config.AttachURLKey: "s3://b/p"}, nil},
+	} {
+		b, _, err := config.ParseBroker(c.file)
+		require.NoError(t, err)
+		var out strings.Builder
+		printBanner(&out, "strandline", "1.0", b, Announcement{BackupGaps: BackupGaps(b, image.Empty())})
+		for _, key := range []string{window, compacted} {
+			require.Equal(t, slices.Contains(c.want, key), strings.Contains(out.String(), key), "%s in %v", key, c.file)
+		}
+	}
+}

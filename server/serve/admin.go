@@ -97,6 +97,10 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 	b := n.cfg.Broker
 	n.announcement.Data = strings.Join(b.LogDirs, ", ")
 	n.announcement.Tier = ready.TierLabel(b, n.meta.Image().Topics(), n.location.TierIsOff())
+	if gaps := ready.BackupGaps(b, n.meta.Image()); gaps != "" && n.announcement.Tier != ready.TierOff {
+		n.announcement.BackupGaps = gaps
+		n.cfg.Logger.Info("the backup has gaps", "gaps", gaps)
+	}
 	n.announcement.StartMS = time.Since(began).Milliseconds()
 	n.cfg.Logger.Info("broker ready", "node.id", n.announcement.NodeID, "cluster.id", n.announcement.ClusterID,
 		"listeners", strings.Join(n.announcement.Listeners, ","),

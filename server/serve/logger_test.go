@@ -43,9 +43,9 @@ func TestErrorsInTheLogAreTheirText(t *testing.T) {
 
 func TestAWarningIsLoggedByItsKind(t *testing.T) {
 	for text, want := range map[string]string{
-		"num.io.threads=4":             "a key has no effect",
-		"node.id=1\nnode.id=2":         "a key has no effect",
-		"log.dirs=~/it has no effect/": "check this key",
+		"num.io.threads=4":                     "a key has no effect",
+		"node.id=1\nnode.id=2":                 "a key has no effect",
+		"remote.cache.dir=~/it has no effect/": "check this key",
 	} {
 		name := filepath.Join(t.TempDir(), "a.properties")
 		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
