@@ -49,7 +49,7 @@ func sound(nodes int) *Facts {
 			"listener.security.protocol.map=CLIENT:SASL_SSL,CONTROLLER:SSL",
 			"listener.name.controller.ssl.client.auth=required", "authorizer.class.name=" + config.StandardAuthorizer,
 			"remote.store.url=s3://b/p", "remote.recovery.window.ms=1000", fmt.Sprint("log.dirs=/disk", id),
-			"controller.quorum.voters=1@a:1,2@b:1,3@c:1",
+			"controller.quorum.voters=1@a:1,2@b:1,3@c:1", "metadata.log.dir=/metadata",
 		})
 		f.Nodes = append(f.Nodes, Node{
 			ID:         id,
@@ -216,6 +216,18 @@ func TestEachRiskHasItsFinding(t *testing.T) {
 		"a list without a rate":               {throttled("0:1", nil), ""},
 		"a move's throttle":                   {throttled("0:2", map[int]report.Partition{0: {Adding: ids{2}, Removing: ids{4}}}), ""},
 		"a third replica that is being added": {throttled("", map[int]report.Partition{0: {Adding: ids{2}}}), "warning topic-needs-all-replicas [] [t]"},
+		"only log.dirs":                       {second("metadata.log.dir="), "warning metadata-dir-is-not-set [2] []"},
+		"only log.dir":                        {second("metadata.log.dir=", "log.dirs=", "log.dir=/d"), "warning metadata-dir-is-not-set [2] []"},
+		"no directory at all":                 {second("metadata.log.dir=", "log.dirs="), ""},
+		"transactions on four of three brokers": {
+			everywhere("transaction.state.log.replication.factor=4"), "warning internal-topic-needs-brokers [1 2 3] []",
+		},
+		"transactions on all brokers":              {everywhere("transaction.state.log.replication.factor=3"), ""},
+		"too many replicas of a topic that exists": {everywhere("offsets.topic.replication.factor=4"), ""},
+		"transactions that expire": {
+			with(topic(cluster.TransactionsTopic, all, "cleanup.policy=compact,delete")),
+			"warning internal-topic-not-compacted [] [__transaction_state]",
+		},
 		"a voter without a rack": {func(f *Facts) {
 			*f = *sound(4)
 			f.Nodes[3].Broker, f.Nodes[3].Rack = false, ""

@@ -55,6 +55,10 @@ const (
 	codeOffsetsExpire        finding.Code = "offsets-expire-before-records"
 	codeCordonStopsTopics    finding.Code = "cordon-stops-new-topics"
 	codeEmptyBroker          finding.Code = "broker-has-no-replicas"
+	codeMetadataApart        finding.Code = "metadata-dir-is-not-set"
+
+	codeCoordinatorsUncompacted finding.Code = "internal-topic-not-compacted"
+	codeCoordinatorsNeedBrokers finding.Code = "internal-topic-needs-brokers"
 )
 
 // Kind describes a code.
@@ -78,6 +82,9 @@ var clusterKinds = []Kind{
 	{report.CodeRetentionDiffers, Failure, "the brokers' defaults for retention differ"},
 	{codeNodeDown, Warning, "a node is stopped or cut off"},
 	{report.CodeKeepsCrashing, Warning, "a node has crashed three times within an hour"},
+	{codeCoordinatorsNeedBrokers, Warning, "a key keeps groups or transactions from working"},
+	{codeCoordinatorsUncompacted, Warning, "groups or transactions can lose their state"},
+	{codeMetadataApart, Warning, "the metadata is in the working directory"},
 	{codeNodeListenerOpen, Warning, "any program can act as a node"},
 	{codeAdminListenerOpen, Warning, "an admin listener beyond loopback has no login"},
 	{codeReadOnlyConsoleOpen, Warning, "a read-only console beyond loopback has no login"},
@@ -154,6 +161,9 @@ func runChecks(facts *Facts) *examination {
 	e.noteMissingFacts()
 	e.checkStoppedNodes()
 	e.checkCrashes()
+	e.checkCoordinatorsCanStart()
+	e.checkCoordinatorsCompacted()
+	e.checkMetadataDir()
 	e.checkSecurity()
 	e.checkRights()
 	e.checkBackup()

@@ -222,3 +222,24 @@ func TestDoctorListsWhatRightsHide(t *testing.T) {
 	mustRun(t, s, "acl grant --principal User:* --operation All --topic *")
 	carryOutRemedy(t, s, "every-user-has-all-rights", "")
 }
+
+func TestAKeyThatKeepsGroupsFromWorkingIsNamed(t *testing.T) {
+	t.Parallel()
+	const key, code = "offsets.topic.replication.factor", "internal-topic-needs-brokers"
+	s := kit.Start(t, map[string]string{key: "3", "offsets.topic.num.partitions": "1"})
+	found, _, exit := examine(t, s)
+	require.Contains(t, fmt.Sprint(found[code].Details), key+"=3")
+	require.Zero(t, exit)
+	kit.Eventually(t, time.Minute, "the log names the key", func() bool {
+		s.CLI("", "group", "describe", "g", "--timeout", "1s")
+		return strings.Contains(s.Log(), "key="+key)
+	})
+
+	s.Set(key, "-")
+	s.Restart(false)
+	found, _, _ = examine(t, s)
+	require.NotContains(t, found, code)
+	_, stderr, exit := s.CLI("hello\n", "produce", "t")
+	require.Zero(t, exit, stderr)
+	require.Equal(t, "hello\n", mustRun(t, s, "consume t --group g --exit-at-end"))
+}
