@@ -156,7 +156,14 @@ func (c *conn) serve() {
 		}
 		err = nil
 	}
+	expired := errors.Is(err, errLoginExpired)
+	if expired {
+		c.sendLastAnswers()
+	}
 	c.reportClose(err)
+	if expired {
+		c.linger()
+	}
 	stop()
 	c.cancel()
 	_ = c.stream.Close()
@@ -439,6 +446,8 @@ func (c *conn) reportClose(err error) {
 		c.noteOldVersion(err)
 	case errors.Is(err, quota.ErrFarOverQuota), errors.Is(err, errConnectionRate):
 		reason, level = reasonQuota, loud
+	case errors.Is(err, errLoginExpired):
+		reason = reasonSessionExpired
 	case isNetworkError(err):
 		reason = "network"
 	default:

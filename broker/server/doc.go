@@ -35,6 +35,9 @@
 //	    response holds memory of a disk.MemoryPool that is short. After thirty seconds,
 //	    holding a deleted segment is enough.
 //
+// A connection whose login has expired starts no more requests. It closes once those in flight are answered, or after
+// lastAnswersTimeout.
+//
 // # Memory
 //
 //	S7  A request above wire.SmallFrameBytesMax is read only once broker/budget has granted its bytes.

@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,6 +28,16 @@ const preLoginRequestsMax = 16
 
 var errNoLogin = errors.New(
 	"the client sent a request before its login: this listener needs SASL, so check the client's security.protocol")
+
+var errLoginExpired = errors.New("the client has not renewed its login in time")
+
+const (
+	// lastAnswersTimeout bounds the wait for the answers of a connection whose login has expired. It is the time after
+	// which most clients give a request up.
+	lastAnswersTimeout = 30 * time.Second
+	// lingerTimeout bounds the wait for that client to read the answers and close its side.
+	lingerTimeout = 2 * time.Second
+)
 
 // login is the SASL state of a connection. The reading goroutine owns it.
 type login struct {
@@ -132,13 +143,33 @@ func (c *conn) interceptLogin(q *wire.Request, now time.Time) (handled bool, err
 	case state == sasl.LoggedIn, state == sasl.AwaitsHandshake && q.Key == wire.KeyAPIVersions:
 		return false, nil
 	case state == sasl.Expired:
-		_ = c.flush() // send the responses to earlier requests first
-		c.close(reasonSessionExpired)
-		return true, c.ctx.Err()
+		return true, errLoginExpired
 	case q.Key == kmsg.SASLAuthenticate.Int16():
 		return true, c.saslAuthenticate(q)
 	}
 	return true, c.refuseLogin(l.Fail(c.ctx, errNoLogin))
+}
+
+// sendLastAnswers answers the requests that began before the login expired. Their writes are stored, and a producer
+// without idempotence would repeat them on its next connection.
+func (c *conn) sendLastAnswers() {
+	timeout := time.AfterFunc(lastAnswersTimeout, c.cancel)
+	defer timeout.Stop()
+	if c.flush() == nil {
+		_ = c.queue.wait(c.ctx, (*responseQueue).mayStartExclusive)
+	}
+}
+
+// linger ends the outgoing stream, and discards the incoming one until the client closes it. Closing a socket with
+// unread requests would reset the connection, and the client would lose the answers that it has not read.
+func (c *conn) linger() {
+	socket, ok := socketOf(c.nc).(interface{ CloseWrite() error })
+	if !ok || socket.CloseWrite() != nil {
+		return
+	}
+	timeout := time.AfterFunc(lingerTimeout, c.cancel)
+	defer timeout.Stop()
+	_, _ = io.Copy(io.Discard, c.input)
 }
 
 func (c *conn) saslHandshake(q *wire.Request) error {

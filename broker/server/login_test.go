@@ -54,6 +54,16 @@ func startWithLogins(t testing.TB, sockets int, sessionMax time.Duration) *memor
 }
 
 func serverWithLogins(t testing.TB, sockets int, sessionMax time.Duration) (*Server, *memory) {
+	s, m := startMemory(t, Config{
+		Handler:    afterLogin{t, api.New(api.Config{Cluster: emptyCluster{}})},
+		SASL:       plainLogins(t, sessionMax),
+		MaxSockets: sockets,
+	})
+	t.Cleanup(func() { closeNow(t, s) })
+	return s, m
+}
+
+func plainLogins(t testing.TB, sessionMax time.Duration) *sasl.Service {
 	logins, err := sasl.New(sasl.Config{
 		Broker: config.Broker{
 			SASL: config.SASL{FailureDelay: 100 * time.Millisecond, Listeners: map[string]config.SASLListener{
@@ -72,13 +82,7 @@ func serverWithLogins(t testing.TB, sockets int, sessionMax time.Duration) (*Ser
 		},
 	})
 	require.NoError(t, err)
-	s, m := startMemory(t, Config{
-		Handler:    afterLogin{t, api.New(api.Config{Cluster: emptyCluster{}})},
-		SASL:       logins,
-		MaxSockets: sockets,
-	})
-	t.Cleanup(func() { closeNow(t, s) })
-	return s, m
+	return logins
 }
 
 func framed(req kmsg.Request) []byte { return kmsg.NewRequestFormatter().AppendRequest(nil, req, 1) }
@@ -133,6 +137,53 @@ func TestSE03ASessionEndsUnlessRenewed(t *testing.T) {
 		require.True(t, answered(renews, handshake(1), authenticate(goodToken), produce, handshake(1)))
 		require.False(t, answered(renews, produce), "in the middle of a re-authentication")
 	})
+}
+
+// halfCloser is a connection that reports the end of its outgoing stream.
+type halfCloser struct {
+	net.Conn
+	ended chan struct{}
+}
+
+func (h halfCloser) CloseWrite() error {
+	close(h.ended)
+	return nil
+}
+
+func TestAnExpiredLoginFirstAnswersItsWrites(t *testing.T) {
+	for _, replicated := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			write := newLater(&wire.Request{CorrelationID: 1})
+			h := &script{serve: func(*wire.Request) (api.DeferredResponse, bool, error) { return write, false, nil }}
+			s, m := startMemory(t, Config{Handler: h, SASL: plainLogins(t, time.Second)})
+			defer closeNow(t, s)
+			halfClosed := make(chan struct{})
+			m.wrap = func(c net.Conn) net.Conn { return halfCloser{c, halfClosed} }
+			c := m.dial()
+			send := func(correlation int32) {
+				_, err := c.Write(request(wire.KeyProduce, correlation))
+				require.NoError(t, err)
+			}
+			require.True(t, answered(c, handshake(1), authenticate(goodToken)))
+			send(1)
+			time.Sleep(2 * time.Second)
+			send(2)
+			began, want := time.Now(), lastAnswersTimeout
+			if replicated {
+				time.Sleep(time.Second)
+				close(write.ready)
+				require.EqualValues(t, 1, readAnswer(t, c))
+				<-halfClosed
+				send(3) // an unread request would reset a TCP connection
+				want = time.Second + lingerTimeout
+			}
+			ended(t, c)
+			require.Equal(t, want, time.Since(began))
+			require.Equal(t, []int32{1}, h.startedNow())
+			synctest.Wait()
+			require.EqualValues(t, 1, valueOf(t, s.cfg.Metrics.closed.WithLabelValues(reasonSessionExpired)))
+		})
+	}
 }
 
 func TestALoginIsBoundedInTimeAndSize(t *testing.T) {
