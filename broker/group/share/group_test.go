@@ -88,6 +88,7 @@ func requireEven(t *testing.T, g *Group, topic roster.Topic) {
 			readers[p]++
 		}
 	}
+	require.GreaterOrEqual(t, slices.Min(readers), min(len(shares), 2))
 	for _, counts := range [][]int{shares, readers} {
 		require.Positive(t, slices.Min(counts))
 		require.LessOrEqual(t, slices.Max(counts)-slices.Min(counts), 1)
@@ -106,14 +107,39 @@ func TestAMemberThatMissedAResponseGetsItsAssignmentAgain(t *testing.T) {
 	beat("a", 0, "2")
 	require.False(t, beat("a", 2).ConsumerHeartbeat.HasAssignment)
 	beat("b", 0, "2")
+	beat("c", 0, "2")
+	beat("d", 0, "2")
 	lost := beat("a", 2)
 	require.Len(t, lost.ConsumerHeartbeat.Assignment[0].Partitions, 1)
 	require.Equal(t, lost, beat("a", 2))
 	require.ErrorIs(t, beat("a", 1).Err, group.ErrFencedMemberEpoch)
-	require.ErrorIs(t, beat("a", 4).Err, group.ErrFencedMemberEpoch)
+	require.ErrorIs(t, beat("a", 6).Err, group.ErrFencedMemberEpoch)
 
 	g.Tick(start.Add(time.Minute), env)
 	require.Equal(t, group.Empty, g.State())
+}
+
+// withoutTopic hides one topic.
+type withoutTopic struct {
+	topics
+	name string
+}
+
+func (w withoutTopic) Topic(name string) (roster.Topic, bool) {
+	t, ok := w.topics.Topic(name)
+	return t, ok && name != w.name
+}
+
+func TestTopicsMissingAtEpoch(t *testing.T) {
+	g, early := New("g"), env
+	early.Topics = withoutTopic{name: "2"}
+	early.Config.AssignmentInterval = time.Second
+	g.Heartbeat(start, early, HeartbeatRequest{MemberID: "a", SubscribedTopics: []string{"1", "2", "x"}})
+	require.ElementsMatch(t, []string{"2", "x"}, g.TopicsMissingAtEpoch(early.Topics))
+	require.ElementsMatch(t, []string{"2", "x"}, g.TopicsMissingAtEpoch(env.Topics))
+
+	g.Heartbeat(start, early, HeartbeatRequest{MemberID: "b", SubscribedTopics: []string{"3"}})
+	require.ElementsMatch(t, []string{"2", "x"}, g.TopicsMissingAtEpoch(early.Topics), "3 is only not assigned yet")
 }
 
 func joined() []group.Record {
