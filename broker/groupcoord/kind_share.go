@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,11 +29,16 @@ var shareKind = groupKind{
 }
 
 func loadShare(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
-	c, err := share.Load(now, g.shareEnv(id).Config, id, records)
+	env := g.shareEnv(id)
+	c, err := share.Load(now, env.Config, id, records)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", id, err)
 	}
-	return newShareGroup(g, c), nil
+	loaded := newShareGroup(g, c)
+	for _, name := range c.TopicsMissingAtEpoch(env.Topics) {
+		loaded.awaited[name] = true
+	}
+	return loaded, nil
 }
 
 // shareGroup adapts a share.Group to the liveGroup interface.
@@ -41,20 +47,37 @@ type shareGroup struct {
 	groups *Groups
 	// queued caches, per topic, how many partitions are known to have stored delivery state. While the group has members,
 	// only sweepSharePartitionStates deletes that state, and it also clears the entry here.
-	queued map[cluster.TopicID]int
+	queued  map[cluster.TopicID]int
+	awaited awaitedTopics
 }
 
 func newShareGroup(g *Groups, c *share.Group) *shareGroup {
-	return &shareGroup{Group: c, groups: g, queued: map[cluster.TopicID]int{}}
+	return &shareGroup{Group: c, groups: g, queued: map[cluster.TopicID]int{}, awaited: awaitedTopics{}}
 }
 
 // Expires returns false, as in Apache Kafka: a share group that expired and was recreated would skip its backlog.
 func (s *shareGroup) Expires() bool { return false }
 
-func (s *shareGroup) Idle() bool { return s.Empty() }
+// Idle returns false while an awaited topic lacks its queues, so that they start at 0 even if all members have died.
+func (s *shareGroup) Idle() bool { return s.Empty() && len(s.awaited) == 0 }
 
 func (s *shareGroup) Tick(now time.Time) group.Effects {
-	return s.Group.Tick(now, s.groups.shareEnv(s.ID()))
+	fx := s.Group.Tick(now, s.groups.shareEnv(s.ID()))
+	s.awaited.dropUnwanted(s.groups.topics.get().img, s.Subscribed)
+	return fx
+}
+
+// heartbeat runs a member's heartbeat, and keeps track of the topics that the group awaits.
+func (s *shareGroup) heartbeat(now time.Time, req share.HeartbeatRequest) group.Effects {
+	if s.Empty() {
+		clear(s.queued) // a group without members may have had queues deleted
+	}
+	added := slices.DeleteFunc(slices.Clone(req.SubscribedTopics), s.Subscribed)
+	fx := s.Heartbeat(now, s.groups.shareEnv(s.ID()), req)
+	img := s.groups.topics.get().img
+	s.awaited.addMissing(img, added)
+	s.awaited.dropUnwanted(img, s.Subscribed)
+	return fx
 }
 
 func (s *shareGroup) Commit(_ time.Time, req group.CommitRequest) group.Effects {
@@ -173,18 +196,18 @@ func (s *shard) shareHeartbeat(
 		s.refuse(tx, e, req.Token, err)
 		return false
 	}
-	env := s.g.shareEnv(id)
 	fx := group.Effects{Replies: []group.Reply{{Token: req.Token}}}
 	if firstBatch {
 		if c.Empty() && req.MemberEpoch == group.JoinEpoch {
 			s.g.warnOfClampedSettings(id)
 		}
-		fx = c.Heartbeat(now, env, req)
+		fx = c.heartbeat(now, req)
 	}
 	if fx.Replies[0].Err == nil {
 		// This image is at least as new as the one that the assignment used, so it contains every assigned partition.
-		more, fx.Replies[0].Err = s.createSharePartitionStates(now, s.g.topics.get().img, c,
-			c.Subscription(req.MemberID), &fx)
+		img := s.g.topics.get().img
+		names := slices.Concat(c.awaited.created(img), c.Subscription(req.MemberID))
+		more, fx.Replies[0].Err = s.createSharePartitionStates(now, img, c, names, &fx)
 	}
 	s.apply(tx, e, fx)
 	return more

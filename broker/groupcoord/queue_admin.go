@@ -112,10 +112,19 @@ func (g *Groups) updateShareGroupInBatches(
 func (g *Groups) putSharePartitionStates(
 	ctx context.Context, groupID string, queues []group.StoredQueue, reset bool,
 ) error {
+	needsNeighbours := reset
 	return g.updateShareGroupInBatches(ctx, groupID, true,
 		func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
 			if reset && !c.Empty() {
 				return false, group.ErrNonEmptyGroup
+			}
+			if needsNeighbours {
+				neighbours, err := s.neighboursOfReset(c, queues)
+				if err != nil {
+					return false, err
+				}
+				queues = append(neighbours, queues...)
+				needsNeighbours = false
 			}
 			for bytes := 0; len(queues) > 0 && bytes < shareStateBytesPerBatchMax; queues = queues[1:] {
 				given := queues[0]
@@ -147,6 +156,37 @@ func (g *Groups) putSharePartitionStates(
 			}
 			return len(queues) > 0, nil
 		})
+}
+
+// neighboursOfReset returns the queues to store before a reset, so that it does not change where other partitions
+// start. missingQueues decides that by the highest partition with a queue, which the reset may raise.
+func (s *shard) neighboursOfReset(c *shareGroup, reset []group.StoredQueue) ([]group.StoredQueue, error) {
+	img := s.g.topics.get().img
+	named := map[cluster.TopicPartition]bool{}
+	highest := map[cluster.TopicID]int32{}
+	for _, q := range reset {
+		named[cluster.TopicPartition{Topic: q.Topic, Partition: q.Partition}] = true
+		highest[q.Topic] = max(highest[q.Topic], q.Partition)
+	}
+	var neighbours []group.StoredQueue
+	for id, top := range highest {
+		t, ok := img.TopicByID(id)
+		if !ok || awaitsQueueRestore(img, t) {
+			continue
+		}
+		missing, err := s.missingQueues(c.ID(), t, c.awaited[t.Name] && s.g.isBrandNew(t))
+		if err != nil {
+			return nil, err
+		}
+		for _, q := range missing {
+			looksAdded := q.Partition > top
+			isAdded := q.Start == 0
+			if looksAdded != isAdded && !named[cluster.TopicPartition{Topic: t.ID, Partition: q.Partition}] {
+				neighbours = append(neighbours, q)
+			}
+		}
+	}
+	return neighbours, nil
 }
 
 // ResetQueues implements broker/api's ShareGroups.

@@ -51,50 +51,66 @@ func (s *shard) newSharePartitionState(now time.Time, start cluster.Offset) grou
 
 // createSharePartitionStates adds to fx an initial state record for each partition of the named topics that lacks one,
 // up to shareStateBytesPerBatchMax.
-//
-// A partition numbered above the highest partition with state was added after the group began to consume the topic, so
-// it starts at offset 0 (KAFKA-20742). Other partitions get no start offset yet. A new topic is initialized from its
-// highest partition down, so that partitions left for a later batch are not mistaken for added ones.
 func (s *shard) createSharePartitionStates(
 	now time.Time, img *image.Image, c *shareGroup, topicNames []string, fx *group.Effects,
 ) (more bool, err error) {
 	bytes := 0
 	for _, name := range topicNames {
 		t, ok := img.Topic(name)
-		if !ok || c.queued[t.ID] >= len(t.Partitions) || awaitsQueueRestore(img, t) {
+		if !ok || awaitsQueueRestore(img, t) {
 			continue
 		}
-		var missing []int32
-		highest := int32(-1)
-		for p := range int32(len(t.Partitions)) {
-			switch _, ok, err := s.reader.Get(group.QueueKey{Group: c.ID(), Topic: t.ID, Partition: p}.RecordKey().
-				ViewKey()); {
-			case err != nil:
-				return false, err
-			case ok:
-				highest = p
-			default:
-				missing = append(missing, p)
-			}
+		awaited := c.awaited[name]
+		delete(c.awaited, name)
+		if c.queued[t.ID] >= len(t.Partitions) {
+			continue
 		}
-		if highest < 0 {
-			slices.Reverse(missing)
+		missing, err := s.missingQueues(c.ID(), t, awaited && s.g.isBrandNew(t))
+		if err != nil {
+			return false, err
 		}
-		for _, p := range missing {
-			if bytes >= shareStateBytesPerBatchMax {
+		for _, q := range missing {
+			fx.Records = append(fx.Records, queueRecord(q.QueueKey, s.newSharePartitionState(now, q.Start)))
+			// A topic's first record is stored in any case, because it decides where the others start.
+			if bytes += recordBytes(fx.Records[len(fx.Records)-1:]); bytes >= shareStateBytesPerBatchMax {
 				return true, nil
 			}
-			start := cluster.NoOffset
-			if highest >= 0 && p > highest {
-				start = 0
-			}
-			fx.Records = append(fx.Records,
-				queueRecord(group.QueueKey{Group: c.ID(), Topic: t.ID, Partition: p}, s.newSharePartitionState(now, start)))
-			bytes += recordBytes(fx.Records[len(fx.Records)-1:])
 		}
 		c.queued[t.ID] = len(t.Partitions)
 	}
 	return false, nil
+}
+
+// missingQueues returns the queues that a group lacks in a topic, with their start offsets. If they are stored in the
+// returned order, a later call gives the rest the same start offsets.
+//
+// A partition above the highest one with a queue was added after the group began to consume the topic, or after the
+// backup that its queues come from. It starts at offset 0 (KAFKA-20742). So do all partitions if fromZero is set and
+// the group has no queue in the topic. Other partitions get no start offset yet.
+func (s *shard) missingQueues(groupID string, t *image.Topic, fromZero bool) ([]group.StoredQueue, error) {
+	var missing []group.StoredQueue
+	highest := int32(-1)
+	for p := range int32(len(t.Partitions)) {
+		key := group.QueueKey{Group: groupID, Topic: t.ID, Partition: p}
+		switch _, ok, err := s.reader.Get(key.RecordKey().ViewKey()); {
+		case err != nil:
+			return nil, err
+		case ok:
+			highest = p
+		default:
+			missing = append(missing, group.StoredQueue{QueueKey: key, Queue: group.Queue{Start: cluster.NoOffset}})
+		}
+	}
+	if highest < 0 && !fromZero {
+		slices.Reverse(missing) // the partitions left for a later batch must not look like added ones
+		return missing, nil
+	}
+	for i := range missing {
+		if missing[i].Partition > highest {
+			missing[i].Start = 0
+		}
+	}
+	return missing, nil
 }
 
 // awaitsQueueRestore reports whether a cluster recovery may still restore share-group queues of the topic. A queue

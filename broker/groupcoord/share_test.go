@@ -11,6 +11,8 @@ import (
 	"strandline/broker/group/share"
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
 )
 
 func (k *kit) shareBeat(groupID string, epoch int32, topics ...string) (group.ConsumerHeartbeatResponse, error) {
@@ -199,5 +201,113 @@ func TestTheBackupHearsOfCreationsAndCuts(t *testing.T) {
 			require.NoError(t, k.groups.SaveQueue(t.Context(), group.SaveQueueRequest{QueueKey: key, Queue: q}))
 		}
 		require.Len(t, k.groups.NewQueues(), 3)
+	})
+}
+
+func TestATopicThatMembersAwaitStartsAtZero(t *testing.T) {
+	const none = cluster.NoOffset
+	createWith := func(configs map[string]string) func(*kit) {
+		return func(k *kit) {
+			id := cluster.NewTopicID()
+			k.w.apply(command.TopicCreated{ID: id, Name: "t", Partitions: 2, Configs: configs},
+				command.PartitionsAdded{Topic: id, Total: 2, Partitions: alone(2)})
+		}
+	}
+	create := createWith(nil)
+	restart := func(k *kit) { k.restart() }
+	leave := func(k *kit) { k.mustShare("g", group.LeaveEpoch) }
+	expire := func(*kit) { <-time.After(time.Minute) }
+	remove := func(k *kit) {
+		t, _ := k.w.Image().Topic("t")
+		k.w.apply(command.TopicDeleted{Topic: t.ID})
+	}
+	hold := func(k *kit) {
+		t, _ := k.w.Image().Topic("t")
+		k.w.apply(image.MetadataLevelUpgradeRecords(image.RecoveryLevel, 2)...)
+		k.w.apply(command.TopicHeld{Topic: t.ID, Hold: cluster.HoldDeletion})
+	}
+	raiseEpoch := func(k *kit) {
+		t, _ := k.w.Image().Topic("t")
+		k.w.apply(command.PartitionsChanged{Topic: t.ID, Changes: []command.PartitionChange{{
+			PartitionEpoch: 1, Leader: self, LeaderEpoch: cluster.LeaderEpochGap, ISR: []cluster.BrokerID{self},
+		}}})
+	}
+	join := func(k *kit) { k.mustShare("g", 0, "t") }
+	type steps = []func(*kit)
+	for name, c := range map[string]struct {
+		steps steps
+		start cluster.Offset
+	}{
+		"created":                  {steps{create}, 0},
+		"a new coordinator before": {steps{restart, create}, 0},
+		"a new coordinator after":  {steps{create, restart}, 0},
+		"the member leaves after":  {steps{create, leave, restart}, 0},
+		"the member dies after":    {steps{create, expire}, 0},
+		"the member leaves before": {steps{leave, create}, none},
+		"the member dies before":   {steps{expire, create}, none},
+		"created again":            {steps{create, join, remove, join, create}, none},
+		"created again for others": {steps{leave, create, remove, join, create}, none},
+		"mirrored":                 {steps{createWith(map[string]string{config.MirrorNameKey: "m"})}, none},
+		"attached":                 {steps{createWith(map[string]string{config.AttachModeKey: string(config.AttachBranch)})}, none},
+		"recovered":                {steps{create, hold}, none},
+		"recovered and resumed":    {steps{create, raiseEpoch}, none},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, k *kit) {
+				join(k)
+				for _, step := range c.steps {
+					step(k)
+				}
+				join(k)
+				require.Equal(t, []cluster.Offset{c.start, c.start}, k.starts("g"))
+				leave(k)
+				require.Empty(t, k.inMemory())
+			})
+		})
+	}
+}
+
+func TestAnAwaitedTopicStartsAtZeroInEveryBatch(t *testing.T) {
+	bubble(t, func(t *testing.T, k *kit) {
+		long := strings.Repeat("g", 20_000)
+		m := k.mustShare(long, 0, "t")
+		k.w.topic("t", 80)
+		k.mustShare(long, m.MemberEpoch)
+		require.Equal(t, make([]cluster.Offset, 80), k.starts(long))
+	})
+}
+
+func TestAnEmptyGroupInMemoryGetsDeletedQueuesAgain(t *testing.T) {
+	bubble(t, func(t *testing.T, k *kit) {
+		old := k.w.topic("old", 1)
+		k.mustShare("g", 0, "old", "new")
+		k.w.topic("new", 1)
+		<-time.After(time.Minute)
+		_, err := k.groups.DeleteQueues(t.Context(), "g", map[cluster.TopicID]bool{old: true})
+		require.NoError(t, err)
+		k.mustShare("g", 0, "old", "new")
+		require.ElementsMatch(t, []cluster.Offset{-1, 0}, k.starts("g"))
+	})
+}
+
+func TestAResetLeavesOtherPartitionsAsTheyWouldStart(t *testing.T) {
+	bubble(t, func(t *testing.T, k *kit) {
+		id := k.w.topic("t", 4)
+		at := func(p int32) []group.StoredQueue {
+			return []group.StoredQueue{{QueueKey: group.QueueKey{Topic: id, Partition: p}, Queue: group.Queue{Start: 7}}}
+		}
+		require.NoError(t, k.groups.ResetQueues(t.Context(), "new", at(1)))
+		require.NoError(t, k.groups.RestoreQueues(t.Context(), "restored", at(1)))
+		require.NoError(t, k.groups.RestoreQueues(t.Context(), "both", at(0)))
+		require.NoError(t, k.groups.ResetQueues(t.Context(), "both", at(2)))
+		k.w.apply(command.PartitionsAdded{Topic: id, First: 4, Total: 5, Partitions: alone(1)})
+		for name, want := range map[string][]cluster.Offset{
+			"new":      {-1, 7, -1, -1, 0},
+			"restored": {-1, 7, 0, 0, 0},
+			"both":     {7, 0, 7, 0, 0},
+		} {
+			k.mustShare(name, 0, "t")
+			require.Equal(t, want, k.starts(name), name)
+		}
 	})
 }

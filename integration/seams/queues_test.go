@@ -62,8 +62,11 @@ func workOnQueues(w *world) {
 		n, spared := w.rng.Int32N(int32(len(t.Partitions))), w.rng.Uint64()&w.rng.Uint64()
 		w.note("%s works on %s-%d", shareGroup, t.Topic, n)
 		w.both(func(c *cluster) {
-			if _, started := c.queues()[queueFact(t.Topic, n)]; !started {
-				c.startQueue(t.Topic, n)
+			// The last partition goes first. Otherwise it would get a queue without a start, which a recovery starts.
+			for _, p := range []int32{int32(len(t.Partitions)) - 1, n} {
+				if _, started := c.queues()[queueFact(t.Topic, p)]; !started {
+					c.startQueue(t.Topic, p)
+				}
 			}
 			came := c.take(t.Topic, n, spared)
 			c.await("reading "+t.Topic, func() error {
@@ -125,7 +128,7 @@ func (c *cluster) take(topic string, partition int32, spared uint64) (came map[s
 	last := &kmsg.ShareAcknowledgeRequest{
 		GroupID:           fetch.GroupID,
 		MemberID:          fetch.MemberID,
-		ShareSessionEpoch: -1,
+		ShareSessionEpoch: fetch.ShareSessionEpoch,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{
 			{
 				TopicID: id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
@@ -134,7 +137,10 @@ func (c *cluster) take(topic string, partition int32, spared uint64) (came map[s
 			},
 		},
 	}
-	get(c, func() (*kmsg.ShareAcknowledgeResponse, error) { return last.RequestWith(ctx, leader) })
+	send := func() (*kmsg.ShareAcknowledgeResponse, error) { return last.RequestWith(ctx, leader) }
+	get(c, send)
+	last.ShareSessionEpoch, last.Topics = -1, nil // the releases of a closing request would wait
+	get(c, send)
 	return came
 }
 
