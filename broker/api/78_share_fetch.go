@@ -24,6 +24,8 @@ type shareFetchState struct {
 	shareRequest
 	meter traffic.Client
 	fetch queuecoord.Fetch
+	// mayWait says that the request asks for records, even if all of its partitions are refused.
+	mayWait bool
 }
 
 func (h *Handler) shareFetch(ctx context.Context, c call, _ *wire.Out) (DeferredResponse, error) {
@@ -106,21 +108,45 @@ func (f *shareFetchState) planFetch(req *kmsg.ShareFetchRequest, order []cluster
 		f.fetch.Want.Records = 0
 	}
 	f.fetch.MinBytes = min(int(req.MinBytes), maxBytes)
+	f.fetch.Quota = f.call.Quota
 	f.fetch.Draining = f.call.Draining
 	f.fetch.Verify = f.h.cfg.Broker.FetchVerification.Covers(f.call.TLS)
 	f.fetch.Attempt = f.recheckAndAcquire
+	f.mayWait = len(order) > 0 && f.fetch.Want.Records > 0
 	for _, tp := range order {
 		p := f.partitionEntry(tp)
 		if p.code = p.refusal; p.code == codeNone &&
 			f.h.stoppedBeingAdvertisedLeader(&f.call, f.img, p.topic, tp.Partition) {
 			p.code = codeNotLeaderOrFollower
 		}
-		if p.code == codeNone {
+		// As in Fetch, an unknown or forbidden topic does not end the wait. The client would ask again at once.
+		switch p.code {
+		case codeNone:
 			f.fetch.Parts = append(f.fetch.Parts, &p.FetchPartition)
-		} else {
+		case codeNotLeaderOrFollower:
 			f.fetch.Deadline = time.Time{}
 		}
 	}
+}
+
+// omitRepeatedDenials leaves out the forbidden partitions that the request does not name, apart from an occasional one
+// of each topic. Java's client queues each such error ahead of later records, and throws one per poll. A worker that
+// pauses after an exception would fall ever further behind, while its records' locks expired.
+func (f *shareFetchState) omitRepeatedDenials() {
+	denied := func(p *sharePartition) bool { return p.code == codeTopicAuthorizationFailed }
+	if !slices.ContainsFunc(f.parts, denied) {
+		return
+	}
+	remind := f.session.TakeDenialTurn()
+	reminded := map[cluster.TopicID]bool{}
+	f.parts = slices.DeleteFunc(f.parts, func(p *sharePartition) bool {
+		if !denied(p) {
+			return false
+		}
+		keep := p.inRequest || (remind && !reminded[p.Topic])
+		reminded[p.Topic] = true
+		return !keep
+	})
 }
 
 // recheckAndAcquire repeats the checks whose results can change during a long poll, and then acquires records.
@@ -154,25 +180,21 @@ func (f *shareFetchState) Complete(ctx context.Context, out *wire.Out) error {
 		case <-f.call.Draining:
 		case <-ctx.Done():
 		}
-	case len(f.fetch.Parts) > 0 && f.fetch.Want.Records > 0 && f.call.Quota.ChargeShareFetch(0):
+	case f.mayWait:
 		f.session.Fetch(ctx, &f.fetch)
 	}
 	f.awaitAcks(ctx)
 	if f.outcome.code != codeNone {
 		f.parts = nil // no partition has records
 	}
-	bytes := 0
 	for _, p := range f.parts {
-		bytes += p.Bytes
 		if p.code == codeNone && p.Err != nil {
 			if p.code = codeOf(p.Err); p.code == codeUnknownServerError {
 				f.h.cfg.Logger.Error("share fetch failed", "error", p.Err)
 			}
 		}
 	}
-	if bytes > 0 {
-		f.call.Quota.ChargeShareFetch(bytes)
-	}
+	f.omitRepeatedDenials()
 	defer f.call.Quota.MeasureWork().End()
 	if err := f.writeResponse(out); err != nil {
 		f.h.cfg.Logger.Error("share fetch failed", "error", err)

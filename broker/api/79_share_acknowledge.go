@@ -104,12 +104,13 @@ func (p *sharePartition) addAcks(first, last int64, types []int8, mayRenew bool)
 // acknowledge passes the acknowledgements to their share partitions, and then closes the share session if epoch is the
 // final epoch.
 func (s *shareRequest) acknowledge(sessionEpoch int32) {
+	closing := sessionEpoch == queuecoord.CloseSessionEpoch
 	for _, p := range s.parts {
 		if len(p.acks) > 0 && p.acked.code == codeNone {
-			p.pending = new(s.session.Acknowledge(p.TopicPartition, p.acks))
+			p.pending = new(s.session.Acknowledge(p.TopicPartition, p.acks, closing))
 		}
 	}
-	if sessionEpoch == queuecoord.CloseSessionEpoch {
+	if closing {
 		s.session.Close()
 	}
 }

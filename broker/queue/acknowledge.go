@@ -64,6 +64,16 @@ func AppendAcks(acks []Ack, first, last int64, types []int8, mayRenew bool) ([]A
 // Acknowledge applies a member's acknowledgements, as built by AppendAcks. Offsets below the start
 // offset are ignored. It fails with ErrRecordNotLocked or ErrLockRenewalDisabled, and then changes nothing.
 func (q *Queue) Acknowledge(member string, acks []Ack, now time.Time) error {
+	return q.acknowledge(member, acks, now, false)
+}
+
+// AcknowledgeLast is like Acknowledge, for the request that closes the member's session. The records that it releases
+// wait like those of ReleaseHeldBy.
+func (q *Queue) AcknowledgeLast(member string, acks []Ack, now time.Time) error {
+	return q.acknowledge(member, acks, now, true)
+}
+
+func (q *Queue) acknowledge(member string, acks []Ack, now time.Time, leaving bool) error {
 	for _, a := range acks {
 		if a.End > q.end() {
 			return ErrRecordNotLocked
@@ -79,21 +89,21 @@ func (q *Queue) Acknowledge(member string, acks []Ack, now time.Time) error {
 	}
 	for _, a := range acks {
 		for r := range q.runsBetween(a.First, a.End) {
-			q.applyAck(r, a.Type, now)
+			q.applyAck(r, a.Type, now, leaving)
 		}
 	}
 	q.mergeRuns()
 	return nil
 }
 
-func (q *Queue) applyAck(r *offsetRun, t AckType, now time.Time) {
+func (q *Queue) applyAck(r *offsetRun, t AckType, now time.Time, leaving bool) {
 	switch t {
 	case Renew:
 		r.until = now.Add(q.Settings.LockDuration)
 		return
 	case Release:
 		q.Counts.Released += r.size()
-		q.release(r, now)
+		q.release(r, now, leaving)
 	case Reject:
 		q.Counts.Rejected += r.size()
 		q.stopRetrying(r, group.RunRejected)

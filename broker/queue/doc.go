@@ -17,4 +17,5 @@
 //     dead letter, or because the log has no record there that a consumer may read.
 //   - U4 Version changes whenever the runs or the start of Stored do.
 //   - U5 A partition's acknowledgements apply all or none.
+//   - U6 A record whose holder leaves is not delivered for leaveBackoffMin, unless the queue is loaded again.
 package queue

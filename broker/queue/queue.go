@@ -11,6 +11,13 @@ import (
 	"strandline/internal/cluster"
 )
 
+// The back-off of a record whose holder leaves doubles from leaveBackoffMin to leaveBackoffMax. Without it, workers
+// that stop together would pass the record on, each in its last fetch, until it had no attempt left.
+const (
+	leaveBackoffMin = 250 * time.Millisecond
+	leaveBackoffMax = 2 * time.Second
+)
+
 // LockHolder identifies a member that locks records, and the broker connection through which its session calls.
 type LockHolder struct {
 	Member   string
@@ -200,7 +207,7 @@ func (q *Queue) Tick(now time.Time) {
 		case r.until.IsZero() || r.until.After(now):
 		case r.held:
 			q.Counts.TimedOut += r.size()
-			q.release(r, now)
+			q.release(r, now, false)
 		default:
 			r.until = time.Time{}
 		}
@@ -208,19 +215,20 @@ func (q *Queue) Tick(now time.Time) {
 	q.mergeRuns()
 }
 
-// ReleaseHeldBy releases a holder's records. An empty Member means all members with that CallerID.
+// ReleaseHeldBy releases the records of a holder that has left. An empty Member means all members with that
+// CallerID.
 func (q *Queue) ReleaseHeldBy(h LockHolder, now time.Time) {
 	for i := range q.runs {
 		if r := &q.runs[i]; r.held && r.holder.CallerID == h.CallerID && (h.Member == "" || h.Member == r.holder.Member) {
 			q.Counts.TimedOut += r.size()
-			q.release(r, now)
+			q.release(r, now, true)
 		}
 	}
 	q.mergeRuns()
 }
 
-// release unlocks a run after a failed delivery attempt.
-func (q *Queue) release(r *offsetRun, now time.Time) {
+// release unlocks a run after a failed delivery attempt. leaving says that its holder's session ends.
+func (q *Queue) release(r *offsetRun, now time.Time, leaving bool) {
 	q.version++
 	if r.deliveries >= q.Settings.DeliveryLimit {
 		q.Counts.Exhausted += r.size()
@@ -228,9 +236,21 @@ func (q *Queue) release(r *offsetRun, now time.Time) {
 		return
 	}
 	r.runStatus = runStatus{deliveries: r.deliveries, lastDeliverySize: r.lastDeliverySize}
-	if s := &q.Settings; s.RetryBackoff > 0 {
-		r.until = now.Add(backoff.Pause(int(r.deliveries)-1, s.RetryBackoff, max(s.RetryBackoff, s.RetryBackoffMax)))
+	if wait := q.retryDelay(r.deliveries, leaving); wait > 0 {
+		r.until = now.Add(wait)
 	}
+}
+
+// retryDelay returns how long a released record waits for its next attempt.
+func (q *Queue) retryDelay(deliveries int16, leaving bool) (wait time.Duration) {
+	retries := int(deliveries) - 1
+	if s := &q.Settings; s.RetryBackoff > 0 {
+		wait = backoff.Pause(retries, s.RetryBackoff, max(s.RetryBackoff, s.RetryBackoffMax))
+	}
+	if leaving {
+		wait = max(wait, backoff.Pause(retries, leaveBackoffMin, leaveBackoffMax))
+	}
+	return wait
 }
 
 func (q *Queue) stopRetrying(r *offsetRun, cause group.RunState) {

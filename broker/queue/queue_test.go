@@ -86,21 +86,23 @@ func TestSlowRecordDoesNotStopThoseBehindIt(t *testing.T) {
 }
 
 func TestPoisonRecordTakesNoNeighbourWithIt(t *testing.T) {
-	q := New(group.Queue{}, settings())
+	q, now := New(group.Queue{}, settings()), t0
 	var sizes []int64
 	for q.Start() < 40 {
 		before := q.Counts.Delivered
 		o := tens(q, 40, false)
 		o.Batches, o.End = o.Batches[:4-o.First/10], 40
-		got := q.Acquire(ann, o, t0)
+		got := q.Acquire(ann, o, now)
 		if !slices.ContainsFunc(got, func(d Delivery) bool { return d.First <= 7 && 7 < d.End }) {
 			for _, d := range got {
-				require.NoError(t, q.Acknowledge("ann", ack(d.First, d.End, Accept), t0))
+				require.NoError(t, q.Acknowledge("ann", ack(d.First, d.End, Accept), now))
 			}
 			continue
 		}
 		sizes = append(sizes, q.Counts.Delivered-before)
-		q.ReleaseHeldBy(ann, t0)
+		q.ReleaseHeldBy(ann, now)
+		now = now.Add(leaveBackoffMax)
+		q.Tick(now)
 	}
 	require.Equal(t, []int64{40, 40, 40, 20, 1}, sizes)
 	require.EqualValues(t, 39, q.Counts.Accepted)
@@ -134,6 +136,28 @@ func TestBackOffDoublesUpToItsMaximum(t *testing.T) {
 		now = now.Add(wait * time.Second)
 		require.Equal(t, now, q.Deadline())
 		q.Tick(now)
+	}
+}
+
+func TestARecordWaitsAfterItsHolderLeaves(t *testing.T) {
+	for name, leave := range map[string]func(*Queue, time.Time){
+		"a closed session":  func(q *Queue, now time.Time) { q.ReleaseHeldBy(ann, now) },
+		"a lost broker":     func(q *Queue, now time.Time) { q.ReleaseHeldBy(LockHolder{}, now) },
+		"a closing request": func(q *Queue, now time.Time) { require.NoError(t, q.AcknowledgeLast("ann", ack(0, 1, Release), now)) },
+	} {
+		q, now := New(group.Queue{}, settings()), t0
+		q.Settings.DeliveryLimit = 6
+		for _, millis := range []time.Duration{250, 500, 1000, 2000, 2000} {
+			require.Zero(t, q.Acquire(ann, tens(q, 1, true), now)[0].First, name)
+			leave(q, now)
+			require.EqualValues(t, 1, q.NextDeliverable(), "%s: other records go on", name)
+			now = now.Add(millis * time.Millisecond)
+			require.Equal(t, now, q.Deadline(), name)
+			q.Tick(now)
+		}
+		q.Acquire(ann, tens(q, 1, true), now)
+		leave(q, now)
+		require.EqualValues(t, 1, q.Counts.Exhausted, name)
 	}
 }
 
@@ -224,7 +248,7 @@ func (m *model) giveUp(e *entry, cause group.RunState) {
 	}
 }
 
-func (m *model) release(e *entry) {
+func (m *model) release(e *entry, leaving bool) {
 	if e.count >= m.q.Settings.DeliveryLimit {
 		m.giveUp(e, group.RunExhausted)
 		return
@@ -232,6 +256,8 @@ func (m *model) release(e *entry) {
 	*e = entry{count: e.count}
 	if m.q.Settings.RetryBackoff > 0 {
 		e.until = m.now.Add(min(time.Second<<(e.count-1), 5*time.Second))
+	} else if leaving {
+		e.until = m.now.Add(min(250*time.Millisecond<<(e.count-1), 2*time.Second))
 	}
 }
 
@@ -283,7 +309,12 @@ func (m *model) acknowledge(member string) {
 			valid = valid && (e.member == member || at < start)
 		}
 	}
-	err := m.q.Acknowledge(member, acks, m.now)
+	closing := m.rng.IntN(4) == 0
+	acknowledge := m.q.Acknowledge
+	if closing {
+		acknowledge = m.q.AcknowledgeLast
+	}
+	err := acknowledge(member, acks, m.now)
 	if !valid {
 		require.ErrorIs(m, err, ErrRecordNotLocked)
 		return
@@ -296,7 +327,7 @@ func (m *model) acknowledge(member string) {
 		case a.Type == Renew:
 			e.until = m.now.Add(m.q.Settings.LockDuration)
 		case a.Type == Release:
-			m.release(e)
+			m.release(e, closing)
 		case a.Type == Reject:
 			m.giveUp(e, group.RunRejected)
 		default:
@@ -324,7 +355,7 @@ func (m *model) step() {
 		m.q.Tick(m.now)
 		m.each(func(_ cluster.Offset, e *entry) {
 			if due := !e.until.IsZero() && !e.until.After(m.now); due && e.member != "" {
-				m.release(e)
+				m.release(e, false)
 			} else if due {
 				e.until = time.Time{}
 			}
@@ -333,7 +364,7 @@ func (m *model) step() {
 		m.q.ReleaseHeldBy(LockHolder{Member: member}, m.now)
 		m.each(func(_ cluster.Offset, e *entry) {
 			if e.member == member {
-				m.release(e)
+				m.release(e, true)
 			}
 		})
 	case n < 96:

@@ -62,6 +62,8 @@ type call struct {
 	acks   []queue.Ack
 	// bytes is a stored queue, or a batch to append.
 	bytes []byte
+	// closing says that acks come from the request that closes the session. Release 0.14 neither sends nor reads it.
+	closing bool
 }
 
 // reply is the response to a call. Each kind of call uses only some of the fields.
@@ -123,7 +125,7 @@ func (c call) appendTo(b []byte) []byte {
 	for _, a := range c.acks {
 		b = append(appendOffsetRange(b, a.OffsetRange), byte(a.Type))
 	}
-	return appendBytes(b, c.bytes)
+	return varint.Bool(appendBytes(b, c.bytes), c.closing)
 }
 
 func readCall(in *varint.Reader) call {
@@ -147,6 +149,9 @@ func readCall(in *varint.Reader) call {
 		c.acks = append(c.acks, queue.Ack{OffsetRange: readOffsetRange(in), Type: queue.AckType(in.Byte())})
 	}
 	c.bytes = readBytes(in)
+	if in.Remaining() > 0 {
+		c.closing = in.Bool()
+	}
 	return c
 }
 

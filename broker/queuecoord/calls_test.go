@@ -23,6 +23,11 @@ func TestCallsAndRepliesSurviveTheWire(t *testing.T) {
 		acks:   []queue.Ack{{OffsetRange: span, Type: queue.Reject}},
 		bytes:  []byte("b"),
 	}
+	encoded := c.appendTo(nil)
+	older := varint.NewReader(encoded[:len(encoded)-1])
+	require.Equal(t, c, readCall(older), "release 0.14 sends no closing flag")
+	require.False(t, older.Failed())
+	c.closing = true
 	require.Equal(t, c, readCall(varint.NewReader(c.appendTo(nil))))
 	for _, err := range replyErrors {
 		sent := reply{

@@ -14,7 +14,7 @@
 //
 // Owns: share sessions, the queues in memory, their timers, and the calls between brokers.
 //
-// May not touch: the rules of a queue, Kafka's codes, rights, quotas, the members of groups.
+// May not touch: the rules of a queue, Kafka's codes, rights, the rules of quotas, the members of groups.
 //
 // # Format
 //

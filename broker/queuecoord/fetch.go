@@ -50,6 +50,15 @@ type FetchPartition struct {
 	sessionSlot
 }
 
+// Quota limits the bytes that a fetch acquires; *quota.Client implements it. Records are charged before they are
+// locked, because locked records must be sent.
+type Quota interface {
+	// ChargeFetch charges a response's first records, and ExtendFetch its further ones. Both report whether they did.
+	ChargeFetch(bytes int) bool
+	ExtendFetch(bytes int) bool
+	RefundFetch(bytes int)
+}
+
 // Fetch is one request for records. The caller sets its exported fields.
 type Fetch struct {
 	// Verify is partition.ReadRequest.Verify for the records that the fetch acquires.
@@ -57,17 +66,30 @@ type Fetch struct {
 	Parts    []*FetchPartition
 	Want     FetchLimits
 	MinBytes int
+	Quota    Quota
 	Deadline time.Time
 	// Draining ends the wait when it is closed.
 	Draining <-chan struct{}
 	// Attempt wraps each attempt to acquire records. It may first set Err on partitions to exclude them.
 	Attempt func(attempt func())
 
-	session *Session
-	wake    chan struct{} // capacity 1; wakes the waiting fetch
+	session   *Session
+	wake      chan struct{} // capacity 1; wakes the waiting fetch
+	overQuota bool          // Quota has refused records, so the fetch ends
 }
 
-// Fetch blocks until it has acquired records, one of the partitions has failed, or the deadline has passed.
+// charge charges records that the fetch is about to acquire, and reports whether its quota allows them.
+func (f *Fetch) charge(bytes int, want FetchLimits) bool {
+	if want.responseHasRecords {
+		f.overQuota = !f.Quota.ExtendFetch(bytes)
+	} else {
+		f.overQuota = !f.Quota.ChargeFetch(bytes)
+	}
+	return !f.overQuota
+}
+
+// Fetch blocks until it has acquired records, one of the partitions has failed, the quota is used up, or the
+// deadline has passed.
 func (s *Session) Fetch(ctx context.Context, f *Fetch) {
 	f.session, f.wake = s, make(chan struct{}, 1)
 	for _, p := range f.Parts {
@@ -162,7 +184,7 @@ func (f *Fetch) tryAcquire(ctx context.Context, pastDeadline bool) (respondNow b
 	}
 	want := f.Want
 	for _, p := range open {
-		if want.Records <= 0 || (want.Bytes <= 0 && !want.MinOneBatch) {
+		if f.overQuota || want.Records <= 0 || (want.Bytes <= 0 && !want.MinOneBatch) {
 			break
 		}
 		if p.Records, p.Err = p.reader.acquire(ctx, f, want); p.Bytes == 0 && p.Err == nil {
@@ -178,5 +200,5 @@ func (f *Fetch) tryAcquire(ctx context.Context, pastDeadline bool) (respondNow b
 		want.Bytes, want.MinOneBatch = want.Bytes-p.Bytes, want.MinOneBatch && p.Bytes == 0
 		p.Traffic, respondNow = p.reader.replica.Traffic(), true
 	}
-	return respondNow
+	return respondNow || f.overQuota
 }

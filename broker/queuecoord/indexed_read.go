@@ -154,6 +154,14 @@ func (ir *indexedRead) candidates(from cluster.Offset, want FetchLimits) queue.C
 	return o
 }
 
+// bytesOf returns the size of the batches that candidates has chosen.
+func (ir *indexedRead) bytesOf(o queue.Candidates) (bytes int) {
+	for _, b := range ir.batchesFrom(o.First)[:len(o.Batches)] {
+		bytes += int(b.bytes)
+	}
+	return bytes
+}
+
 // recordsFor returns the batches that hold the deliveries, with new references to their file regions.
 func (ir *indexedRead) recordsFor(deliveries []queue.Delivery) (got Records) {
 	got.Deliveries, got.Tier = deliveries, ir.read.Tier

@@ -41,12 +41,27 @@ type kit struct {
 	img      atomic.Pointer[image.Image]
 	follow   func(*image.Image, *image.Delta)
 	replicas sync.Map
+	quota    byteQuota
 
 	mu       sync.Mutex
 	stored   group.Queue // a StateEpoch of 0 means deleted
 	settings group.ShareSettings
 	outage   error
 }
+
+// byteQuota counts the charged bytes, and refuses those beyond its limit, if it has one.
+type byteQuota struct{ used, limit int }
+
+func (q *byteQuota) ChargeFetch(bytes int) bool {
+	if q.limit > 0 && q.used+bytes > q.limit {
+		return false
+	}
+	q.used += bytes
+	return true
+}
+
+func (q *byteQuota) ExtendFetch(bytes int) bool { return q.ChargeFetch(bytes) }
+func (q *byteQuota) RefundFetch(bytes int)      { q.used -= bytes }
 
 // replica is a partition that can fail the reads below an offset, and the appends above a size.
 type replica struct {
@@ -288,6 +303,7 @@ func (k *kit) fetch(s *Session) string {
 		Parts:    []*FetchPartition{p},
 		Want:     FetchLimits{Records: 100, Bytes: 1 << 20, MinOneBatch: true},
 		Deadline: time.Now().Add(time.Second),
+		Quota:    &k.quota,
 		Attempt:  func(try func()) { try() },
 	})
 	if p.Err != nil {
@@ -303,7 +319,7 @@ func (k *kit) fetch(s *Session) string {
 
 func (k *kit) acknowledge(s *Session, first, last cluster.Offset, as queue.AckType) error {
 	return s.Acknowledge(k.jobs.TopicPartition(),
-		[]queue.Ack{{OffsetRange: queue.OffsetRange{First: first, End: last + 1}, Type: as}}).Wait(k.Context())
+		[]queue.Ack{{OffsetRange: queue.OffsetRange{First: first, End: last + 1}, Type: as}}, false).Wait(k.Context())
 }
 
 func (k *kit) is(want, got any) {

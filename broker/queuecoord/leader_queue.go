@@ -140,6 +140,8 @@ func (lq *leaderQueue) serve(from *caller, c call, answer func(reply)) {
 	switch {
 	case c.kind == kindLeave:
 		lq.state.ReleaseHeldBy(holder, now)
+	case c.kind == kindAcknowledge && c.closing:
+		r.err = lq.state.AcknowledgeLast(c.member, c.acks, now)
 	case c.kind == kindAcknowledge:
 		r.err = lq.state.Acknowledge(c.member, c.acks, now)
 	case c.epoch < lq.matchesLogSince || !lq.q.cfg.Leads(partitionOf(lq.key)):

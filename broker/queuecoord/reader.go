@@ -225,7 +225,7 @@ func (pr *partitionReader) measureBacklog(maxBytes int) backlog {
 }
 
 // acquire reads and locks records for a fetch, unless an earlier fetch goes first.
-func (pr *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimits) (Records, error) {
+func (pr *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimits) (got Records, err error) {
 	pr.mu.Lock()
 	if pr.err != nil || !pr.mayRead(f) || !pr.ready() {
 		defer pr.mu.Unlock()
@@ -234,7 +234,7 @@ func (pr *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimi
 	req := readRequest(pr.next, min(want.Bytes, localReadBytesMax), pr.readCommitted)
 	req.Verify = f.Verify
 	p := pr.remote
-	err := pr.remoteErr
+	err = pr.remoteErr
 	pr.remoteErr = nil
 	if p != nil && p.First <= pr.next && pr.next < p.End && p.readCommitted == pr.readCommitted {
 		pr.expiry.Stop()
@@ -258,6 +258,11 @@ func (pr *partitionReader) acquire(ctx context.Context, f *Fetch, want FetchLimi
 	if offer.First == offer.End && len(p.batches) > 0 { // the response is full
 		return Records{}, nil
 	}
+	charged := p.bytesOf(offer)
+	if !f.charge(charged, want) {
+		return Records{}, nil
+	}
+	defer func() { f.Quota.RefundFetch(charged - got.Bytes) }()
 	r := pr.q.callLeader(partitionOf(pr.key), call{
 		kind:   kindAcquire,
 		key:    pr.key,

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"strandline/broker/queue"
 	"strandline/internal/chans"
@@ -51,6 +52,8 @@ type Session struct {
 	slots map[cluster.TopicPartition]*sessionSlot
 	// used has the partitions in which the member may hold records, even if they were removed from the session.
 	used map[cluster.TopicPartition]struct{}
+	// deniedAt is when TakeDenialTurn last returned true.
+	deniedAt time.Time
 }
 
 // OpenSession opens a member's share session. An existing session is reset, but keeps its record locks. The session is
@@ -224,14 +227,30 @@ func (s *Session) Update(add, forget []cluster.TopicPartition) ([]cluster.TopicP
 const unknownPartitionsMax = 64
 
 // Acknowledge sends a member's acknowledgements for one partition to its leader. They take
-// effect before any later fetch of the session.
-func (s *Session) Acknowledge(tp cluster.TopicPartition, acks []queue.Ack) PendingCall {
+// effect before any later fetch of the session. closing says that their request also closes the session.
+func (s *Session) Acknowledge(tp cluster.TopicPartition, acks []queue.Ack, closing bool) PendingCall {
 	return s.q.callLeader(tp, call{
-		kind:   kindAcknowledge,
-		key:    queueKeyOf(s.key.group, tp),
-		member: s.key.member,
-		acks:   acks,
+		kind:    kindAcknowledge,
+		key:     queueKeyOf(s.key.group, tp),
+		member:  s.key.member,
+		acks:    acks,
+		closing: closing,
 	})
+}
+
+// denialInterval is the least time between two reminders that a session has a forbidden topic.
+const denialInterval = 10 * time.Second
+
+// TakeDenialTurn reports whether a response may repeat the errors of forbidden topics. If so, the next turn comes after
+// denialInterval.
+func (s *Session) TakeDenialTurn() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.deniedAt) < denialInterval {
+		return false
+	}
+	s.deniedAt = time.Now()
+	return true
 }
 
 // sessionSlot is a share session's state for one partition. Session.mu guards it.

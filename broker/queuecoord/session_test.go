@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -76,5 +77,16 @@ func TestAClientNamesLeftOutPartitionsAgain(t *testing.T) {
 		k.session("m")
 		_, err = k.q.ContinueSession("g", "m", 1)
 		require.NoError(k, err)
+	})
+}
+
+func TestDenialsTakeTurns(t *testing.T) {
+	bubble(t, func(k *kit) {
+		s := k.session("m")
+		require.True(k, s.TakeDenialTurn())
+		time.Sleep(denialInterval - 1)
+		require.False(k, s.TakeDenialTurn())
+		time.Sleep(1)
+		require.True(k, s.TakeDenialTurn())
 	})
 }

@@ -19,6 +19,7 @@ type account struct {
 	now       time.Time
 	samples   []sample // oldest first
 	level     float64
+	line      []*place // the consumers that wait for room, longest first
 }
 
 // requestTimeGrace is the CPU time, in percent-seconds (25 is 0.25 s of one core), that a client may use without going
@@ -33,6 +34,11 @@ type sample struct {
 // windowSeconds is the length of a full window in seconds.
 func (a *account) windowSeconds() float64 {
 	return float64(a.window.Samples) * a.window.Sample.Seconds()
+}
+
+// burst is the most that fits the quota at once, after a time without any use.
+func (a *account) burst() float64 {
+	return (a.windowSeconds() - a.window.Sample.Seconds()) * a.perSecond
 }
 
 // advance moves the account's clock to now, draining the token bucket and dropping expired samples.
@@ -50,6 +56,16 @@ func (a *account) advance(now time.Time) {
 func (a *account) add(amount float64) {
 	a.level += amount
 	a.addSample(amount)
+}
+
+// refund takes back a part of a recent add.
+func (a *account) refund(amount float64) {
+	a.level = max(a.level-amount, 0)
+	for i := len(a.samples) - 1; i >= 0 && amount > 0; i-- {
+		part := min(amount, a.samples[i].sum)
+		a.samples[i].sum -= part
+		amount -= part
+	}
 }
 
 // addSample adds usage to the rate samples, but not to the token bucket.
@@ -114,5 +130,5 @@ func (a *account) initialDelay(k kind) time.Duration {
 
 // unused reports whether the account has no remaining usage, so that it can be discarded.
 func (a *account) unused(k kind) bool {
-	return len(a.samples) == 0 && (a.level == 0 || k == connections)
+	return len(a.samples) == 0 && len(a.line) == 0 && (a.level == 0 || k == connections)
 }

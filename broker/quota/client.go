@@ -52,6 +52,8 @@ type Client struct {
 	muted     [connections]time.Time // no further request starts before these times
 	held      [connections]time.Time // by quota kind: the current request does not start before these times
 	history   usageHistory
+
+	place place // guarded by Quotas.mu
 }
 
 // Open returns the Client of a new connection. The caller closes it.
@@ -80,6 +82,7 @@ func (c *Client) Close() {
 	c.saveHistoryLocked(time.Now())
 	c.quotas.mu.Lock()
 	defer c.quotas.mu.Unlock()
+	c.place.leave()
 	delete(c.quotas.open, c)
 }
 
@@ -234,7 +237,7 @@ func (c *Client) CapFetchBytes(wanted int) int {
 	return wanted
 }
 
-// ChargeFetch charges the records of a fetch response. If they exceed the quota, it charges
+// ChargeFetch charges the records of a fetch response. If they must wait for the quota, it charges
 // nothing, mutes the connection and returns false: the response must be empty.
 func (c *Client) ChargeFetch(bytes int) bool {
 	if c == nil || bytes == 0 {
@@ -245,16 +248,7 @@ func (c *Client) ChargeFetch(bytes int) bool {
 	defer c.mu.Unlock()
 	c.refreshLocked(now)
 	var delay time.Duration
-	c.quotas.withAccount(c.limits[fetched], now, func(a *account) {
-		if len(a.samples) > 0 {
-			delay = a.delay(fetched, float64(bytes))
-		} else { // with no recent usage, ignore the size, so that even an oversized batch is eventually served (Q4)
-			delay = a.initialDelay(fetched)
-		}
-		if delay == 0 {
-			a.add(float64(bytes))
-		}
-	})
+	c.quotas.withAccount(c.limits[fetched], now, func(a *account) { delay = a.admitFetch(&c.place, float64(bytes)) })
 	if delay > 0 {
 		c.muteLocked(fetched, delay, now)
 		return false
@@ -263,20 +257,37 @@ func (c *Client) ChargeFetch(bytes int) bool {
 	return true
 }
 
-// ChargeShareFetch charges records that are sent whatever the quota says, because a share group has
-// locked them. If the account is then in debt, it mutes the connection and returns false.
-// Call it with 0 bytes to check the quota before acquiring records.
-func (c *Client) ChargeShareFetch(bytes int) bool {
+// ExtendFetch charges further records of a response that ChargeFetch has admitted. If they do not fit the quota, it
+// charges nothing and returns false: the response must go without them.
+func (c *Client) ExtendFetch(bytes int) bool {
 	if c == nil {
 		return true
+	}
+	now, fits := time.Now(), true
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.quotas.withAccount(c.limits[fetched], now, func(a *account) {
+		if fits = a.delay(fetched, float64(bytes)) == 0; fits {
+			a.add(float64(bytes))
+		}
+	})
+	if fits {
+		c.history.slotAt(now).Fetched += int64(bytes)
+	}
+	return fits
+}
+
+// RefundFetch takes back the charge of records that are not sent after all.
+func (c *Client) RefundFetch(bytes int) {
+	if c == nil || bytes == 0 {
+		return
 	}
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.refreshLocked(now)
-	c.history.slotAt(now).Fetched += int64(bytes)
-	c.chargeLocked(fetched, float64(bytes), now)
-	return !c.muted[fetched].After(now)
+	c.quotas.withAccount(c.limits[fetched], now, func(a *account) { a.refund(float64(bytes)) })
+	use := c.history.slotAt(now)
+	use.Fetched = max(use.Fetched-int64(bytes), 0)
 }
 
 // ChargeMutation charges the partitions created or deleted for one topic (KIP-599). If strict is set and the quota is

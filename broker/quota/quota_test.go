@@ -123,8 +123,8 @@ func TestAProducerIsHeldToItsQuota(t *testing.T) {
 func TestAConsumerGetsItsQuotaWithAnyBatchSize(t *testing.T) {
 	for _, batch := range []int{100, 7000, 100_000} {
 		limited(t, access.ConsumerByteRate, 1000, func(t *testing.T, q *Quotas) {
-			c, got := q.Open(sleep), 0
-			for began := time.Now(); time.Since(began) < 2000*time.Second; {
+			c, got, began := q.Open(sleep), 0, time.Now()
+			for time.Since(began) < 2000*time.Second {
 				require.NoError(t, c.Begin(other))
 				most := c.CapFetchBytes(1 << 20)
 				require.LessOrEqual(t, most, 11_000)
@@ -135,7 +135,7 @@ func TestAConsumerGetsItsQuotaWithAnyBatchSize(t *testing.T) {
 					got += bytes
 				}
 			}
-			require.LessOrEqual(t, got, 2_011_000+batch, batch)
+			require.LessOrEqual(t, got, int(time.Since(began).Milliseconds())+11_000+batch, batch)
 			require.Greater(t, got, 1_100_000, batch)
 		})
 	}

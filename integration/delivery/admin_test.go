@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit/chaos"
@@ -66,11 +67,47 @@ func TestAResetDoesNotSkipOffsetsThatAreUsedAgain(t *testing.T) {
 	})
 }
 
+var withACLs = map[string]string{
+	"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	"allow.everyone.if.no.acl.found": "true",
+}
+
+func TestARefusedTopicEndsNoWaitAndIsSeldomRepeated(t *testing.T) {
+	run(t, 1, withACLs, func(w *world) {
+		w.create("jobs", lone)
+		secrets, err := w.admin.CreateTopic(ctx, 3, 1, nil, "secrets")
+		require.NoError(w, err)
+		_, err = w.admin.CreateACLs(ctx, kadm.NewACLs().Topics("secrets").Allow("User:other").Operations(kadm.OpRead).
+			ResourcePatternType(kadm.ACLPatternLiteral))
+		require.NoError(w, err)
+		w.AwaitMetadata()
+		ann := w.member("ann", 1)
+		denials := func(topics ...kmsg.ShareFetchRequestTopic) (n int) {
+			req, began := ann.request(10), time.Now()
+			req.Topics = topics
+			for _, topic := range ann.send(req).Topics {
+				for _, p := range topic.Partitions {
+					if p.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+						n++
+					}
+				}
+			}
+			require.GreaterOrEqual(w, time.Since(began), 500*time.Millisecond)
+			return n
+		}
+		three := []kmsg.ShareFetchRequestTopicPartition{{Partition: 0}, {Partition: 1}, {Partition: 2}}
+		w.is(3, denials(kmsg.ShareFetchRequestTopic{TopicID: secrets.ID, Partitions: three}))
+		w.is(0, denials(kmsg.ShareFetchRequestTopic{TopicID: [16]byte{7}, Partitions: three}))
+		w.is(0, denials(kmsg.ShareFetchRequestTopic{TopicID: w.jobs, Partitions: three[:1]}))
+		elapse(10 * time.Second)
+		w.is(1, denials())
+		w.write(1, 1)
+		w.is("0-0#1", ann.fetch(10))
+	})
+}
+
 func TestARevokeReachesAWaitingFetch(t *testing.T) {
-	run(t, 1, map[string]string{
-		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"allow.everyone.if.no.acl.found": "true",
-	}, func(w *world) {
+	run(t, 1, withACLs, func(w *world) {
 		w.create("jobs", lone)
 		ann := w.member("ann", 1)
 		ann.wait = 15_000

@@ -3,6 +3,7 @@ package delivery
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/integration/kit"
 )
 
 var lone = []int32{1}
@@ -111,28 +114,75 @@ func TestFetchWaitsForMinBytesAndEndsAtAStop(t *testing.T) {
 	})
 }
 
+func (w *world) limitBytes(perSecond float64) {
+	_, err := w.admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("raw")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: perSecond}},
+	}})
+	require.NoError(w, err)
+	w.AwaitMetadata()
+}
+
 func TestThrottledFetchAcknowledgesAndAcquiresNothing(t *testing.T) {
 	run(t, 1, nil, func(w *world) {
 		w.create("jobs", lone)
 		w.write(2, 200)
-		_, err := w.admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
-			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("raw")}},
-			Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 100}},
-		}})
-		require.NoError(w, err)
-		ann, bob := w.member("ann", 1), w.member("bob", 1)
+		w.limitBytes(100)
+		ann := w.member("ann", 1)
 		resp := ann.send(ann.request(400))
 		w.is("0-199#1", w.said(resp))
-		require.Positive(w, resp.ThrottleMillis)
+		require.Zero(w, resp.ThrottleMillis, "a delay would hold the acknowledgements back")
 
-		resp = bob.send(bob.request(400))
+		resp = ann.send(ann.request(400, ack(0, 199, accept)))
 		w.is("", w.said(resp))
 		require.Positive(w, resp.ThrottleMillis)
-		ann = w.member("ann", 1)
-		w.is("", ann.fetch(400))
-		elapse(time.Duration(resp.ThrottleMillis) * time.Millisecond)
-		require.NotContains(w, ann.fetch(400, ack(0, 199, accept)), "#2")
 		w.is(200, w.stored()[0])
+		w.is("", w.member("bob", 1).fetch(400))
+		elapse(time.Duration(resp.ThrottleMillis) * time.Millisecond)
+		w.is("200-399#1", ann.fetch(400))
+	})
+}
+
+func TestWaitingFetchesExceedTheirQuotaByOneResponse(t *testing.T) {
+	run(t, 1, nil, func(w *world) {
+		w.create("jobs", lone)
+		w.limitBytes(10)
+		waiting := map[*member]*kmsg.ShareFetchRequest{}
+		for n := range 8 {
+			m := w.member(fmt.Sprint("member", n), 1)
+			m.wait = 15_000
+			waiting[m] = m.request(200)
+			m.Send(waiting[m])
+		}
+		elapse(time.Second)
+		w.write(8, 200)
+		var got []string
+		for m, req := range waiting {
+			resp, err := m.Receive(req)
+			require.NoError(w, err)
+			got = append(got, w.said(resp.(*kmsg.ShareFetchResponse)))
+		}
+		w.is("0-199#1", strings.Join(got, ""))
+	})
+}
+
+func TestRecordsOfALeavingMemberWaitAtAnotherBroker(t *testing.T) {
+	run(t, 3, nil, func(w *world) {
+		third, leader, follower := w.coordinator()
+		w.create("jobs", []int32{leader, follower, third}, kit.BucketTopic, "remote.storage.enable=true")
+		w.write(1, 1)
+		closes, dies, stays := w.member("closes", follower), w.member("dies", follower), w.member("stays", leader)
+		dies.wait, stays.wait = 15_000, 15_000
+		w.is("0-0#1", closes.awaitRecords(1))
+		began := time.Now()
+		closes.epoch = -1
+		w.is("", closes.acknowledge(ack(0, 0, release)))
+		w.is("0-0#2", dies.fetch(1))
+		require.InDelta(w, 0.3, time.Since(began).Seconds(), 0.05)
+		began = time.Now()
+		require.NoError(w, dies.Close())
+		w.is("0-0#3", stays.fetch(1))
+		require.InDelta(w, 0.55, time.Since(began).Seconds(), 0.05)
 	})
 }
 
