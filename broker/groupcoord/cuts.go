@@ -123,10 +123,19 @@ func (g *Groups) toFetchedOffset(groupID string, o group.StoredOffset, named boo
 }
 
 // FetchOffsets implements broker/api's Groups. It reads the view, which holds all acknowledged commits, and waits
-// neither for the shard nor for another broker, unless a cut is not known yet. The group id may be "".
+// neither for the shard nor for another broker, unless a cut is not known yet or a topic has just grown.
+// The group id may be "".
 func (g *Groups) FetchOffsets(
 	ctx context.Context, groupID string, req group.OffsetFetchRequest,
 ) (group.OffsetFetchResponse, error) {
+	err := g.commitStartOffsets(ctx, groupID, func(added growth) bool {
+		return req.All || slices.ContainsFunc(req.Partitions, func(p group.FetchPartition) bool {
+			return added.Adds(group.PartitionName{Topic: p.Topic, Partition: p.Partition})
+		})
+	})
+	if err != nil {
+		return group.OffsetFetchResponse{}, err
+	}
 	deadline := time.Now().Add(cutWaitPerRequest)
 	for attempt := 0; ; attempt++ {
 		resp, err := g.readOffsets(groupID, req)

@@ -5,7 +5,8 @@
 // Owns, for each partition of __consumer_offsets that this broker leads: the in-memory
 // groups (those with members or waiting requests); the routing of requests to a group's
 // protocol; waiting callers; group timers; the sweep that removes expired offsets, offsets
-// and queues of deleted topics, and unused groups; the metrics for these; the log lines and
+// and queues of deleted topics, and unused groups; the pass that starts added partitions at offset 0;
+// the metrics for these; the log lines and
 // the history of rebalances.
 //
 // May not touch: the rules of a group, Kafka's codes, the wire, the log.
@@ -46,6 +47,9 @@
 //   - G8 No offset is served above a cut of its partition that came after the commit, unless it
 //     is mirrored or from 0.8. The offset is withheld for up to cutWaitMax while such a cut's offset is not known, or
 //     while logs are compared. Any other election is awaited only for electionWaitAfterStart.
+//   - G9 A consumer group that reads a topic gets offset 0 in each added partition in which it has no offset, before
+//     OffsetFetch or OffsetDelete is answered for that partition. This holds for the growths that pendingGrowths
+//     has seen, and not while a mirror or a recovery may bring offsets.
 //
 // # Errors
 //

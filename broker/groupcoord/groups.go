@@ -77,6 +77,8 @@ type Groups struct {
 	}
 	sweepRequests atomic.Int64 // counts the metadata changes that deleted topics or changed cuts
 
+	growths pendingGrowths
+
 	cutWaits    cutWaits
 	cutWarnings ratelimit.Log
 
@@ -123,7 +125,12 @@ func New(cfg Config) *Groups {
 		MaxSize: int(cfg.Groups.MaxSize), Offsets: g.offsets,
 		Topics: func() classic.Topics { return g.topics.get() },
 	}
+	g.classic.RebalancesOnGrowth = cfg.Groups.AddedPartitionsFromStart
+	g.growths.byPartition = map[int32][]growth{}
 	g.topics = &latestTopics{watch: cfg.Watch, last: newTopics(cfg.Watch.Image())}
+	if cfg.Groups.AddedPartitionsFromStart {
+		g.topics.onChange = g.growths.add
+	}
 	return g
 }
 
@@ -183,6 +190,7 @@ func (g *Groups) offsetsPartitionFor(groupID string) (int32, error) {
 // applyImage handles a metadata change.
 func (g *Groups) applyImage(img *image.Image, d *image.Delta) {
 	g.topics.applyImage(img, d)
+	g.wakeShardsWithGrowths()
 	var names []string
 	for _, c := range d.Topics {
 		if c.New == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -247,6 +248,13 @@ func (g *Groups) DeleteOffsets(
 ) (group.OffsetDeleteResponse, error) {
 	err := cmp.Or(checkGroupID(groupID), checkOffsetKeyBytes(groupID, req.Partitions,
 		func(p group.PartitionName) string { return p.Topic }, group.ErrInvalidRequest))
+	if err != nil {
+		return group.OffsetDeleteResponse{}, err
+	}
+	// Otherwise the pass could undo the deletion.
+	err = g.commitStartOffsets(ctx, groupID, func(added growth) bool {
+		return slices.ContainsFunc(req.Partitions, added.Adds)
+	})
 	if err != nil {
 		return group.OffsetDeleteResponse{}, err
 	}

@@ -29,6 +29,11 @@ type shard struct {
 	token     group.RequestToken // the last request token issued
 	now       time.Time          // time of the last event
 	sweep     sweep
+
+	growthPass growthPass
+	// startedThrough has, for groups that got their start offsets ahead of the pass, the number of the last growth.
+	startedThrough map[string]int64
+
 	// stateEpoch is the last StateEpoch assigned to a share partition.
 	stateEpoch  int64
 	leaderEpoch cluster.LeaderEpoch
@@ -76,6 +81,9 @@ func (s *shard) Load(now time.Time, r coordruntime.Reader) error {
 		}
 	}
 	s.beginSweeping(now)
+	// A broker that catches up sees old growths, after which groups may have begun to read. Let those pass first.
+	s.g.topics.get()
+	s.g.growths.addPartition(s.partition)
 	s.g.history.addPartition(now, s.partition)
 	return nil
 }
@@ -125,8 +133,10 @@ func (s *shard) logLoadFailure(id string, err error) {
 // Deadline implements coordruntime.Machine.
 func (s *shard) Deadline() time.Time {
 	due := s.timers.earliest()
-	if at := s.sweep.next; !at.IsZero() && (due.IsZero() || at.Before(due)) {
-		due = at
+	for _, at := range [...]time.Time{s.sweep.next, s.growthStepDue()} {
+		if !at.IsZero() && (due.IsZero() || at.Before(due)) {
+			due = at
+		}
 	}
 	return due
 }
@@ -134,6 +144,7 @@ func (s *shard) Deadline() time.Time {
 // Tick implements coordruntime.Machine.
 func (s *shard) Tick(now time.Time, tx *coordruntime.Tx) {
 	s.beginEvent(now)
+	s.queueGrowthStepIfDue(now, tx)
 	bytes, n := 0, 0
 	for ; n < groupsPerTickMax && bytes < recordBytesPerTickMax; n++ {
 		due := s.timers.earliest()
@@ -259,6 +270,7 @@ func (s *shard) Unload(err error) {
 		s.remove(e)
 	}
 	s.g.counts.removeShard(s)
+	s.abandonGrowths()
 	s.g.history.removePartition(s.partition)
 }
 

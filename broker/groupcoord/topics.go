@@ -14,8 +14,10 @@ import (
 // may get the response to a topic change before they run, and its next heartbeat must see that change.
 type latestTopics struct {
 	watch Watch
-	mu    sync.Mutex
-	last  *imageTopics
+	// onChange, unless it is nil, gets each change once and in order, before any call of get returns its result.
+	onChange func(*image.Delta)
+	mu       sync.Mutex
+	last     *imageTopics
 }
 
 // get returns the topics of the image that Watch.Image returns now.
@@ -23,7 +25,7 @@ func (l *latestTopics) get() *imageTopics {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if img := l.watch.Image(); img != l.last.img {
-		l.last = l.last.withDelta(img, image.Diff(l.last.img, img))
+		l.advance(img, image.Diff(l.last.img, img))
 	}
 	return l.last
 }
@@ -38,7 +40,15 @@ func (l *latestTopics) applyImage(img *image.Image, d *image.Delta) {
 	if d.From != l.last.img {
 		d = image.Diff(l.last.img, img)
 	}
+	l.advance(img, d)
+}
+
+// advance moves on to img, given the delta d from the last image. The caller holds mu.
+func (l *latestTopics) advance(img *image.Image, d *image.Delta) {
 	l.last = l.last.withDelta(img, d)
+	if l.onChange != nil {
+		l.onChange(d)
+	}
 }
 
 // imageTopics adapts the metadata image to consumer.Topics and classic.Topics.

@@ -48,6 +48,27 @@ var groupRows = map[string]func(t *testing.T){
 		codes(t, nil, n.join("g", "one", 10_000).ErrorCode)
 		codes(t, kerr.GroupMaxSizeReached, n.join("g", "two", 10_000).ErrorCode)
 	},
+	"group.added.partitions.from.start": func(t *testing.T) {
+		for on, want := range map[string]int64{"true": 0, "false": -1} {
+			n := withGroups(t, "group.added.partitions.from.start="+on)
+			codes(t, nil, n.tryCreate("t", 1, 1).ErrorCode)
+			codes(t, nil, n.beat("g", "m").ErrorCode)
+			grow := &kmsg.CreatePartitionsRequest{
+				TimeoutMillis: 30_000,
+				Topics:        []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}},
+			}
+			codes(t, nil, ask[*kmsg.CreatePartitionsResponse](n, grow).Topics[0].ErrorCode)
+			fetch := &kmsg.OffsetFetchRequest{
+				Version: 7,
+				Group:   "g",
+				Topics:  []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{1}}},
+			}
+			n.eventually("the added partition has its offset", func() bool {
+				resp := ask[*kmsg.OffsetFetchResponse](n, fetch)
+				return resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].Offset == want
+			})
+		}
+	},
 	"group.consumer.session.timeout.ms": func(t *testing.T) {
 		n := withGroups(t, "group.consumer.min.session.timeout.ms=1000", "group.consumer.session.timeout.ms=1000",
 			"group.consumer.min.heartbeat.interval.ms=100", "group.consumer.heartbeat.interval.ms=100")

@@ -17,6 +17,9 @@ type Groups struct {
 	MaxSessionTimeout     time.Duration
 	MaxSize               int32
 
+	// AddedPartitionsFromStart says that a topic's groups get offset 0 in its added partitions, and rebalance for them.
+	AddedPartitionsFromStart bool
+
 	Consumer        numericGroupConfigs
 	ConsumerMaxSize int32
 	Assignors       []string // the first assignor is the default
@@ -63,6 +66,7 @@ func parseGroups(b *Broker, v values) error {
 		OffsetsRetention:      duration(v.int64("offsets.retention.minutes") * minuteMs),
 		OffsetsRetentionCheck: v.ms("offsets.retention.check.interval.ms"),
 	}
+	b.Groups.AddedPartitionsFromStart = v.bool(AddedPartitionsFromStartKey)
 	g := b.Groups
 	switch {
 	case !g.ClassicEnabled:

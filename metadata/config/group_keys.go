@@ -1,5 +1,8 @@
 package config
 
+// AddedPartitionsFromStartKey is the key of Groups.AddedPartitionsFromStart.
+const AddedPartitionsFromStartKey = "group.added.partitions.from.start"
+
 // groupBrokerKeys are the keys of a node that are about consumer groups and
 // their offsets.
 func groupBrokerKeys() []Key {
@@ -14,6 +17,14 @@ func groupBrokerKeys() []Key {
 		defineKey("group.max.session.timeout.ms", Int, "1800000", nil,
 			"The longest session timeout that a member of a classic group may ask for."),
 		defineKey("group.max.size", Int, "2147483647", atLeast(1), "Maximum number of members in a classic group."),
+		defineKey(
+			AddedPartitionsFromStartKey,
+			Bool,
+			"true",
+			nil,
+			"Whether consumer groups that read a topic start its added partitions at offset 0, and classic groups rebalance for them. With false, auto.offset.reset decides, as in Kafka.",
+		).
+			notInKafka(),
 		defineKey("group.consumer.session.timeout.ms", Int, "45000", atLeast(1),
 			"How long a consumer group (KIP-848) waits for a member's heartbeat before it removes the member."),
 		defineKey("group.consumer.min.session.timeout.ms", Int, "45000", atLeast(1),

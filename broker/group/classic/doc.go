@@ -24,8 +24,8 @@
 //
 // Unlike in Kafka, a static member that returns with other topics causes a
 // rebalance. So does an unassigned partition, when a member restarts or rejoins, and
-// while no leader watches the topics (see partitionWatch). SyncGroup never checks
-// that, because an assignor may leave partitions out on purpose.
+// while no leader watches the topics, and once after a topic has grown (see partitionWatch).
+// SyncGroup never checks that, because an assignor may leave partitions out on purpose.
 //
 // Invariants, which the tests hold it to:
 //

@@ -20,6 +20,9 @@ type Config struct {
 	Offsets group.OffsetConfig
 	// Topics returns the cluster's current topics.
 	Topics func() Topics
+	// RebalancesOnGrowth makes a group rebalance when a subscribed topic gets more partitions
+	// (group.added.partitions.from.start).
+	RebalancesOnGrowth bool
 }
 
 // newMemberJoinTimeout limits how long a new member's JoinGroup may wait. The member cannot send heartbeats yet, so

@@ -73,6 +73,24 @@ func (g *Group) Subscribed(topic string) bool {
 	return ok
 }
 
+// TopicsOfMembers returns the topics to which the members of a consumer group are known to subscribe. Unlike Subscribed,
+// it includes the members that wait for the next generation.
+func (g *Group) TopicsOfMembers() map[string]bool {
+	topics := map[string]bool{}
+	for _, m := range g.members {
+		for _, p := range m.protocols {
+			names, err := group.SubscribedTopics(p.Metadata)
+			if err != nil {
+				continue
+			}
+			for _, name := range names {
+				topics[name] = true
+			}
+		}
+	}
+	return topics
+}
+
 // OffsetsMayExpire implements group.OffsetRules. They may if the group is empty and no client is joining it, or if it
 // is stable and its subscriptions are known.
 func (g *Group) OffsetsMayExpire() bool {

@@ -137,6 +137,7 @@ func (g *Group) completeJoin(ev *eventEffects) {
 	}
 	g.transition(ev.now, group.CompletingRebalance)
 	g.updateSubscribedTopics()
+	g.notePartitionCounts()
 	g.storeStaticMemberIDs(ev)
 	for _, m := range g.members {
 		g.answerJoin(ev, m, group.Reply{Join: g.joinResponse(m)})
