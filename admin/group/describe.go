@@ -32,6 +32,8 @@ type Group struct {
 	TotalLag        int64       `json:"totalLag"` // the sum over the partitions with a known lag
 	// Uncommitted lists the partitions of the group's topics that have no committed offset. TotalLag omits them.
 	Uncommitted []UncommittedPartitions `json:"uncommitted,omitempty"`
+	// Unowned lists the partitions of a stable group's subscribed topics that no member reads. AddUnowned sets it.
+	Unowned []Assignment `json:"unowned,omitempty"`
 	// LagMs and LagMsAtLeast are the result of Age. ReportTimeLag sets them.
 	LagMs        output.OptionalInt `json:"lagMs"`
 	LagMsAtLeast bool               `json:"lagMsAtLeast,omitempty"`
@@ -47,6 +49,8 @@ type Group struct {
 	OffsetsErr error `json:"-"`
 	// UncommittedErr is set if Uncommitted is unknown.
 	UncommittedErr error `json:"-"`
+
+	subscribed []string // the topics that the members of a consumer group name, with repetitions
 }
 
 type Coordinator struct {
@@ -227,6 +231,9 @@ func classicGroup(g kadm.DescribedGroup) Group {
 				set.Add(t.Topic, t.Partitions...)
 			}
 		}
+		if joined, ok := m.Join.AsConsumer(); ok {
+			d.subscribed = append(d.subscribed, joined.Topics...)
+		}
 		d.Members = append(d.Members, Member{
 			m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, assignment(set), nil, nil,
 		})
@@ -248,6 +255,7 @@ func consumerGroup(g kadm.DescribedConsumerGroup) Group {
 		Offsets:         []Offset{},
 	}
 	for _, m := range g.Members {
+		d.subscribed = append(d.subscribed, m.SubscribedTopics...)
 		d.Members = append(d.Members, Member{
 			m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, &m.MemberEpoch, assignment(m.Assignment),
 			assignment(m.TargetAssignment), nil,

@@ -86,27 +86,9 @@ func (u *UncommittedPartitions) countRecords(starts, ends kadm.ListedOffsets) {
 func findUncommitted(
 	ctx context.Context, conn *client.Connection, reads map[string]kadm.TopicsSet, commits kadm.FetchOffsetsResponses,
 ) (map[string][]UncommittedPartitions, error) {
-	req, asked := kmsg.NewPtrMetadataRequest(), map[string]bool{}
-	for _, set := range reads {
-		for topic := range set {
-			if !asked[topic] {
-				asked[topic], req.Topics = true, append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
-			}
-		}
-	}
-	if len(asked) == 0 {
-		return nil, nil
-	}
-	// unlike kadm's Metadata, this does not fail on an unauthorized topic
-	meta, err := conn.RequestCachedMetadata(ctx, req, 0)
-	if err != nil {
-		return nil, fmt.Errorf("listing the partitions of its topics: %w", noResponseError(err, "a broker"))
-	}
-	partitions := map[string][]int32{}
-	for _, t := range meta.Topics {
-		for _, p := range t.Partitions {
-			partitions[*t.Topic] = append(partitions[*t.Topic], p.Partition)
-		}
+	partitions, err := partitionsOfTopics(ctx, conn, reads)
+	if len(partitions) == 0 {
+		return nil, err
 	}
 	found, logs := map[string][]UncommittedPartitions{}, kadm.TopicsSet{}
 	for group, set := range reads {
@@ -133,4 +115,33 @@ func findUncommitted(
 		}
 	}
 	return found, nil
+}
+
+// partitionsOfTopics returns all partitions of the topics that groups read. It omits missing and denied topics.
+func partitionsOfTopics(
+	ctx context.Context, conn *client.Connection, reads map[string]kadm.TopicsSet,
+) (map[string][]int32, error) {
+	req, asked := kmsg.NewPtrMetadataRequest(), map[string]bool{}
+	for _, set := range reads {
+		for topic := range set {
+			if !asked[topic] {
+				asked[topic], req.Topics = true, append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+			}
+		}
+	}
+	if len(asked) == 0 {
+		return nil, nil
+	}
+	// unlike kadm's Metadata, this does not fail on an unauthorized topic
+	meta, err := conn.RequestCachedMetadata(ctx, req, 0)
+	if err != nil {
+		return nil, fmt.Errorf("listing the partitions of its topics: %w", noResponseError(err, "a broker"))
+	}
+	partitions := map[string][]int32{}
+	for _, t := range meta.Topics {
+		for _, p := range t.Partitions {
+			partitions[*t.Topic] = append(partitions[*t.Topic], p.Partition)
+		}
+	}
+	return partitions, nil
 }

@@ -72,6 +72,14 @@ func (r Retention) Losses(after Retention) (losses []string) {
 	return losses
 }
 
+// DeletesSooner reports whether a change from r to after can move the log start offset past records that r keeps.
+// Compaction does not move it.
+func (r Retention) DeletesSooner(after Retention) bool {
+	r.compacts = false
+	after.compacts = false
+	return len(r.Losses(after)) > 0
+}
+
 // ProtectionViolation says why a protected topic may not change from r to after, or returns "". Beyond Losses, it
 // covers two changes whose harm depends on more than these settings.
 func (r Retention) ProtectionViolation(after Retention) string {

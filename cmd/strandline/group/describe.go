@@ -39,6 +39,7 @@ func newGroupDescribe(c *client.Flags) *cobra.Command {
 		Long: "Show a group's state and, for each partition that it has committed or reads, the\n" +
 			"committed offset, the end of the log, the lag and the member that reads it.\n" +
 			"Partitions without a committed offset have no lag, and are named below the table.\n" +
+			"\"no owner\" lists the partitions of a stable group's topics that no member reads.\n" +
 			"A share group also shows held records, retries, dead letters and the age of the\n" +
 			"oldest unfinished record.\n\n" +
 			"\"behind\" is the age of the first unread record, by its timestamp. The command fetches\n" +
@@ -99,6 +100,7 @@ func (f *groupDescribeFlags) describeNamed(
 			return groupErrs
 		}
 		ops.AddRebalances(ctx, conn, lagStepTimeout(f.Flags), groups)
+		ops.AddUnowned(ctx, conn, lagStepTimeout(f.Flags), groups)
 		if !f.needsLag(groups) {
 			return nil
 		}
@@ -124,6 +126,7 @@ func (f *groupDescribeFlags) describeAll(ctx context.Context, _ []string) (group
 		func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
 			listed = ops.DescribeListedGroups(ctx, conn, lagStepTimeout(f.Flags), listed)
 			ops.AddRebalances(ctx, conn, lagStepTimeout(f.Flags), listed)
+			ops.AddUnowned(ctx, conn, lagStepTimeout(f.Flags), listed)
 			if f.needsLag(listed) {
 				_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
 				ops.AddSharePartitionStates(ctx, conn, lagStepTimeout(f.Flags), listed)
@@ -162,6 +165,9 @@ func (f *groupDescribeFlags) printText(groups []ops.Group) error {
 		fmt.Fprintf(w, "assignor\t%s\ncoordinator\t%d (%s:%d)\nmembers\t%s\n",
 			output.OrDash(output.SafeName(g.Assignor)), g.Coordinator.ID, g.Coordinator.Host, g.Coordinator.Port, members)
 		printRebalances(w, g.Rebalances)
+		if len(g.Unowned) > 0 {
+			fmt.Fprintf(w, "no owner\t%s; the next rebalance can assign them\n", assignmentText(g.Unowned))
+		}
 		if g.Error != "" {
 			fmt.Fprintf(w, "error\t%s\n", g.Error)
 		}

@@ -90,8 +90,9 @@ func Command(c *client.Flags) *cobra.Command {
 		Long: "Change the partition count, the replication factor or configs.\n\n" +
 			"A change that shortens retention prints the old and new values, and a warning. If standard\n" +
 			"error is a terminal, the command first waits ten seconds, so that Ctrl-C can cancel it.\n\n" +
-			"Adding partitions warns and waits too, if groups read the topic. Consumers with the default\n" +
-			"auto.offset.reset skip the first records of a new partition.",
+			"It also names the groups that a change endangers, and waits: those that lag if retention\n" +
+			"gets shorter, all readers for zstd, lz4 or snappy, and those that may skip records in added\n" +
+			"partitions. Consumer groups start those at offset 0, unless they only store offsets.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.forever = !cmd.Flags().Changed("timeout")
 			return f.alter(cmd.Context(), strings.Join(args, ""), cmd.Flags().Changed("replication-factor"))
@@ -184,9 +185,7 @@ func (f *topicFlags) alterSettings(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if warning := ops.GrowthWarning(ctx, f.Flags, name, change); warning != "" {
-		shortening.Losses = append(shortening.Losses, warning)
-	}
+	shortening.Losses = append(shortening.Losses, ops.GroupWarnings(ctx, f.Flags, name, change)...)
 	wait := !f.yes && progress.TerminalColumns(os.Stderr) > 0
 	if err := shortening.Announce(ctx, f.Flags, "topic "+name, wait); err != nil {
 		return err

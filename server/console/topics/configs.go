@@ -242,9 +242,9 @@ func serveAlter(w http.ResponseWriter, r *http.Request, h heading) {
 	if r.Method != http.MethodPost && h.Traits.Protected && len(edits) > 0 {
 		a.Err = policyRefusal(r, h.Name, change)
 	}
-	var growthWarning string
+	var groupWarnings []string
 	if r.Method != http.MethodPost {
-		growthWarning = topic.GrowthWarning(r.Context(), actionClient(r), h.Name, change)
+		groupWarnings = topic.GroupWarnings(r.Context(), actionClient(r), h.Name, change)
 	}
 	if len(edits) > 0 {
 		a.run(r, func() error { return topic.Alter(r.Context(), actionClient(r), h.Name, change) })
@@ -256,9 +256,9 @@ func serveAlter(w http.ResponseWriter, r *http.Request, h heading) {
 		Edits         []configEdit
 		Form          url.Values
 		Grows         bool
-		GrowthWarning string
+		GroupWarnings []string
 		Refused       bool
-	}{a, edits, form, change.Partitions >= 0, growthWarning, errors.Is(a.Err, kerr.PolicyViolation)})
+	}{a, edits, form, change.Partitions >= 0, groupWarnings, errors.Is(a.Err, kerr.PolicyViolation)})
 }
 
 // policyRefusal returns the error of a change that deletion.protection forbids, so that nobody confirms it in vain.
