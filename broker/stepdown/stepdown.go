@@ -19,12 +19,21 @@ const (
 	pollMax = 20 * time.Millisecond
 )
 
-// Config configures a Leaders. All fields are required.
+// Step names that Config.Hook gets after each step of a query.
+const (
+	StepAsked    = "handover.asked"
+	StepPaused   = "handover.paused"
+	StepAnswered = "handover.answered"
+)
+
+// Config configures a Leaders. All fields but Hook are required.
 type Config struct {
 	Self     cluster.BrokerID
 	Metadata Metadata
 	// Replica returns a hosted replica. It returns nil if there is none, and then says whether it is offline.
 	Replica func(cluster.TopicPartition) (_ Replica, offline bool)
+	// Hook is called at named steps, for tests.
+	Hook func(step string)
 }
 
 // Metadata gives access to the cluster metadata; see node.Node.
@@ -54,7 +63,12 @@ type Leaders struct {
 }
 
 // New returns a Leaders.
-func New(cfg Config) *Leaders { return &Leaders{cfg: cfg} }
+func New(cfg Config) *Leaders {
+	if cfg.Hook == nil {
+		cfg.Hook = func(string) {}
+	}
+	return &Leaders{cfg: cfg}
+}
 
 // leader is the state of one question.
 type leader struct {
@@ -68,6 +82,7 @@ type leader struct {
 // Answer pauses the partitions of a query, and answers for those that another replica can now take over.
 func (l *Leaders) Answer(ctx context.Context, q handover.Query) (answers []handover.Answer) {
 	received := time.Now()
+	l.cfg.Hook(StepAsked)
 	var leaders []*leader
 	for _, asked := range q.Questions {
 		switch replica, offline := l.cfg.Replica(asked.Partition); {
@@ -85,6 +100,7 @@ func (l *Leaders) Answer(ctx context.Context, q handover.Query) (answers []hando
 		return answers
 	}
 	time.AfterFunc(handover.PauseMax, func() { endAll(leaders) }) // H3
+	l.cfg.Hook(StepPaused)
 	answered := drain(ctx, leaders, q.Insist)
 	var wave []<-chan struct{}
 	for _, e := range answered {
@@ -94,6 +110,7 @@ func (l *Leaders) Answer(ctx context.Context, q handover.Query) (answers []hando
 	}
 	l.lastWave.Store(&wave)
 	time.AfterFunc(handover.ValidFor-time.Since(received), func() { l.resumeUnlessMoved(answered) })
+	l.cfg.Hook(StepAnswered)
 	return answers
 }
 

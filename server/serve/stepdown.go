@@ -14,6 +14,7 @@ func (n *Node) newStepDown() *stepdown.Leaders {
 	return stepdown.New(stepdown.Config{
 		Self:     cluster.BrokerID(n.cfg.Broker.NodeID),
 		Metadata: n.meta,
+		Hook:     n.cfg.Hook,
 		Replica: func(tp cluster.TopicPartition) (stepdown.Replica, bool) {
 			p, err := n.replicas.Get(tp)
 			if err != nil {
