@@ -186,6 +186,27 @@
 //   - A drained broker ends without replicas and without a vote.
 //   - After the last rebalance, a second plan is empty.
 //
+// # Planned changes of leader
+//
+// These plans add two producers without idempotence to each topic, one with acks=1 and one with acks=all. Like real
+// clients, they have several batches in flight, follow the hint in a refusal, and retry until they succeed.
+//
+// TestPlannedOperations has no faults, only distant and briefly stalled followers. It restarts nodes in order, elects
+// preferred leaders, removes leaders and followers, cancels reassignments that an added replica leads, drains and
+// rebalances. Every second seed has bucket topics, and one topic or all have flush.messages=1.
+//
+//   - Each acknowledged record is in the final log once, at its acknowledged offset.
+//   - A write is answered within a second, and is refused only with NOT_LEADER_OR_FOLLOWER.
+//   - ElectLeaders and cancellations succeed, and the leader has moved by then.
+//
+// TestInterruptedHandovers kills, freezes or cuts off the controller, the leader or the successor. It does so when the
+// leader has been asked, has paused or has answered, or when the election is committed. Nine seeds in a row have all
+// of these cases, and the same faults without a handover. A retry may then double a record, and acks=1 may lose one.
+//
+//   - The old leader of an ordinary topic answers a write by the time that every pause must have ended.
+//   - The node that failed leaves the ISR, and the partition has another leader, as soon as without a handover.
+//   - A stopping leader is replaced within two seconds, also if its successor fails.
+//
 // # Total loss
 //
 // TestTotalLoss cuts the power of every machine under load, and keeps only the store. The

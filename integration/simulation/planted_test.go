@@ -36,6 +36,7 @@ var plantedBugs = map[string]plantedBug{
 	"bundles-out-of-order":    {chaos.NewBucketPlan, history.ConnectionOrder},
 	"batch-after-its-marker":  {chaos.NewBucketPlan, history.Atomic},
 	"accept-before-save":      {chaos.NewQueuePlan, history.StaysFinished},
+	"elect-without-pause":     {chaos.NewHandoverPlan, history.NothingLost},
 
 	"mirror-ends-txn-early":        {chaos.NewMirrorPlan, history.MirrorExact},
 	"mirror-keeps-producer-id":     {chaos.NewMirrorPlan, history.MirrorExact},
@@ -59,9 +60,9 @@ func TestThePatchOfPlantedBugsApplies(t *testing.T) {
 	require.ElementsMatch(t, slices.Concat(slices.Collect(maps.Keys(plantedBugs)), planted.SeamBugs), bugs)
 }
 
-// TestPlantedBugsAreCaught shows that the plans of TestSeeds, TestTables, TestBuckets, TestQueues, TestMirrors
-// and TestAttach can fail. Each bug must break the safety rule that guards against it. A crash or a timeout does
-// not count.
+// TestPlantedBugsAreCaught shows that the plans of TestSeeds, TestTables, TestBuckets, TestQueues, TestMirrors,
+// TestAttach and TestPlannedOperations can fail. Each bug must break the safety rule that guards against it. A crash or
+// a timeout does not count.
 func TestPlantedBugsAreCaught(t *testing.T) {
 	binary := planted.Build(t)
 	for name, bug := range plantedBugs {

@@ -10,7 +10,7 @@ import (
 
 // noticeExit fails the run if a node has ended without a disk fault to explain it.
 func (r *run) noticeExit(node int32) {
-	if s := r.state[node]; s.up && !s.diskFailed && !s.diskFull && !r.stuck {
+	if s := r.state[node]; s.up && !s.stopping && !s.diskFailed && !s.diskFull && !r.stuck {
 		if err := r.cluster.Exited(node); err != nil {
 			r.giveUp("node %d ended by itself: %v", node, err)
 		}

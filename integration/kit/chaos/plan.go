@@ -49,6 +49,11 @@ type Plan struct {
 	Mirrored bool
 	// Moves starts only the voters. Its episodes add the others, rebalance and drain.
 	Moves bool
+	// Handovers adds producers that retry without idempotence. Its episodes are planned operations, without faults. It
+	// needs a HandoverCluster.
+	Handovers bool
+	// Interrupts changes the episodes of Handovers: a fault strikes at a step of each handover.
+	Interrupts bool
 	// SeveralFetchers raises and changes num.replica.fetchers, and breaks single connections of followers.
 	SeveralFetchers bool
 	// SteadyClocks rules out clock jumps, so that waits can be checked.
@@ -165,6 +170,9 @@ func (p Plan) topics() []topic {
 	}
 	if p.Cuts {
 		return []topic{{name: "plain"}}
+	}
+	if p.Handovers {
+		return []topic{{name: "plain"}, {name: "tiered", tiered: true}, {name: "flushed", flushed: true}}
 	}
 	if p.Mirrored {
 		return p.mirroredTopics()

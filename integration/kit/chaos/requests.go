@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -222,8 +223,12 @@ func (c *client) fetchOffset(
 
 // reassign moves a partition. Nil replicas cancel a move.
 func (c *client) reassign(node int32, topic string, replicas []int32) error {
+	return c.reassignWithin(brokerTimeoutMs*time.Millisecond, node, topic, replicas)
+}
+
+func (c *client) reassignWithin(timeout time.Duration, node int32, topic string, replicas []int32) error {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.TimeoutMillis = brokerTimeoutMs
+	req.TimeoutMillis = int32(timeout.Milliseconds())
 	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{
 		{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}}},
 	}
@@ -241,10 +246,14 @@ const (
 )
 
 func (c *client) elect(node int32, topic string, electionType int8) error {
+	return c.electWithin(brokerTimeoutMs*time.Millisecond, node, topic, electionType)
+}
+
+func (c *client) electWithin(timeout time.Duration, node int32, topic string, electionType int8) error {
 	req := &kmsg.ElectLeadersRequest{
 		Version:       2,
 		ElectionType:  electionType,
-		TimeoutMillis: brokerTimeoutMs,
+		TimeoutMillis: int32(timeout.Milliseconds()),
 		Topics:        []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: []int32{0}}},
 	}
 	resp, err := ask(c, node, req, func(r *kmsg.ElectLeadersResponse) int16 { return r.ErrorCode })

@@ -30,6 +30,7 @@ type run struct {
 	leaders    sync.Map // the leaderships that are in the history
 	controller atomic.Int32
 	draining   atomic.Bool // idempotent producers start no new batch
+	hurrying   atomic.Bool // retrying producers write at their full pace
 
 	transactions   atomic.Int32 // the number of the last one
 	secondProtocol atomic.Bool  // producers believe that transaction.version is 2
@@ -51,6 +52,8 @@ type run struct {
 
 type nodeState struct {
 	up, frozen, diskFailed, diskFull, diskHung bool
+	// stopping is set while an orderly stop runs beside the episode.
+	stopping bool
 	// directory is the id under which the node last voted, and wiped the one that it lost.
 	directory, wiped [16]byte
 }
@@ -157,6 +160,7 @@ func (r *run) underLoad() {
 	r.startShortLived(ctx)
 	r.startChangingFetchers(ctx)
 	r.startSequenceReuser(ctx)
+	r.startRetriers(ctx)
 	if r.awaitWrites() && r.plan.Grows {
 		r.grow()
 	}
@@ -167,9 +171,14 @@ func (r *run) underLoad() {
 		episode{run: r, rng: r.plan.rand(10)}.importUnevenly()
 	}
 	for i := 0; i < r.plan.Episodes && !r.stuck; i++ {
-		if r.plan.Moves {
+		switch {
+		case r.plan.Interrupts:
+			r.interruptedEpisode(i)
+		case r.plan.Handovers:
+			r.plannedEpisode(i)
+		case r.plan.Moves:
 			r.moveEpisode(i)
-		} else {
+		default:
 			r.runEpisode(r.plan.rand(100 + i))
 		}
 	}
@@ -297,7 +306,8 @@ func (r *run) checkQuorum() error {
 	want := r.nodes[:min(len(r.nodes), int(r.plan.Voters))]
 	// A drain passes a vote to any node.
 	slices.Sort(voters)
-	if len(voters) != len(want) || (!r.plan.Resizes && !r.plan.Moves && !slices.Equal(voters, want)) {
+	drains := r.plan.Resizes || r.plan.Moves || r.plan.Handovers
+	if len(voters) != len(want) || (!drains && !slices.Equal(voters, want)) {
 		return fmt.Errorf("the voters that still have their disk are %v", voters)
 	}
 	return nil

@@ -74,6 +74,16 @@ func rulesBrokenBy(events []Event) (rules []Rule) {
 	return rules
 }
 
+func TestOnlyAResentRecordMayBeDoubled(t *testing.T) {
+	require.Empty(t, rulesBrokenBy([]Event{span(Resent, 0, "a"), span(Acked, 1, "ba"), span(Final, 0, "aba")}))
+	require.Contains(t, rulesBrokenBy([]Event{span(Resent, 0, "a"), span(Final, 0, "abb")}), NoDuplicate)
+	require.Contains(
+		t,
+		rulesBrokenBy([]Event{span(Resent, 0, "a"), span(Acked, 0, "a"), span(Final, 0, "")}),
+		NothingLost,
+	)
+}
+
 func TestEachRuleCanFail(t *testing.T) {
 	otherEpoch := span(Replica, 0, "a")
 	otherEpoch.Records[0].Epoch = 1

@@ -16,7 +16,7 @@ type Kind string
 const (
 	// Sent: Records are about to be produced. They have no offsets yet.
 	Sent Kind = "sent"
-	// Acked: Node acknowledged Records with acks=all. A producer without idempotence never sends them again.
+	// Acked: Node acknowledged Records with acks=all, or with acks=1 in a run without faults. They must stay.
 	Acked Kind = "acked"
 	// Concluded: a producer takes Records for delivered, because a later batch was acknowledged. They have no offsets.
 	Concluded Kind = "concluded"
@@ -103,6 +103,14 @@ const (
 	Pipelined Kind = "pipelined"
 	// Overtaken: Txn ended while Node held one of its batches. Text is the answer to that batch.
 	Overtaken Kind = "overtaken"
+)
+
+// Events of plans with handovers.
+const (
+	// Resent: after a fault, a producer without idempotence sends Records again. The log may have them twice.
+	Resent Kind = "resent"
+	// Redirected: Node refused a retrying producer's batch with NOT_LEADER_OR_FOLLOWER.
+	Redirected Kind = "redirected"
 )
 
 // Events of share groups. Each names its Group. In those of consumers, Text is the member's id.

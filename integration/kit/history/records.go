@@ -41,6 +41,7 @@ func (c *checker) contents(kinds ...Kind) map[Content]bool {
 
 func (c *checker) checkProducers() {
 	sent, acked := c.contents(Sent), c.contents(Acked, AckedByLeader)
+	resent := c.contents(Resent)
 	offsets, last := map[ID]int64{}, map[int32]Record{}
 	if len(sent) == 0 {
 		return // an internal topic
@@ -51,6 +52,9 @@ func (c *checker) checkProducers() {
 		}
 		if !sent[r.Content] {
 			c.fail(NothingInvented, "%v was never sent", r)
+		}
+		if resent[r.Content] {
+			continue // each attempt may be stored, and may arrive late
 		}
 		if first, ok := offsets[r.ID]; ok {
 			c.fail(NoDuplicate, "%v is at offset %d too", r, first)

@@ -183,8 +183,10 @@ type Work struct {
 	ShorterLeaders int
 	// Forwarded counts writes that a follower acknowledged, and Overtaken those events.
 	Forwarded, Overtaken int
-	Queues               QueueWork
-	Attach               AttachWork
+	// Redirected counts the events of that kind.
+	Redirected int
+	Queues     QueueWork
+	Attach     AttachWork
 }
 
 // WorkIn returns the work that a history shows.
@@ -195,6 +197,7 @@ func WorkIn(events []Event) (w Work) {
 			continue
 		}
 		w.ShorterLeaders += len(c.of(LeaderShorter))
+		w.Redirected += len(c.of(Redirected))
 		w.Rewrites += len(c.of(Swapped))
 		w.Imports += min(1, len(c.of(Imported)))
 		w.Forwarded, w.Overtaken = w.Forwarded+c.forwarded(), w.Overtaken+len(c.of(Overtaken))

@@ -69,6 +69,7 @@ type Cluster struct {
 	// defaults leaves out the plan's short timers.
 	defaults bool
 
+	stepTrap      atomic.Pointer[hold] // see AtStep
 	storeRequests atomic.Int64
 	stopObserver  context.CancelFunc
 	goroutines    sync.WaitGroup

@@ -32,6 +32,7 @@ func (p *process) holdAt(step string) {
 }
 
 func (p *process) onStep(step string) {
+	p.awaitTrap(step)
 	h := p.hold.Load()
 	if h == nil || h.step != step || h.taken.Swap(true) {
 		return

@@ -119,6 +119,9 @@ func (p *process) run(settings map[string]string) error {
 	if p.cluster.plan.Moves {
 		defer node.Metadata().Subscribe(p.cluster.observeMoves)()
 	}
+	if p.cluster.plan.Interrupts {
+		defer node.Metadata().Subscribe(p.observeElections)()
+	}
 	<-p.ctx.Done()
 	limit := closeMax
 	if p.isDead() {
