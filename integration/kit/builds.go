@@ -29,6 +29,9 @@ var Releases = map[int]string{
 	9: "afd6530b",
 }
 
+// ReleaseWithoutHandovers is the commit of release 0.14, the last that replaces a running leader without a pause.
+const ReleaseWithoutHandovers = "afd6530b"
+
 // earlierToolchain builds the earlier releases if the tests run on a later series of Go, which their libraries refuse.
 const earlierToolchain = "go1.26.8"
 

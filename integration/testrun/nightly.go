@@ -174,6 +174,9 @@ var nightlyTests = table{
 		"TestTutorial", "TestReadmeReadsFromTheTier",
 		// Kafka's tools. The gate moves replicas and leaders through the same APIs.
 		"TestKafkaToolsMoveReplicasAndLeaders",
+		// Six processes under load. The gate has the simulation's TestPlannedOperations, and
+		// TestPlannedMovesBesideRelease014.
+		"TestPlannedMovesAreExact",
 	},
 	"integration/transactions": {
 		// The gate has TestPipelineThroughKills, and the same libraries in TestClientsOnALoneBroker.
