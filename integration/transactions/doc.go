@@ -12,6 +12,9 @@
 // TestAbortsDuringAnOutage uses confluent-kafka and kafkajs. Its long form has all seven
 // libraries, more cases, and both protocols. With -v it prints what each producer did.
 //
-// TEST_CLIENT=sarama runs those three tests with one library, and TestBucketTopicsThroughKills of
+// TestTrueRetriesAreStoredOnce loses answers to idempotent producers of kafkajs. Its long form has all seven libraries
+// and all codecs.
+//
+// TEST_CLIENT=sarama runs those four tests with one library, and TestBucketTopicsThroughKills of
 // integration/clients too.
 package transactions
