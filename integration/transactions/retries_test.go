@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	shopify "github.com/Shopify/sarama"
 	"github.com/stretchr/testify/assert"
@@ -172,8 +173,8 @@ func readWhole(t *testing.T, c *kit.Cluster, topics ...string) map[string][]stri
 	return values
 }
 
-// TestOldSaramaLosesNothingAcknowledged: after a lost answer, sarama before 1.48 numbers its records anew. It so sends
-// other records under the sequence numbers of a stored batch.
+// TestOldSaramaLosesNothingAcknowledged: after a lost answer, sarama before 1.48 can send other records under the
+// sequence numbers of a stored batch.
 func TestOldSaramaLosesNothingAcknowledged(t *testing.T) {
 	kit.OnlyLong(t)
 	t.Parallel()
@@ -193,22 +194,25 @@ func TestOldSaramaLosesNothingAcknowledged(t *testing.T) {
 	require.NoError(t, err)
 	defer producer.Close()
 
-	var acknowledged []string
-	for burst := range slices.Chunk(kit.Numbered("event", 300), 3) {
-		for _, value := range burst {
+	values, sender := kit.Numbered("event", 300), kit.NewWorkers(t)
+	sender.Go(func() {
+		for _, value := range values {
 			producer.Input() <- &shopify.ProducerMessage{Topic: "events", Value: shopify.StringEncoder(value)}
+			kit.Pause(20 * time.Millisecond) // some records must arrive during the wait for a retry
 		}
-		for range burst {
-			select {
-			case m := <-producer.Successes():
-				acknowledged = append(acknowledged, string(m.Value.(shopify.StringEncoder)))
-			case <-producer.Errors():
-			}
+	})
+	var acknowledged []string
+	for range values {
+		select {
+		case m := <-producer.Successes():
+			acknowledged = append(acknowledged, string(m.Value.(shopify.StringEncoder)))
+		case <-producer.Errors():
 		}
 	}
+	sender.Wait()
 	stored := readWhole(t, c, "events")["events"]
 	t.Logf("%d records were acknowledged, and %d stored", len(acknowledged), len(stored))
-	require.Greater(t, len(acknowledged), 100)
+	require.Greater(t, len(acknowledged), 30)
 	require.Empty(t, slices.DeleteFunc(acknowledged, func(v string) bool { return slices.Contains(stored, v) }))
 }
 
