@@ -46,6 +46,7 @@ func features() []feature {
 		{name: "bucket topics", configure: placeInZones, change: switchWritePath},
 		{name: "compressed objects", always: true, change: switchCompression},
 		{name: "records", always: true, change: writeRecords, portray: portrayRecords},
+		{name: "repeated sequence numbers", change: repeatSequence},
 		{name: "edited files", change: editFiles},
 		{name: "compaction", change: startCompacting},
 		{name: "transactions", change: transact},

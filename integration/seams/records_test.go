@@ -105,6 +105,21 @@ func writeRecords(w *world) {
 	}
 }
 
+// repeatSequence has a producer store two different batches under one sequence number.
+func repeatSequence(w *world) {
+	t, ok := w.anyTopic()
+	if !ok {
+		return
+	}
+	w.note("repeat a sequence number in %s", t.Topic)
+	for _, c := range []*cluster{w.subject, w.twin} {
+		p := c.newProducer(nil)
+		for _, name := range []string{"first", "other"} {
+			c.produce(p, t.Topic, 0, w.now(), []kmsg.Record{{Key: []byte(name), Value: []byte(name)}})
+		}
+	}
+}
+
 // transact commits or aborts records and a group's offset. Another producer writes meanwhile.
 func transact(w *world) {
 	t, ok := w.anyTopic()

@@ -131,6 +131,7 @@ func (m *mirrorRun) underLoad() bool {
 		}
 	}
 	source.startWorkload(ctx)
+	source.startSequenceReuser(ctx)
 	time.Sleep(upTo(m.rng, pick(m.rng, time.Second, 15*time.Second))) // a backlog has gaps, and starts inside a batch
 	if !m.create() {
 		return false
