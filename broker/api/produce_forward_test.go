@@ -78,9 +78,16 @@ type scriptedLeader struct {
 	writes atomic.Int64
 }
 
-func (s *scriptedLeader) Append(context.Context, cluster.BrokerID, forward.Write) func() []forward.Result {
+func (s *scriptedLeader) Append(ctx context.Context, _ cluster.BrokerID, _ forward.Write) func() []forward.Result {
 	s.writes.Add(1)
-	return func() []forward.Result { return []forward.Result{{Code: <-s.codes}} }
+	return func() []forward.Result {
+		select {
+		case code := <-s.codes:
+			return []forward.Result{{Code: code}}
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }
 
 func withScriptedLeader(t *testing.T, run func(t *testing.T, c *pipeline, leader *scriptedLeader)) {
