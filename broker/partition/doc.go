@@ -133,5 +133,5 @@
 //
 // Sentinels in errors.go, wrapped with the partition's name. InvalidRecordError
 // lists the records that made a batch be refused. After ErrStorage the replica
-// stays offline until it is opened again, unless the cause is Damage or a lack of descriptors.
+// stays offline until it is opened again, unless the cause is Damage, a lack of descriptors or a read for P27.
 package partition

@@ -56,7 +56,7 @@ var (
 	ErrUnverified = errors.New("unverified transaction")
 	// ErrTxnChanged: the transaction given to EndHangingTxn has ended, or has more records. Nothing was appended.
 	ErrTxnChanged = errors.New("the transaction has changed")
-	// ErrSendAgain: a batch may have arrived out of order, or could not be compared with a stored one. Nothing was appended.
+	// ErrSendAgain: a batch may have arrived out of order, or its comparison with a stored one timed out. Nothing was appended.
 	ErrSendAgain = producerstate.ErrSendAgain
 	// ErrAbandonedConnection is ErrSendAgain for a batch whose producer has since used a newer connection.
 	ErrAbandonedConnection = producerstate.ErrAbandonedConnection

@@ -58,14 +58,12 @@ func (pc *producerChecks) compare(req *AppendRequest, base cluster.Offset) error
 	if stored != nil {
 		likeness, err = recordbatch.Compare(ctx, req.Records, stored)
 	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%s: %w: the batch at offset %d has its sequence numbers, and the comparison took over %v",
+			pc.name, ErrSendAgain, base, comparisonTimeout)
+	}
 	if err != nil {
-		return fmt.Errorf(
-			"%s: %w: it could not be compared with the batch at offset %d, which has its sequence numbers: %w",
-			pc.name,
-			ErrSendAgain,
-			base,
-			err,
-		)
+		return pc.wrap(ErrStorage, err)
 	}
 	c.found[base] = likeness
 	return nil

@@ -137,7 +137,7 @@ func TestAFailedReadIsNoSuccess(t *testing.T) {
 	f := leadAlone(t, testSettings())
 	requireStoredAt(t, f.p, 0, valued(0, "a"))
 	f.onReads(func() error { return syscall.ENOMEM })
-	require.ErrorIs(t, errOf(f.try(valued(0, "b"), 1)), ErrSendAgain)
+	require.ErrorIs(t, errOf(f.try(valued(0, "b"), 1)), ErrStorage)
 	f.onReads(func() error { return nil })
 	requireStoredAt(t, f.p, 1, valued(0, "b"))
 }
