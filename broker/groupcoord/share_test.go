@@ -214,6 +214,7 @@ func TestATopicThatMembersAwaitStartsAtZero(t *testing.T) {
 		}
 	}
 	create := createWith(nil)
+	attach := createWith(map[string]string{config.AttachModeKey: string(config.AttachBranch)})
 	restart := func(k *kit) { k.restart() }
 	leave := func(k *kit) { k.mustShare("g", group.LeaveEpoch) }
 	expire := func(*kit) { <-time.After(time.Minute) }
@@ -248,7 +249,7 @@ func TestATopicThatMembersAwaitStartsAtZero(t *testing.T) {
 		"created again":            {steps{create, join, remove, join, create}, none},
 		"created again for others": {steps{leave, create, remove, join, create}, none},
 		"mirrored":                 {steps{createWith(map[string]string{config.MirrorNameKey: "m"})}, none},
-		"attached":                 {steps{createWith(map[string]string{config.AttachModeKey: string(config.AttachBranch)})}, none},
+		"attached":                 {steps{attach}, none},
 		"recovered":                {steps{create, hold}, none},
 		"recovered and resumed":    {steps{create, raiseEpoch}, none},
 	} {

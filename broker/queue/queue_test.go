@@ -141,9 +141,11 @@ func TestBackOffDoublesUpToItsMaximum(t *testing.T) {
 
 func TestARecordWaitsAfterItsHolderLeaves(t *testing.T) {
 	for name, leave := range map[string]func(*Queue, time.Time){
-		"a closed session":  func(q *Queue, now time.Time) { q.ReleaseHeldBy(ann, now) },
-		"a lost broker":     func(q *Queue, now time.Time) { q.ReleaseHeldBy(LockHolder{}, now) },
-		"a closing request": func(q *Queue, now time.Time) { require.NoError(t, q.AcknowledgeLast("ann", ack(0, 1, Release), now)) },
+		"a closed session": func(q *Queue, now time.Time) { q.ReleaseHeldBy(ann, now) },
+		"a lost broker":    func(q *Queue, now time.Time) { q.ReleaseHeldBy(LockHolder{}, now) },
+		"a closing request": func(q *Queue, now time.Time) {
+			require.NoError(t, q.AcknowledgeLast("ann", ack(0, 1, Release), now))
+		},
 	} {
 		q, now := New(group.Queue{}, settings()), t0
 		q.Settings.DeliveryLimit = 6
