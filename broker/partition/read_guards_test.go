@@ -60,7 +60,7 @@ func TestAFollowerGetsNoBatchesThatACompactionOvertook(t *testing.T) {
 func TestANewLeaderListsNoEndBelowWhatClientsMayHaveSeen(t *testing.T) {
 	f := followThreeRecords(t)
 	f.take(ofThree(2, self, 2))
-	for _, ts := range []int64{LatestTimestamp, math.MaxInt64} {
+	for _, ts := range []int64{LatestTimestamp, MaxTimestamp, math.MaxInt64} {
 		req := ListOffsetRequest{Timestamp: ts, Replica: cluster.NoBroker, CurrentLeaderEpoch: 2}
 		require.ErrorIs(t, errOf(f.p.ListOffset(t.Context(), req)), ErrOffsetNotAvailable)
 	}

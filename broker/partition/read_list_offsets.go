@@ -50,6 +50,9 @@ func (rd *reader) ListOffset(ctx context.Context, req ListOffsetRequest) (ListOf
 		}
 		return rd.offsetWithEpoch(max(rd.remoteEnd(), b.start)), nil
 	case MaxTimestamp:
+		if req.Replica < 0 && b.highWatermark < r.epochStart {
+			return noOffset, rd.offsetNotAvailableError(b, r)
+		}
 		found, ok, err := rd.findMaxTimestamp(ctx, bound)
 		if err != nil || !ok {
 			return noOffset, err
