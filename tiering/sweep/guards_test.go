@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/expiry/expirytest"
+	"strandline/metadata/request"
 	"strandline/tiering/archive/tiertest"
 )
 
@@ -30,5 +31,22 @@ func TestNewRefusesAMissingGuard(t *testing.T) {
 		cfg := wired
 		unwire(&cfg)
 		require.Panics(t, func() { New(cfg) }, name)
+	}
+}
+
+func TestATopicsDeletionDuringItsSweepIsNoFailure(t *testing.T) {
+	for _, known := range []bool{false, true} {
+		inSteps(t, func(t *testing.T, s *stepped) {
+			s.expireFirst()
+			s.onConfirm(1, func() error {
+				if known {
+					s.topic = nil
+					return errCutOff
+				}
+				return request.Refuse(request.ErrUnknownTopicID, "deleted")
+			})
+			s.sweep()
+			require.Zero(t, s.counts.failures.Load())
+		})
 	}
 }

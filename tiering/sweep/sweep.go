@@ -347,13 +347,17 @@ func (s *Sweeper) runWithBackoff(topic string, tp cluster.TopicPartition, f func
 	if time.Now().Before(p.notUntil) {
 		return
 	}
+	_, existed := s.cfg.Topic(tp.Topic)
 	err := f()
 	if s.ctx.Err() != nil {
 		return
 	}
+	// The sweep of deleted topics takes over. The controller may know of the deletion before this broker does.
+	_, exists := s.cfg.Topic(tp.Topic)
+	deletedMeanwhile := existed && (!exists || errors.Is(err, request.ErrUnknownTopicID))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil || isLeadershipLost(err) {
+	if err == nil || isLeadershipLost(err) || deletedMeanwhile {
 		delete(s.retries, tp)
 		return
 	}
