@@ -73,7 +73,7 @@ func TestARestartedBrokerMissesItsBackupToo(t *testing.T) {
 		d.deleteAll("/backup/|/manifest-")
 		d.sim.Start(1, false)
 		require.NoError(t, d.sim.AwaitReady(waitTimeout))
-		require.Len(t, d.bad(), 3)
+		require.Len(t, d.bad(), 2, "the group offsets are unchecked, because they may never have been saved")
 		d.flush()
 		require.Empty(t, d.bad())
 	}, map[string]string{"remote.manifest.interval.ms": "10000"})

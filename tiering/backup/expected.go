@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"strandline/broker/group"
@@ -9,6 +10,8 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/tiering/manifest"
 )
+
+var errAwaitsFirstSave = errors.New("the group offsets have not been saved since the start")
 
 // Expected says what the store must have of a sequence of objects in which each replaces the one before.
 type Expected struct {
@@ -45,8 +48,8 @@ func (w *Writer) AllSeries() []Series {
 	return all
 }
 
-// Expects returns what the store must have of a series that this broker writes, or nil if nothing is due yet. It sends
-// no request to the store.
+// Expects returns what the store must have of a series that this broker writes, or nil if nothing is due yet. It returns
+// an error if it cannot tell.
 func (w *Writer) Expects(ctx context.Context, layout manifest.Layout, id Series) (*Expected, error) {
 	s, unlock, err := w.lockSeries(ctx, id)
 	if err != nil {
@@ -63,7 +66,16 @@ func (w *Writer) Expects(ctx context.Context, layout manifest.Layout, id Series)
 	case s.current && at.term == s.at.term: // the series was empty at the last save
 		return nil, nil
 	}
-	return w.ExpectsByAge(layout, id)
+	expected, err := w.ExpectsByAge(layout, id)
+	justStarted := w.cfg.Now().Sub(w.cfg.Started) < 2*saveInterval
+	if expected == nil || id == SnapshotSeries || !justStarted {
+		return expected, err
+	}
+	// A stop saves no offsets. So without any object, they may be lost, or may be the last seconds' first commits.
+	for _, err := range w.cfg.Store.List(ctx, expected.Prefix, "") {
+		return expected, err
+	}
+	return nil, errAwaitsFirstSave
 }
 
 // ExpectsByAge is Expects without a writer's memory, as after a restart. It expects any object of a series whose

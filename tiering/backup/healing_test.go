@@ -179,3 +179,22 @@ func TestAFlushReplacesADamagedObject(t *testing.T) {
 	require.EqualValues(t, 10, w.recovered(keys))
 	require.Contains(t, w.log.String(), damaged)
 }
+
+func TestOffsetsFromBeforeAStartAreNotCalledMissingAtOnce(t *testing.T) {
+	w := newHealingWorld(t)
+	w.writer.cfg.Started = w.now
+	expects := func() (*Expected, error) { return NewWriter(w.writer.cfg).Expects(t.Context(), w.layout, 0) }
+	_, err := expects()
+	require.ErrorIs(t, err, errAwaitsFirstSave)
+
+	w.now = w.now.Add(2 * saveInterval)
+	expected, err := expects()
+	require.NoError(t, err)
+	require.NotNil(t, expected, "the saves have failed")
+
+	w.save(onTick)
+	w.writer.cfg.Started = w.now
+	expected, err = expects()
+	require.NoError(t, err)
+	require.NotNil(t, expected, "an object from before the start is checked")
+}
