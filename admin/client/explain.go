@@ -28,7 +28,7 @@ func ExplainError(err error) string {
 	text := DescribeError(err)
 	if IsAuthorizationError(err) {
 		return strings.TrimSuffix(text, ".") +
-			"; the ACLs do not allow this. `strandline whoami` prints your principal and groups. With them, an administrator's `strandline acl explain` names the deciding rule"
+			"; the ACLs do not allow this. Ask an administrator, and send along what `strandline whoami` prints"
 	}
 	return text
 }

@@ -142,8 +142,8 @@ func TestCommandsOnASecuredCluster(t *testing.T) {
 			out, code := runAs(t, clientFile(t, c.settings), "record\n", append(strings.Fields(c.line), "--timeout", "1h")...)
 			t.Logf("%s: %s", c.line, out)
 			if code != 1 || !strings.Contains(out, c.want) || strings.Contains(out, wrong) ||
-				strings.Contains(out, sitePassword) {
-				t.Errorf("%s: exit code %d; want 1, %q and no secret", c.line, code, c.want)
+				strings.Contains(out, sitePassword) || strings.Contains(out, "acl explain") {
+				t.Errorf("%s: exit code %d; want 1, %q, no secret and no administrator's command", c.line, code, c.want)
 			}
 		}
 	})
