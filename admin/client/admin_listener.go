@@ -19,6 +19,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/usage"
+	"strandline/metadata/config"
 )
 
 const AdminURLHint = "give its URL with --admin or " + AdminEnv
@@ -125,7 +126,7 @@ func (fl *Flags) resolveAdminListener(ctx context.Context) error {
 	}
 	err := fl.WithAdmin(ctx, fl.FindAdminListener)
 	if fl.adminFrom == fromFlag && ctx.Err() == nil && errors.As(err, new(*net.OpError)) {
-		fl.Notef("warning: %s does not answer; showing the cluster at --admin %s", fl.Bootstrap, fl.Admin)
+		fl.Notef("warning: %s does not answer; showing the cluster at --admin %s", fl.Bootstrap, config.RedactURL(fl.Admin))
 		fl.bootstrapSilent.Store(true)
 		return nil
 	}
@@ -142,7 +143,7 @@ func (fl *Flags) checkClusterID(id string) error {
 		return &ExplainedError{
 			Err: fmt.Errorf(
 				"the admin listener %s belongs to cluster %s, but %s belongs to cluster %s; --admin or %s must name a broker of the same cluster",
-				fl.Admin,
+				config.RedactURL(fl.Admin),
 				output.SafeName(id),
 				fl.Bootstrap,
 				output.SafeName(want),
@@ -153,7 +154,7 @@ func (fl *Flags) checkClusterID(id string) error {
 		return &ExplainedError{
 			Err: fmt.Errorf(
 				"%s does not say which cluster it belongs to; if it is the admin listener of %s, confirm that with --admin",
-				fl.Admin, fl.Bootstrap),
+				config.RedactURL(fl.Admin), fl.Bootstrap),
 		}
 	}
 	return nil
@@ -169,10 +170,10 @@ func (fl *Flags) GetFromAdmin(ctx context.Context, path string, into any) error 
 	if err := fl.resolveAdminListener(ctx); err != nil {
 		return err
 	}
-	defer fl.NoteIfSlow("an answer from the admin listener " + fl.Admin)()
+	defer fl.NoteIfSlow("an answer from the admin listener " + config.RedactURL(fl.Admin))()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(fl.Admin, "/")+path, nil)
 	if err != nil {
-		return usage.Errorf("--admin %s: %w", fl.Admin, err)
+		return usage.Errorf("--admin %s: %w", config.RedactURL(fl.Admin), err)
 	}
 	var body []byte
 	resp, err := fl.DoAdminRequest(req)
@@ -187,15 +188,15 @@ func (fl *Flags) GetFromAdmin(ctx context.Context, path string, into any) error 
 		return &ExplainedError{
 			Err: fmt.Errorf(
 				"%s: the admin listener %s did not answer in time; raise --timeout, or if it has another address, %s",
-				kerr.RequestTimedOut.Message, fl.Admin, AdminURLHint),
+				kerr.RequestTimedOut.Message, config.RedactURL(fl.Admin), AdminURLHint),
 		}
 	case err != nil:
 		return &ExplainedError{
 			Err: fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w",
-				fl.Admin, AdminURLHint, err),
+				config.RedactURL(fl.Admin), AdminURLHint, err),
 		}
 	case resp.StatusCode != http.StatusOK && (resp.StatusCode != http.StatusNotFound || !req.URL.Query().Has("topic")):
-		return fmt.Errorf("%s: %s: %.200s", req.URL, resp.Status, strings.TrimSpace(string(body)))
+		return fmt.Errorf("%s: %s: %.200s", req.URL.Redacted(), resp.Status, strings.TrimSpace(string(body)))
 	}
 	if err := fl.checkClusterID(resp.Header.Get(report.ClusterIDHeader)); err != nil {
 		return err
@@ -205,7 +206,7 @@ func (fl *Flags) GetFromAdmin(ctx context.Context, path string, into any) error 
 		return TopicError(req.URL.Query().Get("topic"), kerr.UnknownTopicOrPartition)
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("%s is not a broker's admin listener: %w", req.URL, err)
+		return fmt.Errorf("%s is not a broker's admin listener: %w", req.URL.Redacted(), err)
 	}
 	return nil
 }

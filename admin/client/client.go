@@ -16,6 +16,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/usage"
 	"strandline/broker/security/clientauth"
+	"strandline/metadata/config"
 )
 
 const (
@@ -115,7 +116,7 @@ func (fl *Flags) resolve(cmd *cobra.Command) error {
 	}
 	if fl.adminFrom != FromDefault && !IsAdminURL(fl.Admin) {
 		return usage.Errorf("%s %s: want http://host:port or https://host:port",
-			map[settingSource]string{fromEnv: AdminEnv, fromFlag: "--admin"}[fl.adminFrom], fl.Admin)
+			map[settingSource]string{fromEnv: AdminEnv, fromFlag: "--admin"}[fl.adminFrom], config.RedactURL(fl.Admin))
 	}
 	for _, misspelled := range []string{BootstrapEnv + "_SERVER", BootstrapEnv + "_SERVERS"} {
 		if fl.bootstrapFrom == FromDefault && os.Getenv(misspelled) != "" {
@@ -137,7 +138,7 @@ func (fl *Flags) resolve(cmd *cobra.Command) error {
 			fromFlag: "-b",
 		}[fl.bootstrapFrom]
 		return usage.Errorf("%s %s: want the host:port of a %s listener, or several separated by commas",
-			name, output.ShellQuote(fl.Bootstrap), fl.security.Protocol())
+			name, output.ShellQuote(config.RedactURL(fl.Bootstrap)), fl.security.Protocol())
 	}
 	fl.completePrintedCommands(cmd.Root())
 	return nil

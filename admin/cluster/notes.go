@@ -40,7 +40,7 @@ func (no *Notes) Add(id cluster.BrokerID, code finding.Code, text string) {
 	}
 }
 
-func (n Note) String() string { return output.NodesText(n.Nodes) + ": " + output.SafeName(n.Text) }
+func (n Note) String() string { return output.NodesText(n.Nodes) + ": " + output.SafeText(n.Text) }
 
 // Below removes the notes that the headlines show. A headline shows the first note of its code.
 func (no Notes) Below(headlines []*HealthProblem) Notes {

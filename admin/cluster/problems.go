@@ -348,7 +348,7 @@ func storeProblem(s *report.Cluster) *HealthProblem {
 	if at < 0 {
 		return nil
 	}
-	cause := strings.TrimSuffix(output.SafeName(s.Nodes[at].StoreError), ".")
+	cause := strings.TrimSuffix(output.SafeText(s.Nodes[at].StoreError), ".")
 	return &HealthProblem{
 		Cause:       output.NodesText(nodesWhere(s, fails)) + " cannot use the object store",
 		Remedy:      "The last error: " + cause + ". `strandline tier status` shows what waits for upload.",

@@ -41,7 +41,7 @@ func MoveProgressText(m *report.MoveProgress) string {
 		text += "; " + OverfillText(m.Overfilled)
 	}
 	if m.Waiting != "" {
-		text += "; waiting: " + output.SafeName(m.Waiting)
+		text += "; waiting: " + output.SafeText(m.Waiting)
 	}
 	return text
 }
@@ -64,10 +64,10 @@ func BalanceTexts(s *report.Cluster) (texts []string) {
 		default:
 			text += ", and was complete at " + ended
 		}
-		texts = append(texts, output.SafeName(text))
+		texts = append(texts, output.SafeText(text))
 	}
 	if s.AutoBalance != nil {
-		texts = append(texts, "automatic by load: "+output.SafeName(s.AutoBalance.Reason))
+		texts = append(texts, "automatic by load: "+output.SafeText(s.AutoBalance.Reason))
 	}
 	return texts
 }

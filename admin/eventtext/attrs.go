@@ -9,6 +9,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/internal/event"
+	"strandline/internal/textfile"
 )
 
 // leadingAttrs come first, in this order, because they say what an event is about.
@@ -24,6 +25,9 @@ var leadingAttrs = []string{
 	"principal",
 	"remote",
 }
+
+// adviceAttrs have the broker's own words. What looks like a command in any other attribute may be a client's.
+var adviceAttrs = []string{"remedy", "err", "error", "cause", "reason"}
 
 // Attrs returns an event's attributes as key=value on one line. It quotes any text that could pass for
 // another attribute or line. A long error is replaced by its short form.
@@ -42,7 +46,11 @@ func Attrs(e report.Event) string {
 	slices.SortStableFunc(keys, func(a, b string) int { return rank(a) - rank(b) })
 	pairs := make([]string, len(keys))
 	for i, key := range keys {
-		pairs[i] = quoteUnlessWord(key) + "=" + quoteUnlessWord(e.Attrs[key])
+		value := quoteUnlessWord(e.Attrs[key])
+		if slices.Contains(adviceAttrs, key) && strings.Contains(e.Attrs[key], "`") {
+			value = strconv.Quote(e.Attrs[key])
+		}
+		pairs[i] = quoteUnlessWord(key) + "=" + value
 	}
 	return strings.Join(pairs, " ")
 }
@@ -60,7 +68,7 @@ func withBriefErrors(attrs map[string]string) map[string]string {
 
 func quoteUnlessWord(text string) string {
 	if text == "" || strings.ContainsAny(text, ` ="`) || output.SafeName(text) != text {
-		return strconv.Quote(text)
+		return textfile.Quote(text)
 	}
 	return text
 }

@@ -13,6 +13,7 @@ import (
 	"strandline/admin/report"
 	"strandline/internal/cluster"
 	"strandline/internal/event"
+	"strandline/internal/textfile"
 )
 
 // Line is an event and its repeats.
@@ -54,7 +55,8 @@ func lineOf(e report.Event) Line {
 	l := Line{Event: e, Count: 1, Last: e.Time}
 	switch e.Kind {
 	case event.Change:
-		l.Text, l.Origin = changeSentence(e), origin(e)
+		// The items and values are the client's, and the sentence gives no advice.
+		l.Text, l.Origin = textfile.EscapeBackquotes(changeSentence(e)), origin(e)
 	case event.Denied:
 		l.Text, l.Origin = denialSentence(e), origin(e)
 		l.Count, _ = strconv.ParseInt(e.Attrs["count"], 10, 64)

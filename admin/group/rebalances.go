@@ -13,6 +13,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/units"
+	"strandline/internal/textfile"
 )
 
 // groupsPerRebalancesRequest keeps a request well below the number of parameters that a URL may have.
@@ -81,7 +82,7 @@ func RebalancesText(r *report.GroupRebalances) string {
 func CauseText(c *report.RebalanceCause) string {
 	text := AgeText(c.AgeMs) + " ago: " + output.SafeName(c.Reason)
 	if c.ClientReason != "" {
-		text += fmt.Sprintf(", saying %q", c.ClientReason)
+		text += ", saying " + textfile.Quote(c.ClientReason)
 	}
 	if c.MemberID != "" {
 		text += fmt.Sprintf("; client %s, host %s, member %s",

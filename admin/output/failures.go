@@ -52,7 +52,7 @@ type Footnotes struct{ Failures }
 
 func (f *Footnotes) Note(topic string, partition int32, message string) {
 	if message != "" {
-		f.Add(SafeName(topic), partition, errors.New(SafeName(oneLine(message))))
+		f.Add(SafeName(topic), partition, errors.New(SafeText(oneLine(message))))
 	}
 }
 

@@ -27,9 +27,11 @@ func NodesText[ID ~int32](ids []ID) string {
 	return "node " + IDList(ids)
 }
 
-// SafeName makes a client-chosen name safe to print on one line. It quotes a name that
-// contains control characters or invalid UTF-8.
-func SafeName(name string) string { return textfile.QuoteUnprintable(name) }
+// SafeName returns a name that a client has chosen, quoted if it could pass for a line or a command, or steer a terminal.
+func SafeName(name string) string { return textfile.QuoteName(name) }
+
+// SafeText is SafeName for a broker's message, whose commands stay commands.
+func SafeText(message string) string { return textfile.QuoteUnprintable(message) }
 
 // ShellQuote quotes a word so that it can be pasted into a shell.
 func ShellQuote(word string) string { return textfile.ShellQuote(word) }
@@ -59,7 +61,7 @@ func SettingText(key, value string) (printed, meaning string) {
 func FullDiskText(s *report.Cluster) string {
 	for _, n := range s.Nodes {
 		if len(n.Full) > 0 {
-			return fmt.Sprintf("node %d: %s", n.ID, SafeName(strings.Join(n.Full, "; ")))
+			return fmt.Sprintf("node %d: %s", n.ID, SafeText(strings.Join(n.Full, "; ")))
 		}
 	}
 	return ""

@@ -246,7 +246,7 @@ func Status(ctx context.Context, c *client.Flags, name string) (s report.Topic, 
 		return s, &client.ExplainedError{
 			Err: fmt.Errorf(
 				"the admin listener %s does not know the topic %s of %s: --admin must name a broker of the same cluster",
-				c.Admin, name, c.Bootstrap),
+				config.RedactURL(c.Admin), name, c.Bootstrap),
 		}
 	}
 	return s, nil

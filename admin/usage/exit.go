@@ -1,6 +1,9 @@
 package usage
 
-import "fmt"
+import (
+	"fmt"
+	"regexp"
+)
 
 // Exit codes of every command (the server adds 3 and 4, and a crash ends by SIGABRT).
 const (
@@ -14,7 +17,16 @@ type ExitError struct {
 	Err  error
 }
 
-func (e *ExitError) Error() string { return e.Err.Error() }
+// urlLogin matches the user and the password of a URL in a message. The password may have an @ or a slash.
+var urlLogin = regexp.MustCompile(`://[^\s/]\S*@`)
+
+// Error hides the logins of URLs in a usage error, which often repeats an argument.
+func (e *ExitError) Error() string {
+	if e.Code != ExitUsage {
+		return e.Err.Error()
+	}
+	return urlLogin.ReplaceAllString(e.Err.Error(), "://[hidden]@")
+}
 
 func (e *ExitError) Unwrap() error { return e.Err }
 

@@ -60,3 +60,8 @@ func TestEscapes(t *testing.T) {
 		require.Equal(t, want, Unescape(in), in)
 	}
 }
+
+func TestAUsageErrorHidesTheLoginOfAURL(t *testing.T) {
+	require.EqualError(t, Errorf("%s: want one of id@host, file:///a@b", "https://me:s@c/ret@host/path"),
+		"https://[hidden]@host/path: want one of id@host, file:///a@b")
+}

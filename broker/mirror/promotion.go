@@ -9,6 +9,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
+	"strandline/internal/textfile"
 )
 
 // StandstillPeriod is how long the source must stay unchanged before a promotion.
@@ -55,7 +56,7 @@ func (o Observation) Obstacles() (obstacles []finding.Finding) {
 	for _, g := range o.Groups {
 		if s := g.Status(o.Includes); s.Behind > 0 {
 			obstacles = append(obstacles, Finding("group-is-behind", "group %s: %d of %d offsets are not copied yet%s",
-				g.Name, s.Behind, s.Partitions, o.whyBehind(g)))
+				textfile.QuoteName(g.Name), s.Behind, s.Partitions, o.whyBehind(g)))
 		}
 	}
 	return obstacles
@@ -153,7 +154,7 @@ func (o Observation) ChangesSince(earlier Observation) (changes []finding.Findin
 		for p, now := range g.Offsets {
 			if then, ok := before[g.Name][p]; o.Includes(p.Topic) && !g.Moved[p] && (!ok || then.Offset != now.Offset) {
 				changes = append(changes, Finding("group-still-commits",
-					"group %s: its offsets still change at the source; stop its consumers", g.Name))
+					"group %s: its offsets still change at the source; stop its consumers", textfile.QuoteName(g.Name)))
 				break
 			}
 		}
@@ -205,12 +206,12 @@ func GroupNotes(groups []GroupStatus) (notes []finding.Finding) {
 			notes = append(notes, Finding(
 				"group-has-moved",
 				"group %s has moved here, and keeps its own offsets; if it only ran here as a test, delete it here to copy the source's",
-				g.Name,
+				textfile.QuoteName(g.Name),
 			))
 		}
 		if g.ActiveAtSource {
 			notes = append(notes, Finding("group-is-active-at-source",
-				"group %s still has members at the source; restart them against this cluster", g.Name))
+				"group %s still has members at the source; restart them against this cluster", textfile.QuoteName(g.Name)))
 		}
 	}
 	return notes

@@ -52,7 +52,7 @@ func (g ShareGroup) notes(here Destination) []finding.Finding {
 	return []finding.Finding{Finding("share-group-is-not-copied",
 		"share group %s is not copied, so its workers would skip its unfinished records here%s, or repeat finished "+
 			"ones; stop them, and before they start here, pipe the source's `strandline group describe GROUP -o json` "+
-			"into `strandline group reset-offsets GROUP --share --from-file - --execute`%s", g.Name, where, caution)}
+			"into `strandline group reset-offsets GROUP --share --from-file - --execute`%s", textfile.QuoteName(g.Name), where, caution)}
 }
 
 // isMoved reports whether a group starts here where it does at the source. A later start proves nothing: workers that

@@ -18,6 +18,7 @@ import (
 	"strandline/broker/mirror"
 	"strandline/internal/cluster"
 	"strandline/internal/finding"
+	"strandline/internal/textfile"
 	"strandline/metadata/access"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -303,7 +304,7 @@ func (r *round) copyGroup(
 	defer cancel()
 	outcomes, err := r.cfg.CopyOffsets(ctx, g.Name, writes)
 	if err != nil {
-		return copied, fmt.Errorf("group %s: %w", g.Name, err)
+		return copied, fmt.Errorf("group %s: %w", textfile.QuoteName(g.Name), err)
 	}
 	for i, outcome := range outcomes {
 		switch p := partitions[i]; outcome {

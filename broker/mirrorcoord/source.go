@@ -17,6 +17,7 @@ import (
 	"strandline/broker/mirror"
 	"strandline/broker/security/aclwire"
 	"strandline/internal/cluster"
+	"strandline/internal/textfile"
 	"strandline/metadata/access"
 )
 
@@ -233,7 +234,7 @@ func (s sourceReader) groups(
 		for _, name := range names {
 			offsets, failed := offsetsOf(answers[name], wanted)
 			if failed != nil {
-				err = cmp.Or(err, fmt.Errorf("group %s: %w", name, failed))
+				err = cmp.Or(err, fmt.Errorf("group %s: %w", textfile.QuoteName(name), failed))
 			} else if len(offsets) > 0 {
 				active := !slices.Contains([]string{"", "empty", "dead"}, strings.ToLower(listed[name].State))
 				groups = append(groups, mirror.SourceGroup{Name: name, Active: active, Offsets: offsets})

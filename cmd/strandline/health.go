@@ -18,6 +18,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/usage"
 	"strandline/internal/chans"
+	"strandline/metadata/config"
 	"strandline/server/admin"
 )
 
@@ -54,7 +55,10 @@ func newHealthCommand() *cobra.Command {
 					address, client.BootstrapEnv)
 			}
 			if !client.IsAdminURL(address) {
-				return usage.Errorf("admin listener %s: want http://host:port or https://host:port", output.ShellQuote(address))
+				return usage.Errorf(
+					"admin listener %s: want http://host:port or https://host:port",
+					output.ShellQuote(config.RedactURL(address)),
+				)
 			}
 			address = strings.TrimSuffix(address, "/readyz")
 			if timeout <= 0 {
@@ -107,7 +111,7 @@ func fetchReadiness(ctx context.Context, c *client.Flags, address string) (state
 	}
 	if err != nil {
 		return state, fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w",
-			address, client.AdminURLHint, err)
+			config.RedactURL(address), client.AdminURLHint, err)
 	}
 	defer resp.Body.Close()
 	switch {

@@ -1,7 +1,6 @@
 package textfile
 
 import (
-	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -13,9 +12,10 @@ func ShellQuote(word string) string {
 		return (r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r))) || strings.ContainsRune("-_.:@/+,", r)
 	}
 	switch {
-	case QuoteUnprintable(word) != word:
-		quoted := strings.ReplaceAll(strconv.Quote(word), `\"`, `"`)
-		return "$'" + strings.ReplaceAll(quoted[1:len(quoted)-1], "'", `\'`) + "'"
+	case QuoteUnprintable(word) != word || strings.Contains(word, "`"):
+		quoted := Quote(word)
+		escaped := strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+		return "$'" + strings.ReplaceAll(escaped, "'", `\'`) + "'"
 	case word == "" || strings.ContainsFunc(word, func(r rune) bool { return !plain(r) }):
 		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 	}

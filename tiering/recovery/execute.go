@@ -16,6 +16,7 @@ import (
 	"strandline/internal/backoff"
 	"strandline/internal/chans"
 	"strandline/internal/cluster"
+	"strandline/internal/textfile"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/inventory"
@@ -330,7 +331,7 @@ func (s *Service) restoreGroups(ctx context.Context, work *errgroup.Group, j *jo
 				if err := retry(ctx, alwaysRetriable, func(ctx context.Context) error {
 					return s.cfg.RestoreOffsets(ctx, id, some)
 				}); err != nil {
-					return fmt.Errorf("the offsets of group %q: %w", id, err)
+					return fmt.Errorf("the offsets of group %s: %w", textfile.Quote(id), err)
 				}
 				return nil
 			})
@@ -359,7 +360,7 @@ func (s *Service) restoreSharePartitions(ctx context.Context, j *job, groups map
 			if err := retry(ctx, alwaysRetriable, func(ctx context.Context) error {
 				return s.cfg.RestoreQueues(ctx, id, some)
 			}); err != nil {
-				return fmt.Errorf("the queues of group %q: %w", id, err)
+				return fmt.Errorf("the queues of group %s: %w", textfile.Quote(id), err)
 			}
 			j.advance(0, 0)
 		}

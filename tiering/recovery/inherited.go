@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"strandline/internal/cluster"
+	"strandline/internal/textfile"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
 	"strandline/tiering/backup"
@@ -304,9 +305,12 @@ func (d ConfigDifference) text() string {
 const namesPerWarningMax = 20
 
 func joinTruncated(names []string, separator string) string {
-	if len(names) <= namesPerWarningMax {
-		return strings.Join(names, separator)
+	var shown []string
+	for _, name := range names[:min(len(names), namesPerWarningMax)] {
+		shown = append(shown, textfile.QuoteName(name))
 	}
-	return fmt.Sprintf("%s and %d more (see -o json)",
-		strings.Join(names[:namesPerWarningMax], separator), len(names)-namesPerWarningMax)
+	if len(names) <= namesPerWarningMax {
+		return strings.Join(shown, separator)
+	}
+	return fmt.Sprintf("%s and %d more (see -o json)", strings.Join(shown, separator), len(names)-namesPerWarningMax)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/textfile"
 	"strandline/metadata/access"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -173,6 +174,9 @@ func (p *planner) warnOfRevokedRights() {
 	}
 	at := time.UnixMilli(p.later.CreatedMs).UTC().Format(time.RFC3339)
 	warn := func(names []string, what string) {
+		for i, name := range names {
+			names[i] = textfile.QuoteName(name)
+		}
 		if len(names) > 0 {
 			list := strings.Join(slices.Compact(names), "; ")
 			p.warn(newFinding("revoked-rights-may-return"), "by the store's snapshot of %s, %s: %s", at, what, list)

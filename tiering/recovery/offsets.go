@@ -203,9 +203,7 @@ func (p *planner) planOffsets() {
 	p.plan.Groups = countGroups(p.groupProgress, p.missing, p.raised)
 	for _, t := range p.topics {
 		p.reportGroups(t, slices.Sorted(maps.Keys(named[t.ID])))
-		if p.isUndeleted(t) {
-			p.reportRisksOfUndo(t, len(named[t.ID]) > 0, slices.Compact(slices.Sorted(slices.Values(pastEnd[t.ID]))))
-		}
+		p.reportRisksOfUndo(t, len(named[t.ID]) > 0, slices.Compact(slices.Sorted(slices.Values(pastEnd[t.ID]))))
 	}
 	if len(leftOut) > 0 {
 		p.plan.LeftOut.Groups = slices.Sorted(maps.Keys(leftOut))

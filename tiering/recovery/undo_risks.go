@@ -9,6 +9,9 @@ import (
 // reportRisksOfUndo says how consumers can skip records of a topic whose deletion is undone. Only a risk for which
 // there is evidence is a warning. pastEnd lists the groups whose saved offsets lie beyond the records that return.
 func (p *planner) reportRisksOfUndo(t *foundTopic, groupsReturn bool, pastEnd []string) {
+	if !p.isUndeleted(t) {
+		return
+	}
 	if len(pastEnd) > 0 {
 		p.warn(newFinding("groups-have-read-lost-records", t.Name),
 			"these groups have read records of %[1]s that do not return: %[2]s. Stop their consumers before the recovery, "+

@@ -138,7 +138,7 @@ func chooseLeader(p report.Partition, abandonedBrokers []int32) (election, error
 			return election{}, &client.KafkaError{Kafka: kerr.ReplicaNotAvailable, Sentence: fmt.Sprintf(
 				"broker %d may have the longest log, but cannot take part (%s); bring it back, or give up its records with --without %[1]d",
 				c.Broker,
-				output.SafeName(c.Error),
+				output.SafeText(c.Error),
 			)}
 		}
 	}

@@ -66,7 +66,7 @@ func printLoad(out io.Writer, load report.Load) error {
 			b.ID, output.OrDash(output.SafeName(b.Rack)), carriedText(b.Carried), disk, note)
 	}
 	for _, u := range load.Unanswered {
-		fmt.Fprintf(w, "%d\t-\t-\t-\t-\t-\t-\tunknown: %s\n", u.Broker, output.SafeName(u.Error))
+		fmt.Fprintf(w, "%d\t-\t-\t-\t-\t-\t-\tunknown: %s\n", u.Broker, output.SafeText(u.Error))
 	}
 	if len(load.Partitions) > 0 {
 		fmt.Fprintln(w, "\ntopic\tpartition\tleader\treplicas\twritten\tserved\ton disk")

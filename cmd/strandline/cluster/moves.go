@@ -196,7 +196,7 @@ func (t *moveTracker) observe(m report.MoveProgress, now time.Time) {
 	if m.Left != t.last.Left || m.BytesCopied != t.last.BytesCopied || len(m.Draining) != len(t.last.Draining) {
 		t.advanced, t.noted = now, false
 	}
-	t.last, t.obstacle = m, output.SafeName(m.Waiting)
+	t.last, t.obstacle = m, output.SafeText(m.Waiting)
 	t.mostLeft, t.mostBytes = max(t.mostLeft, m.Left), max(t.mostBytes, m.BytesLeft)
 }
 

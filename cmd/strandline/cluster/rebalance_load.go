@@ -32,7 +32,7 @@ func (m *moveCommand) rebalanceByLoad(ctx context.Context, execute bool) error {
 	}
 	plan.Estimate = m.atOwnRate(plan.Estimate)
 	r := rebalanceResult{RebalancePlan: plan, Executed: execute}
-	switch lacks := output.SafeName(plan.Load.Lacks); {
+	switch lacks := output.SafeText(plan.Load.Lacks); {
 	case len(plan.Brokers) == 1:
 		r.Complete = execute
 		verdict := ops.JudgeLoad(&plan, m.Command)
@@ -86,7 +86,7 @@ func (m *moveCommand) planByLoad(ctx context.Context, execute bool) (plan report
 		if wait == 0 || wait > time.Until(deadline) || len(plan.Brokers) == 1 {
 			return plan, nil
 		}
-		m.Notef("waiting for figures: %s", output.SafeName(plan.Load.Lacks))
+		m.Notef("waiting for figures: %s", output.SafeText(plan.Load.Lacks))
 		if !chans.Sleep(ctx, wait+client.RetryPause) {
 			return plan, ctx.Err()
 		}
@@ -105,7 +105,7 @@ func (m *moveCommand) awaitLoadRun(ctx context.Context, plan report.RebalancePla
 		return errors.New("another rebalance by load has run meanwhile; see `strandline cluster status`")
 	case last.LoadRun.Stop != "":
 		return fmt.Errorf("the rebalance has ended early: %s. Finished moves stay, and the same command makes a new plan",
-			output.SafeName(last.LoadRun.Stop))
+			output.SafeText(last.LoadRun.Stop))
 	}
 	return nil
 }

@@ -204,7 +204,7 @@ func printSurvivingReplicas(w io.Writer, offline []report.Partition) {
 		name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
 		best, _ := p.Longest()
 		for _, c := range p.Copies {
-			note := once(fmt.Sprint(c.Broker), output.SafeName(c.Error))
+			note := once(fmt.Sprint(c.Broker), output.SafeText(c.Error))
 			if best != nil && best.Broker == c.Broker {
 				note = "longest"
 			}

@@ -149,7 +149,6 @@ func (f *groupDescribeFlags) addTimeLag(ctx context.Context, conn *client.Connec
 func (f *groupDescribeFlags) printText(groups []ops.Group) error {
 	out := bufio.NewWriter(output.Stdout)
 	for i, g := range groups {
-		f.keepNamesVerbatim(g)
 		if i > 0 {
 			fmt.Fprintln(out)
 		}
@@ -182,14 +181,6 @@ func (f *groupDescribeFlags) printText(groups []ops.Group) error {
 		}
 	}
 	return nil
-}
-
-// keepNamesVerbatim marks the names that clients have chosen, because they are printed among advice.
-func (f *groupDescribeFlags) keepNamesVerbatim(g ops.Group) {
-	f.KeepVerbatim(g.Group, g.Assignor)
-	for _, m := range g.Members {
-		f.KeepVerbatim(m.MemberID, m.ClientID, safeTextOrDash(m.InstanceID))
-	}
 }
 
 func printOffsets(w *tabwriter.Writer, d ops.Group) {

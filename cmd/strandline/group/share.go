@@ -25,10 +25,10 @@ func printQueueTotals(w io.Writer, d ops.Group) {
 			fmt.Fprintf(w, "dead-letter topic\t%s\n", output.SafeName(q.DeadLetterTopic))
 		}
 		if q.DeadLetterError != "" {
-			fmt.Fprintf(w, "warning\tdead letters cannot be written: %s\n", output.SafeName(q.DeadLetterError))
+			fmt.Fprintf(w, "warning\tdead letters cannot be written: %s\n", output.SafeText(q.DeadLetterError))
 		}
 		if q.SaveError != "" {
-			fmt.Fprintf(w, "warning\ta queue cannot be saved, so it delivers nothing: %s\n", output.SafeName(q.SaveError))
+			fmt.Fprintf(w, "warning\ta queue cannot be saved, so it delivers nothing: %s\n", output.SafeText(q.SaveError))
 		}
 		if q.Dropped > 0 {
 			fmt.Fprintf(

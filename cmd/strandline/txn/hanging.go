@@ -76,7 +76,6 @@ func (f *txnHangingFlags) print(rows []ops.HangingTxn) error {
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "topic\tpartition\tstart offset\tproducer id\tproducer epoch\tlast record\ttransactional id")
 	for _, r := range rows {
-		f.KeepVerbatim(r.ID)
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s ago\t%s\n",
 			r.Topic, r.Partition, r.StartOffset, r.ProducerID, r.ProducerEpoch,
 			units.Millis(time.Now().UnixMilli()-r.LastTimestamp), output.OrDash(output.SafeName(r.ID)))

@@ -21,7 +21,7 @@ import (
 )
 
 var templateFuncs = template.FuncMap{
-	"shown":       func(v any) string { return output.SafeName(fmt.Sprint(v)) },
+	"shown":       func(v any) string { return output.SafeText(fmt.Sprint(v)) },
 	"code":        func(line string) string { return EscapeInvisible([]byte(line), "\t") },
 	"prose":       messageHTML,
 	"heldUploads": HeldUploads,
@@ -159,7 +159,7 @@ func ParseTime(text string) (time.Time, error) {
 func messageHTML(message string) template.HTML {
 	var lines []string
 	for line := range strings.Lines(strings.TrimSpace(message)) {
-		parts := strings.Split(output.SafeName(strings.TrimSpace(line)), "`")
+		parts := strings.Split(output.SafeText(strings.TrimSpace(line)), "`")
 		html := ""
 		for i, part := range parts {
 			switch part = template.HTMLEscapeString(part); {
