@@ -339,7 +339,7 @@ func (c *Controller) alterBroker(a request.AlterConfig, batch *configBatch) ([]c
 		return nil, nil
 	}
 	err = cmp.Or(c.checkInheritedProtection(id, after, a.HiddenTopics, batch),
-		c.checkDefaultCleanupPolicy(id, after))
+		c.checkDefaultCleanupPolicy(id, after), c.checkCoordinatorsInheritCompaction(id, after, batch))
 	if err != nil {
 		return nil, err
 	}

@@ -40,6 +40,37 @@ func checkCoordinatorsStayCompacted(topic string, after map[string]string, diff 
 		"lose their state. Include that setting in the request, or change other keys with IncrementalAlterConfigs.", topic)
 }
 
+// checkCoordinatorsInheritCompaction refuses new overrides of a broker, or of all brokers, that end the compaction of a
+// coordinators' topic. Such a topic may lack its own policy if a client created it under release 0.14 or earlier.
+func (c *Controller) checkCoordinatorsInheritCompaction(
+	id cluster.BrokerID, overrides map[string]string, batch *configBatch,
+) error {
+	changes := c.retentionDefaults(batch.brokers, map[cluster.BrokerID]map[string]string{id: overrides})
+	for _, name := range []string{cluster.OffsetsTopic, cluster.TransactionsTopic} {
+		t, exists := c.img.Topic(name)
+		if !exists {
+			continue
+		}
+		own, changed := batch.topics[t.ID]
+		if !changed {
+			own = t.Configs
+		}
+		for _, d := range changes {
+			before := config.EffectiveTopic(layersUnder(d.before, t, own)).CleanupPolicy
+			after := config.EffectiveTopic(layersUnder(d.after, t, own)).CleanupPolicy
+			if after != before && after != config.CleanupCompact {
+				return request.Refuse(
+					request.ErrInvalidConfig,
+					"%[1]s inherits log.cleanup.policy, and its coordinators would "+
+						"lose their state. First run `strandline topic alter %[1]s --config cleanup.policy=compact`.",
+					name,
+				)
+			}
+		}
+	}
+	return nil
+}
+
 // compactedForCoordinators returns the configs of a new topic. A client may create a coordinators' topic too, which is
 // then compacted even if the client names no policy.
 func compactedForCoordinators(nt request.NewTopic) (map[string]string, error) {

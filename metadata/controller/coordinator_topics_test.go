@@ -70,6 +70,35 @@ func TestCoordinatorTopicsStayCompacted(t *testing.T) {
 	})
 }
 
+func TestNoBrokerDefaultEndsTheCoordinatorsCompaction(t *testing.T) {
+	for _, broker := range []string{"", "1"} {
+		forEachCoordinatorTopic(t, func(t *testing.T, f *fleet, name string) {
+			f.must(creation(name, 1, 1))
+			f.must(request.AlterConfigs{
+				Resources: []request.AlterConfig{edit(request.TopicResource, name, cleanupPolicyKey)},
+				Force:     true,
+			})
+			require.NoError(t, f.alter(editBroker(broker, "log.retention.ms=9000"))[0], "the policy stays as it is")
+			require.NoError(t, f.alter(editBroker(broker, "log.cleanup.policy=compact"))[0], "a repair")
+
+			omitting := editBroker(broker, "log.retention.ms=8000")
+			omitting.Replace = true
+			for _, refused := range []request.AlterConfig{
+				omitting,
+				editBroker(broker, "log.cleanup.policy"),
+				editBroker(broker, "log.cleanup.policy=delete"),
+				editBroker(broker, "log.cleanup.policy=compact,delete"),
+			} {
+				err := f.alter(refused)[0]
+				require.ErrorIs(t, err, request.ErrInvalidConfig, "%+v", refused)
+				require.ErrorContains(t, err, "topic alter "+name+" --config cleanup.policy=compact")
+			}
+			remedy := edit(request.TopicResource, name, "cleanup.policy=compact")
+			require.Equal(t, []error{nil, nil}, f.alter(omitting, remedy))
+		})
+	}
+}
+
 func TestAClientCreatesCoordinatorTopicsOnlyCompacted(t *testing.T) {
 	forEachCoordinatorTopic(t, func(t *testing.T, f *fleet, name string) {
 		r := creation(name, 1, 1)
