@@ -91,11 +91,24 @@ func (d *partitionDraft) staysDuringShutdown() bool {
 	if !d.shuttingDown(d.Leader) {
 		return false
 	}
-	successors := filter(d.ISR, d.electable)
-	if len(successors) == 0 {
-		successors = filter(d.eligibleLeaderReplicas(), d.electable)
+	insistAt := d.set.c.stopBegan(d.Leader).Add(stopPatience)
+	if successors := d.stopSuccessors(d.electable); len(successors) > 0 {
+		return !d.mayHandOver(successors, insistAt)
 	}
-	return len(successors) == 0 || !d.mayHandOver(successors, d.set.c.stopBegan(d.Leader).Add(stopPatience))
+	// A new controller may hear the leader before its followers. Without a handover, it would fence the leader at once,
+	// and elect a follower that lacks the last writes a moment later.
+	if unheard := d.stopSuccessors(d.isReplicaAvailable); len(unheard) > 0 {
+		d.mayHandOver(unheard, insistAt)
+	}
+	return true
+}
+
+// stopSuccessors returns the fit members of the ISR, or if there are none, those of the ELR.
+func (d *partitionDraft) stopSuccessors(fit func(cluster.BrokerID) bool) []cluster.BrokerID {
+	if successors := filter(d.ISR, fit); len(successors) > 0 {
+		return successors
+	}
+	return filter(d.eligibleLeaderReplicas(), fit)
 }
 
 // stopBegan returns when this controller learnt that a broker is in controlled shutdown.

@@ -311,6 +311,55 @@ func TestANewControllerTakesStopsAndReassignmentsUp(t *testing.T) {
 	}
 }
 
+func TestAStopWaitsForFollowersThatANewControllerHasYetToHear(t *testing.T) {
+	f := newPausingFleet(t, 3)
+	f.on(1, 2, 3)
+	f.newController()
+	require.False(t, f.stop(1))
+	f.has("leader=1; isr=[1 2 3]")
+	f.beat(2, 3)
+	f.answer(drained(2, 3))
+	f.has("leader=2")
+	require.True(t, f.stop(1))
+}
+
+func TestAStopEndsIfItsFollowersAreNeverHeard(t *testing.T) {
+	f := newPausingFleet(t, 3)
+	f.on(1, 2, 3)
+	f.newController()
+	require.False(t, f.stop(1))
+	f.tickFor(stopPatience + insistingWait)
+	require.True(t, f.stop(1))
+	f.has("leader=-1")
+}
+
+func TestARepeatedPartitionWaitsOnlyOnce(t *testing.T) {
+	f := ledByTheSecond(t)
+	elect := election(request.ElectPreferred)
+	elect.Partitions = slices.Repeat(elect.Partitions, 3)
+	f.begin(elect)
+	for _, h := range f.c.handovers.byPartition {
+		require.Len(t, h.wishes, 1, "each draft pursues all wishes, so the work would grow with their square")
+	}
+	f.answer(drained(1, 3))
+	require.NoError(t, f.outcome())
+	require.ErrorIs(t, f.finished[0].Result.Errs[2], request.ErrElectionNotNeeded)
+
+	f = ledByTheSecond(t)
+	f.begin(elect)
+	f.stall(defaultRequestWait + TickInterval)
+	require.ErrorIs(t, f.outcome(), request.ErrPreferredUnavailable)
+	require.ErrorIs(t, f.finished[0].Result.Errs[2], request.ErrPreferredUnavailable)
+
+	f = ledByAnAddedReplica(t)
+	cancel := move()
+	cancel.Partitions = slices.Repeat(cancel.Partitions, 3)
+	f.begin(cancel)
+	f.answer(drained(1, 2, 3))
+	require.NoError(t, f.outcome())
+	require.ErrorIs(t, f.finished[0].Result.Errs[2], request.ErrNoReassignment)
+}
+
 func TestAReassignmentThatRemovesTheLeaderWaitsAndThenInsists(t *testing.T) {
 	f := newPausingFleet(t, 4)
 	f.on(1, 2, 3).must(move(2, 3, 4))

@@ -40,7 +40,7 @@ func (c *Controller) electLeaders(r request.ElectLeaders) (*waitingRequest, erro
 func (d *partitionDraft) electOnRequest(kind request.ElectionKind, e request.Election) error {
 	switch {
 	case d.Leader == d.Replicas[0], kind != request.ElectPreferred && d.Leader != cluster.NoBroker:
-		return request.Refuse(request.ErrElectionNotNeeded, "Leader election not needed for topic partition.")
+		return errElectionNotNeeded
 	case d.topic.Hold == cluster.HoldOffline:
 		return request.Refuse(request.ErrNoEligibleLeader,
 			"The topic is being recovered. Run `strandline tier recover --execute` to finish that.")

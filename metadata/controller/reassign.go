@@ -82,7 +82,7 @@ func (d *partitionDraft) setReplicas(replicas []cluster.BrokerID) {
 // checkCancellation refuses to cancel a reassignment if the records or the min ISR need the added replicas.
 func (d *partitionDraft) checkCancellation() error {
 	if !d.Reassigning() {
-		return request.Refuse(request.ErrNoReassignment, "No partition reassignment is in progress.")
+		return errNoReassignment
 	}
 	if err := d.checkCancellationKeepsMinISR(); err != nil {
 		return err

@@ -38,6 +38,14 @@ const (
 
 func (g goal) electsPreferred() bool { return g == leadByPreferred || g == balanceByPreferred }
 
+// errReached returns the refusal of a request for a goal that has been reached already.
+func (g goal) errReached() error {
+	if g.electsPreferred() {
+		return errElectionNotNeeded
+	}
+	return errNoReassignment
+}
+
 // Ticket identifies a request that waits for handovers.
 type Ticket uint64
 
@@ -50,13 +58,18 @@ type Finished struct {
 // waitingRequest collects the outcomes of a request whose items may have wishes.
 type waitingRequest struct {
 	errs     []error
+	repeats  map[int][]int // by the item of a wish, the later items that ask for the same
 	deadline time.Time
 	open     int    // how many of its wishes are open
 	ticket   Ticket // 0 until Handle has returned without a Reply
 }
 
 func (c *Controller) newWaitingRequest(items int, wait time.Duration) *waitingRequest {
-	return &waitingRequest{errs: make([]error, items), deadline: c.now.Add(cmp.Or(wait, defaultRequestWait))}
+	return &waitingRequest{
+		errs:     make([]error, items),
+		repeats:  map[int][]int{},
+		deadline: c.now.Add(cmp.Or(wait, defaultRequestWait)),
+	}
 }
 
 // takeOutputOrWait returns the output with the request's Reply, or with a Ticket if some of its wishes are open.
@@ -79,20 +92,29 @@ func (c *Controller) endWish(w wish, err error) {
 		return
 	}
 	r.errs[w.item] = err
+	for _, item := range r.repeats[w.item] {
+		r.errs[item] = cmp.Or(err, w.goal.errReached())
+	}
 	r.open--
 	if r.open == 0 && r.ticket != 0 {
 		c.out.Finished = append(c.out.Finished, Finished{Ticket: r.ticket, Result: request.Outcomes{Errs: r.errs}})
 	}
 }
 
-// addWish adds a wish, unless the controller already has one of its own with that goal. The draft must then be added to
-// its set.
+// addWish adds a wish, unless its request, or else the controller itself, already has one with that goal. Each draft
+// pursues all wishes, so a request that repeats a partition could otherwise stall the controller. The draft must then
+// be added to its set.
 func (d *partitionDraft) addWish(w wish) {
-	switch {
-	case w.request != nil:
-		w.request.open++
-	case slices.ContainsFunc(d.handover.wishes, func(o wish) bool { return o.request == nil && o.goal == w.goal }):
+	at := slices.IndexFunc(d.handover.wishes, func(o wish) bool { return o.request == w.request && o.goal == w.goal })
+	if at >= 0 {
+		if w.request != nil {
+			first := d.handover.wishes[at].item
+			w.request.repeats[first] = append(w.request.repeats[first], w.item)
+		}
 		return
+	}
+	if w.request != nil {
+		w.request.open++
 	}
 	d.handover.wishes = append(slices.Clip(d.handover.wishes), w)
 }
@@ -129,7 +151,12 @@ func (d *partitionDraft) preferredIsAvailable() bool {
 	return d.topic.Hold != cluster.HoldOffline && slices.Contains(d.ISR, first) && d.electable(first)
 }
 
-var errPreferredUnavailable = request.Refuse(request.ErrPreferredUnavailable, "The preferred leader was not available.")
+var (
+	errPreferredUnavailable = request.Refuse(request.ErrPreferredUnavailable, "The preferred leader was not available.")
+
+	errElectionNotNeeded = request.Refuse(request.ErrElectionNotNeeded, "Leader election not needed for topic partition.")
+	errNoReassignment    = request.Refuse(request.ErrNoReassignment, "No partition reassignment is in progress.")
+)
 
 // tryPreferred makes the first replica the leader, if the present one lets go.
 func (d *partitionDraft) tryPreferred(w wish) (over bool, err error) {
