@@ -3,6 +3,7 @@ package stepdown
 import (
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -60,6 +61,9 @@ type Pause interface {
 type Leaders struct {
 	cfg      Config
 	lastWave atomic.Pointer[[]<-chan struct{}] // the ends of the pauses in the last answer
+
+	mu       sync.Mutex
+	answered map[handover.QueryID][]*leader // for as long as the controller may act on them
 }
 
 // New returns a Leaders.
@@ -67,7 +71,7 @@ func New(cfg Config) *Leaders {
 	if cfg.Hook == nil {
 		cfg.Hook = func(string) {}
 	}
-	return &Leaders{cfg: cfg}
+	return &Leaders{cfg: cfg, answered: map[handover.QueryID][]*leader{}}
 }
 
 // leader is the state of one question.
@@ -81,6 +85,10 @@ type leader struct {
 
 // Answer pauses the partitions of a query, and answers for those that another replica can now take over.
 func (l *Leaders) Answer(ctx context.Context, q handover.Query) (answers []handover.Answer) {
+	if q.Resume {
+		l.resume(q)
+		return nil
+	}
 	received := time.Now()
 	l.cfg.Hook(StepAsked)
 	var leaders []*leader
@@ -109,7 +117,10 @@ func (l *Leaders) Answer(ctx context.Context, q handover.Query) (answers []hando
 		wave = append(wave, e.pause.Done())
 	}
 	l.lastWave.Store(&wave)
-	time.AfterFunc(handover.ValidFor-time.Since(received), func() { l.resumeUnlessMoved(answered) })
+	l.mu.Lock()
+	l.answered[q.ID] = answered
+	l.mu.Unlock()
+	time.AfterFunc(handover.ValidFor-time.Since(received), func() { l.resumeUnlessMoved(l.takeAnswered(q.ID)) })
 	l.cfg.Hook(StepAnswered)
 	return answers
 }
@@ -174,6 +185,30 @@ func drain(ctx context.Context, leaders []*leader, insist bool) []*leader {
 	}
 	endAll(lagging)
 	return without(leaders, lagging)
+}
+
+func (l *Leaders) takeAnswered(id handover.QueryID) []*leader {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	answered := l.answered[id]
+	delete(l.answered, id)
+	return answered
+}
+
+// resume ends the pauses that the controller takes back. Those of other queries go on.
+func (l *Leaders) resume(q handover.Query) {
+	takenBack := map[cluster.TopicPartition]bool{}
+	for _, asked := range q.Questions {
+		takenBack[asked.Partition] = true
+	}
+	l.mu.Lock()
+	answered := l.answered[q.ID]
+	l.mu.Unlock()
+	for _, e := range answered {
+		if takenBack[e.Partition] {
+			e.pause.End()
+		}
+	}
 }
 
 // resumeUnlessMoved ends the pauses that no election has followed, once the controller no longer acts on the answer.

@@ -94,6 +94,7 @@ type broker struct {
 	replicas  []*replica // nil: offline
 	leader    cluster.BrokerID
 	catchUpIn time.Duration
+	queries   uint64
 }
 
 // withBroker runs a test with replicas that have 1,000 records.
@@ -144,7 +145,8 @@ func (b *broker) Image() *image.Image {
 
 // ask returns the answers by partition.
 func (b *broker) ask(insist bool, partitions ...int32) map[int32]handover.Progress {
-	q := handover.Query{Broker: 1, Insist: insist}
+	b.queries++
+	q := handover.Query{ID: handover.QueryID{Number: b.queries}, Broker: 1, Insist: insist}
 	for _, n := range partitions {
 		tp := cluster.TopicPartition{Topic: topic, Partition: n}
 		q.Questions = append(q.Questions, handover.Question{Partition: tp, Successors: []cluster.BrokerID{2}})
@@ -224,6 +226,22 @@ func TestEveryPauseEnds(t *testing.T) {
 			require.Equal(t, c.want, r.pause.lasted(), name)
 		})
 	}
+}
+
+func TestTheControllerCanTakeAQuestionBack(t *testing.T) {
+	first, second := &replica{}, &replica{}
+	withBroker(t, []*replica{first, second}, func(t *testing.T, b *broker) {
+		b.ask(false, 0, 1)
+		earlier := first.pause
+		b.ask(true, 0)
+		questions := []handover.Question{{Partition: cluster.TopicPartition{Topic: topic}}}
+		b.Answer(t.Context(), handover.Query{ID: handover.QueryID{Number: 1}, Questions: questions, Resume: true})
+		require.Zero(t, earlier.lasted())
+		require.False(t, chans.Closed(first.pause.done), "the pause of a later query")
+		require.False(t, chans.Closed(second.pause.done))
+		time.Sleep(handover.PauseMax)
+		require.Empty(t, b.takeAnswered(handover.QueryID{Number: 1}))
+	})
 }
 
 func TestAWaveWaitsForTheOneBeforeIt(t *testing.T) {

@@ -114,6 +114,7 @@ type Controller struct {
 	comparisons logComparisons
 	handovers   handovers
 	lastTicket  Ticket
+	lastQuery   uint64 // see handover.QueryID
 
 	anyQuiet    bool      // at the last tick, a broker had been silent for quietAfter
 	manyQuietAt time.Time // when that was last true of over a third of the brokers

@@ -109,7 +109,7 @@ func (c *Controller) askForPauses() {
 		if q.asking || c.now.Before(q.notBefore) {
 			continue
 		}
-		query := handover.Query{Broker: id, SentAt: c.now}
+		query := handover.Query{ID: c.nextQueryID(), Broker: id, SentAt: c.now}
 		for len(q.waiting) > 0 && len(query.Questions) < waveSize {
 			query.Questions = c.appendQuestion(query.Questions, q.waiting[0])
 			q.waiting = q.waiting[1:]
@@ -121,6 +121,11 @@ func (c *Controller) askForPauses() {
 		q.asking = true
 		c.out.PauseQueries = append(c.out.PauseQueries, query)
 	}
+}
+
+func (c *Controller) nextQueryID() handover.QueryID {
+	c.lastQuery++
+	return handover.QueryID{Epoch: c.epoch, Number: c.lastQuery}
 }
 
 // appendQuestion adds a handover's question, unless the handover has ended.
@@ -184,7 +189,7 @@ func (c *Controller) insistOnPauses() {
 			questions[id],
 			func(a, b handover.Question) int { return comparePartitions(a.Partition, b.Partition) },
 		)
-		query := handover.Query{Broker: id, Questions: questions[id], Insist: true, SentAt: c.now}
+		query := handover.Query{ID: c.nextQueryID(), Broker: id, Questions: questions[id], Insist: true, SentAt: c.now}
 		c.out.PauseQueries = append(c.out.PauseQueries, query)
 	}
 }
@@ -193,7 +198,7 @@ func (c *Controller) insistOnPauses() {
 // partitions that have an answer, and asks again for the others. The node drops the outcome of a query from before the
 // last Start or Reset. The output has no Reply.
 func (c *Controller) OnPaused(q handover.Query, answers []handover.Answer, now time.Time) Output {
-	if !c.active {
+	if !c.active || q.Resume {
 		return Output{}
 	}
 	c.beginCall(now)
@@ -230,7 +235,24 @@ func (c *Controller) OnPaused(q handover.Query, answers []handover.Answer, now t
 		}
 	}
 	c.dirty = set.propose() != nil || c.dirty
+	c.resumeNeedlessPauses(q, answers)
 	return c.takeOutput(nil)
+}
+
+// resumeNeedlessPauses takes back the questions whose change was given up while the leader paused.
+func (c *Controller) resumeNeedlessPauses(q handover.Query, answers []handover.Answer) {
+	resume := handover.Query{ID: q.ID, Broker: q.Broker, Resume: true, SentAt: c.now}
+	for _, a := range answers {
+		if _, p, ok := c.img.Partition(
+			a.Partition,
+		); ok && p.Leader == q.Broker &&
+			c.handovers.byPartition[a.Partition] == nil {
+			resume.Questions = append(resume.Questions, handover.Question{Partition: a.Partition})
+		}
+	}
+	if len(resume.Questions) > 0 {
+		c.out.PauseQueries = append(c.out.PauseQueries, resume)
+	}
 }
 
 func comparePartitions(a, b cluster.TopicPartition) int {

@@ -190,10 +190,27 @@ func TestAPreferredElectionGivesUpAtItsTimeout(t *testing.T) {
 	require.Empty(t, f.finished)
 	f.stall(TickInterval)
 	require.ErrorIs(t, f.outcome(), request.ErrPreferredUnavailable)
-	for len(f.pauses) > 0 {
-		require.False(t, f.answer(drained(1, 3)).Insist)
-	}
 	f.has("leader=2")
+}
+
+func TestALeaderThatHasPausedInVainIsToldToResume(t *testing.T) {
+	f := ledByTheSecond(t)
+	elect := election(request.ElectPreferred)
+	elect.Wait = TickInterval
+	f.begin(elect)
+	f.tickFor(TickInterval, f.running...)
+	require.ErrorIs(t, f.outcome(), request.ErrPreferredUnavailable)
+	asked := f.answer(drained(1, 3))
+	f.has("leader=2")
+	resume := f.answer(nil)
+	require.True(t, resume.Resume)
+	require.Equal(t, asked.ID, resume.ID)
+	require.Equal(t, []handover.Question{{Partition: f.tp()}}, resume.Questions)
+	require.Empty(t, f.pauses)
+
+	f.begin(election(request.ElectPreferred))
+	require.NotEqual(t, asked.ID, f.answer(drained(1, 3)).ID)
+	require.Empty(t, f.pauses, "this pause must last until the election arrives")
 }
 
 func TestAWaitingElectionEndsWithItsSubject(t *testing.T) {

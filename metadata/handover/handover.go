@@ -23,12 +23,21 @@ const (
 
 // Query asks a broker to pause the appends to partitions that it leads.
 type Query struct {
+	ID        QueryID
 	Broker    cluster.BrokerID
 	Questions []Question
 	// Insist says that the elections follow in any case. The leader then pauses and answers even if followers lag.
 	Insist bool
+	// Resume takes these questions of the query with this ID back, because no election follows. It gets no answers.
+	Resume bool
 	// SentAt is on the controller's clock, and stays there.
 	SentAt time.Time `json:"-"`
+}
+
+// QueryID tells a query from all others.
+type QueryID struct {
+	Epoch  cluster.ControllerEpoch
+	Number uint64
 }
 
 // Question names a leadership that is to end.
@@ -39,8 +48,8 @@ type Question struct {
 	Successors []cluster.BrokerID
 }
 
-// Answer says that a partition takes no appends until it has another leader, or at least ValidFor has passed. A
-// partition that goes on gets no Answer.
+// Answer says that a partition takes no appends until it has another leader, the question is taken back, or at least
+// ValidFor has passed. A partition that goes on gets no Answer.
 type Answer struct {
 	Partition cluster.TopicPartition
 	Progress  Progress

@@ -33,11 +33,15 @@ func TestAPauseOutlastsTheWaitsAndItsAnswer(t *testing.T) {
 func TestWireFormIsStable(t *testing.T) {
 	const partition = `{"Topic":[1,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"Partition":2}`
 	tp := cluster.TopicPartition{Topic: cluster.TopicID{1}, Partition: 2}
-	query, err := json.Marshal(Query{1, []Question{{tp, 3, []cluster.BrokerID{4}}}, true, time.Unix(1, 0)})
+	query, err := json.Marshal(
+		Query{QueryID{7, 8}, 1, []Question{{tp, 3, []cluster.BrokerID{4}}}, true, true, time.Unix(1, 0)},
+	)
 	require.NoError(t, err)
-	require.JSONEq(t,
-		`{"Broker":1,"Insist":true,"Questions":[{"Partition":`+partition+`,"LeaderEpoch":3,"Successors":[4]}]}`,
-		string(query))
+	require.JSONEq(
+		t,
+		`{"ID":{"Epoch":7,"Number":8},"Broker":1,"Insist":true,"Resume":true,"Questions":[{"Partition":`+partition+`,"LeaderEpoch":3,"Successors":[4]}]}`,
+		string(query),
+	)
 	answer, err := json.Marshal(Answer{tp, Progress{true, true, 6, 5, []Follower{{4, 5}}}})
 	require.NoError(t, err)
 	require.JSONEq(
