@@ -9,6 +9,11 @@ import (
 // others no longer than that.
 const turnKept = 30 * time.Second
 
+// fetchDelayMax is the longest delay after a refused response. The consumer then asks again, and keeps its place. A
+// delayed connection serves no request, so with minutes of delay, clients would time out and lose their places, and
+// a queue's workers could not acknowledge records before their locks expired.
+const fetchDelayMax = 5 * time.Second
+
 // place is a connection's place in the line of an account, after its fetch response was refused.
 //
 // A response that fits the quota is always served. But other consumers may use the room as fast as it appears, and a
@@ -35,7 +40,7 @@ func (a *account) admitFetch(p *place, bytes float64) time.Duration {
 	if p.account != a { // another quota may apply by now
 		p.leave()
 	}
-	delay := a.fetchDelay(p, bytes)
+	delay := min(a.fetchDelay(p, bytes), fetchDelayMax)
 	if delay == 0 {
 		p.leave()
 		a.add(bytes)

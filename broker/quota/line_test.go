@@ -110,6 +110,32 @@ func TestConsumersTakeTurnsWithinTheirQuota(t *testing.T) {
 	}
 }
 
+func TestALongLineIsServedInOrderWithShortDelays(t *testing.T) {
+	limited(t, access.ConsumerByteRate, rate, func(t *testing.T, q *Quotas) {
+		const consumers, batchSeconds = 8, 40
+		var order []int
+		var mu sync.Mutex
+		var wg sync.WaitGroup
+		for i := range consumers {
+			wg.Go(func() {
+				c := q.Open(sleep)
+				defer c.Close()
+				for c.Begin(other) == nil && !c.ChargeFetch(batchSeconds*rate) {
+					if delay := time.Duration(c.ThrottleMillis()) * time.Millisecond; delay > fetchDelayMax {
+						t.Errorf("consumer %d can send no acknowledgement for %v", i, delay)
+					}
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				order = append(order, i)
+			})
+			<-time.After(700 * time.Millisecond)
+		}
+		wg.Wait()
+		require.Equal(t, []int{0, 1, 2, 3, 4, 5, 6, 7}, order)
+	})
+}
+
 func TestATurnIsNotKeptForEver(t *testing.T) {
 	limited(t, access.ConsumerByteRate, rate, func(t *testing.T, q *Quotas) {
 		frozen, next := q.Open(sleep), q.Open(sleep)

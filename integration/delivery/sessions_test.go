@@ -138,8 +138,11 @@ func TestThrottledFetchAcknowledgesAndAcquiresNothing(t *testing.T) {
 		require.Positive(w, resp.ThrottleMillis)
 		w.is(200, w.stored()[0])
 		w.is("", w.member("bob", 1).fetch(400))
-		elapse(time.Duration(resp.ThrottleMillis) * time.Millisecond)
-		w.is("200-399#1", ann.fetch(400))
+		for resp.ThrottleMillis > 0 {
+			elapse(time.Duration(resp.ThrottleMillis) * time.Millisecond)
+			resp = ann.send(ann.request(400))
+		}
+		w.is("200-399#1", w.said(resp))
 	})
 }
 
