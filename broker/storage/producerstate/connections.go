@@ -64,6 +64,12 @@ func (m *Manager) CheckConnection(b recordbatch.Batch, c Connection) error {
 // NoteConnection records the connection of a batch that was appended, or found to be a duplicate.
 func (m *Manager) NoteConnection(id cluster.ProducerID, c Connection) {
 	if p := m.producers[id]; p != nil && c.Number != 0 && !c.isOlderThan(p.connection) {
-		p.connection = c
+		p.connection, p.connectionStale = c, false
 	}
+}
+
+// mayHaveLeft reports whether the producer's newest batch came by a way whose age cannot be compared with that of c:
+// through another broker, or to another leader.
+func (p *producer) mayHaveLeft(c Connection) bool {
+	return c.Route != p.connection.Route || (c == p.connection && p.connectionStale)
 }

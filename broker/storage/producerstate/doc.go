@@ -39,7 +39,8 @@
 //     for its producer and epoch. Snapshots do not store connections.
 //   - S10 CheckRepeat finds no duplicate among batches with other records. As an exception to S1 and S2, it accepts
 //     other records under the producer's newest sequence numbers, unless a transaction is open or the connection is an
-//     older one. Both batches are then remembered.
+//     older one. Both batches are then remembered. A transactional batch is also refused if the producer has written by
+//     another route, or to another leader since this connection was last served.
 //
 // # Errors
 //

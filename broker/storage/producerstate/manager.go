@@ -212,6 +212,7 @@ func (m *Manager) Update(b recordbatch.Batch, now time.Time) (EndedTxn, bool, er
 		offsetDelta:  b.LastOffsetDelta(),
 		timestamp:    b.MaxTimestamp(),
 	})
+	p.connectionStale = p.connection.Number != 0
 	p.lastTimestamp = b.MaxTimestamp()
 	if b.IsTransactional() && p.txnFirst == cluster.NoOffset {
 		p.txnFirst = b.BaseOffset()

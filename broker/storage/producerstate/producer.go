@@ -45,6 +45,7 @@ type producer struct {
 	txnFirst         cluster.Offset
 	afterMarker      cluster.Offset // see Manager.OffsetAfterLastMarker
 	connection       Connection     // of this epoch; see Manager.NoteConnection
+	connectionStale  bool           // a batch was stored since connection was noted, as through another leader
 	lastSeen         time.Time
 
 	batches      [RecentBatchesPerProducer]batchMeta // of this epoch, oldest first
@@ -68,7 +69,7 @@ func (p *producer) setEpoch(e cluster.ProducerEpoch) {
 	if p.epoch != e {
 		p.epoch = e
 		p.batchesCount = 0
-		p.connection = Connection{}
+		p.connection, p.connectionStale = Connection{}, false
 	}
 }
 

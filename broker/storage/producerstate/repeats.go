@@ -75,6 +75,8 @@ func (p *producer) checkOtherRecords(b recordbatch.Batch, r Repeat) error {
 		reason = "it has sent later batches"
 	case r.Connection.isOlderThan(p.connection):
 		reason = "it has used a newer connection"
+	case b.IsTransactional() && p.mayHaveLeft(r.Connection): // a late batch of an aborted transaction would be committed
+		reason = "it has written through another broker"
 	case r.BehindRefusal: // the refused batch may have other records too
 		return behindRefusalError(b)
 	default:

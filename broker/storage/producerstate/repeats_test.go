@@ -101,3 +101,33 @@ func TestOtherRecordsMustComeInOrder(t *testing.T) {
 		producerstate.Repeat{Comparisons: found{0: other}, BehindRefusal: true},
 	)
 }
+
+// The records may be a late write of an aborted transaction, which the next one would commit.
+func TestOtherRecordsOpenNoTransactionIfTheProducerHasWrittenElsewhere(t *testing.T) {
+	l := newLog(t, producerstate.Config{})
+	commit := func(sequence int32) {
+		l.store(batch(1, 0, sequence, 1, true))
+		l.store(marker(1, 0, 0, recordbatch.ControlCommit))
+	}
+	send := func(want error, sequence int32, route, number uint64) {
+		t.Helper()
+		l.repeat(want, sequence, true, producerstate.Repeat{
+			Comparisons: found{0: other, 2: other},
+			Connection:  producerstate.Connection{Route: route, Number: number},
+		})
+	}
+	commit(0)
+	send(nil, 0, 0, 5)
+	send(producerstate.ErrSequenceReused, 0, 9, 5) // a forwarding broker's connections outlive a leader
+
+	l.m.NoteConnection(1, producerstate.Connection{Route: 9, Number: 5})
+	send(nil, 0, 9, 5)
+	send(producerstate.ErrSequenceReused, 0, 8, 6)
+	send(producerstate.ErrSequenceReused, 0, 0, 6)
+
+	commit(1) // as a follower, which notes no connection
+	send(producerstate.ErrSequenceReused, 1, 9, 5)
+	send(nil, 1, 9, 6)
+	l.m.NoteConnection(1, producerstate.Connection{Route: 9, Number: 5})
+	send(nil, 1, 9, 5)
+}
