@@ -29,16 +29,15 @@ func TestACheckpointedHighWatermarkStaysWithinTheLog(t *testing.T) {
 	}
 }
 
-func TestAnAckFailsIfTheISRShrinksDuringItsAppend(t *testing.T) {
+func TestNothingIsStoredIfTheISRShrinksJustBeforeAnAppend(t *testing.T) {
 	settings := testSettings()
 	settings.MinInsyncReplicas = 2
 	f := newFixture(t, settings)
 	f.take(ofThree(1, self, 2))
 	f.beforeWriteLock(func() { f.take(ofThree(1, self)) })
-	ack := f.submit(f.batch(1))
-	require.True(t, answered(ack))
-	require.ErrorIs(t, ack.Err(), ErrNotEnoughReplicasAfterAppend)
-	require.Zero(t, f.p.HighWatermark())
+	_, _, err := f.p.Append(AppendRequest{Records: f.batch(1), CurrentLeaderEpoch: 1, RequiredAcks: -1})
+	require.ErrorIs(t, err, ErrNotEnoughReplicas)
+	require.Zero(t, f.p.LogEndOffset())
 }
 
 func TestMinISRIsTheControllersAndIgnoresReplicasThatAreBeingAdded(t *testing.T) {

@@ -29,7 +29,7 @@ func (c *committer) afterAppend(
 	if !req.FlushLater {
 		ack = c.pendingAckLocked(req.RequiredAcks, result.LastOffset+1, due)
 	}
-	if ack != nil && len(r.ISR) < r.minISR(settings) { // the ISR shrank after checkAppendAllowed
+	if ack != nil && len(r.ISR) < r.minISR(settings) { // min ISR rose during the append
 		c.advanceWatermarksLocked(r)
 	}
 	switch {

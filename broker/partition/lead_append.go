@@ -97,6 +97,10 @@ func (p *Partition) writeLocked(
 	if err != nil {
 		return AppendResult{}, false, err
 	}
+	// The ISR may have shrunk too. A write that failed after its append would be sent twice.
+	if err := p.checkMinISR(req.RequiredAcks, r, settings); err != nil {
+		return AppendResult{}, false, err
+	}
 	result := AppendResult{LogAppendTime: -1, LogStartOffset: p.log.StartOffset(), LeaderEpoch: r.LeaderEpoch}
 	stamp := settings.TimestampType == config.LogAppendTime && req.Origin == FromClient
 	verdict, err := p.checks.checkProducers(req, settings)

@@ -64,6 +64,19 @@ func TestAPausedWriteIsStoredOnceAllPausesHaveEnded(t *testing.T) {
 	})
 }
 
+func TestAPausedWriteIsNotStoredIfTheISRHasBecomeTooSmall(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+		pause := a.PauseAppends(0)
+		done := c.writeLater(a)
+		c.state.MinISR = 2
+		c.setISR(0)
+		c.tell(a)
+		pause.End()
+		require.ErrorIs(t, <-done, ErrNotEnoughReplicas)
+		require.Zero(t, a.LogEndOffset())
+	})
+}
+
 func TestAPauseEndsWithTheLeadership(t *testing.T) {
 	for want, end := range map[error]func(c *trio, a *member){
 		ErrNotLeader: func(c *trio, _ *member) {

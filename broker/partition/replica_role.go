@@ -113,11 +113,19 @@ func (rep *replica) checkAppendAllowed(req AppendRequest, r *role, settings *con
 	if err := rep.CheckWritable(); err != nil {
 		return err
 	}
-	if need := r.minISR(settings); req.RequiredAcks < 0 && len(r.ISR) < need {
-		return fmt.Errorf("%s: %w: %d in sync, %d needed", rep.name, ErrNotEnoughReplicas, len(r.ISR), need)
+	if err := rep.checkMinISR(req.RequiredAcks, r, settings); err != nil {
+		return err
 	}
 	if req.Origin == FromClient && rep.DiskFull() {
 		return rep.diskFullError()
+	}
+	return nil
+}
+
+// checkMinISR refuses a write with acks=all below min ISR.
+func (rep *replica) checkMinISR(acks int16, r *role, settings *config.Topic) error {
+	if need := r.minISR(settings); acks < 0 && len(r.ISR) < need {
+		return fmt.Errorf("%s: %w: %d in sync, %d needed", rep.name, ErrNotEnoughReplicas, len(r.ISR), need)
 	}
 	return nil
 }

@@ -49,6 +49,8 @@ type Replica interface {
 	Pause(epoch cluster.LeaderEpoch) Pause
 	Progress(epoch cluster.LeaderEpoch) handover.Progress
 	NoteHandover(epoch cluster.LeaderEpoch, end cluster.Offset)
+	// PartitionEpoch is that of the state which the replica has applied.
+	PartitionEpoch() cluster.PartitionEpoch
 }
 
 // Pause holds a replica's appends back; see partition.Pause.
@@ -86,7 +88,7 @@ type leader struct {
 // Answer pauses the partitions of a query, and answers for those that another replica can now take over.
 func (l *Leaders) Answer(ctx context.Context, q handover.Query) (answers []handover.Answer) {
 	if q.Resume {
-		l.resume(q)
+		l.resume(ctx, q)
 		return nil
 	}
 	received := time.Now()
@@ -196,19 +198,23 @@ func (l *Leaders) takeAnswered(id handover.QueryID) []*leader {
 }
 
 // resume ends the pauses that the controller takes back. Those of other queries go on.
-func (l *Leaders) resume(q handover.Query) {
-	takenBack := map[cluster.TopicPartition]bool{}
+func (l *Leaders) resume(ctx context.Context, q handover.Query) {
+	epochs := map[cluster.TopicPartition]cluster.PartitionEpoch{}
 	for _, asked := range q.Questions {
-		takenBack[asked.Partition] = true
+		epochs[asked.Partition] = asked.PartitionEpoch
 	}
 	l.mu.Lock()
 	answered := l.answered[q.ID]
 	l.mu.Unlock()
-	for _, e := range answered {
-		if takenBack[e.Partition] {
+	ctx, cancel := context.WithTimeout(ctx, handover.ValidFor)
+	defer cancel()
+	poll(ctx, answered, func(e *leader) bool {
+		epoch, takenBack := epochs[e.Partition]
+		if takenBack && e.replica.PartitionEpoch() >= epoch {
 			e.pause.End()
 		}
-	}
+		return !takenBack || chans.Closed(e.pause.Done())
+	})
 }
 
 // resumeUnlessMoved ends the pauses that no election has followed, once the controller no longer acts on the answer.

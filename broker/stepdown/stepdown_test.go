@@ -87,6 +87,11 @@ func (r *replica) Progress(cluster.LeaderEpoch) handover.Progress {
 
 func (r *replica) NoteHandover(_ cluster.LeaderEpoch, end cluster.Offset) { r.handedOver = end }
 
+// PartitionEpoch rises each millisecond.
+func (r *replica) PartitionEpoch() cluster.PartitionEpoch {
+	return cluster.PartitionEpoch(time.Since(r.began) / ms)
+}
+
 // broker is broker 1. Its image names leader as that of all partitions.
 type broker struct {
 	*Leaders
@@ -234,9 +239,9 @@ func TestTheControllerCanTakeAQuestionBack(t *testing.T) {
 		b.ask(false, 0, 1)
 		earlier := first.pause
 		b.ask(true, 0)
-		questions := []handover.Question{{Partition: cluster.TopicPartition{Topic: topic}}}
+		questions := []handover.Question{{Partition: cluster.TopicPartition{Topic: topic}, PartitionEpoch: 1003}}
 		b.Answer(t.Context(), handover.Query{ID: handover.QueryID{Number: 1}, Questions: questions, Resume: true})
-		require.Zero(t, earlier.lasted())
+		require.Equal(t, 3*ms, earlier.lasted(), "until the replica has the new ISR")
 		require.False(t, chans.Closed(first.pause.done), "the pause of a later query")
 		require.False(t, chans.Closed(second.pause.done))
 		time.Sleep(handover.PauseMax)

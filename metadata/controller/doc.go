@@ -68,6 +68,7 @@
 //     producer ids and schema ids have jumped (forced_quorum.go).
 //   - N19 A working leader is replaced only after it has paused with its records on the whole ISR and on its successor.
 //     Only a stop, a reassignment or a cancellation insists in the end. The replacement of a failed leader never waits.
+//     A leader also pauses before a follower's stop takes its partition below min ISR.
 //
 // Errors: *request.Error with one of that package's sentinels; ErrUnfinished.
 package controller

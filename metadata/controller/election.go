@@ -12,15 +12,24 @@ import (
 func (d *partitionDraft) applyElectionRules() {
 	cancelling := d.pursueWishes(false, d.tryOriginal)
 	stays := d.staysDuringShutdown()
-	d.ISR = filter(d.ISR, func(id cluster.BrokerID) bool { return d.isReplicaAvailable(id) || (stays && id == d.Leader) })
+	remaining := filter(
+		d.ISR,
+		func(id cluster.BrokerID) bool { return d.isReplicaAvailable(id) || (stays && id == d.Leader) },
+	)
+	kept := d.keptStoppingFollowers(remaining)
+	d.ISR = filter(
+		d.ISR,
+		func(id cluster.BrokerID) bool { return slices.Contains(remaining, id) || slices.Contains(kept, id) },
+	)
 	if d.topic.Hold == cluster.HoldOffline {
 		d.Leader = cluster.NoBroker
 	} else {
 		if !slices.Contains(d.ISR, d.Leader) {
 			d.elect()
 		}
-		// A leader that is about to stop would count as an in-sync replica of the target.
-		if stopping := stays && len(d.handover.successors) > 0; !cancelling && !stopping {
+		// A broker that is about to stop would count as an in-sync replica of the target.
+		stopping := len(kept) > 0 || (stays && len(d.handover.successors) > 0)
+		if !cancelling && !stopping {
 			d.completeReassignment()
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/event"
 	"strandline/metadata/handover"
+	"strandline/metadata/image"
 )
 
 const (
@@ -68,8 +69,14 @@ func (d *partitionDraft) leaderCanPause() bool {
 	if d.topic.Hold == cluster.HoldOffline || d.topic.AttachMode().ReadOnly() { // such a topic takes no writes
 		return false
 	}
+	_, answers := b.Features[handover.Feature]
+	return answers && c.works(b)
+}
+
+// works reports whether an unfenced broker is neither unhealthy nor sidelined.
+func (c *Controller) works(b *image.Broker) bool {
 	s := c.sessions[b.ID]
-	if _, answers := b.Features[handover.Feature]; !answers || s == nil {
+	if s == nil {
 		return false
 	}
 	sidelined := b.ShuttingDown && s.heard && !s.stopping
@@ -109,6 +116,27 @@ func (d *partitionDraft) stopSuccessors(fit func(cluster.BrokerID) bool) []clust
 		return successors
 	}
 	return filter(d.eligibleLeaderReplicas(), fit)
+}
+
+// keptStoppingFollowers returns the stopping followers that stay in the ISR for now, besides the remaining members.
+// Below min ISR, the writes that wait for acks=all fail although they are stored. So the leader pauses first, as it
+// does for a successor. That matters most when all brokers stop at once.
+func (d *partitionDraft) keptStoppingFollowers(remaining []cluster.BrokerID) (stopping []cluster.BrokerID) {
+	c, need := d.set.c, d.minISR(d.Replication())
+	if len(remaining) >= need || d.Leader != d.old.Leader || !slices.Contains(remaining, d.Leader) {
+		return nil
+	}
+	var insistAt time.Time
+	for _, id := range without(d.ISR, remaining) {
+		if d.shuttingDown(id) && c.works(d.set.brokers[id]) {
+			stopping = append(stopping, id)
+			insistAt = earliest(insistAt, c.stopBegan(id).Add(stopPatience))
+		}
+	}
+	if len(remaining)+len(stopping) < need || d.mayHandOver(stopping, insistAt) {
+		return nil
+	}
+	return stopping
 }
 
 // stopBegan returns when this controller learnt that a broker is in controlled shutdown.
@@ -176,10 +204,10 @@ func (c *changeSet) logInsistedHandovers() {
 	}
 }
 
-// isHandingOver reports whether a broker still leads a partition that waits for a handover.
+// isHandingOver reports whether a partition still needs a stopping broker for a handover.
 func (c *Controller) isHandingOver(id cluster.BrokerID) bool {
 	for _, h := range c.handovers.byPartition {
-		if h.leader == id {
+		if h.leader == id || slices.Contains(h.successors, id) {
 			return true
 		}
 	}

@@ -239,7 +239,7 @@ func (c *Controller) OnPaused(q handover.Query, answers []handover.Answer, now t
 	return c.takeOutput(nil)
 }
 
-// resumeNeedlessPauses takes back the questions whose change was given up while the leader paused.
+// resumeNeedlessPauses takes back the questions whose leader stays: its change was given up, or concerned only the ISR.
 func (c *Controller) resumeNeedlessPauses(q handover.Query, answers []handover.Answer) {
 	resume := handover.Query{ID: q.ID, Broker: q.Broker, Resume: true, SentAt: c.now}
 	for _, a := range answers {
@@ -247,7 +247,10 @@ func (c *Controller) resumeNeedlessPauses(q handover.Query, answers []handover.A
 			a.Partition,
 		); ok && p.Leader == q.Broker &&
 			c.handovers.byPartition[a.Partition] == nil {
-			resume.Questions = append(resume.Questions, handover.Question{Partition: a.Partition})
+			resume.Questions = append(
+				resume.Questions,
+				handover.Question{Partition: a.Partition, PartitionEpoch: p.PartitionEpoch},
+			)
 		}
 	}
 	if len(resume.Questions) > 0 {

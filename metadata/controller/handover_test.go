@@ -205,7 +205,7 @@ func TestALeaderThatHasPausedInVainIsToldToResume(t *testing.T) {
 	resume := f.answer(nil)
 	require.True(t, resume.Resume)
 	require.Equal(t, asked.ID, resume.ID)
-	require.Equal(t, []handover.Question{{Partition: f.tp()}}, resume.Questions)
+	require.Equal(t, []handover.Question{{Partition: f.tp(), PartitionEpoch: f.part().PartitionEpoch}}, resume.Questions)
 	require.Empty(t, f.pauses)
 
 	f.begin(election(request.ElectPreferred))
@@ -266,6 +266,44 @@ func TestAStopWaitsForItsHandovers(t *testing.T) {
 	f.has("leader=2; isr=[2 3]")
 	require.True(t, f.stop(1))
 	require.False(t, f.insisted())
+}
+
+func TestTheLeaderPausesBeforeAStopTakesItsPartitionBelowMinISR(t *testing.T) {
+	for name, end := range map[string]func(f *pausingFleet){
+		"answer": func(f *pausingFleet) {
+			f.answer(drained(2))
+			resume := f.answer(nil)
+			require.True(f.t, resume.Resume)
+			require.Equal(f.t, f.part().PartitionEpoch, resume.Questions[0].PartitionEpoch)
+		},
+		"no answer":         func(f *pausingFleet) { f.tickFor(stopPatience+insistingWait, 1) },
+		"the follower dies": func(f *pausingFleet) { f.fence(2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newPausingFleet(t, 3)
+			f.on(1, 2, 3)
+			require.True(t, f.stop(3), "the partition can spare one follower")
+			require.Empty(t, f.pauses)
+			require.False(t, f.stop(2))
+			f.has("leader=1; isr=[1 2]")
+			end(f)
+			f.has("leader=1; isr=[1]; elr=[2]")
+			require.True(t, f.stop(2))
+		})
+	}
+}
+
+func TestAllBrokersCanStopAtOnce(t *testing.T) {
+	f := newPausingFleet(t, 3)
+	f.on(1, 2, 3)
+	require.False(t, f.stop(1))
+	require.True(t, f.stop(2))
+	require.False(t, f.stop(3))
+	f.has("leader=1; isr=[1 3]")
+	f.answer(drained(2, 3))
+	f.has("leader=1; isr=[1]")
+	require.True(t, f.stop(1))
+	require.True(t, f.stop(3))
 }
 
 func TestAStopInsistsOnTheFollowerWithTheMostRecords(t *testing.T) {

@@ -40,12 +40,15 @@ type QueryID struct {
 	Number uint64
 }
 
-// Question names a leadership that is to end.
+// Question names a leader that is to pause.
 type Question struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch
-	// Successors are the replicas among which the controller will choose. They need not be in the ISR.
+	// Successors are the replicas among which the controller will choose. They need not be in the ISR. If the
+	// leader stays, they are the followers that are about to leave the ISR.
 	Successors []cluster.BrokerID
+	// PartitionEpoch is set only for Resume. The replica resumes once it has applied that state.
+	PartitionEpoch cluster.PartitionEpoch
 }
 
 // Answer says that a partition takes no appends until it has another leader, the question is taken back, or at least

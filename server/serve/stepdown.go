@@ -34,3 +34,5 @@ func (r pausableReplica) Pause(epoch cluster.LeaderEpoch) stepdown.Pause {
 	}
 	return nil
 }
+
+func (r pausableReplica) PartitionEpoch() cluster.PartitionEpoch { return r.Role().PartitionEpoch }
