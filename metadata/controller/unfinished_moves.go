@@ -2,6 +2,8 @@ package controller
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"strandline/internal/cluster"
 	"strandline/metadata/request"
@@ -39,9 +41,13 @@ func (d *partitionDraft) checkCancellationKeepsMinISR() error {
 	if d.Leader == cluster.NoBroker || len(d.ISR) < need || left >= need {
 		return nil
 	}
+	inSync := make([]string, len(d.ISR))
+	for n, id := range d.ISR {
+		inSync[n] = strconv.Itoa(int(id))
+	}
 	return request.Refuse(request.ErrInvalidAssignment, "Cancelling the reassignment of %s-%d would take it below its "+
-		"min ISR of %d. Wait until its original replicas are in sync, or reassign it to the in-sync brokers %v.",
-		d.topic.Name, d.number, need, d.ISR)
+		"min ISR of %d. Wait until its original replicas are in sync, or reassign it to the in-sync brokers %s.",
+		d.topic.Name, d.number, need, strings.Join(inSync, ","))
 }
 
 func (d *partitionDraft) canLeadWithItsDisk(id cluster.BrokerID) bool {

@@ -113,7 +113,7 @@ func TestCancellationKeepsAPartitionWritable(t *testing.T) {
 				f.fence(2, 3)
 				err := f.ask(move())
 				require.ErrorIs(t, err, request.ErrInvalidAssignment)
-				require.ErrorContains(t, err, "reassign it to the in-sync brokers [1 4]")
+				require.ErrorContains(t, err, "reassign it to the in-sync brokers 1,4")
 				f.has("isr=[1 4]; adding=[4 5]")
 				remedy(f)
 			})
