@@ -48,6 +48,8 @@ type Config struct {
 	DiskFull func() bool
 	// DiskLow says that free space is so close to the reserve that mirrors must pause. Nil: never.
 	DiskLow func() bool
+	// Stopping says that this broker is in an orderly stop. Nil: never.
+	Stopping func() bool
 	// Withheld returns a hold while the leader must neither append, raise the log start offset, nor let a reader
 	// skip offsets that the catalog lacks. It must not block, and may be nil.
 	Withheld func(cluster.TopicPartition) *hold.Hold

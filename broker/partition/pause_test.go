@@ -77,6 +77,27 @@ func TestAPausedWriteIsNotStoredIfTheISRHasBecomeTooSmall(t *testing.T) {
 	})
 }
 
+func TestAStoppingLeaderTakesNoWriteThatOnlyItWouldHave(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+		stopping := true
+		a.cfg.Stopping = func() bool { return stopping }
+		write := func() error {
+			c.tell(a)
+			_, _, err := a.Append(AppendRequest{Records: c.batch(1), RequiredAcks: 1})
+			return err
+		}
+		c.state.MinISR = 2
+		require.NoError(t, write(), "a follower can take over")
+		c.setISR(0)
+		require.NoError(t, write(), "no other replica can be elected")
+		c.state.ELR = []cluster.BrokerID{1}
+		c.setISR(0)
+		require.ErrorIs(t, write(), ErrNotEnoughReplicas)
+		stopping = false
+		require.NoError(t, write())
+	})
+}
+
 func TestAPauseEndsWithTheLeadership(t *testing.T) {
 	for want, end := range map[error]func(c *trio, a *member){
 		ErrNotLeader: func(c *trio, _ *member) {

@@ -122,9 +122,15 @@ func (rep *replica) checkAppendAllowed(req AppendRequest, r *role, settings *con
 	return nil
 }
 
-// checkMinISR refuses a write with acks=all below min ISR.
+// checkMinISR refuses a write with acks=all below min ISR. A stopping broker that is alone in the ISR refuses acks=1
+// too: an eligible leader replica that starts first would be elected without that write.
 func (rep *replica) checkMinISR(acks int16, r *role, settings *config.Topic) error {
-	if need := r.minISR(settings); acks < 0 && len(r.ISR) < need {
+	need := r.minISR(settings)
+	if len(r.ISR) >= need {
+		return nil
+	}
+	mayBeLost := len(r.ISR) == 1 && len(r.ELR) > 0 && rep.cfg.Stopping != nil && rep.cfg.Stopping()
+	if acks < 0 || (acks == 1 && mayBeLost) {
 		return fmt.Errorf("%s: %w: %d in sync, %d needed", rep.name, ErrNotEnoughReplicas, len(r.ISR), need)
 	}
 	return nil

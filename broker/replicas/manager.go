@@ -189,7 +189,9 @@ type Manager struct {
 
 	// dirReportDue is true if the replicas' log directories may need to be reported to the controller.
 	dirReportDue atomic.Bool
-	assignNow    chan struct{} // cap 1
+
+	stopping  atomic.Bool   // see BeginShutdown
+	assignNow chan struct{} // cap 1
 
 	// replicated is closed once a hosted partition has a second replica.
 	replicated     chan struct{}
@@ -369,6 +371,9 @@ func (m *Manager) All() iter.Seq[*partition.Partition] {
 		}
 	}
 }
+
+// BeginShutdown tells the replicas that an orderly stop has begun; see partition.Config.Stopping.
+func (m *Manager) BeginShutdown() { m.stopping.Store(true) }
 
 // AppliedIndex is the index of the image whose changes are all applied here.
 func (m *Manager) AppliedIndex() uint64 { return m.applied.Load() }

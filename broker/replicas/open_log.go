@@ -88,6 +88,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o openOptions) *r
 			EarlySyncSlots: func() chan struct{} { return home.Load().earlySlots },
 			DiskFull:       func() bool { return m.Space.diskFull(home.Load()) },
 			DiskLow:        func() bool { return m.Space.diskLowNow(home.Load()) },
+			Stopping:       m.stopping.Load,
 			Withheld:       m.cfg.Withheld,
 			ClockBehind:    m.cfg.ClockBehind,
 			Expiry:         m.cfg.Expiry,

@@ -82,6 +82,7 @@ func (n *Node) register(ctx context.Context) error {
 		switch {
 		case !b.ControlledShutdown, n.lifecycle.Err() != nil:
 		case n.meta.Image().Clustered():
+			n.replicas.BeginShutdown()
 			n.replication.BeginShutdown()
 			n.flushPendingBucketWrites(ctx)
 			lifecycle.HandOver(ctx, n.handoverConfig(), &n.writeGate, n.lifecycle)
