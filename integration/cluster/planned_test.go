@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -63,6 +64,27 @@ func TestPlannedMovesAreExact(t *testing.T) {
 	queue.check()
 	original.stop()
 	kit.AwaitMirrored(t, source.Client(), p.Client(), "copied", mirrorcheck.Options{})
+}
+
+// TestStoppingAllBrokersAtOnceIsExact does what `docker compose restart` does. No leader finds a successor.
+func TestStoppingAllBrokersAtOnceIsExact(t *testing.T) {
+	t.Parallel()
+	m := &maintained{Cluster: kit.StartCluster(t, 3, nil), t: t}
+	m.CreateTopic("plain", 1, 3)
+	for round := range 3 {
+		m.AwaitInSync("plain")
+		producers := []producerKind{{topic: "plain", leaderAck: true}, {topic: "plain"}}
+		m.underWrites(fmt.Sprint("restart ", round+1), producers, func() {
+			for _, s := range m.Nodes {
+				s.Signal(syscall.SIGTERM)
+			}
+			for _, s := range m.Nodes {
+				require.Zero(t, s.Wait(kit.ClusterTimeout))
+				m.pastLogs += s.Log()
+			}
+			m.Start()
+		})
+	}
 }
 
 // plannedMoves is four brokers in three zones. Its moves apply to all partitions, which have three replicas each.

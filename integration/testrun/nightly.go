@@ -176,7 +176,7 @@ var nightlyTests = table{
 		"TestKafkaToolsMoveReplicasAndLeaders",
 		// Six processes under load. The gate has the simulation's TestPlannedOperations, and
 		// TestPlannedMovesBesideRelease014.
-		"TestPlannedMovesAreExact",
+		"TestPlannedMovesAreExact", "TestStoppingAllBrokersAtOnceIsExact",
 	},
 	"integration/transactions": {
 		// The gate has TestPipelineThroughKills, and the same libraries in TestClientsOnALoneBroker.
