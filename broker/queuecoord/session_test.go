@@ -86,7 +86,7 @@ func TestDenialsTakeTurns(t *testing.T) {
 		require.True(k, s.TakeDenialTurn())
 		time.Sleep(denialInterval - 1)
 		require.False(k, s.TakeDenialTurn())
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		require.True(k, s.TakeDenialTurn())
 	})
 }

@@ -47,7 +47,7 @@ var coordinatorRows = map[string]func(t *testing.T){
 		n := with(t, "transaction.state.log.replication.factor=2")
 		n.eventually("it is said that the topic cannot be created", func() bool {
 			require.Equal(t, kerr.CoordinatorNotAvailable.Code, n.findTxnCoordinator())
-			return strings.Contains(n.Log(), "topic not created")
+			return strings.Contains(n.Log(), "key=transaction.state.log.replication.factor")
 		})
 	},
 	"transaction.state.log.min.isr": func(t *testing.T) {

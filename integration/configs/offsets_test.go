@@ -25,7 +25,7 @@ var offsetsRows = map[string]func(t *testing.T){
 		n := with(t, "offsets.topic.replication.factor=2")
 		n.eventually("it is said that the topic cannot be created", func() bool {
 			require.ErrorIs(t, n.findCoordinator("g"), kerr.CoordinatorNotAvailable)
-			return strings.Contains(n.Log(), "topic not created")
+			return strings.Contains(n.Log(), "key=offsets.topic.replication.factor")
 		})
 		grouped(t, "offsets.topic.replication.factor=1")
 		grouped(t) // as many as there are brokers

@@ -651,7 +651,7 @@ func TestNoCoordinator(t *testing.T) {
 		s.fails(1, "", append(args, "--timeout", "1s"), "COORDINATOR_NOT_AVAILABLE", "the coordinator of group g",
 			"broker's log")
 	}
-	require.Equal(t, 1, strings.Count(server.Log(), "topic not created"), "it is said once a minute")
+	require.Equal(t, 1, strings.Count(server.Log(), "key=offsets.topic.replication.factor"), "it is said once a minute")
 }
 
 // TestMetricsOfGroups reads the lag of each partition and the states of groups from
