@@ -59,7 +59,11 @@ func (h *Handler) createPartitions(
 	if len(asked) == 0 {
 		return resp
 	}
-	grow := request.CreatePartitions{Topics: asked, ValidateOnly: req.ValidateOnly, Force: c.guardsInternalTopics()}
+	grow := request.CreatePartitions{
+		Topics:            asked,
+		ValidateOnly:      req.ValidateOnly,
+		GuardCoordinators: !c.guardsInternalTopics(),
+	}
 	for i, err := range h.submitItemsToController(ctx, grow, len(asked)) {
 		o := outcomeOf(err)
 		quota.refundIfRefused(asked[i], o.code)

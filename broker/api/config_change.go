@@ -112,8 +112,12 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
 	before := h.imageBeforeLifting(ctx, asked)
-	done, _ := h.submitItemsWithRequestError(ctx,
-		request.AlterConfigs{Resources: asked, ValidateOnly: validateOnly, Force: from.guardsInternalTopics()}, len(asked))
+	alter := request.AlterConfigs{
+		Resources:         asked,
+		ValidateOnly:      validateOnly,
+		GuardCoordinators: !from.guardsInternalTopics(),
+	}
+	done, _ := h.submitItemsWithRequestError(ctx, alter, len(asked))
 	for i, err := range done.Errs {
 		o := outcomeOf(err)
 		if o.code == codeUnknownTopicOrPartition {

@@ -179,7 +179,7 @@ func (c *Controller) alterTopic(a request.AlterConfig, batch *configBatch) ([]co
 		return nil, err
 	}
 	records, err := c.topicConfigRecords(t, after, diff, a)
-	if err == nil && !batch.force {
+	if err == nil && batch.guardCoordinators {
 		err = checkCoordinatorsStayCompacted(t.Name, after, diff)
 	}
 	if err != nil {

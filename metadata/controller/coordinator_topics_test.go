@@ -18,14 +18,14 @@ func forEachCoordinatorTopic(t *testing.T, run func(t *testing.T, f *fleet, name
 func TestCoordinatorTopicsGetPartitionsOnlyByForce(t *testing.T) {
 	forEachCoordinatorTopic(t, func(t *testing.T, f *fleet, name string) {
 		f.must(creation(name, 2, 1))
-		grow := request.CreatePartitions{Topics: []request.MorePartitions{{Name: name, Total: 2}}}
+		grow := request.CreatePartitions{Topics: []request.MorePartitions{{Name: name, Total: 2}}, GuardCoordinators: true}
 		require.ErrorIs(t, f.ask(grow), request.ErrInvalidPartitions, "as for any topic")
 		grow.Topics[0].Total = 3
 		for _, grow.ValidateOnly = range []bool{true, false} {
 			require.ErrorIs(t, f.ask(grow), request.ErrInvalidRequest)
 		}
 		require.Len(t, f.topic(name).Partitions, 2)
-		grow.Force = true
+		grow.GuardCoordinators = false // as from the CLI, or from any client through a broker of release 0.14
 		f.must(grow)
 		require.Len(t, f.topic(name).Partitions, 3)
 	})
@@ -36,7 +36,8 @@ func TestCoordinatorTopicsStayCompacted(t *testing.T) {
 		f.must(creation(name, 1, 1))
 		alter := func(replace bool, ops ...request.ConfigOp) request.AlterConfigs {
 			return request.AlterConfigs{
-				Resources: []request.AlterConfig{{Kind: request.TopicResource, Name: name, Ops: ops, Replace: replace}},
+				Resources:         []request.AlterConfig{{Kind: request.TopicResource, Name: name, Ops: ops, Replace: replace}},
+				GuardCoordinators: true,
 			}
 		}
 		policy := func(op request.ConfigOpKind, value string) request.ConfigOp {
@@ -62,7 +63,7 @@ func TestCoordinatorTopicsStayCompacted(t *testing.T) {
 		f.must(alter(false, other))
 
 		forced := alter(false, deletes)
-		forced.Force = true
+		forced.GuardCoordinators = false
 		f.must(forced)
 		f.must(alter(false, deletes)) // it changes nothing
 		f.must(alter(false, request.ConfigOp{Key: "retention.ms", Value: "-1"}))
@@ -76,7 +77,6 @@ func TestNoBrokerDefaultEndsTheCoordinatorsCompaction(t *testing.T) {
 			f.must(creation(name, 1, 1))
 			f.must(request.AlterConfigs{
 				Resources: []request.AlterConfig{edit(request.TopicResource, name, cleanupPolicyKey)},
-				Force:     true,
 			})
 			require.NoError(t, f.alter(editBroker(broker, "log.retention.ms=9000"))[0], "the policy stays as it is")
 			require.NoError(t, f.alter(editBroker(broker, "log.cleanup.policy=compact"))[0], "a repair")

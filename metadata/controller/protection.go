@@ -19,18 +19,18 @@ const namedProtectedTopicsMax = 10
 // each resource on top of them, because two changes together can discard records that neither does alone (N14).
 type configBatch struct {
 	// onlyProtection says that the request changes no key but deletion.protection.
-	onlyProtection bool
-	restore, force bool // see request.AlterConfigs
-	topics         map[cluster.TopicID]map[string]string
-	brokers        map[cluster.BrokerID]map[string]string
+	onlyProtection             bool
+	restore, guardCoordinators bool // see request.AlterConfigs
+	topics                     map[cluster.TopicID]map[string]string
+	brokers                    map[cluster.BrokerID]map[string]string
 }
 
 func (c *Controller) newConfigBatch(r request.AlterConfigs) *configBatch {
 	return &configBatch{
-		onlyProtection: !slices.ContainsFunc(r.Resources, c.changesMoreThanProtection),
-		restore:        r.Restore,
-		force:          r.Force,
-		topics:         map[cluster.TopicID]map[string]string{}, brokers: map[cluster.BrokerID]map[string]string{},
+		onlyProtection:    !slices.ContainsFunc(r.Resources, c.changesMoreThanProtection),
+		restore:           r.Restore,
+		guardCoordinators: r.GuardCoordinators,
+		topics:            map[cluster.TopicID]map[string]string{}, brokers: map[cluster.BrokerID]map[string]string{},
 	}
 }
 

@@ -321,7 +321,7 @@ func (c *Controller) createPartitions(r request.CreatePartitions) (request.Resul
 		case total > maxNewPartitionsPerRequest:
 			result.Errs[n] = request.Refuse(request.ErrPolicyViolation,
 				"Excessively large number of additional partitions per request.")
-		case exists && holdsCoordinatorState(t.Name) && int(mp.Total) > len(t.Partitions) && !r.Force:
+		case exists && holdsCoordinatorState(t.Name) && int(mp.Total) > len(t.Partitions) && r.GuardCoordinators:
 			result.Errs[n] = coordinatorPartitionsError(t.Name)
 		default:
 			rs, err := c.addPartitions(mp, load)

@@ -173,8 +173,9 @@ type StoredConfigs struct{ Before, After map[string]string }
 type CreatePartitions struct {
 	Topics       []MorePartitions
 	ValidateOnly bool
-	// Force allows more partitions for the topics of groups and transactions, although they then lose their state.
-	Force bool
+	// GuardCoordinators refuses more partitions for the topics of groups and transactions, which would lose their state.
+	// The broker asks for it, because one of release 0.14 cannot say that a request is forced.
+	GuardCoordinators bool
 }
 
 // MorePartitions is the new partition count of one topic.
@@ -242,8 +243,8 @@ type AlterConfigs struct {
 	// Restore says that a recovery brings back saved configs. It may protect a topic even if the brokers' retention
 	// defaults differ, because a refusal would leave the topic unprotected.
 	Restore bool
-	// Force allows any cleanup.policy for the topics of groups and transactions.
-	Force bool
+	// GuardCoordinators refuses to end the compaction of the topics of groups and transactions; see CreatePartitions.
+	GuardCoordinators bool
 }
 
 // ChangeISR proposes a new ISR for a partition. The answer is a
