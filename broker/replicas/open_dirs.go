@@ -179,12 +179,21 @@ func dedupeFolders(found []folder) (kept, former []folder, err error) {
 		default:
 			return nil, nil, &logdir.Error{
 				Dir:    f.dir.Path,
-				Reason: fmt.Sprintf("%s is here and in %s", f.Key, other.dir.Path),
-				Remedy: "move the older of the two folders away",
+				Reason: fmt.Sprintf("%s and %s hold the same replica", other.Path(), f.Path()),
+				Remedy: duplicateFolderRemedy(f, other),
 			}
 		}
 	}
 	return kept, former, nil
+}
+
+// duplicateFolderRemedy says which of two folders of a replica must go. Their times cannot tell if the names differ: a
+// copy is the newer folder, but only the one with the topic's name is served.
+func duplicateFolderRemedy(a, b folder) string {
+	if a.Key != b.Key {
+		return "move the one that is not named after its topic out of log.dirs"
+	}
+	return "move the older of the two folders away"
 }
 
 const folderGoneMessage = "the folder of a partition is gone, with its local records; it is made anew"
