@@ -34,3 +34,11 @@ func TestOnlyAnEarlierAndLowerOffsetYieldsToASavedOne(t *testing.T) {
 		require.Equal(t, c.yields, o.YieldsTo(600, save, cuts), name)
 	}
 }
+
+func TestAnOffsetThatTheRecoveryWillCutYields(t *testing.T) {
+	save := SavePoint{AtMs: 50, NextEpoch: 5, AboveCut: true}
+	o := CommittedOffset{Offset: 600, CommitTime: time.UnixMilli(10), NextEpoch: 5}
+	require.True(t, o.YieldsTo(600, save, nil))
+	o.CommitTime = time.UnixMilli(51)
+	require.False(t, o.YieldsTo(600, save, nil), "a commit after the save goes back to the cut")
+}

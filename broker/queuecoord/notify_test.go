@@ -10,6 +10,7 @@ import (
 	"strandline/broker/group"
 	"strandline/broker/queue"
 	"strandline/internal/cluster"
+	"strandline/metadata/image"
 )
 
 var deleted, resetTo1 = group.Queue{}, group.Queue{StateEpoch: 2, Start: 1}
@@ -70,6 +71,21 @@ func TestANewLeaderCutsAQueueWithoutMembers(t *testing.T) {
 		k.locked(func() { k.outage = nil })
 		k.is(1, k.settled().Start)
 		require.Empty(k, k.q.Snapshot(""), "an idle queue leaves the memory")
+	})
+}
+
+// V6.
+func TestAQueueGoesBackToTheCutOfARecovery(t *testing.T) {
+	bubble(t, func(k *kit) {
+		k.write("a", "b", "c")
+		k.locked(func() { k.stored.Start = 3 })
+		tp := k.jobs.TopicPartition()
+		k.apply(image.CutsRecords(map[cluster.TopicPartition]cluster.Cuts{tp: {{Epoch: 1, Offset: 1}}})...)
+		k.elect()
+		k.is(1, k.settled().Start)
+
+		k.refresh(group.Queue{StateEpoch: 9, Start: 2, SavedEpoch: 1}) // a reset after the cut stays
+		k.is("2-2#1", k.fetch(k.session("m")))
 	})
 }
 

@@ -214,6 +214,8 @@ func (lq *leaderQueue) load() error {
 	if err != nil {
 		return err
 	}
+	// The log's epochs do not show the cut of a recovery, because the store's records may have the same epochs.
+	end, _ = lq.q.cfg.Watch.Image().Cuts(partitionOf(lq.key)).Limit(end, written+1)
 	lq.installLoadedQueue(stored, keep, end)
 	return nil
 }

@@ -60,6 +60,37 @@ func TestRestoredDisksGetTheStoresGroupOffsets(t *testing.T) {
 	}
 }
 
+func TestNoGroupSkipsTheRecordsThatReplaceWritesAfterARestore(t *testing.T) {
+	t.Parallel()
+	dir, store := folderStore(t)
+	s := startSite(t, 1, store)
+	s.create("t", 1)
+	s.fill("t", 1, 2, "early")
+	s.commit("known", "t", 0, 1)
+	s.flush("t")
+	restore := s.snapshotDisks()
+	s.fill("t", 1, 4, "late")
+	s.commit("known", "t", 0, 3)
+	s.flush("t")
+	want := s.records("t")
+	restore()
+	repair := garbleOwner(t, dir)
+	s.Start()
+	s.fill("t", 1, 3, "since")
+	s.commit("known", "t", 0, 5)
+	s.commit("new", "t", 0, 5)
+	repair()
+	s.awaitCheck("strandline tier recover --execute")
+
+	require.Regexp(t, "warning: the recovery may drop acknowledged .*: t-0 at offsets 2 to 4", s.run("tier", "recover"))
+	require.Equal(t, 3, strings.Count(s.run("consume", "t", "--offset", "2", "--exit-at-end"), "since"))
+	s.run("tier", "recover", "--execute")
+	s.run("tier", "resume")
+	require.Equal(t, want, s.records("t"))
+	require.Regexp(t, "^2 ", s.offsets("known")["t-0"])
+	require.Regexp(t, "^2 ", s.offsets("new")["t-0"])
+}
+
 func TestAnUndoNamesTheGroupsThatReadALostTail(t *testing.T) {
 	t.Parallel()
 	_, store := folderStore(t)

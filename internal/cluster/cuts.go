@@ -6,6 +6,7 @@ import "slices"
 const cutsMax = 8
 
 // Cut is an election of a leader that may lack committed records. A lone broker's start after an unclean stop is one.
+// So is a recovery that replaces records with those of the object store.
 type Cut struct {
 	Epoch LeaderEpoch // the leader epoch that the election began
 	// Offset is where the records of earlier epochs end. It is NoOffset until a leader has reported it.

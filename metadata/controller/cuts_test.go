@@ -93,3 +93,17 @@ func TestASoleReplicaThatLostFilesDuringACleanStopIsCut(t *testing.T) {
 		require.Equal(t, level, f.img.Level())
 	}
 }
+
+func TestARecoveryCutsAPartitionAtItsRaisedEpoch(t *testing.T) {
+	f := fleetWithCuts(t, 1).on(1)
+	raise := request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{f.tp(): 1000}}
+	f.must(raise)
+	require.Empty(t, f.img.Cuts(f.tp()))
+
+	raise.LeaderEpochs[f.tp()] = 2000
+	raise.Cuts = map[cluster.TopicPartition]cluster.Offset{f.tp(): 300}
+	for range 2 {
+		f.must(raise)
+		require.Equal(t, cluster.Cuts{{Epoch: 2000, Offset: 300}}, f.img.Cuts(f.tp()))
+	}
+}

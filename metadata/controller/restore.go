@@ -61,14 +61,22 @@ func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 
 func (c *Controller) raiseLeaderEpochsAndProducerID(r request.RaiseCounters) error {
 	pack := recordPacker{limits: c.limits}
+	cuts := map[cluster.TopicPartition]cluster.Cuts{}
 	for t := range c.img.Topics() {
 		for n, p := range t.Partitions {
-			if epoch := r.LeaderEpochs[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]; epoch > p.LeaderEpoch {
-				pack.add(t.ID, leaderEpochChange(int32(n), p, epoch))
+			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
+			epoch := r.LeaderEpochs[tp]
+			if epoch <= p.LeaderEpoch {
+				continue
+			}
+			pack.add(t.ID, leaderEpochChange(int32(n), p, epoch))
+			if offset, cut := r.Cuts[tp]; cut && c.img.RecordsCuts() {
+				cuts[tp] = c.img.Cuts(tp).WithElection(epoch).WithOffset(cluster.Cut{Epoch: epoch, Offset: offset})
 			}
 		}
 	}
-	records := pack.records()
+	// The records may take several commands, and a repeated request skips the raised epochs. So the cuts come first.
+	records := append(image.CutsRecords(cuts), pack.records()...)
 	if r.NextProducerID > c.img.NextProducerID() && r.NextProducerID < producerIDLimit {
 		records = append(records, command.ProducerIDsAllocated{Next: r.NextProducerID})
 	}

@@ -79,6 +79,9 @@ type NoteSchemaID struct{ ID int }
 type RaiseCounters struct {
 	LeaderEpochs   map[cluster.TopicPartition]cluster.LeaderEpoch
 	NextProducerID cluster.ProducerID
+	// Cuts has the offsets from which a recovery may replace the records of partitions. Each is recorded as a cut,
+	// with the partition's raised leader epoch. A controller of release 0.14 ignores it.
+	Cuts map[cluster.TopicPartition]cluster.Offset
 }
 
 // RestoreSegments adds objects found in the store to the catalog as live segments, in order, starting at the remote end

@@ -58,6 +58,7 @@ func (s *scanner) scan(r Request) (p *planner, _ scanCost) {
 		Metadata:     s,
 		ReplicaLimit: func() int { return 0 },
 		Now:          time.Now,
+		LogTail:      func(context.Context, cluster.TopicPartition) (LogTail, error) { return LogTail{}, nil },
 		CatchUp: func(context.Context) error {
 			s.catchUp()
 			return nil

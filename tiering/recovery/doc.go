@@ -42,6 +42,8 @@
 //   - V9 The first recovery after a restore or a force raises groups to their saved offsets, at most to the store's
 //     end. It leaves alone a partition that will keep a record from after the save, and an offset that was committed
 //     after the save. `tier resume` is refused while it would raise any.
+//   - V10 If a log may have other records than the store's later ones, the plan says so, and the recovery cuts the
+//     partition at its earlier remote end. The cut precedes the restored segments, which move that end.
 //
 // Goroutines: each run of a Service, ReadPastTopic and ReadHistories have a bounded number that end with them.
 //

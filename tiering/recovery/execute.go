@@ -101,6 +101,7 @@ func (s *Service) plan(ctx context.Context, j *job, owner location.Owner, final 
 	if err != nil {
 		return nil, err
 	}
+	s.readDisputedTails(ctx, j, v)
 	if err := s.readOwnOffsets(ctx, j, v); err != nil {
 		return nil, err
 	}

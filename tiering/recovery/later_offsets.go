@@ -92,7 +92,7 @@ func (s *Service) storeEnd(v *storeScan, tp cluster.TopicPartition) cluster.Offs
 	return sum.RemoteEnd
 }
 
-// readLaterOffsets fills in storeScan.laterOffsets. It needs storeScan.history and storeScan.present.
+// readLaterOffsets fills in storeScan.laterOffsets. It needs storeScan.history, present and disputed.
 func (s *Service) readLaterOffsets(ctx context.Context, j *job, v *storeScan) {
 	// The store's ends are read before the logs. So if an upload of new records has moved an end, the log shows that.
 	storeEnds := map[cluster.TopicPartition]cluster.Offset{}
@@ -111,7 +111,12 @@ func (s *Service) readLaterOffsets(ctx context.Context, j *job, v *storeScan) {
 				if end := endOf(tp); end > 0 {
 					t, _ := v.img.TopicByID(tp.Topic)
 					raised := restoredOffset(t.Name, o, end)
-					raised.Saved = &group.SavePoint{AtMs: saved.CreatedMs, NextEpoch: o.NextEpoch}
+					tail, disputed := v.disputed[tp]
+					raised.Saved = &group.SavePoint{
+						AtMs:      saved.CreatedMs,
+						NextEpoch: o.NextEpoch,
+						AboveCut:  disputed && raised.Offset > tail.from,
+					}
 					candidates.addOffset(g.ID, raised)
 				}
 			}

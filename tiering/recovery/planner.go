@@ -86,6 +86,7 @@ func newPlanner(v *storeScan, r Request, b config.Broker, store string) *planner
 		plan:       Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},
 		counters: request.RaiseCounters{
 			LeaderEpochs:   map[cluster.TopicPartition]cluster.LeaderEpoch{},
+			Cuts:           map[cluster.TopicPartition]cluster.Offset{},
 			NextProducerID: v.img.NextProducerID(),
 		},
 	}
@@ -119,6 +120,7 @@ func newPlan(v *storeScan, r Request, b config.Broker, store string) *planner {
 	}
 	for _, t := range p.topics {
 		p.planTopic(t)
+		p.planDisputedTails(t)
 	}
 	p.planMirrorTopics()
 	p.planLaterSettings()

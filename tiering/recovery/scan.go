@@ -34,6 +34,8 @@ type storeScan struct {
 	// offset or a queue now. It lacks the groups whose coordinator has not answered.
 	present      map[string]map[cluster.TopicPartition]bool
 	laterOffsets laterOffsets
+	// disputed has the partitions whose logs may have other records than the store.
+	disputed map[cluster.TopicPartition]disputedTail
 
 	adding sync.Mutex // guards topics while the store is read
 }
