@@ -61,6 +61,7 @@ type produceState struct {
 	// storedBatches are the batches of idempotent producers that wait for their acknowledgement.
 	storedBatches []storedBatch
 	lastAppend    storedAppend // for appendAsLeader
+	election      electionWait
 	// abandonedConn says that a producer of this request has since used a newer connection.
 	abandonedConn bool
 	failed        bool
@@ -104,6 +105,7 @@ func (p *produceState) returnToPool() {
 	p.holding = false
 	p.h = nil
 	p.lastAppend = storedAppend{}
+	p.election = electionWait{}
 	// The request's records and strings point into a frame that has been released.
 	clear(p.req.Topics[:cap(p.req.Topics)])
 	p.req.TransactionID, p.txn = nil, nil

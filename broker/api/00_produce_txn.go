@@ -66,7 +66,7 @@ func (h *Handler) verifyTxn(ctx context.Context, p *produceState, img *image.Ima
 	for _, b := range batches {
 		b.refusal = refusal
 		if refusal.code == codeNone {
-			h.beginVerification(b)
+			h.beginVerification(&p.election, b)
 		}
 		if b.guard.Needed() {
 			asked = append(asked, b)
@@ -137,8 +137,8 @@ func (h *Handler) requireTransactions() outcome {
 	}
 }
 
-func (h *Handler) beginVerification(b *txnBatch) {
-	b.refusal = h.withLeaderReplica(b.topic, b.partition, func(replica Partition) (err error) {
+func (h *Handler) beginVerification(wait *electionWait, b *txnBatch) {
+	b.refusal = h.withLeaderReplica(wait, b.topic, b.partition, func(replica Partition) (err error) {
 		b.guard, err = replica.BeginVerification(b.write)
 		return err
 	})
@@ -170,7 +170,12 @@ func (p *produceState) txnGuard(topic *image.Topic, index int32) (producerstate.
 }
 
 // withLeaderReplica runs fn on a replica that this broker leads, or is about to lead.
-func (h *Handler) withLeaderReplica(topic *image.Topic, index int32, fn func(Partition) error) outcome {
+func (h *Handler) withLeaderReplica(
+	wait *electionWait,
+	topic *image.Topic,
+	index int32,
+	fn func(Partition) error,
+) outcome {
 	try := func() outcome {
 		replica, code := h.replica(topic, index)
 		switch {
@@ -182,8 +187,7 @@ func (h *Handler) withLeaderReplica(topic *image.Topic, index int32, fn func(Par
 		return outcomeOf(fn(replica))
 	}
 	out := try()
-	if out.code == codeNotLeaderOrFollower && h.cfg.Leadership != nil &&
-		h.cfg.Leadership.AwaitRole(cluster.TopicPartition{Topic: topic.ID, Partition: index}) {
+	if out.code == codeNotLeaderOrFollower && wait.awaitAsWriter(h, topic, index) {
 		return try()
 	}
 	return out

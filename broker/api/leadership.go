@@ -113,8 +113,7 @@ func (h *Handler) appendAsLeader(
 	result := p.partitionResult(at)
 	p.lastAppend = storedAppend{}
 	ack, diskFullErr = h.appendToPartition(p, topic, records, at)
-	if result.ErrorCode == codeNotLeaderOrFollower && h.cfg.Leadership != nil &&
-		h.cfg.Leadership.AwaitRole(cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}) {
+	if result.ErrorCode == codeNotLeaderOrFollower && p.election.awaitAsWriter(h, topic, result.Partition) {
 		result.ErrorCode = codeNone
 		ack, diskFullErr = h.appendToPartition(p, topic, records, at)
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"strandline/internal/cluster"
@@ -11,7 +12,7 @@ import (
 // newerEpochWaitMax bounds a request's wait for metadata that its client already has.
 const newerEpochWaitMax = 250 * time.Millisecond
 
-// electionWait lets one reading request wait briefly while this broker becomes a leader. Clients hear of a planned move
+// electionWait lets one request wait briefly while this broker becomes a leader. Clients hear of a planned move
 // from the old leader, and can arrive here first. After an error they would back off, some for seconds.
 type electionWait struct{ caughtUp bool }
 
@@ -31,6 +32,20 @@ func (w *electionWait) await(h *Handler, topic *image.Topic, index int32, known 
 		h.cfg.Leadership.AwaitRole(cluster.TopicPartition{Topic: topic.ID, Partition: index})
 	}
 	return topic
+}
+
+// awaitAsWriter is await for a write that was refused with NOT_LEADER, and reports whether the replica now leads. A
+// write names no leader epoch, so any replica that could have been elected asks the controller.
+func (w *electionWait) awaitAsWriter(h *Handler, topic *image.Topic, index int32) bool {
+	if h.cfg.Leadership == nil {
+		return false
+	}
+	p, self := topic.Partitions[index], cluster.BrokerID(h.cfg.Broker.NodeID)
+	electable := slices.Contains(p.ISR, self) || slices.Contains(p.ELR, self)
+	if p.Leader != self && electable && !h.leaseExpired() { // without a lease, the controller would not answer either
+		w.catchUp(h)
+	}
+	return h.cfg.Leadership.AwaitRole(cluster.TopicPartition{Topic: topic.ID, Partition: index})
 }
 
 func (w *electionWait) catchUp(h *Handler) {

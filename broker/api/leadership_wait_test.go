@@ -103,6 +103,15 @@ func TestAReadWaitsForTheElectionThatItsClientKnowsOf(t *testing.T) {
 	}
 }
 
+func TestAWriteWaitsForAnElectionOfAnInSyncReplica(t *testing.T) {
+	s := newSuccessor(t)
+	for range 2 {
+		req := produceRequest(1, "t", s.id, map[int32][]byte{0: batch(now(), "v")})
+		require.Zero(t, ask[*kmsg.ProduceResponse](s.dial(), req, 9).Topics[0].Partitions[0].ErrorCode)
+	}
+	require.EqualValues(t, 1, s.catchUps.Load())
+}
+
 // The whole handover happens between the append and the second check of the leadership.
 func TestAStoredWriteWithOneAckSucceedsIfTheSuccessorHasIt(t *testing.T) {
 	for copied, want := range map[cluster.Offset]int16{0: kerr.NotLeaderForPartition.Code, 1: 0} {
