@@ -108,6 +108,7 @@ type fetchPartition struct {
 	result            partition.ReadResult
 	code              int16
 	redirect          *image.Broker // the replica that the consumer should read instead
+	rerouted          bool          // refused once, because Metadata now names another broker to this consumer
 	hasOffsets        bool          // result holds the partition's watermarks
 	needsConfirmation bool          // the controller must confirm an out-of-range or diverging result
 	position          fetchOffsetCheckState

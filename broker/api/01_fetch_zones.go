@@ -25,7 +25,7 @@ func applyZoneRoutingToFetch(f *fetchState, p *fetchPartition) {
 	}
 	if !f.deferred && p.read.CurrentLeaderEpoch == cluster.NoLeaderEpoch &&
 		f.h.stoppedBeingAdvertisedLeader(&f.call, f.img, p.topic, p.key.Partition) {
-		p.code = codeNotLeaderOrFollower
+		p.code, p.rerouted = codeNotLeaderOrFollower, true
 	}
 }
 

@@ -70,6 +70,9 @@ func (f *fetchState) awaitElections() (again bool) {
 		if p.image == nil || (p.code != codeUnknownLeaderEpoch && p.code != codeNotLeaderOrFollower) {
 			continue
 		}
+		if p.rerouted {
+			continue // a second look would serve the consumer, and it would stay in the wrong zone
+		}
 		known := p.read.CurrentLeaderEpoch
 		if known <= p.image.LeaderEpoch && p.image.Leader != cluster.BrokerID(f.h.cfg.Broker.NodeID) {
 			continue

@@ -208,6 +208,29 @@ func TestAConsumerWithoutEpochsIsSentAwayOnce(t *testing.T) {
 		"an ordinary topic's follower serves no old version")
 }
 
+func TestALeaderSendsAConsumerWithoutEpochsToAFollowerThatIsBack(t *testing.T) {
+	s := newStandIn(t)
+	lead := func(epoch int32, isr ...cluster.BrokerID) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		change := command.PartitionChange{
+			PartitionEpoch: cluster.PartitionEpoch(epoch),
+			Leader:         self,
+			LeaderEpoch:    cluster.LeaderEpoch(epoch),
+			ISR:            isr,
+		}
+		s.apply(command.PartitionsChanged{Topic: s.id, Changes: []command.PartitionChange{change}})
+	}
+	c := s.dial().as("zone=far")
+	lead(1, self)
+	require.Zero(t, s.fetch(c, 16, 0).ErrorCode)
+	lead(2, self, farLeader)
+	p := s.fetch(c, 16, 0)
+	require.Equal(t, kerr.NotLeaderForPartition.Code, p.ErrorCode)
+	require.EqualValues(t, farLeader, p.CurrentLeader.LeaderID)
+	require.Zero(t, s.fetch(c, 16, 0).ErrorCode, "it has come back")
+}
+
 func TestAFollowerAsksTheLeaderAboutAPositionThatItLacks(t *testing.T) {
 	s := newStandIn(t)
 	c := s.dial().as("zone=near")
