@@ -178,9 +178,13 @@ func (s *shard) neighboursOfReset(c *shareGroup, reset []group.StoredQueue) ([]g
 		if err != nil {
 			return nil, err
 		}
+		hasQueues := len(missing) < len(t.Partitions)
 		for _, q := range missing {
-			looksAdded := q.Partition > top
 			isAdded := q.Start == 0
+			if hasQueues && !isAdded {
+				continue // it stays below a partition with a queue
+			}
+			looksAdded := q.Partition > top
 			if looksAdded != isAdded && !named[cluster.TopicPartition{Topic: t.ID, Partition: q.Partition}] {
 				neighbours = append(neighbours, q)
 			}

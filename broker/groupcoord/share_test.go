@@ -291,6 +291,17 @@ func TestAnEmptyGroupInMemoryGetsDeletedQueuesAgain(t *testing.T) {
 	})
 }
 
+func TestAResetBelowAQueueStoresNoOtherQueue(t *testing.T) {
+	bubble(t, func(t *testing.T, k *kit) {
+		id := k.w.topic("t", 3)
+		for _, p := range []int32{2, 0} {
+			q := group.StoredQueue{QueueKey: group.QueueKey{Topic: id, Partition: p}, Queue: group.Queue{Start: 7}}
+			require.NoError(t, k.groups.ResetQueues(t.Context(), "g", []group.StoredQueue{q}))
+		}
+		require.Equal(t, []cluster.Offset{7, 7}, k.starts("g"))
+	})
+}
+
 func TestAResetLeavesOtherPartitionsAsTheyWouldStart(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
 		id := k.w.topic("t", 4)
