@@ -156,10 +156,21 @@ func portrayQueues(w *world, c *cluster, p portrait) error {
 	return nil
 }
 
-// concedeQueues takes the queues of an emptied topic to its end.
+// lastQueue returns the highest partition of a topic that has a queue in a portrait.
+func lastQueue(p portrait, t kadm.TopicDetail) (partition int32, found bool) {
+	for n := int32(len(t.Partitions)) - 1; n >= 0; n-- {
+		if p[queueFact(t.Topic, n)] != "" {
+			return n, true
+		}
+	}
+	return 0, false
+}
+
+// concedeQueues takes the queues of an emptied topic to its end. It begins with the highest partition, because a
+// group's first reset in a topic gives queues to the partitions above.
 func concedeQueues(w *world, plan *recovery.Plan, before portrait) {
 	for _, name := range w.emptied(plan) {
-		for n := range w.twin.topics()[name].Partitions {
+		for n := int32(len(w.twin.topics()[name].Partitions)) - 1; n >= 0; n-- {
 			if before[queueFact(name, n)] != "" {
 				w.twin.startQueue(name, n)
 			}

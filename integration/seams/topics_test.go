@@ -90,12 +90,12 @@ func deleteTopic(w *world) {
 func addPartition(w *world) {
 	if t, ok := w.anyTopic(); ok && len(t.Partitions) < 3 && w.chance(2) {
 		w.note("%s gets another partition", t.Topic)
-		w.both(func(c *cluster) {
-			get(c, func() (kadm.CreatePartitionsResponses, error) {
-				return c.UpdatePartitions(ctx, len(t.Partitions)+1, t.Topic)
-			})
-		})
+		w.both(func(c *cluster) { c.grow(t.Topic, len(t.Partitions)+1) })
 	}
+}
+
+func (c *cluster) grow(name string, partitions int) {
+	get(c, func() (kadm.CreatePartitionsResponses, error) { return c.UpdatePartitions(ctx, partitions, name) })
 }
 
 func moveTopic(w *world) {
@@ -156,14 +156,23 @@ func (w *world) emptied(plan *recovery.Plan) (names []string) {
 	return names
 }
 
-func concedeTopics(w *world, plan *recovery.Plan, _ portrait) {
+func concedeTopics(w *world, plan *recovery.Plan, before portrait) {
 	for _, name := range w.emptied(plan) {
 		t, own := w.twin.topics()[name], w.twin.configs(name).own
 		w.twin.delete(name)
 		if own[tierKey] == "" {
 			own[tierKey], w.exempt[ownFact(name, tierKey)] = "false", true
 		}
-		w.twin.create(name, int32(len(t.Partitions)), t.Partitions.NumReplicas(), own)
+		last, hasQueues := lastQueue(before, t)
+		if !hasQueues || int(last) == len(t.Partitions)-1 {
+			w.twin.create(name, int32(len(t.Partitions)), t.Partitions.NumReplicas(), own)
+			continue
+		}
+		// The partitions above the last queue were added later. They must be so again, or a reset gives them queues.
+		w.twin.create(name, last+1, t.Partitions.NumReplicas(), own)
+		w.twin.startQueue(name, last)
+		w.twin.grow(name, len(t.Partitions))
+		w.twin.sim.AwaitMetadata()
 	}
 	for _, t := range plan.Topics {
 		for _, d := range t.Differences {
