@@ -1,10 +1,13 @@
 package chaos
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/integration/kit/history"
 	"strandline/internal/cluster"
@@ -139,7 +142,12 @@ func (e episode) asOperator(what string, request func(c *client, via int32) erro
 	defer c.close()
 	c.answerMax = operatorTimeout
 	e.hurried(func() {
+		began := time.Now()
 		err := request(c, via)
+		// The first call to a restarted controller can meet a connection that the simulated network resets only now.
+		if errors.Is(err, kerr.RequestTimedOut) && time.Since(began) < 100*time.Millisecond {
+			err = request(c, via)
+		}
 		e.history.Addf(history.Note, "operator: %s of %s: %v", what, e.p.name, err)
 		if p := e.stateOn(via); err != nil || !done(p) {
 			e.outage(e.p, "node %d answered %s with the error %v, and has %+v", via, what, err, *p)
