@@ -13,6 +13,9 @@ import (
 	"strandline/metadata/request"
 )
 
+// lastMovesSpreadMax bounds a drained controller's wait for the brokers before it gives up its vote.
+const lastMovesSpreadMax = 500 * time.Millisecond
+
 // voterReplacementPlan classifies the Raft members in order to replace drained voters with observers. Its methods have
 // no side effects.
 type voterReplacementPlan struct {
@@ -165,6 +168,13 @@ func (n *Node) replaceDrainedVoter(ctx context.Context) error {
 	}
 	if !due {
 		return nil
+	}
+	if s.node == n.id {
+		// The cluster is about to lack a controller for an election. A broker that has missed the last move of a leader
+		// would hold that partition's writes up for as long.
+		spreading, cancel := context.WithTimeout(ctx, lastMovesSpreadMax)
+		n.AwaitImagePropagation(spreading)
+		cancel()
 	}
 	return n.handOverVote(ctx, b, s)
 }
