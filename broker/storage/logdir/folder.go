@@ -240,6 +240,7 @@ func (f Folder) IsForeign(fs disk.FS) bool {
 	}
 	names, _ := fs.List(f.Path()) // a folder that cannot be listed may be a replica's
 	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
+		name = strings.TrimSuffix(name, ".tmp") // a crash can interrupt the write of a folder's first file
 		_, _, ofSegment := segment.ParseName(name)
 		return ofSegment || name == PartitionMetadataName || name == segment.LeaderEpochCheckpointName
 	})

@@ -11,6 +11,7 @@ import (
 
 func TestWhichFoldersAreForeign(t *testing.T) {
 	for file, foreign := range map[string]bool{
+		"t-0/partition.metadata.tmp":   false,
 		"t-0":                          true,
 		"t-0/debug.log":                true,
 		"t-0/" + PartitionMetadataName: false,
