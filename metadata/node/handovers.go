@@ -33,20 +33,25 @@ type answeredPauseQuery struct {
 // AnswerPauseQueries makes this node pause for any controller. Call it before the broker registers handover.Feature.
 func (n *Node) AnswerPauseQueries(pause PauseFunc) {
 	n.pauseLeaders.Store(&pause)
-	peer.Handle(n.cfg.Mesh, methodPauseLeaders, peer.InterBroker,
+	peer.Handle(n.cfg.Mesh, methodPauseLeaders, peer.Controller,
 		func(ctx context.Context, _ peer.Identity, q handover.Query) ([]handover.Answer, error) {
 			return pause(ctx, q), nil
 		})
 }
 
-// queryPause returns a leader's answers, or none if it fails or takes too long.
+// queryPause returns a leader's answers, or none if it fails or takes too long. It calls the leader where Raft does,
+// because a controller without the broker role may have no way to the inter-broker listener.
 func (n *Node) queryPause(ctx context.Context, q handover.Query) []handover.Answer {
 	ctx, cancel := context.WithTimeout(ctx, handover.ValidFor)
 	defer cancel()
 	if pause := n.pauseLeaders.Load(); pause != nil && q.Broker == n.id {
 		return (*pause)(ctx, q)
 	}
-	answers, err := peer.CallBroker[[]handover.Answer](ctx, n.cfg.Mesh, q.Broker, methodPauseLeaders, q)
+	to, ok := n.endpoint(q.Broker)
+	if !ok {
+		return nil
+	}
+	answers, err := peer.Call[[]handover.Answer](ctx, n.cfg.Mesh, to, methodPauseLeaders, q)
 	if err != nil {
 		n.log.Debug("a leader did not answer a request to pause", "broker", q.Broker, "err", err)
 		return nil

@@ -14,7 +14,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// handoverTrio has a topic that the controller's own broker leads, although a is its preferred replica.
+// handoverTrio has a topic that b leads, although a is its preferred replica. Like a controller without the broker
+// role, no node knows an inter-broker listener.
 type handoverTrio struct {
 	trio
 	drained atomic.Bool // the leader answers
@@ -22,17 +23,17 @@ type handoverTrio struct {
 
 func startHandoverTrio(t *testing.T) *handoverTrio {
 	c := &handoverTrio{trio: startTrio(t)}
-	c.boss.AnswerPauseQueries(func(_ context.Context, q handover.Query) []handover.Answer {
+	c.b.AnswerPauseQueries(func(_ context.Context, q handover.Query) []handover.Answer {
 		if !c.drained.Load() {
 			return nil
 		}
 		progress := handover.Progress{Leading: true, Followers: []handover.Follower{{ID: c.a.id}}}
 		return []handover.Answer{{Partition: q.Questions[0].Partition, Progress: progress}}
 	})
-	assignment := [][]cluster.BrokerID{{c.boss.id, c.a.id}}
+	assignment := [][]cluster.BrokerID{{c.b.id, c.a.id}}
 	topic := request.NewTopic{Name: "t", Partitions: -1, Replication: -1, Assignment: assignment}
 	require.NoError(t, c.b.try(time.Minute, request.CreateTopics{Topics: []request.NewTopic{topic}}))
-	reorder := request.Reassignment{Topic: "t", Replicas: []cluster.BrokerID{c.a.id, c.boss.id}}
+	reorder := request.Reassignment{Topic: "t", Replicas: []cluster.BrokerID{c.a.id, c.b.id}}
 	require.NoError(t, c.b.try(time.Minute, request.Reassign{Partitions: []request.Reassignment{reorder}}))
 	return c
 }
@@ -55,7 +56,7 @@ func TestAnElectionIsAnsweredAfterItsHandover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startHandoverTrio(t)
 		require.ErrorIs(t, c.elect(t.Context(), time.Second), request.ErrPreferredUnavailable)
-		require.Equal(t, c.boss.id, c.leader())
+		require.Equal(t, c.b.id, c.leader())
 
 		time.AfterFunc(time.Second, func() { c.drained.Store(true) })
 		require.NoError(t, c.elect(t.Context(), 0))

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/longestlog"
 )
@@ -22,7 +23,7 @@ type answeredLogQuery struct {
 // longestlog.Feature.
 func (n *Node) AnswerLogQueries(describe DescribeLogsFunc) {
 	n.describeLogs.Store(&describe)
-	peer.Handle(n.cfg.Mesh, methodDescribeLogs, peer.InterBroker,
+	peer.Handle(n.cfg.Mesh, methodDescribeLogs, peer.InterBroker|peer.Controller,
 		func(_ context.Context, _ peer.Identity, q longestlog.Query) ([]longestlog.Answer, error) {
 			return describe(q), nil
 		})
@@ -42,12 +43,25 @@ func (n *Node) queryLogs(ctx context.Context, q longestlog.Query) []longestlog.A
 			return nil
 		}
 	}
-	answers, err := peer.CallBroker[[]longestlog.Answer](ctx, n.cfg.Mesh, q.Broker, methodDescribeLogs, q)
+	to, ok := n.logQueryEndpoint(q.Broker)
+	if !ok {
+		return nil
+	}
+	answers, err := peer.Call[[]longestlog.Answer](ctx, n.cfg.Mesh, to, methodDescribeLogs, q)
 	if err != nil {
 		n.log.Debug("a broker did not describe its logs", "broker", q.Broker, "err", err)
 		return nil
 	}
 	return answers
+}
+
+// logQueryEndpoint prefers the inter-broker listener, the only one on which release 0.14 answers. A controller
+// without the broker role may not know that listener.
+func (n *Node) logQueryEndpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
+	if to, err := n.cfg.Mesh.Broker(id); err == nil {
+		return to, true
+	}
+	return n.endpoint(id)
 }
 
 // startLogQuery asks a broker on another goroutine, and passes the outcome to the loop.
