@@ -316,6 +316,9 @@ func (f *fetchState) readErrorCode(p *fetchPartition, err error) int16 {
 	if errors.Is(err, partition.ErrPastEnd) {
 		f.markOutOfRange(p)
 	}
+	if code == codeFencedLeaderEpoch && f.leaderMovedDuringFetch(p) {
+		return codeNotLeaderOrFollower
+	}
 	if code == codeUnknownServerError {
 		f.h.cfg.Logger.Error("fetch failed", "error", err)
 	}

@@ -90,3 +90,15 @@ func (f *fetchState) awaitElections() (again bool) {
 	}
 	return again
 }
+
+// leaderMovedDuringFetch reports whether this broker led a partition when the fetch arrived, and another does now. The
+// fetch then gets NOT_LEADER, with which franz-go goes straight to the new leader. After FENCED_LEADER_EPOCH it asks
+// any broker for the leader, and waits a second if that broker has yet to hear of the move.
+func (f *fetchState) leaderMovedDuringFetch(p *fetchPartition) bool {
+	self := cluster.BrokerID(f.h.cfg.Broker.NodeID)
+	if p.image.Leader != self {
+		return false
+	}
+	topic, ok := f.h.cfg.Cluster.Image().TopicByID(p.topic.ID)
+	return ok && topic.Partitions[p.key.Partition].Leader != self
+}

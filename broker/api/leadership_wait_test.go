@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,6 +27,8 @@ type successor struct {
 	id       cluster.TopicID
 	catchUps atomic.Int32
 	deposed  func() bool // nil: never
+
+	beforeRead func() // nil: nothing
 }
 
 var successorISR = []cluster.BrokerID{self + 1, self}
@@ -66,8 +69,14 @@ func (s *successor) AwaitRole(cluster.TopicPartition) bool {
 	return assert.NoError(s.t, err)
 }
 
+func (s *successor) LeaderMayBeStale(*image.Partition) bool {
+	if s.beforeRead != nil {
+		s.beforeRead()
+	}
+	return false
+}
+
 func (s *successor) Leads(cluster.TopicPartition) bool             { return s.deposed == nil || !s.deposed() }
-func (s *successor) LeaderMayBeStale(*image.Partition) bool        { return false }
 func (s *successor) BlockedByHungDisk(cluster.TopicPartition) bool { return false }
 func (s *successor) SinceLeaseExpiry() time.Duration               { return -time.Second }
 
@@ -101,6 +110,30 @@ func TestAReadWaitsForTheElectionThatItsClientKnowsOf(t *testing.T) {
 			require.Equal(t, kerr.FencedLeaderEpoch.Code, read(s, 0))
 		})
 	}
+}
+
+func TestAFetchThatOutlastsItsLeaderGetsNotLeader(t *testing.T) {
+	s := newSuccessor(t)
+	s.ConfirmMetadataCurrent(t.Context())
+	s.AwaitRole(cluster.TopicPartition{})
+	s.beforeRead = sync.OnceFunc(func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		change := command.PartitionChange{PartitionEpoch: 2, Leader: self + 1, LeaderEpoch: 2, ISR: successorISR}
+		s.apply(command.PartitionsChanged{Topic: s.id, Changes: []command.PartitionChange{change}})
+		role := partition.Leadership{Leader: self + 1, LeaderEpoch: 2, PartitionEpoch: 2}
+		role.Replicas, role.ISR = successorISR, successorISR
+		_, err := s.real[0].BeginRole(role)
+		assert.NoError(t, err)
+	})
+	req := fetchRequest("t", s.id, 0)
+	req.Topics[0].Partitions[0].CurrentLeaderEpoch = 1
+	got := ask[*kmsg.FetchResponse](s.dial(), req, 16).Topics[0].Partitions[0]
+	require.Equal(t, kerr.NotLeaderForPartition.Code, got.ErrorCode)
+	require.EqualValues(t, self+1, got.CurrentLeader.LeaderID)
+
+	got = ask[*kmsg.FetchResponse](s.dial(), req, 16).Topics[0].Partitions[0]
+	require.Equal(t, kerr.FencedLeaderEpoch.Code, got.ErrorCode, "a follower answers as Kafka's does")
 }
 
 func TestAWriteWaitsForAnElectionOfAnInSyncReplica(t *testing.T) {
