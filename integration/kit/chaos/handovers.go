@@ -228,6 +228,7 @@ func (e episode) drainAndRebalance() {
 		e.order(request.Drain{Broker: node, Rate: request.NoMoveLimit})
 		if e.rng.IntN(3) == 0 {
 			time.Sleep(upTo(e.rng, time.Second))
+			e.cancelledDrains++
 		} else if e.awaitMoves() {
 			e.checkDrained(int32(node))
 		}

@@ -123,7 +123,11 @@ func (e episode) drainLiving() {
 	node := e.victim()
 	cancel := request.Drain{Broker: cluster.BrokerID(node), Cancel: true}
 	e.order(request.Drain{Broker: cancel.Broker, Rate: e.rate()})
-	if cancelled := e.hinder(cancel); e.awaitMoves() && !cancelled {
+	cancelled := e.hinder(cancel)
+	if cancelled {
+		e.cancelledDrains++
+	}
+	if e.awaitMoves() && !cancelled {
 		e.checkDrained(node)
 		e.rebalance() // it must leave the node empty
 		e.checkDrained(node)

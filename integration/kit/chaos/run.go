@@ -47,7 +47,9 @@ type run struct {
 	topicsInSnapshot []string
 	// mayBeOffline is set while a partition may have lost its last leader's disk.
 	mayBeOffline bool
-	stuck        bool
+	// cancelledDrains counts the drains that may have ended between a promotion and the demotion after it.
+	cancelledDrains int
+	stuck           bool
 }
 
 type nodeState struct {
@@ -307,7 +309,8 @@ func (r *run) checkQuorum() error {
 	// A drain passes a vote to any node.
 	slices.Sort(voters)
 	drains := r.plan.Resizes || r.plan.Moves || r.plan.Handovers
-	if len(voters) != len(want) || (!drains && !slices.Equal(voters, want)) {
+	extra := len(voters) - len(want)
+	if extra < 0 || extra > r.cancelledDrains || (!drains && !slices.Equal(voters, want)) {
 		return fmt.Errorf("the voters that still have their disk are %v", voters)
 	}
 	return nil
