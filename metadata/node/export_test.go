@@ -1,9 +1,11 @@
 package node
 
 import (
+	"context"
 	"errors"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/longestlog"
 	"strandline/metadata/quorum"
 	"strandline/metadata/state"
 )
@@ -34,4 +36,9 @@ func (n *Node) Snapshot() error { return n.quorum.Snapshot() }
 // TriggerElectionOn makes another voter start an election.
 func (n *Node) TriggerElectionOn(id cluster.BrokerID) error {
 	return n.quorum.TriggerElectionOn(n.voterServers()[id])
+}
+
+// QueryLogs asks a broker about its logs, as the controller does.
+func (n *Node) QueryLogs(ctx context.Context, q longestlog.Query) []longestlog.Answer {
+	return n.queryLogs(ctx, q)
 }
