@@ -88,7 +88,7 @@ func TestQuotaDelaysOnTheWire(t *testing.T) {
 	first := c.Call(kit.Fetch(12, "t", 0, 0, 1<<20)).(*kmsg.FetchResponse)
 	require.InDelta(t, 10_500, len(first.Topics[0].Partitions[0].RecordBatches), 500, "the size is capped")
 	second := c.Call(kit.Fetch(12, "t", 0, 1, 1<<20)).(*kmsg.FetchResponse)
-	require.Greater(t, second.ThrottleMillis, int32(600_000))
+	require.EqualValues(t, 5000, second.ThrottleMillis, "the longest delay of a fetch")
 	require.Empty(t, second.Topics)
 	third := kit.Fetch(12, "t", 0, 1, 1<<20)
 	c.Send(third)
