@@ -243,15 +243,12 @@ func (c *Controller) OnPaused(q handover.Query, answers []handover.Answer, now t
 func (c *Controller) resumeNeedlessPauses(q handover.Query, answers []handover.Answer) {
 	resume := handover.Query{ID: q.ID, Broker: q.Broker, Resume: true, SentAt: c.now}
 	for _, a := range answers {
-		if _, p, ok := c.img.Partition(
-			a.Partition,
-		); ok && p.Leader == q.Broker &&
-			c.handovers.byPartition[a.Partition] == nil {
-			resume.Questions = append(
-				resume.Questions,
-				handover.Question{Partition: a.Partition, PartitionEpoch: p.PartitionEpoch},
-			)
+		_, p, ok := c.img.Partition(a.Partition)
+		if !ok || p.Leader != q.Broker || c.handovers.byPartition[a.Partition] != nil {
+			continue
 		}
+		takenBack := handover.Question{Partition: a.Partition, PartitionEpoch: p.PartitionEpoch}
+		resume.Questions = append(resume.Questions, takenBack)
 	}
 	if len(resume.Questions) > 0 {
 		c.out.PauseQueries = append(c.out.PauseQueries, resume)
