@@ -41,7 +41,7 @@ runroot = "/run/storage"
 graphroot = "%s/storage"
 `
 
-// engine is a podman that has the image. Its scripts find docker, docker-compose and strandline on the PATH.
+// engine is a podman or a Docker that has the image. Its scripts find docker, docker-compose and strandline on the PATH.
 type engine struct {
 	t   *testing.T
 	dir string
@@ -61,11 +61,16 @@ func withEngine(t *testing.T, test func(e engine)) {
 	deployTool(t, "docker-compose")
 	kit.Tool(t, "minio")
 	kit.Tool(t, "curl")
+	runInNamespaces(t, t.TempDir())
+}
+
+// runInNamespaces runs the test again with its own network, mounts and process ids, and with dir as the engine's folder.
+func runInNamespaces(t *testing.T, dir string) {
 	imageBuilt(t)
 	// The shell stays as process 1, which must reap the monitors of containers.
 	cmd := exec.Command(kit.Tool(t, "unshare"), "--net", "--pid", "--mount-proc", "--kill-child",
 		"bash", "-c", `"$@"; exit`, "bash", os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^"+t.Name()+"$")
-	cmd.Env = append(os.Environ(), engineVariable+"="+t.TempDir())
+	cmd.Env = append(os.Environ(), engineVariable+"="+dir)
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	require.NoError(t, kit.StartChild(cmd))
 	require.NoError(t, cmd.Wait())

@@ -93,6 +93,12 @@ if [[ $wanted == *" kubelet "* ]]; then
   apt_packages nftables iproute2 || left_out+=(nftables)
   once kubelet "cni-plugins=1.3.0 coredns=1.8.4" conda
 fi
+# Only the release's tests ask for Docker.
+if [[ $wanted == *" dockerd "* ]]; then
+  apt_packages iptables iproute2 || left_out+=(iptables)
+  once dockerd docker.io unpacked
+  once docker "docker-cli=29.5.2 docker-buildx=0.34.1" conda
+fi
 if [ $# -gt 0 ]; then
   once containerd "containerd runc" unpacked
   once busybox busybox-static unpacked

@@ -26,7 +26,7 @@ type event struct {
 }
 
 // machineNeeds are what no make target can install. A test that lacks one may skip, with the attribute "needs".
-var machineNeeds = []string{"cgroup", "user-namespace"}
+var machineNeeds = []string{"cgroup", "docker", "user-namespace"}
 
 // tally counts the results of several runs of go test, which may overlap.
 type tally struct {
