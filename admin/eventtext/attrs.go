@@ -26,7 +26,8 @@ var leadingAttrs = []string{
 	"remote",
 }
 
-// adviceAttrs have the broker's own words. What looks like a command in any other attribute may be a client's.
+// adviceAttrs have the broker's own words, and names in quotes. What looks like a command in any other attribute may be
+// a client's.
 var adviceAttrs = []string{"remedy", "err", "error", "cause", "reason"}
 
 // Attrs returns an event's attributes as key=value on one line. It quotes any text that could pass for
@@ -48,11 +49,24 @@ func Attrs(e report.Event) string {
 	for i, key := range keys {
 		value := quoteUnlessWord(e.Attrs[key])
 		if slices.Contains(adviceAttrs, key) && strings.Contains(e.Attrs[key], "`") {
-			value = strconv.Quote(e.Attrs[key])
+			value = quoteAdvice(e.Attrs[key])
 		}
 		pairs[i] = quoteUnlessWord(key) + "=" + value
 	}
 	return strings.Join(pairs, " ")
+}
+
+// quoteAdvice quotes a broker's message so that its own commands stay commands, and those in the names that it quotes
+// do not. A name may hold quotes too, so all from the first quote to the last counts as a name.
+func quoteAdvice(message string) string {
+	from, to := strings.Index(message, `"`), strings.LastIndex(message, `"`)
+	if from < 0 {
+		return strconv.Quote(message)
+	}
+	if strings.HasSuffix(message, event.CutMark) { // the closing quote may be gone
+		to = len(message)
+	}
+	return strconv.Quote(message[:from] + textfile.EscapeBackquotes(message[from:to]) + message[to:])
 }
 
 func withBriefErrors(attrs map[string]string) map[string]string {

@@ -51,5 +51,8 @@ const (
 // are shown instead. Release 0.12 wrote none.
 const BriefPrefix = "brief."
 
+// CutMark ends a text that was too long to be kept whole.
+const CutMark = "..."
+
 // Hidden stands for a value that DescribeConfigs would not show.
 const Hidden = "(hidden)"

@@ -150,7 +150,7 @@ func valueText(v slog.Value) string {
 
 func cut(text string) string {
 	if len(text) > textBytesMax {
-		return text[:textBytesMax] + "..."
+		return text[:textBytesMax] + event.CutMark
 	}
 	return text
 }
