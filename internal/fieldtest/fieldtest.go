@@ -12,6 +12,9 @@ import (
 	"strings"
 )
 
+// Guide is for the failures of a test that notices a dropped field.
+const Guide = "after adding a field, follow docs/contributing/stored-state.md"
+
 // Full returns a value of shape's type in which no field is zero. Numbers and strings differ from each other, so that
 // swapped fields show. Numbers are positive, rise in the order of the fields, and do not fit a narrower type.
 //
@@ -22,16 +25,16 @@ func Full[T any](shape T) T {
 }
 
 // Samples yields Full(shape), and then one value for each field, in which only that field is set. Those catch a codec
-// that writes a field only in a version which the field alone does not select. Each value comes with a name for
-// failures.
+// that writes a field only in a version which the field alone does not select. Each value comes with a message for
+// failures, which names the field and the Guide.
 func Samples[T any](shape T) iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
 		all := &filler{}
-		if !yield(fmt.Sprintf("%T with every field", shape), build(shape, all)) {
+		if !yield(fmt.Sprintf("%T with every field; %s", shape, Guide), build(shape, all)) {
 			return
 		}
 		for _, path := range all.paths {
-			name := fmt.Sprintf("%T with only %s", shape, strings.TrimSuffix(path, "."))
+			name := fmt.Sprintf("%T with only %s; %s", shape, strings.TrimSuffix(path, "."), Guide)
 			if !yield(name, build(shape, &filler{only: path})) {
 				return
 			}

@@ -36,10 +36,10 @@ func TestSamplesSetEachFieldAlone(t *testing.T) {
 	shape := outer{Any: inner{}}
 	samples := maps.Collect(Samples(shape))
 	require.Len(t, samples, 1+8)
-	require.Equal(t, Full(shape), samples["fieldtest.outer with every field"])
+	require.Equal(t, Full(shape), samples["fieldtest.outer with every field; "+Guide])
 	require.Equal(t, outer{List: []inner{{Flag: true}, {Flag: true}}, Any: inner{}},
-		samples["fieldtest.outer with only List.Flag"])
-	require.Equal(t, outer{Any: inner{Small: 257}}, samples["fieldtest.outer with only Any.Small"])
+		samples["fieldtest.outer with only List.Flag; "+Guide])
+	require.Equal(t, outer{Any: inner{Small: 257}}, samples["fieldtest.outer with only Any.Small; "+Guide])
 }
 
 func TestAFieldThatCannotBeSetIsNotSkipped(t *testing.T) {

@@ -9,8 +9,6 @@ import (
 	. "strandline/metadata/catalog"
 )
 
-// If a new field fails these tests, follow docs/contributing/stored-state.md.
-
 func TestAStoredSegmentKeepsEveryField(t *testing.T) {
 	for _, state := range []State{Started, Live, Replaced, Expired} {
 		for name, want := range fieldtest.Samples(Segment{}) {

@@ -10,8 +10,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// If a new field fails this test, follow docs/contributing/stored-state.md. TestGolden checks that samples has every
-// kind of record.
+// TestGolden checks that samples has every kind of record.
 func TestACommandKeepsEveryField(t *testing.T) {
 	for kind, shape := range samples {
 		t.Run(kind, func(t *testing.T) {
@@ -25,7 +24,7 @@ func TestACommandKeepsEveryField(t *testing.T) {
 func TestACommandKeepsEveryFieldOfItsHeader(t *testing.T) {
 	c := fieldtest.Full(Command{Records: []Record{TopicDeleted{}}})
 	c.Level = Level
-	requireRoundTrip(t, c, "the header")
+	requireRoundTrip(t, c, fieldtest.Guide)
 }
 
 func requireRoundTrip(t *testing.T, want Command, name string) {

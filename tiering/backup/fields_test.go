@@ -9,8 +9,6 @@ import (
 	"strandline/internal/fieldtest"
 )
 
-// If a new field fails these tests, follow docs/contributing/stored-state.md.
-
 func TestASnapshotKeepsEveryField(t *testing.T) {
 	want := fieldtest.Full(Snapshot{})
 	const replication = 3 // an int is filled beyond the largest replication factor
@@ -35,7 +33,7 @@ func requireRoundTrip[T Snapshot | Offsets](t *testing.T, want *T) {
 	require.NoError(t, err)
 	got, err := Decode[T]("key", object)
 	require.NoError(t, err)
-	require.Equal(t, want, got)
+	require.Equal(t, want, got, fieldtest.Guide)
 }
 
 func TestASavedQueueKeepsEveryFieldThatOutlivesItsCluster(t *testing.T) {
@@ -45,5 +43,5 @@ func TestASavedQueueKeepsEveryFieldThatOutlivesItsCluster(t *testing.T) {
 	want.LeaderEpoch = 0
 	want.SavedEpoch = 0
 	want.Sequence = 0
-	require.Equal(t, want, got)
+	require.Equal(t, want, got, fieldtest.Guide)
 }

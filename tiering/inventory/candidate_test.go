@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/internal/fieldtest"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 )
@@ -41,7 +42,7 @@ func TestACandidateKeepsEveryField(t *testing.T) {
 	for range 500 {
 		var s request.RestoredSegment
 		fillRandomly(reflect.ValueOf(&s).Elem(), random)
-		require.Equal(t, s, NewCandidate(s, 0).Unpack())
+		require.Equal(t, s, NewCandidate(s, 0).Unpack(), fieldtest.Guide)
 		s.Key = manifest.SegmentName{Base: s.Base, ID: s.ID}.Key("folder/")
 		c := NewCandidate(s, 0)
 		require.Equal(t, s, c.Unpack())

@@ -12,13 +12,12 @@ import (
 	"strandline/tiering/manifest"
 )
 
-// If a new field fails these tests, follow docs/contributing/stored-state.md. They take a segment through each
-// conversion between two catalogs. The codecs on that way have their own tests.
+// These tests take a segment through each conversion between two catalogs. The codecs on that way have their own tests.
 
 func TestARecoveredSegmentKeepsEveryField(t *testing.T) {
 	want, found := segmentFromAnotherCatalog()
 	got := applyToAnEmptyCatalog(t, want, catalog.RestoredEvent{LeaderEpoch: want.StartEpoch, Segment: found})
-	require.Equal(t, want, got)
+	require.Equal(t, want, got, fieldtest.Guide)
 }
 
 func TestAnAttachedSegmentKeepsEveryField(t *testing.T) {
@@ -30,7 +29,7 @@ func TestAnAttachedSegmentKeepsEveryField(t *testing.T) {
 	})
 	want.FilteredAt = 0 // an attached cluster does not compact
 	want.Generation = 1 // it counts its own changes of the list
-	require.Equal(t, want, got)
+	require.Equal(t, want, got, fieldtest.Guide)
 }
 
 // segmentFromAnotherCatalog returns a live segment, and what a reader of its manifest finds.

@@ -8,8 +8,7 @@ import (
 	"strandline/internal/fieldtest"
 )
 
-// If a new field fails these tests, follow docs/contributing/stored-state.md. They use compacted manifests, because
-// only those store every field.
+// These tests use compacted manifests, because only those store every field.
 
 func TestAManifestKeepsEveryField(t *testing.T) {
 	for name, want := range fieldtest.Samples(Manifest{}) {

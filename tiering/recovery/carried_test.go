@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/internal/fieldtest"
 	"strandline/metadata/access"
 	"strandline/metadata/catalog"
 	"strandline/metadata/command"
@@ -253,7 +254,7 @@ func TestEveryFieldOfTheCatalogIsCarriedOrListed(t *testing.T) {
 		for _, field := range reflect.VisibleFields(c.catalog) {
 			_, carried := c.manifest.FieldByName(field.Name)
 			require.True(t, field.Anonymous || carried != (c.leftOut[field.Name] != ""),
-				"%s.%s must be in the manifest, or left out with a reason", c.catalog, field.Name)
+				"%s.%s must be in the manifest, or left out with a reason; %s", c.catalog, field.Name, fieldtest.Guide)
 		}
 	}
 }
