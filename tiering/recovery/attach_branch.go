@@ -90,7 +90,7 @@ func (p *attachPlanner) checkFinishesBranch() {
 	if len(left) > 0 {
 		p.addObstacle(newFinding("branch-is-unfinished", left...),
 			"an interrupted run has begun topics that this one would not finish: %s. Repeat that command, or delete them",
-			joinTruncated(left, ", "))
+			listNames(left))
 	}
 }
 

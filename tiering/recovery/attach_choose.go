@@ -76,7 +76,7 @@ func (p *attachPlanner) chooseSourceTopics() {
 	}
 	if len(untiered) > 0 {
 		p.warn(newFinding("topic-is-not-tiered", untiered...),
-			"these topics are left out, because the source does not tier them: %s", joinTruncated(untiered, ", "))
+			"these topics are left out, because the source does not tier them: %s", listNames(untiered))
 	}
 	for _, name := range p.Names {
 		if goneMs, was := gone[name]; was && !chosen[name] {

@@ -195,7 +195,7 @@ func (p *attachPlanner) warnOfDeletion(t PlanTopic) {
 		newFinding("offsets-are-in-neither", t.Name),
 		"the source has deleted %s with the records that it had not uploaded. Any from these offsets on are neither in this view nor at the source: %s",
 		t.Name,
-		joinTruncated(tails, ", "),
+		listNames(tails),
 	)
 }
 
@@ -215,7 +215,7 @@ func (p *attachPlanner) warnOfEmptyViews() {
 		p.warn(newFinding("nothing-was-uploaded", empty...),
 			"these topics are empty, because they had uploaded nothing by %s: %s. "+
 				"If another topic had such a name then, the source deleted it longer ago than its remote.recovery.window.ms",
-			history.TimeText(p.AsOfMs), joinTruncated(empty, ", "))
+			history.TimeText(p.AsOfMs), listNames(empty))
 	}
 }
 
@@ -232,7 +232,7 @@ func (p *attachPlanner) warnOfUnlistedObjects() {
 		p.warn(newFinding("objects-are-in-no-manifest", names...),
 			"the last objects of these topics are in no manifest, and are not served: %s. "+
 				"A running source soon lists them. If it is gone, only `strandline tier recover` on a new cluster reads them",
-			joinTruncated(names, ", "))
+			listNames(names))
 	}
 }
 
@@ -268,7 +268,7 @@ func (p *attachPlanner) warnOfDamagedBackups() {
 	}
 	if len(keys) > 0 {
 		p.warn(newFinding("earlier-backup-is-used"), "some of the source's snapshots or group offsets cannot be read, "+
-			"so topics or offsets may be missing or older: %s", joinTruncated(keys, ", "))
+			"so topics or offsets may be missing or older: %s", listNames(keys))
 	}
 }
 

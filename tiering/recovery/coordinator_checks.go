@@ -35,5 +35,5 @@ func checkCoordinatorsCanCommit(img *image.Image, progress groupProgress) error 
 	slices.Sort(blocked)
 	return fmt.Errorf("the offsets of these groups cannot be written, because too few replicas of %[1]s run: %[2]s. "+
 		"Start the missing brokers or their replacements, or run `strandline topic alter %[1]s --config min.insync.replicas=1` for now. "+
-		"Then run this command again", cluster.OffsetsTopic, joinTruncated(slices.Compact(blocked), ", "))
+		"Then run this command again", cluster.OffsetsTopic, listNames(slices.Compact(blocked)))
 }

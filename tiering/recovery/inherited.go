@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"strandline/internal/cluster"
 	"strandline/internal/textfile"
@@ -272,7 +271,7 @@ func (p *planner) warnOfConfigDifferences() {
 		if len(topics[what]) > 1 {
 			verb = " get "
 		}
-		if text := joinTruncated(topics[what], ", ") + verb + what; !slices.Contains(p.plan.Warnings, text) {
+		if text := listNames(topics[what]) + verb + what; !slices.Contains(p.plan.Warnings, text) {
 			p.warn(newFinding("settings-differ", topics[what]...), "%s", text)
 		}
 	}
@@ -304,13 +303,10 @@ func (d ConfigDifference) text() string {
 // namesPerWarningMax bounds the names in one warning. The plan's fields list all names.
 const namesPerWarningMax = 20
 
-func joinTruncated(names []string, separator string) string {
-	var shown []string
-	for _, name := range names[:min(len(names), namesPerWarningMax)] {
-		shown = append(shown, textfile.QuoteName(name))
+func listNames(names []string) string {
+	list := textfile.JoinFirst(names, namesPerWarningMax)
+	if len(names) > namesPerWarningMax {
+		return list + " (see -o json)"
 	}
-	if len(names) <= namesPerWarningMax {
-		return strings.Join(shown, separator)
-	}
-	return fmt.Sprintf("%s and %d more (see -o json)", strings.Join(shown, separator), len(names)-namesPerWarningMax)
+	return list
 }

@@ -260,7 +260,7 @@ func (p *planner) reportLaterOffsets(kept []string) {
 	if len(p.plan.RaisedGroups) > 0 {
 		p.warn(newFinding("group-offsets-are-raised"),
 			"these groups get the later offsets that the store has, at most up to the remote end: %s",
-			joinTruncated(p.plan.RaisedGroups, ", "))
+			listNames(p.plan.RaisedGroups))
 	}
 	if len(kept) > 0 {
 		p.warn(
@@ -268,7 +268,7 @@ func (p *planner) reportLaterOffsets(kept []string) {
 			"these groups do not get all of the store's later offsets, because a partition may have new records at those offsets, "+
 				"or its broker cannot tell: %s. They may read records again, or start where auto.offset.reset says. "+
 				"Check each with `strandline group describe GROUP` before its consumers start",
-			joinTruncated(kept, ", "),
+			listNames(kept),
 		)
 	}
 }

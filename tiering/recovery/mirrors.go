@@ -29,7 +29,7 @@ func (p *planner) planMirrorTopics() {
 		}
 		p.warn(newFinding("mirror-topics-are-read-only", topics[name]...),
 			"these topics of mirror %s return read-only: %s; %s; `strandline mirror failover %[1]s` makes them writable",
-			name, joinTruncated(topics[name], ", "), remedy)
+			name, listNames(topics[name]), remedy)
 	}
 }
 

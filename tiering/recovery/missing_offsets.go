@@ -202,13 +202,13 @@ func (p *planner) reportMissingOffsets(blocked []string) {
 	if len(p.plan.RefilledGroups) > 0 {
 		p.warn(newFinding("missing-offsets-return"),
 			"where these groups have no offsets, they get the last ones that were saved before the force: %s",
-			joinTruncated(p.plan.RefilledGroups, ", "))
+			listNames(p.plan.RefilledGroups))
 	}
 	if len(blocked) > 0 {
 		p.addObstacle(newFinding("offsets-await-an-election"),
 			"the offsets of these groups cannot return before their coordinators and topics have leaders: %s. "+
 				"Elect those that `strandline cluster status` names, and run this command again",
-			joinTruncated(blocked, ", "))
+			listNames(blocked))
 	}
 }
 

@@ -209,7 +209,7 @@ func (p *planner) planOffsets() {
 		p.plan.LeftOut.Groups = slices.Sorted(maps.Keys(leftOut))
 		p.warn(newFinding("deleted-groups-are-left-out"),
 			"these groups were deleted since the loss, and their offsets do not return: %s",
-			joinTruncated(p.plan.LeftOut.Groups, ", "))
+			listNames(p.plan.LeftOut.Groups))
 	}
 }
 
@@ -221,5 +221,5 @@ func (p *planner) reportGroups(t *foundTopic, groups []string) {
 	at := slices.IndexFunc(p.plan.Topics, func(planned PlanTopic) bool { return planned.ID == t.ID.String() })
 	p.plan.Topics[at].Groups = groups
 	p.report(Note, newFinding("group-offsets-return", t.Name), "these groups get their offsets in %s back: %s",
-		t.Name, joinTruncated(groups, ", "))
+		t.Name, listNames(groups))
 }

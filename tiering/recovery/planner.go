@@ -229,7 +229,7 @@ func (p *planner) planTopic(t *foundTopic) {
 		p.warn(
 			newFinding("erased-values-may-remain", t.Name),
 			"erased values may remain in objects of %s that the recovery neither uses nor deletes; `strandline tier verify %s` lists them as unknown",
-			joinTruncated(unerased, ", "),
+			listNames(unerased),
 			t.Name,
 		)
 	}

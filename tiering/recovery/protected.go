@@ -20,11 +20,11 @@ func (p *planner) planProtectedTopics() {
 	}
 	if len(names) > 0 {
 		p.warn(newFinding("topics-are-protected", names...), "these topics are protected, and keep %s=true: %s",
-			config.ProtectionKey, joinTruncated(names, ", "))
+			config.ProtectionKey, listNames(names))
 	}
 	if left := p.leftProtected; len(left) > 0 {
 		p.warn(newFinding("protected-topics-are-left-out", left...),
-			"these topics were protected, and this recovery does not bring them back: %s", joinTruncated(left, ", "))
+			"these topics were protected, and this recovery does not bring them back: %s", listNames(left))
 	}
 }
 

@@ -108,5 +108,5 @@ func (p *planner) planDisputedTails(t *foundTopic) {
 			"in their place: %s. To keep them, copy them with `strandline consume` before the recovery. "+
 			"Groups go back as far as the first of those offsets, so that they skip no record. "+
 			"Stop their consumers before the recovery, or they keep their positions",
-		joinTruncated(ranges, ", "))
+		listNames(ranges))
 }

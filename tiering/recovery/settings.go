@@ -183,7 +183,7 @@ func (p *planner) warnOfUnsavedUsers(s savedSettings) {
 		p.plan.LeftOut.Users = append(p.plan.LeftOut.Users, s.unsaved...)
 		p.warn(newFinding("users-are-left-out"),
 			"the snapshot leaves out the SCRAM credentials of %s; set them again with `strandline user set`",
-			joinTruncated(s.unsaved, ", "))
+			listNames(s.unsaved))
 	}
 	if s.unsavedCount > 0 {
 		p.warn(newFinding("users-are-left-out"),
@@ -227,7 +227,7 @@ func (p *planner) warnOfUnrecoveredState(s savedSettings) {
 	if acls := p.plan.LeftOut.ACLs; len(acls) > 0 {
 		p.warn(newFinding("acls-are-left-out"),
 			"these ACLs covered the chosen topics or their groups, and are left out: %s. Without them, "+
-				"allow.everyone.if.no.acl.found=true admits every user%s", joinTruncated(acls, "; "), remedy)
+				"allow.everyone.if.no.acl.found=true admits every user%s", listNames(acls), remedy)
 	}
 	for c := range s.tables.Credentials.All() {
 		p.plan.LeftOut.Users = append(p.plan.LeftOut.Users, c.User)
@@ -235,12 +235,12 @@ func (p *planner) warnOfUnrecoveredState(s savedSettings) {
 	slices.Sort(p.plan.LeftOut.Users)
 	if p.plan.LeftOut.Users = slices.Compact(p.plan.LeftOut.Users); len(p.plan.LeftOut.Users) > 0 {
 		p.warn(newFinding("users-are-left-out"), "the SCRAM credentials of %s are left out%s",
-			joinTruncated(p.plan.LeftOut.Users, ", "), remedy)
+			listNames(p.plan.LeftOut.Users), remedy)
 	}
 	p.warnOfUnsavedUsers(s)
 	var unrecovered []string
 	if len(p.waiting) > 0 {
-		unrecovered = append(unrecovered, "the topics "+joinTruncated(p.waiting, ", "))
+		unrecovered = append(unrecovered, "the topics "+listNames(p.waiting))
 	}
 	if len(s.rows)+len(s.configs) > 0 {
 		unrecovered = append(unrecovered, "the saved configs, users, ACLs and quotas")

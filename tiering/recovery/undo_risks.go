@@ -17,7 +17,7 @@ func (p *planner) reportRisksOfUndo(t *foundTopic, groupsReturn bool, pastEnd []
 			"these groups have read records of %[1]s that do not return: %[2]s. Stop their consumers before the recovery, "+
 				"or they skip as many new records. If it is too late, stop them now, and reset each partition to its remote end with "+
 				"`strandline group reset-offsets GROUP --topic %[1]s:PARTITION --to OFFSET --execute`",
-			t.Name, joinTruncated(pastEnd, ", "))
+			t.Name, listNames(pastEnd))
 	}
 
 	// Nothing records which groups had offsets that were not saved.
