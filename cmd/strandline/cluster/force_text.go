@@ -39,7 +39,7 @@ func forcePlanText(p *force.Plan) string {
 	fmt.Fprintln(w, "If the cluster went on without this node after that time, any partition may lack records.")
 	fmt.Fprintln(w, "Where a survivor still leads, a rejoining node sets its log aside, and `cluster status` names it.")
 	fmt.Fprintln(w)
-	fmt.Fprintln(w, "Retention and compaction pause until `tier resume`. Do not go back to release 0.12 before that.")
+	fmt.Fprintln(w, "Retention and compaction pause until `tier resume`.")
 	if p.UsesStore {
 		fmt.Fprintln(
 			w,
@@ -47,11 +47,8 @@ func forcePlanText(p *force.Plan) string {
 		)
 	}
 	fmt.Fprintln(w, "Keep the given-up machines off. If a majority of the old voters runs and cannot reach this node,")
-	fmt.Fprintln(
-		w,
-		"both sides take writes, and both can delete objects. On release 0.12 they do so even if they reach it,",
-	)
-	fmt.Fprintln(w, "and a rejoin deletes the logs of later topics. So upgrade those machines before they start again.")
+	fmt.Fprintln(w, "both sides take writes, and both can delete objects.")
+	fmt.Fprintln(w, "If those machines have an earlier release than this node, upgrade them before they start again.")
 	fmt.Fprintln(w, "A node that joined after the time above was not asked. It will stop as diverged, and keep its logs.")
 	fmt.Fprintln(w, "\nNext:")
 	for n, step := range stepsAfterForce(p) {
