@@ -37,6 +37,14 @@ func (fl *Flags) GetStatus(ctx context.Context, path string, into any) error {
 	return fl.getStatus(ctx, path, into, (*Connection).FirstStatusResponse)
 }
 
+// RecoveryIsUnfinished reports whether the cluster is known to be in a recovery. It then notes the deletion of a user or
+// an ACL that it does not have, and the recovery leaves that one out.
+func (fl *Flags) RecoveryIsUnfinished(ctx context.Context) bool {
+	var status report.Cluster
+	err := fl.GetStatus(ctx, report.ClusterPath, &status)
+	return err == nil && status.RecoveryUnfinished
+}
+
 // GetStatusFromOneBroker is GetStatus for a request that starts work on a broker, so it asks only one broker.
 func (fl *Flags) GetStatusFromOneBroker(ctx context.Context, path string, into any) error {
 	return fl.getStatus(ctx, path, into,

@@ -25,6 +25,8 @@ type Cluster struct {
 	ReportedBy cluster.BrokerID `json:"reportedBy"`
 	// Attached says that the cluster serves topics from another cluster's object store.
 	Attached bool `json:"attached,omitempty"`
+	// RecoveryUnfinished says that a further `tier recover` may bring back a lost cluster's state. Release 0.14 omits it.
+	RecoveryUnfinished bool `json:"recoveryUnfinished,omitempty"`
 	// Partitions lists the partitions that are under-replicated, under min ISR, offline or moving.
 	Partitions []Partition `json:"partitions"`
 	// MissingVoters are in the reporting node's controller.quorum.voters, and have no vote yet.

@@ -37,6 +37,8 @@ func TestUnrecoveredStateReturnsAfterAnUrgentTopic(t *testing.T) {
 	s.refused("GROUP_ID_NOT_FOUND", "group", "delete", "missing") // as the retry of a deletion is
 	s.run("quota", "set", "--client-id", "revoked", "producer_byte_rate=5")
 	s.run("quota", "delete", "--client-id", "revoked")
+	require.Contains(t, s.run("user", "delete", "mallory"), "will leave it out")
+	require.Contains(t, s.run("acl", "revoke", "--principal", "mallory", "--all"), "will leave it out")
 	s.KillAll()
 	s.Start()
 
@@ -54,4 +56,6 @@ func TestUnrecoveredStateReturnsAfterAnUrgentTopic(t *testing.T) {
 	require.Contains(t, s.run("tier", "recover", "--execute"), "No topic needs a recovery")
 	require.NotContains(t, s.run("quota", "list"), "saved", "the rest returns once")
 	require.NotContains(t, s.run("tier", "status"), "only chosen topics")
+	s.refused("there is no user", "user", "delete", "mallory")
+	s.refused("there is no such ACL", "acl", "revoke", "--principal", "mallory", "--all")
 }

@@ -35,6 +35,7 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 	c.ClusterID = q.img.ClusterID()
 	c.ReportedBy = r.Self
 	c.Attached = q.img.AttachedLocation() != ""
+	c.RecoveryUnfinished = q.img.RecoveryUnfinished()
 	c.Nodes = listNodes(q.img, quorum)
 	if c.Controller, c.Quorum = cluster.NoBroker, !q.Stale; c.Quorum {
 		c.Controller = q.img.Controller()

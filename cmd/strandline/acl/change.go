@@ -49,8 +49,8 @@ The presets grant these rights:
                   ids G-N and G-N-*`
 
 const revokeHelp = `Delete the ACLs that "acl grant" with the same flags creates, or with --all every
-ACL of a principal. The command fails if it finds none of them. An unfinished
-"tier recover" does not restore the matching ACLs, even after that failure.
+ACL of a principal. The command fails if it finds none of them, unless a
+"tier recover" is unfinished. That recovery then leaves the matching ACLs out.
 
 Other ACLs may still give the same right, such as those with a prefix, for User:* or
 for a group of the user.
@@ -157,10 +157,13 @@ func newRevokeCommand(c *client.Flags) *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			if len(deleted) == 0 {
-				return errors.New("there is no such ACL; `strandline acl list` lists them")
+			switch {
+			case len(deleted) > 0:
+				return printACLs(c, "revoked", deleted)
+			case c.RecoveryIsUnfinished(cmd.Context()):
+				return c.Print([]ops.Row{}, "there is no such ACL yet, and the unfinished recovery will leave it out")
 			}
-			return printACLs(c, "revoked", deleted)
+			return errors.New("there is no such ACL; `strandline acl list` lists them")
 		},
 	}
 	r.addTo(cmd)

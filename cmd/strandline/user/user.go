@@ -146,11 +146,14 @@ func newDeleteCommand(c *client.Flags) *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			if !found {
-				return client.KafkaErrorf(kerr.ResourceNotFound, "there is no user %s; `strandline user list` lists them",
-					output.SafeName(args[0]))
+			row, name := ops.Row{User: args[0]}, output.SafeName(args[0])
+			switch {
+			case found:
+				return c.Print(row, "deleted user "+name)
+			case c.RecoveryIsUnfinished(cmd.Context()):
+				return c.Print(row, "there is no user "+name+" yet, and the unfinished recovery will leave it out")
 			}
-			return c.Print(ops.Row{User: args[0]}, "deleted user "+output.SafeName(args[0]))
+			return client.KafkaErrorf(kerr.ResourceNotFound, "there is no user %s; `strandline user list` lists them", name)
 		},
 	}
 }
