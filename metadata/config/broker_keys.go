@@ -227,7 +227,9 @@ func storeKeys() []Key {
 			"URL of an S3-compatible store, an emulator or a private endpoint. If not set, the cloud's public endpoint is used.").
 			notInKafka().
 			holdingURL(),
-		optionalKey("remote.store.region", String, nil, "Region of an S3 bucket.").notInKafka(),
+		optionalKey("remote.store.region", String, nil,
+			"Region of an S3 bucket. With remote.store.endpoint, the default is us-east-1, whatever AWS_REGION or AWS's config file says.").
+			notInKafka(),
 		defineKey("remote.store.path.style", Bool, "false", nil,
 			"Whether the S3 bucket or the Azure account is named in the path and not in the host name.").notInKafka(),
 		optionalKey("remote.store.access.key.id", String, nil,
