@@ -39,7 +39,7 @@ func (m *mergedConfig) readKafkaVariables(environ []string, dev *Dev) {
 			m.warnOfMalformedTopics(environ)
 		case dev != nil && name == separatorVariable:
 		case dev != nil && isBrokerKey(key):
-			m.setFromVariable(key, name, value)
+			m.setFromKafkaVariable(key, name, value)
 		case !isServiceLink(name, value):
 			unused = append(unused, name)
 		}
@@ -53,6 +53,16 @@ func (m *mergedConfig) readKafkaVariables(environ []string, dev *Dev) {
 	}
 	m.warnNoEffect(kafkaPrefix+"*", "these environment variables have no effect: %s; %s",
 		strings.Join(unused, ", "), remedy)
+}
+
+// setFromKafkaVariable sets a key, and warns if backslashes change its value. The warning leaves the value out, because
+// it may hold a secret.
+func (m *mergedConfig) setFromKafkaVariable(key, name, value string) {
+	m.setFromVariable(key, name, readBackslashes(key, value))
+	if m.set[key].Value != strings.TrimSpace(value) {
+		m.warn(key, "the environment variable %s has backslashes that continue a line or begin an escape, "+
+			`as in Kafka's images; to keep one, write \\`, name)
+	}
 }
 
 // KafkaDataDir returns the folder that KAFKA_LOG_DIRS or one of its other spellings names, or "". Kafka keeps its
@@ -97,11 +107,16 @@ func keyOfKafkaVariable(name string) string {
 // listenerKey splits listener.name.NAME.KEY, whose KEY may begin with a SASL mechanism.
 var listenerKey = regexp.MustCompile(`^listener\.name\.[^.]+\.(?:[^.]+\.(sasl\..+)|(.+))$`)
 
+func withoutListenerPrefix(key string) string {
+	if m := listenerKey.FindStringSubmatch(key); m != nil {
+		return m[1] + m[2]
+	}
+	return key
+}
+
 // isBrokerKey reports whether key is a broker key, one for a single listener, or a setting of a config provider.
 func isBrokerKey(key string) bool {
-	if m := listenerKey.FindStringSubmatch(key); m != nil {
-		key = m[1] + m[2]
-	}
+	key = withoutListenerPrefix(key)
 	_, known := config.BrokerKey(key)
 	return known || strings.HasPrefix(key, providersKey+".")
 }
