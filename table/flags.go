@@ -105,7 +105,7 @@ func (wf *warehouseFlags) open(ctx context.Context, c *client.Flags, readOnly bo
 			return nil, usage.Errorf("--set %s: only the remote.store.* keys apply to tables", output.SafeName(key))
 		}
 	}
-	settings, warnings, _, err := configfile.Parse(configfile.Sources{
+	store, warnings, err := configfile.ParseStore(configfile.Sources{
 		Files:   wf.configs,
 		Environ: os.Environ(),
 		Sets:    slices.Concat(sets, wf.sets),
@@ -114,11 +114,9 @@ func (wf *warehouseFlags) open(ctx context.Context, c *client.Flags, readOnly bo
 		return nil, usage.Errorf("%w", err)
 	}
 	for _, warning := range warnings {
-		if strings.HasPrefix(warning.Key, "remote.store.") {
-			c.Notef("warning: %s", warning.Text)
-		}
+		c.Notef("warning: %s", warning.Text)
 	}
-	wf.store = settings.Store
+	wf.store = store
 	w.OpenStore = func(ctx context.Context, url string) (objstore.Store, error) {
 		return wf.openStore(ctx, url, c.Timeout, readOnly)
 	}

@@ -17,7 +17,7 @@ func TestParseStoreIgnoresTheServersOtherKeys(t *testing.T) {
 	}
 	_, _, _, err := Parse(src)
 	require.Error(t, err)
-	store, err := ParseStore(src)
+	store, _, err := ParseStore(src)
 	require.NoError(t, err)
 	require.Equal(t, "s3://bucket/prefix", store.URL)
 	require.Equal(t, "eu-west-1", store.Region)
@@ -27,7 +27,20 @@ func TestParseStoreIgnoresTheServersOtherKeys(t *testing.T) {
 		"remote.store.path.style=perhaps":  "remote.store.path.style",
 		"remote.store.url=file:///logs/in": "lies in the log directory",
 	} {
-		_, err := ParseStore(Sources{Sets: []string{"log.dirs=/logs", set}})
+		_, _, err := ParseStore(Sources{Sets: []string{"log.dirs=/logs", set}})
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestParseStoreWarnsOnlyOfTheStoresKeys(t *testing.T) {
+	_, warnings, err := ParseStore(Sources{Environ: []string{
+		"STRANDLINE_REMOTE_STORE_ENDPOINT=", "STRANDLINE_REMOTE_STORE_SOMETHING_ELSE=1",
+		"STRANDLINE_LOG_DIRS=~/logs", "KAFKA_NODE_ID=1",
+	}})
+	require.NoError(t, err)
+	var keys []string
+	for _, w := range warnings {
+		keys = append(keys, w.Key)
+	}
+	require.ElementsMatch(t, []string{"remote.store.endpoint", "remote.store.something.else"}, keys)
 }

@@ -47,7 +47,8 @@ func placeOf(url string, environ []string) (place, error) {
 	case location.Scheme == objstore.SchemeFile:
 		location.Bucket = withoutLinks(location.Bucket)
 	}
-	store, err := configfile.ParseStore(configfile.Sources{Environ: environ, Sets: []string{"remote.store.url=" + url}})
+	sources := configfile.Sources{Environ: environ, Sets: []string{"remote.store.url=" + url}}
+	store, _, err := configfile.ParseStore(sources)
 	if err != nil {
 		return place{}, err
 	}

@@ -64,7 +64,7 @@ func newTierMove(c *client.Flags) *cobra.Command {
 // resetsForOtherCloud returns settings that keep a target in another cloud from inheriting the source's endpoint and
 // credentials. It ignores invalid settings, which opening the stores reports.
 func resetsForOtherCloud(source configfile.Sources, targetURL string) (sets []string) {
-	store, err := configfile.ParseStore(source)
+	store, _, err := configfile.ParseStore(source)
 	if err != nil {
 		return nil
 	}
@@ -84,7 +84,7 @@ func resetsForOtherCloud(source configfile.Sources, targetURL string) (sets []st
 
 // openConfiguredStore opens the store that a server with this configuration would use.
 func openConfiguredStore(ctx context.Context, src configfile.Sources, mustExist bool) (*objstore.Guard, error) {
-	store, err := configfile.ParseStore(src)
+	store, _, err := configfile.ParseStore(src)
 	if err != nil {
 		return nil, &serve.ExitError{Code: serve.ExitConfig, Err: err}
 	}
