@@ -20,6 +20,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/release"
 	"strandline/admin/usage"
+	"strandline/server/crash"
 	"strandline/tiering/objstore"
 )
 
@@ -29,6 +30,7 @@ var version, commit string
 func init() { version, commit = release.Identify(version, commit) }
 
 func main() {
+	crash.AbortOnCrash()
 	// A second signal ends the process at once.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)

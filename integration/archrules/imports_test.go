@@ -532,7 +532,7 @@ var table = map[string][]string{
 
 	// table is a Go module of its own. No other package imports it.
 	"table": append([]string{
-		"admin/release", "schema/format", "schema/serde", "tiering/location", "tiering/objstore",
+		"admin/release", "schema/format", "schema/serde", "server/crash", "tiering/location", "tiering/objstore",
 	}, family...),
 	"table/rules":     {},
 	"table/columns":   {"table/rules", "schema/format"},

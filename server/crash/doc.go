@@ -2,7 +2,7 @@
 //
 // The Go runtime ends a panic, a fatal error or a fatal signal with exit code 2.
 // Here that code means a wrong flag or key, after which a supervisor must not restart
-// the server. The runtime has one other ending: at the traceback level "crash", it
+// the program. The runtime has one other ending: at the traceback level "crash", it
 // prints all goroutines and raises SIGABRT. The kernel does not deliver that signal to
 // PID 1 of a container, which therefore still exits with 2.
 //

@@ -3,6 +3,7 @@ package integration
 import (
 	"net/http"
 	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -99,6 +100,32 @@ func TestRefusals(t *testing.T) {
 		return kit.Fault{}
 	})
 	require.Contains(t, s.fails(1, "run", "users", "--keep-history"), "lacks conditional writes")
+}
+
+// systemd restarts the writer after a signal, and would not after Go's exit code 2.
+func TestACrashIsNotMistakenForAWrongCommandLine(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.cli("a\n", "produce", "orders")
+	w := s.start("orders", "--interval", "1s")
+	s.awaitRows("orders", 1)
+	require.Equal(t, -1, w.end(syscall.SIGQUIT), "it ends by a signal")
+	require.Contains(t, w.log(), "SIGQUIT: quit")
+}
+
+// A container may have the variables of a secured broker, but not the file with the rest of its keys.
+func TestOnlyTheStoresKeysOfAServerCount(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.cli("a\n", "produce", "orders")
+	file := filepath.Join(t.TempDir(), "server.properties")
+	keys := "listeners=SASL_SSL://:9092\nlog.dirs=~/logs\nremote.store.endpoint=\n"
+	require.NoError(t, os.WriteFile(file, []byte(keys), 0o600))
+	out, errOut, code := s.broker.CLI("", s.args([]string{"run", "orders", "--exit-at-end", "--config", file})...)
+	require.Zero(t, code, errOut)
+	require.Contains(t, out, "added 1 row")
+	require.Contains(t, errOut, "warning: remote.store.endpoint")
+	require.NotContains(t, errOut, "log.dirs")
 }
 
 func TestThePresetGivesTheRights(t *testing.T) {
