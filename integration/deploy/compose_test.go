@@ -89,31 +89,24 @@ func TestComposeBuildsEveryImage(t *testing.T) {
 
 // composeUp runs the services in boxes, with the given program as MinIO.
 func composeUp(t *testing.T, minio string, secure bool) {
-	compose := deployTool(t, "docker-compose")
+	deployTool(t, "docker-compose")
 	kit.Tool(t, "curl")
 	image := imageBuilt(t)
 	if !kit.Isolated(t) {
 		return
 	}
-	var file struct{ Services map[string]composeService }
-	dir, files := repoPath(t, "terraform/container"), "-f compose.yaml"
+	clone, manual := composeClone(t), readComposeManual(t)
+	dir, recipe := filepath.Join(clone, "terraform/container"), manual.plain
 	if secure {
-		dir, files = t.TempDir(), files+" -f compose.secure.yaml"
-		boxShell(t, dir, `cp "$2"/{compose*.yaml,client.properties} .; chmod 644 client.properties
-			"$1" security init --node-dir /run/secrets/strandline --node 1=broker1 --node 2=broker2 --node 3=broker3
-			chmod -R a+rX security/node-*`, image.Root+image.Entrypoint[0], repoPath(t, "terraform/container"))
+		recipe = manual.secured
 	}
-	text := boxShell(
-		t,
-		dir,
-		`TABLE_TOPICS=both TABLE_FLAGS=--latest "$1" $2 --profile table config --format json`,
-		compose,
-		files,
-	)
-	require.NoError(t, json.Unmarshal([]byte(strings.ReplaceAll(text, "$$", "$")), &file), text)
+	// The last step of the secured recipe needs the brokers, so it runs below.
+	recipe, whoami, _ := strings.Cut(recipe, "\nstrandline whoami")
+	services := composePlan(t, clone, image.Root+image.Entrypoint[0], recipe)
+	services["table"] = composePlan(t, clone, "true", manual.table)["table"]
 	network, volumes := newBoxNetwork(t, "test"), map[string]bool{}
 	create := func(name string, image imageConfig) *box {
-		s, b := file.Services[name], network.add(image)
+		s, b := services[name], network.add(image)
 		network.names.Store(name+".", b.address)
 		for key, value := range s.Environment {
 			b.Env = append(b.Env, key+"="+value)
@@ -138,7 +131,7 @@ func composeUp(t *testing.T, minio string, secure bool) {
 		return b
 	}
 
-	s := file.Services["minio"]
+	s := services["minio"]
 	store := create("minio", imageConfig{
 		WorkDir:    t.TempDir(),
 		Volume:     s.WorkingDir,
@@ -147,13 +140,13 @@ func composeUp(t *testing.T, minio string, secure bool) {
 		Env:        []string{"HOME=" + t.TempDir(), "PATH=" + filepath.Dir(minio) + ":" + os.Getenv("PATH")},
 	})
 	store.awaitHealth(store.serve())
-	delete(file.Services, "minio")
+	delete(services, "minio")
 	brokers := map[*box]*boxProcess{}
-	for name, s := range file.Services {
+	for name, s := range services {
 		if name == "table" {
 			continue
 		}
-		require.Equal(t, []string{filepath.Join(dir, "../.."), "terraform/container/Dockerfile"},
+		require.Equal(t, []string{clone, "terraform/container/Dockerfile"},
 			[]string{s.Build.Context, s.Build.Dockerfile})
 		b := create(name, image)
 		brokers[b] = b.serve()
@@ -161,6 +154,18 @@ func composeUp(t *testing.T, minio string, secure bool) {
 	for b, server := range brokers {
 		b.awaitHealth(server)
 	}
+
+	writer := create("table", image)
+	writer.serve()
+	for b := range brokers {
+		b.cli("", "topic create homes --if-not-exists")
+		b.cli(b.address+"=Oslo\n", "produce homes --key-separator =")
+	}
+	kit.Eventually(t, boxTimeout, "the table has the records", func() bool {
+		out, _ := writer.run("", image.Entrypoint[0], "table", "status", "homes",
+			"--warehouse", "s3://strandline/tables", "-o", "json")
+		return kit.HasJSONField(out, "rows", "3") && strings.Contains(out, `"latest"`)
+	})
 
 	client := network.add(image)
 	if secure {
@@ -170,8 +175,7 @@ func composeUp(t *testing.T, minio string, secure bool) {
 		}
 		client.requireLogin(dir+"/security", "broker2:19092")
 		require.Contains(t,
-			boxShell(t, dir, `"$1" whoami -b localhost:9096 --command-config security/admin/client.properties`,
-				image.Root+image.Entrypoint[0]), "User:admin")
+			boxShell(t, dir, `"$1" whoami`+whoami, image.Root+image.Entrypoint[0]), "User:admin")
 		return
 	}
 	client.Env = append(client.Env, "STRANDLINE_BOOTSTRAP=broker2:19092")
@@ -185,13 +189,6 @@ func composeUp(t *testing.T, minio string, secure bool) {
 	for b := range brokers {
 		require.Subset(t, strings.Split(b.cli("", "consume both --exit-at-end"), "\n"), []string{"0", "1", "2"})
 	}
-	writer := create("table", image)
-	writer.serve()
-	kit.Eventually(t, boxTimeout, "the table has the records", func() bool {
-		out, _ := writer.run("", image.Entrypoint[0], "table", "status", "both",
-			"--warehouse", "s3://strandline/tables", "-o", "json")
-		return kit.HasJSONField(out, "rows", "3") && strings.Contains(out, `"latest"`)
-	})
 	for _, server := range brokers {
 		require.NotRegexp(t, "level=ERROR|has no effect", server.output())
 	}

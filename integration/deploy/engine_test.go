@@ -45,9 +45,7 @@ func TestEngineRunsCompose(t *testing.T) {
 		require.Equal(t, "3000", e.sh(`docker-compose exec -T broker2 strandline consume orders --exit-at-end | wc -l`))
 		e.await(`strandline consume orders --exit-at-end && strandline tier status | grep 'read back'`)
 
-		e.sh(`docker-compose up --no-build --no-recreate --detach table`)
-		e.await(`docker-compose exec -T table strandline table status orders -o json \
-			--warehouse s3://strandline/tables | grep '"rows":3000,'`)
+		e.requireTableWriter()
 	})
 }
 
@@ -65,7 +63,21 @@ func TestEngineRunsComposeSecured(t *testing.T) {
 		page := e.sh(`curl -ksSL https://localhost:9644/console/topics`)
 		require.Contains(t, page, `type="password"`)
 		require.NotContains(t, page, "private")
+
+		e.requireTableWriter()
 	})
+}
+
+// requireTableWriter runs the manual's command for the table writer, in the folder of prepareCompose.
+func (e engine) requireTableWriter() {
+	e.t.Helper()
+	e.sh(`docker-compose exec -T broker1 strandline topic create homes
+		docker-compose exec -T broker1 strandline produce homes --key-separator = <<<ann=Oslo`)
+	// Not every podman has the subcommand compose.
+	e.sh(`mkdir terraform; ln -s .. terraform/container; docker() { docker-compose "${@:2}"; }
+		` + readComposeManual(e.t).table)
+	e.await(`docker-compose exec -T table strandline table status homes -o json \
+		--warehouse s3://strandline/tables | grep '"rows":1,'`)
 }
 
 func TestEngineRunsTheDevelopmentRecipes(t *testing.T) {

@@ -1,5 +1,6 @@
-# Adds the schema registry to compose.yaml, at localhost:8081, 8082 and 8083:
-#   docker compose -f compose.yaml -f compose.schemas.yaml up --wait
+# Adds the schema registry to compose.yaml, at localhost:8081, 8082 and 8083. In this folder:
+#   echo 'COMPOSE_FILE=${COMPOSE_FILE:-compose.yaml}:compose.schemas.yaml' >> .env
+#   docker compose up --wait
 # With compose.secure.yaml, put SCHEMA_REGISTRY_SCHEME=https into .env.
 
 x-settings: &settings

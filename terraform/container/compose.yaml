@@ -1,7 +1,7 @@
 # Three brokers and MinIO, for trying Strandline on one machine:
 #   echo STRANDLINE_LOG_REMOTE_STORAGE_COMPACTED_ENABLE=true >> terraform/container/.env
 #   echo STRANDLINE_REMOTE_RECOVERY_WINDOW_MS=86400000 >> terraform/container/.env
-#   docker compose -f terraform/container/compose.yaml up --build --wait
+#   cd terraform/container && docker compose up --build --wait
 # Clients on the host use localhost:9092, 9094 and 9096. Clients in this network use
 # broker1:19092, broker2:19092 and broker3:19092. The console is at http://localhost:9644.
 name: strandline
@@ -94,13 +94,14 @@ services:
     volumes: ["broker3:/var/lib/strandline"]
 
   # Copies topics into Iceberg tables in the bucket. It starts only when it is named:
-  #   TABLE_TOPICS="orders clicks" docker compose -f terraform/container/compose.yaml up --detach table
+  #   cd terraform/container && TABLE_TOPICS="orders clicks" docker compose up --detach table
   # TABLE_FLAGS adds flags, such as --latest or --debezium.
   table:
     <<: *broker
     profiles: [table]
-    depends_on:
-      broker1: {condition: service_healthy}
+    # The writer waits for the brokers and the store by itself. Compose would replace a service that is named here,
+    # if the writer's command had other files or variables than the command that started that service.
+    depends_on: {}
     command: table run ${TABLE_TOPICS:-orders} --warehouse s3://strandline/tables --interval 10s --metrics :9650 ${TABLE_FLAGS:-}
     environment: *settings
     healthcheck: {disable: true}
