@@ -19,7 +19,6 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/oauth2"
-	"golang.org/x/oauth2/google"
 	"golang.org/x/oauth2/google/externalaccount"
 
 	"strandline/tiering/objstore"
@@ -263,9 +262,9 @@ func unaskedStore(t *testing.T, bucket string) httpstore.Config {
 func TestAMissingOrRefusedGoogleIdentityIsNamed(t *testing.T) {
 	i := startIssuer(t)
 	t.Setenv("GCE_METADATA_HOST", i.Listener.Addr().String())
-	machine, err := gcs.Open(unaskedStore(t, "logs"), func(context.Context) (oauth2.TokenSource, error) {
-		return google.ComputeTokenSource(""), nil
-	})
+	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", "")
+	t.Setenv("HOME", t.TempDir())
+	machine, err := gcs.Open(unaskedStore(t, "logs"), gcs.DefaultCredentials())
 	require.NoError(t, err)
 	requireRefusalsAreNamed(t, machine, i, refusal{status: 404}, refusal{status: 403})
 

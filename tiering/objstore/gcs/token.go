@@ -10,7 +10,6 @@ import (
 
 	"cloud.google.com/go/compute/metadata"
 	"golang.org/x/oauth2"
-	"golang.org/x/oauth2/google"
 
 	"strandline/tiering/objstore/httpstore"
 )
@@ -18,11 +17,6 @@ import (
 // Credentials finds the source of access tokens. It is called again for each token, so a replaced key file takes
 // effect.
 type Credentials func(context.Context) (oauth2.TokenSource, error)
-
-// DefaultCredentials finds Google's Application Default Credentials. It may contact the metadata server.
-func DefaultCredentials(ctx context.Context) (oauth2.TokenSource, error) {
-	return google.DefaultTokenSource(ctx, "https://www.googleapis.com/auth/devstorage.read_write")
-}
 
 var errNoCredentials = errors.New("no source of tokens")
 
