@@ -262,6 +262,8 @@ monitoring: {serviceMonitor: true, rules: true, clientSecretName: prometheus}`)
 	require.Equal(t, 30103, chartField(objects, "Service/prod-strandline-2-external", "spec", "ports", 0, "nodePort"))
 	require.Equal(t, "prod-strandline-bootstrap.logs.svc",
 		chartField(objects, "ServiceMonitor/prod-strandline", "spec", "endpoints", 0, "tlsConfig", "serverName"))
+	require.Equal(t, "logs/prod-strandline-table-$1", chartField(objects, "PodMonitor/prod-strandline-table",
+		"spec", "podMetricsEndpoints", 0, "relabelings", 1, "replacement"))
 	var alerts any
 	require.NoError(t, yaml.Unmarshal([]byte(repoText(t, "terraform/monitoring/alerts.yml")), &alerts))
 	require.Equal(t, alerts, chartField(objects, "PrometheusRule/prod-strandline", "spec"))

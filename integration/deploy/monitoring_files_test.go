@@ -109,13 +109,16 @@ var (
 	dashShown    = regexp.MustCompile(`\{\{ ?(?:\$labels\.)?(\w+) ?\}\}`)
 )
 
+// targetLabels come from Prometheus, and not from a node.
+var targetLabels = []string{"job", "instance", "namespace", "writer"}
+
 // unknownNames returns the metrics that do not exist, and the labels that they lack.
 func (q dashQuery) unknownNames(labelsOf map[string][]string) (unknown []string) {
 	var available []string
 	check := func(found [][]string, known []string) {
 		for _, m := range found {
 			for label := range strings.SplitSeq(m[1], ", ") {
-				if label != "job" && label != "instance" && !slices.Contains(known, label) {
+				if !slices.Contains(targetLabels, label) && !slices.Contains(known, label) {
 					unknown = append(unknown, label)
 				}
 			}

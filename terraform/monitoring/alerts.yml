@@ -6,13 +6,22 @@
 groups:
   - name: strandline-nodes
     rules:
+      # A cluster is known by the name of its job, or by its metrics of the last day: Kubernetes drops the targets of
+      # pods that are gone. This rule and the one for the controller also tell namespaces apart, because pods that are
+      # found by their annotations share one job.
       - alert: StrandlineNoMetrics
-        expr: absent(strandline_build_info)
+        expr: |
+          (
+            max by (job, namespace) (up{job=~".*strandline.*", job!="strandline-table"}) == 0
+            or group by (job, namespace) (last_over_time(strandline_build_info[1d]))
+          )
+          unless on (job, namespace) strandline_build_info
+          or on () absent(strandline_build_info)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Prometheus gets metrics from no Strandline node."
-          remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default."
+          summary: "Prometheus gets metrics from no node of {{ or $labels.job \"Strandline\" }}."
+          remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default. For a retired cluster or a renamed job, remove the old targets and silence this alert for a day."
 
       - alert: StrandlineNodeDown
         expr: |
@@ -41,13 +50,18 @@ groups:
           summary: "{{ $labels.instance }} keeps restarting."
           remedy: "Look for the cause at the end of each run's log, and for out-of-memory kills in the kernel's log."
 
+      # A node that waits for a majority has not finished starting, and so reports no strandline_quorum_has_leader.
+      # The five minutes allow for a lone broker's restart, and also find nodes that exit between scrapes.
       - alert: StrandlineNoController
-        expr: max by (job) (strandline_quorum_has_leader) == 0
+        expr: |
+          max by (job, namespace) (strandline_quorum_has_leader) == 0
+          or (group by (job, namespace) (last_over_time(strandline_build_info[5m]))
+            unless on (job, namespace) max_over_time(strandline_quorum_has_leader[5m]) == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The cluster has no controller, so failed leaders are not replaced."
-          remedy: "Start or reconnect a majority of the voters; `strandline cluster status` shows which are missing."
+          remedy: "Start or reconnect a majority of the voters; `strandline cluster status` shows which are missing. If no node has finished starting, /readyz says what each waits for."
 
       - alert: StrandlineNodeCutOff
         expr: |
@@ -528,6 +542,17 @@ groups:
         annotations:
           summary: "The table writer at {{ $labels.instance }} is down, so its tables get no rows."
           remedy: "The writer exits once its last table has stopped. `journalctl -u strandline-table` names the cause and the remedy."
+
+      # Kubernetes has no target for a pod that cannot be scheduled. The chart's PodMonitor sets the label "writer".
+      - alert: StrandlineTableWriterMissing
+        expr: |
+          group by (job, writer) (last_over_time(up{job="strandline-table", writer!=""}[1d]))
+          unless on (job, writer) up{job="strandline-table"}
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The table writer {{ $labels.writer }} has no running pod, so its tables get no rows."
+          remedy: "See why with `kubectl describe` on that Deployment and its pod. For a writer that you removed, silence this alert for a day."
 
       # The second line finds bad records that a writer has committed before its first scrape.
       - alert: StrandlineTableBadRecords

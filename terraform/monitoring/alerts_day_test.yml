@@ -16,3 +16,21 @@ tests:
               summary: "Group lost has lost all its members and falls behind on t."
               remedy: "Start its consumers; `strandline group describe` shows how far behind they are. If the group is no longer needed, run `strandline group delete`."
       - {alertname: StrandlineGroupAbandoned, eval_time: 26h, exp_alerts: []}
+
+  - name: a retired cluster pages for a day after its last scrape, or for as long as it has targets
+    interval: 1h
+    input_series:
+      - {series: 'strandline_build_info{job="works", instance="a"}', values: 1+0x26}
+      - {series: 'strandline_build_info{job="retired", instance="a"}', values: 1 stale}
+      - {series: 'strandline_build_info{job="strandline", instance="a"}', values: 1 stale}
+      - {series: 'up{job="strandline", instance="a"}', values: 1 0+0x25}
+    promql_expr_test:
+      - expr: group by (job, namespace) (ALERTS{alertname="StrandlineNoMetrics", alertstate="firing"})
+        eval_time: 23h
+        exp_samples:
+          - {labels: '{job="retired"}', value: 1}
+          - {labels: '{job="strandline"}', value: 1}
+      - expr: group by (job, namespace) (ALERTS{alertname="StrandlineNoMetrics", alertstate="firing"})
+        eval_time: 25h
+        exp_samples:
+          - {labels: '{job="strandline"}', value: 1}

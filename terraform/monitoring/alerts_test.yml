@@ -11,11 +11,63 @@ tests:
       - alertname: StrandlineNoMetrics
         eval_time: 120m
         exp_alerts:
+          - exp_labels: {severity: critical, job: strandline}
+            exp_annotations:
+              summary: "Prometheus gets metrics from no node of strandline."
+              remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default. For a retired cluster or a renamed job, remove the old targets and silence this alert for a day."
+      - {alertname: StrandlineNoMetrics, eval_time: 160m, exp_alerts: []}
+
+  - name: no node was ever scraped
+    interval: 1m
+    input_series:
+      - {series: 'up{job="logs", instance="a"}', values: 0+0x10}
+    alert_rule_test:
+      - alertname: StrandlineNoMetrics
+        eval_time: 10m
+        exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: "Prometheus gets metrics from no Strandline node."
-              remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default."
-      - {alertname: StrandlineNoMetrics, eval_time: 160m, exp_alerts: []}
+              summary: "Prometheus gets metrics from no node of Strandline."
+              remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default. For a retired cluster or a renamed job, remove the old targets and silence this alert for a day."
+
+  - name: dead clusters beside one that works
+    interval: 1m
+    input_series:
+      - {series: 'strandline_build_info{job="kubernetes-pods", namespace="works", instance="a"}', values: 1+0x30}
+      - {series: 'strandline_quorum_has_leader{job="kubernetes-pods", namespace="works", instance="a"}', values: 1+0x30}
+      - {series: 'strandline_build_info{job="kubernetes-pods", namespace="works", instance="b"}', values: 1+0x10 stale}
+      - {series: 'strandline_build_info{job="kubernetes-pods", namespace="gone", instance="c"}', values: 1+0x10 stale}
+      - {series: 'strandline_quorum_has_leader{job="kubernetes-pods", namespace="gone", instance="c"}', values: 1+0x10 stale}
+      - {series: 'strandline_build_info{job="kubernetes-pods", namespace="split", instance="d"}', values: 1+0x30}
+      - {series: 'strandline_quorum_has_leader{job="kubernetes-pods", namespace="split", instance="d"}', values: 1+0x10 0+0x19}
+      - {series: 'up{job="strandline-unseen", instance="a"}', values: 0+0x30}
+      - {series: 'strandline_build_info{job="waits", instance="a"}', values: 1+0x10 stale 1+0x18}
+      - {series: 'strandline_quorum_has_leader{job="waits", instance="a"}', values: 1+0x10 stale}
+      - {series: 'strandline_build_info{job="exits", instance="a"}', values: 1+0x10 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2 1 stale}
+      - {series: 'strandline_quorum_has_leader{job="exits", instance="a"}', values: 1+0x10 stale}
+      - {series: 'strandline_build_info{job="restarts", instance="a"}', values: 1+0x30}
+      - {series: 'strandline_quorum_has_leader{job="restarts", instance="a"}', values: 1+0x10 stale _x3 1+0x15}
+      # These jobs are no clusters.
+      - {series: 'up{job="strandline-table", instance="a"}', values: 0+0x30}
+      - {series: 'up{job="strandline-hosts", instance="a"}', values: 0+0x30}
+      - {series: 'up{job="strandline-hosts", instance="b"}', values: 1+0x30}
+      - {series: 'up{job="other", instance="a"}', values: 0+0x30}
+    promql_expr_test:
+      - expr: group by (job, namespace) (ALERTS{alertname="StrandlineNoController", alertstate="firing"})
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{job="kubernetes-pods", namespace="split"}', value: 1}
+      - expr: group by (job, namespace) (ALERTS{alertname="StrandlineNoController", alertstate="firing"})
+        eval_time: 29m
+        exp_samples:
+          - {labels: '{job="kubernetes-pods", namespace="split"}', value: 1}
+          - {labels: '{job="waits"}', value: 1}
+          - {labels: '{job="exits"}', value: 1}
+      - expr: group by (job, namespace) (ALERTS{alertname="StrandlineNoMetrics", alertstate="firing"})
+        eval_time: 29m
+        exp_samples:
+          - {labels: '{job="kubernetes-pods", namespace="gone"}', value: 1}
+          - {labels: '{job="strandline-unseen"}', value: 1}
 
   - interval: 1m
     input_series:
@@ -76,7 +128,7 @@ tests:
           - exp_labels: {severity: critical, job: strandline}
             exp_annotations:
               summary: "The cluster has no controller, so failed leaders are not replaced."
-              remedy: "Start or reconnect a majority of the voters; `strandline cluster status` shows which are missing."
+              remedy: "Start or reconnect a majority of the voters; `strandline cluster status` shows which are missing. If no node has finished starting, /readyz says what each waits for."
       - {alertname: StrandlineNoController, eval_time: 160m, exp_alerts: []}
 
   - interval: 1m
@@ -783,6 +835,25 @@ tests:
               summary: "The table writer at a is down, so its tables get no rows."
               remedy: "The writer exits once its last table has stopped. `journalctl -u strandline-table` names the cause and the remedy."
       - {alertname: StrandlineTableWriterDown, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="strandline-table", writer="prod/lake", instance="a"}', values: 1+0x60 stale}
+      - {series: 'up{job="strandline-table", writer="prod/lake", instance="b"}', values: _x121 1+0x79}
+      # A writer whose pod is replaced, and one without the label that is removed.
+      - {series: 'up{job="strandline-table", writer="test/lake", instance="c"}', values: 1+0x60 stale}
+      - {series: 'up{job="strandline-table", writer="test/lake", instance="d"}', values: _x64 1+0x136}
+      - {series: 'up{job="strandline-table", instance="e"}', values: 1+0x60 stale}
+    alert_rule_test:
+      - {alertname: StrandlineTableWriterMissing, eval_time: 63m, exp_alerts: []}
+      - alertname: StrandlineTableWriterMissing
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: strandline-table, writer: prod/lake}
+            exp_annotations:
+              summary: "The table writer prod/lake has no running pod, so its tables get no rows."
+              remedy: "See why with `kubectl describe` on that Deployment and its pod. For a writer that you removed, silence this alert for a day."
+      - {alertname: StrandlineTableWriterMissing, eval_time: 160m, exp_alerts: []}
 
   - interval: 1m
     input_series:

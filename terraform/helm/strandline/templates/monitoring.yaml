@@ -43,9 +43,13 @@ spec:
   podMetricsEndpoints:
     - port: metrics
       interval: 15s
-      # The alerts know table writers by this job.
+      # The alerts know table writers by this job, and each by its Deployment, which outlives a pod.
       relabelings:
         - {action: replace, targetLabel: job, replacement: strandline-table}
+        - action: replace
+          targetLabel: writer
+          sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_component]
+          replacement: {{ .Release.Namespace }}/{{ $name }}-table-$1
 {{- end }}
 {{- end }}
 {{- if .Values.monitoring.rules }}
