@@ -682,6 +682,12 @@ func TestMetricsOfGroups(t *testing.T) {
 	}
 	require.Equal(t, [2]float64{7, 0}, lags("g"))
 	eventually("the lag has an age", func() bool { return s.Metric("strandline_group_lag_seconds", `group="g"`) > 0 })
+	s.does("", "topic", "alter", "t", "--config", "retention.ms=864000000")
+	eventually("the age is a share of the new retention", func() bool {
+		before := s.Metric("strandline_group_lag_seconds", `group="g"`)
+		seconds := s.Metric("strandline_group_lag_retention_ratio", `group="g"`, `topic="t"`) * 864000
+		return before <= seconds && seconds <= s.Metric("strandline_group_lag_seconds", `group="g"`)
+	})
 	eventually("the group without members is counted", func() bool {
 		return count("classic", "Empty") == 1 && s.Metric("strandline_group_offsets") == 2
 	})

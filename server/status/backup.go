@@ -33,7 +33,7 @@ func (r *Reporter) backupStatus(
 		if cluster.IsCoordinatorTopic(t.Name) || !q.includesTopic(t) {
 			continue
 		}
-		if why := archive.UnboundedUploadLagReason(r.topicConfig(t)); why != "" {
+		if why := archive.UnboundedUploadLagReason(r.TopicConfig(t)); why != "" {
 			b.NotCovered = append(b.NotCovered, report.UncoveredTopic{Topic: t.Name, Reason: why})
 		} else if !cluster.IsInternalTopic(t.Name) {
 			b.Waived = false

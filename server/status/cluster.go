@@ -93,7 +93,7 @@ func (r *Reporter) PartitionHealth(img *image.Image) report.Cluster {
 		}
 	}
 	for t := range img.Topics() {
-		settings := sync.OnceValue(func() config.Topic { return r.topicConfig(t) })
+		settings := sync.OnceValue(func() config.Topic { return r.TopicConfig(t) })
 		for i, p := range t.Partitions {
 			if p.Leader != cluster.NoBroker && len(p.ISR) == len(p.Replicas) && len(p.Adding)+len(p.Removing) == 0 {
 				continue

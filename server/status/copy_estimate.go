@@ -40,6 +40,6 @@ func (r *Reporter) estimateCopies(img *image.Image, planned []placement.Move) re
 
 // uploadsLargeSegments reports whether smaller segments would bring a topic's records to the tier sooner.
 func (r *Reporter) uploadsLargeSegments(t *image.Topic) bool {
-	settings := r.topicConfig(t)
+	settings := r.TopicConfig(t)
 	return settings.Tiered && !settings.TierCopyDisabled && settings.SegmentBytes > ops.SmallSegmentBytes
 }

@@ -202,7 +202,7 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 	status := report.Topic{
 		Topic:      t.Name,
 		ID:         t.ID.String(),
-		Tiered:     r.topicConfig(t).Tiered,
+		Tiered:     r.TopicConfig(t).Tiered,
 		Mirror:     t.Mirror(),
 		Protected:  t.Protected(),
 		Holds:      holds,

@@ -35,7 +35,7 @@ func (r *Reporter) needsAllReplicas(t *image.Topic) bool {
 	for _, p := range t.Partitions {
 		minISR := int(p.MinISR)
 		if minISR == 0 && len(p.Replicas) > 1 { // metadata of format level 1 does not record it
-			minISR = r.topicConfig(t).MinISR(len(p.Replicas))
+			minISR = r.TopicConfig(t).MinISR(len(p.Replicas))
 		}
 		if ops.NeedsAllReplicas(len(p.Replicas), len(p.Adding), minISR) {
 			return true

@@ -43,7 +43,8 @@ func (r *Reporter) configLayers(t *image.Topic) config.Layers {
 	}
 }
 
-func (r *Reporter) topicConfig(t *image.Topic) config.Topic {
+// TopicConfig returns the settings that apply to a topic.
+func (r *Reporter) TopicConfig(t *image.Topic) config.Topic {
 	layers := r.configLayers(t)
 	return r.Meta.Image().Limits().RaisedFor(r.Self, layers).EffectiveTopic(layers)
 }

@@ -19,7 +19,7 @@ func (r *Reporter) traits(_ context.Context, q Query) (map[string]report.TopicTr
 		}
 		traits := report.TopicTraits{ReadOnly: t.ReadOnly()}
 		if q.showsConfigs(t) {
-			settings := r.topicConfig(t)
+			settings := r.TopicConfig(t)
 			traits.Compacted, traits.Bucket = settings.CleanupPolicy.Compact(), settings.Bucket
 		}
 		if seesCluster || q.showsConfigs(t) {
@@ -80,7 +80,7 @@ func (r *Reporter) recordCounts(ctx context.Context, q Query) (map[string]report
 		if sum.Partitions != len(t.Partitions) {
 			continue
 		}
-		mayBeCompacted := !q.showsConfigs(t) || r.topicConfig(t).CleanupPolicy.Compact()
+		mayBeCompacted := !q.showsConfigs(t) || r.TopicConfig(t).CleanupPolicy.Compact()
 		counts[t.Name] = report.RecordCount{
 			Offsets: sum.Offsets,
 			Sparse:  transactions || mayBeCompacted || t.IsMirror() || t.IsAttached(),

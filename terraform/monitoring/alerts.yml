@@ -403,6 +403,21 @@ groups:
           summary: "Group {{ $labels.group }} has members but commits nothing on partitions of {{ $labels.topic }} that get new records."
           remedy: "Restart the member that `strandline group describe GROUP` shows there, or run `strandline group delete-offsets GROUP --topic TOPIC` if the group has left the topic."
 
+      # A replay stays quiet: its share falls, by more than the 0.1% a day that noise explains. The trend leaves out the
+      # low values before a reset of offsets. Without commits, a share falls only because retention deletes the records.
+      - alert: StrandlineGroupNearRetention
+        expr: |
+          max by (job, group, topic) (strandline_group_lag_retention_ratio) > 0.75
+          unless (
+            deriv((max by (job, group, topic) (strandline_group_lag_retention_ratio) > 0.75)[1h:1m]) * 86400 < -0.001
+            unless max by (job, group, topic) (changes(strandline_group_committed_offset[10m])) == 0
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} lags by over three quarters of the retention of {{ $labels.topic }}, which may delete records that it has not read."
+          remedy: "Raise retention.ms with `strandline topic alter`, and start more or faster consumers. If the group is no longer needed, run `strandline group delete GROUP`."
+
       # An old backlog is no cause for alarm while its start moves and its lag falls.
       - alert: StrandlineQueueNotDraining
         expr: |

@@ -634,6 +634,49 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_group_lag_retention_ratio{job="strandline", instance="a", group="slow", topic="t"}', values: 0.69+0.001x120 0.8-0.001x79}
+      - {series: 'strandline_group_committed_offset{job="strandline", instance="a", group="slow", topic="t", partition="0"}', values: 0+1x200}
+      - {series: 'strandline_group_lag_retention_ratio{job="strandline", instance="a", group="near", topic="t"}', values: 0.74+0x200}
+    alert_rule_test:
+      - {alertname: StrandlineGroupNearRetention, eval_time: 64m, exp_alerts: []}
+      - alertname: StrandlineGroupNearRetention
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, group: slow, topic: t}
+            exp_annotations:
+              summary: "Group slow lags by over three quarters of the retention of t, which may delete records that it has not read."
+              remedy: "Raise retention.ms with `strandline topic alter`, and start more or faster consumers. If the group is no longer needed, run `strandline group delete GROUP`."
+      - {alertname: StrandlineGroupNearRetention, eval_time: 160m, exp_alerts: []}
+
+  - name: only a share that falls through commits is a replay
+    interval: 1m
+    input_series:
+      # It begins with a reset of offsets, and its coordinator moves.
+      - {series: 'strandline_group_lag_retention_ratio{job="strandline", instance="a", group="replay", topic="t"}', values: 0+0x19 1.1-0.0001x19 stale}
+      - {series: 'strandline_group_lag_retention_ratio{job="strandline", instance="b", group="replay", topic="t"}', values: _x40 1.098-0.0001x20}
+      - {series: 'strandline_group_committed_offset{job="strandline", instance="a", group="replay", topic="t", partition="0"}', values: 5000+0x19 0+1x19 stale}
+      - {series: 'strandline_group_committed_offset{job="strandline", instance="b", group="replay", topic="t", partition="0"}', values: _x40 20+1x20}
+      # Retention deletes this group's oldest records. Another cluster has a replay of the same name.
+      - {series: 'strandline_group_lag_retention_ratio{job="strandline", instance="a", group="overtaken", topic="t"}', values: 1.1+0.001x19 1.05+0.001x19 1+0.001x20}
+      - {series: 'strandline_group_committed_offset{job="strandline", instance="a", group="overtaken", topic="t", partition="0"}', values: 7+0x60}
+      - {series: 'strandline_group_lag_retention_ratio{job="other", instance="a", group="overtaken", topic="t"}', values: 1.1-0.001x60}
+      - {series: 'strandline_group_committed_offset{job="other", instance="a", group="overtaken", topic="t", partition="0"}', values: 0+1x60}
+      - {series: 'strandline_group_lag_retention_ratio{job="strandline", instance="a", group="steady", topic="t"}', values: 0.8-0.0000001x60}
+      - {series: 'strandline_group_committed_offset{job="strandline", instance="a", group="steady", topic="t", partition="0"}', values: 0+1x60}
+    promql_expr_test:
+      - expr: group by (job, group) (ALERTS{alertname="StrandlineGroupNearRetention", alertstate="firing"})
+        eval_time: 27m
+        exp_samples:
+          - {labels: '{job="strandline", group="overtaken"}', value: 1}
+          - {labels: '{job="strandline", group="steady"}', value: 1}
+      - expr: group by (job, group) (ALERTS{alertname="StrandlineGroupNearRetention", alertstate="firing"})
+        eval_time: 46m
+        exp_samples:
+          - {labels: '{job="strandline", group="overtaken"}', value: 1}
+          - {labels: '{job="strandline", group="steady"}', value: 1}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_share_oldest_unfinished_seconds{job="strandline", instance="a", group="pinned", topic="t", partition="0"}', values: 0+60x90 0+0x30}
       - {series: 'strandline_group_committed_offset{job="strandline", instance="a", group="pinned", topic="t", partition="0"}', values: 7+0x90 9000+0x30}
       - {series: 'strandline_group_lag{job="strandline", instance="a", group="pinned", topic="t", partition="0"}', values: 9000-10x90 0+0x30}

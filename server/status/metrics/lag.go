@@ -68,6 +68,7 @@ func GroupLagCollector(r *status.Reporter, g *groupcoord.Groups, limitHit func(s
 		[]*prometheus.Desc{
 			groupLag,
 			groupLagSeconds,
+			groupLagRetention,
 			groupCommitted,
 			groupActive,
 			shareOldestUnfinishedAge,

@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/groupcoord"
 	"strandline/internal/cluster"
+	"strandline/metadata/config"
 	"strandline/server/status"
 )
 
@@ -35,5 +36,31 @@ func TestAnUnknownAgeHidesOnlyAZero(t *testing.T) {
 			got = absent
 		}
 		require.Equal(t, c.want, got, "%+v", c.offsets)
+	}
+}
+
+func TestOnlyRecordsThatExpireByAgeHaveAShareOfRetention(t *testing.T) {
+	const absent = -1
+	for _, c := range []struct {
+		configs map[string]string
+		want    float64
+	}{
+		{map[string]string{}, 0.75},
+		{map[string]string{"cleanup.policy": "compact,delete"}, 0.75},
+		{map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1000"}, 0.75},
+		{map[string]string{config.AttachModeKey: string(config.AttachFollowed)}, 0.75},
+		{map[string]string{"retention.ms": "2000"}, 1.5},
+		{map[string]string{"retention.ms": "0"}, 3000},
+		{map[string]string{"retention.ms": "-1", "retention.bytes": "1000"}, absent},
+		{map[string]string{"cleanup.policy": "compact"}, absent},
+		{map[string]string{config.AttachModeKey: string(config.AttachFrozen)}, absent},
+		{map[string]string{config.AttachModeKey: string(config.AttachBranch)}, absent},
+	} {
+		layers := config.Layers{Topic: c.configs, Static: map[string]string{"log.retention.ms": "4000"}}
+		got, expires := shareOfRetention(3*time.Second, config.EffectiveTopic(layers))
+		if !expires {
+			got = absent
+		}
+		require.InDelta(t, c.want, got, 1e-9, "%v", c.configs)
 	}
 }
