@@ -6,13 +6,22 @@
 groups:
   - name: strandline-nodes
     rules:
+      # A cluster is known by the name of its job, or by its metrics of the last day: Kubernetes drops the targets of
+      # pods that are gone. This rule and the one for the controller also tell namespaces apart, because pods that are
+      # found by their annotations share one job.
       - alert: StrandlineNoMetrics
-        expr: absent(strandline_build_info)
+        expr: |
+          (
+            max by (job, namespace) (up{job=~".*strandline.*", job!="strandline-table"}) == 0
+            or group by (job, namespace) (last_over_time(strandline_build_info[1d]))
+          )
+          unless on (job, namespace) strandline_build_info
+          or on () absent(strandline_build_info)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Prometheus gets metrics from no Strandline node."
-          remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default."
+          summary: "Prometheus gets metrics from no node of {{ or $labels.job \"Strandline\" }}."
+          remedy: "Start the nodes, and check that the scrape targets match admin.listeners, which is on loopback by default. For a retired cluster or a renamed job, remove the old targets and silence this alert for a day."
 
       - alert: StrandlineNodeDown
         expr: |
@@ -41,13 +50,18 @@ groups:
           summary: "{{ $labels.instance }} keeps restarting."
           remedy: "Look for the cause at the end of each run's log, and for out-of-memory kills in the kernel's log."
 
+      # A node that waits for a majority has not finished starting, and so reports no strandline_quorum_has_leader.
+      # The five minutes allow for a lone broker's restart, and also find nodes that exit between scrapes.
       - alert: StrandlineNoController
-        expr: max by (job) (strandline_quorum_has_leader) == 0
+        expr: |
+          max by (job, namespace) (strandline_quorum_has_leader) == 0
+          or (group by (job, namespace) (last_over_time(strandline_build_info[5m]))
+            unless on (job, namespace) max_over_time(strandline_quorum_has_leader[5m]) == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The cluster has no controller, so failed leaders are not replaced."
-          remedy: "Start or reconnect a majority of the voters; `strandline cluster status` shows which are missing."
+          remedy: "Start or reconnect a majority of the voters; `strandline cluster status` shows which are missing. If no node has finished starting, /readyz says what each waits for."
 
       - alert: StrandlineNodeCutOff
         expr: |
@@ -389,6 +403,21 @@ groups:
           summary: "Group {{ $labels.group }} has members but commits nothing on partitions of {{ $labels.topic }} that get new records."
           remedy: "Restart the member that `strandline group describe GROUP` shows there, or run `strandline group delete-offsets GROUP --topic TOPIC` if the group has left the topic."
 
+      # A replay stays quiet: its share falls, by more than the 0.1% a day that noise explains. The trend leaves out the
+      # low values before a reset of offsets. Without commits, a share falls only because retention deletes the records.
+      - alert: StrandlineGroupNearRetention
+        expr: |
+          max by (job, group, topic) (strandline_group_lag_retention_ratio) > 0.75
+          unless (
+            deriv((max by (job, group, topic) (strandline_group_lag_retention_ratio) > 0.75)[1h:1m]) * 86400 < -0.001
+            unless max by (job, group, topic) (changes(strandline_group_committed_offset[10m])) == 0
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} lags by over three quarters of the retention of {{ $labels.topic }}, which may delete records that it has not read."
+          remedy: "Raise retention.ms with `strandline topic alter`, and start more or faster consumers. If the group is no longer needed, run `strandline group delete GROUP`."
+
       # An old backlog is no cause for alarm while its start moves and its lag falls.
       - alert: StrandlineQueueNotDraining
         expr: |
@@ -528,6 +557,17 @@ groups:
         annotations:
           summary: "The table writer at {{ $labels.instance }} is down, so its tables get no rows."
           remedy: "The writer exits once its last table has stopped. `journalctl -u strandline-table` names the cause and the remedy."
+
+      # Kubernetes has no target for a pod that cannot be scheduled. The chart's PodMonitor sets the label "writer".
+      - alert: StrandlineTableWriterMissing
+        expr: |
+          group by (job, writer) (last_over_time(up{job="strandline-table", writer!=""}[1d]))
+          unless on (job, writer) up{job="strandline-table"}
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The table writer {{ $labels.writer }} has no running pod, so its tables get no rows."
+          remedy: "See why with `kubectl describe` on that Deployment and its pod. For a writer that you removed, silence this alert for a day."
 
       # The second line finds bad records that a writer has committed before its first scrape.
       - alert: StrandlineTableBadRecords
