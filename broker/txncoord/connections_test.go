@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/coordruntime"
 	"strandline/broker/txn"
+	"strandline/metadata/image"
 )
 
 // notedConnections returns how many transactional ids have a connection noted.
@@ -71,5 +72,22 @@ func TestOnlyTheCurrentProducersAcceptedRequestsNoteAConnection(t *testing.T) {
 		require.NoError(t, k.Add(t.Context(), "x", p, txn.Version2, both, newer))
 		_, err = k.End(t.Context(), "x", p, txn.Version2, true, older)
 		require.NoError(t, err, "the newer protocol has an epoch for each transaction")
+	})
+}
+
+func TestACallThatIsRepeatedWithAFreshIDKeepsItsConnection(t *testing.T) {
+	const connection = 1
+	bubble(t, func(t *testing.T, k *kit) {
+		p, err := k.Init(t.Context(), "x", txn.NoProducer, 60000)
+		require.NoError(t, err)
+		require.NoError(t, k.Add(t.Context(), "x", p, txn.Version2, both, noConnection))
+		k.apply(image.FirstProducerIDRecords(p.ID + 1)...)
+		release := k.holdMarkers()
+		defer release()
+
+		next, err := k.End(t.Context(), "x", p, txn.Version2, true, connection)
+		require.NoError(t, err)
+		require.NotEqual(t, p.ID, next.ID)
+		require.Equal(t, 1, k.notedConnections())
 	})
 }

@@ -150,3 +150,9 @@ func TestABackupOfDifferingFilesRecoversWhatKeepsMost(t *testing.T) {
 		require.NotContains(t, topic.Configs, policyKey, "the new files keep as much")
 	}
 }
+
+func TestAListThatIsCutSaysWhereTheRestIs(t *testing.T) {
+	names := slices.Repeat([]string{"t"}, namesPerWarningMax)
+	require.NotContains(t, listNames(names), "json")
+	require.Contains(t, listNames(append(names, "u")), "t and 1 more (see -o json)")
+}
