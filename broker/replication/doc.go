@@ -18,7 +18,7 @@
 // request travels with it, so two requests can be open. The leader serves them one at a time.
 // docs/decisions/0015-replication-stream.md gives the reasons.
 //
-// With num.replica.fetchers above 1, a follower splits each leader's partitions into that many shares. Each share has
+// With num.replica.fetchers above 1, a follower splits each leader's partitions into that many lanes. Each lane has
 // its own connection, fetcher and session. A leader of an earlier release refuses such connections, and gets one.
 //
 // A tagged field of the response says where the leader's segments begin, and how old they are.
@@ -65,6 +65,6 @@
 //	R7  An answer is applied only if the follower's current position was in that response's
 //	    request or an earlier one. Records for an older position could leave a gap in the log.
 //	R8  One session at a time has a follower's position in a partition. Two would overwrite
-//	    each other's. So a connection names its share, and the leader first ends the follower's
+//	    each other's. So a connection names its lane, and the leader first ends the follower's
 //	    sessions that may overlap with it, or that have an older broker epoch.
 package replication

@@ -26,11 +26,11 @@ const backgroundJobWait = time.Millisecond
 // openRequestsMax bounds the unanswered requests of a connection: a long poll, and the request that ends it.
 const openRequestsMax = 2
 
-// fetcher copies a share of the partitions that one broker leads, over one connection.
+// fetcher copies one lane of the partitions that one broker leads, over one connection.
 type fetcher struct {
 	m      *Manager
 	set    *fetcherSet
-	share  share
+	lane   lane
 	ctx    context.Context
 	cancel context.CancelFunc
 	// assigned counts the fetcher's followers; guarded by the manager's lock.
@@ -61,11 +61,11 @@ type fetcher struct {
 	stale []*follower // followers whose positions must be sent again
 }
 
-func (m *Manager) startFetcher(set *fetcherSet, part share) *fetcher {
+func (m *Manager) startFetcher(set *fetcherSet, part lane) *fetcher {
 	f := &fetcher{
 		m:         m,
 		set:       set,
-		share:     part,
+		lane:      part,
 		signal:    make(chan struct{}, 1),
 		parts:     map[cluster.TopicPartition]*follower{},
 		req:       kmsg.NewFetchRequest(),
@@ -113,7 +113,7 @@ func (f *fetcher) run() {
 			continue
 		}
 		err = f.disconnect(err)
-		if f.share != everything && errors.Is(err, peer.ErrNotServed) {
+		if f.lane != everything && errors.Is(err, peer.ErrNotServed) {
 			f.m.useOneConnection(f.set) // which cancels this fetcher
 		}
 		if f.ctx.Err() != nil {
@@ -139,7 +139,7 @@ func (f *fetcher) connect() error {
 	if f.set.source.Address == "" {
 		return errors.New("it has registered no listener of the name in inter.broker.listener.name")
 	}
-	conn, _, err := f.m.cfg.Mesh.Open(f.ctx, f.set.source.Endpoint, f.share.streamKind())
+	conn, _, err := f.m.cfg.Mesh.Open(f.ctx, f.set.source.Endpoint, f.lane.streamKind())
 	if err != nil {
 		return err
 	}
@@ -345,7 +345,7 @@ func (f *fetcher) encodeRequest() error {
 	}
 	setLowDirs(&f.req, f.m.cfg.LowDirs())
 	if f.req.SessionEpoch == 0 {
-		addShare(&f.req, f.share)
+		addLane(&f.req, f.lane)
 	}
 	f.frame = f.formatter.AppendRequest(f.frame[:0], &f.req, f.req.SessionEpoch)
 	f.due, f.req.ForgottenTopics = slices.Delete(f.due, 0, sent), nil

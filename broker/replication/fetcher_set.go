@@ -13,10 +13,10 @@ type fetcherSet struct {
 	warned atomic.Bool
 
 	// The manager's lock guards the other fields.
-	fetchers map[share]*fetcher // those that have followers
-	shares   uint8              // over how many connections the leader's partitions are spread
-	// refusesShares says that the leader serves only one connection, as releases before 0.14 do.
-	refusesShares bool
+	fetchers map[lane]*fetcher // those that have followers
+	lanes    uint8             // over how many connections the leader's partitions are spread
+	// refusesLanes says that the leader serves only one connection, as releases before 0.14 do.
+	refusesLanes bool
 }
 
 // FetchersChanged is called when Config.Fetchers may return another number.
@@ -28,26 +28,26 @@ func (m *Manager) FetchersChanged() {
 	}
 }
 
-// useOneConnection is called when a leader refuses the stream of a share. A leader that is still starting refuses it
+// useOneConnection is called when a leader refuses the stream of a lane. A leader that is still starting refuses it
 // too. That one registers afterwards, and so gets a new set.
 func (m *Manager) useOneConnection(set *fetcherSet) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	set.refusesShares = true
+	set.refusesLanes = true
 	m.spreadLocked(set)
 }
 
-// spreadLocked gives a set the number of shares that it should have. If that is a new number, all its connections
-// close, because every share changes (R8).
+// spreadLocked gives a set the number of lanes that it should have. If that is a new number, all its connections
+// close, because every lane changes (R8).
 func (m *Manager) spreadLocked(set *fetcherSet) {
-	shares := uint8(m.cfg.Fetchers())
-	if set.refusesShares {
-		shares = 1
+	lanes := uint8(m.cfg.Fetchers())
+	if set.refusesLanes {
+		lanes = 1
 	}
-	if shares == set.shares {
+	if lanes == set.lanes {
 		return
 	}
-	set.shares = shares
+	set.lanes = lanes
 	for _, f := range set.fetchers {
 		f.cancel() // and with it the fetcher's followers
 	}

@@ -56,7 +56,7 @@ func Start(cfg Config) *Manager {
 	m.proposals.added = make(chan struct{}, 1)
 	m.wg.Go(m.sendProposals)
 	cfg.Mesh.HandleStream(FetchStreamKind, peer.InterBroker, m.accept)
-	cfg.Mesh.HandleStream(ShareStreamKind, peer.InterBroker, m.accept)
+	cfg.Mesh.HandleStream(LaneStreamKind, peer.InterBroker, m.accept)
 	peer.Handle(cfg.Mesh, methodCheckFiles, peer.InterBroker, m.checkFiles)
 	peer.Handle(cfg.Mesh, methodStartState, peer.InterBroker, m.startState)
 	return m
@@ -161,10 +161,10 @@ func (m *Manager) followLocked(
 func (m *Manager) fetcherLocked(leader cluster.BrokerID, tp cluster.TopicPartition) *fetcher {
 	set := m.leaders[leader]
 	if set == nil {
-		set = &fetcherSet{source: m.cfg.Source(leader), fetchers: map[share]*fetcher{}, shares: uint8(m.cfg.Fetchers())}
+		set = &fetcherSet{source: m.cfg.Source(leader), fetchers: map[lane]*fetcher{}, lanes: uint8(m.cfg.Fetchers())}
 		m.leaders[leader] = set
 	}
-	part := shareOf(tp, set.shares)
+	part := laneOf(tp, set.lanes)
 	if set.fetchers[part] == nil {
 		set.fetchers[part] = m.startFetcher(set, part)
 	}
@@ -184,7 +184,7 @@ func (m *Manager) unfollowLocked(tp cluster.TopicPartition) {
 		return
 	}
 	f.cancel()
-	delete(f.set.fetchers, f.share)
+	delete(f.set.fetchers, f.lane)
 	if len(f.set.fetchers) == 0 {
 		delete(m.leaders, p.leader())
 	}

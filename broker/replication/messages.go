@@ -18,10 +18,10 @@ const (
 	// FetchStreamKind is the name of the peer stream that carries replica fetches. It must change if fetchVersion
 	// changes.
 	FetchStreamKind = "fetch"
-	// ShareStreamKind is that stream's name if a follower has several connections to the leader. Releases before 0.14
+	// LaneStreamKind is that stream's name if a follower has several connections to the leader. Releases before 0.14
 	// refuse it. Under FetchStreamKind, they would end each of those connections when the next one opens.
-	ShareStreamKind = FetchStreamKind + "-share"
-	fetchVersion    = 18
+	LaneStreamKind = FetchStreamKind + "-share" // 0.14 knows it by this name
+	fetchVersion   = 18
 	// sessionID is the id of every session, since a connection has only one.
 	sessionID = 1
 
@@ -37,8 +37,8 @@ const (
 	tagLowDirs = 10_003
 	// tagBasis is a compaction basis. In a response it is the leader's, and in a request one that the follower lacks.
 	tagBasis = 10_004
-	// tagShare is a tagged field of a connection's first request. It has the index and the count of the connection's share.
-	tagShare = 10_005
+	// tagLane is a tagged field of a connection's first request. It has the index and the count of the connection's lane.
+	tagLane = 10_005
 
 	codeNone int16 = 0
 )

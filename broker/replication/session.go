@@ -26,7 +26,7 @@ type session struct {
 	m        *Manager
 	follower cluster.BrokerID
 	epoch    cluster.BrokerEpoch // the follower's; written under the manager's lock
-	share    share               // written under the manager's lock
+	lane     lane                // written under the manager's lock
 	link     *frameConn
 	sender   *wire.Sender
 	alarm    *time.Timer // interrupts the connection's read
@@ -149,10 +149,10 @@ func (s *session) applyRequest(frame []byte) (err error) {
 
 // register registers the session at its first request, and again when the follower has a new broker epoch.
 func (s *session) register() (err error) {
-	epoch, part := cluster.BrokerEpoch(s.req.ReplicaState.Epoch), s.share
+	epoch, part := cluster.BrokerEpoch(s.req.ReplicaState.Epoch), s.lane
 	switch {
 	case s.req.SessionEpoch == 0:
-		if part, err = shareIn(&s.req); err != nil {
+		if part, err = laneIn(&s.req); err != nil {
 			return err
 		}
 	case epoch == s.epoch:

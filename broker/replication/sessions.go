@@ -39,9 +39,9 @@ func (m *Manager) accept(conn net.Conn, from peer.Identity) {
 	})
 }
 
-// registerSession makes s the only session for its share of the partitions (R8). It ends the follower's sessions that
+// registerSession makes s the only session for its lane (R8). It ends the follower's sessions that
 // may overlap with s, or have a lower broker epoch. It fails if one has a higher broker epoch.
-func (m *Manager) registerSession(s *session, epoch cluster.BrokerEpoch, part share) error {
+func (m *Manager) registerSession(s *session, epoch cluster.BrokerEpoch, part lane) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if s.link.ctx.Err() != nil { // its last request must not end its successor
@@ -56,14 +56,14 @@ func (m *Manager) registerSession(s *session, epoch cluster.BrokerEpoch, part sh
 	for _, old := range m.sessions[s.follower] {
 		switch {
 		case old == s:
-		case old.epoch < epoch || old.share.mayOverlap(part):
+		case old.epoch < epoch || old.lane.mayOverlap(part):
 			old.link.end(errReplaced)
 		default:
 			current = append(current, old)
 		}
 	}
 	s.epoch = epoch
-	s.share = part
+	s.lane = part
 	m.sessions[s.follower] = current
 	return nil
 }

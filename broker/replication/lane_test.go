@@ -28,14 +28,14 @@ func TestEvenlySpacedPartitionsAreSpread(t *testing.T) {
 		for brokers := int32(1); brokers <= 12; brokers++ {
 			sizes := make([]int, count)
 			for i := range int32(partitions) {
-				sizes[shareOf(cluster.TopicPartition{Topic: cluster.TopicID{9}, Partition: i * brokers}, count).index]++
+				sizes[laneOf(cluster.TopicPartition{Topic: cluster.TopicID{9}, Partition: i * brokers}, count).index]++
 			}
 			require.LessOrEqual(t, slices.Max(sizes), 2*partitions/int(count), "%d brokers: %v", brokers, sizes)
 		}
 	}
 }
 
-// spreadWorld is a world in which broker 1 leads enough partitions for every share to have some.
+// spreadWorld is a world in which broker 1 leads enough partitions for every lane to have some.
 type spreadWorld struct {
 	*world
 	leaders, followers []*replica
@@ -98,8 +98,8 @@ func (w *world) fetchAs(epoch int64, tag []byte) (kept bool) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaState.ID, req.ReplicaState.Epoch = fetchVersion, 2, epoch
 	req.SessionEpoch = 0
-	req.UnknownTags.Set(tagShare, tag)
-	conn, _, err := w.two.cfg.Mesh.Open(w.Context(), w.two.cfg.Source(1).Endpoint, ShareStreamKind)
+	req.UnknownTags.Set(tagLane, tag)
+	conn, _, err := w.two.cfg.Mesh.Open(w.Context(), w.two.cfg.Source(1).Endpoint, LaneStreamKind)
 	require.NoError(w, err)
 	w.Cleanup(func() { _ = conn.Close() })
 	_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0))
@@ -111,7 +111,7 @@ func (w *world) fetchAs(epoch int64, tag []byte) (kept bool) {
 
 func TestTheDefaultIsOneConnectionWithoutNewFields(t *testing.T) {
 	req := kmsg.NewPtrFetchRequest()
-	addShare(req, shareOf(cluster.TopicPartition{Topic: cluster.TopicID{0xff, 0xff}, Partition: 5}, 1))
+	addLane(req, laneOf(cluster.TopicPartition{Topic: cluster.TopicID{0xff, 0xff}, Partition: 5}, 1))
 	require.Zero(t, req.UnknownTags.Len())
 	simulateSpread(t, 1, nil, func(w *spreadWorld) {
 		require.Len(w, w.connections(), 1)
@@ -119,7 +119,7 @@ func TestTheDefaultIsOneConnectionWithoutNewFields(t *testing.T) {
 	})
 }
 
-func TestABrokenConnectionDelaysOnlyItsShare(t *testing.T) {
+func TestABrokenConnectionDelaysOnlyItsLane(t *testing.T) {
 	simulateSpread(t, 4, nil, func(w *spreadWorld) {
 		before := w.connections()
 		require.Len(w, before, 4)
@@ -155,7 +155,7 @@ func TestANewNumberEndsAllOldSessions(t *testing.T) {
 
 func TestALeaderOfAnEarlierReleaseGetsOneConnection(t *testing.T) {
 	simulateSpread(t, 4, nil, func(w *spreadWorld) {
-		w.one.cfg.Mesh.HandleStream(ShareStreamKind, 0, nil) // a rollback, before the follower sees its registration
+		w.one.cfg.Mesh.HandleStream(LaneStreamKind, 0, nil) // a rollback, before the follower sees its registration
 		w.net.Reset("one", "two")
 		pass(firstRetryPause)
 		require.Len(w, w.connections(), 1)
@@ -168,7 +168,7 @@ func TestALeaderOfAnEarlierReleaseGetsOneConnection(t *testing.T) {
 		require.Equal(w, before, w.connections(), "the follower does not keep trying")
 		require.Zero(w, w.two.log.count("WARN"))
 
-		w.one.cfg.Mesh.HandleStream(ShareStreamKind, peer.InterBroker, w.one.accept)
+		w.one.cfg.Mesh.HandleStream(LaneStreamKind, peer.InterBroker, w.one.accept)
 		w.one.listen("one:9999") // the upgraded leader registers
 		w.two.BrokersChanged()
 		require.Len(w, w.connections(), 3)
@@ -176,7 +176,7 @@ func TestALeaderOfAnEarlierReleaseGetsOneConnection(t *testing.T) {
 	})
 }
 
-// The new process may have lost what the old one has, also in the shares that it has not opened.
+// The new process may have lost what the old one has, also in the lanes that it has not opened.
 func TestANewBrokerEpochEndsEveryOldSession(t *testing.T) {
 	simulateSpread(t, 4, nil, func(w *spreadWorld) {
 		require.False(w, w.fetchAs(6, []byte{0, 4}), "an older epoch")
@@ -187,7 +187,7 @@ func TestANewBrokerEpochEndsEveryOldSession(t *testing.T) {
 	})
 }
 
-func TestABadShareEndsOnlyItsConnection(t *testing.T) {
+func TestABadLaneEndsOnlyItsConnection(t *testing.T) {
 	simulateSpread(t, 4, nil, func(w *spreadWorld) {
 		before := w.connections()
 		for _, tag := range [][]byte{{}, {1}, {0, 0}, {4, 4}, {0, 4, 0}} {
@@ -301,7 +301,7 @@ func TestACutLinkIsLoggedOnceAndEndsWithItsLastConnection(t *testing.T) {
 
 		var admitted atomic.Int32
 		admitted.Store(3)
-		w.one.cfg.Mesh.HandleStream(ShareStreamKind, peer.InterBroker, func(conn net.Conn, from peer.Identity) {
+		w.one.cfg.Mesh.HandleStream(LaneStreamKind, peer.InterBroker, func(conn net.Conn, from peer.Identity) {
 			if admitted.Add(-1) < 0 {
 				_ = conn.Close()
 				return
