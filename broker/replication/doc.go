@@ -21,6 +21,9 @@
 // With num.replica.fetchers above 1, a follower splits each leader's partitions into that many lanes. Each lane has
 // its own connection, fetcher and session. A leader of an earlier release refuses such connections, and gets one.
 //
+// A follower renews a position to report a new log start offset, or to have the leader's offsets repeated. A tagged
+// field marks the renewal. A leader of 0.14 takes it for a new position, and may send one answer twice.
+//
 // A tagged field of the response says where the leader's segments begin, and how old they are.
 //
 // Another names the records on which the compaction of the batches has relied. A follower sends that field back
@@ -62,9 +65,13 @@
 //	R6  A new high watermark waits at most 200 ms for records to travel with. It waits at
 //	    most 5 ms where a consumer, a throttle or the next leader may depend on it, and so
 //	    does a new log start offset. Nothing waits during a controlled shutdown.
-//	R7  An answer is applied only if the follower's current position was in that response's
-//	    request or an earlier one. Records for an older position could leave a gap in the log.
+//	R7  An answer is applied only if the follower's current offset was in that response's
+//	    request or an earlier one. Records for an older offset could leave a gap in the log.
 //	R8  One session at a time has a follower's position in a partition. Two would overwrite
 //	    each other's. So a connection names its lane, and the leader first ends the follower's
 //	    sessions that may overlap with it, or that have an older broker epoch.
+//	R9  Records that are on their way are not sent again. An answer for a busy follower waits
+//	    for it. A follower sends an offset that the leader holds only as a renewal, which the
+//	    leader ignores if it has just answered. The exceptions are a new connection, a new
+//	    leader epoch, a changed log, and the limit of background bytes.
 package replication

@@ -88,7 +88,8 @@ func (f *fetcher) enqueue(p *follower) {
 	f.wakeLocked()
 }
 
-// resendPosition has the loop tell the leader a follower's new log start offset. Any goroutine may call it.
+// resendPosition has the loop renew a follower's position. The leader then learns its log start offset, and repeats the
+// offsets that it lacks. Any goroutine may call it.
 func (f *fetcher) resendPosition(p *follower) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -117,6 +118,9 @@ func (f *fetcher) run() {
 			f.m.useOneConnection(f.set) // which cancels this fetcher
 		}
 		if f.ctx.Err() != nil {
+			for _, p := range f.parts {
+				f.dropWaitingJob(p)
+			}
 			return
 		}
 		f.m.metrics.linkErrors.Inc()
@@ -148,6 +152,7 @@ func (f *fetcher) connect() error {
 	f.req.ForgottenTopics = nil
 	f.due = nil
 	for _, p := range f.parts { // a new session needs every follower's position
+		p.held = heldPosition{}
 		if p.state != stateBusy {
 			f.queueForFetch(p)
 		}
@@ -174,11 +179,6 @@ func (f *fetcher) disconnect(cause error) error {
 	}
 	f.req.ForgottenTopics, f.due = nil, nil
 	return cause
-}
-
-func (f *fetcher) queueForFetch(p *follower) {
-	p.state = stateFetchDue
-	f.due = append(f.due, p)
 }
 
 // fetchOnce sends the requests that are due, and turns the next response into jobs.
@@ -209,9 +209,8 @@ func (f *fetcher) fetchOnce() error {
 		for j := range t.Partitions {
 			a := &t.Partitions[j]
 			p := f.parts[cluster.TopicPartition{Topic: t.TopicID, Partition: a.Partition}]
-			if p != nil && p.awaitsResponse(f.answered) {
-				p.state = stateBusy
-				f.jobs = append(f.jobs, applyJob{p, toPartitionResponse(a, p.position)})
+			if p != nil && p.held.isAnsweredBy(f.answered) {
+				f.takeAnswer(p, toPartitionResponse(a, p.held.FetchPosition))
 			}
 			f.m.metrics.received.Add(float64(len(a.RecordBatches)))
 		}
@@ -231,8 +230,9 @@ func (f *fetcher) drainFollowerInbox() {
 	for _, p := range inbox {
 		if p.ctx.Err() == nil {
 			f.parts[p.tp] = p
-			f.queueForFetch(p)
+			f.takeBack(p)
 		} else if f.parts[p.tp] == p {
+			f.dropWaitingJob(p)
 			delete(f.parts, p.tp)
 			f.req.ForgottenTopics = append(f.req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{
 				TopicID:    p.tp.Topic,
@@ -245,23 +245,9 @@ func (f *fetcher) drainFollowerInbox() {
 	}
 }
 
-// renewRequestedPosition replaces a position that the leader holds. A follower in another state is about to send one
-// anyway. If that has an old log start offset, the leader answers at once, and the next position has the new one.
-func (f *fetcher) renewRequestedPosition(p *follower) {
-	if f.parts[p.tp] != p || p.state != stateRequested {
-		return
-	}
-	if err := p.refreshPosition(); err != nil || p.position.Unsynced {
-		p.state = stateBusy
-		f.m.wg.Go(func() { p.returnToFetchLoop(err) })
-		return
-	}
-	f.queueForFetch(p)
-}
-
-// defaultPartitionsPerFetchMax bounds the partitions of one request. Each has up to three tagged fields,
+// defaultPartitionsPerFetchMax bounds the partitions of one request. Each has up to four tagged fields,
 // and a leader refuses a request with more than wire.MaxRequestTaggedFields.
-const defaultPartitionsPerFetchMax = wire.MaxRequestTaggedFields / 4
+const defaultPartitionsPerFetchMax = wire.MaxRequestTaggedFields / 5
 
 // sessionEpochAfter returns the session epoch, and so the correlation id, of the request that follows n others.
 func sessionEpochAfter(n int64) int32 {
@@ -338,9 +324,8 @@ func (f *fetcher) encodeRequest() error {
 		f.req.MaxWaitMillis = 0 // the positions that did not fit must not wait for a long poll
 	}
 	for _, p := range f.due[:sent] {
-		if f.parts[p.tp] == p {
-			p.state, p.sentIn = stateRequested, f.sent
-			addFetchPosition(&f.req, p.tp, p.positionToSend(), int32(p.maxBytes), p.acceptsBundleReferences())
+		if f.parts[p.tp] == p && p.state == stateFetchDue { // an answer can overtake a renewal
+			f.addPosition(p)
 		}
 	}
 	setLowDirs(&f.req, f.m.cfg.LowDirs())

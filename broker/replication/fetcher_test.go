@@ -35,7 +35,7 @@ func (w *world) fetchFrom(correlation byte, parts map[cluster.TopicPartition]*fo
 // R1: a busy follower belongs to another goroutine, and its position may have changed.
 func TestOnlyAFollowerThatWaitsGetsAnAnswer(t *testing.T) {
 	simulate(t, nil, func(w *world) {
-		waiting := &follower{state: stateRequested}
+		waiting := &follower{state: stateRequested, held: heldPosition{sentIn: 1}}
 		parts := map[cluster.TopicPartition]*follower{{Partition: 0}: {state: stateBusy}, {Partition: 1}: waiting}
 		f, err := w.fetchFrom(1, parts)
 		require.Error(w, err, "it answers another request")

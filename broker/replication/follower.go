@@ -45,9 +45,11 @@ type follower struct {
 	// epoch shares the old lock, because the partition cannot use the epoch to reject the old follower's responses.
 	applyLock chan struct{}
 
-	// Only the fetch loop uses these two fields.
-	state  followerState
-	sentIn int64 // the number of the connection's request, from 1, that last carried the position
+	// Only the fetch loop uses these four fields.
+	state      followerState
+	held       heldPosition
+	renewalDue bool      // resendPosition was called since the position was last sent
+	waiting    *applyJob // an answer that arrived while the follower was busy
 
 	// Only the goroutine that is working on the follower uses the fields below (R1).
 	position partition.FetchPosition
@@ -56,6 +58,9 @@ type follower struct {
 	// wantsBytes is true if the last bundle download failed, so the next fetch asks the leader for the records
 	// themselves.
 	wantsBytes bool
+	// diskFull is true if the last fetched records found no space. They must be fetched again, so the next fetch asks
+	// for only one batch.
+	diskFull bool
 
 	copy       replicaquota.ReplicaThrottle
 	maxBytes   int            // the size limit of the next fetch
@@ -63,12 +68,6 @@ type follower struct {
 }
 
 func (fo *follower) leader() cluster.BrokerID { return fo.fetcher.set.source.Node }
-
-// awaitsResponse reports whether the connection's nth response answers the follower's current position (R7). If not,
-// the follower has sent a later position or will send one, and the leader answers that.
-func (fo *follower) awaitsResponse(n int64) bool {
-	return fo.state == stateRequested && fo.sentIn <= n
-}
 
 // startWithoutWaiting does the work of start, unless that could block. A goroutine for each of thousands of new
 // followers would delay the process's other goroutines, Raft's heartbeats among them.
@@ -112,6 +111,9 @@ func (fo *follower) apply(a *partitionResponse) (err error) {
 		began := time.Now()
 		err = fo.replica.AppendFetched(a.Fetched)
 		fo.slow = time.Since(began) > slowAppendThreshold
+		if len(a.Records) > 0 {
+			fo.diskFull = errors.Is(err, partition.ErrDiskFull)
+		}
 	case a.refusal == nil:
 		err = fo.replica.TruncateToLeader(fo.epoch, *a.diverging)
 	case errors.Is(a.refusal, kerr.OffsetOutOfRange):
@@ -177,7 +179,7 @@ func (fo *follower) restartFromTier(limit time.Duration) error {
 	}
 }
 
-// returnToFetchLoop waits for any retry back-off, sync or throttle, and then queues the follower for its next fetch.
+// returnToFetchLoop waits for any retry back-off, sync or throttle, and then hands the follower to the fetch loop.
 // err is the result of the follower's last step. It runs in a background goroutine.
 func (fo *follower) returnToFetchLoop(err error) {
 	for fo.ctx.Err() == nil {
@@ -187,7 +189,9 @@ func (fo *follower) returnToFetchLoop(err error) {
 				fo.reportBadBatch()
 			}
 			fo.backOff(err)
-			err = fo.refreshPosition()
+			if err = fo.refreshPosition(); err == nil {
+				fo.fetcher.resendPosition(fo) // the leader still holds the position if the failed answer had only offsets
+			}
 		case fo.position.Unsynced:
 			if err = fo.replica.AwaitSynced(fo.ctx); err == nil {
 				err = fo.refreshPosition()

@@ -146,6 +146,7 @@ type replica struct {
 	onPosition func(*partition.FetchPosition)
 	onRead     func(*partition.ReadResult) error
 	onAppend   func(partition.Fetched) error
+	onOffsets  func() error // before an answer without records is applied
 	onTier     func(context.Context) error
 	prefers    bool
 	synced     chan struct{} // while it is open, appended records count as unsynced
@@ -205,17 +206,19 @@ func (r *replica) become(leader cluster.BrokerID, epoch cluster.LeaderEpoch, isr
 	r.b.RoleChanged(r)
 }
 
-// write appends a batch of one record. No time passes.
-func (r *replica) write(size int) {
+// write appends a batch of one record, and returns its bytes. No time passes.
+func (r *replica) write(size int) int {
 	b := recordbatch.NewBuilder(recordbatch.Options{})
 	b.Add(time.Now().UnixMilli(), nil, bytes.Repeat([]byte{byte(size)}, size))
+	batch := b.Build()
 	_, _, err := r.Append(partition.AppendRequest{
-		Records:            b.Build(),
+		Records:            batch,
 		RequiredAcks:       1,
 		CurrentLeaderEpoch: cluster.NoLeaderEpoch,
 	})
 	require.NoError(r.b.w, err)
 	synctest.Wait()
+	return len(batch)
 }
 
 func (r *replica) committed() bool { return r.HighWatermark() == r.LogEndOffset() }
@@ -273,6 +276,11 @@ func (r *replica) AwaitSynced(ctx context.Context) error {
 func (r *replica) AppendFetched(f partition.Fetched) error {
 	if r.onAppend != nil && len(f.Records) > 0 {
 		if err := r.onAppend(f); err != nil {
+			return err
+		}
+	}
+	if r.onOffsets != nil && len(f.Records) == 0 {
+		if err := r.onOffsets(); err != nil {
 			return err
 		}
 	}

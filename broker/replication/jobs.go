@@ -21,12 +21,16 @@ const (
 	// backgroundBytesMax bounds the bytes of one leader's records that background appends hold. At the limit, its
 	// fetch loops append synchronously instead.
 	backgroundBytesMax = 128 << 20
+	// waitingBytesExtra is by how much the answers for busy followers may exceed that limit. They cannot be appended
+	// synchronously. Beyond it they are dropped, and fetched again.
+	waitingBytesExtra = 32 << 20
 )
 
 // applyJob is a partition's fetch response that has yet to be applied.
 type applyJob struct {
 	follower *follower
 	answer   partitionResponse
+	records  *wire.Buffer // holds answer.Records; nil while those are in the receive buffer
 }
 
 // stallGuard lets a new goroutine take over a fetch loop that is stuck in an append.
@@ -46,8 +50,8 @@ func (f *fetcher) runJobs() bool {
 		j := f.jobs[f.done]
 		f.done++
 		repair := j.answer.refusal != nil || j.answer.diverging != nil
-		if repair || j.answer.referenced || ((wary || j.follower.slow) && f.hasBackgroundRoom()) {
-			f.runInBackground(j)
+		if repair || j.answer.referenced || ((wary || j.follower.slow) && f.hasRoomBelow(backgroundBytesMax)) {
+			f.runInBackground(f.copyRecords(j))
 		} else if !f.runInline(j) {
 			return false
 		}
@@ -57,22 +61,29 @@ func (f *fetcher) runJobs() bool {
 	return true
 }
 
-func (f *fetcher) hasBackgroundRoom() bool {
-	room := f.set.backgroundBytes.Load() < backgroundBytesMax
+func (f *fetcher) hasRoomBelow(limit int64) bool {
+	room := f.set.backgroundBytes.Load() < limit
 	if !room {
 		f.m.cfg.LimitHit(LimitPendingBytes)
 	}
 	return room
 }
 
+// copyRecords returns a job that does not need the receive buffer. Its records count as background bytes until release.
+func (f *fetcher) copyRecords(j applyJob) applyJob {
+	j.records = wire.GetBuffer(len(j.answer.Records))
+	j.records.B = append(j.records.B, j.answer.Records...)
+	j.answer.Records = j.records.B
+	f.set.backgroundBytes.Add(int64(cap(j.records.B)))
+	return j
+}
+
+// runInBackground applies a job that copyRecords has returned.
 func (f *fetcher) runInBackground(j applyJob) {
-	records := wire.GetBuffer(len(j.answer.Records))
-	records.B = append(records.B, j.answer.Records...)
-	j.answer.Records, f.leftBackgroundWork = records.B, true
-	f.set.backgroundBytes.Add(int64(cap(records.B)))
+	f.leftBackgroundWork = true
 	f.m.wg.Go(func() {
 		err := j.follower.apply(&j.answer)
-		f.release(records)
+		f.release(j.records)
 		j.follower.returnToFetchLoop(err)
 	})
 }
@@ -86,7 +97,6 @@ func (f *fetcher) release(b *wire.Buffer) {
 func (f *fetcher) runInline(j applyJob) bool {
 	p := j.follower
 	frameBytes := int64(cap(f.link.buf.B))
-	start := j.follower.position.LogStartOffset
 	turn := f.stall.appendSeq.Add(1)
 	chans.Signal(f.stall.busy)
 	err := p.apply(&j.answer)
@@ -98,14 +108,12 @@ func (f *fetcher) runInline(j applyJob) bool {
 	case err != nil || p.position.Unsynced:
 		f.leftBackgroundWork = true
 		f.m.wg.Go(func() { p.returnToFetchLoop(err) })
-	case j.answer.needsNewPosition() || p.position.Offset != j.answer.Offset || p.position.LogStartOffset != start:
-		if p.throttleAllowsFetch() {
-			f.queueForFetch(p)
-		} else {
-			f.m.wg.Go(func() { p.returnToFetchLoop(nil) })
-		}
-	default:
+	case p.leaderIsUpToDate():
 		p.state = stateRequested
+	case p.throttleAllowsFetch():
+		f.queueForFetch(p)
+	default:
+		f.m.wg.Go(func() { p.returnToFetchLoop(nil) })
 	}
 	return true
 }
@@ -125,7 +133,7 @@ func (f *fetcher) watchForStall() {
 		if !chans.Sleep(f.ctx, stuckAppendThreshold) {
 			return
 		}
-		if turn%2 == 1 && f.hasBackgroundRoom() && r.appendSeq.CompareAndSwap(turn, turn+1) {
+		if turn%2 == 1 && f.hasRoomBelow(backgroundBytesMax) && r.appendSeq.CompareAndSwap(turn, turn+1) {
 			f.set.backgroundBytes.Add(int64(cap(f.link.replaceBuffer(0).B)))
 			r.backgroundUntil = time.Now().Add(backgroundAfterStall)
 			f.m.wg.Go(f.run)

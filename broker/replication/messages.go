@@ -39,6 +39,9 @@ const (
 	tagBasis = 10_004
 	// tagLane is a tagged field of a connection's first request. It has the index and the count of the connection's lane.
 	tagLane = 10_005
+	// tagRenewal is an empty tagged field of a partition in a request. It says that the follower has sent this offset
+	// before, and still takes the answer to that (R9). Releases before 0.15 ignore it.
+	tagRenewal = 10_006
 
 	codeNone int16 = 0
 )
@@ -60,10 +63,10 @@ func errorCodeOf(err error) int16 {
 	return kerr.KafkaStorageError.Code
 }
 
-// addFetchPosition adds a partition to a request. It reuses the slices of earlier requests.
+// addFetchPosition adds a partition to a request, and returns it. It reuses the slices of earlier requests.
 func addFetchPosition(
 	req *kmsg.FetchRequest, tp cluster.TopicPartition, at partition.FetchPosition, maxBytes int32, takesReferences bool,
-) {
+) *kmsg.FetchRequestTopicPartition {
 	if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != tp.Topic {
 		var spare []kmsg.FetchRequestTopicPartition
 		if n < cap(req.Topics) {
@@ -81,12 +84,21 @@ func addFetchPosition(
 		HighWatermark:      int64(at.HighWatermark),
 		PartitionMaxBytes:  maxBytes,
 	})
+	added := &t.Partitions[len(t.Partitions)-1]
 	if takesReferences {
-		t.Partitions[len(t.Partitions)-1].UnknownTags.Set(tagReferences, nil)
+		added.UnknownTags.Set(tagReferences, nil)
 	}
 	if at.MissingBasis.End > 0 {
-		t.Partitions[len(t.Partitions)-1].UnknownTags.Set(tagBasis, appendBasis(nil, at.MissingBasis))
+		added.UnknownTags.Set(tagBasis, appendBasis(nil, at.MissingBasis))
 	}
+	return added
+}
+
+func markRenewal(a *kmsg.FetchRequestTopicPartition) { a.UnknownTags.Set(tagRenewal, nil) }
+
+func isRenewal(a *kmsg.FetchRequestTopicPartition) bool {
+	_, marked := tagOf(&a.UnknownTags, tagRenewal)
+	return marked
 }
 
 func toReadRequest(a *kmsg.FetchRequestTopicPartition, follower cluster.BrokerID) partition.ReadRequest {

@@ -249,7 +249,8 @@ func TestALeaderTakesTheLargestRequestOfAFollower(t *testing.T) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaState.ID = fetchVersion, 2
 	for i := range int32(defaultPartitionsPerFetchMax) {
-		addFetchPosition(req, cluster.TopicPartition{Partition: i}, partition.FetchPosition{}, 1, true)
+		at := partition.FetchPosition{MissingBasis: partition.CompactionBasis{End: 1}}
+		markRenewal(addFetchPosition(req, cluster.TopicPartition{Partition: i}, at, 1, true))
 	}
 	_, err := decodeRequest(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)[frameLengthBytes:],
 		new(kmsg.FetchRequest))

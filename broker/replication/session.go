@@ -183,6 +183,9 @@ func (s *session) setFetchPosition(topic cluster.TopicID, a *kmsg.FetchRequestTo
 	defer s.mu.Unlock()
 	tp := cluster.TopicPartition{Topic: topic, Partition: a.Partition}
 	p := s.parts[tp]
+	if p != nil && !p.asked && isRenewal(a) {
+		return // the answer is on its way, and the follower sends a new position after it (R9)
+	}
 	if p == nil {
 		p = &sessionPartition{tp: tp, linger: shortLinger, copy: s.m.cfg.Throttles.LeaderThrottle(tp, s.follower)}
 		s.parts[tp] = p

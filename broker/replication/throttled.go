@@ -48,6 +48,9 @@ func (s *session) rereadAfter(p *sessionPartition, wait replicaquota.Wait) {
 // throttleAllowsFetch reports whether the follower's position may be sent now (R5), and sets maxBytes.
 func (fo *follower) throttleAllowsFetch() bool {
 	fo.maxBytes = int(fo.fetcher.m.cfg.PartitionBytes)
+	if fo.diskFull {
+		fo.maxBytes = 1 // which yields one batch (R3)
+	}
 	if fo.leaderMark != cluster.NoOffset && fo.position.Offset >= fo.leaderMark {
 		fo.copy.Release()
 		return true
