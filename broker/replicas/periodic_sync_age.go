@@ -23,6 +23,11 @@ const (
 	ageSyncsPerRoundMax = 50
 	// concurrentAgeSyncsMax bounds those that run at once in a log directory, so that a slow disk gets fewer.
 	concurrentAgeSyncsMax = 8
+	// ageSyncGroup is how many of them start together. Go's monitor thread polls for as long as any sync runs, so syncs
+	// that overlap share that cost.
+	ageSyncGroup = concurrentAgeSyncsMax
+	// ageSyncRetry is how often the rest of a group tries to start while the most syncs are running.
+	ageSyncRetry = ageSyncRound / ageSyncsPerRoundMax
 )
 
 // unsyncedLog is a replica with the time of its oldest unsynced append.
@@ -45,32 +50,48 @@ func ageSyncsDue(oldestFirst []unsyncedLog, now time.Time) (count int) {
 	return min(count, ageSyncsPerRoundMax)
 }
 
+// ageSyncStart returns when the ith of a round's count syncs is due, from the round's start. Each group starts when its
+// first sync would if all were evenly spaced, so grouping delays none.
+func ageSyncStart(i, count int) time.Duration {
+	firstOfGroup := i - i%ageSyncGroup
+	return ageSyncRound * time.Duration(firstOfGroup) / time.Duration(count)
+}
+
 // ageSyncer starts the syncs by age of one log directory.
 type ageSyncer struct {
 	waiting []unsyncedLog // collected anew for each round
 	running []unsyncedLog
 }
 
-// runRound spreads the syncs that are due over one round. It never waits for the disk.
+// runRound spreads the syncs that are due over one round, in groups. It never waits for the disk.
 func (a *ageSyncer) runRound(ctx context.Context, now time.Time) {
 	logs := a.waiting
 	a.waiting = nil
 	slices.SortFunc(logs, func(x, y unsyncedLog) int { return x.since.Compare(y.since) })
 	count := ageSyncsDue(logs, now)
 	began := time.Now()
-	for i := range count {
-		if !chans.Sleep(ctx, time.Until(began.Add(ageSyncRound*time.Duration(i)/time.Duration(count)))) {
+	for i, log := range logs[:count] {
+		if !chans.Sleep(ctx, time.Until(began.Add(ageSyncStart(i, count)))) || !a.awaitRoom(ctx, began.Add(ageSyncRound)) {
 			return
 		}
+		if !log.synced() {
+			log.p.FlushSoon()
+			a.running = append(a.running, log)
+		}
+	}
+}
+
+// awaitRoom waits until another sync may start. It gives up before the round ends, because the next round of every log
+// directory waits for this one.
+func (a *ageSyncer) awaitRoom(ctx context.Context, roundEnd time.Time) bool {
+	for {
 		a.running = slices.DeleteFunc(a.running, func(u unsyncedLog) bool { return u.synced() || !u.p.Flushing() })
-		if len(a.running) == concurrentAgeSyncsMax {
-			continue
+		if len(a.running) < concurrentAgeSyncsMax {
+			return true
 		}
-		if oldest := logs[0]; !oldest.synced() {
-			oldest.p.FlushSoon()
-			a.running = append(a.running, oldest)
+		if time.Until(roundEnd) <= ageSyncRetry || !chans.Sleep(ctx, ageSyncRetry) {
+			return false
 		}
-		logs = logs[1:]
 	}
 }
 
