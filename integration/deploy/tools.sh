@@ -98,6 +98,11 @@ if [[ $wanted == *" dockerd "* ]]; then
   apt_packages iptables iproute2 || left_out+=(iptables)
   once dockerd docker.io unpacked
   once docker "docker-cli=29.5.2 docker-buildx=0.34.1" conda
+  # Compose 5 builds only with a buildx that reports its version, and conda-forge's reports 0.0.0.
+  # This Compose has its own builder. Its name keeps the other tests from finding it.
+  compose2() { conda "$@" && mkdir bin && cp -L env/bin/docker-compose bin/docker-compose-2 && rm -r env; }
+  wanted+="compose2 "
+  once compose2 docker-compose=2.33.0 compose2
 fi
 if [ $# -gt 0 ]; then
   once containerd "containerd runc" unpacked
