@@ -272,6 +272,25 @@ func (f *fetchState) findReplica(p *fetchPartition, topic *image.Topic) {
 	f.failed = f.failed || p.code != codeNone
 }
 
+// refuseReplicasThatLeftISR gives a waiting fetch the error that findReplica would give a new one. Otherwise a stopping
+// broker would answer with success after Metadata has stopped listing it, and kafkajs can deadlock on that.
+func (f *fetchState) refuseReplicasThatLeftISR() {
+	current := f.h.cfg.Cluster.Image()
+	if current == f.img || f.replica == debuggingReplica {
+		return
+	}
+	for i := range f.parts {
+		p := &f.parts[i]
+		if p.code != codeNone {
+			continue
+		}
+		topic, ok := current.TopicByID(p.topic.ID)
+		if ok && f.h.isOutOfISR(topic.Partitions[p.key.Partition]) {
+			p.code, f.failed = codeNotLeaderOrFollower, true
+		}
+	}
+}
+
 // readLocal reads every partition in order within the response's byte budget. It reserves
 // budget for the partitions that need a remote read.
 func (f *fetchState) readLocal() { f.readLocalPartitions(true) }
@@ -396,6 +415,7 @@ func (f *fetchState) Complete(ctx context.Context, out *wire.Out) error {
 		if f.session.incremental {
 			f.takeQueuedPartitions()
 		}
+		f.refuseReplicasThatLeftISR()
 		f.readLocal()
 		span.End()
 		var readAgain <-chan struct{}

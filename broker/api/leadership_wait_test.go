@@ -136,6 +136,23 @@ func TestAFetchThatOutlastsItsLeaderGetsNotLeader(t *testing.T) {
 	require.Equal(t, kerr.FencedLeaderEpoch.Code, got.ErrorCode, "a follower answers as Kafka's does")
 }
 
+func TestAWaitingFetchIsRefusedOnceItsReplicaHasLeftTheISR(t *testing.T) {
+	fetchWhileISRBecomes := func(isr []cluster.BrokerID, waitMillis int32) (code int16) {
+		s := newSuccessor(t)
+		s.beforeRead = sync.OnceFunc(func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			change := command.PartitionChange{PartitionEpoch: 1, Leader: self + 1, ISR: isr}
+			s.apply(command.PartitionsChanged{Topic: s.id, Changes: []command.PartitionChange{change}})
+		})
+		req := fetchRequest("t", s.id, 0)
+		req.MinBytes, req.MaxWaitMillis = 1, waitMillis
+		return ask[*kmsg.FetchResponse](s.dial(), req, 11).Topics[0].Partitions[0].ErrorCode
+	}
+	require.Zero(t, fetchWhileISRBecomes(successorISR, 20))
+	require.Equal(t, kerr.NotLeaderForPartition.Code, fetchWhileISRBecomes([]cluster.BrokerID{self + 1}, 30_000))
+}
+
 func TestAWriteWaitsForAnElectionOfAnInSyncReplica(t *testing.T) {
 	s := newSuccessor(t)
 	for range 2 {
