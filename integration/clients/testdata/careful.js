@@ -42,6 +42,8 @@ async function consume() {
   await consumer.subscribe({ topic, fromBeginning: true })
   await consumer.run({ eachMessage: async ({ message }) => say('read', message.value) })
   await stopped
+  // If disconnect finds kafkajs replacing its fetchers, as after a broker's return, the new ones spin for ever.
+  await new Promise(resolve => consumer.on(consumer.events.FETCH_START, resolve))
   await consumer.disconnect()
 }
 
