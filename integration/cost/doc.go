@@ -29,17 +29,20 @@
 //     count before compression.
 //   - Upload: Four connections write 1 GB to four tiered partitions, in batches of 1 MiB. The
 //     clock runs until every sealed segment of 32 MiB is in the tier, and a sync has ended.
+//   - MemoryUpload: This is Upload with each side's tier in /dev/shm, and without the sync. The logs stay on the disk.
 //   - Replay: One connection reads 2 GB that are only in the tier, 1 MiB at a time.
 //   - Production: Three brokers use SASL_SSL and ACLs, among themselves too. Four idempotent
-//     producers together write 100 batches a second, each with 4 KiB of JSON in lz4. They choose
-//     unevenly among 200 partitions. Three groups of two members read all, and commit every second.
+//     producers together write batches of 16 kB of JSON, at the rate of -kafka.rate before lz4 compresses them.
+//     They choose unevenly among 200 partitions. Three groups of two members read all, and commit every second.
+//     A round lasts 15 s. The benchmark warns if a side and the clients keep over 70 % of the cores busy.
+//   - LightProduction: This is Production with 100 batches of 4 KiB a second, and rounds of 6 s.
 //   - Commit: One consumer waits for a commit after each record. Every sync of the three brokers
 //     takes 2 ms, as on a cloud volume, and writes nothing.
 //   - UnsyncedCommit: This is Commit with the syncs of Strandline's offsets topic off, as Kafka's are.
+//   - FastDiskCommit: This is Commit with syncs of 0.2 ms, as on a local NVMe disk.
 //
 // These run only if LOAD names them:
 //
-//   - MemoryUpload: This is Upload with each side's tier in /dev/shm, and without the sync. The logs stay on the disk.
 //   - Saturation: 48 connections write batches of 16 KiB for 8 s, each with five in flight. Six
 //     partitions each retain 256 MiB, in segments of 32 MiB.
 //   - Failover: The leader gets SIGSTOP or SIGKILL. The clock runs until another broker
@@ -64,7 +67,8 @@
 // Kafka is warm. It gets each load in steps, until its CPU time per byte has stopped falling and
 // its compiler is nearly idle. The rule needs at least twelve steps without a fall of over 3 %. The
 // benchmark prints each series, and warns if one hits its time limit. In Saturation, Kafka went
-// from 141 to 27 CPU-s/GB in 140 s. Its CPU time never includes the compiler. Failovers get no
+// from 141 to 27 CPU-s/GB in 140 s. Its CPU time never includes the compiler. Before the production shape, it
+// gets 1,000 single records a second on six partitions, for at least four minutes. Failovers get no
 // further warm-up, because Kafka's default session timeout of 9 s decides them.
 //
 // The sides take turns, in alternating order, while the other side idles. Each turn prints what
@@ -79,8 +83,9 @@
 // has synced them. In Saturation, Steady and Java, min.insync.replicas is 3, so neither side
 // gains by dropping a follower. In Compaction, the cleaners look for work every 10 ms.
 // Every broker is also a controller. Kafka gets socket buffers that
-// the kernel sizes, as Strandline's are, and G1 regions of 16 MB. Its heap has the start script's
-// 1 GB, which is most of its resident memory.
+// the kernel sizes, as Strandline's are. Each Kafka broker gets the JVM's flags and the heap of 6 GiB that Kafka's
+// manual advises. The used part of that heap is most of its resident memory. The benchmark warns if the machine has too
+// little memory for that, or if java is older than the manual recommends.
 //
 // Only the uploads and Replay have a tier, which is a directory. Kafka uses
 // LocalTieredStorage from its test fixtures. That copies and reads files, without the syncs and
@@ -94,8 +99,10 @@
 //   - Codecs: one raw connection produces JSON events of 200 bytes.
 //   - Replicated: each connection has five batches of 16 KiB in flight, for up to 3 s a round.
 //   - Transactions: each has 100 records over 10 partitions.
-//   - Syncs: the cluster and the consumer of Commit, with and without flush.messages=1 on the
-//     internal topics. A transaction copies one record, and commits the group's offset.
+//   - Syncs: the cluster of Commit, with and without flush.messages=1 on the internal topics. One thread of Kafka
+//     Streams copies 1,000 records a second exactly once, and commits every 100 ms, which is its default. Its time in
+//     commits is what its producer counts for flushing, sending offsets and committing. The latency runs from when a
+//     record was due until a read_committed consumer has its copy. The count of syncs includes those of all topics.
 //   - Tier: a load moves 1 to 4 GiB in batches of 64 KB. A reader has one fetch in flight, asks
 //     for 1 MiB of each partition, and decodes nothing. The producer sends 1 KB a millisecond.
 //     Plain GETs ask for 8 MiB, and plain PUTs send 16 MiB. The store is in memory and verifies

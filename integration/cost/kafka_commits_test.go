@@ -2,7 +2,6 @@ package cost
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"testing"
@@ -24,9 +23,19 @@ func (c *comparison) commitUnsynced(b *testing.B) {
 	c.commitEachRecord(b, "one consumer's commits, neither side syncs", math.MaxInt64)
 }
 
+// commitOnFastDisks replaces only Strandline's cluster. Kafka's does not sync, and is warm already.
+func (c *comparison) commitOnFastDisks(b *testing.B) {
+	slow := c.ours
+	defer func() { c.ours = slow }()
+	fast := *slowSyncSetup
+	fast.syncTime = localSync
+	c.ours = fast.startStrandline(b)
+	c.commitEachRecord(b, "one consumer's commits, only Strandline syncs (0.2 ms)", 1)
+}
+
 // commitEachRecord gives Strandline's offsets topic this flush.messages. Kafka keeps its default, and never syncs.
 func (c *comparison) commitEachRecord(b *testing.B, name string, flushMessages int64) {
-	warm := c.kafka.topics[jobsTopic] // both loads are the same for Kafka
+	warm := c.kafka.topics[jobsTopic] // these loads are all the same for Kafka
 	steps := map[*side]step{}
 	for _, s := range c.sides() {
 		s.fillJobs(b)
@@ -45,33 +54,6 @@ func (c *comparison) commitEachRecord(b *testing.B, name string, flushMessages i
 		run:          func(t *turn) error { return steps[t.side].repeat(b.Context(), t) },
 		units:        []string{unitEachSecond},
 	})
-}
-
-// BenchmarkSyncs measures what the syncs of the internal topics cost, if each takes 2 ms. It turns them off and on
-// with the commands of docs/performance.md.
-//
-//	go test -run '^$' -bench Syncs -benchtime 1x ./integration/cost
-func BenchmarkSyncs(b *testing.B) {
-	s := slowSyncSetup.startStrandline(b)
-	s.fillJobs(b)
-	steps := map[string]step{"commits/s": s.committer(b), "txn/s": s.copier(b)}
-	for _, step := range steps {
-		require.NoError(b, step.repeat(b.Context(), &turn{})) // creates the internal topics
-	}
-	results := figures{}
-	for range roundsOf(comparedRounds) {
-		for mode, messages := range map[string]int64{"synced": 1, "unsynced": math.MaxInt64} {
-			for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
-				s.setFlushMessages(b, topic, messages)
-			}
-			for unit, step := range steps {
-				t := &turn{lasting: 1500 * time.Millisecond}
-				require.NoError(b, step.repeat(b.Context(), t))
-				results.note(mode+"-"+unit, float64(t.operations)/t.took.Seconds())
-			}
-		}
-	}
-	results.report(b)
 }
 
 func (s *side) setFlushMessages(b *testing.B, topic string, messages int64) {
@@ -119,30 +101,5 @@ func (s *side) committer(b *testing.B) step {
 			return err
 		}
 		return consumer.CommitRecords(ctx, fetches.Records()...)
-	}
-}
-
-// copier copies a record to another topic, and commits its offset in the same transaction.
-func (s *side) copier(b *testing.B) step {
-	const topic = "copies"
-	s.ensureTopic(b, topic, 1, nil)
-	opts := []kgo.Opt{kgo.ConsumeTopics(jobsTopic), kgo.ConsumerGroup("copier"), kgo.TransactionalID("copier")}
-	session, err := kgo.NewGroupTransactSession(append(opts, s.login...)...)
-	require.NoError(b, err)
-	b.Cleanup(session.Close)
-	return func(ctx context.Context) error {
-		fetches := session.PollRecords(ctx, 1)
-		if err := errors.Join(fetches.Err(), session.Begin()); err != nil {
-			return err
-		}
-		var produced kgo.FirstErrPromise
-		for _, r := range fetches.Records() {
-			session.Produce(ctx, &kgo.Record{Topic: topic, Value: r.Value}, produced.Promise())
-		}
-		committed, err := session.End(ctx, kgo.TryCommit)
-		if err == nil && !committed {
-			err = errors.New("the transaction was aborted")
-		}
-		return errors.Join(err, produced.Err())
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,20 +26,23 @@ type setup struct {
 	tierInMemory bool
 	// secured has applications and nodes use SASL_SSL and ACLs. Only the benchmark's own administration is plaintext.
 	secured bool
-	// slowSyncs makes each sync take 2 ms.
-	slowSyncs bool
+	// syncTime, unless 0, is how long each sync takes. Such a sync writes nothing.
+	syncTime time.Duration
 	// manyPartitions is for loads that delete nothing. Kafka would pay for each check of their retention.
 	manyPartitions bool
 	// compacts has the cleaner look for work without delay.
 	compacts bool
 }
 
+// The syncs of a cloud volume and of a local NVMe disk.
+const cloudSync, localSync = 2 * time.Millisecond, 200 * time.Microsecond
+
 var (
 	loneSetup       = &setup{name: "Lone", brokers: 1}
 	tieredSetup     = &setup{name: "Tiered", brokers: 1, tiered: true}
 	memoryTierSetup = &setup{name: "MemoryTier", brokers: 1, tiered: true, tierInMemory: true}
 	securedSetup    = &setup{name: "Secured", brokers: 3, secured: true, manyPartitions: true}
-	slowSyncSetup   = &setup{name: "SlowSyncs", brokers: 3, slowSyncs: true, manyPartitions: true}
+	slowSyncSetup   = &setup{name: "SlowSyncs", brokers: 3, syncTime: cloudSync, manyPartitions: true}
 	compactingSetup = &setup{name: "Compacting", brokers: 1, compacts: true}
 	restartingSetup = &setup{name: "Restarting", brokers: 1, manyPartitions: true}
 	pairSetup       = &setup{name: "Pair", brokers: 2}
@@ -113,7 +117,7 @@ func (s *setup) startKafka(b *testing.B) *side {
 		maps.Copy(set, kit.KafkaTierSettings(b, s.tierDir(b)))
 	}
 	kafka := &side{name: "Kafka", topics: map[string]bool{}}
-	nodes := kit.NewKafkaCluster(b, s.brokers)
+	nodes := kit.NewKafkaCluster(b, s.brokers, kafkaHeapGiB(b))
 	ca := kit.NewCA(b)
 	for _, n := range nodes {
 		var listeners map[string]string
@@ -125,6 +129,15 @@ func (s *setup) startKafka(b *testing.B) *side {
 	}
 	kit.StartKafkaCluster(nodes)
 	return kafka
+}
+
+// kafkaHeapGiB returns the heap that Kafka's manual advises, or less if three such heaps would leave the machine under
+// a fifth of its memory.
+func kafkaHeapGiB(b *testing.B) int {
+	var machine unix.Sysinfo_t
+	require.NoError(b, unix.Sysinfo(&machine))
+	usableGiB := 0.8 * float64(machine.Totalram) * float64(machine.Unit) / (1 << 30)
+	return max(1, min(kit.MeasuredHeapGiB, int(usableGiB/3)))
 }
 
 // tierDir returns a new directory for one side's tier.
@@ -183,11 +196,11 @@ func (s *setup) listeners(b *testing.B, ca *kit.CA, addr, controller string) (ma
 
 // wrapper returns the command through which a broker runs, if any.
 func (s *setup) wrapper(b *testing.B) []string {
-	if !s.slowSyncs {
+	if s.syncTime == 0 {
 		return nil
 	}
 	program := filepath.Join(b.TempDir(), "slow-syncs")
 	_, stderr, code := kit.Run(kit.Tool(b, "cc"), "-O", "-pthread", "-o", program, "testdata/slow-syncs.c")
 	require.Zero(b, code, stderr)
-	return []string{program, "2000"}
+	return []string{program, fmt.Sprint(s.syncTime.Microseconds())}
 }

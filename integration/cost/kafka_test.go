@@ -19,8 +19,12 @@ import (
 
 var kafkaLoads = flag.String("kafka.load", "", "the loads of BenchmarkKafka, separated by commas")
 
-// defaultLoads give the table in docs/performance.md, and must take under 45 minutes.
-const defaultLoads = "Fetch,Gzip,Compaction,Upload,Replay,Production,Commit,UnsyncedCommit,Copy,Start"
+// defaultLoads give the table in docs/performance.md, and must take under an hour.
+const defaultLoads = "Fetch,Gzip,Compaction,Upload,MemoryUpload,Replay,Production,LightProduction," +
+	"Commit,UnsyncedCommit,FastDiskCommit,Copy,Start"
+
+// advisedJava is the release of Java that the manual of kit.KafkaVersion recommends.
+const advisedJava = 25
 
 // comparisonDiskBytes is more than the logs of both sides ever take together.
 const comparisonDiskBytes = 20e9
@@ -43,8 +47,10 @@ var parts = []part{
 	{"MemoryUpload", memoryTierSetup, (*comparison).uploadToMemory},
 	{"Replay", tieredSetup, (*comparison).replay},
 	{"Production", securedSetup, (*comparison).production},
+	{"LightProduction", securedSetup, (*comparison).lightProduction},
 	{"Commit", slowSyncSetup, (*comparison).commitSynced},
 	{"UnsyncedCommit", slowSyncSetup, (*comparison).commitUnsynced},
+	{"FastDiskCommit", slowSyncSetup, (*comparison).commitOnFastDisks},
 	{"Copy", pairSetup, (*comparison).copyReplica},
 	{"Start", restartingSetup, (*comparison).startAfterKill},
 	{"Saturation", trioSetup, (*comparison).saturation},
@@ -69,6 +75,7 @@ func BenchmarkKafka(b *testing.B) {
 		filler: newCacheFiller(b),
 	}
 	c.logf("%d cores, logs in %s", runtime.NumCPU(), os.TempDir())
+	c.checkKafkaRunsAsAdvised(b)
 	if testing.Short() {
 		c.warn("This is the short form. Its figures mean nothing.")
 	}
@@ -89,6 +96,23 @@ func BenchmarkKafka(b *testing.B) {
 	}
 	c.logf("done")
 	c.printTable()
+}
+
+func (c *comparison) checkKafkaRunsAsAdvised(b *testing.B) {
+	banner, stderr, code := kit.Run(kit.Tool(b, "java"), "--version")
+	require.Zero(b, code, stderr)
+	var vendor string
+	var java int
+	_, err := fmt.Sscanf(banner, "%s %d", &vendor, &java)
+	require.NoError(b, err, banner)
+	heap := kafkaHeapGiB(b)
+	c.logf("Kafka runs on Java %d, with a heap of %d GiB", java, heap)
+	if java < advisedJava {
+		c.warn("Kafka's manual recommends Java %d, but this is Java %d. Put a newer one on the PATH.", advisedJava, java)
+	}
+	if heap < kit.MeasuredHeapGiB {
+		c.warn("Kafka's manual advises a heap of %d GiB, but three fit only with %d GiB.", kit.MeasuredHeapGiB, heap)
+	}
 }
 
 func chosenParts(b *testing.B) []part {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -29,8 +30,10 @@ const (
 	unitDeliveryP50 = "end-to-end p50, ms"
 	unitDeliveryP99 = "end-to-end p99, ms"
 	unitSeconds     = "seconds"
+	unitCores       = "cores that all brokers use"
 	// These appear only in the line of each turn.
 	unitCompiler = "compiler, %"
+	unitBusy     = "busy cores, with clients and compiler"
 	unitOther    = "idle side, % of a core"
 	unitDisk     = "from the disk, %"
 )
@@ -49,8 +52,10 @@ type workload struct {
 	writesLittle bool
 	// step and round are the lengths of a turn, during the warm-up and after it.
 	step, round time.Duration
-	// warmUpMax bounds Kafka's warm-up. The bounds keep the default loads within 45 minutes.
+	// warmUpMax bounds Kafka's warm-up. The bounds keep the default loads within an hour.
 	warmUpMax time.Duration
+	// warmUpMin is for a load under which Kafka's cost stays level for a while, and then falls again.
+	warmUpMin time.Duration
 	// warm says that Kafka has just been warmed with the same requests.
 	warm bool
 	// before, if set, prepares each turn. Neither its time nor its CPU time counts.
@@ -83,13 +88,20 @@ func (t *turn) setDuration(took time.Duration) {
 	t.values[unitSeconds] = took.Seconds()
 }
 
-// compare warms both sides, gives them turns, and adds the rows.
-func (c *comparison) compare(b *testing.B, w workload) map[*side]figures {
+// scaled shortens the times for the short form.
+func (w workload) scaled() workload {
 	if testing.Short() {
 		w.step = time.Second
 		w.round = time.Second
+		w.warmUpMin = 0
 		w.warmUpMax = 5 * time.Second
 	}
+	return w
+}
+
+// compare warms both sides, gives them turns, and adds the rows.
+func (c *comparison) compare(b *testing.B, w workload) map[*side]figures {
+	w = w.scaled()
 	if !w.writesLittle {
 		c.filler.fill(b) // not for each step, because it can take longer than a turn
 	}
@@ -147,7 +159,7 @@ func (c *comparison) warmStrandline(b *testing.B, w workload) {
 func (c *comparison) warmKafka(b *testing.B, w workload) {
 	var costs, compiling []float64
 	began := time.Now()
-	for !isWarm(costs, compiling) || !w.isFilled(b, c.kafka) {
+	for !isWarm(costs, compiling) || !w.isFilled(b, c.kafka) || time.Since(began) < w.warmUpMin {
 		if time.Since(began) >= w.warmUpMax {
 			c.warn("%s: Kafka's warm-up hit its bound of %v, so Kafka may not be warm.", w.name, w.warmUpMax)
 			break
@@ -225,6 +237,7 @@ func (c *comparison) measure(b *testing.B, w workload, t *turn) error {
 	began := time.Now()
 	idleBefore := processCPU(b, idle.pids()...)
 	compilerBefore := compilerCPU(b, t.pids()...)
+	clientsBefore := processCPU(b, os.Getpid())
 	before := processCPU(b, t.pids()...)
 	if err := w.run(t); err != nil {
 		return err
@@ -232,7 +245,11 @@ func (c *comparison) measure(b *testing.B, w workload, t *turn) error {
 	cpu := processCPU(b, t.pids()...) - before
 	compiler := compilerCPU(b, t.pids()...) - compilerBefore
 	idleCPU := processCPU(b, idle.pids()...) - idleBefore
+	clients := processCPU(b, os.Getpid()) - clientsBefore
+	elapsed := time.Since(began).Seconds()
 	charged := (cpu - compiler).Seconds()
+	t.values[unitCores] = charged / elapsed
+	t.values[unitBusy] = (cpu + idleCPU + clients).Seconds() / elapsed
 	if t.operations > 0 {
 		t.values[unitEachSecond] = float64(t.operations) / t.took.Seconds()
 		t.values[unitCPUEach] = 1000 * charged / float64(t.operations)
@@ -241,7 +258,7 @@ func (c *comparison) measure(b *testing.B, w workload, t *turn) error {
 		t.values[unitCPU] = charged / (float64(t.bytes) / 1e9)
 	}
 	t.values[unitCompiler] = 100 * compiler.Seconds() / cpu.Seconds()
-	t.values[unitOther] = 100 * idleCPU.Seconds() / time.Since(began).Seconds()
+	t.values[unitOther] = 100 * idleCPU.Seconds() / elapsed
 	if w.after != nil && t.counted {
 		w.after(t)
 	}

@@ -44,21 +44,27 @@ func NewKafka(t testing.TB, dir, heap string, set map[string]string) *Kafka {
 	return newKafka(t, dir, heap, FreeAddr(t), FreeAddr(t), set)
 }
 
+// MeasuredHeapGiB is the heap that the page "Java version" of Kafka's manual advises for a broker.
+const MeasuredHeapGiB = 6
+
 // measuredFlags are the JVM's flags for a broker whose speed is measured.
 var measuredFlags = []string{
-	// Kafka's start script sets these.
+	// The same page advises these.
+	"-XX:MetaspaceSize=96m",
 	"-XX:MaxGCPauseMillis=20",
 	"-XX:InitiatingHeapOccupancyPercent=35",
-	"-XX:+ExplicitGCInvokesConcurrent",
-	"-XX:MaxInlineLevel=15",
-	// Kafka's manual suggests this. With small regions, a request of 1 MB is costly to allocate.
 	"-XX:G1HeapRegionSize=16M",
+	"-XX:MinMetaspaceFreeRatio=50",
+	"-XX:MaxMetaspaceFreeRatio=80",
+	"-XX:+ExplicitGCInvokesConcurrent",
+	// Kafka's start script adds this.
+	"-XX:MaxInlineLevel=15",
 	// The CPU time of a compiler thread can be read only while it lives.
 	"-XX:-UseDynamicNumberOfCompilerThreads",
 }
 
-// NewKafkaCluster prepares voters for a measurement. Each has the heap of 1 GB that Kafka's start script gives it.
-func NewKafkaCluster(t testing.TB, voters int) (nodes []*Kafka) {
+// NewKafkaCluster prepares voters for a measurement, each with a heap of heapGiB.
+func NewKafkaCluster(t testing.TB, voters, heapGiB int) (nodes []*Kafka) {
 	t.Helper()
 	var controllers, entries []string
 	for i := range voters {
@@ -66,7 +72,7 @@ func NewKafkaCluster(t testing.TB, voters int) (nodes []*Kafka) {
 		entries = append(entries, fmt.Sprintf("%d@%s", i+1, controllers[i]))
 	}
 	for i, controller := range controllers {
-		k := newKafka(t, t.TempDir(), "1G", FreeAddr(t), controller, map[string]string{
+		k := newKafka(t, t.TempDir(), fmt.Sprint(heapGiB, "G"), FreeAddr(t), controller, map[string]string{
 			"node.id":                  fmt.Sprint(i + 1),
 			"controller.quorum.voters": strings.Join(entries, ","),
 		})
