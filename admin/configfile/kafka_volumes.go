@@ -10,7 +10,7 @@ import (
 const KafkaImageDir = "/var/lib/kafka/data"
 
 // kafkaImageDirs are the folders in which the common images of Kafka keep their data without KAFKA_LOG_DIRS.
-// The Dockerfile makes each of them, so that a new volume belongs to the broker's user.
+// The Dockerfile makes each of them, so that the broker may write to a new volume.
 var kafkaImageDirs = []string{
 	KafkaImageDir,
 	"/bitnami/kafka/data",

@@ -43,6 +43,6 @@ func TestTheImageHasKafkasFolders(t *testing.T) {
 	dockerfile, err := os.ReadFile("../../terraform/container/Dockerfile")
 	require.NoError(t, err)
 	for _, dir := range kafkaImageDirs {
-		require.Contains(t, string(dockerfile), "--chown=65532:65532 /src/bin/empty "+dir+"\n")
+		require.Contains(t, string(dockerfile), " /src/bin/empty "+dir+"\n")
 	}
 }

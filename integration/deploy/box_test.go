@@ -97,7 +97,7 @@ func (n *boxNetwork) add(image imageConfig) *box {
 	if image.Root != "" {
 		b.Root = filepath.Join(n.t.TempDir(), "root")
 		// Only volumes are writable.
-		boxShell(n.t, "", `cp -al "$1" "$2"; chown 0:0 "$2/tmp"`, image.Root, b.Root)
+		boxShell(n.t, "", `cp -al "$1" "$2"; chown 0:0 "$2/tmp"; chmod 755 "$2/tmp"`, image.Root, b.Root)
 		b.write("/etc/resolv.conf", fmt.Sprintf("nameserver %s\nsearch %s\noptions ndots:5\n", b.site.Outside, n.search))
 	}
 	return b

@@ -232,8 +232,7 @@ func TestDevelopmentCompose(t *testing.T) {
 	t.Log("without a variable, and with the folder of a file for Kafka")
 	for _, env := range [][]string{nil, {"KAFKA_LOG_DIRS=/var/lib/kafka/data"}} {
 		plain := network.add(image)
-		// a box's root is read-only
-		require.NoError(t, os.Chown(plain.Root+"/tmp", int(image.User.Uid), int(image.User.Gid)))
+		plain.openTmp(image)
 		plain.Cmd = []string{"server", "--dev"}
 		plain.Env = append(plain.Env, env...)
 		server = plain.serve()

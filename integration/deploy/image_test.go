@@ -90,7 +90,7 @@ func imageBuild(t *testing.T, context, dockerfile, dir string) (stage *imageConf
 				boxShell(t, repoPath(t), `grep -q "^go $1" go.mod; install -D -m 644 "$2" "$3$2"`,
 					version, imageRoots, stage.Root)
 			} else {
-				require.Equal(t, "scratch", rest)
+				require.Equal(t, "scratch", words[0])
 			}
 		case "WORKDIR":
 			stage.WorkDir = rest
@@ -105,8 +105,7 @@ func imageBuild(t *testing.T, context, dockerfile, dir string) (stage *imageConf
 				to = stage.Root + stage.WorkDir + "/" + last
 			}
 			for _, source := range words[:len(words)-1] {
-				boxShell(t, "", `umask 022; mkdir -p "$(dirname "$2")"; cp -a "$1" "$2"; chown -R "${3:-0:0}" "$2"`,
-					from+"/"+source, to, flags["--chown"])
+				boxShell(t, "", imageCopy, from+"/"+source, to, flags["--chown"], flags["--chmod"])
 			}
 		case "RUN":
 			require.NotEqual(t, stages["scratch"], stage.Root, "there is no shell")
@@ -140,6 +139,15 @@ func imageBuild(t *testing.T, context, dockerfile, dir string) (stage *imageConf
 	}
 	return stage
 }
+
+// imageCopy is COPY from $1 to $2, with the owner $3 and the mode $4. Of a folder, it copies only the contents.
+const imageCopy = `umask 022; shopt -s dotglob nullglob
+	if [ -d "$1" ]; then sources=("$1"/*) to=$2/; else sources=("$1") to=$2; fi
+	mkdir -p "${to%/*}"
+	for source in "${sources[@]}"; do
+		[[ $to = */ ]] && copy=$to${source##*/} || copy=$to
+		cp -aT "$source" "$copy"; chown -R "${3:-0:0}" "$copy"; [ -z "$4" ] || chmod -R "$4" "$copy"
+	done`
 
 const imageRoots = "/etc/ssl/certs/ca-certificates.crt"
 
@@ -214,10 +222,23 @@ func TestImage(t *testing.T) {
 
 	t.Log("a folder of the host that belongs to root")
 	fourth := network.add(image)
-	require.NoError(t, os.Chown(fourth.Root+image.Volume, 0, 0))
+	boxShell(t, fourth.Root+image.Volume, "chown 0:0 .; chmod 755 .")
 	server = fourth.serve()
 	require.Equal(t, 3, server.wait())
 	require.Contains(t, server.output(), fmt.Sprintf("user %d must be able to write there", image.User.Uid))
+
+	t.Log("--dev as another user")
+	fifth := network.add(image)
+	fifth.openTmp(image)
+	fifth.User, fifth.Cmd = syscall.Credential{Uid: 1000, Gid: 1000}, []string{"server", "--dev"}
+	server = fifth.serve()
+	fifth.awaitHealth(server)
+	server.stop()
+}
+
+// openTmp gives /tmp the image's owner and mode, as in a container whose root is not read-only.
+func (b *box) openTmp(image imageConfig) {
+	boxShell(b.t, b.Root, `chown --reference "$1" tmp; chmod --reference "$1" tmp`, image.Root+"/tmp")
 }
 
 // imageStore returns the variables for a MinIO that a box reaches at endpoint.
