@@ -228,6 +228,7 @@ TARGETS ?= linux_amd64 linux_arm64 darwin_amd64 darwin_arm64
 STAMP = $(shell TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=.%cd.g%h 2>/dev/null)$(DIRTY)
 RELEASE = $(or $(EXACT),$(if $(shell git tag --merged HEAD v$(NUMBER) 2>/dev/null),v$(NUMBER)+git,$(NUMBER)-dev)$(STAMP))
 IMAGE := strandline
+PLATFORMS := linux/amd64,linux/arm64
 DOCKER ?= docker
 # tool-path puts a set of integration/deploy/tools.sh first on the PATH.
 tool-path = PATH="$${XDG_CACHE_HOME:-$$HOME/.cache}/strandline/deploy/$(1)/env/bin:$$PATH"
@@ -252,10 +253,14 @@ dependencies: ## bin/dependencies.txt: the modules in both binaries, with their 
 	GO='$(GO)' terraform/packages/dependencies.sh $$(tr , ' ' <<<'$(TARGETS)') >bin/dependencies.txt
 
 # An image's tag cannot hold a plus sign. The chart replaces it in the same way.
-image: check-release ## the image for amd64 and arm64; IMAGE=REGISTRY/NAME names it, also in the chart, and IMAGEFLAGS=--push publishes it
-	$(DOCKER) buildx build --platform linux/amd64,linux/arm64 -f terraform/container/Dockerfile \
-	  --build-arg 'VERSION=$(RELEASE)' --label 'org.opencontainers.image.version=$(RELEASE)' \
-	  -t '$(IMAGE):$(subst +,_,$(RELEASE))' $(IMAGEFLAGS) .
+image: TAG = $(subst +,_,$(RELEASE))
+image: BUILD = $(DOCKER) buildx build --platform $(PLATFORMS) --label 'org.opencontainers.image.version=$(RELEASE)'
+# The second image copies from the first, so a builder in a container needs --push to find that.
+# Its tag 7.VERSION is for the modules of Testcontainers that take a tag for Confluent's version.
+image: check-release ## the image and that for Testcontainers, for amd64 and arm64; IMAGE=REGISTRY/NAME names them, also in the chart, and IMAGEFLAGS=--push publishes them
+	$(BUILD) -f terraform/container/Dockerfile --build-arg 'VERSION=$(RELEASE)' -t '$(IMAGE):$(TAG)' $(IMAGEFLAGS) .
+	$(BUILD) --build-arg 'IMAGE=$(IMAGE):$(TAG)' -t '$(IMAGE)-testcontainers:$(TAG)' -t '$(IMAGE)-testcontainers:7.$(TAG:v%=%)' \
+	  $(IMAGEFLAGS) terraform/container/testcontainers
 
 # A packaged chart is a tar file, so a release needs no helm.
 chart: check-release ## the Helm chart alone, packaged in bin/chart

@@ -33,7 +33,7 @@ release-upgrades: tools
 	$(LONG_SET) -group=upgrades $(TESTFLAGS)
 
 release-deploy: tools tools-deploy
-	./integration/deploy/tools.sh aws-provider moto qemu docker dockerd containerd busybox
+	./integration/deploy/tools.sh aws-provider moto qemu docker dockerd containerd busybox testcontainers
 	$(LONG_SET) -group=deploy $(TESTFLAGS)
 
 # The long form builds all four targets, and upgrades between the packages of two releases. The other runs use Helm 4.

@@ -54,7 +54,7 @@ jobs:
         env:
           TOKEN: ${{ github.token }}
       - run: docker buildx create --use
-      - run: make image IMAGE="${IMAGE,,}" IMAGEFLAGS=--push
+      - run: make image IMAGE="${IMAGE,,}" IMAGEFLAGS=--push # also the image for Testcontainers
 
   # This job follows the image, so that a published chart never names a missing one.
   chart:
@@ -96,6 +96,7 @@ jobs:
       - run: >-
           gh release create "$GITHUB_REF_NAME" ./* --verify-tag --title "Strandline ${GITHUB_REF_NAME#v}"
           --notes "The image is ${IMAGE,,}:$GITHUB_REF_NAME, and the chart is ${CHARTS,,}/strandline.
+          Testcontainers takes ${IMAGE,,}-testcontainers:7.${GITHUB_REF_NAME#v}.
           Before you upgrade, read $GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/docs/upgrading.md"
         env:
           GH_TOKEN: ${{ github.token }}

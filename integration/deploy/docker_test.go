@@ -8,11 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/admin/release"
 	"strandline/integration/kit"
 )
 
@@ -71,8 +73,13 @@ func withDocker(t *testing.T, test func(e engine)) {
 			kit.MissingFrom(t, set, "release-deploy")
 		}
 	}
+	if _, err := os.Stat(filepath.Join(toolsDir(t), "debian/.complete")); err != nil {
+		kit.MissingFrom(t, "a minimal Debian", "tools-deploy")
+	}
 	deployTool(t, "docker-compose")
-	kit.Tool(t, "minio")
+	for _, tool := range []string{"minio", "ip", "iptables"} {
+		kit.Tool(t, tool)
+	}
 	dir := filepath.Join(t.TempDir(), "engine")
 	require.NoError(t, os.Mkdir(dir, 0o755))
 	runInNamespaces(t, dir)
@@ -141,5 +148,27 @@ func TestDockerRunsTheImage(t *testing.T) {
 		require.Equal(t, "x", e.sh(`strandline consume t --exit-at-end`))
 		e.await(`docker inspect -f '{{.State.Health.Status}}' one | grep -x healthy`)
 		require.Equal(t, "one\n0", e.sh(`docker stop --timeout 60 one; docker wait one`))
+
+		t.Log("--dev as other users, in each place for its data")
+		for _, c := range []struct{ flags, args string }{
+			{"--user 1000", ""},
+			{"--user 1000:1000 -e KAFKA_NODE_ID=1", ""},
+			{"--user 1001 -v kafka:/var/lib/kafka/data", ""},
+			{"--user 1002 -v bitnami:/bitnami", ""},
+			{"--user 1003 -e KAFKA_LOG_DIRS=/tmp/kraft-combined-logs", ""},
+			{"--user 1000680000:0 -v own:/var/lib/strandline", "--data-dir /var/lib/strandline"},
+		} {
+			require.Equal(t, "x", e.sh(`id=$(docker run -d $2 "$1" server --dev $3)
+				docker exec "$id" strandline health --wait >/dev/null
+				echo x | docker exec -i "$id" strandline produce t &>/dev/null
+				docker exec "$id" strandline consume t --exit-at-end
+				docker stop "$id" >/dev/null`, engineImage, c.flags, c.args), c)
+		}
+
+		t.Log("the images of a release")
+		e.standInForDebian()
+		e.sh(`cd clone; git tag "$1"; make image IMAGE=localhost/released PLATFORMS="linux/$2"`, pkgTag, runtime.GOARCH)
+		e.sh(`docker run -d --name two --user 1000 "$1"; docker exec two strandline health --wait`,
+			"localhost/released-testcontainers:7."+release.Number)
 	})
 }

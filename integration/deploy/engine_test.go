@@ -4,13 +4,9 @@ package deploy
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"strandline/integration/kit"
 )
 
 const engineUp = "docker-compose up --no-build --pull never --wait --wait-timeout 300"
@@ -81,25 +77,11 @@ func (e engine) requireTableWriter() {
 }
 
 func TestEngineRunsTheDevelopmentRecipes(t *testing.T) {
-	python := filepath.Join(toolsDir(t), "engine/bin/python")
-	if _, err := os.Stat(python); err != nil {
-		kit.MissingFrom(t, "Testcontainers", "nightly-tests")
-	}
 	withEngine(t, func(e engine) {
 		const roundTrip = `echo hello | strandline produce orders -b "$bootstrap"
 			strandline consume orders --exit-at-end -b "$bootstrap"`
 		mapped := e.recipe("A port that is mapped after the start", "sh")
 		require.Contains(t, e.sh("umask 077\n"+mapped+roundTrip), "hello")
-
-		t.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true") // its image would have to be pulled
-		t.Setenv("TESTCONTAINERS_CONNECTION_MODE", "docker_host")
-		t.Setenv("TESTCONTAINERS_HOST_OVERRIDE", "127.0.0.1")
-		e.write("example.py", e.recipe("Testcontainers", "python")+`
-import os, subprocess, sys
-with kafka() as bootstrap:
-    subprocess.run(["bash", "-ec", sys.argv[1]], env=dict(os.environ, bootstrap=bootstrap), check=True)
-`)
-		require.Contains(t, e.sh(`HOME=$PWD "$1" example.py "$2"`, python, roundTrip), "hello")
 
 		e.write("compose.yaml", "name: shop\n"+e.recipe("Compose", "yaml"))
 		e.sh(engineUp + "; echo hello | strandline produce orders")

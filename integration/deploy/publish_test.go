@@ -89,7 +89,8 @@ func TestReleaseChartNamesItsImage(t *testing.T) {
 		require.Equal(t, strings.HasPrefix(step, "git tag"), strings.HasSuffix(image, release.Number),
 			"only the tag lacks a suffix: %s", image)
 		arguments := boxShell(t, clone, "make -s image IMAGE=example.com/a/b DOCKER=echo")
-		require.Subset(t, strings.Fields(arguments), []string{image, "linux/amd64,linux/arm64"})
+		require.Subset(t, strings.Fields(arguments), []string{image, "IMAGE=" + image, "linux/amd64,linux/arm64"})
+		require.Contains(t, arguments, " example.com/a/b-testcontainers:7."+release.Number)
 	}
 }
 

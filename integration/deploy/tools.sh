@@ -76,7 +76,6 @@ if [[ $wanted == *" engine "* ]]; then
   # Docker's containerd.io has its own runc, and apt would remove it for Debian's.
   command -v runc >/dev/null || apt_packages runc || left_out+=(runc)
   apt_packages podman netavark aardvark-dns iptables iproute2 || left_out+=(podman)
-  once engine testcontainers==4.15.0 venv
 fi
 
 # unpacked PACKAGES: the programs of Debian's packages in ./bin. Installed, containerd would
@@ -93,7 +92,22 @@ if [[ $wanted == *" kubelet "* ]]; then
   apt_packages nftables iproute2 || left_out+=(nftables)
   once kubelet "cni-plugins=1.3.0 coredns=1.8.4" conda
 fi
-# Only the release's tests ask for Docker.
+# jars GROUP ARTIFACT VERSION: a Java library, with all that it needs.
+jars() {
+  echo "<project><modelVersion>4.0.0</modelVersion><groupId>strandline</groupId><artifactId>jars</artifactId><version>1</version>" \
+    "<dependencies><dependency><groupId>$1</groupId><artifactId>$2</artifactId><version>$3</version></dependency></dependencies></project>" >pom.xml
+  mvn -B -q dependency:copy-dependencies -DoutputDirectory=.
+}
+# go_module PACKAGE@VERSION...: a module that requires these packages, and its own module cache in ./cache.
+go_module() { go mod init modules && GOMODCACHE=$PWD/cache go get -modcacherw "$@"; }
+# Only the release's tests ask for Docker and Testcontainers.
+if [[ $wanted == *" testcontainers "* ]]; then
+  wanted+="testcontainers-java testcontainers-python testcontainers-go "
+  once testcontainers-java "org.testcontainers testcontainers-kafka 2.0.5" jars
+  # The Kafka module imports packaging, but does not declare it.
+  once testcontainers-python "testcontainers==4.15.0 packaging==25.0" venv
+  once testcontainers-go github.com/testcontainers/testcontainers-go/modules/kafka@v0.44.0 go_module
+fi
 if [[ $wanted == *" dockerd "* ]]; then
   apt_packages iptables iproute2 || left_out+=(iptables)
   once dockerd docker.io unpacked
