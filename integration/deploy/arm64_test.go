@@ -22,10 +22,15 @@ const armVariable = "TEST_ARM64_BINARY"
 // armBinary is the server for linux/arm64, and the qemu that runs it.
 type armBinary struct{ qemu, path string }
 
-// start runs a stopped server with this binary. Emulation is too slow for the limit of MustStart.
+// start runs a stopped server with this binary.
 func (a armBinary) start(t *testing.T, s *kit.Server) {
 	s.Build = a.path
 	s.RunThrough(a.qemu)
+	startEmulated(t, s)
+}
+
+// startEmulated starts a server that runs through qemu. Emulation is too slow for the limit of MustStart.
+func startEmulated(t *testing.T, s *kit.Server) {
 	s.Spawn()
 	require.NoError(t, s.AwaitReady(boxTimeout))
 }
@@ -64,6 +69,7 @@ func TestReleaseOnArm64(t *testing.T) {
 
 	t.Run("codecs", func(t *testing.T) { armCodecs(t, arm) })
 	t.Run("cluster", func(t *testing.T) { armJoinsCluster(t, arm) })
+	t.Run("scram", func(t *testing.T) { armScram(t, arm) })
 }
 
 // armCodecs sends each codec through an arm64 broker and MinIO, with TLS on both sides. What one processor's client
@@ -97,8 +103,38 @@ func armCodecs(t *testing.T, arm armBinary) {
 	require.NotContains(t, s.Log(), "level=ERROR")
 }
 
+// armScram logs in to an arm64 broker with both hashes. One processor hashes each password for the stored credential,
+// and the other for the login.
+func armScram(t *testing.T, arm armBinary) {
+	dir := t.TempDir()
+	tfWrite(t, dir+"/users", "admin=a-long-password\n")
+	s := kit.New(t, t.TempDir(), map[string]string{
+		"listeners":                     "SASL_PLAINTEXT://127.0.0.1:0",
+		"sasl.enabled.mechanisms":       "SCRAM-SHA-256,SCRAM-SHA-512",
+		"sasl.scram.initial.users.file": dir + "/users",
+	})
+	arm.start(t, s)
+	login := func(mechanism, user, password string) (flags string) {
+		file := dir + "/" + mechanism + user + password
+		tfWrite(t, file, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism="+mechanism+
+			"\nsasl.username="+user+"\nsasl.password="+password)
+		return "--timeout 3m -b " + s.Addr + " --command-config " + file
+	}
+	for _, mechanism := range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
+		admin := cliOf(t, login(mechanism, "admin", "a-long-password"), kit.Binary(t))
+		admin("another-password", "user set shop --password-file -")
+		shop := cliOf(t, login(mechanism, "shop", "another-password"), arm.qemu, arm.path)
+		require.Contains(t, shop("", "whoami"), "User:shop")
+
+		out, err := tfCapture(exec.Command(kit.Binary(t), strings.Fields("whoami "+login(mechanism, "shop", "wrong"))...))
+		require.Error(t, err)
+		require.Contains(t, out, "SASL_AUTHENTICATION_FAILED")
+	}
+	require.Zero(t, s.Stop())
+}
+
 // armJoinsCluster restarts a voter as arm64 on the folder that it wrote natively. It then serves the only replica of
-// one partition, and leads and follows others.
+// one partition, and leads and follows others. After a kill, it recovers its logs.
 func armJoinsCluster(t *testing.T, arm armBinary) {
 	c := kit.StartCluster(t, 3, nil)
 	c.CreateTopic("alone", 3, 1)
@@ -120,6 +156,11 @@ func armJoinsCluster(t *testing.T, arm armBinary) {
 	arm.start(t, node)
 	c.AwaitInSync("alone", "replicated")
 	each(func(topic string, partition int32) { c.Write(topic, partition, after...) })
+	each(requireAll)
+
+	node.Kill()
+	startEmulated(t, node)
+	c.AwaitInSync("alone", "replicated")
 	each(requireAll)
 
 	// While a native voter is down, the controller needs the arm64 node's vote.
