@@ -217,7 +217,7 @@ tools-deploy: ## install the tools of test-deploy
 
 ##@ Releases
 
-.PHONY: set-module check-release release dependencies image chart push-chart manifests
+.PHONY: set-module check-release release dependencies image image-testcontainers chart push-chart manifests
 
 set-module: ## give the Go modules their public path, as in MODULE=github.com/acme/strandline
 	@GO='$(GO)' integration/set-module.sh "$$MODULE"
@@ -253,14 +253,16 @@ dependencies: ## bin/dependencies.txt: the modules in both binaries, with their 
 	GO='$(GO)' terraform/packages/dependencies.sh $$(tr , ' ' <<<'$(TARGETS)') >bin/dependencies.txt
 
 # An image's tag cannot hold a plus sign. The chart replaces it in the same way.
-image: TAG = $(subst +,_,$(RELEASE))
-image: BUILD = $(DOCKER) buildx build --platform $(PLATFORMS) --label 'org.opencontainers.image.version=$(RELEASE)'
-# The second image copies from the first, so a builder in a container needs --push to find that.
-# Its tag 7.VERSION is for the modules of Testcontainers that take a tag for Confluent's version.
-image: check-release ## the image and that for Testcontainers, for amd64 and arm64; IMAGE=REGISTRY/NAME names them, also in the chart, and IMAGEFLAGS=--push publishes them
-	$(BUILD) -f terraform/container/Dockerfile --build-arg 'VERSION=$(RELEASE)' -t '$(IMAGE):$(TAG)' $(IMAGEFLAGS) .
-	$(BUILD) --build-arg 'IMAGE=$(IMAGE):$(TAG)' -t '$(IMAGE)-testcontainers:$(TAG)' -t '$(IMAGE)-testcontainers:7.$(TAG:v%=%)' \
-	  $(IMAGEFLAGS) terraform/container/testcontainers
+IMAGE_TAG = $(subst +,_,$(RELEASE))
+BUILD_IMAGE = $(DOCKER) buildx build --platform $(PLATFORMS) --label 'org.opencontainers.image.version=$(RELEASE)'
+image: check-release ## the image for amd64 and arm64; IMAGE=REGISTRY/NAME names it, also in the chart, and IMAGEFLAGS=--push publishes it
+	$(BUILD_IMAGE) -f terraform/container/Dockerfile --build-arg 'VERSION=$(RELEASE)' -t '$(IMAGE):$(IMAGE_TAG)' $(IMAGEFLAGS) .
+
+# This copies from the first image, which a builder in a container finds only in a registry.
+# The tag 7.VERSION is for the modules of Testcontainers that take a tag for Confluent's version.
+image-testcontainers: image ## that image, and then IMAGE-testcontainers; a builder in a container needs IMAGEFLAGS=--push
+	$(BUILD_IMAGE) --build-arg 'IMAGE=$(IMAGE):$(IMAGE_TAG)' -t '$(IMAGE)-testcontainers:$(IMAGE_TAG)' \
+	  -t '$(IMAGE)-testcontainers:7.$(IMAGE_TAG:v%=%)' $(IMAGEFLAGS) terraform/container/testcontainers
 
 # A packaged chart is a tar file, so a release needs no helm.
 chart: check-release ## the Helm chart alone, packaged in bin/chart

@@ -54,7 +54,7 @@ jobs:
         env:
           TOKEN: ${{ github.token }}
       - run: docker buildx create --use
-      - run: make image IMAGE="${IMAGE,,}" IMAGEFLAGS=--push # also the image for Testcontainers
+      - run: make image image-testcontainers IMAGE="${IMAGE,,}" IMAGEFLAGS=--push
 
   # This job follows the image, so that a published chart never names a missing one.
   chart:

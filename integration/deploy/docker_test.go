@@ -167,7 +167,8 @@ func TestDockerRunsTheImage(t *testing.T) {
 
 		t.Log("the images of a release")
 		e.standInForDebian()
-		e.sh(`cd clone; git tag "$1"; make image IMAGE=localhost/released PLATFORMS="linux/$2"`, pkgTag, runtime.GOARCH)
+		e.sh(`cd clone; git tag "$1"; make image-testcontainers IMAGE=localhost/released PLATFORMS="linux/$2"`,
+			pkgTag, runtime.GOARCH)
 		e.sh(`docker run -d --name two --user 1000 "$1"; docker exec two strandline health --wait`,
 			"localhost/released-testcontainers:7."+release.Number)
 	})

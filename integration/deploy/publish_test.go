@@ -89,7 +89,10 @@ func TestReleaseChartNamesItsImage(t *testing.T) {
 		require.Equal(t, strings.HasPrefix(step, "git tag"), strings.HasSuffix(image, release.Number),
 			"only the tag lacks a suffix: %s", image)
 		arguments := boxShell(t, clone, "make -s image IMAGE=example.com/a/b DOCKER=echo")
-		require.Subset(t, strings.Fields(arguments), []string{image, "IMAGE=" + image, "linux/amd64,linux/arm64"})
+		require.Subset(t, strings.Fields(arguments), []string{image, "linux/amd64,linux/arm64"})
+		require.NotContains(t, arguments, "testcontainers", "that build fails where the first image is not pushed")
+		arguments = boxShell(t, clone, "make -s image-testcontainers IMAGE=example.com/a/b DOCKER=echo")
+		require.Subset(t, strings.Fields(arguments), []string{image, "IMAGE=" + image})
 		require.Contains(t, arguments, " example.com/a/b-testcontainers:7."+release.Number)
 	}
 }
