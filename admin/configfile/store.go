@@ -24,6 +24,9 @@ func ParseStore(s Sources) (config.Store, []config.Warning, error) {
 			flat[key] = p.Value
 		}
 	}
+	if attached, ok := l.set[config.AttachURLKey]; ok && flat[storeKey] == "" { // it takes that key's place
+		flat[config.AttachURLKey] = attached.Value
+	}
 	if err := ExpandPlaceholders(flat, s.Environ); err != nil {
 		return config.Store{}, nil, addSourceToErrors(err, l.set)
 	}

@@ -44,3 +44,17 @@ func TestParseStoreWarnsOnlyOfTheStoresKeys(t *testing.T) {
 	}
 	require.ElementsMatch(t, []string{"remote.store.endpoint", "remote.store.something.else"}, keys)
 }
+
+func TestParseStoreKnowsAnAttachedTier(t *testing.T) {
+	src := Sources{Environ: []string{"STRANDLINE_REMOTE_ATTACH_URL=s3://bucket/source"}}
+	store, _, err := ParseStore(src)
+	require.NoError(t, err)
+	require.Equal(t, "s3://bucket/source", store.URL)
+	require.True(t, store.Attached)
+
+	src.Sets = []string{"remote.store.url=s3://bucket/target"} // as `tier move` names its stores
+	store, _, err = ParseStore(src)
+	require.NoError(t, err)
+	require.Equal(t, "s3://bucket/target", store.URL)
+	require.False(t, store.Attached)
+}
