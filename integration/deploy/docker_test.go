@@ -169,7 +169,8 @@ func TestDockerRunsTheImage(t *testing.T) {
 		e.standInForDebian()
 		e.sh(`cd clone; git tag "$1"; make image-testcontainers IMAGE=localhost/released PLATFORMS="linux/$2"`,
 			pkgTag, runtime.GOARCH)
-		e.sh(`docker run -d --name two --user 1000 "$1"; docker exec two strandline health --wait`,
+		e.sh(`docker run -d --name two --user 1000 -v two:/var/lib/kafka/data "$1"
+			docker exec two strandline health --wait`,
 			"localhost/released-testcontainers:7."+release.Number)
 	})
 }

@@ -14,8 +14,8 @@ COPY --chmod=755 start /etc/confluent/docker/launch
 COPY --chmod=755 skip /etc/confluent/docker/configure
 COPY --chmod=755 skip /usr/bin/zookeeper-server-start
 COPY --chmod=755 bash-config /etc/confluent/docker/bash-config
-# This makes the folder in which --dev keeps the data until the container is removed.
-WORKDIR /var/lib/kafka/data
+# This makes /var/lib/kafka/data, where any --user may write. With a KAFKA_* key, --dev keeps its data there.
+COPY --from=strandline --chmod=1777 /var/lib/kafka /var/lib/kafka
 # Python's module writes a file into the working directory.
 WORKDIR /tmp
 ENV STRANDLINE_DEV_ALL_ADDRESSES=true
