@@ -39,7 +39,8 @@ var (
 // a properties file, where a backslash continues a line or begins an escape.
 //
 // Passwords, paths and quoted JAAS text keep their backslashes, because another value would lock a user out or hide
-// data. A line break without a backslash stays in the value.
+// data. So do the keys that Kafka lacks, which no file for its images has escaped. A line break without a backslash
+// stays in the value.
 func readBackslashes(key, value string) string {
 	definition, _ := config.BrokerKey(withoutListenerPrefix(key))
 	isPassword := definition.Type == config.Password && !pemKey.MatchString(key)
@@ -48,7 +49,7 @@ func readBackslashes(key, value string) string {
 	switch {
 	case definition.Name == "sasl.jaas.config":
 		return unescapeMatches(escapeOrJAASLiteral, joinContinuedLines(value))
-	case isPassword, isPath:
+	case isPassword, isPath, definition.Ours:
 		return value
 	}
 	return unescapeMatches(escapeOrPlaceholder, joinContinuedLines(value))

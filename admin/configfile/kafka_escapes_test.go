@@ -47,6 +47,10 @@ func TestPasswordsAndPathsKeepTheirBackslashes(t *testing.T) {
 	require.Equal(t, "https://a", readBackslashes("sasl.oauthbearer.jwks.endpoint.url", `https\://a`))
 }
 
+func TestKeysThatKafkaLacksKeepTheirBackslashes(t *testing.T) {
+	require.Equal(t, `^\w+\.v\d+$`, readBackslashes("topic.policy.name.pattern", `^\w+\.v\d+$`))
+}
+
 func TestJAASTextKeepsItsPasswords(t *testing.T) {
 	for options, want := range map[string][2]string{
 		`\ a="1" \ b="2"`:                      {"1", "2"},
