@@ -645,7 +645,7 @@ tests:
           - exp_labels: {severity: warning, job: strandline, group: slow, topic: t}
             exp_annotations:
               summary: "Group slow lags by over three quarters of the retention of t, which may delete records that it has not read."
-              remedy: "Raise retention.ms with `strandline topic alter`, and start more or faster consumers. If the group is no longer needed, run `strandline group delete GROUP`."
+              remedy: "Raise retention.ms with `strandline topic alter`, and start more or faster consumers. If the group has left the topic, run `strandline group delete-offsets GROUP --topic TOPIC`."
       - {alertname: StrandlineGroupNearRetention, eval_time: 160m, exp_alerts: []}
 
   - name: only a share that falls through commits is a replay

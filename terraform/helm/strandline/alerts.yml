@@ -416,7 +416,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} lags by over three quarters of the retention of {{ $labels.topic }}, which may delete records that it has not read."
-          remedy: "Raise retention.ms with `strandline topic alter`, and start more or faster consumers. If the group is no longer needed, run `strandline group delete GROUP`."
+          remedy: "Raise retention.ms with `strandline topic alter`, and start more or faster consumers. If the group has left the topic, run `strandline group delete-offsets GROUP --topic TOPIC`."
 
       # An old backlog is no cause for alarm while its start moves and its lag falls.
       - alert: StrandlineQueueNotDraining
