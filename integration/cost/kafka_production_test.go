@@ -18,7 +18,7 @@ import (
 	"strandline/integration/kit"
 )
 
-var productionRate = flag.Int("kafka.rate", 4, "the MB/s of the load Production")
+var productionRate = flag.Int("kafka.rate", 3, "the MB/s of the load Production")
 
 const (
 	productionTopic      = "events"
