@@ -68,8 +68,8 @@
 // its compiler is nearly idle. The rule needs at least twelve steps without a fall of over 3 %. The
 // benchmark prints each series, and warns if one hits its time limit. In Saturation, Kafka went
 // from 141 to 27 CPU-s/GB in 140 s. Its CPU time never includes the compiler. Before the production shape, it
-// gets 1,000 single records a second on six partitions, for at least four minutes. Failovers get no
-// further warm-up, because Kafka's default session timeout of 9 s decides them.
+// gets 1,000 single records a second on six partitions, for at least four minutes, and then that shape for
+// at least three. Failovers get no further warm-up, because Kafka's default session timeout of 9 s decides them.
 //
 // The sides take turns, in alternating order, while the other side idles. Each turn prints what
 // that idling cost. Before each load that writes much, and each turn of Produce, free memory

@@ -54,6 +54,8 @@ func (c *comparison) production(b *testing.B) {
 	w := c.productionWorkload(b, fmt.Sprintf("production shape, %d MB/s", *productionRate), load)
 	// A shorter turn would end before many of its records are due for a sync.
 	w.round = 15 * time.Second
+	// Full batches take other paths than small ones, and the compiler still has bursts of work after a minute.
+	w.warmUpMin = 3 * time.Minute
 	results := c.compare(b, w)
 	for _, s := range c.sides() {
 		busy := median(results[s][unitBusy])
@@ -70,10 +72,7 @@ func (c *comparison) production(b *testing.B) {
 }
 
 func (c *comparison) lightProduction(b *testing.B) {
-	warm := c.kafka.topics[productionTopic] // Production has run
-	w := c.productionWorkload(b, "production shape, 0.4 MB/s", lightTraffic)
-	w.warm = warm
-	c.compare(b, w)
+	c.compare(b, c.productionWorkload(b, "production shape, 0.4 MB/s", lightTraffic))
 }
 
 // productionWorkload starts the applications, which stop with the part. The first call also warms Kafka with
@@ -101,7 +100,7 @@ func (c *comparison) productionWorkload(b *testing.B, name string, load traffic)
 		topic:     productionTopic,
 		step:      5 * time.Second,
 		round:     6 * time.Second,
-		warmUpMax: 4 * time.Minute,
+		warmUpMax: 5 * time.Minute,
 		run:       func(t *turn) error { return apps[t.side].runTurn(b.Context(), t, load) },
 		after:     func(t *turn) { t.values[unitMemory] = t.residentMB(b) },
 		units:     []string{unitCores, unitDeliveryP50, unitDeliveryP99, unitMemory},
