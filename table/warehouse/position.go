@@ -103,8 +103,7 @@ func (t *Table) history(ctx context.Context, meta table.Metadata) iter.Seq2[tabl
 				continue
 			}
 			switch loaded, err := table.NewFromLocation(ctx, nil, url, t.files.reader, nil); {
-			case errors.Is(err, objstore.ErrNotFound),
-				errors.Is(err, objstore.ErrAccess) && !errors.Is(err, objstore.ErrEncryptionKey):
+			case isOutOfReach(err):
 			case err != nil:
 				yield(nil, fmt.Errorf("read %s: %w", url, err))
 				return
@@ -113,4 +112,13 @@ func (t *Table) history(ctx context.Context, meta table.Metadata) iter.Seq2[tabl
 			}
 		}
 	}
+}
+
+// isOutOfReach reports whether a file is gone, or a policy hides it. A fault of the credentials or of the encryption
+// key ends once it is mended. Skipping the file for such a fault would report a gap that the table does not have.
+func isOutOfReach(err error) bool {
+	if objstore.IsCredentialsFault(err) || errors.Is(err, objstore.ErrEncryptionKey) {
+		return false
+	}
+	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrAccess)
 }

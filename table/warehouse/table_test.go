@@ -81,13 +81,7 @@ func TestThePositionAfterAnotherEngineHasCommitted(t *testing.T) {
 			}
 			head := *w.meta.SnapshotByID(own[c.parent-1])
 			if c.rows != "" {
-				head.SnapshotID, head.ParentSnapshotID, head.SequenceNumber, head.TimestampMs = 7, &own[c.parent-1], 3,
-					w.meta.LastUpdatedMillis()
-				head.Summary = &table.Summary{
-					Operation:  table.OpReplace,
-					Properties: iceberg.Properties{"total-records": c.rows},
-				}
-				w.edit(table.NewAddSnapshotUpdate(&head))
+				head = w.addEnginesSnapshot(head, c.rows)
 			}
 			w.edit(table.NewSetSnapshotRefUpdate(table.MainBranch, head.SnapshotID, table.BranchRef, 0, 0, 0))
 			if c.expire {
@@ -114,6 +108,44 @@ func TestThePositionAfterAnotherEngineHasCommitted(t *testing.T) {
 			}
 		})
 	}
+}
+
+// addEnginesSnapshot adds another engine's rewrite of parent, as the table's third snapshot, with the id 7.
+func (w writer) addEnginesSnapshot(parent table.Snapshot, rows string) table.Snapshot {
+	rewrite := parent
+	rewrite.SnapshotID = 7
+	rewrite.ParentSnapshotID = &parent.SnapshotID
+	rewrite.SequenceNumber = 3
+	rewrite.TimestampMs = w.meta.LastUpdatedMillis()
+	rewrite.Summary = &table.Summary{Operation: table.OpReplace, Properties: iceberg.Properties{"total-records": rows}}
+	w.edit(table.NewAddSnapshotUpdate(&rewrite))
+	return rewrite
+}
+
+// Only the earlier metadata files show that the table was rolled back to offset 1.
+func TestAFaultOfTheCredentialsIsNoGap(t *testing.T) {
+	store := faultstore.New(mem.New(), 1)
+	w := openTable(t, Warehouse{Store: store})
+	w.must(w.addRow())
+	first := *w.meta.CurrentSnapshot()
+	w.must(w.addRow())
+	rewrite := w.addEnginesSnapshot(first, "1")
+	w.edit(table.NewSetSnapshotRefUpdate(table.MainBranch, rewrite.SnapshotID, table.BranchRef, 0, 0, 0))
+	w.edit(table.NewRemoveSnapshotsUpdate([]int64{first.SnapshotID, w.meta.CurrentSnapshot().SnapshotID}, false))
+	loadWithEarlierFilesFailing := func(class error) error {
+		defer store.Clear()
+		// The first read is that of the newest file.
+		store.Add(
+			faultstore.Rule{Verb: objstore.VerbGet, Key: tableRoot + "metadata/*.metadata.json", From: 1, Class: class},
+		)
+		return w.warehouse.Table("events").Load(t.Context())
+	}
+
+	for _, class := range []error{objstore.ErrNoCredentials, objstore.ErrBadCredentials, objstore.ErrEncryptionKey} {
+		require.ErrorIs(t, loadWithEarlierFilesFailing(class), class)
+	}
+	require.ErrorAs(t, loadWithEarlierFilesFailing(objstore.ErrAccess), new(rules.Gaps), "a policy hides the files")
+	require.EqualValues(t, 1, w.reopen().offset())
 }
 
 func TestATableThatIsNotTheWritersStopsIt(t *testing.T) {
