@@ -59,7 +59,10 @@ func DescribeError(err error) string {
 		if dns.IsTimeout {
 			return fmt.Sprintf("no address is known for host %q: the name server did not answer in time", dns.Name)
 		}
-		return fmt.Sprintf("no address is known for host %q: -b wants host:port", dns.Name)
+		return fmt.Sprintf(
+			"no address is known for host %q: check its spelling, and that the address has the form host:port",
+			dns.Name,
+		)
 	}
 	var k *kerr.Error
 	if errors.As(err, &k) {

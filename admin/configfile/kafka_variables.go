@@ -61,7 +61,7 @@ func (m *mergedConfig) setFromKafkaVariable(key, name, value string) {
 	m.setFromVariable(key, name, readBackslashes(key, value))
 	if m.set[key].Value != strings.TrimSpace(value) {
 		m.warn(key, "the environment variable %s has backslashes that continue a line or begin an escape, "+
-			`as in Kafka's images; to keep one, write \\`, name)
+			`as in Kafka's images, where \\ stands for one backslash`, name)
 	}
 }
 
