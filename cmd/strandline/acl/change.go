@@ -161,7 +161,10 @@ func newRevokeCommand(c *client.Flags) *cobra.Command {
 			case len(deleted) > 0:
 				return printACLs(c, "revoked", deleted)
 			case c.RecoveryIsUnfinished(cmd.Context()):
-				return c.Print([]ops.Row{}, "there is no such ACL yet, and the unfinished recovery will leave it out")
+				return c.Print(
+					[]ops.Row{},
+					"there is no such ACL yet; if the backup has an exact match, the unfinished recovery will leave it out; check `strandline acl list` afterwards",
+				)
 			}
 			return errors.New("there is no such ACL; `strandline acl list` lists them")
 		},

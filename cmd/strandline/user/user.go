@@ -151,7 +151,10 @@ func newDeleteCommand(c *client.Flags) *cobra.Command {
 			case found:
 				return c.Print(row, "deleted user "+name)
 			case c.RecoveryIsUnfinished(cmd.Context()):
-				return c.Print(row, "there is no user "+name+" yet, and the unfinished recovery will leave it out")
+				return c.Print(
+					row,
+					"there is no user "+name+" yet; if the backup has exactly that name, the unfinished recovery will leave it out; check `strandline user list` afterwards",
+				)
 			}
 			return client.KafkaErrorf(kerr.ResourceNotFound, "there is no user %s; `strandline user list` lists them", name)
 		},
