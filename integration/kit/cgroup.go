@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"crypto/rand"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,8 +23,9 @@ func (s *Server) LimitMemory(bytes int64) {
 	if !ok {
 		skip("no memory controller is mounted")
 	}
-	dir, err := os.MkdirTemp("/"+own.Dir, "strandline-test-")
-	if err != nil {
+	// The kubelet of another suite runs as another user, and exits if it cannot read every cgroup.
+	dir := filepath.Join("/", own.Dir, "strandline-test-"+rand.Text())
+	if err := os.Mkdir(dir, 0o755); err != nil {
 		skip(err)
 	}
 	s.t.Cleanup(func() {
