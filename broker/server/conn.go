@@ -78,6 +78,7 @@ type conn struct {
 	idleChecks   int
 
 	reason atomic.Pointer[string]
+	use    firstUse // any goroutine may use it
 }
 
 func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
@@ -161,6 +162,9 @@ func (c *conn) serve() {
 		c.sendLastAnswers()
 	}
 	c.reportClose(err)
+	if c.isDraining() {
+		c.resetIfUnused()
+	}
 	if expired {
 		c.linger()
 	}
@@ -213,6 +217,9 @@ func (c *conn) handle(frame []byte) error {
 	c.info.Client.CountRequest(started, q.ClientID, len(frame))
 	if err != nil && (q.Key != wire.KeyAPIVersions || !errors.Is(err, wire.ErrUnsupported)) {
 		return err
+	}
+	if q.Key != wire.KeyAPIVersions && !c.use.begin() {
+		return net.ErrClosed
 	}
 	if c.login != nil {
 		if taken, err := c.interceptLogin(q, started); taken {
@@ -411,7 +418,17 @@ func (c *conn) close(reason string) {
 }
 
 // drain makes the reading goroutine stop between two requests.
-func (c *conn) drain() { _ = c.nc.SetReadDeadline(time.Unix(1, 0)) }
+func (c *conn) drain() {
+	c.resetIfUnused()
+	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
+}
+
+// resetIfUnused resets a connection that has asked for no more than the API versions (S10).
+func (c *conn) resetIfUnused() {
+	if c.use.forbid() {
+		peer.Reset(socketOf(c.nc))
+	}
+}
 
 func (c *conn) isDraining() bool { return chans.Closed(c.server.draining) }
 

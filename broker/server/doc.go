@@ -48,6 +48,11 @@
 //	S9  While others wait for its bytes, a sender that stalls for three seconds is closed. A request
 //	    whose Handler hangs for ten seconds stops counting.
 //
+// # Stopping
+//
+//	S10 A stop answers the requests in flight, and then closes each connection. It resets a
+//	    connection that has started no request but ApiVersions. peer.Reset gives the reason.
+//
 // # Limits
 //
 // At the connection limit, a new connection waits unread until there is room.

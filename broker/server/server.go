@@ -219,9 +219,11 @@ func (s *Server) accept(l *listener) {
 		if s.admitConn(l.name, nc) {
 			continue
 		}
-		if !s.isClosed() {
-			s.warnOfRefusal(l.name, nc)
+		if s.isClosed() {
+			peer.Reset(socketOf(nc)) // S10
+			continue
 		}
+		s.warnOfRefusal(l.name, nc)
 		_ = nc.Close()
 	}
 }

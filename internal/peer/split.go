@@ -104,7 +104,7 @@ func (s *splitListener) run() {
 			}
 		}) {
 			leave()
-			_ = c.Close()
+			Reset(c)
 		}
 	}
 }
@@ -112,7 +112,7 @@ func (s *splitListener) run() {
 // routeConn passes a connection to the mesh or to Accept, by its first byte. For a node, it
 // returns the function that serves its stream.
 func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func()) {
-	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	stop := context.AfterFunc(ctx, func() { Reset(raw) })
 	limit := ConnectTimeout
 	if s.guard.TLS != nil || s.guard.NodesOnly {
 		limit = firstByteTimeoutUnderLoad // after this timeout, acceptTLS continues to wait for the first byte
@@ -121,7 +121,9 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 	kept := stop()
 	silent := errors.Is(err, os.ErrDeadlineExceeded)
 	switch {
-	case !kept || (err != nil && !silent):
+	case !kept:
+		Reset(raw)
+	case err != nil && !silent:
 		_ = c.Close()
 	case first == tlsHandshakeByte && s.guard.TLS != nil && !s.guard.NodesOnly:
 		// The handshake keeps its slot for as long as a silent connection may. That paces a storm of clients, which would
@@ -143,7 +145,7 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 			s.mesh.logRefusal(c, &s.guard, errNoTLS)
 		}
 		if !s.passToAccept(ctx, c) {
-			_ = c.Close()
+			Reset(raw)
 		}
 	}
 	<-s.unrouted
@@ -153,10 +155,11 @@ func (s *splitListener) routeConn(ctx context.Context, raw net.Conn) (serve func
 // handshakeAndRoute runs the handshakes of a connection. For a node, it returns the function that
 // serves its stream. It passes on or closes any other connection.
 func (s *splitListener) handshakeAndRoute(ctx context.Context, raw net.Conn, pause connlimit.Pause) (serve func()) {
-	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	stop := context.AfterFunc(ctx, func() { Reset(raw) })
 	c, first, err := s.acceptTLS(ctx, raw, pause)
 	switch {
 	case !stop():
+		Reset(raw)
 	case err != nil:
 		s.mesh.logRefusal(raw, &s.guard, err)
 	case first == nodeMagicByte:
@@ -167,6 +170,8 @@ func (s *splitListener) handshakeAndRoute(ctx context.Context, raw net.Conn, pau
 		s.mesh.logRefusal(raw, &s.guard, errClientOnControllerListener)
 	case s.passToAccept(ctx, c.conn):
 		return nil
+	default:
+		Reset(raw)
 	}
 	_ = raw.Close()
 	return nil
