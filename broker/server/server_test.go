@@ -414,6 +414,7 @@ func TestAStopCutsWhatTakesTooLong(t *testing.T) {
 		c := m.dial()
 		_, err := c.Write(requests(wire.KeyProduce, 1))
 		require.NoError(t, err)
+		synctest.Wait()
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 		defer cancel()
 		start := time.Now()
