@@ -4,8 +4,8 @@
 //
 // Owns: stateMachine, the pure rules that choose the next request and interpret
 // responses, the lease, and Lifecycle, which sends the requests. HandOver runs the steps
-// of an orderly stop. WriteGate holds writes back during them, under a controller of release 0.14. A step that fails or
-// runs out of time does not prevent the stop. Leadership says what this broker is sure to lead.
+// of an orderly stop. A step that fails or runs out of time does not prevent the stop.
+// Leadership says what this broker is sure to lead.
 // A lapse of the lease is logged and counted.
 //
 // May not touch: sockets, files, the choice of a leader.

@@ -92,6 +92,13 @@ func (f *fleet) play(out Output) {
 func (f *fleet) ask(req request.Request) error {
 	out := f.c.Handle(req, f.now)
 	f.play(out)
+	if out.Reply == nil { // it has waited for leaders to pause
+		at := slices.IndexFunc(f.finished, func(done Finished) bool { return done.Ticket == out.Ticket })
+		require.GreaterOrEqual(f.t, at, 0, "the request still waits")
+		outcomes := f.finished[at].Result
+		f.finished = slices.Delete(f.finished, at, at+1)
+		return outcomes.Errs[0]
+	}
 	result, err := out.Reply(f.img)
 	switch r := result.(type) {
 	case request.Outcomes:

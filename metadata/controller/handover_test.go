@@ -14,7 +14,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// pausingFleet is a fleet whose brokers answer handover queries.
+// pausingFleet is a fleet whose test answers the handover queries.
 type pausingFleet struct {
 	*fleet
 	log     *strings.Builder
@@ -24,9 +24,9 @@ type pausingFleet struct {
 func newPausingFleet(t *testing.T, n cluster.BrokerID) *pausingFleet {
 	f := &pausingFleet{fleet: newFleet(t, n), log: &strings.Builder{}}
 	f.cfg.Logger = slog.New(slog.NewTextHandler(f.log, nil))
+	f.manual = true
 	f.newController()
 	for _, b := range f.img.Brokers() {
-		f.machine(b.ID).Features[handover.Feature] = request.FeatureRange{}
 		f.boot(b.ID)
 		f.running = append(f.running, b.ID)
 	}
@@ -247,14 +247,6 @@ func TestAFailedLeaderIsNotWaitedFor(t *testing.T) {
 			require.NoError(t, f.outcome())
 		})
 	}
-}
-
-func TestALeaderOfAnOlderReleaseIsNotAsked(t *testing.T) {
-	f := newFleet(t, 3).on(2, 1, 3)
-	f.must(move(1, 2, 3))
-	f.must(election(request.ElectPreferred))
-	f.has("leader=1")
-	require.Empty(t, f.pauses)
 }
 
 func TestAStopWaitsForItsHandovers(t *testing.T) {

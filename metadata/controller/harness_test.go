@@ -42,6 +42,7 @@ type world struct {
 	waiting  []waiting
 	queries  []longestlog.Query // not answered yet
 	pauses   []handover.Query   // not answered yet
+	manual   bool               // the test answers the queries in pauses; otherwise leaders answer at once
 	finished []Finished
 	hold     bool
 	quiet    bool                                // print no records
@@ -198,7 +199,20 @@ func (w *world) take(out Output) string {
 	if !w.hold {
 		b.WriteString(w.commit(len(w.held)))
 	}
+	for !w.manual && len(w.pauses) > 0 {
+		q := w.pauses[0]
+		w.pauses = w.pauses[1:]
+		b.WriteString(w.take(w.c.OnPaused(q, drainedAnswers(q), w.now)))
+	}
 	return b.String()
+}
+
+// drainedAnswers are those of a leader whose followers have every record.
+func drainedAnswers(q handover.Query) (answers []handover.Answer) {
+	for _, asked := range q.Questions {
+		answers = append(answers, handover.Answer{Partition: asked.Partition, Progress: *drained(asked.Successors...)})
+	}
+	return answers
 }
 
 // commit applies the first n held commands.

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/handover"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
@@ -50,6 +51,13 @@ func (r *randomRun) put(out Output) {
 		_, _ = out.Reply(r.w.img)
 	}
 	r.commit(rapid.IntRange(0, len(r.w.held)).Draw(r.t, "commit"))
+	for _, q := range out.PauseQueries {
+		var answers []handover.Answer
+		if rapid.Bool().Draw(r.t, "leader answers") {
+			answers = drainedAnswers(q)
+		}
+		r.put(r.w.c.OnPaused(q, answers, r.w.now))
+	}
 }
 
 func (r *randomRun) commit(n int) {

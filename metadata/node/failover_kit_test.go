@@ -18,7 +18,6 @@ import (
 	"strandline/internal/disk/disktest"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
-	"strandline/metadata/handover"
 	"strandline/metadata/image"
 	"strandline/metadata/node"
 	"strandline/metadata/request"
@@ -100,12 +99,10 @@ func (n *beatingNode) beat(t *testing.T) {
 	if !assert.NoError(t, n.Start(ctx, "")) {
 		return
 	}
-	features := image.SupportedFeatures()
-	features[handover.Feature] = request.FeatureRange{}
 	r, err := n.Submit(ctx, request.RegisterBroker{
 		Broker:        n.id,
 		Incarnation:   n.Incarnation(),
-		Features:      features,
+		Features:      image.SupportedFeatures(),
 		PreviousEpoch: cluster.NoBrokerEpoch,
 		Listeners:     []request.Listener{{Name: "PLAINTEXT", Host: n.name, Port: 9092, Security: "PLAINTEXT"}},
 		LogDirs:       []cluster.DirectoryID{cluster.NewDirectoryID()},

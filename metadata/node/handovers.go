@@ -30,7 +30,7 @@ type answeredPauseQuery struct {
 	generation uint64
 }
 
-// AnswerPauseQueries makes this node pause for any controller. Call it before the broker registers handover.Feature.
+// AnswerPauseQueries makes this node pause for any controller. Call it before the broker registers.
 func (n *Node) AnswerPauseQueries(pause PauseFunc) {
 	n.pauseLeaders.Store(&pause)
 	peer.Handle(n.cfg.Mesh, methodPauseLeaders, peer.Controller,
