@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,7 +15,7 @@ import (
 )
 
 // S10.
-func TestAStopResetsOnlyUnusedConnections(t *testing.T) {
+func TestAStopResetsOnlyNewUnusedConnections(t *testing.T) {
 	s := New(Config{Handler: &script{}})
 	port, err := s.Listen("TEST", "127.0.0.1", 0)
 	require.NoError(t, err)
@@ -30,12 +31,28 @@ func TestAStopResetsOnlyUnusedConnections(t *testing.T) {
 		}
 		return c
 	}
+	idle := dial(wire.KeyAPIVersions)
+	revived := dial(wire.KeyAPIVersions)
+	s.mu.Lock()
+	for c := range s.conns {
+		c.lastUsed.Store(time.Now().Add(-10 * time.Second).UnixNano())
+	}
+	s.mu.Unlock()
+	_, err = revived.Write(request(wire.KeyAPIVersions, 2))
+	require.NoError(t, err)
+	readAnswer(t, revived)
 	silent := dial()
 	greeted := dial(wire.KeyAPIVersions)
 	used := dial(wire.KeyAPIVersions, wire.KeyProduce)
 	require.NoError(t, s.Close(t.Context()))
 
-	for c, want := range map[net.Conn]error{silent: syscall.ECONNRESET, greeted: syscall.ECONNRESET, used: io.EOF} {
+	for c, want := range map[net.Conn]error{
+		silent:  syscall.ECONNRESET,
+		greeted: syscall.ECONNRESET,
+		revived: syscall.ECONNRESET,
+		idle:    io.EOF,
+		used:    io.EOF,
+	} {
 		_, err := c.Read(make([]byte, 1))
 		require.ErrorIs(t, err, want)
 	}
