@@ -7,10 +7,8 @@ import (
 	"net/url"
 	"reflect"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/dustin/go-humanize"
 
@@ -22,7 +20,7 @@ import (
 
 var templateFuncs = template.FuncMap{
 	"shown":       func(v any) string { return output.SafeText(fmt.Sprint(v)) },
-	"code":        func(line string) string { return EscapeInvisible([]byte(line), "\t") },
+	"code":        func(line string) string { return output.EscapeInvisible([]byte(line), "\t") },
 	"prose":       messageHTML,
 	"heldUploads": HeldUploads,
 	"command":     commandHTML,
@@ -130,20 +128,6 @@ func timeElement(v any) template.HTML {
 		return "-"
 	}
 	return template.HTML(t.UTC().Format(`<time datetime="2006-01-02T15:04:05.000Z">2006-01-02 15:04:05 UTC</time>`))
-}
-
-// EscapeInvisible replaces control, bidirectional and other invisible characters by their
-// escapes, apart from those in kept.
-func EscapeInvisible(text []byte, kept string) string {
-	var out strings.Builder
-	for _, r := range string(text) {
-		if unicode.IsGraphic(r) || strings.ContainsRune(kept, r) {
-			out.WriteRune(r)
-		} else {
-			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return out.String()
 }
 
 // ParseTime parses the value of an HTML datetime-local input as UTC. It also accepts the times that flags take.

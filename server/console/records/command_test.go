@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/server/console/records/scan"
+	"strandline/admin/search"
 )
 
 func TestJQAgreesWithAFieldSearch(t *testing.T) {
@@ -38,7 +38,7 @@ func TestJQAgreesWithAFieldSearch(t *testing.T) {
 		"grid[0]=2":        false,
 		"map[5]=x":         true,
 	} {
-		c, err := scan.ParseCondition(text)
+		c, err := search.ParseCondition(text)
 		require.NoError(t, err)
 		require.Equal(t, want, c.Matches([]byte(document)), text)
 		jq := exec.CommandContext(t.Context(), "jq", "--arg", "text", c.Operand, jqFieldCondition(".value", c))

@@ -5,12 +5,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"strandline/admin/output"
-	"strandline/server/console/page"
 	"strandline/server/console/records/scan"
 )
 
@@ -33,8 +31,7 @@ func contentOf(f scan.Field) fieldContent {
 		return fieldContent{f, "null"}
 	case f.Size == 0:
 		return fieldContent{f, "empty"}
-	case !utf8.Valid(text) ||
-		bytes.ContainsFunc(text, func(r rune) bool { return r < ' ' && !strings.ContainsRune("\t\n\r\x1b", r) }):
+	case output.IsBinary(text):
 		return fieldContent{f, "hex"}
 	case !f.Cut() && output.IsIndentableJSON(text):
 		return fieldContent{f, "JSON"}
@@ -61,10 +58,10 @@ func (c fieldContent) Line() string {
 		line = fmt.Sprintf("% x", b)
 	case "JSON":
 		var compact bytes.Buffer
-		_ = json.Compact(&compact, c.Bytes) // c.Bytes is known to be valid JSON
+		_ = json.Compact(&compact, output.ReadableJSON(c.Bytes)) // c.Bytes is known to be valid JSON
 		return fieldContent{scan.Field{Bytes: compact.Bytes(), Size: compact.Len()}, "text"}.Line()
 	default:
-		line = page.EscapeInvisible(trimPartialRune(b), "")
+		line = output.EscapeInvisible(trimPartialRune(b), "")
 	}
 	if len(b) < c.Size {
 		line += "…"
@@ -72,17 +69,17 @@ func (c fieldContent) Line() string {
 	return line
 }
 
-// Block returns the content as formatted lines. Indenting JSON changes only its white space.
+// Block returns the content as formatted lines. JSON changes only in its white space and its needless escapes.
 func (c fieldContent) Block() string {
 	switch c.Kind {
 	case "hex":
 		return hex.Dump(c.Bytes)
 	case "JSON":
 		var indented bytes.Buffer
-		_ = json.Indent(&indented, bytes.TrimSpace(c.Bytes), "", "  ") // c.Bytes is known to be valid JSON
-		return page.EscapeInvisible(indented.Bytes(), "\n")
+		_ = json.Indent(&indented, output.ReadableJSON(bytes.TrimSpace(c.Bytes)), "", "  ") // it is valid JSON
+		return output.EscapeInvisible(indented.Bytes(), "\n")
 	}
-	return page.EscapeInvisible(c.Bytes, "\n\t")
+	return output.EscapeInvisible(c.Bytes, "\n\t")
 }
 
 func formatTimestamp(millis int64) string {

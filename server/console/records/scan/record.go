@@ -2,9 +2,8 @@ package scan
 
 import (
 	"bytes"
-	"encoding/json"
-	"fmt"
 
+	"strandline/admin/search"
 	"strandline/broker/storage/recordbatch"
 )
 
@@ -92,59 +91,16 @@ func (l RecordLimits) copyRecord(v recordbatch.RecordView) Record {
 // Filter reports whether a record belongs in the result. It sees the record untruncated.
 type Filter func(recordbatch.RecordView) bool
 
-// NewSearchFilter returns the filter for a text in a place: "key", "value", "header", "exact" for
-// the whole key, or "" for anywhere. NAME=TEXT also finds the text in the value of the header
-// with that name. For "field" and "keyfield", the text is a Condition on the value or the key.
-//
-// A key or value that decodes is searched as its JSON, and also as its bytes.
-func NewSearchFilter(recordPart, text string, decode Decoder) (Filter, error) {
-	needle := []byte(text)
-	wantedName, wantedValue, paired := bytes.Cut(needle, []byte("="))
-	either := func(b []byte, fits func([]byte) bool) bool {
-		if fits(b) {
-			return true
+// NewSearchFilter returns the filter that search.NewFilter describes.
+func NewSearchFilter(place, text string, decode Decoder) (Filter, error) {
+	matches, err := search.NewFilter(place, text, func(b []byte) []byte {
+		if d := decode(b); d != nil {
+			return d.JSON.Bytes
 		}
-		d := decode(b)
-		return d != nil && d.Err == nil && fits(d.JSON.Bytes)
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	contains := func(b []byte) bool { return bytes.Contains(b, needle) }
-	key := func(v recordbatch.RecordView) bool { return either(v.Key, contains) }
-	value := func(v recordbatch.RecordView) bool { return either(v.Value, contains) }
-	header := func(v recordbatch.RecordView) bool {
-		for name, value := range v.Headers() {
-			if contains(name) || contains(value) ||
-				(paired && bytes.Equal(name, wantedName) && bytes.Contains(value, wantedValue)) {
-				return true
-			}
-		}
-		return false
-	}
-	condition, invalid := ParseCondition(text)
-	switch recordPart {
-	case "":
-		return func(v recordbatch.RecordView) bool { return header(v) || key(v) || value(v) }, nil
-	case "key":
-		return key, nil
-	case "value":
-		return value, nil
-	case "header":
-		return header, nil
-	case "exact":
-		return func(v recordbatch.RecordView) bool { return keyEquals(v.Key, text, decode) }, nil
-	case "field":
-		return func(v recordbatch.RecordView) bool { return either(v.Value, condition.Matches) }, invalid
-	case "keyfield":
-		return func(v recordbatch.RecordView) bool { return either(v.Key, condition.Matches) }, invalid
-	}
-	return nil, fmt.Errorf("in %s: want key, exact, value, header, field or keyfield", recordPart)
-}
-
-// keyEquals reports whether key is text. A key that decodes to a string matches without its quotes.
-func keyEquals(key []byte, text string, decode Decoder) bool {
-	if string(key) == text {
-		return true
-	}
-	d, unquoted := decode(key), ""
-	return d != nil && d.Err == nil &&
-		(string(d.JSON.Bytes) == text || (json.Unmarshal(d.JSON.Bytes, &unquoted) == nil && unquoted == text))
+	return func(v recordbatch.RecordView) bool { return matches(v.Key, v.Value, v.Headers()) }, nil
 }

@@ -133,7 +133,7 @@ func TestPagesShowEachRecordOnce(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			q := Query{Backward: seed%2 == 0, Count: 1 + random.IntN(30), Bytes: []int64{1, 300 << 10, 1 << 40}[seed%3]}
 			if seed%5 < 2 {
-				q.Filter = search(t, "exact", "a")
+				q.Filter = filterOf(t, "exact", "a")
 			}
 			logs, want, got := make([]fakeLog, 1+random.IntN(4)), map[int32][]int64{}, map[int32][]int64{}
 			for p := range logs {
@@ -232,7 +232,7 @@ func TestScanEndsWithItsTimeOrItsContext(t *testing.T) {
 			time.Sleep(400 * time.Millisecond)
 			return fetch(ctx, parts)
 		}
-		q := Query{Count: 50, Filter: search(t, "", "absent"), Bytes: 1 << 30, Time: time.Second}
+		q := Query{Count: 50, Filter: filterOf(t, "", "absent"), Bytes: 1 << 30, Time: time.Second}
 		p, _ := topic.Scan(t.Context(), q)
 		require.Equal(t, OutOfTime, p.Ending)
 		require.Equal(t, Cursor{3}, p.To, "the last Fetch is not wasted")
@@ -288,7 +288,7 @@ func TestSearchAndKeep(t *testing.T) {
 			" PAID":          false,
 		} {
 			place, text, _ := bytes.Cut([]byte(query), []byte(" "))
-			p, _ := topic.Scan(t.Context(), Query{Count: 1, Filter: search(t, string(place), string(text))})
+			p, _ := topic.Scan(t.Context(), Query{Count: 1, Filter: filterOf(t, string(place), string(text))})
 			require.Equal(t, want, len(p.Records) == 1, query)
 		}
 		p, _ := topic.Scan(t.Context(), Query{Count: 1, Keep: RecordLimits{Bytes: 10, Headers: 5}})
@@ -299,8 +299,8 @@ func TestSearchAndKeep(t *testing.T) {
 	})
 }
 
-// search returns a filter for records without schemas.
-func search(t *testing.T, place, text string) Filter {
+// filterOf returns a filter for records without schemas.
+func filterOf(t *testing.T, place, text string) Filter {
 	filter, err := NewSearchFilter(place, text, func([]byte) *Decoded { return nil })
 	require.NoError(t, err)
 	return filter

@@ -1,0 +1,8 @@
+// Package search decides whether a record matches a search. The console and `strandline consume` share it.
+//
+// A search for text finds the stored bytes, and whatever a reader sees in their place: JSON with other white space or
+// without its escapes, the escape of an invisible character, and binary data in hex. A search by field tests a
+// Condition. A key or value that a schema decodes is searched as its JSON too.
+//
+// Goroutines: none.
+package search
