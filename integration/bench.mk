@@ -13,7 +13,7 @@ bench-kafka: ## the README's comparison with a warm Apache Kafka; about 50 minut
 bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
-bench-uploads: ## the latency of writes beside uploads to MinIO over TLS, beside release 0.12, also with GOMAXPROCS=2; a quarter of an hour; needs make tools; LOAD=Small or LOAD=Large runs one load
+bench-uploads: ## the latency of writes beside uploads to MinIO over TLS, beside the previous release, also with GOMAXPROCS=2; a quarter of an hour; needs make tools; LOAD=Small or LOAD=Large runs one load
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkWritesBesideUploads$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
 bench-growth: ## adding and replacing brokers under a steady load, with segments of two sizes and a distant store; ten minutes; integration/cost/growth_test.go has flags for other sizes

@@ -2,20 +2,17 @@
 
 ##@ Long tests
 
-.PHONY: test-release release-long release-upgrades release-deploy release-packages test-long check-suite test-apache test-store check-url fuzz
+.PHONY: test-release release-long release-deploy release-packages test-long check-suite test-apache test-store check-url fuzz
 
 LONG = STRANDLINE_LONG=1 $(STATIC) $(if $(filter -race,$(TESTFLAGS)),CGO_ENABLED=1) $(GO) test -count=1 -parallel=2 -timeout 3h -v
 FUZZTIME ?= 30s
 
 # A release leaves out the parts whose subject has not changed since the last release. With an empty SINCE, or one
 # that this checkout lacks, everything counts as changed.
-SINCE = $(shell sed -nE 's/^[[:space:]]+[0-9]+: +"([0-9a-f]+)",$$/\1/p' integration/kit/builds.go | tail -n 1)
+SINCE = $(shell sed -n 's/^const PreviousRelease = "\(.*\)"$$/\1/p' integration/kit/builds.go)
 unchanged = $(and $(SINCE),$(shell git diff --quiet '$(SINCE)' -- $(1) 2>/dev/null && echo yes))
-# The format levels, and the code that sends or serves calls between nodes.
-BETWEEN_NODES = metadata/command metadata/request internal/peer $(shell git grep -l '/internal/peer"' -- '*.go') ':!*_test.go'
 DEPLOYMENT = terraform integration/deploy Makefile .goreleaser.yaml
-LEFT_OUT = $(strip $(if $(call unchanged,$(BETWEEN_NODES)),release-upgrades) \
-  $(if $(call unchanged,$(DEPLOYMENT)),release-deploy release-packages))
+LEFT_OUT = $(if $(call unchanged,$(DEPLOYMENT)),release-deploy release-packages)
 
 test-release: PARTS = $(filter-out $(LEFT_OUT),$(RELEASE_PARTS))
 test-release: export NIGHTLY_FLAGS = -release
@@ -23,14 +20,11 @@ test-release: tools tools-deploy ## the tests that .ci/run leaves out; needs roo
 	@echo 'not run: $(or $(filter-out $(PARTS),$(RELEASE_PARTS)),nothing)'
 	@$(RUN_PARTS)
 
-# These three parts share the tests that call kit.OnlyLong or kit.AllCases.
+# These two parts share the tests that call kit.OnlyLong or kit.AllCases.
 LONG_SET = STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun long
 
 release-long: tools tools-deploy
 	TEST_LOAD_FOR=$${TEST_LOAD_FOR:-3m} $(LONG_SET) $(TESTFLAGS)
-
-release-upgrades: tools
-	$(LONG_SET) -group=upgrades $(TESTFLAGS)
 
 release-deploy: tools tools-deploy
 	./integration/deploy/tools.sh aws-provider moto qemu docker dockerd containerd busybox testcontainers

@@ -58,19 +58,15 @@ func TestTheReleaseRunLeavesOutWhatHasNotChanged(t *testing.T) {
 	rules, err := os.ReadFile("../long.mk")
 	require.NoError(t, err)
 	run("git", "init", "-q")
-	write("Makefile", "RELEASE_PARTS = release-long release-upgrades release-deploy release-packages\n"+
+	write("Makefile", "RELEASE_PARTS = release-long release-deploy release-packages\n"+
 		"tools tools-deploy:\n"+string(rules))
-	write("tiering/call.go", `import "example/internal/peer"`)
 	run("git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-qm", "the last release")
-	write("integration/kit/builds.go", "\t1: \"994409a\",\n\t2: \""+run("git", "rev-parse", "HEAD")+"\",\n")
+	write("integration/kit/builds.go", "const PreviousRelease = \""+run("git", "rev-parse", "HEAD")+"\"\n")
 
 	write("tiering/rule.go", "")
-	write("metadata/command/codec_test.go", "")
-	require.Equal(t, "not run: release-upgrades release-deploy release-packages", run("make", "test-release"))
+	require.Equal(t, "not run: release-deploy release-packages", run("make", "test-release"))
 	require.Equal(t, "not run: nothing", run("make", "test-release", "SINCE="))
 	require.Equal(t, "not run: nothing", run("make", "test-release", "SINCE=unknown"))
-	write("tiering/call.go", `import "example/internal/peer" // changed`)
-	require.Equal(t, "not run: release-deploy release-packages", run("make", "test-release"))
 	write("terraform/main.tf", "")
 	require.Equal(t, "not run: nothing", run("make", "test-release"))
 }

@@ -25,7 +25,7 @@ func TestManyBrokers(t *testing.T) {
 	size, previous := int32(4), ""
 	if kit.Long() {
 		size = 30
-		previous, _ = kit.EarlierBuild(t, kit.Releases[len(kit.Releases)])
+		previous, _ = kit.EarlierBuild(t, kit.PreviousRelease)
 	} else {
 		t.Parallel()
 	}
@@ -50,7 +50,6 @@ func TestManyBrokers(t *testing.T) {
 	}
 	startByThrees(c)
 	c.CreateTopic("t", 4*size, 3, kit.BucketTopic)
-	level := c.Node(1).Feature(levelFeature)
 	done("form")
 
 	w := startRoundRobin(t, c, 4*size)
@@ -67,7 +66,6 @@ func TestManyBrokers(t *testing.T) {
 		c.AwaitInSync("t")
 		w.advance(2)
 	}
-	require.Equal(t, level, c.Node(1).Feature(levelFeature), "the upgrade alone raises nothing")
 	done("upgrade")
 
 	first := c.Controller()

@@ -12,12 +12,5 @@
 //
 // # Upgrades
 //
-//   - TestRollingUpgrade starts from the last release, goes back, and upgrades again.
-//   - TestPlannedMovesBesideRelease014 moves old and new leaders under an old and a new controller.
-//   - TestUpgradeFromLevel5 to TestUpgradeFromLevel7 do the same from those levels. A newer
-//     feature waits for the last node, and then locks the old release out.
-//   - TestUpgradeToCompactionInTheTier starts from level 3. Only compacted topics may get
-//     the new formats.
-//   - TestUpgradeFromLevel2 goes by way of level 4. Newer features are refused while an old
-//     node remains.
+// TestRollingUpgrade starts from the previous release, goes back, and upgrades again.
 package cluster

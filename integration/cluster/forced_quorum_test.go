@@ -9,13 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit"
-	"strandline/metadata/command"
 )
 
 // The cluster runs the last release when it loses two machines. One of them returns afterwards, still on that release.
 func TestForcingTheQuorumOnDisksOfTheLastRelease(t *testing.T) {
 	t.Parallel()
-	old, found := kit.EarlierBuild(t, kit.Releases[int(command.Level)])
+	old, found := kit.EarlierBuild(t, kit.PreviousRelease)
 	if !found {
 		t.Skip("this checkout lacks the last release")
 	}

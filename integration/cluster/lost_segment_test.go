@@ -13,14 +13,10 @@ import (
 	"strandline/integration/kit"
 )
 
-// A replica goes back to 0.7, which compacts its log. After the upgrade it reports no loss. It then loses a rewritten
-// segment, and copies it from its peers before it leads again.
-func TestLostCompactedSegmentAfterUpgrade(t *testing.T) {
+// A replica whose log was compacted reports no loss. It then loses a rewritten segment, and copies it from its peers
+// before it leads again.
+func TestLostCompactedSegment(t *testing.T) {
 	const alarm = "records are missing"
-	previous := "" // in the short form, this build stands in for the old one
-	if kit.AllCases() {
-		previous, _ = kit.EarlierBuild(t, kit.Releases[7])
-	}
 	t.Parallel()
 	c := newKeyedCluster(t, 3)
 	for _, s := range c.Nodes {
@@ -31,8 +27,7 @@ func TestLostCompactedSegmentAfterUpgrade(t *testing.T) {
 	id := c.Leader("keys", 0)
 	node := c.Node(id)
 	folder := filepath.Join(node.Dir, "logs", "keys-0")
-	startAndLead := func(build string) {
-		node.Build = build
+	startAndLead := func() {
 		c.Start(id)
 		c.AwaitInSync("keys")
 		kit.Eventually(t, kit.ClusterTimeout, "the node leads again", func() bool { return c.Leader("keys", 0) == id })
@@ -43,18 +38,18 @@ func TestLostCompactedSegmentAfterUpgrade(t *testing.T) {
 	require.Zero(t, node.Stop())
 	require.FileExists(t, filepath.Join(folder, locallog.InventoryName))
 
-	startAndLead(previous)
+	startAndLead()
 	k.overwrite(4)
 	k.awaitCompacted()
 	require.Zero(t, node.Stop())
-	startAndLead("")
+	startAndLead()
 	require.Zero(t, node.Stop())
 	require.NotContains(t, node.Log(), alarm)
 
 	segments, err := filepath.Glob(filepath.Join(folder, "*.log"))
 	require.NoError(t, err)
 	require.NoError(t, os.Remove(segments[2]))
-	startAndLead("")
+	startAndLead()
 	require.Contains(t, node.Log(), alarm)
 	k.records()
 }

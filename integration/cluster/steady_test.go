@@ -3,12 +3,10 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -117,36 +115,4 @@ func TestSteadyAtFullLoad(t *testing.T) {
 	lasts, err := time.ParseDuration(cmp.Or(os.Getenv("TEST_LOAD_FOR"), "10m"))
 	require.NoError(t, err)
 	requireSteady(t, 10_000, "delete", func(*kit.Cluster) { kit.Pause(lasts) })
-}
-
-// While a node of release 0.5 is registered, a frozen broker gets its whole session.
-func TestSilenceThroughUpgradeAndRollback(t *testing.T) {
-	kit.OnlyLong(t)
-	previous, ok := kit.EarlierBuild(t, kit.Releases[5])
-	if !ok {
-		t.Skip("needs the history of the repository")
-	}
-	c := kit.NewCluster(t, 3, nil).WithDefaultTimeouts()
-	for _, s := range c.Nodes {
-		s.Build = previous
-	}
-	c.Start()
-	const session, silence = "its session has timed out", "it has fallen silent"
-	for i, step := range []struct {
-		node          int32
-		build, reason string
-	}{{1, "", session}, {2, "", session}, {3, "", silence}, {3, previous, session}} {
-		victim, topic := c.Node(step.node), fmt.Sprint("t", i)
-		require.Zero(t, victim.Stop())
-		victim.Build = step.build
-		c.Start(step.node)
-		createLedBy(t, c, topic, step.node)
-		victim.Freeze()
-		c.Leader(topic, 0)
-		log := c.Node(c.Controller()).Log()
-		require.Contains(t, log[max(0, strings.LastIndex(log, "broker fenced, ")):], step.reason)
-		victim.Signal(syscall.SIGCONT)
-		c.AwaitInSync(topic)
-		require.Equal(t, 2, victim.Feature(levelFeature))
-	}
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // startSignOnWithGroups starts a cluster in which only node 1 reads groups. Each broker leads one partition of the topic
-// open. Node 3 runs thirdBuild, unless that is "".
-func startSignOnWithGroups(t *testing.T, thirdBuild string) *kit.Cluster {
+// open.
+func startSignOnWithGroups(t *testing.T) *kit.Cluster {
 	issuer := "http://" + strings.Replace(kit.FreeAddr(t), "127.0.0.1", "localhost", 1)
 	c := newSecuredCluster(t)
 	node := c.Node(1)
@@ -20,7 +20,6 @@ func startSignOnWithGroups(t *testing.T, thirdBuild string) *kit.Cluster {
 	node.Set("console.oidc.client.secret", clientSecret)
 	node.Set("console.oidc.groups.claim", "groups")
 	node.Set("console.oidc.scopes", "groups")
-	c.Node(3).Build = thirdBuild
 	c.Start()
 	startProvider(t, issuer, node)
 	c.CreateTopic("open", 3, 1)
@@ -41,7 +40,7 @@ func (ta *tab) signOnTo(path, user string) {
 
 func TestSignOnByGroup(t *testing.T) {
 	t.Parallel()
-	c := startSignOnWithGroups(t, "")
+	c := startSignOnWithGroups(t)
 	c.CreateTopic("closed", 1, 1)
 	cli(t, c, "acl", "grant", "--principal", "Group:<staff>", "--deny", "--operation", "All", "--topic", "closed")
 
@@ -64,39 +63,4 @@ func TestSignOnByGroup(t *testing.T) {
 
 	cli(t, c, "acl", "revoke", "--principal", "Group:payments", "--all")
 	b.Reloading("h1", "Log in")
-}
-
-func TestABrokerOfRelease011ServesOnlyLoginsWithoutGroups(t *testing.T) {
-	t.Parallel()
-	old, ok := kit.EarlierBuild(t, "4ba94bfe")
-	if !ok {
-		t.Skip("this checkout lacks release 0.11")
-	}
-	c := startSignOnWithGroups(t, old)
-	cli(
-		t,
-		c,
-		strings.Fields("acl grant --principal User:oidc:ann --principal User:oidc:bob --operation Read --topic open")...)
-
-	loner := browse(t, c.Node(1))
-	loner.signOnTo("/console/records?topic=open", "bob")
-	loner.Reloading("main", "parcel-a", "parcel-b", "parcel-c")
-
-	member := browse(t, c.Node(1))
-	member.signOnTo("/console/topics", "ann")
-	for p := range int32(3) {
-		parcel := "parcel-" + string('a'+p)
-		member.Open("/console/records?topic=open&partition=" + string('0'+p))
-		if c.Leader("open", p) != 3 {
-			member.See("main", parcel)
-			continue
-		}
-		member.See("main", "needs an upgrade")
-		require.NotContains(t, member.Text("main"), parcel)
-	}
-
-	_, stderr, code := c.Node(3).
-		CLI("", strings.Fields("acl explain --member-of payments --operation Read --topic open")...)
-	require.NotZero(t, code)
-	require.Contains(t, stderr, "knows no groups")
 }

@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	idleBeside = flag.String("idle.beside", "e3c8fb26",
+	idleBeside = flag.String("idle.beside", kit.PreviousRelease,
 		"the commit that BenchmarkIdle compares this tree with; empty for none")
 	idleTopics   = flag.Int("idle.topics", 60, "topics of 100 partitions in BenchmarkIdle")
 	idleProfiles = flag.String("idle.profiles", "", "a folder for CPU and heap profiles of an idle broker")

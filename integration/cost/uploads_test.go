@@ -17,9 +17,6 @@ import (
 var uploadsProcessors = flag.String("uploads.processors", "2",
 	"values of GOMAXPROCS, such as 4,8; each adds both builds to BenchmarkWritesBesideUploads")
 
-// releaseWithSparesForAll is release 0.12, which gives spare processors to every upload.
-const releaseWithSparesForAll = "03051cac"
-
 // writeTurn covers three waves of uploads, since the partitions seal together.
 const writeTurn = 12 * time.Second
 
@@ -47,8 +44,8 @@ type uploadSide struct {
 }
 
 // BenchmarkWritesBesideUploads reports the latency of steady writes while their segments go to MinIO over TLS. This
-// tree takes turns with release 0.12, and with itself without uploads. All files are in memory, so no write waits for a
-// disk.
+// tree takes turns with the previous release, and with itself without uploads. All files are in memory, so no write
+// waits for a disk.
 //
 //	make bench-uploads
 func BenchmarkWritesBesideUploads(b *testing.B) {
@@ -58,17 +55,17 @@ func BenchmarkWritesBesideUploads(b *testing.B) {
 }
 
 func (l uploadLoad) compare(b *testing.B) {
-	earlier, ok := kit.EarlierBuild(b, releaseWithSparesForAll)
+	earlier, ok := kit.EarlierBuild(b, kit.PreviousRelease)
 	require.True(b, ok, "run git fetch --unshallow")
 	sides := []uploadSide{
 		{l, "this", kit.Binary(b), "", true, figures{}},
-		{l, "0.12", earlier, "", true, figures{}},
+		{l, "previous", earlier, "", true, figures{}},
 		{l, "this without uploads", kit.Binary(b), "", false, figures{}},
 	}
 	for n := range strings.FieldsFuncSeq(*uploadsProcessors, func(r rune) bool { return r == ',' }) {
 		sides = append(sides,
 			uploadSide{l, "this with GOMAXPROCS=" + n, kit.Binary(b), n, true, figures{}},
-			uploadSide{l, "0.12 with GOMAXPROCS=" + n, earlier, n, true, figures{}})
+			uploadSide{l, "previous with GOMAXPROCS=" + n, earlier, n, true, figures{}})
 	}
 	b.Setenv("TMPDIR", "/dev/shm")
 	for round := range roundsOf(5) {

@@ -63,7 +63,8 @@ func TestAWSWithoutTheBinary(t *testing.T) {
 	r.destroy()
 }
 
-// A cluster of release 0.8 takes this module, and then a larger volume. It shares its root module with clients.
+// A cluster of the previous release takes this module with a new setting, and then a larger volume. It shares its root
+// module with clients.
 func TestAWSAfterAnUpgrade(t *testing.T) {
 	kit.OnlyLong(t)
 	t.Parallel()
@@ -72,7 +73,8 @@ func TestAWSAfterAnUpgrade(t *testing.T) {
 	}
 	root := tfOpen(t, "examples/smallest")
 	home := filepath.Join(root.dir, "../../..")
-	boxShell(t, home, `mv terraform present; git -C "$1" archive "$2" terraform | tar -x`, repoPath(t), kit.Releases[8])
+	boxShell(t, home, `mv terraform present; git -C "$1" archive "$2" terraform | tar -x`,
+		repoPath(t), kit.PreviousRelease)
 	tfWrite(t, filepath.Join(root.dir, "clients.tf"), `resource "terraform_data" "clients" {
   input      = module.strandline.brokers["1"].instance_id
   depends_on = [module.strandline]
@@ -82,11 +84,9 @@ func TestAWSAfterAnUpgrade(t *testing.T) {
 	r.apply()
 	before := r.brokers()
 	boxShell(t, home, "rm -r terraform/modules; cp -r present/. terraform")
-	require.ElementsMatch(
-		t,
-		[]string{`create terraform_data.volume_id["1"]`, "create terraform_data.s3_urls_changed"},
-		r.apply(),
-	)
+	const setting = `settings = { "num.partitions" = "2" }`
+	r.edit(setting)
+	assert.Contains(t, r.applyText(), "These brokers are outdated: 1.")
 	r.expectReplaced(before)
 
 	out, err := r.try("bash", "../../modules/aws/roll.sh", "true")
@@ -95,9 +95,9 @@ func TestAWSAfterAnUpgrade(t *testing.T) {
 	r.expectReplaced(before, "1")
 	assert.NotContains(t, r.run("plan", "-detailed-exitcode"), "Warning")
 	rolled := r.brokers()
-	assert.Contains(t, r.userData(rolled["1"]), "\nlog.remote.copy.max.lag.ms=300000\n")
+	assert.Contains(t, r.userData(rolled["1"]), "\nnum.partitions=2\n")
 
-	r.edit("volume = { size_gib = sensitive(40) }")
+	r.edit(setting + "\nvolume = { size_gib = sensitive(40) }")
 	assert.Contains(t, r.applyText(), "These brokers are outdated: 1.")
 	r.expectReplaced(rolled)
 

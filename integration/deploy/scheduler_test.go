@@ -214,19 +214,19 @@ func TestHelmScheduling(t *testing.T) {
 
 	old := scheduled{s.kubeAPI, t.TempDir() + "/" + chartDir}
 	boxShell(t, repoPath(t), `git archive "$1" terraform/helm terraform/monitoring | tar -x -C "$2"`,
-		kit.Releases[6], strings.TrimSuffix(old.chart, chartDir))
-	for _, values := range []string{values, required} {
-		t.Log("an uneven installation of 0.6 with", values)
+		kit.PreviousRelease, strings.TrimSuffix(old.chart, chartDir))
+	for _, later := range []string{values, required} {
+		t.Log("an uneven installation of the previous release, and then", later)
 		s.addNodes("a1", "a2", "b1", "b2")
 		old.helm("install" + values)
 		uneven := s.zones(s.await(3, 0), 3)
 		s.addNodes("c1")
 		s.helm("upgrade --reuse-values")
 		require.Equal(t, uneven, s.zones(s.await(3, 0), 3))
-		s.helm("upgrade" + values)
+		s.helm("upgrade" + later)
 		s.restartEach(3)
 		s.uninstall()
-		s.helm("install" + values)
+		s.helm("install" + later)
 		require.Equal(t, uneven, s.zones(s.await(3, 0), 3))
 		s.startOver()
 	}

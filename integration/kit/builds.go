@@ -16,23 +16,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Releases holds the commit of the last release of each format level.
-var Releases = map[int]string{
-	1: "994409a",
-	2: "f6bdcfa",
-	3: "5316061",
-	4: "e3c8fb26",
-	5: "9051e682",
-	6: "eb7557c6",
-	7: "45cd591b",
-	8: "2c1a65fd",
-	9: "afd6530b",
-}
+// PreviousRelease is the commit of the release before this one. integration/long.mk reads this line.
+const PreviousRelease = "9071d784"
 
-// ReleaseWithoutHandovers is the commit of release 0.14, the last that replaces a running leader without a pause.
-const ReleaseWithoutHandovers = "afd6530b"
-
-// earlierToolchain builds the earlier releases if the tests run on a later series of Go, which their libraries refuse.
+// earlierToolchain builds earlier commits if the tests run on a later series of Go, which their libraries refuse.
 const earlierToolchain = "go1.26.8"
 
 // EarlierBuild returns the server of an earlier commit. It builds that once for each machine, and keeps it with the
@@ -58,7 +45,8 @@ func EarlierBuild(t testing.TB, commit string) (binary string, ok bool) {
 	return binary, true
 }
 
-// buildCommit builds a commit's server. The binary appears whole, because other test processes may look for it.
+// buildCommit builds a commit's server. The binary appears whole, because other test processes may look for it. It
+// reports the release number of its source, which nodes compare.
 func buildCommit(t testing.TB, commit string, flags []string, binary string) {
 	t.Helper()
 	run := func(dir, name string, args ...string) string {
@@ -76,7 +64,7 @@ func buildCommit(t testing.TB, commit string, flags []string, binary string) {
 	run(dir, "tar", "xf", "source.tar")
 	require.NoError(t, os.MkdirAll(filepath.Dir(binary), 0o755))
 	unfinished := fmt.Sprintf("%s.%s.tmp", binary, rand.Text())
-	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-w -X main.version=" + commit, "-o", unfinished}
+	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-w -X main.commit=" + commit, "-o", unfinished}
 	run(dir, "go", slices.Concat(args, flags, []string{"./cmd/strandline"})...)
 	require.NoError(t, os.Rename(unfinished, binary))
 }

@@ -7,5 +7,4 @@
 // only tests may import it.
 //
 // TEST_EARLIER_BUILDS=DIR keeps the builds of earlier commits as DIR/COMMIT, instead of with the tools.
-// TEST_UPGRADE_FROM=COMMIT gives TestRollingUpgrade another build of the last release's level.
 package kit

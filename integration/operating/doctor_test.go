@@ -55,9 +55,9 @@ func carryOutRemedy(t *testing.T, s *kit.Server, code, topic string) {
 	})
 }
 
-// startWithPureController starts a build as the controller 1, and the brokers 2 to 5 in the racks a, a, b and c.
+// startWithPureController starts the controller 1, and the brokers 2 to 5 in the racks a, a, b and c.
 // Broker 3 has a shorter retention.
-func startWithPureController(t *testing.T, build string) *kit.Cluster {
+func startWithPureController(t *testing.T) *kit.Cluster {
 	c := kit.NewCluster(t, 1, map[string]string{"remote.store.url": "file://" + t.TempDir()})
 	c.Node(1).Set("process.roles", "controller")
 	c.Node(1).Set("listeners", "CONTROLLER://"+c.Site(1).BindController)
@@ -69,16 +69,13 @@ func startWithPureController(t *testing.T, build string) *kit.Cluster {
 	c.Node(2).Set("admin.listeners", "http://:0")
 	c.Node(2).Set("admin.token", "t")
 	c.Node(3).Set("log.retention.hours", "24")
-	for _, s := range c.Nodes {
-		s.Build = build
-	}
 	c.Start()
 	return c
 }
 
 func TestTheRemediesOfDoctorEndItsFindings(t *testing.T) {
 	t.Parallel()
-	c := startWithPureController(t, "")
+	c := startWithPureController(t)
 	s := c.Node(2)
 	mustRun(t, s, "topic create strict --config min.insync.replicas=3")
 	mustRun(t, s, "topic create single --replication-factor 1")
@@ -153,22 +150,6 @@ func TestDoctorCountsTheVotersOfEachRack(t *testing.T) {
 	d.run("cluster add-voter 4@" + d.Site(4).Controller)
 	d.run("cluster remove-voter 2")
 	awaitDetails()
-}
-
-// releaseTen is release 0.10, the last one without doctor.
-const releaseTen = "54dc2edb"
-
-func TestDoctorExaminesReleaseTen(t *testing.T) {
-	t.Parallel()
-	build, ok := kit.EarlierBuild(t, releaseTen)
-	if !ok {
-		t.Skip("this checkout lacks release 0.10")
-	}
-	found, unchecked, code := examine(t, startWithPureController(t, build).Node(2))
-	require.Equal(t, 1, code)
-	require.Equal(t, "[3]", fmt.Sprint(found["retention-differs"].Nodes))
-	require.Contains(t, unchecked, "the clock of nodes 1,2,3,4,5")
-	require.Contains(t, unchecked, "keys of node 1: only brokers of release 0.11")
 }
 
 // startWithCertificates starts a broker with ACLs, whose super user is admin. fileOf writes a user's client properties.

@@ -1,9 +1,7 @@
 package recovery
 
 import (
-	"maps"
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -110,56 +108,4 @@ func TestRepairRetentionAndCompactionOfCompressedObjects(t *testing.T) {
 		return len(s.records("table")["table-0"]) == 3
 	})
 	require.Empty(t, s.verified().Bad)
-}
-
-// TestUpgradeEndsTheWayBackForTheStore takes the newer format's signs away one by one, as if the cluster had been lost
-// before it wrote them.
-func TestUpgradeEndsTheWayBackForTheStore(t *testing.T) {
-	kit.OnlyLong(t)
-	previous, _ := kit.EarlierBuild(t, kit.Releases[8])
-	dir, store := folderStore(t)
-	store["remote.recovery.window.ms"] = "3600000" // keeps the earlier manifests
-	source := mixedSite(t, store)
-	source.create("other", 1)
-	source.fill("other", 1, 1, "plain")
-	source.flush("other")
-	records := source.records("t")
-	require.Zero(t, source.Node(1).Stop())
-
-	startOld := func(set map[string]string) *site {
-		old := &site{Cluster: kit.NewCluster(t, 1, shortIntervals(set)), t: t}
-		old.Node(1).Build = previous
-		old.Start()
-		return old
-	}
-	refuses := func(set map[string]string, args ...string) {
-		before, old := kit.Files(t, dir, ""), startOld(set)
-		out, stderr, code := old.try(append(args, "--execute")...)
-		require.Equal(t, 1, code, out+stderr)
-		require.Contains(t, out+stderr, "newer format")
-		require.Zero(t, old.Node(1).Stop())
-		require.True(t, maps.Equal(before, kit.Files(t, dir, "")), "the store is unchanged")
-	}
-	removeVersion3 := func(magic string) {
-		for _, name := range filesIn(t, dir, "") {
-			if data, _ := os.ReadFile(name); strings.HasPrefix(string(data), magic+"\x03") {
-				require.NoError(t, os.Remove(name))
-			}
-		}
-	}
-	refuses(store, "tier", "recover", "--accept-loss")
-	refuses(store, "tier", "recover", "--topic", "other")
-	refuses(attachedTo(store), "tier", "attach", "--accept-loss")
-	removeVersion3("SLBK")
-	refuses(store, "tier", "recover", "--accept-loss")
-	refuses(attachedTo(store), "tier", "attach")
-	removeVersion3("SLMF")
-	refuses(store, "tier", "recover", "--accept-loss")
-	view := startOld(attachedTo(store))
-	view.attach("--execute")
-	require.Equal(t, records["t-0"][:3], view.records("t")["t-0"], "an attachment shows only what a manifest lists")
-
-	current := startSite(t, 1, store)
-	current.recover("--execute", "--accept-loss")
-	require.Equal(t, records, current.records("t"))
 }

@@ -1,4 +1,5 @@
-// Package samples opens data directories and buckets that earlier builds wrote.
+// Package samples opens data directories and buckets that earlier builds wrote. No other test shows that the
+// data of releases before the previous one opens, so never delete a sample.
 //
 // A sample is a folder with two files. data.tar.gz holds the log and metadata directories,
 // and the bucket of a directory store. expected.json holds what a client read before they
@@ -27,9 +28,7 @@
 //
 // From level 5 on, a lone broker also attaches to the sample's bucket, and follows its cluster.
 //
-// A lone broker must also grow into a cluster, and be able to go back to the release of
-// level 1 until a node joins. The short form uses the current build in that release's
-// place.
+// A lone broker must also grow into a cluster.
 //
 // A cluster stores its nodes' addresses, so the sample of level N needs the ten loopback ports from
 // 26000 + 10 × N.

@@ -26,15 +26,16 @@ const (
 	probePace        = 20 * time.Millisecond
 )
 
-// BenchmarkHandovers moves SCALE_PARTITIONS leaders of one broker, beside release 0.14. For each step it prints the
-// time, how long writes waited, and how many got another offset than was due, because a record was lost or doubled.
+// BenchmarkHandovers moves SCALE_PARTITIONS leaders of one broker, beside the previous release. For each step it
+// prints the time, how long writes waited, and how many got another offset than was due, because a record was lost or
+// doubled.
 //
 //	go test -v -run '^$' -bench Handovers -benchtime 1x -timeout 60m ./integration/scale
 func BenchmarkHandovers(b *testing.B) {
-	earlier, ok := kit.EarlierBuild(b, kit.ReleaseWithoutHandovers)
+	earlier, ok := kit.EarlierBuild(b, kit.PreviousRelease)
 	require.True(b, ok, "run git fetch --unshallow")
 	rows, drains := newTable(), map[string]time.Duration{}
-	for _, build := range []struct{ name, binary string }{{"0.14", earlier}, {"this", ""}} {
+	for _, build := range []struct{ name, binary string }{{"previous", earlier}, {"this", ""}} {
 		b.Run(build.name, func(b *testing.B) {
 			h := startHandovers(b, build.binary)
 			h.put = func(row, text string) { rows.put(row, build.name, text) }
@@ -42,7 +43,7 @@ func BenchmarkHandovers(b *testing.B) {
 		})
 	}
 	if len(drains) == 2 {
-		rows.put("drain: time", "ratio", fmt.Sprintf("%.2f", drains["this"].Seconds()/drains["0.14"].Seconds()))
+		rows.put("drain: time", "ratio", fmt.Sprintf("%.2f", drains["this"].Seconds()/drains["previous"].Seconds()))
 	}
 	fmt.Printf("A wait is the longest of one partition: first the worst partition's, then the median one's.\n%v", rows)
 }

@@ -20,9 +20,6 @@ import (
 	"strandline/integration/kit"
 )
 
-// lastWithoutSeed is the last build that derived the salts of unknown users from a password.
-const lastWithoutSeed = "e3c8fb26"
-
 // saltShown returns the salt and the iterations of SCRAM's first answer.
 func saltShown(t *testing.T, address, user string) string {
 	r := kit.Dial(t, address)
@@ -52,13 +49,9 @@ func contents(t *testing.T, dir string) (all []byte) {
 	return all
 }
 
-// The long form starts on lastWithoutSeed, and upgrades node by node.
 func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
 	t.Parallel()
-	bucket, earlier := t.TempDir(), ""
-	if kit.AllCases() {
-		earlier, _ = kit.EarlierBuild(t, lastWithoutSeed)
-	}
+	bucket := t.TempDir()
 	c := kit.NewCluster(t, 3, map[string]string{
 		"sasl.enabled.mechanisms": "SCRAM-SHA-256", "inter.broker.listener.name": "PLAINTEXT",
 		"remote.store.url": "file://" + bucket, "remote.backup.credentials.enable": "true",
@@ -66,22 +59,13 @@ func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
 	var logins []string
 	for n, s := range c.Nodes {
 		site := c.Site(int32(n + 1))
-		logins, s.Build = append(logins, kit.FreeAddr(t)), earlier
+		logins = append(logins, kit.FreeAddr(t))
 		s.Set("listeners",
 			fmt.Sprintf("PLAINTEXT://%s,SASL_PLAINTEXT://%s,CONTROLLER://%s", site.Client, logins[n], site.Controller))
 	}
 	c.Start()
 	s := c.Node(1)
 	manage(t, s, "first\n", "user set bob --iterations 8192")
-	restart := func(node *kit.Server, build string) {
-		node.Build = build
-		node.Restart(false)
-	}
-	if earlier != "" {
-		for _, node := range c.Nodes {
-			restart(node, "")
-		}
-	}
 	// shown waits until all nodes have the same users, and so give one answer.
 	shown := func() string {
 		c.Controller()
@@ -97,7 +81,6 @@ func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
 	eve := shown()
 	require.Len(t, eve, len(saltShown(t, logins[0], "bob")))
 	require.True(t, strings.HasSuffix(eve, ",i=8192"), eve)
-	require.Equal(t, 4, s.Feature("strandline.version"))
 
 	manage(t, s, "second\n", "user set bob --iterations 8192")
 	require.Equal(t, eve, shown(), "a new password")
@@ -111,13 +94,6 @@ func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
 	})
 	secret = secret[len(secret)-26:]
 
-	if earlier != "" { // an old node applies the whole log, and shows nothing either
-		require.Zero(t, c.Node(3).Stop()) // after a kill, the flush would wait for its lease
-		c.Wipe(3)
-		c.Node(3).Build = earlier
-		c.Start(3)
-		restart(c.Node(3), earlier) // it also opens what it has stored
-	}
 	for _, address := range logins {
 		require.Zero(t, kit.Dial(t, address).LogIn(scram.Auth{User: "alice", Pass: "third"}.AsSha256Mechanism()).ErrorCode)
 	}
@@ -132,9 +108,6 @@ func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
 		described := string(kit.Dial(t, node.Addr).Call(req).AppendTo(nil))
 		require.Contains(t, described, "sasl.enabled.mechanisms")
 		require.NotRegexp(t, "decoy|"+string(secret), described+node.Log())
-	}
-	if earlier != "" {
-		restart(c.Node(3), "") // users stay out of the backup while a broker is too old to report its setting
 	}
 	c.CreateTopic("t", 1, 3)
 	c.Write("t", 0, "v")

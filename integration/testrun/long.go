@@ -13,40 +13,24 @@ import (
 type longGroup string
 
 const (
-	mainGroup     longGroup = ""         // make release-long
-	upgradesGroup longGroup = "upgrades" // make release-upgrades
-	deployGroup   longGroup = "deploy"   // make release-deploy
+	mainGroup   longGroup = ""       // make release-long
+	deployGroup longGroup = "deploy" // make release-deploy
 )
 
-// olderReleaseTests names the long tests that build a release before the last one.
-var olderReleaseTests = table{
-	"integration/cluster": {
-		"TestUpgradeFromLevel2", "TestUpgradeFromLevel5", "TestUpgradeFromLevel6", "TestUpgradeFromLevel7",
-		"TestUpgradeFromLevel8", "TestUpgradeToCompactionInTheTier", "TestLostCompactedSegmentAfterUpgrade",
-		"TestSilenceThroughUpgradeAndRollback", "TestSeveralFetchersThroughAnUpgradeAndARollback",
-	},
-	"integration/recovery": {"TestUpgradeEndsTheWayBackForTheStore"},
-	"integration/samples":  {"TestOldBuildOpensTheDirectoriesUntilANodeJoins"},
-	"integration/security": {"TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes"},
-}
-
-// groupOf returns the group of a long test. pkg is an import path.
-func groupOf(pkg, test string) longGroup {
-	pkg = strings.TrimPrefix(pkg, module)
-	switch {
-	case pkg == deployPackage:
+// groupOf returns the group of a package's long tests. pkg is an import path.
+func groupOf(pkg string) longGroup {
+	if pkg == module+deployPackage {
 		return deployGroup
-	case slices.Contains(olderReleaseTests[pkg], test):
-		return upgradesGroup
-	default:
-		return mainGroup
 	}
+	return mainGroup
 }
 
 // testsIn returns the group's tests in a package.
 func (g longGroup) testsIn(p listed) ([]string, error) {
-	tests, err := findLongOnly(p.testFiles())
-	return slices.DeleteFunc(tests, func(test string) bool { return groupOf(p.ImportPath, test) != g }), err
+	if groupOf(p.ImportPath) != g {
+		return nil, nil
+	}
+	return findLongOnly(p.testFiles())
 }
 
 // findLongOnly returns the tests of a package that call kit.OnlyLong or kit.AllCases, directly or through the

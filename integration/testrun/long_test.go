@@ -1,7 +1,6 @@
 package main
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -70,20 +69,15 @@ func TestAReleaseLeavesOutOnlyWhatItRunsInTheLongForm(t *testing.T) {
 }
 
 func TestEachLongTestIsInOneGroup(t *testing.T) {
-	for _, pkg := range append(slices.Collect(maps.Keys(olderReleaseTests)), deployPackage) {
+	for pkg, group := range map[string]longGroup{"integration/cluster": mainGroup, deployPackage: deployGroup} {
 		files, err := filepath.Glob(filepath.Join("../..", pkg, "*_test.go"))
 		require.NoError(t, err)
-		want, err := findLongOnly(files)
-		require.NoError(t, err)
-		found := map[longGroup][]string{}
-		for _, g := range []longGroup{mainGroup, upgradesGroup, deployGroup} {
+		for _, g := range []longGroup{mainGroup, deployGroup} {
 			r, err := parse([]string{"long", "-group=" + string(g)})
 			require.NoError(t, err)
-			found[g], err = r.group.testsIn(listed{ImportPath: module + pkg, TestGoFiles: files})
+			found, err := r.group.testsIn(listed{ImportPath: module + pkg, TestGoFiles: files})
 			require.NoError(t, err)
+			require.Equal(t, g == group, len(found) > 0, "%s in the group %q", pkg, g)
 		}
-		require.ElementsMatch(t, want, slices.Concat(found[mainGroup], found[upgradesGroup], found[deployGroup]))
-		require.ElementsMatch(t, olderReleaseTests[pkg], found[upgradesGroup], "the table names a test that is gone")
-		require.Equal(t, pkg == deployPackage, len(found[deployGroup]) > 0)
 	}
 }

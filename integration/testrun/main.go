@@ -15,7 +15,7 @@
 // of each suite and part, the slowest packages and tests, and "N passed, N failed, N skipped".
 //
 // The set long runs one package at a time, in the long form. With -C=DIR it tests the
-// module in that folder. It leaves out the tests of -group=upgrades and -group=deploy.
+// module in that folder. It leaves out the tests of -group=deploy.
 //
 // With -release, the set nightly leaves out the tests whose long form a release runs.
 //

@@ -119,7 +119,7 @@ var nightlyTests = table{
 		"TestATransactionThatHoldsBackUploadsStandsOut",
 		"TestTheCauseComesBeforeTheGraphs", "TestConfigsAreFilteredAndKeepTheirEdits",
 		"TestFollowingATopicThatIsCreatedAgain", "TestSingleSignOn",
-		"TestSignOnByGroup", "TestABrokerOfRelease011ServesOnlyLoginsWithoutGroups",
+		"TestSignOnByGroup",
 		"TestTheConsoleOfSecurityInit", "TestClusterPageNamesTheCauseAndTheRemedy",
 		"TestClusterPageFollowsMovesAndTheLossOfTheQuorum",
 		"TestClusterAndTierNeedDescribeOnTheCluster", "TestALoneBrokerByKeyboardUntilItStops", "TestGroupBehindInTheBucket",
@@ -174,8 +174,7 @@ var nightlyTests = table{
 		"TestTutorial", "TestReadmeReadsFromTheTier",
 		// Kafka's tools. The gate moves replicas and leaders through the same APIs.
 		"TestKafkaToolsMoveReplicasAndLeaders",
-		// Six processes under load. The gate has the simulation's TestPlannedOperations, and
-		// TestPlannedMovesBesideRelease014.
+		// Six processes under load. The gate has the simulation's TestPlannedOperations.
 		"TestPlannedMovesAreExact", "TestStoppingAllBrokersAtOnceIsExact",
 	},
 	"integration/transactions": {
@@ -189,8 +188,6 @@ var nightlyTests = table{
 		"TestKafkaTransactionsTool",
 	},
 	"integration/operating": {
-		// This needs a build of that release. The gate has the rules for its brokers in admin/doctor.
-		"TestDoctorExaminesReleaseTen",
 		// These start Apache Kafka. The gate measures our own brokers.
 		"TestBenchMeasuresApacheKafka", "TestBenchReplaysFromKafkasTier",
 		// Kafka's tools. The gate sets throttles and the log level through the same APIs.

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/storage/recordbatch"
 	"strandline/integration/kit"
 )
 
@@ -214,45 +213,4 @@ func TestOldSaramaLosesNothingAcknowledged(t *testing.T) {
 	t.Logf("%d records were acknowledged, and %d stored", len(acknowledged), len(stored))
 	require.Greater(t, len(acknowledged), 30)
 	require.Empty(t, slices.DeleteFunc(acknowledged, func(v string) bool { return slices.Contains(stored, v) }))
-}
-
-// TestRelease014ServesASequenceThatIsStoredTwice goes back with such a log, and forward again.
-func TestRelease014ServesASequenceThatIsStoredTwice(t *testing.T) {
-	const release014 = "afd6530b"
-	kit.OnlyLong(t)
-	previous, _ := kit.EarlierBuild(t, release014)
-	t.Parallel()
-	for name, kill := range map[string]bool{"from a snapshot": false, "from a scan": true} {
-		t.Run(name, func(t *testing.T) {
-			c := kit.StartCluster(t, 1, nil)
-			c.CreateTopic("events", 1, 1)
-			restartAs := func(build string) {
-				c.Node(1).Build = build
-				c.Node(1).Restart(kill)
-				c.AwaitInSync("events")
-			}
-			requireOffset := func(want int64, sequence int32, value string) {
-				b := recordbatch.NewBuilder(recordbatch.Options{Producer: &recordbatch.Producer{BaseSequence: sequence}})
-				b.Add(recordbatch.NoTimestamp, nil, []byte(value))
-				var answer kmsg.ProduceResponseTopicPartition
-				raw := kit.Dial(t, c.Addrs()[0])
-				kit.Eventually(t, kit.ClusterTimeout, "the broker takes "+value, func() bool {
-					answer = raw.Call(kit.Produce(9, "events", 0, b.Build())).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-					return answer.ErrorCode == 0
-				})
-				require.Equal(t, want, answer.BaseOffset, value)
-			}
-			requireOffset(0, 0, "first")
-			requireOffset(1, 0, "other")
-
-			restartAs(previous)
-			requireOffset(0, 0, "other") // the older batch's offset
-			requireOffset(2, 1, "next")
-			require.Equal(t, []string{"first", "other", "next"}, readWhole(t, c, "events")["events"])
-
-			restartAs("")
-			requireOffset(0, 0, "first")
-			requireOffset(1, 0, "other")
-		})
-	}
 }
