@@ -41,8 +41,6 @@ func (r *jsonReader) next() ([]byte, error) {
 		return nil, err
 	case c == '[':
 		return nil, errors.New("it is a JSON array; `jq -c '.[]'` turns that into one object for each record")
-	case c == 0:
-		return nil, errUndecodedText
 	case c == utf8.RuneError:
 		return nil, errors.New("it is not text; unpack a compressed file, and convert files to UTF-8 before you join them")
 	case c != '{':
@@ -56,10 +54,8 @@ func (r *jsonReader) next() ([]byte, error) {
 	return text, nil
 }
 
-var errUndecodedText = errors.New("it has a NUL, as in UTF-16 without a byte order mark; save the file as UTF-8")
-
 // skipBlanks skips what lies between objects, and returns the next character without consuming it. Joined files have
-// byte order marks and Ctrl-Z there too.
+// byte order marks there too.
 func (r *jsonReader) skipBlanks() (rune, error) {
 	for previous := rune(0); ; {
 		c, _, err := r.in.ReadRune()
@@ -71,7 +67,7 @@ func (r *jsonReader) skipBlanks() (rune, error) {
 			if c == '\r' || previous != '\r' {
 				r.last++
 			}
-		case " ", "\t", byteOrderMark, ctrlZ:
+		case " ", "\t", byteOrderMark:
 		default:
 			return c, r.in.UnreadRune()
 		}
@@ -109,12 +105,7 @@ func (r *jsonReader) explain(err error) error {
 	}
 	text := r.decoder.UnreadBuffer()
 	at := min(max(syntax.ByteOffset-r.decoder.InputOffset(), 0), int64(len(text)))
-	switch c, size := utf8.DecodeRune(text[at:]); {
-	case c == 0:
-		return errUndecodedText
-	case c == utf8.RuneError && size == 1:
-		return fmt.Errorf("it is not UTF-8: %w", textfile.ErrEncoding)
-	case c == '\n' || c == '\r':
+	if c, _ := utf8.DecodeRune(text[at:]); c == '\n' || c == '\r' {
 		return errors.New("a line ends inside a string; the record was cut short, or a program has wrapped long lines")
 	}
 	return fmt.Errorf("it is not valid JSON: %w", output.EscapeError(syntax.Err))
