@@ -67,7 +67,7 @@
 //     delete.retention.ms after a pass finds no batch of its transaction left.
 //   - C7 Rewritten segments are joined up to segment.bytes, 31 bits of relative
 //     offsets and positions, and the size of an index. Where retention.ms applies too, the
-//     timestamps of a joined segment span at most segment.ms and a tenth of the retention.
+//     timestamps of a joined segment span at most a tenth of the retention.
 //   - C8 The highest offset of a removed tombstone or marker is durable before
 //     the removal takes effect.
 //   - C9 min.compaction.lag.ms counts from a segment's last write or its largest timestamp,
