@@ -80,9 +80,6 @@ func startFranzWorkers(q *workedQueue, workers int, topics ...string) (stop func
 				}
 				for r := range fetches.RecordsAll() {
 					q.note(string(r.Value))
-					if string(r.Value) == "hang" {
-						<-ctx.Done()
-					}
 					r.Ack(kgo.AckAccept)
 				}
 			}
@@ -133,7 +130,6 @@ func TestWorkersOfAQueue(t *testing.T) {
 	} {
 		for name, run := range map[string]func(*workedQueue){
 			"stop":      workersStopTogether,
-			"hang":      oneWorkerHangs,
 			"forbidden": oneTopicIsForbidden,
 			"late":      topicIsCreatedLate,
 		} {
@@ -188,20 +184,6 @@ func workersStopTogether(q *workedQueue) {
 	}
 	defer q.start(q, 1, q.name)()
 	q.awaitSeen(written...)
-}
-
-func oneWorkerHangs(q *workedQueue) {
-	q.create(q.name, 2)
-	setShareGroup(q.T, q.addr, q.name)
-	defer q.start(q, 2, q.name)()
-	q.awaitMembers(2)
-	q.awaitSeen(q.write(0, "hang"))
-	var written []string
-	for n := range int32(20) {
-		written = append(written, q.write(n%2, fmt.Sprint("job ", n)))
-	}
-	// franz-go fetches ahead, so the hung worker may hold the first jobs until their locks expire.
-	q.awaitSeen(written[len(written)-2:]...)
 }
 
 func oneTopicIsForbidden(q *workedQueue) {

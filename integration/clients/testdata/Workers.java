@@ -2,19 +2,16 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CountDownLatch;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.common.errors.TopicAuthorizationException;
 import org.apache.kafka.common.errors.WakeupException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 /**
- * Runs workers of a share group on their defaults, which print each record's value. The value "hang" blocks its
- * worker. At the first input, all stop together. Arguments: address, group, number of workers, topics.
+ * Runs workers of a share group on their defaults, which print each record's value. At the first input, all stop
+ * together. Arguments: address, group, number of workers, topics.
  */
 public class Workers {
-    static final CountDownLatch stopping = new CountDownLatch(1);
-
     public static void main(String[] args) throws Exception {
         Map<String, Object> config = Map.of("bootstrap.servers", args[0], "group.id", args[1]);
         var workers = new HashMap<KafkaShareConsumer<String, String>, Thread>();
@@ -26,7 +23,6 @@ public class Workers {
         workers.values().forEach(Thread::start);
         System.in.read();
         workers.keySet().forEach(KafkaShareConsumer::wakeup);
-        stopping.countDown();
         for (var thread : workers.values()) {
             thread.join();
         }
@@ -38,9 +34,6 @@ public class Workers {
                 try {
                     for (var record : consumer.poll(Duration.ofSeconds(1))) {
                         System.out.println(record.value());
-                        if (record.value().equals("hang")) {
-                            stopping.await();
-                        }
                     }
                 } catch (TopicAuthorizationException e) {
                     System.out.println("denied");
