@@ -96,7 +96,13 @@ func (p *produceState) submitForward(ctx context.Context) (err error) {
 	if p.call.forwardStream == nil {
 		p.call.forwardStream = p.h.cfg.Forwarder.Open(ctx, p.call.Number)
 	}
-	w := forward.Write{Version: p.req.Version, Acks: p.req.Acks, Timeout: p.timeout(), Batches: p.outbound.batches}
+	w := forward.Write{
+		Version:        p.req.Version,
+		Acks:           p.req.Acks,
+		Timeout:        p.timeout(),
+		Batches:        p.outbound.batches,
+		TrustSequences: p.trustsSequences(),
+	}
 	if id := p.req.TransactionID; id != nil {
 		w.TransactionalID = new(strings.Clone(*id))
 	}
@@ -156,9 +162,10 @@ func (p *produceState) awaitForwardedResults(ctx context.Context) error {
 // inboundProduce is a write that another broker has authorized, validated and forwarded. Each
 // batch is one topic entry of the request.
 type inboundProduce struct {
-	receiver cluster.BrokerID
-	origin   forward.Origin
-	batches  []forward.Batch
+	receiver       cluster.BrokerID
+	origin         forward.Origin
+	batches        []forward.Batch
+	trustSequences bool
 }
 
 // topicOfBatch returns the topic of a forwarded batch, or an error code if the forwarding broker has left the ISR
@@ -190,7 +197,7 @@ func (s *forwardSession) Append(
 	p := &produceState{
 		h:       s.h,
 		call:    call{Conn: &s.conn, Request: wire.Request{Version: w.Version}},
-		inbound: &inboundProduce{receiver, w.Origin, w.Batches},
+		inbound: &inboundProduce{receiver, w.Origin, w.Batches, w.TrustSequences},
 	}
 	p.req = kmsg.ProduceRequest{
 		Version:       w.Version,

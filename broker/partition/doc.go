@@ -126,7 +126,8 @@
 //     producer or its transaction is missing.
 //   - P26 A batch with a Connection is not appended once its producer has been served here on a newer one.
 //   - P27 A batch is a duplicate only of a stored batch with the same records, or of one that the local log no longer
-//     has whole. A comparison holds no lock that an append needs, and never reads the tier.
+//     has whole, unless the request has TrustSequences. A comparison holds no lock that an append needs, and never
+//     reads the tier.
 //   - P28 During a Pause, a leader's appends wait. Once Progress is not Busy, the log stays as it is until the pause ends.
 //
 // # Errors

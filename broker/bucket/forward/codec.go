@@ -54,6 +54,9 @@ func (p *forwardedProduce) appendTo(b []byte, sized func(*Batch, int)) []byte {
 		sized(batch, len(b)-at)
 		at = len(b)
 	}
+	if p.TrustSequences { // a last field, which release 0.15 neither reads nor sends
+		b = varint.Bool(b, true)
+	}
 	return b
 }
 
@@ -98,6 +101,7 @@ func readForwardedProduce(in *varint.Reader) *forwardedProduce {
 			in.Fail("a negative length")
 		}
 	}
+	p.TrustSequences = in.Remaining() > 0 && in.Bool()
 	return p
 }
 

@@ -315,6 +315,12 @@ func TestBytes(t *testing.T) {
 		hex.EncodeToString(call))
 	require.Equal(t, example(), readForwardedProduce(varint.NewReader(call[1:])))
 
+	trusted := example()
+	trusted.TrustSequences = true
+	call = append(call, 1)
+	require.Equal(t, call, trusted.appendTo(nil, unsized))
+	require.Equal(t, trusted, readForwardedProduce(varint.NewReader(call[1:])))
+
 	results := []Result{{Code: 1, Message: new("m"), BaseOffset: 2, LogAppendTime: -1, LogStartOffset: 3}}
 	reply := appendResults(nil, results)
 	require.Equal(t, "010201016d040106", hex.EncodeToString(reply))

@@ -23,6 +23,8 @@ type Write struct {
 	Timeout         time.Duration // how long the leader may wait for replication
 	TransactionalID *string
 	Batches         []Batch
+	// TrustSequences is as in partition.AppendRequest. Only the receiver knows the client.
+	TrustSequences bool
 	// Origin is set on the leader.
 	Origin Origin
 }

@@ -9,7 +9,7 @@
 //
 // # Use
 //
-// The leader asks Check about a client's batch, and CheckRepeat if the log has its sequence numbers. It then
+// The leader asks Check about a client's batch, and CheckRepeat if the client may have reused its numbers. It then
 // assigns offsets, appends, and calls Update. A follower, and recovery, call Update alone, for every batch,
 // those without a producer id included, in offset order. After truncation the
 // owner makes a new manager, loads the latest snapshot at or below the end, and
