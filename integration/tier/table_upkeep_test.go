@@ -176,6 +176,71 @@ func TestRestoredSnapshotOfATableFollowsTheStore(t *testing.T) {
 	b.requireRows(85)
 }
 
+// awaitOneObject waits until compaction has merged all below end.
+func (b *broker) awaitOneObject(end int64) {
+	b.t.Helper()
+	_, errOut, code := b.CLI("", "tier", "flush", "t", "-b", b.Addr)
+	require.Zero(b.t, code, errOut)
+	b.awaitIdle(end)
+	kit.Eventually(b.t, settled, "the objects are merged", func() bool { return len(b.liveKeys()) == 1 })
+	b.awaitIdle(end)
+}
+
+// startMergingTable is startTable with segments that only a flush seals, and that compaction merges.
+func startMergingTable(t *testing.T) *broker {
+	b := startTable(t)
+	require.NoError(t, b.alter("t", "segment.bytes", "16777216"))
+	return b
+}
+
+func TestRestoredDisksTakeAMergeWithLaterRecords(t *testing.T) {
+	t.Parallel()
+	b := startMergingTable(t)
+	b.writeRows(0, 15)
+	b.awaitOneObject(15)
+	require.Zero(t, b.Stop())
+	logs, metadata := b.backUp("logs"), b.backUp("metadata")
+	b.resume()
+	b.writeRows(15, 45)
+	b.awaitOneObject(45)
+	b.restoreBoth(logs, metadata)
+	b.resume()
+	b.requireRows(45)
+	require.NotContains(t, b.Log(), "level=ERROR")
+}
+
+// The store's merge is from another history here, like that of a copy of the broker.
+func TestAMergeOfAnotherHistoryReplacesNoLocalRecord(t *testing.T) {
+	t.Parallel()
+	for name, olderMetadata := range map[string]bool{"both from one moment": false, "with older metadata": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := startMergingTable(t)
+			b.writeRows(0, 15)
+			b.awaitOneObject(15)
+			require.Zero(t, b.Stop())
+			logs, metadata, store := b.backUp("logs"), b.backUp("metadata"), b.backUp("tier")
+			earlier := b.backUp("metadata")
+			b.resume()
+			own := &kgo.Record{Topic: "t", Key: []byte("own"), Value: []byte("only on the disk")}
+			require.NoError(t, b.cl.ProduceSync(t.Context(), own).FirstErr())
+			require.Zero(t, b.Stop())
+			ownLogs, ownMetadata := b.backUp("logs"), b.backUp("metadata")
+			if olderMetadata {
+				ownMetadata = earlier
+			}
+			logs()
+			metadata()
+			store()
+			b.resume()
+			b.writeRows(15, 45)
+			b.awaitOneObject(45)
+			b.restoreBoth(ownLogs, ownMetadata)
+			b.refusesToStart("has compacted later records", "t-0")
+		})
+	}
+}
+
 func TestMoveLeavesNoReplacedObject(t *testing.T) {
 	t.Parallel()
 	b := startTable(t)
