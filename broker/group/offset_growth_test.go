@@ -39,6 +39,9 @@ func TestStartOffsets(t *testing.T) {
 		{"a reader of a deleted topic", false, offsets{ofDeletedTopic}, nil},
 		{"a reader of both topics", false, offsets{at(0, 100), ofDeletedTopic}, offsets{at(2, 100), at(3, 100)}},
 	} {
+		for i := range c.want {
+			c.want[i].FromGrowth = true
+		}
 		require.Equal(t, c.want, slices.Collect(growth.StartOffsets(stamp, c.subscribed, c.stored)), c.name)
 	}
 }
@@ -49,4 +52,19 @@ func TestWhichPartitionsAGrowthAdds(t *testing.T) {
 		require.Equal(t, want, growth.Adds(PartitionName{Topic: "t", Partition: int32(p)}), p)
 	}
 	require.False(t, growth.Adds(PartitionName{Topic: "u", Partition: 2}))
+}
+
+func TestAStartOffsetExpiresOnlyInAGroupWithoutCommits(t *testing.T) {
+	given := time.UnixMilli(900)
+	expired := func(o CommittedOffset, age time.Duration, hasCommits bool) bool {
+		stored, err := ParseOffset(StoredOffset{CommittedOffset: o}.Record("g").Value)
+		require.NoError(t, err)
+		return StartOffsetExpired(given.Add(age), stored, func() bool { return hasCommits })
+	}
+	start := CommittedOffset{CommitTime: given, NextEpoch: 1, FromGrowth: true}
+	require.True(t, expired(start, 6*time.Minute, false))
+	require.False(t, expired(start, 6*time.Minute-time.Millisecond, false))
+	require.False(t, expired(start, time.Hour, true))
+	require.False(t, expired(CommittedOffset{CommitTime: given, TopicID: cluster.TopicID{1}}, time.Hour, false),
+		"a reset to 0, as release 0.8 stored it")
 }

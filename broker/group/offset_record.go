@@ -22,6 +22,8 @@ const (
 	// nextEpochTag is the tagged field with NextEpoch, as an int32. Version 1 has no tagged fields, so there the number
 	// follows the last field. Earlier releases ignore both.
 	nextEpochTag = 10_001
+	// fromGrowthTag is the empty tagged field that marks a start offset. Without it, the offset counts as a commit.
+	fromGrowthTag = 10_002
 	// offsetWithExpiryBytes is the size of the fields of version 1, without the text of the metadata.
 	offsetWithExpiryBytes = 28
 )
@@ -82,6 +84,9 @@ func appendOffsetTags(buf []byte, o CommittedOffset) []byte {
 		beginField(nextEpochTag, 4)
 		buf = kbin.AppendInt32(buf, int32(o.NextEpoch))
 	}
+	if o.FromGrowth {
+		beginField(fromGrowthTag, 0)
+	}
 	return buf
 }
 
@@ -120,6 +125,8 @@ func ParseOffset(value []byte) (CommittedOffset, error) {
 			o.Mirrored = true
 		case nextEpochTag:
 			nextEpoch = field
+		case fromGrowthTag:
+			o.FromGrowth = true
 		}
 	})
 	if len(nextEpoch) == 4 {

@@ -24,6 +24,8 @@ type CommittedOffset struct {
 	TopicID cluster.TopicID
 	// Mirrored says that a mirror copied the offset from its source, and may replace it.
 	Mirrored bool
+	// FromGrowth says that this is one of Growth.StartOffsets, which no commit has replaced.
+	FromGrowth bool
 	// NextEpoch is one above the partition's leader epoch at the commit, which orders the commit among the partition's
 	// cuts. It is 0 if a release up to 0.8 stored the offset.
 	NextEpoch cluster.LeaderEpoch

@@ -49,7 +49,8 @@
 //     while logs are compared. Any other election is awaited only for electionWaitAfterStart.
 //   - G9 A consumer group that reads a topic gets offset 0 in each added partition in which it has no offset, before
 //     OffsetFetch or OffsetDelete is answered for that partition. This holds for the growths that pendingGrowths
-//     has seen, and not while a mirror or a recovery may bring offsets.
+//     has, and not while a mirror or a recovery may bring offsets. The sweep deletes such zeros after six minutes,
+//     if the group has no other offset.
 //
 // # Errors
 //

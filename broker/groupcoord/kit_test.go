@@ -228,6 +228,7 @@ func (k *kit) open() {
 		Watch:    k.w,
 		Verifier: k,
 		Groups:   k.cfg,
+		Node:     self,
 		Logger:   slog.New(slog.NewTextHandler(&k.log, nil)),
 		Expiry:   expirytest.Clock(time.Now),
 	})

@@ -176,17 +176,112 @@ func TestOffsetFetchSeesAGrowthBeforeTheSubscriber(t *testing.T) {
 	})
 }
 
-func TestAGrowthFromBeforeALoadGivesNoOffsets(t *testing.T) {
+// register begins a new session of this broker.
+func (w *world) register() {
+	w.apply(command.BrokerRegistered{ID: self})
+	w.fence(false)
+}
+
+func (w *world) fence(fenced bool) {
+	b, _ := w.Image().Broker(self)
+	w.apply(command.BrokerState{ID: self, Epoch: b.Epoch, Fenced: fenced})
+}
+
+func TestANewCoordinatorMakesUpForARecentGrowth(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
+		k.w.register()
 		k.w.topic("t", 1)
 		k.stopped("g", "t")
-		k.resign(k.of("g"))
-		deliver := k.w.lag()
-		k.w.apply(k.w.growth("t", 2))
-		k.again(k.of("g"))
-		deliver()
+		k.mustBeat("running", "m", 0, "t")
+		for _, r := range k.replicas {
+			k.resign(r)
+		}
+		k.grow("t", 2)
+		k.wait(10 * time.Second)
+		for _, r := range k.replicas {
+			k.again(r)
+		}
+		offset, err := k.fetchInT("g", 1)
+		require.NoError(t, err)
+		require.Zero(t, offset)
 		k.wait(time.Second)
-		require.Equal(t, offsetsOf{0: 5}, k.storedInT()["g"])
+		require.Equal(t, map[string]offsetsOf{"g": {0: 5, 1: 0}, "running": {1: 0}}, k.storedInT())
+	})
+}
+
+func TestAnInheritedGrowthSparesAGroupThatJoinedAfterIt(t *testing.T) {
+	bubble(t, func(t *testing.T, k *kit) {
+		k.w.register()
+		k.w.topic("t", 1)
+		k.grow("t", 2)
+		k.mustBeat("newcomer", "m", 0, "t")
+		k.wait(time.Second)
+		k.resign(k.of("newcomer"))
+		k.again(k.of("newcomer"))
+		k.wait(time.Second)
+		require.Empty(t, k.storedInT())
+	})
+}
+
+// A broker that catches up cannot tell how old a growth is. Groups may have begun to read long after it.
+func TestAGrowthFromBeforeALoadGivesNoOffsets(t *testing.T) {
+	for name, afterGrowth := range map[string]func(*kit){
+		"it is old":            func(k *kit) { k.wait(takeoverTime + time.Second) },
+		"the broker restarted": func(k *kit) { k.w.register() },
+		"the broker was fenced": func(k *kit) {
+			k.w.fence(true)
+			k.w.fence(false)
+		},
+		"the restart came in one step with it": func(k *kit) {
+			deliver := k.w.lag()
+			k.w.apply(k.w.growth("t", 3))
+			k.w.register()
+			k.groups.topics.get()
+			deliver()
+		},
+	} {
+		bubble(t, func(t *testing.T, k *kit) {
+			k.w.register()
+			k.w.topic("t", 1)
+			k.stopped("g", "t")
+			k.resign(k.of("g"))
+			k.w.apply(k.w.growth("t", 2))
+			afterGrowth(k)
+			k.again(k.of("g"))
+			k.wait(time.Second)
+			require.Equal(t, offsetsOf{0: 5}, k.storedInT()["g"], name)
+		})
+	}
+}
+
+func TestAGroupThatNeverCommitsLosesItsStartOffsets(t *testing.T) {
+	transacting(t, func(t *testing.T, k *kit) {
+		k.w.topic("other", 1)
+		for _, id := range []string{"never", "elsewhere", "reset", "open"} {
+			k.mustBeat(id, "m", 0, "t")
+		}
+		k.stopped("stopped", "t")
+		k.grow("t", 3)
+		commitZero := func(topic string, p int32) group.CommitRequest {
+			partitions := []group.CommitPartition{{Topic: topic, Partition: p}}
+			return group.CommitRequest{Generation: -1, Retention: -1, Partitions: partitions}
+		}
+		k.wait(time.Minute) // the members' sessions end
+		_, err := k.groups.Commit(t.Context(), "elsewhere", commitZero("other", 0))
+		require.NoError(t, err)
+		_, err = k.groups.Commit(t.Context(), "reset", commitZero("t", 2))
+		require.NoError(t, err)
+		transaction := group.Transaction{ID: "id", ProducerID: 1}
+		_, err = k.groups.CommitInTransaction(t.Context(), "open", transaction, commitZero("other", 0))
+		require.NoError(t, err)
+		k.restart()
+
+		k.wait(4 * time.Minute)
+		want := k.storedInT()
+		require.Len(t, want, 5)
+		k.wait(15 * time.Minute)
+		delete(want, "never")
+		require.Equal(t, want, k.storedInT())
 	})
 }
 
