@@ -61,7 +61,7 @@ var effects = []struct {
 			"internal/disk",
 			// These read what an operator supplies: settings, keys and certificates.
 			"internal/textfile", "internal/keystore", "broker/security/sasl", "broker/security/clientauth",
-			"tiering/objstore/minio", "tiering/objstore/gcs", "admin/configfile",
+			"tiering/objstore/minio", "admin/configfile",
 			// This reads the cgroup's limit.
 			"internal/background",
 			// These signal to a supervisor or a test.

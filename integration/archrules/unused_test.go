@@ -43,6 +43,8 @@ var libraryTypes = map[string][]string{
 	"metadata/store": {
 		"fsAdapter", "bulkFile", "dir", "file", "fileInfo", "compactionGrant", "logFile", "logger", "compactionScheduler",
 	},
+	// minio-go
+	"tiering/objstore/minio": {"sdkProvider"},
 	// Iceberg and Parquet
 	"table/warehouse": {"reader", "ranges", "openFile", "buffer"},
 }

@@ -221,6 +221,31 @@ func TestChartGivesBrokersAWritableTemporaryFolder(t *testing.T) {
 	require.Contains(t, chartField(broker, "volumeMounts"), map[string]any{"name": "data", "mountPath": dir})
 }
 
+func TestChartNamesGooglesMetadataServerOnlyForItsBuckets(t *testing.T) {
+	t.Parallel()
+	const writer = "\ntableWriters: {lake: {topics: [t], warehouse: '%s://b/tables'}}"
+	const own = "\nextraEnv: [{name: GCE_METADATA_HOST, value: proxy}]"
+	for _, c := range []struct {
+		values, warehouse string
+		brokers, writers  int
+	}{
+		{"store: {url: 's3://b/logs'}", "s3", 0, 0},
+		{"store: {url: 's3://b/logs'}", "gs", 0, 1},
+		{"store: {url: 'gs://b/logs'}", "gs", 1, 1},
+		{"store: {url: 'gs://b/logs'}" + own, "gs", 1, 1},
+		{"settings: {remote.attach.url: 'gs://b/logs'}", "s3", 1, 0},
+	} {
+		objects := chartRender(t, "strandline", c.values+fmt.Sprintf(writer, c.warehouse))
+		count := func(name string) int {
+			container := chartField(objects, name, "spec", "template", "spec", "containers", 0)
+			require.NotNil(t, container)
+			return strings.Count(fmt.Sprint(chartField(container, "env")), "name:GCE_METADATA_HOST")
+		}
+		require.Equal(t, c.brokers, count("StatefulSet/strandline"), c)
+		require.Equal(t, c.writers, count("Deployment/strandline-table-lake"), c)
+	}
+}
+
 func TestChartValues(t *testing.T) {
 	t.Parallel()
 	objects := chartRender(t, "prod", `

@@ -5,8 +5,8 @@
 // the error classes, key and URL rules, Guard (the decorator that every caller
 // works through: bounded retries, limits per verb, deadlines, progress
 // watchdog, metrics), and the upload of an object in parts. The drivers are
-// packages below: s3 and minio (which share s3proto), gcs and azure (all four
-// share httpstore), file, mem; drivers.Open
+// packages below: s3 and minio (which share s3proto and awschain), gcs and azure
+// (all four share httpstore), file, mem; drivers.Open
 // picks one from a URL; faultstore is the double that fails on request;
 // objstoretest is the suite that all of them pass.
 //

@@ -183,14 +183,21 @@ func TestAMissingOrRefusedAWSRoleIsNoMissingObject(t *testing.T) {
 	}
 }
 
-func TestAnUnansweredRenewalOfAnInstancesRoleIsNoMissingRole(t *testing.T) {
-	i := startIssuer(t)
-	useAWSIssuer(t, i)
-	i.expiry.Store(new(time.Now().Add(-time.Hour))) // so each request renews
-	s := openEmptyBucket(t, "minio")                // the AWS SDK goes on with an instance's old keys
-	_, err := s.Get(t.Context(), "k", 0, 1)
-	require.ErrorIs(t, err, objstore.ErrNotFound)
-	requireRefusalsAreNamed(t, s, i, refusal{passes: true})
+// No variable names this issuer, so only the earlier keys show that it exists.
+func TestAnUnansweredRenewalIsNoMissingRole(t *testing.T) {
+	for driver := range s3DriversByName {
+		i := startIssuer(t)
+		useAWSIssuer(t, i)
+		config := filepath.Join(t.TempDir(), "config")
+		profile := "[default]\nrole_arn=arn:aws:iam::123456789012:role/brokers\nweb_identity_token_file=" + tokenFile(t)
+		require.NoError(t, os.WriteFile(config, []byte(profile), 0o600))
+		t.Setenv("AWS_CONFIG_FILE", config)
+		i.expiry.Store(new(time.Now().Add(-time.Hour))) // so each request renews
+		s := openEmptyBucket(t, driver)
+		_, err := s.Get(t.Context(), "k", 0, 1)
+		require.ErrorIs(t, err, objstore.ErrNotFound, driver)
+		requireRefusalsAreNamed(t, s, i, refusal{passes: true})
+	}
 }
 
 func TestKeysOutlastTheirIssuerUntilShortlyBeforeTheyExpire(t *testing.T) {
@@ -226,18 +233,21 @@ func TestADisabledMetadataServiceGivesNoRole(t *testing.T) {
 	}
 }
 
-func TestTheMinioDriverUsesAnOpenBucketWithoutCredentials(t *testing.T) {
-	i := startIssuer(t)
-	i.refusal.Store(&refusal{status: 404})
-	useAWSIssuer(t, i)
-	bucket := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusNoContent)
-	}))
-	t.Cleanup(bucket.Close)
-	cfg := httpstore.Config{Bucket: "logs", Endpoint: bucket.URL, PathStyle: true, Transport: loopbackOnly{}}
-	s, err := minio.Open(t.Context(), cfg)
+func TestTheMinioDriverAssumesARoleWithoutARegion(t *testing.T) {
+	useAWSIssuer(t, startIssuer(t))
+	t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", tokenFile(t))
+	t.Setenv("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/brokers")
+	var signed *http.Request
+	aws := handlerTransport(func(w http.ResponseWriter, r *http.Request) {
+		signed = r
+		w.WriteHeader(http.StatusNotFound)
+	})
+	s, err := minio.Open(t.Context(), httpstore.Config{Bucket: "logs", Transport: aws})
 	require.NoError(t, err)
-	require.NoError(t, s.Delete(t.Context(), "k"))
+	_, err = s.Head(t.Context(), "k")
+	require.NotNil(t, signed, err)
+	require.Contains(t, signed.Header.Get("Authorization"), "Credential=role/")
+	require.Equal(t, "t", signed.Header.Get("X-Amz-Security-Token"))
 }
 
 func TestKeysInTheEnvironmentComeBeforeARole(t *testing.T) {
@@ -264,7 +274,7 @@ func TestAMissingOrRefusedGoogleIdentityIsNamed(t *testing.T) {
 	t.Setenv("GCE_METADATA_HOST", i.Listener.Addr().String())
 	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", "")
 	t.Setenv("HOME", t.TempDir())
-	machine, err := gcs.Open(unaskedStore(t, "logs"), gcs.DefaultCredentials())
+	machine, err := gcs.Open(unaskedStore(t, "logs"), gcs.DefaultCredentials)
 	require.NoError(t, err)
 	requireRefusalsAreNamed(t, machine, i, refusal{status: 404}, refusal{status: 403})
 

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	credentialsRemedy = "check the workload identity or the machine's service account, or name a credentials file in GOOGLE_APPLICATION_CREDENTIALS"
+	credentialsRemedy = "check the workload identity or the machine's service account, or name a credentials file in GOOGLE_APPLICATION_CREDENTIALS; a pod on GKE also needs GCE_METADATA_HOST=169.254.169.254"
 	accessRemedy      = "the identity needs storage.objects.get, create, delete and list on this bucket, as in roles/storage.objectUser"
 	keyRemedy         = "check remote.store.kms.key.id; the key must be enabled, and the project's Cloud Storage service agent needs roles/cloudkms.cryptoKeyEncrypterDecrypter on it"
 )

@@ -10,6 +10,7 @@ import (
 
 	"cloud.google.com/go/compute/metadata"
 	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/google"
 
 	"strandline/tiering/objstore/httpstore"
 )
@@ -17,6 +18,15 @@ import (
 // Credentials finds the source of access tokens. It is called again for each token, so a replaced key file takes
 // effect.
 type Credentials func(context.Context) (oauth2.TokenSource, error)
+
+const tokenScope = "https://www.googleapis.com/auth/devstorage.read_write"
+
+// DefaultCredentials finds Google's Application Default Credentials: a credentials file, or else the metadata server.
+// The library looks for that server once in a process, unless GCE_METADATA_HOST names it. GKE's server can be late in a
+// new pod, so the Helm chart sets the variable.
+func DefaultCredentials(ctx context.Context) (oauth2.TokenSource, error) {
+	return google.DefaultTokenSource(ctx, tokenScope)
+}
 
 var errNoCredentials = errors.New("no source of tokens")
 

@@ -100,13 +100,6 @@ func (r *Renewer[T]) renew(fetch Fetcher[T]) (T, error) {
 	return credentials, err
 }
 
-// IsFresh reports whether Get would return credentials without asking for new ones.
-func (r *Renewer[T]) IsFresh() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.current.isFresh(time.Now())
-}
-
 // Discard forgets credentials that the store has rejected, unless newer ones have replaced them.
 func (r *Renewer[T]) Discard(rejected T) {
 	r.mu.Lock()

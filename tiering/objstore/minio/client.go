@@ -10,6 +10,7 @@ import (
 	"os"
 
 	miniogo "github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/httpstore"
@@ -20,7 +21,7 @@ import (
 const awsEndpoint = "https://s3.amazonaws.com"
 
 // newClient creates a minio-go client without the features that objstore provides, such as retries.
-func newClient(session *s3proto.Session, missing *missingRole) (*miniogo.Core, error) {
+func newClient(session *s3proto.Session, keys *credentials.Credentials) (*miniogo.Core, error) {
 	c := session.Config
 	endpoint := c.Endpoint
 	if endpoint == "" {
@@ -44,7 +45,7 @@ func newClient(session *s3proto.Session, missing *missingRole) (*miniogo.Core, e
 		lookup = miniogo.BucketLookupPath
 	}
 	client, err := miniogo.NewCore(u.Host, &miniogo.Options{
-		Creds:        credentialsOf(c, missing),
+		Creds:        keys,
 		Secure:       u.Scheme == "https",
 		Transport:    session.WrapTransport(transport),
 		Region:       c.Region,
@@ -96,9 +97,5 @@ func (s *Store) wrapError(ctx context.Context, op objstore.Verb, key string, err
 	if err == nil {
 		return nil
 	}
-	answer := errorResponseOf(err)
-	if unsigned := s.missingRole.Load(); unsigned != nil && answer.Status == http.StatusForbidden {
-		return s.WrapError(ctx, op, key, *unsigned, answer)
-	}
-	return s.WrapError(ctx, op, key, withErrorCode(err), answer)
+	return s.WrapError(ctx, op, key, withErrorCode(err), errorResponseOf(err))
 }

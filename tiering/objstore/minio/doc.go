@@ -2,13 +2,11 @@
 // stores, on minio-go. It is an independent alternative to the AWS SDK driver,
 // with the same behaviour.
 //
-// Owns: the client and its connections. Files: it reads credentials and AWS_CA_BUNDLE. It
+// Owns: the client and its connections. Files: it reads AWS_CA_BUNDLE. It
 // retries nothing (the guard does) and buffers no body: a body with a known checksum is
 // read once, payloads are not signed (the checksum header is).
 //
-// Credentials that are not set come from the environment (AWS_ACCESS_KEY_ID or
-// MINIO_ROOT_USER and the like), from ~/.aws/credentials, or from the machine's
-// role. Without any, requests go unsigned, and a refusal names the missing role.
+// Credentials that are not set come from the AWS default chain, as in the other driver.
 //
 // Goroutines: those of net/http, and one that renews credentials. Close ends idle connections.
 //

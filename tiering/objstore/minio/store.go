@@ -16,22 +16,24 @@ import (
 // Store is an objstore.Store and objstore.PartUploader in an S3 bucket.
 type Store struct {
 	*s3proto.Session
-	client      *miniogo.Core
-	missingRole *missingRole
+	client *miniogo.Core
 }
 
 // Open makes a client for a bucket. Nothing is sent to the store yet.
-func Open(_ context.Context, cfg httpstore.Config) (*Store, error) {
+func Open(ctx context.Context, cfg httpstore.Config) (*Store, error) {
 	session, err := s3proto.NewSession(cfg)
 	if err != nil {
 		return nil, err
 	}
-	missing := new(missingRole)
-	client, err := newClient(session, missing)
+	keys, err := credentialsOf(ctx, session.Config)
+	if err != nil {
+		return nil, err
+	}
+	client, err := newClient(session, keys)
 	if err != nil {
 		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: cfg.Endpoint, Class: objstore.ErrInvalid, Cause: err}
 	}
-	s := &Store{Session: session, client: client, missingRole: missing}
+	s := &Store{Session: session, client: client}
 	session.SetDriverCalls(s3proto.DriverCalls{
 		Put:        s.put,
 		Head:       s.head,

@@ -8,54 +8,24 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
-	"github.com/aws/smithy-go/logging"
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"strandline/tiering/objstore"
-	"strandline/tiering/objstore/httpstore"
+	"strandline/tiering/objstore/awschain"
 	"strandline/tiering/objstore/s3proto"
 )
 
 // newClient creates an SDK client without the features that objstore provides, such as retries.
 func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error) {
 	c := session.Config
-	// The SDK adds the CA bundle of its configuration only to a BuildableClient.
-	buildable := awshttp.NewBuildableClient().WithTransportOptions(httpstore.ConfigureTransport)
-	opts := []func(*awsconfig.LoadOptions) error{
-		// These two clients ask for credentials. The requests to S3 take only the transport of the first.
-		awsconfig.WithHTTPClient(buildable.WithTimeout(httpstore.IssuerTimeout)),
-		awsconfig.WithEndpointCredentialOptions(func(o *endpointcreds.Options) {
-			o.HTTPClient = awshttp.NewBuildableClient().WithTimeout(httpstore.IssuerTimeout)
-		}),
-		awsconfig.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) {
-			o.ExpiryWindow = httpstore.RenewalLead
-		}),
-		awsconfig.WithRetryer(func() aws.Retryer { return aws.NopRetryer{} }),
+	cfg, err := awschain.Load(ctx, c,
 		awsconfig.WithRequestChecksumCalculation(aws.RequestChecksumCalculationWhenRequired),
-		awsconfig.WithResponseChecksumValidation(aws.ResponseChecksumValidationWhenRequired),
-		awsconfig.WithLogger(logging.Nop{}),
-	}
-	if c.Region != "" {
-		opts = append(opts, awsconfig.WithRegion(c.Region))
-	}
-	if c.AccessKeyID != "" {
-		opts = append(opts, awsconfig.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(c.AccessKeyID,
-			c.SecretAccessKey, c.SessionToken)))
-	}
-	cfg, err := awsconfig.LoadDefaultConfig(ctx, opts...)
+		awsconfig.WithResponseChecksumValidation(aws.ResponseChecksumValidationWhenRequired))
 	if err != nil {
-		return nil, &objstore.Error{
-			Bucket:   c.Bucket,
-			Endpoint: c.Endpoint,
-			Class:    objstore.ErrAccess,
-			Cause:    err,
-			Remedy:   "check the AWS configuration in the environment and in ~/.aws",
-		}
+		return nil, err
 	}
 	if cfg.Region == "" {
 		return nil, &objstore.Error{
@@ -65,15 +35,10 @@ func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error
 			Remedy:   "set remote.store.region to the region of the bucket, or remote.store.endpoint for a store other than AWS",
 		}
 	}
-	if c.AccessKeyID == "" {
-		cfg.Credentials = newRenewingCredentials(cfg, opts)
-	}
 	transport := c.Transport
 	if transport == nil {
-		if b, ok := cfg.HTTPClient.(*awshttp.BuildableClient); ok {
-			buildable = b
-		}
-		transport = buildable.GetTransport()
+		// This transport has the CA bundle. The client's timeout is only for credentials.
+		transport = cfg.HTTPClient.(*awshttp.BuildableClient).GetTransport()
 	}
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
 		o.HTTPClient = &http.Client{Transport: session.WrapTransport(transport), CheckRedirect: noRedirect}
@@ -100,13 +65,9 @@ func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastRe
 
 // errorResponseOf extracts the HTTP response from an SDK error.
 func errorResponseOf(err error) (a s3proto.ErrorResponse) {
-	// The service for containers' credentials has a type of error of its own.
-	var answered interface{ HTTPStatusCode() int }
-	if errors.As(err, &answered) {
-		a.Status = answered.HTTPStatusCode()
-	}
 	var response *smithyhttp.ResponseError
 	if errors.As(err, &response) && response.Response != nil {
+		a.Status = response.HTTPStatusCode()
 		a.Region = response.Response.Header.Get("X-Amz-Bucket-Region")
 	}
 	var api smithy.APIError

@@ -65,6 +65,14 @@ terminationMessagePolicy: FallbackToLogsOnError
   value: {{ include "strandline.name" . }}.$(POD_NAMESPACE).svc
 {{- end }}
 
+{{/*
+Without this variable, Google's library looks for the metadata server only once, and GKE's can be late in a new pod.
+A key file still comes first.
+*/}}
+{{- define "strandline.googleEnv" -}}
+- {name: GCE_METADATA_HOST, value: 169.254.169.254}
+{{- end }}
+
 {{- define "strandline.storeSecret" -}}
 - secretRef: {name: {{ .Values.store.secretName | default (print (include "strandline.name" .) "-store") | toYaml }}, optional: {{ not .Values.store.secretName }}}
 {{- end }}

@@ -1,4 +1,4 @@
-package s3
+package awschain
 
 import (
 	"os"
@@ -22,7 +22,7 @@ func TestRenewedKeysAreRead(t *testing.T) {
 	const start = "[broker]\naws_access_key_id=id\n"
 	synctest.Test(t, func(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte(start+"aws_secret_access_key=old"), 0o600))
-		store, err := Open(t.Context(), httpstore.Config{Bucket: "bucket", Region: "eu-west-1"})
+		cfg, err := Load(t.Context(), httpstore.Config{Bucket: "bucket", Region: "eu-west-1"})
 		require.NoError(t, err)
 		for _, step := range []struct{ content, want string }{
 			{"", "old"},
@@ -32,7 +32,7 @@ func TestRenewedKeysAreRead(t *testing.T) {
 		} {
 			require.NoError(t, os.WriteFile(file, []byte(step.content), 0o600))
 			time.Sleep(rereadInterval)
-			keys, err := store.client.Options().Credentials.Retrieve(t.Context())
+			keys, err := cfg.Credentials.Retrieve(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, step.want, keys.SecretAccessKey)
 		}
