@@ -8,6 +8,5 @@
 //
 // Goroutines: none. Files: it reads those that the caller names, and looks into the folders of --dev.
 //
-// Errors: textfile.ErrEncoding for text that cannot be decoded. Any other error names
-// the line or key to correct.
+// Errors: one about the content names the line or key to correct.
 package configfile

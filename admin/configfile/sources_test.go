@@ -49,7 +49,7 @@ func TestConfigFilesAsEditorsSaveThem(t *testing.T) {
 	} {
 		for _, enc := range []encoding.Encoding{
 			unicode.UTF8, unicode.UTF8BOM, charmap.ISO8859_1,
-			unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
+			unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
 		} {
 			for _, end := range []string{"\n", "\r\n", "\r", "  \r\n"} {
 				saved, err := enc.NewEncoder().String(strings.ReplaceAll(text, "\n", end))

@@ -35,11 +35,9 @@ func decodeStore(data []byte, s Source, withKey bool) (c storeContents, err erro
 			err = errors.New("it is damaged, or the password is wrong")
 		}
 	}()
-	switch text, err := textfile.Text(data); {
+	switch text := textfile.Text(data); {
 	case bytes.HasPrefix(data, []byte(jksMagic)):
 		return decodeJKS(data, s, withKey)
-	case err != nil:
-		return c, err
 	case strings.Contains(text, "-----BEGIN "):
 		return decodePEM([]byte(text), s.KeyPassword, withKey)
 	case bytes.HasPrefix(data, []byte{0x30}): // an ASN.1 sequence

@@ -5,5 +5,5 @@
 //
 // Goroutines: none. Files: it reads those that the caller names.
 //
-// Errors: ErrEncoding for text that cannot be decoded. No error quotes the text.
+// Errors: those of the file system, and one for a NUL. No error quotes the text.
 package textfile

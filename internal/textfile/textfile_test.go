@@ -2,6 +2,8 @@ package textfile
 
 import (
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -21,48 +23,38 @@ func TestEncodings(t *testing.T) {
 		"\xff\xfea\x00\xe9\x00\x3d\xd8\x00\xde": "aé😀",
 		"\xfe\xff\x00a\x00\xe9":                 "aé",
 	} {
-		got, err := toUTF8([]byte(in))
-		require.NoError(t, err)
-		require.Equal(t, want, string(got), "Decode(%q)", in)
-		got, err = io.ReadAll(NewReader(iotest.OneByteReader(strings.NewReader(in))))
+		require.Equal(t, strings.ReplaceAll(want, "\r", ""), Text([]byte(in)), "Text(%q)", in)
+		got, err := io.ReadAll(NewReader(iotest.OneByteReader(strings.NewReader(in))))
 		require.NoError(t, err)
 		require.Equal(t, want, string(got), "NewReader(%q)", in)
 	}
 }
 
-func TestOnlyDecodeGuessesUTF16WithoutAMark(t *testing.T) {
-	for _, in := range []string{"a\x00b\x00", "\x00a\x00b"} {
-		got, err := toUTF8([]byte(in))
-		require.NoError(t, err)
-		require.Equal(t, "ab", string(got))
-		got, err = io.ReadAll(NewReader(strings.NewReader(in)))
-		require.NoError(t, err)
-		require.Equal(t, in, string(got))
+func TestLatin1IsFoundAnywhereInAFile(t *testing.T) {
+	comments := strings.Repeat("# ascii\n", 1000)
+	for _, last := range []string{"é", "\xe9"} {
+		require.Equal(t, comments+"é", Decode([]byte(comments+last)))
 	}
 }
 
-func TestDecodeRefusesTruncatedUTF16AndUTF32(t *testing.T) {
-	for _, in := range []string{"\xff\xfea\x00b", "\xff\xfe\x00\x00a\x00\x00\x00"} {
-		_, err := toUTF8([]byte(in))
-		require.ErrorIs(t, err, ErrEncoding)
+func TestReadRefusesUTF32AndUTF16WithoutAMark(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "file")
+	for _, in := range []string{"a\x00b\x00", "\x00a\x00b", "\xff\xfe\x00\x00a\x00\x00\x00"} {
+		require.NoError(t, os.WriteFile(name, []byte(in), 0o600))
+		_, err := Read(name)
+		require.ErrorIs(t, err, errNUL, "%q", in)
 	}
 }
 
-func TestAShortLineArrivesWhileTheInputStaysOpen(t *testing.T) {
+func TestALineArrivesWhileTheInputStaysOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, in := range []string{"\n", "\xff\xfe\n\x00"} {
+		for _, in := range []string{"ab\n", "\xff\xfea\x00b\x00\n\x00"} {
 			r, w := io.Pipe()
 			go func() { _, _ = io.WriteString(w, in) }()
 			buf := make([]byte, 16)
 			n, err := NewReader(r).Read(buf)
 			require.NoError(t, err)
-			require.Equal(t, "\n", string(buf[:n]))
+			require.Equal(t, "ab\n", string(buf[:n]))
 		}
 	})
-}
-
-func TestTheReaderReportsAnErrorAtTheStart(t *testing.T) {
-	got, err := io.ReadAll(NewReader(iotest.TimeoutReader(strings.NewReader("\xef"))))
-	require.ErrorIs(t, err, iotest.ErrTimeout)
-	require.Equal(t, "\xef", string(got))
 }

@@ -242,11 +242,7 @@ func (c *call) boolParam(name string) bool { return strings.EqualFold(c.query.Ge
 
 // decodeBody parses the JSON body, which may be in any text encoding that editors save.
 func (c *call) decodeBody(into any) error {
-	body, err := textfile.Text(c.body)
-	if err == nil {
-		err = json.Unmarshal([]byte(body), into)
-	}
-	if err != nil {
+	if err := json.Unmarshal([]byte(textfile.Text(c.body)), into); err != nil {
 		return registry.Errorf(http.StatusBadRequest, "The body is not the JSON that this route takes: %v", err)
 	}
 	return nil

@@ -39,8 +39,9 @@ func Command(version, commit string, console func() *httpauth.Pages) *cobra.Comm
 		Long: "Run a broker in the foreground until SIGTERM, SIGINT or SIGHUP.\n\n" +
 			"Keys come from --set, else the environment (STRANDLINE_ and the key in upper case with _ for .),\n" +
 			"else the last --config file that has them, else their default.\n\n" +
-			"Files may be UTF-8, UTF-16 or Latin-1, with any line ends. Keys ignore letter case. YAML text stays\n" +
-			"as typed (0012345), and every document of a file is read. Neither ~ nor variables are expanded.\n\n" +
+			"Files may be UTF-8, Latin-1, or UTF-16 with a byte order mark, with any line ends. Keys ignore letter\n" +
+			"case. YAML text stays as typed (0012345), and every document of a file is read. Neither ~ nor\n" +
+			"variables are expanded.\n\n" +
 			"--dev runs a broker for development and tests: on localhost, with the console, the schema registry,\n" +
 			"a directory as its tier, no rebalance delay and no backup. Every other source overrides these\n" +
 			"defaults. KAFKA_* and KAFKA_CFG_* variables then set keys too, below STRANDLINE_*, and\n" +

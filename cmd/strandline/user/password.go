@@ -74,11 +74,7 @@ func promptPassword() (string, error) {
 // passwordFrom reads a one-line password from r, accepting the same text encodings as configuration files.
 func passwordFrom(r io.Reader) (string, error) {
 	data, err := io.ReadAll(io.LimitReader(r, fileMaxBytes+1))
-	text := ""
-	if err == nil && len(data) <= fileMaxBytes {
-		text, err = textfile.Decode(data)
-	}
-	password, cause := textfile.TrimBlankLines(text), ""
+	password, cause := textfile.TrimBlankLines(textfile.Decode(data)), ""
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("reading the password: %w", err)

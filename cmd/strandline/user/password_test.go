@@ -12,7 +12,6 @@ func TestAPasswordFileIsReadLikeAConfigurationFile(t *testing.T) {
 		"pä ß", "pä ß\n", "pä ß\r\n", "pä ß\r", "pä ß\n\n", "\r\npä ß\r\n \t\r\n", "\xef\xbb\xbfpä ß\r\n", "pä ß\r\n\x1a",
 		"p\xe4 \xdf\n",
 		"\xff\xfep\x00\xe4\x00 \x00\xdf\x00\r\x00\n\x00", "\xfe\xff\x00p\x00\xe4\x00 \x00\xdf",
-		"p\x00\xe4\x00 \x00\xdf\x00",
 	} {
 		got, err := passwordFrom(strings.NewReader(in))
 		require.NoError(t, err, "%q", in)
@@ -31,7 +30,8 @@ func TestARefusedPasswordNamesTheCause(t *testing.T) {
 		"\xef\xbb\xbf\r\n":                      "is empty",
 		"a\nb\n":                                "has 2 lines",
 		"abc\x00":                               "NUL",
-		"\xff\xfe\x00\x00a\x00\x00\x00":         "UTF-32",
+		"\xff\xfe\x00\x00a\x00\x00\x00":         "NUL",
+		"p\x00\xe4\x00 \x00\xdf\x00":            "NUL",
 		strings.Repeat("a", passwordMaxBytes+1): "is longer",
 		"a" + strings.Repeat("\n", fileMaxBytes) + "b": "is longer",
 	} {
