@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"maps"
 	"regexp"
 	"slices"
 
@@ -95,7 +96,7 @@ func (h *Handler) describeVersions(resp *kmsg.ApiVersionsResponse, version int16
 		})
 	}
 	features := img.ClientVisibleFeatures()
-	for _, name := range sortedKeys(features) {
+	for _, name := range slices.Sorted(maps.Keys(features)) {
 		// A feature at level 0 is left out of the response.
 		if level := int16(features[name]); level > 0 {
 			resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{
@@ -132,7 +133,7 @@ func supportedFeatures(img *image.Image, id cluster.BrokerID) []namedFeatureRang
 		return nil
 	}
 	var all []namedFeatureRange
-	for _, name := range sortedKeys(b.Features) {
+	for _, name := range slices.Sorted(maps.Keys(b.Features)) {
 		if r := b.Features[name]; r.Max > 0 {
 			r.Max = max(r.Max, img.Features()[name]) // the finalised level can rise after the broker has registered
 			if name == image.VersionFeature {
@@ -142,13 +143,4 @@ func supportedFeatures(img *image.Image, id cluster.BrokerID) []namedFeatureRang
 		}
 	}
 	return all
-}
-
-func sortedKeys[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"strandline/internal/disk"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
@@ -88,20 +89,7 @@ func writeFile(name string, announcement Announcement) error {
 	if err != nil {
 		return err
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(name), ".ready-*")
-	if err != nil {
-		return fmt.Errorf("ready.file: %w", err)
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.Write(append(data, '\n'))
-	cerr := tmp.Close()
-	if err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(tmp.Name(), name)
-	}
-	if err != nil {
+	if err := disk.WriteFileUnsynced(disk.OS(), name, append(data, '\n')); err != nil {
 		return fmt.Errorf("ready.file: %w", err)
 	}
 	return nil

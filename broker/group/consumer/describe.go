@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"maps"
 	"slices"
 
 	"strandline/broker/group"
@@ -45,7 +46,7 @@ func (g *Group) Describe(env Env) Description {
 		AssignmentEpoch: g.Target.Epoch,
 		Assignor:        g.preferredAssignor(env.Config),
 	}
-	for _, id := range sortedKeys(g.Members) {
+	for _, id := range slices.Sorted(maps.Keys(g.Members)) {
 		m := g.Members[id]
 		has := partitionEpochs{}
 		has.AddAll(m.Assigned)

@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"encoding/hex"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -147,7 +148,7 @@ func TestHashesAreApacheKafkas(t *testing.T) {
 		want, err := strconv.ParseUint(words[1], 16, 64)
 		require.NoError(t, err)
 		if words[0] == "*" {
-			require.Equal(t, want, roster.HashTopics(w, slices.Values(append(sortedKeys(w.byName), "unknown"))))
+			require.Equal(t, want, roster.HashTopics(w, slices.Values(append(slices.Sorted(maps.Keys(w.byName)), "unknown"))))
 		} else {
 			require.Equal(t, want, roster.HashTopic(w.byName[words[0]]), words[0])
 		}

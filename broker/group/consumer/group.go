@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"iter"
+	"maps"
 	"slices"
 
 	"strandline/broker/group"
@@ -101,7 +102,7 @@ func (g *Group) DowngradedGroup() *classic.Group { return g.downgraded }
 // Ties are broken alphabetically.
 func (g *Group) preferredAssignor(c Config) string {
 	name, most := c.Assignors[0], 0
-	for _, n := range sortedKeys(g.assignors) {
+	for _, n := range slices.Sorted(maps.Keys(g.assignors)) {
 		if g.assignors[n] > most && slices.Contains(c.Assignors, n) {
 			name, most = n, g.assignors[n]
 		}

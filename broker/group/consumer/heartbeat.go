@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -251,7 +252,7 @@ func (g *groupUpdate) updateTargetAssignment() {
 	if !g.NeedsNewTargetAssignment(g.now, g.Config.AssignmentInterval) {
 		return
 	}
-	ids := sortedKeys(g.Members)
+	ids := slices.Sorted(maps.Keys(g.Members))
 	topics := roster.CacheTopics(g.Topics)
 	subscribers := make([]subscriber, len(ids))
 	partitions := map[cluster.TopicID]int32{}

@@ -229,7 +229,7 @@ func (s *scene) refused(c *client, err error) {
 func (s *scene) check() {
 	checkGroup(s.t, s.group, s.env.Config, s.view)
 	owners := map[topicPartition]string{}
-	for _, id := range sortedKeys(s.clients) {
+	for _, id := range slices.Sorted(maps.Keys(s.clients)) {
 		c := s.clients[id]
 		if m := s.group.Members[id]; m == nil || (c.epoch == 0 && !c.classic) {
 			continue
@@ -245,7 +245,7 @@ func (s *scene) check() {
 }
 
 func (s *scene) anyone() *client {
-	ids := sortedKeys(s.clients)
+	ids := slices.Sorted(maps.Keys(s.clients))
 	if len(ids) == 0 {
 		return s.newClient()
 	}
@@ -322,7 +322,7 @@ func (s *scene) settle() {
 		c.slow, c.releasing = false, nil
 	}
 	for round := 0; ; round++ {
-		for _, id := range sortedKeys(s.clients) {
+		for _, id := range slices.Sorted(maps.Keys(s.clients)) {
 			if c := s.clients[id]; c != nil {
 				s.heartbeat(c, false)
 				s.check()
@@ -394,7 +394,7 @@ func (s *scene) migrate() {
 	var stay []string
 	before := map[string]assignment{}
 	var req group.LeaveRequest
-	for _, id := range sortedKeys(s.group.Members) {
+	for _, id := range slices.Sorted(maps.Keys(s.group.Members)) {
 		if m := s.group.Members[id]; m.speaksClassic() {
 			stay = append(stay, id)
 			before[id] = s.group.subscribedPart(s.topics, m, m.Assigned.Assignment())

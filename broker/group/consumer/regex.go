@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"errors"
+	"maps"
 	"regexp/syntax"
 	"slices"
 	"time"
@@ -56,7 +57,7 @@ func (g *groupUpdate) refreshRegexes(hidden func(topic string) bool) {
 		return
 	}
 	cause := g.regexRefreshCause()
-	expressions := sortedKeys(g.regexMembers)
+	expressions := slices.Sorted(maps.Keys(g.regexMembers))
 	matched, changed := matchTopics(g.Topics, expressions), false
 	for _, expression := range expressions {
 		if hidden != nil {

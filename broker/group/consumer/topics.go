@@ -2,7 +2,6 @@ package consumer
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"regexp/syntax"
 	"slices"
@@ -76,5 +75,3 @@ func matchTopics(topics Topics, expressions []string) map[string][]string {
 	}
 	return matched
 }
-
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

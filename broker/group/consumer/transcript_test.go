@@ -3,6 +3,8 @@ package consumer
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -209,7 +211,7 @@ func (s *script) pass(took time.Duration) string {
 			continue
 		}
 		g := s.group
-		before := sortedKeys(g.Members)
+		before := slices.Sorted(maps.Keys(g.Members))
 		fx := g.Tick(s.now, s.env)
 		for _, id := range before {
 			if g.Members[id] == nil && g.DowngradedGroup() == nil {

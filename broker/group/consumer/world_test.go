@@ -117,14 +117,14 @@ func hard(g *Group) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "epoch %d, hash %x, target %d at %v, partitions record %t\n",
 		g.Epoch, g.Hash, g.Target.Epoch, g.Target.At, g.partitionsRecord)
-	for _, id := range sortedKeys(g.Members) {
+	for _, id := range slices.Sorted(maps.Keys(g.Members)) {
 		m := g.Members[id]
 		fmt.Fprintf(&out, "%s: %x, %s\n", id, m.memberValue.Encode(), showCurrent(m.CurrentAssignment))
 	}
-	for _, id := range sortedKeys(g.Targets) {
+	for _, id := range slices.Sorted(maps.Keys(g.Targets)) {
 		fmt.Fprintf(&out, "target of %s: %s\n", id, shown(g.Targets[id].List()))
 	}
-	for _, e := range sortedKeys(g.regexes) {
+	for _, e := range slices.Sorted(maps.Keys(g.regexes)) {
 		fmt.Fprintf(&out, "%s: %v\n", e, g.regexes[e])
 	}
 	for _, topic := range roster.SortedTopics(g.Holders) {

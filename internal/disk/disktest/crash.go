@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -240,7 +241,7 @@ func (c *Crash) copyTree(entries func(*node) map[string]*node, file func(*fileDa
 		}
 		m.entries, m.durableEntries = map[string]*node{}, map[string]*node{}
 		children := entries(n)
-		for _, name := range sortedKeys(children) {
+		for _, name := range slices.Sorted(maps.Keys(children)) {
 			child := walk(children[name])
 			m.entries[name], m.durableEntries[name] = child, child
 		}
@@ -248,15 +249,6 @@ func (c *Crash) copyTree(entries func(*node) map[string]*node, file func(*fileDa
 	}
 	out.mu.root = walk(c.mu.root)
 	return out
-}
-
-func sortedKeys(m map[string]*node) []string {
-	names := make([]string, 0, len(m))
-	for name := range m {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
 }
 
 func pathError(op, name string, err error) error {
@@ -437,7 +429,7 @@ func (c *Crash) RemoveAll(name string) error {
 }
 
 func (c *Crash) removeTreeLocked(dir *node, name string, n *node) {
-	for _, child := range sortedKeys(n.entries) {
+	for _, child := range slices.Sorted(maps.Keys(n.entries)) {
 		c.removeTreeLocked(n, child, n.entries[child])
 	}
 	c.changeEntriesLocked(entryChange{dir: dir, name: name, from: n})
@@ -453,7 +445,7 @@ func (c *Crash) List(dir string) ([]string, error) {
 	if err != nil {
 		return nil, pathError("list", dir, err)
 	}
-	return sortedKeys(n.entries), nil
+	return slices.Sorted(maps.Keys(n.entries)), nil
 }
 
 func (c *Crash) Stat(name string) (disk.Info, error) {
