@@ -105,35 +105,54 @@ type produceHead struct {
 	moreTopics bool // some of those are of other topics
 }
 
+// produceReader reads the first fields of a produce request.
+type produceReader struct {
+	kbin.Reader
+	version int16
+}
+
+func newProduceReader(q *wire.Request) produceReader {
+	return produceReader{kbin.Reader{Src: q.Body}, q.Version}
+}
+
+func (r *produceReader) isFlexible() bool { return r.version >= 9 }
+
+func (r *produceReader) count() int {
+	if r.isFlexible() {
+		return int(r.Uvarint()) - 1
+	}
+	return int(r.Int32())
+}
+
+func (r *produceReader) text() []byte {
+	if r.isFlexible() {
+		return r.Span(max(r.count(), 0))
+	}
+	return r.Span(max(int(r.Int16()), 0))
+}
+
+// acks must be the first call.
+func (r *produceReader) acks() int16 {
+	if r.version >= 3 {
+		r.text() // the transactional id
+	}
+	return r.Int16()
+}
+
 func readProduceHead(img *image.Image, q *wire.Request) (head produceHead) {
-	r := kbin.Reader{Src: q.Body}
-	flexible, byID := q.Version >= 9, q.Version >= 13
-	count := func() int {
-		if flexible {
-			return int(r.Uvarint()) - 1
-		}
-		return int(r.Int32())
-	}
-	text := func() []byte {
-		if flexible {
-			return r.Span(max(count(), 0))
-		}
-		return r.Span(max(int(r.Int16()), 0))
-	}
-	if q.Version >= 3 {
-		text() // the transactional id
-	}
-	head.acks = r.Int16()
+	r := newProduceReader(q)
+	byID := q.Version >= 13
+	head.acks = r.acks()
 	head.timeout = time.Duration(r.Int32()) * time.Millisecond
-	topics := count()
+	topics := r.count()
 	var id [16]byte
 	var name []byte
 	if byID {
 		id = r.Uuid()
 	} else {
-		name = text()
+		name = r.text()
 	}
-	partitions := count()
+	partitions := r.count()
 	head.moreTopics = topics > 1
 	head.more = head.moreTopics || partitions > 1
 	head.partition = r.Int32()

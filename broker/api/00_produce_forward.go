@@ -28,7 +28,7 @@ type outboundProduce struct {
 
 // shouldForward reports whether a batch goes through the forwarder of bucket topics.
 func (p *produceState) shouldForward(img *image.Image, topic *image.Topic, index int32) bool {
-	return p.inbound == nil && p.h.forwards(img, topic, index)
+	return p.isFromClient() && p.h.forwards(img, topic, index)
 }
 
 func (h *Handler) forwards(img *image.Image, topic *image.Topic, index int32) bool {

@@ -16,8 +16,8 @@
 // automatically, and Handler.Close waits for them.
 //
 // Errors: Serve returns an error only if the connection must be closed: the request is unsupported, cannot be decoded,
-// cannot be checked against the ACLs, or failed and expects no response. All other failures are error codes in the
-// response. The log names a client that gets one of the codes in client_faults.go.
+// cannot be checked against the ACLs, or expects no response and failed or was misdirected. All other failures are error
+// codes in the response. The log names a client that gets one of the codes in client_faults.go.
 //
 // Invariants:
 //
@@ -49,4 +49,7 @@
 //	    least remote.fetch.max.wait.ms.
 //	A9  A partition that fails stops no other's reads, from either tier. A fetch that knows of
 //	    the failure waits 10 ms for the remote tier.
+//	A10 A batch with acks=0 that is refused with NOT_LEADER goes to its leader at most once, over
+//	    one hop, unless it has a producer id. The broker that the client asked checks the rights.
+//	    The client's later batches can overtake it. A leader of 0.15 refuses it.
 package api

@@ -21,7 +21,9 @@ const (
 )
 
 func padded(key int16, bytes int) []byte {
-	frame := append(request(key, 1), make([]byte, bytes)...)
+	body := make([]byte, bytes)
+	body[3] = 1 // the acks of a produce request
+	frame := append(request(key, 1), body...)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
 	return frame
 }

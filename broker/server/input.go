@@ -52,11 +52,22 @@ func (in *input) takeBuffered(b []byte) (int, error) {
 	}
 	if len(in.buffered) == 0 {
 		in.buffered = nil
-		return 0, in.err
+		err := in.err
+		if isDeadlineError(err) {
+			in.err = nil // a hang-up reads on under a new deadline
+		}
+		return 0, err
 	}
 	n := copy(b, in.buffered)
 	in.buffered = in.buffered[n:]
 	return n, nil
+}
+
+// endWith makes rest the last bytes of the stream, which the caller has read to its end.
+func (in *input) endWith(rest []byte) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.buffered, in.err = rest, io.EOF
 }
 
 // watch looks for the end of the stream, from watchDelay on and until stop is called.

@@ -49,8 +49,9 @@ func (c *conn) quotaRequest(q *wire.Request) quota.Request {
 }
 
 // pause is the connection's quota.PauseFunc. It first sends the finished responses, which
-// tell the client its delay.
+// tell the client its delay, and the relayed writes, which the quota has already allowed.
 func (c *conn) pause(d time.Duration, wake <-chan struct{}) error {
+	c.info.Relay.Send(c.ctx)
 	if err := c.flush(); err != nil {
 		return err
 	}

@@ -39,6 +39,8 @@ type Server struct {
 	clients *clients.Table
 	// accepted numbers the connections of all listeners.
 	accepted atomic.Uint64
+	// hungUpBytes is what all hung-up connections have read ahead (S11).
+	hungUpBytes atomic.Int64
 
 	// ctx is cancelled to abort all connections. draining is closed to make them finish
 	// their requests in flight.
