@@ -41,6 +41,8 @@
 //   - V4 A session gets no record before the leader has confirmed the state epoch for it.
 //   - V5 A record is saved as rejected or exhausted before its dead letter is appended, and is done only after.
 //   - V6 A queue with a start is loaded after each change of leader, whether or not a member fetches.
+//   - V7 A fetch that locks at most an eighth of an uncompressed batch gets only those records, if the
+//     batch's checksum is right. Batches above 4 MiB, and those after 1 MiB of such excerpts, are sent whole.
 //
 // # Errors
 //

@@ -76,6 +76,7 @@ type Fetch struct {
 	session   *Session
 	wake      chan struct{} // capacity 1; wakes the waiting fetch
 	overQuota bool          // Quota has refused records, so the fetch ends
+	excerpts  excerpter
 }
 
 // charge charges records that the fetch is about to acquire, and reports whether its quota allows them.
