@@ -63,7 +63,9 @@ func inKey(matches func([]byte) bool, decode Decoder) Filter {
 }
 
 func inValue(matches func([]byte) bool, decode Decoder) Filter {
-	return func(_, value []byte, _ iter.Seq2[[]byte, []byte]) bool { return storedOrDecoded(value, matches, decode) }
+	return func(_, value []byte, _ iter.Seq2[[]byte, []byte]) bool {
+		return storedOrDecoded(value, matches, decode)
+	}
 }
 
 func inHeaders(text string) Filter {

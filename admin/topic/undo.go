@@ -10,6 +10,7 @@ import (
 	"strandline/admin/client"
 	"strandline/admin/report"
 	"strandline/admin/units"
+	"strandline/metadata/config"
 )
 
 // Undo says whether and how a deletion can be undone. The zero value means that the broker did not say.
@@ -90,6 +91,21 @@ func PreviewDelete(ctx context.Context, c *client.Flags, name string) (undo Undo
 		return nil
 	})
 	return undo, err
+}
+
+// PreviewUndo says whether the records that a change of configs discards could be restored. It reports false for a
+// change that discards none, and for one that turns the tier off.
+func (s Settings) PreviewUndo(ctx context.Context, c *client.Flags, name string, change Change) (undo Undo, ok bool) {
+	after, _ := s.layersAfter(change)
+	wasTiered, isTiered := config.EffectiveTopic(s.layers()).Tiered, config.EffectiveTopic(after).Tiered
+	if len(s.shortening(change).Losses) == 0 || (wasTiered && !isTiered) {
+		return undo, false
+	}
+	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error { // the zero Undo says "unknown"
+		undo = undoOfTrim(name, askUndo(ctx, conn, url.Values{"topic": {name}}))
+		return nil
+	})
+	return undo, true
 }
 
 func previewQuery(name string) url.Values { return url.Values{"topic": {name}, "preview": {"true"}} }

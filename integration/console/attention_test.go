@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -76,10 +77,19 @@ func TestConfigsAreFilteredAndKeepTheirEdits(t *testing.T) {
 	b.Shoot("configs-sections")
 	b.Fill(`[name="value.retention.ms"]`, "999999999999")
 	b.Fill("[type=search]", "compaction")
-	b.Await(`!document.getElementById('value.segment.ms')`)
+	b.Press(kb.Enter)
+	b.Await(`document.getElementById('row.segment.ms').hidden`)
 	b.Fill(`[name="value.delete.retention.ms"]`, "5000")
 	b.Follow(".configs button")
 	b.See(".command", "delete.retention.ms=5000", "'retention.ms=999999999999")
+	b.Follow("a", "Edit")
+	require.Equal(t, "5000", b.Value(`[name="value.delete.retention.ms"]`))
+	b.Fill("[type=search]", "partitions")
+	b.Fill("[name=partitions]", "2")
+	b.Follow(".configs button")
+	b.Go("history.back()")
+	require.Equal(t, "2", b.Value("[name=partitions]"))
+	require.Equal(t, "999999999999", b.Value(`[name="value.retention.ms"]`))
 }
 
 func TestFollowingATopicThatIsCreatedAgain(t *testing.T) {

@@ -32,8 +32,8 @@ new MutationObserver(() => {
 }).observe(document, {childList: true, subtree: true, attributes: true});`
 
 const (
-	waitTimeout               = kit.ClusterTimeout
-	wide, narrow, screenDepth = 1280, 390, 800
+	waitTimeout                       = kit.ClusterTimeout
+	wide, medium, narrow, screenDepth = 1280, 768, 390, 800
 )
 
 // needless are features that start further processes for each window, which doubles its cost.
@@ -305,7 +305,7 @@ func (ta *tab) Location() string {
 	return eval[string](ta, `location.pathname + location.search`)
 }
 
-// Shoot writes four pictures of the page, if CONSOLE_SCREENSHOTS names a directory.
+// Shoot writes six pictures of the page, if CONSOLE_SCREENSHOTS names a directory.
 func (ta *tab) Shoot(name string) {
 	ta.t.Helper()
 	dir := os.Getenv("CONSOLE_SCREENSHOTS")
@@ -313,18 +313,24 @@ func (ta *tab) Shoot(name string) {
 		return
 	}
 	require.NoError(ta.t, os.MkdirAll(dir, 0o755))
-	for _, size := range []string{"narrow", "wide"} {
-		run(ta, chromedp.EmulateViewport(map[string]int64{"narrow": narrow, "wide": wide}[size], screenDepth))
+	for _, width := range []int64{narrow, medium, wide} {
+		run(ta, chromedp.EmulateViewport(width, screenDepth))
 		if ta.holds(`document.documentElement.scrollWidth > innerWidth`) {
-			ta.t.Logf("%s overflows the %s screen", name, size)
+			ta.t.Logf("%s overflows a screen of %d px", name, width)
 		}
 		for _, scheme := range []string{"dark", "light"} {
 			_, err := chromedp.Call(ta.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 				Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
 			})
 			require.NoError(ta.t, err)
-			require.NoError(ta.t,
-				os.WriteFile(filepath.Join(dir, name+"-"+size+"-"+scheme+".png"), run(ta, chromedp.FullScreenshot(100)), 0o644))
+			require.NoError(
+				ta.t,
+				os.WriteFile(
+					filepath.Join(dir, fmt.Sprintf("%s-%d-%s.png", name, width, scheme)),
+					run(ta, chromedp.FullScreenshot(100)),
+					0o644,
+				),
+			)
 		}
 	}
 }

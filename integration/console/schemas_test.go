@@ -58,7 +58,7 @@ func TestRecordsByTheirSchema(t *testing.T) {
 
 	b := browse(t, c.Node(2))
 	b.Open("/console/records?topic=" + topic)
-	b.Reloading("#rows", `{"item":"tea","count":2}`, "schema ", "hex, schema 2130706432")
+	b.Reloading("#rows", `{"item":"tea","count":2}`, "schema ", "hex 00 7f")
 	b.Click("#rows summary", "hex")
 	b.See("#rows details[open]", "the registry has no schema 2130706432")
 	b.Fill("[name=q]", `"count":2`)
@@ -138,7 +138,7 @@ func TestSchemasNeedTheirRights(t *testing.T) {
 	admin.Reloading("#rows", "codename")
 	alice.LogIn("alice")
 	alice.Open("/console/records?topic=" + topic)
-	alice.Reloading("#rows", "hex, schema")
+	alice.Reloading("#rows", "hex 00")
 	require.False(t, alice.holds(`document.body.textContent.includes('codename')`))
 	require.NotEqual(t, http.StatusOK, alice.Open("/console/subject?name="+hidden))
 	alice.Open("/console/schemas")

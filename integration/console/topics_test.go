@@ -54,16 +54,16 @@ func TestTopicListSortsAndFilters(t *testing.T) {
 	b.Fill("input[type=search]", family)
 	b.Await(`document.querySelectorAll('#topics tbody tr').length === 2 && location.search.includes('q=')`)
 	b.Reloading("#topics tbody tr:first-child", small)
-	b.Follow("th a", "Stored")
+	b.Follow("th a", "On disks")
 	b.Reloading("#topics tbody tr:first-child", large, "KiB", markup, family+"-billing")
 	b.Reloading("#topics tbody tr:first-child td:last-child", "70")
-	b.Follow("th a", "Stored")
+	b.Follow("th a", "On disks")
 	b.Reloading("#topics tbody tr:first-child", small)
 
 	writer := c.Client(kgo.DefaultProduceTopic(small))
 	b.until("the topic shows traffic", func() bool {
 		require.NoError(t, writer.ProduceSync(t.Context(), kgo.StringRecord("cart")).FirstErr())
-		return b.holds(`document.querySelector('#topics tbody tr:first-child td:nth-child(8):not(.muted)')`) ||
+		return b.holds(`document.querySelector('#topics tbody tr:first-child td:nth-child(7):not(.muted)')`) ||
 			b.Open(b.Location()) == 0
 	})
 	b.Shoot("topics")
@@ -189,10 +189,9 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 	b.Shoot("topic-configs")
 	b.Fill(`[name="value.compression.type"]`, markup)
 	b.Follow("button", "Review changes")
-	b.See("form", markup)
-	b.Follow("button", "Apply")
 	b.See(".problem", "INVALID_CONFIG")
-	b.Follow("a", "Cancel")
+	require.Equal(t, markup, b.Value(`[name="value.compression.type"]`))
+	b.Fill(`[name="value.compression.type"]`, "")
 
 	// A change that keeps more needs no name, and leaves alone what others have set meanwhile.
 	cli(t, c, "topic", "alter", name, "--config", "flush.ms=5000")

@@ -96,7 +96,7 @@ func membersOf(g *group.Group) (members []member) {
 	lag := map[string]output.OptionalInt{}
 	for _, o := range g.Offsets {
 		if o.MemberID != nil && o.Lag.OK {
-			lag[*o.MemberID] = output.IntOf(lag[*o.MemberID].N + o.Lag.N)
+			lag[*o.MemberID] = output.IntOf(lag[*o.MemberID].N + max(o.Lag.N, 0))
 		}
 	}
 	for _, m := range g.Members {

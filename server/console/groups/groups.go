@@ -42,7 +42,7 @@ const actionTimeout = 15 * time.Second
 
 // checkTypedName refuses an action unless the user typed the group's name. done is what the action does, as in "reset".
 func checkTypedName(r *http.Request, name, done string) error {
-	if name == "" || r.PostFormValue("confirm") != output.SafeName(name) {
+	if name == "" || r.PostFormValue("confirm") != page.Shown(name) {
 		return usage.Errorf("the name that you typed is not the group's; nothing was %s", done)
 	}
 	return nil

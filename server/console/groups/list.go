@@ -47,6 +47,16 @@ func summarize(g *group.Group) *groupSummary {
 	return s
 }
 
+// BeyondEnd counts the partitions in which the group has committed beyond the log's end.
+func (s *groupSummary) BeyondEnd() (partitions int) {
+	for _, o := range s.Offsets {
+		if o.Lag.N < 0 {
+			partitions++
+		}
+	}
+	return partitions
+}
+
 func (s *groupSummary) Name() string { return s.Group.Group }
 
 var groupListing = page.TableSpec[*groupSummary]{
@@ -85,6 +95,9 @@ type listView struct {
 	Stalled                            []*groupSummary // groups with no members and a growing lag, the largest lag first
 	Partial                            []*groupSummary // groups whose lag leaves out partitions without a commit
 }
+
+// Live reports whether the page refreshes itself. After an ACL denial it does not, to spare the audit log.
+func (v listView) Live() bool { return !client.IsAuthorizationError(v.Missing) }
 
 func serveList(w http.ResponseWriter, r *http.Request) {
 	var v listView

@@ -2,13 +2,18 @@ package groups
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"strandline/admin/client"
 	"strandline/admin/group"
 	"strandline/admin/output"
 	"strandline/admin/usage"
@@ -28,11 +33,20 @@ var resetTargets = []resetTarget{
 	{Key: "latest", Title: "The end of the log"},
 	{Key: "time", Title: "A time, in UTC", Input: "datetime-local"},
 	{Key: "age", Title: "Some time ago", Input: "text", Example: "90m, 36h or 7d"},
-	{Key: "offset", Title: "An offset", Input: "number", Example: "4711"},
-	{Key: "shift", Title: "Forward or back by a number of offsets", Input: "number", Example: "-100"},
+	{Key: "offset", Title: "An offset", Input: "text", Example: "4711"},
+	{Key: "shift", Title: "Forward or back by a number of offsets", Input: "text", Example: "-100"},
 	{Key: "current", Title: "The committed offset, or else the end of the log"},
 	{Key: "file", Title: "Offsets from a file", Input: "textarea", Example: "TOPIC,PARTITION,OFFSET"},
 }
+
+// resetLabels has the form's words for the flags that errors name.
+var resetLabels = strings.NewReplacer(
+	"--from-file "+placeholderOffsetsFileName, "Offsets from a file",
+	"--by-duration", "Some time ago",
+	"--topic names topics", "name them under Topics",
+	"--topic ", "Topics ",
+	"--to ", "“An offset” ",
+)
 
 // parseResetForm converts the offset reset form to ResetOptions and to the equivalent `group reset-offsets` flags.
 func parseResetForm(form url.Values) (reset group.ResetOptions, flags []string, err error) {
@@ -53,10 +67,9 @@ func parseResetForm(form url.Values) (reset group.ResetOptions, flags []string, 
 	case "earliest", "latest":
 		reset.To = to
 	case "offset":
-		reset.To = value
-		if value == "" {
-			err = usage.Errorf("give the offset")
-		}
+		var offset int64
+		offset, err = page.ParseNumber("Offset", value, 0, math.MaxInt64)
+		reset.To = strconv.FormatInt(offset, 10)
 	case "time":
 		var at time.Time
 		at, err = page.ParseTime(value)
@@ -68,7 +81,7 @@ func parseResetForm(form url.Values) (reset group.ResetOptions, flags []string, 
 		}
 		return reset, append(flags, "--by-duration", value), err
 	case "shift":
-		reset.Shift = true
+		reset.Shift, value = true, page.PlainNumber(value)
 		if reset.ShiftBy, err = strconv.ParseInt(value, 10, 64); err != nil {
 			err = usage.Errorf("give a whole number of offsets, negative to go back")
 		}
@@ -125,6 +138,7 @@ func (v *resetView) render(w http.ResponseWriter, r *http.Request, name string) 
 			v.Back, v.Forward = v.Back+max(-m.By.N, 0), v.Forward+max(m.By.N, 0)
 		}
 	}
+	v.Err = page.WithLabels(v.Err, resetLabels)
 	views.Render(w, r, name, page.View{
 		Title:   "Reset " + output.SafeName(v.Name),
 		Section: page.Groups,
@@ -159,30 +173,56 @@ func (v *resetView) preview(r *http.Request) error {
 		return err
 	}
 	v.Command = groupCommand(r, "reset-offsets", v.Name, append(flags, "--execute")...)
-	v.Plan, err = encodeResetOffsets(v.Offsets)
+	topics, err := topicsOf(r, v.Offsets)
+	if err != nil {
+		v.Offsets = nil
+		return err
+	}
+	v.Plan, err = encodeResetOffsets(v.Offsets, topics)
 	return err
+}
+
+// topicsOf reads the metadata of the topics in a reset.
+func topicsOf(r *http.Request, offsets []group.ResetOffset) (topics kadm.TopicDetails, err error) {
+	names := kadm.TopicsSet{}
+	for _, o := range offsets {
+		names.Add(o.Topic)
+	}
+	err = visit.Client(r).WithAdmin(r.Context(), func(ctx context.Context, adm *kadm.Client) error {
+		topics, err = adm.ListTopicsWithInternal(ctx, names.Topics()...)
+		return err
+	})
+	return topics, err
 }
 
 // plannedOffset is a previewed offset change, encoded as JSON in the reset form. Old is -1 if no offset was committed.
 type plannedOffset struct {
 	Topic     string `json:"t"`
+	TopicID   string `json:"i"`
 	Partition int32  `json:"p"`
 	Old       int64  `json:"o"`
 	New       int64  `json:"n"`
 }
 
-func encodeResetOffsets(offsets []group.ResetOffset) (string, error) {
+func encodeResetOffsets(offsets []group.ResetOffset, topics kadm.TopicDetails) (string, error) {
 	var plan []plannedOffset
 	for _, o := range offsets {
-		plan = append(plan, plannedOffset{o.Topic, o.Partition, max(sortKeyUnknownFirst(o.Old), -1), o.New})
+		plan = append(plan, plannedOffset{
+			Topic:     o.Topic,
+			TopicID:   page.TopicID(topics[o.Topic]),
+			Partition: o.Partition,
+			Old:       max(sortKeyUnknownFirst(o.Old), -1),
+			New:       o.New,
+		})
 	}
 	text, err := json.Marshal(plan)
 	return string(text), err
 }
 
-func decodeResetOffsets(text string) (offsets []group.ResetOffset, err error) {
+// decodeResetOffsets returns the previewed offsets, unless one of their topics has been created again.
+func decodeResetOffsets(r *http.Request, text string) (offsets []group.ResetOffset, err error) {
 	var plan []plannedOffset
-	if err := json.Unmarshal([]byte(text), &plan); err != nil {
+	if err := json.Unmarshal([]byte(text), &plan); err != nil || len(plan) == 0 {
 		return nil, usage.Errorf("the form holds no preview; preview again")
 	}
 	for _, p := range plan {
@@ -191,6 +231,16 @@ func decodeResetOffsets(text string) (offsets []group.ResetOffset, err error) {
 			o.Old = output.IntOf(p.Old)
 		}
 		offsets = append(offsets, o)
+	}
+	topics, err := topicsOf(r, offsets)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range plan {
+		t, err := client.TopicByName(topics, p.Topic)
+		if err = cmp.Or(err, page.CheckTopicID(p.TopicID, t)); err != nil {
+			return nil, err
+		}
 	}
 	return offsets, nil
 }
@@ -211,7 +261,7 @@ func (v *resetView) apply(r *http.Request) error {
 	if err := checkTypedName(r, v.Name, "reset"); err != nil {
 		return err
 	}
-	previewed, err := decodeResetOffsets(r.PostFormValue("plan"))
+	previewed, err := decodeResetOffsets(r, r.PostFormValue("plan"))
 	if err != nil {
 		return err
 	}

@@ -40,8 +40,8 @@
       shape('text', {x: left - 8, y: y(rate) + 4, 'text-anchor': 'end'}, rateText(rate)),
     ]);
     shapes.push(
-      shape('text', {x: left, y: height - 3}, span < 120000 ? `${Math.round(span / 1000)} s ago` : `${Math.round(span / 60000)} min ago`),
-      shape('text', {x: width, y: height - 3, 'text-anchor': 'end'}, 'now'));
+      shape('text', {x: left, y: height - 3}, span < 120000 ? `${Math.round(span / 1000)} s earlier` : `${Math.round(span / 60000)} min earlier`),
+      shape('text', {x: width, y: height - 3, 'text-anchor': 'end'}, new Date(last.at).toISOString().slice(11, 19) + ' UTC'));
 
     const brokers = [...new Set(samples.flatMap(s => Object.keys(s.brokers)))].sort((a, b) => a - b);
     const colour = i => `s${i % 6 + 1}`;
@@ -78,8 +78,12 @@
   async function follow() {
     if (!document.hidden) {
       const gap = document.getElementById('traffic-gap');
+      if (!gap) return; // an error has replaced the page
       gap.textContent = await sample().catch(error => `The graphs get no new data: ${error.message}`);
       gap.hidden = gap.textContent === '';
+      if (Date.now() - samples.at(-1)?.at > 3 * pauseMs) { // the last rate is no longer the present one
+        document.querySelectorAll('.graph :is(output, .legend)').forEach(e => e.replaceChildren());
+      }
     }
     setTimeout(follow, pauseMs);
   }

@@ -19,7 +19,9 @@ import (
 )
 
 var templateFuncs = template.FuncMap{
-	"shown":       func(v any) string { return output.SafeText(fmt.Sprint(v)) },
+	"shown":       func(v any) string { return Shown(fmt.Sprint(v)) },
+	"token":       newToken,
+	"lag":         formatLag,
 	"code":        func(line string) string { return output.EscapeInvisible([]byte(line), "\t") },
 	"prose":       messageHTML,
 	"heldUploads": HeldUploads,
@@ -48,6 +50,26 @@ var templateFuncs = template.FuncMap{
 	"recordURL": func(topic string, partition, offset any) string {
 		return URL("/console/records", "topic", topic, "partition", partition, "offset", offset)
 	},
+}
+
+var withoutJoiners = strings.NewReplacer("\u200c", "", "\u200d", "")
+
+// Shown returns a user's text as a page shows it. That is output.SafeText, unless it would only escape the joiners that
+// shape a script or an emoji.
+func Shown(text string) string {
+	plain := withoutJoiners.Replace(text)
+	if plain != text && output.SafeText(plain) == plain && output.EscapeInvisible([]byte(text), "") == text {
+		return text
+	}
+	return output.SafeText(text)
+}
+
+// formatLag formats a partition's lag, which is negative if a group has committed beyond the log's end.
+func formatLag(lag output.OptionalInt) string {
+	if lag.N < 0 {
+		return formatCount(-lag.N) + " beyond the end"
+	}
+	return formatCount(lag)
 }
 
 // URL adds pairs of key and value to a path as its query.
@@ -132,9 +154,9 @@ func timeElement(v any) template.HTML {
 
 // ParseTime parses the value of an HTML datetime-local input as UTC. It also accepts the times that flags take.
 func ParseTime(text string) (time.Time, error) {
-	t, err := quantity.ParseTimeInUTC(text)
+	t, err := quantity.ParseTimeInUTC(strings.TrimSpace(text))
 	if err != nil {
-		return t, usage.Errorf("give a date and a time, as in 2026-01-31T08:00")
+		return t, usage.Errorf("the time needs a date and a time of day, as in 2026-01-31 08:00")
 	}
 	return t, nil
 }
@@ -143,7 +165,7 @@ func ParseTime(text string) (time.Time, error) {
 func messageHTML(message string) template.HTML {
 	var lines []string
 	for line := range strings.Lines(strings.TrimSpace(message)) {
-		parts := strings.Split(output.SafeText(strings.TrimSpace(line)), "`")
+		parts := strings.Split(Shown(strings.TrimSpace(line)), "`")
 		html := ""
 		for i, part := range parts {
 			switch part = template.HTMLEscapeString(part); {

@@ -3,8 +3,10 @@ package page
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"net/http"
+	"net/url"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -78,15 +80,20 @@ func newErrorBox(err error) errorBox {
 	if timedOut(err) { // the error's own text would suggest a command-line flag
 		p.Text = "A broker did not answer in time. The Cluster page shows which brokers are down."
 	}
+	if labelled, ok := errors.AsType[labelledError](err); ok {
+		p.Text = labelled.reword(p.Text)
+	}
 	return p
 }
 
 // RenderError responds with a page that shows only an error. If a GET failed because a broker is unavailable, the page
-// reloads itself.
+// reloads itself. After a POST, it keeps the form's fields and offers to send them again.
 func RenderError(w http.ResponseWriter, r *http.Request, section Section, err error) {
 	if r.Method == http.MethodGet && HTTPStatusOf(err) == http.StatusServiceUnavailable {
 		w.Header().Set("Refresh", "5")
 	}
+	fields := maps.Clone(r.PostForm)
+	delete(fields, tokenField)
 	layoutViews.Render(w, r, "failure", View{
 		Title:   newErrorBox(err).Title,
 		Section: section,
@@ -94,6 +101,8 @@ func RenderError(w http.ResponseWriter, r *http.Request, section Section, err er
 		Data: struct {
 			Section Section
 			Err     error
-		}{section, err},
+			Action  string
+			Fields  url.Values
+		}{section, err, r.URL.RequestURI(), fields},
 	})
 }

@@ -82,6 +82,14 @@ func (c fieldContent) Block() string {
 	return output.EscapeInvisible(c.Bytes, "\n\t")
 }
 
+// Stored returns JSON as it is stored, or "" unless Block has replaced some of its escapes.
+func (c fieldContent) Stored() string {
+	if c.Kind != "JSON" || bytes.Equal(output.ReadableJSON(c.Bytes), c.Bytes) {
+		return ""
+	}
+	return output.EscapeInvisible(c.Bytes, "\n\t")
+}
+
 func formatTimestamp(millis int64) string {
 	if millis < 0 {
 		return "none"

@@ -9,7 +9,7 @@
   if (!link) return;
 
   function show(state, tone, button) {
-    byID('state').textContent = state;
+    if (byID('state').textContent !== state) byID('state').textContent = state; // a screen reader repeats each change
     byID('state').className = 'badge ' + tone;
     stop.textContent = button;
     stop.hidden = false;
@@ -62,9 +62,11 @@
       if (signal.aborted) return;
       if (!(page instanceof Document)) {
         complain(page);
-        if (live && !page.final) continue;
-        return halt();
+        if (!live || page.final) return halt();
+        show('Waiting', 'warn', 'Pause');
+        continue;
       }
+      if (live) show('Live', 'ok', 'Pause');
       link = page.getElementById('scan').dataset.continuation;
       if (!byID('problems').isEqualNode(page.getElementById('problems'))) byID('problems').replaceWith(page.getElementById('problems'));
       if (live) addLive(page); else addFound(page);

@@ -29,5 +29,5 @@ func Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+copyPath, serveCopy)
 	mux.HandleFunc("GET "+writePath, serveWrite)
 	mux.HandleFunc("POST "+writePath, serveWrite)
-	mux.HandleFunc("POST "+writePath+"/command", serveWrite) // a POST keeps the record out of URLs
+	mux.HandleFunc("POST "+writePath+page.PreviewSuffix, serveWrite) // a POST keeps the record out of URLs
 }

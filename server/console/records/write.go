@@ -3,9 +3,9 @@ package records
 import (
 	"context"
 	"errors"
+	"math"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -27,6 +27,7 @@ const writePath = "/console/produce"
 // writeForm is the data of write.html: the form as it was sent, and the outcome.
 type writeForm struct {
 	Topic, Partition, Key, Value, Headers string
+	TopicID                               string
 	Tombstone, ReadOnly                   bool
 	KeySchema, ValueSchema                schemaChoice
 	Traits                                report.TopicTraits // of the topic, unless the form was sent
@@ -66,6 +67,7 @@ func serveWrite(w http.ResponseWriter, r *http.Request) {
 	area := func(key string) string { return strings.ReplaceAll(r.PostFormValue(key), "\r\n", "\n") }
 	f := &writeForm{
 		Topic:       r.FormValue("topic"),
+		TopicID:     r.PostFormValue(page.TopicIDField),
 		Partition:   r.FormValue("partition"),
 		Key:         r.PostFormValue("key"),
 		Value:       area("value"),
@@ -77,11 +79,12 @@ func serveWrite(w http.ResponseWriter, r *http.Request) {
 		ValueSchema: schemaChoice{r.PostFormValue("schema"), r.PostFormValue("message")},
 	}
 	if r.Method != http.MethodPost {
-		if _, err := visit.Client(r).FindTopic(r.Context(), f.Topic); err != nil {
+		t, err := visit.Client(r).FindTopic(r.Context(), f.Topic)
+		if err != nil {
 			page.RenderError(w, r, page.Topics, err)
 			return
 		}
-		f.Traits = traitsOf(r, f.Topic)
+		f.TopicID, f.Traits = page.TopicID(t), traitsOf(r, f.Topic)
 		f.suggestSubjects(r)
 	}
 	record, invalid := f.record()
@@ -149,6 +152,15 @@ func (f *writeForm) write(r *http.Request, record produce.SingleRecord) (_ *kgo.
 	if record.Value, err = f.ValueSchema.encode(r, "value", record.Value); err != nil {
 		return nil, err
 	}
+	// This check comes last, because Produce itself finds the topic by its name.
+	t, err := visit.Client(r).FindTopic(r.Context(), f.Topic)
+	if err != nil {
+		return nil, err
+	}
+	if err := page.CheckTopicID(f.TopicID, t); err != nil {
+		f.TopicID = page.TopicID(t)
+		return nil, err
+	}
 	return record.Write(r.Context(), produceClient(r))
 }
 
@@ -183,14 +195,11 @@ func produceClient(r *http.Request) *client.Flags {
 
 // parsePartition reads the partition to write to. An empty field gives -1.
 func parsePartition(field string) (int32, error) {
-	if field == "" {
+	if strings.TrimSpace(field) == "" {
 		return -1, nil
 	}
-	n, err := strconv.ParseUint(field, 10, 31)
-	if err != nil {
-		return 0, usage.Errorf("partition %s: want a partition's number, or nothing to choose by key", field)
-	}
-	return int32(n), nil
+	n, err := page.ParseNumber("Partition", field, 0, math.MaxInt32)
+	return int32(n), err
 }
 
 func (f *writeForm) record() (s produce.SingleRecord, err error) {
@@ -202,9 +211,15 @@ func (f *writeForm) record() (s produce.SingleRecord, err error) {
 		s.Key = []byte(f.Key)
 	}
 	for line := range strings.SplitSeq(f.Headers, "\n") {
-		if strings.TrimSpace(line) != "" {
-			s.Headers = append(s.Headers, line)
+		if strings.TrimSpace(line) == "" {
+			continue
 		}
+		name, value, ok := strings.Cut(line, "=")
+		name = strings.TrimSpace(name)
+		if !ok || name == "" {
+			return s, usage.Errorf("the line %s under Headers is not KEY=VALUE", output.SafeName(line))
+		}
+		s.Headers = append(s.Headers, name+"="+strings.TrimSpace(value))
 	}
 	switch {
 	case strings.ContainsRune(f.Key+f.Value+f.Headers, 0):

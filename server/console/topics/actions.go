@@ -2,13 +2,17 @@ package topics
 
 import (
 	"cmp"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"strandline/admin/client"
+	"strandline/admin/output"
 	"strandline/admin/topic"
 	"strandline/admin/usage"
 	"strandline/server/console/page"
@@ -33,14 +37,26 @@ type actionForm struct {
 	Err     error
 }
 
-// run calls act if the request is a POST. If data would be lost, the user must have typed the topic's name.
-func (a *actionForm) run(r *http.Request, act func() error) {
+// topicLabels has the forms' words for the flags that errors name.
+var topicLabels = strings.NewReplacer(
+	"--older-than", "Older than",
+	"`--before end`", "“All of them”",
+	"--delete-config ", "",
+	"add --force", "run the command below with --force",
+)
+
+// run calls act if the request is a POST for topic t. If data would be lost, the user must have typed its name.
+func (a *actionForm) run(r *http.Request, t kadm.TopicDetail, act func() error) {
+	if r.Method != http.MethodPost {
+		return
+	}
+	a.Err = page.CheckTopicID(r.PostFormValue(page.TopicIDField), t)
 	switch {
-	case r.Method != http.MethodPost:
+	case a.Err != nil:
 	case len(a.Losses) > 0 && r.PostFormValue(confirmField) != a.Name:
 		a.Err = usage.Errorf("nothing was changed; type the topic's name to confirm")
 	default:
-		a.Err = act()
+		a.Err = page.WithLabels(act(), topicLabels)
 		a.Done = a.Err == nil
 	}
 }
@@ -86,24 +102,47 @@ var configDropdowns = []configDropdown{
 	{"remote.storage.enable", "Storage", [][2]string{{"true", "Disks and store"}, {"false", "Disks only"}}},
 }
 
-// serveCreate shows the form of a new topic with the command for its fields, and creates the topic on POST.
-func serveCreate(w http.ResponseWriter, r *http.Request) {
-	form, formErr := formOf(r)
-	partitions, partitionsErr := parseCount(form, "partitions", 32)
-	replicas, replicasErr := parseCount(form, "replicas", 16)
-	var settings, flags []string
+// parseNewConfigs returns the KEY=VALUE pairs of the form for a new topic. It refuses two values for one key.
+func parseNewConfigs(form url.Values) (settings []string, _ error) {
+	values, labels := map[string]string{}, map[string]string{}
 	for _, c := range configDropdowns {
 		if value := form.Get(c.Key); value != "" {
 			settings = append(settings, c.Key+"="+value)
+			values[c.Key], labels[c.Key] = value, c.Title
 		}
 	}
 	for line := range strings.Lines(form.Get("configs")) {
-		if key, value, ok := strings.Cut(line, "="); ok {
-			settings = append(settings, strings.TrimSpace(key)+"="+strings.TrimSpace(value))
-		} else if line = strings.TrimSpace(line); line != "" {
-			settings = append(settings, line) // topic.Create reports a malformed line
+		line = strings.TrimSpace(line)
+		if line == "" {
+			continue
+		}
+		key, value, ok := strings.Cut(line, "=")
+		key = strings.TrimSpace(key)
+		if !ok || key == "" {
+			return nil, usage.Errorf("the line %s under Other configs is not KEY=VALUE", output.SafeName(line))
+		}
+		value, err := parseConfigValue(key, value)
+		switch earlier, set := values[key]; {
+		case err != nil:
+			return nil, err
+		case !set:
+			settings = append(settings, key+"="+value)
+			values[key] = value
+		case earlier != value:
+			return nil, usage.Errorf("%s under Other configs contradicts %s; keep only one of them",
+				output.SafeName(line), cmp.Or(labels[key], "an earlier line"))
 		}
 	}
+	return settings, nil
+}
+
+// serveCreate shows the form of a new topic with the command for its fields, and creates the topic on POST.
+func serveCreate(w http.ResponseWriter, r *http.Request) {
+	form, formErr := formOf(r)
+	partitions, partitionsErr := parseCount("Partitions", form.Get("partitions"), 1, math.MaxInt32)
+	replicas, replicasErr := parseCount("Replicas", form.Get("replicas"), 1, math.MaxInt16)
+	settings, settingsErr := parseNewConfigs(form)
+	var flags []string
 	if partitions > 0 {
 		flags = append(flags, "--partitions", strconv.FormatInt(partitions, 10))
 	}
@@ -113,16 +152,14 @@ func serveCreate(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimSpace(form.Get("name"))
 	a := actionForm{
 		heading: heading{Name: name, ReadOnly: visit.FromRequest(r).ReadOnly},
-		Err:     cmp.Or(formErr, partitionsErr, replicasErr),
+		Err:     cmp.Or(formErr, partitionsErr, replicasErr, settingsErr),
 		Command: topicCommand(r, "create", cmp.Or(name, "NAME"), append(flags, repeatFlag("--config", settings)...)...),
 	}
 	var gap string
-	if a.Err == nil {
-		a.run(r, func() error {
-			created, err := topic.Create(r.Context(), actionClient(r), name, int32(partitions), int16(replicas), settings)
-			gap = topic.BackupWarning(created, visit.FromRequest(r).Command)
-			return err
-		})
+	if a.Err == nil && r.Method == http.MethodPost {
+		created, err := topic.Create(r.Context(), actionClient(r), name, int32(partitions), int16(replicas), settings)
+		gap = topic.BackupWarning(created, visit.FromRequest(r).Command)
+		a.Err, a.Done = err, err == nil
 	}
 	render(w, r, "create.html", "Create a topic", a.Err, struct {
 		actionForm
@@ -133,11 +170,7 @@ func serveCreate(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveDelete asks for a topic's name, and deletes the topic on POST.
-func serveDelete(w http.ResponseWriter, r *http.Request, h heading) {
-	if _, err := visit.Client(r).FindTopic(r.Context(), h.Name); err != nil {
-		page.RenderError(w, r, page.Topics, err)
-		return
-	}
+func serveDelete(w http.ResponseWriter, r *http.Request, h heading, t kadm.TopicDetail) {
 	a := actionForm{
 		heading: h, Command: topicCommand(r, "delete", h.Name),
 		Losses: []string{
@@ -147,8 +180,8 @@ func serveDelete(w http.ResponseWriter, r *http.Request, h heading) {
 	if loss := topic.InternalTopicWarning(h.Name); loss != "" {
 		a.Losses = append(a.Losses, "Without this topic, "+loss+".")
 	}
-	a.run(r, func() error {
-		deleted, err := topic.Delete(r.Context(), actionClient(r), h.Name, topic.DeleteOptions{})
+	a.run(r, t, func() error {
+		deleted, err := topic.Delete(r.Context(), actionClient(r), h.Name, topic.DeleteOptions{ID: t.ID})
 		a.showUndo(r, deleted.Undo)
 		return err
 	})

@@ -22,8 +22,7 @@ type listRow struct {
 	topic.Summary
 	report.TopicTraits
 	Records output.OptionalInt
-	Sparse  bool // Records is only an upper bound
-	Size    output.OptionalInt
+	Sparse  bool               // Records is only an upper bound
 	Lag     output.OptionalInt // lag of the group that is furthest behind
 	Partial bool               // the lag of some partitions is unknown
 	Readers []*consumingGroup  // the groups that are furthest behind
@@ -81,13 +80,12 @@ var topicTable = page.TableSpec[listRow]{
 			Key: "replicas", Title: "Replicas", Number: true, Wide: true,
 			Compare: page.CompareBy(func(t listRow) int { return t.ReplicationFactor }),
 		},
-		{Key: "size", Title: "Stored", Number: true, Compare: page.CompareBy(func(t listRow) int64 { return t.Size.N })},
 		{
-			Key: "disk", Title: "On disks", Number: true, Wide: true,
+			Key: "disk", Title: "On disks", Number: true,
 			Compare: page.CompareBy(func(t listRow) int64 { return t.LocalBytes.N }),
 		},
 		{
-			Key: "bucket", Title: "In the store", Number: true, Wide: true,
+			Key: "bucket", Title: "In the store", Number: true,
 			Compare: page.CompareBy(func(t listRow) int64 { return t.RemoteBytes.N }),
 		},
 		{
@@ -187,7 +185,6 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 			Records:     output.OptionalInt{N: int64(count.Offsets), OK: counted},
 			Sparse:      count.Sparse && count.Offsets > 0,
 			Summary:     t,
-			Size:        output.OptionalInt{N: t.LocalBytes.N + t.RemoteBytes.N, OK: t.LocalBytes.OK && t.RemoteBytes.OK},
 			Readers:     readers[:shown],
 			Others:      len(readers) - shown,
 		}

@@ -19,6 +19,7 @@ type consumingGroup struct {
 	Mark         string // the letter that labels the group in the offset charts
 	Lag          output.OptionalInt
 	Partial      bool   // the lag of some partitions is unknown
+	BeyondEnd    bool   // the group has committed beyond the end of a partition
 	LeftOut      string // the partitions that have records and no commit
 	Offsets      []group.Offset
 }
@@ -71,7 +72,8 @@ func indexByTopic(groups []group.Group) groupsByTopic {
 			in.Offsets = append(in.Offsets, o)
 			in.Partial = in.Partial || !o.Lag.OK
 			if o.Lag.OK {
-				in.Lag = output.IntOf(in.Lag.N + o.Lag.N)
+				in.Lag = output.IntOf(in.Lag.N + max(o.Lag.N, 0))
+				in.BeyondEnd = in.BeyondEnd || o.Lag.N < 0
 			}
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/topic"
@@ -23,19 +25,20 @@ func Routes(mux *http.ServeMux) {
 	views.Mount(mux)
 	mux.HandleFunc("GET /console/topics", serveList)
 	mux.HandleFunc("GET /console/topic", withTopicName(servePartitions))
-	mux.HandleFunc("GET /console/topic/configs", withTopicName(serveConfigs))
+	mux.HandleFunc("GET /console/topic/configs", withTopic(serveConfigs))
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
 		mux.HandleFunc(method+" /console/topics/create", serveCreate)
-		mux.HandleFunc(method+" /console/topic/alter", withTopicName(serveAlter))
-		mux.HandleFunc(method+" /console/topic/delete", withTopicName(serveDelete))
-		mux.HandleFunc(method+" /console/topic/trim", withTopicName(serveTrim))
+		mux.HandleFunc(method+" /console/topic/alter", withTopic(serveAlter))
+		mux.HandleFunc(method+" /console/topic/delete", withTopic(serveDelete))
+		mux.HandleFunc(method+" /console/topic/trim", withTopic(serveTrim))
 	}
 }
 
 // heading holds the data for the header that all pages of a topic share.
 type heading struct {
 	Name, Tab string
-	ReadOnly  bool // the console is read-only
+	ID        string // set by withTopic
+	ReadOnly  bool   // the console is read-only
 	Traits    report.TopicTraits
 }
 
@@ -51,6 +54,19 @@ func withTopicName(serve func(http.ResponseWriter, *http.Request, heading)) http
 		traits, _ := topic.FetchTraits(r.Context(), visit.Client(r), name)
 		serve(w, r, heading{Name: name, ReadOnly: visit.FromRequest(r).ReadOnly, Traits: traits[name]})
 	}
+}
+
+// withTopic also passes the topic's metadata, and answers by itself if there is none.
+func withTopic(serve func(http.ResponseWriter, *http.Request, heading, kadm.TopicDetail)) http.HandlerFunc {
+	return withTopicName(func(w http.ResponseWriter, r *http.Request, h heading) {
+		t, err := visit.Client(r).FindTopic(r.Context(), h.Name)
+		if err != nil {
+			page.RenderError(w, r, page.Topics, err)
+			return
+		}
+		h.ID = page.TopicID(t)
+		serve(w, r, h, t)
+	})
 }
 
 // render writes the page from the given template file, with the HTTP status that corresponds to err.

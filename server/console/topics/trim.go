@@ -3,11 +3,14 @@ package topics
 import (
 	"cmp"
 	"encoding/json"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/admin/output"
 	"strandline/admin/topic"
@@ -28,10 +31,9 @@ func parseTrimForm(form url.Values) (t topic.TrimOptions, flags []string, err er
 	case "end":
 		t.Before = "end"
 	case "offset":
-		if _, bad := strconv.ParseUint(value, 10, 63); bad != nil {
-			err = usage.Errorf("give the offset of the first record to keep")
-		}
-		t.Before = value
+		var offset int64
+		offset, err = page.ParseNumber("Offset", value, 0, math.MaxInt64)
+		t.Before = strconv.FormatInt(offset, 10)
 	case "time":
 		var at time.Time
 		at, err = page.ParseTime(value)
@@ -50,7 +52,7 @@ func parseTrimForm(form url.Values) (t topic.TrimOptions, flags []string, err er
 
 // serveTrim shows the form that deletes records, and a preview once they are chosen. A POST deletes the records listed
 // in its body; the URL is used only to show the equivalent command.
-func serveTrim(w http.ResponseWriter, r *http.Request, h heading) {
+func serveTrim(w http.ResponseWriter, r *http.Request, h heading, detail kadm.TopicDetail) {
 	v := struct {
 		actionForm
 		Form         url.Values
@@ -67,7 +69,7 @@ func serveTrim(w http.ResponseWriter, r *http.Request, h heading) {
 	}
 	switch {
 	case r.Method == http.MethodPost:
-		v.run(r, func() (err error) {
+		v.run(r, detail, func() (err error) {
 			var plan topic.TrimPlan
 			if json.Unmarshal([]byte(r.PostFormValue("plan")), &plan) != nil || plan.Topic != h.Name || len(plan.Cuts) == 0 {
 				return usage.Errorf("the form holds no preview; preview again")
@@ -77,10 +79,6 @@ func serveTrim(w http.ResponseWriter, r *http.Request, h heading) {
 		})
 		v.Done = len(v.Plan.Cuts) > 0 // if v.Err is also set, the trim succeeded only in part
 	case !v.Form.Has("before"):
-		if _, err := actionClient(r).FindTopic(r.Context(), h.Name); err != nil {
-			page.RenderError(w, r, page.Topics, err)
-			return
-		}
 	case invalid != nil:
 		v.Err = invalid
 	default:
@@ -88,7 +86,7 @@ func serveTrim(w http.ResponseWriter, r *http.Request, h heading) {
 		carried, unfit := json.Marshal(plan)
 		v.Plan = plan
 		v.Carried = string(carried)
-		v.Err = cmp.Or(err, unfit)
+		v.Err = page.WithLabels(cmp.Or(err, unfit), topicLabels)
 	}
 	if v.Plan.Offsets() > 0 {
 		v.showUndo(r, v.Plan.Undo)

@@ -102,24 +102,6 @@ func (s *scanner) scanResponse(ctx context.Context, r *partitionReader, answer *
 	}
 }
 
-// adjustBackwardFetchWindow sets how many offsets before r.at the next Fetch of a backward scan starts, and reports
-// whether batches extend to r.at. Kafka only reads forwards, so batches that end earlier cannot be used yet. The
-// distance then shrinks; a distance of one offset always succeeds.
-func (r *partitionReader) adjustBackwardFetchWindow(batches []batch, bytes int) bool {
-	first, next := batches[0].first, batches[len(batches)-1].next
-	fitting := max(1, int64(0.9*float64(next-first)*float64(r.bytes)/float64(max(bytes, int(r.bytes)/16))))
-	switch {
-	case next < r.at:
-		r.window = min(fitting, r.at-next)
-		return false
-	case first >= r.at: // the fetched offset range holds no batch
-		r.window = min(r.window, r.at/4+1) * 4
-	default:
-		r.window = fitting
-	}
-	return true
-}
-
 // scanBatch adds the batch's matching records to the result page for as long as they fit.
 func (s *scanner) scanBatch(r *partitionReader, b batch) {
 	first, next := max(b.first, r.at), min(b.next, r.End)

@@ -6,6 +6,6 @@
 // follow each other's cursors show each record once. Records keep their order within a
 // partition, and partitions are merged by timestamp.
 //
-// A scan keeps nothing between pages. It holds one Fetch response, one decompressed
-// batch and the page's records, which are cut to a size that the caller chooses.
+// A scan keeps nothing between pages. It holds one Fetch response (backwards, up to twice that), one
+// decompressed batch and the page's records, which are cut to a size that the caller chooses.
 package scan

@@ -72,6 +72,7 @@ type partitionReader struct {
 
 	bytes   int32     // size limit of this partition in the next Fetch
 	window  int64     // how many offsets before the current position a backward Fetch starts
+	fetches int       // how many Fetch requests the last window took
 	waiting time.Time // when fetches began to return no data; zero after data arrives
 }
 
@@ -200,6 +201,9 @@ func (s *scanner) fetchAndScan(ctx context.Context, t *Topic, readers []*partiti
 			}
 		}
 		return
+	}
+	if s.Backward {
+		t.fillWindows(fetching, answers, asked)
 	}
 	s.decoder = recordbatch.NewDecoder(BatchBytesMax)
 	defer func() { s.decoder = nil }() // free the buffer together with the slot in fetchSlots

@@ -26,6 +26,8 @@ type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
 type fakeLog struct {
 	batches []recordbatch.Batch
 	aborted map[int64]abortedTransaction // by the offset of the marker
+	// perObject, unless 0, is the number of batches in an object. An answer ends with its object.
+	perObject int
 }
 
 // topicOf answers as a broker does: only the first batch may exceed the limit of a partition.
@@ -44,7 +46,9 @@ func topicOf(logs ...fakeLog) *Topic {
 		first := true
 		for _, part := range parts {
 			answer := kmsg.FetchResponseTopicPartition{Partition: part.Partition}
-			for _, b := range logs[part.Partition].batches {
+			log := logs[part.Partition]
+			next := part.Offset
+			for i, b := range log.batches {
 				if int64(b.NextOffset()) <= part.Offset {
 					continue
 				}
@@ -53,9 +57,13 @@ func topicOf(logs ...fakeLog) *Topic {
 					break
 				}
 				answer.RecordBatches, first = append(answer.RecordBatches, b...), false
+				next = int64(b.NextOffset())
+				if log.perObject > 0 && (i+1)%log.perObject == 0 {
+					break
+				}
 			}
 			for marker, aborted := range logs[part.Partition].aborted {
-				if marker >= part.Offset {
+				if marker >= part.Offset && aborted.FirstOffset < next {
 					answer.AbortedTransactions = append(answer.AbortedTransactions, aborted)
 				}
 			}
@@ -139,6 +147,7 @@ func TestPagesShowEachRecordOnce(t *testing.T) {
 			for p := range logs {
 				var records []recordbatch.Record
 				logs[p], records = randomLog(t, random)
+				logs[p].perObject = random.IntN(3)
 				for _, r := range records {
 					if r.Offset >= 2 && (q.Filter == nil || string(r.Key) == "a") {
 						want[int32(p)] = append(want[int32(p)], int64(r.Offset))
@@ -177,6 +186,46 @@ func TestPagesShowEachRecordOnce(t *testing.T) {
 				}
 			}
 			require.Equal(t, want, got, "seed %d", seed)
+		}
+	})
+}
+
+func TestABackwardSearchReadsEachObjectAboutOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct{ partitions, batchBytes, perObject int }{
+			{1, 60_000, 1}, {1, 6000, 10}, {3, 15_000, 4}, {1, 2000, 1}, {1, 15_000, 0},
+		} {
+			random, stored := rand.New(rand.NewPCG(1, 0)), 0
+			logs := make([]fakeLog, c.partitions)
+			for p := range logs {
+				logs[p].perObject = c.perObject
+				for offset := range int64(min(8<<20/c.batchBytes, 1000)) {
+					value := make([]byte, (c.batchBytes/2+random.IntN(c.batchBytes))/10)
+					b := batchOf(recordbatch.None, 10*offset, slices.Repeat([][]byte{value}, 10)...)
+					logs[p].batches = append(logs[p].batches, b)
+					stored += len(b)
+				}
+			}
+			topic, read := topicOf(logs...), 0
+			fetch := topic.fetch
+			topic.fetch = func(
+				ctx context.Context, parts []consume.FetchPartition,
+			) ([]kmsg.FetchResponseTopicPartition, error) {
+				answers, err := fetch(ctx, parts)
+				for _, a := range answers {
+					read += len(a.RecordBatches)
+				}
+				return answers, err
+			}
+			p, _ := topic.Scan(t.Context(), Query{
+				From:     topic.Seek(t.Context(), client.Position{Kind: client.AtLatest}),
+				Backward: true,
+				Count:    50,
+				Filter:   filterOf(t, "", "absent"),
+				Bytes:    1 << 40,
+			})
+			require.Equal(t, AtEnd, p.Ending)
+			require.Less(t, float64(read)/float64(stored), 1.3, "%+v", c)
 		}
 	})
 }

@@ -1,0 +1,196 @@
+package console_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+)
+
+// linkDelay is the round trip of a tunnel to a distant broker.
+const linkDelay = 160 * time.Millisecond
+
+// browseFromAfar opens a tab whose requests are delayed.
+func browseFromAfar(t *testing.T, node *kit.Server) (*tab, *kit.Proxy) {
+	link := kit.StartProxy(t, strings.TrimPrefix(node.Admin, "http://"))
+	link.Set(func(*http.Request) kit.Fault { return kit.Fault{Delay: linkDelay} })
+	b := browse(t, node)
+	b.base = "http://" + link.Addr
+	return b, link
+}
+
+// SendTwice sends a form twice without the page's script. As at a double click, the browser drops the first request
+// soon after it has arrived.
+func (ta *tab) SendTwice() {
+	ta.t.Helper()
+	ta.Navigating(func() {
+		eval[bool](ta, fmt.Sprintf(
+			`(f => (f.submit(), setTimeout(() => f.submit(), %d), true))(document.querySelector('[name=once]').form)`,
+			linkDelay.Milliseconds()+5))
+	})
+}
+
+// Go runs a script that leads to another page, such as a reload.
+func (ta *tab) Go(script string) {
+	ta.t.Helper()
+	ta.Navigating(func() { eval[bool](ta, `setTimeout(() => `+script+`), true`) })
+}
+
+// Value returns the present value of a field.
+func (ta *tab) Value(selector string) string {
+	ta.t.Helper()
+	return eval[string](ta, `document.querySelector(`+quoted(selector)+`).value`)
+}
+
+func TestARecordIsWrittenOnce(t *testing.T) {
+	t.Parallel()
+	c, topic := plain(t), unique(t, "once")
+	c.CreateTopic(topic, 1, 3)
+	stored := func() string { return cli(t, c, "consume", topic, "--exit-at-end", "--format", "%h|%v;") }
+	b, link := browseFromAfar(t, c.Node(1))
+	b.Open("/console/produce?topic=" + topic)
+	b.Reloading("[name=value]")
+	b.Fill("[name=value]", "a")
+	b.Fill("[name=headers]", " trace = abc ")
+	b.Navigating(func() { eval[bool](b, `(e => (e.click(), e.click(), true))(document.querySelector('.primary'))`) })
+	b.See(".notice.ok", "offset 0")
+	b.Go("location.reload()")
+	b.See(".notice.ok", "offset 0")
+	b.Go("history.back()")
+	b.Follow(".fields .primary")
+	b.See("#again")
+	b.Shoot("sent-again")
+	require.Equal(t, "trace=abc;|a;", stored())
+
+	b.Fill("[name=headers]", "")
+	b.SendTwice()
+	b.See(".notice.ok", "offset 1")
+
+	link.Set(func(r *http.Request) kit.Fault { return kit.Fault{LoseAnswer: r.URL.Path == "/console/produce"} })
+	b.Fill("[name=value]", "b")
+	b.Click(".fields .primary")
+	b.See(".unsent", "the outcome is unknown")
+	link.Set(nil)
+	b.Follow(".fields .primary")
+	b.See(".notice.ok", "offset 2")
+	require.Equal(t, "trace=abc;|a;|a;|b;", stored())
+}
+
+func TestActionsOnATopicHappenOnceAndSpareItsSuccessor(t *testing.T) {
+	t.Parallel()
+	c, topic, group := plain(t), unique(t, "twice"), unique(t, "two  spaces")
+	b, _ := browseFromAfar(t, c.Node(1))
+	b.Open("/console/topics/create?partitions=1&name=" + topic)
+	b.SendTwice()
+	b.See(".notice.ok", "Created topic")
+	c.AwaitInSync(topic)
+	c.Write(topic, 0, "a", "b", "c")
+	commitOffsets(t, c, group, topic, 3)
+
+	b.Open("/console/group/reset?to=shift&shift=-1&name=" + group)
+	b.Reloading("#apply")
+	b.Fill("[name=confirm]", b.Text("#apply code"))
+	b.SendTwice()
+	b.See("#done", "Reset 1 partition")
+	require.Equal(t, []int64{2}, committedOffsets(t, c, group))
+
+	// These forms are opened for the first topic, and sent when its name means another.
+	var early []string
+	for _, path := range []string{
+		"topic/delete?name=", "topic/alter?value.retention.ms=1000&name=", "produce?topic=", "topic/trim?before=end&name=",
+	} {
+		early = append(early, eval[string](b, fmt.Sprintf(`fetch(%s).then(r => r.text()).then(html => {
+			const form = new DOMParser().parseFromString(html, 'text/html').querySelector('[name=once]').form;
+			const fields = new URLSearchParams(new FormData(form));
+			fields.set('confirm', %s);
+			return JSON.stringify([form.getAttribute('action'), String(fields)]);
+		})`, quoted("/console/"+path+topic), quoted(topic))))
+	}
+
+	b.Open("/console/topic/delete?name=" + topic)
+	b.Fill("[name=confirm]", topic)
+	b.SendTwice()
+	b.See("main", "Deleted topic "+topic, "This cannot be undone")
+	c.CreateTopic(topic, 1, 3)
+	c.Write(topic, 0, "new")
+	require.NotEmpty(t, describedTopic(c, topic))
+	b.Go("location.reload()")
+	b.See(".notice.ok", "Deleted topic")
+	for _, form := range early {
+		require.Contains(t, eval[string](
+			b,
+			`(([url, fields]) => fetch(url, {method: 'POST', body: new URLSearchParams(fields)}).then(r => r.text()))(`+form+`)`,
+		),
+			"was deleted and created again", form)
+	}
+	require.Equal(t, "new\n", cli(t, c, "consume", topic, "--exit-at-end"))
+}
+
+func TestASearchFindsWhatThePageShows(t *testing.T) {
+	t.Parallel()
+	c, topic := plain(t), unique(t, "shown")
+	c.CreateTopic(topic, 1, 3)
+	c.Write(topic, 0, `{"order": "ORD-7", "name": "M\u00fcller", "note": "two  spaces"}`, "می\u200cخواهم\nnext",
+		"\x00\x00\x00\x00\x07\xff")
+	b, _ := browseFromAfar(t, c.Node(1))
+	b.Open("/console/records?topic=" + topic)
+	b.Reloading("#rows", `{"order":"ORD-7","name":"Müller","note":"two  spaces"}`, "می\u200cخواهم")
+	require.NotContains(t, b.Text("#rows"), "schema")
+	b.Shoot("records-shown")
+	for _, shown := range strings.Split(b.Text("#rows summary bdi"), "\n") {
+		b.Fill("[name=q]", shown)
+		b.Follow(".browse button")
+		b.See("#scan", "Done", "1 found")
+		require.Equal(t, shown, b.Text("#rows summary bdi"))
+	}
+}
+
+func TestPagesSayWhenTheyAreOutOfDate(t *testing.T) {
+	t.Parallel()
+	s := kit.Start(t, nil)
+	command := func(args ...string) {
+		_, stderr, code := s.CLI("", args...)
+		require.Zero(t, code, stderr)
+	}
+	command("topic", "create", "orders")
+	b, link := browseFromAfar(t, s)
+	// A page refreshes when it comes into view, which spares the test its interval.
+	refreshedUntil := func(selector string, texts ...string) {
+		b.Await(`document.dispatchEvent(new Event('visibilitychange')) && ` + shows(selector, texts))
+	}
+
+	b.Open("/console/groups")
+	command("group", "reset-offsets", "billing", "--topic", "orders", "--to", "earliest", "--execute")
+	refreshedUntil("#groups", "billing")
+	require.False(t, b.holds(shows("#as-of", nil)))
+	b.Await(`(e => (e.focus(), document.activeElement === e))(document.querySelector('#groups td a'))`)
+	command("group", "reset-offsets", "audit", "--topic", "orders", "--to", "earliest", "--execute")
+	refreshedUntil("#groups", "audit")
+	require.Equal(t, "billing", b.Text(":focus"), "the focus follows its link")
+
+	b.Open("/console/topic?name=orders")
+	command("topic", "delete", "orders")
+	refreshedUntil("h1", "Not found")
+
+	b.Open("/console/events")
+	b.See("#as-of", "does not refresh itself")
+	link.Set(func(*http.Request) kit.Fault { return kit.Fault{Drop: true} })
+	refreshedUntil("#stale", "has not answered since")
+	link.Set(nil)
+
+	b.Open("/")
+	refreshedUntil("#health", "Healthy.")
+	s.Freeze()
+	b.See("#stale", "has not answered since")
+	require.NotContains(t, b.Text("main"), "Healthy")
+	b.Shoot("cluster-silent")
+	s.Signal(syscall.SIGCONT)
+	refreshedUntil("#health", "Healthy.")
+	b.Await(`document.getElementById('stale').hidden`)
+}
