@@ -169,8 +169,11 @@ func TestAStoredWriteWithOneAckSucceedsIfTheSuccessorHasIt(t *testing.T) {
 		s.ConfirmMetadataCurrent(t.Context())
 		s.AwaitRole(cluster.TopicPartition{})
 		s.deposed = func() bool {
-			s.real[0].NoteHandover(1, copied)
-			return s.real[0].LogEndOffset() > 0
+			if s.real[0].LogEndOffset() == 0 {
+				return false
+			}
+			s.real[0].PauseAppends(1).NoteAnswer(copied)
+			return true
 		}
 		req := produceRequest(1, "t", s.id, map[int32][]byte{0: batch(now(), "v")})
 		require.Equal(t, want, ask[*kmsg.ProduceResponse](s.dial(), req, 9).Topics[0].Partitions[0].ErrorCode)

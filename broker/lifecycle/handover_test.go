@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
+	"strandline/internal/chans"
 	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
@@ -31,6 +32,8 @@ type broker struct {
 	led        chan struct{}
 	cutOff     bool
 	handedOver bool
+	backlog    time.Duration // how long the followers need
+	paused     bool
 }
 
 func newBroker(t *testing.T, leader cluster.BrokerID, isr ...cluster.BrokerID) (*broker, HandoverConfig) {
@@ -80,6 +83,12 @@ func (b *broker) AwaitLeadership(ctx context.Context, _ cluster.TopicPartition) 
 	return await(ctx, b.led)
 }
 
+func (b *broker) AwaitBacklog(ctx context.Context) (resume func()) {
+	b.paused = true
+	chans.Sleep(ctx, b.backlog)
+	return func() { b.paused = false }
+}
+
 func (b *broker) Subscribe(fn func(*image.Image, *image.Delta)) func() {
 	b.follow = fn
 	return func() {}
@@ -108,9 +117,30 @@ func TestAStopServesClientsUntilTheyHaveTurnedAway(t *testing.T) {
 				defer time.AfterFunc(at, requests.Count).Stop()
 			}
 			began := time.Now()
-			HandOver(t.Context(), cfg, &requests, b)
+			HandOver(t.Context(), cfg, b, &requests, b)
 			require.Equal(t, want, time.Since(began))
 			require.True(t, b.handedOver)
+		})
+	}
+}
+
+func TestABacklogLeavesTheControllerTwoSeconds(t *testing.T) {
+	for backlog, want := range map[time.Duration]time.Duration{0: 0, 3 * time.Second: 3 * time.Second, time.Hour: 4 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			b, cfg := newBroker(t, 1, 1, 2)
+			b.backlog = backlog
+			began := time.Now()
+			b.shutdown = func(ctx context.Context) error {
+				require.Equal(t, want, time.Since(began))
+				require.True(t, b.paused, "until the leaders have moved")
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
+			defer cancel()
+			HandOver(ctx, cfg, b, &RequestCounter{}, b)
+			require.Equal(t, min(want+resignTimeout, 6*time.Second), time.Since(began))
+			require.False(t, b.paused)
 		})
 	}
 }
@@ -124,7 +154,7 @@ func TestStopWithoutAControllerEndsWithTheQuorum(t *testing.T) {
 			<-ctx.Done()
 			return errors.New("no controller")
 		}
-		HandOver(t.Context(), cfg, &RequestCounter{}, b)
+		HandOver(t.Context(), cfg, b, &RequestCounter{}, b)
 		require.Equal(t, time.Second, time.Since(began))
 		require.False(t, b.handedOver)
 	})

@@ -108,6 +108,13 @@ func (l *Lifecycle) LeadsConfirmed(tp cluster.TopicPartition) bool {
 	return l.leadsUnder(&s, tp)
 }
 
+// LeadsWithoutController reports whether the lease has expired, and this broker leads a partition only because its
+// other replicas vouch for that or are down.
+func (l *Lifecycle) LeadsWithoutController(tp cluster.TopicPartition) bool {
+	s := l.lease.Load() // only once: a lease that is renewed in between would pass both tests
+	return !time.Now().Before(s.until) && l.leadsUnder(s, tp)
+}
+
 // leadsUnder loads the image after the caller has loaded the lease, so that the image is at least as new.
 func (l *Lifecycle) leadsUnder(s *lease, tp cluster.TopicPartition) bool {
 	img := l.cfg.Cluster.Image()

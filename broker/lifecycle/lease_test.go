@@ -179,13 +179,17 @@ func TestLeaseEndsWithTheContact(t *testing.T) {
 
 func TestWitnessesStandInForTheController(t *testing.T) {
 	withLease(t, func(t *testing.T, c *fakeCluster, l *Lifecycle) {
+		require.False(t, l.LeadsWithoutController(replicated), "the lease is valid")
 		c.set(func() {
 			c.down, c.vouching, c.dead = request.ErrNotController, []cluster.BrokerID{2},
 				map[cluster.BrokerID]time.Time{3: time.Now()}
 		})
 		requireLeadsThroughout(t, l, true)
+		require.True(t, l.LeadsWithoutController(replicated))
+		require.False(t, l.LeadsWithoutController(followed))
 		c.set(func() { c.vouching = nil })
 		time.Sleep(session / 2)
+		require.False(t, l.LeadsWithoutController(replicated))
 		requireLeadsThroughout(t, l, false)
 		// Broker 2 may have led before it died.
 		c.set(func() { c.dead = map[cluster.BrokerID]time.Time{2: time.Now(), 3: c.dead[3]} })

@@ -129,6 +129,8 @@
 //     has whole, unless the request has TrustSequences. A comparison holds no lock that an append needs, and never
 //     reads the tier.
 //   - P28 During a Pause, a leader's appends wait. Once Progress is not Busy, the log stays as it is until the pause ends.
+//   - P29 A leader in doubt acknowledges acks=1 only below the high watermark, or as it steps down for a successor that
+//     has the write. Min ISR never fails such a write.
 //
 // # Errors
 //

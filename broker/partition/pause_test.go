@@ -189,8 +189,7 @@ func TestAWriteWithOneAckSucceedsIfTheSuccessorHasIt(t *testing.T) {
 		c.fetch(2, b)
 		lost, lostAck := c.writeWithOneAck(a)
 		require.False(t, a.HandedOver(copied))
-		a.PauseAppends(0)
-		a.NoteHandover(0, a.Progress(0).Furthest(1))
+		a.PauseAppends(0).NoteAnswer(a.Progress(0).Furthest(1))
 		a.Resign()
 		require.NoError(t, copiedAck.Err())
 		require.ErrorIs(t, uncommitted.Err(), ErrNotLeader, "acks=all succeeds only below the high watermark")
@@ -199,5 +198,108 @@ func TestAWriteWithOneAckSucceedsIfTheSuccessorHasIt(t *testing.T) {
 		require.False(t, a.HandedOver(lost))
 		copied.LeaderEpoch++
 		require.False(t, a.HandedOver(copied))
+	})
+}
+
+// doubt has a leader answer, and lets its pause run out.
+func (m *member) doubt() *Pause {
+	pause := m.PauseAppends(m.Role().LeaderEpoch)
+	pause.NoteAnswer(m.LogEndOffset())
+	pause.End()
+	return pause
+}
+
+func TestALeaderInDoubtAcknowledgesOnlyBelowTheHighWatermark(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+		pause := a.doubt()
+		_, copied := c.writeWithOneAck(a)
+		c.fetch(2, z)
+		require.False(t, answered(copied))
+		c.fetch(2, b)
+		require.True(t, answered(copied))
+		require.NoError(t, copied.Err())
+		_, lost := c.writeWithOneAck(a)
+		c.elect(1, 0, 1, 2)
+		c.tellAll()
+		require.True(t, answered(lost))
+		require.ErrorIs(t, lost.Err(), ErrNotLeader)
+		require.False(t, pause.InDoubt())
+	})
+}
+
+func TestADoubtEndsOnceTheLeaderHasStayedAfterEveryAnswer(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+		first, second := a.doubt(), a.doubt()
+		_, ack := c.writeWithOneAck(a)
+		all := c.write(a, 1)
+		first.Stay()
+		first.Stay()
+		require.False(t, first.InDoubt())
+		require.True(t, second.InDoubt())
+		require.False(t, answered(ack))
+		second.Stay()
+		require.True(t, answered(ack))
+		require.NoError(t, ack.Err())
+		require.False(t, answered(all))
+		_, ack = c.writeWithOneAck(a)
+		require.Nil(t, ack)
+	})
+}
+
+func TestMinISRFailsNoWriteOfALeaderInDoubt(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+		pause := a.doubt()
+		_, before := c.writeWithOneAck(a)
+		c.state.MinISR = 2
+		c.setISR(0)
+		c.tell(a)
+		_, after := c.writeWithOneAck(a)
+		require.False(t, answered(before) || answered(after))
+		pause.Stay()
+		require.NoError(t, before.Err())
+		require.NoError(t, after.Err())
+	})
+}
+
+func TestADoubtOutlastsTheRemovalOfAFollower(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+		pause := a.doubt()
+		later := a.Role()
+		later.LeaderEpoch++
+		later.SameLeaderEpochs = 1
+		_, err := a.BeginRole(later)
+		require.NoError(t, err)
+		_, ack := c.writeWithOneAck(a)
+		require.NotNil(t, ack)
+		pause.Stay()
+		require.NoError(t, ack.Err())
+	})
+}
+
+func TestASyncThatEndsAfterTheAnswerAcknowledgesNothing(t *testing.T) {
+	settings := testSettings()
+	settings.FlushMessages = 1
+	withTrio(t, settings, func(t *testing.T, c *trio, a, b, z *member) {
+		release := a.hang(isSync)
+		_, copied := c.writeWithOneAck(a)
+		c.fetch(2, b)
+		_, lost := c.writeWithOneAck(a)
+		pause := a.PauseAppends(0)
+		pause.NoteAnswer(a.Progress(0).Furthest(1))
+		pause.End()
+		release()
+		require.False(t, answered(lost))
+		a.Resign()
+		require.NoError(t, copied.Err())
+		require.ErrorIs(t, lost.Err(), ErrNotLeader)
+	})
+}
+
+func TestAnAnswerAfterTheLeadershipLeavesNoDoubt(t *testing.T) {
+	withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+		pause := a.PauseAppends(0)
+		a.Resign()
+		pause.NoteAnswer(0)
+		require.False(t, pause.InDoubt())
 	})
 }

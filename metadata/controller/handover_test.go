@@ -313,6 +313,17 @@ func TestAStopInsistsOnTheFollowerWithTheMostRecords(t *testing.T) {
 	}
 }
 
+func TestTheSuccessorOfABusyLeaderMayLackRecords(t *testing.T) {
+	f := newPausingFleet(t, 3)
+	f.on(1, 2, 3)
+	f.stop(1)
+	f.stall(stopPatience)
+	busy := drained(2, 3)
+	busy.Busy = true
+	f.answerInsisting(busy)
+	require.Contains(t, f.log.String(), "successor_may_lack_records=1")
+}
+
 func TestAStopEndsAfterTwoSecondsWithoutAnyAnswer(t *testing.T) {
 	f := newPausingFleet(t, 3)
 	f.must(creation("t", 9*waveSize, 3))

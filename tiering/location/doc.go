@@ -61,6 +61,7 @@
 //
 // Goroutines: one renews the claim and one compares stores, each from Start to Close.
 // There is one more per broker asked, and one that cancels a deletion with the lease.
+// One releases the claim, and outlives Close if the store hangs.
 //
 // Errors: *RefusedError for a start with the wrong store. ErrOwnedByOtherCluster for a location of
 // another cluster, ErrClaimedByDiskCopy for one that another process of this broker has, and

@@ -35,6 +35,9 @@ const (
 // releaseTimeout bounds the request that releases the claim at a clean shutdown.
 const releaseTimeout = 2 * time.Second
 
+// cancelledCallMax is how long a shutdown waits for a cancelled call to the store to return.
+const cancelledCallMax = 250 * time.Millisecond
+
 // LeaseConfig configures the periodic claim renewal, which ensures that only one process per broker deletes in the
 // store (O2).
 type LeaseConfig struct {
@@ -156,22 +159,43 @@ func (o *Ownership) Start() {
 }
 
 // Close stops the renewals and releases the claim, so the next start need not
-// wait. Uploads and deletions must have stopped first. It waits at most two
-// seconds, or until ctx ends.
+// wait. Uploads and deletions must have stopped first. It gives up after two
+// seconds, or when ctx ends.
 func (o *Ownership) Close(ctx context.Context) error {
+	o.lease.cancel()
+	waiting, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	// A context cannot interrupt a store in a folder whose disk hangs. The goroutine then ends when the disk is back.
+	released := make(chan struct{})
+	go func() {
+		defer close(released)
+		o.release(waiting)
+	}()
+	select {
+	case <-released:
+	case <-waiting.Done():
+		select {
+		case <-released:
+		case <-time.After(cancelledCallMax):
+			o.cfg.Logger.Info(
+				"the object store hangs, so its claim is not released; deletions will wait a little after the next start",
+			)
+		}
+	}
+	return nil
+}
+
+func (o *Ownership) release(ctx context.Context) {
 	l := o.lease
-	l.cancel()
 	l.done.Wait()
 	if l.currentState() != leaseHeld {
-		return nil
+		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
-	defer cancel()
 	select {
 	case l.stepLock <- struct{}{}:
 		defer func() { <-l.stepLock }()
 	case <-ctx.Done():
-		return nil
+		return
 	}
 	// End the lease before releasing the claim. A successor that finds a released claim deletes at once, so MayDelete
 	// must already fail here (O2).
@@ -184,7 +208,6 @@ func (o *Ownership) Close(ctx context.Context) error {
 			"the object store could not be told that this broker stops; deletions will wait a little after the next start",
 			"error", err)
 	}
-	return nil
 }
 
 // Lost returns a channel that is closed when another process is found to hold the claim to the location

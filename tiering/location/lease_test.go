@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -530,4 +531,38 @@ func (s *pausedStore) Put(
 		return objstore.Info{}, errors.New("cut")
 	}
 	return s.Store.Put(ctx, key, body, o)
+}
+
+// hungStore blocks its puts, whatever their contexts say, from the start of a hang until back is closed.
+type hungStore struct {
+	objstore.Store
+	hangs atomic.Bool
+	back  chan struct{}
+}
+
+func (s *hungStore) Put(
+	ctx context.Context, key string, body objstore.Body, o objstore.PutOptions,
+) (objstore.Info, error) {
+	if s.hangs.Load() {
+		<-s.back
+	}
+	return s.Store.Put(ctx, key, body, o)
+}
+
+func TestAHungStoreDoesNotHoldAStopUp(t *testing.T) {
+	for _, hungFor := range []time.Duration{0, 2 * leaseTick} { // the release hangs, or a renewal does
+		synctest.Test(t, func(t *testing.T) {
+			store := &hungStore{Store: mem.New(), back: make(chan struct{})}
+			defer close(store.back)
+			p := runOn(t, store, &testDisk{})
+			p.requireOwner(t)
+			store.hangs.Store(true)
+			after(hungFor)
+			began := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			require.NoError(t, p.Close(ctx))
+			require.Equal(t, time.Second+cancelledCallMax, time.Since(began))
+		})
+	}
 }
