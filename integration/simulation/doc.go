@@ -195,8 +195,12 @@
 // preferred leaders, removes leaders and followers, cancels reassignments that an added replica leads, drains and
 // rebalances. Every second seed has bucket topics, and one topic or all have flush.messages=1.
 //
-//   - Each acknowledged record is in the final log once, at its acknowledged offset.
-//   - A write is answered within a second, and is refused only with NOT_LEADER_OR_FOLLOWER.
+// Three operations meet slow disks. A leader's syncs stall for up to 6 s during an election, and during its stop. A
+// leader stops while its followers need up to 3.3 s for their backlog.
+//
+//   - Each acknowledged record is in the final log once, at its acknowledged offset. Only the stop of a stalled leader
+//     may double one.
+//   - A write is answered within a second, or 7 s on slow disks, and is refused only with NOT_LEADER_OR_FOLLOWER.
 //   - ElectLeaders and cancellations succeed, and the leader has moved by then.
 //
 // TestInterruptedHandovers kills, freezes or cuts off the controller, the leader or the successor. It does so when the

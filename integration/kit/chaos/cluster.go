@@ -93,6 +93,7 @@ type Disk string
 const (
 	MetadataDisk Disk = "the metadata disk"
 	OneLogDir    Disk = "one log directory"
+	AllLogDirs   Disk = "all log directories"
 	AllDisks     Disk = "all disks"
 )
 

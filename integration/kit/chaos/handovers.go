@@ -55,6 +55,9 @@ var plannedOperations = []struct {
 	{"an election beside a stalled follower", episode.electBesideStall},
 	{"reassignments that remove a replica", episode.replaceReplicas},
 	{"a cancellation", episode.cancelUnderAddedLeader},
+	{"an election of a leader whose syncs stall", episode.electAwayFromStall},
+	{"a stop of a leader whose syncs stall", episode.stopDuringStall},
+	{"a stop with a backlog", episode.stopWithBacklog},
 	{"a drain and a rebalance", episode.drainAndRebalance},
 }
 

@@ -91,7 +91,7 @@ func (i *interruption) play() {
 	begin := pick(i.rng,
 		func() { i.ask(func(c *client) error { return c.elect(cast[3], i.p.name, electPreferred) }) },
 		func() { i.ask(func(c *client) error { return c.reassign(cast[3], i.p.name, cast[1:4]) }) },
-		i.beginStop,
+		i.stopLeader,
 	)
 	reached := true
 	i.hurried(func() {
@@ -121,10 +121,8 @@ func (i *interruption) ask(request func(*client) error) {
 	})
 }
 
-func (i *interruption) beginStop() {
-	i.state[i.leader].stopping = true
-	i.history.Addf(history.Note, "fault: begin to stop node %d", i.leader)
-	i.cluster.(HandoverCluster).BeginStop(i.leader)
+func (i *interruption) stopLeader() {
+	i.beginStop(i.leader)
 	if i.victim() != i.controller && i.leader != i.controller {
 		i.expectWithin(stopMax, "the stopping leader was replaced", func(p *image.Partition) bool {
 			return int32(p.Leader) != i.leader

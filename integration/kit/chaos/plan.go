@@ -122,6 +122,11 @@ func (p Plan) Settings() map[string]string {
 	if p.Cuts { // the coordinator must remember outcomes through a restart
 		delete(settings, "transactional.id.expiration.ms")
 	}
+	if p.Handovers && !p.Interrupts {
+		for _, key := range []string{"broker.session.timeout.ms", "disk.hang.timeout.ms", "replica.lag.time.max.ms"} {
+			settings[key] = strainTimeoutMs
+		}
+	}
 	if p.SeveralFetchers {
 		settings[fetchersKey] = "3"
 	}

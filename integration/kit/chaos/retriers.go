@@ -51,7 +51,10 @@ func (t *retrier) round(ctx context.Context, w *worker) error {
 		return nil
 	}
 	t.last = time.Now()
-	w.answerMax = pauseEndMax
+	w.answerMax = strainedWaitMax
+	if w.run.plan.Interrupts {
+		w.answerMax = pauseEndMax
+	}
 	var pending []batch
 	for _, p := range t.places[:1+w.rng.IntN(len(t.places))] {
 		pending = append(pending, p.newBatch(w))
@@ -67,7 +70,7 @@ func (t *retrier) round(ctx context.Context, w *worker) error {
 			}
 			w.refresh()
 		}
-		if w.run.plan.Interrupts {
+		if s := w.run.strained.Load(); w.run.plan.Interrupts || (s != nil && s.doubles) {
 			for _, b := range pending {
 				w.record(history.Event{Kind: history.Resent, Records: b.records})
 			}
@@ -88,7 +91,7 @@ func (t *retrier) send(w *worker, batches []batch) (failed []batch) {
 	}
 	began, next := time.Now(), w.at
 	responses, err := w.exchange(w.at.Leader, requests...)
-	if waited := time.Since(began); exact && waited > plannedWaitMax {
+	if waited := time.Since(began); exact && waited > w.run.plannedWait() {
 		w.run.outage(w.p, "a write with acks=%d waited %v for node %d", t.acks, waited, w.at.Leader)
 	}
 	if err != nil {
@@ -110,6 +113,14 @@ func (t *retrier) send(w *worker, batches []batch) (failed []batch) {
 	}
 	w.at = next
 	return append(failed, batches[len(responses):]...)
+}
+
+// plannedWait returns how long a write may now wait for its answer.
+func (r *run) plannedWait() time.Duration {
+	if r.strained.Load() != nil {
+		return strainedWaitMax
+	}
+	return plannedWaitMax
 }
 
 // patientProduceRequest has a timeout that outlasts every pause, and a version whose refusals name the leader.

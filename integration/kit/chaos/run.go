@@ -29,8 +29,9 @@ type run struct {
 	workers    sync.WaitGroup
 	leaders    sync.Map // the leaderships that are in the history
 	controller atomic.Int32
-	draining   atomic.Bool // idempotent producers start no new batch
-	hurrying   atomic.Bool // retrying producers write at their full pace
+	draining   atomic.Bool            // idempotent producers start no new batch
+	hurrying   atomic.Bool            // retrying producers write at their full pace
+	strained   atomic.Pointer[strain] // nil unless a planned operation meets slow disks
 
 	transactions   atomic.Int32 // the number of the last one
 	secondProtocol atomic.Bool  // producers believe that transaction.version is 2

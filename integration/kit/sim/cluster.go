@@ -231,7 +231,12 @@ func (c *Cluster) Inject(f chaos.Fault) {
 	case chaos.DropBrokerPort:
 		c.net.Drop(peer, host, brokerPort)
 	case chaos.HangDisk, chaos.SlowDisk:
-		dirs := map[chaos.Disk]string{chaos.MetadataDisk: metadataDir, chaos.OneLogDir: c.anyLogDir(), chaos.AllDisks: "/"}
+		dirs := map[chaos.Disk]string{
+			chaos.MetadataDisk: metadataDir,
+			chaos.OneLogDir:    c.anyLogDir(),
+			chaos.AllLogDirs:   logsRoot,
+			chaos.AllDisks:     "/",
+		}
 		m.setStall(&stall{Fault: f, dir: dirs[f.Disk], over: make(chan struct{})})
 	case chaos.FailDisk:
 		m.failure.Store(&diskFailure{dir: c.anyLogDir(), reads: c.rng.IntN(2) == 0})
