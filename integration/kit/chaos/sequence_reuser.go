@@ -73,7 +73,9 @@ func (s *sequenceReuser) send(w *worker, target *partition) error {
 	leader := w.turnTo(target.name)
 	b := newBatch(origin{id: s.id, sequence: s.sequences[target]}, s.next, s.pending)
 	w.record(history.Event{Kind: history.Sent, Records: b.records})
-	responses, err := w.exchange(leader, produceRequest(target.name, -1, b.bytes))
+	req := produceRequest(target.name, -1, b.bytes)
+	req.Version = 7 // as kafkajs; the broker trusts the sequence numbers of later versions
+	responses, err := w.exchange(leader, req)
 	if err != nil {
 		return err
 	}
