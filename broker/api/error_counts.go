@@ -15,7 +15,7 @@ func NewErrorCounts(reg prometheus.Registerer) *ErrorCounts {
 	c := &ErrorCounts{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "strandline_request_errors_total",
-			Help: "Errors answered to clients, by API and Kafka's error name. Each failed partition, topic or group of a request counts once, also with acks=0.",
+			Help: "Errors answered to clients, by API and Kafka's error name. Each failed partition, topic or group of a request counts once, also with acks=0, unless the write is relayed to the leader and stored.",
 		}, []string{"api", "error"}),
 	}
 	reg.MustRegister(c.total)

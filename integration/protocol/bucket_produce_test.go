@@ -117,6 +117,25 @@ func TestProduceToABucketTopic(t *testing.T) {
 		require.Equal(t, want, c.Read("switched", 0, len(want)))
 	})
 
+	t.Run("a broker without a replica relays writes with acks=0", func(t *testing.T) {
+		for name, configs := range map[string][]string{"relayed": nil, "relayed-bucket": {kit.BucketTopic}} {
+			c.CreateTopic(name, 1, 2, configs...)
+			c.AwaitInSync(name)
+			outsider := int32(1 + 2 + 3)
+			for _, topic := range c.Metadata(1).Topics {
+				if *topic.Topic == name {
+					outsider -= topic.Partitions[0].Replicas[0] + topic.Partitions[0].Replicas[1]
+				}
+			}
+			for _, value := range []string{"a", "b"} {
+				conn := kit.Dial(t, c.Node(outsider).Addr)
+				sendNow(conn, name, batchOf(value, nil))
+				require.True(t, conn.Closed(), "the client must look for the leader")
+			}
+			require.ElementsMatch(t, []string{"a", "b"}, c.Read(name, 0, 2))
+		}
+	})
+
 	t.Run("the receiver applies quotas and ACLs", func(t *testing.T) {
 		_, receiver := create("guarded", kit.BucketTopic)
 		req := kit.Produce(9, "guarded", 0, batchOf(strings.Repeat("x", 1000), nil))

@@ -37,6 +37,8 @@ var nightlyTests = table{
 		"TestOldClients", "TestOldKafkaTools", "TestDumpsAgreeOnKafkasSegments", "TestAvroVerdictsEqualJavas",
 		// Kafka's tools that need virtual machines of their own. The gate has the same clients as libraries.
 		"TestKafkaVerifiableClients", "TestKafkaShareConsumerTools",
+		// The gate has the other two clients, and Java's worker on small batches.
+		"TestWorkersGetOnlyTheirLockedRecords/java",
 		// The gate kills each broker under these clients on an ordinary topic, and simulates bucket topics.
 		"TestBucketTopicsThroughKills",
 		// This waits for each library's retries. The gate has the broker's rules in broker/api.
