@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,7 +18,7 @@ import (
 	"strandline/internal/quantity"
 )
 
-const PositionHelp = "earliest (or beginning), latest (or end), an offset, " + quantity.TimeHelp
+const PositionHelp = "earliest (or beginning), latest (or end), an offset, an age such as -1h, " + quantity.TimeHelp
 
 // The names that Kafka's tools, kcat and librdkafka use for the two ends of a log.
 var (
@@ -33,7 +35,7 @@ const (
 	AtTime
 )
 
-// Position is a place in a log, as given to --offset, --to and --before.
+// Position is a place in a log, as given to --offset, --until, --to and --before.
 type Position struct {
 	Kind positionKind
 	N    int64 // an offset, or milliseconds since 1970
@@ -49,7 +51,7 @@ func (fl *Flags) ParsePosition(flag, value string) (Position, error) {
 	if offset, err := strconv.ParseInt(value, 10, 64); err == nil && offset >= 0 {
 		return Position{AtOffset, offset}, nil
 	}
-	at, err := quantity.ParseTime(value)
+	at, err := parseTimeOrAge(value)
 	if errors.Is(err, quantity.ErrNotATime) {
 		err = errors.New("want " + PositionHelp)
 	}
@@ -64,6 +66,16 @@ func (fl *Flags) ParsePosition(flag, value string) (Position, error) {
 			flag, value)
 	}
 	return Position{AtTime, ms}, nil
+}
+
+// parseTimeOrAge also takes a time before the present, such as -1h. A number without a unit is no age.
+func parseTimeOrAge(value string) (time.Time, error) {
+	text, isAge := strings.CutPrefix(value, "-")
+	if !isAge || !strings.ContainsFunc(text, unicode.IsLetter) {
+		return quantity.ParseTime(value)
+	}
+	age, err := quantity.ParseDuration(text)
+	return time.Now().Add(-age), err
 }
 
 func (p Position) ClientOffset() kgo.Offset {

@@ -1,3 +1,3 @@
-// Package consume fetches records without a group, and writes them as JSON, and reads that JSON back.
-// The console, `strandline consume` and `strandline produce` share it.
+// Package consume fetches records without a group, and finds what open transactions hold back. It also writes records
+// as JSON, and reads that JSON back. The console and the commands share it.
 package consume

@@ -91,11 +91,11 @@ func (f *consumeFlags) decodeKeyOrValue(
 
 // finishDecoding combines the error that ended reading with the failures of --decode.
 func (f *consumeFlags) finishDecoding(ctx context.Context, err error) error {
+	if (f.decoder != nil || f.searcher != nil) && ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		err = nil // a signal came during a request to the registry
+	}
 	if f.decoder == nil {
 		return err
-	}
-	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		err = nil // a signal came during a request to the registry
 	}
 	if n := f.decoder.failed.Load(); n > maxDecodeWarnings {
 		f.Notef("warning: %d more keys and values are shown as bytes; -o json gives the reason for each",

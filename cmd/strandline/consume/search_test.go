@@ -1,0 +1,64 @@
+package consume
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"strandline/admin/client"
+	"strandline/schema/serde"
+)
+
+func searchFor(t *testing.T, text, place string, registry http.HandlerFunc) (*consumeFlags, *strings.Builder) {
+	stderr := new(strings.Builder)
+	f := &consumeFlags{Flags: &client.Flags{Stderr: stderr}, search: text, searchIn: place}
+	require.NoError(t, f.parseSearch(func(string) bool { return true }))
+	server := httptest.NewServer(registry)
+	t.Cleanup(server.Close)
+	schemas, err := sr.NewClient(sr.URLs(server.URL))
+	require.NoError(t, err)
+	f.searcher.codec = serde.New(schemas)
+	return f, stderr
+}
+
+// avroSeven is {"n":7} under schema 1.
+var avroSeven = []byte{0, 0, 0, 0, 1, 14}
+
+func TestASearchSeesHeadersAndDecodedValues(t *testing.T) {
+	registry := func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(
+			[]byte(`{"schema":"{\"type\":\"record\",\"name\":\"r\",\"fields\":[{\"name\":\"n\",\"type\":\"int\"}]}"}`),
+		)
+	}
+	for place, want := range map[string]int64{"field": 0, "header": 1} {
+		f, _ := searchFor(t, "n=7", place, registry)
+		found, err := f.keepMatches(t.Context(), []*kgo.Record{
+			{Offset: 0, Value: avroSeven},
+			{Offset: 1, Value: []byte(`{"n":8}`), Headers: []kgo.RecordHeader{{Key: "n", Value: []byte("7")}}},
+		})
+		require.NoError(t, err)
+		require.Len(t, found, 1)
+		require.Equal(t, want, found[0].Offset)
+	}
+}
+
+func TestASearchSaysWhenItLacksSchemas(t *testing.T) {
+	down := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }
+	f, _ := searchFor(t, "n=7", "field", down)
+	_, err := f.matches(t.Context(), &kgo.Record{Value: avroSeven})
+	require.ErrorContains(t, err, "the search stops")
+
+	f, stderr := searchFor(t, "tea", "", down)
+	found, err := f.keepMatches(
+		t.Context(),
+		[]*kgo.Record{{Value: avroSeven}, {Value: avroSeven}, {Value: []byte("tea")}},
+	)
+	require.NoError(t, err)
+	require.Len(t, found, 1)
+	require.Equal(t, 1, strings.Count(stderr.String(), "only the records' bytes"))
+}
