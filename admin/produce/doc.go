@@ -1,3 +1,3 @@
-// Package produce sets up a producer within a topic's limits, and writes single records.
-// The console and `strandline produce` share it.
+// Package produce sets up a producer within a topic's limits, places keys where the topic has them, and writes single
+// records. The console and `strandline produce` share it.
 package produce
