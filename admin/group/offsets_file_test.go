@@ -19,6 +19,13 @@ func TestOffsetFilesAsPeopleSaveThem(t *testing.T) {
 		"Saved at 12:30:45\n\nOffset,Note,Topic name,Partition\n50,\"x, y\",a,0\n6,,a,1\n",
 		"#TYPE Object\n\"group\",\"topic\",\"partition\",\"offset\"\n\"g\",\"a\",\"0\",\"50\"\n\"g\", \"a\", \"1\", \"6\"\nh,a,1,7\n",
 		"GROUP  TOPIC  PARTITION  CURRENT-OFFSET  LOG-END-OFFSET\ng      a      0          50   90\ng      a      1   6   90\n",
+		"Consumer group 'g' has no active members.\n\nGROUP TOPIC PARTITION CURRENT-OFFSET LAG\ng a 0 50 1\ng a 2 - -\n" +
+			"g - - - -\ng a 1 6 1\n\nWarning: Consumer group 'h' is rebalancing.\n",
+		"GROUP        g\nCOORDINATOR  0\nSTATE        Empty\nTOTAL-LAG    9\n\n" +
+			"TOPIC  PARTITION  CURRENT-OFFSET  LOG-START-OFFSET  LOG-END-OFFSET  LAG  MEMBER-ID  CLIENT-ID  HOST\n" +
+			"a  0  50  0  59  9\na  1  6  0  6  0\na  2  -  0  0  -\n",
+		`{"group":"g","coordinator":{"id":1},"offsets":[{"topic":"a","partition":0,"committedOffset":50},` +
+			`{"topic":"a","partition":1,"committedOffset":6},{"topic":"a","partition":2,"committedOffset":null}]}`,
 		"topic  partition  old offset  new offset\na  0  -  50\na  1  3  6\n",
 		`{"version":1,"partitions":[{"topic":"a","partition":0,"offset":50},` + "\n" +
 			`{"topic":"a","partition":1,"offset":6}]}`,

@@ -32,6 +32,7 @@ type ResetOptions struct {
 	ShiftBy    int64
 	ByDuration string
 	ToCurrent  bool
+	FromGroup  string
 	FromFile   string
 	File       io.Reader // the content of FromFile
 }
@@ -55,7 +56,26 @@ type resetRule struct {
 	offset     func(b partitionBounds) (offset int64, note string, err error)
 }
 
-// rule builds the reset rule from the flags.
+// ruleFor builds the reset rule for the partitions of --topic, which may be none.
+func (o *ResetOptions) ruleFor(ctx context.Context, group string, chosen kadm.TopicsSet) (resetRule, error) {
+	if o.FromGroup != "" {
+		return o.resetRuleFromGroup(ctx, group, chosen)
+	}
+	rule, err := o.rule(group)
+	switch {
+	case err != nil:
+		return rule, err
+	case rule.partitions != nil && (len(chosen) > 0 || o.AllTopics):
+		return rule, usage.Errorf("--from-file says which partitions; leave --topic and --all-topics out")
+	case len(chosen) > 0:
+		rule.partitions = chosen
+	case rule.partitions == nil && !o.AllTopics:
+		return rule, usage.Errorf("give --topic or --all-topics")
+	}
+	return rule, nil
+}
+
+// rule builds the reset rule from the flags that choose the new offsets.
 func (o *ResetOptions) rule(group string) (r resetRule, err error) {
 	switch {
 	case o.FromFile != "":
@@ -147,13 +167,18 @@ func (o *ResetOptions) resetRuleFromFile(group string) (r resetRule, err error) 
 	case others > 0:
 		o.Notef("%s: skipped %s of other groups", o.FromFile, output.Pluralize(int64(others), "offset"))
 	}
+	return plan.rule(), nil
+}
+
+// rule sets the plan's offsets, and leaves the other partitions as they are.
+func (plan resetPlan) rule() (r resetRule) {
 	for topic, partitions := range plan {
 		for p := range partitions {
 			r.partitions.Add(topic, p)
 		}
 	}
 	r.offset = func(b partitionBounds) (int64, string, error) { return b.clamp(plan[b.topic][b.partition]) }
-	return r, nil
+	return r
 }
 
 // ResetOffset is one output row of `group reset-offsets`.
@@ -214,24 +239,18 @@ func ApplyReset(ctx context.Context, c *client.Flags, group string, previewed []
 
 // Run computes the new offsets, and commits them if commit is set.
 func (o *ResetOptions) Run(ctx context.Context, group string, commit bool) (result ResetResult, err error) {
-	rule, err := o.rule(group)
+	set, err := ParseTopicPartitions(o.Topics)
+	if err != nil {
+		return result, err
+	}
+	if len(set) > 0 && o.AllTopics {
+		return result, usage.Errorf("give --topic or --all-topics, not both")
+	}
+	rule, err := o.ruleFor(ctx, group, set)
 	if err != nil {
 		return result, err
 	}
 	rule.share = o.Share
-	set, err := ParseTopicPartitions(o.Topics)
-	switch {
-	case err != nil:
-		return result, err
-	case len(set) > 0 && o.AllTopics:
-		return result, usage.Errorf("give --topic or --all-topics, not both")
-	case rule.partitions != nil && (len(set) > 0 || o.AllTopics):
-		return result, usage.Errorf("--from-file says which partitions; leave --topic and --all-topics out")
-	case len(set) > 0:
-		rule.partitions = set
-	case rule.partitions == nil && !o.AllTopics:
-		return result, usage.Errorf("give --topic or --all-topics")
-	}
 	result, err = rule.run(ctx, o.Flags, group, commit)
 	if len(set) > 0 {
 		result.Skipped = nil // the user chose the partitions with --topic, so do not report the others

@@ -32,6 +32,7 @@ const maxUncommittedNotes = 10
 type groupListFlags struct {
 	*client.Flags
 	states, types []string
+	topic         string
 	rebalanced    bool
 }
 
@@ -47,12 +48,20 @@ func newGroupList(c *client.Flags) *cobra.Command {
 			"command prints the others and exits with 1.\n\n" +
 			"In JSON, here and in group describe, lagError and error give the reason. uncommitted has the\n" +
 			"topic, partitions and records without a committed offset; totalLag does not count them.",
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("topic") && (f.topic == "" || f.rebalanced) {
+				return usage.Errorf("--topic wants a topic's name, and does not go with --rebalanced")
+			}
+			return f.run(cmd.Context())
+		},
 	}
 	cmd.Flags().StringSliceVar(&f.states, "state", nil,
 		"groups in this state only ("+strings.Join(groupStates, ", ")+"); comma-separated or repeated")
 	cmd.Flags().StringSliceVar(&f.types, "type", nil,
 		"groups of this type only ("+strings.Join(groupTypes, ", ")+"); comma-separated or repeated")
+	cmd.Flags().StringVar(&f.topic, "topic", "",
+		"only groups that have offsets or assignments in this `TOPIC`, with their lag in it")
+	usage.RejectConflictingRepeats(cmd.Flags(), "topic")
 	cmd.Flags().BoolVar(&f.rebalanced, "rebalanced", false,
 		"only groups that rebalanced in the last hour, most often first, with the reason instead of the lag")
 	return cmd
@@ -85,6 +94,11 @@ func (f *groupListFlags) run(ctx context.Context) error {
 	if f.rebalanced {
 		return f.listRebalanced(ctx, types, states)
 	}
+	if f.topic != "" { // a misspelt topic would seem to have no readers
+		if _, err := f.FindTopic(ctx, f.topic); err != nil {
+			return err
+		}
+	}
 	groups, failed := listGroupsWithDetails(ctx, f.Flags, types, states,
 		func(ctx context.Context, conn *client.Connection, listed []ops.Group) []ops.Group {
 			_ = ops.AddLag(ctx, conn, lagStepTimeout(f.Flags), listed) // errors are also recorded in each group
@@ -92,6 +106,9 @@ func (f *groupListFlags) run(ctx context.Context) error {
 		})
 	if failed != nil && len(groups) == 0 {
 		return failed
+	}
+	if f.topic != "" {
+		groups = f.readersOfTopic(groups)
 	}
 	rows := []listedGroup{}
 	for _, g := range groups {
@@ -103,6 +120,20 @@ func (f *groupListFlags) run(ctx context.Context) error {
 		return errors.Join(output.PrintJSON(rows), failed)
 	}
 	return errors.Join(f.print(rows), failed)
+}
+
+func (f *groupListFlags) readersOfTopic(groups []ops.Group) []ops.Group {
+	readers, unknown := ops.ReadersOf(groups, f.topic)
+	if len(unknown) > 0 {
+		f.Notef(
+			"warning: %s with unknown offsets may read %s too; for %s: %s",
+			output.Pluralize(int64(len(unknown)), "group"),
+			f.topic,
+			output.SafeName(unknown[0].Group),
+			unknown[0].LagProblem(),
+		)
+	}
+	return readers
 }
 
 func (f *groupListFlags) print(rows []listedGroup) error {

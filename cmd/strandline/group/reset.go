@@ -25,10 +25,13 @@ offsets with one of:
   --by-duration D  the first record of at most that age: 90m, 36h, 7d or P1DT12H
   --to-current     the committed offset, or the end of the log if there is none
   --from-file F    the offsets in a file; - is standard input
+  --from-group G   the offsets of another group, which may run; all of them, or
+                   those of --topic
 
 The file has rows of TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET,
-separated by commas, semicolons or tabs. A header row allows any column order.
-JSON works too: the output of -o json, or
+separated by commas, semicolons or tabs. A header row allows any column order,
+as in the tables of kafka-consumer-groups and rpk; rows with - for the offset are
+skipped. JSON works too: the output of -o json, or
   {"partitions":[{"topic":"orders","partition":0,"offset":42}]}
 
 An offset outside the log is moved to the nearest end, with a note. The group
@@ -44,13 +47,16 @@ func newGroupReset(c *client.Flags) *cobra.Command {
 		Long: resetHelp, Args: requireOneGroupArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given := 0
-			for _, name := range []string{"to", "shift-by", "by-duration", "to-current", "from-file"} {
+			for _, name := range []string{"to", "shift-by", "by-duration", "to-current", "from-file", "from-group"} {
 				if cmd.Flags().Changed(name) {
 					given++
 				}
 			}
 			if given != 1 {
-				return usage.Errorf("give one of --to, --shift-by, --by-duration, --to-current and --from-file")
+				return usage.Errorf("give one of --to, --shift-by, --by-duration, --to-current, --from-file and --from-group")
+			}
+			if cmd.Flags().Changed("from-group") && f.FromGroup == "" {
+				return usage.Errorf("--from-group is empty; want a group's name")
 			}
 			if execute && dryRun {
 				return usage.Errorf("give --execute or --dry-run, not both")
@@ -79,6 +85,7 @@ func newGroupReset(c *client.Flags) *cobra.Command {
 	fl.StringVar(&f.ByDuration, "by-duration", "", "the first record of that age or younger, as in 90m, 7d or PT36H")
 	fl.BoolVar(&f.ToCurrent, "to-current", false, "the committed offset, or the end of the log if there is none")
 	fl.StringVar(&f.FromFile, "from-file", "", "read the offsets from this file (-: standard input)")
+	fl.StringVar(&f.FromGroup, "from-group", "", "copy the offsets of this `GROUP`")
 	fl.BoolVar(&f.Share, "share", false, "create a share group if the group does not exist")
 	fl.BoolVar(&execute, "execute", false, "commit the new offsets")
 	fl.BoolVar(&dryRun, "dry-run", false, "only show the new offsets (the default)")
@@ -88,7 +95,9 @@ func newGroupReset(c *client.Flags) *cobra.Command {
 
 func printReset(f *ops.ResetOptions, group string, executed bool, result ops.ResetResult) error {
 	resets := result.Offsets
-	if len(result.Skipped) > 0 {
+	if len(result.Skipped) > 0 && f.FromGroup != "" {
+		defer f.Notef("group %s has no offset to copy in %s", output.SafeName(f.FromGroup), result.SkippedText())
+	} else if len(result.Skipped) > 0 {
 		defer f.Notef("no offset is committed, so the reset leaves out %s; --topic %s covers every partition of that topic",
 			result.SkippedText(), output.ShellQuote(result.Skipped[0].Topic))
 	}
