@@ -32,13 +32,22 @@ func (conn *Connection) TopicConfigsIfAllowed(ctx context.Context, topic string)
 
 // DeniesBrokerConfigs reports whether the broker says that the caller lacks DescribeConfigs on the cluster.
 func DeniesBrokerConfigs(ctx context.Context, broker kmsg.Requestor) bool {
+	return DeniesOnCluster(ctx, broker, kmsg.ACLOperationDescribeConfigs)
+}
+
+// DeniesOnCluster reports whether the broker says that the caller lacks a right on the cluster.
+func DeniesOnCluster(ctx context.Context, broker kmsg.Requestor, operation kmsg.ACLOperation) bool {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeClusterAuthorizedOperations = true
 	resp, err := req.RequestWith(ctx, broker)
-	return err == nil && resp.ErrorCode == 0 && LacksDescribeConfigs(resp.ClusterAuthorizedOperations)
+	return err == nil && resp.ErrorCode == 0 && lacks(resp.ClusterAuthorizedOperations, operation)
 }
 
 // LacksDescribeConfigs reads a set of authorized operations, which is negative if the broker does not tell it.
 func LacksDescribeConfigs(operations int32) bool {
-	return operations >= 0 && operations&(1<<kmsg.ACLOperationDescribeConfigs) == 0
+	return lacks(operations, kmsg.ACLOperationDescribeConfigs)
+}
+
+func lacks(operations int32, operation kmsg.ACLOperation) bool {
+	return operations >= 0 && operations&(1<<operation) == 0
 }

@@ -22,6 +22,14 @@ type DeleteOptions struct {
 	ID kadm.TopicID
 }
 
+func (o DeleteOptions) check(ctx context.Context, c *client.Flags, name string) error {
+	if err := guardInternalTopic(c, name, o.Force); err != nil || !o.WillWait {
+		return err
+	}
+	_, err := Status(ctx, c, name) // the wait must be possible before anything is deleted
+	return err
+}
+
 // Deleted describes a deleted topic.
 type Deleted struct {
 	ID   kadm.TopicID
@@ -30,13 +38,8 @@ type Deleted struct {
 
 // Delete deletes a topic. It does not wait for the objects in the tier.
 func Delete(ctx context.Context, c *client.Flags, name string, opts DeleteOptions) (deleted Deleted, err error) {
-	if err := guardInternalTopic(c, name, opts.Force); err != nil {
+	if err := opts.check(ctx, c, name); err != nil {
 		return deleted, err
-	}
-	if opts.WillWait { // check that the wait is possible before deleting anything
-		if _, err := Status(ctx, c, name); err != nil {
-			return deleted, err
-		}
 	}
 	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		began := time.Now()

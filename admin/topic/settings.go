@@ -29,6 +29,23 @@ func readSettings(ctx context.Context, adm *kadm.Client, name string) (Settings,
 	if err != nil {
 		return nil, err
 	}
+	return settingsIn(described, name)
+}
+
+// readSettingsIfAllowed returns no settings to a user who may not read them.
+func readSettingsIfAllowed(ctx context.Context, conn *client.Connection, name string) (Settings, error) {
+	described, err := conn.TopicConfigsIfAllowed(ctx, name)
+	if err != nil || len(described) == 0 {
+		return nil, client.TopicError(name, err)
+	}
+	settings, err := settingsIn(described, name)
+	if client.IsAuthorizationError(err) {
+		return nil, nil
+	}
+	return settings, err
+}
+
+func settingsIn(described kadm.ResourceConfigs, name string) (Settings, error) {
 	r, err := described.On(name, nil)
 	if err == nil {
 		err = r.Err

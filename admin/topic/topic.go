@@ -47,13 +47,11 @@ func ErrorWithBrokerMessage(name string, err error, message string) error {
 	return err
 }
 
-// invalidConfigError is like ErrorWithBrokerMessage, but adds a "did you mean" hint for the first unknown config key.
+// invalidConfigError is like ErrorWithBrokerMessage, but adds a hint for the first unknown config key.
 func invalidConfigError(topic string, configs map[string]*string, err error, message string) error {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		if _, known := config.TopicKey(name); !known && errors.Is(err, kerr.InvalidConfig) {
-			if near := config.NearestKey(name, config.TopicScope); near != "" {
-				message += " (did you mean " + near + "?)"
-			}
+			message += keyHint(name, *configs[name])
 			break
 		}
 	}
@@ -63,13 +61,32 @@ func invalidConfigError(topic string, configs map[string]*string, err error, mes
 // Create creates a topic with the KEY=VALUE pairs in settings. A count of -1 is the cluster's default.
 func Create(
 	ctx context.Context, c *client.Flags, name string, partitions int32, replication int16, settings []string,
+) (kadm.CreateTopicResponse, error) {
+	return sendCreation(ctx, c, (*kadm.Client).CreateTopics, name, partitions, replication, settings)
+}
+
+// ValidateCreate returns what Create would, and changes nothing.
+func ValidateCreate(
+	ctx context.Context, c *client.Flags, name string, partitions int32, replication int16, settings []string,
+) (kadm.CreateTopicResponse, error) {
+	return sendCreation(ctx, c, (*kadm.Client).ValidateCreateTopics, name, partitions, replication, settings)
+}
+
+// creationCall is kadm's method that creates topics or only validates them.
+type creationCall func(
+	*kadm.Client, context.Context, int32, int16, map[string]*string, ...string,
+) (kadm.CreateTopicResponses, error)
+
+func sendCreation(
+	ctx context.Context, c *client.Flags, send creationCall,
+	name string, partitions int32, replication int16, settings []string,
 ) (r kadm.CreateTopicResponse, err error) {
 	configs, err := parseKeyValuePairs(settings)
 	if err != nil {
 		return r, err
 	}
 	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		resp, err := adm.CreateTopics(ctx, partitions, replication, configs, name)
+		resp, err := send(adm, ctx, partitions, replication, configs, name)
 		if err != nil {
 			return err
 		}
@@ -128,6 +145,15 @@ func InternalTopicWarning(name string) string {
 // Alter applies a change to a topic. Configs and partitions take a request each, so it first checks that the broker
 // accepts the partitions. Otherwise a refused change could leave its configs behind.
 func Alter(ctx context.Context, c *client.Flags, name string, change Change) error {
+	return sendChange(ctx, c, name, change, false)
+}
+
+// ValidateAlter returns the error with which Alter would fail, and changes nothing.
+func ValidateAlter(ctx context.Context, c *client.Flags, name string, change Change) error {
+	return sendChange(ctx, c, name, change, true)
+}
+
+func sendChange(ctx context.Context, c *client.Flags, name string, change Change, validateOnly bool) error {
 	if err := guardCoordinatorState(ctx, c, name, change); err != nil {
 		return err
 	}
@@ -136,6 +162,10 @@ func Alter(ctx context.Context, c *client.Flags, name string, change Change) err
 		return err
 	}
 	return c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		alterConfigs, updatePartitions := adm.AlterTopicConfigs, adm.UpdatePartitions
+		if validateOnly {
+			alterConfigs, updatePartitions = adm.ValidateAlterTopicConfigs, adm.ValidateUpdatePartitions
+		}
 		if err := checkDeletedKeys(ctx, adm, name, change.Reset); err != nil {
 			return err
 		}
@@ -143,11 +173,11 @@ func Alter(ctx context.Context, c *client.Flags, name string, change Change) err
 			if err := sendPartitions(ctx, adm.ValidateUpdatePartitions, name, change.Partitions); err != nil {
 				return err
 			}
-			if err := sendConfigs(ctx, adm.AlterTopicConfigs, name, set, change.Reset); err != nil {
+			if err := sendConfigs(ctx, alterConfigs, name, set, change.Reset); err != nil {
 				return err
 			}
 		}
-		return sendPartitions(ctx, adm.UpdatePartitions, name, change.Partitions)
+		return sendPartitions(ctx, updatePartitions, name, change.Partitions)
 	})
 }
 
@@ -215,11 +245,12 @@ func checkDeletedKeys(ctx context.Context, adm *kadm.Client, name string, keys [
 	}
 	for _, key := range keys {
 		if !slices.ContainsFunc(settings, func(c kadm.Config) bool { return c.Key == key }) {
-			hint := ""
-			if near := config.NearestKey(key, config.TopicScope); near != "" {
-				hint = " (did you mean " + near + "?)"
-			}
-			return client.KafkaErrorf(kerr.InvalidConfig, "--delete-config %s: topics have no such key%s", key, hint)
+			return client.KafkaErrorf(
+				kerr.InvalidConfig,
+				"--delete-config %s: topics have no such key%s",
+				key,
+				keyHint(key, ""),
+			)
 		}
 	}
 	return nil

@@ -183,7 +183,7 @@ func TestMigrationProcedure(t *testing.T) {
 	require.ErrorIs(t, strandline.client().ProduceSync(t.Context(), kgo.StringRecord("early")).FirstErr(),
 		kerr.PolicyViolation)
 	kafka.command("", "topic", "create", "refunds")
-	kafka.command("", "topic", "alter", "prices", "--partitions", "2")
+	kafka.command("", "topic", "alter", "prices", "--partitions", "2", "--force")
 	kafka.command("r1\n", "produce", "refunds")
 
 	kit.Eventually(t, waitTimeout, "billing can move", func() bool {

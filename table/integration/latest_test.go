@@ -77,7 +77,7 @@ func TestLatestKeepsOneRowForEachKey(t *testing.T) {
 	require.Regexp(t, `commit took +\d.*s\nrewritten +\d`, s.cli("", s.args([]string{"status", "users"})...))
 	require.NotContains(t, w.log(), "WARN")
 
-	s.cli("", "topic", "alter", "users", "--partitions", "2")
+	s.cli("", "topic", "alter", "users", "--partitions", "2", "--force")
 	require.NoError(t, s.client().ProduceSync(t.Context(),
 		&kgo.Record{Topic: "users", Partition: 1, Key: []byte("ann"), Value: []byte("3")}).FirstErr())
 	w.await(t, "new partition, so a key may have two rows")

@@ -3,12 +3,16 @@ package topic
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"sort"
 	"strings"
 	"text/tabwriter"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/admin/output"
 	"strandline/admin/report"
@@ -18,17 +22,86 @@ import (
 
 func (f *topicFlags) describe(ctx context.Context, name string) error {
 	status, err := ops.Status(ctx, f.Flags, name)
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return f.describeOutline(ctx, name)
+	}
 	if err != nil {
 		return err
 	}
 	defer f.WarnIfIncomplete(status.Unanswered)
+	use := ops.ReadUse(ctx, f.Flags, name)
 	if f.JSON() {
-		return json.NewEncoder(output.Stdout).Encode(status)
+		return json.NewEncoder(output.Stdout).Encode(struct {
+			report.Topic
+			ops.Use
+		}{status, use})
 	}
-	return printTopic(status)
+	return printTopic(status, use)
 }
 
-func printTopic(s report.Topic) error {
+// describeOutline is describe for a user without rights on the cluster.
+func (f *topicFlags) describeOutline(ctx context.Context, name string) error {
+	o, err := ops.ReadOutline(ctx, f.Flags, name)
+	if err != nil {
+		return err
+	}
+	defer f.Notef("note: sizes and the state of retention are left out, because they need rights on the cluster")
+	use := ops.ReadUse(ctx, f.Flags, name)
+	if f.JSON() {
+		return json.NewEncoder(output.Stdout).Encode(struct {
+			ops.Outline
+			ops.Use
+		}{o, use})
+	}
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
+	fmt.Fprintf(w, "topic\t%s\nid\t%s\n", o.Topic, o.ID)
+	printSettings(w, o.Retention, o.Overrides, config.NotAttached)
+	fmt.Fprintln(w, "\npartition\tleader\tlog start\thigh watermark\treplicas\tin sync")
+	for _, p := range o.Partitions {
+		fmt.Fprintf(w, "%d\t%d\t%s\t%s\t%s\t%s\n",
+			p.Partition, p.Leader, p.LogStartOffset, p.HighWatermark, output.IDList(p.Replicas), output.IDList(p.ISR))
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	return printUse(output.Verbatim, use)
+}
+
+func printSettings(w io.Writer, retention, overrides []report.ConfigSource, attached config.AttachMode) {
+	others := slices.DeleteFunc(overrides, func(o report.ConfigSource) bool {
+		return slices.Contains(retention, o) || config.IsMirrorStateKey(o.Key)
+	})
+	for _, r := range slices.Concat(retention, others) {
+		value, meaning := output.SettingText(r.Key, r.Value)
+		if ops.HasNoEffect(r.Key, attached) {
+			meaning = "no effect in this attached topic"
+		}
+		fmt.Fprintf(w, "%s\t%s\t(%s)\t%s\n", r.Key, value, r.Source, meaning)
+	}
+}
+
+func printUse(out io.Writer, use ops.Use) error {
+	lastWrite := "no record has a timestamp"
+	if use.LastWriteError != "" {
+		lastWrite = "unknown: " + use.LastWriteError
+	} else if ms := use.LastWriteMs; ms.OK {
+		lastWrite = time.UnixMilli(ms.N).UTC().Format(time.RFC3339)
+	}
+	var readers []string
+	for _, g := range use.Groups {
+		readers = append(readers, fmt.Sprintf("%s (%s, lag %s)", output.SafeName(g.Group), g.State, g.Lag))
+	}
+	if use.GroupsError != "" {
+		readers = append(readers, "some may be missing: "+use.GroupsError)
+	} else if len(readers) == 0 {
+		readers = append(readers, "none that you may see")
+	}
+	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
+	fmt.Fprintf(w, "\nlast write\t%s\ngroups\t%s\n", lastWrite, strings.Join(readers, "\n\t"))
+	return w.Flush()
+}
+
+func printTopic(s report.Topic, use ops.Use) error {
 	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "topic\t%s\nid\t%s\ntiered\t%t\n", s.Topic, s.ID, s.Tiered)
 	if s.Mirror != "" {
@@ -40,16 +113,7 @@ func printTopic(s report.Topic) error {
 	if s.Protected {
 		fmt.Fprintln(w, "protected\ttrue")
 	}
-	others := slices.DeleteFunc(s.Overrides, func(o report.ConfigSource) bool {
-		return slices.Contains(s.Retention, o) || config.IsMirrorStateKey(o.Key)
-	})
-	for _, r := range slices.Concat(s.Retention, others) {
-		value, meaning := output.SettingText(r.Key, r.Value)
-		if ops.HasNoEffect(r.Key, s.Attached) {
-			meaning = "no effect in this attached topic"
-		}
-		fmt.Fprintf(w, "%s\t%s\t(%s)\t%s\n", r.Key, value, r.Source, meaning)
-	}
+	printSettings(w, s.Retention, s.Overrides, s.Attached)
 	fmt.Fprintln(w, "\npartition\tleader\tlog start\tlocal start\tremote end\thigh watermark\tlocal size\tremote size")
 	sort.Slice(s.Partitions, func(i, j int) bool { return s.Partitions[i].Partition < s.Partitions[j].Partition })
 	for _, p := range s.Partitions {
@@ -82,7 +146,10 @@ func printTopic(s report.Topic) error {
 	for _, h := range s.Holds {
 		fmt.Fprintf(w, "\n%s\n", h)
 	}
-	return w.Flush()
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	return printUse(output.Verbatim, use)
 }
 
 var attachModeTexts = map[config.AttachMode]string{

@@ -188,17 +188,24 @@ func (f *topicFlags) alterReplication(ctx context.Context, name string, rate int
 	return errors.Join(err, printing, r.failed.Err())
 }
 
-// start plans and submits the reassignments. If it is called again, it submits only those that are still needed.
-func (r *replicationChange) start(ctx context.Context, conn *client.Connection) (err error) {
+// readAndPlan is plan for the cluster's present layout.
+func (r *replicationChange) readAndPlan(
+	ctx context.Context, conn *client.Connection,
+) (change []*partitionAssignment, err error) {
 	if r.last, err = readLayout(ctx, conn); err != nil {
-		return err
+		return nil, err
 	}
 	if slices.ContainsFunc(r.last.partitions, func(p *partitionAssignment) bool {
 		return r.appliesToPartition(p) && len(p.replicas) < int(r.replication)
 	}) {
 		r.excludedBrokers, r.room = readBrokerCapacity(ctx, conn)
 	}
-	change, err := r.plan()
+	return r.plan()
+}
+
+// start plans and submits the reassignments. If it is called again, it submits only those that are still needed.
+func (r *replicationChange) start(ctx context.Context, conn *client.Connection) (err error) {
+	change, err := r.readAndPlan(ctx, conn)
 	if err != nil {
 		return err
 	}
