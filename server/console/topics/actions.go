@@ -186,6 +186,7 @@ func serveDelete(w http.ResponseWriter, r *http.Request, h heading, t kadm.Topic
 		return err
 	})
 	if !a.Done {
+		a.Losses = append(a.Losses, topic.DeletionWarnings(r.Context(), actionClient(r), h.Name)...)
 		undo, err := topic.PreviewDelete(r.Context(), actionClient(r), h.Name)
 		a.showUndo(r, undo)
 		a.Err = cmp.Or(a.Err, err)
