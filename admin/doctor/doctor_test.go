@@ -360,11 +360,6 @@ func TestMissingFactsAreUnchecked(t *testing.T) {
 		"the version of node 2":          func(f *Facts) { f.Status.Nodes[1].Version = "" },
 		"the store of nodes 1,2,3":       everywhere("remote.store.url=file:///mnt/tier"),
 		"the clock of node 2":            noted(report.CodeClockUnconfirmed),
-		"the clock of nodes 1,2,3": func(f *Facts) {
-			for i := range f.Status.Nodes {
-				f.Status.Nodes[i].Version = "v0.10.0"
-			}
-		},
 	} {
 		facts := sound(3)
 		change(facts)

@@ -21,21 +21,12 @@ func remedyOf(f *Facts, code finding.Code) string {
 	return ""
 }
 
-func TestTheShortestRetentionOfOffsetsCountsOnlyBesideOlderBrokers(t *testing.T) {
-	for versions, expire := range map[[3]string]bool{
-		{"0.11.0", "0.11.0", "0.11.0"}: true,
-		{"0.11.0", "0.12.0", "0.12.0"}: true,
-		{"0.12.0", "0.11.0", "0.11.0"}: true,
-		{"0.12.0", "0.12.0", "0.11.0"}: false,
-		{"0.12.0", "0.12.0", "0.12.0"}: false,
-	} {
-		facts := sound(3)
-		on(ids{1}, offsetsKey+"=60")(facts)
-		for i, version := range versions {
-			facts.Status.Nodes[i].Version = version
-		}
-		require.Equal(t, expire, remedyOf(facts, codeOffsetsExpire) != "", versions)
-	}
+func TestTheLongestRetentionOfOffsetsCounts(t *testing.T) {
+	facts := sound(3)
+	on(ids{1, 2}, offsetsKey+"=60")(facts)
+	require.Empty(t, remedyOf(facts, codeOffsetsExpire))
+	on(ids{3}, offsetsKey+"=60")(facts)
+	require.NotEmpty(t, remedyOf(facts, codeOffsetsExpire))
 }
 
 func TestNoStepOfTheRemedyShortensRetention(t *testing.T) {

@@ -28,13 +28,13 @@ const (
 
 // apiVersions answers with the table of APIs.
 func (h *Handler) apiVersions(_ context.Context, c call, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
-	c.zone.command = req.ClientSoftwareName == extension.CLISoftwareName
+	c.isCLI = req.ClientSoftwareName == extension.CLISoftwareName
 	c.forecast.Java = req.ClientSoftwareName == "apache-kafka-java"
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if resp.ErrorCode = h.validateAPIVersionsRequest(req); resp.ErrorCode == codeNone {
 		c.Client.SetLibrary(req.ClientSoftwareName, req.ClientSoftwareVersion)
 		h.describeVersions(resp, req.Version)
-		if !c.zone.command { // `cluster feature list` shows only features that have an effect
+		if !c.isCLI { // `cluster feature list` shows only features that have an effect
 			addKafkaMetadataFeature(resp)
 		}
 	}

@@ -36,7 +36,7 @@ func (h *Handler) auditReset(
 // isResetCommand reports whether a commit is that of `group reset-offsets` or the console. The table writer gives the
 // same software name, but marks each of its offsets with metadata.
 func isResetCommand(c call, partitions []group.CommitPartition) bool {
-	return c.zone.command &&
+	return c.isCLI &&
 		!slices.ContainsFunc(partitions, func(p group.CommitPartition) bool { return p.Metadata != "" })
 }
 

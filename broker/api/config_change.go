@@ -87,7 +87,7 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 			c.bad = h.validateCordonedLogDirs(c.AlterConfig)
 		}
 		if c.bad.code == codeNone {
-			c.bad = h.prepareForProtection(from, &c.AlterConfig)
+			h.fillInHiddenTopics(from, &c.AlterConfig)
 		}
 		if c.bad.code == codeNone && c.resource.kind == kmsg.ConfigResourceTypeBrokerLogger {
 			out[i] = h.changeLoggers(c.AlterConfig, validateOnly)

@@ -60,9 +60,16 @@ func TestMetadataListsAFencedBrokerForOneSession(t *testing.T) {
 		h.BrokersChanged()
 		fence(true)
 		h.BrokersChanged()
-		require.Empty(t, ask("app").Brokers, "before transactions have started")
+		require.Empty(t, ask("app").Brokers, "before transactions are in use")
 
-		apply(command.FeatureSet{Name: image.VersionFeature, Level: image.TransactionsLevel})
+		apply(
+			command.TopicCreated{ID: cluster.TopicID{1}, Name: cluster.TransactionsTopic, Partitions: 1},
+			command.PartitionsAdded{
+				Topic:      cluster.TopicID{1},
+				Total:      1,
+				Partitions: []command.NewPartition{{Replicas: []cluster.BrokerID{1}, ISR: []cluster.BrokerID{1}, Leader: 1}},
+			},
+		)
 		for range 2 {
 			fence(false)
 			h.BrokersChanged()

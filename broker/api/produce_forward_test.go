@@ -51,7 +51,7 @@ func newForwardingKit(t *testing.T, wrap func(forward.Session) forward.Session) 
 	defer k.mu.Unlock()
 	both := []cluster.BrokerID{self, self + 1}
 	k.apply(
-		command.FeatureSet{Name: image.VersionFeature, Level: image.TransactionsLevel},
+		command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel},
 		command.BrokerRegistered{ID: self + 1, Rack: "elsewhere"},
 		command.PartitionsChanged{Topic: id, Changes: []command.PartitionChange{
 			{PartitionEpoch: 1, Leader: self, ISR: both, Layout: &command.Layout{Replicas: both}},

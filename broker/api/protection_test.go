@@ -44,7 +44,7 @@ func TestDeleteRecordsLearnsOfProtectionFirst(t *testing.T) {
 	})
 	k.topic("t", 1)
 	k.mu.Lock()
-	k.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
+	k.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel}, command.NodeRegistered{})
 	k.mu.Unlock()
 	c := k.dial()
 	require.Equal(t, kerr.RequestTimedOut.Code, trimCode(c))
@@ -69,14 +69,12 @@ func (l *confirmedLease) LeadsConfirmed(cluster.TopicPartition) bool { return l.
 func TestDeleteRecordsWithoutAController(t *testing.T) {
 	for _, row := range []struct {
 		confirmed bool
-		otherNode cluster.FeatureLevel
 		protected string
 		want      int16
 	}{
-		{true, command.Level, "false", 0},
-		{true, command.Level, "true", kerr.PolicyViolation.Code},
-		{false, command.Level, "false", kerr.RequestTimedOut.Code},
-		{true, image.ProtectionLevel, "false", kerr.RequestTimedOut.Code},
+		{true, "false", 0},
+		{true, "true", kerr.PolicyViolation.Code},
+		{false, "false", kerr.RequestTimedOut.Code},
 	} {
 		k := newKit(t, nil, func(cfg *api.Config) {
 			cfg.Leadership = &confirmedLease{confirmed: row.confirmed}
@@ -86,8 +84,8 @@ func TestDeleteRecordsWithoutAController(t *testing.T) {
 		c := k.dial()
 		require.Zero(t, setProtection(c, row.protected).ErrorCode)
 		k.mu.Lock()
-		k.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ProtectionLevel})
-		k.apply(command.NodeRegistered{Node: request.Node{ID: self + 1, MaxLevel: row.otherNode}})
+		k.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel})
+		k.apply(command.NodeRegistered{Node: request.Node{ID: self + 1, MaxLevel: command.Level}})
 		k.mu.Unlock()
 		require.Equal(t, row.want, trimCode(c), "%+v", row)
 	}

@@ -13,7 +13,7 @@ import (
 func TestMarkerWithANegativeEpochIsRefused(t *testing.T) {
 	k := newKit(t, nil)
 	k.mu.Lock()
-	k.apply(image.MetadataLevelUpgradeRecords(image.TransactionsLevel, 2)...)
+	k.apply(image.Empty().BaseLevelRecords()...)
 	k.mu.Unlock()
 	id := k.topic("t", 1)
 	c := k.dial()

@@ -14,7 +14,6 @@ type zoneCache struct {
 	clientID string
 	brokers  []*image.Broker
 	client   zone.Client
-	command  bool // the client sent extension.CLISoftwareName in ApiVersions
 	// advertised holds the partitions that were fetched without a leader epoch while this broker
 	// was their advertised leader.
 	advertised map[cluster.TopicPartition]struct{}
@@ -36,7 +35,7 @@ func (h *Handler) clientZone(c *Conn, clientID []byte) zone.Client {
 		m.clientID, m.brokers = string(clientID), brokers
 		m.client = zone.LocateClient(h.cfg.Broker.Zones, brokers, m.clientID, remote.Addr(), c.Listener)
 	}
-	return zone.Client{Zone: m.client.Zone, Steered: m.client.Steered && !m.command}
+	return zone.Client{Zone: m.client.Zone, Steered: m.client.Steered && !c.isCLI}
 }
 
 // clientRoutingZone returns the zone whose replicas are advertised to the client as leaders, or "". The zone that the

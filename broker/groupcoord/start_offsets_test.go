@@ -361,7 +361,7 @@ func TestNoStartOffsetsWhileAMirrorOrARecoveryMayBringSome(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, k *kit) {
-				k.w.apply(image.MetadataLevelUpgradeRecords(image.RecoveryLevel, 2)...)
+				k.w.apply(image.Empty().BaseLevelRecords()...)
 				id := k.w.topic("t", 1)
 				k.stopped("g", "t")
 				for _, records := range []func() []command.Record{

@@ -35,7 +35,8 @@ func (k *kit) Verify(_ context.Context, v txnroute.Verification) []error {
 // transacting runs a test on group "g" and topic "t".
 func transacting(t *testing.T, run func(t *testing.T, k *kit), props ...string) {
 	bubble(t, func(t *testing.T, k *kit) {
-		k.w.apply(image.MetadataLevelUpgradeRecords(image.TransactionsLevel, 2)...)
+		k.w.apply(image.Empty().BaseLevelRecords()...)
+		k.w.topic(txn.Topic, 1)
 		k.w.topic("t", 1)
 		run(t, k)
 	}, props...)

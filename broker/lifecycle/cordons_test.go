@@ -18,7 +18,7 @@ func imageWith(t *testing.T, records ...command.Record) *image.Image {
 		Records:         []command.Record{command.ControllerStarted{Node: 1}},
 	})
 	require.NoError(t, err)
-	records = append(image.MetadataLevelUpgradeRecords(command.Level, 2), records...)
+	records = append(image.Empty().BaseLevelRecords(), records...)
 	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{
 		Level:           command.Level,
 		ControllerEpoch: 1,
@@ -35,6 +35,4 @@ func TestWhenCordonsAreSettled(t *testing.T) {
 	require.True(t, CordonsUpToDate(img, dirs, dirs[:1]), "another broker's directory does not count")
 	require.False(t, CordonsUpToDate(img, dirs, dirs), "a cordon is missing")
 	require.False(t, CordonsUpToDate(img, dirs, nil), "a cordon is left over")
-	old := imageWith(t, command.NodeRegistered{Node: request.Node{ID: 2, MaxLevel: image.ClusterLevel}})
-	require.True(t, CordonsUpToDate(old, dirs, dirs), "no wait for what an old node prevents")
 }

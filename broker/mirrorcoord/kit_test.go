@@ -108,7 +108,11 @@ func inWorld(t *testing.T, test func(t *testing.T, w *world)) {
 		}
 		w.img.Store(image.Empty())
 		w.apply(command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "own"})
-		w.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel}, image.MirrorRecord(oldMirror))
+		w.apply(
+			command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel},
+			command.NodeRegistered{},
+			image.MirrorRecord(oldMirror),
+		)
 		for _, id := range []cluster.BrokerID{1, 2} {
 			w.apply(command.BrokerRegistered{ID: id})
 			w.setFenced(id, false)

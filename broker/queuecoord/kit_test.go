@@ -96,7 +96,7 @@ func bubble(t *testing.T, test func(k *kit), configs ...string) {
 		}
 		k.img.Store(image.Empty())
 		k.apply(command.ControllerStarted{Node: self}, command.ClusterCreated{ClusterID: "c"})
-		k.apply(image.MetadataLevelUpgradeRecords(image.ShareAndStreamsGroupsLevel, 2)...)
+		k.apply(image.Empty().BaseLevelRecords()...)
 		k.create("groups")
 		k.jobs = k.create("jobs", configs...)
 		k.q = New(Config{

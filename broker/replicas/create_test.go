@@ -89,7 +89,7 @@ func TestChangeOfATopicMakesItsReplicasDue(t *testing.T) {
 		n := startNode(t, disktest.NewCrash(1), ctl, nil, "/a")
 		n.activate()
 		topic := ctl.create("held", 3, nil)
-		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.CompactionLevel})
+		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel})
 		queue := n.m.Queue()
 		for _, hold := range []cluster.RecoveryHold{cluster.HoldOffline, cluster.HoldDeletion} {
 			ctl.apply(command.TopicHeld{Topic: topic, Hold: hold})

@@ -71,7 +71,7 @@ func TestGapInATieredLogIsALossOnlyAboveTheCompactedPart(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fs := disktest.NewCrash(1)
 			n := compacting(t, fs, newController(t), map[string]string{"log.cleaner.backoff.ms": "1000"})
-			n.ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
+			n.ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel}, command.NodeRegistered{})
 			tp := cluster.TopicPartition{Topic: n.ctl.create("t", 1, compacted("compact"))}
 			n.ctl.place(tp, self, self, peer)
 			p := n.get(tp.Topic, 0)
@@ -143,7 +143,7 @@ func TestCompactedTieredLogLeavesTheDisk(t *testing.T) {
 		ctl, remote := newController(t), &tier{}
 		n := tieredNode(t, tableDisk{disktest.NewCrash(1), &spare}, ctl, remote)
 		defer n.stop()
-		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.CompactionLevel})
+		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel})
 		topic := ctl.create("t", 1, map[string]string{
 			"cleanup.policy":        "compact",
 			"remote.storage.enable": "true",

@@ -67,7 +67,7 @@ func TestADamageReportTellsAMovesCopyFromAReplica(t *testing.T) {
 		require.False(t, d.OnlyOriginal || d.Drained || d.Follows)
 
 		n.addPeerByAMove()
-		n.ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.CompactionLevel})
+		n.ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel})
 		n.ctl.apply(command.MovementSet{Movement: request.Movement{Drained: []cluster.BrokerID{self}}})
 		d = n.m.DamagedReplicas()[0]
 		require.True(t, d.OnlyOriginal)

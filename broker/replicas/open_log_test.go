@@ -33,7 +33,7 @@ func TestAStaleCatalogNeitherRaisesTheLogStartNorShowsALoss(t *testing.T) {
 			stop(n)
 
 			ctl = ctl.fork(t)
-			ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
+			ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel}, command.NodeRegistered{})
 			ctl.place(tp, self, self, peer)
 			n = tieredNode(t, fs, ctl, &tier{}, func(c *Config) {
 				c.Withheld = func(cluster.TopicPartition) *hold.Hold { return &hold.Hold{Reason: "by the test"} }

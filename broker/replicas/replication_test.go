@@ -54,7 +54,7 @@ func (n *node) rejoin() {
 func withPeer(t *testing.T, fs disk.FS) (*node, cluster.TopicPartition) {
 	n := startNode(t, fs, newController(t), nil, oneDir)
 	t.Cleanup(n.kill)
-	n.ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
+	n.ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel}, command.NodeRegistered{})
 	n.activate()
 	tp := cluster.TopicPartition{Topic: n.ctl.create("t", 1, map[string]string{"internal.segment.bytes": "300"})}
 	n.ctl.place(tp, self, self, peer)

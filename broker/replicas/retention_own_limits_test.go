@@ -27,7 +27,7 @@ const (
 // registerPeer registers a broker that runs no replica, with the given file and the highest level that it supports.
 func (c *controller) registerPeer(id cluster.BrokerID, level cluster.FeatureLevel, file map[string]string) {
 	if !c.Image().Clustered() {
-		c.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
+		c.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel}, command.NodeRegistered{})
 	}
 	b := brokerConfig(c.t, file)
 	c.apply(command.BrokerRegistered{
@@ -58,11 +58,11 @@ func TestATopicInheritsTheLongestRetention(t *testing.T) {
 			require.Equal(t, bytes, n.get(topic, 0).Settings().RetentionBytes)
 		}
 
-		ctl.registerPeer(2, image.ProtectionLevel-1, nil)
+		ctl.registerPeer(2, 6, nil)
 		requireLimits(inherits, week, 5000) // that release does not register its file
 
-		ctl.registerPeer(2, image.ProtectionLevel, map[string]string{"log.retention.hours": "1"})
-		ctl.registerPeer(3, image.ProtectionLevel, map[string]string{
+		ctl.registerPeer(2, image.BaseLevel, map[string]string{"log.retention.hours": "1"})
+		ctl.registerPeer(3, image.BaseLevel, map[string]string{
 			"log.retention.hours": "8760",
 			"log.retention.bytes": "1",
 		})
@@ -76,7 +76,7 @@ func TestATopicInheritsTheLongestRetention(t *testing.T) {
 		second, _ := ctl.Image().Broker(2)
 		ctl.apply(command.BrokerUnregistered{ID: 2, Epoch: second.Epoch})
 		requireLimits(inherits, year, 5000)
-		ctl.registerPeer(3, image.ProtectionLevel, map[string]string{"log.retention.ms": "-1", "log.retention.bytes": "1"})
+		ctl.registerPeer(3, image.BaseLevel, map[string]string{"log.retention.ms": "-1", "log.retention.bytes": "1"})
 		requireLimits(inherits, config.Forever, 5000)
 
 		set := command.ChangesBetween(nil, map[string]string{"log.retention.ms": "2000"})
@@ -111,7 +111,7 @@ func TestTheLongestRetentionYieldsOnlyToFailingUploadsOnALowDisk(t *testing.T) {
 			)
 			defer n.stop()
 			n.m.Retention.catalog = func() watch.Catalog { return stampedCatalog{newest: &newest} }
-			ctl.registerPeer(2, image.ProtectionLevel, map[string]string{"log.retention.hours": "8760"})
+			ctl.registerPeer(2, image.BaseLevel, map[string]string{"log.retention.hours": "8760"})
 			topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "true"})
 			synctest.Wait()
 			p, old := n.get(topic, 0), time.Now().Add(-2*week)
@@ -162,7 +162,7 @@ func TestAnUntieredTopicFallsBackOnlyToAWrittenRetention(t *testing.T) {
 			defer n.kill()
 			n.m.Retention.catalog = func() watch.Catalog { return stampedCatalog{newest: new(atomic.Int64)} }
 			n.activate()
-			ctl.registerPeer(2, image.ProtectionLevel, c.other)
+			ctl.registerPeer(2, image.BaseLevel, c.other)
 			topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "false"})
 			synctest.Wait()
 			p := n.get(topic, 0)
@@ -208,7 +208,7 @@ func TestAFollowersFullDiskGetsAPassAtOnce(t *testing.T) {
 			defer n.kill()
 			n.m.Retention.catalog = func() watch.Catalog { return stampedCatalog{newest: new(atomic.Int64)} }
 			n.activate()
-			ctl.registerPeer(2, image.ProtectionLevel, map[string]string{"log.retention.hours": peersHours})
+			ctl.registerPeer(2, image.BaseLevel, map[string]string{"log.retention.hours": peersHours})
 			topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "false"})
 			synctest.Wait()
 			p := n.get(topic, 0)

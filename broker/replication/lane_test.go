@@ -153,29 +153,6 @@ func TestANewNumberEndsAllOldSessions(t *testing.T) {
 	})
 }
 
-func TestALeaderOfAnEarlierReleaseGetsOneConnection(t *testing.T) {
-	simulateSpread(t, 4, nil, func(w *spreadWorld) {
-		w.one.cfg.Mesh.HandleStream(LaneStreamKind, 0, nil) // a rollback, before the follower sees its registration
-		w.net.Reset("one", "two")
-		pass(firstRetryPause)
-		require.Len(w, w.connections(), 1)
-		require.Equal(w, 12, w.writeToAll())
-
-		w.setFetchers(3)
-		w.two.BrokersChanged()
-		before := w.connections()
-		pass(time.Minute)
-		require.Equal(w, before, w.connections(), "the follower does not keep trying")
-		require.Zero(w, w.two.log.count("WARN"))
-
-		w.one.cfg.Mesh.HandleStream(LaneStreamKind, peer.InterBroker, w.one.accept)
-		w.one.listen("one:9999") // the upgraded leader registers
-		w.two.BrokersChanged()
-		require.Len(w, w.connections(), 3)
-		require.Equal(w, 12, w.writeToAll())
-	})
-}
-
 // The new process may have lost what the old one has, also in the lanes that it has not opened.
 func TestANewBrokerEpochEndsEveryOldSession(t *testing.T) {
 	simulateSpread(t, 4, nil, func(w *spreadWorld) {

@@ -61,7 +61,7 @@ func simulatePaced(t *testing.T, test func(*paced)) {
 		}
 		moved.Changes = moved.Changes[1:]
 		p.apply(command.ControllerStarted{Node: 1})
-		p.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
+		p.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel})
 		p.apply(command.TopicCreated{ID: pacedTopic, Name: "t", Partitions: partitions}, added)
 		p.apply(moved)
 		test(p)

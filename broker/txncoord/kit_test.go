@@ -83,7 +83,7 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 					Total:      1,
 					Partitions: []command.NewPartition{{Leader: 1, Replicas: one, ISR: one}},
 				},
-			}, image.MetadataLevelUpgradeRecords(image.TransactionsLevel, 2)...),
+			}, image.Empty().BaseLevelRecords()...),
 		})
 		require.NoError(t, err)
 		k.image.Store(img)

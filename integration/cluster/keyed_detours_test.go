@@ -64,12 +64,10 @@ func TestFormerlyCompactedTopicIsImported(t *testing.T) {
 	k.overwrite(3)
 	k.purge("deleted")
 	require.Empty(t, k.alter("cleanup.policy=delete"))
-	require.Equal(t, 1, c.Node(1).Feature(levelFeature))
 
 	require.Empty(t, k.alter("remote.storage.enable=true", "local.retention.bytes=1"))
 	k.overwrite(3)
 	require.True(t, k.formats()["object 2"])
-	require.Equal(t, 4, c.Node(1).Feature(levelFeature))
 	c.Node(1).Restart(true)
 	require.Zero(t, k.records()["deleted"])
 }

@@ -219,12 +219,10 @@ func TestMovesOnALoneBroker(t *testing.T) {
 	s := kit.Start(t, nil)
 	d := desk{t: t, flags: []string{"-b", s.Addr}}
 	d.run("topic create orders")
-	level := s.Feature("strandline.version")
 	require.Contains(t, d.run("cluster rebalance --execute"), "nothing to even out")
 	require.Contains(t, d.run("cluster rebalance --cancel"), "No rebalance")
 	require.Contains(t, d.run("cluster drain 1 --cancel"), "not drained")
 	d.fails(1, "cluster drain 1", ".")
-	require.Equal(t, level, s.Feature("strandline.version"), "the way back to an older release stays open")
 	for line, pattern := range map[string]string{
 		"rebalance --execute --cancel":    "not both",
 		"rebalance --execute --rate fast": "--rate",

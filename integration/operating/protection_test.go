@@ -51,7 +51,6 @@ func TestDeletionProtection(t *testing.T) {
 		require.Contains(t, stderr, "`strandline topic alter ledger --config deletion.protection=false`", command)
 	}
 	require.Equal(t, []string{"before", "after"}, c.Read("ledger", 0, 2))
-	require.Equal(t, 7, node.Feature("strandline.version"))
 
 	succeed := func(command string) string {
 		out, stderr, code := node.CLI("", strings.Fields(command)...)

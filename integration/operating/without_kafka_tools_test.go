@@ -48,10 +48,10 @@ func TestConfigsFeaturesAndMovesNeedNoKafkaTools(t *testing.T) {
 	run(2, "cluster config set log.retention.ms")
 	run(2, "cluster config unset")
 
-	run(0, "cluster feature set strandline.version=4")
+	require.Contains(t, run(1, "cluster feature set strandline.version=4"), "cannot be lowered")
 	require.Contains(t, run(1, "cluster feature set transaction.version=1"), "downgrade")
 	run(0, "cluster feature set transaction.version=1 --downgrade")
-	shows("cluster feature list", `(?s)strandline.version +4 .*transaction.version +1 `)
+	shows("cluster feature list", `(?s)strandline.version +9 .*transaction.version +1 `)
 
 	awaitReplicas := func(want ...int32) {
 		t.Helper()

@@ -67,7 +67,6 @@ func TestAViewShowsWhatFourMistakesRemoved(t *testing.T) {
 	text := view.run("tier", "attach", "--as-of", before)
 	require.Contains(t, text, "offsets 3 to 4 of expired-0 are neither in this view nor at the source; --as-of ")
 	require.Contains(t, text, "replaced is compacted")
-	require.Less(t, view.Node(1).Feature("strandline.version"), 7, "a plan changes nothing")
 	t.Log(text)
 
 	view.attach("--as-of", before, "--topic", "expired", "--execute")
@@ -75,8 +74,6 @@ func TestAViewShowsWhatFourMistakesRemoved(t *testing.T) {
 	require.Equal(t, want, view.records(topics...))
 	require.Equal(t, map[string]string{"expired-0": "3 note", "expired-1": "2 note"}, view.offsets("app"),
 		"the latest offsets, cut at the view's end")
-	require.Equal(t, 7, view.Node(1).Feature("strandline.version"))
-	require.Less(t, source.Node(1).Feature("strandline.version"), 7)
 	require.Contains(t, view.run("tier", "status"), "frozen at ")
 	t.Log(view.run("tier", "status"))
 	view.refused("is attached already, as frozen", "tier", "attach", "--topic", "expired", "--execute")

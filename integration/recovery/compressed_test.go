@@ -9,10 +9,7 @@ import (
 	"strandline/integration/kit"
 )
 
-const (
-	zstdOn, zstdOff = "remote.compression.type=zstd", "remote.compression.type=none"
-	levelFeature    = "strandline.version"
-)
+const zstdOn, zstdOff = "remote.compression.type=zstd", "remote.compression.type=none"
 
 // compressedFiles returns the segment objects that are smaller than one record of site.fill.
 func compressedFiles(t *testing.T, dir string) (files []string) {
@@ -24,14 +21,12 @@ func compressedFiles(t *testing.T, dir string) (files []string) {
 	return files
 }
 
-// mixedSite has the topic "t", with three plain objects and then three compressed ones. Its key is off again, so only
-// the objects can raise another cluster's format level.
+// mixedSite has the topic "t", with three plain objects and then three compressed ones. Its key is off again.
 func mixedSite(t *testing.T, store map[string]string) *site {
 	s := startSite(t, 1, store)
 	s.create("t", 1)
 	s.fill("t", 1, 3, "plain")
 	s.flush("t")
-	require.Less(t, s.Node(1).Feature(levelFeature), 9)
 	s.run("topic", "alter", "t", "--config", zstdOn)
 	s.fill("t", 1, 3, "compressed")
 	s.flush("t")
@@ -56,7 +51,6 @@ func TestEveryToolReadsCompressedObjects(t *testing.T) {
 	view := startSite(t, 1, attachedTo(store))
 	view.attach("--topic", "t", "--execute")
 	require.Equal(t, records, view.records("t"))
-	require.Equal(t, 9, view.Node(1).Feature(levelFeature))
 
 	s.flush("t")
 	require.Zero(t, s.Node(1).Stop())
@@ -65,7 +59,6 @@ func TestEveryToolReadsCompressedObjects(t *testing.T) {
 	recovered := startSite(t, 1, moved)
 	recovered.recover("--execute")
 	require.Equal(t, records, recovered.records("t"))
-	require.Equal(t, 9, recovered.Node(1).Feature(levelFeature))
 }
 
 func TestRepairRetentionAndCompactionOfCompressedObjects(t *testing.T) {
@@ -75,10 +68,8 @@ func TestRepairRetentionAndCompactionOfCompressedObjects(t *testing.T) {
 	store["console.enable"] = "true"
 	s := startSite(t, 1, store)
 	s.create("t", 1)
-	require.Less(t, s.Node(1).Feature(levelFeature), 9, "the default alone leaves the way back open")
 	s.fill("t", 1, 8, "same")
 	s.flush("t")
-	require.Equal(t, 9, s.Node(1).Feature(levelFeature))
 	_, page := s.Node(1).Get("/console/tier")
 	require.Contains(t, page, "KiB uncompressed")
 

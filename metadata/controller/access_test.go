@@ -26,7 +26,7 @@ func readACL(topic string, p access.Permission) access.ACL {
 	}
 }
 
-func TestTheFirstEntryRaisesTheLevel(t *testing.T) {
+func TestOnlyValidEntriesAreStored(t *testing.T) {
 	f := newFleet(t, 2)
 	row := readACL("t", access.Allow).Row()
 	f.must(request.ChangeAccess{Rows: []access.Row{row.Deletion()}})
@@ -35,12 +35,7 @@ func TestTheFirstEntryRaisesTheLevel(t *testing.T) {
 	require.ErrorIs(t, f.ask(request.ChangeAccess{
 		Rows: []access.Row{readACL(strings.Repeat("t", command.MaxBytes), access.Allow).Row()},
 	}), request.ErrInvalidRequest)
-	f.must(request.RegisterNode{Node: request.Node{ID: 7, Version: "0.3", MaxLevel: image.TransactionsLevel}})
-	require.ErrorContains(t, f.ask(request.ChangeAccess{Rows: []access.Row{row}}), "upgrade node 7 (version 0.3)")
-	require.Less(t, f.img.Level(), image.AccessLevel)
-	f.must(request.UnregisterBroker{Broker: 7})
 	f.must(request.ChangeAccess{Rows: []access.Row{row}})
-	require.Equal(t, image.AccessLevel, f.img.Level())
 	require.Equal(t, 1, f.img.Access().ACLs.Len())
 }
 
@@ -52,8 +47,8 @@ func TestALargeChangeTakesRightsAwayFirst(t *testing.T) {
 	}
 	deny := readACL("secret", access.Deny).Row()
 	out := f.c.Handle(request.ChangeAccess{Rows: append(rows, deny)}, f.now)
-	require.Len(t, out.Commands, 3, "the level, and two of rows")
-	require.Equal(t, deny, out.Commands[1].Records[0].(command.AccessChanged).Rows[0])
+	require.Len(t, out.Commands, 2)
+	require.Equal(t, deny, out.Commands[0].Records[0].(command.AccessChanged).Rows[0])
 	f.play(out)
 	require.Equal(t, 2001, f.img.Access().ACLs.Len())
 	f.must(request.ChangeAccess{DeleteACLs: []access.Filter{{ACL: readACL("", access.Allow), AnyName: true}}})
@@ -75,7 +70,7 @@ func TestInitialUsersAreTakenOnce(t *testing.T) {
 	}
 }
 
-func TestTheDecoySeedIsStoredOnceAndRaisesNoLevel(t *testing.T) {
+func TestTheDecoySeedIsStoredOnce(t *testing.T) {
 	user := func(name string) access.Row {
 		return access.Credential{User: name, Mechanism: access.SCRAMSHA256, Salt: access.NewSalt()}.Row()
 	}
@@ -103,7 +98,6 @@ func TestTheDecoySeedIsStoredOnceAndRaisesNoLevel(t *testing.T) {
 	require.Empty(t, upgraded.img.SCRAMDecoySeed())
 	upgraded.newController()
 	require.NotContains(t, []string{"", seed}, upgraded.img.SCRAMDecoySeed())
-	require.Equal(t, image.AccessLevel, upgraded.img.Level())
 }
 
 // aclsOf selects all ACLs of a principal.

@@ -58,19 +58,6 @@ func attachedFleet(t *testing.T, mode config.AttachMode, asOfMs int64) *fleet {
 	return f
 }
 
-func TestAnAttachmentWaitsForEveryNode(t *testing.T) {
-	f := newFleet(t, 2)
-	f.must(request.RegisterNode{Node: request.Node{ID: 7, Version: "0.6", MaxLevel: image.RepairLevel}})
-	before := f.index
-	require.ErrorContains(t, f.ask(attachT(config.AttachFollowed, 0)),
-		"Attached topics need level 7 of strandline.version on every node: upgrade node 7 (version 0.6) to 0.7")
-	require.Equal(t, before, f.index, "a refusal writes nothing")
-	f.must(request.UnregisterBroker{Broker: 7})
-	f.must(attachT(config.AttachFollowed, 0))
-	require.Equal(t, image.AttachLevel, f.img.Level())
-	require.Equal(t, "source", f.img.AttachedLocation())
-}
-
 func TestAClusterHasOneSourceAndNoTierOfItsOwn(t *testing.T) {
 	f := attachedFleet(t, config.AttachFollowed, 0)
 	other := attachT(config.AttachFollowed, 0)

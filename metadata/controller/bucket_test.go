@@ -7,50 +7,12 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
-	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
 const pathKey = config.WritePathKey
 
-var node7OfLevel4 = request.RegisterNode{Node: request.Node{ID: 7, Version: "0.4", MaxLevel: image.CompactionLevel}}
-
-func TestABucketTopicWaitsForEveryNode(t *testing.T) {
-	saved := request.RestoredTopic{
-		ID:         cluster.NewTopicID(),
-		Name:       "u",
-		Partitions: 1,
-		Configs:    map[string]string{pathKey: "bucket"},
-	}
-	for name, req := range map[string]request.Request{
-		"new topic":     configured("u", pathKey, "bucket"),
-		"altered topic": setting(pathKey, "bucket"),
-		"repair":        request.RestoreTopics{Broker: 1, Topics: []request.RestoredTopic{saved}},
-		"recovery":      request.RecoverTopics{Topics: []request.RecoveredTopic{{RestoredTopic: saved}}},
-		"operator": updates(request.FeatureUpdate{
-			Name:  image.VersionFeature,
-			Level: image.BucketLevel,
-			Type:  request.FeatureUpgrade,
-		}),
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := tieredFleet(t)
-			f.must(node7OfLevel4)
-			before := f.index
-			require.ErrorContains(t, f.ask(req),
-				"level 5 of strandline.version on every node: upgrade node 7 (version 0.4) to 0.5 or later")
-			require.Equal(t, before, f.index, "a refusal writes nothing")
-
-			f.must(request.UnregisterBroker{Broker: 7})
-			f.must(req)
-			require.Equal(t, image.BucketLevel, f.img.Level())
-			f.hasTransactions(2, true)
-			require.ErrorContains(t, f.ask(node7OfLevel4), "node 7 supports level 4")
-		})
-	}
-}
-
-func TestOnlyABucketTopicRaisesTheLevelTo5(t *testing.T) {
+func TestWhichValuesMakeABucketTopic(t *testing.T) {
 	f := newFleet(t, 1).on(1)
 	f.must(configured("u", pathKey, "direct"))
 	f.must(setting(pathKey, "direct"))
@@ -60,16 +22,13 @@ func TestOnlyABucketTopicRaisesTheLevelTo5(t *testing.T) {
 	f.must(alter)
 	require.Error(t, f.ask(configured("u", pathKey, "bucket")))
 	require.ErrorIs(t, f.ask(configured("v", pathKey, "Bucket")), request.ErrInvalidConfig)
-	require.EqualValues(t, 1, f.img.Level())
-	f.must(configured("compacted", policyKey, "compact", image.RemoteStorageEnableKey, "true"))
-	require.Equal(t, image.CompactionLevel, f.img.Level())
+	require.False(t, f.img.HasBucketTopic())
 
 	f.must(setting(pathKey, " bucket\t"))
 	f.must(configured("v", pathKey, " bucket "))
 	require.True(t, f.topic("t").Bucket())
 	require.True(t, f.topic("v").Bucket())
-	require.Equal(t, image.BucketLevel, f.img.Level())
-	require.False(t, f.img.Clustered())
+	require.True(t, f.img.HasBucketTopic())
 }
 
 func TestABucketTopicIsNotInternalAndNeedsAStore(t *testing.T) {
@@ -85,7 +44,6 @@ func TestABucketTopicIsNotInternalAndNeedsAStore(t *testing.T) {
 	create.Topics[0].NoTier, alter.Resources[0].NoTier = "no store", "no store"
 	require.ErrorContains(t, f.ask(create), "write.path cannot be bucket: no store")
 	require.ErrorContains(t, f.ask(alter), "write.path cannot be bucket: no store")
-	require.Equal(t, image.ClusterLevel, f.img.Level())
 
 	f.must(setting(pathKey, "bucket"))
 	f.must(with(alter, "retention.ms", "5")) // a bucket topic can be altered without the store
@@ -101,18 +59,13 @@ func TestBrokerKeyMakesNewBucketTopics(t *testing.T) {
 	f.fence(2)
 	f.machine(2).Defaults["log.write.path"] = "bucket"
 	f.boot(2)
-	f.must(node7OfLevel4)
-	require.False(t, bucket(configured("during-the-upgrade")))
-	f.must(request.UnregisterBroker{Broker: 7})
 	storeless := configured("storeless")
 	storeless.Topics[0].NoTier = "no store"
 	require.False(t, bucket(storeless))
 	require.False(t, bucket(configured("declined", pathKey, "direct")))
 	require.False(t, bucket(configured("__consumer_offsets")))
-	require.Equal(t, image.ClusterLevel, f.img.Level())
 	require.True(t, bucket(creation("after", 1, -1)))
 	require.False(t, f.topic("before").Bucket())
-	require.Equal(t, image.BucketLevel, f.img.Level())
 }
 
 func TestTheLeaderEpochRisesWhenTheNamedLeadersMayChange(t *testing.T) {

@@ -7,17 +7,11 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
-const (
-	policyKey = "cleanup.policy"
-	upgrade7  = "level 4 of strandline.version on every node: upgrade node 7 (version 0.3)"
-)
-
-var node7OfLevel3 = request.RegisterNode{Node: request.Node{ID: 7, Version: "0.3", MaxLevel: image.TransactionsLevel}}
+const policyKey = "cleanup.policy"
 
 // configured creates a topic with overrides, which are given as key, value, key and so on.
 func configured(name string, pairs ...string) request.CreateTopics {
@@ -58,81 +52,11 @@ func (f *fleet) rewriteOfA() (request.StartSegment, request.SwapSegments) {
 		}
 }
 
-func TestCompactionInTheTierWaitsForEveryNode(t *testing.T) {
-	for name, use := range map[string]func(f *fleet) request.Request{
-		"new topic": func(*fleet) request.Request {
-			return configured("u", policyKey, "compact", image.RemoteStorageEnableKey, "true")
-		},
-		"tiered topic": func(*fleet) request.Request { return setting(policyKey, "compact,delete") },
-		"compacted topic": func(f *fleet) request.Request {
-			f.must(with(f.switchOff(100, 100, 100), policyKey, "compact"))
-			return f.switchOn()
-		},
-		"compacted topic that turns to delete": func(f *fleet) request.Request {
-			f.must(with(f.switchOff(100, 100, 100), policyKey, "compact"))
-			return with(f.switchOn(), policyKey, "delete")
-		},
-		"import of a formerly compacted log": func(f *fleet) request.Request {
-			return request.BeginImport{Partition: f.tp(), End: 200}
-		},
-		"upload ahead of its turn": func(f *fleet) request.Request { return f.startAhead("c", 200) },
-		"repair of a catalog": func(f *fleet) request.Request {
-			return request.RestoreSegments{Partition: f.tp(), Generation: 3}
-		},
-		"repair of a topic": func(*fleet) request.Request {
-			return request.RestoreTopics{Broker: 1, Topics: []request.RestoredTopic{
-				{
-					ID:              cluster.NewTopicID(),
-					Name:            "u",
-					Partitions:      1,
-					Configs:         map[string]string{policyKey: "compact"},
-					TieredByDefault: true,
-				},
-			}}
-		},
-		"operator": func(*fleet) request.Request {
-			return updates(request.FeatureUpdate{
-				Name:  image.VersionFeature,
-				Level: image.CompactionLevel,
-				Type:  request.FeatureUpgrade,
-			})
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := tieredFleet(t)
-			f.must(node7OfLevel3)
-			req, before := use(f), f.index
-			require.ErrorContains(t, f.ask(req), upgrade7)
-			require.Equal(t, before, f.index, "a refusal writes nothing")
-			require.Equal(t, image.ClusterLevel, f.img.Level())
-
-			f.must(request.UnregisterBroker{Broker: 7})
-			f.must(req)
-			require.Equal(t, image.CompactionLevel, f.img.Level())
-			f.hasTransactions(2, true)
-			require.ErrorContains(t, f.ask(node7OfLevel3), "node 7 supports level 3")
-		})
-	}
-}
-
-func TestOtherRequestsKeepTheLevel(t *testing.T) {
+func TestCompactingATieredTopicImportsNothing(t *testing.T) {
 	f := newFleet(t, 1).on(1)
-	f.must(updates(versionUpdate(1, request.FeatureSafeDowngrade)))
-	f.must(configured("local", policyKey, "compact"))
 	f.must(setting(image.RemoteStorageEnableKey, "true"))
-	create := configured("u", policyKey, "compact", image.RemoteStorageEnableKey, "true")
-	alter := setting(policyKey, "compact")
-	create.ValidateOnly, alter.ValidateOnly = true, true
-	f.must(create)
-	f.must(alter)
-	require.Error(t, f.ask(configured("local", policyKey, "compact", image.RemoteStorageEnableKey, "true")))
-	require.EqualValues(t, 1, f.img.Level())
-
 	f.must(setting(policyKey, "compact"))
-	require.Equal(t, image.CompactionLevel, f.img.Level())
-	require.False(t, f.img.Clustered())
 	require.False(t, f.summary().Importing(), "a tiered topic's objects are only indexed")
-	f.hasTransactions(1, true)
 }
 
 func TestBrokerKeyTiersNewCompactedTopics(t *testing.T) {
@@ -145,14 +69,9 @@ func TestBrokerKeyTiersNewCompactedTopics(t *testing.T) {
 	f.fence(2)
 	f.machine(2).Defaults["log.remote.storage.compacted.enable"] = "true"
 	f.boot(2)
-	f.must(node7OfLevel3)
-	require.False(t, tiered("during-the-upgrade"))
-	f.must(request.UnregisterBroker{Broker: 7})
 	require.False(t, tiered("declined", image.RemoteStorageEnableKey, "false"))
 	require.False(t, tiered("__consumer_offsets"))
-	require.Equal(t, image.ClusterLevel, f.img.Level())
 	require.True(t, tiered("changelog"))
-	require.Equal(t, image.CompactionLevel, f.img.Level())
 
 	internal := f.switchOn()
 	internal.Resources[0].Name = "__consumer_offsets"
@@ -181,7 +100,6 @@ func TestDefaultPolicyCannotCompactATieredTopic(t *testing.T) {
 	require.ErrorContains(t, f.ask(inherit), "Set cleanup.policy on the topic itself")
 	require.ErrorContains(t, f.ask(configured("u", image.RemoteStorageEnableKey, "true")),
 		"Set cleanup.policy on the topic itself")
-	require.Equal(t, image.ClusterLevel, f.img.Level())
 }
 
 func TestOnlyACompactedTopicIsRewritten(t *testing.T) {
@@ -299,55 +217,19 @@ func TestSegmentsArePublishedInOrderUpToTheFirstRefusal(t *testing.T) {
 	require.EqualValues(t, 400, f.summary().RemoteEnd)
 }
 
-func TestUploadsOverlapByThemselvesOnlyInANewCluster(t *testing.T) {
-	f := tieredFleet(t)
-	require.True(t, f.img.UploadsMayOverlap())
-	require.NotContains(t, f.img.ClientVisibleFeatures(), image.FoundedAtLevel4)
-	f.must(node7OfLevel3)
-	require.False(t, f.img.UploadsMayOverlap())
-
-	// The first command of an earlier release.
-	upgraded, _, err := image.Empty().Apply(image.Position{}, command.Command{
-		Level:           1,
-		ControllerEpoch: 1,
-		Records: []command.Record{
-			command.ControllerStarted{Node: 1},
-			command.ClusterCreated{ClusterID: "c"},
-			command.FeatureSet{Name: image.VersionFeature, Level: 1},
-		},
-	})
-	require.NoError(t, err)
-	require.False(t, upgraded.UploadsMayOverlap())
-	raised, _, err := upgraded.Apply(image.Position{}, command.Command{
-		Level:           4,
-		ControllerEpoch: 1,
-		Sequence:        1,
-		Records:         image.MetadataLevelUpgradeRecords(4, 2),
-	})
-	require.NoError(t, err)
-	require.True(t, raised.UploadsMayOverlap())
-}
-
-func TestARepairWaitsForEveryNodeAndLeavesTheFloor(t *testing.T) {
+func TestARepairLeavesTheFloor(t *testing.T) {
 	f := tieredFleet(t)
 	_, segments, _ := f.Partition(f.tp())
 	bad, _, _ := segments.Segment(segmentID("a"))
 	start, swap := f.rewriteOfA()
 	swap.Object = bad.Object
 	f.must(start)
-	old := node7OfLevel3
-	old.Node.MaxLevel = image.RepairLevel - 1
-	f.must(old)
-	require.ErrorContains(t, f.ask(swap), "level 6 of strandline.version on every node: upgrade node 7")
-	f.must(request.UnregisterBroker{Broker: 7})
 
 	other := swap
 	other.Object.RecordCount++
 	require.ErrorIs(t, f.ask(other), request.ErrInvalidRequest)
-	require.Less(t, f.img.Level(), image.RepairLevel)
 	f.must(swap)
 	f.must(swap)
-	require.Equal(t, image.RepairLevel, f.img.Level())
 	require.EqualValues(t, 1, f.summary().Generation)
 	require.Zero(t, f.summary().Floor)
 }

@@ -12,15 +12,6 @@ import (
 	"strandline/metadata/request"
 )
 
-// describingLogs restarts the brokers with longestlog.Feature.
-func (f *fleet) describingLogs() *fleet {
-	for _, b := range f.img.Brokers() {
-		f.machine(b.ID).Features[longestlog.Feature] = request.FeatureRange{}
-		f.boot(b.ID)
-	}
-	return f
-}
-
 // answerLog answers a broker's oldest query with a log of epoch 0, and returns the question.
 func (f *fleet) answerLog(id cluster.BrokerID, start, end cluster.Offset) longestlog.Question {
 	f.t.Helper()
@@ -31,6 +22,19 @@ func (f *fleet) answerLog(id cluster.BrokerID, start, end cluster.Offset) longes
 	log := longestlog.Log{Known: true, Start: start, End: end, Epochs: []longestlog.Epoch{{Start: start}}}
 	f.play(f.c.OnLogs(q, []longestlog.Answer{{Question: q.Questions[0], Log: log}}, f.now))
 	return q.Questions[0]
+}
+
+// answerWithEqualLogs answers all open queries alike, so that the last leader is elected.
+func (f *fleet) answerWithEqualLogs() {
+	for len(f.queries) > 0 {
+		q := f.queries[0]
+		f.queries = f.queries[1:]
+		var answers []longestlog.Answer
+		for _, question := range q.Questions {
+			answers = append(answers, longestlog.Answer{Question: question, Log: longestlog.Log{Known: true}})
+		}
+		f.play(f.c.OnLogs(q, answers, f.now))
+	}
 }
 
 func (f *fleet) tickFor(d time.Duration, running ...cluster.BrokerID) {
@@ -126,12 +130,6 @@ func TestLongestLogIsElected(t *testing.T) {
 			f.answerLog(2, 0, 100)
 			f.has("leader=1")
 		},
-		"not beside an older release": func(_ *testing.T, f *fleet) {
-			delete(f.machine(3).Features, longestlog.Feature)
-			f.boot(3)
-			f.boot(1)
-			f.has("leader=1")
-		},
 		"not in place of an eligible leader replica": func(_ *testing.T, f *fleet) {
 			f.machine(1).PreviousEpoch = f.epoch(1)
 			f.boot(1)
@@ -149,7 +147,7 @@ func TestLongestLogIsElected(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFleet(t, 3).describingLogs().on(1, 2, 3)
+			f := newFleet(t, 3).on(1, 2, 3)
 			f.fence(2, 3, 1)
 			f.boot(2)
 			f.boot(3)
@@ -161,7 +159,7 @@ func TestLongestLogIsElected(t *testing.T) {
 
 func TestTheMetadataShowsAComparison(t *testing.T) {
 	for _, wiped := range []bool{false, true} {
-		f := newFleet(t, 3).describingLogs().on(1, 2, 3)
+		f := newFleet(t, 3).on(1, 2, 3)
 		shown := func() bool {
 			_, p, _ := f.img.Partition(f.tp())
 			return f.img.AwaitsLogComparison(p)
@@ -182,7 +180,7 @@ func TestTheMetadataShowsAComparison(t *testing.T) {
 
 // comparingLogs returns three brokers that were asked for their logs after a crash. Broker 1 led last.
 func comparingLogs(t *testing.T) *fleet {
-	f := newFleet(t, 3).describingLogs().on(1, 2, 3)
+	f := newFleet(t, 3).on(1, 2, 3)
 	f.fence(2, 3, 1)
 	f.boot(2)
 	f.boot(3)

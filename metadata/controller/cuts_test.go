@@ -10,13 +10,9 @@ import (
 	"strandline/metadata/request"
 )
 
-// fleetWithCuts returns brokers that act on cuts, in a cluster that has groups.
+// fleetWithCuts returns a cluster that has groups, and so records cuts.
 func fleetWithCuts(t *testing.T, n cluster.BrokerID) *fleet {
 	f := newFleet(t, n)
-	for id := range n {
-		f.machine(id + 1).Features[image.CutsFeature] = request.FeatureRange{}
-		f.boot(id + 1)
-	}
 	f.must(creation(cluster.OffsetsTopic, 1, 1))
 	return f
 }
@@ -38,7 +34,6 @@ func TestOnlyAnUncleanStartIsACut(t *testing.T) {
 	note(epoch)
 	f.newController()
 	require.Equal(t, cluster.Cuts{{Epoch: epoch, Offset: 7}}, f.img.Cuts(f.tp()))
-	require.EqualValues(t, 1, f.img.Level())
 
 	before := f.img
 	f.must(request.DeleteTopics{Topics: []request.TopicRef{{Name: "t"}}})
@@ -59,14 +54,6 @@ func TestOnlyAnElectionOutsideTheISRAndELRIsACut(t *testing.T) {
 	require.Equal(t, f.part().LeaderEpoch, f.img.Cuts(f.tp()).LastEpoch())
 }
 
-func TestNoCutIsRecordedBesideAnOlderBroker(t *testing.T) {
-	f := fleetWithCuts(t, 2).on(1)
-	f.join(3)
-	f.boot(1)
-	require.EqualValues(t, 1, f.part().Leader)
-	require.Empty(t, f.img.Cuts(f.tp()))
-}
-
 func TestAnUncleanElectionThatReplacesALeaderAtOnceIsACut(t *testing.T) {
 	f := fleetWithCuts(t, 3).on(1, 2, 3)
 	f.must(setting(uncleanElectionConfigKey, "true"))
@@ -82,7 +69,6 @@ func TestASoleReplicaThatLostFilesDuringACleanStopIsCut(t *testing.T) {
 	for _, brokers := range []cluster.BrokerID{1, 3} {
 		f := fleetWithCuts(t, brokers).on(1)
 		f.must(creation("whole", -1, -1, ids{1}))
-		level := f.img.Level()
 		f.must(request.Heartbeat{Broker: 1, Epoch: f.epoch(1), CaughtUpTo: f.index, WantShutdown: true})
 		f.machine(1).PreviousEpoch = f.epoch(1)
 		f.machine(1).Missing = []cluster.TopicPartition{f.tp()}
@@ -90,7 +76,6 @@ func TestASoleReplicaThatLostFilesDuringACleanStopIsCut(t *testing.T) {
 		f.has("leader=1")
 		require.Equal(t, cluster.Cuts{{Epoch: f.part().LeaderEpoch, Offset: cluster.NoOffset}}, f.img.Cuts(f.tp()))
 		require.Empty(t, f.img.Cuts(cluster.TopicPartition{Topic: f.topic("whole").ID}))
-		require.Equal(t, level, f.img.Level())
 	}
 }
 

@@ -30,6 +30,7 @@ func TestAllKilled(t *testing.T) {
 					}
 					f.boot(id)
 				}
+				f.answerWithEqualLogs()
 				if !wiped(1) {
 					f.has("leader=1")
 					return
@@ -66,11 +67,13 @@ func TestLastLeadersDisk(t *testing.T) {
 			f.fence(1)
 			f.machine(1).LogDirs = original
 			f.boot(1)
+			f.answerWithEqualLogs()
 			f.has("leader=1")
 		},
 		"is the one of two that is kept": func(_ *testing.T, f *fleet) {
 			f.machine(1).LogDirs[1] = f.newDir()
 			f.boot(1)
+			f.answerWithEqualLogs()
 			f.has("leader=1")
 		},
 		"is replaced after a clean stop": func(_ *testing.T, f *fleet) {
@@ -83,18 +86,22 @@ func TestLastLeadersDisk(t *testing.T) {
 			f.assign(1, f.machine(1).LogDirs[1])
 			f.machine(1).LogDirs[0] = f.newDir()
 			f.boot(1)
+			f.answerWithEqualLogs()
 			f.has("leader=1")
 		},
 		"has lost the folder": func(_ *testing.T, f *fleet) {
 			f.machine(1).Missing, f.machine(1).PreviousEpoch = []cluster.TopicPartition{f.tp()}, f.epoch(1)
 			f.boot(1)
+			f.answerWithEqualLogs()
 			f.has("leader=3; elr=[]")
 		},
 		"fails and recovers": func(_ *testing.T, f *fleet) {
 			f.boot(1)
+			f.answerWithEqualLogs()
 			f.assign(1, cluster.LostDirectory)
 			f.has("leader=-1")
 			f.assign(1, f.machine(1).LogDirs[0])
+			f.answerWithEqualLogs()
 			f.has("leader=1")
 		},
 		"is no choice of an unclean election": func(t *testing.T, f *fleet) {

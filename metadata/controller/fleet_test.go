@@ -28,7 +28,7 @@ type fleet struct {
 	load     *fleetLoad    // nil: the brokers give no figures
 }
 
-// newFleet starts brokers 1 to n. More than one raise the level.
+// newFleet starts brokers 1 to n. More than one form a cluster.
 func newFleet(t *testing.T, n cluster.BrokerID) *fleet {
 	f := &fleet{
 		world:    newWorld(t, nil),

@@ -94,7 +94,7 @@ func TestACrashedSurvivorIsNotElectedWhileAGivenUpLogMayReturn(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := fleetWithCuts(t, 3).describingLogs().on(1, 2, 3)
+			f := fleetWithCuts(t, 3).on(1, 2, 3)
 			f.force(2, 3)
 			f.fence(1)
 			f.boot(1)
@@ -110,7 +110,7 @@ func TestACrashedSurvivorIsNotElectedWhileAGivenUpLogMayReturn(t *testing.T) {
 }
 
 func TestARecoveryElectsNobodyWhileAGivenUpLogMayReturn(t *testing.T) {
-	f := fleetWithCuts(t, 3).describingLogs().on(1, 2, 3)
+	f := fleetWithCuts(t, 3).on(1, 2, 3)
 	f.force(2, 3)
 	f.fence(1)
 	f.boot(1)

@@ -102,7 +102,6 @@ func TestARunByLoadEndsWithItsPlan(t *testing.T) {
 	plan := f.planByLoad()
 	plan.Rate = 1000
 	f.must(plan)
-	require.Equal(t, image.UpkeepLevel, f.img.Level())
 	f.tick()
 	rate, _ := f.img.MoveRate(f.status().Moving[0].Partition)
 	require.EqualValues(t, 1000, rate)
@@ -156,13 +155,6 @@ func TestARunByLoadSaysWhyItEndsEarly(t *testing.T) {
 			require.Equal(t, []int32{15, 15, 15, 15}, f.hosted())
 		}
 	}
-}
-
-func TestLoadWaitsForTheUpgrade(t *testing.T) {
-	f := skewed(t)
-	f.must(request.RegisterNode{Node: request.Node{ID: 2, MaxLevel: 7}})
-	require.ErrorIs(t, f.ask(f.planByLoad()), request.ErrUnsupportedFeatureLevel)
-	require.ErrorContains(t, f.ask(clusterSetting("auto.rebalance.by", "load")), "upgrade node 2")
 }
 
 func TestMissingFiguresGiveNoPlan(t *testing.T) {

@@ -43,32 +43,6 @@ func mirroringFleet(t *testing.T) *fleet {
 	return f
 }
 
-func TestAMirrorWaitsForEveryNode(t *testing.T) {
-	saved := request.RestoredTopic{
-		ID:         cluster.NewTopicID(),
-		Name:       "u",
-		Partitions: 1,
-		Configs:    map[string]string{config.MirrorNameKey: "old"},
-	}
-	for name, req := range map[string]request.Request{
-		"new mirror": createOld,
-		"repair":     request.RestoreTopics{Broker: 1, Topics: []request.RestoredTopic{saved}},
-		"recovery":   request.RecoverTopics{Topics: []request.RecoveredTopic{{RestoredTopic: saved}}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := newFleet(t, 2)
-			f.must(request.CreateMirror{Mirror: createOld.Mirror, ValidateOnly: true})
-			f.must(request.RegisterNode{Node: request.Node{ID: 7, Version: "0.5", MaxLevel: image.BucketLevel}})
-			before := f.index
-			require.ErrorContains(t, f.ask(req), "Mirrors need level 6 of strandline.version on every node: upgrade node 7")
-			require.Equal(t, before, f.index, "a refusal writes nothing")
-			f.must(request.UnregisterBroker{Broker: 7})
-			f.must(req)
-			require.Equal(t, image.MirrorLevel, f.img.Level())
-		})
-	}
-}
-
 func TestMirrorSettings(t *testing.T) {
 	f := mirroringFleet(t)
 	require.ErrorIs(t, f.ask(createOld), request.ErrMirrorExists)
@@ -230,7 +204,6 @@ func TestOnlyTheLeaderNotesTheSourcesLeader(t *testing.T) {
 	require.False(t, ok, "a deposed leader")
 	stored, _ := note(epoch)
 	require.Equal(t, source, stored)
-	require.Equal(t, image.MirrorLevel, f.img.Level())
 
 	f.must(request.DeleteMirror{Name: "old"})
 	_, ok = note(epoch)
@@ -248,13 +221,11 @@ func TestSkippedOffsetsLastAsLongAsTheirMirrorTopic(t *testing.T) {
 			WithdrawFrom: cluster.NoOffset,
 		}
 		require.ErrorIs(t, f.ask(note), request.ErrFencedLeaderEpoch)
-		require.Equal(t, image.MirrorLevel, f.img.Level())
 
 		note.LeaderEpoch++
 		f.must(note)
 		f.must(note)
 		require.EqualValues(t, 900, f.img.SkippedOffsets(tp).Count())
-		require.Equal(t, image.UpkeepLevel, f.img.Level())
 
 		f.must(request.NoteSkippedOffsets{Partition: tp, LeaderEpoch: note.LeaderEpoch, WithdrawFrom: 500})
 		f.must(request.DeleteMirror{Name: "old"})

@@ -86,7 +86,7 @@ type model struct {
 }
 
 func newModel(t *testing.T, seed uint64) *model {
-	m := &model{fleet: newFleet(t, 4).describingLogs().on(1, 2, 3), rand: rand.New(rand.NewPCG(seed, 0))}
+	m := &model{fleet: newFleet(t, 4).on(1, 2, 3), rand: rand.New(rand.NewPCG(seed, 0))}
 	m.note("seed %d", seed)
 	for id := cluster.BrokerID(1); id <= 4; id++ {
 		m.replicas = append(m.replicas, &replica{id: id, up: true, dir: m.machine(id).LogDirs[0]})

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
-	"strandline/metadata/image"
 	"strandline/metadata/moves"
 	"strandline/metadata/request"
 )
@@ -141,7 +140,7 @@ func TestNewControllerAsksForSizesUntilItHasThem(t *testing.T) {
 func TestRebalance(t *testing.T) {
 	f := grown(t)
 	f.wait(time.Minute)
-	require.Equal(t, image.ClusterLevel, f.img.Level(), "nothing moves unasked")
+	require.Empty(t, f.status().Moving, "nothing moves unasked")
 
 	f.must(request.Rebalance{Rate: 1000})
 	f.wait(2 * time.Second)
@@ -375,18 +374,6 @@ func TestCordon(t *testing.T) {
 	f.must(creation("wide", 1, 3))
 }
 
-func TestMovesWaitForTheUpgrade(t *testing.T) {
-	f := grown(t)
-	f.must(request.RegisterNode{Node: request.Node{ID: 2, MaxLevel: 3}})
-	require.ErrorIs(t, f.ask(request.Rebalance{}), request.ErrUnsupportedFeatureLevel)
-	require.ErrorIs(t, f.ask(request.Drain{Broker: 4}), request.ErrUnsupportedFeatureLevel)
-	f.must(request.Rebalance{Cancel: true})
-	f.must(clusterSetting("auto.rebalance.enable", "true"))
-	f.must(request.Heartbeat{Broker: 3, Epoch: f.epoch(3), CaughtUpTo: f.index, Cordoned: f.machine(3).LogDirs})
-	f.wait(5 * time.Second)
-	require.Equal(t, image.ClusterLevel, f.img.Level())
-}
-
 // TestRandomMoves checks N12 at every tick and catch-up, and that the cluster ends balanced.
 func TestRandomMoves(t *testing.T) {
 	for seed := range uint64(12) {
@@ -428,6 +415,7 @@ func TestRandomMoves(t *testing.T) {
 				f.boot(b.ID)
 				f.must(request.Drain{Broker: b.ID, Cancel: true})
 			}
+			f.answerWithEqualLogs()
 			f.must(request.Rebalance{})
 			f.finishMoves()
 			require.Empty(t, moves.NewSurvey(f.img, nil, nil, nil).ByCount().Moves)

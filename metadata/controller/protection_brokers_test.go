@@ -50,7 +50,6 @@ func TestAFileCannotShortenAProtectedTopic(t *testing.T) {
 		for _, b := range []struct{ first, last, starts cluster.BrokerID }{{1, 1, 1}, {1, 2, 1}, {2, 2, 2}, {2, 2, 3}} {
 			f := newFleet(t, b.first)
 			require.NoError(t, f.startWith(1, c.before))
-			require.EqualValues(t, b.first, f.img.Level(), "a lone broker stays at level 1")
 			if b.last == 2 {
 				f.join(2)
 				require.NoError(t, f.startWith(2, c.before))

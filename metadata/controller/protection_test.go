@@ -7,9 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/cluster"
 	"strandline/metadata/config"
-	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
@@ -210,35 +208,6 @@ func TestProtectionKnowsEachBrokersFile(t *testing.T) {
 func TestReadOnlyTopicsCannotBeProtected(t *testing.T) {
 	for _, f := range []*fleet{mirroringFleet(t), attachedFleet(t, config.AttachFollowed, 0)} {
 		require.ErrorContains(t, f.alter(editT(protectionOn))[0], "Protect the topic there")
-	}
-}
-
-func TestProtectionWaitsForEveryNode(t *testing.T) {
-	saved := request.RestoredTopic{
-		ID:         cluster.NewTopicID(),
-		Name:       "u",
-		Partitions: 1,
-		Configs:    map[string]string{config.ProtectionKey: "true"},
-	}
-	for name, req := range map[string]request.Request{
-		"creation": configured("u", config.ProtectionKey, "true"),
-		"change":   request.AlterConfigs{Resources: []request.AlterConfig{editT(protectionOn)}},
-		"false":    request.AlterConfigs{Resources: []request.AlterConfig{editT(protectionOff)}},
-		"repair":   request.RestoreTopics{Broker: 1, Topics: []request.RestoredTopic{saved}},
-		"recovery": request.RecoverTopics{Topics: []request.RecoveredTopic{{RestoredTopic: saved}}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := newFleet(t, 2).on(1, 2)
-			f.must(request.AlterConfigs{Resources: []request.AlterConfig{editT(protectionOn)}, ValidateOnly: true})
-			f.must(request.RegisterNode{Node: request.Node{ID: 7, Version: "0.6", MaxLevel: image.RepairLevel}})
-			before := f.index
-			require.ErrorContains(t, f.ask(req),
-				"deletion.protection needs level 7 of strandline.version on every node: upgrade node 7")
-			require.Equal(t, before, f.index, "a refusal writes nothing")
-			f.must(request.UnregisterBroker{Broker: 7})
-			f.must(req)
-			require.Equal(t, image.ProtectionLevel, f.img.Level())
-		})
 	}
 }
 

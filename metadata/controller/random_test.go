@@ -11,6 +11,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/handover"
 	"strandline/metadata/image"
+	"strandline/metadata/longestlog"
 	"strandline/metadata/request"
 )
 
@@ -231,7 +232,8 @@ func (r *randomRun) heal() {
 	r.w.held = nil
 	r.start()
 	r.commit(len(r.w.held))
-	for range 30 {
+	// No broker describes its logs, so each comparison lasts until its deadline.
+	for range 30 + longestlog.WaitMax/TickInterval {
 		for id := cluster.BrokerID(1); id <= 3; id++ {
 			if b, ok := r.w.img.Broker(id); !ok || b.ShuttingDown {
 				r.register(id, true)

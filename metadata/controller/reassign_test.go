@@ -126,9 +126,8 @@ func TestPlacementOfSmallTopics(t *testing.T) {
 	}
 }
 
-func TestLevelRisesOnce(t *testing.T) {
+func TestAClusterStaysOneAndKeepsItsLevel(t *testing.T) {
 	f := newFleet(t, 1).on(1)
-	require.Equal(t, request.FeatureRange{Min: 1, Max: 1}, f.img.Brokers()[0].Features[image.VersionFeature])
 	require.ErrorIs(t, f.ask(request.RegisterNode{Node: request.Node{ID: 2, MaxLevel: 1}}),
 		request.ErrUnsupportedFeatureLevel)
 	require.False(t, f.img.Clustered())

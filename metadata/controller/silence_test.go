@@ -9,7 +9,6 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
-	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
@@ -45,7 +44,7 @@ func (f *fleet) untilFenced(limit time.Duration, beating ...cluster.BrokerID) ti
 // Broker 3 is silent.
 func TestTimeToFenceASilentBroker(t *testing.T) {
 	const short, session = config.SilenceTimeout, 9 * time.Second
-	rollBack := func(f *fleet, id cluster.BrokerID) {
+	configure := func(f *fleet, id cluster.BrokerID) {
 		delete(f.machine(id).Features, config.SilenceFeature)
 		f.boot(id)
 	}
@@ -53,19 +52,14 @@ func TestTimeToFenceASilentBroker(t *testing.T) {
 		want   time.Duration
 		before func(*fleet)
 	}{
-		"defaults":                       {short, func(*fleet) {}},
-		"it is older or configured":      {session, func(f *fleet) { rollBack(f, 3) }},
-		"another is older or configured": {session, func(f *fleet) { rollBack(f, 2) }},
-		"the last broker was upgraded": {short, func(f *fleet) {
-			rollBack(f, 2)
+		"defaults":              {short, func(*fleet) {}},
+		"it is configured":      {session, func(f *fleet) { configure(f, 3) }},
+		"another is configured": {session, func(f *fleet) { configure(f, 2) }},
+		"the last configured broker has the defaults again": {short, func(f *fleet) {
+			configure(f, 2)
 			f.untilFenced(time.Second)
 			f.machine(2).Features[config.SilenceFeature] = request.FeatureRange{}
 			f.boot(2)
-		}},
-		"a voter is older": {session, func(f *fleet) {
-			f.must(request.RegisterNode{
-				Node: request.Node{ID: 9, Roles: []string{config.RoleController}, MaxLevel: image.BucketLevel},
-			})
 		}},
 		"the controller is configured": {
 			session, func(f *fleet) { f.c.cfg.Broker.Static = map[string]string{"broker.session.timeout.ms": "9000"} },
@@ -99,7 +93,6 @@ func TestTimeToFenceASilentBroker(t *testing.T) {
 			f := newSilenceFleet(t)
 			row.before(f)
 			require.Equal(t, row.want, f.untilFenced(time.Minute, 1, 2))
-			require.Equal(t, image.ClusterLevel, f.img.Level())
 		})
 	}
 }

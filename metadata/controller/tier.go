@@ -27,7 +27,7 @@ func (c *Controller) tieringChangeRecords(
 	was, now := c.effectiveTopicConfig(t.Configs, t), c.effectiveTopicConfig(overrides, t)
 	imports := !was.Tiered && now.Tiered && (was.CleanupPolicy.Compact() || now.CleanupPolicy.Compact())
 	if imports || now.TierCompacted {
-		if err := c.checkMayCompactInTier(t.Name, t.Internal); err != nil {
+		if err := checkMayCompactInTier(t.Name, t.Internal); err != nil {
 			return nil, err
 		}
 	}

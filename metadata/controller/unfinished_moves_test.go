@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/longestlog"
 	"strandline/metadata/request"
 )
 
@@ -18,6 +19,7 @@ func TestUncleanElectionAndUnfinishedCopies(t *testing.T) {
 			f.beat(3, 4)
 			f.has("leader=-1")
 			f.boot(1)
+			f.tickFor(longestlog.WaitMax, 1, 3, 4) // the comparison of logs waits for broker 2
 			f.has("leader=1")
 		},
 		"takes a stale original": func(f *fleet) {
@@ -55,6 +57,7 @@ func TestUncleanElectionAndUnfinishedCopies(t *testing.T) {
 			f.boot(2)
 			f.has("leader=-1")
 			f.boot(3)
+			f.answerWithEqualLogs()
 			f.has("leader=3")
 		},
 		"leaves the copy to an operator's unclean election": func(f *fleet) {

@@ -28,7 +28,7 @@ func TestAccessEntries(t *testing.T) {
 	}.Row()
 	all := command.AccessChanged{Rows: []access.Row{acl, user, quota, access.SeededRow()}}
 	l.refused("needs level 4", all)
-	l.do(MetadataLevelUpgradeRecords(AccessLevel, 2)...)
+	l.do(command.FeatureSet{Name: VersionFeature, Level: 4}, command.FeatureSet{Name: TransactionFeature, Level: 2})
 	before := l.img
 	require.False(t, l.do(all).Empty())
 	require.Equal(t, all.Rows, Diff(before, l.img).Access)

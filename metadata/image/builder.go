@@ -94,7 +94,7 @@ func (b *builder) finish() (*Image, *Delta) {
 	if b.brokers {
 		d.Brokers = diffBrokers(b.from.brokers, to.brokers)
 	}
-	if b.brokers || b.configs || to.Level() != b.from.Level() {
+	if b.brokers || b.configs {
 		to.limits = to.resolveLimits()
 	}
 	slices.Sort(d.Configs)

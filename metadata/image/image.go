@@ -282,13 +282,13 @@ type Feature struct {
 	Level cluster.FeatureLevel
 }
 
-// InitialFeatures are the levels that a new cluster finalises.
+// InitialFeatures are the levels that a new cluster finalises. BaseLevelRecords follow them in the same command.
 func InitialFeatures() []Feature {
 	return []Feature{
 		{VersionFeature, 1},
 		{ELRFeature, 1},
 		{GroupFeature, 1},
-		{TransactionFeature, 0}, // 0 encodes version 2; see SetTransactionVersion
+		{TransactionFeature, 0}, // 0 encodes version 2; see FeatureLevelIn
 		{ShareFeature, 0},       // 0 encodes version 2; see SetFeature
 		{StreamsFeature, 0},     // 0 encodes version 1
 	}

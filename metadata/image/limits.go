@@ -41,11 +41,8 @@ func (i *Image) LimitLayers(id cluster.BrokerID, static map[string]string) confi
 		Cluster: maps.Clone(i.BrokerConfig(cluster.NoBroker)),
 		Static:  static,
 	}
-	// Early releases stored the window as an unknown key, without effect.
+	// Early releases stored one broker's window as an unknown key, without effect.
 	delete(l.Broker, config.RecoveryWindowKey)
-	if !i.SetsRecoveryWindow() {
-		delete(l.Cluster, config.RecoveryWindowKey)
-	}
 	return l
 }
 

@@ -13,7 +13,7 @@ import (
 func TestTheWindowAndOffsetsOfReleaseElevenAreUnknown(t *testing.T) {
 	img := Empty()
 	register := func(b *Broker) {
-		b.Features = map[string]request.FeatureRange{VersionFeature: {Max: UpkeepLevel}}
+		b.Features = map[string]request.FeatureRange{VersionFeature: {Max: BaseLevel}}
 		img.brokers = append(img.brokers, b)
 		img.limits = img.resolveLimits()
 	}

@@ -11,15 +11,11 @@ import (
 	"strandline/metadata/request"
 )
 
-// ClusterLevel is the metadata format version needed for a cluster of several nodes. A single-node cluster skips this
-// version.
-const ClusterLevel cluster.FeatureLevel = 2
-
 // Level returns the cluster's metadata format version (the level of VersionFeature). It is 1 for an empty image.
 func (i *Image) Level() cluster.FeatureLevel { return max(1, i.meta.Features[VersionFeature]) }
 
 // Clustered reports whether a second node has ever joined.
-func (i *Image) Clustered() bool { return len(i.nodes) > 0 || i.Level() == ClusterLevel }
+func (i *Image) Clustered() bool { return len(i.nodes) > 0 }
 
 // Nodes are the registered nodes by id; a lone broker has none. Read only.
 func (i *Image) Nodes() []request.Node { return i.nodes }

@@ -27,16 +27,15 @@ type VerdictCode string
 
 // The kinds of verdicts.
 const (
-	Unsupported VerdictCode = "unsupported"
-	Moving      VerdictCode = "moving"
-	Unhealthy   VerdictCode = "unhealthy"
-	Measuring   VerdictCode = "measuring"
-	Idle        VerdictCode = "idle"
-	Even        VerdictCode = "even"
-	Watching    VerdictCode = "watching"
-	Resting     VerdictCode = "resting"
-	NoGain      VerdictCode = "no_gain"
-	Due         VerdictCode = "due"
+	Moving    VerdictCode = "moving"
+	Unhealthy VerdictCode = "unhealthy"
+	Measuring VerdictCode = "measuring"
+	Idle      VerdictCode = "idle"
+	Even      VerdictCode = "even"
+	Watching  VerdictCode = "watching"
+	Resting   VerdictCode = "resting"
+	NoGain    VerdictCode = "no_gain"
+	Due       VerdictCode = "due"
 )
 
 // Trigger decides when the controller rebalances by load. The zero value has seen no imbalance.

@@ -156,13 +156,16 @@ func (n *Node) admitNode(ctx context.Context, req *joinRequest) error {
 	})
 }
 
-// checkJoiner checks that a joining process supports the metadata level, is reachable, and has
-// a node id that no other process uses.
+// checkJoiner checks that a joining process is recent enough, is reachable, and has a node id that no other process
+// uses.
 func (n *Node) checkJoiner(ctx context.Context, self, joiner *nodeInfo) error {
 	m := &n.members
 	img := n.Image()
 	id := joiner.Node.ID
-	if level := max(img.Level(), image.ClusterLevel); joiner.Node.MaxLevel < level {
+	if err := checkRelease(self, joiner); err != nil {
+		return err
+	}
+	if level := img.Level(); joiner.Node.MaxLevel < level {
 		return configErrorf(
 			"the cluster needs level %d of %s, but version %s on node %d supports only level %d: install version %s or later",
 			level, image.VersionFeature, command.ReleaseOf(joiner.Node.MaxLevel), id, joiner.Node.MaxLevel,

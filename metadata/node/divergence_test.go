@@ -157,9 +157,8 @@ func TestNewestBackupStartsLast(t *testing.T) {
 	}
 }
 
-// A node that is still starting refuses checked streams, as an older release does. It
-// must not get a snapshot over a plain one, which would hide that its logs have diverged.
-func TestStartingNodeIsNoOlderRelease(t *testing.T) {
+// A node that is still starting must get no snapshot, which would hide that its logs have diverged.
+func TestAStartingNodeGetsNoSnapshot(t *testing.T) {
 	onFarm(t, func(t *testing.T, f *farm, a, b, c *machine) {
 		all := restorables(a, b, c)
 		backUp(f, 0, all...)

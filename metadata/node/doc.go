@@ -40,7 +40,7 @@
 //     names that very process as the founder. It begins as the only voter, and every
 //     other node joins.
 //   - D7 The first join marks the metadata directory, then the log directories, then
-//     raises the level, and only then changes the Raft membership.
+//     registers the nodes, and only then changes the Raft membership.
 //   - D8 A directory that has lost Raft entries or votes never takes part under its
 //     old id. Only a node with log directories can notice an older copy.
 //   - D9 No Raft stream opens between nodes whose histories differ (state.History).
@@ -50,6 +50,8 @@
 //   - D11 A directory that a forced quorum has given up gets no Raft stream and no answer to a request. Its node stops
 //     once it meets one that knows, and its logs count as diverged. A controller that has missed a forced quorum stops
 //     no node that knows of it (given_up.go).
+//   - D12 A node of a release before the previous one gets no Raft stream, and may not join. A starting node that
+//     meets one stops before it starts Raft. Start returns only at image.BaseLevel or above (releases.go).
 //
 // # Joining
 //

@@ -3,8 +3,11 @@ package node
 import (
 	"context"
 	"errors"
+	"os"
+	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/longestlog"
 	"strandline/metadata/quorum"
 	"strandline/metadata/state"
@@ -41,4 +44,25 @@ func (n *Node) TriggerElectionOn(id cluster.BrokerID) error {
 // QueryLogs asks a broker about its logs, as the controller does.
 func (n *Node) QueryLogs(ctx context.Context, q longestlog.Query) []longestlog.Answer {
 	return n.queryLogs(ctx, q)
+}
+
+// DialRaft opens and closes a Raft stream to a voter.
+func (n *Node) DialRaft(id cluster.BrokerID) error {
+	c, err := n.members.streams.dial(n.voterServers()[id])
+	if err != nil {
+		return err
+	}
+	return c.Close()
+}
+
+// KeepsRaftStreamTo reports whether another node leaves a Raft stream from this one open.
+func (n *Node) KeepsRaftStreamTo(ctx context.Context, to peer.Endpoint) bool {
+	c, _, _, err := n.openRaftStreamAndReadHistory(ctx, to)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = c.Close() }()
+	_ = c.SetReadDeadline(time.Now().Add(time.Second))
+	_, err = c.Read(make([]byte, 1))
+	return errors.Is(err, os.ErrDeadlineExceeded)
 }

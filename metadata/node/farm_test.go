@@ -37,14 +37,15 @@ type farm struct {
 
 type machine struct {
 	*node.Node
-	farm   *farm
-	name   string
-	props  map[string]string
-	fs     *disktest.Crash
-	logsID string
-	change func(*node.Config)
-	log    journal
-	blown  atomic.Pointer[disktest.Crash] // see fuse
+	farm    *farm
+	name    string
+	props   map[string]string
+	fs      *disktest.Crash
+	logsID  string
+	version string
+	change  func(*node.Config)
+	log     journal
+	blown   atomic.Pointer[disktest.Crash] // see fuse
 
 	mesh    *peer.Mesh
 	cancel  context.CancelFunc
@@ -121,7 +122,7 @@ func (m *machine) spawn() *machine {
 	own, _ := b.ControllerListener()
 	l, err := host.Listen(own.Address())
 	require.NoError(t, err)
-	m.mesh = peer.New(host, peer.Identity{Node: cluster.BrokerID(b.NodeID), Version: "v7"})
+	m.mesh = peer.New(host, peer.Identity{Node: cluster.BrokerID(b.NodeID), Version: cmp.Or(m.version, "v7")})
 	m.mesh.Split(l, peer.Controller, peer.Guard{})
 	cfg := small(node.Config{
 		FS:     m.fs,

@@ -162,10 +162,8 @@ func (p *probeResult) toAnswer(own state.History) (cluster.BrokerID, force.Answe
 		return p.at.Node, a
 	case info.Joining || info.Node.Directory.IsZero():
 		a.State = force.Empty
-	case !info.Running:
-		a.State = force.Starting
 	case info.Position == nil:
-		a.State = force.Outdated
+		a.State = force.Starting
 	default:
 		a.State = force.Running
 		a.Applied = max(info.Position.History.Applied, info.Position.Seen)

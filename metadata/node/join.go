@@ -24,8 +24,8 @@ const (
 	noQuorumRemedy = "; start the missing voters; " + cluster.LastResortWithoutQuorum
 )
 
-// probeAndCheckIdentity probes the other nodes. It fails if this node's id is in use, they are another cluster, or they
-// have given its metadata up.
+// probeAndCheckIdentity probes the other nodes. It fails if this node's id is in use, they are another cluster, one of
+// them is too old, or they have given its metadata up.
 func (n *Node) probeAndCheckIdentity(ctx context.Context) (*probeRound, error) {
 	v := n.probeNodes(ctx)
 	if s, ok := v.findDuplicateID(); ok {
@@ -39,6 +39,9 @@ func (n *Node) probeAndCheckIdentity(ctx context.Context) (*probeRound, error) {
 		return v, e
 	}
 	for _, c := range v.otherNodes() {
+		if err := checkRelease(&v.self, &c); err != nil {
+			return v, err
+		}
 		if !v.self.Joining && c.GivenUp.excludes(&v.self) {
 			return v, n.dir.markDiverged(givenUpReason(c.Node.ID))
 		}
@@ -122,6 +125,9 @@ func (n *Node) askToJoin(ctx context.Context, controller peer.Endpoint, req join
 	case reply.Refusal != "":
 		return reply, configErrorf("%s", reply.Refusal)
 	}
+	if err := checkRelease(&req.Info, &reply.Info); err != nil {
+		return reply, err
+	}
 	if controller.Node != n.id {
 		n.recordReachable(controller)
 	}
@@ -200,6 +206,9 @@ func (n *Node) joinAndCatchUp(ctx context.Context) error {
 		// Catch up first. finishRejoin takes logs that have seen a higher index than the image for diverged, so a lagging
 		// image would have sound logs set aside.
 		if err := n.finishRejoin(ctx); err != nil {
+			return err
+		}
+		if err := n.requestBaseLevel(ctx); err != nil {
 			return err
 		}
 		return n.announceToController(ctx, stageCaughtUp, n.probeAndCheckIdentity)

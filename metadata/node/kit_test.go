@@ -94,11 +94,7 @@ func registrationOfNode1(features map[string]request.FeatureRange) request.Regis
 
 // register makes node 1 an active broker, and returns its epoch.
 func register(t require.TestingT, n *node.Node) cluster.BrokerEpoch {
-	features := map[string]request.FeatureRange{}
-	for _, f := range image.InitialFeatures() {
-		features[f.Name] = request.FeatureRange{Min: 0, Max: max(f.Level, image.ClusterLevel)}
-	}
-	r := submit[request.BrokerRegistered](t, n, registrationOfNode1(features))
+	r := submit[request.BrokerRegistered](t, n, registrationOfNode1(image.SupportedFeatures()))
 	b, ok := n.Image().Broker(1)
 	require.True(t, ok)
 	require.Equal(t, r.Epoch, b.Epoch, "the image shows it at once")

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 
-	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/longestlog"
 )
@@ -43,7 +42,7 @@ func (n *Node) queryLogs(ctx context.Context, q longestlog.Query) []longestlog.A
 			return nil
 		}
 	}
-	to, ok := n.logQueryEndpoint(q.Broker)
+	to, ok := n.endpoint(q.Broker)
 	if !ok {
 		return nil
 	}
@@ -53,15 +52,6 @@ func (n *Node) queryLogs(ctx context.Context, q longestlog.Query) []longestlog.A
 		return nil
 	}
 	return answers
-}
-
-// logQueryEndpoint prefers the inter-broker listener, the only one on which release 0.14 answers. A controller
-// without the broker role may not know that listener.
-func (n *Node) logQueryEndpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
-	if to, err := n.cfg.Mesh.Broker(id); err == nil {
-		return to, true
-	}
-	return n.endpoint(id)
 }
 
 // startLogQuery asks a broker on another goroutine, and passes the outcome to the loop.

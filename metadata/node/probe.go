@@ -36,12 +36,12 @@ type nodeInfo struct {
 	// Founder identifies the process that this voter allows to create the cluster. It is set only while
 	// the voter has no metadata.
 	Founder string `json:"founder"`
-	// Joining says that the process has no metadata, or is about to discard it. Release 0.12 does not send it.
+	// Joining says that the process has no metadata, or is about to discard it.
 	Joining bool `json:"joining,omitempty"`
 	// GivenUp is image.Image.GivenUpDirectories, once the metadata is open.
 	GivenUp givenUpDirectories `json:"givenUp,omitempty"`
 	// Inquiry marks the probe of a command on a stopped node. Only its answer has Position, and only if the node is
-	// Running a release after 0.12.
+	// Running.
 	Inquiry  bool              `json:"inquiry,omitempty"`
 	Position *metadataPosition `json:"position,omitempty"`
 

@@ -21,7 +21,7 @@ func TestReadersSeeASwapWholeOrNotAtAll(t *testing.T) {
 	fs := disktest.NewCrash(1)
 	s := open(t, fs)
 	a := begin(t, s)
-	a.apply(t, s, append(image.MetadataLevelUpgradeRecords(image.CompactionLevel, 2), newTopic(1, 1)...)...)
+	a.apply(t, s, append(image.Empty().BaseLevelRecords(), newTopic(1, 1)...)...)
 	tp := cluster.TopicPartition{Topic: topicID(1)}
 	for n := range count {
 		a.apply(t, s, started(tp, n, cluster.Offset(n), cluster.Offset(n+1)), published(tp, n, int64(n)))

@@ -7,7 +7,6 @@ import (
 
 	"strandline/admin/report"
 	"strandline/internal/cluster"
-	"strandline/metadata/image"
 )
 
 func rowWithTransaction(topic string, start cluster.Offset, ageSeconds float64) report.TierPartition {
@@ -32,9 +31,4 @@ func TestTheOldestTransactionThatHoldsRecordsIsNamed(t *testing.T) {
 	rows := []report.TierPartition{plain, rowWithTransaction("young", 590, 1), rowWithTransaction("old", 50, 7), trimmed}
 	require.Equal(t, &report.HeldRecords{Records: 510, Topic: "old", ProducerID: 50, OtherPartitions: 1},
 		heldRecords(rows))
-}
-
-func TestHeldRecordsCountEvenIfAnOlderLeaderLeavesThemOut(t *testing.T) {
-	row := mergeTierRows(&image.Partition{}, []report.TierPartition{rowWithTransaction("t", 100, 1)})
-	require.EqualValues(t, 500, row.UnsavedRecords)
 }

@@ -292,7 +292,8 @@ func (r *Reporter) addReassignmentStatus(ctx context.Context, q Query, c *report
 	mayMove := c.Moves != nil || slices.ContainsFunc(q.img.Brokers(), func(b *image.Broker) bool {
 		return b.Fenced && moves.ReplicaCount(q.img, b.ID) > 0
 	})
-	if !mayMove && !r.mayBalanceByItself(q.img) {
+	// Any cluster may balance by itself, because auto.rebalance.by=load may be only in the voters' files.
+	if !mayMove && !q.img.Clustered() {
 		return
 	}
 	s, err := r.fetchReassignmentStatus(ctx, q)

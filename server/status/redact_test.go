@@ -113,7 +113,7 @@ func pausedImage(t *testing.T, topics ...string) *image.Image {
 	do := func(records ...command.Record) { apply(img.Meta().Sequence+1, records...) }
 	apply(0, command.ControllerStarted{Node: 1})
 	do(command.ClusterCreated{ClusterID: "c"})
-	do(image.MetadataLevelUpgradeRecords(image.RecoveryLevel, 2)...)
+	do(image.Empty().BaseLevelRecords()...)
 	do(command.BrokerRegistered{ID: 1})
 	for i, name := range topics {
 		id := cluster.TopicID{byte(i + 1)}

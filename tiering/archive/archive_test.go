@@ -101,7 +101,6 @@ func newWorld(t *testing.T, partitions int) *world {
 		ConfirmRewrite: tiertest.ConfirmRewrite,
 		Interval:       time.Second,
 		Workers:        4,
-		AllowsOverlap:  func() bool { return true },
 		Replicas: func() iter.Seq[archive.Replica] {
 			return func(yield func(archive.Replica) bool) {
 				for _, r := range w.replicas {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/integration/kit/images"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/tiering/archive"
@@ -127,7 +126,6 @@ func TestCompressionIsBusy(t *testing.T) {
 		w := newWorld(t, 1)
 		busy := countBusy(w)
 		w.cfg.Compressor = compressor.New(compressor.Config{
-			Image:    images.New(t).Image,
 			NewSpool: func() *rangecache.Spool { return &rangecache.Spool{} },
 			DiskLow:  func() bool { return false },
 			Logger:   slog.New(slog.DiscardHandler),

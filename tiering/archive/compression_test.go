@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/integration/kit/images"
 	"strandline/metadata/config"
 	"strandline/tiering/archive"
 	"strandline/tiering/compressor"
@@ -24,7 +23,6 @@ func TestARetryInAnotherFormTakesANewKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		w.cfg.Compressor = compressor.New(compressor.Config{
-			Image:    images.New(t).Image,
 			NewSpool: func() *rangecache.Spool { return &rangecache.Spool{} },
 			DiskLow:  func() bool { return false },
 			Logger:   slog.New(slog.DiscardHandler),
@@ -56,7 +54,6 @@ func TestARetryInAnotherFormTakesANewKey(t *testing.T) {
 func slowEncoder(t *testing.T, step time.Duration) *compressor.Compressor {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	return compressor.New(compressor.Config{
-		Image:    images.New(t).Image,
 		NewSpool: func() *rangecache.Spool { return &rangecache.Spool{} },
 		DiskLow: func() bool {
 			<-time.After(step)

@@ -85,13 +85,11 @@ func (w *world) requireNoOrphan(r *tiertest.Replica) {
 
 func TestBacklogGoesUpSeveralSegmentsAtOnce(t *testing.T) {
 	for _, c := range []struct {
-		ahead         bool
 		workers, peak int
 		within        time.Duration
 	}{
-		{false, 10, 1, 200 * 60 * time.Millisecond},
-		{true, 1, 1, 200 * 60 * time.Millisecond},
-		{true, 10, 19, 700 * time.Millisecond}, // less than a round trip to the catalog for each
+		{1, 1, 200 * 60 * time.Millisecond},
+		{10, 19, 700 * time.Millisecond}, // less than a round trip to the catalog for each
 
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
@@ -99,7 +97,7 @@ func TestBacklogGoesUpSeveralSegmentsAtOnce(t *testing.T) {
 				w := newWorld(t, 1)
 				r := w.replicas[0]
 				last := backlog(r, 200)
-				w.cfg.Workers, w.cfg.AllowsOverlap = c.workers, func() bool { return c.ahead }
+				w.cfg.Workers = c.workers
 				w.cfg.Submitter = distantCatalog{w.catalog, 10 * time.Millisecond}
 				peak := w.onSegmentPut(func(ctx context.Context, _ string) error { return sleep(ctx, 40*time.Millisecond) })
 				w.start()
@@ -107,10 +105,6 @@ func TestBacklogGoesUpSeveralSegmentsAtOnce(t *testing.T) {
 				w.requireArchived(r, last.Next)
 				require.Equal(t, c.peak, peak())
 				require.Len(t, w.catalog.Requests(), 2*200, "nothing was refused or repeated")
-				for _, req := range w.catalog.Requests() {
-					start, _ := req.(request.StartSegment)
-					require.True(t, c.ahead || !start.Ahead, "an older node could not apply it")
-				}
 			})
 		})
 	}
@@ -163,7 +157,7 @@ func TestRandomFailuresOfOverlappingUploads(t *testing.T) {
 				}
 				return nil
 			}
-			w.cfg.Workers, w.cfg.AllowsOverlap = 3, func() bool { return seed%4 > 0 }
+			w.cfg.Workers = 3
 			peak := w.onSegmentPut(func(ctx context.Context, key string) error {
 				if err := sleep(ctx, time.Duration(draw(100))*time.Millisecond); err != nil {
 					return err

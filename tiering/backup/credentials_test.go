@@ -50,7 +50,7 @@ func TestCredentialsNeedEveryBrokersConsent(t *testing.T) {
 		do := func(records ...command.Record) { apply(img.Meta().Sequence+1, records...) }
 		apply(0, command.ControllerStarted{Node: 1})
 		do(command.ClusterCreated{ClusterID: "c"})
-		do(image.MetadataLevelUpgradeRecords(image.RecoveryLevel, 2)...)
+		do(image.Empty().BaseLevelRecords()...)
 		do(command.AccessChanged{Rows: rows})
 		for i, setting := range settings {
 			features := image.SupportedFeatures()

@@ -17,10 +17,10 @@ func TestASnapshotHasTheLongestRetentionWhicheverBrokerWritesIt(t *testing.T) {
 	for i, record := range []command.Record{
 		command.ControllerStarted{Node: 1},
 		command.ClusterCreated{ClusterID: "abcdefghijklmnopqrstuv"},
-		command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel},
+		command.FeatureSet{Name: image.VersionFeature, Level: image.BaseLevel},
 		command.BrokerRegistered{
 			ID:       2,
-			Features: map[string]request.FeatureRange{image.VersionFeature: {Min: 1, Max: image.ProtectionLevel}},
+			Features: map[string]request.FeatureRange{image.VersionFeature: {Min: 1, Max: image.BaseLevel}},
 			Defaults: longer.SharedDefaults(),
 		},
 	} {

@@ -24,7 +24,7 @@ func imageWith(t *testing.T, records ...command.Record) *image.Image {
 		Records:         []command.Record{command.ControllerStarted{Node: 1}},
 	})
 	require.NoError(t, err)
-	records = append(image.MetadataLevelUpgradeRecords(command.Level, 2), records...)
+	records = append(image.Empty().BaseLevelRecords(), records...)
 	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{
 		Level:           command.Level,
 		ControllerEpoch: 1,

@@ -2,7 +2,6 @@ package compressor
 
 import (
 	"bytes"
-	"context"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -17,57 +16,33 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk/disktest"
-	"strandline/metadata/command"
 	"strandline/metadata/config"
-	"strandline/metadata/image"
-	"strandline/metadata/request"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/segmentobject"
 )
 
-// world is a Compressor with one slot, in a cluster below the level of compression.
+// world is a Compressor with one slot.
 type world struct {
 	*Compressor
-	t                        *testing.T
-	img                      *image.Image
-	disk                     *disktest.Fault
-	controllerHangs, diskLow bool
+	t       *testing.T
+	disk    *disktest.Fault
+	diskLow bool
 }
 
 func newWorld(t *testing.T, reservedBytes int64) *world {
-	w := &world{t: t, img: image.Empty(), disk: disktest.NewFault(disktest.NewCrash(1), nil)}
-	w.commit(command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"})
-	w.commit(image.MetadataLevelUpgradeRecords(image.UpkeepLevel, 2)...)
+	w := &world{t: t, disk: disktest.NewFault(disktest.NewCrash(1), nil)}
 	cache, err := rangecache.Open(
 		rangecache.Config{FS: w.disk, Dir: "/c", LimitBytes: 1 << 30, ReservedBytes: reservedBytes},
 	)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, cache.Close()) })
 	w.Compressor = New(Config{
-		Image:     func() *image.Image { return w.img },
-		Submitter: w,
-		NewSpool:  func() *rangecache.Spool { return cache.NewSpool(func(int64) {}) },
-		DiskLow:   func() bool { return w.diskLow },
-		Logger:    slog.New(slog.DiscardHandler),
+		NewSpool: func() *rangecache.Spool { return cache.NewSpool(func(int64) {}) },
+		DiskLow:  func() bool { return w.diskLow },
+		Logger:   slog.New(slog.DiscardHandler),
 	})
 	w.slots.taken = make(chan struct{}, 1)
 	return w
-}
-
-func (w *world) commit(records ...command.Record) {
-	c := command.Command{Level: w.img.Level(), ControllerEpoch: 1, Sequence: w.img.Index(), Records: records}
-	img, _, err := w.img.Apply(image.Position{Index: w.img.Index() + 1, Term: 1}, c)
-	require.NoError(w.t, err)
-	w.img = img
-}
-
-func (w *world) Submit(ctx context.Context, r request.Request) (request.Result, error) {
-	if w.controllerHangs {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	w.commit(image.MetadataLevelUpgradeRecords(r.(request.UpdateFeatures).Updates[0].Level, 2)...)
-	return nil, nil
 }
 
 // jobOf makes an object of which each 10,000 bytes begin with some random ones.
@@ -101,20 +76,6 @@ func (w *world) expect(job Job, reason Reason) time.Duration {
 	require.Equal(w.t, reason == "", object.Summary().Compressed())
 	require.Equal(w.t, reason != "", w.skipped.Delete(prometheus.Labels{"reason": string(reason)}), "the metric")
 	return time.Since(began)
-}
-
-func TestTheLevelComesFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, job := newWorld(t, 1), jobOf(t, 10_000, 10)
-		w.commit(command.NodeRegistered{Node: request.Node{ID: 2, MaxLevel: image.UpkeepLevel}})
-		require.Zero(t, w.expect(job, FormatLevel))
-		w.commit(command.NodeRegistered{Node: request.Node{ID: 2, MaxLevel: command.Level}})
-		w.controllerHangs = true
-		require.Equal(t, levelTimeout, w.expect(job, FormatLevel))
-		w.controllerHangs = false
-		w.expect(job, "")
-		require.Equal(t, image.CompressionLevel, w.img.Level())
-	})
 }
 
 func TestUrgentObjectsStayPlain(t *testing.T) {
@@ -213,16 +174,6 @@ func TestABadScratchDiskHoldsNothingUp(t *testing.T) {
 			synctest.Wait()
 		}
 		w.expect(large, "")
-	})
-}
-
-func TestObjectsStayPlainUntilThisBrokerHasSeenTheLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1)
-		stale := w.img
-		w.cfg.Image = func() *image.Image { return stale }
-		w.expect(jobOf(t, 10_000, 10), FormatLevel)
-		require.Equal(t, image.CompressionLevel, w.img.Level())
 	})
 }
 

@@ -1,7 +1,7 @@
 // Package compressor decides whether a segment object is uploaded compressed, and gives the
 // work its processors and temporary space. Uploads, rewrites and repairs share one Compressor.
 //
-// Owns: raising the format level before the first compressed object, the encoders' slots,
+// Owns: the encoders' slots,
 // and the count of objects that stayed plain. May not touch: the store, the catalog, and the
 // bytes of an object, which only tiering/segmentobject knows.
 //
@@ -13,8 +13,7 @@
 //   - Z7 Two attempts may give different bytes, so a caller never sends different objects to
 //     one key. On a store without conditional writes, a late request could otherwise replace
 //     the published object.
-//   - Z8 No object is compressed before this broker has seen the format level committed.
-//   - Z9 A patient job, whose upload may wait for minutes, delays no other job. It works only
+//   - Z8 A patient job, whose upload may wait for minutes, delays no other job. It works only
 //     while a slot is free, and pauses between two chunks if another job takes that slot.
 //
 // Goroutines: one at background priority for each object that is being compressed. They work on at

@@ -8,7 +8,7 @@ import (
 	"strandline/internal/chans"
 )
 
-// line orders the patient jobs by their arrival. With n free slots, the first n may work (Z9).
+// line orders the patient jobs by their arrival. With n free slots, the first n may work (Z8).
 type line struct {
 	mu     sync.Mutex
 	places []place

@@ -14,7 +14,7 @@ type Reason string
 // The reasons.
 const (
 	Incompressible Reason = "incompressible" // it would save less than a tenth
-	FormatLevel    Reason = "format_level"   // the cluster is not at the level yet
+	FormatLevel    Reason = "format_level"   // never occurs; dashboards may name it
 	Backlog        Reason = "backlog"        // the encoders do not keep up, or would not
 	Urgent         Reason = "urgent"         // a deletion or a nearly full disk waits for uploads
 	Scratch        Reason = "scratch"        // the cache's disk is full, fails or hangs
@@ -25,26 +25,22 @@ var reasons = []Reason{Incompressible, FormatLevel, Backlog, Urgent, Scratch, Fa
 
 // explanations tell an operator the cause, and the remedy if there is one.
 var explanations = map[Reason]string{
-	FormatLevel: "the cluster is below the format level of compression; upgrade every node",
-	Backlog:     "uploads fell behind; if that lasts, add processors or brokers",
-	Urgent:      "a deletion or a nearly full disk waited for uploads",
-	Scratch:     "the disk of remote.cache.dir had no room, failed or hung; enlarge or repair it",
-	Failed:      "the broker's log has the error",
+	Backlog: "uploads fell behind; if that lasts, add processors or brokers",
+	Urgent:  "a deletion or a nearly full disk waited for uploads",
+	Scratch: "the disk of remote.cache.dir had no room, failed or hung; enlarge or repair it",
+	Failed:  "the broker's log has the error",
 }
 
 var (
-	errFormatLevel = errors.New("the format level is too low")
-	errBacklog     = errors.New("too many segments wait for their upload")
-	errNoTurn      = errors.New("no encoder has been free")
-	errUrgent      = errors.New("a deletion or a nearly full disk waits for uploads")
+	errBacklog = errors.New("too many segments wait for their upload")
+	errNoTurn  = errors.New("no encoder has been free")
+	errUrgent  = errors.New("a deletion or a nearly full disk waits for uploads")
 )
 
 func reasonOf(err error) Reason {
 	switch {
 	case errors.Is(err, segmentobject.ErrIncompressible):
 		return Incompressible
-	case errors.Is(err, errFormatLevel):
-		return FormatLevel
 	case errors.Is(err, errBacklog), errors.Is(err, context.DeadlineExceeded):
 		return Backlog
 	case errors.Is(err, errUrgent):

@@ -1,14 +1,12 @@
 package location_test
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/peer"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
@@ -23,7 +21,7 @@ func putObject(t *testing.T, store objstore.Store, key string) location.Object {
 
 func TestWhoConfirmsAReplacement(t *testing.T) {
 	// The letters are the other brokers. s shares the store, c has a copy with the old object, e has an empty store,
-	// x has a store that fails, k is killed, and f is fenced. Capitals run release 0.6.
+	// x has a store that fails, k is killed, and f is fenced.
 	for others, want := range map[string]struct{ repair, rewrite bool }{
 		"":    {true, true},
 		"s":   {true, true},
@@ -37,9 +35,6 @@ func TestWhoConfirmsAReplacement(t *testing.T) {
 		"scc": {},
 		"ff":  {rewrite: true},
 		"sc":  {rewrite: true},
-		"SS":  {true, true},
-		"CC":  {},
-		"sC":  {rewrite: true},
 	} {
 		t.Run(others, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -49,7 +44,7 @@ func TestWhoConfirmsAReplacement(t *testing.T) {
 				stores := []objstore.Store{own}
 				for _, kind := range others {
 					switch kind {
-					case 'c', 'C':
+					case 'c':
 						stores = append(stores, copied)
 					case 'e':
 						stores = append(stores, mem.New())
@@ -66,10 +61,6 @@ func TestWhoConfirmsAReplacement(t *testing.T) {
 						b.host.Kill()
 					case 'f':
 						b.fenced.Store(true)
-					case 'S', 'C': // no listener has this scope, so the method is unserved
-						peer.Handle(b.mesh, "tier.find", 0, func(context.Context, peer.Identity, struct{}) (bool, error) {
-							return false, nil
-						})
 					}
 				}
 				check := func(allowed bool, err error) {

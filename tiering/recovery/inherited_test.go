@@ -130,7 +130,7 @@ func TestABackupOfDifferingFilesRecoversWhatKeepsMost(t *testing.T) {
 	}}
 	old.do(command.BrokerRegistered{
 		ID:       2,
-		Features: map[string]request.FeatureRange{image.VersionFeature: {Min: 1, Max: image.ProtectionLevel}},
+		Features: map[string]request.FeatureRange{image.VersionFeature: {Min: 1, Max: image.BaseLevel}},
 		Defaults: other.SharedDefaults(),
 	})
 	old.create("tiered", 1, nil)

@@ -75,7 +75,7 @@ type Plan struct {
 	// Lost lists data losses, which stop the recovery unless --accept-loss is given. Obstacles always stop it.
 	Lost      []Loss   `json:"lost"`
 	Obstacles []string `json:"obstacles"`
-	// Warnings has the text of each of the Findings. Releases up to 0.14 leave Findings out.
+	// Warnings has the text of each of the Findings.
 	Warnings []string      `json:"warnings"`
 	Findings []PlanFinding `json:"findings,omitempty"`
 	// HiddenTopics counts the topics that Topics lacks, because the caller may not describe them.

@@ -37,7 +37,7 @@ func newWorld(t *testing.T, id string, brokers int, file map[string]string) *wor
 	}
 	w.apply(0, command.ControllerStarted{Node: 1})
 	w.do(command.ClusterCreated{ClusterID: id})
-	w.do(image.MetadataLevelUpgradeRecords(image.RecoveryLevel, 2)...)
+	w.do(image.Empty().BaseLevelRecords()...)
 	for n := range brokers {
 		w.do(command.BrokerRegistered{ID: cluster.BrokerID(n + 1)})
 	}

@@ -23,7 +23,7 @@ func newFakeMetadata(t *testing.T) *fakeMetadata {
 	m := &fakeMetadata{t: t, img: image.Empty()}
 	m.apply(0, command.ControllerStarted{Node: 1})
 	m.do(command.ClusterCreated{ClusterID: "c"})
-	m.do(image.MetadataLevelUpgradeRecords(image.RecoveryLevel, 2)...)
+	m.do(image.Empty().BaseLevelRecords()...)
 	m.do(command.BrokerRegistered{ID: 1})
 	return m
 }

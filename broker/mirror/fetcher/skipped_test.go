@@ -21,20 +21,6 @@ func TestSkippedOffsets(t *testing.T) {
 			w.requireCaughtUp()
 			require.Equal(w.t, []request.OffsetRange{{From: 3, To: 10}}, w.skipped[0].Ranges)
 		},
-		"stay in memory until the last node is upgraded": func(w *world, theirs *batches) {
-			w.hasOldNode = true
-			for range 2 {
-				theirs.trim(theirs.end() + 7)
-				theirs.write("k")
-				w.requireCaughtUp()
-			}
-			require.EqualValues(w.t, 14, w.state().Skipped)
-			require.Zero(w.t, w.skipped[0].Count())
-			w.hasOldNode = false
-			w.requireCaughtUp()
-			require.EqualValues(w.t, 14, w.state().Skipped)
-			require.EqualValues(w.t, 14, w.skipped[0].Count())
-		},
 		"count in a partition that was empty under the last leader": func(w *world, _ *batches) {
 			w.leadership++
 			w.theirs[1].trim(10)

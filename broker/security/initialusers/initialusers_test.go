@@ -23,7 +23,7 @@ func imageWith(t *testing.T, records ...command.Record) *image.Image {
 		Records:         []command.Record{command.ControllerStarted{Node: 1}},
 	})
 	require.NoError(t, err)
-	records = append(image.MetadataLevelUpgradeRecords(command.Level, 2), records...)
+	records = append(image.Empty().BaseLevelRecords(), records...)
 	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{
 		Level:           command.Level,
 		ControllerEpoch: 1,
@@ -53,25 +53,19 @@ func (c *controller) Submit(_ context.Context, req request.Request) (request.Res
 	return request.AccessChanged{Changed: []bool{c.takes}}, nil
 }
 
-func TestUsersAreOfferedOnlyToAClusterThatCanTakeThem(t *testing.T) {
+func TestUsersAreOfferedAsASeed(t *testing.T) {
 	file := File{
 		Name: "users",
 		Read: func(string) (map[string]string, error) { return map[string]string{"admin": "secret"}, nil },
 	}
-	old := imageWith(t, command.NodeRegistered{Node: request.Node{ID: 2, MaxLevel: image.ClusterLevel}})
 	for logged, c := range map[string]*controller{
 		"their file can be deleted": {latest: image.Empty(), takes: true},
 		"has users already":         {latest: image.Empty()},
-		"wait for a later start":    {latest: old},
 	} {
 		var log bytes.Buffer
 		c.img = image.Empty()
 		require.NoError(t, SubmitOnce(t.Context(), c, file, slog.New(slog.NewTextHandler(&log, nil))))
 		require.Contains(t, log.String(), logged)
-		if c.latest == old {
-			require.Empty(t, c.offered)
-			continue
-		}
 		require.Len(t, c.offered, 1)
 		require.True(t, c.offered[0].Seed)
 		require.NotEmpty(t, c.offered[0].Rows)

@@ -130,16 +130,3 @@ func TestTheLargestGroupsReachEachBroker(t *testing.T) {
 		}
 	})
 }
-
-func TestABrokerThatIgnoresGroupsGetsNoClientWithGroups(t *testing.T) {
-	for groups, want := range map[*membership.Groups]error{nil: nil, membership.Of("a"): ErrGroupsIgnored} {
-		synctest.Test(t, func(t *testing.T) {
-			near, far := net.Pipe()
-			go func() {
-				_ = peer.Receive(far, &struct{}{})
-				_ = peer.Send(far, struct{}{})
-			}()
-			require.Equal(t, want, handshake(t.Context(), near, Client{Principal: "User:a", Groups: groups}))
-		})
-	}
-}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/admin/client"
 	"strandline/admin/report"
 	"strandline/internal/cluster"
 )
@@ -16,25 +15,6 @@ func TestACancelDoesNotWaitForAnotherDrain(t *testing.T) {
 	require.True(t, drainCancelComplete(s, 1))
 	s.Running = append(s.Running, report.Move{From: ids{1, 3}, To: ids{4, 3}})
 	require.False(t, drainCancelComplete(s, 1))
-}
-
-func TestAFormerBrokerWaitsForTheUpgradeOfAllNodes(t *testing.T) {
-	former := report.Node{ID: 1, Version: "v0.13.1", FormerBroker: true, Answers: true, Voter: true}
-	m := member{Node: former, status: &report.Cluster{ReportedBy: 2, Nodes: []report.Node{
-		former,
-		{ID: 2, Version: "custom", Answers: true},
-		{ID: 3, Version: "0.12.0", Voter: true},
-		{ID: 4, Version: "0.12.0", Answers: true},
-		{ID: 5, Version: "0.12.0"},
-	}}}
-	require.ErrorContains(t, m.checkMayForget(&client.Flags{}, false), "first upgrade node 3,4")
-	m.status.Nodes = m.status.Nodes[:2]
-	require.NoError(t, m.checkMayForget(&client.Flags{}, false))
-	m.Replicas = 1
-	require.ErrorContains(t, m.checkMayForget(&client.Flags{}, false), "cluster drain 1")
-	require.NoError(t, m.checkMayForget(&client.Flags{}, true))
-	m.Answers = false
-	require.ErrorContains(t, m.checkMayForget(&client.Flags{}, true), "is a voter")
 }
 
 func TestADrainRemindsOfTheBootstrapServers(t *testing.T) {

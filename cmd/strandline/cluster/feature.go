@@ -20,8 +20,8 @@ import (
 
 const featureSetHelp = `Change the level of a feature. This needs Alter on the cluster.
 
-strandline.version is the cluster's format level. It never falls, and a release that
-does not support it can no longer run in the cluster.`
+strandline.version is the cluster's format level. The cluster raises it by itself,
+and it never falls.`
 
 // feature is one line of `cluster feature list`.
 type feature struct {

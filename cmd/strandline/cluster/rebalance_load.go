@@ -21,7 +21,6 @@ const byLoadHelp = "" +
 	`With --by load, the plan relieves disks that are over 80% full, and then brings each broker's traffic
 within 15% of the mean. It needs figures for a whole load.window.ms, and exits with 1 if --execute cannot
 get them within a minute or --timeout. After a failover, such a run only finishes its running moves.
-The first run, or auto.rebalance.by=load in effect, raises the format level; see docs/upgrading.md.
 
 `
 

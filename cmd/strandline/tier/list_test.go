@@ -33,37 +33,31 @@ func TestListPrintsEachPageBeforeItAsksForTheNext(t *testing.T) {
 		two   = `{"topic":"t","baseOffset":5,"key":"two"}`
 		next  = `{"topic":"t","partition":0,"base":5}`
 		first = `{"segments":[` + one + `],"next":` + next + `}`
-		whole = `[` + one + `,` + two + `]`
+		last  = `{"segments":[` + two + `]}`
 	)
 	defer func(w io.Writer) { output.Stdout = w }(output.Stdout)
-	for name, answers := range map[string][2]string{
-		"pages":                    {first, `{"segments":[` + two + `]}`},
-		"an old broker":            {whole},
-		"an old broker takes over": {first, whole},
-	} {
-		for format, headers := range map[string]int64{"text": 1, "json": 0} {
-			t.Run(name+"/"+format, func(t *testing.T) {
-				out := &countedLines{}
-				output.Stdout = out
-				broker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-					switch {
-					case r.URL.Query().Get("topic") != "t":
-						http.Error(w, "the topic is missing", http.StatusConflict)
-					case r.URL.Query().Get("from") != next:
-						fmt.Fprint(w, answers[0])
-					case out.lines.Load() != headers+1:
-						http.Error(w, "the first page is not printed", http.StatusConflict)
-					default:
-						fmt.Fprint(w, answers[1])
-					}
-				}))
-				defer broker.Close()
-				cmd := Command(&client.Flags{})
-				cmd.SetArgs([]string{"ls", "t", "--admin", broker.URL, "-o", format})
-				require.NoError(t, cmd.ExecuteContext(t.Context()))
-				require.Equal(t, headers+2, out.lines.Load())
-				require.Equal(t, 1, strings.Count(out.text.String(), "two"))
-			})
-		}
+	for format, headers := range map[string]int64{"text": 1, "json": 0} {
+		t.Run(format, func(t *testing.T) {
+			out := &countedLines{}
+			output.Stdout = out
+			broker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				switch {
+				case r.URL.Query().Get("topic") != "t":
+					http.Error(w, "the topic is missing", http.StatusConflict)
+				case r.URL.Query().Get("from") != next:
+					fmt.Fprint(w, first)
+				case out.lines.Load() != headers+1:
+					http.Error(w, "the first page is not printed", http.StatusConflict)
+				default:
+					fmt.Fprint(w, last)
+				}
+			}))
+			defer broker.Close()
+			cmd := Command(&client.Flags{})
+			cmd.SetArgs([]string{"ls", "t", "--admin", broker.URL, "-o", format})
+			require.NoError(t, cmd.ExecuteContext(t.Context()))
+			require.Equal(t, headers+2, out.lines.Load())
+			require.Equal(t, 1, strings.Count(out.text.String(), "two"))
+		})
 	}
 }

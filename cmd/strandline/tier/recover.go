@@ -1,7 +1,6 @@
 package tier
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -234,13 +233,9 @@ func printLossesAndWarnings(w io.Writer, p *recovery.Plan) {
 	for _, loss := range p.Lost {
 		fmt.Fprintln(w, "LOST:", loss.Text)
 	}
-	levels := map[string]recovery.Level{} // stays empty for a broker of release 0.14
 	for _, f := range p.Findings {
-		levels[f.Text] = f.Level
-	}
-	for _, text := range p.Warnings {
-		if level := cmp.Or(levels[text], recovery.Warning); level != recovery.Detail {
-			fmt.Fprintf(w, "%s: %s\n", level, text)
+		if f.Level != recovery.Detail {
+			fmt.Fprintf(w, "%s: %s\n", f.Level, f.Text)
 		}
 	}
 }

@@ -90,7 +90,6 @@ func TestAPlanPrintsItsFindingsByLevel(t *testing.T) {
 		printLossesAndWarnings(&out, plan)
 		return out.String()
 	}
-	require.Equal(t, 3, strings.Count(printed(), "warning: "), "a broker of release 0.14 gives no levels")
 	for i, level := range []recovery.Level{recovery.Warning, recovery.Note, recovery.Detail} {
 		f := recovery.PlanFinding{Level: level}
 		f.Text = plan.Warnings[i]

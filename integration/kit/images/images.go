@@ -23,7 +23,7 @@ type Builder struct {
 func New(t testing.TB) *Builder {
 	b := &Builder{t: t, img: image.Empty()}
 	b.Apply(command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"})
-	b.Apply(image.MetadataLevelUpgradeRecords(command.Level, 2)...)
+	b.Apply(image.Empty().BaseLevelRecords()...)
 	return b
 }
 
