@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
 	"strandline/broker/wire"
@@ -189,12 +190,12 @@ func TestAStopDoesNotWaitForProducersWithAcks(t *testing.T) {
 	})
 }
 
-// S10. The metadata request is slow, so a read runs in the background when the stop comes.
+// S10. The second request is slow, so a read runs in the background when the stop comes.
 func TestAStopAnswersBeforeItHangsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var response *later
 		h := &script{serve: func(q *wire.Request) (api.DeferredResponse, bool, error) {
-			if q.Key != wire.KeyMetadata {
+			if q.Key == wire.KeyProduce {
 				return nil, true, nil
 			}
 			time.Sleep(time.Second)
@@ -203,7 +204,7 @@ func TestAStopAnswersBeforeItHangsUp(t *testing.T) {
 		}}
 		s, m := startMemory(t, Config{Handler: h})
 		c := m.dial()
-		send(t, c, writes(0, 1), request(wire.KeyMetadata, 2))
+		send(t, c, writes(0, 1), request(kmsg.ListOffsets.Int16(), 2))
 		time.Sleep(500 * time.Millisecond)
 		go func() { _ = s.Close(t.Context()) }()
 		time.Sleep(time.Second)
