@@ -67,9 +67,9 @@ func (c *conn) hangUpAtStop() bool {
 	return true
 }
 
-// afterUnackedWrite takes the result of a request, and returns the error that ends the reading, if any. A failed write
+// afterRequest hangs up or relays if a request calls for it, and returns the error that ends the reading. A failed write
 // does not end a hung-up connection: its client already knows, and its later writes may succeed.
-func (c *conn) afterUnackedWrite(err error) error {
+func (c *conn) afterRequest(err error) error {
 	misdirected := errors.Is(err, api.ErrMisdirected)
 	if misdirected && !c.hungUp {
 		c.reason.CompareAndSwap(nil, new(reasonMisdirected))
