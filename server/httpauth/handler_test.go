@@ -252,6 +252,25 @@ func (l pipeListener) Close() error {
 	return nil
 }
 
+func TestAnActionOutlastsItsBrowserButNotTheBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		browser, leave := context.WithCancel(t.Context())
+		for _, method := range []string{http.MethodGet, http.MethodPost} {
+			r := httptest.NewRequestWithContext(browser, method, "http://localhost:9644/console/stream", nil)
+			go g.ServeHTTP(httptest.NewRecorder(), r)
+		}
+		synctest.Wait()
+		require.Len(t, g.requests, 2)
+		leave()
+		synctest.Wait()
+		require.Len(t, g.requests, 1)
+		g.Close()
+		synctest.Wait()
+		require.Empty(t, g.requests)
+	})
+}
+
 func TestAStalledBrowserHoldsNoRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		defer time.Sleep(time.Second) // since Go 1.27, net/http lingers before it closes a connection
