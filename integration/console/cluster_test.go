@@ -49,7 +49,7 @@ func TestClusterPageNamesTheCauseAndTheRemedy(t *testing.T) {
 	b := browse(t, degraded(t).Node(1))
 	b.Open("/")
 	b.See("#health .notice.bad", "Not healthy: node 3 is fenced.", "Start it.", "An offline partition recovers")
-	b.See("#nodes tbody tr:nth-child(3)", "fenced", "refuses connections")
+	b.See("#nodes tbody tr:nth-child(3)", "fenced", "refuses connections", "No answer since 20")
 	b.See("#attention tbody tr:first-child", "stranded", "offline")
 	b.See("#attention", "replicated", "under-replicated")
 	b.See("#traffic-gap", "lack the traffic of broker", "3")

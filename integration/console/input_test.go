@@ -69,3 +69,19 @@ func TestFormsKeepTheirInputAndNameTheirFields(t *testing.T) {
 	require.Equal(t, 1100, strings.Count(link(page, `id="export"`), "\n"))
 	require.Equal(t, 1150, strings.Count(link(link(page, `rel="prev"`), `id="export"`), "\n"))
 }
+
+func TestAShorterRetentionShowsItsUndo(t *testing.T) {
+	t.Parallel()
+	s := kit.Start(t, map[string]string{
+		"remote.store.url":          "file://" + t.TempDir(),
+		"remote.recovery.window.ms": "86400000",
+	})
+	_, stderr, code := s.CLI("", "topic", "create", "orders", "--config", "remote.storage.enable=true")
+	require.Zero(t, code, stderr)
+	const review = "/console/topic/alter?name=orders&value.retention.ms=1h"
+	_, page := s.Get(review)
+	require.Contains(t, page, "This can be undone for 1 day, beginning with <code>strandline topic restore orders")
+	require.NotContains(t, page, "cannot be undone")
+	_, page = s.Get(review + "&value.remote.storage.enable=false&value.remote.log.delete.on.disable=true")
+	require.Contains(t, page, "cannot be undone")
+}

@@ -149,6 +149,7 @@ func TestASearchFindsWhatThePageShows(t *testing.T) {
 		b.See("#scan", "Done", "1 found")
 		require.Equal(t, shown, b.Text("#rows summary bdi"))
 	}
+	require.Equal(t, 1, strings.Count(runShownCommand(t, b), "\n"))
 }
 
 func TestPagesSayWhenTheyAreOutOfDate(t *testing.T) {

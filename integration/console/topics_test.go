@@ -278,6 +278,14 @@ func TestTopicsFollowTheACLs(t *testing.T) {
 	b.Fill("[name=confirm]", seen)
 	b.Follow("button", "Delete")
 	b.See(".notice.ok", seen)
+
+	// A login that has ended loses no field.
+	b.Open("/console/topics/create")
+	b.Fill("[name=name]", seen)
+	eval[bool](b, `fetch('/console/logout', {method: 'POST'}).then(() => true)`)
+	b.Click("button", "Create")
+	b.See(".unsent", "Your login has ended")
+	require.Equal(t, seen, b.Value("[name=name]"))
 }
 
 func TestTopicsWithABrokerDown(t *testing.T) {

@@ -128,7 +128,7 @@ var nightlyTests = table{
 		"TestPagesNamePartitionsWithoutACommit", "TestGroupReset", "TestGroupsAndRights", "TestGroupsWithABrokerDown",
 		"TestShareGroupPage", "TestATableIsShownToThoseWhoMayDescribeItsTopic", "TestWatchingAMirror",
 		"TestRecordsAreBrowsedOverBothTiers", "TestSearchStopsAndGoesOn", "TestFollowingKeepsUpWithAFastTopic",
-		"TestWritingARecord",
+		"TestWritingARecord", "TestASearchFindsWhatThePageShows", "TestPagesSayWhenTheyAreOutOfDate",
 		"TestRecordsWithABrokerDown", "TestRecordsByTheirSchema", "TestSchemasNeedTheirRights", "TestAnotherRegistry",
 		"TestADeadLetterIsWrittenAgain", "TestAnExportIsWholeOrFails", "TestTierPageShowsBacklogLossAndBill",
 		"TestTierPageNamesABrokerThatIsDown", "TestPagesShowWhatVerifyFound", "TestTierPageShowsTrafficBetweenZones",

@@ -47,8 +47,7 @@ type table map[string][]string
 // toolTests names the unit tests that need more than Go, git and make. They are in the
 // rest, and every other unit test is quick, unless nightlyTests has it.
 var toolTests = table{
-	"admin/output":           {"TestShellWords"},
-	"server/console/records": {"TestJQAgreesWithAFieldSearch"},
+	"admin/output": {"TestShellWords"},
 	"tiering/objstore/drivers": {
 		"TestOnSeaweedFS", "TestOnMinIO", "TestOnVersity", "TestOnGarage", "TestOnFakeGCS", "TestOnAzurite",
 	},

@@ -18,5 +18,6 @@
 //
 // concurrentRequestsMax requests and concurrentLoginsMax password checks at once, bodies of requestBodyBytesMax bytes
 // within bodyTimeout, and sessionsMax sessions. Sessions are in memory, so a restart ends them.
+// A POST goes on when its browser leaves, until its own timeouts, its session or the Handler end.
 // At most concurrentSignOnsMax requests wait for the provider of single sign-on.
 package httpauth

@@ -15,8 +15,4 @@
 //
 // An export fails at an unreadable partition, at a schema that its search cannot get, and at a record with over
 // 1,000 headers. If a topic is deleted while it is followed, the page waits for a new topic of that name.
-//
-// The jq command below a search of a field can give other results than the page. It misses names that hold a
-// dot or an index, may round numbers, orders strings such as "NaN" as numbers, and looks inside strings that
-// hold JSON.
 package records

@@ -41,6 +41,9 @@ type actionForm struct {
 var topicLabels = strings.NewReplacer(
 	"--older-than", "Older than",
 	"`--before end`", "“All of them”",
+	"give --before an offset", "choose “Before an offset”",
+	"--partitions", "the field Partitions",
+	"--replication-factor", "the field Replicas",
 	"--delete-config ", "",
 	"add --force", "run the command below with --force",
 )
@@ -159,7 +162,7 @@ func serveCreate(w http.ResponseWriter, r *http.Request) {
 	if a.Err == nil && r.Method == http.MethodPost {
 		created, err := topic.Create(r.Context(), actionClient(r), name, int32(partitions), int16(replicas), settings)
 		gap = topic.BackupWarning(created, visit.FromRequest(r).Command)
-		a.Err, a.Done = err, err == nil
+		a.Err, a.Done = page.WithLabels(err, topicLabels), err == nil
 	}
 	render(w, r, "create.html", "Create a topic", a.Err, struct {
 		actionForm
