@@ -102,7 +102,8 @@
 //   - P12 A leader opens a transaction only after its coordinator has confirmed it, with
 //     no marker and no election in between. A marker will therefore end it.
 //   - P13 A leader that is alone in the ISR syncs transactional batches and markers
-//     before it acknowledges them.
+//     before it acknowledges them, also those that came before the ISR shrank. It has other
+//     records synced in the background.
 //   - P14 Once the tier is off, a replica keeps every record from LogStartOffset on, and
 //     copies those that it lacks from the tier before it is compacted.
 //   - P15 The log of a tiered topic is never compacted. If it was compacted before, it
