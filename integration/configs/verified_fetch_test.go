@@ -24,8 +24,8 @@ func verifiedFetches(t *testing.T) {
 		settings       []string
 		plaintext, tls bool
 	}{
-		{tls: true},
-		{settings: []string{"fetch.verify.checksums=always"}, plaintext: true, tls: true},
+		{plaintext: true, tls: true},
+		{settings: []string{"fetch.verify.checksums=tls"}, tls: true},
 		{settings: []string{"fetch.verify.checksums=never"}},
 	} {
 		n := withTLS(t, c.settings...)
