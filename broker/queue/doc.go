@@ -18,4 +18,5 @@
 //   - U4 Version changes whenever the runs or the start of Stored do.
 //   - U5 A partition's acknowledgements apply all or none.
 //   - U6 A record whose holder leaves is not delivered for leaveBackoffMin, unless the queue is loaded again.
+//   - U7 With late attempts, a release drops a record only if a later offset was accepted.
 package queue
