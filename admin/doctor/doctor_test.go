@@ -49,7 +49,7 @@ func sound(nodes int) *Facts {
 			"listener.security.protocol.map=CLIENT:SASL_SSL,CONTROLLER:SSL",
 			"listener.name.controller.ssl.client.auth=required", "authorizer.class.name=" + config.StandardAuthorizer,
 			"remote.store.url=s3://b/p", "remote.recovery.window.ms=1000", fmt.Sprint("log.dirs=/disk", id),
-			"controller.quorum.voters=1@a:1,2@b:1,3@c:1", "metadata.log.dir=/metadata",
+			"controller.quorum.voters=1@a:1,2@b:1,3@c:1", "metadata.log.dir=/metadata", offsetsKey + "=10080",
 		})
 		f.Nodes = append(f.Nodes, Node{
 			ID:         id,
@@ -298,6 +298,15 @@ func TestTheRemedyForOffsetsSuffices(t *testing.T) {
 		everywhere(setting)(facts)
 		require.Empty(t, Examine(facts, nil).Findings)
 	}
+}
+
+func TestOffsetsThatFollowTheirTopicsNeedNoRemedy(t *testing.T) {
+	facts := sound(3)
+	with(topic("t", ids{1, 2, 3}, "retention.ms=-1"))(facts)
+	for _, n := range facts.Nodes {
+		delete(n.Config.Static, offsetsKey)
+	}
+	require.Empty(t, Examine(facts, nil).Findings)
 }
 
 func TestATopicThatIsKeptForEverMayBeIgnoredFirst(t *testing.T) {

@@ -200,6 +200,7 @@ type kit struct {
 	groups   *Groups
 	replicas []*replica
 	epoch    cluster.LeaderEpoch
+	skipped  atomic.Int64                      // how far Config.Expiry is ahead, in nanoseconds
 	members  atomic.Int64                      // ids given
 	verify   func(txnroute.Verification) error // nil: every transaction is confirmed
 }
@@ -230,7 +231,7 @@ func (k *kit) open() {
 		Groups:   k.cfg,
 		Node:     self,
 		Logger:   slog.New(slog.NewTextHandler(&k.log, nil)),
-		Expiry:   expirytest.Clock(time.Now),
+		Expiry:   expirytest.Clock(func() time.Time { return time.Now().Add(time.Duration(k.skipped.Load())) }),
 	})
 	k.runtime = coordruntime.New(coordruntime.Config{
 		Topic:      Topic,

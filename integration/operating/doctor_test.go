@@ -174,7 +174,7 @@ func startWithCertificates(t *testing.T, more map[string]string) (_ *kit.Server,
 
 func TestDoctorListsWhatRightsHide(t *testing.T) {
 	t.Parallel()
-	s, fileOf := startWithCertificates(t, nil)
+	s, fileOf := startWithCertificates(t, map[string]string{"offsets.retention.minutes": "10080"})
 	admin, viewer := fileOf("admin"), fileOf("viewer")
 	s.CommandConfig = admin
 	mustRun(t, s, "topic create payroll --config retention.ms=-1")
