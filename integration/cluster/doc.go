@@ -12,5 +12,7 @@
 //
 // # Upgrades
 //
-// TestRollingUpgrade starts from the previous release, goes back, and upgrades again.
+// TestRollingUpgrade starts from the previous release, goes back, and upgrades again. The tests in
+// upgrade_level_test.go begin at a low format level, which the upgrade raises. For older releases,
+// integration/samples has stored data.
 package cluster

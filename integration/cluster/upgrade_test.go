@@ -43,7 +43,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u.damaged.records()
 	u.clients.stopAndCheck()
 	require.Zero(t, u.Node(1).Metric("strandline_remote_restore_pending"), "going back and forth is no restore")
-	require.Equal(t, 9, u.Node(1).Feature(levelFeature))
+	require.Equal(t, raisedLevel, u.Node(1).Feature(levelFeature))
 	_, err := u.clients.admin.DeleteTopic(t.Context(), "ledger")
 	require.ErrorIs(t, err, kerr.PolicyViolation)
 }

@@ -1,0 +1,146 @@
+package cluster
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/integration/kit"
+)
+
+// raisedLevel is the format level that an upgrade gives every cluster.
+const raisedLevel = 9
+
+// lowCluster began on the previous release, at a format level without transactions.
+type lowCluster struct {
+	*kit.Cluster
+	t            *testing.T
+	admin        *kadm.Client
+	records      []string // of the topic "t"
+	transactions int      // committed to the topic "once"
+}
+
+func newLowCluster(t *testing.T, voters int) *lowCluster {
+	c := kit.NewCluster(t, voters, map[string]string{
+		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
+		"log.remote.storage.enable": "false", // an upload can raise the level
+	})
+	return &lowCluster{Cluster: c, t: t, admin: kadm.NewClient(c.Client())}
+}
+
+// begin stores records, an offset, and a transaction.version that is not the default. Low levels store that feature in
+// another form.
+func (c *lowCluster) begin(previous string, level int) {
+	for _, s := range c.Nodes {
+		s.Build = previous
+	}
+	c.Start()
+	c.CreateTopic("t", 1, int16(len(c.Nodes)))
+	c.CreateTopic("once", 1, int16(len(c.Nodes)))
+	_, stderr, code := kit.Run(previous, "cluster", "feature", "set", "transaction.version=1", "--downgrade",
+		"-b", c.Node(1).Addr)
+	require.Zero(c.t, code, stderr)
+	c.writeAndCommit()
+	c.AwaitInSync("t", "__consumer_offsets")
+	require.Equal(c.t, level, c.Node(1).Feature(levelFeature))
+}
+
+func (c *lowCluster) writeAndCommit() {
+	value := fmt.Sprint("v-", len(c.records))
+	c.Write("t", 0, value)
+	c.records = append(c.records, value)
+	commitPatiently(c.t, c.admin, "g",
+		kadm.OffsetsList{{Topic: "t", At: int64(len(c.records)), LeaderEpoch: -1}}.Offsets())
+}
+
+// requireWhole requires that every node knows the raised level, and that the cluster has all its data and takes more.
+func (c *lowCluster) requireWhole() {
+	t := c.t
+	c.AwaitInSync("t", "once", "__consumer_offsets")
+	for _, s := range c.Nodes {
+		kit.Eventually(t, kit.ClusterTimeout, "the node knows the raised level", func() bool {
+			return s.Feature(levelFeature) == raisedLevel
+		})
+		require.Equal(t, 1, s.Feature("transaction.version"))
+	}
+	require.Equal(t, c.records, c.Read("t", 0, len(c.records)))
+	kit.Eventually(t, kit.ClusterTimeout, "the group has its offset", func() bool {
+		committed, err := c.admin.FetchOffsets(t.Context(), "g")
+		return err == nil && committed["t"][0].At == int64(len(c.records))
+	})
+	c.writeAndCommit()
+
+	producer := c.Client(kgo.DefaultProduceTopic("once"), kgo.TransactionalID("app"))
+	defer producer.Close()
+	kit.Transact(t, producer, kgo.TryAbort, "aborted")
+	kit.Transact(t, producer, kgo.TryCommit, fmt.Sprint("step-", c.transactions))
+	c.transactions++
+	require.Equal(t, kit.Numbered("step", c.transactions),
+		c.Read("once", 0, c.transactions, kgo.FetchIsolationLevel(kgo.ReadCommitted())))
+	c.AwaitInSync("__transaction_state")
+}
+
+func (c *lowCluster) restartAs(id int32, build string) {
+	c.Node(id).Build = build
+	c.Node(id).Restart(false)
+	c.requireWhole()
+}
+
+// The metadata still registers the killed node's old process as running.
+func TestUpgradeFromALowLevelWithAllNodesStopped(t *testing.T) {
+	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
+	if !ok {
+		t.Skip("this checkout lacks the previous release")
+	}
+	t.Parallel()
+	c := newLowCluster(t, 3)
+	c.begin(previous, 2)
+
+	controller := c.Controller()
+	require.Zero(t, c.Node(controller%3+1).Stop())
+	c.writeAndCommit()
+	c.Node(controller).Kill()
+	require.Zero(t, c.Node((controller+1)%3+1).Stop())
+	for _, s := range c.Nodes {
+		s.Build = ""
+	}
+	c.Start()
+	c.requireWhole()
+}
+
+// Node 1 is the only voter, so the previous release keeps the controller until that node's turn. Such a controller
+// raises the level only on request.
+func TestRollingUpgradeFromALowLevelUnderAnOldController(t *testing.T) {
+	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
+	if !ok {
+		t.Skip("this checkout lacks the previous release")
+	}
+	t.Parallel()
+	c := newLowCluster(t, 1)
+	c.Add(nil)
+	c.Add(nil)
+	c.begin(previous, 2)
+
+	for _, build := range []string{"", previous} {
+		for _, id := range []int32{3, 2, 1} {
+			c.restartAs(id, build)
+			require.EqualValues(t, 1, c.Controller())
+		}
+	}
+}
+
+func TestALoneBrokerUpgradesAndGoesBack(t *testing.T) {
+	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
+	if !ok {
+		t.Skip("this checkout lacks the previous release")
+	}
+	t.Parallel()
+	c := newLowCluster(t, 1)
+	c.begin(previous, 1)
+	for _, build := range []string{"", previous, ""} {
+		c.restartAs(1, build)
+	}
+}
