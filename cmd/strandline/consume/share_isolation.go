@@ -2,8 +2,9 @@ package consume
 
 import (
 	"context"
-	"slices"
+	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/admin/client"
@@ -12,29 +13,43 @@ import (
 
 const shareIsolationKey = "share.isolation.level"
 
-// shareIsolation returns the level of the share group, as far as the user may see it. It first gives read_committed to
-// a new group without a level, so that the jobs of aborted transactions do not run.
+// shareIsolation returns the level of the share group, as far as it matters and the user may see it. It first gives
+// read_committed to a new group without a level, so that the jobs of aborted transactions do not run.
 func (f *consumeFlags) shareIsolation(ctx context.Context, conn *client.Connection) string {
-	// The groups come first: a worker that starts at the same time sets the level before it creates the group.
-	listed, listErr := conn.Admin().ListGroups(ctx)
-	configs, _ := conn.GroupConfigs(ctx, f.share) // a worker needs no right to read them
-	i := slices.IndexFunc(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-		return c.Name == shareIsolationKey && c.Value != nil
-	})
-	if i < 0 {
-		return client.ReadUncommitted
+	// This comes first: a worker that starts at the same time sets the level before it creates the group.
+	isNew := f.isNewShareGroup(ctx, conn)
+	if !isNew && !f.exitAtEnd {
+		return client.ReadUncommitted // the level decides nothing here, and a denied request would be audited
 	}
-	if listErr != nil || listed[f.share].Group != "" || configs[i].Source != kmsg.ConfigSourceDefaultConfig {
-		return *configs[i].Value
+	configs, err := conn.GroupConfigs(ctx, f.share) // a worker needs no right to read them
+	level := client.ReadUncommitted
+	for _, c := range configs {
+		if c.Name != shareIsolationKey || c.Value == nil {
+			continue
+		}
+		level = *c.Value
+		if isNew && c.Source == kmsg.ConfigSourceDefaultConfig {
+			if err = setReadCommitted(ctx, conn, f.share); err == nil {
+				return client.ReadCommitted
+			}
+		}
 	}
-	if err := setReadCommitted(ctx, conn, f.share); err != nil {
-		f.Notef("warning: group %s also delivers the records of aborted transactions, until someone runs `%s` (%s)",
+	if isNew && client.IsAuthorizationError(err) {
+		f.Notef("warning: you may not configure group %s, so it delivers aborted records unless someone has run `%s`",
 			output.SafeName(f.share),
-			f.Command("group alter "+output.ShellQuote(f.share)+" --config "+shareIsolationKey+"="+client.ReadCommitted),
-			client.DescribeError(err))
-		return *configs[i].Value
+			f.Command("group alter "+output.ShellQuote(f.share)+" --config "+shareIsolationKey+"="+client.ReadCommitted))
 	}
-	return client.ReadCommitted
+	return level
+}
+
+// isNewShareGroup asks the coordinator first, so that a running queue's workers do not wait for other brokers.
+func (f *consumeFlags) isNewShareGroup(ctx context.Context, conn *client.Connection) bool {
+	starts := conn.FetchShareStartOffsets(ctx, f.share)[f.share]
+	if len(starts.Fetched) > 0 || (starts.Err != nil && !errors.Is(starts.Err, kerr.GroupIDNotFound)) {
+		return false
+	}
+	listed, _ := conn.Admin().ListGroups(ctx) // it has the coordinator's groups even if another broker fails
+	return listed[f.share].Group == ""
 }
 
 func setReadCommitted(ctx context.Context, conn *client.Connection, group string) error {
