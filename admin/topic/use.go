@@ -26,6 +26,8 @@ type Reader struct {
 	Group string             `json:"group"`
 	State string             `json:"state"`
 	Lag   output.OptionalInt `json:"lag"`
+	// LagAtLeast says that Lag leaves out partitions whose lag is unknown, or that have no commit.
+	LagAtLeast bool `json:"lagAtLeast,omitempty"`
 }
 
 // ReadUse waits only briefly for each broker, because a topic is often described while some are down.
@@ -65,7 +67,7 @@ func (u *Use) setLastWrite(newest kadm.ListedOffsets, err error) {
 func (u *Use) setGroups(topic string, groups []group.Group, gap error) {
 	readers, unknown := group.ReadersOf(groups, topic)
 	for _, g := range readers {
-		u.Groups = append(u.Groups, Reader{g.Group, g.State, g.Lag()})
+		u.Groups = append(u.Groups, Reader{g.Group, g.State, g.Lag(), g.LeftOut() != "" || g.LagProblem() != ""})
 	}
 	if gap != nil {
 		u.GroupsError = client.ExplainError(gap)

@@ -89,7 +89,11 @@ func printUse(out io.Writer, use ops.Use) error {
 	}
 	var readers []string
 	for _, g := range use.Groups {
-		readers = append(readers, fmt.Sprintf("%s (%s, lag %s)", output.SafeName(g.Group), g.State, g.Lag))
+		lag := g.Lag.String()
+		if g.LagAtLeast && g.Lag.OK {
+			lag += "+"
+		}
+		readers = append(readers, fmt.Sprintf("%s (%s, lag %s)", output.SafeName(g.Group), g.State, lag))
 	}
 	if use.GroupsError != "" {
 		readers = append(readers, "some may be missing: "+use.GroupsError)
