@@ -44,7 +44,8 @@ func ReadBatches(
 ) error {
 	byLeader := map[int32][]Range{}
 	for _, r := range ranges {
-		if leader := t.Partitions[r.Partition].Leader; r.From < r.End {
+		if r.From < r.End {
+			leader := t.Partitions[r.Partition].Leader
 			byLeader[leader] = append(byLeader[leader], r)
 		}
 	}

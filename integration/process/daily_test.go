@@ -2,6 +2,9 @@ package process
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -194,4 +197,25 @@ func TestATrimByAgeNeedsTimestamps(t *testing.T) {
 	require.Equal(t, "a\nb\n", s.does("", "consume", "t", "--exit-at-end"))
 	s.line(0, "topic trim t --before 1 --execute")
 	require.Equal(t, "b\n", s.does("", "consume", "t", "--exit-at-end"))
+}
+
+func TestADeletionOnATerminalWaitsForRunningGroups(t *testing.T) {
+	t.Parallel()
+	script := kit.Tool(t, "script")
+	if runtime.GOOS != "linux" {
+		t.Skip("the flags are those of util-linux's script")
+	}
+	s := shell{kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0"}), t}
+	s.does("first\n", "produce", "t")
+	billing := s.reader("t", "--group", "billing")
+	kit.Eventually(t, time.Minute, "the group reads", func() bool { return len(billing.lines(t)) > 0 })
+	const warning = "These groups are running, and read t: billing."
+	require.Contains(t, s.line(0, "topic delete t --dry-run"), warning)
+
+	began := time.Now()
+	terminal := exec.CommandContext(t.Context(), script, "-qec", kit.Binary(t)+" topic delete t -b "+s.Addr, os.DevNull)
+	said, err := terminal.CombinedOutput()
+	require.NoError(t, err, "%s", said)
+	require.Regexp(t, "(?s)"+warning+".*Ctrl-C cancels it.*deleted topic t", string(said))
+	require.GreaterOrEqual(t, time.Since(began), 10*time.Second)
 }
