@@ -100,6 +100,14 @@ func useAWSIssuer(t *testing.T, i *issuer) {
 	t.Setenv("AWS_ENDPOINT_URL_STS", i.URL)
 }
 
+// useAWSProfile makes the default profile assume a role. source says with what.
+func useAWSProfile(t *testing.T, source string) {
+	name := filepath.Join(t.TempDir(), "config")
+	profile := "[default]\nrole_arn=arn:aws:iam::123456789012:role/brokers\n" + source
+	require.NoError(t, os.WriteFile(name, []byte(profile), 0o600))
+	t.Setenv("AWS_CONFIG_FILE", name)
+}
+
 func tokenFile(t *testing.T) string {
 	name := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(name, []byte("token"), 0o600))
@@ -188,10 +196,7 @@ func TestAnUnansweredRenewalIsNoMissingRole(t *testing.T) {
 	for driver := range s3DriversByName {
 		i := startIssuer(t)
 		useAWSIssuer(t, i)
-		config := filepath.Join(t.TempDir(), "config")
-		profile := "[default]\nrole_arn=arn:aws:iam::123456789012:role/brokers\nweb_identity_token_file=" + tokenFile(t)
-		require.NoError(t, os.WriteFile(config, []byte(profile), 0o600))
-		t.Setenv("AWS_CONFIG_FILE", config)
+		useAWSProfile(t, "web_identity_token_file="+tokenFile(t))
 		i.expiry.Store(new(time.Now().Add(-time.Hour))) // so each request renews
 		s := openEmptyBucket(t, driver)
 		_, err := s.Get(t.Context(), "k", 0, 1)
@@ -233,7 +238,7 @@ func TestADisabledMetadataServiceGivesNoRole(t *testing.T) {
 	}
 }
 
-func TestTheMinioDriverAssumesARoleWithoutARegion(t *testing.T) {
+func TestTheMinioDriverSignsWithARolesKeysAndToken(t *testing.T) {
 	useAWSIssuer(t, startIssuer(t))
 	t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", tokenFile(t))
 	t.Setenv("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/brokers")
@@ -248,6 +253,22 @@ func TestTheMinioDriverAssumesARoleWithoutARegion(t *testing.T) {
 	require.NotNil(t, signed, err)
 	require.Contains(t, signed.Header.Get("Authorization"), "Credential=role/")
 	require.Equal(t, "t", signed.Header.Get("X-Amz-Security-Token"))
+}
+
+func TestTheMinioDriverAssumesARoleWithoutARegion(t *testing.T) {
+	var signature atomic.Value
+	sts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		signature.Store(r.Header.Get("Authorization"))
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	t.Cleanup(sts.Close)
+	useAWSIssuer(t, &issuer{Server: sts})
+	useAWSProfile(t, "source_profile=base\n[profile base]\naws_access_key_id=a\naws_secret_access_key=s")
+	s, err := minio.Open(t.Context(), unaskedStore(t, "logs"))
+	require.NoError(t, err)
+	_, err = s.Head(t.Context(), "k")
+	require.ErrorIs(t, err, objstore.ErrNoCredentials)
+	require.Contains(t, signature.Load(), "/us-east-1/sts/")
 }
 
 func TestKeysInTheEnvironmentComeBeforeARole(t *testing.T) {
