@@ -36,8 +36,8 @@ func saltShown(t *testing.T, address, user string) string {
 func contents(t *testing.T, dir string) (all []byte) {
 	require.NoError(t, filepath.WalkDir(dir, func(name string, _ fs.DirEntry, _ error) error {
 		b, _ := os.ReadFile(name) // a running node may remove it
-		if packed, ok := bytes.CutPrefix(b, []byte("SLBK\x01")); ok {
-			r, err := gzip.NewReader(bytes.NewReader(packed))
+		if packed, ok := bytes.CutPrefix(b, []byte("SLBK")); ok {
+			r, err := gzip.NewReader(bytes.NewReader(packed[1:])) // after the version
 			require.NoError(t, err)
 			r.Multistream(false)
 			b, err = io.ReadAll(r)
