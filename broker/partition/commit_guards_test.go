@@ -136,7 +136,7 @@ func TestASyncIsDueForAnUnsyncedSealedSegment(t *testing.T) {
 	f.sealUnsynced()
 	require.True(t, f.p.FlushDue())
 	require.False(t, f.p.Synced())
-	f.p.Flush()
+	f.p.FlushForClose()
 	require.True(t, f.p.Synced())
 }
 

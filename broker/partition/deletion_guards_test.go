@@ -149,7 +149,7 @@ func TestATrimWithinASegmentStopsIfTheTierLosesItsRecords(t *testing.T) {
 	f := leadSegmentsOfFour(t)
 	f.remote.setOffsets(0, 0, 4)
 	var second error
-	f.p.Flush()
+	f.p.FlushForClose()
 	f.beforeDiskChange(func() { // the copy begins
 		second = errOf(f.p.TrimWithinSegment(t.Context(), 2, 1<<20))
 		f.remote.setOffsets(0, 0, 0)

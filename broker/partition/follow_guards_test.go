@@ -113,7 +113,7 @@ func TestTheCheckpointsAreLoweredBeforeTheLogIsShortened(t *testing.T) {
 	f := followerWith(t, testSettings(), 2)
 	require.NoError(t, f.p.Roll())
 	f.receive(Fetched{Records: slices.Concat(f.stored(2, 1, 1), f.stored(3, 1, 2)), HighWatermark: 5})
-	f.p.Flush()
+	f.p.FlushForClose()
 	whole := Checkpoints{0, 5, 5}
 	require.Equal(t, whole, f.p.Checkpoints())
 

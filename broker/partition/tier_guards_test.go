@@ -21,7 +21,7 @@ func TestOnlySyncedSegmentsAreArchived(t *testing.T) {
 	segments, _ := f.p.Archivable(0)
 	require.Len(t, segments, 1)
 	f.append(f.batch(1))
-	f.p.Flush()
+	f.p.FlushForClose()
 	segments, _ = f.p.Archivable(10)
 	require.Len(t, segments, 1, "neither the uploaded nor the active segment")
 	require.EqualValues(t, 10, segments[0].Base)

@@ -15,6 +15,9 @@ import (
 // closeTimePerReplica is the shutdown time reserved per replica for closing its log unsynced and writing checkpoints.
 const closeTimePerReplica = 40 * time.Microsecond
 
+// closeTimeForOthers is the end of a shutdown that indexes and snapshots leave to the parts which close after the logs.
+const closeTimeForOthers = time.Second
+
 // Close stops applying metadata, syncs and closes every log, writes the checkpoints, and unlocks the log directories. A
 // directory in which every step succeeded gets its clean-shutdown file (M3). Records are synced first. Shortly before
 // ctx ends, the remaining logs close without writing their indexes and producer snapshots, which the next start
@@ -59,17 +62,15 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 		clean[f.dir] = clean[f.dir] && f.dir.Clean
 	}
 	abandoned := errors.Is(ctx.Err(), context.Canceled)
-	if deadline, ok := ctx.Deadline(); ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx,
-			deadline.Add(-min(time.Duration(len(all))*closeTimePerReplica, time.Until(deadline)/2)))
-		defer cancel()
-	}
+	ctx, cancel := endingEarlier(ctx, time.Duration(len(all))*closeTimePerReplica)
+	defer cancel()
 	parallel(len(all), concurrentLogClosesMax, func(i int) {
 		if p := all[i].p; p != nil && ctx.Err() == nil && !p.Synced() {
-			p.Flush()
+			p.FlushForClose()
 		}
 	})
+	ctx, cancel = endingEarlier(ctx, closeTimeForOthers)
+	defer cancel()
 	var mu sync.Mutex
 	parallel(len(all), concurrentLogClosesMax, func(i int) {
 		r := all[i]
@@ -96,6 +97,15 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 		}
 	})
 	return clean
+}
+
+// endingEarlier returns a context that ends by reserve before the deadline of ctx, but keeps half of the time left.
+func endingEarlier(ctx context.Context, reserve time.Duration) (context.Context, context.CancelFunc) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadline(ctx, deadline.Add(-min(reserve, time.Until(deadline)/2)))
 }
 
 // markCleanShutdown writes a directory's checkpoints and then its clean-shutdown file.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"path"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,6 +45,50 @@ func TestAStopWithoutTimeIsCleanIfAllRecordsAreSynced(t *testing.T) {
 			require.False(t, exists(fs, path.Join(dir, logdir.CleanShutdownName)))
 		})
 	}
+}
+
+func TestAStopSyncsTheRecordsOfNewLogsFirstAndLeavesTimeForOtherParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const dir, logs = "/data/logs", 4 * concurrentLogClosesMax
+		crash, ctl := disktest.NewCrash(1), newController(t)
+		fs := disktest.NewFault(crash, nil)
+		n := startNode(t, fs, ctl, nil, dir)
+		n.activate()
+		topic := ctl.create("t", logs, nil)
+		synctest.Wait()
+		for i := range int32(logs) {
+			n.produce(topic, i, 1)
+		}
+		began := time.Now()
+		var closing atomic.Bool
+		var syncsForRecords atomic.Int64
+		fs.SetInjector(func(op disktest.Op) error {
+			if strings.Contains(op.Name, ".snapshot") || path.Ext(op.Name) == ".timeindex" {
+				closing.Store(true)
+			}
+			switch {
+			case op.Kind != disktest.OpSyncData && op.Kind != disktest.OpSyncDir:
+			case !closing.Load():
+				syncsForRecords.Add(1)
+			case strings.Contains(op.Name, ".snapshot"):
+				time.Sleep(1200 * time.Millisecond)
+			}
+			return nil
+		})
+		stop, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		require.NoError(t, n.m.Close(stop))
+		require.InDelta(t, 3*logs, syncsForRecords.Load(), 10)
+		require.Equal(t, 2400*time.Millisecond, time.Since(began), "a third round of closes would pass the deadline")
+
+		n = startNode(t, crash.Clone(newRand(1)), ctl, nil, dir)
+		n.activate()
+		require.NotContains(t, n.log.String(), "not orderly")
+		for i := range int32(logs) {
+			require.EqualValues(t, 1, n.produce(topic, i, 1).BaseOffset)
+		}
+		n.stop()
+	})
 }
 
 func TestAFailedSyncOfAnIdleLogTakesItsDirectoryOffline(t *testing.T) {

@@ -37,6 +37,18 @@ func (l *Log) Close(clean bool) error {
 	return l.closeErr
 }
 
+// PrepareClose announces Close. The first sync of a new log then costs three syncs instead of five, because it leaves
+// the leader epoch checkpoint to Close(true). If that never comes, Open reads the epochs from the batches.
+func (l *Log) PrepareClose() { l.closing.Store(true) }
+
+// leavesEpochsToClose reports whether the log is about to close, has no leader epoch checkpoint yet, and has every batch
+// since offset 0.
+func (l *Log) leavesEpochsToClose() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.closing.Load() && len(l.mu.epochsFile) == 0 && l.ActiveBase() == 0
+}
+
 // saveStateForClose writes all unsaved state. A log that did not change since it was opened
 // costs no sync.
 func (l *Log) saveStateForClose() error {

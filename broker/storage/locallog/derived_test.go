@@ -1,6 +1,7 @@
 package locallog
 
 import (
+	"math/rand/v2"
 	"path"
 	"testing"
 
@@ -82,4 +83,26 @@ func TestMissingCompactionCheckpoint(t *testing.T) {
 	require.NoError(t, fs.Remove(l.compactionCheckpointPath()))
 	cfg.FS, cfg.RecoveryPoint = fs.Kill(), 0
 	requireBatches(t, want, readAll(t, openLog(t, cfg), 0, 1<<20))
+}
+
+func TestOnlyANewLogLeavesItsLeaderEpochsToItsClose(t *testing.T) {
+	for records, deferred := range map[cluster.Offset]bool{2: true, 200: false} {
+		fs := disktest.NewCrash(1)
+		cfg := config(fs)
+		l := openLog(t, cfg)
+		fill(t, l, records)
+		want := l.Epochs().Entries()
+		require.NotEmpty(t, want)
+		l.PrepareClose()
+		require.NoError(t, l.Flush(t.Context()))
+		_, err := fs.Stat(l.epochCheckpointPath())
+		require.Equal(t, deferred, err != nil, "%d records", records)
+
+		cfg.FS, cfg.CleanStop = fs.Clone(rand.New(rand.NewPCG(1, 1))), true
+		require.Equal(t, want, openLog(t, cfg).Epochs().Entries())
+
+		require.NoError(t, l.Close(true))
+		_, err = fs.Stat(l.epochCheckpointPath())
+		require.NoError(t, err)
+	}
 }

@@ -133,8 +133,10 @@ func (l *Log) sync() error {
 	if err != nil {
 		return err
 	}
-	if err := l.syncEpochs(end); err != nil {
-		return l.classifyWriteError("sync: write leader epochs", err)
+	if !l.leavesEpochsToClose() {
+		if err := l.syncEpochs(end); err != nil {
+			return l.classifyWriteError("sync: write leader epochs", err)
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

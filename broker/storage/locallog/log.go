@@ -41,6 +41,7 @@ type Log struct {
 
 	start, end, flushed atomic.Int64 // offsets; flushed <= end
 	failure             atomic.Pointer[error]
+	closing             atomic.Bool // see PrepareClose
 	closed              atomic.Bool
 	closeErr            error
 
