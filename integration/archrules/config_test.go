@@ -89,7 +89,7 @@ func candidates(k config.Key) []string {
 		list = append(list, strconv.FormatInt(n+1, 10), strconv.FormatInt(n-1, 10))
 	}
 	return append(list, "accept", "0.25", "7", "4096", "2097152", "LogAppendTime",
-		"gzip", "zstd", "compact", "json", "debug", "md5", "minio", "always",
+		"gzip", "zstd", "compact", "json", "debug", "md5", "minio", "never",
 		"upgrade", "bucket", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "a:1",
 		"PLAINTEXT:PLAINTEXT", "file:///x", "x",
 		"a=10.0.0.0/8", "a=PLAINTEXT", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
