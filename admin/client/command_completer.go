@@ -10,7 +10,7 @@ import (
 )
 
 // A message marks a command for another cluster with these words, directly before or after its backquotes. Brokers of
-// earlier releases use them too, so they must not change.
+// the previous release use them too, so they must not change.
 const (
 	otherClusterBefore = "the source's "
 	otherClusterAfter  = " on a new cluster"

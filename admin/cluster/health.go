@@ -72,7 +72,7 @@ func FirstProblem(s *report.Cluster) *HealthProblem {
 	}
 	worst := cmp.Or(
 		quorumProblem(s), refusal, lost,
-		unopenedProblem(s), slowClockProblem(s), linkProblem(s), stateProblem(s, report.Sidelined), voterProblem(s),
+		unopenedProblem(s), linkProblem(s), stateProblem(s, report.Sidelined), voterProblem(s),
 		openingProblem(s), unavailableProblem(s),
 		hangingTxnProblem(s), damagedReplicaProblem(s), DamagedObjectsProblem(s),
 		laggingProblem(s), attachmentProblem(s), bundleDeletionProblem(s), idleNodeProblem(s), moveProblem(s),

@@ -118,7 +118,7 @@ func TestAFailingStorePassesTheCheck(t *testing.T) {
 
 func TestOnlyAClockThatRefusesWritesFailsTheCheck(t *testing.T) {
 	for code, fails := range map[finding.Code]bool{
-		report.CodeClockRefusesWrites: true, report.CodeClockWrong: false, report.CodeClocksDiffer: false,
+		report.CodeClockWrong: false, report.CodeClocksDiffer: false,
 	} {
 		s := &report.Cluster{Quorum: true, Nodes: []report.Node{
 			{ID: 1, State: report.Active},

@@ -76,19 +76,18 @@ func valuesText(limits []config.Limit) string {
 }
 
 func differenceEffect(limits []config.Limit, most config.Limit) string {
-	const onNewBrokers = ", on brokers of release 0.12 and later"
 	switch {
 	case slices.ContainsFunc(limits, func(l config.Limit) bool { return l.SetAtRunTime() && l.KeepsLess(most) }):
 		return "A value that was set at run time applies on its broker, although it keeps less"
 	case most.Key == config.PolicyLimit:
-		return "Topics that inherit it expire or compact records only if every broker's policy would" + onNewBrokers +
-			". So disks can fill, and a broker without compact accepts records without a key, which compaction removes"
+		return "Topics that inherit it expire or compact records only if every broker's policy would. " +
+			"So disks can fill, and a broker without compact accepts records without a key, which compaction removes"
 	case most.Key == config.AgeLimit:
-		return "The longest applies" + onNewBrokers + ", but a leader can fall back to its own while a disk is nearly full"
+		return "The longest applies, but a leader can fall back to its own while a disk is nearly full"
 	case most.Key == config.SizeLimit:
 		return "Topics that upload inherit the largest, and the others follow their leader's value"
 	}
-	return "The longest applies" + onNewBrokers
+	return "The longest applies"
 }
 
 // differenceRemedy ends a difference at the value that keeps most. overridden are the brokers that were given a

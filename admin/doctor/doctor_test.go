@@ -191,7 +191,7 @@ func TestEachRiskHasItsFinding(t *testing.T) {
 		"a coordinator's key":                 {second("group.max.size=5"), differ},
 		"a key of the machine":                {second("log.local.retention.bytes=5000", "remote.log.reader.threads=2"), ""},
 		"another build":                       {func(f *Facts) { f.Status.Nodes[1].Version = "0.12.0" }, "warning versions-differ [1 2 3] []"},
-		"a wrong clock":                       {noted(report.CodeClockRefusesWrites), "warning clocks-differ [2] []"},
+		"a wrong clock":                       {noted(report.CodeClockWrong), "warning clocks-differ [2] []"},
 		"no rack":                             {func(f *Facts) { f.Nodes[1].Rack = "" }, "warning broker-has-no-rack [2] []"},
 		"two racks":                           {func(f *Facts) { f.Nodes[1].Rack = "zone0" }, "warning replicas-share-a-rack [] [__consumer_offsets orders]; warning one-rack-stops-writes [1 2 3] []; warning voters-share-a-rack [1 2] []"},
 		"one replica":                         {with(topic("t", ids{1})), "warning topic-has-one-replica [] [t]"},

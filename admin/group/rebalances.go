@@ -20,7 +20,7 @@ import (
 const groupsPerRebalancesRequest = 1000
 
 var (
-	errNoRebalanceHistory = errors.New("its coordinator keeps no history of rebalances; that needs Strandline 0.9")
+	errNoRebalanceHistory = errors.New("its coordinator keeps no history of rebalances")
 	errRebalancesWithheld = errors.New("you may not describe the group, or its coordinator has just changed")
 )
 

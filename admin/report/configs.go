@@ -5,7 +5,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// ControllerConfigsPath is the status path of ControllerConfigs. Only Kafka listeners serve it, from release 0.11 on.
+// ControllerConfigsPath is the status path of ControllerConfigs. Only Kafka listeners serve it.
 const ControllerConfigsPath = "/cluster/controller-configs"
 
 // ControllerConfigs has the keys that are set on the nodes without a broker, which DescribeConfigs cannot reach.

@@ -8,7 +8,7 @@ import (
 	"strandline/internal/cluster"
 )
 
-// ConnectedClientsPath is the status path of `cluster clients`. Releases before 0.9 lack it.
+// ConnectedClientsPath is the status path of `cluster clients`.
 const ConnectedClientsPath = "/clients/connected"
 
 // ConnectedClients lists the clients that are connected, or have sent a request in about the last minute.
@@ -19,7 +19,7 @@ type ConnectedClients struct {
 	// Omitted is the largest number of quiet clients that any broker has left out.
 	Omitted    int                `json:"omitted,omitempty"`
 	Unanswered []UnansweredBroker `json:"unanswered,omitempty"`
-	// Refused has the clients of the last hour whose requests were too old, the latest first. Release 0.12 omits it.
+	// Refused has the clients of the last hour whose requests were too old, the latest first.
 	Refused []RefusedClient `json:"refused,omitempty"`
 }
 

@@ -7,8 +7,7 @@ import (
 	"strandline/internal/finding"
 )
 
-// Paths about load, which only Kafka listeners offer. They are not parameters of the paths that count replicas, because
-// an older release would ignore a parameter.
+// Paths about load, which only Kafka listeners offer.
 const (
 	// LoadPath answers with a Load. The parameter "top" limits its partitions; 0 means all.
 	LoadPath = "/cluster/load"
@@ -94,7 +93,7 @@ type LoadChange struct {
 	Disk         float64 `json:"diskKept"`
 	DiskAfter    float64 `json:"diskKeptAfter"`
 	// SpareDir is set if a disk stays too full, and the broker has a log directory with room on another. It is that
-	// directory's path, or "PATH" for a broker before 0.9.
+	// directory's path.
 	SpareDir string `json:"spareLogDir,omitempty"`
 }
 

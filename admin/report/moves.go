@@ -106,13 +106,12 @@ type RebalancePlan struct {
 	UnknownRoom []cluster.BrokerID `json:"unknownRoom,omitempty"`
 	// Overfilled lists the brokers on which the moves fill a disk above 80 %.
 	Overfilled []cluster.BrokerID `json:"overfilled,omitempty"`
-	// RanByLoad says that the cluster has had a rebalance by load. Brokers before 0.9 omit it.
+	// RanByLoad says that the cluster has had a rebalance by load.
 	RanByLoad bool `json:"ranByLoad,omitempty"`
 	// UndoesLoad says that this plan by count makes the load less even.
-	UndoesLoad bool      `json:"undoesLoad,omitempty"`
-	Load       *LoadPlan `json:"load,omitempty"`
-	// Estimate is absent in releases up to 0.13.
-	Estimate CopyEstimate `json:"estimate,omitzero"`
+	UndoesLoad bool         `json:"undoesLoad,omitempty"`
+	Load       *LoadPlan    `json:"load,omitempty"`
+	Estimate   CopyEstimate `json:"estimate,omitzero"`
 }
 
 // CopyEstimate tells how long the moves of a plan take: BusiestBytes divided by Rate. DrainPath answers with one.

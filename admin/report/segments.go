@@ -3,7 +3,7 @@ package report
 import "strandline/internal/cluster"
 
 // SegmentsFromParameter asks SegmentsPath for one SegmentPage. Its value is a SegmentCursor in JSON. Without it, the
-// answer is an array of all segments. Brokers up to 0.7 always give that array.
+// answer is an array of all segments.
 const SegmentsFromParameter = "from"
 
 // SegmentPage is a part of the list of remote segments.

@@ -10,7 +10,7 @@ import (
 )
 
 // TierHealthPath serves a Tier without costs and traffic, for `doctor`. Unlike TierPath, it needs no admin listener on
-// a lone broker. Release 0.11 lacks it.
+// a lone broker.
 const TierHealthPath = "/tier/health"
 
 // The codes of the findings in a Tier, apart from those that the tier's own packages define.
@@ -35,18 +35,17 @@ type Tier struct {
 	Partitions []TierPartition `json:"partitions"`
 	Backup     *Backup         `json:"backup,omitempty"`
 	Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
-	// Undoable lists the deleted topics that can still return, the last deleted first. Release 0.12 omits it.
+	// Undoable lists the deleted topics that can still return, the last deleted first.
 	Undoable []UndoableTopic `json:"undoable,omitempty"`
 	// ReadBackBytes counts the bytes of records that consumers have got from the store, since each broker's start.
 	ReadBackBytes int64 `json:"readBackBytes"`
 	// DeletionErrors say why the objects of deleted topics remain, and name each topic.
 	DeletionErrors []string `json:"deletionErrors,omitempty"`
-	// Undeleted is DeletionErrors in structured form. Topics that wait for the same fault share a finding. Before 0.10,
-	// only brokers send it to each other.
+	// Undeleted is DeletionErrors in structured form. Topics that wait for the same fault share a finding.
 	Undeleted []finding.Finding `json:"undeleted,omitempty"`
 	// AwaitsUploadsUntilMs is as in TopicSizes.
 	AwaitsUploadsUntilMs map[string]int64 `json:"awaitsUploadsUntilMs,omitempty"`
-	// Holds says what pauses uploads, retention or eviction. Brokers before 0.9 report none.
+	// Holds says what pauses uploads, retention or eviction.
 	Holds Holds `json:"holds,omitempty"`
 	// Damage lists unreadable objects. Each entry also appears in its partition's LastError, or else in Store.Warnings.
 	Damage []DamagedObjects `json:"damage,omitempty"`
@@ -86,14 +85,14 @@ type DamagedObjects struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Objects   int    `json:"objects"`
-	// Metadata is set if one of them is a manifest, a run, a snapshot or group offsets. Release 0.11 omits it.
+	// Metadata is set if one of them is a manifest, a run, a snapshot or group offsets.
 	Metadata bool `json:"metadata,omitempty"`
-	// MayBeIntact is set if the store has only failed or refused the last read of each. Release 0.13 omits it.
+	// MayBeIntact is set if the store has only failed or refused the last read of each.
 	MayBeIntact bool `json:"mayBeIntact,omitempty"`
 	// Key and Error are those of the first object. Error ends with the remedy.
 	Key   string `json:"key"`
 	Error string `json:"error"`
-	// Cause is the code of the store's fault, if Error reports one. Release 0.12 omits it.
+	// Cause is the code of the store's fault, if Error reports one.
 	Cause finding.Code `json:"cause,omitempty"`
 }
 
@@ -111,7 +110,7 @@ type Store struct {
 	LastError string   `json:"lastError"`
 	Checksum  string   `json:"checksum,omitempty"`
 	Warnings  []string `json:"warnings,omitempty"`
-	// LastErrorFindings and WarningFindings are LastError and Warnings in structured form. Releases before 0.10 omit them.
+	// LastErrorFindings and WarningFindings are LastError and Warnings in structured form.
 	LastErrorFindings []finding.Finding `json:"lastErrorFindings,omitempty"`
 	WarningFindings   []finding.Finding `json:"warningFindings,omitempty"`
 	// Attached says that the store is another cluster's, under remote.attach.url.
@@ -145,7 +144,7 @@ type TierPartition struct {
 	Unsaved
 
 	// RemotePlainBytes is the size that the batches in the store had in the log, which retention.bytes counts.
-	// RemoteBytes is what the store holds and bills: after compression, and with indexes. Release 0.8 leaves it out.
+	// RemoteBytes is what the store holds and bills: after compression, and with indexes.
 	RemotePlainBytes int64 `json:"remotePlainBytes,omitempty"`
 
 	// LastErrorFindings is as in Store.
@@ -222,7 +221,7 @@ type Zones struct {
 	GetsFail []cluster.BrokerID `json:"getsFailOn,omitempty"`
 }
 
-// Unsaved describes the records that are not in the store yet. Release 0.12 counts only up to the last stable offset.
+// Unsaved describes the records that are not in the store yet.
 type Unsaved struct {
 	UnsavedRecords int64   `json:"unsavedRecords"` // counts offsets, so it includes transaction markers
 	UnsavedSeconds float64 `json:"unsavedSeconds"` // age of the oldest record that is not in the store
@@ -233,13 +232,13 @@ type Backup struct {
 	// Unsaved sums up the tiered partitions, apart from UnknownPartitions, whose leaders did not report.
 	Unsaved
 	UnknownPartitions int `json:"unknownPartitions"`
-	// Held is set if open transactions keep some of those records from being uploaded. Release 0.12 omits it.
+	// Held is set if open transactions keep some of those records from being uploaded.
 	Held *HeldRecords `json:"heldByTransactions,omitempty"`
 	// NotCovered lists the topics to which remote.copy.max.lag.ms does not apply.
 	NotCovered []UncoveredTopic `json:"notCovered"`
 	// MetadataError says why metadata or group offsets do not reach the store.
 	MetadataError string `json:"metadataError,omitempty"`
-	// MetadataFindings is MetadataError in structured form. Releases before 0.10 omit it.
+	// MetadataFindings is MetadataError in structured form.
 	MetadataFindings []finding.Finding `json:"metadataFindings,omitempty"`
 	// Waived says that the operator wants no backup: log.remote.copy.max.lag.ms is -1, and no topic asks for one.
 	Waived bool `json:"waived,omitempty"`

@@ -50,7 +50,7 @@ type PartitionState struct {
 	ISR              []cluster.BrokerID  `json:"isr"`
 	Copies           []ReplicaState      `json:"copies"` // the replicas on the brokers that answered
 
-	// ActiveOffset is the start of the active segment. Older releases leave it out.
+	// ActiveOffset is the start of the active segment.
 	ActiveOffset    *cluster.Offset  `json:"activeSegmentOffset,omitempty"`
 	LocalCompaction *LocalCompaction `json:"localCompaction,omitempty"`
 	OpenTransaction *OpenTransaction `json:"openTransaction,omitempty"`

@@ -20,7 +20,7 @@ type Undo struct {
 	// Unsaved names the records that were not uploaded in time.
 	Unsaved string `json:"unsaved,omitempty"`
 
-	// The fields below are set for a tiered topic, with ?preview=true, by brokers from 0.9 on.
+	// The fields below are set for a tiered topic, with ?preview=true.
 
 	// UploadedEnds has the first offset that is not uploaded, for each partition in order.
 	UploadedEnds []int64 `json:"uploadedEnds,omitempty"`

@@ -138,7 +138,7 @@ func FormatCrossZoneBill(z *report.Zones) ZoneBill {
 		z.GetsFail,
 		"Broker %d failed to read a bundle. It gets the records of bucket topics across zones until a probe of the store succeeds.",
 	)
-	warn(z.Missing, "The figures lack broker %d: it did not answer, or runs an older release.")
+	warn(z.Missing, "The figures lack broker %d: it did not answer.")
 	warn(z.WithoutRack, "The figures lack the traffic to and from broker %d: it has no broker.rack.")
 	warn(z.Starting, "The month lacks broker %d: it has just started; ask again in 15 s.")
 	return bill

@@ -24,7 +24,7 @@ type recordsAtRisk struct {
 
 // atRiskIn compares the cuts of a deletion with report.Undo.UploadedEnds.
 func atRiskIn(cuts []PartitionTrim, uploadedEnds []int64) (risk recordsAtRisk) {
-	if uploadedEnds == nil { // a broker of an earlier release
+	if uploadedEnds == nil { // the broker has not said
 		return recordsAtRisk{text: "any from the remote end in `strandline tier status` on"}
 	}
 	var ranges []string

@@ -257,7 +257,7 @@ func checkDeletedKeys(ctx context.Context, adm *kadm.Client, name string, keys [
 }
 
 // Status fetches a topic's status. If it uses the admin listener, it checks the topic id against the bootstrap
-// server's. That detects a listener of another cluster, even on an older broker that sends no cluster id.
+// server's. That detects a listener of another cluster.
 func Status(ctx context.Context, c *client.Flags, name string) (s report.Topic, err error) {
 	path := report.TopicPath + "?topic=" + url.QueryEscape(name)
 	if c.Admin == "" {

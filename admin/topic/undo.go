@@ -118,7 +118,7 @@ func undoOfTrim(name string, terms report.Undo) Undo {
 	return Undo{Undo: terms, Command: "topic restore " + name}
 }
 
-// askUndo returns the zero value after any failure, because a deletion must also work on Kafka and on older brokers.
+// askUndo returns the zero value after any failure, because a deletion must also work on Kafka.
 // It leaves most of the time to the deletion.
 func askUndo(ctx context.Context, conn *client.Connection, query url.Values) (terms report.Undo) {
 	ctx, cancel := context.WithTimeout(ctx, conn.Flags.Timeout/4)

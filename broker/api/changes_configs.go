@@ -15,8 +15,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// auditConfigs logs the change of one resource. stored is nil if the effect is unknown, as after a timeout or under a
-// controller of release 0.11. The event then has only what was asked for. beforeLifting is from imageBeforeLifting.
+// auditConfigs logs the change of one resource. stored is nil if the effect is unknown, as after a timeout. The event
+// then has only what was asked for. beforeLifting is from imageBeforeLifting.
 func (h *Handler) auditConfigs(
 	c call, change *configChange, code int16, stored *request.StoredConfigs, beforeLifting *image.Image,
 ) {

@@ -101,7 +101,7 @@ func (h *Handler) awaitInternalTopic(
 }
 
 // guardsInternalTopics reports whether the client is the strandline CLI, which itself demands --force before it harms
-// a coordinators' topic. Its software name counts, because the CLI of earlier releases does not send that flag.
+// a coordinators' topic. Its software name counts, because no request carries that flag.
 func (c call) guardsInternalTopics() bool { return c.isCLI }
 
 // explicitReplicationKey returns the key of the broker's file that sets the replication factor of a coordinators'

@@ -20,7 +20,7 @@ type CopyCheck struct {
 	Next   cluster.Offset
 }
 
-// CopyProgress answers a CopyCheck. Releases before 0.9 answer with the zero value.
+// CopyProgress answers a CopyCheck.
 type CopyProgress struct {
 	// Next is the offset at which to continue, and End the log end offset.
 	Next, End cluster.Offset

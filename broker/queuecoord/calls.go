@@ -62,7 +62,7 @@ type call struct {
 	acks   []queue.Ack
 	// bytes is a stored queue, or a batch to append.
 	bytes []byte
-	// closing says that acks come from the request that closes the session. Release 0.14 neither sends nor reads it.
+	// closing says that acks come from the request that closes the session.
 	closing bool
 }
 

@@ -94,7 +94,7 @@ func (m *Manager) verifyCopies(sources []cluster.BrokerID, tp cluster.TopicParti
 		}
 		// An empty answer, or a step without progress, verifies nothing. This replica must not discard records on its word.
 		if at.End == 0 || (c.Verify && at.Next <= c.Next) {
-			return at, fmt.Errorf("broker %d runs an older release or lacks the records", source)
+			return at, fmt.Errorf("broker %d lacks the records", source)
 		}
 		return at, nil
 	}

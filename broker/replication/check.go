@@ -11,14 +11,14 @@ import (
 
 const methodCheckFiles = "replication.check-files"
 
-// checkRequest is the request of methodCheckFiles. Releases before 0.9 send and read only the partition.
+// checkRequest is the request of methodCheckFiles.
 type checkRequest struct {
 	cluster.TopicPartition
 	partition.CopyCheck
 }
 
 // CheckReplica fails if another broker's replica lacks a file or has damage. A replica calls it before deleting local
-// records to fetch them again. A broker of an older release checks less or nothing, and reports no progress.
+// records to fetch them again.
 func (m *Manager) CheckReplica(
 	ctx context.Context, broker cluster.BrokerID, tp cluster.TopicPartition, c partition.CopyCheck,
 ) (partition.CopyProgress, error) {

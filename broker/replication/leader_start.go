@@ -9,7 +9,7 @@ import (
 	"strandline/internal/peer"
 )
 
-// methodStartState returns a leader's Partition.StateAtLocalStart. Release 0.11 does not serve it.
+// methodStartState returns a leader's Partition.StateAtLocalStart.
 const methodStartState = "replication.start-state"
 
 type startStateRequest struct {

@@ -18,9 +18,8 @@ const (
 	// FetchStreamKind is the name of the peer stream that carries replica fetches. It must change if fetchVersion
 	// changes.
 	FetchStreamKind = "fetch"
-	// LaneStreamKind is that stream's name if a follower has several connections to the leader. Releases before 0.14
-	// refuse it. Under FetchStreamKind, they would end each of those connections when the next one opens.
-	LaneStreamKind = FetchStreamKind + "-share" // 0.14 knows it by this name
+	// LaneStreamKind is that stream's name if a follower has several connections to the leader.
+	LaneStreamKind = FetchStreamKind + "-share" // other nodes know it by this name
 	fetchVersion   = 18
 	// sessionID is the id of every session, since a connection has only one.
 	sessionID = 1
@@ -40,7 +39,7 @@ const (
 	// tagLane is a tagged field of a connection's first request. It has the index and the count of the connection's lane.
 	tagLane = 10_005
 	// tagRenewal is an empty tagged field of a partition in a request. It says that the follower has sent this offset
-	// before, and still takes the answer to that (R9). Releases before 0.15 ignore it.
+	// before, and still takes the answer to that (R9).
 	tagRenewal = 10_006
 
 	codeNone int16 = 0

@@ -1,7 +1,6 @@
 package cluster
 
-// Condition is the health of a running node. The numeric values are sent between nodes. A node of an older release,
-// which sends no condition, counts as Healthy.
+// Condition is the health of a running node. The numeric values are sent between nodes.
 type Condition int8
 
 // Conditions, from best to worst.

@@ -22,10 +22,10 @@ type Finding struct {
 	Code   Code     `json:"code"`
 	Topics []string `json:"topics,omitempty"`
 	Text   string   `json:"text"`
-	// Subcode tells apart findings that share a Code, which scripts rely on. Release 0.11 omits it.
+	// Subcode tells apart findings that share a Code, which scripts rely on.
 	Subcode Code `json:"subcode,omitempty"`
 	// Cause is the code of the fault whose error Text quotes, and Brief is Text with SeeStoreError in place of that error.
-	// Both are empty if the fault has no code, and before release 0.10.
+	// Both are empty if the fault has no code.
 	Cause Code   `json:"cause,omitempty"`
 	Brief string `json:"brief,omitempty"`
 	// Fixed says that Text cannot name a topic, so every caller may read it.

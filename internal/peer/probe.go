@@ -19,8 +19,7 @@ func (m *Mesh) AnswerPings() {
 	})
 }
 
-// Ping reports whether a broker answers. An error reply counts too, because older releases reply that the method is
-// unknown.
+// Ping reports whether a broker answers. An error reply counts too, such as that of a node that is still starting.
 func (m *Mesh) Ping(ctx context.Context, to cluster.BrokerID) bool {
 	endpoint, err := m.Broker(to)
 	if err != nil {

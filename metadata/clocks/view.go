@@ -26,7 +26,7 @@ type Skew struct {
 }
 
 // After returns the view after an exchange that has just ended. controller is the controller's own clock. m is nil if
-// it sent no median: the cluster is too small, or the controller is of release 0.10.
+// it sent no median, because the cluster is too small.
 func (v View) After(now Instant, controller time.Time, m *Median) View {
 	originOf := func(wall time.Time) origin { return Instant{wall, now.Uptime}.origin() }
 	own := now.origin()

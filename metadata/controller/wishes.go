@@ -12,7 +12,7 @@ import (
 const (
 	// electionPatience is how long a preferred election that the controller has begun itself waits for its handover.
 	electionPatience = 30 * time.Second
-	// defaultRequestWait stands in for the Wait of a request from a broker of release 0.14, which sends none.
+	// defaultRequestWait stands in for the Wait of a request that has none.
 	defaultRequestWait = 10 * time.Second
 )
 

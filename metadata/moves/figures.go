@@ -60,7 +60,7 @@ func (b BrokerFigures) FileSystems() (all []DirFigures) {
 // DirFigures is the space of an online log directory. Total is 0 if it is unknown.
 type DirFigures struct {
 	ID         cluster.DirectoryID `json:"id"`
-	Path       string              `json:"path,omitempty"`   // absent before 0.9
+	Path       string              `json:"path,omitempty"`
 	Device     uint64              `json:"device,omitempty"` // see disk.Usage
 	Total      int64               `json:"total"`
 	Free       int64               `json:"free"`

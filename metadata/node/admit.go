@@ -30,7 +30,7 @@ const (
 type joinRequest struct {
 	Info  nodeInfo  `json:"card"`
 	Stage joinStage `json:"stage"`
-	// History and Voters come from the joining node's metadata. Older releases send neither.
+	// History and Voters come from the joining node's metadata.
 	History state.History      `json:"history"`
 	Voters  []cluster.BrokerID `json:"voters"`
 }
@@ -40,7 +40,7 @@ type joinReply struct {
 	Refusal string   `json:"refusal,omitempty"` // why the join is permanently refused; retriable failures are RPC errors
 	// Diverged makes the joining node stop until an operator tells it to rejoin.
 	Diverged bool `json:"diverged,omitempty"`
-	// Median is of the nodes' clocks. It is nil in a cluster of fewer than three nodes, and before release 0.11.
+	// Median is of the nodes' clocks. It is nil in a cluster of fewer than three nodes.
 	Median *clocks.Median `json:"median,omitempty"`
 }
 

@@ -94,7 +94,6 @@ func (r raftMembers) votersAfter(req request.Drain, img *image.Image) (int32, er
 		now = int(img.Movement().Voters)
 	}
 	if req.KeepVote {
-		// A controller of release 0.12 would take this vote. With the count, it cannot shrink the quorum.
 		return int32(now), nil
 	}
 	after, ok := r.planVoterReplacement(append(drained, req.Broker)).votersAfterDrain(now)

@@ -46,7 +46,7 @@ type forwardedReply struct {
 	NotActive bool            `json:"notActive,omitempty"`
 	Reply     json.RawMessage `json:"reply,omitempty"`
 	Index     uint64          `json:"index,omitempty"` // Raft index of an image that includes the request's effect
-	// StopNoted answers a heartbeat with a request.StopReport. Release 0.13 omits it.
+	// StopNoted answers a heartbeat with a request.StopReport.
 	StopNoted bool `json:"stopNoted,omitempty"`
 }
 

@@ -24,7 +24,7 @@ type AccessChanged struct {
 	// Changed says for each row whether it differed from the stored one.
 	Changed []bool
 	// Replaced holds the stored rows that the changed ones have replaced, with a deletion where there was none. It is
-	// omitted for a restore, and by releases before 0.12.
+	// omitted for a restore.
 	Replaced []access.Row
 	// Deleted holds the ACLs that each filter matched.
 	Deleted [][]access.ACL

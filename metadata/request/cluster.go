@@ -32,9 +32,8 @@ type Node struct {
 	Demoted bool
 }
 
-// RegisterNode stores a node's registration, replacing any with the same id. At metadata format level 1 it first
-// upgrades to level 2, so the sender must already have converted the data directories to the multi-node format. The
-// answer is nil.
+// RegisterNode stores a node's registration, replacing any with the same id. The first one makes a cluster, so the
+// sender must already have converted the data directories to the multi-node format. The answer is nil.
 type RegisterNode struct{ Node Node }
 
 // AddVoter makes a node a voter once it has caught up. A zero Directory or an empty
@@ -65,7 +64,7 @@ type Reassign struct {
 	Partitions []Reassignment
 	// KeepReplication refuses a change of the number of replicas.
 	KeepReplication bool
-	// Wait is how long a cancellation may wait for a leader to hand over. Release 0.14 omits it.
+	// Wait is how long a cancellation may wait for a leader to hand over.
 	Wait time.Duration
 }
 
@@ -97,7 +96,7 @@ const (
 type ElectLeaders struct {
 	Kind       ElectionKind
 	Partitions []Election
-	// Wait is how long a preferred election may wait for the leader to hand over. Release 0.14 omits it.
+	// Wait is how long a preferred election may wait for the leader to hand over.
 	Wait time.Duration
 }
 

@@ -31,7 +31,7 @@ type Drain struct {
 	Cancel bool
 	Rate   int64
 	Sizes  Sizes
-	// KeepVote drains only the replicas. It is valid for a former broker (image.IsFormerBroker). Release 0.12 ignores it.
+	// KeepVote drains only the replicas. It is valid for a former broker (image.IsFormerBroker).
 	KeepVote bool
 	// Voters is the number of voters after the drain. The controller's node fills it in.
 	Voters int32

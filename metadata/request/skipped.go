@@ -69,7 +69,7 @@ func (s SkippedOffsets) Below(end cluster.Offset) SkippedOffsets {
 }
 
 // NoteSkippedOffsets changes the SkippedOffsets of a mirror partition. Only the partition's current leader may send it.
-// It needs metadata level 8, and can be repeated. The answer is nil.
+// It can be repeated. The answer is nil.
 type NoteSkippedOffsets struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch

@@ -32,7 +32,7 @@ func (n *Node) startEvents(context.Context) error {
 					"the last run's events end without a stop, as after a kill, a crash, a power loss or a full disk",
 					event.Key, event.UncleanStop)
 			case stopEpoch != cluster.NoBrokerEpoch: // the replicas report an unclean stop
-				n.cfg.Logger.Warn("events of the last run may be missing, as after a full disk or a release before 0.11",
+				n.cfg.Logger.Warn("events of the last run may be missing, as after a full disk",
 					event.Key, event.Dropped)
 			}
 		},

@@ -58,7 +58,7 @@ func (r *Reporter) movesBlockedByObjectStore(
 		Message: fmt.Sprintf(
 			"Broker %s cannot use the object store; `strandline tier status` shows the error. "+
 				"A new replica of a tiered topic tries the store for up to a minute. "+
-				"It then starts from its leader, if both brokers run release 0.12 or later.", strings.Join(cutOff, ",")),
+				"It then starts from its leader.", strings.Join(cutOff, ",")),
 	}}
 }
 

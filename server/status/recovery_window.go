@@ -109,7 +109,7 @@ func (r *Reporter) compareWindows(
 }
 
 // noteShorterWindows adds a finding to each node whose window is shorter than another's. The windows that apply
-// can differ beside release 0.11 or a node that is only a controller, since neither registers its window.
+// can differ beside a node that is only a controller, since it registers no window.
 func noteShorterWindows(nodes []report.Node) {
 	windows := nodeWindows{}
 	for _, node := range nodes {

@@ -55,7 +55,7 @@ func TestRecordCountsAreWholeAndMarkTheirDoubts(t *testing.T) {
 			keys:     {1, 7},
 			mirrored: {1, 8},
 		})
-		k.answer(2, ledOffsetsCall.method, map[string]ledOffsets{plain: {2, 30}}) // broker 3 runs an older release
+		k.answer(2, ledOffsetsCall.method, map[string]ledOffsets{plain: {2, 30}}) // broker 3 does not answer
 		require.Equal(k, counts{
 			"plain": {Offsets: 40},
 			"keys":  {Offsets: 7, Sparse: true},

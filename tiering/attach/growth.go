@@ -99,7 +99,7 @@ func (f *Follower) updateConfigs(ctx context.Context, img *image.Image, s source
 }
 
 // updateTopicConfigs reports whether a topic has its source's configs, and otherwise asks for them. The next round
-// checks again, because a controller of an older release ignores them.
+// checks again.
 func (f *Follower) updateTopicConfigs(ctx context.Context, t *image.Topic, s source) (taken bool, _ error) {
 	saved := s.topics[t.ID]
 	configs := recovery.AttachedConfigs(saved.Configs, s.snapshot, saved)

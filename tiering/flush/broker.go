@@ -21,12 +21,11 @@ type Item struct {
 	Series    backup.Series          `json:"series"`
 	// Recovery is set if `tier recover` requests this write as its last step.
 	Recovery bool `json:"recovery,omitempty"`
-	// DiskFull is set if a replica on a full or low disk asks. Release 0.8 ignores it.
+	// DiskFull is set if a replica on a full or low disk asks.
 	DiskFull bool `json:"diskFull,omitempty"`
-	// Deletion is set if a deletion waits for the upload. Release 0.8 ignores it, and 0.13 does for group offsets.
+	// Deletion is set if a deletion waits for the upload.
 	Deletion bool `json:"deletion,omitempty"`
-	// CheckManifest asks the leader to look for the partition's manifest in the store. The leader clears it. Release
-	// 0.11 ignores it.
+	// CheckManifest asks the leader to look for the partition's manifest in the store. The leader clears it.
 	CheckManifest bool `json:"checkManifest,omitempty"`
 	// Sealed is true once Start and End hold the log's offset range, as recorded when the flush first visited the
 	// partition.

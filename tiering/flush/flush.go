@@ -224,7 +224,7 @@ func (f *Flusher) advanceFlushOnBrokers(ctx context.Context, img *image.Image, o
 	for _, broker := range slices.Sorted(maps.Keys(shares)) {
 		after = append(after, shares[broker]...)
 	}
-	for i := range after { // a leader may not have heard of a bad object yet, or run an older release
+	for i := range after { // a leader may not have heard of a bad object yet
 		if it, damage := &after[i], f.cfg.Damage(after[i].Partition); it.Done && damage != nil {
 			it.Done = false
 			it.Held = true

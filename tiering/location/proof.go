@@ -39,7 +39,7 @@ type brokerStoreInfo struct {
 	Admitted bool `json:"admitted"`
 	// Holds says that the broker holds its claim to the store.
 	Holds bool `json:"holds"`
-	// AwaitsClaim says that it is in the ordinary wait for its claim. Release 0.13 omits it.
+	// AwaitsClaim says that it is in the ordinary wait for its claim.
 	AwaitsClaim bool `json:"awaitsClaim,omitempty"`
 	// Attached says that the store is another cluster's. SourceID is then its location id, or "" while that is unknown.
 	Attached bool   `json:"attached,omitempty"`

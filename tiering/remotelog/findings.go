@@ -21,7 +21,7 @@ type Finding struct {
 	// Withheld says that the object may be intact, but cannot be read.
 	Withheld bool   `json:"withheld,omitempty"`
 	Problem  string `json:"problem"`
-	// Remedy, if set, replaces the usual advice. Release 0.12 ignores it.
+	// Remedy, if set, replaces the usual advice.
 	Remedy string `json:"remedy,omitempty"`
 }
 

@@ -65,7 +65,7 @@ func TestARestoreThatTheControllerHasNotRecordedIsAProblem(t *testing.T) {
 	g := &Guard{cfg: GuardConfig{Metadata: newFakeMetadata(t), Check: check}}
 	require.NoError(t, g.Problem())
 	check.state.update(findRestore)
-	require.ErrorContains(t, g.Problem(), "upgrade those of an earlier release")
+	require.ErrorContains(t, g.Problem(), "start all voters")
 	require.NoError(t, g.Ahead())
 	check.state.update((*rules.State).Settle)
 	require.NoError(t, g.Problem())

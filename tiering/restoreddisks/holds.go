@@ -54,7 +54,7 @@ var (
 		Code:   "restore-is-not-recorded",
 		Pauses: []hold.Work{hold.Uploads, hold.Retention, hold.Compaction},
 		Reason: "the controller has yet to record a restore of the disks",
-		Remedy: "start all voters, and upgrade those of an earlier release",
+		Remedy: "start all voters",
 	}
 )
 

@@ -78,8 +78,7 @@ func (ve *verification) expectedObjects(ctx context.Context, q question) (expect
 	return want, silent
 }
 
-// expectedByAge returns what the metadata alone demands. It covers writers that have just started, that are down, or
-// that run an older release.
+// expectedByAge returns what the metadata alone demands. It covers writers that have just started or are down.
 func (ve *verification) expectedByAge(q question) expectations {
 	want := expectations{}
 	for _, tp := range q.Partitions {

@@ -70,7 +70,7 @@ func (s *Service) broadcastResult(v remotelog.VerifyResult, began time.Time) {
 	defer cancel()
 	peer.AskAll(slices.All(s.cfg.Image().Brokers()), func(_ int, b *image.Broker) {
 		if b.ID != s.cfg.Self {
-			// Ignore errors: a broker that is down or runs an older release simply does not get the result.
+			// Ignore errors: a broker that is down simply does not get the result.
 			_, _ = peer.CallBroker[struct{}](ctx, s.cfg.Mesh, b.ID, verifyResultMethod, v)
 		}
 	})

@@ -3,7 +3,6 @@ package gather
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strconv"
 	"sync"
 
@@ -74,9 +73,6 @@ func (r reader) brokerConfig(ctx context.Context, id cluster.BrokerID) (_ *confi
 
 // controllerConfig picks one node from the answer or the error of report.ControllerConfigsPath.
 func controllerConfig(all report.ControllerConfigs, err error, id cluster.BrokerID) (_ *config.Layers, reason string) {
-	if errors.Is(err, client.ErrStatusUnsupported) {
-		return nil, "only brokers of release 0.11 and later show the keys of a controller"
-	}
 	if err != nil {
 		return nil, reasonOf(err)
 	}

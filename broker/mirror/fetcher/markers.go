@@ -16,7 +16,7 @@ import (
 
 const (
 	// noteInterval is the shortest time between two requests that store source leaders, and noteRetryPause the time after
-	// a failed one. A controller of release 0.6 refuses them all.
+	// a failed one.
 	noteInterval   = 200 * time.Millisecond
 	noteRetryPause = 5 * time.Second
 	notesPerSubmit = 1000

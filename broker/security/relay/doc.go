@@ -17,7 +17,5 @@
 //
 // # Errors
 //
-// Dial's errors are sentences for the user. A broker of an older release does not serve
-// the stream, and Dial says so. If a broker does not confirm the client's groups, Dial closes
-// the stream before the first request (membership G6).
+// Dial's errors are sentences for the user.
 package relay

@@ -67,7 +67,7 @@ func showClients(ctx context.Context, c *client.Flags, rankBy string, limit int)
 	var list report.ConnectedClients
 	switch err := get(ctx, report.ConnectedClientsPath, &list); {
 	case errors.Is(err, client.ErrStatusUnsupported):
-		return fmt.Errorf("%s does not list its clients: that needs Strandline 0.9 or later", c.Bootstrap)
+		return fmt.Errorf("%s does not list its clients: it is no Strandline broker", c.Bootstrap)
 	case err != nil:
 		return err
 	}

@@ -82,7 +82,7 @@ func (m *moveCommand) readFlags(cmd *cobra.Command) error {
 }
 
 // atOwnRate returns a broker's estimate with the command's --rate, if it has one. An estimate without bytes stays
-// empty. It may be from an older broker, and must not look like moves that take no time.
+// empty. It must not look like moves that take no time.
 func (m *moveCommand) atOwnRate(e report.CopyEstimate) report.CopyEstimate {
 	if e.Bytes == 0 {
 		return report.CopyEstimate{}

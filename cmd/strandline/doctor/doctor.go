@@ -27,8 +27,8 @@ records, can one zone stop writes, and can any login do anything?
 It exits with 1 if a finding is a failure. --ignore accepts a risk. A lone broker gets only
 warnings if its Kafka listeners are on loopback, and no console or registry is open beyond it.
 
-It needs Describe and DescribeConfigs, on the cluster and on all topics. What a missing right,
-a silent node or an older release keeps it from checking is listed as unchecked. That is a
+It needs Describe and DescribeConfigs, on the cluster and on all topics. What a missing right
+or a silent node keeps it from checking is listed as unchecked. That is a
 failure only if no node's keys could be read, so a script should also look at the list.
 
 JSON has the lists findings, ignored and unchecked, with all names. A finding has code, level,

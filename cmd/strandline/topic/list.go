@@ -87,7 +87,7 @@ type listRow struct {
 func (f *topicFlags) listRows(ctx context.Context, topics []ops.Summary) []listRow {
 	var traits map[string]report.TopicTraits
 	if !f.namesOnly {
-		traits, _ = ops.FetchTraits(ctx, f.Flags, "") // an older broker has none, and no protected topic
+		traits, _ = ops.FetchTraits(ctx, f.Flags, "") // Apache Kafka has none, and no protected topic
 	}
 	var rows []listRow
 	for _, t := range topics {
