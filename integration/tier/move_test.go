@@ -76,6 +76,7 @@ func TestMoveKeepsTheOperatorFromDeletingTooMuch(t *testing.T) {
 	out, errOut, code := b.CLI("", "tier", "move", from, from+"2")
 	require.Zero(t, code, errOut)
 	require.NotContains(t, out, "Delete it", "the broker still runs on the source")
+	require.Contains(t, out, "`strandline tier recover` on a new cluster", "the rehearsal lacks this broker's address")
 	require.Zero(t, b.Stop())
 	_, errOut, code = b.CLI("", "tier", "move", from, from+"/new")
 	require.Equal(t, 1, code)
