@@ -3,6 +3,7 @@ package stepdown
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -47,6 +48,7 @@ func TestABacklogPausesEveryPartitionUntilTheStopResumes(t *testing.T) {
 		progress := behind.Progress(0)
 		require.Equal(t, progress.End, progress.Furthest(2))
 		time.Sleep(time.Minute)
+		synctest.Wait()
 		require.False(t, chans.Closed(behind.pause.done) || chans.Closed(quick.pause.done))
 		resume()
 		require.True(t, chans.Closed(behind.pause.done) && chans.Closed(quick.pause.done))
@@ -87,10 +89,11 @@ func TestWritesResumeIfTheAwaitedFollowerFallsSilent(t *testing.T) {
 }
 
 func TestAFrozenFollowerDoesNotEndThePauseForAnother(t *testing.T) {
-	for delay := 600 * ms; delay < time.Second; delay += 50 * ms {
-		frozen, behind := &replica{stallsAt: 1}, &replica{follower: 3, delay: delay}
+	// If it freezes later, the other's backlog is copied during the unanswered ping.
+	for _, freezesIn := range []time.Duration{0, 500 * ms} {
+		frozen, behind := &replica{stallsAt: 1}, &replica{follower: 3, delay: 600 * ms}
 		withBroker(t, []*replica{frozen, behind}, func(t *testing.T, b *broker) {
-			b.silent = []cluster.BrokerID{2}
+			b.silenceIn(freezesIn, 2)
 			took, _ := b.stop()
 			require.Less(t, took, 2*time.Second)
 			progress := behind.Progress(0)
