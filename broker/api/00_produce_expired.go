@@ -13,16 +13,16 @@ const (
 	expiredWarningsMax = 10_000
 )
 
-const expiredRemedy = "give timestamps in milliseconds, not seconds; before a backfill, raise the topic's retention.ms; " +
+const expiredRemedy = "to keep a backfill, raise the topic's retention.ms; " +
 	"or set its message.timestamp.type=LogAppendTime to stamp records on arrival, " +
 	"or its message.timestamp.before.max.ms to refuse old ones"
 
-// warnIfExpired logs a batch that was accepted although retention may delete it at once.
+// warnIfExpired logs a batch that was accepted although retention will soon delete it.
 func (p *produceState) warnIfExpired(topic string, batch partition.ExpiredBatch) {
 	if batch.Timestamp.IsZero() || !p.h.expiredWarnings.Allow(topic, expiredWarnInterval) {
 		return
 	}
-	p.h.cfg.Logger.Warn("records arrived with timestamps older than the topic's retention, which may delete them at once",
+	p.h.cfg.Logger.Warn("records arrived with timestamps older than the topic's retention, which deletes them within a day",
 		"topic", topic, "client", p.call.Remote, p.call.Client.Identity().LogAttr(),
 		"timestamp", batch.Timestamp.UTC().Format(time.RFC3339), "timestamp_ms", batch.Timestamp.UnixMilli(),
 		"retention.ms", batch.Retention.Milliseconds(), "remedy", expiredRemedy)

@@ -35,7 +35,8 @@ func (rep *replica) findExpiredBatch(req AppendRequest, settings *config.Topic) 
 			break
 		}
 		// Retention ages a batch without timestamps from its arrival.
-		if stamp := time.UnixMilli(b.MaxTimestamp()); b.MaxTimestamp() >= 0 && retention.TooOld(now.Sub(stamp), limit) {
+		stamp := time.UnixMilli(b.MaxTimestamp())
+		if retention.TellsAge(b.MaxTimestamp()) && retention.TooOld(now.Sub(stamp), limit) {
 			return ExpiredBatch{Timestamp: stamp, Retention: settings.RetentionTime}
 		}
 		rest = more

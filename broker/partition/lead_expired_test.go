@@ -14,22 +14,22 @@ import (
 
 func TestWhichBatchesArriveExpired(t *testing.T) {
 	ago := func(d time.Duration) int64 { return startTime.Add(-d).UnixMilli() }
-	seconds := []int64{startTime.Unix()}
+	old := []int64{ago(2 * time.Hour)}
 	keep := func(*config.Topic) {}
 	for name, c := range map[string]struct {
 		change  func(*config.Topic)
 		stamps  []int64
 		expired bool
 	}{
-		"seconds":                {keep, seconds, true},
+		"seconds":                {keep, []int64{startTime.Unix()}, false},
 		"a backfill":             {keep, []int64{ago(3 * time.Hour), ago(time.Hour + time.Millisecond)}, true},
 		"at the limit":           {keep, []int64{ago(time.Hour)}, false},
 		"one record is young":    {keep, []int64{ago(0), ago(3 * time.Hour)}, false},
 		"no timestamp":           {keep, []int64{-1}, false},
-		"kept for ever":          {func(s *config.Topic) { s.RetentionTime = config.Forever }, seconds, false},
-		"only compacted":         {func(s *config.Topic) { s.CleanupPolicy = config.CleanupCompact }, seconds, false},
-		"stamped by the broker":  {func(s *config.Topic) { s.TimestampType = config.LogAppendTime }, seconds, false},
-		"recompressed":           {func(s *config.Topic) { s.CompressionType = "snappy" }, seconds, true},
+		"kept for ever":          {func(s *config.Topic) { s.RetentionTime = config.Forever }, old, false},
+		"only compacted":         {func(s *config.Topic) { s.CleanupPolicy = config.CleanupCompact }, old, false},
+		"stamped by the broker":  {func(s *config.Topic) { s.TimestampType = config.LogAppendTime }, old, false},
+		"recompressed":           {func(s *config.Topic) { s.CompressionType = "snappy" }, old, true},
 		"a retention of nothing": {func(s *config.Topic) { s.RetentionTime = 0 }, []int64{ago(time.Second)}, false},
 	} {
 		settings := testSettings()

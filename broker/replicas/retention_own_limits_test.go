@@ -22,6 +22,8 @@ import (
 const (
 	week = 7 * 24 * time.Hour
 	year = 365 * 24 * time.Hour
+	// twoDays is the most log.retention.hours under which records with old timestamps expire as soon as they are written.
+	twoDays = "48"
 )
 
 // registerPeer registers a broker that runs no replica, with the given file and the highest level that it supports.
@@ -107,7 +109,10 @@ func TestTheLongestRetentionYieldsOnlyToFailingUploadsOnALowDisk(t *testing.T) {
 				tableDisk{disktest.NewCrash(1), &spare},
 				ctl,
 				remote,
-				func(c *Config) { c.Uploader = uploader },
+				func(c *Config) {
+					c.Uploader = uploader
+					c.Broker = brokerConfig(t, map[string]string{"log.retention.hours": twoDays})
+				},
 			)
 			defer n.stop()
 			n.m.Retention.catalog = func() watch.Catalog { return stampedCatalog{newest: &newest} }
@@ -146,15 +151,16 @@ func TestTheLongestRetentionYieldsOnlyToFailingUploadsOnALowDisk(t *testing.T) {
 }
 
 func TestAnUntieredTopicFallsBackOnlyToAWrittenRetention(t *testing.T) {
-	written := map[string]string{"log.retention.hours": "168"}
+	written := map[string]string{"log.retention.hours": twoDays}
 	longer := map[string]string{"log.retention.hours": "8760"}
+	compacts := map[string]string{"log.cleanup.policy": "compact", "log.retention.hours": twoDays}
 	for name, c := range map[string]struct {
 		own, other map[string]string
 		keptFor    string
 	}{
 		"a written value":      {written, longer, ""},
 		"the built-in default": {nil, longer, "log.retention.ms of broker 2"},
-		"another policy":       {written, map[string]string{"log.cleanup.policy": "compact"}, "log.cleanup.policy of broker 2"},
+		"another policy":       {written, compacts, "log.cleanup.policy of broker 2"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fs, ctl := &fillableDisk{FS: disktest.NewCrash(1)}, newController(t)
@@ -199,11 +205,11 @@ func TestAnUntieredTopicFallsBackOnlyToAWrittenRetention(t *testing.T) {
 }
 
 func TestAFollowersFullDiskGetsAPassAtOnce(t *testing.T) {
-	for name, peersHours := range map[string]string{"equal files": "168", "a stopped broker keeps more": "8760"} {
+	for name, peersHours := range map[string]string{"equal files": twoDays, "a stopped broker keeps more": "8760"} {
 		synctest.Test(t, func(t *testing.T) {
 			ctl := newController(t)
 			n := startNode(t, disktest.NewCrash(1), ctl, map[string]string{
-				"log.retention.hours": "168", "log.initial.task.delay.ms": "3600000",
+				"log.retention.hours": twoDays, "log.initial.task.delay.ms": "3600000",
 			}, "/data/logs")
 			defer n.kill()
 			n.m.Retention.catalog = func() watch.Catalog { return stampedCatalog{newest: new(atomic.Int64)} }

@@ -62,17 +62,17 @@ func TestRecordsThatArriveExpiredBecomeAnEvent(t *testing.T) {
 	} {
 		mustRun(t, s, "topic create "+topic+c.flags)
 		for range 2 {
-			record := &kgo.Record{Topic: topic, Timestamp: time.UnixMilli(time.Now().Unix())}
+			record := &kgo.Record{Topic: topic, Timestamp: time.Date(2001, 2, 3, 12, 0, 0, 0, time.UTC)}
 			require.NoError(t, client.ProduceSync(t.Context(), record).FirstErr())
 		}
 		events, _, _ := s.CLI("", "cluster", "events", "--topic", topic, "-o", "json")
-		require.Equal(t, c.events, strings.Count(events, `"timestamp":"1970-`), events)
+		require.Equal(t, c.events, strings.Count(events, `"timestamp":"2001-`), events)
 		require.Equal(t, c.events, strings.Count(events, `"client_id":"shop"`), events)
 	}
 
 	mustRun(t, s, "topic alter orders --config message.timestamp.before.max.ms=3600000")
 	kit.Eventually(t, time.Minute, "the topic refuses old records", func() bool {
-		record := &kgo.Record{Topic: "orders", Timestamp: time.UnixMilli(time.Now().Unix())}
+		record := &kgo.Record{Topic: "orders", Timestamp: time.Date(2001, 2, 3, 12, 0, 0, 0, time.UTC)}
 		return errors.Is(client.ProduceSync(t.Context(), record).FirstErr(), kerr.InvalidTimestamp)
 	})
 }

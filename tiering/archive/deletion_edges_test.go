@@ -8,15 +8,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/retention"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 )
 
-// expiringUpload has the segment [10, 20) waiting. Retention keeps 100 bytes, and the timestamps from 1000 on.
+const t0 = retention.EarliestTimestamp
+
+// expiringUpload has the segment [10, 20) waiting. Retention keeps 100 bytes, and the timestamps from t0+1000 on.
 func expiringUpload(stamp int64) uploadState {
 	return uploadState{
-		expiryNow: time.UnixMilli(2000).Add(time.Microsecond),
+		expiryNow: time.UnixMilli(t0 + 2000).Add(time.Microsecond),
 		settings: config.Topic{
 			Tiered:         true,
 			CleanupPolicy:  config.CleanupDelete,
@@ -28,10 +31,12 @@ func expiringUpload(stamp int64) uploadState {
 }
 
 func TestOnlyWhatRetentionDeletesIsNotUploaded(t *testing.T) {
-	for stamp, skipped := range map[int64]bool{-1: false, 0: true, 999: true, 1000: false, math.MaxInt64: false} {
+	for stamp, skipped := range map[int64]bool{
+		-1: false, t0 - 1: false, t0: true, t0 + 999: true, t0 + 1000: false, math.MaxInt64: false,
+	} {
 		require.Equal(t, skipped, nextAction(expiringUpload(stamp)) == actionNone, "timestamp %d", stamp)
 	}
-	s := expiringUpload(1000)
+	s := expiringUpload(t0 + 1000)
 	s.logStart = 19
 	require.False(t, s.isPastRetention(s.archivable[0], 99))
 	require.True(t, s.isPastRetention(s.archivable[0], 100))
@@ -39,12 +44,23 @@ func TestOnlyWhatRetentionDeletesIsNotUploaded(t *testing.T) {
 	require.True(t, s.isPastRetention(s.archivable[0], 99))
 }
 
+func TestABackfillIsUploadedWhileRetentionSparesIt(t *testing.T) {
+	s := expiringUpload(t0)
+	s.settings.RetentionTime = 7 * 24 * time.Hour
+	s.now = time.UnixMilli(1_800_000_000_000)
+	s.expiryNow = s.now
+	s.archivable[0].Modified = s.now.Add(-23 * time.Hour)
+	require.Equal(t, actionUpload, nextAction(s))
+	s.archivable[0].Modified = s.now.Add(-24 * time.Hour)
+	require.Equal(t, actionNone, nextAction(s))
+}
+
 // Retention stops at the first segment that it keeps, so it would not delete the old one.
 func TestAnOldSegmentIsUploadedAfterAYoungerOne(t *testing.T) {
-	s := expiringUpload(1)
-	s.summary = catalog.Summary{RemoteEnd: 10, LiveCount: 1, MaxTimestamp: 1000}
+	s := expiringUpload(t0 + 1)
+	s.summary = catalog.Summary{RemoteEnd: 10, LiveCount: 1, MaxTimestamp: t0 + 1000}
 	require.Equal(t, actionUpload, nextAction(s))
-	s.summary.MaxTimestamp = 999
+	s.summary.MaxTimestamp = t0 + 999
 	require.Equal(t, actionNone, nextAction(s))
 }
 

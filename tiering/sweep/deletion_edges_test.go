@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/storage/retention"
 	"strandline/internal/cluster"
 	"strandline/internal/expiry/expirytest"
 	"strandline/metadata/catalog"
@@ -23,9 +24,10 @@ import (
 )
 
 func TestARemoteSegmentExpiresOneMillisecondAfterItsAgeLimit(t *testing.T) {
-	now := time.UnixMilli(1000)
+	const t0 = retention.EarliestTimestamp
+	now := time.UnixMilli(t0 + 1000)
 	apply := func(stamp, limitMs int64) (start cluster.Offset, futureTimestamps int, next time.Time) {
-		seg := catalog.Segment{UploadedMs: 900}
+		seg := catalog.Segment{UploadedMs: t0 + 900}
 		seg.End = 10
 		seg.Object.MaxTimestamp = stamp
 		settings := config.Topic{CleanupPolicy: config.CleanupDelete, RetentionBytes: config.Unlimited}
@@ -39,16 +41,38 @@ func TestARemoteSegmentExpiresOneMillisecondAfterItsAgeLimit(t *testing.T) {
 		require.NoError(t, err)
 		return start, futureTimestamps, next
 	}
-	for stamp, ageMs := range map[int64]int64{-1: 100, 0: 1000, 999: 1, 1001: 100} {
+	for stamp, ageMs := range map[int64]int64{-1: 100, t0 - 1: 100, t0: 1000, t0 + 999: 1, t0 + 1001: 100} {
 		start, _, _ := apply(stamp, ageMs)
 		require.Zero(t, start, "timestamp %d", stamp)
 		start, _, _ = apply(stamp, ageMs-1)
 		require.EqualValues(t, 10, start, "timestamp %d", stamp)
 	}
-	start, futureTimestamps, next := apply(1000, 1)
+	start, futureTimestamps, next := apply(t0+1000, 1)
 	require.Zero(t, start)
 	require.Zero(t, futureTimestamps)
-	require.Equal(t, time.UnixMilli(1001), next)
+	require.Equal(t, time.UnixMilli(t0+1001), next)
+}
+
+func TestAnUploadedBackfillStaysForADay(t *testing.T) {
+	const day = 24 * time.Hour
+	uploaded := time.UnixMilli(1_800_000_000_000)
+	seg := catalog.Segment{UploadedMs: uploaded.UnixMilli()}
+	seg.End = 10
+	seg.Object.MaxTimestamp = uploaded.Add(-30 * day).UnixMilli()
+	h := retentionInput{
+		now:      uploaded.Add(time.Hour),
+		settings: config.Topic{CleanupPolicy: config.CleanupDelete, RetentionTime: 7 * day, RetentionBytes: config.Unlimited},
+		live:     func(yield func(catalog.Segment, error) bool) { yield(seg, nil) },
+	}
+	start, _, next, err := logStartAfterRetention(h)
+	require.NoError(t, err)
+	require.Zero(t, start)
+	require.Equal(t, uploaded.Add(day), next, "an idle partition must wake")
+
+	h.now = next
+	start, _, _, err = logStartAfterRetention(h)
+	require.NoError(t, err)
+	require.EqualValues(t, 10, start)
 }
 
 func TestAManifestOmitsWhatEndsAtEitherOfItsStarts(t *testing.T) {

@@ -18,7 +18,8 @@
 //     LogStartOffset from its leader.
 //   - R2 Without a tier, a segment wholly below the high watermark is removed if
 //     its largest timestamp is older than retention.ms, or if the remaining log
-//     still has retention.bytes. LogStartOffset moves to its end first.
+//     still has retention.bytes. LogStartOffset moves to its end first. A retention.ms of over
+//     two days spares a segment for a day after its last write (retention.AgeUnder).
 //   - R3 With a tier, a segment wholly below RemoteEndOffset is removed by the
 //     same rules under local.retention.* (-2: the total limits), or under disk
 //     pressure; LogStartOffset stays. Nothing at or above RemoteEndOffset is
@@ -26,8 +27,9 @@
 //   - R4 With a tier, R2 applies to segments that were never uploaded once
 //     LogStartOffset has reached RemoteEndOffset.
 //   - R5 The active segment is sealed first where R1, R2 or R4 removes it.
-//   - R6 A segment whose largest timestamp is missing or in the future ages from its last
-//     write. Otherwise one bad clock would keep every later segment forever. It ages with
+//   - R6 A segment whose largest timestamp is missing, before March 1973 or in the future ages from its last
+//     write. Otherwise timestamps in seconds would expire at once, and one bad clock would keep every later
+//     segment forever. It ages with
 //     the next segment only if it is empty, or if the time of that write is unknown or in the future too,
 //     because the next segment may hold replayed records with old timestamps.
 //   - R7 If only its uncommitted end saves a segment from R2, LogStartOffset moves to the

@@ -192,3 +192,31 @@ func TestFollowerRemovesAnActiveSegmentThatItsLeaderExpired(t *testing.T) {
 	require.True(t, plan.Roll)
 	require.EqualValues(t, 10, plan.TrimBelow)
 }
+
+func TestWhenRecordsWithOldTimestampsExpire(t *testing.T) {
+	const day = 24 * time.Hour
+	written := time.UnixMilli(1_800_000_000_000)
+	monthOld := written.Add(-30 * day).UnixMilli()
+	for name, c := range map[string]struct {
+		stamp           int64
+		retention, stay time.Duration
+	}{
+		"a backfill":                 {monthOld, 7 * day, day},
+		"nearly expired":             {written.Add(-7*day + time.Hour).UnixMilli(), 7 * day, day},
+		"half expired":               {written.Add(-3 * day).UnixMilli(), 7 * day, 4 * day},
+		"seconds":                    {written.Unix(), 7 * day, 7 * day},
+		"seconds, a short retention": {written.Unix(), time.Hour, time.Hour},
+	} {
+		s := RetentionState{Now: written.Add(time.Minute), Leading: true, HighWatermark: 10}
+		s.Segments = []Segment{{Next: 10, Bytes: 100, MaxTimestamp: c.stamp, Written: written}}
+		limits := RetentionLimits{Delete: true, Age: c.retention, Bytes: -1, LocalAge: -1, LocalBytes: -1}
+		plan := PlanRetention(s, limits)
+		require.Empty(t, plan.Removals, name)
+		require.Equal(t, written.Add(c.stay), plan.Next, "%s: an idle partition must wake", name)
+		s.Now = plan.Next.Add(time.Millisecond)
+		require.EqualValues(t, 10, PlanRetention(s, limits).LogStart, name)
+
+		s.Now, limits.Bytes = written, 0
+		require.EqualValues(t, 10, PlanRetention(s, limits).LogStart, "%s: the size limit spares nothing", name)
+	}
+}

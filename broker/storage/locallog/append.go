@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"strandline/broker/storage/recordbatch"
+	"strandline/broker/storage/retention"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
@@ -151,8 +152,9 @@ func (l *Log) mustRoll(active *segment.Segment, info AppendInfo, bytes int, s *S
 	if now.Bytes+int64(bytes) > s.SegmentBytes || active.IndexFull(s.IndexBytes) {
 		return true
 	}
+	// By timestamps in seconds, a segment would stay active, and so outlast retention, a thousand times too long.
 	age := l.now().Sub(now.Created)
-	if now.FirstTimestamp >= 0 && info.MaxTimestamp >= 0 {
+	if retention.TellsAge(now.FirstTimestamp) && retention.TellsAge(info.MaxTimestamp) {
 		age = millis(info.MaxTimestamp - now.FirstTimestamp)
 	}
 	return s.SegmentAge > 0 && age > s.SegmentAge-l.jitter

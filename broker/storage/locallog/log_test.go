@@ -344,10 +344,14 @@ func TestRollBySizeAgeAndIndex(t *testing.T) {
 		return info
 	}
 	hour := time.Hour.Milliseconds()
-	require.False(t, appendAt(1000).Rolled)
-	require.False(t, appendAt(1000+hour).Rolled)
-	require.True(t, appendAt(1001+hour).Rolled, "by the batches' timestamps, as Kafka does")
-	require.False(t, appendAt(0).Rolled, "an old timestamp rolls nothing")
+	first := now.UnixMilli()
+	require.False(t, appendAt(first).Rolled)
+	require.False(t, appendAt(first+hour).Rolled)
+	require.True(t, appendAt(first+hour+1).Rolled, "by the batches' timestamps, as Kafka does")
+	require.False(t, appendAt(first-9*hour).Rolled, "an old timestamp rolls nothing")
+	now = now.Add(time.Hour + time.Millisecond)
+	require.True(t, appendAt(now.Unix()).Rolled, "with timestamps in seconds, by the clock")
+	require.False(t, appendAt(now.UnixMilli()).Rolled)
 
 	rolled, err := l.RollIfDue(now.Add(time.Hour))
 	require.NoError(t, err)

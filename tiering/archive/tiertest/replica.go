@@ -14,6 +14,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
+	"strandline/broker/storage/retention"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/config"
@@ -76,7 +77,7 @@ func NewReplica(fs disk.FS, c *Catalog, name string, partitionIndex int32) *Repl
 		leading: true,
 		epoch:   1,
 		rng:     rand.New(rand.NewPCG(uint64(partitionIndex), 9)),
-		clock:   1_000_000,
+		clock:   retention.EarliestTimestamp + 1_000_000,
 		settings: config.Topic{
 			CleanupPolicy:       config.CleanupDelete,
 			RetentionTime:       config.Forever,
