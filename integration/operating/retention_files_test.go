@@ -41,34 +41,34 @@ func TestOneBrokersFileDoesNotShortenTheTier(t *testing.T) {
 			return err == nil && starts.Error() == nil && left == want
 		})
 	}
-	dropKey := func(id int32) {
-		d.Node(id).Set("log.retention.hours", "-")
+	lowerKey := func(id int32) {
+		d.Node(id).Set("log.retention.hours", "48")
 		d.Node(id).Restart(false)
 		d.awaitHealth()
 	}
 
-	dropKey(3)
+	lowerKey(3)
 	d.run("topic alter witness --config retention.ms=1000")
 	awaitRecords("witness", 0) // so each broker has also looked at ledger
 	awaitRecords("ledger", 3)
-	require.Regexp(t, "Needs attention.*log.retention.ms is 604800000 on node 3 and 31536000000 on node 1,2"+
+	require.Regexp(t, "Needs attention.*log.retention.ms is 172800000 on node 3 and 31536000000 on node 1,2"+
 		".*cluster config set.*cluster forget", d.run("cluster status --check"))
 	described, _, _ := d.Node(3).CLI("", "topic", "describe", "ledger")
 	require.Regexp(t, "retention.ms +31536000000", described)
 
-	dropKey(2)
+	lowerKey(2)
 	awaitRecords("plain", 3)
 	awaitRecords("ledger", 3)
-	dropKey(1)
+	lowerKey(1)
 	awaitRecords("ledger", 0)
 	awaitRecords("plain", 0)
 	for _, s := range d.Nodes {
-		require.Regexp(t, "WARN.*log.retention.ms changes from 31536000000 to 604800000.*deletion.protection", s.Log())
+		require.Regexp(t, "WARN.*log.retention.ms changes from 31536000000 to 172800000.*deletion.protection", s.Log())
 	}
 	require.NotContains(t, d.run("cluster status"), "retention")
 }
 
-func TestALoneBrokerWarnsOfAKeyThatItsFileHasLost(t *testing.T) {
+func TestALoneBrokerRefusesAFileThatHasLostItsRetention(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, map[string]string{
 		"remote.store.url":          "file://" + t.TempDir(),
@@ -82,7 +82,12 @@ func TestALoneBrokerWarnsOfAKeyThatItsFileHasLost(t *testing.T) {
 
 	s.Set("log.retention.hours", "-")
 	s.Set("offsets.retention.minutes", "-")
-	s.Restart(true)
+	s.Kill()
+	s.Spawn()
+	require.Equal(t, 2, s.Wait(time.Minute))
+	require.Regexp(t, "lost log.retention.hours=8760.*ledger.*=31536000000.*log.retention.ms=604800000", s.Log())
+	s.Set("log.retention.ms", "604800000")
+	s.MustStart()
 	require.Regexp(
 		t,
 		"WARN.*from 31536000000 to 604800000.*applies unless.*topic restore.*deletion.protection",
