@@ -20,15 +20,20 @@ func parseText(t *testing.T, name, text string) (config.Broker, []config.Warning
 	name = filepath.Join(t.TempDir(), name)
 	require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
 	b, warnings, _, err := Parse(Sources{Files: []string{name}})
-	// Many of the texts set only log.dirs, which has its own test.
-	return b, slices.DeleteFunc(warnings, warnsOfUnsetMetadataDir), err
+	return b, warnings, err
 }
 
 func warnsOfUnsetMetadataDir(w config.Warning) bool {
 	return strings.Contains(w.Text, "metadata.log.dir is not")
 }
 
-func TestLogDirsWithoutMetadataDirGetAWarning(t *testing.T) {
+func TestMetadataInTheWorkingDirectoryGetsAWarning(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, warnings, _, err := Parse(Sources{Sets: []string{"log.dirs=/a"}})
+	require.NoError(t, err)
+	require.Empty(t, warnings, "a new node")
+
+	require.NoError(t, os.MkdirAll("data/metadata/raft", 0o700))
 	for sets, want := range map[string]bool{
 		"":                                false,
 		"log.dirs=/a":                     true,

@@ -62,6 +62,8 @@ var effects = []struct {
 			// These read what an operator supplies: settings, keys and certificates.
 			"internal/textfile", "internal/keystore", "broker/security/sasl", "broker/security/clientauth",
 			"tiering/objstore/minio", "admin/configfile",
+			// This makes links, before the node opens its directories.
+			"admin/datadirs",
 			// This reads the cgroup's limit.
 			"internal/background",
 			// These signal to a supervisor or a test.

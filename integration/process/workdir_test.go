@@ -81,3 +81,35 @@ func TestAnUnusedStoreIsLeftAlone(t *testing.T) {
 	sh.does("", "tier", "recover", "--execute")
 	require.Equal(t, "remote\n", sh.does("", "consume", "tiered", "--exit-at-end"))
 }
+
+func TestANewWorkingDirectoryFindsTheDataInTheLogDirectories(t *testing.T) {
+	t.Parallel()
+	first, second := filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")
+	s := kit.Start(t, map[string]string{"log.dirs": first + "," + second, "metadata.log.dir": "-"})
+	for _, line := range []string{"topic create t --config remote.storage.enable=true", "produce t", "tier flush"} {
+		_, stderr, code := s.CLI("kept\n", strings.Fields(line)...)
+		require.Zero(t, code, stderr)
+	}
+	require.NotEmpty(t, kit.Files(t, filepath.Join(first, "tier"), ".seg"))
+	s.Stop()
+
+	refuse := func(reason string) {
+		t.Helper()
+		s.Spawn()
+		require.Equal(t, 3, s.Wait(time.Minute))
+		require.Contains(t, s.Log(), reason)
+	}
+	require.NoError(t, os.Rename(first, first+".unmounted"))
+	refuse("held data of this node and is missing")
+	require.NoError(t, os.RemoveAll(filepath.Join(s.Dir, "data")))
+	refuse("it has no metadata, but log directories have data")
+
+	require.NoError(t, os.RemoveAll(first)) // the mount hides what the refused start has left
+	require.NoError(t, os.Rename(first+".unmounted", first))
+	s.MustStart()
+	_, stderr, code := s.CLI("", "tier", "verify")
+	require.Zero(t, code, stderr)
+	findings, _, _ := s.CLI("", "doctor")
+	require.Contains(t, findings, "default folder")
+	require.NotContains(t, findings+s.Log(), "metadata.log.dir is not")
+}

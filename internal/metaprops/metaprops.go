@@ -77,3 +77,9 @@ func (p *Properties) set(key, value string) (err error) {
 	}
 	return err
 }
+
+// The folders that a log directory may have before its meta.properties, on a node that sets no metadata.log.dir.
+const (
+	MetadataFolder = "metadata"
+	TierFolder     = "tier"
+)

@@ -14,6 +14,7 @@ import (
 
 	"strandline/admin/client"
 	"strandline/admin/configfile"
+	"strandline/admin/datadirs"
 	"strandline/admin/output"
 	"strandline/admin/usage"
 	"strandline/cmd/strandline/server"
@@ -77,7 +78,11 @@ func (f *forceFlags) run(ctx context.Context) error {
 	if err != nil {
 		return server.AsExitError(&serve.ExitError{Code: serve.ExitConfig, Err: err})
 	}
-	if err := checkNotRootOnOthersFiles(broker.MetadataLogDir); err != nil {
+	broker, err = datadirs.Resolve(broker)
+	if err == nil {
+		err = checkNotRootOnOthersFiles(broker.MetadataLogDir)
+	}
+	if err != nil {
 		return server.AsExitError(&serve.ExitError{Code: serve.ExitDirectory, Err: err})
 	}
 	var without []cluster.BrokerID

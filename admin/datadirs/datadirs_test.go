@@ -1,0 +1,131 @@
+package datadirs
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/config"
+)
+
+// makeFiles makes folders ("a/"), links ("a>b") and files in a new working directory.
+func makeFiles(t *testing.T, names string) {
+	t.Chdir(t.TempDir())
+	for entry := range strings.FieldsSeq(names) {
+		name, target, isLink := strings.Cut(entry, ">")
+		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o700))
+		if isLink {
+			require.NoError(t, os.Symlink(absolute(target), name))
+		} else if !strings.HasSuffix(name, "/") {
+			require.NoError(t, os.WriteFile(name, nil, 0o600))
+		}
+	}
+}
+
+func parse(t *testing.T, keys string) config.Broker {
+	set := map[string]string{}
+	for line := range strings.FieldsSeq(keys) {
+		key, value, _ := strings.Cut(line, "=")
+		set[key] = value
+	}
+	b, _, err := config.ParseBroker(set)
+	require.NoError(t, err)
+	return b
+}
+
+const (
+	twoDirs = "log.dirs=a,b"
+	links   = " data/metadata>a/metadata data/tier>a/tier"
+	inA     = " a/metadata/raft a/tier/owner"
+	inB     = " b/metadata/raft b/tier/owner"
+)
+
+func TestWhereTheFoldersGo(t *testing.T) {
+	for name, c := range map[string]struct{ keys, files, metadata, tier string }{
+		"a new node":             {twoDirs, "", "a/metadata", "a/tier"},
+		"log.dir":                {"log.dir=a", "a/lost+found/", "a/metadata", "a/tier"},
+		"a restart":              {twoDirs, inA + links, "a/metadata", "a/tier"},
+		"a new container":        {twoDirs, inB, "b/metadata", "b/tier"},
+		"moved folders":          {twoDirs, inB + links, "b/metadata", "b/tier"},
+		"after a refused start":  {twoDirs, "data/metadata/.lock data/metadata/events/x", "a/metadata", "a/tier"},
+		"the logs are in ./data": {"log.dirs=data remote.store.url=mem:", "", "data/metadata", ""},
+		"a store":                {twoDirs + " remote.store.url=mem:", "", "a/metadata", ""},
+		"a tier from before":     {twoDirs, "data/tier/owner", "a/metadata", "data/tier"},
+		"a link to a tier":       {twoDirs, "t/owner data/tier>t", "a/metadata", "t"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			makeFiles(t, c.files)
+			parsed := parse(t, c.keys)
+			require.False(t, MetadataIsApart(parsed))
+			resolved, err := Resolve(parsed)
+			require.NoError(t, err)
+			for range 2 {
+				b, err := Link(parsed)
+				require.NoError(t, err)
+				require.Equal(t, resolved, b)
+				require.Equal(t, c.metadata, b.MetadataLogDir)
+				require.Equal(t, c.metadata, b.Static[metadataKey])
+				require.True(t, sameFolder(c.metadata, metadataLink))
+				require.Equal(t, c.tier != "", sameFolder(c.tier, tierLink))
+				require.Equal(t, c.tier != "", exists(tierLink))
+			}
+		})
+	}
+}
+
+func TestWhichNodesStayAsTheyAre(t *testing.T) {
+	for name, c := range map[string]struct {
+		keys, files string
+		apart       bool
+	}{
+		"no key":                {"", "", false},
+		"both keys":             {twoDirs + " metadata.log.dir=m", "", false},
+		"an existing node":      {twoDirs, "data/metadata/.lock data/metadata/raft", true},
+		"an empty volume":       {twoDirs, "data/metadata/", true},
+		"the user's link":       {twoDirs, "m/raft data/metadata>m", true},
+		"logs without metadata": {twoDirs, "b/meta.properties", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			makeFiles(t, c.files)
+			parsed := parse(t, c.keys)
+			b, err := Link(parsed)
+			require.NoError(t, err)
+			require.Equal(t, parsed, b)
+			require.Equal(t, c.apart, MetadataIsApart(parsed))
+			require.NoDirExists(t, "a")
+			require.False(t, exists(tierLink))
+		})
+	}
+}
+
+func TestUnclearLinksAreRefusedUntilTheyAreRemoved(t *testing.T) {
+	for name, c := range map[string]struct{ keys, files, reason string }{
+		"an unmounted disk": {twoDirs, links, "a/metadata held data"},
+		"a lost tier":       {twoDirs, "a/metadata/raft" + links, "a/tier held data"},
+		"a copied disk":     {"log.dirs=b", inA + inB + links, "but log.dirs has b/metadata"},
+		"a copied tier":     {"log.dirs=b", inA + inB + " data/tier>a/tier", "but log.dirs has b/tier"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			makeFiles(t, c.files)
+			_, err := Link(parse(t, c.keys))
+			require.ErrorContains(t, err, c.reason)
+			_, remedy, _ := strings.Cut(err.Error(), ": rm -f ")
+			for name := range strings.FieldsSeq(remedy) {
+				require.NoError(t, os.Remove(name))
+			}
+			_, err = Link(parse(t, c.keys))
+			require.NoError(t, err)
+		})
+	}
+}
+
+func TestTwoFoldersOfMetadataAreRefused(t *testing.T) {
+	makeFiles(t, inA+inB)
+	_, err := Link(parse(t, twoDirs))
+	require.ErrorContains(t, err, "a and b each have")
+	_, err = Link(parse(t, twoDirs+" metadata.log.dir=b/metadata"))
+	require.NoError(t, err)
+}
