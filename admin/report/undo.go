@@ -20,6 +20,11 @@ type Undo struct {
 	// Unsaved names the records that were not uploaded in time.
 	Unsaved string `json:"unsaved,omitempty"`
 
+	// Compacted says that the topic's policy has compact. CompactedWindowMs replaces WindowMs for the records of such
+	// a topic, unless the whole topic is deleted. Release 0.15 has one window for both, and omits these fields.
+	Compacted         bool   `json:"compacted,omitempty"`
+	CompactedWindowMs *int64 `json:"compactedWindowMs,omitempty"`
+
 	// The fields below are set for a tiered topic, with ?preview=true.
 
 	// UploadedEnds has the first offset that is not uploaded, for each partition in order.

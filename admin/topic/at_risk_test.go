@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,4 +34,18 @@ func TestADeletionThatLostRecordsPromisesNoUndo(t *testing.T) {
 		require.Regexp(t, "^these records.*cannot return: offsets 0 to 9 .*uploaded can return.*topic restore t`$", text)
 		require.NotContains(t, text, "can be undone")
 	}
+}
+
+func TestOnlyTheDeletionOfACompactedTopicHasTheDefaultWindow(t *testing.T) {
+	terms := report.Undo{WindowMs: 86_400_000, CompactedWindowMs: new(int64(0))}
+	require.True(t, undoOfTrim("t", terms).Possible())
+
+	terms.Compacted = true
+	require.True(t, undoOfDelete("t", terms).Possible())
+	require.Equal(t, "this cannot be undone, because "+compactedObstacle, undoOfTrim("t", terms).Text(strings.Clone))
+
+	terms.CompactedWindowMs = new(int64(1000))
+	require.EqualValues(t, 1000, undoOfTrim("t", terms).WindowMs)
+	terms.CompactedWindowMs = nil
+	require.Equal(t, terms.WindowMs, undoOfTrim("t", terms).WindowMs, "an earlier release has one window")
 }

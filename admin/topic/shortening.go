@@ -62,6 +62,7 @@ func PreviewShortening(ctx context.Context, c *client.Flags, name string, change
 		return s, err
 	default:
 		s = settings.shortening(change)
+		s.Losses = append(s.Losses, settings.compactedWarnings(ctx, c, name, change)...)
 	}
 	if len(s.Losses) == 0 {
 		return s, nil

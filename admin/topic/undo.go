@@ -102,10 +102,24 @@ func (s Settings) PreviewUndo(ctx context.Context, c *client.Flags, name string,
 		return undo, false
 	}
 	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error { // the zero Undo says "unknown"
-		undo = undoOfTrim(name, askUndo(ctx, conn, url.Values{"topic": {name}}))
+		terms := askUndo(ctx, conn, url.Values{"topic": {name}})
+		terms.Compacted = config.EffectiveTopic(after).CleanupPolicy.Compact() // the new policy decides what the store keeps
+		undo = undoOfTrim(name, terms)
 		return nil
 	})
 	return undo, true
+}
+
+// compactedWarnings warns if a change discards records for good, and leaves the topic compacted. A user who knows the
+// recovery window would expect an undo.
+func (s Settings) compactedWarnings(ctx context.Context, c *client.Flags, name string, change Change) []string {
+	if after, _ := s.layersAfter(change); !config.EffectiveTopic(after).CleanupPolicy.Compact() {
+		return nil
+	}
+	if undo, discards := s.PreviewUndo(ctx, c, name, change); discards && undo.Obstacle != "" {
+		return []string{"This cannot be undone, because " + undo.Obstacle + "."}
+	}
+	return nil
 }
 
 func previewQuery(name string) url.Values { return url.Values{"topic": {name}, "preview": {"true"}} }
@@ -114,7 +128,17 @@ func undoOfDelete(name string, terms report.Undo) Undo {
 	return Undo{Undo: terms, Command: "tier recover --topic " + name}
 }
 
+const compactedObstacle = "the recovery window covers a compacted topic's records only if " +
+	config.RecoveryWindowKey + " is set"
+
+// undoOfTrim is for any loss of records in a topic that stays.
 func undoOfTrim(name string, terms report.Undo) Undo {
+	if terms.Compacted && terms.CompactedWindowMs != nil && terms.Obstacle == "" {
+		terms.WindowMs = *terms.CompactedWindowMs
+		if terms.WindowMs == 0 {
+			terms.Obstacle = compactedObstacle
+		}
+	}
 	return Undo{Undo: terms, Command: "topic restore " + name}
 }
 

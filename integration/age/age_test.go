@@ -184,7 +184,7 @@ func (a *agedCluster) measureUndelete() {
 	a.measureCommand("undelete a small topic", a.broker, "tier", "recover", "--topic", "small", "--execute")
 	require.Equal(a.b, "new\n", a.run("consume", "small", "--count", "1"))
 	a.run("tier", "resume")
-	a.broker.Set("remote.recovery.window.ms", "-")
+	a.broker.Set("remote.recovery.window.ms", "0")
 }
 
 // measureTrim removes all the old records, and waits until their objects are deleted.

@@ -50,6 +50,7 @@ func newOldCluster(t *testing.T, partitions int32, hours int) oldCluster {
 	set := store.Properties()
 	set["remote.manifest.interval.ms"] = "500"
 	set["remote.object.delete.delay.ms"] = "500"
+	set["remote.recovery.window.ms"] = "0"
 	set["remote.log.manager.task.interval.ms"] = "200"
 	set["auto.leader.rebalance.enable"] = "false"
 	set["request.timeout.ms"] = "600000"

@@ -46,6 +46,7 @@ func newTiered(t *testing.T, store map[string]string) *tiered {
 		"remote.log.manager.task.interval.ms": "100",
 		"remote.manifest.interval.ms":         "300",
 		"remote.object.delete.delay.ms":       "200",
+		"remote.recovery.window.ms":           "0",
 		"remote.upload.deadline.ms":           "3000",
 	}
 	maps.Copy(set, store)

@@ -43,6 +43,7 @@ func newBucket(t testing.TB, driver string) *bucket {
 			"remote.log.manager.task.interval.ms": "100",
 			"remote.manifest.interval.ms":         "200",
 			"remote.object.delete.delay.ms":       "500",
+			"remote.recovery.window.ms":           "0",
 			"log.remote.storage.compacted.enable": "true",
 		},
 	}

@@ -37,6 +37,7 @@ func quick(more ...map[string]string) map[string]string {
 		"remote.log.manager.task.interval.ms":     "50",
 		"remote.manifest.interval.ms":             "100",
 		"remote.object.delete.delay.ms":           "50",
+		"remote.recovery.window.ms":               "0",
 		"disk.reserved.bytes":                     "0",
 		"log.cleaner.backoff.ms":                  "50",
 	}

@@ -5,7 +5,6 @@ package deploy
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -20,7 +19,7 @@ import (
 const (
 	tierCompacted         = "log.remote.storage.compacted.enable"
 	tierCompactedVariable = "STRANDLINE_LOG_REMOTE_STORAGE_COMPACTED_ENABLE"
-	recoveryWindow        = "remote.recovery.window.ms" // likewise, because it delays erasure
+	recoveryWindow        = "remote.recovery.window.ms" // a set one multiplies the size of compacted topics
 )
 
 func repoText(t *testing.T, name string) string {
@@ -81,40 +80,8 @@ func TestShippedFilesLeaveTheTierAlone(t *testing.T) {
 			require.NoError(t, err)
 			active := comment.ReplaceAllString(string(text), "")
 			require.NotRegexp(t, `(?i)remote[._]stor(e[._]url|age)`, active, file)
-			if !strings.HasSuffix(file, "packages/server.properties") { // see the next test
-				require.NotRegexp(t, `(?i)remote[._]recovery`, active, file)
-			}
+			require.NotRegexp(t, `(?i)remote[._]recovery`, active, file)
 		}
-	}
-}
-
-func TestOnlyANewInstallationOfThePackageGetsAWindow(t *testing.T) {
-	t.Parallel()
-	sample := repoText(t, "terraform/packages/server.properties")
-	for before, want := range map[string]bool{
-		"":                            true,
-		sample:                        true,
-		"node.id=1\n":                 false,
-		"#" + recoveryWindow + "=1\n": false,
-	} {
-		dir := t.TempDir()
-		config := filepath.Join(dir, "server.properties")
-		relocate := strings.NewReplacer("/etc/strandline", dir, "/var/lib/strandline", dir, "/run/systemd", dir)
-		run := func(name string) {
-			script := "getent() { :; }\n" + relocate.Replace(repoText(t, "terraform/packages/"+name))
-			out, err := exec.CommandContext(t.Context(), "sh", "-c", script).CombinedOutput()
-			require.NoError(t, err, "%s", out)
-		}
-		if before != "" {
-			require.NoError(t, os.WriteFile(config, []byte(before), 0o600))
-		}
-		run("preinstall.sh")
-		require.NoError(t, os.WriteFile(config, []byte(sample), 0o600))
-		run("postinstall.sh")
-		after, err := os.ReadFile(config)
-		require.NoError(t, err)
-		require.Equal(t, want, strings.Contains(string(after), "\n"+recoveryWindow+"=86400000\n"), before)
-		require.NoFileExists(t, config+".no-window")
 	}
 }
 
@@ -132,6 +99,7 @@ func TestComposeTiersCompactedTopicsByItsRecipe(t *testing.T) {
 			require.NoError(t, json.Unmarshal([]byte(text), &file), text)
 			for _, broker := range []string{"broker1", "broker2", "broker3"} {
 				require.Equal(t, want, file.Services[broker].Environment[tierCompactedVariable])
+				require.Empty(t, file.Services[broker].Environment["STRANDLINE_REMOTE_RECOVERY_WINDOW_MS"])
 			}
 		}
 	}
@@ -149,12 +117,11 @@ func TestOwnMachinesTierCompactedTopicsByTheirRecipe(t *testing.T) {
 		"binary_sha256": strings.Repeat("0", 64),
 	})
 	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "remote.storage")
-	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], recoveryWindow)
 	printed := regexp.MustCompile(`settings += \{.*compacted.*`).FindString(repoText(t, "docs/terraform.md"))
 	tfWrite(t, filepath.Join(r.dir, "terraform.tfvars"), printed+"\n")
 	r.run("apply", "-auto-approve")
 	require.Contains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "\n"+tierCompacted+"=true\n")
-	require.Contains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "\n"+recoveryWindow+"=86400000\n")
+	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], recoveryWindow)
 }
 
 // The part of the AWS module that knows a cluster's age needs no provider.
@@ -188,15 +155,10 @@ locals {
 		"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
 	}, tfOutput[map[string]string](existing, "settings"))
 
-	withoutWindow := tfOpen(t, "without-window")
-	apply(withoutWindow, regexp.MustCompile(`"`+recoveryWindow+`".*`).ReplaceAllString(present, ""))
-	require.Contains(t, apply(withoutWindow, present), "0 added, 0 changed, 0 destroyed")
-	require.NotContains(t, tfOutput[map[string]string](withoutWindow, "settings"), recoveryWindow)
-
 	fresh := tfOpen(t, "fresh")
 	apply(fresh, present)
 	fresh.run("plan", "-detailed-exitcode")
-	require.Equal(t, "86400000", tfOutput[map[string]string](fresh, "settings")[recoveryWindow])
+	require.NotContains(t, tfOutput[map[string]string](fresh, "settings"), recoveryWindow)
 	require.Equal(t, "true", tfOutput[map[string]string](fresh, "settings")[tierCompacted])
 	apply(fresh, present, `-var=settings={"`+tierCompacted+`"="false"}`)
 	require.Equal(t, "false", tfOutput[map[string]string](fresh, "settings")[tierCompacted])

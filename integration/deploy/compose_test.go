@@ -109,7 +109,9 @@ func composeUp(t *testing.T, minio string, secure bool) {
 		s, b := services[name], network.add(image)
 		network.names.Store(name+".", b.address)
 		for key, value := range s.Environment {
-			b.Env = append(b.Env, key+"="+value)
+			if value != "" { // Compose leaves out a variable without a value
+				b.Env = append(b.Env, key+"="+value)
+			}
 		}
 		for _, p := range s.Ports {
 			require.Equal(t, "127.0.0.1", p.HostIP, "nothing is open to other machines")

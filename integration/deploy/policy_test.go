@@ -35,7 +35,7 @@ const policySecret = "secret-of-the-brokers"
 
 // policySettings shorten the timers that the job waits for.
 var policySettings = map[string]string{
-	recoveryWindow: "0", // the AWS module would keep deleted objects for a day
+	recoveryWindow: "0", // the default would keep deleted objects for a day
 
 	"log.initial.task.delay.ms":           "100",
 	"log.retention.check.interval.ms":     "200",

@@ -217,6 +217,7 @@ func TestTermDuringUploads(t *testing.T) {
 		"log.segment.delete.delay.ms":         "100",
 		"remote.upload.deadline.ms":           "5000",
 		"remote.object.delete.delay.ms":       "500",
+		"remote.recovery.window.ms":           "0",
 	} {
 		props[k] = v
 	}

@@ -27,7 +27,9 @@ func TestRecoveryFromAReplicatedBucket(t *testing.T) {
 
 func recoverFromTheCopy(t *testing.T, deletions bool) {
 	store, second := kit.StartMinIO(t, "strandline"), kit.StartMinIO(t, "other")
-	old := startSite(t, 3, store.Properties("tier"))
+	set := store.Properties("tier")
+	set["remote.recovery.window.ms"] = "0" // the deleted topic must leave the bucket
+	old := startSite(t, 3, set)
 	old.create("orders", 2, "retention.ms=86400000")
 	old.fill("orders", 2, 4, "before")
 	old.flush("orders")

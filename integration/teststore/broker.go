@@ -29,6 +29,7 @@ var brokerSettings = []string{
 	"remote.log.manager.task.interval.ms=500",
 	"remote.manifest.interval.ms=1000",
 	"remote.object.delete.delay.ms=1000",
+	"remote.recovery.window.ms=0",
 	fmt.Sprint("remote.store.part.size.bytes=", partBytes),
 }
 

@@ -32,6 +32,7 @@ func fast(more ...map[string]string) map[string]string {
 		"log.initial.task.delay.ms":           "100",
 		"remote.manifest.interval.ms":         "200",
 		"remote.object.delete.delay.ms":       "300",
+		"remote.recovery.window.ms":           "0",
 		"remote.cache.size.bytes":             "16777216",
 		"remote.store.request.timeout.ms":     "5000",
 		"auto.create.topics.enable":           "false",

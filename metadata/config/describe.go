@@ -179,6 +179,9 @@ func brokerDefault(k Key, l Layers) brokerDefaultValue {
 		}
 		return brokerDefaultValue{text, true}
 	}
+	if k.Name == RecoveryWindowKey {
+		return brokerDefaultValue{defaultRecoveryWindow(l.Static), true}
+	}
 	if k.Name == "default.replication.factor" {
 		v := values(l.Static)
 		voters := cmp.Or(len(v.list("controller.quorum.voters")), len(v.list("controller.quorum.bootstrap.servers")), 1)

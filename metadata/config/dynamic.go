@@ -63,6 +63,9 @@ func (l Layers) resolveBrokerKey(name string) resolvedValue {
 			}
 		}
 	}
+	if name == RecoveryWindowKey {
+		k.Default = defaultRecoveryWindow(l.Static)
+	}
 	text, v, _ := k.parse(k.Default)
 	return resolvedValue{value: v, text: text, from: name, source: SourceDefault}
 }

@@ -49,6 +49,9 @@ func (l Layers) Limit(key DeletingKey, broker cluster.BrokerID) Limit {
 		resolved = l.resolve(topicTable.byName[key.TopicKey])
 	}
 	limit := Limit{Key: key, Broker: broker, Source: resolved.source}
+	if key == WindowLimit && limit.Source == SourceStatic && l.Static[defaultWindowEntry] != "" {
+		limit.Source = SourceDefault // a broker registers its default window like a set one
+	}
 	if n, isNumber := resolved.value.(int64); isNumber {
 		limit.value = sizeOrUnlimited(n)
 	} else {

@@ -126,6 +126,9 @@ const retentionEntryPrefix = "own:"
 // addRetentionEntries adds the static defaults for DeletingKeys to shared. A key that topics do not inherit gets an
 // entry even if the file lacks it. That tells its built-in default from release 0.11, which registers no such key.
 func (b *Broker) addRetentionEntries(shared map[string]string) {
+	if !b.SetsRecoveryWindow() && b.TierRecoveryWindow > 0 {
+		shared[retentionEntryPrefix+defaultWindowEntry] = "true"
+	}
 	for _, key := range DeletingKeys {
 		if key.TopicKey == "" {
 			shared[retentionEntryPrefix+key.BrokerKey] = Layers{Static: b.Static}.resolveBrokerKey(key.BrokerKey).text

@@ -29,3 +29,40 @@ func TestTheWindowAndOffsetsOfReleaseElevenAreUnknown(t *testing.T) {
 	require.Equal(t, time.Minute, img.RecoveryWindow(0))
 	require.Equal(t, time.Hour, img.RecoveryWindow(time.Hour))
 }
+
+func TestOnlyAWindowThatIsSetCoversCompactedTopics(t *testing.T) {
+	const day, unset = 24 * time.Hour, "-"
+	for name, c := range map[string]struct {
+		store, own, other string
+		plain, compacted  time.Duration
+	}{
+		"a bucket":               {"s3://b/p", unset, unset, day, 0},
+		"a folder":               {"file:///d", unset, unset, 0, 0},
+		"no store":               {"", unset, unset, 0, 0},
+		"switched off":           {"gs://b", "0", "0", 0, 0},
+		"the default, written":   {"s3://b/p", "86400000", unset, day, day},
+		"in another file":        {"s3://b/p", unset, "3600000", day, time.Hour},
+		"switched off elsewhere": {"s3://b/p", unset, "0", day, 0},
+	} {
+		parse := func(window string) *config.Broker {
+			file := map[string]string{"remote.store.url": c.store, config.RecoveryWindowKey: window}
+			if window == unset {
+				delete(file, config.RecoveryWindowKey)
+			}
+			b, _, err := config.ParseBroker(file)
+			require.NoError(t, err, name)
+			return &b
+		}
+		own, img := parse(c.own), Empty()
+		features := map[string]request.FeatureRange{VersionFeature: {Max: UpkeepLevel}}
+		img.brokers = []*Broker{
+			{ID: 1, Features: features, Defaults: own.SharedDefaults()},
+			{ID: 2, Features: features, Defaults: parse(c.other).SharedDefaults()},
+		}
+		img.limits = img.resolveLimits()
+		for _, node := range []*config.Broker{own, {}} { // also as a controller without keys sees it
+			require.Equal(t, c.plain, img.RecoveryWindowOf(config.CleanupDelete, node), name)
+			require.Equal(t, c.compacted, img.RecoveryWindowOf(config.CleanupCompact|config.CleanupDelete, node), name)
+		}
+	}
+}

@@ -100,10 +100,10 @@ func TestBackupGapsNameTheirKeys(t *testing.T) {
 		want []string
 	}{
 		{map[string]string{}, nil},
-		{map[string]string{store: "s3://b/p"}, []string{window, compacted}},
+		{map[string]string{store: "s3://b/p", window: "0"}, []string{window, compacted}},
 		{map[string]string{store: "s3://b/p", window: "1000"}, []string{compacted}},
-		{map[string]string{store: "s3://b/p", compacted: "true"}, []string{window}},
-		{map[string]string{store: "s3://b/p", window: "1000", compacted: "true"}, nil},
+		{map[string]string{store: "file:///d", compacted: "true"}, []string{window}},
+		{map[string]string{store: "s3://b/p", compacted: "true"}, nil},
 		{map[string]string{store: "s3://b/p", "log.remote.copy.max.lag.ms": "-1"}, nil},
 		{map[string]string{config.AttachURLKey: "s3://b/p"}, nil},
 	} {

@@ -31,6 +31,8 @@ func (r *Reporter) undo(ctx context.Context, q Query) (undo report.Undo, _ error
 	windows := r.askWindows(ctx, q.img, q.img.Nodes())
 	undo.WindowMs, _ = windows.bounds()
 	undo.UnknownNodes = windows.unknownNodes(q.img)
+	undo.Compacted = r.TopicConfig(q.topic).CleanupPolicy.Compact()
+	undo.CompactedWindowMs = new(min(undo.WindowMs, q.img.RecoveryWindowOf(config.CleanupCompact, r.Broker).Milliseconds()))
 	if undo.WindowMs == 0 {
 		undo.Obstacle = cmp.Or(windows.difference(), config.RecoveryWindowKey+" is 0")
 	}

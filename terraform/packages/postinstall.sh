@@ -2,12 +2,6 @@
 # The package neither starts nor restarts the service. A new broker would found a
 # cluster of its own, and unattended upgrades could stop several brokers at once.
 set -e
-config=/etc/strandline/server.properties
-window='^remote\.recovery\.window\.ms'
-if [ -e "$config.no-window" ] && grep -qs "$window" "$config"; then # see preinstall.sh
-  sed -i "s/$window/#&/" "$config"
-fi
-rm -f "$config.no-window"
 [ -e /var/lib/strandline ] || install -d -m 750 -o strandline -g strandline /var/lib/strandline
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true

@@ -117,7 +117,9 @@ func uploadTwice(ctx context.Context, items []Item, upload flushStep) (unsaved [
 
 // SaveBeforeTrim is SaveBeforeDeletion for the records below the new log start offsets of some of t's partitions.
 func (f *Flusher) SaveBeforeTrim(ctx context.Context, t *image.Topic, starts map[int32]cluster.Offset) string {
-	if !f.hasRecoveryWindow() || !savesBeforeDeletion(t) {
+	img := f.cfg.Image()
+	policy := config.EffectiveTopic(f.configLayers(img, t)).CleanupPolicy
+	if !f.hasRecoveryWindow() || !savesBeforeDeletion(t) || img.RecoveryWindowOf(policy, &f.cfg.Broker) == 0 {
 		return ""
 	}
 	ctx, cancel := withDeletionDeadline(ctx)
@@ -129,7 +131,6 @@ func (f *Flusher) SaveBeforeTrim(ctx context.Context, t *image.Topic, starts map
 			items = append(items, Item{Partition: tp, Sealed: true, End: start})
 		}
 	}
-	img := f.cfg.Image()
 	unsaved := slices.DeleteFunc(f.awaitUploads(ctx, img, items), func(it Item) bool { return it.Done })
 	return f.reportUnsaved(img, unsaved, Item.unsavedText)[t.ID]
 }

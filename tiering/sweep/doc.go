@@ -36,6 +36,7 @@
 //     the objects that it names. A new leader dates the manifests by the store's
 //     clock alone, so a restart or election neither restarts nor shortens the wait.
 //     A window that changes at run time also applies to the objects that already wait.
+//     A compacted topic has only a window that someone has set, until the topic is deleted.
 //   - W11 A manifest omits a replaced object once it has reached the generation of
 //     the swap. None is written during an import. A compacted manifest that is ahead
 //     of the catalog is never superseded, and no object of its partition is deleted.

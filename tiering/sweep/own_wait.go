@@ -14,7 +14,9 @@ type ownWaits map[cluster.TopicPartition]map[cluster.SegmentID]time.Time
 
 // ownWaitEnd returns when this leader will have known of a segment's expiry or replacement for a whole grace period.
 // It returns due.Never if the segment's stamp ends that period no later. Both times are by Config.Expiry.
-func (s *Sweeper) ownWaitEnd(tp cluster.TopicPartition, seg catalog.Segment, now time.Time) time.Time {
+func (s *Sweeper) ownWaitEnd(
+	tp cluster.TopicPartition, seg catalog.Segment, now time.Time, grace time.Duration,
+) time.Time {
 	seen, known := s.ownWaits[tp][seg.ID]
 	if !known {
 		if seg.State == catalog.Started || seg.ChangedMs <= now.UnixMilli() {
@@ -26,7 +28,7 @@ func (s *Sweeper) ownWaitEnd(tp cluster.TopicPartition, seg catalog.Segment, now
 		seen = time.Now()
 		s.ownWaits[tp][seg.ID] = seen
 	}
-	return now.Add(s.cfg.gracePeriod() - time.Since(seen))
+	return now.Add(grace - time.Since(seen))
 }
 
 // forgetBacklog drops the state of a partition in which this broker has nothing more to delete.

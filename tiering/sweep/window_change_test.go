@@ -45,3 +45,48 @@ func TestAChangedWindowAppliesToWaitingObjects(t *testing.T) {
 		require.Len(t, w.keys("manifest-"), 1)
 	})
 }
+
+func TestTheDefaultWindowHoldsNoObjectsOfACompactedTopic(t *testing.T) {
+	ends := map[string]func(*world, *images.Builder){
+		"a switch to compact": func(w *world, _ *images.Builder) { w.setPolicy(config.CleanupCompact) },
+		"an unset window": func(_ *world, metadata *images.Builder) {
+			changes := []command.ConfigChange{{Key: config.RecoveryWindowKey, Delete: true}}
+			metadata.Apply(command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.NoBroker, Changes: changes})
+		},
+	}
+	for name, endWindow := range ends {
+		synctest.Test(t, func(t *testing.T) {
+			metadata := images.New(t)
+			w := newWorld(t, 1)
+			w.cfg.RecoveryWindow, w.cfg.WindowIsDefault = 24*time.Hour, true
+			w.cfg.Image = metadata.Image
+			if name == "an unset window" {
+				changes := []command.ConfigChange{{Key: config.RecoveryWindowKey, Value: "86400000"}}
+				metadata.Apply(command.ConfigsChanged{Kind: request.BrokerResource, Broker: cluster.NoBroker, Changes: changes})
+				w.setPolicy(config.CleanupCompact)
+			}
+			r := w.replicas[0]
+			r.AddSegment(3, 100)
+			r.AddSegment(3, 100)
+			w.start()
+			w.pass(10 * time.Second)
+			_, err := r.AdvanceLogStart(t.Context(), r.Segments()[1].Base)
+			require.NoError(t, err)
+			w.pass(5 * time.Minute)
+			require.Len(t, w.keys(manifest.SegmentSuffix), 2, name)
+
+			endWindow(w, metadata)
+			w.pass(time.Minute)
+			require.Len(t, w.keys(manifest.SegmentSuffix), 1, name)
+			require.Len(t, w.keys("manifest-"), 1, name)
+
+			w.deleteTopic()
+			w.pass(10 * time.Minute)
+			require.Len(t, w.keys(manifest.SegmentSuffix), 1, "%s: the topic's deletion can be undone", name)
+		})
+	}
+}
+
+func (w *world) setPolicy(policy config.CleanupPolicy) {
+	w.replicas[0].ChangeSettings(func(s *config.Topic) { s.CleanupPolicy = policy })
+}

@@ -225,12 +225,12 @@ func caveatOf(change kadm.AlterConfig) string {
 	case k.NextStart:
 		return k.Name + " changes when a broker restarts"
 	case k.Name == config.RecoveryWindowKey && change.Op != kadm.SetConfig:
-		return "the longest window in the brokers' files applies again, by default 0; a shorter one erases earlier deletions for good"
+		return "the longest window in the brokers' files applies again, by default 24 hours for a bucket and 0 for a folder; a shorter one erases earlier deletions for good"
 	case change.Op != kadm.SetConfig:
 	case k.Effect != config.Effective:
 		return k.Name + " has no effect: " + k.Reason
 	case k.Name == config.RecoveryWindowKey && *change.Value != "0":
-		return "the window delays erasure: deleted and replaced records stay in the store for that long"
+		return "the window delays erasure: deleted and replaced records stay in the store for that long, which can multiply the size of compacted topics"
 	}
 	return ""
 }

@@ -24,7 +24,6 @@ func (s *clusterSetup) clusterProperties() []byte {
 const directoriesHint = "# Put your own settings, such as log.dirs, here or in a second --config file.\n"
 
 const backupHint = `# For a backup, set remote.store.url and log.remote.storage.compacted.enable=true.
-# remote.recovery.window.ms=86400000 then allows undoing a deletion for a day, and delays erasure as long.
 `
 
 const backupTemplate = `
@@ -32,10 +31,13 @@ const backupTemplate = `
 ` + storeKey + `=%s
 # New compacted topics are tiered, and so backed up, like the others.
 log.remote.storage.compacted.enable=true
-# A deletion from a tiered topic can be undone for this long, which delays erasure as long.
-remote.recovery.window.ms=86400000
 # This backs up SCRAM users too. Readers of the bucket can then guess their passwords offline.
 #remote.backup.credentials.enable=true
+`
+
+// folderWindow gives a folder the window that a bucket has by default.
+const folderWindow = `# A deletion from a tiered topic can be undone for this long, which delays erasure as long.
+remote.recovery.window.ms=86400000
 `
 
 const serverTemplate = `node.id=%[1]d
@@ -108,6 +110,9 @@ func (s *clusterSetup) serverProperties(n node, voter bool, dir string) []byte {
 	}
 	if s.hasStore() {
 		text += fmt.Sprintf(backupTemplate, escaped(s.keys[storeKey]))
+	}
+	if strings.HasPrefix(s.keys[storeKey], "file:") {
+		text += folderWindow
 	}
 	return []byte(withKeys(text, s.keys))
 }

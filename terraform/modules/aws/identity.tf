@@ -19,9 +19,6 @@ resource "terraform_data" "identity" {
   # it began with, or none, when it takes a newer module.
   triggers_replace = {
     "log.remote.storage.compacted.enable" = "true"
-
-    # A deletion can be undone for 24 hours. This delays erasure from the bucket by as long.
-    "remote.recovery.window.ms" = "86400000"
   }
 
   lifecycle {

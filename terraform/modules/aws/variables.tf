@@ -200,7 +200,7 @@ variable "ami_id" {
 }
 
 variable "settings" {
-  description = "Further keys of server.properties. A new cluster begins with log.remote.storage.compacted.enable=true and remote.recovery.window.ms=86400000, which allows undoing a deletion for 24 hours and delays erasure as long. A change reaches a broker when its instance is replaced."
+  description = "Further keys of server.properties. A new cluster begins with log.remote.storage.compacted.enable=true. A change reaches a broker when its instance is replaced."
   type        = map(string)
   default     = {}
   nullable    = false

@@ -8,10 +8,10 @@ output "store_url" {
 }
 
 output "chart_values" {
-  description = "Values of the Helm chart, as YAML. Install it into the module's namespace. The recovery window delays erasure by 24 hours."
+  description = "Values of the Helm chart, as YAML. Install it into the module's namespace."
   value = yamlencode({
     store    = { url = local.store_url }
-    settings = { "remote.recovery.window.ms" = "86400000", "log.remote.compression.type" = "zstd" }
+    settings = { "log.remote.compression.type" = "zstd" }
     zones    = { required = true }
     volume   = { storageClass = var.storage_class }
     serviceAccount = {
