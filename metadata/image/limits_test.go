@@ -54,7 +54,7 @@ func TestOnlyAWindowThatIsSetCoversCompactedTopics(t *testing.T) {
 			return &b
 		}
 		own, img := parse(c.own), Empty()
-		features := map[string]request.FeatureRange{VersionFeature: {Max: UpkeepLevel}}
+		features := map[string]request.FeatureRange{VersionFeature: {Max: BaseLevel}}
 		img.brokers = []*Broker{
 			{ID: 1, Features: features, Defaults: own.SharedDefaults()},
 			{ID: 2, Features: features, Defaults: parse(c.other).SharedDefaults()},

@@ -123,7 +123,7 @@ func TestWhenAnImportBegins(t *testing.T) {
 }
 
 func TestUrgentRecordsAreUploadedDespiteTheirExpiry(t *testing.T) {
-	s := expiringUpload(0)
+	s := expiringUpload(t0)
 	s.urgentBelow = 10
 	require.Equal(t, actionNone, nextAction(s))
 	s.urgentBelow = 11
@@ -131,7 +131,7 @@ func TestUrgentRecordsAreUploadedDespiteTheirExpiry(t *testing.T) {
 }
 
 func TestRetentionSkipsNoUploadOfATopicThatIsOnlyCompacted(t *testing.T) {
-	s := expiringUpload(0)
+	s := expiringUpload(t0)
 	s.settings.CleanupPolicy = config.CleanupCompact
 	require.Equal(t, actionUpload, nextAction(s))
 }

@@ -8,10 +8,13 @@ import (
 
 	"strandline/broker/storage/keyindex"
 	"strandline/broker/storage/recordbatch"
+	"strandline/broker/storage/retention"
 	"strandline/internal/cluster"
 )
 
-var edgeTime = time.UnixMilli(1_000_000)
+const t0 = retention.EarliestTimestamp
+
+var edgeTime = time.UnixMilli(t0 + 1_000_000)
 
 // planForSegment plans retention at edgeTime for a log with one segment, which was last written a minute ago.
 func planForSegment(stamp int64, limit time.Duration) RetentionPlan {
@@ -24,7 +27,8 @@ func TestASegmentExpiresOneMillisecondAfterItsAgeLimit(t *testing.T) {
 	now := edgeTime.UnixMilli()
 	for stamp, age := range map[int64]time.Duration{
 		-1:      time.Minute,
-		0:       1000 * time.Second,
+		t0 - 1:  time.Minute,
+		t0:      1000 * time.Second,
 		now - 1: time.Millisecond,
 		now + 1: time.Minute,
 	} {
@@ -42,7 +46,7 @@ func TestOldTimestampsDoNotExpireAnEarlierFreshSegment(t *testing.T) {
 		s := RetentionState{Now: edgeTime, Leading: true, HighWatermark: 11}
 		s.Segments = []Segment{
 			{Next: 10, Bytes: 1, MaxTimestamp: stamp, Written: edgeTime, Sealed: true},
-			{Base: 10, Next: 11, MaxTimestamp: 1, Written: edgeTime},
+			{Base: 10, Next: 11, MaxTimestamp: t0, Written: edgeTime},
 		}
 		require.Empty(t, PlanRetention(s, limits).Removals)
 
@@ -55,17 +59,17 @@ func TestAnEmptiedSegmentKeepsNoExpiredOne(t *testing.T) {
 	s := RetentionState{Now: edgeTime, Leading: true, HighWatermark: 11}
 	s.Segments = []Segment{
 		{Next: 10, MaxTimestamp: -1, Written: edgeTime, Sealed: true},
-		{Base: 10, Next: 11, Bytes: 1, MaxTimestamp: 1, Written: edgeTime},
+		{Base: 10, Next: 11, Bytes: 1, MaxTimestamp: t0, Written: edgeTime},
 	}
 	require.Len(t, PlanRetention(s, RetentionLimits{Delete: true, Age: time.Minute, Bytes: -1}).Removals, 2)
 }
 
 func TestASizeLimitOfZeroKeepsOnlyUncommittedRecords(t *testing.T) {
 	s := RetentionState{Now: edgeTime, Leading: true, HighWatermark: 10}
-	s.Segments = []Segment{{Next: 10, Bytes: 1, Sealed: true}, {Base: 10, Next: 20, Bytes: 1}}
+	s.Segments = []Segment{{Next: 10, Bytes: 1, Sealed: true}, {Base: 10, Next: 20, Bytes: 1, MaxTimestamp: t0}}
 	plan := PlanRetention(s, RetentionLimits{Delete: true, Age: time.Hour})
 	require.EqualValues(t, 10, plan.LogStart)
-	require.Equal(t, time.UnixMilli(0).Add(time.Hour), plan.Next, "the limit that has not passed yet")
+	require.Equal(t, time.UnixMilli(t0).Add(time.Hour), plan.Next, "the limit that has not passed yet")
 }
 
 func TestTheMinimumCompactionLagEndsOnTime(t *testing.T) {
@@ -138,4 +142,10 @@ func TestAnExpiredTombstoneStaysAtTheBoundOfItsRun(t *testing.T) {
 func TestUnlimitedDeleteRetentionSetsNoHorizon(t *testing.T) {
 	r := rewriter{pass: &pass{stamp: edgeTime, limits: CompactionLimits{DeleteRetention: forever}}}
 	require.Zero(t, r.deleteHorizon())
+}
+
+// Such a segment ages from its last write, which each merge would renew.
+func TestASegmentWithTimestampsInSecondsJoinsNoOther(t *testing.T) {
+	seconds := CompactionSegment{FirstTimestamp: edgeTime.Unix(), MaxTimestamp: edgeTime.Unix()}
+	require.True(t, seconds.retentionSpan(1, edgeTime).exceeds(time.Hour))
 }

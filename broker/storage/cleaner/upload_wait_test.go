@@ -14,11 +14,11 @@ var expiresAtOnce = RetentionLimits{Delete: true, Bytes: -1, LocalBytes: -1}
 
 func quietTieredLog() RetentionState {
 	return RetentionState{
-		Now:           time.UnixMilli(1_000_000),
+		Now:           edgeTime,
 		Leading:       true,
 		Tiered:        true,
 		HighWatermark: 10,
-		Segments:      []Segment{{Next: 10, Bytes: 1}},
+		Segments:      []Segment{{Next: 10, Bytes: 1, MaxTimestamp: t0}},
 	}
 }
 
@@ -43,7 +43,7 @@ func TestExpiredRecordsWaitForTheirUpload(t *testing.T) {
 		"another broker leads":       {passed: time.Minute, patience: time.Minute, follows: true},
 	} {
 		s, limits := quietTieredLog(), expiresAtOnce
-		s.Segments = []Segment{{Next: 10, Bytes: 1, Sealed: true}, {Base: 10, Next: 10}}
+		s.Segments = []Segment{{Next: 10, Bytes: 1, MaxTimestamp: t0, Sealed: true}, {Base: 10, Next: 10}}
 		s.Now = s.Now.Add(c.passed)
 		s.RemoteEnd = c.uploaded
 		s.Leading = !c.follows
@@ -65,7 +65,7 @@ func TestSlowUploadsDelayEachRecordForABoundedTime(t *testing.T) {
 		for end := cluster.Offset(1); end < 200; end++ {
 			s.Now = s.Now.Add(time.Second)
 			s.HighWatermark = end
-			s.Segments = append(s.Segments, Segment{Base: end - 1, Next: end, Bytes: 1, Sealed: true})
+			s.Segments = append(s.Segments, Segment{Base: end - 1, Next: end, Bytes: 1, MaxTimestamp: t0, Sealed: true})
 			var plan RetentionPlan
 			plan, wait = wait.Plan(s, expiresAtOnce, patience*time.Second)
 			require.LessOrEqual(t, plan.LogStart, max(s.RemoteEnd, end-patience), seed)
@@ -86,7 +86,7 @@ func TestSlowUploadsDelayEachRecordForABoundedTime(t *testing.T) {
 func TestAWaitForUploadsDeletesNothingThatOnlyTheTierHas(t *testing.T) {
 	_, wait := UploadWait{}.Plan(quietTieredLog(), expiresAtOnce, time.Minute)
 	s := quietTieredLog()
-	s.Segments = []Segment{{Base: 4, Next: 10, Bytes: 1, Sealed: true}, {Base: 10, Next: 10}}
+	s.Segments = []Segment{{Base: 4, Next: 10, Bytes: 1, MaxTimestamp: t0, Sealed: true}, {Base: 10, Next: 10}}
 	s.RemoteEnd = 4
 	plan, _ := wait.Plan(s, expiresAtOnce, time.Minute)
 	require.Zero(t, plan.LogStart, "the offsets below 4 may have later timestamps")
@@ -95,7 +95,7 @@ func TestAWaitForUploadsDeletesNothingThatOnlyTheTierHas(t *testing.T) {
 func TestTheSizeLimitEndsAWaitAfterAnEviction(t *testing.T) {
 	_, wait := UploadWait{}.Plan(quietTieredLog(), expiresAtOnce, time.Minute)
 	s := quietTieredLog()
-	s.Segments = []Segment{{Base: 4, Next: 7, Bytes: 5, Sealed: true}, {Base: 7, Next: 10, Bytes: 5}}
+	s.Segments = []Segment{{Base: 4, Next: 7, Bytes: 5, MaxTimestamp: t0, Sealed: true}, {Base: 7, Next: 10, Bytes: 5, MaxTimestamp: t0}}
 	s.RemoteEnd = 4
 	limits := expiresAtOnce
 	limits.Bytes = 5
