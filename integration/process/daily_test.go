@@ -105,6 +105,29 @@ func TestConsumeLeavesOutWhatIsNotCommitted(t *testing.T) {
 	})
 }
 
+func TestARangeOfTimeIgnoresTheTimesOfMarkers(t *testing.T) {
+	t.Parallel()
+	s := shell{kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0"}), t}
+	s.line(0, "topic create t --partitions 1")
+	writer, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.TransactionalID("w"))
+	require.NoError(t, err)
+	defer writer.Close()
+	for _, hours := range []time.Duration{7, 5, 3, 1} {
+		r := &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%d", hours), Timestamp: time.Now().Add(-hours * time.Hour)}
+		require.NoError(t, writer.BeginTransaction())
+		require.NoError(t, writer.ProduceSync(t.Context(), r).FirstErr())
+		require.NoError(t, writer.EndTransaction(t.Context(), kgo.TryCommit))
+	}
+	for flags, want := range map[string]string{
+		"--until=-2h":              "753",
+		"--offset=-6h --until=-4h": "5",
+		"--offset=-4h --until=-2h": "3",
+		"--until=-4h --group g":    "75",
+	} {
+		require.Equal(t, want, s.does("", strings.Fields("consume t -f %v "+flags)...), flags)
+	}
+}
+
 func TestRangesSearchesAndReaders(t *testing.T) {
 	t.Parallel()
 	s := shell{kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0"}), t}

@@ -1,0 +1,28 @@
+package consume
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/storage/recordbatch"
+)
+
+func TestATimeStandsForARecordAndNotForAMarker(t *testing.T) {
+	marker := recordbatch.NewMarkerBatch(recordbatch.Options{BaseOffset: 1, Producer: &recordbatch.Producer{ID: 1}},
+		1000, recordbatch.Marker{Type: recordbatch.ControlCommit})
+	records := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 2})
+	records.Add(10, nil, []byte("v"))
+	records.Add(20, nil, []byte("v"))
+	log := []recordbatch.Batch{plainBatch(0), marker, records.Build()}
+	for millis, want := range map[int64]map[int32]int64{1: {0: 0}, 10: {0: 2}, 11: {0: 3}, 20: {0: 3}, 21: {}} {
+		search := timeSearch{millis: millis, offsets: map[int32]int64{}}
+		for _, b := range log {
+			if !search.visit(0, b) {
+				break
+			}
+		}
+		require.NoError(t, search.failed)
+		require.Equal(t, want, search.offsets, millis)
+	}
+}
