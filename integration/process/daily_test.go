@@ -40,6 +40,11 @@ func TestKeysStayInTheirPartitions(t *testing.T) {
 
 	s.does(saved, "produce", "same", "--input", "json")
 	require.ElementsMatch(t, values, places("same"))
+	s.line(0, "topic create java --partitions 3 --config cleanup.policy=compact")
+	s.does(forKeys("user-%d=v"), "produce", "java", "--key-separator", "=")
+	s.fails(1, saved, strings.Fields("produce java --input json"), "to fill an empty topic", "otherwise --by-key")
+	s.does(saved, strings.Fields("produce java --input json --by-key")...)
+	require.Len(t, setOf(places("java")), 40, "the advice splits no key of a target with another hash")
 	load := strings.Fields("produce wide --input json")
 	s.fails(1, saved, load, "--by-key", "--keep-partitions", "produced 0 records")
 	s.fails(1, saved, append(load, "--by-key"), "--partitioner", "produced 0 records")
