@@ -60,9 +60,13 @@ func TestAnUploadedBackfillStaysForADay(t *testing.T) {
 	seg.End = 10
 	seg.Object.MaxTimestamp = uploaded.Add(-30 * day).UnixMilli()
 	h := retentionInput{
-		now:      uploaded.Add(time.Hour),
-		settings: config.Topic{CleanupPolicy: config.CleanupDelete, RetentionTime: 7 * day, RetentionBytes: config.Unlimited},
-		live:     func(yield func(catalog.Segment, error) bool) { yield(seg, nil) },
+		now: uploaded.Add(time.Hour),
+		settings: config.Topic{
+			CleanupPolicy:  config.CleanupDelete,
+			RetentionTime:  7 * day,
+			RetentionBytes: config.Unlimited,
+		},
+		live: func(yield func(catalog.Segment, error) bool) { yield(seg, nil) },
 	}
 	start, _, next, err := logStartAfterRetention(h)
 	require.NoError(t, err)

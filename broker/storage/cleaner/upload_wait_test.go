@@ -95,7 +95,10 @@ func TestAWaitForUploadsDeletesNothingThatOnlyTheTierHas(t *testing.T) {
 func TestTheSizeLimitEndsAWaitAfterAnEviction(t *testing.T) {
 	_, wait := UploadWait{}.Plan(quietTieredLog(), expiresAtOnce, time.Minute)
 	s := quietTieredLog()
-	s.Segments = []Segment{{Base: 4, Next: 7, Bytes: 5, MaxTimestamp: t0, Sealed: true}, {Base: 7, Next: 10, Bytes: 5, MaxTimestamp: t0}}
+	s.Segments = []Segment{
+		{Base: 4, Next: 7, Bytes: 5, MaxTimestamp: t0, Sealed: true},
+		{Base: 7, Next: 10, Bytes: 5, MaxTimestamp: t0},
+	}
 	s.RemoteEnd = 4
 	limits := expiresAtOnce
 	limits.Bytes = 5
