@@ -73,13 +73,18 @@ func (g *Groups) withoutDroppedTopics(ctx context.Context, partition int32, offs
 		return offsets
 	}
 	kept := slices.Clone(offsets) // the shard may get to it after ctx has ended
-	_, err := g.runOnPartition(ctx, partition, 0, func(s *shard, _ time.Time, _ *coordruntime.Tx, token group.RequestToken) {
-		kept = slices.DeleteFunc(kept, func(o GroupOffset) bool {
-			e := s.groups[o.Group]
-			return o.old && e != nil && e.group.OffsetsMayExpire() && !e.group.Subscribed(o.Topic)
-		})
-		s.deliverReply(group.Reply{Token: token})
-	})
+	_, err := g.runOnPartition(
+		ctx,
+		partition,
+		0,
+		func(s *shard, _ time.Time, _ *coordruntime.Tx, token group.RequestToken) {
+			kept = slices.DeleteFunc(kept, func(o GroupOffset) bool {
+				e := s.groups[o.Group]
+				return o.old && e != nil && e.group.OffsetsMayExpire() && !e.group.Subscribed(o.Topic)
+			})
+			s.deliverReply(group.Reply{Token: token})
+		},
+	)
 	if err != nil {
 		return offsets
 	}

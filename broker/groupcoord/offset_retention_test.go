@@ -73,7 +73,11 @@ func TestATopicThatARunningGroupHasDroppedHasNoMetrics(t *testing.T) {
 		k.skip(6 * day)
 		j := k.stable("g", "quiet")
 		require.ElementsMatch(t, []string{"g quiet", "g dropped"}, k.withMetrics())
-		_, err := k.groups.Leave(t.Context(), "g", group.LeaveRequest{Members: []group.LeavingMember{{MemberID: j.MemberID}}})
+		_, err := k.groups.Leave(
+			t.Context(),
+			"g",
+			group.LeaveRequest{Members: []group.LeavingMember{{MemberID: j.MemberID}}},
+		)
 		require.NoError(t, err)
 		k.skip(2 * day)
 		require.Contains(t, k.withMetrics(), "g quiet", "the group has had members within seven days")
