@@ -103,9 +103,8 @@ func (s Settings) PreviewUndo(ctx context.Context, c *client.Flags, name string,
 	}
 	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error { // the zero Undo says "unknown"
 		terms := askUndo(ctx, conn, url.Values{"topic": {name}})
-		terms.Compacted = config.EffectiveTopic(
-			after,
-		).CleanupPolicy.Compact() // the new policy decides what the store keeps
+		// The new policy decides what the store keeps.
+		terms.Compacted = config.EffectiveTopic(after).CleanupPolicy.Compact()
 		undo = undoOfTrim(name, terms)
 		return nil
 	})

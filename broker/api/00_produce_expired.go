@@ -22,20 +22,9 @@ func (p *produceState) warnIfExpired(topic string, batch partition.ExpiredBatch)
 	if batch.Timestamp.IsZero() || !p.h.expiredWarnings.Allow(topic, expiredWarnInterval) {
 		return
 	}
-	p.h.cfg.Logger.Warn(
-		"records arrived with timestamps older than the topic's retention, which deletes them within a day",
-		"topic",
-		topic,
-		"client",
-		p.call.Remote,
-		p.call.Client.Identity().LogAttr(),
-		"timestamp",
-		batch.Timestamp.UTC().Format(time.RFC3339),
-		"timestamp_ms",
-		batch.Timestamp.UnixMilli(),
-		"retention.ms",
-		batch.Retention.Milliseconds(),
-		"remedy",
-		expiredRemedy,
-	)
+	const message = "records arrived with timestamps older than the topic's retention, which deletes them in about a day or less"
+	p.h.cfg.Logger.Warn(message,
+		"topic", topic, "client", p.call.Remote, p.call.Client.Identity().LogAttr(),
+		"timestamp", batch.Timestamp.UTC().Format(time.RFC3339), "timestamp_ms", batch.Timestamp.UnixMilli(),
+		"retention.ms", batch.Retention.Milliseconds(), "remedy", expiredRemedy)
 }

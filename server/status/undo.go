@@ -32,9 +32,8 @@ func (r *Reporter) undo(ctx context.Context, q Query) (undo report.Undo, _ error
 	undo.WindowMs, _ = windows.bounds()
 	undo.UnknownNodes = windows.unknownNodes(q.img)
 	undo.Compacted = r.TopicConfig(q.topic).CleanupPolicy.Compact()
-	undo.CompactedWindowMs = new(
-		min(undo.WindowMs, q.img.RecoveryWindowOf(config.CleanupCompact, r.Broker).Milliseconds()),
-	)
+	compactedWindow := q.img.RecoveryWindowOf(config.CleanupCompact, r.Broker)
+	undo.CompactedWindowMs = new(min(undo.WindowMs, compactedWindow.Milliseconds()))
 	if undo.WindowMs == 0 {
 		undo.Obstacle = cmp.Or(windows.difference(), config.RecoveryWindowKey+" is 0")
 	}
