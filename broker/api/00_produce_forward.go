@@ -226,6 +226,7 @@ func (s *forwardSession) Append(
 	p.queueForDiskSpace(held, memoryWait{})
 	if w.Acks == 0 { // with acks=0, batches do not wait for disk space
 		s.conn.holds.refuseAll()
+		s.conn.Relay.Send(ctx)
 	}
 	return func() (results []forward.Result) {
 		if p.awaitResults(ctx) != nil {

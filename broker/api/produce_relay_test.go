@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
+	"strandline/broker/bucket/forward"
 	"strandline/broker/partition"
 	"strandline/broker/security/authorizer"
 	"strandline/broker/storage/recordbatch"
@@ -180,6 +181,25 @@ func TestMisdirectedWritesWithoutAcksReachTheLeader(t *testing.T) {
 		require.EqualValues(t, 1, m.roles.catchUps.Load(), "only the first write asks the controller")
 		require.Empty(t, m.lost())
 		require.Equal(t, 3, m.count("strandline_refused_writes_total", "not_leader"))
+	})
+}
+
+// A failure would also drop the writes that wait behind this one for their bundle (forward B4).
+func TestAnOldLeaderRelaysTheWritesOfABucketTopic(t *testing.T) {
+	withMovedLeader(t, func(t *testing.T, m *moved) {
+		session := m.handler.NewSession()
+		write := func(acks int16, value string) int16 {
+			return session.Append(t.Context(), self, forward.Write{
+				Version: 11,
+				Acks:    acks,
+				Timeout: time.Second,
+				Batches: []forward.Batch{{TP: cluster.TopicPartition{Topic: m.id}, Records: batch(now(), value)}},
+			})()[0].Code
+		}
+		require.Equal(t, kerr.NotLeaderForPartition.Code, write(1, "its client sends it again"))
+		require.Zero(t, write(0, "a"))
+		require.Zero(t, write(0, "b"))
+		require.Equal(t, []string{"a", "b"}, m.leader.stored(0))
 	})
 }
 

@@ -27,7 +27,8 @@
 //   - B3 A reference is sent only after its PUT has succeeded, and carries a CRC. A key is
 //     never used twice.
 //   - B4 A connection's batches reach a partition in their order of arrival, whichever way
-//     each travels. If one fails, those behind it that are not sent yet fail too.
+//     each travels. If one fails, those behind it that are not sent yet fail too. Only a
+//     batch with acks=0 that an old leader relays can be overtaken (api A10).
 //   - B5 The receiver never repeats an append. It keeps the bytes until the leader has
 //     answered, so the leader can ask for them.
 //   - B6 A transactional batch that arrived before its producer's last marker is not
