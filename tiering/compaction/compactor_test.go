@@ -211,7 +211,7 @@ func TestSmallObjectsAreMerged(t *testing.T) {
 		config.CleanupCompact | config.CleanupDelete: time.Minute,
 	} {
 		inWorld(t, func(w *world) {
-			w.set(func(s *config.Topic) { s.CleanupPolicy, s.SegmentAge = policy, time.Minute })
+			w.set(func(s *config.Topic) { s.CleanupPolicy, s.RetentionTime = policy, 10*time.Minute })
 			w.start()
 			for i := range 40 {
 				w.object(fmt.Sprint(i, "=v"))
