@@ -19,6 +19,17 @@ func DescribeTierCompaction(w io.Writer, c *report.TierCompaction) {
 	}
 }
 
+// ReadsText says where a replica of a compacted, tiered partition reads. It is "-" if the replica has not said.
+func ReadsText(r report.Reads) string {
+	switch {
+	case r.WholeLog:
+		return "whole log"
+	case r.NeedsStore:
+		return "need the store"
+	}
+	return "-"
+}
+
 func NextCompactionStepText(c *report.TierCompaction) string {
 	text := oneLine(c.Detail)
 	if c.Activity == report.ActivityWaitingAfterError {

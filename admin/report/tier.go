@@ -154,9 +154,19 @@ type TierPartition struct {
 	// LeaderMissing says that the leader did not report, so the backlog and Unsaved are unknown.
 	LeaderMissing bool `json:"leaderMissing,omitempty"`
 
+	Reads
+
 	OpenTransaction *OpenTransaction `json:"openTransaction,omitempty"`
 	TierCompaction  *TierCompaction  `json:"tierCompaction,omitempty"`
 	Attachment      *Attachment      `json:"attachment,omitempty"`
+}
+
+// Reads says what a replica of a tiered partition needs for its reads. Release 0.15 leaves both fields out.
+type Reads struct {
+	// WholeLog says that the replica of a compacted topic keeps every record, and the tier is only its backup.
+	WholeLog bool `json:"wholeLog,omitempty"`
+	// NeedsStore says that some offsets are served only from the store.
+	NeedsStore bool `json:"readsNeedStore,omitempty"`
 }
 
 // Attachment describes a partition that is served from another cluster's object store, its source.

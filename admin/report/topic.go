@@ -50,6 +50,8 @@ type PartitionState struct {
 	ISR              []cluster.BrokerID  `json:"isr"`
 	Copies           []ReplicaState      `json:"copies"` // the replicas on the brokers that answered
 
+	Reads
+
 	// ActiveOffset is the start of the active segment.
 	ActiveOffset    *cluster.Offset  `json:"activeSegmentOffset,omitempty"`
 	LocalCompaction *LocalCompaction `json:"localCompaction,omitempty"`
@@ -65,4 +67,5 @@ type ReplicaState struct {
 	LogEndOffset     cluster.Offset   `json:"logEndOffset"`
 	LocalBytes       int64            `json:"localBytes"`
 	Offline          string           `json:"offline,omitempty"`
+	Reads
 }

@@ -144,6 +144,8 @@ func (d *double) slice(req partition.ReadRequest, res partition.ReadResult) part
 	return res
 }
 
+func (d *double) HasWholeLog() bool { return false }
+
 func (d *double) ReadRemote(ctx context.Context, req partition.ReadRequest) (partition.ReadResult, error) {
 	if d.asked != nil {
 		d.asked <- req

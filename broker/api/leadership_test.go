@@ -35,19 +35,19 @@ func TestABrokerThatMayLagServesNoCompactedTier(t *testing.T) {
 		refused              bool
 	}{
 		{"both", "compact", "true", []cluster.BrokerID{self, self + 1}, true},
+		{"whole", "compact", "true", []cluster.BrokerID{self, self + 1}, false},
 		{"one-replica", "compact", "true", []cluster.BrokerID{self}, false},
 		{"local", "compact", "false", []cluster.BrokerID{self, self + 1}, false},
 		{"not-compacted", "delete", "true", []cluster.BrokerID{self, self + 1}, false},
 	} {
 		id := cluster.NewTopicID()
+		configs := map[string]string{"cleanup.policy": topic.policy, "remote.storage.enable": topic.tiered}
+		if topic.name == "whole" {
+			configs["local.retention.bytes"] = "-1"
+		}
 		k.mu.Lock()
 		k.apply(
-			command.TopicCreated{
-				ID:         id,
-				Name:       topic.name,
-				Partitions: 1,
-				Configs:    map[string]string{"cleanup.policy": topic.policy, "remote.storage.enable": topic.tiered},
-			},
+			command.TopicCreated{ID: id, Name: topic.name, Partitions: 1, Configs: configs},
 			command.PartitionsAdded{
 				Topic:      id,
 				Total:      1,

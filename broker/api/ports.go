@@ -77,6 +77,8 @@ type Partition interface {
 	DiskFull() bool
 	// MaxBatchBytes returns the topic's max.message.bytes.
 	MaxBatchBytes() int
+	// HasWholeLog reports whether the replica of a tiered, compacted topic does without the tier for reads.
+	HasWholeLog() bool
 	EpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error)
 	ConsumerEpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error)
 }

@@ -52,7 +52,7 @@ func (p *Partition) SealAndSync(ctx context.Context) error {
 }
 
 // SealForImport seals the active segment before a locally compacted log is uploaded, and returns the log end offset and
-// leader epoch. Once it returns, no compaction that began before the topic was tiered can change the log (P15).
+// leader epoch. Once it returns, no compaction that began before the import was due can change the log (P15).
 func (p *Partition) SealForImport() (cluster.Offset, cluster.LeaderEpoch, error) {
 	p.structure.Lock()
 	defer p.structure.Unlock()

@@ -35,6 +35,9 @@ func (p *Partition) RemoteAdvanced() {
 		if start, known := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition); known && start > p.log.StartOffset() {
 			p.publishLogStart(start)
 		}
+		if p.uploadingCompactedLog() {
+			p.offerCompactedLogForUpload()
+		}
 	}
 }
 

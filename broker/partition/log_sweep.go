@@ -23,7 +23,8 @@ func (p *Partition) Sweep() (next time.Time, err error) {
 	if p.checkOnline() != nil {
 		return due.Never, nil
 	}
-	if settings.Tiered && max(p.readableRemoteEndOffset(), p.log.StartOffset()) < p.remoteEnd() {
+	// A whole log removes no uploaded segment, so it need not ask the store for its objects.
+	if settings.Tiered && !p.HasWholeLog() && max(p.readableRemoteEndOffset(), p.log.StartOffset()) < p.remoteEnd() {
 		// OnChange is not called when the check of the remote objects finishes. A late poll must not delay flush.ms or
 		// segment.ms.
 		if !next.IsZero() && next.Sub(now) < time.Minute {

@@ -14,6 +14,26 @@ const trimStepSegments = 8
 // LogStartOffset or below the last published RemoteEndOffset (P4). Appends go on meanwhile. If ctx ends, it returns
 // what it has removed so far.
 func (p *Partition) TrimLocal(ctx context.Context, below cluster.Offset) (removed int, bytes int64, err error) {
+	return p.trim(ctx, below, p.localDeletionLimit)
+}
+
+// GiveUpWholeLog removes the first records of a whole log, if the tier has them (P4). The replica then has a tail, and
+// needs the store for reads.
+func (p *Partition) GiveUpWholeLog(ctx context.Context) (removed int, bytes int64, err error) {
+	for _, s := range p.log.Segments() {
+		if s.Base > p.catalogLogStartOffset() {
+			return p.trim(ctx, s.Base, p.dispensableEnd)
+		}
+	}
+	return 0, 0, nil
+}
+
+// trimLimit returns the offset below which segments may be removed, for a high watermark.
+type trimLimit func(highWatermark cluster.Offset) cluster.Offset
+
+func (p *Partition) trim(
+	ctx context.Context, below cluster.Offset, limit trimLimit,
+) (removed int, bytes int64, err error) {
 	if err := p.checkOnline(); err != nil {
 		return 0, 0, err
 	}
@@ -24,7 +44,7 @@ func (p *Partition) TrimLocal(ctx context.Context, below cluster.Offset) (remove
 		}
 	}
 	for ctx.Err() == nil {
-		segments, size, err := p.trimStep(below)
+		segments, size, err := p.trimStep(below, limit)
 		removed += segments
 		bytes += size
 		if err != nil || segments < trimStepSegments {
@@ -35,14 +55,14 @@ func (p *Partition) TrimLocal(ctx context.Context, below cluster.Offset) (remove
 }
 
 // trimStep removes up to trimStepSegments segments. Each step checks P4 anew, because a long trim may outlast the tier.
-func (p *Partition) trimStep(below cluster.Offset) (removed int, bytes int64, err error) {
+func (p *Partition) trimStep(below cluster.Offset, limit trimLimit) (removed int, bytes int64, err error) {
 	p.structure.Lock()
 	defer p.structure.Unlock()
 	if err := p.checkOnline(); err != nil {
 		return 0, 0, err
 	}
 	log := p.log.raw()
-	below = log.LimitToSegments(min(below, p.localDeletionLimit(p.HighWatermark())), trimStepSegments)
+	below = log.LimitToSegments(min(below, limit(p.HighWatermark())), trimStepSegments)
 	removed, bytes, err = log.DeleteSealedBelow(below)
 	if removed > 0 {
 		p.cfg.OnChange()

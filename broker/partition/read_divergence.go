@@ -54,7 +54,7 @@ func (rd *reader) findDivergenceInCompactedGap(
 // fetch counts as progress, so the follower cannot join the ISR first.
 func (rd *reader) findLostBasis(req ReadRequest) (*Divergence, error) {
 	basis := req.MissingBasis
-	if basis.End <= rd.log.StartOffset() || rd.hasRemotePrefix() {
+	if basis.End <= rd.log.StartOffset() || !rd.followersCopyFromStart() {
 		return nil, nil
 	}
 	epoch, _ := rd.epochAtAllowingGaps(basis.End-1, basis.Epoch)

@@ -15,7 +15,7 @@ func (rd *reader) readForFollower(r *role, req ReadRequest) (ReadResult, error) 
 	if err != nil {
 		return ReadResult{}, err
 	}
-	if !electable && req.Offset < tombstones && !rd.hasRemotePrefix() {
+	if !electable && req.Offset < tombstones && rd.followersCopyFromStart() {
 		// The follower would empty its log (P10), which may have the only sound copy of offsets that are damaged here.
 		if err := rd.checkUndamaged(0); err != nil {
 			return ReadResult{}, err

@@ -51,7 +51,7 @@ func workDelayedBy(limit config.Limit, t config.Topic) (_ hold.Work, delays bool
 			return hold.Retention, true
 		}
 	}
-	return hold.Compaction, isCompactedLocally(t)
+	return hold.Compaction, isCompactedLocally(t) || t.KeepsWholeLogs
 }
 
 // keeperNote returns a suffix for the errors of a full directory that names the other brokers which keep records in it,

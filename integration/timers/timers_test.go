@@ -97,6 +97,9 @@ var promises = map[string]promise{
 	},
 	"delete.retention.ms":          {compact + " delete.retention.ms=6000", "segment.ms=1000", erased("deleted-key")},
 	"tiered-max.compaction.lag.ms": {tiered + " " + compact, "max.compaction.lag.ms=20000", erased("old-value")},
+	"whole-max.compaction.lag.ms": {
+		tiered + " local.retention.bytes=-1 " + compact, "max.compaction.lag.ms=20000", erased("old-value"),
+	},
 	"tiered-delete.retention.ms": {
 		tiered + " " + compact + " delete.retention.ms=4000", "max.compaction.lag.ms=8000", erased("deleted-key"),
 	},

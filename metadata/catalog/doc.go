@@ -25,7 +25,7 @@
 //     starts where the previous one ends (I4). An upload may be announced ahead
 //     of its turn, but is published only at RemoteEnd.
 //   - C2 LogStart and Generation never go back. RemoteEnd, Floor, CleanPoint and
-//     PurgePoint do so only when an import begins or a repair resets the tier.
+//     PurgePoint do so only when an import begins or the tier is reset.
 //   - C3 Every live segment ends above LogStart; LogStart lies at or below
 //     RemoteEnd, or in the first local batch, whose base is RemoteEnd.
 //   - C4 Only the current leader epoch changes a partition that has a leader

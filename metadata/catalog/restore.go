@@ -8,7 +8,8 @@ import (
 )
 
 // ResetEvent marks all live segments as Replaced, so that the segments listed in a newer manifest can be restored,
-// starting at offset Base. It has no effect if the catalog already has the manifest's Generation.
+// starting at offset Base, or so that whole logs can take their place. It has no effect if the catalog already has
+// the Generation.
 type ResetEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Generation  int64

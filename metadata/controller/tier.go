@@ -22,7 +22,7 @@ func checkTieringAvailable(unavailableReason string, l config.Layers, wasTiered 
 // tieringChangeRecords returns the catalog records to propose before a config change that enables or disables a topic's
 // tiering.
 func (c *Controller) tieringChangeRecords(
-	t *image.Topic, overrides map[string]string, starts localLogStartOffsets,
+	t *image.Topic, overrides map[string]string, a request.AlterConfig,
 ) ([]command.Record, error) {
 	was, now := c.effectiveTopicConfig(t.Configs, t), c.effectiveTopicConfig(overrides, t)
 	imports := !was.Tiered && now.Tiered && (was.CleanupPolicy.Compact() || now.CleanupPolicy.Compact())
@@ -32,11 +32,7 @@ func (c *Controller) tieringChangeRecords(
 		}
 	}
 	deletes := func(s config.Topic) bool { return !s.Tiered && s.TierDeleteAllowed }
-	change := disableTieringEvent
-	switch {
-	case imports:
-		change = requireImportEvent
-	case !deletes(now) || deletes(was):
+	if !imports && (!deletes(now) || deletes(was)) {
 		return nil, nil
 	}
 	var records []command.Record
@@ -46,7 +42,15 @@ func (c *Controller) tieringChangeRecords(
 		if err != nil {
 			return nil, err
 		}
-		ev, err := change(t, tp, remote, starts)
+		var ev catalog.Event
+		switch {
+		case imports:
+			ev, err = requireImportEvent(t, tp, remote, a.LocalStarts)
+		case remote.summary.Readable().LiveCount > 0 && c.checkWholeLogs(t, tp, a.WholeLogs) == nil:
+			ev, err = emptyTierEvent(t.Partitions[n].LeaderEpoch, remote)
+		default:
+			ev, err = disableTieringEvent(t, tp, remote, a.LocalStarts)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -124,10 +128,16 @@ func requireImportEvent(
 
 // importEvent returns an event that empties the tier and keeps the log start offset.
 func importEvent(p *image.Partition, remote *catalogOverlay, end cluster.Offset) (catalog.Event, error) {
-	base := min(remote.summary.LogStart, remote.summary.RemoteEnd)
-	first, found, err := remote.reader.LiveAtOrBefore(base)
+	base, err := remote.uploadBase()
+	return catalog.ImportEvent{LeaderEpoch: p.LeaderEpoch, Base: base, End: end}, err
+}
+
+// uploadBase returns the offset at which uploads resume once the tier is empty.
+func (o *catalogOverlay) uploadBase() (cluster.Offset, error) {
+	base := min(o.summary.LogStart, o.summary.RemoteEnd)
+	first, found, err := o.reader.LiveAtOrBefore(base)
 	if found {
 		base = first.Base // the log start offset may lie inside a batch
 	}
-	return catalog.ImportEvent{LeaderEpoch: p.LeaderEpoch, Base: base, End: end}, err
+	return base, err
 }

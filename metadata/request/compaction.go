@@ -1,6 +1,7 @@
 package request
 
 import (
+	"slices"
 	"time"
 
 	"strandline/internal/cluster"
@@ -41,6 +42,33 @@ type BeginImport struct {
 	End         cluster.Offset // the leader's log end offset
 }
 
+// WholeLogs holds the replicas of compacted, tiered partitions that were in sync, and have then said that their own
+// logs have all that the tier has. Brokers of release 0.15 never say so.
+type WholeLogs map[Replica]bool
+
+// Lacking returns the first of a partition's replicas that is out of sync or has no whole log. Only if there is none may
+// the partition do without its objects, whichever replica leads next.
+func (w WholeLogs) Lacking(
+	tp cluster.TopicPartition,
+	replicas, isr []cluster.BrokerID,
+) (_ cluster.BrokerID, found bool) {
+	for _, id := range replicas {
+		if !w[Replica{Partition: tp, Broker: id}] || !slices.Contains(isr, id) {
+			return id, true
+		}
+	}
+	return cluster.NoBroker, false
+}
+
+// ReplaceBackup discards the remote segments of a partition with whole logs, and has its leader import the log. The
+// objects stay until a manifest names the new ones. It does nothing while an import runs. A recovery may send it too.
+type ReplaceBackup struct {
+	Partition   cluster.TopicPartition
+	LeaderEpoch cluster.LeaderEpoch
+	WholeLogs   WholeLogs
+}
+
+func (ReplaceBackup) isRequest()    {}
 func (SwapSegments) isRequest()     {}
 func (RecordCleanPoint) isRequest() {}
 func (BeginImport) isRequest()      {}

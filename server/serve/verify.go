@@ -53,6 +53,7 @@ func (n *Node) openObjectRepairer(context.Context) error {
 		Mesh:           n.mesh,
 		Files:          n.storeFiles(),
 		Replica:        replicaLookupAs(n, func(p *partition.Partition) *partition.Partition { return p }),
+		WholeLogs:      n.status.WholeLogs,
 		Permit:         n.location.MayUpload,
 		Limit:          &n.tierLimits.copy,
 		Scratch:        n.createKeyScratch,

@@ -62,6 +62,7 @@ func (r *Reporter) RegisterPeerHandlers() {
 	clientsCall.register(r)
 	connectedClientsCall.register(r)
 	localLogStartOffsetsCall.register(r)
+	wholeLogsCall.register(r)
 	handle(r, report.ProbeMethod, peer.InterBroker|peer.Controller, r.serveProbe)
 	handle(r, logLevelMethod, peer.InterBroker|peer.Controller, r.serveLogLevel)
 	handle(r, configsMethod, peer.Controller, r.serveConfigs)

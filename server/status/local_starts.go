@@ -29,8 +29,8 @@ func (r *Reporter) localLogStartOffsets(topic cluster.TopicID) map[int32]cluster
 	return starts
 }
 
-// WithLocalLogStartOffsets adds the replicas' local log start offsets to a request that may disable a topic's tiering,
-// or enable it again while earlier remote segments remain.
+// WithLocalLogStartOffsets adds the replicas' local log start offsets, and their whole logs, to a request that may
+// disable a topic's tiering, or enable it again while earlier remote segments remain.
 func (r *Reporter) WithLocalLogStartOffsets(ctx context.Context, req request.Request) request.Request {
 	alter, ok := req.(request.AlterConfigs)
 	if !ok {
@@ -52,6 +52,9 @@ func (r *Reporter) WithLocalLogStartOffsets(ctx context.Context, req request.Req
 		mayEnable := !t.Tiered && (a.Replace || changesTiering)
 		if mayDisable || (mayEnable && r.hasRemoteSegments(t)) {
 			asking.Go(func() { alter.Resources[i].LocalStarts = r.gatherLocalLogStartOffsets(ctx, img, t) })
+		}
+		if mayDisable && r.TopicConfig(t).KeepsWholeLogs {
+			asking.Go(func() { alter.Resources[i].WholeLogs = r.WholeLogs(ctx, t.ID) })
 		}
 	}
 	asking.Wait()

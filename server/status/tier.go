@@ -57,6 +57,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 			LogEndOffset:     s.LogEndOffset,
 			LocalBytes:       s.LocalBytes,
 			ReportedBy:       r.Self,
+			Reads:            readsOf(&s),
 			RemoteBytes:      summary.LiveBytes,
 			RemotePlainBytes: summary.LiveSegmentBytes,
 			RemoteSegments:   summary.LiveCount,

@@ -68,7 +68,7 @@ func (r *Reporter) retentionConfigs(t *image.Topic) []report.ConfigSource {
 		case "retention.ms", "retention.bytes":
 			shown = deletes || !compacted
 		case "local.retention.ms", "local.retention.bytes":
-			shown = settings.Tiered || !compacted
+			shown = (settings.Tiered && !settings.KeepsWholeLogs) || !compacted
 		case "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms", "delete.retention.ms":
 			shown = compacted
 		}
@@ -131,6 +131,7 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 	p.HighWatermark = s.HighWatermark
 	p.LogEndOffset = s.LogEndOffset
 	p.LocalBytes = s.LocalBytes
+	p.Reads = readsOf(&s)
 	p.RemoteBytes = summary.LiveBytes
 	if p.Attachment == nil {
 		o.SealsBy = r.sealDeadline(&o)
@@ -148,7 +149,8 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 	p.OpenTransaction = r.describeOldestOpenTransaction(&s)
 	if p.TierCompaction = r.tierCompaction(tp, o.Settings); p.TierCompaction != nil {
 		p.Compaction = p.TierCompaction.Detail
-	} else if c := o.Compaction; c != nil {
+	}
+	if c := o.Compaction; c != nil {
 		p.Compaction = compactionText(c, o.Settings)
 		if c.Seen {
 			d := c.Dirt
@@ -162,6 +164,10 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 		}
 	}
 	return p
+}
+
+func readsOf(s *partition.Status) report.Reads {
+	return report.Reads{WholeLog: s.WholeLog, NeedsStore: s.ReadsNeedStore}
 }
 
 // compactionText describes the state of a partition's compaction and its next step.

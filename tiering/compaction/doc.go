@@ -1,5 +1,5 @@
 // Package compaction compacts the objects of the tiered partitions that this
-// broker leads. Local logs of such partitions are never rewritten.
+// broker leads. Whole logs are compacted separately, by broker/replicas.
 //
 // Owns: the planner, a pure function of the catalog, the key index's counts, the
 // settings and the time; the filter; and the Compactor, which carries out the plan.

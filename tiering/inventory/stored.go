@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
@@ -144,6 +145,7 @@ func (s *StoredPartition) ReadFooters(ctx context.Context, w manifest.Writer, kn
 		case err != nil:
 			return err
 		case listed && seg.State == catalog.Replaced:
+		case s.precedesManifest(f.LeaderEpoch, f.Created):
 		case f.Rewritten || f.Imported: // such an object becomes live only through a manifest (N1)
 			s.unusableEnd = max(s.unusableEnd, f.End)
 		case key == w.Layout.SegmentKey(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment):
@@ -151,6 +153,14 @@ func (s *StoredPartition) ReadFooters(ctx context.Context, w manifest.Writer, kn
 		}
 	}
 	return nil
+}
+
+// precedesManifest reports whether an object that a compacted partition's manifest does not list is from an earlier
+// leader. It is then no later upload, but was given up or replaced. It can lie past the manifest's end if a restored
+// log has replaced its backup.
+func (s *StoredPartition) precedesManifest(epoch cluster.LeaderEpoch, created time.Time) bool {
+	m := s.Manifest
+	return m != nil && m.Compacted() && !m.Deleted && epoch < m.WriterEpoch() && created.UnixMilli() < m.CreatedMs
 }
 
 // LeaderEpoch returns the highest leader epoch in the partition's manifest and the given segments.

@@ -28,7 +28,7 @@ func TestOffsetsOfStreamsAreKnownByTheirMetadata(t *testing.T) {
 		"checkpoint 12":                false,
 		"bm90ZXMgb2YgYSBjb25zdW1lcg==": false,
 	} {
-		require.Equal(t, want, isFromStreams(backup.Offset{Metadata: metadata}), metadata)
+		require.Equal(t, want, backup.Offset{Metadata: metadata}.IsFromStreams(), metadata)
 	}
 }
 

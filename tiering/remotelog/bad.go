@@ -32,6 +32,8 @@ type BadObject struct {
 	withheld bool
 	// onlyCompacted is set if the topic's cleanup.policy lacks "delete", so DeleteRecords is not allowed.
 	onlyCompacted bool
+	// wholeLogs is set if the topic keeps whole logs.
+	wholeLogs bool
 	// attached is set if the object is another cluster's.
 	attached bool
 	// remedy is Finding.Remedy.
@@ -57,8 +59,11 @@ func (b BadObject) Remedy() string {
 		return b.remedy
 	}
 	restore := "put the object back from a copy of the bucket; it is read again by itself, and `strandline tier verify` confirms that. "
-	if b.Segment.Repairable() {
+	if b.Segment.Repairable() && !b.wholeLogs {
 		restore = "a replica that still has its records uploads it again, or logs why it cannot, so start any stopped broker. Otherwise " + restore
+	}
+	if b.wholeLogs {
+		restore = "the leader uploads its whole log again once every replica is in sync and has one, so start any stopped broker. Otherwise " + restore
 	}
 	restore += "Before you delete anything, check that the store is the right one, and that a directory's disk is mounted. "
 	switch noRecords := b.Segment.ID == (cluster.SegmentID{}); {
@@ -200,6 +205,7 @@ func (l *Log) recordReadError(tp cluster.TopicPartition, seg catalog.Segment, er
 	}
 	o := BadObject{Partition: tp, Segment: seg, Err: err, retryAt: time.Now().Add(l.cfg.BadObjectBackoff)}
 	o.onlyCompacted, o.attached = l.onlyCompacted(tp.Topic), l.isAttached(tp.Topic)
+	o.wholeLogs = l.keepsWholeLogs(tp.Topic)
 	l.counts.badObjects.Add(1)
 	if l.bad.add(o) {
 		l.cfg.Logger.Error("a remote object is damaged or missing; what it holds is not served", "key", seg.Key,

@@ -123,6 +123,7 @@ func (l *Log) badObjectOf(f Finding) (BadObject, bool) {
 	}
 	seg, ok, err := l.cfg.Catalog.Find(f.Partition, f.Segment)
 	o.Segment, o.onlyCompacted = seg, l.onlyCompacted(f.Partition.Topic)
+	o.wholeLogs = l.keepsWholeLogs(f.Partition.Topic)
 	return o, err != nil || (ok && seg.State == catalog.Live)
 }
 

@@ -64,7 +64,7 @@ func (b *badObjects) damaged(tp cluster.TopicPartition) (all []catalog.Segment) 
 	return all
 }
 
-// Damage returns an error that names a damaged or missing object of the partition, or nil if there is none.
+// Damage implements partition.RemoteLog. It returns an error that names a damaged or missing object of the partition.
 func (l *Log) Damage(tp cluster.TopicPartition) error {
 	for _, s := range l.bad.damaged(tp) {
 		if _, inUse := l.badObjectOf(Finding{Partition: tp, Segment: s.ID}); inUse {

@@ -23,6 +23,8 @@
 //   - M6 The file and the exchange of M3 cover every damaged or missing object, also one that no
 //     replica can repair. All brokers learn of those without records. A refused read is left out.
 //     A broker reads each object again that it learns of in these ways, so a wrong report ends.
+//   - M7 If compaction rules a repair out, a leader with a whole log has the controller replace all objects by an
+//     import. M1 and M5 hold for that too. Every replica must be in sync and whole, and the leader has read its log.
 //
 // Goroutines: one shares the findings, with one more for each broker that it calls, and one
 // repairs. Close cancels them and waits.

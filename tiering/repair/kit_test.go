@@ -156,6 +156,7 @@ type broker struct {
 	replica *partition.Partition
 	// witnesses are the brokers that must confirm an upload (M5).
 	witnesses []location.Broker
+	wholeLogs request.WholeLogs
 }
 
 func endpointOf(id cluster.BrokerID) peer.Endpoint {
@@ -190,6 +191,7 @@ func (w *world) newBroker(id cluster.BrokerID) *broker {
 		Mesh:           w.newMesh(id),
 		Files:          location.Files{FS: fs, Ballast: fs, MetadataDir: "/data"},
 		Replica:        func(cluster.TopicPartition) (*partition.Partition, bool) { return b.replica, true },
+		WholeLogs:      func(context.Context, cluster.TopicID) request.WholeLogs { return b.wholeLogs },
 		Permit:         func() *hold.Hold { return nil },
 		Limit:          &ratelimit.Limiter{},
 		Scratch:        func(int64) (disk.File, error) { return fs.Create("/data/scratch") },

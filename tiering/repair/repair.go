@@ -18,6 +18,7 @@ import (
 	"strandline/internal/peer"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/image"
+	"strandline/metadata/request"
 	"strandline/metadata/watch"
 	"strandline/tiering/compressor"
 	"strandline/tiering/location"
@@ -56,6 +57,8 @@ type Config struct {
 	Mesh    *peer.Mesh
 	Files   location.Files
 	Replica func(cluster.TopicPartition) (*partition.Partition, bool)
+	// WholeLogs asks which replicas of a topic can replace their tier.
+	WholeLogs func(context.Context, cluster.TopicID) request.WholeLogs
 	// Permit, Limit, Scratch, Compressor and UploadDeadline have the same meaning as in archive.Config.
 	Permit         func() *hold.Hold
 	Limit          *ratelimit.Limiter
@@ -81,8 +84,9 @@ type Repairer struct {
 	// to the list that the broker last received. Only the shareBadObjectsWithPeers goroutine uses these fields.
 	last         []remotelog.Finding
 	acknowledged sync.Map
-	// tasks belongs to the goroutine that repairs.
-	tasks map[cluster.SegmentID]*task
+	// tasks and replacements belong to the goroutine that repairs.
+	tasks        map[cluster.SegmentID]*task
+	replacements map[cluster.TopicPartition]replacement
 }
 
 // task is the repair of one object.
@@ -153,6 +157,7 @@ func (r *Repairer) repairAll() {
 		blocked[o.Partition] = blocked[o.Partition] || t.blocks
 	}
 	r.tasks = tasks
+	r.replaceBackups()
 }
 
 func (r *Repairer) attemptRepair(p *partition.Partition, o remotelog.BadObject, t *task) {

@@ -53,8 +53,8 @@
 //     durable and past min.compaction.lag.ms are compacted, and only records among
 //     them make others dead.
 //   - C2 A pass is due when more than min.cleanable.dirty.ratio of the bytes are
-//     unindexed or dead, when a record is older than max.compaction.lag.ms, or
-//     when enough tombstones have expired.
+//     unindexed or dead, when a record is older than max.compaction.lag.ms, when
+//     enough tombstones have expired, or when many small segments are unindexed.
 //   - C3 A pass rewrites segments whose dead share reaches a fifth of that ratio.
 //     With max.compaction.lag.ms set, it rewrites every segment with a dead
 //     record.

@@ -23,7 +23,8 @@
 // only this list and looks up no keys.
 //
 // The index of a tiered partition is fed with the entries of its objects instead
-// (Feed.BeginObject). Its segments carry the id of their object.
+// (Feed.BeginObject). Its segments carry the id of their object. A whole log has a
+// second index, under WholeLogName.
 //
 // # Database
 //

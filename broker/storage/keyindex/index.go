@@ -42,6 +42,23 @@ type Index struct {
 	claimed sync.Map // keyed by cluster.TopicPartition
 }
 
+// wholeLogBit is set in the name of a whole log's index. No partition has such a number.
+const wholeLogBit = 1 << 30
+
+// WholeLogName returns the name of the index of a tiered partition's whole log. The partition's own name is taken by
+// the index of its objects, which a leader keeps at the same time.
+func WholeLogName(tp cluster.TopicPartition) cluster.TopicPartition {
+	tp.Partition |= wholeLogBit
+	return tp
+}
+
+// OwnerOf returns the partition to which an index belongs, and whether the index has a WholeLogName.
+func OwnerOf(name cluster.TopicPartition) (_ cluster.TopicPartition, wholeLog bool) {
+	wholeLog = name.Partition&wholeLogBit != 0
+	name.Partition &^= wholeLogBit
+	return name, wholeLog
+}
+
 // Claim reserves a partition's index until release is called, and fails if it is already reserved. It keeps local
 // compaction, remote compaction and Drop from using one index concurrently when a topic's settings change during a
 // pass.

@@ -44,6 +44,9 @@ func openOnce(cfg Config, failedReplays []cluster.Offset) (*Log, error) {
 // loader is one attempt to open a log. It reads the folder, repairs what a stop left unfinished, and fills in the log.
 // Nobody else has the log yet, so the loader uses the fields of its mu without the lock.
 type loader struct {
+	// absent holds the segments of the inventory that are missing before the active one, uploaded or not.
+	absent []MissingRange
+
 	log *Log
 	// failedReplays holds the base offsets of the segments that must be recovered, because an earlier attempt met a
 	// replayError there.
@@ -104,6 +107,7 @@ func (ld *loader) load() error {
 	if err := ld.loadBasis(); err != nil {
 		return err
 	}
+	ld.log.findHoles(ld.absent)
 	ld.log.listSegments()
 	if !ld.log.FlushNeeded() {
 		ld.log.removeSyncMark()

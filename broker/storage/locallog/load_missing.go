@@ -66,10 +66,15 @@ func (ld *loader) checkInventory() error {
 	neededFrom := max(ld.log.config.LogStart, ld.log.config.RemoteEnd)
 	activeBase := ld.log.ActiveBase()
 	for _, f := range listed.sorted() {
-		// A missing file matters only if it had records that are neither deleted nor uploaded. It leaves a hole only if it
-		// lay before the active segment.
-		if !present[f] && listed[f] > neededFrom && f.base < activeBase {
-			ld.log.lostSegments = append(ld.log.lostSegments, MissingRange{f.base, listed[f]})
+		// A missing file leaves a hole only if it lay before the active segment. Its records are lost only if they are
+		// neither deleted nor uploaded.
+		if present[f] || f.base >= activeBase {
+			continue
+		}
+		gone := MissingRange{f.base, listed[f]}
+		ld.absent = append(ld.absent, gone)
+		if gone.To > neededFrom {
+			ld.log.lostSegments = append(ld.log.lostSegments, gone)
 		}
 	}
 	// New records will take the offsets of a lost end. Other lost segments stay listed for the next Open.

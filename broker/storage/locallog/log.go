@@ -32,9 +32,11 @@ type Log struct {
 	missing []MissingRange
 	// lostSegments holds the segments of the inventory that Open did not find.
 	lostSegments []MissingRange
-	inventory    inventoryFile
-	everDamaged  atomic.Bool
-	sawTxns      atomic.Bool
+	// holes is the result of Holes.
+	holes       atomic.Pointer[[]MissingRange]
+	inventory   inventoryFile
+	everDamaged atomic.Bool
+	sawTxns     atomic.Bool
 	// segments is replaced as a whole, so that readers need no lock. A roll and a trim may run at once, so they
 	// hold mu from loading the list until they have replaced it.
 	segments atomic.Pointer[segmentList]

@@ -21,6 +21,32 @@ func (l *Log) LostRanges() []MissingRange {
 	return slices.DeleteFunc(slices.Clone(l.missing), func(m MissingRange) bool { return m.To <= compacted })
 }
 
+// Holes returns the offsets whose files were lost, in no order. It has the inventory's missing segments, uploaded or
+// not, and the LostRanges that the copy of a compacted log does not explain. Unlike those, it forgets what a truncation
+// has removed. The caller must not change the result.
+func (l *Log) Holes() []MissingRange {
+	if holes := l.holes.Load(); holes != nil {
+		return *holes
+	}
+	return nil
+}
+
+// findHoles sets Holes at Open.
+func (l *Log) findHoles(absentSegments []MissingRange) {
+	gaps := slices.DeleteFunc(l.LostRanges(), func(gap MissingRange) bool {
+		return gap.To <= l.CompactionBasis().End || gap.To > l.EndOffset()
+	})
+	if holes := append(gaps, absentSegments...); len(holes) > 0 {
+		l.holes.Store(&holes)
+	}
+}
+
+// forgetHolesPast ends a truncation, after which the offsets from end on are written anew.
+func (l *Log) forgetHolesPast(end cluster.Offset) {
+	holes := slices.DeleteFunc(slices.Clone(l.Holes()), func(hole MissingRange) bool { return hole.To > end })
+	l.holes.Store(&holes)
+}
+
 // MayLackFirstSegment reports whether a power loss before the log's first sync may have lost its first segment and
 // kept a later one (L13). A trim or a Reset would have left a producer snapshot where the local log starts. Open
 // keeps the later segments, because a folder that was restored without snapshots and checkpoints looks the same.

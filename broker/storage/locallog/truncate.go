@@ -106,6 +106,7 @@ func (l *Log) truncate(segs []*segment.Segment, i int, end cluster.Offset) error
 	}
 	l.flushed.Store(min(flushed, int64(active.Next())))
 	l.publishSegments(fresh)
+	l.forgetHolesPast(active.Next())
 	// Lost segments come last: until the later segments are gone, a crash would leave a hole without evidence.
 	return l.unlist(func(_ segmentFile, next cluster.Offset) bool { return next > active.Next() })
 }
@@ -205,6 +206,7 @@ func (l *Log) Reset(start cluster.Offset, epochs []leaderepoch.Entry, snapshot [
 	if err := l.reset(start, leaderepoch.FromEntries(epochs), producers); err != nil {
 		return l.fail("reset", err)
 	}
+	l.forgetHolesPast(0)
 	if err := l.dropBasisIfEmpty(); err != nil {
 		return l.fail("reset: write "+BasisName, err)
 	}

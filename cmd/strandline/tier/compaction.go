@@ -15,14 +15,15 @@ func printTierCompaction(w io.Writer, partitions []report.TierPartition) {
 		return
 	}
 	var notes output.Footnotes
-	fmt.Fprintln(w, "\ntopic\tpartition\tlive\tdead\tnot indexed\tcompaction")
+	fmt.Fprintln(w, "\ntopic\tpartition\tlive\tdead\tnot indexed\treads\tcompaction")
 	for _, p := range partitions {
 		c := p.TierCompaction
 		if c == nil {
 			continue
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", p.Topic, p.Partition, output.SizeText(c.LiveBytes),
-			output.SizeText(c.DeadBytes), output.SizeText(c.UnindexedBytes), output.NextCompactionStepText(c))
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\t%s\n", p.Topic, p.Partition, output.SizeText(c.LiveBytes),
+			output.SizeText(c.DeadBytes), output.SizeText(c.UnindexedBytes), output.ReadsText(p.Reads),
+			output.NextCompactionStepText(c))
 		for _, trouble := range output.CompactionWarnings(c) {
 			notes.Note(p.Topic, p.Partition, trouble)
 		}

@@ -18,7 +18,7 @@ func TestTierCompactionTable(t *testing.T) {
 	printTierCompaction(&out, []report.TierPartition{
 		{Topic: "plain"},
 		{
-			Topic: "table", TierCompaction: &report.TierCompaction{
+			Topic: "table", Reads: report.Reads{WholeLog: true}, TierCompaction: &report.TierCompaction{
 				LiveBytes:   2048,
 				DeadBytes:   1024,
 				Detail:      "waits",
@@ -26,7 +26,7 @@ func TestTierCompactionTable(t *testing.T) {
 			},
 		},
 		{
-			Topic: "table", Partition: 1, TierCompaction: &report.TierCompaction{
+			Topic: "table", Partition: 1, Reads: report.Reads{NeedsStore: true}, TierCompaction: &report.TierCompaction{
 				UnindexedBytes: 10,
 				Detail:         "retries",
 				Failure:        failure,
@@ -35,9 +35,9 @@ func TestTierCompactionTable(t *testing.T) {
 		},
 	})
 	require.Equal(t, `
-topic	partition	live	dead	not indexed	compaction
-table	0	2.0 KiB	1.0 KiB	0 B	waits (1 min 30 s left)
-table	1	0 B	0 B	10 B	retries
+topic	partition	live	dead	not indexed	reads	compaction
+table	0	2.0 KiB	1.0 KiB	0 B	whole log	waits (1 min 30 s left)
+table	1	0 B	0 B	10 B	need the store	retries
 
 topic table partition 1: indexing failed 2 times and is tried again: a/b.seg: not found
 topic table partition 1: erasure is overdue by 1 s: old values may outlive max.compaction.lag.ms

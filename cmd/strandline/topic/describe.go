@@ -17,6 +17,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	ops "strandline/admin/topic"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
 
@@ -143,6 +144,7 @@ func printTopic(s report.Topic, use ops.Use) error {
 		}
 		if p.TierCompaction != nil {
 			output.DescribeTierCompaction(w, p.TierCompaction)
+			printReads(w, &p)
 		} else if p.Compaction != "" {
 			fmt.Fprintf(w, "\tcompaction: %s\n", p.Compaction)
 		}
@@ -154,6 +156,22 @@ func printTopic(s report.Topic, use ops.Use) error {
 		return err
 	}
 	return printUse(output.Verbatim, use)
+}
+
+// printReads says which replicas of a compacted, tiered partition need the store for reads.
+func printReads(w io.Writer, p *report.PartitionState) {
+	var tails []cluster.BrokerID
+	for _, c := range p.Copies {
+		if c.NeedsStore {
+			tails = append(tails, c.Broker)
+		}
+	}
+	if p.WholeLog {
+		fmt.Fprintf(w, "\treads: from the whole log on the disk; the tier is its backup\n\ton the disk: %s\n", p.Compaction)
+	}
+	if len(tails) > 0 {
+		fmt.Fprintf(w, "\treads: need the store on broker %s\n", output.IDList(tails))
+	}
 }
 
 var attachModeTexts = map[config.AttachMode]string{
