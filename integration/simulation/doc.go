@@ -95,12 +95,12 @@
 // unclean elections, switches between delete and compact, or leaves the tier and returns.
 // Further scenarios depose a leader after a step of a rewrite or during an import, let one
 // replica compact later than the others, lose the store's answers, and keep a replica away
-// until tombstones are purged.
+// until tombstones are purged. In half of the seeds, also of TestTotalLoss, the tables keep whole logs.
 //
 //   - A fetch from any replica lacks a record only if a successor was sent, or if it is a
 //     tombstone older than delete.retention.ms.
 //   - If a fetch lacks a tombstone, no replica that knows of the switch has served the
-//     deleted value within delete.retention.ms.
+//     deleted value within delete.retention.ms. Whole logs, like local topics, do not promise that.
 //   - Only the current leader epoch swaps, and the latest manifest never names a missing
 //     object.
 //   - After healing, each replica gives the map of the uncompacted log, from its start and

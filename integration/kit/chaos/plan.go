@@ -35,6 +35,8 @@ type Plan struct {
 	Transactions bool
 	// Tables replaces the topics with ones that are compacted in the tier.
 	Tables bool
+	// WholeLogs has the replicas of tables keep and compact their logs, instead of following the floor.
+	WholeLogs bool
 	// Buckets puts nodes and clients into zones, and makes bucket topics. It needs a BucketCluster.
 	Buckets bool
 	// Queues adds share groups, their consumers, and a topic for their dead letters.
@@ -80,6 +82,7 @@ func NewPlan(seed uint64) Plan {
 	p.Blackouts = !p.Flushed && r.IntN(5) == 0
 	p.Transactions = r.IntN(5) > 0
 	p.SeveralFetchers = HasSeveralFetchers(seed)
+	p.WholeLogs = hasWholeLogs(seed)
 	return p
 }
 

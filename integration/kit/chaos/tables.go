@@ -45,6 +45,9 @@ func NewTablePlan(seed uint64) Plan {
 	return p
 }
 
+// hasWholeLogs selects half of the seeds, across those that erase, have unsteady clocks or import unevenly.
+func hasWholeLogs(seed uint64) bool { return slices.Contains([]uint64{0, 1, 3, 6, 8}, seed%10) }
+
 // tables returns the topics of a plan with Tables. The first shows the outcome of
 // transactions whose other records are compacted away.
 func (p Plan) tables() []topic {
@@ -82,6 +85,9 @@ func (p Plan) configureTable(t topic, c map[string]string) {
 	c["min.cleanable.dirty.ratio"], c["min.compaction.lag.ms"] = pick(r, "0.01", "0.1", "0.5"),
 		pick(r, "0", "0", "0", "1500")
 	c["internal.segment.bytes"], c["local.retention.bytes"] = pick(r, "1500", "2048"), pick(r, "2048", "-2")
+	if p.WholeLogs {
+		c["local.retention.bytes"] = "-1"
+	}
 	if t.trimmed {
 		c["cleanup.policy"] = "compact,delete"
 	}
@@ -100,6 +106,9 @@ func (r *run) startTable(ctx context.Context, p *partition) {
 		e.Retention = tombstoneRetention
 	}
 	r.history.Add(e)
+	if r.plan.WholeLogs {
+		r.history.Add(history.Event{Kind: history.WholeLogs, Partition: p.name})
+	}
 	if p.alwaysTiered() {
 		r.history.Add(history.Event{Kind: history.TierOnly, Partition: p.name})
 	}

@@ -187,6 +187,9 @@ func TestLegalHistoriesPass(t *testing.T) {
 	for name, events := range map[string][]Event{
 		"a purge in time": slices.Concat(deletion(TierOnly), []Event{span(Read, 0, ".."), span(Scanned, 0, "..")}),
 		"a local purge":   slices.Concat(deletion(Note), []Event{span(Read, 0, "m"), span(Read, 1, ".")}),
+		"a whole log": slices.Concat(deletion(TierOnly), []Event{
+			{Kind: WholeLogs}, span(Read, 0, "m"), span(Read, 1, "."),
+		}),
 		"a missed switch": slices.Concat(deletion(TierOnly), []Event{
 			{Kind: Unaware}, span(Read, 0, "m"), span(Read, 1, "."),
 		}),

@@ -77,8 +77,10 @@ const (
 const (
 	// Table: the partition keeps tombstones for Retention. That is 0 if clocks may jump.
 	Table Kind = "table"
-	// TierOnly: from now on, no replica compacts its own log.
+	// TierOnly: from now on, only uploaded records make others dead.
 	TierOnly Kind = "tier-only"
+	// WholeLogs: each replica of the table may compact its own log, so tombstones have a local topic's promise.
+	WholeLogs Kind = "whole-logs"
 	// Unaware and Aware: from now on, Node's metadata does not, or does, say that the
 	// partition is compacted in the tier.
 	Unaware Kind = "unaware"

@@ -131,6 +131,7 @@ func (c *checker) writes() map[string][]*write {
 // checkRemovals asks for each record that a fetch lacks whether it could be gone by then.
 func (c *checker) checkRemovals(retention time.Duration) {
 	writes, tierOnly, deletions := c.writes(), c.of(TierOnly), c.of(DeleteSent)
+	wholeLogs := len(c.of(WholeLogs)) > 0
 	for _, read := range c.of(Read, ReadCommitted) {
 		for _, r := range c.between(read.Offset, read.End) {
 			if _, shown := search(read.Records, r.Offset); shown || !c.ledger.counts(r) {
@@ -151,7 +152,7 @@ func (c *checker) checkRemovals(retention time.Duration) {
 				c.fail(LatestValue, "%s lacks %v, which had no successor yet", source(read), r)
 			case age < retention:
 				c.fail(TombstonesStay, "%s lacks the tombstone %v, which was sent only %v before", source(read), r, age)
-			case retention > 0 && len(tierOnly) > 0 && sent.After(tierOnly[0].At):
+			case !wholeLogs && retention > 0 && len(tierOnly) > 0 && sent.After(tierOnly[0].At):
 				c.checkOlderValues(read, r, others, retention)
 			}
 		}
