@@ -102,7 +102,6 @@ $(store_properties)
 log.segment.bytes=1048576
 log.roll.ms=10000
 log.local.retention.bytes=4194304
-log.remote.storage.compacted.enable=true
 log.initial.task.delay.ms=1000
 log.retention.check.interval.ms=2000
 remote.log.manager.task.interval.ms=1000

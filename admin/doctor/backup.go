@@ -112,7 +112,7 @@ func (e *examination) checkTopicBackups() {
 	f := Finding{Code: codeNoTopicBackup, Text: "The records of these topics may never reach the store."}
 	counts := map[string]int64{}
 	settings := map[string]bool{}
-	var compactedIsLocal bool
+	var compactedIsLocal, other bool
 	for _, t := range e.Topics {
 		// The backup has its own copy of the groups' offsets, and needs no transactions.
 		if t.Config == nil || cluster.IsCoordinatorTopic(t.Name) || t.Config.Attach.ReadOnly() {
@@ -124,20 +124,28 @@ func (e *examination) checkTopicBackups() {
 			for _, setting := range settingsForBackup(*t.Config) {
 				settings["--config "+setting] = true
 			}
-			compactedIsLocal = compactedIsLocal || (!t.Config.Tiered && t.Config.CleanupPolicy.Compact())
+			if !t.Config.Tiered && t.Config.CleanupPolicy.Compact() {
+				compactedIsLocal = true
+			} else {
+				other = true
+			}
 		}
 	}
 	for _, reason := range slices.Sorted(maps.Keys(counts)) {
 		f.Details = append(f.Details, output.Pluralize(counts[reason], "topic")+": "+reason)
 	}
-	flags := slices.Sorted(maps.Keys(settings))
-	f.Remedy = "Run `strandline topic alter TOPIC " + strings.Join(flags, " ") + "`"
+	flags := strings.Join(slices.Sorted(maps.Keys(settings)), " ")
+	const keepWholeLogs = "--config local.retention.bytes=-1"
+	if compactedIsLocal && !other {
+		flags += " " + keepWholeLogs
+	}
+	f.Remedy = "Run `strandline topic alter TOPIC " + flags + "`"
 	if len(counts) > 1 {
 		f.Remedy += ", with the keys that apply to each topic"
 	}
 	f.Remedy += "."
-	if compactedIsLocal {
-		f.Remedy += " To tier new compacted topics, set log.remote.storage.compacted.enable=true."
+	if compactedIsLocal && other {
+		f.Remedy += " For a compacted topic, add `" + keepWholeLogs + "`, so that its reads do not need the store."
 	}
 	e.add(f)
 }

@@ -349,6 +349,19 @@ func TestTheRemedyForABackupNamesTheKeysThatApply(t *testing.T) {
 	}
 }
 
+func TestOneCommandBacksALocalCompactedTopicUpWithWholeLogs(t *testing.T) {
+	facts := sound(3)
+	facts.Topics = []Topic{topic("t", ids{1, 2, 3}, "remote.storage.enable=false", "cleanup.policy=compact")}
+	require.Equal(
+		t,
+		"Run `strandline topic alter TOPIC --config remote.storage.enable=true --config local.retention.bytes=-1`.",
+		Examine(facts, nil).Findings[0].Remedy,
+	)
+
+	facts.Topics = append(facts.Topics, topic("u", ids{1, 2, 3}, "remote.storage.enable=false"))
+	require.Contains(t, Examine(facts, nil).Findings[0].Remedy, "=true`. For a compacted topic, add `--config local.")
+}
+
 func TestTheRemediesForOpenListenersFitARunningCluster(t *testing.T) {
 	facts := sound(3)
 	second("listeners=PLAINTEXT://:1", "admin.listeners=http://:2")(facts)

@@ -31,16 +31,12 @@ func BackupWarning(created kadm.CreateTopicResponse, command func(args string) s
 		return gap
 	}
 	alter := "topic alter " + created.Topic + " --config remote.storage.enable=true"
-	if !settings.CleanupPolicy.Compact() {
-		return fmt.Sprintf("%s. Once all brokers have a remote.store.url, run `%s`", gap, command(alter))
+	if settings.CleanupPolicy.Compact() {
+		alter += " --config local.retention.bytes=-1" // for whole logs
+		// tiered compaction ignores a policy inherited from the broker
+		if config.Source(created.Configs["cleanup.policy"].Source) != config.SourceTopic {
+			alter += " --config cleanup.policy=" + values["cleanup.policy"]
+		}
 	}
-	// tiered compaction ignores a policy inherited from the broker
-	if config.Source(created.Configs["cleanup.policy"].Source) != config.SourceTopic {
-		alter += " --config cleanup.policy=" + values["cleanup.policy"]
-	}
-	return fmt.Sprintf(
-		"%s. With a remote.store.url, `%s` tiers it, and the brokers' log.remote.storage.compacted.enable=true tiers later topics that set compact",
-		gap,
-		command(alter),
-	)
+	return fmt.Sprintf("%s. Once all brokers have a remote.store.url, run `%s`", gap, command(alter))
 }

@@ -58,7 +58,7 @@ func TestFormerlyCompactedTopicIsImported(t *testing.T) {
 	t.Parallel()
 	c := newKeyedCluster(t, 1)
 	c.Start()
-	k := c.topic("t", "cleanup.policy=compact")
+	k := c.topic("t", "cleanup.policy=compact", "remote.storage.enable=false")
 	k.put("kept", "value")
 	k.put("deleted", "value")
 	k.overwrite(3)
@@ -114,7 +114,7 @@ func TestCompactingAgainInTheTierRevivesNoKey(t *testing.T) {
 	t.Parallel()
 	c := newKeyedCluster(t, 3)
 	c.Start()
-	k := c.topic("t", "cleanup.policy=compact")
+	k := c.topic("t", "cleanup.policy=compact", "remote.storage.enable=false")
 	c.AwaitInSync("t")
 	first, admin := c.Leader("t", 0), kadm.NewClient(c.Client())
 	cleaners := func(threads string) {

@@ -30,7 +30,6 @@ func TestAWSThreeZones(t *testing.T) {
 	r.run("apply", "-parallelism=30", "plan")
 	r.expectEmptyPlan()
 	bucket, brokers := tfOutput[string](r.tfRoot, "bucket"), r.brokers()
-	assert.Contains(t, r.run("state", "show", `module.strandline.aws_instance.broker["1"]`), tierCompacted+"=true")
 	assert.Contains(t, r.userData(brokers["1"]),
 		"\nclient.zone.networks=us-east-1a=10.90.0.0/20,us-east-1b=10.90.16.0/20,us-east-1c=10.90.32.0/20\n")
 	assert.Equal(t, "internal", r.aws("LoadBalancers[].Scheme", "elbv2 describe-load-balancers"))

@@ -13,8 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A new cluster tiers its compacted topics. An existing one must not begin to do so because
-// it takes new files: that raises its level of formats, and moves its tables to the store.
+// A store is all that a backup needs. So the recipes set neither of these keys.
 
 const (
 	tierCompacted         = "log.remote.storage.compacted.enable"
@@ -32,7 +31,7 @@ func repoText(t *testing.T, name string) string {
 func TestRecipesMakeABackup(t *testing.T) {
 	t.Parallel()
 	store := regexp.MustCompile(`remote\.store\.url=|REMOTE_STORE_URL=`)
-	compacted := regexp.MustCompile(`(` + tierCompacted + `|` + tierCompactedVariable + `)=true`)
+	compacted := regexp.MustCompile(`(` + tierCompacted + `|` + tierCompactedVariable + `)=`)
 	for name, want := range map[string]int{
 		"README.md":                            0,
 		"docs/cluster.md":                      0,
@@ -45,7 +44,7 @@ func TestRecipesMakeABackup(t *testing.T) {
 		recipes := 0
 		for block := range strings.SplitSeq(repoText(t, name), "\n\n") {
 			if store.MatchString(block) {
-				require.Regexp(t, compacted, block, name)
+				require.NotRegexp(t, compacted, block, name)
 				recipes++
 			}
 		}
@@ -53,7 +52,7 @@ func TestRecipesMakeABackup(t *testing.T) {
 	}
 	for _, name := range []string{"cmd/cluster.sh", "docs/production.md"} {
 		require.Regexp(t, store, repoText(t, name), name)
-		require.Regexp(t, compacted, repoText(t, name), name)
+		require.NotRegexp(t, compacted, repoText(t, name), name)
 	}
 	// These recipes take their store from the checklist.
 	for _, name := range []string{"docs/cluster.md", "docs/security.md"} {
@@ -85,30 +84,24 @@ func TestShippedFilesLeaveTheTierAlone(t *testing.T) {
 	}
 }
 
-func TestComposeTiersCompactedTopicsByItsRecipe(t *testing.T) {
+func TestComposeKeepsTheDefaultsOfTheBackup(t *testing.T) {
 	t.Parallel()
 	compose, dir := deployTool(t, "docker-compose"), t.TempDir()
 	for _, name := range []string{"compose.yaml", "compose.secure.yaml"} {
 		tfWrite(t, filepath.Join(dir, "terraform/container", name), repoText(t, "terraform/container/"+name))
 	}
-	expect := func(want string) {
-		t.Helper()
-		for _, more := range []string{"", "-f terraform/container/compose.secure.yaml"} {
-			var file struct{ Services map[string]composeService }
-			text := boxShell(t, dir, `"$1" -f terraform/container/compose.yaml $2 config --format json`, compose, more)
-			require.NoError(t, json.Unmarshal([]byte(text), &file), text)
-			for _, broker := range []string{"broker1", "broker2", "broker3"} {
-				require.Equal(t, want, file.Services[broker].Environment[tierCompactedVariable])
-				require.Empty(t, file.Services[broker].Environment["STRANDLINE_REMOTE_RECOVERY_WINDOW_MS"])
-			}
+	for _, more := range []string{"", "-f terraform/container/compose.secure.yaml"} {
+		var file struct{ Services map[string]composeService }
+		text := boxShell(t, dir, `"$1" -f terraform/container/compose.yaml $2 config --format json`, compose, more)
+		require.NoError(t, json.Unmarshal([]byte(text), &file), text)
+		for _, broker := range []string{"broker1", "broker2", "broker3"} {
+			require.NotContains(t, file.Services[broker].Environment, tierCompactedVariable)
+			require.Empty(t, file.Services[broker].Environment["STRANDLINE_REMOTE_RECOVERY_WINDOW_MS"])
 		}
 	}
-	expect("false")
-	boxShell(t, dir, regexp.MustCompile(`echo .* terraform/container/\.env`).FindString(repoText(t, "docs/deploy.md")))
-	expect("true")
 }
 
-func TestOwnMachinesTierCompactedTopicsByTheirRecipe(t *testing.T) {
+func TestOwnMachinesKeepTheDefaultsOfTheBackup(t *testing.T) {
 	t.Parallel()
 	r := tfRender(t, "examples/own-machines", map[string]any{
 		"hosts":         []string{"a"},
@@ -117,15 +110,15 @@ func TestOwnMachinesTierCompactedTopicsByTheirRecipe(t *testing.T) {
 		"binary_sha256": strings.Repeat("0", 64),
 	})
 	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "remote.storage")
-	printed := regexp.MustCompile(`settings += \{.*compacted.*`).FindString(repoText(t, "docs/terraform.md"))
+	printed := regexp.MustCompile(`settings += \{.*compression.*`).FindString(repoText(t, "docs/terraform.md"))
 	tfWrite(t, filepath.Join(r.dir, "terraform.tfvars"), printed+"\n")
 	r.run("apply", "-auto-approve")
-	require.Contains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "\n"+tierCompacted+"=true\n")
+	require.Contains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "\nlog.remote.compression.type=zstd\n")
 	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], recoveryWindow)
 }
 
 // The part of the AWS module that knows a cluster's age needs no provider.
-func TestOnlyANewAWSClusterTiersCompactedTopics(t *testing.T) {
+func TestAnAWSClusterKeepsTheSettingsThatItBeganWith(t *testing.T) {
 	t.Parallel()
 	const inputs = `
 variable "name" { default = "strandline" }
@@ -159,7 +152,7 @@ locals {
 	apply(fresh, present)
 	fresh.run("plan", "-detailed-exitcode")
 	require.NotContains(t, tfOutput[map[string]string](fresh, "settings"), recoveryWindow)
-	require.Equal(t, "true", tfOutput[map[string]string](fresh, "settings")[tierCompacted])
+	require.NotContains(t, tfOutput[map[string]string](fresh, "settings"), tierCompacted)
 	apply(fresh, present, `-var=settings={"`+tierCompacted+`"="false"}`)
 	require.Equal(t, "false", tfOutput[map[string]string](fresh, "settings")[tierCompacted])
 }

@@ -267,8 +267,6 @@ monitoring: {serviceMonitor: true, rules: true, clientSecretName: prometheus}`)
 			chartField(objects, name, "spec", "template", "metadata", "labels", "azure.workload.identity/use"))
 		require.Equal(t, "logs", chartField(objects, name, "spec", "template", "spec", "tolerations", 0, "key"))
 	}
-	require.Contains(t, chartField(objects, "ConfigMap/prod-strandline", "data", "server.properties"),
-		tierCompacted+"=true")
 	writerArgs := chartField(
 		objects,
 		"Deployment/prod-strandline-table-lake",

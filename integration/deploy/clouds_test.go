@@ -108,7 +108,7 @@ func (e *cloudExample) install(storeURL string) string {
 	require.Equal(e.t, storeURL, tfOutput[string](e.root, "store_url"))
 	require.Equal(e.t, "strandline-bootstrap.logs.svc:9092", tfOutput[string](e.root, "bootstrap_servers"))
 	require.Subset(e.t, strings.Fields(e.data("configmaps/strandline")["server.properties"]),
-		[]string{"remote.store.url=" + storeURL, tierCompacted + "=true"})
+		[]string{"remote.store.url=" + storeURL})
 	require.Equal(e.t, "true", e.data("configmaps/strandline-zones")["votersApart"])
 	e.await(3, 0)
 	require.Contains(e.t, e.helm("test --logs"), "has passed the check")

@@ -79,7 +79,7 @@ func TestTheRemediesOfDoctorEndItsFindings(t *testing.T) {
 	s := c.Node(2)
 	mustRun(t, s, "topic create strict --config min.insync.replicas=3")
 	mustRun(t, s, "topic create single --replication-factor 1")
-	mustRun(t, s, "topic create local --config cleanup.policy=compact")
+	mustRun(t, s, "topic create local --config cleanup.policy=compact --config remote.storage.enable=false")
 	mustRun(t, s, "topic create lossy --config min.insync.replicas=1 --config unclean.leader.election.enable=true")
 	mustRun(t, s, "topic create crowded")
 	mustRun(t, s, "topic reassign crowded --partition 0 --replicas 2,3,4")
@@ -100,7 +100,7 @@ func TestTheRemediesOfDoctorEndItsFindings(t *testing.T) {
 	for _, step := range []struct{ code, affected, remedy string }{
 		{"retention-differs", "[3] []", "cluster config set log.retention.ms=604800000"},
 		{"no-recovery-window", "[1 2 3 4 5] []", "cluster config set remote.recovery.window.ms=1d"},
-		{"topic-has-no-backup", "[] [local]", "topic alter local --config remote.storage.enable=true"},
+		{"topic-has-no-backup", "[] [local]", "topic alter local --config remote.storage.enable=true --config local.retention.bytes=-1"},
 		{"topic-needs-all-replicas", "[] [strict]", "topic alter strict --config min.insync.replicas=2"},
 		{"min-isr-is-one", "[] [lossy]", "topic alter lossy --config min.insync.replicas=2"},
 		{"unclean-election-is-allowed", "[] [lossy]", "topic alter lossy --config unclean.leader.election.enable=false"},

@@ -27,13 +27,13 @@ func TestCreateSaysWhenATopicHasNoBackup(t *testing.T) {
 	require.Contains(t, create(s, "local --config remote.storage.enable=false"), "it is not tiered")
 	require.Contains(t, create(s, "paused --config remote.log.copy.disable=true --config local.retention.bytes=-2"),
 		"remote.log.copy.disable")
+	require.Empty(t, create(s, "offsets --config cleanup.policy=compact"))
+
+	s.Set("log.remote.storage.compacted.enable", "false")
+	s.Restart(false)
 	warning := create(s, "schemas --config cleanup.policy=compact")
-	require.Contains(t, warning, "log.remote.storage.compacted.enable=true")
 	remedy := strings.Fields(strings.Split(warning, "`")[1])
 	shell{s, t}.does("", remedy[1:]...)
 	require.NotContains(t, shell{s, t}.does("", "tier", "status", "--admin", s.Admin), "not covered: schemas")
-
-	s.Set("log.remote.storage.compacted.enable", "true")
-	s.Restart(false)
-	require.Empty(t, create(s, "offsets --config cleanup.policy=compact"))
+	require.Contains(t, shell{s, t}.does("", "topic", "describe", "schemas"), "whole log")
 }

@@ -61,7 +61,7 @@ var features = []feature{
 func writeReplicas(c *sampleCluster) {
 	c.create("local", 2, "remote.storage.enable=false")
 	c.create("tiered", 1, "local.retention.bytes=1")
-	c.create("compacted", 1, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
+	c.create("compacted", 1, "cleanup.policy=compact", "remote.storage.enable=false", "min.cleanable.dirty.ratio=0.01")
 	produce(c.t, c.Node(1).Addr, "tiered", 1, 50)
 	c.Node(c.Leader("tiered", 0)).Restart(false)
 	c.AwaitInSync("local", "tiered", "compacted")
@@ -178,7 +178,7 @@ func checkAccess(c *sampleCluster) {
 
 // writeCompactedTier moves a compacted log to the tier, and has it compacted again there.
 func writeCompactedTier(c *sampleCluster) {
-	c.create("table", 1, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
+	c.create("table", 1, "cleanup.policy=compact", "remote.storage.enable=false", "min.cleanable.dirty.ratio=0.01")
 	c.overwrite("table")
 	c.run("topic", "alter", "table", "--config", "remote.storage.enable=true", "--config", "local.retention.bytes=1")
 	c.awaitOnlyInTier("table", 15)

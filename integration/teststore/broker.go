@@ -22,7 +22,6 @@ const waitLimit = 5 * time.Minute
 var brokerSettings = []string{
 	"listeners=PLAINTEXT://127.0.0.1:0",
 	"admin.listeners=http://127.0.0.1:0",
-	"log.remote.storage.compacted.enable=true",
 	"log.initial.task.delay.ms=0",
 	"log.retention.check.interval.ms=500",
 	"log.cleaner.backoff.ms=500",

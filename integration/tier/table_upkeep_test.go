@@ -130,7 +130,8 @@ func TestOlderMetadataTakesTheCompactedManifest(t *testing.T) {
 func TestMetadataFromBeforeAnImportIsRepaired(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast(map[string]string{"log.cleaner.backoff.ms": "100"}))
-	b.create("t", 1, small(tenRecords, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.1"))
+	b.create("t", 1, small(tenRecords,
+		"cleanup.policy", "compact", "remote.storage.enable", "false", "min.cleanable.dirty.ratio", "0.1"))
 	b.writeRows(0, 35)
 	kit.Eventually(t, settled, "the local log is compacted", func() bool {
 		return b.Metric("strandline_compaction_records_removed_total") > 0

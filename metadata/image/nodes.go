@@ -65,6 +65,9 @@ func (i *Image) WithRegisteredTopicDefaults(static map[string]string) map[string
 			}
 		}
 	}
+	if slices.ContainsFunc(i.brokers, func(b *Broker) bool { return b.Defaults[config.StoreEntry] == "" }) {
+		delete(shared, config.StoreEntry)
+	}
 	all := make(map[string]string, len(static)+len(shared))
 	maps.Copy(all, static)
 	maps.Copy(all, shared)

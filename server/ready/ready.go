@@ -54,21 +54,17 @@ func TierLabel(b config.Broker, topics iter.Seq[*image.Topic], switchedOff bool)
 	return TierOff
 }
 
-// BackupGaps says what the backup in a configured store lacks, with the keys that add it. It returns "" if nothing is
+// BackupGaps says what the backup in a configured store lacks, with the key that adds it. It returns "" if nothing is
 // lacking, or if the broker keeps no backup.
 func BackupGaps(b config.Broker, img *image.Image) string {
 	waived := config.EffectiveTopic(config.Layers{Static: b.Static}).TierCopyMaxLag == config.Forever
 	if !b.Store.Explicit || b.Store.Attached || waived {
 		return ""
 	}
-	var gaps []string
 	if img.RecoveryWindow(b.TierRecoveryWindow) == 0 {
-		gaps = append(gaps, "a deletion cannot be undone ("+config.RecoveryWindowKey+"=0)")
+		return "a deletion cannot be undone (" + config.RecoveryWindowKey + "=0)"
 	}
-	if !b.TopicDefaults(img.WithRegisteredTopicDefaults(b.Static)).TieredCompacted {
-		gaps = append(gaps, "new compacted topics are not saved (log.remote.storage.compacted.enable=false)")
-	}
-	return strings.Join(gaps, ", and ")
+	return ""
 }
 
 // Announce writes the ready file and then prints the banner, so the file exists

@@ -100,8 +100,8 @@ func TestBackupGapsNameTheirKeys(t *testing.T) {
 		want []string
 	}{
 		{map[string]string{}, nil},
-		{map[string]string{store: "s3://b/p", window: "0"}, []string{window, compacted}},
-		{map[string]string{store: "s3://b/p", window: "1000"}, []string{compacted}},
+		{map[string]string{store: "s3://b/p", window: "0"}, []string{window}},
+		{map[string]string{store: "s3://b/p", window: "1000"}, nil},
 		{map[string]string{store: "file:///d", compacted: "true"}, []string{window}},
 		{map[string]string{store: "s3://b/p", compacted: "true"}, nil},
 		{map[string]string{store: "s3://b/p", "log.remote.copy.max.lag.ms": "-1"}, nil},

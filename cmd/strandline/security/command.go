@@ -215,7 +215,7 @@ func (o options) nextStepsText(filesWritten int) string {
 	if o.nodeDir != "" {
 		server = o.nodeDir
 	}
-	backup, check := "For a backup, first add remote.store.url and log.remote.storage.compacted.enable=true to that file.\n", "cluster status"
+	backup, check := "For a backup, first add remote.store.url to that file.\n", "cluster status"
 	if o.hasStore() {
 		backup, check = "If the store needs credentials, first put them into each node's environment.\n", "doctor"
 	}

@@ -23,14 +23,12 @@ func (s *clusterSetup) clusterProperties() []byte {
 
 const directoriesHint = "# Put your own settings, such as log.dirs, here or in a second --config file.\n"
 
-const backupHint = `# For a backup, set remote.store.url and log.remote.storage.compacted.enable=true.
+const backupHint = `# For a backup, set remote.store.url.
 `
 
 const backupTemplate = `
 # The store is the tier and the backup. Give the node its credentials by a role or in its environment.
 ` + storeKey + `=%s
-# New compacted topics are tiered, and so backed up, like the others.
-log.remote.storage.compacted.enable=true
 # This backs up SCRAM users too. Readers of the bucket can then guess their passwords offline.
 #remote.backup.credentials.enable=true
 `

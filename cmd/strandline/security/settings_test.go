@@ -47,7 +47,7 @@ func TestCompleteFilesHaveNoRisk(t *testing.T) {
 			"admin.listeners":                     "https://:9644",
 			"console.enable":                      "true",
 			"offsets.retention.minutes":           "43200",
-			"log.remote.storage.compacted.enable": "true",
+			"log.remote.storage.compacted.enable": "",
 			"remote.backup.credentials.enable":    "",
 		} {
 			require.Equal(t, want, b.Static[key], key)

@@ -15,11 +15,9 @@ locals {
 resource "terraform_data" "identity" {
   input = local.identity
 
-  # The settings of a new cluster. Changes are ignored, so an existing cluster keeps those that
-  # it began with, or none, when it takes a newer module.
-  triggers_replace = {
-    "log.remote.storage.compacted.enable" = "true"
-  }
+  # A new cluster needs no settings here. Changes are ignored, so an existing cluster keeps those
+  # that it began with when it takes a newer module.
+  triggers_replace = {}
 
   lifecycle {
     ignore_changes = [input, triggers_replace]

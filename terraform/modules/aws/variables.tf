@@ -200,7 +200,7 @@ variable "ami_id" {
 }
 
 variable "settings" {
-  description = "Further keys of server.properties. A new cluster begins with log.remote.storage.compacted.enable=true. A change reaches a broker when its instance is replaced."
+  description = "Further keys of server.properties. A change reaches a broker when its instance is replaced."
   type        = map(string)
   default     = {}
   nullable    = false
