@@ -108,7 +108,7 @@ func (w *world) check() error {
 	}
 	for _, r := range latest {
 		if c.records[r.offset] == nil && r.offset >= summary.LogStart &&
-			(r.value != nil || time.Since(r.hid) < retention+deleteDelay) {
+			(r.value != nil || time.Since(r.hid) < tombstoneRetention+deleteDelay) {
 			return fmt.Errorf("the latest record of key %q, at %d, is missing", r.key, r.offset)
 		}
 	}
@@ -135,10 +135,10 @@ func (w *world) waste() (out []*record) {
 func (w *world) rests() {
 	w.t.Helper()
 	for range 6 {
-		w.pass(retention)
+		w.pass(tombstoneRetention)
 	}
 	before := w.requests()
-	w.pass(10 * retention)
+	w.pass(10 * tombstoneRetention)
 	require.Equal(w.t, before, w.requests(), "requests at rest")
 	s := w.status()
 	require.Nil(w.t, s.Failure)

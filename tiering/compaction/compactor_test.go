@@ -85,7 +85,7 @@ func TestTombstonesForceRewritesOnlyIfTheWholeJobPays(t *testing.T) {
 		require.Len(t, w.stored(), 460)
 		s := w.status()
 		require.Equal(t, WaitingForPurge, s.Activity)
-		require.Equal(t, time.UnixMilli(w.summary().CleanPointMs).Add(retention+deleteDelay), s.Until)
+		require.Equal(t, time.UnixMilli(w.summary().CleanPointMs).Add(tombstoneRetention+deleteDelay), s.Until)
 		w.pass(time.Until(s.Until) - time.Second)
 		require.Len(t, w.stored(), 460)
 		w.rests()

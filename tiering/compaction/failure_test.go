@@ -133,7 +133,7 @@ func TestKillAfterEveryStep(t *testing.T) {
 		}
 		w.start()
 		for n := 0; n < 10 && int(calls.Load()) <= i; n++ {
-			w.pass(retention / 2)
+			w.pass(tombstoneRetention / 2)
 		}
 		return func() bool { return int(calls.Load()) > i }
 	})

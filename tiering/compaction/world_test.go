@@ -38,8 +38,8 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
-	retention   = time.Minute
-	deleteDelay = 5 * time.Second
+	tombstoneRetention = time.Minute
+	deleteDelay        = 5 * time.Second
 )
 
 func settings() config.Topic {
@@ -49,7 +49,7 @@ func settings() config.Topic {
 		TierCompacted:          true,
 		SegmentBytes:           16 << 10,
 		SegmentAge:             time.Hour,
-		DeleteRetention:        retention,
+		DeleteRetention:        tombstoneRetention,
 		MaxCompactionLag:       config.Forever,
 		MinCleanableDirtyRatio: 0.5,
 	}
