@@ -13,7 +13,9 @@ import (
 	"strandline/integration/kit"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
+	"strandline/metadata/handover"
 	"strandline/metadata/image"
 	"strandline/metadata/node"
 	"strandline/metadata/request"
@@ -41,7 +43,15 @@ func newPlane(t *testing.T, props map[string]string) *plane {
 	if props["broker.session.timeout.ms"] == "" {
 		broker.SessionTimeout = time.Hour // these brokers send no regular heartbeats
 	}
-	n, err := node.Open(node.Config{FS: disk.OS(), Dir: dir, Broker: broker, Fatal: func(err error) { t.Error(err) }})
+	mesh := peer.New(peer.TCP{}, peer.Identity{Node: 1})
+	t.Cleanup(func() { require.NoError(t, mesh.Close()) })
+	n, err := node.Open(node.Config{
+		FS:     disk.OS(),
+		Dir:    dir,
+		Broker: broker,
+		Mesh:   mesh,
+		Fatal:  func(err error) { t.Error(err) },
+	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, n.Close()) })
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
@@ -171,6 +181,10 @@ func leaderBalance(t *testing.T) {
 		p := newPlane(t, map[string]string{
 			"auto.leader.rebalance.enable":            enable,
 			"leader.imbalance.check.interval.seconds": seconds,
+		})
+		p.AnswerPauseQueries(func(_ context.Context, q handover.Query) []handover.Answer {
+			drained := handover.Progress{Leading: true, Followers: []handover.Follower{{ID: 2}}}
+			return []handover.Answer{{Partition: q.Questions[0].Partition, Progress: drained}}
 		})
 		p.submit(request.RegisterNode{Node: request.Node{ID: 2}})
 		p.pair()

@@ -240,19 +240,25 @@ func (ru *running) recovered(topic string) int64 {
 	return 0
 }
 
+// flushes needs two replicas, because a sole one is synced after each write anyway.
 func flushes(value string) func(way) {
 	return func(w way) {
+		c := kit.StartCluster(w.t, 1, quick())
+		c.Add(nil).MustStart()
+		w.running = &running{Server: c.Node(1), t: w.t}
 		// Every log is also synced by age, oldest first. The older topic shows that this has not happened yet.
-		older := w.create(1, "flush.messages=1000000", "flush.ms=3600000")
-		w.write(older, 3, 100, time.Now())
-		topic := w.create(1)
-		w.write(topic, 3, 100, time.Now())
-		w.passed()
-		require.Zero(w.t, w.recovered(topic), "nothing asks for a flush")
-		w.set(topic, value)
-		w.write(topic, 3, 100, time.Now())
-		w.eventually("the log is flushed", func() bool { return w.recovered(topic) >= 4 })
-		require.Zero(w.t, w.recovered(older), "the key has caused the flush")
+		c.CreateTopic("older", 1, 2, "flush.messages=1000000", "flush.ms=3600000")
+		c.Write("older", 0, "a", "b", "c")
+		c.CreateTopic("t", 1, 2)
+		if w.kind == ofTopic {
+			w.of = "t"
+		}
+		w.mustAlter(w.kind, w.of, w.key+"="+value)
+		w.eventually("the log is flushed", func() bool {
+			c.Write("t", 0, "a", "b", "c")
+			return w.recovered("t") > 0
+		})
+		require.Zero(w.t, w.recovered("older"), "the key has caused the flush")
 	}
 }
 

@@ -100,6 +100,8 @@ func newBench(t testing.TB) *bench {
 		"remote.log.manager.task.interval.ms":           "3600000",
 		"log.flush.offset.checkpoint.interval.ms":       "3600000",
 		"log.flush.start.offset.checkpoint.interval.ms": "3600000",
+		// Records are verified once they are two seconds old, so the count would depend on the machine's speed.
+		"fetch.verify.checksums": "never",
 	})
 	srv.Env("GODEBUG=memprofilerate=0") // an empty heap profile costs the same each time that it is read
 	srv.MustStart()

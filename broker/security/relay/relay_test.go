@@ -94,7 +94,7 @@ func TestDial(t *testing.T) {
 				&config.Broker{Authorizer: true, ControllerListeners: []string{"CONTROLLER"}}, "User:alice",
 				"broker2.invalid:1", "lets any program act as a node",
 			},
-			{nil, "User:alice", "broker2.invalid:1", "broker 2 is starting, or needs an upgrade"},
+			{nil, "User:alice", "broker2.invalid:1", "broker 2 is starting"},
 			{nil, "User:alice", "other.invalid:1", "no broker of this cluster"},
 		} {
 			client := Client{Principal: c.principal, Remote: netip.MustParseAddrPort("192.0.2.1:7"), Listener: "CLIENT"}
