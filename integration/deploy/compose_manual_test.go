@@ -28,11 +28,10 @@ func readComposeManual(t *testing.T) composeManual {
 		return match[1]
 	}
 	containers := strings.Join(pageBlocks(t, "docs/deploy.md", "Containers"), "\n")
-	echoes := find(`((?:echo .*\n){2}).*docker compose`, containers)
 	header := find(`((?:#   .*\n)+)`, repoText(t, "terraform/container/compose.schemas.yaml"))
 	return composeManual{
-		plain:   echoes + find(`(.*docker compose.*)`, containers),
-		secured: echoes + pageBlocks(t, "docs/deploy.md", "Secured with compose")[0],
+		plain:   find(`(.*docker compose.*)`, containers),
+		secured: pageBlocks(t, "docs/deploy.md", "Secured with compose")[0],
 		schemas: "cd terraform/container\n" + strings.ReplaceAll(header, "#   ", ""),
 		table:   find("`([^`]*docker compose[^`]*)`", repoText(t, "docs/tables.md")),
 	}
