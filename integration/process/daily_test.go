@@ -225,6 +225,9 @@ func TestATrimByAgeNeedsTimestamps(t *testing.T) {
 	require.Equal(t, "a\nb\n", s.does("", "consume", "t", "--exit-at-end"))
 	s.line(0, "topic trim t --before 1 --execute")
 	require.Equal(t, "b\n", s.does("", "consume", "t", "--exit-at-end"))
+
+	s.does(fmt.Sprintf(`{"value":"a","timestamp":%d}`, time.Now().Unix()), "produce", "seconds", "--input", "json")
+	require.Contains(t, s.line(1, "topic trim seconds --older-than 1h --execute"), "give --before an offset")
 }
 
 func TestADeletionOnATerminalWaitsForRunningGroups(t *testing.T) {
