@@ -50,7 +50,11 @@ func TestOneFileKeepsWhatAllOthersWouldDelete(t *testing.T) {
 					assert.False(t, erased(c.text)(all, topic), topic)
 				}
 
-				c.keeper = ""
+				// A file that only lost one of these keys would not start.
+				c.keeper = map[string]string{
+					"deletion": "log.cleanup.policy=delete",
+					"lag":      "log.cleaner.min.compaction.lag.ms=0",
+				}[name]
 				all.Upgrade(3, "")
 				time.Sleep(allKept)
 				for topic := range topics {
