@@ -90,6 +90,8 @@ func (c *cutRun) playEpisode(number int) {
 		c.beforeFault(p)
 	}
 	time.Sleep(pollEvery) // for the markers
+	// A sole replica syncs the first write at once. The second must wait for its turn, and can be lost.
+	c.writePlain(10)
 	end := c.writePlain(10)
 	for i, offset := range []int64{c.rng.Int64N(end), end, end + 1000} {
 		c.commitFor(fmt.Sprint("group-", number, "-", i), offset)
