@@ -98,15 +98,6 @@ func TestRequestsToEachRole(t *testing.T) {
 		}
 	}
 
-	for _, id := range []int32{2, 3} {
-		conn := kit.Dial(t, outside[id])
-		resp := conn.Call(produceOneRecord("t", 1, time.Minute)).(*kmsg.ProduceResponse)
-		require.Equal(t, notLeader, resp.Topics[0].Partitions[0].ErrorCode)
-		require.Equal(t, outside[1], fmt.Sprint(resp.Brokers[0].Host, ":", resp.Brokers[0].Port))
-		require.Equal(t, notLeader, latestOffsetFor(conn, "t", -1).ErrorCode)
-		conn.Send(produceOneRecord("t", 0, time.Minute))
-		require.True(t, conn.Closed())
-	}
 	require.EqualValues(t, 1, latestOffsetFor(kit.Dial(t, outside[2]), "t", -2).Offset)
 
 	for rack, serving := range map[string]int32{"rack1": 1, "rack2": 2, "rack3": 1} {
@@ -119,6 +110,19 @@ func TestRequestsToEachRole(t *testing.T) {
 		stop.Stop()
 		require.Greater(t, served(), before, rack)
 	}
+
+	for _, id := range []int32{2, 3} {
+		conn := kit.Dial(t, outside[id])
+		resp := conn.Call(produceOneRecord("t", 1, time.Minute)).(*kmsg.ProduceResponse)
+		require.Equal(t, notLeader, resp.Topics[0].Partitions[0].ErrorCode)
+		require.Equal(t, outside[1], fmt.Sprint(resp.Brokers[0].Host, ":", resp.Brokers[0].Port))
+		require.Equal(t, notLeader, latestOffsetFor(conn, "t", -1).ErrorCode)
+		conn.Send(produceOneRecord("t", 0, time.Minute))
+		require.True(t, conn.Closed())
+	}
+	kit.Eventually(t, kit.ClusterTimeout, "the leader has both writes with acks=0", func() bool {
+		return latestOffsetFor(kit.Dial(t, outside[1]), "t", -2).Offset == 3
+	})
 }
 
 func TestProducesOverlapWhileAFollowerIsAway(t *testing.T) {
