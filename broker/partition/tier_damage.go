@@ -36,6 +36,9 @@ type DamageCosts struct {
 	Compacted bool
 	// HasTxns is true if the damage may hide a transaction's marker, which rules a salvage out.
 	HasTxns bool
+	// BackedUp is true if the tier has all the damaged segments of a whole log. It serves them once no other replica is
+	// in sync.
+	BackedUp bool
 }
 
 // CostsOf takes a result of Damage that is not empty. It does no I/O.
@@ -47,6 +50,7 @@ func (v *tierView) CostsOf(damage []Damage) DamageCosts {
 		TrimInTier: int64(max(min(v.remoteEnd(), trimPoint)-start, 0)),
 		Compacted:  v.settings.Load().CleanupPolicy.Compact() || log.Compacted(),
 		HasTxns:    log.SawTxns(),
+		BackedUp:   v.HasWholeLog() && damage[len(damage)-1].SegmentNext <= v.remoteEnd() && !v.backupIsDamaged(),
 	}
 	for _, d := range damage {
 		c.HasTxns = c.HasTxns || d.SegmentHasTxns

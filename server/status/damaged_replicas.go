@@ -47,6 +47,12 @@ func damageRemedy(d replicas.DamageReport) string {
 	if steps := stepsToAnotherCopy(d); steps != "" {
 		return text + steps
 	}
+	if d.Costs.BackedUp && len(d.Others.InSync) > 0 {
+		return text + "Give up no records. A sound replica keeps the whole log: " + promotionSteps +
+			". If no replica is sound, the store has a copy, and reads will need it from then on: " +
+			"run `strandline tier verify`, and make this the only replica with " + soleReplicaSteps(d) +
+			". Once the status is healthy, add the other replicas back"
+	}
 	text += "If no replica has them, restore the segment file and restart"
 	if cluster.IsInternalTopic(d.Topic) {
 		return text + ", or see \"Damaged files\" in docs/disks.md"
@@ -133,9 +139,13 @@ func salvageSteps(d replicas.DamageReport) string {
 			afterStoppingMoves(d, reassignCommand(d, "--cancel")), salvage)
 	case len(d.Others.InSync)+len(d.Others.Lacking) > 0:
 		return fmt.Sprintf("make this the only replica with %s. Then %s. After that, add the other replicas back",
-			afterStoppingMoves(d, reassignCommand(d, fmt.Sprint("--replicas ", d.Broker))), salvage)
+			soleReplicaSteps(d), salvage)
 	}
 	return salvage
+}
+
+func soleReplicaSteps(d replicas.DamageReport) string {
+	return afterStoppingMoves(d, reassignCommand(d, fmt.Sprint("--replicas ", d.Broker)))
 }
 
 // afterStoppingMoves puts the commands before last that keep the controller from adding a replica again.

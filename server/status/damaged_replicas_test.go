@@ -60,6 +60,11 @@ func TestDamageRemedyLosesLeast(t *testing.T) {
 		"all may be damaged, with transactions": {
 			changes{unconfirmed, withTxns}, "Only if no replica is sound", []string{trim},
 		},
+		"all may be damaged, and the store has the whole log": {
+			changes{unconfirmed, withTxns, func(d *damage) { d.Costs.BackedUp = true }},
+			"the store has a copy",
+			[]string{"tier verify", alone},
+		},
 		"a full disk delays the healing": {
 			changes{func(d *damage) { d.Obstacle, d.Others.InSync = partition.ErrDiskFull, ids{2} }}, "Give up no records", nil,
 		},
