@@ -54,17 +54,20 @@ func TestThePolicyAfterAChangeDecidesOnGrowth(t *testing.T) {
 
 func TestOnlyRecordsInsideACutNeedTimestamps(t *testing.T) {
 	b := recordbatch.NewBuilder(recordbatch.Options{})
-	for _, timestamp := range []int64{5, 5, -1, 5} {
+	const ms, seconds = 1_800_000_000_000, 1_800_000_000
+	for _, timestamp := range []int64{ms, ms, -1, ms, seconds} {
 		b.Add(timestamp, nil, nil)
 	}
 	s := untimedSearch{
-		ends:  map[int32]consume.Range{0: {From: 0, End: 2}, 1: {From: 0, End: 4}, 2: {From: 3, End: 4}},
+		ends: map[int32]consume.Range{
+			0: {From: 0, End: 2}, 1: {From: 0, End: 4}, 2: {From: 3, End: 4}, 3: {From: 3, End: 5},
+		},
 		found: map[int32]bool{},
 	}
 	for p := range s.ends {
 		s.visit(p, b.Build())
 	}
-	require.Equal(t, map[int32]bool{1: true}, s.found)
+	require.Equal(t, map[int32]bool{1: true, 3: true}, s.found)
 }
 
 func TestADeletionEndangersOnlyRunningReaders(t *testing.T) {
