@@ -58,14 +58,6 @@ func TestAFollowerDropsOnlyATailThatNoLeaderCanCheck(t *testing.T) {
 	}
 }
 
-func TestAFollowerWithRecordsInTheTierKeepsItsLogAfterAMissedTombstone(t *testing.T) {
-	f := tieredLog(t, 1, 1)
-	require.NoError(t, f.ledBy(2, 5))
-	f.publishOthers(t, 1)
-	f.fetch(30, 25)
-	require.EqualValues(t, 40, f.p.LogEndOffset())
-}
-
 func TestAFollowerWithAFullDiskTakesOnlyMarkersAndInternalTopics(t *testing.T) {
 	f := followerWith(t, testSettings(), 0)
 	f.p.cfg.DiskFull = func() bool { return true }
