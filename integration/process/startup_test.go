@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,7 +21,12 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) { kit.MainInMemory(m) }
+func TestMain(m *testing.M) {
+	if signal.Ignored(syscall.SIGHUP) { // a child would inherit that, but not a handler
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
+	kit.MainInMemory(m)
+}
 
 // refused starts a server that must not start, and returns its log.
 func refused(t *testing.T, s *kit.Server, code int, words ...string) string {

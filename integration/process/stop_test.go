@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -351,9 +349,6 @@ func TestStopThatTakesLong(t *testing.T) {
 
 func TestAHangUpStopsTheServerInOrder(t *testing.T) {
 	t.Parallel()
-	if signal.Ignored(syscall.SIGHUP) { // a child would inherit that, but not a handler
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
-	}
 	s := kit.Start(t, nil)
 	newWriter(t, s, "big", 500<<10).fill(t, 40)
 	stuckReader(t, s, "big")
