@@ -108,7 +108,7 @@ func newInitCommand() *cobra.Command {
 	f.StringArrayVar(&o.clients, "client", nil, "`NAME` of a client that logs in with a certificate; repeatable")
 	f.StringVar(&o.nodeDir, "node-dir", "",
 		"the `PATH` that each node's folder will have on its machine (default: where it is written)")
-	f.IntVar(&o.days, "days", 730, "how long the certificates of nodes and clients last")
+	f.IntVar(&o.days, "days", 730, "how long certificates last; none outlasts the authority, which lasts 3650")
 	given.addTo(f)
 	return cmd
 }

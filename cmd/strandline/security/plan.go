@@ -200,13 +200,27 @@ func (s *clusterSetup) keyAndTrustStores(folder, keyFile, name string, hosts []s
 			return nil, fmt.Errorf("%s: %w; remove the file to get a new one", path, err)
 		}
 	}
-	pair, err := s.ca.Issue(authority.CertificateRequest{
-		Name:     name,
-		Hosts:    hosts,
-		Now:      s.now,
-		Lifetime: time.Duration(s.days) * 24 * time.Hour,
-	})
+	lifetime, err := s.lifetime()
+	if err != nil {
+		return nil, err
+	}
+	pair, err := s.ca.Issue(authority.CertificateRequest{Name: name, Hosts: hosts, Now: s.now, Lifetime: lifetime})
 	return []file{{folder + "/" + trustFile, s.ca.Certificate}, {folder + "/" + keyFile, pair.KeyStore()}}, err
+}
+
+// lifetime is that of a new certificate. It ends with the authority at the latest, because a later date would promise
+// time in which nobody accepts the certificate.
+func (s *clusterSetup) lifetime() (time.Duration, error) {
+	ca, err := tls.X509KeyPair(s.ca.Certificate, s.ca.Key)
+	if err != nil {
+		return 0, err
+	}
+	left := ca.Leaf.NotAfter.Sub(s.now)
+	if left <= 0 {
+		return 0, fmt.Errorf("the authority expired on %s, so the cluster needs a new one",
+			ca.Leaf.NotAfter.Format(time.DateOnly))
+	}
+	return min(left, time.Duration(s.days)*24*time.Hour), nil
 }
 
 // voterList returns the voters' addresses for the given listener, separated by commas. If idSeparator is not empty,

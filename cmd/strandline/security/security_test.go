@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -79,6 +81,30 @@ func TestLaterRunsOnlyAdd(t *testing.T) {
 	require.Equal(t, "1@a.example:9093,2@[fd00::2]:9193", added["controller.quorum.voters"])
 	require.FileExists(t, added["ssl.keystore.location"])
 	require.Equal(t, first["node-1/users.properties"], second["node-7/users.properties"])
+}
+
+func TestNoCertificateOutlastsItsAuthority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		end := func(name string) time.Time {
+			pair, err := tls.LoadX509KeyPair(filepath.Join(dir, name), filepath.Join(dir, name))
+			require.NoError(t, err)
+			return pair.Leaf.NotAfter
+		}
+		const year = 365 * 24 * time.Hour
+		require.NoError(t, run(dir, "--days=3650"))
+		require.Equal(t, end(authorityFile), end("node-1/node.pem"))
+
+		time.Sleep(year)
+		require.NoError(t, run(dir, "--days=3650", "--client=long"))
+		require.Equal(t, end(authorityFile), end("long/client.pem"))
+		require.NoError(t, run(dir, "--client=usual"))
+		require.WithinDuration(t, time.Now().Add(2*year), end("usual/client.pem"), time.Second)
+
+		time.Sleep(10 * year)
+		require.NoError(t, os.Remove(filepath.Join(dir, "admin/client.pem")))
+		require.ErrorContains(t, run(dir), "the authority expired")
+	})
 }
 
 func TestEachFolderHasItsOwnSecrets(t *testing.T) {
