@@ -121,13 +121,12 @@ func (c *client) connect(node int32) (net.Conn, error) {
 	return conn, err
 }
 
-// readResponse reads a response of a flexible version.
 func readResponse(r io.Reader, correlation uint32, resp kmsg.Response) error {
-	var head [9]byte // length, correlation id, no tags
+	var head [8]byte // length, correlation id
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return err
 	}
-	size := binary.BigEndian.Uint32(head[:]) - 5
+	size := binary.BigEndian.Uint32(head[:]) - 4
 	if size > responseMaxBytes || binary.BigEndian.Uint32(head[4:]) != correlation {
 		// A retry would hide this.
 		panic(fmt.Sprintf("chaos: the response to request %d starts with %x", correlation, head))
@@ -136,7 +135,13 @@ func readResponse(r io.Reader, correlation uint32, resp kmsg.Response) error {
 	if _, err := io.ReadFull(r, body); err != nil {
 		return err
 	}
-	return resp.ReadFrom(body)
+	if resp.IsFlexible() {
+		body = body[1:] // the header has no tags
+	}
+	if err := resp.ReadFrom(body); err != nil {
+		panic(fmt.Sprintf("chaos: the response to request %d: %v", correlation, err)) // a retry would hide this too
+	}
+	return nil
 }
 
 // ask sends one request. code picks the error code from the response.
