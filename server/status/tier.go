@@ -64,7 +64,7 @@ func (r *Reporter) localTierStatus(topic cluster.TopicID) report.Tier {
 			PendingSegments:  s.PendingSegments,
 			PendingBytes:     s.PendingBytes,
 			OpenTransaction:  r.describeOldestOpenTransaction(&s),
-			TierCompaction:   r.tierCompaction(s.Partition, p.Settings()),
+			TierCompaction:   r.tierCompaction(&s, p.Settings()),
 		}
 		if e := r.Parts.Flusher.UnsavedRecords(&s); e.Records > 0 {
 			t.Unsaved = report.Unsaved{UnsavedRecords: e.Records, UnsavedSeconds: max(0, now.Sub(e.Since).Seconds())}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"strandline/admin/report"
-	"strandline/internal/cluster"
+	"strandline/broker/partition"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	tiercompaction "strandline/tiering/compaction"
@@ -13,13 +13,16 @@ import (
 
 // tierCompaction describes the compaction of a partition's remote segments, or returns nil
 // if there is nothing to report. A follower has no figures.
-func (r *Reporter) tierCompaction(tp cluster.TopicPartition, settings config.Topic) *report.TierCompaction {
+func (r *Reporter) tierCompaction(replica *partition.Status, settings config.Topic) *report.TierCompaction {
+	tp := replica.Partition
 	sum, _ := r.Meta.Catalog().Summary(tp)
 	if s, ok := r.Parts.Compactor.Status(tp); ok {
 		return describeCompaction(s, sum, r.Now())
 	}
 	s := tiercompaction.Status{UnindexedBytes: sum.LiveSegmentBytes}
 	switch {
+	case settings.TierCompacted && replica.Leading:
+		s.Activity, s.Detail = tiercompaction.Starting, "the partition waits for its first turn on this leader"
 	case !settings.Tiered || settings.TierCompacted:
 		return nil
 	case sum.Importing():

@@ -147,7 +147,7 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 		p.ActiveOffset = new(s.Segments[n-1].Base)
 	}
 	p.OpenTransaction = r.describeOldestOpenTransaction(&s)
-	if p.TierCompaction = r.tierCompaction(tp, o.Settings); p.TierCompaction != nil {
+	if p.TierCompaction = r.tierCompaction(&s, o.Settings); p.TierCompaction != nil {
 		p.Compaction = p.TierCompaction.Detail
 	}
 	if c := o.Compaction; c != nil {
