@@ -192,7 +192,6 @@ func TestCompactedTransactionalTopicDrainsFromTheStore(t *testing.T) {
 		w.create("jobs", lone, append([]string{
 			"cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "max.compaction.lag.ms=1000",
 		}, tiered...)...)
-		w.setGroup("share.isolation.level=read_committed")
 		ann, producer := w.member("ann", 1), w.connect(kgo.TransactionalID("writer"))
 		transact := func(value string, end kgo.TransactionEndTry, keys ...string) {
 			require.NoError(w, producer.BeginTransaction())

@@ -312,13 +312,22 @@ func twoSources(_ *world, resp kmsg.Response) {
 	}
 }
 
-// kafkasGroupKeys is twoSources without the back-off of queues, which Apache Kafka lacks.
+// kafkasGroupKeys is twoSources without the back-off of queues, which Apache Kafka lacks, and with Kafka's default
+// isolation level of queues.
 func kafkasGroupKeys(w *world, resp kmsg.Response) {
 	twoSources(w, resp)
 	r := &resp.(*kmsg.DescribeConfigsResponse).Resources[0]
 	r.Configs = slices.DeleteFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 		return strings.HasPrefix(c.Name, "share.retry.backoff.")
 	})
+	for i, c := range r.Configs {
+		if c.Name == "share.isolation.level" {
+			r.Configs[i].Value = new("read_uncommitted")
+			for j := range c.ConfigSynonyms {
+				c.ConfigSynonyms[j].Value = r.Configs[i].Value
+			}
+		}
+	}
 }
 
 var describeConfigsRow = walkRow{scenarios: []scenario{
