@@ -127,3 +127,11 @@ func TestTheLastWriteIsThatOfAllPartitions(t *testing.T) {
 		lastWrite(map[int32]kadm.ListedOffset{0: {Timestamp: 9}, 1: {Err: kerr.LeaderNotAvailable}}).LastWriteMs.OK,
 	)
 }
+
+func TestACoordinatorsTopicIsDeletedOnlyByForce(t *testing.T) {
+	for _, name := range []string{"__consumer_offsets", cluster.TransactionsTopic} {
+		require.ErrorContains(t, guardInternalTopic(name, false), "--force")
+		require.NoError(t, guardInternalTopic(name, true))
+	}
+	require.NoError(t, guardInternalTopic("orders", false))
+}

@@ -16,14 +16,14 @@ import (
 
 // DeleteOptions changes the checks that precede a deletion.
 type DeleteOptions struct {
-	Force    bool // delete even the transaction log
+	Force    bool // delete even a coordinator's topic
 	WillWait bool // the caller will wait until the topic's objects are deleted
 	// ID, unless it is zero, spares a later topic of the same name.
 	ID kadm.TopicID
 }
 
 func (o DeleteOptions) check(ctx context.Context, c *client.Flags, name string) error {
-	if err := guardInternalTopic(c, name, o.Force); err != nil || !o.WillWait {
+	if err := guardInternalTopic(name, o.Force); err != nil || !o.WillWait {
 		return err
 	}
 	_, err := Status(ctx, c, name) // the wait must be possible before anything is deleted

@@ -103,12 +103,9 @@ func IDText(id kadm.TopicID) string { return cluster.TopicID(id).String() }
 
 // guardInternalTopic checks a request to delete a coordinator's internal topic. The broker allows that, as Apache Kafka
 // does.
-func guardInternalTopic(c *client.Flags, name string, force bool) error {
-	switch loss := InternalTopicWarning(name); {
-	case name == cluster.TransactionsTopic && !force:
-		return usage.Errorf("after this change of %s, %s; add --force to do it anyway", name, loss)
-	case name == "__consumer_offsets":
-		c.Notef("warning: after this change of %s, %s", name, loss)
+func guardInternalTopic(name string, force bool) error {
+	if loss := InternalTopicWarning(name); loss != "" && !force {
+		return usage.Errorf("without %s, %s; add --force to delete it anyway", name, loss)
 	}
 	return nil
 }
