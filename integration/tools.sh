@@ -2,7 +2,7 @@
 # Installs the tools that the compatibility tests use and that a Debian machine
 # lacks. Each is installed once per machine, outside the checkout:
 #   kcat, python3-kafka, strace, node, Debian packages
-#   chromium, zstd
+#   chromium, zstd, jq
 #   MinIO, SeaweedFS, Garage,          conda-forge, into ~/.cache/strandline, with
 #   golangci-lint                      links in Go's bin folder. Without micromamba,
 #                                      go install builds MinIO and golangci-lint
@@ -58,6 +58,7 @@ left_out=()
 
 packages=()
 command -v kcat >/dev/null || packages+=(kcat)
+command -v jq >/dev/null || packages+=(jq)
 command -v zstd >/dev/null || packages+=(zstd)
 command -v chromium >/dev/null || packages+=(chromium)
 command -v strace >/dev/null || packages+=(strace)
