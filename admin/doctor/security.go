@@ -80,15 +80,22 @@ func (n Node) secured() bool {
 		})
 }
 
+// hasLogins is config.Broker.HasLogins. The admin listener of such a node asks for a login.
+func (n Node) hasLogins() bool {
+	return slices.ContainsFunc(n.listeners(), func(l listener) bool {
+		return !l.admitsAnyNode() && (!l.controller || !n.Broker)
+	})
+}
+
 // openAdminAddresses returns the admin listeners that other machines can use without a login. openConsoleAddresses and
 // openRegistryAddresses do the same for the console and the schema registry.
 func (n Node) openAdminAddresses() []string {
 	all := n.fileList("admin.listeners")
-	// A node refuses an https address without a token or client certificates. Either protects all its addresses.
+	// A node refuses an https address without some way to log in, which then protects all its addresses.
 	hasHTTPS := slices.ContainsFunc(all, func(address string) bool {
 		return strings.HasPrefix(strings.ToLower(address), "https:")
 	})
-	if hasHTTPS || n.fileValue("admin.token") != "" {
+	if hasHTTPS || n.fileValue("admin.token") != "" || n.hasLogins() {
 		return nil
 	}
 	return slices.DeleteFunc(all, onLoopback)
@@ -205,8 +212,8 @@ func (e *examination) checkSecurity() {
 	e.addDetailed(x.admin, Finding{
 		Code: codeAdminListenerOpen,
 		Text: "Whoever reaches these admin listeners can read metrics and status, which name all topics.",
-		Remedy: "Give admin.listeners a loopback address, or set admin.token. " +
-			"On a cluster without logins, the console then needs that token too, and answers browsers with 401.",
+		Remedy: "Give admin.listeners a loopback address, secure the client listeners, or set admin.token. " +
+			"The console then needs that token too, and answers browsers with 401.",
 	})
 	e.addDetailed(x.registry, Finding{
 		Code:   codeRegistryListenerOpen,

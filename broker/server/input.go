@@ -103,7 +103,7 @@ func (in *input) readInBackground() {
 		in.err = err
 		in.changed.Broadcast()
 	}
-	// A deadline means that the server is stopping. The client is still there, and gets its response.
+	// A deadline means that the server is stopping, or the login is revoked. The client still gets its response.
 	if in.watching && in.err != nil && !isDeadlineError(in.err) {
 		in.ended()
 	}

@@ -186,6 +186,74 @@ func TestAnExpiredLoginFirstAnswersItsWrites(t *testing.T) {
 	}
 }
 
+// revokeAll revokes the login of every connection.
+func revokeAll(s *Server) {
+	synctest.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		c.revokeLogin()
+	}
+}
+
+func TestARevokedLoginAnswersOnlyTheRequestsThatHaveBegun(t *testing.T) {
+	for name, c := range map[string]struct {
+		key      int16
+		finishes bool
+		lasts    time.Duration
+	}{
+		"a write":            {wire.KeyProduce, true, time.Second},
+		"a write that hangs": {wire.KeyProduce, false, revokedTimeout},
+		"a waiting fetch":    {wire.KeyFetch, false, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			first := newLater(&wire.Request{CorrelationID: 1})
+			h := &script{serve: func(*wire.Request) (api.DeferredResponse, bool, error) { return first, false, nil }}
+			s, m := startMemory(t, Config{Handler: h, SASL: plainLogins(t, 0)})
+			defer closeNow(t, s)
+			idle, busy := m.dial(), m.dial()
+			require.True(t, answered(idle, handshake(1), authenticate(goodToken)))
+			require.True(t, answered(busy, handshake(1), authenticate(goodToken)))
+			_, err := busy.Write(request(c.key, 1))
+			require.NoError(t, err)
+			began := time.Now()
+			revokeAll(s)
+			ended(t, idle)
+			require.Zero(t, time.Since(began), name)
+			if c.finishes {
+				time.Sleep(time.Second)
+				close(first.ready)
+				require.EqualValues(t, 1, readAnswer(t, busy), name)
+			}
+			ended(t, busy)
+			require.Equal(t, c.lasts, time.Since(began), name)
+			synctest.Wait()
+			require.EqualValues(t, 2, valueOf(t, s.cfg.Metrics.closed.WithLabelValues(reasonLoginRevoked)), name)
+		})
+	}
+}
+
+func TestARevokedLoginStartsNoBufferedRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		proceed := make(chan struct{})
+		h := &script{serve: func(*wire.Request) (api.DeferredResponse, bool, error) {
+			<-proceed
+			return nil, false, nil
+		}}
+		s, m := startMemory(t, Config{Handler: h, SASL: plainLogins(t, 0)})
+		defer closeNow(t, s)
+		c := m.dial()
+		require.True(t, answered(c, handshake(1), authenticate(goodToken)))
+		_, err := c.Write(append(request(wire.KeyDeleteTopics, 1), request(wire.KeyDeleteTopics, 2)...))
+		require.NoError(t, err)
+		revokeAll(s)
+		close(proceed)
+		require.EqualValues(t, 1, readAnswer(t, c))
+		ended(t, c)
+		require.Equal(t, []int32{1}, h.startedNow())
+	})
+}
+
 func TestALoginIsBoundedInTimeAndSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startWithLogins(t, 0, 0)

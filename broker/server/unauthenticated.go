@@ -77,7 +77,7 @@ func (s *Server) beginLoginLocked(c *conn) {
 		return
 	}
 	listener := c.info.Listener
-	session := s.cfg.SASL.OpenSession(listener, c.info.Remote, func() { c.close(reasonUserDeleted) })
+	session := s.cfg.SASL.OpenSession(listener, c.info.Remote, c.revokeLogin)
 	if session == nil {
 		return
 	}

@@ -19,13 +19,6 @@ var consoleRows = map[string]func(*testing.T){
 		n := with(t, "console.enable=false")
 		require.Equal(t, http.StatusNotFound, consoleStatus(n, http.MethodGet, ""))
 		require.Contains(t, n.Log(), "console.enable is false")
-
-		warnings := func(settings ...string) int { return strings.Count(with(t, settings...).Log(), "set admin.token") }
-		const on, logins, scram = "console.enable=true", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=SCRAM-SHA-256"
-		require.Equal(t, 1, warnings(on, logins, scram))
-		require.Zero(t, warnings(on, logins, scram, "admin.token=0123456789abcdef"))
-		require.Zero(t, warnings(logins, scram))
-		require.Zero(t, warnings(on))
 	},
 	"console.read.only": func(t *testing.T) {
 		n := with(t, "console.read.only=true")

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -162,11 +163,17 @@ func (s site) agent(t *testing.T, from string, trust *tls.Config) agent {
 	}
 }
 
-// ask returns the status and the text of a page. With a form, it posts.
+var formToken = regexp.MustCompile(`name="once" value="([^"]+)"`)
+
+// ask returns the status and the text of a page. With a form, it opens the page and posts.
 func (a agent) ask(path string, form ...url.Values) (int, string) {
 	a.t.Helper()
 	send := a.Get
 	if len(form) > 0 {
+		_, page := a.ask(path)
+		if token := formToken.FindStringSubmatch(page); token != nil {
+			form[0].Set("once", token[1])
+		}
 		send = func(target string) (*http.Response, error) { return a.PostForm(target, form[0]) }
 	}
 	resp, err := send(a.base + path)
@@ -206,7 +213,7 @@ func TestTheConsoleOfSecurityInit(t *testing.T) {
 	s := startSite(t)
 	trust := s.keys(t, "").ClientConfig("127.0.0.1")
 
-	t.Run("the administrator's password opens the console and nothing else", func(t *testing.T) {
+	t.Run("a session opens the console and nothing else", func(t *testing.T) {
 		a := s.agent(t, "127.0.0.1", trust)
 		a.logIn("admin", s.properties(t, "ca/cluster.properties")["admin.password"])
 		for _, path := range []string{"/metrics", "/debug/pprof/", "/tier/status"} {

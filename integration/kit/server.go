@@ -3,6 +3,7 @@ package kit
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -172,7 +173,25 @@ func (s *Server) Args() []string {
 	for k, v := range s.set {
 		args = append(args, "--set", k+"="+v)
 	}
+	if s.needsAdminToken() {
+		args = append(args, "--set", "admin.token="+AdminToken)
+	}
 	return args
+}
+
+// AdminToken opens the admin listener of a server whose clients log in, unless the test sets admin.token, even to "".
+const AdminToken = "token-of-the-kit"
+
+func (s *Server) needsAdminToken() bool {
+	if _, own := s.set["admin.token"]; own || !strings.HasPrefix(s.set["admin.listeners"], "http:") {
+		return false
+	}
+	for key := range s.set {
+		if strings.HasSuffix(key, "sasl.enabled.mechanisms") || strings.HasSuffix(key, "ssl.client.auth") {
+			return true
+		}
+	}
+	return false
 }
 
 // MustStart starts the process and waits until it is ready.
@@ -340,7 +359,12 @@ func (s *Server) Restart(kill bool) {
 // Get reads a page of the admin listener.
 func (s *Server) Get(path string) (int, string) {
 	s.t.Helper()
-	resp, err := http.Get(s.Admin + path)
+	req, err := http.NewRequestWithContext(context.Background(), http.MethodGet, s.Admin+path, nil)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	req.Header.Set("Authorization", "Bearer "+cmp.Or(s.set["admin.token"], AdminToken))
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		s.t.Fatal(err)
 	}

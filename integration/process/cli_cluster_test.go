@@ -53,9 +53,9 @@ func TestCommandsReachTheGivenCluster(t *testing.T) {
 	require.Equal(t, "orders\n", near.does("", "topic", "list", "--names"))
 
 	bare := shell{kit.Start(t, map[string]string{"admin.listeners": ""}), t}
-	bare.fails(1, "", []string{"tier", "ls"}, "no admin listener", "admin.listeners")
+	bare.does("", "tier", "ls")
 	bare.does("", "topic", "create", "t")
-	require.Regexp(t, `\nt +1 +0 B +-\n`, bare.does("", "topic", "list", "--long"))
+	require.Regexp(t, `\nt +1 +0 B +0 B\n`, bare.does("", "topic", "list", "--long"))
 
 	t.Setenv("STRANDLINE_ADMIN", far.Admin)
 	near.fails(1, "", []string{"tier", "ls"}, far.Admin, "same cluster")

@@ -39,7 +39,7 @@ func consoleKeys() []Key {
 			List,
 			"",
 			nil,
-			"Further host names for the console, and for all paths of a loopback admin listener without credentials. IP addresses, localhost, the machine's name and the hosts of its listeners need no entry.",
+			"Further host names for the console, and for all paths of an admin listener without credentials. IP addresses, localhost, the machine's name and the hosts of its listeners need no entry.",
 		).
 			notInKafka(),
 		defineKey("console.schema.registry.url", List, "", nil,

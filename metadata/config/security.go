@@ -27,6 +27,15 @@ func (b *Broker) Secured() bool {
 	return slices.ContainsFunc(b.listenerNames(), func(name string) bool { return b.UsesTLS(name) || b.UsesSASL(name) })
 }
 
+// HasLogins reports whether a listener for clients asks for a login or a certificate. A node without the broker role
+// has no such listener, so its controller listener counts.
+func (b *Broker) HasLogins() bool {
+	return slices.ContainsFunc(b.Listeners, func(l Endpoint) bool {
+		forNodes := slices.Contains(b.ControllerListeners, l.Name)
+		return b.Authenticates(l.Name) && (!forNodes || !b.HasRole(RoleBroker))
+	})
+}
+
 // listenerNames lists the listeners that this node binds, and the controller listeners.
 func (b *Broker) listenerNames() []string {
 	names := slices.Clone(b.ControllerListeners)

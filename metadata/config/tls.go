@@ -85,7 +85,7 @@ func tlsKeys() []Key {
 			"admin.principals",
 			String,
 			nil,
-			"Principals whose client certificates open the admin listener, separated by semicolons. super.users do too. If both are empty, every trusted certificate does.",
+			"Principals whose client certificates open the admin listener, separated by semicolons. super.users do too. If both are empty, every trusted certificate does, unless the cluster has logins and ACLs.",
 		).
 			notInKafka(),
 	}
@@ -246,7 +246,7 @@ func parseAdminSecurity(b *Broker, v values) error {
 	switch {
 	case err != nil:
 		return err
-	case t.ClientAuth == keystore.ClientAuthNone && b.AdminToken == "":
+	case t.ClientAuth == keystore.ClientAuthNone && b.AdminToken == "" && (!b.HasLogins() || !b.HasRole(RoleBroker)):
 		return keyErr(
 			"admin.token",
 			"an https admin listener needs a way to admit callers: set admin.token, or listener.name.admin.ssl.client.auth=required",

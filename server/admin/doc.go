@@ -3,7 +3,7 @@
 //
 // Owns: the admin listeners, their checks of credentials and host names, and the paths
 // /livez, /readyz, /metrics and /debug/pprof/. May not touch: the broker's parts. The
-// caller supplies the content.
+// caller supplies the content, and the check of Kafka logins.
 //
 // Goroutines: one per listener and those of net/http; Close ends them.
 //

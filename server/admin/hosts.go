@@ -41,14 +41,22 @@ func (h Hosts) Match(header string) bool {
 	return host != "" && (same("localhost") || slices.ContainsFunc(h, same))
 }
 
-// checkHost rejects unknown Host headers on loopback listeners when no credentials are configured, to prevent DNS
-// rebinding. Health probes are exempt, as are requests without a Host header, which browsers never send.
+// MayBeRebound reports whether a request may come from a page whose host name was pointed at this node. That is so
+// only on loopback or for browsers. Other programs may use any host name, such as a load balancer's.
+func MayBeRebound(r *http.Request) bool {
+	fromBrowser := r.Header.Get("Origin")+r.Header.Get("Referer")+r.Header.Get("Sec-Fetch-Site") != "" ||
+		strings.HasPrefix(r.UserAgent(), "Mozilla/")
+	return r.Host != "" && (ArrivedOnLoopback(r) || fromBrowser)
+}
+
+// checkHost rejects unknown Host headers, to prevent DNS rebinding. Health probes are exempt. So is a listener that
+// needs credentials, because a page of another site has none.
 func checkHost(cfg Config, next http.Handler) http.Handler {
-	if cfg.hasCredentials() {
+	if cfg.needsCredentials() {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if ArrivedOnLoopback(r) && !isHealthProbe(r) && r.Host != "" && !cfg.Hosts.Match(r.Host) {
+		if MayBeRebound(r) && !isHealthProbe(r) && !cfg.Access.Hosts.Match(r.Host) {
 			http.Error(w, "This node does not know this host name. Use its IP address, or add the name to console.hosts.",
 				http.StatusForbidden)
 			return

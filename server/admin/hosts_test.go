@@ -2,7 +2,9 @@ package admin
 
 import (
 	"io"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -50,14 +52,14 @@ func TestHostIsCheckedOnEveryPathButTheProbes(t *testing.T) {
 	}
 	handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 	cfg := Config{
-		Hosts:    Hosts{"ui.example"},
+		Access:   Access{Hosts: Hosts{"ui.example"}},
 		Console:  handler,
 		Handlers: map[string]http.Handler{"/tier/status": handler},
 		Ready:    func() Readiness { return Readiness{Ready: true} },
 	}
 	cfg.Profiles = handler
 	open := start(t, cfg)
-	cfg.Token = "secret"
+	cfg.Access.Token = "secret"
 	guarded := start(t, cfg)
 	for _, path := range []string{
 		"/", "/console/topics", "/metrics", "/tier/status", "/debug/pprof/", "/debug/pprof/cmdline", "/livez/../metrics",
@@ -78,4 +80,14 @@ func TestHostIsCheckedOnEveryPathButTheProbes(t *testing.T) {
 	answer, err := io.ReadAll(c)
 	require.NoError(t, err)
 	require.True(t, strings.HasPrefix(string(answer), "HTTP/1.0 200"), "a request without a Host: %s", answer)
+}
+
+func TestBeyondLoopbackOnlyABrowsersHostIsChecked(t *testing.T) {
+	for agent, want := range map[string]int{"Mozilla/5.0": http.StatusForbidden, "Prometheus/3": http.StatusOK} {
+		r := httptest.NewRequest(http.MethodGet, "http://other.example:9644/metrics", nil)
+		r.Header.Set("User-Agent", agent)
+		w := httptest.NewRecorder()
+		checkHost(Config{}, routes(Config{Logger: slog.New(slog.DiscardHandler)})).ServeHTTP(w, r)
+		require.Equal(t, want, w.Code, agent)
+	}
 }

@@ -1,5 +1,5 @@
 // Package httpauth decides which requests reach the pages of the console or the schema registry,
-// and as which user.
+// and as which user. It also checks the Kafka logins at the other paths of the admin listener.
 //
 // A node keeps the 1,024 most recently used sessions, and at most 16 for each user.
 //

@@ -320,7 +320,7 @@ func get(t *testing.T, address, path string, headers ...string) string {
 func TestOnTheAdminListener(t *testing.T) {
 	serve := func(token string, pairs ...string) (loopback, everywhere string) {
 		g := newRig(t, pairs...)
-		s := admin.New(admin.Config{Token: token, Console: g, GuardConsole: g.Anonymous()})
+		s := admin.New(admin.Config{Access: admin.Access{Token: token}, Console: g, GuardConsole: g.Anonymous()})
 		t.Cleanup(func() { _ = s.Close(context.Background()) })
 		loopback, err := s.Listen("http://127.0.0.1:0")
 		require.NoError(t, err)

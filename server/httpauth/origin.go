@@ -38,13 +38,18 @@ func (h *Handler) refusalReason(r *http.Request) (status int, why string) {
 			"The console does not know this host name. Open it by its IP address, or add the name to console.hosts."
 	case crossOrigin.Check(r) != nil || isCrossOriginEmbed(r):
 		return http.StatusForbidden, "The console refuses requests from the pages of another origin."
-	case h.policy.secured && r.TLS == nil && !remoteAddr(r).Addr().IsLoopback():
+	case h.policy.secured && crossesNetworkInClear(r):
 		return http.StatusForbidden,
 			"A login needs HTTPS or loopback. Open an https address of admin.listeners, or a tunnel to this port."
 	case !isReadRequest(r) && r.Method != http.MethodPost:
 		return http.StatusMethodNotAllowed, "The console takes only GET and POST."
 	}
 	return 0, ""
+}
+
+// crossesNetworkInClear reports whether other machines could have read the request, and so a password in it.
+func crossesNetworkInClear(r *http.Request) bool {
+	return r.TLS == nil && !remoteAddr(r).Addr().IsLoopback()
 }
 
 func consoleOffResponse(why string) (int, string) {

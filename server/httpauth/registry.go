@@ -2,7 +2,6 @@ package httpauth
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"io"
 	"mime"
@@ -13,7 +12,6 @@ import (
 
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
-	"strandline/broker/security/sasl"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/schema/registry"
@@ -30,10 +28,9 @@ type RegistryAPI func(context.Context, authorizer.Rights, rest.Request) rest.Res
 // Registry is the HTTP handler of the schema registry. It accepts the same credentials as the console, with passwords
 // sent by HTTP Basic authentication, and also OAUTHBEARER tokens.
 type Registry struct {
-	auth *Handler
-	api  atomic.Pointer[RegistryAPI] // nil until Open
-	// salt is prefixed to credentials to form a session token, so that repeated requests skip the password check.
-	salt string
+	auth   *Handler
+	logins requestLogins
+	api    atomic.Pointer[RegistryAPI] // nil until Open
 }
 
 // NewRegistry returns a Registry, which responds that the broker is starting until Open is called. It fails if the
@@ -49,7 +46,7 @@ func NewRegistry(cfg Config) (*Registry, error) {
 					"or use client certificates with an https address and listener.name.admin.ssl.client.auth=requested",
 			)
 	}
-	return &Registry{auth: d, salt: rand.Text()}, nil
+	return &Registry{auth: d, logins: newRequestLogins(d)}, nil
 }
 
 // Open begins to admit requests.
@@ -91,8 +88,12 @@ func (re *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Res
 		Authorizer: re.auth.cfg.Authorizer,
 	}
 	if re.auth.policy.secured {
-		if refusal := re.authenticate(r, &caller); refusal != nil {
-			return none, refusal
+		switch refusal := re.logins.authenticate(r, &caller); {
+		case refusal == nil:
+		case refusal.Status == http.StatusServiceUnavailable:
+			return none, registry.Errorf(registry.CodeUnavailable, "%s", refusal.Reason)
+		default:
+			return none, registry.Errorf(registry.CodeUnauthorized, "%s", refusal.Reason)
 		}
 	}
 	if !acquireSlot(r, re.auth.requests, registryQueueTimeout) {
@@ -118,19 +119,14 @@ func (re *Registry) serve(w http.ResponseWriter, r *http.Request) (none rest.Res
 func (re *Registry) checkRequest(r *http.Request) *registry.Error {
 	plan := re.auth.policy
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	// Check for DNS rebinding only on loopback or for browsers: programs may use any host name, such as a load
-	// balancer's.
-	mayBeRebound := admin.ArrivedOnLoopback(r) ||
-		r.Header.Get("Origin")+r.Header.Get("Referer")+r.Header.Get("Sec-Fetch-Site") != "" ||
-		strings.HasPrefix(r.UserAgent(), "Mozilla/")
 	switch {
 	case crossOrigin.Check(r) != nil || isCrossOriginEmbed(r) || !sameOrigin(r):
 		return registry.Errorf(registry.CodeForbidden,
 			"The schema registry refuses requests from the pages of another origin.")
-	case !plan.secured && mayBeRebound && r.Host != "" && !plan.hosts.Match(r.Host):
+	case !plan.secured && admin.MayBeRebound(r) && !plan.hosts.Match(r.Host):
 		return registry.Errorf(registry.CodeForbidden,
 			"This node does not know this host name. Use its IP address, or add the name to console.hosts.")
-	case plan.secured && r.TLS == nil && !remoteAddr(r).Addr().IsLoopback():
+	case plan.secured && crossesNetworkInClear(r):
 		return registry.Errorf(registry.CodeForbidden,
 			"A login needs HTTPS or loopback. Give schema.registry.listeners an https address.")
 	case r.ContentLength > rest.RequestBodyBytesMax:
@@ -149,70 +145,6 @@ func (re *Registry) checkRequest(r *http.Request) *registry.Error {
 func sameOrigin(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	return origin == "" || origin == "http://"+r.Host || origin == "https://"+r.Host
-}
-
-// authenticate verifies the request's password or bearer token, or else its client certificate, and sets
-// caller.Principal and caller.Groups.
-func (re *Registry) authenticate(r *http.Request, caller *authorizer.Rights) *registry.Error {
-	d := re.auth
-	user, password, basic := r.BasicAuth()
-	header := r.Header.Get("Authorization")
-	scheme, jwt, _ := strings.Cut(header, " ")
-	bearer := strings.EqualFold(scheme, "Bearer") && len(d.policy.tokens) > 0
-	if !basic && !bearer && hasCertificate(r) {
-		c, err := d.clientFromCertificate(r)
-		caller.Principal = c.Principal
-		d.cfg.Audit.Login(caller.Caller, "SSL", err)
-		if err != nil {
-			return registry.Errorf(registry.CodeUnauthorized, "Your certificate is no login: %v", err)
-		}
-		return nil
-	}
-	var listeners []string
-	if basic {
-		listeners = d.usableListeners(r, d.policy.passwords)
-	} else if bearer {
-		listeners = d.usableListeners(r, d.policy.tokens)
-	}
-	if len(listeners) == 0 {
-		return registry.Errorf(registry.CodeUnauthorized,
-			"Unauthorized: log in as at a client listener, with HTTP Basic, a bearer token or a certificate")
-	}
-	token := strings.Join(append([]string{re.salt, header}, listeners...), "\x00")
-	known := func() bool {
-		s := d.sessions.acquire(token, time.Now())
-		if s != nil {
-			caller.Principal = s.Principal
-			caller.Groups = s.Groups
-			d.sessions.release(s, time.Now())
-		}
-		return s != nil
-	}
-	if known() {
-		return nil
-	}
-	if !acquireSlot(r, d.logins, loginQueueTimeout) {
-		return registry.Errorf(registry.CodeUnavailable, "There are too many logins at once. Try again.")
-	}
-	defer func() { <-d.logins }()
-	if known() { // another request verified these credentials during the wait
-		return nil
-	}
-	// Use the handler's context, not the request's, so that a client cannot skip the failed-login delay by disconnecting.
-	var login sasl.Login
-	var err error
-	if bearer {
-		login, err = d.cfg.Logins.CheckToken(d.life, caller.Caller, listeners, jwt)
-	} else if login, err = d.cfg.Logins.CheckPassword(d.life, caller.Caller, listeners, user, password); err != nil {
-		err = errors.New("the user name or the password is wrong")
-	}
-	if err != nil {
-		return registry.Errorf(registry.CodeUnauthorized, "Unauthorized: %v", err)
-	}
-	caller.Principal = login.Principal
-	caller.Groups = login.Groups
-	d.sessions.put(token, login, time.Now())
-	return nil
 }
 
 // acquireSlot acquires the semaphore slots. It returns false if timeout passes or the request ends first.

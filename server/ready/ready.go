@@ -156,7 +156,10 @@ func printBanner(out io.Writer, command, version string, b config.Broker, announ
 	}
 	if !b.HasRole(config.RoleBroker) {
 		flag = " --admin " + announcement.Admin
-		if announcement.Admin == "" {
+		switch {
+		case b.HasLogins(): // a controller takes no Kafka login
+			flag = " -b BROKER:PORT --command-config CLIENT.properties"
+		case announcement.Admin == "":
 			flag = " -b BROKER:PORT"
 		}
 		fmt.Fprintf(out, "  admin      %s\n  data       %s\n\nTry, in another terminal:\n  %s cluster status%s\n",

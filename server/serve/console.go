@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"strandline/broker/security/relay"
-	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/server/admin"
 	"strandline/server/httpauth"
@@ -14,15 +13,9 @@ import (
 // admin.principals protect it instead.
 func (n *Node) withConsole(cfg admin.Config) admin.Config {
 	if n.cfg.Console != nil {
-		n.consoleAuth = httpauth.New(httpauth.Config{
-			Broker:     &n.cfg.Broker,
-			Pages:      *n.cfg.Console,
-			Logins:     n.sasl,
-			Keys:       n.keys,
-			Audit:      n.audit,
-			Ready:      cfg.Ready,
-			Authorizer: n.authorizer,
-		})
+		auth := n.httpAuthConfig()
+		auth.Pages = *n.cfg.Console
+		n.consoleAuth = httpauth.New(auth)
 		cfg.Console, cfg.GuardConsole = n.consoleAuth, n.consoleAuth.Anonymous()
 	}
 	return cfg
@@ -39,19 +32,6 @@ func (n *Node) announceConsole() {
 		n.cfg.Logger.Info("the console is off", "reason", n.consoleAuth.Off())
 	default:
 		n.announcement.Console = n.consoleAuth.URL()
-		n.warnOfOpenAdminPaths()
-	}
-}
-
-// warnOfOpenAdminPaths warns if the console is meant to be published, and its login protects only a part of its port.
-func (n *Node) warnOfOpenAdminPaths() {
-	published := n.cfg.Broker.Console.Enable == config.ConsoleOn
-	if published && !n.consoleAuth.Anonymous() && !n.admin.NeedsCredentials() {
-		n.cfg.Logger.Warn(
-			"the console needs a login, but /metrics and the status paths on its port need none, and they name all topics; set admin.token",
-			"key",
-			"console.enable",
-		)
 	}
 }
 

@@ -37,13 +37,11 @@ func awaitEndOfMaintenance(ctx context.Context, b config.Broker, configFiles []s
 	}
 	reason := "in maintenance: the node starts once " + b.MaintenanceFile + " is gone"
 	probes := admin.New(admin.Config{
-		Network:    p.Network,
-		Ready:      func() admin.Readiness { return admin.Readiness{Tier: "starting", Reasons: []string{reason}} },
-		Logger:     logger,
-		Hosts:      admin.AllowedHosts(&b),
-		Keys:       keys.ForListener(config.AdminListener),
-		Token:      b.AdminToken,
-		Principals: b.AdminPrincipals,
+		Network: p.Network,
+		Ready:   func() admin.Readiness { return admin.Readiness{Tier: "starting", Reasons: []string{reason}} },
+		Logger:  logger,
+		Keys:    keys.ForListener(config.AdminListener),
+		Access:  admin.AccessOf(&b),
 	})
 	defer func() {
 		stop, cancel := context.WithTimeout(context.Background(), shutdownTimeout)

@@ -41,14 +41,7 @@ func (n *Node) listenForSchemaRegistry() (err error) {
 	if len(b.SchemaRegistry.Listeners) == 0 {
 		return nil
 	}
-	n.schemas.auth, err = httpauth.NewRegistry(httpauth.Config{
-		Broker:     b,
-		Logins:     n.sasl,
-		Keys:       n.keys,
-		Audit:      n.audit,
-		Ready:      n.status.Readiness,
-		Authorizer: n.authorizer,
-	})
+	n.schemas.auth, err = httpauth.NewRegistry(n.httpAuthConfig())
 	if err != nil && b.SchemaRegistry.Optional {
 		n.cfg.Logger.Warn("the schema registry does not listen", "reason", err)
 		return nil

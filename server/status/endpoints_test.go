@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/admin/report"
-	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
 	"strandline/metadata/image"
 )
@@ -42,13 +41,9 @@ func TestEndpointsAnswerWithHTTPStatuses(t *testing.T) {
 	require.Equal(t, http.StatusInternalServerError, get(report.SegmentsPath, "").Code, "the node runs no broker")
 }
 
-func TestALoneBrokerOffersClientsOnlyTheClusterStatus(t *testing.T) {
+func TestALoneBrokerOffersClientsItsStatuses(t *testing.T) {
 	r := &Reporter{Meta: lone{}, Serving: func() bool { return false }}
-	require.Nil(t, r.ResponseForClient(t.Context(), authorizer.Rights{}, report.TierPath))
-	require.NotNil(
-		t,
-		r.ResponseForClient(t.Context(), authorizer.Rights{Caller: audit.Caller{Console: true}}, report.TierPath),
-	)
+	require.NotNil(t, r.ResponseForClient(t.Context(), authorizer.Rights{}, report.TierPath))
 	require.Nil(t, r.ResponseForClient(t.Context(), authorizer.Rights{}, "/other"))
 	var response report.StatusResponse
 	require.NoError(t,

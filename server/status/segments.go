@@ -12,10 +12,10 @@ import (
 	"strings"
 
 	"strandline/admin/report"
-	"strandline/broker/security/authorizer"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/watch"
+	"strandline/server/admin"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 )
@@ -58,7 +58,7 @@ func (r *Reporter) serveSegments(w http.ResponseWriter, req *http.Request) {
 		list, err = r.segmentList(q)
 		return nil, err
 	}
-	if !r.beginAnswer(w, r.buildResponse(req.Context(), authorizer.Rights{}, prepare, req.URL)) {
+	if !r.beginAnswer(w, r.buildResponse(req.Context(), admin.CallerOf(req), prepare, req.URL)) {
 		return
 	}
 	if err := list.writeAll(req.Context(), w); err != nil {

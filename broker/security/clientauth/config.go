@@ -71,7 +71,7 @@ type Config struct {
 	// Errors call the client by Name, such as "this command", and point to the Flag that gave the settings.
 	Name, Flag string
 
-	user string // of a login by password
+	user, password string // of a login by password
 }
 
 func securityProtocolName(tls, usesSASL bool) string {
@@ -136,6 +136,7 @@ func parse(given map[string]string, iam *config.MirrorIAM) (s Config, err error)
 		s.Mechanism, err = readSASLMechanism(values, iam)
 		module, _ := LoginModule(values) // err has the same failure
 		s.user = module.Options["username"]
+		s.password = module.Options["password"]
 	}
 	return s, err
 }

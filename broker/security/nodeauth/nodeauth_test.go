@@ -180,7 +180,7 @@ func TestEachLoginAsANodeIsDecidedAndAudited(t *testing.T) {
 	}
 }
 
-func TestDeletingAUserClosesItsConnectionsAsANode(t *testing.T) {
+func TestADeletedOrReplacedPasswordClosesItsConnectionsAsANode(t *testing.T) {
 	n := startNode(t, secured)
 	rows, err := access.PasswordRows(map[string]string{"node": "secret"})
 	require.NoError(t, err)
@@ -200,6 +200,12 @@ func TestDeletingAUserClosesItsConnectionsAsANode(t *testing.T) {
 	require.True(t, echoes(conns["node"]), "its login is in the static settings")
 	_, err = open(t, at, "root", "secret")
 	require.Error(t, err)
+
+	rows, err = access.PasswordRows(map[string]string{"listed": "another", "node": "another"})
+	require.NoError(t, err)
+	n.change(rows...)
+	require.False(t, echoes(conns["listed"]))
+	require.True(t, echoes(conns["node"]))
 }
 
 func TestTheStepsOfATransition(t *testing.T) {

@@ -31,6 +31,9 @@ func (s *Service) AcceptNode(listener, mechanism string) (Exchange, error) {
 			return nil, "", ErrUnexpectedRequest
 		}
 		reply, id, err := next(ctx, token)
+		if err == nil && id.proven && !s.users().stillAccepts(id) {
+			err = errCredentialChanged // a node tries again after a failed login
+		}
 		if over = err != nil || id.proven; !over {
 			return reply, "", nil
 		}
@@ -43,15 +46,19 @@ func (s *Service) AcceptNode(listener, mechanism string) (Exchange, error) {
 	}, nil
 }
 
-// WatchNode calls revoke if the user that another node logged in as is deleted, until stop is called. revoke must not
-// block. stop is nil if the user is not stored in the metadata.
+// WatchNode calls revoke if the credential with which another node has just logged in is deleted or replaced, until
+// stop is called. revoke must not block. stop is nil if the user is not stored in the metadata.
 func (s *Service) WatchNode(listener, mechanism, principal string, revoke func()) (stop func(), err error) {
 	user := strings.TrimPrefix(principal, "User:")
 	kind, scram := access.ParseMechanism(mechanism)
 	if !scram || user == s.listeners[listener][mechanism].nodeSCRAMUser() {
 		return nil, nil
 	}
-	return s.watchUser(identity{user: user, stored: kind}, revoke)
+	credential, ok := s.users().Credential(user, kind)
+	if !ok {
+		return nil, errUnknownUser
+	}
+	return s.watchUser(storedIdentity(credential), revoke), nil
 }
 
 // NodeLogin returns the SASL client mechanism with which this node logs in to the named listener on other nodes.

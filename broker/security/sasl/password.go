@@ -1,7 +1,6 @@
 package sasl
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -52,7 +51,6 @@ func (s *Service) findLogin(
 	ctx context.Context, listeners []string, user, password string,
 ) (login Login, mechanism string, cause error) {
 	cause = ErrMechanismNotEnabled
-	before := s.users() // read first, so a change during the exchange ends the login
 	for _, listener := range listeners {
 		for _, name := range s.cfg.Broker.SASL.Listeners[listener].Enabled {
 			if name == config.OAuthBearer {
@@ -60,14 +58,10 @@ func (s *Service) findLogin(
 			}
 			id, err := runLocalExchange(ctx, s.listeners[listener][name], user, password)
 			if err == nil {
-				was, _ := before.Credential(id.user, id.stored)
 				return Login{
 					Principal: id.principal(),
 					Listener:  listener,
-					Current: func() bool {
-						now, ok := s.users().Credential(id.user, id.stored)
-						return id.stored == 0 || (ok && bytes.Equal(now.StoredKey, was.StoredKey))
-					},
+					Current:   func() bool { return s.users().stillAccepts(id) },
 				}, name, nil
 			}
 			if mechanism == "" || errors.Is(err, errWrongPassword) {

@@ -73,6 +73,8 @@ type identity struct {
 	proven  bool
 	expires time.Time        // zero: never
 	stored  access.Mechanism // not zero: the credential is in the metadata
+	// storedKey is that credential's StoredKey. It changes with the password, and with the salt.
+	storedKey string
 }
 
 func (id identity) principal() string {
@@ -88,10 +90,11 @@ type exchangeStep func(ctx context.Context, token []byte) (reply []byte, id iden
 
 // Causes of a failed exchange, for the audit log. Clients are not told which applies.
 var (
-	errMalformed       = errors.New("malformed SASL message")
-	errUnknownUser     = errors.New("unknown user")
-	errWrongPassword   = errors.New("wrong password")
-	errAuthzIDMismatch = errors.New("the authorization id is not the user's name")
+	errMalformed         = errors.New("malformed SASL message")
+	errUnknownUser       = errors.New("unknown user")
+	errWrongPassword     = errors.New("wrong password")
+	errCredentialChanged = errors.New("the credential was deleted or replaced during the login")
+	errAuthzIDMismatch   = errors.New("the authorization id is not the user's name")
 )
 
 // New reads the JAAS settings. Any error is a configuration error. New does not wait for

@@ -47,7 +47,7 @@ type Session struct {
 }
 
 // OpenSession returns the session of a new connection, or nil if the listener asks for no
-// login. revoke is called if the user is deleted; it must not block.
+// login. revoke is called if the SCRAM credential of the login is deleted or replaced; it must not block.
 func (s *Service) OpenSession(listener, remote string, revoke func()) *Session {
 	if s == nil || s.listeners[listener] == nil {
 		return nil
@@ -118,7 +118,7 @@ func (s *Session) HandleToken(ctx context.Context, token []byte) (reply []byte, 
 	case s.principal != "" && s.principal != id.principal():
 		err = publicError("a re-authentication must keep the principal")
 	case id.stored != 0 && s.unwatch == nil:
-		s.unwatch, err = s.service.watchUser(id, s.revoke)
+		s.unwatch = s.service.watchUser(id, s.revoke)
 	}
 	s.caller.Principal, s.next = id.principal(), nil
 	s.service.logins.WithLabelValues(s.mechanism.name, resultMetricLabel(err)).Inc()

@@ -29,6 +29,7 @@ The user alice has the principal User:alice. "strandline acl" gives it rights.
   strandline user delete alice`
 
 const setHelp = `Create a user, or replace its password, for SCRAM-SHA-256 and SCRAM-SHA-512.
+That closes the user's connections.
 
 The password comes from --password-file, else from a prompt or standard input.
 Line breaks around it are dropped, but blanks within its line count.`
@@ -84,9 +85,23 @@ func newSetCommand(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
+// mechanismsInOrder returns the SCRAM mechanisms, with that of the command's own login last. If the command changes its
+// own user, the change of that mechanism ends its connection, and its password opens no other.
+func mechanismsInOrder(own string) []access.Mechanism {
+	var others, last []access.Mechanism
+	for _, m := range access.Mechanisms() {
+		if m.String() == own {
+			last = append(last, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	return append(others, last...)
+}
+
 // setPassword sends one request per SCRAM mechanism, because Kafka allows one change per user in a request.
 func setPassword(ctx context.Context, conn *client.Connection, name, password string, iterations int32) error {
-	for i, m := range access.Mechanisms() {
+	for i, m := range mechanismsInOrder(conn.Flags.SASLMechanism()) {
 		salt := access.NewSalt()
 		salted, err := m.SaltedPassword(password, salt, iterations)
 		if err == nil {
@@ -133,7 +148,7 @@ func newDeleteCommand(c *client.Flags) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			found := false
 			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error {
-				for _, m := range access.Mechanisms() {
+				for _, m := range mechanismsInOrder(c.SASLMechanism()) {
 					err := alterSCRAMCredentials(ctx, conn, kmsg.AlterUserSCRAMCredentialsRequest{
 						Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: args[0], Mechanism: int8(m)}},
 					})
