@@ -11,6 +11,7 @@
 //     The offset in each of the broker's answers proves that.
 //   - U3 The target has never had a record. It is created only when there is a record to write, and is never deleted.
 //   - U4 Memory grows with the number of objects and the largest batch, not with the number of records.
+//   - U5 Whom the ACLs keep from reading the old topic, they keep from reading the target.
 //
 // Goroutines: a bounded number for the partitions, which end with the call.
 //

@@ -33,6 +33,8 @@ type Source struct {
 	manifests manifest.Writer
 	// own says that the store is that cluster's tier, or a copy of it.
 	own bool
+	// brokerConfigs are those of one broker of the cluster. They are empty if the caller may not describe them.
+	brokerConfigs map[string]string
 }
 
 // Open opens the cluster's store. The caller's settings give the credentials, and their Sets override its address.
@@ -80,7 +82,7 @@ func Open(ctx context.Context, c *client.Flags, caller configfile.Sources) (*Sou
 		return nil, &client.ExplainedError{Err: err}
 	}
 	layout := manifest.Layout{Store: store.Location(), Location: owner.LocationID}
-	return &Source{c, manifest.Writer{Store: store, Layout: layout}, owner.ClusterID == clusterID}, nil
+	return &Source{c, manifest.Writer{Store: store, Layout: layout}, owner.ClusterID == clusterID, described}, nil
 }
 
 // Close closes the store.

@@ -24,14 +24,18 @@ type Target struct {
 	configs map[string]string
 }
 
-// CheckTarget refuses a target that has had records (U3), has unfit settings or cannot be created. It changes nothing.
+// CheckTarget refuses a target that has had records (U3), has unfit settings, cannot be created, or has new
+// readers (U5). It changes nothing.
 func (s *Source) CheckTarget(ctx context.Context, p *Plan) (*Target, error) {
 	t, err := s.checkTarget(ctx, p)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return nil, client.KafkaErrorf(kerr.TopicAuthorizationFailed,
 			"the restore needs Create and Write on topic %s, or DescribeConfigs and Write if it exists", p.Target)
 	}
-	return t, err
+	if err != nil {
+		return nil, err
+	}
+	return t, s.checkReaders(ctx, p)
 }
 
 func (s *Source) checkTarget(ctx context.Context, p *Plan) (*Target, error) {

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/integration/kit"
+	"strandline/metadata/config"
 )
 
 func startWithWindow(t *testing.T, set map[string]string) shell {
@@ -350,4 +351,67 @@ func TestRestoreOutlastsABrokerAndReportsAnInterruption(t *testing.T) {
 	s.MustStart()
 	require.NoError(t, cmd.Wait(), said)
 	require.Equal(t, want, s.contents("whole"))
+}
+
+func TestRestoreGivesNoCopyToThoseWhomTheOriginalDenies(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		allowEveryone string
+		grants        []string
+	}{
+		"a denial by name": {"false", []string{"* --topic *", "bob --topic orders --deny"}},
+		"a prefix":         {"false", []string{"ann --topic orders", "bob --topic ba --prefixed"}},
+		"no ACL":           {"true", []string{"ann --topic orders"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startWithWindow(t, map[string]string{
+				"authorizer.class.name":          config.StandardAuthorizer,
+				"super.users":                    "User:ANONYMOUS",
+				"allow.everyone.if.no.acl.found": c.allowEveryone,
+			})
+			s.line(0, "topic create orders")
+			s.feed("orders", 1, 0, 10)
+			for _, grant := range c.grants {
+				s.line(0, "acl grant --operation Read --principal %s", grant)
+			}
+			restore := "topic restore orders --to back --execute --as-of " + s.uploadedBy()
+			_, remedy, refused := strings.Cut(s.line(1, "%s", restore), "first run:")
+			require.True(t, refused)
+			require.Equal(t, "orders\n", s.line(0, "topic list"))
+			for _, command := range strings.Split(remedy, "strandline ")[1:] {
+				command, _, _ = strings.Cut(command, "\n")
+				s.line(0, "%s", command)
+			}
+			require.Contains(t, s.line(0, "%s", restore), "restored 10 records")
+			out, _, _ := s.CLI("", strings.Fields("acl explain --principal bob --operation Read --topic back -o json")...)
+			require.Contains(t, out, `"allowed":false`)
+		})
+	}
+}
+
+func TestRestoreJudgesByTheACLsInTheStore(t *testing.T) {
+	t.Parallel()
+	store := "file://" + t.TempDir()
+	s := startWithWindow(t, map[string]string{
+		"remote.store.url":      store,
+		"authorizer.class.name": config.StandardAuthorizer,
+		"super.users":           "User:ANONYMOUS",
+	})
+	s.line(0, "topic create orders")
+	s.feed("orders", 1, 0, 10)
+	s.line(0, "acl grant --principal * --operation All --topic *")
+	s.line(0, "acl grant --principal bob --operation Read --deny --topic orders --prefixed")
+	restore := fmt.Sprintf("topic restore orders --execute --as-of %s --set remote.store.url=%s", s.uploadedBy(), store)
+
+	s.Set("super.users", "-") // the caller may no longer list the ACLs
+	s.Restart(false)
+	require.Contains(t, s.line(1, "%s --to back", restore), "could read back")
+	require.Contains(t, s.line(0, "%s --to orders-back", restore), "restored 10 records")
+
+	other := shell{kit.Start(t, map[string]string{"admin.listeners": "http://0.0.0.0:0"}), t}
+	require.Contains(t, other.line(1, "%s --to back", restore), "authorizer.report.only=true")
+	other.Set("admin.listeners", "http://127.0.0.1:0")
+	other.Restart(false)
+	require.Contains(t, other.line(0, "%s --to back", restore), "restored 10 records")
 }

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"strandline/metadata/access"
 	"strandline/metadata/command"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
@@ -186,4 +188,26 @@ func TestAnUnfinishedRecoveryNotesTheDeletionOfAConfigThatIsNotSet(t *testing.T)
 		image.ConfigExclusion("", "log.retention.ms"), image.ConfigExclusion("g", "consumer.session.timeout.ms"),
 	}
 	require.ElementsMatch(t, want, f.img.RecoveryExclusions())
+}
+
+func TestNoACLArrivesWhileAnExposedBrokerRuns(t *testing.T) {
+	f := newFleet(t, 3)
+	f.must(request.CreateMirror{Mirror: request.Mirror{Name: "m", Source: []string{"s:1"}, ACLs: true}})
+	f.machine(2).Features = maps.Clone(f.machine(2).Features)
+	f.machine(2).Features[config.ExposedFeature] = request.FeatureRange{}
+	f.boot(2)
+	a := readACL("t", access.Deny)
+	for _, r := range []request.Request{
+		request.ChangeAccess{Rows: []access.Row{a.Row()}},
+		request.ChangeAccess{Rows: []access.Row{a.Row()}, Restore: true},
+		request.CopyMirrorACLs{Mirror: "m", Add: []access.ACL{a}},
+	} {
+		require.ErrorContains(t, f.ask(r), "Broker 2 has no authorizer")
+	}
+	f.must(request.ChangeAccess{Rows: []access.Row{access.Credential{User: "u", Mechanism: access.SCRAMSHA256}.Row()}})
+	require.Zero(t, f.img.Access().ACLs.Len())
+
+	f.fence(2)
+	f.must(request.ChangeAccess{Rows: []access.Row{a.Row()}})
+	require.Equal(t, 1, f.img.Access().ACLs.Len())
 }

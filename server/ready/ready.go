@@ -85,7 +85,7 @@ func writeFile(name string, announcement Announcement) error {
 	if err != nil {
 		return err
 	}
-	if err := disk.WriteFileUnsynced(disk.OS(), name, append(data, '\n')); err != nil {
+	if err := disk.WriteFileUnsynced(disk.PublicOS(), name, append(data, '\n')); err != nil {
 		return fmt.Errorf("ready.file: %w", err)
 	}
 	return nil

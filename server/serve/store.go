@@ -33,6 +33,9 @@ func (n *Node) openStore(ctx context.Context) error {
 			return &ExitError{Code: ExitConfig, Err: err}
 		}
 		n.store = store
+		if where := store.Location(); where.Scheme == objstore.SchemeFile && !s.Attached {
+			n.makePrivate(where.Bucket)
+		}
 	} else if s.Attached {
 		n.store = objstore.ReadOnly(n.store)
 	}

@@ -3,11 +3,13 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/access"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/tiering/backup"
@@ -28,6 +30,8 @@ type PastTopic struct {
 	// Deleted says that the store knows of the topic's deletion.
 	Deleted    bool
 	Partitions []history.PastPartition
+	// ACLs are those of the topic's cluster, by its latest snapshot.
+	ACLs []access.ACL
 }
 
 // Compacted reports whether the topic was compacted at the chosen time.
@@ -56,6 +60,7 @@ func ReadPastTopic(ctx context.Context, w manifest.Writer, r history.PastRequest
 		Configs:    found.Configs,
 		Deleted:    p.deletedAtSource[found.ID],
 		Partitions: make([]history.PastPartition, found.Partitions),
+		ACLs:       p.savedACLs(),
 	}
 	if t.Compacted() && !history.SetsCompact(found.own) {
 		t.Configs[policyKey] = "delete" // an inherited policy never compacts a tiered topic
@@ -96,11 +101,13 @@ func scanWithoutCluster(ctx context.Context, w manifest.Writer, topic string, as
 	if err := v.chooseViews(ctx, w, r); err != nil {
 		return nil, err
 	}
-	return &attachPlanner{
+	p := &attachPlanner{
 		planner:         newPlanner(v.storeScan, r, config.Broker{}, w.Store.Location().String()),
 		choices:         v.choices,
 		deletedAtSource: map[cluster.TopicID]bool{},
-	}, nil
+	}
+	p.generation = math.MaxUint64 // every backup is another cluster's
+	return p, nil
 }
 
 func (p *attachPlanner) readPastPartition(

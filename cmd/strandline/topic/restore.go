@@ -45,6 +45,9 @@ default chain, or STRANDLINE_REMOTE_STORE_ACCESS_KEY_ID and
 STRANDLINE_REMOTE_STORE_SECRET_ACCESS_KEY. The target needs Create and Write, or
 DescribeConfigs and Write if it exists. The command opens no port and writes no file.
 
+A target is refused if someone may read it who may not read NAME. Without Describe on
+the cluster, the command judges by the ACLs in the store's latest snapshot.
+
 It exits with 1, also without --execute, if the target is refused, the plan names
 losses, or there is nothing to restore. In JSON, a range of offsets excludes its "to".`
 

@@ -1,0 +1,246 @@
+package security
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/integration/kit"
+	"strandline/metadata/config"
+)
+
+const (
+	payrollRecords = "1\n2\n3\n"
+	grantToAnn     = "acl grant --principal ann --operation Read --topic payroll"
+	// exposedAdmin exposes a node of a kit.Cluster, whose other addresses are fixed.
+	exposedAdmin = "http://0.0.0.0:0"
+)
+
+// withAuthorizer leaves the test's own commands every right.
+var withAuthorizer = map[string]string{
+	"authorizer.class.name": config.StandardAuthorizer,
+	"super.users":           "User:ANONYMOUS",
+}
+
+var onAllAddresses = map[string]string{
+	"listeners":            "PLAINTEXT://:0",
+	"advertised.listeners": "PLAINTEXT://127.0.0.1:0",
+}
+
+func setAll(s *kit.Server, layers ...map[string]string) *kit.Server {
+	for _, layer := range layers {
+		for key, value := range layer {
+			s.Set(key, value)
+		}
+	}
+	return s
+}
+
+func dropAuthorizer(s *kit.Server) {
+	for key := range withAuthorizer {
+		s.Set(key, "-")
+	}
+}
+
+// commandEnds runs a command without quoted words, and returns all its output.
+func commandEnds(t *testing.T, s *kit.Server, code int, line string) string {
+	t.Helper()
+	out, errOut, got := s.CLI(payrollRecords, strings.Fields(line)...)
+	require.Equal(t, code, got, "%s: %s%s", line, out, errOut)
+	return out + errOut
+}
+
+func requirePayroll(t *testing.T, s *kit.Server) {
+	t.Helper()
+	out, errOut, _ := s.CLI("", "consume", "payroll", "--exit-at-end")
+	require.Equal(t, payrollRecords, out, errOut)
+}
+
+// linesOf returns the settings that a refusal prints.
+func linesOf(t *testing.T, refusal string) map[string]string {
+	t.Helper()
+	lines := map[string]string{}
+	for _, match := range regexp.MustCompile(`(?m)^ +([a-z.]+)=(\S+)$`).FindAllStringSubmatch(refusal, -1) {
+		lines[match[1]] = match[2]
+	}
+	require.NotEmpty(t, lines, refusal)
+	return lines
+}
+
+// awaitRefusal waits until a broker has ended because of ACLs, and returns the settings that it has printed.
+func awaitRefusal(t *testing.T, s *kit.Server) map[string]string {
+	t.Helper()
+	require.Equal(t, 2, s.Wait(kit.ClusterTimeout))
+	require.Contains(t, s.Log(), "the cluster has ACLs, but this broker has no authorizer")
+	return linesOf(t, s.Log())
+}
+
+// stoppedWithPayroll returns a stopped broker with an ACL and uploaded records, and its store.
+func stoppedWithPayroll(t *testing.T, build string) (s *kit.Server, store string) {
+	store = "file://" + t.TempDir()
+	s = setAll(kit.New(t, t.TempDir(), map[string]string{"remote.store.url": store}), withAuthorizer)
+	s.Build = build
+	s.MustStart()
+	for _, line := range []string{"topic create payroll", "produce payroll", grantToAnn, "tier flush"} {
+		commandEnds(t, s, 0, line)
+	}
+	require.Zero(t, s.Stop())
+	return s, store
+}
+
+func TestABrokerWithoutItsAuthorizerStartsOnlyOnLoopbackOrOnPurpose(t *testing.T) {
+	t.Parallel()
+	s, _ := stoppedWithPayroll(t, "")
+	dropAuthorizer(s)
+	s.MustStart()
+	require.Contains(t, s.Log(), "so its clients may do everything")
+	s.Kill()
+
+	setAll(s, onAllAddresses).Spawn()
+	setAll(s, awaitRefusal(t, s)).MustStart()
+	requirePayroll(t, s)
+}
+
+func TestOneBrokerOfThreeCannotDropTheACLs(t *testing.T) {
+	t.Parallel()
+	c := kit.NewCluster(t, 3, withAuthorizer).WithDefaultTimeouts()
+	open := c.Node(3)
+	dropAuthorizer(open)
+	open.Set("admin.listeners", exposedAdmin)
+	c.Start()
+	c.CreateTopic("payroll", 1, 3)
+	first := c.Client().Broker(1) // a command may choose the broker without an authorizer
+	createACL := func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		resp, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
+			ResourceType:        kmsg.ACLResourceTypeTopic,
+			ResourceName:        "payroll",
+			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal:           "User:ann",
+			Host:                "*",
+			Operation:           kmsg.ACLOperationRead,
+			PermissionType:      kmsg.ACLPermissionTypeAllow,
+		}}}).RequestWith(ctx, first)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.Results[0].ErrorCode)
+	}
+	kit.Eventually(t, kit.ClusterTimeout, "the exposed broker keeps ACLs out", func() bool {
+		err := createACL()
+		require.Error(t, err)
+		return errors.Is(err, kerr.PolicyViolation)
+	})
+
+	open.Freeze()
+	kit.Eventually(t, kit.ClusterTimeout, "the frozen broker is fenced, and no obstacle to an ACL", func() bool {
+		return createACL() == nil
+	})
+	open.Signal(syscall.SIGCONT)
+	awaitRefusal(t, open)
+
+	c.Wipe(3) // so that only the other nodes know of the ACL
+	open.Spawn()
+	lines := awaitRefusal(t, open)
+	require.NoDirExists(t, filepath.Join(open.Dir, "logs", "payroll-0"))
+	setAll(open, lines).MustStart()
+	c.AwaitInSync("payroll")
+	require.Zero(t, open.Stop())
+
+	c.KillAll() // a broker that has lost its keys reaches no other node
+	for key := range lines {
+		open.Set(key, "-")
+	}
+	open.Spawn()
+	awaitRefusal(t, open)
+}
+
+func TestARecoveryOrAttachmentDropsACLsOnlyOnPurpose(t *testing.T) {
+	t.Parallel()
+	_, store := stoppedWithPayroll(t, "")
+	for _, c := range []struct{ key, command string }{
+		{"remote.attach.url", "tier attach --execute"},
+		{"remote.store.url", "tier recover --execute"},
+	} {
+		s := setAll(kit.New(t, t.TempDir(), map[string]string{c.key: store}), onAllAddresses)
+		s.MustStart()
+		commandEnds(t, s, 1, c.command+" --topic payroll")
+		lines := linesOf(t, commandEnds(t, s, 1, c.command))
+		require.NotContains(t, commandEnds(t, s, 0, "topic list"), "payroll")
+
+		setAll(s, lines).Restart(false)
+		commandEnds(t, s, 0, c.command)
+		requirePayroll(t, s)
+	}
+}
+
+func TestAnOpenClusterWithRecoveredACLsUpgrades(t *testing.T) {
+	previous, ok := kit.EarlierBuild(t, kit.PreviousRelease)
+	if !ok {
+		t.Skip("this checkout lacks the previous release")
+	}
+	t.Parallel()
+	_, store := stoppedWithPayroll(t, previous)
+	c := kit.NewCluster(t, 3, map[string]string{
+		"remote.store.url": store,
+		"admin.listeners":  exposedAdmin,
+		"console.enable":   "true",
+	})
+	for _, s := range c.Nodes {
+		s.Build = previous
+	}
+	c.Start()
+	commandEnds(t, c.Node(1), 0, "tier recover --execute")
+
+	for _, s := range c.Nodes {
+		c.AwaitInSync("payroll")
+		require.Zero(t, s.Stop())
+		s.Build = ""
+		s.Spawn()
+		setAll(s, awaitRefusal(t, s)).MustStart()
+		requirePayroll(t, s)
+		s.Admin = regexp.MustCompile(`//.*:`).ReplaceAllString(s.Admin, "//127.0.0.1:")
+		status, body := s.Get("/console/")
+		require.Equal(t, http.StatusOK, status, body)
+	}
+	c.Node(1).Build = previous
+	c.Node(1).Restart(false)
+	c.AwaitInSync("payroll")
+	requirePayroll(t, c.Node(1))
+}
+
+func TestAStartClosesFoldersThatOtherUsersCouldRead(t *testing.T) {
+	t.Parallel()
+	s, store := stoppedWithPayroll(t, "")
+	folders := []string{strings.TrimPrefix(store, "file://")}
+	for _, name := range []string{"logs", "metadata", "cache"} {
+		folders = append(folders, filepath.Join(s.Dir, name))
+	}
+	for _, folder := range folders {
+		require.NoError(t, filepath.Walk(folder, func(name string, info fs.FileInfo, err error) error {
+			require.NoError(t, err)
+			require.Zero(t, info.Mode()&0o007, name)
+			return os.Chmod(name, info.Mode()|0o005)
+		}))
+	}
+	s.MustStart()
+	for _, folder := range folders {
+		info, err := os.Stat(folder)
+		require.NoError(t, err)
+		require.Zero(t, info.Mode()&0o007, folder)
+	}
+	requirePayroll(t, s)
+}

@@ -1,0 +1,74 @@
+package recovery
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/access"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+	"strandline/tiering/backup"
+	"strandline/tiering/objstore"
+)
+
+// lostWithACL has the topics a and b, and an ACL that names neither.
+func lostWithACL(t *testing.T) *world {
+	w := newWorld(t, "lost", 1, nil)
+	w.create("a", 1, nil)
+	w.create("b", 1, nil)
+	w.do(command.AccessChanged{Rows: []access.Row{denial("other").Row()}})
+	return w
+}
+
+// exposed adds a second broker, which is exposed.
+func (w *world) exposed() *world {
+	w.do(command.BrokerRegistered{ID: 2, Features: map[string]request.FeatureRange{config.ExposedFeature: {}}})
+	return w
+}
+
+func TestNoTopicOfAClusterWithACLsReachesAnExposedBroker(t *testing.T) {
+	withoutACLs := newWorld(t, "open", 1, nil)
+	withoutACLs.create("a", 1, nil)
+	for _, r := range []Request{
+		{},
+		{Names: []string{"a"}},
+		{Names: []string{"a"}, AbandonUnrecovered: true, AcceptLoss: true},
+		{Attach: true},
+		{Attach: true, Names: []string{"a"}},
+		{Attach: true, Writable: true},
+	} {
+		refusal := func(w, lost *world) error {
+			if r.Attach {
+				return newAttachPlan(&sourceScan{storeScan: w.survey(lost)}, r, w.broker, objstore.Location{}).obstacleError()
+			}
+			return w.plan(r, lost).obstacleError()
+		}
+		require.ErrorContains(t, refusal(newWorld(t, "new", 1, nil).exposed(), lostWithACL(t)),
+			"has ACLs, but broker 2 has no authorizer", r)
+		require.NoError(t, refusal(newWorld(t, "new", 1, nil), lostWithACL(t)), r)
+		require.NoError(t, refusal(newWorld(t, "new", 1, nil).exposed(), withoutACLs), r)
+	}
+}
+
+func TestACLsCountPastARecoveryOfChosenTopics(t *testing.T) {
+	lost, second := lostWithACL(t), newWorld(t, "second", 1, nil)
+	second.recoverTopic("a")
+	third := newWorld(t, "third", 1, nil).exposed()
+	require.ErrorContains(t, third.plan(Request{Names: []string{"a"}}, lost, second).obstacleError(), "has ACLs")
+
+	second.do(second.img.PartlyRecoveredRecords(false)...)
+	require.NoError(t, third.plan(Request{Names: []string{"a"}}, lost, second).obstacleError(), "the rest was given up")
+	second.exposed()
+	require.ErrorContains(t, second.plan(Request{Names: []string{"b"}}, lost).obstacleError(), "has ACLs")
+	require.NoError(t, second.plan(Request{}, lost).obstacleError(), "nothing of the lost cluster returns")
+}
+
+func TestACLsThatAreNewerThanRestoredDisksCount(t *testing.T) {
+	later, restored := lostWithACL(t), newWorld(t, "lost", 1, nil).exposed()
+	restored.owns = true
+	v := restored.survey()
+	v.later = backup.SnapshotOf(later.img, later.broker)
+	require.ErrorContains(t, newPlan(v, Request{}, restored.broker, "").obstacleError(), "has ACLs")
+}
