@@ -52,7 +52,7 @@ func TestChartIsTheSourceOfTheManifests(t *testing.T) {
 	boxShell(t, repoPath(t, "terraform"), `PATH="$1:$PATH"; helm lint --strict helm/strandline; helm/plain/render.sh "$2"
 		diff monitoring/alerts.yml helm/strandline/alerts.yml || { echo "run make manifests"; false; }
 		test -z "$(find helm -type l)" || { echo "Flux drops links"; false; }
-		for f in kubernetes/strandline.yaml kubernetes-secure/secure.yaml; do diff "$f" "$2/$f" || { echo "run make manifests"; false; }; done`,
+		for f in kubernetes-insecure/strandline.yaml kubernetes-secure/secure.yaml; do diff "$f" "$2/$f" || { echo "run make manifests"; false; }; done`,
 		filepath.Dir(helmTool(t)), t.TempDir())
 
 	// The patch gives the same pods as the value does.
@@ -91,14 +91,14 @@ func TestChartRefuses(t *testing.T) {
 		"replicas=4":                 "replicas",
 		"store.url=my-bucket":        "url",
 		"store.url=azblob://account": "url",
-		"external.type=LoadBalancer": "security.enabled=true",
-		"external.type=NodePort":     "security.enabled=true",
 		"settings.Log.Dirs=/tmp":     "remove log.dirs",
 		"settings.super.users=a":     "security.superUsers",
 
 		`settings.num.partitions=1,settings.num\.partitions=2`:                                        "twice",
-		"security.enabled=true,monitoring.serviceMonitor=true":                                        "monitoring.clientSecretName",
-		"security.enabled=true,tableWriters.a.topics={t},tableWriters.a.warehouse=s3://b/t":           "tableWriters.a.clientSecretName",
+		"security.enabled=false,external.type=LoadBalancer":                                           "security.enabled=true",
+		"security.enabled=false,external.type=NodePort":                                               "security.enabled=true",
+		"security.secretName=own,monitoring.serviceMonitor=true":                                      "monitoring.clientSecretName",
+		"security.secretName=own,tableWriters.a.topics={t},tableWriters.a.warehouse=s3://b/t":         "tableWriters.a.clientSecretName",
 		"security.enabled=true,external.type=NodePort,external.loadBalancerSourceRanges={10.0.0.0/8}": "does not restrict",
 
 		"volume.size=0Gi":                      "size",

@@ -55,6 +55,8 @@ func TestTerraformCloudInputs(t *testing.T) {
 		`values={settings=null}`:                          "inputs of their own",
 
 		`values={extraEnv=[{name="STRANDLINE_REMOTE_STORE_URL"}]}`: "from extraEnv",
+
+		`values={extraEnv=[{name="STRANDLINE_ADMIN_TOKEN",value="x"}]}`: "must not hold credentials",
 	}
 	for folder, c := range map[string]struct {
 		vars     object
@@ -81,7 +83,10 @@ func TestTerraformCloudInputs(t *testing.T) {
 		r.vars = c.vars
 		if strings.HasPrefix(folder, "examples/") {
 			maps.Copy(r.vars, example)
-			r.run("plan", `-var=values={volume={size="500Gi"},extraEnv=[{name="TZ",value="UTC"}]}`)
+			r.run(
+				"plan",
+				`-var=values={volume={size="500Gi"},extraEnv=[{name="TZ",value="UTC"},{name="A_TOKEN",valueFrom={}}]}`,
+			)
 		}
 		r.run("plan")
 		for input, message := range c.mistakes {

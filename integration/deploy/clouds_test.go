@@ -241,13 +241,9 @@ func TestGKE(t *testing.T) {
 	if e == nil {
 		return
 	}
-	e.root.vars["secure"] = true
-	boxShell(t, e.dir, `"$1" security init --node-dir /run/secrets/strandline \
-		--node '0=strandline-bootstrap.logs.svc,*.strandline.logs.svc'`, e.image.Root+e.image.Entrypoint[0])
-	e.kubectl("create", "secret", "generic", "strandline-security", "--from-file=security/node-0")
-
 	account := e.install("gs://" + googleBucket + "/logs")
-	e.client.requireLogin(e.dir+"/security", "strandline-1.strandline.logs.svc:9092")
+	e.requireLogin("strandline-1.strandline.logs.svc:9092")
+	e.fails("apply -auto-approve -var=secure=false", "secure = true")
 
 	var bucket struct {
 		Location         string
@@ -287,6 +283,36 @@ func TestGKE(t *testing.T) {
 	e.fails("destroy -auto-approve", "Output: The cluster is protected")
 	e.succeeds("apply -auto-approve -target=module.strandline -var=deletion_protection=false")
 	e.removeStore()
+}
+
+// A deployment from the state of 0.15, whose example was open by default.
+func TestGKEKeepsAnOpenCluster(t *testing.T) {
+	e := newGKEExample(t)
+	if e == nil {
+		return
+	}
+	recipes := filepath.Join(e.root.dir, "../../..")
+	boxShell(
+		t,
+		repoPath(t),
+		`cp -a "$2/terraform/helm" "$2/new-helm"; cp "$3/variables.tf" "$2"; rm -r "$2/terraform/helm"
+		git archive "$1" terraform/helm terraform/examples/gke/variables.tf | tar -x -C "$2"`,
+		lastOpenRelease,
+		recipes,
+		e.root.dir,
+	)
+	e.install("gs://" + googleBucket + "/logs")
+	boxShell(t, recipes, `rm -r terraform/helm; mv new-helm terraform/helm; mv variables.tf "$1"`, e.root.dir)
+
+	e.root.vars["image"] = "registry.example.com:5000/strandline:v2"
+	e.root.vars["values"] = object{"upgrade": object{"overrideReason": "hurry"}}
+	e.fails("apply -auto-approve", "secure = false")
+	require.Zero(t, e.stopped)
+	require.Empty(t, e.keys())
+	e.root.vars["secure"] = false
+	e.succeeds("apply -auto-approve")
+	e.await(3, 3)
+	require.Contains(t, e.client.cli("", "consume tiered --exit-at-end"), imageLines())
 }
 
 func TestAKS(t *testing.T) {

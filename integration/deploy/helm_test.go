@@ -3,6 +3,7 @@
 package deploy
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -34,6 +35,7 @@ type helmRelease struct {
 	*kubelet
 	client *box
 	store  string // the flags of helm that name the store
+	chart  string // another than this checkout's
 }
 
 // newHelmRelease prepares a store and its Secret. It returns nil in the test's outer process.
@@ -50,14 +52,16 @@ func newHelmRelease(t *testing.T) *helmRelease {
 		"--from-literal=STRANDLINE_REMOTE_STORE_ACCESS_KEY_ID="+kit.MinIOUser,
 		"--from-literal=STRANDLINE_REMOTE_STORE_SECRET_ACCESS_KEY="+kit.MinIOPassword)
 	return &helmRelease{
-		k, client, " --set store.url=s3://tier/cluster,store.region=us-east-1,store.endpoint=http://" + endpoint +
+		kubelet: k,
+		client:  client,
+		store: " --set store.url=s3://tier/cluster,store.region=us-east-1,store.endpoint=http://" + endpoint +
 			",store.secretName=strandline-store,settings.remote.store.path.style=true,settings.remote.log.manager.task.interval.ms=100",
 	}
 }
 
 // run runs helm on the release, while the kubelet runs its hooks.
 func (h *helmRelease) run(line string) (string, bool) {
-	p := startBoxProcess(h.t, "", h.helmCommand(line, repoPath(h.t, chartDir)))
+	p := startBoxProcess(h.t, "", h.helmCommand(line, cmp.Or(h.chart, repoPath(h.t, chartDir))))
 	h.until("the end of helm "+line, func() bool { return !p.running() })
 	return p.output(), p.wait() == 0
 }
@@ -111,14 +115,14 @@ func (h *helmRelease) brokers() (brokers []string) {
 	return brokers
 }
 
-// The life of a release, while a client writes. The long form adds a rollback, a broker that is down, and a
+// The life of an open release, while a client writes. The long form adds a rollback, a broker that is down, and a
 // reinstallation.
 func TestHelm(t *testing.T) {
 	h := newHelmRelease(t)
 	if h == nil {
 		return
 	}
-	h.helm("install" + h.store)
+	h.helm("install" + h.store + helmOpen)
 	h.await(3, 0)
 	tested := h.helm("test --logs")
 	require.Contains(t, tested, "has passed the check")
@@ -129,7 +133,7 @@ func TestHelm(t *testing.T) {
 	h.client.fillTier()
 	h.exec("topic create numbers --partitions 6")
 	verify := kubeLoad(t, h.client)
-	h.refused("upgrade --set brokers=4", "would change store.url")
+	h.refused("upgrade --set brokers=4"+helmOpen, "would change store.url")
 
 	h.helm("upgrade --reuse-values --set brokers=4")
 	h.await(4, 0)
@@ -189,7 +193,7 @@ func TestHelm(t *testing.T) {
 		require.NotContains(t, claim.Metadata, "ownerReferences")
 	}
 	if kit.Long() {
-		h.helm("install" + h.store)
+		h.helm("install" + h.store + helmOpen)
 		h.await(3, 8)
 		require.Contains(t, h.exec("consume external --exit-at-end"), "kept")
 	}
@@ -202,7 +206,12 @@ func TestHelmFirstMistakes(t *testing.T) {
 		return
 	}
 	h.nodes, h.unpullable = 2, "strandline:wrong"
-	h.helm("install --set image.tag=wrong" + h.store)
+	h.refused("install --timeout=3s --set image.tag=wrong"+h.store, "pre-install")
+	// With the hook's keys, these pods stand for ones that fail for a setting.
+	h.must("DELETE", "pods/"+securityPod, "")
+	_, passed := h.runHook("")
+	require.True(t, passed)
+	h.helm("upgrade --no-hooks --set image.tag=wrong" + h.store)
 	h.refused("upgrade --set store.url=s3://tier/other",
 		"kubectl -n logs delete pvc -l app.kubernetes.io/name=strandline")
 	const remedy = "-n logs delete pod -l app.kubernetes.io/name=strandline"
@@ -238,31 +247,41 @@ func TestHelmSecured(t *testing.T) {
 	if h == nil {
 		return
 	}
-	boxShell(t, h.dir, `"$1" security init --client prometheus --client lake --node-dir /run/secrets/strandline \
-		--node '0=strandline-bootstrap.logs.svc,*.strandline.logs.svc,*.lb.test'`, h.image.Root+h.image.Entrypoint[0])
-	h.kubectl("create", "secret", "generic", "strandline-security", "--from-file=security/node-0")
-	h.kubectl("create", "secret", "generic", "lake", "--from-file=security/lake")
-	h.helm("install --set security.enabled=true,external.type=LoadBalancer,schemaRegistry.enabled=true" + h.store)
+	h.helm("install --set schemaRegistry.enabled=true" + h.store)
 	h.await(3, 0)
 	h.helm("test")
-	h.client.requireLogin(h.dir+"/security", "strandline-external.lb.test:9095")
-	h.refused("upgrade"+h.store, "would change security.enabled")
+	h.helm("upgrade --reuse-values --set external.type=LoadBalancer,external.domain=kafka.test")
+	h.await(3, 3)
+	h.requireLogin("strandline.kafka.test:9095")
 
+	// The manual's Job has the administrator's Secret.
+	_, job, _ := strings.Cut(repoText(t, "docs/kubernetes.md"), "```yaml\n")
+	job, _, _ = strings.Cut(job, "```")
+	tfWrite(t, h.dir+"/job.yaml", job)
+	h.network.names.Store("strandline-bootstrap.logs.svc.cluster.local.", h.pods["strandline-0"].box.address)
+	h.kubectl("label", "namespace", "logs", "pod-security.kubernetes.io/enforce-")
+	h.kubectl("apply", "-f", "job.yaml")
+	h.until("the Job has run", func() bool { return h.jobHasRun })
+	h.jobHasRun = false
+	require.Contains(t, h.exec("topic list"), "orders")
+
+	for name, text := range h.secret("strandline-prometheus") {
+		tfWrite(t, h.dir+"/prometheus/"+name, text)
+	}
 	// Prometheus connects to a pod's address, and expects the name in the ServiceMonitor.
 	curl := func(port, path string) string {
-		return boxShell(t, h.dir+"/security/prometheus",
+		return boxShell(t, h.dir+"/prometheus",
 			`curl -fsS --noproxy '*' --cacert ca.pem --cert client.pem --resolve "$1:$2" "https://$1$3"`,
 			"strandline-bootstrap.logs.svc:"+port, h.pods["strandline-1"].box.address, path)
 	}
 	require.Contains(t, curl("9644", "/metrics"), "strandline_build_info")
 	require.Equal(t, "[]", curl("8081", "/subjects"))
 
-	h.exec("acl grant --principal CN=lake --table --topic secured")
 	h.helm(
-		"upgrade --reuse-values --set brokers=4,tableWriters.lake.topics={secured},tableWriters.lake.warehouse=s3://tier/tables,tableWriters.lake.clientSecretName=lake",
+		"upgrade --reuse-values --set brokers=4,tableWriters.lake.topics={secured},tableWriters.lake.warehouse=s3://tier/tables",
 	)
-	h.await(4, 0)
-	require.Contains(t, h.pods["strandline-3"].process.output(), "EXTERNAL://strandline-3-external.lb.test:9095")
+	h.await(4, 3)
+	require.Contains(t, h.pods["strandline-3"].process.output(), "EXTERNAL://strandline-3.kafka.test:9095")
 	h.until("the table has the record", func() bool {
 		for _, run := range h.pods {
 			if port := run.port("metrics"); port != 0 {
@@ -282,7 +301,7 @@ func TestHelmTakesOver(t *testing.T) {
 	if h == nil {
 		return
 	}
-	h.kubectl("apply", "-f", repoPath(t, "terraform/kubernetes"))
+	h.kubectl("apply", "-f", repoPath(t, "terraform/kubernetes-insecure"))
 	h.kubectl("scale", "statefulset/strandline", "--replicas=4")
 	h.await(4, 0)
 	h.client.cli("kept\n", "produce before")
@@ -290,8 +309,10 @@ func TestHelmTakesOver(t *testing.T) {
 	if strings.HasPrefix(boxShell(t, "", `"$1" version --short`, helmTool(t)), "v4") {
 		takeOver += " --force-conflicts"
 	}
-	h.refused(takeOver, "is not from this chart")
+	h.refused(takeOver+helmOpen, "is not from this chart")
 	h.kubectl("delete", "statefulset", "strandline", "--cascade=orphan")
+	h.refused(takeOver, keepOpen)
+	takeOver += helmOpen
 	h.refused(takeOver, "cluster drain 3")
 	h.helm(takeOver + " --set brokers=4")
 	h.await(4, 4)

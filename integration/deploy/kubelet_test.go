@@ -90,8 +90,11 @@ type kubelet struct {
 	unnamed    string            // the pod that gets no DNS record
 	pending    string            // the pod that is not started
 	unpullable string            // the image whose pods are not started
+	onlyHooks  bool              // no broker is started
+	binaries   map[string]string // the servers of images that do not have this checkout's
 	nodes      int               // how many of the three nodes get pods
 	stopped    int
+	jobHasRun  bool
 	logs       sync.Map     // the output of each pod that has run to its end
 	nodePorts  map[int]bool // the node ports that are open
 	// beforeStop is called when Kubernetes has asked to stop a pod.
@@ -158,6 +161,10 @@ func (k *kubelet) untilWithin(limit time.Duration, what string, done func() bool
 			switch run := k.pods[pod.Metadata.Name]; {
 			case run == nil &&
 				(pod.Spec.NodeName != "" || pod.Metadata.Name == k.pending || pod.Spec.Containers[0].Image == k.unpullable):
+			case run == nil && k.onlyHooks && pod.Spec.RestartPolicy != "Never":
+			// This kubelet restarts nothing, so a Job waits for the brokers, and a table writer for its rights.
+			case run == nil && pod.Spec.RestartPolicy == "OnFailure" && k.ready() < 3:
+			case run == nil && pod.Metadata.Labels["app.kubernetes.io/component"] != "" && !k.jobHasRun:
 			case run == nil:
 				k.start(pod)
 			case pod.Metadata.DeletionTimestamp != "":
@@ -180,12 +187,32 @@ func (k *kubelet) ready() (count int) {
 }
 
 func (k *kubelet) start(pod kubePod) {
+	name := pod.Metadata.Name
+	b, process := k.launch(pod)
+	if pod.Spec.RestartPolicy == "Always" {
+		k.pods[name] = &kubeRun{kubePod: pod, box: b, process: process, began: time.Now()}
+		return
+	}
+	if pod.Spec.RestartPolicy == "OnFailure" {
+		require.Zero(k.t, process.wait(), process.output())
+		k.jobHasRun = true
+	}
+	phase := map[bool]string{true: "Succeeded", false: "Failed"}[process.wait() == 0]
+	k.logs.Store(name, process.output())
+	k.must("PATCH", "pods/"+name+"/status", fmt.Sprintf(`{"status":{"phase":%q}}`, phase))
+}
+
+// launch runs a pod's containers in turn, and returns the last one's process.
+func (k *kubelet) launch(pod kubePod) (*box, *boxProcess) {
 	name, user := pod.Metadata.Name, pod.Spec.SecurityContext
 	ordinal, _ := strconv.Atoi(pod.Metadata.Labels["apps.kubernetes.io/pod-index"])
 	pod.Spec.NodeName = fmt.Sprint("node-", ordinal%k.nodes)
 	k.must("POST", "pods/"+name+"/binding",
 		fmt.Sprintf(`{"metadata":{"name":%q},"target":{"name":%q}}`, name, pod.Spec.NodeName))
 	b := k.network.add(k.image)
+	if binary := k.binaries[pod.Spec.Containers[0].Image]; binary != "" {
+		boxShell(k.t, "", `install "$1" "$2"`, binary, b.Root+b.Entrypoint[0])
+	}
 	b.User = syscall.Credential{Uid: user.RunAsUser, Gid: user.RunAsGroup, Groups: []uint32{user.FSGroup}}
 	imageEnv := append(b.Env, "KUBERNETES_SERVICE_HOST="+b.site.Outside, "KUBERNETES_SERVICE_PORT=443")
 	var process *boxProcess
@@ -207,13 +234,7 @@ func (k *kubelet) start(pod kubePod) {
 		}
 		process = b.serve()
 	}
-	if pod.Spec.RestartPolicy != "Never" {
-		k.pods[name] = &kubeRun{kubePod: pod, box: b, process: process, began: time.Now()}
-		return
-	}
-	phase := map[bool]string{true: "Succeeded", false: "Failed"}[process.wait() == 0]
-	k.logs.Store(name, process.output())
-	k.must("PATCH", "pods/"+name+"/status", fmt.Sprintf(`{"status":{"phase":%q}}`, phase))
+	return b, process
 }
 
 func (k *kubelet) mount(b *box, pod kubePod, v kubeVolume, at string) {
@@ -245,13 +266,16 @@ func (k *kubelet) mount(b *box, pod kubePod, v kubeVolume, at string) {
 	}
 }
 
-// routeServices stands in for a cloud and kube-proxy. A load balancer is the name
+// routeServices stands in for a cloud, ExternalDNS and kube-proxy. A load balancer is the name
 // SERVICE.lb.test for a pod's address. A node port leads to the first pod that it finds, for good.
 func (k *kubelet) routeServices() {
 	var list struct {
 		Items []struct {
-			Metadata struct{ Name string }
-			Spec     struct {
+			Metadata struct {
+				Name        string
+				Annotations map[string]string
+			}
+			Spec struct {
 				Type     string
 				Selector map[string]string
 				Ports    [1]struct{ NodePort, TargetPort int }
@@ -273,6 +297,8 @@ func (k *kubelet) routeServices() {
 			case !maps.Equal(labels, run.Metadata.Labels) || run.port("external") != port.TargetPort:
 			case service.Spec.Type == "LoadBalancer":
 				k.network.names.Store(name+".lb.test.", run.box.address)
+				k.network.names.Store(service.Metadata.Annotations["external-dns.alpha.kubernetes.io/hostname"]+".",
+					run.box.address)
 			case service.Spec.Type == "NodePort" && !k.nodePorts[port.NodePort]:
 				k.nodePorts[port.NodePort] = true
 				composePublish(k.t, fmt.Sprint(run.box.site.Outside, ":", port.NodePort),

@@ -37,7 +37,7 @@ const kubeConfig = `{"apiVersion":"v1","kind":"Config","current-context":"test",
 "users":[{"name":"test","user":{"token":"test"}}],
 "contexts":[{"name":"test","context":{"cluster":"test","user":"test","namespace":"logs"}}]}`
 
-const kubeControllers = "statefulset,disruption,deployment,replicaset,garbagecollector,serviceaccount,root-ca-cert-publisher,persistentvolume-binder,pvc-protection,pv-protection"
+const kubeControllers = "statefulset,disruption,deployment,replicaset,job,garbagecollector,serviceaccount,root-ca-cert-publisher,persistentvolume-binder,pvc-protection,pv-protection"
 
 // startKubeAPI starts the controllers that every test needs, and further ones.
 func startKubeAPI(t *testing.T, address string, controllers ...string) *kubeAPI {
@@ -124,10 +124,10 @@ func (k *kubeAPI) kubectl(args ...string) string {
 		append([]string{deployTool(k.t, "kubectl")}, args...)...)
 }
 
-// helmCommand returns a command of helm for the release "strandline". An installation or upgrade gets that chart.
+// helmCommand returns a command of helm for the release "strandline". A command that needs a chart gets that one.
 func (k *kubeAPI) helmCommand(line, chart string) *exec.Cmd {
 	args := slices.Insert(strings.Fields(line), 1, "strandline")
-	if args[0] == "install" || args[0] == "upgrade" {
+	if args[0] == "install" || args[0] == "upgrade" || args[0] == "template" {
 		args = append(args, chart)
 	}
 	cmd := exec.Command(helmTool(k.t), args...)
@@ -149,7 +149,8 @@ func TestKubernetes(t *testing.T) {
 	}
 	k.createNamespace()
 	k.unnamed = "strandline-1"
-	k.kubectl("apply", "--validate=strict", "-f", repoPath(t, "terraform/kubernetes"))
+	require.NoDirExists(t, repoPath(t, "terraform/kubernetes"), "a script for the former path must fail")
+	k.kubectl("apply", "--validate=strict", "-f", repoPath(t, "terraform/kubernetes-insecure"))
 
 	k.until("a pod says which name is late", func() bool {
 		return len(k.pods) == 3 && strings.Contains(k.pods["strandline-0"].process.output(),

@@ -39,7 +39,7 @@ func sectionBlocks(t *testing.T, text, heading string) (blocks []string) {
 	return blocks
 }
 
-// The steps of "Installing" run as printed, with a published chart, another store and TLS. Only the placeholders are
+// The steps of "Installing" run as printed, with a published chart and another store. Only the placeholders are
 // filled in.
 func TestHelmManual(t *testing.T) {
 	helm := helmTool(t)
@@ -55,8 +55,7 @@ func TestHelmManual(t *testing.T) {
 	steps := manualBlocks(t, "Installing")
 	require.Len(t, steps, 4)
 	namespace, install := steps[1], steps[3] // The others are for an image of the reader's own.
-	script := manualBlocks(t, "A published release")[0] + namespace + manualBlocks(t, "Another store")[0] +
-		manualBlocks(t, "TLS and logins")[0] + install
+	script := manualBlocks(t, "A published release")[0] + namespace + manualBlocks(t, "Another store")[0] + install
 	script = strings.NewReplacer("ghcr.io/OWNER", registry.host, "X.Y.Z", release.Number,
 		"KEY_ID=...", "KEY_ID="+kit.MinIOUser, "ACCESS_KEY=...", "ACCESS_KEY="+kit.MinIOPassword).Replace(script)
 	// The kubelet here does not serve `kubectl exec`, so the test runs the last line in the pod itself.
@@ -81,5 +80,5 @@ func TestHelmManual(t *testing.T) {
 	broker := k.pods["strandline-0"]
 	require.Equal(t, registry.host+"/strandline:"+pkgTag, broker.Spec.Containers[0].Image)
 	require.Contains(t, broker.box.cli("", inPod), "Checking s3://my-bucket/logs")
-	client.requireLogin(cmd.Dir+"/security", "strandline-1.strandline.logs.svc:9092")
+	(&helmRelease{kubelet: k, client: client}).requireLogin("strandline-1.strandline.logs.svc:9092")
 }

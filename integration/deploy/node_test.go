@@ -173,14 +173,33 @@ func (n *realNode) helm(line string) string {
 	return string(out)
 }
 
-// startClient starts a pod with the image, which only waits for commands.
-func (n *realNode) startClient() {
-	n.must("POST", "pods", `{"metadata":{"name":"client"},"spec":{"enableServiceLinks":false,"containers":[{
+// startPod starts a pod with the image, which only waits for commands. They read a file of a Secret at dir.
+func (n *realNode) startPod(name, secret, dir, file string) {
+	n.must("POST", "pods", fmt.Sprintf(`{"metadata":{"name":%q},"spec":{"enableServiceLinks":false,
+		"volumes":[{"name":"keys","secret":{"secretName":%q}}],"containers":[{
 		"name":"client","image":"localhost/strandline:v1","args":["server","--dev","--await-config=/tmp/never.properties"],
-		"env":[{"name":"STRANDLINE_BOOTSTRAP","value":"strandline-bootstrap.logs.svc:9092"}],
+		"volumeMounts":[{"name":"keys","mountPath":%q}],"env":[{"name":"STRANDLINE_COMMAND_CONFIG","value":%q}],
 		"securityContext":{"runAsNonRoot":true,"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},
-		"seccompProfile":{"type":"RuntimeDefault"}}}]}}`)
-	n.kubectl("wait", "--for=condition=Ready", "pod/client", "--timeout="+boxTimeout.String())
+		"seccompProfile":{"type":"RuntimeDefault"}}}]}}`, name, secret, dir, dir+"/"+file))
+	n.kubectl("wait", "--for=condition=Ready", "pod/"+name, "--timeout="+boxTimeout.String())
+}
+
+// followNotes gives an application its login as the chart's notes say, and writes a record with it.
+func (n *realNode) followNotes(notes string) {
+	block := func(after string) string {
+		_, text, found := strings.Cut(notes, after+":\n\n")
+		require.True(n.t, found, notes)
+		text, _, _ = strings.Cut(text, "\n\n")
+		return text + "\n"
+	}
+	const application = `sed "s|PASSWORD|$(cat shop.password)|; s|=ca.pem|=/shop/ca.pem|" <<<"$2" >shop.properties
+		kubectl create secret generic shop --from-file=ca.pem --from-file=shop.properties`
+	boxShell(n.t, n.dir, `export KUBECONFIG=$PWD/config PATH=$1:$PATH`+"\n"+block("ca.pem")+application,
+		filepath.Dir(deployTool(n.t, "kubectl")), block("these settings"))
+	n.startPod("shop", "shop", "/shop", "shop.properties")
+	mustCapture(n.t, n.command("shop", "produce orders"), "first\n")
+	require.Equal(n.t, "first\n", mustCapture(n.t, n.command("shop", "consume orders --exit-at-end"), ""))
+	require.Error(n.t, n.command("shop", "topic create other").Run())
 }
 
 // command returns a command of strandline in a pod.
@@ -253,7 +272,6 @@ func TestRealKubelet(t *testing.T) {
 	}
 	confined(t, []string{"kubernetes", "helm", "kubelet", "containerd"}, prepare, func(dir string) {
 		n := startRealNode(t, dir)
-		n.startClient()
 		for range 3 {
 			n.addVolume()
 		}
@@ -265,7 +283,9 @@ func TestRealKubelet(t *testing.T) {
 		for key, value := range quickEviction() {
 			install += ",settings." + key + "=" + value
 		}
-		n.helm(install)
+		notes := n.helm(install)
+		n.startPod("client", "strandline-admin", "/run/secrets/strandline", "client.properties")
+		n.followNotes(notes)
 		require.Contains(t, n.helm("test --logs"), "has passed the check")
 		mustCapture(t, n.command("strandline-0", "tier check --config /etc/strandline/server.properties"), "")
 		require.True(t, kit.HasJSONField(n.cli("", "cluster status -o json"), "rack", "zone-0"))
@@ -281,8 +301,14 @@ func TestRealKubelet(t *testing.T) {
 		n.replace("strandline-0", "delete --wait=false pvc/data-strandline-0 pod/strandline-0")
 		require.Equal(t, "volume-4", n.kubectl("get", "pvc/data-strandline-0", "-o=jsonpath={.spec.volumeName}"))
 
-		n.helm("upgrade --wait --reuse-values --set image.tag=v2")
+		n.helm("upgrade --wait --reuse-values --set image.tag=v2" +
+			",tableWriters.lake.topics={orders},tableWriters.lake.warehouse=s3://tier/tables")
 		n.awaitHealth()
+		n.kubectl("wait", "--for=condition=Complete", "job", "--all", "--timeout="+nodeTimeout.String())
+		kit.Eventually(t, nodeTimeout, "the table writer has read its topic", func() bool {
+			kit.Pause(2 * time.Second)
+			return strings.Contains(n.cli("", "group list"), "strandline-table-orders")
+		})
 		require.Equal(t, slices.Repeat([]string{"localhost/strandline:v2"}, 3), strings.Fields(
 			n.kubectl(
 				"get",

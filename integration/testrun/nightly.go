@@ -144,6 +144,8 @@ var nightlyTests = table{
 		"TestUserDataUnderSystemd",
 		// The gate runs the chart's manifests in TestKubernetes, and Compose without logins.
 		"TestHelm", "TestHelmManual", "TestHelmFirstMistakes", "TestHelmScheduling", "TestComposeSecured",
+		// Each restarts three brokers several times. The gate has the hook without brokers, in TestHelmKeys.
+		"TestHelmKeepsAnOpenCluster", "TestHelmKeepsTheUsersKeys",
 		// This compiles MinIO for minutes. The gate checks the build's settings, and runs Compose with an installed MinIO.
 		"TestComposeBuildsMinIO",
 		// These need podman. The gate runs the image and the compose files in chroots.
@@ -152,7 +154,7 @@ var nightlyTests = table{
 		// Ten minutes of real probes and DNS caches. The gate simulates the kubelet in TestKubernetes.
 		"TestRealKubelet",
 		// The providers are large downloads. The gate has the modules' inputs, rights and guard.
-		"TestGKE", "TestAKS", "TestRemediesForAFailedApply",
+		"TestGKE", "TestGKEKeepsAnOpenCluster", "TestAKS", "TestRemediesForAFailedApply",
 		// Alerts and dashboards in Prometheus. The gate checks that their metrics exist.
 		"TestEachAlertFiresAndStaysQuiet", "TestDashboardsShowAWorkingCluster", "TestDashboardsCountATransactionOnce",
 		"TestDashboardsShowAMirror", "TestIdleNodesWithoutABucketHaveNoAlertAndNoCost",

@@ -1,4 +1,4 @@
-# Adds TLS, logins and ACLs to ../kubernetes. docs/kubernetes.md has the steps.
-resources: [../kubernetes]
+# Adds TLS, logins and ACLs to ../kubernetes-insecure. docs/kubernetes.md has the steps.
+resources: [../kubernetes-insecure]
 patches:
   - path: secure.yaml

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -24,7 +26,7 @@ func Command(c *client.Flags) *cobra.Command {
 		newCheck(c, "rollback", rollbackHook, release.rollbackAdvice),
 		newCheck(c, "test", testHook, release.testAdvice))
 	cmd := usage.AsCommandGroup(&cobra.Command{Use: "kubernetes", Short: "Run a step of the Helm chart", Hidden: true})
-	cmd.AddCommand(check, newConfigure())
+	cmd.AddCommand(check, newConfigure(), newSecure())
 	return cmd
 }
 
@@ -33,6 +35,12 @@ type release struct {
 	brokers                 int
 	namespace, statefulSet  string
 	zonesRequired, readPods bool
+	installedFile           string
+}
+
+func (r release) isNotInstalled() bool {
+	_, err := os.Stat(r.installedFile)
+	return r.installedFile != "" && errors.Is(err, fs.ErrNotExist)
 }
 
 func newCheck(
@@ -46,7 +54,20 @@ func newCheck(
 	cmd.Flags().BoolVar(&r.zonesRequired, "zones-required", false,
 		"fail if the zones do not suit the value zones.required")
 	cmd.Flags().BoolVar(&r.readPods, "read-pods", false, "ask Kubernetes whether voters share a node")
+	cmd.Flags().StringVar(&r.installedFile, "skip-without", "",
+		"pass if this `FILE` of the brokers' ConfigMap does not exist")
+	// The client's settings come from that ConfigMap too.
+	cmd.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
+		if r.isNotInstalled() {
+			return nil
+		}
+		return cmd.Parent().PersistentPreRunE(cmd, args)
+	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if r.isNotInstalled() {
+			_, err := fmt.Fprintln(output.Stdout, "There is no cluster to check yet.")
+			return err
+		}
 		var status report.Cluster
 		err := c.GetStatus(cmd.Context(), report.ClusterPath, &status)
 		if err == nil {

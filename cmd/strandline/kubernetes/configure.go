@@ -3,13 +3,8 @@ package kubernetes
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"os"
 	"strconv"
 	"time"
@@ -21,10 +16,7 @@ import (
 	"strandline/internal/chans"
 )
 
-const (
-	serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount/"
-	zoneLabel         = "topology.kubernetes.io/zone"
-)
+const zoneLabel = "topology.kubernetes.io/zone"
 
 // object has the fields of a Node, a Service or a Pod that the commands read.
 type object struct {
@@ -122,35 +114,4 @@ func (l lookup) properties(get func(path string) (object, error)) (text string, 
 	}
 	return text + "advertised.listeners=" + l.advertised + ",EXTERNAL://" +
 		net.JoinHostPort(host, strconv.Itoa(port)) + "\n", nil
-}
-
-// getObject reads an object of the core API with the pod's service account.
-func getObject(ctx context.Context, path string) (o object, err error) {
-	token, tokenErr := os.ReadFile(serviceAccountDir + "token")
-	authority, authorityErr := os.ReadFile(serviceAccountDir + "ca.crt")
-	server := net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT"))
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+server+"/api/v1/"+path, nil)
-	if err = cmp.Or(tokenErr, authorityErr, err); err != nil {
-		return o, err
-	}
-	req.Header.Set("Authorization", "Bearer "+string(token))
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(authority)
-	api := http.Client{
-		Timeout:   10 * time.Second,
-		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true},
-	}
-	resp, err := api.Do(req)
-	if err != nil {
-		return o, err
-	}
-	defer resp.Body.Close()
-	body := json.NewDecoder(io.LimitReader(resp.Body, 8<<20))
-	if resp.StatusCode != http.StatusOK {
-		var failure struct{ Message string }
-		_ = body.Decode(&failure)
-		return o, fmt.Errorf("get %s: %s", path, cmp.Or(failure.Message, resp.Status))
-	}
-	err = body.Decode(&o)
-	return o, err
 }

@@ -5,4 +5,6 @@
 // files that are missing. That one rule adds a node, renews a certificate whose file was
 // removed, and finishes a run that was interrupted. Since no file changes, a flag that
 // contradicts an existing file is refused.
+//
+// Folder gives the same files in memory, for the Secrets of the Helm chart.
 package security

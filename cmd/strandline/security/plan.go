@@ -29,14 +29,15 @@ const (
 	authorityDays = 3650
 	maxVoters     = 3
 
-	authorityFile = "ca/authority.pem" // key and certificate
-	clusterFile   = "ca/cluster.properties"
-	trustFile     = "ca.pem"
-	nodeKeyFile   = "node.pem"
-	clientKeyFile = "client.pem"
-	usersFile     = "users.properties"
-	serverFile    = "server.properties"
-	clientFile    = "client.properties"
+	authorityFile  = "ca/authority.pem" // key and certificate
+	clusterFile    = "ca/cluster.properties"
+	trustFile      = "ca.pem"
+	nodeKeyFile    = "node.pem"
+	clientKeyFile  = "client.pem"
+	usersFile      = "users.properties"
+	serverFile     = "server.properties"
+	clientFile     = "client.properties"
+	librdkafkaFile = "librdkafka.properties"
 )
 
 // file is a file to generate. Its name is relative to the output directory.
@@ -85,9 +86,11 @@ func (s *clusterSetup) planFiles() ([]file, error) {
 		if err != nil {
 			return nil, err
 		}
-		files = append(append(files, more...), file{name + "/" + clientFile, s.javaProperties(name)}, file{
-			name + "/librdkafka.properties", s.librdkafkaProperties(name),
-		})
+		dir, byPassword := filepath.Join(s.dir, name), name == adminName
+		files = append(files, more...)
+		files = append(files,
+			file{name + "/" + clientFile, s.javaProperties(dir, byPassword)},
+			file{name + "/" + librdkafkaFile, s.librdkafkaProperties(dir, byPassword)})
 	}
 	return files, nil
 }
@@ -101,11 +104,7 @@ func (s *clusterSetup) loadAuthority() (err error) {
 		if others, _ := fs.Glob(os.DirFS(s.dir), "*/"+trustFile); len(others) > 0 {
 			return fmt.Errorf("%s is missing, but %s exists; put the authority back, or name a new folder", name, others[0])
 		}
-		s.ca, err = authority.New(authority.CertificateRequest{
-			Name:     authority.NamePrefix + rand.Text()[:8],
-			Now:      s.now,
-			Lifetime: authorityDays * 24 * time.Hour,
-		})
+		s.ca, err = newAuthority(s.now)
 		return err
 	}
 	if err == nil {
@@ -115,6 +114,14 @@ func (s *clusterSetup) loadAuthority() (err error) {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return err
+}
+
+func newAuthority(now time.Time) (authority.KeyPair, error) {
+	return authority.New(authority.CertificateRequest{
+		Name:     authority.NamePrefix + rand.Text()[:8],
+		Now:      now,
+		Lifetime: authorityDays * 24 * time.Hour,
+	})
 }
 
 func (s *clusterSetup) loadCluster() error {
@@ -173,14 +180,19 @@ func (s *clusterSetup) nodeFiles(n node) ([]file, error) {
 	if err := s.checkServerProperties(n, properties); err != nil {
 		return nil, err
 	}
-	// Add the loopback names to the certificate, because the admin listener binds to loopback.
-	hosts := slices.Compact(slices.Sorted(slices.Values(slices.Concat(n.hosts, []string{"localhost", "127.0.0.1"}))))
-	files, err := s.keyAndTrustStores(n.folder(), nodeKeyFile, nodeName, hosts)
+	files, err := s.keyAndTrustStores(n.folder(), nodeKeyFile, nodeName, n.certificateHosts())
 	return append(files,
-		file{n.folder() + "/" + usersFile, []byte(adminName + "=" + s.password + "\n")},
+		file{n.folder() + "/" + usersFile, s.initialUsers()},
 		file{n.folder() + "/" + serverFile, properties},
 	), err
 }
+
+// certificateHosts adds the loopback names, because the admin listener binds to loopback.
+func (n node) certificateHosts() []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(n.hosts, []string{"localhost", "127.0.0.1"}))))
+}
+
+func (s *clusterSetup) initialUsers() []byte { return []byte(adminName + "=" + s.password + "\n") }
 
 // keyAndTrustStores returns the trust store and key store files for a node or client directory. It fails if an existing
 // key store is invalid, has expired, or does not cover hosts.
@@ -200,12 +212,17 @@ func (s *clusterSetup) keyAndTrustStores(folder, keyFile, name string, hosts []s
 			return nil, fmt.Errorf("%s: %w; remove the file to get a new one", path, err)
 		}
 	}
+	store, err := s.newKeyStore(name, hosts)
+	return []file{{folder + "/" + trustFile, s.ca.Certificate}, {folder + "/" + keyFile, store}}, err
+}
+
+func (s *clusterSetup) newKeyStore(name string, hosts []string) ([]byte, error) {
 	lifetime, err := s.lifetime()
 	if err != nil {
 		return nil, err
 	}
 	pair, err := s.ca.Issue(authority.CertificateRequest{Name: name, Hosts: hosts, Now: s.now, Lifetime: lifetime})
-	return []file{{folder + "/" + trustFile, s.ca.Certificate}, {folder + "/" + keyFile, pair.KeyStore()}}, err
+	return pair.KeyStore(), err
 }
 
 // lifetime is that of a new certificate. It ends with the authority at the latest, because a later date would promise

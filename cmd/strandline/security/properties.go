@@ -157,11 +157,11 @@ func propertyLines(prefix string, keys map[string]string) (lines string) {
 	return lines
 }
 
-// javaProperties returns a client config for the strandline commands, Kafka's tools and the Java client. The
-// administrator logs in with a password, and needs its certificate for admin listeners.
-func (s *clusterSetup) javaProperties(name string) []byte {
+// javaProperties returns a client config for the strandline commands, Kafka's tools and the Java client, whose files
+// lie in dir. With byPassword it logs in as the administrator, and needs its certificate for admin listeners.
+func (s *clusterSetup) javaProperties(dir string, byPassword bool) []byte {
 	login := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SSL\n", s.voterList(certificatePort, ""))
-	if name == adminName {
+	if byPassword {
 		login = fmt.Sprintf(
 			"bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nsasl.mechanism=%s\nsasl.jaas.config=%s required username=%q password=%q;\n",
 			s.voterList(loginPort, ""),
@@ -171,16 +171,15 @@ func (s *clusterSetup) javaProperties(name string) []byte {
 			s.password,
 		)
 	}
-	dir := filepath.Join(s.dir, name)
 	return fmt.Appendf(nil,
 		"%sssl.truststore.type=PEM\nssl.truststore.location=%s\nssl.keystore.type=PEM\nssl.keystore.location=%s\n",
 		login, escapedPath(dir, trustFile), escapedPath(dir, clientKeyFile))
 }
 
 // librdkafkaProperties returns a client config for `kcat -F`, which does not support escape sequences.
-func (s *clusterSetup) librdkafkaProperties(name string) []byte {
+func (s *clusterSetup) librdkafkaProperties(dir string, byPassword bool) []byte {
 	login := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SSL\n", s.voterList(certificatePort, ""))
-	if name == adminName {
+	if byPassword {
 		login = fmt.Sprintf(
 			"bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nsasl.mechanisms=%s\nsasl.username=%s\nsasl.password=%s\n",
 			s.voterList(loginPort, ""),
@@ -190,7 +189,7 @@ func (s *clusterSetup) librdkafkaProperties(name string) []byte {
 		)
 	}
 	return fmt.Appendf(nil, "%sssl.ca.location=%s\nssl.certificate.location=%[3]s\nssl.key.location=%[3]s\n",
-		login, filepath.Join(s.dir, name, trustFile), filepath.Join(s.dir, name, clientKeyFile))
+		login, filepath.Join(dir, trustFile), filepath.Join(dir, clientKeyFile))
 }
 
 func escapedPath(dir, name string) string { return escaped(filepath.Join(dir, name)) }

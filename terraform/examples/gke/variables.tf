@@ -64,7 +64,7 @@ variable "settings" {
   nullable    = false
 
   validation {
-    condition     = !anytrue([for key in keys(var.settings) : can(regex("(?i)secret|password|access\\.key|jaas|keystore\\.key", key))])
+    condition     = !anytrue([for key in keys(var.settings) : can(regex("(?i)secret|password|access\\.key|jaas|keystore\\.key|passphrase|\\.token$|user\\.info$|certificate\\.chain|truststore\\.certificates", key))])
     error_message = "Settings must not hold credentials, because Terraform's state is not secret. Give them as STRANDLINE_ variables in the Secret strandline-store."
   }
   validation {
@@ -74,9 +74,10 @@ variable "settings" {
 }
 
 variable "secure" {
-  description = "Whether to use TLS, logins and ACLs. Create the namespace and its Secret strandline-security before the first apply."
+  description = "Whether to use TLS, logins and ACLs. The chart makes the keys. It refuses to change this for an existing cluster."
   type        = bool
-  default     = false
+  default     = true
+  nullable    = false
 }
 
 variable "values" {
@@ -91,6 +92,10 @@ variable "values" {
   validation {
     condition     = length(setintersection(try(keys(var.values), []), ["brokers", "serviceAccount", "settings", "store"])) == 0
     error_message = "Remove store and serviceAccount from values, because the module sets them. brokers and settings are inputs of their own."
+  }
+  validation {
+    condition     = !anytrue(try([for variable in var.values.extraEnv : can(variable.value) && can(regex("(?i)(_|^)(password|passphrase|secret|token|secret_key|secret_access_key|jaas_config|user_info|keystore_key|certificate_chain|truststore_certificates)$", variable.name))], []))
+    error_message = "extraEnv must not hold credentials, because Terraform's state is not secret. Use valueFrom, or the Secret strandline-store."
   }
   validation {
     condition     = !anytrue(try([for variable in var.values.extraEnv : startswith(variable.name, "STRANDLINE_REMOTE_STORE_")], []))

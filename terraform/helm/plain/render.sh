@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Renders the plain manifests from the chart. `make manifests` runs it.
 #
-#   render.sh DIR    writes into DIR/kubernetes and DIR/kubernetes-secure
+#   render.sh DIR    writes into DIR/kubernetes-insecure and DIR/kubernetes-secure
 set -euo pipefail
 
 here=$(dirname "$0")
@@ -16,8 +16,8 @@ render() {
   helm template strandline "$work/chart" --kube-version 1.28.0 --set zones.lookup=false "$@" |
     sed -E '1d; /^$/d; /^# Source: /d; /strandline\/(values|checksum):/d'
 }
-render --show-only templates/brokers.yaml >"$work/strandline.yaml"
-render --show-only templates/secure.yaml --set security.enabled=true >"$work/secure.yaml"
-mkdir -p "$1/kubernetes" "$1/kubernetes-secure"
-mv "$work/strandline.yaml" "$1/kubernetes"
+render --show-only templates/brokers.yaml --set security.enabled=false >"$work/strandline.yaml"
+render --show-only templates/secure.yaml >"$work/secure.yaml"
+mkdir -p "$1/kubernetes-insecure" "$1/kubernetes-secure"
+mv "$work/strandline.yaml" "$1/kubernetes-insecure"
 mv "$work/secure.yaml" "$1/kubernetes-secure"

@@ -54,6 +54,12 @@ securityContext:
 terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
 
+{{- define "strandline.smallResources" -}}
+resources:
+  requests: {cpu: 10m, memory: 64Mi}
+  limits: {cpu: 500m, memory: 256Mi}
+{{- end }}
+
 {{- define "strandline.podNameEnv" -}}
 - name: POD_NAME
   valueFrom:
@@ -77,9 +83,27 @@ A key file still comes first.
 - secretRef: {name: {{ .Values.store.secretName | default (print (include "strandline.name" .) "-store") | toYaml }}, optional: {{ not .Values.store.secretName }}}
 {{- end }}
 
+{{- define "strandline.nodesSecret" -}}
+{{ .Values.security.secretName | default (print (include "strandline.name" .) "-security") | toYaml }}
+{{- end }}
+
+{{/* "true" if the values name a Secret of the user's. One with the default name can be the user's too, which only the hook sees. */}}
+{{- define "strandline.bringsKeys" -}}
+{{- if ne (include "strandline.nodesSecret" .) (print (include "strandline.name" .) "-security") }}true{{ end -}}
+{{- end }}
+
+{{/* A client's Secret. The arguments are the root context, the client's name, the path of its values, and those values. */}}
+{{- define "strandline.clientSecret" -}}
+{{- $own := (last .).clientSecretName -}}
+{{- if and (not $own) (include "strandline.bringsKeys" (first .)) -}}
+{{- fail (printf "with security.secretName, the chart issues no certificates: set %s.clientSecretName" (index . 2)) -}}
+{{- end -}}
+{{ $own | default (print (include "strandline.name" (first .)) "-" (index . 1)) | quote }}
+{{- end }}
+
 {{- define "strandline.securityVolume" -}}
 - name: security
-  secret: {secretName: {{ .Values.security.secretName | default (print (include "strandline.name" .) "-security") | toYaml }}, defaultMode: 0440}
+  secret: {secretName: {{ include "strandline.nodesSecret" . }}, defaultMode: 0440}
 {{- end }}
 
 {{- define "strandline.securityMount" -}}

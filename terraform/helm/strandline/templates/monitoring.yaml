@@ -20,7 +20,7 @@ spec:
         - {action: replace, targetLabel: job, replacement: {{ .Release.Namespace }}/{{ $name }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
       {{- if .Values.security.enabled }}
-      {{- $secret := required "a secured cluster needs monitoring.clientSecretName" .Values.monitoring.clientSecretName | quote }}
+      {{- $secret := include "strandline.clientSecret" (list . "prometheus" "monitoring" .Values.monitoring) }}
       scheme: https
       tlsConfig:
         serverName: {{ $name }}-bootstrap.{{ .Release.Namespace }}.svc
