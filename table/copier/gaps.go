@@ -135,7 +135,7 @@ func (s *session) verifyLogContinuesTable(ctx context.Context, chunk *source.Chu
 	case s.KeepHistory:
 		return s.compareLastRows(ctx, chunk)
 	}
-	return nil
+	return s.compareWithLog(ctx, i)
 }
 
 // compareLastRows compares the log's last records before chunk with the table's rows. That finds a cut even if

@@ -52,7 +52,7 @@ func TestCutsOfCompactedLogsFollowTheModel(t *testing.T) {
 		scenarios = append(scenarios,
 			scenario{fmt.Sprint("whole-latest-", i), "--latest", false, false},
 			scenario{fmt.Sprint("whole-history-", i), "--keep-history", false, false},
-			scenario{fmt.Sprint("cut-latest-", i), "--latest", true, false},
+			scenario{fmt.Sprint("cut-latest-", i), "--latest", true, i%2 == 0},
 			scenario{fmt.Sprint("cut-history-", i), "--keep-history", true, i%2 == 0})
 	}
 	random := rand.New(rand.NewPCG(1, 0))
@@ -107,6 +107,72 @@ func TestCutsOfCompactedLogsFollowTheModel(t *testing.T) {
 			s.copyAll(c.topic, c.mode)
 			require.Equal(t, []string{"c=new", "last=new"}, s.pairs(c.topic))
 		}
+	}
+}
+
+// All records have one timestamp, and compaction removes each table's last record. So only the rows can show a cut.
+func TestLatestTablesAreComparedWithCompactedLogs(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[string]string{
+		"listeners":                 "PLAINTEXT://" + kit.FreeAddr(t),
+		"log.initial.task.delay.ms": "100",
+		"log.cleaner.backoff.ms":    "100",
+	})
+	schema := writeFile(t, `{"type": "object", "properties": {"name": {"type": "string"}}}`)
+	const ann, deletion = `{"op":"c","after":{"name":"ann"}}`, `{"op":"d"}`
+	scenarios := map[string]struct{ kept, lost, written, want string }{
+		"all-compacted":   {"a=1", "b=lost c=lost", "z=gone z=gone z=1", "a=1 z=1"},
+		"backdated":       {"a=1", "z=lost z=lost", "a=2 z=gone z=1", "a=2 z=1"},
+		"new-key":         {"a=1", "z=lost z=lost", "b=1 z=gone z=1", "a=1 b=1 z=1"},
+		"same-keys":       {"a=1", "b=lost z=lost", "b=1 z=gone z=1", "a=1 b=1 z=1"},
+		"lost-tombstone":  {"a=1", "a", "z=gone z=1", "a=1 z=1"},
+		"debezium":        {"a=" + ann, "a=" + deletion, "z=gone z=" + ann, "a=<nil> z=<nil>"},
+		"whole":           {"a=1 b=1 b z=gone", "", "z=1", "a=1 z=1"},
+		"whole-debezium":  {"a=" + ann + " b=" + deletion + " z=gone", "", "z=" + ann, "a=<nil> z=<nil>"},
+		"whole-rewritten": {"a=1", "z=lost", "z=gone z=1", "a=1 z=1"},
+	}
+	then := time.Now().Add(-time.Hour)
+	put := func(topic, texts string) {
+		for text := range strings.FieldsSeq(texts) {
+			r := keyed(topic, text)
+			r.Partition = 1
+			r.Timestamp = then
+			s.produce(r)
+		}
+	}
+	for topic, c := range scenarios {
+		s.cli("", "topic", "create", topic, "--partitions", "2", "--config", "cleanup.policy=compact",
+			"--config", "max.compaction.lag.ms=200")
+		put(topic, c.kept)
+	}
+	s.loseWrites(func() {
+		for topic, c := range scenarios {
+			put(topic, c.lost)
+			if strings.HasSuffix(topic, "debezium") {
+				s.copyAll(topic, "--debezium", "--schema", schema)
+			} else {
+				s.copyAll(topic, "--latest")
+			}
+		}
+	})
+	s.cli("", "tier", "resume")
+	for topic, c := range scenarios {
+		put(topic, c.written)
+	}
+	for topic, c := range scenarios {
+		t.Run(topic, func(t *testing.T) {
+			s := *s
+			s.t = t
+			s.awaitLog(topic, "gone", false)
+			if !strings.HasPrefix(topic, "whole") {
+				for range 2 {
+					require.Regexp(t, "partition 1 was cut.*--accept-gap", s.fails(1, "run", topic, "--exit-at-end"))
+				}
+				s.copyAll(topic, "--accept-gap")
+			}
+			s.copyAll(topic)
+			require.Equal(t, strings.Fields(c.want), s.pairs(topic))
+		})
 	}
 }
 

@@ -17,17 +17,22 @@ import (
 	"strandline/integration/kit"
 )
 
-// put produces records to partition 0. Each is given as KEY=VALUE, or as KEY for a tombstone.
+// keyed returns a record that is given as KEY=VALUE, or as KEY for a tombstone.
+func keyed(topic, text string) *kgo.Record {
+	key, value, hasValue := strings.Cut(text, "=")
+	r := &kgo.Record{Topic: topic, Key: []byte(key)}
+	if hasValue {
+		r.Value = []byte(value)
+	}
+	return r
+}
+
+// put produces keyed records to partition 0.
 func (s *site) put(topic string, texts ...string) {
 	s.t.Helper()
 	var records []*kgo.Record
 	for _, text := range texts {
-		key, value, hasValue := strings.Cut(text, "=")
-		r := &kgo.Record{Topic: topic, Key: []byte(key)}
-		if hasValue {
-			r.Value = []byte(value)
-		}
-		records = append(records, r)
+		records = append(records, keyed(topic, text))
 	}
 	s.produce(records...)
 }

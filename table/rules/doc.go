@@ -33,6 +33,7 @@
 //   - U6 A replaced value leaves the store with its last snapshot. After a kill or a failure, it leaves with a sweep.
 //   - U7 An undecodable value replaces its key's row, with _error. An envelope of Debezium whose schema is unknown is
 //     a Gap first, because another registry may have the schema, and the row keeps none of the value's bytes.
+//   - U8 If the last record's checksum cannot show that the log continues the table, a Comparison checks U1.
 //
 // Its position has a property name of its own, so that earlier releases stop. An unchanged number of rows does not
 // rule out a rollback there (T2), and an accepted Gap can make it read the log again (Changes.AfterGaps).

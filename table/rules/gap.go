@@ -44,6 +44,8 @@ type Gap struct {
 	Snapshot  int64    `json:"snapshot_id,omitempty"`
 	Offsets   []int64  `json:"offsets,omitempty"`
 	SchemaID  int32    `json:"schema_id,omitempty"`
+	// Compared says that a Comparison has found the cut. Resume is then the first offset that differs.
+	Compared bool `json:"compared,omitempty"`
 	// Was and Is are the table's form and the record's.
 	Was string `json:"was,omitempty"`
 	Is  string `json:"is,omitempty"`
@@ -65,6 +67,14 @@ func (g Gap) String() string {
 			g.Resume,
 		)
 	case Truncated:
+		if g.Compared {
+			return fmt.Sprintf(
+				"the log of partition %d was cut, as by a recovery or restored disks: the table has read up to offset %d, but differs from the log at offset %d",
+				g.Partition,
+				g.Offset,
+				g.Resume,
+			)
+		}
 		return fmt.Sprintf(
 			"the log of partition %d was cut at offset %d, as by a recovery or restored disks, but the table has read up to %d; the offsets between get new records",
 			g.Partition,

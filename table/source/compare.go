@@ -77,15 +77,40 @@ func batchIn(resp *kmsg.FetchResponse, offset int64) (*kmsg.FetchResponseTopicPa
 	}
 }
 
-// lastChecksum returns the checksum of the log's record before the position. It is 0 if retention or
-// compaction has removed that record.
-func (r *Reader) lastChecksum(ctx context.Context, partition int32) (uint32, error) {
-	last := r.position.Offsets[partition] - 1
-	u, err := r.batchAt(ctx, partition, last)
+// recordSum is the checksum of the record at an offset. The zero value stands for no record.
+type recordSum struct {
+	offset int64
+	sum    uint32
+}
+
+// checksumInLog returns the checksum of the log's record at an offset. It is 0 if retention or compaction has removed
+// that record.
+func (r *Reader) checksumInLog(ctx context.Context, partition int32, offset int64) (uint32, error) {
+	u, err := r.batchAt(ctx, partition, offset)
 	if err != nil || u == nil {
 		return 0, err
 	}
-	return checksumAt(u, last), nil
+	return checksumAt(u, offset), nil
+}
+
+// compareLastRecord reports whether the log still has the last record that was read. It returns rules.Gaps if the log
+// has another one in its place.
+func (r *Reader) compareLastRecord(ctx context.Context, partition int32) (proven bool, _ error) {
+	offset, stored := r.position.Offsets[partition], r.position.Sums[partition]
+	sum, err := r.checksumInLog(ctx, partition, offset-1)
+	switch last := r.parts[partition].lastRecord; {
+	case err != nil:
+		return false, err
+	case stored == 0 && sum == 0 && last.sum != 0: // the position was reached through a compacted range
+		sum, err = r.checksumInLog(ctx, partition, last.offset)
+		return sum == last.sum, err
+	case stored == 0: // earlier releases stored no checksums
+		r.position.Sums[partition] = sum
+		return false, nil
+	case sum != 0 && sum != stored:
+		return false, rules.Gaps{{Cause: rules.Truncated, Partition: partition, Offset: offset, Resume: offset - 1}}
+	}
+	return sum == stored, nil
 }
 
 // FirstRecord returns the first committed record of a partition in [from, to), or nil.

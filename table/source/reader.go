@@ -47,7 +47,7 @@ type Chunk struct {
 	NewestMs int64
 	// Hole, if set, spans the chunk's offsets at which the log has no record.
 	Hole *rules.Gap
-	// Uncompared says that the record before the chunk is gone from the log, so its checksum could not be verified.
+	// Uncompared says that no checksum could show that the log still has the record before the chunk.
 	Uncompared bool
 	// Bytes is the memory that Records keeps allocated.
 	Bytes int
@@ -58,6 +58,7 @@ type Reader struct {
 	topic      Topic
 	position   rules.Position // the position after the chunks returned so far
 	parts      []partitionState
+	only       *int32 // if set, no other partition is read
 	metadata   topicMetadata
 	metadataAt time.Time
 
@@ -77,7 +78,9 @@ type partitionState struct {
 	compared       bool  // the last record's checksum was compared, and no error or pause has followed
 	askedMs, endMs int64 // the Unix times of the latest request, and of the request that returned end
 	lastErr        error
-	since          time.Time // when lastErr occurred
+	// lastRecord is that of the latest chunk. Compaction may have removed the records between it and the position.
+	lastRecord recordSum
+	since      time.Time // when lastErr occurred
 }
 
 type fetchResult struct {
@@ -97,6 +100,15 @@ func (t Topic) NewReader(from rules.Position) *Reader {
 		results:  make(chan fetchResult),
 	}
 	r.life, r.end = context.WithCancel(t.Conn.Life)
+	return r
+}
+
+// NewPartitionReader returns a reader of one partition from an offset on. Close it after use.
+func (t Topic) NewPartitionReader(topicID string, partition int32, offset int64) *Reader {
+	offsets := make([]int64, partition+1)
+	offsets[partition] = offset
+	r := t.NewReader(rules.StartPosition(topicID, offsets))
+	r.only = &partition
 	return r
 }
 
@@ -185,6 +197,7 @@ func (r *Reader) sendFetches() {
 	for n := range r.metadata.leaders {
 		i := int32((n + r.turn) % len(r.metadata.leaders))
 		switch p, leader := &r.parts[i], r.metadata.leaders[i]; {
+		case r.only != nil && i != *r.only:
 		case p.asked, r.busy[leader], p.lastErr != nil && time.Since(p.since) < errorBackoff:
 		case leader < 0:
 			r.recordError(i, kerr.LeaderNotAvailable)
@@ -290,16 +303,15 @@ func (r *Reader) readPartition(ctx context.Context, u *kmsg.FetchResponseTopicPa
 	p, hasRead := &r.parts[i], r.position.Epochs[i] != rules.NoEpoch
 	// An idle partition's last record is compared only once, because it may be in tiered storage.
 	compare := !p.compared && hasRead && (!p.checked || len(u.RecordBatches) > 0)
-	var sum uint32
+	proven := true
 	if compare {
-		switch sum, err = r.lastChecksum(ctx, i); {
-		case err != nil:
+		proven, err = r.compareLastRecord(ctx, i)
+		if errors.As(err, new(rules.Gaps)) {
+			return nil, err
+		}
+		if err != nil {
 			r.recordError(i, err)
 			return nil, nil
-		case r.position.Sums[i] == 0: // earlier releases stored no checksums
-			r.position.Sums[i] = sum
-		case sum != 0 && sum != r.position.Sums[i]:
-			return nil, rules.Gaps{{Cause: rules.Truncated, Partition: i, Offset: offset, Resume: offset - 1}}
 		}
 	}
 	p.compared = p.compared || compare || !hasRead
@@ -308,13 +320,17 @@ func (r *Reader) readPartition(ctx context.Context, u *kmsg.FetchResponseTopicPa
 	p.end = max(p.end, u.LastStableOffset)
 	p.endMs = p.askedMs
 	chunk := r.decodeChunk(u)
-	chunk.Uncompared = compare && sum == 0
+	chunk.Uncompared = !proven
 	if chunk.Next == offset && (!compare || p.lastErr != nil) {
 		return nil, nil
 	}
 	r.position.Offsets[i] = chunk.Next
 	r.position.Epochs[i] = chunk.Epoch
 	r.position.Sums[i] = chunk.Sum
+	p.lastRecord = recordSum{}
+	if n := len(chunk.Records); n > 0 {
+		p.lastRecord = recordSum{chunk.Records[n-1].Offset, Checksum(chunk.Records[n-1])}
+	}
 	return chunk, nil
 }
 

@@ -127,3 +127,19 @@ func TestARowWithAnOverflowedTimestampIsStillFound(t *testing.T) {
 		require.Equal(t, want, found, later)
 	}
 }
+
+func TestALatestValueTableRemembersAnotherEnginesDeletion(t *testing.T) {
+	w := newLatestTable(t)
+	w.apply("a=1", "b=1")
+	w.apply("a=2")
+	require.False(t, w.Edited())
+	other, _ := engine{w}.LoadTable(t.Context(), nil)
+	_, err := other.Delete(t.Context(), iceberg.EqualTo(iceberg.Reference("_value"), "1"), nil)
+	w.must(err)
+	require.True(t, w.Edited())
+	deletion := w.meta.CurrentSnapshot().SnapshotID
+	w.apply("c=1")
+	w.edit(table.NewRemoveSnapshotsUpdate([]int64{deletion}, false))
+	require.Nil(t, w.reopen().meta.SnapshotByID(deletion))
+	require.True(t, w.reopen().Edited())
+}

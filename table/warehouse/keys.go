@@ -2,6 +2,7 @@ package warehouse
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -23,8 +24,12 @@ func (t *Table) keyColumnNames() (names []string) {
 	return names
 }
 
+// columnNamed returns nil if the batch lacks the column.
 func columnNamed(batch arrow.RecordBatch, name string) arrow.Array {
-	return batch.Column(batch.Schema().FieldIndices(name)[0])
+	if found := batch.Schema().FieldIndices(name); found != nil {
+		return batch.Column(found[0])
+	}
+	return nil
 }
 
 // visitKeys visits each row of a batch with its index. names come from keyColumnNames.
@@ -53,22 +58,45 @@ func (t *Table) VisitRows(ctx context.Context, visit func(row rules.Row, timesta
 	if t.meta == nil {
 		return nil
 	}
-	names, timestamp := t.keyColumnNames(), t.layout.BuiltinColumn(columns.Timestamp)
-	if timestamp.Type != iceberg.PrimitiveTypes.TimestampTz {
+	if t.layout.BuiltinColumn(columns.Timestamp).Type != iceberg.PrimitiveTypes.TimestampTz {
 		return rules.Stopf("another engine has dropped or changed the column %s; start a new table", columns.Timestamp)
 	}
+	return t.VisitContents(ctx, func(row rules.Row, content rules.Content) { visit(row, content.TimestampMs) })
+}
+
+// VisitContents visits each row of a latest-value table. visit must keep neither the key nor the value.
+func (t *Table) VisitContents(ctx context.Context, visit func(rules.Row, rules.Content)) error {
+	names := t.keyColumnNames()
+	timestamp, value := t.layout.BuiltinColumn(columns.Timestamp).Name, t.layout.BuiltinColumn("_value").Name
+	selected := slices.DeleteFunc(
+		append(t.keyColumnNames(), timestamp, value),
+		func(name string) bool { return name == "" },
+	)
 	tasks, err := t.planWholeFiles(ctx, iceberg.AlwaysTrue{})
 	if err != nil {
 		return err
 	}
 	for _, task := range tasks {
-		err := t.readFile(ctx, task, append(t.keyColumnNames(), timestamp.Name), func(batch arrow.RecordBatch) error {
-			micros := columnNamed(batch, timestamp.Name).(*array.Timestamp)
-			return visitKeys(batch, names, func(i int, row rules.Row) { visit(row, int64(micros.Value(i))/1000) })
+		err := t.readFile(ctx, task, selected, func(batch arrow.RecordBatch) error {
+			micros, _ := columnNamed(batch, timestamp).(*array.Timestamp)
+			values, _ := columnNamed(batch, value).(*array.String)
+			return visitKeys(batch, names, func(i int, row rules.Row) { visit(row, contentAt(micros, values, i)) })
 		})
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// contentAt reads one row. A column is nil if another engine has dropped it.
+func contentAt(micros *array.Timestamp, values *array.String, i int) (content rules.Content) {
+	if micros != nil && micros.IsValid(i) {
+		content.TimestampMs = int64(micros.Value(i)) / 1000
+		content.HasTimestamp = true
+	}
+	if values != nil && values.IsValid(i) {
+		content.Value = []byte(values.Value(i))
+	}
+	return content
 }

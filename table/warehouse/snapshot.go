@@ -163,6 +163,9 @@ func (t *Table) commitSnapshot(ctx context.Context, c snapshotChange) error {
 		c.properties[modeProperty] = flattenedMode
 		key = flattenedPositionKey
 	}
+	if t.mode.KeepsLatest() && t.Edited() {
+		c.properties[editedProperty] = "true"
+	}
 	snapshot := &table.Snapshot{
 		SnapshotID:     1 + rand.Int64N(math.MaxInt64),
 		SequenceNumber: t.meta.LastSequenceNumber() + 1,

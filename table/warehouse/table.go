@@ -26,6 +26,7 @@ const (
 	positionKey          = "strandline.position"
 	latestPositionKey    = "strandline.latest-position"
 	flattenedPositionKey = "strandline.flattened-position"
+	editedProperty       = "strandline.edited"
 	stoppedProperty      = "strandline.stopped"
 	modeProperty         = "strandline.mode"
 	commitCostProperty   = "strandline.last-commit"
