@@ -57,8 +57,8 @@ yet. With --exit-at-end, it waits only through outages, and for --timeout.
 
 With --latest, the table has one row for each key, and none for a deleted key. Each commit
 rewrites the files that have a changed key. --debezium does the same with Debezium's change
-events. Flags apply to all topics of the command. A table remembers --latest, --debezium and
---schema, so later runs need not repeat them.
+events. Flags apply to all topics of the command. A table remembers --latest, --debezium,
+--schema and --placeholder, so later runs need not repeat them.
 
 --debezium reads envelopes and flattened events (ExtractNewRecordState). For JSON without a
 schema, --schema describes the row as it is sent: dates are integers, and decimals are base64
@@ -77,6 +77,9 @@ changes nothing.`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			if cmd.Flags().Changed("drop-before") && r.dropBefore == "" {
 				return usage.Errorf("--drop-before is empty; want a time, as in 2027-01-02T09:30:00Z")
+			}
+			if _, err := columns.ParsePlaceholder(r.Placeholder); err != nil && cmd.Flags().Changed("placeholder") {
+				return usage.Errorf("--placeholder %q: %w", r.Placeholder, err)
 			}
 			return r.run(cmd.Context(), where, topics)
 		},
@@ -102,6 +105,12 @@ changes nothing.`,
 		false,
 		"as --latest, for Debezium's change events: the columns are the source table's, which --schema describes for plain JSON",
 	)
+	f.StringVar(
+		&r.Placeholder,
+		"placeholder",
+		"",
+		"with --debezium, the connector's unavailable.value.placeholder, as `TEXT` or hex:DIGITS; such a value becomes null with _error, as the default one does",
+	)
 	f.BoolVar(&r.KeepHistory, "keep-history", false,
 		"copy a compacted topic, though the table keeps values that the topic erases")
 	f.BoolVar(&r.AcceptGap, "accept-gap", false,
@@ -116,7 +125,7 @@ changes nothing.`,
 	f.BoolVar(&r.noMaintenance, "no-maintenance", false,
 		"leave merging, expiry and the deletion of files to the catalog or another engine")
 	f.StringVar(&r.metrics, "metrics", "", "serve Prometheus metrics at this `HOST:PORT`, under /metrics")
-	usage.RejectConflictingRepeats(f, "schema", "drop-before")
+	usage.RejectConflictingRepeats(f, "schema", "drop-before", "placeholder")
 	c.AddRegistryFlag(cmd)
 	return cmd
 }

@@ -64,7 +64,7 @@ func (s *connectSchema) node(budget *format.Budget) *node {
 	case "double":
 		t = derivedType(kindDouble, t, parseFloat(64))
 	case "bytes":
-		if s.Name == "org.apache.kafka.connect.data.Decimal" {
+		if s.Name == connectDecimalName {
 			return connectDecimal(s.Parameters)
 		}
 		t = derivedType(kindBinary, scalarTypeNode(kindString), decodeBase64)
@@ -142,7 +142,7 @@ func connectType(name string, t *node) *node {
 		})
 	case name == "io.debezium.time.ZonedTimestamp" && t.kind == kindString:
 		return derivedType(kindTimestampTz, t, parseZonedTimestamp)
-	case name == "io.debezium.data.VariableScaleDecimal" && t.kind == kindStruct && len(t.fields) == 2 &&
+	case name == variableDecimalName && t.kind == kindStruct && len(t.fields) == 2 &&
 		t.fields[0].kind == kindInt && t.fields[1].kind == kindBinary:
 		derived := derivedType(kindString, t, func(v value) (value, error) {
 			return decimalText(v.children[1].bytes, v.children[0].n)
@@ -203,21 +203,34 @@ func decodeBase64(v value) (value, error) {
 	return bytesValue(decoded), err
 }
 
-// connectDecimal returns the type of a decimal. It is text if Iceberg has no decimal of that precision and scale.
+const connectPrecisionParameter = "connect.decimal.precision"
+
+// connectDecimal returns the type of a decimal in JSON.
 func connectDecimal(parameters map[string]string) *node {
 	scale, _ := strconv.Atoi(parameters["scale"])
-	precision, err := strconv.Atoi(parameters["connect.decimal.precision"])
+	parse := func(v value) (*big.Rat, error) { return parseConnectDecimal(v.bytes, int64(scale)) }
+	return decimalType(parameters[connectPrecisionParameter], scale, scalarTypeNode(kindJSON), parse)
+}
+
+// decimalType returns the type of a decimal that is decoded as the type encoded. It is text if Iceberg has no decimal
+// of that precision and scale.
+func decimalType(precisionText string, scale int, encoded *node, parse func(value) (*big.Rat, error)) *node {
+	precision, err := strconv.Atoi(precisionText)
 	if err != nil {
 		precision = decimal128.MaxPrecision
 	}
 	fits := scale >= 0 && scale <= precision && precision >= 1 && precision <= decimal128.MaxPrecision
-	t := derivedType(kindString, scalarTypeNode(kindJSON), func(v value) (value, error) {
-		number, err := parseConnectDecimal(v.bytes, int64(scale))
+	t := derivedType(kindString, encoded, func(v value) (value, error) {
+		number, err := parse(v)
 		if err != nil {
 			return value{}, err
 		}
+		if scale > decimalDigitsMax {
+			return value{}, errDecimalTooLong
+		}
 		if !fits {
-			return textValue(number.FloatString(max(scale, 0))), nil
+			digits, _ := number.FloatPrec() // a value may have more digits than its type
+			return textValue(number.FloatString(max(scale, digits))), nil
 		}
 		if v, ok := decimalOf(number, precision, scale); ok {
 			return v, nil

@@ -43,6 +43,11 @@ const eventSchemasMax = 1000
 
 // Events takes the rows out of Debezium's change events, which are envelopes or flattened. Its zero value is ready.
 type Events struct {
+	// Set these before the first call. Placeholder is known besides the default one. For ConnectDecimals, see
+	// Shape.WithConnectDecimals.
+	Placeholder     *Placeholder
+	ConnectDecimals bool
+
 	registered map[*Shape]eventFormat
 	// envelopes and flattened have the row's shape, by the text of a wrapper's schema.
 	envelopes, flattened map[string]*Shape
@@ -63,6 +68,8 @@ type Event struct {
 	Fields *Fields
 	// Snapshot is true for a row of a snapshot. Unmarked is true for a flattened row that names no operation.
 	Snapshot, Unmarked bool
+	// Update is true for a row with the operation u. HasOldRow says that the envelope has the field before too.
+	Update, HasOldRow bool
 }
 
 // change is an event whose row is not decoded yet.
@@ -73,6 +80,7 @@ type change struct {
 	fields    *Fields
 	flattened bool
 	unmarked  bool
+	hasOldRow bool
 	null      bool
 }
 
@@ -136,6 +144,8 @@ func (e *Events) Open(value EncodedValue, expected rules.EventForm) (Event, erro
 		event.Fields = cmp.Or(c.fields, c.shape.fields)
 		event.Snapshot = c.op == "r"
 		event.Unmarked = c.unmarked
+		event.Update = c.op == "u"
+		event.HasOldRow = c.hasOldRow
 	}
 	return event, nil
 }
@@ -215,7 +225,7 @@ func (e *Events) newRowShape(of *Shape) *Shape {
 	row.decode = func(d *decoding, payload []byte) (value, error) {
 		v, err := of.decode(d, payload)
 		if err == nil {
-			d.removePlaceholders(of.root.unwrapOptional(), &v)
+			d.removePlaceholders(of.root.unwrapOptional(), &v, e.Placeholder)
 		}
 		return v, err
 	}
@@ -239,6 +249,9 @@ func (s *Shape) DescribesEnvelope() bool {
 }
 
 func (e *Events) formatOf(event *Shape) eventFormat {
+	if e.ConnectDecimals {
+		event = event.WithConnectDecimals()
+	}
 	root := event.root
 	after := fieldNamed(root, "after")
 	switch {
@@ -299,7 +312,7 @@ func avroEnvelope(schema *avro.Schema) eventFormat {
 			if envelope["after"] == nil {
 				return change{op: op}, err
 			}
-			return change{op: op, row: payload}, nil
+			return change{op: op, row: payload, hasOldRow: envelope["before"] != nil}, nil
 		},
 	}
 }
@@ -307,6 +320,7 @@ func avroEnvelope(schema *avro.Schema) eventFormat {
 func protobufEnvelope(envelope *Shape) eventFormat {
 	fields := envelope.message.Fields()
 	opField, afterField := fields.ByName("op"), fields.ByName("after")
+	beforeField := fields.ByName("before")
 	if opField.Kind() != protoreflect.StringKind || afterField.Kind() != protoreflect.MessageKind ||
 		afterField.Cardinality() == protoreflect.Repeated {
 		return eventFormat{}
@@ -316,6 +330,7 @@ func protobufEnvelope(envelope *Shape) eventFormat {
 		split: func(payload []byte) (change, error) {
 			var op string
 			var after []byte
+			hasOldRow := false
 			for len(payload) > 0 {
 				number, wireType, length := protowire.ConsumeField(payload)
 				if length < 0 {
@@ -327,6 +342,8 @@ func protobufEnvelope(envelope *Shape) eventFormat {
 					switch {
 					case number == opField.Number():
 						op = string(content)
+					case beforeField != nil && number == beforeField.Number():
+						hasOldRow = true
 					case number == afterField.Number() && after == nil:
 						after = slices.Clip(content)
 					case number == afterField.Number(): // Protobuf merges the repeats of a message
@@ -335,7 +352,7 @@ func protobufEnvelope(envelope *Shape) eventFormat {
 				}
 				payload = payload[length:]
 			}
-			return change{op: op, row: after}, nil
+			return change{op: op, row: after, hasOldRow: hasOldRow}, nil
 		},
 	}
 }

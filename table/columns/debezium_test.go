@@ -21,7 +21,14 @@ func rowOfEnvelope(t *testing.T, envelope EncodedValue) (row map[string]any, xTy
 // rowOfEvent returns an event's row, with _raw as text, and the type of its column x.
 func rowOfEvent(t *testing.T, value EncodedValue, expected rules.EventForm) (row map[string]any, xType string) {
 	t.Helper()
-	event, err := new(Events).Open(value, expected)
+	return rowOfEventBy(t, new(Events), value, expected)
+}
+
+func rowOfEventBy(
+	t *testing.T, events *Events, value EncodedValue, expected rules.EventForm,
+) (row map[string]any, xType string) {
+	t.Helper()
+	event, err := events.Open(value, expected)
 	require.NoError(t, err)
 	require.Equal(t, Replace, event.Operation)
 	reading := event.Row
@@ -105,7 +112,7 @@ func TestTheTypesOfConnect(t *testing.T) {
 func TestFieldsOfAnEnvelopeThatBecomeNull(t *testing.T) {
 	const identity = "REPLICA IDENTITY FULL"
 	var numbers []int
-	for _, b := range []byte(unavailableValue) {
+	for _, b := range []byte(DefaultPlaceholder) {
 		numbers = append(numbers, int(b))
 	}
 	asNumbers, err := json.Marshal(numbers)
@@ -174,7 +181,7 @@ func TestEnvelopesWithARegisteredSchema(t *testing.T) {
 		}
 		row, _ := rowOfEnvelope(t, envelope("u", `{"text": "__debezium_unavailable_value", "x": 7}`))
 		require.Equal(t, []any{c.x, nil}, []any{fmt.Sprint(row["x"]), row["text"]})
-		require.Contains(t, row["_raw"], unavailableValue)
+		require.Contains(t, row["_raw"], DefaultPlaceholder)
 		row, _ = rowOfEnvelope(t, envelope("u", "null"))
 		require.Contains(t, row["_error"], "after is null")
 		row, _ = rowOfEnvelope(t, envelope("m", "null"))

@@ -6,7 +6,7 @@
 // version. A Layout lists the columns, each with a label that records which field it stores.
 //
 // Events takes the row out of one of Debezium's change events. Such a row's schema may also be one of Kafka Connect,
-// whose logical types become decimals, dates and times.
+// whose logical types become decimals, dates and times. Of Protobuf and JSON Schema, only decimals do.
 //
 // A value that does not decode, or that passes its budget, never fails a call: its row gets
 // the bytes in _raw and the reason in _error. The package is pure. Goroutines: none.

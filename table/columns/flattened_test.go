@@ -57,7 +57,7 @@ func TestFlattenedEventsWithARegisteredSchema(t *testing.T) {
 		}
 		row, column := rowOfEvent(
 			t,
-			value(`{"text": "`+unavailableValue+`", "x": 7, "__deleted": "false"}`),
+			value(`{"text": "`+DefaultPlaceholder+`", "x": 7, "__deleted": "false"}`),
 			rules.Undecided,
 		)
 		require.Equal(t, []any{c.column, nil}, []any{column, row["text"]})

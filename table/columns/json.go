@@ -18,14 +18,22 @@ import (
 	"strandline/schema/format"
 )
 
-// jsonShape returns the shape of a JSON Schema. Its compact text gives the order of the properties.
+// jsonShape returns the shape of a JSON Schema. Its text gives the order of the properties.
 // The decoder checks types and additionalProperties, and no other constraint.
-func jsonShape(schema *jsonschema.Schema, compactText string) *Shape {
-	j := &jsonTypeBuilder{jsonPropertyPositions(compactText), map[*jsonschema.Schema]*node{}, shapeBudget()}
+func jsonShape(source *format.Schema, connectDecimals bool) *Shape {
+	schema := source.JSON()
+	j := &jsonTypeBuilder{
+		source:          source,
+		place:           jsonPropertyPositions(source.Text()),
+		nodes:           map[*jsonschema.Schema]*node{},
+		budget:          shapeBudget(),
+		connectDecimals: connectDecimals,
+	}
 	root := j.node(schema)
 	shape := &Shape{
-		Name: schema.Title,
-		root: root,
+		Name:       schema.Title,
+		root:       root,
+		jsonSchema: source,
 		decode: func(d *decoding, payload []byte) (value, error) {
 			v, err := d.jsonDocument(root, payload)
 			if err == nil && len(bytes.TrimLeft(payload[d.json.InputOffset():], " \t\r\n")) > 0 {
@@ -58,9 +66,12 @@ func jsonPropertyPositions(compactText string) map[string]int {
 }
 
 type jsonTypeBuilder struct {
-	place  map[string]int
-	nodes  map[*jsonschema.Schema]*node
-	budget format.Budget
+	source          *format.Schema
+	document        any // the source's text, once it is parsed
+	connectDecimals bool
+	place           map[string]int
+	nodes           map[*jsonschema.Schema]*node
+	budget          format.Budget
 }
 
 // applicableSchemas returns the schemas that all apply to a value: s, and those of its $ref and allOf.
@@ -116,6 +127,11 @@ func (j *jsonTypeBuilder) node(s *jsonschema.Schema) *node {
 	})
 	if len(all) == 0 {
 		return scalarTypeNode(kindJSON)
+	}
+	for _, p := range all {
+		if decimal := j.jsonDecimal(p); decimal != nil {
+			return decimal
+		}
 	}
 	if len(all) == 1 {
 		s = all[0] // all references to a type share one node, so recursion is detected immediately

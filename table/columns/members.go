@@ -60,7 +60,7 @@ func (m *eventMembers) isEnvelope() bool {
 
 // envelope returns the change that the object describes as an envelope.
 func (m *eventMembers) envelope() (change, error) {
-	c := change{row: m.after}
+	c := change{row: m.after, hasOldRow: m.before != nil}
 	if json.Unmarshal(m.op, &c.op) != nil {
 		return change{}, errNoEvent
 	}

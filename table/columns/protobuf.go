@@ -18,7 +18,7 @@ import (
 const protoDepthMax = 100
 
 // shape returns the shape of a Protobuf message.
-func (names protoTypesByName) shape(message protoreflect.MessageDescriptor) *Shape {
+func (names protoTypes) shape(message protoreflect.MessageDescriptor) *Shape {
 	root := names.message(message)
 	return &Shape{
 		Name:     string(message.FullName()),
@@ -54,10 +54,18 @@ var protoKinds = map[protoreflect.Kind]kind{
 	protoreflect.BytesKind:    kindBinary,
 }
 
-type protoTypesByName map[protoreflect.FullName]*node
+// protoTypes converts the messages of one schema to nodes.
+type protoTypes struct {
+	byName          map[protoreflect.FullName]*node
+	connectDecimals bool
+}
 
-func (names protoTypesByName) message(m protoreflect.MessageDescriptor) *node {
-	if t := names[m.FullName()]; t != nil {
+func newProtoTypes(connectDecimals bool) protoTypes {
+	return protoTypes{map[protoreflect.FullName]*node{}, connectDecimals}
+}
+
+func (names protoTypes) message(m protoreflect.MessageDescriptor) *node {
+	if t := names.byName[m.FullName()]; t != nil {
 		return t
 	}
 	fields := m.Fields()
@@ -73,7 +81,7 @@ func (names protoTypesByName) message(m protoreflect.MessageDescriptor) *node {
 		return names.elementNode(fields.Get(0))
 	}
 	t := scalarTypeNode(kindStruct)
-	names[m.FullName()] = t
+	names.byName[m.FullName()] = t
 	for i := range fields.Len() {
 		f := fields.Get(i)
 		var of *node
@@ -93,8 +101,11 @@ func (names protoTypesByName) message(m protoreflect.MessageDescriptor) *node {
 	return t
 }
 
-func (names protoTypesByName) elementNode(f protoreflect.FieldDescriptor) *node {
+func (names protoTypes) elementNode(f protoreflect.FieldDescriptor) *node {
 	if m := f.Message(); m != nil {
+		if names.connectDecimals {
+			return cmp.Or(protoDecimal(f, names.message(m)), names.message(m))
+		}
 		return names.message(m)
 	}
 	t := scalarTypeNode(protoKinds[f.Kind()])
@@ -158,6 +169,10 @@ func (d *decoding) protoField(t *node, f protoreflect.FieldDescriptor, x protore
 }
 
 func (d *decoding) decodeProtoElement(t *node, f protoreflect.FieldDescriptor, x protoreflect.Value) (value, error) {
+	if t.encoded != nil {
+		v, err := d.decodeProtoElement(t.encoded, f, x)
+		return d.derive(t, v, err)
+	}
 	switch x := x.Interface().(type) {
 	case protoreflect.Message:
 		return d.protoMessage(t, x)

@@ -141,13 +141,14 @@ type Shape struct {
 	// Name is that of a Protobuf message, or the title of a JSON Schema. An Avro type has its name in its node.
 	Name string
 	// Sequence orders the shapes that Events returns by their first use.
-	Sequence int
-	fields   *Fields // set by Events
-	root     *node
-	avro     *avro.Schema
-	message  protoreflect.MessageDescriptor
-	messages protoTypesByName // shared by the shapes of one Protobuf schema
-	decode   func(d *decoding, payload []byte) (value, error)
+	Sequence   int
+	fields     *Fields // set by Events
+	root       *node
+	avro       *avro.Schema
+	message    protoreflect.MessageDescriptor
+	messages   protoTypes // shared by the shapes of one Protobuf schema
+	jsonSchema *format.Schema
+	decode     func(d *decoding, payload []byte) (value, error)
 	// raw, if set, returns the row's part of a payload that is a whole envelope.
 	raw func(payload []byte) []byte
 }
@@ -158,9 +159,9 @@ func ShapeOf(schema *format.Schema, message protoreflect.MessageDescriptor) *Sha
 	case format.Avro:
 		return avroShape(schema.Avro(), false)
 	case format.Protobuf:
-		return protoTypesByName{}.shape(message)
+		return newProtoTypes(false).shape(message)
 	default:
-		return jsonShape(schema.JSON(), schema.Text())
+		return jsonShape(schema, false)
 	}
 }
 
@@ -170,7 +171,7 @@ func MessageShapes(schema *format.Schema, maxShapes int) (shapes []*Shape) {
 	if err != nil {
 		return nil
 	}
-	names := protoTypesByName{}
+	names := newProtoTypes(false)
 	for lists := []protoreflect.MessageDescriptors{first.ParentFile().Messages()}; len(lists) > 0; lists = lists[1:] {
 		for i := range min(lists[0].Len(), maxShapes-len(shapes)) {
 			if message := lists[0].Get(i); !message.IsMapEntry() {

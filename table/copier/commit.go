@@ -119,6 +119,8 @@ func (s *session) advanceUntilCommitted(ctx context.Context, advance func() erro
 				return errOtherWriterCommitted
 			case s.Plain.shape == nil && s.table.PlainSchema() != s.plain.stored: // another writer has a new --schema
 				return errOtherWriterCommitted
+			case s.Placeholder == "" && s.table.Placeholder() != s.placeholder: // or a new --placeholder
+				return errOtherWriterCommitted
 			}
 			return advance()
 		})

@@ -29,6 +29,8 @@ type Config struct {
 	Codec     *serde.Codec
 	// Plain, if set, replaces the table's stored JSON Schema for values without a schema id.
 	Plain PlainSchema
+	// Placeholder, if set, replaces the table's stored unavailable.value.placeholder.
+	Placeholder string
 	// PartitionColumn, if set, is the new name of the partition column. A Copier renames it only once, so that two
 	// writers with different settings do not rename it back and forth.
 	PartitionColumn string

@@ -100,6 +100,9 @@ func (s *session) noteEvent(r *bufferedRecord) (columns.Operation, error) {
 	}
 	r.reading = e.Row
 	p.to.Source = e.source
+	if err := s.watchForPlaceholders(rowOf(r.Record), e.Event); err != nil {
+		return e.Operation, err
+	}
 	for _, gap := range e.gaps {
 		p.gaps = p.gaps.With(gap)
 	}

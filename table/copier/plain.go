@@ -64,6 +64,9 @@ func (s *session) storePlainSchema(ctx context.Context) error {
 	if err := s.choosePlainSchema(stored); err != nil || s.plain.shape == nil {
 		return err
 	}
+	if s.events.ConnectDecimals {
+		s.plain.shape = s.plain.shape.WithConnectDecimals()
+	}
 	if s.Plain.shape != nil && s.plain.stored != stored {
 		if err := s.retryStep(stepWrite, func() error { return s.table.SetPlainSchema(ctx, s.plain.stored) }); err != nil {
 			return err

@@ -35,6 +35,8 @@ type session struct {
 	shapes   columns.ShapeCache
 	events   columns.Events
 	plain    PlainSchema
+	// placeholder is the connector's unavailable.value.placeholder, or "" if that is unknown.
+	placeholder string
 
 	committed     time.Time
 	nextExpiry    time.Time
@@ -188,6 +190,10 @@ func (s *session) open(ctx context.Context) error {
 			return err
 		}
 		s.PartitionColumn = ""
+	}
+	s.events.ConnectDecimals = s.table.HasConnectDecimals()
+	if err := s.storePlaceholder(ctx); err != nil {
+		return err
 	}
 	return s.storePlainSchema(ctx)
 }

@@ -1,6 +1,8 @@
 package integration
 
 import (
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -118,4 +120,70 @@ func TestDebeziumStopsAtAnUnknownSchema(t *testing.T) {
 			require.Empty(t, s.fails(0, run...))
 		})
 	}
+}
+
+func TestAChangedPlaceholderIsNeverAValue(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.cli("", "topic", "create", "users")
+	schema := writeFile(t, `{"type": "object", "properties": {"name": {"type": "string"}, "notes": {"type": "string"}}}`)
+	large := `{"op": "c", "after": {"notes": "` + strings.Repeat("x", 3000) + `"}}`
+	s.put("users", "1="+large, "2="+large, "3="+large, `4={"op": "c", "after": {"notes": "short"}}`,
+		`1={"op": "u", "before": {"notes": "x"}, "after": {"notes": "short"}}`,
+		`2={"op": "u", "after": {"name": "bob", "notes": "__debezium_unavailable_value"}}`)
+	require.Contains(t, s.copyAll("users", "--debezium", "--schema", schema), "4 rows, 1 of them bad")
+
+	s.put("users", `3={"op": "u", "after": {"name": "cid", "notes": "n/a"}}`)
+	require.Regexp(t, `offset 6 .*"notes".*--placeholder`, s.fails(1, "run", "users", "--exit-at-end", "--accept-gap"))
+	require.Contains(t, s.status("users").Stopped, "--placeholder")
+	require.Contains(t, s.fails(2, "run", "users", "--placeholder", ""), "empty")
+	require.Contains(t, s.fails(1, "run", "users", "--latest", "--table", "other", "--placeholder", "n/a"), "--debezium")
+	s.copyAll("users", "--placeholder", "n/a")
+	s.put("users", `1={"op": "u", "after": {"name": "ann", "notes": "n/a"}}`, `2={"op": "u", "after": {"notes": "new"}}`)
+	s.copyAll("users")
+	rows := s.read(s.location("users"))
+	require.Len(t, rows, 4)
+	for i, name := range []string{"cid", "ann"} {
+		requireRow(t, `{"name": "`+name+`", "notes": null}`, rows[1+i])
+		require.Contains(t, rows[1+i]["_error"], "REPLICA IDENTITY FULL")
+	}
+	requireRow(t, `{"notes": "new", "_error": null}`, rows[3])
+	require.Empty(t, s.status("users").Stopped)
+}
+
+func TestOnlyANewDebeziumTableGetsDecimalColumns(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[string]string{"schema.registry.listeners": "http://" + kit.FreeAddr(t)})
+	const row = `{"type": "object", "properties": {"price": {"type": "number", "title": "org.apache.kafka.connect.data.Decimal",
+		"connect.parameters": {"scale": "2", "connect.decimal.precision": "9"}}}}`
+	s.register("json-value", "json", row)
+	s.register("protobuf-value", "protobuf", `syntax = "proto3"; import "confluent/meta.proto";
+		import "confluent/type/decimal.proto"; message Value { confluent.type.Decimal price = 1
+		[(confluent.field_meta) = { params: [{key: "precision", value: "9"}, {key: "scale", value: "2"}] }]; }`)
+	const inJSON = "\x00\x00\x00\x00\x01" + `{"price": 12.34}`
+	for topic, value := range map[string]string{
+		"json":     inJSON,
+		"protobuf": "\x00\x00\x00\x00\x02\x00" + "\x0a\x06" + "\x0a\x02\x04\xd2" + "\x18\x02",
+		"plain":    `{"price": "BNI="}`,
+	} {
+		s.cli("", "topic", "create", topic)
+		s.put(topic, "1="+value)
+		flags := []string{"--debezium"}
+		if topic == "plain" {
+			flags = append(flags, "--schema", writeFile(t, row))
+		}
+		s.copyAll(topic, flags...)
+		requireRow(t, `{"price": "12.34", "_error": null}`, s.read(s.location(topic))[0])
+	}
+
+	s.cli("", "topic", "create", "old")
+	s.copyAll("old", "--debezium")
+	metadata := strings.TrimPrefix(s.status("old").Metadata, "file://")
+	text, err := os.ReadFile(metadata)
+	require.NoError(t, err)
+	asOfRelease015 := strings.Replace(string(text), "strandline.connect-decimals", "other", 1)
+	require.NoError(t, os.WriteFile(metadata, []byte(asOfRelease015), 0o600))
+	s.put("old", "1="+inJSON)
+	s.copyAll("old")
+	requireRow(t, `{"price": 12.34}`, s.read(s.location("old"))[0])
 }

@@ -44,6 +44,8 @@
 //   - D2 Its keys have one form and each stays in one partition, and its values have one form. Anything else is a Gap.
 //   - D3 A Repair turns its time into offsets once. The rows before them go only after the table has reached the end
 //     of the log, and no record before them is read again.
+//   - D4 A placeholder is never a value. No event names a changed one, so the table stops where one may stand, until
+//     the operator has named it.
 //
 // Goroutines: none.
 package rules

@@ -29,6 +29,9 @@ type Source struct {
 	WatchesMoves bool `json:"watches_moves,omitempty"`
 	Moved        *Gap `json:"moved,omitempty"`
 
+	// LargeColumns have had a large value. Only a table that does not know the connector's placeholder adds to them.
+	LargeColumns []string `json:"large_columns,omitempty"`
+
 	Columns SourceColumns `json:"columns,omitzero"`
 	Repair  Repair        `json:"repair,omitzero"`
 	// AtExpiry is from when the table stopped at expired records.

@@ -34,6 +34,8 @@ const (
 	acceptedGapsProperty = "strandline.gaps"
 	usesRegistryProperty = "strandline.registry"
 	jsonSchemaProperty   = "strandline.json-schema"
+	placeholderProperty  = "strandline.placeholder"
+	decimalsProperty     = "strandline.connect-decimals"
 	columnLabelsProperty = "strandline.columns"
 	recordedGapsMax      = 200
 )
@@ -149,6 +151,9 @@ func (t *Table) Create(ctx context.Context, start rules.Position, gaps ...rules.
 	if mode.KeepsLatest() {
 		spec = iceberg.NewPartitionSpec()
 		properties[modeProperty] = string(mode)
+	}
+	if mode == rules.Debezium {
+		properties[decimalsProperty] = "true"
 	}
 	if len(gaps) > 0 {
 		properties[acceptedGapsProperty] = gapsText(gaps)
@@ -290,10 +295,26 @@ func (t *Table) PlainSchema() string { return t.meta.Properties()[jsonSchemaProp
 
 // SetPlainSchema stores the JSON Schema for values without a schema id. It loads the table before and after.
 func (t *Table) SetPlainSchema(ctx context.Context, text string) error {
-	if err := t.Load(ctx); err != nil || t.PlainSchema() == text {
+	return t.setProperty(ctx, jsonSchemaProperty, text)
+}
+
+// Placeholder returns the connector's unavailable.value.placeholder, or "" if the table was not told.
+func (t *Table) Placeholder() string { return t.meta.Properties()[placeholderProperty] }
+
+// SetPlaceholder loads the table before and after.
+func (t *Table) SetPlaceholder(ctx context.Context, setting string) error {
+	return t.setProperty(ctx, placeholderProperty, setting)
+}
+
+// HasConnectDecimals is false for a table from release 0.15 or earlier. Its decimals of Protobuf and JSON Schema keep
+// their columns, because queries would miss the values in further ones.
+func (t *Table) HasConnectDecimals() bool { return t.meta.Properties()[decimalsProperty] == "true" }
+
+func (t *Table) setProperty(ctx context.Context, key, text string) error {
+	if err := t.Load(ctx); err != nil || t.meta.Properties()[key] == text {
 		return err
 	}
-	return t.commitAndLoad(ctx, table.NewSetPropertiesUpdate(iceberg.Properties{jsonSchemaProperty: text}))
+	return t.commitAndLoad(ctx, table.NewSetPropertiesUpdate(iceberg.Properties{key: text}))
 }
 
 func (t *Table) commitAndLoad(ctx context.Context, update table.Update) error {
