@@ -72,9 +72,7 @@ func TestAWSAfterAnUpgrade(t *testing.T) {
 		return
 	}
 	root := tfOpen(t, "examples/smallest")
-	home := filepath.Join(root.dir, "../../..")
-	boxShell(t, home, `mv terraform present; git -C "$1" archive "$2" terraform | tar -x`,
-		repoPath(t), kit.PreviousRelease)
+	upgrade := root.useRecipesOf(kit.PreviousRelease)
 	tfWrite(t, filepath.Join(root.dir, "clients.tf"), `resource "terraform_data" "clients" {
   input      = module.strandline.brokers["1"].instance_id
   depends_on = [module.strandline]
@@ -83,7 +81,8 @@ func TestAWSAfterAnUpgrade(t *testing.T) {
 	r := motoStart(root)
 	r.apply()
 	before := r.brokers()
-	boxShell(t, home, "rm -r terraform/modules; cp -r present/. terraform")
+	upgrade()
+	r.vars["insecure"] = true
 	const setting = `settings = { "num.partitions" = "2" }`
 	r.edit(setting)
 	assert.Contains(t, r.applyText(), "These brokers are outdated: 1.")

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -42,7 +41,12 @@ func TestAWSThreeZones(t *testing.T) {
 	t.Run("the instances' user data runs the main job", func(t *testing.T) {
 		root := *r.tfRoot
 		root.t = t
-		motoRoot{&root}.bootInstances(bucket)
+		rig := newAWSRig(motoRoot{&root})
+		rig.follow()
+		assert.Contains(t, rig.awaitHealth(3), "us-east-1c")
+		rig.job.store.Bucket, rig.job.cli = bucket, rig.brokers["1"].cli
+		require.NoError(t, rig.job.write())
+		require.NoError(t, rig.job.finish())
 	})
 
 	r.refuses("protected", "destroy", "-auto-approve")
@@ -97,35 +101,6 @@ func (r motoRoot) userData(b motoBroker) string {
 	return string(script)
 }
 
-// bootInstances runs the user data that moto received. MinIO stands in for S3, and
-// a user with the role's policies for the role.
-func (r motoRoot) bootInstances(bucket string) {
-	t := r.t
-	rack, store := machineNewRack(t), kit.StartMinIO(t, bucket)
-	require.NoError(t, store.Client().MakeBucket(t.Context(), "releases", minio.MakeBucketOptions{}))
-	_, err := store.Client().FPutObject(t.Context(), "releases", "1/strandline_linux_arm64", kit.Binary(t),
-		minio.PutObjectOptions{})
-	require.NoError(t, err)
-	get := "iam get-role-policy --role-name " + r.aws("Roles[].RoleName", "iam list-roles") + " --policy-name "
-	user := policyUser(t, store, r.aws("to_string(PolicyDocument)", get+"tier"),
-		r.aws("to_string(PolicyDocument)", get+"binary"))
-	job := policyNewJob(t, store, rack.outside, "tier/")
-	var m *machine
-	for id, broker := range r.brokers() {
-		m = rack.machine(id, user)
-		m.sh(`rm -r /etc/strandline; ln -sf "$1" /usr/bin/aws`, machineAWS(t))
-		m.env = append(m.env, "AWS_ENDPOINT_URL="+job.endpoint, "AWS_ACCESS_KEY_ID="+user,
-			"AWS_SECRET_ACCESS_KEY="+policySecret)
-		script := r.userData(broker)
-		t.Logf("user data of broker %s: %d bytes", id, len(script))
-		m.boot(script, rack.disks[id], "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_vol"+broker.Volume[len("vol-"):])
-	}
-	assert.Contains(t, m.awaitHealth(3), "us-east-1c")
-	job.cli = m.cli
-	require.NoError(t, job.write())
-	require.NoError(t, job.finish())
-}
-
 func TestAWSSmallest(t *testing.T) {
 	kit.OnlyLong(t)
 	t.Parallel()
@@ -175,22 +150,15 @@ func TestAWSSmallest(t *testing.T) {
 	assert.Contains(t, r.changes("plan", "-var=ssh_endpoint=true"), "create aws_ec2_instance_connect_endpoint.ssh[0]")
 	r.refuses("no route to the internet", "plan", "-var=binary_url=https://localhost/strandline")
 	for arguments, message := range map[string]string{
-		`name = "other"`:               "cannot change its name",
-		`instance_type = "m7i.large"`:  "names another build",
-		`client_cidrs = ["0.0.0.0/0"]`: "must be private",
+		`name = "other"`:              "cannot change its name",
+		`instance_type = "m7i.large"`: "names another build",
+		`insecure = true`:             "would open it to everybody",
 	} {
 		r.edit(arguments)
 		r.refuses(message, "plan")
 	}
-	r.vars["security_url"] = "s3://keys/1"
 	r.edit(`client_cidrs = ["0.0.0.0/0"]`)
-	r.refuses("still runs without TLS", "plan")
-	assert.Subset(t, r.changes("plan", `-replace=module.strandline.aws_instance.broker["1"]`), []string{
-		"create aws_iam_role_policy.security[0]",
-		`create aws_vpc_security_group_ingress_rule.network["0.0.0.0/0-brokers-9092"]`,
-		`create aws_vpc_security_group_ingress_rule.group["brokers-brokers-9094"]`,
-	})
-	delete(r.vars, "security_url")
+	assert.Contains(t, r.changes("plan"), `create aws_vpc_security_group_ingress_rule.network["0.0.0.0/0-brokers-9094"]`)
 	r.edit(`keep_deleted_objects_days = 7
 tables_prefix = "lake/tables"
 volume = { size_gib = 40 }
@@ -202,6 +170,7 @@ volume_kms_key_arn = "arn:aws:kms:us-east-1:123456789012:key/other"`)
 	assert.ElementsMatch(t, []string{
 		"update aws_iam_policy.tables[0]", "update aws_iam_role_policy.tier",
 		"update aws_s3_bucket_server_side_encryption_configuration.tier",
+		"update aws_iam_role_policy.keys[0]", "update aws_s3_bucket_server_side_encryption_configuration.keys",
 	}, r.changes("plan"))
 	r.apply()
 	assert.Equal(t, "True "+key, r.aws(

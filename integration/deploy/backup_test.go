@@ -92,7 +92,8 @@ func TestComposeKeepsTheDefaultsOfTheBackup(t *testing.T) {
 	}
 	for _, more := range []string{"", "-f terraform/container/compose.secure.yaml"} {
 		var file struct{ Services map[string]composeService }
-		text := boxShell(t, dir, `"$1" -f terraform/container/compose.yaml $2 config --format json`, compose, more)
+		text := boxShell(t, dir, `MINIO_ROOT_PASSWORD=own "$1" -f terraform/container/compose.yaml $2 config --format json`,
+			compose, more)
 		require.NoError(t, json.Unmarshal([]byte(text), &file), text)
 		for _, broker := range []string{"broker1", "broker2", "broker3"} {
 			require.NotContains(t, file.Services[broker].Environment, tierCompactedVariable)
@@ -108,6 +109,7 @@ func TestOwnMachinesKeepTheDefaultsOfTheBackup(t *testing.T) {
 		"endpoint":      "http://minio:9000",
 		"binary_url":    "file:///strandline",
 		"binary_sha256": strings.Repeat("0", 64),
+		"secure":        true,
 	})
 	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "remote.storage")
 	printed := regexp.MustCompile(`settings += \{.*compression.*`).FindString(repoText(t, "docs/terraform.md"))

@@ -101,6 +101,7 @@ func TestTerraformOwnMachinesStore(t *testing.T) {
 	t.Parallel()
 	r := tfRender(t, "examples/own-machines", object{
 		"hosts": []string{"a"}, "endpoint": nil, "binary_url": "file:///x", "binary_sha256": strings.Repeat("a", 64),
+		"secure": true,
 	})
 	require.Contains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "remote.store.url=s3://strandline")
 	r.run("plan", "-var=store_url=gs://a.b/c--d")

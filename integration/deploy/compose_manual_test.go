@@ -96,6 +96,12 @@ func TestComposeStartsTheTableWriterAloneInEachVariant(t *testing.T) {
 			require.Equal(t, c.secured, broker["STRANDLINE_COMMAND_CONFIG"] != "")
 			require.Equal(t, c.schemas, broker["STRANDLINE_SCHEMA_REGISTRY_LISTENERS"] != "")
 
+			store := cluster["minio"]
+			password := store.Environment["MINIO_ROOT_PASSWORD"]
+			require.Equal(t, password, broker["STRANDLINE_REMOTE_STORE_SECRET_ACCESS_KEY"])
+			require.Equal(t, c.secured, password != "strandline-trial")
+			require.Equal(t, c.secured, len(store.Ports) == 0)
+
 			started := composePlan(t, clone, "true", manual.table)
 			require.Len(t, started, 1, "the writer's command can replace no other service")
 			for _, variable := range []string{"STRANDLINE_BOOTSTRAP", "STRANDLINE_COMMAND_CONFIG"} {
@@ -104,4 +110,11 @@ func TestComposeStartsTheTableWriterAloneInEachVariant(t *testing.T) {
 			require.Len(t, composePlan(t, clone, "true", earlierTableCommand), 1)
 		})
 	}
+}
+
+func TestSecuredComposeNeedsAPasswordForMinIO(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, boxShell(t, composeClone(t)+"/terraform/container",
+		`! MINIO_ROOT_PASSWORD= "$1" -f compose.yaml -f compose.secure.yaml config`, deployTool(t, "docker-compose")),
+		"put a password of your own into .env")
 }

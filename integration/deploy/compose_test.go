@@ -64,7 +64,8 @@ func TestComposeBuildsMinIO(t *testing.T) {
 func composeServices(t *testing.T, minioImage string) map[string]composeService {
 	var file struct{ Services map[string]composeService }
 	text := boxShell(t, repoPath(t, "terraform/container"),
-		`MINIO_IMAGE=$2 "$1" -f compose.yaml $(printf -- '-f %s ' compose.*.yaml) --profile '*' config --format json`,
+		`export MINIO_IMAGE=$2 MINIO_ROOT_PASSWORD=own
+		"$1" -f compose.yaml $(printf -- '-f %s ' compose.*.yaml) --profile '*' config --format json`,
 		deployTool(t, "docker-compose"), minioImage)
 	require.NoError(t, json.Unmarshal([]byte(text), &file), text)
 	return file.Services
@@ -142,6 +143,9 @@ func composeUp(t *testing.T, minio string, secure bool) {
 		Env:        []string{"HOME=" + t.TempDir(), "PATH=" + filepath.Dir(minio) + ":" + os.Getenv("PATH")},
 	})
 	store.awaitHealth(store.serve())
+	require.NotContains(t, strings.ToLower(boxShell(t, "",
+		`curl -si --noproxy '*' -X OPTIONS -H 'Origin: http://page.example' -H 'Access-Control-Request-Method: GET' "$1"`,
+		store.address+":9000/strandline/")), "access-control-allow-origin")
 	delete(services, "minio")
 	brokers := map[*box]*boxProcess{}
 	for name, s := range services {

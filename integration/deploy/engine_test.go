@@ -49,6 +49,7 @@ func TestEngineRunsComposeSecured(t *testing.T) {
 	withEngine(t, func(e engine) {
 		e.prepareCompose()
 		t.Setenv("COMPOSE_FILE", "compose.yaml:compose.secure.yaml")
+		t.Setenv("MINIO_ROOT_PASSWORD", "a-password-of-my-own")
 		e.sh(`strandline security init --node-dir /run/secrets/strandline \
 				--node 1=broker1 --node 2=broker2 --node 3=broker3
 			chmod -R a+rX security/node-*`)

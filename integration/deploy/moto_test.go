@@ -118,14 +118,6 @@ func (r motoRoot) apply(args ...string) []string {
 	return r.changes(append([]string{"apply", "-auto-approve", "-parallelism=30"}, args...)...)
 }
 
-func (r motoRoot) refuses(message string, args ...string) {
-	r.t.Helper()
-	out, err := r.try(r.program, args...)
-	require.Error(r.t, err, out)
-	assert.Contains(r.t, strings.Join(strings.Fields(out), " "), message)
-	require.NotContains(r.t, out, "Destruction complete")
-}
-
 // edit changes the example's call of the module.
 func (r motoRoot) edit(arguments string) {
 	tfWrite(r.t, filepath.Join(r.dir, "edit_override.tf"), "module \"strandline\" {\n"+arguments+"\n}\n")

@@ -5,6 +5,7 @@ package deploy
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -100,4 +101,90 @@ func TestUserDataSecured(t *testing.T) {
 		return strings.Contains(curl("-w", "%{certs}", urls["3"]+"/livez"),
 			strings.TrimSpace(renewed[strings.Index(renewed, "-----BEGIN CERTIFICATE"):]))
 	})
+}
+
+// useRecipesOf puts the recipes of a commit in the place of this tree's. The function that it returns undoes that,
+// and keeps the state.
+func (r *tfRoot) useRecipesOf(commit string) (upgrade func()) {
+	home := filepath.Join(r.dir, "../../..")
+	boxShell(r.t, home, `mv terraform present; git -C "$1" archive "$2" terraform | tar -x`, repoPath(r.t), commit)
+	return func() {
+		boxShell(r.t, home, "rm -r terraform/modules; cp -r present/. terraform")
+		r.run("init")
+	}
+}
+
+func TestUserDataKeepsTheSecurityOfAnOlderCluster(t *testing.T) {
+	t.Parallel()
+	machineTools(t)
+	old, ok := kit.EarlierBuild(t, lastOpenRelease)
+	if !ok {
+		t.Skip("this checkout lacks release 0.15")
+	}
+	if !kit.Isolated(t) {
+		return
+	}
+	const host = "broker-1.strandline.internal"
+	rack, store, keys := machineNewRack(t), kit.StartMinIO(t, "strandline"), t.TempDir()
+	r := tfOpen(t, "examples/own-machines")
+	upgrade := r.useRecipesOf(lastOpenRelease)
+	r.vars = object{"hosts": []string{host}, "endpoint": "http://" + kit.StartProxyOn(t, rack.outside, store.Addr).Addr}
+	useBinary := func(name string) {
+		binary := machineServe(t, rack.outside, name)
+		r.vars["binary_url"], r.vars["binary_sha256"] = binary["url"], binary["sha256"]
+	}
+	script := func(args ...string) string {
+		r.run(append([]string{"apply", "-auto-approve"}, args...)...)
+		return tfOutput[map[string]string](r, "install_scripts")["1"]
+	}
+	useBinary(old)
+	r.run("init")
+	first := script()
+	m := rack.machine("1", policyUser(t, store, tfOutput[string](r, "store_policy")))
+	m.run(first, "bash")
+	m.start()
+	m.awaitHealth(1)
+	m.cli("kept\n", "produce", "events")
+	install := func(script string) {
+		m.stop()
+		m.run(script, "bash")
+		m.start()
+		m.awaitHealth(1)
+		require.Equal(t, "kept\n", m.cli("", "consume", "events", "--offset", "earliest", "--count", "1"))
+	}
+	machineRefuses := func(script, message string) {
+		const sums = "cat /etc/strandline/server.properties /usr/bin/strandline | sha256sum"
+		before := m.sh(sums)
+		out, err := tfCapture(m.command(script, "bash"))
+		require.Error(t, err)
+		require.Contains(t, out, message)
+		require.Equal(t, before, m.sh(sums))
+	}
+
+	upgrade()
+	useBinary(kit.Binary(t))
+	r.refuses("add: secure = false", "apply", "-auto-approve")
+	require.Equal(t, first, tfOutput[map[string]string](r, "install_scripts")["1"])
+	// The state of 0.15 does not tell the choice, so only the machine can refuse a wrong one.
+	boxShell(t, r.dir, "cp terraform.tfstate older")
+	machineRefuses(script("-var=secure=true"), "secure = false")
+	boxShell(t, r.dir, "mv older terraform.tfstate")
+	r.vars["secure"] = false
+	insecure := script()
+	install(insecure)
+
+	r.vars["secure"] = true
+	r.refuses("began without logins", "plan")
+	r.vars["convert_to"] = "secure"
+	boxShell(t, keys, `"$1" security init . --node 1="$2"`, kit.Binary(t), host)
+	for _, name := range []string{"node.pem", "ca.pem", "users.properties"} {
+		m.write("/etc/strandline/security/"+name, boxShell(t, keys, `cat "node-1/$1"`, name)+"\n")
+	}
+	anonymous := m.env
+	m.env = append(slices.Clone(m.env), "STRANDLINE_COMMAND_CONFIG=/etc/strandline/client.properties")
+	install(script())
+	machineRefuses(insecure, "has run with logins")
+
+	r.vars["secure"], r.vars["convert_to"], m.env = false, "insecure", anonymous
+	install(script())
 }

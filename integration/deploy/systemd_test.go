@@ -97,8 +97,8 @@ func (m *pkgMachine) lifecycle(install, upgrade, remove string) {
 	t := m.t
 	m.sh(install)
 	require.Equal(t, "inactive", m.show("ActiveState"), "a broker must not start before it is configured")
-	require.Equal(t, "root:strandline 640\nstrandline:strandline 750",
-		m.sh("stat -c '%U:%G %a' /etc/strandline/server.properties /var/lib/strandline"))
+	require.Equal(t, "root:strandline 640\nroot:root 600\nstrandline:strandline 750",
+		m.sh("stat -c '%U:%G %a' /etc/strandline/{server.properties,environment} /var/lib/strandline"))
 	m.sh("grep -q StrandlineStoreDown /usr/share/strandline/alerts.yml")
 	require.Contains(t, m.sh("zcat /usr/share/man/man1/strandline-server.1.gz"),
 		"STRANDLINE_ and the key in upper case with _ for")
@@ -111,7 +111,9 @@ func (m *pkgMachine) lifecycle(install, upgrade, remove string) {
 	pid := m.show("MainPID")
 	require.Equal(t, "strandline", m.sh("stat -c %U /proc/"+pid))
 
+	m.sh("echo OWN=kept >/etc/strandline/environment; chmod 644 /etc/strandline/environment")
 	require.Contains(t, m.sh(upgrade), "systemctl restart strandline")
+	require.Equal(t, "OWN=kept\n600", m.sh("cd /etc/strandline; cat environment; stat -c %a environment; : >environment"))
 	require.Equal(t, []string{pid, "enabled"}, []string{m.show("MainPID"), m.show("UnitFileState")},
 		"an upgrade leaves the service alone")
 	m.sh("systemctl restart strandline; strandline health --wait")

@@ -100,6 +100,14 @@ func (r *tfRoot) run(args ...string) string {
 	return out
 }
 
+func (r *tfRoot) refuses(message string, args ...string) {
+	r.t.Helper()
+	out, err := r.try(r.program, args...)
+	require.Error(r.t, err, out)
+	require.Contains(r.t, strings.Join(strings.Fields(out), " "), message)
+	require.NotContains(r.t, out, "Destruction complete")
+}
+
 func tfOutput[T any](r *tfRoot, name string) (value T) {
 	r.t.Helper()
 	require.NoError(r.t, json.Unmarshal([]byte(r.run("output", "-json", name)), &value))
@@ -150,12 +158,15 @@ func TestTerraformAWSInputs(t *testing.T) {
 		"url":    "s3://releases/strandline",
 		"sha256": "",
 	}
-	r.run("plan", `-var=client_cidrs=["10.0.0.0/8","172.16.0.0/12","192.168.0.0/16","100.64.0.0/10","192.168.1.1/32"]`)
+	r.run("plan", "-var=insecure=true",
+		`-var=client_cidrs=["10.0.0.0/8","172.16.0.0/12","192.168.0.0/16","100.64.0.0/10","192.168.1.1/32"]`)
 	r.run("plan",
 		"-var=zones=[]", `-var=existing_vpc={id="vpc-1",subnet_ids=["subnet-1"],s3_endpoint_route_table_ids=["rtb-1"]}`)
-	r.run("plan", "-var=security_url=s3://keys/1", `-var=client_cidrs=["0.0.0.0/0","203.0.113.0/24"]`)
+	r.run("plan", `-var=client_cidrs=["0.0.0.0/0","203.0.113.0/24"]`)
 	r.run("plan", "-var=cold_after_days=30")
+	r.vars["insecure"] = true
 	for input, message := range map[string]string{
+		`security_url=s3://keys/1`:           "either security_url or insecure",
 		`cold_after_days=0`:                  "Leave it out",
 		`cold_after_days=1.5`:                "positive whole number",
 		`name=Orders`:                        "lower-case",

@@ -18,7 +18,10 @@ const machineDevice = "/dev/disk/by-id/data"
 
 // machineBinary serves this tree's binary, and returns the module's input for it.
 func machineBinary(t *testing.T, host string) map[string]string {
-	binary := kit.Binary(t)
+	return machineServe(t, host, kit.Binary(t))
+}
+
+func machineServe(t *testing.T, host, binary string) map[string]string {
 	ln, err := net.Listen("tcp", host+":0")
 	require.NoError(t, err)
 	server := &http.Server{
@@ -79,6 +82,7 @@ func TestUserDataFormsACluster(t *testing.T) {
 	}
 	r := tfRender(t, "modules/machines", map[string]any{
 		"nodes":    nodes,
+		"insecure": true,
 		"binary":   machineBinary(t, rack.outside),
 		"settings": policySettings,
 		"store":    map[string]string{"bucket": "logs", "prefix": "tier", "endpoint": job.endpoint},
@@ -140,7 +144,7 @@ func TestUserDataGrowsOneBrokerToThree(t *testing.T) {
 	hosts := []string{"broker-1.strandline.internal", "broker-2.strandline.internal", "broker-3.strandline.internal"}
 	r := tfRender(t, "examples/own-machines", map[string]any{
 		"hosts": hosts[:1], "endpoint": "http://" + kit.StartProxyOn(t, rack.outside, store.Addr).Addr,
-		"binary_url": binary["url"], "binary_sha256": binary["sha256"],
+		"binary_url": binary["url"], "binary_sha256": binary["sha256"], "secure": false,
 	})
 	user := policyUser(t, store, tfOutput[string](r, "store_policy"))
 	install := func(m *machine, id string) {
@@ -197,7 +201,7 @@ func TestUserDataGuards(t *testing.T) {
 	binary := machineBinary(t, "127.0.0.1")
 	script := tfOutput[map[string]string](tfRender(t, "modules/machines", map[string]any{
 		"nodes":  map[string]any{"1": map[string]string{"host": "localhost", "rack": text, "data_device": machineDevice}},
-		"binary": binary, "settings": map[string]string{"num.partitions": "2"},
+		"binary": binary, "insecure": true, "settings": map[string]string{"num.partitions": "2"},
 		"store": map[string]string{"bucket": "logs", "endpoint": "http://" + kit.FreeAddr(t)},
 	}), "install_scripts")["1"]
 	fresh := func(t *testing.T) (*machine, string) {
@@ -250,7 +254,7 @@ func TestUserDataUnderSystemd(t *testing.T) {
 	files := t.TempDir()
 	// The machine has no network, so nothing listens at this endpoint.
 	r := tfRender(t, "modules/machines", map[string]any{
-		"nodes": map[string]any{"1": map[string]string{"host": "127.0.0.1"}},
+		"nodes": map[string]any{"1": map[string]string{"host": "127.0.0.1"}}, "insecure": true,
 		"store": map[string]string{"bucket": "logs", "endpoint": "http://127.0.0.1:9000"},
 	})
 	tfWrite(t, files+"/install", tfOutput[map[string]string](r, "install_scripts")["1"])
@@ -274,7 +278,11 @@ func TestUserDataUnderSystemd(t *testing.T) {
 	out, err = m.try("sed 's|^remote.cache.dir=.*|remote.cache.dir=/srv/cache|' /packages/install | bash")
 	require.Error(t, err)
 	require.Contains(t, out, "the broker has exited")
+	const secured = `sed "s/^security_port=''/security_port=9094/; s/^convert_to=''/convert_to=secure/" /packages/install | bash`
 	m.sh("bash </packages/install; strandline health --wait")
+	out, err = m.try(secured)
+	require.Error(t, err)
+	require.Contains(t, out, "stop all brokers")
 	require.NotEqual(t, pid, m.show("MainPID"))
 	require.Contains(t, m.sh(pkgRead), "kept")
 }

@@ -141,7 +141,7 @@ var nightlyTests = table{
 		// Packages and machines, which need a release build, a Debian root or the AWS command line.
 		"TestRelease", "TestReleasesUpgradeInOrder", "TestReleaseChartNamesItsImage", "TestResizeScript", "TestPolicy",
 		"TestUserDataFormsACluster", "TestUserDataGrowsOneBrokerToThree", "TestUserDataGuards", "TestUserDataSecured",
-		"TestUserDataUnderSystemd",
+		"TestUserDataUnderSystemd", "TestUserDataKeepsTheSecurityOfAnOlderCluster",
 		// The gate runs the chart's manifests in TestKubernetes, and Compose without logins.
 		"TestHelm", "TestHelmManual", "TestHelmFirstMistakes", "TestHelmScheduling", "TestComposeSecured",
 		// Each restarts three brokers several times. The gate has the hook without brokers, in TestHelmKeys.

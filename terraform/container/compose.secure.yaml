@@ -14,6 +14,12 @@ x-settings: &settings
   STRANDLINE_BOOTSTRAP: broker1:9094,broker2:9094,broker3:9094
 
 services:
+  # Whoever reads the bucket bypasses the ACLs.
+  minio:
+    environment:
+      MINIO_ROOT_PASSWORD: ${MINIO_ROOT_PASSWORD:?put a password of your own into .env, as docs/deploy.md shows}
+    ports: !reset []
+
   broker1:
     <<: *broker
     environment:

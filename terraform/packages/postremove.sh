@@ -3,6 +3,7 @@
 set -e
 case "$1" in
 remove | 0)
+  [ -s /etc/strandline/environment ] || rm -f /etc/strandline/environment
   [ ! -d /run/systemd/system ] || systemctl daemon-reload || true
   echo "Strandline's data stays in /var/lib/strandline."
   ;;

@@ -52,7 +52,7 @@ func Command() *cobra.Command {
 		Use:   "security",
 		Short: "Write the certificates and settings of a secure cluster",
 	})
-	cmd.AddCommand(newInitCommand())
+	cmd.AddCommand(newInitCommand(), newFetchCommand(), newAgreeCommand())
 	return cmd
 }
 

@@ -7,4 +7,7 @@
 // contradicts an existing file is refused.
 //
 // Folder gives the same files in memory, for the Secrets of the Helm chart.
+//
+// On AWS, nobody runs init. The brokers agree on one set of keys in a bucket, and the
+// administrator fetches the authority from there. See sharedKeys.
 package security

@@ -3,6 +3,11 @@ output "bootstrap_servers" {
   value       = module.strandline.bootstrap_servers
 }
 
+output "fetch_admin_files" {
+  description = "The command that writes the administrator's files to the folder security."
+  value       = module.strandline.fetch_admin_files
+}
+
 output "bucket" {
   description = "The bucket that holds the tier."
   value       = module.strandline.bucket

@@ -9,5 +9,7 @@ module "strandline" {
 
   settings    = var.settings
   voter_count = var.voter_count
-  security    = var.secure ? {} : null
+  security    = var.secure == false ? null : {}
+  insecure    = var.secure == false
+  convert_to  = var.convert_to
 }

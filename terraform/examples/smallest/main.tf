@@ -19,4 +19,6 @@ module "strandline" {
   deletion_protection = var.deletion_protection
 
   security_url = var.security_url
+  insecure     = var.insecure
+  convert_to   = var.convert_to
 }

@@ -27,7 +27,19 @@ variable "deletion_protection" {
 }
 
 variable "security_url" {
-  description = "For TLS, logins and ACLs: the s3:// folder that holds the node folders of `strandline security init`."
+  description = "For keys of your own: the s3:// folder that holds the node folders of `strandline security init`."
+  type        = string
+  default     = null
+}
+
+variable "insecure" {
+  description = "Whether to run without TLS, logins and ACLs."
+  type        = bool
+  default     = false
+}
+
+variable "convert_to" {
+  description = "secure or insecure, to convert the cluster on purpose. See docs/terraform.md."
   type        = string
   default     = null
 }

@@ -24,13 +24,32 @@ data "aws_ssm_parameter" "ami" {
   name = "/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-${local.architecture}"
 }
 
+# Only a secured cluster has this port. The names keep the look in the plan, before any rule changes.
+data "aws_security_groups" "with_certificate_port" {
+  filter {
+    name   = "group-name"
+    values = ["${var.name}-brokers"]
+  }
+  filter {
+    name   = "ip-permission.from-port"
+    values = [local.certificate_port]
+  }
+}
+
 locals {
+  # A state of release 0.15 does not record whether the cluster has logins.
+  keeps_older_choice   = !contains(keys(terraform_data.identity.input), "secure_by_default") && var.convert_to == null
+  has_certificate_port = length(data.aws_security_groups.with_certificate_port.ids) > 0
+
   architecture = contains(data.aws_ec2_instance_type.broker.supported_architectures, "arm64") ? "arm64" : "x86_64"
   ami_id       = coalesce(var.ami_id, nonsensitive(data.aws_ssm_parameter.ami.value))
 
   # The install script grows the file system to the volume's size. The last line makes a
   # broker outdated when that size changes.
   user_data = { for id, script in module.machines.install_scripts : id => "${script}# ${var.volume.size_gib} GiB\n" }
+
+  secure_line = "\nsecurity_port='${local.certificate_port}'\n"
+  replace_all = "A conversion stops the cluster. Apply it with -replace for the instances of all brokers, as docs/terraform.md shows."
 }
 
 resource "aws_ebs_volume" "data" {
@@ -130,14 +149,33 @@ resource "aws_instance" "broker" {
       condition     = length(base64encode(local.user_data[each.key])) * 3 / 4 <= 16384
       error_message = "The user data exceeds EC2's limit of 16 KB. Shorten settings or binary.url."
     }
+
+    # An instance keeps its first user data, which tells how the cluster runs even in a state of
+    # release 0.15. A conversion passes only by replacing every instance.
+    postcondition {
+      condition     = !local.secure || strcontains(self.user_data, local.secure_line)
+      error_message = var.convert_to != null ? local.replace_all : "Broker ${each.key} runs without logins. To keep that, add: insecure = true\nTo secure the cluster, see convert_to in docs/terraform.md."
+    }
+    postcondition {
+      condition     = local.secure || !strcontains(self.user_data, local.secure_line)
+      error_message = var.convert_to != null ? local.replace_all : "Broker ${each.key} runs with logins, and this plan would open it to everybody. Remove insecure = true, and keep any security_url.\nTo open the cluster, see convert_to in docs/terraform.md."
+    }
+    postcondition {
+      condition     = !local.makes_keys || !strcontains(self.user_data, "\nsecurity_url='s3:")
+      error_message = "Broker ${each.key} has keys of your own. Add: security_url = \"${try(nonsensitive(sensitive(regex("security_url='(.*)/node-", self.user_data)[0])), "")}\""
+    }
   }
 
   # The first boot needs these.
   depends_on = [
     aws_iam_role_policy.binary,
+    aws_iam_role_policy.keys,
     aws_iam_role_policy.security,
     aws_iam_role_policy.tier,
     aws_route_table_association.private,
+    aws_s3_bucket_policy.keys,
+    aws_s3_bucket_server_side_encryption_configuration.keys,
+    aws_s3_bucket_versioning.keys,
     aws_vpc_endpoint.s3,
     aws_vpc_security_group_egress_rule.any,
     aws_vpc_security_group_egress_rule.group,
@@ -155,6 +193,18 @@ resource "aws_volume_attachment" "data" {
 
   # The shutdown lets the broker hand its partitions over, and unmounts the volume.
   stop_instance_before_detaching = true
+
+  lifecycle {
+    # These hold even if no instance is left to tell how an older cluster has run.
+    precondition {
+      condition     = !local.keeps_older_choice || local.has_certificate_port || !local.secure
+      error_message = "This cluster runs without logins. To keep that, add: insecure = true\nTo secure it, see convert_to in docs/terraform.md."
+    }
+    precondition {
+      condition     = !local.keeps_older_choice || !local.has_certificate_port || var.security_url != null
+      error_message = "This cluster runs with logins. Restore its security_url, or the convert_to that secured it, and remove any insecure = true."
+    }
+  }
 
   # A broker starts once it has its volume. All names must exist by then, because
   # resolvers cache a missing one for minutes.

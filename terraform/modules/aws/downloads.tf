@@ -8,7 +8,7 @@
 locals {
   s3_urls = concat(
     var.check_downloads && startswith(var.binary.url, "s3://") ? [var.binary.url] : [],
-    [for id in keys(local.brokers) : "${var.security_url}/node-${id}/node.pem" if var.check_downloads && local.secure],
+    [for id in keys(local.brokers) : "${var.security_url}/node-${id}/node.pem" if var.check_downloads && var.security_url != null],
   )
   s3_files = [for url in local.s3_urls : regex("^s3://(?P<bucket>[^/]+)/(?P<key>.+)$", url)]
 

@@ -13,7 +13,7 @@ locals {
 
 # Remembers the inputs whose change would replace the bucket or every broker, and fails such a plan.
 resource "terraform_data" "identity" {
-  input = local.identity
+  input = merge(local.identity, { secure_by_default = true })
 
   # A new cluster needs no settings here. Changes are ignored, so an existing cluster keeps those
   # that it began with when it takes a newer module.
@@ -23,8 +23,8 @@ resource "terraform_data" "identity" {
     ignore_changes = [input, triggers_replace]
 
     postcondition {
-      condition     = self.input == local.identity
-      error_message = "A cluster cannot change its name, region or VPC. Restore ${jsonencode(self.input)}, or create a second cluster."
+      condition     = alltrue([for key, value in local.identity : self.input[key] == value])
+      error_message = "A cluster cannot change its name, region or VPC. Restore ${jsonencode({ for key in keys(local.identity) : key => self.input[key] })}, or create a second cluster."
     }
   }
 }

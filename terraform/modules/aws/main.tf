@@ -9,7 +9,7 @@ locals {
   domain  = "${var.name}.internal"
   ports   = { client = 9092, controller = 9093, admin = 9644 }
   prefix  = "tier"
-  secure  = var.security_url != null
+  secure  = !var.insecure
   tags    = merge(var.tags, { Name = var.name, "strandline:cluster" = var.name })
   brokers = module.layout.brokers
 
@@ -44,7 +44,9 @@ module "machines" {
   voter_count = var.voter_count
   binary      = var.binary
   ports       = local.ports
-  security    = local.secure ? { url = var.security_url, port = local.certificate_port } : null
+  security    = local.secure ? { url = var.security_url, shared = local.shared_keys, port = local.certificate_port } : null
+  insecure    = var.insecure
+  convert_to  = var.convert_to
   store       = { bucket = aws_s3_bucket.tier.bucket, prefix = local.prefix, region = local.region }
 
   schema_registry = var.schema_registry

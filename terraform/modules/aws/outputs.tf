@@ -3,6 +3,11 @@ output "bootstrap_servers" {
   value       = var.load_balancer ? "${aws_lb.bootstrap[0].dns_name}:${local.ports.client}" : module.machines.bootstrap_servers
 }
 
+output "fetch_admin_files" {
+  description = "The command that writes the administrator's files to the folder security. Null with security_url or insecure."
+  value       = local.makes_keys ? "strandline security fetch s3://${aws_s3_bucket.keys.bucket} --region ${local.region}" : null
+}
+
 output "bucket" {
   description = "Name of the bucket that holds the tier."
   value       = aws_s3_bucket.tier.bucket

@@ -13,7 +13,8 @@ Variables must come from .tfvars files or the environment.
 
 The commands need a route to the brokers. To run them elsewhere, on a machine
 that stays: resize.sh ssh HOST strandline
-For a secured cluster, export STRANDLINE_COMMAND_CONFIG first.
+Export STRANDLINE_COMMAND_CONFIG first, where the commands run. The output
+fetch_admin_files is the command that writes that file.
 
 TF            terraform or tofu; by default the first of them that is installed
 MODULE        address of the module, if the root module has several clusters
@@ -132,6 +133,8 @@ want=$("$tf" console <<<var.broker_count | grep -xE '[0-9]+') || fail "set the v
 ((want != have)) ||
   fail "the cluster has $have brokers already: change broker_count first. After an interrupted run, rebalance, or forget the brokers that left"
 
+# Without this, a missing login would show only after the new brokers exist.
+cluster status >/dev/null || fail "cannot ask the cluster: check the route, and STRANDLINE_COMMAND_CONFIG"
 refuse_other_changes
 "$tf" plan -input=false >/dev/null || fail "the plan for $want brokers fails"
 

@@ -41,7 +41,7 @@ resource "aws_iam_role_policy" "binary" {
 
 # The folders of the CA and of clients stay closed, even if they were uploaded.
 resource "aws_iam_role_policy" "security" {
-  count = local.secure ? 1 : 0
+  count = var.security_url != null ? 1 : 0
 
   name = "security"
   role = aws_iam_role.broker.id

@@ -13,7 +13,8 @@ while it runs, because it applies without asking.
 The command CHECK has to succeed before each replacement and after the last.
 The default is `strandline cluster status --check`, which needs a route to the
 brokers. To run it elsewhere: roll.sh ssh HOST strandline cluster status --check
-For a secured cluster, export STRANDLINE_COMMAND_CONFIG first.
+Export STRANDLINE_COMMAND_CONFIG first, where the commands run. The output
+fetch_admin_files is the command that writes that file.
 
 While the check fails, the script replaces nothing. It prints the command that
 replaces a broker which cannot recover by itself.

@@ -68,13 +68,8 @@ resource "aws_vpc_security_group_ingress_rule" "network" {
   from_port         = each.value.port
   to_port           = each.value.port
 
-  lifecycle {
-    # An instance keeps the configuration of its first boot.
-    precondition {
-      condition     = can(regex(local.private_network, each.value.from)) || alltrue([for broker in aws_instance.broker : strcontains(broker.user_data, "CLIENT:SASL_SSL")])
-      error_message = "A broker still runs without TLS. Replace the outdated brokers before you add ${each.value.from} to client_cidrs."
-    }
-  }
+  # In a conversion, a public network gets in only once the brokers without logins are gone.
+  depends_on = [aws_instance.broker]
 }
 
 # Security groups do not filter Amazon's DNS, time and metadata services.

@@ -31,10 +31,28 @@ variable "binary" {
 
 variable "security_url" {
   description = <<-EOT
-    Set it for TLS, logins and ACLs: s3://BUCKET/FOLDER in the cluster's region, with
-    the folders node-ID of `strandline security init`. Each new instance downloads
-    its own, so no key enters Terraform's state or the user data.
+    Keys of your own: s3://BUCKET/FOLDER in the cluster's region, with the folders
+    node-ID of `strandline security init`. Each new instance downloads its own. By
+    default, the brokers make their keys at the first boot.
   EOT
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.security_url == null || !var.insecure
+    error_message = "Set either security_url or insecure = true."
+  }
+}
+
+variable "insecure" {
+  description = "Whether to run without TLS, logins and ACLs. Whoever reaches a broker can then read, write and delete all data."
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
+variable "convert_to" {
+  description = "secure or insecure, to convert a cluster on purpose, in an apply that replaces all instances. Keep it afterwards."
   type        = string
   default     = null
 }
@@ -106,14 +124,14 @@ variable "existing_vpc" {
 }
 
 variable "client_cidrs" {
-  description = "Networks that may reach port 9092, and 9094 with security_url, besides the members of the clients' security group. Without security_url, they must be private and can read, write and delete all data. The brokers keep private addresses and names, so clients need a route and DNS, as through a VPN."
+  description = "Networks that may reach ports 9092 and 9094, besides the members of the clients' security group. With insecure, they must be private. The brokers keep private addresses and names, so clients need a route and DNS, as through a VPN."
   type        = list(string)
   default     = []
   nullable    = false
 
   validation {
-    condition     = alltrue([for cidr in var.client_cidrs : try(cidrsubnet(cidr, 0, 0), "") == cidr && can(regex(var.security_url == null ? local.private_network : "^[0-9./]+$", cidr))])
-    error_message = "client_cidrs must be private IPv4 networks, such as 10.0.0.0/16. With security_url, any IPv4 network is allowed."
+    condition     = alltrue([for cidr in var.client_cidrs : try(cidrsubnet(cidr, 0, 0), "") == cidr && can(regex(var.insecure ? local.private_network : "^[0-9./]+$", cidr))])
+    error_message = "client_cidrs must be private IPv4 networks, such as 10.0.0.0/16. Without insecure, any IPv4 network is allowed."
   }
 }
 
@@ -305,14 +323,14 @@ variable "tables_prefix" {
 }
 
 variable "deletion_protection" {
-  description = "Whether to refuse the removal of brokers and data. Once false has been applied, a destroy deletes the volumes and all objects, and a lower broker_count deletes volumes without a drain or a snapshot."
+  description = "Whether to refuse the removal of brokers and data. Once false has been applied, a destroy deletes the volumes, the keys and all objects, and a lower broker_count deletes volumes without a drain or a snapshot."
   type        = bool
   default     = true
   nullable    = false
 }
 
 variable "tags" {
-  description = "Tags for the instances, volumes, bucket, role and network."
+  description = "Tags for the instances, volumes, buckets, role and network."
   type        = map(string)
   default     = {}
   nullable    = false

@@ -1,4 +1,5 @@
 # Installs or upgrades one broker, and restarts it. main.tf puts the inputs above this line.
+# It removes each line's indentation, so no text here may span lines.
 # shellcheck shell=bash disable=SC2154
 set -euo pipefail
 umask 022
@@ -7,6 +8,9 @@ data=/var/lib/strandline
 credentials=/etc/strandline/environment
 security=/etc/strandline/security
 security_files=(node.pem ca.pem users.properties)
+config=/etc/strandline/server.properties
+# This outlives the machine. It holds the certificate of the data's authority, or is empty without logins.
+trusted=$data/ca.pem
 
 say() { echo "strandline-install: $*" >&2; }
 fail() { say "$*"; exit 1; }
@@ -24,6 +28,7 @@ retry() {
 # put FILE MODE GROUP replaces a file with standard input, in one step.
 put() {
   mkdir -p "${1%/*}"
+  rm -f "$1.new"
   cat >"$1.new"
   chgrp "$3" "$1.new"
   chmod "$2" "$1.new"
@@ -45,8 +50,50 @@ fetch_binary() {
   chmod 755 "$binary"
 }
 
+has_data() { [[ -d $data/metadata || -d $data/logs ]]; }
+
+# Prints how the data has run: secure, insecure, or unknown for a disk of release 0.15 on a new machine.
+earlier_security() {
+  if grep -qs '^listener.security.protocol.map=.*CLIENT:SASL_SSL' $config; then
+    echo secure
+  elif grep -qs '^listeners=' $config; then
+    echo insecure
+  elif [[ -s $trusted ]]; then
+    echo secure
+  elif [[ -e $trusted ]]; then
+    echo insecure
+  else
+    echo unknown
+  fi
+}
+
+check_security() {
+  local wanted=insecure help="see convert_to in docs/terraform.md"
+  [[ -z $security_port ]] || wanted=secure
+  has_data || return 0
+  if [[ $convert_to == "$wanted" && $earlier != "$wanted" ]]; then
+    [[ -d /run/systemd/system ]] && systemctl is-active -q strandline.service || return 0
+    fail "stop all brokers before you convert the cluster"
+  fi
+  case $earlier-$wanted in
+  insecure-secure) fail "this broker has run without logins: set insecure = true (own-machines: secure = false), or $help" ;;
+  secure-insecure) fail "this broker has run with logins: remove insecure = true (own-machines: secure = true), or $help" ;;
+  unknown-secure) [[ -z $shared_url ]] || fail "this disk has older data: set its security_url or insecure = true, or $help" ;;
+  esac
+}
+
+# With --trust, a broker makes no keys, and takes only those that its data has run with.
+agree_on_keys() {
+  local nodes flags=(--region "$region")
+  read -ra nodes <<<"$shared_nodes"
+  if has_data && [[ $earlier == secure ]]; then flags+=(--trust "$trusted"); fi
+  "$binary" security agree "$shared_url" "$work" "${flags[@]}" "${nodes[@]/#/--node=}" ||
+    fail "cannot get the keys: correct the cause above. A binary of release 0.15 needs security_url"
+}
+
 fetch_security() {
   local name
+  [[ -z $shared_url ]] || { agree_on_keys; return; }
   for name in "${security_files[@]}"; do
     if [[ -n $security_url ]]; then
       command -v aws >/dev/null || fail "install aws, which downloads the files of security.url"
@@ -111,7 +158,7 @@ mount_data() {
   [[ $type == ext4 || $type == xfs ]] || fail "$data_device holds ${type:-partitions or unknown data}, not ext4 or xfs: use a blank disk"
   if ! mountpoint -q $data; then
     mount -t "$type" -o noatime "$data_device" $data
-    if [[ -n $(ls -A -I lost+found -I logs -I cache $data) && ! -d $data/metadata ]]; then
+    if [[ -n $(ls -A -I lost+found -I logs -I cache -I 'ca.pem*' $data) && ! -d $data/metadata ]]; then
       umount $data
       fail "$data_device holds files that are not a broker's: use a blank disk"
     fi
@@ -157,13 +204,17 @@ main() {
     fetch_binary
   fi
   "$binary" version || fail "the binary does not run: use the build for Linux on $(uname -m)"
-  [[ -z $security_port ]] || fetch_security
   printf %s "$properties" >"$work/server.properties"
-  "$binary" server --config "$work/server.properties" --check-config >/dev/null || fail "correct the settings"
+  report=$("$binary" server --config "$work/server.properties" --check-config 2>&1 >/dev/null) ||
+    fail "correct the settings: $report"
+  grep -v -e '^$' -e "open $security/" <<<"$report" >&2 || true # the keys come later
 
   mkdir -p $data
   [[ -z $data_device ]] || mount_data
   check_node_id
+  earlier=$(earlier_security)
+  check_security
+  [[ -z $security_port ]] || fetch_security
   getent group strandline >/dev/null || groupadd --system strandline
   id strandline &>/dev/null || useradd --system -g strandline -d $data -s /usr/sbin/nologin strandline
   # The user may have had another number on the disk's previous machine.
@@ -173,7 +224,8 @@ main() {
   [[ ! -e $credentials ]] || chmod 600 $credentials
   [[ -z $security_port ]] || install_security
   [[ -z $binary_url ]] || put /usr/bin/strandline 755 root <"$binary"
-  put /etc/strandline/server.properties 640 strandline <"$work/server.properties"
+  { [[ -z $security_port ]] || cat "$work/ca.pem"; } | put $trusted 644 strandline
+  put $config 640 strandline <"$work/server.properties"
   printf %s "$unit" | put /etc/systemd/system/strandline.service 644 root
   # Without its disk, the broker would start empty on the root file system.
   printf '%s\n' '[Unit]' ${data_device:+"AssertPathIsMountPoint=$data"} |

@@ -1,4 +1,4 @@
-# Renders each node's configuration and install script. It creates nothing.
+# Renders each node's configuration and install script. It creates nothing outside the state.
 
 locals {
   # Map keys sort as text, which would put node 10 before node 2.
@@ -14,8 +14,12 @@ locals {
     "remote.store.path.style", "remote.store.region", "remote.store.url",
   ]
 
+  # This matches every key of the type password, also with a listener's prefix. A test compares it with the broker's keys.
+  secret_key = "secret|password|passphrase|access\\.key|jaas|keystore\\.key|(\\.token|user\\.info|certificate\\.chain|truststore\\.certificates)$"
+
   # The names and files are those of `strandline security init`. Settings may replace these.
   secure = var.security != null
+  shared = try(var.security.shared, null)
   secure_defaults = !local.secure ? {} : {
     "ssl.keystore.type"                   = "PEM"
     "ssl.keystore.location"               = "/etc/strandline/security/node.pem"
@@ -72,21 +76,30 @@ locals {
     ])
   }
 
-  # A checkout on Windows may have other line ends.
+  # A checkout on Windows may have other line ends. The scripts lose comments and
+  # indentation, because EC2 limits user data to 16 KB.
   unit   = replace(file("${path.module}/../../packages/strandline.service"), "\r", "")
-  script = replace(file("${path.module}/install.sh"), "\r", "")
+  script = replace(replace(file("${path.module}/install.sh"), "\r", ""), "/(?m)^ *(#.*\n)?/", "")
+
+  # The voters, as `strandline security init` takes them. All nodes show the first one's certificate.
+  shared_nodes = local.shared == null ? [] : [
+    for i, id in local.voters : join(",", concat(["${id}=${var.nodes[id].host}:${var.ports.client}"], i == 0 ? local.shared.names : []))
+  ]
 
   script_inputs = {
     for id, node in var.nodes : id => {
       binary_url        = var.binary == null ? "" : var.binary.url
       binary_sha256     = var.binary == null ? "" : lower(var.binary.sha256)
+      convert_to        = var.convert_to == null ? "" : var.convert_to
       data_device       = node.data_device == null ? "" : node.data_device
       needs_credentials = tostring(var.store.endpoint != null)
       properties        = local.properties[id]
       region            = var.store.region
       security_port     = local.secure ? tostring(var.security.port) : ""
       security_url      = try("${var.security.url}/node-${id}", "")
-      unit              = local.unit
+      shared_nodes      = join(" ", local.shared_nodes)
+      shared_url        = local.shared == null ? "" : "s3://${local.shared.bucket}"
+      unit              = replace(local.unit, "/\n#.*/", "")
     }
   }
 

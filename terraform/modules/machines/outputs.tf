@@ -1,6 +1,8 @@
 output "install_scripts" {
   description = "A script per node id that installs and starts the broker. Run it as root, or pass it to cloud-init as user data if the image or an earlier part writes /etc/strandline/environment."
   value       = local.scripts
+
+  depends_on = [terraform_data.first_security]
 }
 
 output "server_properties" {

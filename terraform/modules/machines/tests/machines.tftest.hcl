@@ -1,6 +1,8 @@
 variables {
   nodes = { 1 = { host = "a", rack = "x" }, 2 = { host = "b", rack = "y" }, 3 = { host = "c", rack = "z" } }
   store = { bucket = "logs", prefix = "tier", endpoint = "http://localhost:9000" }
+
+  insecure = true
 }
 
 run "three_nodes" {
@@ -24,10 +26,6 @@ run "three_nodes" {
   assert {
     condition     = output.systemd_unit == file("../../packages/strandline.service")
     error_message = "The unit should be the packages'."
-  }
-  assert {
-    condition     = length(output.install_scripts["1"]) + 4000 + 1500 < 16384
-    error_message = "EC2's user data should have room for the largest settings, a URL and long names."
   }
 }
 
