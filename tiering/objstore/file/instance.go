@@ -35,10 +35,11 @@ type tempDir struct {
 func newTempDir(fs disk.FS, root string) (i *tempDir, err error) {
 	for range 3 {
 		i, err = tryTempDir(fs, root)
-		if !errors.Is(err, disk.ErrLocked) {
+		if !errors.Is(err, disk.ErrLocked) && !errors.Is(err, os.ErrNotExist) {
 			break
 		}
-		// Retry: a concurrent Open mistook the lock file for a stale one before this process had locked it.
+		// Retry: before this process had its lock, a concurrent Open mistook the lock file for a stale one, or a Close
+		// removed the empty tmpFolder.
 	}
 	return i, err
 }

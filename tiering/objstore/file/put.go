@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"strconv"
+	"strings"
 
 	"strandline/internal/disk"
 	"strandline/tiering/objstore"
@@ -35,7 +36,8 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 		_ = s.fs.Remove(tmp)
 		return objstore.Info{}, err
 	}
-	s.hasWritten.Store(true)
+	top, _, _ := strings.Cut(key, "/")
+	s.written.Store(top, struct{}{})
 	info, err := s.stat(key)
 	if err != nil {
 		// The object was deleted right after it was written. The Put has still succeeded.

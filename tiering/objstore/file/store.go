@@ -39,9 +39,10 @@ type Store struct {
 
 	starting sync.Mutex
 	madeRoot bool                    // a lazy store found no root; guarded by starting
+	madeTmp  bool                    // the store found no tmpFolder; guarded by starting
 	tmp      atomic.Pointer[tempDir] // nil until ensureReady succeeds; written with starting locked
 
-	hasWritten atomic.Bool // a Put has succeeded
+	written sync.Map // has each name in the root at or below which a Put has succeeded
 
 	names  atomic.Int64
 	closed atomic.Bool
@@ -81,6 +82,8 @@ func (s *Store) ensureReady(op objstore.Verb) error {
 	if err := disk.EnsureDir(s.fs, s.root); err != nil {
 		return s.rootError(op, err)
 	}
+	_, err := s.fs.Stat(s.path(tmpFolder))
+	s.madeTmp = s.madeTmp || errors.Is(err, os.ErrNotExist)
 	crashed, err := removeStaleTempDirs(s.fs, s.root)
 	if err == nil && crashed {
 		err = s.removeAllEmptyFolders()
@@ -99,10 +102,17 @@ func (s *Store) ensureReady(op objstore.Verb) error {
 // untouched reports whether the store is lazy and has not made its root yet.
 func (s *Store) untouched() bool { return s.lazy && s.tmp.Load() == nil }
 
-// checkMounted fails if the store's temporary folder and all objects are gone (F5). That tmpFolder exists proves
-// nothing, since any process that has opened the bare mount point leaves one there.
+func (s *Store) hasWritten() bool {
+	for range s.written.Range {
+		return true
+	}
+	return false
+}
+
+// checkMounted fails if the store's temporary folder and all that it has written to are gone (F5). Other entries prove
+// nothing. A bare mount point can hold files, and a tmpFolder that a crashed process has left.
 func (s *Store) checkMounted(op objstore.Verb, key string) error {
-	if !s.hasWritten.Load() {
+	if !s.hasWritten() {
 		return nil
 	}
 	if _, err := s.fs.Stat(s.tmp.Load().dir); !errors.Is(err, os.ErrNotExist) {
@@ -112,8 +122,10 @@ func (s *Store) checkMounted(op objstore.Verb, key string) error {
 	if err != nil {
 		return s.wrapError(op, key, err)
 	}
-	if slices.ContainsFunc(names, mayHoldObjects) {
-		return nil
+	for _, name := range names {
+		if _, own := s.written.Load(name); own {
+			return nil
+		}
 	}
 	return &objstore.Error{
 		Op:     op,
@@ -125,13 +137,20 @@ func (s *Store) checkMounted(op objstore.Verb, key string) error {
 	}
 }
 
+const notAFolderRemedy = "remote.store.url must name a directory, or one that can be made"
+
+func (s *Store) rootIsFolder() bool {
+	info, err := s.fs.Stat(s.root)
+	return err == nil && info.Dir
+}
+
 // rootError wraps an error that makes the store's root folder unusable.
 func (s *Store) rootError(op objstore.Verb, cause error) error {
 	err := s.wrapError(op, "", cause)
 	var e *objstore.Error
 	if errors.As(err, &e) && (e.Class == objstore.ErrInvalidKey || e.Class == objstore.ErrNotFound) {
 		e.Class = objstore.ErrNoBucket
-		e.Remedy = "remote.store.url must name a directory, or one that can be made"
+		e.Remedy = notAFolderRemedy
 	}
 	return err
 }
@@ -144,7 +163,7 @@ func (s *Store) wrapError(op objstore.Verb, key string, cause error) error {
 		e.Class = objstore.ErrInvalidKey
 	case errors.Is(cause, os.ErrNotExist):
 		e.Class = objstore.ErrNotFound
-		if info, err := s.fs.Stat(s.root); (err != nil || !info.Dir) && !s.untouched() {
+		if !s.rootIsFolder() && !s.untouched() {
 			e.Class = objstore.ErrNoBucket
 			e.Remedy = "the directory of the store is gone; is its disk mounted?"
 		}
@@ -154,6 +173,9 @@ func (s *Store) wrapError(op objstore.Verb, key string, cause error) error {
 	case errors.Is(cause, syscall.ENOSPC), errors.Is(cause, syscall.EDQUOT):
 		e.Class = objstore.ErrFull
 		e.Remedy = "free space on the disk that holds the store"
+	case errors.Is(cause, syscall.ENOTDIR) && !s.rootIsFolder():
+		e.Class = objstore.ErrNoBucket
+		e.Remedy = notAFolderRemedy
 	case errors.Is(cause, syscall.ENOTDIR), errors.Is(cause, syscall.EISDIR), errors.Is(cause, syscall.ENAMETOOLONG):
 		e.Class = objstore.ErrInvalidKey
 		e.Remedy = "check that the store's path is a directory; a key cannot be a folder of another one"
@@ -414,16 +436,19 @@ func (s *Store) Close() error {
 		s.closed.Store(true)
 		if tmp := s.tmp.Load(); tmp != nil {
 			s.err = tmp.close()
-			s.removeLazyRoot()
+			s.removeUnusedFolders()
 		}
 	})
 	return s.err
 }
 
-// removeLazyRoot removes the root that a lazy store has made, unless it holds an object or another process has it open.
-func (s *Store) removeLazyRoot() {
-	if s.madeRoot {
+// removeUnusedFolders removes the root that a lazy store has made, and the tmpFolder of a store that has written
+// nothing, perhaps because its disk is not mounted. A folder stays if it holds an object, or another process uses it.
+func (s *Store) removeUnusedFolders() {
+	if s.madeRoot || (s.madeTmp && !s.hasWritten()) {
 		_ = s.fs.Remove(s.path(tmpFolder)) // fails if the folder is not empty
+	}
+	if s.madeRoot {
 		_ = s.fs.Remove(s.root)
 	}
 }

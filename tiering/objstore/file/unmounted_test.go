@@ -1,11 +1,15 @@
 package file_test
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
+	"strandline/tiering/objstore"
 )
 
 // F5
@@ -27,4 +31,41 @@ func TestAStoreIsUnmountedOnlyIfItsObjectsAndItsTemporaryFolderAreGone(t *testin
 	loseTemporaryFolder()
 	require.ErrorContains(t, putOne(s, "a/4"), "mount its disk")
 	require.NoError(t, putOne(open(t, fs, "/var/tier"), "a/4"), "a restart ends it")
+}
+
+// F5
+func TestOtherFilesInABareMountPointAreNoObjects(t *testing.T) {
+	fs := disktest.NewCrash(1)
+	s := open(t, fs, "/var/tier")
+	require.NoError(t, putOne(s, "a/1"))
+	require.NoError(t, fs.RemoveAll("/var/tier"))
+	for _, leftover := range []string{".strandline-tmp", "notes"} {
+		require.NoError(t, fs.MkdirAll("/var/tier/"+leftover))
+	}
+	require.ErrorContains(t, putOne(s, "a/2"), "mount its disk")
+}
+
+func TestAStoreThatWroteNothingLeavesItsMountPointEmpty(t *testing.T) {
+	fs := disktest.NewCrash(1)
+	require.NoError(t, fs.MkdirAll("/var/tier"))
+	require.NoError(t, open(t, fs, "/var/tier").Close())
+	names, err := fs.List("/var/tier")
+	require.NoError(t, err)
+	require.Empty(t, names)
+
+	first, second := open(t, fs, "/var/tier"), open(t, fs, "/var/tier")
+	require.NoError(t, first.Close())
+	require.NoError(t, putOne(second, "a/1"))
+}
+
+func TestAFileInPlaceOfTheFolderIsAFaultOfTheWholeStore(t *testing.T) {
+	root := filepath.Join(t.TempDir(), "tier")
+	s := open(t, disk.OS(), root)
+	require.NoError(t, putOne(s, "a/1"))
+	require.NoError(t, os.RemoveAll(root))
+	require.NoError(t, os.WriteFile(root, nil, 0o600))
+	require.ErrorIs(t, putOne(s, "a/2"), objstore.ErrNoBucket)
+	for _, err := range s.List(t.Context(), "a/", "") {
+		require.ErrorIs(t, err, objstore.ErrNoBucket)
+	}
 }
