@@ -8,6 +8,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/tiering/backup"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
@@ -43,6 +44,20 @@ func problemOf(err error) Problem {
 	return ""
 }
 
+// confirmedProblemOf is problemOf, but blames a denial on the object only if the store still serves a listing. A store
+// may refuse revoked keys as it does one forbidden object, and its answer to a HEAD request gives no reason at all.
+func (ve *verification) confirmedProblemOf(ctx context.Context, failure error) Problem {
+	problem := problemOf(failure)
+	if problem != "" && errors.Is(failure, objstore.ErrAccess) {
+		for _, err := range ve.Store.List(ctx, location.OwnerPrefix(ve.Store.Location()), "") {
+			if err != nil {
+				return ""
+			}
+		}
+	}
+	return problem
+}
+
 func (ve *verification) checkSegment(
 	ctx context.Context, store objstore.Store, tp cluster.TopicPartition, s catalog.Segment,
 ) ([]Finding, error) {
@@ -57,7 +72,7 @@ func (ve *verification) checkSegment(
 	if _, exists := ve.Image().TopicByID(tp.Topic); err != nil || !exists || !found || now.State != catalog.Live {
 		return nil, err
 	}
-	problem, detail := problemOf(failure), fmt.Sprintf("offsets %d to %d", s.Base, s.End-1)
+	problem, detail := ve.confirmedProblemOf(ctx, failure), fmt.Sprintf("offsets %d to %d", s.Base, s.End-1)
 	if problem == "" {
 		return nil, failure
 	}
@@ -110,7 +125,7 @@ func (ve *verification) checkMetadataObject(
 	default:
 		_, err = backup.Decode[backup.Offsets](key, data)
 	}
-	switch problem := problemOf(err); {
+	switch problem := ve.confirmedProblemOf(ctx, err); {
 	case err == nil && m != nil && m.Deleted:
 		return ve.checkDeletionMark(ctx, key, m.Partition)
 	case err == nil && m != nil:
