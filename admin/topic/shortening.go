@@ -16,6 +16,7 @@ import (
 	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/internal/chans"
+	"strandline/internal/cluster"
 	"strandline/internal/hold"
 	"strandline/metadata/config"
 )
@@ -118,26 +119,54 @@ func (s Settings) shortening(change Change) (out Shortening) {
 	return out
 }
 
-// AddDefaults adds what topics lose that inherit from a broker with these configs. The changes apply to that broker
-// alone if ownValue is set, and else to the cluster.
-func (s *Shortening) AddDefaults(broker []kadm.Config, changes []kadm.AlterConfig, ownValue bool) {
-	before, after := Settings(broker).layers(), Settings(broker).layers()
-	changed := after.Cluster
-	if ownValue {
-		changed = after.Broker
+// AddDefaults adds what topics lose that inherit from brokers with these configs. The changes apply to the broker with
+// the name only, or to the cluster if that is "".
+func (s *Shortening) AddDefaults(brokers kadm.ResourceConfigs, changes []kadm.AlterConfig, only string) {
+	var before, after []config.Layers
+	for _, broker := range brokers {
+		l := Settings(broker.Configs).layers()
+		switch only {
+		case "":
+			applyChanges(l.Cluster, changes)
+		case broker.Name:
+			applyChanges(l.Broker, changes)
+		}
+		before = append(before, Settings(broker.Configs).layers())
+		after = append(after, l)
 	}
+	before, after = withLongestLimits(before), withLongestLimits(after)
+	for i := range brokers {
+		s.add(before[i], after[i])
+		// A topic with a policy of its own inherits limits that the default policy ignores.
+		before[i].Topic[policyKey] = "compact,delete"
+		after[i].Topic[policyKey] = "compact,delete"
+		s.add(before[i], after[i])
+	}
+}
+
+func applyChanges(values map[string]string, changes []kadm.AlterConfig) {
 	for _, change := range changes {
 		if change.Op == kadm.SetConfig {
-			changed[change.Name] = *change.Value
+			values[change.Name] = *change.Value
 		} else {
-			delete(changed, change.Name)
+			delete(values, change.Name)
 		}
 	}
-	s.add(before, after)
-	// A topic with a policy of its own inherits limits that the default policy ignores.
-	before.Topic[policyKey] = "compact,delete"
-	after.Topic[policyKey] = "compact,delete"
-	s.add(before, after)
+}
+
+// withLongestLimits returns each broker's layers as they apply beside the others'. The limit of size stays each
+// broker's own, as it does for topics that do not upload.
+func withLongestLimits(brokers []config.Layers) (applied []config.Layers) {
+	limits := config.Limits{}
+	for i, l := range brokers {
+		limits.Add(cluster.BrokerID(i), l, config.DeletingKeys...)
+	}
+	for i, l := range brokers {
+		raised := limits.RaisedDefaults(cluster.BrokerID(i), l).WithoutPolicy()
+		delete(raised, config.SizeLimit)
+		applied = append(applied, l.With(raised))
+	}
+	return applied
 }
 
 func (s *Shortening) add(before, after config.Layers) {

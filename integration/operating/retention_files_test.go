@@ -1,6 +1,7 @@
 package operating
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -119,4 +120,21 @@ func TestAStoppedBrokersFileCountsUntilItIsForgotten(t *testing.T) {
 	require.Regexp(t, "warning: .*log.cleanup.policy changes.*window.ms changes from 3600000 to 0", warning)
 	require.Regexp(t, `\nretention.ms +604800000`, mustRun(t, s, "topic describe ledger"))
 	require.Regexp(t, "WARN.*window.ms changes from 3600000 to 0", s.Log())
+}
+
+func TestAChangeOfTheDefaultIsComparedWithTheLongestFile(t *testing.T) {
+	t.Parallel()
+	c := kit.NewCluster(t, 3, map[string]string{"log.retention.ms": "3600000"})
+	c.Node(3).Set("log.retention.ms", "86400000")
+	c.Start()
+	change := func(args string) string {
+		out, errOut, code := c.Node(1).CLI("", strings.Fields("cluster config "+args)...)
+		require.Zero(t, code, errOut)
+		return out + errOut
+	}
+	require.Regexp(t, `from .*86400000.* to .*7200000`, change("set log.retention.ms=7200000 --node 1"))
+	require.NotContains(t, change("unset log.retention.ms --node 1"), "changes from")
+	said := change("set log.retention.ms=60000")
+	require.Equal(t, 1, strings.Count(said, "changes from"), said)
+	require.NotContains(t, said, "3600000")
 }

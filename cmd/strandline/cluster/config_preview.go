@@ -29,13 +29,22 @@ type configPreview struct {
 // preview changes nothing. It fails if the brokers would refuse a change that shortens retention.
 func (f *configFlags) preview(cmd *cobra.Command, changes []kadm.AlterConfig) (p configPreview, _ error) {
 	err := f.WithAdmin(cmd.Context(), func(ctx context.Context, adm *kadm.Client) error {
-		brokers, err := f.brokers(ctx, cmd, adm)
+		changed, err := f.brokers(ctx, cmd, adm)
 		if err != nil {
 			return err
 		}
-		described, unread := describeWithin(ctx, adm, brokers, min(describeWait, f.Timeout/2))
-		p = previewOf(described, changes, cmd.Flags().Changed("node"))
-		p.unread = unread
+		// The other brokers' values count for one broker too, because the longest limit applies.
+		meta, err := adm.BrokerMetadata(ctx)
+		if err != nil {
+			return err
+		}
+		described, unread := describeWithin(ctx, adm, meta.Brokers.NodeIDs(), min(describeWait, f.Timeout/2))
+		only := ""
+		if cmd.Flags().Changed("node") {
+			only = fmt.Sprint(f.node)
+		}
+		p = previewOf(described, changes, only)
+		p.unread = slices.DeleteFunc(unread, func(id int32) bool { return !slices.Contains(changed, id) })
 		return nil
 	})
 	if err != nil || len(p.shortening.Losses) == 0 {
@@ -79,13 +88,12 @@ func describeWithin(
 	return described, unread
 }
 
-func previewOf(brokers kadm.ResourceConfigs, changes []kadm.AlterConfig, oneNode bool) (p configPreview) {
-	for _, broker := range brokers {
-		p.shortening.AddDefaults(broker.Configs, changes, oneNode)
-	}
+// previewOf previews changes of the broker with the name only, or of the cluster if that is "".
+func previewOf(brokers kadm.ResourceConfigs, changes []kadm.AlterConfig, only string) (p configPreview) {
+	p.shortening.AddDefaults(brokers, changes, only)
 	for _, s := range mergeSettings(brokers) {
 		sets := func(change kadm.AlterConfig) bool { return change.Op == kadm.SetConfig && change.Name == s.Key }
-		if !oneNode && s.Source == sourceNames[config.SourceDynamicBroker] && slices.ContainsFunc(changes, sets) {
+		if only == "" && s.Source == sourceNames[config.SourceDynamicBroker] && slices.ContainsFunc(changes, sets) {
 			p.overrides = append(p.overrides, s)
 		}
 	}
