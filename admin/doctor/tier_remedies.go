@@ -88,6 +88,11 @@ var holdCauses = map[finding.Code][]finding.Code{
 	hold.UploadsDisabled:   {codeNoTopicBackup},
 	hold.TransactionOpen:   {codeTransactionHolds},
 	hold.BrokerKeepsMore:   {report.CodeRetentionDiffers},
+
+	location.CodeRetentionAwaits:         {codeNoBucket, codeStoreFails},
+	location.CodeUntieredRetentionAwaits: {codeNoBucket, codeStoreFails},
+	location.CodeEvictionAwaits:          {codeNoBucket, codeStoreFails},
+	location.CodeUploadsAwait:            {codeNoBucket, codeStoreFails},
 }
 
 // holdRemedy prefers the remedy of the hold's cause, because the hold's own may only say where to look that up.

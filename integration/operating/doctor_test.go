@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -211,6 +212,8 @@ func TestAKeyThatKeepsGroupsFromWorkingIsNamed(t *testing.T) {
 	found, _, exit := examine(t, s)
 	require.Contains(t, fmt.Sprint(found[code].Details), key+"=3")
 	require.Zero(t, exit)
+	require.Contains(t, mustRun(t, s, "cluster status --check"), key+"=3")
+	require.NotContains(t, mustRun(t, s, "cluster status"), "Healthy")
 	kit.Eventually(t, time.Minute, "the log names the key", func() bool {
 		s.CLI("", "group", "describe", "g", "--timeout", "1s")
 		return strings.Contains(s.Log(), "key="+key)
@@ -220,7 +223,33 @@ func TestAKeyThatKeepsGroupsFromWorkingIsNamed(t *testing.T) {
 	s.Restart(false)
 	found, _, _ = examine(t, s)
 	require.NotContains(t, found, code)
+	require.Contains(t, mustRun(t, s, "cluster status"), "Healthy")
 	_, stderr, exit := s.CLI("hello\n", "produce", "t")
 	require.Zero(t, exit, stderr)
 	require.Equal(t, "hello\n", mustRun(t, s, "consume t --group g --exit-at-end"))
+}
+
+func TestAFileInPlaceOfTheStoreGivesOneFinding(t *testing.T) {
+	t.Parallel()
+	store := filepath.Join(t.TempDir(), "tier")
+	s := kit.Start(t, map[string]string{"remote.store.url": "file://" + store, "remote.recovery.window.ms": "60000"})
+	requireOneCause := func() {
+		s.CLI("hello\n", "produce", "t")
+		s.CLI("", "tier", "flush", "--timeout", "1s")
+		var out string
+		kit.Eventually(t, time.Minute, "doctor names the store", func() bool {
+			out, _, _ = s.CLI("", "doctor")
+			return strings.Contains(out, "not a directory")
+		})
+		require.Len(t, regexp.MustCompile(`(?m)^(warning|failure) `).FindAllString(out, -1), 1, out)
+	}
+	s.CLI("hello\n", "produce", "t")
+	mustRun(t, s, "tier flush")
+	s.Freeze()
+	require.NoError(t, os.RemoveAll(store))
+	require.NoError(t, os.WriteFile(store, nil, 0o600))
+	s.Signal(syscall.SIGCONT)
+	requireOneCause()
+	s.Restart(true)
+	requireOneCause()
 }

@@ -14,6 +14,14 @@ var ErrUnmounted = errors.New("the store's directory lacks this cluster's object
 // CodeUnmounted is the code of that hold.
 const CodeUnmounted finding.Code = "store-is-not-mounted"
 
+// The codes of the holds that last from a broker's start until its store has answered.
+const (
+	CodeRetentionAwaits         finding.Code = "retention-awaits-the-store"
+	CodeUntieredRetentionAwaits finding.Code = "untiered-retention-awaits-the-store"
+	CodeEvictionAwaits          finding.Code = "eviction-awaits-the-store"
+	CodeUploadsAwait            finding.Code = "uploads-await-the-store"
+)
+
 // HoldIfEmpty is for a starting broker that has found its store empty. It returns a hold if the store's disk is
 // probably not mounted (O7), and nil if the broker may use the store as it is.
 func (o *Ownership) HoldIfEmpty() *hold.Hold {

@@ -24,7 +24,7 @@ var (
 // The holds of a pending Check (D2).
 var (
 	holdUnchecked = &hold.Hold{
-		Code:   "retention-awaits-the-store",
+		Code:   location.CodeRetentionAwaits,
 		Pauses: []hold.Work{hold.Retention, hold.Compaction},
 		Reason: uncheckedReason,
 		Remedy: "make the store available, and they go on by themselves",
@@ -33,19 +33,19 @@ var (
 			"On restored disks it would apply the backup's limits, and could expire the tier for good",
 	}
 	holdUncheckedUntiered = &hold.Hold{
-		Code:   "untiered-retention-awaits-the-store",
+		Code:   location.CodeUntieredRetentionAwaits,
 		Pauses: []hold.Work{hold.Retention, hold.Compaction},
 		Reason: uncheckedReason,
 		Remedy: "for untiered topics, " + briefWaitRemedy,
 	}
 	holdUncheckedEviction = &hold.Hold{
-		Code:   "eviction-awaits-the-store",
+		Code:   location.CodeEvictionAwaits,
 		Pauses: []hold.Work{hold.Eviction},
 		Reason: uncheckedReason,
 		Remedy: briefWaitRemedy,
 	}
 	holdUncheckedUploads = &hold.Hold{
-		Code:   "uploads-await-the-store",
+		Code:   location.CodeUploadsAwait,
 		Pauses: []hold.Work{hold.Uploads},
 		Reason: uncheckedReason,
 		Remedy: "this ends when the store and the controller answer",
