@@ -62,6 +62,7 @@ func TestWhoMayReadOnlyACopy(t *testing.T) {
 		{"allow User:* *,deny User:* pay 10.1.2.3", false, true},
 		{"allow User:ann pay 10.0.0.0/9,allow User:ann pay-copy 10.0.0.0/8", false, true},
 		{"allow User:ann pay 10.0.0.0/8,allow User:ann pay-copy 10.0.0.0/9", false, false},
+		{"allow User:a pay 10.0.0.0/9,allow User:a pay 10.192.0.0/10,allow User:a pay-copy 10.0.0.0/8", false, true},
 		{"allow User:ann pay 10.0.0.1,allow User:ann pay-copy", false, true},
 	} {
 		rules := readRules(t, Settings{SuperUsers: []string{"User:root"}, AllowIfNoACL: c.open},
