@@ -163,7 +163,7 @@ func (s site) agent(t *testing.T, from string, trust *tls.Config) agent {
 	}
 }
 
-var formToken = regexp.MustCompile(`name="once" value="([^"]+)"`)
+var formGuards = regexp.MustCompile(`name="(once|topic-id)" value="([^"]+)"`)
 
 // ask returns the status and the text of a page. With a form, it opens the page and posts.
 func (a agent) ask(path string, form ...url.Values) (int, string) {
@@ -171,8 +171,8 @@ func (a agent) ask(path string, form ...url.Values) (int, string) {
 	send := a.Get
 	if len(form) > 0 {
 		_, page := a.ask(path)
-		if token := formToken.FindStringSubmatch(page); token != nil {
-			form[0].Set("once", token[1])
+		for _, field := range formGuards.FindAllStringSubmatch(page, -1) {
+			form[0].Set(field[1], field[2])
 		}
 		send = func(target string) (*http.Response, error) { return a.PostForm(target, form[0]) }
 	}
