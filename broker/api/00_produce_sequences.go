@@ -2,8 +2,9 @@ package api
 
 // The software names that clients give in ApiVersions.
 const (
-	javaLibrary   = "apache-kafka-java"
-	saramaLibrary = "sarama"
+	javaLibrary        = "apache-kafka-java"
+	saramaLibrary      = "sarama"
+	kafkaPythonLibrary = "kafka-python" // since 3.0
 )
 
 // sequenceReuseVersionMax is the highest version of Produce that kafkajs and sarama before 1.48 send.

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -23,9 +22,6 @@ const autoCreationWait = 3 * time.Second
 // autoCreateFailureLogInterval is how often a topic's failed auto-creation is logged. Clients retry five
 // times a second for as long as they run.
 const autoCreateFailureLogInterval = time.Minute
-
-// kafkaPythonProducerPrefix begins the default client id of kafka-python's producer.
-const kafkaPythonProducerPrefix = "kafka-python-producer-"
 
 // topicAutoCreations tracks the topics that are being auto-created.
 type topicAutoCreations struct {
@@ -113,7 +109,7 @@ func (h *Handler) createRequestedTopics(ctx context.Context, c call, req *kmsg.M
 //     made with it finishes its first write at just that time, unless it has to ask twice.
 func (h *Handler) codeInsteadOfWaiting(c call, img *image.Image, name string) int16 {
 	switch {
-	case !h.deleted.includes(img, name) && !bytes.HasPrefix(c.ClientID, []byte(kafkaPythonProducerPrefix)):
+	case !h.deleted.includes(img, name) && c.Client.Identity().Library != kafkaPythonLibrary:
 		return codeNone
 	case h.cfg.Broker.LegacyClients: // they do not retry UNKNOWN_TOPIC_OR_PARTITION
 		return codeLeaderNotAvailable

@@ -172,7 +172,8 @@ func TestAJustDeletedTopicIsUnknownOnce(t *testing.T) {
 func TestKafkaPythonsProducerAsksTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newKitInMemory(t).dial()
-		c.format = kmsg.NewRequestFormatter(kmsg.FormatterClientID("kafka-python-producer-1"))
+		c.send(&kmsg.ApiVersionsRequest{ClientSoftwareName: "kafka-python", ClientSoftwareVersion: "3.0.12"}, 3)
+		c.frame()
 		require.Equal(t, []int16{kerr.UnknownTopicOrPartition.Code}, topicCodes(c, 12, true, "t"))
 		synctest.Wait()
 		require.Equal(t, []int16{0}, topicCodes(c, 12, true, "t"))
