@@ -56,14 +56,18 @@ func Options(c *client.Flags, partition int32, acks, compression string, refuse 
 			kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
 				return func(r *kgo.Record, n int) int {
 					if int(r.Partition) >= n {
-						refuse(client.KafkaErrorf(kerr.UnknownTopicOrPartition, "topic %s has %s, and so no partition %d",
-							topic, output.Pluralize(int64(n), "partition"), r.Partition))
+						refuse(noPartitionError(topic, n, r.Partition))
 					}
 					return int(r.Partition)
 				}
 			})))
 	}
 	return opts, nil
+}
+
+func noPartitionError(topic string, partitions int, wanted int32) error {
+	return client.KafkaErrorf(kerr.UnknownTopicOrPartition, "topic %s has %s, and so no partition %d",
+		topic, output.Pluralize(int64(partitions), "partition"), wanted)
 }
 
 // ParseHeaders reads KEY=VALUE pairs.
