@@ -24,6 +24,7 @@ type commandCompleter struct {
 	flags      []connectionFlag
 	address    string // this cluster's bootstrap servers, quoted for a shell
 	usersTexts []string
+	givenNames []string // the arguments and the flags' values of the running command
 }
 
 // completeText returns text with its commands completed. A second call changes nothing more.
@@ -95,7 +96,7 @@ func (c *commandCompleter) completeAll(line string, commands []shellCommand) str
 
 // complete returns a command's words with the connection flags that it takes and lacks.
 func (c *commandCompleter) complete(words []string) []string {
-	if len(words) < 2 || words[0] != program || slices.Contains(words, "--help") {
+	if len(words) < 2 || words[0] != program {
 		return words
 	}
 	// An unknown command is of a later release, or of the main program if this is the table writer. Most take the flags.
@@ -103,21 +104,24 @@ func (c *commandCompleter) complete(words []string) []string {
 	if cmd != nil && (cmd.Flag(bootstrapFlag) == nil || cmd.Annotations[localAnnotation] != "") {
 		return words
 	}
-	if at := slices.Index(words, "-b"); at >= 0 && !slices.Contains(words[at+1:], c.address) {
-		return words // it names another cluster
+	if cmd != nil && c.beginsWithDashedName(cmd, words[firstArg:]) {
+		words = slices.Concat(words[:firstArg], words[firstArg+1:], []string{"--", words[firstArg]})
 	}
-	if cmd != nil {
-		words = withDashedNameLast(cmd, words, firstArg)
+	given, end := scanFlags(cmd, words)
+	if _, help := given["--help"]; help {
+		return words
+	}
+	if at, ok := given["-b"]; ok && !slices.Contains(words[at+1:], c.address) {
+		return words // it names another cluster
 	}
 	var missing []string
 	for _, f := range c.flags {
 		takes := f.name != registryFlag || (cmd != nil && cmd.Flag(registryFlag) != nil)
-		if takes && !slices.Contains(words, f.spelling) {
+		if _, has := given[f.spelling]; takes && !has {
 			missing = append(missing, f.spelling, f.value)
 		}
 	}
-	at := placeForFlags(cmd, words)
-	return slices.Concat(words[:at], missing, words[at:])
+	return slices.Concat(words[:end], missing, words[end:])
 }
 
 // find returns the command that the words run, or nil, and the index of the word after its name.
@@ -135,31 +139,46 @@ func (c *commandCompleter) find(words []string) (cmd *cobra.Command, firstArg in
 	return cmd, firstArg
 }
 
-// withDashedNameLast moves a first argument that begins with a dash behind --, where it is not taken for a flag.
-func withDashedNameLast(cmd *cobra.Command, words []string, firstArg int) []string {
-	if firstArg == len(words) || slices.Contains(words, "--") {
-		return words
+// beginsWithDashedName reports whether the first of a command's arguments is a name that would be taken for a flag.
+// Advice puts a name first, but may also mention a flag alone, as in `topic delete --wait`.
+func (c *commandCompleter) beginsWithDashedName(cmd *cobra.Command, args []string) bool {
+	if len(args) == 0 || slices.Contains(args, "--") || !strings.HasPrefix(args[0], "-") || args[0] == "-" {
+		return false
 	}
-	name := words[firstArg]
-	if !strings.HasPrefix(name, "-") || name == "-" || flagOf(cmd, name) != nil {
-		return words
+	flag := flagOf(cmd, args[0])
+	switch {
+	case args[0] == "--help": // cobra gives this flag only to the running command
+		return slices.Contains(c.givenNames, args[0])
+	case flag == nil:
+		return true
+	case !strings.Contains(cmd.Use, " "), len(args) > 1 && args[1] == c.address: // it takes no name, or is complete
+		return false
 	}
-	return slices.Concat(words[:firstArg], words[firstArg+1:], []string{"--", name})
+	lacksValue := flag.NoOptDefVal == "" && (len(args) == 1 || strings.HasPrefix(args[1], "-"))
+	isShort := !strings.HasPrefix(args[0], "--")
+	return slices.Contains(c.givenNames, args[0]) || (isShort && lacksValue)
 }
 
-// placeForFlags returns the index at which further flags are read as flags. cmd may be nil.
-func placeForFlags(cmd *cobra.Command, words []string) int {
-	end := slices.Index(words, "--")
-	if end < 0 {
-		end = len(words)
-	}
-	// Advice may end with a flag whose value the user is to add. That flag would take the next word.
-	if last := words[end-1]; cmd != nil && !strings.Contains(last, "=") {
-		if f := flagOf(cmd, last); f != nil && f.NoOptDefVal == "" {
-			return end - 1
+// scanFlags returns the index of each word that is read as a flag, and the index at which further flags are read as
+// flags. cmd may be nil.
+func scanFlags(cmd *cobra.Command, words []string) (given map[string]int, end int) {
+	given = map[string]int{}
+	for end < len(words) && words[end] != "--" {
+		word := words[end]
+		given[word] = end
+		end++
+		if cmd == nil || strings.Contains(word, "=") {
+			continue
+		}
+		if f := flagOf(cmd, word); f != nil && f.NoOptDefVal == "" {
+			// Advice may end with a flag whose value the user is to add. That flag would take the next word.
+			if end == len(words) || words[end] == "--" {
+				return given, end - 1
+			}
+			end++
 		}
 	}
-	return end
+	return given, end
 }
 
 // flagOf returns the flag of cmd that a word names, or nil.

@@ -25,7 +25,7 @@ func resolvedFlagsWith(t *testing.T, env map[string]string, args ...string) *Fla
 	family := func(name string, verbs ...string) *cobra.Command {
 		parent := &cobra.Command{Use: name}
 		for _, verb := range verbs {
-			cmd := &cobra.Command{Use: verb, Run: func(*cobra.Command, []string) {}}
+			cmd := &cobra.Command{Use: verb + " [NAME]", Run: func(*cobra.Command, []string) {}}
 			cmd.Flags().String("topic", "", "")
 			cmd.Flags().Bool("execute", false, "")
 			parent.AddCommand(cmd)
@@ -81,6 +81,22 @@ func TestANameWithADashIsPrintedLast(t *testing.T) {
 	fl := resolvedFlags(t, "-b", "x:1")
 	require.Equal(t, "strandline topic delete -b x:1 -- --a", fl.Command("topic delete --a"))
 	require.Equal(t, "strandline topic delete -o json -b x:1", fl.Command("topic delete -o json"))
+}
+
+func TestANameOfAFlagStaysAName(t *testing.T) {
+	fl := resolvedFlags(t, "-b", "x:1", "--topic", "--help", "--", "--execute")
+	for advice, want := range map[string]string{
+		"topic delete -b":             "topic delete -b x:1 -- -b",
+		"topic delete -o --topic t":   "topic delete --topic t -b x:1 -- -o",
+		"topic delete --execute":      "topic delete -b x:1 -- --execute",
+		"topic delete --help":         "topic delete -b x:1 -- --help",
+		"tier recover --topic -b":     "tier recover --topic -b -b x:1",
+		"tier recover --topic --help": "tier recover --topic --help -b x:1",
+		"topic delete --timeout":      "topic delete -b x:1 --timeout",
+	} {
+		require.Equal(t, "strandline "+want, fl.Command(advice))
+		require.Equal(t, "strandline "+want, fl.Command(want), "a second time")
+	}
 }
 
 func TestPrintedCommandsFollowAnotherBootstrapServer(t *testing.T) {
