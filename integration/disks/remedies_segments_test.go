@@ -23,6 +23,22 @@ func withBadBlock(t *testing.T, configs map[string]string) (b *broker, restore f
 	return b, restore
 }
 
+func TestAQueuesWorkerNamesTheBadBlockAtWhichItStops(t *testing.T) {
+	t.Parallel()
+	b, _ := withBadBlock(t, nil)
+	stdout, stderr, code := b.CLI("", "consume", "t", "--share", "workers", "--exit-at-end", "--timeout", "8s",
+		"-o", "json")
+	require.Equal(t, 1, code)
+	require.Equal(t, 4, strings.Count(stdout, "\n"), stderr)
+	require.Equal(
+		t,
+		2,
+		strings.Count(stderr, "partition 0 is damaged at offset 4"),
+		"a warning, then the error: %s",
+		stderr,
+	)
+}
+
 func TestRemediesForABadBlock(t *testing.T) {
 	t.Parallel()
 	t.Run("restore the file", func(t *testing.T) {

@@ -28,12 +28,16 @@ func (c *consumer) noteFailedRead(partition int32, offset int64, err error) {
 	}
 }
 
+func damageError(partition int32, offset int64) error {
+	return client.KafkaErrorf(kerr.CorruptMessage,
+		"partition %d is damaged at offset %d; `strandline cluster status` names the damaged offsets and the remedy",
+		partition, offset)
+}
+
 // stalledReadError is the error for records that exist but do not arrive. failed may be nil.
 func (f *consumeFlags) stalledReadError(endOffsets map[int32]int64, failed *failedRead) error {
 	if failed != nil && errors.Is(failed.code, kerr.CorruptMessage) {
-		return client.KafkaErrorf(kerr.CorruptMessage,
-			"partition %d is damaged at offset %d; `strandline cluster status` names the damaged offsets and the remedy",
-			failed.partition, failed.offset)
+		return damageError(failed.partition, failed.offset)
 	}
 	answer := ""
 	if failed != nil {
