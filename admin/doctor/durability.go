@@ -35,7 +35,7 @@ func (e *examination) checkDurability() {
 	e.addReplicationRisk(func(t futureTopic) bool { return t.replicas > 1 && t.minISR == 1 }, Finding{
 		Code:   codeMinISROne,
 		Text:   "With min ISR 1, a leader whose followers lag acknowledges writes alone, and can lose them.",
-		Topics: e.topicsWhere(func(t Topic) bool { return isReplicated(t) && t.Config.MinInsyncReplicas == 1 }),
+		Topics: e.topicsWhere(acknowledgesAlone),
 	})
 	e.joinWithDefault(codeOneReplica, codeDefaultOneReplica)
 	e.joinWithDefault(codeNeedsAllReplicas, codeDefaultNeedsAll)
@@ -74,8 +74,11 @@ func (e *examination) addReplicationRisk(match func(futureTopic) bool, f Finding
 	e.addDetailed(defaults, f)
 }
 
-func isReplicated(t Topic) bool {
-	return slices.ContainsFunc(t.Replicas, func(replicas []cluster.BrokerID) bool { return len(replicas) > 1 })
+// acknowledgesAlone reports whether a partition with several replicas has min ISR 1.
+func acknowledgesAlone(t Topic) bool {
+	return slices.ContainsFunc(t.Replicas, func(replicas []cluster.BrokerID) bool {
+		return len(replicas) > 1 && t.minISR(len(replicas)) == 1
+	})
 }
 
 func (e *examination) checkUncleanElections() {

@@ -59,6 +59,16 @@ type Topic struct {
 	// Config has the effect of TopicKeys. It is nil if they could not be read, and ConfigError then says why.
 	Config      *config.Topic
 	ConfigError string
+	// MinISRIsDefault says that min.insync.replicas is set nowhere. Config then has the value of partition 0 only.
+	MinISRIsDefault bool
+}
+
+// minISR returns the min ISR of a partition with that many replicas.
+func (t Topic) minISR(replicas int) int {
+	if t.MinISRIsDefault {
+		return int(config.DefaultMinISR(replicas))
+	}
+	return int(t.Config.MinInsyncReplicas)
 }
 
 // TopicKeys are the keys of a topic on which the checks depend.

@@ -97,7 +97,8 @@ func (e *examination) checkRestarts() {
 func needsAllReplicas(t Topic) bool {
 	for i, replicas := range t.Replicas {
 		move := t.Moves[i]
-		if ops.NeedsAllReplicas(len(replicas)+len(move.Removing), len(move.Adding), int(t.Config.MinInsyncReplicas)) {
+		all := len(replicas) + len(move.Removing)
+		if ops.NeedsAllReplicas(all, len(move.Adding), t.minISR(all-len(move.Adding))) {
 			return true
 		}
 	}

@@ -81,7 +81,7 @@ func (e *examination) checkWritesWithoutARack() {
 		Topics: e.topicsWhere(func(t Topic) bool {
 			return !crowded[t.Name] && slices.ContainsFunc(t.Replicas, func(replicas []cluster.BrokerID) bool {
 				return len(replicas) > 0 &&
-					stops(len(replicas), slices.Max(rackSizes(replicas, rackOf)), int(t.Config.MinInsyncReplicas))
+					stops(len(replicas), slices.Max(rackSizes(replicas, rackOf)), t.minISR(len(replicas)))
 			})
 		}),
 	}

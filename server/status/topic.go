@@ -2,9 +2,11 @@ package status
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"strandline/admin/output"
 	"strandline/admin/report"
 	"strandline/admin/units"
 	"strandline/broker/partition"
@@ -63,7 +65,7 @@ func (r *Reporter) retentionConfigs(t *image.Topic) []report.ConfigSource {
 		switch v.Name {
 		case "segment.bytes", "segment.ms", "cleanup.policy":
 			shown = true
-		case "min.insync.replicas":
+		case minISRKey:
 			shown = r.Meta.Image().Clustered()
 		case "retention.ms", "retention.bytes":
 			shown = deletes || !compacted
@@ -72,11 +74,33 @@ func (r *Reporter) retentionConfigs(t *image.Topic) []report.ConfigSource {
 		case "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms", "delete.retention.ms":
 			shown = compacted
 		}
-		if shown {
+		switch {
+		case !shown:
+		case v.Name == minISRKey && v.Source == config.SourceDefault:
+			list = append(list, defaultMinISR(t, v))
+		default:
 			list = append(list, appliedConfig(v, raised))
 		}
 	}
 	return list
+}
+
+const minISRKey = "min.insync.replicas"
+
+// defaultMinISR describes the default min ISR, which follows each partition's number of replicas. Where the partitions
+// differ, it gives the lowest, because that says what the topic can lose.
+func defaultMinISR(t *image.Topic, v config.Value) report.ConfigSource {
+	c := report.ConfigSource{Key: v.Name, Value: v.Value, Source: v.Source.Description()}
+	counts := map[int32]int64{}
+	for _, p := range t.Partitions {
+		counts[p.MinISR]++
+	}
+	if values := slices.Sorted(maps.Keys(counts)); len(values) > 1 {
+		c.Value = fmt.Sprint(values[0])
+		c.Source += fmt.Sprintf(" of %s; the others have %d",
+			output.Pluralize(counts[values[0]], "partition"), values[len(values)-1])
+	}
+	return c
 }
 
 // appliedConfig describes a topic's value, and says so if it applies because the brokers' defaults differ.

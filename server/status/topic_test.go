@@ -6,8 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/admin/report"
 	"strandline/broker/replicas"
 	"strandline/broker/storage/cleaner"
+	"strandline/integration/kit/images"
 	"strandline/metadata/config"
 )
 
@@ -32,4 +34,20 @@ func TestWhatIsSaidOfCompaction(t *testing.T) {
 	} {
 		require.Equal(t, want, compactionText(&o, settings))
 	}
+}
+
+func TestTheDefaultMinISRIsTheLowestOfThePartitions(t *testing.T) {
+	bubble(t, func(k *kit) {
+		three := images.Healthy(1, 2, 3)
+		three.MinISR = 2
+		k.topic("even", three, three)
+		k.topic("mixed", three, images.Healthy(1, 2))
+		for name, want := range map[string]report.ConfigSource{
+			"even":  {Key: minISRKey, Value: "2", Source: "default"},
+			"mixed": {Key: minISRKey, Value: "1", Source: "default of 1 partition; the others have 2"},
+		} {
+			topic, _ := k.Image().Topic(name)
+			require.Contains(k, k.r.retentionConfigs(topic), want)
+		}
+	})
 }

@@ -130,6 +130,9 @@ func readTopicConfigs(ctx context.Context, broker kmsg.Requestor, topics []*doct
 			t.ConfigError = reasonOf(err)
 		default:
 			t.Keys = valuesOf(answer.Configs)
+			t.MinISRIsDefault = slices.ContainsFunc(answer.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+				return c.Name == "min.insync.replicas" && c.Source == kmsg.ConfigSourceDefaultConfig
+			})
 			t.Config = new(config.EffectiveTopic(config.Layers{Topic: t.Keys}))
 		}
 	}
