@@ -31,7 +31,7 @@ func TestTheBusiestBrokerIsASenderOrAReceiver(t *testing.T) {
 			"one receives both": {ids{3}, ids{3}, 200, 200},
 			"one sends twice":   {ids{2, 3}, ids{2}, 200, 200},
 		} {
-			e := k.r.estimateCopies(k.Image(), []placement.Move{
+			e := k.r.estimateCopies(k.Context(), k.Image(), []placement.Move{
 				plannedMove("shop", 0, ids{1}, c.first), plannedMove("shop", 1, ids{2}, c.second),
 			})
 			assert.Equal(k, []int64{c.bytes, c.busiest}, []int64{e.Bytes, e.BusiestBytes}, name)
@@ -51,7 +51,7 @@ func TestOnlyLargeSegmentsThatAreUploadedCountAsLarge(t *testing.T) {
 			"paused":   {map[string]string{"remote.log.copy.disable": "true"}, 0},
 		} {
 			k.AddTopic(command.TopicCreated{Name: name, TieredByDefault: true, Configs: c.configs}, images.Healthy(1))
-			e := k.r.estimateCopies(k.Image(), []placement.Move{plannedMove(name, 0, ids{1}, ids{2})})
+			e := k.r.estimateCopies(k.Context(), k.Image(), []placement.Move{plannedMove(name, 0, ids{1}, ids{2})})
 			assert.Equal(k, c.large, e.LargeSegmentBytes, name)
 		}
 	})
@@ -69,5 +69,22 @@ func TestADrainAnswersWithAnEstimateAtTheRunningRate(t *testing.T) {
 			require.NoError(k, err)
 			assert.Equal(k, report.CopyEstimate{Bytes: 100, BusiestBytes: 100, LargeSegmentBytes: 100, Rate: want}, e)
 		}
+	})
+}
+
+func TestAnEstimateCountsTheRestOfRunningMoves(t *testing.T) {
+	bubble(t, func(k *kit) {
+		tp := k.topic("shop", movingTo3, images.Healthy(1))
+		running := []request.Move{{Partition: tp, From: ids{1}, To: ids{3}}}
+		k.Apply(command.MovementSet{Movement: request.Movement{Drained: ids{1}, Moving: running}})
+		k.answer(1, replicaSizesCall.method, replicaSizes{tp.Topic.String(): {0: 100, 1: 7}})
+		k.answer(2, replicaSizesCall.method, replicaSizes{})
+		k.answer(3, replicaSizesCall.method, replicaSizes{tp.Topic.String(): {0: 30}})
+		e, err := k.r.Drain(k.Context(), url.Values{"broker": {"1"}})
+		require.NoError(k, err)
+		assert.EqualValues(k, 70+7, e.(report.CopyEstimate).BusiestBytes)
+
+		redirected := k.r.estimateCopies(k.Context(), k.Image(), []placement.Move{plannedMove("shop", 0, ids{3}, ids{2})})
+		assert.EqualValues(k, 100, redirected.Bytes)
 	})
 }

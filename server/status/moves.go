@@ -96,7 +96,7 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (any, error) {
 	plan := describePlan(q.img, planned)
 	plan.Unanswered, plan.UnknownRoom = unanswered, figures.UnknownRoom(planned.Moves)
 	plan.UndoesLoad = len(planned.Moves) > 0 && survey.CountUndoesLoad(r.Now())
-	plan.Estimate = r.estimateCopies(q.img, planned.Moves)
+	plan.Estimate = r.estimateCopies(ctx, q.img, planned.Moves)
 	plan.RanByLoad = q.img.LoadRun().State != ""
 	return redact(q.filter, plan), nil
 }
