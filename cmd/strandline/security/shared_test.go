@@ -37,7 +37,7 @@ func newProposal(t *testing.T) proposal {
 	return p
 }
 
-// boot does what a node with an empty disk does, and waits as long as that.
+// boot does what a node with an empty disk does, and waits as long as that. It needs the clock of synctest.
 func boot(t *testing.T, keys sharedKeys) (fileSet, error) {
 	p := newProposal(t)
 	return waitFor(t, bucketFlags{timeout: 10 * time.Minute, waitsForRights: true}, keys,
@@ -97,7 +97,7 @@ func TestANodeThatDiesMidwayLeavesNoKeysOrCompleteOnes(t *testing.T) {
 			first := newProposal(t)
 			_, err := keys.agree(t.Context(), first)
 			require.ErrorIs(t, err, objstore.ErrUnavailable)
-			nodes, err := boot(t, keys)
+			nodes, err := keys.agree(t.Context(), newProposal(t))
 			require.NoError(t, err)
 			require.Equal(t, put == 1 && stored, nodes[trustFile] == first.nodes[trustFile])
 			requireAuthorityOf(t, keys, nodes)
@@ -130,7 +130,7 @@ func TestANodeWaitsForItsRoleAndRepeatsAConflict(t *testing.T) {
 
 func TestNoClusterGetsASecondAuthority(t *testing.T) {
 	keys, store := newSharedKeys()
-	nodes, err := boot(t, keys)
+	nodes, err := keys.agree(t.Context(), newProposal(t))
 	require.NoError(t, err)
 	again, err := keys.rejoin(t.Context(), nodes[trustFile])
 	require.NoError(t, err)
@@ -143,7 +143,7 @@ func TestNoClusterGetsASecondAuthority(t *testing.T) {
 	_, err = keys.rejoin(t.Context(), nodes[trustFile])
 	require.ErrorContains(t, err, "this node has data")
 	keys.sawDeleteMarker = func() bool { return true }
-	_, err = boot(t, keys)
+	_, err = keys.agree(t.Context(), newProposal(t))
 	require.ErrorContains(t, err, "was deleted")
 	require.Equal(t, puts, store.Calls(objstore.VerbPut))
 }
@@ -153,7 +153,7 @@ func TestDamagedKeysAreNeitherUsedNorReplaced(t *testing.T) {
 		keys, store := newSharedKeys()
 		_, err := store.Put(t.Context(), nodesObject, objstore.NewBytesBody([]byte(text)), objstore.PutOptions{})
 		require.NoError(t, err)
-		_, err = boot(t, keys)
+		_, err = keys.agree(t.Context(), newProposal(t))
 		require.ErrorContains(t, err, "restore its first version")
 		require.NotContains(t, err.Error(), "secret")
 		require.Equal(t, 1, store.Calls(objstore.VerbPut))
@@ -175,7 +175,7 @@ func TestFetchWaitsForTheFirstNodeButNotForRights(t *testing.T) {
 
 func TestFetchedFilesSuitTheNodesAndLastAsLongAsTheirAuthority(t *testing.T) {
 	keys, _ := newSharedKeys()
-	nodes, err := boot(t, keys)
+	nodes, err := keys.agree(t.Context(), newProposal(t))
 	require.NoError(t, err)
 	ca, err := keys.readAuthority(t.Context())
 	require.NoError(t, err)
