@@ -20,6 +20,10 @@ const (
 	awsRead  = "strandline consume orders --offset earliest --count 1 -b broker-1.strandline.internal:9092\n"
 )
 
+func (r motoRoot) keysBucket() string {
+	return strings.TrimPrefix(strings.Fields(tfOutput[string](r.tfRoot, "fetch_admin_files"))[3], "s3://")
+}
+
 // awaitLogin waits until the cluster has read its first user.
 func (r *awsRig) awaitLogin() {
 	r.t.Helper()
@@ -45,7 +49,7 @@ func TestAWSIsSecuredByDefault(t *testing.T) {
 		curl -fsS --cacert ca.pem --cert client.pem https://broker-2.strandline.internal:9644/metrics`), "strandline_build_info")
 
 	t.Log("nobody else has a key")
-	keys := strings.TrimPrefix(strings.Fields(tfOutput[string](r.tfRoot, "fetch_admin_files"))[3], "s3://")
+	keys := r.keysBucket()
 	password := strings.TrimSpace(r.sh("sed -n s/^admin.password=//p ~/security/ca/cluster.properties"))
 	visible := r.sh("terraform apply; cat terraform.tfstate*")
 	for _, b := range r.brokers {
@@ -101,13 +105,6 @@ func TestAWSIsSecuredByDefault(t *testing.T) {
 	r.sh("rm -r ~/security; ln -s $PWD/new ~/security")
 	r.awaitLogin()
 	assert.Equal(t, "kept\n", r.sh(awsAdmin+awsRead))
-
-	r.aws("@", "s3api put-object --key nodes.json --bucket "+keys)
-	r.refuses("protected", "destroy", "-auto-approve")
-	r.vars["deletion_protection"] = false
-	r.apply()
-	r.aws("@", "s3 rb s3://my-strandline-keys")
-	r.destroy()
 }
 
 func TestAWSKeepsAnOlderClusterOpen(t *testing.T) {

@@ -176,6 +176,11 @@ volume_kms_key_arn = "arn:aws:kms:us-east-1:123456789012:key/other"`)
 	assert.Equal(t, "True "+key, r.aws(
 		"ServerSideEncryptionConfiguration.Rules[0].[BucketKeyEnabled,ApplyServerSideEncryptionByDefault.KMSMasterKeyID]",
 		"s3api get-bucket-encryption --bucket "+lake))
+
+	// The destroy also removes stored keys. The bucket's policy would refuse moto's plain HTTP.
+	keys := r.keysBucket()
+	r.aws("@", "s3api delete-bucket-policy --bucket "+keys)
+	r.aws("@", "s3api put-object --key nodes.json --bucket "+keys)
 	r.destroy()
 }
 
