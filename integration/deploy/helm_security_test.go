@@ -233,7 +233,11 @@ func TestHelmKeepsAnOpenCluster(t *testing.T) {
 	h.pods["strandline-0"].box.cli(h.secret("strandline-admin")["password"], "user set admin")
 	h.requireLogin(broker)
 
-	h.convert(" --set security.convertReason=open" + helmOpen)
+	h.exec("acl grant --principal shop --producer --topic before")
+	h.convert(
+		" --set security.convertReason=open,settings.authorizer.report.only=true,settings.super.users=User:ANONYMOUS" +
+			",settings.authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer" + helmOpen,
+	)
 	require.Contains(t, h.client.cli("", "consume before --exit-at-end"), "kept")
 	h.refused("rollback", keepOpen)
 	h.stopAfter(func() { h.helm("uninstall") })

@@ -87,15 +87,10 @@ A key file still comes first.
 {{ .Values.security.secretName | default (print (include "strandline.name" .) "-security") | toYaml }}
 {{- end }}
 
-{{/* "true" if the values name a Secret of the user's. One with the default name can be the user's too, which only the hook sees. */}}
-{{- define "strandline.bringsKeys" -}}
-{{- if ne (include "strandline.nodesSecret" .) (print (include "strandline.name" .) "-security") }}true{{ end -}}
-{{- end }}
-
 {{/* A client's Secret. The arguments are the root context, the client's name, the path of its values, and those values. */}}
 {{- define "strandline.clientSecret" -}}
 {{- $own := (last .).clientSecretName -}}
-{{- if and (not $own) (include "strandline.bringsKeys" (first .)) -}}
+{{- if and (not $own) (first .).Values.security.secretName -}}
 {{- fail (printf "with security.secretName, the chart issues no certificates: set %s.clientSecretName" (index . 2)) -}}
 {{- end -}}
 {{ $own | default (print (include "strandline.name" (first .)) "-" (index . 1)) | quote }}
