@@ -163,6 +163,11 @@ func (e *cloudExample) refuseLosses(changes ...string) {
 	e.guardRefuses("destroy -var=deletion_protection=false")
 	e.guardRefuses("destroy -target=" + e.storeAddress)
 	e.guardRefuses("apply -replace=" + e.storeAddress)
+	e.guardRefuses("apply -replace=helm_release.strandline")
+
+	e.kubectl("config", "set-cluster", "test", "--server=https://localhost:6443", "--insecure-skip-tls-verify")
+	e.fails("plan", "The brokers run in the cluster at https://127.0.0.1:6443")
+	e.succeeds("apply -auto-approve -replace=terraform_data.context")
 
 	e.kubectl("config", "rename-context", "test", "renamed")
 	e.root.vars["kube_context"] = "renamed"
@@ -295,14 +300,14 @@ func TestGKEKeepsAnOpenCluster(t *testing.T) {
 	boxShell(
 		t,
 		repoPath(t),
-		`cp -a "$2/terraform/helm" "$2/new-helm"; cp "$3/variables.tf" "$2"; rm -r "$2/terraform/helm"
-		git archive "$1" terraform/helm terraform/examples/gke/variables.tf | tar -x -C "$2"`,
+		`cp -a "$2/terraform/helm" "$2/new-helm"; cp "$3"/*.tf "$2"; rm -r "$2/terraform/helm"
+		git archive "$1" terraform/helm terraform/examples/gke | tar -x -C "$2"`,
 		lastOpenRelease,
 		recipes,
 		e.root.dir,
 	)
 	e.install("gs://" + googleBucket + "/logs")
-	boxShell(t, recipes, `rm -r terraform/helm; mv new-helm terraform/helm; mv variables.tf "$1"`, e.root.dir)
+	boxShell(t, recipes, `rm -r terraform/helm; mv new-helm terraform/helm; mv *.tf "$1"`, e.root.dir)
 
 	e.root.vars["image"] = "registry.example.com:5000/strandline:v2"
 	e.root.vars["values"] = object{"upgrade": object{"overrideReason": "hurry"}}
@@ -313,6 +318,13 @@ func TestGKEKeepsAnOpenCluster(t *testing.T) {
 	e.succeeds("apply -auto-approve")
 	e.await(3, 3)
 	require.Contains(t, e.client.cli("", "consume tiered --exit-at-end"), imageLines())
+	e.guardRefuses("apply -replace=helm_release.strandline")
+
+	// A second deployment neither adopts these brokers nor removes them.
+	e.root.vars["name"], e.root.vars["values"] = "second", object{"upgrade": object{"overrideReason": "another"}}
+	e.fails("apply -auto-approve -state=second.tfstate", "would change store.url")
+	require.NotContains(t, e.root.run("state", "list", "-state=second.tfstate"), "helm_release")
+	e.await(3, 3)
 }
 
 func TestAKS(t *testing.T) {

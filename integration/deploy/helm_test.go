@@ -212,7 +212,7 @@ func TestHelmFirstMistakes(t *testing.T) {
 	_, passed := h.runHook("")
 	require.True(t, passed)
 	h.helm("upgrade --no-hooks --set image.tag=wrong" + h.store)
-	h.refused("upgrade --set store.url=s3://tier/other",
+	h.refused("upgrade --set store.url=s3://tier/other,upgrade.overrideReason=a",
 		"kubectl -n logs delete pvc -l app.kubernetes.io/name=strandline")
 	const remedy = "-n logs delete pod -l app.kubernetes.io/name=strandline"
 	h.refused("upgrade"+h.store, "kubectl "+remedy)

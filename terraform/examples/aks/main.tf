@@ -90,6 +90,13 @@ resource "helm_release" "strandline" {
   timeout  = 1800
   timeouts = { create = "35m", update = "35m" }
 
+  # This changes only when the release is replaced, which terraform_data.installation must notice.
+  description = "Installed by Terraform at ${plantimestamp()}"
+
+  lifecycle {
+    ignore_changes = [description]
+  }
+
   depends_on = [helm_release.storage_class]
 }
 
@@ -110,6 +117,45 @@ resource "terraform_data" "context" {
   }
 }
 
+# A context can keep its name and come to mean another cluster.
+resource "terraform_data" "server" {
+  input = local.server
+
+  depends_on = [helm_release.strandline]
+
+  lifecycle {
+    ignore_changes       = [input]
+    replace_triggered_by = [terraform_data.context]
+
+    postcondition {
+      condition     = self.input == local.server
+      error_message = "The brokers run in the cluster at ${self.input}, but the context now leads to ${local.server}. To move them, remove them there first. If only the address has changed, or that cluster is gone, apply with -replace=terraform_data.context."
+    }
+  }
+}
+
+locals {
+  kubeconfig = yamldecode(file(pathexpand(var.kubeconfig)))
+  cluster    = one([for entry in local.kubeconfig.contexts : entry.context.cluster if entry.name == var.kube_context])
+  server     = one([for entry in local.kubeconfig.clusters : entry.cluster.server if entry.name == local.cluster])
+}
+
+# A replacement of the release stops all brokers. An update or an adoption triggers nothing.
+resource "terraform_data" "installation" {
+  depends_on = [helm_release.strandline]
+
+  lifecycle {
+    replace_triggered_by = [helm_release.strandline.description]
+  }
+}
+
+module "replacement_protection" {
+  source = "../../modules/protection"
+
+  enabled = var.deletion_protection
+  ids     = [terraform_data.installation.id]
+}
+
 # The module's own guard would stop a destroy only after the release is gone.
 module "protection" {
   source = "../../modules/protection"
@@ -117,5 +163,5 @@ module "protection" {
   enabled = var.deletion_protection
   ids     = [helm_release.strandline.namespace]
 
-  depends_on = [module.strandline, terraform_data.context]
+  depends_on = [module.strandline, terraform_data.context, terraform_data.server]
 }
