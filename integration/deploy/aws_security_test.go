@@ -170,7 +170,12 @@ func TestAWSKeepsAnOlderClusterSecured(t *testing.T) {
 	delete(r.vars, "security_url")
 	r.refuses(`Add: security_url = "s3://releases/keys"`, "plan")
 	r.refuses("would open it to everybody", "plan", "-var=insecure=true")
-	r.refuses("Restore its security_url", "plan", "-var=insecure=true", `-replace=module.strandline.aws_instance.broker["1"]`)
+	r.refuses(
+		"Restore its security_url",
+		"plan",
+		"-var=insecure=true",
+		`-replace=module.strandline.aws_instance.broker["1"]`,
+	)
 	r.vars["security_url"] = "s3://releases/keys"
 	r.sh(awsAdmin + "terraform apply; bash ../../modules/aws/roll.sh")
 	assert.Equal(t, "kept\n", r.sh(awsAdmin+awsRead))
